@@ -58,6 +58,8 @@ type Config struct {
 	End fence.Kill
 	// Stopping says whether the whole machine is going down; nil means no.
 	Stopping func(ctx context.Context) bool
+	// Faults returns the facts of the machine that come and go; nil: it has none.
+	Faults func() map[string]string
 	// Reboot reboots the machine; nil: it can't be told to.
 	Reboot func(ctx context.Context) error
 	// LeaseTTL is how long the machine counts as alive without a keep-alive; 0 is 5 s.
@@ -339,6 +341,15 @@ func (a *Agent) leave(ctx context.Context) {
 		return
 	}
 	shutdown := a.Stopping(ctx)
+	if shutdown {
+		hook.Each(a.hooks, func(r hook.Releaser) {
+			if err := r.Release(context.WithoutCancel(ctx)); err != nil {
+				a.Log.Warn("units move although this machine has not released all that they need", "error", err)
+			}
+		})
+		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), timeout)
+		defer cancel()
+	}
 	if err := a.presence.leave(ctx, shutdown); err != nil {
 		a.Log.Warn("machine not marked away", "error", err)
 		return

@@ -275,7 +275,7 @@ func (p *presence) register(ctx context.Context) error {
 	var ops []registry.Op
 	// A record that is younger than a restore tells the leader that this machine has reported since.
 	restored := alive == nil && p.epoch != nil && p.epoch() > 1
-	if wanted := withUnknown(p.Machine, known); restored || known == nil || !proto.Equal(known, wanted) {
+	if wanted := p.withFaults(withUnknown(p.Machine, known)); restored || known == nil || !proto.Equal(known, wanted) {
 		ops = append(ops, registry.Op{Key: registry.MachineKey(p.ID), Value: registry.Encode(wanted)})
 	}
 	if alive == nil || alive.Incarnation != p.Incarnation || rec.Lease != p.lease {
@@ -315,6 +315,17 @@ func (p *presence) commit(ctx context.Context, alive registry.Record, ops []regi
 		return registry.ErrRemoved
 	}
 	return err
+}
+
+// ReportFaults tells the cluster that the result of [Config].Faults has changed.
+func (a *Agent) ReportFaults() { a.presence.recheck() }
+
+// withFaults adds the present faults to a copy of the machine's record.
+func (p *presence) withFaults(record *registry.Machine) *registry.Machine {
+	if p.Faults != nil {
+		proto.Merge(record, &registry.Machine{Facts: p.Faults()})
+	}
+	return record
 }
 
 // withUnknown is machine with the fields of known that newer software wrote.

@@ -32,8 +32,8 @@ func newAddresses(cluster *placement.Cluster, records *records, queue *queue, ma
 	}
 }
 
-func ownAddresses(m *registry.Machine) (all []netip.Prefix) {
-	for _, text := range m.GetAddresses() {
+func ownAddresses(texts []string) (all []netip.Prefix) {
+	for _, text := range texts {
 		if p, err := netip.ParsePrefix(text); err == nil {
 			all = append(all, p)
 		}

@@ -9,6 +9,7 @@ func TestOneMachineAtATimeHasAnAddress(t *testing.T) {
 		running  = "\nassigned m1 a.service launched\nobserved m1 a.service active"
 		begin    = machines + "unit a.service launched" + address + running
 		collect  = "delete assignments/m1/a.service + delete observed/m1/a.service"
+		stuck    = "put pending/a.service [unreachable m1 m2] it should leave m1, but no machine fits: has no carrier on its link for 192.0.2.53 (m1, m2)"
 		taken    = "its address 192.0.2.53 belongs to a.service; choose another Address=, or unload that unit"
 	)
 	for name, steps := range map[string][]step{
@@ -43,6 +44,25 @@ func TestOneMachineAtATimeHasAnAddress(t *testing.T) {
 			{given: "machine m1 ingress edge=1 at:192.0.2.1/24\nmachine m2 ingress edge=2 at:192.0.2.2/24\nenabled edge=1\nunit ingress-address.service launched" + address,
 				want: "put assignments/m1/ingress-address.service launched g1"},
 			{given: "observed m1 ingress-address.service active\nenabled edge=2", want: "put assignments/m1/ingress-address.service gone g1"}},
+		"it leaves a link without a carrier": {{given: begin},
+			{given: "machine m1 ingress unplugged:192.0.2.1/24", want: "put assignments/m1/a.service gone g1"},
+			{given: "observed m1 a.service inactive gone", want: "put assignments/m2/a.service launched g1\n" + collect}},
+		"it stays if a second link works, or only the proxy is down": {{given: begin},
+			{given: "machine m1 ingress unplugged:192.0.2.1/24 at:192.0.2.9/24"},
+			{given: "machine m1 ingress unplugged:198.51.100.1/24 at:192.0.2.1/24"},
+			{given: "machine m1 ingress proxy-down at:192.0.2.1/24"}},
+		"it stays, and takes updates, until another machine has a carrier": {{given: begin},
+			{given: "machine m1 ingress unplugged:192.0.2.1/24\nmachine m2 ingress unplugged:192.0.2.2/24", want: stuck},
+			{given: "unit a.service launched g2 Priority=1" + address, want: "put assignments/m1/a.service launched g2 + " + stuck},
+			{given: "observed m1 a.service active g2\nmachine m2 ingress at:192.0.2.2/24", want: "put assignments/m1/a.service gone g2 + delete pending/a.service"}},
+		"a unit that follows it leaves a dead link, too": {
+			{given: begin + "\nunit b.service launched MachineOf=a.service\nassigned m1 b.service launched\nobserved m1 b.service active"},
+			{given: "machine m1 ingress unplugged:192.0.2.1/24", want: "put assignments/m1/a.service gone g1\nput assignments/m2/b.service launched g1 + put assignments/m1/b.service gone g1"}},
+		"the ingress's own leaves a dead proxy": {
+			{given: "machine m1 ingress edge=1 at:192.0.2.1/24\nmachine m2 ingress edge=1 proxy-down at:192.0.2.2/24\nenabled edge=1\nunit ingress-address.service launched" + address,
+				want: "put assignments/m1/ingress-address.service launched g1"},
+			{given: "observed m1 ingress-address.service active\nmachine m2 ingress edge=1 at:192.0.2.2/24"},
+			{given: "machine m1 ingress edge=1 proxy-down at:192.0.2.1/24", want: "put assignments/m1/ingress-address.service gone g1"}},
 		"it leaves a machine that has lost its network": {{given: begin},
 			{given: "machine m1 ingress at:198.51.100.1/24", want: "put assignments/m1/a.service gone g1"}},
 	} {

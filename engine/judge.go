@@ -3,6 +3,7 @@ package engine
 import (
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/clusterd/clusterd/engine/placement"
@@ -83,7 +84,9 @@ func (x *index) judgeMachine(m *machineEntry, now time.Time) {
 	to.Sure, _ = fencedUpTo(m, now)
 	to.SetNames = m.rec.GetFacts()[registry.FactSetNames] != ""
 	to.Overlays, to.Probes = m.rec.HasOverlays(), m.rec.AnswersProbes()
-	to.Floats, to.Addresses = m.rec.HasIngress(), ownAddresses(m.rec)
+	to.Floats, to.Addresses = m.rec.HasIngress(), ownAddresses(m.rec.GetAddresses())
+	to.NoCarrier = ownAddresses(strings.Fields(m.rec.GetFacts()[registry.FactNoCarrier]))
+	to.ProxyDown = m.rec.GetFacts()[registry.FactProxyDown] != ""
 	to.Ingress = x.ingress.selects(m)
 	to.Fences = m.promise.Within > 0
 	to.HidesVolumes = !to.Fences // both came with the same release
@@ -122,6 +125,7 @@ func (x *index) judgeMachine(m *machineEntry, now time.Time) {
 func sameMachine(a, b placement.Machine) bool {
 	return a.Hostname == b.Hostname && a.State == b.State && a.Why == b.Why && a.Cordoned == b.Cordoned &&
 		a.Ingress == b.Ingress && a.Floats == b.Floats && a.Probes == b.Probes && slices.Equal(a.Addresses, b.Addresses) &&
+		a.ProxyDown == b.ProxyDown && slices.Equal(a.NoCarrier, b.NoCarrier) &&
 		a.Drained == b.Drained && a.Passing == b.Passing && a.Sure == b.Sure && a.Fences == b.Fences && a.SetNames == b.SetNames && a.Overlays == b.Overlays && a.Systemd == b.Systemd && a.Memory == b.Memory && a.CPU == b.CPU && a.Tasks == b.Tasks && maps.Equal(a.Metadata, b.Metadata)
 }
 

@@ -186,6 +186,11 @@ func (w *world) machine(name string, words []string) {
 			rec.Software, rec.IngressSoftware = "2", "2"
 		case strings.HasPrefix(word, "at:"):
 			rec.Addresses = append(rec.Addresses, strings.TrimPrefix(word, "at:"))
+		case strings.HasPrefix(word, "unplugged:"):
+			rec.Addresses = append(rec.Addresses, strings.TrimPrefix(word, "unplugged:"))
+			rec.Facts = map[string]string{registry.FactNoCarrier: strings.TrimPrefix(word, "unplugged:")}
+		case word == "proxy-down":
+			rec.Facts = map[string]string{registry.FactProxyDown: "yes"}
 		case word == "proxy":
 			rec.Software, rec.OverlaySoftware, rec.IngressSoftware = "2", "2", "2"
 		case word == "set-names":

@@ -62,6 +62,10 @@ const (
 	FactOS      = "os"          // the distribution and its version, such as debian-12
 	FactFencing = "fencing"     // what it promises of units with Fencing=lease: see Fencing; units can't ask for it
 	FactPool    = "volume-pool" // the file system that it has for replicated volumes
+	// FactNoCarrier lists its own addresses, with spaces between them, whose links have no carrier.
+	FactNoCarrier = "no-carrier"
+	// FactProxyDown is "yes" while its proxy doesn't answer, if the ingress has a floating address.
+	FactProxyDown = "proxy-down"
 	// FactSubPaths is "yes" where containers can mount subpaths of volumes.
 	FactSubPaths = "volume-subpaths"
 	// FactSetNames says that it resolves the names of sets that were applied with --as; units can't ask for it.

@@ -56,6 +56,13 @@ type Sweeper interface {
 	Sweep(inUse func(unit.Hash) bool)
 }
 
+// Releaser is a Hook that holds something which only one machine may have.
+type Releaser interface {
+	// Release is called in a shutdown, before the cluster is told to move the units, which may
+	// still be stopping. It bounds its own time to a few seconds.
+	Release(ctx context.Context) error
+}
+
 // Router is a Hook through which calls reach units. Such a unit's reports are written without
 // delay, and the agent withdraws it before it stops it: it reports Observed.withdrawn and waits.
 type Router interface {

@@ -23,16 +23,19 @@ const (
 
 // Addresses returns the machine's own addresses for its record.
 func Addresses() ([]string, error) {
-	now, err := ownPrefixes()
+	now, _, err := ownPrefixes()
 	return forRecord(now), err
 }
 
-func ownPrefixes() (all []netip.Prefix, err error) {
+func ownPrefixes() (all, noCarrier []netip.Prefix, err error) {
 	found, _, err := ours.List()
 	for _, a := range found {
 		all = append(all, a.Prefix)
+		if !ours.HasCarrier(a.Link) {
+			noCarrier = append(noCarrier, a.Prefix)
+		}
 	}
-	return all, err
+	return all, noCarrier, err
 }
 
 // forRecord sorts addresses. If there are too many, it prefers one for each network.
@@ -58,7 +61,8 @@ func forRecord(all []netip.Prefix) (texts []string) {
 func hostBits(p netip.Prefix) int { return p.Addr().BitLen() - p.Bits() }
 
 // WatchAddresses calls report with [Addresses], and again when they have changed, until ctx ends.
-func WatchAddresses(ctx context.Context, report func([]string)) error {
+// noCarrier are those whose links have been without a carrier for as long as a lost address lingers.
+func WatchAddresses(ctx context.Context, report func(all, noCarrier []string)) error {
 	changed := make(chan struct{}, 1)
 	all, ctx := errgroup.WithContext(ctx)
 	all.Go(func() error { return ours.Watch(ctx, changed) })
@@ -66,10 +70,11 @@ func WatchAddresses(ctx context.Context, report func([]string)) error {
 	return all.Wait()
 }
 
-func followAddresses(ctx context.Context, changed <-chan struct{}, list func() ([]netip.Prefix, error), report func([]string)) {
+func followAddresses(ctx context.Context, changed <-chan struct{}, list func() (all, noCarrier []netip.Prefix, err error), report func(all, noCarrier []string)) {
 	lost := map[netip.Prefix]time.Time{} // zero: the machine has it
 	var again <-chan time.Time
-	var last []string
+	unplugged := map[netip.Prefix]time.Time{}
+	var last, lastDead []string
 	for {
 		select {
 		case <-ctx.Done():
@@ -78,17 +83,34 @@ func followAddresses(ctx context.Context, changed <-chan struct{}, list func() (
 		case <-again:
 		}
 		again = time.After(0)
-		if has, err := list(); err == nil {
-			if !noteLost(lost, has, time.Now()) {
+		if has, noCarrier, err := list(); err == nil {
+			dead := noteUnplugged(unplugged, noCarrier, time.Now())
+			if lingers := noteLost(lost, has, time.Now()); !lingers && len(dead) == len(unplugged) {
 				again = nil
 			}
-			if now := forRecord(slices.Collect(maps.Keys(lost))); !slices.Equal(now, last) {
-				report(now)
-				last = now
+			now := forRecord(slices.Collect(maps.Keys(lost)))
+			nowDead := slices.DeleteFunc(slices.Clone(now), func(address string) bool { return !dead[address] })
+			if !slices.Equal(now, last) || !slices.Equal(nowDead, lastDead) {
+				report(now, nowDead)
+				last, lastDead = now, nowDead
 			}
 		}
 		registry.Sleep(ctx, time.Second) // each container's start brings several changes
 	}
+}
+
+// noteUnplugged records since when addresses have had no carrier, and returns those for which that has lasted.
+func noteUnplugged(since map[netip.Prefix]time.Time, noCarrier []netip.Prefix, now time.Time) (dead map[string]bool) {
+	maps.DeleteFunc(since, func(p netip.Prefix, _ time.Time) bool { return !slices.Contains(noCarrier, p) })
+	dead = map[string]bool{}
+	for _, p := range noCarrier {
+		if since[p].IsZero() {
+			since[p] = now
+		} else if now.Sub(since[p]) >= addressLingers {
+			dead[p.String()] = true
+		}
+	}
+	return dead
 }
 
 // noteLost brings lost up to date, and says whether an address lingers in it.

@@ -15,12 +15,18 @@ func TestRecordFollowsAddressesWithoutChurn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var has atomic.Pointer[string]
 		changed, reports := make(chan struct{}, 1), make(chan string, 10)
-		go followAddresses(t.Context(), changed, func() (all []netip.Prefix, _ error) {
+		go followAddresses(t.Context(), changed, func() (all, noCarrier []netip.Prefix, _ error) {
 			for text := range strings.FieldsSeq(*has.Load()) {
+				text, unplugged := strings.CutPrefix(text, "!")
 				all = append(all, netip.MustParsePrefix(text))
+				if unplugged {
+					noCarrier = append(noCarrier, netip.MustParsePrefix(text))
+				}
 			}
-			return all, nil
-		}, func(all []string) { reports <- strings.Join(all, " ") })
+			return all, noCarrier, nil
+		}, func(all, noCarrier []string) {
+			reports <- strings.Join(append([]string{strings.Join(all, " ")}, noCarrier...), " !")
+		})
 		for _, step := range []struct {
 			name, has string
 			lasts     time.Duration
@@ -31,6 +37,11 @@ func TestRecordFollowsAddressesWithoutChurn(t *testing.T) {
 			{"a short loss", "192.0.2.1/24", 5 * time.Second, ""},
 			{"its return", "2001:db8::1/64 192.0.2.1/24", time.Minute, ""},
 			{"a long loss", "192.0.2.1/24", 12 * time.Second, "192.0.2.1/24"},
+			{"a short loss of the carrier", "!192.0.2.1/24", 8 * time.Second, ""},
+			{"the carrier is back", "192.0.2.1/24", 2 * time.Second, ""},
+			{"a second loss counts anew", "!192.0.2.1/24", 8 * time.Second, ""},
+			{"it lasts", "!192.0.2.1/24", 4 * time.Second, "192.0.2.1/24 !192.0.2.1/24"},
+			{"a carrier counts at once", "192.0.2.1/24", time.Second, "192.0.2.1/24"},
 		} {
 			has.Store(&step.has)
 			changed <- struct{}{}

@@ -40,7 +40,7 @@ func floatingAddress(verb string, args []string, stderr io.Writer) error {
 		Ready: func() { _, _ = daemon.SdNotify(false, daemon.SdNotifyReady) }, // without it, systemd ends the start
 		Leaving: func(ctx context.Context) {
 			if err := shed.Await(ctx, address.Addr()); err != nil {
-				fmt.Fprintf(stderr, "<4>the ingress's connections to %s are cut: %v\n", address.Addr(), err)
+				fmt.Fprintf(stderr, "<4>connections to %s are cut: %v\n", address.Addr(), err)
 			}
 		},
 	})

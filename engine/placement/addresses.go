@@ -13,6 +13,8 @@ const (
 	RuleAddress     = "address"
 	RuleNoAddresses = "no-addresses"
 	RuleNoProxy     = "no-proxy"
+	// RuleUnreachable works like a drain: a unit leaves such a machine only if another takes it.
+	RuleUnreachable = "unreachable"
 )
 
 // againstIngress says why a machine can't have a unit that needs the ingress's software, and these
@@ -30,7 +32,40 @@ func (m *machine) againstIngress(needs, fronts bool, all []netip.Prefix) problem
 	if address, lacks := m.lacksNetwork(all); lacks {
 		return problem{RuleAddress, "is on no network that has " + address.Addr().String()}
 	}
+	if why := m.whyUnreachable(fronts, all); why != "" {
+		return problem{RuleUnreachable, why}
+	}
 	return problem{}
+}
+
+// whyUnreachable says why clients would get no answer at floating addresses on a machine that has
+// their networks; empty if they would.
+func (m *machine) whyUnreachable(fronts bool, all []netip.Prefix) string {
+	for _, address := range all {
+		fits := func(own netip.Prefix) bool { return floating.Fits(address, own) }
+		works := func(own netip.Prefix) bool { return fits(own) && !slices.Contains(m.NoCarrier, own) }
+		if slices.ContainsFunc(m.NoCarrier, fits) && !slices.ContainsFunc(m.Addresses, works) {
+			return "has no carrier on its link for " + address.Addr().String()
+		}
+	}
+	if fronts && m.ProxyDown {
+		return "has a proxy that does not answer"
+	}
+	return ""
+}
+
+// isReachable is the rule for a machine to go to.
+func (c *Cluster) isReachable(k *checks, u *member, m *machine) bool {
+	why := m.whyUnreachable(u.class.fronts, u.class.options.Addresses())
+	return why == "" || k.add(RuleUnreachable, why)
+}
+
+// whyShed says why a unit that fits a machine is to leave it if it can; empty if it isn't.
+func (m *machine) whyShed(u *member) string {
+	if m.Drained {
+		return "is being drained"
+	}
+	return m.whyUnreachable(u.class.fronts, u.class.options.Addresses())
 }
 
 // lacksNetwork returns the first floating address that is on none of a machine's networks.

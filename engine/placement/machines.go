@@ -36,7 +36,9 @@ type Machine struct {
 	Probes   bool         // its clusterd reports paths and devices
 	// Addresses are its own, each with the prefix length of its network.
 	Addresses []netip.Prefix
-	Ingress   bool // it is an ingress machine
+	NoCarrier []netip.Prefix // those of its Addresses whose links have no carrier
+	Ingress   bool           // it is an ingress machine
+	ProxyDown bool           // its proxy does not answer
 	// HidesVolumes says that its clusterd is too old to report volumes: it may have any.
 	HidesVolumes bool
 	Cordoned     bool   // takes no new units

@@ -210,7 +210,7 @@ func (p *planning) conclude(u *member, v verdict) {
 	if len(c.limits) > 0 && !kept && len(v.on) > 0 {
 		c.admit(u)
 	}
-	c.park(u, u.wanted && (len(v.on) == 0 || len(v.refusals) > 0 || v.on[0].Drained || // a unit adopted on a drained machine has to move
+	c.park(u, u.wanted && (len(v.on) == 0 || len(v.refusals) > 0 || v.on[0].whyShed(u) != "" || // a unit adopted on a drained machine has to move
 		u.class.options.Global && len(v.on) < c.registered.n))
 	p.decisions = append(p.decisions, Decision{
 		Unit: u.name, On: p.list(v.on), Off: p.list(v.off), Reason: v.reason, Refusals: v.refusals, Unplaceable: kept,
@@ -338,7 +338,7 @@ func (c *Cluster) decideUnrequested(u *member, placed []*machine) verdict {
 const (
 	stays   = iota
 	waits   // its machine is held
-	drains  // it fits, its machine is being drained
+	drains  // it fits, its machine is being drained or its address is unreachable there
 	strands // its machine is lost
 	misfits // a rule says no
 )
@@ -353,7 +353,7 @@ func (c *Cluster) hold(u *member, m *machine) int {
 		return strands
 	case len(c.expel(u, m)) > 0:
 		return misfits
-	case m.Drained:
+	case m.whyShed(u) != "":
 		return drains
 	}
 	return stays
@@ -370,7 +370,7 @@ func (c *Cluster) keepOrMove(u *member, here []*machine) verdict {
 	keeps := false
 	switch {
 	case hold == drains:
-		reason = c.name(m) + " is being drained"
+		reason = c.name(m) + " " + m.whyShed(u)
 	case hold == misfits && m.registered:
 		p := c.expel(u, m)[0]
 		reason, keeps = p.about(c.name(m)), KeepsOld(p.rule)

@@ -84,7 +84,7 @@ func (c *Cluster) refuseBy(k *checks, u *member, m *machine) []problem {
 	}
 	_ = c.machineID(k, u, m, false) && c.meets(k, u, m) && c.machineOf(k, u, m) &&
 		c.conflicting(k, u, m) &&
-		c.roomMade(k, u, m) && c.portsFree(k, u, m) && c.suffices(k, u, m) && c.nameTaken(k, u, m) && c.suits(k, u, m) && c.hasData(k, u, m) && c.hasRequired(k, u, m) &&
+		c.roomMade(k, u, m) && c.portsFree(k, u, m) && c.suffices(k, u, m) && c.nameTaken(k, u, m) && c.suits(k, u, m) && c.isReachable(k, u, m) && c.hasData(k, u, m) && c.hasRequired(k, u, m) &&
 		c.joinsNetworks(k, u, m) && c.hasSubjects(k, u, m)
 	return k.found
 }
@@ -380,7 +380,8 @@ func (c *Cluster) suits(k *checks, u *member, m *machine) bool {
 	if u.class.renamed && !m.SetNames && !k.add(RuleAppliedAs, lacksSetNames) {
 		return false
 	}
-	if p := m.againstIngress(u.class.options.NeedsIngress(), u.class.fronts, u.class.options.Addresses()); p.rule != "" && !k.add(p.rule, p.detail) {
+	p := m.againstIngress(u.class.options.NeedsIngress(), u.class.fronts, u.class.options.Addresses())
+	if misfits := p.rule != "" && p.rule != RuleUnreachable; misfits && !k.add(p.rule, p.detail) {
 		return false
 	}
 	if need := u.class.systemd; need > m.systemd && m.systemd > 0 &&

@@ -184,7 +184,7 @@ func (c *Cluster) firstAgainst(m *machine, over bool) (*member, *problem) {
 	for i, u := range c.group {
 		var found []problem
 		switch s := u.on(m); {
-		case s != nil && !s.leaving && m.State == Ready && m.registered && !m.Drained:
+		case s != nil && !s.leaving && m.State == Ready && m.registered && m.whyShed(u) == "":
 			found = c.expel(u, m)
 		case u.runsOn(m) && m.State == Ready && m.registered:
 			found = c.expel(u, m)
@@ -308,7 +308,7 @@ func (c *Cluster) leaves(u *member, m *machine) string {
 	case strands:
 		return c.name(m) + " " + m.Why
 	case drains:
-		return c.name(m) + " is being drained"
+		return c.name(m) + " " + m.whyShed(u)
 	case misfits:
 		if m.registered {
 			return c.name(m) + " " + c.expel(u, m)[0].detail

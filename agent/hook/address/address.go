@@ -59,6 +59,7 @@ type Hook struct {
 	file string // of the Template
 	text []byte
 	list func() (lasting, floats []own.Address, err error)
+	kill func(context.Context) error // ends all holders
 
 	mu    sync.Mutex
 	given map[unit.Name][]netip.Prefix // by the files on this machine
@@ -69,7 +70,7 @@ type Hook struct {
 func New(unitDir, nsrun, fenced string) *Hook {
 	program := filepath.Join(filepath.Dir(nsrun), "nsrun-network")
 	return &Hook{
-		file: filepath.Join(unitDir, string(Template)), list: own.List, given: map[unit.Name][]netip.Prefix{},
+		file: filepath.Join(unitDir, string(Template)), list: own.List, kill: killHolders, given: map[unit.Name][]netip.Prefix{},
 		text: fmt.Appendf(nil, templateText, program, sockets.ControlSocket, api.PathPrefix+ingress.ShedCall.At("").Path, fenced),
 	}
 }
@@ -126,7 +127,7 @@ func (h *Hook) Notify(ctx context.Context, e hook.Event, u hook.Unit) error {
 	if len(next) == 0 {
 		return nil
 	}
-	if has, _ := os.ReadFile(h.file); bytes.Equal(has, h.text) {
+	if has, _ := os.ReadFile(h.file); bytes.Equal(has, h.text) { // one that can't be read is written again
 		return nil
 	}
 	if err := atomicfile.WritePublic(h.file, h.text); err != nil {

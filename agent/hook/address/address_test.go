@@ -1,6 +1,8 @@
 package address
 
 import (
+	"context"
+	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
@@ -73,6 +75,35 @@ func TestAUnitWaitsForTheAddressThatItGivesUp(t *testing.T) {
 			defer time.AfterFunc(time.Second, func() { held.Store(false) }).Stop()
 			if err := h.Notify(t.Context(), c.event, unitWith(t, c.next)); err != nil || held.Load() == c.waits {
 				t.Errorf("%s: got %v, with the address there: %v", c.name, err, held.Load())
+			}
+		})
+	}
+}
+
+func TestAShutdownWaitsForTheAddresses(t *testing.T) {
+	for _, c := range []struct {
+		stopTakes time.Duration
+		killWorks bool
+		want      string
+	}{
+		{time.Second, true, "1s, 0 kills: <nil>"},
+		{time.Minute, true, "2s, 1 kills: <nil>"},
+		{time.Minute, false, "7s, 1 kills: give up 192.0.2.53: the machine still has it"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var held atomic.Bool
+			held.Store(true)
+			h, began, kills := onMachine(t, &held), time.Now(), 0
+			h.kill = func(context.Context) error {
+				kills++
+				held.Store(!c.killWorks)
+				return nil
+			}
+			h.Adopt(slices.Values([]hook.Unit{unitWith(t, "192.0.2.53/24")}))
+			defer time.AfterFunc(c.stopTakes, func() { held.Store(false) }).Stop()
+			err := h.Release(t.Context())
+			if got := fmt.Sprintf("%v, %d kills: %v", time.Since(began).Round(time.Second), kills, err); got != c.want {
+				t.Errorf("got %s, want %s", got, c.want)
 			}
 		})
 	}

@@ -2,6 +2,8 @@ package routed
 
 import (
 	"cmp"
+	"errors"
+	"log/slog"
 	"net/netip"
 	"sync"
 
@@ -13,8 +15,8 @@ import (
 )
 
 // OnThisMachine is the Config of a real machine, whose containers are in dir.
-func OnThisMachine(address netip.Addr, dir *store.Dir) Config {
-	c := &containers{dir: dir, ipv6: address.Is6()}
+func OnThisMachine(address netip.Addr, dir *store.Dir, log *slog.Logger) Config {
+	c := &containers{dir: dir, ipv6: address.Is6(), log: log}
 	return Config{Address: address, Container: c.of, Listeners: ingress.Listeners}
 }
 
@@ -22,10 +24,12 @@ func OnThisMachine(address netip.Addr, dir *store.Dir) Config {
 // clusterd reads all records once, and not once for each unit.
 type containers struct {
 	dir  *store.Dir
+	log  *slog.Logger
 	ipv6 bool // the machine's address is
 
-	mu    sync.Mutex
-	names map[unit.Name]string
+	mu      sync.Mutex
+	names   map[unit.Name]string
+	failing bool // the last look could not read all records
 }
 
 func (cs *containers) of(u unit.Name) (Container, bool) {
@@ -33,6 +37,7 @@ func (cs *containers) of(u unit.Name) (Container, bool) {
 	defer cs.mu.Unlock()
 	networks, err := network.Open(network.RunDir)
 	if err != nil {
+		cs.report(err)
 		return Container{}, false
 	}
 	if c, ok := cs.read(u, networks); ok {
@@ -40,19 +45,28 @@ func (cs *containers) of(u unit.Name) (Container, bool) {
 	}
 	// A record that can't be read now is missed until the next look.
 	cs.names = map[unit.Name]string{}
-	all, _ := cs.dir.List()
+	all, unlisted := cs.dir.List()
 	for _, c := range all { // the newest first
 		if c.Running() && cs.names[unit.Name(c.Unit)] == "" {
 			cs.names[unit.Name(c.Unit)] = c.Name
 		}
 	}
-	records, _ := networks.Records()
+	records, err := networks.Records()
+	cs.report(errors.Join(unlisted, err))
 	for _, r := range records { // only here does a holder name its service
 		if cs.names[unit.Name(r.Unit)] == "" && (&store.Live{PID: r.PID, Start: r.Start}).Alive() {
 			cs.names[unit.Name(r.Unit)] = r.Name
 		}
 	}
 	return cs.read(u, networks)
+}
+
+// report logs the first of a series of errors.
+func (cs *containers) report(err error) {
+	if err != nil && !cs.failing {
+		cs.log.Warn("containers not listed; their routes may get no requests", "error", err)
+	}
+	cs.failing = err != nil
 }
 
 func (cs *containers) read(u unit.Name, networks *network.Dir) (Container, bool) {

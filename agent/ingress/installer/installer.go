@@ -41,6 +41,7 @@ type Installer struct {
 	wake     chan struct{}
 	read     atomic.Bool // the copy that is followed was complete
 	disabled atomic.Bool
+	health   health
 
 	mu     sync.Mutex
 	wanted selection
@@ -55,7 +56,7 @@ type Installer struct {
 
 // New returns an Installer over what an earlier one left in File.
 func New(c Config) *Installer {
-	i := &Installer{Config: c, wake: make(chan struct{}, 1)}
+	i := &Installer{Config: c, wake: make(chan struct{}, 1), health: health{wake: make(chan struct{}, 1)}}
 	data, err := os.ReadFile(c.File)
 	i.present = !errors.Is(err, fs.ErrNotExist)
 	if i.present && json.Unmarshal(data, &i.saved) != nil {

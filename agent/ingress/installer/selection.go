@@ -109,6 +109,7 @@ func (i *Installer) look(cluster, own *registry.Copy) (needsOwn bool) {
 			return true
 		}
 	}
+	i.health.setNeeded(settings.Matches(i.Machine, metadata) && len(settings.GetAddresses()) > 0)
 	// This program has the ingress, whatever its machine's record says so far.
 	i.sight(sighting{selection{now.ID, now.Epoch, view.Revision()}, settings.Matches(i.Machine, metadata), record.Modified > id.Modified})
 	return needsOwn

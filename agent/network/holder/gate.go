@@ -54,7 +54,11 @@ func openGate(ip netip.Addr) error {
 	var c nftables.Conn
 	table := gate(ip)
 	if _, err := c.ListTableOfFamily(table.Name, table.Family); err != nil {
-		return nil
+		isAbsent := func(cause error) bool { return errors.Is(err, cause) }
+		if slices.ContainsFunc([]error{unix.ENOENT, unix.EPROTONOSUPPORT, unix.EOPNOTSUPP, unix.EINVAL}, isAbsent) {
+			return nil
+		}
+		return fmt.Errorf("look for nftables table %s: %w", table.Name, err)
 	}
 	c.DelTable(table)
 	if err := c.Flush(); err != nil {
@@ -63,26 +67,35 @@ func openGate(ip netip.Addr) error {
 	return nil
 }
 
-// hasConnections says whether a client of the ingress still needs an address. That is so beyond the
-// proxy's close, until the end of an answer has arrived.
-func hasConnections(ip netip.Addr, halfOpenToo bool) (bool, error) {
-	needs := func(s *netlink.Socket) bool {
-		local, _ := netip.AddrFromSlice(s.ID.Source)
-		if local.Unmap() != ip || !slices.Contains(proxyPorts, s.ID.SourcePort) {
-			return false
+// isFlushing says whether a socket is closed, and still has data to deliver.
+func isFlushing(s *netlink.Socket) bool {
+	const fin = 1 // it counts as a byte that is to be sent
+	isClosed := s.State == netlink.TCP_FIN_WAIT1 || s.State == netlink.TCP_LAST_ACK || s.State == netlink.TCP_CLOSING
+	return isClosed && s.WQueue > fin
+}
+
+// isOfClient says whether a socket is an open connection of the proxy.
+func isOfClient(s *netlink.Socket, halfOpenToo bool) bool {
+	isOpen := s.State == netlink.TCP_ESTABLISHED || s.State == netlink.TCP_CLOSE_WAIT
+	isHalfOpen := s.State == netlink.TCP_SYN_RECV
+	return slices.Contains(proxyPorts, s.ID.SourcePort) && (isOpen || isHalfOpen && halfOpenToo)
+}
+
+// hasSocket says whether a TCP socket at an address matches.
+func hasSocket(ip netip.Addr, matches func(*netlink.Socket) bool) (bool, error) {
+	for _, family := range []uint8{unix.AF_INET6, unix.AF_INET} { // a socket for both is of the first
+		sockets, err := netlink.SocketDiagTCP(family)
+		if errors.Is(err, netlink.ErrDumpInterrupted) {
+			return true, nil
 		}
-		const fin = 1 // it counts as a byte that is to be sent
-		return s.State == netlink.TCP_ESTABLISHED || s.State == netlink.TCP_CLOSE_WAIT || s.State == netlink.TCP_SYN_RECV && halfOpenToo || s.WQueue > fin
+		if mayLackIPv6 := family == unix.AF_INET6 && ip.Is4(); err != nil && !mayLackIPv6 {
+			return false, fmt.Errorf("list the connections to %s: %w", ip, err)
+		}
+		for _, s := range sockets {
+			if local, ok := netip.AddrFromSlice(s.ID.Source); ok && local.Unmap() == ip && matches(s) {
+				return true, nil
+			}
+		}
 	}
-	// The proxy's sockets take both families, where the kernel has IPv6.
-	sockets, err := netlink.SocketDiagTCP(unix.AF_INET6)
-	if len(sockets) == 0 {
-		sockets, err = netlink.SocketDiagTCP(unix.AF_INET)
-	}
-	if errors.Is(err, netlink.ErrDumpInterrupted) {
-		return true, nil
-	} else if err != nil {
-		return false, fmt.Errorf("list the connections to %s: %w", ip, err)
-	}
-	return slices.ContainsFunc(sockets, needs), nil
+	return false, nil
 }

@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/vishvananda/netlink"
@@ -42,7 +43,7 @@ type holder struct {
 	Config
 	wire    *wire
 	link    netlink.Link // that has the address, or had it last
-	running bool         // the link has a carrier
+	running atomic.Bool  // the link has a carrier
 	logged  string
 }
 
@@ -64,7 +65,12 @@ func Hold(ctx context.Context, c Config) (err error) {
 	all.Go(func() error { return own.Watch(watching, changed) })
 	all.Go(func() error { return h.wire.listen(watching, claims) })
 	unclaimed, giveWay := context.WithCancelCause(watching)
-	context.AfterFunc(ctx, func() { c.Leaving(unclaimed); end() })
+	context.AfterFunc(ctx, func() {
+		if h.running.Load() { // without a carrier no request can finish
+			c.Leaving(unclaimed)
+		}
+		end()
+	})
 	h.keep(watching, changed, claims, func() {
 		if ctx.Err() != nil {
 			giveWay(errClaimed)
@@ -133,9 +139,13 @@ func (h *holder) ensure() (anew bool, err error) {
 		fmt.Fprintf(h.Log, "%s is on %s\n", ip, link.Attrs().Name)
 		anew, h.logged = true, ""
 	}
-	running := link.Attrs().RawFlags&unix.IFF_RUNNING != 0
-	anew = anew || running && !h.running || h.link == nil || !slices.Equal(link.Attrs().HardwareAddr, h.link.Attrs().HardwareAddr)
-	h.link, h.running = link, running
+	running := own.HasCarrier(link)
+	if !running && (h.running.Load() || h.link == nil) {
+		fmt.Fprintf(h.Log, "<4>%s has no carrier, so nobody reaches %s; check its cable and switch port\n", link.Attrs().Name, ip)
+	}
+	anew = anew || running && !h.running.Load() || h.link == nil || !slices.Equal(link.Attrs().HardwareAddr, h.link.Attrs().HardwareAddr)
+	h.link = link
+	h.running.Store(running)
 	return anew, nil
 }
 

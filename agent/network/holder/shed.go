@@ -12,11 +12,15 @@ import (
 	"os"
 	"syscall"
 	"time"
+
+	"github.com/vishvananda/netlink"
 )
 
 const (
 	// ShedMax bounds the wait for a proxy that hangs. One that works answers sooner.
 	ShedMax = 31 * time.Second
+	// greetMax is how long a proxy has to show that it works at all. An address must leave a dead one quickly.
+	greetMax = 5 * time.Second
 	// ClosedMax is how long new connections are kept out for the sake of the last requests.
 	ClosedMax = 5 * time.Second
 	// handshakeMax is how much of that is spent on connections that are half open. Scanners leave some.
@@ -37,8 +41,8 @@ var (
 	errSlow   = errors.New("they did not end in time")
 )
 
-// Await returns when the connections have ended, or there is no proxy. Its error says why some may
-// be left.
+// Await returns when the proxy's connections have ended, and what any program has written to a
+// closed connection has arrived. Its error says why some may be left.
 //
 // At first the address still takes connections, for one answer each, while those that were open
 // finish. Then it ignores new ones, which clients try again on the next machine, until the last has
@@ -47,10 +51,13 @@ func (s Shed) Await(ctx context.Context, ip netip.Addr) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	go func() { cancel(poll(ctx, s.checkFence)) }()
-	switch err := s.ask(ctx, ip); {
-	case s.Socket == "", errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ECONNREFUSED):
-		return nil
-	case err != nil:
+	err := s.ask(ctx, ip)
+	noProxy := s.Socket == "" || errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ECONNREFUSED)
+	if noProxy {
+		if busy, err := hasSocket(ip, isFlushing); !busy {
+			return err
+		}
+	} else if err != nil {
 		return err
 	}
 	if err := closeGate(ip); err != nil {
@@ -61,7 +68,9 @@ func (s Shed) Await(ctx context.Context, ip netip.Addr) error {
 	go s.ask(ctx, ip) // for idle connections and streams; the kernel knows better when all is over
 	closed := time.Now()
 	return poll(ctx, func() (bool, error) {
-		busy, err := hasConnections(ip, time.Since(closed) < handshakeMax)
+		busy, err := hasSocket(ip, func(socket *netlink.Socket) bool {
+			return isFlushing(socket) || !noProxy && isOfClient(socket, time.Since(closed) < handshakeMax)
+		})
 		return !busy, err
 	})
 }
@@ -89,7 +98,15 @@ func poll(ctx context.Context, look func() (done bool, err error)) error {
 
 // ask returns when the proxy has ended the connections that are open now.
 func (s Shed) ask(ctx context.Context, ip netip.Addr) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, ShedMax, fmt.Errorf("the proxy did not answer in %v", ShedMax))
+	began := time.Now()
+	if err := s.request(ctx, "OPTIONS *", greetMax); err != nil { // net/http answers that itself
+		return err
+	}
+	return s.request(ctx, "POST "+s.Path+ip.String(), ShedMax-time.Since(began).Truncate(time.Second))
+}
+
+func (s Shed) request(ctx context.Context, methodAndPath string, within time.Duration) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, within, fmt.Errorf("the proxy did not answer in %v", within))
 	defer cancel()
 	conn, err := net.Dial("unix", s.Socket)
 	if err != nil {
@@ -98,7 +115,7 @@ func (s Shed) ask(ctx context.Context, ip netip.Addr) error {
 	context.AfterFunc(ctx, func() { conn.Close() })
 	status := make([]byte, len("HTTP/1.1 200"))
 	// net/http would double the size of the program.
-	if _, err = fmt.Fprintf(conn, "POST %s%s HTTP/1.1\r\nHost: proxy\r\nContent-Length: 0\r\n\r\n", s.Path, ip); err == nil {
+	if _, err = fmt.Fprintf(conn, "%s HTTP/1.1\r\nHost: proxy\r\nContent-Length: 0\r\n\r\n", methodAndPath); err == nil {
 		_, err = io.ReadFull(conn, status)
 	}
 	switch {

@@ -73,6 +73,17 @@ type Address struct {
 	Link   netlink.Link
 }
 
+// HasCarrier says whether a link can carry packets. One whose driver doesn't tell counts as able.
+func HasCarrier(link netlink.Link) bool { return link.Attrs().RawFlags&unix.IFF_RUNNING != 0 }
+
+// isBetterThan prefers a link with a carrier, and then the narrower network.
+func (a Address) isBetterThan(other Address) bool {
+	if other.Link != nil && HasCarrier(a.Link) != HasCarrier(other.Link) {
+		return HasCarrier(a.Link)
+	}
+	return a.Prefix.Bits() > other.Prefix.Bits()
+}
+
 // List returns the machine's own lasting addresses on links that are up and have neighbours, and
 // the floating addresses that it has on any link.
 func List() (own, floats []Address, err error) {
@@ -103,14 +114,15 @@ func List() (own, floats []Address, err error) {
 	return own, floats, nil
 }
 
-// LinkFor returns the link for a floating address: the one with the narrowest network that fits.
+// LinkFor returns the link for a floating address: the one with the narrowest network that fits,
+// among those with a carrier if there are any.
 func LinkFor(address netip.Prefix, own []Address) (netlink.Link, error) {
 	var best Address
 	for _, a := range own {
 		if a.Prefix.Addr() == address.Addr() {
 			return nil, fmt.Errorf("add %s: it is this machine's own address on %s; choose a free one for Address=", address, a.Link.Attrs().Name)
 		}
-		if floating.Fits(address, a.Prefix) && a.Prefix.Bits() > best.Prefix.Bits() {
+		if floating.Fits(address, a.Prefix) && a.isBetterThan(best) {
 			best = a
 		}
 	}

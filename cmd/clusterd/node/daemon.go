@@ -82,6 +82,7 @@ type daemon struct {
 	addresses    atomic.Pointer[[]string]      // the machine's own, as last seen
 	monitor      atomic.Pointer[reach.Monitor]
 	pathFaults   atomic.Pointer[[]*registry.PathFault]
+	noCarrier    atomic.Pointer[[]string] // those of them whose links are dead
 }
 
 // leaveMax is the longest time that a stopping machine spends getting into the
@@ -143,6 +144,7 @@ func serveAt(ctx context.Context, c config.Config, id *identity.Identity, log *s
 			{"gossip", loop(d.gossip.Run)},
 			{"ingress", loop(d.proxy.Run)},
 			{"network paths", loop(d.watchPaths)},
+			{"health of the proxy", loop(d.watchProxy)},
 			{"own address", loop(func(context.Context) { d.publishAddress(ctx) })},
 			{"certificates", loop(func(ctx context.Context) { d.certificates.Run(ctx, func() { stop(nil) }) })},
 		})
@@ -311,7 +313,7 @@ func (d *daemon) newAgent(store *etcd.Store, control bool) (*agent.Agent, error)
 	}
 	a, err := agent.New(agent.Config{
 		Store: store, Manager: d.driver, ID: d.id.Machine, Machine: record,
-		Incarnation: d.bootID, ClusterID: d.id.Cluster, RunDir: d.RunDir,
+		Incarnation: d.bootID, ClusterID: d.id.Cluster, RunDir: d.RunDir, Faults: d.faults,
 		IsNsrun: agent.ResolveNsrun(d.NsrunPath), Stopping: d.driver.Stopping, Version: d.driver.Version, Reboot: d.driver.Reboot,
 		Checks: d.watchHealth, CheckOf: d.healthOf, Hooks: d.hooks, Fence: fenced, End: fence.KillNow,
 		LeaseTTL: d.MachineLease, LeaseLeft: store.LeaseLeft, KeepAlive: keepAliveOf(d.MachineLease), Log: d.log,

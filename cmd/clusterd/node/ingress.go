@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/agent/hook/routed"
@@ -15,6 +16,7 @@ import (
 	"github.com/clusterd/clusterd/agent/ingress/installer"
 	"github.com/clusterd/clusterd/agent/ingress/relay"
 	"github.com/clusterd/clusterd/agent/service"
+	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	calls "github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/pki"
@@ -31,6 +33,32 @@ func (d *daemon) newInstaller() *installer.Installer {
 			return r.Serve(ctx, filepath.Join(ingress.RelayDir, ingress.RelaySocket))
 		},
 	})
+}
+
+func (d *daemon) watchProxy(ctx context.Context) {
+	proxy := ingress.Local().Proxy
+	defer proxy.Close()
+	d.proxy.WatchProxy(ctx, func(ctx context.Context) error {
+		_, err := calls.StatusCall.Do(ctx, proxy, api.None{})
+		return err
+	}, func() {
+		if a := d.agent.Load(); a != nil {
+			a.ReportFaults()
+		}
+	})
+}
+
+// faults are the facts that keep floating addresses off this machine. They are no fields of its
+// record, because an older clusterd would keep those after a downgrade.
+func (d *daemon) faults() map[string]string {
+	facts := map[string]string{}
+	if dead := d.noCarrier.Load(); dead != nil && len(*dead) > 0 {
+		facts[registry.FactNoCarrier] = strings.Join(*dead, " ")
+	}
+	if d.proxy.ProxyDown() {
+		facts[registry.FactProxyDown] = "yes"
+	}
+	return facts
 }
 
 func installProxy() error {
@@ -60,7 +88,7 @@ func (d *daemon) controlEndpoints() (endpoints []string) {
 
 func (d *daemon) routedHook(env hook.Env) *routed.Hook {
 	address, _ := netip.ParseAddr(d.id.Address) // with a host name, only ports on all addresses count
-	return routed.New(env, routed.OnThisMachine(address, d.containers), routed.Controls{
+	return routed.New(env, routed.OnThisMachine(address, d.containers, d.log), routed.Controls{
 		Endpoints: func() []string {
 			if d.proxy.Disabled() {
 				return nil

@@ -107,7 +107,8 @@ func (d *daemon) watchAddress(ctx context.Context, stop context.CancelCauseFunc)
 
 // watchOwnAddresses gives the machine's own addresses to its agent, and keeps them for the next one.
 func (d *daemon) watchOwnAddresses(ctx context.Context) {
-	err := machine.WatchAddresses(ctx, func(addresses []string) {
+	err := machine.WatchAddresses(ctx, func(addresses, noCarrier []string) {
+		d.noCarrier.Store(&noCarrier)
 		d.addresses.Store(&addresses)
 		if a := d.agent.Load(); a != nil {
 			a.SetAddresses(addresses)
