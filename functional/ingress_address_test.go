@@ -86,7 +86,13 @@ func (c *cluster) giveIPv6(machines ...string) {
 	for _, m := range machines {
 		c.must(m, "ip", "address", "replace", "fd77::1"+m[1:]+"/64", "dev", "eth0", "nodad")
 	}
-	probe := c.file("probe.service", sleeper("[X-Cluster]\nAddress=fd77::999/64\n"))
+	c.awaitNetworkOf("fd77::999/64")
+}
+
+// awaitNetworkOf waits until all machines can have a floating address.
+func (c *cluster) awaitNetworkOf(address string) {
+	c.Helper()
+	probe := c.file("probe.service", sleeper("[X-Cluster]\nAddress="+address+"\n"))
 	c.eventually("the machines report their new network", soon, func() (string, bool) {
 		r := c.try("explain", "--all", probe)
 		return r.String(), r.code == 0 && !strings.Contains(r.stdout, "is on no network")

@@ -4,6 +4,8 @@
 //	caller tcp HOST        makes one call and prints the answer; udp does the same by UDP
 //	caller brief tcp HOST  the same, but it waits only two seconds, and prints "failed:" before an error
 //	caller hold HOST       makes a call, keeps the connection, and prints how it ends
+//	caller give KIB        writes so many KiB to each connection, closes it, and prints "given"
+//	caller take HOST FILE  connects, reads slowly and once FILE exists quickly, and prints the bytes and the error
 //	caller flow HOST       sends on one UDP socket, and prints who answers whenever that changes
 //	caller load HOST       resolves HOST once, calls it 50 times a second, and prints each failure
 //	caller bulk HOST MIB   sends so many MiB and prints the bytes per second
@@ -22,6 +24,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 )
 
@@ -52,6 +55,10 @@ func main() {
 		c.(*net.TCPConn).SetKeepAlive(false) // its probes would find the loss by themselves
 		_, err := c.Read(make([]byte, 1))
 		fmt.Println("ended:", err)
+	case "give":
+		give(must(strconv.Atoi(os.Args[2])))
+	case "take":
+		take(must(smallWindow.Dial("tcp", address)), os.Args[3])
 	case "flow":
 		flow(must(net.Dial("udp", address)))
 	case "load":
@@ -104,6 +111,36 @@ func serve(name string) {
 		}()
 	}
 }
+
+// give returns from each write at once if the data fits into the socket's buffer, which it enlarges.
+func give(kib int) {
+	for streams := must(net.Listen("tcp", ":"+port)); ; {
+		c := must(streams.Accept())
+		c.(*net.TCPConn).SetWriteBuffer(kib << 10)
+		c.Write(make([]byte, kib<<10))
+		c.Close()
+		fmt.Println("given")
+	}
+}
+
+func take(c net.Conn, hurry string) {
+	c.SetDeadline(time.Now().Add(longest))
+	for total, buffer := 0, make([]byte, 1<<10); ; {
+		n, err := c.Read(buffer)
+		if total += n; err != nil {
+			fmt.Println("taken:", total, err)
+			return
+		}
+		if _, err := os.Stat(hurry); err != nil {
+			time.Sleep(200 * time.Millisecond)
+		}
+	}
+}
+
+// smallWindow makes a slow reader take data in small steps, and leaves the rest with the sender.
+var smallWindow = net.Dialer{Timeout: patience, KeepAlive: -1, Control: func(_, _ string, c syscall.RawConn) error {
+	return c.Control(func(fd uintptr) { syscall.SetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_RCVBUF, 4<<10) })
+}}
 
 func call(network, address string, within time.Duration) (string, error) {
 	c, err := net.DialTimeout(network, address, within)
