@@ -4,10 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net"
 	"net/netip"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -31,23 +29,20 @@ var (
 )
 
 // Prepare gives the machine the address Far, and writes a file for containers in the form
-// of resolv.conf, which package agent/runtime gives them. Where systemd-resolved answers
-// programs, it learns which server to ask for names of the cluster.
+// of resolv.conf, which package agent/runtime gives them.
 func (z Zone) Prepare(file string) error {
 	if err := endRedirect(); err != nil {
 		return err
 	}
-	link, err := homeLink()
+	link, err := netlink.LinkByName(network.ResolvedLink)
+	if errors.As(err, new(netlink.LinkNotFoundError)) {
+		link, err = netlink.LinkByName("lo")
+	}
 	if err == nil {
-		err = netlink.AddrReplace(link, &netlink.Addr{IPNet: &net.IPNet{IP: Far.AsSlice(), Mask: net.CIDRMask(32, 32)}})
+		err = netlink.AddrReplace(link, farAddress())
 	}
 	if err != nil {
 		return fmt.Errorf("give this machine the address %s: %w", Far, err)
-	}
-	if link.Attrs().Name == resolvedLink {
-		if err := z.configureResolved(); err != nil {
-			return err
-		}
 	}
 	domain := strings.TrimSuffix(string(z), ".")
 	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
@@ -56,56 +51,7 @@ func (z Zone) Prepare(file string) error {
 	return atomicfile.Write(file, fmt.Appendf(nil, "nameserver %s\nsearch %s\n", Far, domain), 0o644)
 }
 
-// resolvedLink is a link that leads nowhere: systemd-resolved chooses a domain's server
-// by link, and doesn't accept the loopback for that.
-const resolvedLink = network.ResolvedLink
-
-// homeLink is the link that has the address Far.
-func homeLink() (netlink.Link, error) {
-	if _, err := os.Stat(network.ResolvedFile); err != nil {
-		return netlink.LinkByName("lo")
-	}
-	_, err := netlink.LinkByName(resolvedLink)
-	if errors.As(err, new(netlink.LinkNotFoundError)) {
-		end := netlink.NewLinkAttrs()
-		end.Name = resolvedLink
-		err = netlink.LinkAdd(&netlink.Veth{LinkAttrs: end, PeerName: resolvedLink + "-end"})
-	}
-	for _, name := range []string{resolvedLink + "-end", resolvedLink} {
-		var link netlink.Link
-		if err == nil {
-			link, err = netlink.LinkByName(name)
-		}
-		if err == nil {
-			err = netlink.LinkSetUp(link)
-		}
-		if err != nil || name == resolvedLink {
-			return link, err
-		}
-	}
-	return nil, err
-}
-
-// configureResolved makes systemd-resolved ask us for the cluster's names, and for nothing else.
-func (z Zone) configureResolved() error {
-	domains := []string{"domain", resolvedLink, "~" + string(z)}
-	for _, search := range (&upstreams{file: "/etc/resolv.conf"}).searchList() {
-		if appended, ok := z.appended(search); ok {
-			domains = append(domains, "~"+appended)
-		}
-	}
-	for _, args := range [][]string{
-		// A link takes these from resolved.conf unless it has its own, and our server has neither.
-		{"dnsovertls", resolvedLink, "no"}, {"dnssec", resolvedLink, "no"},
-		{"llmnr", resolvedLink, "no"}, {"mdns", resolvedLink, "no"},
-		{"dns", resolvedLink, Far.String()}, domains, {"default-route", resolvedLink, "no"},
-	} {
-		if out, err := exec.Command("resolvectl", args...).CombinedOutput(); err != nil {
-			return fmt.Errorf("tell systemd-resolved of the domain %s: resolvectl %s: %w: %s", z, args[0], err, strings.TrimSpace(string(out)))
-		}
-	}
-	return nil
-}
+func farAddress() *netlink.Addr { return &netlink.Addr{IPNet: netlink.NewIPNet(Far.AsSlice())} }
 
 // Withdraw makes containers use the machine's own servers: those that start from now on know
 // no other, and what the others ask at the address Far is passed on.

@@ -8,10 +8,12 @@ import (
 	"github.com/google/nftables/expr"
 	"github.com/miekg/dns"
 	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/agent/network"
 )
 
 // away is the table that is there while the server is stopped.
-const away = "clusterd-names"
+const away = network.NamesTable
 
 // redirectQueries makes one of the machine's own name servers answer containers that ask us. They
 // can't have a second server for that: some programs ask all they have at once and take

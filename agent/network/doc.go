@@ -83,8 +83,8 @@
 // A packet that one firewall drops is lost, whatever the others say. Docker and
 // ufw drop what they don't know in the chain FORWARD of iptables: the bridge's
 // packets are accepted there, after all other rules except one that rejects the
-// rest. Firewalld must be told of the bridge, as must a table of your own whose
-// policy is to drop; and firewalld and ufw of ports that IPv6 callers are to
+// rest. So they are in other forward chains that deny by default. Firewalld knows the
+// bridges by a zone. It and ufw must be told of ports that IPv6 callers are to
 // reach. A start warns, and names the command. With iptables-legacy, write
 //
 //	iptables -I FORWARD -i nsrun0 -j ACCEPT

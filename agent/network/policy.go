@@ -80,6 +80,7 @@ func (r Ruleset) marking() []Chain {
 	}
 	// The machine's own packet for 127.0.0.1:PORT is routed again when it is translated, at -100.
 	return append(markForwarded(rules),
+		Chain{"marking-forwarded", "filter", "forward", routerGuardPriority - 1, []Rule{rule(SetMark, Unmarked)}},
 		Chain{"marking-loopback", "filter", "output", -101, []Rule{rule(SetMark, Unmarked, FromLoopback)}},
 		Chain{"unmarking-loopback", "filter", "output", -99, []Rule{rule(ClearMark, Marked)}},
 	)
@@ -93,4 +94,22 @@ func markForwarded(rules []Rule) []Chain {
 		{"unmarking", "filter", "forward", UnmarkingPriority, []Rule{rule(ClearMark, Marked)}},
 		{"unmarking-input", "filter", "input", UnmarkingPriority, []Rule{rule(ClearMark, Marked)}},
 	}
+}
+
+const routerGuardPriority = UnmarkingPriority - 1
+
+// RouterGuard returns the chain that drops other hosts' packets while the table is missing, where
+// links forward only because of us. The table marks each packet just before it.
+func (r Ruleset) RouterGuard() []Chain {
+	if r.Others == LeaveOthers {
+		return nil
+	}
+	rules := []Rule{rule(Accept, Marked)}
+	for _, n := range r.Bridges() { // with br_netfilter, these pass here, too
+		rules = append(rules, rule(Accept, From(n.Link), To(n.Link)))
+	}
+	for _, link := range r.Routers {
+		rules = append(rules, rule(Accept, From(link)))
+	}
+	return []Chain{{"forward", "filter", "forward", routerGuardPriority, append(rules, rule(Drop, Unmarked))}}
 }

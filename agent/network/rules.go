@@ -11,6 +11,9 @@ import (
 const (
 	Bridge = "nsrun0"
 	Table  = "nsrun"
+	// OverlayTable has the service addresses. NamesTable is there while the name server is stopped.
+	OverlayTable = "clusterd-overlay"
+	NamesTable   = "clusterd-names"
 	// Two ends of a cable; what is sent by the first comes in by the second.
 	Ask  = "nsrun-ask"
 	Told = "nsrun-told"
@@ -18,6 +21,10 @@ const (
 
 // Asker is where the probe packets of Ask come from, an address that nobody has.
 const Asker = Address(169<<24 | 254<<16 | 86<<8 | 2)
+
+// Asked is their next hop, whose route leads into Ask. A rule that named the link itself
+// would keep a saved ruleset from loading at boot, when there is no such link.
+const Asked = Asker + 1
 
 // Where the cluster's name server answers, whatever port 53 is published for: programs of
 // the machine ask NamesNear, and containers NamesFar. For NamesOfSets, see ResolvOfSet.
@@ -138,6 +145,7 @@ const (
 	ToNamesNear   Match = "ip daddr 127.0.86.53"
 	ToNamesOfSets Match = "ip daddr 127.0.86.54"
 	ToNamesFar    Match = "ip daddr 169.254.86.53"
+	FromAsker     Match = "ip saddr 169.254.86.2"
 	Established   Match = "ct state established,related"
 	Published     Match = "ct status dnat"
 	IsRouter      Match = "meta protocol @router"
@@ -151,8 +159,8 @@ const (
 	Masquerade Verdict = "masquerade"
 	ToTarget   Verdict = "dnat ip to meta l4proto . th dport map @ports"
 	ToTargetAt Verdict = "dnat ip to ip daddr . meta l4proto . th dport map @addresses"
-	AskByCopy  Verdict = `dup to ip daddr device "` + Ask + `" drop`
-	FromAsker  Verdict = "ip saddr set 169.254.86.2"
+	// The kernel checks whether the sender is where the copy comes from.
+	AskByCopy  Verdict = "ip saddr set 169.254.86.2 dup to 169.254.86.3"
 	NoteRouter Verdict = "update @router { meta protocol } drop"
 	SetMark    Verdict = "meta mark set 0x56000000"
 	ClearMark  Verdict = "meta mark set 0"
@@ -245,10 +253,10 @@ func (r Ruleset) Chains() []Chain {
 	var asking []Chain
 	switch r.Others {
 	case AskForOthers:
-		forward = append(forward, rule(Accept, IsRouter), rule(AskByCopy))
+		forward = append(forward, rule(Accept, IsRouter), rule(AskByCopy), rule(Drop))
 		asking = []Chain{
-			// The kernel checks whether the sender is where the packet comes from.
-			{"asking", "filter", "postrouting", 0, []Rule{rule(FromAsker, To(Ask))}},
+			// Without its route a copy would take the default route.
+			{"asking", "filter", "postrouting", 0, []Rule{rule(Drop, FromAsker, NotTo(Ask))}},
 			// Before any other firewall's rules.
 			{"told", "filter", "forward", -400, []Rule{rule(NoteRouter, From(Told))}},
 		}

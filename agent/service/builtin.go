@@ -6,7 +6,7 @@ import "github.com/clusterd/clusterd/agent/output"
 // in which an upgrade restarts them. They are declared here, not beside their code, so that
 // reading the list links none of it.
 func Builtin() []Service {
-	return []Service{Output(), Health(), Proxy(), Names(), Ingress(), Daemon(), Firewall()}
+	return []Service{Output(), Health(), Proxy(), Names(), Resolved(), Ingress(), Daemon(), Firewall()}
 }
 
 // Daemon is clusterd itself. Its unit is in cmd/clusterd.
@@ -14,6 +14,31 @@ func Daemon() Service { return Service{Name: "clusterd"} }
 
 // Names is the name server. Its units are in cmd/clusterd.
 func Names() Service { return Service{Name: "clusterd-names", Trigger: Socket} }
+
+// Resolved registers the cluster's domain with systemd-resolved, after each start of either. The
+// name server's socket can't: it needs D-Bus, which at a boot waits for all sockets.
+func Resolved() Service {
+	const head = "[Unit]\nDescription=The cluster's domain in systemd-resolved\nStartLimitIntervalSec=0\n"
+	return Service{Name: "clusterd-resolved", Trigger: Path, TriggerUnit: head + `DefaultDependencies=no
+IgnoreOnIsolate=yes
+
+[Path]
+PathChanged=/run/systemd/resolve/io.systemd.Resolve
+`, Unit: head + `After=systemd-resolved.service clusterd-names.socket dbus.service
+Before=clusterd.service
+
+[Service]
+Type=oneshot
+# A call by D-Bus would start it.
+ExecCondition=systemctl --quiet is-active systemd-resolved.service
+ExecStart=@PROGRAM@ names --resolved
+# After a downgrade, the flag is unknown.
+SuccessExitStatus=2
+TimeoutStartSec=15
+Restart=on-failure
+RestartSec=5
+`}
+}
 
 // Output reads what containers print. The socket holds what one reader leaves to the next,
 // so it refuses to stop. The service stops after all others, as journald does.

@@ -118,6 +118,7 @@ func TestListedServices(t *testing.T) {
 nsrun-health.service nsrun-health.service keep
 nsrun-proxy.service nsrun-proxy.path keep
 clusterd-names.service clusterd-names.socket disable
+clusterd-resolved.service clusterd-resolved.path delete
 clusterd-ingress.service clusterd-ingress.socket delete reload
 clusterd.service clusterd.service disable
 nsrun-firewall.service nsrun-firewall.path delete nsrun-network setup --run /run/nsrun

@@ -17,6 +17,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/names"
 	"github.com/clusterd/clusterd/agent/network"
+	"github.com/clusterd/clusterd/agent/network/unmanaged"
 	"github.com/clusterd/clusterd/agent/overlay"
 	"github.com/clusterd/clusterd/cmd/clusterd/config"
 	"github.com/clusterd/clusterd/cmd/clusterd/node"
@@ -25,7 +26,7 @@ import (
 
 // namesCommand serves names. What needs root is done before, for the socket.
 func namesCommand(o *options, stderr io.Writer) *cobra.Command {
-	var prepare, withdraw bool
+	var prepare, withdraw, resolved bool
 	cmd := &cobra.Command{
 		Use:   "names",
 		Short: "serve the addresses of units to this machine by DNS",
@@ -46,14 +47,40 @@ container, at %s.`, names.Near, names.Far),
 			case prepare && err != nil:
 				return usageError{err}
 			case prepare:
-				return names.Zone(dns.Fqdn(c.Domain)).Prepare(file)
+				return prepareNames(names.Zone(dns.Fqdn(c.Domain)), file, node.NewLog(stderr, slog.LevelInfo))
+			case resolved:
+				return tellResolved(file, node.NewLog(stderr, slog.LevelInfo))
 			}
 			return serveNames(cmd.Context(), file, node.NewLog(stderr, slog.LevelInfo))
 		},
 	}
 	cmd.Flags().BoolVar(&prepare, "prepare", false, "add the DNS address for containers to this machine, and make them use it")
 	cmd.Flags().BoolVar(&withdraw, "withdraw", false, "make new containers use the machine's own name servers")
+	cmd.Flags().BoolVar(&resolved, "resolved", false, "register the cluster's domain with systemd-resolved")
 	return cmd
+}
+
+func prepareNames(zone names.Zone, file string, log *slog.Logger) error {
+	if err := zone.Prepare(file); err != nil {
+		return err
+	}
+	if err := names.FollowResolved(); err != nil { // containers get their names without it
+		log.Warn("systemd-resolved doesn't know the cluster's domain", "error", err)
+	}
+	return nil
+}
+
+func tellResolved(file string, log *slog.Logger) error {
+	zone, err := names.Prepared(file)
+	if errors.Is(err, os.ErrNotExist) {
+		return nil // the socket is stopped, and its start brings us here again
+	} else if err != nil {
+		return err
+	}
+	if err := unmanaged.Mark(); err != nil {
+		log.Warn("a network manager may take over our links", "error", err)
+	}
+	return zone.TellResolved()
 }
 
 func serveNames(ctx context.Context, file string, log *slog.Logger) error {

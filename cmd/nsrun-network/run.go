@@ -17,6 +17,7 @@ import (
 	"github.com/clusterd/clusterd/agent/network/bridge"
 	"github.com/clusterd/clusterd/agent/network/proxy"
 	"github.com/clusterd/clusterd/agent/network/purge"
+	"github.com/clusterd/clusterd/agent/network/unmanaged"
 	"github.com/clusterd/clusterd/agent/runtime"
 	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/agent/service"
@@ -55,7 +56,8 @@ const help = `nsrun-network connects containers to a bridge of this machine. nsr
           repair after each change to the firewall, until the bridge is gone;
           systemd runs it, as nsrun-firewall.service
   nsrun-network setup --run DIR
-          start that service again after an upgrade, if there is a bridge
+          after a boot or an upgrade: mark our links as unmanaged, remove saved copies
+          of our rules, and start that service again if it is needed
   nsrun-network verify --run DIR
           print what is missing of the rules in the kernel, if anything
   nsrun-network routes --run DIR
@@ -262,7 +264,7 @@ func (o *options) do(verb string, stdout, stderr io.Writer) error {
 	case "watch":
 		return bridge.Watch(d, runtime.Alive, stderr)
 	case "setup":
-		return service.Firewall().Renew(service.Options{RunDir: o.run, File: d.StateFile()})
+		return o.setup(d)
 	case "verify":
 		problem, err := bridge.Verify(d, runtime.Alive)
 		if problem != "" {
@@ -271,6 +273,21 @@ func (o *options) do(verb string, stdout, stderr io.Writer) error {
 		return err
 	}
 	return fmt.Errorf("no such verb; %w", errUsage)
+}
+
+// setup runs before clusterd, and after an upgrade.
+func (o *options) setup(d *network.Dir) error {
+	d.Warn(unmanaged.Mark())
+	d.Warn(bridge.RemoveStale(d))
+	watcher, paths := service.Firewall(), service.Options{RunDir: o.run, File: d.StateFile()}
+	if !bridge.InSavedRuleset() {
+		return watcher.Renew(paths)
+	}
+	// Each reload brings the saved rules back, with or without a bridge.
+	if err := watcher.Ensure(paths); err != nil {
+		return err
+	}
+	return service.Systemctl("--no-block", "restart", watcher.TriggerName(), watcher.ServiceName())
 }
 
 func (o *options) up(d *network.Dir, stdout, stderr io.Writer) error {
@@ -288,6 +305,7 @@ func (o *options) up(d *network.Dir, stdout, stderr io.Writer) error {
 	if err != nil {
 		return err
 	}
+	d.Warn(unmanaged.Mark())
 	r, s, err := bridge.Up(d, config, w, runtime.Alive)
 	if err != nil {
 		return err
@@ -327,10 +345,11 @@ func (o *options) overlays(d *network.Dir, stderr io.Writer) error {
 		return err
 	}
 	err = bridge.UpdateOverlays(d, config, cmp.Or(o.request.Networks, network.SystemDefinitions), runtime.Alive)
-	if s, _, _ := d.State(); s.HasOverlays() {
+	s, _, stateErr := d.State()
+	if s.HasOverlays() {
 		o.register(d, "overlays", network.Record{}, stderr)
 	}
-	return err
+	return cmp.Or(err, stateErr)
 }
 
 // register has systemd run the services that a container needs. It runs without them, too.

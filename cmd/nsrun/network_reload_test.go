@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -17,6 +18,7 @@ func TestFirewallReload(t *testing.T) {
 	onMachines(t, []machineTest{
 		{"the watcher restores the rules", testWatch},
 		{"a UDP flow that began without the table reaches its port", testFlowAfterReload},
+		{"the machine is no router without the table", testNoRouterWithoutTable},
 		{"marks and filters of others are kept", testOthersMarks},
 	})
 }
@@ -199,4 +201,36 @@ func testOthersMarks(m *machine) {
 		m.Error("the published port doesn't answer")
 	}
 	m.runs("ping -c 1 -W 5 "+far+" && ping -c 1 -W 5 "+neighbourAddress, "--cap-add", "NET_RAW")
+}
+
+func testNoRouterWithoutTable(m *machine) {
+	const far = "203.0.113.9"
+	m.must("sh", "-ec", "ip link add lan type veth peer name lan-end; ip link set lan up; ip link set lan-end up; ip route add "+far+" dev lan")
+	m.onNeighbour("ip", "route", "add", far, "via", machineAddress)
+	m.starts("web", web(80))
+	watch := m.command(m.bin+"/nsrun-network", "watch", "--run", network.RunDir)
+	must(m, watch.Start())
+	m.Cleanup(func() { watch.Process.Kill(); watch.Wait() })
+	guarded := func() bool {
+		_, guard, _ := strings.Cut(m.must("nft", "list", "ruleset"), "nsrun-guard")
+		return strings.Contains(guard, "meta mark 0x00000000 drop")
+	}
+	// The watcher is stopped, so that the moment without the table lasts.
+	routesAfterReload := func() bool {
+		must(m, watch.Process.Signal(syscall.SIGSTOP))
+		defer watch.Process.Signal(syscall.SIGCONT)
+		m.must("nft", "flush ruleset; add table ip seen; add chain ip seen out { type filter hook postrouting priority 0; }; add rule ip seen out ip daddr "+far+" counter")
+		m.onNeighbour("sh", "-c", "busybox ping -c 1 -W 1 "+far+"; true")
+		return !strings.Contains(m.must("nft", "list", "table", "ip", "seen"), "packets 0 ")
+	}
+	m.eventually("the guard is there", guarded)
+	if routesAfterReload() {
+		m.Error("without the table, the machine forwards a neighbour's packet")
+	}
+	m.eventually("the table is back", func() bool { return m.networkVerb("verify") == "" })
+	m.must("sh", "-c", "echo 1 >/proc/sys/net/ipv4/ip_forward")
+	m.eventually("a router has no guard", func() bool { return !guarded() })
+	if !routesAfterReload() {
+		m.Error("without the table, a router doesn't forward a neighbour's packet")
+	}
 }

@@ -75,7 +75,7 @@ if mountpoint -q $pool && [ ! -e $pool.img ]; then
 fi
 unmount
 delete /run/nsrun /run/nsrun-bundles /run/clusterd /run/clusterd-ingress* /run/private/clusterd-* /run/clusterd-names /run/clusterd-relay /run/wireguard/clusterd-wg.sock
-delete /run/systemd/network/00-nsrun.network /run/NetworkManager/conf.d/00-nsrun.conf
+delete /run/nsrun-unmanaged.lock /run/systemd/network/00-nsrun.network /run/NetworkManager/conf.d/00-nsrun.conf
 rmdir /run/wireguard 2>/dev/null || true # other tunnels may use it
 if [ "$option" = --data ]; then
 	if [ -d $pool ] && [ "$(stat -f -c %T $pool)" = btrfs ]; then # rm can't delete read-only snapshots

@@ -82,14 +82,14 @@ func TestRulesAreWhatIsWritten(t *testing.T) {
 			k, err := open()
 			must(t, err)
 			defer k.close()
-			ask, _, err := k.makeProbeLink()
+			_, err = k.makeProbeLink()
 			must(t, err)
 			r := withNetworks(someRules(others))
 			nft(t, r.String(), "-f", "-")
 			list := func() string { return nft(t, "", "list", "table", "ip", network.Table) }
 			want := list()
 			nft(t, "", "flush", "ruleset")
-			must(t, apply(r, ask, false))
+			must(t, apply(r, false))
 			got := list()
 			if !sealChain.MatchString(got) {
 				t.Errorf("no seal in\n%s", got)
@@ -106,19 +106,19 @@ func TestRulesAreWhatIsWritten(t *testing.T) {
 func TestApplyOnlyWhenNeeded(t *testing.T) {
 	ownNetwork(t)
 	handles := func() string { return nft(t, "", "-a", "list", "ruleset") }
-	must(t, apply(someRules(network.DropOthers), 0, false))
+	must(t, apply(someRules(network.DropOthers), false))
 	first := handles()
-	if err := apply(someRules(network.DropOthers), 0, false); err != nil || handles() != first {
+	if err := apply(someRules(network.DropOthers), false); err != nil || handles() != first {
 		t.Errorf("the same rules were made again: %v", err)
 	}
-	if err := apply(someRules(network.DropOthers), 0, true); err != nil || handles() == first {
+	if err := apply(someRules(network.DropOthers), true); err != nil || handles() == first {
 		t.Errorf("the same rules were not made again: %v", err)
 	}
 	nft(t, "", "flush", "ruleset")
-	if err := apply(someRules(network.DropOthers), 0, false); err != nil || handles() == "" {
+	if err := apply(someRules(network.DropOthers), false); err != nil || handles() == "" {
 		t.Errorf("a flushed table stays so: %v", err)
 	}
-	if err := apply(someRules(network.LeaveOthers), 0, false); err != nil || handles() == first {
+	if err := apply(someRules(network.LeaveOthers), false); err != nil || handles() == first {
 		t.Errorf("other rules: %v", err)
 	}
 	for range 2 {
@@ -135,7 +135,7 @@ func TestManyPorts(t *testing.T) {
 	for port := range uint16(4096) {
 		c.Ports = append(c.Ports, network.Forward{Port: 10000 + port, Protocol: "tcp", Inside: port + 1})
 	}
-	must(t, apply(network.Rules(network.State{Subnet: network.Subnets()[0]}, network.LeaveOthers, []network.Record{c}), 0, false))
+	must(t, apply(network.Rules(network.State{Subnet: network.Subnets()[0]}, network.LeaveOthers, []network.Record{c}), false))
 	if n := strings.Count(nft(t, "", "list", "map", "ip", network.Table, "ports"), "tcp . "); n != len(c.Ports) {
 		t.Errorf("%d of %d ports", n, len(c.Ports))
 	}
@@ -150,7 +150,7 @@ func TestManyNetworks(t *testing.T) {
 		r.Nets = append(r.Nets, network.Overlay(block.String(), network.Prefix{Base: block.Base, Bits: 24}, []network.Prefix{block}, false, 1420))
 	}
 	r.Nets[0].Ingress = true
-	must(t, apply(r, 0, false))
+	must(t, apply(r, false))
 	if last := r.Nets[len(r.Nets)-1].Link; !strings.Contains(nft(t, "", "list", "chain", "ip", network.Table, "passing"), last) {
 		t.Errorf("there is no rule for %s", last)
 	}

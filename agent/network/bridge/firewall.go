@@ -103,14 +103,14 @@ type chainChange struct {
 // plan reads a chain. In an input chain our rules come first. In a forward chain they come
 // last, before its ending: what somebody denies by a rule stays denied.
 func (a admission) plan(c *nftables.Conn, f foreignChain) (change chainChange, err error) {
-	all, err := f.rules(c)
+	all, err := f.rules()
 	if err != nil {
 		return change, err
 	}
 	theirs := slices.DeleteFunc(slices.Clone(all), isOurRule)
 	ours := slices.DeleteFunc(all, func(r *nftables.Rule) bool { return !isOurRule(r) })
 	made := f.missing || slices.ContainsFunc(ours, func(r *nftables.Rule) bool { return strings.HasSuffix(commentOf(r), ourChain) })
-	at, denies, err := ending(c, theirs)
+	at, denies, err := ending(theirs)
 	if err != nil {
 		return change, err
 	}

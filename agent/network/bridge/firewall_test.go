@@ -2,8 +2,6 @@
 package bridge
 
 import (
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -107,31 +105,23 @@ func TestSharedChainOfOthers(t *testing.T) {
 
 func TestFirewalldWarning(t *testing.T) {
 	ownNetwork(t)
-	zones := t.TempDir()
-	if got := firewalldWarning(zones, []string{"nsrun0"}); got != nil {
+	if got := firewalldWarning([]string{"nsrun0"}); got != nil {
 		t.Errorf("it doesn't run, and there is a warning: %s", got)
 	}
-	nft(t, "table inet firewalld {\n}\n", "-f", "-")
-	if got := firewalldWarning(filepath.Join(zones, "none"), []string{"nsrun0"}); got != nil {
-		t.Errorf("it isn't installed, and there is a warning: %s", got)
-	}
-	if got := firewalldWarning(zones, []string{"nsrun0"}); got == nil || !strings.Contains(got.Fix, "--zone=trusted --add-interface=nsrun0") {
-		t.Errorf("it runs, and the warning is %q", got)
-	}
-	zone := `<?xml version="1.0" encoding="utf-8"?><zone target="ACCEPT"><interface name="nsrun0"/></zone>`
-	must(t, os.WriteFile(filepath.Join(zones, "trusted.xml"), []byte(zone), 0o644))
-	if got := firewalldWarning(zones, []string{"nsrun0"}); got != nil {
-		t.Errorf("it was told, and there is a warning: %s", got)
-	}
-	if got := firewalldWarning(zones, []string{"nsrun0", "shop0"}); got == nil || !strings.Contains(got.Fix, "--add-interface=shop0") {
-		t.Errorf("it wasn't told of a network's bridge, and the warning is %q", got)
-	}
-	overlays := []string{"nso-0a300000", "nso-0a300800", "clusterd-wg"}
-	if got := firewalldWarning(zones, overlays); got == nil || !strings.Contains(got.Fix, "trusted --add-interface=nso-+ --add-interface=clusterd-wg &&") {
-		t.Errorf("it wasn't told of overlay networks, and the warning is %q", got)
-	}
-	must(t, os.WriteFile(filepath.Join(zones, "trusted.xml"), []byte(`<zone><interface name="nso-+"/><interface name="clusterd-wg"/></zone>`), 0o644))
-	if got := firewalldWarning(zones, overlays); got != nil {
-		t.Errorf("it was told of overlay networks, and there is a warning: %s", got)
+	for _, row := range []struct{ known, links, want string }{
+		{"eth0", "nsrun0", "--zone=trusted --add-interface=nsrun0 &&"},
+		{"nsrun0", "nsrun0", ""},
+		{"nsr*", "nsrun0 nsr0123456789ab shop0", "trusted --add-interface=shop0 &&"},
+		{"nsr*", "nso-0a300000 nso-0a300800 clusterd-wg", "trusted --add-interface=nso-+ --add-interface=clusterd-wg &&"},
+		{"nso-* clusterd-wg", "nso-0a300000 clusterd-wg", ""},
+	} {
+		rules := ""
+		for _, link := range strings.Fields(row.known) {
+			rules += `iifname "` + link + `" goto zone; `
+		}
+		nft(t, "flush ruleset\ntable inet firewalld { chain zone { }; chain filter_FORWARD_ZONES { "+rules+"}; }\n", "-f", "-")
+		if got := firewalldWarning(strings.Fields(row.links)); (got == nil) != (row.want == "") || got != nil && !strings.Contains(got.Fix, row.want) {
+			t.Errorf("it knows %s, and the warning for %s is %q, want %q", row.known, row.links, got, row.want)
+		}
 	}
 }

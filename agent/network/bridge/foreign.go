@@ -48,9 +48,12 @@ func iptablesTable() *nftables.Table {
 
 func sameTable(a, b *nftables.Table) bool { return a.Name == b.Name && a.Family == b.Family }
 
-// isOurs says whether nsrun or one of clusterd's services makes a table of this name.
+// isOurs says whether one of our programs makes a table of this name. An administrator may well
+// call another one "clusterd-ports".
 func isOurs(t *nftables.Table) bool {
-	return t.Name == network.Table || strings.HasPrefix(t.Name, network.Table+"-") || strings.HasPrefix(t.Name, "clusterd-")
+	return t.Name == network.Table || slices.ContainsFunc([]string{network.Table + "-", network.OverlayTable, "clusterd-guard"}, func(prefix string) bool {
+		return strings.HasPrefix(t.Name, prefix)
+	})
 }
 
 func hasOwner(t *nftables.Table) bool {
@@ -99,11 +102,11 @@ func filtersIncoming(chain *nftables.Chain) bool {
 	return *chain.Hooknum == *nftables.ChainHookInput || *chain.Hooknum == *nftables.ChainHookForward
 }
 
-func (f foreignChain) rules(c *nftables.Conn) ([]*nftables.Rule, error) {
+func (f foreignChain) rules() ([]*nftables.Rule, error) {
 	if f.missing {
 		return nil, nil
 	}
-	return c.GetRules(f.Table, f.Chain)
+	return foreignRules(f.Table, f.Name)
 }
 
 // commentOf returns a rule's comment. iptables-restore turns ours into matches.
@@ -123,9 +126,9 @@ func commentOf(r *nftables.Rule) string {
 
 // ending finds the rules for the packets that a chain has no other rule for: one that denies all,
 // which is a policy by another name, and those that log such packets. Without any, start is len(rules).
-func ending(c *nftables.Conn, rules []*nftables.Rule) (start int, denies bool, err error) {
+func ending(rules []*nftables.Rule) (start int, denies bool, err error) {
 	for ; start < len(rules); start++ {
-		if denies, err = deniesAll(c, rules[start]); denies || err != nil {
+		if denies, err = deniesAll(rules[start]); denies || err != nil {
 			break
 		}
 	}
@@ -136,7 +139,7 @@ func ending(c *nftables.Conn, rules []*nftables.Rule) (start int, denies bool, e
 }
 
 // deniesAll says whether a rule lets no packet pass, by itself or by a chain that does nothing else.
-func deniesAll(c *nftables.Conn, r *nftables.Rule) (bool, error) {
+func deniesAll(r *nftables.Rule) (bool, error) {
 	i := slices.IndexFunc(r.Exprs, func(e expr.Any) bool { return !isRemark(e) })
 	if i < 0 {
 		return false, nil
@@ -148,7 +151,7 @@ func deniesAll(c *nftables.Conn, r *nftables.Rule) (bool, error) {
 	if strings.HasPrefix(jump.Chain, "ufw") { // this one is empty until ufw's policy is to reject
 		return strings.HasSuffix(jump.Chain, "-reject-forward"), nil
 	}
-	rules, err := c.GetRules(r.Table, &nftables.Chain{Name: jump.Chain})
+	rules, err := foreignRules(r.Table, jump.Chain)
 	if err != nil {
 		return false, err
 	}
@@ -156,7 +159,7 @@ func deniesAll(c *nftables.Conn, r *nftables.Rule) (bool, error) {
 	if first < 0 {
 		return false, nil
 	}
-	return deniesAll(c, rules[first]) // the kernel allows no loops
+	return deniesAll(rules[first]) // the kernel allows no loops
 }
 
 func isDenial(e expr.Any) bool {

@@ -86,6 +86,7 @@ func TestForwardChainsOfTheAdministrator(t *testing.T) {
 		"it allows only some callers":      "policy drop; oifname nsrun0 ip saddr 192.0.2.1 accept",
 		"it names all such links":          "policy drop; oifname nsr* accept",
 		"it names the bridge in a set":     "policy drop; iifname { lo, nsrun0 } accept",
+		"it denies a published port":       "policy drop; meta l4proto tcp ct original proto-dst 5432 drop; OURS",
 		"it names another link":            "policy drop; oifname nsrun accept; OURS",
 	} {
 		t.Run(name, func(t *testing.T) {

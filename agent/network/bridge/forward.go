@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/network"
 )
@@ -90,15 +91,15 @@ func (k *kernel) enableForwarding(s network.State, live []network.Record, again 
 	if err != nil {
 		return err
 	}
-	ask, made, err := k.makeProbeLink()
+	made, err := k.makeProbeLink()
 	if err != nil {
 		return fmt.Errorf("make the link %s: %w", network.Ask, err)
 	}
 	// Links that are closed again: the machine is not a router any more.
 	again = again || made || len(all[closed]) > 0
-	err = apply(network.Rules(s, network.AskForOthers, live), ask, again)
+	err = apply(network.Rules(s, network.AskForOthers, live), again)
 	if err != nil && errors.Is(unavailable(err), ErrUnavailable) {
-		err = apply(network.Rules(s, network.DropOthers, live), 0, again)
+		err = apply(network.Rules(s, network.DropOthers, live), again)
 	}
 	if err != nil {
 		return err
@@ -173,46 +174,50 @@ func links() (map[string][]string, error) {
 }
 
 // makeProbeLink makes the cable by which rules learn whether the machine is a router,
-// see network.AskForOthers, and returns the index of the end to send by.
-func (k *kernel) makeProbeLink() (index int, made bool, err error) {
+// see network.AskForOthers.
+func (k *kernel) makeProbeLink() (made bool, err error) {
 	if link, err := k.links.LinkByName(network.Ask); err == nil {
 		if link.Attrs().Flags&net.FlagUp != 0 {
-			return link.Attrs().Index, false, nil
+			return false, k.routeProbes(link) // an earlier release made none
 		}
 		if err := k.links.LinkDel(link); err != nil { // the process that made it was killed halfway
-			return 0, false, err
+			return false, err
 		}
 	}
 	attrs := netlink.NewLinkAttrs()
 	attrs.Name, attrs.Group = network.Ask, linkGroup
 	// Both have the same address, so that each packet is for the other end.
 	if attrs.HardwareAddr, err = net.ParseMAC(network.Asker.Hardware()); err != nil {
-		return 0, false, err
+		return false, err
 	}
 	ask := &netlink.Veth{LinkAttrs: attrs, PeerName: network.Told, PeerHardwareAddr: attrs.HardwareAddr}
 	if err := k.links.LinkAdd(ask); err != nil {
-		return 0, false, err
+		return false, err
 	}
 	told, err := k.links.LinkByName(network.Told)
 	if err != nil {
-		return 0, false, err
+		return false, err
 	}
 	if err := pass(network.Told, "0"); err != nil {
-		return 0, false, err
+		return false, err
 	}
 	for _, name := range []string{network.Ask, network.Told} {
 		err := set("ipv6/conf/"+name+"/disable_ipv6", "1")
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return 0, false, err
+			return false, err
 		}
 	}
 	if err := k.links.LinkSetUp(told); err != nil {
-		return 0, false, err
+		return false, err
 	}
 	back := &netlink.Route{LinkIndex: told.Attrs().Index, Dst: ipNet(network.Asker, 32), Scope: netlink.SCOPE_LINK}
 	if err := k.links.RouteReplace(back); err != nil {
-		return 0, false, err
+		return false, err
 	}
-	index = ask.Attrs().Index
-	return index, true, errors.Join(k.links.LinkSetARPOff(ask), k.links.LinkSetUp(ask))
+	return true, errors.Join(k.links.LinkSetARPOff(ask), k.links.LinkSetUp(ask), k.routeProbes(ask))
+}
+
+// routeProbes leads the copies of packets into the link. The local table comes before a VPN's.
+func (k *kernel) routeProbes(ask netlink.Link) error {
+	return k.links.RouteReplace(&netlink.Route{LinkIndex: ask.Attrs().Index, Dst: ipNet(network.Asked, 32), Scope: netlink.SCOPE_LINK, Table: unix.RT_TABLE_LOCAL})
 }

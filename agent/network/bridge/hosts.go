@@ -2,6 +2,8 @@ package bridge
 
 import (
 	"bytes"
+	"errors"
+	"fmt"
 	"io"
 	"os"
 
@@ -15,12 +17,16 @@ const hostsMax = 1 << 20
 
 // updateHosts brings the /etc/hosts of live containers up to date. One that can't be
 // written, for example because its container has just gone, doesn't affect the others.
-func updateHosts(live []network.Record) {
+func updateHosts(live []network.Record) (failures error) {
 	for _, r := range live {
-		if r.File != "" {
-			_ = rewriteHosts(r, live)
+		if r.File == "" {
+			continue
+		}
+		if err := rewriteHosts(r, live); err != nil && !errors.Is(err, os.ErrNotExist) {
+			failures = errors.Join(failures, fmt.Errorf("update /etc/hosts of container %s: %w", r.Name, err))
 		}
 	}
+	return failures
 }
 
 // rewriteHosts writes in place: the container has the file mounted, and may be reading it.

@@ -164,7 +164,7 @@ func (k *kernel) installRules(s network.State, live []network.Record, again bool
 	}
 	rules := network.Rules(s, s.Routed(), live)
 	if router {
-		err = apply(rules, 0, again)
+		err = apply(rules, again)
 	} else {
 		err = k.enableForwarding(s, live, again)
 	}

@@ -35,24 +35,24 @@ func table() *nftables.Table {
 // objects are what rules refer to.
 type objects struct {
 	ports, addresses, router, open *nftables.Set
-	ask                            int // index of the link
 }
 
 // dialForTable connects to nftables with room for a whole table. A transaction is one message, and
 // the kernel queues an answer for each of its rules before we can read any: the usual buffers
 // overflow with about ten networks. Only what is queued takes memory.
 func dialForTable() (*nftables.Conn, error) {
+	return nftables.New(nftables.AsLasting(), nftables.WithSockOptions(enlargeBuffers))
+}
+
+func enlargeBuffers(c *netlink.Conn) error {
 	const bufferBytes = 256 << 20
-	return nftables.New(nftables.AsLasting(), nftables.WithSockOptions(func(c *netlink.Conn) error {
-		return errors.Join(c.SetReadBuffer(bufferBytes), c.SetWriteBuffer(bufferBytes))
-	}))
+	return errors.Join(c.SetReadBuffer(bufferBytes), c.SetWriteBuffer(bufferBytes))
 }
 
 // apply puts the table into the kernel in place of the one that is there, in one
-// transaction. ask is the index of the link network.Ask, where the rules need it.
-// With again it does so even if the same rules are there: they forget what they
+// transaction. With again it does so even if the same rules are there: they forget what they
 // have learned of the machine.
-func apply(r network.Ruleset, ask int, again bool) error {
+func apply(r network.Ruleset, again bool) error {
 	c, err := dialForTable()
 	if err != nil {
 		return err
@@ -66,7 +66,7 @@ func apply(r network.Ruleset, ask int, again bool) error {
 	c.AddTable(t) // so that there is one to delete
 	c.DelTable(t)
 	c.AddTable(t)
-	o := objects{ask: ask}
+	var o objects
 	o.ports, err = addMap(c, t, "ports", r.Targets, func(n network.Target) bool { return n.Address == 0 }, nftables.TypeInetProto, nftables.TypeInetService)
 	if err != nil {
 		return err
@@ -208,7 +208,6 @@ func protocol(name string) byte {
 // Registers: 1 has 16 bytes, which are the 32-bit registers 8 to 11 as well.
 const (
 	reg   = 1
-	reg2  = 2
 	word0 = 8
 	word1 = 9
 )
@@ -371,13 +370,6 @@ func verdict(v network.Verdict, o objects) []expr.Any {
 			&expr.Payload{DestRegister: word0, Base: expr.PayloadBaseNetworkHeader, Offset: destination, Len: 4},
 		})
 	case network.AskByCopy:
-		return []expr.Any{
-			&expr.Payload{DestRegister: reg, Base: expr.PayloadBaseNetworkHeader, Offset: destination, Len: 4},
-			&expr.Immediate{Register: reg2, Data: binaryutil.NativeEndian.PutUint32(uint32(o.ask))},
-			&expr.Dup{RegAddr: reg, RegDev: reg2, IsRegDevSet: true},
-			&expr.Verdict{Kind: expr.VerdictDrop},
-		}
-	case network.FromAsker:
 		const checksum, pseudoHeader = 10, 1
 		return []expr.Any{
 			&expr.Immediate{Register: reg, Data: network.Asker.Bytes()},
@@ -385,6 +377,8 @@ func verdict(v network.Verdict, o objects) []expr.Any {
 				OperationType: expr.PayloadWrite, SourceRegister: reg, Base: expr.PayloadBaseNetworkHeader, Offset: source, Len: 4,
 				CsumType: expr.CsumTypeInet, CsumOffset: checksum, CsumFlags: pseudoHeader,
 			},
+			&expr.Immediate{Register: reg, Data: network.Asked.Bytes()},
+			&expr.Dup{RegAddr: reg},
 		}
 	case network.NoteRouter:
 		return []expr.Any{

@@ -270,7 +270,7 @@ func (k *kernel) reconcile(d *network.Dir, live, dead []network.Record, fresh ne
 	// None of these may fail a start.
 	d.Warn(admissionOf(s, live).install())
 	d.Warn(d.PutAttached(s, live))
-	updateHosts(live)
+	d.Warn(updateHosts(live))
 	if err := d.PutProxied(live); err != nil {
 		return err
 	}

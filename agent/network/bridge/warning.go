@@ -1,10 +1,9 @@
 package bridge
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -15,9 +14,6 @@ import (
 	"github.com/clusterd/clusterd/unit/suggest"
 )
 
-// firewalldZones is where firewalld keeps which links it trusts.
-const firewalldZones = "/etc/firewalld/zones"
-
 // Warning says what an operator has to allow so that packets of these bridges pass,
 // where we can't. Firewalld drops what it wasn't told about, in a table of its own
 // that it makes again at each change; and other programs may own their tables. Nil: nothing.
@@ -26,7 +22,7 @@ func Warning(links ...string) *suggest.Error {
 	if slices.ContainsFunc(links, func(link string) bool { return strings.HasPrefix(link, network.OverlayLinkPrefix) }) {
 		trusted = append(trusted, network.Tunnel) // firewalld goes by the link that a packet comes from
 	}
-	if warning := firewalldWarning(firewalldZones, trusted); warning != nil {
+	if warning := firewalldWarning(trusted); warning != nil {
 		return warning
 	}
 	return closedWarning(links)
@@ -53,11 +49,16 @@ func closedWarning(links []string) (warning *suggest.Error) {
 		}
 		return nil
 	})
-	// A machine without nftables has no such chain, and an ordinary user may not look.
-	if warning == nil && err != nil && !errors.Is(unavailable(err), ErrUnavailable) {
-		return &suggest.Error{What: err.Error(), Fix: "see nft list ruleset"}
+	return cmp.Or(warning, unreadable(err))
+}
+
+// unreadable is the warning that the firewall could not be checked. A machine without nftables
+// has none to check, and an ordinary user may not look.
+func unreadable(err error) *suggest.Error {
+	if err == nil || errors.Is(unavailable(err), ErrUnavailable) {
+		return nil
 	}
-	return warning
+	return &suggest.Error{What: "check the firewall: " + err.Error(), Fix: "see nft list ruleset"}
 }
 
 // lastingName is link, or pattern for the bridge of an overlay network. That bridge is named
@@ -81,37 +82,44 @@ func mentionsLink(c *nftables.Conn, r *nftables.Rule, link string) bool {
 				return true
 			}
 		case *expr.Lookup:
-			if elements, err := c.GetSetElements(&nftables.Set{Table: r.Table, Name: e.SetName}); byName && err == nil {
-				return slices.ContainsFunc(elements, func(one nftables.SetElement) bool { return strings.TrimRight(string(one.Key), "\x00") == link })
+			if !byName {
+				continue
 			}
+			// Only a set that has just gone can't be read, and its rule has gone before it.
+			elements, _ := c.GetSetElements(&nftables.Set{Table: r.Table, Name: e.SetName})
+			if slices.ContainsFunc(elements, func(one nftables.SetElement) bool { return strings.TrimRight(string(one.Key), "\x00") == link }) {
+				return true
+			}
+		default:
+			byName = false
 		}
 	}
 	return false
 }
 
-func firewalldWarning(zones string, links []string) *suggest.Error {
-	if _, err := os.Stat(zones); err != nil {
+// firewalldWarning reads the rules, not the zones' files: firewalld may not have loaded ours yet.
+func firewalldWarning(links []string) *suggest.Error {
+	var c nftables.Conn
+	chains, err := c.ListChainsOfTableFamily(nftables.TableFamilyINet)
+	if err != nil {
+		return unreadable(err)
+	}
+	runs := false
+	for _, chain := range chains {
+		if chain.Table.Name != "firewalld" || !strings.HasPrefix(chain.Name, "filter_FORWARD") {
+			continue
+		}
+		runs = true
+		rules, err := foreignRules(chain.Table, chain.Name)
+		if err != nil {
+			return unreadable(err)
+		}
+		links = slices.DeleteFunc(slices.Clone(links), func(link string) bool { return decidesOn(&c, rules, link) })
+	}
+	if !runs || len(links) == 0 {
 		return nil
 	}
 	const overlays = network.OverlayLinkPrefix + "+"
-	files, _ := filepath.Glob(filepath.Join(zones, "*.xml"))
-	for _, file := range files {
-		if data, err := os.ReadFile(file); err == nil {
-			links = slices.DeleteFunc(links, func(link string) bool {
-				return strings.Contains(string(data), `"`+link+`"`) || strings.Contains(string(data), `"`+lastingName(link, overlays)+`"`)
-			})
-		}
-	}
-	if len(links) == 0 {
-		return nil
-	}
-	c, err := nftables.New()
-	if err != nil {
-		return nil
-	}
-	if t, err := c.ListTableOfFamily("firewalld", nftables.TableFamilyINet); err != nil || t == nil {
-		return nil // it doesn't run
-	}
 	flags := ""
 	for _, link := range links {
 		if flag := " --add-interface=" + lastingName(link, overlays); !strings.Contains(flags+" ", flag+" ") {
@@ -120,6 +128,6 @@ func firewalldWarning(zones string, links []string) *suggest.Error {
 	}
 	return &suggest.Error{
 		What: "firewalld is active and doesn't allow the bridge " + links[0] + ", so containers may not reach other hosts",
-		Fix:  "allow it: firewall-cmd --permanent --zone=trusted" + flags + " && firewall-cmd --reload",
+		Fix:  "load the zone clusterd: firewall-cmd --reload; if that is not enough: firewall-cmd --permanent --zone=trusted" + flags + " && firewall-cmd --reload",
 	}
 }

@@ -24,8 +24,8 @@ const (
 )
 
 // Watch restores the rules whenever the kernel reports a change to nftables or to the
-// routing policy, or that a link no longer forwards, until the bridge is gone. It keeps no state,
-// so another run can take over at any moment.
+// routing policy, or to forwarding, until the bridge is gone and no saved ruleset can bring its rules
+// back. Another run can take over at any moment.
 func Watch(d *network.Dir, alive Alive, log io.Writer) error {
 	events, err := subscribe(d)
 	defer func() {
@@ -34,12 +34,17 @@ func Watch(d *network.Dir, alive Alive, log io.Writer) error {
 		}
 	}()
 	failure := ""
+	var guard routerGuard
+	defer func() { d.Warn(guard.release()) }()
 	for err == nil {
-		if gone, err := retire(d); gone || err != nil {
+		d.Warn(RemoveStale(d))
+		if gone, err := retire(d); err != nil || gone && !InSavedRuleset() {
 			return err
+		} else if gone {
+			d.Warn(guard.release())
 		}
 		timeout := -1
-		switch problem, err := Repair(d, alive); {
+		switch problem, err := repair(d, alive, guard.follow); {
 		case err != nil:
 			if timeout = int(watchRetry.Milliseconds()); err.Error() != failure {
 				failure = err.Error()
@@ -132,10 +137,10 @@ func awaitEvents(events []unix.PollFd, timeoutMs int) error {
 	return nil
 }
 
-// harmlessSetting says whether an event is about a link's settings, and doesn't end its forwarding.
+// harmlessSetting says whether an event is about one link's settings, and doesn't end its forwarding.
 // Each container's start causes such events, and must not wait for a check.
 func harmlessSetting(event []byte) bool {
-	const header, attributeForwarding = 4, 2 // struct netconfmsg, padded; NETCONFA_FORWARDING
+	const header, attributeLink, attributeForwarding = 4, 1, 2 // struct netconfmsg, padded; NETCONFA_IFINDEX, NETCONFA_FORWARDING
 	messages, err := syscall.ParseNetlinkMessage(event)
 	if err != nil || len(messages) != 1 || len(messages[0].Data) < header {
 		return false
@@ -146,13 +151,19 @@ func harmlessSetting(event []byte) bool {
 	}
 	attributes, err := nl.ParseRouteAttr(m.Data[header:])
 	return err == nil && !slices.ContainsFunc(attributes, func(a syscall.NetlinkRouteAttr) bool {
-		return a.Attr.Type == attributeForwarding && string(a.Value) == "\x00\x00\x00\x00"
+		allLinks := a.Attr.Type == attributeLink && string(a.Value) == "\xff\xff\xff\xff"
+		return allLinks || a.Attr.Type == attributeForwarding && string(a.Value) == "\x00\x00\x00\x00"
 	})
 }
 
 // Repair brings the rules up to date, and says what it found damaged. Unlike [Reconcile]
 // it checks each chain, and leaves records and bridges alone.
 func Repair(d *network.Dir, alive Alive) (problem string, err error) {
+	return repair(d, alive, func(network.Ruleset) error { return nil })
+}
+
+// repair calls installed under the lock, once the table is in the kernel.
+func repair(d *network.Dir, alive Alive, installed func(network.Ruleset) error) (problem string, err error) {
 	err = withState(d, alive, func(k *kernel, s network.State, live []network.Record) (err error) {
 		if s, err = recordRouters(d, s); err != nil {
 			return err
@@ -164,7 +175,12 @@ func Repair(d *network.Dir, alive Alive) (problem string, err error) {
 		if err := errors.Join(k.installRules(s, live, damaged), k.reconcileIPv6(d, s, live, damaged)); err != nil {
 			return err
 		}
-		refused := admissionOf(s, live).install() // a reload of iptables(8) leaves our own tables alone
+		rules, err := Rules(s, live)
+		if err != nil {
+			return err
+		}
+		// A reload of iptables(8) damages nothing in our own tables.
+		refused := errors.Join(admissionOf(s, live).install(), installed(rules))
 		if !damaged {
 			return refused
 		}

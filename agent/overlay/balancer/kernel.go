@@ -11,13 +11,15 @@ import (
 	"github.com/google/nftables/expr"
 	"github.com/mdlayher/netlink"
 	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/agent/network"
 )
 
 // The names of our tables, both of the family ip. The timeouts have their own, which is never
 // replaced: deleting their object would take them from the open connections. Besides, a kernel
 // may lack them.
 const (
-	Table        = "clusterd-overlay"
+	Table        = network.OverlayTable
 	timeoutTable = Table + "-timeouts"
 )
 

@@ -6,10 +6,10 @@ import (
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
-	"github.com/mdlayher/netlink"
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/network"
+	"github.com/clusterd/clusterd/agent/network/owned"
 )
 
 const guardTable = "clusterd-guard"
@@ -21,11 +21,10 @@ const guardTable = "clusterd-guard"
 // it, and the kernel removes it when the connection is closed. It knows no addresses: nsrun's table
 // decides, and marks the packets. Before Linux 5.13 tables have no owners, and the error is EINVAL.
 func holdGuard() (*nftables.Conn, error) {
-	c, err := nftables.New(nftables.AsLasting(), nftables.WithSockOptions(addOwnedTable))
+	c, table, err := owned.Add(guardTable)
 	if err != nil {
-		return nil, fmt.Errorf("add nftables table %s: %w", guardTable, err)
+		return nil, err
 	}
-	table := &nftables.Table{Name: guardTable, Family: nftables.TableFamilyIPv4}
 	chain := c.AddChain(&nftables.Chain{
 		Name: "output", Table: table, Type: nftables.ChainTypeFilter,
 		Hooknum: nftables.ChainHookOutput, Priority: nftables.ChainPriorityRef(network.GuardPriority),
@@ -70,31 +69,4 @@ func guardRules() [][]expr.Any {
 		{link, tunnel, mark, is(0, 0, 0, 0), drop},
 		{link, anyBridge, mark, is(0, 0, 0, 0), drop},
 	}
-}
-
-// addOwnedTable adds the guard's table, or closes c. Package nftables can't set a table's flags.
-func addOwnedTable(c *netlink.Conn) error {
-	const owner = 2 // NFT_TABLE_F_OWNER
-	attributes, err := netlink.MarshalAttributes([]netlink.Attribute{
-		{Type: unix.NFTA_TABLE_NAME, Data: []byte(guardTable + "\x00")},
-		{Type: unix.NFTA_TABLE_FLAGS, Data: binary.BigEndian.AppendUint32(nil, owner)},
-	})
-	batch := []byte{unix.AF_UNSPEC, unix.NFNETLINK_V0, 0, unix.NFNL_SUBSYS_NFTABLES} // struct nfgenmsg
-	if err == nil {
-		_, err = c.SendMessages([]netlink.Message{
-			{Header: netlink.Header{Type: unix.NFNL_MSG_BATCH_BEGIN, Flags: netlink.Request}, Data: batch},
-			{
-				Header: netlink.Header{Type: unix.NFNL_SUBSYS_NFTABLES<<8 | unix.NFT_MSG_NEWTABLE, Flags: netlink.Request | netlink.Acknowledge | netlink.Create},
-				Data:   append([]byte{unix.NFPROTO_IPV4, unix.NFNETLINK_V0, 0, 0}, attributes...),
-			},
-			{Header: netlink.Header{Type: unix.NFNL_MSG_BATCH_END, Flags: netlink.Request}, Data: batch},
-		})
-	}
-	if err == nil {
-		_, err = c.Receive()
-	}
-	if err != nil {
-		c.Close()
-	}
-	return err
 }
