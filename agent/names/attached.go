@@ -63,7 +63,7 @@ func (a *attached) all() map[netip.Addr][]string {
 	if a.read != nil && os.SameFile(info, a.read) && info.ModTime().Equal(a.read.ModTime()) {
 		return a.of
 	}
-	if text, err := os.ReadFile(a.file); err == nil {
+	if text, err := os.ReadFile(a.file); err == nil { // otherwise the last content holds, and the next query reads again
 		a.read, a.of, a.sets = info, map[netip.Addr][]string{}, map[netip.Addr]string{}
 		a.enclosed = map[netip.Addr]bool{}
 		for line := range strings.Lines(string(text)) {

@@ -45,7 +45,7 @@ func (o *overlays) all() []*overlayNetwork {
 	now := time.Now()
 	info, err := os.Stat(string(o.dir))
 	if err != nil {
-		return nil
+		return nil // the directory comes with the first overlay network
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()

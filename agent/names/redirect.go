@@ -59,7 +59,7 @@ func endRedirect() error {
 		return fmt.Errorf("look for the table %s: %w", away, err)
 	}
 	if there, err := c.ListTableOfFamily(away, nftables.TableFamilyIPv4); err != nil || there == nil {
-		return nil // most machines never had one, and some can't
+		return nil // most machines never had one, and some can't; bridge.RemoveStale removes one that we miss
 	}
 	return replaceTable(func(*nftables.Conn, *nftables.Table) {})
 }
@@ -86,7 +86,7 @@ func reachable(files []string) (netip.Addr, bool) {
 	for _, file := range files {
 		config, err := dns.ClientConfigFromFile(file)
 		if err != nil {
-			continue
+			continue // not every machine has each file
 		}
 		for _, server := range config.Servers {
 			if a, err := netip.ParseAddr(server); err == nil && a.Is4() && !a.IsLoopback() && a != Far {

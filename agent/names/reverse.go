@@ -33,7 +33,7 @@ func (b *Cache) At(ctx context.Context, address string) []string {
 	}
 	var names []string
 	for n, err := range b.source.NamesAt(ctx, address) {
-		if err == nil && hasAddress(n.Places, address) {
+		if err == nil && hasAddress(n.Places, address) { // after an error, the cache answers below
 			names = append(names, n.Name)
 		}
 	}

@@ -106,7 +106,7 @@ func (s *Server) Serve(ctx context.Context, packets []*net.UDPConn, streams []ne
 func (s *Server) reply(ctx context.Context, w dns.ResponseWriter, r *dns.Msg) {
 	from, _ := netip.ParseAddrPort(w.RemoteAddr().String()) // UDP and TCP have no other form
 	if r.Opcode == dns.OpcodeQuery && r.Question[0].Qclass == dns.ClassINET {
-		to, _ := netip.ParseAddrPort(w.LocalAddr().String())
+		to, _ := netip.ParseAddrPort(w.LocalAddr().String()) // likewise
 		if m := s.own(ctx, r, from.Addr().Unmap(), to.Addr().Unmap()); m != nil {
 			m.Compress = true
 			m.Truncate(int(sizeFor(w.RemoteAddr().Network(), r)))

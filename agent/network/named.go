@@ -47,19 +47,29 @@ type Definitions string
 // SystemDefinitions is where root's networks are, unless NSRUN_DIR says otherwise.
 const SystemDefinitions Definitions = "/var/lib/nsrun/networks"
 
-// List returns all networks in the order of their names. A file that can't be read
-// was never finished.
+// List returns all networks in the order of their names.
 func (d Definitions) List() ([]Named, error) {
-	entries, err := os.ReadDir(string(d))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	if err != nil {
+	return readAllNamed(string(d), func(n Named) string { return n.Name })
+}
+
+// readAllNamed reads the networks in dir. A file that can't be decoded, or isn't called fileName,
+// was never finished. One that can't be read is an error: its network must not count as removed.
+func readAllNamed(dir string, fileName func(Named) string) (all []Named, err error) {
+	entries, err := os.ReadDir(dir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("list networks: %w", err)
 	}
-	var all []Named
 	for _, e := range entries {
-		if n, err := readNamed(filepath.Join(string(d), e.Name())); err == nil && n.Name == e.Name() {
+		if e.IsDir() || strings.HasPrefix(e.Name(), ".") {
+			continue
+		}
+		data, err := kvfile.ReadFile(filepath.Join(dir, e.Name()))
+		if errors.Is(err, fs.ErrNotExist) {
+			continue // gone meanwhile
+		} else if err != nil {
+			return nil, fmt.Errorf("read network %s: %w", e.Name(), err)
+		}
+		if n, err := decodeNamed(data); err == nil && fileName(n) == e.Name() {
 			all = append(all, n)
 		}
 	}

@@ -176,9 +176,9 @@ func (d *Dir) Records() ([]Record, error) {
 }
 
 // Find returns the record of a container, in whatever namespace its nsrun was;
-// nil when it has none.
+// nil when it has none, or none that can be read: [Dir.Records] reports that.
 func (d *Dir) Find(id string) *Record {
-	files, _ := filepath.Glob(filepath.Join(d.root, "*", "live", id))
+	files, _ := filepath.Glob(filepath.Join(d.root, "*", "live", id)) // only a bad pattern fails
 	for _, file := range files {
 		if data, err := os.ReadFile(file); err == nil {
 			if r, err := decodeRecord(data); err == nil {
@@ -195,10 +195,14 @@ func (d *Dir) LiveOn(id string, alive func(pid int, start uint64) bool) ([]Recor
 	files, err := filepath.Glob(filepath.Join(d.root, "*", "live", "*"))
 	var all []Record
 	for _, file := range files {
-		if data, err := os.ReadFile(file); err == nil {
-			if r, err := decodeRecord(data); err == nil {
-				all = append(all, r)
-			}
+		data, err := os.ReadFile(file)
+		if errors.Is(err, fs.ErrNotExist) {
+			continue // gone meanwhile
+		} else if err != nil {
+			return nil, fmt.Errorf("read record: %w", err)
+		}
+		if r, err := decodeRecord(data); err == nil { // otherwise it was never finished
+			all = append(all, r)
 		}
 	}
 	live, _ := Split(all, alive)
@@ -231,7 +235,7 @@ func (d *Dir) Stale(alive func(pid int, start uint64) bool) bool {
 	if unix.Access(d.own, unix.F_OK) != nil {
 		return false
 	}
-	overlays, _ := d.Overlays().List() // they keep the bridge
+	overlays, _ := d.Overlays().List() // they keep the bridge; after an error, reconcile reports it
 	return len(overlays) == 0
 }
 
@@ -303,20 +307,9 @@ func (d *Dir) State() (s State, ok bool, err error) {
 	return s, true, nil
 }
 
-// nets returns the networks of State. One that can't be read was never finished, and
-// has no bridge.
+// nets returns the networks of State.
 func (d *Dir) nets() ([]Named, error) {
-	entries, err := os.ReadDir(filepath.Join(d.own, "nets"))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	var all []Named
-	for _, e := range entries {
-		if n, err := readNamed(filepath.Join(d.own, "nets", e.Name())); err == nil && n.ID == e.Name() {
-			all = append(all, n)
-		}
-	}
-	return all, err
+	return readAllNamed(filepath.Join(d.own, "nets"), func(n Named) string { return n.ID })
 }
 
 // PutNet notes a network before its bridge is made, DropNet forgets it when that has
@@ -377,7 +370,7 @@ func (d *Dir) LiveDir() string { return filepath.Join(d.own, "live") }
 
 // Clear removes everything of this network namespace. The lock is held.
 func (d *Dir) Clear() error {
-	_ = os.Remove(d.AttachedFile()) // most machines have none, and it must not fail a stop
+	d.Warn(os.RemoveAll(d.AttachedFile())) // it must not fail a stop
 	return os.RemoveAll(d.own)
 }
 

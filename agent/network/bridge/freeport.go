@@ -55,7 +55,7 @@ func checkPortFree(f network.Forward) error {
 	return nil
 }
 
-// listener names the program that has a port, for a message.
+// listener names the program that has a port, for a message. What it can't read only makes that vaguer.
 func listener(f network.Forward) string {
 	inodes := map[string]bool{}
 	for _, family := range []string{"", "6"} {
@@ -70,7 +70,7 @@ func listener(f network.Forward) string {
 		}
 		file.Close()
 	}
-	links, _ := filepath.Glob("/proc/[0-9]*/fd/*")
+	links, _ := filepath.Glob("/proc/[0-9]*/fd/*") // only a bad pattern fails
 	for _, link := range links {
 		if to, err := os.Readlink(link); err == nil && inodes[to] {
 			pid := strings.Split(link, "/")[2]

@@ -91,7 +91,7 @@ func (k *kernel) removeIPv6() error {
 	return nil
 }
 
-// linksWithAcceptRA returns the links that listen to routers as value says.
+// linksWithAcceptRA returns the links that listen to routers as value says. One that can't be read has gone.
 func linksWithAcceptRA(value string) ([]string, error) {
 	entries, err := os.ReadDir(settings + "ipv6/conf")
 	var found []string

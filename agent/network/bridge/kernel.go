@@ -60,7 +60,7 @@ func (k *kernel) routes(but ...string) (all []route, mtu int, err error) {
 	}
 	for _, r := range routes {
 		if r.Dst == nil || r.Dst.IP.IsUnspecified() {
-			if link, err := k.links.LinkByIndex(r.LinkIndex); err == nil && link.Attrs().MTU >= 576 {
+			if link, err := k.links.LinkByIndex(r.LinkIndex); err == nil && link.Attrs().MTU >= 576 { // a route may have no link
 				mtu = link.Attrs().MTU
 			}
 			continue
@@ -256,7 +256,7 @@ func (k *kernel) bridge6(link netlink.Link, n network.Named) error {
 // address6Of is an address for a link, usable at once: nobody else has it.
 func address6Of(address, subnet string) *netlink.Addr {
 	_, bits, _ := strings.Cut(subnet, "/")
-	n, _ := strconv.Atoi(bits)
+	n, _ := strconv.Atoi(bits) // address6 has parsed the subnet
 	return &netlink.Addr{IPNet: &net.IPNet{IP: net.ParseIP(address), Mask: net.CIDRMask(n, 128)}, Flags: unix.IFA_F_NODAD}
 }
 

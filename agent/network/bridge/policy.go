@@ -69,8 +69,8 @@ func (k *kernel) comparePolicies(family int, wanted []network.Policy) (missing, 
 func policyRule(family int, p network.Policy) netlink.Rule {
 	r := netlink.NewRule()
 	r.Family, r.Priority, r.IifName = family, p.Priority, p.Link
-	r.Protocol = unix.RTPROT_KERNEL // systemd-networkd deletes all other rules that it has not made
-	_, r.Src, _ = net.ParseCIDR(p.From)
+	r.Protocol = unix.RTPROT_KERNEL     // systemd-networkd deletes all other rules that it has not made
+	_, r.Src, _ = net.ParseCIDR(p.From) // only an empty one fails, and nil is any address
 	_, r.Dst, _ = net.ParseCIDR(p.To)
 	r.IPProto = p.Protocol
 	if p.FromPort != 0 {

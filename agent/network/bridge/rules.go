@@ -121,7 +121,7 @@ func remove() error {
 	return nil
 }
 
-// hasTable says whether the table is there.
+// hasTable says whether the table is there. If nftables fails, installing the table reports it.
 func hasTable() bool {
 	c, err := nftables.New()
 	if err != nil {

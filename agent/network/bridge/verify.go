@@ -92,6 +92,7 @@ func (k *kernel) damage(s network.State, live []network.Record) (string, error) 
 	return "", err
 }
 
+// sealed is false after an error, too: the table then counts as out of date, and apply reports the error.
 func sealed(c *nftables.Conn, t *nftables.Table, text string) bool {
 	found, err := c.ListChain(t, seal(text))
 	return err == nil && found != nil

@@ -39,7 +39,7 @@ func mappings(live []network.Record) []mapping {
 		}
 		to := netip.AddrFrom4([4]byte(r.Address.Bytes()))
 		for _, f := range r.Ports {
-			if at, err := netip.ParseAddr(f.IPv6); err == nil {
+			if at, err := netip.ParseAddr(f.IPv6); err == nil { // it is empty for IPv4 only
 				all = append(all, mapping{f.Protocol, netip.AddrPortFrom(at, f.Port), netip.AddrPortFrom(to, f.Inside), r.ID, r.Start})
 			}
 		}

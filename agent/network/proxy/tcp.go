@@ -53,7 +53,8 @@ func pause(ctx context.Context, d time.Duration) {
 	}
 }
 
-// relay copies between a caller and the container until both have finished.
+// relay copies between a caller and the container until both have finished. Deadlines and
+// shutdowns fail only on a connection that has ended, which the copying notices.
 func relay(ctx context.Context, caller *net.TCPConn, d mapping) {
 	defer caller.Close()
 	dialer := net.Dialer{Timeout: dialTime}

@@ -91,7 +91,7 @@ func (p *proxy) container(port *net.UDPConn, d mapping, caller sender, known *ca
 	}
 	c, err := net.DialUDP("udp4", nil, net.UDPAddrFromAddrPort(d.to))
 	if err != nil {
-		return nil
+		return nil // the packet is lost, and the next one tries again
 	}
 	answers, err := c.SyscallConn()
 	if err != nil {
@@ -112,7 +112,7 @@ func (p *proxy) container(port *net.UDPConn, d mapping, caller sender, known *ca
 			defer known.buffers.Put(data)
 			n, err := unix.Read(int(fd), data[:])
 			if err == nil { // otherwise nobody listens there yet
-				_, _, _ = port.WriteMsgUDPAddrPort(data[:n], []byte(caller.to), caller.from)
+				_, _, _ = port.WriteMsgUDPAddrPort(data[:n], []byte(caller.to), caller.from) // it may be lost, too
 			}
 			return !errors.Is(err, unix.EAGAIN)
 		}
