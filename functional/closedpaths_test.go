@@ -119,6 +119,14 @@ func TestClosedPathsOfASingleMachine(t *testing.T) {
 	if r := c.try("doctor"); r.code != 1 || !strings.Contains(r.stdout, fixes[0]) {
 		t.Errorf("doctor doesn't agree with status: %v", r)
 	}
+	c.must("m1", "systemctl", "restart", "clusterd")
+	c.eventually("clusterd is back", soon, func() (string, bool) {
+		r := c.try("status")
+		return r.String(), strings.Contains(r.stdout, "Machines: 1 alive")
+	})
+	if r := c.try("status"); !strings.Contains(r.stdout, fixes[0]) {
+		t.Errorf("a restart of clusterd ends the finding: %v", r)
+	}
 	c.followsStatus(closed...)
 
 	c.must("m1", "sh", "-c", "ip link set $(ls /sys/class/net/nsrun0/brif) nomaster")

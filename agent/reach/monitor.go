@@ -48,10 +48,10 @@ type Monitor struct {
 	retry     *time.Timer
 }
 
-// NewMonitor returns a monitor that calls publish whenever the faults change.
-func NewMonitor(s subject, publish func([]api.PathFault), log *slog.Logger) *Monitor {
+// NewMonitor returns a monitor that calls publish whenever the faults change. It begins with known.
+func NewMonitor(s subject, known []api.PathFault, publish func([]api.PathFault), log *slog.Logger) *Monitor {
 	return &Monitor{
-		subject: s, publish: publish, log: log, retry: time.NewTimer(0),
+		subject: s, faults: known, publish: publish, log: log, retry: time.NewTimer(0),
 		changed: make(chan struct{}, 1), hinted: make(chan struct{}, 1), turn: make(chan struct{}, 1),
 	}
 }

@@ -52,7 +52,7 @@ func (s *scripted) Try(context.Context, int) (r reach.Report, err error) {
 func monitored(t *testing.T, rounds string) *scripted {
 	s := &scripted{rounds: strings.Fields(rounds)}
 	publish := func(faults []api.PathFault) { s.locked(func() { s.published += fmt.Sprint(len(faults)) }) }
-	go NewMonitor(s, publish, slog.New(slog.DiscardHandler)).Run(t.Context())
+	go NewMonitor(s, nil, publish, slog.New(slog.DiscardHandler)).Run(t.Context())
 	return s
 }
 

@@ -3,10 +3,13 @@ package node
 import (
 	"context"
 	"crypto/tls"
+	"encoding/json"
 	"net/netip"
 	"os"
+	"path/filepath"
 	"slices"
 
+	"github.com/clusterd/clusterd/agent/atomicfile"
 	"github.com/clusterd/clusterd/agent/firewall"
 	"github.com/clusterd/clusterd/agent/reach"
 	"github.com/clusterd/clusterd/registry"
@@ -36,7 +39,22 @@ func (d *daemon) newMonitor() (*reach.Monitor, error) {
 		m.Ports = append(m.Ports, firewall.Port{Number: uint16(port), Protocol: "tcp"})
 	}
 	m.Ports = append(m.Ports, firewall.Port{Number: own.Port(), Protocol: "udp"})
-	return reach.NewMonitor(m, d.setPathFaults, d.log), nil
+	known := d.savedPathFaults()
+	if len(known) > 0 {
+		d.setPathFaults(known)
+	}
+	return reach.NewMonitor(m, known, d.setPathFaults, d.log), nil
+}
+
+// pathFaultsFile, in RunDir, keeps a restart of clusterd from ending the faults for some seconds.
+const pathFaultsFile = "paths.json"
+
+func (d *daemon) savedPathFaults() (faults []api.PathFault) {
+	text, err := os.ReadFile(filepath.Join(d.RunDir, pathFaultsFile))
+	if err != nil || json.Unmarshal(text, &faults) != nil {
+		return nil // the first measurement finds them again
+	}
+	return faults
 }
 
 // otherAPIs returns the APIs of the other machines at hostPorts. It begins after own, so that each
@@ -69,6 +87,10 @@ func (d *daemon) hintPaths() {
 }
 
 func (d *daemon) setPathFaults(faults []api.PathFault) {
+	text, _ := json.Marshal(faults) // they are strings
+	if err := atomicfile.Write(filepath.Join(d.RunDir, pathFaultsFile), text, 0o600); err != nil {
+		d.log.Warn("closed network paths not saved for a restart", "error", err)
+	}
 	var records []*registry.PathFault
 	for _, f := range faults {
 		records = append(records, &registry.PathFault{Kind: f.Kind, What: f.What, Fix: f.Fix})
