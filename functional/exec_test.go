@@ -111,3 +111,65 @@ func (c *cluster) copiesReplaceOnlyPlainFiles() {
 	}
 	c.refused(1, []string{"which cp does not replace"}, "cp", c.TempDir(), "hands-box:/tmp/link")
 }
+
+// The containers of these units don't start while nobody writes to their file of variables.
+const slowStartFiles = `
+-- direct.service --
+[Service]
+ExecStart=/usr/bin/nsrun run --rm --network=none --env-file /run/slow busybox sleep infinity
+-- shell.service --
+[Service]
+ExecStart=/bin/sh -c 'read go </run/slow; exec nsrun run --rm --network=none busybox sleep infinity'
+-- script.service --
+[Service]
+ExecStart=/bin/sh /run/script
+-- plain.service --
+[Service]
+ExecStart=/bin/sleep infinity
+-- box.container --
+[Container]
+Image=busybox
+Exec=sleep infinity
+Network=none
+-- functions --
+m1() { clusterctl lab shell m1 -- "$@"; }
+arrives() {
+	local args=(printf '[%s]' 'a;b' ';' '$HOME' '${HOME}' '$$' '%n' "it's" '"' '\' '' $'\n' $'caf\xe9')
+	cmp <("${args[@]}") <(clusterctl "$@" -- "${args[@]}")
+}
+`
+
+// reloadsBeforeStart has systemd read the transient units with a prefix again before they run.
+func (c *cluster) reloadsBeforeStart(machine, prefix string) {
+	c.Helper()
+	c.must(machine, "sh", "-c", `mkdir "$0" && printf '[Service]\nExecStartPre=systemctl daemon-reload\n' >"$0/reload.conf" && systemctl daemon-reload`,
+		"/run/systemd/system/"+prefix+".service.d")
+}
+
+// TestExecRunsWhatAndWhereItIsTold: not on the machine while a container starts, and with the same
+// bytes when systemd reloads.
+//
+//test:systemd it reads a transient unit again
+func TestExecRunsWhatAndWhereItIsTold(t *testing.T) {
+	takeTurn(t)
+	c := ownCluster(t, lab.Options{Name: "told", Machines: 1})
+	c.must("m1", "sh", "-c", "mkfifo /run/slow; echo 'nsrun run --rm --network=none --env-file /run/slow busybox true; exit' >/run/script")
+	c.types(slowStartFiles, []typed{
+		{"the units start", "clusterctl start box.container plain.service shell.service script.service && clusterctl start --no-block direct.service", atOnce, 0, ""},
+		{"", "m1 pgrep -c -f '^[a-z/]*nsrun run.*/run/slow' && clusterctl status direct | grep 'Main PID'", soon, 0, "^2\n"},
+		{"exec refuses", "clusterctl exec direct touch /run/stray", atOnce, 1, "no running container"},
+		{"also behind a shell", "clusterctl exec shell touch /run/stray", atOnce, 1, "no running container"},
+		{"or a script", "clusterctl exec script touch /run/stray", atOnce, 1, "no running container"},
+		{"so does cp", "clusterctl cp functions direct:/run/stray", atOnce, 1, "no running container"},
+		{"", "clusterctl cp direct:/etc/hostname .", atOnce, 1, "no running container"},
+		{"and port-forward", "m1 bash -c 'timeout 3 clusterctl port-forward direct 9099:7421 & for i in {1..20}; do : 2>/dev/null </dev/tcp/127.0.0.1/9099 && break; sleep 0.1; done; wait'", soon, 0, "it is activating"},
+		{"the machine is untouched", "m1 test -e /run/stray", atOnce, 1, ""},
+	})
+	c.reloadsBeforeStart("m1", "clusterctl-exec-")
+	c.types(slowStartFiles, []typed{
+		{"arguments arrive in a container", "arrives exec box", atOnce, 0, ""},
+		{"in a service", "arrives exec plain", atOnce, 0, ""},
+		{"on a machine", "arrives shell m1", atOnce, 0, ""},
+		{"and so do variables", `clusterctl exec -e 'A=$b;%n' box env`, atOnce, 0, `A=\$b;%n`},
+	})
+}

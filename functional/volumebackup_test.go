@@ -30,6 +30,7 @@ func TestVolumeComesBackFromItsBackup(t *testing.T) {
 	c.must("m1", "sh", "-c", "echo 41 >"+data+"sum")
 	c.ctl("volume", "backup", "ledger")
 	c.must("m1", "sh", "-c", "echo 42 >"+data+"sum; chown 70:70 "+data+"; chmod 750 "+data)
+	c.reloadsBeforeStart("m1", "cluster-check-")
 	c.refused(1, []string{"on the backup", "not healthy in 3s"}, "volume", "check", "ledger", "--timeout", "3s")
 	c.ctl("volume", "backup", "ledger")
 	c.ctl("volume", "check", "ledger")

@@ -15,15 +15,17 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/systemd/tools"
+	"github.com/clusterd/clusterd/agent/systemd/verbatim"
 )
 
 // NewTool returns a Config.Tool that runs the nsrun-image beside nsrun, in a service of its own.
 func NewTool(nsrun string) func(context.Context, io.Reader, io.Writer, ...string) error {
 	return func(ctx context.Context, stdin io.Reader, stdout io.Writer, args ...string) error {
 		program, _ := filepath.EvalSymlinks(nsrun) // if it is missing, systemd says so
+		argv := append([]string{filepath.Join(filepath.Dir(cmp.Or(program, nsrun)), "nsrun-image")}, args...)
 		service := "clusterd-image-" + strings.ToLower(rand.Text()[:12]) + ".service"
 		cmd := exec.CommandContext(ctx, "systemd-run", append([]string{"--quiet", "--collect", "--pipe", "--wait", "--service-type=exec", "--uid=0",
-			"--unit=" + service, "--description=Images of the cluster", "--nice=5", "--", filepath.Join(filepath.Dir(cmp.Or(program, nsrun)), "nsrun-image")}, args...)...)
+			"--unit=" + service, "--description=Images of the cluster", "--nice=5", "--"}, verbatim.Command(argv...)...)...)
 		var said bytes.Buffer
 		cmd.Env, cmd.Stderr = tools.Env(), &said
 		cmd.Cancel = func() error { // the service outlives systemd-run

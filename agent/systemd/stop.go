@@ -9,6 +9,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent"
 	"github.com/clusterd/clusterd/agent/systemd/tools"
+	"github.com/clusterd/clusterd/agent/systemd/verbatim"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -159,8 +160,9 @@ func (d *Driver) stopIgnoringTerm(u unit.Name) {
 	ctx, cancel := context.WithTimeout(context.Background(), answerMax)
 	defer cancel()
 	var said bytes.Buffer
-	if _, err := tools.Run(ctx, &said, "systemd-run", "--quiet", "--collect", "--wait", "--pipe", "--service-type=exec",
-		"--description=Stop of "+strings.ReplaceAll(string(u), "%", "%%"), "--", d.nsrun, "stop", "--deaf", "--unit", string(u)); err != nil {
+	args := []string{"--quiet", "--collect", "--wait", "--pipe", "--service-type=exec", "--description=Stop of " + strings.ReplaceAll(string(u), "%", "%%"), "--"}
+	args = append(args, verbatim.Command(d.nsrun, "stop", "--deaf", "--unit", string(u))...)
+	if _, err := tools.Run(ctx, &said, "systemd-run", args...); err != nil {
 		d.log.Debug("container not ended", "unit", u, "reason", err, "said", said.String())
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/godbus/dbus/v5"
 
+	"github.com/clusterd/clusterd/agent/systemd/verbatim"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -90,6 +91,7 @@ func (t *Twin) Close() { _ = t.bus.conn.Close() } // nothing is written at that 
 // Start runs a command as the service name, and returns once it has said that it is ready. The
 // twin yields to other units, is killed when owner stops, and runs cleanUp at its end.
 func (t *Twin) Start(ctx context.Context, name, owner string, start, cleanUp []string) error {
+	start, cleanUp = verbatim.WithVariables(start), verbatim.Command(cleanUp...)
 	return t.await(ctx, "StartTransientUnit", name, "fail", append(t.properties,
 		property{"Type", dbus.MakeVariant("notify")},
 		property{"ExecStart", dbus.MakeVariant([]command{{start[0], start, false}})},

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/clusterd/clusterd/agent/systemd/verbatim"
 	"github.com/clusterd/clusterd/registry/api"
 )
 
@@ -28,7 +29,7 @@ func (o Outside) command(ctx context.Context, verb, name string) (*exec.Cmd, *by
 	service := "clusterd-volume-" + strings.ToLower(rand.Text()[:12]) + ".service"
 	run := []string{"--quiet", "--collect", "--pipe", "--wait", "--service-type=exec", "--unit=" + service,
 		"--description=Volume " + verb + " " + name, "--nice=10", "--property=TimeoutStopSec=5", "--"}
-	cmd := exec.CommandContext(ctx, "systemd-run", slices.Concat(run, o.Program, []string{verb, name})...)
+	cmd := exec.CommandContext(ctx, "systemd-run", append(run, verbatim.Command(slices.Concat(o.Program, []string{verb, name})...)...)...)
 	said := &bytes.Buffer{}
 	cmd.Stderr, cmd.WaitDelay = said, 5*time.Second
 	cmd.Cancel = func() error { // the service outlives systemd-run

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/clusterd/clusterd/agent/image"
+	"github.com/clusterd/clusterd/agent/systemd/verbatim"
 	"github.com/clusterd/clusterd/cmd/clusterd/config"
 	"github.com/clusterd/clusterd/cmd/clusterd/identity"
 	"github.com/clusterd/clusterd/cmd/clusterd/node"
@@ -35,6 +36,10 @@ func main() {
 }
 
 func run(args []string, stdout, stderr io.Writer) int {
+	if verbatim.IsEncoded(args) {
+		fmt.Fprintf(stderr, "clusterd: %v\n", verbatim.Exec(args))
+		return api.ExitFailed
+	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
 	cmd := rootCommand(stdout, stderr)

@@ -1,10 +1,8 @@
 package main
 
 import (
-	"errors"
+	"cmp"
 	"fmt"
-	"os/exec"
-	"strconv"
 	"strings"
 
 	"github.com/clusterd/clusterd/agent/runtime"
@@ -124,8 +122,8 @@ func (a *app) terminal(s *runtime.Spec, handOver bool) error {
 	return nil
 }
 
-// execUnit is exec for a unit of systemd: in the container that it runs, or
-// else next to its main process.
+// execUnit is exec for a unit of systemd: in the container that it runs, or, if it is not
+// meant to run one, next to its main process.
 func (a *app) execUnit(args []string) error {
 	o, unit, err := a.parseExec("exec-unit", "UNIT", args)
 	if err != nil {
@@ -140,6 +138,10 @@ func (a *app) execUnit(args []string) error {
 	pid, err := mainProcess(unit)
 	if err != nil {
 		return err
+	}
+	// A script may have started one in the meantime, and left no runtime to be seen.
+	if name, err := a.containerOf(unit); err != nil || name != "" {
+		return cmp.Or(err, noContainerError(unit))
 	}
 	service, err := runtime.InspectService(pid)
 	if err != nil {
@@ -162,7 +164,7 @@ func (a *app) execConfined(args []string) error {
 		return err
 	}
 	if name == "" {
-		return errors.New(unit + " has no running container")
+		return noContainerError(unit)
 	}
 	o.confined = true
 	return a.execIn(name, o)
@@ -177,17 +179,4 @@ func (a *app) containerOf(unit string) (string, error) {
 		}
 	}
 	return "", err
-}
-
-// mainProcess asks systemd for a unit's main process.
-func mainProcess(unit string) (int, error) {
-	out, err := exec.Command("systemctl", "show", "--property=MainPID", "--value", "--", unit).Output()
-	if err != nil {
-		return 0, fmt.Errorf("ask systemd for the main process of %s: %w", unit, err)
-	}
-	pid, err := strconv.Atoi(strings.TrimSpace(string(out)))
-	if err != nil || pid == 0 {
-		return 0, errors.New(unit + " has no running process")
-	}
-	return pid, nil
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/systemd/tools"
+	"github.com/clusterd/clusterd/agent/systemd/verbatim"
 )
 
 // pullsMax is how many images are pulled at once.
@@ -183,7 +184,8 @@ func pullArgs(nsrun, ref, env string, flags ...string) []string {
 	if env != "" {
 		args = append(args, "--property=EnvironmentFile="+env)
 	}
-	return append(append(append(args, "--", nsrun, "pull"), flags...), ref)
+	argv := slices.Concat([]string{nsrun, "pull"}, flags, []string{ref})
+	return append(append(args, "--"), verbatim.Command(argv...)...)
 }
 
 // envFile puts variables where systemd can read them, and other users can't: a proxy's

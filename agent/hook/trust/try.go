@@ -11,6 +11,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/agent/systemd/tools"
+	"github.com/clusterd/clusterd/agent/systemd/verbatim"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/run"
@@ -55,8 +56,8 @@ func NewTrier(nsrun string, containers *store.Dir) api.TrustTrier {
 func verify(ctx context.Context, nsrun string, stdin []byte, args ...string) ([]byte, error) {
 	cmd := exec.CommandContext(ctx, "systemd-run", append([]string{
 		"--quiet", "--collect", "--wait", "--pipe", "--service-type=exec", "--uid=0",
-		"--description=Verification of signatures of images", "--", nsrun, "verify",
-	}, args...)...)
+		"--description=Verification of signatures of images", "--",
+	}, verbatim.Command(append([]string{nsrun, "verify"}, args...)...)...)...)
 	var stderr bytes.Buffer
 	cmd.Env, cmd.Stdin, cmd.Stderr, cmd.WaitDelay = tools.Env(), bytes.NewReader(stdin), &stderr, time.Second
 	out, err := cmd.Output()

@@ -10,9 +10,8 @@ import (
 	"os/exec"
 	"strings"
 	"time"
-	"unicode"
-	"unicode/utf8"
 
+	"github.com/clusterd/clusterd/agent/systemd/verbatim"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -56,9 +55,7 @@ func (t *Runner) Exec(ctx context.Context, u unit.Name, e api.Exec, s *api.Sessi
 		}
 	}
 	cmd.Args = append(cmd.Args, serviceArgs(service, u, e)...)
-	for _, arg := range fitForDBus(t.inside(u, e)) {
-		cmd.Args = append(cmd.Args, strings.ReplaceAll(arg, "$", "$$")) // otherwise systemd expands variables
-	}
+	cmd.Args = append(cmd.Args, verbatim.Command(t.inside(u, e)...)...)
 	if err := cmd.Start(); err != nil {
 		return 0, fmt.Errorf("run a program: %w", err)
 	}
@@ -125,31 +122,6 @@ func (t *Runner) inside(u unit.Name, e api.Exec) []string {
 		args = append(args, "--env="+entry)
 	}
 	return append(append(args, "--", string(u)), e.Argv...)
-}
-
-// unescaping runs its arguments once printf has expanded their escapes. The x keeps line ends.
-const unescaping = `for arg do shift; arg=$(printf %bx "$arg"); set -- "$@" "${arg%x}"; done; exec "$@"`
-
-// fitForDBus returns a command that does the same as argv, in strings that D-Bus carries: it
-// refuses what is not UTF-8, and systemd refuses Unicode's noncharacters too.
-func fitForDBus(argv []string) []string {
-	unfit := func(r rune) bool { return r == utf8.RuneError || unicode.Is(unicode.Noncharacter_Code_Point, r) }
-	if !strings.ContainsFunc(strings.Join(argv, " "), unfit) {
-		return argv
-	}
-	escaped := []string{"/bin/sh", "-c", unescaping, "sh"}
-	for _, arg := range argv {
-		var text []byte
-		for _, b := range []byte(arg) {
-			if b == '\\' || b >= utf8.RuneSelf {
-				text = fmt.Appendf(text, `\0%03o`, b)
-			} else {
-				text = append(text, b)
-			}
-		}
-		escaped = append(escaped, string(text))
-	}
-	return escaped
 }
 
 // stopMax is how long systemd may take to accept a stop; a daemon-reload blocks it for a while.

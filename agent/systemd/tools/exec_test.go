@@ -6,14 +6,12 @@ import (
 	"log/slog"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
-	"unicode/utf8"
 
 	"github.com/clusterd/clusterd/registry/api"
 )
@@ -29,17 +27,6 @@ sleep 60 &
 echo $! >"$(dirname "$0")/left"
 exit 3
 `
-
-func TestArgumentsOfAnyBytesGetPastDBus(t *testing.T) {
-	args := []string{"caf\xe9", "", "a\\n\\c %s $HOME *\n\n", "\xff7x", "\uffff", "é", "-n"}
-	command := fitForDBus(append([]string{"printf", `%s\0`}, args...))
-	if text := strings.Join(command, " "); !utf8.ValidString(text) || strings.Contains(text, "\uffff") {
-		t.Errorf("D-Bus would refuse %q", command)
-	}
-	if out, err := exec.Command(command[0], command[1:]...).Output(); err != nil || string(out) != strings.Join(args, "\x00")+"\x00" {
-		t.Errorf("got %q, %v", out, err)
-	}
-}
 
 // TestASlowClientGetsAllOutput: the program's end is not the end of what it printed, and what
 // it left running is not waited for.

@@ -99,7 +99,11 @@ func (c *copying) run(ctx context.Context, in io.Reader, out io.Writer, argv ...
 
 // test runs the unit's test program.
 func (c *copying) test(ctx context.Context, expression ...string) (bool, error) {
-	exit, _, err := c.run(ctx, nil, io.Discard, append([]string{"test"}, expression...)...)
+	exit, said, err := c.run(ctx, nil, io.Discard, append([]string{"test"}, expression...)...)
+	// The unit was not entered. Taken for a no, that would put the copy in the wrong place.
+	if err == nil && exit == 1 && strings.Contains(said, "nsrun: exec-") {
+		err = cli.Failure(api.ExitFailed, "%s", said)
+	}
 	return exit == 0, err
 }
 

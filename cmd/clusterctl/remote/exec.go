@@ -27,9 +27,9 @@ func NewExec(p *cli.Program) *cobra.Command {
 		Long: `Run a command in a unit, on the machine where the unit runs. The exit code is the
 command's.
 
-In a unit with a container it works as docker exec. In other units the command runs with
-the settings of the unit's program: user, environment, working directory, limits,
-network and files.`,
+In a unit with a container it works as docker exec, and fails while that container is not
+running. In other units the command runs with the settings of the unit's program: user,
+environment, working directory, limits, network and files.`,
 		Example: `  clusterctl exec web cat /etc/hosts
   clusterctl exec -it web sh
   clusterctl exec -i db psql <dump.sql`,

@@ -15,6 +15,7 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/unit/container"
 )
 
 // NewPortForward builds the command port-forward.
@@ -120,6 +121,11 @@ func relayConnection(ctx context.Context, client *api.Client, at Target, port ui
 	if state == nil || state.MainPID == 0 {
 		return errors.New("it isn't running")
 	}
+	if state.Active == "activating" || state.Active == "deactivating" {
+		if err := refuseContainer(ctx, client, u, state.Active); err != nil {
+			return err
+		}
+	}
 	s, err := client.ExecOn(ctx, at.Machine, api.Exec{Stdin: true,
 		Argv: []string{"nsenter", "--net", "--target", fmt.Sprint(state.MainPID), "--", "clusterctl", DialPort, fmt.Sprint(port)}})
 	if err != nil {
@@ -128,6 +134,20 @@ func relayConnection(ctx context.Context, client *api.Client, at Target, port ui
 	exit, said, err := Capture(ctx, s, conn, conn)
 	if err == nil && exit != 0 {
 		err = errors.New(strings.TrimPrefix(said, "clusterctl: "))
+	}
+	return err
+}
+
+// refuseContainer is for a unit that starts or stops. If it has a container, its main process may
+// then be the runtime, whose ports are the machine's.
+func refuseContainer(ctx context.Context, client *api.Client, u api.Unit, active string) error {
+	text, err := client.File(ctx, u.Hash)
+	if err != nil {
+		return err
+	}
+	loaded, err := container.Load(u.Name, text)
+	if err == nil && loaded.File.CallsRuntime() {
+		return fmt.Errorf("it is %s; connect when it is active", active)
 	}
 	return err
 }
