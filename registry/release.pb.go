@@ -163,6 +163,7 @@ type Release struct {
 	Failure         *ReleaseFailure        `protobuf:"bytes,17,opt,name=failure,proto3" json:"failure,omitempty"`
 	JobsRun         []string               `protobuf:"bytes,18,rep,name=jobs_run,json=jobsRun,proto3" json:"jobs_run,omitempty"`                // that had succeeded when the release failed; bounded
 	DeadMachines    []string               `protobuf:"bytes,19,rep,name=dead_machines,json=deadMachines,proto3" json:"dead_machines,omitempty"` // the host names of those whose copies were not waited for; bounded
+	ComposeFile     string                 `protobuf:"bytes,20,opt,name=compose_file,json=composeFile,proto3" json:"compose_file,omitempty"`    // the name of the project's first file; empty: none, or not recorded
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -328,6 +329,13 @@ func (x *Release) GetDeadMachines() []string {
 		return x.DeadMachines
 	}
 	return nil
+}
+
+func (x *Release) GetComposeFile() string {
+	if x != nil {
+		return x.ComposeFile
+	}
+	return ""
 }
 
 // ReleaseFailure is the first failure of a release.
@@ -747,7 +755,7 @@ const file_registry_release_proto_rawDesc = "" +
 	"\x16registry/release.proto\x12\x11clusterd.registry\x1a\x15registry/record.proto\"W\n" +
 	"\x03Set\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x126\n" +
-	"\breleases\x18\x02 \x03(\v2\x1a.clusterd.registry.ReleaseR\breleases\"\xa1\x05\n" +
+	"\breleases\x18\x02 \x03(\v2\x1a.clusterd.registry.ReleaseR\breleases\"\xc4\x05\n" +
 	"\aRelease\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x125\n" +
@@ -768,7 +776,8 @@ const file_registry_release_proto_rawDesc = "" +
 	"\aremoved\x18\x10 \x01(\rR\aremoved\x12;\n" +
 	"\afailure\x18\x11 \x01(\v2!.clusterd.registry.ReleaseFailureR\afailure\x12\x19\n" +
 	"\bjobs_run\x18\x12 \x03(\tR\ajobsRun\x12#\n" +
-	"\rdead_machines\x18\x13 \x03(\tR\fdeadMachines\x1a9\n" +
+	"\rdead_machines\x18\x13 \x03(\tR\fdeadMachines\x12!\n" +
+	"\fcompose_file\x18\x14 \x01(\tR\vcomposeFile\x1a9\n" +
 	"\vImagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x91\x02\n" +

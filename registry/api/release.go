@@ -120,6 +120,7 @@ type Release struct {
 	JobsRun   []string          `json:"jobsRun,omitempty"` // that had succeeded when the release failed; at most 20
 	// DeadMachines have copies that the release did not wait for; at most 20.
 	DeadMachines []string `json:"deadMachines,omitempty"`
+	ComposeFile  string   `json:"composeFile,omitempty"` // as in its request
 }
 
 // UnderWay reports whether the release has yet to end.
@@ -160,6 +161,8 @@ type ReleaseRequest struct {
 	// the request is refused. To only join a release under way, it is that release's ID. Empty: no condition.
 	Basis         string   `json:"basis,omitempty"`
 	AssumeSecrets []string `json:"assumeSecrets,omitempty"` // as in Apply
+	// ComposeFile records the name of the compose file that the units came from, without its directory.
+	ComposeFile string `json:"composeFile,omitempty"`
 }
 
 // ReleaseUnit is one unit of a release.

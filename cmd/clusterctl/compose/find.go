@@ -33,7 +33,7 @@ type Found struct {
 // for those. Arguments in several directories are one project only with overlays.
 func Find(args []string, overlays bool) (found Found, err error) {
 	if len(args) == 0 || slices.ContainsFunc(args, func(arg string) bool { return !IsFile(arg) && !unitdir.IsDirectory(arg) }) {
-		return found, nil // as from a shell's *; the listing of the units names the files that it skips
+		return found, nil // the listing of the units refuses a compose file among them
 	}
 	for _, arg := range args {
 		if names := existing(arg, mainNames); !IsFile(arg) && (len(names) > 0 || len(args) > 1) && hasUnits(arg) {
@@ -88,12 +88,29 @@ func (f *Found) add(arg string) error {
 
 // unreadBeside names the compose files among arguments that are read as units.
 func unreadBeside(args []string) (notes []string) {
-	for _, arg := range args {
-		for _, file := range existing(arg, mainNames) {
-			notes = append(notes, fmt.Sprintf("%s is not read, since there are unit files, too; to use it instead of them, name it", file))
-		}
+	for _, file := range Beside(args) {
+		notes = append(notes, fmt.Sprintf("%s is not read, since there are unit files, too; to use it instead of them, name it", file))
 	}
 	return notes
+}
+
+// Beside returns the compose files of the directories among the arguments.
+func Beside(args []string) (files []string) {
+	for _, arg := range args {
+		files = append(files, existing(arg, mainNames)...)
+	}
+	return files
+}
+
+// UsualName stands for all the names that compose finds by itself.
+const UsualName = "compose.yaml"
+
+// Identity is the name by which a project remembers its first file, in any checkout.
+func Identity(file string) string {
+	if name := filepath.Base(file); !slices.Contains(mainNames, name) {
+		return name
+	}
+	return UsualName
 }
 
 func existing(dir string, names []string) (files []string) {

@@ -38,8 +38,8 @@ clusterctl help releases.
 
 Units remember the set they belong to. Its name is that of the directory, or the one
 that --set gives. Units of another set are refused. So is a directory that shares no
-unit with the set of its name, unless --set names it. Single files destroy nothing,
-unless --set is given.
+unit with the set of its name, unless --set names it. Single unit files destroy
+nothing, unless --set is given.
 
 With --as, the directory runs as a separate copy, such as staging: its units, volumes,
 networks and secrets get that name as a prefix. Further directories are overlays, which
@@ -50,7 +50,8 @@ neither is one in OnFailure= or OnSuccess= of a file, unless it has WantedBy=. T
 are only submitted.
 
 A compose file, or a directory with a compose.yaml and no units, is a set that is named
-after its project. See clusterctl help compose.
+after its project: services that it lacks are destroyed. A file of another name is refused
+for that set, unless --set names it. See clusterctl help compose.
 
 The image of a .build file is built here, with docker, podman or buildah, and pushed into
 the set, unless the cluster has it from the same files. Units get the latest push of
@@ -230,6 +231,9 @@ func (a *application) prepare(ctx context.Context, set deploy.Set, args []string
 		return err
 	}
 	if a.plan, err = deploy.NewPlan(set, cluster); err != nil {
+		return err
+	}
+	if err := a.checkOrigin(set, cluster.Members, args); err != nil {
 		return err
 	}
 	for _, s := range a.plan {

@@ -107,6 +107,23 @@ func list(paths []string, layers Layers, instances bool, member func(unit.Name) 
 	return l.listing(walks)
 }
 
+// Unread returns those of the files that none of the units at paths has as a drop-in or bundles.
+func Unread(files, paths []string) []string {
+	if len(files) == 0 {
+		return nil
+	}
+	l := lister{names: map[unit.Name]bool{}, taken: map[string]bool{}, travels: map[string]*found{}}
+	for _, path := range paths {
+		_, _ = l.add(path, true) // List reports it
+	}
+	l.readUnits()
+	return slices.DeleteFunc(slices.Clone(files), func(file string) bool {
+		at, err := placeOf(file)
+		isDropIn := l.taken[filepath.Dir(file)] && filepath.Ext(file) == ".conf"
+		return isDropIn || err == nil && l.travelsWith(at.real) != nil
+	})
+}
+
 // add takes a path that the user gave, and returns the walk through it if it is a directory.
 func (l *lister) add(path string, several bool) (*walk, error) {
 	at, err := placeOf(path)

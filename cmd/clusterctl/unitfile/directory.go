@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/compose"
 	"github.com/clusterd/clusterd/cmd/clusterctl/unitdir"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/bundle"
@@ -30,7 +31,7 @@ type Argument struct {
 }
 
 // ListDirectories replaces each directory by its unit files, and names the files that it
-// skips. The shell's expansion of shop/* may include other files, which are skipped, too.
+// skips. A file among the arguments is never skipped: it is a unit, belongs to one, or is refused.
 // See [unitdir.List] for member.
 func ListDirectories(p *cli.Program, verb string, args []string, member func(unit.Name) bool) (all []Argument, listing unitdir.Listing, err error) {
 	var given, paths, passed []string
@@ -55,8 +56,11 @@ func ListDirectories(p *cli.Program, verb string, args []string, member func(uni
 	if len(given) == 0 {
 		return nil, listing, cli.UsageError("%s: none of these is a unit file: %s", verb, strings.Join(passed, ", "))
 	}
+	if unread := unitdir.Unread(passed, paths); len(unread) > 0 {
+		return nil, listing, refuseUnread(verb, unread)
+	}
 	listing, err = unitdir.List(paths, verb == "apply" || verb == "verify", member) // only these read Instances=
-	noteSkipped(p, listing, passed)
+	noteSkipped(p, listing)
 	if i := slices.IndexFunc(paths, IsCompose); err != nil && i >= 0 && verb != "apply" && verb != "verify" {
 		return nil, listing, refuseCompose(verb, paths[i])
 	} else if err != nil {
@@ -77,13 +81,17 @@ func ListDirectories(p *cli.Program, verb string, args []string, member func(uni
 	return all, listing, nil
 }
 
-// noteSkipped names the files that are not read; passed are the arguments among them.
-func noteSkipped(p *cli.Program, listing unitdir.Listing, passed []string) {
-	skipped := map[string][]string{}
-	maps.Copy(skipped, listing.Skipped)
-	if len(passed) > 0 {
-		skipped[unitdir.NotUnitNames] = append(passed, skipped[unitdir.NotUnitNames]...)
+// refuseUnread is the error for arguments that would not be read.
+func refuseUnread(verb string, files []string) error {
+	if i := slices.IndexFunc(files, compose.IsFile); i >= 0 {
+		return cli.UsageError("%s %s: a compose file can't be read together with units or other files; give it alone, or write its units with clusterctl convert %[2]s -o DIRECTORY and add yours there", verb, files[i])
 	}
+	return cli.UsageError("%s %s: not a unit file, and none of these units names it; leave it out, or give the directory", verb, strings.Join(files, ", "))
+}
+
+// noteSkipped names the files of directories that are not read.
+func noteSkipped(p *cli.Program, listing unitdir.Listing) {
+	skipped := listing.Skipped
 	for _, why := range slices.Sorted(maps.Keys(skipped)) {
 		p.Note("clusterctl: note: skipped, since %s: %s", why, strings.Join(skipped[why], ", "))
 	}

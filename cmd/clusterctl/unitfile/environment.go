@@ -95,7 +95,7 @@ func (e *Environment) List(p *cli.Program, verb string, args []string, member fu
 		return ListDirectories(p, verb, args, member)
 	}
 	listing, err = e.layers.List(member)
-	if noteSkipped(p, listing, nil); err != nil {
+	if noteSkipped(p, listing); err != nil {
 		return nil, listing, cli.UsageError("%s %v", verb, err)
 	}
 	for _, dir := range e.layers {

@@ -122,6 +122,9 @@ func (p plan) answer(r *route.Request, set string, seen *scope.Scope) *api.Relea
 	return out
 }
 
+// fileNameMax is the limit of file systems.
+const fileNameMax = 255
+
 // checkRequest refuses what is wrong regardless of what the registry holds.
 func checkRequest(set string, in api.ReleaseRequest) error {
 	switch {
@@ -129,6 +132,8 @@ func checkRequest(set string, in api.ReleaseRequest) error {
 		return api.BadRequest("set %s: give either units or the release to go back to, and no negative time limit", set)
 	case in.JobTimeout > api.JobTimeoutDaysMax*24*time.Hour:
 		return api.BadRequest("set %s: the time limit for jobs is %s; give at most %d days", set, in.JobTimeout, api.JobTimeoutDaysMax)
+	case len(in.ComposeFile) > fileNameMax:
+		return api.BadRequest("set %s: the name of the compose file has more than %d bytes; give it without its directory", set, fileNameMax)
 	case api.ImagesSize(in.Images) > api.ReleaseImagesSizeMax:
 		return api.BadRequest("set %s: the replaced images have more than %d KiB together; write them into the unit files", set, api.ReleaseImagesSizeMax>>10)
 	}
@@ -148,7 +153,7 @@ func (h handlers) plan(r *route.Request, set, id string, in api.ReleaseRequest, 
 		return p, api.OlderClusterd.Errorf("set %s: the leading control machine has an older clusterd, which doesn't carry out releases; upgrade the control machines", set)
 	}
 	release := &registry.Release{Id: id, Who: r.Caller.ID.Name, Why: api.ClipReason(in.Why), SubmittedUnixMs: h.Now().UnixMilli(),
-		Images: in.Images, BackTo: in.BackTo, JobTimeoutMs: cmp.Or(in.JobTimeout, api.JobTimeout).Milliseconds()}
+		Images: in.Images, ComposeFile: in.ComposeFile, BackTo: in.BackTo, JobTimeoutMs: cmp.Or(in.JobTimeout, api.JobTimeout).Milliseconds()}
 	var earlier map[unit.Name]*registry.UnitState
 	if in.BackTo != 0 {
 		if in.Units, earlier, err = restored(snapshot, set, release); err != nil {

@@ -24,6 +24,7 @@ func restored(p *status.Snapshot, set string, release *registry.Release) ([]api.
 	if earlier.Phase != registry.ReleasePhase_RELEASE_GOOD {
 		return nil, nil, api.Conflict("set %s: release %d has not proved good: it is %s; see clusterctl history --set %[1]s", set, earlier.Number, sets.Words[earlier.Phase])
 	}
+	release.ComposeFile = earlier.ComposeFile
 	release.Images, release.Why = earlier.Images, strings.TrimSuffix(fmt.Sprintf("back to release %d: %s", earlier.Number, release.Why), ": ")
 	var units []api.ReleaseUnit
 	states := map[unit.Name]*registry.UnitState{}

@@ -199,7 +199,7 @@ func describe(r *registry.Release, seen *scope.Scope) api.Release {
 	out := api.Release{
 		ID: r.Id, Number: r.Number, State: sets.Words[r.Phase], Who: r.Who, Why: r.Why, Submitted: timeOf(r.SubmittedUnixMs), Ended: timeOf(r.EndedUnixMs),
 		Digest: r.Digest, Images: r.Images, BackTo: r.BackTo, Added: int(r.Added), Changed: int(r.Changed), Removed: int(r.Removed),
-		JobsRun: r.JobsRun, DeadMachines: r.DeadMachines,
+		JobsRun: r.JobsRun, DeadMachines: r.DeadMachines, ComposeFile: r.ComposeFile,
 	}
 	if f := r.Failure; f != nil {
 		out.Failure = &api.ReleaseFailure{Unit: unit.Name(f.Unit), Machine: registry.MachineID(f.Machine), Hostname: f.Hostname,
