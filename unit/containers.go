@@ -296,6 +296,18 @@ func (f *File) Images(n Name) (images []string) {
 	return images
 }
 
+// MainImage is the image that ExecStart= runs; empty if it is not among [File.Images].
+func (f *File) MainImage(n Name) string {
+	v, _ := f.Last("Service", "ExecStart")
+	_, args := startsContainer(v.Text)
+	if rest := flagsOf(args, func(*docker.Flag, docker.Given) {}); len(rest) > 0 {
+		if image, err := n.Expand(rest[0]); err == nil && slices.Contains(f.Images(n), image) {
+			return image
+		}
+	}
+	return ""
+}
+
 // Networks are the networks that the service's commands create, or put containers on, with
 // their specifiers. Words such as host and bridge are among them.
 func (f *File) Networks() (names []string) {

@@ -64,6 +64,10 @@ func (t *tool) pull(ctx context.Context, args []string) error {
 // askMax is how long a registry may take to say what a name stands for.
 const askMax = 12 * time.Second
 
+func withAskLimit(ctx context.Context) (context.Context, context.CancelFunc) {
+	return context.WithTimeoutCause(ctx, askMax, fmt.Errorf("no answer in %v; check that the image registry can be reached from here", askMax))
+}
+
 // newest prints what the images' registries have under their names.
 func (t *tool) newest(ctx context.Context, names []string, o pullOptions) error {
 	var failed []error
@@ -76,7 +80,7 @@ func (t *tool) newest(ctx context.Context, names []string, o pullOptions) error 
 			return err
 		}
 		puller := pull.New(cfg)
-		asking, cancel := context.WithTimeoutCause(ctx, askMax, fmt.Errorf("no answer in %v; check that the image registry can be reached from here", askMax))
+		asking, cancel := withAskLimit(ctx)
 		digest, err := puller.Newest(asking, name)
 		cancel()
 		puller.Close()

@@ -184,7 +184,7 @@ func TestArgv(t *testing.T) {
 }
 
 func TestVolumeTargets(t *testing.T) {
-	got := volumeTargets(map[string]struct{}{"data": {}, "/data": {}, "/var/lib/x/": {}, "./a/b": {}, "../up": {}, "/srv": {}})
+	got := image.VolumePaths(map[string]struct{}{"data": {}, "/data": {}, "/var/lib/x/": {}, "./a/b": {}, "../up": {}, "/srv": {}})
 	if want := "/a/b /data /srv /up /var/lib/x"; strings.Join(got, " ") != want {
 		t.Errorf("got %q, want %s", got, want)
 	}

@@ -3,13 +3,13 @@ package main
 import (
 	"cmp"
 	"fmt"
-	"path"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/runtime"
 	"github.com/clusterd/clusterd/agent/runtime/store"
 	docker "github.com/clusterd/clusterd/unit/run"
@@ -154,20 +154,9 @@ func (o *runOptions) imageVolumes() {
 	if len(o.volumesOfImage) == 0 || !runtime.Root() {
 		return
 	}
-	for _, target := range volumeTargets(o.volumesOfImage) {
+	for _, target := range image.VolumePaths(o.volumesOfImage) {
 		if !o.covers(target) {
 			o.spec.Volumes = append(o.spec.Volumes, runtime.Volume{Target: target, OfImage: true, Fill: true})
 		}
 	}
-}
-
-// volumeTargets returns in order where an image's volumes are, each once: docker reads
-// VOLUME data as /data.
-func volumeTargets(volumes map[string]struct{}) []string {
-	var targets []string
-	for name := range volumes {
-		targets = append(targets, path.Join("/", name))
-	}
-	slices.Sort(targets)
-	return slices.Compact(targets)
 }

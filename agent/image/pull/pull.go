@@ -158,7 +158,7 @@ func (p *Puller) pullFrom(ctx context.Context, session *image.Session, ref image
 		}
 	}
 	p.logf("%s: fetching from %s", ref.Familiar(), src)
-	chosen, err := p.find(ctx, session, from, want)
+	chosen, err := p.find(ctx, session.PutBlob, from, want)
 	if err != nil {
 		return false, err
 	}
@@ -199,12 +199,13 @@ type chosen struct {
 }
 
 // find fetches the document want, and if that is an index the manifest in it for our platform.
-func (p *Puller) find(ctx context.Context, session *image.Session, from *repository, want image.Digest) (chosen, error) {
+// It passes each to keep.
+func (p *Puller) find(ctx context.Context, keep func([]byte) (image.Digest, error), from *repository, want image.Digest) (chosen, error) {
 	data, doc, err := from.document(ctx, want)
 	if err != nil {
 		return chosen{}, err
 	}
-	top, err := session.PutBlob(data)
+	top, err := keep(data)
 	if err != nil {
 		return chosen{}, err
 	}
@@ -228,7 +229,7 @@ func (p *Puller) find(ctx context.Context, session *image.Session, from *reposit
 	case desc.MediaType != "" && desc.MediaType != doc.MediaType:
 		return chosen{}, fmt.Errorf("manifest %s declares the type %q, but its list says %q", desc.Digest, doc.MediaType, desc.MediaType)
 	}
-	if _, err := session.PutBlob(data); err != nil {
+	if _, err := keep(data); err != nil {
 		return chosen{}, err
 	}
 	return chosen{top: top, digest: desc.Digest, doc: doc}, nil

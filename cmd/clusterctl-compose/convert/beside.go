@@ -113,10 +113,11 @@ func (s *service) withInner(mounts []types.ServiceVolumeConfig) []types.ServiceV
 		for _, inner := range paths.Apart(name, s.p.paths) {
 			rest, _ := paths.Below(name, inner)
 			target := path.Join(v.Target, rest)
+			mounts = slices.DeleteFunc(slices.Clone(mounts), func(other types.ServiceVolumeConfig) bool { return other.Type == ofImage && other.Target == target })
 			if !slices.ContainsFunc(mounts, func(other types.ServiceVolumeConfig) bool {
 				_, nested := paths.Below(v.Target, other.Target)
 				_, covers := paths.Below(other.Target, target)
-				return nested && (covers || other.Target == target)
+				return nested && other.Type != ofImage && (covers || other.Target == target)
 			}) {
 				mounts = append(mounts, types.ServiceVolumeConfig{Type: types.VolumeTypeBind, Source: inner, Target: target, ReadOnly: v.ReadOnly})
 			}

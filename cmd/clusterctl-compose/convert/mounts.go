@@ -55,7 +55,7 @@ func (s *service) allMounts(from []string) (all []types.ServiceVolumeConfig) {
 			}
 		}
 	}
-	return all
+	return s.withImageVolumes(all)
 }
 
 // anonymous begins the key that an anonymous volume gets. No key of the file has a slash.
@@ -70,6 +70,8 @@ func (s *service) mounts() {
 		switch name, beside := besideFile(v); {
 		case strings.Index(v.Target, ":/") == 1:
 			s.p.fail(at, "compose takes "+v.Target[:2]+" for a drive of Windows", "give the volume a name of two letters or more")
+		case v.Type == ofImage:
+			s.mountOfImage(v)
 		case beside:
 			s.mountBeside(at, name, v)
 		case v.Type == types.VolumeTypeBind:
@@ -151,7 +153,7 @@ func (s *service) volume(at compose.Place, name string, v types.ServiceVolumeCon
 // namedVolume returns what a unit calls the volume of a key.
 func (s *service) namedVolume(key string) string {
 	if short, ok := strings.CutPrefix(key, anonymous); ok {
-		return s.p.Name + "_service." + short
+		return compose.ServiceVolumes(s.p.Name) + short
 	} else if key == "" {
 		return ""
 	}
@@ -201,7 +203,7 @@ func (p *project) external(at compose.Place, name string) {
 func (p *project) leftBehind() {
 	var mounted []string
 	for _, s := range p.services {
-		for _, name := range s.volumes {
+		for _, name := range slices.Concat(s.volumes, s.imageVolumes()) {
 			mounted = append(mounted, strings.TrimSuffix(name, ".volume"))
 		}
 	}

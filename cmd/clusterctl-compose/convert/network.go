@@ -210,6 +210,7 @@ func (s *service) replicaName(number string) string { return s.p.Name + "-" + s.
 // replica returns the service's text with the name of another replica than the first.
 func (s *service) replica(number string) *text {
 	t := &text{s.place, slices.Clone(s.lines)}
+	s.mountImageVolumes(t, number)
 	for i, l := range t.lines {
 		if l.Key == "Network" {
 			t.lines[i].Value = strings.TrimSuffix(strings.Replace(l.Value+",", "="+s.replicaName("1")+",", "="+s.replicaName(number)+",", 1), ",")

@@ -30,6 +30,8 @@ type service struct {
 	// numbered says that its replicas are separate units, because they share a volume. The instances
 	// of a template would have one on each machine.
 	numbered bool
+	// imagePaths are the VOLUME paths of its image for which each replica gets a volume.
+	imagePaths []string
 }
 
 func (p *project) newService(c types.ServiceConfig) *service {
@@ -172,6 +174,6 @@ func (s *service) finish() {
 		s.set(s.at("deploy.replicas"), cluster, "Instances", strconv.Itoa(s.replicas))
 		s.p.add(s.stem+"@"+container.Suffix, s.Name, s.replica("%i"))
 	default:
-		s.p.add(s.stem+container.Suffix, s.Name, &s.text)
+		s.p.add(s.stem+container.Suffix, s.Name, s.replica("1"))
 	}
 }

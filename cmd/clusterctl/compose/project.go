@@ -19,7 +19,21 @@ type Request struct {
 	Volumes []string
 	// Home is the directory from which .build files name their contexts; empty: by absolute paths.
 	Home string
+	// ImageVolumes are by service. Only a cluster knows them.
+	ImageVolumes map[string]ImageVolumes `json:",omitempty"`
 }
+
+// ImageVolumes are the paths that a service's image declares with VOLUME.
+type ImageVolumes struct {
+	Paths []string
+	// Unkept are those of them for which the running service has no volume that lasts.
+	Unkept []string
+	// Unchanged says that nothing else would restart the service.
+	Unchanged bool
+}
+
+// ServiceVolumes begins the names of the volumes that have none in a project's file.
+func ServiceVolumes(project string) string { return project + "_service." }
 
 // Project is what clusterctl-compose writes to its standard output.
 type Project struct {

@@ -89,31 +89,54 @@ systemctl cat writes them.`,
 		if err != nil {
 			return err
 		}
-		a := &application{p: p, client: client, env: env, images: env.Images, request: api.Apply{Files: map[unit.Hash][]byte{}, AllowUnknown: *allow, Why: *why}}
+		a := application{p: p, client: client, env: env, images: env.Images, request: api.Apply{AllowUnknown: *allow, Why: *why}}
 		a.jobTimeout, a.rebuild = *jobTimeout, *rebuild
-		if env.Compose.IsFound() {
-			if target, err = a.readProject(cmd.Context()); err != nil {
-				return err
-			}
-		}
-		if err := a.readSet(cmd.Context(), target.Name); err != nil {
-			return err
-		}
-		if err := a.prepare(cmd.Context(), target, args, *stdin); err != nil {
-			return err
-		}
-		if done, err := a.confirm(cmd.Context(), *yes, *dry); done || err != nil {
-			return a.locate(err)
-		}
-		if err := a.build(cmd.Context()); err != nil {
-			return err
-		}
-		if err := a.provide(cmd.Context()); err != nil {
-			return err
-		}
-		return a.locate(a.send(cmd.Context(), wait))
+		return a.run(cmd.Context(), target, applyOptions{args: args, stdin: *stdin, yes: *yes, dry: *dry, wait: wait})
 	})
 	return cmd
+}
+
+type applyOptions struct {
+	args      []string
+	stdin     string
+	yes, dry  bool
+	wait      *await.Flags
+	replanned bool
+}
+
+// run plans, asks, builds and sends. It begins once more if a build has outdated the plan.
+func (a *application) run(ctx context.Context, target deploy.Set, o applyOptions) (err error) {
+	again := *a
+	a.request.Files = map[unit.Hash][]byte{}
+	if a.env.Compose.IsFound() {
+		if target, err = a.readProject(ctx); err != nil {
+			return err
+		}
+	}
+	if err := a.readSet(ctx, target.Name); err != nil {
+		return err
+	}
+	if err := a.prepare(ctx, target, o.args, o.stdin); err != nil {
+		return err
+	}
+	if done, err := a.confirm(ctx, o.yes, o.dry); done || err != nil {
+		return a.locate(err)
+	}
+	if err := a.build(ctx); err != nil {
+		return err
+	}
+	switch outdated, err := a.reviewBuilds(ctx); {
+	case err != nil:
+		return err
+	case outdated && !o.replanned:
+		a.p.Note("clusterctl: note: a built image declares a VOLUME, so the plan is made again")
+		again.rebuild, o.replanned = false, true
+		return again.run(ctx, target, o)
+	}
+	if err := a.provide(ctx); err != nil {
+		return err
+	}
+	return a.locate(a.send(ctx, o.wait))
 }
 
 // setName returns the set that the units of a directory belong to; empty if only
@@ -180,6 +203,7 @@ type application struct {
 	provision provision.Plan
 	releaser
 	building
+	declaring
 }
 
 // prepare reads the files and the cluster, and makes the plan and its request.
@@ -247,6 +271,7 @@ func (a *application) prepare(ctx context.Context, set deploy.Set, args []string
 	if err := a.fillRequest(ctx, cluster); err != nil {
 		return err
 	}
+	a.askImagesOf(set.Name, builds)
 	a.foresee(ctx)
 	return a.planSeeds(ctx, cluster)
 }
@@ -361,6 +386,7 @@ func (a *application) source(s deploy.Step) unitfile.Source {
 func (a *application) confirm(ctx context.Context, yes, dry bool) (done bool, err error) {
 	a.print()
 	a.warnOfUnsetSecrets(ctx)
+	a.warnOfImageVolumes(ctx)
 	a.p.WarnEach(a.plan.RequiredOneshots())
 	a.noteRelease()
 	a.p.WarnEach(a.plan.LostOrderings())

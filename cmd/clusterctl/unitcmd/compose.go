@@ -20,7 +20,12 @@ func (a *application) readProject(ctx context.Context) (deploy.Set, error) {
 	if err := addVolumes(ctx, a.client, c); err != nil {
 		return deploy.Set{}, fmt.Errorf("apply: %w", err)
 	}
-	if err := c.Read(ctx); err != nil {
+	c.Request.ImageVolumes = nil
+	err := c.Read(ctx)
+	if err == nil && len(c.Project.Errors) == 0 {
+		err = a.addImageVolumes(ctx)
+	}
+	if err != nil {
 		return deploy.Set{}, err
 	}
 	return deploy.Set{Name: c.Project.Name, Renamed: a.env.As != "", Named: a.env.As == "" && c.Request.Name != ""}, c.Report(a.p)

@@ -105,12 +105,8 @@ func (a *application) release(ctx context.Context, wait *await.Flags) error {
 			return fmt.Errorf("apply: %w; nothing was changed", err)
 		}
 	}
-	request.ComposeFile = a.composeFile()
+	request.ComposeFile = a.composeFile() // Older release: it ignores this.
 	released, err := setcmd.Begin(ctx, a.client, a.set.Name, request)
-	if err != nil && api.IDOf(err) == api.OlderClusterd && request.ComposeFile != "" { // Older release: it records no file.
-		request.ComposeFile = ""
-		released, err = setcmd.Begin(ctx, a.client, a.set.Name, request)
-	}
 	if err != nil {
 		return fmt.Errorf("apply: %w", explainVersionSkew(ctx, a.client, err))
 	}

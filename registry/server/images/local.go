@@ -38,6 +38,10 @@ func LocalRoutes(store Store) []route.Route {
 			lacks, err := store.Lacking(in.Layers)
 			return &api.ImageLayers{Layers: lacks}, err
 		}),
+		route.JSON(api.LocalImageVolumesCall, func(r *route.Request, in api.LocalImageQuery) (*api.ImageVolumes, error) {
+			found, err := store.Volumes(r.Context(), in)
+			return &found, err
+		}),
 		route.Stream(api.LocalReceiveImageCall, func(r *route.Request, in api.ImageName) error {
 			return r.ReceiveArchive(func(ctx context.Context, parcel io.Reader) error { return store.Receive(ctx, in.Image, parcel) })
 		}),

@@ -21,6 +21,7 @@ type Store interface {
 	// Give calls begin, and writes a parcel to its result, unless it refuses.
 	Give(ctx context.Context, to registry.MachineID, in api.ImageLayers, begin func() io.Writer) error
 	Lacking(layers []string) ([]string, error)
+	Volumes(ctx context.Context, in api.LocalImageQuery) (api.ImageVolumes, error)
 	Receive(ctx context.Context, image string, parcel io.Reader) error
 }
 
@@ -46,6 +47,7 @@ func Routes(e, seen *route.Env, w *route.Writer, remote *route.Remote, authority
 		route.Stream(api.PushImageCall, h.push),
 		route.JSON(api.PullImageCall, h.pullAhead),
 		route.JSON(api.RemoveImageCall, h.remove),
+		route.JSON(api.ImageVolumesCall, h.volumes),
 		route.JSON(api.ImageSourcesCall, h.sources),
 		route.Action(api.ImageNeedCall, h.checkNeed),
 	}

@@ -1,0 +1,108 @@
+package convert
+
+import (
+	"fmt"
+	"path"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl-compose/paths"
+	"github.com/clusterd/clusterd/cmd/clusterctl/compose"
+	"github.com/clusterd/clusterd/unit/container"
+)
+
+// ofImage is the type of a mount for an image's VOLUME. Its source is the service with that image.
+const ofImage = "volume of image"
+
+// plainPath needs no quotes or escapes in a unit. An image's author may have written anything.
+var plainPath = regexp.MustCompile(`^/[\w@+./-]+$`)
+
+// withImageVolumes adds a mount for each VOLUME of the image at which the file mounts nothing that lasts.
+func (s *service) withImageVolumes(mounts []types.ServiceVolumeConfig) []types.ServiceVolumeConfig {
+	for _, target := range s.p.request.ImageVolumes[s.Name].Paths {
+		isThere := func(v types.ServiceVolumeConfig) bool { return v.Target == target }
+		covers := func(v types.ServiceVolumeConfig) bool {
+			return isThere(v) && (v.Type != types.VolumeTypeVolume || v.Source != "")
+		}
+		switch {
+		case slices.ContainsFunc(mounts, covers), s.mountsOtherwise(target):
+		case !plainPath.MatchString(target):
+			s.p.warn(s.at("image"), fmt.Sprintf("its VOLUME %q has an unusual name, and is emptied at each restart", target), "if it holds data, add it to volumes")
+		case !s.postpones(target):
+			mounts = append(slices.DeleteFunc(mounts, isThere), types.ServiceVolumeConfig{Type: ofImage, Source: s.Name, Target: target})
+		}
+	}
+	return mounts
+}
+
+// mountsOtherwise says that a key besides volumes mounts something at a path.
+func (s *service) mountsOtherwise(target string) bool {
+	return slices.ContainsFunc(s.Tmpfs, func(tmpfs string) bool { return path.Clean(strings.Split(tmpfs, ":")[0]) == target }) ||
+		slices.ContainsFunc(s.Secrets, func(c types.ServiceSecretConfig) bool { return c.Target == target }) ||
+		slices.ContainsFunc(s.Configs, func(c types.ServiceConfigObjConfig) bool { return c.Target == target })
+}
+
+// postpones warns if the service runs with data at a path that has no volume yet. It says whether to
+// leave it so: the restart that adds the volume would itself destroy that data.
+func (s *service) postpones(target string) bool {
+	image, name := s.p.request.ImageVolumes[s.Name], s.imageVolume(target, "1")
+	if !slices.Contains(image.Unkept, target) || slices.Contains(s.p.request.Volumes, name) {
+		return false
+	}
+	when, from := "this change", s.stem
+	if image.Unchanged {
+		when = "its next restart"
+	}
+	if s.replicas > 1 {
+		from, name = "REPLICA", s.imageVolume(target, "NUMBER")
+	}
+	s.p.warn(s.at("image"), fmt.Sprintf("%s runs without a volume for its VOLUME %s, so %s empties it", s.Name, target, when),
+		fmt.Sprintf("to keep that data, stop all writing, run clusterctl cp %s:%s/. - | clusterctl volume import %s --machine MACHINE, and then apply", from, target, name))
+	return image.Unchanged
+}
+
+// imageVolume names the volume for a VOLUME. Without replicas, that is the name of an anonymous
+// volume, so the data stays if the path is added to the file.
+func (s *service) imageVolume(target, replica string) string {
+	name := compose.ServiceVolumes(s.p.Name) + s.Name + "." + paths.Slug(target[1:])
+	if s.replicas > 1 {
+		name += "-" + replica
+	}
+	return name
+}
+
+// mountOfImage adds the volume for a VOLUME of the service's image, or of one in volumes_from.
+func (s *service) mountOfImage(v types.ServiceVolumeConfig) {
+	owner := s.p.service(v.Source)
+	if owner != s {
+		s.volume(s.at("volumes_from"), owner.imageVolume(v.Target, "1"), v)
+		return
+	}
+	s.imagePaths = append(s.imagePaths, v.Target)
+	s.p.decide("volume", "%s of %s is kept in %s, since its image declares a VOLUME there", v.Target, s.Name, s.imageVolume(v.Target, "NUMBER"))
+	if c := s.Deploy.UpdateConfig; c != nil && c.Order == "start-first" {
+		s.p.warn(s.at("deploy.update_config.order"), "during an update, two copies use the image's VOLUME "+v.Target, "unless they can share it, write stop-first, or add the path to tmpfs")
+	}
+}
+
+// imageVolumes returns the names of those of all replicas.
+func (s *service) imageVolumes() (names []string) {
+	for _, target := range s.imagePaths {
+		for i := range max(s.replicas, 1) {
+			names = append(names, s.imageVolume(target, strconv.Itoa(i+1)))
+		}
+	}
+	return names
+}
+
+// mountImageVolumes writes the mounts of one replica. apply tells them from the file's anonymous
+// volumes by their long form.
+func (s *service) mountImageVolumes(t *text, replica string) {
+	for _, target := range s.imagePaths {
+		t.set(s.at("image"), container.Section, "Mount", "type=volume,source="+s.imageVolume(target, replica)+",target="+target)
+	}
+}

@@ -1,0 +1,56 @@
+package convert
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl/compose"
+)
+
+func TestImageVolumes(t *testing.T) {
+	data := []string{"/data"}
+	fresh, changed := compose.ImageVolumes{Paths: data}, compose.ImageVolumes{Paths: data, Unkept: data}
+	running := compose.ImageVolumes{Paths: data, Unkept: data, Unchanged: true}
+	const kept = "shop_service.db.data"
+	for _, c := range []struct {
+		name, keys               string
+		image                    compose.ImageVolumes
+		cluster, mounts, warning string
+	}{
+		{"it gets a volume", "", fresh, "", kept, ""},
+		{"the file's anonymous volume has that name", "volumes: [/data]", fresh, "", kept, ""},
+		{"the file's volume comes first", "volumes: ['store:/data/']", fresh, "", "shop_store", ""},
+		{"so does a tmpfs", "tmpfs: ['/data/:size=1m']", fresh, "", "", ""},
+		{"a mount below it does not", "volumes: ['store:/data/a']", fresh, "", "shop_store " + kept, ""},
+		{"each instance has its own", "scale: 2", fresh, "", kept + "-%i", ""},
+		{"also for an anonymous volume there", "scale: 2, volumes: [/data]", fresh, "", kept + "-%i", ""},
+		{"and beside a shared volume", "scale: 2, volumes: ['store:/a']", fresh, "", "shop_store " + kept + "-1 shop_store " + kept + "-2", ""},
+		{"a further replica leaves nothing behind", "scale: 3", fresh, kept + "-1 " + kept + "-2", kept + "-%i", ""},
+		{"the second one does", "scale: 2", fresh, kept, kept + "-%i", "is not mounted"},
+		{"volumes_from shares it", "}, dump: {image: busybox, volumes_from: [db]", fresh, "", kept + " " + kept, ""},
+		{"two copies share it", "deploy: {update_config: {order: start-first}}", fresh, "", kept, "two copies"},
+		{"a running service is not restarted for it", "", running, "", "", "next restart empties"},
+		{"until its data is imported", "", running, kept, kept, ""},
+		{"or it changes anyway", "", changed, "", kept, "this change empties"},
+		{"an image writes no options", "", compose.ImageVolumes{Paths: []string{"/a,type=bind\nUser=0"}}, "", "", "unusual name"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := requestFor(t, "services: {db: {image: busybox, "+c.keys+"}}\nvolumes: {store: {}}\n")
+			r.Name, r.Volumes, r.ImageVolumes = "shop", strings.Fields(c.cluster), map[string]compose.ImageVolumes{"db": c.image}
+			p := Project(t.Context(), r)
+			var mounts []string
+			for _, u := range p.Units {
+				for _, found := range regexp.MustCompile(`(?m)^(?:Volume=|Mount=type=volume,(?:source=)?)([^:,\n]*)`).FindAllSubmatch(u.Text, -1) {
+					mounts = append(mounts, string(found[1]))
+				}
+			}
+			if got := strings.Join(mounts, " "); got != c.mounts || len(p.Errors) > 0 {
+				t.Errorf("mounts %q, want %q; %q", got, c.mounts, p.Errors)
+			}
+			if said := strings.Join(p.Warnings, "\n"); !strings.Contains(said, c.warning) || len(p.Warnings) != min(len(c.warning), 1) {
+				t.Errorf("warnings %q, want %q", said, c.warning)
+			}
+		})
+	}
+}

@@ -1,0 +1,84 @@
+package images
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/images"
+	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/server/secrets"
+	"github.com/clusterd/clusterd/registry/status"
+)
+
+// volumes asks the machines that run or keep an image, then its image registry, and last the
+// machines that may have it from earlier.
+func (h handlers) volumes(r *route.Request, in api.ImageQuery) (*api.ImageVolumes, error) {
+	if !r.Caller.Sees(in.Set) {
+		return nil, api.Refused("refused to %s: that set is not one of its own", r.Caller)
+	}
+	ref, err := parse(in.Image)
+	if err != nil {
+		return nil, err
+	}
+	p, err := h.Fresh(r.Context()) // a push may have just ended
+	if err != nil {
+		return nil, err
+	}
+	if pushed := p.Pushed(in.Set, in.Image); pushed != nil {
+		ref.Tag, ref.Digest, in.Offline = "", pushed.Digest, true
+	}
+	answers := func(m registry.MachineID) bool {
+		return p.Machine(m).Reachable() && sharesFor(p, m, images.NeedsPushed)
+	}
+	if found := h.storedVolumes(r.Context(), p, images.SpreadOf(p, ref, answers).Have, ref.String()); found != nil {
+		return found, nil
+	}
+	all := slices.DeleteFunc(others(p, images.Spread{}), func(m registry.MachineID) bool { return !answers(m) })
+	var failure error = api.NotFound("no machine that was asked has %s", ref.Familiar())
+	if !in.Offline && len(all) > 0 {
+		m, query := all[0], api.LocalImageQuery{Image: ref.String()}
+		if slices.Contains(all, h.Machine) { // no other machine gets a login before it needs the image
+			m = h.Machine
+			if query.Login, err = secrets.Login(p, h.authority, ref.Registry); err != nil {
+				return nil, err
+			}
+		}
+		found, err := h.askVolumes(r.Context(), p, m, query)
+		if err == nil {
+			return found, nil
+		}
+		failure = api.Conflict("%v", err)
+	}
+	if found := h.storedVolumes(r.Context(), p, all, ref.String()); found != nil {
+		return found, nil
+	}
+	return nil, failure
+}
+
+// storedWait is how long a machine may take to read its copy of an image.
+const storedWait = 3 * time.Second
+
+// storedVolumes returns the answer of the first machine that has the image; nil if none has.
+func (h handlers) storedVolumes(ctx context.Context, p *status.Snapshot, machines []registry.MachineID, image string) *api.ImageVolumes {
+	for _, m := range machines[:min(len(machines), othersMax)] {
+		asking, cancel := context.WithTimeout(ctx, storedWait)
+		found, err := h.askVolumes(asking, p, m, api.LocalImageQuery{Image: image, Offline: true})
+		cancel()
+		if err == nil {
+			return found
+		}
+	}
+	return nil
+}
+
+func (h handlers) askVolumes(ctx context.Context, p *status.Snapshot, m registry.MachineID, query api.LocalImageQuery) (*api.ImageVolumes, error) {
+	client, err := h.Peer(p, m)
+	if err != nil {
+		return nil, err
+	}
+	found, err := api.LocalImageVolumesCall.Do(ctx, client, query)
+	return &found, err
+}
