@@ -42,7 +42,7 @@ var optionKeys = sync.OnceValue(func() optionTable {
 			"The unit may take the machine of that unit, which then moves to another machine.",
 			each((*optionReader).replaces), func(r *optionReader) { r.Replaces = nil }),
 		field("Fencing", option.OneWord, option.Restarts, "lease",
-			"Never runs two copies of the unit, even during a network partition: see [fencing](fencing.md).",
+			"Keeps a second copy of the unit from running, even during a network partition. For paused and cloned machines, see [fencing](fencing.md).",
 			each((*optionReader).fencing), func(r *optionReader) { r.Fencing = fencingDefault(r.unit) }),
 		field("Spread", option.List, option.NoRestart, "rack",
 			"Spreads the instances of a template over the values of this metadata key.",
