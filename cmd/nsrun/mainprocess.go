@@ -28,14 +28,14 @@ func mainProcess(unit string) (int, error) {
 	if err != nil || pid == 0 {
 		return 0, errors.New(unit + " has no running process")
 	}
-	if runsContainer(string(out)) || slices.ContainsFunc(commandLines(number), runsContainer) {
+	if runsContainer(string(out)) || slices.ContainsFunc(familyCommands(number), runsContainer) {
 		return 0, noContainerError(unit)
 	}
 	return pid, nil
 }
 
-// commandLines returns those of a process and of its children. They show what a script starts.
-func commandLines(pid string) (lines []string) {
+// familyCommands returns those of a process and of its children. They show what a script starts.
+func familyCommands(pid string) (lines []string) {
 	// A process that has ended starts no container, so errors don't matter.
 	children, _ := os.ReadFile("/proc/" + pid + "/task/" + pid + "/children")
 	for _, process := range append(strings.Fields(string(children)), pid) {

@@ -165,6 +165,7 @@ func (about target) bodies() []any {
 		api.ReleaseRequest{Units: []api.ReleaseUnit{{Name: name, File: hash, Follows: true}}},
 		api.ReleaseRequest{BackTo: 1},
 		api.Exec{Argv: []string{"id"}},
+		api.ImageQuery{Image: "example.test/built:1", Set: about["set"], Offline: true},
 		api.VerifyRequest{Files: []api.VerifyFile{{Name: name, File: []byte(ownText)}}},
 		api.ConfinedRequest{Files: []api.VerifyFile{{Name: name, File: []byte(ownText)}}},
 		api.Apply{Changes: []api.Change{{Name: name, Restart: true}}},
