@@ -149,7 +149,7 @@ func hook(name string) *nftables.ChainHook {
 
 func addMap(c *nftables.Conn, t *nftables.Table, name string, targets []network.Target, in func(network.Target) bool, key ...nftables.SetDatatype) (*nftables.Set, error) {
 	m := &nftables.Set{
-		Table: t, Name: name, IsMap: true, Concatenation: true,
+		Table: t, Name: name, IsMap: true,
 		KeyType:  nftables.MustConcatSetType(key...),
 		DataType: nftables.MustConcatSetType(nftables.TypeIPAddr, nftables.TypeInetService),
 	}
@@ -170,7 +170,7 @@ func addMap(c *nftables.Conn, t *nftables.Table, name string, targets []network.
 
 func addOpenPorts(c *nftables.Conn, t *nftables.Table, ports []network.OpenPort) (*nftables.Set, error) {
 	set := &nftables.Set{
-		Table: t, Name: "open", Concatenation: true,
+		Table: t, Name: "open",
 		KeyType: nftables.MustConcatSetType(nftables.TypeIPAddr, nftables.TypeInetProto, nftables.TypeInetService),
 	}
 	var elements []nftables.SetElement
@@ -180,6 +180,8 @@ func addOpenPorts(c *nftables.Conn, t *nftables.Table, ports []network.OpenPort)
 	return set, addSet(c, set, elements)
 }
 
+// addSet adds a set and its elements. No set has the flag Concatenation, which only ranges need: nft
+// leaves it out, and a saved ruleset would then not load over our table.
 func addSet(c *nftables.Conn, m *nftables.Set, elements []nftables.SetElement) error {
 	// In one message to the kernel the length of what is nested is written in 16
 	// bits; the library doesn't check that.

@@ -26,7 +26,7 @@ func TestSavedRuleset(t *testing.T) {
 	defer g.release()
 	saved := nft(t, "", "list", "ruleset")
 
-	for _, head := range []string{"flush ruleset\n", ""} {
+	for _, head := range []string{"", "flush ruleset\n"} { // first over the sets that we made, not nft
 		nft(t, head+saved, "-f", "-")
 		must(t, everything().install())
 		now := nft(t, "", "list", "ruleset")

@@ -51,7 +51,7 @@ func (k *kernel) changeIngress(old, next description, bridgesChanged bool) {
 	if isNew {
 		k.note(k.conn.AddSet(&nftables.Set{Table: k.table, Name: guestSet, KeyType: nftables.TypeIPAddr}, nil))
 		k.note(k.conn.AddSet(&nftables.Set{
-			Table: k.table, Name: routedSet, Concatenation: true, KeyType: nftables.MustConcatSetType(nftables.TypeIPAddr, nftables.TypeInetService),
+			Table: k.table, Name: routedSet, KeyType: nftables.MustConcatSetType(nftables.TypeIPAddr, nftables.TypeInetService),
 		}, nil))
 	}
 	changeSet(k, guestSet, old.ingress.guests, next.ingress.guests, netip.Addr.AsSlice)

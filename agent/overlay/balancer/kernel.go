@@ -90,7 +90,7 @@ func (k *kernel) replaceTable() {
 	k.conn.AddTable(k.table)
 	k.note(k.conn.AddSet(&nftables.Set{Table: k.table, Name: knownSet, KeyType: nftables.TypeIPAddr}, nil))
 	k.note(k.conn.AddSet(&nftables.Set{
-		Table: k.table, Name: resetSet, Concatenation: true, HasTimeout: true, Timeout: resetFor,
+		Table: k.table, Name: resetSet, HasTimeout: true, Timeout: resetFor,
 		KeyType: nftables.MustConcatSetType(nftables.TypeIPAddr, nftables.TypeIPAddr, nftables.TypeInetService, nftables.TypeInetService),
 	}, nil))
 }
