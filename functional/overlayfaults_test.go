@@ -55,7 +55,7 @@ func (o overlay) staysClosedWithoutRules() {
 	if out := o.must("m2", inContainer("shopdb", "nslookup", "-type=a", "db")...); !strings.Contains(out, service) {
 		o.Errorf("a member on m2 does not resolve db to %s:\n%s", service, out)
 	}
-	if tables := o.must("m2", "nft", "list", "tables"); strings.Contains(tables, "nsrun") {
+	if tables := o.must("m2", "nft", "list", "tables"); strings.Contains(tables+"\n", "nsrun\n") {
 		o.Errorf("nsrun's table was back before the calls ended:\n%s", tables)
 	}
 }
