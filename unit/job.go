@@ -8,10 +8,15 @@ import (
 // IsJob says whether the unit does its work once and then ends: a service of
 // Type=oneshot that doesn't remain after its exit.
 func (f *File) IsJob() bool {
-	kind, _ := f.Last("Service", "Type")
 	remains, _ := f.Last("Service", "RemainAfterExit")
 	stays, _ := parseBool(remains.Text)
-	return kind.Text == "oneshot" && !stays
+	return f.IsOneshot() && !stays
+}
+
+// IsOneshot says whether the unit has Type=oneshot, so that its start ends when its work is done.
+func (f *File) IsOneshot() bool {
+	kind, _ := f.Last("Service", "Type")
+	return kind.Text == "oneshot"
 }
 
 // StartsHealthy says whether the unit's start ends only when its container is healthy, as with

@@ -1,11 +1,14 @@
 package atomicfile
 
 import (
+	"bytes"
 	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"syscall"
+
+	"golang.org/x/sys/unix"
 )
 
 // Write replaces a file; the umask applies to perm. A file may have one writer at a time:
@@ -84,4 +87,63 @@ func SyncDir(path string) error {
 		return err
 	}
 	return errors.Join(dir.Sync(), dir.Close())
+}
+
+// Update is [WriteSync] for a file that seldom changes: one that has this content is not replaced.
+func Update(name string, data []byte) error {
+	if old, err := os.ReadFile(name); err == nil && bytes.Equal(old, data) {
+		return nil
+	}
+	return WriteSync(filepath.Dir(name), name, data)
+}
+
+// Rename is [os.Rename] that survives a power cut. The content must be on the disk already.
+func Rename(from, to string) error {
+	if err := os.Rename(from, to); err != nil {
+		return err
+	}
+	return syncEntry(to)
+}
+
+// Remove is [os.Remove] that survives a power cut.
+func Remove(name string) error {
+	if err := os.Remove(name); err != nil {
+		return err
+	}
+	return syncEntry(name)
+}
+
+// syncEntry waits until the creation or removal of a name is on the disk.
+func syncEntry(name string) error {
+	err := SyncDir(filepath.Dir(name))
+	// A user may write to a directory without the right to open it, and some network file
+	// systems can't sync a directory.
+	if errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EINVAL) {
+		return SyncFS(name)
+	}
+	return err
+}
+
+// SyncFS waits until all that was written to the file system of path is on the disk. For a
+// tree of files, that is much faster than a sync of each. A path that is missing, or is a
+// device, pipe or socket, has nothing to sync.
+func SyncFS(path string) error {
+	info, err := os.Stat(path)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil
+	case err != nil:
+		return err
+	case !info.IsDir() && !info.Mode().IsRegular():
+		return nil
+	}
+	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	if err := unix.Syncfs(int(f.Fd())); err != nil {
+		return &fs.PathError{Op: "sync the file system of", Path: path, Err: err}
+	}
+	return nil
 }

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/agent/atomicfile"
 )
 
 // graceTime is how long an image that was just pulled is safe from budgets: the client that
@@ -58,7 +60,7 @@ func (s *Store) collectLocked(o Collection) (removed Removed, gone string, err e
 			return Removed{}, "", fmt.Errorf("prune images: nothing removed: %w", err)
 		}
 		for _, ref := range refs {
-			if err := os.Remove(s.refPath(ref)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			if err := atomicfile.Remove(s.refPath(ref)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 				return Removed{Untagged: untagged}, "", err
 			}
 			untagged = append(untagged, ref.String())

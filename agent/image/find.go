@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/agent/atomicfile"
 )
 
 // Find is Resolve that also takes an image's id, or a prefix of it, as docker
@@ -78,7 +80,7 @@ func (s *Store) Alias(name, ref string) error {
 	if err == nil {
 		os.Remove(next) // left by a process that was killed
 		if err = os.Symlink(ref, next); err == nil {
-			err = os.Rename(next, filepath.Join(dir, name))
+			err = atomicfile.Rename(next, filepath.Join(dir, name))
 		}
 	}
 	if err != nil {

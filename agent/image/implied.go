@@ -112,7 +112,7 @@ func (x *Session) putTop(config Digest, diffIDs []Digest) error {
 			return fmt.Errorf("directory %q: %w", dir, err)
 		}
 	}
-	if err := errors.Join(os.Chmod(tmp, ImpliedMode), syncFS(tmp), os.Rename(tmp, top)); err != nil {
+	if err := errors.Join(os.Chmod(tmp, ImpliedMode), atomicfile.SyncFS(tmp), os.Rename(tmp, top)); err != nil {
 		return err
 	}
 	return atomicfile.SyncDir(filepath.Dir(top))

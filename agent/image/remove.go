@@ -7,6 +7,8 @@ import (
 	"io/fs"
 	"os"
 	"strings"
+
+	"github.com/clusterd/clusterd/agent/atomicfile"
 )
 
 // ErrInUse says that a container still needs an image.
@@ -38,7 +40,7 @@ func (s *Store) Remove(ctx context.Context, name string, force bool) (Removed, e
 	}
 	var removed Removed
 	for _, r := range refs {
-		if err := os.Remove(s.refPath(r)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := atomicfile.Remove(s.refPath(r)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return removed, fmt.Errorf("remove image %s: %w", name, err)
 		}
 		removed.Untagged = append(removed.Untagged, r.String())

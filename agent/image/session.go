@@ -120,7 +120,7 @@ func (x *Session) Layer(ctx context.Context, diffID Digest, fill func(Fresh) err
 // commitLayer moves a finished layer to its place. All of it reaches the disk before
 // its name does, so that a layer that can be seen is complete.
 func (s *Store) commitLayer(fresh Fresh, diffID Digest) error {
-	if err := syncFS(fresh.dir); err != nil {
+	if err := atomicfile.SyncFS(fresh.dir); err != nil {
 		return err
 	}
 	beside := map[string]string{fresh.Sums(): s.SumsPath(diffID), fresh.Frame(): s.FramePath(diffID), fresh.implied(): s.impliedPath(diffID)}
@@ -176,19 +176,6 @@ func (s *Store) writeFile(path string, data []byte) error {
 		return err
 	}
 	return atomicfile.WriteSync(filepath.Join(s.dir, "tmp"), path, data)
-}
-
-// syncFS waits until all that was written to the file system of dir is on the disk.
-func syncFS(dir string) error {
-	fd, err := unix.Open(dir, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
-	if err == nil {
-		err = unix.Syncfs(fd)
-		unix.Close(fd)
-	}
-	if err != nil {
-		return fmt.Errorf("sync %s: %w", dir, err)
-	}
-	return nil
 }
 
 func (s *Store) emptyTmp() error {

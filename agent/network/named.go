@@ -146,7 +146,7 @@ func (d Definitions) Put(n Named) error {
 
 // Drop removes a network.
 func (d Definitions) Drop(name string) error {
-	err := os.Remove(filepath.Join(string(d), name))
+	err := atomicfile.Remove(filepath.Join(string(d), name))
 	if errors.Is(err, fs.ErrNotExist) {
 		return missing(name)
 	}
@@ -154,7 +154,7 @@ func (d Definitions) Drop(name string) error {
 }
 
 func (n Named) write(dir, name string) error {
-	if err := atomicfile.Write(filepath.Join(dir, name), n.encode(), 0o600); err != nil {
+	if err := atomicfile.Update(filepath.Join(dir, name), n.encode()); err != nil {
 		return fmt.Errorf("write network %s: %w", n.Name, err)
 	}
 	return nil

@@ -10,6 +10,8 @@ import (
 	"sync"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/agent/atomicfile"
 )
 
 const (
@@ -100,7 +102,7 @@ func (p *Pool) format() error {
 	if err := errors.Join(f.Sync(), os.Rename(f.Name(), p.image())); err != nil {
 		return err
 	}
-	return Sync(filepath.Dir(p.image()))
+	return atomicfile.SyncFS(filepath.Dir(p.image()))
 }
 
 // extend allocates up to so many more bytes for a file, as far as its disk can spare them.
@@ -164,14 +166,4 @@ func (p *Pool) grow(moreBytes int64) error {
 		return err
 	}
 	return run("btrfs", "filesystem", "resize", "max", p.Dir)
-}
-
-// Sync waits until all that was written to a file system is on its disk.
-func Sync(dir string) error {
-	f, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	return os.NewSyscallError("syncfs", unix.Syncfs(int(f.Fd())))
 }

@@ -13,10 +13,17 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/agent/atomicfile"
 )
 
 // Create makes an empty subvolume.
-func Create(path string) error { return run("btrfs", "subvolume", "create", path) }
+func Create(path string) error {
+	if err := run("btrfs", "subvolume", "create", path); err != nil {
+		return err
+	}
+	return atomicfile.SyncFS(path) // unlike a snapshot, it is not committed at once by all kernels
+}
 
 // Snapshot makes a read-only copy of a subvolume, as it is at one instant.
 func Snapshot(from, to string) error { return run("btrfs", "subvolume", "snapshot", "-r", from, to) }
@@ -51,7 +58,7 @@ func Receive(ctx context.Context, dir string, r io.Reader) error {
 	if err := finish(cmd); err != nil {
 		return err
 	}
-	return Sync(dir)
+	return atomicfile.SyncFS(dir)
 }
 
 // Info is the state of a subvolume.

@@ -92,6 +92,12 @@ func (d *Dir) Run(p *Plan) (code int, err error) {
 	}
 	runtime.KeepAlive(l.table)
 	l.explainExit(code)
+	// A job's end is recorded for good, and scripts rarely sync what they write.
+	if p.Spec.Unit != "" {
+		if err := store.SyncVolumes(p.Spec.Volumes); err != nil {
+			return ExitFailed, errors.Join(err, d.ended(p.Spec, ExitFailed))
+		}
+	}
 	return code, d.ended(p.Spec, code)
 }
 

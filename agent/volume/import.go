@@ -20,6 +20,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/clusterd/clusterd/agent/atomicfile"
 	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/registry/api"
 )
@@ -68,7 +69,7 @@ func (s *Store) Import(ctx context.Context, name string, in api.VolumeImport, ar
 		return fmt.Errorf("create a directory for the import: %w", err)
 	}
 	defer staging.Close()
-	defer store.RemoveTree(staging.Name()) // after a swap it has the old content; the next import removes what stays
+	defer store.RemoveTree(staging.Name()) // RemoveAbandoned removes what stays
 	staged := filepath.Join(staging.Name(), "data")
 	if err = makeLike(staged, dir); err == nil {
 		err = extract(ctx, staged, archive, in.DropAttributes)
@@ -79,7 +80,22 @@ func (s *Store) Import(ctx context.Context, name string, in api.VolumeImport, ar
 	if err := s.swap(name, staged, in.Replace); err != nil {
 		return err
 	}
-	return syncDir(dir)
+	if err := atomicfile.SyncFS(dir); err != nil {
+		return err
+	}
+	if err := store.RemoveTree(staging.Name()); err != nil {
+		return fmt.Errorf("the volume is imported, but its former content still takes up space: %w", err)
+	}
+	return atomicfile.SyncDir(filepath.Dir(dir))
+}
+
+// RemoveLeftovers deletes what interrupted imports have left outside the pool.
+func (o Outside) RemoveLeftovers(ctx context.Context) error {
+	found, err := filepath.Glob(o.dir.VolumeEntry(stagingPrefix + "*"))
+	if len(found) == 0 {
+		return err
+	}
+	return o.run(ctx, "tidy", "imports", request{}, io.Discard)
 }
 
 // CheckImport is Store's.

@@ -176,6 +176,8 @@ func (s *Store) Serve(ctx context.Context, args []string, in io.Reader, out io.W
 		return s.CheckImport(ctx, name, r.Import)
 	case "import":
 		return s.Import(ctx, name, r.Import, io.MultiReader(input.Buffered(), in))
+	case "tidy":
+		return RemoveAbandoned(s.dir, s.dir.VolumeEntry(""))
 	case "rm":
 		return s.Remove(name)
 	}

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/clusterd/clusterd/agent/atomicfile"
 	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
@@ -42,7 +43,7 @@ func (s *Store) Take(ctx context.Context, name string, take api.VolumeTake, form
 	}
 	switch {
 	case err == nil:
-		return syncDir(filepath.Dir(dir)) // the other machine is about to delete its copy
+		return atomicfile.SyncFS(filepath.Dir(dir)) // the other machine is about to delete its copy
 	case errors.Is(err, unix.ENOSPC), errors.Is(err, unix.EDQUOT):
 		return errors.Join(store.RemoveTree(dir), fmt.Errorf("receive volume %s: %w; the partial copy was removed; free disk space, or choose another machine", name, err))
 	}
@@ -68,16 +69,6 @@ func (s *Store) lockPartial(ctx context.Context, name string) (*os.File, error) 
 			return nil, ctx.Err()
 		}
 	}
-}
-
-// syncDir writes everything on a directory's file system to the disk.
-func syncDir(dir string) error {
-	f, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	return unix.Syncfs(int(f.Fd()))
 }
 
 // receive completes the partial copy in dir.

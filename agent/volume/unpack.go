@@ -20,6 +20,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/clusterd/clusterd/agent/atomicfile"
 	"github.com/clusterd/clusterd/registry/api"
 )
 
@@ -298,5 +299,5 @@ func (u *unpacker) finishDirs(dir string) error {
 			return withFileName(h.Name, err)
 		}
 	}
-	return syncDir(dir)
+	return atomicfile.SyncFS(dir)
 }

@@ -91,6 +91,7 @@ func (a *app) removeStopped(fits func(*runtime.Container) bool) (bytes int64, er
 	}
 	if title == "" {
 		fmt.Fprintln(a.stdout)
+		errs = append(errs, a.dir.SyncRemovals())
 	}
 	return bytes, errors.Join(errs...)
 }
@@ -176,6 +177,10 @@ func (a *app) removeVolumes(all bool, filters []string) (bytes int64, err error)
 	var errs []error
 	title := "Deleted Volumes:\n"
 	for _, v := range volumes {
+		if v.Unreadable != nil { // a label or an alias may protect it
+			errs = append(errs, v.Unreadable)
+			continue
+		}
 		fits, err := volumeFits(v, filters)
 		if err != nil {
 			return bytes, err

@@ -222,6 +222,9 @@ func (a *app) remove(name string, force, volumes bool) error {
 	if force && errors.Is(err, store.ErrUnknown) {
 		return nil // its own parent was faster: --rm
 	}
+	if err == nil && c.Unit == "" { // a unit removes its container again at each start, which must stay fast
+		err = a.dir.SyncRemovals()
+	}
 	return err
 }
 

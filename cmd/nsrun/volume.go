@@ -181,6 +181,9 @@ func (a *app) listVolumes(args []string) error {
 		fmt.Fprintln(w, "DRIVER\tVOLUME NAME")
 	}
 	for _, v := range all {
+		if v.Unreadable != nil {
+			fmt.Fprintf(a.stderr, "%s: volume: warning: %v\n", a.name, v.Unreadable)
+		}
 		fits, err := volumeFits(v, filters)
 		if err != nil {
 			return err
@@ -216,7 +219,7 @@ func (a *app) inspectVolumes(args []string) error {
 		err := fmt.Errorf("%s: %w", name, store.ErrNoVolume)
 		for _, v := range all {
 			if v.Name == name || slices.Contains(v.Aliases, name) {
-				found, err = append(found, aboutVolume(v)), nil
+				found, err = append(found, aboutVolume(v)), v.Unreadable
 			}
 		}
 		errs = append(errs, err)

@@ -108,7 +108,11 @@ func (d Dir) sync() error {
 
 // Remove deletes a file; one that isn't there is not an error.
 func (d Dir) Remove(name string) error {
-	if err := os.Remove(d.File(name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	err := os.Remove(d.File(name))
+	if err == nil {
+		err = d.sync()
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("remove credentials: %w", err)
 	}
 	return nil

@@ -13,6 +13,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/clusterd/clusterd/agent/atomicfile"
 	"github.com/clusterd/clusterd/agent/copies"
 	"github.com/clusterd/clusterd/agent/pool"
 	"github.com/clusterd/clusterd/registry"
@@ -233,7 +234,7 @@ func (d *dataset) demote(o order) error {
 	if err := d.checkUnused(o); err != nil {
 		return err
 	}
-	if err := pool.Sync(d.dir); err != nil { // or writes in the page cache would not count as changes
+	if err := atomicfile.SyncFS(d.dir); err != nil { // or writes in the page cache would not count as changes
 		return err
 	}
 	if d.changed() {

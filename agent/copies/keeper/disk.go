@@ -197,5 +197,11 @@ func (k *disk) erase(keptToo bool, rest *registry.DatasetCopy) error {
 		return k.save(rest)
 	}
 	k.state = rest
-	return os.RemoveAll(k.dir)
+	if !exists(k.dir) {
+		return nil
+	}
+	return errors.Join(os.RemoveAll(k.dir), k.syncPool())
 }
+
+// syncPool is for deletions: btrfs commits a new snapshot at once, but not the end of one.
+func (k *disk) syncPool() error { return atomicfile.SyncFS(filepath.Dir(k.dir)) }

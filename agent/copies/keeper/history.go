@@ -199,9 +199,9 @@ func (d *dataset) deleteForCaller(_ context.Context, s history.Snapshot) (histor
 	if _, ok := history.Parse(s.String()); !ok || !exists(d.historyPath(s)) {
 		return s, api.NotFound("it has no snapshot %s", s)
 	}
-	err := d.deleteFromHistory(s)
-	if err == nil {
-		d.expireAfterCall()
+	if err := d.deleteFromHistory(s); err != nil {
+		return s, err
 	}
-	return s, err
+	d.expireAfterCall()
+	return s, d.syncPool()
 }

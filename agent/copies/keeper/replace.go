@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/clusterd/clusterd/agent/atomicfile"
 	"github.com/clusterd/clusterd/agent/pool"
 	"github.com/clusterd/clusterd/agent/volume"
 	"github.com/clusterd/clusterd/registry/api"
@@ -70,7 +71,7 @@ func (d *dataset) replaceFrom(source string, volumes []string) (kept history.Sna
 			return kept, fmt.Errorf("copy volume %s: %w", volume, err)
 		}
 	}
-	if err := pool.Sync(d.dir); err != nil {
+	if err := atomicfile.SyncFS(d.dir); err != nil {
 		return kept, err
 	}
 	if kept, err = d.exchange(volumes); err != nil {
@@ -78,7 +79,7 @@ func (d *dataset) replaceFrom(source string, volumes []string) (kept history.Sna
 	}
 	d.keeper.log.Info("volumes restored", "dataset", d.name, "volumes", volumes, "from", source, "kept", kept.String())
 	d.expireAfterCall() // not earlier: the source may be the oldest of its kind
-	return kept, pool.Sync(d.dir)
+	return kept, atomicfile.SyncFS(d.dir)
 }
 
 // exchange puts the replacements in place. The store's lock keeps containers from starting between

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/clusterd/clusterd/agent/atomicfile"
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/agent/pool"
 	"github.com/clusterd/clusterd/agent/runtime/store"
@@ -155,7 +156,7 @@ func (d *dataset) flushIfUnchanged() error {
 	if changed || !d.keeper.claimFlush() {
 		return nil
 	}
-	return pool.Sync(d.dir)
+	return atomicfile.SyncFS(d.dir)
 }
 
 // claimFlush returns false if a dataset has flushed the pool in this round.
@@ -248,7 +249,7 @@ func (d *dataset) pruneSent() error {
 // sendLast gives the standbys what units wrote before the service's stop, as at a shutdown.
 func (d *dataset) sendLast(ctx context.Context) {
 	d.endStreams()
-	if !d.serves || pool.Sync(d.dir) != nil {
+	if !d.serves || atomicfile.SyncFS(d.dir) != nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastRoundMax)

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/clusterd/clusterd/agent/atomicfile"
 	"github.com/clusterd/clusterd/agent/pool"
 	"github.com/clusterd/clusterd/agent/runtime/store"
 )
@@ -33,14 +34,17 @@ func (d *dataset) link(volume string) error {
 	if err := unix.Rmdir(entry); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("this machine has another volume of that name; export it if you need it, and remove it there: nsrun volume rm %s", volume)
 	}
-	return os.Symlink(filepath.Join(d.live(), volume), entry)
+	if err := os.Symlink(filepath.Join(d.live(), volume), entry); err != nil {
+		return err
+	}
+	return atomicfile.SyncDir(filepath.Dir(entry)) // without the link, a container would get a new, empty volume
 }
 
 func (d *dataset) unlink(volume string) error {
 	if !d.linked(volume) {
 		return nil
 	}
-	return os.Remove(d.keeper.store.VolumeEntry(volume))
+	return atomicfile.Remove(d.keeper.store.VolumeEntry(volume))
 }
 
 // adopt gives a volume its directory in the writable copy, with the data that it has had outside
@@ -59,7 +63,7 @@ func (d *dataset) adopt(volume string, p *pool.Pool) error {
 		if err := d.exchangeForLink(volume, former); err != nil {
 			return errors.Join(err, os.RemoveAll(coming))
 		}
-		if err := pool.Sync(filepath.Dir(entry)); err != nil {
+		if err := atomicfile.SyncFS(filepath.Dir(entry)); err != nil {
 			return err
 		}
 	}
@@ -67,7 +71,7 @@ func (d *dataset) adopt(volume string, p *pool.Pool) error {
 		return err
 	}
 	if exists(coming) {
-		if err := errors.Join(os.Rename(coming, dir), pool.Sync(d.dir)); err != nil {
+		if err := errors.Join(os.Rename(coming, dir), atomicfile.SyncFS(d.dir)); err != nil {
 			return err
 		}
 	}
@@ -118,7 +122,7 @@ func copyIn(p *pool.Pool, from, to string) error {
 	if err != nil {
 		return err
 	}
-	return pool.Sync(to)
+	return atomicfile.SyncFS(to)
 }
 
 // checkNoContainer returns an error if a running container has one of the volumes, also one that

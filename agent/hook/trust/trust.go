@@ -209,5 +209,5 @@ func remove(file string) error {
 	if _, err := os.Lstat(file); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	return os.Remove(file)
+	return atomicfile.Remove(file)
 }

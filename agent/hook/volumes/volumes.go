@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/clusterd/clusterd/agent/atomicfile"
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/agent/hook/probe"
 	"github.com/clusterd/clusterd/registry"
@@ -83,10 +84,34 @@ func (h *Hook) Notify(ctx context.Context, e hook.Event, u hook.Unit) error {
 		}
 	case hook.Stopped:
 		h.measureSoon(h.volumesOf(u))
+	case hook.Done:
+		h.syncDirectories(u)
 	case hook.Gone:
 		h.left(u.Name)
 	}
 	return nil
+}
+
+// syncDirectories makes the work of a oneshot service durable before its end is reported. For
+// a container, nsrun does that.
+func (h *Hook) syncDirectories(u hook.Unit) {
+	if u.File == nil || !u.File.IsOneshot() {
+		return
+	}
+	places := h.volumesOf(u)
+	for _, dir := range u.File.Directories(u.Name) { // also those that don't hold the unit here
+		dir, _ = u.Name.Expand(dir) // Directories has tried that
+		places = append(places, dir)
+	}
+	slices.Sort(places)
+	for _, place := range slices.Compact(places) {
+		if !unit.IsDirectory(place) {
+			continue
+		}
+		if err := atomicfile.SyncFS(place); err != nil {
+			h.env.Log.Warn("a job's files may not be on the disk", "unit", u.Name, "error", err)
+		}
+	}
 }
 
 // Adopt notes the volumes of the units that are here already: clusterd may be new,

@@ -46,7 +46,12 @@ func New(data, run string) *Dir { return &Dir{data: data, run: run} }
 // on it what its options say.
 func (d *Dir) Volume(name string) (string, error) {
 	dir := d.volume(name)
-	if err := os.MkdirAll(dir, 0o755); err != nil {
+	isNew := !Anonymous(name) && unix.Access(dir, unix.F_OK) != nil
+	err := os.MkdirAll(dir, 0o755)
+	if err == nil && isNew { // the cluster will look for it on this machine
+		err = d.syncVolumeNames()
+	}
+	if err != nil {
 		if why := d.standsBy(name); why != nil {
 			return "", why
 		}

@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/agent/atomicfile"
 )
 
 // fillName is where in a container's directory a volume's content is put together.
@@ -90,7 +92,20 @@ func (f filler) fillVolume(root int, target, volume, scratch string) error {
 	if err := cmp.Or(f.dir(from, to, 0), keepOwner(volume, scratch)); err != nil {
 		return errors.Join(err, os.RemoveAll(scratch))
 	}
-	if err = f.volumes.place(scratch, volume); errors.Is(err, unix.ENOTEMPTY) || errors.Is(err, unix.EEXIST) {
+	// The volume is filled only once, so a power cut must not leave it with empty files. Every
+	// start would pay for a copy without files, and for a volume that is only this container's.
+	noFiles, err := isEmpty(scratch)
+	durable := !noFiles && !Anonymous(filepath.Base(volume))
+	if err == nil && durable {
+		err = atomicfile.SyncFS(scratch)
+	}
+	if err == nil {
+		err = f.volumes.place(scratch, volume)
+	}
+	if err == nil && durable {
+		err = atomicfile.SyncFS(volume)
+	}
+	if errors.Is(err, unix.ENOTEMPTY) || errors.Is(err, unix.EEXIST) {
 		err = nil
 	} else if err == nil {
 		return nil

@@ -38,6 +38,9 @@ func (d *Dir) VolumeInfo(name string) (a VolumeInfo, err error) {
 	if err == nil {
 		err = kvfile.Decode(data, a.fields)
 	}
+	if errors.Is(err, kvfile.ErrDamaged) {
+		return VolumeInfo{}, fmt.Errorf("read about volume %s: %s: %w; the data is not affected; restart the volume's unit, or repeat its nsrun volume create", name, d.infoFile(name), err)
+	}
 	if err != nil {
 		return a, fmt.Errorf("read about volume %s: %w", name, err)
 	}
@@ -45,7 +48,7 @@ func (d *Dir) VolumeInfo(name string) (a VolumeInfo, err error) {
 }
 
 func (d *Dir) writeInfo(name string, a VolumeInfo) error {
-	if err := atomicfile.Write(d.infoFile(name), kvfile.Encode(a.fields), 0o600); err != nil {
+	if err := atomicfile.Update(d.infoFile(name), kvfile.Encode(a.fields)); err != nil {
 		return fmt.Errorf("write about volume %s: %w", name, err)
 	}
 	return nil
@@ -53,6 +56,7 @@ func (d *Dir) writeInfo(name string, a VolumeInfo) error {
 
 // CreateVolume makes a volume whose directory belongs to uid and gid. One that is
 // there stays as it is, and gets a's aliases. Other volumes lose those aliases.
+// A damaged record is replaced with a.
 func (d *Dir) CreateVolume(name string, a VolumeInfo, uid, gid int) error {
 	if err := d.noteVolume(name, a, uid, gid); err != nil {
 		return err
@@ -68,30 +72,51 @@ func (d *Dir) noteVolume(name string, a VolumeInfo, uid, gid int) error {
 		return err
 	}
 	defer unlock()
-	if _, err := os.Lstat(d.volume(name)); err == nil {
-		had, err := d.VolumeInfo(name)
-		if err != nil {
+	_, err = os.Lstat(d.volume(name))
+	isNew := err != nil
+	had, err := d.VolumeInfo(name)
+	damaged := errors.Is(err, kvfile.ErrDamaged)
+	if err != nil && !damaged {
+		return err
+	}
+	if !isNew && !damaged {
+		a = had.withAliases(a.Aliases)
+	}
+	// The record comes first: a directory without it would stay a volume without its options.
+	if damaged || a.needsRecord() || had.needsRecord() {
+		if err := errors.Join(os.MkdirAll(d.volume(""), 0o755), d.dropAliases(name, a.Aliases), d.writeInfo(name, a)); err != nil {
 			return err
 		}
-		for _, alias := range a.Aliases {
-			if !slices.Contains(had.Aliases, alias) {
-				had.Aliases = append(had.Aliases, alias)
-			}
-		}
-		if a = had; d.isNewInPool(name) {
-			if err := os.Chown(d.VolumeDir(name), uid, gid); err != nil {
-				return fmt.Errorf("make volume %s: %w", name, err)
-			}
-		}
-	} else if err := os.MkdirAll(d.volume(name), 0o755); err != nil {
-		return fmt.Errorf("make volume %s: %w", name, err)
-	} else if err := os.Chown(d.volume(name), uid, gid); err != nil {
-		return errors.Join(fmt.Errorf("make volume %s: %w", name, err), os.Remove(d.volume(name)))
 	}
-	if len(a.Aliases)+len(a.Labels)+len(a.Options) == 0 {
-		return nil
+	if isNew || d.isNewInPool(name) {
+		if err := makeOwned(d.VolumeDir(name), uid, gid, isNew); err != nil {
+			return fmt.Errorf("make volume %s: %w", name, err)
+		}
 	}
-	return errors.Join(d.dropAliases(name, a.Aliases), d.writeInfo(name, a))
+	return nil
+}
+
+func (a VolumeInfo) needsRecord() bool { return len(a.Aliases)+len(a.Labels)+len(a.Options) > 0 }
+
+func (a VolumeInfo) withAliases(aliases []string) VolumeInfo {
+	for _, alias := range aliases {
+		if !slices.Contains(a.Aliases, alias) {
+			a.Aliases = append(a.Aliases, alias)
+		}
+	}
+	return a
+}
+
+// makeOwned makes a volume's directory, or gives an existing one its owner.
+func makeOwned(dir string, uid, gid int, isNew bool) error {
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return err
+	}
+	err := os.Chown(dir, uid, gid)
+	if err != nil && isNew {
+		return errors.Join(err, os.Remove(dir))
+	}
+	return errors.Join(err, atomicfile.SyncDir(dir), atomicfile.SyncDir(filepath.Dir(dir)))
 }
 
 // dropAliases takes them from all volumes but one.
@@ -114,6 +139,9 @@ func (d *Dir) eachInfo(do func(name string, a VolumeInfo) error) error {
 			continue // left by a killed process of an earlier release
 		}
 		a, readErr := d.VolumeInfo(name)
+		if errors.Is(readErr, kvfile.ErrDamaged) {
+			continue // the users of that volume are told; the others must not fail
+		}
 		if readErr == nil {
 			readErr = do(name, a)
 		}

@@ -71,7 +71,7 @@ func (d *Dir) RemovePartial(name string) error {
 	lock, err := d.LockPartial(name)
 	if err == nil {
 		defer lock.Close()
-		err = RemoveTree(d.PartialDir(name))
+		err = errors.Join(RemoveTree(d.PartialDir(name)), d.syncVolumeNames())
 	}
 	if err != nil {
 		return fmt.Errorf("remove %s%s: %w", PartialPrefix, name, err)

@@ -17,6 +17,9 @@ import (
 // Remove deletes what is left of a container. One that runs is an error.
 func (d *Dir) Remove(name string) error { return d.removeWith(name, false) }
 
+// SyncRemovals makes sure that no power cut brings back the containers that were removed.
+func (d *Dir) SyncRemovals() error { return atomicfile.SyncDir(d.Path("containers")) }
+
 func (d *Dir) removeWith(name string, volumes bool) error {
 	if err := d.remove(name, volumes, func(c *Container) bool { return true }); err != nil {
 		return err

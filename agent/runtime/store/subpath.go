@@ -7,6 +7,8 @@ import (
 	"path"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/agent/atomicfile"
 )
 
 // OpenSubPath opens a directory or file of a volume with O_PATH. Containers may change the
@@ -56,7 +58,7 @@ func (d *Dir) MakeSubPath(volume, sub string, c Content) error {
 	if err := d.makeSubPath(volume, sub, c); err != nil {
 		return fmt.Errorf("make subpath %s of %s: %w", sub, volume, err)
 	}
-	return nil
+	return atomicfile.SyncFS(volume)
 }
 
 func (d *Dir) makeSubPath(volume, sub string, c Content) (err error) {
@@ -79,6 +81,9 @@ func (d *Dir) makeSubPath(volume, sub string, c Content) (err error) {
 		return err
 	}
 	if err := root.MkdirAll(path.Dir(sub), 0o755); err != nil {
+		return err
+	}
+	if err := atomicfile.SyncFS(volume); err != nil { // the content before its name
 		return err
 	}
 	unlock, err := d.Lock() // a rename would replace the empty directory of a faster start

@@ -11,6 +11,8 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/agent/atomicfile"
 )
 
 // NamedVolume is a volume that nsrun keeps by a name.
@@ -19,6 +21,7 @@ type NamedVolume struct {
 	Dir   string
 	Users []string // containers that have it, running or not
 	VolumeInfo
+	Unreadable error // why VolumeInfo is not known
 }
 
 // VolumeDir is where the files of a named volume are, or would be.
@@ -49,9 +52,7 @@ func (d *Dir) Volumes() ([]NamedVolume, error) {
 	for _, e := range entries {
 		if ValidName(e.Name()) && (e.Type() != fs.ModeSymlink || d.standsBy(e.Name()) == nil) {
 			v := NamedVolume{Name: e.Name(), Dir: d.VolumeDir(e.Name())}
-			if v.VolumeInfo, err = d.VolumeInfo(v.Name); err != nil {
-				return nil, err
-			}
+			v.VolumeInfo, v.Unreadable = d.VolumeInfo(v.Name)
 			for _, c := range all {
 				if slices.ContainsFunc(c.Volumes, func(of Volume) bool { return of.Name == v.Name }) {
 					v.Users = append(v.Users, c.Name)
@@ -88,7 +89,29 @@ func (d *Dir) RemoveVolume(name string) error {
 		err = d.dropVolume(name)
 	}
 	unlock()
-	return errors.Join(err, d.EmptyTrash())
+	trashErr := d.EmptyTrash()
+	if err == nil {
+		err = errors.Join(d.syncVolumeNames(), atomicfile.SyncDir(d.Path("trash")))
+	}
+	return errors.Join(err, trashErr)
+}
+
+// syncVolumeNames makes the creation and the removal of volumes survive a power cut.
+func (d *Dir) syncVolumeNames() error { return atomicfile.SyncDir(d.volume("")) }
+
+// SyncVolumes waits until all that a container has written to these volumes is on the disk.
+// Volumes that were made for the container alone are left out.
+func SyncVolumes(volumes []Volume) error {
+	for _, v := range volumes {
+		if v.ReadOnly || v.Made {
+			continue
+		}
+		// Without root, a source may be closed to us, as it was to the container.
+		if err := atomicfile.SyncFS(v.Source); err != nil && !errors.Is(err, fs.ErrPermission) {
+			return fmt.Errorf("%s: %w; what the program wrote there may be lost", v.Flag(), err)
+		}
+	}
+	return nil
 }
 
 // holder returns a container that has a volume, nil if there is none; the

@@ -7,6 +7,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"github.com/clusterd/clusterd/agent/atomicfile"
 )
 
 // WriteFile writes a file; an existing file is replaced only by a complete one. A pipe
@@ -41,7 +43,10 @@ func (p *Program) WriteFile(ctx context.Context, name string, fill func(*os.File
 	if through {
 		return FileError(p.copyInto(ctx, name, file))
 	}
-	return FileError(errors.Join(file.Sync(), os.Rename(file.Name(), name)))
+	if err := file.Sync(); err != nil {
+		return FileError(err)
+	}
+	return FileError(atomicfile.Rename(file.Name(), name))
 }
 
 // IsSpecialFile says whether a file is a pipe or a device.

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/clusterd/clusterd/agent/atomicfile"
 )
 
 // Write writes the units and their files into a directory that is new or empty. If it fails, the
@@ -53,7 +55,7 @@ func (p *Project) Write(dir string) (err error) {
 			return err
 		}
 	}
-	return nil
+	return atomicfile.SyncFS(dir)
 }
 
 // Preparations name what apply would do for the compose file, but not for its units. printed says

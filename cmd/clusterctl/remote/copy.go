@@ -30,7 +30,8 @@ directory. With - the copy is a tar archive on standard output or input.
 A target that is a device or a pipe, such as /dev/stdout, is written to. So is a link or a
 mounted file in the unit. Any other target that is not a plain file is refused.
 
-Files copied into a unit belong to its root user. The unit needs a tar program.`,
+Files copied into a unit belong to its root user. The unit needs a tar program, and
+sync for the copy to survive a power cut.`,
 		Example: `  clusterctl cp web:/etc/nginx.conf .
   clusterctl cp ./site web:/srv
   clusterctl cp db:/var/lib/data - | gzip >data.tgz`,
@@ -54,8 +55,8 @@ Files copied into a unit belong to its root user. The unit needs a tar program.`
 		c := &copying{p: p, client: client, at: at}
 		if comes {
 			err = c.out(cmd.Context(), inFrom, args[1])
-		} else {
-			err = c.in(cmd.Context(), args[0], inTo)
+		} else if err = c.in(cmd.Context(), args[0], inTo); err == nil {
+			err = c.sync(cmd.Context(), path.Clean(inTo))
 		}
 		if err != nil {
 			return fmt.Errorf("cp %s %s: %w", args[0], args[1], err)

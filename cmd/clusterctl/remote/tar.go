@@ -12,6 +12,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/clusterd/clusterd/agent/atomicfile"
 )
 
 // pack writes a file, or a directory with all that is in it, as a tar archive in which it is
@@ -102,7 +104,7 @@ func unpack(r io.Reader, name, as string, skipped func(file string)) error {
 		}
 	}
 	_, err = io.Copy(io.Discard, r) // archives are padded
-	return err
+	return errors.Join(err, atomicfile.SyncFS(parent))
 }
 
 type unpacking struct {

@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/clusterd/clusterd/agent/atomicfile"
 	"github.com/clusterd/clusterd/agent/machine"
 	"github.com/clusterd/clusterd/cmd/clusterd/config"
 	"github.com/clusterd/clusterd/registry"
@@ -236,7 +237,7 @@ func Forget(c config.Config) error {
 	if errors.Is(err, os.ErrNotExist) {
 		err = nil // it was not a control machine
 	}
-	err = errors.Join(err, os.RemoveAll(PKI(c.DataDir).Path), os.RemoveAll(Path(c.DataDir)))
+	err = errors.Join(err, os.RemoveAll(PKI(c.DataDir).Path), os.RemoveAll(Path(c.DataDir)), atomicfile.SyncFS(c.DataDir))
 	if err != nil {
 		return fmt.Errorf("forget this machine's former cluster: %w", err)
 	}

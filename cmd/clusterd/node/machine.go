@@ -203,3 +203,9 @@ func (d *daemon) watchReboots(ctx context.Context) {
 		}
 	}
 }
+
+func (d *daemon) removeImportLeftovers(ctx context.Context) {
+	if err := d.volumes.RemoveLeftovers(ctx); err != nil && ctx.Err() == nil {
+		d.log.Warn("rest of an interrupted volume import not removed", "error", err)
+	}
+}
