@@ -145,7 +145,8 @@ func (s *Switch) write(lease registry.LeaseID, until Moment) error {
 	return nil
 }
 
-// until reads until when fenced units go on, and the lease that they do so under.
+// until reads until when fenced units go on, and the lease that they do so under. A
+// deadline that can't be read is zero, with which no unit is held.
 func (s *Switch) until() (Moment, registry.LeaseID) {
 	text, err := s.disk.Read(s.path("until"))
 	if err != nil {

@@ -1,6 +1,7 @@
 package fence
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,9 +28,13 @@ func KillNow(_ context.Context, units ...unit.Name) (ran []unit.Name, failed err
 		for _, path := range groups {
 			text, err := os.ReadFile(path)
 			u := unitOf(string(text))
-			pid, _ := strconv.Atoi(filepath.Base(filepath.Dir(path)))
+			pid, _ := strconv.Atoi(filepath.Base(filepath.Dir(path))) // in /proc, only processes begin with a digit
+			// A process that is gone can't be read. For lack of descriptors or memory, one that runs can't either.
+			if errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) || errors.Is(err, syscall.ENOMEM) {
+				failed = cmp.Or(failed, fmt.Errorf("find the unit of process %d: %w", pid, err))
+			}
 			if err != nil || killed[pid] || !slices.Contains(units, u) {
-				continue // a process that is gone can't be read
+				continue
 			}
 			killed[pid], more = true, true
 			if err := syscall.Kill(pid, syscall.SIGKILL); err != nil && !errors.Is(err, syscall.ESRCH) {

@@ -2,7 +2,9 @@ package fence
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -84,7 +86,10 @@ func controlDir(unitDir string) string { return filepath.Clean(unitDir) + ".cont
 // Clear removes what a switch has left in dir, and lets go the units that it held back, as a
 // boot does. Its services must not run.
 func Clear(dir, unitDir string) error {
-	held, _ := realDisk{}.Names(filepath.Join(dir, "held-back")) // most often there is none
+	held, err := realDisk{}.Names(filepath.Join(dir, "held-back"))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
 	for _, u := range held {
 		if err := (realDisk{}).Remove(filepath.Join(controlDir(unitDir), u+".d", holdDropIn)); err != nil {
 			return err

@@ -41,6 +41,15 @@ func (p *Pool) readNote() (disk, id string, err error) {
 	return disk, id, err
 }
 
+// readID returns the ID of the pool that is mounted; empty: there is none.
+func (p *Pool) readID() ([]byte, error) {
+	id, err := os.ReadFile(filepath.Join(p.Dir, idFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	return id, err
+}
+
 // CheckOn returns an error if the machine has its pool elsewhere than a value of Pool= says.
 func (p *Pool) CheckOn(disk string) error {
 	const fix = "put Pool= back, or drain the machine, move %s aside, and reboot; snapshots and kept writes stay in the old pool"
@@ -60,10 +69,13 @@ func (p *Pool) CheckOn(disk string) error {
 // mountDisk leaves a disk mounted only if it is this machine's pool, or may become it.
 func (p *Pool) mountDisk() error {
 	_, id, err := p.readNote()
-	if found, _ := os.ReadFile(filepath.Join(p.Dir, idFile)); err != nil || id != "" && string(found) == id {
+	found, idErr := p.readID()
+	if err = errors.Join(err, idErr); err != nil || id != "" && string(found) == id {
 		return err
 	}
-	if found, _ := os.ReadDir(p.Dir); len(found) > 0 {
+	if entries, err := os.ReadDir(p.Dir); err != nil {
+		return err
+	} else if len(entries) > 0 {
 		return errors.New("it is in use, and Pool= would hide it; take Pool= out, or drain the machine, and move or unmount that directory")
 	}
 	if err := p.mount(id == ""); err != nil {
@@ -96,7 +108,10 @@ func (p *Pool) mount(first bool) error {
 // claim makes sure that what is mounted is the pool with an ID. Without one, it takes an empty
 // directory or a former pool: removing a volume deletes the directory of that name.
 func (p *Pool) claim(id string) error {
-	found, _ := os.ReadFile(filepath.Join(p.Dir, idFile))
+	found, err := p.readID()
+	if err != nil {
+		return err
+	}
 	entries, err := os.ReadDir(p.Dir)
 	switch {
 	case err != nil || id != "" && string(found) == id:

@@ -92,17 +92,17 @@ func (p *Pool) format() error {
 		return err
 	}
 	defer f.Close()
-	defer os.Remove(f.Name())
+	defer os.Remove(f.Name()) // the next attempt reuses what stays
 	if err := extend(f, 0, headroomBytes+stepBytes); err != nil {
 		return err
 	}
 	if err := run("mkfs.btrfs", "--quiet", "--nodiscard", "--metadata", "single", f.Name()); err != nil {
 		return err
 	}
-	if err := errors.Join(f.Sync(), os.Rename(f.Name(), p.image())); err != nil {
+	if err := f.Sync(); err != nil {
 		return err
 	}
-	return atomicfile.SyncFS(filepath.Dir(p.image()))
+	return atomicfile.Rename(f.Name(), p.image())
 }
 
 // extend allocates up to so many more bytes for a file, as far as its disk can spare them.

@@ -231,7 +231,7 @@ func (s *Store) swap(name, staged string, replace bool) error {
 func extract(ctx context.Context, dir string, archive io.Reader, dropAttributes bool) (err error) {
 	buffered := bufio.NewReaderSize(contextReader{ctx, archive}, 1<<18)
 	archive = buffered
-	if magic, _ := buffered.Peek(3); string(magic) == "\x1f\x8b\x08" {
+	if magic, _ := buffered.Peek(3); string(magic) == "\x1f\x8b\x08" { // input that ends here is refused below
 		if archive, err = gzip.NewReader(buffered); err != nil {
 			return err
 		}

@@ -157,8 +157,8 @@ func (s *Store) Remove(name string) error {
 func (s *Store) Size(ctx context.Context, name string) (uint64, error) {
 	done := make(chan uint64, 1)
 	go func() {
-		runtime.LockOSThread() // and never unlocked: the thread ends with this, and so does its low priority
-		_ = unix.Setpriority(unix.PRIO_PROCESS, 0, 19)
+		runtime.LockOSThread()                         // and never unlocked: the thread ends with this, and so does its low priority
+		_ = unix.Setpriority(unix.PRIO_PROCESS, 0, 19) // the size is right at any priority
 		const self, idle = 1, 3 << 13
 		_, _, _ = unix.Syscall(unix.SYS_IOPRIO_SET, self, 0, idle)
 		done <- uint64(store.DiskBytes(s.dir.VolumeDir(name)))

@@ -185,6 +185,7 @@ func (s *Store) Serve(ctx context.Context, args []string, in io.Reader, out io.W
 }
 
 func (s *Store) serveTake(ctx context.Context, name string, r request, archive io.Reader, lines *json.Encoder) error {
+	// Progress can't be written only if clusterd is gone, and then the archive ends, too.
 	more, last := int64(0), time.Now()
 	err := s.Take(ctx, name, r.Take, r.Read.Format, func(_ context.Context, have []api.VolumeFile, w io.Writer) error {
 		if err := lines.Encode(have); err != nil {

@@ -49,7 +49,7 @@ func handle[In, Out any](k *keeper, routes *http.ServeMux, call api.Call[In, Out
 			_ = json.NewEncoder(w).Encode(api.Error{Error: body}) // an error means that the caller is gone
 			return
 		}
-		_ = json.NewEncoder(w).Encode(out)
+		_ = json.NewEncoder(w).Encode(out) // an error means that the caller is gone
 	})
 }
 

@@ -164,6 +164,7 @@ func (k *keeper) lastHealth(container string) string {
 func lastOutput(ctx context.Context, service string, since time.Time) string {
 	var text strings.Builder
 	// The verdict stands without the output.
+	// The lines only add to an error that is reported anyway.
 	_, _ = tools.Run(ctx, new(strings.Builder), "journalctl", "--sync")
 	_, _ = tools.Run(ctx, &text, "journalctl", "--quiet", "--output=cat", "--lines=10", "--since=@"+strconv.FormatFloat(float64(since.UnixMicro())/1e6, 'f', 6, 64), "_SYSTEMD_UNIT="+service)
 	return fmt.Sprintf("%.4000s", text.String())

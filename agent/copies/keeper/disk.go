@@ -127,7 +127,10 @@ func (k *disk) changed() bool {
 
 // snapshot takes the next snapshot of the writable copy.
 func (k *disk) snapshot() (registry.SnapshotID, error) {
-	live, _ := pool.Stat(k.live()) // its transaction keeps the sequence rising after deleteSnapshots
+	live, err := pool.Stat(k.live()) // its transaction keeps the sequence rising after deleteSnapshots
+	if err != nil {
+		return registry.SnapshotID{}, err
+	}
 	id := registry.SnapshotID{Epoch: k.state.Live.GetEpoch(), Count: k.state.Live.GetCount(), Sequence: max(k.newest().Sequence+1, live.Changed), Nonce: rand.Uint32()}
 	if err := pool.Snapshot(k.live(), k.path(id)); err != nil {
 		return registry.SnapshotID{}, err

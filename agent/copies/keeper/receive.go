@@ -93,7 +93,7 @@ func (d *dataset) pruneIfFull() {
 func (d *dataset) receive(w http.ResponseWriter, r *http.Request) {
 	query := r.URL.Query()
 	id, known := registry.ParseSnapshotID(query.Get("snapshot")), registry.ParseSnapshotID(query.Get("known"))
-	age, _ := time.ParseDuration(query.Get("age"))
+	age, ageErr := time.ParseDuration(query.Get("age"))
 	at, newest := time.Now().Add(-age), d.newest()
 	switch {
 	case d.abortReceiving != nil: // the holder has given that stream up
@@ -102,6 +102,9 @@ func (d *dataset) receive(w http.ResponseWriter, r *http.Request) {
 		return
 	case id.Term().Compare(d.order.Term) != 0 || id.Compare(newest) <= 0:
 		http.Error(w, "it has a newer snapshot than the holder", http.StatusConflict)
+		return
+	case ageErr != nil: // the copy would pass for a current one
+		http.Error(w, "the snapshot's age: "+ageErr.Error(), http.StatusBadRequest)
 		return
 	}
 	var err error
@@ -138,7 +141,7 @@ func (d *dataset) readStream(id registry.SnapshotID, w http.ResponseWriter, r *h
 	ctx, stop := context.WithCancelCause(streams.ctx)
 	cancel := func() { stop(nil) }
 	defer cancel()
-	defer context.AfterFunc(ctx, func() { _ = http.NewResponseController(w).SetReadDeadline(time.Now()) })()
+	defer context.AfterFunc(ctx, func() { _ = http.NewResponseController(w).SetReadDeadline(time.Now()) })() // fails only if the connection has ended
 	d.abortReceiving = cancel
 	d.mu.Unlock()
 	err := pool.Receive(ctx, d.snapshotDir(), &roomReader{from: r.Body, pool: d.keeper.pool, full: stop})

@@ -249,7 +249,11 @@ func (d *dataset) pruneSent() error {
 // sendLast gives the standbys what units wrote before the service's stop, as at a shutdown.
 func (d *dataset) sendLast(ctx context.Context) {
 	d.endStreams()
-	if !d.serves || atomicfile.SyncFS(d.dir) != nil {
+	if !d.serves {
+		return
+	}
+	if err := atomicfile.SyncFS(d.dir); err != nil {
+		d.keeper.log.Warn("last snapshot not sent", "dataset", d.name, "error", err)
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastRoundMax)

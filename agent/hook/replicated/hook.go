@@ -228,7 +228,7 @@ func (h *Hook) leave(u unit.Name) {
 
 // checkServes says why units can't use a dataset here; empty: they can.
 func (h *Hook) checkServes(name string, o *registry.Dataset) string {
-	r, _ := registry.Decode[registry.DatasetCopy](registry.Record{Value: h.reports[name].Record})
+	r, _ := registry.Decode[registry.DatasetCopy](registry.Record{Value: h.reports[name].Record}) // one that can't be read counts as none
 	switch {
 	case o.Removed:
 		return "it is being removed"

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"io/fs"
 	"maps"
 	"slices"
 	"strings"
@@ -82,7 +83,7 @@ func (h *Hook) ReportFirst(ctx context.Context) {
 	defer cancel()
 	if h.read(ctx) == nil {
 		h.scan()
-		_ = h.flush(ctx)
+		_ = h.flush(ctx) // Run tries again, and logs
 	}
 }
 
@@ -168,8 +169,8 @@ func (h *Hook) read(ctx context.Context) error {
 // any, their disk may not be mounted: nothing is taken back then.
 func (h *Hook) scan() {
 	list, err := h.here.List()
-	if err != nil {
-		h.env.Log.Debug("volumes not listed", "error", err)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		h.env.Log.Warn("volumes not listed", "error", err)
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()

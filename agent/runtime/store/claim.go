@@ -160,7 +160,7 @@ func (d *Dir) discard(name string, c *Container, volumes bool) (moved bool, err 
 		if owner, err := os.Readlink(d.mark(live.IDs)); err == nil && owner == name {
 			unix.Unlink(d.mark(live.IDs)) // otherwise the next start that tries that range takes it over
 		}
-		unix.Unlink(d.liveFile(name))
+		unix.Unlink(d.liveFile(name)) // one that stays names a process that has ended
 	}
 	d.dropHealth(name)
 	to := filepath.Join(d.data, "trash", name+"."+strconv.FormatInt(time.Now().UnixNano(), 36))

@@ -82,7 +82,7 @@ func (d *Dir) SetHealth(name string, h *Health) error {
 	return writeIn(d.newsFile(name), news)
 }
 
-// dropHealth forgets it.
+// dropHealth forgets it. A file that stays has this container's ID, and counts for no other.
 func (d *Dir) dropHealth(name string) {
 	os.Remove(d.newsFile(name))
 	os.Remove(d.resultsFile(name))

@@ -72,7 +72,7 @@ func (d *Dir) EmptyTrash() error {
 
 // deleteContainer deletes a container's directory. Most containers write nothing to their
 // root, so it first removes the entries that those have: os.RemoveAll takes four times as
-// many system calls.
+// many system calls. It reports whatever these attempts leave.
 func deleteContainer(dir string) error {
 	unix.Unlink(dir + "/record")
 	dropWork(dir)

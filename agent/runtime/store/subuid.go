@@ -11,7 +11,8 @@ import (
 // a container's ids could signal its processes and read its files.
 type Delegated [][2]uint64
 
-// ReadDelegated reads /etc/subuid and /etc/subgid. A machine needs neither.
+// ReadDelegated reads /etc/subuid and /etc/subgid. A machine needs neither, and a file that
+// root can't read gives no user any ids.
 func ReadDelegated() Delegated {
 	users, _ := os.ReadFile("/etc/subuid")
 	groups, _ := os.ReadFile("/etc/subgid")

@@ -209,7 +209,7 @@ func (d *Dir) OwnBytes(name string) int64 {
 
 // DiskBytes is how much is in a directory, as far as it can be read.
 func DiskBytes(dir string) (total int64) {
-	_ = filepath.WalkDir(dir, func(_ string, e fs.DirEntry, err error) error {
+	_ = filepath.WalkDir(dir, func(_ string, e fs.DirEntry, err error) error { // it returns no error
 		if err != nil {
 			return nil
 		}

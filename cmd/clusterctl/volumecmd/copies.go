@@ -170,7 +170,11 @@ func (m *volumeMove) handOverOne(ctx context.Context, v api.Volume) error {
 	const verb = "volume move"
 	var running []unit.Name
 	for _, name := range v.Units {
-		if u, err := m.client.Unit(ctx, name); err == nil && u.Target == api.TargetLaunched && u.On(v.Machine) != nil && !u.Finished {
+		u, err := m.client.Unit(ctx, name)
+		if err != nil && api.ExitCode(err) != api.ExitUnknown { // the move would end without waiting for it
+			return fmt.Errorf("%s: %w", verb, err)
+		}
+		if u.Target == api.TargetLaunched && u.On(v.Machine) != nil && !u.Finished {
 			running = append(running, name)
 		}
 	}

@@ -142,7 +142,7 @@ func (h handlers) removeDataset(r *route.Request, v api.Volume) error {
 	if err != nil {
 		return err
 	}
-	h.Await(r.Context(), registry.DatasetKey(v.Replication.Dataset), false, route.WriteWait)
+	h.Await(r.Context(), registry.DatasetKey(v.Replication.Dataset), false, route.WriteWait) // the order is stored; the waits only keep the next list current
 	for _, name := range named {
 		r.Audit.Add("volume", name, "machine", v.Machine)
 		h.Await(r.Context(), registry.VolumeKey(v.Machine, name), false, time.Second)
@@ -178,7 +178,7 @@ func (h handlers) removeFrom(ctx context.Context, p *status.Snapshot, v api.Volu
 	if err := client.LocalRemoveVolume(ctx, v.Name); err != nil {
 		return fmt.Errorf("machine %s: %w", v.Called(), err)
 	}
-	h.Await(ctx, registry.VolumeKey(v.Machine, v.Name), false, route.WriteWait)
+	h.Await(ctx, registry.VolumeKey(v.Machine, v.Name), false, route.WriteWait) // it is gone, even if the report is late
 	return nil
 }
 
@@ -371,7 +371,7 @@ func (h handlers) moveVolume(r *route.Request, in api.VolumeMove) error {
 	_, err = t.check(ctx) // the caller may have asked for no plan, and the volume may have grown
 	v := t.volumes[0]
 	if err == nil {
-		err = t.copy(ctx, v, func(now api.VolumeProgress) { _ = lines.Encode(now) })
+		err = t.copy(ctx, v, func(now api.VolumeProgress) { _ = lines.Encode(now) }) // without a reader, ctx ends
 	}
 	if err != nil {
 		r.Audit.Skip = true
@@ -379,9 +379,11 @@ func (h handlers) moveVolume(r *route.Request, in api.VolumeMove) error {
 		return nil
 	}
 	ctx = context.WithoutCancel(ctx) // even if the client has just left: there must not be two copies
-	h.Await(ctx, registry.VolumeKey(t.to, v.Name), true, route.WriteWait)
+	reported := h.Await(ctx, registry.VolumeKey(t.to, v.Name), true, route.WriteWait)
 	r.Audit.Add("volume", v.Name, "machine", v.Machine, "to", t.to)
-	if !in.Keep {
+	if !reported { // with no copy in the registry, a unit would start on an empty volume
+		err = api.NoAnswer("%s has not reported its copy of %s yet, so the one on %s stays; repeat the command", t.target(), v.Name, v.Called())
+	} else if !in.Keep {
 		err = h.removeFrom(ctx, t.p, v)
 	}
 	out.End(0, err)
