@@ -55,6 +55,11 @@ func (k *disk) load() error {
 		return err
 	}
 	k.hasLive = exists(k.live())
+	if k.hasLive {
+		if err := pool.CountReplayedWrites(k.live()); err != nil {
+			return err
+		}
+	}
 	if k.kept, err = filepath.Glob(filepath.Join(k.keptDir(), "*")); err != nil {
 		return err
 	}
