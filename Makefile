@@ -18,7 +18,7 @@ PREFIX := /usr
 
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 
-.PHONY: help build released deps install install-clusterd install-docker package pack demo quick test check format lint lint-arches test-unit golden test-simulated test-functional lab-programs test-images test-systems test-kernel faults fuzz soak mutants screenshots bench bench-compare bench-runtime bench-scale lab-down clean
+.PHONY: help build released deps install install-clusterd install-docker package pack demo quick test check format lint lint-arches test-unit golden test-simulated test-functional lab-programs test-images test-systems test-kernel faults power-cuts fuzz soak mutants screenshots bench bench-compare bench-runtime bench-scale lab-down clean
 
 help: ## show this
 	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "  make %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -237,6 +237,10 @@ ROUNDS ?= 50
 MACHINES ?= 3
 faults: deps build ## random faults on lab machines, ROUNDS= of them; SEED= says which (root)
 	$(GO) test -count=1 -v -run '^TestOneCopyAfterRandomFaults$$' -timeout 0 ./functional/ -args -seed $(SEED) -rounds $(ROUNDS) -machines $(MACHINES)
+
+CUTS ?= 100
+power-cuts: deps build ## power cuts during deployments, releases, moves and backups, CUTS= of them; SEED= says which (root)
+	$(GO) test -count=1 -v -run '^TestRandomPowerCuts$$' -timeout 0 ./functional/ -args -seed $(SEED) -cuts $(CUTS)
 
 screenshots: PACKAGES += chromium-headless-shell fonts-inter
 screenshots: deps build ## photograph the web page's views into bin/screenshots, and renew the README's picture (root)

@@ -207,3 +207,27 @@ func (c *cluster) awaitRejoined() {
 	}
 	c.awaitAlive()
 }
+
+// TestMoveEndsAfterItsCopy interrupts moves between the copy and the removal of the source.
+func TestMoveEndsAfterItsCopy(t *testing.T) {
+	takeTurn(t)
+	c := ownCluster(t, lab.Options{Name: "moveends", Machines: 2})
+	const sum = "/var/lib/nsrun/volumes/sums/sum"
+	interrupt := func(from, to string) (move []string) {
+		move = []string{"volume", "move", "sums", to, "--stop"}
+		c.must(from, "nsrun", "run", "--name=obstacle", "--volume=sums:/data", "busybox", "true")
+		c.refused(1, []string{"obstacle"}, move...)
+		c.must(from, "nsrun", "rm", "obstacle")
+		return move
+	}
+	c.ctl("start", c.file("sums.container", idleBox+"Volume=sums:/data\n[X-Cluster]\nPrefer=hostname=m1\n"))
+	c.must("m1", "sh", "-c", "echo 42 >"+sum)
+	c.ctl(interrupt("m1", "m2")...)
+	c.must("m1", "test", "!", "-e", sum)
+	c.ctl("exec", "sums", "grep", "42", "/data/sum")
+
+	move := interrupt("m2", "m1")
+	c.must("m2", "sh", "-c", "echo 43 >"+sum)
+	c.refused(1, []string{"volume sums"}, move...)
+	c.must("m2", "grep", "43", sum)
+}

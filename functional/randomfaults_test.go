@@ -22,7 +22,7 @@ import (
 )
 
 var (
-	seed   = flag.Uint64("seed", 1, "which random faults TestOneCopyAfterRandomFaults makes")
+	seed   = flag.Uint64("seed", 1, "which random faults TestOneCopyAfterRandomFaults and TestRandomPowerCuts make")
 	rounds = flag.Int("rounds", 2, "how many rounds of them")
 	broken = flag.Int("machines", 3, "on how many machines; the first three are control machines")
 )

@@ -2,6 +2,8 @@ package volume
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -37,12 +39,16 @@ func (s *Store) Survey(ctx context.Context, name string) (api.VolumeSurvey, erro
 	if err != nil {
 		return found, fmt.Errorf("read volume %s: %w", name, err)
 	}
-	return found, nil
+	info, err := s.dir.VolumeInfo(name)
+	found.Origin = info.Origin
+	return found, err
 }
 
 func survey(ctx context.Context, dir string) (api.VolumeSurvey, error) {
 	found, links := api.VolumeSurvey{Attributes: map[string]string{}}, hardLinks{}
+	stamp := sha256.New()
 	err := walk(ctx, dir, func(e entry) error {
+		fmt.Fprintf(stamp, "%q %d %d %d\n", e.name, e.stat.Ino, e.stat.Size, e.stat.Ctim.Nano())
 		if links.first(e) != "" {
 			return nil
 		}
@@ -74,6 +80,7 @@ func survey(ctx context.Context, dir string) (api.VolumeSurvey, error) {
 		}
 		return nil
 	})
+	found.Stamp = hex.EncodeToString(stamp.Sum(nil))
 	return found, err
 }
 

@@ -39,7 +39,7 @@ func (s *Store) Take(ctx context.Context, name string, take api.VolumeTake, form
 	dir := s.dir.PartialDir(name)
 	u := &unpacker{copier: newCopier(format), dropAttributes: take.DropAttributes, progress: progress, seen: map[string]bool{}, sums: map[string][]byte{}}
 	if err = u.receive(ctx, dir, fetch); err == nil {
-		err = s.dir.AdoptVolume(name, dir, take.Units, began)
+		err = s.dir.AdoptVolume(name, dir, take.Units, take.Origin, began)
 	}
 	switch {
 	case err == nil:

@@ -79,6 +79,9 @@ type VolumeSurvey struct {
 	Attributes map[string]string `json:"attributes,omitempty"`
 	// NeedsFormat2 names a file for which VolumeFormat1 won't do, and says why.
 	NeedsFormat2 string `json:"needsFormat2,omitempty"`
+	// Stamp changes with any file of this copy. Origin is as in the VolumeTake that brought it here.
+	Stamp  string `json:"stamp,omitempty"`
+	Origin string `json:"origin,omitempty"`
 }
 
 // VolumeRoomRequest asks what a machine has for a copy of a volume.
@@ -127,6 +130,8 @@ type VolumeTake struct {
 	Units   []string           `json:"units"`   // that had it there
 
 	DropAttributes bool `json:"dropAttributes,omitempty"` // as in VolumeMove
+	// Origin is the VolumeSurvey.Stamp of the source, if that is to be removed afterwards.
+	Origin string `json:"origin,omitempty"`
 }
 
 // VolumeOffer lets a machine read a volume.

@@ -47,7 +47,13 @@ func New(data, run string) *Dir { return &Dir{data: data, run: run} }
 func (d *Dir) Volume(name string) (string, error) {
 	dir := d.volume(name)
 	isNew := !Anonymous(name) && unix.Access(dir, unix.F_OK) != nil
-	err := os.MkdirAll(dir, 0o755)
+	var err error
+	if isNew {
+		err = d.forgetOrigin(name)
+	}
+	if err == nil {
+		err = os.MkdirAll(dir, 0o755)
+	}
 	if err == nil && isNew { // the cluster will look for it on this machine
 		err = d.syncVolumeNames()
 	}

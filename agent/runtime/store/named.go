@@ -24,6 +24,7 @@ type VolumeInfo struct {
 	Options []string // type=, device= and o=, as mount(8) takes them; none: a directory
 	Created time.Time
 	Units   []string // that had it on the machine from which it came
+	Origin  string   // identifies the state of the copy there, which the move was to remove
 }
 
 // infoFile is next to the volume. No volume has such a name.
@@ -83,7 +84,7 @@ func (d *Dir) noteVolume(name string, a VolumeInfo, uid, gid int) error {
 		a = had.withAliases(a.Aliases)
 	}
 	// The record comes first: a directory without it would stay a volume without its options.
-	if damaged || a.needsRecord() || had.needsRecord() {
+	if damaged || a.needsRecord() || had.needsRecord() || had.Origin != "" {
 		if err := errors.Join(os.MkdirAll(d.volume(""), 0o755), d.dropAliases(name, a.Aliases), d.writeInfo(name, a)); err != nil {
 			return err
 		}
@@ -231,7 +232,7 @@ func (d *Dir) MayAdoptVolume(name string) error {
 // AdoptVolume makes a volume of a directory that is next to it, which came from another
 // machine, where these units had it. Its age counts from the start of the copy: what a
 // unit wrote there since is newer.
-func (d *Dir) AdoptVolume(name, dir string, units []string, began time.Time) error {
+func (d *Dir) AdoptVolume(name, dir string, units []string, origin string, began time.Time) error {
 	unlock, err := d.Lock()
 	if err != nil {
 		return err
@@ -244,14 +245,25 @@ func (d *Dir) AdoptVolume(name, dir string, units []string, began time.Time) err
 	if err != nil {
 		return err
 	}
-	a.Created, a.Units = began, units
+	a.Created, a.Units, a.Origin = began, units, ""
 	if err := d.writeInfo(name, a); err != nil {
 		return err
 	}
 	if err := unix.Rename(dir, d.volume(name)); err != nil { // over the empty one
 		return fmt.Errorf("make volume %s: %w", name, err)
 	}
-	return nil
+	a.Origin = origin // only now: it allows the removal of the source
+	return d.writeInfo(name, a)
+}
+
+// forgetOrigin is for a new volume whose predecessor was deleted without its record.
+func (d *Dir) forgetOrigin(name string) error {
+	a, err := d.VolumeInfo(name)
+	if err != nil || a.Origin == "" {
+		return err
+	}
+	a.Origin = ""
+	return d.writeInfo(name, a)
 }
 
 func (a *VolumeInfo) fields(c *kvfile.Codec) {
@@ -260,4 +272,5 @@ func (a *VolumeInfo) fields(c *kvfile.Codec) {
 	kvfile.List(c, "options", &a.Options)
 	kvfile.List(c, "units", &a.Units)
 	kvfile.Time(c, "created", &a.Created)
+	kvfile.Text(c, "origin", &a.Origin)
 }

@@ -189,6 +189,10 @@ type transfer struct {
 	volumes []api.Volume
 	to      registry.MachineID
 	peer    func(registry.MachineID) (*api.Client, error)
+
+	// check fills these, by the volume's name.
+	stamps  map[string]string
+	arrived map[string]bool // an interrupted move has copied it, and only the source is left to remove
 }
 
 // newTransfer finds the volumes and machines that a request means. Of several volumes, it
@@ -240,6 +244,7 @@ func (t *transfer) check(ctx context.Context) (notes []string, err error) {
 		return nil, err
 	}
 	var copies []volumemove.Copy
+	t.stamps, t.arrived = map[string]string{}, map[string]bool{}
 	for i, v := range t.volumes {
 		from, err := t.peer(v.Machine)
 		if err != nil {
@@ -249,8 +254,13 @@ func (t *transfer) check(ctx context.Context) (notes []string, err error) {
 		var ask api.VolumeRoomRequest
 		if survey, err := from.LocalSurveyVolume(ctx, v.Name); err == nil {
 			one.Survey, ask.Attributes, t.volumes[i].Bytes = &survey, slices.Sorted(maps.Keys(survey.Attributes)), uint64(survey.Bytes)
+			t.stamps[v.Name] = survey.Stamp
 		} else if !isOlder(err) {
 			return nil, fmt.Errorf("machine %s: %w", v.Called(), err)
+		}
+		if t.hasArrived(ctx, taker, v) {
+			t.arrived[v.Name] = true
+			continue
 		}
 		if room, err := taker.LocalVolumeRoom(ctx, v.Name, ask); err == nil {
 			one.Room = &room
@@ -262,6 +272,17 @@ func (t *transfer) check(ctx context.Context) (notes []string, err error) {
 		copies = append(copies, one)
 	}
 	return volumemove.CheckCopies(copies, t.target(), t.request.DropAttributes)
+}
+
+// hasArrived says that the target's copy was made from the source, which has not changed since.
+// If the target can't tell, its copy is refused like any other duplicate.
+func (t *transfer) hasArrived(ctx context.Context, taker *api.Client, v api.Volume) bool {
+	if _, has := t.otherCopy(v); !has || t.stamps[v.Name] == "" {
+		return false
+	}
+	there, err := taker.LocalSurveyVolume(ctx, v.Name)
+	hasFiles := there.Files > 1 // besides its own directory; an empty one is simply replaced
+	return err == nil && hasFiles && there.Origin == t.stamps[v.Name]
 }
 
 // otherCopy returns the target's own volume of the same name.
@@ -310,6 +331,9 @@ func (t *transfer) copy(ctx context.Context, v api.Volume, progress func(api.Vol
 		}
 	})
 	take := api.VolumeTake{From: v.Machine, Address: t.p.Machine(v.Machine).Record.GetApi(), DropAttributes: t.request.DropAttributes}
+	if !t.request.Keep {
+		take.Origin = t.stamps[v.Name]
+	}
 	for _, u := range v.Units {
 		take.Units = append(take.Units, string(u))
 	}
@@ -370,7 +394,7 @@ func (h handlers) moveVolume(r *route.Request, in api.VolumeMove) error {
 	lines := json.NewEncoder(out)
 	_, err = t.check(ctx) // the caller may have asked for no plan, and the volume may have grown
 	v := t.volumes[0]
-	if err == nil {
+	if err == nil && !t.arrived[v.Name] {
 		err = t.copy(ctx, v, func(now api.VolumeProgress) { _ = lines.Encode(now) }) // without a reader, ctx ends
 	}
 	if err != nil {
