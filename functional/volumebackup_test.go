@@ -32,6 +32,7 @@ func TestVolumeComesBackFromItsBackup(t *testing.T) {
 	c.must("m1", "sh", "-c", "echo 42 >"+data+"sum; chown 70:70 "+data+"; chmod 750 "+data)
 	c.reloadsBeforeStart("m1", "cluster-check-")
 	c.refused(1, []string{"on the backup", "not healthy in 3s"}, "volume", "check", "ledger", "--timeout", "3s")
+	c.must("m1", "rm", data+"../.backup-history.ledger") // as on a standby that takes over just after the first backup
 	c.ctl("volume", "backup", "ledger")
 	c.ctl("volume", "check", "ledger")
 	if got := c.must("m1", "sh", "-c", restic+"dump --tag ledger latest /ledger/sum"); strings.TrimSpace(got) != "42" {

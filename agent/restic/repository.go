@@ -50,12 +50,6 @@ func (s Snapshot) History() string {
 	return ""
 }
 
-// Init creates the repository. restic refuses if there is one.
-func (r *Repository) Init(ctx context.Context) error {
-	_, err := r.run(ctx, "/", "init")
-	return err
-}
-
 // Unlock removes the locks of processes that have died, and no others.
 func (r *Repository) Unlock(ctx context.Context) error {
 	_, err := r.run(ctx, "/", "unlock")

@@ -1,6 +1,7 @@
 package keeper
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -22,6 +23,22 @@ import (
 // data. A new volume with an old name lacks it, and so can't hide the old one's backups.
 func (k *disk) historyFile(volume string) string {
 	return filepath.Join(k.live(), ".backup-history."+volume)
+}
+
+// firstHistoryFile has the name for volumes without a historyFile. It is as old as the dataset, so
+// a standby has it even if the holder dies just after a first backup. Older datasets lack it.
+func (k *disk) firstHistoryFile() string { return filepath.Join(k.live(), ".backup-first-history") }
+
+func newHistory() string { return rand.Text()[:12] }
+
+// backupHistory returns the name that a volume's backups carry; empty: it has none yet.
+func (k *disk) backupHistory(volume string) (string, error) {
+	for _, file := range []string{k.historyFile(volume), k.firstHistoryFile()} {
+		if text, err := os.ReadFile(file); !errors.Is(err, os.ErrNotExist) {
+			return string(text), err
+		}
+	}
+	return "", nil
 }
 
 // restoreDir has unpacked backups. It is outside the writable copy, and so is not replicated.
@@ -129,11 +146,11 @@ func (d *dataset) sendBackup(ctx context.Context, repo *restic.Repository, volum
 	if err != nil {
 		return "", err
 	}
-	text, err := os.ReadFile(d.historyFile(volume))
-	if err != nil && !errors.Is(err, os.ErrNotExist) {
+	history, err := d.backupHistory(volume)
+	if err != nil {
 		return "", err
 	}
-	history, parent := string(text), ""
+	parent := ""
 	if len(all) > 0 {
 		latest := all[len(all)-1]
 		if parent = latest.ID; !supersede && (history == "" || history != latest.History()) {
@@ -141,8 +158,8 @@ func (d *dataset) sendBackup(ctx context.Context, repo *restic.Repository, volum
 				"restore them: clusterctl volume restore %[1]s --from-backup; or keep the present data: clusterctl volume backup %[1]s --supersede", volume)
 		}
 	}
-	if history == "" {
-		history = rand.Text()[:12]
+	if history == "" || !exists(d.historyFile(volume)) {
+		history = cmp.Or(history, newHistory())
 		if err := d.setHistory(volume, history); err != nil {
 			return "", err
 		}

@@ -194,7 +194,7 @@ func (d *dataset) hold(o order, p *pool.Pool) error {
 	case o.Origin != "" && precedes(origin, d.newest().String()): // a later one may have come with the hand-over
 		err = pool.Clone(d.path(d.newest()), d.live())
 	case !o.Started && len(d.snapshots) == 0:
-		err = pool.Create(d.live())
+		err = d.createLive()
 	default:
 		err = errors.New("it is to hold the volume, but lacks the data")
 	}

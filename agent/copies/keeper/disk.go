@@ -93,6 +93,16 @@ func (k *disk) scan() error {
 	return nil
 }
 
+// createLive makes the writable copy of a new dataset. After an error, it can be called again.
+func (k *disk) createLive() error {
+	if !exists(k.live()) {
+		if err := pool.Create(k.live()); err != nil {
+			return err
+		}
+	}
+	return atomicfile.WriteSync(k.live(), k.firstHistoryFile(), []byte(newHistory()))
+}
+
 // save makes a state durable.
 func (k *disk) save(next *registry.DatasetCopy) error {
 	file := filepath.Join(k.dir, stateFile)
