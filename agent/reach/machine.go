@@ -29,6 +29,7 @@ import (
 const (
 	peersAsked = 3               // for one that calls back
 	greetMax   = 2 * time.Second // for each of them
+	routedMax  = 50              // with the machine's own ports, within reach.PortsMax
 	tryMax     = 30 * time.Second
 )
 
@@ -37,6 +38,8 @@ type Machine struct {
 	Address netip.Addr
 	// Ports are clusterd's own. A TCP port counts while it listens.
 	Ports []firewall.Port
+	// Routed returns the TCP ports of units that the ingress calls from other machines.
+	Routed func() []uint16
 	// Peers returns the APIs of other machines: those that are alive, and any others.
 	Peers func() (alive, others []netip.AddrPort)
 	TLS   func() *tls.Config
@@ -59,6 +62,11 @@ func (m *Machine) order() trial.Order {
 		return p.Protocol == "tcp" && !slices.ContainsFunc(ingress.Listeners(0, p.Number), serves)
 	}
 	o.Cluster, o.Ingress = slices.DeleteFunc(o.Cluster, unused), slices.DeleteFunc(o.Ingress, unused)
+	routed := m.Routed()
+	for _, port := range routed[:min(len(routed), routedMax)] {
+		o.Routed = append(o.Routed, firewall.Port{Number: port, Protocol: "tcp"})
+	}
+	o.Routed = slices.DeleteFunc(o.Routed, unused)
 	return o
 }
 

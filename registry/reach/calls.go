@@ -19,7 +19,7 @@ type Report struct {
 }
 
 // PortsMax is the most ports in one [Callback].
-const PortsMax = 16
+const PortsMax = 64
 
 // Callback asks a machine to call the machine that asks.
 type Callback struct {

@@ -65,13 +65,14 @@ type found struct {
 	backend   *registry.Backend
 	container string
 	patience  time.Duration // from the start, for a problem that may end by itself
+	onMachine bool          // the program listens in the machine's own network, behind its firewall
 }
 
 // find works out where a unit serves. ports are those of its socket unit.
 func (c Config) find(f *file, ports []uint16) found {
 	var in Container
 	problem := func(patience time.Duration, format string, args ...any) found {
-		return found{&registry.Backend{Problem: fmt.Sprintf(format, args...)}, in.Name, patience}
+		return found{backend: &registry.Backend{Problem: fmt.Sprintf(format, args...)}, container: in.Name, patience: patience}
 	}
 	if f.contained {
 		var runs bool
@@ -104,7 +105,11 @@ func (c Config) find(f *file, ports []uint16) found {
 	case !slices.ContainsFunc(at, reaches):
 		return problem(loopbackMax, "the program listens on port %d only at %s, which the ingress can't reach; make it listen on all addresses", inside, at[0])
 	}
-	return found{backend: &registry.Backend{Port: uint32(port), Network: string(b.Network)}, container: in.Name}
+	onMachine := b.Network == "" && published < 0
+	if onMachine && c.ListensOnMachine != nil {
+		c.ListensOnMachine()
+	}
+	return found{backend: &registry.Backend{Port: uint32(port), Network: string(b.Network)}, container: in.Name, onMachine: onMachine}
 }
 
 // covers says whether a socket at an address of the machine takes the calls of other machines.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"iter"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -25,7 +26,7 @@ const (
 	loopbackMax = 10 * time.Second
 )
 
-// Config is what the hook needs of its surroundings; see [OnThisMachine]. All fields are required.
+// Config is what the hook needs of its surroundings; see [OnThisMachine]. All fields but the last are required.
 type Config struct {
 	Address netip.Addr // the machine's
 	// Container finds the running container of a unit, or the one that holds its network.
@@ -33,6 +34,8 @@ type Config struct {
 	// Listeners returns the addresses at which a TCP port listens, in the network namespace of a
 	// process; pid 0 stands for the machine's.
 	Listeners func(pid int, port uint16) []netip.Addr
+	// ListensOnMachine is called when [Hook.MachinePorts] gains a port. It must not block.
+	ListensOnMachine func()
 }
 
 // Hook reports the backends of units, and drains them. Make it with New.
@@ -53,10 +56,11 @@ type Hook struct {
 // written before the run ends.
 type run struct {
 	*file
-	started time.Time
-	active  time.Time // since when; zero: it is starting
-	next    time.Time // when it is looked at again; zero: it isn't
-	route   hook.Route
+	started   time.Time
+	active    time.Time // since when; zero: it is starting
+	next      time.Time // when it is looked at again; zero: it isn't
+	route     hook.Route
+	onMachine bool // see found
 }
 
 var (
@@ -137,6 +141,19 @@ func (h *Hook) Expose(u unit.Name, now hook.Run) (hook.Route, bool) {
 	return r.route, true
 }
 
+// MachinePorts lists the routed ports that the machine's firewall must admit.
+func (h *Hook) MachinePorts() (ports []uint16) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, r := range h.runs {
+		if r.onMachine {
+			ports = append(ports, uint16(r.route.Backend.Port))
+		}
+	}
+	slices.Sort(ports)
+	return slices.Compact(ports)
+}
+
 // Ended forgets a unit's run.
 func (h *Hook) Ended(u unit.Name) {
 	h.mu.Lock()
@@ -155,6 +172,7 @@ func (r *run) settle(f found) (changed bool) {
 	}
 	changed = f.container != r.route.Container || !proto.Equal(f.backend, r.route.Backend)
 	r.route = hook.Route{Container: f.container, Backend: f.backend}
+	r.onMachine = f.onMachine
 	return changed
 }
 

@@ -38,10 +38,11 @@ type Config struct {
 // Installer keeps a machine's proxy as the cluster wants it. Make it with New.
 type Installer struct {
 	Config
-	wake     chan struct{}
-	read     atomic.Bool // the copy that is followed was complete
-	disabled atomic.Bool
-	health   health
+	wake      chan struct{}
+	read      atomic.Bool // the copy that is followed was complete
+	elsewhere atomic.Bool
+	disabled  atomic.Bool
+	health    health
 
 	mu     sync.Mutex
 	wanted selection
@@ -70,6 +71,9 @@ func New(c Config) *Installer {
 
 // Disabled says that the cluster is known to have no ingress.
 func (i *Installer) Disabled() bool { return i.disabled.Load() }
+
+// MayRunElsewhere says whether the ingress is enabled, and not for this machine alone.
+func (i *Installer) MayRunElsewhere() bool { return i.elsewhere.Load() }
 
 func (i *Installer) sight(s sighting) {
 	i.mu.Lock()

@@ -103,6 +103,7 @@ func (i *Installer) look(cluster, own *registry.Copy) (needsOwn bool) {
 	if err != nil {
 		return false
 	}
+	i.elsewhere.Store(enabled && !slices.Equal(settings.GetMachineIds(), []string{string(i.Machine)}))
 	var metadata map[string]string
 	if needsOwn = settings.GetMetadata() != ""; needsOwn {
 		if metadata, found = i.metadata(own); !found {

@@ -25,6 +25,7 @@ func measure(ctx context.Context, o Order, witness Witness) results {
 
 	if r.alone {
 		witness = nil
+		o.Routed, r.order.Routed = nil, nil // the only proxy is on this side of the firewall
 	}
 	if r.alone && len(r.input)+len(r.forward) > 0 { // only a firewall of this machine could stop the visitor
 		v, err := newVisitor()
@@ -40,7 +41,7 @@ func measure(ctx context.Context, o Order, witness Witness) results {
 	var trying sync.WaitGroup
 	trying.Go(func() { r.paths = tryContainers(ctx, state, live, o.Peer) })
 	if witness != nil {
-		r.closed, err = closedPorts(o.Address, slices.Concat(o.Cluster, o.Ingress), witness)
+		r.closed, err = closedPorts(o.Address, slices.Concat(o.Cluster, o.Ingress, o.Routed), witness)
 		r.portsTried = err == nil
 		r.skip("this machine's ports", err)
 	}

@@ -25,7 +25,8 @@ const (
 type Order struct {
 	Address          netip.Addr // this machine's
 	Cluster, Ingress []firewall.Port
-	Peer             netip.AddrPort // a TCP port of another machine; zero: the cluster has no other
+	Routed           []firewall.Port // of units that listen on the machine itself
+	Peer             netip.AddrPort  // a TCP port of another machine; zero: the cluster has no other
 }
 
 // Witness has another machine call this one.

@@ -25,6 +25,7 @@ import (
 	"github.com/clusterd/clusterd/agent/hook/paths"
 	"github.com/clusterd/clusterd/agent/hook/probe"
 	"github.com/clusterd/clusterd/agent/hook/pull"
+	"github.com/clusterd/clusterd/agent/hook/routed"
 	"github.com/clusterd/clusterd/agent/hook/trust"
 	"github.com/clusterd/clusterd/agent/image/neighbour"
 	"github.com/clusterd/clusterd/agent/ingress"
@@ -80,6 +81,7 @@ type daemon struct {
 	reloaded     atomic.Pointer[config.Config] // the settings in force from the files, for those that can change
 	agent        atomic.Pointer[agent.Agent]   // of the machine's present role
 	addresses    atomic.Pointer[[]string]      // the machine's own, as last seen
+	routed       atomic.Pointer[routed.Hook]
 	monitor      atomic.Pointer[reach.Monitor]
 	pathFaults   atomic.Pointer[[]*registry.PathFault]
 	noCarrier    atomic.Pointer[[]string] // those of them whose links are dead

@@ -88,7 +88,9 @@ func (d *daemon) controlEndpoints() (endpoints []string) {
 
 func (d *daemon) routedHook(env hook.Env) *routed.Hook {
 	address, _ := netip.ParseAddr(d.id.Address) // with a host name, only ports on all addresses count
-	return routed.New(env, routed.OnThisMachine(address, d.containers, d.log), routed.Controls{
+	config := routed.OnThisMachine(address, d.containers, d.log)
+	config.ListensOnMachine = d.hintPaths
+	h := routed.New(env, config, routed.Controls{
 		Endpoints: func() []string {
 			if d.proxy.Disabled() {
 				return nil
@@ -97,6 +99,16 @@ func (d *daemon) routedHook(env hook.Env) *routed.Hook {
 		},
 		Drain: d.drainAt,
 	})
+	d.routed.Store(h)
+	return h
+}
+
+// routedPorts are the ports of this machine that the proxies of other machines call.
+func (d *daemon) routedPorts() []uint16 {
+	if h := d.routed.Load(); h != nil && d.proxy.MayRunElsewhere() {
+		return h.MachinePorts()
+	}
+	return nil
 }
 
 func (d *daemon) drainAt(ctx context.Context, endpoint string, u unit.Name) iter.Seq2[calls.Drain, error] {

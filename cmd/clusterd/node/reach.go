@@ -28,7 +28,7 @@ func (d *daemon) newMonitor() (*reach.Monitor, error) {
 		return nil, err
 	}
 	m := &reach.Machine{
-		Address: own.Addr(), Program: []string{self, "paths"}, Log: d.log,
+		Address: own.Addr(), Program: []string{self, "paths"}, Log: d.log, Routed: d.routedPorts,
 		TLS: func() *tls.Config { return d.id.Credentials.ClientTLS(pki.Machine, pki.Control) },
 		Peers: func() (alive, others []netip.AddrPort) {
 			ownAPI := netip.AddrPortFrom(own.Addr(), uint16(d.APIPort))
