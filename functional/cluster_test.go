@@ -391,3 +391,12 @@ func brief(more string) string { return "[X-Cluster]\nUpdateSettle=1\n" + sleepe
 func sleeper(more string) string {
 	return "[Unit]\nDescription=Sleeps\n[Service]\nExecStart=/bin/sleep infinity\n" + more
 }
+
+// allow opens ports in the ufw of all machines, as the manual asks for programs that listen on
+// a machine itself.
+func (c *cluster) allow(ports string) {
+	c.Helper()
+	for _, m := range c.running() {
+		c.must(m, "ufw", "allow", ports)
+	}
+}

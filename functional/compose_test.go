@@ -55,7 +55,7 @@ deployer() { clusterctl lab shell m1 -- sh -c "cd /root && clusterctl --endpoint
 //test:retry after its faults, a busy host can make a healthy machine miss its lease
 func TestComposeProject(t *testing.T) {
 	takeTurn(t)
-	c := ownCluster(t, lab.Options{Name: "compose", Machines: 3})
+	c := ownCluster(t, servers(lab.Options{Name: "compose", Machines: 3}))
 	c.types(blogFiles, []typed{
 		{"a dry run creates nothing", "clusterctl apply --dry-run blog", atOnce, 8, "filled once from ./data"},
 		{"", "clusterctl volume list; clusterctl secret list; clusterctl list-unit-files", atOnce, 0, `^[^_]*$`},

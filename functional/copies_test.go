@@ -111,7 +111,7 @@ func (l ledger) boot(machine string) {
 //test:retry after its faults, a busy host can make a healthy machine miss its lease
 func TestDataSurvivesItsMachine(t *testing.T) {
 	takeTurn(t)
-	l := ledger{ownCluster(t, lab.Options{Name: "copies"})}
+	l := ledger{ownCluster(t, servers(lab.Options{Name: "copies"}))}
 	l.ctl("start", l.file("rows.volume", "[Volume]\nVolumeName=rows\n"), l.file("ledger.container", ledgerUnit))
 	l.write("plain")
 	l.ctl("start", "--replace", l.file("ledger.container", ledgerUnit+"Copies=2\nMaxLoss=20s\nUpdateSettle=0\n"))
@@ -182,7 +182,7 @@ func (l ledger) waitsForAnOperator() {
 
 func TestSubPathsOfAReplicatedVolume(t *testing.T) {
 	takeTurn(t)
-	l := ledger{ownCluster(t, lab.Options{Name: "subpaths"})}
+	l := ledger{ownCluster(t, servers(lab.Options{Name: "subpaths"}))}
 	parts := strings.NewReplacer(
 		"Volume=rows.volume:/rows", "Mount=type=volume,source=rows.volume,target=/rows,volume-subpath=a/rows",
 		"Volume=wal:/wal", "Mount=type=volume,source=rows.volume,target=/wal,subpath=wal,volume-nocopy")

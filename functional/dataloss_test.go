@@ -15,7 +15,7 @@ import (
 //test:retry after its faults, a busy host can make a healthy machine miss its lease
 func TestDataIsNeverLeftInSilence(t *testing.T) {
 	takeTurn(t)
-	c := ownCluster(t, lab.Options{Name: "silence", Machines: 4})
+	c := ownCluster(t, servers(lab.Options{Name: "silence", Machines: 4}))
 	dir := filepath.Join(t.TempDir(), "shop")
 	write := func(name, text string) {
 		t.Helper()

@@ -16,12 +16,12 @@ import (
 //test:retry no order may fail in a release, and the standby must stay within 5 s
 func TestDemoShop(t *testing.T) {
 	takeTurn(t)
-	ownCluster(t, lab.Options{Name: "demoshop"}).shopLosesEachMachine()
+	ownCluster(t, servers(lab.Options{Name: "demoshop"})).shopLosesEachMachine()
 }
 
 // BenchmarkDemoShop is TestDemoShop for an idle host: it also fails if an outage misses its goal.
 func BenchmarkDemoShop(b *testing.B) {
-	for machine, cut := range ownCluster(b, lab.Options{Name: "demoshop"}).shopLosesEachMachine() {
+	for machine, cut := range ownCluster(b, servers(lab.Options{Name: "demoshop"})).shopLosesEachMachine() {
 		b.ReportMetric(cut.Outage.Seconds(), machine+"-away-s")
 		b.ReportMetric(cut.Loss.Seconds(), machine+"-lost-s")
 		if err := cut.CheckOutage(); err != nil {

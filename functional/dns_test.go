@@ -74,7 +74,8 @@ func (l lookups) lead(units ...string) {
 //test:retry no question may time out during a flood
 func TestUnitsFindEachOtherByName(t *testing.T) {
 	takeTurn(t)
-	c := ownCluster(t, lab.Options{Name: "names", Machines: 3})
+	// These machines name their servers in resolv.conf; TestNeighbours has systemd-resolved.
+	c := ownCluster(t, lab.Options{Name: "names", Machines: 3, Machine: lab.Kind{Profile: lab.Nftables}})
 	c.needsProgram("wget")
 	c.ctl("start", c.file("asker.service", "[Container]\nImage=busybox\nExec=sleep infinity\n"), c.file("api@1.service", page))
 	begun := time.Now()
@@ -288,6 +289,7 @@ func (l lookups) upstream(more string) (undo func()) {
 		}
 	}
 	l.build(other, "go", "go", "build", "-o", "OUT", "./testdata/resolver")
+	l.must(other, "nft", "add rule inet filter input udp dport 53 accept")
 	l.must(other, "systemd-run", "--unit=others", "/var/lib/resolver/go", "serve", at+":53", "192.0.2.1")
 	before := l.must(l.from, "cat", "/etc/resolv.conf")
 	l.write(l.from, "/etc/resolv.conf", "nameserver "+at+"\n"+more)

@@ -59,7 +59,7 @@ type habit struct {
 //test:retry on a busy host, 70 containers can make a healthy machine miss its lease
 func TestComposeHabits(t *testing.T) {
 	takeTurn(t)
-	c := ownCluster(t, lab.Options{Name: "habits", Machines: 3})
+	c := ownCluster(t, servers(lab.Options{Name: "habits", Machines: 3}))
 	habits := readHabits(c)
 	c.must("m3", "sh", "-c", "mkdir -p /srv/films && touch /srv/films/list")
 	c.ctl("ingress", "enable")

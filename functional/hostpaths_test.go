@@ -13,7 +13,7 @@ import (
 //test:retry after its faults, a busy host can make a healthy machine miss its lease
 func TestUnitsFindPathsAndDevices(t *testing.T) {
 	takeTurn(t)
-	c := ownCluster(t, lab.Options{Name: "hostpaths", Machines: 4})
+	c := ownCluster(t, servers(lab.Options{Name: "hostpaths", Machines: 4}))
 	const container = "[Container]\nImage=busybox\nExec=sh -c 'trap exit TERM; sleep infinity & wait'\n"
 	const player = container + "Volume=/srv/films:/films:ro\n[X-Cluster]\nHostPath=/srv/films\n"
 	says := func(words string, args ...string) {
@@ -76,7 +76,7 @@ services:
 //test:retry after its faults, a busy host can make a healthy machine miss its lease
 func TestComposeServicesStayWithTheirPaths(t *testing.T) {
 	takeTurn(t)
-	c := ownCluster(t, lab.Options{Name: "composepaths", Machines: 3})
+	c := ownCluster(t, servers(lab.Options{Name: "composepaths", Machines: 3}))
 	c.must("m1", "mkdir", "-p", "/srv/films")
 	c.must("m3", "sh", "-c", "mkdir -p /srv/films /dev/dri && echo films >/srv/films/list")
 	c.ctl("apply", "--yes", c.file("compose.yaml", pathsProject))

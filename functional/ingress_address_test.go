@@ -42,7 +42,8 @@ Address=` + fenced4 + "/24 " + fenced6 + "/64\n"
 //test:retry leases last two seconds
 func TestFloatingAddress(t *testing.T) {
 	takeTurn(t)
-	c := ownCluster(t, lab.Options{Name: "float", Config: quickLeases})
+	c := ownCluster(t, servers(lab.Options{Name: "float", Config: quickLeases}))
+	c.allow("8053:8054/tcp")
 	c.giveIPv6("m1", "m2", "m3")
 	c.ctl("start", c.file("float.service", floatingService), c.file("strict.container", fencedContainer))
 	first := c.floatsAwayFrom("")

@@ -44,7 +44,7 @@ func (c *cluster) serveNew(host string, old *x509.Certificate) (leaf *x509.Certi
 //test:retry certificates live for 20 seconds, and the ACME server is paused for more than 10
 func TestIngressCertificatesByACME(t *testing.T) {
 	takeTurn(t)
-	c := ownCluster(t, lab.Options{Name: "acme", Machines: 2})
+	c := ownCluster(t, servers(lab.Options{Name: "acme", Machines: 2}))
 	const host = "wiki.example.org"
 	server := pebble.Start(t, pebble.Options{Bin: bin, Wrap: []string{"nsenter", "--net=" + c.lab.Netns()}, Address: "10.77.0.1", Ports: [3]int{14000, 8053, 8055},
 		Target: "10.77.0.11", HTTPPort: 80, TLSPort: 443, Lifetime: 20 * time.Second})

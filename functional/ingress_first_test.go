@@ -23,7 +23,7 @@ func loneWeb(command, version string) string {
 //test:retry no call may fail during an update, and a withdrawal waits only two seconds
 func TestStartFirst(t *testing.T) {
 	takeTurn(t)
-	c := ownCluster(t, lab.Options{Name: "first", Machines: 1})
+	c := ownCluster(t, servers(lab.Options{Name: "first", Machines: 1}))
 	c.installCaller()
 	dir := c.dir(map[string]string{
 		"shop.network":     overlayNetwork,

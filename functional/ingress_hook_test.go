@@ -25,7 +25,7 @@ func webSite(name string) string {
 //test:retry no request may fail, and a withdrawal waits only two seconds for each proxy
 func TestIngressMachine(t *testing.T) {
 	takeTurn(t)
-	c := ownCluster(t, lab.Options{Name: "edge", Machines: 2})
+	c := ownCluster(t, servers(lab.Options{Name: "edge", Machines: 2}))
 	c.install("site")
 	c.ctl("machine", "set", "m2", "role=edge")
 	c.ctl("ingress", "enable", "--machines", "role=edge")
@@ -64,6 +64,7 @@ func (e edge) metrics() string {
 func (e edge) serves() {
 	e.deploy("")
 	e.gets(webURL, "web")
+	e.followsStatus(closedPath{"m1", "the proxies of other machines can't reach 8080/tcp", "ufw "}) // the wiki is no container
 	e.gets(wikiURL, "wiki")
 	e.gets("https://host.example.org/", "host")
 	if got := e.metrics(); !strings.Contains(got, `clusterd_ingress_ready_instances{route="wiki.example.org`) {

@@ -13,7 +13,7 @@ type routedNetworks struct{ overlay }
 
 func TestIngressOnNetworks(t *testing.T) {
 	takeTurn(t)
-	c := ownCluster(t, lab.Options{Name: "guests", Machines: 2})
+	c := ownCluster(t, servers(lab.Options{Name: "guests", Machines: 2}))
 	c.installCaller()
 	c.ctl("ingress", "enable")
 	route := func(host string) string { return pinned("m2") + "Route=" + host + ".example.org\nRoutePort=7000\n" }
@@ -92,6 +92,7 @@ func (r routedNetworks) receiverLimitsGuest() {
 }
 
 func (r routedNetworks) proxyReachesPublishedPort() {
+	r.must("m2", "sh", "-c", "ufw allow from fd00:38::1 to any port 7000") // IPv6 callers reach a proxy on the machine
 	r.must("m1", "ip", "address", "add", "fd00:38::1/64", "dev", "eth0", "nodad")
 	r.must("m2", "ip", "address", "add", "fd00:38::2/64", "dev", "eth0", "nodad")
 	for _, m := range r.running() {

@@ -13,7 +13,7 @@ import (
 //test:retry no request may fail, and a stop gives requests only three seconds
 func TestIngressProxyLifeCycle(t *testing.T) {
 	takeTurn(t)
-	c := ownCluster(t, lab.Options{Name: "proxy", Machines: 1})
+	c := ownCluster(t, servers(lab.Options{Name: "proxy", Machines: 1}))
 	c.install("site")
 	c.ctl("ingress", "enable")
 	c.ctl("apply", "--yes", "--set", "wiki", c.dir(map[string]string{"wiki.service": "[Service]\nExecStart=/var/lib/site wiki\n" + routed("wiki.example.org")}))

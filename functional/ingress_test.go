@@ -35,8 +35,9 @@ func shopSite(name string) string {
 //test:retry no request may fail, and a withdrawal waits only two seconds for each proxy
 func TestIngress(t *testing.T) {
 	takeTurn(t)
-	c := ownCluster(t, lab.Options{Name: "ingress", Machines: 3})
+	c := ownCluster(t, servers(lab.Options{Name: "ingress", Machines: 3}))
 	c.install("site")
+	c.must("m1", "ufw", "allow", "8080/tcp") // the wiki is no container
 	dir := c.dir(map[string]string{
 		"shop.network":   overlayNetwork,
 		"shop.container": shopSite("shop"),

@@ -106,7 +106,7 @@ func (s *pool) borrow() (*lab.Lab, error) {
 	if err != nil {
 		return nil, err
 	}
-	return up(context.Background(), lab.Options{Name: name})
+	return up(context.Background(), servers(lab.Options{Name: name}))
 }
 
 // down takes down what tests have booted: another run may have labs, too.

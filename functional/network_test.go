@@ -28,6 +28,7 @@ RestartSec=100ms
 // when the unit is stopped nothing is left.
 func TestPublishedPort(t *testing.T) {
 	takeTurn(t)
+	// No firewall: this test flushes the ruleset, and tells a refusal from silence. TestNeighbours has them.
 	c := ownCluster(t, lab.Options{Name: "network", Machines: 2, Bare: true})
 	c.needsProgram("wget")
 	const asks = "LC_ALL=C wget -T 10 -t 1 -O - http://%s/ 2>/run/said || grep -o refused /run/said || cat /run/said"

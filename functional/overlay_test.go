@@ -40,7 +40,7 @@ const (
 //test:retry no call may fail during an update, and a withdrawal waits only two seconds
 func TestOverlayNetwork(t *testing.T) {
 	takeTurn(t)
-	c := ownCluster(t, lab.Options{Name: "overlay", Machines: 3})
+	c := ownCluster(t, servers(lab.Options{Name: "overlay", Machines: 3}))
 	c.installCaller()
 	c.forbidClearText(callerPayload)
 	dir := c.dir(map[string]string{
@@ -91,6 +91,7 @@ func (c *cluster) install(program string) {
 		if out, err := build.CombinedOutput(); err != nil {
 			c.Fatalf("build %s: %v\n%s", program, err, out)
 		}
+		c.must(m, "sync", "/var/lib/"+program, "/var/lib") // it must outlive a power cut
 	}
 }
 

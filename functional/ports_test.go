@@ -19,7 +19,7 @@ import (
 // published for them, starts it again when it is killed, and ends it afterwards.
 func TestPortByIPv6(t *testing.T) {
 	takeTurn(t)
-	c := ownCluster(t, lab.Options{Name: "proxy", Machines: 1, Bare: true})
+	c := ownCluster(t, servers(lab.Options{Name: "proxy", Machines: 1, Bare: true}))
 	c.needsProgram("wget")
 	c.must("m1", "nsrun", "pull", "-q", "busybox")
 	start := func(name, port string) {
@@ -58,9 +58,9 @@ func TestPortByIPv6(t *testing.T) {
 func TestEveryPortRefusesStrangers(t *testing.T) {
 	c := clusterPool.cluster(t)
 	for _, m := range c.machines() {
-		// Except those that a unit publishes on purpose, and the name server's, which
+		// Except resolved's, those that a unit publishes on purpose, and the name server's, which
 		// answers only the machine and its containers.
-		out := c.must(m.Hostname, "sh", "-c", "ss -Htlnp | grep -v -e '\"nsrun-network\"' -e '\\.86\\.5[34]:53 '")
+		out := c.must(m.Hostname, "sh", "-c", "ss -Htlnp | grep -v -e '\"systemd-resolve\"' -e '\"nsrun-network\"' -e '\\.86\\.5[34]:53 '")
 		for line := range strings.Lines(out) {
 			address := strings.Fields(line)[3]
 			host, port, err := net.SplitHostPort(address)

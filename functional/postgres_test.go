@@ -38,7 +38,7 @@ var (
 //test:retry each request starts a database process, and none may fail
 func TestPostgres(t *testing.T) {
 	takeTurn(t)
-	c := ownCluster(t, lab.Options{Name: "postgres", Machines: 3})
+	c := ownCluster(t, servers(lab.Options{Name: "postgres", Machines: 3}))
 	c.push(images.Recipe{
 		Name: "nginx", Steps: nginxSteps, Only: "/only",
 		Config: v1.Config{StopSignal: "SIGQUIT", Cmd: []string{"nginx", "-e", "stderr", "-g", "daemon off;"}},

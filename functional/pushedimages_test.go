@@ -68,7 +68,7 @@ func (c *cluster) keepersOf(image string) (machines []string) {
 //test:retry after its power cut, a busy host can make a healthy machine miss its lease
 func TestImagesWithoutARegistry(t *testing.T) {
 	takeTurn(t)
-	c := ownCluster(t, lab.Options{Name: "pushed", Config: quickLeases})
+	c := ownCluster(t, servers(lab.Options{Name: "pushed", Config: quickLeases}))
 	unit := func(image, machine string) string {
 		return "[Container]\nImage=" + image + "\nExec=sleep infinity\nStopSignal=KILL\n[X-Cluster]\nUpdateSettle=0\nPrefer=hostname=" + machine + "\n"
 	}

@@ -27,7 +27,7 @@ func (c *cluster) cutPower(machines ...string) {
 //test:retry machines must keep their leases through a recovery and a restore of etcd
 func TestOneControlMachineGoesOnAlone(t *testing.T) {
 	takeTurn(t)
-	c := ownCluster(t, lab.Options{Name: "recover", Machines: 4})
+	c := ownCluster(t, servers(lab.Options{Name: "recover", Machines: 4}))
 	var alone, plain string // a control machine, and the machine that isn't one
 	var lost []string
 	c.eventually("three control machines", time.Minute, func() (string, bool) {
@@ -142,7 +142,7 @@ func (c *cluster) restoredFromBackup(text, fresh, plain string) {
 //test:retry after its faults, a busy host can make a healthy machine miss its lease
 func TestRestoredOnAnotherMachine(t *testing.T) {
 	takeTurn(t)
-	c := ownCluster(t, lab.Options{Name: "elsewhere", Machines: 4, Bare: true})
+	c := ownCluster(t, servers(lab.Options{Name: "elsewhere", Machines: 4, Bare: true}))
 	for _, m := range c.running() {
 		c.bring(m, "clusterd.service", "../cmd/clusterd/clusterd.service")
 		c.must(m, "cp", "/root/clusterd.service", "/etc/systemd/system/")

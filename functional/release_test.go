@@ -14,7 +14,7 @@ import (
 // loses its power in the middle of a release that no clusterctl waits for.
 func TestReleaseEndsWhole(t *testing.T) {
 	takeTurn(t)
-	c := ownCluster(t, lab.Options{Name: "release"})
+	c := ownCluster(t, servers(lab.Options{Name: "release"}))
 	leader := c.engineLeader()
 	stays := map[bool]string{true: "m2", false: "m1"}[leader == "m1"]
 	dir := filepath.Join(t.TempDir(), "shop")

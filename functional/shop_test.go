@@ -36,7 +36,7 @@ type shop struct {
 //test:retry the proxy gives a web server two seconds, and no request may fail
 func TestShop(t *testing.T) {
 	takeTurn(t)
-	c := ownCluster(t, lab.Options{Name: "story", Machines: 4})
+	c := ownCluster(t, servers(lab.Options{Name: "story", Machines: 4}))
 	c.pushProxy()
 	s := &shop{c, filepath.Join(t.TempDir(), "bookshop")}
 	if err := os.CopyFS(s.dir, os.DirFS("testdata/bookshop")); err != nil {

@@ -16,7 +16,7 @@ import (
 //test:retry a busy host can make a healthy machine miss its lease, which fences the unit
 func TestVolumeSnapshots(t *testing.T) {
 	takeTurn(t)
-	c := ownCluster(t, lab.Options{Name: "snapshots", Machines: 2})
+	c := ownCluster(t, servers(lab.Options{Name: "snapshots", Machines: 2}))
 	dir := filepath.Join(t.TempDir(), "shop")
 	apply := func(version string) {
 		t.Helper()

@@ -12,7 +12,7 @@ import (
 // judges the backup, plain restic reads it, and a new volume with the same name can't hide it, and is filled from it.
 func TestVolumeComesBackFromItsBackup(t *testing.T) {
 	takeTurn(t)
-	c := ownCluster(t, lab.Options{Name: "volumebackup", Machines: 1})
+	c := ownCluster(t, servers(lab.Options{Name: "volumebackup", Machines: 1}))
 	const restic, data = "RESTIC_PASSWORD=right-horse restic --no-cache -r /var/backups/repo ", "/var/lib/nsrun/volumes/ledger/"
 	setPassword := func(password string) {
 		c.ctl("secret", "set", "backup", c.file("backup.env", "RESTIC_REPOSITORY=/var/backups/repo\nRESTIC_PASSWORD="+password+"\n"))

@@ -15,19 +15,19 @@ import (
 //test:retry after its faults, a busy host can make a healthy machine miss its lease
 func TestDatabaseStaysWithItsData(t *testing.T) {
 	takeTurn(t)
-	c := ownCluster(t, lab.Options{Name: "data"})
+	c := ownCluster(t, servers(lab.Options{Name: "data"}))
 	const db = "db.service"
 	c.ctl("start", c.file("pgdata.volume", "[Volume]\nVolumeName=pgdata\n"), c.file("db.container", `[Container]
 Image=busybox
 Volume=pgdata.volume:/data
-Exec=/bin/sh -c "echo started >>/data/rows; exec sleep infinity"
+Exec=/bin/sh -c "echo started >>/data/rows; sync /data/rows; exec sleep infinity"
 `))
 	home := c.active(db)[db].Hostname
 	rows := func(machine string) string {
 		text, _ := c.on(machine, "cat", "/var/lib/nsrun/volumes/pgdata/rows")
 		return strings.TrimSpace(text)
 	}
-	c.must(home, "sh", "-c", "head -c 3000000 /dev/urandom >/var/lib/nsrun/volumes/pgdata/table")
+	c.must(home, "sh", "-c", "head -c 3000000 /dev/urandom >/var/lib/nsrun/volumes/pgdata/table; sync -f /var/lib/nsrun")
 	sum := c.must(home, "sha256sum", "/var/lib/nsrun/volumes/pgdata/table")
 
 	if err := c.lab.Kill(home); err != nil {
