@@ -72,8 +72,8 @@ func New(c Config) *Installer {
 // Disabled says that the cluster is known to have no ingress.
 func (i *Installer) Disabled() bool { return i.disabled.Load() }
 
-// MayRunElsewhere says whether the ingress is enabled, and not for this machine alone.
-func (i *Installer) MayRunElsewhere() bool { return i.elsewhere.Load() }
+// RunsElsewhere says whether the ingress is known to be enabled for other machines.
+func (i *Installer) RunsElsewhere() bool { return i.elsewhere.Load() }
 
 func (i *Installer) sight(s sighting) {
 	i.mu.Lock()

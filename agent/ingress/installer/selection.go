@@ -103,17 +103,26 @@ func (i *Installer) look(cluster, own *registry.Copy) (needsOwn bool) {
 	if err != nil {
 		return false
 	}
-	i.elsewhere.Store(enabled && !slices.Equal(settings.GetMachineIds(), []string{string(i.Machine)}))
 	var metadata map[string]string
 	if needsOwn = settings.GetMetadata() != ""; needsOwn {
 		if metadata, found = i.metadata(own); !found {
 			return true
 		}
 	}
+	i.elsewhere.Store(selectsOthers(settings, i.Machine, metadata))
 	i.health.setNeeded(settings.Matches(i.Machine, metadata) && len(settings.GetAddresses()) > 0)
 	// This program has the ingress, whatever its machine's record says so far.
 	i.sight(sighting{selection{now.ID, now.Epoch, view.Revision()}, settings.Matches(i.Machine, metadata), record.Modified > id.Modified})
 	return needsOwn
+}
+
+// selectsOthers says whether the ingress is meant for other machines than this one. A machine knows
+// only its own metadata, so one that is selected by it may be the only one.
+func selectsOthers(settings *registry.Ingress, own registry.MachineID, metadata map[string]string) bool {
+	if !settings.Matches(own, metadata) {
+		return settings != nil
+	}
+	return settings.Metadata == "" && len(settings.MachineIds) != 1
 }
 
 // metadata is the machine's, as the control machines see it; false: that is not known.

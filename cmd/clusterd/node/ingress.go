@@ -105,7 +105,7 @@ func (d *daemon) routedHook(env hook.Env) *routed.Hook {
 
 // routedPorts are the ports of this machine that the proxies of other machines call.
 func (d *daemon) routedPorts() []uint16 {
-	if h := d.routed.Load(); h != nil && d.proxy.MayRunElsewhere() {
+	if h := d.routed.Load(); h != nil && d.proxy.RunsElsewhere() {
 		return h.MachinePorts()
 	}
 	return nil
