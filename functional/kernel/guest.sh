@@ -55,7 +55,8 @@ fi
 echo "exit code \$?"
 stty -F /dev/ttyS1 -opost # waits until all output is sent
 EOF
-  tar -c -f "$work/programs" -C "$stage" usr
+  # Only files: tar closes a directory to other users while it unpacks there, and services start meanwhile.
+  find "$stage" -type f -printf '%P\n' | tar -c -f "$work/programs" -C "$stage" -T -
 }
 
 # boot shows what the guest writes to its second serial port. The first is its console.
@@ -63,7 +64,7 @@ boot() {
   local dir=$1
   local options=(root=/dev/vda rw console=ttyS0 panic=-1 quiet systemd.wants=multi-user.target
     mitigations=off cryptomgr.notests systemd.mask=systemd-udev-trigger.service # these save minutes
-    'systemd.run="tar -x --no-overwrite-dir -f /dev/vdb -C /"' systemd.run=/usr/local/bin/run-tests
+    'systemd.run="tar -x -f /dev/vdb -C /"' systemd.run=/usr/local/bin/run-tests
     systemd.run_success_action=poweroff-immediate systemd.run_failure_action=poweroff-immediate)
   # With -icount, the guest's clock counts instructions while it works. So no lease or timeout
   # expires there because this host is busy.
