@@ -28,7 +28,9 @@ func (a *app) stopAndFlush(name, signal string, limit time.Duration) error {
 		deadline = time.Now().Add(cmp.Or(c.StopTimeout, flushDefault))
 	}
 	sockets, err := drain.Open(c.Live.PID)
-	defer sockets.Close()
+	if err == nil { // the error must not prevent the stop, and is reported below
+		defer sockets.Close()
+	}
 	if err := a.dir.Stop(name, signal, limit); err != nil {
 		return err
 	}
