@@ -181,7 +181,7 @@ func TestKilledContainerStartsAgain(t *testing.T) {
 	if mounts := c.must(machine, "sh", "-c", "grep -c /var/lib/nsrun/ /proc/self/mountinfo || true"); mounts != "0" {
 		t.Errorf("%s mounts are left", mounts)
 	}
-	if out := c.must(machine, "sh", "-c", "ls /sys/class/net"); out != "eth0\nlo" && !strings.HasPrefix(out, "eth0") {
+	if out := c.must(machine, "sh", "-c", "ls /sys/class/net | grep -v ^clusterd0"); !strings.HasPrefix(out, "eth0") { // clusterd0 is for resolved
 		t.Errorf("links left: %s", out)
 	}
 }

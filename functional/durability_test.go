@@ -211,7 +211,7 @@ func (c *cluster) awaitRejoined() {
 // TestMoveEndsAfterItsCopy interrupts moves between the copy and the removal of the source.
 func TestMoveEndsAfterItsCopy(t *testing.T) {
 	takeTurn(t)
-	c := ownCluster(t, lab.Options{Name: "moveends", Machines: 2})
+	c := ownCluster(t, servers(lab.Options{Name: "moveends", Machines: 2}))
 	const sum = "/var/lib/nsrun/volumes/sums/sum"
 	interrupt := func(from, to string) (move []string) {
 		move = []string{"volume", "move", "sums", to, "--stop"}

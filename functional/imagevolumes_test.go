@@ -46,7 +46,7 @@ deployer() { clusterctl lab shell m1 -- sh -c "cd /root && clusterctl --endpoint
 // TestApplyDestroysNothingInSilence follows the data in an image's VOLUME, which no file mentions.
 func TestApplyDestroysNothingInSilence(t *testing.T) {
 	takeTurn(t)
-	c := ownCluster(t, lab.Options{Name: "declared", Machines: 2})
+	c := ownCluster(t, servers(lab.Options{Name: "declared", Machines: 2}))
 	image, err := lab.Busybox(t.Context())
 	if err == nil {
 		image, err = mutate.Config(image, v1.Config{Env: []string{"PATH=/bin:/usr/bin"}, Volumes: map[string]struct{}{"/data/": {}}})
