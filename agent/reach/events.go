@@ -15,7 +15,7 @@ import (
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/firewall/active"
+	"github.com/clusterd/clusterd/agent/network"
 	"github.com/clusterd/clusterd/agent/network/own"
 	"github.com/clusterd/clusterd/agent/reach/trial"
 	"github.com/clusterd/clusterd/registry"
@@ -94,7 +94,7 @@ func concernsOthers(events []byte) bool {
 		}
 		attributes, _ := nl.ParseRouteAttr(m.Data[nl.SizeofNfgenmsg:]) // without them the table is not ours
 		return !slices.ContainsFunc(attributes, func(a syscall.NetlinkRouteAttr) bool {
-			return a.Attr.Type == unix.NFTA_TABLE_NAME && active.IsOurs(string(a.Value)) // all objects name their table so
+			return a.Attr.Type == unix.NFTA_TABLE_NAME && network.IsOurTable(unix.ByteSliceToString(a.Value)) // all objects name their table so
 		})
 	})
 }

@@ -30,7 +30,7 @@ func TestOurOwnTablesAreNoChange(t *testing.T) {
 	events := os.NewFile(uintptr(fd), "netlink")
 	defer events.Close()
 	must(t, trial.Serve(t.Context(), trial.VerbSubscribe, events, nil))
-	for table, want := range map[string]bool{"nsrun": false, "clusterd-overlay": false, "filter": true} {
+	for table, want := range map[string]bool{"nsrun": false, "clusterd-overlay": false, "filter": true, "clusterd-ports": true} {
 		for _, command := range []string{
 			"table ip " + table + " { set s { type inet_service; }; chain c { tcp dport @s drop; }; }",
 			"add element ip " + table + " s { 80 }", "delete table ip " + table,

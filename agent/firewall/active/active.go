@@ -13,6 +13,7 @@ import (
 	"github.com/google/nftables/expr"
 
 	"github.com/clusterd/clusterd/agent/firewall"
+	"github.com/clusterd/clusterd/agent/network"
 	"github.com/clusterd/clusterd/unit/lazy"
 )
 
@@ -24,11 +25,6 @@ const (
 	Input   Hook = "INPUT"
 	Forward Hook = "FORWARD"
 )
-
-// IsOurs says whether a table of nftables is one of clusterd's and nsrun's.
-func IsOurs(table string) bool {
-	return strings.HasPrefix(table, "nsrun") || strings.HasPrefix(table, "clusterd-")
-}
 
 // At returns the filters at a hook; with an error, those that it has found. It needs CAP_NET_ADMIN.
 func At(ctx context.Context, hook Hook, ipv6 bool) (firewall.Filters, error) {
@@ -85,7 +81,7 @@ func inNftables(hook Hook, ipv6 bool) (found firewall.Filters, err error) {
 	families[nftables.TableFamilyINet] = "inet"
 	for _, base := range chains {
 		family, atHook := families[base.Table.Family], base.Hooknum != nil && *base.Hooknum == *number
-		if family == "" || !atHook || IsOurs(base.Table.Name) {
+		if family == "" || !atHook || network.IsOurTable(base.Table.Name) {
 			continue
 		}
 		f := firewall.Filter{Program: firewall.Nftables, Chain: family + " " + base.Table.Name + " " + base.Name}

@@ -56,7 +56,7 @@ func RemoveStale(d *network.Dir) error {
 			stale, refused = true, admission{}.install()
 		case sameTable(t, table6()):
 			stale = noBridge || there && !s.Six
-		case strings.HasPrefix(t.Name, network.OverlayTable):
+		case network.IsOurTable(t.Name) && strings.HasPrefix(t.Name, network.OverlayTable):
 			stale = len(overlays) == 0 && linkIsMissing(network.Tunnel)
 		case t.Name == network.NamesTable:
 			_, err := os.Stat(network.NamesFile)

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"strings"
 
 	"github.com/google/nftables"
 	"github.com/vishvananda/netlink"
@@ -87,7 +86,7 @@ func removeTables() error {
 		return fmt.Errorf("list nftables' tables: %w", err)
 	}
 	for _, t := range tables {
-		if strings.HasPrefix(t.Name, "clusterd-") || strings.HasPrefix(t.Name, network.Table) {
+		if network.IsOurTable(t.Name) {
 			c.DelTable(t)
 		}
 	}
