@@ -279,6 +279,11 @@ func (o *options) do(verb string, stdout, stderr io.Writer) error {
 func (o *options) setup(d *network.Dir) error {
 	d.Warn(unmanaged.Mark())
 	d.Warn(bridge.RemoveStale(d))
+	s, _, err := d.State()
+	d.Warn(err)
+	if warning := bridge.OpenedWarning(s); warning != nil {
+		d.Warn(warning)
+	}
 	watcher, paths := service.Firewall(), service.Options{RunDir: o.run, File: d.StateFile()}
 	if !bridge.InSavedRuleset() {
 		return watcher.Renew(paths)

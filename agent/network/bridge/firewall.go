@@ -97,6 +97,7 @@ type chainChange struct {
 	before uint64 // handle of the rule before which they go; zero: at the end
 	remove []*nftables.Rule
 	closed bool // the chain denies what it has no rule for
+	admits bool // it has rules of ours after the change
 	unused bool // we made the chain, and nobody needs it any more
 }
 
@@ -120,9 +121,15 @@ func (a admission) plan(c *nftables.Conn, f foreignChain) (change chainChange, e
 	case !f.forwards():
 		wanted, at = a.inputPermits(f.Table.Family, made), 0
 	case change.closed || f.ofIptables():
+		var deciding []*nftables.Rule
+		if !f.ofIptables() {
+			if deciding, err = withCalled(theirs); err != nil {
+				return change, err
+			}
+		}
 		for _, n := range a.bridges {
 			otherFamily := f.Table.Family == nftables.TableFamilyIPv6 && n.Subnet6 == ""
-			if !otherFamily && (f.ofIptables() || !decidesOn(c, theirs, n.Link)) {
+			if !otherFamily && !decidesOn(c, deciding, n.Link) {
 				wanted = append(wanted, bridgePermit(n.Link, made))
 			}
 		}
@@ -131,6 +138,7 @@ func (a admission) plan(c *nftables.Conn, f foreignChain) (change chainChange, e
 		change.before = theirs[at].Handle
 	}
 	change.add, change.remove = difference(wanted, ours)
+	change.admits = len(wanted) > 0
 	empty := len(wanted)+len(theirs) == 0 && !change.closed
 	change.unused = made && empty && !f.missing
 	return change, nil

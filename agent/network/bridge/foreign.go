@@ -48,14 +48,6 @@ func iptablesTable() *nftables.Table {
 
 func sameTable(a, b *nftables.Table) bool { return a.Name == b.Name && a.Family == b.Family }
 
-// isOurs says whether one of our programs makes a table of this name. An administrator may well
-// call another one "clusterd-ports".
-func isOurs(t *nftables.Table) bool {
-	return t.Name == network.Table || slices.ContainsFunc([]string{network.Table + "-", network.OverlayTable, "clusterd-guard"}, func(prefix string) bool {
-		return strings.HasPrefix(t.Name, prefix)
-	})
-}
-
 func hasOwner(t *nftables.Table) bool {
 	const owner = 2 // NFT_TABLE_F_OWNER
 	return fromNetworkOrder(t.Flags)&owner != 0
@@ -86,7 +78,7 @@ func foreignChains(c *nftables.Conn) (found []foreignChain, err error) {
 		}
 	}
 	for i, chain := range chains {
-		if !filtersIncoming(chain) || isOurs(chain.Table) || chain.Table.Name == "firewalld" {
+		if !filtersIncoming(chain) || network.IsOurTable(chain.Table.Name) || chain.Table.Name == "firewalld" {
 			continue
 		}
 		t := slices.IndexFunc(tables, func(t *nftables.Table) bool { return sameTable(t, chain.Table) })
@@ -107,6 +99,26 @@ func (f foreignChain) rules() ([]*nftables.Rule, error) {
 		return nil, nil
 	}
 	return foreignRules(f.Table, f.Name)
+}
+
+// withCalled returns rules, and those of all chains that they jump to.
+func withCalled(rules []*nftables.Rule) ([]*nftables.Rule, error) {
+	all, seen := slices.Clone(rules), map[string]bool{}
+	for i := 0; i < len(all); i++ {
+		for _, e := range all[i].Exprs {
+			jump, ok := e.(*expr.Verdict)
+			if !ok || jump.Chain == "" || seen[jump.Chain] {
+				continue
+			}
+			seen[jump.Chain] = true
+			called, err := foreignRules(all[i].Table, jump.Chain)
+			if err != nil {
+				return nil, err
+			}
+			all = append(all, called...)
+		}
+	}
+	return all, nil
 }
 
 // commentOf returns a rule's comment. iptables-restore turns ours into matches.

@@ -87,18 +87,24 @@ func TestForwardChainsOfTheAdministrator(t *testing.T) {
 		"it names all such links":          "policy drop; oifname nsr* accept",
 		"it names the bridge in a set":     "policy drop; iifname { lo, nsrun0 } accept",
 		"it denies a published port":       "policy drop; meta l4proto tcp ct original proto-dst 5432 drop; OURS",
+		"it names all such links in a set": `policy drop; iifname { "nsr*", "nso-*" } accept`,
+		"it names other links in a set":    `policy drop; iifname { "eth*", "wg*" } accept; OURS`,
+		"another chain names the bridge":   "policy drop; jump callers",
 		"it names another link":            "policy drop; oifname nsrun accept; OURS",
 	} {
 		t.Run(name, func(t *testing.T) {
 			ownNetwork(t)
 			list := func() string { return nft(t, "", "list", "table", "inet", "fw") }
 			load := func(ours string) string {
-				nft(t, "flush ruleset\ntable inet fw { chain refuse { log; drop; }; chain through { type filter hook forward priority 0; "+strings.Replace(rules, "OURS", ours, 1)+"; }; }\n", "-f", "-")
+				nft(t, "flush ruleset\ntable inet fw { chain refuse { log; drop; }; chain callers { oifname nsrun0 ip saddr 192.0.2.1 accept; }; chain through { type filter hook forward priority 0; "+strings.Replace(rules, "OURS", ours, 1)+"; }; }\n", "-f", "-")
 				return list()
 			}
 			with := load(`iifname nsrun0 counter accept comment "nsrun"; oifname nsrun0 counter accept comment "nsrun"`)
 			without := load("")
 			for range 2 {
+				if warning := OpenedWarning(network.State{}); (warning != nil) != strings.Contains(rules, "OURS") {
+					t.Errorf("the warning at an upgrade is %v", warning)
+				}
 				must(t, everything().install())
 			}
 			if got := list(); got != with {

@@ -52,6 +52,29 @@ func closedWarning(links []string) (warning *suggest.Error) {
 	return cmp.Or(warning, unreadable(err))
 }
 
+// OpenedWarning names the nftables forward chains whose default our rules override, now or with
+// the first container. Earlier releases left those alone, so an upgrade may open published ports.
+func OpenedWarning(s network.State) *suggest.Error {
+	var opened []string
+	err := eachForeignChain(func(c *nftables.Conn, f foreignChain) error {
+		if f.owned || !f.forwards() || f.ofIptables() {
+			return nil
+		}
+		change, err := admission{bridges: network.Ruleset{Nets: s.Nets}.Bridges()}.plan(c, f)
+		if change.admits {
+			opened = append(opened, f.String())
+		}
+		return err
+	})
+	if len(opened) == 0 {
+		return unreadable(err)
+	}
+	return &suggest.Error{
+		What: "the default of the firewall's chain " + strings.Join(opened, " and ") + " doesn't apply to containers: their published ports are open, and they can call other hosts",
+		Fix:  "to restrict them, name their bridges in your own rules; see clusterctl help firewalls",
+	}
+}
+
 // unreadable is the warning that the firewall could not be checked. A machine without nftables
 // has none to check, and an ordinary user may not look.
 func unreadable(err error) *suggest.Error {
@@ -87,7 +110,7 @@ func mentionsLink(c *nftables.Conn, r *nftables.Rule, link string) bool {
 			}
 			// Only a set that has just gone can't be read, and its rule has gone before it.
 			elements, _ := c.GetSetElements(&nftables.Set{Table: r.Table, Name: e.SetName})
-			if slices.ContainsFunc(elements, func(one nftables.SetElement) bool { return strings.TrimRight(string(one.Key), "\x00") == link }) {
+			if setHasLink(elements, link) {
 				return true
 			}
 		default:
@@ -95,6 +118,23 @@ func mentionsLink(c *nftables.Conn, r *nftables.Rule, link string) bool {
 		}
 	}
 	return false
+}
+
+// setHasLink looks a link up in a set of names. A prefix such as "nsr*" is an interval there.
+func setHasLink(elements []nftables.SetElement, link string) bool {
+	lastStart, lastEnd, endsLater := "", "", false
+	for _, e := range elements {
+		switch name := strings.TrimRight(string(e.Key), "\x00"); {
+		case name > link:
+			endsLater = endsLater || e.IntervalEnd
+		case e.IntervalEnd:
+			lastEnd = max(lastEnd, name)
+		default:
+			lastStart = max(lastStart, name)
+		}
+	}
+	inInterval := endsLater && lastStart != "" && lastStart >= lastEnd
+	return lastStart == link || inInterval
 }
 
 // firewalldWarning reads the rules, not the zones' files: firewalld may not have loaded ours yet.
