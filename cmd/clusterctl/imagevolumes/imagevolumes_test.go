@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/unit"
 )
 
 func TestWhatCoversAVolume(t *testing.T) {
@@ -46,6 +47,25 @@ func TestAServiceKeepsItsVolumes(t *testing.T) {
 	} {
 		if v := decide("shop", c.image, c.answer, now); fmt.Sprint(v.Paths, v.Unkept) != c.want {
 			t.Errorf("%s: got %v, want %s", c.name, v, c.want)
+		}
+	}
+}
+
+func TestAScaledServiceIsNotNew(t *testing.T) {
+	for _, c := range []struct {
+		before, after unit.Name
+		same          bool
+	}{
+		{"shop-db.service", "shop-db.service", true},
+		{"shop-db.service", "shop-db@.service", true},
+		{"shop-db.service", "shop-db-1.service", true},
+		{"shop-db@.service", "shop-db.service", true},
+		{"shop-dbs.service", "shop-db.service", false},
+		{"shop-web.service", "shop-web-1.service", false}, // web is still there
+	} {
+		all := []Service{{Unit: c.after}, {Unit: "shop-web.service"}}
+		if found := unitOf(all[0], all, []api.Unit{{Name: c.before, Hash: "a"}}) != nil; found != c.same {
+			t.Errorf("%s is taken for %s: %t, want %t", c.after, c.before, found, c.same)
 		}
 	}
 }

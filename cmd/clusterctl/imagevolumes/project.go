@@ -1,6 +1,7 @@
 package imagevolumes
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -31,7 +32,7 @@ func OfProject(ctx context.Context, c Cluster, services []Service) (found map[st
 	answers := c.ask(ctx, usages)
 	found = map[string]compose.ImageVolumes{}
 	for i, s := range services {
-		now, err := c.deployedAs(ctx, s, members.Units)
+		now, err := c.deployedAs(ctx, s, unitOf(s, services, members.Units))
 		if err != nil {
 			return nil, nil, err
 		}
@@ -53,12 +54,31 @@ type deployed struct {
 	runs, unchanged bool
 }
 
-func (c Cluster) deployedAs(ctx context.Context, s Service, members []api.Unit) (d deployed, err error) {
-	i := slices.IndexFunc(members, func(u api.Unit) bool { return u.Name == s.Unit && u.Hash != "" && u.Target != api.TargetGone })
-	if i < 0 {
+// stem is the name of a service's first unit, without the part that depends on its replicas.
+func stem(name unit.Name) string {
+	base, _, _ := strings.Cut(strings.TrimSuffix(string(name), ".service"), "@")
+	return strings.TrimSuffix(base, "-1")
+}
+
+// unitOf returns a service's first unit in the cluster, or nil. Scaling from or to one replica renames it.
+func unitOf(s Service, all []Service, members []api.Unit) (renamed *api.Unit) {
+	for _, u := range members {
+		switch {
+		case u.Hash == "" || u.Target == api.TargetGone:
+		case u.Name == s.Unit:
+			return &u
+		case stem(u.Name) == stem(s.Unit) && !slices.ContainsFunc(all, func(other Service) bool { return other.Unit == u.Name }):
+			renamed = cmp.Or(renamed, &u)
+		}
+	}
+	return renamed
+}
+
+func (c Cluster) deployedAs(ctx context.Context, s Service, u *api.Unit) (d deployed, err error) {
+	if u == nil {
 		return d, nil
 	}
-	u, text := members[i], s.Text
+	text := s.Text
 	same := u.Hash == unit.HashOf(text)
 	if !same {
 		if text, err = c.Client.File(ctx, u.Hash); err != nil {
@@ -68,7 +88,8 @@ func (c Cluster) deployedAs(ctx context.Context, s Service, members []api.Unit) 
 		after, errAfter := unit.Parse(string(u.Name), s.Text)
 		same = errBefore == nil && errAfter == nil && before.SameOnMachine(after)
 	}
-	return deployed{usageOf(u.Name, text), u.Template || u.Target == api.TargetLaunched, same && len(u.OldImages) == 0}, nil
+	unchanged := same && u.Name == s.Unit && len(u.OldImages) == 0
+	return deployed{usageOf(u.Name, text), u.Template || u.Target == api.TargetLaunched, unchanged}, nil
 }
 
 // decide takes a volume from a service only for another image that is known to lack it. A tag may
