@@ -231,3 +231,22 @@ func TestMoveEndsAfterItsCopy(t *testing.T) {
 	c.refused(1, []string{"volume sums"}, move...)
 	c.must("m2", "grep", "43", sum)
 }
+
+// TestMoveEndsWhenItsVolumeLeavesAgain has a unit whose start never ends on the target. A second
+// move stands in for the failover after that machine's death.
+func TestMoveEndsWhenItsVolumeLeavesAgain(t *testing.T) {
+	takeTurn(t)
+	c := ownCluster(t, lab.Options{Name: "moveleaves", Machines: 2})
+	const hangs = "[Service]\nExecStartPre=/bin/sh -c 'test %H = m1 || { touch /run/hangs; exec sleep infinity; }'\n"
+	c.ctl("start", c.file("sums.container", hangs+idleBox+"Volume=sums:/data\n[X-Cluster]\nPrefer=hostname=m1\nCopies=1\n"))
+	first := make(chan result, 1)
+	go func() { first <- c.try("volume", "move", "sums", "m2", "--timeout", "1m") }()
+	c.eventually("the unit is starting on m2", copyFailover, func() (string, bool) {
+		out, code := c.on("m2", "ls", "/run/hangs")
+		return out, code == 0
+	})
+	c.ctl("volume", "move", "sums", "m1")
+	if r := <-first; r.code == 0 || r.code == 124 {
+		t.Errorf("want the first move to fail before its timeout; got %v", r)
+	}
+}

@@ -198,28 +198,35 @@ func (m *volumeMove) handOverOne(ctx context.Context, v api.Volume) error {
 		return err
 	}
 	fmt.Fprintf(m.p.Stdout, "Volume %s moved to %s\n", strings.Join(v.Replication.Volumes, ", "), output.MachineName(m.to))
-	return m.awaitUnits(ctx, running)
+	return m.awaitUnits(ctx, v.Name, running)
 }
 
 // awaitUnits waits until the units of a replicated volume have followed it.
-func (m *volumeMove) awaitUnits(ctx context.Context, names []unit.Name) error {
-	end := time.Now().Add(m.wait.Timeout)
-	for len(names) > 0 {
-		u, err := m.client.Unit(ctx, names[0])
+func (m *volumeMove) awaitUnits(ctx context.Context, volume string, names []unit.Name) error {
+	end, to := time.Now().Add(m.wait.Timeout), output.MachineName(m.to)
+	for _, name := range names {
+		err := awaitVolume(ctx, m.client, "volume move", volume, func(v api.Volume) (bool, error) {
+			if v.Machine != m.to.ID { // as after a failover; the unit will never start there
+				return false, cli.Failure(api.ExitFailed, "volume move: %s has left %s again, and is on %s; see clusterctl events", volume, to, v.Called())
+			}
+			u, err := m.client.Unit(ctx, name)
+			if err != nil {
+				return false, fmt.Errorf("volume move: %w", err)
+			}
+			switch s := u.On(m.to.ID); {
+			case s != nil && s.Active == "failed":
+				return false, cli.Failure(api.ExitFailed, "volume move: %s has failed on %s; see clusterctl status %[1]s", name, to)
+			case s != nil && s.Done == s.Generation && s.Reason == "" && s.Active != "activating":
+				return true, nil
+			case time.Now().After(end):
+				return false, cli.Failure(api.ExitTimeout, "volume move: %s has not started on %s; see clusterctl status %[1]s", name, to)
+			}
+			return false, nil
+		})
 		if err != nil {
-			return fmt.Errorf("volume move: %w", err)
+			return err
 		}
-		switch s := u.On(m.to.ID); {
-		case s != nil && s.Active == "failed":
-			return cli.Failure(api.ExitFailed, "volume move: %s has failed on %s; see clusterctl status %[1]s", u.Name, output.MachineName(m.to))
-		case s != nil && s.Done == s.Generation && s.Reason == "" && s.Active != "activating":
-			fmt.Fprintf(m.p.Stdout, "Unit %s launched on %s\n", u.Name, output.MachineName(m.to))
-			names = names[1:]
-		case time.Now().After(end):
-			return cli.Failure(api.ExitTimeout, "volume move: %s has not started on %s; see clusterctl status %[1]s", u.Name, output.MachineName(m.to))
-		case !registry.Sleep(ctx, pollEach):
-			return ctx.Err()
-		}
+		fmt.Fprintf(m.p.Stdout, "Unit %s launched on %s\n", name, to)
 	}
 	return nil
 }
