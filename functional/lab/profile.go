@@ -70,7 +70,7 @@ func profiles() map[Profile]neighbours {
 			linkReload: "nmcli connection reload && nmcli device reapply eth0",
 		},
 		Docker: {
-			packages: []string{"docker.io", "containerd", "runc"},
+			packages: []string{"docker.io", "containerd", "runc", "?exact-name(docker-cli)"}, // apart since Debian 13
 			settings: []string{"etc/docker", "etc/containerd"},
 			argument: DockerPort,
 		},
@@ -88,6 +88,9 @@ func (p Profile) check() error {
 func (o Options) kinds() ([]Kind, error) {
 	if len(o.Profiles) > o.Machines {
 		return nil, fmt.Errorf("%d profiles on %d machines: %w; each machine gets one, so add --machines %[1]d", len(o.Profiles), o.Machines, ErrOption)
+	}
+	if slices.Contains(o.Profiles, "") {
+		return nil, fmt.Errorf("a profile without a name: %w; remove the extra comma", ErrOption)
 	}
 	kinds := slices.Repeat([]Kind{o.Machine}, o.Machines)
 	for i := range kinds {

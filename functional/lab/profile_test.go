@@ -16,6 +16,7 @@ func TestProfilesAreGivenInTurn(t *testing.T) {
 		t.Errorf("got %v, %v; want %v", kinds, err, want)
 	}
 	for name, o := range map[string]Options{
+		"an empty name":               {Machines: 2, Profiles: []Profile{UFW, ""}},
 		"an unknown profile":          {Machines: 1, Profiles: []Profile{"pf"}},
 		"a profile without a machine": {Machines: 1, Profiles: []Profile{UFW, Docker}},
 		"a disk too small for XFS":    {Machines: 1, Profiles: []Profile{Firewalld}, Machine: Kind{DiskBytes: diskMin}},

@@ -1,6 +1,6 @@
 # What the scripts of the packages would have done. It runs before the script of each profile.
 umask 022
-systemd-sysusers 2>&1
+systemd-sysusers
 if [ -e /usr/sbin/xtables-nft-multi ]; then
 	for program in iptables ip6tables; do
 		for verb in "" -save -restore; do ln -sf xtables-nft-multi /usr/sbin/$program$verb; done

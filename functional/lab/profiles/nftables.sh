@@ -10,7 +10,7 @@ table inet filter {
 		ct state established,related accept
 		ct state invalid drop
 		iif lo accept
-		meta l4proto { icmp, ipv6-icmp } accept
+		meta l4proto { icmp, icmpv6 } accept
 		$1
 	}
 	chain forward {
