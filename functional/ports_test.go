@@ -56,7 +56,8 @@ func TestPortByIPv6(t *testing.T) {
 // TestEveryPortRefusesStrangers finds every TCP port of the machines, and
 // knocks at each without credentials: in the clear and by TLS.
 func TestEveryPortRefusesStrangers(t *testing.T) {
-	c := clusterPool.cluster(t)
+	takeTurn(t)
+	c := ownCluster(t, servers(lab.Options{Name: "strangers"})) // in a shared one, other tests start more services
 	for _, m := range c.machines() {
 		// Except resolved's, those that a unit publishes on purpose, and the name server's, which
 		// answers only the machine and its containers.

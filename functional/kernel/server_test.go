@@ -84,7 +84,6 @@ func TestServerAfterPowerCut(t *testing.T) {
 	if got := run(t, server, visit+"last"); got != "copied last" {
 		t.Errorf("the file that was copied before the cut has %q", got)
 	}
-	t.Log(run(t, server, "systemd-analyze critical-chain multi-user.target || systemctl list-jobs"))
 
 	run(t, server, `clusterctl stop site-web site-client
 		echo clusterd clusterd/purge boolean true | debconf-set-selections
