@@ -54,6 +54,10 @@ func (n neighbourhood) deploys() {
 	n.ctl("apply", "--yes", "--set", "street", n.dir(files))
 	for _, m := range n.running() {
 		n.works(m, "the start")
+		call := "timeout 1 nc 10.77.0.1" + m[1:] + " " + closedPort + " -e true"
+		if _, code := n.on(m, "nsrun", "exec", "systemd-plain-"+m, "sh", "-c", call); code == 0 && m != "m4" {
+			n.Errorf("a container of %s reaches a port of its machine that the firewall closes", m)
+		}
 		if log := n.journal(m, "member-"+m, "plain-"+m); strings.Contains(log, "the bridge") {
 			n.Errorf("%s warns of a firewall that is not in the way:\n%s", m, log)
 		}

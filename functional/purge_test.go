@@ -34,7 +34,7 @@ const footprint = `{
 	findmnt -rn -o TARGET
 	find /run/systemd/system /run/clusterd /run/wireguard 2>/dev/null
 	find /run /etc /var/lib /var/cache /usr/bin /usr/lib/clusterd /usr/lib/firewalld '(' -name '*clusterd*' -o -name '*nsrun*' ')' 2>/dev/null
-	systemctl list-units --plain --no-legend 'cluster*' 'nsrun*' 'site*' 'ingress*'
+	systemctl list-units --plain --no-legend 'cluster*' 'nsrun*' 'site*' 'ingress*' | tr -s ' '
 	cat /proc/[0-9]*/comm 2>/dev/null | grep -e clusterd -e nsrun
 } | grep -v '^/run/clusterd/units$'`
 
@@ -59,6 +59,7 @@ func TestPurgeLeavesTheMachineAsItWas(t *testing.T) {
 				c.must(m, "rm", "-f", "/"+name)
 			}
 			c.bring(m, "deb", deb)
+			c.must(m, "systemd-run", "--unit=clusterd-of-the-administrator", "sleep", "infinity")
 			before := strings.Split(c.must(m, "sh", "-c", footprint), "\n")
 			c.pipe(m, []byte(everyFeature), `set -e; mkdir /root/site; cat >/root/site/compose.yaml
 				dpkg --install /root/deb; ! test -e /run/firewalld || firewall-cmd --reload
@@ -76,4 +77,19 @@ func TestPurgeLeavesTheMachineAsItWas(t *testing.T) {
 
 func linesNotIn(lines, others []string) string {
 	return strings.Join(slices.DeleteFunc(slices.Clone(lines), func(l string) bool { return slices.Contains(others, l) }), "\n")
+}
+
+// The manual of earlier releases had our links put into the zone trusted.
+func TestInstallKeepsTheAdministratorsZones(t *testing.T) {
+	takeTurn(t)
+	deb := pack(t, bin, "0.2.0")
+	c := ownCluster(t, lab.Options{Name: "zones", Machines: 1, Bare: true, Profiles: []lab.Profile{lab.Firewalld}})
+	c.clean("m1")
+	c.bring("m1", "deb", deb)
+	c.must("m1", "sh", "-exc", `rm /usr/lib/firewalld/zones/clusterd.xml; firewall-cmd --reload
+		firewall-cmd --permanent --zone=trusted --add-interface=nso-+ --add-interface=clusterd-wg
+		dpkg --install /root/deb; firewall-cmd --check-config; firewall-cmd --reload
+		test $(firewall-cmd --get-zone-of-interface=nso-+) = trusted
+		test $(firewall-cmd --get-zone-of-interface=nsr+) = clusterd
+		dpkg --remove clusterd; firewall-cmd --check-config; firewall-cmd --reload`)
 }

@@ -12,13 +12,21 @@ import (
 const xmlHeader = `<?xml version="1.0" encoding="utf-8"?>` + "\n"
 
 // firewalldZone holds our links, as docker's and libvirt's zones hold theirs. firewalld's table
-// can have an owner, so that nobody else can add a rule to it.
+// can have an owner, so that nobody else can add a rule to it. The target lets containers' packets be
+// forwarded. The last rule keeps them from the machine's own ports, but for those of the cluster.
 const firewalldZone = xmlHeader + `<zone target="ACCEPT">
   <short>clusterd</short>
   <description>The networks of containers. clusterd's own tables keep them apart.</description>
   <interface name="nsr+"/>
   <interface name="nso-+"/>
   <interface name="clusterd-wg"/>
+  <service name="clusterd"/>
+  <service name="clusterd-ingress"/>
+  <service name="dns"/>
+  <port protocol="udp" port="7426"/>
+  <protocol value="icmp"/>
+  <protocol value="ipv6-icmp"/>
+  <rule priority="32767"><reject/></rule>
 </zone>
 `
 

@@ -41,7 +41,8 @@ remove_units() {
 		systemctl reset-failed -- "$unit" 2>/dev/null || true # most have not failed
 	done
 	systemctl daemon-reload
-	systemctl --quiet stop 'nsrun-*' 'clusterd-*' # with their files, some refuse a stop
+	# With their files, some refuse a stop. A unit that still has one is the administrator's.
+	systemctl list-units --plain --no-legend 'nsrun-*' 'clusterd-*' | awk '$2 == "not-found" && $3 != "failed" { print $1 }' | xargs -r -d '\n' systemctl --quiet stop --
 	systemctl reset-failed 'nsrun-*' 'clusterd*'
 }
 

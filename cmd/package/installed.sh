@@ -8,6 +8,14 @@ may_restart() {
 	/usr/sbin/policy-rc.d "$1" restart || [ $? != 101 ]
 }
 rm -rf /var/lib/clusterd-removed # of an earlier removal
+# Links that the administrator has put into a zone stay there: firewalld refuses a link in two zones.
+zones=/etc/firewalld/zones
+for links in nsr nso- clusterd-wg; do
+	if grep -rqs --include='*.xml' --exclude=clusterd.xml "<interface name=.$links" $zones; then
+		[ -e $zones/clusterd.xml ] || cp /usr/lib/firewalld/zones/clusterd.xml $zones/
+		sed -i "/<interface name=\"$links+\?\"/d" $zones/clusterd.xml
+	fi
+done
 if [ -d /run/systemd/system ]; then
 	systemctl daemon-reload
 	# A clusterd that can't list its services is at least restarted itself.

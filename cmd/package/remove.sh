@@ -10,7 +10,7 @@ elif [ "$1" = 0 ]; then # rpm has no purge
 	echo "clusterd: to remove its mounts, links and firewall rules, too: $removed/cleanup"
 fi
 # firewalld refuses its whole configuration if that names a service or a zone that is missing.
-for file in /usr/lib/firewalld/services/clusterd*.xml /usr/lib/firewalld/zones/clusterd.xml; do
+for file in /usr/lib/firewalld/zones/clusterd.xml /usr/lib/firewalld/services/clusterd*.xml; do
 	kept=/etc/firewalld/${file#/usr/lib/firewalld/}
 	kind=$(basename "${file%s/*}")
 	if [ ! -e "$kept" ] && grep -rqsE --include='*.xml' "$kind( name)?=.$(basename "$file" .xml)[\"']" /etc/firewalld; then

@@ -58,11 +58,11 @@ func profiles() map[Profile]neighbours {
 			linkReload: "networkctl reload",
 		},
 		Nftables: {
-			packages: []string{"nftables"},
+			packages: []string{"nftables", "netbase"},
 			argument: strings.Join(firewall.NftablesRules(services...), "\n\t\t"),
 		},
 		Firewalld: {
-			packages:   []string{"firewalld", "network-manager"},
+			packages:   []string{"firewalld", "network-manager", "netbase"},
 			settings:   []string{"etc/firewalld", "etc/NetworkManager"},
 			argument:   firewall.FirewalldCommand(services...),
 			linkFile:   "run/NetworkManager/system-connections/eth0.nmconnection",
