@@ -11,6 +11,7 @@ import (
 // routedNetworks is a cluster of two ingress machines. All units run on m2, so m1 is a guest.
 type routedNetworks struct{ overlay }
 
+//test:systemd the proxy's user is known by the owner of its runtime directory
 func TestIngressOnNetworks(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, servers(lab.Options{Name: "guests", Machines: 2}))

@@ -11,7 +11,8 @@ const IngressProgram = "clusterd-ingress"
 // If a shutdown stops the service at all, to unmount /var, Before= lets it outlast the units.
 //
 // systemd 257 gives a dynamic user's directories to nobody, and maps them, unless they have other
-// owners than root or nobody. chgrp makes it give the runtime directory to the user itself.
+// owners than root or nobody. chgrp makes it give the runtime directory to the user itself. It goes
+// through the root of process 1, since in its own mounts the directory is mapped already.
 //
 // After a downgrade the program is gone. The process then exits, and the units retire.
 func Ingress() Service {
@@ -34,7 +35,7 @@ CollectMode=inactive-or-failed
 
 [Service]
 Type=notify
-ExecStartPre=-+chgrp 1 /run/clusterd-ingress/
+ExecStartPre=-+chgrp 1 /proc/1/root/run/clusterd-ingress/
 ExecStart=@PROGRAM@ serve
 ExecReload=+@PROGRAM@ reload
 ExecStopPost=-+sh -c '[ -x @PROGRAM@ ] || { rm -f /run/systemd/system/%N.known; systemctl --no-block stop %N.socket %n; }'
