@@ -1,5 +1,4 @@
 //test:root its test makes a network
-
 package purge
 
 import (
