@@ -108,7 +108,7 @@ retry() {
 # More labs at once are slower, not faster: see queue_test.go.
 beside() {
   local failed=0 labs
-  labs labs "$(packages lab)" -p 2 -parallel $(($(nproc) < 6 ? $(nproc) * 2 + 2 : 12)) &
+  labs labs "$(packages lab)" -p 2 -parallel $(($(nproc) < 12 ? $(nproc) + 1 : 12)) &
   labs=$!
   "$@" || failed=1
   wait $labs || failed=1
