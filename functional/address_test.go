@@ -104,8 +104,6 @@ func (m *moving) reached(machine string) {
 
 // TestAMachineGetsAnotherAddress, while it runs and while it is off, and so do control
 // machines meanwhile. Then all change to IPv6, and back.
-//
-//test:retry after its faults, a busy host can make a healthy machine miss its lease
 func TestAMachineGetsAnotherAddress(t *testing.T) {
 	takeTurn(t)
 	m := newMoving(ownCluster(t, lab.Options{Name: "address", Machines: 4}))
@@ -231,8 +229,6 @@ func (m *moving) toIPv6AndBack() {
 
 // TestControlMachinesGetOtherAddresses, one while the others go on, then two at once. They
 // stay members, and no unit notices.
-//
-//test:retry after its faults, a busy host can make a healthy machine miss its lease
 func TestControlMachinesGetOtherAddresses(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "member-address", Machines: 3})
@@ -283,8 +279,6 @@ func TestControlMachinesGetOtherAddresses(t *testing.T) {
 
 // TestAllGetOtherAddresses at once: one control machine goes on alone, and the others are
 // told where it is. No unit stops.
-//
-//test:retry after its faults, a busy host can make a healthy machine miss its lease
 func TestAllGetOtherAddresses(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "all-addresses", Machines: 4})

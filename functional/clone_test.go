@@ -63,8 +63,6 @@ func TestClonesAreToldWhatTheyAre(t *testing.T) {
 
 // TestAMachineWithAnEmptyDiskComesBack by one command, with its old id or only its old
 // name, and with what operators said of it.
-//
-//test:retry after its faults, a busy host can make a healthy machine miss its lease
 func TestAMachineWithAnEmptyDiskComesBack(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "new-disk"})

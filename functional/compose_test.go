@@ -51,8 +51,6 @@ deployer() { clusterctl lab shell m1 -- sh -c "cd /root && clusterctl --endpoint
 `
 
 // TestComposeProject follows the data and the secret of one project through its life.
-//
-//test:retry after its faults, a busy host can make a healthy machine miss its lease
 func TestComposeProject(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, servers(lab.Options{Name: "compose", Machines: 3}))

@@ -13,8 +13,6 @@ import (
 
 // TestTheDiskOfAControlMachineIsFull: it can't have its etcd member, which ends clusterd
 // when it can't write. The machine still counts, and its units stay where they are.
-//
-//test:retry after its faults, a busy host can make a healthy machine miss its lease
 func TestTheDiskOfAControlMachineIsFull(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "full-disk", Machines: 3, Machine: lab.Kind{DiskBytes: 1 << 30}})
@@ -183,8 +181,6 @@ func TestTheOnlyControlMachineOfThePastLeadsNoSecondCluster(t *testing.T) {
 
 // TestControlMachinesCanBeChosen: by promote and demote, also in place of the leader and of a
 // dead one, and never against Control=no.
-//
-//test:retry after its faults, a busy host can make a healthy machine miss its lease
 func TestControlMachinesCanBeChosen(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "chosen"})

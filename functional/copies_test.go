@@ -107,8 +107,6 @@ func (l ledger) boot(machine string) {
 }
 
 // TestDataSurvivesItsMachine takes one unit's data through all changes of its holder.
-//
-//test:retry after its faults, a busy host can make a healthy machine miss its lease
 func TestDataSurvivesItsMachine(t *testing.T) {
 	takeTurn(t)
 	l := ledger{ownCluster(t, servers(lab.Options{Name: "copies"}))}

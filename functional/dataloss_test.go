@@ -11,8 +11,6 @@ import (
 
 // TestDataIsNeverLeftInSilence follows a database through a rename, a second unit that names its
 // volume, a version that fits no machine, and the removal of its machine.
-//
-//test:retry after its faults, a busy host can make a healthy machine miss its lease
 func TestDataIsNeverLeftInSilence(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, servers(lab.Options{Name: "silence", Machines: 4}))

@@ -12,8 +12,6 @@ import (
 
 // TestDemoShop holds the demo's goals with the database on each machine. It gives an outage twice
 // the goal's 30 s, since a busy host stretches it; BenchmarkDemoShop holds the 30 s.
-//
-//test:retry no order may fail in a release, and the standby must stay within 5 s
 func TestDemoShop(t *testing.T) {
 	takeTurn(t)
 	ownCluster(t, servers(lab.Options{Name: "demoshop"})).shopLosesEachMachine()

@@ -70,8 +70,6 @@ func (l lookups) lead(units ...string) {
 }
 
 // TestUnitsFindEachOtherByName has nothing configured but what an installation has.
-//
-//test:retry no question may time out during a flood
 func TestUnitsFindEachOtherByName(t *testing.T) {
 	takeTurn(t)
 	// These machines name their servers in resolv.conf; TestNeighbours has systemd-resolved.

@@ -31,8 +31,6 @@ KeyPrefix=/ours/
 // TestOutsideEtcd runs two control machines over a real etcd that others run,
 // with certificates, users and rights for one prefix only. Its restart stops no
 // unit, and when the leader dies, the other control machine leads.
-//
-//test:retry after its faults, a busy host can make a healthy machine miss its lease
 func TestOutsideEtcd(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "outside", Bare: true})

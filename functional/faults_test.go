@@ -208,8 +208,6 @@ func (c *cluster) unreadableRegistry() {
 
 // TestOnlyTheDeadMachinesUnitMoves: four machines, three units that
 // conflict with each other, one power cut.
-//
-//test:retry after its faults, a busy host can make a healthy machine miss its lease
 func TestOnlyTheDeadMachinesUnitMoves(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "a11", Machines: 4})
@@ -295,8 +293,6 @@ func TestShutdownHandsOver(t *testing.T) {
 // TestMassLossMovesNothing: more than half of the machines vanish, and
 // nothing moves until they are back, except from one that an operator confirms
 // dead.
-//
-//test:retry after its faults, a busy host can make a healthy machine miss its lease
 func TestMassLossMovesNothing(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "c05", Machines: 5})

@@ -224,8 +224,6 @@ func fleetContainers() []typed {
 }
 
 // TestFleetWhenMachinesFail: what becomes of units when machines do.
-//
-//test:retry after its faults, a busy host can make a healthy machine miss its lease
 func TestFleetWhenMachinesFail(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "fleet", Machines: 4})

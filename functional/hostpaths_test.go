@@ -9,8 +9,6 @@ import (
 
 // TestUnitsFindPathsAndDevices follows a unit with HostPath= through a drain, a move, a rename and
 // the loss of its machine, and lets units wait for devices that clusterd's sandbox hides.
-//
-//test:retry after its faults, a busy host can make a healthy machine miss its lease
 func TestUnitsFindPathsAndDevices(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, servers(lab.Options{Name: "hostpaths", Machines: 4}))
@@ -72,8 +70,6 @@ services:
 
 // TestComposeServicesStayWithTheirPaths takes services with absolute paths through an update and
 // a power cut, after which their machine boots again.
-//
-//test:retry after its faults, a busy host can make a healthy machine miss its lease
 func TestComposeServicesStayWithTheirPaths(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, servers(lab.Options{Name: "composepaths", Machines: 3}))

@@ -33,8 +33,6 @@ const (
 )
 
 // TestMachinesOwnUnits: a name that machines have for themselves.
-//
-//test:retry on a busy host start has been seen to omit its note on the first placement
 func TestMachinesOwnUnits(t *testing.T) {
 	c := clusterPool.cluster(t)
 	const name, instance = "c14.service", "c14i@1.service"

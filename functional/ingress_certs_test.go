@@ -40,8 +40,6 @@ func (c *cluster) serveNew(host string, old *x509.Certificate) (leaf *x509.Certi
 }
 
 // All names lead to m1, which becomes an ingress machine only when m2 has begun the order.
-//
-//test:retry certificates live for 20 seconds, and the ACME server is paused for more than 10
 func TestIngressCertificatesByACME(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, servers(lab.Options{Name: "acme", Machines: 2}))

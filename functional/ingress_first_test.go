@@ -19,8 +19,6 @@ func loneWeb(command, version string) string {
 }
 
 // TestStartFirst replaces a single instance under load.
-//
-//test:retry no call may fail during an update, and a withdrawal waits only two seconds
 func TestStartFirst(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, servers(lab.Options{Name: "first", Machines: 1}))

@@ -22,7 +22,6 @@ func webSite(name string) string {
 	return strings.Replace(file, "Exec=/site "+name, `Exec=sh -c "sleep 1; exec /site `+name+`"`, 1)
 }
 
-//test:retry no request may fail, and a withdrawal waits only two seconds for each proxy
 func TestIngressMachine(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, servers(lab.Options{Name: "edge", Machines: 2}))

@@ -9,8 +9,6 @@ import (
 )
 
 // TestIngressProxyLifeCycle restarts, upgrades and downgrades the proxy under its systemd.
-//
-//test:retry no request may fail, and a stop gives requests only three seconds
 func TestIngressProxyLifeCycle(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, servers(lab.Options{Name: "proxy", Machines: 1}))

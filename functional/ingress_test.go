@@ -32,7 +32,6 @@ func shopSite(name string) string {
 	return site(name, "Network=shop.network\n"+routed("shop.example.org")+"Prefer=hostname=m3\n")
 }
 
-//test:retry no request may fail, and a withdrawal waits only two seconds for each proxy
 func TestIngress(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, servers(lab.Options{Name: "ingress", Machines: 3}))

@@ -9,8 +9,6 @@ import (
 )
 
 // TestJobsAndTimersMove drains their machines, and cuts the power.
-//
-//test:retry commands must end before a timer elapses or a job ends, a few seconds ahead
 func TestJobsAndTimersMove(t *testing.T) {
 	run := operate(t, "jobs")
 	run("JobsRunOnce", (*cluster).jobsRunOnce)

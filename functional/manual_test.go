@@ -42,8 +42,6 @@ var inTheLab = []string{"failures", "fencing"}
 //   - In a fenced block, a line "# name.ext" begins a file.
 //   - A line "<!-- $ command -->" is typed, too, but no reader sees it. It does what the page
 //     says in words, such as cutting the power.
-//
-//test:retry its examples expect results within seconds
 func TestManual(t *testing.T) {
 	takeTurn(t)
 	c := installedMachines(t)
@@ -54,7 +52,6 @@ func TestManual(t *testing.T) {
 	c.typePages(append(pagesBut(t, append([]string{"first-cluster", "data"}, inTheLab...)), "data"))
 }
 
-//test:retry its examples expect results within seconds
 func TestManualInTheLab(t *testing.T) {
 	takeTurn(t)
 	ownCluster(t, lab.Options{Name: "manual-lab"}).typePages(inTheLab)
@@ -304,8 +301,6 @@ func TestExamplesOfNsrun(t *testing.T) {
 const elsewhere = " image-push image-untrust import freeze thaw machine-remove machine-confirm-dead machine-promote machine-demote operator operator-revoke volume-acknowledge volume-promote notify-add notify-test notify-rm "
 
 // TestExamplesOfClusterctl runs at least one example from each command's help.
-//
-//test:retry its examples expect results within seconds
 func TestExamplesOfClusterctl(t *testing.T) {
 	c := clusterPool.cluster(t)
 	story, err := txtar.ParseFile("testdata/examples.txtar")

@@ -56,8 +56,6 @@ func (c *cluster) membershipSteps(machines []string) []string {
 // TestMemberReplacement kills the control machine that leads for good, removes
 // it and adds a fresh one. At no time is the majority at risk: the dead one goes
 // first, the fresh one learns before it votes. What runs elsewhere runs on.
-//
-//test:retry after its faults, a busy host can make a healthy machine miss its lease
 func TestMemberReplacement(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "member"})

@@ -84,8 +84,6 @@ nsrun pull -q busybox >/dev/null; for i in $(seq 10 `+fmt.Sprint(9+count)+`); do
 
 // The reader is killed, stopped, restarted and replaced while two programs print
 // as fast as they can: no line is lost, doubled or torn, and neither program ends.
-//
-//test:retry journald must file 80,000 lines in two minutes
 func TestOutput_ReaderComesAndGoes(t *testing.T) {
 	c := clusterPool.cluster(t)
 	const lines = 40_000
@@ -129,8 +127,6 @@ nsrun pull -q busybox >/dev/null; systemctl start load@11 load@22`)
 // journald keeps a file of 8 MiB for each user that isn't a system user. Containers have
 // users by the thousand, so their lines are root's, however long and fast they come; and
 // in one file they keep their order.
-//
-//test:retry journald must not stall for a second
 func TestOutput_FiledAsRoots(t *testing.T) {
 	c := clusterPool.cluster(t)
 	const pairs, flood = "a1 b1 a2 b2 a3 b3", 100_000

@@ -36,8 +36,6 @@ const (
 
 // TestOverlayNetwork has nothing configured but what an installation has. A capture of all
 // packets between the machines runs throughout.
-//
-//test:retry no call may fail during an update, and a withdrawal waits only two seconds
 func TestOverlayNetwork(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, servers(lab.Options{Name: "overlay", Machines: 3}))

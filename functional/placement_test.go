@@ -187,8 +187,6 @@ func TestAThousandAtOnce(t *testing.T) {
 // TestTheLostUnitWaitsForANewMachine: three machines full of units that
 // conflict, and one dies for good. Its unit runs on the machine that comes in its
 // place, and nothing else moves. so does a global unit.
-//
-//test:retry after its faults, a busy host can make a healthy machine miss its lease
 func TestTheLostUnitWaitsForANewMachine(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "a12"})

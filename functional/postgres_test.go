@@ -34,8 +34,6 @@ var (
 
 // TestPostgres releases an application with a real database under load, and runs it twice.
 // nginx and PostgreSQL are on different machines of an overlay network, and no request is repeated.
-//
-//test:retry each request starts a database process, and none may fail
 func TestPostgres(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, servers(lab.Options{Name: "postgres", Machines: 3}))

@@ -12,8 +12,6 @@ import (
 // TestQuadletFiles starts small Quadlet files for each key and habit that people
 // have. Most are jobs that look around in their container and fail if something isn't as
 // podman's manual says.
-//
-//test:retry it starts fifty containers at once, and a busy host can make the registry time out
 func TestQuadletFiles(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "quadlet", Machines: 1})
@@ -53,8 +51,6 @@ func TestQuadletFiles(t *testing.T) {
 // TestQuadletShop starts what people have in a directory on a cluster: a pod, a database
 // on the same network, volumes and a job at night. It stays with its data when its machine
 // dies, and is there again with it.
-//
-//test:retry after its faults, a busy host can make a healthy machine miss its lease
 func TestQuadletShop(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "shop", Machines: 3})

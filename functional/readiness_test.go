@@ -4,8 +4,6 @@ import "testing"
 
 // TestStartBelievesOnlyTheProgram: a container is Type=notify too, but nsrun's word that it has
 // begun doesn't end the watch for a program that dies at once.
-//
-//test:retry on a busy host, a program may need more than 150 ms to die
 func TestStartBelievesOnlyTheProgram(t *testing.T) {
 	c := clusterPool.cluster(t)
 	c.destroyed("tells.service", "healthy.service", "mute.service", "dies.service")

@@ -23,8 +23,6 @@ func (c *cluster) cutPower(machines ...string) {
 
 // TestOneControlMachineGoesOnAlone uses one cluster: first two of its
 // three control machines are lost, then all.
-//
-//test:retry machines must keep their leases through a recovery and a restore of etcd
 func TestOneControlMachineGoesOnAlone(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, servers(lab.Options{Name: "recover", Machines: 4}))
@@ -138,8 +136,6 @@ func (c *cluster) restoredFromBackup(text, fresh, plain string) {
 // TestRestoredOnAnotherMachine: the only control machine is lost for good. Its cluster goes
 // on where nobody has heard of it, and what was moved, started or changed since the backup
 // stays as it is.
-//
-//test:retry after its faults, a busy host can make a healthy machine miss its lease
 func TestRestoredOnAnotherMachine(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, servers(lab.Options{Name: "elsewhere", Machines: 4, Bare: true}))

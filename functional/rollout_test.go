@@ -16,8 +16,6 @@ type rollout struct {
 
 // TestInstancesChangeOneAfterTheOther gives three instances a good version and then
 // a bad one, and looks all the time at how many run.
-//
-//test:retry a bad version must be seen to fail within the two seconds in which it settles
 func TestInstancesChangeOneAfterTheOther(t *testing.T) {
 	c := clusterPool.cluster(t)
 	names := []string{"d08@1.service", "d08@2.service", "d08@3.service"}

@@ -9,8 +9,6 @@ import (
 
 // TestStatusWhereThePowerIsGone asks a machine by connections that were open before its power
 // was cut, which nobody ends. That has to be over long before the kernel gives up by itself.
-//
-//test:retry after its faults, a busy host can make a healthy machine miss its lease
 func TestStatusWhereThePowerIsGone(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "silent", Machines: 3})

@@ -12,8 +12,6 @@ import (
 
 // TestVolumeSnapshots: volumes go back to a snapshot, alone or with a release. Snapshots stay on
 // their machine when its copy is dropped, and go with the volume.
-//
-//test:retry a busy host can make a healthy machine miss its lease, which fences the unit
 func TestVolumeSnapshots(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, servers(lab.Options{Name: "snapshots", Machines: 2}))

@@ -13,8 +13,6 @@ import (
 // TestNoTimerOnTwoMachines has a timer elapse every 2 s. Its machine is cut off until the
 // timer is elsewhere, then the cluster loses its majority: once it is back, what another timer
 // there was to start meanwhile is made up for.
-//
-//test:retry leases last two seconds, and the machines must be frozen before a timer elapses
 func TestNoTimerOnTwoMachines(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "d13", Config: quickLeases})

@@ -11,8 +11,6 @@ import (
 
 // TestDatabaseStaysWithItsData: a database whose machine dies waits for it, goes on with
 // its rows, isn't drained away from them, and moves together with them.
-//
-//test:retry after its faults, a busy host can make a healthy machine miss its lease
 func TestDatabaseStaysWithItsData(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, servers(lab.Options{Name: "data"}))

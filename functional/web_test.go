@@ -44,8 +44,6 @@ MachineMetadata="a=<i>b"
 `
 
 // TestWeb acts through the page, as an admin, a viewer and a deployer.
-//
-//test:retry on a busy host, a drain or a restart of clusterd can make a machine miss its lease
 func TestWeb(test *testing.T) {
 	takeTurn(test)
 	c := ownCluster(test, lab.Options{Name: "web", Machines: 2})

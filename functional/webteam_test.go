@@ -22,8 +22,6 @@ type teammate struct {
 }
 
 // TestWebForATeam publishes the page, and uses it as a browser would.
-//
-//test:retry on a busy host, a power cut can make another machine miss its lease
 func TestWebForATeam(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "web-team", Machines: 4})

@@ -50,8 +50,6 @@ MachineMetadata=gpu=yes
 `
 
 // TestWebViews visits each view, in light, dark and on a phone, and then watches a machine die.
-//
-//test:retry on a busy host, a release can end before the browser has seen it under way
 func TestWebViews(test *testing.T) {
 	takeTurn(test)
 	c := ownCluster(test, lab.Options{Name: "webviews", Machines: 3})

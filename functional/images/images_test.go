@@ -37,8 +37,6 @@ const (
 
 // TestImages runs each image in three ways. It must answer, log, keep its data
 // over a restart, and stop by its own signal in time and in good order.
-//
-//test:retry each program has nine seconds to stop, as docker kills after ten
 func TestImages(t *testing.T) {
 	if testing.Short() {
 		t.Skip("boots a machine, so -short leaves it out")

@@ -101,7 +101,6 @@ func run(t *testing.T, l *Lab, machine string, argv ...string) (string, int) {
 	return strings.TrimSpace(out.String()), code
 }
 
-//test:retry it measures the delay of packets, and how soon a paused machine stands still
 func TestLab(t *testing.T) {
 	l := boot(t, "t-lab", 2)
 	inside(t, l)
