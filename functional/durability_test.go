@@ -165,6 +165,9 @@ func cutAfterEach(t *testing.T, kind lab.Kind, writes ...durableWrite) {
 	for _, w := range writes {
 		t.Run(w.name, func(t *testing.T) {
 			c := newCluster(t, l)
+			if len(c.running()) == 0 { // an earlier row has failed
+				c.powerOn("m1")
+			}
 			if strings.Contains(w.before+w.command, "clusterctl") {
 				c.awaitRejoined()
 			}

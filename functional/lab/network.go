@@ -119,15 +119,13 @@ func bringUp(name, address string) error {
 // connect lays the cable between the bridge and the machine whose process 1
 // is pid; inside, it is eth0.
 func (p places) connect(r record, pid int) error {
+	if err := p.onLink(r.Name, netlink.LinkDel); err != nil {
+		return fmt.Errorf("remove old link: %w", err)
+	}
 	return inNetns(p.netnsPath(), func() error {
 		bridge, err := netlink.LinkByName(r.bridge())
 		if err != nil {
 			return fmt.Errorf("find the lab's bridge: %w", err)
-		}
-		if stale, err := netlink.LinkByName(linkOf(r.Name)); err == nil {
-			if err := netlink.LinkDel(stale); err != nil {
-				return fmt.Errorf("remove old link: %w", err)
-			}
 		}
 		attrs := netlink.NewLinkAttrs()
 		attrs.Name = linkOf(r.Name)
@@ -145,17 +143,18 @@ func (p places) connect(r record, pid int) error {
 	})
 }
 
-// onLink calls f with a machine's link, if it has one.
+// onLink calls f with a machine's link, if it has one. The kernel removes the link of a machine
+// that is off at a time of its own, perhaps during the call.
 func (p places) onLink(machine string, f func(netlink.Link) error) error {
 	return inNetns(p.netnsPath(), func() error {
 		link, err := netlink.LinkByName(linkOf(machine))
-		if errors.As(err, &netlink.LinkNotFoundError{}) {
+		if err == nil {
+			err = f(link)
+		}
+		if errors.As(err, &netlink.LinkNotFoundError{}) || errors.Is(err, unix.ENODEV) {
 			return nil
 		}
-		if err != nil {
-			return err
-		}
-		return f(link)
+		return err
 	})
 }
 
