@@ -86,7 +86,7 @@ func (s *site) await(m *machine, what string, holds func(*registry.DatasetCopy) 
 	s.Helper()
 	for end := time.Now().Add(2 * time.Minute); time.Now().Before(end) && registry.Sleep(s.ctx, 20*time.Millisecond); {
 		reports, _ := m.allReports()
-		if r, _ = registry.Decode[registry.DatasetCopy](registry.Record{Value: reports["data"].Record}); r.Term.Compare(s.order.Term) == 0 && holds(r) {
+		if r, _ = registry.Decode[registry.DatasetCopy](registry.Record{Value: reports["data"].Record}); r != nil && r.Term.Compare(s.order.Term) == 0 && holds(r) {
 			return r
 		}
 	}
