@@ -2,7 +2,6 @@ package functional
 
 import (
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -55,11 +54,7 @@ func TestQuadletShop(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "shop", Machines: 3})
 	c.needsProgram("wget")
-	files, err := filepath.Glob("testdata/shop/*")
-	if err != nil || len(files) == 0 {
-		t.Fatal(files, err)
-	}
-	c.ctl(append([]string{"start", "--timeout", "2m"}, files...)...)
+	c.ctl("start", "--timeout", "2m", "testdata/shop")
 	together := func() string {
 		t.Helper()
 		machine := ""
