@@ -316,9 +316,7 @@ func (k *kernel) attachVeth(c veth, n network.Named, e network.Endpoint, inside 
 	veth := &netlink.Veth{LinkAttrs: attrs, PeerName: c.inside, PeerHardwareAddr: mac, PeerNamespace: netlink.NsFd(c.ns)}
 	err = k.links.LinkAdd(veth)
 	if errors.Is(err, unix.EEXIST) { // left from its last run, whose network is not yet gone
-		if old, e := k.links.LinkByName(attrs.Name); e == nil {
-			err = errors.Join(k.links.LinkDel(old), k.links.LinkAdd(veth))
-		}
+		err = errors.Join(k.removeOldLink(attrs.Name), k.links.LinkAdd(veth))
 	}
 	if err != nil {
 		return fmt.Errorf("make the veth pair %s: %w", attrs.Name, unavailable(err))
@@ -379,14 +377,22 @@ func (k *kernel) takeAddress(link netlink.Link, name string) error {
 	if err := k.links.LinkAddAltName(link, name); !errors.Is(err, unix.EEXIST) {
 		return nil
 	}
+	if err := k.removeOldLink(name); err != nil {
+		return err
+	}
+	return k.links.LinkAddAltName(link, name)
+}
+
+// removeOldLink removes the link of an ended container, which the kernel may do first.
+func (k *kernel) removeOldLink(name string) error {
 	old, err := k.links.LinkByName(name)
 	if err == nil {
 		err = k.links.LinkDel(old)
 	}
-	if err != nil && !errors.As(err, &netlink.LinkNotFoundError{}) && !errors.Is(err, unix.ENODEV) { // or it has just gone
-		return err
+	if errors.As(err, &netlink.LinkNotFoundError{}) || errors.Is(err, unix.ENODEV) {
+		return nil
 	}
-	return k.links.LinkAddAltName(link, name)
+	return err
 }
 
 // awaitCarrier waits until a link that is up carries packets: the kernel starts
