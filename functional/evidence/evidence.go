@@ -1,0 +1,91 @@
+// Package evidence keeps the journals and events of a lab in which a test has failed.
+package evidence
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/clusterd/clusterd/functional/lab"
+)
+
+const (
+	printedLines = 12
+	commandLimit = 20 * time.Second
+)
+
+// Keep saves what happens in a lab from now on to bin/failures/TEST/LAB, if the test fails. Call it
+// after arranging the lab's removal, and before the boot, which can fail too.
+func Keep(t testing.TB, labName, bin string) {
+	since := time.Now()
+	t.Cleanup(func() {
+		if !t.Failed() {
+			return
+		}
+		if err := save(t, labName, bin, since); err != nil {
+			t.Logf("keep the journals of lab %s: %v", labName, err)
+		}
+	})
+}
+
+func save(t testing.TB, labName, bin string, since time.Time) error {
+	l, err := lab.Open(labName, nil)
+	if err != nil {
+		return err
+	}
+	machines, err := l.Status()
+	if err != nil {
+		return err
+	}
+	dir, err := filepath.Abs(filepath.Join(bin, "failures", t.Name(), labName))
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(os.RemoveAll(dir), os.MkdirAll(dir, 0o755)); err != nil {
+		return err
+	}
+	from := fmt.Sprint("--since=@", since.Unix())
+	clusterctl := filepath.Join(bin, "clusterctl")
+	files := map[string]string{
+		"events": output(labName, clusterctl, "events", "--lines=-1", from),
+		"status": output(labName, clusterctl, "status"),
+	}
+	t.Logf("last events:\n%s", tail(files["events"]))
+	for _, m := range machines {
+		// The host reads the files, since the machine may be off or paused.
+		journal := []string{"--directory=" + filepath.Join(l.Dir(m.Name), "log/journal"), "--quiet", "--output=short-precise", from}
+		files[m.Name+".journal"] = output(labName, "journalctl", journal...)
+		t.Logf("last warnings of %s (%s):\n%s", m.Name, m.State, tail(output(labName, "journalctl", append(journal, "--priority=warning")...)))
+	}
+	for name, text := range files {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644); err != nil {
+			return err
+		}
+	}
+	t.Logf("the journals, events and status are in %s", dir)
+	return nil
+}
+
+// output is what a command prints. Its failure is evidence, too.
+func output(labName, program string, args ...string) string {
+	ctx, cancel := context.WithTimeout(context.Background(), commandLimit)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, program, args...)
+	cmd.Env = append(os.Environ(), "CLUSTERD_LAB="+labName)
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		return fmt.Sprintf("%s%s: %v\n", out, filepath.Base(program), err)
+	}
+	return string(out)
+}
+
+func tail(text string) string {
+	lines := strings.Split(strings.TrimSpace(text), "\n")
+	return strings.Join(lines[max(0, len(lines)-printedLines):], "\n")
+}
