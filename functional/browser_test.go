@@ -13,6 +13,8 @@ import (
 	"sync"
 
 	"github.com/chromedp/chromedp"
+
+	"github.com/clusterd/clusterd/functional/needs"
 )
 
 // tab is a tab of a browser that can reach only this host's loopback address.
@@ -26,7 +28,8 @@ type tab struct {
 // exception, or breaks its content security policy.
 func (c *cluster) browser(options ...chromedp.ExecAllocatorOption) *tab {
 	c.Helper()
-	options = append([]chromedp.ExecAllocatorOption{chromedp.ExecPath("/usr/lib/chromium/chromium-headless-shell"), chromedp.NoSandbox, chromedp.DisableGPU,
+	chromium := needs.Program(c, "/usr/lib/chromium/chromium-headless-shell", "chromium-headless-shell")
+	options = append([]chromedp.ExecAllocatorOption{chromedp.ExecPath(chromium), chromedp.NoSandbox, chromedp.DisableGPU,
 		chromedp.UserDataDir(c.TempDir()), chromedp.WindowSize(1280, 800), chromedp.WSURLReadTimeout(4 * soon), chromedp.Flag("disable-background-networking", true),
 		chromedp.Flag("no-proxy-server", true), chromedp.Flag("host-resolver-rules", "MAP * ~NOTFOUND, EXCLUDE 127.0.0.1")}, options...)
 	ctx, end := chromedp.NewExecAllocator(context.WithoutCancel(c.Context()), options...)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/clusterd/clusterd/functional/lab"
+	"github.com/clusterd/clusterd/functional/needs"
 )
 
 // TestBuild takes images from a .build file and from buildah to running units, and back.
@@ -26,10 +27,7 @@ func TestBuild(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	buildah, err := exec.LookPath("buildah")
-	if err != nil {
-		t.Fatal(err)
-	}
+	buildah := needs.Program(t, "buildah", "buildah")
 	busybox, err := os.ReadFile("/bin/busybox")
 	if err != nil {
 		t.Fatal(err)

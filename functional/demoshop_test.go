@@ -8,6 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/functional/demoshop"
 	"github.com/clusterd/clusterd/functional/lab"
+	"github.com/clusterd/clusterd/functional/needs"
 )
 
 // TestDemoShop holds the demo's goals with the database on each machine. It gives an outage twice
@@ -30,6 +31,7 @@ func BenchmarkDemoShop(b *testing.B) {
 
 // openShop starts the demo's shop, with images for so many versions.
 func (c *cluster) openShop(versions int) *demoshop.Shop {
+	needs.Program(c, "debootstrap", "debootstrap")
 	shop, err := demoshop.Open(c.Context(), demoshop.Config{
 		Lab: c.lab, Clusterctl: filepath.Join(bin, "clusterctl"), File: "testdata/demoshop/compose.yaml", Versions: versions, Terminal: c.Output(),
 	})

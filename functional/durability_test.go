@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/functional/lab"
+	"github.com/clusterd/clusterd/functional/needs"
 )
 
 // durableWrite is a command that writes, as scripts for the machine.
@@ -154,6 +155,7 @@ var durableWrites = []durableWrite{
 // TestWhatIsDoneSurvivesAPowerCut cuts the power after each command, since the sync of a later
 // command would hide a missing one.
 func TestWhatIsDoneSurvivesAPowerCut(t *testing.T) {
+	needs.Program(t, "ssh-keygen", "openssh-client")
 	takeTurn(t)
 	t.Run("ext4", func(t *testing.T) { cutAfterEach(t, lab.Kind{DiskBytes: 4 << 30}, durableWrites...) })
 	// Unlike ext4, XFS does not write a file out when it is renamed over another.

@@ -7,18 +7,14 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/clusterd/clusterd/functional/needs"
 )
 
 // TestFleetctl makes fleet's own client do everything that it did with a fleet.
 func TestFleetctl(t *testing.T) {
 	c := clusterPool.cluster(t)
-	program, err := filepath.Abs("../bin/fleetctl")
-	if err == nil {
-		_, err = os.Stat(program)
-	}
-	if err != nil {
-		t.Fatalf("%v; build fleet's client first: make bin/fleetctl", err)
-	}
+	program := needs.Built(t, "../bin/fleetctl", "bin/fleetctl")
 	dir := filepath.Dir(c.file("old@.service", "[Service]\nExecStart=/bin/sh -c 'echo %i; \\\n  exec sleep infinity'\n"))
 	fleetctl := func(args ...string) string {
 		t.Helper()

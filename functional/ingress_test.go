@@ -15,6 +15,7 @@ import (
 	"golang.org/x/net/websocket"
 
 	"github.com/clusterd/clusterd/functional/lab"
+	"github.com/clusterd/clusterd/functional/needs"
 )
 
 const (
@@ -33,6 +34,8 @@ func shopSite(name string) string {
 }
 
 func TestIngress(t *testing.T) {
+	needs.Program(t, "chromium-headless-shell", "chromium-headless-shell")
+	needs.Program(t, "certutil", "libnss3-tools")
 	takeTurn(t)
 	c := ownCluster(t, servers(lab.Options{Name: "ingress", Machines: 3}))
 	c.install("site")

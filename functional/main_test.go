@@ -8,11 +8,12 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"path/filepath"
 	"sync"
 	"testing"
 
+	"github.com/clusterd/clusterd/functional/evidence"
 	"github.com/clusterd/clusterd/functional/lab"
+	"github.com/clusterd/clusterd/functional/needs"
 )
 
 // bin is where make build puts the programs, or where the environment says.
@@ -29,11 +30,7 @@ var (
 
 func TestMain(m *testing.M) {
 	flag.Parse()
-	if testing.Short() {
-		fmt.Println("functional tests boot machines, so -short leaves them out")
-		os.Exit(0)
-	}
-	if err := errors.Join(ready(), turns.open()); err != nil {
+	if err := turns.open(); err != nil {
 		fmt.Fprintf(os.Stderr, "functional tests: %v\n", err)
 		os.Exit(1)
 	}
@@ -46,20 +43,6 @@ func TestMain(m *testing.M) {
 		code = 1
 	}
 	os.Exit(code)
-}
-
-// ready says what the tests need and this host doesn't have. Skipping would
-// look like passing.
-func ready() error {
-	if err := lab.Check(); err != nil {
-		return err
-	}
-	for _, program := range []string{"clusterctl", "clusterctl-compose", "clusterd", "clusterd-ingress", "clusterd-notify", "clusterd-tunnel", "nsrun", "nsrun-device", "nsrun-full", "nsrun-image", "nsrun-network", "nsrun-output"} {
-		if _, err := os.Stat(filepath.Join(bin, program)); err != nil {
-			return fmt.Errorf("%w; build the programs first: make build", err)
-		}
-	}
-	return nil
 }
 
 // pool has the labs of the tests that kill nothing. Each test has one to itself
@@ -85,6 +68,7 @@ func (s *pool) cluster(t *testing.T) *cluster {
 		defer s.mu.Unlock()
 		s.free = append(s.free, l)
 	})
+	evidence.Keep(t, l.Name(), bin)
 	return newCluster(t, l)
 }
 
@@ -137,6 +121,7 @@ func up(ctx context.Context, o lab.Options) (*lab.Lab, error) {
 // measures.
 func ownCluster(t testing.TB, o lab.Options) *cluster {
 	t.Helper()
+	needs.Lab(t, bin)
 	o.Name = prefix + o.Name
 	release, err := lab.Hold(t.Context(), o.Name)
 	if err != nil {
@@ -151,6 +136,8 @@ func ownCluster(t testing.TB, o lab.Options) *cluster {
 			t.Errorf("take the lab down: %v", err)
 		}
 	})
+	evidence.Keep(t, o.Name, bin)
+	o.Keep = true // after a failed boot, too
 	l, err := up(t.Context(), o)
 	if err != nil {
 		t.Fatal(err)

@@ -15,6 +15,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/clusterd/clusterd/functional/needs"
 )
 
 // monitoring has the files that a user copies.
@@ -151,9 +153,7 @@ func (p *prometheus) expressions() []string {
 // TestPrometheusWatchesAsAViewer: the example's alerts and dashboard ask for what there
 // is, and an alert fires when a unit fails.
 func TestPrometheusWatchesAsAViewer(t *testing.T) {
-	if _, err := os.Stat(filepath.Join(bin, "prometheus")); err != nil {
-		t.Fatalf("%v; make it first: make bin/prometheus", err)
-	}
+	needs.Built(t, filepath.Join(bin, "prometheus"), "bin/prometheus")
 	c := clusterPool.cluster(t)
 	promtool(t, "test", "rules", filepath.Join(monitoring, "clusterd.rules.test.yml"))
 	c.destroyed("watched.service")

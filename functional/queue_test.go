@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"sync"
 	"testing"
+
+	"github.com/clusterd/clusterd/functional/needs"
 )
 
 // queue lets as many tests run at once as -parallel says, and those with a lab of their own
@@ -32,6 +34,7 @@ func (q *queue) open() (err error) {
 func takeTurn(t *testing.T) { turns.wait(t, &turns.own) }
 
 func (q *queue) wait(t *testing.T, line *[]chan struct{}) {
+	needs.Lab(t, bin)
 	turn := make(chan struct{})
 	q.mu.Lock()
 	*line = append(*line, turn)

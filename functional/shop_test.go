@@ -20,6 +20,7 @@ import (
 
 	"github.com/clusterd/clusterd/functional/images"
 	"github.com/clusterd/clusterd/functional/lab"
+	"github.com/clusterd/clusterd/functional/needs"
 )
 
 // shop is a directory of unit files that changes as one in git does, and the
@@ -329,6 +330,7 @@ func (c *cluster) pushProxy() {
 // push makes an image, puts it into the lab's registry, and pulls it on each machine.
 func (c *cluster) push(recipe images.Recipe) {
 	c.Helper()
+	needs.Program(c, "debootstrap", "debootstrap")
 	path := filepath.Join(c.TempDir(), recipe.Name+".tar")
 	f, err := os.Create(path)
 	if err != nil {

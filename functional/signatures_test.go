@@ -8,24 +8,22 @@ import (
 	"testing"
 
 	"github.com/clusterd/clusterd/functional/lab"
+	"github.com/clusterd/clusterd/functional/needs"
 )
 
 // TestSignedImages signs images with cosign, in both of its forms, and requires the signatures.
 func TestSignedImages(t *testing.T) {
+	program := needs.Built(t, filepath.Join(bin, "cosign"), "bin/cosign")
 	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "signed", Machines: 2})
 	dir := t.TempDir()
 	ca := c.file("ca.crt", c.must("m1", "cat", "/etc/nsrun/registry-ca.crt"))
-	program, err := filepath.Abs(filepath.Join(bin, "cosign"))
-	if err != nil {
-		t.Fatal(err)
-	}
 	cosign := func(args ...string) {
 		t.Helper()
 		cmd := exec.CommandContext(t.Context(), "nsenter", append([]string{"--net=" + c.lab.Netns(), program}, args...)...)
 		cmd.Dir, cmd.Env = dir, []string{"COSIGN_PASSWORD=", "HOME=" + dir, "PATH=" + os.Getenv("PATH")}
 		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Fatalf("cosign %v: %v; make bin/cosign builds it\n%s", args, err, out)
+			t.Fatalf("cosign %v: %v\n%s", args, err, out)
 		}
 	}
 	sign := func(key, image string, flags ...string) {

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/clusterd/clusterd/functional/golden"
+	"github.com/clusterd/clusterd/functional/needs"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -109,10 +110,7 @@ func randomText(r *rand.Rand) string {
 // TestEscapeAsSystemdDoes compares with the real program.
 func TestEscapeAsSystemdDoes(t *testing.T) {
 	t.Parallel()
-	program, err := exec.LookPath("systemd-escape")
-	if err != nil {
-		t.Fatal("needs systemd-escape; install systemd, as make deps does")
-	}
+	program := needs.Program(t, "systemd-escape", "systemd")
 	ask := func(args ...string) (string, bool) {
 		out, err := exec.Command(program, args...).Output()
 		return strings.TrimSuffix(string(out), "\n"), err == nil

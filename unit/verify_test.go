@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/clusterd/clusterd/functional/needs"
 )
 
 // systemUnits stands in for this machine's units, which take systemd-analyze five times as long to load.
@@ -17,10 +19,7 @@ var systemUnits, _ = filepath.Abs("testdata/system")
 // verify makes the real systemd look at a file. It returns what it says, and
 // the lines it complains of.
 func verify(t *testing.T, name, src string) (said string, lines map[int]bool) {
-	program, err := exec.LookPath("systemd-analyze")
-	if err != nil {
-		t.Fatal("systemd-analyze is missing; install it with make deps")
-	}
+	program := needs.Program(t, "systemd-analyze", "systemd")
 	if at := strings.Index(name, "@."); at >= 0 {
 		name = name[:at] + "@i" + name[at+1:]
 	}

@@ -1,4 +1,3 @@
-//test:root it mounts pools
 package pool
 
 import (
@@ -8,6 +7,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/functional/needs"
 )
 
 func must(t *testing.T, err error) {
@@ -19,6 +20,7 @@ func must(t *testing.T, err error) {
 
 // newDisk returns an empty block device.
 func newDisk(t *testing.T) string {
+	needs.Root(t)
 	file := filepath.Join(t.TempDir(), "disk")
 	must(t, os.WriteFile(file, nil, 0o600))
 	must(t, os.Truncate(file, 300<<20))
@@ -29,6 +31,8 @@ func newDisk(t *testing.T) string {
 }
 
 func newDir(t *testing.T) string {
+	needs.Root(t)
+	needs.Program(t, "btrfs", "btrfs-progs")
 	dir := filepath.Join(t.TempDir(), "pool")
 	t.Cleanup(func() { _ = unix.Unmount(dir, unix.MNT_DETACH) }) // not every one is mounted
 	return dir

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/reach/trial"
+	"github.com/clusterd/clusterd/functional/needs"
 )
 
 func must(t *testing.T, err error) {
@@ -21,8 +22,8 @@ func must(t *testing.T, err error) {
 	}
 }
 
-//test:root it makes a network namespace
 func TestOurOwnTablesAreNoChange(t *testing.T) {
+	needs.Root(t)
 	runtime.LockOSThread()
 	must(t, unix.Unshare(unix.CLONE_NEWNET))
 	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC, unix.NETLINK_NETFILTER)

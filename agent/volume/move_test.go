@@ -24,6 +24,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/functional/golden"
+	"github.com/clusterd/clusterd/functional/needs"
 	"github.com/clusterd/clusterd/registry/api"
 )
 
@@ -92,9 +93,7 @@ func look(t *testing.T, dir string) string {
 
 func machines(t *testing.T) (from, to *Store, fromDir, toDir string) {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		t.Skip("needs root, for owners")
-	}
+	needs.Root(t)
 	one, other := store.New(t.TempDir(), t.TempDir()), store.New(t.TempDir(), t.TempDir())
 	must(t, one.CreateVolume("pgdata", store.VolumeInfo{}, 0, 0))
 	fill(t, one.VolumeDir("pgdata"))

@@ -1,4 +1,3 @@
-//test:root it makes a network namespace
 package main
 
 import (
@@ -9,9 +8,12 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 	"golang.zx2c4.com/wireguard/tun"
+
+	"github.com/clusterd/clusterd/functional/needs"
 )
 
 func TestLinkOutlastsLostEvents(t *testing.T) {
+	needs.Root(t)
 	must := func(err error) {
 		t.Helper()
 		if err != nil {

@@ -23,7 +23,7 @@ import (
 // SYS_PTRACE, it is one of the machine's and may trace such a process, as it may
 // the program itself a moment later; then what joins is harmless by what it is.
 func TestExecAttack(t *testing.T) {
-	needRoot(t)
+	needsContainers(t)
 	dir := t.TempDir()
 	nsrun, attack := filepath.Join(dir, "nsrun"), filepath.Join(dir, "attack")
 	buildAs(t, nsrun, ".")

@@ -14,6 +14,8 @@ import (
 
 	moby "github.com/moby/profiles/seccomp"
 	"github.com/opencontainers/runtime-spec/specs-go"
+
+	"github.com/clusterd/clusterd/functional/needs"
 )
 
 // laxer are the places where a container of ours may do more than one of crun's
@@ -36,9 +38,7 @@ func laxer() map[string]string {
 // podman give one by default, and in one of ours: ours may do no more, except for the table
 // above. crun does what it is told, so this is what others' containers may do.
 func TestCrunIsNoStricter(t *testing.T) {
-	if _, err := exec.LookPath("crun"); err != nil {
-		t.Fatal("crun: not found; install it: make deps")
-	}
+	needs.Program(t, "crun", "crun")
 	b := newBench(t)
 	t.Parallel() // it starts thousands of processes, one at a time
 	outside := readReport(t, exec.Command(filepath.Join(b.root(), "bin/inspect"), "quick"))

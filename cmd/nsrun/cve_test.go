@@ -17,7 +17,7 @@ import (
 // TestCVEs checks that what went wrong in other runtimes goes right here. The
 // scripts are named after the advisories.
 func TestCVEs(t *testing.T) {
-	needRoot(t)
+	needsContainers(t)
 	runScripts(t, "testdata/cve", "", "")
 }
 
@@ -25,7 +25,7 @@ func TestCVEs(t *testing.T) {
 // /proc/self/exe is the real thing.
 func realNsrun(t *testing.T) (program, root string) {
 	t.Helper()
-	needRoot(t)
+	needsContainers(t)
 	dir := t.TempDir()
 	program, root = filepath.Join(dir, "nsrun"), filepath.Join(dir, "root")
 	buildAs(t, program, ".")

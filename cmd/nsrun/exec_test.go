@@ -316,7 +316,7 @@ func TestTerminalInAUnit(t *testing.T) {
 // TestExecIsInTheUnitsCgroup, in trees of both versions: the program is in the
 // container's cgroup, wherever nsrun exec was called.
 func TestExecIsInTheUnitsCgroup(t *testing.T) {
-	needRoot(t)
+	needsContainers(t)
 	for _, tree := range []string{"as it is", "cgroup2"} {
 		t.Run(tree, func(t *testing.T) {
 			m := newManager(t)

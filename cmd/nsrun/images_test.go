@@ -24,7 +24,7 @@ func TestWorkDir(t *testing.T) {
 // TestImageScripts runs the scripts of testdata/images with a registry that is up
 // and nsrun-image next to nsrun.
 func TestImageScripts(t *testing.T) {
-	needRoot(t)
+	needsContainers(t)
 	host := serveImages(t)
 	bin := t.TempDir()
 	buildAs(t, filepath.Join(bin, "nsrun-image"), "../nsrun-image")

@@ -10,7 +10,7 @@ import (
 
 // nsrun works as it is installed, and under the name of its link nsrun-full.
 func TestInstalledProgramWorksThroughItsLink(t *testing.T) {
-	needRoot(t)
+	needsContainers(t)
 	dir := t.TempDir()
 	program := filepath.Join(dir, "nsrun-full")
 	buildAs(t, filepath.Join(dir, "nsrun"), ".")

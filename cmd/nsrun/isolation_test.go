@@ -41,7 +41,7 @@ type bench struct {
 }
 
 func newBench(t *testing.T) *bench {
-	needRoot(t)
+	needsContainers(t)
 	b := &bench{t: t, dir: t.TempDir()}
 	for up := b.dir; up != os.TempDir() && up != "/"; up = filepath.Dir(up) { // for users other than root
 		must(t, os.Chmod(up, 0o755))

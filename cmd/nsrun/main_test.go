@@ -1,4 +1,3 @@
-//test:root its tests start containers
 //test:norace its tests start programs
 package main
 
@@ -15,6 +14,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/clusterd/clusterd/functional/golden/script"
+	"github.com/clusterd/clusterd/functional/needs"
 )
 
 func TestMain(m *testing.M) {
@@ -59,12 +59,11 @@ func buildAs(t *testing.T, to, pkg string, flags ...string) {
 	}
 }
 
-// needRoot fails a test that makes namespaces: CI is root, and a test that is
-// left out there proves nothing.
-func needRoot(t interface{ Fatal(...any) }) {
-	if os.Geteuid() != 0 {
-		t.Fatal("these tests start containers: run them as root")
-	}
+// needsContainers skips a test that starts containers, unless that can work.
+func needsContainers(t testing.TB) {
+	t.Helper()
+	needs.Root(t)
+	needs.Program(t, "busybox", "busybox-static")
 }
 
 // busybox makes a root directory with nothing but a static busybox in it.
@@ -95,7 +94,7 @@ func busybox(t interface{ Fatal(...any) }, dir string) {
 const raceExit = "GORACE=atexit_sleep_ms=0"
 
 func TestScripts(t *testing.T) {
-	needRoot(t)
+	needsContainers(t)
 	// nsrun is the program itself here, not this test: with the race detector each start
 	// takes six times as long.
 	program := func(t *testing.T, flags ...string) (bin string) {

@@ -56,7 +56,7 @@ func all(t *testing.T, r *os.File) string {
 const byName = `echo 1; echo 2 >/dev/stdout; echo 3 >/dev/stderr; echo 4 >>/proc/self/fd/2; echo 5 >/dev/fd/1; echo 6 | tee /dev/stderr >/dev/null; echo 7`
 
 func TestRun_OutputIsOpenedByName(t *testing.T) {
-	needRoot(t)
+	needsContainers(t)
 	b := newBench(t)
 	for name, open := range outputs {
 		for _, flags := range []string{"", "--user=1000", "--init", "--userns=host", "--userns=host --user=33"} {
@@ -94,7 +94,7 @@ func TestExec_OutputIsOpenedByName(t *testing.T) {
 // A reader that stops ends the program, as without a container, though the kernel
 // spares a container's first process SIGPIPE.
 func TestRun_OutputThatNobodyReads(t *testing.T) {
-	needRoot(t)
+	needsContainers(t)
 	b := newBench(t)
 	for _, row := range []struct{ flags, script string }{
 		{"", "yes"},
@@ -134,7 +134,7 @@ func TestRun_OutputThatNobodyReads(t *testing.T) {
 
 // What is printed before the reader leaves is not a reason to end a program.
 func TestRun_GoesOnInSilenceWhenNobodyReads(t *testing.T) {
-	needRoot(t)
+	needsContainers(t)
 	b := newBench(t)
 	dir := t.TempDir()
 	cmd := exec.Command("sh", "-c", `"$@" | head -c 2`, "sh")
@@ -151,7 +151,7 @@ func TestRun_GoesOnInSilenceWhenNobodyReads(t *testing.T) {
 
 // What doesn't fit is an error, not a shorter file.
 func TestRun_OutputThatDoesNotFit(t *testing.T) {
-	needRoot(t)
+	needsContainers(t)
 	b := newBench(t)
 	dir := t.TempDir()
 	must(t, unix.Mount("tmpfs", dir, "tmpfs", 0, "size=256k"))

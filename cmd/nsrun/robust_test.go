@@ -25,7 +25,7 @@ import (
 // all that is in it.
 func build(t *testing.T, flags ...string) (program string) {
 	t.Helper()
-	needRoot(t)
+	needsContainers(t)
 	program = filepath.Join(t.TempDir(), "nsrun")
 	buildAs(t, program, ".", flags...)
 	return program

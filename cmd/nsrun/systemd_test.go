@@ -36,7 +36,7 @@ func (t transcript) String() string {
 }
 
 func newManager(t *testing.T) *manager {
-	needRoot(t)
+	needsContainers(t)
 	m := &manager{t: t, dir: t.TempDir()}
 	busybox(t, filepath.Join(m.dir, "root"))
 	file, err := os.OpenFile(filepath.Join(m.dir, "output"), os.O_RDWR|os.O_CREATE|os.O_APPEND, 0o644)

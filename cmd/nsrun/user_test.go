@@ -26,6 +26,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/clusterd/clusterd/functional/golden/script"
+	"github.com/clusterd/clusterd/functional/needs"
 )
 
 // ordinaryID is a user that has nothing to do with this machine.
@@ -41,7 +42,7 @@ func TestWithoutRootScripts(t *testing.T) {
 		runUserScripts(t, dir)
 		return
 	}
-	needRoot(t)
+	needsContainers(t)
 	host := serveImages(t)
 	dir := ordinaryDir(t)
 	buildAs(t, filepath.Join(dir, "bin", "nsrun-image"), "../nsrun-image")
@@ -135,10 +136,7 @@ func serveBusybox(t *testing.T) (host string, busybox v1.Image) {
 	server := httptest.NewServer(registry.New(registry.Logger(log.New(io.Discard, "", 0))))
 	t.Cleanup(server.Close)
 	host = strings.TrimPrefix(server.URL, "http://")
-	program, err := exec.LookPath("busybox")
-	if err != nil {
-		t.Fatal("busybox: not found; install busybox-static")
-	}
+	program := needs.Program(t, "busybox", "busybox-static")
 	data, err := os.ReadFile(program)
 	must(t, err)
 	entries := []tar.Header{

@@ -14,7 +14,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/clusterd/clusterd/functional/evidence"
 	"github.com/clusterd/clusterd/functional/lab"
+	"github.com/clusterd/clusterd/functional/needs"
 )
 
 var (
@@ -35,12 +37,14 @@ const (
 	stopLimit = 9 * time.Second
 )
 
+var bin = cmp.Or(os.Getenv("CLUSTERD_BIN"), "../../bin")
+
 // TestImages runs each image in three ways. It must answer, log, keep its data
 // over a restart, and stop by its own signal in time and in good order.
 func TestImages(t *testing.T) {
-	if testing.Short() {
-		t.Skip("boots a machine, so -short leaves it out")
-	}
+	needs.Lab(t, bin)
+	needs.Program(t, "debootstrap", "debootstrap")
+	needs.Program(t, "musl-gcc", "musl-tools")
 	l := boot(t)
 	cache := DefaultCache()
 	turns := make(chan struct{}, 2) // they share one machine, and have to stop in time
@@ -82,10 +86,11 @@ func boot(t *testing.T) *lab.Lab {
 			t.Errorf("take the lab down: %v", err)
 		}
 	})
+	evidence.Keep(t, labName, bin)
 	if _, err := lab.Down(labName); err != nil { // an earlier run may have left one
 		t.Fatal(err)
 	}
-	l, err := lab.Up(t.Context(), lab.Options{Name: labName, Machines: 1, Bin: cmp.Or(os.Getenv("CLUSTERD_BIN"), "../../bin")})
+	l, err := lab.Up(t.Context(), lab.Options{Name: labName, Machines: 1, Bin: bin})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,13 +8,13 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/functional/needs"
 )
 
 // TestInstalledIsHidden lays a lab's layer over a system that has clusterd installed twice.
 func TestInstalledIsHidden(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("mounting needs root")
-	}
+	needs.Root(t)
 	layer, system, merged := t.TempDir(), t.TempDir(), t.TempDir()
 	for dir, paths := range map[string]string{
 		layer: "usr/bin/clusterctl",

@@ -13,24 +13,12 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/clusterd/clusterd/functional/needs"
 )
 
 // bin is where make build puts the programs, or where the environment says.
 var bin = cmp.Or(os.Getenv("CLUSTERD_BIN"), "../../bin")
-
-// needRoot: these tests boot machines, and say so instead of passing untried.
-func needRoot(t *testing.T) {
-	t.Helper()
-	if testing.Short() {
-		t.Skip("boots machines, so -short leaves it out")
-	}
-	if err := Check(); err != nil {
-		t.Fatalf("this test boots machines: %v", err)
-	}
-	if !exists(filepath.Join(bin, "clusterctl")) {
-		t.Fatal("this test needs the programs; build them first: make build")
-	}
-}
 
 // boot boots bare machines, which the test's end removes.
 func boot(t *testing.T, name string, machines int) *Lab {
@@ -40,7 +28,7 @@ func boot(t *testing.T, name string, machines int) *Lab {
 
 func bootWith(t *testing.T, o Options) *Lab {
 	t.Helper()
-	needRoot(t)
+	needs.Lab(t, bin)
 	name := o.Name
 	o.Bin, o.Bare = bin, true
 	if _, err := Down(name); err != nil {
@@ -388,7 +376,7 @@ func killAndStart(t *testing.T, l *Lab) {
 
 // TestDownAfterCrash: a lab whose up was killed half-way is taken down as well.
 func TestDownAfterCrash(t *testing.T) {
-	needRoot(t)
+	needs.Lab(t, bin)
 	const name = "t-crash"
 	p, err := placesOf(name)
 	if err != nil {
@@ -417,7 +405,7 @@ func TestDownAfterCrash(t *testing.T) {
 
 // TestUpInterrupted: one that is interrupted cleans up after itself.
 func TestUpInterrupted(t *testing.T) {
-	needRoot(t)
+	needs.Lab(t, bin)
 	const name = "t-stop"
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -428,7 +416,7 @@ func TestUpInterrupted(t *testing.T) {
 }
 
 func TestUpWithoutPrograms(t *testing.T) {
-	needRoot(t)
+	needs.Lab(t, bin)
 	_, err := Up(t.Context(), Options{Name: "t-bin", Machines: 1, Bin: t.TempDir()})
 	if !errors.Is(err, fs.ErrNotExist) || !strings.Contains(err.Error(), "make build") {
 		t.Errorf("got %v; want it to say what to build", err)
@@ -475,7 +463,7 @@ func TestNewSystemdNeedsCgroup2(t *testing.T) {
 // TestOnlyCgroup2 boots a machine as on a host that has nothing but cgroup v2,
 // which this one is made to look like.
 func TestOnlyCgroup2(t *testing.T) {
-	needRoot(t)
+	needs.Lab(t, bin)
 	const name = "t-v2"
 	t.Cleanup(func() { _, _ = Down(name) })
 	hs, err := hierarchies()

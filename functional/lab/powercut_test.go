@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/functional/needs"
 )
 
 func script(t *testing.T, l *Lab, machine, text string) string {
@@ -46,7 +48,7 @@ func TestKillLosesCachedWrites(t *testing.T) {
 
 // The file systems are the test's own, so that a broken guard harms nothing.
 func TestOnlyTheMachinesDiskIsStopped(t *testing.T) {
-	needRoot(t)
+	needs.Lab(t, bin)
 	dir := t.TempDir()
 	ours, other, memory := filepath.Join(dir, "ours"), filepath.Join(dir, "other"), filepath.Join(dir, "memory")
 	if err := makeDirs(dir, "ours", "other", "memory"); err != nil {

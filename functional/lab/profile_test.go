@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"github.com/clusterd/clusterd/functional/needs"
 )
 
 func TestProfilesAreGivenInTurn(t *testing.T) {
-	needRoot(t)
+	needs.Lab(t, bin)
 	kinds, err := Options{Machines: 3, Profiles: []Profile{UFW, Firewalld}}.kinds()
 	want := []Kind{{Profile: UFW}, {Profile: Firewalld, DiskBytes: xfsDefault}, {Profile: UFW}}
 	if err != nil || fmt.Sprint(kinds) != fmt.Sprint(want) {

@@ -18,6 +18,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/clusterd/clusterd/functional/needs"
 )
 
 // Options say where Pebble runs, and what it issues.
@@ -45,6 +47,8 @@ type Server struct {
 // Start returns when Pebble listens.
 func Start(t testing.TB, o Options) *Server {
 	t.Helper()
+	needs.Built(t, filepath.Join(o.Bin, "pebble"), "bin/pebble")
+	needs.Built(t, filepath.Join(o.Bin, "pebble-challtestsrv"), "bin/pebble-challtestsrv")
 	at := func(i int) string { return net.JoinHostPort(o.Address, strconv.Itoa(o.Ports[i])) }
 	dir := t.TempDir()
 	s := &Server{Directory: "https://" + at(0) + "/dir", RootFile: filepath.Join(dir, "root.pem"), t: t, dir: dir}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/functional/golden"
+	"github.com/clusterd/clusterd/functional/needs"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/pki"
@@ -197,8 +198,8 @@ func (t *safeText) String() string {
 	return t.Builder.String()
 }
 
-//test:root it expects root as the local caller
 func TestJournalSaysWhoChangedWhatAndWhy(t *testing.T) {
+	needs.Root(t)
 	r := newRig(t)
 	ann, why := r.as(pki.Operator, "ann"), api.WithReason(r.ctx, "a new disk")
 	a := api.Apply{Files: map[unit.Hash][]byte{unit.HashOf([]byte(web)): []byte(web)}, Why: "first try",

@@ -1,4 +1,3 @@
-//test:root it mounts pools
 //test:slow rounds of replication take seconds
 package keeper
 
@@ -21,6 +20,7 @@ import (
 	"github.com/clusterd/clusterd/agent/copies"
 	"github.com/clusterd/clusterd/agent/pool"
 	"github.com/clusterd/clusterd/agent/runtime/store"
+	"github.com/clusterd/clusterd/functional/needs"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/storetest"
@@ -49,6 +49,8 @@ type machine struct {
 }
 
 func newSite(t *testing.T) (s *site, holder, standby *machine) {
+	needs.Root(t)
+	needs.Program(t, "btrfs", "btrfs-progs")
 	t.Parallel()
 	authority, err := pki.NewAuthority("test", "cluster", time.Now())
 	must(t, err)

@@ -1,4 +1,3 @@
-//test:root it mounts pools
 //test:slow rounds of replication take seconds
 package keeper
 

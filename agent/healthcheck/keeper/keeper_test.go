@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent/runtime"
+	"github.com/clusterd/clusterd/functional/needs"
 )
 
 // bench is a machine's worth of containers.
@@ -26,18 +27,13 @@ type bench struct {
 
 func newBench(t testing.TB) *bench {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		t.Fatal("these tests start containers: run them as root")
-	}
+	needs.Root(t)
 	b := &bench{t: t, dir: t.TempDir()}
 	b.nsrun = filepath.Join(b.dir, "nsrun")
 	if out, err := exec.Command("go", "build", "-ldflags=-s -w", "-o", b.nsrun, "../../../cmd/nsrun").CombinedOutput(); err != nil {
 		t.Fatalf("go build: %v\n%s", err, out)
 	}
-	busybox, err := exec.LookPath("busybox")
-	if err != nil {
-		t.Fatal("busybox: not found; install busybox-static")
-	}
+	busybox := needs.Program(t, "busybox", "busybox-static")
 	program, err := os.ReadFile(busybox)
 	if err != nil {
 		t.Fatal(err)
@@ -119,8 +115,8 @@ func (b *bench) run() (stop func()) {
 	return func() { cancel(); <-done }
 }
 
-//test:root it starts containers
 func TestKeeper(t *testing.T) {
+	needs.Root(t)
 	b := newBench(t)
 	b.start("before", "--health-cmd", "true")
 	b.until("it runs", func() bool { return b.status("before") == "starting" })

@@ -26,6 +26,7 @@ import (
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/image/unpack"
 	"github.com/clusterd/clusterd/functional/golden"
+	"github.com/clusterd/clusterd/functional/needs"
 )
 
 // tarOf makes a tar file of name, content pairs; a name may be "link NAME -> TARGET".
@@ -512,9 +513,7 @@ func TestRefusedImageLeavesNoLayer(t *testing.T) {
 
 // Owners that no container has are reported where people see it.
 func TestLoadTellsOfForeignOwners(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("only root keeps owners")
-	}
+	needs.Root(t)
 	var layer, said bytes.Buffer
 	w := tar.NewWriter(&layer)
 	err := w.WriteHeader(&tar.Header{Typeflag: tar.TypeDir, Name: "home/", Mode: 0o755, Uid: 1234567, Gid: 0})

@@ -6,6 +6,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/clusterd/clusterd/functional/needs"
 )
 
 func TestOpenZipped(t *testing.T) {
@@ -44,9 +46,7 @@ func TestOpenZipped(t *testing.T) {
 
 // TestOpenZipped_DamagedXZ: what xz says of a broken file is passed on.
 func TestOpenZipped_DamagedXZ(t *testing.T) {
-	if _, err := exec.LookPath("xz"); err != nil {
-		return // see TestOpenZipped
-	}
+	needs.Program(t, "xz", "xz-utils")
 	in, err := openZipped(t.Context(), strings.NewReader(xzMagic+"and then nothing of the kind"))
 	must(t, err)
 	defer in.Close()

@@ -17,6 +17,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/functional/golden"
+	"github.com/clusterd/clusterd/functional/needs"
 )
 
 // trick is one malicious layer. It is either refused, with an error that contains
@@ -200,9 +201,9 @@ func harmless(t *testing.T, dir string) {
 // TestMaliciousLayers tries them all. Some are taken: then what they name
 // can't hurt, as links are of the container's root and not of ours.
 //
-//test:root only root sets file capabilities
 //test:norace it unpacks hundreds of layers; TestArchiveTricksWriteNothingOutside shows refusals to the detector
 func TestMaliciousLayers(t *testing.T) {
+	needs.Root(t)
 	o := newOutside(t)
 	tricks := slices.Concat(o.nameTricks(t), o.linkTricks(t), whiteoutTricks(t), kindTricks(t), o.attributeTricks(t), headerTricks(t), streamTricks(t), bombTricks(t))
 	if len(tricks) < 150 {

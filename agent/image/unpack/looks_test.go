@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/functional/needs"
 )
 
 // Files are made with their mode and get another or an owner only where those are not right
@@ -65,9 +67,7 @@ func TestLooksDependOnTheArchiveOnly(t *testing.T) {
 
 // TestForeignOwnersAreSaid: what belongs to ids that no container has is kept as it is, and reported.
 func TestForeignOwnersAreSaid(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("only root keeps owners")
-	}
+	needs.Root(t)
 	for _, tt := range []struct {
 		name string
 		ids  [][2]int // of files, one after another

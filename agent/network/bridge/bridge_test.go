@@ -3,7 +3,6 @@ package bridge
 import (
 	"errors"
 	"fmt"
-	"os"
 	"os/exec"
 	"regexp"
 	"runtime"
@@ -14,15 +13,14 @@ import (
 
 	"github.com/clusterd/clusterd/agent/network"
 	"github.com/clusterd/clusterd/functional/golden"
+	"github.com/clusterd/clusterd/functional/needs"
 )
 
 // ownNetwork gives the test a network namespace of its own, which its thread
 // keeps until both end.
 func ownNetwork(t *testing.T) {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		t.Fatal("these tests make networks: run them as root")
-	}
+	needs.Root(t)
 	runtime.LockOSThread()
 	must(t, unix.Unshare(unix.CLONE_NEWNET))
 }
@@ -157,9 +155,7 @@ func TestManyNetworks(t *testing.T) {
 }
 
 func TestCheck(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Fatal("this test makes a network: run it as root")
-	}
+	needs.Root(t)
 	if err := Check(); err != nil {
 		t.Error(err)
 	}

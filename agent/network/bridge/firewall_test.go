@@ -1,4 +1,3 @@
-//test:root its tests make networks
 package bridge
 
 import (

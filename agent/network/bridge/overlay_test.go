@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/network"
+	"github.com/clusterd/clusterd/functional/needs"
 	"github.com/clusterd/clusterd/unit/publish"
 )
 
@@ -45,6 +46,8 @@ type host struct {
 const echoPort = ":9000"
 
 func newHost(t *testing.T, name string) *host {
+	needs.Root(t)
+	needs.Program(t, "nft", "nftables")
 	h := &host{t: t, name: name, work: make(chan func())}
 	made := make(chan error)
 	go func() {

@@ -1,4 +1,3 @@
-//test:root its test makes a network
 package purge
 
 import (
@@ -8,9 +7,12 @@ import (
 
 	"github.com/google/nftables"
 	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/functional/needs"
 )
 
 func TestTablesOfTheAdministratorStay(t *testing.T) {
+	needs.Root(t)
 	runtime.LockOSThread() // the thread ends with the test
 	if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
 		t.Fatalf("this test makes a network, so run it as root: %v", err)

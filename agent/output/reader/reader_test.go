@@ -1,4 +1,3 @@
-//test:root the reader names other processes as the writers of lines
 package reader
 
 import (
@@ -18,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/output"
+	"github.com/clusterd/clusterd/functional/needs"
 )
 
 // asReader has this program be a reader in place of running tests.
@@ -55,6 +55,7 @@ type kept struct {
 }
 
 func newKeeper(t *testing.T) *keeper {
+	needs.Root(t) // the reader names other processes as the writers of lines
 	dir := t.TempDir()
 	k := &keeper{T: t, socket: filepath.Join(dir, "letters"), address: filepath.Join(dir, "notify")}
 	k.letters = os.NewFile(uintptr(k.listen(k.socket)), "letters")

@@ -1,4 +1,3 @@
-//test:root they make network namespaces
 package balancer
 
 import (

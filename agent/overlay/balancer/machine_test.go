@@ -23,6 +23,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/network"
 	"github.com/clusterd/clusterd/agent/overlay"
+	"github.com/clusterd/clusterd/functional/needs"
 	views "github.com/clusterd/clusterd/registry/overlay"
 )
 
@@ -51,6 +52,8 @@ func shop(ready, running list) overlay.State {
 // isolated runs the test again in a process with its own network namespace, since the balancer
 // opens sockets on any thread. It is true in that process.
 func isolated(t *testing.T) bool {
+	needs.Root(t)
+	needs.Program(t, "nft", "nftables")
 	const variable = "BALANCER_TEST_ISOLATED"
 	if os.Getenv(variable) != "" {
 		return true

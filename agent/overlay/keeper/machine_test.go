@@ -1,7 +1,6 @@
 // The tests run the service and the real tunnel on machines that are namespaces. This program
 // stands in for the processes on them, and scripts stand in for systemctl and nsrun-network.
 //
-//test:root they make network namespaces
 //test:norace the service runs in other processes
 package keeper
 
@@ -27,6 +26,7 @@ import (
 
 	local "github.com/clusterd/clusterd/agent/overlay"
 	"github.com/clusterd/clusterd/agent/overlay/probe"
+	"github.com/clusterd/clusterd/functional/needs"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/overlay"
 )
@@ -140,6 +140,8 @@ func must(t *testing.T, err error) {
 }
 
 func boot(t *testing.T, number int) *machine {
+	needs.Root(t)
+	needs.Program(t, "nft", "nftables")
 	must(t, install())
 	self, err := os.Executable()
 	must(t, err)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/firewall"
 	"github.com/clusterd/clusterd/agent/firewall/active"
+	"github.com/clusterd/clusterd/functional/needs"
 	"github.com/clusterd/clusterd/registry/reach"
 )
 
@@ -61,8 +62,8 @@ func TestALossNeedsAWorkingMachine(t *testing.T) {
 	}
 }
 
-//test:root it makes network namespaces
 func TestClosedPortsAreFoundAndOpened(t *testing.T) {
+	needs.Root(t)
 	const nft = `nft 'table inet own { chain deny { th dport 7427 reject; }; chain in { type filter hook input priority 0; jump deny; }; }'`
 	const iptables = `$p -N deny; $p -A INPUT -j deny; $p -A deny -p udp --dport 7427 -j DROP; $p -A deny -p tcp --dport 7427 -j REJECT --reject-with tcp-reset`
 	for _, row := range []struct {

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/functional/golden"
+	"github.com/clusterd/clusterd/functional/needs"
 )
 
 // TestFillLeavesAVolumeThatIsMounted: a container that has it mounted would go on
@@ -46,12 +47,8 @@ func TestFillLeavesAVolumeThatIsMounted(t *testing.T) {
 
 // TestFillFollowsNothing: an image's directory is copied as it is; its links lead
 // nowhere, its devices are left out, and one without an end is refused.
-//
-//test:root it changes owners
 func TestFillFollowsNothing(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Fatal("these tests change owners: run them as root")
-	}
+	needs.Root(t)
 	dir := t.TempDir()
 	root, volume := filepath.Join(dir, "root"), filepath.Join(dir, "volume")
 	secret := filepath.Join(dir, "secret")

@@ -5,11 +5,11 @@ package tools
 import (
 	"log/slog"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/clusterd/clusterd/functional/needs"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -17,9 +17,7 @@ import (
 // TestVerifyAloneTakesDebiansUnits shows systemd each file of package unit's corpus
 // alone, as on a machine where nothing of what it depends on is.
 func TestVerifyAloneTakesDebiansUnits(t *testing.T) {
-	if _, err := exec.LookPath("systemd-analyze"); err != nil {
-		t.Fatal("needs systemd-analyze; install systemd, as make deps does")
-	}
+	needs.Program(t, "systemd-analyze", "systemd")
 	d := New(Config{Log: slog.New(slog.DiscardHandler)})
 	paths, err := filepath.Glob("../../../unit/testdata/corpus/*/*")
 	if err != nil || len(paths) < 300 {

@@ -5,10 +5,10 @@ import (
 	"context"
 	"io"
 	"log/slog"
-	"os/exec"
 	"strings"
 	"testing"
 
+	"github.com/clusterd/clusterd/functional/needs"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
@@ -64,9 +64,7 @@ func TestVerdict(t *testing.T) {
 }
 
 func TestVerify(t *testing.T) {
-	if _, err := exec.LookPath("systemd-analyze"); err != nil {
-		t.Fatal("needs systemd-analyze; install systemd, as make deps does")
-	}
+	needs.Program(t, "systemd-analyze", "systemd")
 	d := New(Config{Log: slog.New(slog.DiscardHandler)})
 	for _, tt := range []struct {
 		name unit.Name

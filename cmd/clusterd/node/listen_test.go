@@ -11,6 +11,7 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterd/config"
 	"github.com/clusterd/clusterd/cmd/clusterd/identity"
+	"github.com/clusterd/clusterd/functional/needs"
 	"github.com/clusterd/clusterd/registry/storetest"
 )
 
@@ -95,12 +96,7 @@ func TestFilesAreNobodyElses(t *testing.T) {
 
 // The socket is its group's, and everybody's only where that is said.
 func TestLocalSocketsOwner(t *testing.T) {
-	if os.Geteuid() != 0 {
-		if testing.Short() {
-			t.Skip("changing the group of a socket needs root")
-		}
-		t.Fatal("this needs root, as clusterd does")
-	}
+	needs.Root(t)
 	for _, c := range []struct {
 		config config.Config
 		want   string

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"os"
 	"strconv"
 	"strings"
 	"testing"
@@ -14,6 +13,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterd/config"
 	"github.com/clusterd/clusterd/cmd/clusterd/identity"
 	"github.com/clusterd/clusterd/cmd/clusterd/member"
+	"github.com/clusterd/clusterd/functional/needs"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/etcd"
 	"github.com/clusterd/clusterd/registry/mem"
@@ -70,11 +70,8 @@ func TestRecoverWithManyReboots(t *testing.T) {
 	}
 }
 
-//test:root clusterd recover refuses other users
 func TestRecoverIsRefusedOnALearner(t *testing.T) {
-	if os.Geteuid() != 0 && testing.Short() {
-		t.Skip("clusterd recover needs root")
-	}
+	needs.Root(t)
 	machine := func(name string) (config.Config, *identity.Identity) {
 		c := config.Defaults()
 		c.DataDir, c.RunDir, c.PeerPort = t.TempDir(), t.TempDir(), storetest.FreePort()

@@ -1,0 +1,48 @@
+package functional
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/clusterd/clusterd/functional/evidence"
+	"github.com/clusterd/clusterd/functional/lab"
+)
+
+// failedTest is a test that has failed, and ends on request.
+type failedTest struct {
+	testing.TB
+	end func()
+	log strings.Builder
+}
+
+func (f *failedTest) Failed() bool                    { return true }
+func (f *failedTest) Name() string                    { return "TestThatFailsOnPurpose" }
+func (f *failedTest) Cleanup(end func())              { f.end = end }
+func (f *failedTest) Logf(format string, args ...any) { fmt.Fprintf(&f.log, format+"\n", args...) }
+
+func TestFailedTestKeepsItsEvidence(t *testing.T) {
+	takeTurn(t)
+	c := ownCluster(t, lab.Options{Name: "evidence", Machines: 2})
+	failed := &failedTest{TB: t}
+	defer os.RemoveAll(filepath.Join(bin, "failures", failed.Name()))
+	evidence.Keep(failed, c.lab.Name(), bin)
+	c.ctl("start", c.file("witness.service", sleeper("")))
+	c.must("m2", "sh", "-ec", "logger -p info routine; logger -p err last-words; journalctl --sync")
+	c.cutPower("m2")
+	failed.end()
+
+	dir := filepath.Join("failures", failed.Name(), c.lab.Name())
+	for text, want := range map[string]bool{"witness started": true, "last-words": true, dir: true, "routine": false} {
+		if strings.Contains(failed.log.String(), text) != want {
+			t.Errorf("want %q printed: %v; got:\n%s", text, want, &failed.log)
+		}
+	}
+	for file, want := range map[string]string{"events": "witness started", "m1.journal": "clusterd", "m2.journal": "routine"} {
+		if got, err := os.ReadFile(filepath.Join(bin, dir, file)); !strings.Contains(string(got), want) {
+			t.Errorf("%s lacks %q: %v\n%s", file, want, err, got)
+		}
+	}
+}
