@@ -36,11 +36,12 @@ build: ## build the programs into bin/
 	@$(GO) build -ldflags '$(LDFLAGS)' -o $(BIN)/ $(addprefix ./cmd/,$(BINARIES))
 	@ln -sf nsrun $(BIN)/nsrun-full
 
-# What clusters out there run: the first two releases, which have no tag, and the latest tag before
+# What clusters out there run: the first three releases, which have no tag, and the latest tag before
 # this commit. Tests upgrade from each.
 RELEASE_first := fdf655c87a8e31f112cd681e5ebf000724ec21dd
 RELEASE_second := f1e9da58062f60b7d9699d343edbc40c03307eaf
-RELEASES := first second $(shell git describe --tags --abbrev=0 --match 'v*' HEAD^ 2>/dev/null)
+RELEASE_third := 11b9379f41ad3df3d66db7ed18604e4bc3d31895
+RELEASES := first second third $(shell git describe --tags --abbrev=0 --match 'v*' HEAD^ 2>/dev/null)
 released: $(addprefix bin/released/,$(RELEASES)) ## build earlier releases into bin/released, for tests of upgrades
 bin/released/%: COMMIT = $(or $(RELEASE_$*),$*)
 bin/released/%:
