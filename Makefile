@@ -4,6 +4,10 @@ GO ?= go
 VERSION := $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 LDFLAGS := -s -w -X github.com/clusterd/clusterd/cmd/release.linked=$(VERSION)
 PACKAGES := systemd dbus libpam-systemd curl busybox-static git crun nftables iproute2 btrfs-progs e2fsprogs restic buildah ca-certificates gcc libc6-dev
+UNIT_PACKAGES := fish zsh xz-utils
+UNIT_TOOLS := bin/gotestsum bin/pebble bin/pebble-challtestsrv
+LAB_PACKAGES := debootstrap musl-tools chromium-headless-shell libnss3-tools openssh-client wget
+DEPS_FOR_ROOT := $(if $(filter 0,$(shell id -u)),deps)
 BINARIES := clusterd clusterd-ingress clusterd-notify clusterd-tunnel clusterctl clusterctl-compose nsrun nsrun-device nsrun-image nsrun-network nsrun-output
 
 # The same for programs, checks and tests, so that one compiles what the next needs, too.
@@ -18,7 +22,7 @@ PREFIX := /usr
 
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 
-.PHONY: help build released deps install install-clusterd install-docker package pack demo quick test check format lint lint-arches test-unit golden test-simulated test-functional lab-programs test-images test-systems test-kernel faults power-cuts fuzz soak mutants screenshots bench bench-compare bench-runtime bench-scale lab-down clean
+.PHONY: help build released deps install install-clusterd install-docker package pack demo quick test test-all test-rest test-release test-raced-labs check format lint lint-arches test-unit golden test-simulated test-functional lab-programs test-images test-systems test-kernel faults power-cuts fuzz soak mutants screenshots bench bench-compare bench-runtime bench-scale lab-down clean
 
 help: ## show this
 	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "  make %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -121,6 +125,8 @@ install-docker:
 PACKAGE_VERSION := $(or $(patsubst v%,%,$(filter v%,$(VERSION))),0.0.$(shell git rev-list --count HEAD 2>/dev/null || echo 0)+$(VERSION))
 ARCHES := amd64 arm64
 package: build ## make packages for Debian, Red Hat and their kin, in bin/packages/
+	@[[ '$(origin PACKAGE_VERSION) $(PACKAGE_VERSION)' != 'file 0.0.'* || $$(git rev-parse --is-shallow-repository 2>/dev/null) = false ]] || { \
+	  echo "make: without the whole history, the version would be $(PACKAGE_VERSION), a downgrade; git fetch --unshallow, or set PACKAGE_VERSION=" >&2; exit 1; }
 	@set -e; rm -rf bin/packages; mkdir -p bin/packages; to=$$(mktemp -d bin/new.XXXXXX); trap "rm -rf $$to" EXIT; \
 	for arch in $(ARCHES); do \
 	  GOARCH=$$arch $(MAKE) -s build BIN=$$to/bin-$$arch; \
@@ -151,18 +157,29 @@ lab-down: ## take the machines of the demo down (root)
 	@bin/clusterctl lab down
 
 # Tests choose their groups by marks in their source; functional/tests.sh explains them.
-quick: format ## the daily command: formatting, and the unit tests that are fast and need no root
+quick: format ## the daily command: formatting, and the unit tests that are fast
 	@functional/tests.sh quick
 
-# lint takes the processor time that tests leave while they wait.
-test: PACKAGES += debootstrap musl-tools fish zsh chromium-headless-shell libnss3-tools
-test: deps lab-programs ## run all tests but the slow sets: test-simulated, test-images, test-systems, test-kernel (root)
-	@nice -n 19 $(MAKE) --no-print-directory lint & lint=$$!; functional/tests.sh all; tests=$$?; wait $$lint && exit $$tests
+test: PACKAGES += $(UNIT_PACKAGES)
+test: $(DEPS_FOR_ROOT) format build $(UNIT_TOOLS) ## unit tests and short simulations; as root, also the main paths on lab machines
+	@functional/tests.sh main
+
+test-all: ## make test, then lint, the race detector, 10,000 simulated clusters, all labs and a newer system (root)
+	@functional/steps.sh test $(REST)
+
+# Not Debian unstable: it changes from day to day, and would fail commits that have no part in that.
+REST := lint lint-arches lint-generated test-unit test-simulated 'test-functional EXCEPT=main' 'test-systems SYSTEMS=stable MARK=systemd'
+test-rest: ## test-all without make test (root)
+	@functional/steps.sh $(REST)
+
+test-release: ## what a release needs beyond test-all: hours, in parts that can be called alone (root)
+	@functional/steps.sh mutants test-kernel 'test-kernel GUEST=trixie' test-images 'fuzz FUZZTIME=20s' new-seeds faults power-cuts \
+	  'test-raced-labs TESTS=^Test[A-M]' 'test-raced-labs TESTS=^Test[^A-M]' bench-compare bench-runtime bench bench-scale
 
 check: lint lint-arches test-unit test-simulated fuzz ## everything that boots no machine, and some fuzzing
 
 format:
-	@unformatted=$$(gofmt -l $$(git ls-files '*.go')); [ -z "$$unformatted" ] || { echo "not formatted: $$unformatted" >&2; exit 1; }
+	@unformatted=$$(gofmt -l agent cmd engine functional registry unit) && [ -z "$$unformatted" ] || { echo "not formatted: $$unformatted" >&2; exit 1; }
 
 lint: format ## formatting, vet, staticcheck
 	$(GO) vet ./...
@@ -171,7 +188,8 @@ lint: format ## formatting, vet, staticcheck
 lint-arches: ## vet nsrun for other processors; that compiles the standard library twice more
 	for arch in arm64 386; do GOARCH=$$arch $(GO) vet ./agent/runtime/... ./cmd/nsrun || exit 1; done
 
-test-unit: bin/gotestsum bin/pebble bin/pebble-challtestsrv ## unit tests, most of them with the race detector (root)
+test-unit: PACKAGES += $(UNIT_PACKAGES)
+test-unit: $(DEPS_FOR_ROOT) $(UNIT_TOOLS) ## unit tests in full, most of them with the race detector (root)
 	@functional/tests.sh unit
 
 # All tests of these packages run, because a message that no test asks for is dropped.
@@ -182,9 +200,10 @@ golden: deps ## rewrite the messages that tests expect, after rewording some; th
 test-simulated: ## 10,000 simulated clusters in which everything goes wrong
 	GOGC=400 $(GO) test -vet=off -timeout 20m -run '^TestCluster$$' ./engine/sim/ -seeds 10000
 
-fuzz: ## each fuzz test for a moment
-	@grep -rn --include='*_test.go' '^func Fuzz' . | sed -E 's|^(.*)/[^/]*:[0-9]+:func (Fuzz[A-Za-z0-9_]*).*|\1 \2|' | \
-	while read -r package name; do $(GO) test -run '^$$' -fuzz "^$$name\$$" -fuzztime 2s $$package || exit 1; done
+FUZZTIME := 2s
+fuzz: ## each fuzz test, for FUZZTIME=
+	@grep -rn --include='*_test.go' '^func Fuzz' --exclude-dir=bin . | sed -E 's|^(.*)/[^/]*:[0-9]+:func (Fuzz[A-Za-z0-9_]*).*|\1 \2|' | \
+	while read -r package name; do $(GO) test -run '^$$' -fuzz "^$$name\$$" -fuzztime $(FUZZTIME) $$package || exit 1; done
 
 SEEDS ?= 1000000
 FIRST ?= 1
@@ -194,14 +213,24 @@ soak: ## simulate SEEDS= clusters in which everything goes wrong, a million by d
 mutants: ## break the product in many ways, and see that the simulation notices each
 	$(GO) test -count=1 -v -timeout 0 ./engine/sim/mutants/ -run-mutants
 
-test-functional: PACKAGES += debootstrap chromium-headless-shell libnss3-tools
-test-functional: deps lab-programs ## tests on lab machines (root)
+test-functional: PACKAGES += $(LAB_PACKAGES)
+test-functional: deps lab-programs ## tests on lab machines (root; TESTS=, LABS=)
 	@functional/tests.sh lab
 
-lab-programs: build bin/cosign bin/gotestsum bin/nfpm bin/pebble bin/pebble-challtestsrv bin/prometheus bin/fleetctl
-	@$(MAKE) -s --keep-going released || true # the tests that need a release fail without it
+# nsrun stays as it is: it runs inside containers, which lack the C library that the detector needs.
+RACED := clusterd clusterd-ingress clusterd-notify clusterd-tunnel clusterctl
+test-raced-labs: PACKAGES += $(LAB_PACKAGES)
+test-raced-labs: deps lab-programs ## test-functional with the race detector in the daemons and the client (root; TESTS=)
+	@rm -rf bin/raced; mkdir bin/raced
+	@cp -al $(addprefix bin/,$(filter-out $(RACED),$(BINARIES)) nsrun-full cosign pebble* prometheus) bin/raced
+	@cp cmd/clusterd/clusterd*.{service,socket} bin/raced
+	@CGO_ENABLED=1 $(GO) build -race -tags netgo,osusergo -ldflags '$(LDFLAGS)' -o bin/raced/ $(addprefix ./cmd/,$(RACED))
+	@CLUSTERD_BIN='$(CURDIR)/bin/raced' GORACE=atexit_sleep_ms=0 LABS=$$(nproc) functional/tests.sh lab
 
-test-images: PACKAGES += debootstrap
+lab-programs: build bin/cosign bin/gotestsum bin/nfpm bin/pebble bin/pebble-challtestsrv bin/prometheus bin/fleetctl
+	@$(MAKE) -s --keep-going released || true # the tests that need a release name it
+
+test-images: PACKAGES += debootstrap musl-tools
 test-images: deps build ## make and run stand-ins for the images that people use most (root)
 	$(GO) test -count=1 -timeout 60m ./functional/images/ -all
 
@@ -216,7 +245,7 @@ bin/systems/%:
 
 # One system that fails doesn't keep the next from being tried. What tests need and a system
 # lacks is listed as skipped; cmd/manual/pages/systems.md has the table of it.
-test-systems: PACKAGES += debootstrap musl-tools
+test-systems: PACKAGES += $(LAB_PACKAGES)
 test-systems: deps lab-programs ## run functional tests on machines with other systems and cgroup v2 (root; SYSTEMS=, TESTS= or MARK=)
 	@failed=; for s in $(SYSTEMS); do root=$$PWD/bin/systems/$$s; \
 	  $(MAKE) -s bin/systems/$$s && \

@@ -11,6 +11,7 @@ import (
 // was written for docker.
 //
 //test:systemd it hands a container over to systemd
+//test:main the busybox unit
 func TestClassicUnit(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{"busybox.service", "fordocker.service"} {

@@ -6,10 +6,9 @@
 // pool grows to as many clusters as such tests run at once. A test that breaks
 // something boots its own.
 //
-// Tests run in parallel, and beside the unit tests. So a test waits for what it
-// wants with a generous deadline, and says what it saw last. One that a busy
-// host can fail all the same says why in a mark, and gets a second try; tests.sh
-// explains the marks. Root and the programs in bin/ are required:
+// Several labs run at once, and no test gets a second try. So a test waits for
+// what it wants with a generous deadline, and says what it saw last. Root and the
+// programs in bin/ are required:
 //
 //	make test-functional
 package functional

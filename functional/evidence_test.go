@@ -18,10 +18,11 @@ type failedTest struct {
 	log strings.Builder
 }
 
-func (f *failedTest) Failed() bool                    { return true }
-func (f *failedTest) Name() string                    { return "TestThatFailsOnPurpose" }
-func (f *failedTest) Cleanup(end func())              { f.end = end }
-func (f *failedTest) Logf(format string, args ...any) { fmt.Fprintf(&f.log, format+"\n", args...) }
+func (f *failedTest) Failed() bool                      { return true }
+func (f *failedTest) Name() string                      { return "TestThatFailsOnPurpose" }
+func (f *failedTest) Cleanup(end func())                { f.end = end }
+func (f *failedTest) Logf(format string, args ...any)   { fmt.Fprintf(&f.log, format+"\n", args...) }
+func (f *failedTest) Errorf(format string, args ...any) { f.Logf(format, args...) }
 
 func TestFailedTestKeepsItsEvidence(t *testing.T) {
 	takeTurn(t)
@@ -30,12 +31,12 @@ func TestFailedTestKeepsItsEvidence(t *testing.T) {
 	defer os.RemoveAll(filepath.Join(bin, "failures", failed.Name()))
 	evidence.Keep(failed, c.lab.Name(), bin)
 	c.ctl("start", c.file("witness.service", sleeper("")))
-	c.must("m2", "sh", "-ec", "logger -p info routine; logger -p err last-words; journalctl --sync")
+	c.must("m2", "sh", "-ec", "logger -p info routine; logger -p err last-words; logger WARNING: DATA RACE; journalctl --sync")
 	c.cutPower("m2")
 	failed.end()
 
 	dir := filepath.Join("failures", failed.Name(), c.lab.Name())
-	for text, want := range map[string]bool{"witness started": true, "last-words": true, dir: true, "routine": false} {
+	for text, want := range map[string]bool{"witness started": true, "last-words": true, "data race on m2": true, dir: true, "routine": false} {
 		if strings.Contains(failed.log.String(), text) != want {
 			t.Errorf("want %q printed: %v; got:\n%s", text, want, &failed.log)
 		}

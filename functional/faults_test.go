@@ -208,6 +208,8 @@ func (c *cluster) unreadableRegistry() {
 
 // TestOnlyTheDeadMachinesUnitMoves: four machines, three units that
 // conflict with each other, one power cut.
+//
+//test:main failover
 func TestOnlyTheDeadMachinesUnitMoves(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "a11", Machines: 4})

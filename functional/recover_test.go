@@ -136,6 +136,8 @@ func (c *cluster) restoredFromBackup(text, fresh, plain string) {
 // TestRestoredOnAnotherMachine: the only control machine is lost for good. Its cluster goes
 // on where nobody has heard of it, and what was moved, started or changed since the backup
 // stays as it is.
+//
+//test:main restore of the cluster
 func TestRestoredOnAnotherMachine(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, servers(lab.Options{Name: "elsewhere", Machines: 4, Bare: true}))

@@ -36,6 +36,8 @@ func (c *cluster) pushWhich(tag, which string) {
 
 // TestRollbackRunsTheImageOfItsVersion moves an image's tag between two versions of a
 // unit. What went back, restarted or moved runs the image that its version first ran with.
+//
+//test:main rollback
 func TestRollbackRunsTheImageOfItsVersion(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "versions", Machines: 2})

@@ -4,10 +4,14 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+
+	"github.com/clusterd/clusterd/functional/needs"
 )
 
 // A copy of a mounted pool's file is what a power cut would leave.
 func TestReplayedWritesAreAChange(t *testing.T) {
+	needs.Root(t)
+	needs.Program(t, "btrfs", "btrfs-progs")
 	dir := t.TempDir()
 	shell := func(script string) {
 		t.Helper()

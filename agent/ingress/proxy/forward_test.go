@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/clusterd/clusterd/functional/needs"
 	"github.com/clusterd/clusterd/registry/ingress"
 )
 
@@ -167,6 +168,7 @@ func TestLinkKnowsWhatCameAfterTheClose(t *testing.T) {
 }
 
 func TestPostSurvivesTheCloseOfAnIdleConnection(t *testing.T) {
+	needs.Root(t)
 	r := newRig(t, func(p *Proxy) { p.limits.instanceIdle = time.Hour })
 	l := r.listen("127.0.0.1:0")
 	r.shop(instanceAt("shop", l.Addr()))
