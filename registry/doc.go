@@ -12,4 +12,4 @@
 // does.
 package registry
 
-//go:generate protoc --go_out=.. --go_opt=module=github.com/clusterd/clusterd --proto_path=.. registry/record.proto registry/release.proto registry/network.proto registry/ingress.proto registry/certificate.proto
+//go:generate go run ./protogen ..
