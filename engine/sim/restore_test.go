@@ -113,25 +113,32 @@ func (w *world) copies(u unit.Name) int {
 	return n
 }
 
-// adopt lets an operator adopt the units that run differently from what the registry says.
+// adopt lets an operator adopt the units that run differently from what the registry says. Like
+// clusterctl adopt, it also takes those that are reported as starting while they wait for a hook.
 func (w *world) adopt() {
 	for _, m := range w.machines {
 		if !m.on {
 			continue
 		}
-		for _, u := range slices.Sorted(maps.Keys(m.systemd.runs)) {
-			r, now := m.systemd.runs[u], w.unitNow(u)
-			hash := string(unit.HashOf([]byte(r.file)))
-			if !r.alive() || now.Target == registry.Target_LAUNCHED && now.File == hash {
+		for _, u := range slices.Sorted(maps.Keys(m.systemd.files)) {
+			r, now, text := m.systemd.runs[u], w.unitNow(u), string(m.systemd.files[u][0])
+			o, _ := registry.Decode[registry.Observed](w.latest[registry.ObservedKey(m.id, u)])
+			active := "activating"
+			if r != nil && r.alive() {
+				text, active = r.file, r.active
+			} else if o.GetActive() != active {
 				continue
 			}
-			o, err := registry.Decode[registry.Observed](w.latest[registry.ObservedKey(m.id, u)])
-			if err != nil || o.File != hash || o.Active != r.active {
+			hash := string(unit.HashOf([]byte(text)))
+			if now.Target == registry.Target_LAUNCHED && now.File == hash {
+				continue
+			}
+			if o.GetFile() != hash || o.Active != active {
 				w.broken("%s runs on %s otherwise than the registry has it, and is not listed: %v", u, m.name, o)
 			}
 			w.order(submit, u, func(next *registry.Unit, _ string) string {
 				next.Target = registry.Target_LAUNCHED
-				return r.file
+				return text
 			})
 		}
 	}
