@@ -22,7 +22,7 @@ PREFIX := /usr
 
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 
-.PHONY: help build released deps install install-clusterd install-docker package pack demo quick test test-all test-rest test-release test-raced-labs check format lint lint-generated lint-arches test-unit golden test-simulated test-functional lab-programs test-images test-systems test-kernel faults power-cuts fuzz soak mutants screenshots bench bench-compare bench-runtime bench-scale lab-down clean
+.PHONY: help build released deps install install-clusterd install-docker package pack demo quick test test-all test-rest test-release test-raced-labs check format lint lint-generated lint-arches test-unit golden test-simulated test-functional lab-programs test-images test-systems test-kernel faults power-cuts fuzz soak new-seeds mutants screenshots bench bench-compare bench-runtime bench-scale lab-down clean
 
 help: ## show this
 	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "  make %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -200,8 +200,18 @@ golden: export TMPDIR ?= $(if $(filter tmpfs,$(shell stat -f -c %T /tmp)),/var/t
 golden: deps ## rewrite the messages that tests expect, after rewording some; then review the diff (root)
 	$(GO) test -vet=off -timeout 20m -p 2 $(addprefix ./,$(sort $(dir $(shell git grep -l --untracked -e '/functional/golden[/"]' -e 'flag.Bool."update"' -- '*_test.go')))) -update
 
-test-simulated: ## 10,000 simulated clusters in which everything goes wrong
-	GOGC=400 $(GO) test -vet=off -timeout 20m -run '^TestCluster$$' ./engine/sim/ -seeds 10000
+# Every package whose tests import engine/sim/seeds has simulations, and takes its flags.
+SIMULATIONS = $(sort $(dir $(shell grep -rl --include='*_test.go' --exclude-dir=bin '/engine/sim/seeds"$$' .)))
+SIMULATE = set -o pipefail; simulate() { $(GO) test -vet=off -v -p 1 $(SIMULATIONS) "$$@" | \
+  awk '/ ran [0-9]+ seeds / { n += $$4 } !/^=== |^ +--- PASS/ { print; fflush() } END { print n + 0, "simulated clusters" }'; }; simulate
+
+test-simulated: ## 10,000 simulated clusters with fixed seeds, spread over all simulations
+	@$(SIMULATE) -timeout 30m -percent 100
+
+new-seeds: FIRST = $(shell echo $$((1000000 + $$(od -An -N4 -tu4 /dev/urandom))))
+new-seeds: ## 50,000 simulated clusters from a random seed, or from FIRST=
+	@first=$(FIRST); echo "to repeat this run: make new-seeds FIRST=$$first"; \
+	$(SIMULATE) -count=1 -timeout 55m -keep-going -first $$first -percent 500
 
 FUZZTIME := 2s
 fuzz: ## each fuzz test, for FUZZTIME=
@@ -210,11 +220,11 @@ fuzz: ## each fuzz test, for FUZZTIME=
 
 SEEDS ?= 1000000
 FIRST ?= 1
-soak: ## simulate SEEDS= clusters in which everything goes wrong, a million by default: hours
-	GOGC=400 $(GO) test -count=1 -v -timeout 0 -run '^TestCluster$$' ./engine/sim/ -first $(FIRST) -seeds $(SEEDS)
+soak: ## SEEDS= simulated clusters, spread over all simulations, a million by default: hours
+	@$(SIMULATE) -count=1 -timeout 0 -keep-going -first $(FIRST) -percent $$((($(SEEDS) + 99) / 100))
 
-mutants: ## break the product in many ways, and see that the simulation notices each
-	$(GO) test -count=1 -v -timeout 0 ./engine/sim/mutants/ -run-mutants
+mutants: ## break the product in many ways, and see that the simulation notices each (PART=1/2 for the first half)
+	$(GO) test -vet=off -tags release -count=1 -v -timeout $(if $(PART),1h,0) ./engine/sim/mutants/ -part $(or $(PART),1/1)
 
 test-functional: PACKAGES += $(LAB_PACKAGES)
 test-functional: deps lab-programs ## tests on lab machines (root; TESTS=, LABS=)

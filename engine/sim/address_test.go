@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"flag"
 	"fmt"
 	"strings"
 	"testing"
@@ -11,15 +10,13 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-var floatingSeeds = flag.Uint64("floating", 60, "how many seeds TestOneMachineHasAnAddress runs")
-
 // TestOneMachineHasAnAddress renames and moves a unit with a floating address. The rule: no two
 // runs with that address overlap. With Fencing=lease everything goes wrong meanwhile.
 //
 //test:norace it simulates many clusters
 //test:slow it simulates many clusters
 func TestOneMachineHasAnAddress(t *testing.T) {
-	tale{"TestOneMachineHasAnAddress", (*world).liveWithAnAddress}.try(t, *floatingSeeds)
+	simulation((*world).liveWithAnAddress, 1200).Run(t)
 }
 
 const (
@@ -60,7 +57,7 @@ func (w *world) liveWithAnAddress() {
 
 // takesAddress is told of each start.
 func (s *systemd) takesAddress(u unit.Name, r *running) {
-	if !strings.HasPrefix(r.file, floatingText) {
+	if !strings.Contains(r.file, floatingText) {
 		return
 	}
 	for _, m := range s.machines {
@@ -68,7 +65,7 @@ func (s *systemd) takesAddress(u unit.Name, r *running) {
 			continue
 		}
 		for _, name := range s.names {
-			if other := m.systemd.runs[name]; other != nil && other.alive() {
+			if other := m.systemd.runs[name]; other != nil && other.alive() && strings.Contains(other.file, floatingText) {
 				s.broken("%s starts %s, and %s has its address on %s", s.machine.name, u, name, m.name)
 			}
 		}

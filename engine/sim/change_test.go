@@ -1,8 +1,8 @@
 package sim
 
 import (
-	"flag"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -11,8 +11,6 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-var changeSeeds = flag.Uint64("changes", 300, "how many seeds TestMachinesChange runs")
-
 // TestMachinesChange lets machines go through what they do over the years, in two minutes.
 // Its seeds are its own: a new event in TestCluster would change the story of each seed
 // there.
@@ -20,7 +18,7 @@ var changeSeeds = flag.Uint64("changes", 300, "how many seeds TestMachinesChange
 //test:norace it simulates many clusters
 //test:slow it simulates many clusters
 func TestMachinesChange(t *testing.T) {
-	tale{"TestMachinesChange", (*world).liveAndChange}.try(t, *changeSeeds)
+	simulation((*world).liveAndChange, 1200).Run(t)
 }
 
 // years is what the rules know of changes of machines.
@@ -45,13 +43,17 @@ func newYears(quiet bool) *years {
 	}
 }
 
-var changes = []mishap{
+// changesWithDisk are those in which a machine keeps its data.
+var changesWithDisk = []mishap{
 	{"address", func(_ *world, m *machine) { m.readdress() }},
 	{"reboots", func(w *world, _ *machine) { w.orderReboots() }},
 	{"window", func(_ *world, m *machine) { m.needReboot() }},
+}
+
+var changes = slices.Concat(changesWithDisk, []mishap{
 	{"empty disk", func(_ *world, m *machine) { m.loseDisk() }},
 	{"clone", func(_ *world, m *machine) { m.beCloned() }},
-}
+})
 
 func (w *world) liveAndChange() {
 	r := w.dice("changes")

@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"flag"
 	"maps"
 	"slices"
 	"strings"
@@ -13,15 +12,13 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-var copiesSeeds = flag.Uint64("copies", 150, "how many seeds TestOneWriterAndTheNewestCopy runs")
-
 // TestOneWriterAndTheNewestCopy has units write to replicated volumes, while operators move and
 // promote those, and everything goes wrong. The rules are in copies_rules_test.go.
 //
 //test:norace it simulates many clusters
 //test:slow it simulates many clusters
 func TestOneWriterAndTheNewestCopy(t *testing.T) {
-	tale{"TestOneWriterAndTheNewestCopy", (*world).liveWithCopies}.try(t, *copiesSeeds)
+	simulation((*world).liveWithCopies, 400, 971).Run(t)
 }
 
 // copiesText is a unit whose volume has the name of its kind, which ends with the number of copies.
@@ -44,7 +41,7 @@ var plannedMoves = []mishap{
 	{"command", func(w *world, _ *machine) {
 		r := w.dice("command")
 		c := commands[pick(r, 0, 1, 1, 2, 4)] // none destroys or breaks it
-		w.order(c.text, pick(r, w.names...), c.do)
+		w.order(c.text, pick(r, w.namesOutsideSet()...), c.do)
 	}},
 }
 
@@ -138,9 +135,11 @@ func (w *world) recoverCopies() {
 	for end := time.Now().Add(10 * rebootLimit); w.years != nil && w.changing() && time.Now().Before(end) && !w.endless; {
 		w.run(time.Second)
 	}
-	w.adopt()
+	if w.restores > 0 {
+		w.adopt()
+	}
 	w.run(time.Second)
-	for _, u := range w.names {
+	for _, u := range w.namesOutsideSet() {
 		if w.unitNow(u).Target != registry.Target_LAUNCHED { // it was stopped, or the backup lacks it
 			w.submit(u)
 		}

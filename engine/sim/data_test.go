@@ -2,7 +2,6 @@ package sim
 
 import (
 	"context"
-	"flag"
 	"fmt"
 	"maps"
 	"slices"
@@ -16,8 +15,6 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-var dataSeeds = flag.Uint64("data", 100, "how many seeds TestUnitsKeepTheirData runs")
-
 // TestUnitsKeepTheirData has several units name one volume, while they are renamed, changed and
 // destroyed, and everything goes wrong. The rule: a unit never runs on a volume other than its
 // newest data. Nobody moves the volume, so no second machine may ever make it.
@@ -25,7 +22,7 @@ var dataSeeds = flag.Uint64("data", 100, "how many seeds TestUnitsKeepTheirData 
 //test:norace it simulates many clusters
 //test:slow it simulates many clusters
 func TestUnitsKeepTheirData(t *testing.T) {
-	tale{"TestUnitsKeepTheirData", (*world).liveWithData}.try(t, *dataSeeds)
+	simulation((*world).liveWithData, 1200).Run(t)
 }
 
 const (
@@ -79,7 +76,7 @@ func (s *systemd) opensVolume(u unit.Name, r *running) {
 			s.broken("%s starts %s on a new volume, and its data is on %s", s.machine.name, u, other.name)
 		}
 	}
-	s.machine.volumes.make()
+	s.machine.volumes.set(volumeName, true)
 }
 
 // followsVolume says that a unit may leave a machine for the one with its data, or with the
@@ -104,12 +101,6 @@ func (v *volumes) has() bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.names[volumeName]
-}
-
-func (v *volumes) make() {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	v.names = map[string]bool{volumeName: true}
 }
 
 func (v *volumes) List() (list []volumehook.Volume, _ error) {

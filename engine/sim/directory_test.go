@@ -41,9 +41,23 @@ func (s source) name() unit.Name {
 	return unit.Name(fmt.Sprintf("%s%d.service", s.kind, s.number))
 }
 
+// setKinds are the kinds of the set's files.
+var setKinds = []string{"job", "job", "web", "web", instanceKind, globalKind, dataKind, portKind}
+
+// inSet reports whether releases change a unit, rather than commands.
+func (w *world) inSet(u unit.Name) bool { return w.shop != nil && slices.Contains(setKinds, kindOf(u)) }
+
+func (w *world) namesInSet() []unit.Name {
+	return slices.DeleteFunc(slices.Clone(w.names), func(u unit.Name) bool { return !w.inSet(u) })
+}
+
+func (w *world) namesOutsideSet() []unit.Name {
+	return slices.DeleteFunc(slices.Clone(w.names), w.inSet)
+}
+
 // newSources returns files in a random order, of which each may come after earlier ones.
 func newSources(r dice) []source {
-	kinds := []string{"job", "job", "web", "web", instanceKind, globalKind, dataKind, portKind}
+	kinds := slices.Clone(setKinds)
 	r.Shuffle(len(kinds), func(i, j int) { kinds[i], kinds[j] = kinds[j], kinds[i] })
 	all := make([]source, len(kinds))
 	for i, kind := range kinds {

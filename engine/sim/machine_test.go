@@ -112,16 +112,15 @@ func (m *machine) start() {
 		Incarnation: m.incarnation(), ClusterID: "c1", RunDir: m.dir, Log: m.logOf(m.name),
 		KeepAlive: m.by(1500 * time.Millisecond), LeaseTTL: machineLease, Fence: m.newSwitch(), End: m.systemd.killNow,
 	}
-	if m.hasData {
-		config.Hooks = func(env hook.Env) hook.List { return hook.List{volumehook.New(env, &m.volumes)} }
+	config.Hooks = l.hooks
+	if m.hasData || m.ledgers != nil {
 		config.IsNsrun = func(string) bool { return true }
 	}
 	if m.ledgers != nil {
-		config.Hooks, config.IsNsrun = l.replicationHooks, func(string) bool { return true }
 		config.Machine.Facts = map[string]string{registry.FactPool: registry.PoolBtrfs}
 	}
 	if m.lans != nil {
-		config.Hooks, config.Machine.Software, config.Machine.OverlaySoftware = l.overlayHook, "2", "2"
+		config.Machine.Software, config.Machine.OverlaySoftware = "2", "2"
 	}
 	if m.floats {
 		config.Machine.Software, config.Machine.IngressSoftware, config.Machine.Addresses = "2", "2", []string{"192.0.2." + m.name[1:] + "/24"}
@@ -147,6 +146,19 @@ func (m *machine) start() {
 		m.stand(ctx, c)
 	}
 	m.run = c
+}
+
+// hooks are those of the features that the world has.
+func (l *link) hooks(env hook.Env) (list hook.List) {
+	if l.ledgers != nil {
+		list = l.replicationHooks(env)
+	} else if l.hasData {
+		list = hook.List{volumehook.New(env, &l.volumes)}
+	}
+	if l.lans != nil {
+		list = append(list, l.overlayHook(env)...)
+	}
+	return list
 }
 
 // stand has an engine stand for election.

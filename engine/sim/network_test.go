@@ -2,7 +2,6 @@ package sim
 
 import (
 	"context"
-	"flag"
 	"fmt"
 	"iter"
 	"maps"
@@ -22,15 +21,13 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-var networkSeeds = flag.Uint64("networks", 30, "how many seeds TestAddressesAreGivenOnce runs")
-
 // TestAddressesAreGivenOnce has members come and go on two overlay networks while everything goes
 // wrong, in half of the seeds also a restore. The machines run the real hook.
 //
 //test:norace it simulates many clusters
 //test:slow it simulates many clusters
 func TestAddressesAreGivenOnce(t *testing.T) {
-	tale{"TestAddressesAreGivenOnce", (*world).liveOnNetworks}.try(t, *networkSeeds)
+	simulation((*world).liveOnNetworks, 300).Run(t)
 }
 
 const (
@@ -58,8 +55,20 @@ type lans struct {
 	claimed  map[string]bool             // the slices that machines have reported
 }
 
+func newLans() *lans {
+	return &lans{texts: map[unit.Network]string{}, changed: map[unit.Network]bool{}, ended: map[string]bool{}}
+}
+
+// networkOf is the network of a unit whose kind ends with a digit; empty for other units.
+func networkOf(u unit.Name) unit.Network {
+	if digit := kindOf(u)[2:]; digit == "2" || digit == "3" {
+		return unit.Network(networkKind + digit + ".network")
+	}
+	return ""
+}
+
 func (w *world) liveOnNetworks() {
-	w.lans = &lans{texts: map[unit.Network]string{}, changed: map[unit.Network]bool{}, ended: map[string]bool{}}
+	w.lans = newLans()
 	w.found()
 	r := w.dice("operator")
 	for range 3 + r.IntN(4) {
@@ -364,7 +373,7 @@ func (w *world) cannotJoin(u unit.Name, m *machine) bool {
 	if w.lans == nil || !w.awaitsMachine() {
 		return false
 	}
-	n := unit.Network(networkKind + kindOf(u)[2:] + ".network")
+	n := networkOf(u)
 	return !slices.ContainsFunc(m.networks(), func(s overlay.State) bool { return s.Name == n })
 }
 
@@ -461,10 +470,10 @@ func (w *world) checkHeld() {
 func (w *world) checkJoined() {
 	all := viewsIn(maps.Values(w.latest))
 	for _, u := range slices.Sorted(maps.Keys(w.book.orders)) {
-		if kindOf(u) == networkKind || w.book.orders[u].Target == registry.Target_GONE {
+		if networkOf(u) == "" || w.book.orders[u].Target == registry.Target_GONE {
 			continue
 		}
-		name, v := strings.TrimSuffix(string(u), ".service"), all[unit.Network(networkKind+kindOf(u)[2:]+".network")]
+		name, v := strings.TrimSuffix(string(u), ".service"), all[networkOf(u)]
 		if !addressIn(v, name).IsValid() {
 			w.broken("%s has no service address", u)
 		}

@@ -3,6 +3,7 @@ package sim
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -31,6 +32,16 @@ var kinds = map[string]string{
 
 // kindOf is what kind a unit is of.
 func kindOf(u unit.Name) string { return string(u[:3]) }
+
+// textFor is the text of a unit's kind. Where there are networks, a replicated unit is on one.
+func (w *world) textFor(u unit.Name) string {
+	text := kinds[kindOf(u)]
+	if w.lans == nil || w.ledgers[kindOf(u)] == nil {
+		return text
+	}
+	n := networkOf(u)
+	return fmt.Sprintf("[Unit]\nRequires=%s\nAfter=%[1]s\n", n.Service()) + strings.Replace(text, " -v ", " --network="+string(n)+" -v ", 1)
+}
 
 // commands are what operators do to existing units: each changes a record as wanted, and
 // returns the text that comes with it, if any. text is the text for the unit's kind.
@@ -127,7 +138,7 @@ func (w *world) order(text string, u unit.Name, change func(next *registry.Unit,
 		next = proto.CloneOf(now)
 		next.Version, next.Generation = registry.RecordVersion, registry.NextGeneration(w.generationOf(u), &registry.Cluster{Epoch: uint64(w.restores) + 1})
 		next.Wish, next.Rollout = nil, nil
-		if file := change(next, kinds[kindOf(u)]); file != "" {
+		if file := change(next, w.textFor(u)); file != "" {
 			h := unit.HashOf([]byte(file))
 			registry.AddVersion(next, &registry.UnitVersion{File: string(h)})
 			ops = append(ops, registry.Op{Key: registry.FileKey(h), Value: []byte(file)})

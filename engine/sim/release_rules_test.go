@@ -31,8 +31,10 @@ func (w *world) checkRelease(before records, c registry.Changes) {
 		case registry.SetsPrefix:
 			w.checkSet(e)
 		case registry.UnitsPrefix:
-			was, _ := registry.Decode[registry.Unit](before[e.Key])
-			w.checkWrite(unit.Name(rest), was, before)
+			if u := unit.Name(rest); w.inSet(u) {
+				was, _ := registry.Decode[registry.Unit](before[e.Key])
+				w.checkWrite(u, was, before)
+			}
 		case registry.FilesPrefix:
 			if e.Deleted {
 				w.checkKept(rest)
@@ -91,7 +93,7 @@ func (w *world) checkPhase() {
 			want[u] = has // its machine has returned since, and its own rollout has judged it
 		}
 	}
-	for _, u := range append(slices.Clone(w.names), template) {
+	for _, u := range append(w.namesInSet(), template) {
 		if now[u] != want[u] {
 			w.broken("%s is %v, not %v, though %s", u, now[u], want[u], sets.Describe(setName, r))
 		}
@@ -234,7 +236,7 @@ func (s *systemd) holdsAlone(u unit.Name) {
 // checkCopies checks that all machines run what the records say, and nothing else.
 func (w *world) checkCopies() {
 	all := w.statuses()
-	for _, u := range w.names {
+	for _, u := range w.namesInSet() {
 		text, runs := w.textOf(all[u].file), 0
 		if flawOf(text) != "" {
 			continue // MinAvailable= keeps healthy copies from going back to a bad version

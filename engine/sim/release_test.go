@@ -2,7 +2,6 @@ package sim
 
 import (
 	"errors"
-	"flag"
 	"fmt"
 	"iter"
 	"maps"
@@ -16,8 +15,6 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-var releaseSeeds = flag.Uint64("releases", 100, "how many seeds TestReleasesEndWhole runs")
-
 // TestReleasesEndWhole has two operators apply random directories to one set and roll it back, also
 // while a release is under way. In a quarter of the seeds a machine dies, and in half of them
 // everything goes wrong. The rules are in release_rules_test.go.
@@ -25,7 +22,7 @@ var releaseSeeds = flag.Uint64("releases", 100, "how many seeds TestReleasesEndW
 //test:norace it simulates many clusters
 //test:slow it simulates many clusters
 func TestReleasesEndWhole(t *testing.T) {
-	tale{"TestReleasesEndWhole", (*world).liveWithReleases}.try(t, *releaseSeeds)
+	simulation((*world).liveWithReleases, 250).Run(t)
 }
 
 const (
@@ -231,11 +228,11 @@ type status struct {
 
 func (s status) String() string { return fmt.Sprintf("%.4s %s", s.file, word(s.target)) }
 
-// statuses are those of all units that are not being destroyed.
+// statuses are those of the set's units that are not being destroyed.
 func (w *world) statuses() map[unit.Name]status {
 	all := map[unit.Name]status{}
 	for key := range w.latest {
-		if name, isUnit := strings.CutPrefix(key, registry.UnitsPrefix); isUnit {
+		if name, isUnit := strings.CutPrefix(key, registry.UnitsPrefix); isUnit && w.inSet(unit.Name(name)) {
 			if u := w.unitNow(unit.Name(name)); u.Target != registry.Target_GONE {
 				all[unit.Name(name)] = status{u.File, u.Target}
 			}

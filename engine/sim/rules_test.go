@@ -64,7 +64,7 @@ func (w *world) check(c registry.Changes) {
 		case registry.AlivePrefix:
 			w.checkAlive(registry.MachineID(rest), e.Deleted)
 		case registry.UnitsPrefix:
-			if w.shop == nil {
+			if !w.inSet(unit.Name(rest)) {
 				w.checkOrder(unit.Name(rest), e)
 			}
 		case registry.FilesPrefix:

@@ -3,71 +3,22 @@ package sim
 import (
 	"flag"
 	"fmt"
-	"os"
-	"runtime"
 	"strings"
-	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/clusterd/clusterd/engine"
+	"github.com/clusterd/clusterd/engine/sim/seeds"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/mem"
 	"github.com/clusterd/clusterd/unit"
 )
 
-var (
-	seed  = flag.Uint64("seed", 0, "the one `seed` to run, with its story")
-	calls = flag.Bool("calls", false, "have its story tell of each call, too")
-	first = flag.Uint64("first", 1, "the first `seed` of many")
-	seeds = flag.Uint64("seeds", 60, "how many seeds to run")
-)
+var calls = flag.Bool("calls", false, "have a seed's story tell of each call, too")
 
-// tale is a kind of story, of which each seed tells another one.
-type tale struct {
-	test string // that tells it
-	live func(*world)
-}
+var troubles = simulation((*world).live, 4000)
 
-var troubles = tale{"TestCluster", (*world).live}
-
-func TestCluster(t *testing.T) { troubles.try(t, *seeds) }
-
-// try runs many seeds, or one. The story of the first that breaks a rule is printed whole.
-func (tale tale) try(t *testing.T, seeds uint64) {
-	if *seed != 0 {
-		story, wrong := tale.tell(t, *seed, true)
-		t.Logf("seed %d:\n%s", *seed, story)
-		if len(wrong) > 0 {
-			t.Errorf("seed %d breaks a rule: %s", *seed, strings.Join(wrong, "\n"))
-		}
-		return
-	}
-	began := time.Now()
-	var next atomic.Uint64
-	t.Run("seeds", func(t *testing.T) {
-		for i := range runtime.GOMAXPROCS(0) {
-			t.Run(fmt.Sprint(i+1), func(t *testing.T) {
-				t.Parallel()
-				for n := next.Add(1); n <= seeds; n = next.Add(1) {
-					if _, wrong := tale.tell(t, *first+n-1, false); len(wrong) > 0 {
-						next.Store(seeds)
-						tale.fail(t, *first+n-1)
-					}
-				}
-			})
-		}
-	})
-	t.Logf("%.0f seeds a second", float64(seeds)/time.Since(began).Seconds())
-}
-
-// fail tells the story of a seed that breaks a rule, and how to run it again.
-func (tale tale) fail(t *testing.T, seed uint64) {
-	t.Helper()
-	story, wrong := tale.tell(t, seed, true)
-	t.Fatalf("%s\nseed %d breaks a rule: %s\nto run it again: go test ./engine/sim -run %s -v -seed %d", story, seed, strings.Join(wrong, "\n"), tale.test, seed)
-}
+func TestCluster(t *testing.T) { troubles.Run(t) }
 
 // A person who looks for what went wrong must be able to reproduce it, with everything
 // else that is printed about it.
@@ -75,8 +26,8 @@ func (tale tale) fail(t *testing.T, seed uint64) {
 //test:norace the detector changes the order of what happens at one moment
 func TestOneSeedOneStory(t *testing.T) {
 	for n := range uint64(20) {
-		story, _ := troubles.tell(t, n+1, true)
-		again, _ := troubles.tell(t, n+1, true)
+		story := troubles.Tell(t, n+1, true).Story
+		again := troubles.Tell(t, n+1, true).Story
 		if again == story {
 			continue
 		}
@@ -89,33 +40,21 @@ func TestOneSeedOneStory(t *testing.T) {
 	}
 }
 
-// standstill is the time limit for a seed, which normally needs a hundredth of a second.
-const standstill = time.Minute
-
-// tell runs a seed's cluster, and returns its story and what went wrong.
-func (tale tale) tell(t *testing.T, seed uint64, loud bool) (story string, wrong []string) {
-	root, err := os.MkdirTemp("/dev/shm", "sim")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer os.RemoveAll(root)
-	defer time.AfterFunc(standstill, func() {
-		panic(fmt.Sprintf("seed %d breaks a rule: all stands still, since something waits for what is not simulated; see below", seed))
-	}).Stop()
-	synctest.Test(t, func(t *testing.T) {
+// simulation gives each seed a world, in which live tells the story.
+func simulation(live func(*world), share uint64, regressions ...uint64) seeds.Simulation {
+	return seeds.Simulation{Share: share, Regressions: regressions, Live: func(_ *testing.T, trial seeds.Trial) seeds.Outcome {
 		w := &world{
-			seed: seed, loud: loud, began: time.Now(), news: make(chan struct{}, 1), root: root,
+			seed: trial.Seed, loud: trial.Loud, began: time.Now(), news: make(chan struct{}, 1), root: trial.Dir,
 			latest: map[string]registry.Record{}, rumours: map[rumour]engine.Liveness{}, unheard: map[rumour]time.Time{}, parted: map[rumour]time.Time{}, book: newBook(),
 		}
 		w.begin(mem.New(mem.Options{}), 0)
-		tale.live(w)
+		live(w)
 		for _, m := range w.machines {
 			m.powerOff()
 		}
 		w.unfollow()
-		story, wrong = w.story.String(), w.wrong
-	})
-	return story, wrong
+		return seeds.Outcome{Story: w.story.String(), Wrong: w.wrong}
+	}}
 }
 
 // found makes a cluster of three machines, two of them with an engine.

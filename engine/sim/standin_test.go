@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"flag"
 	"fmt"
 	"strings"
 	"testing"
@@ -11,15 +10,13 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-var handoverSeeds = flag.Uint64("handovers", 100, "how many seeds TestOneCopyAlwaysServes runs")
-
 // TestOneCopyAlwaysServes changes, breaks and restarts units that start first. In half of the
 // seeds everything else goes wrong, too, and operators also stop and destroy them.
 //
 //test:norace it simulates many clusters
 //test:slow it simulates many clusters
 func TestOneCopyAlwaysServes(t *testing.T) {
-	tale{"TestOneCopyAlwaysServes", (*world).liveWithHandovers}.try(t, *handoverSeeds)
+	simulation((*world).liveWithHandovers, 500).Run(t)
 }
 
 const (

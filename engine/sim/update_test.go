@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"flag"
 	"fmt"
 	"slices"
 	"testing"
@@ -11,8 +10,6 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-var updateSeeds = flag.Uint64("updates", 100, "how many seeds TestUpdatesKeepInstances runs")
-
 // TestUpdatesKeepInstances gives three instances new versions: good ones, broken ones, and ones
 // that no machine takes. In half of the seeds everything else goes wrong, too. The rule: no update
 // leaves fewer healthy instances than MinAvailable=.
@@ -20,7 +17,7 @@ var updateSeeds = flag.Uint64("updates", 100, "how many seeds TestUpdatesKeepIns
 //test:norace it simulates many clusters
 //test:slow it simulates many clusters
 func TestUpdatesKeepInstances(t *testing.T) {
-	tale{"TestUpdatesKeepInstances", (*world).liveWithUpdates}.try(t, *updateSeeds)
+	simulation((*world).liveWithUpdates, 800).Run(t)
 }
 
 const (

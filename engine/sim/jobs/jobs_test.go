@@ -7,27 +7,31 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/clusterd/clusterd/engine"
+	"github.com/clusterd/clusterd/engine/sim/seeds"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/mem"
 	"github.com/clusterd/clusterd/unit"
 )
 
-const cycles = 200
+// A cluster is disturbed cyclesMin times, and then until a job has been cut off.
+const cyclesMin, cyclesMax = 20, 200
 
 // cluster is a registry, its machines, and what their jobs did.
 type cluster struct {
 	t        *testing.T
+	dir      string
 	store    *mem.Store
 	log      *slog.Logger
 	file     unit.Hash
 	machines []*machine
 	resign   func()
+	story    strings.Builder // what log has written
 
 	mu    sync.Mutex
 	takes map[unit.Name]time.Duration
@@ -39,8 +43,11 @@ type cluster struct {
 type success struct{ began, ended time.Time }
 
 // newCluster boots four machines, and has an engine lead.
-func newCluster(t *testing.T) *cluster {
-	c := &cluster{t: t, store: mem.New(mem.Options{}), log: slog.New(slog.DiscardHandler), takes: map[unit.Name]time.Duration{}, runs: map[unit.Name]int{}, did: map[unit.Name][]success{}}
+func newCluster(t *testing.T, trial seeds.Trial) *cluster {
+	c := &cluster{t: t, dir: trial.Dir, store: mem.New(mem.Options{}), log: slog.New(slog.DiscardHandler), takes: map[unit.Name]time.Duration{}, runs: map[unit.Name]int{}, did: map[unit.Name][]success{}}
+	if trial.Loud {
+		c.log = slog.New(slog.NewTextHandler(&c.story, nil))
+	}
 	c.put(registry.ClusterKey, registry.Encode(&registry.Cluster{Id: "c1", Epoch: 1}))
 	c.file = c.putFile("[Service]\nType=oneshot\nExecStart=/bin/work\n")
 	for i := range 4 {
@@ -78,12 +85,14 @@ func (c *cluster) began(u unit.Name) time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.runs[u]++
+	c.log.Info("run begins", "unit", u)
 	return c.takes[u]
 }
 
 func (c *cluster) succeeded(u unit.Name, began time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.log.Info("run succeeds", "unit", u)
 	c.did[u] = append(c.did[u], success{began, time.Now()})
 }
 
@@ -121,32 +130,45 @@ func (c *cluster) submit(u unit.Name, target registry.Target, takes time.Duratio
 //
 //test:slow it simulates many clusters
 func TestJobsSucceedOnce(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		r := rand.New(rand.NewPCG(12, 5))
-		c := newCluster(t)
-		events := map[string]int{}
-		for i := range cycles {
-			for j := range 5 {
-				// Half a millisecond more: nothing ends in the very moment of a power cut.
-				c.submit(unit.Name(fmt.Sprintf("job%d-%d.service", i, j)), registry.Target_LAUNCHED, time.Duration(r.IntN(8000))*time.Millisecond+500*time.Microsecond)
-			}
-			time.Sleep(time.Duration(r.IntN(8000)) * time.Millisecond)
-			events[c.disturb(r, c.machines[r.IntN(len(c.machines))])]++
+	seeds.Simulation{Share: 45, Live: simulateJobs}.Run(t)
+}
+
+func simulateJobs(t *testing.T, trial seeds.Trial) seeds.Outcome {
+	r, c := rand.New(rand.NewPCG(12, trial.Seed)), newCluster(t, trial)
+	for i := 0; i < cyclesMin || i < cyclesMax && !c.hasRepeated(); i++ {
+		for j := range 5 {
+			// Half a millisecond more: nothing ends in the very moment of a power cut.
+			c.submit(unit.Name(fmt.Sprintf("job%d-%d.service", i, j)), registry.Target_LAUNCHED, time.Duration(r.IntN(8000))*time.Millisecond+500*time.Microsecond)
 		}
-		time.Sleep(time.Hour)
-		again := 0
-		for u := range c.takes {
-			if len(c.did[u]) != 1 {
-				t.Errorf("%s succeeded %d times in %d runs", u, len(c.did[u]), c.runs[u])
-			}
-			again += c.runs[u] - 1
+		time.Sleep(time.Duration(r.IntN(8000)) * time.Millisecond)
+		m := c.machines[r.IntN(len(c.machines))]
+		what := c.disturb(r, m)
+		c.log.Info("disturbance ends", "what", what, "machine", m.id)
+	}
+	time.Sleep(time.Hour)
+	c.close()
+	var wrong []string
+	for u := range c.takes {
+		if len(c.did[u]) != 1 {
+			wrong = append(wrong, fmt.Sprintf("%s succeeded %d times in %d runs", u, len(c.did[u]), c.runs[u]))
 		}
-		t.Logf("%d jobs, %d runs that were cut off, events: %v", len(c.takes), again, events)
-		if again == 0 {
-			t.Error("no job was ever cut off")
+	}
+	if !c.hasRepeated() {
+		wrong = append(wrong, "no job was ever cut off")
+	}
+	return seeds.Outcome{Story: c.story.String(), Wrong: wrong}
+}
+
+// hasRepeated reports whether a job has begun more than once.
+func (c *cluster) hasRepeated() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, runs := range c.runs {
+		if runs > 1 {
+			return true
 		}
-		c.close()
-	})
+	}
+	return false
 }
 
 // disturb does something to a machine or the leader and undoes it after a while.

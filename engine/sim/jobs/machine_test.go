@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"os"
+	"path/filepath"
 	"sync"
 	"time"
 
@@ -52,7 +54,10 @@ func (m *machine) up() {
 // powerOn boots the machine.
 func (m *machine) powerOn() {
 	m.boot++
-	m.runDir, m.units = m.t.TempDir(), newManager(m.cluster, m.stamps)
+	m.runDir, m.units = filepath.Join(m.dir, fmt.Sprint(m.id, "-", m.boot)), newManager(m.cluster, m.stamps)
+	if err := os.Mkdir(m.runDir, 0o755); err != nil {
+		m.t.Fatal(err)
+	}
 	m.up()
 }
 

@@ -2,19 +2,16 @@ package jobs
 
 import (
 	"errors"
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"github.com/clusterd/clusterd/engine/sim/seeds"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
-
-var timerSeeds = flag.Uint64("seeds", 1, "how many clusters TestEachDueRunHappensOnce simulates")
 
 const (
 	// periods is for how many of a timer's periods machines are disturbed.
@@ -92,15 +89,12 @@ func apart(moment func(success) time.Time) rule {
 // TestEachDueRunHappensOnce has timers of all kinds elapse while machines are drained, shut
 // down and cut off from power, clusterds restarted and leaders changed.
 func TestEachDueRunHappensOnce(t *testing.T) {
-	for seed := range *timerSeeds {
-		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { simulateTimers(t, rand.New(rand.NewPCG(13, seed))) })
-		})
-	}
+	seeds.Simulation{Share: 5, Live: simulateTimers}.Run(t)
 }
 
-func simulateTimers(t *testing.T, r *rand.Rand) {
-	from, c := time.Now(), newCluster(t)
+func simulateTimers(t *testing.T, trial seeds.Trial) seeds.Outcome {
+	r := rand.New(rand.NewPCG(13, trial.Seed))
+	from, c := time.Now(), newCluster(t, trial)
 	rules := map[unit.Name]rule{}
 	for i, kind := range slices.Concat(timerKinds, timerKinds) {
 		service := unit.Name(fmt.Sprintf("%s%d.service", kind.name, i))
@@ -113,8 +107,10 @@ func simulateTimers(t *testing.T, r *rand.Rand) {
 	for time.Since(from) < periods*period {
 		time.Sleep(time.Duration(1000+r.IntN(40_000)) * time.Millisecond)
 		if m := c.machines[r.IntN(len(c.machines))]; r.IntN(6) > 0 {
-			c.disturb(r, m)
+			what := c.disturb(r, m)
+			c.log.Info("disturbance ends", "what", what, "machine", m.id)
 		} else {
+			c.log.Info("machine shuts down", "machine", m.id)
 			m.shutDown()
 			time.Sleep(time.Duration(r.IntN(30_000)) * time.Millisecond)
 			m.powerOn()
@@ -122,16 +118,18 @@ func simulateTimers(t *testing.T, r *rand.Rand) {
 	}
 	time.Sleep(time.Until(time.Now().Truncate(period).Add(period + period/2)))
 	c.close()
+	var wrong []string
 	interrupted := 0
 	for service, rule := range rules {
 		if err := rule(c.did[service], from, time.Now()); err != nil {
-			t.Errorf("%s: %v", timerOf(service), err)
+			wrong = append(wrong, fmt.Sprintf("%s: %v", timerOf(service), err))
 		}
 		interrupted += c.runs[service] - len(c.did[service])
 	}
-	if t.Logf("%d runs were interrupted", interrupted); interrupted == 0 {
-		t.Error("no run was ever interrupted")
+	if interrupted == 0 {
+		wrong = append(wrong, "no run was ever interrupted")
 	}
+	return seeds.Outcome{Story: c.story.String(), Wrong: wrong}
 }
 
 // startTimer starts a timer for a new service that takes a while.

@@ -1,0 +1,139 @@
+package seeds
+
+import (
+	"cmp"
+	"flag"
+	"fmt"
+	"os"
+	"runtime"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+var (
+	only      = flag.Uint64("seed", 0, "run only this `seed`, and print its story")
+	first     = flag.Uint64("first", 1, "the first `seed` of many; from 1, the regression seeds run too")
+	percent   = flag.Uint64("percent", 2, "how much of its share of seeds each simulation runs")
+	count     = flag.Uint64("seeds", 0, "how many seeds each simulation runs, whatever its share")
+	keepGoing = flag.Bool("keep-going", false, "list all seeds that fail, without their stories")
+)
+
+// Simulation is a kind of story, of which each seed tells another one.
+type Simulation struct {
+	Share       uint64   // how many seeds make test-simulated runs
+	Regressions []uint64 // seeds that have found a fault
+
+	// Live runs one cluster in simulated time. Several calls run at once.
+	Live func(*testing.T, Trial) Outcome
+}
+
+// Trial is one run of a seed.
+type Trial struct {
+	Seed uint64
+	Loud bool   // the story is wanted
+	Dir  string // an empty directory in memory
+}
+
+// Outcome is what happened in a trial.
+type Outcome struct {
+	Story string
+	Wrong []string // the rules that were broken
+}
+
+// Run runs the seeds that the flags ask for, on all processors.
+func (s Simulation) Run(t *testing.T) {
+	if *only != 0 {
+		o := s.Tell(t, *only, true)
+		t.Logf("seed %d:\n%s", *only, o.Story)
+		if len(o.Wrong) > 0 {
+			t.Error(verdict(*only, o))
+		}
+		return
+	}
+	// A cluster's heap is so small that the collector would run all the time.
+	defer debug.SetGCPercent(debug.SetGCPercent(800))
+	list := s.choose(*first, *count, *percent)
+	var next, ran atomic.Int64
+	var workers sync.WaitGroup
+	for range runtime.GOMAXPROCS(0) {
+		workers.Go(func() {
+			t.Run("seeds", func(worker *testing.T) {
+				for *keepGoing || !t.Failed() {
+					i := int(next.Add(1)) - 1
+					if i >= len(list) {
+						return
+					}
+					s.try(worker, list[i])
+					ran.Add(1)
+				}
+			})
+		})
+	}
+	workers.Wait()
+	t.Logf("%s ran %d seeds from %d", t.Name(), ran.Load(), *first)
+}
+
+// choose returns count seeds, or if that is 0 a percentage of the share, but at least one.
+func (s Simulation) choose(first, count, percent uint64) (list []uint64) {
+	count = cmp.Or(count, s.Share*percent/100, 1)
+	if first == 1 {
+		list = slices.DeleteFunc(slices.Clone(s.Regressions), func(seed uint64) bool { return seed <= count })
+	}
+	for i := range count {
+		list = append(list, first+i)
+	}
+	return list
+}
+
+// try runs a seed. A story costs time, so only a seed that fails is run again for it.
+func (s Simulation) try(t *testing.T, seed uint64) {
+	o := s.Tell(t, seed, false)
+	if len(o.Wrong) == 0 {
+		return
+	}
+	if !*keepGoing {
+		t.Log(s.Tell(t, seed, true).Story)
+	}
+	test, _, _ := strings.Cut(t.Name(), "/")
+	t.Errorf("%s\nto run it again, in its package: go test -run '^%s$' -seed %d", verdict(seed, o), test, seed)
+}
+
+// verdict is also read by the test of mutants.
+func verdict(seed uint64, o Outcome) string {
+	return fmt.Sprintf("seed %d breaks a rule: %s", seed, strings.Join(o.Wrong, "\n"))
+}
+
+// Tell runs one seed.
+func (s Simulation) Tell(t *testing.T, seed uint64, loud bool) (o Outcome) {
+	dir, err := os.MkdirTemp("/dev/shm", "sim")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer os.RemoveAll(dir)
+	done := make(chan struct{})
+	defer close(done)
+	go watchStandstill(seed, done)
+	synctest.Test(t, func(t *testing.T) { o = s.Live(t, Trial{Seed: seed, Loud: loud, Dir: dir}) })
+	return o
+}
+
+// watchStandstill panics unless a seed is done in two minutes. It adds up short waits, so that the
+// time in which a busy host doesn't run this process hardly counts.
+func watchStandstill(seed uint64, done <-chan struct{}) {
+	const wait = 50 * time.Millisecond
+	for range 2 * time.Minute / wait {
+		select {
+		case <-done:
+			return
+		case <-time.After(wait):
+		}
+	}
+	debug.SetTraceback("all")
+	panic(verdict(seed, Outcome{Wrong: []string{"all stands still, since something waits for what is not simulated; see below"}}))
+}

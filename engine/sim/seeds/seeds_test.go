@@ -1,0 +1,42 @@
+package seeds
+
+import (
+	"os"
+	"os/exec"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// TestFlags runs itself as a simulation in which every tenth seed fails.
+func TestFlags(t *testing.T) {
+	if os.Getenv("SEEDS_CHILD") != "" {
+		Simulation{Share: 200, Regressions: []uint64{2, 971}, Live: func(t *testing.T, trial Trial) (o Outcome) {
+			t.Logf("<%d>", trial.Seed)
+			if trial.Loud {
+				o.Story = "<story>"
+			}
+			if trial.Seed%10 == 0 {
+				o.Wrong = []string{"<wrong>"}
+			}
+			return o
+		}}.Run(t)
+		return
+	}
+	for flags, want := range map[string]string{
+		"":                              "<971><1><2><3><4>PASS",
+		"-percent 0":                    "<2><971><1>PASS",
+		"-first 5 -percent 1":           "<5><6>PASS",
+		"-first 9 -seeds 3":             "<9><10><10><story><wrong>FAIL",
+		"-first 9 -seeds 3 -keep-going": "<9><10><wrong><11>FAIL",
+		"-seed 7":                       "<7><story>PASS",
+		"-seed 20":                      "<20><story><wrong>FAIL",
+	} {
+		child := exec.Command(os.Args[0], strings.Fields("-test.v -test.cpu 1 -test.run ^TestFlags$ "+flags)...)
+		child.Env = append(os.Environ(), "SEEDS_CHILD=1")
+		out, err := child.CombinedOutput()
+		if got := strings.Join(regexp.MustCompile(`(?m)<\w+>|^PASS|^FAIL`).FindAllString(string(out), -1), ""); got != want {
+			t.Errorf("%q gives %s, want %s: %v\n%s", flags, got, want, err, out)
+		}
+	}
+}
