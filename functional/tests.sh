@@ -2,7 +2,7 @@
 # tests.sh runs the tests in groups, for the Makefile:
 #
 #   quick          unit tests that are not slow, with -short
-#   main           all unit tests with -short, then the lab tests with the mark main
+#   main           quick, then the lab tests with the mark main
 #   unit           all unit tests in full, most of them with the race detector
 #   lab            the lab tests that match $TESTS, except those with the mark $EXCEPT
 #   system ROOT    lab tests on another system: those with the mark $MARK, or that match $TESTS
@@ -81,16 +81,16 @@ units() {
   run "$@" -timeout 20m -p $(($(nproc) + 2)) -parallel 6
 }
 
+quick() { units unit-quick "$(packages any | without 'lab|slow')" -short -skip "$(names slow)"; }
+
 # With -p 1, nothing is compiled while labs run. More labs at once are slower: see queue_test.go.
 labs() { run "$1" "$2" -count=1 -timeout 60m -p 1 -parallel "${LABS:-$(($(nproc) < 12 ? $(nproc) + 1 : 12))}" "${@:3}"; }
 
 case ${1:-} in
-quick)
-  $go test -vet=off -short -p 4 -parallel 6 -skip "$(names slow)" $(packages any | without 'lab|slow')
-  exit
-  ;;
+quick) quick ;;
 main)
-  units unit-short "$(packages any | without lab)" -short
+  quick
+  left_out="left to make test-all: unit tests with the mark slow, the other lab tests, the linters, the race detector"
   labs lab-main "$(holding main)" -run "$(names main)"
   ;;
 unit)
@@ -111,5 +111,6 @@ system)
 esac
 
 echo
+[ -z "${left_out:-}" ] || echo "$left_out"
 $go run ./functional/report ${STRICT:+-expected "$expected"} "${results[@]}"
 exit $failed

@@ -22,6 +22,8 @@ import (
 // With a user namespace it can't even look at them. Without one, and with
 // SYS_PTRACE, it is one of the machine's and may trace such a process, as it may
 // the program itself a moment later; then what joins is harmless by what it is.
+//
+//test:slow it tries a race many times
 func TestExecAttack(t *testing.T) {
 	needsContainers(t)
 	dir := t.TempDir()

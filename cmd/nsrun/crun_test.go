@@ -37,6 +37,8 @@ func laxer() map[string]string {
 // capabilities, mounts, hidden paths and system call filter that docker and
 // podman give one by default, and in one of ours: ours may do no more, except for the table
 // above. crun does what it is told, so this is what others' containers may do.
+//
+//test:slow it starts thousands of processes
 func TestCrunIsNoStricter(t *testing.T) {
 	needs.Program(t, "crun", "crun")
 	b := newBench(t)

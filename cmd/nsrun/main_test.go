@@ -104,6 +104,9 @@ func TestScripts(t *testing.T) {
 		return bin
 	}
 	t.Run("by descriptor", func(t *testing.T) { runScripts(t, "testdata/script", "", program(t)) })
+	if testing.Short() {
+		return
+	}
 	// As on kernels before Linux 6.15.
 	t.Run("by path", func(t *testing.T) { runScripts(t, "testdata/script", "paths", program(t)) })
 	// As on processors that we have no assembly for.

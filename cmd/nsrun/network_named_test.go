@@ -16,6 +16,8 @@ import (
 )
 
 // TestNamedNetworks is TestNetwork for networks that people make.
+//
+//test:slow it waits for packets that never come
 func TestNamedNetworks(t *testing.T) {
 	onMachines(t, []machineTest{
 		{"containers find each other by name", testNames},

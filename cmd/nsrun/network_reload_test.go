@@ -14,6 +14,8 @@ import (
 )
 
 // TestFirewallReload removes the rules under running containers.
+//
+//test:slow it waits for packets that never come
 func TestFirewallReload(t *testing.T) {
 	onMachines(t, []machineTest{
 		{"the watcher restores the rules", testWatch},

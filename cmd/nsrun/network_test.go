@@ -26,6 +26,8 @@ import (
 
 // TestNetwork runs the real programs, each test on a machine that is a network
 // namespace of its own: this machine's network stays as it is.
+//
+//test:slow it starts hundreds of containers
 func TestNetwork(t *testing.T) {
 	onMachines(t, []machineTest{
 		{"a container reaches others and the machine", testReach},
@@ -46,6 +48,8 @@ func TestNetwork(t *testing.T) {
 
 // TestNetworkDropsPackets has the tests that mostly wait to see that a packet does not arrive.
 // They run side by side.
+//
+//test:slow it waits for packets that never come
 func TestNetworkDropsPackets(t *testing.T) {
 	bin := networkPrograms(t)
 	for _, test := range []machineTest{

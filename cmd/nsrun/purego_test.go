@@ -12,6 +12,8 @@ import (
 // TestWithoutAssembly runs the same containers by this nsrun and by one that is built as
 // for a processor we have no assembly for, and compares all that a program in there sees
 // and may do. TestScripts uses such an nsrun for everything else.
+//
+//test:slow it builds nsrun another way
 func TestWithoutAssembly(t *testing.T) {
 	b := newBench(t)
 	plain := *b

@@ -145,6 +145,8 @@ func adopted(t *testing.T) {
 // TestKilledAtAnyMoment kills nsrun at moments spread over a start, a short
 // life and an end. A plain start of the same name must do afterwards, at once,
 // and nothing may be left of either.
+//
+//test:slow it kills nsrun hundreds of times
 func TestKilledAtAnyMoment(t *testing.T) {
 	const seed, kills = 4, 64 // in each of five modes
 	built := build(t)
@@ -302,6 +304,8 @@ func (m *manager) stopInSetUp() (child int) {
 const parallel = 100
 
 // TestManyAtOnce: a hundred starts side by side, each with its own exit code.
+//
+//test:slow it starts many containers
 func TestManyAtOnce(t *testing.T) {
 	m := newManager(t)
 	m.install(build(t))

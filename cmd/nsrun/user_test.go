@@ -34,6 +34,8 @@ const ordinaryID = 54321
 
 // TestWithoutRootScripts runs the scripts of testdata/user as an ordinary
 // user: this test starts itself again as that.
+//
+//test:slow it runs the scripts once more
 func TestWithoutRootScripts(t *testing.T) {
 	if dir := os.Getenv("NSRUN_TEST_USER"); dir != "" {
 		if os.Geteuid() != ordinaryID {

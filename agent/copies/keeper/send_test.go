@@ -1,4 +1,3 @@
-//test:slow rounds of replication take seconds
 package keeper
 
 import (
