@@ -5,7 +5,6 @@ VERSION := $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 LDFLAGS := -s -w -X github.com/clusterd/clusterd/cmd/release.linked=$(VERSION)
 PACKAGES := systemd dbus libpam-systemd curl busybox-static git crun nftables iproute2 btrfs-progs e2fsprogs restic buildah ca-certificates gcc libc6-dev
 UNIT_PACKAGES := fish zsh xz-utils
-UNIT_TOOLS := bin/gotestsum bin/pebble bin/pebble-challtestsrv
 LAB_PACKAGES := debootstrap musl-tools chromium-headless-shell libnss3-tools openssh-client wget
 DEPS_FOR_ROOT := $(if $(filter 0,$(shell id -u)),deps)
 BINARIES := clusterd clusterd-ingress clusterd-notify clusterd-tunnel clusterctl clusterctl-compose nsrun nsrun-device nsrun-image nsrun-network nsrun-output
@@ -22,7 +21,7 @@ PREFIX := /usr
 
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 
-.PHONY: help build released deps install install-clusterd install-docker package pack demo quick test test-all test-rest test-release test-raced-labs check format lint lint-generated lint-arches test-unit golden test-simulated test-functional lab-programs test-images test-systems test-kernel faults power-cuts fuzz soak new-seeds mutants screenshots bench bench-compare bench-runtime bench-scale lab-down clean
+.PHONY: help build released deps install install-clusterd install-docker package pack demo quick test test-all test-rest test-release test-raced-labs check format lint lint-generated lint-arches test-unit golden test-simulated test-functional lab-helpers lab-programs test-images test-systems test-kernel faults power-cuts fuzz soak new-seeds mutants screenshots bench bench-compare bench-runtime bench-scale lab-down clean
 
 help: ## show this
 	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "  make %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -157,11 +156,11 @@ lab-down: ## take the machines of the demo down (root)
 	@bin/clusterctl lab down
 
 # Tests choose their groups by marks in their source; functional/tests.sh explains them.
-quick: format ## the daily command: formatting, and the unit tests that are fast
+quick: format bin/gotestsum ## the daily command: formatting, and the unit tests that are fast
 	@functional/tests.sh quick
 
 test: PACKAGES += $(UNIT_PACKAGES)
-test: $(DEPS_FOR_ROOT) format build $(UNIT_TOOLS) ## unit tests and short simulations; as root, also the main paths on lab machines
+test: $(DEPS_FOR_ROOT) format build bin/gotestsum ## unit tests and short simulations; as root, also the main paths on lab machines
 	@functional/tests.sh main
 
 test-all: ## make test, then lint, the race detector, 10,000 simulated clusters, all labs and a newer system (root)
@@ -192,7 +191,7 @@ lint-arches: ## vet nsrun for other processors; that compiles the standard libra
 	for arch in arm64 386; do GOARCH=$$arch $(GO) vet ./agent/runtime/... ./cmd/nsrun || exit 1; done
 
 test-unit: PACKAGES += $(UNIT_PACKAGES)
-test-unit: $(DEPS_FOR_ROOT) $(UNIT_TOOLS) ## unit tests in full, most of them with the race detector (root)
+test-unit: $(DEPS_FOR_ROOT) bin/gotestsum bin/pebble bin/pebble-challtestsrv ## unit tests in full, most of them with the race detector (root)
 	@functional/tests.sh unit
 
 # All tests of these packages run, because a message that no test asks for is dropped.
@@ -237,10 +236,18 @@ test-raced-labs: deps lab-programs ## test-functional with the race detector in 
 	@rm -rf bin/raced; mkdir bin/raced
 	@cp -al $(addprefix bin/,$(filter-out $(RACED),$(BINARIES)) nsrun-full cosign pebble* prometheus) bin/raced
 	@cp cmd/clusterd/clusterd*.{service,socket} bin/raced
-	@CGO_ENABLED=1 $(GO) build -race -tags netgo,osusergo -ldflags '$(LDFLAGS)' -o bin/raced/ $(addprefix ./cmd/,$(RACED))
-	@CLUSTERD_BIN='$(CURDIR)/bin/raced' GORACE=atexit_sleep_ms=0 LABS=$$(nproc) functional/tests.sh lab
+	@CGO_ENABLED=1 $(GO) build -race -ldflags '$(LDFLAGS)' -o bin/raced/ $(addprefix ./cmd/,$(RACED))
+	@CLUSTERD_BIN='$(CURDIR)/bin/raced' GORACE=atexit_sleep_ms=0 LABS=$${LABS:-$$(nproc)} functional/tests.sh lab
 
-lab-programs: build bin/cosign bin/gotestsum bin/nfpm bin/pebble bin/pebble-challtestsrv bin/prometheus bin/fleetctl
+# Programs that tests run on lab machines. A compiler beside the labs would starve them.
+lab-helpers:
+	@$(GO) build -ldflags '-s -w' -o bin/helpers/ $(dir $(wildcard ./functional/testdata/*/main.go))
+	@$(GO) build -ldflags '-s -w' -o bin/helpers/etcd go.etcd.io/etcd/server/v3
+	@$(GO) test -c -vet=off -ldflags '-s -w' -tags machine -o bin/helpers/ ./agent/systemd ./agent/systemd/tools ./unit
+	@gcc -static -o bin/helpers/resolver-glibc functional/testdata/musl/resolver.c
+	@musl-gcc -static -o bin/helpers/resolver-musl functional/testdata/musl/resolver.c
+
+lab-programs: build lab-helpers bin/cosign bin/gotestsum bin/nfpm bin/pebble bin/pebble-challtestsrv bin/prometheus bin/fleetctl
 	@$(MAKE) -s --keep-going released || true # the tests that need a release name it
 
 test-images: PACKAGES += debootstrap musl-tools
@@ -291,8 +298,8 @@ screenshots: deps build ## photograph the web page's views into bin/screenshots,
 	$(GO) test -count=1 -run '^TestWebViews$$' ./functional/ -args -screenshots '$(CURDIR)/bin/screenshots'
 	@cp bin/screenshots/overview-light.png cmd/manual/pages/overview.png
 
-bench: PACKAGES += chromium-headless-shell debootstrap dnsmasq-base wireguard-tools wrk
-bench: deps build bin/rivals ## measure clusters of lab machines, 20 minutes (root)
+bench: PACKAGES += $(LAB_PACKAGES) dnsmasq-base wireguard-tools wrk
+bench: deps build lab-helpers bin/rivals ## measure clusters of lab machines, 20 minutes (root)
 	$(GO) test -run '^$$' -bench Answer ./agent/names/
 	$(GO) test -run '^$$' -bench Change -benchtime 200x ./registry/server/networks/
 	$(GO) test -run '^$$' -bench Proxy -benchtime 1x ./cmd/clusterd-ingress/

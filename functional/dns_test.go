@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -132,27 +130,10 @@ func (l lookups) instances() {
 	l.ctl("destroy", "api@3.service")
 }
 
-// build makes a program for a machine, in its /var/lib/resolver.
-func (l lookups) build(machine, program string, argv ...string) {
-	l.Helper()
-	dir := filepath.Join(l.lab.Dir(machine), "lib/resolver")
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		l.Fatal(err)
-	}
-	for i := range argv {
-		argv[i] = strings.Replace(argv[i], "OUT", filepath.Join(dir, program), 1)
-	}
-	cmd := exec.CommandContext(l.Context(), argv[0], argv[1:]...)
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		l.Fatalf("%s: %v\n%s", strings.Join(argv, " "), err, out)
-	}
-}
-
 // resolvers: those of Go and of musl find what the machine's own, glibc's, does.
 func (l lookups) resolvers() {
-	l.build(l.from, "go", "go", "build", "-o", "OUT", "./testdata/resolver")
-	l.build(l.from, "musl", "musl-gcc", "-static", "-o", "OUT", "testdata/musl/resolver.c")
+	l.installHelper(l.from, "resolver", "resolver/go")
+	l.installHelper(l.from, "resolver-musl", "resolver/musl")
 	both := l.addresses(l.from, "api.cluster.internal")
 	want := fmt.Sprintf("api [%s]\napi.cluster.internal [%s]\n2.api [%s]\nnobody [nowhere]\nnobody.cluster.internal [nowhere]",
 		both, both, l.addresses(l.from, "2.api.cluster.internal"))
@@ -286,7 +267,7 @@ func (l lookups) upstream(more string) (undo func()) {
 			other, at = m.Hostname, m.Address
 		}
 	}
-	l.build(other, "go", "go", "build", "-o", "OUT", "./testdata/resolver")
+	l.installHelper(other, "resolver", "resolver/go")
 	l.must(other, "nft", "add rule inet filter input udp dport 53 accept")
 	l.must(other, "systemd-run", "--unit=others", "/var/lib/resolver/go", "serve", at+":53", "192.0.2.1")
 	before := l.must(l.from, "cat", "/etc/resolv.conf")
@@ -302,7 +283,7 @@ func (l lookups) upstream(more string) (undo func()) {
 // library asks.
 func (l lookups) down() {
 	defer l.upstream("nameserver 127.0.86.53\nsearch corp.example\n")()
-	l.build(l.from, "glibc", "gcc", "-static", "-o", "OUT", "testdata/musl/resolver.c")
+	l.installHelper(l.from, "resolver-glibc", "resolver/glibc")
 	container := "[X-Cluster]\nMachineID=" + l.from + "\n[Container]\nImage=busybox\nExec=sleep infinity\nStopSignal=KILL\nNetwork=stg.network\n"
 	dir := l.dir(map[string]string{
 		"db.service": sleeper(""), "stg.network": "[Network]\nSubnet=10.99.7.0/24\n",

@@ -8,7 +8,6 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -98,9 +97,7 @@ func (c *cluster) keepTheirs(machine string) {
 	if err := os.MkdirAll(theirs, 0o700); err != nil {
 		c.Fatal(err)
 	}
-	if out, err := exec.CommandContext(c.Context(), "go", "build", "-ldflags=-s -w", "-o", filepath.Join(theirs, "etcd"), "go.etcd.io/etcd/server/v3").CombinedOutput(); err != nil {
-		c.Fatalf("build etcd: %v\n%s", err, out)
-	}
+	c.installHelper(machine, "etcd", "theirs/etcd")
 	script, err := os.ReadFile("testdata/theirs.sh")
 	if err != nil {
 		c.Fatal(err)

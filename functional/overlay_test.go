@@ -84,11 +84,7 @@ func (c *cluster) installCaller() { c.install("caller") }
 func (c *cluster) install(program string) {
 	c.Helper()
 	for _, m := range c.running() {
-		build := exec.CommandContext(c.Context(), "go", "build", "-o", filepath.Join(c.lab.Dir(m), "lib", program), "./testdata/"+program)
-		build.Env = append(os.Environ(), "CGO_ENABLED=0")
-		if out, err := build.CombinedOutput(); err != nil {
-			c.Fatalf("build %s: %v\n%s", program, err, out)
-		}
+		c.installHelper(m, program, program)
 		c.must(m, "sync", "/var/lib/"+program, "/var/lib") // it must outlive a power cut
 	}
 }

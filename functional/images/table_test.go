@@ -12,7 +12,7 @@ import (
 type standIn struct {
 	Recipe
 	variant string // added to its name, of one more row for an image
-	quick   bool   // make test runs it, too
+	quick   bool   // make test-all runs it, too
 	files   string // script that makes what the machine must have, below /srv/$name
 	flags   string // docker run's
 	command string // what follows the image

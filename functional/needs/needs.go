@@ -15,7 +15,7 @@ import (
 func Root(t testing.TB) {
 	t.Helper()
 	if os.Geteuid() != 0 {
-		t.Skip("needs root")
+		lacks(t, "root")
 	}
 }
 
@@ -24,7 +24,7 @@ func Program(t testing.TB, name, debianPackage string) string {
 	t.Helper()
 	path, err := exec.LookPath(name)
 	if err != nil {
-		t.Skipf("needs %s: install the package %s", name, debianPackage)
+		lacks(t, "%s: install the package %s", name, debianPackage)
 	}
 	return path
 }
@@ -33,7 +33,7 @@ func Program(t testing.TB, name, debianPackage string) string {
 func Built(t testing.TB, path, target string) string {
 	t.Helper()
 	if _, err := os.Stat(path); err != nil {
-		t.Skipf("needs %s: make %s", filepath.Base(path), target)
+		lacks(t, "%s: make %s", filepath.Base(path), target)
 	}
 	absolute, err := filepath.Abs(path)
 	if err != nil {
@@ -59,8 +59,17 @@ func Lab(t testing.TB, bin string) {
 	Program(t, "nft", "nftables")
 	Program(t, "btrfs", "btrfs-progs")
 	Program(t, "restic", "restic")
-	runsAll := flag.Lookup("test.run").Value.String() == ""
+	runsAll := flag.Lookup("test.run").Value.String()+flag.Lookup("test.bench").Value.String() == ""
 	if runsAll && flag.Lookup("test.timeout").Value.String() == defaultTimeout.String() {
-		t.Skip("needs more than go test's ten minutes: make test-functional, or give -run or -timeout")
+		lacks(t, "more than go test's ten minutes: make test-functional, or give -run or -timeout")
 	}
+}
+
+// lacks fails a benchmark: it runs only on request, and go test would not show its skip.
+func lacks(t testing.TB, format string, args ...any) {
+	t.Helper()
+	if _, isBenchmark := t.(*testing.B); isBenchmark {
+		t.Fatalf("needs "+format, args...)
+	}
+	t.Skipf("needs "+format, args...)
 }
