@@ -34,6 +34,9 @@ func TestFailedTestKeepsItsEvidence(t *testing.T) {
 	c.must("m2", "sh", "-ec", "logger -p info routine; logger -p err last-words; logger WARNING: DATA RACE; journalctl --sync")
 	c.cutPower("m2")
 	failed.end()
+	if err := os.RemoveAll(filepath.Join(c.lab.Dir("m2"), "log/journal")); err != nil { // or the race would fail this test
+		t.Fatal(err)
+	}
 
 	dir := filepath.Join("failures", failed.Name(), c.lab.Name())
 	for text, want := range map[string]bool{"witness started": true, "last-words": true, "data race on m2": true, dir: true, "routine": false} {
