@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/engine/placement"
+	"github.com/clusterd/clusterd/engine/sim/seeds"
 	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
@@ -109,9 +110,8 @@ func (c *candidates) settle(r *rand.Rand, now time.Time, story string) {
 // result as one engine that knows nothing beforehand.
 //
 //test:norace it simulates many clusters
-//test:slow it simulates many clusters
 func TestStandbysTakeOverAnywhere(t *testing.T) {
-	for seed := range uint64(60) {
+	seeds.Each(t, 60, func(t *testing.T, seed uint64) {
 		r := rand.New(rand.NewPCG(seed, 23))
 		w := newWorld(t, "")
 		c := newCandidates(w, 3)
@@ -142,7 +142,7 @@ func TestStandbysTakeOverAnywhere(t *testing.T) {
 				}
 			}
 		}
-	}
+	})
 }
 
 // TestStandbyKnowsWhatIsDue: in a cluster at rest nothing is due, and a new

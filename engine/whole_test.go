@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/engine/placement"
+	"github.com/clusterd/clusterd/engine/sim/seeds"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -20,24 +21,18 @@ import (
 // goes wrong. Afterwards each knows what a newly started engine knows, and no
 // more.
 //
-//test:slow it tries many random histories
 //test:norace it computes for long; TestCluster of package sim shows whole engines to the detector
 func TestEnginesStayTrue(t *testing.T) {
-	for seed := range uint64(60) {
-		synctest.Test(t, func(t *testing.T) {
-			o := newOrdeal(t, seed)
-			defer o.end()
-			for range 4 {
-				o.upset()
-				o.calm()
-				o.compare()
-			}
-			o.destroy()
-		})
-		if t.Failed() {
-			return
+	seeds.Each(t, 60, func(t *testing.T, seed uint64) {
+		o := newOrdeal(t, seed)
+		defer o.end()
+		for range 4 {
+			o.upset()
+			o.calm()
+			o.compare()
 		}
-	}
+		o.destroy()
+	})
 }
 
 // ordeal is a world with two engines, and what happened to it.

@@ -58,6 +58,9 @@ func (s Simulation) Run(t *testing.T) {
 	}
 	// A cluster's heap is so small that the collector would run all the time.
 	defer debug.SetGCPercent(debug.SetGCPercent(800))
+	if testing.Short() {
+		s.Share /= 2
+	}
 	list := s.choose(*first, *count, *percent)
 	var next, ran atomic.Int64
 	var workers sync.WaitGroup
@@ -77,6 +80,19 @@ func (s Simulation) Run(t *testing.T) {
 	}
 	workers.Wait()
 	t.Logf("%s ran %d seeds from %d", t.Name(), ran.Load(), *first)
+}
+
+// Each runs a simulation that reports through t. That ends at a failure, also with -keep-going.
+func Each(t *testing.T, share uint64, live func(t *testing.T, seed uint64), regressions ...uint64) {
+	Simulation{Share: share, Regressions: regressions, Live: func(t *testing.T, trial Trial) Outcome {
+		t.Cleanup(func() {
+			if t.Failed() {
+				t.Log(verdict(trial.Seed, Outcome{Wrong: []string{"see above"}}))
+			}
+		})
+		live(t, trial.Seed)
+		return Outcome{}
+	}}.Run(t)
 }
 
 // choose returns count seeds, or if that is 0 a percentage of the share, but at least one.
