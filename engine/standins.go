@@ -206,10 +206,23 @@ func (ss *standIns) restarts(name unit.Name, has, want *registry.Assignment) boo
 	return want.ReloadGeneration != want.Generation || runs == nil || !runs.ReloadsSecrets(name)
 }
 
+// servesUnconfirmed says that a unit serves, and that the generation which its machine has yet to
+// confirm doesn't restart it.
+func (ss *standIns) servesUnconfirmed(u *unitEntry, id registry.MachineID) bool {
+	a, o := u.assigned.at(id), u.observed.at(id)
+	if !ss.machines.isCurrent(id, o) || !o.Serves() || o.Withdrawn {
+		return false
+	}
+	return o.File == a.File && a.RestartGeneration <= o.Generation
+}
+
 // holdBack says whether an assignment that restarts a unit which starts first has to wait. It adds
 // the stand-in to c, or the reason why the unit stops first.
 func (ss *standIns) holdBack(u *unitEntry, id registry.MachineID, want *registry.Assignment, c *change) bool {
 	h := ss.handover(u, id)
+	if h.Unit == rollout.Starting && h.StandIn < rollout.Serving && ss.servesUnconfirmed(u, id) {
+		h.Unit = rollout.Serving
+	}
 	if holds := h.Holds(); !holds || h.StandIn != rollout.Absent {
 		return holds
 	}

@@ -107,6 +107,10 @@ func TestStandIn(t *testing.T) {
 			{given: webChanged + " MemoryMax=2G", want: standInAssigned},
 			{given: `unit db.service launched MemoryMax=1G`, want: `put pending/db.service [resources m1] no machine fits: has no memory free, and the unit needs 1 GiB (m1)`},
 		}},
+		"a unit that has yet to confirm a generation without a restart still serves": {begun[:1], []step{
+			{given: `unit web.service launched g2 Nice=1`, want: `put assignments/m1/web.service launched g2`},
+			{given: `unit web.service launched g3 Nice=2 FIRST`, want: `put a file + put assignments/m1/STANDIN launched g3`},
+		}},
 		"a unit that doesn't serve restarts at once": {begun[:1], []step{
 			{given: "observed m1 web.service failed g1\n" + webChanged, want: `put assignments/m1/web.service launched g2`},
 		}},
