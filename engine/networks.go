@@ -278,6 +278,8 @@ func (ns *networks) plan(cluster subnet.Cluster, n unit.Network) []change {
 		}
 		want.Names, want.Taken = ns.members.namesOn(n, maps.Keys(settled.open)), settled.taken
 	}
+	// What was reserved for a write that has failed must not be in the network's own way.
+	ns.moved = ns.given.Set(string(n), stored.Blocks...) || ns.moved
 	next, ok := ns.planFor(cluster, stored, want)
 	if !ok {
 		return nil
@@ -341,8 +343,10 @@ func (ns *networks) machinesOf(stored storedNetwork) map[registry.MachineID]subn
 		held := t.networks[n]
 		mayUse := held.claim.Slice.IsValid() || t.unreadable || m == nil || !m.living
 		_, guest := slices.BinarySearch(guests, id)
+		late := ns.late[id] && t.epoch == ns.epoch
+		adopted := believed || late && ns.stale[n]
 		all[id] = subnet.Machine{
-			Wants: a.live() && !a.ForIngress, Guest: guest, Keeps: recorded && isAssigned || (recorded || believed) && mayUse, Late: ns.late[id] && t.epoch == ns.epoch,
+			Wants: a.live() && !a.ForIngress, Guest: guest, Keeps: recorded && isAssigned || (recorded || adopted) && mayUse, Late: late,
 			Refuses: held.refuses && !held.claim.Slice.IsValid(), Holds: held.claim,
 		}
 	}

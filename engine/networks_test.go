@@ -390,6 +390,29 @@ func TestNetworkThatTheBackupLacks(t *testing.T) {
 	}
 }
 
+func TestLateMachineKeepsANetworkThatTheBackupLacks(t *testing.T) {
+	w := newAddressWorld(t, "machine m1\nmachine m2\ndies m1\ndies m2\nrestored\nreturns m1 boot1")
+	w.holds("m1", 2)
+	w.settle()
+	w.now = w.now.Add(time.Minute)
+	w.settle()
+	w.holds("m2", 2, &registry.HeldNetwork{Name: "shop.network", Blocks: []string{"10.48.0.0/21"}, Slice: "10.48.3.0/24", Pools: []string{"10.48.0.0/24"}})
+	w.say("returns m2 boot1")
+	w.expect("m2 is back", "[m2] []")
+}
+
+func TestLostWriteLeavesANetworkItsBlock(t *testing.T) {
+	w := newAddressWorld(t, "machine m1")
+	w.network("shop.network")
+	w.feed(w.x, w.now)
+	w.x.syncDirty()
+	lost, _ := registry.Decode[registry.Network](registry.Record{Value: w.x.networks.decide()[0].ops[0].Value})
+	w.x.networks.resume()
+	if got := w.stored("shop.network").rec.Blocks[0]; got != lost.Blocks[0] {
+		t.Errorf("it gets %s, as if %s belonged to another network", got, lost.Blocks[0])
+	}
+}
+
 func TestMachinesWordGivesNoSlice(t *testing.T) {
 	for _, since := range []string{"", "restored"} {
 		w := newAddressWorld(t, "machine m1\nmachine m2\nmachine m3\n"+since+"\nassigned m1 shop-network.service loaded")
