@@ -140,6 +140,9 @@ func (x *index) putOn(u *unitEntry, id registry.MachineID, c *change) {
 		return
 	}
 	c.put(registry.AssignmentKey(id, u.name), want, has.modified)
+	if c.note == noteUpdated {
+		x.rollouts.guardDown(u, id, c)
+	}
 }
 
 // sameOrders says whether two assignments tell a machine to do the same.

@@ -399,6 +399,16 @@ func (ro *rollouts) fileNow(u *unitEntry, before placement.Unit) unit.Hash {
 	return unit.Hash(u.rec.GetFile())
 }
 
+// guardDown updates a copy that doesn't serve only if that is still so. Such copies take a new
+// version together, so a late write could stop all of them after they have come up.
+func (ro *rollouts) guardDown(u *unitEntry, id registry.MachineID, c *change) {
+	o := u.observed.at(id)
+	serves := ro.machines.isCurrent(id, o) && o.Serves()
+	if ro.mayTake(unitCopy{u.name, id}) && !serves {
+		c.guard(registry.ObservedKey(id, u.name), o.modified)
+	}
+}
+
 func (ro *rollouts) mayTake(c unitCopy) bool {
 	r := ro.byFamily[rollout.FamilyOf(c.unit)]
 	return r != nil && r.may[c]

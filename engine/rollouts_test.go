@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"strings"
@@ -9,6 +10,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/clusterd/clusterd/engine/sim/seeds"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -33,6 +35,30 @@ const another = `
 	unit web@1.service launched g2 Nice=2 was:Nice=1
 	unit web@2.service launched g2 Nice=2 was:Nice=1
 	unit web@3.service launched g2 Nice=2 was:Nice=1`
+
+func TestLateUpdateSparesAnInstanceThatServesByThen(t *testing.T) {
+	w := newWorld(t, websOnThree+"\nobserved m1 web@1.service activating g1"+another)
+	x := w.index(nil)
+	w.feed(x, start)
+	update := x.decided(start)[0]
+	w.say(`observed m1 web@1.service active g1`)
+	if _, err := w.store.Commit(t.Context(), update.guards, update.ops); !errors.Is(err, registry.ErrGuard) {
+		t.Errorf("%s: got %v, want a guard that fails", w.tell(update), err)
+	}
+}
+
+// A fenced unit is reported like this after a restore, until its machine has its assignment again.
+func TestReportFromBeforeTheAssignmentFailsNoVersion(t *testing.T) {
+	story(t, nil,
+		step{given: `machine m1
+				unit db.service launched g2 Nice=2 was:Nice=1
+				assigned m1 db.service launched g2
+				observed m1 db.service inactive g2 unclaimed`},
+		step{after: time.Minute},
+		step{after: time.Minute, given: `observed m1 db.service active g2`},
+		step{after: 2 * time.Minute, want: `put units/db.service`},
+	)
+}
 
 func TestRollout(t *testing.T) {
 	t.Run("instances change one after the other", func(t *testing.T) {
@@ -187,9 +213,8 @@ func TestOlderLeadersChangesAreNotJudgedLater(t *testing.T) {
 // end all have the same version.
 //
 //test:norace it simulates many clusters
-//test:slow it simulates many clusters
 func TestRolloutOutlivesItsLeaders(t *testing.T) {
-	for seed := range uint64(300) {
+	seeds.Each(t, 300, func(t *testing.T, seed uint64) {
 		r := rand.New(rand.NewPCG(seed, 9))
 		w := newWorld(t, websOnThree)
 		x := w.index(nil)
@@ -230,7 +255,7 @@ func TestRolloutOutlivesItsLeaders(t *testing.T) {
 				t.Fatalf("seed %d: %s has %s, %s is wanted\n%s", seed, name, a.GetFile(), want, &told)
 			}
 		}
-	}
+	})
 }
 
 // TestManyInstancesEndTogether: more instances than one transaction takes reach the same

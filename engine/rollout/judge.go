@@ -15,6 +15,7 @@ func Judge(a *registry.Assignment, o *registry.Observed, watched, ends bool) (St
 		// Its start waits for a healthy container. The report may still be about the previous one.
 		return Failing, unhealthy(o)
 	case o.Generation < a.Generation:
+	case watched && o.Unclaimed && !o.Serves(): // the report is older than the assignment
 	case watched:
 		return judgeWatched(a, o, ends)
 	case o.Serves():
