@@ -233,11 +233,16 @@ func (a *Agent) Run(ctx context.Context) error {
 			return
 		}
 		past := a.reporter.readPreviousBoot(ctx)
-		a.post(ctx, func() {
+		admit := sync.OnceFunc(func() {
 			a.restorePreviousBoot(past)
 			a.verified = true
 			a.updateFrozen(ctx)
 		})
+		// A machine that was removed may find the assignments of its former boot. Until it is
+		// registered, the leader deletes those without having their units stopped.
+		if rejoins := a.presence.wasUnknown && len(past) > 0; !rejoins {
+			a.post(ctx, admit)
+		}
 		if a.ledger.outlived() {
 			a.reportFirst(ctx)
 		}
@@ -247,7 +252,7 @@ func (a *Agent) Run(ctx context.Context) error {
 		for _, h := range a.hooks {
 			side.Go(func() { h.Run(ctx) })
 		}
-		a.presence.registered = func() { a.post(ctx, a.reportAgain) }
+		a.presence.registered = func() { a.post(ctx, admit); a.post(ctx, a.reportAgain) }
 		if a.Fence != nil {
 			a.presence.fence.revive = func() { a.post(ctx, func() { a.reviveFenced(ctx) }) }
 		}

@@ -102,6 +102,7 @@ func (p *presence) checkHolder(ctx context.Context, other *rival) (lives bool, e
 // holder returns ErrDuplicate, and that boot's lease, if another boot holds the identity.
 func (p *presence) holder(ctx context.Context) (registry.LeaseID, error) {
 	known, _, err := readOwn[registry.Machine](ctx, p.Store, registry.MachineKey(p.ID))
+	p.wasUnknown = p.wasUnknown || err == nil && known == nil
 	if err != nil || known == nil {
 		return 0, err
 	}

@@ -199,3 +199,20 @@ func TestWhatRunsIsToldOnceTheMachineIsKnown(t *testing.T) {
 		w.want("told again", w.observed(web), "loaded/active/running generation 1 unclaimed")
 	})
 }
+
+func TestRejoinedMachineStartsNothingUntilItIsKnown(t *testing.T) {
+	withAgent(t, func(t *testing.T, w *world) {
+		w.settle()
+		_ = w.stop()
+		w.assign(web, "v1", registry.Target_LAUNCHED, 1)
+		w.commit(registry.Op{Key: registry.ObservedKey(me, web), Value: registry.Encode(&registry.Observed{Incarnation: "former boot"})},
+			registry.Op{Delete: registry.Single(registry.MachineKey(me))}, registry.Op{Delete: registry.Single(registry.AliveKey(me))})
+		former := w.observed(web)
+		w.slow = map[string]time.Duration{registry.MachineKey(me): 2 * time.Second}
+		w.start()
+		time.Sleep(1500 * time.Millisecond)
+		w.want("not yet registered", w.observed(web), former)
+		time.Sleep(3 * time.Second)
+		w.want("registered", w.observed(web), "loaded/active/running generation 1")
+	})
+}
