@@ -14,7 +14,6 @@ import (
 // runs with that address overlap. With Fencing=lease everything goes wrong meanwhile.
 //
 //test:norace it simulates many clusters
-//test:slow it simulates many clusters
 func TestOneMachineHasAnAddress(t *testing.T) {
 	simulation((*world).liveWithAnAddress, 1200).Run(t)
 }

@@ -16,9 +16,8 @@ import (
 // there.
 //
 //test:norace it simulates many clusters
-//test:slow it simulates many clusters
 func TestMachinesChange(t *testing.T) {
-	simulation((*world).liveAndChange, 1200).Run(t)
+	simulation((*world).liveAndChange, 1200, 100155, 200473).Run(t)
 }
 
 // years is what the rules know of changes of machines.

@@ -16,9 +16,8 @@ import (
 // promote those, and everything goes wrong. The rules are in copies_rules_test.go.
 //
 //test:norace it simulates many clusters
-//test:slow it simulates many clusters
 func TestOneWriterAndTheNewestCopy(t *testing.T) {
-	simulation((*world).liveWithCopies, 400, 971).Run(t)
+	simulation((*world).liveWithCopies, 400, 971, 200093, 200176).Run(t)
 }
 
 // copiesText is a unit whose volume has the name of its kind, which ends with the number of copies.

@@ -20,7 +20,6 @@ import (
 // newest data. Nobody moves the volume, so no second machine may ever make it.
 //
 //test:norace it simulates many clusters
-//test:slow it simulates many clusters
 func TestUnitsKeepTheirData(t *testing.T) {
 	simulation((*world).liveWithData, 1200).Run(t)
 }

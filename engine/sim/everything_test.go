@@ -13,9 +13,8 @@ import (
 // features apply.
 //
 //test:norace it simulates many clusters
-//test:slow it simulates many clusters
 func TestAllFeaturesAtOnce(t *testing.T) {
-	simulation((*world).liveWithEverything, 100).Run(t)
+	simulation((*world).liveWithEverything, 100, 200022).Run(t)
 }
 
 func (w *world) liveWithEverything() {

@@ -25,9 +25,8 @@ import (
 // wrong, in half of the seeds also a restore. The machines run the real hook.
 //
 //test:norace it simulates many clusters
-//test:slow it simulates many clusters
 func TestAddressesAreGivenOnce(t *testing.T) {
-	simulation((*world).liveOnNetworks, 300).Run(t)
+	simulation((*world).liveOnNetworks, 300, 200200, 200243).Run(t)
 }
 
 const (

@@ -215,9 +215,12 @@ func (w *world) checkInstances(before records) {
 }
 
 // losesNothing says that a unit may leave a machine for a version that no machine takes, since it
-// doesn't run there, or goes back to that version.
+// doesn't run there, or goes back to that version, or got it while that machine was dead.
 func (w *world) losesNothing(u unit.Name, m *machine) bool {
 	r, file := m.systemd.runs[u], w.unitNow(u).File
+	if r != nil && flawOf(r.file) == nowhere && w.shop.mayBeStranded(u) {
+		return true
+	}
 	return w.shop != nil && flawOf(w.textOf(file)) == nowhere && (r == nil || !r.alive() || w.shop.old[u].file == file || w.unitNow(u).Rollout.GetFailed() != "")
 }
 

@@ -20,9 +20,8 @@ import (
 // everything goes wrong. The rules are in release_rules_test.go.
 //
 //test:norace it simulates many clusters
-//test:slow it simulates many clusters
 func TestReleasesEndWhole(t *testing.T) {
-	simulation((*world).liveWithReleases, 250).Run(t)
+	simulation((*world).liveWithReleases, 250, 200035).Run(t)
 }
 
 const (

@@ -39,7 +39,7 @@ func (w *world) checkSettled(u unit.Name, order *registry.Unit) {
 	runs := 0
 	for _, m := range w.machines {
 		r := m.systemd.runs[u]
-		if r != nil && r.alive() {
+		if r != nil && r.alive() && !w.outlastsBrokenText(u, order, m) {
 			runs++
 			w.checkRun(u, order, m, r)
 		}
@@ -62,6 +62,13 @@ func (w *world) checkSettled(u unit.Name, order *registry.Unit) {
 			w.broken("%s was destroyed, and %s is still there", u, key)
 		}
 	}
+}
+
+// outlastsBrokenText reports whether a machine that was taken for dead has come back with a copy
+// whose successor can't start. The engine leaves that copy running, and lists it as unclaimed.
+func (w *world) outlastsBrokenText(u unit.Name, order *registry.Unit, m *machine) bool {
+	o, _ := registry.Decode[registry.Observed](w.latest[registry.ObservedKey(m.id, u)])
+	return order.Target == registry.Target_LAUNCHED && w.isBroken(order) && o.GetUnclaimed()
 }
 
 // awaitsReturn reports whether nothing is done about a unit until a dead machine returns.

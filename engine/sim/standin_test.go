@@ -14,9 +14,8 @@ import (
 // seeds everything else goes wrong, too, and operators also stop and destroy them.
 //
 //test:norace it simulates many clusters
-//test:slow it simulates many clusters
 func TestOneCopyAlwaysServes(t *testing.T) {
-	simulation((*world).liveWithHandovers, 500).Run(t)
+	simulation((*world).liveWithHandovers, 500, 100060, 200124).Run(t)
 }
 
 const (

@@ -15,9 +15,8 @@ import (
 // leaves fewer healthy instances than MinAvailable=.
 //
 //test:norace it simulates many clusters
-//test:slow it simulates many clusters
 func TestUpdatesKeepInstances(t *testing.T) {
-	simulation((*world).liveWithUpdates, 800).Run(t)
+	simulation((*world).liveWithUpdates, 800, 200362).Run(t)
 }
 
 const (

@@ -127,8 +127,6 @@ func (c *cluster) submit(u unit.Name, target registry.Target, takes time.Duratio
 
 // TestJobsSucceedOnce has jobs run while machines are drained, rebooted and cut off
 // from power, clusterds restarted and leaders changed.
-//
-//test:slow it simulates many clusters
 func TestJobsSucceedOnce(t *testing.T) {
 	seeds.Simulation{Share: 45, Live: simulateJobs}.Run(t)
 }
