@@ -132,6 +132,12 @@ func (x *executor) start(ctx context.Context, t *task, s Action, e entry) error 
 	if err := x.hooks.Notify(ctx, hook.Starting, t.unit); err != nil {
 		return err
 	}
+	if s.Awaits { // a job that has ended since the plan would run a second time
+		states, err := x.Manager.Observe(ctx, []unit.Name{s.Unit})
+		if err != nil || !running(states[s.Unit].Active) {
+			return err
+		}
+	}
 	r := Request{Action: s, Begun: func() { x.begun(e, s.Desired) }}
 	if s.Verb == Restart {
 		x.withdrawFirst(ctx, &t.withdrawal, &r)

@@ -147,6 +147,8 @@ type Action struct {
 	// Fenced and Schedule are those of the unit's Needs, for a Start or Restart. A Write has Fenced, too.
 	Fenced   bool
 	Schedule *schedule.Start
+	// Awaits says, for a Start, that it only joins one that is under way.
+	Awaits bool
 	// Cuts says, for a Stop, that the unit ran when it was planned.
 	Cuts bool
 	// AskResult says, for a Stop, to find out whether the unit's last start had ended well
@@ -403,7 +405,7 @@ func (p *planner) launched() {
 	case restart && p.has.running():
 		p.rewrite(why + ", and its drop-in is out of date")
 	case p.has.Active == "activating":
-		p.add(Start, "it is starting; its result is awaited")
+		p.add(Start, "it is starting; its result is awaited").Awaits = begun && p.has.Again == ""
 		return
 	case p.has.running() && p.has.Active != "deactivating":
 		return
