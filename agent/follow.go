@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"time"
 
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/registry"
@@ -53,6 +54,7 @@ func (a *Agent) follow(ctx context.Context, stop context.CancelCauseFunc) {
 			}
 		},
 		State: func(err error) {
+			a.presence.leaseWatch.followed(err == nil, time.Now())
 			switch {
 			case errors.Is(err, registry.ErrRemoved):
 				stop(err)

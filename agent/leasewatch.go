@@ -15,6 +15,9 @@ type leaseWatch struct {
 	mu   sync.Mutex
 	kept time.Time // when its last answered keep-alive was sent; zero: none was yet
 	back time.Time // when one was answered that may have come too late
+
+	unfollowed bool // the watches are broken
+	behind     bool // they have been since the machine came back, so it has heard nothing yet
 }
 
 const (
@@ -27,9 +30,21 @@ func (w *leaseWatch) answered(sent, now time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if !w.kept.IsZero() && sent.Sub(w.kept) >= w.ttl {
-		w.back = now
+		w.back, w.behind = now, w.unfollowed
 	}
 	w.kept = sent
+}
+
+// followed notes whether the watches work. They are retried with pauses of their own, so they may
+// come back seconds after the lease.
+func (w *leaseWatch) followed(works bool, now time.Time) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.behind {
+		w.back = now
+	}
+	w.unfollowed = !works
+	w.behind = w.unfollowed && now.Before(w.back.Add(catchUp))
 }
 
 // holdUntil is when to ask again whether anything new may be started; zero: it may.
@@ -39,7 +54,7 @@ func (w *leaseWatch) holdUntil(now time.Time) time.Time {
 	switch {
 	case w.kept.IsZero(): // what this clusterd knows, it has just read
 		return time.Time{}
-	case now.Sub(w.kept) >= w.ttl:
+	case now.Sub(w.kept) >= w.ttl, w.behind:
 		return now.Add(leasePoll)
 	case now.Before(w.back.Add(catchUp)):
 		return w.back.Add(catchUp)

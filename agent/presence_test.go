@@ -216,3 +216,21 @@ func TestRejoinedMachineStartsNothingUntilItIsKnown(t *testing.T) {
 		w.want("registered", w.observed(web), "loaded/active/running generation 1")
 	})
 }
+
+func TestNothingStartsUntilTheWatchesAreBackToo(t *testing.T) {
+	for gap, lapses := range map[time.Duration]bool{time.Second: false, time.Minute: true} {
+		w, now := leaseWatch{ttl: 5 * time.Second}, time.Now()
+		w.answered(now, now)
+		w.followed(false, now)
+		now = now.Add(gap)
+		w.answered(now, now)
+		now = now.Add(2 * time.Second)
+		if held := !w.holdUntil(now).IsZero(); held != lapses {
+			t.Errorf("%v between keep-alives, and no watch: held is %t", gap, held)
+		}
+		w.followed(true, now)
+		if w.holdUntil(now).IsZero() == lapses || !w.holdUntil(now.Add(catchUp)).IsZero() {
+			t.Errorf("%v between keep-alives, watches back at %v: held until %v", gap, now, w.holdUntil(now))
+		}
+	}
+}
