@@ -41,6 +41,8 @@ type machine struct {
 	pool    *pool     // nil: no volume is replicated
 	lost    time.Time // when it last ended, or the registry thought so
 
+	lastSettings *registry.Settings // that an operator asked for
+
 	// The rest is for TestMachinesChange.
 	moves     int  // to another address
 	disks     int  // that it lost

@@ -85,7 +85,11 @@ func (w *world) command(r dice) {
 
 // settings changes what an operator says of a machine.
 func (w *world) settings(text string, m *machine, s *registry.Settings) {
+	m.lastSettings = s
 	w.write(func() { w.say("operator: %s %s", text, m.name) }, func() []registry.Op {
+		if m.lastSettings != s {
+			return nil // a retry must not undo a later command
+		}
 		return []registry.Op{{Key: registry.SettingsKey(m.id), Value: registry.Encode(s)}}
 	})
 }

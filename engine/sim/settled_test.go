@@ -16,6 +16,10 @@ const calm = 80 * time.Second
 // settled looks at a cluster that was left alone for long enough: all is as operators
 // want it, the registry knows how it is, and nobody has anything left to do.
 func (w *world) settled(since time.Time) {
+	if w.unstuck.After(since) {
+		w.run(w.unstuck.Sub(since))
+		since = w.unstuck
+	}
 	for _, u := range slices.Sorted(maps.Keys(w.book.orders)) {
 		w.checkSettled(u, w.book.orders[u])
 	}

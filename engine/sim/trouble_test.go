@@ -174,7 +174,7 @@ func (w *world) recover() {
 		m.flow()
 		m.restore()
 		if m.on {
-			m.systemd.busy = time.Time{}
+			m.systemd.busy, w.unstuck = time.Time{}, latest(w.unstuck, m.systemd.free)
 		}
 		m.boot()
 	}

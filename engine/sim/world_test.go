@@ -56,6 +56,7 @@ type world struct {
 	told     int                        // how much of past the rules have seen
 	names    []unit.Name                // of units that there are, or were
 	latest   map[string]registry.Record // the registry, as it is
+	unstuck  time.Time                  // when the last systemd has done what waited for it during the faults
 	changed  time.Time                  // when it last changed
 
 	// history is what has changed up to when the simulation last looked.
