@@ -108,6 +108,7 @@ func (x *index) putOn(u *unitEntry, id registry.MachineID, c *change) {
 	}
 	u.carryTimer(id, want)
 	has := u.assigned.at(id)
+	want.RefusedBy, want.Refusal = x.refusals.first(u, id, want)
 	if rollout.PhaseOf(u.rec) != rollout.Back { // a reload may not repair what a bad secret has done
 		want.ReloadGeneration = reloadFor(has.Assignment, want)
 	}

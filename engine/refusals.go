@@ -76,6 +76,38 @@ func (rf *refusals) note(m *machineEntry, u *unitEntry, o observation) {
 	}
 }
 
+// first returns the machine that has refused a unit before it comes to another, and its reason.
+// That machine reports it only until it has given the unit up, which a client can miss. So the
+// unit's assignments hand it on, for as long as their generation lasts.
+func (rf *refusals) first(u *unitEntry, to registry.MachineID, want *registry.Assignment) (machine, reason string) {
+	has := u.assigned.at(to)
+	if has.live() && has.Generation == want.Generation {
+		return has.RefusedBy, has.Refusal
+	}
+	isUntried := len(u.observed) == 0 && len(rf.byMachine[u.name]) == 0
+	if has.live() || want.Global || isUntried {
+		return "", ""
+	}
+	for _, id := range u.machines() {
+		o, _ := u.observed.get(id)
+		_, _, refuses := registry.CutRefusal(o.GetReason())
+		if id == to || !refuses || o.Generation != want.Generation {
+			continue
+		}
+		if a := u.assigned.at(id); a.GetRefusedBy() != "" {
+			return a.RefusedBy, a.Refusal
+		}
+		return string(id), o.Reason
+	}
+	// A unit that has to end before it moves gets here when the report is gone.
+	for _, id := range slices.Sorted(maps.Keys(rf.byMachine[u.name])) {
+		if r := rf.byMachine[u.name][id]; r.detail != "" {
+			return string(id), registry.RefusalReason(r.rule, r.detail)
+		}
+	}
+	return "", ""
+}
+
 // sync tells placement which machines refuse a unit. An
 // operator's next change of the unit makes the engine try again, as does a new
 // unit of that name.

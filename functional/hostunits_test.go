@@ -78,6 +78,9 @@ func TestMachinesOwnUnits(t *testing.T) {
 			seen := summary(c.units(unit))
 			return seen, seen == unit+" "+machine+" active/running"
 		})
+		if listed := c.ctl("list-units", "--output=json", unit); !strings.Contains(listed, path) {
+			t.Errorf("a client that comes late learns nothing of %s: %s", path, listed)
+		}
 		untouched("start " + unit)
 		c.ctl("restart", unit)
 		c.ctl("stop", unit)

@@ -1961,6 +1961,8 @@ type Assignment struct {
 	TimerMoves        bool                   `protobuf:"varint,14,opt,name=timer_moves,json=timerMoves,proto3" json:"timer_moves,omitempty"`                                                   // with GONE: the timer goes on elsewhere, so its run under way ends here
 	Lingers           bool                   `protobuf:"varint,15,opt,name=lingers,proto3" json:"lingers,omitempty"`                                                                           // the unit has moved, and goes on here until its new copy serves; only the engine acts on this
 	ForIngress        bool                   `protobuf:"varint,20,opt,name=for_ingress,json=forIngress,proto3" json:"for_ingress,omitempty"`                                                   // of an overlay network: the machine has no member, and is on it for its proxy
+	RefusedBy         string                 `protobuf:"bytes,21,opt,name=refused_by,json=refusedBy,proto3" json:"refused_by,omitempty"`                                                       // the machine on which this generation was placed first, if that refused it; only clients use this
+	Refusal           string                 `protobuf:"bytes,22,opt,name=refusal,proto3" json:"refusal,omitempty"`                                                                            // that machine's Observed.reason
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -2105,6 +2107,20 @@ func (x *Assignment) GetForIngress() bool {
 		return x.ForIngress
 	}
 	return false
+}
+
+func (x *Assignment) GetRefusedBy() string {
+	if x != nil {
+		return x.RefusedBy
+	}
+	return ""
+}
+
+func (x *Assignment) GetRefusal() string {
+	if x != nil {
+		return x.Refusal
+	}
+	return ""
 }
 
 // Observed is kept under observed/<machine>/<unit>, written by the machine
@@ -3738,7 +3754,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\aRemoved\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x10\n" +
 	"\x03who\x18\x02 \x01(\tR\x03who\x12&\n" +
-	"\x0fremoved_unix_ms\x18\x03 \x01(\x03R\rremovedUnixMs\"\x89\x06\n" +
+	"\x0fremoved_unix_ms\x18\x03 \x01(\x03R\rremovedUnixMs\"\xc2\x06\n" +
 	"\n" +
 	"Assignment\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
@@ -3762,7 +3778,10 @@ const file_registry_record_proto_rawDesc = "" +
 	"timerMoves\x12\x18\n" +
 	"\alingers\x18\x0f \x01(\bR\alingers\x12\x1f\n" +
 	"\vfor_ingress\x18\x14 \x01(\bR\n" +
-	"forIngress\x1a9\n" +
+	"forIngress\x12\x1d\n" +
+	"\n" +
+	"refused_by\x18\x15 \x01(\tR\trefusedBy\x12\x18\n" +
+	"\arefusal\x18\x16 \x01(\tR\arefusal\x1a9\n" +
 	"\vImagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +

@@ -111,6 +111,15 @@ type UnitState struct {
 	Ingress string `json:"ingress,omitempty"`
 	// StandIn is nil unless a second copy runs beside it for a restart.
 	StandIn *StandIn `json:"standIn,omitempty"`
+	// FirstRefusal is nil unless this generation was placed on another machine first, which refused it.
+	FirstRefusal *MachineRefusal `json:"firstRefusal,omitempty"`
+}
+
+// MachineRefusal is a machine's refusal of a unit that was assigned to it.
+type MachineRefusal struct {
+	Machine registry.MachineID `json:"machine"`
+	Address string             `json:"address,omitempty"`
+	Reason  string             `json:"reason"` // as UnitState.Reason
 }
 
 // Unknown is the state of a unit on a machine that is not heard from: the unit may or may

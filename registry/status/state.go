@@ -18,7 +18,7 @@ import (
 func (p *Snapshot) unitState(m registry.MachineID, assignment, observation registry.Record) (api.UnitState, bool) {
 	info := p.Machine(m)
 	s := api.UnitState{Machine: m, Hostname: info.Record.GetHostname(), Address: info.Record.GetAddress(), MachineIs: info.State}
-	assigned := readAssignment(&s, assignment)
+	assigned := p.readAssignment(&s, assignment)
 	observed := readObserved(&s, observation, info)
 	s.Reason = tooOld(s.Reason, info.Record, p.Machine(p.Leader).Record)
 	switch {
@@ -33,7 +33,7 @@ func (p *Snapshot) unitState(m registry.MachineID, assignment, observation regis
 	return s, true
 }
 
-func readAssignment(s *api.UnitState, rec registry.Record) bool {
+func (p *Snapshot) readAssignment(s *api.UnitState, rec registry.Record) bool {
 	if rec.Key == "" {
 		return false
 	}
@@ -44,6 +44,9 @@ func readAssignment(s *api.UnitState, rec registry.Record) bool {
 	}
 	s.Assigned, s.Generation, s.Follows = TargetWords[a.GetTarget()], a.GetGeneration(), a.GetGlobal()
 	s.ForIngress = a.GetForIngress()
+	if by := registry.MachineID(a.GetRefusedBy()); by != "" {
+		s.FirstRefusal = &api.MachineRefusal{Machine: by, Address: p.Machine(by).Record.GetAddress(), Reason: a.GetRefusal()}
+	}
 	return true
 }
 

@@ -332,14 +332,21 @@ func (w *waiter) confirmRunning(now time.Time) {
 }
 
 // noteRefused notes why a unit goes to a different machine than it was first
-// placed on: once it is there, nothing shows that any more.
+// placed on. Its assignment keeps the first refusal; others, and all under an older leader, show
+// only for a moment.
 func (w *waiter) noteRefused(u api.Unit) {
-	for i := range u.States {
-		s := &u.States[i]
+	note := func(s *api.UnitState) {
 		text := deploy.Place(s, false) + " " + deploy.Refusal(s)
 		if deploy.Refusal(s) != "" && !slices.Contains(w.refused[u.Name], text) {
 			w.refused[u.Name] = append(w.refused[u.Name], text)
 		}
+	}
+	for i := range u.States {
+		s := &u.States[i]
+		if r := s.FirstRefusal; r != nil && s.Generation >= w.goals[w.open[u.Name]].Generation {
+			note(&api.UnitState{Machine: r.Machine, Address: r.Address, Reason: r.Reason})
+		}
+		note(s)
 	}
 }
 

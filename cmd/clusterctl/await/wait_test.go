@@ -115,3 +115,23 @@ not JSON
 		t.Errorf("stopped as it was started again: %q", got)
 	}
 }
+
+// A watch sends a unit's latest state, so a refusal may be over before the first update.
+func TestStartNotesARefusalOnce(t *testing.T) {
+	refusing := apitest.State(apitest.M1, "launched", "inactive", "dead", 3)
+	refusing.Reason = "name-taken(/etc/web.service)"
+	moved := apitest.State(apitest.M2, "launched", "active", "running", 3)
+	moved.Ready = true
+	moved.FirstRefusal = &api.MachineRefusal{Machine: refusing.Machine, Address: refusing.Address, Reason: refusing.Reason}
+	for name, seen := range map[string][]api.UnitState{"seen": {refusing, moved}, "missed": {moved}} {
+		var notes strings.Builder
+		p := &cli.Program{Stdout: io.Discard, Stderr: &notes, Getenv: func(string) string { return "" }}
+		w := newWaiter(p, "start", []deploy.Goal{{Verb: "start", Name: "web.service", Generation: 3}}, 0)
+		for _, s := range seen {
+			w.observe(api.Unit{Name: "web.service", Known: true, Generation: 3, Target: "launched", States: []api.UnitState{s}}, time.Now())
+		}
+		if got := notes.String(); strings.Count(got, "/etc/web.service") != 1 || !strings.Contains(got, refusing.Address) {
+			t.Errorf("the refusal was %s: start notes %q", name, got)
+		}
+	}
+}
