@@ -5,28 +5,40 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/clusterd/clusterd/functional/goal"
 )
 
 // BenchmarkFloatingAddress is how long a neighbour gets no answer at a floating address: in a drain,
-// and after a power cut. The second is to be compared with BenchmarkFailover.
+// and after a power cut. The second is compared with the failover of a plain unit.
 func BenchmarkFloatingAddress(b *testing.B) {
 	t := newTable("no answer at a floating address\tmedian\tall")
 	c := benchCluster(b)
+	c.ctl("submit", c.file("fo@.service", sleeper("")))
+	failovers := map[bool][]time.Duration{} // by whether the machine led etcd
+	for round := range 6 {
+		leads := round%2 == 0
+		took, _ := c.failover(round, leads)
+		failovers[leads] = append(failovers[leads], took)
+	}
 	c.giveIPv6("m1", "m2", "m3")
 	c.ctl("start", c.file("float.service", floatingService))
 	measure := func(name string, rounds int, leave, back func(machine string)) time.Duration {
-		var gaps []time.Duration
+		var gaps, beyondFailover []time.Duration
 		var shown []string
 		for range rounds {
 			from := c.becomeActive("float.service")["float.service"].Hostname
 			note := ""
-			if c.etcdLeader("m1", "m2", "m3") == from {
+			leads := c.etcdLeader("m1", "m2", "m3") == from
+			if leads {
 				note = " (etcd's leader)"
 			}
 			gap := c.silence(from, func() { leave(from) })
 			gaps, shown = append(gaps, gap), append(shown, gap.Round(time.Millisecond).String()+note)
+			beyondFailover = append(beyondFailover, gap-middle(failovers[leads]))
 			back(from)
 		}
+		goal.AtMost(b, name+", seconds more than a failover", middle(beyondFailover).Seconds(), 1)
 		t.row("%s\t%.2f s\t%s", name, middle(gaps).Seconds(), strings.Join(shown, ", "))
 		return middle(gaps)
 	}

@@ -8,10 +8,19 @@ import (
 	"testing"
 	"time"
 
+	"github.com/clusterd/clusterd/functional/goal"
 	"github.com/clusterd/clusterd/functional/lab"
 )
 
-var against = flag.String("against", secondRelease, "directory with the release that comparing benchmarks measure, too")
+var against = flag.String("against", thirdRelease, "directory with the release that comparing benchmarks measure, too")
+
+// The most that this build may take, as ratios to the release. Fewer rounds vary more.
+const (
+	timeRatioMax   = 1.15
+	manyRatioMax   = 1.25 // for the start of 1,000 units
+	memoryRatioMax = 1.2
+	idleRatioMax   = 1.3
+)
 
 // BenchmarkCompare measures what users feel, in turns on a cluster of a release and on one of this
 // build. Both are up all the time, so that each disturbs the other alike.
@@ -47,8 +56,10 @@ func (c *comparison) inTurns(rounds int, measure func(round, side int, on *clust
 	}
 }
 
-// times adds a row. Its ratios are medians of the rounds' ratios; floor may be nil.
-func (c *comparison) times(what string, took [2][]time.Duration, floor []time.Duration) {
+// times adds a row, and fails if the ratio to the release is above most.
+// Its ratios are medians of the rounds' ratios; floor may be nil.
+func (c *comparison) times(what string, took [2][]time.Duration, floor []time.Duration, most float64) {
+	goal.AtMost(c.sides[1], what+", ratio to the release", middle(ratios(took[1], took[0])), most)
 	median := func(all []time.Duration) string { return ms(middle(slices.Clone(all))) }
 	toFloor := "\t"
 	if floor != nil {
@@ -60,7 +71,7 @@ func (c *comparison) times(what string, took [2][]time.Duration, floor []time.Du
 func (c *comparison) version() {
 	var took [2][]time.Duration
 	c.inTurns(201, func(_, side int, on *cluster) { took[side] = append(took[side], on.timed("version")) })
-	c.times("clusterctl version", took, nil)
+	c.times("clusterctl version", took, nil, timeRatioMax)
 }
 
 func (c *comparison) startOne() {
@@ -75,8 +86,13 @@ func (c *comparison) startOne() {
 			r, a := on.startTimed(name, on.file(name, text))
 			returned[side], active[side] = append(returned[side], r), append(active[side], a)
 		})
-		c.times("start of "+kind.what+" returns", returned, floor[1])
-		c.times("  until the unit is active", active, floor[1])
+		c.times("start of "+kind.what+" returns", returned, floor[1], timeRatioMax)
+		c.times(kind.what+" is active", active, floor[1], timeRatioMax)
+		if kind.name == "ready" {
+			goal.AtMost(c.sides[1], "start of "+kind.what+", ratio to systemctl", middle(ratios(returned[1], floor[1])), 2.5)
+		} else {
+			goal.AtMost(c.sides[1], "start of "+kind.what+", ms more than systemctl", (middle(returned[1])-middle(floor[1])).Seconds()*1000, 175)
+		}
 	}
 }
 
@@ -101,7 +117,7 @@ func (c *comparison) startMany() {
 			on.ctl(append([]string{"destroy"}, names...)...)
 		}
 	})
-	c.times("start of 1,000 units", took, floor)
+	c.times("start of 1,000 units", took, floor, manyRatioMax)
 }
 
 // atRest has the most that any of the control machines takes.
@@ -110,6 +126,8 @@ func (c *comparison) atRest(with string) {
 	released, own := c.sides[0].beginIdle(comparedMachines), c.sides[1].beginIdle(comparedMachines)
 	pause(c.sides[0], 30*time.Second)
 	used := [2]use{most(released()), most(own())}
+	goal.AtMost(c.sides[1], "RSS with "+with+", ratio to the release", used[1].rss/used[0].rss, memoryRatioMax)
+	goal.AtMost(c.sides[1], "CPU at rest with "+with+", ratio to the release", used[1].cpu/used[0].cpu, idleRatioMax)
 	c.table.row("RSS of a control machine, %s\t%.1f MiB\t%.1f MiB\t%.2f\t\t", with, used[0].rss, used[1].rss, used[1].rss/used[0].rss)
 	c.table.row("  its CPU at rest\t%.2f %%\t%.2f %%\t%.2f\t\t", used[0].cpu, used[1].cpu, used[1].cpu/used[0].cpu)
 }

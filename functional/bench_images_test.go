@@ -25,6 +25,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/types"
 	"golang.org/x/time/rate"
 
+	"github.com/clusterd/clusterd/functional/goal"
 	"github.com/clusterd/clusterd/functional/lab"
 )
 
@@ -81,6 +82,7 @@ func BenchmarkImageSpread(b *testing.B) {
 	t.print(b)
 	report(b, all, "s")
 	b.ReportMetric(float64(all)/float64(one), "x-one-machine")
+	goal.AtMost(b, "five machines, ratio to one", float64(all)/float64(one), 1.5)
 	if sent > 2 {
 		b.Errorf("the registry sent the image %.2f times; want at most 2", sent)
 	}
@@ -109,6 +111,7 @@ func BenchmarkImageAlone(b *testing.B) {
 	t.print(b)
 	report(b, middle(asking), "ms")
 	b.ReportMetric(ratio, "x-without")
+	goal.AtMost(b, "a pull, ratio to one without clusterd", ratio, 1.02)
 }
 
 func (c *cluster) check(err error) {

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/clusterd/clusterd/functional/goal"
 	"github.com/clusterd/clusterd/functional/lab"
 )
 
@@ -31,24 +32,31 @@ func BenchmarkOverlay(b *testing.B) {
 	o := overlay{cluster: c}
 	o.reaches("client", "far", "far")
 	t := newTable("\toverlay\tfloor\tratio\tgoal")
-	resting := o.tunnelMemory()
+	resting := o.tunnelMemory(15)
 	client := func(host string) []string { return inContainer("client", "/caller", "MODE", host) }
 	o.compare(t, "two machines", client("far"), o.machineFloor(), o.bridgedFloor())
 	loaded := time.Now()
-	o.compare(t, "one machine", client("near"), overlayFloor{"bridge network", inContainer("customer", "/caller", "MODE", "systemd-beside"), "≥ 0.9", "-"})
+	o.compare(t, "one machine", client("near"), overlayFloor{"bridge network", inContainer("customer", "/caller", "MODE", "systemd-beside"), 0.9, 0})
 	o.compareStarts(t)
 	t.row("health change, until the caller follows\t%s\t\t\t≤ 100 ms", ms(o.healthDelay()))
 	pause(c, time.Until(loaded.Add(time.Minute)))
 	t.row("userspace tunnel's memory at rest\t%s\t\t\t≤ 15 MiB", resting)
-	t.row("the same, a minute after load\t%s\t\t\t≤ 40 MiB", o.tunnelMemory())
+	t.row("the same, a minute after load\t%s\t\t\t≤ 40 MiB", o.tunnelMemory(40))
 	t.print(b)
 	b.ReportMetric(0, "ns/op")
 }
 
-// tunnelMemory is the resident memory of m2's userspace tunnel.
-func (o overlay) tunnelMemory() string {
-	return o.script("m2", `pid=$(systemctl show -P MainPID clusterd-tunnel)
-		[ $pid = 0 ] && echo "the kernel has WireGuard" || awk '/^VmRSS/ { printf "%.1f MiB", $2/1024 }' /proc/$pid/status`)
+// tunnelMemory checks and returns the resident memory of m2's userspace tunnel.
+func (o overlay) tunnelMemory(mostMiB float64) string {
+	pid := o.show("m2", "clusterd-tunnel", "MainPID")["MainPID"]
+	if pid == "0" {
+		return "the kernel has WireGuard"
+	}
+	var kib float64
+	_, err := fmt.Sscan(o.must("m2", "awk", "/^VmRSS/ { print $2 }", "/proc/"+pid+"/status"), &kib)
+	o.check(err)
+	goal.AtMost(o, "the tunnel's memory, MiB", kib/1024, mostMiB)
+	return fmt.Sprintf("%.1f MiB", kib/1024)
 }
 
 // bareTunnel joins the two machines by another tunnel, whose link has no address yet.
@@ -69,9 +77,9 @@ func (o overlay) bareTunnel(link string, port int) {
 
 // overlayFloor is a command with the word MODE that an overlay network is compared with, and the goals for the ratios.
 type overlayFloor struct {
-	name               string
-	command            []string
-	bulkGoal, echoGoal string
+	name             string
+	command          []string
+	bulkMin, echoMax float64 // 0: none
 }
 
 // machineFloor is a bare tunnel from machine to machine.
@@ -79,7 +87,7 @@ func (o overlay) machineFloor() overlayFloor {
 	o.bareTunnel("bare0", 7525)
 	o.script("m1", "ip address add 192.0.2.1/24 dev bare0")
 	o.script("m2", "ip address add 192.0.2.2/24 dev bare0")
-	return overlayFloor{"bare tunnel", o.serveBare("192.0.2.2", "/var/lib/caller"), "≥ 0.9", "≤ 1.1"}
+	return overlayFloor{"bare tunnel", o.serveBare("192.0.2.2", "/var/lib/caller"), 0.9, 1.1}
 }
 
 // bridgedFloor is a bare tunnel with a bridge and a container's network namespace at each end. The
@@ -97,7 +105,7 @@ func (o overlay) bridgedFloor() overlayFloor {
 			ip -n end address add $address/26 dev eth0
 			ip -n end link set eth0 up; ip -n end route add default via $gateway`, base+1, base+2))
 	}
-	return overlayFloor{"bare tunnel between bridges", o.serveBare("192.0.2.130", "nsenter", "--net=/run/netns/end", "/var/lib/caller"), "≥ 0.9", "≤ 1.1"}
+	return overlayFloor{"bare tunnel between bridges", o.serveBare("192.0.2.130", "nsenter", "--net=/run/netns/end", "/var/lib/caller"), 0.9, 1.1}
 }
 
 // serveBare has caller serve on m2, and returns the command by which m1 calls it at address.
@@ -117,19 +125,27 @@ func (o overlay) compare(t *table, what string, ours []string, floors ...overlay
 	for _, f := range floors {
 		commands = append(commands, f.command)
 	}
-	ratio := func(a, b []float64) string {
+	ratio := func(a, b []float64) (float64, string) {
 		all := make([]float64, len(a))
 		for i := range all {
 			all[i] = a[i] / b[i]
 		}
 		slices.Sort(all)
-		return fmt.Sprintf("%.2f (%.2f to %.2f)", middle(all), all[len(all)/4], all[len(all)*3/4])
+		return middle(all), fmt.Sprintf("%.2f (%.2f to %.2f)", middle(all), all[len(all)/4], all[len(all)*3/4])
 	}
 	median := func(values []float64) float64 { return middle(slices.Clone(values)) } // the rounds keep their order
 	bulk, echo := o.rounds(15, "bulk", commands), o.rounds(33, "echo", commands)
 	for i, f := range floors {
-		t.row("%s, %s: one TCP stream\t%.2f Gbit/s\t%.2f Gbit/s\t%s\t%s", what, f.name, median(bulk[0])*8/1e9, median(bulk[i+1])*8/1e9, ratio(bulk[0], bulk[i+1]), f.bulkGoal)
-		t.row("%s, %s: round trip\t%.3f ms\t%.3f ms\t%s\t%s", what, f.name, median(echo[0])/1e6, median(echo[i+1])/1e6, ratio(echo[0], echo[i+1]), f.echoGoal)
+		stream, streamText := ratio(bulk[0], bulk[i+1])
+		goal.AtLeast(o, what+": one TCP stream, ratio to the "+f.name, stream, f.bulkMin)
+		t.row("%s, %s: one TCP stream\t%.2f Gbit/s\t%.2f Gbit/s\t%s\t≥ %g", what, f.name, median(bulk[0])*8/1e9, median(bulk[i+1])*8/1e9, streamText, f.bulkMin)
+		trip, tripText := ratio(echo[0], echo[i+1])
+		tripGoal := "-"
+		if f.echoMax > 0 {
+			goal.AtMost(o, what+": round trip, ratio to the "+f.name, trip, f.echoMax)
+			tripGoal = fmt.Sprint("≤ ", f.echoMax)
+		}
+		t.row("%s, %s: round trip\t%.3f ms\t%.3f ms\t%s\t%s", what, f.name, median(echo[0])/1e6, median(echo[i+1])/1e6, tripText, tripGoal)
 	}
 }
 
@@ -158,6 +174,7 @@ func (o overlay) compareStarts(t *table) {
 		ours, floor = append(ours, times[i]), append(floor, times[i+1])
 	}
 	ratio := middle(ratios(ours, floor))
+	goal.AtMost(o, "a container's start, ratio to a bridge network", ratio, 1.1)
 	t.row("a container's start\t%s\t%s\t%.2f\t≤ 1.1", ms(middle(ours)), ms(middle(floor)), ratio)
 }
 

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/clusterd/clusterd/functional/goal"
 	"github.com/clusterd/clusterd/functional/lab"
 )
 
@@ -41,6 +42,9 @@ type gate struct {
 	most, goal   float64 // 0: none
 }
 
+// nsrunPeakMiB is the most memory that the manual allows nsrun for a start or an exec.
+const nsrunPeakMiB = 6
+
 // inMemory is nsrun with its store on a tmpfs: what the disk costs is the difference.
 const inMemory = "nsrun, store in memory"
 
@@ -59,9 +63,7 @@ func BenchmarkRuntimeStart(b *testing.B) {
 		{ours: inMemory, theirs: "crun +user"},
 	})
 	report(b, middle(samples["nsrun"].Wall), "ms/run")
-	if peak := samples["nsrun"].Peak; peak > 6 {
-		b.Errorf("peak of nsrun run: %.1f MiB, want 6 at most", peak)
-	}
+	goal.AtMost(b, "peak of nsrun run, MiB", samples["nsrun"].Peak, nsrunPeakMiB)
 }
 
 // startWays are the ways to start a container. Without b they are just named.
@@ -105,7 +107,9 @@ func BenchmarkRuntimeExec(b *testing.B) {
 	if inside(b, execWays) {
 		return
 	}
-	compare(b, "exec /bin/true", onMachine(b, "BenchmarkRuntimeExec"), execWays(nil), []gate{{"nsrun exec", "crun exec", 0.8, 0}})
+	samples := onMachine(b, "BenchmarkRuntimeExec")
+	goal.AtMost(b, "peak of nsrun exec, MiB", samples["nsrun exec"].Peak, nsrunPeakMiB)
+	compare(b, "exec /bin/true", samples, execWays(nil), []gate{{"nsrun exec", "crun exec", 0.8, 0}})
 }
 
 func execWays(b *testing.B) []way {

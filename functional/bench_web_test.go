@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"github.com/clusterd/clusterd/functional/goal"
 )
 
 // BenchmarkWeb measures the web page in Chromium, with 1,000 running units on three machines.
@@ -44,6 +46,7 @@ func BenchmarkWeb(b *testing.B) {
 	table.row("from clusterctl stop to the screen\t%s\t500 ms", ms(middle(changes)))
 	table.row("100,000 lines of a journal\t%.1f s; the longest pause of the page was %d ms\t", followed.Seconds(), evaluate[int](t, "pause"))
 	table.print(b)
+	goal.AtMost(b, "the first view, kB", float64(bytes)/1000, 150)
 	report(b, middle(views), "ms/view")
 }
 

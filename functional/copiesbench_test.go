@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/clusterd/clusterd/functional/goal"
 	"github.com/clusterd/clusterd/functional/images"
 	"github.com/clusterd/clusterd/functional/lab"
 )
@@ -104,6 +105,8 @@ func BenchmarkReplicatedSpeed(b *testing.B) {
 	b.Logf("transactions a second: %v", rates)
 	b.ReportMetric(middle(rates["replicated"])/middle(rates["pooled"]), "standby/pool")
 	b.ReportMetric(middle(rates["pooled"])/middle(rates["plain"]), "pool/plain")
+	goal.AtLeast(b, "with a standby, ratio to the pool", middle(rates["replicated"])/middle(rates["pooled"]), 0.9)
+	goal.AtLeast(b, "the pool, ratio to a plain directory", middle(rates["pooled"])/middle(rates["plain"]), 0.45)
 }
 
 // BenchmarkReplicatedFaults cuts the holder's power or its network at random moments. After each
@@ -205,6 +208,7 @@ func BenchmarkReplicatedIdle(b *testing.B) {
 	b.ReportMetric((ticks("m1")-holder)/during.Seconds(), "holder-cpu-%")
 	b.ReportMetric((ticks("m2")-standby)/during.Seconds(), "standby-cpu-%")
 	b.ReportMetric(float64(writes), "etcd-writes")
+	goal.AtMost(b, "writes to etcd", float64(writes), 0)
 }
 
 // BenchmarkReplicatedMove measures the pause of a unit whose 1 GiB moves while it writes. The floor

@@ -24,6 +24,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/clusterd/clusterd/functional/goal"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/unit"
@@ -102,7 +103,12 @@ func BenchmarkProxy(tb *testing.B) {
 	fmt.Printf(memoryRow, "the same, after the load", b.restingMiB(ours, pid), "", "")
 	ours, pid = b.ingress(instance, 1000)
 	b.visit(ours, 1000)
-	fmt.Printf(memoryRow, "the same, with 1,000 routes", b.restingMiB(ours, pid), "", "≤ 60")
+	withRoutes := b.restingMiB(ours, pid)
+	fmt.Printf(memoryRow, "the same, with 1,000 routes", withRoutes, "", "≤ 60")
+	goal.AtLeast(b, "requests a second, ratio to Caddy", medianRatio(rates[0], rates[1]), 1)
+	goal.AtMost(b, "99th percentile, ratio to Caddy", medianRatio(tails[0], tails[1]), 1)
+	goal.AtMost(b, "memory at rest, MiB", resting, 20)
+	goal.AtMost(b, "memory with 1,000 routes, MiB", withRoutes, 60)
 	b.ReportMetric(0, "ns/op")
 }
 

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/clusterd/clusterd/functional/goal"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 )
@@ -121,5 +122,6 @@ func BenchmarkSpread(b *testing.B) {
 	b.ReportMetric(one.Seconds(), "s/one-machine")
 	b.ReportMetric(all.Seconds(), "s/1000-machines")
 	b.ReportMetric(float64(all)/float64(one), "x-one-machine")
+	goal.AtMost(b, "1,000 machines, ratio to one", float64(all)/float64(one), slowdownMax)
 	b.ReportMetric(0, "ns/op")
 }
