@@ -36,13 +36,42 @@ func (c *cluster) ran(what, path string, times int) {
 	}
 }
 
+// slowJob begins a job that ends only on m1, the machine that it goes to last.
+const slowJob = "[ $$(hostname) = m1 ] || sleep 600;"
+
+// jobsEnd waits for jobs that have left their notes: a drain before their end would repeat them.
+func (c *cluster) jobsEnd(machine string, jobs ...string) {
+	c.Helper()
+	c.eventually(fmt.Sprint(jobs, " have ended"), soon, func() (string, bool) {
+		states, _ := c.on(machine, append([]string{"systemctl", "is-active"}, jobs...)...)
+		return states, strings.Count(states, "inactive") == len(jobs)
+	})
+}
+
+// startYearlyTimer starts a persistent timer for a job, which is due after lead. A date that has
+// passed during the start may never come, so then it calls undo, and takes a later one.
+func (c *cluster) startYearlyTimer(job string, lead time.Duration, undo func()) {
+	c.Helper()
+	for ; lead < 2*soon; lead *= 2 {
+		due := time.Now().Add(lead).UTC().Truncate(time.Second)
+		c.ctl("start", c.file(job+".timer", "[Timer]\nOnCalendar=*-"+due.Format("01-02 15:04:05")+" UTC\nPersistent=yes\nAccuracySec=10ms\n"))
+		if time.Now().Before(due) {
+			return
+		}
+		c.ctl("destroy", job+".timer")
+		c.ctl("unload", job+".service")
+		undo()
+	}
+	c.Fatalf("%s.timer did not start within %v", job, lead/2)
+}
+
 // jobsRunOnce: a job isn't run again by a drain, a power cut or a reboot once it
 // succeeded; one that was cut off is.
 func (c *cluster) jobsRunOnce() {
 	const noted, cut = "/srv/ops-job", "/srv/ops-long"
 	c.everywhere("rm", "-f", noted, cut)
 	c.ctl("machine", "cordon", "m1", "m2")
-	c.ctl("start", c.file("ops-job.service", "[Service]\nType=oneshot\nExecStart=/bin/sh -c 'echo ran >>"+noted+"; sync'\n"))
+	c.ctl("start", c.file("ops-job.service", "[Service]\nType=oneshot\nExecStart=/bin/sh -c 'echo ran >>"+noted+"; sync "+noted+" /srv'\n"))
 	if err := c.lab.Kill("m3"); err != nil {
 		c.Fatal(err)
 	}
@@ -64,7 +93,7 @@ func (c *cluster) jobsRunOnce() {
 	c.ctl("start", "ops-job")
 	c.ran("started again", noted, 2)
 
-	c.ctl("start", "--no-block", c.file("ops-long.service", "[Service]\nType=oneshot\nExecStart=/bin/sh -c 'echo begun >>"+cut+"; sleep 3; echo ran >>"+cut+"'\n"))
+	c.ctl("start", "--no-block", c.file("ops-long.service", "[Service]\nType=oneshot\nExecStart=/bin/sh -c 'echo begun >>"+cut+"; "+slowJob+" echo ran >>"+cut+"'\n"))
 	c.eventually("the long job has begun", soon, func() (string, bool) {
 		text, _ := c.on("m2", "cat", cut)
 		return text, text == "begun"
@@ -84,12 +113,12 @@ func (c *cluster) timerTakesItsLastRunAlong() {
 	c.ctl("submit", c.file("ops-tick.service", "[Service]\nType=oneshot\nExecStart=/bin/sh -c 'echo ran >>"+noted+"'\n"))
 	c.ctl("machine", "cordon", "m1", "m2")
 	// Its time is just past, and comes again in a year.
-	next := strings.TrimSpace(c.must("m3", "date", "-u", "-d", "+4 seconds", "+%m-%d %H:%M:%S"))
-	c.ctl("start", c.file("ops-tick.timer", "[Timer]\nOnCalendar=*-"+next+" UTC\nPersistent=yes\nAccuracySec=10ms\n"))
-	c.eventually("the timer has elapsed", soon, func() (string, bool) {
+	c.startYearlyTimer("ops-tick", 4*time.Second, func() { c.everywhere("rm", "-f", noted) })
+	c.eventually("the timer has elapsed", 2*soon, func() (string, bool) {
 		n, lines := c.ranIn(noted)
 		return lines, n == 1
 	})
+	c.jobsEnd("m3", "ops-tick")
 	last := func() string {
 		return c.ctl("list-timers", "ops-*", "--fields", "last,activates,hostname", "--no-legend")
 	}
@@ -111,22 +140,21 @@ func (c *cluster) timersContinue() {
 	const notes = "/srv/ops-runs"
 	c.everywhere("rm", "-f", notes)
 	c.ctl("machine", "cordon", "m1", "m2")
-	// A run of a slow job ends only on the machine that the timers go to last.
-	const slow = "[ $$(hostname) = m1 ] || sleep 600;"
-	due := strings.TrimSpace(c.must("m3", "date", "-u", "-d", "+8 seconds", "+%F %T"))
 	start := []string{"start", c.file("ops-db.service", sleeper(""))}
 	submit := []string{"submit"}
 	for name, t := range map[string]struct{ timer, unit, work string }{
-		"cut":      {timer: "OnActiveSec=0", work: slow},
-		"along":    {timer: "OnActiveSec=0", work: slow, unit: "Requires=ops-db.service"},
+		"cut":      {timer: "OnActiveSec=0", work: slowJob},
+		"along":    {timer: "OnActiveSec=0", work: slowJob, unit: "Requires=ops-db.service"},
 		"once":     {timer: "OnActiveSec=0\nOnStartupSec=0"},
 		"daily":    {timer: "OnBootSec=0\nOnUnitActiveSec=1d"},
 		"pulled":   {timer: "OnUnitActiveSec=1d\n[Unit]\nRequires=ops-pulled.service"},
 		"interval": {timer: "OnActiveSec=0\nOnUnitInactiveSec=8"},
-		"first":    {timer: "OnCalendar=" + due + " UTC\nPersistent=yes"},
+		"first":    {work: slowJob},
 	} {
-		submit = append(submit, c.file("ops-"+name+".service", fmt.Sprintf("[Unit]\n%s\n[Service]\nType=oneshot\nExecStart=/bin/sh -c '%s echo %s >>%s; sync'\n", t.unit, t.work, name, notes)))
-		start = append(start, c.file("ops-"+name+".timer", "[Timer]\nAccuracySec=10ms\n"+t.timer+"\n"))
+		submit = append(submit, c.file("ops-"+name+".service", fmt.Sprintf("[Unit]\n%s\n[Service]\nType=oneshot\nExecStart=/bin/sh -c '%s echo %s >>%s; sync %[4]s /srv'\n", t.unit, t.work, name, notes)))
+		if t.timer != "" {
+			start = append(start, c.file("ops-"+name+".timer", "[Timer]\nAccuracySec=10ms\n"+t.timer+"\n"))
+		}
 	}
 	c.ctl(submit...)
 	c.ctl(start...)
@@ -146,7 +174,9 @@ func (c *cluster) timersContinue() {
 		})
 	}
 	underWay("m3")
-	c.eventually("the quick jobs have run", soon, func() (string, bool) { return runs("m3"), strings.Contains(runs("m3"), "once") })
+	c.eventually("the quick jobs have run", soon, func() (string, bool) { return runs("m3"), runs("m3") == "daily once pulled" })
+	c.jobsEnd("m3", "ops-daily", "ops-once", "ops-pulled")
+	c.startYearlyTimer("ops-first", 6*time.Second, func() {}) // as a rule, it is due while its machine is dead
 	c.ctl("machine", "restore", "m2")
 	c.ctl("machine", "drain", "m3")
 	underWay("m2")

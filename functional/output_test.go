@@ -2,6 +2,8 @@ package functional
 
 import (
 	"fmt"
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -104,13 +106,13 @@ nsrun pull -q busybox >/dev/null; systemctl start load@11 load@22`)
 	const journal = `for f in /var/log/journal/*/*.journal; do journalctl --file $f -o cat _SYSTEMD_UNIT=load@$i.service _TRANSPORT=stdout; done`
 	all := fmt.Sprintf("%d %d", lines, lines)
 	begun, done := time.Now(), 0
-	c.eventually("all lines have come", 2*time.Minute, func() (string, bool) {
+	c.progresses("all lines have come", func() (string, bool) {
 		if done < 40 {
 			c.on("m1", "sh", "-c", faults[done%len(faults)])
 			done++
 		}
 		if done < len(faults) {
-			return "", false
+			return fmt.Sprint(done, " faults"), false
 		}
 		seen := c.must("m1", "sh", "-c", `for i in 11 22; do `+journal+` | sort -u | grep -cE "^line [0-9]+ of $i$"; done | xargs`)
 		return seen, seen == all
@@ -138,25 +140,67 @@ ExecStart=/usr/bin/nsrun run --rm --name roots --network=none --user 1000 busybo
 U
 nsrun pull -q busybox >/dev/null; systemctl start roots`)
 	defer c.on("m1", "systemctl", "kill", "-s", "KILL", "roots")
-	const look = "journalctl -o cat -u roots _TRANSPORT=stdout "
-	for last := ""; last != fmt.Sprint(flood); { // for as long as journald needs
-		c.eventually("there is a line after "+last, soon, func() (string, bool) {
-			before := last
-			last = c.must("m1", "sh", "-c", look+"-n 1")
-			return last, last != before
-		})
+	// File by file, as journalctl can skip entries when it merges those of two users.
+	look := func(more string) string {
+		return c.must("m1", "sh", "-c", "for f in /var/log/journal/*/*.journal; do journalctl -q --file $f _SYSTEMD_UNIT=roots.service _TRANSPORT=stdout "+more+"; done")
+	}
+	c.progresses("the last line has come", func() (string, bool) {
+		last := look("-o cat -n 1")
+		return last, slices.Contains(strings.Fields(last), fmt.Sprint(flood))
+	})
+	written := strings.Fields(pairs)
+	for i := range flood {
+		written = append(written, fmt.Sprint(i+1))
+	}
+	c.must("m1", "journalctl", "--sync") // no file is rotated while it is read
+	filed, entries := map[string]float64{}, 0
+	for line := range strings.Lines(look("-o short-unix")) {
+		words := strings.Fields(line)
+		seconds, err := strconv.ParseFloat(words[0], 64)
+		c.check(err)
+		filed[words[len(words)-1]] = seconds
+		entries++
+	}
+	if entries != len(written) || len(filed) != len(written) {
+		t.Fatalf("there are %d lines, %d different ones; want %d", entries, len(filed), len(written))
+	}
+	roots := strings.Fields(c.must("m1", "journalctl", "-o", "cat", "_SYSTEMD_UNIT=roots.service", "_TRANSPORT=stdout", "_UID=0"))
+	for i, line := range written {
+		if len(roots) > 0 && roots[0] == line {
+			roots = roots[1:]
+		} else if !journaldStalled(written, i, filed) {
+			t.Fatalf("line %s is not root's, or has changed places", line)
+		}
+	}
+	if len(roots) > 0 {
+		t.Errorf("line %s has changed places", roots[0])
+	}
+}
+
+// journaldStalled says whether journald, by its own timestamps, took a second for the batch with
+// line i of TestOutput_FiledAsRoots. It then forgets the sender that it was told.
+func journaldStalled(written []string, i int, filed map[string]float64) bool {
+	const paired, batchBytes = 6, 16 << 10
+	first, last := i-i%2, i
+	if i >= paired {
+		batch := batchBytes / len(written[i]) // at most so many lines
+		first, last = max(i-batch, paired), i+batch
+	}
+	if last >= len(written) {
+		return true // a batch has one timestamp, so only the next one shows how long it took
+	}
+	return filed[written[last]]-filed[written[first]] >= 1
+}
+
+// progresses waits until look succeeds, for as long as what it sees keeps changing.
+func (c *cluster) progresses(what string, look func() (seen string, ok bool)) {
+	c.Helper()
+	for seen, ok := look(); !ok; {
+		before := seen
 		pause(c, 250*time.Millisecond)
-	}
-	if seen := c.must("m1", "sh", "-c", look+"| wc -l"); seen != fmt.Sprint(6+flood) {
-		t.Errorf("there are %s lines, want %d", seen, 6+flood)
-	}
-	if seen := c.must("m1", "sh", "-c", look+"| head -6 | xargs"); seen != pairs {
-		t.Errorf("it begins with %q, want %q", seen, pairs)
-	}
-	if seen := c.must("m1", "sh", "-c", look+"| tail -n +7 | sort -nc 2>&1 || true"); seen != "" {
-		t.Errorf("lines have changed places: %s", seen)
-	}
-	if seen := c.must("m1", "sh", "-c", look+"_UID=0 | wc -l"); seen != fmt.Sprint(6+flood) {
-		t.Errorf("root's are %s, want all", seen)
+		c.eventually(what+", or there is progress", 2*soon, func() (string, bool) {
+			seen, ok = look()
+			return seen, ok || seen != before
+		})
 	}
 }

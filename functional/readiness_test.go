@@ -1,12 +1,16 @@
 package functional
 
-import "testing"
+import (
+	"regexp"
+	"testing"
+	"time"
+)
 
 // TestStartBelievesOnlyTheProgram: a container is Type=notify too, but nsrun's word that it has
 // begun doesn't end the watch for a program that dies at once.
 func TestStartBelievesOnlyTheProgram(t *testing.T) {
 	c := clusterPool.cluster(t)
-	c.destroyed("tells.service", "healthy.service", "mute.service", "dies.service")
+	c.destroyed("tells.service", "healthy.service", "mute.service", "dead.service", "dies.service")
 	const container = "[Container]\nImage=busybox\nStopSignal=SIGKILL\n"
 	c.ctl("start",
 		c.file("tells.service", reporter),
@@ -18,7 +22,26 @@ func TestStartBelievesOnlyTheProgram(t *testing.T) {
 			t.Errorf("%s is ready by its own word: %v, want %v", name, !want, want)
 		}
 	}
-	c.refused(1, []string{"exit status 3"}, "start", c.file("dies.container", container+"Exec=sh -c 'exit 3'\n"))
+
+	// The start of this one lasts until its program has died, however long that takes.
+	const dies = container + "Exec=sh -c 'exit 3'\n[X-Cluster]\nMachineID=m1\n"
+	const awaitsDeath = "[Service]\nExecStartPost=/bin/sh -c 'while kill -0 $$MAINPID; do sleep 0.1; done'\n"
+	// The words depend on whether systemd's start job or the running unit has failed.
+	status3 := regexp.MustCompile(`(exit status|exit-code) 3`)
+	if r := c.try("start", c.file("dead.container", dies+awaitsDeath)); r.code != 1 || !status3.MatchString(r.stderr) {
+		t.Errorf("want exit code 1 and the program's exit status, got %v", r)
+	}
+
+	// This one may outlast the watch on a slow machine, but nothing may cut the watch short.
+	r := c.try("start", c.file("dies.container", dies))
+	returned := time.Now()
+	if r.code == 0 {
+		if watched := returned.Sub(c.activeSince("m1", "dies")); watched < 150*time.Millisecond {
+			t.Errorf("start believed a program that it had watched for %v: %v", watched, r)
+		}
+	} else if r.code != 1 || !status3.MatchString(r.stderr) {
+		t.Errorf("want exit code 1 and the program's exit status, got %v", r)
+	}
 }
 
 // reporter is a unit whose program says that it is ready.

@@ -2,6 +2,7 @@ package functional
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -20,8 +21,9 @@ func TestInstancesChangeOneAfterTheOther(t *testing.T) {
 	c := clusterPool.cluster(t)
 	names := []string{"d08@1.service", "d08@2.service", "d08@3.service"}
 	c.destroyed(append(names, "d08@.service")...)
+	settle := 2 * time.Second
 	text := func(start string) string {
-		return "[Service]\nExecStart=" + start + "\n[X-Cluster]\nUpdateSettle=2\n"
+		return "[Service]\nExecStart=" + start + "\n[X-Cluster]\nUpdateSettle=" + fmt.Sprintln(settle.Seconds())
 	}
 	verb := func(args []string, start string) []string {
 		for _, name := range names {
@@ -31,13 +33,14 @@ func TestInstancesChangeOneAfterTheOther(t *testing.T) {
 	}
 	c.ctl(verb([]string{"start"}, "/bin/sleep 1001")...)
 	where := c.active(names...)
-	running := func() (n int) {
-		for _, name := range names {
-			if c.show(where[name].Hostname, name, "ActiveState")["ActiveState"] == "active" {
-				n++
-			}
+	// The instances are asked in turn. One counts as down only if it is so before and after the
+	// others are asked, since the rollout goes on meanwhile.
+	running := func() int {
+		isActive := func(name string) bool {
+			return c.show(where[name].Hostname, name, "ActiveState")["ActiveState"] == "active"
 		}
-		return n
+		down := slices.DeleteFunc(slices.Clone(names), isActive)
+		return len(names) - len(slices.DeleteFunc(down, isActive))
 	}
 	// look returns once none of them has a rollout under way, with why it failed, if it did.
 	look := func(what string) (failed string, hashes map[string]bool) {
@@ -66,11 +69,26 @@ func TestInstancesChangeOneAfterTheOther(t *testing.T) {
 	if failed != "" || len(good) != 1 {
 		t.Errorf("the good version: failed %q, %d versions", failed, len(good))
 	}
+	var starts []time.Time
+	for _, name := range names {
+		starts = append(starts, c.activeSince(where[name].Hostname, name))
+	}
+	slices.SortFunc(starts, time.Time.Compare)
+	if starts[1].Sub(starts[0]) < settle || starts[2].Sub(starts[1]) < settle {
+		t.Errorf("an instance changed before the last had settled: %v", starts)
+	}
+
+	others := c.active(names[1:]...)
+	untouched := c.identities(others)
+	settle = 10 * time.Minute // only its failure ends the watch of a bad version
 	for _, bad := range []string{"/bin/false", "/bin/sh -c 'sleep 1; exit 3'"} {
 		c.ctl(verb([]string{"start", "--replace", "--no-block"}, bad)...)
 		failed, hashes := look("the old version is back after " + bad)
 		if !strings.Contains(failed, "d08@1.service: ") || len(hashes) != 1 || fmt.Sprint(hashes) != fmt.Sprint(good) {
 			t.Errorf("%s: failed %q, there is %v, and was %v", bad, failed, hashes, good)
+		}
+		if now := c.identities(others); now != untouched {
+			t.Errorf("%s: the other instances were %s, and are %s", bad, untouched, now)
 		}
 		for _, name := range names {
 			if got := c.show(where[name].Hostname, name, "ExecStart")["ExecStart"]; !strings.Contains(got, "/bin/sleep 1002") {

@@ -26,6 +26,7 @@ services:
     labels: {caddy: shop.example.org, caddy.reverse_proxy: "{{upstreams 80}}"}
     healthcheck: {test: "true", interval: 2s}
     deploy: {replicas: 3}
+    x-cluster: {UpdateSettle: 2s}
   cache: {<<: *base, command: httpd -f}
   worker: {<<: *base, command: httpd -f, deploy: {replicas: 4}}
   db: {<<: *base, command: httpd -f, volumes: ["orders:/data"], x-cluster: {Copies: 2, Prefer: hostname=m2}}
@@ -87,7 +88,8 @@ func TestWebViews(test *testing.T) {
 	take("release", "/apps/shop/releases/2", "VERSION=1.5")
 	take("what-if", "/what-if?lose=m2", "has a copy", "wiki.example.org", "its units would find no place")
 	take("plan", "/do/drain/m1", "would move")
-	typed(`sed -i 's/"1.5"/"1.6"/' shop/compose.yaml && clusterctl apply -y --no-block -m 'gift cards' shop`)
+	// This release stays under way, however late the browser looks.
+	typed(`sed -i 's/"1.5"/"1.6"/; s/UpdateSettle: 2s/UpdateSettle: 30min/' shop/compose.yaml && clusterctl apply -y --no-block -m 'gift cards' shop`)
 	take("app", "/apps/shop", "of 3 units have settled", "behind")
 	take("unit", "/units/shop-web@1.service", "GET /orders/1 200", "peak")
 
