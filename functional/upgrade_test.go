@@ -19,6 +19,7 @@ import (
 const (
 	firstRelease  = "../bin/released/first"
 	secondRelease = "../bin/released/second"
+	thirdRelease  = "../bin/released/third"
 )
 
 // TestUpgradeStopsNothing and the next test upgrade a cluster machine by machine, each from
