@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/network"
+	"github.com/clusterd/clusterd/agent/network/conntrack"
 	"github.com/clusterd/clusterd/agent/network/dump"
 )
 
@@ -441,13 +442,9 @@ func (k *kernel) forget(dead []network.Record, fresh network.Record) error {
 	if count, err := setting("netfilter/nf_conntrack_count"); len(filters) == 0 || err == nil && count == "0" {
 		return nil
 	}
-	forget := func() (uint, error) {
-		return netlink.ConntrackDeleteFilters(netlink.ConntrackTable, unix.AF_INET, filters...)
-	}
-	if _, err := dump.Consistent(forget); err != nil {
-		return fmt.Errorf("forget old connections: %w", err)
-	}
-	return nil
+	return conntrack.Forget(func(e *netlink.ConntrackFlow) bool {
+		return slices.ContainsFunc(filters, func(f netlink.CustomConntrackFilter) bool { return f.MatchConntrackFlow(e) })
+	})
 }
 
 func udp(f network.Forward) bool { return f.Protocol == "udp" }

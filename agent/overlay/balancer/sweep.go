@@ -15,7 +15,7 @@ import (
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/network/dump"
+	"github.com/clusterd/clusterd/agent/network/conntrack"
 )
 
 // sweeper carries out what judge decides.
@@ -39,14 +39,9 @@ func (s *sweeper) sweep(ctx context.Context) error {
 	if len(before.bridges) == 0 {
 		return nil
 	}
-	conntrack, err := netlink.NewHandle(unix.NETLINK_NETFILTER)
+	flows, states, err := listFlows()
 	if err != nil {
-		return fmt.Errorf("list tracked flows: %w", err)
-	}
-	defer conntrack.Close()
-	flows, states, err := listFlows(conntrack)
-	if err != nil {
-		return fmt.Errorf("list tracked flows: %w", err)
+		return err
 	}
 	// No flow may be newer than the rules that judge it. But an address or a machine must have been
 	// lost before the listing, which otherwise lacks some of its flows; the next sweep has the others.
@@ -61,7 +56,7 @@ func (s *sweeper) sweep(ctx context.Context) error {
 			ends = append(ends, d.localEnds(f)...)
 		}
 	}
-	if err := b.end(conntrack, v.forget, ends); err != nil {
+	if err := b.end(v.forget, ends); err != nil {
 		return err
 	}
 	var doubted []tuple
@@ -133,7 +128,7 @@ func (b *Balancer) settle(settled addresses) error {
 }
 
 // end forgets flows, and resets the connections of these local ends.
-func (b *Balancer) end(conntrack *netlink.Handle, forget map[flow]bool, ends []tuple) error {
+func (b *Balancer) end(forget map[flow]bool, ends []tuple) error {
 	if len(forget) == 0 {
 		return nil
 	}
@@ -146,12 +141,7 @@ func (b *Balancer) end(conntrack *netlink.Handle, forget map[flow]bool, ends []t
 		}
 		b.log.Info("resetting connections of lost instances", "connections", len(ends))
 	}
-	_, err := dump.Consistent(func() (uint, error) {
-		return conntrack.ConntrackDeleteFilters(netlink.ConntrackTable, unix.AF_INET, among(forget))
-	})
-	if err != nil {
-		err = fmt.Errorf("delete tracked flows: %w", err)
-	}
+	err := conntrack.Forget(func(e *netlink.ConntrackFlow) bool { return forget[flowOf(e)] })
 	return errors.Join(err, provoke(ends))
 }
 
@@ -166,10 +156,8 @@ func (s tcpState) isOpen() bool {
 func (s tcpState) isEstablished() bool { return s == nl.TCP_CONNTRACK_ESTABLISHED }
 
 // listFlows returns the tracked flows, and the states of those that are TCP connections.
-func listFlows(conntrack *netlink.Handle) (flows []flow, states map[flow]tcpState, err error) {
-	entries, err := dump.Consistent(func() ([]*netlink.ConntrackFlow, error) {
-		return conntrack.ConntrackTableList(netlink.ConntrackTable, unix.AF_INET)
-	})
+func listFlows() (flows []flow, states map[flow]tcpState, err error) {
+	entries, err := conntrack.List()
 	states = map[flow]tcpState{}
 	for _, e := range entries {
 		f := flowOf(e)
@@ -189,11 +177,6 @@ func flowOf(e *netlink.ConntrackFlow) flow {
 	sends := func(t netlink.IPTuple) tuple { return tuple{end(t.SrcIP, t.SrcPort), end(t.DstIP, t.DstPort)} }
 	return flow{e.Forward.Protocol, sends(e.Forward), sends(e.Reverse)}
 }
-
-// among is a filter for tracked flows.
-type among map[flow]bool
-
-func (all among) MatchConntrackFlow(e *netlink.ConntrackFlow) bool { return all[flowOf(e)] }
 
 // provoke makes local ends send an acknowledgement. Of two segments half the sequence space apart,
 // one is outside the window. They carry data, because Linux limits the rate of its answers to
