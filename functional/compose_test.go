@@ -59,7 +59,7 @@ func TestComposeProject(t *testing.T) {
 		{"", "clusterctl volume list; clusterctl secret list; clusterctl list-unit-files", atOnce, 0, `^[^_]*$`},
 		{"verify misses nothing that apply creates", "clusterctl verify blog 2>&1 | grep -c warning", atOnce, 1, "0"},
 		{"the first apply fills the volume", "clusterctl apply -y blog && sees blog-web@1", atOnce, 0, "one seeded\n$"},
-		{"", "clusterctl exec blog-db sh -c 'echo written >>/data/posts'", atOnce, 0, ""},
+		{"", "clusterctl exec blog-db sh -c 'echo written >>/data/posts; sync /data/posts'", atOnce, 0, ""},
 		{"a project of the same name does not replace it", "clusterctl apply -y other/blog", atOnce, 5, "another directory"},
 
 		{"an update takes the new secret, and leaves the data", "echo local >blog/data/posts; echo PASSWORD=two >blog/.env; clusterctl apply -y blog && sees blog-web@2", atOnce, 0, "two seeded written\n$"},

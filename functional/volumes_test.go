@@ -25,6 +25,7 @@ Exec=/bin/sh -c "echo started >>/data/rows; sync /data/rows; exec sleep infinity
 		text, _ := c.on(machine, "cat", "/var/lib/nsrun/volumes/pgdata/rows")
 		return strings.TrimSpace(text)
 	}
+	c.eventually("db has written its row", soon, func() (string, bool) { return rows(home), rows(home) != "" })
 	c.must(home, "sh", "-c", "head -c 3000000 /dev/urandom >/var/lib/nsrun/volumes/pgdata/table; sync -f /var/lib/nsrun")
 	sum := c.must(home, "sha256sum", "/var/lib/nsrun/volumes/pgdata/table")
 
