@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/functional/lab"
+	"github.com/clusterd/clusterd/functional/needs"
 )
 
 // TestPackages installs the packages for Debian on machines that have nothing of ours, makes
@@ -331,9 +332,9 @@ func pack(t *testing.T, programs, version string) string {
 	if programs == bin {
 		runHere(t, "make", "-s", "-C", "..", "install-clusterd", "DESTDIR="+stage)
 	} else { // its own make install takes what is in bin/
-		files, err := os.ReadDir(programs)
+		files, err := os.ReadDir(needs.Built(t, programs, "released"))
 		if err != nil {
-			t.Fatalf("%v; build the released versions: make released", err)
+			t.Fatal(err)
 		}
 		for _, file := range files {
 			if from := filepath.Join(programs, file.Name()); filepath.Ext(from) == "" {

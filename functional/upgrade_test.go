@@ -3,7 +3,6 @@ package functional
 import (
 	"encoding/json"
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -13,6 +12,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/functional/lab"
+	"github.com/clusterd/clusterd/functional/needs"
 )
 
 // The programs that clusters out there run; see the Makefile.
@@ -34,20 +34,17 @@ func TestUpgradeStopsNothingControlMachinesLast(t *testing.T) {
 	releasedCluster(t, "d14la", secondRelease).upgradeAll(secondRelease, false)
 }
 
-// TestUpgradeFromATag upgrades from the releases after those two, which make released builds
-// under the names of their tags.
-func TestUpgradeFromATag(t *testing.T) {
+// TestUpgradeFromTheLatestReleases upgrades from the third release, and from later ones, which
+// make released builds under the names of their tags.
+func TestUpgradeFromTheLatestReleases(t *testing.T) {
 	t.Parallel()
 	tagged, err := filepath.Glob("../bin/released/v*")
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(tagged) == 0 {
-		t.Skip("no release has a tag")
-	}
-	for i, release := range tagged {
+	for i, release := range append(tagged, thirdRelease) {
 		t.Run(filepath.Base(release), func(t *testing.T) {
-			releasedCluster(t, fmt.Sprint("tagged", i), release).upgradeAll(release, false)
+			releasedCluster(t, fmt.Sprint("latest", i), release).upgradeAll(release, false)
 		})
 	}
 }
@@ -55,9 +52,7 @@ func TestUpgradeFromATag(t *testing.T) {
 func releasedCluster(t *testing.T, name, release string) *cluster {
 	t.Helper()
 	takeTurn(t)
-	if _, err := os.Stat(filepath.Join(release, "clusterd")); err != nil {
-		t.Fatalf("%v; build the released versions, which takes this repository's history: make released", err)
-	}
+	needs.Built(t, release, "released")
 	return ownCluster(t, lab.Options{Name: name, Machines: 4, Bin: release})
 }
 
