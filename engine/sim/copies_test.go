@@ -17,7 +17,7 @@ import (
 //
 //test:norace it simulates many clusters
 func TestOneWriterAndTheNewestCopy(t *testing.T) {
-	simulation((*world).liveWithCopies, 400, 971, 200093, 200176).Run(t)
+	simulation((*world).liveWithCopies, 400, 971, 200093, 200176, 203166).Run(t)
 }
 
 // copiesText is a unit whose volume has the name of its kind, which ends with the number of copies.

@@ -72,8 +72,8 @@ type dataset struct {
 	streams  *int                // those of another pointer have ended; nil: none is allowed
 	standbys map[string]*standby // on the holder
 	takenAt  time.Time
-	behind   time.Duration
-	final    bool // the last snapshot before a hand-over is taken
+	incoming *copySnapshot // on a standby, the snapshot of the latest stream; that aborts an earlier one
+	final    bool          // the last snapshot before a hand-over is taken
 }
 
 type standby struct {
@@ -117,8 +117,9 @@ func (d *dataset) carryOut(o *registry.Dataset) (failed string) {
 	case o.Term.Compare(d.state.Term) < 0 && d.hasData():
 		return "its copy is of a later term"
 	case o.Term.Compare(d.state.Term) > 0:
-		if d.final, d.behind = false, 0; !d.takenAt.IsZero() {
-			d.behind = time.Since(d.takenAt) + time.Millisecond
+		d.final, d.state.BehindMs = false, 0
+		if o.InElection() && !d.takenAt.IsZero() {
+			d.state.BehindMs = time.Since(d.takenAt).Milliseconds() + 1
 		}
 	}
 	if slices.Contains(o.Dropped, string(d.id)) {
@@ -246,11 +247,12 @@ func (d *dataset) round(m *machine, s *standby) {
 	case to.newest().id != known && !precedes(to.newest().id, to.order.Origin):
 		to.keepNewest()
 	}
-	s.sending = true
+	s.sending, to.incoming = true, &sent
 	r := d.dice(d.machine.name + m.name + d.name)
 	d.after(r.upTo(pick(r, time.Second, time.Second, time.Second, 4*time.Second)), func() {
 		s.sending, s.problem = false, "the stream was cut"
-		if to.runs() && to.streams == theirs && !time.Now().Before(m.pool.blocked) { // its end may have left a holder that is gone
+		awaited := to.runs() && to.streams == theirs && to.incoming == &sent
+		if awaited && !time.Now().Before(m.pool.blocked) { // its end may have left a holder that is gone
 			to.snapshots, to.takenAt = append(to.snapshots[max(len(to.snapshots)-2, 0):], sent), at
 			to.keeper.report()
 			if !r.sometimes(d.trouble.lose) {
@@ -273,7 +275,7 @@ func (d *dataset) report() *registry.DatasetCopy {
 		r.Live = nil
 	}
 	if d.order.InElection() {
-		r.Newest, r.BehindMs = d.newest().id.String(), d.behind.Milliseconds()
+		r.Newest = d.newest().id.String()
 	}
 	if !d.serves {
 		return r

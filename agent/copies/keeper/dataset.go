@@ -52,7 +52,6 @@ type dataset struct {
 	inherited []registry.SnapshotID // on the holder: those from before, which a standby may have
 	takenAt   time.Time             // when the newest snapshot was last known to be current
 	final     registry.SnapshotID   // the last one before a hand-over
-	behind    time.Duration         // its age when the election began
 }
 
 // streams are the transfers under one order. Another order ends them first.
@@ -153,9 +152,7 @@ func (d *dataset) carryOut(o order) error {
 		return fmt.Errorf("its copy is of term %d, which is later than the registry's %d", d.state.Term.Count, o.Term.GetCount())
 	}
 	if o.Term.Compare(d.state.Term) > 0 {
-		if d.final, d.behind = (registry.SnapshotID{}), 0; !d.takenAt.IsZero() {
-			d.behind = time.Since(d.takenAt) + time.Millisecond
-		}
+		d.final = registry.SnapshotID{}
 	}
 	switch self := d.keeper.machine; {
 	case o.Removed, slices.Contains(o.Dropped, self):
@@ -174,6 +171,9 @@ func (d *dataset) carryOut(o order) error {
 func (d *dataset) remember(o order) error {
 	next := proto.CloneOf(d.state)
 	next.Term, next.Volumes = o.Term, o.Volumes
+	if o.Term.Compare(d.state.Term) != 0 {
+		next.BehindMs = d.behindMs(o)
+	}
 	if !o.InElection() {
 		next.HolderTerm, next.Holder, next.Standbys = o.Term, o.Holder, o.Standbys
 	}
@@ -181,6 +181,15 @@ func (d *dataset) remember(o order) error {
 		next.Live = o.Term
 	}
 	return d.save(next)
+}
+
+// behindMs is the age of the newest snapshot as an election begins; 0: it is unknown, or there is no
+// election. It is stored, since a copy that is too old must not be promoted after a restart either.
+func (d *dataset) behindMs(o order) int64 {
+	if !o.InElection() || d.takenAt.IsZero() {
+		return 0
+	}
+	return time.Since(d.takenAt).Milliseconds() + 1
 }
 
 // hold makes the dataset writable.
@@ -301,7 +310,7 @@ func (d *dataset) report() (_ copies.Report, empty bool) {
 		r.Problem = err.Error()
 	}
 	if d.order.InElection() {
-		r.Newest, r.BehindMs = d.newest().String(), d.behind.Milliseconds()
+		r.Newest = d.newest().String()
 		r.Partial = r.Complete && !d.hasLive && slices.ContainsFunc(d.order.Volumes, func(v string) bool { return !exists(filepath.Join(d.path(d.newest()), v)) })
 	}
 	r.Backup = d.backups.report(d.order)

@@ -22,7 +22,7 @@ type disk struct {
 	dir    string
 	loaded bool
 	// state has the volumes and terms of a report. Its Live is the last term in which this machine
-	// was the holder, and its Newest a snapshot that may be incomplete.
+	// was the holder, and its Newest a snapshot that may be incomplete. Its BehindMs is the report's.
 	state     *registry.DatasetCopy
 	hasLive   bool
 	snapshots []registry.SnapshotID // complete ones, the oldest first

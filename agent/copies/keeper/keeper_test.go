@@ -217,3 +217,22 @@ func TestUnwantedVolumeStaysPlain(t *testing.T) {
 		t.Errorf("in the pool: %v; units may start: %v; in sync: %v", pooled, reports["data"].Serves, r.InSync)
 	}
 }
+
+// Without the age of a copy, the leader trusts the holder's last report, which may be out of date.
+func TestAgeOfCopySurvivesRestartDuringElection(t *testing.T) {
+	s, holder, standby := newSite(t)
+	s.write(holder, "one")
+	s.tell(func(*registry.Dataset) {})
+	s.await(holder, "the volume is replicated", inSync)
+	s.tell(func(o *registry.Dataset) { o.Term.Count++; o.Phase = registry.DatasetPhase_DATASET_ELECTING })
+	before := s.await(standby, "it reports its age", func(r *registry.DatasetCopy) bool { return r.BehindMs > 0 })
+
+	restarted := newDataset(standby.keeper, "data")
+	restarted.follow(s.ctx, order{Dataset: s.order})
+	report, _ := restarted.report()
+	after, err := registry.Decode[registry.DatasetCopy](registry.Record{Value: report.Record})
+	must(t, err)
+	if after.BehindMs != before.BehindMs {
+		t.Errorf("the copy was %d ms behind, and is %d ms behind after a restart", before.BehindMs, after.BehindMs)
+	}
+}
