@@ -110,28 +110,29 @@ type Agent struct {
 
 // managed is what the loop knows of one unit. Only the loop touches it.
 type managed struct {
-	want      *Desired
-	broken    string // why its assignment can't be used
-	state     State
-	known     bool      // state was observed
-	placed    uint64    // rises with each place that it is given: see fencing
-	source    []byte    // the cluster's file that state.File is, or was rendered from
-	hash      unit.Hash // of source
-	reason    string
-	tried     uint64
-	gone      bool
-	worked    bool   // its run for the generation that is to be gone had ended well by then
-	reported  uint64 // the generation that was last reported
-	triggered int64  // when it last elapsed, if it is a timer on each machine
-	resumed   bool   // an earlier agent began its start, and did not see its end
-	recheck   bool   // a look at a name that is taken is due
-	working   bool
-	cancel    context.CancelFunc
-	planned   Desired   // what the steps under way lead to
-	ran       time.Time // since when, as it was last seen to come up
-	retry     time.Duration
-	restart   bool // a hook has asked for a restart, for the reason in its entry
-	routing   routing
+	want       *Desired
+	broken     string // why its assignment can't be used
+	state      State
+	known      bool      // state was observed
+	placed     uint64    // rises with each place that it is given: see fencing
+	source     []byte    // the cluster's file that state.File is, or was rendered from
+	hash       unit.Hash // of source
+	reason     string
+	tried      uint64
+	doneBefore uint64 // the generation that was done when its worker began
+	gone       bool
+	worked     bool   // its run for the generation that is to be gone had ended well by then
+	reported   uint64 // the generation that was last reported
+	triggered  int64  // when it last elapsed, if it is a timer on each machine
+	resumed    bool   // an earlier agent began its start, and did not see its end
+	recheck    bool   // a look at a name that is taken is due
+	working    bool
+	cancel     context.CancelFunc
+	planned    Desired   // what the steps under way lead to
+	ran        time.Time // since when, as it was last seen to come up
+	retry      time.Duration
+	restart    bool // a hook has asked for a restart, for the reason in its entry
+	routing    routing
 }
 
 // New returns an Agent over what an earlier one left in RunDir.

@@ -33,6 +33,8 @@ type world struct {
 	t       *testing.T
 	store   *mem.Store
 	slow    map[string]time.Duration // keys that take their time to be read alone
+	stall   atomic.Pointer[stall]
+	running *Agent
 	manager *fakeManager
 	boot    string // boot1 if empty
 	dir     string
@@ -96,7 +98,7 @@ func (w *world) agent() *Agent {
 	w.t.Helper()
 	w.machine.Hostname, w.machine.Address, w.machine.Facts = "m1", "10.0.0.1", map[string]string{}
 	a, err := New(Config{
-		Store: heardStore{slowStore{w.store, w.slow}, &w.told}, Manager: w.manager, ID: me, Machine: &w.machine, Incarnation: cmp.Or(w.boot, "boot1"), ClusterID: w.cluster,
+		Store: heardStore{slowStore{w.store, w.slow, &w.stall}, &w.told}, Manager: w.manager, ID: me, Machine: &w.machine, Incarnation: cmp.Or(w.boot, "boot1"), ClusterID: w.cluster,
 		RunDir: w.dir, Log: slog.New(slog.DiscardHandler), Stopping: func(context.Context) bool { return w.down }, Hooks: w.hooks, Checks: w.checks,
 		Version: w.manager.version, IsNsrun: func(program string) bool { return program == "nsrun" },
 		Fence: w.fence, End: func(context.Context, ...unit.Name) ([]unit.Name, error) { return nil, nil },
@@ -124,10 +126,11 @@ func (w *world) hooks(env hook.Env) hook.List {
 	return list
 }
 
-// slowStore takes its time to read some keys.
+// slowStore takes its time to read or write some keys.
 type slowStore struct {
 	registry.Store
 	takes map[string]time.Duration
+	stall *atomic.Pointer[stall]
 }
 
 func (s slowStore) Range(ctx context.Context, r registry.Range) (registry.Snapshot, error) {
@@ -165,6 +168,7 @@ func (s heardStore) Watch(ctx context.Context, r registry.Range, after registry.
 func (w *world) start() {
 	w.t.Helper()
 	a := w.agent()
+	w.running = a
 	ctx, cancel := context.WithCancel(w.t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- a.Run(ctx) }()

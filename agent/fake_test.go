@@ -26,7 +26,8 @@ type fakeManager struct {
 	changed map[unit.Name]bool
 	wake    chan struct{}
 	watched map[unit.Name]bool
-	gone    bool // does not answer
+	gone    bool          // does not answer
+	lag     time.Duration // of Observe; Watch has a third of it. Set it before the agent starts
 }
 
 type fakeUnit struct {
@@ -61,6 +62,7 @@ func (f *fakeManager) version(context.Context) (string, error) {
 }
 
 func (f *fakeManager) Observe(ctx context.Context, names []unit.Name) (map[unit.Name]State, error) {
+	time.Sleep(f.lag)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.gone {
@@ -206,6 +208,7 @@ func (f *fakeManager) Watch(ctx context.Context, changed func(unit.Name, Status)
 			return ctx.Err()
 		case <-f.wake:
 		}
+		time.Sleep(f.lag/3)
 		f.mu.Lock()
 		statuses := map[unit.Name]Status{}
 		for u := range f.changed {

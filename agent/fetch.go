@@ -73,7 +73,7 @@ func (a *Agent) fetched(ctx context.Context, h unit.Hash, content []byte, err er
 		switch {
 		case errors.Is(err, registry.ErrNotFound) || errors.Is(err, registry.ErrUnreadable) || errors.As(err, &disk):
 			a.files.missing[h] = err
-		case errors.Is(err, registry.ErrNoAnswer) || errors.Is(err, context.DeadlineExceeded): // as while etcd's leader changes
+		case registry.Unanswered(err): // as while etcd's leader changes
 			level, pause = slog.LevelDebug, time.Second+registry.Jitter(time.Second)
 		}
 		a.Log.Log(ctx, level, "unit file not fetched", "file", h, "error", err)

@@ -20,7 +20,8 @@ import (
 // presence keeps this machine's records and its lease.
 type presence struct {
 	*Config
-	again chan struct{} // asks to look at the machine's records again
+	again   chan struct{} // asks to look at the machine's records again
+	doubted atomic.Bool   // the cluster may not count the machine as alive, in spite of its lease
 	// What has changed of the machine's record since the agent was made; nil: nothing.
 	metadata  atomic.Pointer[map[string]string]
 	reboot    atomic.Pointer[RebootWish]
@@ -33,6 +34,7 @@ type presence struct {
 	wasUnknown bool             // that call is due: a registration may succeed although its answer is lost
 	lease      registry.LeaseID // 0: none, or gone
 	logged     registry.LeaseID // the last lease with which the log says "registered"
+	outdated   bool             // a change of the machine's record is still to be written
 	leaseWatch leaseWatch
 	fence      *fencing // nil: this machine has no fenced units
 }
@@ -105,6 +107,9 @@ func (p *presence) run(ctx context.Context) error {
 		}
 		if err != nil {
 			next, pause = pause, min(2*pause, p.KeepAlive)
+			if time.Since(sent) >= p.KeepAlive { // it timed out, and the next keep-alive is due
+				next = retryFirst
+			}
 			p.Log.Debug("machine not kept alive", "error", err)
 		} else {
 			pause = retryFirst
@@ -114,7 +119,7 @@ func (p *presence) run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-p.again:
-			present = false
+			p.outdated = true
 		case <-time.After(next):
 		}
 	}
@@ -145,17 +150,23 @@ func (p *presence) heartbeat(ctx context.Context, present *bool) error {
 			p.Log.Warn("lease not saved for a restart of clusterd", "error", err)
 		}
 	}
+	if p.doubted.Swap(false) {
+		*present = false
+	}
 	if *present {
 		p.fence.feedAgain(p.lease, sent)
-		return nil
+		if !p.outdated {
+			return nil
+		}
 	}
 	if err := p.register(ctx); err != nil {
+		*present = *present && registry.Unanswered(err)
 		return err
 	}
 	if err := p.fence.begin(ctx, p.lease, sent); err != nil {
 		return err
 	}
-	*present = true
+	*present, p.outdated = true, false
 	if p.logged != p.lease { // the records are also written when a fact has changed
 		p.logged = p.lease
 		p.Log.Info("machine registered", "machine", p.ID, "address", p.Machine.Address)
@@ -193,19 +204,19 @@ func (p *presence) handleRecord(e registry.Event) {
 // SetMetadata changes what the machine says about itself, for units to ask for.
 func (a *Agent) SetMetadata(metadata map[string]string) {
 	a.presence.metadata.Store(&metadata)
-	a.presence.recheck()
+	a.presence.update()
 }
 
 // SetAddresses changes the machine's own addresses in its record.
 func (a *Agent) SetAddresses(addresses []string) {
 	a.presence.addresses.Store(&addresses)
-	a.presence.recheck()
+	a.presence.update()
 }
 
 // SetPathFaults changes the closed network paths in the machine's record.
 func (a *Agent) SetPathFaults(faults []*registry.PathFault) {
 	a.presence.paths.Store(&faults)
-	a.presence.recheck()
+	a.presence.update()
 }
 
 // RebootWish is why this machine's system wants a reboot, empty if it doesn't, and whether
@@ -218,7 +229,7 @@ type RebootWish struct {
 // SetRebootWish tells the cluster whether this machine wants a reboot.
 func (a *Agent) SetRebootWish(wish RebootWish) {
 	a.presence.reboot.Store(&wish)
-	a.presence.recheck()
+	a.presence.update()
 }
 
 // Condition is the state of this machine's etcd member and disk; the fields are those of its record.
@@ -232,11 +243,18 @@ type Condition struct {
 // SetCondition tells the cluster that the Condition has changed.
 func (a *Agent) SetCondition(c Condition) {
 	a.presence.condition.Store(&c)
-	a.presence.recheck()
+	a.presence.update()
 }
 
-// recheck has the machine's records compared with the registry's again.
-func (p *presence) recheck() { hook.Signal(p.again) }
+// recheck has the machine's records compared with the registry's again. Fenced units get no more
+// time until that is done.
+func (p *presence) recheck() {
+	p.doubted.Store(true)
+	p.update()
+}
+
+// update has a change of the machine's record written. Fenced units don't depend on that write.
+func (p *presence) update() { hook.Signal(p.again) }
 
 // register writes those of the machine's records that are not as they should be.
 func (p *presence) register(ctx context.Context) error {
@@ -318,7 +336,7 @@ func (p *presence) commit(ctx context.Context, alive registry.Record, ops []regi
 }
 
 // ReportFaults tells the cluster that the result of [Config].Faults has changed.
-func (a *Agent) ReportFaults() { a.presence.recheck() }
+func (a *Agent) ReportFaults() { a.presence.update() }
 
 // withFaults adds the present faults to a copy of the machine's record.
 func (p *presence) withFaults(record *registry.Machine) *registry.Machine {

@@ -180,7 +180,9 @@ func (a *Agent) recheckTaken(ctx context.Context, u unit.Name, m *managed) {
 
 // failed notes why a unit's steps can't be done for now.
 func (m *managed) failed(err error) {
-	if m.reason = err.Error(); !errors.Is(err, fence.ErrNoLease) { // otherwise it hasn't begun yet, and a new version isn't to blame
+	m.reason = err.Error()
+	delayed := errors.Is(err, fence.ErrNoLease) || errors.Is(err, hook.ErrDelayed)
+	if !delayed { // otherwise it hasn't begun yet, and a new version isn't to blame
 		m.tried = m.want.Generation
 	}
 	// The engine reads a refusal's reason, so nothing may be added to it.
@@ -191,6 +193,15 @@ func (m *managed) failed(err error) {
 	} else if refusal, ok := errors.AsType[*hook.Refusal](err); ok {
 		m.reason = refusal.Error()
 	}
+}
+
+// delayIsOver says that a unit's worker has carried out its generation, but has not returned yet.
+// Reported with that generation, the reason for a delay would read as a failure.
+func (m *managed) delayIsOver(e entry) bool {
+	if !m.working || m.want == nil {
+		return false
+	}
+	return m.doneBefore != e.Done && e.Done == m.want.Generation
 }
 
 // publish tells the cluster a unit's state.
@@ -208,6 +219,9 @@ func (a *Agent) publish(u unit.Name, m *managed) {
 	}
 	if m.want != nil && m.want.Target == registry.Target_LAUNCHED {
 		v.again = e.Again != "" || a.Fence != nil && a.Fence.Revives(u)
+	}
+	if m.delayIsOver(e) {
+		v.reason = ""
 	}
 	if e.ImagesOf == v.has.File {
 		v.images = e.Images
@@ -271,6 +285,8 @@ func (a *Agent) begin(ctx context.Context, m *managed, t *task, barrier *barrier
 	u := t.unit.Name
 	work, cancel := context.WithCancel(ctx)
 	m.working, m.cancel, m.planned = true, cancel, *m.want
+	e, _ := a.ledger.get(u)
+	m.doneBefore = e.Done
 	m.resumed = m.resumed && m.want.Target == registry.Target_GONE
 	for _, s := range t.steps {
 		a.timers.schedules.Starting(u, s.Schedule)

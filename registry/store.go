@@ -44,6 +44,11 @@ func Undone(err error) bool {
 	return slices.ContainsFunc([]error{ErrGuard, ErrInvalid, ErrRefused, ErrFull}, func(sure error) bool { return errors.Is(err, sure) })
 }
 
+// Unanswered says whether a call to the registry ran out of its own time, or of its caller's.
+func Unanswered(err error) bool {
+	return errors.Is(err, ErrNoAnswer) || errors.Is(err, context.DeadlineExceeded)
+}
+
 // Revision is a point in the registry's history; 0 is before everything.
 type Revision int64
 

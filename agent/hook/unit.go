@@ -2,6 +2,7 @@ package hook
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -68,6 +69,10 @@ func NsrunVerb(command string, isNsrun func(string) bool) (program, verb string,
 
 // AnswerMax is how long one call to the registry or a control machine may take.
 const AnswerMax = 5 * time.Second
+
+// ErrDelayed marks the error of a step that the cluster did not answer in time. The step is tried
+// again like any other, but the unit does not count as failed meanwhile.
+var ErrDelayed = errors.New("waits for the cluster")
 
 // FetchFile reads a unit file and makes sure that it is the one asked for.
 func FetchFile(ctx context.Context, store registry.Records, h unit.Hash) ([]byte, error) {

@@ -31,7 +31,7 @@ func (h *Hook) ReportFirst(ctx context.Context) {
 		h.mu.Lock()
 		holds := len(h.held) > 0
 		h.mu.Unlock()
-		unanswered := errors.Is(err, registry.ErrNoAnswer) || errors.Is(err, context.DeadlineExceeded)
+		unanswered := registry.Unanswered(err)
 		if !holds || !unanswered || !registry.Sleep(ctx, pause) {
 			return // Run tries again after an error
 		}

@@ -12,6 +12,8 @@ import (
 
 	"github.com/clusterd/clusterd/agent/atomicfile"
 	"github.com/clusterd/clusterd/agent/hook"
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -152,6 +154,9 @@ func (h *Hook) Do(ctx context.Context, _ hook.Step, u hook.Unit) error {
 	ctx, cancel := context.WithTimeout(ctx, hook.AnswerMax)
 	defer cancel()
 	got, err := h.source(ctx, u.Name)
+	if registry.Unanswered(err) || api.ExitCode(err) == api.ExitNoAnswer {
+		return fmt.Errorf("%w: %w", hook.ErrDelayed, err)
+	}
 	if err != nil {
 		return err
 	}
