@@ -39,6 +39,7 @@ const (
 	TokensPrefix       = "tokens/"
 	WebLinksPrefix     = "tokens/links/" // below tokens, which snapshots and restores leave out
 	WebSessionsPrefix  = "tokens/sessions/"
+	ReceiptKey         = "tokens/receipt" // random text that identifies the API's latest transaction
 	VolumesPrefix      = "volumes/"
 	SecretsPrefix      = "secrets/"
 	LossesPrefix       = "losses/"

@@ -75,7 +75,7 @@ type Control struct {
 	ForeseeMove volumes.MovePlanner
 
 	// Tests lower these limits.
-	wait         time.Duration // how long a reader waits; 0 means freshWait
+	wait         time.Duration // how long the registry is waited for; 0 means freshWait, or longer for a change
 	leave        time.Duration // how long etcd may take to let a machine go; 0 means machines.LeaveWait
 	beat         time.Duration // of streams; 0 means api.WatchBeat
 	journalBytes int           // see journal.Routes
@@ -232,9 +232,20 @@ func (c *Control) registrySilent(ctx context.Context) bool {
 	return c.catchUp(limited) != nil && ctx.Err() == nil
 }
 
-// Fresh implements route.Registry.
+// changeKey marks the context of a call by which a person changes something.
+type changeKey struct{}
+
+// Fresh implements route.Registry. A change can't fall back on the copy, so it waits for long
+// enough to outlast an election or a slow write.
 func (c *Control) Fresh(ctx context.Context) (*status.Snapshot, error) {
-	wait := cmp.Or(c.wait, freshWait)
+	if ctx.Value(changeKey{}) != nil {
+		return c.freshWithin(ctx, route.WriteWait)
+	}
+	return c.freshWithin(ctx, freshWait)
+}
+
+func (c *Control) freshWithin(ctx context.Context, wait time.Duration) (*status.Snapshot, error) {
+	wait = cmp.Or(c.wait, wait)
 	limited, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	if err := c.catchUp(limited); err != nil {
@@ -249,22 +260,9 @@ func (c *Control) Fresh(ctx context.Context) (*status.Snapshot, error) {
 	return c.Cached(), nil
 }
 
-// Commit implements route.Registry. It writes nothing if the cluster's own record
-// comes from newer software.
-func (c *Control) Commit(ctx context.Context, guards []registry.Guard, ops []registry.Op) (registry.Revision, error) {
-	if rec, ok := c.Copy.Get(registry.ClusterKey); ok {
-		if _, err := registry.Decode[registry.Cluster](rec); err != nil {
-			return 0, api.Conflict("nothing is changed in a cluster that this machine's clusterd can't read: %v", err)
-		}
-	}
-	ctx, cancel := context.WithTimeout(ctx, route.WriteWait)
-	defer cancel()
-	return c.Store.Commit(ctx, guards, ops)
-}
-
 // Recent implements route.Registry. A copy that has never been complete can't answer at all.
 func (c *Control) Recent(ctx context.Context) (*status.Snapshot, error) {
-	p, err := c.Fresh(ctx)
+	p, err := c.freshWithin(ctx, freshWait)
 	if err == nil {
 		return p, nil
 	}

@@ -2,6 +2,7 @@ package server
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -175,6 +176,7 @@ func (s *Server) audited(call *route.Route, r *route.Request) error {
 	if call.Audit == "" || !r.Caller.ID.Role.IsPerson() {
 		return call.Handle(r)
 	}
+	r.Request = r.WithContext(context.WithValue(r.Context(), changeKey{}, true))
 	r.Audit = route.Audit{Why: api.ReasonOf(r.Header), Write: func() { s.writeAudit(call.Audit, r) }}
 	err := call.Handle(r)
 	if !r.Audit.Skip && (err == nil || len(r.Audit.Changes) > 0) {

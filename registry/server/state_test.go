@@ -341,7 +341,7 @@ func TestRemoveMachineWithoutAnAnswer(t *testing.T) {
 	for _, late := range []bool{false, true} {
 		r := newRig(t)
 		r.machine(machineB, "beta", "127.0.0.1:1")
-		mute := &muteOnce{Store: r.store, late: late}
+		mute := &muteStore{Store: r.store, late: late}
 		r.control.Store = mute
 		if _, err := r.client.RemoveMachine(r.ctx, "beta", false); late != (api.ExitCode(err) == api.ExitNoAnswer) || !late && err != nil {
 			t.Errorf("late %v: %v", late, err)
@@ -356,17 +356,17 @@ func TestRemoveMachineWithoutAnAnswer(t *testing.T) {
 	}
 }
 
-// muteOnce is a store that doesn't answer its first Commit. It carries the Commit out
+// muteStore is a store that answers no Commit. It carries the first one out
 // at once, or later in rest if late is set.
-type muteOnce struct {
+type muteStore struct {
 	registry.Store
 	late bool
 	rest func() error
 }
 
-func (s *muteOnce) Commit(ctx context.Context, guards []registry.Guard, ops []registry.Op) (registry.Revision, error) {
+func (s *muteStore) Commit(ctx context.Context, guards []registry.Guard, ops []registry.Op) (registry.Revision, error) {
 	if s.rest != nil {
-		return s.Store.Commit(ctx, guards, ops)
+		return 0, registry.ErrNoAnswer
 	}
 	s.rest = func() error {
 		_, err := s.Store.Commit(context.Background(), guards, ops)

@@ -86,7 +86,8 @@ func TestWebLinkWorksOnce(t *testing.T) {
 	late := r.link(ada)
 	must(t, r.copy.Fresh(r.ctx))
 	for rec := range r.copy.View().Range(registry.Prefix(registry.TokensPrefix)) {
-		if rec.Lease == 0 || strings.Contains(rec.Key+string(rec.Value)+r.log.String(), late) {
+		staysForever := rec.Lease == 0 && rec.Key != registry.ReceiptKey
+		if staysForever || strings.Contains(rec.Key+string(rec.Value)+r.log.String(), late) {
 			t.Errorf("%s has no lease, or the code is stored or logged", rec.Key)
 		}
 	}

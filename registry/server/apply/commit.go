@@ -88,7 +88,7 @@ type commitError struct {
 }
 
 func (e *commitError) Error() string {
-	unanswered := errors.Is(e.err, registry.ErrNoAnswer) || errors.Is(e.err, context.DeadlineExceeded)
+	unanswered := registry.Unanswered(e.err)
 	switch {
 	case unanswered && e.done == 0:
 		return fmt.Sprintf("apply: %v; it is not known whether anything changed; it is safe to run the same command again", e.err)

@@ -52,7 +52,7 @@ func (h handlers) release(r *route.Request, set string, in api.ReleaseRequest) (
 			h.awaitNewUnits(r.Context(), p)
 			return p.answer(r, set, h.mask(r)), nil
 		}
-		if errors.Is(err, registry.ErrNoAnswer) || errors.Is(err, context.DeadlineExceeded) {
+		if registry.Unanswered(err) {
 			return nil, fmt.Errorf("set %s: %w; it is not known whether the release has begun; it is safe to run the same command again", set, err)
 		}
 		if !errors.Is(err, registry.ErrGuard) || !route.MayRetry(r.Context(), try) {
