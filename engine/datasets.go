@@ -69,6 +69,11 @@ func (ds *datasets) apply(name string, e registry.Event) {
 			ds.asking[unit.Name(name)] = true
 		}
 	}
+	for _, name := range rec.GetUnits() {
+		if !slices.Contains(d.rec.GetUnits(), name) {
+			ds.wakeListing(name)
+		}
+	}
 	ds.index(d, -1)
 	d.rec, d.modified = rec, modified(e)
 	ds.index(d, 1)
@@ -145,6 +150,15 @@ func (ds *datasets) note(u *unitEntry, is *placement.Unit) {
 func (ds *datasets) wake() {
 	for name := range ds.byName {
 		ds.dirty[name] = true
+	}
+}
+
+// wakeListing has the datasets that list a unit decided again.
+func (ds *datasets) wakeListing(name string) {
+	for _, d := range ds.byName {
+		if slices.Contains(d.rec.GetUnits(), name) {
+			ds.dirty[d.name] = true
+		}
 	}
 }
 
@@ -386,10 +400,13 @@ func (ds *datasets) readDemands(rec *registry.Dataset, view *datasetView) (wante
 	var asking []string
 	var most unit.Replication
 	view.fencing = unit.FencingLease
-	for _, name := range rec.Units {
+	for _, name := range slices.Clone(rec.Units) {
 		is := ds.cluster.Unit(unit.Name(name))
 		uses := slices.ContainsFunc(ds.volumesOf(is.Name), func(volume string) bool { return slices.Contains(rec.Volumes, volume) })
 		switch asks := is.Options.Replication(); {
+		case is.Wanted && !uses && len(ds.of(is.Name)) > 0:
+			// It has other volumes now, and no standby of a dataset that lists it would start it.
+			rec.Units = slices.DeleteFunc(rec.Units, func(other string) bool { return other == name })
 		case !is.Wanted || !uses:
 		case asks.Copies == 0:
 			rec.Copies, rec.Unwanted = 1, true
