@@ -24,6 +24,7 @@ type fencing struct {
 	cluster string // the file of the clusterCheck
 	end     fence.Kill
 	manager Manager
+	hooks   hook.List
 	revive  func() // called when those that were ended may run again
 	log     *slog.Logger
 }
@@ -38,7 +39,7 @@ func (a *Agent) newFencing() *fencing {
 	a.Machine.Facts[registry.FactFencing] = a.Fence.Promise().String()
 	return &fencing{
 		Switch: a.Fence, store: a.Store, id: a.ID, ledger: a.ledger, cluster: a.cluster.path, end: a.End, manager: a.Manager, log: a.Log,
-		revive: func() {},
+		hooks: a.hooks, revive: func() {},
 	}
 }
 
@@ -204,7 +205,13 @@ func (f *fencing) gone(ctx context.Context, units []unit.Name) ([]unit.Name, err
 	}
 	var gone []unit.Name
 	for _, u := range units {
-		if e, ours := f.ledger.get(u); !here[registry.AssignmentKey(f.id, u)] && !(ours && e.Outlived) {
+		evicted, err := f.hooks.Evicted(ctx, u)
+		if err != nil {
+			return nil, err
+		}
+		e, ours := f.ledger.get(u)
+		unassigned := !here[registry.AssignmentKey(f.id, u)] && !(ours && e.Outlived)
+		if unassigned || evicted {
 			gone = append(gone, u)
 		}
 	}
@@ -215,10 +222,14 @@ func (f *fencing) gone(ctx context.Context, units []unit.Name) ([]unit.Name, err
 func (f *fencing) allow(ctx context.Context, u unit.Name, starts bool) error {
 	return f.Allow(u, starts, func() error {
 		a, _, err := readRecord[registry.Assignment](ctx, f.store, registry.AssignmentKey(f.id, u))
+		evicted := false
+		if err == nil && starts && !f.Allows(u) { // begin has revoked what the unit got with its file
+			evicted, err = f.hooks.Evicted(ctx, u)
+		}
 		switch {
 		case err != nil: // it is not the unit's fault that the registry doesn't answer
 			return fmt.Errorf("%w: %w", fence.ErrNoLease, err)
-		case a == nil || a.Target == registry.Target_GONE:
+		case a == nil || a.Target == registry.Target_GONE || evicted:
 			return fmt.Errorf("%s no longer belongs here", u)
 		}
 		return nil

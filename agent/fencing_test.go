@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent/fence"
+	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -187,5 +189,33 @@ func TestTimerOfWhatRunsAnyway(t *testing.T) {
 			}
 		}
 		_ = w.stop()
+	})
+}
+
+type tenant struct {
+	hook.Nop
+	evicted bool
+}
+
+func (t *tenant) Evicted(context.Context, unit.Name) (bool, error) { return t.evicted, nil }
+
+// A unit can stay assigned to a lost machine while its volume gets another holder.
+func TestEvictedUnitMayNotStart(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.fences()
+		w.start()
+		_ = w.stop()
+		w.assign(web, "v1", registry.Target_LAUNCHED, 1)
+		f, volume := w.agent().presence.fence, &tenant{}
+		f.hooks = hook.List{volume}
+		must(t, errors.Join(f.Feed(7, 1), f.allow(t.Context(), web, true)))
+
+		volume.evicted = true
+		must(t, f.begin(t.Context(), 8, 1))
+		if err := f.allow(t.Context(), web, true); err == nil || f.Allows(web) {
+			t.Errorf("it may start on its old data: %v", err)
+		}
+		volume.evicted = false
+		must(t, f.allow(t.Context(), web, true))
 	})
 }

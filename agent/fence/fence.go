@@ -251,6 +251,9 @@ func (s *Switch) Revives(u unit.Name) bool {
 // Allowed are the units that may start here.
 func (s *Switch) Allowed() ([]unit.Name, error) { return s.namesIn(s.allowed("")) }
 
+// Allows says whether a unit may start here.
+func (s *Switch) Allows(u unit.Name) bool { return s.has(s.allowed(string(u))) }
+
 // Forbid takes a unit's permission back.
 func (s *Switch) Forbid(u unit.Name) error {
 	s.mu.Lock()

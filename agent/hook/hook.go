@@ -63,6 +63,13 @@ type Releaser interface {
 	Release(ctx context.Context) error
 }
 
+// Tenant is a Hook that holds something for fenced units which the cluster can give to another
+// machine while this one has no lease, even if the units stay assigned here.
+type Tenant interface {
+	// Evicted asks the registry whether that has happened to a unit.
+	Evicted(ctx context.Context, u unit.Name) (bool, error)
+}
+
 // Router is a Hook through which calls reach units. Such a unit's reports are written without
 // delay, and the agent withdraws it before it stops it: it reports Observed.withdrawn and waits.
 type Router interface {
@@ -230,6 +237,16 @@ func (l List) Notify(ctx context.Context, e Event, u Unit) error {
 		}
 	}
 	return nil
+}
+
+// Evicted says whether any [Tenant] has lost what a unit needs.
+func (l List) Evicted(ctx context.Context, u unit.Name) (evicted bool, err error) {
+	Each(l, func(t Tenant) {
+		if !evicted && err == nil {
+			evicted, err = t.Evicted(ctx, u)
+		}
+	})
+	return evicted, err
 }
 
 // Route is how calls reach a running unit through any [Router] or [Exposer].

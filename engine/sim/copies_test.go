@@ -17,7 +17,35 @@ import (
 //
 //test:norace it simulates many clusters
 func TestOneWriterAndTheNewestCopy(t *testing.T) {
-	simulation((*world).liveWithCopies, 400, 971, 200093, 200176, 203166).Run(t)
+	simulation((*world).liveWithCopies, 400, 971, 200093, 200176, 203166, 219786).Run(t)
+}
+
+// TestUnitLeavesItsFormerVolume gives a unit another volume, and moves that to a standby of the
+// former one.
+//
+//test:norace it simulates a cluster
+func TestUnitLeavesItsFormerVolume(t *testing.T) {
+	const u = "cp3.service"
+	o := simulation(func(w *world) {
+		w.ledgers = map[string]*ledger{"ex3": {faultless: true}}
+		w.found()
+		w.order(submit, u, func(next *registry.Unit, _ string) string {
+			next.Target = registry.Target_LAUNCHED
+			return copiesText("ex3")
+		})
+		w.run(20 * time.Second)
+		w.order("stop", u, func(next *registry.Unit, _ string) string { next.Target = registry.Target_INACTIVE; return "" })
+		w.run(20 * time.Second)
+		w.ledgers["cp3"] = &ledger{faultless: true}
+		w.submit(u)
+		w.run(20 * time.Second)
+		w.moveVolume("cp3", w.machineOf(registry.MachineID(w.datasetNow("ex3").Standbys[0])))
+		w.run(time.Minute)
+		w.settled(time.Now())
+	}, 0).Tell(t, 1, true)
+	if len(o.Wrong) > 0 {
+		t.Error(o.Story)
+	}
 }
 
 // copiesText is a unit whose volume has the name of its kind, which ends with the number of copies.

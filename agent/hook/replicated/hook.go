@@ -50,7 +50,10 @@ type Hook struct {
 	changed chan struct{}        // closed when orders or reports change
 }
 
-var _ hook.Reporter = (*Hook)(nil)
+var (
+	_ hook.Reporter = (*Hook)(nil)
+	_ hook.Tenant   = (*Hook)(nil)
+)
 
 // New returns the hook. pki and fenceEnded are as in [copies.Orders]. volumesChanged is called
 // when volumes may have come or gone.
@@ -214,6 +217,36 @@ func (h *Hook) confirm(ctx context.Context, d demand) error {
 		return fmt.Errorf("waits for the registry to confirm that this machine holds volume %s", o.Volumes[0])
 	}
 	return nil
+}
+
+// Evicted says that another machine has become the holder of a unit's volumes. The unit stays
+// assigned here if it can't run there, and systemd could start it on the old data: for a timer, or
+// for a request that it had queued.
+func (h *Hook) Evicted(ctx context.Context, u unit.Name) (bool, error) {
+	h.mu.Lock()
+	d := h.users[u]
+	h.mu.Unlock()
+	if !d.copies {
+		return false, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, hook.AnswerMax)
+	defer cancel()
+	found, err := h.env.Store.Range(ctx, registry.Prefix(registry.CopyOrdersOf(h.env.Machine)))
+	if err != nil {
+		return false, fmt.Errorf("read which volumes this machine holds: %w", err)
+	}
+	for _, rec := range found.Records {
+		o, err := registry.Decode[registry.Dataset](rec)
+		if err != nil || !d.uses(o) {
+			continue
+		}
+		// A restored record may name an earlier holder.
+		restored := o.Phase == registry.DatasetPhase_DATASET_RECOVERING || o.Term.GetEpoch() < h.env.Epoch()
+		if !restored && o.Holder != string(h.env.Machine) {
+			return true, nil
+		}
+	}
+	return false, nil
 }
 
 // leave notes that a unit no longer uses its volumes.
