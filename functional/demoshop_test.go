@@ -11,21 +11,17 @@ import (
 	"github.com/clusterd/clusterd/functional/needs"
 )
 
-// TestDemoShop holds the demo's goals with the database on each machine. It gives an outage twice
-// the goal's 30 s, since a busy host stretches it; BenchmarkDemoShop holds the 30 s.
+// TestDemoShop holds the demo's goals with the database on each machine.
 func TestDemoShop(t *testing.T) {
 	takeTurn(t)
 	ownCluster(t, servers(lab.Options{Name: "demoshop"})).shopLosesEachMachine()
 }
 
-// BenchmarkDemoShop is TestDemoShop for an idle host: it also fails if an outage misses its goal.
+// BenchmarkDemoShop reports the figures of TestDemoShop.
 func BenchmarkDemoShop(b *testing.B) {
 	for machine, cut := range ownCluster(b, servers(lab.Options{Name: "demoshop"})).shopLosesEachMachine() {
 		b.ReportMetric(cut.Outage.Seconds(), machine+"-away-s")
 		b.ReportMetric(cut.Loss.Seconds(), machine+"-lost-s")
-		if err := cut.CheckOutage(); err != nil {
-			b.Errorf("%s: %v", machine, err)
-		}
 	}
 }
 
@@ -86,7 +82,7 @@ func (c *cluster) shopLoses(shop *demoshop.Shop, machine string) demoshop.PowerC
 		c.Fatalf("%v\nbefore it, %s\n%s", err, before, c.try("events"))
 	}
 	c.Logf("the database was on %s, and %s\n%v\n%v", machine, before, release, cut)
-	for _, err := range []error{release.Check(), cut.CheckLoss()} {
+	for _, err := range []error{release.Check(), cut.CheckLoss(), cut.CheckOutage()} {
 		if err != nil {
 			c.Errorf("%s: %v", machine, err)
 		}

@@ -17,7 +17,7 @@ import (
 	"github.com/clusterd/clusterd/functional/lab"
 )
 
-var fencingFor = flag.Duration("fencing-for", 0, "how long TestNeverTwoCopies breaks machines, at least twice")
+var fencingFor = flag.Duration("fencing-for", 0, "how long TestNeverTwoCopies breaks machines; it does so at least once in each way")
 
 // quickLeases make a machine's death known, and its fenced units ended, in less than half
 // the usual time.
@@ -76,10 +76,9 @@ func awayFaults() []awayFault {
 	}
 }
 
-// thawedMax is for how long a machine that was frozen may run what went elsewhere.
-// Killing takes processor time, which other tests compete for. The units ignore SIGTERM, so
-// an ordinary stop would take 90 seconds.
-const thawedMax = 4 * time.Second
+// thawedMax is for how long a machine that was frozen may run what went elsewhere, as fencing.md
+// promises for overloaded CPUs.
+const thawedMax = 2 * time.Second
 
 // TestNeverTwoCopies breaks machines with many units that have Fencing=lease, in one way
 // after the other, until these run elsewhere. By what the units note on their
@@ -95,7 +94,7 @@ func TestNeverTwoCopies(t *testing.T) {
 	c.ctl(args...)
 	begun, sums := time.Now(), map[string]*fencedSum{}
 	faults := awayFaults()
-	for round := 0; round < 2 || time.Since(begun) < *fencingFor; round++ {
+	for round := 0; round < len(faults) || time.Since(begun) < *fencingFor; round++ {
 		f := faults[round%len(faults)]
 		if sums[f.name] == nil {
 			sums[f.name] = &fencedSum{}
