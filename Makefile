@@ -172,7 +172,7 @@ test-rest: ## test-all without make test (root)
 	@functional/steps.sh $(REST)
 
 test-release: ## what a release needs beyond test-all: hours, in parts that can be called alone (root)
-	@functional/steps.sh mutants test-kernel 'test-kernel GUEST=trixie' test-images 'fuzz FUZZTIME=20s' new-seeds faults power-cuts \
+	@functional/steps.sh 'mutants PART=1/2' 'mutants PART=2/2' test-kernel 'test-kernel GUEST=trixie' test-images 'fuzz FUZZTIME=20s' new-seeds faults power-cuts \
 	  'test-raced-labs TESTS=^Test[A-M]' 'test-raced-labs TESTS=^Test[^A-M]' bench-compare bench-runtime bench bench-scale
 
 check: lint lint-arches test-unit test-simulated fuzz ## everything that boots no machine, and some fuzzing
@@ -180,9 +180,14 @@ check: lint lint-arches test-unit test-simulated fuzz ## everything that boots n
 format:
 	@unformatted=$$(gofmt -l agent cmd engine functional registry unit) && [ -z "$$unformatted" ] || { echo "not formatted: $$unformatted" >&2; exit 1; }
 
+# Tests behind a build tag.
+ON_MACHINES := ./agent/systemd ./agent/systemd/tools ./unit
+TAGGED := -tags machine,release $(ON_MACHINES) ./engine/sim/mutants
 lint: format ## formatting, vet, staticcheck
 	$(GO) vet ./...
 	$(GO) run $(STATICCHECK) -checks inherit,-ST1005 ./...
+	$(GO) vet $(TAGGED)
+	$(GO) run $(STATICCHECK) -checks inherit,-ST1005 $(TAGGED)
 
 lint-generated: ## see that the Go code of all .proto files is what go generate ./registry writes
 	$(GO) run ./registry/protogen -check .
@@ -243,7 +248,7 @@ test-raced-labs: deps lab-programs ## test-functional with the race detector in 
 lab-helpers:
 	@$(GO) build -ldflags '-s -w' -o bin/helpers/ $(dir $(wildcard ./functional/testdata/*/main.go))
 	@$(GO) build -ldflags '-s -w' -o bin/helpers/etcd go.etcd.io/etcd/server/v3
-	@$(GO) test -c -vet=off -ldflags '-s -w' -tags machine -o bin/helpers/ ./agent/systemd ./agent/systemd/tools ./unit
+	@$(GO) test -c -vet=off -ldflags '-s -w' -tags machine -o bin/helpers/ $(ON_MACHINES)
 	@gcc -static -o bin/helpers/resolver-glibc functional/testdata/musl/resolver.c
 	@musl-gcc -static -o bin/helpers/resolver-musl functional/testdata/musl/resolver.c
 
