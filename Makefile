@@ -5,7 +5,7 @@ VERSION := $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 LDFLAGS := -s -w -X github.com/clusterd/clusterd/cmd/release.linked=$(VERSION)
 PACKAGES := systemd dbus libpam-systemd curl busybox-static git crun nftables iproute2 btrfs-progs e2fsprogs restic buildah ca-certificates gcc libc6-dev
 UNIT_PACKAGES := fish zsh xz-utils
-LAB_PACKAGES := debootstrap musl-tools chromium-headless-shell libnss3-tools openssh-client wget
+LAB_PACKAGES := debootstrap musl-tools chromium-headless-shell libnss3-tools openssh-client wget xz-utils
 DEPS_FOR_ROOT := $(if $(filter 0,$(shell id -u)),deps)
 BINARIES := clusterd clusterd-ingress clusterd-notify clusterd-tunnel clusterctl clusterctl-compose nsrun nsrun-device nsrun-image nsrun-network nsrun-output
 

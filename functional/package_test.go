@@ -111,11 +111,15 @@ func (c *cluster) startHelpers(machine string) {
 	})
 }
 
-// runsNewPrograms waits until no service of ours runs a program that was replaced.
+// runsNewPrograms waits until no service of ours runs a program that was replaced. An upgrade
+// leaves the tunnel and the holders of floating addresses alone: their restart would interrupt traffic.
 func (c *cluster) runsNewPrograms(machine string) {
 	c.Helper()
 	c.eventually("services on "+machine+" run the new programs", soon, func() (string, bool) {
-		programs := c.must(machine, "sh", "-c", `for pid in $(systemctl show --value -p MainPID 'nsrun-*.service' 'clusterd*.service'); do readlink /proc/$pid/exe; done; true`)
+		programs := c.must(machine, "sh", "-c", `for unit in $(systemctl show --value -p Id 'nsrun-*.service' 'clusterd*.service'); do
+			case $unit in clusterd-tunnel.service | nsrun-address@*) continue; esac
+			echo $unit $(readlink /proc/$(systemctl show --value -p MainPID $unit)/exe)
+		done`)
 		return programs, !strings.Contains(programs, "(deleted)") && strings.Contains(programs, "/usr/bin/clusterd")
 	})
 }
@@ -359,7 +363,7 @@ func packDocker(t *testing.T) string {
 }
 
 // runHere runs a command on the host; it must succeed.
-func runHere(t *testing.T, name string, args ...string) {
+func runHere(t testing.TB, name string, args ...string) {
 	t.Helper()
 	if out, err := exec.CommandContext(t.Context(), name, args...).CombinedOutput(); err != nil {
 		t.Fatalf("%s %s: %v\n%s", name, strings.Join(args, " "), err, out)

@@ -34,21 +34,6 @@ func TestUpgradeStopsNothingControlMachinesLast(t *testing.T) {
 	releasedCluster(t, "d14la", secondRelease).upgradeAll(secondRelease, false)
 }
 
-// TestUpgradeFromTheLatestReleases upgrades from the third release, and from later ones, which
-// make released builds under the names of their tags.
-func TestUpgradeFromTheLatestReleases(t *testing.T) {
-	t.Parallel()
-	tagged, err := filepath.Glob("../bin/released/v*")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for i, release := range append(tagged, thirdRelease) {
-		t.Run(filepath.Base(release), func(t *testing.T) {
-			releasedCluster(t, fmt.Sprint("latest", i), release).upgradeAll(release, false)
-		})
-	}
-}
-
 func releasedCluster(t *testing.T, name, release string) *cluster {
 	t.Helper()
 	takeTurn(t)

@@ -82,16 +82,35 @@ func TestRestoreRecordsOfAnySize(t *testing.T) {
 	}
 }
 
-// TestBackupOfAReleaseRestoresWhole: see ../testdata/README.md.
-func TestBackupOfAReleaseRestoresWhole(t *testing.T) {
+// storedBackup decrypts a file in ../testdata.
+func storedBackup(t *testing.T, name string) backup.Cluster {
+	t.Helper()
 	keyText, err := os.ReadFile("../testdata/backup.key")
 	must(t, err)
 	keys, err := backup.ParseKey(keyText, nil)
 	must(t, err)
-	file, err := os.ReadFile("../testdata/f1e9da58.backup")
+	file, err := os.ReadFile("../testdata/" + name)
 	must(t, err)
 	saved, err := backup.Open(bytes.NewReader(file), keys...)
 	must(t, err)
+	return saved
+}
+
+// boxOf returns the box that opens the secrets in a backup.
+func boxOf(t *testing.T, saved backup.Cluster) *secret.Box {
+	t.Helper()
+	ca, err := pki.ParseAuthority(saved.Keys.CA, saved.Keys.CAKey)
+	must(t, err)
+	key, err := ca.Derive(secret.Purpose, secret.KeySize)
+	must(t, err)
+	box, err := secret.NewBox(key)
+	must(t, err)
+	return box
+}
+
+// TestBackupOfAReleaseRestoresWhole: see ../testdata/README.md.
+func TestBackupOfAReleaseRestoresWhole(t *testing.T) {
+	saved := storedBackup(t, "f1e9da58.backup")
 	got := restored(t, saved)
 	var machine registry.MachineID
 	for _, rec := range saved.Records {
@@ -129,13 +148,7 @@ func TestBackupOfAReleaseRestoresWhole(t *testing.T) {
 	read(registry.OperatorKey("bob"), &bob)
 	read(registry.SettingsKey(machine), &settings)
 	read(registry.SealedKey("password", notes.Secrets["password"]), &sealed)
-	ca, err := pki.ParseAuthority(saved.Keys.CA, saved.Keys.CAKey)
-	must(t, err)
-	key, err := ca.Derive(secret.Purpose, secret.KeySize)
-	must(t, err)
-	box, err := secret.NewBox(key)
-	must(t, err)
-	password, err := box.Open("password", notes.Secrets["password"], sealed.Text)
+	password, err := boxOf(t, saved).Open("password", notes.Secrets["password"], sealed.Text)
 	must(t, err)
 	var versions []string
 	for _, v := range notes.History {

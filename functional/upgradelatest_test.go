@@ -1,0 +1,69 @@
+package functional
+
+import (
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/clusterd/clusterd/functional/lab"
+	"github.com/clusterd/clusterd/functional/needs"
+)
+
+// TestUpgradeFromTheLatestReleases upgrades a [guestbook] from the third release, and from later
+// ones, which make released builds under the names of their tags.
+func TestUpgradeFromTheLatestReleases(t *testing.T) {
+	t.Parallel()
+	tagged, err := filepath.Glob("../bin/released/v*")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, release := range append(tagged, thirdRelease) {
+		t.Run(filepath.Base(release), func(t *testing.T) {
+			takeTurn(t)
+			g := guestbook{ownCluster(t, lab.Options{Name: fmt.Sprint("latest", i), Bin: needs.Built(t, release, "released")})}
+			g.deploy()
+			if *saveSample != "" {
+				g.saveDisks(*saveSample)
+				return
+			}
+			guests := guestsBeforeUpgrade + strings.Repeat("visitor\n", g.upgradeUnderLoad(release))
+			g.hasGuests("after the upgrade", guests)
+			g.releases()
+			g.movesAndRestores(guests)
+			g.restoresRegistry()
+		})
+	}
+}
+
+// upgradeUnderLoad upgrades one machine after the other while visitors sign, and returns their
+// number. No request fails, no unit restarts, and the site keeps its certificate.
+func (g guestbook) upgradeUnderLoad(release string) (requests int) {
+	g.Helper()
+	names := []string{"book-front.service", "book-store.service"}
+	g.becomeActive(names...)
+	was, certificate := g.runs(names), g.served(ingressAddress, guestbookHost)
+	stop := g.visit(ingressAddress, false).load(guestbookURL+"?visitor", 10)
+	defer stop()
+	for _, machine := range g.running() {
+		g.upgrade(machine)
+		g.eventually("after the upgrade of "+machine+" the old clusterctl shows the same runs", soon, func() (string, bool) {
+			now := g.with(release, machine).runs(names)
+			return "before:\n" + was + "\nnow:\n" + now, now == was
+		})
+		g.serves("first")
+		g.inSync("book_data")
+	}
+	g.placesAUnit()
+	requests, failures := stop()
+	if requests == 0 || len(failures) > 0 {
+		g.Fatalf("%d of %d requests failed:\n%s", len(failures), requests, strings.Join(failures, "\n"))
+	}
+	if now := g.runs(names); now != was {
+		g.Errorf("before the upgrade:\n%s\nnow:\n%s", was, now)
+	}
+	if certificate == nil || !certificate.Equal(g.served(ingressAddress, guestbookHost)) {
+		g.Error("the site has not kept its certificate")
+	}
+	return requests
+}
