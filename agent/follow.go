@@ -156,6 +156,11 @@ func (a *Agent) handleAssignment(e registry.Event) {
 	}
 	a.dirty[u] = true
 	m.broken, m.retry = "", 0
+	ended := e.Deleted || m.placed != a.cluster.since(e.Created)
+	if ended && m.want != nil && m.want.Target == registry.Target_GONE {
+		// The leader has deleted the report with the assignment. The next one may need an equal report.
+		a.reporter.set(u, nil, false)
+	}
 	if e.Deleted {
 		if m.gone {
 			a.timers.schedules.Forget(u)

@@ -233,7 +233,7 @@ func (r *reporter) flush(ctx context.Context) error {
 			if w, limited := r.throttled[u]; limited {
 				r.throttled[u] = w.add(time.Now())
 			}
-			if bytes.Equal(r.waiting[u], ops[i].Value) {
+			if r.sending[u] && bytes.Equal(r.waiting[u], ops[i].Value) {
 				delete(r.waiting, u)
 			}
 		}

@@ -115,3 +115,22 @@ func TestListFromBeforeForgetIsNotBelieved(t *testing.T) {
 		w.want("observed", w.observed(web), "loaded/active/running generation 1")
 	})
 }
+
+// The leader deletes the report with the assignment, and may make the same one again at once.
+func TestGoneIsReportedForEachAssignment(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		a := w.agent()
+		order := registry.Record{Key: registry.AssignmentKey(me, web), Value: registry.Encode(&registry.Assignment{Target: registry.Target_GONE, Generation: 1})}
+		for _, seesDeletion := range []bool{false, true, false} {
+			if seesDeletion {
+				a.handleAssignment(registry.Event{Record: order, Deleted: true})
+			}
+			order.Created++
+			a.handleAssignment(registry.Event{Record: order})
+			a.reporter.set(web, &registry.Observed{Gone: true, Generation: 1}, true)
+			must(t, a.reporter.flush(t.Context()))
+			w.want("observed", w.observed(web), "gone generation 1")
+			w.commit(registry.Op{Delete: registry.Single(registry.ObservedKey(me, web))})
+		}
+	})
+}

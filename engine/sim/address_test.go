@@ -15,7 +15,7 @@ import (
 //
 //test:norace it simulates many clusters
 func TestOneMachineHasAnAddress(t *testing.T) {
-	simulation((*world).liveWithAnAddress, 1200).Run(t)
+	simulation((*world).liveWithAnAddress, 1200, 219561).Run(t)
 }
 
 const (
@@ -48,6 +48,11 @@ func (w *world) liveWithAnAddress() {
 	} else {
 		w.run(2 * time.Minute)
 	}
+	w.after(30*time.Second, func() { // a machine whose clusterd was stopped keeps the address for AwayLimit=
+		if w.diedWhileAway() {
+			w.confirmDead()
+		}
+	})
 	since := time.Now()
 	if w.run(100 * time.Second); !w.endless {
 		w.settled(since)

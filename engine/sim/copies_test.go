@@ -237,11 +237,20 @@ func (w *world) followAdvice() {
 		switch waits := w.datasetNow(volume).GetWaits(); {
 		case strings.Contains(waits, "clusterctl volume promote"):
 			w.promote(volume)
-		case w.dead != nil && (strings.HasSuffix(waits, "confirm-dead "+w.dead.name) || w.latest[registry.AwayKey(w.dead.id)].Key != ""):
-			w.write(func() { w.say("operator: confirm-dead %s", w.dead.name) }, func() []registry.Op {
-				mark := &registry.Away{SinceUnixMs: time.Now().UnixMilli(), Shutdown: true, ConfirmedBy: "operator"}
-				return []registry.Op{{Key: registry.AwayKey(w.dead.id), Value: registry.Encode(mark)}}
-			})
+		case w.diedWhileAway(), w.dead != nil && strings.HasSuffix(waits, "confirm-dead "+w.dead.name):
+			w.confirmDead()
 		}
 	}
+}
+
+func (w *world) diedWhileAway() bool {
+	return w.dead != nil && w.latest[registry.AwayKey(w.dead.id)].Key != ""
+}
+
+// confirmDead is clusterctl machine confirm-dead, for the machine that doesn't come back.
+func (w *world) confirmDead() {
+	w.write(func() { w.say("operator: confirm-dead %s", w.dead.name) }, func() []registry.Op {
+		mark := &registry.Away{SinceUnixMs: time.Now().UnixMilli(), Shutdown: true, ConfirmedBy: "operator"}
+		return []registry.Op{{Key: registry.AwayKey(w.dead.id), Value: registry.Encode(mark)}}
+	})
 }
