@@ -227,6 +227,9 @@ func fleetContainers() []typed {
 func TestFleetWhenMachinesFail(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "fleet", Machines: 4})
+	// Each fault begins with a whole cluster. A clusterd has started before it has registered: cut
+	// off in between, its machine is still away, and rightly keeps its units.
+	allAlive := typed{"", "clusterctl list-machines --no-legend --fields state >states && grep -cx alive states", soon, 0, `4\n$`}
 	c.types(fleetFiles, []typed{
 		{"the client on any machine", "clusterctl lab shell m4 -- clusterctl list-machines", atOnce, 0, "10.77.0.11"},
 		{"an ordinary user", `clusterctl lab shell m1 -- sh -c 'groupadd -f cluster; useradd -G cluster ada; mkdir -p /etc/clusterd; printf "[Clusterd]\nSocketGroup=cluster\n" >/etc/clusterd/clusterd.conf; systemctl restart clusterd; su ada -c "clusterctl list-machines"'`, atOnce, 0, "10.77.0.11"},
@@ -236,21 +239,24 @@ func TestFleetWhenMachinesFail(t *testing.T) {
 		{"", "clusterctl lab kill $(cat was)", atOnce, 0, ""},
 		{"", "! on hello | cmp -s - was && clusterctl is-active fleet-hello && [ $(on hello) = $(on pair) ]", failover, 0, "active"},
 		{"it is back, and nothing runs twice", "clusterctl lab start $(cat was) && clusterctl wait fleet-hello && on hello | wc -l", atOnce, 0, `1\n$`},
-		{"", "clusterctl list-machines --no-legend --fields state | grep -cx alive", soon, 0, `4\n$`}, // the next units need all four
+		allAlive,
 		{"of units that conflict only the lost one moves, once there is a place", `wish alone@ 'Conflicts=fleet-alone@*.service'; clusterctl submit fleet-alone@.service; clusterctl start fleet-alone@{1..4} && clusterctl list-units --no-legend --fields unit,hostname 'fleet-alone@*' 2>/dev/null >places && clusterctl lab kill m3`, atOnce, 0, "launched"},
 		{"", "clusterctl list-units --state=pending", failover, 0, "fleet-alone@.*runs the conflicting"},
 		{"", "clusterctl lab start m3; clusterctl wait --timeout 30s 'fleet-alone@*' && clusterctl list-units --no-legend --fields unit,hostname 'fleet-alone@*' 2>/dev/null | cmp - places", atOnce, 0, ""},
 		{"a machine shuts down: its units go elsewhere", "clusterctl destroy 'fleet-alone@*'; on hello >was; clusterctl lab shell $(cat was) -- systemctl poweroff; echo", atOnce, 0, ""},
 		{"", "! on hello | cmp -s - was && clusterctl is-active fleet-hello", failover, 0, "active"},
 		{"", "sleep 2; clusterctl lab start $(cat was)", soon, 0, ""},
+		allAlive,
 		{"the daemon is stopped: nothing stops or moves", "on hello >was; clusterctl show -p MainPID fleet-hello >pid; clusterctl lab shell $(cat was) -- systemctl stop clusterd; clusterctl list-machines", atOnce, 0, "away"},
 		{"", "sleep 8", atOnce, 0, ""}, // its lease is over; the next row shows that the engine is at work all the same
 		{"", "wish sign; clusterctl start fleet-sign.service && clusterctl destroy fleet-sign && clusterctl list-machines --fields hostname,state | grep $(cat was)", soon, 0, `launched.*m\d +away`},
 		{"", "on hello | cmp - was && clusterctl lab shell $(cat was) -- systemctl start clusterd", atOnce, 0, ""},
 		{"", "clusterctl show -p MainPID fleet-hello 2>/dev/null | cmp - pid", soon, 0, ""},
+		allAlive,
 		{"etcd without a majority: units stay, and lists say how old they are", "clusterctl status | sed -n 's/.*alive (\\(m.\\), \\(m.\\).*/\\1 \\2/p' >members; for m in $(cat members); do clusterctl lab shell $m -- systemctl stop clusterd; done", atOnce, 0, ""},
 		{"", "clusterctl list-units fleet-hello", soon, 7, "fleet-hello.*ago"},
 		{"", "for m in $(cat members); do clusterctl lab shell $m -- systemctl start clusterd; done; clusterctl show -p MainPID fleet-hello 2>/dev/null | cmp - pid", soon, 0, ""},
+		allAlive,
 		{"a machine is cut off: its unit runs in one place once that ends", "on hello >was; clusterctl lab partition $(cat was)", atOnce, 0, ""},
 		{"", "! on hello | cmp -s - was && clusterctl is-active fleet-hello", 2 * failover, 0, "active"},
 		{"", "clusterctl lab heal; for m in m1 m2 m3 m4; do clusterctl lab shell $m -- systemctl is-active fleet-hello; done | grep -cx active", soon, 0, `1\n$`},
