@@ -27,6 +27,7 @@ Type=exec
 ExecStart=/bin/sh %s
 Restart=always
 OOMScoreAdjust=-1000
+CPUWeight=1000
 `
 
 // timersScript uses a drop-in to block the units that timers start, since the timers then go on as they

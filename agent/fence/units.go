@@ -40,6 +40,7 @@ WatchdogSec=%d
 WatchdogSignal=KILL
 TimeoutStopSec=1
 OOMScoreAdjust=-1000
+CPUWeight=1000
 `
 
 const killerUnit = head + `[Unit]
@@ -50,6 +51,7 @@ StartLimitIntervalSec=0
 Type=oneshot
 ExecStart=/bin/sh %s
 OOMScoreAdjust=-1000
+CPUWeight=1000
 `
 
 // heldScript sets left to the hundredths of a second that fenced units may go on for,
