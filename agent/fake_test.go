@@ -208,7 +208,7 @@ func (f *fakeManager) Watch(ctx context.Context, changed func(unit.Name, Status)
 			return ctx.Err()
 		case <-f.wake:
 		}
-		time.Sleep(f.lag/3)
+		time.Sleep(f.lag / 3)
 		f.mu.Lock()
 		statuses := map[unit.Name]Status{}
 		for u := range f.changed {
