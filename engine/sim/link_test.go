@@ -81,6 +81,7 @@ func (l *link) fate(q *question) {
 		takes = d.upTo(pick(d, 3*time.Second, 3*time.Second, lateMax)) // after a few, nobody waits for it
 		l.say("%s: %q takes %v", l.who, q.text, takes.Round(time.Millisecond))
 	}
+	l.overtake(q, takes)
 	l.after(takes, c.arrive)
 }
 

@@ -64,10 +64,27 @@ var commands = []struct {
 
 // command has an operator do something to one of the units.
 func (w *world) command(r dice) {
-	if len(w.names) == 0 {
+	if len(w.names) > 0 {
+		w.commandFor(pick(r, w.names...), r)
+	}
+}
+
+// overtake sometimes has an operator change a unit while an engine's write of that unit's record
+// is on its way. By chance alone, that happens in one of thousands of seeds.
+func (w *world) overtake(q *question, takes time.Duration) {
+	if !time.Now().Before(w.racesEnd) {
 		return
 	}
-	u := w.names[r.IntN(len(w.names))]
+	for _, u := range w.names {
+		r := w.dice("overtake " + string(u))
+		if strings.Contains(q.text, " "+registry.UnitKey(u)) && r.sometimes(2) {
+			w.after(min(takes/2, latency), func() { w.commandFor(u, r) })
+		}
+	}
+}
+
+// commandFor has an operator do something to a unit.
+func (w *world) commandFor(u unit.Name, r dice) {
 	now := w.unitNow(u)
 	if now.File == "" || now.Target == registry.Target_GONE {
 		w.submit(u)

@@ -90,6 +90,9 @@ func (w *world) live() {
 	if r := w.dice("restore"); r.sometimes(8) {
 		w.after(r.upTo(time.Minute), func() { w.backUp(r.upTo(time.Minute)) })
 	}
+	if w.dice("races").sometimes(16) {
+		w.racesEnd = time.Now().Add(2 * time.Minute)
+	}
 	w.suffer(2 * time.Minute)
 	if w.restores > 0 {
 		w.run(time.Minute)

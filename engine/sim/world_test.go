@@ -57,6 +57,7 @@ type world struct {
 	names    []unit.Name                // of units that there are, or were
 	latest   map[string]registry.Record // the registry, as it is
 	unstuck  time.Time                  // when the last systemd has done what waited for it during the faults
+	racesEnd time.Time                  // until when operators race with engines; see overtake
 	changed  time.Time                  // when it last changed
 
 	// history is what has changed up to when the simulation last looked.

@@ -20,7 +20,7 @@ var mutants = []mutant{
 		file: "engine/change.go",
 		old:  "	c.guard(key, modified)\n	c.ops = append(c.ops, registry.Op{Key: key, Value: registry.Encode(m)})",
 		new:  "	c.ops = append(c.ops, registry.Op{Key: key, Value: registry.Encode(m)})",
-		seed: 3714,
+		seed: 14,
 	},
 	{
 		what: "what did not commit is forgotten",
