@@ -9,6 +9,7 @@ import (
 	"github.com/clusterd/clusterd/engine/rollout"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/sets"
+	"github.com/clusterd/clusterd/unit"
 )
 
 // progress is how far a unit or a step is. The order is from good to bad.
@@ -43,10 +44,33 @@ func (r *Release) forward(now time.Time) Decision {
 	switch {
 	case p.fatal:
 		return Decision{Phase: registry.ReleasePhase_RELEASE_BACK, Failure: p.Failure}
-	case len(p.Writes) > 0 || p.seen[working] || p.seen[unplaced] || p.seen[settling]:
+	case len(p.Writes) > 0 || p.seen[working] || p.seen[unplaced] || p.seen[settling], r.needsRemovedInstance():
 		return Decision{Writes: p.Writes, At: p.At}
 	}
 	return Decision{Phase: registry.ReleasePhase_RELEASE_REMOVING, Failure: p.Failure}
+}
+
+// needsRemovedInstance reports whether an instance that is to be removed serves in place of others
+// that a superseded release is still restarting: MinAvailable= has counted on it. If one of the
+// others has failed, the rest may never have their turn, so they are not waited for.
+func (r *Release) needsRemovedInstance() bool {
+	worst, serving := map[unit.Name]State{}, map[unit.Name]bool{}
+	for _, s := range r.Steps {
+		for _, m := range s.Members {
+			switch family := rollout.FamilyOf(m.Name); {
+			case m.Want == nil && m.State == Well:
+				serving[family] = true
+			case m.Want != nil && m.Inherited:
+				worst[family] = max(worst[family], m.State)
+			}
+		}
+	}
+	for family := range serving {
+		if worst[family] == Busy {
+			return true
+		}
+	}
+	return false
 }
 
 func (r *Release) look(now time.Time, idle bool) *pass {

@@ -163,6 +163,10 @@ func TestNext(t *testing.T) {
 		{"a unit stops before its successor is placed", "forward", "a v1> stops; b >v1 after:0", "stop a, reserve b"},
 		{"which waits for the end of that", "forward", "a v1> stop busy stops; b >v1 reserve after:0", "wait"},
 		{"and then starts", "forward", "a v1> stop done stops; b >v1 reserve after:0", "take b"},
+		{"an instance stays while a superseded release restarts the others", "forward", "w@1 v1>v1 inherited take busy; w@2 > inherited has:v2", "wait"},
+		{"until they are well", "forward", "w@1 v1>v1 inherited take; w@2 > inherited has:v2", "removing"},
+		{"or one of them fails", "forward", "w@1 v1>v1 inherited take failed, w@2 v1>v1 inherited take busy; w@3 > inherited has:v2", "removing"},
+		{"other units don't wait for that", "forward", "w@1 v1>v1 inherited take busy; a v1>", "removing"},
 		{"removals come last", "removing", "a v1> stop; b v1>; c v1> foreign", "remove a, remove b"},
 		{"and end the release", "removing", "a v1> remove", "good"},
 
