@@ -221,7 +221,8 @@ func (w *world) losesNothing(u unit.Name, m *machine) bool {
 	if r != nil && flawOf(r.file) == nowhere && w.shop.mayBeStranded(u) {
 		return true
 	}
-	return w.shop != nil && flawOf(w.textOf(file)) == nowhere && (r == nil || !r.alive() || w.shop.old[u].file == file || w.unitNow(u).Rollout.GetFailed() != "")
+	down := r == nil || !r.alive() || r.active == "deactivating"
+	return w.shop != nil && flawOf(w.textOf(file)) == nowhere && (down || w.shop.old[u].file == file || w.unitNow(u).Rollout.GetFailed() != "")
 }
 
 // holdsAlone is told of each start: a unit's predecessor has given up its volume or its port.

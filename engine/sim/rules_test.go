@@ -77,9 +77,16 @@ func (w *world) check(c registry.Changes) {
 			m, u, _ := registry.CutMachineUnit(rest)
 			touched[u] = true
 			w.checkAssignment(m, u, e)
+			if lingers(before[e.Key]) {
+				w.book.left[e.Key] = time.Now()
+			}
 		}
 	}
 	for _, u := range slices.Sorted(maps.Keys(touched)) {
+		was, _ := registry.Decode[registry.Unit](before[registry.UnitKey(u)])
+		if wish := was.GetWish(); wish != nil && len(wish.Declined) == 0 { // MinAvailable= may have put the move off
+			w.book.wished[u] = time.Now()
+		}
 		w.checkPlaces(u, w.placesOf(before, u), w.placesOf(w.latest, u))
 	}
 	if w.lans != nil {
@@ -305,10 +312,17 @@ func (s *systemd) startsFor(u unit.Name, r *running, step agent.Request) {
 // wasTold checks that a machine starts nothing that went elsewhere long before it asked
 // systemd: one that was out of reach has to hear first what has changed.
 func (s *systemd) wasTold(u unit.Name, asked time.Time) {
-	left, gone := s.book.left[registry.AssignmentKey(s.machine.id, u)]
-	if gone && asked.Sub(left) > machineLease+slack {
+	key := registry.AssignmentKey(s.machine.id, u)
+	left, gone := s.book.left[key]
+	if gone && !lingers(s.latest[key]) && asked.Sub(left) > machineLease+slack {
 		s.broken("%s starts %s, which went elsewhere %v before", s.machine.name, u, asked.Sub(left).Round(time.Second))
 	}
+}
+
+// lingers reports whether an assignment tells a machine to run a unit until its next machine does.
+func lingers(assignment registry.Record) bool {
+	a, _ := registry.Decode[registry.Assignment](assignment)
+	return a.GetLingers()
 }
 
 // worked is told of each job that has done its work. Another one may do it again if the

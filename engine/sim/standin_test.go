@@ -15,7 +15,7 @@ import (
 //
 //test:norace it simulates many clusters
 func TestOneCopyAlwaysServes(t *testing.T) {
-	simulation((*world).liveWithHandovers, 500, 100060, 200124).Run(t)
+	simulation((*world).liveWithHandovers, 500, 100060, 200124, 213200).Run(t)
 }
 
 const (

@@ -257,8 +257,8 @@ func (s *systemd) start(step agent.Request) *running {
 	u := step.Unit
 	before := s.runs[u]
 	if before != nil && (before.active == "activating" || before.active == "active" && step.Verb == agent.Start) {
+		before.noted = before.noted && step.Verb == agent.Start && before.generation == step.Desired.Generation
 		before.generation = step.Desired.Generation // one run counts for both
-		before.noted = before.noted && step.Verb == agent.Start
 		return before
 	}
 	r := &running{file: string(s.files[u][0]), generation: step.Desired.Generation, started: make(chan struct{}), stopped: make(chan struct{})}

@@ -16,7 +16,7 @@ import (
 //
 //test:norace it simulates many clusters
 func TestUpdatesKeepInstances(t *testing.T) {
-	simulation((*world).liveWithUpdates, 800, 200362).Run(t)
+	simulation((*world).liveWithUpdates, 800, 200362, 213156, 213266).Run(t)
 }
 
 const (
@@ -49,6 +49,12 @@ func (w *world) liveWithUpdates() {
 		w.suffer(2 * time.Minute)
 	} else {
 		w.run(2 * time.Minute)
+	}
+	if m := w.dead; m != nil && w.latest[registry.AwayKey(m.id)].Key != "" {
+		// Its instances stay there until AwayLimit=, and MinAvailable= holds the others' update back.
+		w.run(time.Minute)
+		w.dead = nil
+		m.boot()
 	}
 	since := time.Now()
 	if w.run(100 * time.Second); !w.endless {
