@@ -35,6 +35,15 @@ type Membership struct {
 	Log   *slog.Logger
 
 	losses map[registry.MachineID][]time.Time // the last two times that a machine's member was removed for its lost data
+
+	unconfirmed *attempt // the last step, if it ended with an error: etcd may have made the change nevertheless
+}
+
+// attempt is a step, with the state and the reason for which it was planned.
+type attempt struct {
+	state membership.State
+	step  membership.Step
+	why   string
 }
 
 // relapseWithin is how soon a second loss of a member's data is held against its machine.
@@ -72,6 +81,10 @@ func (m *Membership) pass(ctx context.Context, view registry.View, refused *refu
 	if err != nil {
 		return refused.note("membership of etcd not known", err)
 	}
+	if a := m.unconfirmed; a != nil && a.step.ShowsIn(state.Members) {
+		refused.done()
+		m.confirm(*a)
+	}
 	step, why := membership.Plan(state)
 	if step.Kind == membership.Nothing {
 		refused.wait(why)
@@ -81,16 +94,24 @@ func (m *Membership) pass(ctx context.Context, view registry.View, refused *refu
 		return 0
 	}
 	if err := m.do(ctx, step); err != nil {
+		m.unconfirmed = &attempt{state, step, why}
 		return refused.note(step.String(), err)
 	}
 	refused.done()
+	m.confirm(attempt{state, step, why})
+	return memberRetry
+}
+
+// confirm reports a step that was made, and counts a loss of data against its machine.
+func (m *Membership) confirm(a attempt) {
+	m.unconfirmed = nil
+	state, step, why := a.state, a.step, a.why
 	m.Log.Info("etcd membership changed", "step", step.String(), "reason", why)
 	m.logEvent(state, step, why)
 	if step.Kind == membership.RemoveMember && slices.ContainsFunc(state.Machines, func(c membership.Candidate) bool { return c.Lost == step.ID }) {
 		before := m.losses[step.Machine]
 		m.losses[step.Machine] = append(before[max(len(before)-1, 0):], time.Now())
 	}
-	return memberRetry
 }
 
 func (m *Membership) do(ctx context.Context, step membership.Step) error {

@@ -32,6 +32,22 @@ type Step struct {
 	Record  *registry.Member // to write
 }
 
+// ShowsIn says whether etcd's members have the result of this step. A step for a record has none.
+func (s Step) ShowsIn(members []Member) bool {
+	i := slices.IndexFunc(members, func(e Member) bool { return e.ID == s.ID })
+	switch s.Kind {
+	case AddLearner:
+		return slices.ContainsFunc(members, func(e Member) bool { return e.Learner && e.PeerURL == s.PeerURL })
+	case Promote:
+		return i >= 0 && !members[i].Learner
+	case RemoveMember:
+		return i < 0
+	case MoveMember:
+		return i >= 0 && members[i].PeerURL == s.PeerURL
+	}
+	return false
+}
+
 func (s Step) String() string {
 	verb := map[StepKind]string{
 		Nothing:      "nothing",
