@@ -231,7 +231,7 @@ func (x *index) cleanUp(u *unitEntry, id registry.MachineID, d placement.Decisio
 		c.guard(registry.MachineKey(id), 0)
 		c.delete(registry.ObservedKey(id, u.name), o.modified)
 	case o.Observed == nil || !m.living || !m.registered():
-	case o.Incarnation != m.alive.GetIncarnation() || !holdsUnit(o):
+	case o.Incarnation != m.alive.GetIncarnation() || !holdsUnit(o) && !x.mayOutliveRecord(u, id, d):
 		c.note = "observation of the past collected"
 		c.delete(registry.ObservedKey(id, u.name), o.modified)
 	case x.unneeded(u, id, d):
@@ -240,6 +240,12 @@ func (x *index) cleanUp(u *unitEntry, id registry.MachineID, d placement.Decisio
 		return c.guarded(u)
 	}
 	return c
+}
+
+// mayOutliveRecord reports whether a machine may have started a destroyed unit since its report,
+// as one does that was cut off during a pull. Once the record is deleted, nothing stops that copy.
+func (x *index) mayOutliveRecord(u *unitEntry, id registry.MachineID, d placement.Decision) bool {
+	return u.rec.GetTarget() == registry.Target_GONE && !u.observed.at(id).Gone && x.unneeded(u, id, d)
 }
 
 // unneeded says whether it is known for certain that an unclaimed unit does not
