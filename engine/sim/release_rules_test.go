@@ -189,9 +189,12 @@ func (w *world) checkKept(file string) {
 }
 
 // checkInstances checks that a release leaves MinAvailable= instances healthy, as checkAvailable
-// does for an update. Removed instances count too, unless faults may have hit the others.
+// does for an update. Removed instances count too, unless faults may have hit the others, or those go
+// back to a bad version: the set has to end wholly old.
 func (w *world) checkInstances(before records) {
 	s := w.shop
+	backToBad := s.release.GetPhase() == goingBack && flawOf(w.textOf(s.old[template].file)) != ""
+	removalsCount := s.calm && !backToBad
 	var stopped, left []unit.Name
 	for _, u := range w.names {
 		if kindOf(u) != instanceKind {
@@ -200,7 +203,7 @@ func (w *world) checkInstances(before records) {
 		if m, was := w.serving(before, u); was != nil && was.Target == registry.Target_LAUNCHED {
 			w.healthy[u] = time.Now()
 			now, _ := registry.Decode[registry.Assignment](w.latest[registry.AssignmentKey(m.id, u)])
-			if now.GetTarget() == registry.Target_LAUNCHED && now.File != was.File || now.GetTarget() == registry.Target_GONE && s.calm {
+			if now.GetTarget() == registry.Target_LAUNCHED && now.File != was.File || now.GetTarget() == registry.Target_GONE && removalsCount {
 				stopped = append(stopped, u)
 				delete(w.healthy, u)
 			}

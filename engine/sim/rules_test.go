@@ -30,6 +30,7 @@ type book struct {
 	wished   map[unit.Name]time.Time // when an operator last wanted a unit elsewhere
 	drained  map[registry.MachineID]time.Time
 	left     map[string]time.Time // when units went elsewhere, by the machine's key of them
+	unknown  map[string]bool      // the reports that silent machines lacked when their units were deleted
 }
 
 // piece is a job's work.
@@ -43,7 +44,7 @@ func newBook() book {
 	return book{
 		orders: map[unit.Name]*registry.Unit{}, promised: map[string]bool{}, worked: map[string]bool{}, work: map[unit.Name][]piece{},
 		silent: map[registry.MachineID]time.Time{}, wished: map[unit.Name]time.Time{}, drained: map[registry.MachineID]time.Time{},
-		left: map[string]time.Time{},
+		left: map[string]time.Time{}, unknown: map[string]bool{},
 	}
 }
 
@@ -162,6 +163,10 @@ func (w *world) checkOrder(u unit.Name, e registry.Event) {
 
 // forget is told of each unit that is deleted: another one of that name counts from 1 again.
 func (w *world) forget(u unit.Name) {
+	for id := range w.book.silent {
+		key := registry.ObservedKey(id, u)
+		w.book.unknown[key] = w.latest[key].Key == ""
+	}
 	delete(w.book.work, u)
 	maps.DeleteFunc(w.book.worked, func(did string, _ bool) bool { return strings.HasPrefix(did, string(u)+" ") })
 }

@@ -43,7 +43,8 @@ func (w *world) checkSettled(u unit.Name, order *registry.Unit) {
 	runs := 0
 	for _, m := range w.machines {
 		r := m.systemd.runs[u]
-		if r != nil && r.alive() && !w.outlastsBrokenText(u, order, m) {
+		listed := w.outlastsBrokenText(u, order, m) || w.outlastsRecord(u, registry.ObservedKey(m.id, u))
+		if r != nil && r.alive() && !listed {
 			runs++
 			w.checkRun(u, order, m, r)
 		}
@@ -62,7 +63,7 @@ func (w *world) checkSettled(u unit.Name, order *registry.Unit) {
 		return
 	}
 	for key := range w.latest {
-		if strings.HasSuffix(key, "/"+string(u)) {
+		if strings.HasSuffix(key, "/"+string(u)) && !w.outlastsRecord(u, key) {
 			w.broken("%s was destroyed, and %s is still there", u, key)
 		}
 	}
@@ -73,6 +74,13 @@ func (w *world) checkSettled(u unit.Name, order *registry.Unit) {
 func (w *world) outlastsBrokenText(u unit.Name, order *registry.Unit, m *machine) bool {
 	o, _ := registry.Decode[registry.Observed](w.latest[registry.ObservedKey(m.id, u)])
 	return order.Target == registry.Target_LAUNCHED && w.isBroken(order) && o.GetUnclaimed()
+}
+
+// outlastsRecord reports whether a machine has come back with a destroyed unit that it had never
+// reported to this registry. A unit without a record is listed as unclaimed, and is left alone.
+func (w *world) outlastsRecord(u unit.Name, report string) bool {
+	o, _ := registry.Decode[registry.Observed](w.latest[report])
+	return w.book.unknown[report] && o.GetUnclaimed() && w.unitNow(u).File == ""
 }
 
 // awaitsReturn reports whether nothing is done about a unit until a dead machine returns.
