@@ -620,6 +620,23 @@ func TestRestoredRegistryStopsNothing(t *testing.T) {
 	})
 }
 
+// A unit whose removal was under way runs again if the restored registry wants it here.
+func TestRestoredRegistryUndoesAnUnfinishedRemoval(t *testing.T) {
+	withAgent(t, func(t *testing.T, w *world) {
+		w.assign(web, "v1", registry.Target_LAUNCHED, 1)
+		w.settle()
+		w.manager.refuse("gone " + string(web))
+		w.assign(web, "v1", registry.Target_GONE, 2)
+		w.settle()
+		_ = w.stop()
+		w.put(registry.ClusterKey, &registry.Cluster{Id: "c1", Epoch: 2})
+		w.assign(web, "v1", registry.Target_LAUNCHED, 1)
+		w.start()
+		w.settle()
+		w.want("observed", w.observed(web), "loaded/active/running generation 1")
+	})
+}
+
 func TestOneBadUnitHoldsUpNobody(t *testing.T) {
 	withAgent(t, func(t *testing.T, w *world) {
 		w.assign("a-hangs.service", "hang", registry.Target_LAUNCHED, 1)

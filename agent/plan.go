@@ -353,7 +353,7 @@ func (p *planner) gone() {
 		if p.has.toStop() {
 			stop := p.add(Stop, reason)
 			stop.AskResult = p.has.Begun != 0 && p.has.Begun == p.want.Generation
-			stop.Cuts = stop.AskResult && p.cuts()
+			stop.Cuts = p.cuts()
 		}
 		if p.has.Loaded {
 			p.add(ResetFailed, reason)

@@ -17,7 +17,7 @@ import (
 //
 //test:norace it simulates many clusters
 func TestOneWriterAndTheNewestCopy(t *testing.T) {
-	simulation((*world).liveWithCopies, 400, 971, 200093, 200176, 203166, 219786).Run(t)
+	simulation((*world).liveWithCopies, 400, 971, 200093, 200176, 203166, 217006, 217812, 219786).Run(t)
 }
 
 // TestUnitLeavesItsFormerVolume gives a unit another volume, and moves that to a standby of the
@@ -174,6 +174,9 @@ func (w *world) recoverCopies() {
 	for range 3 {
 		w.run(20 * time.Second)
 		w.followAdvice()
+	}
+	if w.restores > 0 {
+		w.adopt() // a unit that waited for its volume has gone on with the text that it had
 	}
 	if w.dead != nil {
 		w.run(replica.ReplaceAfter)
