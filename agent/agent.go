@@ -76,6 +76,7 @@ type Agent struct {
 	Config
 	ledger   *ledger
 	hooks    hook.List
+	records  hookStore
 	executor *executor
 	reporter *reporter
 	presence *presence
@@ -170,10 +171,11 @@ func New(c Config) (*Agent, error) {
 		admitted:       make(chan struct{}),
 		frozen:         "the registry was not read yet",
 	}
+	a.records = newHookStore(c.Store)
 	if c.Hooks != nil {
 		a.hooks = c.Hooks(hook.Env{
 			Agent: hookAgent{a}, Units: hookAgent{a}, Epoch: a.epoch.Load,
-			Store: c.Store, Reader: c.Store, Machine: c.ID, RunDir: c.RunDir, IsNsrun: c.IsNsrun, Log: c.Log,
+			Store: a.records, Reader: c.Store, Machine: c.ID, RunDir: c.RunDir, IsNsrun: c.IsNsrun, Log: c.Log,
 		})
 	}
 	a.presence = &presence{Config: &a.Config, epoch: a.epoch.Load, again: make(chan struct{}, 1), leaseWatch: leaseWatch{ttl: c.LeaseTTL}, fence: a.newFencing()}
@@ -253,6 +255,7 @@ func (a *Agent) Run(ctx context.Context) error {
 		for _, h := range a.hooks {
 			side.Go(func() { h.Run(ctx) })
 		}
+		side.Go(func() { a.records.repairLateWrites(ctx, a.hooks) })
 		a.presence.registered = func() { a.post(ctx, admit); a.post(ctx, a.reportAgain) }
 		if a.Fence != nil {
 			a.presence.fence.revive = func() { a.post(ctx, func() { a.reviveFenced(ctx) }) }

@@ -50,6 +50,12 @@ type Reporter interface {
 	ReportAgain()
 }
 
+// Rechecker is a [Reporter] that can read its reports back.
+type Rechecker interface {
+	// Recheck has the reports written again that differ in the registry. It must not block.
+	Recheck()
+}
+
 // Sweeper is a Hook that keeps data for each unit file.
 type Sweeper interface {
 	// Sweep removes the data of files that are not in use. No step is under way meanwhile.

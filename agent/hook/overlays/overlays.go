@@ -144,6 +144,9 @@ func (h *Hook) wakeAll() {
 	hook.Signal(h.scan)
 }
 
+// Recheck implements [hook.Rechecker].
+func (h *Hook) Recheck() { h.ReportAgain() }
+
 // ReportAgain makes the hook compare its record with the registry's.
 func (h *Hook) ReportAgain() {
 	h.mu.Lock()

@@ -144,6 +144,9 @@ func (h *Hook) takeReports(reports copies.Reports) {
 // ReportFirst does nothing: an election waits for the reports.
 func (h *Hook) ReportFirst(context.Context) {}
 
+// Recheck implements [hook.Rechecker].
+func (h *Hook) Recheck() { h.ReportAgain() }
+
 // ReportAgain has the reports compared with the registry's.
 func (h *Hook) ReportAgain() {
 	h.forgotten.Store(true)

@@ -119,6 +119,9 @@ func (h *Hook) Run(ctx context.Context) {
 	}
 }
 
+// Recheck implements [hook.Rechecker].
+func (h *Hook) Recheck() { h.ReportAgain() }
+
 // ReportAgain makes the hook read again what the registry has.
 func (h *Hook) ReportAgain() {
 	h.mu.Lock()
