@@ -26,7 +26,7 @@ import (
 //
 //test:norace it simulates many clusters
 func TestAddressesAreGivenOnce(t *testing.T) {
-	simulation((*world).liveOnNetworks, 300, 200200, 200243).Run(t)
+	simulation((*world).liveOnNetworks, 300, 200200, 200243, 218657, 219485).Run(t)
 }
 
 const (
@@ -172,7 +172,7 @@ func (w *world) destroyAll() {
 	}
 }
 
-// overlayHook is the real hook on a machine without containers and routes.
+// overlayHook is the real hook on a machine without routes.
 func (l *link) overlayHook(env hook.Env) hook.List {
 	return hook.List{overlays.New(env, overlays.Config{
 		Follow: func(ctx context.Context, networks []unit.Network) iter.Seq2[views.View, error] {
@@ -183,13 +183,26 @@ func (l *link) overlayHook(env hook.Env) hook.List {
 			}
 		},
 		Routes:         func() ([]overlays.Route, error) { return nil, nil },
-		Containers:     func() ([]overlays.Container, error) { return nil, nil },
+		Containers:     l.systemd.containers,
 		Alive:          func(overlays.Container) bool { return false },
 		Watch:          func(context.Context, func()) {},
 		Defined:        func(unit.Network) netip.Prefix { return netip.Prefix{} },
 		Drain:          func(context.Context, int) {},
 		AwaitWithdrawn: func(context.Context, overlay.State, netip.Addr) []string { return nil },
 	})}
+}
+
+// containers has one for each running member, which keeps its machine on the network. They name
+// no unit, so they take no calls, and their addresses don't matter.
+func (s *systemd) containers() (all []overlays.Container, _ error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for u, r := range s.runs {
+		if n := networkOf(u); n != "" && r.alive() {
+			all = append(all, overlays.Container{Addresses: map[unit.Network]netip.Addr{n: netip.IPv4Unspecified()}})
+		}
+	}
+	return all, nil
 }
 
 // follow does what a control machine does for a machine's stream of views, until there is an error.

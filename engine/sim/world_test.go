@@ -236,6 +236,9 @@ type question struct {
 
 // ask asks the simulation to do something, and waits until it says that it is done.
 func (w *world) ask(ctx context.Context, q *question) error {
+	if err := ctx.Err(); err != nil { // whether a program that ends gets this far is up to the scheduler
+		return err
+	}
 	q.answered = make(chan error, 1)
 	w.post(q)
 	select {
