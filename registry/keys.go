@@ -39,7 +39,8 @@ const (
 	TokensPrefix       = "tokens/"
 	WebLinksPrefix     = "tokens/links/" // below tokens, which snapshots and restores leave out
 	WebSessionsPrefix  = "tokens/sessions/"
-	ReceiptKey         = "tokens/receipt" // random text that identifies the API's latest transaction
+	ReceiptKey         = "tokens/receipt"   // random text that identifies the API's latest transaction
+	CanceledPrefix     = "tokens/canceled/" // receipts whose transactions must no longer be applied
 	VolumesPrefix      = "volumes/"
 	SecretsPrefix      = "secrets/"
 	LossesPrefix       = "losses/"

@@ -19,6 +19,8 @@ const (
 	commitWait = 30 * time.Second
 	// sendsMax is how often a transaction is sent that gets no answer.
 	sendsMax = 3
+	// canceledFor is how long a cancellation is kept: longer than TCP retransmits a request.
+	canceledFor = time.Hour
 )
 
 // Commit writes a transaction for a handler. It writes nothing if the cluster's own record
@@ -33,33 +35,64 @@ func (c *Control) Commit(ctx context.Context, guards []registry.Guard, ops []reg
 			return 0, api.Conflict("nothing is changed in a cluster that this machine's clusterd can't read: %v", err)
 		}
 	}
-	if len(ops) == 0 || len(ops) >= c.Store.OpsMax() { // no need or no room for a receipt
+	if len(ops) == 0 || max(len(ops), len(guards)) >= c.Store.OpsMax() { // no need or no room for a receipt
 		return c.send(ctx, guards, ops)
 	}
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(c.wait, commitWait))
 	defer cancel()
-	before, receipt := c.Copy.Revision(), []byte(rand.Text())
-	ops = append(slices.Clip(ops), registry.Op{Key: registry.ReceiptKey, Value: receipt})
-	at, err := c.send(ctx, guards, ops)
-	if !registry.Unanswered(err) {
-		return at, err
-	}
-	unanswered := err
-	for sent := 1; err != nil; sent++ {
-		written, unknown := c.awaitReceipt(ctx, receipt, before)
-		switch {
-		case unknown != nil:
-			return 0, unanswered
-		case written != 0:
-			return written, nil
-		case errors.Is(err, registry.ErrGuard): // which stops the earlier sends, too
-			return 0, err
-		case sent == sendsMax || !registry.Unanswered(err):
-			return 0, unanswered
+	for sent := 1; ; sent++ {
+		before, receipt := c.Copy.Revision(), []byte(rand.Text())
+		at, err := c.send(ctx,
+			append(slices.Clip(guards), registry.Guard{Key: canceledKey(receipt)}),
+			append(slices.Clip(ops), registry.Op{Key: registry.ReceiptKey, Value: receipt}))
+		if errors.Is(err, registry.ErrFull) && onlyDeletes(ops) { // a full etcd refuses just the receipt
+			return c.send(ctx, guards, ops)
 		}
-		at, err = c.send(ctx, guards, ops)
+		if !registry.Unanswered(err) {
+			return at, err
+		}
+		written, known := c.resolveReceipt(ctx, receipt, before)
+		if written != 0 {
+			return written, nil
+		}
+		if !known || sent == sendsMax {
+			return 0, err
+		}
 	}
-	return at, nil
+}
+
+func onlyDeletes(ops []registry.Op) bool {
+	return !slices.ContainsFunc(ops, func(op registry.Op) bool { return op.Key != "" })
+}
+
+func canceledKey(receipt []byte) string { return registry.CanceledPrefix + string(receipt) }
+
+// resolveReceipt returns the revision that wrote a receipt, or 0 if none ever will. A transaction
+// that has not arrived is canceled: it may only be delayed, and would be applied a second time.
+func (c *Control) resolveReceipt(ctx context.Context, receipt []byte, after registry.Revision) (at registry.Revision, known bool) {
+	canceled := false
+	for tries := 0; ; tries++ {
+		at, err := c.awaitReceipt(ctx, receipt, after)
+		switch {
+		case err != nil:
+			return 0, false
+		case at != 0 || canceled:
+			return at, true
+		case tries == sendsMax:
+			return 0, false
+		}
+		canceled = c.cancelReceipt(ctx, receipt) == nil
+	}
+}
+
+// cancelReceipt breaks a guard of the transaction with this receipt.
+func (c *Control) cancelReceipt(ctx context.Context, receipt []byte) error {
+	lease, err := c.Store.Grant(ctx, 0, canceledFor)
+	if err != nil {
+		return err
+	}
+	_, err = c.send(ctx, nil, []registry.Op{{Key: canceledKey(receipt), Value: receipt, Lease: lease}})
+	return err
 }
 
 func (c *Control) send(ctx context.Context, guards []registry.Guard, ops []registry.Op) (registry.Revision, error) {

@@ -2,6 +2,9 @@ package server
 
 import (
 	"context"
+	"errors"
+	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -11,13 +14,22 @@ import (
 )
 
 // scripted is a store whose first commits go through a function each, which is given the write.
+// Cancellations don't count.
 type scripted struct {
 	registry.Store
 	steps []func(write func() error) error
 	calls atomic.Int32
+
+	beforeCancel func() // may be nil
 }
 
 func (s *scripted) Commit(ctx context.Context, guards []registry.Guard, ops []registry.Op) (at registry.Revision, err error) {
+	if len(ops) == 1 && strings.HasPrefix(ops[0].Key, registry.CanceledPrefix) {
+		if s.beforeCancel != nil {
+			s.beforeCancel()
+		}
+		return s.Store.Commit(ctx, guards, ops)
+	}
 	n := int(s.calls.Add(1)) - 1
 	if n >= len(s.steps) {
 		return s.Store.Commit(ctx, guards, ops)
@@ -55,7 +67,7 @@ func TestUnansweredStartIsDoneOnce(t *testing.T) {
 		{"the answer is lost", 1, steps{func(write func() error) error { return silentAfter(write()) }}},
 		{"the write arrives just before its repetition", 1, steps{
 			func(write func() error) error { late = write; return silentAfter() },
-			func(write func() error) error { _ = silentAfter(late()); return write() },
+			func(write func() error) error { _ = late(); return write() },
 		}},
 		{"another start follows", 2, steps{func(write func() error) error { return silentAfter(write(), start()) }}},
 		{"another start takes its place", 2, steps{func(func() error) error { return silentAfter(start()) }}},
@@ -69,6 +81,61 @@ func TestUnansweredStartIsDoneOnce(t *testing.T) {
 		if u, err := r.client.Unit(r.ctx, "job.service"); err != nil || u.Generation != 1+test.starts {
 			t.Errorf("%s: generation %d after a submit and %d starts, %v", test.name, u.Generation, test.starts, err)
 		}
+	}
+}
+
+// Without guards of its own, a late write would undo whatever the operator has done since.
+func TestDelayedWriteIsAppliedOnce(t *testing.T) {
+	for _, arrives := range []string{"before its cancellation", "before its repetition", "after its repetition"} {
+		r := newRig(t)
+		var late func() error
+		applied := 0
+		apply := func(write func() error) error {
+			err := write()
+			if err == nil {
+				applied++
+			}
+			return err
+		}
+		reach := func(moment string) {
+			if moment == arrives {
+				_ = apply(late)
+			}
+		}
+		c := &Control{Copy: r.copy, Store: &scripted{
+			Store:        r.store,
+			beforeCancel: func() { reach("before its cancellation") },
+			steps: []func(func() error) error{
+				func(write func() error) error { late = write; return registry.ErrNoAnswer },
+				func(write func() error) error { reach("before its repetition"); return apply(write) },
+			},
+		}}
+		_, err := c.Commit(r.ctx, nil, []registry.Op{{Delete: registry.Single(registry.IngressKey)}})
+		reach("after its repetition")
+		if err != nil || applied != 1 {
+			t.Errorf("a write that arrives %s is applied %d times, %v", arrives, applied, err)
+		}
+	}
+}
+
+// fullStore refuses each transaction with a put, as etcd does when its quota is used up.
+type fullStore struct{ registry.Store }
+
+func (s fullStore) Commit(ctx context.Context, guards []registry.Guard, ops []registry.Op) (registry.Revision, error) {
+	if slices.ContainsFunc(ops, func(op registry.Op) bool { return op.Key != "" }) {
+		return 0, registry.ErrFull
+	}
+	return s.Store.Commit(ctx, guards, ops)
+}
+
+func TestFullRegistryTakesDeletions(t *testing.T) {
+	r := newRig(t)
+	c := &Control{Copy: r.copy, Store: fullStore{r.store}}
+	if _, err := c.Commit(r.ctx, nil, []registry.Op{{Delete: registry.Single(registry.IngressKey)}}); err != nil {
+		t.Errorf("a deletion: %v", err)
+	}
+	if _, err := c.Commit(r.ctx, nil, []registry.Op{{Key: registry.IngressKey}}); !errors.Is(err, registry.ErrFull) {
+		t.Errorf("a put: %v", err)
 	}
 }
 
