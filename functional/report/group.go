@@ -38,15 +38,26 @@ var logLine = regexp.MustCompile(`^\s+\S+\.go:\d+: (.+)`)
 func read(r io.Reader) (*group, error) {
 	g := &group{skipped: map[string][]string{}}
 	lastLogged := map[string]string{}
+	// go test passes a package whose test replaces or ends the process by a system call, with status 0.
+	unfinished := map[string]bool{}
 	for lines := json.NewDecoder(r); ; {
 		var e event
 		if err := lines.Decode(&e); errors.Is(err, io.EOF) {
+			for _, name := range slices.Sorted(maps.Keys(unfinished)) {
+				g.failed = append(g.failed, name+" did not run to its end")
+			}
 			return g, nil
 		} else if err != nil {
 			return nil, err
 		}
 		g.begun, g.ended = cmp.Or(g.begun, e.Time), cmp.Or(e.Time, g.ended)
 		name := strings.TrimSpace(strings.TrimPrefix(e.Package, module) + " " + e.Test)
+		switch e.Action {
+		case "start", "run":
+			unfinished[name] = true
+		case "pass", "fail", "skip":
+			delete(unfinished, name)
+		}
 		switch {
 		case e.Action == "fail":
 			g.failed = append(g.failed, name)

@@ -12,9 +12,13 @@ import (
 
 const sample = `package sample
 
-import "testing"
+import (
+	"syscall"
+	"testing"
+)
 
 func TestGood(t *testing.T)   {}
+func TestExec(t *testing.T)   { syscall.Exec("/bin/true", []string{"true"}, nil) }
 func TestBad(t *testing.T)    { t.Fatal("wrong") }
 func TestPanic(t *testing.T)  { go panic("crash"); select {} }
 func TestSilent(t *testing.T) { t.SkipNow() }
@@ -34,6 +38,7 @@ func TestSummaryOfRealRuns(t *testing.T) {
 		{"a pass", sample, "Good", "^$", "1 passed in", true},
 		{"a failure", sample, "Good|Bad", "", "FAILED: sample TestBad", false},
 		{"a crash", sample, "Good|Panic", "", "FAILED: sample", false},
+		{"an early exit with 0", sample, "Exec|Bad", "", "FAILED: sample did not run to its end", false},
 		{"a build that fails", sample + "var _ = missing", "Good", "", "FAILED: sample", false},
 		{"an empty selection", sample, "Renamed", "", "no test ran", false},
 		{"an expected skip", sample, "Skips", "root", "4 skipped: needs root (sample TestSkips/a, sample TestSkips/b, sample TestSkips/c, …)", true},
