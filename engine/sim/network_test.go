@@ -26,7 +26,7 @@ import (
 //
 //test:norace it simulates many clusters
 func TestAddressesAreGivenOnce(t *testing.T) {
-	simulation((*world).liveOnNetworks, 300, 200200, 200243, 218657, 219485).Run(t)
+	simulation((*world).liveOnNetworks, 300, 200200, 200243, 218216, 218657, 219485).Run(t)
 }
 
 const (
@@ -52,6 +52,8 @@ type lans struct {
 	unknown  map[registry.MachineID]bool // the backup lacks it
 	answered map[registry.MachineID]bool // it has written its tunnel or an away mark, or is confirmed dead
 	claimed  map[string]bool             // the slices that machines have reported
+	awaits   bool                        // a network waits for a machine
+	awaited  time.Time                   // when that was last so
 }
 
 func newLans() *lans {
@@ -304,6 +306,10 @@ func (w *world) checkNetworks(before map[string]registry.Record, c registry.Chan
 	if !written {
 		return
 	}
+	if w.lans.awaits {
+		w.lans.awaited = time.Now()
+	}
+	w.lans.awaits = w.awaitsMachine()
 	w.checkWaited()
 	was, now := viewsIn(maps.Values(before)), viewsIn(maps.Values(w.latest))
 	maps.DeleteFunc(now, func(_ unit.Network, v views.View) bool { return v.Epoch != w.epoch() })
@@ -382,7 +388,12 @@ func (w *world) checkAwaited(now views.View) {
 
 // cannotJoin says that a member was placed on a machine that gets no slice while another is awaited.
 func (w *world) cannotJoin(u unit.Name, m *machine) bool {
-	if w.lans == nil || !w.awaitsMachine() {
+	if w.lans == nil {
+		return false
+	}
+	// The leader may take the member off in the pass that ends the wait.
+	lately := w.lans.awaits || time.Since(w.lans.awaited) < slack
+	if !lately && !w.awaitsMachine() {
 		return false
 	}
 	n := networkOf(u)
