@@ -148,6 +148,7 @@ nsrun pull -q busybox >/dev/null; systemctl start roots`)
 		last := look("-o cat -n 1")
 		return last, slices.Contains(strings.Fields(last), fmt.Sprint(flood))
 	})
+	ended := float64(time.Now().UnixMicro()) / 1e6
 	written := strings.Fields(pairs)
 	for i := range flood {
 		written = append(written, fmt.Sprint(i+1))
@@ -168,7 +169,7 @@ nsrun pull -q busybox >/dev/null; systemctl start roots`)
 	for i, line := range written {
 		if len(roots) > 0 && roots[0] == line {
 			roots = roots[1:]
-		} else if !journaldStalled(written, i, filed) {
+		} else if !journaldStalled(written, i, filed, ended) {
 			t.Fatalf("line %s is not root's, or has changed places", line)
 		}
 	}
@@ -178,18 +179,19 @@ nsrun pull -q busybox >/dev/null; systemctl start roots`)
 }
 
 // journaldStalled says whether journald, by its own timestamps, took a second for the batch with
-// line i of TestOutput_FiledAsRoots. It then forgets the sender that it was told.
-func journaldStalled(written []string, i int, filed map[string]float64) bool {
+// line i of TestOutput_FiledAsRoots. It then forgets the sender that it was told. At the time ended, it
+// had filed all lines.
+func journaldStalled(written []string, i int, filed map[string]float64, ended float64) bool {
 	const paired, batchBytes = 6, 16 << 10
 	first, last := i-i%2, i
 	if i >= paired {
 		batch := batchBytes / len(written[i]) // at most so many lines
 		first, last = max(i-batch, paired), i+batch
 	}
-	if last >= len(written) {
-		return true // a batch has one timestamp, so only the next one shows how long it took
+	if last < len(written) {
+		ended = filed[written[last]] // a batch has one timestamp, so only the next one shows how long it took
 	}
-	return filed[written[last]]-filed[written[first]] >= 1
+	return ended-filed[written[first]] >= 1
 }
 
 // progresses waits until look succeeds, for as long as what it sees keeps changing.

@@ -1,6 +1,7 @@
 package functional
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/clusterd/clusterd/functional/lab"
@@ -30,5 +31,8 @@ func runOnSystemd(t *testing.T, pkg, tests string) {
 	t.Helper()
 	c := ownCluster(t, lab.Options{Name: pkg, Machines: 1, Bare: true})
 	c.installHelper("m1", pkg+".test", "machine.test")
-	c.must("m1", "/var/lib/machine.test", "-test.v", "-test.timeout", "3m", "-test.run", tests)
+	out := c.must("m1", "/var/lib/machine.test", "-test.v", "-test.timeout", "3m", "-test.run", tests)
+	if strings.Contains(out, "--- SKIP") || !strings.Contains(out, "--- PASS") {
+		t.Errorf("tests of %s were skipped, or none matched:\n%s", pkg, out)
+	}
 }

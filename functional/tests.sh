@@ -99,7 +99,7 @@ unit)
   CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 units unit-raced "$(packages any | without 'lab|norace')" -race -skip "$(names norace)"
   ;;
 lab)
-  expected='^needs a second system'
+  expected='^needs a second system|^needs systemd 252'
   labs lab "$(packages lab)" -run "${TESTS:-.}" -skip "$(names "${EXCEPT:-}")"
   ;;
 system)
