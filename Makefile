@@ -207,7 +207,7 @@ golden: deps ## rewrite the messages that tests expect, after rewording some; th
 # Every package whose tests import engine/sim/seeds has simulations, and takes its flags.
 SIMULATIONS = $(sort $(dir $(shell grep -rl --include='*_test.go' --exclude-dir=bin '/engine/sim/seeds"$$' .)))
 SIMULATE = set -o pipefail; simulate() { $(GO) test -vet=off -v -p 1 $(SIMULATIONS) "$$@" | \
-  awk '/ ran [0-9]+ seeds / { n += $$4 } !/^=== |^ +--- PASS/ { print; fflush() } END { print n + 0, "simulated clusters" }'; }; simulate
+  awk '/ ran [0-9]+ seeds / { n += $$4 } !/^=== |^ *--- PASS/ { print; fflush() } END { print n + 0, "simulated clusters" }'; }; simulate
 
 test-simulated: ## 10,000 simulated clusters with fixed seeds, spread over all simulations
 	@$(SIMULATE) -timeout 30m -percent 100

@@ -3,6 +3,7 @@ package engine
 import (
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"testing"
 	"time"
 
@@ -15,7 +16,8 @@ import (
 //
 //test:norace it computes in one goroutine
 func TestAClonedIndexPredictsTheSame(t *testing.T) {
-	moves, otherwise := 0, 0
+	moves := 0
+	var otherwise []string
 	for seed := range uint64(150) {
 		r := rand.New(rand.NewPCG(seed, 11))
 		w := newWorld(t, "")
@@ -38,8 +40,7 @@ func TestAClonedIndexPredictsTheSame(t *testing.T) {
 				want := x.cluster.Simulate(s)
 				moves += len(want.Moves)
 				if got := clone.cluster.Simulate(s); fmt.Sprint(got) != fmt.Sprint(want) {
-					otherwise++
-					t.Logf("seed %d: %+v\ngot  %v\nwant %v\n%s", seed, s, got, want, said)
+					otherwise = append(otherwise, fmt.Sprintf("seed %d: %+v\ngot  %v\nwant %v\n%s", seed, s, got, want, said))
 				}
 			}
 		}
@@ -48,8 +49,8 @@ func TestAClonedIndexPredictsTheSame(t *testing.T) {
 		t.Errorf("only %d moves", moves)
 	}
 	// Of units that conflict with what they require, each may be the one that waits.
-	if otherwise > 30 {
-		t.Errorf("%d times it said something else", otherwise)
+	if len(otherwise) > 30 {
+		t.Errorf("%d times it said something else:\n%s", len(otherwise), strings.Join(otherwise, "\n"))
 	}
 }
 
