@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Write replaces a file; the umask applies to perm. A file may have one writer at a time:
+// Write replaces a file; the umask applies to perm. One process at a time may write a file:
 // the temporary name is fixed, so that the next write reuses what a crash has left.
 func Write(name string, data []byte, perm fs.FileMode) error { return write(name, data, perm, false) }
 
@@ -21,6 +21,7 @@ func WritePublic(name string, data []byte) error { return write(name, data, 0o64
 // write bypasses os.File, which would offer the file to Go's poller: each start of a
 // container comes here.
 func write(name string, data []byte, perm fs.FileMode, chmod bool) error {
+	defer takeTurn(name)()
 	dir, base := filepath.Split(name)
 	temporary := dir + "." + base + ".new"
 	fd, err := syscall.Open(temporary, syscall.O_WRONLY|syscall.O_CREAT|syscall.O_TRUNC|syscall.O_CLOEXEC, uint32(perm))

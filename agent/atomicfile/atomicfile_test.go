@@ -5,6 +5,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
+	"sync"
 	"syscall"
 	"testing"
 )
@@ -50,4 +52,24 @@ func TestWritersReplaceAFileAndLeaveNoOther(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The agent's workers write files that their units share, such as a template or a slice.
+func TestGoroutinesWriteOneFileAtOnce(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "file")
+	texts := []string{"one", "another", "the third and longest"}
+	var writers sync.WaitGroup
+	for _, text := range texts {
+		writers.Go(func() {
+			for range 300 {
+				writeErr := WritePublic(file, []byte(text))
+				got, err := os.ReadFile(file)
+				if err = errors.Join(writeErr, err); err != nil || !slices.Contains(texts, string(got)) {
+					t.Errorf("the file has %q: %v", got, err)
+					return
+				}
+			}
+		})
+	}
+	writers.Wait()
 }
