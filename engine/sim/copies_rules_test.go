@@ -16,6 +16,7 @@ type ledger struct {
 
 	faultless   bool // nothing goes wrong, so no write may be given up
 	interrupted bool // except that a holder was shut down
+	movedLate   bool // an operator chose the successor after the holder was told to reboot
 }
 
 // usersOf are the units that run on the machine with a volume.
@@ -84,6 +85,9 @@ func (w *world) checkDataset(volume string, before registry.Record, e registry.E
 	}
 	is := datasetIn(e.Record)
 	w.say("registry: %s is in %v, term %d, holder %s from %q, standbys %v, dropped %v, successor %q; %s", volume, is.Phase, is.Term.Count, is.Holder, is.Origin, is.Standbys, is.Dropped, is.Successor, is.Waits)
+	if w.years != nil && is.Successor != was.GetSuccessor() {
+		l.movedLate = was.GetMoveTo() != "" && w.years.reboots[registry.MachineID(is.Holder)].GetPhase() == registry.RebootPhase_REBOOT_DOWN
+	}
 	if is.Phase == registry.DatasetPhase_DATASET_HANDING_OVER {
 		w.book.wished[unit.Name(volume+".service")] = time.Now()
 	}
@@ -113,11 +117,11 @@ func (w *world) checkDataset(volume string, before registry.Record, e registry.E
 	}
 }
 
-// interruptsCopies is told of each shutdown. A volume that had no machine to move to loses its
-// last writes, because the model of the keeper sends no last snapshot.
+// interruptsCopies is told of each shutdown. A volume that had no machine to move to in time
+// loses its last writes, because the model of the keeper sends no last snapshot.
 func (m *machine) interruptsCopies() {
 	for volume, l := range m.ledgers {
-		if d := m.datasetNow(volume); d.GetHolder() == string(m.id) && d.Successor == "" {
+		if d := m.datasetNow(volume); d.GetHolder() == string(m.id) && (d.Successor == "" || l.movedLate) {
 			l.interrupted = true
 		}
 	}

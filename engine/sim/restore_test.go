@@ -78,7 +78,7 @@ func (m *machine) hearOfRestore() {
 func (w *world) forgive(orders map[unit.Name]*registry.Unit) {
 	before := w.book.orders
 	maps.DeleteFunc(orders, func(u unit.Name, _ *registry.Unit) bool { return w.latest[registry.UnitKey(u)].Key == "" })
-	w.book.orders, w.book.counted = orders, time.Now()
+	w.book.orders, w.book.counted, w.book.restored = orders, time.Now(), time.Now()
 	clear(w.book.left)
 	for u, done := range w.book.work { // what is ordered from now on is new, though it has the same numbers
 		w.book.work[u] = slices.DeleteFunc(done, func(p piece) bool { return p.generation > orders[u].GetGeneration() })

@@ -25,6 +25,7 @@ type book struct {
 	promised map[string]bool              // all that machines were ever told to run
 	silent   map[registry.MachineID]time.Time
 	counted  time.Time               // when the number of silent machines last changed
+	restored time.Time               // when the registry was last restored
 	work     map[unit.Name][]piece   // what jobs have done, and can be known to have
 	worked   map[string]bool         // all generations of jobs that did their work
 	wished   map[unit.Name]time.Time // when an operator last wanted a unit elsewhere
@@ -235,8 +236,9 @@ func (w *world) checkPlaces(u unit.Name, before, now []*machine) {
 	if kindOf(u) == networkKind { // it follows its members
 		return
 	}
-	if len(now) > 1 && kindOf(u) != globalKind {
-		w.broken("%s is assigned to %d machines", u, len(now))
+	staying := slices.DeleteFunc(slices.Clone(now), func(m *machine) bool { return w.leavesWithOldCopy(u, m) })
+	if len(staying) > 1 && kindOf(u) != globalKind {
+		w.broken("%s is assigned to %d machines", u, len(staying))
 	}
 	for _, m := range now {
 		delete(w.book.left, registry.AssignmentKey(m.id, u))

@@ -15,7 +15,7 @@ import (
 //
 //test:norace it simulates many clusters
 func TestOneCopyAlwaysServes(t *testing.T) {
-	simulation((*world).liveWithHandovers, 500, 100060, 200124, 213200).Run(t)
+	simulation((*world).liveWithHandovers, 500, 100060, 200124, 213200, 217959).Run(t)
 }
 
 const (
@@ -73,6 +73,14 @@ func (s *systemd) keepsServing(u unit.Name) {
 	if s.gapless && !active(u) && !active(u.StandIn()) {
 		s.broken("no copy of %s serves on %s", u, s.machine.name)
 	}
+}
+
+// leavesWithOldCopy reports whether u is a stand-in whose unit is leaving the machine. It serves as
+// long as that copy does, even if the next machine has a stand-in for a later version by then.
+func (w *world) leavesWithOldCopy(u unit.Name, m *machine) bool {
+	of, isStandIn := u.StandsInFor()
+	a, _ := registry.Decode[registry.Assignment](w.latest[registry.AssignmentKey(m.id, of)])
+	return isStandIn && (a.GetLingers() || a.GetTarget() == registry.Target_GONE)
 }
 
 // noStandInIsLeft allows only those that serve for a unit whose text is broken, and what a dead machine has.

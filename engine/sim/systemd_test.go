@@ -191,11 +191,12 @@ func (s *systemd) Do(ctx context.Context, step agent.Request) error {
 
 func (s *systemd) stop(ctx context.Context, step agent.Request) error {
 	var r *running
-	ended := false
+	ended, asked := false, time.Now()
 	err := s.tell(ctx, step.String(), func() {
 		if r = s.runs[step.Unit]; r != nil {
 			ended = r.active == "inactive" && !r.heard
 			r.next = nil
+			r.outlives = r.outlives && !asked.Before(s.book.restored) // a busy systemd still has earlier requests
 			s.end(r, step)
 		}
 	})
