@@ -119,6 +119,7 @@ type managed struct {
 	source     []byte    // the cluster's file that state.File is, or was rendered from
 	hash       unit.Hash // of source
 	reason     string
+	delay      string // the last reason that was only a wait for the cluster
 	tried      uint64
 	doneBefore uint64 // the generation that was done when its worker began
 	gone       bool
@@ -259,6 +260,7 @@ func (a *Agent) Run(ctx context.Context) error {
 		a.presence.registered = func() { a.post(ctx, admit); a.post(ctx, a.reportAgain) }
 		if a.Fence != nil {
 			a.presence.fence.revive = func() { a.post(ctx, func() { a.reviveFenced(ctx) }) }
+			a.presence.fence.replan = func(units []unit.Name) { a.post(ctx, func() { a.replan(units) }) }
 		}
 		if err := a.presence.run(ctx); err != nil {
 			stop(err)

@@ -25,7 +25,8 @@ type fencing struct {
 	end     fence.Kill
 	manager Manager
 	hooks   hook.List
-	revive  func() // called when those that were ended may run again
+	replan  func([]unit.Name) // called with units whose ledger entries were reopened
+	revive  func()            // called when those that were ended may run again
 	log     *slog.Logger
 }
 
@@ -39,7 +40,7 @@ func (a *Agent) newFencing() *fencing {
 	a.Machine.Facts[registry.FactFencing] = a.Fence.Promise().String()
 	return &fencing{
 		Switch: a.Fence, store: a.Store, id: a.ID, ledger: a.ledger, cluster: a.cluster.path, end: a.End, manager: a.Manager, log: a.Log,
-		hooks: a.hooks, revive: func() {},
+		hooks: a.hooks, revive: func() {}, replan: func([]unit.Name) {},
 	}
 }
 
@@ -174,6 +175,9 @@ func (f *fencing) begin(ctx context.Context, lease registry.LeaseID, sent fence.
 	}
 	f.feed(lease, sent)
 	f.revive()
+	if len(gone) > 0 {
+		f.replan(gone) // one may have been assigned here again meanwhile
+	}
 	return nil
 }
 
@@ -194,6 +198,12 @@ func (f *fencing) gone(ctx context.Context, units []unit.Name) ([]unit.Name, err
 	if cluster == nil || cluster.Id != known.id || cluster.Epoch != known.epoch {
 		return nil, nil
 	}
+	// Before the assignments: one that arrives in between clears the mark.
+	outlived := map[unit.Name]bool{}
+	for _, u := range units {
+		e, _ := f.ledger.get(u)
+		outlived[u] = e.Outlived
+	}
 	assigned, err := f.store.Range(ctx, registry.Prefix(registry.AssignmentsOf(f.id)))
 	if err != nil {
 		return nil, fmt.Errorf("read which units belong here: %w", err)
@@ -209,8 +219,7 @@ func (f *fencing) gone(ctx context.Context, units []unit.Name) ([]unit.Name, err
 		if err != nil {
 			return nil, err
 		}
-		e, ours := f.ledger.get(u)
-		unassigned := !here[registry.AssignmentKey(f.id, u)] && !(ours && e.Outlived)
+		unassigned := !here[registry.AssignmentKey(f.id, u)] && !outlived[u]
 		if unassigned || evicted {
 			gone = append(gone, u)
 		}
@@ -252,6 +261,15 @@ func fencingOf(u unit.Name, f *unit.File) unit.Fencing {
 		return unit.FencingNone
 	}
 	return o.Fencing
+}
+
+// replan has the next round look at units again.
+func (a *Agent) replan(units []unit.Name) {
+	for _, u := range units {
+		if a.units[u] != nil {
+			a.dirty[u] = true
+		}
+	}
 }
 
 // reviveFenced starts again the units that were ended while the cluster was out of

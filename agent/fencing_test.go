@@ -219,3 +219,47 @@ func TestEvictedUnitMayNotStart(t *testing.T) {
 		must(t, f.allow(t.Context(), web, true))
 	})
 }
+
+// slowTenant lets the test act after the fence has read the machine's assignments.
+type slowTenant struct {
+	hook.Nop
+	meanwhile func()
+}
+
+func (s slowTenant) Evicted(context.Context, unit.Name) (bool, error) {
+	s.meanwhile()
+	return false, nil
+}
+
+// The leader places waiting units on a machine just when that returns, and looks what it has lost.
+func TestUnitThatReturnsWhileItsMachineRegisters(t *testing.T) {
+	for _, restored := range []bool{false, true} {
+		inWorld(t, func(t *testing.T, w *world) {
+			w.fences()
+			w.start()
+			defer func() { _ = w.stop() }()
+			w.assign(web, "v1", registry.Target_LAUNCHED, 2)
+			w.settle()
+			f := *w.running.presence.fence
+			must(t, errors.Join(f.Feed(7, 1), f.allow(t.Context(), web, true)))
+			w.commit(registry.Op{Delete: registry.Single(registry.AssignmentKey(me, web))})
+			w.settle()
+			e, _ := f.ledger.get(web)
+			e.Outlived = restored
+			must(t, f.ledger.put(e))
+
+			f.hooks = hook.List{slowTenant{meanwhile: func() {
+				w.assign(web, "v1", registry.Target_LAUNCHED, 1)
+				w.settle()
+			}}}
+			must(t, f.begin(t.Context(), 8, 1))
+			w.settle()
+			if e, _ := f.ledger.get(web); e.Done != 1 {
+				t.Errorf("restored: %v; its assignment is not carried out: %+v", restored, e)
+			}
+			if restored && !f.Allows(web) {
+				t.Error("it counts as moved, although the restored registry never said so")
+			}
+		})
+	}
+}

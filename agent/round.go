@@ -182,7 +182,9 @@ func (a *Agent) recheckTaken(ctx context.Context, u unit.Name, m *managed) {
 func (m *managed) failed(err error) {
 	m.reason = err.Error()
 	delayed := errors.Is(err, fence.ErrNoLease) || errors.Is(err, hook.ErrDelayed)
-	if !delayed { // otherwise it hasn't begun yet, and a new version isn't to blame
+	if delayed { // it hasn't begun yet, and a new version isn't to blame
+		m.delay = m.reason
+	} else {
 		m.tried = m.want.Generation
 	}
 	// The engine reads a refusal's reason, so nothing may be added to it.
@@ -195,13 +197,14 @@ func (m *managed) failed(err error) {
 	}
 }
 
-// delayIsOver says that a unit's worker has carried out its generation, but has not returned yet.
-// Reported with that generation, the reason for a delay would read as a failure.
+// delayIsOver says that a unit's worker has carried out its generation or started it again, but has
+// not returned yet. Reported with that generation, the reason for a delay would read as a failure.
 func (m *managed) delayIsOver(e entry) bool {
 	if !m.working || m.want == nil {
 		return false
 	}
-	return m.doneBefore != e.Done && e.Done == m.want.Generation
+	runsAgain := m.reason == m.delay && running(m.state.Active)
+	return e.Done == m.want.Generation && (m.doneBefore != e.Done || runsAgain)
 }
 
 // publish tells the cluster a unit's state.

@@ -2,10 +2,12 @@ package agent
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/clusterd/clusterd/agent/fence"
 	"github.com/clusterd/clusterd/agent/hook/secrets"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
@@ -117,4 +119,19 @@ func TestLeaseWithoutAnAliveRecordFences(t *testing.T) {
 		}
 		_ = w.stop()
 	})
+}
+
+// A fenced unit starts again in a generation that was done before.
+func TestDelayEndsWhenTheUnitRunsAgain(t *testing.T) {
+	for err, want := range map[error]bool{fence.ErrNoLease: true, errors.New("no such image"): false} {
+		m := managed{want: &Desired{Generation: 2}, doneBefore: 2, working: true}
+		m.failed(err)
+		if m.delayIsOver(entry{Done: 2}) {
+			t.Errorf("%v: forgotten before the unit runs", err)
+		}
+		m.state.Active = "active"
+		if got := m.delayIsOver(entry{Done: 2}); got != want {
+			t.Errorf("%v: forgotten once the unit runs: %v", err, got)
+		}
+	}
 }
