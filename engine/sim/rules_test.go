@@ -150,8 +150,9 @@ func (w *world) checkOrder(u unit.Name, e registry.Event) {
 	if now.Wish != nil {
 		w.book.wished[u] = time.Now()
 	}
+	mayFitNowhere := w.ledgers != nil || w.lans != nil && w.awaitsMachine()
 	switch back := now.Rollout.GetFailed() != "" && now.Generation == order.Generation+1; {
-	case back && (w.isBroken(order) || w.ledgers != nil && strings.Contains(now.Rollout.Failed, "can't be placed")):
+	case back && (w.isBroken(order) || mayFitNowhere && strings.Contains(now.Rollout.Failed, "can't be placed")):
 		w.say("registry: the new version of %s is taken back: %s", u, now.Rollout.Failed)
 		w.book.orders[u] = now
 	case back:
@@ -300,7 +301,7 @@ func (w *world) machineOf(id registry.MachineID) *machine {
 }
 
 // startsFor is told of each start: a machine runs only what it was told to, and no job twice.
-func (s *systemd) startsFor(u unit.Name, r *running, step agent.Request) {
+func (s *systemd) startsFor(u unit.Name, r *running, step agent.Request, asked time.Time) {
 	generation := r.generation
 	if s.restores > 0 {
 		generation = anyGeneration // it goes on as it was, and counts on from what the backup says
@@ -310,7 +311,8 @@ func (s *systemd) startsFor(u unit.Name, r *running, step agent.Request) {
 		s.broken("%s starts %s, generation %d, which it was never told to run: %s", s.machine.name, u, r.generation, step.Reason)
 	}
 	for _, done := range s.book.work[u] {
-		if done.generation == r.generation && !done.on.lost.After(done.at) {
+		queuedBefore := done.on != s.machine && asked.Before(done.at) // in the busy systemd of a lost machine
+		if done.generation == r.generation && !done.on.lost.After(done.at) && !queuedBefore {
 			s.broken("%s starts %s, which had done its work on %s", s.machine.name, u, done.on.name)
 		}
 	}

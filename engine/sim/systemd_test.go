@@ -233,7 +233,7 @@ func (s *systemd) end(r *running, step agent.Request) {
 func (s *systemd) launch(ctx context.Context, step agent.Request) error {
 	var r *running
 	asked := time.Now()
-	if err := s.tell(ctx, step.String(), func() { s.wasTold(step.Unit, asked); r = s.start(step) }); err != nil {
+	if err := s.tell(ctx, step.String(), func() { s.wasTold(step.Unit, asked); r = s.start(step, asked) }); err != nil {
 		return err
 	}
 	step.Begun()
@@ -254,7 +254,7 @@ func (s *systemd) launch(ctx context.Context, step agent.Request) error {
 }
 
 // start returns the run that comes of a start or restart.
-func (s *systemd) start(step agent.Request) *running {
+func (s *systemd) start(step agent.Request, asked time.Time) *running {
 	u := step.Unit
 	before := s.runs[u]
 	if before != nil && (before.active == "activating" || before.active == "active" && step.Verb == agent.Start) {
@@ -263,7 +263,7 @@ func (s *systemd) start(step agent.Request) *running {
 		return before
 	}
 	r := &running{file: string(s.files[u][0]), generation: step.Desired.Generation, started: make(chan struct{}), stopped: make(chan struct{})}
-	s.startsFor(u, r, step)
+	s.startsFor(u, r, step, asked)
 	if before != nil && before.alive() {
 		before.next = r
 		s.end(before, step)
