@@ -92,16 +92,21 @@ func awaitStart(ctx context.Context, client *api.Client) (started bool) {
 	defer cancel()
 	for {
 		state, err := ingress.ShowCall.With("probe", "yes").Do(ctx, client, api.None{})
-		starting := slices.ContainsFunc(state.Machines, func(m ingress.Machine) bool {
-			return m.Starting || m.Serving && len(state.Settings.Addresses) > 0 && state.Holder.Machine == ""
-		})
-		if err == nil && !starting {
+		if err == nil && hasStarted(state) {
 			return true
 		}
 		if !registry.Sleep(ctx, 100*time.Millisecond) {
 			return false
 		}
 	}
+}
+
+// hasStarted doesn't trust a stale state, which may be from before the change.
+func hasStarted(state ingress.State) bool {
+	lacksHolder := len(state.Settings.Addresses) > 0 && state.Holder.Machine == ""
+	return state.Stale == 0 && !slices.ContainsFunc(state.Machines, func(m ingress.Machine) bool {
+		return m.Starting || m.Serving && lacksHolder
+	})
 }
 
 // applyTo changes the settings whose flags were given.

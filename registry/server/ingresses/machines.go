@@ -121,19 +121,28 @@ func (h handlers) proxyHere(ctx context.Context) (out ingress.Proxy, err error) 
 	if h.local.Proxy == nil {
 		return out, route.RunsNothing()
 	}
-	ctx, cancel := context.WithTimeout(ctx, proxyWait)
-	defer cancel()
-	s, err := ingress.StatusCall.Do(ctx, h.local.Proxy, api.None{})
-	if err == nil {
-		out.Status = &s
-	}
-	if err == nil || ctx.Err() != nil { // systemd holds the ports for a proxy that hangs
-		return out, nil
+	if proxy, exists := h.askProxy(ctx); exists {
+		return proxy, nil
 	}
 	for _, port := range []uint16{ingress.HTTPPort, ingress.HTTPSPort} {
 		if h.local.Listening(port) {
 			out.Taken = append(out.Taken, port)
 		}
 	}
+	// systemd may have opened the ports for the proxy since the first call.
+	if proxy, exists := h.askProxy(ctx); exists {
+		return proxy, nil
+	}
 	return out, nil
+}
+
+// askProxy counts a proxy that hangs as existing, since systemd holds the ports for it.
+func (h handlers) askProxy(ctx context.Context) (proxy ingress.Proxy, exists bool) {
+	ctx, cancel := context.WithTimeout(ctx, proxyWait)
+	defer cancel()
+	s, err := ingress.StatusCall.Do(ctx, h.local.Proxy, api.None{})
+	if err != nil {
+		return ingress.Proxy{}, ctx.Err() != nil
+	}
+	return ingress.Proxy{Status: &s}, true
 }
