@@ -46,6 +46,10 @@ stays in force until clusterctl machine restore.` + cli.MachineLong,
 			return err
 		}
 		noteDataLeft(cmd.Context(), p, client, drained(machines))
+		before, err := unitsToMove(cmd.Context(), client, machines)
+		if err != nil {
+			return err
+		}
 		if err := beginDrain(cmd.Context(), client, machines); err != nil {
 			return err
 		}
@@ -55,7 +59,7 @@ stays in force until clusterctl machine restore.` + cli.MachineLong,
 			}
 			return nil
 		}
-		return runDrain(cmd.Context(), p, client, machines, *deadline)
+		return runDrain(cmd.Context(), p, client, machines, before, *deadline)
 	}))
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if *deadline < 0 {
@@ -65,6 +69,34 @@ stays in force until clusterctl machine restore.` + cli.MachineLong,
 	}
 	return cmd
 }
+
+// unitsToMove lists the units that a drain is going to move. Once it has begun, a unit may be
+// off its machine before the next list, and long before it runs on the new one.
+func unitsToMove(ctx context.Context, client *api.Client, machines []api.Machine) (map[unit.Name]bool, error) {
+	names := map[unit.Name]bool{}
+	for _, m := range machines {
+		list, err := client.MachineUnits(ctx, m.ID)
+		if err != nil {
+			return nil, fmt.Errorf("machine drain %s: %w", output.MachineName(m), err)
+		}
+		for _, u := range list.Units {
+			if !drainIgnores(u, m.ID) && !staysInDrain(u) {
+				names[u.Name] = true
+			}
+		}
+	}
+	return names, nil
+}
+
+// drainIgnores says whether a drain neither waits for a unit of the machine nor names it.
+func drainIgnores(u api.Unit, m registry.MachineID) bool {
+	s := u.On(m)
+	// A finished job runs nothing, and its data may keep it there.
+	finished := u.Finished && (s.Active == "inactive" || s.Active == "failed")
+	return deploy.Lingers(s) || s.Follows || finished
+}
+
+func staysInDrain(u api.Unit) bool { return !u.Known || u.Global }
 
 // beginDrain closes all machines before it drains the first, so that no unit goes
 // from one to the next.
@@ -124,8 +156,8 @@ func setMachines(ctx context.Context, client *api.Client, verb string, machines 
 const stuckAfter = 3 * time.Second
 
 // runDrain waits until the machines have no units any more.
-func runDrain(ctx context.Context, p *cli.Program, client *api.Client, machines []api.Machine, deadline time.Duration) error {
-	d := &drain{p: p, from: map[registry.MachineID]api.Machine{}, live: p.Live(), moved: map[unit.Name]bool{}}
+func runDrain(ctx context.Context, p *cli.Program, client *api.Client, machines []api.Machine, before map[unit.Name]bool, deadline time.Duration) error {
+	d := &drain{p: p, from: map[registry.MachineID]api.Machine{}, live: p.Live(), before: before, moved: map[unit.Name]bool{}}
 	for _, m := range machines {
 		d.from[m.ID] = m
 		d.names = append(d.names, output.MachineName(m))
@@ -175,6 +207,7 @@ type drain struct {
 	names []string // of these machines
 	live  *output.Live
 
+	before map[unit.Name]bool // see unitsToMove; nil after the first call of left
 	open   map[unit.Name]deploy.Leaving
 	moved  map[unit.Name]bool
 	failed []string // units that don't run on their new machine
@@ -185,7 +218,7 @@ func (d *drain) verb() string { return "machine drain " + strings.Join(d.names, 
 
 func (d *drain) undo() string { return "clusterctl machine restore " + strings.Join(d.names, " ") }
 
-// left returns the units that are still to leave.
+// left returns the units that are still to leave, and at first also those that have just left.
 func (d *drain) left(ctx context.Context, client *api.Client) ([]unit.Name, error) {
 	d.open, d.stay = map[unit.Name]deploy.Leaving{}, nil
 	for id := range d.from {
@@ -198,11 +231,13 @@ func (d *drain) left(ctx context.Context, client *api.Client) ([]unit.Name, erro
 			return nil, err
 		}
 		for _, u := range list.Units {
-			// A finished job runs nothing, and its data may keep it there.
-			if s := u.On(id); deploy.Lingers(s) || s.Follows || u.Finished && (s.Active == "inactive" || s.Active == "failed") {
+			if !deploy.Lingers(u.On(id)) {
+				delete(d.before, u.Name) // it is still there, so this list decides
+			}
+			if drainIgnores(u, id) {
 				continue
 			}
-			if !u.Known || u.Global {
+			if staysInDrain(u) {
 				if !slices.Contains(d.stay, string(u.Name)) {
 					d.stay = append(d.stay, string(u.Name))
 				}
@@ -214,6 +249,10 @@ func (d *drain) left(ctx context.Context, client *api.Client) ([]unit.Name, erro
 	if len(d.from) == 0 {
 		return nil, errEnded
 	}
+	for name := range d.before {
+		d.open[name] = deploy.Leaving{Waiting: "its new machine"}
+	}
+	d.before = nil
 	slices.Sort(d.stay)
 	return slices.Sorted(maps.Keys(d.open)), nil
 }
