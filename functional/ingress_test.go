@@ -209,9 +209,10 @@ func (s storefront) losesNoRequestInMaintenance() {
 	s.moveAddressTo("m3")
 	s.refused(1, []string{"m3 has the address", "clusterctl move ingress-address m1"}, "ingress", "enable", "--machines", "m1,m2")
 	s.must("m3", "systemctl", "stop", "clusterd-ingress.socket", "clusterd-ingress.service")
-	if status := s.try("status").stdout; !strings.Contains(status, "m3 has its address, but its proxy does not answer") {
-		s.Errorf("status doesn't name the stopped proxy:\n%s", status)
-	}
+	s.eventually("status names the stopped proxy", soon, func() (string, bool) { // status waits only a second for m3
+		status := s.try("status").stdout
+		return status, strings.Contains(status, "m3 has its address, but its proxy does not answer")
+	})
 	s.must("m3", "systemctl", "start", "clusterd-ingress.socket")
 	s.visit(ingressAddress, false).gets(shopURL, "shop2")
 	s.visit(ingressAddress, false).losesNoRequest(shopURL+"slow?20ms", func() {

@@ -197,8 +197,12 @@ func TestRemovedWhileUp(t *testing.T) {
 		})
 	}
 	// One that was stopped first, with its etcd data, hears of it when it joins.
-	all := c.machines()
-	stopped := all[slices.IndexFunc(all, func(m machine) bool { return m.Member && !m.Leader })]
+	var all []machine
+	c.eventually("three control machines again, so that one may stop", time.Minute, func() (string, bool) {
+		all = slices.DeleteFunc(c.machines(), func(m machine) bool { return !m.Member })
+		return fmt.Sprint(all), len(all) == 3
+	})
+	stopped := all[slices.IndexFunc(all, func(m machine) bool { return !m.Leader })]
 	c.must(stopped.Hostname, "systemctl", "stop", "clusterd")
 	c.eventually(stopped.Hostname+" is removed", soon, func() (string, bool) {
 		r := c.try("machine", "remove", stopped.Hostname)

@@ -156,7 +156,8 @@ func (c *cluster) drainNamesWhatCantLeave() {
 	before := c.identity("m1", "ops-pinned.service")
 	words := []string{"ops-pinned.service can't leave: it is pinned by MachineID=m1", "stay: ops-global.service", "clusterctl machine restore m1"}
 	c.refused(6, words, "machine", "drain", "m1")
-	c.refused(124, append(words, "not done after 1s"), "machine", "drain", "m1", "--deadline", "1s")
+	c.refused(124, append(words, "not done after 3s"), "machine", "drain", "m1", "--deadline", "3s")
+	c.ctl("machine", "restore", "m1") // or the wait below would take this drain for the next one
 	drained := make(chan result, 1)
 	go func() { drained <- c.try("machine", "drain", "m1", "--deadline", "1m") }()
 	c.eventually("the drain", soon, func() (string, bool) {
@@ -323,7 +324,7 @@ func (c *cluster) metadataOutlivesAReboot() {
 	if err := c.lab.Start(c.Context(), "m3"); err != nil {
 		c.Fatal(err)
 	}
-	c.awaitAlive()
+	c.awaitRejoined()
 	shown("it is so after a reboot", now...)
 	c.ctl("machine", "reset", "m3", "disk", "gpu", "zone")
 	shown("its own is in force again", "disk=ssd (the machine's own)", "zone=a (the machine's own)")

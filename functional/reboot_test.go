@@ -2,6 +2,7 @@ package functional
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -99,6 +100,10 @@ func TestRebootsEndWithTheFirstThatStaysAway(t *testing.T) {
 	if c.boots() != "m1 1, m2 1, m3 1" {
 		t.Errorf("machines were booted: %s", c.boots())
 	}
+	c.eventually(first+" has shut down", 2*time.Minute, func() (string, bool) {
+		up := c.running()
+		return fmt.Sprint(up), !slices.Contains(up, first)
+	})
 	if err := c.lab.Start(t.Context(), first); err != nil {
 		t.Fatal(err)
 	}

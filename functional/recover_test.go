@@ -70,8 +70,8 @@ func TestOneControlMachineGoesOnAlone(t *testing.T) {
 			}
 		}
 		c.eventually("the lost ones are of this cluster, which has three control machines again", time.Minute, func() (string, bool) {
-			seen := c.ctl("list-machines", "--no-legend", "--fields", "hostname,member,state")
-			return seen, strings.Count(seen, "alive") == 4 && strings.Count(seen, "true") == 3
+			r := c.try("list-machines", "--no-legend", "--fields", "hostname,member,state")
+			return r.String(), r.code == 0 && strings.Count(r.stdout, "alive") == 4 && strings.Count(r.stdout, "true") == 3
 		})
 	})
 	c.restoredFromBackup(text, alone, plain)
@@ -184,6 +184,7 @@ func TestRestoredOnAnotherMachine(t *testing.T) {
 		seen := c.must("m1", "cat", "/var/lib/clusterd/identity.json")
 		return seen, strings.Contains(seen, "10.77.0.12") && strings.Contains(seen, "10.77.0.13")
 	})
+	c.must("m1", "sync", "/var/lib/clusterd") // the new file is visible before its name is on the disk
 	c.keepsUnits("a restore elsewhere", where, func() {
 		c.cutPower("m1")
 		c.bring("m4", "saved", saved)

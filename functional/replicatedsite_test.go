@@ -39,7 +39,8 @@ func TestSiteKeepsItsData(t *testing.T) {
 	})
 	holder, standby := c.inSync("site_data")
 	c.eventually("the page arrives on "+standby, soon, func() (string, bool) {
-		out, code := c.on(standby, "sh", "-c", "grep first /var/lib/nsrun/pool/*/snapshots/*/site_data/index.html")
+		out, code := c.on(standby, "sh", "-c", `for s in /var/lib/nsrun/pool/*/snapshots/*; do
+grep first $s/site_data/index.html && ! grep -qF ${s##*/} $s/../../state && exit; done`) // the state names an incomplete one
 		return out, code == 0
 	})
 	c.cutPower(holder)

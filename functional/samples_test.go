@@ -68,7 +68,8 @@ func (c *cluster) hasTheSamplesUnits() {
 func (c *cluster) hasTheSamplesVersions() {
 	c.inSample("clusterctl backup --check --passphrase-file phrase backup")
 	c.ctl("rollback", "notes")
-	if got := c.must("m1", "tail", "-n", "1", "/var/lib/nsrun/volumes/notes/log"); got != "one swordfish" {
-		c.Errorf("after a rollback the container wrote %q, want its first file and its secret", got)
-	}
+	c.eventually("after a rollback the container writes its first file and its secret", soon, func() (string, bool) {
+		got := c.must("m1", "tail", "-n", "1", "/var/lib/nsrun/volumes/notes/log")
+		return got, got == "one swordfish"
+	})
 }

@@ -129,6 +129,7 @@ ExecStart=/bin/sh -c 'sha256sum <$$CREDENTIALS_DIRECTORY/d06; exec sleep infinit
 	for _, m := range machines {
 		c.must(m, "systemctl", "start", "clusterd")
 	}
+	c.awaitAlive()
 	c.ctl("destroy", name)
 	c.ctl("secret", "rm", "d06")
 	for _, m := range machines {
@@ -212,12 +213,13 @@ func (c *cluster) badSecretsAreTakenBack() {
 	for _, m := range machines {
 		before[m] = c.identity(m, proxy)
 	}
+	otherOn := c.active(other)[other].Hostname // later it may be restarting
 	c.refused(1, []string{"d07-cert: revision 2 was taken back", "d07-key: revision 2 was taken back"}, "secret", "set", "d07-cert="+b, "d07-key="+c.file("c", "c"))
 	if restarted := slices.DeleteFunc(slices.Clone(machines), func(m string) bool { return c.identity(m, proxy) == before[m] }); len(restarted) != 1 {
 		c.Errorf("the copies on %v were restarted; only one had the bad values", restarted)
 	}
 	c.eventually(other+" has the previous values again", soon, func() (string, bool) {
-		seen := c.must(c.active(other)[other].Hostname, "journalctl", "-o", "cat", "-u", other)
+		seen := c.must(otherOn, "journalctl", "-o", "cat", "-u", other)
 		return seen, strings.LastIndex(seen, "has aa") > strings.LastIndex(seen, "has bc")
 	})
 	c.ctl("start", c.file(late, strict))

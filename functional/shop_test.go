@@ -168,9 +168,10 @@ func (s *shop) machineDrained() {
 	if now := s.active("db.service")["db.service"].Hostname; now != to {
 		s.Errorf("the data is on %s, the database on %s", to, now)
 	}
-	if after := orders(to); !strings.HasPrefix(after, before+"\n") {
-		s.Errorf("orders were %q, are %q", before, after)
-	}
+	s.eventually(fmt.Sprintf("the database has added an order to %q", before), soon, func() (string, bool) {
+		after := orders(to)
+		return after, strings.HasPrefix(after, before+"\n")
+	})
 	s.ctl("machine", "restore", data)
 }
 

@@ -165,7 +165,7 @@ func TestOtherDistributions(t *testing.T) {
 	do(`mkdir -p /etc/firewalld/zones; echo '<zone><interface name="nsrun0"/></zone>' >/etc/firewalld/zones/trusted.xml`) // for later
 	do("mount -o remount,bind,ro /usr; mount -o remount,bind,ro /etc; systemctl restart clusterd")
 	doctor("good files read-only: /usr, /etc;")
-	c.eventually("clusterd is back", soon, func() (string, bool) { r := c.try("list-machines"); return r.String(), r.code == 0 })
+	c.awaitAlive()
 	firstID()
 
 	c.pipe("m1", []byte(firewalld), "nft -f -")

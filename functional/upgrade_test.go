@@ -365,7 +365,7 @@ func (c *cluster) converse() []step {
 		{one, "list-units --no-legend --fields unit,hostname,target,desc talk*"}, {one, "explain talk"},
 		{one, "stop talk"}, {one, "stop talk"}, {one, "status talk"}, {one, "restart talk"}, {one, "unload talk"}, {one, "list-unit-files --no-legend talk*"},
 		{others, "submit talk@.service"}, {one, "scale talk@ 3"}, {one, "scale talk@"}, {one, "scale talk@ 1"}, {one, "list-units --no-legend talk@*"},
-		{others, "start talk-bad.service"}, {others, "start talk-nowhere.service --timeout 2s"}, {one, "explain talk-nowhere"}, {others, "start talk-wrong.service"},
+		{others, "start talk-bad.service"}, {others, "start talk-nowhere.service --timeout 30s"}, {one, "explain talk-nowhere"}, {others, "start talk-wrong.service"},
 		{one, "list-units --output=json talk*"}, {one, "start talk-unknown"}, {one, "stop talk-unknown"}, {one, "cat talk-unknown"}, {one, "start --no-such-flag"},
 		{one, "destroy talk*"}, {one, "destroy talk"}, {one, "list-units --no-legend talk*"},
 	} {

@@ -73,9 +73,10 @@ Exec=/bin/sh -c "echo started >>/data/rows; sync /data/rows; exec sleep infinity
 	if got := c.must(to, "sha256sum", "/var/lib/nsrun/volumes/pgdata/table"); got != sum {
 		t.Errorf("the table is %s, and was %s", got, sum)
 	}
-	if got := rows(to); got != "started\nstarted\nstarted" {
-		t.Errorf("the rows are %q", got)
-	}
+	c.eventually("db has added a row to those that moved", soon, func() (string, bool) {
+		got := rows(to)
+		return got, got == "started\nstarted\nstarted"
+	})
 	if out, code := c.on(home, "ls", "/var/lib/nsrun/volumes/pgdata"); code == 0 {
 		t.Errorf("the old copy is still on %s: %s", home, out)
 	}

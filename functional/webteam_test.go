@@ -193,8 +193,8 @@ func (m teammate) outlivesPowerCut() {
 		m.Fatal(err)
 	}
 	m.eventually("the ingress has left m3 out", failover, func() (string, bool) {
-		seen := m.ctl("routes")
-		return seen, strings.Contains(seen, " 2/")
+		r := m.try("routes") // it fails during an election
+		return r.String(), r.code == 0 && strings.Contains(r.stdout, " 2/")
 	})
 	m.sees("/machines/m3", "dead")
 	m.logIn().posts("/do/restart/other.service", http.StatusOK)
