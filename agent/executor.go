@@ -77,7 +77,7 @@ func (x *executor) carryOut(ctx context.Context, t *task, barrier *barrier) erro
 func (x *executor) do(ctx context.Context, t *task, s Action) error {
 	u := t.unit.Name
 	e, _ := x.ledger.get(u)
-	e.Unit = u
+	e.Unit, e.Origin = u, s.Desired.Origin
 	switch s.Verb {
 	case Start, Stop, Restart, Reload, Remove:
 		x.Log.Info("step", "unit", u, "machine", x.ID, "step", s.String(), "reason", s.Reason)

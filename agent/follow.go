@@ -182,7 +182,7 @@ func (a *Agent) handleAssignment(e registry.Event) {
 		File: unit.Hash(r.File), Target: r.Target, Generation: r.Generation, Restart: r.RestartGeneration,
 		AllowUnknown: r.AllowUnknown, VerifiedBy: r.VerifiedBy,
 		Secrets: hook.RevisionsOf(r.Secrets), Reload: r.ReloadGeneration, TimerMoves: r.TimerMoves,
-		Images: digestList(r.Images),
+		Images: digestList(r.Images), Origin: registry.Origin(r.Origin),
 	}
 	a.timers.track(u, r)
 	if m.want == nil || !m.want.same(want) {

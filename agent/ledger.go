@@ -15,6 +15,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/atomicfile"
 	"github.com/clusterd/clusterd/agent/hook"
+	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -37,6 +38,8 @@ type entry struct {
 	Images   map[string]string `json:"images,omitempty"`
 	ImagesOf unit.Hash         `json:"imagesOf,omitempty"`
 	Again    string            `json:"again,omitempty"` // why it is to be started again; set until that is begun
+	// Origin says which unit of this name the generations belong to.
+	Origin registry.Origin `json:"origin,omitempty"`
 }
 
 // dependent is a unit that was stopped along with another one.
@@ -169,6 +172,23 @@ func (l *ledger) reopen(u unit.Name) error {
 		return nil
 	}
 	e.Done, e.Begun, e.Restarted = 0, 0, 0
+	return l.put(e)
+}
+
+// adopt makes an entry belong to the assigned unit. A machine that has missed the destruction of an
+// earlier unit of that name must not take that unit's generations for those of the new one.
+func (l *ledger) adopt(u unit.Name, want Desired) error {
+	e, ours := l.get(u)
+	if !ours || e.Origin == want.Origin {
+		return nil
+	}
+	countsAgain := e.Origin.Precedes(want.Origin) && want.Generation <= max(e.Done, e.Begun)
+	// The engine submits a required instance again if its record is lost. That must not stop it.
+	alreadyLoaded := want.Target == registry.Target_LOADED && want.File == e.File
+	if countsAgain && !alreadyLoaded && !e.Outlived {
+		e.Done, e.Begun, e.Restarted, e.Reason = 0, 0, 0, ""
+	}
+	e.Origin = want.Origin
 	return l.put(e)
 }
 

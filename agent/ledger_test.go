@@ -10,6 +10,7 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -85,5 +86,34 @@ func TestLedgerStaysSmall(t *testing.T) {
 	must(t, err)
 	if e, _ := again.get("u4.service"); len(again.entries) != 5 || e.Done != 9999 {
 		t.Errorf("%d entries, the last %+v", len(again.entries), e)
+	}
+}
+
+func TestLedgerForgetsOnlyTheGenerationsOfANamesake(t *testing.T) {
+	for _, c := range []struct {
+		name   string
+		change func(*entry, *Desired)
+		done   uint64
+	}{
+		{"a later unit counts again", func(*entry, *Desired) {}, 0},
+		{"it is to be loaded with another text", func(_ *entry, d *Desired) { d.Target, d.File = registry.Target_LOADED, "2" }, 0},
+		{"it is loaded already", func(_ *entry, d *Desired) { d.Target = registry.Target_LOADED }, 3},
+		{"it is the same unit", func(e *entry, d *Desired) { d.Origin = e.Origin }, 3},
+		{"an older agent wrote the entry", func(e *entry, _ *Desired) { e.Origin = 0 }, 3},
+		{"an older leader wrote the assignment", func(_ *entry, d *Desired) { d.Origin = 0 }, 3},
+		{"the record is from a backup", func(_ *entry, d *Desired) { d.Origin = registry.OriginRestored }, 3},
+		{"the copy has outlived a restore", func(e *entry, _ *Desired) { e.Outlived = true }, 3},
+		{"the new record continues the count", func(_ *entry, d *Desired) { d.Generation = 4 }, 3},
+	} {
+		l, err := openLedger(t.TempDir())
+		must(t, err)
+		e := entry{Unit: "a.service", File: "1", Done: 3, Begun: 3, Origin: 10}
+		want := Desired{File: "1", Target: registry.Target_LAUNCHED, Generation: 3, Origin: 20}
+		c.change(&e, &want)
+		must(t, l.put(e))
+		must(t, l.adopt(e.Unit, want))
+		if got, _ := l.get(e.Unit); got.Done != c.done || got.Begun != c.done || got.Origin != want.Origin {
+			t.Errorf("%s: got %+v, want generation %d of origin %d", c.name, got, c.done, want.Origin)
+		}
 	}
 }

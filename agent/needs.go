@@ -27,6 +27,11 @@ func (a *Agent) plan(ctx context.Context, u unit.Name, m *managed) *task {
 	if !known || a.frozen != "" {
 		return nil
 	}
+	if err := a.ledger.adopt(u, want); err != nil {
+		m.failed(err)
+		a.retryLater(ctx, u, m)
+		return nil
+	}
 	has := a.observed(u, m)
 	if want.Target == registry.Target_GONE {
 		has.Worked = a.noteWorked(u, m)

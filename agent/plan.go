@@ -55,11 +55,13 @@ type Desired struct {
 	// them; empty while they are not known. A change of them alone needs no step: they
 	// count from the next start.
 	Images string
+	// Origin says which unit of this name the generations belong to.
+	Origin registry.Origin
 }
 
 // same says whether two orders lead to the same steps now.
 func (d Desired) same(other Desired) bool {
-	d.Images = other.Images
+	d.Images, d.Origin = other.Images, other.Origin
 	return d == other
 }
 

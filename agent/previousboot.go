@@ -36,7 +36,7 @@ func (r *reporter) readPreviousBoot(ctx context.Context) map[unit.Name]*registry
 func (a *Agent) restorePreviousBoot(past map[unit.Name]*registry.Observed) {
 	a.finishedBeforeBoot = map[unit.Name]unitRun{}
 	for u, o := range past {
-		if m := a.units[u]; m == nil || m.want == nil {
+		if m := a.units[u]; m == nil || m.want == nil || registry.Origin(o.Origin).Precedes(m.want.Origin) {
 			continue
 		}
 		a.timers.schedules.Rebooted(u, o)

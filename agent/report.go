@@ -30,6 +30,7 @@ type view struct {
 	worked  bool // its run had ended well by then
 	again   bool // it was stopped through no fault of its own, and is to be started again
 	health  Health
+	origin  registry.Origin
 	images  map[string]string // the digests of those that it runs with, by name
 }
 
@@ -77,7 +78,7 @@ func report(name unit.Name, v view, incarnation string) *registry.Observed {
 			o.Reason = cmp.Or(v.broken, v.frozen)
 		}
 	}
-	o.Images = v.images
+	o.Images, o.Origin = v.images, int64(v.origin)
 	o.MainPid, o.Result, o.ExitStatus, o.Restarts = s.MainPID, s.Result, s.ExitStatus, s.Restarts
 	o.OomKills, o.LastOomUnixUs, o.OutOfMemory = s.OOMKills, micros(s.LastOOM), s.OutOfMemory
 	if running(s.Active) {

@@ -217,7 +217,7 @@ func (a *Agent) publish(u unit.Name, m *managed) {
 	}
 	e, _ := a.ledger.get(u)
 	v := view{
-		want: m.want, has: a.observed(u, m), status: m.state.Status, unitDir: a.UnitDir,
+		want: m.want, has: a.observed(u, m), status: m.state.Status, unitDir: a.UnitDir, origin: e.Origin,
 		frozen: a.frozen, broken: m.broken, reason: m.reason, tried: m.tried, gone: m.gone, worked: m.worked, health: a.health[u],
 	}
 	if m.want != nil && m.want.Target == registry.Target_LAUNCHED {

@@ -104,7 +104,7 @@ func (x *index) putOn(u *unitEntry, id registry.MachineID, c *change) {
 		Generation: u.rec.Generation, RestartGeneration: u.rec.RestartGeneration,
 		Global:       x.cluster.IsGlobal(u.name) || x.follows(u),
 		AllowUnknown: u.rec.AllowUnknown, VerifiedBy: u.rec.VerifiedBy,
-		Secrets: u.rec.Secrets, Images: registry.Pinned(u.rec),
+		Secrets: u.rec.Secrets, Images: registry.Pinned(u.rec), Origin: int64(x.restore.originOn(u, id)),
 	}
 	u.carryTimer(id, want)
 	has := u.assigned.at(id)
@@ -197,7 +197,7 @@ func (x *index) textFor(u *unitEntry, id registry.MachineID) string {
 func (x *index) gone(u *unitEntry) *registry.Assignment {
 	return &registry.Assignment{
 		Version: registry.RecordVersion, File: u.rec.File, Target: registry.Target_GONE, Generation: u.rec.Generation,
-		TimerMoves: u.isTimer() && u.wanted(x.cluster),
+		TimerMoves: u.isTimer() && u.wanted(x.cluster), Origin: int64(x.restore.origin(u)),
 	}
 }
 

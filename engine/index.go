@@ -73,6 +73,7 @@ func newIndex(log *slog.Logger, timing Timing, gossip Gossip) *index {
 		unplaced: map[unit.Name]bool{}, globals: map[unit.Name]bool{}, kept: unitSets{},
 		limit: limiter{perSecond: timing.EvictionsPerSecond},
 	}
+	x.jobs.restore = x.restore
 	x.addresses = newAddresses(cluster, records, queue, machines, files)
 	x.datasets = newDatasets(cluster, records, queue, machines, timing.Retry)
 	x.secrets = newSecrets(records)

@@ -22,6 +22,7 @@ type jobs struct {
 	cluster  *placement.Cluster
 	machines *machines
 	files    *files
+	restore  *restore
 }
 
 // targetOn is what a unit is to be on a machine that it is placed on.
@@ -103,6 +104,8 @@ func (js *jobs) runEnded(u *unitEntry, id registry.MachineID, o observation) (fa
 		return "", false
 	}
 	switch {
+	case registry.Origin(o.Origin).Precedes(js.restore.originOn(u, id)):
+		return "", false
 	case o.Gone:
 		return "", o.Result == "success"
 	case !js.files.alike(o.File, u.rec.File):

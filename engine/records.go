@@ -162,7 +162,11 @@ func (rd *records) complete(o unitRecord) *unitEntry {
 			u.assigned.set(id, rd.readAssignment(rec))
 		}
 		if rec, ok := rd.Get(registry.ObservedKey(id, name)); ok {
-			u.observed.set(id, observation{read[registry.Observed](rd, rec), rec.Modified})
+			report := read[registry.Observed](rd, rec)
+			if report.IsOfNamesake(u.assigned.at(id).Assignment) {
+				report.Generation = 0
+			}
+			u.observed.set(id, observation{report, rec.Modified})
 		}
 	}
 	if len(rd.cache) < cacheMax {

@@ -28,6 +28,23 @@ type restore struct {
 	awaiting  map[unit.Name]bool   // units that wait for one of them
 }
 
+// origin distinguishes a unit from earlier ones of its name.
+func (re *restore) origin(u *unitEntry) registry.Origin {
+	if u.created <= re.revision {
+		return registry.OriginRestored
+	}
+	return registry.Origin(u.created)
+}
+
+// originOn is the origin by which a machine is to know a unit. An assignment keeps its origin
+// for a generation, so that neither an upgrade nor a recovery rewrites all assignments.
+func (re *restore) originOn(u *unitEntry, id registry.MachineID) registry.Origin {
+	if a := u.assigned.at(id); a.Assignment != nil && a.Generation == u.rec.Generation {
+		return registry.Origin(a.Origin)
+	}
+	return re.origin(u)
+}
+
 // unheardFor names a machine that may run a unit, and says what is wrong with it; empty: none
 // does, and the unit may be placed, or forgotten if it is to be gone.
 func (re *restore) unheardFor(u *unitEntry) string {

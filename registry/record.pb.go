@@ -1963,6 +1963,7 @@ type Assignment struct {
 	ForIngress        bool                   `protobuf:"varint,20,opt,name=for_ingress,json=forIngress,proto3" json:"for_ingress,omitempty"`                                                   // of an overlay network: the machine has no member, and is on it for its proxy
 	RefusedBy         string                 `protobuf:"bytes,21,opt,name=refused_by,json=refusedBy,proto3" json:"refused_by,omitempty"`                                                       // the machine on which this generation was placed first, if that refused it; only clients use this
 	Refusal           string                 `protobuf:"bytes,22,opt,name=refusal,proto3" json:"refusal,omitempty"`                                                                            // that machine's Observed.reason
+	Origin            int64                  `protobuf:"varint,23,opt,name=origin,proto3" json:"origin,omitempty"`                                                                             // of the unit, see Origin; 0: unknown
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -2123,6 +2124,13 @@ func (x *Assignment) GetRefusal() string {
 	return ""
 }
 
+func (x *Assignment) GetOrigin() int64 {
+	if x != nil {
+		return x.Origin
+	}
+	return 0
+}
+
 // Observed is kept under observed/<machine>/<unit>, written by the machine
 // when it changes.
 type Observed struct {
@@ -2155,6 +2163,7 @@ type Observed struct {
 	Addresses         map[string]string      `protobuf:"bytes,26,rep,name=addresses,proto3" json:"addresses,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // that it has on overlay networks, by network
 	Withdrawn         bool                   `protobuf:"varint,27,opt,name=withdrawn,proto3" json:"withdrawn,omitempty"`                                                                          // it is about to be stopped, and is to get no new calls
 	Backend           *Backend               `protobuf:"bytes,28,opt,name=backend,proto3" json:"backend,omitempty"`                                                                               // absent: it has no Route=, or doesn't run
+	Origin            int64                  `protobuf:"varint,29,opt,name=origin,proto3" json:"origin,omitempty"`                                                                                // of the unit that generation belongs to, as it was assigned
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -2383,6 +2392,13 @@ func (x *Observed) GetBackend() *Backend {
 		return x.Backend
 	}
 	return nil
+}
+
+func (x *Observed) GetOrigin() int64 {
+	if x != nil {
+		return x.Origin
+	}
+	return 0
 }
 
 // Backend is where a unit with Route= serves.
@@ -3754,7 +3770,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\aRemoved\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x10\n" +
 	"\x03who\x18\x02 \x01(\tR\x03who\x12&\n" +
-	"\x0fremoved_unix_ms\x18\x03 \x01(\x03R\rremovedUnixMs\"\xc2\x06\n" +
+	"\x0fremoved_unix_ms\x18\x03 \x01(\x03R\rremovedUnixMs\"\xda\x06\n" +
 	"\n" +
 	"Assignment\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
@@ -3781,13 +3797,14 @@ const file_registry_record_proto_rawDesc = "" +
 	"forIngress\x12\x1d\n" +
 	"\n" +
 	"refused_by\x18\x15 \x01(\tR\trefusedBy\x12\x18\n" +
-	"\arefusal\x18\x16 \x01(\tR\arefusal\x1a9\n" +
+	"\arefusal\x18\x16 \x01(\tR\arefusal\x12\x16\n" +
+	"\x06origin\x18\x17 \x01(\x03R\x06origin\x1a9\n" +
 	"\vImagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
 	"\fSecretsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xd9\b\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xf1\b\n" +
 	"\bObserved\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
 	"\x04load\x18\x02 \x01(\tR\x04load\x12\x16\n" +
@@ -3820,7 +3837,8 @@ const file_registry_record_proto_rawDesc = "" +
 	"\rout_of_memory\x18\x19 \x01(\bR\voutOfMemory\x12H\n" +
 	"\taddresses\x18\x1a \x03(\v2*.clusterd.registry.Observed.AddressesEntryR\taddresses\x12\x1c\n" +
 	"\twithdrawn\x18\x1b \x01(\bR\twithdrawn\x124\n" +
-	"\abackend\x18\x1c \x01(\v2\x1a.clusterd.registry.BackendR\abackend\x1a9\n" +
+	"\abackend\x18\x1c \x01(\v2\x1a.clusterd.registry.BackendR\abackend\x12\x16\n" +
+	"\x06origin\x18\x1d \x01(\x03R\x06origin\x1a9\n" +
 	"\vImagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a<\n" +

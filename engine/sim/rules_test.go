@@ -169,6 +169,11 @@ func (w *world) forget(u unit.Name) {
 		key := registry.ObservedKey(id, u)
 		w.book.unknown[key] = w.latest[key].Key == ""
 	}
+	for _, m := range w.machines {
+		if r := m.systemd.runs[u]; r != nil {
+			r.noted = false // its end is not the work of the next unit
+		}
+	}
 	delete(w.book.work, u)
 	maps.DeleteFunc(w.book.worked, func(did string, _ bool) bool { return strings.HasPrefix(did, string(u)+" ") })
 }

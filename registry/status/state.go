@@ -18,8 +18,11 @@ import (
 func (p *Snapshot) unitState(m registry.MachineID, assignment, observation registry.Record) (api.UnitState, bool) {
 	info := p.Machine(m)
 	s := api.UnitState{Machine: m, Hostname: info.Record.GetHostname(), Address: info.Record.GetAddress(), MachineIs: info.State}
-	assigned := p.readAssignment(&s, assignment)
+	order, assigned := p.readAssignment(&s, assignment)
 	observed := readObserved(&s, observation, info)
+	if observed.IsOfNamesake(order) {
+		s.Done = 0
+	}
 	s.Reason = tooOld(s.Reason, info.Record, p.Machine(p.Leader).Record)
 	switch {
 	case s.Assigned == api.TargetGone && (!info.lives() || observed.GetGone()):
@@ -33,21 +36,21 @@ func (p *Snapshot) unitState(m registry.MachineID, assignment, observation regis
 	return s, true
 }
 
-func (p *Snapshot) readAssignment(s *api.UnitState, rec registry.Record) bool {
+func (p *Snapshot) readAssignment(s *api.UnitState, rec registry.Record) (a *registry.Assignment, assigned bool) {
 	if rec.Key == "" {
-		return false
+		return nil, false
 	}
 	a, err := registry.Decode[registry.Assignment](rec)
 	if err != nil {
 		s.Assigned, s.Reason = "unreadable", err.Error()
-		return true
+		return nil, true
 	}
 	s.Assigned, s.Generation, s.Follows = TargetWords[a.GetTarget()], a.GetGeneration(), a.GetGlobal()
 	s.ForIngress = a.GetForIngress()
 	if by := registry.MachineID(a.GetRefusedBy()); by != "" {
 		s.FirstRefusal = &api.MachineRefusal{Machine: by, Address: p.Machine(by).Record.GetAddress(), Reason: a.GetRefusal()}
 	}
-	return true
+	return a, true
 }
 
 // readObserved fills in what the machine reported, unless the report may be out of
