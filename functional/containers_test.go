@@ -155,7 +155,8 @@ func TestLimitsAndRestart(t *testing.T) {
 	const name = "b03-limit.service"
 	machine := c.onOneMachine(name, "[Service]\nMemoryMax=40M\nMemorySwapMax=0\nRestart=on-failure\nRestartSec=100ms\n"+
 		"ExecStartPre=/usr/bin/nsrun pull -q busybox\n"+
-		`ExecStart=/usr/bin/nsrun run --rm busybox sh -c 'test -e /proc/self && sleep 1; x=$(head -c 100000000 /dev/zero | tr "\\0" a); sleep infinity'`+"\n")
+		`ExecStart=/usr/bin/nsrun run --rm --name b03limit --tmpfs /tmp busybox sh -c 'until test -e /tmp/grow; do sleep 0.1; done; x=$(head -c 100000000 /dev/zero | tr "\\0" a); sleep infinity'`+"\n")
+	c.on(machine, "nsrun", "exec", "b03limit", "touch", "/tmp/grow") // it may be killed with the container
 	c.eventually("the workload is killed for its memory and started again", soon, func() (string, bool) {
 		p := c.show(machine, name, "NRestarts", "Result", "ActiveState")
 		return fmt.Sprint(p), p["NRestarts"] != "0"

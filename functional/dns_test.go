@@ -402,8 +402,8 @@ func (l lookups) deadMachine() {
 		l.Fatal(err)
 	}
 	l.eventually("api runs elsewhere", time.Minute, func() (string, bool) {
-		seen := l.ctl("list-units", "--no-legend", "--fields", "active,hostname", "api@1.service")
-		return seen, strings.HasPrefix(seen, "active") && !strings.Contains(seen, dead)
+		r := l.try("list-units", "--no-legend", "--fields", "active,hostname", "api@1.service") // it fails while etcd elects a leader
+		return r.String(), r.code == 0 && strings.HasPrefix(r.stdout, "active") && !strings.Contains(r.stdout, dead)
 	})
 	begun := time.Now()
 	l.lead("api@1.service")

@@ -302,10 +302,20 @@ func (c *cluster) dockerStaying() (names []string) {
 // what docker shows. It returns the main process of each that stays.
 func (c *cluster) dockerRuns() map[string]string {
 	c.Helper()
-	ps := c.must("m1", "docker", "ps", "-a", "--format", "{{.Names}} {{.State}} {{.Status}}")
+	var ps string
+	c.eventually("the units behind a shell, which are active earlier, have their containers", soon, func() (string, bool) {
+		ps = c.must("m1", "docker", "ps", "-a", "--format", "{{.Names}} {{.State}} {{.Status}}")
+		return ps, !slices.ContainsFunc(dockerUnits, func(u dockerUnit) bool {
+			return u.kind == "shell" && !strings.Contains(ps, u.container+" running Up ")
+		})
+	})
 	mains := map[string]string{}
 	for _, u := range dockerUnits {
-		p := c.show("m1", u.unit, "ActiveState", "SubState", "Result", "MainPID", "ControlGroup", "NRestarts")
+		var p map[string]string
+		c.eventually(u.unit+" is not in a run that its timer has begun", soon, func() (string, bool) {
+			p = c.show("m1", u.unit, "ActiveState", "SubState", "Result", "MainPID", "ControlGroup", "NRestarts")
+			return fmt.Sprint(p), u.kind != "done" || !strings.HasSuffix(p["ActiveState"], "activating")
+		})
 		state := p["ActiveState"]
 		switch {
 		case u.kind == "done" && p["Result"] == "success" && (state == "active" || state == "inactive"):
@@ -330,9 +340,11 @@ func (c *cluster) dockerRuns() map[string]string {
 		if u.port != "" {
 			name, _, _ := strings.Cut(u.unit, ".")
 			name, _, _ = strings.Cut(name, "@")
-			if got := c.must("m1", "sh", "-c", "busybox nc -w 5 127.0.0.1 "+u.port+" < /dev/null"); got != name {
-				c.Errorf("%s: on port %s answers %q", u.unit, u.port, got)
-			}
+			// After a restart, the line in the journal may be that of the previous run.
+			c.eventually(name+" answers on port "+u.port, soon, func() (string, bool) {
+				got, code := c.on("m1", "sh", "-c", "busybox nc -w 5 127.0.0.1 "+u.port+" < /dev/null")
+				return got, code == 0 && got == name
+			})
 		}
 	}
 	return mains

@@ -31,6 +31,10 @@ func TestFailedTestKeepsItsEvidence(t *testing.T) {
 	defer os.RemoveAll(filepath.Join(bin, "failures", failed.Name()))
 	evidence.Keep(failed, c.lab.Name(), bin)
 	c.ctl("start", c.file("witness.service", sleeper("")))
+	c.eventually("the start is an event", soon, func() (string, bool) {
+		seen := c.ctl("events", "--lines=-1")
+		return seen, strings.Contains(seen, "witness started")
+	})
 	c.must("m2", "sh", "-ec", "logger -p info routine; logger -p err last-words; logger WARNING: DATA RACE; journalctl --sync")
 	c.cutPower("m2")
 	failed.end()

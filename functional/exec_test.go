@@ -20,13 +20,13 @@ func TestExecIsTheUnits(t *testing.T) {
 	start := func() {
 		t.Helper()
 		c.must(m, "systemd-run", "--quiet", "--collect", "--unit=b03exec", "--property=Type=notify", "--property=NotifyAccess=main", "--property=TasksMax=20", "--property=TimeoutStopSec=5",
-			"nsrun", "run", "--rm", "--network=none", "--name", "b03exec", "busybox", "sh", "-c", "trap '' USR1; while true; do sleep 1; done")
+			"nsrun", "run", "--rm", "--network=none", "--name", "b03exec", "busybox", "sh", "-c", "trap '' USR1; sleep infinity & wait") // a later fork could fail at TasksMax=
 	}
 	// join runs a program there, by a unit of its own, and returns what the unit's
 	// cgroup holds.
 	join := func(number string) {
 		t.Helper()
-		c.must(m, "systemd-run", "--quiet", "--collect", "--unit=b03joins", "nsrun", "exec", "b03exec", "sleep", number)
+		c.must(m, "systemd-run", "--quiet", "--collect", "--unit=b03joins"+number, "nsrun", "exec", "b03exec", "sleep", number)
 		c.eventually("the program is there", soon, func() (string, bool) {
 			out, code := c.on(m, "pgrep", "-x", "-f", "sleep "+number)
 			return out, code == 0
@@ -39,7 +39,7 @@ func TestExecIsTheUnits(t *testing.T) {
 				t.Errorf("the program is in %s, want b03exec.service: %s", line, cgroup)
 			}
 		}
-		if own := c.must(m, "systemctl", "show", "--value", "--property=MainPID", "b03joins"); own == "0" {
+		if own := c.must(m, "systemctl", "show", "--value", "--property=MainPID", "b03joins"+number); own == "0" {
 			t.Errorf("nsrun exec has gone without its program")
 		}
 	}
@@ -59,7 +59,7 @@ func TestExecIsTheUnits(t *testing.T) {
 		t.Errorf("the unit is %s", state)
 	}
 	join("7002")
-	c.must(m, "systemctl", "stop", "b03joins")
+	c.must(m, "systemctl", "stop", "b03joins7002")
 	gone("nsrun exec is stopped", "7002")
 	join("7003")
 	t.Run("TasksMax", func(t *testing.T) {

@@ -137,8 +137,8 @@ func (c *cluster) stoppedIsAway(where map[string]state) {
 	machine := where["busybox.service"].Hostname
 	c.must(machine, "systemctl", "stop", "clusterd")
 	c.eventually(machine+" is shown as away", soon, func() (string, bool) {
-		seen := c.ctl("list-machines", "--no-legend", "--fields", "hostname,state")
-		return seen, strings.Contains(seen, machine+" ") && strings.Contains(seen, "away")
+		r := c.try("list-machines", "--no-legend", "--fields", "hostname,state") // it fails while etcd elects a leader
+		return r.String(), r.code == 0 && strings.Contains(r.stdout, machine+" ") && strings.Contains(r.stdout, "away")
 	})
 	c.steadily("nothing moves", leaseTime, c.placesAUnit, func() (string, bool) {
 		for _, u := range c.units("some-*", "busybox.service") {
@@ -271,7 +271,7 @@ func TestShutdownHandsOver(t *testing.T) {
 	c := ownCluster(t, lab.Options{Name: "a16"})
 	c.ctl("start", c.file("a16.service", sleeper("")))
 	machine := c.active("a16.service")["a16.service"].Hostname
-	c.must(machine, "systemctl", "poweroff")
+	c.on(machine, "systemctl", "poweroff") // the shutdown may kill the command
 	begun := time.Now()
 	c.eventually("the unit is active elsewhere", failover, func() (string, bool) {
 		units := c.units("a16.service")
@@ -326,10 +326,13 @@ func TestMassLossMovesNothing(t *testing.T) {
 	if len(lost) != 3 {
 		t.Fatalf("want one member and two others to lose, have %v of %v", lost, c.machines())
 	}
-	for _, m := range lost {
-		if err := c.lab.Kill(m); err != nil {
-			t.Fatal(err)
-		}
+	// They must vanish at one moment. Power cuts take their time, and the first alone is no mass loss.
+	if err := c.lab.Partition(lost...); err != nil {
+		t.Fatal(err)
+	}
+	c.cutPower(lost...)
+	if err := c.lab.Partition(); err != nil {
+		t.Fatal(err)
 	}
 	c.steadily("nothing moves", 50*time.Second, c.placesAUnit, func() (string, bool) {
 		units := c.units("c05-*", "loose-*")

@@ -43,6 +43,9 @@ func (c *cluster) fencedLives(begun time.Time, after time.Duration) map[string][
 			if err != nil {
 				c.Fatal(err)
 			}
+			if len(text) == 0 {
+				continue // the run has created its file, and not yet written its first note
+			}
 			unit, l, err := readRun(string(text), begun)
 			if err != nil {
 				c.Fatalf("%s: %q: %v", m.Name, text, err)

@@ -39,6 +39,8 @@ ExecStart=/bin/sleep infinity
 -- fleet-bad.service --
 [Service]
 ExecStart=/bin/false
+# On a busy machine, even false can outlive the moment for which start watches it.
+ExecStartPost=/bin/sh -c 'while kill -0 $$MAINPID; do sleep 0.1; done'
 -- fleet-nowhere.service --
 [Service]
 ExecStart=/bin/sleep infinity
@@ -124,7 +126,7 @@ func fleetVerbs() []typed {
 		{"load of what is launched", "clusterctl start fleet-hello && clusterctl load fleet-hello", atOnce, 0, "it is launched already; to stop it.*launched on"},
 		{"start: listed at once", "clusterctl start fleet-job@7 && clusterctl list-units fleet-job@7", atOnce, 0, "active +running"},
 		{"start of a oneshot, and after a slow ExecStartPre=", "clusterctl start fleet-once.service fleet-slow.service && clusterctl is-active fleet-slow", atOnce, 0, "active"},
-		{"start of what fails", "clusterctl start fleet-bad.service", atOnce, 1, "exit status 1.*Failed with result"},
+		{"start of what fails", "clusterctl start fleet-bad.service", atOnce, 1, "(exit status|exit-code) 1.*Failed with result"},
 		{"start of what has died", "clusterctl exec fleet-hello true; clusterctl kill -s KILL fleet-hello; clusterctl wait --for=failed --timeout 20s fleet-hello && clusterctl start fleet-hello && clusterctl is-active fleet-hello", soon, 0, "launched.*active"},
 		{"start of what fits nowhere", "timeout 60 clusterctl start fleet-nowhere.service", atOnce, 6, "lacks region=moon.*m[123]"},
 		{"stop: it stays loaded", "clusterctl stop fleet-hello && clusterctl list-units --fields load,active,sub fleet-hello", atOnce, 0, "loaded +inactive +dead"},
@@ -183,7 +185,8 @@ func fleetPlaces() []typed {
 		{"Global= with Conflicts=: where the other isn't", "clusterctl destroy 'fleet-*' >/dev/null; wish a MachineID=m1; clusterctl start fleet-a.service; wish most Global=yes Conflicts=fleet-a.service; clusterctl start fleet-most.service; on most", soon, 0, `(m[23]\s+){2}$`},
 		{"two globals in conflict: the first stays", "wish g1 Global=yes; clusterctl start fleet-g1.service; wish g2 Global=yes Conflicts=fleet-g1.service; clusterctl start fleet-g2.service", atOnce, 6, "runs the conflicting fleet-g1"},
 		{"", "clusterctl destroy fleet-g1 >/dev/null 2>&1; on g2 | wc -l; clusterctl is-active fleet-g2", soon, 0, `3\n.*active`},
-		{"Replaces=, and two that replace each other", "wish old; clusterctl start fleet-old.service; was=$(on old); wish new Replaces=fleet-old.service; clusterctl start fleet-new.service; clusterctl wait fleet-old --timeout 60s; [ $(on new) = $was ] && [ $(on old) != $was ]", atOnce, 0, ""},
+		{"Replaces=, and two that replace each other", "wish old; clusterctl start fleet-old.service; on old >was; wish new Replaces=fleet-old.service; clusterctl start fleet-new.service; [ $(on new) = $(cat was) ]", atOnce, 0, ""},
+		{"", "[ $(on old) != $(cat was) ] && clusterctl is-active fleet-old", soon, 0, ""},
 		{"", "wish r Replaces=fleet-s.service; wish s Replaces=fleet-r.service; clusterctl start fleet-r.service fleet-s.service && clusterctl is-active fleet-r fleet-s", atOnce, 0, `active\nactive\n$`},
 		{"the old names", "wish ancient X-ConditionMachineID=m1; wish antique X-ConditionMachineMetadata=hostname=m1 X-Conflicts=fleet-z.service; clusterctl start fleet-ancient.service fleet-antique.service && on ancient && on antique", atOnce, 0, `m1\s+m1\s+$`},
 		{"%n %N %p %i", "wish spec@ MachineMetadata=hostname=%i Conflicts=%p@no.service; clusterctl submit fleet-spec@.service; clusterctl start fleet-spec@m2 && on spec@m2; wish host MachineID=%H; clusterctl submit fleet-host.service", atOnce, 2, `m2\s.*%H`},

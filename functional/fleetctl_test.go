@@ -44,13 +44,22 @@ func TestFleetctl(t *testing.T) {
 
 	before := c.active("old@1.service")["old@1.service"].MainPID
 	fleetctl("restart", "old@1")
-	if after := c.active("old@1.service")["old@1.service"].MainPID; after == before {
-		t.Errorf("fleetctl restart: its process is still %d", before)
-	}
+	// fleetctl waits only until the unit is "launched", which is also true of its old process.
+	c.eventually("it has a new process", soon, func() (string, bool) {
+		units := c.units("old@1.service")
+		if len(units) != 1 || len(units[0].States) != 1 {
+			return summary(units), false
+		}
+		s := units[0].States[0]
+		return summary(units), s.Active == "active" && s.MainPID != before
+	})
 	wants(1, "Successfully stopped", "stop", "old@1")
 	wants(1, "dead", "list-units", "--no-legend", "--fields=sub")
 	wants(1, "Successfully unloaded", "unload", "old@1")
-	wants(1, "old@", "list-units", "--no-legend")
+	c.eventually("its machine has unloaded it", soon, func() (string, bool) { // a stopped unit is "inactive" before that
+		out := fleetctl("list-units", "--no-legend")
+		return out, strings.Count(out, "old@") == 1
+	})
 	wants(3, "Destroyed", "destroy", "old@1", "old@2", "old@")
 	wants(0, "old@", "list-unit-files")
 	c.eventually("nothing of them is left", soon, func() (string, bool) {

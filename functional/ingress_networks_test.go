@@ -85,7 +85,7 @@ func (r routedNetworks) onlyProxyReaches() {
 
 // receiverLimitsGuest gives the guest a container that the cluster has not placed.
 func (r routedNetworks) receiverLimitsGuest() {
-	const script = "/caller brief tcp $0; /caller brief tcp $1"
+	const script = "/caller tcp $0; /caller brief tcp $1"
 	out, _ := r.on("m1", "nsrun", "run", "--quiet", "--rm", "--network=shop.network", "-v", "/var/lib/caller:/caller:ro", "busybox", "sh", "-c", script, r.addressOf("front"), r.addressOf("db"))
 	if routed, other, _ := strings.Cut(out, "\n"); !strings.HasPrefix(routed, "front ") || !strings.HasPrefix(other, "failed:") {
 		r.Errorf("want an answer from the routed member only:\n%s", out)

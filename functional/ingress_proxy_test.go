@@ -54,7 +54,7 @@ func TestIngressProxyLifeCycle(t *testing.T) {
 	c.must("m1", "systemctl", "stop", "clusterd")
 	one.webSocket("wiki.example.org")
 	losesNoRequest("systemctl restart clusterd-ingress")
-	if log := c.must("m1", "journalctl", "-u", "clusterd-ingress", "-o", "cat"); !strings.Contains(log, `host="wiki.example.org" path="/ws"`) || strings.Contains(log, "timed out") {
+	if log := c.journal("m1", "clusterd-ingress"); !strings.Contains(log, `host="wiki.example.org" path="/ws"`) || strings.Contains(log, "timed out") {
 		t.Errorf("want the WebSocket in the log, and no timeout:\n%s", log[max(0, len(log)-4000):])
 	}
 

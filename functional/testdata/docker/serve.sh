@@ -24,7 +24,13 @@ for port in $S_PORTS $PORT; do
 	nc -ll -p "$port" -e /usr/local/bin/answer &
 	jobs="$jobs $!"
 done
-[ -z "$NEEDS_HOST" ] || echo "api's $NEEDS_HOST answers: $(nc -w 5 "$NEEDS_HOST" 11211 < /dev/null)"
+if [ -n "$NEEDS_HOST" ]; then
+	for _ in $(seq 100); do # After= does not wait until the other container listens
+		answer=$(nc -w 5 "$NEEDS_HOST" 11211 < /dev/null) && break
+		sleep 0.2
+	done
+	echo "api's $NEEDS_HOST answers: $answer"
+fi
 echo "$S_NAME: ready as $(id -u) with $*"
 while :; do
 	sleep 1000 &
