@@ -155,12 +155,21 @@ demo: deps build ## boot three machines here, run a unit and a shop on them, rel
 lab-down: ## take the machines of the demo down (root)
 	@bin/clusterctl lab down
 
+# A regular expression: make would take the $| of TestA$|TestB for a variable, and drop both tests.
+override TESTS := $(value TESTS)
+export TESTS
+
+# positive-NAME checks a count. With 0, a target would pass without its work, or wait for a free lab.
+positive-%:
+	@[[ '$($*)' =~ ^[1-9][0-9]*$$ ]] || { echo "make: $*='$($*)' is not a positive whole number; write it as $*=3" >&2; exit 1; }
+CHECK_LABS := $(if $(LABS),positive-LABS)
+
 # Tests choose their groups by marks in their source; functional/tests.sh explains them.
 quick: format bin/gotestsum ## the daily command: formatting, and the unit tests that are fast
 	@functional/tests.sh quick
 
 test: PACKAGES += $(UNIT_PACKAGES)
-test: $(DEPS_FOR_ROOT) format build bin/gotestsum ## unit tests and short simulations; as root, also the main paths on lab machines
+test: $(CHECK_LABS) $(DEPS_FOR_ROOT) format build bin/gotestsum ## unit tests and short simulations; as root, also the main paths on lab machines
 	@functional/tests.sh main
 
 test-all: ## make test, then lint, the race detector, 10,000 simulated clusters, all labs and a newer system (root)
@@ -224,28 +233,30 @@ fuzz: ## each fuzz test, for FUZZTIME=
 
 SEEDS ?= 1000000
 FIRST ?= 1
-soak: ## SEEDS= simulated clusters, spread over all simulations, a million by default: hours
+soak: positive-SEEDS ## SEEDS= simulated clusters, spread over all simulations, a million by default: hours
 	@$(SIMULATE) -count=1 -timeout 0 -keep-going -first $(FIRST) -percent $$((($(SEEDS) + 99) / 100))
 
 mutants: ## break the product in many ways, and see that the simulation notices each (PART=1/2 for the first half)
-	$(GO) test -vet=off -tags release -count=1 -v -timeout $(if $(PART),1h,0) ./engine/sim/mutants/ -part $(or $(PART),1/1)
+	$(GO) test -vet=off -tags release -count=1 -v -run '^TestMutantsAreCaught$$' -timeout $(if $(PART),1h,0) ./engine/sim/mutants/ -part $(or $(PART),1/1)
 
 test-functional: PACKAGES += $(LAB_PACKAGES)
-test-functional: deps lab-programs ## tests on lab machines (root; TESTS=, LABS=)
+test-functional: $(CHECK_LABS) deps lab-programs ## tests on lab machines (root; TESTS=, LABS=)
 	@functional/tests.sh lab
 
 # nsrun stays as it is: it runs inside containers, which lack the C library that the detector needs.
+# bin/raced/failures outlasts a run, since test-release makes two runs in a row.
 RACED := clusterd clusterd-ingress clusterd-notify clusterd-tunnel clusterctl
 test-raced-labs: PACKAGES += $(LAB_PACKAGES)
-test-raced-labs: deps lab-programs ## test-functional with the race detector in the daemons and the client (root; TESTS=)
-	@rm -rf bin/raced; mkdir bin/raced
+test-raced-labs: $(CHECK_LABS) deps lab-programs ## test-functional with the race detector in the daemons and the client (root; TESTS=)
+	@mkdir -p bin/raced; find bin/raced -mindepth 1 -maxdepth 1 ! -name failures -exec rm -rf {} +
 	@cp -al $(addprefix bin/,$(filter-out $(RACED),$(BINARIES)) nsrun-full cosign pebble* prometheus) bin/raced
 	@cp cmd/clusterd/clusterd*.{service,socket} bin/raced
 	@CGO_ENABLED=1 $(GO) build -race -ldflags '$(LDFLAGS)' -o bin/raced/ $(addprefix ./cmd/,$(RACED))
 	@CLUSTERD_BIN='$(CURDIR)/bin/raced' GORACE=atexit_sleep_ms=0 LABS=$${LABS:-$$(nproc)} functional/tests.sh lab
 
 # Programs that tests run on lab machines. A compiler beside the labs would starve them.
-lab-helpers:
+lab-helpers: PACKAGES += musl-tools
+lab-helpers: $(DEPS_FOR_ROOT)
 	@$(GO) build -ldflags '-s -w' -o bin/helpers/ $(dir $(wildcard ./functional/testdata/*/main.go))
 	@$(GO) build -ldflags '-s -w' -o bin/helpers/etcd go.etcd.io/etcd/server/v3
 	@$(GO) test -c -vet=off -ldflags '-s -w' -tags machine -o bin/helpers/ $(ON_MACHINES)
@@ -271,7 +282,8 @@ bin/systems/%:
 # One system that fails doesn't keep the next from being tried. What tests need and a system
 # lacks is listed as skipped; cmd/manual/pages/systems.md has the table of it.
 test-systems: PACKAGES += $(LAB_PACKAGES)
-test-systems: deps lab-programs ## run functional tests on machines with other systems and cgroup v2 (root; SYSTEMS=, TESTS= or MARK=)
+test-systems: $(CHECK_LABS) deps lab-programs ## run functional tests on machines with other systems and cgroup v2 (root; SYSTEMS=, TESTS= or MARK=)
+	@[ -n '$(SYSTEMS)' ] || { echo "make: SYSTEMS= names no system; write it as SYSTEMS=stable" >&2; exit 1; }
 	@failed=; for s in $(SYSTEMS); do root=$$PWD/bin/systems/$$s; \
 	  $(MAKE) -s bin/systems/$$s && \
 	  echo "$$(. $$root/usr/lib/os-release; echo $$PRETTY_NAME), $$(chroot $$root systemctl --version | sed -n 1p), Linux $$(uname -r)" && \
@@ -290,11 +302,11 @@ test-kernel: deps build bin/nfpm bin/guests/$(GUEST) ## run a few tests on Debia
 SEED ?= 1
 ROUNDS ?= 50
 MACHINES ?= 3
-faults: deps build ## random faults on lab machines, ROUNDS= of them; SEED= says which (root)
+faults: positive-ROUNDS positive-MACHINES deps build ## random faults on lab machines, ROUNDS= of them; SEED= says which (root)
 	$(GO) test -count=1 -v -run '^TestOneCopyAfterRandomFaults$$' -timeout 0 ./functional/ -args -seed $(SEED) -rounds $(ROUNDS) -machines $(MACHINES)
 
 CUTS ?= 100
-power-cuts: deps build ## power cuts during deployments, releases, moves and backups, CUTS= of them; SEED= says which (root)
+power-cuts: positive-CUTS deps build ## power cuts during deployments, releases, moves and backups, CUTS= of them; SEED= says which (root)
 	$(GO) test -count=1 -v -run '^TestRandomPowerCuts$$' -timeout 0 ./functional/ -args -seed $(SEED) -cuts $(CUTS)
 
 screenshots: PACKAGES += chromium-headless-shell fonts-inter

@@ -18,6 +18,8 @@ func TestChecksCanFail(t *testing.T) {
 		t.Fatal(err)
 	}
 	const prepare = `mkdir agent cmd engine functional registry unit; cp "$0/Makefile" .; cp "$0/functional/steps.sh" functional; `
+	// unbuilt makes a lab target without installing, building or booting anything.
+	const unbuilt = `echo 'echo "selected $TESTS"' >functional/tests.sh; chmod +x functional/tests.sh; make GO=true -o deps -o build -o lab-programs `
 	for _, tt := range []struct {
 		script, want string
 		passes       bool
@@ -28,6 +30,14 @@ func TestChecksCanFail(t *testing.T) {
 		{"make -o build package", "a downgrade", false},
 		{"make test-rest REST='format help'", "s  make help", true},
 		{"make test-rest REST='missing help'", "s  make missing\npassed", false},
+		{"make GO=true soak SEEDS=300", "simulated clusters", true},
+		{"make GO=true soak SEEDS=abc", "SEEDS='abc'", false},
+		{unbuilt + "faults ROUNDS=0", "ROUNDS='0'", false},
+		{unbuilt + "power-cuts CUTS=-1", "CUTS='-1'", false},
+		{unbuilt + "test-functional LABS=0", "LABS='0'", false},
+		{unbuilt + "test-systems SYSTEMS=", "SYSTEMS=", false},
+		{unbuilt + "test-functional LABS=2 TESTS='A$|B$'", "selected A$|B$", true},
+		{"mkdir -p bin/raced/failures/TestA; " + unbuilt + "-i test-raced-labs; ls bin/raced/failures", "TestA", true},
 	} {
 		cmd := exec.Command("sh", "-ec", prepare+tt.script, top)
 		cmd.Dir = t.TempDir()
