@@ -17,6 +17,7 @@ const (
 	module = "github.com/clusterd/clusterd/"
 	// namesMax is how many skipped tests are named for each reason.
 	namesMax = 3
+	noTests  = "testing: warning: no tests to run\n"
 )
 
 // event is a line of go test -json.
@@ -38,6 +39,7 @@ var logLine = regexp.MustCompile(`^\s+\S+\.go:\d+: (.+)`)
 func read(r io.Reader) (*group, error) {
 	g := &group{skipped: map[string][]string{}}
 	lastLogged := map[string]string{}
+	passedIn := map[string]int{} // by package
 	// go test passes a package whose test replaces or ends the process by a system call, with status 0.
 	unfinished := map[string]bool{}
 	for lines := json.NewDecoder(r); ; {
@@ -61,9 +63,13 @@ func read(r io.Reader) (*group, error) {
 		switch {
 		case e.Action == "fail":
 			g.failed = append(g.failed, name)
+		case e.Test == "" && e.Output == noTests:
+			// A test passes if -run matches it, but none of its subtests.
+			g.passed -= passedIn[e.Package]
 		case e.Test == "": // of a whole package, only a failure counts
 		case e.Action == "pass":
 			g.passed++
+			passedIn[e.Package]++
 		case e.Action == "skip":
 			reason := cmp.Or(lastLogged[name], "no reason given")
 			g.skipped[reason] = append(g.skipped[reason], name)

@@ -41,6 +41,7 @@ func TestSummaryOfRealRuns(t *testing.T) {
 		{"an early exit with 0", sample, "Exec|Bad", "", "FAILED: sample did not run to its end", false},
 		{"a build that fails", sample + "var _ = missing", "Good", "", "FAILED: sample", false},
 		{"an empty selection", sample, "Renamed", "", "no test ran", false},
+		{"an empty selection of subtests", sample, "Skips/renamed", "", "no test ran", false},
 		{"an expected skip", sample, "Skips", "root", "4 skipped: needs root (sample TestSkips/a, sample TestSkips/b, sample TestSkips/c, …)", true},
 		{"an unexpected skip", sample, "Skips", "^$", "4 FAILED by an unexpected skip: needs root", false},
 		{"a skip without a reason", sample, "Silent", "^$", "no reason given", false},
