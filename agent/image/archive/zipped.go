@@ -3,6 +3,7 @@ package archive
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"compress/bzip2"
 	"context"
 	"errors"
@@ -49,12 +50,22 @@ func openXZ(ctx context.Context, in io.Reader) (io.ReadCloser, error) {
 	plain, into := io.Pipe()
 	var said strings.Builder
 	xz := exec.CommandContext(ctx, program, "--decompress", "--stdout")
-	xz.Stdin, xz.Stdout, xz.Stderr = in, into, &said
+	xz.Stdin, xz.Stderr = in, &said
 	xz.WaitDelay = time.Second // in case the input never ends
+	// WaitDelay would also cut off the output of a slow reader, so that is copied before Wait.
+	out, err := xz.StdoutPipe()
+	if err != nil {
+		return nil, err
+	}
+	if err := xz.Start(); err != nil {
+		return nil, err
+	}
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		err := xz.Run()
+		_, copyErr := io.Copy(into, out)
+		out.Close() // ends xz if the reader has left
+		err := cmp.Or(xz.Wait(), copyErr)
 		if err != nil {
 			err = fmt.Errorf("%w: %s", err, strings.TrimSpace(said.String()))
 		}

@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/clusterd/clusterd/functional/needs"
 )
@@ -52,5 +53,21 @@ func TestOpenZipped_DamagedXZ(t *testing.T) {
 	defer in.Close()
 	if _, err := io.ReadAll(in); err == nil || !strings.Contains(err.Error(), "xz: ") {
 		t.Errorf("got %v", err)
+	}
+}
+
+// TestOpenZipped_SlowReaderOfXZ: xz ends while the rest of its output is still in the pipe.
+func TestOpenZipped_SlowReaderOfXZ(t *testing.T) {
+	want := strings.Repeat("x", 60<<10)
+	compress := exec.Command(needs.Program(t, "xz", "xz-utils"), "-0")
+	compress.Stdin = strings.NewReader(want)
+	zipped, err := compress.Output()
+	must(t, err)
+	in, err := openZipped(t.Context(), strings.NewReader(string(zipped)))
+	must(t, err)
+	defer in.Close()
+	<-time.After(1500 * time.Millisecond) // longer than the command's WaitDelay
+	if got, err := io.ReadAll(in); err != nil || string(got) != want {
+		t.Errorf("got %d of %d bytes: %v", len(got), len(want), err)
 	}
 }
