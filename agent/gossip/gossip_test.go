@@ -39,10 +39,9 @@ func startAt(t *testing.T, name, address string, moved bool) (*Gossip, *seen) {
 		Moved: moved,
 		Changed: func(m registry.MachineID) {
 			<-ready
-			state := g.State(m).String()
 			s.mu.Lock()
 			defer s.mu.Unlock()
-			s.states[m] = append(s.states[m], state)
+			s.states[m] = append(s.states[m], g.State(m).String())
 		},
 	})
 	must(t, err)
@@ -102,10 +101,14 @@ func TestMachinesSeeEachOther(t *testing.T) {
 		return all[0].State("m2") == Dead && all[1].State("m2") == Dead
 	})
 	for i, v := range views[:2] {
-		v.mu.Lock()
-		states := strings.Join(v.states["m2"], " ")
-		v.mu.Unlock()
-		if !strings.Contains(states, "suspect") || !strings.HasSuffix(states, "dead") {
+		var states string
+		eventually(t, "the death is reported", func() bool { // Changed is called after the change
+			v.mu.Lock()
+			defer v.mu.Unlock()
+			states = strings.Join(v.states["m2"], " ")
+			return strings.HasSuffix(states, "dead")
+		})
+		if !strings.Contains(states, "suspect") {
 			t.Errorf("m%d saw m2 go through %s, want suspect on the way to dead", i, states)
 		}
 	}

@@ -111,6 +111,16 @@ func service(command string, more ...string) string {
 	return "[Service]\n" + strings.Join(more, "\n") + "\nExecStart=" + command + "\n"
 }
 
+// barrier returns a command line that runs until open is called.
+func barrier(t *testing.T) (command string, open func()) {
+	file, err := os.CreateTemp("/run", "drv-barrier")
+	must(t, err)
+	must(t, file.Close())
+	open = func() { _ = os.Remove(file.Name()) } // it may be open already
+	t.Cleanup(open)
+	return "/bin/sh -c 'while [ -e " + file.Name() + " ]; do sleep 0.05; done'", open
+}
+
 func TestLifeOfAUnit(t *testing.T) {
 	for _, u := range []unit.Name{"drv-life.service", `drv\x2dlife@a\x2db:1.service`} {
 		t.Run(string(u), func(t *testing.T) {
@@ -232,7 +242,8 @@ func TestStopOutlastsAStartForAnother(t *testing.T) {
 	base, needs := unit.Name("drv-slow.service"), unit.Name("drv-needy.service")
 	r.track(base)
 	r.track(needs)
-	r.put(base, service("/bin/sleep 1001", "ExecStop=/bin/sleep 1"))
+	wait, open := barrier(t)
+	r.put(base, service("/bin/sleep 1001", "ExecStop="+wait, "ExecStop=/bin/sleep 1"))
 	r.put(needs, "[Unit]\nRequires=drv-slow.service\nAfter=drv-slow.service\n"+service("/bin/sleep 1002"))
 	r.do(base, agent.Start)
 	stopped := make(chan error, 1)
@@ -243,6 +254,7 @@ func TestStopOutlastsAStartForAnother(t *testing.T) {
 	if out, err := exec.Command("systemctl", "start", "--no-block", string(needs)).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
+	open()
 	if err := <-stopped; err != nil {
 		t.Error(err)
 	}
@@ -254,14 +266,15 @@ func TestStopOutlastsAStartForAnother(t *testing.T) {
 // TestNextClusterdKnowsThatAJobEndedWell: a clusterd was killed while it stopped a job.
 // Whether that had done its work by then, the next one learns from systemd.
 func TestNextClusterdKnowsThatAJobEndedWell(t *testing.T) {
-	const work, handler = "/bin/sh -c 'exec sleep 0.2'", `/bin/bash -c 'trap "exit 0" TERM; sleep 1001 & wait'`
+	work, finish := barrier(t)
+	const handler = `/bin/bash -c 'trap "exit 0" TERM; sleep 1001 & wait'`
 	for _, run := range []struct {
 		name, before, command string
 		want                  bool
 	}{
 		{"did its work", "", work, true},
 		{"was cut off, and ended with 0", "", handler, false},
-		{"was cut off, and had done its work the time before", work, handler, false},
+		{"was cut off, and had done its work the time before", "/bin/sleep 0.2", handler, false},
 	} {
 		t.Run(run.name, func(t *testing.T) {
 			u := unit.Name("drv-worker.service")
@@ -279,6 +292,7 @@ func TestNextClusterdKnowsThatAJobEndedWell(t *testing.T) {
 			}
 			first.await(u, "at work", func(s agent.Status) bool { return s.Active == "activating" })
 			if run.command == work {
+				finish()
 				first.await(u, "at its end", func(s agent.Status) bool { return !s.Loaded() || s.Active == "inactive" })
 			} else {
 				first.do(u, agent.Stop)

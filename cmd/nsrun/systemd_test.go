@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -81,6 +82,16 @@ func (m *manager) message(limit time.Duration) (text string, sender int, err err
 	m.socket.SetReadDeadline(time.Now().Add(limit))
 	data, oob := make([]byte, 4096), make([]byte, 4096)
 	n, oobn, _, _, err := m.socket.ReadMsgUnix(data, oob)
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		// If the limit passed while this process waited for a CPU, Go has not tried to read.
+		raw, _ := m.socket.SyscallConn()
+		raw.Control(func(fd uintptr) {
+			n, oobn, _, _, err = unix.Recvmsg(int(fd), data, oob, unix.MSG_DONTWAIT|unix.MSG_CMSG_CLOEXEC)
+		})
+		if err == unix.EAGAIN {
+			err = os.ErrDeadlineExceeded
+		}
+	}
 	if err != nil {
 		return "", 0, err
 	}
@@ -277,13 +288,14 @@ func TestProgramSaysItselfThatItIsReady(t *testing.T) {
 	var said []string
 	pid := 0
 	for until := time.Now().Add(10 * time.Second); time.Now().Before(until); {
+		gone := pid != 0 && ended(pid) // asked first, as in takeOver
 		text, _, err := m.message(20 * time.Millisecond)
 		if err == nil {
 			said = append(said, text)
 			if n, err := strconv.Atoi(strings.TrimPrefix(text, "MAINPID=")); err == nil {
 				pid = n
 			}
-		} else if pid != 0 && ended(pid) {
+		} else if gone {
 			break
 		}
 	}

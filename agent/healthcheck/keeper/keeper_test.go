@@ -123,7 +123,8 @@ func TestKeeper(t *testing.T) {
 	stop := b.run()
 	b.until("a container that was there is healthy", func() bool { return b.status("before") == "healthy" })
 
-	b.start("web", "--health-cmd", "ls /tmp/ok", "--health-interval", "200ms", "--health-retries", "2")
+	const check = "while [ -e /tmp/hold ]; do sleep 0.05; done; ls /tmp/ok"
+	b.start("web", "--health-cmd", check, "--health-interval", "200ms", "--health-retries", "2")
 	b.until("a new one is unhealthy", func() bool { return b.status("web") == "unhealthy" })
 	b.nsrun0("exec", "web", "touch", "/tmp/ok")
 	b.until("it recovers", func() bool { return b.status("web") == "healthy" })
@@ -132,11 +133,13 @@ func TestKeeper(t *testing.T) {
 	b.until("one that hangs is killed", func() bool { return b.status("killed") == "exited" })
 	stop()
 
+	b.nsrun0("exec", "web", "touch", "/tmp/hold") // or two checks may fail before the status is read
 	b.nsrun0("exec", "web", "rm", "/tmp/ok")
 	defer b.run()()
 	if got := b.status("web"); got != "healthy" {
 		t.Errorf("after a restart it is %s at once", got)
 	}
+	b.nsrun0("exec", "web", "rm", "/tmp/hold")
 	b.until("another keeper goes on", func() bool { return b.status("web") == "unhealthy" })
 }
 
