@@ -32,6 +32,7 @@ func (a *app) volume(args []string) error {
 		if err != nil {
 			return err
 		}
+		a.reap("volume rm")
 		return a.each(names, func(name string) error {
 			real, err := a.dir.FindVolume(name)
 			if err == nil {

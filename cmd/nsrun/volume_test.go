@@ -65,6 +65,16 @@ func TestVolumesOfKilledStarts(t *testing.T) {
 	}
 }
 
+// A container with --rm is removed a moment after its end. Its volume is free at once.
+func TestVolumeOfAnEndedContainer(t *testing.T) {
+	m := newManager(t)
+	pid, _ := m.handOver(m.run("--rm", "-v", "data:/data", "true")...)
+	reap(t, pid)
+	if out, code := m.nsrun("volume", "rm", "data"); code != 0 {
+		t.Errorf("exit %d: %s", code, out)
+	}
+}
+
 // waitsForLock waits until a process waits for a file lock.
 func waitsForLock(t *testing.T, pid int) {
 	t.Helper()
