@@ -3,6 +3,7 @@ package hook
 import (
 	"cmp"
 	"context"
+	"errors"
 	"iter"
 	"log/slog"
 	"maps"
@@ -178,6 +179,13 @@ type Env struct {
 	RunDir  string                    // lasts until the machine is rebooted
 	IsNsrun func(program string) bool // whether a program, as a unit names it, is nsrun here
 	Log     *slog.Logger
+}
+
+// RetriesFirstReport says whether [Reporter.ReportFirst] must try again after err. A restored
+// registry lacks the reports, and its leader takes them to be complete once the machine is alive.
+func (e Env) RetriesFirstReport(err error) bool {
+	temporary := registry.Unanswered(err) || errors.Is(err, registry.ErrFull)
+	return temporary && e.Epoch() > 1
 }
 
 // Agent is what a hook may ask of the agent, from Do or Run.

@@ -364,6 +364,30 @@ func TestARestoredRegistryLearnsWhatIsHeld(t *testing.T) {
 	})
 }
 
+// fullUntil is a registry that is out of space for a while.
+type fullUntil struct {
+	registry.Records
+	end time.Time
+}
+
+func (f fullUntil) Commit(ctx context.Context, guards []registry.Guard, ops []registry.Op) (registry.Revision, error) {
+	if time.Now().Before(f.end) {
+		return 0, registry.ErrFull
+	}
+	return f.Records.Commit(ctx, guards, ops)
+}
+
+func TestFirstReportWaitsForSpaceInARestoredRegistry(t *testing.T) {
+	joined(t, func(m *machine) {
+		m.stop(registry.ErrRestored)
+		m.store = mem.New(mem.Options{})
+		m.env.Store = fullUntil{m.store, time.Now().Add(time.Minute)}
+		m.epoch.Store(2)
+		m.ReportFirst(m.t.Context())
+		m.want("before the machine is alive", m.recorded(), "epoch 2: shop.network 10.48.1.0/24 map[web:10.48.0.1]")
+	})
+}
+
 func TestContainersFollowToAnotherSlice(t *testing.T) {
 	joined(t, func(m *machine) {
 		m.send(view(1, 11, slice2))

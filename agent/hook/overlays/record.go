@@ -31,8 +31,8 @@ func (h *Hook) ReportFirst(ctx context.Context) {
 		h.mu.Lock()
 		holds := len(h.held) > 0
 		h.mu.Unlock()
-		unanswered := registry.Unanswered(err)
-		if !holds || !unanswered || !registry.Sleep(ctx, pause) {
+		retries := registry.Unanswered(err) || h.env.RetriesFirstReport(err)
+		if !holds || !retries || !registry.Sleep(ctx, pause) {
 			return // Run tries again after an error
 		}
 	}

@@ -77,14 +77,24 @@ func withUser(v *registry.Volume, u unit.Name, used time.Time) *registry.Volume 
 
 // ReportFirst reports the volumes before the machine counts as alive. After a restore, or an upgrade
 // from a release that reported none, the engine would otherwise take the machine to have none. If
-// it fails, Run tries again.
+// it gives up, Run tries again, and logs.
 func (h *Hook) ReportFirst(ctx context.Context) {
+	for pause := retryFirst; ; pause = min(2*pause, retryMax) {
+		err := h.reportOnce(ctx)
+		if !h.env.RetriesFirstReport(err) || !registry.Sleep(ctx, pause) {
+			return
+		}
+	}
+}
+
+func (h *Hook) reportOnce(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, hook.AnswerMax)
 	defer cancel()
-	if h.read(ctx) == nil {
-		h.scan()
-		_ = h.flush(ctx) // Run tries again, and logs
+	if err := h.read(ctx); err != nil {
+		return err
 	}
+	h.scan()
+	return h.flush(ctx)
 }
 
 // Run keeps the records until ctx ends.

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/clusterd/clusterd/agent/hook"
@@ -76,6 +77,32 @@ func TestNewVolumeIsReportedBeforeTheStart(t *testing.T) {
 	}
 	if err := starts("other", registry.ErrRefused); err != nil {
 		t.Errorf("a first start with control machines that know no volumes: %v", err)
+	}
+}
+
+// oneVolume is a machine with the volume pgdata.
+type oneVolume struct{ Store }
+
+func (oneVolume) List() ([]Volume, error) { return []Volume{{Name: "pgdata"}}, nil }
+
+// failingOnce is a registry whose first commit fails.
+type failingOnce struct{ failing }
+
+func (f *failingOnce) Commit(ctx context.Context, guards []registry.Guard, ops []registry.Op) (registry.Revision, error) {
+	defer func() { f.err = nil }()
+	return f.failing.Commit(ctx, guards, ops)
+}
+
+func TestFirstReportWaitsForARestoredRegistry(t *testing.T) {
+	for answer, waits := range map[error]bool{registry.ErrNoAnswer: true, registry.ErrFull: true, registry.ErrRefused: false} {
+		synctest.Test(t, func(t *testing.T) {
+			store := &failingOnce{failing{Store: mem.New(mem.Options{}), err: answer}}
+			env := hook.Env{Store: store, Machine: me, Epoch: func() uint64 { return 2 }, Log: slog.New(slog.DiscardHandler)}
+			New(env, oneVolume{}).ReportFirst(t.Context())
+			if reported := volumeRecord(t, store, "pgdata") != nil; reported != waits {
+				t.Errorf("after %q: reported is %v, want %v", answer, reported, waits)
+			}
+		})
 	}
 }
 
