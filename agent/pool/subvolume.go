@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/atomicfile"
+	"github.com/clusterd/clusterd/agent/program"
 )
 
 // Create makes an empty subvolume.
@@ -46,8 +47,7 @@ func Send(ctx context.Context, snapshot, parent string, w io.Writer) error {
 		args = append(args, "-p", parent)
 	}
 	cmd := exec.CommandContext(ctx, "btrfs", append(args, snapshot)...)
-	cmd.Stdout = w
-	return finish(cmd)
+	return finish(cmd, func() error { return program.Stream(ctx, cmd, w) })
 }
 
 // Receive makes a snapshot in dir from a stream, which can reach nothing outside dir. The parent
@@ -55,7 +55,7 @@ func Send(ctx context.Context, snapshot, parent string, w io.Writer) error {
 func Receive(ctx context.Context, dir string, r io.Reader) error {
 	cmd := exec.CommandContext(ctx, "btrfs", "--quiet", "receive", "--chroot", "-e", dir)
 	cmd.Stdin = r
-	if err := finish(cmd); err != nil {
+	if err := finish(cmd, cmd.Run); err != nil {
 		return err
 	}
 	return atomicfile.SyncFS(dir)
@@ -97,13 +97,16 @@ func CopyTree(from, to string) error {
 	return run("cp", "--archive", "--reflink=auto", "--no-target-directory", from, to)
 }
 
-func run(program string, args ...string) error { return finish(exec.Command(program, args...)) }
+func run(name string, args ...string) error {
+	cmd := exec.Command(name, args...)
+	return finish(cmd, cmd.Run)
+}
 
-// finish runs a command. Its error is the last line of its messages.
-func finish(cmd *exec.Cmd) error {
+// finish runs a command by calling run. Its error is the last line of its messages.
+func finish(cmd *exec.Cmd, run func() error) error {
 	var said bytes.Buffer
 	cmd.Stderr, cmd.WaitDelay = &said, 5*time.Second
-	err := cmd.Run()
+	err := run()
 	if err == nil {
 		return nil
 	}

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/clusterd/clusterd/agent/program"
 	"github.com/clusterd/clusterd/agent/systemd/verbatim"
 	"github.com/clusterd/clusterd/registry/api"
 )
@@ -58,8 +59,8 @@ func (o Outside) run(ctx context.Context, verb, name string, r request, out io.W
 		return err
 	}
 	cmd, said := o.command(ctx, verb, name)
-	cmd.Stdin, cmd.Stdout = bytes.NewReader(in), out
-	return exitError(cmd.Run(), said)
+	cmd.Stdin = bytes.NewReader(in)
+	return exitError(program.Stream(ctx, cmd, out), said)
 }
 
 // ask runs the program, and returns its answer.

@@ -3,7 +3,6 @@ package archive
 import (
 	"bufio"
 	"bytes"
-	"cmp"
 	"compress/bzip2"
 	"context"
 	"errors"
@@ -12,6 +11,8 @@ import (
 	"os/exec"
 	"strings"
 	"time"
+
+	"github.com/clusterd/clusterd/agent/program"
 )
 
 // People compress images with bzip2 and xz, and docker load accepts that. Layers are
@@ -43,29 +44,19 @@ func openZipped(ctx context.Context, in io.Reader) (io.ReadCloser, error) {
 
 // openXZ decompresses with the program xz, as docker does.
 func openXZ(ctx context.Context, in io.Reader) (io.ReadCloser, error) {
-	program, err := exec.LookPath("xz")
+	path, err := exec.LookPath("xz")
 	if err != nil {
 		return nil, errors.New("it is compressed by xz, which isn't installed here; install xz-utils, or unpack it first")
 	}
 	plain, into := io.Pipe()
 	var said strings.Builder
-	xz := exec.CommandContext(ctx, program, "--decompress", "--stdout")
+	xz := exec.CommandContext(ctx, path, "--decompress", "--stdout")
 	xz.Stdin, xz.Stderr = in, &said
 	xz.WaitDelay = time.Second // in case the input never ends
-	// WaitDelay would also cut off the output of a slow reader, so that is copied before Wait.
-	out, err := xz.StdoutPipe()
-	if err != nil {
-		return nil, err
-	}
-	if err := xz.Start(); err != nil {
-		return nil, err
-	}
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		_, copyErr := io.Copy(into, out)
-		out.Close() // ends xz if the reader has left
-		err := cmp.Or(xz.Wait(), copyErr)
+		err := program.Stream(ctx, xz, into)
 		if err != nil {
 			err = fmt.Errorf("%w: %s", err, strings.TrimSpace(said.String()))
 		}
