@@ -142,6 +142,9 @@ func (w *world) checkWrite(u unit.Name, was *registry.Unit, before records) {
 		w.broken("%s is changed by a release that is over", u)
 	case r.Phase == goingBack:
 		w.checkUndo(u, before)
+		if now.Target != registry.Target_LAUNCHED {
+			w.book.halted[u] = now.Generation
+		}
 	case d[u] != "" && now.Target == registry.Target_LAUNCHED:
 		w.checkTurn(u)
 	case d[u] != "":
@@ -203,7 +206,9 @@ func (w *world) checkInstances(before records) {
 		if m, was := w.serving(before, u); was != nil && was.Target == registry.Target_LAUNCHED {
 			w.healthy[u] = time.Now()
 			now, _ := registry.Decode[registry.Assignment](w.latest[registry.AssignmentKey(m.id, u)])
-			if now.GetTarget() == registry.Target_LAUNCHED && now.File != was.File || now.GetTarget() == registry.Target_GONE && removalsCount {
+			overdue := was.Generation < w.book.halted[u] // the next release has overtaken a rollback's order to stop
+			updated := now.GetTarget() == registry.Target_LAUNCHED && now.File != was.File
+			if updated && !overdue || now.GetTarget() == registry.Target_GONE && removalsCount {
 				stopped = append(stopped, u)
 				delete(w.healthy, u)
 			}

@@ -32,6 +32,7 @@ type book struct {
 	drained  map[registry.MachineID]time.Time
 	left     map[string]time.Time // when units went elsewhere, by the machine's key of them
 	unknown  map[string]bool      // the reports that silent machines lacked when their units were deleted
+	halted   map[unit.Name]uint64 // the generation in which a rollback last told a unit to stop
 }
 
 // piece is a job's work.
@@ -45,7 +46,7 @@ func newBook() book {
 	return book{
 		orders: map[unit.Name]*registry.Unit{}, promised: map[string]bool{}, worked: map[string]bool{}, work: map[unit.Name][]piece{},
 		silent: map[registry.MachineID]time.Time{}, wished: map[unit.Name]time.Time{}, drained: map[registry.MachineID]time.Time{},
-		left: map[string]time.Time{}, unknown: map[string]bool{},
+		left: map[string]time.Time{}, unknown: map[string]bool{}, halted: map[unit.Name]uint64{},
 	}
 }
 
@@ -175,6 +176,7 @@ func (w *world) forget(u unit.Name) {
 		}
 	}
 	delete(w.book.work, u)
+	delete(w.book.halted, u)
 	maps.DeleteFunc(w.book.worked, func(did string, _ bool) bool { return strings.HasPrefix(did, string(u)+" ") })
 }
 
