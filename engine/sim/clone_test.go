@@ -3,6 +3,7 @@ package sim
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/clusterd/clusterd/agent"
@@ -34,6 +35,10 @@ func (m *machine) beCloned() {
 		}
 	})
 }
+
+// isDisplaced reports whether a clone holds the machine's identity. The registry then has
+// the clone's reports, and knows nothing of the original's units.
+func (m *machine) isDisplaced() bool { return strings.HasPrefix(m.holder, m.name+"-clone") }
 
 // mayBeRefused says that the cluster has a reason to keep this machine out with that error.
 func (m *machine) mayBeRefused(err error) bool {

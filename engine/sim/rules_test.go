@@ -31,7 +31,7 @@ type book struct {
 	wished   map[unit.Name]time.Time // when an operator last wanted a unit elsewhere
 	drained  map[registry.MachineID]time.Time
 	left     map[string]time.Time // when units went elsewhere, by the machine's key of them
-	unknown  map[string]bool      // the reports that silent machines lacked when their units were deleted
+	unknown  map[string]bool      // the reports that silent or displaced machines lacked when their units were deleted
 	halted   map[unit.Name]uint64 // the generation in which a rollback last told a unit to stop
 }
 
@@ -173,6 +173,9 @@ func (w *world) forget(u unit.Name) {
 	for _, m := range w.machines {
 		if r := m.systemd.runs[u]; r != nil {
 			r.noted = false // its end is not the work of the next unit
+		}
+		if m.isDisplaced() {
+			w.book.unknown[registry.ObservedKey(m.id, u)] = true
 		}
 	}
 	delete(w.book.work, u)

@@ -77,7 +77,8 @@ func (w *world) outlastsBrokenText(u unit.Name, order *registry.Unit, m *machine
 }
 
 // outlastsRecord reports whether a machine has come back with a destroyed unit that it had never
-// reported to this registry. A unit without a record is listed as unclaimed, and is left alone.
+// reported to this registry, or that its clone has reported as gone.
+// A unit without a record is listed as unclaimed, and is left alone.
 func (w *world) outlastsRecord(u unit.Name, report string) bool {
 	o, _ := registry.Decode[registry.Observed](w.latest[report])
 	return w.book.unknown[report] && o.GetUnclaimed() && w.unitNow(u).File == ""
