@@ -57,7 +57,9 @@ func (ro *rollouts) noteObstacle(d placement.Decision) bool {
 // that. changed says that its machines have not been told of the file.
 func (ro *rollouts) updating(u *unitEntry, file unit.Hash, changed bool) bool {
 	if before := u.rec.GetRollout().GetBefore().GetFile(); before != "" && rollout.PhaseOf(u.rec) == rollout.Forward {
-		return before != u.rec.File && string(file) == u.rec.File
+		// A unit may return to the file before while its machines run a version that has not settled.
+		isNew := before != u.rec.File || changed
+		return isNew && string(file) == u.rec.File
 	}
 	return changed && ro.machines.holdsAnywhere(u, func(a *registry.Assignment, o *registry.Observed) bool {
 		if a.Target != max(u.rec.Target, registry.Target_LOADED) {

@@ -42,6 +42,15 @@ func TestVersionThatFitsNowhere(t *testing.T) {
 			step{after: 3 * time.Second, want: `put assignments/m1/db.service launched g3`},
 		)
 	})
+	t.Run("nor an unsettled version that had replaced it", func(t *testing.T) {
+		story(t, nil,
+			step{given: db},
+			step{given: `unit db.service launched g2 MachineID=m9 was:MachineID=m9`},
+			step{},
+			step{after: 3 * time.Second, want: takenBack("db.service: it can't be placed: no machine fits: is not MachineID=m9 (m1, m2)", "db.service")},
+			step{after: 3 * time.Second, want: `put pending/db.service [machine-id m1 m2] it goes on with its previous version: no machine fits: is not MachineID=m9 (m1, m2)`},
+		)
+	})
 	t.Run("nor a global one", func(t *testing.T) {
 		story(t, nil,
 			step{given: `machine m1
