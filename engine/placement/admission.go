@@ -52,7 +52,7 @@ func (c *Cluster) uniteWithinLimits() []verdict {
 		case slices.Contains(asking, u) || u.copies() == 0 && !c.isAdopted(u):
 			verdicts[i] = c.notAdmitted(u, e)
 		case anchored && u.copies() > 0: // it stays with the version that goes on running
-			verdicts[i].on = u.placed(nil)
+			verdicts[i] = c.keepOnePlace(u, u.placed(nil))
 			if c.hold(u, verdicts[i].on[0]) != stays {
 				verdicts[i].refusals = c.refusedEverywhere(e)
 			}

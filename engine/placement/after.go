@@ -134,7 +134,8 @@ func (c *Cluster) holdBack(verdicts []verdict) []verdict {
 	}
 	for i, u := range c.group {
 		if why[i] != "" {
-			verdicts[i] = verdict{on: u.placed(nil), refusals: []Refusal{c.later(why[i])}}
+			verdicts[i] = c.keepOnePlace(u, u.placed(nil))
+			verdicts[i].refusals = []Refusal{c.later(why[i])}
 		}
 	}
 	return verdicts

@@ -74,6 +74,15 @@ func TestGroups(t *testing.T) {
 			want: `web.service [metadata m1; together m2] pin:has-together region=eu db.service`,
 		},
 		{
+			name: "one that waits for After= keeps only one of two places",
+			given: `machine m1
+				machine m2
+				unit db.service new after other.service
+				unit web.service on m1 on m2 up requires db.service`,
+			want: `db.service [after m1 m2] pin:after-unknown other.service
+				web.service off m2, [after m1 m2] pin:after-unknown-2 other.service`,
+		},
+		{
 			name: "a machine that is silent holds all of them",
 			given: `machine m1 held
 				machine m2

@@ -320,18 +320,24 @@ func (c *Cluster) decideUnrequested(u *member, placed []*machine) verdict {
 	case 1:
 		return c.keepOrMove(u, placed)
 	}
+	one := c.keepOnePlace(u, placed)
+	v := c.keepOrMove(u, one.on)
+	v.off = append(v.off, one.off...)
+	slices.SortFunc(v.off, byID)
+	return v
+}
+
+// keepOnePlace leaves a unit on the machine that holds it most firmly, and takes it off all others.
+// It can have several, for example if it was global before.
+func (c *Cluster) keepOnePlace(u *member, placed []*machine) verdict {
+	if len(placed) <= 1 {
+		return verdict{on: placed}
+	}
 	keep := slices.MinFunc(placed, func(a, b *machine) int {
 		return cmp.Or(cmp.Compare(c.hold(u, a), c.hold(u, b)),
 			cmp.Compare(u.on(a).since, u.on(b).since), byID(a, b))
 	})
-	v := c.keepOrMove(u, []*machine{keep})
-	for _, m := range placed {
-		if m != keep {
-			v.off = append(v.off, m)
-		}
-	}
-	slices.SortFunc(v.off, byID)
-	return v
+	return verdict{on: keep.alone(), off: slices.DeleteFunc(slices.Clone(placed), func(m *machine) bool { return m == keep })}
 }
 
 // How firmly a unit is held by a place it has, firmest first.
