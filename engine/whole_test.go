@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -50,10 +51,15 @@ type ordeal struct {
 type unsure struct {
 	registry.Store
 	calm atomic.Bool
+
+	mu    sync.Mutex
+	fates *rand.Rand
 }
 
 func (s *unsure) Commit(ctx context.Context, guards []registry.Guard, ops []registry.Op) (registry.Revision, error) {
-	fate := rand.IntN(10)
+	s.mu.Lock()
+	fate := s.fates.IntN(10)
+	s.mu.Unlock()
 	if s.calm.Load() || fate > 1 {
 		return s.Store.Commit(ctx, guards, ops)
 	}
@@ -66,7 +72,7 @@ func (s *unsure) Commit(ctx context.Context, guards []registry.Guard, ops []regi
 func newOrdeal(t *testing.T, seed uint64) *ordeal {
 	o := &ordeal{world: newWorld(t, ""), r: rand.New(rand.NewPCG(seed, 31)), seed: seed, files: map[string][]byte{}}
 	for i := range 2 {
-		o.stores = append(o.stores, &unsure{Store: o.store})
+		o.stores = append(o.stores, &unsure{Store: o.store, fates: rand.New(rand.NewPCG(seed, uint64(i)))})
 		o.engines = append(o.engines, o.run(o.stores[i], registry.MachineID(fmt.Sprint("m", i)), nil))
 	}
 	return o
