@@ -9,6 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // Conn is a client's connection.
@@ -25,6 +27,7 @@ type Conn struct {
 	mu                sync.Mutex
 	requests, streams int
 	quietAt           time.Time // when it may be closed, if it is unused until then
+	readingSince      time.Time // zero unless a read waits for the client
 	goAway            func()    // nil unless it has HTTP/2
 }
 
@@ -51,6 +54,18 @@ func Context(ctx context.Context, conn net.Conn) context.Context {
 
 // Of returns the connection of a request's context.
 func Of(ctx context.Context) *Conn { return ctx.Value(connKey{}).(*Conn) }
+
+func (c *Conn) Read(p []byte) (int, error) {
+	c.setReading(time.Now())
+	defer c.setReading(time.Time{})
+	return c.TCPConn.Read(p)
+}
+
+func (c *Conn) setReading(since time.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.readingSince = since
+}
 
 // Close closes the connection, and takes it out of its set.
 func (c *Conn) Close() error {
@@ -129,7 +144,7 @@ func (c *Conn) beginEnding() {
 func (c *Conn) closeIfQuiet() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.requests+c.streams == 0 && time.Now().After(c.quietAt) {
+	if c.requests+c.streams == 0 && time.Now().After(c.quietAt) && c.clientIsSilent() {
 		c.Close()
 	}
 	select {
@@ -138,6 +153,19 @@ func (c *Conn) closeIfQuiet() bool {
 	default:
 		return false
 	}
+}
+
+// clientIsSilent tells an unused connection from one that an overloaded proxy has kept waiting, in
+// its handshake or with a request that is not read yet.
+func (c *Conn) clientIsSilent() bool {
+	if c.readingSince.IsZero() || time.Since(c.readingSince) < quietTime {
+		return false
+	}
+	unread := 0
+	if raw, err := c.SyscallConn(); err == nil { // a closed connection has nothing to read
+		raw.Control(func(fd uintptr) { unread, _ = unix.IoctlGetInt(int(fd), unix.SIOCINQ) })
+	}
+	return unread == 0
 }
 
 // ServeHTTP2 serves a connection that has negotiated HTTP/2, until it is closed. It needs a server

@@ -1,0 +1,52 @@
+package clients
+
+import (
+	"context"
+	"io"
+	"net"
+	"net/netip"
+	"testing"
+	"time"
+)
+
+// An overloaded proxy can take seconds over a handshake, or to read a request that has arrived.
+//
+//test:slow it waits until a new connection counts as unused
+func TestEndClosesOnlyConnectionsThatWaitForTheirClient(t *testing.T) {
+	s := NewSet(func(netip.Addr) bool { return false })
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	connect := func(request string) net.Conn {
+		client, err := net.Dial("tcp", l.Addr().String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { client.Close() })
+		io.WriteString(client, request)
+		conn, err := s.Listen(l).Accept()
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { conn.Close() })
+		return conn
+	}
+	unread, unanswered, unused := connect("?"), connect("?"), connect("")
+	unanswered.Read(make([]byte, 1))
+
+	ctx, cancel := context.WithCancel(t.Context())
+	go func() {
+		defer cancel()
+		unused.SetReadDeadline(time.Now().Add(time.Minute))
+		unused.Read(make([]byte, 1))
+	}()
+	s.End(ctx, Everywhere, CutStreams)
+
+	for name, conn := range map[string]net.Conn{"unread": unread, "unanswered": unanswered, "unused": unused} {
+		if _, err := io.WriteString(conn, "!"); (err != nil) != (conn == unused) {
+			t.Errorf("answer on the %s connection: %v", name, err)
+		}
+	}
+}
