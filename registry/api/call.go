@@ -10,9 +10,9 @@ import (
 	"net/url"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/silence"
 )
 
 // Call declares one call of the API, with a request body of type In and an answer of type
@@ -201,9 +201,7 @@ func (c *Client) lines(ctx context.Context, s Spec, in any, verb string, out any
 		return err
 	}
 	defer res.Body.Close()
-	silence := time.AfterFunc(c.SilenceMax, hangUp)
-	defer silence.Stop()
-	lines := json.NewDecoder(notifyingReader{res.Body, func() { silence.Reset(c.SilenceMax) }})
+	lines := json.NewDecoder(silence.Limit(res.Body, c.SilenceMax, hangUp))
 	for {
 		switch err := lines.Decode(out); {
 		case errors.Is(err, io.EOF):

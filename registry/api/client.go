@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/silence"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -143,9 +144,7 @@ func (c *Client) Watch(ctx context.Context, names ...unit.Name) iter.Seq2[Unit, 
 			return
 		}
 		defer res.Body.Close()
-		silence := time.AfterFunc(c.SilenceMax, hangUp)
-		defer silence.Stop()
-		lines := json.NewDecoder(notifyingReader{res.Body, func() { silence.Reset(c.SilenceMax) }})
+		lines := json.NewDecoder(silence.Limit(res.Body, c.SilenceMax, hangUp))
 		for {
 			var u Unit
 			if err := lines.Decode(&u); err != nil {
@@ -167,18 +166,6 @@ func (c *Client) Watch(ctx context.Context, names ...unit.Name) iter.Seq2[Unit, 
 			}
 		}
 	}
-}
-
-// notifyingReader is a reader that signals each time it has read something.
-type notifyingReader struct {
-	from   io.Reader
-	notify func()
-}
-
-func (a notifyingReader) Read(p []byte) (int, error) {
-	n, err := a.from.Read(p)
-	a.notify()
-	return n, err
 }
 
 // forgetAnswers makes the next call check first which endpoints answer.

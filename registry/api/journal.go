@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/silence"
 )
 
 // JournalRequest asks for entries of journals. Empty fields don't filter. The terms
@@ -127,9 +128,7 @@ func (c *Client) ReadJournal(ctx context.Context, r JournalRequest) iter.Seq2[Jo
 			return
 		}
 		defer res.Body.Close()
-		silence := time.AfterFunc(c.SilenceMax, hangUp)
-		defer silence.Stop()
-		for e, err := range JournalEntries(notifyingReader{res.Body, func() { silence.Reset(c.SilenceMax) }}) {
+		for e, err := range JournalEntries(silence.Limit(res.Body, c.SilenceMax, hangUp)) {
 			if err != nil && ctx.Err() == nil {
 				if listening.Err() != nil {
 					c.forgetAnswers()

@@ -19,6 +19,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/ingress"
+	"github.com/clusterd/clusterd/registry/silence"
 )
 
 // silenceMax is how long a stream may be silent before another control machine is asked. It is
@@ -95,9 +96,7 @@ func (r *Relay) ServeHTTP(w http.ResponseWriter, call *http.Request) {
 	w.Header().Set("Content-Type", media)
 	w.Header()["Trailer"] = slices.Collect(maps.Keys(res.Trailer))
 	w.WriteHeader(res.StatusCode)
-	silence := time.AfterFunc(silenceMax, hangUp)
-	defer silence.Stop()
-	_, err = io.Copy(flusher{w, silence}, res.Body)
+	_, err = io.Copy(flusher{w}, silence.Limit(res.Body, silenceMax, hangUp))
 	if call.Context().Err() == nil && (err != nil || media == api.MediaLines) { // no stream ends without a reason
 		r.leave(client)
 	}
@@ -157,14 +156,10 @@ func (r *Relay) leave(client *api.Client) {
 	}
 }
 
-// flusher sends at once what it is given, and puts off the end of a silence.
-type flusher struct {
-	w       http.ResponseWriter
-	silence *time.Timer
-}
+// flusher sends at once what it is given.
+type flusher struct{ w http.ResponseWriter }
 
 func (f flusher) Write(p []byte) (int, error) {
-	f.silence.Reset(silenceMax)
 	n, err := f.w.Write(p)
 	if err != nil {
 		return n, err

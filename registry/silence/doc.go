@@ -1,0 +1,2 @@
+// Package silence ends a stream whose sender has stopped sending.
+package silence
