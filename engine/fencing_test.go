@@ -1,8 +1,12 @@
 package engine
 
 import (
+	"context"
 	"testing"
+	"testing/synctest"
 	"time"
+
+	"github.com/clusterd/clusterd/registry"
 )
 
 const fencedPair = `machine m1 fences
@@ -83,4 +87,36 @@ func TestNothingMovesUntilAnOperatorSaysSo(t *testing.T) {
 		step{after: 2 * time.Second, want: `put pending/db.service pin:dead-unconfirmed m1 confirm-dead`},
 		step{after: 24 * time.Hour},
 		step{given: "confirmed m1", after: 24 * time.Hour, want: `put assignments/m2/db.service launched g1 + delete assignments/m1/db.service + delete pending/db.service`})
+}
+
+// stalledWatch is a store whose first watch of everything delivers only what the test sends.
+type stalledWatch struct {
+	registry.Store
+	first chan registry.Changes
+	used  bool
+}
+
+func (s *stalledWatch) Watch(ctx context.Context, r registry.Range, after registry.Revision) <-chan registry.Changes {
+	if r != registry.Everything() || s.used {
+		return s.Store.Watch(ctx, r, after)
+	}
+	s.used = true
+	return s.first
+}
+
+func TestFencingWaitsAgainAfterMissedRevisions(t *testing.T) {
+	for _, leaves := range []string{"dies m1", "shutdown m1"} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, fencedPair+"\n"+leaves)
+			store := &stalledWatch{Store: w.store, first: make(chan registry.Changes)}
+			defer w.run(store, "m2", says{"m1": Dead}).stop()
+			time.Sleep(time.Minute)
+			w.say("returns m1 boot1\n" + leaves)
+			close(store.first)
+			time.Sleep(14 * time.Second)
+			w.settles("m1/db.service launched")
+			time.Sleep(2 * time.Second)
+			w.settles("m2/db.service launched")
+		})
+	}
 }

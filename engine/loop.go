@@ -188,6 +188,9 @@ func (l *loop) apply(c registry.Changes, now time.Time) {
 			l.index.apply(e, now)
 		}
 	}
+	if c.Gap {
+		l.index.machines.restartWaits(now)
+	}
 	l.seen = max(l.seen, c.Revision)
 	if !l.index.listed && l.seen > 0 {
 		l.index.finishLoad(now)

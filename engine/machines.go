@@ -126,6 +126,17 @@ func (t Timing) judge(m *machineEntry, gossip Gossip, now time.Time) machineVerd
 	return f
 }
 
+// restartWaits is called when this engine has missed revisions. A machine without a lease may have
+// had one meanwhile, and may still run its fenced units, so it counts as missing from now.
+func (ms *machines) restartWaits(now time.Time) {
+	for id, m := range ms.byID {
+		stayedAway := m.away != nil && m.left.Before(now) // a machine that returns deletes that record
+		if !m.living && !stayedAway {
+			m.missing, ms.unsettled[id] = now, true
+		}
+	}
+}
+
 // isUnused says that there is nothing about a machine in the registry.
 func (ms *machines) isUnused(m *machineEntry) bool {
 	if m.registered() || m.living || m.away != nil || m.settings != nil || m.unreadable || m.reboot.rec != nil || len(m.strays) > 0 {

@@ -227,6 +227,7 @@ func (f *follower) compare(ctx context.Context, s *span) (Changes, error) {
 		})
 		switch {
 		case err == nil && c.Revision >= s.revision:
+			c.Gap = c.Revision > s.revision
 			return c, nil
 		case err == nil:
 			return Changes{}, fmt.Errorf("%w: it is at revision %d, after %d", ErrRestored, c.Revision, s.revision)

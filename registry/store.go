@@ -123,6 +123,9 @@ type Changes struct {
 	Events   []Event
 	Revision Revision
 	Err      error
+	// Gap says that [Follow] has missed revisions, and found the events by listing again.
+	// A record that was created and deleted meanwhile has no event.
+	Gap bool
 }
 
 // Store is the cluster's shared state. Keys are relative to the cluster's
