@@ -180,7 +180,11 @@ func New(c Config) (*Agent, error) {
 		})
 	}
 	a.presence = &presence{Config: &a.Config, epoch: a.epoch.Load, again: make(chan struct{}, 1), leaseWatch: leaseWatch{ttl: c.LeaseTTL}, fence: a.newFencing()}
-	a.executor = &executor{Config: &a.Config, ledger: l, fencing: a.presence.fence, hooks: a.hooks, schedules: schedules, withdrawFirst: a.withdrawFirst}
+	a.presence.staleness = staleness{ttl: c.LeaseTTL, renewed: time.Now()}
+	a.executor = &executor{
+		Config: &a.Config, ledger: l, fencing: a.presence.fence, staleness: &a.presence.staleness,
+		hooks: a.hooks, schedules: schedules, withdrawFirst: a.withdrawFirst,
+	}
 	a.timers = &timers{Config: &a.Config, ledger: l, fencing: a.presence.fence, schedules: schedules, units: a.units, byService: map[unit.Name]unit.Name{}}
 	a.rebooter = &rebooter{Config: &a.Config, orders: make(chan bool, 1), withdrawAll: a.withdrawAll}
 	a.Machine.TakesReboots = a.Reboot != nil
@@ -244,9 +248,12 @@ func (a *Agent) Run(ctx context.Context) error {
 		})
 		// A machine that was removed may find the assignments of its former boot. Until it is
 		// registered, the leader deletes those without having their units stopped.
-		if rejoins := a.presence.wasUnknown && len(past) > 0; !rejoins {
-			a.post(ctx, admit)
-		}
+		unknown := a.presence.wasUnknown
+		a.post(ctx, func() {
+			if rejoins := unknown && (len(past) > 0 || a.hasAssignments()); !rejoins {
+				admit()
+			}
+		})
 		if a.ledger.outlived() {
 			a.reportFirst(ctx)
 		}

@@ -22,6 +22,7 @@ type executor struct {
 	*Config
 	ledger    *ledger
 	fencing   *fencing
+	staleness *staleness
 	hooks     hook.List
 	schedules *schedule.Tracker
 	// withdrawFirst makes a Stop or Restart withdraw the units that it stops.
@@ -32,8 +33,9 @@ type executor struct {
 type task struct {
 	unit       hook.Unit
 	steps      []Action
-	failure    string // why the unit itself failed
-	worked     bool   // a stop found that its run had ended well
+	confirm    *Action // see stepToConfirm
+	failure    string  // why the unit itself failed
+	worked     bool    // a stop found that its run had ended well
 	withdrawal withdrawal
 }
 
@@ -54,6 +56,9 @@ func (x *executor) carryOut(ctx context.Context, t *task, barrier *barrier) erro
 			if err := x.fencing.awaitRelease(ctx, s.Unit); err != nil {
 				return fmt.Errorf("%s: %w", s, err)
 			}
+		}
+		if t.confirm == &t.steps[i] {
+			x.confirmAssignment(ctx, t.unit.Name)
 		}
 		if ctx.Err() != nil {
 			return ctx.Err()

@@ -34,8 +34,14 @@ func (a *Agent) follow(ctx context.Context, stop context.CancelCauseFunc) {
 			}
 		}
 	}
+	// No watch begins until all ranges are listed.
+	slowList := time.AfterFunc(a.LeaseTTL, a.presence.staleness.noteLag)
+	defer slowList.Stop()
 	err := registry.Follow(ctx, a.Store, ranges, registry.Following{
 		Snapshot: func(r registry.Range, p registry.Part) {
+			if p.Last && r == ranges[len(ranges)-1] {
+				slowList.Stop()
+			}
 			var events []registry.Event
 			for _, rec := range p.Records {
 				events = append(events, registry.Event{Record: rec})
@@ -49,12 +55,16 @@ func (a *Agent) follow(ctx context.Context, stop context.CancelCauseFunc) {
 			a.post(ctx, func() { handle(r, events); a.synced = a.synced || r == assignments && p.Last; a.updateFrozen(ctx) })
 		},
 		Changes: func(r registry.Range, c registry.Changes) {
+			if c.Gap {
+				a.presence.staleness.noteLag()
+			}
 			if len(c.Events) > 0 {
 				a.post(ctx, func() { handle(r, c.Events); a.updateFrozen(ctx) })
 			}
 		},
 		State: func(err error) {
 			a.presence.leaseWatch.followed(err == nil, time.Now())
+			a.presence.staleness.noteFollowed(err == nil)
 			switch {
 			case errors.Is(err, registry.ErrRemoved):
 				stop(err)
@@ -192,4 +202,13 @@ func (a *Agent) handleAssignment(e registry.Event) {
 	if m.working && !m.planned.same(want) {
 		m.cancel() // its steps no longer lead where they should
 	}
+}
+
+func (a *Agent) hasAssignments() bool {
+	for _, m := range a.units {
+		if m.want != nil {
+			return true
+		}
+	}
+	return false
 }

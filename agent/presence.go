@@ -36,6 +36,7 @@ type presence struct {
 	logged     registry.LeaseID // the last lease with which the log says "registered"
 	outdated   bool             // a change of the machine's record is still to be written
 	leaseWatch leaseWatch
+	staleness  staleness
 	fence      *fencing // nil: this machine has no fenced units
 }
 
@@ -114,6 +115,7 @@ func (p *presence) run(ctx context.Context) error {
 		} else {
 			pause = retryFirst
 			p.leaseWatch.answered(sent, time.Now())
+			p.staleness.noteHeartbeat()
 		}
 		select {
 		case <-ctx.Done():

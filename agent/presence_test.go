@@ -234,3 +234,15 @@ func TestNothingStartsUntilTheWatchesAreBackToo(t *testing.T) {
 		}
 	}
 }
+
+func TestRejoinedMachineWithoutReportsStartsNothingUntilItIsKnown(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.assign(web, "v1", registry.Target_LAUNCHED, 1)
+		w.stallWrites(registry.MachinesPrefix, 2*time.Second)
+		w.start()
+		defer func() { _ = w.stop() }()
+		w.want("not yet registered", w.manager.took(), "")
+		time.Sleep(3 * time.Second)
+		w.want("registered", w.observed(web), "loaded/active/running generation 1")
+	})
+}

@@ -290,6 +290,9 @@ func (a *Agent) begin(ctx context.Context, m *managed, t *task, barrier *barrier
 	m.working, m.cancel, m.planned = true, cancel, *m.want
 	e, _ := a.ledger.get(u)
 	m.doneBefore = e.Done
+	if Fresh(*m.want, Observed{File: m.hash, Done: e.Done, Outlived: e.Outlived}) {
+		t.confirm = stepToConfirm(t.steps, m.state.Active == "active" || m.state.Active == "reloading")
+	}
 	m.resumed = m.resumed && m.want.Target == registry.Target_GONE
 	for _, s := range t.steps {
 		a.timers.schedules.Starting(u, s.Schedule)

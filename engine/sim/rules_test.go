@@ -330,7 +330,15 @@ func (s *systemd) startsFor(u unit.Name, r *running, step agent.Request, asked t
 
 // wasTold checks that a machine starts nothing that went elsewhere long before it asked
 // systemd: one that was out of reach has to hear first what has changed.
-func (s *systemd) wasTold(u unit.Name, asked time.Time) {
+// An update of a running service counts from its stop. The machine can't tell a partition from a
+// lost quorum, and services keep running through both.
+func (s *systemd) wasTold(step agent.Request, asked time.Time) {
+	u := step.Unit
+	update := run(u, step.Desired.Generation)
+	if stopped, ok := s.updates[update]; ok {
+		asked = stopped
+		delete(s.updates, update)
+	}
 	key := registry.AssignmentKey(s.machine.id, u)
 	left, gone := s.book.left[key]
 	if gone && !lingers(s.latest[key]) && asked.Sub(left) > machineLease+slack {

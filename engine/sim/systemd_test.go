@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent"
+	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -28,6 +29,7 @@ type systemd struct {
 	changed map[unit.Name]bool
 	news    chan struct{}
 	holder  holder
+	updates map[string]time.Time // when a service was told to stop for a new run, by that run
 }
 
 // running is one run of a unit, from its start on.
@@ -51,7 +53,10 @@ func isJob(file string) bool { return strings.Contains(file, "Type=oneshot") }
 func (r *running) alive() bool { return r.active != "inactive" && r.active != "failed" }
 
 func (w *world) newSystemd(m *machine) *systemd {
-	return &systemd{world: w, machine: m, files: map[unit.Name][2][]byte{}, runs: map[unit.Name]*running{}, changed: map[unit.Name]bool{}, news: make(chan struct{}, 1)}
+	return &systemd{
+		world: w, machine: m, files: map[unit.Name][2][]byte{}, runs: map[unit.Name]*running{}, changed: map[unit.Name]bool{},
+		news: make(chan struct{}, 1), updates: map[string]time.Time{},
+	}
 }
 
 // tell makes systemd do something, one thing after the other.
@@ -196,6 +201,9 @@ func (s *systemd) stop(ctx context.Context, step agent.Request) error {
 		if r = s.runs[step.Unit]; r != nil {
 			ended = r.active == "inactive" && !r.heard
 			r.next = nil
+			if r.active == "active" && step.Desired.Target == registry.Target_LAUNCHED {
+				s.updates[run(step.Unit, step.Desired.Generation)] = asked
+			}
 			r.outlives = r.outlives && !asked.Before(s.book.restored) // a busy systemd still has earlier requests
 			s.end(r, step)
 		}
@@ -233,7 +241,7 @@ func (s *systemd) end(r *running, step agent.Request) {
 func (s *systemd) launch(ctx context.Context, step agent.Request) error {
 	var r *running
 	asked := time.Now()
-	if err := s.tell(ctx, step.String(), func() { s.wasTold(step.Unit, asked); r = s.start(step, asked) }); err != nil {
+	if err := s.tell(ctx, step.String(), func() { s.wasTold(step, asked); r = s.start(step, asked) }); err != nil {
 		return err
 	}
 	step.Begun()
