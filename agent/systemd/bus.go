@@ -157,9 +157,8 @@ func (b *bus) await(ctx context.Context, done <-chan string) (result string, err
 	}
 }
 
-// enqueue makes a job. Its end may be reported before the call that made it is
-// answered here, so ends are kept while a call is under way. Once it was made, its
-// answer is awaited even if ctx ends: otherwise nobody would know that the unit will start.
+// enqueue makes a job. Once the call was made, its answer is awaited even if ctx ends:
+// otherwise nobody would know that the unit will start.
 func (b *bus) enqueue(ctx context.Context, method, unit, mode string) (<-chan string, error) {
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
@@ -167,15 +166,24 @@ func (b *bus) enqueue(ctx context.Context, method, unit, mode string) (<-chan st
 	made, giveUp := context.WithCancel(context.WithoutCancel(ctx))
 	defer giveUp()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(answerMax, giveUp) })()
+	return b.watchJob(func() (path dbus.ObjectPath, err error) {
+		err = b.call(made, method, unit, mode).Store(&path)
+		return path, err
+	})
+}
+
+// watchJob returns a channel for the result of the job that call names; nil if it names none.
+// The job's end may be reported before call returns, so ends are kept while a call is under way.
+func (b *bus) watchJob(call func() (dbus.ObjectPath, error)) (<-chan string, error) {
 	b.mu.Lock()
 	b.calling++
 	b.mu.Unlock()
-	var path dbus.ObjectPath
-	err := b.call(made, method, unit, mode).Store(&path)
+	path, err := call()
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	done := make(chan string, 1)
-	if err == nil {
+	var done chan string
+	if err == nil && path != "" {
+		done = make(chan string, 1)
 		if result, ok := b.early[path]; ok {
 			done <- result
 		} else {

@@ -227,7 +227,13 @@ func (d *Driver) job(ctx context.Context, b *bus, method string, s agent.Request
 	case <-ctx.Done():
 		return "", ctx.Err()
 	}
-	done, err := b.enqueue(ctx, method, string(u), mode)
+	var done <-chan string
+	var err error
+	if s.Awaits {
+		done, err = b.joinStart(ctx, u, mode)
+	} else {
+		done, err = b.enqueue(ctx, method, string(u), mode)
+	}
 	<-d.calls
 	if err != nil {
 		return "", err

@@ -270,6 +270,9 @@ func (s *systemd) start(step agent.Request, asked time.Time) *running {
 		before.generation = step.Desired.Generation // one run counts for both
 		return before
 	}
+	if before != nil && step.Awaits { // it has just ended
+		return before
+	}
 	r := &running{file: string(s.files[u][0]), generation: step.Desired.Generation, started: make(chan struct{}), stopped: make(chan struct{})}
 	s.startsFor(u, r, step, asked)
 	if before != nil && before.alive() {
