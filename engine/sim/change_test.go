@@ -17,7 +17,7 @@ import (
 //
 //test:norace it simulates many clusters
 func TestMachinesChange(t *testing.T) {
-	simulation((*world).liveAndChange, 1200, 100155, 200473, 200555, 200592, 202238, 203188, 210066, 217314).Run(t)
+	simulation((*world).liveAndChange, 1200, 100155, 200473, 200555, 200592, 202238, 203188, 209251, 210066, 217314).Run(t)
 }
 
 // years is what the rules know of changes of machines.

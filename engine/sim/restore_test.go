@@ -20,9 +20,10 @@ func (w *world) backUp(age time.Duration) {
 		return
 	}
 	w.say("registry: backed up")
-	orders := maps.Clone(w.book.orders)
+	orders, worked := maps.Clone(w.book.orders), maps.Clone(w.book.worked)
 	w.after(age, func() {
 		w.say("registry: lost, and restored from the backup")
+		maps.Copy(w.book.worked, worked) // jobs that were destroyed since come back as finished
 		w.restore(backup.Cluster{Cluster: snapshot.Cluster{Records: all.Records}}, orders)
 	})
 }

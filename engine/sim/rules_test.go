@@ -353,11 +353,16 @@ func lingers(assignment registry.Record) bool {
 }
 
 // worked is told of each job that has done its work. Another one may do it again if the
-// machine ended before it could report that, or was out of reach.
+// machine ended before it could report that, or was out of reach, or was lost during the run
+// and had the job taken from it.
 func (s *systemd) worked(u unit.Name, r *running) {
 	m := s.machine
 	s.book.worked[run(u, r.generation)] = true
-	if _, silent := s.book.silent[m.id]; r.noted && !silent && !m.cut && !m.stalled {
+	_, silent := s.book.silent[m.id]
+	_, assigned := s.latest[registry.AssignmentKey(m.id, u)]
+	unreachable := silent || m.cut || m.stalled || m.isDisplaced()
+	givenUp := m.lost.After(r.since) && !assigned
+	if r.noted && !unreachable && !givenUp {
 		s.book.work[u] = append(s.book.work[u], piece{r.generation, m, time.Now()})
 	}
 }
