@@ -157,10 +157,11 @@ var mutants = []mutant{
 	},
 	{
 		what: "a machine that comes back starts what it was told long ago",
-		file: "agent/round.go",
-		old:  "	until := a.presence.leaseWatch.holdUntil(now)\n",
-		new:  "	until := time.Time{}\n",
-		seed: 1247,
+		file: "agent/staleness.go",
+		old:  "if !x.staleness.suspected() {",
+		new:  "if true {",
+		seed: 203446,
+		tale: changes,
 	},
 	{
 		what: "a unit returns to a machine that is still stopping it",
