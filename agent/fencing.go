@@ -239,7 +239,7 @@ func (f *fencing) allow(ctx context.Context, u unit.Name, starts bool) error {
 		case err != nil: // it is not the unit's fault that the registry doesn't answer
 			return fmt.Errorf("%w: %w", fence.ErrNoLease, err)
 		case a == nil || a.Target == registry.Target_GONE || evicted:
-			return fmt.Errorf("%s no longer belongs here", u)
+			return fmt.Errorf("%w: %s no longer belongs here", hook.ErrDelayed, u)
 		}
 		return nil
 	})
@@ -313,8 +313,8 @@ func (a *Agent) revive(names []unit.Name, states map[unit.Name]State) error {
 		if m == nil || !ours || !stopped {
 			continue
 		}
-		// A restored registry says later whether it is to run here.
-		if unsaid := m.want == nil && e.Outlived; !unsaid && (m.want == nil || m.want.Target != registry.Target_LAUNCHED) {
+		// A missing assignment may still come: the watch lags, or the registry was restored.
+		if m.want != nil && m.want.Target != registry.Target_LAUNCHED {
 			continue
 		}
 		if !m.working {

@@ -214,6 +214,8 @@ func TestEvictedUnitMayNotStart(t *testing.T) {
 		must(t, f.begin(t.Context(), 8, 1))
 		if err := f.allow(t.Context(), web, true); err == nil || f.Allows(web) {
 			t.Errorf("it may start on its old data: %v", err)
+		} else if !errors.Is(err, hook.ErrDelayed) {
+			t.Errorf("a new version would be blamed: %v", err)
 		}
 		volume.evicted = false
 		must(t, f.allow(t.Context(), web, true))
@@ -262,4 +264,26 @@ func TestUnitThatReturnsWhileItsMachineRegisters(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The registry may have a unit's assignment again before the agent's watch delivers it.
+func TestFencedUnitIsRevivedBeforeItsAssignmentArrives(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.fences()
+		w.start()
+		defer func() { _ = w.stop() }()
+		w.assign(web, "v1", registry.Target_LAUNCHED, 1)
+		w.settle()
+		w.commit(registry.Op{Delete: registry.Single(registry.AssignmentKey(me, web))})
+		must(t, w.fence.Allow(web, true, func() error { return nil }))
+		must(t, os.WriteFile(fence.EndedFile(FenceDir(w.dir)), nil, 0o644))
+		w.manager.mu.Lock()
+		w.manager.set(web, "failed", "failed")
+		w.manager.mu.Unlock()
+		time.Sleep(time.Minute)
+		w.want("without an assignment", w.observed(web), "loaded/failed/failed generation 1 unclaimed")
+		w.assign(web, "v1", registry.Target_LAUNCHED, 1)
+		w.settle()
+		w.want("with it", w.observed(web), "loaded/active/running generation 1")
+	})
 }
