@@ -46,13 +46,17 @@ func (a *Agent) follow(ctx context.Context, stop context.CancelCauseFunc) {
 			for _, rec := range p.Records {
 				events = append(events, registry.Event{Record: rec})
 			}
-			if r != assignments && r != cluster && r != reboot {
-				events = nil // presence reads them for itself
-			}
+			own := r != assignments && r != cluster && r != reboot
 			if r == cluster && len(events) == 0 {
 				events = []registry.Event{{Record: registry.Record{Key: registry.ClusterKey}, Deleted: true}}
 			}
-			a.post(ctx, func() { handle(r, events); a.synced = a.synced || r == assignments && p.Last; a.updateFrozen(ctx) })
+			a.post(ctx, func() {
+				if !own || a.presence.hasRead.Load() { // they may have changed since
+					handle(r, events)
+				}
+				a.synced = a.synced || r == assignments && p.Last
+				a.updateFrozen(ctx)
+			})
 		},
 		Changes: func(r registry.Range, c registry.Changes) {
 			if c.Gap {

@@ -22,6 +22,7 @@ type presence struct {
 	*Config
 	again   chan struct{} // asks to look at the machine's records again
 	doubted atomic.Bool   // the cluster may not count the machine as alive, in spite of its lease
+	hasRead atomic.Bool   // register has begun to read the machine's records
 	// What has changed of the machine's record since the agent was made; nil: nothing.
 	metadata  atomic.Pointer[map[string]string]
 	reboot    atomic.Pointer[RebootWish]
@@ -276,6 +277,7 @@ func (p *presence) register(ctx context.Context) error {
 		p.Machine.MemberFault, p.Machine.MemberLost, p.Machine.DiskPercent = c.MemberFault, c.MemberLost, c.DiskPercent
 		p.Machine.WasControl = c.WasControl
 	}
+	p.hasRead.Store(true)
 	known, _, err := readOwn[registry.Machine](ctx, p.Store, registry.MachineKey(p.ID))
 	if err != nil {
 		return err

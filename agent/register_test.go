@@ -3,6 +3,7 @@ package agent
 import (
 	"context"
 	"testing"
+	"time"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/mem"
@@ -33,4 +34,36 @@ func TestReportsAgainAfterAnUnansweredRegistration(t *testing.T) {
 			t.Fatalf("once registered: want one call in all; got %d, %v", calls, err)
 		}
 	}
+}
+
+// lateList is a store that lists one range no earlier than at a given time.
+type lateList struct {
+	registry.Store
+	late registry.Range
+	at   time.Time
+}
+
+func (s lateList) List(ctx context.Context, r registry.Range, how registry.Listing, each func(registry.Part)) error {
+	if r == s.late && !registry.Sleep(ctx, time.Until(s.at)) {
+		return ctx.Err()
+	}
+	return s.Store.List(ctx, r, how, each)
+}
+
+// The mark of the previous clusterd may arrive after the registration, and before the watch begins.
+func TestAwayMarkFromBeforeTheWatchIsRemoved(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		a, key := w.agent(), registry.AwayKey(me)
+		a.Store = lateList{a.Store, registry.Single(key), time.Now().Add(2 * time.Second)}
+		ctx, cancel := context.WithCancel(t.Context())
+		ended := make(chan error)
+		go func() { ended <- a.Run(ctx) }()
+		defer func() { cancel(); <-ended }()
+		w.settle()
+		w.put(key, &registry.Away{})
+		time.Sleep(time.Minute)
+		if mark, _, err := readRecord[registry.Away](ctx, w.store, key); mark != nil || err != nil {
+			t.Errorf("the machine still counts as away: %v", err)
+		}
+	})
 }
