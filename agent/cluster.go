@@ -16,6 +16,7 @@ type clusterCheck struct {
 	path     string
 	id       string // empty: the first one seen
 	epoch    uint64
+	backup   registry.Origin // the latest that a unit in this epoch's backup can have had; 0: not known
 	frozen   string
 	restored func() // called before a later epoch is remembered
 	foreign  bool   // the registry is another cluster's: nothing may be written there
@@ -39,6 +40,8 @@ func (c *clusterCheck) apply(e registry.Event) {
 	switch {
 	case err == nil:
 		c.remember(now.ID, now.Epoch)
+		record, _ := registry.Decode[registry.Cluster](e.Record) // Check has read it
+		c.backup = registry.Origin(record.GetBackupRevision())
 	case errors.Is(err, registry.ErrNoCluster) && c.epoch == 0:
 		c.frozen = "the cluster is being made"
 	default:

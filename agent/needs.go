@@ -27,7 +27,11 @@ func (a *Agent) plan(ctx context.Context, u unit.Name, m *managed) *task {
 	if !known || a.frozen != "" {
 		return nil
 	}
-	if err := a.ledger.adopt(u, want); err != nil {
+	err := a.reconcileRestored(u, m, want)
+	if err == nil {
+		err = a.ledger.adopt(u, want)
+	}
+	if err != nil {
 		m.failed(err)
 		a.retryLater(ctx, u, m)
 		return nil
@@ -40,7 +44,6 @@ func (a *Agent) plan(ctx context.Context, u unit.Name, m *managed) *task {
 	draft := planUnit(u, want, has, Needs{})
 	target, needs := describe(u, want), Needs{}
 	if len(draft) > 0 {
-		var err error
 		if target, needs, err = a.needs(ctx, u, m, has, draft); err != nil {
 			if !errors.Is(err, errFetching) {
 				m.failed(err)

@@ -236,14 +236,15 @@ func (RebootPhase) EnumDescriptor() ([]byte, []int) {
 
 // Cluster is kept under cluster/id. Without it nobody acts.
 type Cluster struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Version       uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
-	Id            string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
-	Epoch         uint64                 `protobuf:"varint,3,opt,name=epoch,proto3" json:"epoch,omitempty"`                                      // raised when the registry is restored from a backup
-	MembersWanted uint32                 `protobuf:"varint,4,opt,name=members_wanted,json=membersWanted,proto3" json:"members_wanted,omitempty"` // 1, 3 or 5 etcd members
-	CreatedUnixMs int64                  `protobuf:"varint,5,opt,name=created_unix_ms,json=createdUnixMs,proto3" json:"created_unix_ms,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Version        uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
+	Id             string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
+	Epoch          uint64                 `protobuf:"varint,3,opt,name=epoch,proto3" json:"epoch,omitempty"`                                      // raised when the registry is restored from a backup
+	MembersWanted  uint32                 `protobuf:"varint,4,opt,name=members_wanted,json=membersWanted,proto3" json:"members_wanted,omitempty"` // 1, 3 or 5 etcd members
+	CreatedUnixMs  int64                  `protobuf:"varint,5,opt,name=created_unix_ms,json=createdUnixMs,proto3" json:"created_unix_ms,omitempty"`
+	BackupRevision int64                  `protobuf:"varint,6,opt,name=backup_revision,json=backupRevision,proto3" json:"backup_revision,omitempty"` // of the backup that this epoch began with; 0: none, or not known
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Cluster) Reset() {
@@ -307,6 +308,13 @@ func (x *Cluster) GetMembersWanted() uint32 {
 func (x *Cluster) GetCreatedUnixMs() int64 {
 	if x != nil {
 		return x.CreatedUnixMs
+	}
+	return 0
+}
+
+func (x *Cluster) GetBackupRevision() int64 {
+	if x != nil {
+		return x.BackupRevision
 	}
 	return 0
 }
@@ -3565,13 +3573,14 @@ var File_registry_record_proto protoreflect.FileDescriptor
 
 const file_registry_record_proto_rawDesc = "" +
 	"\n" +
-	"\x15registry/record.proto\x12\x11clusterd.registry\"\x98\x01\n" +
+	"\x15registry/record.proto\x12\x11clusterd.registry\"\xc1\x01\n" +
 	"\aCluster\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x14\n" +
 	"\x05epoch\x18\x03 \x01(\x04R\x05epoch\x12%\n" +
 	"\x0emembers_wanted\x18\x04 \x01(\rR\rmembersWanted\x12&\n" +
-	"\x0fcreated_unix_ms\x18\x05 \x01(\x03R\rcreatedUnixMs\"\xd9\x01\n" +
+	"\x0fcreated_unix_ms\x18\x05 \x01(\x03R\rcreatedUnixMs\x12'\n" +
+	"\x0fbackup_revision\x18\x06 \x01(\x03R\x0ebackupRevision\"\xd9\x01\n" +
 	"\x06Member\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x17\n" +
 	"\aetcd_id\x18\x02 \x01(\x04R\x06etcdId\x12\x19\n" +

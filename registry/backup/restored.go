@@ -31,6 +31,7 @@ func (c Cluster) Restored(now time.Time) (ops []registry.Op, cluster *registry.C
 		return nil, nil, errors.New("the backup has no record of the cluster itself; take another one")
 	}
 	cluster.Epoch = registry.NextEpoch(cluster.Epoch, now)
+	cluster.BackupRevision = int64(c.Revision)
 	return append(ops, registry.Op{Key: registry.ClusterKey, Value: registry.Encode(cluster)}), cluster, nil
 }
 

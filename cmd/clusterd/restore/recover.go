@@ -109,6 +109,7 @@ func raiseEpoch(ctx context.Context, store registry.Store, own registry.MachineI
 		}
 	}
 	cluster.Epoch = registry.NextEpoch(cluster.Epoch, time.Now())
+	cluster.BackupRevision = 0
 	ops = append(ops, registry.Op{Key: registry.ClusterKey, Value: registry.Encode(cluster)})
 	return cluster.Epoch, commitAll(ctx, store, ops)
 }
