@@ -56,12 +56,20 @@ func (as *addresses) holdings(u *unitEntry) (all []holding) {
 		if a.leaving() && o.GetGone() && o.Generation >= a.Generation {
 			continue
 		}
+		if isLeftOver(u, id) && (o.Active == "inactive" || o.Active == "failed") {
+			continue // nobody removes it, so the wait would never end
+		}
 		all = append(all, as.inFile(u.name, id, a.GetFile())...)
 		if o.Observed != nil && o.File != a.GetFile() && holdsUnit(o) {
 			all = append(all, as.inFile(u.name, id, o.File)...)
 		}
 	}
 	return all
+}
+
+// isLeftOver reports whether a machine has a copy of a unit without a record. The engine leaves it alone.
+func isLeftOver(u *unitEntry, id registry.MachineID) bool {
+	return u.modified == 0 && u.assigned.at(id).modified == 0 && u.observed.at(id).GetUnclaimed()
 }
 
 func (as *addresses) inFile(name unit.Name, id registry.MachineID, file string) (all []holding) {
@@ -168,6 +176,9 @@ func (as *addresses) takenText(u *unitEntry, d placement.Decision) string {
 	if m := as.machines.byID[h.machine]; m != nil && m.known.State != placement.Ready {
 		return fmt.Sprintf("%s %s, and %s may still have the address %s there; once that machine is off, confirm it: clusterctl machine confirm-dead %[1]s",
 			m.name(), m.known.Why, h.unit, h.address)
+	}
+	if isLeftOver(as.records.unit(h.unit), h.machine) {
+		return fmt.Sprintf("its address %s belongs to %s, which runs unclaimed; to stop that unit: clusterctl adopt %[2]s, then clusterctl destroy %[2]s", h.address, h.unit)
 	}
 	return ""
 }

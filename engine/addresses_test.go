@@ -1,6 +1,11 @@
 package engine
 
-import "testing"
+import (
+	"strings"
+	"testing"
+
+	"github.com/clusterd/clusterd/registry"
+)
 
 func TestOneMachineAtATimeHasAnAddress(t *testing.T) {
 	const (
@@ -67,5 +72,23 @@ func TestOneMachineAtATimeHasAnAddress(t *testing.T) {
 			{given: "machine m1 ingress at:198.51.100.1/24", want: "put assignments/m1/a.service gone g1"}},
 	} {
 		t.Run(name, func(t *testing.T) { story(t, nil, steps...) })
+	}
+}
+
+// A machine that was cut off before its first report returns with a unit that has no record any more.
+func TestAddressOfAUnitWithoutARecord(t *testing.T) {
+	w := newWorld(t, "machine m1 ingress fences at:192.0.2.1/24\nunit b.service launched Address=192.0.2.53/24")
+	x := w.index(nil)
+	for _, tt := range []struct{ active, want string }{
+		{"active", "clusterctl adopt a.service"},
+		{"inactive", "put assignments/m1/b.service launched g1"},
+	} {
+		w.put(registry.ObservedKey("m1", "a.service"), &registry.Observed{
+			Load: "loaded", Active: tt.active, File: w.fileOf("b.service"), Incarnation: "boot1", Unclaimed: true,
+		})
+		w.feed(x, start)
+		if got := w.carryOut(x.decided(start)); !strings.Contains(got, tt.want) {
+			t.Errorf("while it is %s: got %q, want %q in it", tt.active, got, tt.want)
+		}
 	}
 }
