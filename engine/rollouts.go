@@ -403,7 +403,7 @@ func (ro *rollouts) fileNow(u *unitEntry, before placement.Unit) unit.Hash {
 // version together, so a late write could stop all of them after they have come up.
 func (ro *rollouts) guardDown(u *unitEntry, id registry.MachineID, c *change) {
 	o := u.observed.at(id)
-	serves := ro.machines.isCurrent(id, o) && o.Serves()
+	serves := ro.machines.isCurrent(id, o) && o.Serves() && o.Generation >= u.assigned.at(id).GetGeneration()
 	if ro.mayTake(unitCopy{u.name, id}) && !serves {
 		c.guard(registry.ObservedKey(id, u.name), o.modified)
 	}

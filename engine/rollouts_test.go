@@ -37,13 +37,15 @@ const another = `
 	unit web@3.service launched g2 Nice=2 was:Nice=1`
 
 func TestLateUpdateSparesAnInstanceThatServesByThen(t *testing.T) {
-	w := newWorld(t, websOnThree+"\nobserved m1 web@1.service activating g1"+another)
-	x := w.index(nil)
-	w.feed(x, start)
-	update := x.decided(start)[0]
-	w.say(`observed m1 web@1.service active g1`)
-	if _, err := w.store.Commit(t.Context(), update.guards, update.ops); !errors.Is(err, registry.ErrGuard) {
-		t.Errorf("%s: got %v, want a guard that fails", w.tell(update), err)
+	for _, starting := range []string{"activating g1", "active g0 old"} {
+		w := newWorld(t, websOnThree+"\nobserved m1 web@1.service "+starting+another)
+		x := w.index(nil)
+		w.feed(x, start)
+		update := x.decided(start)[0]
+		w.say(`observed m1 web@1.service active g1`)
+		if _, err := w.store.Commit(t.Context(), update.guards, update.ops); !errors.Is(err, registry.ErrGuard) {
+			t.Errorf("%s: %s: got %v, want a guard that fails", starting, w.tell(update), err)
+		}
 	}
 }
 
