@@ -36,7 +36,9 @@ func Record(r *Release, w Write, files Files, generation uint64, now time.Time) 
 		next = c.to(w.Want)
 		wasDown := w.Again || w.Before.GetTarget() != registry.Target_LAUNCHED || w.Record.GetTarget() != registry.Target_LAUNCHED ||
 			w.Inherited && w.Record.Release.GetWatched() // the superseded release has not finished judging it
-		mark.Watched = wasDown && rollout.PhaseOf(next) != rollout.Forward
+		// If the previous version fails too, the other copies never have their turn.
+		goingBack := rollout.PhaseOf(w.Record) == rollout.Back && w.State >= Busy && next.Generation != w.Record.Generation
+		mark.Watched = (wasDown || goingBack) && rollout.PhaseOf(next) != rollout.Forward
 	case Stop:
 		next = c.to(withTarget(sets.StateOf(w.Record), registry.Target_INACTIVE))
 	case Remove:
@@ -123,6 +125,9 @@ func (c change) to(state *registry.UnitState) *registry.Unit {
 		next.Finished = next.Generation
 	}
 	next.Rollout = registry.NewRollout(old, next, func() bool {
+		if rollout.PhaseOf(old) == rollout.Back && !c.Told {
+			return true // a copy still has the version that was taken back
+		}
 		return !alike || !registry.SameExtras(old, next) || old.File != next.File && c.files.MayMove(c.Name, old.File, next.File)
 	})
 	return next

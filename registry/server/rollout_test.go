@@ -107,3 +107,25 @@ func TestRolloutTold(t *testing.T) {
 		t.Errorf("changed by another clusterd: %s", got)
 	}
 }
+
+// Even a change that restarts nothing by itself replaces the copies that still have the failed version.
+func TestChangeDuringARollbackWaitsForItsTurn(t *testing.T) {
+	for assigned, want := range map[uint64]bool{2: true, 3: false} {
+		r := newRig(t)
+		file := unit.HashOf([]byte(web))
+		start := api.Apply{Files: map[unit.Hash][]byte{file: []byte(web)}, Changes: []api.Change{{Name: "web.service", File: file, Target: "launched"}}}
+		if _, err := r.client.Apply(r.ctx, start); err != nil {
+			t.Fatal(err)
+		}
+		u := r.unit("web.service")
+		u.Generation, u.Rollout = 3, &registry.Rollout{Generation: 2, Failed: "it ended"}
+		r.put(registry.UnitKey("web.service"), u)
+		r.put(registry.AssignmentKey(machineA, "web.service"), &registry.Assignment{Target: registry.Target_LAUNCHED, Generation: assigned})
+		if _, err := r.client.Apply(r.ctx, start); err != nil {
+			t.Fatal(err)
+		}
+		if u = r.unit("web.service"); u.Generation != 4 || registry.UnderWay(u) != want {
+			t.Errorf("its machine has generation %d: got %v; want a rollout: %v", assigned, u, want)
+		}
+	}
+}

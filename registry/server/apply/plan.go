@@ -23,8 +23,9 @@ type changeSet struct {
 	verifiedBy map[unit.Hash]string     // the version of the systemd that accepted a file
 	needs      map[unit.Hash]int        // the oldest systemd that supports a file
 	notes      []string
-	restarts   map[unit.Name]int // how many instances of a template are to be restarted; see restartsSeveral
-	same       bundle.Alike      // the last question to sameOnMachine
+	restarts   map[unit.Name]int   // how many instances of a template are to be restarted; see restartsSeveral
+	traced     map[unit.Name]trace // see awaitsRollback
+	same       bundle.Alike        // the last question to sameOnMachine
 
 	references int // see refer
 

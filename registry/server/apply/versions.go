@@ -145,6 +145,9 @@ func (c *changeSet) rollout(p *status.Snapshot, change api.Change, old, next *re
 		return nil
 	}
 	r := registry.NewRollout(old, next, func() bool {
+		if !change.Restart && c.awaitsRollback(p.View, change.Name, old) {
+			return true
+		}
 		return !alike || !registry.SameExtras(old, next) || c.mayMove(p.View, change.Name, old, next) ||
 			change.Restart && (c.restartsSeveral(p.View, change.Name, next) || p.Files.About(p.View, unit.Hash(next.File), change.Name).StartsFirst)
 	})
@@ -152,6 +155,22 @@ func (c *changeSet) rollout(p *status.Snapshot, change api.Change, old, next *re
 		r.OnTrial = c.onTrial(p, change, old, next, r.Before)
 	}
 	return r
+}
+
+// awaitsRollback says that a copy of a unit still has a version that was taken back. Any change restarts that copy.
+func (c *changeSet) awaitsRollback(view registry.View, name unit.Name, u *registry.Unit) bool {
+	if u.Rollout.GetFailed() == "" {
+		return false
+	}
+	if c.traced == nil {
+		names := map[unit.Name]bool{}
+		for _, change := range c.Changes {
+			names[change.Name] = true
+		}
+		c.traced = traces(view, names)
+	}
+	oldest := c.traced[name].oldest
+	return oldest != 0 && oldest <= u.Rollout.Generation
 }
 
 // restartsSeveral says that a restart is one of several that belong together:
@@ -225,6 +244,7 @@ func (c *changeSet) options(view registry.View, name unit.Name, u *registry.Unit
 type trace struct {
 	target     registry.Target // the highest that any machine has for it
 	generation uint64          // the highest that any machine was told
+	oldest     uint64          // the lowest generation that a machine is told to have; 0: none is
 }
 
 // traces finds what machines have of these units.
@@ -260,6 +280,9 @@ func (t trace) with(view registry.View, m registry.MachineID, name unit.Name) tr
 		t.generation = max(t.generation, a.GetGeneration())
 		if a.GetTarget() != registry.Target_GONE {
 			t.target = max(t.target, a.GetTarget())
+			if t.oldest == 0 || a.Generation < t.oldest {
+				t.oldest = a.Generation
+			}
 		}
 		return t
 	}
