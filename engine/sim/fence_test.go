@@ -101,7 +101,7 @@ func (s *systemd) endFenced(atOnce bool) {
 			continue
 		}
 		s.say("%s: %s is ended, as the cluster is out of reach", s.machine.name, u)
-		r.next, r.heard = nil, true
+		r.interrupt()
 		if atOnce {
 			s.becomes(u, r, "failed")
 			continue
@@ -121,6 +121,15 @@ func (s *systemd) endFenced(atOnce bool) {
 	_ = s.machine.disk.Remove("fence/atonce") // usually there is none
 }
 
+// interrupt notes that a run is ended by force. As in systemd, that fails a start which waits for its end.
+func (r *running) interrupt() {
+	if r.next != nil {
+		r.next.active = "failed"
+		shut(r.next.started)
+	}
+	r.next, r.heard = nil, true
+}
+
 // killNow ends what runs of units without asking systemd, and returns which were running.
 func (s *systemd) killNow(ctx context.Context, names ...unit.Name) (ran []unit.Name, err error) {
 	err = s.ask(ctx, &question{who: s.machine.name, text: fmt.Sprint("kill ", names), fate: func(q *question) {
@@ -137,7 +146,8 @@ func (s *systemd) killNow(ctx context.Context, names ...unit.Name) (ran []unit.N
 					ran = append(ran, name)
 					s.endFenced(true)
 				case r != nil && r.alive():
-					ran, r.next, r.heard = append(ran, name), nil, true
+					ran = append(ran, name)
+					r.interrupt()
 					s.becomes(name, r, "failed")
 				}
 			}

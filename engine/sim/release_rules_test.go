@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/clusterd/clusterd/engine/rollout"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/sets"
 	"github.com/clusterd/clusterd/unit"
@@ -89,8 +90,8 @@ func (w *world) checkPhase() {
 		if r.First && r.Phase == failed && want[u].file == has.file {
 			want[u] = has // it is not started after a failed job
 		}
-		if w.unitNow(u).Rollout.GetFailed() != "" && s.mayBeStranded(u) {
-			want[u] = has // its machine has returned since, and its own rollout has judged it
+		if s.judgedLate(u, w.unitNow(u)) {
+			want[u] = has
 		}
 	}
 	for _, u := range append(w.namesInSet(), template) {
@@ -174,7 +175,8 @@ func (w *world) checkUndo(u unit.Name, before records) {
 	d := w.shop.plan().want
 	for _, later := range d.names() {
 		rec, _ := registry.Decode[registry.Unit](before[registry.UnitKey(later)])
-		if slices.Contains(d.after(later), u) && sets.StateOf(rec) != nil && rec.File != w.shop.old[later].file {
+		isBack := sets.StateOf(rec) == nil || rec.File == w.shop.old[later].file || w.shop.judgedLate(later, rec)
+		if slices.Contains(d.after(later), u) && !isBack {
 			w.broken("%s goes back before %s", u, later)
 		}
 	}
@@ -290,4 +292,11 @@ func runAlike(a, b string) bool {
 // release can't judge them.
 func (s *shop) mayBeStranded(u unit.Name) bool {
 	return s.faults || !s.calm && (isExclusive(u) || kindOf(u) == globalKind && s.old[u].target != registry.Target_LAUNCHED)
+}
+
+// judgedLate reports whether a version may have been taken back after its own release had ended: a
+// stranded unit is judged once it has a machine, and its template goes back with it.
+func (s *shop) judgedLate(u unit.Name, rec *registry.Unit) bool {
+	withInstances := u.IsTemplate() && rec.Who == rollout.Engine && rec.Generation != rec.Release.GetGeneration()
+	return s.mayBeStranded(u) && (rec.Rollout.GetFailed() != "" || withInstances)
 }

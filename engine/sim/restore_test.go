@@ -24,7 +24,7 @@ func (w *world) backUp(age time.Duration) {
 	w.after(age, func() {
 		w.say("registry: lost, and restored from the backup")
 		maps.Copy(w.book.worked, worked) // jobs that were destroyed since come back as finished
-		w.restore(backup.Cluster{Cluster: snapshot.Cluster{Records: all.Records}}, orders)
+		w.restore(backup.Cluster{Cluster: snapshot.Cluster{Header: snapshot.Header{Revision: all.Revision}, Records: all.Records}}, orders)
 	})
 }
 
@@ -117,6 +117,7 @@ func (w *world) copies(u unit.Name) int {
 // adopt lets an operator adopt the units that run differently from what the registry says. Like
 // clusterctl adopt, it also takes those that are reported as starting while they wait for a hook.
 func (w *world) adopt() {
+	adopted := map[unit.Name]bool{}
 	for _, m := range w.machines {
 		if !m.on {
 			continue
@@ -137,6 +138,10 @@ func (w *world) adopt() {
 			if o.GetFile() != hash || o.Active != active {
 				w.broken("%s runs on %s otherwise than the registry has it, and is not listed: %v", u, m.name, o)
 			}
+			if adopted[u] {
+				continue // one copy's text counts as the unit's
+			}
+			adopted[u] = true
 			w.order(submit, u, func(next *registry.Unit, _ string) string {
 				next.Target = registry.Target_LAUNCHED
 				return text

@@ -56,6 +56,9 @@ func (w *world) checkSettled(u unit.Name, order *registry.Unit) {
 	if runs != wanted {
 		w.broken("%s is to be %s, and runs %d times", u, word(order.Target), runs)
 	}
+	if w.isBroken(order) && registry.UnderWay(w.unitNow(u)) && w.hasFailed(u) {
+		w.broken("the new version of %s has failed, and is not taken back", u)
+	}
 	if order.Target == registry.Target_LAUNCHED && kindOf(u) == "job" && !registry.IsFinished(w.unitNow(u)) {
 		w.broken("%s has not done its work, as far as the registry knows", u)
 	}
