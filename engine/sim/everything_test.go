@@ -14,7 +14,7 @@ import (
 //
 //test:norace it simulates many clusters
 func TestAllFeaturesAtOnce(t *testing.T) {
-	simulation((*world).liveWithEverything, 100, 200022, 200225, 200560, 201213, 202643, 204355, 217136, 218264, 219755).Run(t)
+	simulation((*world).liveWithEverything, 100, 200022, 200225, 200560, 201213, 202643, 204355, 205213, 208433, 208944, 217136, 218264, 219755).Run(t)
 }
 
 func (w *world) liveWithEverything() {

@@ -26,7 +26,7 @@ import (
 //
 //test:norace it simulates many clusters
 func TestAddressesAreGivenOnce(t *testing.T) {
-	simulation((*world).liveOnNetworks, 300, 200200, 200243, 201487, 216817, 216973, 217659, 218216, 218657, 219485).Run(t)
+	simulation((*world).liveOnNetworks, 300, 200200, 200243, 201487, 208536, 213259, 216817, 216973, 217659, 218216, 218657, 219485).Run(t)
 }
 
 const (

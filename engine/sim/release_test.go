@@ -21,7 +21,7 @@ import (
 //
 //test:norace it simulates many clusters
 func TestReleasesEndWhole(t *testing.T) {
-	simulation((*world).liveWithReleases, 250, 200035, 200570, 202270, 207608, 207831, 212925, 212971, 213849, 217465).Run(t)
+	simulation((*world).liveWithReleases, 250, 200035, 200570, 202270, 206737, 207608, 207831, 209218, 212925, 212971, 213849, 217465).Run(t)
 }
 
 const (

@@ -16,7 +16,7 @@ import (
 
 var calls = flag.Bool("calls", false, "have a seed's story tell of each call, too")
 
-var troubles = simulation((*world).live, 4000, 200555, 205913, 212824, 215359, 215469)
+var troubles = simulation((*world).live, 4000, 200555, 204154, 205913, 209968, 212824, 215359, 215469)
 
 func TestCluster(t *testing.T) { troubles.Run(t) }
 
