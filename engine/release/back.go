@@ -26,15 +26,20 @@ type retreat struct {
 }
 
 func (r *Release) retreat() retreat {
+	return retreat{r, r.stuckAt(registry.ReleaseStage_STAGE_UNDONE)}
+}
+
+// stuckAt returns the families with a unit that has reached a stage, and doesn't work.
+func (r *Release) stuckAt(stage registry.ReleaseStage) map[unit.Name]bool {
 	stuck := map[unit.Name]bool{}
 	for _, s := range r.Steps {
 		for _, m := range s.Members {
-			if m.State >= Unplaced && r.at(m, registry.ReleaseStage_STAGE_UNDONE) {
+			if m.State >= Unplaced && r.at(m, stage) {
 				stuck[rollout.FamilyOf(m.Name)] = true
 			}
 		}
 	}
-	return retreat{r, stuck}
+	return stuck
 }
 
 // back undoes each step once those after it are undone.

@@ -29,6 +29,8 @@ type pass struct {
 	now time.Time
 	// idle says that nothing else is happening which could make room for an unplaced unit.
 	idle bool
+	// stuck are the families that have a unit which does not work; see retreat.
+	stuck map[unit.Name]bool
 
 	Decision
 	seen  [working + 1]bool
@@ -74,7 +76,7 @@ func (r *Release) needsRemovedInstance() bool {
 }
 
 func (r *Release) look(now time.Time, idle bool) *pass {
-	p := &pass{Release: r, now: now, idle: idle}
+	p := &pass{Release: r, now: now, idle: idle, stuck: r.stuckAt(registry.ReleaseStage_STAGE_TAKEN)}
 	reached := make([]progress, len(r.Steps))
 	for i := range r.Steps {
 		s := &r.Steps[i]
@@ -131,6 +133,10 @@ func (p *pass) judge(s *Step, m *Member) progress {
 		return passed
 	case m.State == Unplaced && (u.Release.Watched || !m.Told || rollout.PhaseOf(u) == rollout.Forward):
 		return p.judgeUnplaced(s, m)
+	case !m.Told && rollout.PhaseOf(u) == rollout.Back && p.stuck[rollout.FamilyOf(m.Name)]:
+		if m.State == Busy { // it may never have its turn in the superseded release's rollback
+			return passed
+		}
 	case rollout.PhaseOf(u) == rollout.Forward, !m.Told, m.Want == nil && m.State == Busy:
 		return working
 	case !u.Release.Watched || u.Target != registry.Target_LAUNCHED:

@@ -37,7 +37,7 @@ func Record(r *Release, w Write, files Files, generation uint64, now time.Time) 
 		wasDown := w.Again || w.Before.GetTarget() != registry.Target_LAUNCHED || w.Record.GetTarget() != registry.Target_LAUNCHED ||
 			w.Inherited && w.Record.Release.GetWatched() // the superseded release has not finished judging it
 		// If the previous version fails too, the other copies never have their turn.
-		goingBack := rollout.PhaseOf(w.Record) == rollout.Back && w.State >= Busy && next.Generation != w.Record.Generation
+		goingBack := rollout.PhaseOf(w.Record) == rollout.Back && w.State >= Busy
 		mark.Watched = (wasDown || goingBack) && rollout.PhaseOf(next) != rollout.Forward
 	case Stop:
 		next = c.to(withTarget(sets.StateOf(w.Record), registry.Target_INACTIVE))

@@ -121,9 +121,12 @@ func (w *world) operate(who string) {
 	w.apply(who, d, true)
 }
 
+// interferingMax is the number of requests after which no operator interferes.
+const interferingMax = 12
+
 // interfere sometimes has an operator act just when a release does, where races are likely.
 func (w *world) interfere(rarely int) {
-	if r := w.dice("interfere"); r.sometimes(rarely) && w.shop.requests < 12 {
+	if r := w.dice("interfere"); r.sometimes(rarely) && w.shop.requests < interferingMax {
 		w.after(r.upTo(2*latency), func() { w.operate("second operator") })
 	}
 }
