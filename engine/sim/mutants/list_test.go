@@ -301,7 +301,7 @@ var mutants = []mutant{
 		file: "registry/sets/propose.go",
 		old:  "u.Before = l.before",
 		new:  "_ = l.before",
-		seed: 6, tale: releases,
+		seed: 2, tale: releases,
 	},
 	{
 		what: "a release goes back in no order",
