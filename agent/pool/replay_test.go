@@ -1,8 +1,10 @@
 package pool
 
 import (
+	"os"
 	"os/exec"
 	"path/filepath"
+	"syscall"
 	"testing"
 
 	"github.com/clusterd/clusterd/functional/needs"
@@ -12,6 +14,17 @@ import (
 func TestReplayedWritesAreAChange(t *testing.T) {
 	needs.Root(t)
 	needs.Program(t, "btrfs", "btrfs-progs")
+	// A mount namespace that another process makes meanwhile would keep the host's mount, and so the device, busy.
+	const isolated = "POOL_TEST_HAS_OWN_MOUNTS"
+	if os.Getenv(isolated) == "" {
+		again := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$")
+		again.Env = append(os.Environ(), isolated+"=1")
+		again.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS}
+		if out, err := again.CombinedOutput(); err != nil {
+			t.Fatalf("%v: %s", err, out)
+		}
+		return
+	}
 	dir := t.TempDir()
 	shell := func(script string) {
 		t.Helper()
