@@ -121,6 +121,24 @@ func barrier(t *testing.T) (command string, open func()) {
 	return "/bin/sh -c 'while [ -e " + file.Name() + " ]; do sleep 0.05; done'", open
 }
 
+func TestJoinedStartRunsAJobOnce(t *testing.T) {
+	const u = "drv-joined.service"
+	r := newRig(t)
+	r.track(u)
+	command, open := barrier(t)
+	runs := t.TempDir() + "/runs"
+	r.put(u, service(command, "Type=oneshot", "ExecStartPost=/bin/sh -c 'echo run >>"+runs+"'"))
+	must(t, exec.Command("systemctl", "start", "--no-block", u).Run())
+	r.await(u, "starting", func(s agent.Status) bool { return s.Active == "activating" })
+	time.AfterFunc(200*time.Millisecond, open)
+	for _, when := range []string{"during", "after"} {
+		must(t, r.Do(t.Context(), agent.Request{Action: agent.Action{Verb: agent.Start, Unit: u, Awaits: true}}))
+		if got, err := os.ReadFile(runs); string(got) != "run\n" {
+			t.Errorf("joined %s its run: got %q, %v; want one run", when, got, err)
+		}
+	}
+}
+
 func TestLifeOfAUnit(t *testing.T) {
 	for _, u := range []unit.Name{"drv-life.service", `drv\x2dlife@a\x2db:1.service`} {
 		t.Run(string(u), func(t *testing.T) {
