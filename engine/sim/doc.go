@@ -5,7 +5,8 @@
 // the test's. All that these programs ask of the registry or of systemd waits for the
 // simulation, which answers one question at a time, when and how the seed says: late,
 // never, or with a crash in between. Nothing else happens until all of them wait again, so
-// that a seed always tells the same story.
+// that a seed tells the same story each time. The exception is a tie between two goroutines
+// of one program, which Go breaks at random: about one seed in a hundred has several stories.
 //
 // There is nothing here but tests. A failing one prints the line that runs its seed alone.
 package sim

@@ -111,7 +111,7 @@ func (m *machine) start() {
 	c := &clusterd{link: l, left: make(chan error, 1)}
 	config := agent.Config{
 		Store: l, Manager: m.systemd, ID: m.id, Machine: m.record(),
-		Incarnation: m.incarnation(), ClusterID: "c1", RunDir: m.dir, Log: m.logOf(m.name),
+		Incarnation: m.incarnation(), ClusterID: "c1", RunDir: m.dir, Log: l.log(),
 		KeepAlive: m.by(1500 * time.Millisecond), LeaseTTL: machineLease, Fence: m.newSwitch(), End: m.systemd.killNow,
 	}
 	config.Hooks = l.hooks
@@ -166,7 +166,7 @@ func (l *link) hooks(env hook.Env) (list hook.List) {
 // stand has an engine stand for election.
 func (m *machine) stand(ctx context.Context, c *clusterd) {
 	l := &link{machine: m, who: m.name + "'s engine", of: c.link, to: c.link.to, from: c.link.from}
-	log := m.logOf(l.who)
+	log := l.log()
 	mirror := registry.NewCopy(l, []registry.Range{registry.Everything()}, log)
 	e, err := engine.New(engine.Config{
 		Store: l, Copy: mirror, Machine: m.id, Incarnation: m.incarnation(), Log: log, Gossip: gossip{m}, OverlayRange: netip.MustParsePrefix(overlayRange),
