@@ -2,6 +2,7 @@
 package cmd_test
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"go/importer"
@@ -14,6 +15,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/history"
+	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/route"
 )
 
 var release = flag.String("release", "", "add the Go API of the source tree in this directory to "+releasedAPI)
@@ -77,7 +83,18 @@ func goAPI(t *testing.T, dir string) declarations {
 // declarations has a line for each name, field and method, so that additions change no line.
 type declarations map[string]bool
 
-func packageName(p *types.Package) string { return strings.TrimPrefix(p.Path(), module) }
+// packageName is the path under which a package's types were released.
+func packageName(p *types.Package) string {
+	name := strings.TrimPrefix(p.Path(), module)
+	moved := map[string]string{"registry/volume/history": "registry/history", "unit/ingress/route": "unit/route"}
+	return cmp.Or(moved[name], name)
+}
+
+// The types of the moved packages are still found under their released paths.
+var (
+	_ = api.VolumeSnapshot{Snapshot: history.Snapshot{Kind: history.Kind(history.Manual)}}
+	_ = unit.Routing{Routes: []route.Route{{Host: route.Host("shop.example")}}}
+)
 
 func (d declarations) add(object types.Object) {
 	name := packageName(object.Pkg()) + "." + object.Name()

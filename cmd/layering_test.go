@@ -37,14 +37,14 @@ func bans() []ban {
 	dbus := []string{"github.com/godbus/dbus/...", "github.com/coreos/go-systemd/v22/dbus/..."}
 	var commands []string
 	for _, name := range strings.Fields("accesscmd backupcmd grantcmd imagecmd inspect journalcmd labcmd machinecmd notifycmd remote secretcmd unitcmd volumecmd webcmd") {
-		commands = append(commands, "cmd/clusterctl/"+name)
+		commands = append(commands, "cmd/clusterctl/internal/"+name)
 	}
 	return []ban{
 		{of: "unit/...", banned: []string{"net", "os/exec"}, reason: "a unit file is read without any I/O"},
 		{of: "unit/...", banned: []string{"registry/...", "engine/...", "agent/...", "cmd/...", "functional/..."}, reason: "imports run cmd, engine and agent, registry, unit, and never back"},
 		{of: "registry/...", banned: []string{"engine/...", "agent/...", "cmd/...", "functional/..."}, reason: "the registry declares the interfaces it needs, and cmd/clusterd wires them"},
 		{of: "registry/...", except: []string{"registry/etcd/...", "registry/gate/..."}, banned: etcd, reason: "what uses the Store must run on any of them"},
-		{of: "registry/server/...", except: []string{"registry/server"}, banned: []string{"registry/server"}, reason: "handlers get a route.Env, never the Server"},
+		{of: "registry/server/...", except: []string{"registry/server"}, banned: []string{"registry/server"}, reason: "handlers get a handler.Env, never the Server"},
 		{of: "registry/api/...", banned: []string{"registry/server/..."}, reason: "a client declares and makes calls without the server"},
 		{of: "engine/...", except: []string{"engine/sim/..."}, banned: []string{"agent/..."}, reason: "engine and agent meet in the registry"},
 		{of: "engine/...", banned: etcd, reason: "the engine knows the Store only"},
@@ -54,7 +54,7 @@ func bans() []ban {
 		{of: "agent/...", banned: etcd, reason: "the agent knows the Store only"},
 		{of: "agent/...", except: []string{"agent/systemd/..."}, banned: dbus, direct: true, reason: "D-Bus stays in agent/systemd"},
 		{of: "agent/...", banned: []string{"cmd/...", "functional/..."}, reason: "imports run one way"},
-		{of: "agent", banned: []string{"agent/hook/..."}, allowed: []string{"agent/hook"}, reason: "the agent knows hooks only as a list, which cmd/clusterd/node makes"},
+		{of: "agent", banned: []string{"agent/hook/..."}, allowed: []string{"agent/hook"}, reason: "the agent knows hooks only as a list, which cmd/clusterd/internal/node makes"},
 		{of: "agent/hook/...", banned: slices.Concat(dbus, []string{"agent", "agent/systemd"}), reason: "a hook reaches the agent only through hook.Env, and starts no unit"},
 		{of: "agent/systemd/tools", banned: slices.Concat(dbus, []string{"agent"}), reason: "it runs systemd's programs; D-Bus and plans are the driver's"},
 		{of: "agent/atomicfile", banned: []string{"agent/...", "registry/...", "unit/...", "golang.org/..."}, allowed: []string{"golang.org/x/sys/unix"}, reason: "every program replaces files with it"},
@@ -73,11 +73,11 @@ func bans() []ban {
 		{of: "cmd/...", except: []string{"cmd/clusterctl-compose/..."}, banned: []string{"github.com/compose-spec/..."}, reason: "compose-go would double the time that a program takes to start"},
 		{of: "cmd/clusterctl/...", banned: []string{"github.com/prometheus/..."}, reason: "its initialization would be a sixth of clusterctl's start"},
 		{of: "cmd/clusterctl/...", banned: []string{"registry/server/..."}, reason: "what a list says comes from registry/status, also of a saved cluster"},
-		{of: "cmd/clusterctl/cli", banned: commands, reason: "commands import what they share, and never the other way"},
-		{of: "cmd/clusterctl/output", banned: commands, reason: "commands import what they share, and never the other way"},
+		{of: "cmd/clusterctl/internal/cli", banned: commands, reason: "commands import what they share, and never the other way"},
+		{of: "cmd/clusterctl/internal/output", banned: commands, reason: "commands import what they share, and never the other way"},
 		{of: "registry/api/deploy", banned: []string{"cmd/..."}, reason: "any client can plan a deployment"},
 		{of: "registry/api/deploy", banned: []string{"os/...", "net/...", "context"}, direct: true, reason: "a deployment is planned and judged without any I/O"},
-		{of: "cmd/clusterd/...", except: []string{"cmd/clusterd", "cmd/clusterd/node"}, banned: []string{"cmd/clusterd/node", "engine/...", "registry/server/...", "agent/systemd/..."}, reason: "only package node wires clusterd's parts together"},
+		{of: "cmd/clusterd/...", except: []string{"cmd/clusterd", "cmd/clusterd/internal/node"}, banned: []string{"cmd/clusterd/internal/node", "engine/...", "registry/server/...", "agent/systemd/..."}, reason: "only package node wires clusterd's parts together"},
 		{of: "cmd/clusterd/...", except: []string{"cmd/clusterd"}, banned: []string{"github.com/spf13/cobra"}, direct: true, reason: "flags and subcommands stay in clusterd's main package"},
 		{of: "functional/...", banned: []string{"engine/...", "registry/..."}, reason: "functional tests see only the binaries"},
 		{of: "functional/...", except: []string{"functional/lab/..."}, banned: []string{"agent/runtime/..."}, direct: true, reason: "functional tests see only the binaries"},

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/route"
+	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 
 // Covers reports whether every number of a port, or of a range of ports, is granted. The port's

@@ -6,8 +6,8 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/clusterd/clusterd/unit/floating"
-	"github.com/clusterd/clusterd/unit/route"
+	"github.com/clusterd/clusterd/unit/ingress/route"
+	"github.com/clusterd/clusterd/unit/network/floating"
 )
 
 // IngressAddress is the unit that has the floating addresses of the ingress.

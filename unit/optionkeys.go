@@ -8,10 +8,10 @@ import (
 
 	"github.com/clusterd/clusterd/unit/appliedas"
 	"github.com/clusterd/clusterd/unit/copies"
-	"github.com/clusterd/clusterd/unit/floating"
 	"github.com/clusterd/clusterd/unit/hostpath"
+	"github.com/clusterd/clusterd/unit/ingress/route"
+	"github.com/clusterd/clusterd/unit/network/floating"
 	"github.com/clusterd/clusterd/unit/option"
-	"github.com/clusterd/clusterd/unit/route"
 	"github.com/clusterd/clusterd/unit/suggest"
 	"github.com/clusterd/clusterd/unit/updateorder"
 )

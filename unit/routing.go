@@ -3,8 +3,8 @@ package unit
 import (
 	"net/netip"
 
-	"github.com/clusterd/clusterd/unit/floating"
-	"github.com/clusterd/clusterd/unit/route"
+	"github.com/clusterd/clusterd/unit/ingress/route"
+	"github.com/clusterd/clusterd/unit/network/floating"
 	"github.com/clusterd/clusterd/unit/updateorder"
 )
 

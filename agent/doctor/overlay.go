@@ -7,10 +7,10 @@ import (
 	"strings"
 	"sync"
 
-	local "github.com/clusterd/clusterd/agent/overlay"
-	"github.com/clusterd/clusterd/agent/overlay/probe"
+	local "github.com/clusterd/clusterd/agent/network/overlay"
+	"github.com/clusterd/clusterd/agent/network/overlay/probe"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/overlay"
+	"github.com/clusterd/clusterd/registry/network/overlay"
 )
 
 // overlays probes the tunnel to each living machine that shares a network with this one.

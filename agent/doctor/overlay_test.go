@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/clusterd/clusterd/registry/overlay"
+	"github.com/clusterd/clusterd/registry/network/overlay"
 )
 
 func TestTunnelFindings(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/reach"
+	"github.com/clusterd/clusterd/registry/network/reach"
 )
 
 const (

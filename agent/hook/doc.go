@@ -6,7 +6,7 @@
 // notifies it of each [Event] in the unit's life.
 //
 // To add a hook, embed [Nop] in a type, write the methods that it needs, and add it to the
-// list in cmd/clusterd/node, at the end: the list's order is that of the lines in a drop-in,
+// list in cmd/clusterd/internal/node, at the end: the list's order is that of the lines in a drop-in,
 // and a drop-in that changes is written again at the unit's next start.
 //
 // A hook never starts or stops a unit; only the agent does.

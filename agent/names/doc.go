@@ -13,7 +13,7 @@
 // To a unit of a set that was applied with --as, a name means that set's unit if there is one.
 //
 // A member of an overlay network gets that network's names first, with their service addresses.
-// They come from the files of package agent/overlay, so no control machine is asked.
+// They come from the files of package agent/network/overlay, so no control machine is asked.
 //
 // The DNS itself is the work of github.com/miekg/dns. Which units a name has, and which of
 // them are healthy, is decided at the control machine, see

@@ -8,7 +8,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	views "github.com/clusterd/clusterd/registry/overlay"
+	views "github.com/clusterd/clusterd/registry/network/overlay"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/scope"
 )

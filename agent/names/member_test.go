@@ -9,9 +9,9 @@ import (
 
 	"github.com/miekg/dns"
 
-	"github.com/clusterd/clusterd/agent/overlay"
+	"github.com/clusterd/clusterd/agent/network/overlay"
 	"github.com/clusterd/clusterd/registry/api"
-	views "github.com/clusterd/clusterd/registry/overlay"
+	views "github.com/clusterd/clusterd/registry/network/overlay"
 	"github.com/clusterd/clusterd/unit"
 )
 

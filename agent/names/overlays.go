@@ -11,8 +11,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/clusterd/clusterd/agent/overlay"
-	views "github.com/clusterd/clusterd/registry/overlay"
+	"github.com/clusterd/clusterd/agent/network/overlay"
+	views "github.com/clusterd/clusterd/registry/network/overlay"
 	"github.com/clusterd/clusterd/unit"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/miekg/dns"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/clusterd/clusterd/agent/overlay"
+	"github.com/clusterd/clusterd/agent/network/overlay"
 )
 
 // Config is what a server needs.

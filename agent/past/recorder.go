@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/usage"
+	"github.com/clusterd/clusterd/registry/calls/usage"
 	"github.com/clusterd/clusterd/unit"
 )
 

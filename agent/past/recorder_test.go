@@ -12,7 +12,7 @@ import (
 	"time"
 	"unsafe"
 
-	"github.com/clusterd/clusterd/registry/usage"
+	"github.com/clusterd/clusterd/registry/calls/usage"
 	"github.com/clusterd/clusterd/unit"
 )
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/clusterd/clusterd/registry/usage"
+	"github.com/clusterd/clusterd/registry/calls/usage"
 )
 
 const (

@@ -3,7 +3,7 @@ package main
 import (
 	"testing"
 
-	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 )
 
 // A row with a wrong name would still work, but slowly.

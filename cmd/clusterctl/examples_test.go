@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 )
 
 // TestEveryHelpHasAnExample: at least one that runs this program, with flags that the command

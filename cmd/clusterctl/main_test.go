@@ -20,14 +20,14 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/clusterd/clusterd/agent/volume"
-	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/functional/golden/script"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/usage"
 	"github.com/clusterd/clusterd/registry/mem"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server"
-	"github.com/clusterd/clusterd/registry/usage"
 	"github.com/clusterd/clusterd/unit"
 )
 

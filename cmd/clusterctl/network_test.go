@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/encoding/prototext"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/overlay"
+	"github.com/clusterd/clusterd/registry/network/overlay"
 	"github.com/clusterd/clusterd/unit"
 )
 

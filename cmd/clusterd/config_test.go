@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/clusterd/clusterd/cmd/clusterd/config"
-	"github.com/clusterd/clusterd/cmd/clusterd/identity"
+	"github.com/clusterd/clusterd/cmd/clusterd/internal/config"
+	"github.com/clusterd/clusterd/cmd/clusterd/internal/identity"
 	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/pki"

@@ -3,7 +3,7 @@ package main
 import (
 	"github.com/spf13/cobra"
 
-	"github.com/clusterd/clusterd/agent/firewall"
+	"github.com/clusterd/clusterd/agent/network/firewall"
 )
 
 // firewallFilesCommand is for make install.

@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/clusterd/clusterd/agent/firewall"
-	"github.com/clusterd/clusterd/cmd/clusterd/config"
+	"github.com/clusterd/clusterd/agent/network/firewall"
+	"github.com/clusterd/clusterd/cmd/clusterd/internal/config"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/overlay"
+	"github.com/clusterd/clusterd/registry/network/overlay"
 )
 
 func TestFirewallsOpenThePortsInUse(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/clusterd/clusterd/cmd/clusterd/config"
-	"github.com/clusterd/clusterd/cmd/clusterd/identity"
+	"github.com/clusterd/clusterd/cmd/clusterd/internal/config"
+	"github.com/clusterd/clusterd/cmd/clusterd/internal/identity"
 	"github.com/clusterd/clusterd/registry/smallfile"
 	"github.com/clusterd/clusterd/unit"
 )

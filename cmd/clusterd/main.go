@@ -17,9 +17,9 @@ import (
 
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/systemd/verbatim"
-	"github.com/clusterd/clusterd/cmd/clusterd/config"
-	"github.com/clusterd/clusterd/cmd/clusterd/identity"
-	"github.com/clusterd/clusterd/cmd/clusterd/node"
+	"github.com/clusterd/clusterd/cmd/clusterd/internal/config"
+	"github.com/clusterd/clusterd/cmd/clusterd/internal/identity"
+	"github.com/clusterd/clusterd/cmd/clusterd/internal/node"
 	"github.com/clusterd/clusterd/cmd/manual"
 	"github.com/clusterd/clusterd/cmd/release"
 	"github.com/clusterd/clusterd/registry/api"

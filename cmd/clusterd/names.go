@@ -17,10 +17,10 @@ import (
 
 	"github.com/clusterd/clusterd/agent/names"
 	"github.com/clusterd/clusterd/agent/network"
+	"github.com/clusterd/clusterd/agent/network/overlay"
 	"github.com/clusterd/clusterd/agent/network/unmanaged"
-	"github.com/clusterd/clusterd/agent/overlay"
-	"github.com/clusterd/clusterd/cmd/clusterd/config"
-	"github.com/clusterd/clusterd/cmd/clusterd/node"
+	"github.com/clusterd/clusterd/cmd/clusterd/internal/config"
+	"github.com/clusterd/clusterd/cmd/clusterd/internal/node"
 	"github.com/clusterd/clusterd/registry/api"
 )
 

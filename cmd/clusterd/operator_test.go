@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/clusterd/clusterd/cmd/clusterd/identity"
+	"github.com/clusterd/clusterd/cmd/clusterd/internal/identity"
 )
 
 func TestOperatorSaysThatAdminIsTheDefault(t *testing.T) {

@@ -14,8 +14,8 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
-	"github.com/clusterd/clusterd/cmd/clusterd/identity"
-	"github.com/clusterd/clusterd/cmd/clusterd/restore"
+	"github.com/clusterd/clusterd/cmd/clusterd/internal/identity"
+	"github.com/clusterd/clusterd/cmd/clusterd/internal/restore"
 	"github.com/clusterd/clusterd/cmd/prompt"
 	"github.com/clusterd/clusterd/registry/backup"
 	"github.com/clusterd/clusterd/registry/smallfile"

@@ -16,7 +16,7 @@ import (
 
 	"filippo.io/age"
 
-	"github.com/clusterd/clusterd/cmd/clusterd/restore"
+	"github.com/clusterd/clusterd/cmd/clusterd/internal/restore"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/backup"
 	"github.com/clusterd/clusterd/registry/etcd"

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/clusterd/clusterd/agent/reach/trial"
+	"github.com/clusterd/clusterd/agent/network/reach/trial"
 	"github.com/clusterd/clusterd/agent/service"
 	"github.com/clusterd/clusterd/agent/service/catalog"
 )

@@ -16,7 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/clusterd/clusterd/agent/machine"
-	"github.com/clusterd/clusterd/cmd/clusterd/config"
+	"github.com/clusterd/clusterd/cmd/clusterd/internal/config"
 	"github.com/clusterd/clusterd/engine/subnet"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"

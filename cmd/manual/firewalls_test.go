@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/clusterd/clusterd/agent/firewall"
+	"github.com/clusterd/clusterd/agent/network/firewall"
 )
 
 // TestPortsAreThoseOfTheTable keeps the pages equal to the table from which the profiles are made.

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/network/holder"
-	"github.com/clusterd/clusterd/unit/floating"
+	"github.com/clusterd/clusterd/unit/network/floating"
 )
 
 // floatingAddress carries out the verbs hold and release.

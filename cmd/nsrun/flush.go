@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/clusterd/clusterd/agent/overlay/drain"
+	"github.com/clusterd/clusterd/agent/network/overlay/drain"
 	"github.com/clusterd/clusterd/agent/runtime"
 )
 

@@ -4,7 +4,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/clusterd/clusterd/unit/floating"
+	"github.com/clusterd/clusterd/unit/network/floating"
 )
 
 // The rules for Address=. That one unit at a time has an address is a matter of order, which

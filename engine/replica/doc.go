@@ -9,5 +9,5 @@
 //     their snapshots. So no newer copy can appear afterwards.
 //   - A copy is dropped only while enough others are in sync.
 //
-// Package engine writes the records, and package agent/copies carries them out.
+// Package engine writes the records, and package agent/volume/replica carries them out.
 package replica

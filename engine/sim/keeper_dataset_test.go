@@ -59,7 +59,7 @@ func (c *copyDisk) keepNewest() {
 	}
 }
 
-// dataset follows the type of that name in package agent/copies/keeper, with its methods' names.
+// dataset follows the type of that name in package agent/volume/replica/keeper, with its methods' names.
 // It has one volume, of its own name.
 type dataset struct {
 	*keeper

@@ -13,11 +13,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/clusterd/clusterd/agent/copies"
 	"github.com/clusterd/clusterd/agent/hook"
-	"github.com/clusterd/clusterd/agent/hook/replicated"
 	volumehook "github.com/clusterd/clusterd/agent/hook/volumes"
+	replicated "github.com/clusterd/clusterd/agent/hook/volumes/replica"
 	"github.com/clusterd/clusterd/agent/runtime/store"
+	copies "github.com/clusterd/clusterd/agent/volume/replica"
 	"github.com/clusterd/clusterd/registry"
 )
 
@@ -29,7 +29,7 @@ type pool struct {
 	blocked time.Time // until when no stream comes or goes
 }
 
-// keeper is a model of one run of clusterd-copies.service: see package agent/copies/keeper.
+// keeper is a model of one run of clusterd-copies.service: see package agent/volume/replica/keeper.
 type keeper struct {
 	*machine
 	busy     time.Time // until when it does nothing

@@ -13,11 +13,11 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent/hook"
-	"github.com/clusterd/clusterd/agent/hook/overlays"
-	"github.com/clusterd/clusterd/agent/overlay"
+	"github.com/clusterd/clusterd/agent/hook/network/overlays"
+	"github.com/clusterd/clusterd/agent/network/overlay"
 	"github.com/clusterd/clusterd/engine/subnet"
 	"github.com/clusterd/clusterd/registry"
-	views "github.com/clusterd/clusterd/registry/overlay"
+	views "github.com/clusterd/clusterd/registry/network/overlay"
 	"github.com/clusterd/clusterd/unit"
 )
 

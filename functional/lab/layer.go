@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/atomicfile"
-	"github.com/clusterd/clusterd/agent/firewall"
+	"github.com/clusterd/clusterd/agent/network/firewall"
 	"github.com/clusterd/clusterd/cmd/nsrun/systemd"
 )
 

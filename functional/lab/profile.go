@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/clusterd/clusterd/agent/firewall"
+	"github.com/clusterd/clusterd/agent/network/firewall"
 )
 
 // Profile names the programs that a machine runs beside ours. Empty is none.

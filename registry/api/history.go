@@ -1,6 +1,6 @@
 package api
 
-import "github.com/clusterd/clusterd/registry/history"
+import "github.com/clusterd/clusterd/registry/volume/history"
 
 // The calls about snapshots of volumes in a pool. A snapshot has all volumes of a dataset.
 var (

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/unit/route"
+	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/unit/route"
+	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 
 // Local is what a machine's API needs for the calls about its own part in the ingress.

@@ -2,6 +2,6 @@
 // the ingress.
 //
 // A [Table] is complete in itself: where a request goes, and which certificates are needed, are
-// functions of it. Package registry/server/routes makes the tables, and clusterd-ingress acts on
+// functions of it. Package registry/server/ingress/routes makes the tables, and clusterd-ingress acts on
 // them.
 package ingress

@@ -7,5 +7,5 @@
 //
 // [Local.Next] decides what a machine does about its own member while that doesn't run.
 //
-// It does no I/O. Packages registry/etcd and cmd/clusterd/member carry the decisions out.
+// It does no I/O. Packages registry/etcd and cmd/clusterd/internal/member carry the decisions out.
 package membership

@@ -6,10 +6,10 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/grant"
+	"github.com/clusterd/clusterd/registry/calls/grant"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/confine"
-	"github.com/clusterd/clusterd/unit/route"
+	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 
 // Judge returns each line of a unit that a deployer of its set may not use. content is as for

@@ -18,18 +18,18 @@ import (
 
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/pki"
-	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/server/handler"
 )
 
 // connection finds out once who is at its other end.
 type connection struct {
 	net.Conn
-	find  func() route.Caller
+	find  func() handler.Caller
 	once  sync.Once
-	found route.Caller
+	found handler.Caller
 }
 
-func (c *connection) caller() route.Caller {
+func (c *connection) caller() handler.Caller {
 	c.once.Do(func() { c.found = c.find() })
 	return c.found
 }
@@ -38,9 +38,9 @@ type connectionKey struct{}
 
 // withConnection is http.Server.ConnContext for connections whose caller is
 // identified by find.
-func withConnection(find func(net.Conn) route.Caller) func(context.Context, net.Conn) context.Context {
+func withConnection(find func(net.Conn) handler.Caller) func(context.Context, net.Conn) context.Context {
 	return func(ctx context.Context, conn net.Conn) context.Context {
-		return context.WithValue(ctx, connectionKey{}, &connection{Conn: conn, find: func() route.Caller { return find(conn) }})
+		return context.WithValue(ctx, connectionKey{}, &connection{Conn: conn, find: func() handler.Caller { return find(conn) }})
 	}
 }
 
@@ -53,44 +53,44 @@ func connOf(ctx context.Context) net.Conn {
 }
 
 // callerOf returns who made a call; nobody when the connection isn't one of ours.
-func callerOf(ctx context.Context) route.Caller {
+func callerOf(ctx context.Context) handler.Caller {
 	if c, ok := ctx.Value(connectionKey{}).(*connection); ok {
 		return c.caller()
 	}
-	return route.Caller{Err: errors.New("the caller is unknown")}
+	return handler.Caller{Err: errors.New("the caller is unknown")}
 }
 
 // tlsCaller reads the caller from the certificate, which the handshake asked
 // for but did not verify.
-func tlsCaller(credentials *pki.Credentials, conn net.Conn) route.Caller {
+func tlsCaller(credentials *pki.Credentials, conn net.Conn) handler.Caller {
 	t, ok := conn.(*tls.Conn)
 	if !ok {
-		return route.Caller{Err: errors.New("the connection is not encrypted")}
+		return handler.Caller{Err: errors.New("the connection is not encrypted")}
 	}
 	certs := t.ConnectionState().PeerCertificates
 	if len(certs) == 0 {
-		return route.Caller{Err: errors.New("no client certificate was presented")}
+		return handler.Caller{Err: errors.New("no client certificate was presented")}
 	}
 	from, _, _ := net.SplitHostPort(conn.RemoteAddr().String()) // TCP's always has a port
 	id, err := credentials.Verify(certs[0])
 	switch {
 	case errors.Is(err, pki.ErrForeign):
-		return route.Caller{ID: pki.Identity{Role: api.Stranger}, From: from, Cert: certs[0]}
+		return handler.Caller{ID: pki.Identity{Role: api.Stranger}, From: from, Cert: certs[0]}
 	case err != nil:
-		return route.Caller{Err: err, From: from, Cert: certs[0]}
+		return handler.Caller{Err: err, From: from, Cert: certs[0]}
 	}
-	return route.Caller{ID: id, From: from, Cert: certs[0], Sets: pki.SetsOf(certs[0])}
+	return handler.Caller{ID: id, From: from, Cert: certs[0], Sets: pki.SetsOf(certs[0])}
 }
 
 // unixCaller reads the caller from the kernel's credentials of the connection.
-func unixCaller(conn net.Conn, socket socketFile) route.Caller {
+func unixCaller(conn net.Conn, socket socketFile) handler.Caller {
 	u, ok := conn.(*net.UnixConn)
 	if !ok {
-		return route.Caller{Local: true, Err: errors.New("not a unix socket")}
+		return handler.Caller{Local: true, Err: errors.New("not a unix socket")}
 	}
 	raw, err := u.SyscallConn()
 	if err != nil {
-		return route.Caller{Local: true, Err: err}
+		return handler.Caller{Local: true, Err: err}
 	}
 	var cred *unix.Ucred
 	var groups []uint32
@@ -99,22 +99,22 @@ func unixCaller(conn net.Conn, socket socketFile) route.Caller {
 		cred, credErr = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED)
 		groups, _ = peerGroups(int(fd)) // nil on an old kernel: the first group counts
 	}); err != nil {
-		return route.Caller{Local: true, Err: err}
+		return handler.Caller{Local: true, Err: err}
 	}
 	if credErr != nil {
-		return route.Caller{Local: true, Err: fmt.Errorf("read the caller's credentials: %w", credErr)}
+		return handler.Caller{Local: true, Err: fmt.Errorf("read the caller's credentials: %w", credErr)}
 	}
 	return localCaller(cred.Uid, append(groups, cred.Gid), socket)
 }
 
 // localCaller decides: root and members of the socket's group are admins, and others
 // viewers if the socket is for everybody.
-func localCaller(uid uint32, groups []uint32, socket socketFile) route.Caller {
+func localCaller(uid uint32, groups []uint32, socket socketFile) handler.Caller {
 	name := strconv.FormatUint(uint64(uid), 10)
 	if u, err := user.LookupId(name); err == nil {
 		name = u.Username
 	}
-	c := route.Caller{Local: true, UID: uid, From: "local", ID: pki.Identity{Name: name}}
+	c := handler.Caller{Local: true, UID: uid, From: "local", ID: pki.Identity{Name: name}}
 	switch {
 	case uid == 0 || slices.Contains(groups, socket.group):
 		c.ID.Role = pki.Admin

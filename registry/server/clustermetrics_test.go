@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -30,7 +30,7 @@ func (r *rig) wantMetrics(prefix, want string) {
 func (r *rig) metricsOf(prefix string) string {
 	r.t.Helper()
 	w := httptest.NewRecorder()
-	must(r.t, r.server.serveMetrics(&route.Request{Writer: w, Request: httptest.NewRequest("GET", "/metrics", nil)}))
+	must(r.t, r.server.serveMetrics(&handler.Request{Writer: w, Request: httptest.NewRequest("GET", "/metrics", nil)}))
 	var out strings.Builder
 	for line := range strings.Lines(w.Body.String()) {
 		if strings.HasPrefix(line, prefix) && !strings.HasSuffix(line, " 0\n") {

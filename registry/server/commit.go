@@ -11,7 +11,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/server/handler"
 )
 
 const (
@@ -96,7 +96,7 @@ func (c *Control) cancelReceipt(ctx context.Context, receipt []byte) error {
 }
 
 func (c *Control) send(ctx context.Context, guards []registry.Guard, ops []registry.Op) (registry.Revision, error) {
-	ctx, cancel := context.WithTimeout(ctx, route.WriteWait)
+	ctx, cancel := context.WithTimeout(ctx, handler.WriteWait)
 	defer cancel()
 	return c.Store.Commit(ctx, guards, ops)
 }

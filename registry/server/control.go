@@ -14,11 +14,11 @@ import (
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/receiver/delivery"
 	"github.com/clusterd/clusterd/registry/server/apply"
-	"github.com/clusterd/clusterd/registry/server/certificates"
+	"github.com/clusterd/clusterd/registry/server/handler"
+	"github.com/clusterd/clusterd/registry/server/ingress/certificates"
+	"github.com/clusterd/clusterd/registry/server/ingress/routes"
 	"github.com/clusterd/clusterd/registry/server/names"
 	"github.com/clusterd/clusterd/registry/server/networks"
-	"github.com/clusterd/clusterd/registry/server/route"
-	"github.com/clusterd/clusterd/registry/server/routes"
 	"github.com/clusterd/clusterd/registry/server/units"
 	"github.com/clusterd/clusterd/registry/server/volumes"
 	"github.com/clusterd/clusterd/registry/status"
@@ -235,11 +235,11 @@ func (c *Control) registrySilent(ctx context.Context) bool {
 // changeKey marks the context of a call by which a person changes something.
 type changeKey struct{}
 
-// Fresh implements route.Registry. A change can't fall back on the copy, so it waits for long
+// Fresh implements handler.Registry. A change can't fall back on the copy, so it waits for long
 // enough to outlast an election or a slow write.
 func (c *Control) Fresh(ctx context.Context) (*status.Snapshot, error) {
 	if ctx.Value(changeKey{}) != nil {
-		return c.freshWithin(ctx, route.WriteWait)
+		return c.freshWithin(ctx, handler.WriteWait)
 	}
 	return c.freshWithin(ctx, freshWait)
 }
@@ -260,7 +260,7 @@ func (c *Control) freshWithin(ctx context.Context, wait time.Duration) (*status.
 	return c.Cached(), nil
 }
 
-// Recent implements route.Registry. A copy that has never been complete can't answer at all.
+// Recent implements handler.Registry. A copy that has never been complete can't answer at all.
 func (c *Control) Recent(ctx context.Context) (*status.Snapshot, error) {
 	p, err := c.freshWithin(ctx, freshWait)
 	if err == nil {
@@ -274,7 +274,7 @@ func (c *Control) Recent(ctx context.Context) (*status.Snapshot, error) {
 	return p, nil
 }
 
-// Cached implements route.Registry.
+// Cached implements handler.Registry.
 func (c *Control) Cached() *status.Snapshot { return c.snapshotOf(c.Copy.View()) }
 
 func (c *Control) snapshotOf(view registry.View) *status.Snapshot {

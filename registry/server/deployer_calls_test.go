@@ -15,12 +15,12 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/usage"
 	"github.com/clusterd/clusterd/registry/ingress"
-	"github.com/clusterd/clusterd/registry/overlay"
+	"github.com/clusterd/clusterd/registry/network/overlay"
 	"github.com/clusterd/clusterd/registry/overview"
 	"github.com/clusterd/clusterd/registry/pki"
-	"github.com/clusterd/clusterd/registry/server/route"
-	"github.com/clusterd/clusterd/registry/usage"
+	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -200,7 +200,7 @@ func answerTo(t *testing.T, client *http.Client, call api.Spec, url string, body
 }
 
 // answersOf yields each request that is made of a route, with its answer.
-func (r *rig) answersOf(t *testing.T, client *http.Client, call route.Route, yield func(request string, status int, answer string)) {
+func (r *rig) answersOf(t *testing.T, client *http.Client, call handler.Route, yield func(request string, status int, answer string)) {
 	for _, about := range targets() {
 		bodies := [][]byte{[]byte("{}")}
 		for _, body := range about.bodies() {
@@ -287,7 +287,7 @@ func TestViewerSeesWhatDeployerDoesNot(t *testing.T) {
 		api.Spec(api.ImagesCall), api.Spec(api.UsageCall), api.Spec(api.VolumesCall), api.Spec(api.DataProblemsCall), api.Spec(api.DryRunApplyCall),
 		api.Spec(usage.PastCall), api.Spec(overlay.ListCall), api.Spec(overlay.ProblemsCall), api.Spec(ingress.ListCall), api.Spec(ingress.ProblemsCall)} {
 		shown := false
-		i := slices.IndexFunc(r.server.table, func(r route.Route) bool { return r.Spec == call })
+		i := slices.IndexFunc(r.server.table, func(r handler.Route) bool { return r.Spec == call })
 		r.answersOf(t, viewer, r.server.table[i], func(request string, _ int, answer string) {
 			shown = shown || strings.Contains(answer, planted) && !strings.Contains(request, planted)
 		})

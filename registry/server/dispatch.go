@@ -12,7 +12,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/pki"
-	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/sessions"
 )
 
@@ -21,7 +21,7 @@ import (
 const strangerBodyMax = 64 << 10
 
 // byPath returns the indexes of the routes of each path that is served.
-func byPath(routes []route.Route) map[string][]int {
+func byPath(routes []handler.Route) map[string][]int {
 	all := map[string][]int{}
 	for i, r := range routes {
 		for _, prefix := range r.Prefixes {
@@ -54,7 +54,7 @@ func (s *Server) dispatch(routes []int, path string, w http.ResponseWriter, r *h
 			continue
 		}
 		s.metrics.requests.WithLabelValues(r.Method, path).Inc() // only these, so that strangers can't invent more
-		s.admit(i, &route.Request{Request: r, Writer: w, Media: s.table[i].Media, Caller: callerOf(r.Context())})
+		s.admit(i, &handler.Request{Request: r, Writer: w, Media: s.table[i].Media, Caller: callerOf(r.Context())})
 		return
 	}
 	w.Header().Set("Allow", strings.Join(allowed, ", "))
@@ -63,7 +63,7 @@ func (s *Server) dispatch(routes []int, path string, w http.ResponseWriter, r *h
 }
 
 // admit checks the caller of route i and the size of the body, and answers.
-func (s *Server) admit(i int, r *route.Request) {
+func (s *Server) admit(i int, r *handler.Request) {
 	call, who, w := &s.table[i].Spec, r.Caller, r.Writer
 	asViewer := s.mayRead(call, who)
 	tracked, done, err := s.trackCall(r.Request, who, asViewer)
@@ -97,12 +97,12 @@ func (s *Server) admit(i int, r *route.Request) {
 		err = s.serveRoute(i, r)
 	}
 	if err != nil {
-		s.fail(w, r.Request, cmp.Or(route.LostRights(r.Context()), err))
+		s.fail(w, r.Request, cmp.Or(handler.LostRights(r.Context()), err))
 	}
 }
 
 // serveRoute answers a call that the caller may make, or passes it on.
-func (s *Server) serveRoute(i int, r *route.Request) error {
+func (s *Server) serveRoute(i int, r *handler.Request) error {
 	call, who := &s.table[i], r.Caller
 	c, fault := s.control.Load(), ""
 	if c == nil && s.MemberFault != nil && who.ID.Role != api.Stranger {
@@ -129,7 +129,7 @@ func (s *Server) serveRoute(i int, r *route.Request) error {
 
 // mayRead says whether a machine may make a call as a viewer. Its certificate gives it no
 // right to change anything: units run as root, so one bad machine would soon have all.
-func (s *Server) mayRead(call *api.Spec, who route.Caller) bool {
+func (s *Server) mayRead(call *api.Spec, who handler.Caller) bool {
 	c := s.control.Load()
 	if !who.IsMachine() || call.Scope == api.EachMachine || !call.Allow.Has(pki.Viewer) {
 		return false
@@ -141,7 +141,7 @@ func (s *Server) mayRead(call *api.Spec, who route.Caller) bool {
 }
 
 // authorise is nil when the caller may make the call.
-func authorise(call *api.Spec, who route.Caller) error {
+func authorise(call *api.Spec, who handler.Caller) error {
 	if who.Err != nil {
 		return api.Refused("%s %s: refused: %v", call.Method, call.Path, who.Err)
 	}
@@ -172,12 +172,12 @@ const headerFor = "Clusterd-For"
 // audited answers a call, and writes the audit log if a person has changed something with it.
 // A call from another control machine is not logged: that machine has already logged it for
 // the person.
-func (s *Server) audited(call *route.Route, r *route.Request) error {
+func (s *Server) audited(call *handler.Route, r *handler.Request) error {
 	if call.Audit == "" || !r.Caller.ID.Role.IsPerson() {
 		return call.Handle(r)
 	}
 	r.Request = r.WithContext(context.WithValue(r.Context(), changeKey{}, true))
-	r.Audit = route.Audit{Why: api.ReasonOf(r.Header), Write: func() { s.writeAudit(call.Audit, r) }}
+	r.Audit = handler.Audit{Why: api.ReasonOf(r.Header), Write: func() { s.writeAudit(call.Audit, r) }}
 	err := call.Handle(r)
 	if !r.Audit.Skip && (err == nil || len(r.Audit.Changes) > 0) {
 		r.Audit.Write()
@@ -187,7 +187,7 @@ func (s *Server) audited(call *route.Route, r *route.Request) error {
 
 // writeAudit puts a call's entries into the journal, with a field for each thing they say.
 // EVENT=change finds them all.
-func (s *Server) writeAudit(message string, r *route.Request) {
+func (s *Server) writeAudit(message string, r *handler.Request) {
 	who, behalf, e := r.Caller, r.Header.Get(headerFor), &r.Audit
 	by := []any{"who", who.ID.Name, "role", who.ID.Role, "from", who.From}
 	if who.Local {

@@ -17,7 +17,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/pki"
-	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/server/handler"
 )
 
 // Forward is what a machine that isn't a control machine needs to pass its
@@ -60,7 +60,7 @@ func (s *Server) useControl() string {
 
 // forward passes a call on with the operator's certificate, whose rights then apply, or
 // with the machine's own if the call only reads. The caller's identity is sent along.
-func (s *Server) forward(r *route.Request, reads bool) error {
+func (s *Server) forward(r *handler.Request, reads bool) error {
 	forWhom := fmt.Sprintf("%s (uid %d) on machine %s", r.Caller.ID.Name, r.Caller.UID, s.Machine)
 	credentials, err := pki.ReadCredentials(s.Forward.CA, s.Forward.Certificate, s.Forward.Key)
 	switch {
@@ -84,7 +84,7 @@ func (s *Server) wantsOperator(why string) error {
 // forwardWith passes a call on with somebody's rights; who is the original caller. If the
 // rights are not enough, the answer is refused, or the control machine's own answer if
 // refused is nil.
-func (s *Server) forwardWith(credentials *pki.Credentials, r *route.Request, who string, refused error) error {
+func (s *Server) forwardWith(credentials *pki.Credentials, r *handler.Request, who string, refused error) error {
 	endpoints := s.Forward.endpoints()
 	if len(endpoints) == 0 {
 		return api.NoAnswer("no control machine is known on this machine; is it in the cluster? systemctl status clusterd")

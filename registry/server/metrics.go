@@ -6,7 +6,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/pki"
-	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
@@ -47,7 +47,7 @@ func newMetrics(s *Server) (*metrics, error) {
 	return m, nil
 }
 
-func (s *Server) serveMetrics(r *route.Request) error {
+func (s *Server) serveMetrics(r *handler.Request) error {
 	expiry := prometheus.NewRegistry()
 	if err := expiry.Register(expiryMetrics{s, r.Caller.Cert}); err != nil {
 		return err

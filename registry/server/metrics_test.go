@@ -13,7 +13,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/pki"
-	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/server/handler"
 )
 
 func TestMetricsOfOthersAreServed(t *testing.T) {
@@ -24,7 +24,7 @@ func TestMetricsOfOthersAreServed(t *testing.T) {
 	s, err := New(Config{Cluster: testCluster, Machine: machineA, Gather: others, Log: slog.New(slog.DiscardHandler)})
 	must(t, err)
 	w := httptest.NewRecorder()
-	must(t, s.serveMetrics(&route.Request{Writer: w, Request: httptest.NewRequest("GET", "/metrics", nil)}))
+	must(t, s.serveMetrics(&handler.Request{Writer: w, Request: httptest.NewRequest("GET", "/metrics", nil)}))
 	for _, line := range []string{"clusterd_control 0", "clusterd_copy_revision 0", "etcd_server_is_leader 1"} {
 		if !strings.Contains(w.Body.String(), "\n"+line+"\n") {
 			t.Errorf("want %q among the metrics, got:\n%s", line, w.Body)

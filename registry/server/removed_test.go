@@ -13,7 +13,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/pki"
-	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/server/handler"
 )
 
 // removeB takes machine B out of the cluster, and waits until the copy knows.
@@ -81,7 +81,7 @@ func TestNamesForMachinesThatMayNotRead(t *testing.T) {
 	until := follow(t, onB, "web")
 	until("web [web.service : it is on no machine]")
 	r.removeB()
-	until(route.RemovedError(machineB).Error())
+	until(handler.RemovedError(machineB).Error())
 }
 
 func TestClientsOfMachinesThatLeftAreDropped(t *testing.T) {

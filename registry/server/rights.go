@@ -14,8 +14,8 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/operators"
-	"github.com/clusterd/clusterd/registry/server/route"
 	"github.com/clusterd/clusterd/registry/status"
 )
 
@@ -57,7 +57,7 @@ func (s *Server) loadRevoked() error {
 
 // openCall is a call that isn't answered yet.
 type openCall struct {
-	who    route.Caller
+	who    handler.Caller
 	conn   net.Conn
 	cancel context.CancelCauseFunc
 	expiry *time.Timer // nil for a machine's own call
@@ -77,7 +77,7 @@ func (c *openCall) cutOff(why error) {
 // request it returns ends when the caller's rights do; call done after the call. With asViewer,
 // a machine reads for its root user, and counts as a person. Its other calls end only when it is
 // removed.
-func (s *Server) trackCall(r *http.Request, who route.Caller, asViewer bool) (_ *http.Request, done func(), err error) {
+func (s *Server) trackCall(r *http.Request, who handler.Caller, asViewer bool) (_ *http.Request, done func(), err error) {
 	personal := who.ID.Role.IsPerson() || asViewer
 	if who.Cert == nil || !personal && !who.IsMachine() {
 		return r, func() {}, nil
@@ -117,11 +117,11 @@ func (s *Server) trackCall(r *http.Request, who route.Caller, asViewer bool) (_ 
 	}, nil
 }
 
-func revokedError(who route.Caller) error {
+func revokedError(who handler.Caller) error {
 	return api.Refused("refused: the certificate of %s was revoked; ask an admin of the cluster for another one", who.ID.Name)
 }
 
-func expiredError(who route.Caller) error {
+func expiredError(who handler.Caller) error {
 	return api.Refused("refused: the certificate of %s expired on %s; have another one made on a control machine: clusterd operator %s",
 		who.ID.Name, who.Cert.NotAfter.UTC().Format(time.DateTime), who.ID.Name)
 }
@@ -230,7 +230,7 @@ func (s *Server) lostRevocations(view registry.View) pki.Revoked {
 
 // noteFirstUse lists a certificate that was made while the registry didn't answer.
 // Older release: it lists none of those that it makes.
-func (s *Server) noteFirstUse(ctx context.Context, c *binding, who route.Caller) {
+func (s *Server) noteFirstUse(ctx context.Context, c *binding, who handler.Caller) {
 	if who.Cert == nil || !who.ID.Role.IsPerson() {
 		return
 	}
@@ -254,7 +254,7 @@ func (s *Server) noteFirstUse(ctx context.Context, c *binding, who route.Caller)
 
 // refuseRemoved is the check, before every route, that the caller is not a machine which was
 // removed from the cluster and still holds its certificate.
-func (s *Server) refuseRemoved(ctx context.Context, who route.Caller) error {
+func (s *Server) refuseRemoved(ctx context.Context, who handler.Caller) error {
 	if !who.IsMachine() {
 		return nil
 	}
@@ -268,7 +268,7 @@ func (s *Server) refuseRemoved(ctx context.Context, who route.Caller) error {
 	s.rights.mu.Lock()
 	defer s.rights.mu.Unlock()
 	if s.rights.removed.Has(who.ID.Name, who.Cert) {
-		return route.RemovedError(m)
+		return handler.RemovedError(m)
 	}
 	return nil
 }
@@ -304,7 +304,7 @@ func (s *Server) learnRemoved(view registry.View) {
 		}
 		m := registry.MachineID(call.who.ID.Name)
 		if _, marked := view.Get(registry.RemovedKey(m)); marked || removed.Has(call.who.ID.Name, call.who.Cert) {
-			call.cutOff(route.RemovedError(m))
+			call.cutOff(handler.RemovedError(m))
 		}
 	}
 }

@@ -8,37 +8,37 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/usage"
 	"github.com/clusterd/clusterd/registry/openapi"
 	"github.com/clusterd/clusterd/registry/receiver"
 	"github.com/clusterd/clusterd/registry/server/admission"
 	"github.com/clusterd/clusterd/registry/server/apply"
-	"github.com/clusterd/clusterd/registry/server/certificates"
-	"github.com/clusterd/clusterd/registry/server/datasets"
-	"github.com/clusterd/clusterd/registry/server/drains"
 	"github.com/clusterd/clusterd/registry/server/exec"
 	"github.com/clusterd/clusterd/registry/server/fleet"
 	"github.com/clusterd/clusterd/registry/server/grants"
+	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/images"
-	"github.com/clusterd/clusterd/registry/server/ingresses"
+	"github.com/clusterd/clusterd/registry/server/images/trust"
+	"github.com/clusterd/clusterd/registry/server/ingress/certificates"
+	"github.com/clusterd/clusterd/registry/server/ingress/drains"
+	"github.com/clusterd/clusterd/registry/server/ingress/routes"
+	"github.com/clusterd/clusterd/registry/server/ingress/setup"
 	"github.com/clusterd/clusterd/registry/server/journal"
 	"github.com/clusterd/clusterd/registry/server/machines"
 	"github.com/clusterd/clusterd/registry/server/names"
 	"github.com/clusterd/clusterd/registry/server/networks"
+	"github.com/clusterd/clusterd/registry/server/networks/reaches"
 	"github.com/clusterd/clusterd/registry/server/operators"
 	"github.com/clusterd/clusterd/registry/server/overviews"
-	"github.com/clusterd/clusterd/registry/server/reaches"
 	"github.com/clusterd/clusterd/registry/server/receivers"
 	"github.com/clusterd/clusterd/registry/server/releases"
-	"github.com/clusterd/clusterd/registry/server/route"
-	"github.com/clusterd/clusterd/registry/server/routes"
 	"github.com/clusterd/clusterd/registry/server/secrets"
 	"github.com/clusterd/clusterd/registry/server/sessions"
 	"github.com/clusterd/clusterd/registry/server/snapshots"
-	"github.com/clusterd/clusterd/registry/server/trust"
 	"github.com/clusterd/clusterd/registry/server/units"
 	"github.com/clusterd/clusterd/registry/server/usages"
 	"github.com/clusterd/clusterd/registry/server/volumes"
-	"github.com/clusterd/clusterd/registry/usage"
+	"github.com/clusterd/clusterd/registry/server/volumes/replica"
 )
 
 // routes lists all that the API can do, with handlers that work on a control machine's registry.
@@ -47,8 +47,8 @@ import (
 // seen is what the caller sees of the cluster; for a deployer, only its sets. Handlers that read
 // get that. Handlers that write for a deployer get e, the whole cluster, because they must notice
 // what other sets have. They keep the caller to its sets themselves.
-func (s *Server) routes(c *Control, e, seen *route.Env, w *route.Writer) []route.Route {
-	remote := route.NewRemote(e, s.Peers)
+func (s *Server) routes(c *Control, e, seen *handler.Env, w *handler.Writer) []handler.Route {
+	remote := handler.NewRemote(e, s.Peers)
 	applier := apply.Applier{Env: e, Writer: w, Remote: remote, Names: c.directory, Passed: &c.passed}
 	remover := machines.Remover{Env: seen, Writer: w, Credentials: s.Credentials, Wait: cmp.Or(c.leave, machines.LeaveWait)}
 	keys := admission.Keys{Authority: c.Authority, PeerAuthority: c.PeerAuthority, GossipKey: c.GossipKey, KeyPrefix: c.KeyPrefix}
@@ -57,8 +57,8 @@ func (s *Server) routes(c *Control, e, seen *route.Env, w *route.Writer) []route
 		s.ownRoutes(),
 		admission.Routes(remover, keys),
 		applier.Routes(),
-		datasets.Routes(e, w, remote, s.Keeper),
-		datasets.HistoryRoutes(e, remote, s.Keeper),
+		replica.Routes(e, w, remote, s.Keeper),
+		replica.HistoryRoutes(e, remote, s.Keeper),
 		drains.Routes(e, remote, s.Ingress.Proxy),
 		certs.Routes(),
 		routes.OnlyIngress(e, certs.ProxyRoutes()...),
@@ -67,7 +67,7 @@ func (s *Server) routes(c *Control, e, seen *route.Env, w *route.Writer) []route
 		grants.Routes(e, w),
 		images.Routes(e, seen, w, remote, c.Authority),
 		images.LocalRoutes(s.Images),
-		ingresses.Routes(e, w, remote, applier.Apply, s.Ingress),
+		setup.Routes(e, w, remote, applier.Apply, s.Ingress),
 		journal.Routes(seen, remote, s.Journal, c.journalBytes),
 		machines.Routes(remover, remote, s.Executor),
 		names.Routes(e, c.directory, c.MachinesRead),
@@ -77,7 +77,7 @@ func (s *Server) routes(c *Control, e, seen *route.Env, w *route.Writer) []route
 		reaches.Routes(s.Paths, s.MachineAt),
 		receivers.Routes(seen, w, receiver.Sender{Authority: c.Authority, Deliver: c.Deliver}),
 		releases.Routes(applier),
-		routes.Routes(e, seen, c.ingress, c.certificatesOf, ingresses.AddressProblems(e, remote, s.Ingress)),
+		routes.Routes(e, seen, c.ingress, c.certificatesOf, setup.AddressProblems(e, remote, s.Ingress)),
 		secrets.Routes(e, seen, w, c.Authority, applier.Write),
 		sessions.Handlers{Env: e, Writer: w}.Routes(),
 		snapshots.Handlers{Env: seen, Keys: keys, Version: s.Version, AwayLimit: c.AwayLimit, Foresee: c.Foresee}.Routes(),
@@ -89,18 +89,18 @@ func (s *Server) routes(c *Control, e, seen *route.Env, w *route.Writer) []route
 }
 
 // ownRoutes are the calls about the server itself.
-func (s *Server) ownRoutes() []route.Route {
-	metrics := route.Raw(api.MetricsCall, s.serveMetrics)
+func (s *Server) ownRoutes() []handler.Route {
+	metrics := handler.Raw(api.MetricsCall, s.serveMetrics)
 	metrics.Prefixes = append(metrics.Prefixes, "") // where Prometheus looks by default
-	ofUnits := route.Raw(usage.MetricsCall, func(r *route.Request) error { return serveUnitMetrics(s, r) })
+	ofUnits := handler.Raw(usage.MetricsCall, func(r *handler.Request) error { return serveUnitMetrics(s, r) })
 	ofUnits.Prefixes = metrics.Prefixes
-	return []route.Route{
+	return []handler.Route{
 		metrics,
 		ofUnits,
-		route.JSON(api.VersionCall, func(*route.Request, api.None) (*api.Version, error) {
+		handler.JSON(api.VersionCall, func(*handler.Request, api.None) (*api.Version, error) {
 			return &api.Version{Version: s.Version, Cluster: s.Cluster, Machine: s.Machine, Control: s.control.Load() != nil}, nil
 		}),
-		route.Raw(api.OpenAPICall, func(r *route.Request) error {
+		handler.Raw(api.OpenAPICall, func(r *handler.Request) error {
 			_, _ = r.Content().Write(describe(s.Version, s.table)) // an error means that the client is gone
 			return nil
 		}),
@@ -110,20 +110,20 @@ func (s *Server) ownRoutes() []route.Route {
 // binding is a Control with the routes whose handlers work on it.
 type binding struct {
 	*Control
-	env    *route.Env
-	writer *route.Writer
-	routes []route.Route
+	env    *handler.Env
+	writer *handler.Writer
+	routes []handler.Route
 }
 
 func (s *Server) bind(c *Control) *binding {
-	e := &route.Env{Cluster: s.Cluster, Machine: s.Machine, Local: s.Local, Now: s.Now, Log: s.Log,
+	e := &handler.Env{Cluster: s.Cluster, Machine: s.Machine, Local: s.Local, Now: s.Now, Log: s.Log,
 		Heartbeat: cmp.Or(c.beat, api.WatchBeat), Registry: c, Copy: c.Copy, Notice: c.Notice}
-	w := route.NewWriter(e, c.Store, c.Commit)
+	w := handler.NewWriter(e, c.Store, c.Commit)
 	return &binding{c, e, w, s.routes(c, e, e, w)}
 }
 
 // routeFor returns route i with the handler that answers a caller.
-func (s *Server) routeFor(c *binding, i int, who route.Caller) *route.Route {
+func (s *Server) routeFor(c *binding, i int, who handler.Caller) *handler.Route {
 	if !who.IsDeployer() {
 		return &c.routes[i]
 	}
@@ -131,7 +131,7 @@ func (s *Server) routeFor(c *binding, i int, who route.Caller) *route.Route {
 }
 
 // describe returns the OpenAPI 3 document of routes.
-func describe(version string, routes []route.Route) []byte {
+func describe(version string, routes []handler.Route) []byte {
 	a := openapi.API{
 		Title: "clusterd", Version: version, Error: api.Error{},
 		About: "Over a unix socket, or TLS with an operator's certificate. error.exit is what clusterctl exits with.",

@@ -16,9 +16,9 @@ import (
 
 	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/session"
 	"github.com/clusterd/clusterd/registry/pki"
-	"github.com/clusterd/clusterd/registry/server/route"
-	"github.com/clusterd/clusterd/registry/session"
+	"github.com/clusterd/clusterd/registry/server/handler"
 )
 
 var pathParameter = regexp.MustCompile(`\{[^}]*\}`)
@@ -100,7 +100,7 @@ func TestDeclarationsAreSound(t *testing.T) {
 // A call is admitted by the server's table, and answered by the route of the same index.
 func TestControlMachineHasTheSameRoutes(t *testing.T) {
 	s := newRig(t).server
-	if !slices.EqualFunc(s.table, s.control.Load().routes, func(a, b route.Route) bool { return a.Spec == b.Spec }) {
+	if !slices.EqualFunc(s.table, s.control.Load().routes, func(a, b handler.Route) bool { return a.Spec == b.Spec }) {
 		t.Error("the routes depend on the Control")
 	}
 }

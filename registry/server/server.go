@@ -23,12 +23,12 @@ import (
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/exec"
+	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/images"
 	"github.com/clusterd/clusterd/registry/server/journal"
 	"github.com/clusterd/clusterd/registry/server/machines"
 	"github.com/clusterd/clusterd/registry/server/networks"
-	"github.com/clusterd/clusterd/registry/server/reaches"
-	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/server/networks/reaches"
 	"github.com/clusterd/clusterd/registry/server/usages"
 	"github.com/clusterd/clusterd/registry/server/volumes"
 )
@@ -41,7 +41,7 @@ type Config struct {
 	// Credentials are this machine's; nil: ServeTLS is not available.
 	Credentials *pki.Credentials
 	// Local answers for this machine's units; nil: it has none.
-	Local route.Local
+	Local handler.Local
 	// Journal is this machine's; nil: it can't be read.
 	Journal journal.Reader
 	// Executor runs commands for this machine's units; nil: it has none.
@@ -69,7 +69,7 @@ type Config struct {
 	// MemberFault says why this machine's etcd member doesn't run; nil or empty: no such fault.
 	MemberFault func() string
 	// Peers reaches the clusterds of other machines; nil: none can be reached.
-	Peers route.Peers
+	Peers handler.Peers
 	// Forward is where calls go while this isn't a control machine.
 	Forward Forward
 	// Metrics is served, with the API's own added; nil makes a new one.
@@ -97,7 +97,7 @@ type Server struct {
 	Config
 	// table has the routes with an empty Control. Only those for each machine are handled
 	// from here; the others by the route of the same index in control.
-	table   []route.Route
+	table   []handler.Route
 	handler http.Handler
 	metrics *metrics
 	control atomic.Pointer[binding]
@@ -107,7 +107,7 @@ type Server struct {
 	rights   rights
 	wake     chan struct{} // tells Run of SetControl
 	// Operators have a queue of their own, so that nobody else can hold up their dry runs.
-	operators, others *route.Queue
+	operators, others *handler.Queue
 }
 
 // New makes a server that forwards until SetControl.
@@ -124,7 +124,7 @@ func New(c Config) (*Server, error) {
 	if c.Metrics == nil {
 		c.Metrics = prometheus.NewRegistry()
 	}
-	s := &Server{Config: c, wake: make(chan struct{}, 1), operators: route.NewQueue(), others: route.NewQueue()}
+	s := &Server{Config: c, wake: make(chan struct{}, 1), operators: handler.NewQueue(), others: handler.NewQueue()}
 	err := s.loadRevoked()
 	if err != nil {
 		return nil, fmt.Errorf("make API server: %w", err)
@@ -187,10 +187,10 @@ func (s *Server) Run(ctx context.Context) {
 // calls. It closes the listener.
 func (s *Server) ServeUnix(ctx context.Context, l *net.UnixListener) error {
 	path := l.Addr().String()
-	return s.serve(ctx, l, s.handler, withConnection(func(conn net.Conn) route.Caller {
+	return s.serve(ctx, l, s.handler, withConnection(func(conn net.Conn) handler.Caller {
 		socket, err := socketAt(path)
 		if err != nil {
-			return route.Caller{Local: true, Err: fmt.Errorf("look at the socket's owner: %w", err)}
+			return handler.Caller{Local: true, Err: fmt.Errorf("look at the socket's owner: %w", err)}
 		}
 		return unixCaller(conn, socket)
 	}))
@@ -204,7 +204,7 @@ func (s *Server) ServeTLS(ctx context.Context, l net.Listener) error {
 		l.Close()
 		return errors.New("serve the API over TLS: this machine has no certificate; see clusterd init and clusterd join")
 	}
-	return s.serve(ctx, tls.NewListener(l, s.Credentials.OpenServerTLS()), s.handler, withConnection(func(conn net.Conn) route.Caller {
+	return s.serve(ctx, tls.NewListener(l, s.Credentials.OpenServerTLS()), s.handler, withConnection(func(conn net.Conn) handler.Caller {
 		return tlsCaller(s.Credentials, conn)
 	}))
 }
@@ -214,10 +214,10 @@ func (s *Server) ServeTLS(ctx context.Context, l net.Listener) error {
 func (s *Server) ServeNames(ctx context.Context, l *net.UnixListener) error {
 	mux := http.NewServeMux()
 	path := api.PathPrefix + api.NamesCall.Path
-	i := slices.IndexFunc(s.table, func(r route.Route) bool { return r.Spec == api.Spec(api.NamesCall) })
+	i := slices.IndexFunc(s.table, func(r handler.Route) bool { return r.Spec == api.Spec(api.NamesCall) })
 	lookUp := func(w http.ResponseWriter, r *http.Request) {
 		r.Body = http.MaxBytesReader(w, r.Body, api.BodyMax)
-		request := &route.Request{Request: r, Writer: w, Media: api.NamesCall.Media, Queue: s.others}
+		request := &handler.Request{Request: r, Writer: w, Media: api.NamesCall.Media, Queue: s.others}
 		defer request.EndTurn()
 		var err error
 		if c := s.control.Load(); c != nil {
@@ -249,17 +249,17 @@ func (s *Server) ServeNames(ctx context.Context, l *net.UnixListener) error {
 // shutdownWait is how long calls in progress may go on when the server stops.
 const shutdownWait = 2 * time.Second
 
-func (s *Server) serve(ctx context.Context, l net.Listener, handler http.Handler, connContext func(context.Context, net.Conn) context.Context) error {
+func (s *Server) serve(ctx context.Context, l net.Listener, h http.Handler, connContext func(context.Context, net.Conn) context.Context) error {
 	// Streams end as soon as ctx does, other calls may finish.
 	streams, cancelStreams := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancelStreams()
 	server := &http.Server{
-		Handler:           handler,
+		Handler:           h,
 		ReadHeaderTimeout: 10 * time.Second,
 		IdleTimeout:       2 * time.Minute,
 		ErrorLog:          slog.NewLogLogger(s.Log.Handler(), slog.LevelDebug),
 		ConnContext:       connContext,
-		BaseContext:       func(net.Listener) context.Context { return route.BaseContext(streams) },
+		BaseContext:       func(net.Listener) context.Context { return handler.BaseContext(streams) },
 	}
 	served := make(chan error, 1)
 	go func() { served <- server.Serve(l) }()

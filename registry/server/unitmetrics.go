@@ -9,14 +9,14 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 )
 
 // serveUnitMetrics answers with series for each unit: CPU and memory of this machine's units, and
 // on a control machine the states of all. Only the registry knows of a unit that could not be
 // started, or whose machine is dead.
-func serveUnitMetrics(s *Server, r *route.Request) error {
+func serveUnitMetrics(s *Server, r *handler.Request) error {
 	var here api.Usage
 	var err error
 	if s.Executor != nil {

@@ -6,22 +6,22 @@ import (
 	"net/http"
 
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/calls/session"
+	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/sessions"
-	"github.com/clusterd/clusterd/registry/session"
 )
 
 // ServeSessions answers the published web page on a unix socket that gives no rights: each call has
 // those of the session whose token it presents. It closes the listener.
 func (s *Server) ServeSessions(ctx context.Context, l *net.UnixListener) error {
 	return s.serve(ctx, l, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if err := s.answerSession(&route.Request{Request: r, Writer: w}); err != nil {
+		if err := s.answerSession(&handler.Request{Request: r, Writer: w}); err != nil {
 			s.fail(w, r, err)
 		}
 	}), nil)
 }
 
-func (s *Server) answerSession(r *route.Request) error {
+func (s *Server) answerSession(r *handler.Request) error {
 	c := s.control.Load()
 	if c == nil {
 		return api.NoAnswer("machine %s is not a control machine, or is still starting; try again", s.Machine.Short())
@@ -34,8 +34,8 @@ func (s *Server) answerSession(r *route.Request) error {
 	case is(api.Spec(session.EndCall)):
 		return h.End().Handle(r)
 	}
-	return h.AsCaller(r, func(ctx context.Context, who route.Caller) {
-		ctx = withConnection(func(net.Conn) route.Caller { return who })(ctx, nil)
+	return h.AsCaller(r, func(ctx context.Context, who handler.Caller) {
+		ctx = withConnection(func(net.Conn) handler.Caller { return who })(ctx, nil)
 		s.handler.ServeHTTP(r.Writer, r.WithContext(ctx))
 	})
 }

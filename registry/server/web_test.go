@@ -12,9 +12,9 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/session"
 	"github.com/clusterd/clusterd/registry/overview"
 	"github.com/clusterd/clusterd/registry/pki"
-	"github.com/clusterd/clusterd/registry/session"
 	"github.com/clusterd/clusterd/unit"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/datacheck"
+	"github.com/clusterd/clusterd/registry/volume/datacheck"
 	"github.com/clusterd/clusterd/unit"
 )
 

@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/datacheck"
+	"github.com/clusterd/clusterd/registry/volume/datacheck"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/bundle"
 	"github.com/clusterd/clusterd/unit/container"

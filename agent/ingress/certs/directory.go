@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent/atomicfile"
-	"github.com/clusterd/clusterd/unit/route"
+	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 
 // load reads the directory. A file has the name of its host, without a suffix: a host name may be

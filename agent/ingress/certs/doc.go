@@ -8,5 +8,5 @@
 // When an order is due, the machine that gets the host's lock has certmagic carry it out. certmagic
 // gets one attempt at one host each time. Its own cache, timers and retries are not used, because
 // they take a store that does not answer for an empty one, and each machine would back off alone.
-// When a step is due is decided by package registry/server/certificates.
+// When a step is due is decided by package registry/server/ingress/certificates.
 package certs

@@ -15,7 +15,7 @@ import (
 	"github.com/mholt/acmez/v3/acme"
 
 	"github.com/clusterd/clusterd/registry/ingress"
-	"github.com/clusterd/clusterd/unit/route"
+	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 
 // ALPN is the protocol of TLS-ALPN-01 challenges. The proxy must offer it in tls.Config.NextProtos.

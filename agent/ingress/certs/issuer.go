@@ -18,7 +18,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/clusterd/clusterd/registry/ingress"
-	"github.com/clusterd/clusterd/unit/route"
+	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 
 // issuer is certmagic, set up for one ACME server. This file is the only one that configures it.

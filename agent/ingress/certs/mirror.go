@@ -10,7 +10,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/ingress"
-	"github.com/clusterd/clusterd/unit/route"
+	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 
 const (

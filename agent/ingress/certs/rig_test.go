@@ -27,10 +27,10 @@ import (
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/mem"
 	"github.com/clusterd/clusterd/registry/pki"
-	"github.com/clusterd/clusterd/registry/server/certificates"
-	serverroute "github.com/clusterd/clusterd/registry/server/route"
+	serverroute "github.com/clusterd/clusterd/registry/server/handler"
+	"github.com/clusterd/clusterd/registry/server/ingress/certificates"
 	"github.com/clusterd/clusterd/registry/status"
-	"github.com/clusterd/clusterd/unit/route"
+	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 
 // rig is the real handlers on a registry in memory, with proxies and the two ports on which an

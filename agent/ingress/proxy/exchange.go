@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent/ingress/proxy/clients"
-	"github.com/clusterd/clusterd/unit/route"
+	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 
 // bufferedBytes is how much of an answer net/http takes without waiting for the client.

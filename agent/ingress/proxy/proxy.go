@@ -13,7 +13,7 @@ import (
 	"github.com/clusterd/clusterd/agent/ingress/proxy/clients"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/ingress"
-	"github.com/clusterd/clusterd/unit/route"
+	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 
 // Config is what a [Proxy] needs. All fields are required.

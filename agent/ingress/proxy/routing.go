@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/registry/ingress"
-	"github.com/clusterd/clusterd/unit/route"
+	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 
 // routing is a table, arranged for requests. It is never changed.

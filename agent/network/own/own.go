@@ -18,7 +18,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/network"
 	"github.com/clusterd/clusterd/agent/network/dump"
-	"github.com/clusterd/clusterd/unit/floating"
+	"github.com/clusterd/clusterd/unit/network/floating"
 )
 
 // AddFloating gives a link a floating address. Alone in its prefix, it is neither the primary of

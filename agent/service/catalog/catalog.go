@@ -1,9 +1,9 @@
 package catalog
 
 import (
-	copies "github.com/clusterd/clusterd/agent/copies/keeper"
-	"github.com/clusterd/clusterd/agent/overlay/keeper"
+	"github.com/clusterd/clusterd/agent/network/overlay/keeper"
 	"github.com/clusterd/clusterd/agent/service"
+	replica "github.com/clusterd/clusterd/agent/volume/replica/keeper"
 )
 
 // All returns every per-machine service, in the order in which an upgrade restarts them.
@@ -11,7 +11,7 @@ func All() []service.Service {
 	hosted := []service.Service{
 		// One line for each service with Run.
 		keeper.Service(),
-		copies.Service(),
+		replica.Service(),
 	}
 	return append(hosted, service.Builtin()...)
 }

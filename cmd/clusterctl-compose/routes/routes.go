@@ -8,7 +8,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/clusterd/clusterd/unit/route"
+	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 
 // Wish is a route that a label or a variable asks for.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/clusterd/clusterd/unit/route"
+	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 
 // wishesOf reads lines of "SERVICE KEY=VALUE". R. and S. abbreviate Traefik's routers and services,

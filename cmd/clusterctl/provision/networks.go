@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
-	"github.com/clusterd/clusterd/cmd/clusterctl/output"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
 	"github.com/clusterd/clusterd/unit"

@@ -9,12 +9,12 @@ import (
 	"os"
 	"strings"
 
-	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
-	"github.com/clusterd/clusterd/cmd/clusterctl/output"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
-	"github.com/clusterd/clusterd/registry/grant"
+	"github.com/clusterd/clusterd/registry/calls/grant"
 	"github.com/clusterd/clusterd/registry/status/phrase"
 )
 

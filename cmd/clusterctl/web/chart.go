@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/clusterd/clusterd/registry/calls/usage"
 	"github.com/clusterd/clusterd/registry/status/phrase"
-	"github.com/clusterd/clusterd/registry/usage"
 )
 
 // The size of a chart's drawing, which the style sheet stretches.

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/clusterd/clusterd/registry/usage"
+	"github.com/clusterd/clusterd/registry/calls/usage"
 )
 
 func TestChartLeavesAGapWhereTheUnitDidNotRun(t *testing.T) {

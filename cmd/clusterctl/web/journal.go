@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/clusterd/clusterd/cmd/clusterctl/journalcmd"
-	"github.com/clusterd/clusterd/cmd/clusterctl/output"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/journalcmd"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"

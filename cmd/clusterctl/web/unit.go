@@ -6,12 +6,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/clusterd/clusterd/cmd/clusterctl/cli"
-	"github.com/clusterd/clusterd/cmd/clusterctl/unitcmd"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/unitcmd"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/usage"
 	"github.com/clusterd/clusterd/registry/overview"
 	"github.com/clusterd/clusterd/registry/status/attention"
-	"github.com/clusterd/clusterd/registry/usage"
 	"github.com/clusterd/clusterd/unit"
 )
 

@@ -7,8 +7,8 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/clusterd/clusterd/cmd/clusterctl/machinecmd"
-	"github.com/clusterd/clusterd/cmd/clusterctl/output"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/machinecmd"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/overview"

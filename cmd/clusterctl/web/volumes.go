@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/clusterd/clusterd/cmd/clusterctl/volumecmd"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/volumecmd"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 )

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/clusterd/clusterd/cmd/clusterctl/output"
-	"github.com/clusterd/clusterd/cmd/clusterctl/whatif"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/whatif"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/overview"

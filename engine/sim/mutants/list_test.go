@@ -438,14 +438,14 @@ var mutants = []mutant{
 	},
 	{
 		what: "a unit starts before its copy is writable",
-		file: "agent/hook/replicated/hook.go",
+		file: "agent/hook/volumes/replica/hook.go",
 		old:  "case !h.reports[name].Serves || r.GetTerm().Compare(o.Term) != 0 || !slices.Equal(r.GetVolumes(), o.Volumes):",
 		new:  "case false:",
 		seed: 8, tale: copies,
 	},
 	{
 		what: "a unit that has left still counts as a user",
-		file: "agent/hook/replicated/hook.go",
+		file: "agent/hook/volumes/replica/hook.go",
 		old:  "\t\tdelete(h.users, u)\n",
 		new:  "",
 		seed: 1, tale: copies,

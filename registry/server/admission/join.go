@@ -13,8 +13,8 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/backup"
 	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/machines"
-	"github.com/clusterd/clusterd/registry/server/route"
 	"github.com/clusterd/clusterd/registry/status"
 )
 
@@ -40,17 +40,17 @@ type handlers struct {
 }
 
 // Routes are the calls that issue tokens and certificates.
-func Routes(remover machines.Remover, keys Keys) []route.Route {
+func Routes(remover machines.Remover, keys Keys) []handler.Route {
 	h := handlers{remover, keys}
-	return []route.Route{
-		route.JSON(api.CreateTokenCall, h.createToken),
-		route.JSON(api.JoinCall, h.join),
-		route.JSON(api.RenewCall, h.renew),
-		route.JSON(api.ControlCredentialsCall, h.controlCredentials),
+	return []handler.Route{
+		handler.JSON(api.CreateTokenCall, h.createToken),
+		handler.JSON(api.JoinCall, h.join),
+		handler.JSON(api.RenewCall, h.renew),
+		handler.JSON(api.ControlCredentialsCall, h.controlCredentials),
 	}
 }
 
-func (h handlers) createToken(r *route.Request, request api.TokenRequest) (*api.TokenReply, error) {
+func (h handlers) createToken(r *handler.Request, request api.TokenRequest) (*api.TokenReply, error) {
 	ttl := request.TTL
 	switch {
 	case ttl == 0:
@@ -100,7 +100,7 @@ func (h handlers) firstContacts(ctx context.Context) (api.Joined, error) {
 	if err != nil {
 		return api.Joined{}, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, route.WriteWait)
+	ctx, cancel := context.WithTimeout(ctx, handler.WriteWait)
 	defer cancel()
 	for {
 		if found := contacts(p.View, h.Machine); len(found.APIs) > 0 {
@@ -154,7 +154,7 @@ func (h handlers) joined(view registry.View) api.Joined {
 // gossipPeersMax is enough peers to find the others.
 const gossipPeersMax = 10
 
-func (h handlers) join(r *route.Request, request api.JoinRequest) (*api.Joined, error) {
+func (h handlers) join(r *handler.Request, request api.JoinRequest) (*api.Joined, error) {
 	key, err := checkJoin(request, r.Caller)
 	if err != nil {
 		return nil, err
@@ -234,7 +234,7 @@ func (h handlers) snapshotForJoin(ctx context.Context, m registry.MachineID) (*s
 
 // checkJoin returns the key that the new machine has shown to hold: it is that
 // of the connection, so that nobody else can use what goes back over it.
-func checkJoin(request api.JoinRequest, who route.Caller) (*ecdsa.PublicKey, error) {
+func checkJoin(request api.JoinRequest, who handler.Caller) (*ecdsa.PublicKey, error) {
 	key, err := pki.ParseCSR(request.CSR)
 	if err != nil {
 		return nil, api.BadRequest("join: %v", err)

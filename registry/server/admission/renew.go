@@ -10,10 +10,10 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/pki"
-	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/server/handler"
 )
 
-func (h handlers) renew(r *route.Request, request api.RenewRequest) (*api.Renewed, error) {
+func (h handlers) renew(r *handler.Request, request api.RenewRequest) (*api.Renewed, error) {
 	who := r.Caller
 	if who.Cert == nil {
 		return nil, api.BadRequest("renew: there is no certificate on a unix socket; call over TLS with the one to renew")
@@ -37,7 +37,7 @@ func (h handlers) renew(r *route.Request, request api.RenewRequest) (*api.Renewe
 // addressesOf returns the addresses that a caller's next certificate names: the ones it had, or
 // the one that its machine has moved to. No machine gets the address of another machine that is
 // alive.
-func addressesOf(view registry.View, who route.Caller) []string {
+func addressesOf(view registry.View, who handler.Caller) []string {
 	var had []string
 	for _, ip := range who.Cert.IPAddresses {
 		had = append(had, ip.String())
@@ -60,7 +60,7 @@ func addressesOf(view registry.View, who route.Caller) []string {
 }
 
 // reissue makes a caller's certificate again.
-func (h handlers) reissue(ctx context.Context, who route.Caller, role pki.Role, csr []byte) ([]byte, error) {
+func (h handlers) reissue(ctx context.Context, who handler.Caller, role pki.Role, csr []byte) ([]byte, error) {
 	if h.Authority == nil {
 		return nil, api.Conflict("issue certificate: this machine doesn't have the cluster's CA key; ask another control machine")
 	}
@@ -86,7 +86,7 @@ func (h handlers) reissue(ctx context.Context, who route.Caller, role pki.Role, 
 	return pki.EncodeCertificate(cert), nil
 }
 
-func (h handlers) controlCredentials(r *route.Request, request api.ControlRequest) (*api.ControlCredentials, error) {
+func (h handlers) controlCredentials(r *handler.Request, request api.ControlRequest) (*api.ControlCredentials, error) {
 	who := r.Caller
 	if err := h.RefuseRemoved(r.Context(), registry.MachineID(who.ID.Name)); err != nil {
 		return nil, err
@@ -118,17 +118,17 @@ func (h handlers) controlCredentials(r *route.Request, request api.ControlReques
 
 // verifyFormerCertificate returns whom the certificate in a join request names, if the cluster issued it
 // to the request's machine, for the key that the caller has shown to hold.
-func (h handlers) verifyFormerCertificate(request api.JoinRequest, key *ecdsa.PublicKey) (route.Caller, error) {
+func (h handlers) verifyFormerCertificate(request api.JoinRequest, key *ecdsa.PublicKey) (handler.Caller, error) {
 	cert, err := pki.ParseCertificate(request.Certificate)
 	if err != nil {
-		return route.Caller{}, api.BadRequest("join: %v", err)
+		return handler.Caller{}, api.BadRequest("join: %v", err)
 	}
 	id, err := pki.IdentityOf(cert)
 	ofMachine := err == nil && id.Cluster == h.Cluster && id.Name == string(request.Machine) && (id.Role == pki.Machine || id.Role == pki.Control)
 	if !ofMachine || !key.Equal(cert.PublicKey) || cert.CheckSignatureFrom(h.Authority.Certificate) != nil {
-		return route.Caller{}, api.Refused("join: the certificate to renew is not one that this cluster issued to machine %s for this key", request.Machine)
+		return handler.Caller{}, api.Refused("join: the certificate to renew is not one that this cluster issued to machine %s for this key", request.Machine)
 	}
-	return route.Caller{ID: id, Cert: cert}, nil
+	return handler.Caller{ID: id, Cert: cert}, nil
 }
 
 // renewByJoin gives a registered machine a new certificate, and changes nothing else about it.
@@ -178,7 +178,7 @@ func (h handlers) renewByJoin(ctx context.Context, request api.JoinRequest, key 
 
 // checkCurrentKey refuses a certificate from before its machine joined again with another key.
 // Older release: its record doesn't name the key.
-func checkCurrentKey(record registry.Record, who route.Caller) error {
+func checkCurrentKey(record registry.Record, who handler.Caller) error {
 	machine, err := registry.Decode[registry.Machine](record)
 	if err != nil {
 		return err

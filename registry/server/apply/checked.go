@@ -6,7 +6,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 	"google.golang.org/protobuf/proto"
@@ -37,7 +37,7 @@ type Claim struct {
 const releaseChangesMax = 3 * api.ChangesMax
 
 // Check makes every check of Write, and writes nothing. dry says that the caller won't either.
-func (h Applier) Check(r *route.Request, p *status.Snapshot, a api.Apply, dry bool) (Checked, error) {
+func (h Applier) Check(r *handler.Request, p *status.Snapshot, a api.Apply, dry bool) (Checked, error) {
 	want, err := checkApply(a, releaseChangesMax)
 	if err != nil {
 		return Checked{}, err
@@ -76,7 +76,7 @@ func (h Applier) Check(r *route.Request, p *status.Snapshot, a api.Apply, dry bo
 
 // CheckRestored refuses a deployer's rollback if it may not give the units the digests and the
 // revisions of secrets of these earlier versions. They have the texts that were checked.
-func (c Checked) CheckRestored(view registry.View, caller route.Caller, versions map[unit.Name]*registry.UnitVersion) error {
+func (c Checked) CheckRestored(view registry.View, caller handler.Caller, versions map[unit.Name]*registry.UnitVersion) error {
 	if !caller.IsDeployer() || len(versions) == 0 {
 		return nil
 	}

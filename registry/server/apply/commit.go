@@ -10,7 +10,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/sets"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
@@ -105,7 +105,7 @@ func (e *commitError) Error() string {
 func (e *commitError) Unwrap() error { return e.err }
 
 // Write validates the changes together and carries them out in the caller's name.
-func (h Applier) Write(r *route.Request, a api.Apply) (_ *api.Applied, err error) {
+func (h Applier) Write(r *handler.Request, a api.Apply) (_ *api.Applied, err error) {
 	ctx := r.Context()
 	want, err := checkApply(a, api.ChangesMax)
 	if err != nil {
@@ -153,7 +153,7 @@ func (h Applier) Write(r *route.Request, a api.Apply) (_ *api.Applied, err error
 			}
 			break
 		}
-		if !errors.Is(err, registry.ErrGuard) || !route.MayRetry(ctx, try+1) {
+		if !errors.Is(err, registry.ErrGuard) || !handler.MayRetry(ctx, try+1) {
 			return nil, &commitError{len(results), len(a.Changes), err}
 		}
 	}
@@ -187,7 +187,7 @@ func (h Applier) supersede(ctx context.Context, p *status.Snapshot, changes []ap
 
 // prepare makes every check of the changes, and plans them. It is all that a dry run does, so
 // a new check belongs here.
-func (h Applier) prepare(ctx context.Context, want *changeSet, p *status.Snapshot, caller route.Caller) ([]step, error) {
+func (h Applier) prepare(ctx context.Context, want *changeSet, p *status.Snapshot, caller handler.Caller) ([]step, error) {
 	if err := want.admit(p.View, caller); err != nil {
 		return nil, err
 	}
@@ -221,7 +221,7 @@ func (h Applier) prepare(ctx context.Context, want *changeSet, p *status.Snapsho
 }
 
 // planRest plans the changes of the units that are not among done.
-func (h Applier) planRest(want *changeSet, p *status.Snapshot, caller route.Caller, done map[unit.Name]*registry.Unit) ([]step, error) {
+func (h Applier) planRest(want *changeSet, p *status.Snapshot, caller handler.Caller, done map[unit.Name]*registry.Unit) ([]step, error) {
 	rest := *want
 	rest.Changes = slices.DeleteFunc(slices.Clone(want.Changes), func(change api.Change) bool { return done[change.Name] != nil })
 	if err := rest.admit(p.View, caller); err != nil { // again, since p is newer at each try
@@ -281,7 +281,7 @@ func (h Applier) commit(ctx context.Context, batches []batch, results map[unit.N
 }
 
 // applied is the answer: the units as they are after the changes.
-func (h Applier) applied(ctx context.Context, want *changeSet, results map[unit.Name]*registry.Unit, revision registry.Revision, caller route.Caller) *api.Applied {
+func (h Applier) applied(ctx context.Context, want *changeSet, results map[unit.Name]*registry.Unit, revision registry.Revision, caller handler.Caller) *api.Applied {
 	if caller.IsDeployer() {
 		h.Env = h.Within(caller.Sets)
 	}

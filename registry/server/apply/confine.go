@@ -10,7 +10,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/ownership"
 	"github.com/clusterd/clusterd/registry/scope"
-	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/confine"
@@ -19,7 +19,7 @@ import (
 // admit refuses a deployer's changes of units that are not, and would not be, in its sets. It
 // comes before all other checks, whose messages describe the unit. It gives a new instance the
 // set of its template.
-func (c *changeSet) admit(view registry.View, caller route.Caller) error {
+func (c *changeSet) admit(view registry.View, caller handler.Caller) error {
 	if !caller.IsDeployer() {
 		return nil
 	}
@@ -49,7 +49,7 @@ func (c *changeSet) admit(view registry.View, caller route.Caller) error {
 
 // setOf returns the Set for a deployer's change. stray says that machines have a unit of that name
 // whose record is lost.
-func setOf(view registry.View, change api.Change, stray bool, caller route.Caller) (string, error) {
+func setOf(view registry.View, change api.Change, stray bool, caller handler.Caller) (string, error) {
 	_, stored := view.Get(registry.UnitKey(change.Name))
 	old := registry.Lookup[registry.Unit](view, registry.UnitKey(change.Name))
 	var template *registry.Unit
@@ -77,7 +77,7 @@ func setOf(view registry.View, change api.Change, stray bool, caller route.Calle
 
 // confine refuses the steps that give a deployer's unit what it may not have. For any caller, it
 // adds the writes that record the owners of new volumes.
-func (c *changeSet) confine(view registry.View, steps []step, caller route.Caller) error {
+func (c *changeSet) confine(view registry.View, steps []step, caller handler.Caller) error {
 	if caller.IsDeployer() {
 		if err := checkRevisions(view, steps); err != nil {
 			return err
@@ -129,7 +129,7 @@ func (c *changeSet) confine(view registry.View, steps []step, caller route.Calle
 }
 
 // mayDeploy refuses a deployer's new text for reasons that don't lie in the text.
-func mayDeploy(view registry.View, m ownership.Member, caller route.Caller) error {
+func mayDeploy(view registry.View, m ownership.Member, caller handler.Caller) error {
 	if !caller.Sees(m.Set) {
 		return api.Refused("%s: a deployer's unit must belong to one of its sets; run clusterctl apply", m.Name)
 	}
@@ -248,7 +248,7 @@ func refusal(refused []unit.SyntaxError) error {
 
 // checkForm keeps a deployer's files from a machine's systemd unless they are confined: its
 // messages would say which paths and units the machine has.
-func checkForm(view registry.View, files []api.VerifyFile, caller route.Caller) error {
+func checkForm(view registry.View, files []api.VerifyFile, caller handler.Caller) error {
 	if !caller.IsDeployer() {
 		return nil
 	}
@@ -263,7 +263,7 @@ func checkForm(view registry.View, files []api.VerifyFile, caller route.Caller) 
 }
 
 // verifyConfined lists each line for which a deployer's change with these files would be refused.
-func (h Applier) verifyConfined(r *route.Request, in api.ConfinedRequest) (*api.Confined, error) {
+func (h Applier) verifyConfined(r *handler.Request, in api.ConfinedRequest) (*api.Confined, error) {
 	if in.Set == "" && !r.Caller.IsDeployer() {
 		return &api.Confined{}, nil
 	}
@@ -304,7 +304,7 @@ func (h Applier) verifyConfined(r *route.Request, in api.ConfinedRequest) (*api.
 	return out, nil
 }
 
-func setToVerify(view registry.View, in api.ConfinedRequest, caller route.Caller) (string, error) {
+func setToVerify(view registry.View, in api.ConfinedRequest, caller handler.Caller) (string, error) {
 	set := in.Set
 	for _, f := range in.Files {
 		if parsed, err := unit.Parse(string(f.Name), f.File); err == nil {

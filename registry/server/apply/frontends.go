@@ -9,19 +9,19 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/ownership"
-	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
-	"github.com/clusterd/clusterd/unit/floating"
-	hostname "github.com/clusterd/clusterd/unit/route"
+	hostname "github.com/clusterd/clusterd/unit/ingress/route"
+	"github.com/clusterd/clusterd/unit/network/floating"
 )
 
 // frontendCheck judges Route=, Address= and their kin against the rest of the cluster.
 type frontendCheck struct {
 	*changeSet
 	p      *status.Snapshot
-	caller route.Caller
+	caller handler.Caller
 	steps  []step
 	reader ownership.FrontendReader
 
@@ -39,7 +39,7 @@ type machineAddress struct {
 
 // checkFrontends refuses the steps whose hosts, certificates and addresses can't work, or are
 // taken. It adds the guards that make one of two concurrent claims fail.
-func (c *changeSet) checkFrontends(p *status.Snapshot, steps []step, caller route.Caller) error {
+func (c *changeSet) checkFrontends(p *status.Snapshot, steps []step, caller handler.Caller) error {
 	uses := map[unit.Hash]bool{}
 	var fresh []*step
 	for i := range steps {

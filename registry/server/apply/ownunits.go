@@ -10,7 +10,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/confine"
@@ -69,7 +69,7 @@ func (h Applier) askOwnUnits(ctx context.Context, p *status.Snapshot, m host, na
 	ctx, cancel := context.WithTimeout(ctx, askWait)
 	defer cancel()
 	var said bytes.Buffer
-	_, err := h.Ask(p, m.id, func(at route.Local) (int, error) { return at.Verify(ctx, api.VerifyRequest{Names: names}, &said) })
+	_, err := h.Ask(p, m.id, func(at handler.Local) (int, error) { return at.Verify(ctx, api.VerifyRequest{Names: names}, &said) })
 	switch own := strings.Fields(said.String()); {
 	case api.ExitCode(err) == api.ExitUsage: // Older release: it misses the files
 		return api.OlderClusterd.Errorf("apply: machine %s can't say whether it has a unit %s of its own, which a deployer's unit must not start; upgrade its clusterd", m.machine, names[0])

@@ -8,16 +8,16 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 )
 
 // Applier changes units.
 type Applier struct {
-	*route.Env
-	*route.Writer
-	*route.Remote
+	*handler.Env
+	*handler.Writer
+	*handler.Remote
 	Names  Names
 	Passed *Passed
 }
@@ -30,21 +30,21 @@ type Names interface {
 }
 
 // Routes are the calls that change units, or check such changes.
-func (h Applier) Routes() []route.Route {
-	return []route.Route{
-		route.JSON(api.ApplyCall, h.Apply),
-		route.JSON(api.ApplySinceCall, withRevision(h.Apply)),
-		route.JSON(api.DryRunApplyCall, h.dryRun),
-		route.JSON(api.DryRunApplySinceCall, withRevision(h.dryRun)),
-		route.JSON(api.VerifyConfinedCall, h.verifyConfined),
-		route.Stream(api.VerifyCall, h.verify),
-		route.Stream(api.LocalVerifyCall, h.localVerify),
+func (h Applier) Routes() []handler.Route {
+	return []handler.Route{
+		handler.JSON(api.ApplyCall, h.Apply),
+		handler.JSON(api.ApplySinceCall, withRevision(h.Apply)),
+		handler.JSON(api.DryRunApplyCall, h.dryRun),
+		handler.JSON(api.DryRunApplySinceCall, withRevision(h.dryRun)),
+		handler.JSON(api.VerifyConfinedCall, h.verifyConfined),
+		handler.Stream(api.VerifyCall, h.verify),
+		handler.Stream(api.LocalVerifyCall, h.localVerify),
 	}
 }
 
 // withRevision makes the revision in a call's path the condition of its changes.
-func withRevision[Out any](handle func(*route.Request, api.Apply) (*Out, error)) func(*route.Request, api.Apply) (*Out, error) {
-	return func(r *route.Request, a api.Apply) (*Out, error) {
+func withRevision[Out any](handle func(*handler.Request, api.Apply) (*Out, error)) func(*handler.Request, api.Apply) (*Out, error) {
+	return func(r *handler.Request, a api.Apply) (*Out, error) {
 		since := r.PathValue("since")
 		n, err := strconv.ParseUint(since, 10, 63)
 		if err != nil || n == 0 {
@@ -56,7 +56,7 @@ func withRevision[Out any](handle func(*route.Request, api.Apply) (*Out, error))
 }
 
 // Apply is Write with an entry in the audit log for each unit.
-func (h Applier) Apply(r *route.Request, a api.Apply) (*api.Applied, error) {
+func (h Applier) Apply(r *handler.Request, a api.Apply) (*api.Applied, error) {
 	r.Audit.Because(a.Why)
 	applied, err := h.Write(r, a)
 	if err == nil {
@@ -66,7 +66,7 @@ func (h Applier) Apply(r *route.Request, a api.Apply) (*api.Applied, error) {
 }
 
 // dryRun answers as Apply would, up to the first write.
-func (h Applier) dryRun(r *route.Request, a api.Apply) (*api.DryRun, error) {
+func (h Applier) dryRun(r *handler.Request, a api.Apply) (*api.DryRun, error) {
 	want, err := checkApply(a, api.ChangesMax)
 	if err != nil {
 		return nil, err
@@ -91,7 +91,7 @@ const (
 
 // AuditUnits writes an entry for each unit that was changed, with what was asked for, and with
 // the names and values in more.
-func AuditUnits(r *route.Request, changes []api.Change, more ...any) {
+func AuditUnits(r *handler.Request, changes []api.Change, more ...any) {
 	own := changes[:min(len(changes), unitsAudited)]
 	for _, c := range own {
 		about := []any{"unit", c.Name}

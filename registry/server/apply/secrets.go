@@ -7,13 +7,13 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 )
 
 // markDry prepares the checks of secrets for a dry run.
-func (c *changeSet) markDry(caller route.Caller) {
+func (c *changeSet) markDry(caller handler.Caller) {
 	c.hidesSecrets, c.assumed = !caller.Operates(), toSet(c.AssumeSecrets)
 }
 

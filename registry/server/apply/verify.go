@@ -12,7 +12,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
@@ -64,7 +64,7 @@ func parseFiles(in api.VerifyRequest) ([]*unit.File, error) {
 
 // verify refuses what submitting would, then asks a machine's systemd to check:
 // the named machine, or those that would check if the files were submitted.
-func (h Applier) verify(r *route.Request, in api.VerifyRequest) error {
+func (h Applier) verify(r *handler.Request, in api.VerifyRequest) error {
 	parsed, err := parseFiles(in)
 	if err != nil {
 		return err
@@ -90,7 +90,7 @@ func (h Applier) verify(r *route.Request, in api.VerifyRequest) error {
 	} else if split := hosts.split(in, parsed, h.Machine); len(split) > 0 {
 		tasks = split
 	} else if h.Local == nil {
-		return route.RunsNothing()
+		return handler.RunsNothing()
 	}
 	known := func(name unit.Name) bool {
 		_, ok := p.View.Get(registry.UnitKey(name))
@@ -107,7 +107,7 @@ func (h Applier) verify(r *route.Request, in api.VerifyRequest) error {
 		var first error
 		for _, m := range others {
 			var said bytes.Buffer
-			code, err := h.Ask(p, m.id, func(at route.Local) (int, error) { return at.Verify(r.Context(), e.request, &said) })
+			code, err := h.Ask(p, m.id, func(at handler.Local) (int, error) { return at.Verify(r.Context(), e.request, &said) })
 			if err != nil {
 				first = cmp.Or(first, err)
 				continue
@@ -146,14 +146,14 @@ func verifyNotes(in api.VerifyRequest, parsed []*unit.File, hosts hosts) (string
 	return notes.String(), nil
 }
 
-func (h Applier) localVerify(r *route.Request, in api.VerifyRequest) error {
+func (h Applier) localVerify(r *handler.Request, in api.VerifyRequest) error {
 	if len(in.Files) > 0 || len(in.Names) == 0 {
 		if _, err := parseFiles(in); err != nil {
 			return err
 		}
 	}
 	if h.Local == nil {
-		return route.RunsNothing()
+		return handler.RunsNothing()
 	}
 	out := r.Open()
 	out.End(h.Local.Verify(r.Context(), in, out))
@@ -216,7 +216,7 @@ func (c *changeSet) ask(ctx context.Context, h Applier, p *status.Snapshot, m ho
 	defer cancel()
 	var out bytes.Buffer
 	if rest := h.Passed.without(m, r); len(rest.Files) > 0 {
-		if _, err := h.Ask(p, m.id, func(at route.Local) (int, error) { return at.Verify(ctx, rest, &out) }); err != nil {
+		if _, err := h.Ask(p, m.id, func(at handler.Local) (int, error) { return at.Verify(ctx, rest, &out) }); err != nil {
 			return nil, err
 		}
 		if out.Len() == 0 {

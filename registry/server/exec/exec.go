@@ -11,7 +11,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/lazy"
 )
@@ -27,30 +27,30 @@ type Executor interface {
 }
 
 type handlers struct {
-	*route.Env
-	*route.Remote
+	*handler.Env
+	*handler.Remote
 	executor Executor
 }
 
 // Routes are the calls that run something. The executor is nil on a machine without units.
-func Routes(e *route.Env, remote *route.Remote, executor Executor) []route.Route {
+func Routes(e *handler.Env, remote *handler.Remote, executor Executor) []handler.Route {
 	h := handlers{e, remote, executor}
-	return []route.Route{
-		route.Stream(api.LookCall, checkOrder(true, h.unitOrder)),
-		route.Stream(api.OrderCall, checkOrder(false, h.unitOrder)),
-		route.Stream(api.LocalLookCall, checkOrder(true, h.localOrder)),
-		route.Stream(api.LocalOrderCall, checkOrder(false, h.localOrder)),
-		route.Stream(api.ExecCall, checkExec(h.unitExec)),
-		route.Stream(api.ExecOnCall, checkExec(h.machineExec)),
-		route.Stream(api.LocalExecCall, checkExec(h.localExec)),
-		route.Stream(api.LocalExecOnCall, checkExec(h.localExec)),
-		route.Stream(api.LocalExecConfinedCall, checkExec(h.localExecConfined)),
+	return []handler.Route{
+		handler.Stream(api.LookCall, checkOrder(true, h.unitOrder)),
+		handler.Stream(api.OrderCall, checkOrder(false, h.unitOrder)),
+		handler.Stream(api.LocalLookCall, checkOrder(true, h.localOrder)),
+		handler.Stream(api.LocalOrderCall, checkOrder(false, h.localOrder)),
+		handler.Stream(api.ExecCall, checkExec(h.unitExec)),
+		handler.Stream(api.ExecOnCall, checkExec(h.machineExec)),
+		handler.Stream(api.LocalExecCall, checkExec(h.localExec)),
+		handler.Stream(api.LocalExecOnCall, checkExec(h.localExec)),
+		handler.Stream(api.LocalExecConfinedCall, checkExec(h.localExecConfined)),
 	}
 }
 
 // checkExec decodes and checks the request to run a program.
-func checkExec(handle func(*route.Request, api.Exec) error) func(*route.Request, api.Exec) error {
-	return func(r *route.Request, e api.Exec) error {
+func checkExec(handle func(*handler.Request, api.Exec) error) func(*handler.Request, api.Exec) error {
+	return func(r *handler.Request, e api.Exec) error {
 		switch e = e.Decoded(); {
 		case r.Header.Get("Upgrade") != api.ExecProtocol:
 			return api.BadRequest("%s: the connection must be upgraded to %s", r.URL.Path, api.ExecProtocol)
@@ -62,7 +62,7 @@ func checkExec(handle func(*route.Request, api.Exec) error) func(*route.Request,
 }
 
 // localExec runs a program in a unit of this machine, or on the machine itself.
-func (h handlers) localExec(r *route.Request, e api.Exec) error {
+func (h handlers) localExec(r *handler.Request, e api.Exec) error {
 	var name unit.Name
 	if r.PathValue("unit") != "" {
 		var err error
@@ -73,13 +73,13 @@ func (h handlers) localExec(r *route.Request, e api.Exec) error {
 	return h.runHere(r, name, e)
 }
 
-func (h handlers) localExecConfined(r *route.Request, e api.Exec) error {
+func (h handlers) localExecConfined(r *handler.Request, e api.Exec) error {
 	e.Confined = true
 	return h.localExec(r, e)
 }
 
 // unitExec runs a program in a unit, on the machine where that is.
-func (h handlers) unitExec(r *route.Request, e api.Exec) error {
+func (h handlers) unitExec(r *handler.Request, e api.Exec) error {
 	if len(e.Argv) == 0 {
 		return api.BadRequest("no program given")
 	}
@@ -96,7 +96,7 @@ func (h handlers) unitExec(r *route.Request, e api.Exec) error {
 }
 
 // machineExec runs a program on a machine itself.
-func (h handlers) machineExec(r *route.Request, e api.Exec) error {
+func (h handlers) machineExec(r *handler.Request, e api.Exec) error {
 	p, err := h.Recent(r.Context())
 	if err != nil {
 		return err
@@ -109,7 +109,7 @@ func (h handlers) machineExec(r *route.Request, e api.Exec) error {
 }
 
 // execAt runs a program on a machine, and writes the audit log first.
-func (h handlers) execAt(r *route.Request, m registry.MachineID, name unit.Name, e api.Exec) error {
+func (h handlers) execAt(r *handler.Request, m registry.MachineID, name unit.Name, e api.Exec) error {
 	about := []any{"machine", m, "command", commandLine(e.Argv)}
 	if name != "" {
 		about = append(about, "unit", name)
@@ -161,9 +161,9 @@ func commandLine(argv []string) string {
 }
 
 // runHere runs a program on this machine.
-func (h handlers) runHere(r *route.Request, name unit.Name, e api.Exec) error {
+func (h handlers) runHere(r *handler.Request, name unit.Name, e api.Exec) error {
 	if h.executor == nil {
-		return route.RunsNothing()
+		return handler.RunsNothing()
 	}
 	ctx, cancel := r.StreamContext()
 	defer cancel()
@@ -174,7 +174,7 @@ func (h handlers) runHere(r *route.Request, name unit.Name, e api.Exec) error {
 	defer session.Close()
 	exit, err := h.executor.Exec(ctx, name, e, session)
 	end := api.ExecEnd{Exit: exit}
-	if err = cmp.Or(route.LostRights(ctx), err); err != nil {
+	if err = cmp.Or(handler.LostRights(ctx), err); err != nil {
 		end.Error = new(api.ProblemOf(err).Body())
 	}
 	_ = session.SendJSON(api.FrameEnd, end) // a client that is gone needs no last frame
@@ -182,8 +182,8 @@ func (h handlers) runHere(r *route.Request, name unit.Name, e api.Exec) error {
 }
 
 // checkOrder refuses a bad order, and one that changes something where only reading is allowed.
-func checkOrder(readOnly bool, handle func(*route.Request, api.Order) error) func(*route.Request, api.Order) error {
-	return func(r *route.Request, o api.Order) error {
+func checkOrder(readOnly bool, handle func(*handler.Request, api.Order) error) func(*handler.Request, api.Order) error {
+	return func(r *handler.Request, o api.Order) error {
 		if err := o.Check(); err != nil {
 			return err
 		}
@@ -194,7 +194,7 @@ func checkOrder(readOnly bool, handle func(*route.Request, api.Order) error) fun
 	}
 }
 
-func (h handlers) localOrder(r *route.Request, o api.Order) error {
+func (h handlers) localOrder(r *handler.Request, o api.Order) error {
 	name, err := h.LocalUnit(r)
 	if err != nil {
 		return err
@@ -203,7 +203,7 @@ func (h handlers) localOrder(r *route.Request, o api.Order) error {
 }
 
 // unitOrder asks the unit's machine to carry out an order.
-func (h handlers) unitOrder(r *route.Request, o api.Order) error {
+func (h handlers) unitOrder(r *handler.Request, o api.Order) error {
 	u, err := h.LocateOne(r, o.Verb)
 	if err != nil {
 		return err
@@ -232,14 +232,14 @@ func (h handlers) unitOrder(r *route.Request, o api.Order) error {
 }
 
 // orderHere carries an order out on this machine.
-func (h handlers) orderHere(r *route.Request, name unit.Name, o api.Order) error {
+func (h handlers) orderHere(r *handler.Request, name unit.Name, o api.Order) error {
 	if h.executor == nil {
-		return route.RunsNothing()
+		return handler.RunsNothing()
 	}
 	return r.Stream(func(ctx context.Context, out io.Writer) (int, error) {
 		exit, err := h.executor.Order(ctx, name, o, out)
 		if ctx.Err() != nil {
-			err = route.CutShort(ctx)
+			err = handler.CutShort(ctx)
 		}
 		return exit, err
 	})

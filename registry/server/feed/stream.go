@@ -6,19 +6,19 @@ import (
 	"io"
 	"time"
 
-	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/server/handler"
 )
 
 // News returns the lines that a follower lacks, in pieces, or why its call is to end.
 type News func() (pieces [][]byte, err error)
 
 // Serve answers a call with [Stream].
-func Serve(r *route.Request, beat time.Duration, wake Signal, news News) {
+func Serve(r *handler.Request, beat time.Duration, wake Signal, news News) {
 	ctx, cancel := r.StreamContext()
 	defer cancel()
 	out := r.Open()
 	err := Stream(ctx, out, beat, wake, news)
-	out.End(0, cmp.Or(err, route.CutShort(ctx)))
+	out.End(0, cmp.Or(err, handler.CutShort(ctx)))
 }
 
 // Stream writes the news whenever wake is raised, and an empty line at each beat. A slow follower

@@ -10,44 +10,44 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/fleetv1"
+	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/machines"
-	"github.com/clusterd/clusterd/registry/server/route"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 )
 
 // Apply carries out changes of units in a caller's name, and logs them.
-type Apply func(*route.Request, api.Apply) (*api.Applied, error)
+type Apply func(*handler.Request, api.Apply) (*api.Applied, error)
 
 type handlers struct {
-	*route.Env
-	*route.Writer
+	*handler.Env
+	*handler.Writer
 	apply Apply
 }
 
 // Routes are fleet's calls, under its current and its earlier prefix. Errors have the form that
 // fleet's had.
-func Routes(e *route.Env, w *route.Writer, apply Apply) []route.Route {
+func Routes(e *handler.Env, w *handler.Writer, apply Apply) []handler.Route {
 	h := handlers{e, w, apply}
-	put := route.Raw(api.Call[fleetv1.Unit, api.None]{Method: "PUT", Path: "/units/{unit}", Allow: api.ForOperators,
+	put := handler.Raw(api.Call[fleetv1.Unit, api.None]{Method: "PUT", Path: "/units/{unit}", Allow: api.ForOperators,
 		Summary: "Make a unit (201), or change its state (204)", Audit: "unit changed"}, h.put)
 	put.Statuses = []int{http.StatusCreated, http.StatusNoContent}
-	routes := []route.Route{
-		route.Raw(api.Call[api.None, api.None]{Method: "GET", Path: "/discovery", Allow: api.ForViewers, Scope: api.EachMachine, Media: api.MediaJSON,
+	routes := []handler.Route{
+		handler.Raw(api.Call[api.None, api.None]{Method: "GET", Path: "/discovery", Allow: api.ForViewers, Scope: api.EachMachine, Media: api.MediaJSON,
 			Summary: "Discovery document of fleet's API"}, discovery),
-		route.JSON(api.Call[api.None, fleetv1.MachinePage]{Method: "GET", Path: "/machines", Query: "nextPageToken", Allow: api.ForViewers,
+		handler.JSON(api.Call[api.None, fleetv1.MachinePage]{Method: "GET", Path: "/machines", Query: "nextPageToken", Allow: api.ForViewers,
 			Summary: "Machines, for fleet's clients"}, h.machines),
-		route.Action(api.Call[[]fleetv1.Patch, api.None]{Method: "PATCH", Path: "/machines", Allow: api.ForOperators,
+		handler.Action(api.Call[[]fleetv1.Patch, api.None]{Method: "PATCH", Path: "/machines", Allow: api.ForOperators,
 			Summary: "Change metadata of machines", Audit: "machine settings changed"}, h.patch),
-		route.JSON(api.Call[api.None, fleetv1.StatePage]{Method: "GET", Path: "/state", Query: "nextPageToken machineID unitName", Allow: api.ForViewers,
+		handler.JSON(api.Call[api.None, fleetv1.StatePage]{Method: "GET", Path: "/state", Query: "nextPageToken machineID unitName", Allow: api.ForViewers,
 			Summary: "systemd's state of units"}, h.states),
-		route.JSON(api.Call[api.None, fleetv1.State]{Method: "GET", Path: "/state/{unit}", Allow: api.ForViewers,
+		handler.JSON(api.Call[api.None, fleetv1.State]{Method: "GET", Path: "/state/{unit}", Allow: api.ForViewers,
 			Summary: "systemd's state of a unit"}, h.state),
-		route.JSON(api.Call[api.None, fleetv1.UnitPage]{Method: "GET", Path: "/units", Query: "nextPageToken", Allow: api.ForViewers,
+		handler.JSON(api.Call[api.None, fleetv1.UnitPage]{Method: "GET", Path: "/units", Query: "nextPageToken", Allow: api.ForViewers,
 			Summary: "Units, for fleet's clients"}, h.units),
-		route.JSON(api.Call[api.None, fleetv1.Unit]{Method: "GET", Path: "/units/{unit}", Allow: api.ForViewers, Summary: "One unit"}, h.unit),
+		handler.JSON(api.Call[api.None, fleetv1.Unit]{Method: "GET", Path: "/units/{unit}", Allow: api.ForViewers, Summary: "One unit"}, h.unit),
 		put,
-		route.Action(api.Call[api.None, api.None]{Method: "DELETE", Path: "/units/{unit}", Allow: api.ForOperators,
+		handler.Action(api.Call[api.None, api.None]{Method: "DELETE", Path: "/units/{unit}", Allow: api.ForOperators,
 			Summary: "Stop a unit and remove it", Audit: "unit changed"}, h.destroy),
 	}
 	for i := range routes {
@@ -56,14 +56,14 @@ func Routes(e *route.Env, w *route.Writer, apply Apply) []route.Route {
 	return routes
 }
 
-func discovery(r *route.Request) error {
+func discovery(r *handler.Request) error {
 	_, _ = r.Content().Write(fleetv1.Discovery) // an error means that the client is gone
 	return nil
 }
 
 // snapshot returns the cluster for a list. If the registry does not answer, the age
 // of the data is given in the usual HTTP way.
-func (h handlers) snapshot(r *route.Request) (*status.Snapshot, error) {
+func (h handlers) snapshot(r *handler.Request) (*status.Snapshot, error) {
 	p, err := h.Recent(r.Context())
 	if err != nil {
 		return nil, err
@@ -74,7 +74,7 @@ func (h handlers) snapshot(r *route.Request) (*status.Snapshot, error) {
 	return p, nil
 }
 
-func (h handlers) machines(r *route.Request, _ api.None) (*fleetv1.MachinePage, error) {
+func (h handlers) machines(r *handler.Request, _ api.None) (*fleetv1.MachinePage, error) {
 	p, err := h.snapshot(r)
 	if err != nil {
 		return nil, err
@@ -91,7 +91,7 @@ func (h handlers) machines(r *route.Request, _ api.None) (*fleetv1.MachinePage, 
 	return &out, nil
 }
 
-func (h handlers) patch(r *route.Request, patches []fleetv1.Patch) error {
+func (h handlers) patch(r *handler.Request, patches []fleetv1.Patch) error {
 	changes, err := fleetv1.Changes(patches)
 	if err != nil {
 		return err
@@ -99,7 +99,7 @@ func (h handlers) patch(r *route.Request, patches []fleetv1.Patch) error {
 	return machines.ChangeSettings(h.Writer, r, changes)
 }
 
-func (h handlers) states(r *route.Request, _ api.None) (*fleetv1.StatePage, error) {
+func (h handlers) states(r *handler.Request, _ api.None) (*fleetv1.StatePage, error) {
 	p, err := h.snapshot(r)
 	if err != nil {
 		return nil, err
@@ -129,7 +129,7 @@ func (h handlers) states(r *route.Request, _ api.None) (*fleetv1.StatePage, erro
 // state is what one machine reports about a unit; if there are several, the first. A
 // unit that no machine has reported yet has a state with empty fields: fleetctl start asks
 // until they are set.
-func (h handlers) state(r *route.Request, _ api.None) (*fleetv1.State, error) {
+func (h handlers) state(r *handler.Request, _ api.None) (*fleetv1.State, error) {
 	p, known, err := h.known(r)
 	if err != nil {
 		return nil, err
@@ -140,7 +140,7 @@ func (h handlers) state(r *route.Request, _ api.None) (*fleetv1.State, error) {
 	return &fleetv1.State{Name: string(known.Name)}, nil
 }
 
-func (h handlers) units(r *route.Request, _ api.None) (*fleetv1.UnitPage, error) {
+func (h handlers) units(r *handler.Request, _ api.None) (*fleetv1.UnitPage, error) {
 	p, err := h.snapshot(r)
 	if err != nil {
 		return nil, err
@@ -158,7 +158,7 @@ func (h handlers) units(r *route.Request, _ api.None) (*fleetv1.UnitPage, error)
 	return &out, nil
 }
 
-func (h handlers) unit(r *route.Request, _ api.None) (*fleetv1.Unit, error) {
+func (h handlers) unit(r *handler.Request, _ api.None) (*fleetv1.Unit, error) {
 	p, known, err := h.known(r)
 	if err != nil {
 		return nil, err
@@ -167,7 +167,7 @@ func (h handlers) unit(r *route.Request, _ api.None) (*fleetv1.Unit, error) {
 }
 
 // known is the unit that a call names.
-func (h handlers) known(r *route.Request) (*status.Snapshot, api.Unit, error) {
+func (h handlers) known(r *handler.Request) (*status.Snapshot, api.Unit, error) {
 	p, err := h.snapshot(r)
 	if err != nil {
 		return nil, api.Unit{}, err
@@ -180,7 +180,7 @@ func (h handlers) known(r *route.Request) (*status.Snapshot, api.Unit, error) {
 	return p, u, nil
 }
 
-func (h handlers) put(r *route.Request) error {
+func (h handlers) put(r *handler.Request) error {
 	if kind, _, err := mime.ParseMediaType(r.Header.Get("Content-Type")); err != nil || kind != "application/json" {
 		return &api.Problem{Status: http.StatusUnsupportedMediaType, Exit: api.ExitUsage,
 			Message: r.URL.Path + ": send the unit with Content-Type: application/json"}
@@ -218,7 +218,7 @@ func (h handlers) put(r *route.Request) error {
 	return nil
 }
 
-func (h handlers) destroy(r *route.Request, _ api.None) error {
+func (h handlers) destroy(r *handler.Request, _ api.None) error {
 	_, known, err := h.known(r)
 	if err != nil {
 		return err

@@ -6,11 +6,11 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/grant"
+	"github.com/clusterd/clusterd/registry/calls/grant"
 	"github.com/clusterd/clusterd/registry/ownership"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/floating"
-	"github.com/clusterd/clusterd/unit/route"
+	"github.com/clusterd/clusterd/unit/ingress/route"
+	"github.com/clusterd/clusterd/unit/network/floating"
 )
 
 // parseFrontends reads the hosts and addresses of a request.

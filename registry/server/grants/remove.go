@@ -5,7 +5,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/grant"
+	"github.com/clusterd/clusterd/registry/calls/grant"
 	"github.com/clusterd/clusterd/registry/status"
 )
 

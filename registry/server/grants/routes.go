@@ -7,31 +7,31 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/grant"
-	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/calls/grant"
+	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 )
 
 type handlers struct {
-	*route.Env
-	*route.Writer
+	*handler.Env
+	*handler.Writer
 }
 
 // Routes are the calls about grants.
-func Routes(e *route.Env, w *route.Writer) []route.Route {
+func Routes(e *handler.Env, w *handler.Writer) []handler.Route {
 	h := handlers{e, w}
-	return []route.Route{
-		route.JSON(grant.ListCall, h.list),
-		route.JSON(grant.AddCall, func(r *route.Request, asked grant.Grant) (*grant.Result, error) {
+	return []handler.Route{
+		handler.JSON(grant.ListCall, h.list),
+		handler.JSON(grant.AddCall, func(r *handler.Request, asked grant.Grant) (*grant.Result, error) {
 			return h.change(r, func(p *status.Snapshot) (*plan, error) { return planAddition(p, asked) })
 		}),
-		route.JSON(grant.RemoveCall, func(r *route.Request, asked grant.Removal) (*grant.Result, error) {
+		handler.JSON(grant.RemoveCall, func(r *handler.Request, asked grant.Removal) (*grant.Result, error) {
 			return h.change(r, func(p *status.Snapshot) (*plan, error) { return planRemoval(p, asked) })
 		}),
 	}
 }
 
-func (h handlers) change(r *route.Request, makePlan func(*status.Snapshot) (*plan, error)) (*grant.Result, error) {
+func (h handlers) change(r *handler.Request, makePlan func(*status.Snapshot) (*plan, error)) (*grant.Result, error) {
 	var done *plan
 	if _, err := h.Update(r.Context(), func(p *status.Snapshot) (_ []registry.Guard, _ []registry.Op, err error) {
 		if done, err = makePlan(p); err != nil {
@@ -48,7 +48,7 @@ func (h handlers) change(r *route.Request, makePlan func(*status.Snapshot) (*pla
 	return &grant.Result{Grant: done.has, Changed: len(done.changes) > 0, Warnings: done.warnings}, nil
 }
 
-func (h handlers) list(r *route.Request, _ api.None) (*grant.List, error) {
+func (h handlers) list(r *handler.Request, _ api.None) (*grant.List, error) {
 	p, err := h.Recent(r.Context())
 	if err != nil {
 		return nil, err

@@ -7,12 +7,12 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/images"
-	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit/run"
 )
 
-func (h handlers) pullAhead(r *route.Request, in api.ImagePull) (*api.Image, error) {
+func (h handlers) pullAhead(r *handler.Request, in api.ImagePull) (*api.Image, error) {
 	ref, err := parse(in.Name)
 	if err != nil {
 		return nil, err
@@ -90,7 +90,7 @@ func chooseMachines(p *status.Snapshot, ref run.Image, architecture string, name
 }
 
 // remove deletes records. The leader then withdraws their orders.
-func (h handlers) remove(r *route.Request, in api.ImageRemoval) (*api.Images, error) {
+func (h handlers) remove(r *handler.Request, in api.ImageRemoval) (*api.Images, error) {
 	ref, err := parse(in.Name)
 	if err != nil {
 		return nil, err

@@ -7,23 +7,23 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/server/handler"
 )
 
 // takerStallMax ends a transfer to a machine that doesn't read, and would keep others waiting.
 const takerStallMax = time.Minute
 
 // LocalRoutes are the calls that each machine answers. store is nil if it runs no units.
-func LocalRoutes(store Store) []route.Route {
-	routes := []route.Route{
-		route.JSON(api.LocalImageOfferCall, func(r *route.Request, in api.ImageName) (*api.ImageOffer, error) {
+func LocalRoutes(store Store) []handler.Route {
+	routes := []handler.Route{
+		handler.JSON(api.LocalImageOfferCall, func(r *handler.Request, in api.ImageName) (*api.ImageOffer, error) {
 			offer, err := store.Offer(r.Context(), callerOf(r), in.Image)
 			return &offer, err
 		}),
-		route.Stream(api.LocalImageParcelCall, func(r *route.Request, in api.ImageLayers) error {
+		handler.Stream(api.LocalImageParcelCall, func(r *handler.Request, in api.ImageLayers) error {
 			ctx, cancel := r.StreamContext()
 			defer cancel()
-			var out *route.Output
+			var out *handler.Output
 			err := store.Give(ctx, callerOf(r), in, func() io.Writer {
 				out = r.Open()
 				return stallWriter{out, http.NewResponseController(r.Writer)}
@@ -34,21 +34,21 @@ func LocalRoutes(store Store) []route.Route {
 			out.End(0, err)
 			return nil
 		}),
-		route.JSON(api.LocalLackingLayersCall, func(_ *route.Request, in api.ImageLayers) (*api.ImageLayers, error) {
+		handler.JSON(api.LocalLackingLayersCall, func(_ *handler.Request, in api.ImageLayers) (*api.ImageLayers, error) {
 			lacks, err := store.Lacking(in.Layers)
 			return &api.ImageLayers{Layers: lacks}, err
 		}),
-		route.JSON(api.LocalImageVolumesCall, func(r *route.Request, in api.LocalImageQuery) (*api.ImageVolumes, error) {
+		handler.JSON(api.LocalImageVolumesCall, func(r *handler.Request, in api.LocalImageQuery) (*api.ImageVolumes, error) {
 			found, err := store.Volumes(r.Context(), in)
 			return &found, err
 		}),
-		route.Stream(api.LocalReceiveImageCall, func(r *route.Request, in api.ImageName) error {
+		handler.Stream(api.LocalReceiveImageCall, func(r *handler.Request, in api.ImageName) error {
 			return r.ReceiveArchive(func(ctx context.Context, parcel io.Reader) error { return store.Receive(ctx, in.Image, parcel) })
 		}),
 	}
 	for i := range routes {
 		if store == nil {
-			routes[i].Handle = func(*route.Request) error { return route.RunsNothing() }
+			routes[i].Handle = func(*handler.Request) error { return handler.RunsNothing() }
 		}
 	}
 	return routes

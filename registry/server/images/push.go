@@ -13,7 +13,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/images"
 	"github.com/clusterd/clusterd/registry/pki"
-	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit/run"
 )
@@ -27,7 +27,7 @@ const (
 )
 
 // setOf returns the set in whose name a caller acts.
-func setOf(caller route.Caller, asked string) (string, error) {
+func setOf(caller handler.Caller, asked string) (string, error) {
 	switch {
 	case asked == "" && caller.IsDeployer() && len(caller.Sets) == 1:
 		return caller.Sets[0], nil
@@ -45,7 +45,7 @@ func setOf(caller route.Caller, asked string) (string, error) {
 }
 
 // readPush returns the record that a push asks for, and the image's name with its digest.
-func readPush(caller route.Caller, in api.ImagePush) (*registry.Image, run.Image, error) {
+func readPush(caller handler.Caller, in api.ImagePush) (*registry.Image, run.Image, error) {
 	ref, err := parse(in.Name)
 	switch {
 	case err != nil:
@@ -69,7 +69,7 @@ func readPush(caller route.Caller, in api.ImagePush) (*registry.Image, run.Image
 }
 
 // planPush chooses, of the best keepers, the one that lacks the fewest layers.
-func (h handlers) planPush(r *route.Request, in api.ImagePush) (*api.ImagePushPlan, error) {
+func (h handlers) planPush(r *handler.Request, in api.ImagePush) (*api.ImagePushPlan, error) {
 	record, ref, err := readPush(r.Caller, in)
 	if err != nil {
 		return nil, err
@@ -110,7 +110,7 @@ func (h handlers) planPush(r *route.Request, in api.ImagePush) (*api.ImagePushPl
 		}
 	}
 	if plan == nil {
-		return nil, route.MachineError(p, asked[0], failures[0])
+		return nil, handler.MachineError(p, asked[0], failures[0])
 	}
 	return plan, nil
 }
@@ -127,7 +127,7 @@ func checkControl(p *status.Snapshot) error {
 }
 
 // push writes the record only once a machine has the whole image.
-func (h handlers) push(r *route.Request, in api.ImagePush) error {
+func (h handlers) push(r *handler.Request, in api.ImagePush) error {
 	record, ref, err := readPush(r.Caller, in)
 	if err != nil {
 		return err

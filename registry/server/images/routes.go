@@ -9,7 +9,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/images"
 	"github.com/clusterd/clusterd/registry/pki"
-	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit/run"
 )
@@ -26,30 +26,30 @@ type Store interface {
 }
 
 type handlers struct {
-	*route.Env
-	*route.Writer
-	*route.Remote
+	*handler.Env
+	*handler.Writer
+	*handler.Remote
 	authority *pki.Authority
 	spreads   *spreads
 }
 
 // Routes are the calls of control machines. seen is what the caller sees of the cluster e.
-func Routes(e, seen *route.Env, w *route.Writer, remote *route.Remote, authority *pki.Authority) []route.Route {
+func Routes(e, seen *handler.Env, w *handler.Writer, remote *handler.Remote, authority *pki.Authority) []handler.Route {
 	h := handlers{e, w, remote, authority, &spreads{}}
-	return []route.Route{
-		route.Status(seen, api.ImagesCall, func(p *status.Snapshot, _ *http.Request) (*api.Images, error) {
+	return []handler.Route{
+		handler.Status(seen, api.ImagesCall, func(p *status.Snapshot, _ *http.Request) (*api.Images, error) {
 			return &api.Images{Images: images.List(p), Stale: p.Stale, Architecture: images.Architecture(e.Cached().View)}, nil
 		}),
-		route.Status(seen, api.ScarceImagesCall, func(p *status.Snapshot, _ *http.Request) (*api.Images, error) {
+		handler.Status(seen, api.ScarceImagesCall, func(p *status.Snapshot, _ *http.Request) (*api.Images, error) {
 			return &api.Images{Images: images.Scarce(p), Stale: p.Stale}, nil
 		}),
-		route.JSON(api.PlanImagePushCall, h.planPush),
-		route.Stream(api.PushImageCall, h.push),
-		route.JSON(api.PullImageCall, h.pullAhead),
-		route.JSON(api.RemoveImageCall, h.remove),
-		route.JSON(api.ImageVolumesCall, h.volumes),
-		route.JSON(api.ImageSourcesCall, h.sources),
-		route.Action(api.ImageNeedCall, h.checkNeed),
+		handler.JSON(api.PlanImagePushCall, h.planPush),
+		handler.Stream(api.PushImageCall, h.push),
+		handler.JSON(api.PullImageCall, h.pullAhead),
+		handler.JSON(api.RemoveImageCall, h.remove),
+		handler.JSON(api.ImageVolumesCall, h.volumes),
+		handler.JSON(api.ImageSourcesCall, h.sources),
+		handler.Action(api.ImageNeedCall, h.checkNeed),
 	}
 }
 
@@ -61,4 +61,4 @@ func parse(name string) (run.Image, error) {
 	return ref, nil
 }
 
-func callerOf(r *route.Request) registry.MachineID { return registry.MachineID(r.Caller.ID.Name) }
+func callerOf(r *handler.Request) registry.MachineID { return registry.MachineID(r.Caller.ID.Name) }

@@ -10,7 +10,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/images"
-	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/secrets"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit/run"
@@ -53,7 +53,7 @@ func (s *spreads) get(key spreadKey, compute func() images.Spread) images.Spread
 	return s.known[key].Spread
 }
 
-func (h handlers) sources(r *route.Request, in api.ImageName) (*api.ImageSources, error) {
+func (h handlers) sources(r *handler.Request, in api.ImageName) (*api.ImageSources, error) {
 	ref, err := parse(in.Image)
 	if err != nil {
 		return nil, err
@@ -115,7 +115,7 @@ func sourceOf(p *status.Snapshot, m registry.MachineID, coming bool) api.ImageSo
 	return api.ImageSource{MachineName: api.MachineName{Machine: m, Hostname: record.Hostname}, API: record.Api, Coming: coming}
 }
 
-func (h handlers) checkNeed(r *route.Request, in api.ImageNeed) error {
+func (h handlers) checkNeed(r *handler.Request, in api.ImageNeed) error {
 	ref, err := parse(in.Image)
 	if err != nil {
 		return err

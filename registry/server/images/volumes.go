@@ -8,14 +8,14 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/images"
-	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/secrets"
 	"github.com/clusterd/clusterd/registry/status"
 )
 
 // volumes asks the machines that run or keep an image, then its image registry, and last the
 // machines that may have it from earlier.
-func (h handlers) volumes(r *route.Request, in api.ImageQuery) (*api.ImageVolumes, error) {
+func (h handlers) volumes(r *handler.Request, in api.ImageQuery) (*api.ImageVolumes, error) {
 	if !r.Caller.Sees(in.Set) {
 		return nil, api.Refused("refused to %s: that set is not one of its own", r.Caller)
 	}

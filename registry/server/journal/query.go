@@ -14,7 +14,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -50,7 +50,7 @@ func linesOrAll(n int) int {
 type journalQuery struct {
 	handlers
 	api.JournalRequest
-	out     *route.Output
+	out     *handler.Output
 	writing sync.Mutex // to out
 	now     time.Time  // when it began
 	// last are the newest entries that were read of each machine.
@@ -61,7 +61,7 @@ type journalQuery struct {
 }
 
 // readJournals merges the journals of the cluster's machines.
-func (h handlers) readJournals(r *route.Request, request api.JournalRequest) error {
+func (h handlers) readJournals(r *handler.Request, request api.JournalRequest) error {
 	if len(request.Units) == 0 {
 		return api.BadRequest("journal: no unit given")
 	}
@@ -101,7 +101,7 @@ func (h handlers) readJournals(r *route.Request, request api.JournalRequest) err
 		err = q.follow(ctx, places)
 	}
 	if ctx.Err() != nil {
-		err = route.CutShort(ctx)
+		err = handler.CutShort(ctx)
 	}
 	stop()
 	q.out.End(0, err)

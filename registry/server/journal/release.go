@@ -9,7 +9,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -19,7 +19,7 @@ const failureLines = 200
 // failureJournal sends the last entries of the unit at which a release failed. A unit that the
 // release had added is destroyed by then, so only the release's record shows that a deployer may
 // read them.
-func (h handlers) failureJournal(r *route.Request, _ api.None) error {
+func (h handlers) failureJournal(r *handler.Request, _ api.None) error {
 	set, number := r.PathValue("set"), r.PathValue("release")
 	p, err := h.Recent(r.Context())
 	if err != nil {
@@ -43,6 +43,6 @@ func (h handlers) failureJournal(r *route.Request, _ api.None) error {
 				fmt.Fprintf(out, "%s\n", e.JSON)
 			}
 		})
-		return 0, route.MachineError(p, m, err)
+		return 0, handler.MachineError(p, m, err)
 	})
 }

@@ -11,7 +11,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 )
 
@@ -22,23 +22,23 @@ type Reader interface {
 }
 
 type handlers struct {
-	*route.Env
-	*route.Remote
+	*handler.Env
+	*handler.Remote
 	reader      Reader
 	memoryBytes int
 }
 
 // Routes are the calls for journals. The reader is nil if this machine's can't be read.
 // memoryBytes limits the memory of one call for the last lines; 0 means lastBytesMax.
-func Routes(e *route.Env, remote *route.Remote, reader Reader, memoryBytes int) []route.Route {
+func Routes(e *handler.Env, remote *handler.Remote, reader Reader, memoryBytes int) []handler.Route {
 	h := handlers{e, remote, reader, cmp.Or(memoryBytes, lastBytesMax)}
-	return []route.Route{
-		route.Stream(api.ReadJournalCall, h.readJournals),
-		route.Stream(api.LocalEntriesCall, h.localEntries),
-		route.Stream(api.FailureJournalCall, h.failureJournal),
+	return []handler.Route{
+		handler.Stream(api.ReadJournalCall, h.readJournals),
+		handler.Stream(api.LocalEntriesCall, h.localEntries),
+		handler.Stream(api.FailureJournalCall, h.failureJournal),
 		// Older release: it knows only these two.
-		route.Raw(api.JournalCall, h.unitJournal),
-		route.Raw(api.LocalJournalCall, h.localJournal),
+		handler.Raw(api.JournalCall, h.unitJournal),
+		handler.Raw(api.LocalJournalCall, h.localJournal),
 	}
 }
 
@@ -71,9 +71,9 @@ func (h handlers) wholeJournalOf(p *status.Snapshot, m registry.MachineID) sourc
 }
 
 // localEntries answers for this machine's journal.
-func (h handlers) localEntries(r *route.Request, request api.JournalRequest) error {
+func (h handlers) localEntries(r *handler.Request, request api.JournalRequest) error {
 	if h.reader == nil {
-		return route.RunsNothing()
+		return handler.RunsNothing()
 	}
 	return r.Stream(func(ctx context.Context, out io.Writer) (_ int, err error) {
 		if request.Lines < 0 || request.Follow || request.Grep != "" {
@@ -86,7 +86,7 @@ func (h handlers) localEntries(r *route.Request, request api.JournalRequest) err
 	})
 }
 
-func journalOptions(r *route.Request) (api.JournalOptions, error) {
+func journalOptions(r *handler.Request) (api.JournalOptions, error) {
 	q := r.URL.Query()
 	o := api.JournalOptions{Lines: -1, Output: q.Get("output"), Since: q.Get("since"), Follow: q.Get("follow") == "true"}
 	if text := q.Get("lines"); text != "" {
@@ -99,7 +99,7 @@ func journalOptions(r *route.Request) (api.JournalOptions, error) {
 	return o, nil
 }
 
-func (h handlers) localJournal(r *route.Request) error {
+func (h handlers) localJournal(r *handler.Request) error {
 	name, err := h.LocalUnit(r)
 	if err != nil {
 		return err
@@ -113,7 +113,7 @@ func (h handlers) localJournal(r *route.Request) error {
 	})
 }
 
-func (h handlers) unitJournal(r *route.Request) error {
+func (h handlers) unitJournal(r *handler.Request) error {
 	o, err := journalOptions(r)
 	if err != nil {
 		return err
@@ -126,7 +126,7 @@ func (h handlers) unitJournal(r *route.Request) error {
 		if r.Caller.IsDeployer() {
 			return 0, endOfFollowing(ctx, h.tail(ctx, u.Snapshot, u.On[0].Machine, u.Name, o, out))
 		}
-		_, err := h.Ask(u.Snapshot, u.On[0].Machine, func(from route.Local) (int, error) { return 0, from.Journal(ctx, u.Name, o, out) })
+		_, err := h.Ask(u.Snapshot, u.On[0].Machine, func(from handler.Local) (int, error) { return 0, from.Journal(ctx, u.Name, o, out) })
 		return 0, endOfFollowing(ctx, err)
 	})
 }
@@ -134,7 +134,7 @@ func (h handlers) unitJournal(r *route.Request) error {
 // endOfFollowing drops the error of a stream whose reader has left, or whose server stops.
 func endOfFollowing(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
-		return route.LostRights(ctx)
+		return handler.LostRights(ctx)
 	}
 	return err
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/fleetv1"
 	"github.com/clusterd/clusterd/registry/membership"
-	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 )
 
@@ -22,31 +22,31 @@ type Meter interface {
 
 type handlers struct {
 	Remover
-	*route.Remote
+	*handler.Remote
 	meter Meter
 }
 
 // Routes are the calls about machines. The meter is nil on a machine without units.
-func Routes(remover Remover, remote *route.Remote, meter Meter) []route.Route {
+func Routes(remover Remover, remote *handler.Remote, meter Meter) []handler.Route {
 	h := handlers{remover, remote, meter}
-	return []route.Route{
-		route.Status(h.Env, api.MachinesCall, status.AnswerMachines),
-		route.UnitList(h.Env, api.MachineUnitsCall, status.AnswerMachineUnits),
-		route.JSON(api.RemoveMachineCall, h.removeMachine),
-		route.Action(api.SetMachineCall, h.setMachine),
-		route.Action(api.ConfirmDeadCall, h.confirmDead),
-		route.Action(api.PromoteCall, h.choose(registry.Choice_PROMOTED)),
-		route.Action(api.DemoteCall, h.choose(registry.Choice_DEMOTED)),
-		route.Action(api.RebootCall, h.orderReboots),
-		route.Action(api.CancelRebootsCall, h.cancelReboots),
-		route.Action(api.DryRunRebootCall, h.dryRunReboots),
-		route.JSON(api.UsageCall, h.usage),
-		route.JSON(api.LocalUsageCall, h.localUsage),
+	return []handler.Route{
+		handler.Status(h.Env, api.MachinesCall, status.AnswerMachines),
+		handler.UnitList(h.Env, api.MachineUnitsCall, status.AnswerMachineUnits),
+		handler.JSON(api.RemoveMachineCall, h.removeMachine),
+		handler.Action(api.SetMachineCall, h.setMachine),
+		handler.Action(api.ConfirmDeadCall, h.confirmDead),
+		handler.Action(api.PromoteCall, h.choose(registry.Choice_PROMOTED)),
+		handler.Action(api.DemoteCall, h.choose(registry.Choice_DEMOTED)),
+		handler.Action(api.RebootCall, h.orderReboots),
+		handler.Action(api.CancelRebootsCall, h.cancelReboots),
+		handler.Action(api.DryRunRebootCall, h.dryRunReboots),
+		handler.JSON(api.UsageCall, h.usage),
+		handler.JSON(api.LocalUsageCall, h.localUsage),
 	}
 }
 
 // change writes what plan says for the machine in a call's path.
-func (h handlers) change(r *route.Request, plan func(*status.Snapshot, registry.MachineID) ([]registry.Guard, []registry.Op, error)) error {
+func (h handlers) change(r *handler.Request, plan func(*status.Snapshot, registry.MachineID) ([]registry.Guard, []registry.Op, error)) error {
 	_, err := h.Update(r.Context(), func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
 		m, err := p.Find(r.PathValue("machine"))
 		if err != nil {
@@ -62,8 +62,8 @@ func (h handlers) change(r *route.Request, plan func(*status.Snapshot, registry.
 
 // choose handles the request to make a machine a control machine, or to stop it being
 // one. The engine leader carries that out afterwards.
-func (h handlers) choose(choice registry.Choice) func(*route.Request, api.None) error {
-	return func(r *route.Request, _ api.None) error {
+func (h handlers) choose(choice registry.Choice) func(*handler.Request, api.None) error {
+	return func(r *handler.Request, _ api.None) error {
 		return h.change(r, func(p *status.Snapshot, m registry.MachineID) ([]registry.Guard, []registry.Op, error) {
 			return planChoice(p, m, choice)
 		})
@@ -103,7 +103,7 @@ func planChoice(p *status.Snapshot, m registry.MachineID, choice registry.Choice
 		[]registry.Op{{Key: registry.SettingsKey(m), Value: registry.Encode(settings)}}, nil
 }
 
-func (h handlers) confirmDead(r *route.Request, _ api.None) error {
+func (h handlers) confirmDead(r *handler.Request, _ api.None) error {
 	return h.change(r, func(p *status.Snapshot, m registry.MachineID) ([]registry.Guard, []registry.Op, error) {
 		return planConfirm(p, m, r.Caller.ID.Name)
 	})
@@ -128,13 +128,13 @@ func planConfirm(p *status.Snapshot, m registry.MachineID, who string) ([]regist
 	return guards, []registry.Op{{Key: registry.AwayKey(m), Value: registry.Encode(next)}}, nil
 }
 
-func (h handlers) setMachine(r *route.Request, change api.SettingsChange) error {
+func (h handlers) setMachine(r *handler.Request, change api.SettingsChange) error {
 	return ChangeSettings(h.Writer, r, []fleetv1.MachineChange{{Machine: registry.MachineID(r.PathValue("machine")), Change: change}})
 }
 
 // ChangeSettings changes all the machines, or none if one of them can't be changed. If they
 // don't fit in one transaction, they are changed in parts.
-func ChangeSettings(w *route.Writer, r *route.Request, changes []fleetv1.MachineChange) error {
+func ChangeSettings(w *handler.Writer, r *handler.Request, changes []fleetv1.MachineChange) error {
 	for some := range slices.Chunk(changes, registry.OpsMin) {
 		if _, err := w.Update(r.Context(), func(p *status.Snapshot) (guards []registry.Guard, ops []registry.Op, err error) {
 			for _, to := range some {

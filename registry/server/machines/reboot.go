@@ -6,14 +6,14 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 )
 
 // rebootsMax is how many machines are written together.
 const rebootsMax = registry.OpsMin / 3
 
-func (h handlers) orderReboots(r *route.Request, request api.RebootRequest) error {
+func (h handlers) orderReboots(r *handler.Request, request api.RebootRequest) error {
 	if len(request.Machines) == 0 {
 		return api.BadRequest("reboot: no machine is named")
 	}
@@ -90,7 +90,7 @@ func missingMachines(p *status.Snapshot) (ids, controls []string) {
 	return ids, controls
 }
 
-func (h handlers) cancelReboots(r *route.Request, _ api.None) error {
+func (h handlers) cancelReboots(r *handler.Request, _ api.None) error {
 	for more := true; more; {
 		if _, err := h.Update(r.Context(), func(p *status.Snapshot) (guards []registry.Guard, ops []registry.Op, err error) {
 			guards, ops, more = planCancel(p.View)
@@ -124,7 +124,7 @@ func planCancel(view registry.View) (guards []registry.Guard, ops []registry.Op,
 }
 
 // dryRunReboots answers as orderReboots would, up to the first write.
-func (h handlers) dryRunReboots(r *route.Request, request api.RebootRequest) error {
+func (h handlers) dryRunReboots(r *handler.Request, request api.RebootRequest) error {
 	if len(request.Machines) == 0 {
 		return api.BadRequest("reboot: no machine is named")
 	}

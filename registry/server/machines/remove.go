@@ -8,7 +8,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/pki"
-	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 )
 
@@ -17,13 +17,13 @@ const LeaveWait = 15 * time.Second
 
 // Remover takes machines out of the cluster.
 type Remover struct {
-	*route.Env
-	*route.Writer
+	*handler.Env
+	*handler.Writer
 	Credentials *pki.Credentials // this machine's; may be nil
 	Wait        time.Duration    // how long an answer waits for etcd to let a removed machine go
 }
 
-func (h handlers) removeMachine(r *route.Request, _ api.None) (*api.Removal, error) {
+func (h handlers) removeMachine(r *handler.Request, _ api.None) (*api.Removal, error) {
 	force := r.URL.Query().Get("force") == "true"
 	gone, err := h.Remove(r.Context(), r.PathValue("machine"), force, r.Caller.ID.Name, nil)
 	if err != nil {
@@ -35,7 +35,7 @@ func (h handlers) removeMachine(r *route.Request, _ api.None) (*api.Removal, err
 
 // Remove takes a machine out of the cluster. amend, if not nil, adds to the transaction.
 func (h Remover) Remove(ctx context.Context, machine string, force bool, who string, amend func(*status.Snapshot, *Removal)) (*Removal, error) {
-	limited, cancel := context.WithTimeout(ctx, route.WriteWait)
+	limited, cancel := context.WithTimeout(ctx, handler.WriteWait)
 	defer cancel()
 	// The machine's certificate can't be taken from it, so it is remembered as
 	// removed for as long as one lasts.

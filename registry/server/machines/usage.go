@@ -7,7 +7,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 )
 
@@ -18,9 +18,9 @@ const (
 	usageAtOnce = 64
 )
 
-func (h handlers) localUsage(r *route.Request, _ api.None) (*api.Usage, error) {
+func (h handlers) localUsage(r *handler.Request, _ api.None) (*api.Usage, error) {
 	if h.meter == nil {
-		return nil, route.RunsNothing()
+		return nil, handler.RunsNothing()
 	}
 	withUnits, err := wantsUnits(r)
 	if err != nil {
@@ -30,7 +30,7 @@ func (h handlers) localUsage(r *route.Request, _ api.None) (*api.Usage, error) {
 	return &u, err
 }
 
-func wantsUnits(r *route.Request) (bool, error) {
+func wantsUnits(r *handler.Request) (bool, error) {
 	text := r.URL.Query().Get("units")
 	if text != "" && text != "yes" && text != "no" {
 		return false, api.BadRequest("units=%s: write yes or no", text)
@@ -46,7 +46,7 @@ func (h handlers) measure(ctx context.Context, withUnits bool) (api.Usage, error
 }
 
 // usage asks the machines in the query, or all, what they use. Dead machines are left out.
-func (h handlers) usage(r *route.Request, _ api.None) (*[]api.Usage, error) {
+func (h handlers) usage(r *handler.Request, _ api.None) (*[]api.Usage, error) {
 	withUnits, err := wantsUnits(r)
 	if err != nil {
 		return nil, err

@@ -6,7 +6,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/server/handler"
 )
 
 // namesMax bounds how many names one call may ask for, and nameMax how long each is.
@@ -21,18 +21,18 @@ const (
 )
 
 type handlers struct {
-	*route.Env
+	*handler.Env
 	directory    *Directory
 	machinesRead bool
 }
 
 // Routes are the calls for names. Machines may list names only if machinesRead is set.
-func Routes(e *route.Env, d *Directory, machinesRead bool) []route.Route {
-	return []route.Route{route.Stream(api.NamesCall, handlers{e, d, machinesRead}.names)}
+func Routes(e *handler.Env, d *Directory, machinesRead bool) []handler.Route {
+	return []handler.Route{handler.Stream(api.NamesCall, handlers{e, d, machinesRead}.names)}
 }
 
 // names answers where names lead.
-func (h handlers) names(r *route.Request, request api.NamesRequest) error {
+func (h handlers) names(r *handler.Request, request api.NamesRequest) error {
 	switch {
 	case len(request.Names) > namesMax:
 		return api.BadRequest("names: %d are too many for one call; ask for up to %d", len(request.Names), namesMax)
@@ -85,7 +85,7 @@ func (h handlers) names(r *route.Request, request api.NamesRequest) error {
 		}
 		select {
 		case <-ctx.Done():
-			out.End(0, route.LostRights(ctx))
+			out.End(0, handler.LostRights(ctx))
 			return nil
 		case <-f.wake:
 			late = false

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/overlay"
-	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/network/overlay"
+	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -25,7 +25,7 @@ type Prober func(context.Context, unit.Network) ([]overlay.Path, error)
 const probeWait = 15 * time.Second
 
 // check answers overlay.CheckCall. It asks its machines, at most overlay.AskedMax, side by side.
-func (h handlers) check(r *route.Request, _ api.None) (*overlay.Check, error) {
+func (h handlers) check(r *handler.Request, _ api.None) (*overlay.Check, error) {
 	n := unit.Network(r.PathValue("network"))
 	p, err := h.Recent(r.Context())
 	if err == nil {
@@ -110,7 +110,7 @@ func pairsFrom(ctx context.Context, peer overlay.Peer, n unit.Network, probe Pro
 }
 
 // localCheck answers overlay.LocalCheckCall.
-func (h handlers) localCheck(r *route.Request, _ api.None) (*overlay.Paths, error) {
+func (h handlers) localCheck(r *handler.Request, _ api.None) (*overlay.Paths, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), probeWait)
 	defer cancel()
 	paths, err := h.probeHere(ctx, unit.Network(r.PathValue("network")))
@@ -119,7 +119,7 @@ func (h handlers) localCheck(r *route.Request, _ api.None) (*overlay.Paths, erro
 
 func (h handlers) probeHere(ctx context.Context, n unit.Network) ([]overlay.Path, error) {
 	if h.probe == nil {
-		return nil, route.RunsNothing()
+		return nil, handler.RunsNothing()
 	}
 	if !n.IsValid() { // it becomes a file's name
 		return nil, api.BadRequest("%q is not the name of a .network file; write it as shop.network", n)

@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/overlay"
+	"github.com/clusterd/clusterd/registry/network/overlay"
 )
 
 func TestViewsFollowTheIngress(t *testing.T) {

@@ -5,9 +5,9 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/overlay"
+	"github.com/clusterd/clusterd/registry/network/overlay"
 	"github.com/clusterd/clusterd/registry/server/feed"
-	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -18,25 +18,25 @@ const (
 )
 
 type handlers struct {
-	*route.Env
-	remote    *route.Remote
+	*handler.Env
+	remote    *handler.Remote
 	directory *Directory
 	probe     Prober
 }
 
 // Routes are the calls for overlay networks. probe is nil on a machine that runs no units.
-func Routes(seen *route.Env, remote *route.Remote, d *Directory, probe Prober) []route.Route {
+func Routes(seen *handler.Env, remote *handler.Remote, d *Directory, probe Prober) []handler.Route {
 	h := handlers{seen, remote, d, probe}
-	return []route.Route{
-		route.Stream(overlay.FollowCall, h.follow),
-		route.Status(seen, overlay.ListCall, h.list),
-		route.Status(seen, overlay.ProblemsCall, h.allProblems),
-		route.JSON(overlay.CheckCall, h.check),
-		route.JSON(overlay.LocalCheckCall, h.localCheck),
+	return []handler.Route{
+		handler.Stream(overlay.FollowCall, h.follow),
+		handler.Status(seen, overlay.ListCall, h.list),
+		handler.Status(seen, overlay.ProblemsCall, h.allProblems),
+		handler.JSON(overlay.CheckCall, h.check),
+		handler.JSON(overlay.LocalCheckCall, h.localCheck),
 	}
 }
 
-func (h handlers) follow(r *route.Request, request overlay.FollowRequest) error {
+func (h handlers) follow(r *handler.Request, request overlay.FollowRequest) error {
 	switch {
 	case len(request.Networks) == 0 || len(request.Networks) > networksMax:
 		return api.BadRequest("follow networks: %d are given; ask for 1 to %d", len(request.Networks), networksMax)

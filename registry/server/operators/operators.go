@@ -9,7 +9,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/pki"
-	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 )
 
@@ -17,25 +17,25 @@ import (
 const certificatesMax = 20
 
 type handlers struct {
-	*route.Env
-	*route.Writer
+	*handler.Env
+	*handler.Writer
 	credentials *pki.Credentials
 	revoked     func(pki.Revoked)
 }
 
 // Routes are the calls about people's certificates, which are checked with this machine's
 // credentials. revoked is told of a revocation before the caller is.
-func Routes(e *route.Env, w *route.Writer, credentials *pki.Credentials, revoked func(pki.Revoked)) []route.Route {
+func Routes(e *handler.Env, w *handler.Writer, credentials *pki.Credentials, revoked func(pki.Revoked)) []handler.Route {
 	h := handlers{e, w, credentials, revoked}
-	return []route.Route{
-		route.Status(e, api.OperatorsCall, status.AnswerOperators),
-		route.Action(api.NoteOperatorCall, h.noteOperator),
-		route.JSON(api.RevokeOperatorCall, h.revokeOperator),
+	return []handler.Route{
+		handler.Status(e, api.OperatorsCall, status.AnswerOperators),
+		handler.Action(api.NoteOperatorCall, h.noteOperator),
+		handler.JSON(api.RevokeOperatorCall, h.revokeOperator),
 	}
 }
 
 // noteOperator adds a certificate made by clusterd operator to the list.
-func (h handlers) noteOperator(r *route.Request, made api.OperatorMade) error {
+func (h handlers) noteOperator(r *handler.Request, made api.OperatorMade) error {
 	cert, err := pki.ParseCertificate(made.Certificate)
 	if err != nil {
 		return api.BadRequest("note operator: %v", err)
@@ -48,7 +48,7 @@ func (h handlers) noteOperator(r *route.Request, made api.OperatorMade) error {
 		return api.BadRequest("note operator: the certificate is not that of a person who operates this cluster")
 	}
 	who := r.Caller
-	if err := List(r.Context(), h.Writer, route.Caller{ID: id, Cert: cert}, who.ID.Name); err != nil {
+	if err := List(r.Context(), h.Writer, handler.Caller{ID: id, Cert: cert}, who.ID.Name); err != nil {
 		return err
 	}
 	r.Audit.Add("operator", id.Name, "gets", id.Role, "until", cert.NotAfter.UTC().Format(time.RFC3339))
@@ -59,7 +59,7 @@ func (h handlers) noteOperator(r *route.Request, made api.OperatorMade) error {
 }
 
 // List writes down that a person has a certificate.
-func List(ctx context.Context, w *route.Writer, who route.Caller, madeBy string) error {
+func List(ctx context.Context, w *handler.Writer, who handler.Caller, madeBy string) error {
 	_, err := w.Update(ctx, func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
 		return planCertificate(p.View, who, madeBy)
 	})
@@ -67,14 +67,14 @@ func List(ctx context.Context, w *route.Writer, who route.Caller, madeBy string)
 }
 
 // SerialOf is the serial number of a person's certificate, as it is listed.
-func SerialOf(who route.Caller) string { return who.Cert.SerialNumber.Text(16) }
+func SerialOf(who handler.Caller) string { return who.Cert.SerialNumber.Text(16) }
 
 // IsListed says whether a person's certificate is in the list.
-func IsListed(record *registry.Operator, who route.Caller) bool {
+func IsListed(record *registry.Operator, who handler.Caller) bool {
 	return slices.ContainsFunc(record.GetCertificates(), func(c *registry.OperatorCertificate) bool { return c.GetSerial() == SerialOf(who) })
 }
 
-func planCertificate(view registry.View, who route.Caller, madeBy string) ([]registry.Guard, []registry.Op, error) {
+func planCertificate(view registry.View, who handler.Caller, madeBy string) ([]registry.Guard, []registry.Op, error) {
 	record, guard, err := Record(view, who.ID.Name)
 	if err != nil || IsListed(record, who) {
 		return nil, nil, err
@@ -100,7 +100,7 @@ func Record(view registry.View, name string) (*registry.Operator, registry.Guard
 	return record, guard, err
 }
 
-func (h handlers) revokeOperator(r *route.Request, _ api.None) (*api.Revocation, error) {
+func (h handlers) revokeOperator(r *handler.Request, _ api.None) (*api.Revocation, error) {
 	name, who := r.PathValue("operator"), r.Caller
 	if err := (pki.Identity{Cluster: h.Cluster, Role: pki.Viewer, Name: name}).Check(); err != nil {
 		return nil, api.BadRequest("revoke operator: %v", err)

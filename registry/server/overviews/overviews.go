@@ -10,23 +10,23 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/overview"
 	"github.com/clusterd/clusterd/registry/pki"
-	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/server/handler"
 )
 
 // changesPause is the least time between two lines about changes.
 const changesPause = 50 * time.Millisecond
 
 // Routes are the calls of the web page. e is what the caller sees.
-func Routes(e *route.Env) []route.Route {
-	return []route.Route{
-		route.JSON(overview.CallerCall, func(r *route.Request, _ api.None) (*overview.Caller, error) {
+func Routes(e *handler.Env) []handler.Route {
+	return []handler.Route{
+		handler.JSON(overview.CallerCall, func(r *handler.Request, _ api.None) (*overview.Caller, error) {
 			who := &overview.Caller{Name: r.Caller.ID.Name, Role: r.Caller.ID.Role, Sets: r.Caller.Sets}
 			if r.Caller.IsMachine() { // it reads for its local users
 				who.Name, who.Role = e.Cached().Called(registry.MachineID(who.Name)), pki.Viewer
 			}
 			return who, nil
 		}),
-		route.JSON(overview.Call, func(r *route.Request, _ api.None) (*overview.Overview, error) {
+		handler.JSON(overview.Call, func(r *handler.Request, _ api.None) (*overview.Overview, error) {
 			p, err := e.Recent(r.Context())
 			if err == nil {
 				err = r.AwaitListTurn()
@@ -44,13 +44,13 @@ func Routes(e *route.Env) []route.Route {
 			}
 			return &o, nil
 		}),
-		route.Raw(overview.ChangesCall, func(r *route.Request) error {
+		handler.Raw(overview.ChangesCall, func(r *handler.Request) error {
 			return r.Stream(func(ctx context.Context, out io.Writer) (int, error) { return 0, sendChanges(ctx, e, out) })
 		}),
 	}
 }
 
-func sendChanges(ctx context.Context, e *route.Env, out io.Writer) error {
+func sendChanges(ctx context.Context, e *handler.Env, out io.Writer) error {
 	beat := time.NewTicker(e.Heartbeat)
 	defer beat.Stop()
 	for stale := false; ; {
@@ -60,7 +60,7 @@ func sendChanges(ctx context.Context, e *route.Env, out io.Writer) error {
 		for quiet := true; quiet && err == nil; {
 			select {
 			case <-ctx.Done():
-				return route.CutShort(ctx)
+				return handler.CutShort(ctx)
 			case <-changed:
 				quiet = false
 			case <-beat.C:

@@ -9,24 +9,24 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/receiver"
 	"github.com/clusterd/clusterd/registry/receiver/delivery"
-	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 )
 
 type handlers struct {
-	*route.Env
-	writer *route.Writer
+	*handler.Env
+	writer *handler.Writer
 	sender receiver.Sender
 }
 
 // Routes are the calls about receivers. e is what the caller sees.
-func Routes(e *route.Env, w *route.Writer, s receiver.Sender) []route.Route {
+func Routes(e *handler.Env, w *handler.Writer, s receiver.Sender) []handler.Route {
 	h := handlers{e, w, s}
-	return []route.Route{
-		route.Status(e, receiver.ListCall, list),
-		route.JSON(receiver.AddCall, h.add),
-		route.Action(receiver.RemoveCall, h.remove),
-		route.Action(receiver.TestCall, h.test),
+	return []handler.Route{
+		handler.Status(e, receiver.ListCall, list),
+		handler.JSON(receiver.AddCall, h.add),
+		handler.Action(receiver.RemoveCall, h.remove),
+		handler.Action(receiver.TestCall, h.test),
 	}
 }
 
@@ -56,7 +56,7 @@ func timeOf(unixMs int64) time.Time {
 }
 
 // add forgets what a replaced receiver was told, because the new URL may reach other people.
-func (h handlers) add(r *route.Request, a receiver.Addition) (*receiver.Added, error) {
+func (h handlers) add(r *handler.Request, a receiver.Addition) (*receiver.Added, error) {
 	name := r.PathValue("receiver")
 	if err := receiver.CheckName(name); err != nil {
 		return nil, err
@@ -99,7 +99,7 @@ func find(p *status.Snapshot, name string) (registry.Record, error) {
 	return rec, nil
 }
 
-func (h handlers) remove(r *route.Request, _ api.None) error {
+func (h handlers) remove(r *handler.Request, _ api.None) error {
 	name := r.PathValue("receiver")
 	_, err := h.writer.Update(r.Context(), func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
 		rec, err := find(p, name)
@@ -112,7 +112,7 @@ func (h handlers) remove(r *route.Request, _ api.None) error {
 	return err
 }
 
-func (h handlers) test(r *route.Request, _ api.None) error {
+func (h handlers) test(r *handler.Request, _ api.None) error {
 	p, err := h.Fresh(r.Context())
 	if err != nil {
 		return err

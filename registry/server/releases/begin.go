@@ -15,8 +15,8 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/scope"
 	"github.com/clusterd/clusterd/registry/server/apply"
-	"github.com/clusterd/clusterd/registry/server/datasets"
-	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/server/handler"
+	"github.com/clusterd/clusterd/registry/server/volumes/replica"
 	"github.com/clusterd/clusterd/registry/sets"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
@@ -30,16 +30,16 @@ type plan struct {
 	led bool // the cluster has a leader
 }
 
-func (h handlers) dryRun(r *route.Request, set string, in api.ReleaseRequest) (*api.DryRun, error) {
+func (h handlers) dryRun(r *handler.Request, set string, in api.ReleaseRequest) (*api.DryRun, error) {
 	p, err := h.plan(r, set, rand.Text(), in, true)
 	return &api.DryRun{Notes: p.Notes, Joins: len(p.Set) == 0}, err
 }
 
 // release stores the files, and then begins the release with one write.
-func (h handlers) release(r *route.Request, set string, in api.ReleaseRequest) (*api.Released, error) {
+func (h handlers) release(r *handler.Request, set string, in api.ReleaseRequest) (*api.Released, error) {
 	r.Audit.Because(in.Why)
 	id := rand.Text()
-	snapshot := sync.OnceValue(func() []string { return datasets.SnapshotSet(r.Context(), h.Remote, h.Cached(), set, id) })
+	snapshot := sync.OnceValue(func() []string { return replica.SnapshotSet(r.Context(), h.Remote, h.Cached(), set, id) })
 	for try := 1; ; try++ {
 		p, err := h.plan(r, set, id, in, false)
 		if err != nil {
@@ -55,7 +55,7 @@ func (h handlers) release(r *route.Request, set string, in api.ReleaseRequest) (
 		if registry.Unanswered(err) {
 			return nil, fmt.Errorf("set %s: %w; it is not known whether the release has begun; it is safe to run the same command again", set, err)
 		}
-		if !errors.Is(err, registry.ErrGuard) || !route.MayRetry(r.Context(), try) {
+		if !errors.Is(err, registry.ErrGuard) || !handler.MayRetry(r.Context(), try) {
 			return nil, fmt.Errorf("set %s: %w; nothing was changed, try again", set, err)
 		}
 	}
@@ -95,7 +95,7 @@ func (h handlers) commit(ctx context.Context, p plan) error {
 }
 
 // answer describes the release that has begun, and adds its units to the audit log.
-func (p plan) answer(r *route.Request, set string, seen *scope.Scope) *api.Released {
+func (p plan) answer(r *handler.Request, set string, seen *scope.Scope) *api.Released {
 	out := &api.Released{Release: describe(p.Release, seen), Changes: []unit.Name{}, Notes: p.Notes}
 	var changes []api.Change
 	for name, u := range sets.Units(p.Content) {
@@ -141,7 +141,7 @@ func checkRequest(set string, in api.ReleaseRequest) error {
 }
 
 // plan makes every check of a release, and works out its records.
-func (h handlers) plan(r *route.Request, set, id string, in api.ReleaseRequest, dry bool) (p plan, err error) {
+func (h handlers) plan(r *handler.Request, set, id string, in api.ReleaseRequest, dry bool) (p plan, err error) {
 	if err := checkRequest(set, in); err != nil {
 		return p, err
 	}
@@ -268,7 +268,7 @@ func checkBasis(p *status.Snapshot, set, basis string, changes []api.Change) err
 	return api.ChangedSince.Errorf("set %s: it has changed since the plan was made, last by %s; nothing was changed; run the command again to see the new plan", set, cmp.Or(who, "someone"))
 }
 
-func (h handlers) storeFiles(r *route.Request, in api.StoredFiles) error {
+func (h handlers) storeFiles(r *handler.Request, in api.StoredFiles) error {
 	var all []registry.Op
 	for _, hash := range slices.Sorted(maps.Keys(in.Files)) {
 		if content := in.Files[hash]; unit.HashOf(content) != hash || len(content) > registry.BatchBytes {

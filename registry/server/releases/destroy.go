@@ -10,20 +10,20 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/scope"
-	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 )
 
 // seenBy is the cluster as the caller sees it.
-func (h handlers) seenBy(r *route.Request) *route.Env {
+func (h handlers) seenBy(r *handler.Request) *handler.Env {
 	if r.Caller.IsDeployer() {
 		return h.Within(r.Caller.Sets)
 	}
 	return h.Env
 }
 
-func (h handlers) dryRunDestroy(r *route.Request, set string, _ api.None) (*api.DestroyedSet, error) {
+func (h handlers) dryRunDestroy(r *handler.Request, set string, _ api.None) (*api.DestroyedSet, error) {
 	p, names, err := h.checkDestroy(r, set)
 	if err == nil {
 		err = r.AwaitTurn(len(names), 0)
@@ -37,7 +37,7 @@ func (h handlers) dryRunDestroy(r *route.Request, set string, _ api.None) (*api.
 }
 
 // checkDestroy returns the units that would be destroyed, and the snapshot that has them.
-func (h handlers) checkDestroy(r *route.Request, set string) (*status.Snapshot, []unit.Name, error) {
+func (h handlers) checkDestroy(r *handler.Request, set string) (*status.Snapshot, []unit.Name, error) {
 	p, err := h.seenBy(r).Fresh(r.Context())
 	if err != nil {
 		return nil, nil, err
@@ -54,7 +54,7 @@ func (h handlers) checkDestroy(r *route.Request, set string) (*status.Snapshot, 
 }
 
 // checkDetached refuses a deployer's destruction of a set if it would leave instances running.
-func checkDetached(whole *status.Snapshot, caller route.Caller, set string) error {
+func checkDetached(whole *status.Snapshot, caller handler.Caller, set string) error {
 	if !caller.IsDeployer() {
 		return nil
 	}
@@ -66,7 +66,7 @@ func checkDetached(whole *status.Snapshot, caller route.Caller, set string) erro
 }
 
 // destroy deletes the set's record first: that ends a release under way, which might add units.
-func (h handlers) destroy(r *route.Request, set string, _ api.None) (*api.DestroyedSet, error) {
+func (h handlers) destroy(r *handler.Request, set string, _ api.None) (*api.DestroyedSet, error) {
 	if _, _, err := h.checkDestroy(r, set); err != nil {
 		return nil, err
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/scope"
 	"github.com/clusterd/clusterd/registry/server/apply"
-	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/sets"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
@@ -21,23 +21,23 @@ import (
 type handlers struct{ apply.Applier }
 
 // Routes are the calls about sets.
-func Routes(a apply.Applier) []route.Route {
+func Routes(a apply.Applier) []handler.Route {
 	h := handlers{a}
-	return []route.Route{
-		route.JSON(api.SetsCall, h.list),
-		route.JSON(api.SetCall, inSet(h.set)),
-		route.JSON(api.ReleaseUnitsCall, inSet(h.releaseUnits)),
-		route.JSON(api.ReleaseCall, inSet(h.release)),
-		route.JSON(api.DryRunReleaseCall, inSet(h.dryRun)),
-		route.Action(api.StoreFilesCall, h.storeFiles),
-		route.JSON(api.DestroySetCall, inSet(h.destroy)),
-		route.JSON(api.DryRunDestroySetCall, inSet(h.dryRunDestroy)),
+	return []handler.Route{
+		handler.JSON(api.SetsCall, h.list),
+		handler.JSON(api.SetCall, inSet(h.set)),
+		handler.JSON(api.ReleaseUnitsCall, inSet(h.releaseUnits)),
+		handler.JSON(api.ReleaseCall, inSet(h.release)),
+		handler.JSON(api.DryRunReleaseCall, inSet(h.dryRun)),
+		handler.Action(api.StoreFilesCall, h.storeFiles),
+		handler.JSON(api.DestroySetCall, inSet(h.destroy)),
+		handler.JSON(api.DryRunDestroySetCall, inSet(h.dryRunDestroy)),
 	}
 }
 
 // inSet hands the set in a call's path to a handler, if the caller has rights there.
-func inSet[In, Out any](handle func(*route.Request, string, In) (*Out, error)) func(*route.Request, In) (*Out, error) {
-	return func(r *route.Request, in In) (*Out, error) {
+func inSet[In, Out any](handle func(*handler.Request, string, In) (*Out, error)) func(*handler.Request, In) (*Out, error) {
+	return func(r *handler.Request, in In) (*Out, error) {
 		set := r.PathValue("set")
 		if err := api.CheckSetName(set); err != nil {
 			return nil, err
@@ -49,7 +49,7 @@ func inSet[In, Out any](handle func(*route.Request, string, In) (*Out, error)) f
 	}
 }
 
-func (h handlers) list(r *route.Request, _ api.None) (*api.Sets, error) {
+func (h handlers) list(r *handler.Request, _ api.None) (*api.Sets, error) {
 	p, err := h.Recent(r.Context())
 	if err != nil {
 		return nil, err
@@ -87,7 +87,7 @@ func (h handlers) list(r *route.Request, _ api.None) (*api.Sets, error) {
 // changeWait is how long a call waits for a set's next revision.
 const changeWait = 2 * time.Second
 
-func (h handlers) set(r *route.Request, name string, _ api.None) (*api.Set, error) {
+func (h handlers) set(r *handler.Request, name string, _ api.None) (*api.Set, error) {
 	if known := r.URL.Query().Get("revision"); known != "" {
 		revision, err := strconv.ParseUint(known, 10, 63)
 		if err != nil {
@@ -129,7 +129,7 @@ func (h handlers) awaitChange(ctx context.Context, key string, known registry.Re
 	}
 }
 
-func (h handlers) releaseUnits(r *route.Request, set string, _ api.None) (*api.ReleaseUnits, error) {
+func (h handlers) releaseUnits(r *handler.Request, set string, _ api.None) (*api.ReleaseUnits, error) {
 	number, err := strconv.ParseUint(r.PathValue("release"), 10, 63)
 	if err != nil {
 		return nil, api.BadRequest("set %s: %s is not the number of a release", set, r.PathValue("release"))
@@ -187,7 +187,7 @@ func find(p *status.Snapshot, set string, number uint64) (r *registry.Release, c
 }
 
 // mask hides the units of other sets from a deployer; nil for other callers.
-func (h handlers) mask(r *route.Request) *scope.Scope {
+func (h handlers) mask(r *handler.Request) *scope.Scope {
 	if !r.Caller.IsDeployer() {
 		return nil
 	}

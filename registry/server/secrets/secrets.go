@@ -11,34 +11,34 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/secret"
-	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/sets"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 )
 
 // WriteUnits carries out changes of units in a caller's name.
-type WriteUnits func(*route.Request, api.Apply) (*api.Applied, error)
+type WriteUnits func(*handler.Request, api.Apply) (*api.Applied, error)
 
 type handlers struct {
-	*route.Env
-	*route.Writer
+	*handler.Env
+	*handler.Writer
 	authority  *pki.Authority
 	writeUnits WriteUnits
 }
 
 // Routes are the calls about secrets. They are sealed with a key from the authority, which is
 // nil if this machine does not hold it. seen is what the caller sees of the cluster e.
-func Routes(e, seen *route.Env, w *route.Writer, authority *pki.Authority, writeUnits WriteUnits) []route.Route {
+func Routes(e, seen *handler.Env, w *handler.Writer, authority *pki.Authority, writeUnits WriteUnits) []handler.Route {
 	h := handlers{e, w, authority, writeUnits}
-	return []route.Route{
-		route.Status(seen, api.SecretsCall, status.AnswerSecrets),
-		route.JSON(api.SetSecretCall, h.setSecret),
-		route.JSON(api.SetSecretsCall, h.setSecrets),
-		route.JSON(api.StoreSecretsCall, h.storeSecrets),
-		route.JSON(api.DryRunStoreSecretsCall, h.dryRunStoreSecrets),
-		route.Action(api.RemoveSecretCall, h.removeSecret),
-		route.JSON(api.UnitSecretsCall, h.unitSecrets),
+	return []handler.Route{
+		handler.Status(seen, api.SecretsCall, status.AnswerSecrets),
+		handler.JSON(api.SetSecretCall, h.setSecret),
+		handler.JSON(api.SetSecretsCall, h.setSecrets),
+		handler.JSON(api.StoreSecretsCall, h.storeSecrets),
+		handler.JSON(api.DryRunStoreSecretsCall, h.dryRunStoreSecrets),
+		handler.Action(api.RemoveSecretCall, h.removeSecret),
+		handler.JSON(api.UnitSecretsCall, h.unitSecrets),
 	}
 }
 
@@ -54,7 +54,7 @@ func (h handlers) box() (*secret.Box, error) {
 	return secret.NewBox(key)
 }
 
-func checkSecretName(caller route.Caller, name string) error {
+func checkSecretName(caller handler.Caller, name string) error {
 	if strings.HasPrefix(name, registry.LoginSecretPrefix) && caller.ID.Role != pki.Admin {
 		return api.Refused("secret %s: refused to %s; the cluster's logins require role admin", name, caller)
 	}
@@ -101,7 +101,7 @@ func openSecret(view registry.View, box *secret.Box, name string, revision uint6
 	return text, nil
 }
 
-func (h handlers) removeSecret(r *route.Request, _ api.None) error {
+func (h handlers) removeSecret(r *handler.Request, _ api.None) error {
 	name := r.PathValue("secret")
 	if err := checkSecretName(r.Caller, name); err != nil {
 		return err
@@ -146,7 +146,7 @@ func namedBy(users []unit.Name) string {
 }
 
 // unitSecrets gives a machine the values of the secrets of a unit that is assigned to it.
-func (h handlers) unitSecrets(r *route.Request, request api.UnitSecretsRequest) (*api.UnitSecrets, error) {
+func (h handlers) unitSecrets(r *handler.Request, request api.UnitSecretsRequest) (*api.UnitSecrets, error) {
 	m := registry.MachineID(r.Caller.ID.Name)
 	if err := h.RefuseRemoved(r.Context(), m); err != nil {
 		return nil, err

@@ -11,12 +11,12 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/secret"
-	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 )
 
-func (h handlers) setSecret(r *route.Request, given api.SecretText) (*api.SecretSet, error) {
+func (h handlers) setSecret(r *handler.Request, given api.SecretText) (*api.SecretSet, error) {
 	set, err := h.setSecrets(r, api.SecretValues{Secrets: []api.SecretValue{{Name: r.PathValue("secret"), Text: given.Text}}, Why: given.Why})
 	if err != nil {
 		return nil, err
@@ -24,7 +24,7 @@ func (h handlers) setSecret(r *route.Request, given api.SecretText) (*api.Secret
 	return &api.SecretSet{Revision: set.Secrets[0].Revision, Changed: set.Secrets[0].Changed, Units: set.Units, Notes: set.Notes}, nil
 }
 
-func (h handlers) setSecrets(r *route.Request, given api.SecretValues) (*api.SecretsSet, error) {
+func (h handlers) setSecrets(r *handler.Request, given api.SecretValues) (*api.SecretsSet, error) {
 	if err := checkValues(r.Caller, given); err != nil {
 		return nil, err
 	}
@@ -60,7 +60,7 @@ func (h handlers) setSecrets(r *route.Request, given api.SecretValues) (*api.Sec
 }
 
 // checkValues refuses what is wrong regardless of what the registry holds.
-func checkValues(caller route.Caller, given api.SecretValues) error {
+func checkValues(caller handler.Caller, given api.SecretValues) error {
 	if n := len(given.Secrets); n == 0 || n > api.SecretValuesMax {
 		return api.BadRequest("%d secrets are given; give 1 to %d at once", n, api.SecretValuesMax)
 	}
@@ -97,7 +97,7 @@ type transaction struct {
 
 // planValues says what has to be written to give secrets these values; nothing for those that
 // already have them. A secret in earlier goes back to that revision, which has the value.
-func planValues(p *status.Snapshot, box *secret.Box, caller route.Caller, given api.SecretValues, earlier map[string]uint64) (t transaction, err error) {
+func planValues(p *status.Snapshot, box *secret.Box, caller handler.Caller, given api.SecretValues, earlier map[string]uint64) (t transaction, err error) {
 	own := newOwnership(p, caller, given.Set)
 	for _, v := range given.Secrets {
 		key := registry.SecretKey(v.Name)
@@ -169,7 +169,7 @@ func isOnTrial(p *status.Snapshot, name string, revision uint64) bool {
 }
 
 // renewUnits gives the current revisions to the caller's units that lack one of these secrets'.
-func (h handlers) renewUnits(r *route.Request, names []string, a api.Apply) ([]api.Unit, error) {
+func (h handlers) renewUnits(r *handler.Request, names []string, a api.Apply) ([]api.Unit, error) {
 	p, err := h.Fresh(r.Context())
 	if err != nil {
 		return nil, err

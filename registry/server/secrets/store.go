@@ -10,13 +10,13 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/secret"
-	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 )
 
 // storeSecrets makes values the current ones, and changes no unit: a release follows.
-func (h handlers) storeSecrets(r *route.Request, given api.SecretValues) (*api.SecretsSet, error) {
+func (h handlers) storeSecrets(r *handler.Request, given api.SecretValues) (*api.SecretsSet, error) {
 	r.Audit.Because(given.Why)
 	var t transaction
 	if _, err := h.Update(r.Context(), func(p *status.Snapshot) (_ []registry.Guard, _ []registry.Op, err error) {
@@ -34,7 +34,7 @@ func (h handlers) storeSecrets(r *route.Request, given api.SecretValues) (*api.S
 	return &t.answer, nil
 }
 
-func (h handlers) dryRunStoreSecrets(r *route.Request, given api.SecretValues) (*api.SecretsSet, error) {
+func (h handlers) dryRunStoreSecrets(r *handler.Request, given api.SecretValues) (*api.SecretsSet, error) {
 	p, err := h.Fresh(r.Context())
 	if err != nil {
 		return nil, err
@@ -44,7 +44,7 @@ func (h handlers) dryRunStoreSecrets(r *route.Request, given api.SecretValues) (
 }
 
 // planStore is planValues for values that a release is to give to units.
-func (h handlers) planStore(p *status.Snapshot, caller route.Caller, given api.SecretValues) (t transaction, err error) {
+func (h handlers) planStore(p *status.Snapshot, caller handler.Caller, given api.SecretValues) (t transaction, err error) {
 	if err := checkValues(caller, given); err != nil {
 		return t, err
 	}
@@ -87,7 +87,7 @@ func revisionsInUse(p *status.Snapshot, box *secret.Box, values []api.SecretValu
 }
 
 // backTo returns a secret's record with an earlier revision as the current one.
-func backTo(old *registry.Secret, revision uint64, caller route.Caller) *registry.Secret {
+func backTo(old *registry.Secret, revision uint64, caller handler.Caller) *registry.Secret {
 	next := proto.CloneOf(old)
 	next.Previous, next.Failure = revision, nil
 	next.TakenBack = fmt.Sprintf("%s applied the value of revision %d again", caller.ID.Name, revision)

@@ -5,8 +5,8 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/session"
 	"github.com/clusterd/clusterd/registry/server/operators"
-	"github.com/clusterd/clusterd/registry/session"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 )

@@ -9,12 +9,12 @@ import (
 
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/pki"
-	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/server/handler"
 )
 
 // Permit refuses a session what the page doesn't do, whatever its role. It may read as a viewer does,
 // and take the page's actions. It can't give a unit a new file, which would be root access.
-func Permit(call api.Spec, r *route.Request) error {
+func Permit(call api.Spec, r *handler.Request) error {
 	switch call.Method + call.Path {
 	case api.ApplyCall.Method + api.ApplyCall.Path, api.ApplySinceCall.Method + api.ApplySinceCall.Path:
 		return permitBody(r, func(a api.Apply) bool {
@@ -43,7 +43,7 @@ func isAction(c api.Change) bool {
 }
 
 // permitBody judges the body of a call, and leaves what it has judged for the handler.
-func permitBody[In any](r *route.Request, allowed func(In) bool) error {
+func permitBody[In any](r *handler.Request, allowed func(In) bool) error {
 	var in In
 	if err := r.Decode(&in); err != nil {
 		return err
@@ -56,6 +56,6 @@ func permitBody[In any](r *route.Request, allowed func(In) bool) error {
 	return err
 }
 
-func refusal(r *route.Request) error {
+func refusal(r *handler.Request) error {
 	return api.Refused("%s %s: refused to a session of the web page; use clusterctl", r.Method, r.URL.Path)
 }

@@ -10,9 +10,9 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/session"
 	"github.com/clusterd/clusterd/registry/pki"
-	"github.com/clusterd/clusterd/registry/server/route"
-	"github.com/clusterd/clusterd/registry/session"
+	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 )
 
@@ -28,22 +28,22 @@ const (
 
 // Handlers work on the whole cluster, also for a deployer.
 type Handlers struct {
-	*route.Env
-	*route.Writer
+	*handler.Env
+	*handler.Writer
 }
 
 // Routes are the calls for people's own clients.
-func (h Handlers) Routes() []route.Route {
-	return []route.Route{route.JSON(session.LinkCall, h.link)}
+func (h Handlers) Routes() []handler.Route {
+	return []handler.Route{handler.JSON(session.LinkCall, h.link)}
 }
 
 // Begin is the route of [session.BeginCall].
-func (h Handlers) Begin() route.Route { return route.JSON(session.BeginCall, h.begin) }
+func (h Handlers) Begin() handler.Route { return handler.JSON(session.BeginCall, h.begin) }
 
 // End is the route of [session.EndCall].
-func (h Handlers) End() route.Route { return route.Action(session.EndCall, h.end) }
+func (h Handlers) End() handler.Route { return handler.Action(session.EndCall, h.end) }
 
-func (h Handlers) link(r *route.Request, _ api.None) (*session.Link, error) {
+func (h Handlers) link(r *handler.Request, _ api.None) (*session.Link, error) {
 	p, err := h.Recent(r.Context())
 	if err != nil {
 		return nil, err
@@ -74,7 +74,7 @@ func (h Handlers) link(r *route.Request, _ api.None) (*session.Link, error) {
 	return &session.Link{Host: at.host, Code: code}, nil
 }
 
-func (h Handlers) begin(r *route.Request, _ api.None) (*session.Begun, error) {
+func (h Handlers) begin(r *handler.Request, _ api.None) (*session.Begun, error) {
 	p, err := h.Fresh(r.Context())
 	if err != nil {
 		return nil, err
@@ -94,7 +94,7 @@ func (h Handlers) begin(r *route.Request, _ api.None) (*session.Begun, error) {
 
 // keep stores a login under the hash of a new secret, in exchange for the link under the key spent, if any.
 func (h Handlers) keep(ctx context.Context, prefix string, login *registry.Login, ttl time.Duration, spent string) (secret string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, route.WriteWait)
+	ctx, cancel := context.WithTimeout(ctx, handler.WriteWait)
 	defer cancel()
 	lease, err := h.Store.Grant(ctx, 0, ttl)
 	if err != nil {
@@ -138,7 +138,7 @@ func oldest(view registry.View, prefix, name string) (all []registry.Record) {
 	return all[:min(max(len(all)+1-loginsMax, 0), loginsMax)]
 }
 
-func (h Handlers) end(r *route.Request, _ api.None) error {
+func (h Handlers) end(r *handler.Request, _ api.None) error {
 	rec, there, err := h.Read(r.Context(), keyOf(registry.WebSessionsPrefix, r))
 	if err != nil || !there {
 		return err
@@ -149,12 +149,12 @@ func (h Handlers) end(r *route.Request, _ api.None) error {
 	return err
 }
 
-func keyOf(prefix string, r *route.Request) string {
+func keyOf(prefix string, r *handler.Request) string {
 	return prefix + pki.SecretHash(strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer "))
 }
 
 // AsCaller calls answer with the person whose token a request presents. Its context ends when the session does.
-func (h Handlers) AsCaller(r *route.Request, answer func(context.Context, route.Caller)) error {
+func (h Handlers) AsCaller(r *handler.Request, answer func(context.Context, handler.Caller)) error {
 	key, changed := keyOf(registry.WebSessionsPrefix, r), h.Copy.Changed()
 	p := h.Cached()
 	if _, there := p.View.Get(key); !there && r.Header.Get("Authorization") != "" { // another control machine may just have made it
@@ -174,7 +174,7 @@ func (h Handlers) AsCaller(r *route.Request, answer func(context.Context, route.
 		defer close(watched)
 		end(h.awaitEnd(ctx, key, time.UnixMilli(login.GetExpiresUnixMs()), changed))
 	}()
-	answer(ctx, route.Caller{ID: pki.Identity{Cluster: h.Cluster, Name: login.GetName(), Role: pki.Role(login.GetRole())}, Sets: login.GetSets(), From: "web", Web: true})
+	answer(ctx, handler.Caller{ID: pki.Identity{Cluster: h.Cluster, Name: login.GetName(), Role: pki.Role(login.GetRole())}, Sets: login.GetSets(), From: "web", Web: true})
 	return nil
 }
 

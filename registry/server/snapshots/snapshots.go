@@ -8,14 +8,14 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/backup"
 	"github.com/clusterd/clusterd/registry/server/admission"
+	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/machines"
-	"github.com/clusterd/clusterd/registry/server/route"
 	"github.com/clusterd/clusterd/registry/snapshot"
 )
 
 // Handlers answer these calls.
 type Handlers struct {
-	*route.Env
+	*handler.Env
 	Keys      admission.Keys
 	Version   string // of this software
 	AwayLimit time.Duration
@@ -24,11 +24,11 @@ type Handlers struct {
 }
 
 // Routes are the calls about the cluster's whole state.
-func (h Handlers) Routes() []route.Route {
-	return []route.Route{
-		route.Raw(api.SnapshotCall, h.snapshot),
-		route.Raw(api.BackupCall, h.backup),
-		route.JSON(api.SimulateCall, h.simulate),
+func (h Handlers) Routes() []handler.Route {
+	return []handler.Route{
+		handler.Raw(api.SnapshotCall, h.snapshot),
+		handler.Raw(api.BackupCall, h.backup),
+		handler.JSON(api.SimulateCall, h.simulate),
 	}
 }
 
@@ -38,7 +38,7 @@ func (h Handlers) header(view registry.View) snapshot.Header {
 
 // snapshot sends the registry as it is now, as package snapshot writes it. A
 // reader can tell from the file if it was cut short.
-func (h Handlers) snapshot(r *route.Request) error {
+func (h Handlers) snapshot(r *handler.Request) error {
 	p, err := h.Fresh(r.Context())
 	if err != nil {
 		return err
@@ -56,7 +56,7 @@ const foreseeWait = 30 * time.Second
 // may simulate as many as they may change.
 const viewerUnitsMax = 10_000
 
-func (h Handlers) simulate(r *route.Request, scenario api.Scenario) (*api.Prospect, error) {
+func (h Handlers) simulate(r *handler.Request, scenario api.Scenario) (*api.Prospect, error) {
 	if units := len(scenario.Add) + len(scenario.Remove); units > viewerUnitsMax && !r.Caller.Operates() {
 		return nil, api.BadRequest("simulate: %d units at once; a viewer may give at most %d, an operator %d", units, viewerUnitsMax, api.ChangesMax)
 	}
@@ -103,7 +103,7 @@ func (h Handlers) simulate(r *route.Request, scenario api.Scenario) (*api.Prospe
 }
 
 // backup sends a backup. A reader can tell from the data if it was cut short.
-func (h Handlers) backup(r *route.Request) error {
+func (h Handlers) backup(r *handler.Request) error {
 	keys, err := h.Keys.PEM()
 	if err != nil {
 		return err

@@ -9,7 +9,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/scope"
-	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/server/handler"
 )
 
 // statusLines is how many journal lines systemctl status prints.
@@ -17,9 +17,9 @@ const statusLines = 10
 
 // statusOn writes what systemctl status says of a unit on one machine. For a deployer, the
 // journal lines at its end are replaced by those that the deployer may read.
-func (h handlers) statusOn(ctx context.Context, u *route.Located, m registry.MachineID, out io.Writer) (exit int, err error) {
+func (h handlers) statusOn(ctx context.Context, u *handler.Located, m registry.MachineID, out io.Writer) (exit int, err error) {
 	ask := func(w io.Writer) (int, error) {
-		return h.Ask(u.Snapshot, m, func(from route.Local) (int, error) { return from.Status(ctx, u.Name, w) })
+		return h.Ask(u.Snapshot, m, func(from handler.Local) (int, error) { return from.Status(ctx, u.Name, w) })
 	}
 	within := h.Scope()
 	if within == nil {

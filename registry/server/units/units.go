@@ -13,8 +13,8 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/scope"
+	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/journal"
-	"github.com/clusterd/clusterd/registry/server/route"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -24,35 +24,35 @@ import (
 type Explainer func(ctx context.Context, name unit.Name, src []byte, systemd int) (api.Explanation, error)
 
 type handlers struct {
-	*route.Env
-	*route.Writer
-	*route.Remote
+	*handler.Env
+	*handler.Writer
+	*handler.Remote
 	engine Explainer
 	newest api.ImageAsker
 	tail   journal.Tail
 }
 
 // Routes are the calls about units. The engine and the source of the newest images may be nil.
-func Routes(e *route.Env, w *route.Writer, remote *route.Remote, engine Explainer, newest api.ImageAsker, tail journal.Tail) []route.Route {
+func Routes(e *handler.Env, w *handler.Writer, remote *handler.Remote, engine Explainer, newest api.ImageAsker, tail journal.Tail) []handler.Route {
 	h := handlers{e, w, remote, engine, newest, tail}
-	return []route.Route{
-		route.UnitList(e, api.UnitsCall, status.AnswerUnits),
-		route.Status(e, api.UnitCall, status.AnswerUnit),
-		route.Status(e, api.HistoryCall, status.AnswerHistory),
-		route.Raw(api.FileCall, h.getFile),
-		route.Stream(api.WatchCall, h.watch),
-		route.JSON(api.MoveCall, h.moveUnit),
-		route.JSON(api.ExplainCall, h.explain),
-		route.Raw(api.StatusCall, h.unitStatus),
-		route.Raw(api.LocalStatusCall, h.localStatus),
-		route.Raw(api.UnitTextCall, h.unitText),
-		route.Raw(api.LocalTextCall, h.localText),
-		route.JSON(api.UpdatesCall, h.updates),
-		route.JSON(api.LocalNewestCall, h.localNewest),
+	return []handler.Route{
+		handler.UnitList(e, api.UnitsCall, status.AnswerUnits),
+		handler.Status(e, api.UnitCall, status.AnswerUnit),
+		handler.Status(e, api.HistoryCall, status.AnswerHistory),
+		handler.Raw(api.FileCall, h.getFile),
+		handler.Stream(api.WatchCall, h.watch),
+		handler.JSON(api.MoveCall, h.moveUnit),
+		handler.JSON(api.ExplainCall, h.explain),
+		handler.Raw(api.StatusCall, h.unitStatus),
+		handler.Raw(api.LocalStatusCall, h.localStatus),
+		handler.Raw(api.UnitTextCall, h.unitText),
+		handler.Raw(api.LocalTextCall, h.localText),
+		handler.JSON(api.UpdatesCall, h.updates),
+		handler.JSON(api.LocalNewestCall, h.localNewest),
 	}
 }
 
-func (h handlers) getFile(r *route.Request) error {
+func (h handlers) getFile(r *handler.Request) error {
 	hash := unit.Hash(r.PathValue("hash"))
 	// A file never changes, so an old copy's is as good as a new one's.
 	rec, ok := h.Cached().View.Get(registry.FileKey(hash))
@@ -73,7 +73,7 @@ func (h handlers) getFile(r *route.Request) error {
 const explainMax = 10 * time.Second
 
 // explain answers from this machine's engine, whether or not it is the leader.
-func (h handlers) explain(r *route.Request, in api.ExplainRequest) (*api.Explanation, error) {
+func (h handlers) explain(r *handler.Request, in api.ExplainRequest) (*api.Explanation, error) {
 	if h.engine == nil {
 		return nil, api.NoAnswer("explain: this machine runs no engine")
 	}
@@ -104,7 +104,7 @@ func (h handlers) explain(r *route.Request, in api.ExplainRequest) (*api.Explana
 	return &e, err
 }
 
-func (h handlers) moveUnit(r *route.Request, request api.MoveRequest) (*api.Unit, error) {
+func (h handlers) moveUnit(r *handler.Request, request api.MoveRequest) (*api.Unit, error) {
 	name, who := unit.Name(r.PathValue("unit")), r.Caller.ID.Name
 	var moved api.Unit
 	at, err := h.Update(r.Context(), func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
@@ -152,7 +152,7 @@ func planMove(p *status.Snapshot, name unit.Name, machine, who string) ([]regist
 	return guards, []registry.Op{{Key: rec.Key, Value: registry.Encode(next)}}, nil
 }
 
-func (h handlers) localStatus(r *route.Request) error {
+func (h handlers) localStatus(r *handler.Request) error {
 	name, err := h.LocalUnit(r)
 	if err != nil {
 		return err
@@ -162,7 +162,7 @@ func (h handlers) localStatus(r *route.Request) error {
 	return nil
 }
 
-func (h handlers) localText(r *route.Request) error {
+func (h handlers) localText(r *handler.Request) error {
 	name, err := h.LocalUnit(r)
 	if err != nil {
 		return err
@@ -171,19 +171,19 @@ func (h handlers) localText(r *route.Request) error {
 }
 
 // unitText sends a unit's file as a machine has it.
-func (h handlers) unitText(r *route.Request) error {
+func (h handlers) unitText(r *handler.Request) error {
 	u, err := h.Locate(r)
 	switch {
 	case err != nil:
 		return err
 	case len(u.On) == 0:
-		return api.Conflict("text of %s: %s", u.Name, route.WhereIs(u.Unit))
+		return api.Conflict("text of %s: %s", u.Name, handler.WhereIs(u.Unit))
 	}
-	_, err = h.Ask(u.Snapshot, u.On[0].Machine, func(from route.Local) (int, error) { return 0, sendText(r, from, u.Name) })
+	_, err = h.Ask(u.Snapshot, u.On[0].Machine, func(from handler.Local) (int, error) { return 0, sendText(r, from, u.Name) })
 	return err
 }
 
-func sendText(r *route.Request, from route.Local, name unit.Name) error {
+func sendText(r *handler.Request, from handler.Local, name unit.Name) error {
 	var text bytes.Buffer
 	err := from.Text(r.Context(), name, &text)
 	if err == nil {
@@ -192,14 +192,14 @@ func sendText(r *route.Request, from route.Local, name unit.Name) error {
 	return err
 }
 
-func (h handlers) unitStatus(r *route.Request) error {
+func (h handlers) unitStatus(r *handler.Request) error {
 	u, err := h.Locate(r)
 	if err != nil {
 		return err
 	}
 	out := r.Open()
 	if len(u.On) == 0 {
-		fmt.Fprintf(out, "%s - %s\n     Loaded: not loaded; %s\n", u.Name, u.Description, route.WhereIs(u.Unit))
+		fmt.Fprintf(out, "%s - %s\n     Loaded: not loaded; %s\n", u.Name, u.Description, handler.WhereIs(u.Unit))
 		out.End(api.ExitInactive, nil)
 		return nil
 	}

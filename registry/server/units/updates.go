@@ -11,7 +11,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
@@ -23,9 +23,9 @@ const (
 	askAllMax = 50 * time.Second // for all; a client waits for a minute
 )
 
-func (h handlers) localNewest(r *route.Request, in api.VerifyFile) (*api.ImageAnswer, error) {
+func (h handlers) localNewest(r *handler.Request, in api.VerifyFile) (*api.ImageAnswer, error) {
 	if h.newest == nil {
-		return nil, route.RunsNothing()
+		return nil, handler.RunsNothing()
 	}
 	found, err := h.newest(r.Context(), in.Name, in.File)
 	return &found, err
@@ -38,7 +38,7 @@ type imageQuery struct {
 	updates []int
 }
 
-func (h handlers) updates(r *route.Request, _ api.None) (*api.Updates, error) {
+func (h handlers) updates(r *handler.Request, _ api.None) (*api.Updates, error) {
 	p, err := h.Fresh(r.Context())
 	if err != nil {
 		return nil, err
@@ -108,7 +108,7 @@ func (h handlers) imageQueries(p *status.Snapshot, globs []string) ([]api.Update
 		case pushed != "" && (registry.Pinned(record)[up.Image] == pushed || slices.Contains(u.OldImages, up.Image)): // otherwise it has Pull=never
 			up.Present, up.Newest = registry.Present(record).GetImages()[up.Image], pushed
 		case on < 0:
-			up.Error = "no machine can be asked: " + route.WhereIs(u)
+			up.Error = "no machine can be asked: " + handler.WhereIs(u)
 		default:
 			at := u.States[on]
 			up.Present = presentImage(p, u.Name, at.Machine, up.Image)
@@ -147,6 +147,6 @@ func (h handlers) asker(p *status.Snapshot, at api.UnitState, name unit.Name, fi
 		if err == nil {
 			found, err = client.LocalNewest(ctx, name, file)
 		}
-		return found, route.MachineError(p, at.Machine, err)
+		return found, handler.MachineError(p, at.Machine, err)
 	}
 }

@@ -10,7 +10,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -21,7 +21,7 @@ import (
 // unit hear of a change within a millisecond.
 const watchPauseMax = 200 * time.Millisecond
 
-func (h handlers) watch(r *route.Request, request api.WatchRequest) error {
+func (h handlers) watch(r *handler.Request, request api.WatchRequest) error {
 	if len(request.Names) == 0 {
 		return api.BadRequest("watch units: no names are given")
 	}
@@ -45,7 +45,7 @@ func (h handlers) watch(r *route.Request, request api.WatchRequest) error {
 		for quiet := true; quiet; {
 			select {
 			case <-ctx.Done():
-				out.End(0, route.LostRights(ctx))
+				out.End(0, handler.LostRights(ctx))
 				return nil
 			case <-changed:
 				quiet = false

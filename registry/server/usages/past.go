@@ -14,9 +14,9 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/calls/usage"
+	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
-	"github.com/clusterd/clusterd/registry/usage"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -41,22 +41,22 @@ type Recorder interface {
 }
 
 type handlers struct {
-	*route.Env
-	*route.Remote
+	*handler.Env
+	*handler.Remote
 	recorder Recorder
 }
 
 // Routes are the calls for the past of units. e is what the caller sees. The recorder is nil on a
 // machine without units.
-func Routes(e *route.Env, remote *route.Remote, recorder Recorder) []route.Route {
+func Routes(e *handler.Env, remote *handler.Remote, recorder Recorder) []handler.Route {
 	h := handlers{e, remote, recorder}
-	return []route.Route{route.JSON(usage.PastCall, h.past), route.JSON(usage.LocalPastCall, h.localPast)}
+	return []handler.Route{handler.JSON(usage.PastCall, h.past), handler.JSON(usage.LocalPastCall, h.localPast)}
 }
 
-func (h handlers) localPast(_ *route.Request, q usage.Query) (*usage.Past, error) {
+func (h handlers) localPast(_ *handler.Request, q usage.Query) (*usage.Past, error) {
 	switch {
 	case h.recorder == nil:
-		return nil, route.RunsNothing()
+		return nil, handler.RunsNothing()
 	case q.SamplesEach < 1 || q.SamplesTotal < 1:
 		return nil, api.BadRequest("past usage: samplesEach and samplesTotal must be at least 1")
 	}
@@ -91,7 +91,7 @@ type question struct {
 	err     error
 }
 
-func (h handlers) past(r *route.Request, _ api.None) (*usage.Past, error) {
+func (h handlers) past(r *handler.Request, _ api.None) (*usage.Past, error) {
 	q, err := parseQuery(r.URL.Query())
 	if err != nil {
 		return nil, err

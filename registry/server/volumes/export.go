@@ -6,7 +6,7 @@ import (
 	"io"
 
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 )
 
@@ -19,7 +19,7 @@ type Archiver interface {
 	Import(ctx context.Context, name string, in api.VolumeImport, archive io.Reader) error
 }
 
-func (h handlers) exportVolume(r *route.Request, _ api.None) error {
+func (h handlers) exportVolume(r *handler.Request, _ api.None) error {
 	p, err := h.Fresh(r.Context())
 	if err != nil {
 		return err
@@ -39,7 +39,7 @@ func (h handlers) exportVolume(r *route.Request, _ api.None) error {
 	})
 }
 
-func (h handlers) exportLocalVolume(r *route.Request, _ api.None) error {
+func (h handlers) exportLocalVolume(r *handler.Request, _ api.None) error {
 	name, err := h.localVolume(r)
 	if err != nil {
 		return err

@@ -7,9 +7,9 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
-	"github.com/clusterd/clusterd/registry/volumemove"
+	"github.com/clusterd/clusterd/registry/volume/volumemove"
 	"github.com/clusterd/clusterd/unit/run"
 )
 
@@ -33,7 +33,7 @@ func importTarget(p *status.Snapshot, name, machine string) (api.Volume, error) 
 }
 
 // checkedImport makes all checks of an import. The client is that of the volume's machine.
-func (h handlers) checkedImport(r *route.Request, in api.VolumeImport) (plan api.VolumePlan, client *api.Client, err error) {
+func (h handlers) checkedImport(r *handler.Request, in api.VolumeImport) (plan api.VolumePlan, client *api.Client, err error) {
 	p, err := h.Fresh(r.Context())
 	if err != nil {
 		return plan, nil, err
@@ -58,12 +58,12 @@ func (h handlers) checkedImport(r *route.Request, in api.VolumeImport) (plan api
 	return api.VolumePlan{Volumes: units.Plan.Volumes, Stop: units.Plan.Stop}, client, nil
 }
 
-func (h handlers) planImport(r *route.Request, in api.VolumeImport) (*api.VolumePlan, error) {
+func (h handlers) planImport(r *handler.Request, in api.VolumeImport) (*api.VolumePlan, error) {
 	plan, _, err := h.checkedImport(r, in)
 	return &plan, err
 }
 
-func (h handlers) importVolume(r *route.Request, in api.VolumeImport) error {
+func (h handlers) importVolume(r *handler.Request, in api.VolumeImport) error {
 	in.Stop = false // by now the units must have stopped
 	plan, client, err := h.checkedImport(r, in)
 	if err != nil {
@@ -79,7 +79,7 @@ func (h handlers) importVolume(r *route.Request, in api.VolumeImport) error {
 			return h.checkStillHeld(ctx, v)
 		}
 		// A unit that is started next would otherwise be placed without regard to a new volume.
-		if !h.Await(ctx, registry.VolumeKey(v.Machine, v.Name), true, route.WriteWait) {
+		if !h.Await(ctx, registry.VolumeKey(v.Machine, v.Name), true, handler.WriteWait) {
 			return api.NoAnswer("the data is on %s, but that machine has not reported the volume yet; before you start a unit with it, see clusterctl volume list", v.Called())
 		}
 		return nil
@@ -99,7 +99,7 @@ func (h handlers) checkStillHeld(ctx context.Context, v api.Volume) error {
 	return nil
 }
 
-func (h handlers) checkLocalImport(r *route.Request, in api.VolumeImport) error {
+func (h handlers) checkLocalImport(r *handler.Request, in api.VolumeImport) error {
 	name, err := h.localVolume(r)
 	if err != nil {
 		return err
@@ -110,7 +110,7 @@ func (h handlers) checkLocalImport(r *route.Request, in api.VolumeImport) error 
 	return nil
 }
 
-func (h handlers) importLocalVolume(r *route.Request, in api.VolumeImport) error {
+func (h handlers) importLocalVolume(r *handler.Request, in api.VolumeImport) error {
 	name, err := h.localVolume(r)
 	if err != nil {
 		return err

@@ -11,7 +11,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/unit/run"
 )
 
@@ -60,7 +60,7 @@ func (o *offers) expire(now time.Time) {
 }
 
 // use calls f with the offer of a volume to a caller, and ends the offer if last is set.
-func (o *offers) use(name string, who route.Caller, now time.Time, last bool, f func(*offer)) error {
+func (o *offers) use(name string, who handler.Caller, now time.Time, last bool, f func(*offer)) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	made := o.made[name]
@@ -73,13 +73,13 @@ func (o *offers) use(name string, who route.Caller, now time.Time, last bool, f 
 	return nil
 }
 
-func (h handlers) offerVolume(r *route.Request, in api.VolumeOffer) error {
+func (h handlers) offerVolume(r *handler.Request, in api.VolumeOffer) error {
 	h.offers.extend(r.PathValue("volume"), in.To, h.Now())
 	time.AfterFunc(offerLasts+time.Second, func() { h.offers.expire(h.Now()) })
 	return nil
 }
 
-func (h handlers) haveVolume(r *route.Request, in api.VolumeHave) error {
+func (h handlers) haveVolume(r *handler.Request, in api.VolumeHave) error {
 	name, err := h.localVolume(r)
 	if err != nil {
 		return err
@@ -91,10 +91,10 @@ func (h handlers) haveVolume(r *route.Request, in api.VolumeHave) error {
 	})
 }
 
-func (h handlers) readVolume(r *route.Request, in api.VolumeRead) error {
+func (h handlers) readVolume(r *handler.Request, in api.VolumeRead) error {
 	name := r.PathValue("volume")
 	if h.store == nil {
-		return route.RunsNothing()
+		return handler.RunsNothing()
 	}
 	if err := h.offers.use(name, r.Caller, h.Now(), true, func(o *offer) { in.Have = append(o.have, in.Have...) }); err != nil {
 		return err
@@ -103,10 +103,10 @@ func (h handlers) readVolume(r *route.Request, in api.VolumeRead) error {
 }
 
 // localVolume is the name of a volume in the path of a local endpoint.
-func (h handlers) localVolume(r *route.Request) (string, error) {
+func (h handlers) localVolume(r *handler.Request) (string, error) {
 	switch name := r.PathValue("volume"); {
 	case h.store == nil:
-		return "", route.RunsNothing()
+		return "", handler.RunsNothing()
 	case !run.IsName(name):
 		return "", api.BadRequest("volume %q: that is not the name of a volume", name)
 	default:
@@ -116,7 +116,7 @@ func (h handlers) localVolume(r *route.Request) (string, error) {
 
 // answerSlowly sends the header at once, and the value when it is there: clients don't wait
 // long for a header.
-func answerSlowly[Out any](r *route.Request, get func(context.Context) (Out, error)) error {
+func answerSlowly[Out any](r *handler.Request, get func(context.Context) (Out, error)) error {
 	return r.Stream(func(ctx context.Context, out io.Writer) (int, error) {
 		value, err := get(ctx)
 		if err != nil {
@@ -126,7 +126,7 @@ func answerSlowly[Out any](r *route.Request, get func(context.Context) (Out, err
 	})
 }
 
-func (h handlers) surveyVolume(r *route.Request) error {
+func (h handlers) surveyVolume(r *handler.Request) error {
 	name, err := h.localVolume(r)
 	if err != nil {
 		return err
@@ -134,7 +134,7 @@ func (h handlers) surveyVolume(r *route.Request) error {
 	return answerSlowly(r, func(ctx context.Context) (api.VolumeSurvey, error) { return h.store.Survey(ctx, name) })
 }
 
-func (h handlers) volumeRoom(r *route.Request, in api.VolumeRoomRequest) error {
+func (h handlers) volumeRoom(r *handler.Request, in api.VolumeRoomRequest) error {
 	name, err := h.localVolume(r)
 	if err != nil {
 		return err
@@ -178,13 +178,13 @@ func fitting(files []api.VolumeFile, bytes int) []api.VolumeFile {
 	return files
 }
 
-func (h handlers) receiveVolume(r *route.Request, in api.VolumeTake) error {
+func (h handlers) receiveVolume(r *handler.Request, in api.VolumeTake) error {
 	name, err := h.localVolume(r)
 	switch {
 	case err != nil:
 		return err
 	case h.Peers == nil:
-		return route.RunsNothing()
+		return handler.RunsNothing()
 	}
 	from, err := h.Peers.Client(in.From, in.Address)
 	if err != nil {
@@ -229,9 +229,9 @@ func reportProgress(out io.Writer, arrived *atomic.Int64) (stop func()) {
 	return func() { cancel(); reporting.Wait() }
 }
 
-func (h handlers) dropVolume(r *route.Request, _ api.None) error {
+func (h handlers) dropVolume(r *handler.Request, _ api.None) error {
 	if h.store == nil {
-		return route.RunsNothing()
+		return handler.RunsNothing()
 	}
 	if err := h.store.Remove(r.PathValue("volume")); err != nil {
 		return api.Conflict("%v", err)

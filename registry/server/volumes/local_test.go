@@ -16,7 +16,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/pki"
-	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/server/handler"
 )
 
 const machineA, machineB registry.MachineID = "a", "b"
@@ -26,7 +26,7 @@ func TestVolumeOffers(t *testing.T) {
 	made := offers{made: map[string]*offer{}}
 	now := time.Unix(1000, 0)
 	reads := func(name string, m registry.MachineID) bool {
-		return made.use(name, route.Caller{ID: pki.Identity{Name: string(m)}}, now, true, func(*offer) {}) == nil
+		return made.use(name, handler.Caller{ID: pki.Identity{Name: string(m)}}, now, true, func(*offer) {}) == nil
 	}
 	if reads("pgdata", machineB) {
 		t.Error("it was offered to nobody")
@@ -59,10 +59,10 @@ func (countingStore) Send(_ context.Context, _ string, read api.VolumeRead, w io
 func TestListOfArrivedFilesMayExceedARequest(t *testing.T) {
 	const bodyMax = 64 << 10
 	mux := http.NewServeMux()
-	for _, call := range Routes(&route.Env{Now: time.Now}, nil, &route.Remote{}, countingStore{}, nil) {
+	for _, call := range Routes(&handler.Env{Now: time.Now}, nil, &handler.Remote{}, countingStore{}, nil) {
 		mux.HandleFunc(call.Method+" "+api.PathPrefix+call.Path, func(w http.ResponseWriter, r *http.Request) {
 			r.Body = http.MaxBytesReader(w, r.Body, bodyMax)
-			if err := call.Handle(&route.Request{Request: r, Writer: w, Caller: route.Caller{ID: pki.Identity{Name: string(machineA)}}}); err != nil {
+			if err := call.Handle(&handler.Request{Request: r, Writer: w, Caller: handler.Caller{ID: pki.Identity{Name: string(machineA)}}}); err != nil {
 				t.Errorf("%s: %v", call.Path, err)
 			}
 		})

@@ -14,19 +14,19 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/ownership"
-	"github.com/clusterd/clusterd/registry/server/datasets"
-	"github.com/clusterd/clusterd/registry/server/route"
+	"github.com/clusterd/clusterd/registry/server/handler"
+	"github.com/clusterd/clusterd/registry/server/volumes/replica"
 	"github.com/clusterd/clusterd/registry/status"
-	"github.com/clusterd/clusterd/registry/volumemove"
+	"github.com/clusterd/clusterd/registry/volume/volumemove"
 )
 
 // MovePlanner computes where the engine would place units after a move of volumes.
 type MovePlanner func(ctx context.Context, m api.ForeseenMove) (api.Prospect, error)
 
 type handlers struct {
-	*route.Env
-	*route.Writer
-	*route.Remote
+	*handler.Env
+	*handler.Writer
+	*handler.Remote
 	store  Store
 	engine MovePlanner
 	offers *offers
@@ -34,32 +34,32 @@ type handlers struct {
 
 // Routes are the calls about volumes. The store is nil on a machine without volumes. Without
 // an engine, placement is not checked before a move.
-func Routes(e *route.Env, w *route.Writer, remote *route.Remote, store Store, engine MovePlanner) []route.Route {
+func Routes(e *handler.Env, w *handler.Writer, remote *handler.Remote, store Store, engine MovePlanner) []handler.Route {
 	h := handlers{e, w, remote, store, engine, &offers{made: map[string]*offer{}}}
-	return []route.Route{
-		route.Status(e, api.VolumesCall, status.AnswerVolumes),
-		route.Status(e, api.DataProblemsCall, status.AnswerDataProblems),
-		route.JSON(api.AcknowledgeDataCall, h.acknowledgeData),
-		route.Action(api.RemoveVolumeCall, h.removeVolume),
-		route.Stream(api.PlanVolumeMoveCall, h.planVolumeMove),
-		route.Stream(api.MoveVolumeCall, h.moveVolume),
-		route.Action(api.LocalRemoveVolumeCall, h.dropVolume),
-		route.Action(api.LocalOfferVolumeCall, h.offerVolume),
-		route.Raw(api.LocalSurveyVolumeCall, h.surveyVolume),
-		route.Stream(api.LocalVolumeRoomCall, h.volumeRoom),
-		route.Action(api.LocalHaveVolumeCall, h.haveVolume),
-		route.Stream(api.LocalReadVolumeCall, h.readVolume),
-		route.Stream(api.LocalTakeVolumeCall, h.receiveVolume),
-		route.Stream(api.ExportVolumeCall, h.exportVolume),
-		route.JSON(api.PlanVolumeImportCall, h.planImport),
-		route.Stream(api.ImportVolumeCall, h.importVolume),
-		route.Stream(api.LocalExportVolumeCall, h.exportLocalVolume),
-		route.Action(api.LocalCheckVolumeImportCall, h.checkLocalImport),
-		route.Stream(api.LocalImportVolumeCall, h.importLocalVolume),
+	return []handler.Route{
+		handler.Status(e, api.VolumesCall, status.AnswerVolumes),
+		handler.Status(e, api.DataProblemsCall, status.AnswerDataProblems),
+		handler.JSON(api.AcknowledgeDataCall, h.acknowledgeData),
+		handler.Action(api.RemoveVolumeCall, h.removeVolume),
+		handler.Stream(api.PlanVolumeMoveCall, h.planVolumeMove),
+		handler.Stream(api.MoveVolumeCall, h.moveVolume),
+		handler.Action(api.LocalRemoveVolumeCall, h.dropVolume),
+		handler.Action(api.LocalOfferVolumeCall, h.offerVolume),
+		handler.Raw(api.LocalSurveyVolumeCall, h.surveyVolume),
+		handler.Stream(api.LocalVolumeRoomCall, h.volumeRoom),
+		handler.Action(api.LocalHaveVolumeCall, h.haveVolume),
+		handler.Stream(api.LocalReadVolumeCall, h.readVolume),
+		handler.Stream(api.LocalTakeVolumeCall, h.receiveVolume),
+		handler.Stream(api.ExportVolumeCall, h.exportVolume),
+		handler.JSON(api.PlanVolumeImportCall, h.planImport),
+		handler.Stream(api.ImportVolumeCall, h.importVolume),
+		handler.Stream(api.LocalExportVolumeCall, h.exportLocalVolume),
+		handler.Action(api.LocalCheckVolumeImportCall, h.checkLocalImport),
+		handler.Stream(api.LocalImportVolumeCall, h.importLocalVolume),
 	}
 }
 
-func (h handlers) acknowledgeData(r *route.Request, asked api.DataAcknowledgement) (*api.DataProblems, error) {
+func (h handlers) acknowledgeData(r *handler.Request, asked api.DataAcknowledgement) (*api.DataProblems, error) {
 	p, err := h.Fresh(r.Context())
 	if err != nil {
 		return nil, err
@@ -98,7 +98,7 @@ func (h handlers) acknowledge(ctx context.Context, problem api.DataProblem) erro
 	return nil
 }
 
-func (h handlers) removeVolume(r *route.Request, _ api.None) error {
+func (h handlers) removeVolume(r *handler.Request, _ api.None) error {
 	p, err := h.Fresh(r.Context())
 	if err != nil {
 		return err
@@ -125,9 +125,9 @@ func (h handlers) removeVolume(r *route.Request, _ api.None) error {
 
 // removeDataset has all copies of a replicated volume deleted. Those on absent machines go when
 // these return.
-func (h handlers) removeDataset(r *route.Request, v api.Volume) error {
+func (h handlers) removeDataset(r *handler.Request, v api.Volume) error {
 	named := slices.Sorted(slices.Values(append(r.URL.Query()["with"], v.Name)))
-	err := datasets.Change(r.Context(), h.Writer, v.Name, func(p *status.Snapshot, d status.Dataset) error {
+	err := replica.Change(r.Context(), h.Writer, v.Name, func(p *status.Snapshot, d status.Dataset) error {
 		if !slices.Equal(named, d.Volumes) {
 			return api.BadRequest("volumes %s are replicated together, and can only be removed together", strings.Join(d.Volumes, ", "))
 		}
@@ -142,7 +142,7 @@ func (h handlers) removeDataset(r *route.Request, v api.Volume) error {
 	if err != nil {
 		return err
 	}
-	h.Await(r.Context(), registry.DatasetKey(v.Replication.Dataset), false, route.WriteWait) // the order is stored; the waits only keep the next list current
+	h.Await(r.Context(), registry.DatasetKey(v.Replication.Dataset), false, handler.WriteWait) // the order is stored; the waits only keep the next list current
 	for _, name := range named {
 		r.Audit.Add("volume", name, "machine", v.Machine)
 		h.Await(r.Context(), registry.VolumeKey(v.Machine, name), false, time.Second)
@@ -178,7 +178,7 @@ func (h handlers) removeFrom(ctx context.Context, p *status.Snapshot, v api.Volu
 	if err := client.LocalRemoveVolume(ctx, v.Name); err != nil {
 		return fmt.Errorf("machine %s: %w", v.Called(), err)
 	}
-	h.Await(ctx, registry.VolumeKey(v.Machine, v.Name), false, route.WriteWait) // it is gone, even if the report is late
+	h.Await(ctx, registry.VolumeKey(v.Machine, v.Name), false, handler.WriteWait) // it is gone, even if the report is late
 	return nil
 }
 
@@ -351,7 +351,7 @@ func (t *transfer) copy(ctx context.Context, v api.Volume, progress func(api.Vol
 }
 
 // planVolumeMove makes all checks of a move, and says which units are to be stopped for it.
-func (h handlers) planVolumeMove(r *route.Request, in api.VolumePlanRequest) error {
+func (h handlers) planVolumeMove(r *handler.Request, in api.VolumePlanRequest) error {
 	names := slices.Compact(slices.Sorted(slices.Values(append(in.With, r.PathValue("volume")))))
 	t, err := h.newTransfer(r.Context(), names, in.VolumeMove)
 	if err != nil {
@@ -380,7 +380,7 @@ func (h handlers) planVolumeMove(r *route.Request, in api.VolumePlanRequest) err
 
 // moveVolume makes a machine fetch a volume from the one that has it, and removes it there
 // once all of it has arrived.
-func (h handlers) moveVolume(r *route.Request, in api.VolumeMove) error {
+func (h handlers) moveVolume(r *handler.Request, in api.VolumeMove) error {
 	t, err := h.newTransfer(r.Context(), []string{r.PathValue("volume")}, in)
 	if err == nil {
 		err = volumemove.CheckIdle(t.p, t.volumes[0])
@@ -403,7 +403,7 @@ func (h handlers) moveVolume(r *route.Request, in api.VolumeMove) error {
 		return nil
 	}
 	ctx = context.WithoutCancel(ctx) // even if the client has just left: there must not be two copies
-	reported := h.Await(ctx, registry.VolumeKey(t.to, v.Name), true, route.WriteWait)
+	reported := h.Await(ctx, registry.VolumeKey(t.to, v.Name), true, handler.WriteWait)
 	r.Audit.Add("volume", v.Name, "machine", v.Machine, "to", t.to)
 	if !reported { // with no copy in the registry, a unit would start on an empty volume
 		err = api.NoAnswer("%s has not reported its copy of %s yet, so the one on %s stays; repeat the command", t.target(), v.Name, v.Called())

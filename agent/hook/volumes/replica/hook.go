@@ -1,0 +1,286 @@
+package replica
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"maps"
+	"net"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/clusterd/clusterd/agent/hook"
+	"github.com/clusterd/clusterd/agent/runtime/store"
+	"github.com/clusterd/clusterd/agent/volume/replica"
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// showAfter is how long a unit waits for its volumes before its status says why.
+const showAfter = 2 * time.Second
+
+// Hook is made by New.
+type Hook struct {
+	hook.Nop
+	// Dial connects to the service. A simulation replaces it before Run.
+	Dial func(context.Context) (net.Conn, error)
+
+	env            hook.Env
+	pki            string
+	fenceEnded     string
+	store          *store.Dir
+	volumesChanged func()
+	toService      chan struct{}
+	toRegistry     chan struct{}
+	forgotten      atomic.Bool // the registry may have lost the reports
+
+	// Pool is as in [replica.Orders]. It is set before Run.
+	Pool string
+
+	mu      sync.Mutex
+	orders  map[string]*registry.Dataset
+	listed  bool                 // the orders were read
+	users   map[unit.Name]demand // the units whose files are here
+	reports replica.Reports      // nil: the service has not answered
+	adopted bool                 // the users were read
+	changed chan struct{}        // closed when orders or reports change
+}
+
+var (
+	_ hook.Reporter = (*Hook)(nil)
+	_ hook.Tenant   = (*Hook)(nil)
+)
+
+// New returns the hook. pki and fenceEnded are as in [replica.Orders]. volumesChanged is called
+// when volumes may have come or gone.
+func New(env hook.Env, pki, fenceEnded string, dir *store.Dir, volumesChanged func()) *Hook {
+	return &Hook{
+		Dial: dial, env: env, pki: pki, fenceEnded: fenceEnded, store: dir, volumesChanged: volumesChanged,
+		toService: make(chan struct{}, 1), toRegistry: make(chan struct{}, 1),
+		orders: map[string]*registry.Dataset{}, users: map[unit.Name]demand{}, changed: make(chan struct{}),
+	}
+}
+
+// demand is what a unit's file says of volumes.
+type demand struct {
+	unit    unit.Name
+	volumes []string
+	copies  bool
+}
+
+func demandOf(u hook.Unit) demand {
+	d := demand{unit: u.Name}
+	if u.File == nil {
+		return d
+	}
+	for _, written := range u.File.Volumes(u.Name) {
+		name, _ := u.Name.Expand(written) // it was tried before
+		d.volumes = append(d.volumes, name)
+	}
+	d.copies = copiesOf(u) > 0
+	return d
+}
+
+func copiesOf(u hook.Unit) int {
+	if u.File == nil {
+		return 0
+	}
+	o, _ := u.File.Options(u.Name) // the engine has read them
+	return o.Replication().Copies
+}
+
+func (d demand) uses(o *registry.Dataset) bool {
+	return d.copies && slices.Contains(o.Units, string(d.unit)) ||
+		slices.ContainsFunc(d.volumes, func(name string) bool { return slices.Contains(o.Volumes, name) })
+}
+
+// Needs orders the unit after the service, so that a shutdown replicates its last writes.
+func (h *Hook) Needs(u hook.Unit) hook.Needs {
+	if copiesOf(u) > 1 {
+		return hook.Needs{DropIn: []byte("[Unit]\nAfter=" + replica.Unit + "\n[Service]\n")}
+	}
+	return hook.Needs{}
+}
+
+// Notify holds a unit back until this machine holds its volumes. That begins with its file, which
+// a timer could start.
+func (h *Hook) Notify(ctx context.Context, e hook.Event, u hook.Unit) error {
+	switch e {
+	case hook.Writing, hook.Starting:
+		if d := demandOf(u); d.copies || len(d.volumes) > 0 {
+			return h.await(ctx, d)
+		}
+		fallthrough
+	case hook.Gone:
+		h.leave(u.Name)
+	}
+	return nil
+}
+
+// Adopt notes the units that are here already.
+func (h *Hook) Adopt(units iter.Seq[hook.Unit]) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for u := range units {
+		if d := demandOf(u); d.copies || len(d.volumes) > 0 {
+			h.users[u.Name] = d
+		}
+	}
+	h.adopted = true
+	hook.Signal(h.toService)
+}
+
+// await returns once a unit counts as a user of its volumes.
+func (h *Hook) await(ctx context.Context, d demand) error {
+	show, shown := time.NewTimer(showAfter), false
+	defer show.Stop()
+	for {
+		changed, why := h.admit(d)
+		if why == nil {
+			why = h.confirm(ctx, d)
+		}
+		if why == nil {
+			if shown {
+				h.env.Agent.ShowProgress(ctx, d.unit, "")
+			}
+			return nil
+		}
+		select {
+		case <-ctx.Done():
+			return fmt.Errorf("%w: %w", why, ctx.Err())
+		case <-changed:
+		case <-show.C:
+			h.env.Agent.ShowProgress(ctx, d.unit, why.Error())
+			show.Reset(showAfter)
+			shown = true
+		}
+	}
+}
+
+// admit checks a unit's volumes and notes their use under one lock. So the order to hand over
+// reaches the service either with this use, or after it has kept the unit from starting.
+func (h *Hook) admit(d demand) (changed <-chan struct{}, why error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	var ordered []string
+	for name, o := range h.orders {
+		if !d.uses(o) || o.Unwanted && !d.copies && !slices.ContainsFunc(d.volumes, h.isPooled) {
+			continue
+		}
+		if why := h.checkServes(name, o); why != "" {
+			return h.changed, fmt.Errorf("waits for volume %s: %s", o.Volumes[0], why)
+		}
+		ordered = append(ordered, o.Volumes...)
+	}
+	if d.copies && len(ordered) == 0 {
+		return h.changed, errors.New("waits for the leader to replicate its volumes")
+	}
+	for _, name := range d.volumes {
+		if (h.isPooled(name) || d.copies) && !slices.Contains(ordered, name) {
+			return h.changed, fmt.Errorf("waits for the leader to say which machine holds volume %s", name)
+		}
+	}
+	h.users[d.unit] = d
+	hook.Signal(h.toService)
+	return h.changed, nil
+}
+
+func (h *Hook) isPooled(volume string) bool {
+	_, pooled := h.store.Pooled(volume)
+	return pooled
+}
+
+// confirm reads the orders again under which a unit was admitted. A machine that returns from a
+// partition may have its lease back before its watch tells it that it is no longer the holder.
+func (h *Hook) confirm(ctx context.Context, d demand) error {
+	h.mu.Lock()
+	orders := maps.Clone(h.orders)
+	h.mu.Unlock()
+	ctx, cancel := context.WithTimeout(ctx, hook.AnswerMax)
+	defer cancel()
+	for name, o := range orders {
+		if !d.uses(o) || o.Copies < 2 {
+			continue
+		}
+		found, err := h.env.Store.Range(ctx, registry.Single(registry.CopyOrdersOf(h.env.Machine)+name))
+		var now *registry.Dataset
+		if err == nil && len(found.Records) > 0 {
+			now, err = registry.Decode[registry.Dataset](found.Records[0])
+		}
+		if err == nil && now.GetTerm().Compare(o.Term) == 0 {
+			continue
+		}
+		return fmt.Errorf("waits for the registry to confirm that this machine holds volume %s", o.Volumes[0])
+	}
+	return nil
+}
+
+// Evicted says that another machine has become the holder of a unit's volumes. The unit stays
+// assigned here if it can't run there, and systemd could start it on the old data: for a timer, or
+// for a request that it had queued.
+func (h *Hook) Evicted(ctx context.Context, u unit.Name) (bool, error) {
+	h.mu.Lock()
+	d := h.users[u]
+	h.mu.Unlock()
+	if !d.copies {
+		return false, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, hook.AnswerMax)
+	defer cancel()
+	found, err := h.env.Store.Range(ctx, registry.Prefix(registry.CopyOrdersOf(h.env.Machine)))
+	if err != nil {
+		return false, fmt.Errorf("read which volumes this machine holds: %w", err)
+	}
+	for _, rec := range found.Records {
+		o, err := registry.Decode[registry.Dataset](rec)
+		if err != nil || !d.uses(o) {
+			continue
+		}
+		// A restored record may name an earlier holder.
+		restored := o.Phase == registry.DatasetPhase_DATASET_RECOVERING || o.Term.GetEpoch() < h.env.Epoch()
+		if !restored && o.Holder != string(h.env.Machine) {
+			return true, nil
+		}
+	}
+	return false, nil
+}
+
+// leave notes that a unit no longer uses its volumes.
+func (h *Hook) leave(u unit.Name) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if _, was := h.users[u]; was {
+		delete(h.users, u)
+		hook.Signal(h.toService)
+	}
+}
+
+// checkServes says why units can't use a dataset here; empty: they can.
+func (h *Hook) checkServes(name string, o *registry.Dataset) string {
+	r, _ := registry.Decode[registry.DatasetCopy](registry.Record{Value: h.reports[name].Record}) // one that can't be read counts as none
+	switch {
+	case o.Removed:
+		return "it is being removed"
+	case o.InElection():
+		return cmp.Or(o.Waits, "its copies are being compared")
+	case o.Phase == registry.DatasetPhase_DATASET_HANDING_OVER:
+		return "its last writes are on their way"
+	case o.Holder != string(h.env.Machine):
+		return "another machine holds it"
+	case h.reports == nil:
+		return replica.Unit + " does not answer"
+	case !h.reports[name].Serves || r.GetTerm().Compare(o.Term) != 0 || !slices.Equal(r.GetVolumes(), o.Volumes):
+		return cmp.Or(r.GetProblem(), "it is being put into the pool")
+	}
+	return ""
+}
+
+// noteChange wakes the units that wait. The lock is held.
+func (h *Hook) noteChange() {
+	close(h.changed)
+	h.changed = make(chan struct{})
+}

@@ -1,0 +1,216 @@
+package replica
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"maps"
+	"net"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/clusterd/clusterd/agent/hook"
+	"github.com/clusterd/clusterd/agent/hook/secrets"
+	"github.com/clusterd/clusterd/agent/volume/replica"
+	"github.com/clusterd/clusterd/registry"
+)
+
+const retryAfter = 500 * time.Millisecond
+
+// Run relays orders and reports.
+func (h *Hook) Run(ctx context.Context) {
+	var parts sync.WaitGroup
+	defer parts.Wait()
+	parts.Go(func() { h.followOrders(ctx) })
+	parts.Go(func() { h.writeReports(ctx) })
+	for {
+		if _, needed := h.currentOrders(); needed {
+			if err := h.talk(ctx); ctx.Err() == nil {
+				h.env.Log.Debug("no connection to "+replica.Unit, "error", err)
+			}
+			hook.Signal(h.toService)
+			registry.Sleep(ctx, retryAfter)
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-h.toService:
+		}
+	}
+}
+
+func (h *Hook) followOrders(ctx context.Context) {
+	prefix := registry.CopyOrdersOf(h.env.Machine)
+	take := func(events []registry.Event, last bool) {
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		for _, e := range events {
+			name := strings.TrimPrefix(e.Key, prefix)
+			delete(h.orders, name)
+			if o, err := registry.Decode[registry.Dataset](e.Record); !e.Deleted && err == nil && len(o.Volumes) > 0 {
+				h.orders[name] = o
+			}
+		}
+		h.listed = h.listed || last
+		h.noteChange()
+		hook.Signal(h.toService)
+	}
+	// Its only error is a restore, after which the agent begins again with new hooks.
+	_ = registry.Follow(ctx, h.env.Reader, []registry.Range{registry.Prefix(prefix)}, registry.Following{
+		Snapshot: func(_ registry.Range, p registry.Part) {
+			var events []registry.Event
+			for _, rec := range p.Records {
+				events = append(events, registry.Event{Record: rec})
+			}
+			take(events, p.Last)
+		},
+		Changes: func(_ registry.Range, c registry.Changes) {
+			if len(c.Events) > 0 {
+				take(c.Events, false)
+			}
+		},
+	}, h.env.Log)
+}
+
+// currentOrders returns false while the service is not needed, or it is too early to tell it anything.
+func (h *Hook) currentOrders() (orders replica.Orders, needed bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	orders = replica.Orders{Machine: string(h.env.Machine), PKI: h.pki, FenceEnded: h.fenceEnded, Datasets: map[string]replica.Order{}}
+	orders.Secrets, orders.Pool = secrets.Dir(h.env.RunDir), h.Pool
+	for name, o := range h.orders {
+		inUse := false
+		for _, d := range h.users {
+			inUse = inUse || d.uses(o)
+		}
+		orders.Datasets[name] = replica.Order{Record: registry.Encode(o), InUse: inUse}
+	}
+	_, err := os.Stat(h.store.PoolDir()) // a restored registry may not know what is in it
+	return orders, h.listed && h.adopted && h.env.Epoch() != 0 && (len(h.orders) > 0 || err == nil)
+}
+
+func dial(ctx context.Context) (net.Conn, error) {
+	return new(net.Dialer).DialContext(ctx, "unix", replica.Socket)
+}
+
+// talk serves one connection to the service.
+func (h *Hook) talk(ctx context.Context) error {
+	conn, err := h.Dial(ctx)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	context.AfterFunc(ctx, func() { conn.Close() })
+	var reader sync.WaitGroup
+	defer reader.Wait()
+	reader.Go(func() {
+		defer h.takeReports(nil)
+		for from := json.NewDecoder(conn); ; {
+			reports := replica.Reports{}
+			if err := from.Decode(&reports); err != nil {
+				cancel(err)
+				return
+			}
+			h.takeReports(reports)
+		}
+	})
+	for to := json.NewEncoder(conn); ; {
+		if orders, needed := h.currentOrders(); needed {
+			if err := to.Encode(orders); err != nil {
+				cancel(err)
+			}
+		}
+		select {
+		case <-ctx.Done():
+			cancel(nil)
+			return context.Cause(ctx)
+		case <-h.toService:
+		}
+	}
+}
+
+func (h *Hook) takeReports(reports replica.Reports) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.reports = reports
+	h.noteChange()
+	hook.Signal(h.toRegistry)
+	h.volumesChanged()
+}
+
+// ReportFirst does nothing: an election waits for the reports.
+func (h *Hook) ReportFirst(context.Context) {}
+
+// Recheck implements [hook.Rechecker].
+func (h *Hook) Recheck() { h.ReportAgain() }
+
+// ReportAgain has the reports compared with the registry's.
+func (h *Hook) ReportAgain() {
+	h.forgotten.Store(true)
+	hook.Signal(h.toRegistry)
+	hook.Signal(h.toService)
+}
+
+// writeReports keeps the registry's reports equal to the service's.
+func (h *Hook) writeReports(ctx context.Context) {
+	var written map[string][]byte // nil: not known
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-h.toRegistry:
+		}
+		h.mu.Lock()
+		reports := h.reports
+		h.mu.Unlock()
+		if h.forgotten.Swap(false) {
+			written = nil
+		}
+		if reports == nil || h.env.Epoch() == 0 {
+			continue
+		}
+		var err error
+		if written, err = h.write(ctx, reports, written); err != nil {
+			h.env.Log.Debug("copies of volumes not reported", "error", err)
+			registry.Sleep(ctx, retryAfter)
+			hook.Signal(h.toRegistry)
+		}
+	}
+}
+
+// write returns what the registry has afterwards.
+func (h *Hook) write(ctx context.Context, reports replica.Reports, has map[string][]byte) (map[string][]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, hook.AnswerMax)
+	defer cancel()
+	prefix := registry.CopyReportsOf(h.env.Machine)
+	if has == nil {
+		found, err := h.env.Store.Range(ctx, registry.Prefix(prefix))
+		if has = map[string][]byte{}; err != nil {
+			return nil, err
+		}
+		for _, rec := range found.Records {
+			has[rec.Key] = rec.Value
+		}
+	}
+	wanted := map[string][]byte{}
+	var ops []registry.Op
+	for _, name := range slices.Sorted(maps.Keys(reports)) {
+		if wanted[prefix+name] = reports[name].Record; !bytes.Equal(has[prefix+name], reports[name].Record) {
+			ops = append(ops, registry.Op{Key: prefix + name, Value: reports[name].Record})
+		}
+	}
+	for key := range has {
+		if wanted[key] == nil {
+			ops = append(ops, registry.Op{Delete: registry.Single(key)})
+		}
+	}
+	for batch := range slices.Chunk(ops, registry.OpsMin) {
+		if _, err := h.env.Store.Commit(ctx, nil, batch); err != nil {
+			return nil, err
+		}
+	}
+	return wanted, nil
+}

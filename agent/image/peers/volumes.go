@@ -1,0 +1,29 @@
+package peers
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"strings"
+
+	"github.com/clusterd/clusterd/agent/image"
+	"github.com/clusterd/clusterd/registry/api"
+)
+
+// Volumes returns what an image declares with VOLUME: the one at its image registry, or with
+// in.Offline this machine's copy.
+func (x *Exchange) Volumes(ctx context.Context, in api.LocalImageQuery) (found api.ImageVolumes, err error) {
+	if in.Offline {
+		img, err := x.Store.Resolve(in.Image)
+		if err != nil {
+			return found, api.NotFound("%v", err)
+		}
+		return api.ImageVolumes{Paths: image.VolumePaths(img.Config.Volumes)}, nil
+	}
+	var out bytes.Buffer
+	if err := x.Tool(ctx, strings.NewReader(in.Login), &out, forDaemon, "volumes", in.Image); err != nil {
+		return found, api.Conflict("%v", err)
+	}
+	err = json.Unmarshal(out.Bytes(), &found.Paths)
+	return found, err
+}

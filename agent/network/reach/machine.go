@@ -1,0 +1,144 @@
+package reach
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/netip"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/vishvananda/netlink"
+
+	"github.com/clusterd/clusterd/agent/ingress"
+	"github.com/clusterd/clusterd/agent/network"
+	"github.com/clusterd/clusterd/agent/network/dump"
+	"github.com/clusterd/clusterd/agent/network/firewall"
+	"github.com/clusterd/clusterd/agent/network/own"
+	"github.com/clusterd/clusterd/agent/network/reach/trial"
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/network/overlay"
+	"github.com/clusterd/clusterd/registry/network/reach"
+)
+
+const (
+	peersAsked = 3               // for one that calls back
+	greetMax   = 2 * time.Second // for each of them
+	routedMax  = 50              // with the machine's own ports, within reach.PortsMax
+	tryMax     = 30 * time.Second
+)
+
+// Machine is this machine, as clusterd can measure it. All fields are required.
+type Machine struct {
+	Address netip.Addr
+	// Ports are clusterd's own. A TCP port counts while it listens.
+	Ports []firewall.Port
+	// Routed returns the TCP ports of units that the ingress calls from other machines.
+	Routed func() []uint16
+	// Peers returns the APIs of other machines: those that are alive, and any others.
+	Peers func() (alive, others []netip.AddrPort)
+	TLS   func() *tls.Config
+	// Program is the command that calls [trial.Serve].
+	Program []string
+	Log     *slog.Logger
+}
+
+// order lists the ports that are in use now.
+func (m *Machine) order() trial.Order {
+	o := trial.Order{Address: m.Address, Cluster: append(slices.Clone(m.Ports), firewall.Port{Number: registry.CopiesPort, Protocol: "tcp"})}
+	if networks, _ := network.Overlays.List(); len(networks) > 0 { // clusterd-overlay.service reports the error
+		o.Cluster = append(o.Cluster, firewall.Port{Number: overlay.Port, Protocol: "udp"})
+	}
+	if _, err := os.Stat(ingress.ControlSocket); err == nil {
+		o.Ingress = firewall.Ingress().Ports
+	}
+	serves := func(a netip.Addr) bool { return a.IsUnspecified() || a.Unmap() == m.Address }
+	unused := func(p firewall.Port) bool {
+		return p.Protocol == "tcp" && !slices.ContainsFunc(ingress.Listeners(0, p.Number), serves)
+	}
+	o.Cluster, o.Ingress = slices.DeleteFunc(o.Cluster, unused), slices.DeleteFunc(o.Ingress, unused)
+	routed := m.Routed()
+	for _, port := range routed[:min(len(routed), routedMax)] {
+		o.Routed = append(o.Routed, firewall.Port{Number: port, Protocol: "tcp"})
+	}
+	o.Routed = slices.DeleteFunc(o.Routed, unused)
+	return o
+}
+
+// Shape describes the ports, links and networks. One more container on a network doesn't change it.
+// Errors are a part of it, so that their end leads to a measurement.
+func (m *Machine) Shape() string {
+	alive, _ := m.Peers()
+	addresses, _, addressErr := own.List()
+	links, linkErr := dump.Consistent(netlink.LinkList)
+	parts := []string{fmt.Sprint(m.order(), len(alive) > 0, addressErr, linkErr), trial.NetworksInUse()}
+	for _, a := range addresses {
+		parts = append(parts, a.Prefix.String())
+	}
+	for _, link := range links {
+		switch a := link.Attrs(); {
+		case strings.HasPrefix(a.Name, network.CablePrefix) && a.MasterIndex == 0:
+			parts = append(parts, "unplugged "+a.Name)
+		case link.Type() != "veth":
+			parts = append(parts, fmt.Sprint(a.Name, a.Flags&net.FlagUp, a.MTU, a.MasterIndex))
+		}
+	}
+	return strings.Join(parts, "\n")
+}
+
+// Try measures once.
+func (m *Machine) Try(ctx context.Context, round int) (reach.Report, error) {
+	ctx, cancel := context.WithTimeout(ctx, tryMax)
+	defer cancel()
+	alive, others := m.Peers()
+	if round < len(alive) {
+		alive = slices.Concat(alive[round:], alive[:round])
+	}
+	witness, peer, witnessErr := m.findWitness(ctx, slices.Concat(alive, others))
+	if witness != nil {
+		defer witness.Close()
+	}
+	o := m.order()
+	o.Peer = peer
+	return m.runTrial(ctx, o, func(c reach.Callback) (reach.Called, error) {
+		if witness == nil {
+			return reach.Called{}, witnessErr
+		}
+		ctx, cancel := context.WithTimeout(ctx, trial.CallMax+2*greetMax)
+		defer cancel()
+		return reach.CallbackCall.Do(ctx, witness, c)
+	})
+}
+
+// findWitness returns a machine that calls back. If none does, the address is the first peer's.
+func (m *Machine) findWitness(ctx context.Context, peers []netip.AddrPort) (_ *api.Client, at netip.AddrPort, first error) {
+	for _, peer := range peers[:min(len(peers), peersAsked)] {
+		client, err := m.greet(ctx, peer)
+		if err == nil {
+			return client, peer, nil
+		}
+		if first == nil {
+			at, first = peer, err
+		}
+	}
+	return nil, at, first
+}
+
+func (m *Machine) greet(ctx context.Context, peer netip.AddrPort) (*api.Client, error) {
+	client, err := api.Dial("https://"+peer.String(), m.TLS())
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, greetMax)
+	defer cancel()
+	if _, err := reach.CallbackCall.Do(ctx, client, reach.Callback{Address: m.Address}); err != nil {
+		client.Close()
+		return nil, err
+	}
+	return client, nil
+}

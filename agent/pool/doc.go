@@ -1,8 +1,0 @@
-// Package pool is the btrfs file system in which a machine keeps replicated volumes.
-//
-// [Open] mounts the disk of Pool= at the pool's directory. Without one it uses the directory as it
-// is if that is on btrfs, and otherwise mounts a preallocated file there, which [Pool.Reserve]
-// grows. The other functions work on subvolumes, with the program btrfs.
-//
-// What is kept in a pool is the business of package copies/keeper.
-package pool

@@ -1,0 +1,7 @@
+// Package replica is how clusterd talks to the service that keeps this machine's copies of
+// replicated volumes.
+//
+// Both sides send their whole state as one line of JSON whenever it changes: [Orders] from the
+// hook in package hook/replicated, and [Reports] from package keeper. Without a connection the
+// service goes on with its last orders.
+package replica

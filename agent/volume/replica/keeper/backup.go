@@ -1,0 +1,278 @@
+package keeper
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/clusterd/clusterd/agent/atomicfile"
+	"github.com/clusterd/clusterd/agent/volume/replica/pool"
+	"github.com/clusterd/clusterd/agent/volume/replica/restic"
+	"github.com/clusterd/clusterd/registry/api"
+)
+
+// historyFile has a random name that all backups of a volume carry. It is replicated with the
+// data. A new volume with an old name lacks it, and so can't hide the old one's backups.
+func (k *disk) historyFile(volume string) string {
+	return filepath.Join(k.live(), ".backup-history."+volume)
+}
+
+// firstHistoryFile has the name for volumes without a historyFile. It is as old as the dataset, so
+// a standby has it even if the holder dies just after a first backup. Older datasets lack it.
+func (k *disk) firstHistoryFile() string { return filepath.Join(k.live(), ".backup-first-history") }
+
+func newHistory() string { return rand.Text()[:12] }
+
+// backupHistory returns the name that a volume's backups carry; empty: it has none yet.
+func (k *disk) backupHistory(volume string) (string, error) {
+	for _, file := range []string{k.historyFile(volume), k.firstHistoryFile()} {
+		if text, err := os.ReadFile(file); !errors.Is(err, os.ErrNotExist) {
+			return string(text), err
+		}
+	}
+	return "", nil
+}
+
+// restoreDir has unpacked backups. It is outside the writable copy, and so is not replicated.
+func (k *disk) restoreDir() string { return k.backupPath("restored") }
+
+func (k *disk) isEmpty(volume string) bool {
+	dir, err := os.Open(filepath.Join(k.live(), volume))
+	if err != nil {
+		return false
+	}
+	defer dir.Close()
+	_, err = dir.Readdirnames(1)
+	return errors.Is(err, io.EOF)
+}
+
+// hasHadData is false for a new volume, which may be waiting for its restore.
+func (k *disk) hasHadData(volume string) bool {
+	return exists(k.historyFile(volume)) || !k.isEmpty(volume)
+}
+
+func (d *dataset) setHistory(volume, history string) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if err := d.checkWritable(); err != nil {
+		return err
+	}
+	return atomicfile.WriteSync(d.live(), d.historyFile(volume), []byte(history))
+}
+
+func oneLine(err error) string { return strings.ReplaceAll(err.Error(), "\n", "; ") }
+
+func (d *dataset) backUpNow(ctx context.Context, in api.BackupRequest) (api.VolumeBackups, error) {
+	ctx, job, err := d.awaitBackupJob(ctx, in.Volume)
+	if err != nil {
+		return api.VolumeBackups{}, err
+	}
+	defer d.finishBackupJob(job)
+	made, err := d.backUp(ctx, job.order, in)
+	if err != nil {
+		err = api.Conflict("%s", oneLine(err))
+	}
+	return api.VolumeBackups{Backups: made}, err
+}
+
+// backUp makes a backup, and records the result. One that was interrupted stays due.
+func (d *dataset) backUp(ctx context.Context, o order, in api.BackupRequest) ([]api.VolumeBackup, error) {
+	began := time.Now()
+	volumes := slices.DeleteFunc(slices.Clone(o.Volumes), func(v string) bool { return v != in.Volume && !d.hasHadData(v) })
+	made, err := d.sendBackups(ctx, o, volumes, in)
+	if err == nil && len(made) == 0 {
+		err = errors.New("the volume is empty")
+	}
+	if ctx.Err() == nil || errors.Is(context.Cause(ctx), errBackupTooLong) {
+		d.noteBackup(began, err)
+	}
+	return made, err
+}
+
+// sendBackups sends volumes from one snapshot. One that fails doesn't hold up the others.
+func (d *dataset) sendBackups(ctx context.Context, o order, volumes []string, in api.BackupRequest) (made []api.VolumeBackup, err error) {
+	repo, err := d.repository(o)
+	if err != nil {
+		return nil, err
+	}
+	if err := d.keeper.prepareRepository(ctx, repo); err != nil {
+		return nil, err
+	}
+	if err := errors.Join(d.removeBackupLeftovers(), os.MkdirAll(d.backupPath(""), 0o700)); err != nil {
+		return nil, err
+	}
+	if err := pool.Snapshot(d.live(), d.backupPath("snapshot")); err != nil {
+		return nil, err
+	}
+	at := time.Now()
+	for _, volume := range volumes {
+		id, failed := d.sendBackup(ctx, repo, volume, in.Supersede && volume == in.Volume)
+		if err = errors.Join(err, failed); failed == nil {
+			made = append(made, api.VolumeBackup{Volume: volume, ID: id, Time: at})
+		}
+	}
+	return made, err
+}
+
+// prepareRepository removes stale locks, or creates the repository.
+func (k *keeper) prepareRepository(ctx context.Context, repo *restic.Repository) error {
+	if err := repo.Unlock(ctx); !errors.Is(err, restic.ErrNoRepository) {
+		return err
+	}
+	// Two at once would leave two keys, of which only one fits.
+	select {
+	case k.initializing <- struct{}{}:
+		defer func() { <-k.initializing }()
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+	err := repo.Init(ctx)
+	if err != nil && repo.Unlock(ctx) == nil {
+		return nil // another one was first
+	}
+	return err
+}
+
+func (d *dataset) sendBackup(ctx context.Context, repo *restic.Repository, volume string, supersede bool) (id string, err error) {
+	all, err := repo.Snapshots(ctx, volume)
+	if err != nil {
+		return "", err
+	}
+	history, err := d.backupHistory(volume)
+	if err != nil {
+		return "", err
+	}
+	parent := ""
+	if len(all) > 0 {
+		latest := all[len(all)-1]
+		if parent = latest.ID; !supersede && (history == "" || history != latest.History()) {
+			return "", fmt.Errorf("the repository has backups of another volume named %s, which this one would hide; "+
+				"restore them: clusterctl volume restore %[1]s --from-backup; or keep the present data: clusterctl volume backup %[1]s --supersede", volume)
+		}
+	}
+	if history == "" || !exists(d.historyFile(volume)) {
+		history = cmp.Or(history, newHistory())
+		if err := d.setHistory(volume, history); err != nil {
+			return "", err
+		}
+	}
+	return repo.Backup(ctx, d.backupPath("snapshot"), volume, history, parent)
+}
+
+func (d *dataset) restoreBackup(ctx context.Context, in api.BackupRestore) (api.VolumeBackup, error) {
+	ctx, job, err := d.awaitBackupJob(ctx, in.Volume)
+	if err != nil {
+		return api.VolumeBackup{}, err
+	}
+	defer d.finishBackupJob(job)
+	from, err := d.fetchBackup(ctx, job.order, in)
+	if err != nil {
+		return api.VolumeBackup{}, api.Conflict("%s", oneLine(err))
+	}
+	d.keeper.log.Info("volume restored from a backup", "volume", in.Volume, "backup", from.ID)
+	return api.VolumeBackup{Volume: in.Volume, ID: from.ID, Time: from.Time}, nil
+}
+
+func (d *dataset) fetchBackup(ctx context.Context, o order, in api.BackupRestore) (restic.Snapshot, error) {
+	if err := errors.Join(d.checkRestorable(in), d.removeBackupLeftovers()); err != nil {
+		return restic.Snapshot{}, err
+	}
+	from, latest, err := d.unpackBackup(ctx, o, in.Volume, in.ID, 0)
+	if err == nil {
+		err = d.swapInBackup(in)
+	}
+	if err != nil {
+		return from, err
+	}
+	// Later backups follow the latest, also if an older one was restored.
+	return from, d.setHistory(in.Volume, latest.History())
+}
+
+// unpackBackup writes a volume's backup into restoreDir: the one whose ID begins with id, or the latest.
+func (d *dataset) unpackBackup(ctx context.Context, o order, volume, id string, spareBytes int64) (from, latest restic.Snapshot, err error) {
+	repo, err := d.repository(o)
+	if err != nil {
+		return from, latest, err
+	}
+	all, err := repo.Snapshots(ctx, volume)
+	matches := slices.DeleteFunc(slices.Clone(all), func(s restic.Snapshot) bool { return !strings.HasPrefix(s.ID, id) })
+	switch {
+	case err != nil:
+		return from, latest, err
+	case len(all) == 0:
+		return from, latest, fmt.Errorf("the repository has no backup of volume %s; check the secret %s", volume, o.Backup.Secret)
+	case id != "" && len(matches) != 1:
+		return from, latest, fmt.Errorf("%d backups of volume %s have the ID %s; see restic snapshots --tag %[2]s", len(matches), volume, id)
+	}
+	from, latest = matches[len(matches)-1], all[len(all)-1]
+	if err := d.makeRoom(ctx, repo, from.ID, spareBytes); err != nil {
+		return from, latest, err
+	}
+	if err := repo.Restore(ctx, from.ID, d.restoreDir()); err != nil {
+		return from, latest, err
+	}
+	if info, err := os.Lstat(filepath.Join(d.restoreDir(), volume)); err != nil || !info.IsDir() {
+		return from, latest, fmt.Errorf("the backup has no directory %s", volume)
+	}
+	return from, latest, nil
+}
+
+// makeRoom refuses a backup that would fill the pool, to which units are writing.
+func (d *dataset) makeRoom(ctx context.Context, repo *restic.Repository, id string, spareBytes int64) error {
+	size, err := repo.Size(ctx, id)
+	if err != nil {
+		return err
+	}
+	p, err := d.keeper.openPool()
+	if err == nil {
+		err = p.Reserve(size + spareBytes)
+	}
+	if err != nil {
+		return fmt.Errorf("it needs %d MiB: %w", (size+spareBytes)>>20, err)
+	}
+	return os.MkdirAll(d.restoreDir(), 0o700)
+}
+
+func (d *dataset) checkRestorable(in api.BackupRestore) error {
+	if err := d.keeper.checkNoContainer(in.Volume); err != nil {
+		return err
+	}
+	if !in.Replace && !d.isEmpty(in.Volume) {
+		return errors.New("the volume is not empty; --replace keeps its content only as a snapshot")
+	}
+	return nil
+}
+
+// swapInBackup replaces a volume with the staged one. Its present state is kept as a snapshot.
+func (d *dataset) swapInBackup(in api.BackupRestore) error {
+	if err := d.checkRestorable(in); err != nil { // a unit may have written to it meanwhile
+		return err
+	}
+	if _, err := d.replaceFrom(d.restoreDir(), []string{in.Volume}); err != nil {
+		return err
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.backups.retryAt = time.Time{} // the restore may be what a refused backup asked for
+	return nil
+}
+
+func (d *dataset) backUpForCaller(ctx context.Context, in api.BackupRequest) (api.VolumeBackups, error) {
+	out, done, err := d.backingUp.await(ctx, d.keeper, in.Attempt, func(ctx context.Context) (api.VolumeBackups, error) { return d.backUpNow(ctx, in) })
+	out.UnderWay = !done
+	return out, err
+}
+
+func (d *dataset) restoreBackupForCaller(ctx context.Context, in api.BackupRestore) (api.VolumeBackup, error) {
+	out, done, err := d.restoring.await(ctx, d.keeper, in.Attempt, func(ctx context.Context) (api.VolumeBackup, error) { return d.restoreBackup(ctx, in) })
+	out.UnderWay = !done
+	return out, err
+}

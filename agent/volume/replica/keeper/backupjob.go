@@ -1,0 +1,277 @@
+package keeper
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/clusterd/clusterd/agent/atomicfile"
+	"github.com/clusterd/clusterd/agent/hook"
+	"github.com/clusterd/clusterd/agent/volume/replica/pool"
+	"github.com/clusterd/clusterd/agent/volume/replica/restic"
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+)
+
+const (
+	// A failed backup is tried again after retryMin, and then at doubling intervals.
+	backupRetryMin = time.Minute
+	backupRetryMax = time.Hour
+	// backupJobMax ends a job that hangs, which would block all later ones.
+	backupJobMax = 24 * time.Hour
+	// backupOrderWait is how long a call waits for a unit that was only just loaded.
+	backupOrderWait = 10 * time.Second
+)
+
+// backups is the schedule of a dataset's backups. The dataset's lock guards it.
+type backups struct {
+	state   *registry.BackupState // nil until this machine has held the dataset with Backup=
+	planned []string              // the calendars from which the due time was computed
+	tidy    bool                  // what a crash may have left is gone
+	job     *backupJob
+
+	retryAt    time.Time
+	retryAfter time.Duration
+	triedWith  time.Time // when the secret of the last attempt was written
+}
+
+// backupJob is a backup, a restore or a check. A dataset has one at a time.
+type backupJob struct {
+	order
+	cancel context.CancelCauseFunc
+	done   chan struct{}
+}
+
+func (b *backups) report(o order) *registry.BackupState {
+	if o.GetBackup() == nil {
+		return nil
+	}
+	return proto.CloneOf(b.state)
+}
+
+func (k *disk) backupPath(name string) string { return filepath.Join(k.dir, "backup", name) }
+
+func (d *dataset) isHolder(o order) bool {
+	return o.GetHolder() == d.keeper.machine && !o.InElection() && !o.Removed
+}
+
+// checkWritable returns an error unless what is written now stays in the dataset. The lock is held.
+func (d *dataset) checkWritable() error {
+	if !d.serves || !d.isHolder(*d.next.Load()) || d.order.Phase != registry.DatasetPhase_DATASET_SERVING {
+		return api.Conflict("this machine does not hold the volume now, or is handing it over; try again")
+	}
+	return nil
+}
+
+func (d *dataset) secretFile(o order) string {
+	return filepath.Join(d.keeper.secrets, o.Backup.GetUnit(), o.Backup.GetSecret())
+}
+
+// secretTime is zero if the secret is not here.
+func (d *dataset) secretTime(o order) (at time.Time) {
+	if info, err := os.Stat(d.secretFile(o)); err == nil {
+		return info.ModTime()
+	}
+	return at
+}
+
+func (d *dataset) repository(o order) (*restic.Repository, error) {
+	name := o.Backup.Secret
+	text, err := os.ReadFile(d.secretFile(o))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("the secret %s is not set, or has not arrived with %s; set it: clusterctl secret set %[1]s", name, o.Backup.Unit)
+	} else if err != nil {
+		return nil, err
+	}
+	repo, err := restic.Parse(text)
+	if err != nil {
+		return nil, fmt.Errorf("secret %s: %w", name, err)
+	}
+	repo.CacheDir = d.backupPath("cache")
+	return repo, nil
+}
+
+// tendBackups begins a backup if one is due. Only run calls it.
+func (d *dataset) tendBackups(ctx context.Context) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	b := &d.backups
+	if b.job != nil || !d.loaded {
+		return
+	}
+	if !b.tidy {
+		if err := d.removeBackupLeftovers(); err != nil {
+			d.keeper.log.Warn("rest of an interrupted backup or restore not removed", "dataset", d.name, "error", err)
+		}
+	}
+	if b.tidy = true; d.order.GetBackup() == nil || d.checkWritable() != nil {
+		return
+	}
+	d.planBackup(ctx)
+	now := time.Now()
+	due := b.state.DueUnixMs != 0 && now.UnixMilli() >= b.state.DueUnixMs || b.state.Failure != ""
+	// The secret arrives with the unit, and a new one may be the remedy.
+	if !due || !d.order.inUse || d.mayBeDeposed() || now.Before(b.retryAt) && d.secretTime(d.order).Equal(b.triedWith) {
+		return
+	}
+	ctx, job := d.beginBackupJob(ctx)
+	d.keeper.workers.Go(func() {
+		defer d.finishBackupJob(job)
+		_, _ = d.backUp(ctx, job.order, api.BackupRequest{}) // the result is in the report
+	})
+}
+
+// mayBeDeposed says that the machine has fenced itself, and that no standby still takes it for the
+// holder. Its old data must not become the latest backup. The lock is held.
+func (d *dataset) mayBeDeposed() bool {
+	for _, s := range d.standbys {
+		if s.problem == nil {
+			return false
+		}
+	}
+	return len(d.standbys) > 0 && exists(d.keeper.fenceEnded)
+}
+
+// planBackup keeps the due time current. A machine that has made no backup makes one at once,
+// also after a move. The lock is held.
+func (d *dataset) planBackup(ctx context.Context) {
+	b := &d.backups
+	if b.state == nil {
+		b.state = &registry.BackupState{}
+		if text, err := os.ReadFile(d.backupPath(stateFile)); err != nil || proto.Unmarshal(text, b.state) != nil {
+			b.state.Reset() // a backup is then due
+		}
+	}
+	if now := time.Now().UnixMilli(); b.state.LastUnixMs > now { // the clock was set back
+		b.state.LastUnixMs, b.planned = now, nil
+	}
+	switch calendars := d.order.Backup.Calendars; {
+	case b.state.LastUnixMs == 0:
+		if b.state.DueUnixMs == 0 && slices.ContainsFunc(d.order.Volumes, d.hasHadData) {
+			b.state.DueUnixMs = time.Now().UnixMilli()
+			d.saveBackupState()
+		}
+	case !slices.Equal(b.planned, calendars):
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), answerMax)
+		defer cancel()
+		next, err := restic.Next(ctx, calendars, time.UnixMilli(b.state.LastUnixMs))
+		if b.planned = calendars; err != nil {
+			b.state.Failure, b.state.FailedUnixMs, b.retryAt = err.Error(), time.Now().UnixMilli(), time.Now().Add(backupRetryMax)
+		} else {
+			b.state.DueUnixMs = next.UnixMilli()
+		}
+		d.saveBackupState()
+	}
+}
+
+// noteBackup records the result of an attempt.
+func (d *dataset) noteBackup(began time.Time, err error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	b := &d.backups
+	if err == nil {
+		d.keeper.log.Info("backup made", "dataset", d.name)
+		b.state.LastUnixMs, b.state.Failure, b.state.FailedUnixMs = began.UnixMilli(), "", 0
+		b.state.DueUnixMs, b.planned, b.retryAt, b.retryAfter = time.Now().UnixMilli(), nil, time.Time{}, 0
+	} else {
+		d.keeper.log.Warn("backup failed", "dataset", d.name, "error", err)
+		b.state.Failure, b.state.FailedUnixMs = oneLine(err), time.Now().UnixMilli()
+		b.retryAfter = min(max(2*b.retryAfter, backupRetryMin), backupRetryMax)
+		b.retryAt = time.Now().Add(b.retryAfter)
+	}
+	d.saveBackupState()
+}
+
+// saveBackupState only logs an error: a state that is lost costs one backup too many.
+func (d *dataset) saveBackupState() {
+	text, err := proto.Marshal(d.backups.state)
+	if err = errors.Join(err, os.MkdirAll(d.backupPath(""), 0o700)); err == nil {
+		err = atomicfile.WriteSync(d.backupPath(""), d.backupPath(stateFile), text)
+	}
+	if err != nil {
+		d.keeper.log.Warn("state of backups not saved", "dataset", d.name, "error", err)
+	}
+}
+
+// beginBackupJob needs the lock, and that there is no job. finishBackupJob must follow.
+func (d *dataset) beginBackupJob(ctx context.Context) (context.Context, *backupJob) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	limit := time.AfterFunc(backupJobMax, func() { cancel(errBackupTooLong) })
+	d.backups.triedWith = d.secretTime(d.order)
+	d.backups.job = &backupJob{order: d.order, done: make(chan struct{}), cancel: func(cause error) {
+		limit.Stop()
+		cancel(cause)
+	}}
+	return ctx, d.backups.job
+}
+
+var errBackupTooLong = fmt.Errorf("restic did not finish in %v", backupJobMax)
+
+// awaitBackupJob begins a job for a call about a volume, once the present one has ended.
+func (d *dataset) awaitBackupJob(ctx context.Context, volume string) (context.Context, *backupJob, error) {
+	for end := time.Now().Add(backupOrderWait); ; {
+		d.mu.Lock()
+		err := d.checkWritable()
+		if err == nil && (d.order.Backup == nil || !slices.Contains(d.order.Volumes, volume)) {
+			err = api.Conflict("this machine has no order to back up volume %s; try again", volume)
+		}
+		if err == nil && d.backups.job == nil && (d.order.inUse || time.Now().After(end)) {
+			defer d.mu.Unlock()
+			d.planBackup(ctx)
+			ctx, job := d.beginBackupJob(ctx)
+			return ctx, job, nil
+		}
+		d.mu.Unlock()
+		if err != nil && time.Now().After(end) {
+			return nil, nil, err
+		}
+		if !registry.Sleep(ctx, 100*time.Millisecond) {
+			return nil, nil, ctx.Err()
+		}
+	}
+}
+
+func (d *dataset) finishBackupJob(job *backupJob) {
+	job.cancel(nil)
+	err := d.removeBackupLeftovers()
+	d.mu.Lock()
+	d.backups.job, d.backups.tidy = nil, err == nil // else tendBackups tries again, and logs
+	d.mu.Unlock()
+	close(job.done)
+	hook.Signal(d.wake)
+}
+
+// endBackupJob interrupts the job, if any, and waits for its end.
+func (d *dataset) endBackupJob() {
+	d.mu.Lock()
+	job := d.backups.job
+	d.mu.Unlock()
+	if job != nil {
+		job.cancel(errors.New("the machine stops, or no longer holds the volume"))
+		<-job.done
+	}
+}
+
+// removeBackupLeftovers deletes the temporary snapshot and the staging directory.
+func (k *disk) removeBackupLeftovers() (err error) {
+	if snapshot := k.backupPath("snapshot"); exists(snapshot) {
+		err = pool.Delete(snapshot)
+	}
+	return errors.Join(err, os.RemoveAll(k.restoreDir()))
+}
+
+// eraseBackupDir forgets this machine's backups; the repository keeps them. The lock is held.
+func (d *dataset) eraseBackupDir() error {
+	if err := d.removeBackupLeftovers(); err != nil {
+		return err
+	}
+	d.backups = backups{job: d.backups.job}
+	return os.RemoveAll(d.backupPath(""))
+}

@@ -1,0 +1,171 @@
+package keeper
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/clusterd/clusterd/agent/image"
+	"github.com/clusterd/clusterd/agent/systemd"
+	"github.com/clusterd/clusterd/agent/systemd/tools"
+	"github.com/clusterd/clusterd/agent/volume/replica"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/volume/isolate"
+)
+
+const (
+	// checkRoomBytes must be free in the pool besides a backup, for what both containers write.
+	checkRoomBytes = 768 << 20
+	checkStopMax   = 2 * time.Minute
+)
+
+// check is a unit's container, to be started a second time on restored backups.
+type check struct {
+	unit      unit.Name
+	twin      *systemd.Twin
+	container *isolate.Container
+	volumes   map[string]string // the volume that each name in the unit stands for
+}
+
+func (d *dataset) checkForCaller(ctx context.Context, in api.BackupCheck) (api.BackupChecked, error) {
+	out, done, err := d.checking.await(ctx, d.keeper, in.Attempt, func(ctx context.Context) (api.BackupChecked, error) {
+		ctx, job, err := d.awaitBackupJob(ctx, in.Volume)
+		if err != nil {
+			return api.BackupChecked{}, err
+		}
+		defer d.finishBackupJob(job)
+		checked, err := d.checkBackup(ctx, job.order, in)
+		if err != nil {
+			return checked, api.Conflict("%s", oneLine(err))
+		}
+		return checked, nil
+	})
+	out.UnderWay = !done
+	return out, err
+}
+
+// checkBackup restores the latest backups of a unit's volumes, and starts its container on them.
+func (d *dataset) checkBackup(ctx context.Context, o order, in api.BackupCheck) (out api.BackupChecked, err error) {
+	c, err := d.keeper.findCheck(ctx, in)
+	if err != nil {
+		return out, err
+	}
+	defer c.twin.Close()
+	out.Unit = c.unit
+	select { // two checks would count the same free space
+	case d.keeper.checking <- struct{}{}:
+		defer func() { <-d.keeper.checking }()
+	case <-ctx.Done():
+		return out, context.Cause(ctx)
+	}
+	if err := d.removeBackupLeftovers(); err != nil {
+		return out, err
+	}
+	dirs := map[string]string{}
+	for _, written := range slices.Sorted(maps.Keys(c.volumes)) {
+		volume := c.volumes[written]
+		if !slices.Contains(o.Volumes, volume) || volume != in.Volume && !d.hasHadData(volume) {
+			out.Empty = append(out.Empty, written)
+			continue
+		}
+		from, _, err := d.unpackBackup(ctx, o, volume, "", checkRoomBytes)
+		if err != nil {
+			return out, err
+		}
+		dirs[written] = filepath.Join(d.restoreDir(), volume)
+		out.Backups = append(out.Backups, api.VolumeBackup{Volume: volume, ID: from.ID, Time: from.Time})
+	}
+	name, began := "cluster-check-"+d.name, time.Now()
+	start, remove := c.container.Commands(name, dirs)
+	limited, cancel := context.WithTimeout(ctx, in.Timeout)
+	defer cancel()
+	switch err = c.twin.Start(limited, name+".service", replica.Unit, start, remove); {
+	case errors.Is(err, systemd.ErrJobFailed):
+		out.Failure, err = "the container ended before it was healthy", nil
+	case errors.Is(err, context.DeadlineExceeded):
+		out.Failure, err = fmt.Sprintf("the container was not healthy in %v: %s", in.Timeout, d.keeper.lastHealth(name)), nil
+	}
+	ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), checkStopMax)
+	defer cancel()
+	err = errors.Join(err, c.twin.Stop(ctx, name+".service"))
+	if out.Failure != "" {
+		out.Output = lastOutput(ctx, name+".service", began)
+	}
+	return out, err
+}
+
+// findCheck takes the first of the units whose container mounts the volume, and can be checked.
+func (k *keeper) findCheck(ctx context.Context, in api.BackupCheck) (*check, error) {
+	var refused error
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(in.Units))) {
+		twin, err := systemd.NewTwin(ctx, name)
+		if err != nil {
+			return nil, err
+		}
+		c := &check{unit: name, twin: twin, volumes: map[string]string{}}
+		mounts, err := k.readCheck(c, in.Volume)
+		if mounts && err == nil {
+			return c, nil
+		}
+		if twin.Close(); err != nil {
+			refused = errors.Join(refused, fmt.Errorf("%s: %w", name, err))
+		}
+	}
+	return nil, cmp.Or(refused, errors.New("no unit that is loaded here runs a container with the volume; load or start its unit"))
+}
+
+// readCheck completes a check, and says whether its container mounts a volume.
+func (k *keeper) readCheck(c *check, volume string) (mounts bool, err error) {
+	if len(c.twin.Command) == 0 || unit.MakesVolume(c.unit) {
+		return false, nil
+	}
+	if c.container, err = isolate.Read(c.twin.Command); err != nil {
+		return false, err
+	}
+	for _, written := range c.container.Volumes() {
+		c.volumes[written], _ = k.store.FindVolume(written) // one that is missing has no backup
+		mounts = mounts || c.volumes[written] == volume
+	}
+	if !mounts || strings.Contains(c.container.Image(), "$") {
+		return mounts, nil
+	}
+	images, err := image.Open(k.store.Images())
+	if err != nil {
+		return true, err
+	}
+	ref, err := images.Aliased(c.container.Image())
+	if err != nil {
+		return true, err
+	}
+	img, err := images.Find(ref)
+	if err == nil && !c.container.HasHealthCommand() && !img.Config.Healthcheck.Exists() {
+		err = errors.New("it has no health check; give it HealthCmd=")
+	}
+	return true, err
+}
+
+func (k *keeper) lastHealth(container string) string {
+	if c, err := k.store.Read(container); err == nil {
+		if h, err := k.store.Health(c); err == nil {
+			return cmp.Or(h.Why(), "its health check has not passed")
+		}
+	}
+	return "it has not started"
+}
+
+func lastOutput(ctx context.Context, service string, since time.Time) string {
+	var text strings.Builder
+	// The verdict stands without the output.
+	// The lines only add to an error that is reported anyway.
+	_, _ = tools.Run(ctx, new(strings.Builder), "journalctl", "--sync")
+	_, _ = tools.Run(ctx, &text, "journalctl", "--quiet", "--output=cat", "--lines=10", "--since=@"+strconv.FormatFloat(float64(since.UnixMicro())/1e6, 'f', 6, 64), "_SYSTEMD_UNIT="+service)
+	return fmt.Sprintf("%.4000s", text.String())
+}

@@ -1,0 +1,321 @@
+package keeper
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/clusterd/clusterd/agent/atomicfile"
+	"github.com/clusterd/clusterd/agent/volume/replica"
+	"github.com/clusterd/clusterd/agent/volume/replica/pool"
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+)
+
+// order is what the cluster wants of a dataset here. Its Dataset is nil if it has said nothing.
+type order struct {
+	*registry.Dataset
+	inUse bool
+}
+
+// dataset is this machine's copy of one dataset.
+type dataset struct {
+	keeper *keeper
+	name   string
+	next   atomic.Pointer[order]
+	wake   chan struct{}
+
+	history historyState
+
+	mu sync.Mutex
+	disk
+	order     order // that was carried out last
+	failed    error // why that is not complete
+	serves    bool  // it is the holder, and all volumes are in place
+	streams   *streams
+	backups   backups
+	backingUp slowCall[api.VolumeBackups]
+	restoring slowCall[api.VolumeBackup]
+	checking  slowCall[api.BackupChecked]
+
+	abortReceiving func() // on a standby, while a stream arrives
+
+	standbys  map[string]*standby   // on the holder
+	inherited []registry.SnapshotID // on the holder: those from before, which a standby may have
+	takenAt   time.Time             // when the newest snapshot was last known to be current
+	final     registry.SnapshotID   // the last one before a hand-over
+}
+
+// streams are the transfers under one order. Another order ends them first.
+type streams struct {
+	ctx    context.Context
+	cancel context.CancelFunc
+	ended  sync.WaitGroup
+}
+
+func newDataset(k *keeper, name string) *dataset {
+	d := &dataset{keeper: k, name: name, wake: make(chan struct{}, 1), disk: disk{dir: k.store.Path("pool", name)}}
+	d.next.Store(&order{})
+	return d
+}
+
+// run carries out orders, and reports, until ctx ends or nothing is left of the dataset.
+func (d *dataset) run(ctx context.Context) {
+	defer d.endStreams()
+	defer d.endBackupJob()
+	for {
+		select {
+		case <-ctx.Done():
+			d.sendLast(ctx)
+			return
+		case <-d.wake:
+		case <-time.After(untilRound()):
+		}
+		d.follow(ctx, *d.next.Load())
+		d.tendHistory(time.Now())
+		d.tendBackups(ctx)
+		if report, empty := d.report(); !d.keeper.publish(d, report, empty) {
+			return
+		}
+	}
+}
+
+// untilRound makes all datasets wake at the same moments. Waking the process costs more than
+// looking at an idle dataset.
+func untilRound() time.Duration {
+	now := time.Now()
+	return now.Truncate(roundEvery).Add(roundEvery).Sub(now)
+}
+
+// sameStreams says whether two orders allow the same transfers.
+func sameStreams(a, b *registry.Dataset) bool {
+	return a != nil && b != nil && a.Term.Compare(b.Term) == 0 && a.Removed == b.Removed &&
+		slices.Equal(a.Standbys, b.Standbys) && slices.Equal(a.Volumes, b.Volumes)
+}
+
+// follow makes the disk match an order. Only run calls it, and only it changes d.order.
+func (d *dataset) follow(ctx context.Context, o order) {
+	if d.loaded && d.failed == nil && o.inUse == d.order.inUse && proto.Equal(o.Dataset, d.order.Dataset) {
+		return
+	}
+	if !d.isHolder(o) {
+		d.endBackupJob()
+	}
+	if !sameStreams(o.Dataset, d.order.Dataset) {
+		d.endStreams()
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	was := d.failed
+	d.order = o
+	if d.failed = d.carryOut(o); d.failed != nil && (was == nil || was.Error() != d.failed.Error()) {
+		d.keeper.log.Warn("order not carried out", "dataset", d.name, "error", d.failed)
+	}
+	if d.streams == nil && d.failed == nil && o.Dataset != nil && !o.InElection() && !o.Removed {
+		d.streams = &streams{}
+		d.streams.ctx, d.streams.cancel = context.WithCancel(context.WithoutCancel(ctx))
+		d.startSenders()
+	}
+	d.wakeSenders()
+}
+
+func (d *dataset) endStreams() {
+	d.mu.Lock()
+	s := d.streams
+	d.streams = nil
+	d.mu.Unlock()
+	if s != nil {
+		s.cancel()
+		s.ended.Wait()
+	}
+}
+
+// carryOut is follow without the transfers. The lock is held.
+func (d *dataset) carryOut(o order) error {
+	d.serves = false
+	p, err := d.keeper.openPool()
+	if err == nil {
+		err = d.load()
+	}
+	switch {
+	case err != nil || o.Dataset == nil:
+		return err
+	case o.Term.Compare(d.state.Term) < 0 && (d.hasLive || len(d.snapshots) > 0):
+		return fmt.Errorf("its copy is of term %d, which is later than the registry's %d", d.state.Term.Count, o.Term.GetCount())
+	}
+	if o.Term.Compare(d.state.Term) > 0 {
+		d.final = registry.SnapshotID{}
+	}
+	switch self := d.keeper.machine; {
+	case o.Removed, slices.Contains(o.Dropped, self):
+		return d.drop(o)
+	case o.InElection():
+		return d.remember(o)
+	case o.Holder == self:
+		err = d.hold(o, p)
+		d.serves = err == nil || errors.Is(err, errStaysPlain) // but it is neither replicated nor moved
+		return err
+	}
+	return d.standBy(o)
+}
+
+// remember stores the order's term, before anything is done under it.
+func (d *dataset) remember(o order) error {
+	next := proto.CloneOf(d.state)
+	next.Term, next.Volumes = o.Term, o.Volumes
+	if o.Term.Compare(d.state.Term) != 0 {
+		next.BehindMs = d.behindMs(o)
+	}
+	if !o.InElection() {
+		next.HolderTerm, next.Holder, next.Standbys = o.Term, o.Holder, o.Standbys
+	}
+	if !o.InElection() && o.Holder == d.keeper.machine {
+		next.Live = o.Term
+	}
+	return d.save(next)
+}
+
+// behindMs is the age of the newest snapshot as an election begins; 0: it is unknown, or there is no
+// election. It is stored, since a copy that is too old must not be promoted after a restart either.
+func (d *dataset) behindMs(o order) int64 {
+	if !o.InElection() || d.takenAt.IsZero() {
+		return 0
+	}
+	return time.Since(d.takenAt).Milliseconds() + 1
+}
+
+// hold makes the dataset writable.
+func (d *dataset) hold(o order, p *pool.Pool) error {
+	if err := d.remember(o); err != nil {
+		return err
+	}
+	var err error
+	switch origin := registry.ParseSnapshotID(o.Origin); {
+	case d.hasLive:
+	case o.Origin != "" && precedes(origin, d.newest().String()): // a later one may have come with the hand-over
+		err = pool.Clone(d.path(d.newest()), d.live())
+	case !o.Started && len(d.snapshots) == 0:
+		err = d.createLive()
+	default:
+		err = errors.New("it is to hold the volume, but lacks the data")
+	}
+	if err != nil {
+		return err
+	}
+	d.hasLive = true
+	var plain error
+	for _, volume := range o.Volumes {
+		if err := d.adopt(volume, p); errors.Is(err, errStaysPlain) {
+			plain = fmt.Errorf("volume %s: %w", volume, err)
+		} else if err != nil {
+			return fmt.Errorf("volume %s: %w", volume, err)
+		}
+	}
+	return plain
+}
+
+// standBy makes the dataset ready for the holder's streams.
+func (d *dataset) standBy(o order) error {
+	if err := errors.Join(d.remember(o), d.demote(o)); err != nil {
+		return err
+	}
+	for _, volume := range o.Volumes {
+		if err := d.link(volume); err != nil {
+			return fmt.Errorf("volume %s: %w", volume, err)
+		}
+	}
+	return nil
+}
+
+// demote turns a former holder's writable copy into its newest snapshot.
+func (d *dataset) demote(o order) error {
+	if !d.hasLive {
+		return nil
+	}
+	if err := d.checkUnused(o); err != nil {
+		return err
+	}
+	if err := atomicfile.SyncFS(d.dir); err != nil { // or writes in the page cache would not count as changes
+		return err
+	}
+	if d.changed() {
+		if _, err := d.snapshot(); err != nil {
+			return err
+		}
+	}
+	err := pool.Delete(d.live())
+	d.hasLive, d.takenAt = err != nil, time.Time{}
+	return err
+}
+
+// checkUnused returns an error while something may write to the dataset.
+func (d *dataset) checkUnused(o order) error {
+	if o.inUse {
+		return errors.New("a unit here still uses it")
+	}
+	return d.keeper.checkNoContainer(o.Volumes...)
+}
+
+// drop deletes the copy. Unless the volume is removed, writes that only this machine has are kept.
+func (d *dataset) drop(o order) error {
+	if err := d.demote(o); err != nil {
+		return err
+	}
+	newest := d.newest()
+	ofOrigin := newest.Term().Compare(registry.ParseSnapshotID(o.Origin).Term()) == 0
+	if (ofOrigin || newest.Term().Compare(d.state.Live) == 0) && !precedes(newest, o.Origin) && !o.Removed {
+		if err := d.keep(newest); err != nil {
+			return err
+		}
+	}
+	for _, volume := range o.Volumes {
+		if err := d.unlink(volume); err != nil {
+			return err
+		}
+	}
+	if err := d.eraseBackupDir(); err != nil {
+		return err
+	}
+	return d.erase(o.Removed, &registry.DatasetCopy{Term: o.Term, Volumes: o.Volumes})
+}
+
+// precedes says that a snapshot is, or led to, the one from which the holder began.
+func precedes(id registry.SnapshotID, origin string) bool {
+	from := registry.ParseSnapshotID(origin)
+	return id == from || id.Term().Compare(from.Term()) == 0 && id.Sequence < from.Sequence
+}
+
+// report describes the copy, and says whether nothing of it is on the disk.
+func (d *dataset) report() (_ replica.Report, empty bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	r := &registry.DatasetCopy{}
+	if d.loaded {
+		r = proto.CloneOf(d.state)
+		r.Complete, r.Kept, r.Newest = len(d.snapshots) > 0, d.keptNow(), ""
+	}
+	if !d.hasLive {
+		r.Live = nil
+	}
+	r.OnlyHistory = !r.HasData() && d.hasHistory()
+	if err := cmp.Or(d.failed, d.keeper.problem(), d.history.problem()); err != nil {
+		r.Problem = err.Error()
+	}
+	if d.order.InElection() {
+		r.Newest = d.newest().String()
+		r.Partial = r.Complete && !d.hasLive && slices.ContainsFunc(d.order.Volumes, func(v string) bool { return !exists(filepath.Join(d.path(d.newest()), v)) })
+	}
+	r.Backup = d.backups.report(d.order)
+	if d.serves {
+		d.reportStandbys(r)
+	}
+	return replica.Report{Record: registry.Encode(r), Serves: d.serves}, d.loaded && !r.HasData() && len(r.Kept) == 0 && !r.OnlyHistory
+}

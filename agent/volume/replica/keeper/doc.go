@@ -1,0 +1,14 @@
+// Package keeper is the per-machine service that keeps copies of replicated volumes.
+//
+// Each dataset has a directory in the machine's pool:
+//
+//	state         the latest term that the machine was told of
+//	live/         only on the holder: a writable subvolume, with a directory for each volume
+//	snapshots/ID  read-only snapshots of it, taken here or received
+//	kept/ID       snapshots with writes that a later holder doesn't have; only a person deletes them
+//	history/NAME  snapshots to restore volumes from, taken here; package registry/volume/history has their rules
+//	backup/       the snapshot that restic is reading, and the backups that it has unpacked
+//
+// The holder sends each standby the difference to the last snapshot that both have. A standby takes
+// streams only from the holder of the term that it knows. Who that is, package engine/replica decides.
+package keeper

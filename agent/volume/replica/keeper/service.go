@@ -1,0 +1,258 @@
+package keeper
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"log/slog"
+	"maps"
+	"net"
+	"os"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/coreos/go-systemd/v22/activation"
+
+	"github.com/clusterd/clusterd/agent/hook"
+	"github.com/clusterd/clusterd/agent/runtime"
+	"github.com/clusterd/clusterd/agent/runtime/store"
+	"github.com/clusterd/clusterd/agent/service"
+	"github.com/clusterd/clusterd/agent/volume/replica"
+	"github.com/clusterd/clusterd/agent/volume/replica/pool"
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/unit/run"
+)
+
+// Service declares clusterd-copies.service. It has no mount namespace of its own, because it
+// mounts the pool for the whole machine. At a shutdown it stops after the units whose volumes it
+// replicates, and before the network.
+func Service() service.Service {
+	const head = "[Unit]\nDescription=Copies of replicated volumes on this machine\n"
+	return service.Service{Name: "clusterd-copies", Run: Run, Trigger: service.Socket, TriggerUnit: head + `
+[Socket]
+ListenStream=` + replica.Socket + `
+ListenStream=` + replica.CallSocket + `
+SocketMode=0600
+RemoveOnStop=yes
+`, Unit: head + `After=network.target network-online.target
+CollectMode=inactive-or-failed
+
+[Service]
+ExecStart=` + service.RunCommand + `
+Restart=on-failure
+RestartPreventExitStatus=2
+RestartSec=1
+KillMode=mixed
+TimeoutStopSec=20
+OOMScoreAdjust=-900
+OOMPolicy=continue
+NoNewPrivileges=yes
+RestrictAddressFamilies=AF_UNIX AF_INET AF_INET6 AF_NETLINK
+RestrictRealtime=yes
+LockPersonality=yes
+SystemCallArchitectures=native
+`}
+}
+
+// Run is the service's process.
+func Run(ctx context.Context, log io.Writer) error {
+	sockets, err := activation.Listeners()
+	if err != nil || len(sockets) != 2 {
+		return errors.Join(errors.New("run clusterd-copies: systemd passed no socket; start clusterd-copies.socket instead"), err)
+	}
+	dir, err := runtime.SystemDir()
+	if err != nil {
+		return err
+	}
+	k := newKeeper(dir.Dir, registry.CopiesPort, slog.New(slog.NewTextHandler(log, nil)))
+	defer context.AfterFunc(ctx, func() { sockets[0].Close() })()
+	defer k.workers.Wait()
+	k.workers.Go(func() { k.serveCalls(ctx, sockets[1]) })
+	for {
+		conn, err := sockets[0].Accept()
+		if ctx.Err() != nil {
+			return nil
+		} else if err != nil {
+			continue // the connection was given up before it was accepted
+		}
+		k.talk(ctx, conn)
+	}
+}
+
+// keeper is the datasets of one machine.
+type keeper struct {
+	store    *store.Dir
+	host     string // at which it listens; empty: all addresses
+	port     int
+	log      *slog.Logger
+	workers  sync.WaitGroup
+	changed  chan struct{}   // a report has
+	stopping <-chan struct{} // closed at the service's stop; only for calls
+
+	// The first orders set these.
+	machine    string
+	pki        pki.Dir
+	fenceEnded string
+	secrets    string
+
+	initializing chan struct{} // full while a backup repository is created
+	checking     chan struct{} // full while a backup is checked
+
+	opening sync.Mutex
+	disk    string     // that the pool is to be on
+	pool    *pool.Pool // nil until it is open
+
+	mu        sync.Mutex
+	datasets  map[string]*dataset
+	reports   replica.Reports
+	flushedAt time.Time
+	trouble   error // of the pool or the port; it concerns all datasets
+}
+
+func newKeeper(dir *store.Dir, port int, log *slog.Logger) *keeper {
+	return &keeper{store: dir, port: port, log: log, changed: make(chan struct{}, 1), datasets: map[string]*dataset{}, reports: replica.Reports{},
+		initializing: make(chan struct{}, 1), checking: make(chan struct{}, 1)}
+}
+
+// talk serves one connection of clusterd.
+func (k *keeper) talk(ctx context.Context, conn net.Conn) {
+	talking, end := context.WithCancel(ctx)
+	var writer sync.WaitGroup
+	defer writer.Wait()
+	defer end()
+	context.AfterFunc(talking, func() { conn.Close() })
+	writer.Go(func() {
+		for to := json.NewEncoder(conn); ; {
+			select {
+			case <-talking.Done():
+				return
+			case <-k.changed:
+			}
+			if reports, whole := k.allReports(); whole && to.Encode(reports) != nil {
+				end()
+			}
+		}
+	})
+	for from := json.NewDecoder(conn); ; {
+		var orders replica.Orders
+		if from.Decode(&orders) != nil {
+			return
+		}
+		k.take(ctx, orders)
+	}
+}
+
+// allReports returns false until each dataset has one: clusterd withdraws those that are missing.
+func (k *keeper) allReports() (replica.Reports, bool) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return maps.Clone(k.reports), len(k.reports) == len(k.datasets) && len(k.datasets) > 0 || len(k.datasets) == 0 && k.machine != "" && k.trouble == nil
+}
+
+// take hands each dataset its order. Those in the pool that have none are only reported.
+func (k *keeper) take(ctx context.Context, orders replica.Orders) {
+	k.opening.Lock()
+	k.disk = orders.Pool
+	k.opening.Unlock()
+	if k.machine == "" {
+		_, err := k.openPool()
+		k.mu.Lock()
+		k.secrets = orders.Secrets
+		k.machine, k.pki, k.trouble = orders.Machine, pki.Dir{Path: orders.PKI}, err
+		k.fenceEnded = orders.FenceEnded
+		k.mu.Unlock()
+		k.workers.Go(func() { k.maintain(ctx) })
+	}
+	found, _ := os.ReadDir(k.store.PoolDir()) // the pool's trouble is reported
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for _, e := range found {
+		if _, err := os.Stat(k.store.Path("pool", e.Name(), stateFile)); err == nil {
+			k.ensure(ctx, e.Name())
+		}
+	}
+	for name := range orders.Datasets {
+		k.ensure(ctx, name)
+	}
+	for name, d := range k.datasets {
+		var next order
+		if o, has := orders.Datasets[name]; has {
+			next.Dataset, _ = registry.Decode[registry.Dataset](registry.Record{Value: o.Record}) // clusterd has read it
+			next.inUse = o.InUse
+		}
+		d.next.Store(&next)
+		hook.Signal(d.wake)
+	}
+	hook.Signal(k.changed)
+}
+
+// ensure starts a dataset's worker. The lock is held.
+func (k *keeper) ensure(ctx context.Context, name string) {
+	if k.datasets[name] == nil && run.IsName(name) {
+		d := newDataset(k, name)
+		k.datasets[name] = d
+		k.workers.Go(func() { d.run(ctx) })
+	}
+}
+
+// publish takes a dataset's report. It returns false if the dataset has ended: it has no order,
+// and nothing is left of it.
+func (k *keeper) publish(d *dataset, r replica.Report, empty bool) bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if empty && d.next.Load().Dataset == nil {
+		delete(k.datasets, d.name)
+		delete(k.reports, d.name)
+		hook.Signal(k.changed)
+		return false
+	}
+	if had, has := k.reports[d.name]; !has || had.Serves != r.Serves || string(had.Record) != string(r.Record) {
+		k.reports[d.name] = r
+		hook.Signal(k.changed)
+	}
+	return true
+}
+
+func (k *keeper) openPool() (*pool.Pool, error) {
+	k.opening.Lock()
+	defer k.opening.Unlock()
+	var err error
+	if k.pool == nil {
+		k.pool, err = pool.Open(k.store.PoolDir(), k.disk)
+	}
+	return k.pool, err
+}
+
+// maintain keeps room in the pool, and the port open.
+func (k *keeper) maintain(ctx context.Context) {
+	listening := false
+	for more := true; more; more = registry.Sleep(ctx, time.Second) {
+		p, err := k.openPool()
+		if err == nil {
+			k.opening.Lock()
+			disk := k.disk
+			k.opening.Unlock()
+			err = errors.Join(p.Reserve(0), p.CheckOn(disk))
+		}
+		if !listening {
+			if l, failed := net.Listen("tcp", net.JoinHostPort(k.host, strconv.Itoa(k.port))); failed != nil {
+				err = errors.Join(err, failed)
+			} else {
+				listening = true
+				k.workers.Go(func() { k.serve(ctx, l) })
+			}
+		}
+		k.mu.Lock()
+		k.trouble = err
+		k.mu.Unlock()
+	}
+}
+
+func (k *keeper) problem() error {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.trouble
+}

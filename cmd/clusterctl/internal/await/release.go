@@ -1,0 +1,287 @@
+package await
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/registry/status/phrase"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// The engine decides whether a release is good. Until it has, units that are done are reported,
+// and failures are only shown as what is waited for.
+
+// Release is a release that a command has begun.
+type Release struct {
+	api.Released
+	Set    string
+	Others []deploy.Goal // of units that the release doesn't change
+}
+
+// setUpdate is a set as it is now, or why that isn't known.
+type setUpdate struct {
+	api.Set
+	err error
+}
+
+// Release waits until a release has ended, and returns its failure. With --no-block it returns at once.
+func (f *Flags) Release(ctx context.Context, p *cli.Program, client *api.Client, verb string, r Release) error {
+	if f.NoBlock {
+		return nil
+	}
+	goals := slices.Clone(r.Others)
+	for _, name := range r.Changes {
+		goals = append(goals, deploy.Goal{Verb: deploy.VerbStart, Name: name, Release: r.Release.ID, Restores: r.Release.BackTo != 0})
+	}
+	for _, name := range r.Removes {
+		goals = append(goals, deploy.Goal{Verb: deploy.VerbDestroy, Name: name, Release: r.Release.ID})
+	}
+	for i := range goals {
+		goals[i].Applied, goals[i].Typed = true, verb
+	}
+	w := newWaiter(p, verb, goals, f.Timeout)
+	following, stop := context.WithCancel(ctx)
+	w.release, w.sets = &r, followSet(following, client, r.Set)
+	err := w.watch(ctx, client)
+	stop()
+	for range w.sets { // until the goroutine is gone
+	}
+	if w.sets = nil; err != nil {
+		return err
+	}
+	return w.conclude(ctx, client)
+}
+
+// followSet sends a set whenever it has changed, until ctx ends.
+func followSet(ctx context.Context, client *api.Client, name string) <-chan setUpdate {
+	updates := make(chan setUpdate)
+	send := func(u setUpdate) {
+		select {
+		case updates <- u:
+		case <-ctx.Done():
+		}
+	}
+	go func() {
+		defer close(updates)
+		call := api.SetCall.At(name)
+		err := cli.Reconnecting(ctx, func() (heard bool, err error) {
+			for next := call; ; heard = true {
+				set, err := next.Do(ctx, client, api.None{})
+				if cli.IsUnknownCall(err) {
+					err = api.NoAnswer("only a control machine with an older clusterd answers; the cluster continues the release")
+				}
+				if err != nil {
+					return heard, err
+				}
+				if set.Stale == 0 { // an old copy may not have the release yet
+					send(setUpdate{Set: set})
+				}
+				next = call.With("revision", strconv.FormatInt(int64(set.Revision), 10))
+			}
+		})
+		send(setUpdate{err: err})
+	}()
+	return updates
+}
+
+// Turns waits until the releases that are about to change some of the units have ended. Until then the
+// units' states are those of their previous versions.
+func Turns(ctx context.Context, client *api.Client, units []api.Unit) error {
+	bySet := map[string][]api.Unit{}
+	for _, u := range units {
+		bySet[u.Set] = append(bySet[u.Set], u)
+	}
+	delete(bySet, "")
+	for name, members := range bySet {
+		if err := awaitTurns(ctx, client, name, members); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func awaitTurns(ctx context.Context, client *api.Client, name string, members []api.Unit) error {
+	set, err := api.SetCall.At(name).Do(ctx, client, api.None{})
+	if err != nil || set.Latest().State != api.ReleaseInProgress {
+		return nil // an older cluster has no releases, and other errors show at the next call
+	}
+	list, err := api.ReleaseUnitsCall.At(name).At(fmt.Sprint(set.Latest().Number)).Do(ctx, client, api.None{})
+	if err != nil {
+		return err
+	}
+	has := map[unit.Name]unit.Hash{}
+	for _, u := range members {
+		has[u.Name] = u.Hash
+	}
+	if !slices.ContainsFunc(list.Units, func(u api.ReleaseUnit) bool { return cmp.Or(has[u.Name], u.File) != u.File }) {
+		return nil
+	}
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	for u := range followSet(ctx, client, name) {
+		if u.err != nil || !u.Latest().UnderWay() {
+			return u.err
+		}
+	}
+	return ctx.Err()
+}
+
+// releasing says that a release is waited for, and has not ended.
+func (w *waiter) releasing() bool { return w.release != nil && w.release.Release.UnderWay() }
+
+// observeSet takes the release's present state from its set.
+func (w *waiter) observeSet(set api.Set) error {
+	r := &w.release.Release
+	i := slices.IndexFunc(set.Releases, func(other api.Release) bool { return other.ID == r.ID })
+	if i < 0 {
+		return cli.Failure(api.ExitFailed, "%s: the set %s no longer has release %d: it was destroyed, or the cluster was restored from a backup", w.verb, set.Name, r.Number)
+	}
+	if set.OlderLeader && !w.olderLeader && set.Releases[i].UnderWay() {
+		w.live.Clear()
+		w.p.Note("clusterctl: note: the leader now has an older clusterd; release %d continues when an upgraded control machine leads", r.Number)
+	}
+	if *r, w.olderLeader = set.Releases[i], set.OlderLeader; r.State == api.ReleaseSuperseded {
+		by := "an apply without a release"
+		if i > 0 {
+			by = fmt.Sprintf("release %d, from %s", set.Releases[i-1].Number, cmp.Or(set.Releases[i-1].Who, "someone"))
+		}
+		return cli.Failure(api.ExitFailed, "%s: release %d of %s was superseded by %s; see clusterctl history --set %[3]s", w.verb, r.Number, set.Name, by)
+	}
+	return nil
+}
+
+// conclude reports a release that has ended.
+func (w *waiter) conclude(ctx context.Context, client *api.Client) error {
+	r := w.release.Release
+	if r.State == api.ReleaseRolledBack {
+		return errors.Join(w.releaseError(ctx, client), w.stillFailing(ctx, client))
+	}
+	units, err := cli.Lookup(ctx, client, w.openNames())
+	if err != nil {
+		return fmt.Errorf("%s: release %d of %s is %s; read its units: %w", w.verb, r.Number, w.release.Set, r.State, err)
+	}
+	var unstarted []unit.Name
+	for _, name := range w.openNames() {
+		i, u := w.open[name], units[name]
+		g := &w.goals[i]
+		if u.Name = name; g.Verb == deploy.VerbDestroy {
+			if g.Release, g.Generation = "", cmp.Or(g.Generation, u.Generation); u.Known && u.Target != api.TargetGone {
+				w.finish(i, deploy.Outcome{}) // a later release has kept it
+			}
+			continue
+		}
+		if !g.Admit(u) {
+			unstarted = append(unstarted, name)
+			w.finish(i, deploy.Outcome{})
+			continue
+		}
+		// What is still open after a good release is waited for as after any change.
+		if o := g.Concluded(u); o.Done && o.Err == nil && g.Release != "" && u.Rollout == nil || r.Failure != nil || waitsForDead(u) && (o.Done || g.Release != "") {
+			w.finish(i, o)
+		}
+	}
+	if len(r.DeadMachines) > 0 {
+		w.p.Note("clusterctl: note: release %d did not wait for %s: the copies there are updated when they return", r.Number, deadMachines(r.DeadMachines))
+	}
+	if len(unstarted) > 0 && r.Failure != nil {
+		w.p.Note("clusterctl: note: not started, because an earlier step failed: %s; correct that, and apply again", phrase.SomeOf(unstarted))
+	}
+	if err := w.watch(ctx, client); err != nil {
+		return err
+	}
+	if err := w.result(ctx, client); err != nil {
+		return err
+	}
+	if r.Failure != nil { // the unit may be between two failures
+		return w.releaseError(ctx, client)
+	}
+	if w.noticed != "" || w.live.Terminal() {
+		w.p.Note("release %d of %s is good", r.Number, w.release.Set)
+	}
+	return nil
+}
+
+// stillFailing names the units of a rolled-back release that don't work with their previous version either.
+func (w *waiter) stillFailing(ctx context.Context, client *api.Client) error {
+	names := slices.Concat(w.release.Changes, w.release.Removes)
+	units, _ := cli.Lookup(ctx, client, names) // without an answer, the release's own error is all there is
+	names = slices.DeleteFunc(names, func(name unit.Name) bool {
+		u := units[name]
+		o := deploy.Goal{Verb: deploy.VerbStart, Name: name}.Concluded(u)
+		return u.Target != api.TargetLaunched || u.Finished || deploy.Runs(u) || o.Err == nil || o.Unsure
+	})
+	if len(names) == 0 {
+		return nil
+	}
+	return fmt.Errorf("not running with the previous version either: %s; see clusterctl status %s", phrase.SomeOf(names), names[0])
+}
+
+func waitsForDead(u api.Unit) bool { return slices.ContainsFunc(u.States, deploy.IsOnDead) }
+
+func deadMachines(names []string) string {
+	if len(names) == 1 {
+		return "the dead machine " + names[0]
+	}
+	return "the dead machines " + strings.Join(names, ", ")
+}
+
+// releaseError says why a release has failed, with the last lines of the unit that did.
+func (w *waiter) releaseError(ctx context.Context, client *api.Client) error {
+	r, set := w.release.Release, w.release.Set
+	f := cmp.Or(r.Failure, &api.ReleaseFailure{})
+	if f.Unit == "" {
+		return cli.Failure(api.ExitFailed, "%s: release %d of %s failed: %s", w.verb, r.Number, set, f.Cause)
+	}
+	exit, where, result := api.ExitFailed, "", ""
+	if f.Hostname != "" {
+		where = " on " + f.Hostname
+	}
+	if r.State == api.ReleaseRolledBack {
+		exit, result = api.ExitWentBack, "; the previous version was restored, of all units in "+set
+	}
+	if f.Unplaceable && !f.Update {
+		exit = api.ExitUnplaced
+	}
+	text := fmt.Sprintf("%s %s: release %d failed%s: %s%s", w.verb, f.Unit, r.Number, where, f.Cause, result)
+	if !f.Unplaceable {
+		text += "; see clusterctl journal " + string(f.Unit)
+	}
+	if f.Machine != "" && !w.neverRan(f) {
+		ctx, cancel := context.WithTimeout(ctx, journalWait)
+		defer cancel()
+		var journal strings.Builder // without an answer, the error names the command that shows it
+		_, _ = api.FailureJournalCall.At(set).At(fmt.Sprint(r.Number)).Copy(ctx, client, api.None{}, &journal)
+		if lines := lastLines(runAt(journal.String(), w.failedAt(f))); len(lines) > 0 {
+			text += "\n  | " + strings.Join(lines, "\n  | ")
+		}
+	}
+	if len(r.JobsRun) > 0 {
+		text += "\nthe work of jobs that have run is not undone: " + strings.Join(r.JobsRun, ", ")
+	}
+	return cli.Failure(exit, "%s", text)
+}
+
+// neverRan says that the previous version still ran when the new one failed, as when its image is
+// missing. The journal then has nothing about the failure.
+func (w *waiter) neverRan(f *api.ReleaseFailure) bool {
+	return slices.ContainsFunc(w.tried[f.Unit], func(a attempt) bool { return a.Machine == f.Machine && a.notRun == f.Cause })
+}
+
+// failedAt is when a unit failed; by its own machine's clock, if that was seen.
+func (w *waiter) failedAt(f *api.ReleaseFailure) time.Time {
+	for _, a := range w.tried[f.Unit] {
+		if a.Machine == f.Machine && f.Update {
+			return a.Since
+		}
+	}
+	return f.At
+}

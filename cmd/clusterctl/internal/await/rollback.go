@@ -1,0 +1,192 @@
+package await
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/registry/status/phrase"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// A changed unit that runs isn't done when its new version has started: the engine
+// watches that version until it has settled, and rolls it back if it is unhealthy.
+// Instances and the copies of a global unit change one after the other.
+
+// rollback is a new version that units no longer have, for one reason: instances of a
+// template go back together.
+type rollback struct {
+	goals []deploy.Goal
+	errs  []error // of units that fail with the previous version, too
+}
+
+// attempt is how a unit was on a machine that was told of a new version.
+type attempt struct {
+	api.UnitState
+	notRun string // why the previous version still ran there
+}
+
+// noteTried remembers how a unit did with its new version, because nothing shows that
+// after a rollback. If it happened too fast to be seen, the attempt is taken to be on
+// the unit's current machine.
+func (w *waiter) noteTried(u api.Unit) {
+	r := u.Rollout
+	if r == nil || r.Failed != "" && len(w.tried[u.Name]) > 0 {
+		return
+	}
+	w.tried[u.Name] = nil
+	for _, s := range u.States {
+		if s.AwaitsStandIn() && r.Failed == "" && !s.StandIn.Loaded && s.StandIn.Reason != "" {
+			w.tried[u.Name] = append(w.tried[u.Name], attempt{s, s.StandIn.Reason})
+		}
+		if s.Assigned != "launched" || s.Generation < r.Generation && r.Failed == "" {
+			continue
+		}
+		if r.Failed != "" {
+			s.Since = u.Changed
+		}
+		a := attempt{UnitState: s}
+		if r.Failed == "" && s.Hash != "" && s.Hash != u.Hash {
+			a.notRun = s.Reason
+		}
+		w.tried[u.Name] = append(w.tried[u.Name], a)
+	}
+}
+
+// rollbackErrors returns what went wrong with the versions that were taken back.
+func (w *waiter) rollbackErrors(ctx context.Context, client *api.Client) []error {
+	var errs []error
+	for _, why := range slices.Sorted(maps.Keys(w.backs)) {
+		back := w.backs[why]
+		first, others := back.goals[0], []string{}
+		f := first.Back.Failure
+		failed, on, cause := string(f.Unit), f.Hostname, f.Cause
+		for _, g := range back.goals {
+			if string(g.Name) == failed {
+				first = g
+			} else {
+				others = append(others, string(g.Name))
+			}
+		}
+		slices.Sort(others)
+		where, machine, until, ran := "", registry.MachineID(""), time.Time{}, true
+		for _, s := range w.tried[f.Unit] {
+			if on == "" || s.Hostname == on {
+				where, machine, until = " on "+output.MachineOf(&s.UnitState), s.Machine, s.Since
+				ran = s.notRun == "" || s.notRun != cause
+			}
+		}
+		if f.Unplaceable {
+			where, ran = "", false
+		}
+		text := fmt.Sprintf("%s %s: version %d failed%s: %s; the previous version was restored", first.Command(), failed, first.Back.Number, where, cause)
+		if len(others) > 0 {
+			text += ", also of " + phrase.SomeOf(others)
+		}
+		if !f.Unplaceable {
+			text += "; see clusterctl journal " + failed
+		}
+		var lines []string
+		if ran { // otherwise the journal only has entries of other versions
+			lines = journalOf(ctx, client, unit.Name(failed), machine, until, f.StandIn)
+		}
+		if len(lines) > 0 {
+			text += "\n  | " + strings.Join(lines, "\n  | ")
+		}
+		exit := api.ExitFailed
+		if first.Applied {
+			exit = api.ExitWentBack
+		} else if f.Unplaceable {
+			exit = api.ExitUnplaced
+		}
+		errs = append(append(errs, cli.Failure(exit, "%s", text)), back.errs...)
+	}
+	return errs
+}
+
+// journalOf returns the last lines of the unit's run that was current at a given
+// time, or of its stand-in's; none if there is no answer.
+func journalOf(ctx context.Context, client *api.Client, name unit.Name, machine registry.MachineID, at time.Time, standIn bool) []string {
+	var text strings.Builder
+	if client.Journal(ctx, name, machine, api.JournalOptions{Lines: journalOfRun, Output: "json"}, &text) != nil {
+		return nil
+	}
+	entries := slices.DeleteFunc(slices.Collect(strings.Lines(text.String())), func(entry string) bool {
+		return standIn && !strings.Contains(entry, strconv.Quote(string(name.StandIn())))
+	})
+	return lastLines(runAt(strings.Join(entries, ""), at))
+}
+
+// unitFailed is systemd's id of the message with which a run of a unit ends as failed.
+const unitFailed = "d9b373ed55a64feb8242e02dbe79a49c"
+
+// runAt picks from a JSON journal the messages of the run that was current at a given time;
+// after it, the journal continues with the previous version. A run that had just failed is
+// preferred to the run after it. That later run was stopped while it was being restarted,
+// or already belongs to the previous version, which may start within a few milliseconds.
+func runAt(journal string, at time.Time) string {
+	const slack = 50 * time.Millisecond // systemd notes how a run ended after its state has changed
+	const recent = time.Minute
+	type entry struct {
+		Time    string          `json:"__REALTIME_TIMESTAMP"`
+		Message json.RawMessage `json:"MESSAGE"`
+		Run     string          `json:"_SYSTEMD_INVOCATION_ID"`
+		About   string          `json:"INVOCATION_ID"` // set in systemd's own messages
+		ID      string          `json:"MESSAGE_ID"`
+	}
+	var entries []entry
+	last, run, failed, begun := "", "", "", map[string]bool{}
+	for line := range strings.Lines(journal) {
+		var e entry
+		if json.Unmarshal([]byte(line), &e) != nil {
+			continue
+		}
+		// For a program that exited at once, the journal may not know which run it was.
+		e.Run = cmp.Or(e.About, e.Run, last)
+		last = e.Run
+		entries = append(entries, e)
+		us, _ := strconv.ParseInt(e.Time, 10, 64)
+		after := time.UnixMicro(us).Sub(at)
+		if e.Run != "" && !begun[e.Run] && (run == "" || after <= slack) { // a stand-in's run overlaps with the one before
+			run = e.Run
+		}
+		begun[e.Run] = true
+		if e.ID == unitFailed && after <= slack && after > -recent {
+			failed = e.Run
+		}
+	}
+	run = cmp.Or(failed, run)
+	var said strings.Builder
+	repeated := map[string]bool{} // by systemd, as it tries again
+	for _, e := range entries {
+		text := message(e.Message)
+		if e.Run != run || e.About != "" && repeated[text] || strings.Contains(text, ": Scheduled restart job, ") {
+			continue
+		}
+		repeated[text] = e.About != ""
+		said.WriteString(text + "\n")
+	}
+	return said.String()
+}
+
+// message reads a journal's message, which is a list of bytes when it isn't plain text.
+func message(raw json.RawMessage) string {
+	var text string
+	if json.Unmarshal(raw, &text) != nil {
+		var data []byte
+		_ = json.Unmarshal(raw, &data)
+		text = string(data)
+	}
+	return strings.Map(phrase.Printable, text)
+}

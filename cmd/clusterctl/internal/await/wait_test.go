@@ -1,0 +1,137 @@
+package await
+
+import (
+	"context"
+	"io"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/api/apitest"
+	"github.com/clusterd/clusterd/registry/api/deploy"
+)
+
+func TestLastWordsNameTheCause(t *testing.T) {
+	escapes := "/run/systemd/system/web.service:3: Ignoring unknown escape sequences: \"sed s/\\d//\"\n"
+	journal := "an old run\n" + strings.Repeat("one\n", journalLines-1) + escapes + "sed: no such file\n" + strings.Repeat("web.service: Killing process 7 (nsrun) with signal SIGKILL.\n", 9) + strings.Repeat(escapes, 9)
+	want := strings.Repeat("one\n", journalLines-1) + "sed: no such file"
+	if got := strings.Join(lastLines(journal), "\n"); got != want {
+		t.Errorf("got\n%s\nwant\n%s", got, want)
+	}
+	if got := lastLines(escapes); len(got) > 0 {
+		t.Errorf("of nothing: %q", got)
+	}
+	again := "web.service: Scheduled restart job, restart counter is at 5.\nStopped web.service.\n"
+	failed := "web.service: Failed with result 'exit-code'.\nFailed to start web.service.\n"
+	journal = strings.Repeat("no configuration\n"+failed+again, 3) + "web.service: Start request repeated too quickly.\n" + failed
+	if got := strings.Join(lastLines(journal), "\n"); !strings.HasSuffix(got, "no configuration\n"+failed+"Stopped web.service.") {
+		t.Errorf("of a program that systemd tries no more: got\n%s", got)
+	}
+}
+
+// A program that ends at once has failed, though systemd said that it runs.
+func TestStartOfWhatDiesAtOnce(t *testing.T) {
+	for after, want := range map[time.Duration]int{time.Millisecond: api.ExitFailed, diesAtOnce / 2: api.ExitFailed, time.Second: 0} {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, cancel := context.WithCancel(t.Context())
+			var sender sync.WaitGroup
+			defer func() { cancel(); sender.Wait() }()
+			updates := make(chan Update)
+			sender.Go(func() {
+				for _, s := range []api.UnitState{apitest.State(apitest.M1, "launched", "active", "running", 3), apitest.State(apitest.M1, "launched", "failed", "failed", 3)} {
+					select {
+					case updates <- Update{Unit: api.Unit{Name: "web.service", Known: true, Generation: 3, Target: "launched", States: []api.UnitState{s}}}:
+					case <-ctx.Done():
+					}
+					time.Sleep(after)
+				}
+			})
+			p := &cli.Program{Stdout: io.Discard, Stderr: io.Discard, Getenv: func(string) string { return "" }}
+			w := newWaiter(p, "start", []deploy.Goal{{Verb: "start", Name: "web.service", Generation: 3}}, 0)
+			if err := w.loop(ctx, updates); err != nil {
+				t.Fatal(err)
+			}
+			if got := cli.ExitCode(w.errs[0]); got != want {
+				t.Errorf("it ended after %v: exit %d, want %d; %v", after, got, want, w.errs[0])
+			}
+		})
+	}
+}
+
+// A program that ran for a moment is stopped, as it is to be started again: that it was stopped
+// is not the result yet.
+func TestStartThatIsOvertaken(t *testing.T) {
+	p := &cli.Program{Stdout: io.Discard, Stderr: io.Discard, Getenv: func(string) string { return "" }}
+	w := newWaiter(p, "start", []deploy.Goal{{Verb: "start", Name: "web.service", Generation: 3}}, 0)
+	now := time.Now()
+	see := func(s api.UnitState) {
+		w.observe(api.Unit{Name: "web.service", Known: true, Generation: 3, Target: "launched", States: []api.UnitState{s}}, now)
+	}
+	see(apitest.State(apitest.M1, "launched", "active", "running", 3))
+	see(apitest.With(apitest.State(apitest.M1, "launched", "inactive", "dead", 3), func(s *api.UnitState) { s.Reason = registry.ReasonOvertaken }))
+	w.confirmRunning(now.Add(diesAtOnce))
+	if len(w.open) != 1 {
+		t.Errorf("it took that for the result: %v", w.errs[0])
+	}
+}
+
+// TestRunAt: of a journal that goes on with the version before, the run that failed is shown.
+func TestRunAt(t *testing.T) {
+	const journal = `{"__REALTIME_TIMESTAMP":"1000000","_SYSTEMD_INVOCATION_ID":"a","MESSAGE":"old"}
+{"__REALTIME_TIMESTAMP":"2000000","INVOCATION_ID":"b","MESSAGE":"Started web.service."}
+{"__REALTIME_TIMESTAMP":"2100000","_SYSTEMD_INVOCATION_ID":"b","MESSAGE":[111,104,27]}
+{"__REALTIME_TIMESTAMP":"3000400","INVOCATION_ID":"b","MESSAGE":"Main process exited"}
+not JSON
+{"__REALTIME_TIMESTAMP":"3200000","_SYSTEMD_INVOCATION_ID":"c","MESSAGE":"old again"}
+`
+	want := "Started web.service.\noh \nMain process exited\n"
+	for _, at := range []int64{2_000_000, 3_000_000} {
+		if got := runAt(journal, time.UnixMicro(at)); got != want {
+			t.Errorf("at %d: got %q, want %q", at, got, want)
+		}
+	}
+	if got := runAt(journal, time.UnixMicro(9_000_000)); !strings.Contains(got, "old again") {
+		t.Errorf("the last run: %q", got)
+	}
+	const brief = `{"__REALTIME_TIMESTAMP":"1000000","INVOCATION_ID":"a","MESSAGE":"Started web.service."}
+{"__REALTIME_TIMESTAMP":"1000100","MESSAGE":"no such disk"}
+{"__REALTIME_TIMESTAMP":"1000200","INVOCATION_ID":"a","MESSAGE_ID":"d9b373ed55a64feb8242e02dbe79a49c","MESSAGE":"Failed with result 'exit-code'."}
+`
+	if got := runAt(brief, time.UnixMicro(1_000_200)); !strings.Contains(got, "no such disk") {
+		t.Errorf("a program that ended at once said %q", got)
+	}
+	const again = `{"__REALTIME_TIMESTAMP":"1000000","_SYSTEMD_INVOCATION_ID":"a","MESSAGE":"no such file"}
+{"__REALTIME_TIMESTAMP":"1000001","INVOCATION_ID":"a","MESSAGE_ID":"d9b373ed55a64feb8242e02dbe79a49c","MESSAGE":"Failed with result 'exit-code'."}
+{"__REALTIME_TIMESTAMP":"1100000","INVOCATION_ID":"b","MESSAGE":"Starting web.service..."}
+{"__REALTIME_TIMESTAMP":"1200000","INVOCATION_ID":"b","MESSAGE":"Stopped web.service."}
+{"__REALTIME_TIMESTAMP":"1210000","INVOCATION_ID":"c","MESSAGE":"Starting the version before..."}
+`
+	if got := runAt(again, time.UnixMicro(1_200_000)); !strings.Contains(got, "no such file") || strings.Contains(got, "Sto") || strings.Contains(got, "before") {
+		t.Errorf("stopped as it was started again: %q", got)
+	}
+}
+
+// A watch sends a unit's latest state, so a refusal may be over before the first update.
+func TestStartNotesARefusalOnce(t *testing.T) {
+	refusing := apitest.State(apitest.M1, "launched", "inactive", "dead", 3)
+	refusing.Reason = "name-taken(/etc/web.service)"
+	moved := apitest.State(apitest.M2, "launched", "active", "running", 3)
+	moved.Ready = true
+	moved.FirstRefusal = &api.MachineRefusal{Machine: refusing.Machine, Address: refusing.Address, Reason: refusing.Reason}
+	for name, seen := range map[string][]api.UnitState{"seen": {refusing, moved}, "missed": {moved}} {
+		var notes strings.Builder
+		p := &cli.Program{Stdout: io.Discard, Stderr: &notes, Getenv: func(string) string { return "" }}
+		w := newWaiter(p, "start", []deploy.Goal{{Verb: "start", Name: "web.service", Generation: 3}}, 0)
+		for _, s := range seen {
+			w.observe(api.Unit{Name: "web.service", Known: true, Generation: 3, Target: "launched", States: []api.UnitState{s}}, time.Now())
+		}
+		if got := notes.String(); strings.Count(got, "/etc/web.service") != 1 || !strings.Contains(got, refusing.Address) {
+			t.Errorf("the refusal was %s: start notes %q", name, got)
+		}
+	}
+}

@@ -1,0 +1,246 @@
+package backupcmd
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+
+	"filippo.io/age"
+	"filippo.io/age/agessh"
+	"github.com/spf13/cobra"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
+	"github.com/clusterd/clusterd/cmd/prompt"
+	"github.com/clusterd/clusterd/registry/backup"
+	"github.com/clusterd/clusterd/registry/smallfile"
+	"github.com/clusterd/clusterd/registry/snapshot"
+)
+
+// NewBackup builds the command backup.
+func NewBackup(p *cli.Program) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "backup FILE|-",
+		Short: "Save a backup of the cluster to an encrypted file",
+		Long: `Save everything that is needed to restore the cluster: units with their files and
+history, secrets, machines, and the keys of its certificates. clusterd restore FILE does
+that. Data in volumes is not part of the backup. An existing FILE is overwritten.
+
+The file is encrypted in the format of age: with a passphrase, or for public keys, so that
+a timer needs no secret. A public key is age1..., ssh-ed25519 ... or ssh-rsa ..., or a file
+with such lines.
+
+With --check, FILE is read instead: the program clusterd restores it into a scratch directory
+in TMPDIR, and deletes that again. This needs no cluster and no root, and is safe on a control
+machine. Name the private key with --key, unless the backup has a passphrase.`,
+		Example: `  clusterctl backup /backup/monday
+  clusterctl backup --to-key ./backup.pub ./monday
+  clusterctl backup --check --key ./backup.key ./monday
+  clusterctl backup --to-key "$(cat ~/.ssh/id_ed25519.pub)" - | ssh safe "cat > monday"`,
+		Args: oneFile(),
+	}
+	keys := cmd.Flags().StringArray("to-key", nil, "a public key to encrypt the backup for, or a file with several keys")
+	phrase := cmd.Flags().String("passphrase-file", "", "a file whose first line is the passphrase (default: prompt for it)")
+	check := cmd.Flags().Bool("check", false, "check that FILE can be restored, in a scratch directory; --key then names its private key")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		switch {
+		case *check && len(*keys) > 0:
+			return cli.UsageError("backup: --to-key is for taking a backup; with --check, name the private key: --key FILE")
+		case *check:
+			return checkBackup(args[0], p.Connection.Key, *phrase)
+		}
+		recipients, err := recipients(cmd.Context(), p, *keys, *phrase)
+		if err != nil {
+			return err
+		}
+		name := args[0]
+		if name == "-" {
+			if output.IsTerminal(os.Stdout) {
+				return cli.UsageError("backup: standard output is a terminal; name a file, or write to a pipe")
+			}
+			name = "/dev/stdout"
+		}
+		before, err := os.Stat(name)
+		replaces := err == nil && args[0] != "-" && before.Mode().IsRegular()
+		c, err := backUp(cmd.Context(), p, name, recipients)
+		if err != nil {
+			return fmt.Errorf("backup %s: %w", args[0], err)
+		}
+		if replaces {
+			p.Note("clusterctl: note: %s already existed, and is overwritten", name)
+		}
+		p.Note("Cluster %s saved in %s, with %d records; to restore it: clusterd restore", c.ID, args[0], len(c.Records))
+		return nil
+	}
+	return cmd
+}
+
+// checkBackup replaces this process with clusterd, which has etcd's server in it. So signals
+// reach the program that has to delete the scratch directory.
+func checkBackup(file, key, phraseFile string) error {
+	self, err := os.Executable()
+	if err != nil {
+		return fmt.Errorf("backup --check: %w", err)
+	}
+	clusterd, err := exec.LookPath(filepath.Join(filepath.Dir(self), "clusterd"))
+	if err != nil {
+		clusterd, err = exec.LookPath("clusterd")
+	}
+	if err != nil {
+		return fmt.Errorf("backup --check: it needs the program clusterd, which is neither in %s nor in PATH; install clusterd here (it need not run), or check the file on a machine of the cluster", filepath.Dir(self))
+	}
+	if file == "-" {
+		file = "/dev/stdin"
+	}
+	err = syscall.Exec(clusterd, []string{"clusterd", "restore", "--check", "--key=" + key, "--passphrase-file=" + phraseFile, "--", file}, os.Environ())
+	return fmt.Errorf("backup --check: run %s: %w", clusterd, err)
+}
+
+// recipients are those that can open the file.
+func recipients(ctx context.Context, p *cli.Program, keys []string, phraseFile string) ([]age.Recipient, error) {
+	switch {
+	case len(keys) > 0 && phraseFile != "":
+		return nil, cli.UsageError("backup: --to-key and --passphrase-file can't be combined; choose one")
+	case len(keys) > 0:
+		var all []age.Recipient
+		for _, key := range keys {
+			found, err := readRecipients(key)
+			if err != nil {
+				return nil, cli.UsageError("backup: --to-key=%s: %v", key, err)
+			}
+			all = append(all, found...)
+		}
+		return all, nil
+	}
+	phrase, err := passphrase(ctx, p, phraseFile)
+	if err != nil {
+		return nil, err
+	}
+	r, err := age.NewScryptRecipient(phrase)
+	return []age.Recipient{r}, err
+}
+
+// passphrase is the first line of a file, or what is typed.
+func passphrase(ctx context.Context, p *cli.Program, file string) (string, error) {
+	if file == "" {
+		if !output.IsTerminal(os.Stdin) {
+			return "", cli.UsageError("backup: there is no terminal to ask for a passphrase; name a public key with --to-key, or --passphrase-file")
+		}
+		text, err := p.ReadPassword(ctx, "Passphrase: ")
+		return string(text), err
+	}
+	phrase, err := prompt.FirstLine(ctx, file)
+	if err != nil && ctx.Err() == nil {
+		err = cli.UsageError("backup: --passphrase-file=%s: %v", file, cli.FileError(err))
+	}
+	return phrase, err
+}
+
+// readRecipients reads a public key, or a file with one in each line.
+func readRecipients(text string) ([]age.Recipient, error) {
+	if one, err := recipient(text); err == nil {
+		return []age.Recipient{one}, nil
+	}
+	content, err := smallfile.Read(text)
+	if _, missing := os.Stat(text); err != nil && missing == nil {
+		return nil, cli.FileError(err)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("it is neither a public key (age1..., ssh-ed25519 ..., ssh-rsa ...) nor a file of public keys")
+	}
+	var all []age.Recipient
+	for i, line := range strings.Split(string(bytes.TrimSpace(content)), "\n") {
+		if line = strings.TrimSpace(line); line == "" || strings.HasPrefix(line, "#") {
+			continue
+		}
+		one, err := recipient(line)
+		if err != nil {
+			return nil, fmt.Errorf("line %d is not a public key (age1..., ssh-ed25519 ..., ssh-rsa ...)", i+1)
+		}
+		all = append(all, one)
+	}
+	if len(all) == 0 {
+		return nil, fmt.Errorf("the file has no public key")
+	}
+	return all, nil
+}
+
+func recipient(text string) (age.Recipient, error) {
+	if strings.HasPrefix(text, "ssh-") {
+		return agessh.ParseRecipient(text)
+	}
+	return age.ParseX25519Recipient(text)
+}
+
+func backUp(ctx context.Context, p *cli.Program, name string, to []age.Recipient) (c backup.Cluster, err error) {
+	client, err := p.Client()
+	if err != nil {
+		return c, err
+	}
+	return c, p.WriteFile(ctx, name, func(file *os.File) error {
+		from, into := io.Pipe()
+		go func() { into.CloseWithError(client.Backup(ctx, into)) }()
+		defer from.Close()
+		c, err = backup.Seal(file, from, to...)
+		return err
+	})
+}
+
+// NewSnapshot builds the command snapshot.
+func NewSnapshot(p *cli.Program) *cobra.Command {
+	return &cobra.Command{
+		Use:   "snapshot FILE",
+		Short: "Save the state of the cluster, to look at it later with --snapshot",
+		Long: `Save the present state of the cluster to a file: machines, units with their files, and
+where they are.
+
+With --snapshot FILE, read-only commands answer from that file, on any machine and without
+a cluster. The file has no tokens and no secrets, but everything that is in unit files.
+It can't restore a cluster: use clusterctl backup for that.`,
+		Example: `  clusterctl snapshot friday.snapshot
+  clusterctl simulate --lose m2 --snapshot friday.snapshot
+  clusterctl explain web --snapshot friday.snapshot`,
+		Args: oneFile(),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			c, err := save(cmd.Context(), p, args[0])
+			if err != nil {
+				return fmt.Errorf("snapshot %s: %w", args[0], err)
+			}
+			out := p.Stdout
+			if cli.IsSpecialFile(args[0]) {
+				out = p.Stderr // the file may be standard output
+			}
+			_, err = fmt.Fprintf(out, "Cluster %s saved in %s, with %d records\n", c.ID, args[0], len(c.Records))
+			return err
+		},
+	}
+}
+
+// save writes the cluster to a file.
+func save(ctx context.Context, p *cli.Program, name string) (c snapshot.Cluster, err error) {
+	client, err := p.Client()
+	if err != nil {
+		return c, err
+	}
+	return c, p.WriteFile(ctx, name, func(file *os.File) error {
+		if err := client.Snapshot(ctx, file); err != nil {
+			return err
+		}
+		if _, err := file.Seek(0, 0); err != nil {
+			return err
+		}
+		c, err = snapshot.Read(file)
+		return err
+	})
+}
+
+// oneFile wants exactly one argument.
+func oneFile() cobra.PositionalArgs {
+	return cli.ArgsBetween(1, 1, func(n int) string { return fmt.Sprintf("%d files given", n) })
+}

@@ -1,0 +1,83 @@
+package imagecmd
+
+import (
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/clusterd/clusterd/agent/image"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+)
+
+const passwordBytesMax = 32 << 10
+
+func secretOf(verb, text string) (string, error) {
+	host, err := image.ParseHost(text)
+	if err != nil {
+		return "", cli.UsageError("%s: %v; write HOST or HOST:PORT", verb, err)
+	}
+	return registry.LoginSecret(host), nil
+}
+
+func newLogin(p *cli.Program) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "login REGISTRY --username USER",
+		Short: "Store the cluster's login for an image registry",
+		Long: `Store one login for all machines, as a secret. A machine gets it only while it pulls an image of
+that registry for a unit, and prefers a login of its own. The password is asked for, or read
+from standard input. It is not tried here; clusterctl image pull does that.`,
+		Example: "  clusterctl image login registry.example --username ci --password-stdin < password.txt",
+		Args:    cli.CheckArgs(cobra.ExactArgs(1)),
+	}
+	user := cmd.Flags().StringP("username", "u", "", "the user's name at the image registry")
+	fromStdin := cmd.Flags().Bool("password-stdin", false, "read the password from standard input")
+	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
+		name, err := secretOf("image login", args[0])
+		if err != nil {
+			return err
+		}
+		if *user == "" || strings.Contains(*user, ":") {
+			return cli.UsageError("image login: give --username a name, without a colon")
+		}
+		var text []byte
+		if *fromStdin {
+			text, err = io.ReadAll(io.LimitReader(cmd.InOrStdin(), passwordBytesMax+1))
+		} else {
+			text, err = p.ReadPassword(cmd.Context(), "Password: ")
+		}
+		password := strings.TrimRight(string(text), "\r\n")
+		if err != nil || password == "" || len(password) > passwordBytesMax {
+			return cli.UsageError("image login: no password of up to %d KiB was read; type it on a terminal, or add --password-stdin", passwordBytesMax>>10)
+		}
+		if _, err := client.SetSecret(cmd.Context(), name, api.SecretText{Text: []byte(*user + ":" + password)}); err != nil {
+			return fmt.Errorf("image login %s: %w", args[0], err)
+		}
+		fmt.Fprintf(p.Stdout, "Login for %s stored as the secret %s\n", args[0], name)
+		return nil
+	})
+	return cmd
+}
+
+func newLogout(p *cli.Program) *cobra.Command {
+	return &cobra.Command{
+		Use:     "logout REGISTRY",
+		Short:   "Remove the cluster's login for an image registry",
+		Example: "  clusterctl image logout registry.example",
+		Args:    cli.CheckArgs(cobra.ExactArgs(1)),
+		RunE: p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
+			name, err := secretOf("image logout", args[0])
+			if err != nil {
+				return err
+			}
+			if err := api.RemoveSecretCall.At(name).Send(cmd.Context(), client, api.None{}); err != nil {
+				return fmt.Errorf("image logout %s: %w", args[0], err)
+			}
+			fmt.Fprintf(p.Stdout, "Login for %s removed\n", args[0])
+			return nil
+		}),
+	}
+}

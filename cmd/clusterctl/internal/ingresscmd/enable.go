@@ -1,0 +1,182 @@
+package ingresscmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/ingress"
+	"github.com/clusterd/clusterd/unit/network/floating"
+)
+
+// directoryOf returns the URL of an ACME server that has a short name, and any other text as it is.
+func directoryOf(name string) string {
+	return cmp.Or(map[string]string{
+		"letsencrypt":         "https://acme-v02.api.letsencrypt.org/directory",
+		"letsencrypt-staging": "https://acme-staging-v02.api.letsencrypt.org/directory",
+	}[name], name)
+}
+
+// enableFlags are the settings as they were typed.
+type enableFlags struct {
+	machines, acme, email, acmeRoot string
+	addresses, trustedProxies       []string
+}
+
+func newEnable(p *cli.Program) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "enable",
+		Short: "Serve the routes of units on ports 80 and 443",
+		Long: `Serve the routes of units on ports 80 and 443 of all machines, or of those that --machines selects.
+These machines hold all certificates, and join all networks that have routes. Only admins may do this.
+
+With --acme you accept that authority's terms of service. Without it, the cluster's own authority
+signs the certificates, and nothing outside is contacted; clusterctl ingress ca prints its root.
+
+Run the command again to change a setting. A flag that you leave out keeps its value, and an empty
+one, such as --address=, clears it.`,
+		Example: `  clusterctl ingress enable
+  clusterctl ingress enable --machines m1,m2 --address 192.0.2.10/24
+  clusterctl ingress enable --acme letsencrypt --email ops@example.org`,
+		Args: cli.CheckArgs(cobra.NoArgs),
+	}
+	var typed enableFlags
+	flags := cmd.Flags()
+	flags.StringVar(&typed.machines, "machines", "", "the ingress machines: names such as m1,m2, or metadata such as role=edge (default all)")
+	flags.StringVar(&typed.acme, "acme", "", "where certificates come from: letsencrypt, letsencrypt-staging, or the URL of an ACME directory")
+	flags.StringVar(&typed.email, "email", "", "contact address of the ACME account")
+	flags.StringVar(&typed.acmeRoot, "acme-root", "", "PEM file with the root of a private ACME server's own certificate")
+	flags.StringSliceVar(&typed.addresses, "address", nil, "floating address with its prefix length, such as 192.0.2.10/24; may be repeated")
+	flags.StringSliceVar(&typed.trustedProxies, "trusted-proxy", nil, "address or network of a proxy in front, whose forwarding headers count; may be repeated")
+	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, _ []string) error {
+		state, err := ingress.ShowCall.Do(cmd.Context(), client, api.None{})
+		if err == nil {
+			err = typed.applyTo(&state.Settings, flags)
+		}
+		if err == nil {
+			state, err = ingress.EnableCall.Do(cmd.Context(), client, state.Settings)
+		}
+		if err != nil {
+			return fmt.Errorf("ingress enable: %w", err)
+		}
+		fmt.Fprintln(p.Stdout, "Ingress enabled on", hostsOf(state))
+		fmt.Fprintln(p.Stdout, "These machines will hold all certificates, and join all networks that have routes.")
+		printSettings(p.Stdout, state.Settings)
+		p.WarnEach(state.Warnings)
+		if !awaitStart(cmd.Context(), client) {
+			p.WarnEach([]string{"the ingress does not serve everywhere yet; see clusterctl ingress show"})
+		}
+		return nil
+	})
+	return cmd
+}
+
+// startWait is how long enable waits for the proxies and the address.
+const startWait = 15 * time.Second
+
+// awaitStart doesn't wait for machines that give no answer.
+func awaitStart(ctx context.Context, client *api.Client) (started bool) {
+	ctx, cancel := context.WithTimeout(ctx, startWait)
+	defer cancel()
+	for {
+		state, err := ingress.ShowCall.With("probe", "yes").Do(ctx, client, api.None{})
+		if err == nil && hasStarted(state) {
+			return true
+		}
+		if !registry.Sleep(ctx, 100*time.Millisecond) {
+			return false
+		}
+	}
+}
+
+// hasStarted doesn't trust a stale state, which may be from before the change.
+func hasStarted(state ingress.State) bool {
+	lacksHolder := len(state.Settings.Addresses) > 0 && state.Holder.Machine == ""
+	return state.Stale == 0 && !slices.ContainsFunc(state.Machines, func(m ingress.Machine) bool {
+		return m.Starting || m.Serving && lacksHolder
+	})
+}
+
+// applyTo changes the settings whose flags were given.
+func (f enableFlags) applyTo(s *ingress.Settings, given *pflag.FlagSet) (err error) {
+	switch {
+	case !given.Changed("machines"):
+	case strings.ContainsAny(f.machines, "=<>!("):
+		s.Machines, s.Metadata = nil, f.machines
+	default:
+		s.Machines, s.Metadata = strings.Fields(strings.ReplaceAll(f.machines, ",", " ")), ""
+	}
+	if given.Changed("acme") {
+		if s.ACME.Directory = directoryOf(f.acme); f.acme == "" {
+			s.ACME = ingress.ACME{}
+		} else if s.ACME.Directory != f.acme {
+			s.ACME.Roots = "" // they were another server's
+		}
+	}
+	if given.Changed("email") {
+		s.ACME.Email = f.email
+	}
+	if given.Changed("acme-root") {
+		if s.ACME.Roots, err = readRoots(f.acmeRoot); err != nil {
+			return err
+		}
+	}
+	if given.Changed("address") {
+		if s.Addresses, err = parseAll("address", f.addresses, floating.Parse); err != nil {
+			return err
+		}
+	}
+	if given.Changed("trusted-proxy") {
+		s.TrustedProxies, err = parseAll("trusted-proxy", f.trustedProxies, parseNetwork)
+	}
+	return err
+}
+
+func readRoots(path string) (string, error) {
+	if path == "" {
+		return "", nil
+	}
+	roots, err := os.ReadFile(path)
+	if err != nil {
+		return "", cli.UsageError("--acme-root: %v", err)
+	}
+	if len(roots) == 0 {
+		return "", cli.UsageError("--acme-root: %s is empty; it takes a certificate in PEM", path)
+	}
+	return string(roots), nil
+}
+
+func parseAll(flag string, texts []string, parse func(string) (netip.Prefix, error)) (all []netip.Prefix, err error) {
+	for _, text := range texts {
+		p, err := parse(text)
+		if err != nil {
+			return nil, cli.UsageError("--%s=%q: %v; write it as 192.0.2.10/24", flag, text, err)
+		}
+		all = append(all, p)
+	}
+	return all, nil
+}
+
+// parseNetwork reads a network, or one address.
+func parseNetwork(text string) (netip.Prefix, error) {
+	if address, err := netip.ParseAddr(text); err == nil {
+		return netip.PrefixFrom(address.Unmap(), address.Unmap().BitLen()), nil
+	}
+	p, err := netip.ParsePrefix(text)
+	if err != nil {
+		return p, errors.New("it is neither an IP address nor a network")
+	}
+	return p, nil
+}

@@ -1,0 +1,108 @@
+package ingresscmd
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/ingress"
+	"github.com/clusterd/clusterd/registry/status/phrase"
+)
+
+// NewRoutes builds the command routes.
+func NewRoutes(p *cli.Program) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "routes",
+		Short: "List the routes of the ingress with their instances and certificates",
+		Long: `List the routes that units name with Route=, their instances and their certificates.
+
+READY counts the instances that get new requests, and all instances. Notes on standard error say
+why an instance gets none, why a route is not served, and why a certificate is missing or not
+renewed. A deployer sees the routes of its own sets.`,
+		Example: "  clusterctl routes\n  clusterctl routes --output json",
+		Args:    cli.CheckArgs(cobra.NoArgs),
+	}
+	flags := output.AddTableFlags(cmd, routeColumns, "name", "unit", "ready", "certificate", "expires")
+	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, _ []string) error {
+		list, err := ingress.ListCall.Do(cmd.Context(), client, api.None{})
+		if err != nil {
+			return fmt.Errorf("routes: %w", err)
+		}
+		if err := output.PrintList(p.Stdout, flags, routeColumns, list.Routes, list.Routes); err != nil {
+			return err
+		}
+		if !list.Enabled {
+			p.Note("clusterctl: note: the ingress is not enabled; see clusterctl ingress enable --help")
+		} else if flags.Output == "table" || flags.Output == "wide" {
+			for _, note := range routeNotes(list.Routes) {
+				p.Note("%s", strings.Map(phrase.Printable, note))
+			}
+		}
+		return p.NoteStale(list.Stale)
+	})
+	return cmd
+}
+
+func routeColumns(full bool) []output.Column[ingress.RouteState] {
+	return []output.Column[ingress.RouteState]{
+		{Name: "name", Cell: func(r ingress.RouteState) string { return r.Name }},
+		{Name: "unit", Cell: func(r ingress.RouteState) string {
+			if full {
+				return phrase.Join(r.Units, ",")
+			}
+			return unitsOf(r)
+		}},
+		{Name: "set", Cell: func(r ingress.RouteState) string { return r.Set }},
+		{Name: "ready", Cell: func(r ingress.RouteState) string { return fmt.Sprintf("%d/%d", r.Ready, r.Total) }},
+		{Name: "certificate", Cell: func(r ingress.RouteState) string {
+			if r.Certificate.Pending {
+				return cmp.Or(r.Certificate.Issuer, "pending")
+			}
+			return cmp.Or(r.Certificate.Issuer, "none")
+		}},
+		{Name: "expires", Cell: func(r ingress.RouteState) string { return output.LocalTime(r.Certificate.Expires, time.DateOnly) }},
+		{Name: "problem", Cell: func(r ingress.RouteState) string { return cmp.Or(r.Problem, r.Certificate.Problem) }},
+	}
+}
+
+// unitsOf names several instances by their template.
+func unitsOf(r ingress.RouteState) string {
+	names := slices.Clone(r.Units)
+	for i, name := range names {
+		if template, isInstance := name.Template(); isInstance && len(names) > 1 {
+			names[i] = template
+		}
+	}
+	return phrase.Join(slices.Compact(names), ",")
+}
+
+// routeNotes gives each reason once, though routes share hosts and instances.
+func routeNotes(routes []ingress.RouteState) (notes []string) {
+	given := map[string]bool{}
+	add := func(note string) {
+		if !given[note] {
+			notes, given[note] = append(notes, note), true
+		}
+	}
+	for _, r := range routes {
+		if r.Problem != "" {
+			add(r.Name + ": " + r.Problem)
+		}
+		for _, in := range r.Instances {
+			if !in.Ready && r.Problem == "" {
+				add(fmt.Sprintf("%s on %s gets no requests: %s", in.Unit, output.HostOf(in.MachineName), in.Why))
+			}
+		}
+		if r.Certificate.Problem != "" {
+			add(fmt.Sprintf("%s: certificate: %s", r.Host, r.Certificate.Problem))
+		}
+	}
+	return notes
+}

@@ -1,0 +1,164 @@
+package inspect
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/journalcmd"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/machinecmd"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/registry/status/attention"
+	"github.com/clusterd/clusterd/registry/status/phrase"
+)
+
+// problemsShown is how many fit on one screen with the rest.
+const problemsShown = 5
+
+// clusterStatus shows the whole cluster on one screen.
+func clusterStatus(ctx context.Context, p *cli.Program, client *api.Client) error {
+	list, err := client.Machines(ctx)
+	if err != nil {
+		return fmt.Errorf("status: %w", err)
+	}
+	units, err := client.Units(ctx)
+	if err != nil {
+		return fmt.Errorf("status: %w", err)
+	}
+	p.Warn(cmp.Or(list.Notice, units.Notice))
+	all := attention.Complete(ctx, client, attention.List(list.Machines, units.Units, time.Now()), list.Stale)
+	colour := p.Colours()
+	dot, word := output.Green, "all is well"
+	if len(all) > 0 {
+		dot, word = cli.ColourOf(all[0]), output.Plural(len(all), "problem needs", "problems need")+" attention"
+	}
+	fmt.Fprintf(p.Stdout, "%s cluster: %s\n", colour.In(dot, "●"), word)
+	fmt.Fprintf(p.Stdout, "   Machines: %s\n", machineCounts(list.Machines))
+	fmt.Fprintf(p.Stdout, "    Control: %s\n", controlText(list.Machines))
+	fmt.Fprintf(p.Stdout, "      Units: %s\n", unitCounts(units.Units))
+	for _, t := range all[:min(len(all), problemsShown)] {
+		p.PrintProblem(t)
+	}
+	if more := len(all) - problemsShown; more > 0 {
+		fmt.Fprintf(p.Stdout, "\nand %d more: clusterctl list-units --state failed,pending,unhealthy,auto-restart; clusterctl list-machines; clusterctl volume problems\n", more)
+	}
+	journalcmd.PrintLastEvents(ctx, p, client)
+	return p.NoteStale(max(list.Stale, units.Stale))
+}
+
+// tally counts words and lists them, the most frequent first.
+func tally(words []string) string {
+	counts := map[string]int{}
+	for _, w := range words {
+		counts[w]++
+	}
+	sorted := slices.SortedFunc(maps.Keys(counts), func(a, b string) int {
+		return cmp.Or(counts[b]-counts[a], strings.Compare(a, b))
+	})
+	for i, w := range sorted {
+		sorted[i] = fmt.Sprintf("%d %s", counts[w], w)
+	}
+	return cmp.Or(strings.Join(sorted, ", "), "none")
+}
+
+func machineCounts(machines []api.Machine) string {
+	text := tally(output.Map(machines, func(m api.Machine) string { return m.State }))
+	for _, is := range []struct {
+		word string
+		ok   func(api.Machine) bool
+	}{{"cordoned", func(m api.Machine) bool { return m.Cordon && !m.Drain }}, {"drained", func(m api.Machine) bool { return m.Drain }}} {
+		if names := machinecmd.MachineNames(machines, is.ok); names != "" {
+			text += "; " + is.word + ": " + names
+		}
+	}
+	return text
+}
+
+// controlText says which machines control the cluster, and whether enough of them are there.
+func controlText(machines []api.Machine) string {
+	members, living := 0, 0
+	for _, m := range machines {
+		if m.Member {
+			members++
+		}
+		if m.Member && m.MemberFault == "" && !deploy.OutOfReach(m.State) {
+			living++
+		}
+	}
+	leader := cmp.Or(machinecmd.MachineNames(machines, func(m api.Machine) bool { return m.Leader }), "nobody")
+	if members == 0 {
+		return leader + " leads; etcd is external"
+	}
+	text := fmt.Sprintf("%d of %d alive (%s); %s leads", living, members, machinecmd.MachineNames(machines, machinecmd.IsControlMachine), leader)
+	if spare := living - members/2 - 1; spare <= 0 && members > 1 {
+		text += "; one more failure loses the quorum"
+	}
+	return text
+}
+
+// unitCounts counts units by their state on their machines.
+func unitCounts(units []api.Unit) string {
+	var words []string
+	for _, r := range unitRows(units, false) {
+		switch is := r.states(); {
+		case slices.Contains(is, "pending") && r.State == nil:
+			words = append(words, "pending")
+		case r.State != nil && r.State.Sub == "auto-restart":
+			words = append(words, "restarting")
+		default:
+			words = append(words, cmp.Or(r.active(), "on the way"))
+		}
+	}
+	return tally(words)
+}
+
+// showMachine shows one machine, and which of its units have problems.
+func (s *statusPrinter) showMachine(ctx context.Context, m api.Machine) error {
+	units, err := s.client.MachineUnits(ctx, m.ID)
+	if err != nil {
+		return fmt.Errorf("status %s: %w", output.MachineName(m), err)
+	}
+	for i := range units.Units { // only their state on this machine counts
+		u := &units.Units[i]
+		u.States = slices.DeleteFunc(slices.Clone(u.States), func(at api.UnitState) bool { return at.Machine != m.ID })
+	}
+	dot, role := output.Green, "ordinary machine"
+	if deploy.OutOfReach(m.State) {
+		dot, s.exit = output.Red, cmp.Or(s.exit, api.ExitInactive)
+	}
+	if m.Member {
+		role = "control machine"
+	}
+	if m.Choice != "" {
+		role += ", " + m.Choice
+	}
+	if m.Leader {
+		role += ", leads the cluster"
+	}
+	m.Units = len(units.Units)
+	fmt.Fprintf(s.Stdout, "%s %s - %s\n", s.Colours().In(dot, "●"), output.MachineName(m), machinecmd.MachineState(m))
+	fmt.Fprintf(s.Stdout, "    Machine: %s\n    Address: %s\n       Role: %s\n   Software: clusterd %s, systemd %s\n",
+		m.ID, cmp.Or(m.Address, "not known"), role, cmp.Or(m.Software, "?"), cmp.Or(m.Facts["systemd"], "?"))
+	if m.Memory > 0 {
+		fmt.Fprintf(s.Stdout, "        Has: %s, %s of memory\n", output.Plural(int(m.CPUs), "CPU", "CPUs"), phrase.Size(m.Memory))
+	}
+	if text := machinecmd.MetadataText(m.Metadata); text != "" {
+		fmt.Fprintf(s.Stdout, "   Metadata: %s\n", text)
+	}
+	fmt.Fprintf(s.Stdout, "      Units: %s\n", unitCounts(units.Units))
+	if t, ok := attention.OfMachine(m); ok {
+		s.PrintProblem(t)
+	}
+	for _, t := range append(attention.OfPaths(m), attention.List(nil, units.Units, time.Now())...) {
+		s.PrintProblem(t)
+	}
+	journalcmd.PrintLastEvents(ctx, s.Program, s.client, string(m.ID))
+	return nil
+}

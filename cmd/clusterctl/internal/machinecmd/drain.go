@@ -1,0 +1,445 @@
+package machinecmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/await"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/registry/status/phrase"
+	"github.com/clusterd/clusterd/unit"
+)
+
+func newMachineDrain(p *cli.Program) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "drain MACHINE...",
+		Short: "Move all units off machines, and keep new units away",
+		Long: `Move all units off machines, keep new units away, and wait until they run elsewhere.
+A unit starts on its new machine while it still stops on the old one.
+
+Instances of a template with MinAvailable= move one after the other. A unit that no other
+machine can take stays until one can; the reason is printed. Global units stay.
+
+When only such units are left, the command ends, unless it has a deadline. The drain itself
+stays in force until clusterctl machine restore.` + cli.MachineLong,
+		Example: "  clusterctl machine drain m2 --deadline 10m\n  clusterctl machine drain rack=7 --no-block",
+		Args:    cli.MachineArgs,
+	}
+	deadline := cmd.Flags().Duration("deadline", 0, "how long to wait, such as 10m, also for units that can't leave; 0: until only such units are left")
+	noBlock := cmd.Flags().Bool("no-block", false, "don't wait until the units have left")
+	dry := addDryRun(cmd)
+	guard := p.AddGuard(cmd)
+	run := orPreview(p, dry, drained, withMachines(p, func(cmd *cobra.Command, client *api.Client, args []string, machines []api.Machine) error {
+		if err := guard.Machines(cmd.Context(), "drain", args, machines); err != nil {
+			return err
+		}
+		noteDataLeft(cmd.Context(), p, client, drained(machines))
+		before, err := unitsToMove(cmd.Context(), client, machines)
+		if err != nil {
+			return err
+		}
+		if err := beginDrain(cmd.Context(), client, machines); err != nil {
+			return err
+		}
+		if *noBlock {
+			for _, m := range machines {
+				fmt.Fprintf(p.Stdout, "Triggered machine %s drain\n", output.MachineName(m))
+			}
+			return nil
+		}
+		return runDrain(cmd.Context(), p, client, machines, before, *deadline)
+	}))
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if *deadline < 0 {
+			return cli.UsageError("machine drain: --deadline %v is negative; give a time such as 10m", *deadline)
+		}
+		return run(cmd, args)
+	}
+	return cmd
+}
+
+// unitsToMove lists the units that a drain is going to move. Once it has begun, a unit may be
+// off its machine before the next list, and long before it runs on the new one.
+func unitsToMove(ctx context.Context, client *api.Client, machines []api.Machine) (map[unit.Name]bool, error) {
+	names := map[unit.Name]bool{}
+	for _, m := range machines {
+		list, err := client.MachineUnits(ctx, m.ID)
+		if err != nil {
+			return nil, fmt.Errorf("machine drain %s: %w", output.MachineName(m), err)
+		}
+		for _, u := range list.Units {
+			if !drainIgnores(u, m.ID) && !staysInDrain(u) {
+				names[u.Name] = true
+			}
+		}
+	}
+	return names, nil
+}
+
+// drainIgnores says whether a drain neither waits for a unit of the machine nor names it.
+func drainIgnores(u api.Unit, m registry.MachineID) bool {
+	s := u.On(m)
+	// A finished job runs nothing, and its data may keep it there.
+	finished := u.Finished && (s.Active == "inactive" || s.Active == "failed")
+	return deploy.Lingers(s) || s.Follows || finished
+}
+
+func staysInDrain(u api.Unit) bool { return !u.Known || u.Global }
+
+// beginDrain closes all machines before it drains the first, so that no unit goes
+// from one to the next.
+func beginDrain(ctx context.Context, client *api.Client, machines []api.Machine) error {
+	if len(machines) == 1 {
+		return setMachines(ctx, client, "drain", machines, api.SettingsChange{Drain: new(true)})
+	}
+	return setMachines(ctx, client, "drain", machines, api.SettingsChange{Cordon: new(true)}, api.SettingsChange{Drain: new(true)})
+}
+
+func newMachineRestore(p *cli.Program) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "restore MACHINE...", Short: "End a drain: place units on machines again",
+		Long: `End a drain, and a cordon with it: machines get units again. Those that left stay where they are.
+
+If a machine's settings are damaged, they are rewritten from the readable part.` + cli.MachineLong,
+		Example: "  clusterctl machine restore m2", Args: cli.MachineArgs,
+	}
+	cmd.RunE = withMachines(p, func(cmd *cobra.Command, client *api.Client, _ []string, machines []api.Machine) error {
+		if err := endDrain(cmd.Context(), client, machines); err != nil {
+			return err
+		}
+		for _, m := range machines {
+			fmt.Fprintf(p.Stdout, "Machine %s restored\n", output.MachineName(m))
+			if m.Damaged {
+				p.Note("clusterctl: note: the settings of %s could not be read in full, and were rewritten from the readable part; to see its metadata: clusterctl machine show %s", output.MachineName(m), output.MachineName(m))
+			}
+		}
+		return nil
+	})
+	return cmd
+}
+
+// endDrain ends all drains before it opens the first machine, so that what could
+// not leave the others doesn't go there now.
+func endDrain(ctx context.Context, client *api.Client, machines []api.Machine) error {
+	if len(machines) == 1 {
+		return setMachines(ctx, client, "restore", machines, api.SettingsChange{Cordon: new(false), Drain: new(false)})
+	}
+	return setMachines(ctx, client, "restore", machines, api.SettingsChange{Cordon: new(true), Drain: new(false)}, api.SettingsChange{Cordon: new(false)})
+}
+
+// setMachines makes each change on all machines before the next change.
+func setMachines(ctx context.Context, client *api.Client, verb string, machines []api.Machine, changes ...api.SettingsChange) error {
+	for _, change := range changes {
+		for _, m := range machines {
+			if err := client.SetMachine(ctx, m.ID, change); err != nil {
+				return fmt.Errorf("machine %s %s: %w", verb, output.MachineName(m), err)
+			}
+		}
+	}
+	return nil
+}
+
+// stuckAfter is how long nothing has to change before a drain gives up waiting for
+// units that no machine takes.
+const stuckAfter = 3 * time.Second
+
+// runDrain waits until the machines have no units any more.
+func runDrain(ctx context.Context, p *cli.Program, client *api.Client, machines []api.Machine, before map[unit.Name]bool, deadline time.Duration) error {
+	d := &drain{p: p, from: map[registry.MachineID]api.Machine{}, live: p.Live(), before: before, moved: map[unit.Name]bool{}}
+	for _, m := range machines {
+		d.from[m.ID] = m
+		d.names = append(d.names, output.MachineName(m))
+		switch m.State {
+		case api.StateAway:
+			p.Note("clusterctl: note: clusterd is stopped on %s: its units start elsewhere now, and keep running there, too, until clusterd is back", output.MachineName(m))
+		case api.StateSilent:
+			p.Note("clusterctl: note: %s is %s, and can't stop its units: they leave once it is back; if it is really off: clusterctl machine confirm-dead %s", output.MachineName(m), m.State, output.MachineName(m))
+		}
+	}
+	limited := ctx
+	if deadline > 0 {
+		var cancel context.CancelFunc
+		limited, cancel = context.WithTimeout(ctx, deadline)
+		defer cancel()
+	}
+	for {
+		names, err := d.left(limited, client)
+		if err == nil && len(names) == 0 {
+			if err = d.awaitImages(limited, client); err == nil {
+				return d.done(machines)
+			}
+		} else if err == nil {
+			err = d.follow(limited, client, names, deadline > 0)
+		}
+		d.live.Clear()
+		switch {
+		case err == nil:
+		case ctx.Err() != nil:
+			return d.failure(api.ExitCanceled, "interrupted; the drain stays in force, and units keep leaving", "")
+		case limited.Err() != nil:
+			return d.failure(api.ExitTimeout, fmt.Sprintf("not done after %v", deadline), "the drain stays in force, and units keep leaving")
+		case errors.Is(err, errEnded):
+			return cli.Failure(api.ExitFailed, "%s: the drain was ended too early; %d moved, %d left", d.verb(), len(d.moved), len(d.open))
+		case errors.Is(err, errStuck):
+			return d.failure(api.ExitUnplaced, "no machine can take the remaining units", "the drain stays in force: they leave as soon as one can")
+		default:
+			return fmt.Errorf("%s: wait for the result: %w\nthe drain stays in force; to end it: %s", d.verb(), err, d.undo())
+		}
+	}
+}
+
+// drain is one drain as clusterctl sees it.
+type drain struct {
+	p     *cli.Program
+	from  map[registry.MachineID]api.Machine
+	names []string // of these machines
+	live  *output.Live
+
+	before map[unit.Name]bool // see unitsToMove; nil after the first call of left
+	open   map[unit.Name]deploy.Leaving
+	moved  map[unit.Name]bool
+	failed []string // units that don't run on their new machine
+	stay   []string // global units, and those that aren't the cluster's
+}
+
+func (d *drain) verb() string { return "machine drain " + strings.Join(d.names, " ") }
+
+func (d *drain) undo() string { return "clusterctl machine restore " + strings.Join(d.names, " ") }
+
+// left returns the units that are still to leave, and at first also those that have just left.
+func (d *drain) left(ctx context.Context, client *api.Client) ([]unit.Name, error) {
+	d.open, d.stay = map[unit.Name]deploy.Leaving{}, nil
+	for id := range d.from {
+		list, err := client.MachineUnits(ctx, id)
+		if api.ExitCode(err) == api.ExitUnknown {
+			d.drop(id, "removed")
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+		for _, u := range list.Units {
+			if !deploy.Lingers(u.On(id)) {
+				delete(d.before, u.Name) // it is still there, so this list decides
+			}
+			if drainIgnores(u, id) {
+				continue
+			}
+			if staysInDrain(u) {
+				if !slices.Contains(d.stay, string(u.Name)) {
+					d.stay = append(d.stay, string(u.Name))
+				}
+				continue
+			}
+			d.open[u.Name] = deploy.Leaving{Waiting: "the engine to decide"}
+		}
+	}
+	if len(d.from) == 0 {
+		return nil, errEnded
+	}
+	for name := range d.before {
+		d.open[name] = deploy.Leaving{Waiting: "its new machine"}
+	}
+	d.before = nil
+	slices.Sort(d.stay)
+	return slices.Sorted(maps.Keys(d.open)), nil
+}
+
+var (
+	errStuck = errors.New("no machine can take the remaining units")
+	errEnded = errors.New("the drain was ended")
+)
+
+// drop says that a machine's units are no longer waited for.
+func (d *drain) drop(id registry.MachineID, how string) {
+	d.live.Clear()
+	d.p.Note("clusterctl: note: somebody has %s %s meanwhile", how, output.MachineName(d.from[id]))
+	delete(d.from, id)
+}
+
+// restored drops the machines that are no longer drained, and says whether there were any.
+// Without a certain answer there are none.
+func (d *drain) restored(ctx context.Context, client *api.Client) bool {
+	ctx, cancel := context.WithTimeout(ctx, await.NoticeAfter)
+	defer cancel()
+	now, err := client.MachinesUncounted(ctx)
+	if err != nil || now.Stale > 0 {
+		return false
+	}
+	before := len(d.from)
+	for _, m := range now.Machines {
+		if _, ours := d.from[m.ID]; ours && !m.Drain {
+			d.drop(m.ID, "restored")
+		}
+	}
+	return len(d.from) < before
+}
+
+// follow watches units until all have left. With patient set it waits for those,
+// too, that no machine takes.
+func (d *drain) follow(ctx context.Context, client *api.Client, names []unit.Name, patient bool) error {
+	updates, stop := await.Follow(ctx, client, names)
+	defer stop()
+	tick := time.NewTicker(await.NoticeAfter)
+	defer tick.Stop()
+	changed, noticed := time.Now(), ""
+	for len(d.open) > 0 {
+		select {
+		case u, ok := <-updates:
+			switch {
+			case ctx.Err() != nil:
+				return ctx.Err()
+			case !ok:
+				return cli.Failure(api.ExitNoAnswer, "the connection is gone")
+			case u.Err != nil:
+				return u.Err
+			}
+			changed = time.Now()
+			d.observe(u.Unit)
+		case now := <-tick.C:
+			if now.Sub(changed) >= stuckAfter {
+				if d.restored(ctx, client) {
+					return nil // to check what is left on the other machines
+				}
+				if !patient && d.stuck() {
+					return errStuck
+				}
+			}
+			if text := d.waiting(); !d.live.Terminal() && text != noticed {
+				noticed = text
+				d.p.Note("waiting for %s", text)
+			}
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		d.live.Show(d.progress())
+	}
+	return nil
+}
+
+// observe judges a unit again.
+func (d *drain) observe(u api.Unit) {
+	if _, open := d.open[u.Name]; !open {
+		return
+	}
+	l := deploy.EvaluateLeaving(u, func(m registry.MachineID) bool { _, from := d.from[m]; return from })
+	if !l.Left {
+		d.open[u.Name] = l
+		return
+	}
+	delete(d.open, u.Name)
+	if d.moved[u.Name] {
+		return
+	}
+	d.moved[u.Name] = true
+	text := fmt.Sprintf("Unit %s moved to %s", u.Name, l.To)
+	if l.To == "" {
+		text = fmt.Sprintf("Unit %s is on no machine any more", u.Name)
+	}
+	if l.Failed != "" {
+		d.failed = append(d.failed, l.Failed)
+	}
+	if !d.live.Terminal() || !output.IsTerminal(d.p.Stdout) {
+		fmt.Fprintln(d.p.Stdout, text)
+	}
+}
+
+func (d *drain) stuck() bool {
+	for _, l := range d.open {
+		if l.Blocked == "" || !l.Firm {
+			return false
+		}
+	}
+	return true
+}
+
+// waiting says what is waited for, the units that can move first.
+func (d *drain) waiting() string {
+	return output.Described(d.ordered(), phrase.NamesMax, func(name unit.Name) string {
+		return fmt.Sprintf("%s (%s)", name, cmp.Or(d.open[name].Blocked, d.open[name].Waiting))
+	})
+}
+
+// ordered are the open units, those that can't leave last.
+func (d *drain) ordered() []unit.Name {
+	var moving, blocked []unit.Name
+	for _, name := range slices.Sorted(maps.Keys(d.open)) {
+		if d.open[name].Blocked == "" {
+			moving = append(moving, name)
+		} else {
+			blocked = append(blocked, name)
+		}
+	}
+	return append(moving, blocked...)
+}
+
+// progress is the line on a terminal.
+func (d *drain) progress() string {
+	blocked := 0
+	for _, l := range d.open {
+		if l.Blocked != "" {
+			blocked++
+		}
+	}
+	text := fmt.Sprintf("draining %s: %d of %s moved", strings.Join(d.names, " "), len(d.moved), output.Plural(len(d.moved)+len(d.open), "unit", "units"))
+	if blocked > 0 {
+		text += fmt.Sprintf(", %d waiting", blocked)
+	}
+	if len(d.open) > 0 {
+		text += "; " + d.waiting()
+	}
+	return text
+}
+
+func (d *drain) done(machines []api.Machine) error {
+	d.live.Clear()
+	for _, m := range machines {
+		if _, still := d.from[m.ID]; still {
+			fmt.Fprintf(d.p.Stdout, "Machine %s drained\n", output.MachineName(m))
+		}
+	}
+	d.p.Note("%s moved; to place units there again: %s", output.Plural(len(d.moved), "unit", "units"), d.undo())
+	d.noteStay()
+	if len(d.failed) > 0 {
+		return cli.Failure(api.ExitFailed, "%s: %s not in the target state after the move:\n  %s",
+			d.verb(), output.Plural(len(d.failed), "unit is", "units are"), strings.Join(d.failed, "\n  "))
+	}
+	return nil
+}
+
+func (d *drain) noteStay() {
+	if len(d.stay) > 0 {
+		d.p.Note("clusterctl: note: global units, and units that the cluster doesn't manage, stay: %s", phrase.SomeOf(d.stay))
+	}
+}
+
+// failure says what is left, unit by unit, and how to end the drain.
+func (d *drain) failure(exit int, what, then string) error {
+	d.noteStay()
+	lines := []string{fmt.Sprintf("%s: %s; %d moved, %d left:", d.verb(), what, len(d.moved), len(d.open))}
+	for _, name := range d.ordered() {
+		l := d.open[name]
+		if l.Blocked != "" {
+			lines = append(lines, fmt.Sprintf("  %s can't leave: %s", name, l.Blocked))
+		} else {
+			lines = append(lines, fmt.Sprintf("  %s is still moving: %s", name, l.Waiting))
+		}
+	}
+	lines = append(lines, output.Map(d.failed, func(text string) string { return "  " + text })...)
+	if then != "" {
+		lines = append(lines, then)
+	}
+	return cli.Failure(exit, "%s\nto end the drain: %s", strings.Join(lines, "\n"), d.undo())
+}

@@ -1,0 +1,200 @@
+package setcmd
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/await"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/api/deploy"
+)
+
+// Change is a command that changes a set.
+type Change struct {
+	*cli.Program
+	Client *api.Client
+	Set    string
+	Why    string
+	DryRun bool
+	Wait   *await.Flags
+	// Data carries out a rollback that includes the volumes; nil: they stay as they are.
+	Data func(context.Context, DataRollback) error
+	Yes  bool // Data asks no question
+}
+
+// Rollback makes a new release with the content of an earlier one.
+func (c Change) Rollback(ctx context.Context, numbers []uint64) error {
+	if err := c.Wait.Check("rollback"); err != nil {
+		return err
+	}
+	set, err := releasesOf(ctx, c.Client, "rollback", c.Set)
+	if err != nil {
+		return err
+	}
+	present, err := contentOf(ctx, c.Client, c.Set, 0)
+	if err != nil {
+		return fmt.Errorf("rollback: %w", err)
+	}
+	to, err := c.rollbackTarget(ctx, set, present, numbers)
+	if err != nil {
+		return err
+	}
+	request := api.ReleaseRequest{BackTo: to.Number, Why: c.Why}
+	if _, err := api.DryRunReleaseCall.At(c.Set).Do(ctx, c.Client, request); err != nil {
+		return fmt.Errorf("rollback: %w", err)
+	}
+	text, err := c.differences(ctx, present, to)
+	if err != nil {
+		return fmt.Errorf("rollback: %w", err)
+	}
+	if c.Data != nil {
+		return c.rollBackWithData(ctx, set, present, to, text)
+	}
+	if text == "" && !set.Latest().UnderWay() {
+		fmt.Fprintf(c.Stdout, "Set %s is as in release %d already\n", c.Set, to.Number)
+		return nil
+	}
+	_, _ = io.WriteString(c.Stdout, fmt.Sprintf("Set %s: back to release %s\n%s", c.Set, describe(to), text)) // a closed pipe ends the program
+	if c.DryRun {
+		return cli.ExitStatus(api.ExitChanges)
+	}
+	return c.release(ctx, request)
+}
+
+// release begins the release of a rollback, and waits for it.
+func (c Change) release(ctx context.Context, request api.ReleaseRequest) error {
+	released, err := Begin(ctx, c.Client, c.Set, request)
+	if err != nil {
+		return fmt.Errorf("rollback: %w", err)
+	}
+	for _, note := range append(released.Notes, "jobs are not run or undone; the next clusterctl apply undoes this rollback, so change the directory, too") {
+		c.Note("clusterctl: note: %s", note)
+	}
+	return c.Wait.Release(ctx, c.Program, c.Client, "rollback", await.Release{Released: released, Set: c.Set})
+}
+
+// Begin begins a release.
+func Begin(ctx context.Context, client *api.Client, set string, request api.ReleaseRequest) (api.Released, error) {
+	released, err := api.ReleaseCall.At(set).Do(ctx, client, request)
+	if err != nil && (ctx.Err() != nil || api.IDOf(err) == api.NotReached) {
+		err = fmt.Errorf("%w; the release has begun as a whole, or not at all; see clusterctl history --set %s", err, set)
+	}
+	return released, err
+}
+
+// rollbackTarget is the release with a number, or else the newest good one that the set has left.
+// The cluster refuses a release that has not proved good.
+func (c Change) rollbackTarget(ctx context.Context, set api.Set, present content, numbers []uint64) (api.Release, error) {
+	if len(numbers) > 0 {
+		if i := slices.IndexFunc(set.Releases, func(r api.Release) bool { return r.Number == numbers[0] }); i >= 0 {
+			return set.Releases[i], nil
+		}
+		return api.Release{Number: numbers[0]}, nil
+	}
+	if latest := set.Latest(); latest.State == api.ReleaseInProgress && latest.BackTo != 0 { // the command is repeated
+		return c.rollbackTarget(ctx, set, present, []uint64{latest.BackTo})
+	}
+	inEffect := ""
+	for _, r := range set.Releases {
+		switch {
+		case r.State == api.ReleaseFailed && inEffect == "":
+			inEffect = r.Digest
+		case r.State != api.ReleaseGood:
+		case set.Latest().UnderWay(), inEffect != "" && r.Digest != inEffect:
+			return r, nil
+		case inEffect == "":
+			if units, err := contentOf(ctx, c.Client, c.Set, r.Number); err != nil || replacedSince(units, present) {
+				return r, err
+			}
+			inEffect = r.Digest
+		}
+	}
+	return api.Release{}, cli.Failure(api.ExitFailed, "rollback --set %s: no earlier release that proved good is kept; see clusterctl history --set %[1]s", set.Name)
+}
+
+// replacedSince reports whether a unit has got another text or image outside a release, as by
+// start --replace or auto-update.
+func replacedSince(release, present content) bool {
+	for name, u := range release {
+		if now, has := present[name]; has && (now.File != u.File || len(otherImages(u, now)) > 0) {
+			return true
+		}
+	}
+	return false
+}
+
+// differences compares the set's present units with those of a release.
+func (c Change) differences(ctx context.Context, present content, to api.Release) (string, error) {
+	earlier, err := contentOf(ctx, c.Client, c.Set, to.Number)
+	if err != nil {
+		return "", err
+	}
+	text, err := compare(ctx, c.Client, present, earlier)
+	var targets []string
+	for name, u := range earlier {
+		if now, has := present[name]; has && u.Start != now.Start {
+			targets = append(targets, fmt.Sprintf("%-9s %s\n", map[bool]deploy.Action{true: deploy.Start, false: "stopped"}[u.Start], name))
+		}
+	}
+	slices.Sort(targets)
+	return text + strings.Join(targets, ""), err
+}
+
+// describe says which release it is, in the words of its author.
+func describe(r api.Release) string {
+	text := fmt.Sprintf("%d of %s", r.Number, output.LocalTime(r.Submitted, time.DateTime))
+	if r.Who != "" {
+		text += " by " + r.Who
+	}
+	if r.Why != "" {
+		text += ": " + r.Why
+	}
+	return text
+}
+
+// Destroy destroys the set's units, and lists what stays. ask is called before anything changes.
+func (c Change) Destroy(ctx context.Context, ask func(names []string) error) error {
+	if err := c.Wait.Check("destroy"); err != nil {
+		return err
+	}
+	set, err := api.DryRunDestroySetCall.At(c.Set).Do(ctx, c.Client, api.None{})
+	if err != nil {
+		return callError("destroy", err)
+	}
+	if c.DryRun {
+		for _, u := range set.Units {
+			fmt.Fprintf(c.Stdout, "Unit %s would be destroyed\n", u.Name)
+		}
+		c.printRemains(set)
+		return nil
+	}
+	if err := ask(output.Map(set.Units, func(u api.Unit) string { return string(u.Name) })); err != nil {
+		return err
+	}
+	if set, err = api.DestroySetCall.At(c.Set).Do(api.WithReason(ctx, c.Why), c.Client, api.None{}); err != nil {
+		return fmt.Errorf("destroy: %w", err)
+	}
+	defer c.printRemains(set)
+	return c.Wait.Wait(ctx, c.Program, c.Client, "destroy", output.Map(set.Units, func(u api.Unit) deploy.Goal {
+		return deploy.Goal{Verb: deploy.VerbDestroy, Name: u.Name, Generation: u.Generation}
+	})...)
+}
+
+func (c Change) printRemains(set api.DestroyedSet) {
+	for _, name := range set.Volumes {
+		if strings.HasPrefix(name, "/") {
+			fmt.Fprintf(c.Stdout, "Directory %s stays on its machine\n", name)
+		} else {
+			fmt.Fprintf(c.Stdout, "Volume %s stays; to delete its data: clusterctl volume rm %[1]s\n", name)
+		}
+	}
+	for _, name := range set.Secrets {
+		fmt.Fprintf(c.Stdout, "Secret %s stays; to delete it: clusterctl secret rm %[1]s\n", name)
+	}
+}

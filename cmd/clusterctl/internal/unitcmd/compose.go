@@ -1,0 +1,86 @@
+package unitcmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl/compose"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/unitfile"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/api/deploy"
+)
+
+// readProject converts the compose files among apply's arguments, and returns their set.
+func (a *application) readProject(ctx context.Context) (deploy.Set, error) {
+	c := &a.env.Compose
+	if err := addVolumes(ctx, a.client, c); err != nil {
+		return deploy.Set{}, fmt.Errorf("apply: %w", err)
+	}
+	c.Request.ImageVolumes = nil
+	err := c.Read(ctx)
+	if err == nil && len(c.Project.Errors) == 0 {
+		err = a.addImageVolumes(ctx)
+	}
+	if err != nil {
+		return deploy.Set{}, err
+	}
+	return deploy.Set{Name: c.Project.Name, Renamed: a.env.As != "", Named: a.env.As == "" && c.Request.Name != ""}, c.Report(a.p)
+}
+
+// addVolumes tells a conversion which volumes the cluster has.
+func addVolumes(ctx context.Context, client *api.Client, c *unitfile.Compose) error {
+	list, err := client.Volumes(ctx)
+	c.Request.Volumes = []string{}
+	for _, v := range list.Volumes {
+		c.Request.Volumes = append(c.Request.Volumes, v.Name)
+	}
+	return err
+}
+
+// printDecisions prints what has become of a project's paths, labels and variables.
+func printDecisions(out io.Writer, project *compose.Project) {
+	if project == nil {
+		return
+	}
+	for _, d := range slices.SortedStableFunc(slices.Values(project.Plan), func(a, b compose.Decision) int { return cmp.Compare(a.Kind, b.Kind) }) {
+		fmt.Fprintf(out, "%-9s %s\n", d.Kind, d.Text)
+	}
+}
+
+// readToVerify converts the compose files among verify's arguments.
+func readToVerify(ctx context.Context, p *cli.Program, c *unitfile.Compose, offline bool) error {
+	if !offline {
+		client, err := p.Client()
+		if err != nil {
+			return err
+		}
+		_ = addVolumes(ctx, client, c) // the checks in the cluster report that it does not answer
+	}
+	return c.Read(ctx)
+}
+
+// asProject makes one result of those of a project's units.
+func asProject(c *unitfile.Compose, results []*verified) []*verified {
+	whole := &verified{File: c.Request.Files[0], OK: true}
+	add := func(f finding) {
+		if !slices.Contains(whole.Findings, f) {
+			whole.add(f)
+		}
+	}
+	for _, text := range c.Project.Warnings {
+		add(finding{Text: text, Warning: true})
+	}
+	for _, text := range c.Project.Errors {
+		add(finding{Text: text})
+	}
+	for _, v := range results {
+		for _, f := range v.Findings {
+			add(f)
+		}
+	}
+	return []*verified{whole}
+}

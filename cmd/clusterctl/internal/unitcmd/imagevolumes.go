@@ -1,0 +1,94 @@
+package unitcmd
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl/compose"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/imagecmd/builder"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/imagevolumes"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/unitfile"
+)
+
+// declaring is the part of an apply that looks after the VOLUME paths of images.
+type declaring struct {
+	imageCluster imagevolumes.Cluster
+	services     []imagevolumes.Service
+	warned       []string
+}
+
+func (a *application) askImagesOf(set string, builds []*builder.Build) {
+	a.imageCluster = imagevolumes.Cluster{Client: a.client, Set: set, IsBuilt: func(image string) bool {
+		return slices.ContainsFunc(builds, func(b *builder.Build) bool { return isSameImage(b.Tag, image) })
+	}}
+}
+
+// addImageVolumes converts the project again if its images declare volumes. Only the first
+// conversion tells which images those are.
+func (a *application) addImageVolumes(ctx context.Context) error {
+	c := &a.env.Compose
+	sources, err := c.Sources()
+	if err != nil {
+		return err
+	}
+	sources, builds, err := unitfile.TakeBuilds(sources)
+	if err != nil {
+		return err
+	}
+	if sources, err = a.env.Change("apply", sources); err != nil {
+		return err
+	}
+	serviceOf, seen := map[string]string{}, map[string]bool{"": true}
+	for _, u := range c.Project.Units {
+		serviceOf[u.File] = u.Service
+	}
+	for _, d := range sources {
+		if name := serviceOf[d.Arg]; !seen[name] {
+			seen[name] = true
+			a.services = append(a.services, imagevolumes.Service{Name: name, Unit: d.Name, Text: d.Text})
+		}
+	}
+	a.askImagesOf(c.Project.Name, builds)
+	found, warnings, err := imagevolumes.OfProject(ctx, a.imageCluster, a.services)
+	if err != nil {
+		return fmt.Errorf("apply: %w", err)
+	}
+	a.p.WarnEach(warnings)
+	if len(found) == 0 {
+		return nil
+	}
+	c.Request.ImageVolumes = found
+	return c.Read(ctx)
+}
+
+// warnOfImageVolumes prints the warnings about unit files that it has not printed yet.
+func (a *application) warnOfImageVolumes(ctx context.Context) {
+	if a.env.Compose.IsFound() {
+		return
+	}
+	warnings := slices.DeleteFunc(imagevolumes.Warnings(ctx, a.imageCluster, a.plan), func(w string) bool { return slices.Contains(a.warned, w) })
+	a.p.WarnEach(warnings)
+	a.warned = append(a.warned, warnings...)
+}
+
+// reviewBuilds looks at the images that were just built, and says whether they outdate the plan.
+func (a *application) reviewBuilds(ctx context.Context) (outdated bool, err error) {
+	if len(a.due) == 0 {
+		return false, nil
+	}
+	if !a.env.Compose.IsFound() {
+		a.warnOfImageVolumes(ctx)
+		return false, nil
+	}
+	a.askImagesOf(a.imageCluster.Set, nil) // they are pushed now, so a missing answer deserves its warning
+	found, warnings, err := imagevolumes.OfProject(ctx, a.imageCluster, a.services)
+	if err != nil {
+		return false, fmt.Errorf("apply: %w; no unit was changed", err)
+	}
+	a.p.WarnEach(warnings)
+	return !maps.EqualFunc(found, a.env.Compose.Request.ImageVolumes, func(x, y compose.ImageVolumes) bool {
+		return slices.Equal(x.Paths, y.Paths) && x.Unchanged == y.Unchanged
+	}), nil
+}

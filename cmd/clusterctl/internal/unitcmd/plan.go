@@ -1,0 +1,221 @@
+package unitcmd
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/whatif"
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/bundle"
+)
+
+// NewPlan builds the command plan.
+func NewPlan(p *cli.Program) *cobra.Command {
+	plan := &cobra.Command{
+		Use:   "plan VERB UNIT...",
+		Short: "Show what submit, load, start, unload or destroy would do, and change nothing",
+		Long: `Show what a command would do, and change nothing: which units are new or changed, which
+would move, and which would find no machine, and why. It is the same as the command with
+--dry-run. Exit code 6 says that a unit would find no machine.`,
+		Example: `  clusterctl plan start ./web.service
+  clusterctl plan destroy 'web@*'`,
+	}
+	for _, verb := range []*cobra.Command{NewSubmit(p), NewLoad(p), NewStart(p), NewUnload(p), NewDestroy(p)} {
+		dry := verb.Flags().Lookup("dry-run")
+		_ = dry.Value.Set("true") // always valid for a boolean
+		dry.Hidden = true
+		for _, name := range []string{"no-block", "timeout", "message"} { // these only matter for a real change
+			if f := verb.Flags().Lookup(name); f != nil {
+				f.Hidden = true
+			}
+		}
+		verb.Short = "What " + verb.Name() + " would do"
+		verb.Long = verb.Short + ". Nothing is changed."
+		verb.Example = strings.ReplaceAll(verb.Example, "clusterctl ", "clusterctl plan ")
+		plan.AddCommand(verb)
+	}
+	return cli.AsGroup(plan)
+}
+
+func addPlan(cmd *cobra.Command) *bool {
+	return cmd.Flags().Bool("dry-run", false, "show what would be done and which units would move, and change nothing")
+}
+
+// plan says what a request would do to its units, and what would come of it.
+func plan(ctx context.Context, p *cli.Program, client *api.Client, verb string, request api.Apply) error {
+	names := changedNames(request.Changes)
+	if len(names) == 0 {
+		return nil
+	}
+	if err := showDryRun(ctx, p, client, verb, request); err != nil {
+		return err
+	}
+	found, err := cli.Lookup(ctx, client, names)
+	if err != nil {
+		return fmt.Errorf("%s: %w", verb, err)
+	}
+	var scenario api.Scenario
+	var newest registry.Revision
+	for _, c := range request.Changes {
+		u := found[c.Name]
+		newest = max(newest, u.Revision)
+		differs, restarts := "", deploy.Runs(u)
+		if c.File != "" && u.Hash != "" && u.Hash != c.File {
+			text, err := client.File(ctx, u.Hash)
+			if err != nil {
+				return fmt.Errorf("%s %s: %w", verb, c.Name, err)
+			}
+			differs = output.UnitDiff(ctx, client, text, request.Files[c.File], request.Files)
+			restarts = restarts && !bundle.SameOnMachine(text, request.Files[c.File])
+		}
+		fmt.Fprint(p.Stdout, planned(u, c, differs, restarts))
+		switch to := targetAfter(c, u); {
+		case to == "loaded" || to == "launched":
+			scenario.Add = append(scenario.Add, api.Addition{Unit: c.Name, File: c.File})
+		case deploy.Wanted(u):
+			scenario.Remove = append(scenario.Remove, c.Name)
+		}
+	}
+	if newest != 0 && output.IsTerminal(p.Stdout) {
+		p.Note("to run it only if none of these units has changed since: --if-revision %d", newest)
+	}
+	if len(scenario.Add)+len(scenario.Remove) == 0 {
+		return nil
+	}
+	list, err := client.MachinesUncounted(ctx)
+	if err != nil && api.ExitCode(err) != api.ExitRefused { // a deployer is shown the machines' ids
+		return fmt.Errorf("%s: %w", verb, err)
+	}
+	scenario.Files = textsIn(request.Files, scenario.Add)
+	prospect, err := client.Simulate(ctx, scenario)
+	if err != nil {
+		return fmt.Errorf("%s: %w", verb, err)
+	}
+	whatif.Print(p, prospect, list.Machines, "No unit would move")
+	return whatif.Error(prospect, names...)
+}
+
+// targetAfter is the target that a unit would have after a change.
+func targetAfter(c api.Change, u api.Unit) string {
+	switch {
+	case c.Target != "":
+		return c.Target
+	case u.Known && u.Target != "gone":
+		return u.Target
+	}
+	return "inactive"
+}
+
+// planned says what a change does to a unit's text and target. If the change brings a
+// new text, the difference is between the old and the new one; restarts says that the
+// unit is running and must restart for it.
+func planned(u api.Unit, c api.Change, differs string, restarts bool) string {
+	is, to := u.Target, targetAfter(c, u)
+	known := u.Known && is != "gone"
+	changed := known && c.File != "" && u.Hash != c.File
+	var line string
+	switch {
+	case to == "gone":
+		line = "would be destroyed"
+	case !known:
+		line = "is new, and would be " + to
+	case changed && is == to && to == api.TargetLaunched && restarts:
+		line = "would have another text, and restart with it"
+	case changed && is == to:
+		line = "would have another text, and stay " + to
+	case changed:
+		line = fmt.Sprintf("would have another text, and be %s; it is %s", to, is)
+	case c.NewImages:
+		line = fmt.Sprintf("would get the latest push of %s, and be %s", strings.Join(u.OldImages, " and "), to)
+	case c.Restart && deploy.Runs(u):
+		line = "would be stopped and started again"
+	case is == api.TargetLaunched && to == api.TargetLoaded:
+		line = "would be stopped, and stay loaded on its machine"
+	case is == to && !c.Restart:
+		line = "is " + to + " already"
+	default:
+		line = fmt.Sprintf("would be %s; it is %s", to, is)
+	}
+	if changed {
+		line += "\n" + output.Indented(differs)
+	}
+	return fmt.Sprintf("Unit %s %s\n", c.Name, line)
+}
+
+// textsIn returns the unit files that a simulation needs. The files beside them would only make
+// the request large.
+func textsIn(files map[unit.Hash][]byte, added []api.Addition) map[unit.Hash][]byte {
+	texts := map[unit.Hash][]byte{}
+	for _, add := range added {
+		if text, sent := files[add.File]; sent {
+			texts[add.File] = text
+		}
+	}
+	return texts
+}
+
+// dryRun has the cluster make the checks that it would make of a request, and returns the
+// notes and the error that the request would get.
+func dryRun(ctx context.Context, p *cli.Program, client *api.Client, verb string, request api.Apply) (api.Applied, error) {
+	if len(request.Changes) == 0 {
+		return api.Applied{}, nil
+	}
+	result, err := client.DryRunApply(ctx, request)
+	if err != nil && api.IDOf(err) == api.OlderClusterd {
+		p.Note("clusterctl: note: the control machines have an older clusterd, which can't make all checks in a dry run")
+		err = verifyFiles(ctx, p, client, request, verifyTimeout)
+	}
+	if err != nil {
+		return api.Applied{}, fmt.Errorf("%s: %w", verb, explainVersionSkew(ctx, client, err))
+	}
+	return api.Applied{Notes: result.Notes}, nil
+}
+
+// showDryRun is dryRun for a command that prints the notes as they are.
+func showDryRun(ctx context.Context, p *cli.Program, client *api.Client, verb string, request api.Apply) error {
+	result, err := dryRun(ctx, p, client, verb, request)
+	noteApplied(p, result, nil)
+	return err
+}
+
+// verifyTimeout is how long a dry run waits for a machine's systemd.
+const verifyTimeout = 20 * time.Second
+
+// verifyFiles has a machine's systemd check the unit files of a request. That is as much of
+// a dry run as an older clusterd offers. Only a fault in the files is an error: the real
+// command doesn't depend on that machine.
+func verifyFiles(ctx context.Context, p *cli.Program, client *api.Client, request api.Apply, patience time.Duration) error {
+	ask := api.VerifyRequest{AllowUnknown: request.AllowUnknown, Alone: true}
+	asked := map[unit.Hash]bool{} // instances of a template have one file
+	for _, change := range request.Changes {
+		if text, sent := request.Files[change.File]; sent && !asked[change.File] {
+			asked[change.File] = true
+			ask.Files = append(ask.Files, api.VerifyFile{Name: change.Name, File: text})
+		}
+	}
+	if len(ask.Files) == 0 {
+		return nil
+	}
+	var said bytes.Buffer
+	limited, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	exit, err := client.Verify(limited, ask, &said)
+	if err == nil && exit != 0 {
+		return cli.UsageError("%s", strings.TrimSpace(said.String()))
+	}
+	if err == nil || ctx.Err() != nil || api.ExitCode(err) == api.ExitUsage {
+		return err
+	}
+	p.Note("clusterctl: note: no machine's systemd has checked the files: %v", err)
+	return nil
+}

@@ -1,0 +1,54 @@
+package unitcmd
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/provision"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/api/deploy"
+)
+
+// planProvision finds the secrets and networks that the cluster lacks, and notes in cluster which
+// units will lack the values.
+func (a *application) planProvision(ctx context.Context, set deploy.Set, cluster deploy.Cluster) (err error) {
+	switch {
+	case a.env.Needs.IsEmpty():
+		return nil
+	case a.tooOld:
+		return api.OlderClusterd.Errorf("apply: the control machines have an older clusterd, which can't give a set its secrets, data and networks in a release; upgrade the control machines")
+	case a.set == nil:
+		return cli.UsageError("apply: these files bring secrets, data or networks, which need a set; name one with --set NAME")
+	}
+	if a.provision, err = provision.NewPlan(ctx, a.client, a.env.Needs, set, cluster); err != nil {
+		return fmt.Errorf("apply: %w", err)
+	}
+	a.request.AssumeSecrets = a.provision.Secrets()
+	return nil
+}
+
+// planSeeds finds the volumes to fill, and their machines, which follow from the plan of the units.
+func (a *application) planSeeds(ctx context.Context, cluster deploy.Cluster) error {
+	if err := a.provision.AddSeeds(ctx, a.env.Needs.Seeds, a.plan, cluster); err != nil {
+		return fmt.Errorf("apply: %w", err)
+	}
+	return nil
+}
+
+// provide gives the cluster what the release needs.
+func (a *application) provide(ctx context.Context) error {
+	if err := a.provision.Do(ctx, a.request.Why, a.p.Stdout); err != nil {
+		return fmt.Errorf("apply: %w; no unit of the set was changed", err)
+	}
+	return nil
+}
+
+// lookUpProvided is lookUpNeeds with the secrets that this apply sets.
+func (a *application) lookUpProvided(ctx context.Context) (needs, error) {
+	n, err := lookUpNeeds(ctx, a.client)
+	for _, name := range a.provision.Secrets() {
+		n.secrets = append(n.secrets, api.Secret{Name: name})
+	}
+	return n, err
+}

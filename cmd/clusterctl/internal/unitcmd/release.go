@@ -1,0 +1,120 @@
+package unitcmd
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/await"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/setcmd"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/api/deploy"
+)
+
+// releaser is the part of an apply that makes a release of a set.
+type releaser struct {
+	set        *api.Set // nil: the files belong to no set, or the cluster is too old for releases
+	jobTimeout time.Duration
+	basis      string // of the plan, once the user has confirmed it
+	tooOld     bool
+}
+
+// readSet asks for the set's releases. It comes before the units are read, so that a release which
+// begins in between is not taken for one that has ended.
+func (a *application) readSet(ctx context.Context, name string) error {
+	if a.jobTimeout <= 0 {
+		return cli.UsageError("apply: --job-timeout %v leaves a job no time; give a time such as 2h", a.jobTimeout)
+	}
+	if name == "" {
+		return nil
+	}
+	set, err := api.SetCall.At(name).Do(ctx, a.client, api.None{})
+	if a.tooOld = set.OlderLeader || cli.IsUnknownCall(err); a.tooOld {
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("apply: %w", err)
+	}
+	a.set = &set
+	return nil
+}
+
+// hasWork says that the plan changes something, or has to take over from a release under way.
+func (a *application) hasWork() bool {
+	return len(a.request.Changes) > 0 || a.set != nil && a.set.Latest().UnderWay()
+}
+
+// noteRelease says what is unusual about the way in which the plan would be carried out.
+func (a *application) noteRelease() {
+	switch {
+	case a.tooOld && a.hasWork():
+		a.p.Note("clusterctl: note: the control machines have an older clusterd: all units change at once, whatever their After=, and only a unit that fails is rolled back")
+	case a.set != nil && a.set.Latest().UnderWay():
+		r := a.set.Latest()
+		a.p.Note("clusterctl: note: release %d of %s, from %s, is %s; unless it has the same units, this one supersedes it", r.Number, a.set.Name, r.Who, r.State)
+	}
+}
+
+// pin makes the state from which the plan was made a condition of its request.
+func (a *application) pin() {
+	if a.set != nil {
+		a.basis = a.plan.Basis(a.set.Latest().ID)
+	} else {
+		a.request.Since = a.plan.Revision()
+	}
+}
+
+func (a *application) releaseRequest() api.ReleaseRequest {
+	return api.ReleaseRequest{Units: a.plan.Units(), Files: a.request.Files, Why: a.request.Why, AllowUnknown: a.request.AllowUnknown,
+		Images: a.images, JobTimeout: a.jobTimeout, Basis: a.basis, AssumeSecrets: a.request.AssumeSecrets}
+}
+
+// joins reports whether the release that is under way is the plan's own, so that there is nothing
+// to confirm. The request is then refused if it would do anything else.
+func (a *application) joins(ctx context.Context) bool {
+	if a.set == nil || !a.set.Latest().UnderWay() {
+		return false
+	}
+	result, err := api.DryRunReleaseCall.At(a.set.Name).Do(ctx, a.client, a.releaseRequest())
+	if err == nil && result.Joins {
+		a.basis = a.set.Latest().ID
+	}
+	return err == nil && result.Joins
+}
+
+// check has the cluster make its checks of the plan, and returns its notes.
+func (a *application) check(ctx context.Context) (api.Applied, error) {
+	request := a.releaseRequest()
+	if a.set == nil || len(request.Split()) > 0 { // a dry run stores no files
+		return dryRun(ctx, a.p, a.client, "apply", a.request)
+	}
+	result, err := api.DryRunReleaseCall.At(a.set.Name).Do(ctx, a.client, request)
+	if err != nil {
+		return api.Applied{}, fmt.Errorf("apply: %w", explainVersionSkew(ctx, a.client, err))
+	}
+	return api.Applied{Notes: result.Notes}, nil
+}
+
+// release begins the set's next release, and waits for its end.
+func (a *application) release(ctx context.Context, wait *await.Flags) error {
+	request := a.releaseRequest()
+	for _, part := range request.Split() {
+		if err := api.StoreFilesCall.At(a.set.Name).Send(ctx, a.client, part); err != nil {
+			return fmt.Errorf("apply: %w; nothing was changed", err)
+		}
+	}
+	request.ComposeFile = a.composeFile() // Older release: it ignores this.
+	released, err := setcmd.Begin(ctx, a.client, a.set.Name, request)
+	if err != nil {
+		return fmt.Errorf("apply: %w", explainVersionSkew(ctx, a.client, err))
+	}
+	a.noteUnplanned(api.Applied{Notes: released.Notes})
+	slices.Sort(released.Changes)
+	others := slices.DeleteFunc(a.plan.Awaited(), func(g deploy.Goal) bool {
+		_, changes := slices.BinarySearch(released.Changes, g.Name)
+		return changes
+	})
+	return wait.Release(ctx, a.p, a.client, "apply", await.Release{Released: released, Set: a.set.Name, Others: others})
+}

@@ -1,0 +1,95 @@
+package volumecmd
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
+	"github.com/clusterd/clusterd/registry/api"
+)
+
+func newVolumeBackup(p *cli.Program) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "backup NAME",
+		Short: "Back up a volume now, and wait for the result",
+		Long: `Send a snapshot of a volume to its restic repository, with the other volumes of its unit. The
+unit must have Backup= in [X-Cluster], and keeps running.`,
+		Example: "  clusterctl volume backup ledger",
+		Args:    cli.CheckArgs(cobra.ExactArgs(1)),
+	}
+	var request api.BackupRequest
+	cmd.Flags().BoolVar(&request.Supersede, "supersede", false, "go on although the repository's latest backup is of another volume with this name")
+	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
+		request.Attempt = rand.Text()
+		made := api.VolumeBackups{UnderWay: true}
+		for made.UnderWay {
+			var err error
+			if made, err = api.BackUpVolumeCall.At(args[0]).Do(cmd.Context(), client, request); err != nil {
+				return fmt.Errorf("volume backup %s: %w", args[0], err)
+			}
+		}
+		for _, b := range made.Backups {
+			fmt.Fprintf(p.Stdout, "Volume %s backed up as %.8s\n", b.Volume, b.ID)
+		}
+		return nil
+	})
+	return cmd
+}
+
+func newVolumeCheck(p *cli.Program) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "check NAME",
+		Short: "Test a volume's latest backup with its unit's health check",
+		Long: `Restore the latest backup beside the volume, start a second container of its unit on it, and wait
+until that is healthy. The container has no network, and the unit keeps running.
+
+It exits with 1 if the container ends, or is not healthy in time.`,
+		Example: "  clusterctl volume check ledger",
+		Args:    cli.CheckArgs(cobra.ExactArgs(1)),
+	}
+	var request api.BackupCheck
+	cmd.Flags().DurationVar(&request.Timeout, "timeout", 2*time.Minute, "how long the container may take to become healthy, after the restore")
+	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) (err error) {
+		request.Attempt = rand.Text()
+		result := api.BackupChecked{UnderWay: true}
+		for result.UnderWay {
+			if result, err = api.CheckBackupCall.At(args[0]).Do(cmd.Context(), client, request); err != nil {
+				return fmt.Errorf("volume check %s: %w", args[0], err)
+			}
+		}
+		for _, b := range result.Backups {
+			fmt.Fprintf(p.Stdout, "Volume %s: backup %.8s of %s\n", b.Volume, b.ID, output.LocalTime(b.Time, time.DateTime))
+		}
+		for _, volume := range result.Empty {
+			fmt.Fprintf(p.Stdout, "Volume %s: no backup; empty in the check\n", volume)
+		}
+		if result.Failure != "" {
+			fmt.Fprint(p.Stderr, output.PrintableLines(result.Output))
+			return cli.Failure(api.ExitFailed, "volume check %s: %s on the backup: %s", args[0], result.Unit, result.Failure)
+		}
+		fmt.Fprintf(p.Stdout, "Unit %s is healthy on the backup\n", result.Unit)
+		return nil
+	})
+	return cmd
+}
+
+func restoreFromBackup(ctx context.Context, p *cli.Program, client *api.Client, name string, request api.BackupRestore) error {
+	request.Attempt = rand.Text()
+	from := api.VolumeBackup{UnderWay: true}
+	for from.UnderWay {
+		var err error
+		switch from, err = api.RestoreBackupCall.At(name).Do(ctx, client, request); {
+		case err != nil && ctx.Err() != nil:
+			return cli.Failure(api.ExitCanceled, "volume restore %s: interrupted, but the restore goes on; clusterctl volume snapshots lists a new snapshot when it has ended", name)
+		case err != nil:
+			return fmt.Errorf("volume restore %s: %w", name, err)
+		}
+	}
+	fmt.Fprintf(p.Stdout, "Volume %s restored from backup %.8s of %s\n", name, from.ID, output.LocalTime(from.Time, time.DateTime))
+	return nil
+}

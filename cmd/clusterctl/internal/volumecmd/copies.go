@@ -1,0 +1,232 @@
+package volumecmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/unit"
+)
+
+const (
+	lagWait  = 2 * time.Second // for all holders together; the list is of use without
+	pollEach = 100 * time.Millisecond
+	// promoteWait is how long the leader gets to promote a copy.
+	promoteWait = 15 * time.Second
+)
+
+func isReplicated(v api.Volume) bool { return v.Replication != nil }
+
+// AddLags asks the holders how far their standbys are behind.
+func AddLags(ctx context.Context, client *api.Client, volumes []api.Volume) {
+	ctx, cancel := context.WithTimeout(ctx, lagWait)
+	defer cancel()
+	lags := map[string]api.VolumeLag{}
+	for _, v := range volumes {
+		if !isReplicated(v) || len(v.Replication.Standbys) == 0 {
+			continue
+		}
+		lag, asked := lags[v.Replication.Dataset]
+		if !asked {
+			lag, _ = api.VolumeLagCall.At(v.Name).Do(ctx, client, api.None{}) // the list then shows no figure
+			lags[v.Replication.Dataset] = lag
+		}
+		for i, s := range v.Replication.Standbys {
+			if behind, known := lag.Standbys[s.Machine]; known {
+				v.Replication.Standbys[i].Lag = &behind
+			}
+		}
+	}
+}
+
+// describeStandbys is the cell of the column STANDBYS.
+func describeStandbys(v api.Volume) string {
+	if !isReplicated(v) || len(v.Replication.Standbys) == 0 {
+		return "-"
+	}
+	return strings.Join(output.Map(v.Replication.Standbys, func(s api.Standby) string {
+		var state []string
+		if s.Lag != nil {
+			state = append(state, s.Lag.Round(time.Second).String()+" behind")
+		}
+		switch {
+		case s.Problem != "":
+			state = append(state, "failing")
+		case !s.InSync:
+			state = append(state, "catching up")
+		case s.Lag == nil:
+			state = append(state, "in sync")
+		}
+		return output.HostOf(s.MachineName) + " (" + strings.Join(state, ", ") + ")"
+	}), ", ")
+}
+
+// awaitVolume polls a replicated volume until done says so, or returns an error.
+func awaitVolume(ctx context.Context, client *api.Client, verb, name string, done func(api.Volume) (bool, error)) error {
+	for {
+		all, err := currentVolumes(ctx, client, verb, nil)
+		if err != nil {
+			return err
+		}
+		v, err := findVolume(all, verb, name, "", "")
+		if err != nil {
+			return err
+		}
+		if !isReplicated(v) {
+			return cli.Failure(api.ExitFailed, "%s: %s is no longer replicated", verb, name)
+		}
+		if ended, err := done(v); ended || err != nil {
+			return err
+		}
+		if !registry.Sleep(ctx, pollEach) {
+			return ctx.Err()
+		}
+	}
+}
+
+func newVolumePromote(p *cli.Program) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "promote NAME",
+		Short: "Accept lost writes, and let a standby copy of a volume take over",
+		Long: `Let the newest reachable copy of a replicated volume take over, although it may be further behind
+than MaxLoss= allows. If the former holder returns, the writes that only it has are kept there
+as a snapshot.`,
+		Example: "  clusterctl volume promote pgdata --yes",
+		Args:    cli.CheckArgs(cobra.ExactArgs(1)),
+	}
+	yes := cmd.Flags().BoolP("yes", "y", false, "don't ask")
+	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
+		const verb = "volume promote"
+		ctx := cmd.Context()
+		all, err := currentVolumes(ctx, client, verb, args)
+		if err != nil {
+			return err
+		}
+		v, err := findVolume(all, verb, args[0], "", "")
+		if err != nil {
+			return err
+		}
+		if isReplicated(v) && v.Replication.Waits != "" && !*yes {
+			if err := p.Confirm(ctx, verb, "Go on without the writes to "+v.Name+" that only "+v.Called()+" has?"); err != nil {
+				return err
+			}
+		}
+		if err := api.PromoteVolumeCall.At(v.Name).Send(ctx, client, api.None{}); err != nil {
+			return fmt.Errorf("%s: %w", verb, err)
+		}
+		end := time.Now().Add(promoteWait)
+		return awaitVolume(ctx, client, verb, v.Name, func(v api.Volume) (bool, error) {
+			if v.Replication.Waits == "" {
+				fmt.Fprintf(p.Stdout, "Volume %s is held by %s\n", v.Name, v.Called())
+			} else if time.Now().After(end) {
+				return false, cli.Failure(api.ExitFailed, "%s: %s still has no holder: %s", verb, v.Name, v.Replication.Waits)
+			}
+			return v.Replication.Waits == "", nil
+		})
+	})
+	return cmd
+}
+
+// handOver moves replicated volumes. The leader does the work, so it goes on without clusterctl.
+func (m *volumeMove) handOver(ctx context.Context, all []api.Volume) error {
+	const verb = "volume move"
+	if m.request.Keep || m.request.From != "" || m.request.DropAttributes {
+		return cli.UsageError("%s: --keep, --from and --drop-attributes are not for replicated volumes; leave them out", verb)
+	}
+	var moving []api.Volume
+	for _, name := range m.names {
+		v, err := findVolume(all, verb, name, "", "")
+		switch {
+		case err != nil:
+			return err
+		case !isReplicated(v):
+			return cli.UsageError("%s: %s is a plain directory, and another volume is replicated; move them one after the other", verb, name)
+		case v.Machine == m.to.ID && v.Replication.MovingTo == "":
+			return cli.Failure(api.ExitFailed, "%s: %s is there already", verb, name)
+		case !slices.ContainsFunc(moving, func(other api.Volume) bool { return other.Replication.Dataset == v.Replication.Dataset }):
+			moving = append(moving, v)
+		}
+	}
+	for _, v := range moving {
+		if m.dryRun {
+			fmt.Fprintf(m.p.Stdout, "Would move volume %s from %s to %s\n", strings.Join(v.Replication.Volumes, ", "), v.Called(), output.MachineName(m.to))
+		} else if err := m.handOverOne(ctx, v); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (m *volumeMove) handOverOne(ctx context.Context, v api.Volume) error {
+	const verb = "volume move"
+	var running []unit.Name
+	for _, name := range v.Units {
+		u, err := m.client.Unit(ctx, name)
+		if err != nil && api.ExitCode(err) != api.ExitUnknown { // the move would end without waiting for it
+			return fmt.Errorf("%s: %w", verb, err)
+		}
+		if u.Target == api.TargetLaunched && u.On(v.Machine) != nil && !u.Finished {
+			running = append(running, name)
+		}
+	}
+	if err := api.HandOverVolumeCall.At(v.Name).Send(ctx, m.client, api.VolumeHandOver{Machine: string(m.to.ID)}); err != nil {
+		return fmt.Errorf("%s: %w", verb, err)
+	}
+	noted := ""
+	err := awaitVolume(ctx, m.client, verb, v.Name, func(now api.Volume) (bool, error) {
+		for _, s := range now.Replication.Standbys {
+			if s.Machine == m.to.ID && s.Problem != "" && s.Problem != noted {
+				noted = s.Problem
+				m.p.Note("clusterctl: note: waiting for %s: %s; to give up: clusterctl volume move %s %s", output.MachineName(m.to), noted, v.Name, v.Called())
+			}
+		}
+		if now.Machine != m.to.ID && now.Replication.MovingTo != m.to.ID {
+			return false, cli.Failure(api.ExitUnplaced, "%s: %s stays on %s: %s", verb, v.Name, now.Called(), cmp.Or(now.Replication.Declined, "the move was called off"))
+		}
+		return now.Machine == m.to.ID, nil
+	})
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(m.p.Stdout, "Volume %s moved to %s\n", strings.Join(v.Replication.Volumes, ", "), output.MachineName(m.to))
+	return m.awaitUnits(ctx, v.Name, running)
+}
+
+// awaitUnits waits until the units of a replicated volume have followed it.
+func (m *volumeMove) awaitUnits(ctx context.Context, volume string, names []unit.Name) error {
+	end, to := time.Now().Add(m.wait.Timeout), output.MachineName(m.to)
+	for _, name := range names {
+		err := awaitVolume(ctx, m.client, "volume move", volume, func(v api.Volume) (bool, error) {
+			if v.Machine != m.to.ID { // as after a failover; the unit will never start there
+				return false, cli.Failure(api.ExitFailed, "volume move: %s has left %s again, and is on %s; see clusterctl events", volume, to, v.Called())
+			}
+			u, err := m.client.Unit(ctx, name)
+			if err != nil {
+				return false, fmt.Errorf("volume move: %w", err)
+			}
+			switch s := u.On(m.to.ID); {
+			case s != nil && s.Active == "failed":
+				return false, cli.Failure(api.ExitFailed, "volume move: %s has failed on %s; see clusterctl status %[1]s", name, to)
+			case s != nil && s.Done == s.Generation && s.Reason == "" && s.Active != "activating":
+				return true, nil
+			case time.Now().After(end):
+				return false, cli.Failure(api.ExitTimeout, "volume move: %s has not started on %s; see clusterctl status %[1]s", name, to)
+			}
+			return false, nil
+		})
+		if err != nil {
+			return err
+		}
+		fmt.Fprintf(m.p.Stdout, "Unit %s launched on %s\n", name, to)
+	}
+	return nil
+}

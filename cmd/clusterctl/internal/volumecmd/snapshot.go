@@ -1,0 +1,84 @@
+package volumecmd
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/volume/history"
+)
+
+func newVolumeSnapshot(p *cli.Program) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "snapshot NAME",
+		Short: "Take a snapshot of a volume, or delete one",
+		Long: `Take a snapshot of a volume whose unit has Copies=, while the unit runs. It includes the volumes
+that are replicated together with it, and stays on its machine until you delete it.`,
+		Example: "  clusterctl volume snapshot ledger",
+		Args:    cli.CheckArgs(cobra.ExactArgs(1)),
+	}
+	unwanted := cmd.Flags().String("delete", "", "delete the snapshot of this name instead, with all its volumes")
+	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
+		const verb = "volume snapshot"
+		call, done := api.SnapshotVolumeCall.At(args[0]), "taken on"
+		if cmd.Flags().Changed("delete") {
+			if _, ok := history.Parse(*unwanted); !ok {
+				return cli.UsageError("%s: %q is not the name of a snapshot; see clusterctl volume snapshots %s", verb, *unwanted, args[0])
+			}
+			call, done = api.DeleteVolumeSnapshotCall.At(args[0]).At(*unwanted), "deleted from"
+		}
+		all, err := currentVolumes(cmd.Context(), client, verb, args)
+		if err != nil {
+			return err
+		}
+		s, err := call.Do(cmd.Context(), client, api.None{})
+		if err != nil {
+			return fmt.Errorf("%s: %w", verb, err)
+		}
+		if copies := copiesOf(all, args[0]); len(copies) > 0 && isReplicated(copies[0]) {
+			args = copies[0].Replication.Volumes
+		}
+		fmt.Fprintf(p.Stdout, "Snapshot %s of %s %s %s\n", s.Name, strings.Join(args, ", "), done, output.HostOf(s.MachineName))
+		return nil
+	})
+	return cmd
+}
+
+func snapshotColumns(bool) []output.Column[api.VolumeSnapshot] {
+	return []output.Column[api.VolumeSnapshot]{
+		{Name: "name", Cell: func(s api.VolumeSnapshot) string { return s.Name }},
+		{Name: "taken", Cell: func(s api.VolumeSnapshot) string { return output.LocalTime(s.Taken, time.DateTime) }},
+		{Name: "kind", Cell: func(s api.VolumeSnapshot) string { return string(s.Kind) }},
+		{Name: "machine", Cell: func(s api.VolumeSnapshot) string { return output.HostOf(s.MachineName) }},
+	}
+}
+
+func newVolumeSnapshots(p *cli.Program) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "snapshots NAME",
+		Short:   "List the snapshots of a volume",
+		Long:    "List the snapshots of a volume, the oldest first. Each is on the machine that held the volume at the time.",
+		Example: "  clusterctl volume snapshots ledger",
+		Args:    cli.CheckArgs(cobra.ExactArgs(1)),
+	}
+	flags := output.AddTableFlags(cmd, snapshotColumns, "name", "taken", "kind", "machine")
+	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
+		list, err := api.VolumeSnapshotsCall.At(args[0]).Do(cmd.Context(), client, api.None{})
+		if err != nil {
+			return fmt.Errorf("volume snapshots: %w", err)
+		}
+		for _, why := range list.Missing {
+			p.Note("clusterctl: warning: snapshots may be missing from the list: %s", why)
+		}
+		for _, why := range list.Problems {
+			p.Note("clusterctl: warning: snapshots are not taken or not deleted: %s", why)
+		}
+		return output.PrintList(p.Stdout, flags, snapshotColumns, list.Snapshots, list.Snapshots)
+	})
+	return cmd
+}

@@ -1,0 +1,133 @@
+package webcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/web"
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/session"
+	"github.com/clusterd/clusterd/registry/ingress"
+	"github.com/clusterd/clusterd/registry/overview"
+	"github.com/clusterd/clusterd/unit/ingress/route"
+)
+
+// networkFile keeps everything but the ingress from the page, and encrypts tokens between machines.
+const networkFile = `# Written by clusterctl web --route.
+[Network]
+Driver=overlay
+Internal=yes
+`
+
+func serviceFile(host route.Host) string {
+	return fmt.Sprintf(`# Written by clusterctl web --route.
+[Unit]
+Description=Web page of the cluster
+StartLimitIntervalSec=0
+
+[Service]
+ExecStart=clusterctl web --serve-published %[1]s --endpoint unix:///run/clusterd/%[2]s
+Restart=always
+RestartSec=1
+DynamicUser=yes
+ProtectHome=yes
+PrivateDevices=yes
+ProtectProc=invisible
+RestrictNamespaces=yes
+RestrictAddressFamilies=AF_UNIX AF_INET AF_INET6
+SystemCallFilter=@system-service
+SystemCallErrorNumber=EPERM
+CapabilityBoundingSet=
+OOMScoreAdjust=500
+
+[X-Cluster]
+Global=yes
+MachineMetadata=%[3]s=yes
+Requests=memory=32M
+Network=%[4]s.network
+Route=%[1]s
+RoutePort=%[5]s
+UpdateSettle=1s
+`, host, session.SocketName, registry.MetadataControl, session.Set, publishedPort)
+}
+
+// publish applies the page's set, as an operator could by hand.
+func publish(ctx context.Context, p *cli.Program, client *api.Client, name string, run web.Run) error {
+	host, err := route.ParseHost(name)
+	if err == nil && host.IsWildcard() {
+		err = errors.New("the page has one host name, not a wildcard")
+	}
+	if err != nil {
+		return cli.UsageError("--route %s: %v", name, err)
+	}
+	if who, err := overview.CallerCall.Do(ctx, client, api.None{}); err != nil {
+		return err
+	} else if !who.May(api.ForOperators) {
+		return api.Refused("publish the page: refused to %s with role %s; it requires role %s", who.Name, who.Role, api.ForOperators)
+	}
+	if state, err := ingress.ShowCall.Do(ctx, client, api.None{}); err != nil {
+		return err
+	} else if !state.Enabled {
+		return api.Conflict("publish the page: the ingress is not enabled; run clusterctl ingress enable")
+	}
+	dir, err := os.MkdirTemp("", session.Set)
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	for file, text := range map[string]string{session.Set + ".network": networkFile, string(session.Unit): serviceFile(host)} {
+		if err := os.WriteFile(filepath.Join(dir, file), []byte(text), 0o600); err != nil {
+			return err
+		}
+	}
+	if err := runAside(ctx, p, client, run, "apply", "--yes", "--set="+session.Set, dir); err != nil {
+		return err
+	}
+	p.Note("The page is published at https://%s/. Each person logs in with clusterctl web.", host)
+	return nil
+}
+
+func unpublish(ctx context.Context, p *cli.Program, client *api.Client, run web.Run) error {
+	set, err := client.UnitsOfSet(ctx, session.Set)
+	if err != nil {
+		return err
+	}
+	if len(set.Units) == 0 {
+		return api.NotFound("unpublish the page: it is not published, or not yours to see")
+	}
+	if err := runAside(ctx, p, client, run, "destroy", "--yes", "--set="+session.Set); err != nil {
+		return err
+	}
+	p.Note("The page is no longer published, and its sessions have ended.")
+	return nil
+}
+
+// runAside runs a command whose results are only notes here: standard output is for the link.
+func runAside(ctx context.Context, p *cli.Program, client *api.Client, run web.Run, args ...string) error {
+	if p.Quiet {
+		args = append(args, "--quiet")
+	}
+	return run(ctx, client, args, p.Stderr)
+}
+
+var errNotPublished = errors.New("the page is not published; see clusterctl help web-team")
+
+func linkToPublished(ctx context.Context, p *cli.Program, client *api.Client, open bool) error {
+	link, err := session.LinkCall.Do(ctx, client, api.None{})
+	switch {
+	case cli.IsUnknownCall(err), err == nil && link.Host == "": // Older release: it has no published page.
+		return errNotPublished
+	case err != nil && api.IDOf(err) != api.NotReached:
+		return fmt.Errorf("%w; clusterctl web --local needs no login", err)
+	case err != nil:
+		return err
+	}
+	showLink(p, web.Link("https://"+link.Host, link.Code), open)
+	p.Note("The link logs in once, within %d minutes. If the page does not answer: clusterctl web --local", session.LinkMinutes)
+	return nil
+}

@@ -1,0 +1,469 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"log/slog"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"slices"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	sd "github.com/coreos/go-systemd/v22/daemon"
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/clusterd/clusterd/agent"
+	"github.com/clusterd/clusterd/agent/fence"
+	"github.com/clusterd/clusterd/agent/gossip"
+	"github.com/clusterd/clusterd/agent/healthcheck/watch"
+	"github.com/clusterd/clusterd/agent/hook/image/pull"
+	"github.com/clusterd/clusterd/agent/hook/image/trust"
+	"github.com/clusterd/clusterd/agent/hook/ingress/routed"
+	"github.com/clusterd/clusterd/agent/hook/paths"
+	"github.com/clusterd/clusterd/agent/hook/probe"
+	"github.com/clusterd/clusterd/agent/image/neighbour"
+	"github.com/clusterd/clusterd/agent/image/peers"
+	"github.com/clusterd/clusterd/agent/ingress"
+	"github.com/clusterd/clusterd/agent/ingress/installer"
+	"github.com/clusterd/clusterd/agent/machine"
+	"github.com/clusterd/clusterd/agent/network/reach"
+	"github.com/clusterd/clusterd/agent/network/reach/trial"
+	"github.com/clusterd/clusterd/agent/past"
+	"github.com/clusterd/clusterd/agent/runtime"
+	"github.com/clusterd/clusterd/agent/runtime/store"
+	"github.com/clusterd/clusterd/agent/systemd"
+	"github.com/clusterd/clusterd/agent/volume"
+	"github.com/clusterd/clusterd/agent/volume/replica"
+	"github.com/clusterd/clusterd/agent/volume/replica/pool"
+	"github.com/clusterd/clusterd/cmd/clusterd/internal/config"
+	"github.com/clusterd/clusterd/cmd/clusterd/internal/identity"
+	"github.com/clusterd/clusterd/cmd/clusterd/internal/member"
+	"github.com/clusterd/clusterd/cmd/release"
+	"github.com/clusterd/clusterd/engine"
+	"github.com/clusterd/clusterd/engine/metrics"
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/session"
+	"github.com/clusterd/clusterd/registry/etcd"
+	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/server"
+	"github.com/clusterd/clusterd/registry/server/networks/reaches"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// daemon is what stays the same while this machine's role in the cluster
+// changes from an ordinary machine to a control machine.
+type daemon struct {
+	config.Config
+	id           *identity.Store
+	certificates *identity.Certificates
+	peers        *member.Peers
+	supervisor   *member.Supervisor
+	bootID       string
+	justBooted   bool // this is the first clusterd of this boot, and has not read the registry yet
+	driver       *systemd.Driver
+	past         *past.Recorder
+	volumes      volume.Outside
+	images       *peers.Exchange
+	containers   *store.Dir
+	gossip       *gossip.Gossip
+	server       *server.Server
+	proxy        *installer.Installer
+	trust        *trust.Hook
+	probes       *probe.Source
+	log          *slog.Logger
+	engine       atomic.Pointer[engine.Engine] // while this is a control machine
+	metrics      engine.Meter                  // of all engines that ran here
+	reloaded     atomic.Pointer[config.Config] // the settings in force from the files, for those that can change
+	agent        atomic.Pointer[agent.Agent]   // of the machine's present role
+	addresses    atomic.Pointer[[]string]      // the machine's own, as last seen
+	routed       atomic.Pointer[routed.Hook]
+	monitor      atomic.Pointer[reach.Monitor]
+	pathFaults   atomic.Pointer[[]*registry.PathFault]
+	noCarrier    atomic.Pointer[[]string] // those of them whose links are dead
+}
+
+// leaveMax is the longest time that a stopping machine spends getting into the
+// cluster, before it leaves.
+const leaveMax = 5 * time.Second
+
+// serveAt does all that a daemon does for as long as this machine has one address.
+func serveAt(ctx context.Context, c config.Config, id *identity.Identity, log *slog.Logger, level *slog.LevelVar, reload func() (config.Config, error)) error {
+	d, err := newDaemon(ctx, c, id, log)
+	if err != nil {
+		return err
+	}
+	local, err := listenLocal(c)
+	if err != nil {
+		return err
+	}
+	if err := d.supervisor.RecordCrashes(); err != nil {
+		return err
+	}
+	forNames, err := listenUnix(filepath.Join(c.RunDir, NamesSocket), 0, 0o666)
+	if err != nil {
+		return err
+	}
+	forPage, err := listenUnix(filepath.Join(c.RunDir, session.SocketName), 0, 0o666)
+	if err != nil {
+		return err
+	}
+	forPulls, err := listenUnix(filepath.Join(c.RunDir, neighbour.SocketName), 0, 0o600)
+	if err != nil {
+		return err
+	}
+	remote, err := listen("the API", "APIPort", id.Address, c.APIPort)
+	if err != nil {
+		return err
+	}
+	ctx, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	// The API answers until everything else has ended: a stop is visible.
+	rest, endAPI := context.WithCancel(context.WithoutCancel(ctx))
+	waitLocal := start(rest, stop, []task{
+		{"local API", func(ctx context.Context) error { return d.server.ServeUnix(ctx, local) }},
+		{"local API for names", func(ctx context.Context) error { return d.server.ServeNames(ctx, forNames) }},
+		{"local API for the web page", func(ctx context.Context) error { return d.server.ServeSessions(ctx, forPage) }},
+		{"help for pulls", func(ctx context.Context) error { return d.images.Serve(ctx, forPulls) }},
+		{"API", func(ctx context.Context) error { return d.server.ServeTLS(ctx, remote) }},
+		{"upkeep of the API", loop(d.server.Run)},
+		{"reload", loop(func(ctx context.Context) { d.reloadOnHangup(ctx, reload, level) })},
+		{"address changes", loop(func(ctx context.Context) { d.watchAddress(ctx, stop) })},
+		{"own addresses", loop(d.watchOwnAddresses)},
+		{"reboots", loop(d.watchReboots)},
+		{"past usage", loop(d.past.Run)},
+		{"disk", loop(d.supervisor.WatchDisk)},
+		{"interrupted imports", loop(d.removeImportLeftovers)},
+	})
+	notifySystemd(log, sd.SdNotifyReady)
+
+	waitCluster := func() {}
+	if err = d.checkNotClone(ctx); err == nil { // a clone would speak in the original's name
+		waitCluster = start(rest, stop, []task{
+			{"gossip", loop(d.gossip.Run)},
+			{"ingress", loop(d.proxy.Run)},
+			{"network paths", loop(d.watchPaths)},
+			{"health of the proxy", loop(d.watchProxy)},
+			{"own address", loop(func(context.Context) { d.publishAddress(ctx) })},
+			{"certificates", loop(func(ctx context.Context) { d.certificates.Run(ctx, func() { stop(nil) }) })},
+		})
+		err = d.roles(ctx)
+	}
+	if !errors.Is(err, registry.ErrRemoved) && !errors.Is(err, agent.ErrDuplicate) && !moved(ctx) {
+		notifySystemd(log, sd.SdNotifyStopping)
+	}
+	endAPI()
+	waitLocal()
+	waitCluster()
+	return d.end(ctx, err)
+}
+
+// end leaves gossip once the roles have ended with err, and says what clusterd ends with. A
+// machine that may not be in the cluster waits here until it has joined again.
+func (d *daemon) end(ctx context.Context, err error) error {
+	clone := errors.Is(err, agent.ErrDuplicate)
+	leave := d.leaveGossip
+	if clone { // a good-bye would be taken for the original's
+		leave = d.gossip.Stop
+	}
+	if err := leave(); err != nil {
+		d.log.Debug("leaving the gossip group failed", "error", err)
+	}
+	d.driver.Close()
+	cause := context.Cause(ctx)
+	switch {
+	case cause == nil && errors.Is(err, registry.ErrRemoved):
+		d.stayRemoved(ctx)
+		return nil
+	case cause == nil && clone:
+		d.stayClone(ctx, err)
+		return nil
+	case cause == nil:
+		return err
+	case errors.Is(cause, context.Canceled) && errors.Is(err, context.Canceled):
+		return nil // stopped while it was still starting
+	case errors.Is(cause, context.Canceled):
+		return err
+	}
+	return cause
+}
+
+func newDaemon(ctx context.Context, c config.Config, id *identity.Identity, log *slog.Logger) (*daemon, error) {
+	d := &daemon{Config: c, log: log}
+	err := d.CheckNotRunning()
+	if err != nil {
+		return nil, err
+	}
+	if err := checkPorts(c, id); err != nil {
+		return nil, err
+	}
+	if d.id, err = identity.Open(c.DataDir, id); err != nil {
+		return nil, err
+	}
+	d.driver = systemd.New(systemd.Config{Nsrun: d.NsrunPath, Log: log})
+	d.past = past.New(past.Config{Read: d.driver.Tools().Readings, Added: d.driver.Added(), Foreign: d.driver.Tools().HasOwn, Log: log})
+	if d.bootID, err = d.incarnation(ctx); err != nil {
+		return nil, err
+	}
+	_, err = os.Stat(filepath.Join(d.RunDir, "cluster"))
+	d.justBooted = errors.Is(err, fs.ErrNotExist)
+	if d.gossip, err = d.newGossip(); err != nil {
+		return nil, err
+	}
+	d.connectMember()
+	monitor, err := d.newMonitor()
+	if err != nil {
+		return nil, err
+	}
+	d.monitor.Store(monitor)
+	d.proxy = d.newInstaller()
+	d.probes = probe.NewSource()
+	d.trust = trust.New(id.Cluster, d.NsrunPath, log)
+	if d.volumes, err = Volumes(); err != nil {
+		return nil, err
+	}
+	containers, err := runtime.SystemDir()
+	if err != nil {
+		return nil, err
+	}
+	d.containers = containers.Dir
+	keeper, err := api.Dial("unix://"+replica.CallSocket, nil)
+	if err != nil {
+		return nil, err
+	}
+	peers := server.NewPeers(d.id.Credentials)
+	if d.images, err = d.newExchange(peers); err != nil {
+		return nil, err
+	}
+	meter := metrics.New()
+	d.metrics = meter
+	own := prometheus.NewRegistry()
+	own.MustRegister(meter)
+	d.server, err = server.New(server.Config{
+		Version: release.Version(), Cluster: id.Cluster, Machine: id.Machine,
+		Credentials: d.id.Credentials, Local: d.driver.Tools(), Journal: d.driver.Tools(), Executor: d.driver.Tools(), Volumes: d.volumes, Newest: pull.NewAsker(d.NsrunPath), Peers: peers,
+		Forward: server.Forward{
+			Endpoints: d.peers.APIs,
+			CA:        d.id.PKI.File(pki.CACertificate), Certificate: c.OperatorCert, Key: c.OperatorKey,
+		},
+		TryTrust: trust.NewTrier(d.NsrunPath, d.containers),
+		Past:     d.past,
+		Paths:    reaches.Local{Measure: monitor.Measure, CallBack: trial.CallBack},
+		Metrics:  own,
+		Gather:   prometheus.DefaultGatherer, // etcd's metrics, Go's and this process's
+		Keep:     d.id.PKI,
+		Log:      log,
+
+		Keeper: keeper, Images: d.images, Probe: probeNetwork, Ingress: ingress.Local(), MachineAt: d.gossip.At, MemberFault: func() string { return d.supervisor.Fault().Reason },
+	})
+	return d, err
+}
+
+// connectMember makes the parts that keep this machine in the cluster. They need id and gossip.
+func (d *daemon) connectMember() {
+	d.peers = &member.Peers{Self: d.id, Gossip: d.gossip, GatePort: d.GatePort, Log: d.log}
+	d.certificates = &identity.Certificates{Self: d.id, APIs: d.peers.APIs, APIPort: d.APIPort, Log: d.log}
+	d.supervisor = &member.Supervisor{
+		Etcd: member.EtcdConfig(d.Config, d.id.Identity), DataDir: d.DataDir, RunDir: d.RunDir,
+		Peers: d.peers, Certificates: d.certificates, Log: d.log,
+		Starting: func() { notifySystemd(d.log, "STATUS=control machine; starting its etcd member") },
+		Report: func(c agent.Condition) {
+			if a := d.agent.Load(); a != nil {
+				a.SetCondition(c)
+			}
+		},
+	}
+}
+
+func (d *daemon) newGossip() (*gossip.Gossip, error) {
+	key, err := d.id.PKI.Read(pki.GossipKey)
+	if err != nil {
+		return nil, err
+	}
+	g, err := gossip.New(gossip.Config{
+		Name: d.id.Machine, Cluster: d.id.Cluster, BindAddr: d.id.Address, Port: d.GossipPort, Key: key, Boot: d.bootID, Moved: d.id.Moved,
+		Silence: d.silence(),
+		Changed: func(registry.MachineID) {
+			d.hintPaths()
+			if e := d.engine.Load(); e != nil {
+				e.Wake()
+			}
+		},
+		Log: d.log,
+	})
+	if err != nil {
+		return nil, err
+	}
+	g.Peers(slices.Concat(d.id.Gossip, d.id.Around))
+	return g, nil
+}
+
+// newAgent makes the agent over a store of this machine's.
+func (d *daemon) newAgent(store *etcd.Store, control bool) (*agent.Agent, error) {
+	record, err := d.record(control)
+	if err != nil {
+		return nil, err
+	}
+	addresses := record.Addresses
+	// Units outlive clusterd for as long as the engine waits for it, and no longer.
+	fenced, err := fence.New(agent.FenceDir(d.RunDir), d.driver.UnitDir(), d.MachineLease, d.AwayLimit)
+	if err != nil {
+		return nil, err
+	}
+	a, err := agent.New(agent.Config{
+		Store: store, Manager: d.driver, ID: d.id.Machine, Machine: record,
+		Incarnation: d.bootID, ClusterID: d.id.Cluster, RunDir: d.RunDir, Faults: d.faults,
+		IsNsrun: agent.ResolveNsrun(d.NsrunPath), Stopping: d.driver.Stopping, Version: d.driver.Version, Reboot: d.driver.Reboot,
+		Checks: d.watchHealth, CheckOf: d.healthOf, Hooks: d.hooks, Fence: fenced, End: fence.KillNow,
+		LeaseTTL: d.MachineLease, LeaseLeft: store.LeaseLeft, KeepAlive: keepAliveOf(d.MachineLease), Log: d.log,
+	})
+	if err == nil {
+		d.agent.Store(a)
+		d.updateMetadata() // it may have changed meanwhile
+		d.supervisor.ReportCondition()
+		d.reportPathFaults()
+		d.hintPaths() // each role has its own ports
+		if now := d.addresses.Load(); now != nil && !slices.Equal(*now, addresses) {
+			a.SetAddresses(*now)
+		}
+	}
+	return a, err
+}
+
+// updateMetadata gives the agent the metadata that was read last, if any was since the start.
+func (d *daemon) updateMetadata() {
+	c, a := d.reloaded.Load(), d.agent.Load()
+	if c == nil || a == nil {
+		return
+	}
+	record, err := machine.Describe(machine.Config{Metadata: c.Metadata, Address: d.id.Address})
+	if err != nil {
+		d.log.Error("metadata not changed", "error", err)
+		return
+	}
+	a.SetMetadata(record.Metadata)
+}
+
+// watchHealth tells an agent what the checks of units' containers say.
+func (d *daemon) watchHealth(ctx context.Context, changed func(unit.Name, agent.Health)) {
+	watch.Units(ctx, d.containers, d.log, func(u string, r watch.Report) {
+		changed(unit.Name(u), agent.Health{Status: string(r.Status), Why: r.Why})
+	})
+}
+
+// healthOf reads what the check of a container says now.
+func (d *daemon) healthOf(container string) agent.Health {
+	h, err := d.containers.HealthNews(container)
+	if err != nil { // it has no check
+		return agent.Health{}
+	}
+	return agent.Health{Status: string(h.Status), Why: h.Because}
+}
+
+// record is what the cluster is told of this machine.
+func (d *daemon) record(control bool) (*registry.Machine, error) {
+	record, err := machine.Describe(machine.Config{Metadata: d.Metadata, Address: d.id.Address, Software: release.Version()})
+	if err != nil {
+		return nil, err
+	}
+	record.OverlaySoftware, record.IngressSoftware, record.ProbeSoftware = record.Software, record.Software, record.Software
+	if record.Facts[registry.FactImages] = registry.ImagesAll; !d.SharesImages {
+		record.Facts[registry.FactImages] = registry.ImagesPushed
+	}
+	if pool.Available() {
+		record.Facts[registry.FactPool] = registry.PoolBtrfs
+	}
+	if record.Addresses, err = machine.Addresses(); err != nil {
+		d.log.Warn("addresses of this machine are reported later", "error", err)
+	}
+	record.Api = d.id.HostPort(d.APIPort)
+	record.Gossip = d.id.HostPort(d.GossipPort)
+	record.RebootNeeded = machine.RebootNeeded("")
+	if !d.NeverControl {
+		record.EtcdPeer = d.id.HostPort(d.PeerPort)
+	}
+	if control {
+		record.Gate = d.id.HostPort(d.GatePort)
+	}
+	record.CertificateSha256 = pki.Pin(d.id.Credentials.Certificate())
+	record.KeySha256 = pki.KeyPin(d.id.Credentials.Certificate())
+	return record, nil
+}
+
+// reloadOnHangup applies what can change while running: the log level, and metadata.
+func (d *daemon) reloadOnHangup(ctx context.Context, reload func() (config.Config, error), level *slog.LevelVar) {
+	hangup := make(chan os.Signal, 1)
+	signal.Notify(hangup, syscall.SIGHUP)
+	defer signal.Stop(hangup)
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-hangup:
+		}
+		c, err := reload()
+		if err != nil {
+			d.log.Error("configuration not reloaded; the previous configuration stays in force", "error", err)
+			continue
+		}
+		level.Set(c.LogLevel)
+		d.reloaded.Store(&c)
+		d.updateMetadata()
+		d.log.Info("configuration reloaded; everything but LogLevel= and Metadata= waits for a restart, as do the passwords and certificates in files that it names", "level", c.LogLevel)
+	}
+}
+
+func notifySystemd(log *slog.Logger, state string) {
+	if _, err := sd.SdNotify(false, state); err != nil {
+		log.Debug("systemd not notified", "state", state, "error", err)
+	}
+}
+
+// Volumes are this machine's. The daemon may read them; changes are made by this program
+// in a separate service.
+func Volumes() (volume.Outside, error) {
+	dir, err := runtime.SystemDir()
+	if err != nil {
+		return volume.Outside{}, err
+	}
+	self, err := os.Executable()
+	return volume.Outside{Store: volume.New(dir.Dir), Program: []string{self, "volume"}}, err
+}
+
+// Run runs this machine's part in the cluster until ctx ends.
+func Run(ctx context.Context, c config.Config, id *identity.Identity, log *slog.Logger, level *slog.LevelVar, reload func() (config.Config, error)) error {
+	for {
+		if err := id.SettleAddress(ctx, c, log); err != nil {
+			return err
+		}
+		err := serveAt(ctx, c, id, log, level, reload)
+		if !errors.Is(err, errMoved) {
+			return err
+		}
+		if now, err := reload(); err == nil { // it may have been reloaded meanwhile
+			c.Metadata = now.Metadata
+		}
+		if ctx.Err() != nil { // told to stop meanwhile: it has to be in the cluster to tell the others
+			var end context.CancelFunc
+			ctx, end = context.WithCancel(context.WithoutCancel(ctx))
+			defer time.AfterFunc(leaveMax, end).Stop()
+		}
+	}
+}
+
+// incarnation names this boot of the machine, be it a soft one.
+func (d *daemon) incarnation(ctx context.Context) (string, error) {
+	bootID, err := machine.BootID("")
+	if err != nil {
+		return "", err
+	}
+	userspace, err := d.driver.Userspace(ctx)
+	if err != nil {
+		d.log.Warn("systemd does not report whether there was a soft reboot; if there was, restart clusterd", "error", err)
+	}
+	return agent.Incarnation(d.RunDir, d.driver.UnitDir(), bootID, userspace, paths.StateFile)
+}

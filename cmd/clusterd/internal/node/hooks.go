@@ -1,0 +1,45 @@
+package node
+
+import (
+	"github.com/clusterd/clusterd/agent"
+	"github.com/clusterd/clusterd/agent/fence"
+	"github.com/clusterd/clusterd/agent/hook"
+	"github.com/clusterd/clusterd/agent/hook/bundle"
+	"github.com/clusterd/clusterd/agent/hook/image/pull"
+	"github.com/clusterd/clusterd/agent/hook/network/address"
+	"github.com/clusterd/clusterd/agent/hook/network/joined"
+	"github.com/clusterd/clusterd/agent/hook/network/overlays"
+	"github.com/clusterd/clusterd/agent/hook/paths"
+	"github.com/clusterd/clusterd/agent/hook/probe"
+	"github.com/clusterd/clusterd/agent/hook/scoped"
+	"github.com/clusterd/clusterd/agent/hook/secrets"
+	"github.com/clusterd/clusterd/agent/hook/volumes"
+	"github.com/clusterd/clusterd/agent/hook/volumes/replica"
+	"github.com/clusterd/clusterd/agent/network"
+	unitbundle "github.com/clusterd/clusterd/unit/bundle"
+)
+
+// hooks give units what they need on this machine. Add new ones at the end; see package hook.
+func (d *daemon) hooks(env hook.Env) hook.List {
+	return hook.List{
+		secrets.New(env, d.secretsOf, d.NsrunPath),
+		bundle.New(env, unitbundle.Dir),
+		paths.New(env),
+		pull.New(env, pull.NewPuller(d.NsrunPath)),
+		d.replicatedHook(env), // before volumes reports them
+		volumes.New(env, d.volumes),
+		scoped.New(env, network.NamesFile, "/etc/resolv.conf"),
+		overlays.New(env, overlays.OnThisMachine(network.Definitions(d.containers.Path("networks")), d.newViews().follow, d.log)),
+		&joined.Hook{UnitDir: d.driver.UnitDir(), Nsrun: d.NsrunPath, RunDir: network.RunDir, HostsFile: d.containers.HostsFile},
+		address.New(d.driver.UnitDir(), d.NsrunPath, fence.EndedFile(agent.FenceDir(d.RunDir))),
+		d.routedHook(env),
+		d.trust,
+		probe.New(env, d.probes, probe.NewFinder(probe.HostView, nil, d.log)),
+	}
+}
+
+func (d *daemon) replicatedHook(env hook.Env) *replica.Hook {
+	h := replica.New(env, d.id.PKI.Path, fence.EndedFile(agent.FenceDir(d.RunDir)), d.containers, d.volumes.NoteChange)
+	h.Pool = d.Pool
+	return h
+}

@@ -1,0 +1,29 @@
+package node
+
+import (
+	"context"
+
+	"github.com/clusterd/clusterd/agent/image"
+	"github.com/clusterd/clusterd/agent/image/peers"
+	"github.com/clusterd/clusterd/cmd/clusterd/internal/identity"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/server/handler"
+)
+
+func (d *daemon) newExchange(machines handler.Peers) (*peers.Exchange, error) {
+	store, err := image.Open(image.Dir)
+	return peers.New(peers.Config{
+		Machine: d.id.Machine, Cluster: d.id.Cluster, Store: store, Log: d.log, Peer: machines.Client, Tool: peers.NewTool(d.NsrunPath),
+		Sources: func(ctx context.Context, in api.ImageName) (api.ImageSources, error) {
+			return identity.CallControl(ctx, d.certificates, callOf(api.ImageSourcesCall), in)
+		},
+		CheckNeed: func(ctx context.Context, in api.ImageNeed) error {
+			_, err := identity.CallControl(ctx, d.certificates, callOf(api.ImageNeedCall), in)
+			return err
+		},
+	}), err
+}
+
+func callOf[In, Out any](call api.Call[In, Out]) func(*api.Client, context.Context, In) (Out, error) {
+	return func(client *api.Client, ctx context.Context, in In) (Out, error) { return call.Do(ctx, client, in) }
+}

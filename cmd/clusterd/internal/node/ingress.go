@@ -1,0 +1,124 @@
+package node
+
+import (
+	"context"
+	"hash/crc32"
+	"iter"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/clusterd/clusterd/agent/hook"
+	"github.com/clusterd/clusterd/agent/hook/ingress/routed"
+	"github.com/clusterd/clusterd/agent/ingress"
+	"github.com/clusterd/clusterd/agent/ingress/installer"
+	"github.com/clusterd/clusterd/agent/ingress/relay"
+	"github.com/clusterd/clusterd/agent/service"
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	calls "github.com/clusterd/clusterd/registry/ingress"
+	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// newInstaller makes what keeps this machine's proxy. It needs id and peers.
+func (d *daemon) newInstaller() *installer.Installer {
+	return installer.New(installer.Config{
+		Cluster: d.id.Cluster, Machine: d.id.Machine, File: filepath.Join(d.DataDir, ingress.SelectedFile), Log: d.log,
+		Install: installProxy, Remove: service.Ingress().Remove,
+		Relay: func(ctx context.Context) error {
+			r := &relay.Relay{Endpoints: d.controlEndpoints, TLS: d.id.Credentials.ClientTLS(pki.Control)}
+			return r.Serve(ctx, filepath.Join(ingress.RelayDir, ingress.RelaySocket))
+		},
+	})
+}
+
+func (d *daemon) watchProxy(ctx context.Context) {
+	proxy := ingress.Local().Proxy
+	defer proxy.Close()
+	d.proxy.WatchProxy(ctx, func(ctx context.Context) error {
+		_, err := calls.StatusCall.Do(ctx, proxy, api.None{})
+		return err
+	}, func() {
+		if a := d.agent.Load(); a != nil {
+			a.ReportFaults()
+		}
+	})
+}
+
+// faults are the facts that keep floating addresses off this machine. They are no fields of its
+// record, because an older clusterd would keep those after a downgrade.
+func (d *daemon) faults() map[string]string {
+	facts := map[string]string{}
+	if dead := d.noCarrier.Load(); dead != nil && len(*dead) > 0 {
+		facts[registry.FactNoCarrier] = strings.Join(*dead, " ")
+	}
+	if d.proxy.ProxyDown() {
+		facts[registry.FactProxyDown] = "yes"
+	}
+	return facts
+}
+
+func installProxy() error {
+	self, err := os.Executable()
+	if err == nil {
+		err = relay.MakeDir(ingress.RelayDir)
+	}
+	if err != nil {
+		return err
+	}
+	return service.Ingress().Ensure(service.Options{Program: filepath.Join(filepath.Dir(self), service.IngressProgram)})
+}
+
+// controlEndpoints lists the control machines' APIs. A control machine begins with itself, and
+// the other machines spread evenly.
+func (d *daemon) controlEndpoints() (endpoints []string) {
+	apis := slices.Sorted(slices.Values(d.peers.APIs()))
+	first := slices.Index(apis, d.id.HostPort(d.APIPort))
+	if first < 0 {
+		first = int(crc32.ChecksumIEEE([]byte(d.id.Machine)) >> 16)
+	}
+	for i := range apis {
+		endpoints = append(endpoints, "https://"+apis[(first+i)%len(apis)])
+	}
+	return endpoints
+}
+
+func (d *daemon) routedHook(env hook.Env) *routed.Hook {
+	address, _ := netip.ParseAddr(d.id.Address) // with a host name, only ports on all addresses count
+	config := routed.OnThisMachine(address, d.containers, d.log)
+	config.ListensOnMachine = d.hintPaths
+	h := routed.New(env, config, routed.Controls{
+		Endpoints: func() []string {
+			if d.proxy.Disabled() {
+				return nil
+			}
+			return d.controlEndpoints()
+		},
+		Drain: d.drainAt,
+	})
+	d.routed.Store(h)
+	return h
+}
+
+// routedPorts are the ports of this machine that the proxies of other machines call.
+func (d *daemon) routedPorts() []uint16 {
+	if h := d.routed.Load(); h != nil && d.proxy.RunsElsewhere() {
+		return h.MachinePorts()
+	}
+	return nil
+}
+
+func (d *daemon) drainAt(ctx context.Context, endpoint string, u unit.Name) iter.Seq2[calls.Drain, error] {
+	return func(yield func(calls.Drain, error) bool) {
+		client, err := api.Dial(endpoint, d.id.Credentials.ClientTLS(pki.Control))
+		if err != nil {
+			yield(calls.Drain{}, err)
+			return
+		}
+		defer client.Close()
+		calls.DrainCall.At(string(u)).Lines(ctx, client, api.None{}, "drain "+string(u))(yield)
+	}
+}

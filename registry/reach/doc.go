@@ -1,3 +1,0 @@
-// Package reach declares the calls with which a machine's network paths are measured, and their
-// results. Package agent/reach does the measuring.
-package reach

@@ -1,0 +1,11 @@
+// Package handler is what a handler of the API is written against.
+//
+// A [Route] joins a declared [api.Call] with its handler. The handler gets a [Request], and
+// reads the cluster through an [Env]. A subject that changes the registry is also given a
+// [Writer], and one that asks other machines a [Remote].
+//
+// A request that only reads, and may take much memory, waits for its turn in a [Queue].
+//
+// Listening, checking the caller's role, forwarding and writing the audit log are left to
+// package server, which lists the routes of all subjects.
+package handler

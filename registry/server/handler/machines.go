@@ -1,0 +1,188 @@
+package handler
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// Peers reaches the clusterds of other machines.
+type Peers interface {
+	// Client returns a client for machine m, whose API is at host:port. The
+	// client belongs to the Peers; the caller does not close it.
+	Client(m registry.MachineID, hostPort string) (*api.Client, error)
+}
+
+// Local is what the API needs of the machine it runs on.
+type Local interface {
+	// Journal copies the unit's journal to w; with Follow, until ctx ends.
+	Journal(ctx context.Context, name unit.Name, o api.JournalOptions, w io.Writer) error
+	// Status writes what `systemctl status` does and returns its exit code.
+	Status(ctx context.Context, name unit.Name, w io.Writer) (exit int, err error)
+	// Verify writes what this machine's systemd says of unit files, a line each:
+	// "name:line: what", with "warning: " in front of mere warnings. It returns 0
+	// when there is nothing but warnings, else 1. It runs nothing.
+	Verify(ctx context.Context, r api.VerifyRequest, w io.Writer) (exit int, err error)
+	// Text writes the unit's file as it was submitted, from what the machine has.
+	Text(ctx context.Context, name unit.Name, w io.Writer) error
+}
+
+// peerLocal is the Local of another machine.
+type peerLocal struct{ client *api.Client }
+
+func (r peerLocal) Journal(ctx context.Context, name unit.Name, o api.JournalOptions, w io.Writer) error {
+	return r.client.LocalJournal(ctx, name, o, w)
+}
+
+func (r peerLocal) Status(ctx context.Context, name unit.Name, w io.Writer) (int, error) {
+	return r.client.LocalStatus(ctx, name, w)
+}
+
+func (r peerLocal) Verify(ctx context.Context, v api.VerifyRequest, w io.Writer) (int, error) {
+	return r.client.LocalVerify(ctx, v, w)
+}
+
+func (r peerLocal) Text(ctx context.Context, name unit.Name, w io.Writer) error {
+	return r.client.LocalText(ctx, name, w)
+}
+
+// RunsNothing is the error of a call that needs a part which this machine does not have.
+func RunsNothing() error {
+	return &api.Problem{Status: http.StatusNotImplemented, Exit: api.ExitFailed, Message: "this clusterd runs no units"}
+}
+
+// LocalUnit is the name of the unit in the path of a call about this machine's units.
+func (e *Env) LocalUnit(r *Request) (unit.Name, error) {
+	if e.Local == nil {
+		return "", RunsNothing()
+	}
+	return r.UnitName()
+}
+
+// Remote asks other machines.
+type Remote struct {
+	Peers Peers // nil: none can be reached
+	env   *Env
+}
+
+// NewRemote returns the Remote of e's machine.
+func NewRemote(e *Env, peers Peers) *Remote { return &Remote{peers, e} }
+
+// Peer is the clusterd of another machine.
+func (r *Remote) Peer(p *status.Snapshot, m registry.MachineID) (*api.Client, error) {
+	info := p.Machine(m)
+	switch {
+	case r.Peers == nil:
+		return nil, api.Refused("machine %s can't be asked: this clusterd has no certificate", m.Short())
+	case info.Record.GetApi() == "":
+		return nil, api.NoAnswer("machine %s can't be asked: its address is not known", m.Short())
+	}
+	return r.Peers.Client(m, info.Record.GetApi())
+}
+
+// Ask calls ask with the Local of a machine, this one or another. Its error names the machine.
+func (r *Remote) Ask(p *status.Snapshot, m registry.MachineID, ask func(Local) (exit int, err error)) (exit int, err error) {
+	from := r.env.Local
+	if m != r.env.Machine || from == nil {
+		client, err := r.Peer(p, m)
+		if err != nil {
+			return 0, MachineError(p, m, err)
+		}
+		from = peerLocal{client}
+	}
+	exit, err = ask(from)
+	return exit, MachineError(p, m, err)
+}
+
+// MachineError adds the machine to an error, and its state unless it is alive. Nil stays nil.
+func MachineError(p *status.Snapshot, m registry.MachineID, err error) error {
+	if err == nil {
+		return nil
+	}
+	info := p.Machine(m)
+	if info.State == api.StateAlive {
+		return fmt.Errorf("machine %s %s: %w", m.Short(), info.Record.GetHostname(), err)
+	}
+	return fmt.Errorf("machine %s %s, which is %s: %w", m.Short(), info.Record.GetHostname(), info.State, err)
+}
+
+// Located is the unit in a call's path, with the machines to ask about it.
+type Located struct {
+	api.Unit
+	Snapshot *status.Snapshot
+	// On is the machine that the caller chose, else all that the unit is assigned to, else all
+	// that report it.
+	On []api.UnitState
+}
+
+// Locate finds the unit that a call is about.
+func (e *Env) Locate(r *Request) (*Located, error) {
+	p, err := e.Recent(r.Context())
+	if err != nil {
+		return nil, err
+	}
+	name := unit.Name(r.PathValue("unit"))
+	u, ok := p.Unit(name)
+	if !ok {
+		return nil, status.UnknownUnit(name)
+	}
+	on := u.States
+	if text := r.URL.Query().Get("machine"); text != "" {
+		chosen, err := p.Find(text)
+		if err != nil {
+			return nil, err
+		}
+		if on = slices.DeleteFunc(slices.Clone(on), func(s api.UnitState) bool { return s.Machine != chosen }); len(on) == 0 {
+			return nil, api.NotFound("%s: it is not on machine %s; %s", name, chosen.Short(), WhereIs(u))
+		}
+	}
+	unassigned := func(s api.UnitState) bool { return s.Assigned != api.TargetLoaded && s.Assigned != api.TargetLaunched }
+	if assigned := slices.DeleteFunc(slices.Clone(on), unassigned); len(assigned) > 0 {
+		on = assigned
+	}
+	return &Located{Unit: u, Snapshot: p, On: on}, nil
+}
+
+// LocateOne is Locate for a call that needs exactly one machine. Its errors begin with verb.
+func (e *Env) LocateOne(r *Request, verb string) (*Located, error) {
+	u, err := e.Locate(r)
+	switch {
+	case err != nil:
+		return nil, err
+	case len(u.On) == 0:
+		return nil, api.Conflict("%s %s: %s", verb, u.Name, WhereIs(u.Unit))
+	case len(u.On) > 1:
+		return nil, api.BadRequest("%s %s: %s; choose one with --machine", verb, u.Name, WhereIs(u.Unit))
+	}
+	return u, nil
+}
+
+// WhereIs says which machines a unit is on.
+func WhereIs(u api.Unit) string {
+	if len(u.States) == 0 {
+		text := "it is on no machine"
+		if u.Target != "" {
+			text += ", its target is " + u.Target
+		}
+		if u.Overlay {
+			text += ": it is an overlay network, and no member is placed"
+		}
+		if u.Pending != nil {
+			text += ": " + u.Pending.Text
+		}
+		return text
+	}
+	words := make([]string, len(u.States))
+	for i, s := range u.States {
+		words[i] = strings.TrimSpace(s.Machine.Short() + " " + s.Hostname)
+	}
+	return "it is on " + strings.Join(words, ", ")
+}

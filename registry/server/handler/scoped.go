@@ -1,0 +1,50 @@
+package handler
+
+import (
+	"context"
+
+	"github.com/clusterd/clusterd/registry/scope"
+	"github.com/clusterd/clusterd/registry/status"
+)
+
+// Within returns the Env for a deployer's call: its snapshots hold only these sets.
+func (e *Env) Within(sets []string) *Env {
+	within := *e
+	within.Registry, within.Notice = scoped{e.Registry, sets}, nil
+	return &within
+}
+
+// Scope is for answers that don't come from a snapshot. It is nil unless e is a deployer's.
+func (e *Env) Scope() *scope.Scope {
+	if r, ok := e.Registry.(scoped); ok {
+		return scope.New(e.Copy.View(), r.sets)
+	}
+	return nil
+}
+
+// scoped is the Registry of a deployer.
+type scoped struct {
+	whole Registry
+	sets  []string
+}
+
+func (r scoped) Fresh(ctx context.Context) (*status.Snapshot, error) {
+	p, err := r.whole.Fresh(ctx)
+	return r.narrow(p), err
+}
+
+func (r scoped) Recent(ctx context.Context) (*status.Snapshot, error) {
+	p, err := r.whole.Recent(ctx)
+	return r.narrow(p), err
+}
+
+func (r scoped) Cached() *status.Snapshot { return r.narrow(r.whole.Cached()) }
+
+func (r scoped) narrow(whole *status.Snapshot) *status.Snapshot {
+	if whole == nil {
+		return nil
+	}
+	p := status.New(scope.New(whole.View, r.sets).View(), whole.Files, whole.Health, whole.Now)
+	p.Stale = whole.Stale
+	return p
+}

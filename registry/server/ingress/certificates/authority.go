@@ -1,0 +1,87 @@
+package certificates
+
+import (
+	"context"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/ingress"
+	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/server/handler"
+)
+
+// ownAuthority returns the cluster's authority for web sites, and makes it if there is none.
+func (h Handlers) ownAuthority(ctx context.Context) (*pki.Authority, error) {
+	box, err := boxOf(h.Authority)
+	if err != nil {
+		return nil, err
+	}
+	for {
+		p, err := h.Fresh(ctx)
+		if err != nil {
+			return nil, err
+		}
+		text, err := unseal(p.View, box, authorityKey)
+		if err != nil {
+			return nil, fmt.Errorf("read the authority of the ingress: %w", err)
+		}
+		if _, key := pem.Decode(text); text != nil {
+			return pki.ParseAuthority(text, key)
+		}
+		made, err := pki.NewAuthority(h.Cluster, "ingress", p.Now)
+		if err != nil {
+			return nil, err
+		}
+		key, err := made.KeyPEM()
+		if err == nil {
+			_, err = h.Commit(ctx, []registry.Guard{{Key: authorityKey}}, []registry.Op{sealOp(box, authorityKey, append(made.CertificatePEM(), key...))})
+		}
+		if !errors.Is(err, registry.ErrGuard) { // otherwise another call was first
+			return made, err
+		}
+	}
+}
+
+func (h Handlers) showAuthority(r *handler.Request, _ api.None) (*ingress.Authority, error) {
+	own, err := h.ownAuthority(r.Context())
+	if err != nil {
+		return nil, err
+	}
+	return &ingress.Authority{PEM: string(own.CertificatePEM())}, nil
+}
+
+func (h Handlers) sign(r *handler.Request, names ingress.HostNames) error {
+	if err := checkBatch(names); err != nil {
+		return err
+	}
+	own, err := h.ownAuthority(r.Context())
+	if err != nil {
+		return err
+	}
+	slices.Sort(names.Hosts)
+	hosts := slices.Compact(names.Hosts)
+	return h.update(r.Context(), func(reader *Reader) (guards []registry.Guard, ops []registry.Op, _ error) {
+		for _, host := range hosts {
+			if !reader.due(host, ingress.StepSign) {
+				continue
+			}
+			cert, key, err := own.NewSiteCertificate(string(host), reader.now, reader.now.Add(OwnLifetime))
+			if err != nil {
+				return nil, nil, err
+			}
+			b, err := parseBundle(append(cert, key...))
+			if err != nil {
+				return nil, nil, err
+			}
+			at := hostKey(host, "")
+			c, _ := recordAt(reader.view, at) // an unreadable one is not due
+			noteIssued(c, b, reader.box.Seal(at, 0, b.pem), reader.now)
+			guards, ops = append(guards, reader.view.Unchanged(at)), append(ops, registry.Op{Key: at, Value: registry.Encode(c)})
+		}
+		return guards, ops, nil
+	})
+}

@@ -1,0 +1,58 @@
+package drains
+
+import (
+	"context"
+	"io"
+	"iter"
+	"sync"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/ingress"
+	"github.com/clusterd/clusterd/registry/server/handler"
+)
+
+func (h handlers) drainHere(r *handler.Request) error {
+	u, err := r.UnitName()
+	if err != nil {
+		return err
+	}
+	c := ingress.Copy{Unit: u, Machine: registry.MachineID(r.PathValue("machine"))}
+	return r.Stream(func(ctx context.Context, out io.Writer) (int, error) { return 0, send(out, askProxy(ctx, h.proxy, c)) })
+}
+
+// askProxy yields the lines of [ingress.LocalDrainCall]. The proxy is silent while requests are
+// under way, so another call shows at each beat that it doesn't hang.
+func askProxy(ctx context.Context, proxy *api.Client, c ingress.Copy) iter.Seq2[ingress.Draining, error] {
+	return func(yield func(ingress.Draining, error) bool) {
+		if proxy == nil {
+			yield(ingress.Draining{}, handler.RunsNothing())
+			return
+		}
+		if err := ingress.WithdrawnCall.Send(ctx, proxy, c); err != nil {
+			yield(ingress.Draining{}, err)
+			return
+		}
+		var asking sync.WaitGroup
+		defer asking.Wait()
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		var result error
+		asking.Go(func() {
+			defer cancel()
+			result = ingress.DrainedCall.Send(ctx, proxy, c)
+		})
+		for answers := true; ; {
+			if answers && !yield(ingress.Draining{}, nil) {
+				return
+			}
+			if !registry.Sleep(ctx, ingress.DrainBeat) {
+				break
+			}
+			_, err := ingress.StatusCall.Do(ctx, proxy, api.None{})
+			answers = err == nil
+		}
+		asking.Wait()
+		yield(ingress.Draining{Drained: result == nil}, result)
+	}
+}

@@ -1,0 +1,145 @@
+package routes
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/ingress"
+	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/ingress/route"
+)
+
+// host is a host name that units have routes on.
+type host struct {
+	name    route.Host
+	units   map[unit.Name]*routed // of any set
+	owner   string                // the set whose units are served
+	entry   ingress.Host
+	encoded []byte // entry; nil: the table lacks this host
+}
+
+// remake makes the host's entry anew, and reports whether it has changed.
+func (h *host) remake(p *status.Snapshot) bool {
+	units := h.claimants()
+	h.owner = ownerOf(p, h.name, units)
+	units = inSet(units, h.owner)
+	h.entry = ingress.Host{Name: h.name}
+	if i := slices.IndexFunc(units, func(u *routed) bool { return u.Certificate != "" }); i >= 0 {
+		name := units[i].Certificate
+		h.entry.Certificate = ingress.Secret{Name: name, Revision: registry.CurrentRevision(registry.Lookup[registry.Secret](p.View, registry.SecretKey(name)))}
+	}
+	paths := byPath(h.name, units)
+	for _, path := range slices.Sorted(maps.Keys(paths)) {
+		h.entry.Routes = append(h.entry.Routes, routeOf(path, paths[path]))
+	}
+	before := h.encoded
+	if h.encoded = nil; len(units) > 0 {
+		h.encoded, _ = json.Marshal(h.entry) // it always has a JSON form
+	}
+	return !bytes.Equal(before, h.encoded)
+}
+
+// claimants are the host's units by name, without those that are destroyed and have stopped.
+func (h *host) claimants() []*routed {
+	all := slices.DeleteFunc(slices.Collect(maps.Values(h.units)), func(u *routed) bool {
+		return u.target == registry.Target_GONE && !u.mayAnswer()
+	})
+	slices.SortFunc(all, func(a, b *routed) int { return cmp.Compare(a.name, b.name) })
+	return all
+}
+
+func (u *routed) mayAnswer() bool {
+	for _, b := range u.copies {
+		if b.Address.IsValid() {
+			return true
+		}
+	}
+	return false
+}
+
+func inSet(units []*routed, set string) []*routed {
+	return slices.DeleteFunc(slices.Clone(units), func(u *routed) bool { return u.set != set })
+}
+
+// byPath groups units by the paths that they have on a host.
+func byPath(name route.Host, units []*routed) map[string][]*routed {
+	paths := map[string][]*routed{}
+	for _, u := range units {
+		for _, r := range u.Routes {
+			if r.Host == name {
+				paths[r.Path] = append(paths[r.Path], u)
+			}
+		}
+	}
+	return paths
+}
+
+// ownerOf returns the set that has named a host for the longest time. Sets are kept apart when
+// their units are submitted, but not by an older control machine.
+func ownerOf(p *status.Snapshot, name route.Host, units []*routed) string {
+	if len(units) == 0 {
+		return ""
+	}
+	if !slices.ContainsFunc(units, func(u *routed) bool { return u.set != units[0].set }) {
+		return units[0].set
+	}
+	return slices.MinFunc(units, func(a, b *routed) int {
+		return cmp.Or(cmp.Compare(claimedSince(p, name, a), claimedSince(p, name, b)), cmp.Compare(a.set, b.set))
+	}).set
+}
+
+// claimedSince returns since when a unit's versions have named a host without a break, in Unix
+// milliseconds. Unlike revisions, these times survive a restore. A unit that gives the host up is last.
+func claimedSince(p *status.Snapshot, name route.Host, u *routed) int64 {
+	since := int64(math.MaxInt64)
+	if u.target == registry.Target_GONE {
+		return since
+	}
+	for _, v := range registry.Versions(registry.Lookup[registry.Unit](p.View, registry.UnitKey(u.name))) {
+		if !slices.ContainsFunc(routingIn(p, u.name, v.GetFile()).Routes, func(r route.Route) bool { return r.Host == name }) {
+			break
+		}
+		since = cmp.Or(v.GetFirstUnixMs(), v.GetSubmittedUnixMs())
+	}
+	return since
+}
+
+// instance is a copy as one route sees it.
+type instance struct {
+	ingress.Copy
+	status.Backend
+	ready bool
+}
+
+// instancesOf returns the copies of the units that share a route, sorted.
+func instancesOf(units []*routed) (all []instance) {
+	best := status.Unfit
+	for _, u := range units {
+		for c, b := range u.copies {
+			all, best = append(all, instance{Copy: c, Backend: b}), max(best, b.Rank)
+		}
+	}
+	for i := range all {
+		all[i].ready = all[i].Rank.Serves(best)
+	}
+	slices.SortFunc(all, func(a, b instance) int { return cmp.Or(cmp.Compare(a.Unit, b.Unit), cmp.Compare(a.Machine, b.Machine)) })
+	return all
+}
+
+func (u *routed) launched() bool { return u.target == registry.Target_LAUNCHED }
+
+func routeOf(path string, units []*routed) ingress.Route {
+	r := ingress.Route{Path: path, Stopped: !slices.ContainsFunc(units, (*routed).launched), Instances: []ingress.Instance{}}
+	for _, in := range instancesOf(units) {
+		if in.Address.IsValid() {
+			r.Instances = append(r.Instances, ingress.Instance{Copy: in.Copy, Address: in.Address, Ready: in.ready})
+		}
+	}
+	return r
+}

@@ -1,0 +1,277 @@
+package routes
+
+import (
+	"bytes"
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/ingress"
+	"github.com/clusterd/clusterd/registry/ownership"
+	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/ingress/route"
+)
+
+// index has the routed units of one view, with their copies.
+type index struct {
+	units    map[unit.Name]*routed
+	hosts    map[route.Host]*host
+	machines map[registry.MachineID]*machine // those with copies
+
+	// What is out of date until update has run.
+	newUnits    map[unit.Name]bool // their assignments were not looked up yet
+	staleCopies map[ingress.Copy]bool
+	staleHosts  map[route.Host]bool
+}
+
+// routed is a unit with routes.
+type routed struct {
+	name   unit.Name
+	set    string
+	target registry.Target
+	unit.Routing
+	copies map[ingress.Copy]status.Backend // with those of its stand-in
+}
+
+// machine has copies, which were judged when it had this liveness.
+type machine struct {
+	copies   map[ingress.Copy]bool
+	liveness status.Liveness
+}
+
+// newIndex reads all units.
+func newIndex(p *status.Snapshot) *index {
+	x := &index{
+		units: map[unit.Name]*routed{}, hosts: map[route.Host]*host{}, machines: map[registry.MachineID]*machine{},
+		newUnits: map[unit.Name]bool{}, staleCopies: map[ingress.Copy]bool{}, staleHosts: map[route.Host]bool{},
+	}
+	for name, rec := range registry.Under[unit.Name](p.View, registry.UnitsPrefix) {
+		u, _ := registry.Decode[registry.Unit](rec) // one that can't be read has no routes
+		x.readUnit(p, name, u)
+	}
+	return x
+}
+
+// note marks what a changed key concerns. It returns the machine whose own records have changed.
+func (x *index) note(p *status.Snapshot, key string) registry.MachineID {
+	kind, rest, _ := strings.Cut(key, "/")
+	m, name, _ := registry.CutMachineUnit(rest)
+	switch kind + "/" {
+	case registry.UnitsPrefix:
+		x.readUnit(p, unit.Name(rest), registry.Lookup[registry.Unit](p.View, key))
+		x.readInstances(p, unit.Name(rest))
+	case registry.AssignmentsPrefix, registry.ObservedPrefix:
+		x.markCopy(name, m)
+	case registry.MachinesPrefix, registry.AlivePrefix, registry.SettingsPrefix:
+		x.markMachine(m)
+		return m
+	case registry.NetworksPrefix:
+		_, m, _, _ = registry.CutNetworkKey(rest)
+		x.markMachine(m)
+	case registry.ClusterPrefix:
+		x.markMachine(registry.MachineID(strings.TrimPrefix(key, registry.MembersPrefix)))
+	case registry.SecretsPrefix:
+		for name, h := range x.hosts {
+			if h.entry.Certificate.Name == rest {
+				x.staleHosts[name] = true
+			}
+		}
+	}
+	return ""
+}
+
+func (x *index) unitOf(name unit.Name) *routed {
+	name, _ = name.StandsInFor()
+	return x.units[name]
+}
+
+func (x *index) markCopy(name unit.Name, m registry.MachineID) {
+	if x.unitOf(name) != nil {
+		x.staleCopies[ingress.Copy{Unit: name, Machine: m}] = true
+	}
+}
+
+func (x *index) markMachine(m registry.MachineID) {
+	if known := x.machines[m]; known != nil {
+		maps.Copy(x.staleCopies, known.copies)
+	}
+}
+
+func (x *index) markHosts(u *routed) {
+	for _, r := range u.Routes {
+		x.staleHosts[r.Host] = true
+	}
+}
+
+// routingIn returns what a file asks of the ingress. Most files ask nothing, and aren't parsed.
+func routingIn(p *status.Snapshot, name unit.Name, file string) unit.Routing {
+	if !bytes.Contains(p.View.File(unit.Hash(file)), []byte("Route")) {
+		return unit.Routing{}
+	}
+	return p.Files.About(p.View, unit.Hash(file), name).Routing
+}
+
+// routingOf returns the routes of a unit's newest file and, during a rollout, of the one before.
+// A unit that is being destroyed keeps its last routes, so that its requests can end.
+func routingOf(p *status.Snapshot, name unit.Name, u *registry.Unit) unit.Routing {
+	if _, standIn := name.StandsInFor(); u == nil || standIn || name.IsTemplate() {
+		return unit.Routing{}
+	}
+	all := routingIn(p, name, u.GetFile())
+	if registry.UnderWay(u) {
+		before := routingIn(p, name, u.GetRollout().GetBefore().GetFile())
+		if len(all.Routes) == 0 {
+			return before
+		}
+		all.Routes = slices.Concat(all.Routes, before.Routes)
+		slices.SortFunc(all.Routes, func(a, b route.Route) int { return cmp.Compare(a.String(), b.String()) })
+		all.Routes = slices.Compact(all.Routes)
+	}
+	return all
+}
+
+// readUnit records a unit's routes; record is nil if it has none.
+func (x *index) readUnit(p *status.Snapshot, name unit.Name, record *registry.Unit) {
+	u, routing := x.units[name], routingOf(p, name, record)
+	switch {
+	case u != nil:
+		x.markHosts(u)
+		for _, r := range u.Routes {
+			delete(x.hosts[r.Host].units, name)
+		}
+	case len(routing.Routes) == 0:
+		return
+	default:
+		u = &routed{name: name, copies: map[ingress.Copy]status.Backend{}}
+		x.units[name], x.newUnits[name] = u, true
+	}
+	u.set, u.target, u.Routing = ownership.SetOf(p.View, name, record.GetSet()), record.GetTarget(), routing
+	x.markHosts(u)
+	for _, r := range u.Routes {
+		if x.hosts[r.Host] == nil {
+			x.hosts[r.Host] = &host{name: r.Host, units: map[unit.Name]*routed{}}
+		}
+		x.hosts[r.Host].units[name] = u
+	}
+	if len(u.Routes) == 0 {
+		for c := range u.copies {
+			x.dropCopy(u, c)
+		}
+		delete(x.units, name)
+	}
+}
+
+// readInstances reads a template's instances again: those that scale has added are in its set.
+func (x *index) readInstances(p *status.Snapshot, template unit.Name) {
+	if !template.IsTemplate() {
+		return
+	}
+	for name := range x.units {
+		if of, _ := name.Template(); of == template {
+			x.readUnit(p, name, registry.Lookup[registry.Unit](p.View, registry.UnitKey(name)))
+		}
+	}
+}
+
+// lookupsMax is the number of lookups above which reading the keys of all assignments is cheaper.
+const lookupsMax = 50_000
+
+// findCopies marks the assignments of the units that have just got their first routes.
+func (x *index) findCopies(p *status.Snapshot) {
+	if len(x.newUnits) == 0 {
+		return
+	}
+	defer clear(x.newUnits)
+	machines := p.MachinesWithUnits()
+	if 2*len(x.newUnits)*len(machines) > lookupsMax {
+		for rest := range registry.Under[string](p.View, registry.AssignmentsPrefix) {
+			m, name, _ := registry.CutMachineUnit(rest)
+			x.markCopy(name, m)
+		}
+		return
+	}
+	for u := range x.newUnits {
+		for _, m := range machines {
+			for _, name := range []unit.Name{u, u.StandIn()} {
+				if _, assigned := p.View.Get(registry.AssignmentKey(m, name)); assigned {
+					x.markCopy(name, m)
+				}
+			}
+		}
+	}
+}
+
+// judgeCopies brings the copies up to date, and marks the hosts of those that have changed.
+func (x *index) judgeCopies(p *status.Snapshot) {
+	// All copies of a machine are judged by one liveness, or drifted would miss some.
+	for c := range x.staleCopies {
+		if known := x.machines[c.Machine]; known != nil && known.liveness != p.Liveness(c.Machine) {
+			known.liveness = p.Liveness(c.Machine)
+			x.markMachine(c.Machine)
+		}
+	}
+	for c := range x.staleCopies {
+		if u := x.unitOf(c.Unit); u != nil {
+			x.judgeCopy(p, u, c)
+		}
+	}
+	x.staleCopies = map[ingress.Copy]bool{} // ranging over a cleared map takes as long as before
+}
+
+func (x *index) judgeCopy(p *status.Snapshot, u *routed, c ingress.Copy) {
+	before, had := u.copies[c]
+	if _, assigned := p.View.Get(registry.AssignmentKey(c.Machine, c.Unit)); !assigned {
+		if had {
+			x.dropCopy(u, c)
+			x.markHosts(u)
+		}
+		return
+	}
+	now, _ := p.Backend(c.Unit, c.Machine) // one that is gone stays as a zero value: its machine may come back
+	if had && now == before {
+		return
+	}
+	if x.machines[c.Machine] == nil {
+		x.machines[c.Machine] = &machine{map[ingress.Copy]bool{}, p.Liveness(c.Machine)}
+	}
+	u.copies[c], x.machines[c.Machine].copies[c] = now, true
+	x.markHosts(u)
+}
+
+func (x *index) dropCopy(u *routed, c ingress.Copy) {
+	delete(u.copies, c)
+	m := x.machines[c.Machine]
+	if delete(m.copies, c); len(m.copies) == 0 {
+		delete(x.machines, c.Machine)
+	}
+}
+
+// update brings all that is marked up to date, and returns the hosts whose entries have changed.
+func (x *index) update(p *status.Snapshot) (changed []*host) {
+	x.findCopies(p)
+	x.judgeCopies(p)
+	for name := range x.staleHosts {
+		h := x.hosts[name]
+		if h.remake(p) {
+			changed = append(changed, h)
+		}
+		if len(h.units) == 0 {
+			delete(x.hosts, name)
+		}
+	}
+	x.staleHosts = map[route.Host]bool{}
+	return changed
+}
+
+// drifted returns the machines that gossip or time have changed since their copies were judged.
+func (x *index) drifted(p *status.Snapshot) (all []registry.MachineID) {
+	for m, known := range x.machines {
+		if p.Differs(m, known.liveness) {
+			all = append(all, m)
+		}
+	}
+	return all
+}

@@ -1,0 +1,173 @@
+package routes
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/ingress"
+	serverroute "github.com/clusterd/clusterd/registry/server/handler"
+	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/unit/ingress/route"
+)
+
+// Certificates returns a function that describes the certificates of a table's hosts.
+type Certificates func(*status.Snapshot, *ingress.Table) func(ingress.Host) ingress.Certificate
+
+func (h handlers) list(r *serverroute.Request, _ api.None) (*ingress.List, error) {
+	return h.describe(r, true)
+}
+
+// describe lists the routes that the caller sees. While the ingress is disabled, that means reading
+// all units, which it does only with evenDisabled.
+func (h handlers) describe(r *serverroute.Request, evenDisabled bool) (*ingress.List, error) {
+	known, err := h.Recent(r.Context())
+	if err != nil {
+		return nil, err
+	}
+	list := &ingress.List{Routes: []ingress.RouteState{}, Stale: known.Stale}
+	var table *ingress.Table
+	err = h.directory.read(r.Context(), known, func(p *status.Snapshot) error {
+		if x := h.directory.index; x != nil {
+			list.Enabled, list.Routes, table, known = true, x.describe(p, r.Caller.Sees), &h.directory.edition.table, p
+		}
+		return nil
+	})
+	switch {
+	case err != nil:
+		return nil, err
+	case list.Enabled:
+		addCertificates(list.Routes, table, h.certificates(known, table))
+	case evenDisabled:
+		list.Routes = describeDisabled(known, r.Caller.Sees)
+	}
+	if scope := h.seen.Scope(); scope != nil {
+		for i := range list.Routes {
+			mask(&list.Routes[i], scope.Mask)
+		}
+	}
+	return list, nil
+}
+
+// addCertificates asks once for each host that has a served route.
+func addCertificates(routes []ingress.RouteState, table *ingress.Table, describe func(ingress.Host) ingress.Certificate) {
+	served := map[route.Host][]*ingress.RouteState{}
+	for i, r := range routes {
+		if !r.Unserved {
+			served[r.Host] = append(served[r.Host], &routes[i])
+		}
+	}
+	for _, h := range table.Hosts {
+		if len(served[h.Name]) == 0 {
+			continue
+		}
+		certificate := describe(h)
+		for _, r := range served[h.Name] {
+			r.Certificate = certificate
+		}
+	}
+}
+
+func mask(r *ingress.RouteState, mask func(string) string) {
+	r.Problem, r.Certificate.Problem = mask(r.Problem), mask(r.Certificate.Problem)
+	for i := range r.Instances {
+		r.Instances[i].Why = mask(r.Instances[i].Why)
+	}
+}
+
+// describeDisabled lists the routes with an index that is not kept.
+func describeDisabled(p *status.Snapshot, sees func(set string) bool) []ingress.RouteState {
+	x := newIndex(p)
+	x.update(p)
+	all := x.describe(p, sees)
+	for i := range all {
+		refuse(&all[i], disabled)
+	}
+	return all
+}
+
+// describe lists the routes of the sets that a caller sees.
+func (x *index) describe(p *status.Snapshot, sees func(set string) bool) []ingress.RouteState {
+	all := []ingress.RouteState{}
+	for _, h := range x.hosts {
+		sets := map[string][]*routed{}
+		for _, u := range h.claimants() {
+			if sees(u.set) {
+				sets[u.set] = append(sets[u.set], u)
+			}
+		}
+		for set, units := range sets {
+			for path, units := range byPath(h.name, units) {
+				r := describeRoute(p, route.Route{Host: h.name, Path: path}, units)
+				if set != h.owner {
+					refuse(&r, takenBy(h, sees))
+				}
+				all = append(all, r)
+			}
+		}
+	}
+	slices.SortFunc(all, func(a, b ingress.RouteState) int {
+		return cmp.Or(cmp.Compare(a.Host, b.Host), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Set, b.Set))
+	})
+	return all
+}
+
+func takenBy(h *host, sees func(set string) bool) string {
+	owner := "another set"
+	if sees(h.owner) {
+		owner = string(inSet(h.claimants(), h.owner)[0].name) + " of another set"
+	}
+	return "its host belongs to " + owner + ", which named it first; remove Route= from one of them"
+}
+
+// refuse marks a route as not served.
+func refuse(r *ingress.RouteState, why string) {
+	r.Problem, r.Unserved, r.Ready = why, true, 0
+	for i := range r.Instances {
+		in := &r.Instances[i]
+		in.Ready, in.Why = false, cmp.Or(in.Why, "its route is not served")
+	}
+}
+
+func describeRoute(p *status.Snapshot, name route.Route, units []*routed) ingress.RouteState {
+	r := ingress.RouteState{Name: name.String(), Host: name.Host, Set: units[0].set, Instances: []ingress.InstanceState{}}
+	for _, in := range instancesOf(units) {
+		if !in.Wanted && !in.Address.IsValid() {
+			continue
+		}
+		state := ingress.InstanceState{Unit: in.Unit, Address: in.Address, Ready: in.ready, Unusable: in.Unusable,
+			MachineName: api.MachineName{Machine: in.Machine, Hostname: p.Machine(in.Machine).Record.GetHostname()}}
+		if in.ready {
+			r.Ready++
+		} else {
+			state.Why = in.Why
+		}
+		r.Instances = append(r.Instances, state)
+	}
+	r.Total = len(r.Instances)
+	for _, u := range units {
+		r.Units = append(r.Units, u.name)
+		if u.launched() && !slices.ContainsFunc(slices.Collect(maps.Values(u.copies)), func(b status.Backend) bool { return b.Wanted || b.Address.IsValid() }) {
+			r.Total++
+		}
+	}
+	if r.Ready == 0 {
+		r.Problem = whyNone(p, r, units)
+	}
+	return r
+}
+
+// whyNone says why no instance of a route is ready.
+func whyNone(p *status.Snapshot, r ingress.RouteState, units []*routed) string {
+	launched := slices.IndexFunc(units, (*routed).launched)
+	switch {
+	case launched < 0:
+		return string(units[0].name) + " is not started"
+	case len(r.Instances) == 0:
+		name := string(units[launched].name)
+		return name + " is on no machine; see clusterctl explain " + name
+	}
+	in := r.Instances[max(0, slices.IndexFunc(r.Instances, func(in ingress.InstanceState) bool { return in.Unusable }))]
+	return string(in.Unit) + " on " + p.Called(in.Machine) + ": " + in.Why
+}

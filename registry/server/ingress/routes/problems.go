@@ -1,0 +1,47 @@
+package routes
+
+import (
+	"strings"
+	"time"
+
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/ingress"
+	"github.com/clusterd/clusterd/registry/server/handler"
+)
+
+func (h handlers) problems(r *handler.Request, _ api.None) (*ingress.Problems, error) {
+	list, err := h.describe(r, false)
+	if err != nil {
+		return nil, err
+	}
+	all := problemsOf(list.Routes, h.Now())
+	if list.Enabled && !r.Caller.IsDeployer() {
+		all = append(all, h.addresses(r.Context(), h.Cached())...)
+	}
+	return &ingress.Problems{Problems: all}, nil
+}
+
+// problemsOf names each problem once, though routes share hosts and instances.
+func problemsOf(routes []ingress.RouteState, now time.Time) []ingress.Problem {
+	all, named := []ingress.Problem{}, map[[2]string]bool{}
+	add := func(about, sentence string, unusable bool) {
+		if key := [2]string{about, sentence}; !named[key] {
+			text, fix, _ := strings.Cut(sentence, "; ")
+			all, named[key] = append(all, ingress.Problem{About: about, Text: text, Fix: fix, Unusable: unusable}), true
+		}
+	}
+	for _, r := range routes {
+		if r.Unserved {
+			add(r.Name, "not served by "+string(r.Units[0])+": "+r.Problem, true)
+		}
+		if c := r.Certificate; c.Problem != "" && !c.Pending {
+			add(string(r.Host), "certificate: "+c.Problem, !c.Expires.After(now))
+		}
+		for _, in := range r.Instances {
+			if in.Unusable {
+				add(strings.TrimSuffix(string(in.Unit), ".service"), "gets no requests on "+in.Hostname+": "+in.Why, r.Ready == 0)
+			}
+		}
+	}
+	return all
+}

@@ -1,0 +1,82 @@
+package routes
+
+import (
+	"context"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/ingress"
+	"github.com/clusterd/clusterd/registry/server/feed"
+	"github.com/clusterd/clusterd/registry/server/handler"
+	"github.com/clusterd/clusterd/registry/status"
+)
+
+type handlers struct {
+	*handler.Env
+	seen         *handler.Env
+	directory    *Directory
+	certificates Certificates
+	addresses    AddressProblems
+}
+
+// AddressProblems says why nothing answers at the addresses of the ingress.
+type AddressProblems func(context.Context, *status.Snapshot) []ingress.Problem
+
+// Routes are the calls that read the directory. e is the whole cluster, and seen is what the caller
+// sees of it.
+func Routes(e, seen *handler.Env, d *Directory, certificates Certificates, addresses AddressProblems) []handler.Route {
+	h := handlers{e, seen, d, certificates, addresses}
+	return []handler.Route{
+		handler.Stream(ingress.FollowCall, h.follow), // the directory checks the caller, also later on
+		handler.JSON(ingress.ListCall, h.list),
+		handler.JSON(ingress.ProblemsCall, h.problems),
+	}
+}
+
+func (h handlers) follow(r *handler.Request, _ api.None) error {
+	f, err := h.directory.follow(r.Context(), registry.MachineID(r.Caller.ID.Name))
+	if err != nil {
+		return err
+	}
+	defer h.directory.leave(f)
+	feed.Serve(r, h.Heartbeat, f.wake, func() ([][]byte, error) { return h.directory.news(f) })
+	return nil
+}
+
+// OnlyIngress makes routes refuse every caller that is not an ingress machine at that moment.
+func OnlyIngress(e *handler.Env, routes ...handler.Route) []handler.Route {
+	checked := make([]handler.Route, len(routes))
+	for i, inner := range routes {
+		checked[i] = inner
+		checked[i].Handle = func(r *handler.Request) error {
+			if !r.Caller.IsMachine() {
+				return api.Refused("refused to %s: the call is for ingress machines", r.Caller)
+			}
+			p, err := e.Fresh(r.Context())
+			if err != nil {
+				return err
+			}
+			if err := checkIngress(p.View, registry.MachineID(r.Caller.ID.Name)); err != nil {
+				return err
+			}
+			return inner.Handle(r)
+		}
+	}
+	return checked
+}
+
+// checkIngress refuses a machine that is not an ingress machine.
+func checkIngress(view registry.View, m registry.MachineID) error {
+	if _, removed := view.Get(registry.RemovedKey(m)); removed {
+		return handler.RemovedError(m)
+	}
+	settings := registry.Lookup[registry.Ingress](view, registry.IngressKey)
+	if settings == nil {
+		return api.Refused("refused: " + disabled)
+	}
+	record := registry.Lookup[registry.Machine](view, registry.MachineKey(m))
+	if !settings.Selects(m, record, registry.EffectiveMetadata(record, registry.Lookup[registry.Settings](view, registry.SettingsKey(m)))) {
+		return api.Refused("refused: machine %s is not an ingress machine; see clusterctl ingress show", m.Short())
+	}
+	return nil
+}

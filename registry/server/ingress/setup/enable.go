@@ -1,0 +1,131 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/ingress"
+	"github.com/clusterd/clusterd/registry/server/handler"
+	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// Apply changes units, with all checks.
+type Apply func(*handler.Request, api.Apply) (*api.Applied, error)
+
+type handlers struct {
+	*handler.Env
+	writer *handler.Writer
+	remote *handler.Remote
+	apply  Apply
+	local  ingress.Local
+}
+
+// Routes are the calls that enable, disable and describe the ingress.
+func Routes(e *handler.Env, w *handler.Writer, remote *handler.Remote, apply Apply, local ingress.Local) []handler.Route {
+	h := handlers{e, w, remote, apply, local}
+	return []handler.Route{
+		handler.JSON(ingress.EnableCall, h.enable),
+		handler.Action(ingress.DisableCall, h.disable),
+		handler.JSON(ingress.ShowCall, h.show),
+		handler.JSON(ingress.LocalProxyCall, func(r *handler.Request, _ api.None) (*ingress.Proxy, error) {
+			proxy, err := h.proxyHere(r.Context())
+			return &proxy, err
+		}),
+	}
+}
+
+func recordOf(p *status.Snapshot) *registry.Ingress {
+	return registry.Lookup[registry.Ingress](p.View, registry.IngressKey)
+}
+
+func (h handlers) enable(r *handler.Request, s ingress.Settings) (*ingress.State, error) {
+	p, err := h.Fresh(r.Context())
+	if err != nil {
+		return nil, err
+	}
+	before, next := describe(p, recordOf(p)), cmp.Or(recordOf(p), &registry.Ingress{})
+	if err := cmp.Or(p.ControlHasIngress(), setRecord(next, p, s)); err != nil {
+		return nil, err
+	}
+	state := describe(p, next)
+	if len(state.Machines) == 0 {
+		return nil, api.BadRequest("no machine is selected that has a clusterd with the ingress; see clusterctl list-machines")
+	}
+	if err := checkHolder(before, state); err != nil {
+		return nil, err
+	}
+	unasked, err := h.checkPorts(r.Context(), p, state.Machines)
+	if err != nil {
+		return nil, err
+	}
+	// The unit comes first, because its checks may refuse an address.
+	if err := h.setAddressUnit(r, p, next); err != nil {
+		return nil, err
+	}
+	state.Warnings = append(state.Warnings, unasked...)
+	_, err = h.writer.Commit(r.Context(), nil, []registry.Op{{Key: registry.IngressKey, Value: registry.Encode(next)}})
+	return state, err
+}
+
+func (h handlers) disable(r *handler.Request, _ api.None) error {
+	p, err := h.Fresh(r.Context())
+	if err == nil {
+		err = h.setAddressUnit(r, p, nil)
+	}
+	if err == nil {
+		_, err = h.writer.Commit(r.Context(), nil, []registry.Op{{Delete: registry.Single(registry.IngressKey)}})
+	}
+	return err
+}
+
+// checkPorts refuses the machines on which a unit or a program has a port of the ingress. It
+// returns a warning for those that could not be asked.
+func (h handlers) checkPorts(ctx context.Context, p *status.Snapshot, machines []ingress.Machine) (warnings []string, err error) {
+	var taken, unasked []string
+	for i, answer := range h.ask(ctx, p, machines) {
+		m := machines[i]
+		if name, port, has := unitWithPort(p, m.Machine); has {
+			taken = append(taken, fmt.Sprintf("%s has port %d on %s", name, port, m.Hostname))
+		} else if len(answer.Taken) > 0 {
+			taken = append(taken, fmt.Sprintf("a program listens on port %d of %s", answer.Taken[0], m.Hostname))
+		} else if answer.err != nil {
+			unasked = append(unasked, m.Hostname)
+		}
+	}
+	if len(taken) > 0 {
+		return nil, api.Conflict("%s; free ports %d and %d there, or choose other machines with --machines", some(taken), ingress.HTTPPort, ingress.HTTPSPort)
+	}
+	if len(unasked) > 0 {
+		warnings = []string{"the ports were not checked on machines that gave no answer: " + some(unasked) + "; see clusterctl ingress show when they are back"}
+	}
+	return warnings, nil
+}
+
+// unitWithPort finds a unit on a machine that has a port of the ingress.
+func unitWithPort(p *status.Snapshot, m registry.MachineID) (unit.Name, uint16, bool) {
+	for _, name := range p.On(m) {
+		file := registry.Lookup[registry.Assignment](p.View, registry.AssignmentKey(m, name)).GetFile()
+		ports := p.Files.About(p.View, unit.Hash(file), name).Ports()
+		for _, port := range []uint16{ingress.HTTPPort, ingress.HTTPSPort} {
+			if slices.ContainsFunc(ports, unit.Port{Protocol: "tcp", Number: port, Last: port}.Clashes) {
+				return name, port, true
+			}
+		}
+	}
+	return "", 0, false
+}
+
+// some lists the first few.
+func some(all []string) string {
+	const shown = 5
+	if len(all) > shown {
+		return fmt.Sprintf("%s, and %d more", strings.Join(all[:shown], ", "), len(all)-shown)
+	}
+	return strings.Join(all, ", ")
+}

@@ -1,0 +1,148 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/ingress"
+	"github.com/clusterd/clusterd/registry/server/handler"
+	"github.com/clusterd/clusterd/registry/status"
+)
+
+const (
+	// askWait is how long all machines have for their answers, and proxyWait how long one proxy has.
+	askWait   = 5 * time.Second
+	proxyWait = 2 * time.Second
+)
+
+// describe lists the machines that a record selects, by host name.
+func describe(p *status.Snapshot, r *registry.Ingress) *ingress.State {
+	state := &ingress.State{Enabled: r != nil, Settings: settingsOf(r), Machines: []ingress.Machine{}, Holder: holderOf(p, r), Stale: p.Stale}
+	if r == nil {
+		return state
+	}
+	var older []string
+	for _, m := range p.AllMachines(nil) {
+		if record := p.Machine(m.ID).Record; r.Selects(m.ID, record, m.Metadata) {
+			state.Machines = append(state.Machines, ingress.Machine{MachineName: api.MachineName{Machine: m.ID, Hostname: m.Hostname}, State: m.State})
+		} else if r.Matches(m.ID, m.Metadata) {
+			older = append(older, m.Hostname)
+		}
+	}
+	slices.SortStableFunc(state.Machines, func(a, b ingress.Machine) int { return cmp.Compare(a.Hostname, b.Hostname) })
+	if len(older) > 0 {
+		state.Warnings = []string{"machines with an older clusterd become ingress machines when you upgrade them: " + some(older)}
+	}
+	return state
+}
+
+func (h handlers) show(r *handler.Request, _ api.None) (*ingress.State, error) {
+	p, err := h.Recent(r.Context())
+	if err != nil {
+		return nil, err
+	}
+	state := describe(p, recordOf(p))
+	if r.URL.Query().Get("probe") != "yes" {
+		return state, nil
+	}
+	asked := state.Machines[:min(len(state.Machines), ingress.AskedMax)]
+	for i, answer := range h.ask(r.Context(), p, asked) {
+		if p.Machine(asked[i].Machine).Reachable() { // otherwise its state says all
+			asked[i].Problem = answer.problem(asked[i].Hostname)
+			asked[i].Serving = asked[i].Problem == ""
+			asked[i].Starting = answer.err == nil && len(answer.Taken) == 0 && (answer.Status == nil || answer.Status.Revision == 0)
+		}
+	}
+	if len(asked) < len(state.Machines) {
+		state.Warnings = append(state.Warnings, fmt.Sprintf("only the proxies of the first %d machines were asked", len(asked)))
+	}
+	return state, nil
+}
+
+// answer is what a machine says of its proxy.
+type answer struct {
+	ingress.Proxy
+	err error
+}
+
+func (a answer) problem(host string) string {
+	switch {
+	case a.err != nil:
+		return fmt.Sprintf("it gave no answer: %v; see clusterctl status %s", a.err, host)
+	case len(a.Taken) > 0:
+		return fmt.Sprintf("another program listens on port %d; stop it: ss -ltnp names it", a.Taken[0])
+	case a.Status == nil:
+		return "its proxy does not answer; see clusterctl shell " + host + " journalctl -u 'clusterd-ingress*'"
+	case a.Status.Revision == 0:
+		return "its proxy has no routes yet; if that lasts, see clusterctl doctor"
+	case a.Status.Silent > ingress.SilenceMax:
+		return "its proxy hears no control machine, and serves the routes that it last knew; see clusterctl doctor"
+	}
+	return ""
+}
+
+// ask asks machines about their proxies, side by side.
+func (h handlers) ask(ctx context.Context, p *status.Snapshot, machines []ingress.Machine) []answer {
+	ctx, cancel := context.WithTimeout(ctx, askWait)
+	defer cancel()
+	answers := make([]answer, len(machines))
+	var asking errgroup.Group
+	asking.SetLimit(ingress.AskedMax)
+	for i, m := range machines {
+		client, err := h.remote.Peer(p, m.Machine) // a snapshot is not for concurrent use
+		if !p.Machine(m.Machine).Reachable() {
+			err = errors.New("it is " + m.State)
+		}
+		asking.Go(func() error {
+			switch a := &answers[i]; {
+			case m.Machine == h.Machine:
+				a.Proxy, a.err = h.proxyHere(ctx)
+			case err == nil:
+				a.Proxy, a.err = ingress.LocalProxyCall.Do(ctx, client, api.None{})
+			default:
+				a.err = err
+			}
+			return nil
+		})
+	}
+	_ = asking.Wait() // the errors are in the answers
+	return answers
+}
+
+func (h handlers) proxyHere(ctx context.Context) (out ingress.Proxy, err error) {
+	if h.local.Proxy == nil {
+		return out, handler.RunsNothing()
+	}
+	if proxy, exists := h.askProxy(ctx); exists {
+		return proxy, nil
+	}
+	for _, port := range []uint16{ingress.HTTPPort, ingress.HTTPSPort} {
+		if h.local.Listening(port) {
+			out.Taken = append(out.Taken, port)
+		}
+	}
+	// systemd may have opened the ports for the proxy since the first call.
+	if proxy, exists := h.askProxy(ctx); exists {
+		return proxy, nil
+	}
+	return out, nil
+}
+
+// askProxy counts a proxy that hangs as existing, since systemd holds the ports for it.
+func (h handlers) askProxy(ctx context.Context) (proxy ingress.Proxy, exists bool) {
+	ctx, cancel := context.WithTimeout(ctx, proxyWait)
+	defer cancel()
+	s, err := ingress.StatusCall.Do(ctx, h.local.Proxy, api.None{})
+	if err != nil {
+		return ingress.Proxy{}, ctx.Err() != nil
+	}
+	return ingress.Proxy{Status: &s}, true
+}

@@ -1,0 +1,62 @@
+package replica
+
+import (
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/server/handler"
+	"github.com/clusterd/clusterd/registry/status"
+)
+
+// findBackedUp returns the dataset of a volume whose unit has Backup=.
+func findBackedUp(p *status.Snapshot, volume string) (status.Dataset, error) {
+	d := p.Datasets()[volume]
+	if d.GetBackup() != nil {
+		return d, nil
+	}
+	if len(p.Volumes(volume)) == 0 {
+		return d, api.NotFound("no machine has a volume %s; see clusterctl volume list, or load a unit that has it and Backup=", volume)
+	}
+	return d, api.Conflict("no unit on a machine asks for backups of volume %s; give its unit Backup= in [X-Cluster], and load or start it", volume)
+}
+
+func (h handlers) backUp(r *handler.Request, in api.BackupRequest) (*api.VolumeBackups, error) {
+	in.Volume = r.PathValue("volume")
+	p := h.Cached()
+	d, err := findBackedUp(p, in.Volume)
+	if err != nil {
+		return nil, err
+	}
+	out, err := AskHolder(r.Context(), h.Remote, p, d, api.LocalBackUpCall, in)
+	r.Audit.Skip = err == nil && out.UnderWay
+	return out, audited(r, err, "supersede", in.Supersede)
+}
+
+func (h handlers) restoreBackup(r *handler.Request, in api.BackupRestore) (*api.VolumeBackup, error) {
+	in.Volume = r.PathValue("volume")
+	p := h.Cached()
+	d, err := findBackedUp(p, in.Volume)
+	if err != nil {
+		return nil, err
+	}
+	out, err := AskHolder(r.Context(), h.Remote, p, d, api.LocalRestoreBackupCall, in)
+	r.Audit.Skip = err == nil && out.UnderWay
+	return out, audited(r, err, "backup", in.ID, "replace", in.Replace)
+}
+
+func (h handlers) checkBackup(r *handler.Request, in api.BackupCheck) (*api.BackupChecked, error) {
+	in.Volume = r.PathValue("volume")
+	if in.Timeout <= 0 {
+		return nil, api.BadRequest("a check needs a timeout above 0")
+	}
+	p := h.Cached()
+	d, err := findBackedUp(p, in.Volume)
+	if err != nil {
+		return nil, err
+	}
+	in.Units = d.UnitNames()
+	for _, v := range p.Volumes(in.Volume) { // with Backup= in a .volume file, the container is another unit
+		in.Units = append(in.Units, v.Units...)
+	}
+	out, err := AskHolder(r.Context(), h.Remote, p, d, api.LocalCheckBackupCall, in)
+	r.Audit.Skip = err == nil && out.UnderWay
+	return out, audited(r, err)
+}

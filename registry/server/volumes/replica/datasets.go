@@ -1,0 +1,141 @@
+package replica
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/server/handler"
+	"github.com/clusterd/clusterd/registry/status"
+)
+
+type handlers struct {
+	*handler.Env
+	*handler.Writer
+	*handler.Remote
+}
+
+// Routes are the calls about replicated volumes. keeper is this machine's service; nil: it has none.
+func Routes(e *handler.Env, w *handler.Writer, remote *handler.Remote, keeper *api.Client) []handler.Route {
+	h := handlers{e, w, remote}
+	return []handler.Route{
+		handler.Action(api.PromoteVolumeCall, h.promote),
+		handler.Action(api.HandOverVolumeCall, h.handOver),
+		handler.JSON(api.VolumeLagCall, h.lag),
+		Relay(keeper, api.LocalVolumeLagCall),
+		handler.JSON(api.BackUpVolumeCall, h.backUp),
+		handler.JSON(api.RestoreBackupCall, h.restoreBackup),
+		handler.JSON(api.CheckBackupCall, h.checkBackup),
+		Relay(keeper, api.LocalCheckBackupCall),
+		Relay(keeper, api.LocalBackUpCall),
+		Relay(keeper, api.LocalRestoreBackupCall),
+	}
+}
+
+// Relay passes a call about a {dataset} to this machine's service.
+func Relay[In, Out any](keeper *api.Client, call api.Call[In, Out]) handler.Route {
+	return handler.JSON(call, func(r *handler.Request, in In) (*Out, error) {
+		if keeper == nil {
+			return nil, handler.RunsNothing()
+		}
+		out, err := call.At(r.PathValue("dataset")).Do(r.Context(), keeper, in)
+		return &out, err
+	})
+}
+
+// Find returns the dataset of a volume.
+func Find(p *status.Snapshot, volume string) (status.Dataset, error) {
+	d, pooled := p.Datasets()[volume]
+	switch {
+	case pooled:
+		return d, nil
+	case len(p.Volumes(volume)) == 0:
+		return d, api.NotFound("no machine has a volume %s; see clusterctl volume list", volume)
+	}
+	return d, api.Conflict("volume %s is a plain directory; give its unit Copies= in [X-Cluster]", volume)
+}
+
+// AskHolder makes a call about a {dataset} on the machine that holds it.
+func AskHolder[In, Out any](ctx context.Context, remote *handler.Remote, p *status.Snapshot, d status.Dataset, call api.Call[In, Out], in In) (*Out, error) {
+	holder := registry.MachineID(d.Holder)
+	if m := p.Machine(holder); !m.Reachable() {
+		return nil, api.Conflict("volume %s: it is on %s, which is %s; try again once it has a holder", d.Volumes[0], p.Called(holder), m.State)
+	}
+	client, err := remote.Peer(p, holder)
+	if err != nil {
+		return nil, err
+	}
+	out, err := call.At(d.Name).Do(ctx, client, in)
+	if err != nil {
+		return nil, fmt.Errorf("machine %s: %w", p.Called(holder), err)
+	}
+	return &out, nil
+}
+
+// Change writes a wish into the record of a volume's dataset, and into its machines' orders.
+func Change(ctx context.Context, w *handler.Writer, volume string, change func(*status.Snapshot, status.Dataset) error) error {
+	_, err := w.Update(ctx, func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
+		d, err := Find(p, volume)
+		if err == nil && d.Removed {
+			err = api.Conflict("volume %s is being removed", volume)
+		}
+		if err == nil {
+			err = change(p, d)
+		}
+		if err != nil {
+			return nil, nil, err
+		}
+		return []registry.Guard{{Key: registry.DatasetKey(d.Name), Modified: d.Modified}}, d.Puts(d.Name), nil
+	})
+	return err
+}
+
+func (h handlers) promote(r *handler.Request, _ api.None) error {
+	return audited(r, Change(r.Context(), h.Writer, r.PathValue("volume"), func(p *status.Snapshot, d status.Dataset) error {
+		holder := p.Called(registry.MachineID(d.Holder))
+		switch {
+		case d.InElection():
+			d.AcceptLoss = true
+			return nil
+		case p.Machine(registry.MachineID(d.Holder)).Reachable():
+			return api.Conflict("%s holds volume %s, and is alive; to choose another holder: clusterctl volume move %[2]s MACHINE", holder, r.PathValue("volume"))
+		case len(d.Standbys) == 0:
+			return api.Conflict("volume %s has no standby copy; %s must return", r.PathValue("volume"), holder)
+		}
+		return api.Conflict("%s may still write to volume %s, or no unit is to run with it; once that machine is off, confirm it: clusterctl machine confirm-dead %[1]s", holder, r.PathValue("volume"))
+	}))
+}
+
+// audited notes a call's volume for the audit log, unless the call has failed.
+func audited(r *handler.Request, err error, more ...any) error {
+	if err == nil {
+		r.Audit.Add(append([]any{"volume", r.PathValue("volume")}, more...)...)
+	}
+	return err
+}
+
+func (h handlers) handOver(r *handler.Request, in api.VolumeHandOver) error {
+	return audited(r, Change(r.Context(), h.Writer, r.PathValue("volume"), func(p *status.Snapshot, d status.Dataset) error {
+		to, err := p.Find(in.Machine)
+		switch holder := registry.MachineID(d.Holder); {
+		case err != nil:
+			return err
+		case d.InElection() || !p.Machine(holder).Reachable():
+			return api.Conflict("volume %s has no holder that could hand it over; see clusterctl volume problems", r.PathValue("volume"))
+		case d.Phase == registry.DatasetPhase_DATASET_HANDING_OVER && d.Successor != string(to) && to != holder:
+			return api.Conflict("volume %s is just moving to %s; try again afterwards", r.PathValue("volume"), p.Called(registry.MachineID(d.Successor)))
+		}
+		d.MoveTo, d.Declined = string(to), ""
+		return nil
+	}), "to", in.Machine)
+}
+
+func (h handlers) lag(r *handler.Request, _ api.None) (*api.VolumeLag, error) {
+	p := h.Cached()
+	d, err := Find(p, r.PathValue("volume"))
+	if err != nil {
+		return nil, err
+	}
+	return AskHolder(r.Context(), h.Remote, p, d, api.LocalVolumeLagCall, api.None{})
+}
