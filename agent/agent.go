@@ -17,6 +17,7 @@ import (
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/agent/schedule"
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -420,8 +421,9 @@ const (
 
 // retry calls try, with pauses that double, until it succeeds or ctx ends, and says whether it did.
 func retry(ctx context.Context, try func() bool) bool {
-	for pause := retryFirst; !try(); pause = min(2*pause, retryMax) {
-		if !registry.Sleep(ctx, pause) {
+	pauses := backoff.Backoff{First: retryFirst, Max: retryMax, NoJitter: true}
+	for !try() {
+		if !pauses.Wait(ctx) {
 			return false
 		}
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/clusterd/clusterd/agent/hook/secrets"
 	"github.com/clusterd/clusterd/agent/hook/volumes"
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/mem"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -134,7 +135,7 @@ type slowStore struct {
 }
 
 func (s slowStore) Range(ctx context.Context, r registry.Range) (registry.Snapshot, error) {
-	if d := s.takes[r.From]; d > 0 && r == registry.Single(r.From) && !registry.Sleep(ctx, d) {
+	if d := s.takes[r.From]; d > 0 && r == registry.Single(r.From) && !backoff.Sleep(ctx, d) {
 		return registry.Snapshot{}, ctx.Err()
 	}
 	return s.Store.Range(ctx, r)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -74,7 +75,7 @@ func (a *Agent) fetched(ctx context.Context, h unit.Hash, content []byte, err er
 		case errors.Is(err, registry.ErrNotFound) || errors.Is(err, registry.ErrUnreadable) || errors.As(err, &disk):
 			a.files.missing[h] = err
 		case registry.Unanswered(err): // as while etcd's leader changes
-			level, pause = slog.LevelDebug, time.Second+registry.Jitter(time.Second)
+			level, pause = slog.LevelDebug, time.Second+backoff.Random(time.Second)
 		}
 		a.Log.Log(ctx, level, "unit file not fetched", "file", h, "error", err)
 		time.AfterFunc(pause, func() {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/backoff"
 )
 
 // ErrDuplicate says that another boot holds this machine's identity, and goes on holding it:
@@ -29,7 +30,7 @@ func CheckIdentity(ctx context.Context, c Config, silence time.Duration) error {
 		return nil // this boot has held it
 	}
 	var other rival
-	for giveUp := time.Now().Add(silence); time.Now().Before(giveUp) && ctx.Err() == nil; registry.Sleep(ctx, lookEach) {
+	for giveUp := time.Now().Add(silence); time.Now().Before(giveUp) && ctx.Err() == nil; backoff.Sleep(ctx, lookEach) {
 		asking, cancel := context.WithDeadline(ctx, giveUp)
 		lives, err := p.checkHolder(asking, &other)
 		cancel()
@@ -49,7 +50,8 @@ func CheckIdentity(ctx context.Context, c Config, silence time.Duration) error {
 func (p *presence) verify(ctx context.Context) error {
 	p.lease = cmp.Or(p.storedLease(), p.lease)
 	var other rival
-	for pause := retryFirst; ; pause = min(2*pause, retryMax) {
+	pauses := backoff.Backoff{First: retryFirst, Max: retryMax, NoJitter: true}
+	for {
 		lives, err := p.checkHolder(ctx, &other)
 		if lives {
 			_ = os.Remove(leasePath(p.RunDir)) // so that CheckIdentity asks again; verify does in any case
@@ -58,7 +60,7 @@ func (p *presence) verify(ctx context.Context) error {
 			return err
 		}
 		p.Log.Debug("machine not verified", "error", err)
-		if !registry.Sleep(ctx, pause) {
+		if !pauses.Wait(ctx) {
 			return ctx.Err()
 		}
 	}

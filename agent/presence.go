@@ -15,6 +15,7 @@ import (
 	"github.com/clusterd/clusterd/agent/atomicfile"
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/backoff"
 )
 
 // presence keeps this machine's records and its lease.
@@ -108,7 +109,7 @@ func (p *presence) run(ctx context.Context) error {
 			return err
 		}
 		if err != nil {
-			next, pause = pause, min(2*pause, p.KeepAlive)
+			next, pause = pause, backoff.Double(pause, retryFirst, p.KeepAlive)
 			if time.Since(sent) >= p.KeepAlive { // it timed out, and the next keep-alive is due
 				next = retryFirst
 			}

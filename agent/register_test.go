@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/mem"
 )
 
@@ -44,7 +45,7 @@ type lateList struct {
 }
 
 func (s lateList) List(ctx context.Context, r registry.Range, how registry.Listing, each func(registry.Part)) error {
-	if r == s.late && !registry.Sleep(ctx, time.Until(s.at)) {
+	if r == s.late && !backoff.Sleep(ctx, time.Until(s.at)) {
 		return ctx.Err()
 	}
 	return s.Store.List(ctx, r, how, each)

@@ -10,6 +10,7 @@ import (
 	"github.com/clusterd/clusterd/agent/fence"
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -346,6 +347,6 @@ func (a *Agent) finish(ctx context.Context, m *managed, t *task, err error) {
 
 // retryLater marks a unit after a pause that grows.
 func (a *Agent) retryLater(ctx context.Context, u unit.Name, m *managed) {
-	m.retry = min(max(2*m.retry, retryFirst), 6*retryMax)
+	m.retry = backoff.Double(m.retry, retryFirst, 6*retryMax)
 	time.AfterFunc(m.retry, func() { a.post(ctx, func() { a.dirty[u] = true }) })
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/clusterd/clusterd/agent/hook/secrets"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -27,7 +28,7 @@ type stall struct {
 func (s slowStore) Commit(ctx context.Context, guards []registry.Guard, ops []registry.Op) (registry.Revision, error) {
 	stall := s.stall.Load()
 	stalled := stall != nil && len(ops) > 0 && strings.HasPrefix(ops[0].Key, stall.prefix)
-	if stalled && !registry.Sleep(ctx, time.Until(stall.until)) {
+	if stalled && !backoff.Sleep(ctx, time.Until(stall.until)) {
 		return 0, ctx.Err()
 	}
 	return s.Store.Commit(ctx, guards, ops)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/backoff"
 )
 
 // cutStore answers no keep-alive and no read while it is cut off.
@@ -27,7 +28,7 @@ type busyManager struct {
 }
 
 func (m *busyManager) Do(ctx context.Context, r Request) error {
-	if m.with.Load() == r.Verb && !registry.Sleep(ctx, 20*time.Second) {
+	if m.with.Load() == r.Verb && !backoff.Sleep(ctx, 20*time.Second) {
 		return ctx.Err()
 	}
 	return m.Manager.Do(ctx, r)
@@ -82,7 +83,7 @@ type laggingStore struct{ registry.Store }
 
 func (s laggingStore) List(ctx context.Context, r registry.Range, how registry.Listing, each func(registry.Part)) error {
 	if r.From == registry.MachineKey(me) {
-		registry.Sleep(ctx, 10*time.Second)
+		backoff.Sleep(ctx, 10*time.Second)
 	}
 	return s.Store.List(ctx, r, how, each)
 }
@@ -93,7 +94,7 @@ func (s laggingStore) Watch(ctx context.Context, r registry.Range, after registr
 		defer close(out)
 		for c := range s.Store.Watch(ctx, r, after) {
 			for _, e := range c.Events {
-				registry.Sleep(ctx, time.Second)
+				backoff.Sleep(ctx, time.Second)
 				out <- registry.Changes{Events: []registry.Event{e}, Revision: e.Modified}
 			}
 		}

@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/clusterd/clusterd/registry/backoff"
 )
 
 const (
@@ -58,7 +60,7 @@ func newAudit(f *follower) *audit {
 func (a *audit) wait(took time.Duration) {
 	if a.to.Audit > 0 {
 		even := a.to.Audit / time.Duration(max(a.round, 1))
-		a.timer.Reset(max(even/2+Jitter(even+1), auditPause*took))
+		a.timer.Reset(max(even/2+backoff.Random(even+1), auditPause*took))
 	}
 }
 

@@ -7,6 +7,8 @@ import (
 	"log/slog"
 	"sync"
 	"time"
+
+	"github.com/clusterd/clusterd/registry/backoff"
 )
 
 // Leadership is held from the moment Campaign returns it until Done. Every
@@ -85,16 +87,18 @@ func Campaign(ctx context.Context, store Store, me *Leader, ttl, keepAlive time.
 		return nil, fmt.Errorf("campaign: a keep-alive each %v is too rare for a lease of %v: %w", keepAlive, ttl, ErrInvalid)
 	}
 	c := candidate{store: store, value: Encode(me), removed: RemovedKey(MachineID(me.Machine)), ttl: ttl, keepAlive: keepAlive, log: log}
-	var pause Backoff
-	for ctx.Err() == nil {
+	var pause backoff.Backoff
+	for failures := 0; ctx.Err() == nil; {
 		leadership, err := c.try(ctx)
 		switch {
 		case leadership != nil:
 			return leadership, nil
 		case err == nil:
 			pause.Reset()
+			failures = 0
 		case ctx.Err() == nil:
-			if pause.lasts() {
+			failures++
+			if failures == 5 { // after about a second: a problem that ends sooner needs no attention
 				log.Warn("engine election waits", "error", err)
 			}
 			pause.Wait(ctx)
@@ -206,7 +210,7 @@ func (c *candidate) keep(ctx context.Context, lease LeaseID, asked time.Time) {
 	valid := c.ttl - c.ttl/10
 	deadline := asked.Add(valid)
 	for {
-		if !Sleep(ctx, min(c.keepAlive, time.Until(deadline))) {
+		if !backoff.Sleep(ctx, min(c.keepAlive, time.Until(deadline))) {
 			return
 		}
 		if !time.Now().Before(deadline) {
@@ -241,7 +245,7 @@ func (c *candidate) watchLeaderKey(ctx context.Context, won Record) {
 				}
 			}
 		}
-		if !Sleep(ctx, c.keepAlive) {
+		if !backoff.Sleep(ctx, c.keepAlive) {
 			return
 		}
 		now, err := c.store.Range(ctx, Single(LeaderKey))

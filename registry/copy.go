@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/packedmap"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -181,7 +182,7 @@ func (c *Copy) Fresh(ctx context.Context) error {
 		select {
 		case <-changed:
 		case <-time.After(pause):
-			pause = min(pause*2, time.Second)
+			pause = backoff.Double(pause, 0, time.Second)
 		case <-ctx.Done():
 			return fmt.Errorf("refresh the copy of the registry: it is at revision %d of %d: %w", c.Revision(), now.Revision, ctx.Err())
 		}

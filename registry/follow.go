@@ -8,6 +8,8 @@ import (
 	"log/slog"
 	"sync"
 	"time"
+
+	"github.com/clusterd/clusterd/registry/backoff"
 )
 
 // Following is what Follow tells its caller, and what it asks of it. The functions
@@ -86,7 +88,7 @@ type follower struct {
 	spans   []*span
 	audit   *audit
 	failing bool
-	pause   Backoff
+	pause   backoff.Backoff
 	others  sync.WaitGroup
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"iter"
 
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/packedmap"
 )
 
@@ -18,7 +19,7 @@ type span struct {
 	revision Revision // up to which everything was delivered
 	watches  int      // made so far; the last one counts
 	endWatch context.CancelFunc
-	compacts Backoff // used while watches find their history lost and deliver nothing
+	compacts backoff.Backoff // used while watches find their history lost and deliver nothing
 
 	theirs   func(Range) iter.Seq2[string, Revision] // what the caller knows; nil: it is kept here
 	ours     *packedmap.Map

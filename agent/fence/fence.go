@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -334,7 +335,7 @@ func (s *Switch) EndNow(ctx context.Context, kill Kill) error {
 		if !s.has(mark) {
 			return nil
 		}
-		if !registry.Sleep(ctx, hundredth) {
+		if !backoff.Sleep(ctx, hundredth) {
 			return fmt.Errorf("end fenced units: %w", ctx.Err())
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -135,7 +135,7 @@ func (s *Switch) AwaitRelease(ctx context.Context, u unit.Name) error {
 		if !s.HoldsBack(u) {
 			return nil // most often there is none
 		}
-		if !registry.Sleep(ctx, pause) {
+		if !backoff.Sleep(ctx, pause) {
 			return ctx.Err()
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/backoff"
 )
 
 // State is what gossip says of a machine.
@@ -182,22 +183,18 @@ func (g *Gossip) Meet(ctx context.Context) {
 // Run joins peers that are not heard of, until ctx ends. It is called once.
 func (g *Gossip) Run(ctx context.Context) {
 	context.AfterFunc(ctx, func() { close(g.dials.ended) })
-	const first, most = 500 * time.Millisecond, 15 * time.Second
-	pause, began := first, time.Now()
+	pauses := backoff.Backoff{First: 500 * time.Millisecond, Max: 15 * time.Second, NoJitter: true}
+	began := time.Now()
 	for {
 		if g.joinSome(g.config.Moved && time.Since(began) < believedAfter) {
-			pause = first
+			pauses.Reset()
 		}
-		timer := time.NewTimer(pause)
 		select {
 		case <-ctx.Done():
-			timer.Stop()
 			return
 		case <-g.wake:
-			timer.Stop()
-			pause = first
-		case <-timer.C:
-			pause = min(2*pause, most)
+			pauses.Reset()
+		case <-time.After(pauses.Next()):
 		}
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	ours "github.com/clusterd/clusterd/agent/network/own"
-	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/backoff"
 )
 
 const (
@@ -95,7 +95,7 @@ func followAddresses(ctx context.Context, changed <-chan struct{}, list func() (
 				last, lastDead = now, nowDead
 			}
 		}
-		registry.Sleep(ctx, time.Second) // each container's start brings several changes
+		backoff.Sleep(ctx, time.Second) // each container's start brings several changes
 	}
 }
 

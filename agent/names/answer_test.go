@@ -12,8 +12,8 @@ import (
 
 	"github.com/miekg/dns"
 
-	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/backoff"
 )
 
 // stranger is the address that the machine's own name server gives.
@@ -140,7 +140,7 @@ func (r *rig) awaitBook(what string, done func() bool) {
 		if ok {
 			return
 		}
-		if time.Now().After(deadline) || !registry.Sleep(r.t.Context(), 10*time.Millisecond) {
+		if time.Now().After(deadline) || !backoff.Sleep(r.t.Context(), 10*time.Millisecond) {
 			r.t.Fatalf("waited in vain until %s", what)
 		}
 	}

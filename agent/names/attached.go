@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent/network"
-	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/backoff"
 )
 
 // attachedEvery is how soon the aliases of a new container's networks are followed.
@@ -82,7 +82,7 @@ func (a *attached) all() map[netip.Addr][]string {
 // name of a container depends on them, so they must be known before an outage. Those of
 // overlay networks are in files.
 func (a *attached) follow(ctx context.Context, cache *Cache, overlays *overlays) {
-	for more := true; more; more = registry.Sleep(ctx, attachedEvery) {
+	for more := true; more; more = backoff.Sleep(ctx, attachedEvery) {
 		for _, networks := range a.all() {
 			for _, network := range networks {
 				if !membership(overlays.all()).includes(network) {

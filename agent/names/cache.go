@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/backoff"
 )
 
 // Source tells where names lead, and then reports changes; see api.Client.
@@ -28,7 +28,7 @@ const (
 	// eachName is how long following again must wait for each name that is followed, so
 	// that a client that makes names up keeps neither side busy.
 	eachName = time.Millisecond
-	// retryWait is the pause after a control machine was lost.
+	// retryWait is the longest pause after a control machine was lost.
 	retryWait = 250 * time.Millisecond
 )
 
@@ -174,14 +174,14 @@ func (b *Cache) Run(ctx context.Context) {
 		following.Go(func() {
 			defer cancel()
 			// The names followed so far are still followed until the new call has reported them.
-			if b.consume(inner, names, before); inner.Err() == nil && registry.Sleep(inner, retryWait) {
+			if b.consume(inner, names, before); inner.Err() == nil && backoff.Sleep(inner, backoff.Jitter(retryWait)) {
 				select {
 				case ended <- struct{}{}:
 				default:
 				}
 			}
 		})
-		if !registry.Sleep(ctx, time.Duration(len(names))*eachName) {
+		if !backoff.Sleep(ctx, time.Duration(len(names))*eachName) {
 			return
 		}
 	}

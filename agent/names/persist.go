@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent/atomicfile"
-	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/backoff"
 )
 
 // saveEvery is how soon news of a name is written to the disk.
@@ -46,7 +46,7 @@ func (b *Cache) Open(file string) error {
 // more then.
 func (b *Cache) Keep(ctx context.Context, file string) {
 	for last := false; !last; {
-		last = !registry.Sleep(ctx, saveEvery)
+		last = !backoff.Sleep(ctx, saveEvery)
 		if err := b.save(file); err != nil {
 			b.log.Warn("cache of names not saved for a restart", "error", err)
 		}

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/calls/usage"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -89,7 +89,7 @@ func (r *Recorder) sampleWhileUnits(ctx context.Context) {
 		case <-tick.C:
 		}
 		var started map[unit.Name]bool
-		if started, hasUnits = r.sample(ctx, nil); len(started) > 0 && registry.Sleep(ctx, firstSpan) {
+		if started, hasUnits = r.sample(ctx, nil); len(started) > 0 && backoff.Sleep(ctx, firstSpan) {
 			r.sample(ctx, started)
 		}
 		r.expire()

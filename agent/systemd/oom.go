@@ -11,7 +11,7 @@ import (
 	"github.com/clusterd/clusterd/agent/runtime/cgroup"
 	"github.com/clusterd/clusterd/agent/runtime/oom"
 	"github.com/clusterd/clusterd/agent/systemd/tools"
-	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -22,7 +22,7 @@ const oomInterval = time.Second
 // watchKills reports OOM kills in running units until ctx ends. Their cgroups are read
 // only when the machine's count has changed.
 func (d *Driver) watchKills(ctx context.Context) {
-	for seen := uint64(0); registry.Sleep(ctx, oomInterval); {
+	for seen := uint64(0); backoff.Sleep(ctx, oomInterval); {
 		text, _ := os.ReadFile("/proc/vmstat")
 		if kills, _ := tools.Counter(string(text), "oom_kill"); kills != seen {
 			seen = kills

@@ -14,8 +14,8 @@ import (
 
 	"github.com/clusterd/clusterd/agent/atomicfile"
 	"github.com/clusterd/clusterd/agent/runtime/store"
-	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/backoff"
 )
 
 // Fetch writes what Send makes of a volume on another machine. It is told which files are
@@ -65,7 +65,7 @@ func (s *Store) lockPartial(ctx context.Context, name string) (*os.File, error) 
 		if ignore(err, store.ErrReceiving, store.ErrNoVolume) != nil || err == nil || time.Since(began) > lockWait {
 			return lock, err
 		}
-		if !registry.Sleep(ctx, lockWait/100) {
+		if !backoff.Sleep(ctx, lockWait/100) {
 			return nil, ctx.Err()
 		}
 	}

@@ -5,12 +5,14 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"github.com/clusterd/clusterd/engine/placement"
-	"github.com/clusterd/clusterd/registry/mem"
 	"log/slog"
 	"net/http"
 	"sync"
 	"time"
+
+	"github.com/clusterd/clusterd/engine/placement"
+	"github.com/clusterd/clusterd/registry/backoff"
+	"github.com/clusterd/clusterd/registry/mem"
 
 	"github.com/clusterd/clusterd/engine"
 	"github.com/clusterd/clusterd/registry"
@@ -172,7 +174,7 @@ func await(ctx context.Context, eng *engine.Engine, copied *registry.Copy) error
 		if !errors.Is(err, registry.ErrNoAnswer) {
 			return fmt.Errorf("read the saved cluster: %w", err)
 		}
-		registry.Sleep(ctx, time.Millisecond)
+		backoff.Sleep(ctx, time.Millisecond)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/images"
 	"github.com/clusterd/clusterd/registry/status"
 )
@@ -24,7 +25,7 @@ const (
 func Run(ctx context.Context, copied *registry.Copy, store registry.Records, leads registry.Guard, log *slog.Logger) {
 	files, missing := status.NewFiles(), map[registry.MachineID]time.Time{}
 	var searchAt time.Time
-	for pause := time.Duration(0); registry.Sleep(ctx, pause); {
+	for pause := time.Duration(0); backoff.Sleep(ctx, pause); {
 		changed, now := copied.Changed(), time.Now()
 		s := State{Snapshot: status.New(copied.View(), files, status.Health{}, now)}
 		var again <-chan time.Time

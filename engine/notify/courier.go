@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/receiver/delivery"
 )
 
@@ -81,7 +82,7 @@ func (c *courier) serve(ctx context.Context, seen tracker) error {
 			c.Log.Warn("notification not delivered; it is tried again", "receiver", c.name, "error", err)
 		}
 		next.Failure, next.FailingSinceUnixMs = err.Error(), cmp.Or(next.FailingSinceUnixMs, now.UnixMilli())
-		if c.pause = min(max(2*c.pause, retryMin), retryMax); c.receiver.Heartbeat {
+		if c.pause = backoff.Double(c.pause, retryMin, retryMax); c.receiver.Heartbeat {
 			c.pause = min(c.pause, pingEvery)
 		}
 		c.notBefore = now.Add(c.pause)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/mem"
 	"github.com/clusterd/clusterd/registry/receiver/delivery"
 	"github.com/clusterd/clusterd/registry/status/attention"
@@ -48,7 +49,7 @@ func (w *world) send(ctx context.Context, name string, _ *registry.Receiver, m d
 	}
 	w.mu.Unlock()
 	if state == "hangs" {
-		registry.Sleep(ctx, time.Hour)
+		backoff.Sleep(ctx, time.Hour)
 	}
 	if state != "" {
 		return errors.New(state)

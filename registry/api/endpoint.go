@@ -21,7 +21,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/pki"
 )
 
@@ -119,7 +119,7 @@ func (c *Client) ask(ctx context.Context, method, path, protocol string, in any)
 			c.Starting()
 			told = true
 		}
-		if !registry.Sleep(ctx, startAgain) {
+		if !backoff.Sleep(ctx, startAgain) {
 			return nil, fmt.Errorf("%v: %w", err, ctx.Err())
 		}
 	}

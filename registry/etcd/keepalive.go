@@ -11,6 +11,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/backoff"
 )
 
 const (
@@ -34,7 +35,7 @@ func (s *Store) KeepAlive(ctx context.Context, id registry.LeaseID) (time.Durati
 		}
 		if c.Err() == nil && errors.Is(c.failed("", err), registry.ErrNoAnswer) {
 			c.attempts.last = err
-			registry.Sleep(c, keepAlivePause)
+			backoff.Sleep(c, keepAlivePause)
 			continue
 		}
 		return 0, c.failed(fmt.Sprintf("keep lease %x", int64(id)), err)

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"google.golang.org/grpc/metadata"
 	"maps"
 	"slices"
 	"strconv"
@@ -13,9 +12,12 @@ import (
 	"sync"
 	"time"
 
+	"google.golang.org/grpc/metadata"
+
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/backoff"
 )
 
 const (
@@ -57,7 +59,7 @@ type watch struct {
 
 func (w *watch) run(ctx context.Context) {
 	defer close(w.out)
-	wait := watchPauseFirst
+	pauses := backoff.Backoff{First: watchPauseFirst, Max: watchPauseLast}
 	for ctx.Err() == nil {
 		before := w.delivered
 		err := w.once(ctx)
@@ -66,10 +68,9 @@ func (w *watch) run(ctx context.Context) {
 			return
 		}
 		if w.delivered != before {
-			wait = watchPauseFirst
+			pauses.Reset()
 		}
-		registry.Sleep(ctx, wait)
-		wait = min(wait*2, watchPauseLast)
+		pauses.Wait(ctx)
 	}
 	select {
 	case w.out <- registry.Changes{Revision: w.delivered, Err: fmt.Errorf("watch %s: %w", w.span.Name(), ctx.Err())}:

@@ -11,6 +11,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/server/handler"
 )
 
@@ -105,7 +106,7 @@ func (c *Control) send(ctx context.Context, guards []registry.Guard, ops []regis
 func (c *Control) awaitReceipt(ctx context.Context, receipt []byte, after registry.Revision) (registry.Revision, error) {
 	for {
 		at, err := c.findReceipt(ctx, receipt, after)
-		if !registry.Unanswered(err) || !registry.Sleep(ctx, freshAgain) {
+		if !registry.Unanswered(err) || !backoff.Sleep(ctx, freshAgain) {
 			return at, err
 		}
 	}

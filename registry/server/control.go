@@ -10,6 +10,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/receiver/delivery"
@@ -142,7 +143,7 @@ func (c *Control) watchMissing(ctx context.Context) {
 		changed := c.Copy.Changed()
 		c.noteMissing(c.Copy.View(), c.now())
 		// Changes come in bursts; one look each second is enough.
-		registry.Sleep(ctx, time.Second)
+		backoff.Sleep(ctx, time.Second)
 		select {
 		case <-ctx.Done():
 			return
@@ -215,7 +216,7 @@ func (c *Control) health(now time.Time) status.Health {
 func (c *Control) catchUp(ctx context.Context) error {
 	for {
 		err := c.Copy.Fresh(ctx)
-		if !errors.Is(err, registry.ErrNoAnswer) || !registry.Sleep(ctx, freshAgain) {
+		if !errors.Is(err, registry.ErrNoAnswer) || !backoff.Sleep(ctx, freshAgain) {
 			return err
 		}
 	}

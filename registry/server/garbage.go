@@ -7,7 +7,7 @@ import (
 	runtimemetrics "runtime/metrics"
 	"time"
 
-	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/backoff"
 )
 
 const (
@@ -23,7 +23,7 @@ const (
 func releaseGarbage(ctx context.Context) {
 	heap := []runtimemetrics.Sample{{Name: "/gc/heap/allocs:bytes"}, {Name: "/gc/heap/live:bytes"}}
 	var before, released, used uint64
-	for registry.Sleep(ctx, garbageSeconds*time.Second) {
+	for backoff.Sleep(ctx, garbageSeconds*time.Second) {
 		runtimemetrics.Read(heap)
 		allocated := heap[0].Value.Uint64()
 		resting := allocated-before < max(restingBytes, used/8)
@@ -37,6 +37,6 @@ func releaseGarbage(ctx context.Context) {
 		debug.FreeOSMemory()
 		runtimemetrics.Read(heap)
 		released, used = allocated, heap[1].Value.Uint64()
-		registry.Sleep(ctx, garbagePause*time.Since(begun))
+		backoff.Sleep(ctx, garbagePause*time.Since(begun))
 	}
 }

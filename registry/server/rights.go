@@ -13,6 +13,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/operators"
@@ -185,7 +186,7 @@ func (s *Server) followOperators(ctx context.Context, c *binding) {
 				again = time.After(rightsAgain)
 			}
 		}
-		if !registry.Sleep(ctx, rightsPause) { // changes come in bursts
+		if !backoff.Sleep(ctx, rightsPause) { // changes come in bursts
 			return
 		}
 		select {

@@ -16,6 +16,7 @@ import (
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/agent/hook/probe"
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -93,7 +94,7 @@ func (h *Hook) Run(ctx context.Context) {
 		h.mu.Lock()
 		for _, u := range h.unwatched {
 			watchers.Go(func() {
-				for registry.Sleep(ctx, checkEvery) && !h.found(ctx, u) {
+				for backoff.Sleep(ctx, checkEvery) && !h.found(ctx, u) {
 				}
 			})
 		}

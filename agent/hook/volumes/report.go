@@ -13,6 +13,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -79,9 +80,10 @@ func withUser(v *registry.Volume, u unit.Name, used time.Time) *registry.Volume 
 // from a release that reported none, the engine would otherwise take the machine to have none. If
 // it gives up, Run tries again, and logs.
 func (h *Hook) ReportFirst(ctx context.Context) {
-	for pause := retryFirst; ; pause = min(2*pause, retryMax) {
+	pauses := backoff.Backoff{First: retryFirst, Max: retryMax, NoJitter: true}
+	for {
 		err := h.reportOnce(ctx)
-		if !h.env.RetriesFirstReport(err) || !registry.Sleep(ctx, pause) {
+		if !h.env.RetriesFirstReport(err) || !pauses.Wait(ctx) {
 			return
 		}
 	}
@@ -99,7 +101,8 @@ func (h *Hook) reportOnce(ctx context.Context) error {
 
 // Run keeps the records until ctx ends.
 func (h *Hook) Run(ctx context.Context) {
-	for pause := retryFirst; ctx.Err() == nil; {
+	pauses := backoff.Backoff{First: retryFirst, Max: retryMax, NoJitter: true}
+	for ctx.Err() == nil {
 		err := h.read(ctx)
 		if err == nil {
 			h.scan()
@@ -114,16 +117,17 @@ func (h *Hook) Run(ctx context.Context) {
 			h.refused, next = true, time.Minute
 		case err != nil:
 			h.env.Log.Debug("volumes not reported", "error", err)
-			next, pause = pause, min(2*pause, retryMax)
+			next = pauses.Next()
 		default:
-			h.refused, pause = false, retryFirst
+			pauses.Reset()
+			h.refused = false
 			next = h.measureDue(ctx)
 		}
 		select {
 		case <-ctx.Done():
 		case <-h.here.Changed():
 		case <-h.wake:
-			registry.Sleep(ctx, coalesce)
+			backoff.Sleep(ctx, coalesce)
 		case <-time.After(next):
 		}
 	}

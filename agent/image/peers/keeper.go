@@ -14,6 +14,7 @@ import (
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/image/room"
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/backoff"
 )
 
 const (
@@ -111,7 +112,7 @@ func (j *job) finish(err error) {
 	if j.pulling, j.pulled, j.problem = nil, err == nil, ""; err != nil {
 		j.problem = err.Error()
 	}
-	j.pause = min(max(2*j.pause, retryMin), checkEvery)
+	j.pause = backoff.Double(j.pause, retryMin, checkEvery)
 	j.retryAt = time.Now().Add(j.pause)
 }
 

@@ -19,8 +19,8 @@ import (
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/image/neighbour"
 	"github.com/clusterd/clusterd/agent/image/parcel"
-	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/backoff"
 )
 
 const (
@@ -175,7 +175,7 @@ func (x *Exchange) takeFrom(ctx context.Context, p *pull, source api.ImageSource
 	case source.Coming && offer.Distance > 0 && offer.Distance < distanceMax:
 		return waiting{"it is getting the image", offer.Distance}
 	case offer.Description == nil && offer.Distance == 0 && source.Coming && time.Since(p.began) < comingWait:
-		registry.Sleep(ctx, comingWait/30)
+		backoff.Sleep(ctx, comingWait/30)
 		return waiting{"it is getting the image", 1}
 	case offer.Description == nil:
 		return errLacks

@@ -13,6 +13,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/image/unpack"
+	"github.com/clusterd/clusterd/registry/backoff"
 )
 
 const (
@@ -41,6 +42,7 @@ type fetch struct {
 	resumed int64         // how much that is
 	body    io.ReadCloser // nil: no connection
 	at      int64
+	pauses  backoff.Backoff
 	failed  int   // attempts, one after another, that brought less than worthBytes
 	brought int64 // by this attempt
 	err     error
@@ -128,6 +130,7 @@ func (f *fetch) readOnce(b []byte) (int, error) {
 	if n > 0 {
 		if f.brought += int64(n); f.brought >= worthBytes {
 			f.failed = 0
+			f.pauses.Reset()
 		}
 		if f.partial != nil && f.at+int64(n) <= f.blob.Size {
 			f.keep(b[:n])
@@ -187,7 +190,7 @@ func (f *fetch) shouldRetry(err error) error {
 	}
 	f.p.cfg.Watch(image.Status{Layer: f.blob.Digest, Phase: image.Retrying, Done: f.at, Total: f.blob.Size})
 	f.p.logf("layer %s: %v; resuming from %s", f.blob.Digest.Short(), inner(err), image.FormatSize(f.at))
-	return backOff(f.ctx, f.failed, err)
+	return backOff(f.ctx, &f.pauses, err)
 }
 
 // transferError is a failure to get a blob's bytes, not a fault in those bytes.

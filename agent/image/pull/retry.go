@@ -4,31 +4,31 @@ import (
 	"context"
 	"errors"
 	"io"
-	"math/rand/v2"
 	"net/http"
 	"strconv"
 	"time"
 
 	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
 	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/registry/backoff"
 )
 
 const (
-	attemptsMax   = 5 // in a row, each bringing almost nothing
-	backOffFirst  = 100 * time.Millisecond
-	backOffMax    = 5 * time.Second
+	attemptsMax   = 5           // in a row, each bringing almost nothing
 	retryAfterMax = time.Minute // a registry that asks for a longer pause isn't asked again
 )
 
 // withRetries asks a registry for something small, and asks again after growing
 // waits while it fails with an error that is often temporary.
 func withRetries(ctx context.Context, ask func() error) error {
+	var pauses backoff.Backoff
 	for failed := 1; ; failed++ {
 		err := ask()
 		if err == nil || failed == attemptsMax || !isRetryable(err) {
 			return err
 		}
-		if err := backOff(ctx, failed, err); err != nil {
+		if err := backOff(ctx, &pauses, err); err != nil {
 			return err
 		}
 	}
@@ -93,16 +93,8 @@ func retryAfter(err error) time.Duration {
 	return wait
 }
 
-// backOff waits after that many failures in a row, the last of which is err.
-func backOff(ctx context.Context, failed int, err error) error {
-	wait := min(backOffFirst<<(failed-1), backOffMax)
-	wait = wait/2 + rand.N(wait/2) // so that clients don't all retry at once
-	timer := time.NewTimer(retryAfter(err) + wait)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
+// backOff waits for the next pause, and for as long as the registry asked for in err.
+func backOff(ctx context.Context, pauses *backoff.Backoff, err error) error {
+	backoff.Sleep(ctx, retryAfter(err)+pauses.Next())
+	return context.Cause(ctx)
 }

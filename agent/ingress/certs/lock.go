@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/ingress"
 )
 
@@ -36,7 +36,7 @@ func (m *Manager) tryLock(ctx context.Context, name string) (*lock, error) {
 	go func() {
 		defer close(stopped)
 		const pause = ingress.LockTime / 5
-		for !l.lost.Load() && registry.Sleep(renewing, pause) {
+		for !l.lost.Load() && backoff.Sleep(renewing, pause) {
 			limited, cancel := context.WithTimeout(renewing, pause)
 			still, err := call(limited, m, ingress.LockCall.At(name), held)
 			cancel()

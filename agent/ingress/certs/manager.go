@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
@@ -172,7 +172,7 @@ const idle = time.Hour
 
 // repeat runs a pass after each change, and after the time that it returns. It backs off while the pass fails.
 func (m *Manager) repeat(ctx context.Context, failure string, pass func(context.Context) (time.Duration, error)) {
-	var backoff registry.Backoff
+	var pauses backoff.Backoff
 	for failing := false; ctx.Err() == nil; {
 		m.mu.RLock()
 		changed := m.changed
@@ -183,10 +183,10 @@ func (m *Manager) repeat(ctx context.Context, failure string, pass func(context.
 				m.config.Log.Warn(failure, "error", err)
 				failing = true
 			}
-			backoff.Wait(ctx)
+			pauses.Wait(ctx)
 			continue
 		}
-		backoff.Reset()
+		pauses.Reset()
 		failing = false
 		select {
 		case <-ctx.Done():

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
@@ -37,14 +37,14 @@ func call[In, Out any](ctx context.Context, m *Manager, c api.Call[In, Out], in 
 
 // followChanges marks the hosts whose states change, and all of them at each new connection.
 func (m *Manager) followChanges(ctx context.Context) {
-	var backoff registry.Backoff
-	for ; ctx.Err() == nil; backoff.Wait(ctx) {
+	var pauses backoff.Backoff
+	for ; ctx.Err() == nil; pauses.Wait(ctx) {
 		for news, err := range ingress.ChangesCall.Lines(ctx, m.config.Client, api.None{}, "follow certificates") {
 			if err != nil {
 				m.config.Log.Debug("certificates not followed", "error", err)
 				break
 			}
-			if backoff.Reset(); len(news.Hosts) > 0 {
+			if pauses.Reset(); len(news.Hosts) > 0 {
 				m.markStale(news.Hosts...)
 				continue
 			}
@@ -114,7 +114,7 @@ func (m *Manager) accept(state ingress.HostState) (ok bool) {
 		if state.Next == ingress.StepSign && state.Current {
 			state.In = max(state.In, h.signedAt.Add(signPause).Sub(now))
 		}
-		h.state, h.stepAt, h.fetchAt = state, now.Add(state.In+registry.Jitter(min(state.In/20, spreadMax))), now.Add(m.config.recheck)
+		h.state, h.stepAt, h.fetchAt = state, now.Add(state.In+backoff.Random(min(state.In/20, spreadMax))), now.Add(m.config.recheck)
 		if state.Next == ingress.StepFetch && h.stepAt.Before(h.fetchAt) {
 			h.fetchAt = h.stepAt
 		}

@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
@@ -95,7 +95,7 @@ func (o *orderer) order(ctx context.Context, issuer *issuer, name route.Host, re
 	if outcome.PEM == "" && (ctx.Err() != nil || lock.lost.Load()) {
 		return // that is no fault of the host's
 	}
-	var backoff registry.Backoff
+	var pauses backoff.Backoff
 	for {
 		// A proxy that is stopping still makes one try.
 		_, err := call(context.WithoutCancel(ctx), o.Manager, ingress.OutcomeCall.At(string(name)), outcome)
@@ -107,7 +107,7 @@ func (o *orderer) order(ctx context.Context, issuer *issuer, name route.Host, re
 			return
 		}
 		o.serve(name, []byte(outcome.PEM))
-		backoff.Wait(ctx)
+		pauses.Wait(ctx)
 	}
 }
 
@@ -131,7 +131,7 @@ func (o *orderer) askWindows(ctx context.Context) (time.Duration, error) {
 				leaf = h.leaf()
 			}
 		})
-		if !role.AsksWindows || issuer == nil || leaf == nil || !registry.Sleep(ctx, windowPause) {
+		if !role.AsksWindows || issuer == nil || leaf == nil || !backoff.Sleep(ctx, windowPause) {
 			continue
 		}
 		window, again, err := issuer.window(ctx, leaf)

@@ -11,8 +11,8 @@ import (
 	"github.com/caddyserver/certmagic"
 	"github.com/mholt/acmez/v3/acme"
 
-	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/ingress"
 )
 
@@ -71,8 +71,8 @@ func (s *sharedStorage) Delete(ctx context.Context, key string) error {
 
 // Lock is called only to register the account.
 func (s *sharedStorage) Lock(ctx context.Context, _ string) error {
-	var backoff registry.Backoff
-	for ; ; backoff.Wait(ctx) {
+	var pauses backoff.Backoff
+	for ; ; pauses.Wait(ctx) {
 		l, err := s.m.tryLock(ctx, ingress.AccountLock)
 		if l != nil {
 			s.held.Store(l)

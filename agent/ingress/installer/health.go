@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent/hook"
-	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/backoff"
 )
 
 const (
@@ -55,7 +55,7 @@ func (i *Installer) WatchProxy(ctx context.Context, ask func(context.Context) er
 			changed()
 		}
 		if needed {
-			registry.Sleep(ctx, time.Until(next))
+			backoff.Sleep(ctx, time.Until(next))
 			continue
 		}
 		select {

@@ -16,6 +16,7 @@ import (
 	"github.com/clusterd/clusterd/agent/atomicfile"
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/backoff"
 )
 
 // The pauses after a failure, such as a port that is taken. systemd allows five starts in 10 s.
@@ -91,14 +92,16 @@ func (i *Installer) sight(s sighting) {
 // Run works until ctx ends, and leaves the proxy as it is.
 func (i *Installer) Run(ctx context.Context) {
 	defer i.stopRelay()
-	for pause, logged := retryFirst, ""; ; {
+	pauses := backoff.Backoff{First: retryFirst, Max: retryMax, NoJitter: true}
+	for logged := ""; ; {
 		i.mu.Lock()
 		wanted := i.wanted
 		i.mu.Unlock()
 		var again <-chan time.Time
 		if err := i.reconcile(ctx, wanted); err == nil {
-			pause, logged = retryFirst, ""
-		} else if again, pause = time.After(pause), min(2*pause, retryMax); err.Error() != logged {
+			pauses.Reset()
+			logged = ""
+		} else if again = time.After(pauses.Next()); err.Error() != logged {
 			logged = err.Error()
 			i.Log.Warn("this machine's part in the ingress is not in its desired state; clusterd keeps trying", "error", err)
 		}
@@ -168,7 +171,7 @@ func (i *Installer) startRelay(ctx context.Context) {
 			if err := i.Relay(ctx); err != nil && !logged {
 				i.Log.Warn("the proxy gets no new routes; clusterd keeps trying", "error", err)
 			}
-			if !registry.Sleep(ctx, retryFirst) {
+			if !backoff.Sleep(ctx, retryFirst) {
 				return
 			}
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/ingress/proxy/clients"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/ingress"
 )
 
@@ -128,7 +129,7 @@ func (p *Proxy) drained(ctx context.Context, c ingress.Copy) bool {
 			since := r.starvedAt.Load()
 			return r.waiting.Load() > 0 && since != nil && time.Since(*since) >= p.limits.starved
 		})
-		if flights == 0 || starved || !pause(ctx, 10*time.Millisecond) {
+		if flights == 0 || starved || !backoff.Sleep(ctx, 10*time.Millisecond) {
 			return true
 		}
 	}

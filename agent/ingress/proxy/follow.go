@@ -12,6 +12,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/atomicfile"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/ingress"
 )
 
@@ -41,7 +42,11 @@ func (p *Proxy) Follow(ctx context.Context) {
 			p.Log.Warn("serving the last known routes", "reason", err)
 			f.warned = true
 		}
-		if !pause(ctx, p.limits.refollow) {
+		pause := p.limits.refollow
+		if !errors.Is(err, errOlderTable) { // savedSkipsMax counts whole pauses
+			pause = backoff.Jitter(pause)
+		}
+		if !backoff.Sleep(ctx, pause) {
 			return
 		}
 	}
@@ -114,7 +119,7 @@ func (p *Proxy) saveTables(ctx context.Context) {
 			p.Log.Warn("routes not saved", "reason", err)
 		}
 		failed = err
-		pause(ctx, time.Second)
+		backoff.Sleep(ctx, time.Second)
 	}
 }
 

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"golang.org/x/net/http/httpguts"
+
+	"github.com/clusterd/clusterd/registry/backoff"
 )
 
 // unlogged takes ReverseProxy's messages, which the access log has, too.
@@ -106,7 +108,7 @@ func (x *exchange) RoundTrip(out *http.Request) (*http.Response, error) {
 		case unreached && time.Since(x.begun) > x.p.limits.wait:
 			return nil, noInstance
 		case attempts > 1: // an instance may accept connections, and close them at once
-			pause(out.Context(), min(time.Duration(attempts)*10*time.Millisecond, 250*time.Millisecond))
+			backoff.Sleep(out.Context(), min(time.Duration(attempts)*10*time.Millisecond, 250*time.Millisecond))
 		}
 	}
 }

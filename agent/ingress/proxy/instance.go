@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/ingress"
 )
 
@@ -158,8 +159,9 @@ func (i *instance) dialHTTP1(ctx context.Context, network, address string) (net.
 func (i *instance) probe() {
 	defer i.p.wake()
 	defer i.avoided.Store(false)
-	for delay := 10 * time.Millisecond; i.isReady(); delay = min(2*delay, 500*time.Millisecond) {
-		time.Sleep(delay)
+	pauses := backoff.Backoff{First: 10 * time.Millisecond, Max: 500 * time.Millisecond, NoJitter: true}
+	for i.isReady() {
+		time.Sleep(pauses.Next())
 		if conn, err := i.dial(context.Background(), "", ""); err == nil {
 			conn.Close()
 			return

@@ -1,7 +1,6 @@
 package proxy
 
 import (
-	"context"
 	"log/slog"
 	"net/http"
 	"reflect"
@@ -106,18 +105,6 @@ func (p *Proxy) update(table *ingress.Table) bool {
 	p.routing.Store(next)
 	p.wake()
 	return true
-}
-
-// pause waits for d, and reports whether ctx is still alive.
-func pause(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-		return false
-	case <-timer.C:
-		return true
-	}
 }
 
 const bufferBytes = 32 << 10

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/network/own"
+	"github.com/clusterd/clusterd/registry/backoff"
 )
 
 const (
@@ -115,7 +116,7 @@ func (h *holder) keep(ctx context.Context, changed <-chan struct{}, claims <-cha
 			}
 		case <-next.C:
 			h.announce()
-			pause = min(2*pause, AnnounceEach)
+			pause = backoff.Double(pause, 0, AnnounceEach)
 			next.Reset(pause)
 		}
 	}

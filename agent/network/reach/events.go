@@ -18,7 +18,7 @@ import (
 	"github.com/clusterd/clusterd/agent/network"
 	"github.com/clusterd/clusterd/agent/network/own"
 	"github.com/clusterd/clusterd/agent/network/reach/trial"
-	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/backoff"
 )
 
 const (
@@ -39,11 +39,12 @@ func (m *Machine) Watch(ctx context.Context, changed, hint func()) {
 		"links":                     func() error { return own.Watch(ctx, links) },
 	} {
 		all.Go(func() {
-			for pause := retryMin; ctx.Err() == nil; pause = min(2*pause, untriedRetryMax) {
+			pauses := backoff.Backoff{First: retryMin, Max: untriedRetryMax, NoJitter: true}
+			for ctx.Err() == nil {
 				if err := watch(); ctx.Err() == nil {
 					m.Log.Warn("network paths are not measured after changes; retrying", "of", source, "error", err)
 				}
-				registry.Sleep(ctx, pause)
+				pauses.Wait(ctx)
 			}
 		})
 	}

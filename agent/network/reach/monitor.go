@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent/hook"
-	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/network/reach"
 )
 
@@ -61,7 +61,7 @@ func (m *Monitor) Hint() { hook.Signal(m.hinted) }
 
 // Run measures until ctx ends.
 func (m *Monitor) Run(ctx context.Context) {
-	if !registry.Sleep(ctx, settle) { // the boot and the units come first
+	if !backoff.Sleep(ctx, settle) { // the boot and the units come first
 		return
 	}
 	var watching sync.WaitGroup
@@ -80,7 +80,7 @@ func (m *Monitor) Run(ctx context.Context) {
 			followUp = time.After(lateListener)
 		case <-followUp:
 		}
-		if !registry.Sleep(ctx, settle) {
+		if !backoff.Sleep(ctx, settle) {
 			return
 		}
 		select {
@@ -93,7 +93,7 @@ func (m *Monitor) Run(ctx context.Context) {
 			if _, err := m.Measure(ctx); err != nil && ctx.Err() == nil {
 				m.log.Warn("network paths not measured", "error", err)
 			}
-			registry.Sleep(ctx, spacing)
+			backoff.Sleep(ctx, spacing)
 		}
 	}
 }
@@ -163,6 +163,6 @@ func (m *Monitor) scheduleRetry() {
 		m.retry.Stop()
 		return
 	}
-	m.pause = min(max(2*m.pause, retryMin), longest)
+	m.pause = backoff.Double(m.pause, retryMin, longest)
 	m.retry.Reset(m.pause)
 }

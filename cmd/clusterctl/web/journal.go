@@ -10,8 +10,8 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/journalcmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
-	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -47,7 +47,7 @@ func (v *visit) sendJournal(name unit.Name, search string) {
 		ask.Grep = "(?i)" + regexp.QuoteMeta(search)
 	}
 	for {
-		if v.readJournal(ask); v.once || !registry.Sleep(v.Context(), journalPause) {
+		if v.readJournal(ask); v.once || !backoff.Sleep(v.Context(), journalPause) {
 			return
 		}
 	}
@@ -68,7 +68,7 @@ func (v *visit) readJournal(ask api.JournalRequest) {
 	ctx, stop := context.WithCancel(v.Context())
 	var flushing sync.WaitGroup
 	flushing.Go(func() {
-		for pause := 3 * linesPause; !v.once && registry.Sleep(ctx, pause); pause = linesPause { // the first lines come together
+		for pause := 3 * linesPause; !v.once && backoff.Sleep(ctx, pause); pause = linesPause { // the first lines come together
 			flush()
 		}
 	})

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/backoff"
 )
 
 // slowWait is how long a first drawing waits for an answer that comes from other machines.
@@ -29,7 +29,7 @@ func slowly[Q, A any](v *visit, every time.Duration, ask func(context.Context, Q
 			last = a
 			mu.Unlock()
 			first()
-			if v.redraw(); !registry.Sleep(v.Context(), max(every, drawShare*time.Since(begun))) {
+			if v.redraw(); !backoff.Sleep(v.Context(), max(every, drawShare*time.Since(begun))) {
 				return
 			}
 		}

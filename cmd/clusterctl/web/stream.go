@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/overview"
 )
 
@@ -133,7 +133,7 @@ func (v *visit) keepDrawing(draw func() (page, error), check func() error) error
 		if v.once {
 			return nil
 		}
-		registry.Sleep(v.Context(), min(max(drawPause, drawShare*time.Since(begun)), drawPauseMax))
+		backoff.Sleep(v.Context(), min(max(drawPause, drawShare*time.Since(begun)), drawPauseMax))
 		select {
 		case <-v.Context().Done():
 			return nil

@@ -13,6 +13,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/network/overlay"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -47,13 +48,13 @@ func BenchmarkScaleNetworks(b *testing.B) {
 		}
 		d.failed[int(m)] = !d.failed[int(m)]
 		change := m.observed(!d.failed[int(m)])
-		registry.Sleep(b.Context(), 50*time.Millisecond) // changes that come sooner are coalesced
+		backoff.Sleep(b.Context(), 50*time.Millisecond) // changes that come sooner are coalesced
 		begun := time.Now()
 		d.write(change)
 		waitFor(b, "views received", before+(i+1)*machinesEach, time.Minute, views)
 		took = append(took, time.Unix(0, ask[[2]int64](ch, "last")[0]).Sub(begun))
 	}
-	registry.Sleep(b.Context(), time.Second) // for views that should not be sent
+	backoff.Sleep(b.Context(), time.Second) // for views that should not be sent
 	var woken, wrong int64
 	for i, n := range ask[[]int64](ch, "woken") {
 		if woken += n; n != want[i] {
@@ -133,7 +134,7 @@ func serveMembers(in io.Reader, out io.Writer) error {
 				}
 				held, first = v, false
 			}
-			if !registry.Sleep(ctx, time.Second) {
+			if !backoff.Sleep(ctx, time.Second) {
 				return ctx.Err()
 			}
 		}

@@ -20,6 +20,7 @@ import (
 	"github.com/clusterd/clusterd/engine/advice"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/server"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -144,7 +145,7 @@ func memoryOf(work func()) (m memory) {
 	ctx, done := context.WithCancel(context.Background())
 	var sampling sync.WaitGroup
 	sampling.Go(func() {
-		for registry.Sleep(ctx, 5*time.Millisecond) {
+		for backoff.Sleep(ctx, 5*time.Millisecond) {
 			m.peak = max(m.peak, ownUsage().RSS)
 		}
 	})

@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/backoff"
 )
 
 const (
@@ -71,7 +71,7 @@ func (l *Loop) Run(ctx context.Context, s Source) {
 			return
 		case <-l.work:
 			s.Round()
-			registry.Sleep(ctx, RoundPause)
+			backoff.Sleep(ctx, RoundPause)
 		}
 	}
 }
@@ -80,7 +80,7 @@ func (l *Loop) Run(ctx context.Context, s Source) {
 // machine that is cut off takes all others for dead, so the copy is confirmed before such a change
 // is sent, and at each beat.
 func (l *Loop) poll(ctx context.Context, s Source) {
-	for confirmed := time.Now(); l.awaitFollowers(ctx, s) && registry.Sleep(ctx, PollInterval); {
+	for confirmed := time.Now(); l.awaitFollowers(ctx, s) && backoff.Sleep(ctx, PollInterval); {
 		if !s.Drifted() && time.Since(confirmed) < api.WatchBeat {
 			continue
 		}

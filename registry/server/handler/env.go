@@ -9,6 +9,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/status"
 )
 
@@ -88,7 +89,7 @@ func (w *Writer) Update(ctx context.Context, plan func(*status.Snapshot) ([]regi
 // MayRetry reports whether to retry a transaction that conflicted with another change. It first
 // waits a short while: otherwise clients that change one record at once would keep conflicting.
 func MayRetry(ctx context.Context, try int) bool {
-	return try < commitTries && registry.Sleep(ctx, rand.N(time.Duration(min(try, 10))*5*time.Millisecond))
+	return try < commitTries && backoff.Sleep(ctx, rand.N(time.Duration(min(try, 10))*5*time.Millisecond))
 }
 
 // Read reads one record as it is now; false when it isn't there.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/images"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -168,7 +169,7 @@ func (h handlers) push(r *handler.Request, in api.ImagePush) error {
 // does not show such a loss if the machine hangs while its kernel still answers.
 func awaitLoss(ctx context.Context, every time.Duration, reachable func() bool) bool {
 	for missed := 0; missed < lostChecks; {
-		if !registry.Sleep(ctx, every) {
+		if !backoff.Sleep(ctx, every) {
 			return false
 		}
 		if missed++; reachable() {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/status"
 )
 
@@ -121,7 +122,7 @@ func (f *journalFollower) trackUnits(ctx context.Context) error {
 		case time.Since(last) > journalAgain: // its last entries may still have been on their way
 			return errDestroyed
 		}
-		if !registry.Sleep(ctx, placesPause) {
+		if !backoff.Sleep(ctx, placesPause) {
 			return ctx.Err()
 		}
 		if !there {
@@ -215,6 +216,6 @@ func (f *journalFollower) keepReading(ctx context.Context, m registry.MachineID,
 			reported = true
 			f.enqueueNote(ctx, "machine %s: %v", f.hostname(m), err)
 		}
-		registry.Sleep(ctx, journalAgain)
+		backoff.Sleep(ctx, journalAgain)
 	}
 }

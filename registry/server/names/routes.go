@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/server/handler"
 )
 
@@ -89,7 +89,7 @@ func (h handlers) names(r *handler.Request, request api.NamesRequest) error {
 			return nil
 		case <-f.wake:
 			late = false
-			registry.Sleep(ctx, time.Until(sent.Add(updateInterval)))
+			backoff.Sleep(ctx, time.Until(sent.Add(updateInterval)))
 		case <-beat.C:
 			late = true
 		}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/server/feed"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -55,7 +56,7 @@ func BenchmarkChange(b *testing.B) {
 			var took []time.Duration
 			woken, bytes, ill := 0, 0, make([]bool, len(members))
 			for i := 0; b.Loop(); i = (i + 4999) % len(members) {
-				registry.Sleep(b.Context(), 2*feed.RoundPause) // changes that come sooner are coalesced
+				backoff.Sleep(b.Context(), 2*feed.RoundPause) // changes that come sooner are coalesced
 				change := members[i].reported(unhealthy)
 				if ill[i] = !ill[i]; !ill[i] {
 					change = members[i].reported(nil)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/overview"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -56,7 +57,7 @@ func sendChanges(ctx context.Context, e *handler.Env, out io.Writer) error {
 	for stale := false; ; {
 		changed := e.Copy.Changed()
 		err := json.NewEncoder(out).Encode(overview.Change{Revision: e.Copy.Revision(), Stale: stale})
-		registry.Sleep(ctx, changesPause)
+		backoff.Sleep(ctx, changesPause)
 		for quiet := true; quiet && err == nil; {
 			select {
 			case <-ctx.Done():

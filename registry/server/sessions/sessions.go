@@ -10,6 +10,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/calls/session"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -180,7 +181,7 @@ func (h Handlers) AsCaller(r *handler.Request, answer func(context.Context, hand
 
 // awaitEnd returns why a session has ended, or nil when ctx ends.
 func (h Handlers) awaitEnd(ctx context.Context, key string, expires time.Time, changed <-chan struct{}) error {
-	for registry.Sleep(ctx, judgePause) {
+	for backoff.Sleep(ctx, judgePause) {
 		select {
 		case <-ctx.Done():
 			return nil

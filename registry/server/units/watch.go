@@ -10,6 +10,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
@@ -41,7 +42,7 @@ func (h handlers) watch(r *handler.Request, request api.WatchRequest) error {
 		if sent.sendChanged(h.Cached(), out) != nil {
 			return nil // the watcher left
 		}
-		registry.Sleep(ctx, min(10*time.Since(begun), watchPauseMax))
+		backoff.Sleep(ctx, min(10*time.Since(begun), watchPauseMax))
 		for quiet := true; quiet; {
 			select {
 			case <-ctx.Done():

@@ -11,6 +11,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/unit/run"
 )
@@ -222,7 +223,7 @@ func reportProgress(out io.Writer, arrived *atomic.Int64) (stop func()) {
 	var reporting sync.WaitGroup
 	reporting.Go(func() {
 		for more := true; more; {
-			more = registry.Sleep(ctx, progressBeat)
+			more = backoff.Sleep(ctx, progressBeat)
 			_ = json.NewEncoder(out).Encode(api.VolumeProgress{Bytes: arrived.Load(), Alive: true}) // without a reader the call ends by itself
 		}
 	})

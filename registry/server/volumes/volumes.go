@@ -13,6 +13,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/ownership"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/volumes/replica"
@@ -326,7 +327,7 @@ func (t *transfer) copy(ctx context.Context, v api.Volume, progress func(api.Vol
 	defer renewing.Wait()
 	defer begun()
 	renewing.Go(func() {
-		for registry.Sleep(waiting, offerLasts/4) {
+		for backoff.Sleep(waiting, offerLasts/4) {
 			_ = from.LocalOfferVolume(waiting, v.Name, offer) // if it ends, the target says so
 		}
 	})

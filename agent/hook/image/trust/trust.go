@@ -19,6 +19,7 @@ import (
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/backoff"
 )
 
 // retryEach is how often a failed write is tried again.
@@ -101,7 +102,7 @@ func (h *Hook) Needs(u hook.Unit) (n hook.Needs) {
 // Do returns when the file is current, and the signatures in the store have been tried.
 func (h *Hook) Do(ctx context.Context, _ hook.Step, u hook.Unit) error {
 	for h.seen.Load() == 0 { // soon: the agent has read the same registry
-		if !registry.Sleep(ctx, 10*time.Millisecond) {
+		if !backoff.Sleep(ctx, 10*time.Millisecond) {
 			return ctx.Err()
 		}
 	}

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent/hook"
-	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
@@ -171,7 +171,7 @@ func control(ctx context.Context, script string, _ unit.Name) iter.Seq2[ingress.
 				yield(ingress.Drain{}, errors.New("refused"))
 				return
 			}
-			if step != '.' && !yield(lines[step], nil) || !registry.Sleep(ctx, ingress.DrainBeat) {
+			if step != '.' && !yield(lines[step], nil) || !backoff.Sleep(ctx, ingress.DrainBeat) {
 				return
 			}
 		}

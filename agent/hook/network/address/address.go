@@ -17,8 +17,8 @@ import (
 	"github.com/clusterd/clusterd/agent/hook"
 	sockets "github.com/clusterd/clusterd/agent/ingress"
 	"github.com/clusterd/clusterd/agent/network/own"
-	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -175,7 +175,7 @@ func (h *Hook) awaitRemoval(ctx context.Context, name unit.Name, next []netip.Pr
 			if time.Since(began) > removalMax {
 				return fmt.Errorf("give up %s: the machine still has it; see systemctl status 'nsrun-address@*'", address.Addr())
 			}
-			if !registry.Sleep(ctx, 5*time.Millisecond) {
+			if !backoff.Sleep(ctx, 5*time.Millisecond) {
 				return ctx.Err()
 			}
 		}

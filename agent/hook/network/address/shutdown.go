@@ -9,7 +9,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/agent/systemd/tools"
-	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/backoff"
 )
 
 // All units of a machine that shuts down wait for its addresses, so these times are short.
@@ -48,7 +48,7 @@ func (h *Hook) awaitNone(ctx context.Context) error {
 		if err != nil || len(floats) == 0 {
 			return err
 		}
-		if !registry.Sleep(ctx, 10*time.Millisecond) {
+		if !backoff.Sleep(ctx, 10*time.Millisecond) {
 			return fmt.Errorf("give up %s: the machine still has it", floats[0].Prefix.Addr())
 		}
 	}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/agent/network/overlay"
-	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/backoff"
 	views "github.com/clusterd/clusterd/registry/network/overlay"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -73,20 +73,22 @@ func (h *Hook) keepFollowing(ctx context.Context) {
 
 // stream applies the views of some networks until ctx ends.
 func (h *Hook) stream(ctx context.Context, networks []unit.Network) {
-	for pause, warned := retryFirst, false; ; pause = min(2*pause, retryMax) {
+	pauses := backoff.Backoff{First: retryFirst, Max: retryMax}
+	for warned := false; ; {
 		began := time.Now()
 		err := h.streamOnce(ctx, networks)
 		switch {
 		case ctx.Err() != nil:
 			return
 		case time.Since(began) > 5*retryMax: // longer than it takes to give up on a control machine
-			pause, warned = retryFirst, false
-		case pause == retryMax && !warned:
+			pauses.Reset()
+			warned = false
+		case pauses.Peek() == retryMax && !warned:
 			h.env.Log.Warn("overlay networks can't be followed; they stay as they are", "error", err)
 			warned = true
 		}
 		h.env.Log.Debug("overlay networks not followed", "error", err)
-		if !registry.Sleep(ctx, pause) {
+		if !pauses.Wait(ctx) {
 			return
 		}
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/agent/network/overlay"
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/backoff"
 	views "github.com/clusterd/clusterd/registry/network/overlay"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -26,13 +27,14 @@ import (
 // ReportFirst records what the machine holds before it counts as alive: after a restore, the leader
 // would otherwise give its slices to others. It also removes the record of an earlier boot.
 func (h *Hook) ReportFirst(ctx context.Context) {
-	for pause := retryFirst; ; pause = min(2*pause, retryMax) {
+	pauses := backoff.Backoff{First: retryFirst, Max: retryMax, NoJitter: true}
+	for {
 		err := h.writeRecord(ctx)
 		h.mu.Lock()
 		holds := len(h.held) > 0
 		h.mu.Unlock()
 		retries := registry.Unanswered(err) || h.env.RetriesFirstReport(err)
-		if !holds || !retries || !registry.Sleep(ctx, pause) {
+		if !holds || !retries || !pauses.Wait(ctx) {
 			return // Run tries again after an error
 		}
 	}
@@ -41,15 +43,17 @@ func (h *Hook) ReportFirst(ctx context.Context) {
 // keepRecord keeps the machine's record, and its refusals, up to date until ctx ends.
 func (h *Hook) keepRecord(ctx context.Context) {
 	var retry, recheck <-chan time.Time
-	for pause, logged := retryFirst, ""; ; {
+	pauses := backoff.Backoff{First: retryFirst, Max: retryMax, NoJitter: true}
+	for logged := ""; ; {
 		if err := h.writeRecord(ctx); err == nil {
-			retry, pause, logged = nil, retryFirst, ""
+			pauses.Reset()
+			retry, logged = nil, ""
 		} else {
-			if pause == retryMax && err.Error() != logged && ctx.Err() == nil {
+			if pauses.Peek() == retryMax && err.Error() != logged && ctx.Err() == nil {
 				logged = err.Error()
 				h.env.Log.Warn("overlay networks not recorded; new ones have to wait", "error", err)
 			}
-			retry, pause = time.After(pause), min(2*pause, retryMax)
+			retry = time.After(pauses.Next())
 		}
 		if recheck == nil && len(h.refused()) > 0 {
 			recheck = time.After(recheckEach)

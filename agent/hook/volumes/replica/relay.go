@@ -16,6 +16,7 @@ import (
 	"github.com/clusterd/clusterd/agent/hook/secrets"
 	"github.com/clusterd/clusterd/agent/volume/replica"
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/backoff"
 )
 
 const retryAfter = 500 * time.Millisecond
@@ -32,7 +33,7 @@ func (h *Hook) Run(ctx context.Context) {
 				h.env.Log.Debug("no connection to "+replica.Unit, "error", err)
 			}
 			hook.Signal(h.toService)
-			registry.Sleep(ctx, retryAfter)
+			backoff.Sleep(ctx, retryAfter)
 		}
 		select {
 		case <-ctx.Done():
@@ -175,7 +176,7 @@ func (h *Hook) writeReports(ctx context.Context) {
 		var err error
 		if written, err = h.write(ctx, reports, written); err != nil {
 			h.env.Log.Debug("copies of volumes not reported", "error", err)
-			registry.Sleep(ctx, retryAfter)
+			backoff.Sleep(ctx, retryAfter)
 			hook.Signal(h.toRegistry)
 		}
 	}

@@ -4,6 +4,8 @@ import (
 	"net/netip"
 	"slices"
 	"time"
+
+	"github.com/clusterd/clusterd/registry/backoff"
 )
 
 // A machine that was taken for dead may return with its containers. Others have reset their ends
@@ -62,7 +64,7 @@ func (r *recheck) next(d description, returned []netip.Prefix, states map[flow]t
 	if r.pause == recheckLast {
 		r.flows = nil
 	}
-	r.pause = min(max(recheckFirst, 2*r.pause), recheckLast)
+	r.pause = backoff.Double(r.pause, recheckFirst, recheckLast)
 	r.due = now.Add(r.pause)
 	return due
 }

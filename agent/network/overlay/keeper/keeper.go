@@ -18,6 +18,7 @@ import (
 	"github.com/clusterd/clusterd/agent/network/overlay/balancer"
 	"github.com/clusterd/clusterd/agent/network/overlay/probe"
 	"github.com/clusterd/clusterd/agent/network/overlay/tunnel"
+	"github.com/clusterd/clusterd/registry/backoff"
 )
 
 type keeper struct {
@@ -149,7 +150,7 @@ func (k *keeper) follow(files *files) error {
 			k.balanced.Store(true)
 			pause = 0
 		} else {
-			pause = backoff(pause, retryMax)
+			pause = backoff.Double(pause, retryFirst, retryMax)
 			retry = time.Now().Add(pause)
 		}
 		if changed {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"log/slog"
 	"maps"
-	"math/rand/v2"
 	"net/netip"
 	"os"
 	"sync"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/network/overlay/probe"
 	"github.com/clusterd/clusterd/agent/network/overlay/tunnel"
+	"github.com/clusterd/clusterd/registry/backoff"
 )
 
 const (
@@ -97,7 +97,7 @@ func (p *paths) watch(ctx context.Context, way path) {
 		m, err := probe.Measure(ctx, way.from, way.to, way.link.MTU)
 		<-p.slots
 		unanswered := errors.Is(err, os.ErrDeadlineExceeded)
-		if pause = backoff(pause, probeInterval); unanswered {
+		if pause = backoff.Double(pause, retryFirst, probeInterval); unanswered {
 			pause = max(pause, 200*time.Millisecond)
 		}
 		wait := pause
@@ -105,9 +105,7 @@ func (p *paths) watch(ctx context.Context, way path) {
 			p.found(way, tunnel.Confirm(way.endpoint, m.MTU))
 			pause, retries, wait = 0, 0, probeInterval
 		}
-		select {
-		case <-time.After(wait/2 + rand.N(wait/2)): // the peer does the same, and must not do it at the same moment
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, backoff.Jitter(wait)) { // the peer does the same, and must not do it at the same moment
 			return
 		}
 		if unanswered && retries > 0 && p.retries.Allow() {

@@ -3,15 +3,14 @@ package keeper
 import (
 	"context"
 	"time"
+
+	"github.com/clusterd/clusterd/registry/backoff"
 )
 
 const (
 	retryFirst = 50 * time.Millisecond
 	retryMax   = 5 * time.Second
 )
-
-// backoff returns the pause that follows one of this length.
-func backoff(pause, most time.Duration) time.Duration { return min(max(2*pause, retryFirst), most) }
 
 // stage applies the latest of the values that one goroutine gives it.
 type stage[T any] struct {
@@ -58,7 +57,7 @@ func (s stage[T]) run(ctx context.Context, apply func(T) (ok bool)) {
 		if apply(value) {
 			pause = 0
 		} else {
-			pause = backoff(pause, retryMax)
+			pause = backoff.Double(pause, retryFirst, retryMax)
 			next = pause
 		}
 		due, rested := time.After(next), time.After(min(10*time.Millisecond+4*time.Since(began), time.Second))

@@ -15,7 +15,7 @@ import (
 	"github.com/clusterd/clusterd/agent/network/overlay"
 	"github.com/clusterd/clusterd/agent/network/overlay/probe"
 	"github.com/clusterd/clusterd/agent/runtime"
-	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/backoff"
 )
 
 // destination is where a container's packets go.
@@ -97,7 +97,7 @@ func judge(ctx context.Context, fromContainer, fromMachine func() error) verdict
 		if err == nil {
 			return open
 		}
-		if !isLoss(err) || !registry.Sleep(ctx, time.Until(next)) {
+		if !isLoss(err) || !backoff.Sleep(ctx, time.Until(next)) {
 			break
 		}
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/clusterd/clusterd/agent/volume/replica/restic"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/backoff"
 )
 
 const (
@@ -183,7 +184,7 @@ func (d *dataset) noteBackup(began time.Time, err error) {
 	} else {
 		d.keeper.log.Warn("backup failed", "dataset", d.name, "error", err)
 		b.state.Failure, b.state.FailedUnixMs = oneLine(err), time.Now().UnixMilli()
-		b.retryAfter = min(max(2*b.retryAfter, backupRetryMin), backupRetryMax)
+		b.retryAfter = backoff.Double(b.retryAfter, backupRetryMin, backupRetryMax)
 		b.retryAt = time.Now().Add(b.retryAfter)
 	}
 	d.saveBackupState()
@@ -232,7 +233,7 @@ func (d *dataset) awaitBackupJob(ctx context.Context, volume string) (context.Co
 		if err != nil && time.Now().After(end) {
 			return nil, nil, err
 		}
-		if !registry.Sleep(ctx, 100*time.Millisecond) {
+		if !backoff.Sleep(ctx, 100*time.Millisecond) {
 			return nil, nil, ctx.Err()
 		}
 	}

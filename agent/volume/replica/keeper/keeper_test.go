@@ -21,6 +21,7 @@ import (
 	"github.com/clusterd/clusterd/agent/volume/replica/pool"
 	"github.com/clusterd/clusterd/functional/needs"
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/storetest"
 )
@@ -85,7 +86,7 @@ func (s *site) tell(change func(o *registry.Dataset)) {
 
 func (s *site) await(m *machine, what string, holds func(*registry.DatasetCopy) bool) (r *registry.DatasetCopy) {
 	s.Helper()
-	for end := time.Now().Add(2 * time.Minute); time.Now().Before(end) && registry.Sleep(s.ctx, 20*time.Millisecond); {
+	for end := time.Now().Add(2 * time.Minute); time.Now().Before(end) && backoff.Sleep(s.ctx, 20*time.Millisecond); {
 		reports, _ := m.allReports()
 		if r, _ = registry.Decode[registry.DatasetCopy](registry.Record{Value: reports["data"].Record}); r != nil && r.Term.Compare(s.order.Term) == 0 && holds(r) {
 			return r

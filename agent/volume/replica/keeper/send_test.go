@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/backoff"
 )
 
 // awaitText polls until a standby's newest snapshot has a text. It gives up before the kernel
@@ -16,7 +17,7 @@ func (s *site) awaitText(standby *machine, want string) {
 	s.Helper()
 	d := standby.find("data")
 	var got []byte
-	for end := time.Now().Add(25 * time.Second); time.Now().Before(end) && registry.Sleep(s.ctx, 20*time.Millisecond); {
+	for end := time.Now().Add(25 * time.Second); time.Now().Before(end) && backoff.Sleep(s.ctx, 20*time.Millisecond); {
 		d.mu.Lock()
 		got, _ = os.ReadFile(d.path(d.newest()) + "/data/file")
 		d.mu.Unlock()
@@ -50,7 +51,7 @@ func TestFullStandbyKeepsOnlyItsNewestSnapshot(t *testing.T) {
 	s.awaitText(standby, "two")
 	d := standby.find("data")
 	for end, left := time.Now().Add(time.Minute), 0; left != 1; {
-		if time.Now().After(end) || !registry.Sleep(s.ctx, 20*time.Millisecond) {
+		if time.Now().After(end) || !backoff.Sleep(s.ctx, 20*time.Millisecond) {
 			t.Fatalf("the full standby has %d snapshots", left)
 		}
 		standby.mu.Lock()

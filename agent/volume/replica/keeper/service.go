@@ -22,6 +22,7 @@ import (
 	"github.com/clusterd/clusterd/agent/volume/replica"
 	"github.com/clusterd/clusterd/agent/volume/replica/pool"
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/unit/run"
 )
@@ -229,7 +230,7 @@ func (k *keeper) openPool() (*pool.Pool, error) {
 // maintain keeps room in the pool, and the port open.
 func (k *keeper) maintain(ctx context.Context) {
 	listening := false
-	for more := true; more; more = registry.Sleep(ctx, time.Second) {
+	for more := true; more; more = backoff.Sleep(ctx, time.Second) {
 		p, err := k.openPool()
 		if err == nil {
 			k.opening.Lock()

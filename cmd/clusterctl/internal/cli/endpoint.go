@@ -21,8 +21,8 @@ import (
 
 	"github.com/clusterd/clusterd/engine/advice"
 	"github.com/clusterd/clusterd/functional/lab"
-	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/smallfile"
 	"github.com/clusterd/clusterd/registry/snapshot"
@@ -279,7 +279,7 @@ func Reconnecting(ctx context.Context, watch func() (heard bool, err error)) err
 		if ctx.Err() != nil || api.ExitCode(err) != api.ExitNoAnswer || time.Since(lost) > reconnectFor {
 			return err
 		}
-		registry.Sleep(ctx, reconnectEach)
+		backoff.Sleep(ctx, reconnectEach)
 	}
 }
 

@@ -11,8 +11,8 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
-	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/backoff"
 )
 
 func newPull(p *cli.Program) *cobra.Command {
@@ -90,7 +90,7 @@ func await(ctx context.Context, p *cli.Program, client *api.Client, wanted api.I
 			return cli.Failure(api.ExitFailed, "%d of %d machines have it, and the others keep trying: %s", len(have), copies, strings.Join(failed[:min(len(failed), 3)], "; "))
 		case time.Now().After(end):
 			return cli.Failure(api.ExitTimeout, "%d of %d machines have it after %v, and the others go on; see clusterctl image list", len(have), copies, timeout)
-		case !registry.Sleep(ctx, pause):
+		case !backoff.Sleep(ctx, pause):
 			return ctx.Err()
 		}
 	}

@@ -15,9 +15,9 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/journalcmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/machinecmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
-	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/registry/backoff"
 )
 
 // unitFilter says which rows of list-units are shown.
@@ -255,6 +255,6 @@ func printOnChange(ctx context.Context, p *cli.Program, print func(*cli.Program)
 			p.Redraw(text)
 			last = text
 		}
-		registry.Sleep(ctx, watchEach)
+		backoff.Sleep(ctx, watchEach)
 	}
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/escape"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/status/phrase"
 )
 
@@ -169,7 +170,7 @@ type sampler struct {
 
 // measure asks again after a while.
 func (t *sampler) measure(ctx context.Context, after time.Duration) error {
-	registry.Sleep(ctx, after)
+	backoff.Sleep(ctx, after)
 	answers, err := t.client.Usage(ctx)
 	if err != nil {
 		return fmt.Errorf("top: %w", err)

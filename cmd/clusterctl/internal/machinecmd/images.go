@@ -8,6 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/backoff"
 )
 
 // onlyOn returns the pushed images that no machine has but those that leave. coming says that
@@ -37,7 +38,7 @@ func (d *drain) awaitImages(ctx context.Context, client *api.Client) error {
 			d.p.Warn("no other machine has or can take " + strings.Join(names, ", ") + "; see clusterctl image list")
 			return nil
 		}
-		if !registry.Sleep(ctx, stuckAfter/10) {
+		if !backoff.Sleep(ctx, stuckAfter/10) {
 			return ctx.Err()
 		}
 	}

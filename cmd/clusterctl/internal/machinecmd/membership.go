@@ -13,9 +13,9 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/whatif"
-	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/status/phrase"
 )
 
@@ -90,7 +90,7 @@ func awaitControl(ctx context.Context, client *api.Client, wanted func([]api.Mac
 		if list, err := client.MachinesUncounted(ctx); err == nil && list.Stale == 0 && wanted(list.Machines) {
 			return list.Machines, nil
 		}
-		if !registry.Sleep(ctx, lookEach) {
+		if !backoff.Sleep(ctx, lookEach) {
 			return nil, cli.Failure(api.ExitCanceled, "interrupted; the cluster continues the change")
 		}
 	}

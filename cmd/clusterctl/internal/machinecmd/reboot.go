@@ -15,6 +15,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/backoff"
 )
 
 // rebootSelection are the machines that reboot is for.
@@ -224,7 +225,7 @@ func followReboots(ctx context.Context, p *cli.Program, client *api.Client, mach
 	defer r.live.Clear()
 	answered := time.Now()
 	for len(r.open) > 0 {
-		if !registry.Sleep(ctx, rebootPoll) {
+		if !backoff.Sleep(ctx, rebootPoll) {
 			return cli.Failure(api.ExitCanceled, "machine reboot: interrupted; the cluster still reboots the machines; to stop that: clusterctl machine reboot --cancel")
 		}
 		asking, cancel := context.WithTimeout(ctx, 5*time.Second)

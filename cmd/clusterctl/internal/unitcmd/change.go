@@ -19,9 +19,9 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/remote"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/setcmd"
 	"github.com/clusterd/clusterd/cmd/release"
-	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -310,7 +310,7 @@ func ExplainCutOff(ctx context.Context, client *api.Client, request api.Apply, e
 			far = fmt.Sprintf("at least %d of %d units are changed", n, len(request.Changes))
 			break
 		}
-		registry.Sleep(ctx, time.Second/2)
+		backoff.Sleep(ctx, time.Second/2)
 	}
 	if interrupted {
 		return cli.Failure(api.ExitCanceled, "interrupted; %s; run the same command again to finish", far)

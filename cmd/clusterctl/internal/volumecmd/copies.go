@@ -12,8 +12,8 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
-	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -87,7 +87,7 @@ func awaitVolume(ctx context.Context, client *api.Client, verb, name string, don
 		if ended, err := done(v); ended || err != nil {
 			return err
 		}
-		if !registry.Sleep(ctx, pollEach) {
+		if !backoff.Sleep(ctx, pollEach) {
 			return ctx.Err()
 		}
 	}

@@ -15,7 +15,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/machine"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/config"
-	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/etcd"
 )
 
@@ -77,7 +77,7 @@ func (id *Identity) leavesNetwork(asked, network string) bool {
 func (id *Identity) SettleAddress(ctx context.Context, c config.Config, log *slog.Logger) error {
 	address, network, err := id.chooseAddress(c.Address)
 	for began := time.Now(); (err != nil || id.leavesNetwork(c.Address, network)) && id.Network != "" && time.Since(began) < networkLost; {
-		if !registry.Sleep(ctx, addressSettles) {
+		if !backoff.Sleep(ctx, addressSettles) {
 			return ctx.Err()
 		}
 		address, network, err = id.chooseAddress(c.Address)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/pki"
 )
 
@@ -55,12 +56,12 @@ func (c *Certificates) Run(ctx context.Context, startOver func()) {
 			if err != nil && ctx.Err() == nil {
 				c.Log.Warn("certificate not renewed; retrying", "valid until", c.Self.Credentials.Certificate().NotAfter, "error", err)
 			}
-			tried, pause = time.Now(), min(max(2*pause, retryMin), retryMax)
+			tried, pause = time.Now(), backoff.Double(pause, retryMin, retryMax)
 			if err == nil && !c.due(c.Self.Credentials.Certificate(), tried) {
 				pause = 0
 			}
 		}
-		if !registry.Sleep(ctx, min(cmp.Or(pause, checkEach), checkEach)) {
+		if !backoff.Sleep(ctx, min(cmp.Or(pause, checkEach), checkEach)) {
 			return
 		}
 	}
@@ -307,7 +308,7 @@ func (c *Certificates) renewOutOfTime(ctx context.Context, now time.Time) error 
 
 // AwaitJoin returns once clusterd join has given this machine another certificate.
 func (c *Certificates) AwaitJoin(ctx context.Context) {
-	for registry.Sleep(ctx, time.Second) {
+	for backoff.Sleep(ctx, time.Second) {
 		if c.JoinedAgain() {
 			c.Log.Info("this machine has joined again: clusterd restarts")
 			return

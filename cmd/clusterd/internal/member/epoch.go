@@ -11,6 +11,7 @@ import (
 	"github.com/clusterd/clusterd/agent/gossip"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/identity"
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/etcd"
 	"github.com/clusterd/clusterd/registry/membership"
 )
@@ -32,7 +33,7 @@ func (p *Peers) WatchEpoch(ctx context.Context, copied *registry.Copy, own gossi
 			announced.Epoch = epoch
 			p.Gossip.Announce(&announced)
 		}
-		if err := p.superseded(ctx); err != nil || !registry.Sleep(ctx, epochEach) {
+		if err := p.superseded(ctx); err != nil || !backoff.Sleep(ctx, epochEach) {
 			return err
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/clusterd/clusterd/agent/gossip"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/identity"
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/etcd"
 )
 
@@ -112,7 +113,7 @@ func (p *Peers) OtherGates() []string {
 // registry.ErrRestored: what is known of the older registry says nothing of a later one,
 // which may be past the same revision already.
 func (p *Peers) FollowGates(ctx context.Context, conn *etcd.Connection) error {
-	for last := p.Gates(); registry.Sleep(ctx, epochEach); {
+	for last := p.Gates(); backoff.Sleep(ctx, epochEach); {
 		if epoch := p.laterEpoch(ctx); epoch != 0 {
 			p.keepEpoch(epoch)
 			return registry.ErrRestored

@@ -21,6 +21,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/config"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/identity"
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/etcd"
 	"github.com/clusterd/clusterd/registry/membership"
 	"github.com/clusterd/clusterd/registry/pki"
@@ -254,7 +255,7 @@ func (s *Supervisor) WatchDisk(ctx context.Context) {
 			s.mu.Unlock()
 			s.ReportCondition()
 		}
-		if !registry.Sleep(ctx, diskEach) {
+		if !backoff.Sleep(ctx, diskEach) {
 			return
 		}
 	}

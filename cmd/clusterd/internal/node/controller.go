@@ -18,6 +18,7 @@ import (
 	"github.com/clusterd/clusterd/engine/keepers"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/etcd"
 	"github.com/clusterd/clusterd/registry/gate"
 	"github.com/clusterd/clusterd/registry/pki"
@@ -104,7 +105,7 @@ func (c *controller) run(ctx context.Context) error {
 		})},
 		{"epoch", loop(func(ctx context.Context) { c.stop(c.peers.WatchEpoch(ctx, copied, own)) })},
 		{"cluster record", loop(func(ctx context.Context) {
-			for c.beginCluster(ctx, c.store) != nil && registry.Sleep(ctx, time.Second) {
+			for c.beginCluster(ctx, c.store) != nil && backoff.Sleep(ctx, time.Second) {
 			}
 		})},
 	})
@@ -307,7 +308,7 @@ func (c *controller) reportStatus(ctx context.Context, e *engine.Engine, copied 
 			notifySystemd(c.log, "STATUS="+status)
 			shown = status
 		}
-		if !registry.Sleep(ctx, time.Second) {
+		if !backoff.Sleep(ctx, time.Second) {
 			return
 		}
 	}

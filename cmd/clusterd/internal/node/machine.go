@@ -14,6 +14,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/member"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/membership"
 )
 
@@ -31,7 +32,7 @@ func (d *daemon) publishAddress(ctx context.Context) {
 	if d.id.Moved {
 		pause = 0
 	}
-	for ; registry.Sleep(ctx, pause); pause = min(pause+200*time.Millisecond, 5*time.Second) {
+	for ; backoff.Sleep(ctx, pause); pause = min(pause+200*time.Millisecond, 5*time.Second) {
 		if id := d.id.Snapshot(); d.peers.Own().GetPeerUrl() == peer || !id.HasMember(d.Config) {
 			return
 		}
@@ -198,7 +199,7 @@ func (d *daemon) watchReboots(ctx context.Context) {
 			a.SetRebootWish(wish)
 			last, told = wish, a
 		}
-		if !registry.Sleep(ctx, needsEach) {
+		if !backoff.Sleep(ctx, needsEach) {
 			return
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/config"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/identity"
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/etcd"
 	"github.com/clusterd/clusterd/registry/pki"
 )
@@ -50,7 +51,7 @@ func (d *daemon) dialOutside(ctx context.Context) (*etcd.Connection, error) {
 			logged = err.Error()
 			d.log.Warn("external etcd not reached yet", "error", err)
 		}
-		registry.Sleep(ctx, time.Second)
+		backoff.Sleep(ctx, time.Second)
 	}
 	return nil, nil
 }
@@ -99,7 +100,7 @@ func (d *daemon) becomeControl(ctx context.Context, store registry.Store) error 
 			logged = err.Error()
 			d.log.Warn("not a control machine yet", "error", err)
 		}
-		registry.Sleep(ctx, time.Second)
+		backoff.Sleep(ctx, time.Second)
 	}
 	return nil
 }

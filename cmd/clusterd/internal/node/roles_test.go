@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/etcd"
 	"github.com/clusterd/clusterd/registry/mem"
 	"github.com/clusterd/clusterd/registry/pki"
@@ -24,13 +25,13 @@ func TestOldLeasesAreDistrustedUntilEtcdHasBeenBack(t *testing.T) {
 		copied := registry.NewCopy(store, server.CopyRanges(), slog.New(slog.DiscardHandler))
 		meeting := untilReadFor(copied, meetLimit)
 		go func() { _ = copied.Run(t.Context()) }()
-		registry.Sleep(t.Context(), time.Minute)
+		backoff.Sleep(t.Context(), time.Minute)
 		store.Heal()
 		<-copied.Changed()
-		if registry.Sleep(t.Context(), meetLimit-time.Second); !meeting() {
+		if backoff.Sleep(t.Context(), meetLimit-time.Second); !meeting() {
 			t.Error("the time without etcd was counted")
 		}
-		if registry.Sleep(t.Context(), 2*time.Second); meeting() {
+		if backoff.Sleep(t.Context(), 2*time.Second); meeting() {
 			t.Error("they are distrusted for longer than the limit")
 		}
 	})

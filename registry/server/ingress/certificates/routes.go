@@ -10,6 +10,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -137,7 +138,7 @@ func (h Handlers) changes(r *handler.Request) error {
 // streamChanges also sweeps, so that a cluster without proxies pays nothing for that.
 func (h Handlers) streamChanges(ctx context.Context, p *status.Snapshot, out io.Writer) error {
 	changes := h.Watcher.Watch(ctx, registry.Prefix(registry.CertificatesPrefix), p.View.Revision())
-	beat, sweep := time.NewTicker(h.Heartbeat), time.NewTimer(registry.Jitter(sweepTime))
+	beat, sweep := time.NewTicker(h.Heartbeat), time.NewTimer(backoff.Random(sweepTime))
 	defer beat.Stop()
 	defer sweep.Stop()
 	lines := json.NewEncoder(out)

@@ -10,8 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/ingress"
 )
 
@@ -27,7 +27,7 @@ func (p proxy) source(name string) source {
 		if max(at, time.Since(begun)) >= p.hangs {
 			at = never
 		}
-		if wait := at - time.Since(begun); wait > 0 && !registry.Sleep(r.Context(), wait) {
+		if wait := at - time.Since(begun); wait > 0 && !backoff.Sleep(r.Context(), wait) {
 			w.WriteHeader(http.StatusServiceUnavailable)
 			return
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/server/handler"
 )
@@ -46,7 +47,7 @@ func askProxy(ctx context.Context, proxy *api.Client, c ingress.Copy) iter.Seq2[
 			if answers && !yield(ingress.Draining{}, nil) {
 				return
 			}
-			if !registry.Sleep(ctx, ingress.DrainBeat) {
+			if !backoff.Sleep(ctx, ingress.DrainBeat) {
 				break
 			}
 			_, err := ingress.StatusCall.Do(ctx, proxy, api.None{})

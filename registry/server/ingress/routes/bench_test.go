@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/server/feed"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -42,7 +43,7 @@ func BenchmarkChange(b *testing.B) {
 			var took []time.Duration
 			for i := 0; b.Loop(); i++ {
 				b.StopTimer()
-				registry.Sleep(b.Context(), 2*feed.RoundPause) // changes that come sooner are coalesced
+				backoff.Sleep(b.Context(), 2*feed.RoundPause) // changes that come sooner are coalesced
 				b.StartTimer()
 				begin := time.Now()
 				c.write(apps[0].reported(func(o *registry.Observed) { o.Withdrawn = i%2 == 0 }))
