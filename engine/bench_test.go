@@ -5,6 +5,7 @@ import (
 	"io"
 	"iter"
 	"log/slog"
+	"net/netip"
 	"runtime"
 	"testing"
 
@@ -40,7 +41,7 @@ func (m mirror) tell(x *index, revision int64, ops ...registry.Op) {
 		changes[i].Entry = packedmap.Entry{Key: op.Key, Value: op.Value, Created: revision, Modified: revision}
 	}
 	m.Apply(changes)
-	x.records.setView(m)
+	x.Records.SetView(m)
 	for _, op := range ops {
 		at := registry.Revision(revision)
 		e := registry.Event{Record: registry.Record{Key: op.Key, Value: op.Value, Created: at, Modified: at}}
@@ -52,7 +53,7 @@ func (m mirror) tell(x *index, revision int64, ops ...registry.Op) {
 
 // benchIndex is an index of machines that knows of units of one template.
 func benchIndex(machines int) (*index, mirror) {
-	x := newIndex(slog.New(slog.NewTextHandler(io.Discard, &slog.HandlerOptions{Level: slog.LevelError})), Timing{}.withDefaults(), silent{})
+	x := newIndex(slog.New(slog.NewTextHandler(io.Discard, &slog.HandlerOptions{Level: slog.LevelError})), Timing{}.WithDefaults(), silent{}, netip.Prefix{})
 	m := mirror{packedmap.New()}
 	put := func(key string, rec registry.Message) {
 		m.tell(x, 1, registry.Op{Key: key, Value: registry.Encode(rec)})
@@ -97,14 +98,14 @@ func BenchmarkDecide(b *testing.B) {
 		}
 		var ops []registry.Op
 		for _, c := range changes {
-			ops = append(ops, c.ops...)
+			ops = append(ops, c.Ops...)
 		}
 		m.tell(x, 3, ops...)
 		if changes := x.decided(start); len(changes) != 0 {
 			b.Fatalf("%d changes once all is written", len(changes))
 		}
 		changes, ops = nil, nil
-		x.records.setView(m)
+		x.Records.SetView(m)
 		both := heap()
 		runtime.KeepAlive(x)
 		copied := heap() - before
@@ -129,7 +130,7 @@ func BenchmarkLearn(b *testing.B) {
 	m.tell(x, 2, wanted...)
 	var ops []registry.Op
 	for _, c := range x.decided(start) {
-		ops = append(ops, c.ops...)
+		ops = append(ops, c.Ops...)
 	}
 	m.tell(x, 3, ops...)
 	x.decided(start)

@@ -30,7 +30,7 @@ func TestWhatComesWithATextStaysAsLong(t *testing.T) {
 		t.Fatalf("%d files are left while the unit is there, want its text and what comes with it", files())
 	}
 	w.say("unit web.service gone g2")
-	if wait(); files() != 0 || len(x.files.byHash) != 0 {
-		t.Fatalf("%d files are left, %d known", files(), len(x.files.byHash))
+	if wait(); files() != 0 || len(x.Files.ByHash) != 0 {
+		t.Fatalf("%d files are left, %d known", files(), len(x.Files.ByHash))
 	}
 }

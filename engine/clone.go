@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"net/netip"
 	"runtime"
 	"strings"
 	"time"
@@ -19,26 +20,19 @@ import (
 // deciding. Reading the registry for it takes some microseconds a unit, and as much
 // memory as the first, so only one exists at a time.
 func (e *Engine) InspectClone(ctx context.Context, f func(*placement.Cluster)) error {
-	return e.withClone(ctx, func(x *index) { f(x.cluster) })
+	return e.withClone(ctx, func(x *index) { f(x.Cluster) })
 }
 
 // Rebalance returns the moves that would even out the machines' numbers of units.
 func (e *Engine) Rebalance(ctx context.Context) (moves []placement.Move, err error) {
 	err = e.withClone(ctx, func(x *index) {
-		for move := range x.cluster.Rebalance(x.mobility) {
+		for move := range x.Cluster.Rebalance(x.assigner.Mobility) {
 			if moves = append(moves, move); ctx.Err() != nil {
 				return
 			}
 		}
 	})
 	return moves, cmp.Or(err, ctx.Err())
-}
-
-// mobility adds what placement does not know: handlers follow their users, and a unit
-// stays where it is until its rollout is over.
-func (x *index) mobility(name unit.Name) (counts, moves bool) {
-	u := x.records.unit(name)
-	return !x.follows(u), u.rec.GetRollout() == nil
 }
 
 func (e *Engine) withClone(ctx context.Context, f func(*index)) error {
@@ -62,34 +56,33 @@ func (e *Engine) withClone(ctx context.Context, f func(*index)) error {
 // clone returns an index for fill, with all that this one knows and can't be read in
 // the registry's records. Machines are few, so this only takes a moment.
 func (x *index) clone() *index {
-	to := newIndex(slog.New(slog.DiscardHandler), x.timing, x.machines.gossip)
-	to.identity, to.frozen = x.identity, x.frozen
-	to.records.view, to.machines.braked, to.restore.revision = x.records.view, x.machines.braked, x.restore.revision
-	for id, m := range x.machines.byID {
+	to := newIndex(slog.New(slog.DiscardHandler), x.Timing, x.Machines.Gossip, netip.Prefix{})
+	to.Identity, to.frozen = x.Identity, x.frozen
+	to.Records.View, to.Machines.Braked, to.RestoredAt = x.Records.View, x.Machines.Braked, x.RestoredAt
+	for id, m := range x.Machines.ByID {
 		is := *m
-		is.strays = nil // fill finds them
-		to.machines.byID[id] = &is
+		is.Strays = nil // fill finds them
+		to.Machines.ByID[id] = &is
 	}
-	to.ingress.rec = x.ingress.rec
 	to.refusals.copyFrom(x.refusals)
-	to.unplaced = maps.Clone(x.unplaced)
+	to.Queue.Unplaced = maps.Clone(x.Queue.Unplaced)
 	return to
 }
 
 // fill reads the registry's records into a clone.
 func (x *index) fill(ctx context.Context, now time.Time) error {
-	for _, m := range x.machines.byID {
-		if m.known.ID != "" {
-			x.cluster.SetMachine(m.known)
+	for _, m := range x.Machines.ByID {
+		if m.Known.ID != "" {
+			x.Cluster.SetMachine(m.Known)
 		}
 	}
 	for name, on := range x.refusals.absent {
 		for id := range on {
-			x.cluster.SetAbsent(id, name, true)
+			x.Cluster.SetAbsent(id, name, true)
 		}
 	}
 	read := 0
-	for rec := range x.records.Range(registry.Everything()) {
+	for rec := range x.Records.Range(registry.Everything()) {
 		if ctx.Err() != nil {
 			return fmt.Errorf("copy the engine's index: %w", ctx.Err())
 		}
@@ -97,24 +90,23 @@ func (x *index) fill(ctx context.Context, now time.Time) error {
 			runtime.Gosched() // the engine's own work comes first, also where there is one processor
 		}
 		switch kind, _, _ := strings.Cut(rec.Key, "/"); kind + "/" {
-		case registry.ClusterPrefix, registry.MachinesPrefix, registry.AlivePrefix, registry.SettingsPrefix: // known, but not to extensions
-			for _, ext := range x.extensions {
-				ext.apply(registry.Event{Record: rec})
-			}
+		case registry.ClusterPrefix, registry.MachinesPrefix, registry.AlivePrefix, registry.SettingsPrefix: // known, but not to controllers
+			x.hooks.Deliver(registry.Event{Record: rec})
 		default:
 			x.load(rec, now)
 		}
 	}
+	clear(x.Machines.Unsettled) // they stay as the engine has judged them
 	x.finishLoad(now)
-	x.queue.markAll(maps.Keys(x.refusals.byMachine))
-	x.queue.markAll(maps.Keys(x.refusals.unfit))
+	x.Queue.MarkAll(maps.Keys(x.refusals.byMachine))
+	x.Queue.MarkAll(maps.Keys(x.refusals.unfit))
 	x.syncDirty()
 	var waiting []unit.Name
-	for name := range x.unplaced {
-		if x.records.decidable(name) {
+	for name := range x.Queue.Unplaced {
+		if x.Records.Decidable(name) {
 			waiting = append(waiting, name)
 		}
 	}
-	x.cluster.Plan(waiting) // so that it knows what they wait for
+	x.Cluster.Plan(waiting) // so that it knows what they wait for
 	return nil
 }

@@ -37,9 +37,9 @@ func TestAClonedIndexPredictsTheSame(t *testing.T) {
 			for _, s := range []placement.Scenario{
 				{Lose: id}, {Drain: id}, {Change: []placement.Change{{Kind: placement.Uncordon, Machine: id[0]}}},
 			} {
-				want := x.cluster.Simulate(s)
+				want := x.Cluster.Simulate(s)
 				moves += len(want.Moves)
-				if got := clone.cluster.Simulate(s); fmt.Sprint(got) != fmt.Sprint(want) {
+				if got := clone.Cluster.Simulate(s); fmt.Sprint(got) != fmt.Sprint(want) {
 					otherwise = append(otherwise, fmt.Sprintf("seed %d: %+v\ngot  %v\nwant %v\n%s", seed, s, got, want, said))
 				}
 			}
@@ -62,7 +62,7 @@ func TestASecondIndexKnowsThatAFinishedJobIsStopped(t *testing.T) {
 	settle(t, w, x, start, func() string { return "a job that has ended" })
 	clone := x.clone()
 	must(t, clone.fill(t.Context(), start))
-	if first, copied := x.cluster.Unit("a.service").Stopped, clone.cluster.Unit("a.service").Stopped; !first || !copied {
+	if first, copied := x.Cluster.Unit("a.service").Stopped, clone.Cluster.Unit("a.service").Stopped; !first || !copied {
 		t.Errorf("stopped in the index: %v, and in its copy: %v", first, copied)
 	}
 }

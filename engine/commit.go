@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/clusterd/clusterd/engine/state"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -45,7 +46,7 @@ func (o *outcome) add(other outcome) {
 }
 
 // commit writes changes in batches, sorted by machine, a few at a time.
-func (k *committer) commit(ctx context.Context, changes []change) outcome {
+func (k *committer) commit(ctx context.Context, changes []state.Change) outcome {
 	var (
 		all      outcome
 		mu       sync.Mutex
@@ -70,27 +71,27 @@ func (k *committer) commit(ctx context.Context, changes []change) outcome {
 // that it hears of them at once. Changes for different machines only delay each other
 // in one transaction, so a few changes are written in small transactions; many are
 // written faster in large ones.
-func batches(changes []change, opsMax int) [][]change {
+func batches(changes []state.Change, opsMax int) [][]state.Change {
 	opsMax = min(opsMax, max(registry.OpsMin, len(changes)/largeMin))
 	sorted := byMachine(changes)
-	var out [][]change
+	var out [][]state.Change
 	first := 0                                // of the batch that is being filled
 	guards, ops, size, machines := 1, 0, 0, 0 // the leader's guard is in each
 	spread := max(spreadMin, len(changes)/partsMin)
 	for i, c := range sorted {
-		if i == 0 || c.machine != sorted[i-1].machine {
+		if i == 0 || c.Machine != sorted[i-1].Machine {
 			machines++
 		}
-		bytes := registry.SizeOf(c.ops...)
-		for _, g := range c.guards {
+		bytes := registry.SizeOf(c.Ops...)
+		for _, g := range c.Guards {
 			bytes += len(g.Key)
 		}
-		if i > first && (guards+len(c.guards) > opsMax || ops+len(c.ops) > opsMax || size+bytes > registry.BatchBytes || machines > spread) {
+		if i > first && (guards+len(c.Guards) > opsMax || ops+len(c.Ops) > opsMax || size+bytes > registry.BatchBytes || machines > spread) {
 			out = append(out, sorted[first:i:i])
 			first, guards, ops, size, machines = i, 1, 0, 0, 1
 		}
-		guards += len(c.guards)
-		ops += len(c.ops)
+		guards += len(c.Guards)
+		ops += len(c.Ops)
 		size += bytes
 	}
 	if first < len(sorted) {
@@ -100,13 +101,13 @@ func batches(changes []change, opsMax int) [][]change {
 }
 
 // byMachine returns changes sorted by machine. Those for one stay in their order.
-func byMachine(changes []change) []change {
+func byMachine(changes []state.Change) []state.Change {
 	of := map[registry.MachineID][]int32{}
 	for i := range changes {
-		of[changes[i].machine] = append(of[changes[i].machine], int32(i))
+		of[changes[i].Machine] = append(of[changes[i].Machine], int32(i))
 	}
-	sorted := make([]change, 0, len(changes))
-	for _, id := range sortedKeys(of) {
+	sorted := make([]state.Change, 0, len(changes))
+	for _, id := range state.SortedKeys(of) {
 		for _, i := range of[id] {
 			sorted = append(sorted, changes[i])
 		}
@@ -116,7 +117,7 @@ func byMachine(changes []change) []change {
 
 // write commits a batch. One whose guards don't hold is halved, until the
 // outdated change stands alone; that one is dropped.
-func (k *committer) write(ctx context.Context, batch []change) outcome {
+func (k *committer) write(ctx context.Context, batch []state.Change) outcome {
 	if ctx.Err() != nil {
 		return outcome{undone: units(batch)}
 	}
@@ -142,7 +143,7 @@ func (k *committer) write(ctx context.Context, batch []change) outcome {
 	return outcome{undone: units(batch)}
 }
 
-func (k *committer) try(ctx context.Context, batch []change) (registry.Revision, error) {
+func (k *committer) try(ctx context.Context, batch []state.Change) (registry.Revision, error) {
 	ctx, cancel := context.WithTimeout(ctx, answerMax)
 	defer cancel()
 	guards := make([]registry.Guard, 1, 1+2*len(batch))
@@ -150,13 +151,13 @@ func (k *committer) try(ctx context.Context, batch []change) (registry.Revision,
 	guarded := make(map[string]bool, len(batch))
 	ops := make([]registry.Op, 0, 2*len(batch))
 	for _, c := range batch {
-		for _, g := range c.guards {
+		for _, g := range c.Guards {
 			if !guarded[g.Key] {
 				guarded[g.Key] = true
 				guards = append(guards, g)
 			}
 		}
-		ops = append(ops, c.ops...)
+		ops = append(ops, c.Ops...)
 	}
 	return k.store.Commit(ctx, guards, ops)
 }
@@ -173,33 +174,33 @@ func (k *committer) leads(ctx context.Context) bool {
 }
 
 // logChange logs what changed in the world.
-func (k *committer) logChange(c change) {
-	if c.set != "" {
-		k.log.Info(c.note, "set", c.set, "reason", c.reason, registry.EventKey, registry.EventRelease)
+func (k *committer) logChange(c state.Change) {
+	if c.Set != "" {
+		k.log.Info(c.Note, "set", c.Set, "reason", c.Reason, registry.EventKey, c.Event)
 		return
 	}
 	level := slog.LevelInfo
-	if c.unit == "" {
+	if c.Unit == "" {
 		level = slog.LevelDebug
 	}
-	attrs := append(make([]slog.Attr, 0, 5), slog.String("unit", string(c.unit)), slog.String("machine", string(c.machine)))
-	if c.leaves != "" {
-		attrs = append(attrs, slog.String("leaves", string(c.leaves)))
+	attrs := append(make([]slog.Attr, 0, 5), slog.String("unit", string(c.Unit)), slog.String("machine", string(c.Machine)))
+	if c.Leaves != "" {
+		attrs = append(attrs, slog.String("leaves", string(c.Leaves)))
 	}
-	if c.reason != "" {
-		attrs = append(attrs, slog.String("reason", c.reason))
+	if c.Reason != "" {
+		attrs = append(attrs, slog.String("reason", c.Reason))
 	}
-	if event := eventOf[c.note]; event != "" && c.unit != "" {
-		attrs = append(attrs, slog.String(registry.EventKey, event))
+	if c.Event != "" && c.Unit != "" {
+		attrs = append(attrs, slog.String(registry.EventKey, c.Event))
 	}
-	k.log.LogAttrs(context.Background(), level, c.note, attrs...)
+	k.log.LogAttrs(context.Background(), level, c.Note, attrs...)
 }
 
-func units(batch []change) []unit.Name {
+func units(batch []state.Change) []unit.Name {
 	var names []unit.Name
 	for _, c := range batch {
-		if c.unit != "" {
-			names = append(names, c.unit)
+		if c.Unit != "" {
+			names = append(names, c.Unit)
 		}
 	}
 	return names

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/clusterd/clusterd/engine/state"
 	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
@@ -21,11 +22,11 @@ type step struct {
 
 func story(t *testing.T, gossip Gossip, steps ...step) {
 	t.Helper()
-	storyWithout(t, gossip, func(change) bool { return false }, steps...)
+	storyWithout(t, gossip, func(state.Change) bool { return false }, steps...)
 }
 
 // storyWithout is a story in which some changes are not carried out.
-func storyWithout(t *testing.T, gossip Gossip, omit func(change) bool, steps ...step) {
+func storyWithout(t *testing.T, gossip Gossip, omit func(state.Change) bool, steps ...step) {
 	t.Helper()
 	w := newWorld(t, "")
 	x := w.index(gossip)
@@ -616,8 +617,8 @@ func TestFilesGoWithTheirUnits(t *testing.T) {
 		now = now.Add(time.Minute)
 		settle(t, w, x, now, func() string { return "all are destroyed" })
 	}
-	if n := files(); n != 0 || len(x.files.byHash) != 0 {
-		t.Fatalf("%d files are left, %d known", n, len(x.files.byHash))
+	if n := files(); n != 0 || len(x.Files.ByHash) != 0 {
+		t.Fatalf("%d files are left, %d known", n, len(x.Files.ByHash))
 	}
 }
 

@@ -11,11 +11,16 @@
 // moment. The shell around it ([Engine.Run]) only waits, for events or for the
 // earliest moment at which time alone changes an answer.
 //
-// The index coordinates types that each own one concern and hold only the parts they need:
-// records, machines, files and the queue of dirty units; on top of them refusals, handlers,
-// overlays, networks, jobs, restore, stand-ins, rollouts, releases and reboots. None of them refers to the index.
-// A new concern is such a type: newIndex makes it, syncUnit or apply informs it, and decide asks it
-// for changes.
+// Each subject, such as rollouts, networks or volumes, is a controller in a package of its own; see
+// engine/controller. They share engine/state. A leader's pass has these steps:
+//
+//  1. Judge the machines, and sync the changed units into placement.
+//  2. Run the controllers that come before placement.
+//  3. Place the units. Package assign turns the decisions into changes.
+//  4. Run the controllers that come after placement, and collect unused files.
+//
+// The list in controllers.go says which controller runs when, and why. A new subject needs a package
+// and an entry there; testdata/echo is a small example.
 //
 // Engine never talks to machines. It writes what they are to do, and reads what
 // they observe; package agent does the rest.

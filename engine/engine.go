@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,68 +11,26 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/engine/placement"
+	"github.com/clusterd/clusterd/engine/state"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/status"
 )
 
-// Liveness is what gossip says of a machine.
-type Liveness int
+type (
+	// Timing holds how patient and how careful the engine is.
+	Timing = state.Timing
+	// Gossip tells how machines see each other.
+	Gossip = state.Gossip
+	// Liveness is what gossip says of a machine.
+	Liveness = state.Liveness
+)
 
+// The values of [Liveness].
 const (
-	Unknown Liveness = iota // never heard of since this clusterd started
-	Alive
-	Suspect
-	Dead // was alive, and its peers agree that it no longer is
+	Unknown = state.Unknown
+	Alive   = state.Alive
+	Suspect = state.Suspect
+	Dead    = state.Dead
 )
-
-func (l Liveness) String() string {
-	return [...]string{"unknown", "alive", "suspect", "dead"}[l]
-}
-
-// Gossip tells how machines see each other. It can delay a move, never cause one.
-type Gossip interface {
-	Liveness(m registry.MachineID) Liveness
-	// Unheard is since when a Dead machine has answered nobody; zero: that is not known.
-	Unheard(m registry.MachineID) time.Time
-}
-
-// Timing holds how patient and how careful the engine is. A zero field means its default.
-type Timing struct {
-	Lease     time.Duration // how long a silent leader leads; 5 s
-	KeepAlive time.Duration // 1.5 s; less than half of Lease
-	// Grace is how long a machine whose lease ran out is waited for when gossip
-	// does not agree that it is dead; 30 s.
-	Grace time.Duration
-	// Settle is how long one is waited for when gossip agrees, so that machines that
-	// vanish together are counted together; 2 s.
-	Settle time.Duration
-	// Silence can end Settle sooner; see [status.Timeouts].
-	Silence time.Duration
-	// AwayLimit is how long a machine whose clusterd was stopped keeps its
-	// units; 15 min.
-	AwayLimit time.Duration
-	// Brake is the share of registered machines, above 0 and up to 1, past which
-	// so many are missing that nothing moves; a half.
-	Brake float64
-	// Reboot is the time limit for each phase of a reboot: for units to leave the machine,
-	// for the machine to come back, and for its units to be healthy again; 15 min.
-	Reboot time.Duration
-	// FileGrace is how long a unit file nobody uses is kept; 1 min.
-	FileGrace time.Duration
-	// Retry is when an unanswered or outdated change is decided again; 1 s.
-	Retry time.Duration
-	// EvictionsPerSecond bounds how fast units leave lost machines, beyond a
-	// first five seconds' worth; 100.
-	EvictionsPerSecond int
-}
-
-func (t Timing) withDefaults() Timing {
-	t.Lease, t.KeepAlive = cmp.Or(t.Lease, 5*time.Second), cmp.Or(t.KeepAlive, 1500*time.Millisecond)
-	t.Grace, t.Settle, t.AwayLimit = cmp.Or(t.Grace, status.DeadAfter), cmp.Or(t.Settle, status.Settle), cmp.Or(t.AwayLimit, status.AwayLimit)
-	t.Reboot, t.FileGrace, t.Retry = cmp.Or(t.Reboot, 15*time.Minute), cmp.Or(t.FileGrace, time.Minute), cmp.Or(t.Retry, time.Second)
-	t.Brake, t.EvictionsPerSecond = cmp.Or(t.Brake, 0.5), cmp.Or(t.EvictionsPerSecond, 100)
-	return t
-}
 
 // Config is what an Engine needs.
 type Config struct {
@@ -127,7 +84,7 @@ func New(config Config) (*Engine, error) {
 	}
 	e := &Engine{
 		config:      config,
-		timing:      config.Timing.withDefaults(),
+		timing:      config.Timing.WithDefaults(),
 		log:         slog.New(counted{config.Log.Handler(), config.Metrics}),
 		wake:        make(chan struct{}, 1),
 		inspections: make(chan inspection),
@@ -217,7 +174,7 @@ func (e *Engine) lead(ctx context.Context, l *loop, leadership *registry.Leaders
 // slow. The index may be behind the registry by the changes that are still on their way. The error
 // says that nothing is known yet, as before the registry was first read, or is ctx's.
 func (e *Engine) Inspect(ctx context.Context, f func(*placement.Cluster)) error {
-	return e.inspect(ctx, func(x *index) { f(x.cluster) })
+	return e.inspect(ctx, func(x *index) { f(x.Cluster) })
 }
 
 func (e *Engine) inspect(ctx context.Context, f func(*index)) error {
@@ -236,7 +193,7 @@ type inspection struct {
 }
 
 func (l inspection) run(x *index) {
-	if !x.listed {
+	if !x.Listed {
 		l.done <- errUnread
 		return
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/clusterd/clusterd/engine/metrics"
 	"github.com/clusterd/clusterd/engine/placement"
+	"github.com/clusterd/clusterd/engine/state"
 	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
@@ -245,9 +246,9 @@ func TestADeposedLeadersWritesDoNotCommit(t *testing.T) {
 	w := newWorld(t, "machine m1\nunit a.service launched")
 	k := w.committer()
 	w.put(registry.LeaderKey, &registry.Leader{Machine: "m2"})
-	c := change{unit: "a.service", machine: "m1", note: "unit placed"}
-	c.put(registry.AssignmentKey("m1", "a.service"), &registry.Assignment{Target: registry.Target_LAUNCHED}, 0)
-	if o := k.commit(t.Context(), []change{c}); !o.deposed || len(o.written) > 0 {
+	c := state.Change{Unit: "a.service", Machine: "m1", Note: "unit placed"}
+	c.Put(registry.AssignmentKey("m1", "a.service"), &registry.Assignment{Target: registry.Target_LAUNCHED}, 0)
+	if o := k.commit(t.Context(), []state.Change{c}); !o.deposed || len(o.written) > 0 {
 		t.Errorf("outcome %+v, want deposed", o)
 	}
 	if got := w.assignments(); got != "" {
@@ -307,11 +308,11 @@ func (w *world) committer() committer {
 func TestOutdatedChangesAreHalvedAway(t *testing.T) {
 	w := newWorld(t, "machine m1")
 	k := w.committer()
-	var changes []change
+	var changes []state.Change
 	for i := range 100 {
 		name := unit.Name(fmt.Sprintf("u%02d.service", i))
-		c := change{unit: name, machine: "m1", note: "unit placed"}
-		c.put(registry.AssignmentKey("m1", name), &registry.Assignment{Target: registry.Target_LAUNCHED}, 0)
+		c := state.Change{Unit: name, Machine: "m1", Note: "unit placed"}
+		c.Put(registry.AssignmentKey("m1", name), &registry.Assignment{Target: registry.Target_LAUNCHED}, 0)
 		changes = append(changes, c)
 	}
 	w.say("assigned m1 u17.service loaded\nassigned m1 u80.service loaded")
@@ -325,11 +326,11 @@ func TestOutdatedChangesAreHalvedAway(t *testing.T) {
 }
 
 func TestBatchesStayWithinATransaction(t *testing.T) {
-	var changes []change
+	var changes []state.Change
 	for i := range 500 {
-		c := change{unit: unit.Name(fmt.Sprintf("u%d.service", i)), machine: registry.MachineID(fmt.Sprintf("m%d", i%3))}
+		c := state.Change{Unit: unit.Name(fmt.Sprintf("u%d.service", i)), Machine: registry.MachineID(fmt.Sprintf("m%d", i%3))}
 		for n := range 1 + i%4 {
-			c.put(fmt.Sprintf("k/%d/%d", i, n), &registry.Pending{}, 0)
+			c.Put(fmt.Sprintf("k/%d/%d", i, n), &registry.Pending{}, 0)
 		}
 		changes = append(changes, c)
 	}
@@ -341,8 +342,8 @@ func TestBatchesStayWithinATransaction(t *testing.T) {
 		guards, ops := 1, 0
 		seen := map[registry.MachineID]bool{}
 		for _, c := range b {
-			guards, ops = guards+len(c.guards), ops+len(c.ops)
-			seen[c.machine] = true
+			guards, ops = guards+len(c.Guards), ops+len(c.Ops)
+			seen[c.Machine] = true
 		}
 		machines, total = machines+len(seen), total+len(b)
 		if guards > registry.OpsMin || ops > registry.OpsMin {

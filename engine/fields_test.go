@@ -53,7 +53,4 @@ func TestRecordsSayInFieldsWhatTheirTextsSay(t *testing.T) {
 	if !u.History[0].Handler {
 		t.Errorf("an instance made as a handler: %v", u)
 	}
-	if !madeAsHandler(&registry.UnitVersion{Why: "a.service names it as a handler"}) {
-		t.Error("a handler that an older release made is not recognised")
-	}
 }

@@ -17,7 +17,7 @@ func TestAFileThatGoesAndReturns(t *testing.T) {
 	file := w.records(registry.Prefix(registry.FilesPrefix))[0]
 	w.remove(file.Key)
 	x := w.index(nil)
-	x.records.setView(snapshot(w.records(registry.Everything())))
+	x.Records.SetView(snapshot(w.records(registry.Everything())))
 	for _, rec := range all {
 		w.known[rec.Key] = rec.Modified
 		x.apply(registry.Event{Record: rec}, start)

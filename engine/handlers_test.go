@@ -136,7 +136,7 @@ func TestHandlersStayWithANewLeader(t *testing.T) {
 		assigned m1 alert.service loaded global
 		assigned m1 b.service launched`)
 	x, all := w.index(nil), w.records(registry.Everything())
-	x.records.setView(snapshot(all))
+	x.Records.SetView(snapshot(all))
 	for _, rec := range all {
 		x.load(rec, start)
 	}

@@ -7,7 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/clusterd/clusterd/engine/reboot"
 	"github.com/clusterd/clusterd/engine/release"
+	"github.com/clusterd/clusterd/engine/release/steps"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -44,10 +46,10 @@ func (o *obedient) after(given string) string {
 		o.obey()
 	}
 	var has []string
-	for id, a := range o.x.records.unit("shop-network.service").assigned.all() {
-		if a.ForIngress && a.live() {
+	for id, a := range o.x.Records.Unit("shop-network.service").Assigned.All() {
+		if a.ForIngress && a.Live() {
 			has = append(has, "("+string(id)+")")
-		} else if a.live() {
+		} else if a.Live() {
 			has = append(has, string(id))
 		}
 	}
@@ -110,8 +112,8 @@ func TestIngressMachinesJoinRoutedNetworks(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			o := newObedient(t)
 			o.expect(steps...)
-			if subnet := o.x.networks.members.overlays["shop.network"].Subnet; subnet != "" {
-				if blocks := readNetworkRecord(o.x.records, "shop.network").rec.GetBlocks(); !slices.Equal(blocks, []string{subnet}) {
+			if _, subnet, has := strings.Cut(steps[len(steps)-2], "Subnet="); has {
+				if blocks := o.networkRecords("shop.network").rec.GetBlocks(); !slices.Equal(blocks, []string{subnet}) {
 					t.Errorf("it has %s, want %s", blocks, subnet)
 				}
 			}
@@ -128,12 +130,12 @@ func TestIngressMachinesKeepTheNetwork(t *testing.T) {
 			t.Errorf("after %q it wrote:\n%s", step[0], o.wrote)
 		}
 	}
-	if got := o.x.departureOf("m1", "shop-network.service"); got != unconcerned {
+	if got := controllerOf[*reboot.Controller](o.x).DepartureOf("m1", "shop-network.service"); got != reboot.Unconcerned {
 		t.Errorf("the network holds up the drain: %v", got)
 	}
 	o.x, o.known = o.index(nil), map[string]registry.Revision{}
 	all := o.records(registry.Everything())
-	o.x.records.setView(snapshot(all))
+	o.x.Records.SetView(snapshot(all))
 	for _, rec := range all {
 		o.x.load(rec, start)
 		o.known[rec.Key] = rec.Modified
@@ -157,9 +159,9 @@ func TestGuestsHoldUpNoUpdate(t *testing.T) {
 	o.expect(routedShop, "m1 (m2) (m3)", "away m3\nunit shop-network.service launched g2 Driver=overlay Nice=1 was:Driver=overlay", "m1 (m2) (m3)")
 	o.now = o.now.Add(11 * time.Second)
 	o.after("")
-	u := o.x.records.unit("shop-network.service")
-	if got := o.x.releases.of(u); u.rec.Rollout != nil || got.State != release.Well || !got.Told || u.assigned.at("m2").Generation != 2 {
-		t.Errorf("its rollout is %v, its condition %+v, and a guest has %v", u.rec.Rollout, got, u.assigned.at("m2"))
+	u := o.x.Records.Unit("shop-network.service")
+	if got := controllerOf[*release.Controller](o.x).ConditionOf(u); u.Record.Rollout != nil || got.State != steps.Well || !got.Told || u.Assigned.At("m2").Generation != 2 {
+		t.Errorf("its rollout is %v, its condition %+v, and a guest has %v", u.Record.Rollout, got, u.Assigned.At("m2"))
 	}
 }
 
@@ -195,7 +197,7 @@ func TestIngressReservesItsPorts(t *testing.T) {
 		o.commit(registry.Op{Key: registry.FileKey(unit.HashOf(text)), Value: text})
 		o.put(registry.UnitKey(name), &registry.Unit{File: string(unit.HashOf(text)), Target: registry.Target_LAUNCHED, Generation: 1})
 	}
-	on := func(name unit.Name) string { return fmt.Sprint(o.x.cluster.PlacedOn(name)) }
+	on := func(name unit.Name) string { return fmt.Sprint(o.x.Cluster.PlacedOn(name)) }
 	socket("old.socket", 80)
 	o.after(threeProxies)
 	socket("new.socket", 443)
@@ -203,7 +205,7 @@ func TestIngressReservesItsPorts(t *testing.T) {
 	if on("old.socket") != "[m1]" || on("new.socket") != "[]" || !strings.Contains(o.wrote, "[ingress m1 m2 m3] no machine fits: reserves port 443/tcp for the ingress; use Route=") {
 		t.Fatalf("the old one is on %s, the new one on %s; it wrote:\n%s", on("old.socket"), on("new.socket"), o.wrote)
 	}
-	if e, _ := o.x.cluster.ExplainUnit("new.socket"); !strings.Contains(e.String(), "one change: leave m1 out of the ingress") {
+	if e, _ := o.x.Cluster.ExplainUnit("new.socket"); !strings.Contains(e.String(), "one change: leave m1 out of the ingress") {
 		t.Errorf("explain says:\n%s", e)
 	}
 	if o.after("enabled edge=yes"); on("new.socket") != "[m3]" {

@@ -2,11 +2,13 @@ package engine
 
 import (
 	"maps"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/clusterd/clusterd/engine/placement"
+	"github.com/clusterd/clusterd/engine/state"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -20,104 +22,104 @@ func (x *index) applyMachine(prefix, rest string, e registry.Event, now time.Tim
 		}
 		id, which = string(first), string(name)
 	}
-	m := x.machines.entry(registry.MachineID(id))
-	x.machines.unsettled[m.id] = true
+	m := x.Machines.Entry(registry.MachineID(id))
+	x.Machines.Unsettled[m.ID] = true
 	switch {
 	case prefix == registry.MachinesPrefix:
-		m.modified = modified(e)
-		if m.rec = readEvent[registry.Machine](x.records, e); m.rec != nil {
-			m.promise, _ = registry.FencingOf(m.rec)
+		m.Modified = state.Modified(e)
+		if m.Record = state.ReadEvent[registry.Machine](x.Records, e); m.Record != nil {
+			m.Promise, _ = registry.FencingOf(m.Record)
 		}
-		x.reboots.noteWanted(m)
 	case prefix == registry.AlivePrefix:
-		m.living = !e.Deleted
-		m.missing = now
-		m.alive = readEvent[registry.Alive](x.records, e)
+		m.Living = !e.Deleted
+		m.Missing = now
+		m.Alive = state.ReadEvent[registry.Alive](x.Records, e)
 	case which == "away":
-		m.away, m.left = readEvent[registry.Away](x.records, e), time.Time{}
-		if x.listed {
-			m.left = now
+		m.Away, m.Left = state.ReadEvent[registry.Away](x.Records, e), time.Time{}
+		if x.Listed {
+			m.Left = now
 		}
 	case which == "operator":
-		m.settings, m.set = readEvent[registry.Settings](x.records, e), modified(e)
-		m.unreadable = m.settings == nil && !e.Deleted
-	case which == "reboot":
-		x.reboots.apply(m, e, x.listed, now)
+		m.Settings, m.Set = state.ReadEvent[registry.Settings](x.Records, e), state.Modified(e)
+		m.Unreadable = m.Settings == nil && !e.Deleted
 	}
-	x.networks.noteMachine(m)
+	for _, note := range x.hooks.MachineEvent.All {
+		note(m, e, now)
+	}
 }
 
 // judgeMachines updates the placement index with each machine's fate at this
 // moment, and marks the units that this concerns.
 func (x *index) judgeMachines(now time.Time) {
-	if len(x.machines.unsettled) == 0 {
+	if len(x.Machines.Unsettled) == 0 {
 		return
 	}
-	x.machines.judgeBrake(now)
-	for _, id := range slices.Sorted(maps.Keys(x.machines.unsettled)) {
-		m := x.machines.byID[id]
+	x.Machines.JudgeBrake(now)
+	for _, id := range slices.Sorted(maps.Keys(x.Machines.Unsettled)) {
+		m := x.Machines.ByID[id]
 		x.judgeMachine(m, now)
-		setMember(x.machines.unsettled, id, m.known.ID != "" && !m.living)
+		state.SetMember(x.Machines.Unsettled, id, m.Known.ID != "" && !m.Living)
 	}
-	x.restore.findUnheard()
+	x.hooks.MachinesJudged.Call()
 }
 
-func (x *index) judgeMachine(m *machineEntry, now time.Time) {
-	if !m.registered() {
+func (x *index) judgeMachine(m *state.Machine, now time.Time) {
+	if !m.Registered() {
 		if !x.outlives(m, now) {
 			x.dropMachine(m)
 		}
 		return
 	}
-	f := x.timing.judge(m, x.machines.gossip, now)
-	braked := x.machines.braked && f.state == placement.Lost && m.away.GetConfirmedBy() == ""
+	f := x.Timing.Judge(m, x.Machines.Gossip, now)
+	braked := x.Machines.Braked && f.State == placement.Lost && m.Away.GetConfirmedBy() == ""
 	if braked {
-		f.state = placement.Held
+		f.State = placement.Held
 	}
 	to := placement.Machine{
-		ID: m.id, Hostname: m.name(), State: f.state, Why: f.why,
-		Metadata: registry.Selectable(m.rec, m.settings),
-		Cordoned: m.settings.GetCordon(), Drained: m.drained(), Passing: m.reboot.awaits(),
-		Systemd: m.rec.GetFacts()[registry.FactSystemd],
-		Memory:  m.rec.GetMemoryBytes(), CPU: 1000 * uint64(m.rec.GetCpus()), Tasks: m.rec.GetTasksMax(),
+		ID: m.ID, Hostname: m.Name(), State: f.State, Why: f.Why,
+		Metadata: registry.Selectable(m.Record, m.Settings),
+		Cordoned: m.Settings.GetCordon(), Drained: m.Drained(), Passing: m.Reboot.Awaits(),
+		Systemd: m.Record.GetFacts()[registry.FactSystemd],
+		Memory:  m.Record.GetMemoryBytes(), CPU: 1000 * uint64(m.Record.GetCpus()), Tasks: m.Record.GetTasksMax(),
 	}
-	to.Sure, _ = fencedUpTo(m, now)
-	to.SetNames = m.rec.GetFacts()[registry.FactSetNames] != ""
-	to.Overlays, to.Probes = m.rec.HasOverlays(), m.rec.AnswersProbes()
-	to.Floats, to.Addresses = m.rec.HasIngress(), ownAddresses(m.rec.GetAddresses())
-	to.NoCarrier = ownAddresses(strings.Fields(m.rec.GetFacts()[registry.FactNoCarrier]))
-	to.ProxyDown = m.rec.GetFacts()[registry.FactProxyDown] != ""
-	to.Ingress = x.ingress.selects(m)
-	to.Fences = m.promise.Within > 0
+	to.Sure, _ = state.FencedUpTo(m, now)
+	to.SetNames = m.Record.GetFacts()[registry.FactSetNames] != ""
+	to.Overlays, to.Probes = m.Record.HasOverlays(), m.Record.AnswersProbes()
+	to.Floats, to.Addresses = m.Record.HasIngress(), ownAddresses(m.Record.GetAddresses())
+	to.NoCarrier = ownAddresses(strings.Fields(m.Record.GetFacts()[registry.FactNoCarrier]))
+	to.ProxyDown = m.Record.GetFacts()[registry.FactProxyDown] != ""
+	to.Fences = m.Promise.Within > 0
 	to.HidesVolumes = !to.Fences // both came with the same release
-	if m.rec == nil || m.unreadable {
-		to.SetNames, to.Overlays, to.Probes = m.known.SetNames, m.known.Overlays, m.known.Probes
-		to.Floats, to.Addresses = m.known.Floats, m.known.Addresses
-		to.Ingress = m.known.Ingress && x.ingress.rec != nil
-		to.Metadata, to.Memory, to.CPU, to.Tasks = m.known.Metadata, m.known.Memory, m.known.CPU, m.known.Tasks
+	if m.Record == nil || m.Unreadable {
+		to.SetNames, to.Overlays, to.Probes = m.Known.SetNames, m.Known.Overlays, m.Known.Probes
+		to.Floats, to.Addresses = m.Known.Floats, m.Known.Addresses
+		to.Metadata, to.Memory, to.CPU, to.Tasks = m.Known.Metadata, m.Known.Memory, m.Known.CPU, m.Known.Tasks
 	}
-	_, control := x.records.Get(registry.MemberKey(m.id))
+	_, control := x.Records.Get(registry.MemberKey(m.ID))
 	to.Metadata = registry.WithControl(to.Metadata, control)
-	if m.living && m.rec != nil && m.unreadable {
-		to.Help = "have the settings of " + m.name() + " written again: clusterctl machine restore " + m.name()
+	if m.Living && m.Record != nil && m.Unreadable {
+		to.Help = "have the settings of " + m.Name() + " written again: clusterctl machine restore " + m.Name()
 	}
-	booted := m.living && m.alive.GetIncarnation() != m.boot
+	for _, describe := range x.hooks.DescribeMachine.All {
+		describe(m, &to)
+	}
+	booted := m.Living && m.Alive.GetIncarnation() != m.Boot
 	if booted {
-		if m.boot != "" {
-			x.refusals.forgetMachine(m.id)
+		if m.Boot != "" {
+			x.refusals.forgetMachine(m.ID)
 		}
-		m.boot = m.alive.GetIncarnation()
+		m.Boot = m.Alive.GetIncarnation()
 	}
-	if m.known.ID == m.id && sameMachine(m.known, to) && braked == m.braked && !booted {
+	if m.Known.ID == m.ID && sameMachine(m.Known, to) && braked == m.Braked && !booted {
 		return
 	}
-	if m.known.State != to.State || m.known.Why != to.Why {
-		state, condition := f.describe()
-		x.log.Info("machine judged", "machine", m.id, "hostname", m.name(), "state", state, "braked", braked, registry.ConditionKey, condition, registry.EventKey, registry.EventMachine)
+	if m.Known.State != to.State || m.Known.Why != to.Why {
+		state, condition := f.Describe()
+		x.Log.Info("machine judged", "machine", m.ID, "hostname", m.Name(), "state", state, "braked", braked, registry.ConditionKey, condition, registry.EventKey, registry.EventMachine)
 	}
-	m.known, m.braked, m.removed = to, braked, false
-	x.cluster.SetMachine(to)
-	if x.listed || to.State != placement.Ready || to.Drained { // else see load
+	m.Known, m.Braked, m.Removed = to, braked, false
+	x.Cluster.SetMachine(to)
+	if x.Listed || to.State != placement.Ready || to.Drained { // else see load
 		x.markMachine(m)
 	}
 }
@@ -129,29 +131,28 @@ func sameMachine(a, b placement.Machine) bool {
 		a.Drained == b.Drained && a.Passing == b.Passing && a.Sure == b.Sure && a.Fences == b.Fences && a.SetNames == b.SetNames && a.Overlays == b.Overlays && a.Systemd == b.Systemd && a.Memory == b.Memory && a.CPU == b.CPU && a.Tasks == b.Tasks && maps.Equal(a.Metadata, b.Metadata)
 }
 
-func (x *index) dropMachine(m *machineEntry) {
-	if m.known.ID != "" {
-		x.log.Info("machine removed", "machine", m.id, "hostname", m.known.Hostname, "state", "was removed", registry.EventKey, registry.EventMachine)
+func (x *index) dropMachine(m *state.Machine) {
+	if m.Known.ID != "" {
+		x.Log.Info("machine removed", "machine", m.ID, "hostname", m.Known.Hostname, "state", "was removed", registry.EventKey, registry.EventMachine)
 	}
-	m.known, m.removed = placement.Machine{}, false
-	m.boot = ""
-	x.cluster.DropMachine(m.id)
+	m.Known, m.Removed = placement.Machine{}, false
+	m.Boot = ""
+	x.Cluster.DropMachine(m.ID)
 	x.markMachine(m)
-	if x.machines.isUnused(m) {
-		delete(x.machines.byID, m.id)
+	if x.Machines.IsUnused(m) {
+		delete(x.Machines.ByID, m.ID)
 	}
 }
 
 // markMachine marks the units that a machine's change concerns.
-func (x *index) markMachine(m *machineEntry) {
-	x.queue.markAll(x.cluster.Units(m.id))
-	maps.Copy(x.queue.dirty, m.strays)
-	maps.Copy(x.queue.dirty, x.globals)
-	x.queue.mark(x.cluster.Wakes(m.id)...)
-	x.ingress.wake()
-	x.datasets.wake()
-	if len(x.unplaced) <= refreshMax {
-		maps.Copy(x.queue.dirty, x.unplaced)
+func (x *index) markMachine(m *state.Machine) {
+	x.Queue.MarkAll(x.Cluster.Units(m.ID))
+	maps.Copy(x.Queue.Dirty, m.Strays)
+	maps.Copy(x.Queue.Dirty, x.Queue.Globals)
+	x.Queue.Mark(x.Cluster.Wakes(m.ID)...)
+	x.hooks.MachineChanged.Call()
+	if len(x.Queue.Unplaced) <= refreshMax {
+		maps.Copy(x.Queue.Dirty, x.Queue.Unplaced)
 	}
 }
 
@@ -162,21 +163,30 @@ const refreshMax = 1000
 
 // outlives says that a machine which was removed may still run units that must never
 // run twice at once. They stay with it until it has surely ended them.
-func (x *index) outlives(m *machineEntry, now time.Time) bool {
-	if ended, _ := fencedUpTo(m, now); m.known.ID == "" || m.promise.Within == 0 || ended >= unit.FencingLease {
+func (x *index) outlives(m *state.Machine, now time.Time) bool {
+	if ended, _ := state.FencedUpTo(m, now); m.Known.ID == "" || m.Promise.Within == 0 || ended >= unit.FencingLease {
 		return false
 	}
-	for name := range x.cluster.Units(m.id) {
-		if x.cluster.Unit(name).Options.Fencing == unit.FencingNone {
+	for name := range x.Cluster.Units(m.ID) {
+		if x.Cluster.Unit(name).Options.Fencing == unit.FencingNone {
 			continue
 		}
-		if !m.removed {
-			m.removed = true
-			m.known.State, m.known.Why, m.known.Sure = placement.Lost, "was removed a moment ago", unit.FencingNone
-			x.cluster.SetMachine(m.known)
+		if !m.Removed {
+			m.Removed = true
+			m.Known.State, m.Known.Why, m.Known.Sure = placement.Lost, "was removed a moment ago", unit.FencingNone
+			x.Cluster.SetMachine(m.Known)
 			x.markMachine(m)
 		}
 		return true
 	}
 	return false
+}
+
+func ownAddresses(texts []string) (all []netip.Prefix) {
+	for _, text := range texts {
+		if p, err := netip.ParsePrefix(text); err == nil {
+			all = append(all, p)
+		}
+	}
+	return all
 }

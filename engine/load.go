@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/engine/placement"
+	"github.com/clusterd/clusterd/engine/state"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -19,11 +20,11 @@ func (x *index) load(rec registry.Record, now time.Time) {
 	switch kind + "/" {
 	case registry.AssignmentsPrefix:
 		if m, name, ok := registry.CutMachineUnit(rest); ok {
-			a := x.records.readAssignment(rec)
-			x.cluster.Put(x.machines.entry(m).id, name, placement.Place{Since: a.created, Leaving: a.leaving()})
+			a := x.Records.ReadAssignment(rec)
+			x.Cluster.Put(x.Machines.Entry(m).ID, name, placement.Place{Since: a.Created, Leaving: a.Leaving()})
 		}
 	case registry.ObservedPrefix:
-		if m, name, ok := registry.CutMachineUnit(rest); ok && !x.cluster.IsOn(m, name) {
+		if m, name, ok := registry.CutMachineUnit(rest); ok && !x.Cluster.IsOn(m, name) {
 			x.markReported(m, name)
 		}
 	case registry.UnitsPrefix:
@@ -44,7 +45,7 @@ func (x *index) expect(events []registry.Event) {
 		key := events[i].Key
 		names[i] = unit.Name(key[strings.LastIndexByte(key, '/')+1:])
 	}
-	x.cluster.Expect(names[:len(events)])
+	x.Cluster.Expect(names[:len(events)])
 }
 
 // loadedUnit is a unit that was loaded, and stands for the next ones: instances that were started
@@ -56,37 +57,41 @@ type loadedUnit struct {
 }
 
 func (x *index) loadUnit(name unit.Name, rec registry.Record) {
-	said, err := x.records.units.decode(rec)
-	x.records.logUnreadable(rec, err)
-	u := &unitEntry{name: name, rec: said, modified: rec.Modified}
-	places, known := x.cluster.Standing(name) // known: it changed while the list was being delivered
-	if x.queue.dirty[name] || known || u.wantedItself() != (places == 1) || !u.wantedItself() && (places > 0 || u.rec.GetTarget() != registry.Target_INACTIVE) {
-		x.queue.dirty[name] = true
+	said, err := x.Records.Units.Decode(rec)
+	x.Records.LogUnreadable(rec, err)
+	x.loading = state.Unit{Name: name, Record: said, Modified: rec.Modified}
+	u := &x.loading
+	places, known := x.Cluster.Standing(name) // known: it changed while the list was being delivered
+	if x.Queue.Dirty[name] || known || u.WantedItself() != (places == 1) || !u.WantedItself() && (places > 0 || u.Record.GetTarget() != registry.Target_INACTIVE) {
+		x.Queue.Dirty[name] = true
 		return
 	}
 	is := &x.loaded
 	if is.rec == said && name.HasTemplate(is.template) {
-		x.cluster.SetLike(name, &is.Unit)
+		x.Cluster.SetLike(name, &is.Unit)
 	} else if !x.loadFirst(u) {
-		x.queue.dirty[name] = true
+		x.Queue.Dirty[name] = true
 		return
 	}
-	x.files.refer(sources(is.Source), 1)
-	x.handlers.note(u)
-	x.ingress.note(u, is.Unit)
-	x.networks.members.note(u)
+	x.Files.Refer(state.Sources(is.Source), 1)
+	x.hooks.UnitLoaded.Call(u, &is.Unit)
 }
 
 // loadFirst gives placement a unit that differs from the one before; false if it needs a full sync.
-func (x *index) loadFirst(u *unitEntry) bool {
-	x.loaded = loadedUnit{Unit: x.toPlacement(u, placement.Unit{Name: u.name})}
+func (x *index) loadFirst(u *state.Unit) bool {
+	x.loaded = loadedUnit{Unit: x.toPlacement(u, placement.Unit{Name: u.Name})}
 	is := &x.loaded
-	if x.records.trouble[u.name] != "" || is.OnSeveral() || is.MoveTo != "" || len(is.Options.Addresses()) > 0 || is.Options.Replication().Copies > 0 || is.Options.MinAvailable.IsSet() || u.rec.GetRollout() != nil || x.limits.setOf(u) != "" {
+	if x.Records.Trouble[u.Name] != "" || is.OnSeveral() || is.MoveTo != "" || is.Options.MinAvailable.IsSet() {
 		return false
 	}
-	x.cluster.SetUnit(is.Unit)
-	if f := x.files.byHash[unit.Hash(u.rec.File)]; u.wantedItself() && len(is.Unfit) == 0 && f.same != nil && u.name.HasTemplate(f.sameOf) {
-		is.rec, is.template = u.rec, f.sameOf
+	for _, needsSync := range x.hooks.NeedsSync.All {
+		if needsSync(u, &is.Unit) {
+			return false
+		}
+	}
+	x.Cluster.SetUnit(is.Unit)
+	if f := x.Files.ByHash[unit.Hash(u.Record.File)]; u.WantedItself() && len(is.Unfit) == 0 && f.Same != nil && u.Name.HasTemplate(f.SameOf) {
+		is.rec, is.template = u.Record, f.SameOf
 	}
 	return true
 }
@@ -94,8 +99,8 @@ func (x *index) loadFirst(u *unitEntry) bool {
 // finishLoad is called once the whole first list has been loaded.
 func (x *index) finishLoad(now time.Time) {
 	x.judgeMachines(now) // units are at rest only on machines that are ready
-	x.queue.markAll(x.cluster.Unrecorded())
-	x.queue.markAll(x.cluster.AllRequired()) // their groups are decided with them
-	x.queue.markAll(x.cluster.Awaited())     // are they active?
-	x.listed, x.queue.sweep = true, registry.UnitsPrefix
+	x.Queue.MarkAll(x.Cluster.Unrecorded())
+	x.Queue.MarkAll(x.Cluster.AllRequired()) // their groups are decided with them
+	x.Queue.MarkAll(x.Cluster.Awaited())     // are they active?
+	x.Listed, x.Queue.Sweep = true, registry.UnitsPrefix
 }

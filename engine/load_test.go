@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/clusterd/clusterd/engine/placement"
+	"github.com/clusterd/clusterd/engine/state"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -31,7 +32,7 @@ func TestLoadedInstancesAreAsIfLoadedAlone(t *testing.T) {
 	all := w.records(registry.Everything())
 	load := func(alone bool) (units []placement.Unit, refs map[unit.Hash]int) {
 		x := w.index(nil)
-		x.records.setView(snapshot(all))
+		x.Records.SetView(snapshot(all))
 		for _, rec := range all {
 			if alone {
 				x.loaded = loadedUnit{}
@@ -39,11 +40,11 @@ func TestLoadedInstancesAreAsIfLoadedAlone(t *testing.T) {
 			x.load(rec, start)
 		}
 		refs = map[unit.Hash]int{}
-		for h, f := range x.files.byHash {
-			refs[h] = f.refs
+		for h, f := range x.Files.ByHash {
+			refs[h] = f.Refs
 		}
 		for _, name := range names {
-			units = append(units, x.cluster.Unit(name))
+			units = append(units, x.Cluster.Unit(name))
 		}
 		return units, refs
 	}
@@ -77,8 +78,8 @@ func TestReadUnitsIsReadUnitForEach(t *testing.T) {
 		if seed%4 == 0 {
 			slices.Reverse(names[:len(names)/2])
 		}
-		for i, got := range readUnits(records, names, &unitDecoder{}) {
-			if want := readUnit(records, names[i], &unitDecoder{}); got.name != want.name || got.rec.Modified != want.rec.Modified || (got.unit == nil) != (want.unit == nil) {
+		for i, got := range state.ReadUnits(records, names, &state.UnitDecoder{}) {
+			if want := state.ReadUnit(records, names[i], &state.UnitDecoder{}); got.Name != want.Name || got.Record.Modified != want.Record.Modified || (got.Unit == nil) != (want.Unit == nil) {
 				t.Fatalf("seed %d: read %+v, want %+v", seed, got, want)
 			}
 		}

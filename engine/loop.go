@@ -1,11 +1,11 @@
 package engine
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"time"
 
+	"github.com/clusterd/clusterd/engine/state"
 	"github.com/clusterd/clusterd/registry"
 )
 
@@ -34,12 +34,11 @@ type activeTerm struct {
 func newLoop(e *Engine) *loop {
 	l := &loop{
 		engine: e,
-		index:  newIndex(e.log, e.timing, e.config.Gossip),
+		index:  newIndex(e.log, e.timing, e.config.Gossip, e.config.OverlayRange),
 		states: stateLog{log: e.log, failing: map[string]failure{}},
 		inbox:  inbox{arrived: make(chan struct{}, 1)},
 		terms:  make(chan activeTerm),
 	}
-	l.index.networks.from = cmp.Or(e.config.OverlayRange, l.index.networks.from)
 	e.config.Copy.Subscribe(l.inbox.add)
 	return l
 }
@@ -96,7 +95,7 @@ func (l *loop) endTerm() {
 	l.index.pause()
 	clear(l.states.failing)
 	l.engine.config.Metrics.Waiting(0, 0)
-	maps.Copy(l.index.queue.dirty, l.term.undone)
+	maps.Copy(l.index.Queue.Dirty, l.term.undone)
 	close(l.term.over)
 	l.term = nil
 }
@@ -106,14 +105,14 @@ func (l *loop) endTerm() {
 func (l *loop) pass(ctx context.Context) (next time.Time) {
 	now := time.Now()
 	failing := l.receive(now)
-	if l.index.listed {
+	if l.index.Listed {
 		l.engine.frozen.Store(l.index.frozen)
 	}
 	if l.term != nil && l.term.ctx.Err() != nil {
 		l.endTerm()
 	}
 	switch {
-	case !l.index.listed || failing:
+	case !l.index.Listed || failing:
 		return time.Time{}
 	case l.term == nil:
 		l.index.followAsStandby(now)
@@ -129,7 +128,7 @@ func (l *loop) pass(ctx context.Context) (next time.Time) {
 		l.term.begun = true
 	}
 	next, deposed := l.act(now)
-	next = earlier(next, l.states.logFailures(now))
+	next = state.Earlier(next, l.states.logFailures(now))
 	if deposed {
 		l.engine.log.Warn("another engine leads: this engine's late writes were refused")
 		l.endTerm()
@@ -140,10 +139,10 @@ func (l *loop) pass(ctx context.Context) (next time.Time) {
 // act lets the term decide and write, and reports how much there was to do.
 func (l *loop) act(now time.Time) (next time.Time, deposed bool) {
 	m := l.engine.config.Metrics
-	waiting := len(l.index.queue.dirty)
-	m.Waiting(waiting+len(l.term.undone), len(l.index.rollouts.byFamily))
+	waiting := len(l.index.Queue.Dirty)
+	m.Waiting(waiting+len(l.term.undone), l.index.versions.UnderWay())
 	next, deposed = l.term.act(l.term.ctx, l.index, now)
-	m.Waiting(len(l.index.queue.dirty)+len(l.term.undone), len(l.index.rollouts.byFamily))
+	m.Waiting(len(l.index.Queue.Dirty)+len(l.term.undone), l.index.versions.UnderWay())
 	if waiting > 0 {
 		m.Decided(time.Since(now))
 	}
@@ -155,9 +154,9 @@ func (l *loop) act(now time.Time) (next time.Time, deposed bool) {
 func (l *loop) receive(now time.Time) (failing bool) {
 	arrived, failing := l.inbox.drain()
 	if len(arrived) > 0 {
-		before, view := l.index.records.view, l.engine.config.Copy.View()
-		l.index.records.setView(view)
-		if l.term != nil && l.index.listed {
+		before, view := l.index.Records.View, l.engine.config.Copy.View()
+		l.index.Records.SetView(view)
+		if l.term != nil && l.index.Listed {
 			l.engine.config.Metrics.Restarted(l.states.logChanges(before, arrived, now))
 		}
 		for _, c := range arrived {
@@ -178,21 +177,21 @@ func (l *loop) receive(now time.Time) (failing bool) {
 // revision.
 func (l *loop) apply(c registry.Changes, now time.Time) {
 	for i, e := range c.Events {
-		if !l.index.listed && i%expectedMax == 0 {
+		if !l.index.Listed && i%expectedMax == 0 {
 			l.index.expect(c.Events[i:min(i+expectedMax, len(c.Events))])
 		}
 		switch {
-		case !l.index.listed && !e.Deleted:
+		case !l.index.Listed && !e.Deleted:
 			l.index.load(e.Record, now)
 		case l.term == nil || !l.term.own[e.Modified] || !l.index.confirm(e):
 			l.index.apply(e, now)
 		}
 	}
 	if c.Gap {
-		l.index.machines.restartWaits(now)
+		l.index.Machines.RestartWaits(now)
 	}
 	l.seen = max(l.seen, c.Revision)
-	if !l.index.listed && l.seen > 0 {
+	if !l.index.Listed && l.seen > 0 {
 		l.index.finishLoad(now)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"net/netip"
 	"testing"
 	"time"
 
@@ -30,18 +31,18 @@ func TestAwayLimitDoesNotTrustTheMachinesClock(t *testing.T) {
 		{"left a minute before this leader came", false, -time.Minute, placement.Held},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			x := newIndex(slog.New(slog.NewTextHandler(io.Discard, nil)), Timing{}.withDefaults(), silent{})
-			x.listed = test.news
+			x := newIndex(slog.New(slog.NewTextHandler(io.Discard, nil)), Timing{}.WithDefaults(), silent{}, netip.Prefix{})
+			x.Listed = test.news
 			x.apply(record(registry.MachineKey("m1"), &registry.Machine{Hostname: "m1"}), start)
 			x.apply(record(registry.AwayKey("m1"), &registry.Away{SinceUnixMs: start.Add(test.clock).UnixMilli()}), start)
 			x.apply(registry.Event{Record: registry.Record{Key: registry.AliveKey("m1")}, Deleted: true}, start.Add(5*time.Second))
-			got := x.timing.judge(x.machines.byID["m1"], silent{}, start.Add(6*time.Second))
-			if got.state != test.want {
-				t.Errorf("judged %v (%s), want %v", got.state, got.why, test.want)
+			got := x.Timing.Judge(x.Machines.ByID["m1"], silent{}, start.Add(6*time.Second))
+			if got.State != test.want {
+				t.Errorf("judged %v (%s), want %v", got.State, got.Why, test.want)
 			}
 			if test.news {
-				if late := x.timing.judge(x.machines.byID["m1"], silent{}, start.Add(15*time.Minute)); late.state != placement.Lost {
-					t.Errorf("after the limit it is %v (%s)", late.state, late.why)
+				if late := x.Timing.Judge(x.Machines.ByID["m1"], silent{}, start.Add(15*time.Minute)); late.State != placement.Lost {
+					t.Errorf("after the limit it is %v (%s)", late.State, late.Why)
 				}
 			}
 		})
@@ -54,7 +55,7 @@ func TestBrakeIsASetting(t *testing.T) {
 		missing int
 		want    bool
 	}{{0, 2, false}, {0, 3, true}, {0.2, 1, true}, {0.8, 3, false}, {1, 4, false}} {
-		x := newIndex(slog.New(slog.NewTextHandler(io.Discard, nil)), Timing{Brake: test.brake}.withDefaults(), silent{})
+		x := newIndex(slog.New(slog.NewTextHandler(io.Discard, nil)), Timing{Brake: test.brake}.WithDefaults(), silent{}, netip.Prefix{})
 		for i := range 4 {
 			id := registry.MachineID(fmt.Sprintf("m%d", i))
 			x.apply(record(registry.MachineKey(id), &registry.Machine{Hostname: string(id)}), start)
@@ -62,8 +63,8 @@ func TestBrakeIsASetting(t *testing.T) {
 				x.apply(record(registry.AliveKey(id), &registry.Alive{Incarnation: "boot1"}), start)
 			}
 		}
-		if x.machines.judgeBrake(start); x.machines.braked != test.want {
-			t.Errorf("brake %v, %d of 4 missing: %v", test.brake, test.missing, x.machines.braked)
+		if x.Machines.JudgeBrake(start); x.Machines.Braked != test.want {
+			t.Errorf("brake %v, %d of 4 missing: %v", test.brake, test.missing, x.Machines.Braked)
 		}
 	}
 }

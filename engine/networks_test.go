@@ -4,10 +4,14 @@ import (
 	"fmt"
 	"iter"
 	"net/netip"
+	"path"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/clusterd/clusterd/engine/network"
+	"github.com/clusterd/clusterd/engine/network/subnet"
+	"github.com/clusterd/clusterd/engine/state"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -53,8 +57,8 @@ func (w *addressWorld) settle() (count int) {
 		w.feed(w.x, w.now)
 		w.x.judgeMachines(w.now)
 		w.x.syncDirty()
-		clear(w.x.queue.dirty)
-		changes := w.x.networks.decide()
+		clear(w.x.Queue.Dirty)
+		changes := controllerOf[*network.Controller](w.x).Decide(w.now)
 		if len(changes) == 0 {
 			return count
 		}
@@ -69,7 +73,7 @@ func (w *addressWorld) settle() (count int) {
 func (w *addressWorld) elect() {
 	w.x = w.index(nil)
 	all := w.records(registry.Everything())
-	w.x.records.setView(snapshot(all))
+	w.x.Records.SetView(snapshot(all))
 	for _, rec := range all {
 		w.x.load(rec, w.now)
 	}
@@ -78,20 +82,47 @@ func (w *addressWorld) elect() {
 	w.x.resume()
 }
 
-func (w *addressWorld) stored(n unit.Network) storedNetwork {
+func (w *addressWorld) stored(n unit.Network) networkRecords {
 	w.t.Helper()
 	w.settle()
-	s := readNetworkRecord(w.x.records, n)
-	s.readSlices(w.x.records)
-	s.readAddresses(w.x.records)
+	return w.networkRecords(n)
+}
+
+// networkRecords is what the registry has about a network.
+type networkRecords struct {
+	name unit.Network
+	rec  *registry.Network
+	subnet.Network
+	kept      map[string]bool
+	revisions map[string]registry.Revision // of the slices and addresses
+}
+
+func (w *world) networkRecords(n unit.Network) networkRecords {
+	s := networkRecords{name: n, kept: map[string]bool{}, revisions: map[string]registry.Revision{}}
+	s.Slices, s.Addresses = map[registry.MachineID]netip.Prefix{}, map[string]netip.Addr{}
+	for _, rec := range w.records(registry.Single(registry.NetworkKey(n))) {
+		s.rec, _ = registry.Decode[registry.Network](rec)
+		s.Blocks, s.Pools = subnet.ReadPrefixes(s.rec.GetBlocks()), subnet.ReadPrefixes(s.rec.GetPools())
+	}
+	for _, rec := range w.records(registry.Prefix(registry.SlicesOf(n))) {
+		slice, _ := registry.Decode[registry.Slice](rec)
+		s.Slices[registry.MachineID(path.Base(rec.Key))], _ = netip.ParsePrefix(slice.GetPrefix())
+		s.revisions[rec.Key] = rec.Modified
+	}
+	for _, rec := range w.records(registry.Prefix(registry.ServiceAddressesOf(n))) {
+		a, _ := registry.Decode[registry.ServiceAddress](rec)
+		s.Addresses[path.Base(rec.Key)], _ = netip.ParseAddr(a.GetAddress())
+		state.SetMember(s.kept, path.Base(rec.Key), a.GetKept())
+		s.revisions[rec.Key] = rec.Modified
+	}
 	return s
 }
 
 // expect checks which machines and names of shop.network have addresses.
-func (w *addressWorld) expect(when, want string) storedNetwork {
+func (w *addressWorld) expect(when, want string) networkRecords {
 	w.t.Helper()
 	s := w.stored("shop.network")
-	got := fmt.Sprint(sortedKeys(s.Slices), sortedKeys(s.Addresses))
+	got := fmt.Sprint(state.SortedKeys(s.Slices), state.SortedKeys(s.Addresses))
 	if s.rec == nil && len(s.revisions) == 0 {
 		got = "nothing"
 	}
@@ -101,7 +132,7 @@ func (w *addressWorld) expect(when, want string) storedNetwork {
 	return s
 }
 
-func heldOf(s storedNetwork, m registry.MachineID) *registry.HeldNetwork {
+func heldOf(s networkRecords, m registry.MachineID) *registry.HeldNetwork {
 	return &registry.HeldNetwork{Name: string(s.name), Blocks: s.rec.Blocks, Pools: s.rec.Pools, Slice: s.Slices[m].String()}
 }
 
@@ -139,7 +170,7 @@ func TestNamesKeepTheirAddresses(t *testing.T) {
 	w.member("web@2.service", "ContainerName=web-%i", "NetworkAlias=old")
 	w.submit("other.service", "[Container]\nImage=example.com/app\nNetwork=other.network\n")
 	w.submit("other-network.service", "[Network]\n")
-	if w.settle() > 0 || w.x.networks.members.parsed.hash != "" || w.x.networks.addresses != nil {
+	if w.settle() > 0 {
 		t.Fatal("there was work to do without an overlay network")
 	}
 	w.network("shop.network")
@@ -181,7 +212,7 @@ func TestManyNamesAreWrittenInParts(t *testing.T) {
 
 // countingView counts the records below networks/ that are read.
 type countingView struct {
-	view
+	state.View
 	count *int
 }
 
@@ -189,14 +220,14 @@ func (v countingView) Get(key string) (registry.Record, bool) {
 	if strings.HasPrefix(key, registry.NetworksPrefix) {
 		*v.count++
 	}
-	return v.view.Get(key)
+	return v.View.Get(key)
 }
 
 func (v countingView) Range(r registry.Range) iter.Seq[registry.Record] {
-	for rec := range v.view.Range(r) {
+	for rec := range v.View.Range(r) {
 		v.Get(rec.Key)
 	}
-	return v.view.Range(r)
+	return v.View.Range(r)
 }
 
 // The two pools of the subnet have room for 28 names, so new ones often start at a taken address.
@@ -208,14 +239,14 @@ func TestOneChangeReadsFewRecords(t *testing.T) {
 		add(fmt.Sprint("old", i))
 	}
 	w.settle()
-	decide := func(readsMax int) []change {
+	decide := func(readsMax int) []state.Change {
 		t.Helper()
 		reads := 0
 		w.feed(w.x, w.now)
 		w.x.syncDirty()
-		clear(w.x.queue.dirty)
-		w.x.records.view = countingView{w.x.records.view, &reads}
-		changes := w.x.networks.decide()
+		clear(w.x.Queue.Dirty)
+		w.x.Records.View = countingView{w.x.Records.View, &reads}
+		changes := controllerOf[*network.Controller](w.x).Decide(w.now)
 		if reads > readsMax {
 			t.Fatalf("%d records were read, want at most %d", reads, readsMax)
 		}
@@ -227,7 +258,7 @@ func TestOneChangeReadsFewRecords(t *testing.T) {
 		decide(2)
 	}
 	w.say("unit old0.service gone g2")
-	w.x.revert([]unit.Name{decide(2)[0].unit}) // it doesn't commit
+	w.x.revert([]unit.Name{decide(2)[0].Unit}) // it doesn't commit
 	w.carryOut(decide(3))
 	w.say("garbage networks/shop.network/names/old1")
 	w.settle()
@@ -237,7 +268,7 @@ func TestOneChangeReadsFewRecords(t *testing.T) {
 	}
 	s, distinct := w.stored("shop.network"), map[netip.Addr]bool{}
 	for _, a := range s.Addresses {
-		setMember(distinct, a, a.IsValid())
+		state.SetMember(distinct, a, a.IsValid())
 	}
 	if len(s.Addresses) != 30 || len(distinct) != 30 || len(s.Pools) != 3 || len(s.Slices) != 1 {
 		t.Errorf("the network is %+v, want 30 names with addresses of their own", s.Network)
@@ -406,8 +437,8 @@ func TestLostWriteLeavesANetworkItsBlock(t *testing.T) {
 	w.network("shop.network")
 	w.feed(w.x, w.now)
 	w.x.syncDirty()
-	lost, _ := registry.Decode[registry.Network](registry.Record{Value: w.x.networks.decide()[0].ops[0].Value})
-	w.x.networks.resume()
+	lost, _ := registry.Decode[registry.Network](registry.Record{Value: controllerOf[*network.Controller](w.x).Decide(w.now)[0].Ops[0].Value})
+	w.x.hooks.Resume.Call()
 	if got := w.stored("shop.network").rec.Blocks[0]; got != lost.Blocks[0] {
 		t.Errorf("it gets %s, as if %s belonged to another network", got, lost.Blocks[0])
 	}

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/engine/release"
+	"github.com/clusterd/clusterd/engine/release/steps"
+	"github.com/clusterd/clusterd/engine/state"
 	"github.com/clusterd/clusterd/registry"
 )
 
@@ -29,8 +31,8 @@ const (
 // overlayStory leaves the records of networks to the steps.
 func overlayStory(t *testing.T, steps ...step) {
 	t.Helper()
-	storyWithout(t, says{}, func(c change) bool {
-		return strings.HasPrefix(c.ops[0].Key+c.ops[0].Delete.From, registry.NetworksPrefix)
+	storyWithout(t, says{}, func(c state.Change) bool {
+		return strings.HasPrefix(c.Ops[0].Key+c.Ops[0].Delete.From, registry.NetworksPrefix)
 	}, steps...)
 }
 
@@ -245,7 +247,7 @@ func TestOverlayWithoutMembersIsReleased(t *testing.T) {
 	x := w.index(nil)
 	w.feed(x, start)
 	x.decided(start)
-	if got := x.releases.of(x.records.unit("shop-network.service")); got.State != release.Done || !got.Told {
+	if got := controllerOf[*release.Controller](x).ConditionOf(x.Records.Unit("shop-network.service")); got.State != steps.Done || !got.Told {
 		t.Errorf("its condition is %+v, want done", got)
 	}
 }
@@ -254,7 +256,7 @@ func TestOverlayWithoutMembersIsReleased(t *testing.T) {
 func TestOverlayStaysWithANewLeader(t *testing.T) {
 	w := newWorld(t, shopOnTwo+"unit web@2.service inactive g2"+inShop+"\nassigned m2 web@2.service gone g2")
 	x, all := w.index(nil), w.records(registry.Everything())
-	x.records.setView(snapshot(all))
+	x.Records.SetView(snapshot(all))
 	for _, rec := range all {
 		x.load(rec, start)
 	}

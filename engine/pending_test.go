@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/clusterd/clusterd/engine/assign"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -13,7 +14,7 @@ import (
 // record names a few and counts all.
 func TestPendingRecordsStaySmall(t *testing.T) {
 	sizes := map[int]int{}
-	for _, n := range []int{refusedMax, refusedMax + 1, 1000} {
+	for _, n := range []int{assign.RefusedMax, assign.RefusedMax + 1, 1000} {
 		w := newWorld(t, "unit a.service launched MachineMetadata=region=eu")
 		for i := range n {
 			w.say(fmt.Sprintf("machine m%03d region=us", i))
@@ -24,7 +25,7 @@ func TestPendingRecordsStaySmall(t *testing.T) {
 		rec := w.records(registry.Single(registry.PendingKey("a.service")))[0]
 		p, err := registry.Decode[registry.Pending](rec)
 		must(t, err)
-		if len(p.Refusals) != 1 || len(p.Refusals[0].Machines) != refusedMax || int(p.Refusals[0].Others) != n-refusedMax {
+		if len(p.Refusals) != 1 || len(p.Refusals[0].Machines) != assign.RefusedMax || int(p.Refusals[0].Others) != n-assign.RefusedMax {
 			t.Fatalf("%d machines: the record says %v", n, p.Refusals)
 		}
 		if !strings.Contains(p.Text, fmt.Sprintf("(%d machines)", n)) {
@@ -32,7 +33,7 @@ func TestPendingRecordsStaySmall(t *testing.T) {
 		}
 		sizes[n] = len(rec.Value)
 	}
-	if sizes[1000] > sizes[refusedMax]+16 {
+	if sizes[1000] > sizes[assign.RefusedMax]+16 {
 		t.Errorf("sizes in bytes by machines: %v", sizes)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/engine/placement"
+	"github.com/clusterd/clusterd/engine/probe"
 	"github.com/clusterd/clusterd/registry"
 )
 
@@ -142,7 +143,7 @@ func TestLifeOfAProbe(t *testing.T) {
 		step{given: "has m2 /srv/a", want: "put assignments/m2/a.service launched g1\nput assignments/m2/b.service launched g1"},
 		step{given: "unit a.service launched g2", want: "delete cluster/probes//srv/a\nput assignments/m2/a.service launched g2"},
 		step{want: "delete findings/m1\ndelete findings/m2"},
-		step{after: answerWait},
+		step{after: probe.AnswerWait},
 	)
 }
 
@@ -167,7 +168,7 @@ func TestSimulationWithProbes(t *testing.T) {
 	would, err := Prospective("spy.service", []byte("[Service]\nExecStart=/bin/true\n[X-Cluster]\nHostPath=/root/secret\n"), 0)
 	must(t, err)
 	for _, x := range []*index{x, clone} {
-		o := x.cluster.Simulate(placement.Scenario{Lose: []registry.MachineID{"m2"}, Add: []placement.Unit{would}})
+		o := x.Cluster.Simulate(placement.Scenario{Lose: []registry.MachineID{"m2"}, Add: []placement.Unit{would}})
 		if len(o.Moves) != 1 || len(o.Pending) != 1 || !strings.Contains(o.Pending[0].Text, "has no /dev/x, which is on m2 (m1, m3)") {
 			t.Errorf("outcome: %+v", o)
 		}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"github.com/clusterd/clusterd/engine/placement"
+	"github.com/clusterd/clusterd/engine/state"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -27,7 +28,7 @@ type Prospector struct {
 
 	src      []byte
 	template unit.Name // empty if the last unit was no instance
-	parsed   parsed
+	parsed   state.Parsed
 	last     *placement.Unit
 	class    string // of last
 }
@@ -40,23 +41,23 @@ const copyBytes = 250
 func (p *Prospector) Unit(name unit.Name, src []byte, systemd int) (*placement.Unit, error) {
 	if !name.HasTemplate(p.template) || !bytes.Equal(src, p.src) {
 		p.template, _ = name.Template()
-		p.src, p.parsed, p.class = src, parse(name, src), ""
+		p.src, p.parsed, p.class = src, state.Parse(name, src), ""
 		p.Bytes += len(src)
-	} else if p.parsed.err == nil {
-		p.parsed.file = p.parsed.file.Named(string(name))
+	} else if p.parsed.Err == nil {
+		p.parsed.File = p.parsed.File.Named(string(name))
 	}
-	a, err := p.parsed.demands(name)
+	a, err := p.parsed.Demands(name)
 	if err != nil {
 		return nil, err
 	}
-	if p.parsed.file.IsOverlay(name) {
+	if p.parsed.File.IsOverlay(name) {
 		return &placement.Unit{Name: name, Overlay: true, Reached: true}, nil
 	}
-	if a.options.Global {
+	if a.Options.Global {
 		p.Bytes += copyBytes * p.Machines
 	}
 	would := placement.Unit{Name: name, Wanted: true, Launched: true, Systemd: systemd}
-	a.applyTo(&would)
+	a.ApplyTo(&would)
 	if class, size := would.Class(); class != p.class {
 		p.last, p.class = new(would), class
 		p.Bytes += size

@@ -3,6 +3,7 @@ package engine
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -48,7 +49,8 @@ func TestAllMachinesAreRebootedInTurn(t *testing.T) {
 			w.say(fmt.Sprintf("reboot m%d waiting", m))
 		}
 		w.feed(x, now)
-		for round := 0; len(x.reboots.ordered) > 0; round++ {
+		isReboot := func(rec registry.Record) bool { return strings.HasSuffix(rec.Key, "/reboot") }
+		for round := 0; slices.ContainsFunc(w.records(registry.Prefix(registry.SettingsPrefix)), isReboot); round++ {
 			if round > 2000 {
 				t.Fatalf("%s: it doesn't end: %v", tell(), boots)
 			}
@@ -125,7 +127,7 @@ func TestAMachineThatStaysAwayEndsReboots(t *testing.T) {
 	w.say("returns m1 boot2")
 	w.feed(x, late)
 	w.carryOut(x.decided(late))
-	if m, _ := x.cluster.Machine("m1"); m.Drained || w.phaseOfReboot("m1") != "" {
+	if m, _ := x.Cluster.Machine("m1"); m.Drained || w.phaseOfReboot("m1") != "" {
 		t.Errorf("m1 is back, and still: drained %v, %q", m.Drained, w.phaseOfReboot("m1"))
 	}
 }
@@ -138,7 +140,7 @@ func TestADrainByHandOutlivesTheReboot(t *testing.T) {
 	w.feed(x, start)
 	w.carryOut(x.decided(start))
 	w.feed(x, start)
-	if m, _ := x.cluster.Machine("m1"); !m.Drained || w.phaseOfReboot("m1") != "" {
+	if m, _ := x.Cluster.Machine("m1"); !m.Drained || w.phaseOfReboot("m1") != "" {
 		t.Errorf("m1 drained: %v, its reboot: %q", m.Drained, w.phaseOfReboot("m1"))
 	}
 }

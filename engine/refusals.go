@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/engine/placement"
+	"github.com/clusterd/clusterd/engine/state"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -12,10 +13,7 @@ import (
 // refusals remembers why machines have refused units, and passes that on to placement.
 // A refusal outlasts the unit's stay on the machine, so that it isn't sent back.
 type refusals struct {
-	cluster  *placement.Cluster
-	queue    *queue
-	machines *machines
-	files    *files
+	*state.State
 
 	byMachine map[unit.Name]map[registry.MachineID]refusal // those that hold for one machine
 	// unfit is what systemds of these versions were seen to reject in a unit's
@@ -26,9 +24,9 @@ type refusals struct {
 	absent map[unit.Name]map[registry.MachineID]registry.Revision
 }
 
-func newRefusals(cluster *placement.Cluster, queue *queue, machines *machines, files *files) *refusals {
+func newRefusals(s *state.State) *refusals {
 	return &refusals{
-		cluster: cluster, queue: queue, machines: machines, files: files,
+		State:     s,
 		byMachine: map[unit.Name]map[registry.MachineID]refusal{},
 		unfit:     map[unit.Name]map[string]refusal{},
 		absent:    map[unit.Name]map[registry.MachineID]registry.Revision{},
@@ -58,50 +56,50 @@ type refusal struct {
 // note remembers why a machine refuses a unit. The refusal is withdrawn by
 // an operator's next change of the unit, or by the machine when it carries out
 // its assignment. Reports about the unit while it is leaving don't withdraw it.
-func (rf *refusals) note(m *machineEntry, u *unitEntry, o observation) {
-	a := u.assigned.at(m.id)
+func (rf *refusals) note(m *state.Machine, u *state.Unit, o state.Observation) {
+	a := u.Assigned.At(m.ID)
 	rule, detail, _ := registry.CutRefusal(o.Reason)
 	switch {
 	case o.Reason == registry.ReasonFound:
-		if rf.byMachine[u.name] != nil {
-			rf.byMachine[u.name][m.id] = refusal{}
+		if rf.byMachine[u.Name] != nil {
+			rf.byMachine[u.Name][m.ID] = refusal{}
 		}
-	case rule == registry.RuleNameTaken, rule == registry.RuleNoPath, rule == registry.RuleUnfit && rf.files.placesFiles(u):
-		setInner(rf.byMachine, u.name, m.id, refusal{rule, detail, o.Generation})
+	case rule == registry.RuleNameTaken, rule == registry.RuleNoPath, rule == registry.RuleUnfit && rf.Files.PlacesFiles(u):
+		state.SetInner(rf.byMachine, u.Name, m.ID, refusal{rule, detail, o.Generation})
 	case rule == registry.RuleUnfit:
-		setInner(rf.unfit, u.name, m.rec.GetFacts()[registry.FactSystemd], refusal{rule, detail, o.Generation})
-	case rf.byMachine[u.name][m.id].detail != "" && a.live() &&
+		state.SetInner(rf.unfit, u.Name, m.Record.GetFacts()[registry.FactSystemd], refusal{rule, detail, o.Generation})
+	case rf.byMachine[u.Name][m.ID].detail != "" && a.Live() &&
 		o.Generation >= a.Generation && o.File == a.File:
-		rf.byMachine[u.name][m.id] = refusal{}
+		rf.byMachine[u.Name][m.ID] = refusal{}
 	}
 }
 
-// first returns the machine that has refused a unit before it comes to another, and its reason.
+// First returns the machine that has refused a unit before it comes to another, and its reason.
 // That machine reports it only until it has given the unit up, which a client can miss. So the
 // unit's assignments hand it on, for as long as their generation lasts.
-func (rf *refusals) first(u *unitEntry, to registry.MachineID, want *registry.Assignment) (machine, reason string) {
-	has := u.assigned.at(to)
-	if has.live() && has.Generation == want.Generation {
+func (rf *refusals) First(u *state.Unit, to registry.MachineID, want *registry.Assignment) (machine, reason string) {
+	has := u.Assigned.At(to)
+	if has.Live() && has.Generation == want.Generation {
 		return has.RefusedBy, has.Refusal
 	}
-	isUntried := len(u.observed) == 0 && len(rf.byMachine[u.name]) == 0
-	if has.live() || want.Global || isUntried {
+	isUntried := len(u.Observed) == 0 && len(rf.byMachine[u.Name]) == 0
+	if has.Live() || want.Global || isUntried {
 		return "", ""
 	}
-	for _, id := range u.machines() {
-		o, _ := u.observed.get(id)
+	for _, id := range u.Machines() {
+		o, _ := u.Observed.Get(id)
 		_, _, refuses := registry.CutRefusal(o.GetReason())
 		if id == to || !refuses || o.Generation != want.Generation {
 			continue
 		}
-		if a := u.assigned.at(id); a.GetRefusedBy() != "" {
+		if a := u.Assigned.At(id); a.GetRefusedBy() != "" {
 			return a.RefusedBy, a.Refusal
 		}
 		return string(id), o.Reason
 	}
 	// A unit that has to end before it moves gets here when the report is gone.
-	for _, id := range slices.Sorted(maps.Keys(rf.byMachine[u.name])) {
-		if r := rf.byMachine[u.name][id]; r.detail != "" {
+	for _, id := range slices.Sorted(maps.Keys(rf.byMachine[u.Name])) {
+		if r := rf.byMachine[u.Name][id]; r.detail != "" {
 			return string(id), registry.RefusalReason(r.rule, r.detail)
 		}
 	}
@@ -111,28 +109,28 @@ func (rf *refusals) first(u *unitEntry, to registry.MachineID, want *registry.As
 // sync tells placement which machines refuse a unit. An
 // operator's next change of the unit makes the engine try again, as does a new
 // unit of that name.
-func (rf *refusals) sync(u *unitEntry, before, after placement.Unit) {
+func (rf *refusals) sync(u *state.Unit, before, after placement.Unit) {
 	rf.forgetMissing(before)
-	rf.retryMissing(after, u.modified)
+	rf.retryMissing(after, u.Modified)
 	rf.noteMissing(u, after)
-	if u.nothing() {
-		delete(rf.unfit, u.name)
+	if u.Nothing() {
+		delete(rf.unfit, u.Name)
 	}
-	for id, t := range rf.byMachine[u.name] {
-		if t.detail == "" || u.rec.GetGeneration() > t.generation || u.nothing() {
-			delete(rf.byMachine[u.name], id)
+	for id, t := range rf.byMachine[u.Name] {
+		if t.detail == "" || u.Record.GetGeneration() > t.generation || u.Nothing() {
+			delete(rf.byMachine[u.Name], id)
 			t.detail = ""
 		}
-		rf.cluster.SetRefused(id, u.name, t.rule, t.detail)
+		rf.Cluster.SetRefused(id, u.Name, t.rule, t.detail)
 	}
-	if len(rf.byMachine[u.name]) == 0 {
-		delete(rf.byMachine, u.name)
+	if len(rf.byMachine[u.Name]) == 0 {
+		delete(rf.byMachine, u.Name)
 	}
 }
 
 // forgetMachine forgets what a machine refused before it was rebooted.
 func (rf *refusals) forgetMachine(id registry.MachineID) {
-	rf.cluster.ClearRefusals(id)
+	rf.Cluster.ClearRefusals(id)
 	for name, machines := range rf.absent {
 		if _, ok := machines[id]; ok {
 			rf.forgetAbsent(id, name)
@@ -141,17 +139,17 @@ func (rf *refusals) forgetMachine(id registry.MachineID) {
 	for name, machines := range rf.byMachine {
 		if _, ok := machines[id]; ok {
 			delete(machines, id)
-			rf.queue.dirty[name] = true
+			rf.Queue.Dirty[name] = true
 		}
 	}
 }
 
 // unfitNow returns what each version of systemd rejects in the unit as it is now.
-func (rf *refusals) unfitNow(u *unitEntry) map[string]string {
+func (rf *refusals) unfitNow(u *state.Unit) map[string]string {
 	var now map[string]string
-	for version, r := range rf.unfit[u.name] {
-		if u.rec.GetGeneration() > r.generation {
-			delete(rf.unfit[u.name], version)
+	for version, r := range rf.unfit[u.Name] {
+		if u.Record.GetGeneration() > r.generation {
+			delete(rf.unfit[u.Name], version)
 			continue
 		}
 		if now == nil {
@@ -164,22 +162,22 @@ func (rf *refusals) unfitNow(u *unitEntry) map[string]string {
 
 // noteMissing remembers which machines haven't got a unit of their own that u
 // requires. A required unit that the cluster has is already on its way there.
-func (rf *refusals) noteMissing(u *unitEntry, is placement.Unit) {
+func (rf *refusals) noteMissing(u *state.Unit, is placement.Unit) {
 	if len(is.Requires) == 0 {
 		return
 	}
-	for id, o := range u.observed.all() {
+	for id, o := range u.Observed.All() {
 		if o.Observed == nil { // its record can't be read
 			continue
 		}
 		rule, detail, _ := registry.CutRefusal(o.Reason)
 		name := unit.Name(detail)
-		requires := func(required unit.Name) bool { return u.name.Companion(required) == name }
-		if rule != registry.RuleMissing || !rf.machines.isCurrent(id, o) || o.modified < u.modified || rf.cluster.Has(name) || !slices.ContainsFunc(is.Requires, requires) {
+		requires := func(required unit.Name) bool { return u.Name.Companion(required) == name }
+		if rule != registry.RuleMissing || !rf.Machines.IsCurrent(id, o) || o.Modified < u.Modified || rf.Cluster.Has(name) || !slices.ContainsFunc(is.Requires, requires) {
 			continue
 		}
-		setInner(rf.absent, name, id, o.modified)
-		rf.cluster.SetAbsent(id, name, true)
+		state.SetInner(rf.absent, name, id, o.Modified)
+		rf.Cluster.SetAbsent(id, name, true)
 	}
 }
 
@@ -194,7 +192,7 @@ func (rf *refusals) retryMissing(u placement.Unit, changed registry.Revision) {
 		for id, at := range rf.absent[name] {
 			if at < changed {
 				rf.forgetAbsent(id, name)
-				rf.queue.mark(rf.cluster.Wakes(id)...)
+				rf.Queue.Mark(rf.Cluster.Wakes(id)...)
 			}
 		}
 	}
@@ -207,7 +205,7 @@ func (rf *refusals) forgetMissing(u placement.Unit) {
 	}
 	for _, required := range u.Requires {
 		name := u.Name.Companion(required)
-		if rf.absent[name] == nil || rf.cluster.AnyRequires(name) {
+		if rf.absent[name] == nil || rf.Cluster.AnyRequires(name) {
 			continue
 		}
 		for id := range rf.absent[name] {
@@ -217,7 +215,7 @@ func (rf *refusals) forgetMissing(u placement.Unit) {
 }
 
 func (rf *refusals) forgetAbsent(id registry.MachineID, name unit.Name) {
-	rf.cluster.SetAbsent(id, name, false)
+	rf.Cluster.SetAbsent(id, name, false)
 	if delete(rf.absent[name], id); len(rf.absent[name]) == 0 {
 		delete(rf.absent, name)
 	}

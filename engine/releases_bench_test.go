@@ -23,7 +23,7 @@ type benchSet struct {
 func newBenchSet(b testing.TB) *benchSet {
 	s := &benchSet{b: b, now: start, revision: 1}
 	s.x, s.m = benchIndex(1000)
-	s.x.releases.resume()
+	s.x.hooks.Resume.Call()
 	return s
 }
 
@@ -48,11 +48,15 @@ func (s *benchSet) propose(n int, text string) {
 // release is propose, and returns how many passes the engine then needed.
 func (s *benchSet) release(n int, text string) (passes int) {
 	s.propose(n, text)
-	for ; len(s.x.releases.underWay) > 0; passes++ {
+	latest := func() *registry.Release {
+		record, _, _ := sets.Read(s.m, "load")
+		return sets.Latest(record)
+	}
+	for ; sets.UnderWay(latest()); passes++ {
 		s.pass()
 	}
-	if record, _, _ := sets.Read(s.m, "load"); sets.Latest(record).GetPhase() != registry.ReleasePhase_RELEASE_GOOD {
-		s.b.Fatal(sets.Describe("load", sets.Latest(record)))
+	if latest().GetPhase() != registry.ReleasePhase_RELEASE_GOOD {
+		s.b.Fatal(sets.Describe("load", latest()))
 	}
 	return passes
 }
@@ -61,7 +65,7 @@ func (s *benchSet) release(n int, text string) (passes int) {
 func (s *benchSet) pass() {
 	var ops, reports []registry.Op
 	for _, c := range s.x.decided(s.now) {
-		ops = append(ops, c.ops...)
+		ops = append(ops, c.Ops...)
 	}
 	for _, op := range ops {
 		if rest, assigns := strings.CutPrefix(op.Key, registry.AssignmentsPrefix); assigns {

@@ -43,7 +43,7 @@ func TestLateUpdateSparesAnInstanceThatServesByThen(t *testing.T) {
 		w.feed(x, start)
 		update := x.decided(start)[0]
 		w.say(`observed m1 web@1.service active g1`)
-		if _, err := w.store.Commit(t.Context(), update.guards, update.ops); !errors.Is(err, registry.ErrGuard) {
+		if _, err := w.store.Commit(t.Context(), update.Guards, update.Ops); !errors.Is(err, registry.ErrGuard) {
 			t.Errorf("%s: %s: got %v, want a guard that fails", starting, w.tell(update), err)
 		}
 	}
@@ -283,10 +283,10 @@ func TestManyInstancesEndTogether(t *testing.T) {
 				changes = append(changes, x.decided(now)...)
 			}
 			for i, c := range changes {
-				if len(c.ops) > registry.OpsMin {
-					t.Fatalf("%d records in one transaction", len(c.ops))
+				if len(c.Ops) > registry.OpsMin {
+					t.Fatalf("%d records in one transaction", len(c.Ops))
 				}
-				if len(c.units()) > 0 {
+				if len(c.Units()) > 0 {
 					w.carryOut(changes[i : i+1])
 					w.say("observed m1 web@7.service active g2") // as if nothing had been
 					break

@@ -11,7 +11,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/clusterd/clusterd/engine/rollout"
+	"github.com/clusterd/clusterd/engine/rollout/rolling"
+	"github.com/clusterd/clusterd/engine/state"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -73,7 +74,7 @@ func (r *rotation) run(fails string, fickle bool) {
 		}
 		r.feed(x, r.now)
 		changes := x.decided(r.now)
-		last := slices.IndexFunc(changes, func(c change) bool { return c.note == noteSecretBack || c.note == noteTakenBack })
+		last := slices.IndexFunc(changes, func(c state.Change) bool { return c.Note == "secret taken back" || c.Note == "new version taken back" })
 		if fickle && last >= 0 {
 			changes, x = changes[last:last+1], nil
 		}
@@ -183,9 +184,9 @@ func TestRevertSecrets(t *testing.T) {
 	with := func(change func(*registry.Unit)) *registry.Unit {
 		u := &registry.Unit{File: "new", Target: registry.Target_LAUNCHED, Generation: 5, Secrets: bothAt(2)}
 		change(u)
-		return rollout.RevertSecrets(u, takenBack, start)
+		return rolling.RevertSecrets(u, takenBack, start)
 	}
-	if u := with(func(*registry.Unit) {}); rollout.PhaseOf(u) != rollout.Back || fmt.Sprint(u.Secrets) != "map[cert:1 key:2]" || u.History[1].Failed == "" {
+	if u := with(func(*registry.Unit) {}); rolling.PhaseOf(u) != rolling.Back || fmt.Sprint(u.Secrets) != "map[cert:1 key:2]" || u.History[1].Failed == "" {
 		t.Errorf("a running unit: %v", u)
 	}
 	if u := with(func(u *registry.Unit) { u.Finished = 5 }); !registry.IsFinished(u) || u.Rollout != nil {

@@ -126,7 +126,7 @@ func TestSetLimit(t *testing.T) {
 func TestSetLimitHoldsWhenTheEngineStarts(t *testing.T) {
 	w := newWorld(t, shopIsFull+"unit web.service launched g2 set:shop MemoryMax=2G")
 	x, all := w.index(nil), w.records(registry.Everything())
-	x.records.setView(snapshot(all))
+	x.Records.SetView(snapshot(all))
 	for _, rec := range all {
 		x.load(rec, start)
 	}
@@ -145,17 +145,17 @@ func TestSetLimitInExplainAndSimulate(t *testing.T) {
 		"It would be placed after one change: raise the limit: clusterctl grant --set shop --memory 4096M\n"
 	idle, err := Prospective("idle.service", []byte("[Service]\nExecStart=/bin/true\nMemoryMax=1G\n"), 0)
 	must(t, err)
-	if got := x.cluster.ExplainAs(idle).String(); got != strings.Replace(explained, "new", "idle", 1) {
+	if got := x.Cluster.ExplainAs(idle).String(); got != strings.Replace(explained, "new", "idle", 1) {
 		t.Errorf("a unit that is not started:\n%s", got)
 	}
-	if o := x.cluster.Simulate(placement.Scenario{Add: []placement.Unit{idle}}); len(o.Moves) > 0 || len(o.Pending) != 1 || o.Pending[0].Text != overBy1G {
+	if o := x.Cluster.Simulate(placement.Scenario{Add: []placement.Unit{idle}}); len(o.Moves) > 0 || len(o.Pending) != 1 || o.Pending[0].Text != overBy1G {
 		t.Errorf("one more unit: %+v", o)
 	}
-	o := x.cluster.Simulate(placement.Scenario{Remove: []unit.Name{"web.service"}})
+	o := x.Cluster.Simulate(placement.Scenario{Remove: []unit.Name{"web.service"}})
 	if !slices.ContainsFunc(o.Moves, func(m placement.Move) bool { return m.Unit == "new.service" && len(m.To) == 1 }) {
 		t.Errorf("one unit less: %+v", o)
 	}
-	if e, _ := x.cluster.ExplainUnit("new.service"); e.String() != explained {
+	if e, _ := x.Cluster.ExplainUnit("new.service"); e.String() != explained {
 		t.Errorf("after the simulations:\n%s", e)
 	}
 }

@@ -3,7 +3,7 @@ package engine
 import (
 	"time"
 
-	"github.com/clusterd/clusterd/engine/placement"
+	"github.com/clusterd/clusterd/engine/state"
 	"github.com/clusterd/clusterd/registry"
 )
 
@@ -15,36 +15,12 @@ func (x *index) followAsStandby(now time.Time) {
 		return
 	}
 	x.judgeMachines(now)
-	defer x.rollouts.noteOlderLeader() // once all rollouts are known
 	for _, name := range x.syncDirty() {
-		setMember(x.queue.due, name, !x.atRest(x.records.unit(name)))
+		state.SetMember(x.Queue.Due, name, !x.assigner.AtRest(x.Records.Unit(name)))
 	}
-	x.networks.members.sync()
-	x.queue.dirty = emptied(x.queue.dirty)
-	x.queue.sweepOn(x.records)
-}
-
-// atRest says that nothing has to be written about a unit as long as it stays
-// where it is, and that no machine it is on is to be left. A rule that it
-// breaks there only shows when it is decided.
-func (x *index) atRest(u *unitEntry) bool {
-	if u.rec == nil && u.modified == 0 {
-		return len(x.changesOf(u, placement.Decision{Unit: u.name})) == 0
-	}
-	wanted := x.cluster.Unit(u.name)
-	d := placement.Decision{Unit: u.name, On: x.cluster.PlacedOn(u.name)}
-	if x.records.trouble[u.name] != "" {
-		return len(x.changesOf(u, d)) == 0
-	}
-	if wanted.OnSeveral() || wanted.MoveTo != "" || wanted.Wanted != (len(d.On) == 1) {
-		return false
-	}
-	for _, id := range d.On {
-		if m := x.machines.byID[id]; m == nil || m.known.State == placement.Lost || m.known.Drained || !m.registered() {
-			return false
-		}
-	}
-	return len(x.changesOf(u, d)) == 0
+	x.hooks.Followed.Call()
+	x.Queue.Dirty = state.Emptied(x.Queue.Dirty)
+	x.Queue.SweepOn(x.Records)
 }
 
 // resume is called when this engine is elected and has kept up. What it found due
@@ -52,26 +28,15 @@ func (x *index) atRest(u *unitEntry) bool {
 // leader may have gone in the middle of something that its writes don't show.
 func (x *index) resume() {
 	if x.frozen == "" { // else nothing was synced
-		x.queue.dirty = emptied(x.queue.dirty) // of the standby's own sweep
+		x.Queue.Dirty = state.Emptied(x.Queue.Dirty) // of the standby's own sweep
 	}
-	x.queue.sweep, x.queue.sweeping = registry.UnitsPrefix, false
-	x.rollouts.resume()
-	x.standIns.resume()
-	x.releases.resume()
-	x.networks.resume()
+	x.Queue.Sweep, x.Queue.Sweeping = registry.UnitsPrefix, false
+	x.hooks.Resume.Call()
 }
 
 // pause is the end of a term: others decide now.
 func (x *index) pause() {
-	x.networks.pause()
-	x.queue.sweep, x.queue.sweeping, x.late = "", false, false
-	x.reboots.pause()
-	x.files.pause()
-	x.rollouts.pause()
-	x.standIns.pause()
-	x.releases.pause()
-	x.datasets.pause()
-	for _, ext := range x.extensions {
-		ext.pause()
-	}
+	x.Queue.Sweep, x.Queue.Sweeping, x.late = "", false, false
+	x.Files.Pause()
+	x.hooks.Pause.Call()
 }

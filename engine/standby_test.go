@@ -50,7 +50,7 @@ func (c *candidates) beginAgain(i int, now time.Time) {
 	x := c.world.index(nil)
 	c.indexes[i], c.known[i] = x, map[string]registry.Revision{}
 	all := c.records(registry.Everything())
-	x.records.setView(snapshot(all))
+	x.Records.SetView(snapshot(all))
 	for _, rec := range all {
 		c.known[i][rec.Key] = rec.Modified
 		x.load(rec, now)
@@ -79,12 +79,12 @@ func (c *candidates) settle(r *rand.Rand, now time.Time, story string) {
 			c.carryOut(changes[:cut])
 			var lost []unit.Name
 			for _, ch := range changes[cut:] {
-				lost = append(lost, ch.unit)
+				lost = append(lost, ch.Unit)
 			}
 			c.see(c.leader, now)
 			c.indexes[c.leader].revert(lost)
 			for _, name := range lost {
-				c.indexes[c.leader].queue.dirty[name] = true
+				c.indexes[c.leader].Queue.Dirty[name] = true
 			}
 			next := r.IntN(len(c.indexes))
 			if c.restart && r.IntN(3) == 0 {
@@ -98,7 +98,7 @@ func (c *candidates) settle(r *rand.Rand, now time.Time, story string) {
 		x := c.indexes[c.leader]
 		changes := x.decided(now)
 		c.carryOut(changes)
-		if !machinesWork(c.world) && len(changes) == 0 && !x.queue.sweeping && round >= 60 {
+		if !machinesWork(c.world) && len(changes) == 0 && !x.Queue.Sweeping && round >= 60 {
 			return
 		}
 	}
@@ -137,7 +137,7 @@ func TestStandbysTakeOverAnywhere(t *testing.T) {
 			for _, ch := range fresh.decided(now.Add(time.Hour)) {
 				// Unit files are collected when there is time. And an engine that saw a file
 				// which is gone now gives other reasons than one that didn't.
-				if ch.unit != "" && ch.note != "unit pending" {
+				if ch.Unit != "" && ch.Note != "unit pending" {
 					t.Fatalf("a fresh engine would still %s; %s", w.tell(ch), story)
 				}
 			}
@@ -156,12 +156,12 @@ func TestStandbyKnowsWhatIsDue(t *testing.T) {
 		machinesWork(w)
 	}
 	c.see(1, start)
-	if n := len(c.indexes[1].queue.due); n != 0 {
-		t.Fatalf("%d units are due, want none: %v", n, c.indexes[1].queue.due)
+	if n := len(c.indexes[1].Queue.Due); n != 0 {
+		t.Fatalf("%d units are due, want none: %v", n, c.indexes[1].Queue.Due)
 	}
 	w.say("unit new.service launched\nunit a.service inactive g2")
 	c.elect(1, start)
-	if got, want := fmt.Sprint(c.indexes[1].queue.due), "map[a.service:true new.service:true]"; got != want {
+	if got, want := fmt.Sprint(c.indexes[1].Queue.Due), "map[a.service:true new.service:true]"; got != want {
 		t.Fatalf("decided first: %s, want %s", got, want)
 	}
 	w.say("dies m1")

@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/clusterd/clusterd/engine/state"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -128,7 +129,7 @@ func webWorld(t *testing.T) (*world, *index) {
 }
 
 // decideAt adds sentences to the world, and carries out what the engine decides then.
-func (w *world) decideAt(x *index, after time.Duration, given string) []change {
+func (w *world) decideAt(x *index, after time.Duration, given string) []state.Change {
 	w.t.Helper()
 	w.say(spelledOut.Replace(given))
 	w.feed(x, start.Add(after))
@@ -143,7 +144,7 @@ func TestUnitSaysWhyItStopsFirst(t *testing.T) {
 		webChanged + " Type=oneshot": "it stops first: a job must run only once",
 	} {
 		w, x := webWorld(t)
-		if got := w.decideAt(x, 0, given); len(got) != 1 || got[0].note != noteUpdated || got[0].reason != want {
+		if got := w.decideAt(x, 0, given); len(got) != 1 || got[0].Note != "assignment updated" || got[0].Reason != want {
 			t.Errorf("%s: got %+v, want an update with the reason %q", given, got, want)
 		}
 	}
@@ -178,7 +179,7 @@ func TestWhichRoutedUnitsStartFirst(t *testing.T) {
 			file := unit.HashOf([]byte(c.text + routed))
 			w.commit(registry.Op{Key: registry.FileKey(file), Value: []byte(c.text + routed)})
 			got := w.decideAt(x, 0, "unit "+c.name+".service launched g2 file="+string(file))
-			if len(got) != 1 || got[0].note != map[bool]string{true: noteStandIn, false: noteUpdated}[c.first] {
+			if len(got) != 1 || got[0].Note != map[bool]string{true: "stand-in assigned", false: "assignment updated"}[c.first] {
 				t.Errorf("got %v, want a stand-in: %t", got, c.first)
 			}
 		})
@@ -215,7 +216,7 @@ func TestNextLeaderContinuesHandover(t *testing.T) {
 	if got, want := x.deadline(start.Add(time.Hour)), start.Add(time.Hour+10*time.Second); !got.Equal(want) {
 		t.Errorf("it looks again at %v, want %v", got, want)
 	}
-	if got := w.decideAt(x, 2*time.Hour, ""); len(got) != 1 || got[0].note != noteUpdated {
+	if got := w.decideAt(x, 2*time.Hour, ""); len(got) != 1 || got[0].Note != "assignment updated" {
 		t.Fatalf("got %v, want only the unit's update; the stand-in's file is still in use", got)
 	}
 }

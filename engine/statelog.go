@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/clusterd/clusterd/engine/state"
 	"github.com/clusterd/clusterd/registry"
 )
 
@@ -14,14 +15,14 @@ import (
 type stateLog struct {
 	log     *slog.Logger
 	failing map[string]failure            // by machine and unit; logged if they last
-	before  view                          // the reports before the changes that arrive next; nil: the index's view has them
+	before  state.View                    // the reports before the changes that arrive next; nil: the index's view has them
 	since   map[string]*registry.Observed // what has arrived since that view, by key
 }
 
 // logChanges logs what happened to units on their machines, from the changes that arrived. Only the
 // leader does so; otherwise it would be logged several times. It returns how often units restarted
 // by themselves.
-func (s *stateLog) logChanges(before view, arrived []registry.Changes, at time.Time) (restarts uint64) {
+func (s *stateLog) logChanges(before state.View, arrived []registry.Changes, at time.Time) (restarts uint64) {
 	if s.before == nil {
 		s.before, s.since = before, map[string]*registry.Observed{}
 	}
@@ -98,10 +99,10 @@ const failureDelay = time.Second
 // logFailures logs failures that have lasted. It returns when to look again; zero: there
 // are no others.
 func (s *stateLog) logFailures(now time.Time) (next time.Time) {
-	for _, place := range sortedKeys(s.failing) {
+	for _, place := range state.SortedKeys(s.failing) {
 		f := s.failing[place]
 		if due := f.at.Add(failureDelay); now.Before(due) {
-			next = earlier(next, due)
+			next = state.Earlier(next, due)
 			continue
 		}
 		delete(s.failing, place)

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/clusterd/clusterd/engine/state"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -49,7 +50,7 @@ func (t *term) act(ctx context.Context, x *index, now time.Time) (next time.Time
 		return t.fenceLateWrites(ctx, now), false
 	}
 	if !t.retry.IsZero() && !now.Before(t.retry) {
-		maps.Copy(x.queue.dirty, t.undone)
+		maps.Copy(x.Queue.Dirty, t.undone)
 		clear(t.undone)
 		t.retry = time.Time{}
 	}
@@ -79,7 +80,7 @@ func (t *term) act(ctx context.Context, x *index, now time.Time) (next time.Time
 	if t.unsure {
 		return now, false
 	}
-	return earlier(x.deadline(now), t.retry), false
+	return state.Earlier(x.deadline(now), t.retry), false
 }
 
 // fenceLateWrites ensures that no write commits late: a unit that it placed would run

@@ -14,6 +14,7 @@ import (
 
 	"github.com/clusterd/clusterd/engine/placement"
 	"github.com/clusterd/clusterd/engine/sim/seeds"
+	"github.com/clusterd/clusterd/engine/state"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -199,9 +200,9 @@ func (o *ordeal) destroy() {
 		err := e.Inspect(o.t.Context(), func(*placement.Cluster) {
 			x := e.loop.index
 			for what, n := range map[string]int{
-				"due": len(x.queue.due), "unplaced": len(x.unplaced), "globals": len(x.globals), "lacking": len(x.files.lacking), "unused": len(x.files.unused),
-				"files": len(x.files.byHash), "taken": len(x.refusals.byMachine), "absent": len(x.refusals.absent), "required": len(x.queue.resync), "kept": len(x.kept), "heard": len(x.records.reported), "strays": len(x.records.strays),
-				"pended": len(x.records.pended), "trouble": len(x.records.trouble), "unfit": len(x.refusals.unfit), "unreadable": len(x.records.unreadable),
+				"due": len(x.Queue.Due), "unplaced": len(x.Queue.Unplaced), "globals": len(x.Queue.Globals), "lacking": len(x.Files.Lacking), "unused": len(x.Files.Unused),
+				"files": len(x.Files.ByHash), "taken": len(x.refusals.byMachine), "absent": len(x.refusals.absent), "required": len(x.Queue.Resync), "kept": len(x.Queue.Kept), "heard": len(x.Records.Reported), "strays": len(x.Records.Strays),
+				"pended": len(x.Records.Pended), "trouble": len(x.Records.Trouble), "unfit": len(x.refusals.unfit), "unreadable": len(x.Records.Unreadable),
 			} {
 				if n > 0 {
 					o.t.Errorf("engine %d, which leads: %v, still keeps %d of %s; seed %d", i, e.Leading(), n, what, o.seed)
@@ -247,8 +248,8 @@ func (x *index) describe() string {
 		if i >= 8 {
 			name = "w@" + name
 		}
-		u, places := x.cluster.Unit(name), x.cluster.Places(name)
-		if _, known := x.cluster.Standing(name); known || len(places) > 0 {
+		u, places := x.Cluster.Unit(name), x.Cluster.Places(name)
+		if _, known := x.Cluster.Standing(name); known || len(places) > 0 {
 			add("%s drawn %v", name, u.Drawn)
 			add("%s wanted %v launched %v active %v changed %v running on %v wish %q on %v",
 				name, u.Wanted, u.Launched, u.Active, u.Changed, u.Running, u.MoveTo, places)
@@ -257,14 +258,14 @@ func (x *index) describe() string {
 			add("%s asks %v %v %v %v, reached %v, of %s", name, u.Requires, u.Options.MachineOf, u.Options.Conflicts, u.Options.Requirements, u.Reached, u.Source)
 		}
 	}
-	for id, m := range x.machines.byID {
-		add("machine %s registered %v living %v away %v strays %v", id, m.registered(), m.living, m.away != nil, sortedKeys(m.strays))
+	for id, m := range x.Machines.ByID {
+		add("machine %s registered %v living %v away %v strays %v", id, m.Registered(), m.Living, m.Away != nil, state.SortedKeys(m.Strays))
 	}
-	for h, f := range x.files.byHash {
-		add("file %s there %v used %v", h.Short(), f.modified != 0, f.refs > 0)
+	for h, f := range x.Files.ByHash {
+		add("file %s there %v used %v", h.Short(), f.Modified != 0, f.Refs > 0)
 	}
-	add("strays %v pended %v trouble %v globals %v", x.records.strays, x.records.pended, x.records.trouble, x.globals)
-	add("%d heard of, %d dirty", len(x.records.reported), len(x.queue.dirty))
+	add("strays %v pended %v trouble %v globals %v", x.Records.Strays, x.Records.Pended, x.Records.Trouble, x.Queue.Globals)
+	add("%d heard of, %d dirty", len(x.Records.Reported), len(x.Queue.Dirty))
 	slices.Sort(lines)
 	return strings.Join(lines, "\n")
 }

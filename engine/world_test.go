@@ -6,12 +6,15 @@ import (
 	"io"
 	"iter"
 	"log/slog"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/clusterd/clusterd/engine/controller"
+	"github.com/clusterd/clusterd/engine/state"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/mem"
 	"github.com/clusterd/clusterd/unit"
@@ -378,8 +381,14 @@ func (s snapshot) Range(r registry.Range) iter.Seq[registry.Record] {
 }
 
 // decided is all that decide yields.
-func (x *index) decided(now time.Time) []change {
+func (x *index) decided(now time.Time) []state.Change {
 	return slices.Concat(slices.Collect(x.decide(now))...)
+}
+
+// controllerOf returns an index's controller of a type.
+func controllerOf[C controller.Controller](x *index) C {
+	all := x.phases.all()
+	return all[slices.IndexFunc(all, func(c controller.Controller) bool { _, is := c.(C); return is })].(C)
 }
 
 // feed tells an index what changed since it was last fed.
@@ -387,7 +396,7 @@ func (w *world) feed(x *index, now time.Time) {
 	w.t.Helper()
 	s, err := w.store.Range(context.Background(), registry.Everything())
 	must(w.t, err)
-	x.records.setView(snapshot(s.Records))
+	x.Records.SetView(snapshot(s.Records))
 	there := map[string]bool{}
 	for _, rec := range s.Records {
 		there[rec.Key] = true
@@ -402,22 +411,22 @@ func (w *world) feed(x *index, now time.Time) {
 			x.apply(registry.Event{Record: registry.Record{Key: key, Modified: s.Revision}, Deleted: true}, now)
 		}
 	}
-	x.listed = true
+	x.Listed = true
 }
 
 func (w *world) index(gossip Gossip) *index {
 	if gossip == nil {
 		gossip = silent{}
 	}
-	return newIndex(w.log, Timing{}.withDefaults(), gossip)
+	return newIndex(w.log, Timing{}.WithDefaults(), gossip, netip.Prefix{})
 }
 
 // carryOut commits changes, each by itself, and returns them in words.
-func (w *world) carryOut(changes []change) string {
+func (w *world) carryOut(changes []state.Change) string {
 	w.t.Helper()
 	var lines []string
 	for _, c := range changes {
-		if _, err := w.store.Commit(context.Background(), c.guards, c.ops); err != nil {
+		if _, err := w.store.Commit(context.Background(), c.Guards, c.Ops); err != nil {
 			w.t.Fatalf("%s: %v", c, err)
 		}
 		lines = append(lines, w.tell(c))
@@ -426,9 +435,9 @@ func (w *world) carryOut(changes []change) string {
 }
 
 // tell puts a change in words. A pending text follows its refusals: [rule machines; ...].
-func (w *world) tell(c change) string {
+func (w *world) tell(c state.Change) string {
 	var parts []string
-	for _, op := range c.ops {
+	for _, op := range c.Ops {
 		if op.Delete.From != "" {
 			parts = append(parts, "delete "+short(op.Delete.From))
 			continue

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/clusterd/clusterd/engine/release"
+	"github.com/clusterd/clusterd/engine/release/steps"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/mem"
 	"github.com/clusterd/clusterd/registry/sets"
@@ -37,17 +37,17 @@ func (s releasingStore) carryOut(ctx context.Context, name string) error {
 		return err
 	}
 	content, err := sets.Content(view, latest)
-	r := release.New(name, latest, content)
+	r := steps.New(name, latest, content)
 	var ops []registry.Op
 	for i, step := range r.Steps {
 		for _, m := range step.Members {
 			rec, _ := view.Get(registry.UnitKey(m.Name))
 			m.Record, _ = registry.Decode[registry.Unit](rec)
-			w := release.Write{Action: release.Take, Member: m, Step: &r.Steps[i]}
+			w := steps.Write{Action: steps.Take, Member: m, Step: &r.Steps[i]}
 			if m.Want == nil {
-				w.Action = release.Remove
+				w.Action = steps.Remove
 			}
-			ops = append(ops, registry.Op{Key: registry.UnitKey(m.Name), Value: registry.Encode(release.Record(r, w, view, m.Record.GetGeneration()+1, time.Now()))})
+			ops = append(ops, registry.Op{Key: registry.UnitKey(m.Name), Value: registry.Encode(steps.Record(r, w, view, m.Record.GetGeneration()+1, time.Now()))})
 		}
 	}
 	latest.Phase = registry.ReleasePhase_RELEASE_GOOD

@@ -17,7 +17,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/machine"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/config"
-	"github.com/clusterd/clusterd/engine/subnet"
+	"github.com/clusterd/clusterd/engine/network/subnet"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )

@@ -91,7 +91,7 @@ var limitSources = map[string][]string{
 	"all `--image` values of one `apply`":              {"registry/api.ReleaseImagesSizeMax"},
 	"names and digests of a unit's images":             {"registry/api.UnitImagesSizeMax"},
 	"releases kept of a set":                           {"registry/sets.ReleasesMax"},
-	"jobs or dead machines named for a release":        {"engine.namedMax"},
+	"jobs or dead machines named for a release":        {"engine/release.namedMax"},
 	"names in the answer to a `PTR` query":             {"registry/server/names.onMachineMax"},
 
 	"metadata keys of a machine":           {"registry/status.metadataMax"},

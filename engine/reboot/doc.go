@@ -1,8 +1,3 @@
-// Package reboot decides which machine is rebooted next.
-//
-// [Next] is given the machines that are to be rebooted, as they are now, and says which
-// one goes on to which phase. One machine is rebooted at a time, and none while another
-// is missing. The first that fails ends the reboots for all that still wait.
-//
-// Package engine writes what Next says, and makes the units leave a machine.
+// Package reboot is the controller that reboots machines one after the other. Package sequence is its
+// pure planner.
 package reboot

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/clusterd/clusterd/engine/rollout"
+	"github.com/clusterd/clusterd/engine/rollout/rolling"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/sets"
 	"github.com/clusterd/clusterd/unit"
@@ -297,6 +297,6 @@ func (s *shop) mayBeStranded(u unit.Name) bool {
 // judgedLate reports whether a version may have been taken back after its own release had ended: a
 // stranded unit is judged once it has a machine, and its template goes back with it.
 func (s *shop) judgedLate(u unit.Name, rec *registry.Unit) bool {
-	withInstances := u.IsTemplate() && rec.Who == rollout.Engine && rec.Generation != rec.Release.GetGeneration()
+	withInstances := u.IsTemplate() && rec.Who == rolling.Engine && rec.Generation != rec.Release.GetGeneration()
 	return s.mayBeStranded(u) && (rec.Rollout.GetFailed() != "" || withInstances)
 }

@@ -10,5 +10,5 @@
 //	backup/       the snapshot that restic is reading, and the backups that it has unpacked
 //
 // The holder sends each standby the difference to the last snapshot that both have. A standby takes
-// streams only from the holder of the term that it knows. Who that is, package engine/replica decides.
+// streams only from the holder of the term that it knows. Who that is, package engine/volume/replica decides.
 package keeper

@@ -15,7 +15,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/member"
 	"github.com/clusterd/clusterd/engine"
 	"github.com/clusterd/clusterd/engine/advice"
-	"github.com/clusterd/clusterd/engine/keepers"
+	"github.com/clusterd/clusterd/engine/image/keepers"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/backoff"

@@ -1,0 +1,92 @@
+package engine
+
+import (
+	"net/netip"
+	"slices"
+
+	"github.com/clusterd/clusterd/engine/assign"
+	"github.com/clusterd/clusterd/engine/controller"
+	"github.com/clusterd/clusterd/engine/handler"
+	"github.com/clusterd/clusterd/engine/image"
+	"github.com/clusterd/clusterd/engine/ingress"
+	"github.com/clusterd/clusterd/engine/job"
+	"github.com/clusterd/clusterd/engine/network"
+	"github.com/clusterd/clusterd/engine/network/address"
+	"github.com/clusterd/clusterd/engine/probe"
+	"github.com/clusterd/clusterd/engine/reboot"
+	"github.com/clusterd/clusterd/engine/release"
+	"github.com/clusterd/clusterd/engine/restore"
+	"github.com/clusterd/clusterd/engine/rollout"
+	"github.com/clusterd/clusterd/engine/setlimit"
+	"github.com/clusterd/clusterd/engine/volume"
+)
+
+// phases are the controllers, by when they act in a leader's pass.
+type phases struct {
+	// beforePlacement decide when the dirty units have been synced. The units that they mark are
+	// placed in the same pass. Their changes are committed together, ahead of all assignments.
+	beforePlacement []controller.Decider
+	// duringPlacement only inform placement, or answer the assigner.
+	duringPlacement []controller.Controller
+	// afterPlacement see where units are going. Each one's changes are committed before the next one's.
+	afterPlacement []controller.Decider
+	// afterSweep also see which units are queued for the next pass.
+	afterSweep []controller.Decider
+}
+
+// newControllers is the list of controllers, and the only place that connects one to another.
+func (x *index) newControllers(overlayRange netip.Prefix) phases {
+	s := x.State
+	standIns, overlays, addresses := rollout.NewStandIns(s), network.NewOverlays(s), address.New(s)
+	handlers, volumes, restored := handler.New(s), volume.New(s), restore.New(s)
+	rollouts, guests := rollout.New(s, standIns), ingress.New(s, overlays)
+
+	x.versions, x.overlays = rollouts, overlays
+	x.assigner = &assign.Assigner{State: s, Subjects: assign.Subjects{
+		Rollouts: rollouts, StandIns: standIns, Handlers: handlers, Overlays: overlays, Ingress: guests,
+		Addresses: addresses, Volumes: volumes, Restore: restored, Refusals: x.refusals,
+		Jobs: job.New(s), Images: image.New(s), // they read only the records of the unit that is decided
+	}}
+
+	return phases{
+		beforePlacement: []controller.Decider{
+			// First, since a copy whose turn has come is placed by its new file.
+			rollouts,
+			// That file may need a path or a device that machines must be asked for.
+			probe.New(s),
+			// Slices follow the stored assignments, so no unit may have been placed yet.
+			network.New(s, overlayRange, restored, guests),
+		},
+		// Their hooks don't depend on each other. Package assign has the order of its questions.
+		duringPlacement: []controller.Controller{handlers, setlimit.New(s, handlers), standIns, overlays, guests, addresses, restored},
+		afterPlacement: []controller.Decider{
+			// A standby must fit beside the units that were just placed.
+			volumes,
+			// A unit that was just placed must not fail its release by an outdated pending record.
+			release.New(s),
+		},
+		afterSweep: []controller.Decider{
+			// A machine must not go down while one of its units is still to be decided.
+			reboot.New(s, handlers, volumes),
+		},
+	}
+}
+
+// attach makes these the index's controllers.
+func (x *index) attach(p phases) {
+	x.phases, x.hooks = p, controller.Hooks{}
+	for _, c := range p.all() {
+		c.Attach(&x.hooks)
+	}
+}
+
+func (p phases) all() (all []controller.Controller) {
+	for _, c := range p.beforePlacement {
+		all = append(all, c)
+	}
+	all = append(all, p.duringPlacement...)
+	for _, c := range slices.Concat(p.afterPlacement, p.afterSweep) {
+		all = append(all, c)
+	}
+	return all
+}

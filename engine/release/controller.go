@@ -1,0 +1,291 @@
+package release
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/clusterd/clusterd/engine/controller"
+	"github.com/clusterd/clusterd/engine/placement"
+	"github.com/clusterd/clusterd/engine/release/steps"
+	"github.com/clusterd/clusterd/engine/state"
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/sets"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// Controller takes sets from one release to the next. Package steps decides; the controller gathers
+// its input, and turns its decisions into changes. It also keeps the files of earlier releases.
+type Controller struct {
+	*state.State
+
+	leading bool // a time in the past would wake a standby without end
+
+	kept     map[string]map[string][]unit.Hash // the files of each release, by set and ID
+	underWay map[string]*releaseState          // by set
+}
+
+// New returns the controller for a state that has no records yet.
+func New(s *state.State) *Controller {
+	return &Controller{State: s, kept: map[string]map[string][]unit.Hash{}, underWay: map[string]*releaseState{}}
+}
+
+// Attach implements [controller.Controller].
+func (rs *Controller) Attach(h *controller.Hooks) {
+	h.Watch(registry.SetsPrefix, rs.apply)
+	h.UnitSynced.Add(rs.note)
+	h.Resume.Add(rs.resume)
+	h.Pause.Add(rs.pause)
+	h.Deadline.Add(rs.deadline)
+}
+
+// releaseState is a release that is under way. Only the units that it touches are in memory.
+type releaseState struct {
+	*steps.Release
+	record   *registry.Set
+	modified registry.Revision
+	err      error // why its content can't be read
+	members  map[unit.Name]*steps.Member
+	stale    map[unit.Name]bool // members whose records or conditions have to be read again
+	due      time.Time          // when to decide again at the latest; zero: when something changes
+}
+
+var errRestored = errors.New("the cluster was restored or recovered while it was under way; apply the directory again")
+
+// atOnce is a time that has always come.
+var atOnce = time.Unix(0, 0)
+
+// apply takes the record of a set.
+func (rs *Controller) apply(set string, e registry.Event) {
+	record := state.ReadEvent[registry.Set](rs.Records, e)
+	rs.keepFiles(set, record)
+	latest, r := sets.Latest(record), rs.underWay[set]
+	if !sets.UnderWay(latest) {
+		delete(rs.underWay, set)
+		return
+	}
+	if r == nil || r.Id != latest.Id {
+		content, err := sets.Content(rs.Records, latest)
+		r = &releaseState{Release: steps.New(set, latest, content), err: err, members: map[unit.Name]*steps.Member{}, stale: map[unit.Name]bool{}}
+		for _, s := range r.Steps {
+			for _, m := range s.Members {
+				r.members[m.Name], r.stale[m.Name] = m, true
+			}
+		}
+		rs.underWay[set] = r
+	}
+	r.Release.Release, r.record, r.modified, r.due = latest, record, e.Modified, atOnce
+}
+
+// keepFiles counts the references of a set's releases to files.
+func (rs *Controller) keepFiles(set string, record *registry.Set) {
+	before, now := rs.kept[set], map[string][]unit.Hash{}
+	for _, r := range record.GetReleases() {
+		if now[r.Id] = before[r.Id]; now[r.Id] != nil {
+			delete(before, r.Id)
+			continue
+		}
+		files := map[unit.Hash]bool{}
+		for _, h := range r.Parts {
+			files[unit.Hash(h)] = true
+		}
+		for v := range sets.Versions(rs.Records, r) {
+			files[unit.Hash(v.File)] = true
+		}
+		for h := range files {
+			now[r.Id] = append(now[r.Id], h)
+			rs.Files.Count(h, 1)
+		}
+	}
+	for _, files := range before {
+		for _, h := range files {
+			rs.Files.Count(h, -1)
+		}
+	}
+	if rs.kept[set] = now; len(now) == 0 {
+		delete(rs.kept, set)
+	}
+}
+
+// note is called when something has changed about a unit.
+func (rs *Controller) note(u *state.Unit, _ *placement.Unit) {
+	for _, r := range rs.underWay {
+		if r.members[u.Name] != nil {
+			r.stale[u.Name] = true
+		}
+	}
+}
+
+// resume is called when this engine is elected. The times since when units are well begin again.
+func (rs *Controller) resume() {
+	rs.leading = true
+	for _, r := range rs.underWay {
+		r.due = atOnce
+		for name, m := range r.members {
+			m.Condition, r.stale[name] = steps.Condition{}, true
+		}
+	}
+}
+
+// pause is called when another engine decides from now on.
+func (rs *Controller) pause() { rs.leading = false }
+
+// deadline is when a release next advances by time alone; zero if never.
+func (rs *Controller) deadline() (next time.Time) {
+	if !rs.leading {
+		return next
+	}
+	for _, r := range rs.underWay {
+		next = state.Earlier(next, r.due)
+	}
+	return next
+}
+
+// Decide returns what has to be written for the releases that have changed or are due. A release
+// from before a restore fails: the units may have changed since it stopped.
+func (rs *Controller) Decide(now time.Time) (changes []state.Change) {
+	for _, set := range state.SortedKeys(rs.underWay) {
+		r := rs.underWay[set]
+		if len(r.stale) == 0 && (r.due.IsZero() || now.Before(r.due)) {
+			continue
+		}
+		for name := range r.stale {
+			rs.read(r.members[name], now)
+		}
+		r.stale = state.Emptied(r.stale)
+		d := steps.Next(r.Release, now)
+		if r.modified <= rs.RestoredAt { // a small backup is written in one transaction
+			r.err = errRestored
+		}
+		if r.err != nil {
+			d = steps.Decision{Phase: registry.ReleasePhase_RELEASE_FAILED, Failure: &registry.ReleaseFailure{Cause: r.err.Error()}}
+		}
+		r.due = d.At
+		for _, w := range d.Writes {
+			if rs.Records.Unit(w.Name).Record.GetGeneration() == w.Record.GetGeneration() { // or its event is on the way
+				changes = append(changes, rs.write(r, w, now))
+			}
+		}
+		if d.Phase != registry.ReleasePhase_RELEASE_UNSPECIFIED {
+			changes, r.due = append(changes, rs.enter(r, d, now)), now.Add(rs.Timing.Retry)
+		}
+	}
+	return changes
+}
+
+// read updates a member's record and condition.
+func (rs *Controller) read(m *steps.Member, now time.Time) {
+	u, was := rs.Records.Unit(m.Name), m.Condition
+	same := m.Record.GetGeneration() == u.Record.GetGeneration()
+	m.Record, m.Condition = u.Record, rs.ConditionOf(u)
+	if m.Since = was.Since; !same || m.State != was.State || m.Machine != was.Machine || was.Since.IsZero() {
+		m.Since = now
+	}
+}
+
+// write returns the change of a unit's record. It doesn't commit once the release is superseded.
+func (rs *Controller) write(r *releaseState, w steps.Write, now time.Time) state.Change {
+	u := rs.Records.Unit(w.Name)
+	w.Record = u.Record
+	generation := registry.NextGeneration(lastGeneration(u), &registry.Cluster{Epoch: rs.Identity.Epoch})
+	c := state.Change{Unit: w.Name, Note: "unit changed by a release", Reason: fmt.Sprintf("release %d of %s: %s", r.Number, r.Set, w.Action)}
+	c.Guard(registry.SetKey(r.Set), r.modified)
+	c.Put(registry.UnitKey(w.Name), steps.Record(r.Release, w, releaseFiles{rs.State}, generation, now), u.Modified)
+	return c
+}
+
+// lastGeneration is the highest generation that the unit or any of its machines has had.
+func lastGeneration(u *state.Unit) uint64 {
+	last := u.Record.GetGeneration()
+	for _, a := range u.Assigned.All() {
+		last = max(last, a.GetGeneration())
+	}
+	for _, o := range u.Observed.All() {
+		last = max(last, o.GetGeneration())
+	}
+	return last
+}
+
+// namedMax is how many jobs and how many dead machines a release's record names.
+const namedMax = 20
+
+// enter returns the change that begins a release's next phase.
+func (rs *Controller) enter(r *releaseState, d steps.Decision, now time.Time) state.Change {
+	record := proto.CloneOf(r.record)
+	next := sets.Latest(record)
+	if next.Phase = d.Phase; !sets.UnderWay(next) {
+		next.EndedUnixMs = now.UnixMilli()
+	}
+	if d.Failure != nil {
+		next.Failure = d.Failure
+		rs.locate(d.Failure)
+	}
+	if d.Phase == registry.ReleasePhase_RELEASE_BACK {
+		next.JobsRun = r.jobsRun()
+	}
+	dead := map[string]bool{}
+	for name := range r.members {
+		for _, m := range rs.deadMachinesOf(rs.Records.Unit(name)) {
+			dead[m.Name()] = true
+		}
+	}
+	next.DeadMachines = slices.Sorted(maps.Keys(dead))[:min(len(dead), namedMax)]
+	c := state.Change{Note: "release advanced", Event: registry.EventRelease, Reason: sets.Describe(r.Set, next)}
+	if d.Phase != registry.ReleasePhase_RELEASE_REMOVING { // that is no news
+		c.Set = r.Set
+	}
+	c.Put(registry.SetKey(r.Set), record, r.modified)
+	return c
+}
+
+// locate fills in the machine of a failure, or its name.
+func (rs *Controller) locate(f *registry.ReleaseFailure) {
+	if f.Rollout && !f.Unplaceable {
+		for id, a := range rs.Records.Unit(unit.Name(f.Unit)).Assigned.All() {
+			if m := rs.Machines.ByID[id]; m != nil && a.Live() && (f.Hostname == "" || f.Hostname == m.Name()) {
+				f.Machine = string(id)
+			}
+		}
+	}
+	if m := rs.Machines.ByID[registry.MachineID(f.Machine)]; m != nil {
+		f.Hostname = m.Name()
+		if u := rs.Records.Unit(unit.Name(f.Unit)); u.Record != nil && u.Observed.At(m.ID).GetFile() != "" {
+			f.LoadedSinceUnixMs = registry.FirstSubmitted(u.Record).UnixMilli()
+		}
+	}
+}
+
+// jobsRun are the jobs that have succeeded in this release, sorted.
+func (r *releaseState) jobsRun() (names []string) {
+	for _, name := range state.SortedKeys(r.members) {
+		m := r.members[name]
+		ran := m.Record.GetRelease().GetId() == r.Id && registry.IsFinished(m.Record) && m.Record.Failure == "" && m.Record.Rollout.GetFailed() == ""
+		if ran && !m.Want.GetFinished() && (m.Again || !m.Before.GetFinished() || m.Before.Version.File != m.Record.File) && len(names) < namedMax {
+			names = append(names, string(name))
+		}
+	}
+	return names
+}
+
+// releaseFiles is what package steps needs to know of files.
+type releaseFiles struct{ *state.State }
+
+func (fs releaseFiles) Alike(a, b string) bool { return fs.Files.Alike(a, b) }
+
+func (fs releaseFiles) IsJob(name unit.Name, file string) bool {
+	return fs.Files.EndingOf(name, file) >= state.JobOnce
+}
+
+func (fs releaseFiles) MayMove(name unit.Name, a, b string) bool {
+	var options [2]unit.Options
+	for i, h := range []string{a, b} {
+		if f, err := unit.Parse(string(name), fs.Records.Text(unit.Hash(h))); err == nil {
+			options[i], _ = f.Options(name) // a unit with bad options is not placed at all
+		}
+	}
+	return options[0].MayMove(&options[1])
+}

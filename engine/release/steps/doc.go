@@ -1,0 +1,12 @@
+// Package steps decides how a set gets from one release to the next.
+//
+// A release has steps, and a step waits for those that After= puts before it. When its turn comes,
+// its units get their new records: package rollout then replaces those that run, and new ones are
+// watched here. Removed units go last, unless a step needs what they hold. At the first failure the
+// release goes back, in reverse order.
+//
+// [Next] is asked again whenever something has changed. It keeps nothing in between: each record
+// that a release writes is marked, so another leader continues where the last one stopped. The
+// caller supplies only each unit's condition, and may restart the time since when that holds.
+// [Record] returns the record for a [Write]. Package release commits both.
+package steps

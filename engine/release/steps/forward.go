@@ -1,0 +1,241 @@
+package steps
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/clusterd/clusterd/engine/rollout/rolling"
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/sets"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// progress is how far a unit or a step is. The order is from good to bad.
+type progress int
+
+const (
+	passed   progress = iota
+	settling          // later steps may begin, but it has not proved good yet
+	blocked           // it will never pass, and the release goes on without the steps after it
+	unplaced          // no machine takes it; that may change while other steps are at work
+	working
+)
+
+// pass is one look at the steps of a release that goes forward.
+type pass struct {
+	*Release
+	now time.Time
+	// idle says that nothing else is happening which could make room for an unplaced unit.
+	idle bool
+	// stuck are the families that have a unit which does not work; see retreat.
+	stuck map[unit.Name]bool
+
+	Decision
+	seen  [working + 1]bool
+	fatal bool // Failure takes the release back
+}
+
+// forward gives each step its turn, and judges those that have had it.
+func (r *Release) forward(now time.Time) Decision {
+	p := r.look(now, false)
+	if p.seen[unplaced] && !p.seen[working] {
+		p = r.look(now, true)
+	}
+	switch {
+	case p.fatal:
+		return Decision{Phase: registry.ReleasePhase_RELEASE_BACK, Failure: p.Failure}
+	case len(p.Writes) > 0 || p.seen[working] || p.seen[unplaced] || p.seen[settling], r.needsRemovedInstance():
+		return Decision{Writes: p.Writes, At: p.At}
+	}
+	return Decision{Phase: registry.ReleasePhase_RELEASE_REMOVING, Failure: p.Failure}
+}
+
+// needsRemovedInstance reports whether an instance that is to be removed serves in place of others
+// that a superseded release is still restarting: MinAvailable= has counted on it. If one of the
+// others has failed, the rest may never have their turn, so they are not waited for.
+func (r *Release) needsRemovedInstance() bool {
+	worst, serving := map[unit.Name]State{}, map[unit.Name]bool{}
+	for _, s := range r.Steps {
+		for _, m := range s.Members {
+			switch family := rolling.FamilyOf(m.Name); {
+			case m.Want == nil && m.State == Well:
+				serving[family] = true
+			case m.Want != nil && m.Inherited:
+				worst[family] = max(worst[family], m.State)
+			}
+		}
+	}
+	for family := range serving {
+		if worst[family] == Busy {
+			return true
+		}
+	}
+	return false
+}
+
+func (r *Release) look(now time.Time, idle bool) *pass {
+	p := &pass{Release: r, now: now, idle: idle, stuck: r.stuckAt(registry.ReleaseStage_STAGE_TAKEN)}
+	reached := make([]progress, len(r.Steps))
+	for i := range r.Steps {
+		s := &r.Steps[i]
+		for _, earlier := range s.After {
+			reached[i] = max(reached[i], reached[earlier])
+		}
+		hasTurn := reached[i] <= settling
+		for _, m := range s.Members {
+			own := p.advance(s, m, hasTurn)
+			p.seen[own], reached[i] = true, max(reached[i], own)
+		}
+	}
+	return p
+}
+
+// advance adds what has to be written about a unit, and returns how far it is. One that waits for
+// its turn adds nothing to the steps that it waits for.
+func (p *pass) advance(s *Step, m *Member, hasTurn bool) progress {
+	action := Take
+	switch {
+	case m.Want == nil && (!s.StopsFirst || !m.exists() || p.foreign(m)):
+		return passed
+	case p.foreign(m):
+		return p.fail(s, m, fmt.Sprintf("the name is taken by a unit that is not in the set %s", p.Set))
+	case p.at(m, registry.ReleaseStage_STAGE_TAKEN):
+		return p.judge(s, m)
+	case m.Want != nil && m.Before != nil && !m.exists():
+		return p.failOvertaken(m, "it was destroyed meanwhile")
+	case m.Want != nil && p.replaced(m):
+		return p.failOvertaken(m, m.Record.History[0].Who+" has replaced it meanwhile")
+	case hasTurn && m.Want == nil:
+		action = Stop
+	case hasTurn:
+	case m.exists():
+		return passed
+	case slices.ContainsFunc(s.After, func(earlier uint32) bool { return p.Steps[earlier].StopsFirst }):
+		action = Reserve
+	default:
+		action = Prepare
+	}
+	p.Writes = append(p.Writes, Write{action, m, s})
+	return working
+}
+
+// judge says how far a unit is that has its new record.
+func (p *pass) judge(s *Step, m *Member) progress {
+	u := m.Record
+	switch {
+	case u.Rollout.GetFailed() != "" && u.Rollout.Generation >= u.Release.Generation:
+		return p.failRollout(m)
+	case s.AwaitedJob && m.Want.Target == registry.Target_LAUNCHED:
+		return p.judgeJob(s, m)
+	case m.State == Stranded, m.State == Done && registry.IsFinished(u):
+		return passed
+	case m.State == Unplaced && (u.Release.Watched || !m.Told || rolling.PhaseOf(u) == rolling.Forward):
+		return p.judgeUnplaced(s, m)
+	case !m.Told && rolling.PhaseOf(u) == rolling.Back && p.stuck[rolling.FamilyOf(m.Name)]:
+		if m.State == Busy { // it may never have its turn in the superseded release's rollback
+			return passed
+		}
+	case rolling.PhaseOf(u) == rolling.Forward, !m.Told, m.Want == nil && m.State == Busy:
+		return working
+	case !u.Release.Watched || u.Target != registry.Target_LAUNCHED:
+		return passed
+	}
+	return p.judgeStart(s, m)
+}
+
+// judgeStart is for a unit that was started without a rollout. Where the release replaces anything,
+// the unit has to stay well as long as a new version does.
+func (p *pass) judgeStart(s *Step, m *Member) progress {
+	switch m.State {
+	case Done:
+		return passed
+	case Failed:
+		return p.fail(s, m, m.Why)
+	case Failing:
+		if p.over(m.Since, rolling.FailingTimeout) {
+			return p.fail(s, m, m.Why)
+		}
+	case Well:
+		if !p.over(m.Since, registry.DiesAtOnce) {
+			return working
+		}
+		if p.Changed+p.Removed > 0 && !p.over(m.Since, m.Settle) {
+			return settling
+		}
+		return passed
+	}
+	return working
+}
+
+// judgeJob is for a job that other units wait for: nothing but its success lets them begin.
+func (p *pass) judgeJob(s *Step, m *Member) progress {
+	limit := time.Duration(p.JobTimeoutMs) * time.Millisecond
+	switch {
+	case m.Record.Target != registry.Target_LAUNCHED:
+		return p.fail(s, m, fmt.Sprintf("%s stopped it", cmp.Or(m.Record.Who, "someone")))
+	case m.State == Done:
+		return passed
+	case m.State == Unplaced:
+		return p.judgeUnplaced(s, m)
+	case m.State == Failed, m.State == Failing && p.over(m.Since, rolling.FailingTimeout):
+		return p.fail(s, m, m.Why)
+	case p.over(time.UnixMilli(max(m.Record.ChangedUnixMs, p.SubmittedUnixMs)), limit):
+		return p.fail(s, m, fmt.Sprintf("it has not finished within %v (--job-timeout)", limit))
+	}
+	return working
+}
+
+func (p *pass) judgeUnplaced(s *Step, m *Member) progress {
+	if !p.idle || !p.over(m.Since, rolling.FailingTimeout) {
+		return unplaced
+	}
+	return p.fail(s, m, registry.ReasonNoMachine+m.Why)
+}
+
+// over reports whether a time has passed, and asks for another look when it will have.
+func (p *pass) over(since time.Time, d time.Duration) bool {
+	end := since.Add(d)
+	if p.now.Before(end) && (p.At.IsZero() || end.Before(p.At)) {
+		p.At = end
+	}
+	return !p.now.Before(end)
+}
+
+// fail notes a unit's failure. The release goes back, unless that would not help: the set was
+// empty, or the unit was down before and the release is not to blame.
+func (p *pass) fail(s *Step, m *Member, cause string) progress {
+	unchanged := m.Before != nil && m.Want != nil && sets.Has(m.Before.Version, m.Want.Version)
+	wasUnplaced := m.State == Unplaced && m.Told && rolling.PhaseOf(m.Record) == rolling.Forward // or it would have kept its machine
+	p.note(&registry.ReleaseFailure{Unit: string(m.Name), Machine: string(m.Machine), Cause: cause, Unplaceable: m.State == Unplaced, UnixMs: p.now.UnixMilli()},
+		!p.First && (s.AwaitedJob || p.foreign(m) || !unchanged && !wasUnplaced))
+	// Removals go ahead in a failed release, so the units that replace them must start.
+	if s.AwaitedJob || p.foreign(m) || s.AwaitedHealth && p.Removed == 0 {
+		return blocked
+	}
+	return passed
+}
+
+// failOvertaken takes the release back from a unit whose later change must not be overwritten.
+func (p *pass) failOvertaken(m *Member, cause string) progress {
+	p.note(&registry.ReleaseFailure{Unit: string(m.Name), Cause: cause, UnixMs: p.now.UnixMilli()}, !p.First)
+	return blocked
+}
+
+// failRollout notes that a unit's rollout has taken its new version back.
+func (p *pass) failRollout(m *Member) progress {
+	r := m.Record.Rollout
+	p.note(&registry.ReleaseFailure{
+		Unit: cmp.Or(r.Failure.GetUnit(), string(m.Name)), Hostname: r.Failure.GetHostname(), Cause: cmp.Or(r.Failure.GetCause(), r.Failed),
+		Unplaceable: r.Failure.GetUnplaceable(), StandIn: r.Failure.GetStandIn(), Rollout: true, UnixMs: m.Record.ChangedUnixMs,
+	}, !p.First)
+	return passed
+}
+
+// note keeps the first failure, or the first that takes the release back.
+func (p *pass) note(f *registry.ReleaseFailure, fatal bool) {
+	if p.Failure == nil || fatal && !p.fatal {
+		p.Failure, p.fatal = f, fatal
+	}
+}

@@ -1,0 +1,178 @@
+package steps
+
+import (
+	"time"
+
+	"github.com/clusterd/clusterd/engine/rollout/rolling"
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/sets"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// Release is a release that is under way, with its units as the cluster has them.
+type Release struct {
+	*registry.Release
+	Set   string
+	Steps []Step // each after those that it waits for
+}
+
+// Step is units that change together.
+type Step struct {
+	*registry.ReleaseStep
+	Members []*Member // only those that the release touches
+}
+
+// Member is one unit of a release.
+type Member struct {
+	Name unit.Name
+	*registry.ReleaseUnits
+	Record *registry.Unit // nil: there is none
+	Condition
+	extra bool // it is an instance that was added to others
+}
+
+// Condition is how a unit is doing with its present record.
+type Condition struct {
+	State   State
+	Since   time.Time          // since when it is in that state, as far as is known
+	Why     string             // it is Failing, Failed or Unplaced
+	Machine registry.MachineID // where it is Failing or Failed, or else where it is; empty: nowhere
+	Told    bool               // all its machines that are alive were given the record
+	Settle  time.Duration      // its UpdateSettle=
+}
+
+// State is the worst state among a unit's copies. The order is from good to bad.
+type State int
+
+const (
+	Stranded State = iota // all its copies are on dead machines, and stay there
+	Done                  // it has stopped as asked, or is a job that has succeeded
+	Well                  // it does what it is for
+	Busy                  // the engine or a machine is working on it
+	Unplaced              // no machine takes it
+	Failing               // it doesn't work, but may still recover
+	Failed
+)
+
+func (s State) String() string {
+	return [...]string{"stranded", "done", "well", "busy", "unplaced", "failing", "failed"}[s]
+}
+
+// New returns a release whose members have no records or conditions yet.
+func New(set string, r *registry.Release, content *registry.ReleaseContent) *Release {
+	release := &Release{Release: r, Set: set}
+	families := map[unit.Name]bool{} // that had units before
+	for name, units := range sets.Units(content) {
+		if units.Before != nil && !name.IsTemplate() {
+			families[rolling.FamilyOf(name)] = true
+		}
+	}
+	for _, s := range content.GetSteps() {
+		step := Step{ReleaseStep: s}
+		for _, units := range s.Units {
+			for _, name := range units.Names {
+				if units.Touched {
+					m := &Member{Name: unit.Name(name), ReleaseUnits: units}
+					m.extra, step.Members = units.Before == nil && families[rolling.FamilyOf(m.Name)], append(step.Members, m)
+				}
+			}
+		}
+		release.Steps = append(release.Steps, step)
+	}
+	return release
+}
+
+// Action is what a write does to a unit.
+type Action int
+
+const (
+	Prepare Action = iota // create it without starting it, so that placement sees the whole set
+	Reserve               // only submit it: a unit that is still running holds what it needs
+	Take                  // give it what the release wants
+	Stop                  // take it off its machine, before it is removed
+	Remove
+	Undo // give it what it had before
+)
+
+func (a Action) String() string {
+	return [...]string{"prepare", "reserve", "take", "stop", "remove", "undo"}[a]
+}
+
+// Write is a change of one unit's record.
+type Write struct {
+	Action Action
+	*Member
+	Step *Step
+}
+
+// Decision is what to do now. It has writes or a new phase, never both.
+type Decision struct {
+	Writes  []Write
+	Phase   registry.ReleasePhase    // unspecified: it stays
+	Failure *registry.ReleaseFailure // with a new phase; nil: there is none, or it is known already
+	At      time.Time                // when to ask again at the latest; zero: when something changes
+}
+
+// Next says what to do about a release now.
+func Next(r *Release, now time.Time) Decision {
+	switch r.Phase {
+	case registry.ReleasePhase_RELEASE_FORWARD:
+		return r.forward(now)
+	case registry.ReleasePhase_RELEASE_REMOVING:
+		return r.remove()
+	case registry.ReleasePhase_RELEASE_BACK:
+		return r.retreat().back()
+	}
+	return Decision{}
+}
+
+// at reports whether this release has brought a unit to a stage.
+func (r *Release) at(m *Member, stage registry.ReleaseStage) bool {
+	mark := m.Record.GetRelease()
+	return mark.GetId() == r.Id && mark.GetStage() == stage
+}
+
+// exists reports whether the unit is there, and is not being destroyed.
+func (m *Member) exists() bool { return m.Record != nil && m.Record.Target != registry.Target_GONE }
+
+// foreign reports whether the unit has joined another set since the release was made, or was
+// created by someone else under a name that was free then.
+func (r *Release) foreign(m *Member) bool {
+	if !m.exists() || m.Record.Set == r.Set {
+		return false
+	}
+	if m.Before == nil && m.Record.Set == "" && m.Record.Target == registry.Target_INACTIVE && m.Name != rolling.FamilyOf(m.Name) {
+		return false // the engine has made this instance for a unit that requires it
+	}
+	return m.Before == nil || m.Before.Set != m.Record.Set
+}
+
+// replaced reports whether a person has given the unit a third text since the release was made.
+func (r *Release) replaced(m *Member) bool {
+	u := m.Record
+	if !m.exists() || len(u.History) == 0 || u.Generation == u.Release.GetGeneration() {
+		return false
+	}
+	v := u.History[0]
+	return v.SubmittedUnixMs >= r.SubmittedUnixMs && v.Who != rolling.Engine && !v.Handler &&
+		u.File != m.Want.GetVersion().GetFile() && u.File != m.Before.GetVersion().GetFile()
+}
+
+// remove destroys the units that the release lacks, and then ends it.
+func (r *Release) remove() (d Decision) {
+	for i := range r.Steps {
+		for _, m := range r.Steps[i].Members {
+			if m.Want == nil && m.exists() && m.Record.Set == r.Set {
+				d.Writes = append(d.Writes, Write{Remove, m, &r.Steps[i]})
+			}
+		}
+	}
+	switch {
+	case len(d.Writes) > 0:
+	case r.Failure != nil:
+		d.Phase = registry.ReleasePhase_RELEASE_FAILED
+	default:
+		d.Phase = registry.ReleasePhase_RELEASE_GOOD
+	}
+	return d
+}

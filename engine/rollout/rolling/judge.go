@@ -1,0 +1,66 @@
+package rolling
+
+import (
+	"cmp"
+
+	"github.com/clusterd/clusterd/registry"
+)
+
+// Judge returns the state of a copy from its machine's report, and why it is Failing or Failed.
+// Only a watched copy, which the new version has changed, can fail. ends says that its file
+// lets it end by itself.
+func Judge(a *registry.Assignment, o *registry.Observed, watched, ends bool) (State, string) {
+	switch {
+	case watched && o.File == a.File && o.Active == "activating" && o.Health == "unhealthy":
+		// Its start waits for a healthy container. The report may still be about the previous one.
+		return Failing, unhealthy(o)
+	case o.Generation < a.Generation:
+	case watched && o.Unclaimed && !o.Serves(): // the report is older than the assignment
+	case watched:
+		return judgeWatched(a, o, ends)
+	case o.Serves():
+		return Well, ""
+	case o.Active == "inactive" && ends:
+		return Finished, ""
+	}
+	return Changing, ""
+}
+
+// judgeWatched returns the state of a copy that has carried out what it was told.
+func judgeWatched(a *registry.Assignment, o *registry.Observed, ends bool) (State, string) {
+	refused, _, _ := registry.CutRefusal(o.Reason)
+	running := o.Active != "inactive" && o.Active != "failed" && o.Active != ""
+	switch {
+	case o.File != a.File && o.Reason == "":
+		return Changing, ""
+	case o.Reason != "" && (o.File != a.File || refused != "" || running): // it may be tried again, or go elsewhere
+		return Failing, o.Reason
+	case o.Reason != "":
+		return Failed, o.Reason
+	case o.Health == "unhealthy":
+		return Failed, unhealthy(o)
+	case o.Restarts > 0 || o.Sub == "auto-restart":
+		return Failed, ended(o)
+	case o.Serves():
+		return Well, ""
+	case o.Backend.GetProblem() != "" && o.Health != "starting": // a health check sets its own time limit
+		return Failing, o.Backend.Problem
+	case running:
+		return Changing, ""
+	case o.Active != "failed" && ends:
+		return Finished, ""
+	}
+	return Failing, ended(o)
+}
+
+func unhealthy(o *registry.Observed) string {
+	return "it is unhealthy: " + cmp.Or(o.HealthReason, "its check fails")
+}
+
+// ended says that a unit's program ended, and how, if that is known.
+func ended(o *registry.Observed) string {
+	if o.Result == "" || o.Result == "success" {
+		return "it exited unexpectedly"
+	}
+	return "it ended by itself (" + o.Result + ")"
+}

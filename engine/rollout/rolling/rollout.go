@@ -1,0 +1,176 @@
+package rolling
+
+import (
+	"time"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// State is how a copy is with the version that it has.
+type State int
+
+const (
+	Away     State = iota // its machine is silent: how the copy is isn't known
+	Unplaced              // its machine is dead, and it is global, or no other one fits it with the version that it has
+	Changing              // its machine is working on it: it is stopping, pulling or starting, or isn't healthy yet
+	Well                  // it does what it is for
+	Finished              // it has done its work, and need not settle
+	Failing               // it doesn't, but may still recover by itself
+	Failed                // it doesn't
+)
+
+func (s State) String() string {
+	return [...]string{"away", "unplaced", "changing", "well", "finished", "failing", "failed"}[s]
+}
+
+// FailingTimeout is how long a copy may be Failing: a pull is tried again, and a unit that
+// was stopped along with another one is started again.
+const FailingTimeout = 3 * time.Second
+
+// Copy is one of those that get the new version.
+type Copy struct {
+	Name     string // of the unit
+	Hostname string // of its machine, if the unit is global
+	New      bool   // it was told to take the new version
+	StandIn  bool   // State is that of its stand-in
+	// Untouched says that the new version changes nothing for it: it has not moved, and was not
+	// restarted. It isn't watched, and its State is judged as for the old version.
+	Untouched bool
+	// Unconfirmed says that it is Changing, though it served when its machine last reported. Its
+	// last change may need no restart, so it is neither counted on nor taken as one that is down.
+	Unconfirmed bool
+	State       State
+	Since       time.Time // since when that is so, as far as is known
+	Why         string    // why it is Failing or Failed
+}
+
+func (c Copy) fine() bool { return c.State == Well || c.State == Finished }
+
+// there says that the copy is on a machine that answers.
+func (c Copy) there() bool { return c.State != Away && c.State != Unplaced }
+
+// Others are copies that the rollout doesn't concern.
+type Others struct{ Launched, Well int }
+
+// Group is the copies that get a new version.
+type Group struct {
+	Copies []Copy // in the order in which they are to change
+	Others Others // of the same template
+	// MinAvailable is how many are to stay well; unset means all but one. One may
+	// change in any case, or there would never be a new version.
+	MinAvailable unit.Available
+	Settle       time.Duration // how long a copy has to be well before it counts
+	// Back says that the new version is the one they had before: it isn't watched,
+	// and there is none to go back to.
+	Back bool
+}
+
+// Step is what to do now.
+type Step struct {
+	Take    []int                    // the copies that may take the new version now
+	Done    bool                     // all have it, and have settled
+	Why     string                   // why all go back; empty: no copy has failed
+	Failure *registry.RolloutFailure // Why, in its parts; nil if an older leader found it
+	// At is when to ask again at the latest; zero: when something changes.
+	At time.Time
+}
+
+// Fail returns the step that takes a version back.
+func Fail(f *registry.RolloutFailure) Step { return Step{Why: f.Text(), Failure: f} }
+
+// count is how far the copies of a group are.
+type count struct {
+	old, settled, fresh int // without the new version; well with it for long enough, or not yet
+	proven              int // of the settled ones, those that the new version has changed
+	present, steady     int // on machines that answer; those of them that can be relied upon
+}
+
+// Next says what to do about a group now.
+func Next(g Group, now time.Time) Step {
+	var s Step
+	var n count
+	for _, c := range g.Copies {
+		until := c.Since.Add(g.settle())
+		if c.State == Failing {
+			until = c.Since.Add(FailingTimeout)
+		}
+		over := !now.Before(until)
+		if c.New && !g.Back && (c.State == Failed || c.State == Failing && over) {
+			return Fail(&registry.RolloutFailure{Unit: c.Name, Hostname: c.Hostname, Cause: c.Why, StandIn: c.StandIn})
+		}
+		if c.New && !c.Untouched && !over && (c.State == Well || c.State == Failing && !g.Back) && (s.At.IsZero() || until.Before(s.At)) {
+			s.At = until
+		}
+		n.add(c, over)
+	}
+	s.Take = g.pick(n)
+	s.Done = n.old == 0 && n.fresh == 0 && n.settled > 0 || g.Back && n.old == 0 && len(g.Copies) > 0
+	return s
+}
+
+func (g Group) settle() time.Duration {
+	if g.Back {
+		return 0
+	}
+	return g.Settle
+}
+
+func (n *count) add(c Copy, over bool) {
+	settled := c.New && (c.State == Well && over || c.State == Finished || c.Untouched)
+	switch {
+	case !c.New:
+		n.old++
+	case settled:
+		n.settled++
+		if !c.Untouched {
+			n.proven++
+		}
+	case c.there():
+		n.fresh++
+	}
+	if c.there() {
+		n.present++
+	}
+	if c.fine() && (settled || !c.New) {
+		n.steady++
+	}
+}
+
+// pick returns which copies may change: all that aren't well, since nobody misses
+// them, and of the others as many as can be spared. The first goes alone: what is
+// wrong with the new version shows there. An unplaced copy doesn't count as the
+// first, as it may stay so.
+func (g Group) pick(n count) []int {
+	var take []int
+	first := n.fresh
+	for i, c := range g.Copies {
+		if !c.New && !c.fine() && c.State != Away && !c.Unconfirmed {
+			take = append(take, i)
+			if c.there() {
+				first++
+			}
+		}
+	}
+	spare := n.steady + g.Others.Well - g.need(n)
+	if n.proven == 0 && !g.Back {
+		spare = min(spare, 1-first)
+	}
+	for i, c := range g.Copies {
+		if !c.New && c.fine() && spare > 0 {
+			take = append(take, i)
+			spare--
+		}
+	}
+	return take
+}
+
+// need is how many have to stay well. Unless the operator says so, unreachable
+// copies don't keep others from changing.
+func (g Group) need(n count) int {
+	launched := len(g.Copies) + g.Others.Launched
+	if !g.MinAvailable.IsSet() {
+		return n.present + g.Others.Well - 1
+	}
+	return min(g.MinAvailable.Of(launched), launched-1)
+}

@@ -1,0 +1,233 @@
+//test:norace it computes in one goroutine
+package rolling
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/clusterd/clusterd/unit"
+)
+
+var start = time.Unix(1700000000, 0)
+
+// group reads copies such as "old well, new failing 2s": how long one has been so is
+// an hour unless it is said.
+func group(t *testing.T, text string) Group {
+	t.Helper()
+	g := Group{Settle: 10 * time.Second}
+	for i, one := range strings.Split(text, ", ") {
+		words := strings.Fields(one)
+		c := Copy{Name: fmt.Sprint(i + 1), New: words[0] == "new", State: -1, Since: start.Add(-time.Hour), Why: "it ended"}
+		for s := Away; s <= Failed; s++ {
+			if s.String() == words[1] {
+				c.State = s
+			}
+		}
+		if c.State < 0 {
+			t.Fatalf("no such state: %s", words[1])
+		}
+		if len(words) > 2 {
+			d, err := time.ParseDuration(words[2])
+			if err != nil {
+				t.Fatal(err)
+			}
+			c.Since = start.Add(-d)
+		}
+		g.Copies = append(g.Copies, c)
+	}
+	return g
+}
+
+func (s Step) String() string {
+	var parts []string
+	for _, i := range s.Take {
+		parts = append(parts, fmt.Sprint(i+1))
+	}
+	text := "wait"
+	switch {
+	case s.Why != "":
+		text = "back: " + s.Why
+	case s.Done:
+		text = "done"
+	case len(parts) > 0:
+		text = "take " + strings.Join(parts, " ")
+	}
+	if !s.At.IsZero() {
+		text += fmt.Sprintf(", again in %v", s.At.Sub(start))
+	}
+	return text
+}
+
+func TestNext(t *testing.T) {
+	for _, test := range []struct {
+		name, copies, want string
+		change             func(*Group)
+	}{
+		{name: "a single unit changes at once", copies: "old well", want: "take 1"},
+		{name: "and is watched", copies: "new well 4s", want: "wait, again in 6s"},
+		{name: "until it has settled", copies: "new well 10s", want: "done"},
+		{name: "one that served until its last change is not taken as down", copies: "old changing, old changing, old changing", want: "take 1",
+			change: func(g *Group) { g.Copies[1].Unconfirmed, g.Copies[2].Unconfirmed = true, true }},
+		{name: "the first goes alone", copies: "old well, old well, old well", want: "take 1"},
+		{name: "the next waits for it", copies: "new well 4s, old well, old well", want: "wait, again in 6s"},
+		{name: "also while it starts", copies: "new changing, old well, old well", want: "wait"},
+		{name: "then the next goes", copies: "new well, old well, old well", want: "take 2"},
+		{name: "one that ends stops all", copies: "new well, new failed, old well", want: "back: 2: it ended"},
+		{name: "one that is down gets a little time", copies: "new failing 1s, old well", want: "wait, again in 2s"},
+		{name: "but not more", copies: "new failing 3s, old well", want: "back: 1: it ended"},
+		{name: "one that is down already goes first", copies: "old well, old failed, old well", want: "take 2"},
+		{name: "a silent machine keeps nobody from it", copies: "old away, old well, old well", want: "take 2"},
+		{name: "but it isn't over without it", copies: "old away, new well, new well", want: "wait"},
+		{name: "one that has it and fell silent is not waited for", copies: "new away, new well, new well", want: "done"},
+		{name: "nothing is known of a unit alone on a silent machine", copies: "new away", want: "wait"},
+		{name: "one that fits nowhere may fit with it", copies: "old unplaced", want: "take 1"},
+		{name: "and nobody waits for that", copies: "old unplaced, old well, old well", want: "take 1 2"},
+		{name: "several at once where fewer have to stay", copies: "new well, old well, old well, old well", want: "take 2 3",
+			change: func(g *Group) { g.MinAvailable = unit.Available{Count: 2} }},
+		{name: "but the first goes alone all the same", copies: "old well, old well, old well, old well", want: "take 1",
+			change: func(g *Group) { g.MinAvailable = unit.Available{Count: 1} }},
+		{name: "none where too few are well", copies: "new well, old well, old away", want: "wait",
+			change: func(g *Group) { g.MinAvailable = unit.Available{Count: 2} }},
+		{name: "one may always change", copies: "old well, old well", want: "take 1",
+			change: func(g *Group) { g.MinAvailable = unit.Available{Count: 2} }},
+		{name: "others count", copies: "new well, old well, old well", want: "take 2 3",
+			change: func(g *Group) { g.MinAvailable, g.Others = unit.Available{Count: 2}, Others{Launched: 2, Well: 1} }},
+		{name: "a job need not settle", copies: "new finished 0s, old finished", want: "take 2"},
+		{name: "no time to settle", copies: "new well 0s, old well", want: "take 2", change: func(g *Group) { g.Settle = 0 }},
+		{name: "back, the one that is down goes first", copies: "old well, old failed, new well", want: "take 2", change: backwards},
+		{name: "the next waits until it is well", copies: "old well, new changing, new well", want: "wait", change: backwards},
+		{name: "then it goes", copies: "old well, new well 0s, new well", want: "take 1", change: backwards},
+		{name: "there is no way further back", copies: "old well, new failed, new well", want: "wait", change: backwards},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			g := group(t, test.copies)
+			if test.change != nil {
+				test.change(&g)
+			}
+			if got := Next(g, start).String(); got != test.want {
+				t.Errorf("%s: got %s, want %s", test.copies, got, test.want)
+			}
+		})
+	}
+}
+
+func backwards(g *Group) { g.Back = true }
+
+// trial is a group that a rollout is tried on.
+type trial struct {
+	Group
+	r     *rand.Rand
+	now   time.Time
+	bad   bool // the new version fails
+	story strings.Builder
+}
+
+// TestRollout: whatever happens meanwhile, all copies end with the new version, or all
+// with the old one, and no decision leaves too few healthy.
+func TestRollout(t *testing.T) {
+	for seed := range uint64(3000) {
+		r := rand.New(rand.NewPCG(seed, 17))
+		try := &trial{r: r, now: start, bad: r.IntN(3) == 0}
+		try.Settle = time.Duration(r.IntN(3)) * 5 * time.Second
+		for i := range 1 + r.IntN(6) {
+			try.Copies = append(try.Copies, Copy{Name: fmt.Sprint(i), State: []State{Away, Unplaced, Changing, Well, Failing, Failed}[r.IntN(6)], Since: start, Why: "it ended"})
+		}
+		if r.IntN(2) == 0 {
+			try.MinAvailable = unit.Available{Count: r.IntN(len(try.Copies) + 1)}
+		}
+		if fault := try.run(); fault != "" {
+			t.Fatalf("seed %d: %s\n%s", seed, fault, &try.story)
+		}
+	}
+}
+
+func (try *trial) run() (fault string) {
+	for range 1000 {
+		if try.r.IntN(5) == 0 { // another leader counts from now on
+			for i := range try.Copies {
+				try.Copies[i].Since = try.now
+			}
+		}
+		next := Next(try.Group, try.now)
+		fmt.Fprintf(&try.story, "%v %v: %v\n", try.now.Sub(start), try.Copies, next)
+		switch {
+		case next.Why != "" && !try.bad:
+			return "a good version was rolled back"
+		case next.Why != "":
+			try.Back = true
+			for i := range try.Copies {
+				try.Copies[i].New = !try.Copies[i].New // those that never got it have the one before
+			}
+		case next.Done && try.bad && !try.Back:
+			return "a bad version stays"
+		case next.Done:
+			return ""
+		}
+		if fault := try.take(next.Take); fault != "" {
+			return fault
+		}
+		try.pass()
+	}
+	return "it never ends"
+}
+
+// take makes copies take their next version. Healthy ones are then missing for a while.
+func (try *trial) take(which []int) string {
+	well := try.well()
+	least := len(try.Copies) - 1
+	if try.MinAvailable.IsSet() {
+		least = min(least, try.MinAvailable.Count)
+	} else {
+		least -= len(slices.DeleteFunc(slices.Clone(try.Copies), Copy.there))
+	}
+	for _, i := range which {
+		c := &try.Copies[i]
+		if c.New {
+			return "a copy is told twice"
+		}
+		c.New, c.State, c.Since = true, Changing, try.now
+	}
+	if now := try.well(); now < well && now < least {
+		return fmt.Sprintf("%d are well, and %d have to be", now, least)
+	}
+	return ""
+}
+
+func (try *trial) well() int {
+	n := 0
+	for _, c := range try.Copies {
+		if c.State == Well {
+			n++
+		}
+	}
+	return n
+}
+
+// pass lets some time pass. Every copy that isn't healthy becomes healthy, unless
+// its version is bad.
+func (try *trial) pass() {
+	try.now = try.now.Add(time.Duration(try.r.IntN(8000)) * time.Millisecond)
+	for i := range try.Copies {
+		c := &try.Copies[i]
+		to := c.State
+		switch bad := try.bad && c.New != try.Back; {
+		case bad && c.State == Changing && try.Settle >= 10*time.Second: // it shows before the version counts as good
+			to = []State{Changing, Failing, Failed, Well}[try.r.IntN(4)]
+		case bad && c.State == Changing:
+			to = []State{Changing, Failing, Failed}[try.r.IntN(3)]
+		case bad:
+			to = Failed
+		case c.State == Failing || c.State == Failed:
+			to = Changing
+		case try.r.IntN(2) == 0:
+			to = Well
+		}
+		if to != c.State {
+			c.State, c.Since = to, try.now
+		}
+	}
+}

@@ -1,0 +1,56 @@
+package state
+
+import (
+	"time"
+
+	"github.com/clusterd/clusterd/engine/placement"
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// FencedUpTo says up to which kind of fencing the units of a lost machine have surely ended
+// there, and when that changes by itself; zero: it doesn't. The machine's promise counts
+// from when this engine saw that the lease was gone, which is later than when it really
+// ended.
+func FencedUpTo(m *Machine, now time.Time) (unit.Fencing, time.Time) {
+	if m.Away.GetConfirmedBy() != "" {
+		return unit.FencingManual, time.Time{}
+	}
+	if m.Living || m.Missing.IsZero() {
+		return unit.FencingNone, time.Time{}
+	}
+	if m.Promise.Within == 0 { // its clusterd is too old to hold timers back, so that waiting is useless
+		return unit.FencingTimer, time.Time{}
+	}
+	from := m.Missing
+	if m.Away != nil && !m.Away.GetShutdown() {
+		from = from.Add(m.Promise.Away)
+		if left := m.Left.Add(m.Promise.Away); left.After(from) {
+			from = left
+		}
+	}
+	if until := from.Add(m.Promise.Within); now.Before(until) {
+		return unit.FencingNone, until
+	}
+	return unit.FencingLease, time.Time{}
+}
+
+// MayRun says that a machine may still run a unit of this kind that it should no longer have.
+func (ms *Machines) MayRun(id registry.MachineID, kind unit.Fencing) bool {
+	m := ms.Entry(id)
+	return m.Known.ID != "" && (m.Known.State != placement.Lost || kind > m.Known.Sure)
+}
+
+// RunsApart reports whether a unit that must never run twice at once may be running on a
+// machine that it isn't assigned to and isn't moving to.
+func (ms *Machines) RunsApart(u *Unit, to registry.MachineID, kind unit.Fencing) bool {
+	if kind == unit.FencingNone {
+		return false
+	}
+	for id, o := range u.Observed.All() {
+		if _, assigned := u.Assigned.Get(id); !assigned && id != to && o.Observed != nil && HoldsUnit(o) && ms.MayRun(id, kind) {
+			return true
+		}
+	}
+	return false
+}

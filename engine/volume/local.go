@@ -1,0 +1,59 @@
+package volume
+
+import (
+	"strings"
+
+	"github.com/clusterd/clusterd/engine/placement"
+	"github.com/clusterd/clusterd/engine/state"
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// applyVolume tells placement what a machine says of a volume of its own, and marks
+// the affected units to be decided again.
+func (ds *Controller) applyVolume(rest string, e registry.Event) {
+	id, volume, ok := strings.Cut(rest, "/")
+	if !ok || id == "" || volume == "" {
+		return
+	}
+	before := ds.Cluster.VolumeUsers(volume)
+	rec := state.ReadEvent[registry.Volume](ds.Records, e)
+	switch {
+	case e.Deleted:
+		ds.Cluster.DropVolume(registry.MachineID(id), volume)
+	case rec == nil: // what can't be read leaves things as they were
+		return
+	default:
+		to := placement.Volume{Name: strings.Clone(volume), Bytes: rec.SizeBytes, Used: rec.UsedUnixMs}
+		for _, u := range rec.Units {
+			to.Users = append(to.Users, unit.Name(u))
+		}
+		ds.Cluster.SetVolume(registry.MachineID(strings.Clone(id)), to)
+	}
+	if !ds.Listed {
+		return // all units are looked at after the first list
+	}
+	for _, name := range append(before, ds.Cluster.VolumeUsers(volume)...) {
+		if _, known := ds.Cluster.Standing(name); known {
+			ds.Queue.Dirty[name] = true
+		}
+	}
+}
+
+// AwaitsPredecessor says that a unit is not to be started yet, because the unit whose data it
+// inherits has not stopped.
+func (ds *Controller) AwaitsPredecessor(u *state.Unit, d placement.Decision) bool {
+	return len(d.On) == 1 && u.Record.Target == registry.Target_LAUNCHED && ds.Cluster.AwaitsPredecessor(u.Name, d.On[0])
+}
+
+// GuardUnmadeVolumes lets a unit leave a machine only if that has not made its volumes meanwhile.
+// The machine in turn reports a new volume only while it has the assignment, and before the unit
+// starts. So either the unit never wrote there, or placement knows of the data.
+func (ds *Controller) GuardUnmadeVolumes(u *state.Unit, id registry.MachineID, c *state.Change) {
+	for _, name := range ds.Cluster.UnmadeVolumes(u.Name, id) {
+		key := registry.VolumeKey(id, name)
+		if _, there := ds.Records.Get(key); !there { // one that is there can't be read
+			c.Guard(key, 0)
+		}
+	}
+}

@@ -1,0 +1,13 @@
+// Package replica decides which machine holds a replicated volume, and which have its copies.
+//
+// [Decide] takes a dataset's record and what its machines have reported, and returns the next
+// record. It keeps three rules:
+//
+//   - A term has one holder. The next begins only when that holder has handed over, is fenced, or
+//     wins again.
+//   - An election first makes the machines refuse the former holder's streams, and then compares
+//     their snapshots. So no newer copy can appear afterwards.
+//   - A copy is dropped only while enough others are in sync.
+//
+// Package volume writes the records, and package agent/volume/replica carries them out.
+package replica
