@@ -9,6 +9,7 @@ import (
 
 	"github.com/clusterd/clusterd/engine/state"
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -133,7 +134,7 @@ func (t *term) scheduleRetry(o outcome) {
 	case len(o.written) > 0 || len(t.undone) == 0:
 		t.pause = t.first
 	default:
-		t.pause = min(max(2*t.pause, t.first), retryMax*t.first)
+		t.pause = backoff.Double(t.pause, t.first, retryMax*t.first)
 	}
 	if len(t.undone) > 0 {
 		t.retry = time.Now().Add(t.pause)
