@@ -24,7 +24,7 @@ import (
 // phases are the controllers, by when they act in a leader's pass.
 type phases struct {
 	// beforePlacement decide when the dirty units have been synced. The units that they mark are
-	// placed in the same pass. Their changes are committed together, ahead of all assignments.
+	// placed in the same pass. Their changes are committed ahead of all assignments.
 	beforePlacement []controller.Decider
 	// duringPlacement only inform placement, or answer the assigner.
 	duringPlacement []controller.Controller

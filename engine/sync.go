@@ -180,7 +180,7 @@ func (x *index) toPlacement(u *state.Unit, before placement.Unit) placement.Unit
 	to.Systemd, to.Unfit = int(u.Record.NeedsSystemd), x.refusals.unfitNow(u)
 	to.Stopped = u.Finished() // also for loadUnit, which doesn't have the assignments
 	for _, a := range u.Assigned.All() {
-		// A machine that was told of the change may go on with its text: see textFor.
+		// A machine that was told of the change may go on with its text: see textFor in package assign.
 		if a.Live() && string(file) == u.Record.File && a.File != u.Record.File && a.Generation < u.Record.Generation {
 			to.Changed = true
 		}

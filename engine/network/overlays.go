@@ -14,7 +14,7 @@ import (
 )
 
 // overlays keeps the unit of each overlay network on the machines of its members. Placement
-// counts the members by their present files; overlays adds what only the records show.
+// counts the members by their present files; Overlays adds what only the records show.
 //
 // The unit has the same target on its machines as any required unit. So once it is launched,
 // an agent that gives it a new text starts the members again that stopped with it.

@@ -16,7 +16,7 @@ import (
 )
 
 // Controller takes machines through their reboots, one after the other. Package sequence decides
-// each step; reboots gathers its input, and turns the step into a change.
+// each step; the controller gathers its input, and turns the step into a change.
 type Controller struct {
 	*state.State
 	followers Followers

@@ -300,7 +300,7 @@ func (ro *Controller) stateOf(u *state.Unit, id registry.MachineID, a state.Assi
 	}
 	m, o := ro.Machines.ByID[id], u.Observed.At(id)
 	c.Untouched = c.New && !g.Back && a.File != u.Record.File && registry.SameExtras(u.Record.Rollout.GetBefore(), u.Record) &&
-		ro.Files.Alike(u.Record.Rollout.GetBefore().GetFile(), u.Record.File) // see textFor
+		ro.Files.Alike(u.Record.Rollout.GetBefore().GetFile(), u.Record.File) // see textFor in package assign
 	switch {
 	case !c.New && m != nil && m.Known.State == placement.Lost && (global || len(u.Pending.GetRefusals()) > 0):
 		c.State = rolling.Unplaced
@@ -416,7 +416,7 @@ func (ro *Controller) FileNow(u *state.Unit, before placement.Unit) unit.Hash {
 		if a := ro.before(u); a != nil {
 			file := a.File
 			if last := u.Record.Rollout.Before.GetFile(); last != "" && ro.Files.Alike(file, last) {
-				file = last // its machine may have kept an even older text; see textFor
+				file = last // its machine may have kept an even older text; see textFor in package assign
 			}
 			if ro.Files.Has(unit.Hash(file)) {
 				return unit.Hash(file)
