@@ -5,11 +5,10 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
+	"time"
 
 	"github.com/clusterd/clusterd/agent"
 	"github.com/clusterd/clusterd/agent/systemd/tools"
-	"github.com/clusterd/clusterd/agent/systemd/verbatim"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -159,10 +158,10 @@ func mayIgnoreTerm(before, now string) bool {
 func (d *Driver) stopIgnoringTerm(u unit.Name) {
 	ctx, cancel := context.WithTimeout(context.Background(), answerMax)
 	defer cancel()
-	var said bytes.Buffer
-	args := []string{"--quiet", "--collect", "--wait", "--pipe", "--service-type=exec", "--description=Stop of " + strings.ReplaceAll(string(u), "%", "%%"), "--"}
-	args = append(args, verbatim.Command(d.nsrun, "stop", "--deaf", "--unit", string(u))...)
-	if _, err := tools.Run(ctx, &said, "systemd-run", args...); err != nil {
-		d.log.Debug("container not ended", "unit", u, "reason", err, "said", said.String())
+	service := tools.Service{Prefix: "clusterd-stop-", Description: "Stop of " + string(u)}
+	cmd := service.Command(ctx, d.nsrun, "stop", "--deaf", "--unit", string(u))
+	cmd.WaitDelay = time.Second
+	if said, err := cmd.CombinedOutput(); err != nil {
+		d.log.Debug("container not ended", "unit", u, "reason", err, "said", string(said))
 	}
 }

@@ -3,7 +3,6 @@ package volume
 import (
 	"bytes"
 	"context"
-	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -14,7 +13,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent/program"
-	"github.com/clusterd/clusterd/agent/systemd/verbatim"
+	"github.com/clusterd/clusterd/agent/systemd/tools"
 	"github.com/clusterd/clusterd/registry/api"
 )
 
@@ -27,19 +26,11 @@ type Outside struct {
 
 // command is the program in a service that ends with ctx.
 func (o Outside) command(ctx context.Context, verb, name string) (*exec.Cmd, *bytes.Buffer) {
-	service := "clusterd-volume-" + strings.ToLower(rand.Text()[:12]) + ".service"
-	run := []string{"--quiet", "--collect", "--pipe", "--wait", "--service-type=exec", "--unit=" + service,
-		"--description=Volume " + verb + " " + name, "--nice=10", "--property=TimeoutStopSec=5", "--"}
-	cmd := exec.CommandContext(ctx, "systemd-run", append(run, verbatim.Command(slices.Concat(o.Program, []string{verb, name})...)...)...)
+	service := tools.Service{Prefix: "clusterd-volume-", Description: "Volume " + verb + " " + name,
+		Flags: []string{"--nice=10", "--property=TimeoutStopSec=5"}, StopWait: lockWait}
+	cmd := service.Command(ctx, slices.Concat(o.Program, []string{verb, name})...)
 	said := &bytes.Buffer{}
 	cmd.Stderr, cmd.WaitDelay = said, 5*time.Second
-	cmd.Cancel = func() error { // the service outlives systemd-run
-		err := cmd.Process.Kill()
-		stopping, cancel := context.WithTimeout(context.WithoutCancel(ctx), lockWait)
-		defer cancel()
-		_ = exec.CommandContext(stopping, "systemctl", "stop", "--", service).Run() // it may have ended
-		return err
-	}
 	return cmd, said
 }
 

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"io"
 	"os"
@@ -15,7 +14,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/systemd/tools"
-	"github.com/clusterd/clusterd/agent/systemd/verbatim"
 )
 
 // NewTool returns a Config.Tool that runs the nsrun-image beside nsrun, in a service of its own.
@@ -23,15 +21,10 @@ func NewTool(nsrun string) func(context.Context, io.Reader, io.Writer, ...string
 	return func(ctx context.Context, stdin io.Reader, stdout io.Writer, args ...string) error {
 		program, _ := filepath.EvalSymlinks(nsrun) // if it is missing, systemd says so
 		argv := append([]string{filepath.Join(filepath.Dir(cmp.Or(program, nsrun)), "nsrun-image")}, args...)
-		service := "clusterd-image-" + strings.ToLower(rand.Text()[:12]) + ".service"
-		cmd := exec.CommandContext(ctx, "systemd-run", append([]string{"--quiet", "--collect", "--pipe", "--wait", "--service-type=exec", "--uid=0",
-			"--unit=" + service, "--description=Images of the cluster", "--nice=5", "--"}, verbatim.Command(argv...)...)...)
+		service := tools.Service{Prefix: "clusterd-image-", Description: "Images of the cluster", Flags: []string{"--uid=0", "--nice=5"}}
+		cmd := service.Command(ctx, argv...)
 		var said bytes.Buffer
-		cmd.Env, cmd.Stderr = tools.Env(), &said
-		cmd.Cancel = func() error { // the service outlives systemd-run
-			_ = exec.Command("systemctl", "stop", "--no-block", "--", service).Run() // it may have ended
-			return cmd.Process.Kill()
-		}
+		cmd.Stderr = &said
 		if stdin != nil {
 			to, err := cmd.StdinPipe() // with cmd.Stdin, Run would wait for the next byte
 			if err != nil {

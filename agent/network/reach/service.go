@@ -3,7 +3,6 @@ package reach
 import (
 	"bytes"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"os/exec"
@@ -12,6 +11,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent/network/reach/trial"
+	"github.com/clusterd/clusterd/agent/systemd/tools"
 	"github.com/clusterd/clusterd/registry/network/reach"
 )
 
@@ -20,16 +20,17 @@ const unitPrefix = "clusterd-paths-"
 
 // command runs the program in a service. explain adds the program's own words to an error.
 func (m *Machine) command(ctx context.Context, verb string) (cmd *exec.Cmd, explain func(error) error) {
-	run := []string{"--quiet", "--collect", "--pipe", "--wait", "--unit=" + unitPrefix + strings.ToLower(rand.Text()[:8]), "--description=Check of network paths"}
+	const wait = 100 * time.Millisecond // the service has the pipes, and must not delay clusterd's stop
+	service := tools.Service{Prefix: unitPrefix, Description: "Check of network paths", StopWait: wait}
 	for _, p := range []string{
 		"RuntimeMaxSec=" + tryMax.String(), "KillSignal=SIGKILL", "LogLevelMax=warning", "NoNewPrivileges=yes",
 		"CapabilityBoundingSet=CAP_NET_ADMIN CAP_NET_RAW CAP_SYS_ADMIN CAP_SYS_PTRACE CAP_DAC_READ_SEARCH",
 	} {
-		run = append(run, "--property="+p)
+		service.Flags = append(service.Flags, "--property="+p)
 	}
-	cmd = exec.CommandContext(ctx, "systemd-run", slices.Concat(run, []string{"--"}, m.Program, []string{verb})...)
+	cmd = service.Command(ctx, slices.Concat(m.Program, []string{verb})...)
 	var said bytes.Buffer
-	cmd.Stderr, cmd.WaitDelay = &said, 100*time.Millisecond // the service has the pipes, and must not delay clusterd's stop
+	cmd.Stderr, cmd.WaitDelay = &said, wait
 	return cmd, func(err error) error {
 		if err == nil || errors.Is(err, exec.ErrWaitDelay) {
 			return nil

@@ -2,16 +2,13 @@ package tools
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"os/exec"
 	"strings"
-	"time"
 
-	"github.com/clusterd/clusterd/agent/systemd/verbatim"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -21,26 +18,24 @@ import (
 func (t *Runner) Exec(ctx context.Context, u unit.Name, e api.Exec, s *api.Session) (exit int, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	service := "clusterctl-exec-" + strings.ToLower(rand.Text()[:12]) + ".service"
-	cmd := exec.CommandContext(ctx, "systemd-run")
-	cmd.Env = Env()
 	out := &outputs{session: s}
 	defer out.close()
-	if cmd.Stderr, err = out.pipe(api.FrameErrors); err != nil {
-		return 0, err
-	}
-	in := &input{to: io.Discard, session: s, more: make(chan struct{}, 1)}
 	var tty *terminal
 	if e.TTY {
 		if tty, err = openTerminal(e.Size); err != nil {
 			return 0, err
 		}
 		defer tty.close()
+	}
+	cmd := execService(u, e, tty).Command(ctx, t.inside(u, e)...)
+	if cmd.Stderr, err = out.pipe(api.FrameErrors); err != nil {
+		return 0, err
+	}
+	in := &input{to: io.Discard, session: s, more: make(chan struct{}, 1)}
+	if e.TTY {
 		in.to = tty.master
 		out.copy(api.FrameOutput, tty.master)
-		cmd.Args = append(cmd.Args, tty.properties()...)
 	} else {
-		cmd.Args = append(cmd.Args, "--pipe")
 		if cmd.Stdout, err = out.pipe(api.FrameOutput); err != nil {
 			return 0, err
 		}
@@ -54,8 +49,6 @@ func (t *Runner) Exec(ctx context.Context, u unit.Name, e api.Exec, s *api.Sessi
 			cmd.Stdin, in.to = read, write
 		}
 	}
-	cmd.Args = append(cmd.Args, serviceArgs(service, u, e)...)
-	cmd.Args = append(cmd.Args, verbatim.Command(t.inside(u, e)...)...)
 	if err := cmd.Start(); err != nil {
 		return 0, fmt.Errorf("run a program: %w", err)
 	}
@@ -63,8 +56,7 @@ func (t *Runner) Exec(ctx context.Context, u unit.Name, e api.Exec, s *api.Sessi
 	go in.receive(tty, cancel) // both end with the session
 	go in.feed(ctx)
 	err = cmd.Wait()
-	if ctx.Err() != nil { // it may run on without its client
-		t.endService(service)
+	if ctx.Err() != nil {
 		return 0, context.Cause(ctx)
 	}
 	tty.ended()
@@ -76,20 +68,20 @@ func (t *Runner) Exec(ctx context.Context, u unit.Name, e api.Exec, s *api.Sessi
 	return 0, err
 }
 
-// serviceArgs are those of systemd-run, up to the program.
-func serviceArgs(service string, u unit.Name, e api.Exec) []string {
-	args := []string{
-		"--quiet", "--collect", "--wait", "--service-type=exec", "--uid=0", "--unit=" + service,
-		"--property=TimeoutStopSec=5", "--property=SendSIGHUP=yes",
-		"--description=" + strings.ReplaceAll(strings.TrimSpace("clusterctl exec "+string(u)), "%", "%%"),
+// execService is the service of a session. tty is nil without a terminal.
+func execService(u unit.Name, e api.Exec, tty *terminal) Service {
+	s := Service{Prefix: "clusterctl-exec-", Description: strings.TrimSpace("clusterctl exec " + string(u)),
+		Flags: []string{"--uid=0", "--property=TimeoutStopSec=5", "--property=SendSIGHUP=yes"}}
+	if tty != nil {
+		s.NoPipe, s.Flags = true, append(s.Flags, tty.properties()...)
 	}
 	if u == "" {
-		args = append(args, "--property=WorkingDirectory=~")
+		s.Flags = append(s.Flags, "--property=WorkingDirectory=~")
 		for _, entry := range e.Env {
-			args = append(args, "--setenv="+entry)
+			s.Flags = append(s.Flags, "--setenv="+entry)
 		}
 	}
-	return append(args, "--")
+	return s
 }
 
 // signalled keeps a shell running to report the signal that ended the program, as
@@ -122,16 +114,4 @@ func (t *Runner) inside(u unit.Name, e api.Exec) []string {
 		args = append(args, "--env="+entry)
 	}
 	return append(append(args, "--", string(u)), e.Argv...)
-}
-
-// stopMax is how long systemd may take to accept a stop; a daemon-reload blocks it for a while.
-const stopMax = 30 * time.Second
-
-// endService stops a service that nobody waits for any longer.
-func (t *Runner) endService(service string) {
-	ctx, cancel := context.WithTimeout(context.Background(), stopMax)
-	defer cancel()
-	if _, err := Run(ctx, io.Discard, "systemctl", "stop", "--no-block", "--", service); err != nil {
-		t.Log.Debug("service of a program not stopped; it may have ended", "service", service, "error", err)
-	}
 }

@@ -17,7 +17,6 @@ import (
 
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/systemd/tools"
-	"github.com/clusterd/clusterd/agent/systemd/verbatim"
 )
 
 // pullsMax is how many images are pulled at once.
@@ -25,8 +24,8 @@ const pullsMax = 4
 
 // NewPuller returns a Puller that runs `nsrun pull`, in a service of its
 // own: the daemon's service may not write where images are. Units that want the same
-// image by the same way share a pull. A pull that is given up goes on in its service;
-// what it got is not lost.
+// image by the same way share a pull. A pull that is given up is stopped;
+// the next one resumes from what it got.
 func NewPuller(nsrun string) Puller {
 	p := &puller{
 		have: have, digest: digest, own: os.Environ(), slots: make(chan struct{}, pullsMax), flights: map[pullRequest]*flight{},
@@ -174,18 +173,14 @@ func (p *puller) broadcast(f *flight, line string) {
 	}
 }
 
-// pullArgs are those of systemd-run, and flags of the pull. env is a file with variables;
-// empty: there are none.
-func pullArgs(nsrun, ref, env string, flags ...string) []string {
-	args := []string{
-		"--quiet", "--collect", "--wait", "--pipe", "--service-type=exec", "--uid=0", // with it comes HOME, where logins are kept
-		"--description=Pull of image " + strings.ReplaceAll(ref, "%", "%%"),
-	}
+// pullCommand runs nsrun pull with flags. env is a file with variables; empty: there are none.
+func pullCommand(ctx context.Context, nsrun, ref, env string, flags ...string) *exec.Cmd {
+	service := tools.Service{Prefix: "clusterd-pull-", Description: "Pull of image " + ref,
+		Flags: []string{"--uid=0"}} // with it comes HOME, where logins are kept
 	if env != "" {
-		args = append(args, "--property=EnvironmentFile="+env)
+		service.Flags = append(service.Flags, "--property=EnvironmentFile="+env)
 	}
-	argv := slices.Concat([]string{nsrun, "pull"}, flags, []string{ref})
-	return append(append(args, "--"), verbatim.Command(argv...)...)
+	return service.Command(ctx, slices.Concat([]string{nsrun, "pull"}, flags, []string{ref})...)
 }
 
 // envFile puts variables where systemd can read them, and other users can't: a proxy's
@@ -218,8 +213,7 @@ func runPull(ctx context.Context, nsrun string, o pullRequest, progress func(str
 		defer f.Close()
 		env = f.Name()
 	}
-	cmd := exec.CommandContext(ctx, "systemd-run", pullArgs(nsrun, o.ref, env, flags...)...)
-	cmd.Env = tools.Env()
+	cmd := pullCommand(ctx, nsrun, o.ref, env, flags...)
 	out := &lastLine{each: progress}
 	cmd.Stdout, cmd.Stderr = out, out
 	cmd.WaitDelay = time.Second

@@ -165,7 +165,7 @@ func TestPullArgs(t *testing.T) {
 		t.Errorf("%v: %s\nwant %s", err, text, want)
 	}
 	for env, want := range map[string]string{"": " -- /usr/bin/nsrun pull app:1", f.Name(): " --property=EnvironmentFile=" + f.Name() + " -- /usr/bin/nsrun pull app:1"} {
-		if got := strings.Join(pullArgs("/usr/bin/nsrun", "app:1", env), " "); !strings.HasSuffix(got, "Pull of image app:1"+want) {
+		if got := strings.Join(pullCommand(t.Context(), "/usr/bin/nsrun", "app:1", env).Args, " "); !strings.HasSuffix(got, "Pull of image app:1 --pipe --uid=0"+want) {
 			t.Errorf("systemd-run %s", got)
 		}
 	}

@@ -5,13 +5,11 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"os/exec"
 	"strings"
 	"time"
 
 	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/agent/systemd/tools"
-	"github.com/clusterd/clusterd/agent/systemd/verbatim"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/run"
@@ -54,12 +52,10 @@ func NewTrier(nsrun string, containers *store.Dir) api.TrustTrier {
 
 // verify runs nsrun verify in a service of its own, because the daemon may not write to the image store.
 func verify(ctx context.Context, nsrun string, stdin []byte, args ...string) ([]byte, error) {
-	cmd := exec.CommandContext(ctx, "systemd-run", append([]string{
-		"--quiet", "--collect", "--wait", "--pipe", "--service-type=exec", "--uid=0",
-		"--description=Verification of signatures of images", "--",
-	}, verbatim.Command(append([]string{nsrun, "verify"}, args...)...)...)...)
+	service := tools.Service{Prefix: "clusterd-verify-", Description: "Verification of signatures of images", Flags: []string{"--uid=0"}}
+	cmd := service.Command(ctx, append([]string{nsrun, "verify"}, args...)...)
 	var stderr bytes.Buffer
-	cmd.Env, cmd.Stdin, cmd.Stderr, cmd.WaitDelay = tools.Env(), bytes.NewReader(stdin), &stderr, time.Second
+	cmd.Stdin, cmd.Stderr, cmd.WaitDelay = bytes.NewReader(stdin), &stderr, time.Second
 	out, err := cmd.Output()
 	switch {
 	case ctx.Err() != nil:
