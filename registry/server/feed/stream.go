@@ -17,13 +17,14 @@ func Serve(r *handler.Request, beat time.Duration, wake Signal, news News) {
 	ctx, cancel := r.StreamContext()
 	defer cancel()
 	out := r.Open()
-	err := Stream(ctx, out, beat, wake, news)
+	err := Stream(ctx, out, beat, wake, news, nil)
 	out.End(0, cmp.Or(err, handler.CutShort(ctx)))
 }
 
 // Stream writes the news whenever wake is raised, and an empty line at each beat. A slow follower
 // skips to the latest news. The error is nil if ctx has ended or the follower has left.
-func Stream(ctx context.Context, out io.Writer, beat time.Duration, wake Signal, news News) error {
+// A directory without a [Loop] looks for changes that have no event in atBeat, which may be nil.
+func Stream(ctx context.Context, out io.Writer, beat time.Duration, wake Signal, news News, atBeat func()) error {
 	beats := time.NewTicker(beat)
 	defer beats.Stop()
 	for {
@@ -32,6 +33,9 @@ func Stream(ctx context.Context, out io.Writer, beat time.Duration, wake Signal,
 		case <-ctx.Done():
 			return nil
 		case <-beats.C:
+			if atBeat != nil {
+				atBeat()
+			}
 		case <-wake:
 			var err error
 			if pieces, err = news(); err != nil {

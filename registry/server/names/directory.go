@@ -10,6 +10,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/server/feed"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -49,7 +50,7 @@ type followedMachine struct {
 type follower struct {
 	sent    map[*followedName]int // the version that it has of each of its names
 	pending map[*followedName]bool
-	wake    chan struct{}
+	wake    feed.Signal
 }
 
 // NewDirectory makes an empty one; Update fills it.
@@ -59,7 +60,7 @@ func NewDirectory() *Directory {
 }
 
 func newFollower() *follower {
-	return &follower{sent: map[*followedName]int{}, pending: map[*followedName]bool{}, wake: make(chan struct{}, 1)}
+	return &follower{sent: map[*followedName]int{}, pending: map[*followedName]bool{}, wake: feed.NewSignal()}
 }
 
 // Update notes what has changed in the registry, which view has already.
@@ -182,10 +183,7 @@ func (n *followedName) changed() {
 	n.stale = true
 	for f := range n.followers {
 		f.pending[n] = true
-		select {
-		case f.wake <- struct{}{}:
-		default:
-		}
+		f.wake.Raise()
 	}
 }
 
@@ -237,15 +235,11 @@ func (d *Directory) leave(f *follower) {
 	}
 }
 
-// changedLines returns the lines about f's names that f has not been sent yet. With late set,
-// machines are checked as well.
-func (d *Directory) changedLines(f *follower, see func() *status.Snapshot, late bool) (lines [][]byte) {
+// changedLines returns the lines about f's names that f has not been sent yet.
+func (d *Directory) changedLines(f *follower, see func() *status.Snapshot) (lines [][]byte) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	see = sync.OnceValue(see) // most followers have no news, and need no snapshot
-	if late {
-		d.checkMachines(see)
-	}
 	for n := range f.pending {
 		delete(f.pending, n)
 		if n.stale {
@@ -262,6 +256,8 @@ func (d *Directory) changedLines(f *follower, see func() *status.Snapshot, late 
 // checkMachines looks at the machines again, unless that was done a moment ago: news from gossip
 // and the passing of time do not show up as changes in the registry.
 func (d *Directory) checkMachines(see func() *status.Snapshot) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	if time.Since(d.checked) < api.WatchBeat/2 {
 		return
 	}

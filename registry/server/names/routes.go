@@ -1,11 +1,15 @@
 package names
 
 import (
+	"cmp"
+	"context"
+	"io"
 	"slices"
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/backoff"
+	"github.com/clusterd/clusterd/registry/server/feed"
 	"github.com/clusterd/clusterd/registry/server/handler"
 )
 
@@ -58,40 +62,33 @@ func (h handlers) names(r *handler.Request, request api.NamesRequest) error {
 	f := newFollower()
 	h.directory.follow(f, request.Names, h.Cached)
 	defer h.directory.leave(f)
-	ctx, cancel := r.StreamContext()
-	defer cancel()
-	out := r.Open()
-	beat := time.NewTicker(api.WatchBeat)
-	defer beat.Stop()
-	var sent time.Time
-	for late := false; ; {
-		lines := h.directory.changedLines(f, h.Cached, late)
-		if len(lines) > 0 {
-			sent = time.Now()
-		} else if late {
-			lines = [][]byte{{'\n'}} // nothing has changed; show that the server is still there
-		}
-		for _, line := range lines {
-			if _, err := out.Write(line); err != nil {
-				return nil // the follower left
-			}
-		}
-		if !request.Follow {
-			if p.Stale > 0 {
-				err = api.NoAnswer("the registry does not answer; this is the state of %v ago", p.Stale.Round(time.Second/10))
-			}
-			out.End(0, err)
-			return nil
-		}
-		select {
-		case <-ctx.Done():
-			out.End(0, handler.LostRights(ctx))
-			return nil
-		case <-f.wake:
-			late = false
-			backoff.Sleep(ctx, time.Until(sent.Add(updateInterval)))
-		case <-beat.C:
-			late = true
-		}
+	if request.Follow {
+		return h.stream(r, f)
 	}
+	out := r.Open()
+	_, err = out.Write(slices.Concat(h.directory.changedLines(f, h.Cached)...))
+	if p.Stale > 0 {
+		err = api.NoAnswer("the registry does not answer; this is the state of %v ago", p.Stale.Round(time.Second/10))
+	}
+	out.End(0, err)
+	return nil
+}
+
+// stream sends f's names and then their changes. There is no feed.Loop, which dismisses followers
+// when the registry does not answer: names must still resolve then.
+func (h handlers) stream(r *handler.Request, f *follower) error {
+	return r.Stream(func(ctx context.Context, out io.Writer) (int, error) {
+		var sent time.Time
+		news := func() ([][]byte, error) {
+			backoff.Sleep(ctx, time.Until(sent.Add(updateInterval)))
+			lines := h.directory.changedLines(f, h.Cached)
+			if len(lines) > 0 {
+				sent = time.Now()
+			}
+			return lines, nil
+		}
+		f.wake.Raise()
+		err := feed.Stream(ctx, out, api.WatchBeat, f.wake, news, func() { h.directory.checkMachines(h.Cached) })
+		return 0, cmp.Or(err, handler.LostRights(ctx))
+	})
 }

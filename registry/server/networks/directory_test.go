@@ -282,7 +282,7 @@ func TestStreamBeatsWithoutNews(t *testing.T) {
 		defer from.Close()
 		f := c.follow("stranger", 1, []unit.Network{shop})
 		go func() {
-			_ = feed.Stream(t.Context(), to, time.Second, f.wake, func() ([][]byte, error) { return c.news(f) })
+			_ = feed.Stream(t.Context(), to, time.Second, f.wake, func() ([][]byte, error) { return c.news(f) }, nil)
 		}()
 		var got [2]byte
 		if _, err := io.ReadFull(from, got[:]); err != nil || string(got[:]) != "\n\n" {
