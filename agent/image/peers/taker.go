@@ -202,7 +202,8 @@ func (x *Exchange) takeFrom(ctx context.Context, p *pull, source api.ImageSource
 }
 
 // copyWatched lets the watchdog run only while it reads: the pull may wait for its disk. It ends
-// at any error, and the pull judges what it has got.
+// at any error, and the pull judges what it has got. Unlike silence.Limit, it demands a minimum
+// rate: another source is better than one that trickles.
 func copyWatched(to io.Writer, from io.Reader, watchdog *time.Timer) {
 	for piece := make([]byte, stallBytes); ; {
 		watchdog.Reset(stallMax)
