@@ -1,7 +1,7 @@
 # clusterd: build, try, test. `make help` lists the targets.
 SHELL := /bin/bash
 GO ?= go
-VERSION := $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
+VERSION := $(shell sh cmd/release/version.sh)
 LDFLAGS := -s -w -X github.com/clusterd/clusterd/cmd/release.linked=$(VERSION)
 PACKAGES := systemd dbus libpam-systemd curl busybox-static git crun nftables iproute2 btrfs-progs e2fsprogs restic buildah ca-certificates gcc libc6-dev
 UNIT_PACKAGES := fish zsh xz-utils
@@ -39,12 +39,12 @@ build: ## build the programs into bin/
 	@$(GO) build -ldflags '$(LDFLAGS)' -o $(BIN)/ $(addprefix ./cmd/,$(BINARIES))
 	@ln -sf nsrun $(BIN)/nsrun-full
 
-# What clusters out there run: the first three releases, which have no tag, and the latest tag before
-# this commit. Tests upgrade from each.
-RELEASE_first := fdf655c87a8e31f112cd681e5ebf000724ec21dd
-RELEASE_second := f1e9da58062f60b7d9699d343edbc40c03307eaf
-RELEASE_third := 11b9379f41ad3df3d66db7ed18604e4bc3d31895
-RELEASES := first second third $(shell git describe --tags --abbrev=0 --match 'v*' HEAD^ 2>/dev/null)
+# What clusters out there run: these releases, which have no tag, and the latest tag before this
+# commit. Tests upgrade from each. After a release, raise Number in cmd/release.
+RELEASE_0.1 := fdf655c87a8e31f112cd681e5ebf000724ec21dd
+RELEASE_0.2 := f1e9da58062f60b7d9699d343edbc40c03307eaf
+RELEASE_0.3 := 11b9379f41ad3df3d66db7ed18604e4bc3d31895
+RELEASES := 0.1 0.2 0.3 $(shell git describe --tags --abbrev=0 --match 'v*' HEAD^ 2>/dev/null)
 released: $(addprefix bin/released/,$(RELEASES)) ## build earlier releases into bin/released, for tests of upgrades
 bin/released/%: COMMIT = $(or $(RELEASE_$*),$*)
 bin/released/%:
@@ -52,7 +52,7 @@ bin/released/%:
 	  echo "make: commit $(COMMIT) is neither in this clone nor at its origin; a whole clone has it: git fetch --unshallow" >&2; exit 1; }
 	@mkdir -p $(@D); new=$$(mktemp -d bin/new.XXXXXX); trap 'rm -rf $$new' EXIT; set -e -o pipefail; \
 	git archive $(COMMIT) | tar x -C $$new; \
-	$(MAKE) -s -C $$new build VERSION=released; \
+	$(MAKE) -s -C $$new build VERSION=$*; \
 	find $$new/cmd/clusterd \( -name '*.service' -o -name '*.socket' \) -exec cp -t $$new/bin {} +; \
 	mv $$new/bin $@
 
@@ -120,12 +120,9 @@ install-docker:
 	    [ -e "$$has" ] && ! grep -q nsrun "$$has" || install -m 644 $$unit "$$has"; done; \
 	  [ $$of = podman ] || [ -n "$$to" ] || ln -s nsrun "$$program"; done
 
-# A commit without a tag is 0.0.COMMITS, so that a later one is a newer package.
-PACKAGE_VERSION := $(or $(patsubst v%,%,$(filter v%,$(VERSION))),0.0.$(shell git rev-list --count HEAD 2>/dev/null || echo 0)+$(VERSION))
+PACKAGE_VERSION := $(VERSION:v%=%)
 ARCHES := amd64 arm64
 package: build ## make packages for Debian, Red Hat and their kin, in bin/packages/
-	@[[ '$(origin PACKAGE_VERSION) $(PACKAGE_VERSION)' != 'file 0.0.'* || $$(git rev-parse --is-shallow-repository 2>/dev/null) = false ]] || { \
-	  echo "make: without the whole history, the version would be $(PACKAGE_VERSION), a downgrade; git fetch --unshallow, or set PACKAGE_VERSION=" >&2; exit 1; }
 	@set -e; rm -rf bin/packages; mkdir -p bin/packages; to=$$(mktemp -d bin/new.XXXXXX); trap "rm -rf $$to" EXIT; \
 	for arch in $(ARCHES); do \
 	  GOARCH=$$arch $(MAKE) -s build BIN=$$to/bin-$$arch; \

@@ -17,7 +17,7 @@ func TestChecksCanFail(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const prepare = `mkdir agent cmd engine functional registry unit; cp "$0/Makefile" .; cp "$0/functional/steps.sh" functional; `
+	const prepare = `mkdir agent cmd engine functional registry unit; cp "$0/Makefile" .; cp -r "$0/cmd/release" cmd; cp "$0/functional/steps.sh" functional; `
 	// unbuilt makes a lab target without installing, building or booting anything.
 	const unbuilt = `echo 'echo "selected $TESTS"' >functional/tests.sh; chmod +x functional/tests.sh; make GO=true -o deps -o build -o lab-programs `
 	for _, tt := range []struct {
@@ -27,7 +27,6 @@ func TestChecksCanFail(t *testing.T) {
 		{"echo 'package unit' >unit/a.go; make format", "", true},
 		{"echo 'package  unit' >unit/a.go; make format", "not formatted: unit/a.go", false},
 		{"echo 'no Go' >unit/a.go; make format", "unit/a.go", false},
-		{"make -o build package", "a downgrade", false},
 		{"make test-rest REST='format help'", "s  make help", true},
 		{"make test-rest REST='missing help'", "s  make missing\npassed", false},
 		{"make GO=true soak SEEDS=300", "simulated clusters", true},

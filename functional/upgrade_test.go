@@ -17,9 +17,9 @@ import (
 
 // The programs that clusters out there run; see the Makefile.
 const (
-	firstRelease  = "../bin/released/first"
-	secondRelease = "../bin/released/second"
-	thirdRelease  = "../bin/released/third"
+	firstRelease  = "../bin/released/0.1"
+	secondRelease = "../bin/released/0.2"
+	thirdRelease  = "../bin/released/0.3"
 )
 
 // TestUpgradeStopsNothing and the next test upgrade a cluster machine by machine, each from
@@ -188,7 +188,7 @@ MachineMetadata=hostname=%i
 		seen := c.ctl("journal", "d14-new@"+upgraded)
 		return seen, strings.Contains(seen, "newword")
 	})
-	c.refused(1, []string{"clusterd released on " + old + " does not know all that this unit has"}, "start", "d14-new@"+old)
+	c.refused(1, []string{"clusterd 0.1 on " + old + " does not know all that this unit has"}, "start", "d14-new@"+old)
 	c.ctl("start", c.file("d14-says.service", "[Service]\nExecStart=/bin/sh -c 'echo here is $$(hostname); exec sleep infinity'\n[X-Cluster]\nGlobal=yes\n"))
 	c.eventually("both have said so in one journal", soon, func() (string, bool) {
 		seen := c.ctl("journal", "--grep=HERE|here", "d14-says")

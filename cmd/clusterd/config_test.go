@@ -11,6 +11,7 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/config"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/identity"
+	"github.com/clusterd/clusterd/cmd/release"
 	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/pki"
@@ -161,8 +162,8 @@ func TestHelpVersionAndUnknown(t *testing.T) {
 	}{
 		{[]string{"--help"}, 0, "Examples:"},
 		{[]string{"help"}, 0, "Examples:"},
-		{[]string{"version"}, 0, "clusterd dev\n"},
-		{[]string{"--version"}, 0, "clusterd dev\n"},
+		{[]string{"version"}, 0, "clusterd " + release.Number + "\n"},
+		{[]string{"--version"}, 0, "clusterd " + release.Number + "\n"},
 		{[]string{"--nonsense"}, api.ExitUsage, "unknown flag: --nonsense"},
 		{[]string{"nonsense"}, api.ExitUsage, "nonsense"},
 		{[]string{"inti"}, api.ExitUsage, "no command \"inti\"; did you mean init?"},

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/cmd/release"
 )
 
 // TestCVEs checks that what went wrong in other runtimes goes right here. The
@@ -62,7 +64,7 @@ func TestCVE_2019_5736(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 			out, err := exec.CommandContext(ctx, program, args...).CombinedOutput()
 			cancel()
-			if err == nil || strings.Contains(string(out), "nsrun dev") || strings.Contains(string(out), "inside") {
+			if err == nil || strings.Contains(string(out), "nsrun "+release.Number) || strings.Contains(string(out), "inside") {
 				t.Errorf("%s %s: %v: %s", userns, argv, err, out)
 			}
 		}
