@@ -188,8 +188,9 @@ format:
 
 # Tests behind a build tag.
 ON_MACHINES := ./agent/systemd ./agent/systemd/tools ./unit
-TAGGED := -tags machine,release $(ON_MACHINES) ./engine/sim/mutants
-lint: format ## formatting, vet, staticcheck
+TAGGED := -tags lint,machine,release ./cmd $(ON_MACHINES) ./engine/sim/mutants
+lint: format ## formatting, vet, staticcheck, and the client's types on macOS
+	$(GO) test -vet=off -count=1 -tags lint -run MacOS ./cmd
 	$(GO) vet ./...
 	$(GO) run $(STATICCHECK) -checks inherit,-ST1005 ./...
 	$(GO) vet $(TAGGED)

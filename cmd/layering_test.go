@@ -103,25 +103,41 @@ func likeAny(pkg string, patterns []string) bool {
 // tests are left out.
 func imports(t *testing.T) map[string][]string {
 	t.Helper()
+	graph := map[string][]string{}
+	for _, p := range listPackages(t, "./...") {
+		graph[p.ImportPath] = p.Imports
+	}
+	return graph
+}
+
+// listedPackage is what go list says of a package.
+type listedPackage struct {
+	ImportPath, Dir  string
+	Standard         bool
+	GoFiles, Imports []string
+	ImportMap        map[string]string
+	Error            *struct{ Err string }
+}
+
+// listPackages lists packages and all that they need, each after its imports.
+func listPackages(t *testing.T, patterns ...string) []listedPackage {
+	t.Helper()
 	var stderr bytes.Buffer
-	list := exec.Command("go", "list", "-e", "-deps", "-json=ImportPath,Imports", "./...")
+	list := exec.Command("go", append([]string{"list", "-e", "-deps", "-json=ImportPath,Dir,Standard,GoFiles,Imports,ImportMap,Error"}, patterns...)...)
 	list.Dir, list.Stderr = "..", &stderr
 	out, err := list.Output()
 	if err != nil {
 		t.Fatalf("go list: %v\n%s", err, stderr.String())
 	}
-	graph := map[string][]string{}
+	var all []listedPackage
 	for dec := json.NewDecoder(bytes.NewReader(out)); ; {
-		var p struct {
-			ImportPath string
-			Imports    []string
-		}
+		var p listedPackage
 		if err := dec.Decode(&p); errors.Is(err, io.EOF) {
-			return graph
+			return all
 		} else if err != nil {
 			t.Fatal(err)
 		}
-		graph[p.ImportPath] = p.Imports
+		all = append(all, p)
 	}
 }
 

@@ -7,8 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"syscall"
-
-	"golang.org/x/sys/unix"
 )
 
 // Write replaces a file; the umask applies to perm. One process at a time may write a file:
@@ -143,7 +141,7 @@ func SyncFS(path string) error {
 		return err
 	}
 	defer f.Close()
-	if err := unix.Syncfs(int(f.Fd())); err != nil {
+	if err := syncfs(int(f.Fd())); err != nil {
 		return &fs.PathError{Op: "sync the file system of", Path: path, Err: err}
 	}
 	return nil

@@ -1,13 +1,16 @@
 package doctor
 
 import (
-	"context"
+	"bytes"
 	"fmt"
 	"os"
-	"slices"
-	"sync"
 	"time"
+
+	"github.com/clusterd/clusterd/agent/network"
 )
+
+// MeasureMax is how long [Look] waits for the measurement of paths, which may have to wait for another.
+const MeasureMax = 30 * time.Second
 
 // Grade is how bad a finding is.
 type Grade string
@@ -33,26 +36,6 @@ type Seen struct {
 	Findings []Finding `json:"findings"`
 }
 
-// Look looks at this machine. The addresses are host:port of what it has to reach.
-func Look(ctx context.Context, reach []string) Seen {
-	looks := []func(context.Context) []Finding{
-		systemd, layout, containers, paths, bridges, one(cgroups), one(clock), names, disks, certificates, daemon, services, overlays, proxy,
-		func(ctx context.Context) []Finding { return ports(ctx, reach) },
-	}
-	found := make([][]Finding, len(looks))
-	var looking sync.WaitGroup
-	for i, look := range looks {
-		looking.Go(func() { found[i] = look(ctx) })
-	}
-	looking.Wait()
-	return Seen{Time: time.Now(), Findings: slices.Concat(found...)}
-}
-
-// one is a look that finds one thing and waits for nothing.
-func one(look func() Finding) func(context.Context) []Finding {
-	return func(context.Context) []Finding { return []Finding{look()} }
-}
-
 // Clocks compares what a machine's clock said with the local times before and after it was asked.
 func Clocks(said, before, after time.Time) Finding {
 	f := Finding{About: "clock beside this one", Grade: Good, Is: "the same"}
@@ -65,6 +48,15 @@ func Clocks(said, before, after time.Time) Finding {
 		f.Grade = Bad
 	}
 	return f
+}
+
+// Unasked says whether this machine has the cluster's name server, and its programs ask others.
+func Unasked() bool {
+	if !exists(network.NamesFile) || exists(network.ResolvedFile) { // systemd-resolved was told about us
+		return false
+	}
+	text, err := os.ReadFile("/etc/resolv.conf")
+	return err == nil && !bytes.Contains(text, []byte(network.NamesNear.String())) && !bytes.Contains(text, []byte(network.NamesFar.String()))
 }
 
 func exists(path string) bool {

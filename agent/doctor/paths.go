@@ -1,19 +1,16 @@
+//go:build linux
+
 package doctor
 
 import (
 	"context"
 	"os"
-	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/network/reach"
 )
 
-const (
-	daemonSocket = "/run/clusterd/clusterd.sock"
-	// MeasureMax is how long [Look] waits for the measurement, which may have to wait for another.
-	MeasureMax = 30 * time.Second
-)
+const daemonSocket = "/run/clusterd/clusterd.sock"
 
 // paths has clusterd send packets along the machine's paths. Without a container to send from,
 // the firewall's rules are read for what the first one would meet.

@@ -1,3 +1,5 @@
+//go:build linux
+
 package doctor
 
 import (
@@ -14,7 +16,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/network"
 	"github.com/clusterd/clusterd/unit/suggest"
 )
 
@@ -159,13 +160,4 @@ func clock() Finding {
 		return Finding{About: "clock", Grade: Doubt, Is: "not synchronized with a time server", Fix: "timedatectl set-ntp true, or install chrony"}
 	}
 	return Finding{About: "clock", Grade: Good, Is: "synchronized with time servers"}
-}
-
-// Unasked says whether this machine has the cluster's name server, and its programs ask others.
-func Unasked() bool {
-	if !exists(network.NamesFile) || exists(network.ResolvedFile) { // systemd-resolved was told about us
-		return false
-	}
-	text, err := os.ReadFile("/etc/resolv.conf")
-	return err == nil && !bytes.Contains(text, []byte(network.NamesNear.String())) && !bytes.Contains(text, []byte(network.NamesFar.String()))
 }

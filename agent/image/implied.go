@@ -176,7 +176,7 @@ func copyAttributes(dir, from string) error {
 	if err != nil {
 		return err
 	}
-	err = errors.Join(unix.Lchown(dir, int(st.Uid), int(st.Gid)), unix.Chmod(dir, st.Mode&0o7777))
+	err = errors.Join(unix.Lchown(dir, int(st.Uid), int(st.Gid)), unix.Chmod(dir, uint32(st.Mode)&0o7777))
 	for name, value := range attrs {
 		if !strings.Contains(name, ".overlay.") {
 			err = errors.Join(err, unix.Lsetxattr(dir, name, value, 0))

@@ -62,7 +62,7 @@ func (s *Store) place(root string, diffID Digest) error {
 	if err := unix.Rename(root, old); err != nil { // os.Rename won't replace even an empty directory
 		return err
 	}
-	if err := unix.Renameat2(unix.AT_FDCWD, old, unix.AT_FDCWD, dir, unix.RENAME_EXCHANGE); err != nil {
+	if err := atomicfile.Exchange(old, dir); err != nil {
 		return fmt.Errorf("replace damaged layer %s: %w", diffID.Short(), err)
 	}
 	if err := atomicfile.SyncDir(filepath.Dir(dir)); err != nil { // before the mark goes

@@ -38,7 +38,7 @@ func To(w io.Writer) *Writer { return &Writer{to: w} }
 // OnTerminal returns a Writer for a terminal, and any other writer as it is.
 func OnTerminal(w io.Writer) io.Writer {
 	if file, ok := w.(*os.File); ok {
-		if _, err := unix.IoctlGetTermios(int(file.Fd()), unix.TCGETS); err == nil {
+		if _, err := unix.IoctlGetWinsize(int(file.Fd()), unix.TIOCGWINSZ); err == nil {
 			return To(w)
 		}
 	}

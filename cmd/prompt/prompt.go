@@ -20,16 +20,16 @@ import (
 // without showing it. The terminal is set back when ctx ends, too.
 func Hidden(ctx context.Context, w io.Writer, question string) ([]byte, error) {
 	terminal := int(os.Stdin.Fd())
-	before, err := unix.IoctlGetTermios(terminal, unix.TCGETS)
+	before, err := unix.IoctlGetTermios(terminal, getTermios)
 	if err != nil {
 		return nil, err
 	}
 	silent := *before
 	silent.Lflag &^= unix.ECHO // before the question, because some users type at once
-	if err := unix.IoctlSetTermios(terminal, unix.TCSETS, &silent); err != nil {
+	if err := unix.IoctlSetTermios(terminal, setTermios, &silent); err != nil {
 		return nil, err
 	}
-	defer func() { _ = unix.IoctlSetTermios(terminal, unix.TCSETS, before) }()
+	defer func() { _ = unix.IoctlSetTermios(terminal, setTermios, before) }()
 	fmt.Fprint(w, question)
 	defer fmt.Fprintln(w)
 	return Interruptible(ctx, func() ([]byte, error) { return term.ReadPassword(terminal) })

@@ -432,7 +432,7 @@ func Dialer(wait time.Duration) *net.Dialer {
 			}
 			var failed error
 			err := conn.Control(func(fd uintptr) {
-				failed = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(unacknowledgedMax/time.Millisecond))
+				failed = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, tcpTimeoutOption, int(unacknowledgedMax/tcpTimeoutUnit))
 			})
 			return cmp.Or(err, failed)
 		},

@@ -53,10 +53,9 @@ func (a *Archive) Close() error { return a.from.close() }
 
 // Export returns the images. Of a list of platforms it takes the image for this one.
 func (a *Archive) Export(platform image.Platform) (all []Exported, err error) {
-	l := New(Config{Platform: platform})
 	for _, listed := range a.items {
 		it := *listed
-		if err := l.resolve(a.from, &it); err != nil {
+		if err := it.resolve(a.from, platform); err != nil {
 			return nil, fmt.Errorf("image %s: %w", it.names()[0], err)
 		}
 		e := Exported{Names: it.refs, Platform: it.platform, Description: parcel.Description{Digest: it.top, Documents: it.documents}}

@@ -204,3 +204,17 @@ func seekable(ctx context.Context, in *os.File, dir string, limits unpack.Limits
 	}
 	return spool, nil
 }
+
+// openArchive copies a pipe or a compressed file to a file in tmp.
+func openArchive(ctx context.Context, in *os.File, tmp string, limits unpack.Limits) (files, error) {
+	plain, err := seekable(ctx, in, tmp, limits)
+	if err != nil {
+		in.Close()
+		return nil, err
+	}
+	from, err := openTar(plain)
+	if err != nil {
+		plain.Close()
+	}
+	return from, err
+}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -219,7 +220,7 @@ func configDigest(from files, name string) (image.Digest, error) {
 }
 
 // resolve reads and checks an image's documents.
-func (l *Loader) resolve(from files, it *item) error {
+func (it *item) resolve(from files, platform image.Platform) error {
 	if it.docker != nil {
 		return resolveDocker(from, it)
 	}
@@ -231,7 +232,7 @@ func (l *Loader) resolve(from files, it *item) error {
 	it.top, it.documents = desc.Digest, [][]byte{data}
 	if doc.IsIndex() {
 		ask := func(d image.Descriptor) (image.Platform, error) { return platformOf(from, d) }
-		if desc, err = image.ChooseAsking(doc.Manifests, l.cfg.Platform, processor.Level(), ask); err != nil {
+		if desc, err = image.ChooseAsking(doc.Manifests, platform, processor.Level(), ask); err != nil {
 			return err
 		}
 		if doc, data, err = blobDocument(from, desc); err != nil {
@@ -344,4 +345,18 @@ func blobDocument(from files, desc image.Descriptor) (*image.Document, []byte, e
 		return nil, nil, fmt.Errorf("manifest %s %w", desc.Digest, err)
 	}
 	return doc, data, nil
+}
+
+// Untagged is the repository under which images are kept that come without a
+// name; their digest tells them apart.
+const Untagged = "localhost/loaded"
+
+// fallback is the repository for tags that come without a name.
+func fallback(path string) string {
+	base, _, _ := strings.Cut(strings.ToLower(filepath.Base(path)), ".")
+	name := "localhost/" + base
+	if _, err := image.ParseReference(name); err != nil {
+		return Untagged
+	}
+	return name
 }

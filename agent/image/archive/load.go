@@ -1,3 +1,5 @@
+//go:build linux
+
 package archive
 
 import (
@@ -47,10 +49,6 @@ func New(cfg Config) *Loader {
 	}
 	return &Loader{cfg}
 }
-
-// Untagged is the repository under which images are kept that come without a
-// name; their digest tells them apart.
-const Untagged = "localhost/loaded"
 
 // Loaded is an image that is in the store now.
 type Loaded struct {
@@ -147,30 +145,6 @@ func (l *Loader) open(ctx context.Context, in *os.File) (files, error) {
 	return openArchive(ctx, in, filepath.Join(l.cfg.Store.Dir(), "tmp"), l.cfg.Limits)
 }
 
-// openArchive copies a pipe or a compressed file to a file in tmp.
-func openArchive(ctx context.Context, in *os.File, tmp string, limits unpack.Limits) (files, error) {
-	plain, err := seekable(ctx, in, tmp, limits)
-	if err != nil {
-		in.Close()
-		return nil, err
-	}
-	from, err := openTar(plain)
-	if err != nil {
-		plain.Close()
-	}
-	return from, err
-}
-
-// fallback is the repository for tags that come without a name.
-func fallback(path string) string {
-	base, _, _ := strings.Cut(strings.ToLower(filepath.Base(path)), ".")
-	name := "localhost/" + base
-	if _, err := image.ParseReference(name); err != nil {
-		return Untagged
-	}
-	return name
-}
-
 // pick finds the one image that is meant.
 func (l *Loader) pick(from files, items []*item, ref string) (*item, error) {
 	var found []*item
@@ -252,7 +226,7 @@ func (l *Loader) putAll(ctx context.Context, session *image.Session, from files,
 
 // put brings one image into the store; its names come last.
 func (l *Loader) put(ctx context.Context, session *image.Session, from files, it *item) (done Loaded, err error) {
-	if err := l.resolve(from, it); err != nil {
+	if err := it.resolve(from, l.cfg.Platform); err != nil {
 		return done, err
 	}
 	if it.platform.Architecture != "" && it.platform.Architecture != l.cfg.Platform.Architecture {

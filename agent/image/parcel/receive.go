@@ -1,3 +1,5 @@
+//go:build linux
+
 package parcel
 
 import (
@@ -18,7 +20,6 @@ import (
 )
 
 const (
-	windowBytes = 1 << 20
 	// DescriptionBytesMax has room for three documents and their signatures.
 	DescriptionBytesMax = 6 * image.DocumentBytesMax
 	// spareBytes stay free on the disk, for the units that are running.

@@ -3,7 +3,6 @@ package unpack
 import (
 	"archive/tar"
 	"bufio"
-	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -12,9 +11,6 @@ import (
 	"strings"
 
 	"github.com/klauspost/compress/zstd"
-	"golang.org/x/sys/unix"
-
-	"github.com/clusterd/clusterd/agent/image"
 )
 
 // A frame is what an archive has besides the content of its files: headers,
@@ -145,53 +141,6 @@ func ArchiveBytes(file string) (int64, error) {
 	return total, err
 }
 
-// Join writes to w the archive that was unpacked to dir, of which the frame is in
-// file. The caller compares its digest: only that tells whether all is as it was.
-func Join(ctx context.Context, file, dir string, w io.Writer) error {
-	t, err := openTree(dir, nil)
-	if err != nil {
-		return err
-	}
-	defer t.close()
-	out := bufio.NewWriterSize(w, 256<<10)
-	err = readFrame(file, func(raw []byte, name string, n int64) error {
-		if ctx.Err() != nil {
-			return context.Cause(ctx)
-		}
-		if name == "" {
-			_, err := out.Write(raw)
-			return err
-		}
-		return t.copyOut(out, name, n)
-	})
-	if err != nil {
-		return err
-	}
-	return out.Flush()
-}
-
-// copyOut writes the content of a file of the layer, which must have n bytes.
-func (t *tree) copyOut(out io.Writer, name string, n int64) error {
-	how := &unix.OpenHow{
-		Flags:   unix.O_RDONLY | unix.O_NOFOLLOW | unix.O_NONBLOCK | unix.O_CLOEXEC,
-		Resolve: unix.RESOLVE_IN_ROOT | unix.RESOLVE_NO_MAGICLINKS | unix.RESOLVE_NO_XDEV,
-	}
-	fd, err := t.openHow(name, how)
-	if err != nil {
-		return fmt.Errorf("%w: file %q: %w", image.ErrDamaged, clip(name), err)
-	}
-	f := os.NewFile(uintptr(fd), name)
-	defer f.Close()
-	if info, err := f.Stat(); err != nil || !info.Mode().IsRegular() || info.Size() != n {
-		return fmt.Errorf("%w: file %q is not as it was unpacked", image.ErrDamaged, clip(name))
-	}
-	copied, err := io.Copy(out, io.LimitReader(f, n))
-	if err == nil && copied != n {
-		err = fmt.Errorf("%w: file %q ends early", image.ErrDamaged, clip(name))
-	}
-	return err
-}
-
 // readFrame calls yield for each record: raw bytes, or n bytes of the file called name.
 func readFrame(file string, yield func(raw []byte, name string, n int64) error) error {
 	f, err := os.Open(file)
@@ -237,22 +186,4 @@ func readFrame(file string, yield func(raw []byte, name string, n int64) error) 
 			return err
 		}
 	}
-}
-
-// Into is Layer for a layer that a session is making: with all that is kept next to it.
-func Into(ctx context.Context, fresh image.Fresh, blob io.Reader, want Want, limits Limits) (*Report, error) {
-	frame, err := os.Create(fresh.Frame())
-	if err != nil {
-		return nil, err
-	}
-	defer frame.Close()
-	want.Frame = frame
-	report, err := Layer(ctx, fresh.Root(), blob, want, limits)
-	if err != nil {
-		return nil, err
-	}
-	if err := errors.Join(WriteSums(fresh.Sums(), fresh.Root(), report), fresh.PutImplied(report.implied)); err != nil {
-		return nil, err
-	}
-	return report, frame.Close()
 }

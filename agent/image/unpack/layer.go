@@ -1,7 +1,6 @@
 package unpack
 
 import (
-	"archive/tar"
 	"bufio"
 	"bytes"
 	"context"
@@ -10,6 +9,8 @@ import (
 	"fmt"
 	"hash"
 	"io"
+	"path"
+	"strings"
 
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
@@ -94,92 +95,10 @@ func (r *Report) Remarks() []string {
 	return all
 }
 
+const pathBytesMax = 3072 // leaves room, within the kernel's 4096, for where the layer is
+
 // windowBytesMax bounds the memory a zstd stream may ask for: what zstd --long makes.
 const windowBytesMax = 128 << 20
-
-// Layer unpacks blob into dir, which exists and is empty. It returns nil only if both
-// digests are right. Of several faults it names a wrong digest first, since that explains the others.
-func Layer(ctx context.Context, dir string, blob io.Reader, want Want, limits Limits) (*Report, error) {
-	limits = limits.withDefaults()
-	if want.BlobBytes > limits.BytesMax { // its sender might never stop
-		return nil, fmt.Errorf("%w: a blob of %d bytes", ErrBomb, want.BlobBytes)
-	}
-	in := &source{ctx: ctx, r: io.LimitReader(blob, want.BlobBytes+1), promised: want.BlobBytes}
-	if want.Blob != "" {
-		in.sum = sha256.New()
-	}
-	report, diffID, err := layer(in, dir, limits, want)
-	if ctx.Err() != nil {
-		return nil, context.Cause(ctx)
-	}
-	if in.err == nil { // read what is left, for the digest's sake
-		_, _ = io.Copy(io.Discard, in)
-	}
-	switch {
-	case in.err != io.EOF:
-		return nil, in.err
-	case in.read < want.BlobBytes:
-		return nil, fmt.Errorf("%w: after %d of %d bytes", ErrShort, in.read, want.BlobBytes)
-	case in.read > want.BlobBytes:
-		return nil, fmt.Errorf("%w: %s has more than the %d bytes it should have", image.ErrMismatch, want.Blob, want.BlobBytes)
-	case want.Blob != "" && in.digest() != want.Blob:
-		return nil, fmt.Errorf("%w: %s has the content of %s", image.ErrMismatch, want.Blob, in.digest())
-	case err != nil:
-		return nil, err
-	case diffID != want.DiffID:
-		return nil, fmt.Errorf("%w: unpacked it is %s, its image says %s", image.ErrMismatch, diffID, want.DiffID)
-	}
-	return report, nil
-}
-
-func layer(in *source, dir string, limits Limits, want Want) (*Report, image.Digest, error) {
-	// Its own checksum would only say again what the digests do.
-	plain, err := readAhead(in, want.Busy, zstd.IgnoreChecksum(true))
-	if err != nil {
-		return nil, "", fmt.Errorf("decompress: %w", err)
-	}
-	defer plain.Close()
-	guard := &guard{limits: limits}
-	framer, err := newFramer(want.Frame)
-	if err != nil {
-		return nil, "", err
-	}
-	diff := &counted{r: plain, guard: guard, sum: sha256.New(), framer: framer}
-	t, err := openTree(dir, guard)
-	if err != nil {
-		return nil, "", err
-	}
-	t.framer = framer
-	defer t.close()
-	archive := tar.NewReader(diff)
-	for {
-		header, err := archive.Next()
-		if err == io.EOF {
-			break
-		}
-		if err != nil {
-			return nil, "", fmt.Errorf("read archive: %w", err)
-		}
-		err = t.count()
-		if err == nil {
-			err = t.add(header, archive)
-		}
-		if err != nil {
-			return nil, "", fmt.Errorf("entry %q: %w", clip(header.Name), err)
-		}
-	}
-	if err := t.finish(); err != nil {
-		return nil, "", err
-	}
-	// The archive's end is not the stream's: the digest covers padding, too.
-	if _, err := io.Copy(io.Discard, diff); err != nil {
-		return nil, "", fmt.Errorf("read archive: %w", err)
-	}
-	if err := framer.close(); err != nil {
-		return nil, "", fmt.Errorf("write frame: %w", err)
-	}
-	return t.report, image.DigestFrom(diff.sum.Sum(nil)), nil
-}
 
 // clip keeps error messages readable whatever names an untrusted archive uses.
 func clip(name string) string {
@@ -330,4 +249,15 @@ func (c *counted) Read(p []byte) (int, error) {
 		return n, bad
 	}
 	return n, err
+}
+
+// Inside gives a name from an archive the form a/b/c, as docker does: a slash in front means the
+// archive's root, "." in the result, and etc/../x is x, wherever etc may lead. It returns ErrEscape
+// for a name that climbs above the root, or back to it.
+func Inside(name string) (string, error) {
+	clean := path.Clean(strings.TrimLeft(name, "/"))
+	if clean == ".." || strings.HasPrefix(clean, "../") || clean == "." && strings.Contains(name, "..") {
+		return "", fmt.Errorf("%w: its name has ..", ErrEscape)
+	}
+	return clean, nil
 }

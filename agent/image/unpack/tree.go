@@ -1,3 +1,5 @@
+//go:build linux
+
 package unpack
 
 import (
@@ -18,8 +20,7 @@ const (
 	opaqueMark     = ".wh..wh..opq"
 	reservedPrefix = ".wh..wh."
 
-	pathBytesMax = 3072 // leaves room, within the kernel's 4096, for where the layer is
-	skippedMax   = 5
+	skippedMax = 5
 
 	// depthMax bounds directories within directories: removing them holds a descriptor
 	// for each, and a process may have as few as 1024.
@@ -169,17 +170,6 @@ func cleanName(name string) (string, error) {
 		return "", errors.New("name with a zero byte")
 	}
 	return Inside(name)
-}
-
-// Inside gives a name from an archive the form a/b/c, as docker does: a slash in front means the
-// archive's root, "." in the result, and etc/../x is x, wherever etc may lead. It returns ErrEscape
-// for a name that climbs above the root, or back to it.
-func Inside(name string) (string, error) {
-	clean := path.Clean(strings.TrimLeft(name, "/"))
-	if clean == ".." || strings.HasPrefix(clean, "../") || clean == "." && strings.Contains(name, "..") {
-		return "", fmt.Errorf("%w: its name has ..", ErrEscape)
-	}
-	return clean, nil
 }
 
 // single says whether name, relative to a handle, stays in that directory. After

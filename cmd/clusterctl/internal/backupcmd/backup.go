@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"syscall"
 
@@ -84,6 +85,9 @@ machine. Name the private key with --key, unless the backup has a passphrase.`,
 // checkBackup replaces this process with clusterd, which has etcd's server in it. So signals
 // reach the program that has to delete the scratch directory.
 func checkBackup(file, key, phraseFile string) error {
+	if runtime.GOOS != "linux" {
+		return cli.LinuxOnly("backup --check")
+	}
 	self, err := os.Executable()
 	if err != nil {
 		return fmt.Errorf("backup --check: %w", err)

@@ -20,7 +20,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/clusterd/clusterd/engine/advice"
-	"github.com/clusterd/clusterd/functional/lab"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/pki"
@@ -32,6 +31,7 @@ import (
 const (
 	defaultSocket = "/run/clusterd/clusterd.sock"
 	labRun        = "/run/clusterd-lab" // one directory for each machine of the lab
+	labDefault    = "lab"               // the lab whose directory has no suffix
 	systemConfig  = "/etc/clusterd/clusterctl.conf"
 )
 
@@ -172,7 +172,7 @@ func (p *Program) Resolve() (connection, error) {
 // one that CLUSTERD_LAB names.
 func (p *Program) labSockets() []string {
 	dir := labRun
-	if name := p.Getenv("CLUSTERD_LAB"); name != "" && name != lab.DefaultName {
+	if name := p.Getenv("CLUSTERD_LAB"); name != "" && name != labDefault {
 		dir += "-" + name
 	}
 	sockets, _ := filepath.Glob(filepath.Join(dir, "*", "clusterd.sock"))

@@ -147,3 +147,8 @@ func IsUnknownCall(err error) bool {
 	p, ok := errors.AsType[*api.Problem](err)
 	return ok && p.Status == http.StatusNotFound && p.Exit == api.ExitFailed
 }
+
+// LinuxOnly is the error of a command that can't work on this computer's system.
+func LinuxOnly(command string) error {
+	return Failure(api.ExitUsage, "%s: this command works only on Linux; run it on a Linux machine", command)
+}

@@ -65,7 +65,10 @@ code is 1 if something is bad.`,
 		case *here && len(args) > 0:
 			return cli.UsageError("doctor: --here checks only this machine; leave out %s", strings.Join(args, " "))
 		case *here:
-			seen := doctor.Look(cmd.Context(), *reach)
+			seen, err := checkHere(cmd.Context(), *reach)
+			if err != nil {
+				return err
+			}
 			if *raw {
 				return json.NewEncoder(p.Stdout).Encode(seen)
 			}

@@ -13,7 +13,6 @@ import (
 
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
-	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
@@ -119,6 +118,10 @@ func SendOrder(ctx context.Context, p *cli.Program, client *api.Client, all []Ta
 	return cmp.Or(errors.Join(errs...), cli.Exit(worst))
 }
 
+// linuxSignals are the machines' signals, in the order of their numbers. macOS has others.
+const linuxSignals = `HUP INT QUIT ILL TRAP ABRT BUS FPE KILL USR1 SEGV USR2 PIPE ALRM TERM STKFLT
+	CHLD CONT STOP TSTP TTIN TTOU URG XCPU XFSZ VTALRM PROF WINCH IO PWR SYS`
+
 // NewKill builds the command kill.
 func NewKill(p *cli.Program) *cobra.Command {
 	o := api.Order{Verb: "kill"}
@@ -137,7 +140,7 @@ Restart= decides whether it starts again. To stop a unit, use clusterctl stop.`,
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		number, err := strconv.Atoi(o.Signal)
 		if err != nil {
-			number = int(unix.SignalNum("SIG" + strings.TrimPrefix(strings.ToUpper(o.Signal), "SIG")))
+			number = 1 + slices.Index(strings.Fields(linuxSignals), strings.TrimPrefix(strings.ToUpper(o.Signal), "SIG"))
 		}
 		if number <= 0 || number > 64 {
 			return cli.UsageError("kill: --signal %s: no such signal; write a name such as HUP, or a number", o.Signal)
