@@ -1,3 +1,3 @@
-// Package goal fails a benchmark that misses a figure of the manual's page "figures". A measurement
+// Package goal fails a benchmark that misses its threshold. A measurement
 // that is not a number, as from a division of zero by zero, misses every goal.
 package goal
