@@ -88,6 +88,10 @@ func TestHash(t *testing.T) {
 		{"a/b/c", "*\n!a/*/d", false},
 		{"a/b/c", "*\n!**c", true},
 		{"a/b/c", "!a/b/c\na", false},
+		{"a/b/c", "\ufeffa\r\n", false},
+		{"a/b/c.log", "**.log", false},
+		{"a/b/c", "*\n!**.go", false},
+		{"a/b/c", "a\n!a[^x]b/c", true},
 	} {
 		if counts := hash("", "", ".dockerignore", tt.ignored) != hash("", "", ".dockerignore", tt.ignored, tt.file, "new"); counts != tt.counts {
 			t.Errorf("%s with %q ignored: it counts: %v", tt.file, tt.ignored, counts)
@@ -137,5 +141,25 @@ func TestRun_ContextChanges(t *testing.T) {
 	}
 	if _, err := tool.Run(t.Context(), "amd64", "earlier", io.Discard); !strings.Contains(fmt.Sprint(err), "have changed") {
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestOnlyExceptionsLeadIntoExcludedDirectories(t *testing.T) {
+	for text, want := range map[string]bool{
+		"": false, "!*.md": false, "!src/**": false, "!data/other/x": false, "!dat": false,
+		"!data/db/x": true, "!*/*/x": true, "!**/x": true, "!da**x": true,
+	} {
+		list, err := parseIgnoreList("data\n" + text)
+		if err != nil || list.mayIncludeBelow("data/db") != want {
+			t.Errorf("%q: data/db must be entered: %t; error: %v", text, want, err)
+		}
+	}
+}
+
+func TestBadPatternNamesItsLine(t *testing.T) {
+	for _, line := range []string{"a[", "a*[", "!"} {
+		if _, err := parseIgnoreList("# [\n\n" + line); !strings.HasPrefix(fmt.Sprint(err), "3: "+line) {
+			t.Errorf("%s: got %v", line, err)
+		}
 	}
 }

@@ -5,66 +5,50 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"github.com/moby/patternmatcher"
+	"github.com/moby/patternmatcher/ignorefile"
 )
 
-// ignoreList is a .containerignore or .dockerignore file. The last pattern that matches decides.
-type ignoreList []pattern
+// ignoreList is a .containerignore or .dockerignore file, as docker reads it.
+type ignoreList struct{ *patternmatcher.PatternMatcher }
 
-type pattern struct {
-	parts     []string // between its slashes
-	exception bool     // it begins with !
-}
-
-func parseIgnoreList(text string) (list ignoreList, _ error) {
-	for i, line := range strings.Split(text, "\n") {
-		if strings.HasPrefix(line, "#") || strings.TrimSpace(line) == "" {
-			continue
+func parseIgnoreList(text string) (ignoreList, error) {
+	var all []string
+	for i, line := range strings.Split(text, "\n") { // the library's errors name no line
+		patterns, readErr := ignorefile.ReadAll(strings.NewReader(line))
+		_, parseErr := patternmatcher.New(patterns)
+		_, globErr := path.Match(path.Join(patterns...), "") // the library checks only up to the first *
+		if readErr != nil || parseErr != nil || globErr != nil {
+			return ignoreList{}, fmt.Errorf("%d: %s is not a pattern; complete it, or escape its [ or ! with a backslash", i+1, strings.TrimSpace(line))
 		}
-		line, exception := strings.CutPrefix(strings.TrimSpace(line), "!")
-		line = strings.TrimPrefix(path.Clean(strings.TrimSpace(line)), "/")
-		if _, err := path.Match(line, ""); err != nil {
-			return nil, fmt.Errorf("%d: %s is not a pattern; close its [, or write \\[", i+1, line)
-		}
-		if !exception {
-			list = append(list, pattern{strings.Split(line, "/"), false})
-			continue
-		}
-		// Within a name, as in **.go, ** matches slashes, too. Here that counts only for exceptions,
-		// and generously: to hash too many files costs a build, to hash too few would miss a change.
-		if before, _, deep := strings.Cut(line, "**"); deep && slices.ContainsFunc(strings.Split(line, "/"), func(p string) bool { return p != "**" && strings.Contains(p, "**") }) {
-			line = before + "*"
-		}
-		list = append(list, pattern{strings.Split(line, "/"), true})
+		all = append(all, patterns...)
 	}
-	return list, nil
+	matcher, err := patternmatcher.New(all)
+	return ignoreList{matcher}, err
 }
 
-func (l ignoreList) excludes(file string) (excluded bool) {
-	names := strings.Split(file, "/")
-	for _, p := range l {
-		if matches(p.parts, names, false) {
-			excluded = !p.exception
-		}
-	}
-	return excluded
+// excludes is false for a pattern that fails only when it is used: to hash too many files costs
+// a build, to hash too few would miss a change.
+func (l ignoreList) excludes(file string) bool {
+	excluded, err := l.MatchesOrParentMatches(file)
+	return err == nil && excluded
 }
 
-// mayIncludeBelow reports whether an exception may apply to a file in a directory.
+// mayIncludeBelow reports whether an exception may apply to a file in a directory. Other excluded
+// directories are not entered: they may be large, or unreadable.
 func (l ignoreList) mayIncludeBelow(dir string) bool {
-	return slices.ContainsFunc(l, func(p pattern) bool { return p.exception && matches(p.parts, strings.Split(dir, "/"), true) })
-}
-
-// matches reports whether a pattern matches a path or a directory above it. If the path ends
-// before the pattern does, the result is short.
-func matches(parts, names []string, short bool) bool {
-	switch {
-	case len(parts) == 0:
-		return true
-	case len(names) == 0:
-		return short
-	case parts[0] == "**":
-		return matches(parts[1:], names, short) || matches(parts, names[1:], short)
-	}
-	match, _ := path.Match(parts[0], names[0])
-	return match && matches(parts[1:], names[1:], short)
+	names := strings.Split(dir, "/")
+	return slices.ContainsFunc(l.Patterns(), func(p *patternmatcher.Pattern) bool {
+		pattern := p.String()
+		for _, matchesSlash := range []string{"**", "[^"} {
+			if before, _, found := strings.Cut(pattern, matchesSlash); found {
+				pattern = before + "*"
+			}
+		}
+		parts := strings.Split(pattern, "/")
+		depth := min(len(parts), len(names))
+		match, err := path.Match(path.Join(parts[:depth]...), path.Join(names[:depth]...))
+		return p.Exclusion() && (match || err != nil)
+	})
 }
