@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/clusterd/clusterd/agent/filetree"
 	"github.com/clusterd/clusterd/registry/api"
 )
 
@@ -45,20 +46,20 @@ func (s *Store) Survey(ctx context.Context, name string) (api.VolumeSurvey, erro
 }
 
 func survey(ctx context.Context, dir string) (api.VolumeSurvey, error) {
-	found, links := api.VolumeSurvey{Attributes: map[string]string{}}, hardLinks{}
+	found, links := api.VolumeSurvey{Attributes: map[string]string{}}, filetree.HardLinks{}
 	stamp := sha256.New()
-	err := walk(ctx, dir, func(e entry) error {
-		fmt.Fprintf(stamp, "%q %d %d %d\n", e.name, e.stat.Ino, e.stat.Size, e.stat.Ctim.Nano())
-		if links.first(e) != "" {
+	err := filetree.WalkLive(ctx, dir, func(e filetree.Entry) error {
+		fmt.Fprintf(stamp, "%q %d %d %d\n", e.Name, e.Stat.Ino, e.Stat.Size, e.Stat.Ctim.Nano())
+		if links.First(e) != "" {
 			return nil
 		}
-		attributes, err := attributeNames(e.path)
+		attributes, err := e.Attributes()
 		if err != nil {
 			return ignore(err, fs.ErrNotExist)
 		}
 		for _, name := range attributes {
 			if kind := attributeKind(name); found.Attributes[kind] == "" {
-				found.Attributes[kind] = strconv.Quote(e.name)
+				found.Attributes[kind] = strconv.Quote(e.Name)
 			}
 		}
 		data, err := dataIn(e)
@@ -68,15 +69,15 @@ func survey(ctx context.Context, dir string) (api.VolumeSurvey, error) {
 		found.Files++
 		found.Bytes += data
 		found.DiskBytes += (data + blockBytes - 1) / blockBytes * blockBytes
-		if e.kind() == unix.S_IFDIR {
-			found.DiskBytes += e.stat.Blocks * 512
+		if e.Kind() == unix.S_IFDIR {
+			found.DiskBytes += e.Stat.Blocks * 512
 		}
 		why := beyondFormat1(e, attributes)
-		if e.stat.Size-data > slowHoleBytes {
+		if e.Stat.Size-data > slowHoleBytes {
 			why = "has very large holes"
 		}
 		if why != "" && found.NeedsFormat2 == "" {
-			found.NeedsFormat2 = fmt.Sprintf("%q %s", e.name, why)
+			found.NeedsFormat2 = fmt.Sprintf("%q %s", e.Name, why)
 		}
 		return nil
 	})
@@ -86,19 +87,19 @@ func survey(ctx context.Context, dir string) (api.VolumeSurvey, error) {
 
 // dataIn returns how many bytes of a file are data. Its blocks don't tell: the file system
 // may compress them.
-func dataIn(e entry) (int64, error) {
-	if e.kind() != unix.S_IFREG {
+func dataIn(e filetree.Entry) (int64, error) {
+	if e.Kind() != unix.S_IFREG {
 		return 0, nil
 	}
-	if e.stat.Blocks*512 >= e.stat.Size {
-		return e.stat.Size, nil
+	if e.Stat.Blocks*512 >= e.Stat.Size {
+		return e.Stat.Size, nil
 	}
-	f, err := e.open()
+	f, err := e.Open()
 	if err != nil {
 		return 0, err
 	}
 	defer f.Close()
-	return dataBytes(pieces(f, 0, e.stat.Size)), nil
+	return dataBytes(pieces(f, 0, e.Stat.Size)), nil
 }
 
 // attributeKind returns a name that a file system supports exactly if it supports this one.

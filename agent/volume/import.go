@@ -21,6 +21,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/atomicfile"
+	"github.com/clusterd/clusterd/agent/filetree"
 	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/registry/api"
 )
@@ -251,7 +252,7 @@ func extract(ctx context.Context, dir string, archive io.Reader, dropAttributes 
 			return err
 		}
 		if err := u.makeForeign(ctx, h, from); err != nil {
-			return withFileName(h.Name, err)
+			return filetree.WithName(h.Name, err)
 		}
 	}
 	if _, err := io.Copy(padding{}, archive); err != nil { // gzip's checksum comes last
@@ -275,7 +276,7 @@ func (u *unpacker) makeForeign(ctx context.Context, h *tar.Header, content io.Re
 		return nil // GNU tar was given the file twice
 	}
 	maps.DeleteFunc(h.PAXRecords, func(key, _ string) bool { // those of a move mean nothing here
-		return !strings.HasPrefix(key, xattr) && !strings.HasPrefix(key, xattrInHex)
+		return !strings.HasPrefix(key, filetree.AttributeRecord) && !strings.HasPrefix(key, filetree.HexAttributeRecord)
 	})
 	clear(u.sums)
 	u.lastName = ""

@@ -22,6 +22,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/clusterd/clusterd/agent/filetree"
 	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/functional/needs"
@@ -67,21 +68,21 @@ func fill(t *testing.T, dir string) {
 func look(t *testing.T, dir string) string {
 	t.Helper()
 	var b strings.Builder
-	err := walk(t.Context(), dir, func(e entry) error {
-		fmt.Fprintf(&b, "%q %o %d:%d links %d device %d %v", e.name, e.stat.Mode, e.stat.Uid, e.stat.Gid, e.stat.Nlink, e.stat.Rdev, e.stat.Mtim)
-		names, err := attributeNames(e.path)
+	err := filetree.WalkLive(t.Context(), dir, func(e filetree.Entry) error {
+		fmt.Fprintf(&b, "%q %o %d:%d links %d device %d %v", e.Name, e.Stat.Mode, e.Stat.Uid, e.Stat.Gid, e.Stat.Nlink, e.Stat.Rdev, e.Stat.Mtim)
+		names, err := e.Attributes()
 		for _, name := range slices.Sorted(slices.Values(names)) {
-			value := make([]byte, attributeMax)
-			n, _ := unix.Lgetxattr(e.path, name, value)
+			value := make([]byte, 64<<10)
+			n, _ := unix.Lgetxattr(e.Path, name, value)
 			fmt.Fprintf(&b, " %q=%q", name, value[:max(n, 0)])
 		}
-		switch e.kind() {
+		switch e.Kind() {
 		case unix.S_IFREG:
-			text, readErr := os.ReadFile(e.path)
+			text, readErr := os.ReadFile(e.Path)
 			fmt.Fprintf(&b, " %d %x", len(text), crc32.ChecksumIEEE(text))
 			err = errors.Join(err, readErr)
 		case unix.S_IFLNK:
-			to, _ := os.Readlink(e.path)
+			to, _ := os.Readlink(e.Path)
 			fmt.Fprintf(&b, " to %q", to)
 		}
 		b.WriteString("\n")
@@ -371,7 +372,7 @@ func TestArchiveOfAnOlderSender(t *testing.T) {
 	_, to, _, toDir := machines(t)
 	content := slices.Concat([]byte("a"), make([]byte, 1<<20), []byte("b"), make([]byte, 1<<20))
 	must(t, to.Take(t.Context(), "pgdata", api.VolumeTake{}, api.VolumeFormat1, func(_ context.Context, _ []api.VolumeFile, w io.Writer) error {
-		p := packer{tar: tar.NewWriter(w), sums: map[string][]byte{}}
+		p := packer{tar: filetree.NewPacker(w), sums: map[string][]byte{}}
 		_ = p.tar.WriteHeader(&tar.Header{Typeflag: tar.TypeDir, Name: "./"})
 		for i, name := range []string{"caf\xe8", "caf\xe9"} {
 			sum := sha256.Sum256(content[i:])

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/atomicfile"
+	"github.com/clusterd/clusterd/agent/filetree"
 	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/backoff"
@@ -104,27 +105,27 @@ func (u *unpacker) receive(ctx context.Context, dir string, fetch Fetch) (err er
 // arrived lists the files that are here from an earlier attempt, whole or in part.
 func (u *unpacker) arrived(ctx context.Context, dir string) ([]api.VolumeFile, error) {
 	var have []api.VolumeFile
-	links := hardLinks{}
-	err := walk(ctx, dir, func(e entry) error {
-		if e.kind() != unix.S_IFREG {
+	links := filetree.HardLinks{}
+	err := filetree.WalkLive(ctx, dir, func(e filetree.Entry) error {
+		if e.Kind() != unix.S_IFREG {
 			return nil
 		}
 		// The sender may no longer have these names as one file. If it has, it links them again.
-		if links.first(e) != "" {
-			return unix.Unlink(e.path)
+		if links.First(e) != "" {
+			return unix.Unlink(e.Path)
 		}
-		key := keyOf(u.format, e.name)
-		if u.format < api.VolumeFormat2 && key != e.name { // the sender would take it for another file
+		key := keyOf(u.format, e.Name)
+		if u.format < api.VolumeFormat2 && key != e.Name { // the sender would take it for another file
 			return nil
 		}
-		f, err := e.open()
+		f, err := e.Open()
 		if err != nil {
 			return err
 		}
 		defer f.Close()
-		sum, err := u.sumOf(ctx, io.Discard, f, e.stat.Size)
-		u.sums[e.name] = sum.sum()
-		have = append(have, api.VolumeFile{Path: key, Size: e.stat.Size, Modified: e.stat.Mtim.Nano(), Sum: u.sums[e.name], Extends: true})
+		sum, err := u.sumOf(ctx, io.Discard, f, e.Stat.Size)
+		u.sums[e.Name] = sum.sum()
+		have = append(have, api.VolumeFile{Path: key, Size: e.Stat.Size, Modified: e.Stat.Mtim.Nano(), Sum: u.sums[e.Name], Extends: true})
 		return err
 	})
 	return have, err

@@ -2,10 +2,8 @@ package volume
 
 import (
 	"archive/tar"
-	"bufio"
 	"bytes"
 	"context"
-	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -19,6 +17,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/clusterd/clusterd/agent/filetree"
 	"github.com/clusterd/clusterd/registry/api"
 )
 
@@ -31,8 +30,6 @@ const (
 	sizeRecord   = "CLUSTERD.size"   // of a file with holes, or of which a part comes
 	keptRecord   = "CLUSTERD.kept"   // how many of the first bytes the receiver has
 	socketRecord = "CLUSTERD.socket" // the entry is a socket, though its type says pipe
-	xattr        = "SCHILY.xattr."   // GNU tar's and star's
-	xattrInHex   = "CLUSTERD.xattr." // for a name with "=", which a record's key can't have
 	piecesMax    = 10_000            // in one entry; a file with more has several entries
 )
 
@@ -45,15 +42,15 @@ func keyOf(format api.VolumeFormat, name string) string {
 }
 
 // beyondFormat1 says why a receiver of the first format can't take a file; empty: it can.
-func beyondFormat1(e entry, attributes []string) string {
+func beyondFormat1(e filetree.Entry, attributes []string) string {
 	switch {
-	case e.kind() == unix.S_IFCHR || e.kind() == unix.S_IFBLK:
+	case e.Kind() == unix.S_IFCHR || e.Kind() == unix.S_IFBLK:
 		return "is a device node"
-	case e.kind() == unix.S_IFREG && !utf8.ValidString(e.name):
+	case e.Kind() == unix.S_IFREG && !utf8.ValidString(e.Name):
 		return "has a name that is not UTF-8"
-	case len(e.name) > unix.PathMax-512: // it puts the path of the partial copy before it
+	case len(e.Name) > unix.PathMax-512: // it puts the path of the partial copy before it
 		return "has a very long path"
-	case len(attributes) > 0 && e.kind() != unix.S_IFREG && e.kind() != unix.S_IFDIR && !slices.Equal(attributes, []string{"security.selinux"}),
+	case len(attributes) > 0 && e.Kind() != unix.S_IFREG && e.Kind() != unix.S_IFDIR && !slices.Equal(attributes, []string{"security.selinux"}),
 		slices.ContainsFunc(attributes, func(name string) bool { return strings.Contains(name, "=") }):
 		return "has unusual extended attributes"
 	}
@@ -67,20 +64,16 @@ func (s *Store) Send(ctx context.Context, name string, read api.VolumeRead, w io
 	if err := s.idle(name, time.Time{}); err != nil {
 		return err
 	}
-	buffer := bufio.NewWriterSize(w, 1<<18)
-	p := packer{copier: newCopier(read.Format), tar: tar.NewWriter(buffer), have: map[string]api.VolumeFile{}, links: hardLinks{}, sums: map[string][]byte{}}
+	p := packer{copier: newCopier(read.Format), tar: filetree.NewPacker(w), have: map[string]api.VolumeFile{}, sums: map[string][]byte{}}
 	for _, f := range read.Have {
 		p.have[f.Path] = f
 	}
-	err := walk(ctx, s.dir.VolumeDir(name), func(e entry) error { return p.add(ctx, e) })
+	err := filetree.WalkLive(ctx, s.dir.VolumeDir(name), func(e filetree.Entry) error { return p.add(ctx, e) })
 	if err == nil {
 		err = s.idle(name, began)
 	}
 	if err == nil {
 		err = p.end()
-	}
-	if err == nil {
-		err = buffer.Flush()
 	}
 	if err != nil {
 		return fmt.Errorf("copy volume %s: %w", name, err)
@@ -123,16 +116,13 @@ func errInUse(volume, container string) error {
 // packer makes the archive.
 type packer struct {
 	copier
-	tar   *tar.Writer
-	have  map[string]api.VolumeFile // by keyOf
-	sums  map[string][]byte         // by keyOf
-	links hardLinks
-
-	ordinary bool // for any tar: files are written whole, without checksums
+	tar  *filetree.Packer
+	have map[string]api.VolumeFile // by keyOf
+	sums map[string][]byte         // by keyOf
 }
 
-func (p *packer) add(ctx context.Context, e entry) error {
-	attributes, err := attributeNames(e.path)
+func (p *packer) add(ctx context.Context, e filetree.Entry) error {
+	attributes, err := e.Attributes()
 	if err != nil {
 		return err
 	}
@@ -140,63 +130,30 @@ func (p *packer) add(ctx context.Context, e entry) error {
 		if why := beyondFormat1(e, attributes); why != "" {
 			return fmt.Errorf("it %s, which the older clusterd of the other machine can't receive; upgrade that machine first", why)
 		}
-		if e.kind() == unix.S_IFSOCK { // the program that listens there makes it again
+		if e.Kind() == unix.S_IFSOCK { // the program that listens there makes it again
 			return nil
 		}
 	}
-	h := &tar.Header{
-		Format: tar.FormatPAX, Name: e.name, Mode: int64(e.stat.Mode & 0o7777), Uid: int(e.stat.Uid), Gid: int(e.stat.Gid),
-		ModTime: time.Unix(e.stat.Mtim.Unix()), PAXRecords: map[string]string{},
-	}
-	if first := p.links.first(e); first != "" {
-		h.Typeflag, h.Linkname = tar.TypeLink, first
-		return p.tar.WriteHeader(h)
-	}
-	for _, name := range attributes {
-		n, err := unix.Lgetxattr(e.path, name, p.buffer[:attributeMax])
-		if err != nil {
-			return fmt.Errorf("read its attribute %q: %w", name, err)
-		}
-		key := xattr + name
-		if strings.Contains(name, "=") {
-			key = xattrInHex + hex.EncodeToString([]byte(name))
-		}
-		h.PAXRecords[key] = string(p.buffer[:n])
-	}
-	switch e.kind() {
-	case unix.S_IFREG:
-		if h.Typeflag = tar.TypeReg; p.ordinary {
-			return p.wholeFile(ctx, e, h)
-		}
+	h, err := p.tar.Header(e, attributes)
+	switch {
+	case err != nil:
+		return err
+	case h.Typeflag == tar.TypeReg:
 		return p.file(ctx, e, h)
-	case unix.S_IFDIR:
-		h.Typeflag, h.Name = tar.TypeDir, h.Name+"/"
-	case unix.S_IFLNK:
-		h.Typeflag = tar.TypeSymlink
-		if h.Linkname, err = os.Readlink(e.path); err != nil {
-			return err
-		}
-	case unix.S_IFIFO:
-		h.Typeflag = tar.TypeFifo
-	case unix.S_IFSOCK:
-		h.Typeflag, h.PAXRecords[socketRecord] = tar.TypeFifo, "yes"
-	case unix.S_IFCHR:
-		h.Typeflag = tar.TypeChar
-	case unix.S_IFBLK:
-		h.Typeflag = tar.TypeBlock
+	case h.Typeflag == tar.TypeFifo && e.Kind() == unix.S_IFSOCK:
+		h.PAXRecords[socketRecord] = "yes"
 	}
-	h.Devmajor, h.Devminor = int64(unix.Major(uint64(e.stat.Rdev))), int64(unix.Minor(uint64(e.stat.Rdev)))
 	return p.tar.WriteHeader(h)
 }
 
 // file adds a regular file, without the content that the receiver has.
-func (p *packer) file(ctx context.Context, e entry, h *tar.Header) error {
-	f, err := e.open()
+func (p *packer) file(ctx context.Context, e filetree.Entry, h *tar.Header) error {
+	f, err := e.Open()
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	key, size := keyOf(p.format, e.name), e.stat.Size
+	key, size := keyOf(p.format, e.Name), e.Stat.Size
 	sum, err := p.prefixSum(ctx, f, p.have[key], size)
 	if err != nil {
 		return err

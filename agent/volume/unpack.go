@@ -21,6 +21,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/atomicfile"
+	"github.com/clusterd/clusterd/agent/filetree"
 	"github.com/clusterd/clusterd/registry/api"
 )
 
@@ -48,7 +49,7 @@ func (u *unpacker) close() {
 
 // locate returns the entry with a name, with a zero stat if there is no such file yet. No
 // symbolic link leads it out of the root.
-func (u *unpacker) locate(name string) (e entry, err error) {
+func (u *unpacker) locate(name string) (e filetree.Entry, err error) {
 	if dir := path.Dir(name); dir != u.parentName {
 		u.parent.Close()
 		u.parentName = ""
@@ -57,8 +58,8 @@ func (u *unpacker) locate(name string) (e entry, err error) {
 		}
 		u.parentName = dir
 	}
-	e = entry{name: name, path: pathIn(u.parent, path.Base(name))}
-	err = unix.Lstat(e.path, &e.stat)
+	e = filetree.Entry{Name: name, Path: filetree.PathIn(u.parent, path.Base(name))}
+	err = e.Lstat()
 	return e, ignore(err, fs.ErrNotExist)
 }
 
@@ -78,7 +79,7 @@ func (u *unpacker) unpack(ctx context.Context, from *tar.Reader) error {
 		}
 		u.seen[h.Name] = true
 		if err := u.make(ctx, h, from); err != nil {
-			return withFileName(h.Name, err)
+			return filetree.WithName(h.Name, err)
 		}
 	}
 }
@@ -113,12 +114,12 @@ func (u *unpacker) make(ctx context.Context, h *tar.Header, content io.Reader) e
 	}
 	same, kept := h.PAXRecords[sameRecord] != "", h.PAXRecords[keptRecord] != ""
 	switch {
-	case (same || kept) && (e.kind() != unix.S_IFREG || h.Typeflag != tar.TypeReg):
+	case (same || kept) && (e.Kind() != unix.S_IFREG || h.Typeflag != tar.TypeReg):
 		return errors.New("the part that had arrived is gone; try again")
 	case same:
-		u.progress(min(e.stat.Size, e.stat.Blocks*512))
+		u.progress(min(e.Stat.Size, e.Stat.Blocks*512))
 		return u.setMetadata(h)
-	case !kept && e.kind() != 0 && (e.kind() != unix.S_IFDIR || h.Typeflag != tar.TypeDir):
+	case !kept && e.Kind() != 0 && (e.Kind() != unix.S_IFDIR || h.Typeflag != tar.TypeDir):
 		if err := u.root.RemoveAll(h.Name); err != nil {
 			return err
 		}
@@ -127,23 +128,23 @@ func (u *unpacker) make(ctx context.Context, h *tar.Header, content io.Reader) e
 	switch h.Typeflag {
 	case tar.TypeDir:
 		u.dirs = append(u.dirs, h)
-		return ignore(unix.Mkdir(e.path, 0o700), fs.ErrExist)
+		return ignore(unix.Mkdir(e.Path, 0o700), fs.ErrExist)
 	case tar.TypeLink:
 		return u.root.Link(path.Clean(h.Linkname), h.Name)
 	case tar.TypeReg:
 		err = u.file(ctx, e, h, content)
 	case tar.TypeSymlink:
-		err = unix.Symlink(h.Linkname, e.path)
+		err = unix.Symlink(h.Linkname, e.Path)
 	case tar.TypeChar:
-		err = unix.Mknod(e.path, unix.S_IFCHR, device)
+		err = unix.Mknod(e.Path, unix.S_IFCHR, device)
 	case tar.TypeBlock:
-		err = unix.Mknod(e.path, unix.S_IFBLK, device)
+		err = unix.Mknod(e.Path, unix.S_IFBLK, device)
 	case tar.TypeFifo:
 		kind := uint32(unix.S_IFIFO)
 		if h.PAXRecords[socketRecord] != "" {
 			kind = unix.S_IFSOCK
 		}
-		err = unix.Mknod(e.path, kind, 0)
+		err = unix.Mknod(e.Path, kind, 0)
 	default:
 		err = fmt.Errorf("a file of type %q can't be made", h.Typeflag)
 	}
@@ -172,7 +173,7 @@ func layout(h *tar.Header) (kept int64, data []piece, size int64, err error) {
 }
 
 // file writes the content of a regular file.
-func (u *unpacker) file(ctx context.Context, e entry, h *tar.Header, content io.Reader) error {
+func (u *unpacker) file(ctx context.Context, e filetree.Entry, h *tar.Header, content io.Reader) error {
 	kept, data, size, err := layout(h)
 	if err != nil {
 		return err
@@ -181,16 +182,16 @@ func (u *unpacker) file(ctx context.Context, e entry, h *tar.Header, content io.
 	if kept == 0 {
 		how |= os.O_CREATE | os.O_EXCL
 	}
-	f, err := os.OpenFile(e.path, how, 0o600)
+	f, err := os.OpenFile(e.Path, how, 0o600)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	if u.lastName != e.name || u.last.at != kept {
+	if u.lastName != e.Name || u.last.at != kept {
 		if u.last, err = u.sumOf(ctx, counter(u.progress), f, kept); err != nil {
 			return err
 		}
-		u.lastName = e.name
+		u.lastName = e.Name
 	}
 	for _, d := range data {
 		var to io.Writer = io.NewOffsetWriter(f, d.at)
@@ -204,7 +205,7 @@ func (u *unpacker) file(ctx context.Context, e entry, h *tar.Header, content io.
 	if err := u.last.skipTo(ctx, size); err != nil {
 		return err
 	}
-	u.sums[e.name] = u.last.sum()
+	u.sums[e.Name] = u.last.sum()
 	return f.Truncate(size) // it may end with a hole
 }
 
@@ -223,11 +224,11 @@ func (u *unpacker) setMetadata(h *tar.Header) error {
 	if err != nil {
 		return err
 	}
-	if err := unix.Lchown(e.path, h.Uid, h.Gid); err != nil {
+	if err := unix.Lchown(e.Path, h.Uid, h.Gid); err != nil {
 		return err
 	}
-	if e.kind() != unix.S_IFLNK {
-		if err := unix.Chmod(e.path, uint32(h.Mode)); err != nil {
+	if e.Kind() != unix.S_IFLNK {
+		if err := unix.Chmod(e.Path, uint32(h.Mode)); err != nil {
 			return err
 		}
 	}
@@ -238,15 +239,15 @@ func (u *unpacker) setMetadata(h *tar.Header) error {
 	if err != nil {
 		return err
 	}
-	return unix.UtimesNanoAt(unix.AT_FDCWD, e.path, []unix.Timespec{at, at}, unix.AT_SYMLINK_NOFOLLOW)
+	return unix.UtimesNanoAt(unix.AT_FDCWD, e.Path, []unix.Timespec{at, at}, unix.AT_SYMLINK_NOFOLLOW)
 }
 
 func attributesOf(h *tar.Header) map[string]string {
 	attributes := map[string]string{}
 	for key, value := range h.PAXRecords {
-		if name, ok := strings.CutPrefix(key, xattr); ok {
+		if name, ok := strings.CutPrefix(key, filetree.AttributeRecord); ok {
 			attributes[name] = value
-		} else if text, ok := strings.CutPrefix(key, xattrInHex); ok {
+		} else if text, ok := strings.CutPrefix(key, filetree.HexAttributeRecord); ok {
 			name, _ := hex.DecodeString(text) // the kernel refuses what is left of a damaged name
 			attributes[string(name)] = value
 		}
@@ -256,20 +257,20 @@ func attributesOf(h *tar.Header) map[string]string {
 
 // setAttributes also removes the attributes that a file has inherited here, or has from an
 // earlier attempt. The labels of this machine's security modules stay.
-func (u *unpacker) setAttributes(e entry, want map[string]string) error {
-	has, err := attributeNames(e.path)
+func (u *unpacker) setAttributes(e filetree.Entry, want map[string]string) error {
+	has, err := e.Attributes()
 	if err != nil {
 		return err
 	}
 	for _, name := range has {
 		if _, wanted := want[name]; !wanted && (strings.HasPrefix(name, "user.") || strings.HasPrefix(name, "trusted.") || strings.HasPrefix(name, "system.posix_acl_")) {
-			if err := unix.Lremovexattr(e.path, name); err != nil {
+			if err := unix.Lremovexattr(e.Path, name); err != nil {
 				return fmt.Errorf("remove its attribute %q: %w", name, err)
 			}
 		}
 	}
 	for name, value := range want {
-		if err := unix.Lsetxattr(e.path, name, []byte(value), 0); err != nil && !u.dropAttributes {
+		if err := unix.Lsetxattr(e.Path, name, []byte(value), 0); err != nil && !u.dropAttributes {
 			// Not wrapped: ext4 says ENOSPC of an attribute that is too large for it.
 			return fmt.Errorf("its attribute %q can't be stored here: %v; %s", name, err, api.DropAttributesAdvice)
 		}
@@ -280,11 +281,11 @@ func (u *unpacker) setAttributes(e entry, want map[string]string) error {
 // finish removes what is no longer in the volume, gives directories their metadata, and makes
 // sure that everything is on the disk.
 func (u *unpacker) finish(ctx context.Context, dir string) error {
-	err := walk(ctx, dir, func(e entry) error {
-		if u.seen[e.name] {
+	err := filetree.WalkLive(ctx, dir, func(e filetree.Entry) error {
+		if u.seen[e.Name] {
 			return nil
 		}
-		return u.root.RemoveAll(e.name)
+		return u.root.RemoveAll(e.Name)
 	})
 	if err != nil {
 		return err
@@ -296,8 +297,15 @@ func (u *unpacker) finish(ctx context.Context, dir string) error {
 func (u *unpacker) finishDirs(dir string) error {
 	for _, h := range slices.Backward(u.dirs) {
 		if err := u.setMetadata(h); err != nil {
-			return withFileName(h.Name, err)
+			return filetree.WithName(h.Name, err)
 		}
 	}
 	return atomicfile.SyncFS(dir)
+}
+
+func ignore(err error, harmless ...error) error {
+	if slices.ContainsFunc(harmless, func(h error) bool { return errors.Is(err, h) }) {
+		return nil
+	}
+	return err
 }

@@ -1,17 +1,18 @@
 package provision
 
 import (
-	"archive/tar"
-	"bufio"
 	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
-	"syscall"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/agent/filetree"
 )
 
 // content is what a seed has, besides the directory itself.
@@ -21,59 +22,45 @@ type content struct {
 	sockets []string // left out: they are useless without their programs
 }
 
-// entry is a file of a seed.
-type entry struct {
-	fs.FileInfo
-	path string // local
-	name string // in the volume
-}
-
 // walk visits the directory, and then all that the volume gets of it. Dir and Only may be symbolic
 // links, as the source of a bind mount may; links below are not followed.
-func (s Seed) walk(ctx context.Context, visit func(entry) error) error {
+func (s Seed) walk(ctx context.Context, visit func(filetree.Entry) error) error {
 	root, err := filepath.EvalSymlinks(s.Dir)
 	if err != nil {
 		return err
 	}
-	return filepath.Walk(root, func(path string, info fs.FileInfo, err error) error {
-		name, _ := filepath.Rel(root, path) // both are absolute
-		left := slices.ContainsFunc(s.Except, func(other string) bool { return filepath.Clean(other) == name })
+	return filetree.Walk(ctx, root, func(e filetree.Entry) error {
 		switch {
-		case left && info != nil && info.IsDir():
+		case slices.ContainsFunc(s.Except, func(other string) bool { return filepath.Clean(other) == e.Name }):
 			return fs.SkipDir
-		case left:
-			return nil
-		case err != nil:
-			return err
-		case ctx.Err() != nil:
-			return ctx.Err()
-		case name == "." && !info.IsDir():
-			return fmt.Errorf("%s is not a directory", path)
+		case e.Name == "." && e.Kind() != unix.S_IFDIR:
+			return fmt.Errorf("%s is not a directory", e.Path)
 		}
-		if err := visit(entry{info, path, name}); err != nil || s.Only == "" {
+		if err := visit(e); err != nil || s.Only == "" {
 			return err
 		}
-		path = filepath.Join(root, s.Only)
-		if info, err = os.Stat(path); err != nil {
+		path, err := filepath.EvalSymlinks(filepath.Join(root, s.Only))
+		only := filetree.Entry{Name: s.Only, Path: path}
+		if err := cmp.Or(err, only.Lstat()); err != nil {
 			return err
 		}
-		return cmp.Or(visit(entry{info, path, s.Only}), fs.SkipAll)
+		return cmp.Or(visit(only), fs.SkipDir)
 	})
 }
 
 // survey measures a seed, and returns an error if a file of it can't be read.
 func (s Seed) survey(ctx context.Context) (c content, err error) {
-	err = s.walk(ctx, func(e entry) error {
-		if e.Mode()&fs.ModeSocket != 0 {
-			c.sockets = append(c.sockets, e.name)
-		} else if e.name != "." {
+	err = s.walk(ctx, func(e filetree.Entry) error {
+		if e.Kind() == unix.S_IFSOCK {
+			c.sockets = append(c.sockets, e.Name)
+		} else if e.Name != "." {
 			c.files++
 		}
-		if !e.Mode().IsRegular() {
+		if e.Kind() != unix.S_IFREG {
 			return nil
 		}
-		c.bytes += uint64(e.Size())
-		f, err := os.Open(e.path)
+		c.bytes += uint64(e.Stat.Size)
+		f, err := e.Open()
 		if err != nil {
 			return err
 		}
@@ -85,61 +72,27 @@ func (s Seed) survey(ctx context.Context) (c content, err error) {
 // pack writes a seed as a tar archive. After an error the archive has no end marker, so that no
 // machine takes it for complete.
 func (s Seed) pack(ctx context.Context, w io.Writer) error {
-	buffered := bufio.NewWriterSize(w, 1<<18)
-	p := packer{tar.NewWriter(buffered), map[[2]uint64]string{}}
-	if err := s.walk(ctx, p.add); err != nil {
-		return err
-	}
-	return cmp.Or(p.archive.Close(), buffered.Flush())
-}
-
-type packer struct {
-	archive *tar.Writer
-	linked  map[[2]uint64]string // the first name of each file that has several, by device and inode
-}
-
-func (p packer) add(e entry) (err error) {
-	var target string
-	switch e.Mode().Type() {
-	case fs.ModeSocket:
-		return nil
-	case fs.ModeSymlink:
-		if target, err = os.Readlink(e.path); err != nil {
-			return err
+	p := filetree.NewPacker(w)
+	err := s.walk(ctx, func(e filetree.Entry) error {
+		if e.Kind() == unix.S_IFSOCK {
+			return nil
 		}
-	}
-	h, err := tar.FileInfoHeader(e.FileInfo, target)
-	if err != nil {
-		return fmt.Errorf("%s: %w", e.path, err)
-	}
-	h.Name, h.Uname, h.Gname = filepath.ToSlash(e.name), "", ""
-	if stat, ok := e.Sys().(*syscall.Stat_t); ok && e.Mode().IsRegular() && stat.Nlink > 1 {
-		id := [2]uint64{uint64(stat.Dev), stat.Ino}
-		if first, seen := p.linked[id]; seen {
-			h.Typeflag, h.Linkname, h.Size = tar.TypeLink, first, 0
-		} else {
-			p.linked[id] = h.Name
+		attributes, listErr := e.Attributes()
+		h, err := p.Header(e, slices.DeleteFunc(attributes, isLocalAttribute))
+		if err := cmp.Or(listErr, err); err != nil {
+			return filetree.WithName(e.Path, err)
 		}
-	}
-	if err := p.archive.WriteHeader(h); err != nil || h.Typeflag != tar.TypeReg {
-		return err
-	}
-	return p.copyFile(e)
-}
-
-// copyFile refuses a file that changes meanwhile: the volume would keep a torn copy for good.
-func (p packer) copyFile(e entry) error {
-	f, err := os.Open(e.path)
+		return p.Add(ctx, e, h, filetree.NoChange) // the volume would keep a torn copy for good
+	})
 	if err != nil {
 		return err
 	}
-	defer f.Close()
-	if _, err := io.Copy(p.archive, io.LimitReader(f, e.Size())); err != nil {
-		return err
-	}
-	now, err := f.Stat()
-	if err == nil && (now.Size() != e.Size() || !now.ModTime().Equal(e.ModTime())) {
-		return fmt.Errorf("%s has changed while it was read; stop the program that writes to it", e.path)
-	}
-	return err
+	return p.Close()
+}
+
+// isLocalAttribute says that an attribute has a meaning only on this computer, as SELinux labels
+// and the attributes of macOS do.
+func isLocalAttribute(name string) bool {
+	portable := []string{"user.", "trusted.", "system.posix_acl_", "security.capability"}
+	return !slices.ContainsFunc(portable, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
 }

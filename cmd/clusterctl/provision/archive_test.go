@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"golang.org/x/sys/unix"
 )
 
 func must(t *testing.T, errs ...error) {
@@ -30,9 +32,9 @@ func TestPack(t *testing.T) {
 		seed Seed
 		want string
 	}{
-		"all but the exceptions": {Seed{Dir: in("link"), Except: []string{"./cache/"}}, ". 750; a 600 text; hard 600 a; soft 777 a"},
-		"only one file":          {Seed{Dir: in("data"), Only: "soft"}, ". 750; soft 600 text"},
-		"nothing is left":        {Seed{Dir: in("data/cache"), Except: []string{"x"}}, ". 700"},
+		"all but the exceptions": {Seed{Dir: in("link"), Except: []string{"./cache/"}}, "./ 750; a 600 text; hard 600 a; soft 777 a"},
+		"only one file":          {Seed{Dir: in("data"), Only: "soft"}, "./ 750; soft 600 text"},
+		"nothing is left":        {Seed{Dir: in("data/cache"), Except: []string{"x"}}, "./ 700"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var packed bytes.Buffer
@@ -71,5 +73,26 @@ func TestPackLeavesTheArchiveOfAChangingFileIncomplete(t *testing.T) {
 	}))
 	if ended := bytes.HasSuffix(packed.Bytes(), make([]byte, 1024)); err == nil || ended {
 		t.Errorf("got %v; the archive has an end marker: %v", err, ended)
+	}
+}
+
+func TestPackKeepsAttributes(t *testing.T) {
+	dir := t.TempDir()
+	var packed bytes.Buffer
+	must(t, unix.Setxattr(dir, "user.colour", []byte("red"), 0), Seed{Dir: dir}.pack(t.Context(), &packed))
+	h, err := tar.NewReader(&packed).Next()
+	must(t, err)
+	if h.PAXRecords["SCHILY.xattr.user.colour"] != "red" {
+		t.Errorf("the directory has the records %q", h.PAXRecords)
+	}
+}
+
+func TestLabelsOfThisComputerStayBehind(t *testing.T) {
+	for name, want := range map[string]bool{
+		"security.selinux": true, "com.apple.quarantine": true, "security.capability": false, "system.posix_acl_default": false,
+	} {
+		if got := isLocalAttribute(name); got != want {
+			t.Errorf("%s stays behind: %t", name, got)
+		}
 	}
 }

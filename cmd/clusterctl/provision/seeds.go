@@ -134,7 +134,9 @@ func (p *Plan) fill(ctx context.Context, s placedSeed, w io.Writer) error {
 		defer close(packed)
 		to.CloseWithError(s.pack(ctx, to))
 	}()
-	err := api.SendArchive(ctx, p.client, api.ImportVolumeCall.At(s.Volume), api.VolumeImport{Machine: string(s.machine)}, archive)
+	// A disk without attributes must not fail the import: apply has no --drop-attributes.
+	request := api.VolumeImport{Machine: string(s.machine), DropAttributes: true}
+	err := api.SendArchive(ctx, p.client, api.ImportVolumeCall.At(s.Volume), request, archive)
 	archive.Close()
 	<-packed
 	if err == nil {

@@ -235,7 +235,7 @@ func (c *copying) send(ctx context.Context, from, name, into string) error {
 	read, write := io.Pipe()
 	packed := make(chan error, 1)
 	go func() {
-		err := pack(write, from, name, c.skipped)
+		err := pack(ctx, write, from, name, c.skipped)
 		write.CloseWithError(err)
 		packed <- err
 	}()

@@ -2,6 +2,8 @@ package remote
 
 import (
 	"archive/tar"
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -13,65 +15,37 @@ import (
 	"slices"
 	"strings"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/clusterd/clusterd/agent/atomicfile"
+	"github.com/clusterd/clusterd/agent/filetree"
 )
 
 // pack writes a file, or a directory with all that is in it, as a tar archive in which it is
 // called name. Everything in the archive belongs to root. With the name . it holds the
 // directory's contents. Sockets are left out, and passed to skipped.
-func pack(w io.Writer, from, name string, skipped func(file string)) error {
-	archive := tar.NewWriter(w)
-	err := filepath.WalkDir(from, func(file string, _ fs.DirEntry, err error) error {
-		if err != nil {
-			return err
-		}
-		if file == from && name == "." {
-			return nil // the target directory already exists, with its own owner and mode
-		}
-		info, err := os.Lstat(file)
-		if err != nil {
-			return err
-		}
-		link := ""
+func pack(ctx context.Context, w io.Writer, from, name string, skipped func(file string)) error {
+	p := filetree.NewPacker(w)
+	p.Links = nil // the target may span several mounts
+	err := filetree.Walk(ctx, from, func(e filetree.Entry) error {
+		e.Name = path.Join(name, e.Name)
 		switch {
-		case info.Mode()&fs.ModeSymlink != 0:
-			if link, err = os.Readlink(file); err != nil {
-				return err
-			}
-		case info.Mode()&fs.ModeSocket != 0:
-			skipped(file) // it is useless without its program
+		case e.Name == ".":
+			return nil // the target directory already exists, with its own owner and mode
+		case e.Kind() == unix.S_IFSOCK:
+			skipped(e.Path) // it is useless without its program
 			return nil
 		}
-		header, err := tar.FileInfoHeader(info, link)
-		if err != nil {
-			return fmt.Errorf("pack %s: %w", file, err)
-		}
-		below, err := filepath.Rel(from, file)
+		h, err := p.Header(e, nil)
 		if err != nil {
 			return err
 		}
-		header.Name = path.Join(name, filepath.ToSlash(below))
-		if info.IsDir() {
-			header.Name += "/"
-		}
-		header.Uid, header.Gid, header.Uname, header.Gname = 0, 0, "", ""
-		if err := archive.WriteHeader(header); err != nil || !info.Mode().IsRegular() {
-			return err
-		}
-		return packFile(archive, file, info.Size())
+		h.Uid, h.Gid = 0, 0
+		h.Format = tar.FormatUnknown // the oldest that fits, for whichever tar the unit has
+		return p.Add(ctx, e, h, filetree.Growth)
 	})
-	return errors.Join(err, archive.Close())
-}
-
-// packFile writes as much of a file as its header has announced: a log may have grown since.
-func packFile(archive io.Writer, file string, bytes int64) error {
-	f, err := os.Open(file)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	_, err = io.Copy(archive, io.LimitReader(f, bytes))
-	return err
+	closeErr := p.Close() // the files before an error arrive whole
+	return cmp.Or(err, closeErr)
 }
 
 // unpack writes a tar archive to a local file or directory. Everything in the archive must be

@@ -132,17 +132,19 @@ func TestUnpackReplacesOnlyPlainFiles(t *testing.T) {
 
 func TestPackAFileThatGrows(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "log")
-	if err := os.WriteFile(file, []byte("before, and after"), 0o600); err != nil {
+	if err := os.WriteFile(file, make([]byte, 1<<20), 0o600); err != nil { // more than is buffered
 		t.Fatal(err)
 	}
-	var archive bytes.Buffer
-	w := tar.NewWriter(&archive)
-	if err := w.WriteHeader(&tar.Header{Name: "log", Size: int64(len("before"))}); err != nil {
-		t.Fatal(err)
-	}
-	if err := errors.Join(packFile(w, file, int64(len("before"))), w.Close()); err != nil {
+	if err := pack(t.Context(), growOnWrite(file), file, "log", nil); err != nil {
 		t.Error(err)
 	}
+}
+
+// growOnWrite is a writer that enlarges the file of this name.
+type growOnWrite string
+
+func (file growOnWrite) Write(p []byte) (int, error) {
+	return len(p), os.Truncate(string(file), 2<<20)
 }
 
 // TestPackWhatADirectoryHas: the target directory keeps its owner and mode.
@@ -153,7 +155,7 @@ func TestPackWhatADirectoryHas(t *testing.T) {
 	}
 	for name, want := range map[string]string{".": "a/", "site": "site/ site/a/"} {
 		var archive bytes.Buffer
-		if err := pack(&archive, dir, name, func(string) {}); err != nil {
+		if err := pack(t.Context(), &archive, dir, name, func(string) {}); err != nil {
 			t.Fatal(err)
 		}
 		var names []string
