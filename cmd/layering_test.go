@@ -58,6 +58,7 @@ func bans() []ban {
 		{of: "agent/hook/...", banned: slices.Concat(dbus, []string{"agent", "agent/systemd"}), reason: "a hook reaches the agent only through hook.Env, and starts no unit"},
 		{of: "agent/systemd/tools", banned: slices.Concat(dbus, []string{"agent"}), reason: "it runs systemd's programs; D-Bus and plans are the driver's"},
 		{of: "agent/atomicfile", banned: []string{"agent/...", "registry/...", "unit/...", "golang.org/..."}, allowed: []string{"golang.org/x/sys/unix"}, reason: "every program replaces files with it"},
+		{of: "agent/kernelwatch", banned: []string{"github.com/...", "golang.org/...", "net"}, allowed: []string{"golang.org/x/sys/unix"}, reason: "nsrun links it, and must start in about a millisecond"},
 		{of: "agent/service", banned: []string{"registry/...", "agent/runtime/...", "agent/network/...", "net"}, reason: "nsrun, doctor and the lab read declarations without the services' code"},
 		{of: "agent/...", banned: []string{"agent/service/catalog"}, reason: "only clusterd links the code of all services"},
 		{of: "cmd/clusterctl/...", banned: []string{"agent/service/catalog"}, reason: "only clusterd links the code of all services"},

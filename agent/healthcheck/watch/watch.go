@@ -3,15 +3,14 @@ package watch
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/clusterd/clusterd/agent/kernelwatch"
 	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/unit/health"
 )
@@ -19,28 +18,19 @@ import (
 // Files calls look with the name of each container that has a file in dir, and again
 // when that changes or goes, until ctx ends or there is an error.
 func Files(ctx context.Context, dir string, look func(name string)) error {
-	events, err := newEvents(dir, unix.IN_MOVED_TO|unix.IN_DELETE)
+	files, err := kernelwatch.NewDir(dir, 0)
 	if err != nil {
-		return fmt.Errorf("watch %s: %w", dir, err)
+		return err
 	}
-	defer events.Close()
-	defer context.AfterFunc(ctx, func() { events.Close() })()
-	for names, all := []string(nil), true; ; {
-		if all {
-			entries, err := os.ReadDir(dir)
-			if err != nil {
-				return err
-			}
-			for _, e := range entries {
-				names = append(names, e.Name())
-			}
-		}
+	defer files.Close()
+	for {
+		names, err := files.Next(ctx)
 		for _, name := range names {
 			if name[0] != '.' { // half written
 				look(name)
 			}
 		}
-		if names, all, err = events.next(); err != nil {
+		if err != nil {
 			return err
 		}
 	}
@@ -112,34 +102,21 @@ func Changes(ctx context.Context, dir string, log *slog.Logger, changed func()) 
 
 // appears waits until a directory is there: the first container with a check makes it.
 func appears(ctx context.Context, dir string) error {
-	for {
-		above := filepath.Dir(dir)
-		for {
-			if _, err := os.Stat(above); err == nil || above == "/" {
-				break
-			}
-			above = filepath.Dir(above)
-		}
-		events, err := newEvents(above, unix.IN_CREATE|unix.IN_MOVED_TO)
-		if err != nil {
-			return err
-		}
-		stop := context.AfterFunc(ctx, func() { events.Close() })
-		for err == nil {
-			if _, e := os.Stat(dir); e == nil {
-				break
-			}
-			if next, _, _ := strings.Cut(strings.TrimPrefix(strings.TrimPrefix(dir, above), "/"), "/"); above != filepath.Dir(dir) {
-				if _, e := os.Stat(filepath.Join(above, next)); e == nil {
-					break // a directory nearer to it has appeared
-				}
-			}
-			_, _, err = events.next()
-		}
-		stop()
-		events.Close()
-		if _, e := os.Stat(dir); e == nil || err != nil {
-			return err
-		}
+	exists := func() bool { _, err := os.Stat(dir); return err == nil }
+	above := filepath.Dir(dir)
+	if exists() || above == dir {
+		return nil
 	}
+	if err := appears(ctx, above); err != nil {
+		return err
+	}
+	files, err := kernelwatch.NewDir(above, unix.IN_CREATE)
+	if err != nil {
+		return err
+	}
+	defer files.Close()
+	for err == nil && !exists() {
+		_, err = files.Next(ctx)
+	}
+	return err
 }

@@ -2,10 +2,14 @@ package watch
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -51,4 +55,53 @@ func TestUnits(t *testing.T) {
 	want("web.service  ")
 	cancel()
 	<-ended
+}
+
+func must(t *testing.T, errs ...error) {
+	t.Helper()
+	if err := errors.Join(errs...); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// overflow causes more events in dir than inotify queues.
+func overflow(t *testing.T, dir string) {
+	text, err := os.ReadFile("/proc/sys/fs/inotify/max_queued_events")
+	limit, notNumber := strconv.Atoi(strings.TrimSpace(string(text)))
+	from, to := filepath.Join(dir, ".a"), filepath.Join(dir, ".b")
+	must(t, err, notNumber, os.WriteFile(from, nil, 0o600))
+	for range limit + 1 {
+		must(t, os.Rename(from, to))
+		from, to = to, from
+	}
+}
+
+func TestFilesReportsEveryRemoval(t *testing.T) {
+	for name, remove := range map[string]func(t *testing.T, dir string){
+		"with the directory":        func(t *testing.T, dir string) { must(t, os.RemoveAll(dir)) },
+		"by renaming the directory": func(t *testing.T, dir string) { must(t, os.Rename(dir, dir+".old")) },
+		"while events are lost": func(t *testing.T, dir string) {
+			overflow(t, dir)
+			must(t, os.Remove(filepath.Join(dir, "web")))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir := t.TempDir()
+			must(t, os.WriteFile(filepath.Join(dir, "web"), nil, 0o600))
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			var seen []string
+			err := Files(ctx, dir, func(name string) {
+				seen = append(seen, name)
+				if len(seen) == 1 {
+					remove(t, dir)
+				} else {
+					cancel()
+				}
+			})
+			if !slices.Equal(seen, []string{"web", "web"}) {
+				t.Errorf("saw %q, want the file and its removal; the watch ended with %v", seen, err)
+			}
+		})
+	}
 }

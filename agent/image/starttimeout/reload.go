@@ -1,10 +1,13 @@
 package starttimeout
 
 import (
-	"bytes"
-	"os"
+	"context"
+	"slices"
+	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/agent/kernelwatch"
 )
 
 // onReload calls do while systemd reads its units again, until stop is called.
@@ -14,25 +17,29 @@ import (
 // directories first, which are next to its socket. A message sent then waits in that
 // socket, and systemd reads it before it looks at the time.
 func onReload(dir string, do func()) (stop func()) {
-	fd, err := unix.InotifyInit1(unix.IN_CLOEXEC | unix.IN_NONBLOCK)
+	files, err := kernelwatch.NewFiles()
 	if err != nil {
 		return func() {}
 	}
-	events := os.NewFile(uintptr(fd), "inotify")
-	if _, err := unix.InotifyAddWatch(fd, dir, unix.IN_CREATE|unix.IN_DELETE|unix.IN_ONLYDIR); err != nil {
-		events.Close()
-		return func() {}
+	if files.Add(dir, unix.IN_CREATE|unix.IN_DELETE|unix.IN_ONLYDIR) != nil {
+		return files.Close
 	}
+	ctx, stop := context.WithCancel(context.Background())
 	go func() {
-		for buf := make([]byte, 4096); ; {
-			n, err := events.Read(buf)
+		defer files.Close()
+		for {
+			events, err := files.Next(ctx)
 			if err != nil {
 				return
 			}
-			if bytes.Contains(buf[:n], []byte("generator")) {
+			if slices.ContainsFunc(events, mayBeReload) {
 				do()
 			}
 		}
 	}()
-	return func() { events.Close() }
+	return stop
+}
+
+func mayBeReload(e kernelwatch.Event) bool {
+	return e.Overflow() || strings.Contains(e.Name, "generator")
 }

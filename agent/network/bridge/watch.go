@@ -13,6 +13,7 @@ import (
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 
+	"github.com/clusterd/clusterd/agent/kernelwatch"
 	"github.com/clusterd/clusterd/agent/network"
 )
 
@@ -28,11 +29,7 @@ const (
 // back. Another run can take over at any moment.
 func Watch(d *network.Dir, alive Alive, log io.Writer) error {
 	events, err := subscribe(d)
-	defer func() {
-		for _, e := range events {
-			unix.Close(int(e.Fd))
-		}
-	}()
+	defer events.close()
 	failure := ""
 	var guard routerGuard
 	defer func() { d.Warn(guard.release()) }()
@@ -43,10 +40,11 @@ func Watch(d *network.Dir, alive Alive, log io.Writer) error {
 		} else if gone {
 			d.Warn(guard.release())
 		}
-		timeout := -1
+		timeout := time.Duration(-1)
 		switch problem, err := repair(d, alive, guard.follow); {
 		case err != nil:
-			if timeout = int(watchRetry.Milliseconds()); err.Error() != failure {
+			timeout = watchRetry
+			if err.Error() != failure {
 				failure = err.Error()
 				fmt.Fprintf(log, "nsrun-network: watch: restore the rules: %v; retrying\n", err)
 			}
@@ -55,7 +53,7 @@ func Watch(d *network.Dir, alive Alive, log io.Writer) error {
 			fmt.Fprintf(log, "nsrun-network: watch: %s; restored\n", problem)
 		}
 		time.Sleep(watchPause)
-		err = awaitEvents(events, timeout)
+		err = events.await(timeout)
 	}
 	return fmt.Errorf("listen for changes to the firewall: %w", err)
 }
@@ -83,69 +81,62 @@ func retire(d *network.Dir) (gone bool, err error) {
 	return true, errors.Join(k.setPolicies(unix.AF_INET, nil), k.setPolicies(unix.AF_INET6, nil))
 }
 
-// subscribe returns descriptors that become readable when nftables, the routing policy or a link's
-// settings change, or when the state's file is removed. The caller closes them, after an error too.
-func subscribe(d *network.Dir) (events []unix.PollFd, err error) {
-	group := func(n uint32) uint32 { return 1 << (n - 1) }
-	for protocol, groups := range map[int]uint32{
-		unix.NETLINK_NETFILTER: group(unix.NFNLGRP_NFTABLES),
-		unix.NETLINK_ROUTE:     group(unix.RTNLGRP_IPV4_RULE) | group(unix.RTNLGRP_IPV6_RULE) | group(unix.RTNLGRP_IPV4_NETCONF),
-	} {
-		fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, protocol)
-		if err != nil {
-			return events, err
-		}
-		events = append(events, unix.PollFd{Fd: int32(fd), Events: unix.POLLIN})
-		if err := unix.Bind(fd, &unix.SockaddrNetlink{Family: unix.AF_NETLINK, Groups: groups}); err != nil {
-			return events, err
-		}
-	}
-	fd, err := unix.InotifyInit1(unix.IN_CLOEXEC | unix.IN_NONBLOCK)
-	if err != nil {
-		return events, err
-	}
-	events = append(events, unix.PollFd{Fd: int32(fd), Events: unix.POLLIN})
-	// The parent outlasts the namespace's own directory, which goes with the last container.
-	if _, err = unix.InotifyAddWatch(fd, d.Root(), unix.IN_DELETE); errors.Is(err, unix.ENOENT) {
-		return events, nil
-	}
-	return events, err
+// changes reports when nftables, the routing policy or a link's settings change, and when the
+// state's file is removed.
+type changes struct {
+	firewall, routing *kernelwatch.Netlink
+	files             *kernelwatch.Files
 }
 
-// awaitEvents waits for an event that matters and discards all that have come: what has changed is
-// found by looking, so it does not matter if some were lost (ENOBUFS).
-func awaitEvents(events []unix.PollFd, timeoutMs int) error {
-	buffer := make([]byte, 4096)
-	for done := false; !done; {
-		if _, err := unix.Poll(events, timeoutMs); err != nil && !errors.Is(err, unix.EINTR) {
+// subscribe's result must be closed, after an error too.
+func subscribe(d *network.Dir) (c changes, err error) {
+	if c.firewall, err = kernelwatch.Subscribe(unix.NETLINK_NETFILTER, unix.NFNLGRP_NFTABLES); err != nil {
+		return c, err
+	}
+	c.routing, err = kernelwatch.Subscribe(unix.NETLINK_ROUTE, unix.RTNLGRP_IPV4_RULE, unix.RTNLGRP_IPV6_RULE, unix.RTNLGRP_IPV4_NETCONF)
+	if err != nil {
+		return c, err
+	}
+	if c.files, err = kernelwatch.NewFiles(); err != nil {
+		return c, err
+	}
+	// The parent outlasts the namespace's own directory, which goes with the last container.
+	return c, c.files.AddIfExists(d.Root(), unix.IN_DELETE)
+}
+
+func (c changes) close() {
+	if c.firewall != nil {
+		c.firewall.Close()
+	}
+	if c.routing != nil {
+		c.routing.Close()
+	}
+	if c.files != nil {
+		c.files.Close()
+	}
+}
+
+// await waits for an event that matters. With a timeout that is not negative, any event does.
+func (c changes) await(timeout time.Duration) error {
+	for {
+		pollErr := kernelwatch.Poll(timeout, c.firewall.Fd(), c.routing.Fd(), c.files.Fd())
+		firewall, firewallErr := c.firewall.Changed(nil)
+		routing, routingErr := c.routing.Changed(func(m syscall.NetlinkMessage) bool { return !harmlessSetting(m) })
+		removed, filesErr := c.files.Pending()
+		changed := firewall || routing || len(removed) > 0
+		if err := errors.Join(pollErr, firewallErr, routingErr, filesErr); err != nil || changed || timeout >= 0 {
 			return err
 		}
-		done = timeoutMs >= 0
-		for _, e := range events {
-			for {
-				n, err := unix.Read(int(e.Fd), buffer)
-				if errors.Is(err, unix.EAGAIN) {
-					break
-				}
-				if err != nil && !errors.Is(err, unix.ENOBUFS) && !errors.Is(err, unix.EINTR) {
-					return err
-				}
-				done = done || err != nil || !harmlessSetting(buffer[:n])
-			}
-		}
 	}
-	return nil
 }
 
 // harmlessSetting says whether an event is about one link's settings, and doesn't end its forwarding.
 // Each container's start causes such events, and must not wait for a check.
-func harmlessSetting(event []byte) bool {
+func harmlessSetting(m syscall.NetlinkMessage) bool {
 	const header, attributeLink, attributeForwarding = 4, 1, 2 // struct netconfmsg, padded; NETCONFA_IFINDEX, NETCONFA_FORWARDING
-	messages, err := syscall.ParseNetlinkMessage(event)
-	if err != nil || len(messages) != 1 || len(messages[0].Data) < header {
+	if len(m.Data) < header {
 		return false
 	}
-	m := messages[0]
 	if m.Header.Type != unix.RTM_NEWNETCONF {
 		return m.Header.Type == unix.RTM_DELNETCONF
 	}

@@ -8,7 +8,6 @@ import (
 	"math"
 	"net"
 	"net/netip"
-	"os"
 	"slices"
 	"strings"
 
@@ -16,6 +15,7 @@ import (
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 
+	"github.com/clusterd/clusterd/agent/kernelwatch"
 	"github.com/clusterd/clusterd/agent/network"
 	"github.com/clusterd/clusterd/agent/network/dump"
 	"github.com/clusterd/clusterd/unit/network/floating"
@@ -135,22 +135,26 @@ func LinkFor(address netip.Prefix, own []Address) (netlink.Link, error) {
 // Watch signals changed after each change of a link or an address, until ctx ends. It also does so
 // once it has begun to watch. changed needs a buffer of one.
 func Watch(ctx context.Context, changed chan<- struct{}) error {
-	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, unix.NETLINK_ROUTE)
+	return watch(ctx, changed, unix.RTNLGRP_IPV4_IFADDR, unix.RTNLGRP_IPV6_IFADDR, unix.RTNLGRP_LINK)
+}
+
+// WatchAddresses is Watch without the changes of links.
+func WatchAddresses(ctx context.Context, changed chan<- struct{}) error {
+	return watch(ctx, changed, unix.RTNLGRP_IPV4_IFADDR, unix.RTNLGRP_IPV6_IFADDR)
+}
+
+func watch(ctx context.Context, changed chan<- struct{}, groups ...int) error {
+	events, err := kernelwatch.Subscribe(unix.NETLINK_ROUTE, groups...)
 	if err != nil {
 		return fmt.Errorf("watch the machine's addresses: %w", err)
 	}
-	events := os.NewFile(uintptr(fd), "netlink")
 	defer events.Close()
-	err = unix.Bind(fd, &unix.SockaddrNetlink{Family: unix.AF_NETLINK, Groups: unix.RTMGRP_LINK | unix.RTMGRP_IPV4_IFADDR | unix.RTMGRP_IPV6_IFADDR})
-	defer context.AfterFunc(ctx, func() { events.Close() })()
-	for unread := make([]byte, 1); err == nil || errors.Is(err, unix.ENOBUFS); _, err = events.Read(unread) {
+	signal := func() {
 		select {
 		case changed <- struct{}{}:
 		default:
 		}
 	}
-	if ctx.Err() != nil {
-		return nil
-	}
-	return fmt.Errorf("watch the machine's addresses: %w", err)
+	signal()
+	return events.Run(ctx, nil, signal)
 }

@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/clusterd/clusterd/agent/kernelwatch"
 	"github.com/clusterd/clusterd/agent/network"
 )
 
@@ -66,11 +67,11 @@ const (
 // Run answers at the ports in d until none is published. alive says whether a
 // process runs.
 func Run(d *network.Dir, alive func(pid int, start uint64) bool, log io.Writer) error {
-	changes, err := unix.InotifyInit1(unix.IN_CLOEXEC | unix.IN_NONBLOCK)
+	changes, err := kernelwatch.NewFiles()
 	if err != nil {
-		return fmt.Errorf("watch records: %w", err)
+		return err
 	}
-	defer unix.Close(changes)
+	defer changes.Close()
 	p := &proxy{log: log, open: map[mapping]func(){}, failed: map[mapping]bool{}}
 	defer p.served.Wait()
 	defer p.reconcile(nil)
@@ -78,8 +79,8 @@ func Run(d *network.Dir, alive func(pid int, start uint64) bool, log io.Writer) 
 		// Before looking, so that no change is missed.
 		for _, place := range d.WatchedDirs() {
 			const mask = unix.IN_MOVED_TO | unix.IN_DELETE | unix.IN_CREATE | unix.IN_ONLYDIR
-			if _, err := unix.InotifyAddWatch(changes, place, mask); err != nil && !errors.Is(err, unix.ENOENT) {
-				return fmt.Errorf("watch %s: %w", place, err)
+			if err := changes.AddIfExists(place, mask); err != nil {
+				return err
 			}
 		}
 		_, err := os.Stat(d.Proxied())
@@ -146,13 +147,8 @@ func (p *proxy) serve(d mapping) (shut func(), err error) {
 
 // wait returns when a record has changed, a container's first process has ended,
 // or after a pause, if that isn't negative.
-func wait(changes int, live []network.Record, pause time.Duration) error {
-	events := []unix.PollFd{{Fd: int32(changes), Events: unix.POLLIN}}
-	defer func() {
-		for _, e := range events[1:] {
-			unix.Close(int(e.Fd))
-		}
-	}()
+func wait(changes *kernelwatch.Files, live []network.Record, pause time.Duration) error {
+	fds := []int{changes.Fd()}
 	for _, r := range live {
 		if len(r.Ports) == 0 {
 			continue
@@ -164,25 +160,12 @@ func wait(changes int, live []network.Record, pause time.Duration) error {
 		if err != nil {
 			return fmt.Errorf("watch container %s: %w", r.Name, err)
 		}
-		events = append(events, unix.PollFd{Fd: int32(fd), Events: unix.POLLIN})
+		defer unix.Close(fd)
+		fds = append(fds, fd)
 	}
-	milliseconds := -1
-	if pause >= 0 {
-		milliseconds = int(pause.Milliseconds())
+	if err := kernelwatch.Poll(pause, fds...); err != nil {
+		return fmt.Errorf("wait for changes: %w", err)
 	}
-	for {
-		_, err := unix.Poll(events, milliseconds)
-		if err == nil {
-			break
-		}
-		if !errors.Is(err, unix.EINTR) {
-			return fmt.Errorf("wait for changes: %w", err)
-		}
-	}
-	// What changed is seen by looking.
-	for buffer := make([]byte, 4096); ; {
-		if n, err := unix.Read(changes, buffer); n <= 0 && !errors.Is(err, unix.EINTR) {
-			return nil
-		}
-	}
+	_, err := changes.Pending() // what changed is seen by looking
+	return err
 }

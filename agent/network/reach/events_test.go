@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/clusterd/clusterd/agent/kernelwatch"
 	"github.com/clusterd/clusterd/agent/network/reach/trial"
 	"github.com/clusterd/clusterd/functional/needs"
 )
@@ -26,25 +27,19 @@ func TestOurOwnTablesAreNoChange(t *testing.T) {
 	needs.Root(t)
 	runtime.LockOSThread()
 	must(t, unix.Unshare(unix.CLONE_NEWNET))
-	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC, unix.NETLINK_NETFILTER)
+	events, err := kernelwatch.SubscribeWith(unix.NETLINK_NETFILTER, func(socket *os.File) error {
+		return trial.Serve(t.Context(), trial.VerbSubscribe, socket, nil)
+	})
 	must(t, err)
-	events := os.NewFile(uintptr(fd), "netlink")
 	defer events.Close()
-	must(t, trial.Serve(t.Context(), trial.VerbSubscribe, events, nil))
 	for table, want := range map[string]bool{"nsrun": false, "clusterd-overlay": false, "filter": true, "clusterd-ports": true} {
 		for _, command := range []string{
 			"table ip " + table + " { set s { type inet_service; }; chain c { tcp dport @s drop; }; }",
 			"add element ip " + table + " s { 80 }", "delete table ip " + table,
 		} {
 			must(t, exec.Command("nft", command).Run())
-			got, buffer := false, make([]byte, 16<<10)
-			for {
-				n, _, err := unix.Recvfrom(fd, buffer, unix.MSG_DONTWAIT)
-				if err != nil {
-					break
-				}
-				got = got || concernsOthers(buffer[:n])
-			}
+			got, err := events.Changed(concernsOthers)
+			must(t, err)
 			if got != want {
 				t.Errorf("%s: a change: %t, want %t", command, got, want)
 			}

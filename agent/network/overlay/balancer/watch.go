@@ -1,16 +1,14 @@
 package balancer
 
 import (
-	"bytes"
 	"context"
 	"encoding/binary"
-	"errors"
 	"fmt"
-	"slices"
+	"syscall"
 
-	"github.com/mdlayher/netlink"
-	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/agent/kernelwatch"
 )
 
 // eventBytes is room for the events of others' transactions. If some are lost, the table is loaded again.
@@ -18,7 +16,7 @@ const eventBytes = 4 << 20
 
 // events are the kernel's reports of changes to nftables.
 type events struct {
-	conn    *netlink.Conn
+	*kernelwatch.Netlink
 	ignored uint32
 }
 
@@ -29,15 +27,14 @@ func (e *events) ignore(port uint32) error {
 		return nil
 	}
 	const sender = 12 // the offset of nlmsg_pid, which the filter reads as big-endian
-	filter, err := bpf.Assemble([]bpf.Instruction{
-		bpf.LoadAbsolute{Off: sender, Size: 4},
-		bpf.JumpIf{Cond: bpf.JumpEqual, Val: binary.BigEndian.Uint32(binary.NativeEndian.AppendUint32(nil, port)), SkipTrue: 1},
-		bpf.RetConstant{Val: 1<<32 - 1},
-		bpf.RetConstant{Val: 0},
-	})
-	if err == nil {
-		err = e.conn.SetBPF(filter)
+	filter := []unix.SockFilter{
+		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, K: sender},
+		{Code: unix.BPF_JMP | unix.BPF_JEQ, K: binary.BigEndian.Uint32(binary.NativeEndian.AppendUint32(nil, port)), Jt: 1},
+		{Code: unix.BPF_RET, K: 1<<32 - 1}, // keep
+		{Code: unix.BPF_RET, K: 0},         // drop
 	}
+	program := unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]}
+	err := unix.SetsockoptSockFprog(e.Fd(), unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &program)
 	if err == nil {
 		e.ignored = port
 	}
@@ -46,27 +43,22 @@ func (e *events) ignore(port uint32) error {
 
 // watch has the table loaded again whenever somebody else changes it, until ctx ends.
 func (b *Balancer) watch(ctx context.Context) error {
-	conn, err := netlink.Dial(unix.NETLINK_NETFILTER, &netlink.Config{Groups: 1 << (unix.NFNLGRP_NFTABLES - 1)})
+	conn, err := kernelwatch.Subscribe(unix.NETLINK_NETFILTER, unix.NFNLGRP_NFTABLES)
 	if err != nil {
 		return fmt.Errorf("listen for changes to the firewall: %w", err)
 	}
 	defer conn.Close()
-	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	_ = conn.SetReadBuffer(eventBytes) // a smaller one costs only needless loads
-	e := &events{conn: conn}
+	if unix.SetsockoptInt(conn.Fd(), unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, eventBytes) != nil { // as in a user namespace
+		_ = unix.SetsockoptInt(conn.Fd(), unix.SOL_SOCKET, unix.SO_RCVBUF, eventBytes) // a smaller one costs only needless loads
+	}
+	e := &events{Netlink: conn}
 	defer b.distrust(nil)
 	b.distrust(e) // nobody has watched until now
-	for {
-		messages, err := conn.Receive()
-		switch {
-		case ctx.Err() != nil:
-			return nil
-		case err != nil && !errors.Is(err, unix.ENOBUFS):
-			return fmt.Errorf("listen for changes to the firewall: %w", err)
-		case (err != nil || slices.ContainsFunc(messages, isOurs)) && b.distrust(e):
+	return e.Run(ctx, isOurs, func() {
+		if b.distrust(e) {
 			b.log.Info("restoring service addresses after a change to the firewall")
 		}
-	}
+	})
 }
 
 // distrust has the table loaded again; false: there is none, or that is already due. e tells of
@@ -75,7 +67,7 @@ func (b *Balancer) distrust(e *events) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.events = e; e != nil {
-		e.drain()
+		_, _ = e.Changed(nil) // if the socket is broken, the next read says so
 	}
 	if !b.intact || len(b.applied.bridges) == 0 {
 		return false
@@ -85,28 +77,8 @@ func (b *Balancer) distrust(e *events) bool {
 	return true
 }
 
-// isOurs says whether an event is about one of our tables. The table's name is the first
-// attribute of each kind of object.
-func isOurs(m netlink.Message) bool {
-	const name = 8 // after nfgenmsg and the attribute's header
-	if len(m.Data) < name || m.Data[0] != unix.NFPROTO_IPV4 {
-		return false
-	}
-	table, _, _ := bytes.Cut(m.Data[name:], []byte{0})
-	return string(table) == Table || string(table) == timeoutTable
-}
-
-// drain discards the events that have come. If the socket is broken, the next read says so.
-func (e *events) drain() {
-	raw, err := e.conn.SyscallConn()
-	if err != nil {
-		return
-	}
-	_ = raw.Control(func(fd uintptr) {
-		for buffer := make([]byte, 1); ; {
-			if _, err := unix.Read(int(fd), buffer); err != nil && !errors.Is(err, unix.ENOBUFS) {
-				return
-			}
-		}
-	})
+// isOurs says whether an event is about one of our tables.
+func isOurs(m syscall.NetlinkMessage) bool {
+	family, table := kernelwatch.TableOf(m)
+	return family == unix.NFPROTO_IPV4 && (table == Table || table == timeoutTable)
 }

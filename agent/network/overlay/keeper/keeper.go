@@ -3,6 +3,7 @@ package keeper
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"net/netip"
@@ -64,7 +65,7 @@ func Run(ctx context.Context, stderr io.Writer) (err error) {
 		return err
 	}
 	defer k.tunnel.Close()
-	files, err := watchFiles(overlay.Networks)
+	files, err := watchFiles(ctx, overlay.Networks)
 	if err != nil {
 		return err
 	}
@@ -96,8 +97,9 @@ func withoutTime(_ []string, a slog.Attr) slog.Attr {
 func (k *keeper) keep(ctx context.Context, files *files) error {
 	events, err := tunnel.Subscribe()
 	if err != nil {
-		return err
+		return fmt.Errorf("watch links and routes: %w", err)
 	}
+	defer events.Close()
 	ctx, stop := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	defer k.responder.Close()
@@ -105,8 +107,7 @@ func (k *keeper) keep(ctx context.Context, files *files) error {
 	defer k.paths.running.Wait()
 	defer running.Wait()
 	defer stop()
-	running.Go(func() { <-ctx.Done(); files.close() })
-	running.Go(func() { events.Run(ctx, k.plans.wake) })
+	running.Go(func() { k.problems.note("events", events.Run(ctx, tunnel.Concerns, k.plans.wake)) })
 	running.Go(func() { k.balancer.Run(ctx) })
 	running.Go(func() { k.problems.note("status", k.problems.serve(ctx)) })
 	running.Go(func() {
@@ -124,11 +125,11 @@ func (k *keeper) keep(ctx context.Context, files *files) error {
 			return ctx.Err() != nil || k.problems.note("definitions", err)
 		})
 	})
-	return k.follow(files)
+	return k.follow(ctx, files)
 }
 
 // follow is the first stage.
-func (k *keeper) follow(files *files) error {
+func (k *keeper) follow(ctx context.Context, files *files) error {
 	var planned []overlay.State
 	var plan tunnel.Plan
 	for pause := time.Duration(0); !files.none(); {
@@ -145,7 +146,7 @@ func (k *keeper) follow(files *files) error {
 		states = slices.DeleteFunc(states, func(s overlay.State) bool { return !plan.Carries(s.Name) })
 		var retry time.Time
 		proxied := slices.ContainsFunc(states, func(s overlay.State) bool { return s.Own.Ingress })
-		k.problems.note("ingress", k.proxy.follow(proxied, k.balancer.SetProxy, func(err error) { k.problems.note("proxy", err) }))
+		k.problems.note("ingress", k.proxy.follow(ctx, proxied, k.balancer.SetProxy, func(err error) { k.problems.note("proxy", err) }))
 		if k.problems.note("balancer", k.balancer.Apply(states)) {
 			k.balanced.Store(true)
 			pause = 0
@@ -156,7 +157,7 @@ func (k *keeper) follow(files *files) error {
 		if changed {
 			k.plans.set(plan)
 		}
-		if err := files.await(retry); err != nil {
+		if err := files.await(ctx, retry); err != nil {
 			return err
 		}
 	}

@@ -1,28 +1,27 @@
 package keeper
 
 import (
-	"errors"
-	"fmt"
-	"os"
+	"context"
 	"path/filepath"
 	"sync"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/ingress"
+	"github.com/clusterd/clusterd/agent/kernelwatch"
 )
 
 // proxyUser follows the owner of [ingress.RunDir]. systemd chooses that user at each start of the
 // proxy, and gives it to other services once the proxy has stopped.
 type proxyUser struct {
-	inotify *os.File // nil: it isn't followed
+	stop    context.CancelFunc // nil: it isn't followed
 	running sync.WaitGroup
 }
 
 // follow starts or stops following. tell gets the present user before it returns, and then each
 // new one; 0: there is none. report gets why changes may be missed, or nil.
-func (p *proxyUser) follow(wanted bool, tell func(uint32), report func(error)) error {
-	if wanted == (p.inotify != nil) {
+func (p *proxyUser) follow(ctx context.Context, wanted bool, tell func(uint32), report func(error)) error {
+	if wanted == (p.stop != nil) {
 		return nil
 	}
 	if !wanted {
@@ -31,32 +30,25 @@ func (p *proxyUser) follow(wanted bool, tell func(uint32), report func(error)) e
 		report(nil)
 		return nil
 	}
-	fd, err := unix.InotifyInit1(unix.IN_CLOEXEC | unix.IN_NONBLOCK)
+	files, err := kernelwatch.NewFiles()
 	if err != nil {
-		return fmt.Errorf("watch %s: %w; raise fs.inotify.max_user_instances", ingress.RunDir, err)
+		return err
 	}
-	if _, err := unix.InotifyAddWatch(fd, filepath.Dir(ingress.RunDir), unix.IN_CREATE|unix.IN_DELETE|unix.IN_MOVE); err != nil {
-		unix.Close(fd)
-		return fmt.Errorf("watch %s: %w; raise fs.inotify.max_user_watches", ingress.RunDir, err)
+	if err := files.Add(filepath.Dir(ingress.RunDir), unix.IN_CREATE|unix.IN_DELETE|unix.IN_MOVE); err != nil {
+		files.Close()
+		return err
 	}
-	p.inotify = os.NewFile(uintptr(fd), "inotify")
-	raw, _ := p.inotify.SyscallConn() // the file is open
 	look := func() {
 		// It is made first and given away then, and may be a link to a directory elsewhere.
-		_ = raw.Control(func(fd uintptr) { // it fails only after close
-			_, err := unix.InotifyAddWatch(int(fd), ingress.RunDir, unix.IN_ATTRIB|unix.IN_DELETE_SELF)
-			if err == nil || errors.Is(err, unix.ENOENT) {
-				report(nil)
-				return
-			}
-			report(fmt.Errorf("watch %s: %w; raise fs.inotify.max_user_watches", ingress.RunDir, err))
-		})
+		report(files.AddIfExists(ingress.RunDir, unix.IN_ATTRIB|unix.IN_DELETE_SELF))
 		tell(ownerOf(ingress.RunDir))
 	}
 	look()
+	ctx, p.stop = context.WithCancel(ctx)
 	p.running.Go(func() {
-		for events := make([]byte, 4<<10); ; look() {
-			if _, err := p.inotify.Read(events); err != nil {
+		defer files.Close()
+		for ; ; look() {
+			if _, err := files.Next(ctx); err != nil {
 				return
 			}
 		}
@@ -65,10 +57,10 @@ func (p *proxyUser) follow(wanted bool, tell func(uint32), report func(error)) e
 }
 
 func (p *proxyUser) close() {
-	if p.inotify != nil {
-		p.inotify.Close()
+	if p.stop != nil {
+		p.stop()
 		p.running.Wait()
-		p.inotify = nil
+		p.stop = nil
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/clusterd/clusterd/agent/kernelwatch"
 	"github.com/clusterd/clusterd/agent/network/firewall"
 	"github.com/clusterd/clusterd/registry/network/reach"
 )
@@ -65,7 +66,7 @@ func Ask(to io.Writer, from io.Reader, o Order, witness Witness) (reach.Report, 
 // Serve carries out a verb.
 func Serve(ctx context.Context, verb string, in *os.File, out io.Writer) error {
 	if verb == VerbSubscribe {
-		return unix.Bind(int(in.Fd()), &unix.SockaddrNetlink{Family: unix.AF_NETLINK, Groups: 1 << (unix.NFNLGRP_NFTABLES - 1)})
+		return kernelwatch.Join(in, unix.NFNLGRP_NFTABLES)
 	}
 	if verb != VerbMeasure {
 		return fmt.Errorf("paths %s: no such verb; use clusterctl doctor", verb)

@@ -9,11 +9,11 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
-	"github.com/vishvananda/netlink"
-
 	"github.com/clusterd/clusterd/agent/machine"
+	"github.com/clusterd/clusterd/agent/network/own"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/config"
 	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/etcd"
@@ -122,11 +122,18 @@ const (
 // AwaitMove returns true once this machine is to be known by another address, and false when
 // ctx ends.
 func (s *Store) AwaitMove(ctx context.Context, c config.Config, log *slog.Logger) bool {
-	changes := make(chan netlink.AddrUpdate, 16)
-	if err := netlink.AddrSubscribe(changes, ctx.Done()); err != nil {
-		log.Warn("no notifications of address changes; polling instead", "error", err)
-		changes = nil
-	}
+	ctx, stop := context.WithCancel(ctx)
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	defer stop()
+	signals := make(chan struct{}, 1)
+	watching.Go(func() {
+		defer close(signals)
+		if err := own.WatchAddresses(ctx, signals); err != nil {
+			log.Warn("no notifications of address changes; polling instead", "error", err)
+		}
+	})
+	changes := signals // nil once the watch has ended
 	check := time.NewTimer(0)
 	defer check.Stop()
 	logged := ""       // why it has no address
