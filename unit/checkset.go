@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	docker "github.com/clusterd/clusterd/unit/run"
 	"github.com/clusterd/clusterd/unit/suggest"
 )
 
@@ -16,7 +17,7 @@ func (c *checker) set(s setting, a assignment) {
 	if s.kind != "networks" && s.kind != "statuses" {
 		text = strings.TrimPrefix(text, "~")
 	}
-	if _, ok := parseBool(a.Text); ok && s.kind == "namespaces" || a.Text == "none" && a.key == "RestrictAddressFamilies" {
+	if _, ok := docker.ParseBool(a.Text); ok && s.kind == "namespaces" || a.Text == "none" && a.key == "RestrictAddressFamilies" {
 		return
 	}
 	words, err := splitWords(text, true)

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	docker "github.com/clusterd/clusterd/unit/run"
 )
 
 // The settings that a timer, and a path, have one list of.
@@ -83,7 +85,7 @@ func (c *checker) service() {
 		kind = "simple"
 	}
 	remains, _ := c.last("RemainAfterExit")
-	stays, _ := parseBool(remains.Text)
+	stays, _ := docker.ParseBool(remains.Text)
 	line := max(c.line(), typ.Line)
 	switch {
 	case c.misspelt && len(starts) == 0:
@@ -191,7 +193,7 @@ func (c *checker) socket() {
 		c.fail(links.Line, fmt.Sprintf("Symlinks= needs one path that the socket listens on, and there are %d", paths), "take it out, or make a socket unit of each path")
 	}
 	accept, _ := c.last("Accept")
-	if yes, _ := parseBool(accept.Text); !yes {
+	if yes, _ := docker.ParseBool(accept.Text); !yes {
 		return
 	}
 	if service, named := c.last("Service"); named {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/clusterd/clusterd/unit/envfile"
 	"github.com/clusterd/clusterd/unit/lazy"
+	docker "github.com/clusterd/clusterd/unit/run"
 	"github.com/clusterd/clusterd/unit/suggest"
 )
 
@@ -90,7 +91,7 @@ func (s setting) judge(text string, version int) (what, fix string) {
 	case "enum":
 		return s.judgeEnum(text, version)
 	case "bool":
-		if _, ok := parseBool(text); !ok {
+		if _, ok := docker.ParseBool(text); !ok {
 			if words := plainWords(s.words, version); words != "" {
 				return "is not a value that systemd knows", "use one of yes, no, " + words
 			}
@@ -128,7 +129,7 @@ func (s setting) judge(text string, version int) (what, fix string) {
 			return "is not a calendar expression", "write it as daily, Mon..Fri 08:00 or *-*-01 00:00:00; systemd-analyze calendar explains one"
 		}
 	case "condbool":
-		if _, ok := parseBool(strings.TrimLeft(text, "|! ")); !ok {
+		if _, ok := docker.ParseBool(strings.TrimLeft(text, "|! ")); !ok {
 			return "is neither yes nor no", "write yes or no"
 		}
 	}

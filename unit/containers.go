@@ -245,7 +245,7 @@ func (c *checker) containerOfUser(v Value, network string) bool {
 	key := "User"
 	user, ok := c.last(key)
 	if dynamic, set := c.last("DynamicUser"); set && (!ok || user.Text == "") {
-		if is, _ := parseBool(dynamic.Text); is {
+		if is, _ := docker.ParseBool(dynamic.Text); is {
 			key, user, ok = "DynamicUser", dynamic, true
 		}
 	}

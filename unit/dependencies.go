@@ -3,6 +3,8 @@ package unit
 import (
 	"slices"
 	"strings"
+
+	docker "github.com/clusterd/clusterd/unit/run"
 )
 
 // Dependency is one unit that a unit names in a setting of [Unit], or triggers.
@@ -123,7 +125,7 @@ func (f *File) triggered(n Name) (Dependency, bool) {
 		return Dependency{Triggers, n.fill(name), v.Line}, ok
 	}
 	accept, _ := f.Last(section, "Accept")
-	if yes, _ := parseBool(accept.Text); yes {
+	if yes, _ := docker.ParseBool(accept.Text); yes {
 		return Dependency{Triggers, Name(n.Prefix() + "@.service"), accept.Line}, true
 	}
 	return Dependency{Triggers, Name(n.stem() + ".service"), 0}, true

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	docker "github.com/clusterd/clusterd/unit/run"
 )
 
 // successors do what settings did that newer systemds ignore.
@@ -56,7 +58,7 @@ func overruledBy(old string, last func(key string) (Value, bool)) string {
 func isDefault(key, value string) bool {
 	switch key {
 	case "IOAccounting":
-		on, _ := parseBool(value)
+		on, _ := docker.ParseBool(value)
 		return !on
 	case "MemoryLow", "MemoryMin":
 		if share, ok := parseShare(value); ok {

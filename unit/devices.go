@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/clusterd/clusterd/unit/hostpath"
 	docker "github.com/clusterd/clusterd/unit/run"
 )
 
@@ -26,7 +25,7 @@ func (f *File) Devices(n Name) (devices []string) {
 			})
 		}
 	}
-	devices = slices.DeleteFunc(devices, func(device string) bool { return len(device) > hostpath.BytesMax })
+	devices = slices.DeleteFunc(devices, func(device string) bool { return len(device) > hostPathBytesMax })
 	slices.Sort(devices)
 	return slices.Compact(devices)
 }
@@ -40,7 +39,7 @@ func devicesIn(flag, value string) []string {
 		return names
 	case docker.IsCDIName(value):
 		return []string{value}
-	case strings.HasPrefix(source, "/dev/") && hostpath.Check(source) == nil:
+	case strings.HasPrefix(source, "/dev/") && checkHostPath(source) == nil:
 		return []string{path.Clean(source)}
 	}
 	return nil

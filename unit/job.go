@@ -3,13 +3,15 @@ package unit
 import (
 	"slices"
 	"strings"
+
+	docker "github.com/clusterd/clusterd/unit/run"
 )
 
 // IsJob says whether the unit does its work once and then ends: a service of
 // Type=oneshot that doesn't remain after its exit.
 func (f *File) IsJob() bool {
 	remains, _ := f.Last("Service", "RemainAfterExit")
-	stays, _ := parseBool(remains.Text)
+	stays, _ := docker.ParseBool(remains.Text)
 	return f.IsOneshot() && !stays
 }
 
@@ -41,7 +43,7 @@ func (f *File) ReportsReadiness() bool {
 // IsPersistent says whether the unit is a timer that makes up for a run that it missed.
 func (f *File) IsPersistent() bool {
 	persistent, _ := f.Last("Timer", "Persistent")
-	yes, _ := parseBool(persistent.Text)
+	yes, _ := docker.ParseBool(persistent.Text)
 	return yes
 }
 

@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	docker "github.com/clusterd/clusterd/unit/run"
 )
 
 // unlike are settings that aren't compared by their kind.
@@ -66,7 +68,7 @@ func (s *specimen) byKind(set setting, text string) []property {
 	expanded, known := (&checker{name: s.name}).expand(text)
 	switch set.kind {
 	case "bool":
-		if value, ok := parseBool(text); ok {
+		if value, ok := docker.ParseBool(text); ok {
 			yes := "no"
 			if value {
 				yes = "yes"

@@ -7,8 +7,6 @@ import (
 	"sync"
 
 	"github.com/clusterd/clusterd/unit/appliedas"
-	"github.com/clusterd/clusterd/unit/copies"
-	"github.com/clusterd/clusterd/unit/hostpath"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 	"github.com/clusterd/clusterd/unit/network/floating"
 	"github.com/clusterd/clusterd/unit/option"
@@ -85,9 +83,9 @@ var optionKeys = sync.OnceValue(func() optionTable {
 		feature(route.PortKey()),
 		feature(route.CertificateKey()),
 		feature(floating.Key()),
-		feature(hostpath.Key()),
+		feature(hostPathKey()),
 		feature(updateorder.Key()),
-		feature(copies.Key()),
+		feature(copiesKey()),
 		field("MaxLoss", option.WholeValue, option.NoRestart, "30s",
 			"With `Copies=`: a standby copy that may be further behind than this is not used without an operator. The default is 1 min.",
 			each((*optionReader).readMaxLoss), func(r *optionReader) { r.maxLoss = 0 }),

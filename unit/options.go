@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/unit/option"
+	docker "github.com/clusterd/clusterd/unit/run"
 )
 
 // Options are what a unit file's [X-Cluster] section asks of the cluster, its
@@ -294,7 +295,7 @@ func (r *optionReader) request(text string, a assignment) {
 }
 
 func (r *optionReader) yesOrNo(text string, a assignment) bool {
-	yes, ok := parseBool(text)
+	yes, ok := docker.ParseBool(text)
 	if !ok {
 		r.fail(a.Line, fmt.Sprintf("%s=%s is neither yes nor no", a.key, excerpt(text)), "write one of them")
 	}
@@ -350,7 +351,7 @@ func (r *optionReader) updateSettle(text string, a assignment) {
 const settleMax = 24 * time.Hour
 
 func (r *optionReader) global(text string, a assignment) {
-	value, ok := parseBool(text)
+	value, ok := docker.ParseBool(text)
 	switch {
 	case !ok:
 		r.fail(a.Line, fmt.Sprintf("%s=%s is neither yes nor no", a.key, excerpt(text)), "write yes or no")

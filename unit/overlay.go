@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	docker "github.com/clusterd/clusterd/unit/run"
 )
 
 // Network is the name of a .network file, such as shop.network. The cluster knows an overlay
@@ -53,7 +55,7 @@ func (f *File) Overlay() (Overlay, bool) {
 			return strings.Trim(v.Text, `"'`)
 		}
 		if last("Driver") == "overlay" {
-			internal, _ := parseBool(last("Internal"))
+			internal, _ := docker.ParseBool(last("Internal"))
 			return Overlay{Subnet: last("Subnet"), Internal: internal}, true
 		}
 	}
@@ -148,7 +150,7 @@ func (r *optionReader) mayJoin() {
 		r.fail(line, "Network= in [X-Cluster] is for services without a container", "give the container --network="+first+", and write Requires= and After= with "+string(r.Networks[0].Service())+" in [Unit]")
 	}
 	private, _ := r.file.Last("Service", "PrivateNetwork")
-	if yes, _ := parseBool(private.Text); yes {
+	if yes, _ := docker.ParseBool(private.Text); yes {
 		r.fail(line, fmt.Sprintf("Network= and PrivateNetwork= in line %d contradict each other", private.Line), "take PrivateNetwork= out; with Internal=yes in "+first+" the service reaches only that network")
 	}
 	if v, ok := r.file.Last("Service", "NetworkNamespacePath"); ok && v.Text != "" {

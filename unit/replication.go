@@ -3,10 +3,11 @@ package unit
 import (
 	"cmp"
 	"fmt"
+	"strconv"
 	"strings"
 	"time"
 
-	"github.com/clusterd/clusterd/unit/copies"
+	"github.com/clusterd/clusterd/unit/option"
 )
 
 // The bounds of MaxLoss=. A machine that is cut off writes on until it fences itself, so a smaller
@@ -30,7 +31,7 @@ func (o *Options) Replication() Replication {
 	if len(o.features) == 0 {
 		return Replication{}
 	}
-	n, set := OptionValue(o, copies.Key())
+	n, set := OptionValue(o, copiesKey())
 	if !set && o.Backup().Calendar == "" {
 		return Replication{}
 	}
@@ -105,4 +106,19 @@ func (r *optionReader) requiresVolume() bool {
 		}
 	}
 	return false
+}
+
+// copiesMax is the most copies that a unit may ask for.
+const copiesMax = 5
+
+// copiesKey declares Copies=.
+func copiesKey() option.Key[int] {
+	return option.New("Copies", option.OneWord|option.Literal, option.Restarts, "2",
+		"Keeps the unit's named volumes on this many machines, so that it survives the loss of its own: see [replicated volumes](copies.md).",
+		func(_ int, w option.Word) (int, error) {
+			if n, err := strconv.Atoi(w.Text); err == nil && n >= 1 && n <= copiesMax {
+				return n, nil
+			}
+			return 0, fmt.Errorf("it is a number from 1 to %d, which counts the copy that the unit uses", copiesMax)
+		})
 }

@@ -10,17 +10,6 @@ import (
 // The values of systemd's settings, as its manual pages define them. Each
 // function says with ok whether systemd would take the value.
 
-// parseBool reads a boolean.
-func parseBool(s string) (value, ok bool) {
-	switch strings.ToLower(s) {
-	case "1", "yes", "y", "true", "t", "on":
-		return true, true
-	case "0", "no", "n", "false", "f", "off":
-		return false, true
-	}
-	return false, false
-}
-
 // forever is what infinity means as a time span.
 const forever = time.Duration(math.MaxInt64)
 

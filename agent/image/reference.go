@@ -15,10 +15,7 @@ type Reference struct {
 	Digest     Digest
 }
 
-const (
-	defaultRegistry = run.DefaultRegistry
-	officialPrefix  = run.OfficialPrefix
-)
+const defaultRegistry = run.DefaultRegistry
 
 // ParseReference reads a reference as docker writes them: NAME[:TAG][@DIGEST],
 // where a name whose first part is not a host belongs to docker.io, and one

@@ -4,9 +4,9 @@ import (
 	"fmt"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
+	"github.com/clusterd/clusterd/cmd/manual"
 	"github.com/clusterd/clusterd/cmd/release"
 )
 
@@ -35,7 +35,8 @@ func newRoot(p *cli.Program) *cobra.Command {
 	}
 	root.SetVersionTemplate("clusterctl {{.Version}}\n")
 	root.SetFlagErrorFunc(p.FlagError)
-	shortenUsage(root)
+	manual.ShortenUsage(root, "How to reach a remote cluster (--endpoint and others): clusterctl --help",
+		func(cmd *cobra.Command) bool { return cmd.GroupID == "units" || cmd.GroupID == "look" })
 	p.Connection.AddFlags(root.PersistentFlags())
 	root.PersistentFlags().BoolVar(&p.Quiet, "quiet", false, "print results and errors only, no notes")
 	root.PersistentFlags().BoolVar(&p.Debug, "debug", false, "print each request to the cluster, and how long it took")
@@ -52,27 +53,6 @@ func newRoot(p *cli.Program) *cobra.Command {
 		}
 	}
 	return root
-}
-
-// shortenUsage leaves the flags that say where the cluster is out of the
-// commands' help, where they would be longer than the rest.
-func shortenUsage(root *cobra.Command) {
-	usage := root.UsageFunc()
-	root.SetUsageFunc(func(cmd *cobra.Command) error {
-		if cmd == root {
-			return usage(cmd)
-		}
-		hide := func(hidden bool) {
-			root.PersistentFlags().VisitAll(func(f *pflag.Flag) { f.Hidden = hidden })
-		}
-		hide(true)
-		defer hide(false)
-		err := usage(cmd)
-		if group := cmd.GroupID; group == "units" || group == "look" {
-			fmt.Fprintln(cmd.OutOrStderr(), "\nHow to reach a remote cluster (--endpoint and others): clusterctl --help")
-		}
-		return err
-	})
 }
 
 func newVersion(p *cli.Program) *cobra.Command {

@@ -124,7 +124,10 @@ clusterd example prints one with all settings.`,
 		return usageError{fmt.Errorf("%w; see %s --help", err, cmd.CommandPath())}
 	})
 	root.SuggestionsMinimumDistance = 2
-	shortenUsage(root)
+	manual.ShortenUsage(root, "It takes all settings as flags, such as --address, --data-dir and --members: clusterd --help",
+		func(cmd *cobra.Command) bool {
+			return cmd.HasFlags() && cmd.Name() != "version" && cmd.Name() != "help"
+		})
 	root.CompletionOptions.DisableDefaultCmd = true
 	o.register(root.PersistentFlags())
 	root.Flags().BoolVar(&o.check, "check-config", false, "print the effective settings and their sources, and exit")
@@ -141,26 +144,6 @@ func printConfig(c *sourced, stdout, stderr io.Writer) error {
 	}
 	_, err := io.WriteString(stdout, c.String())
 	return err
-}
-
-// shortenUsage leaves the many settings out of the commands' helps.
-func shortenUsage(root *cobra.Command) {
-	usage := root.UsageFunc()
-	root.SetUsageFunc(func(cmd *cobra.Command) error {
-		if cmd == root {
-			return usage(cmd)
-		}
-		hide := func(hidden bool) {
-			root.PersistentFlags().VisitAll(func(f *pflag.Flag) { f.Hidden = hidden })
-		}
-		hide(true)
-		defer hide(false)
-		err := usage(cmd)
-		if cmd.HasFlags() && cmd.Name() != "version" && cmd.Name() != "help" {
-			fmt.Fprintln(cmd.OutOrStderr(), "\nIt takes all settings as flags, such as --address, --data-dir and --members: clusterd --help")
-		}
-		return err
-	})
 }
 
 func versionCommand(stdout io.Writer) *cobra.Command {

@@ -1,13 +1,11 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
-	"strings"
 	"time"
 
 	"filippo.io/age"
@@ -117,21 +115,11 @@ func agreed(ctx context.Context, stdout io.Writer, yes bool) error {
 	if !term.IsTerminal(int(os.Stdin.Fd())) {
 		return usageError{errors.New("there is no terminal to ask for confirmation; read what it would do, then add --yes")}
 	}
-	fmt.Fprint(stdout, "Do that? [y/N] ")
-	answers := make(chan string, 1)
-	go func() { // ends with the program
-		line, _ := bufio.NewReader(os.Stdin).ReadString('\n')
-		answers <- strings.ToLower(strings.TrimSpace(line))
-	}()
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case answer := <-answers:
-		if answer != "y" && answer != "yes" {
-			return errors.New("nothing is changed")
-		}
+	yes, err := prompt.Confirm(ctx, stdout, "Do that?")
+	if err != nil || yes {
+		return err
 	}
-	return nil
+	return errors.New("nothing is changed")
 }
 
 // backupKey is what the user names to open a backup.

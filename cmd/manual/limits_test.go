@@ -60,7 +60,7 @@ var limitSources = map[string][]string{
 	"a project's name":      {"unit/scope.NameMax"},
 	"replicas of a service": {"cmd/clusterctl-compose/convert.replicasMax"},
 
-	"`Copies=`":                                    {"unit/copies.Max"},
+	"`Copies=`":                                    {"unit.copiesMax"},
 	"units remembered for one volume":              {"registry.VolumeUsersMax"},
 	"lost volumes remembered of a removed machine": {"registry/status.LossesMax"},
 	"cached searches for units that are down":      {"agent/names.searchesMax"},

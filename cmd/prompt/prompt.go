@@ -3,6 +3,7 @@
 package prompt
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -67,4 +68,14 @@ func Interruptible[T any](ctx context.Context, read func() (T, error)) (T, error
 	case r := <-done:
 		return r.value, r.err
 	}
+}
+
+// Confirm writes the question to w, and reports whether the answer on standard input is yes.
+func Confirm(ctx context.Context, w io.Writer, question string) (bool, error) {
+	fmt.Fprint(w, question+" [y/N] ")
+	return Interruptible(ctx, func() (bool, error) {
+		line, _ := bufio.NewReader(os.Stdin).ReadString('\n') // the end of the input is a no
+		answer := strings.ToLower(strings.TrimSpace(line))
+		return answer == "y" || answer == "yes", nil
+	})
 }

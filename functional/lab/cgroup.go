@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"sort"
 	"strconv"
@@ -16,6 +15,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/agent/thread"
 )
 
 // hierarchy is one cgroup tree of the host.
@@ -159,7 +160,7 @@ func inheritCPUSet(h hierarchy, parent, child string) error {
 // is called before, on the thread that starts it: namespaces it enters are the
 // new process's. cmd has a SysProcAttr.
 func startIn(hs []hierarchy, path string, cmd *exec.Cmd, enter func() error) error {
-	return onOwnThread(func() error { return startHere(hs, path, cmd, enter) })
+	return thread.Run(func() error { return startHere(hs, path, cmd, enter) })
 }
 
 // errCgroup: the process could not be put into its cgroup.
@@ -291,22 +292,4 @@ func parseMounts(text string) []mount {
 // unescape undoes the octal escapes of the mount table.
 func unescape(s string) string {
 	return strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`).Replace(s)
-}
-
-// onOwnThread runs f on a thread that ends with it, so that the namespaces and
-// cgroups f enters are nobody else's. It is never the process's first thread:
-// that one can't end, and would stay in them forever.
-func onOwnThread(f func() error) error {
-	done := make(chan error, 1)
-	go func() {
-		runtime.LockOSThread()
-		if unix.Gettid() == unix.Getpid() {
-			// While we hold the first thread, the next goroutine gets another.
-			done <- onOwnThread(f)
-			runtime.UnlockOSThread()
-			return
-		}
-		done <- f() // never unlocked, the thread ends with the goroutine
-	}()
-	return <-done
 }

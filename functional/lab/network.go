@@ -12,6 +12,8 @@ import (
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/agent/thread"
 )
 
 // The network is the same in every lab: each has a namespace to itself.
@@ -42,7 +44,7 @@ func linkAddress(address string) *netlink.Addr {
 
 // inNetns runs f in the network namespace at path.
 func inNetns(path string, f func() error) error {
-	return onOwnThread(func() error {
+	return thread.Run(func() error {
 		if err := enterNetns(path); err != nil {
 			return err
 		}
@@ -74,7 +76,7 @@ func (p places) makeNetwork() error {
 		return fmt.Errorf("name network namespace: %w", err)
 	}
 	f.Close()
-	err = onOwnThread(func() error {
+	err = thread.Run(func() error {
 		if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
 			return err
 		}

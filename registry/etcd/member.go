@@ -5,10 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"go.etcd.io/etcd/api/v3/etcdserverpb"
-	"go.etcd.io/etcd/server/v3/storage/wal"
-	"go.etcd.io/raft/v3/raftpb"
-	"google.golang.org/protobuf/proto"
 	"log/slog"
 	"net/netip"
 	"net/url"
@@ -16,6 +12,11 @@ import (
 	"path/filepath"
 	"slices"
 	"time"
+
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/server/v3/storage/wal"
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
 
 	"go.etcd.io/etcd/client/pkg/v3/transport"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -259,15 +260,6 @@ func (m *Member) Done() <-chan struct{} { return m.etcd.Server.StopNotify() }
 
 // ID is etcd's number for this member, as in its record.
 func (m *Member) ID() uint64 { return uint64(m.etcd.Server.MemberID()) }
-
-// Leader is the machine whose member leads etcd, empty while there is none.
-func (m *Member) Leader() registry.MachineID {
-	leader := m.etcd.Server.Cluster().Member(m.etcd.Server.Leader())
-	if leader == nil {
-		return ""
-	}
-	return registry.MachineID(leader.Name)
-}
 
 // Stop hands etcd's leadership over if this member has it, then stops; its data
 // stays. When ctx ends first, it goes on stopping in the background.

@@ -21,11 +21,7 @@ func (s Sender) box() (*secret.Box, error) {
 	if s.Authority == nil {
 		return nil, api.Conflict("this machine doesn't have the cluster's CA key, with which URLs are encrypted; ask another control machine")
 	}
-	key, err := s.Authority.Derive(secret.Purpose, secret.KeySize)
-	if err != nil {
-		return nil, err
-	}
-	return secret.NewBox(key)
+	return secret.BoxOf(s.Authority)
 }
 
 // Seal checks a URL, without contacting it, and returns the record of its receiver.

@@ -5,9 +5,11 @@ import (
 	"crypto/cipher"
 	"errors"
 	"fmt"
+	"strings"
+
+	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/envfile"
-	"strings"
 )
 
 // SizeMax is how many bytes a secret may have.
@@ -25,6 +27,15 @@ var ErrUnreadable = errors.New("it can't be decrypted with this cluster's key")
 
 // Box seals and opens. It is safe for concurrent use.
 type Box struct{ aead cipher.AEAD }
+
+// BoxOf returns the box of the cluster that has this authority.
+func BoxOf(cluster *pki.Authority) (*Box, error) {
+	key, err := cluster.Derive(Purpose, KeySize)
+	if err != nil {
+		return nil, err
+	}
+	return NewBox(key)
+}
 
 // NewBox returns the box of a key of KeySize bytes.
 func NewBox(key []byte) (*Box, error) {

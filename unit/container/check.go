@@ -32,7 +32,7 @@ func Check(name unit.Name, f *unit.File, o unit.CheckOptions) []unit.Problem {
 	problems = withoutQuadlet(problems, f)
 	rendered, err := Render(name, f)
 	if err != nil {
-		problems = append(problems, refusals(err)...)
+		problems = append(problems, ProblemsOf(err)...)
 	} else {
 		for _, n := range rendered.notes {
 			problems = append(problems, unit.Problem{SyntaxError: n, Warning: true})
@@ -51,7 +51,7 @@ func checkPlain(name unit.Name, f *unit.File, o unit.CheckOptions) []unit.Proble
 	}
 	placed, err := unit.Parse(string(name), p.text())
 	if err != nil {
-		return refusals(err)
+		return ProblemsOf(err)
 	}
 	wrong := func(q unit.Problem) bool {
 		return slices.ContainsFunc(p.wrong, func(w unit.SyntaxError) bool { return w.Line == q.Line })
@@ -80,7 +80,7 @@ func withoutQuadlet(problems []unit.Problem, f *unit.File) []unit.Problem {
 func appendRendered(problems []unit.Problem, name unit.Name, r *Rendered, o unit.CheckOptions) []unit.Problem {
 	text, err := unit.Parse(string(name), r.Text)
 	if err != nil {
-		return append(problems, refusals(err)...)
+		return append(problems, ProblemsOf(err)...)
 	}
 	o.Generated = true
 	own := len(r.Lines) - strings.Count(string(r.Text[bytes.LastIndex(r.Text, []byte(standsAfter)):]), "\n")
@@ -127,8 +127,8 @@ func (r *renderer) unknownSpecifiers() (problems []unit.Problem) {
 // otherLine is how a problem names a line other than its own.
 var otherLine = lazy.Regexp(`\bline [0-9]+\b`)
 
-// refusals are the problems that an error of Render or unit.Parse joins.
-func refusals(err error) []unit.Problem {
+// ProblemsOf returns the problems that an error of Render or unit.Parse joins.
+func ProblemsOf(err error) []unit.Problem {
 	all := []error{err}
 	if joined, ok := err.(interface{ Unwrap() []error }); ok {
 		all = joined.Unwrap()

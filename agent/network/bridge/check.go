@@ -2,24 +2,16 @@ package bridge
 
 import (
 	"fmt"
-	"runtime"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/network"
+	"github.com/clusterd/clusterd/agent/thread"
 )
 
 // Check says whether this machine can have a bridge and its rules: it makes them
 // in a network namespace that is gone when it returns.
-func Check() error {
-	done := make(chan error)
-	go func() {
-		// Never unlocked: the thread and its network end with this goroutine.
-		runtime.LockOSThread()
-		done <- check()
-	}()
-	return <-done
-}
+func Check() error { return thread.Run(check) }
 
 func check() error {
 	if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {

@@ -5,18 +5,18 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"os"
 	"os/exec"
-	"path/filepath"
+
+	"github.com/clusterd/clusterd/agent/program"
 )
 
-const program = "clusterctl-compose"
+const converter = "clusterctl-compose"
 
 // Read converts compose files. What is wrong with them is in the project's Errors.
 func Read(ctx context.Context, r Request) (*Project, error) {
-	path, err := findProgram()
+	path, err := program.Find(converter)
 	if err != nil {
-		return nil, fmt.Errorf("read %s: compose files need the program %s; install it beside clusterctl, from the same release", r.Files[0], program)
+		return nil, fmt.Errorf("read %s: compose files need the program %s; install it beside clusterctl, from the same release", r.Files[0], converter)
 	}
 	request, err := json.Marshal(r)
 	if err != nil {
@@ -37,13 +37,4 @@ func Read(ctx context.Context, r Request) (*Project, error) {
 		return nil, fmt.Errorf("read %s: the answer of %s: %w; install it from the same release as clusterctl", r.Files[0], path, err)
 	}
 	return project, nil
-}
-
-func findProgram() (string, error) {
-	if self, err := os.Executable(); err == nil {
-		if path, err := exec.LookPath(filepath.Join(filepath.Dir(self), program)); err == nil {
-			return path, nil
-		}
-	}
-	return exec.LookPath(program)
 }

@@ -61,10 +61,7 @@ func (o Origin) At(line int) (file string, there int) {
 }
 
 // Read returns the text of a unit: its file, or its template's, followed by the drop-ins
-// beside that file. The error is fs.ErrNotExist only if that file doesn't exist.
-func Read(file string, name unit.Name) ([]byte, Origin, error) { return Layers(nil).Read(file, name) }
-
-// Read is the function [Read], with the drop-ins of all layers.
+// of all layers. The error is fs.ErrNotExist only if that file doesn't exist.
 func (ls Layers) Read(file string, name unit.Name) ([]byte, Origin, error) {
 	text, err := readFile(file)
 	if err != nil {

@@ -161,7 +161,7 @@ func TestReadKnowsTheFileOfEachLine(t *testing.T) {
 	for _, end := range []string{"\n", "\r\n", "\r"} {
 		lay(t, "a.service=[Service]"+end+"ExecStart=/bin/true \\"+end, "a.service.d/1.conf=\ufeff[Service]"+end+"Nice=1", "a.service.d/2.conf="+end+"[Service]"+end+"User=x"+end+end,
 			"a.service.d/3.conf->/dev/null", "service.d/3.conf=[Service]\nGroup=masked", "service.d/4.conf=[Unit]\nAfter=b.service")
-		text, origin, err := Read("a.service", "a.service")
+		text, origin, err := Layers(nil).Read("a.service", "a.service")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -182,7 +182,7 @@ func TestReadKnowsTheFileOfEachLine(t *testing.T) {
 
 func TestDropInInUTF16(t *testing.T) {
 	lay(t, "a.container=[Container]\nImage=a", "a.container.d/1.conf=\xff\xfe[\x00")
-	_, origin, err := Read("a.container", "a.service")
+	_, origin, err := Layers(nil).Read("a.container", "a.service")
 	if want := "[a.container.d/1.conf: the file is written in UTF-16; save it as UTF-8]"; err != nil || fmt.Sprint(origin.Broken) != want {
 		t.Errorf("%v, %v; want %s", origin.Broken, err, want)
 	}
@@ -206,7 +206,7 @@ func TestReadRefusesWhatIsNoSmallFile(t *testing.T) {
 		"lost.service": "link-to-gone lost.service.d/a.conf",
 		"far.service":  "link-to-gone-2 far.service.d",
 	} {
-		if _, _, err := Read(file, unit.Name(file)); !golden.Matches(t, err, want) {
+		if _, _, err := Layers(nil).Read(file, unit.Name(file)); !golden.Matches(t, err, want) {
 			t.Errorf("%s: %v, want %s", file, err, want)
 		}
 	}

@@ -2,12 +2,11 @@ package grants
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -78,14 +77,4 @@ func ofSet(all []user, set string) (names []unit.Name) {
 }
 
 // someOf names the first few units, and counts the rest.
-func someOf(names []unit.Name) string {
-	const most = 10
-	var texts []string
-	for _, name := range names[:min(len(names), most)] {
-		texts = append(texts, string(name))
-	}
-	if len(names) > most {
-		return fmt.Sprintf("%s and %d more", strings.Join(texts, ", "), len(names)-most)
-	}
-	return strings.Join(texts, ", ")
-}
+func someOf(names []unit.Name) string { return phrase.FirstOf(names, 10) }

@@ -14,6 +14,7 @@ import (
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/sets"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -47,11 +48,7 @@ func (h handlers) box() (*secret.Box, error) {
 	if h.authority == nil {
 		return nil, api.Conflict("this machine doesn't have the cluster's CA key, with which secrets are encrypted; ask another control machine")
 	}
-	key, err := h.authority.Derive(secret.Purpose, secret.KeySize)
-	if err != nil {
-		return nil, err
-	}
-	return secret.NewBox(key)
+	return secret.BoxOf(h.authority)
 }
 
 func checkSecretName(caller handler.Caller, name string) error {
@@ -130,19 +127,10 @@ func (h handlers) removeSecret(r *handler.Request, _ api.None) error {
 
 // namedBy says which units name a secret, the first few of them.
 func namedBy(users []unit.Name) string {
-	const most = 5
-	var names []string
-	for _, u := range users[:min(len(users), most)] {
-		names = append(names, string(u))
+	if len(users) == 1 {
+		return string(users[0]) + " names it"
 	}
-	text, verb := strings.Join(names, ", "), " names it"
-	if len(users) > most {
-		text += fmt.Sprintf(" and %d more", len(users)-most)
-	}
-	if len(users) > 1 {
-		verb = " name it"
-	}
-	return text + verb
+	return phrase.FirstOf(users, 5) + " name it"
 }
 
 // unitSecrets gives a machine the values of the secrets of a unit that is assigned to it.

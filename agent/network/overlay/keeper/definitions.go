@@ -14,6 +14,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/network"
 	"github.com/clusterd/clusterd/agent/network/overlay"
+	"github.com/clusterd/clusterd/agent/program"
 )
 
 // request is what the second stage wants of the third after one of its passes.
@@ -115,13 +116,13 @@ func (d *definitions) write(wanted []network.Named) error {
 }
 
 func updateContainers(ctx context.Context) error {
-	program, err := findProgram("nsrun-network")
+	path, err := program.Find("nsrun-network")
 	if err != nil {
 		return errors.New("update containers' networks: nsrun-network is missing; install it beside clusterd")
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	if out, err := exec.CommandContext(ctx, program, "overlays", "--run", network.RunDir).CombinedOutput(); err != nil {
+	if out, err := exec.CommandContext(ctx, path, "overlays", "--run", network.RunDir).CombinedOutput(); err != nil {
 		return fmt.Errorf("update containers' networks: %w: %s", err, bytes.ReplaceAll(bytes.TrimSpace(out), []byte("\n"), []byte(" ")))
 	}
 	return nil

@@ -1,10 +1,6 @@
 package keeper
 
 import (
-	"os"
-	"os/exec"
-	"path/filepath"
-
 	"github.com/clusterd/clusterd/agent/network/overlay"
 	"github.com/clusterd/clusterd/agent/service"
 )
@@ -42,14 +38,4 @@ SystemCallArchitectures=native
 ProtectSystem=full
 ProtectHome=read-only
 `}
-}
-
-// findProgram returns the path of one of our programs, which is beside this one or in PATH.
-func findProgram(name string) (string, error) {
-	if own, err := os.Executable(); err == nil {
-		if path, err := exec.LookPath(filepath.Join(filepath.Dir(own), name)); err == nil {
-			return path, nil
-		}
-	}
-	return exec.LookPath(name)
 }

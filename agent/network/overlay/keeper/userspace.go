@@ -10,6 +10,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/network"
 	"github.com/clusterd/clusterd/agent/network/overlay/tunnel"
+	"github.com/clusterd/clusterd/agent/program"
 	"github.com/clusterd/clusterd/agent/service"
 	"github.com/clusterd/clusterd/registry/network/overlay"
 )
@@ -64,13 +65,13 @@ func (u *userspace) Start() error {
 	if u.connected() {
 		return nil
 	}
-	program, err := findProgram(tunnelProgram)
+	path, err := program.Find(tunnelProgram)
 	if err != nil {
 		return fmt.Errorf("the kernel has no WireGuard, and %s is missing; install it beside clusterd", tunnelProgram)
 	}
 	// A start does nothing if systemd has not yet seen the previous process end.
 	for _, wait := range []time.Duration{200 * time.Millisecond, 2 * time.Second} {
-		if err := tunnelService().Ensure(service.Options{Program: program, Running: u.connected}); err != nil {
+		if err := tunnelService().Ensure(service.Options{Program: path, Running: u.connected}); err != nil {
 			return err
 		}
 		for end := time.Now().Add(wait); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {

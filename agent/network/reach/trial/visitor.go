@@ -7,11 +7,11 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"runtime"
 
 	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netns"
 
+	"github.com/clusterd/clusterd/agent/thread"
 	"github.com/clusterd/clusterd/registry/network/reach"
 )
 
@@ -28,18 +28,8 @@ type visitor struct {
 	listener net.Listener
 }
 
-// onOwnThread runs do on a thread that ends with it, so that do may change its namespace.
-func onOwnThread(do func() error) error {
-	done := make(chan error)
-	go func() {
-		runtime.LockOSThread()
-		done <- do()
-	}()
-	return <-done
-}
-
 func inside(ns netns.NsHandle, do func() error) error {
-	return onOwnThread(func() error {
+	return thread.Run(func() error {
 		if err := netns.Set(ns); err != nil {
 			return err
 		}
@@ -59,7 +49,7 @@ func dialFrom(ns netns.NsHandle) dialer {
 
 func newVisitor() (*visitor, error) {
 	v := &visitor{}
-	if err := onOwnThread(func() (err error) { v.ns, err = netns.New(); return err }); err != nil {
+	if err := thread.Run(func() (err error) { v.ns, err = netns.New(); return err }); err != nil {
 		return nil, fmt.Errorf("make a network namespace: %w", err)
 	}
 	if err := v.connect(); err != nil {

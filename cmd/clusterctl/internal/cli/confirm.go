@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"fmt"
@@ -23,21 +22,11 @@ func (p *Program) Confirm(ctx context.Context, verb, question string) error {
 	if !output.IsTerminal(os.Stdin) {
 		return UsageError("%s: there is no terminal to ask for confirmation: %s To confirm, add --yes", verb, question)
 	}
-	fmt.Fprint(p.Stderr, question+" [y/N] ")
-	answers := make(chan string, 1)
-	go func() { // ends with the program: a read from a terminal can't be interrupted
-		line, _ := bufio.NewReader(os.Stdin).ReadString('\n')
-		answers <- strings.ToLower(strings.TrimSpace(line))
-	}()
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case answer := <-answers:
-		if answer == "y" || answer == "yes" {
-			return nil
-		}
-		return Failure(api.ExitFailed, "%s: nothing is changed", verb)
+	yes, err := prompt.Confirm(ctx, p.Stderr, question)
+	if err != nil || yes {
+		return err
 	}
+	return Failure(api.ExitFailed, "%s: nothing is changed", verb)
 }
 
 // ReadPassword asks for a secret twice; the input is hidden.

@@ -89,13 +89,8 @@ func readIn(layers unitdir.Layers, verb, arg string) (Source, error) {
 	return d, nil
 }
 
-// ReadFiles reads a file that must exist, or for - the files on standard input; stdin is
-// the value of --name. The error for a missing file asks for the path of wanted.
-func ReadFiles(verb, arg, stdin, wanted string) ([]Source, error) {
-	return Argument{Arg: arg}.ReadFiles(verb, stdin, wanted)
-}
-
-// ReadFiles is the function [ReadFiles], with the overlays of the file's directory.
+// ReadFiles reads a file that must exist, with its overlays, or for - the files on standard input;
+// stdin is the value of --name. The error for a missing file asks for the path of wanted.
 func (a Argument) ReadFiles(verb, stdin, wanted string) ([]Source, error) {
 	arg := a.Arg
 	if a.source != nil {
@@ -192,7 +187,7 @@ func problemsFor(d Source, o unit.CheckOptions) []unit.Problem {
 	var problems []unit.Problem
 	f, err := unit.Parse(string(d.Name), d.Text)
 	if err != nil {
-		problems = syntaxProblems(err)
+		problems = container.ProblemsOf(err)
 	} else {
 		problems = d.withUnbundled(container.Check(d.checkedAs(f), f, o))
 	}
@@ -228,21 +223,6 @@ func (d Source) checkedAs(f *unit.File) unit.Name {
 		base = scope.Name(d.as, base)
 	}
 	return unit.Name(base)
-}
-
-// syntaxProblems takes an error of unit.Parse apart.
-func syntaxProblems(err error) []unit.Problem {
-	all := []error{err}
-	if joined, ok := err.(interface{ Unwrap() []error }); ok {
-		all = joined.Unwrap()
-	}
-	var problems []unit.Problem
-	for _, e := range all {
-		if s, ok := errors.AsType[*unit.SyntaxError](e); ok {
-			problems = append(problems, unit.Problem{SyntaxError: *s})
-		}
-	}
-	return problems
 }
 
 // Check is the error for a local file that the cluster would refuse. Warnings

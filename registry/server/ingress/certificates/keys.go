@@ -46,11 +46,7 @@ func boxOf(cluster *pki.Authority) (*secret.Box, error) {
 	if cluster == nil {
 		return nil, api.Conflict("this machine doesn't have the cluster's CA key, with which certificates are encrypted; ask another control machine")
 	}
-	key, err := cluster.Derive(secret.Purpose, secret.KeySize)
-	if err != nil {
-		return nil, err
-	}
-	return secret.NewBox(key)
+	return secret.BoxOf(cluster)
 }
 
 // sealOp stores a value as a registry.Sealed.
