@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"flag"
 	"fmt"
+	"go/ast"
 	"go/importer"
 	"go/token"
 	"go/types"
@@ -48,6 +49,44 @@ func TestReleasedGoAPIStays(t *testing.T) {
 			t.Errorf("released, and missing or changed: %s", line)
 		}
 	}
+}
+
+// A name in registry/api must stay for ever, so the package gets no new calls between machines.
+func TestCallsBetweenMachinesAreNotPublic(t *testing.T) {
+	released, err := os.ReadFile(releasedAPI)
+	if err != nil {
+		t.Fatal(err)
+	}
+	files, _ := sources(t, "registry/api")
+	found := 0
+	for _, file := range files {
+		for node := range ast.Preorder(file) {
+			spec, ok := node.(*ast.ValueSpec)
+			if !ok || !isBetweenMachines(spec) {
+				continue
+			}
+			found++
+			if name := "registry/api." + spec.Names[0].Name; !strings.Contains(string(released), name+" var ") {
+				t.Errorf("%s is a new call between machines; declare it in registry/calls", name)
+			}
+		}
+	}
+	if found == 0 {
+		t.Error("not even the released calls between machines were found")
+	}
+}
+
+// isBetweenMachines reports whether spec declares a call below /local, or one that no person may make.
+func isBetweenMachines(spec *ast.ValueSpec) bool {
+	fields := map[string]string{}
+	for node := range ast.Preorder(spec) {
+		if field, ok := node.(*ast.KeyValueExpr); ok {
+			fields[types.ExprString(field.Key)] = types.ExprString(field.Value)
+		}
+	}
+	allows := func(role string) bool { return strings.Contains(fields["Allow"], role) }
+	forPeople := slices.ContainsFunc([]string{"ForAdmins", "ForOperators", "ForViewers", "ForDeployers"}, allows)
+	return strings.HasPrefix(fields["Path"], `"/local/`) || fields["Allow"] != "" && !forPeople
 }
 
 // goAPI describes the public packages of a source tree, and the types of the module's other

@@ -74,6 +74,7 @@ func bans() []ban {
 		{of: "cmd/...", except: []string{"cmd/clusterctl-compose/..."}, banned: []string{"github.com/compose-spec/..."}, reason: "compose-go would double the time that a program takes to start"},
 		{of: "cmd/clusterctl/...", banned: []string{"github.com/prometheus/..."}, reason: "its initialization would be a sixth of clusterctl's start"},
 		{of: "cmd/clusterctl/...", banned: []string{"registry/server/..."}, reason: "what a list says comes from registry/status, also of a saved cluster"},
+		{of: "cmd/clusterctl/...", banned: []string{"registry/calls"}, reason: "only machines make these calls"},
 		{of: "cmd/clusterctl/internal/cli", banned: commands, reason: "commands import what they share, and never the other way"},
 		{of: "cmd/clusterctl/internal/output", banned: commands, reason: "commands import what they share, and never the other way"},
 		{of: "registry/api/deploy", banned: []string{"cmd/..."}, reason: "any client can plan a deployment"},

@@ -18,6 +18,8 @@ const (
 )
 
 // PoolRequirement is what a unit with Copies= asks of its machine, as in MachineMetadata=.
+//
+// Deprecated: Only clusterd itself uses this.
 const PoolRequirement = "volume-pool=btrfs"
 
 // Replication is what a unit asks for its named volumes.

@@ -12,6 +12,8 @@ const standInPrefix = "cluster-standin-"
 
 // StartsFirstNameMax is the length of the longest name that can have a stand-in: [NameMax]
 // without the prefix.
+//
+// Deprecated: Only clusterd itself uses this.
 const StartsFirstNameMax = 224
 
 // StandIn is the name of the temporary copy that serves while a unit that starts first is

@@ -26,12 +26,6 @@ var (
 		Summary: "Check an import, and list the units that must stop for it"}
 	ImportVolumeCall = Call[VolumeImport, None]{Method: "POST", Path: "/volumes/{volume}/import", Allow: ForAdmins, Upgrade: ExecProtocol,
 		Audit: "volume import started", Summary: "Fill a volume from a tar archive, which is sent as the session's input"}
-	LocalExportVolumeCall = Call[None, None]{Method: "POST", Path: "/local/volumes/{volume}/export", Allow: ForAdmins | ForControl, Scope: EachMachine, Media: "application/x-tar",
-		Audit: "volume export started", Summary: "A volume of this machine as a tar archive"}
-	LocalCheckVolumeImportCall = Call[VolumeImport, None]{Method: "POST", Path: "/local/volumes/{volume}/import/check", Allow: ForAdmins | ForControl, Scope: EachMachine,
-		Summary: "Check an import into a volume of this machine"}
-	LocalImportVolumeCall = Call[VolumeImport, None]{Method: "POST", Path: "/local/volumes/{volume}/import", Allow: ForAdmins | ForControl, Scope: EachMachine, Upgrade: ExecProtocol,
-		Audit: "volume import started", Summary: "Fill a volume of this machine from a tar archive, which is sent as the session's input"}
 )
 
 // SendArchive makes a call that takes an archive, and returns once the server has stored all of it.

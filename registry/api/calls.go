@@ -30,14 +30,8 @@ var (
 	FileCall  = Call[None, None]{Method: "GET", Path: "/files/{hash}", Allow: ForViewers | ForDeployers, Media: MediaText, Summary: "A unit file, byte for byte"}
 	WatchCall = Call[WatchRequest, Unit]{Method: "POST", Path: "/watch", Allow: ForViewers | ForDeployers, Media: MediaLines,
 		Summary: "Stream of units, sent again on each change, with empty lines between"}
-	ExplainCall     = Call[ExplainRequest, Explanation]{Method: "POST", Path: "/explain", Allow: ForViewers | ForDeployers, Summary: "Why a unit does or doesn't fit each machine"}
-	UpdatesCall     = Call[None, Updates]{Method: "GET", Path: "/updates", Query: "name...", Allow: ForViewers, Summary: "Available image updates"}
-	LocalStatusCall = Call[None, None]{Method: "GET", Path: "/local/status/{unit}", Allow: ForViewers | ForControl, Scope: EachMachine, Media: MediaText,
-		Summary: "Output of systemctl status on this machine"}
-	LocalTextCall = Call[None, None]{Method: "GET", Path: "/local/text/{unit}", Allow: ForViewers | ForControl, Scope: EachMachine, Media: MediaText,
-		Summary: "A unit's file as installed on this machine"}
-	LocalNewestCall = Call[VerifyFile, ImageAnswer]{Method: "POST", Path: "/local/newest-image", Allow: ForOperators | ForControl, Scope: EachMachine,
-		Summary: "The newest images for a unit, as this machine finds them"}
+	ExplainCall = Call[ExplainRequest, Explanation]{Method: "POST", Path: "/explain", Allow: ForViewers | ForDeployers, Summary: "Why a unit does or doesn't fit each machine"}
+	UpdatesCall = Call[None, Updates]{Method: "GET", Path: "/updates", Query: "name...", Allow: ForViewers, Summary: "Available image updates"}
 )
 
 // Changes of units, and their checks.
@@ -52,8 +46,6 @@ var (
 		Summary: "Make all checks of POST /apply/{since}, and change nothing"}
 	VerifyCall = Call[VerifyRequest, None]{Method: "POST", Path: "/verify", Allow: ForViewers | ForDeployers, Media: MediaText,
 		Summary: "Verify unit files with a machine's systemd"}
-	LocalVerifyCall = Call[VerifyRequest, None]{Method: "POST", Path: "/local/verify", Allow: ForViewers | ForControl, Scope: EachMachine, Media: MediaText,
-		Summary: "Verify unit files with this machine's systemd"}
 )
 
 // Programs and systemctl's verbs.
@@ -66,16 +58,6 @@ var (
 		Summary: "Run a program in a unit; the connection is upgraded to " + ExecProtocol, Audit: "program run"}
 	ExecOnCall = Call[Exec, None]{Method: "POST", Path: "/machines/{machine}/exec", Allow: ForOperators, Upgrade: ExecProtocol,
 		Summary: "Run a program on a machine; the connection is upgraded to " + ExecProtocol, Audit: "program run"}
-	LocalLookCall = Call[Order, None]{Method: "POST", Path: "/local/look/{unit}", Allow: ForControl, Scope: EachMachine, Media: MediaText,
-		Summary: "Read a unit's properties or dependencies on this machine"}
-	LocalOrderCall = Call[Order, None]{Method: "POST", Path: "/local/order/{unit}", Allow: ForControl, Scope: EachMachine, Media: MediaText,
-		Summary: "Run a systemctl command on this machine"}
-	LocalExecOnCall = Call[Exec, None]{Method: "POST", Path: "/local/exec", Allow: ForControl, Scope: EachMachine, Upgrade: ExecProtocol,
-		Summary: "Run a program on this machine; the connection is upgraded to " + ExecProtocol}
-	LocalExecCall = Call[Exec, None]{Method: "POST", Path: "/local/exec/{unit}", Allow: ForControl, Scope: EachMachine, Upgrade: ExecProtocol,
-		Summary: "Run a program in a unit of this machine; the connection is upgraded to " + ExecProtocol}
-	LocalExecConfinedCall = Call[Exec, None]{Method: "POST", Path: "/local/exec-confined/{unit}", Allow: ForControl, Scope: EachMachine, Upgrade: ExecProtocol,
-		Summary: "Run a program in a unit's container, if that has a user namespace; the connection is upgraded to " + ExecProtocol}
 )
 
 // Journals.
@@ -84,10 +66,6 @@ var (
 		Summary: "A unit's journal"}
 	ReadJournalCall = Call[JournalRequest, map[string]any]{Method: "POST", Path: "/journal", Allow: ForViewers | ForDeployers, Media: MediaLines,
 		Summary: "Entries of all machines' journals, sorted by time"}
-	LocalJournalCall = Call[None, None]{Method: "GET", Path: "/local/journal/{unit}", Query: "lines output since follow", Allow: ForViewers | ForControl, Scope: EachMachine, Media: MediaText,
-		Summary: "A unit's journal on this machine"}
-	LocalEntriesCall = Call[JournalRequest, map[string]any]{Method: "POST", Path: "/local/journal", Allow: ForViewers | ForControl, Scope: EachMachine, Media: MediaLines,
-		Summary: "Entries of this machine's journal"}
 )
 
 // Names. Only the socket for names answers NamesAtCall, without asking who calls.
@@ -119,8 +97,6 @@ var (
 		Summary: "Make all checks of POST /reboots, and change nothing"}
 	UsageCall = Call[None, []Usage]{Method: "GET", Path: "/usage", Query: "units machine...", Allow: ForViewers | ForDeployers,
 		Summary: "CPU, memory and restarts, by machine and unit"}
-	LocalUsageCall = Call[None, Usage]{Method: "GET", Path: "/local/usage", Query: "units", Allow: ForControl, Scope: EachMachine,
-		Summary: "CPU, memory and restarts on this machine"}
 )
 
 // Secrets.
@@ -137,8 +113,6 @@ var (
 		Summary: "Answer as POST /stored-secret-values would, and change nothing"}
 	RemoveSecretCall = Call[None, None]{Method: "DELETE", Path: "/secrets/{secret}", Allow: ForOperators | ForDeployers,
 		Summary: "Remove a secret", Audit: "secret removed"}
-	UnitSecretsCall = Call[UnitSecretsRequest, UnitSecrets]{Method: "POST", Path: "/unit-secrets", Allow: ForMachines, Scope: ControlOnly,
-		Summary: "For machines: the secrets of their units"}
 )
 
 // Volumes.
@@ -154,32 +128,14 @@ var (
 		Summary: "Copy a volume to another machine, and report the progress", Audit: "volume copied"}
 	PlanVolumeMoveCall = Call[VolumePlanRequest, VolumePlan]{Method: "POST", Path: "/volumes/{volume}/plan", Allow: ForOperators,
 		Summary: "Check a move, and list which units must stop"}
-	LocalRemoveVolumeCall = Call[None, None]{Method: "DELETE", Path: "/local/volumes/{volume}", Allow: ForOperators | ForControl, Scope: EachMachine,
-		Summary: "Remove this machine's volume", Audit: "volume removed here"}
-	LocalOfferVolumeCall = Call[VolumeOffer, None]{Method: "POST", Path: "/local/volumes/{volume}/offer", Allow: ForOperators | ForControl, Scope: EachMachine,
-		Summary: "Let another machine read a volume", Audit: "volume offered to a machine"}
-	LocalSurveyVolumeCall = Call[None, VolumeSurvey]{Method: "POST", Path: "/local/volumes/{volume}/survey", Allow: ForOperators | ForControl, Scope: EachMachine,
-		Summary: "Requirements for a copy of this machine's volume"}
-	LocalVolumeRoomCall = Call[VolumeRoomRequest, VolumeRoom]{Method: "POST", Path: "/local/volumes/{volume}/room", Allow: ForOperators | ForControl, Scope: EachMachine,
-		Summary: "This machine's capacity for a copy of a volume"}
-	LocalHaveVolumeCall = Call[VolumeHave, None]{Method: "POST", Path: "/local/volumes/{volume}/have", Allow: ForMachines, Scope: EachMachine,
-		Summary: "For machines: resume the copy of an offered volume"}
-	LocalReadVolumeCall = Call[VolumeRead, None]{Method: "POST", Path: "/local/volumes/{volume}/read", Allow: ForMachines, Scope: EachMachine, Media: "application/x-tar",
-		Summary: "For machines: a volume that was offered"}
-	LocalTakeVolumeCall = Call[VolumeTake, VolumeProgress]{Method: "POST", Path: "/local/volumes/{volume}/take", Allow: ForOperators | ForControl, Scope: EachMachine,
-		Summary: "Copy a volume from another machine, and report the progress", Audit: "volume taken from a machine"}
 )
 
 // Tokens and certificates.
 var (
 	CreateTokenCall = Call[TokenRequest, TokenReply]{Method: "POST", Path: "/tokens", Allow: ForAdmins,
 		Summary: "Make a token that lets a machine join", Audit: "join token made"}
-	JoinCall = Call[JoinRequest, Joined]{Method: "POST", Path: "/join", Allow: ForStrangers, Scope: ControlOnly,
-		Summary: "For machines: join with a token"}
 	RenewCall = Call[RenewRequest, Renewed]{Method: "POST", Path: "/renew", Allow: ForAdmins | ForMachines, Scope: ControlOnly,
 		Summary: "Renew the caller's certificate"}
-	ControlCredentialsCall = Call[ControlRequest, ControlCredentials]{Method: "POST", Path: "/control-credentials", Allow: ForMachines, Scope: ControlOnly,
-		Summary: "For machines that become control machines: their keys"}
 	OperatorsCall    = Call[None, Operators]{Method: "GET", Path: "/operators", Allow: ForViewers, Summary: "People and their certificates"}
 	NoteOperatorCall = Call[OperatorMade, None]{Method: "POST", Path: "/operators", Allow: ForAdmins,
 		Summary: "Record a certificate that was issued", Audit: "operator's certificate made"}

@@ -201,16 +201,22 @@ func (c *Client) UnitText(ctx context.Context, name unit.Name, m registry.Machin
 }
 
 // LocalText copies what the asked machine itself has loaded of a unit.
+//
+// Deprecated: Only clusterd itself uses this.
 func (c *Client) LocalText(ctx context.Context, name unit.Name, w io.Writer) error {
 	return download(ctx, c, LocalTextCall.At(string(name)), w)
 }
 
 // LocalJournal is Journal of the machine the client is connected to.
+//
+// Deprecated: Only clusterd itself uses this.
 func (c *Client) LocalJournal(ctx context.Context, name unit.Name, o JournalOptions, w io.Writer) error {
 	return errorOf(o.addTo(LocalJournalCall).At(string(name)).Copy(ctx, c, None{}, w))
 }
 
 // LocalStatus is Status of the machine the client is connected to.
+//
+// Deprecated: Only clusterd itself uses this.
 func (c *Client) LocalStatus(ctx context.Context, name unit.Name, w io.Writer) (int, error) {
 	return LocalStatusCall.At(string(name)).Copy(ctx, c, None{}, w)
 }
@@ -222,6 +228,8 @@ func (c *Client) Verify(ctx context.Context, r VerifyRequest, w io.Writer) (int,
 }
 
 // LocalVerify calls Local's Verify on the machine the client is connected to.
+//
+// Deprecated: Only clusterd itself uses this.
 func (c *Client) LocalVerify(ctx context.Context, r VerifyRequest, w io.Writer) (int, error) {
 	return LocalVerifyCall.Copy(ctx, c, r, w)
 }
@@ -291,6 +299,8 @@ func (c *Client) CreateToken(ctx context.Context, r TokenRequest) (TokenReply, e
 }
 
 // Join spends a join token.
+//
+// Deprecated: Only clusterd itself uses this.
 func (c *Client) Join(ctx context.Context, r JoinRequest) (Joined, error) {
 	return JoinCall.Do(ctx, c, r)
 }
@@ -301,6 +311,8 @@ func (c *Client) Renew(ctx context.Context, r RenewRequest) (Renewed, error) {
 }
 
 // ControlCredentials gets what a machine that becomes a control machine needs.
+//
+// Deprecated: Only clusterd itself uses this.
 func (c *Client) ControlCredentials(ctx context.Context, r ControlRequest) (ControlCredentials, error) {
 	return ControlCredentialsCall.Do(ctx, c, r)
 }
@@ -347,6 +359,8 @@ func setReason(ctx context.Context, header http.Header) {
 }
 
 // ReasonOf is why a call is made, if the caller said so.
+//
+// Deprecated: Only clusterd itself uses this.
 func ReasonOf(header http.Header) string {
 	why, err := url.QueryUnescape(header.Get(headerWhy))
 	if err != nil {
@@ -356,6 +370,8 @@ func ReasonOf(header http.Header) string {
 }
 
 // ClipReason returns the part of a reason that is kept. It is valid UTF-8, as a record must be.
+//
+// Deprecated: Only clusterd itself uses this.
 func ClipReason(why string) string {
 	return strings.ToValidUTF8(why[:min(len(why), ReasonMax)], "")
 }

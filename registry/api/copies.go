@@ -15,8 +15,6 @@ var (
 		Summary: "Ask that another machine hold a replicated volume", Audit: "volume asked to move"}
 	VolumeLagCall = Call[None, VolumeLag]{Method: "GET", Path: "/volumes/{volume}/lag", Allow: ForViewers,
 		Summary: "How far the standby copies of a volume are behind"}
-	LocalVolumeLagCall = Call[None, VolumeLag]{Method: "GET", Path: "/local/datasets/{dataset}/lag", Allow: ForViewers | ForControl, Scope: EachMachine,
-		Summary: "How far the standby copies of a dataset that this machine holds are behind"}
 )
 
 // Replication is the state of a volume in a pool. The volume's own machine is the holder.

@@ -83,6 +83,8 @@ type Session struct {
 
 // NewSession wraps a connection that has changed to ExecProtocol. Bytes that were already
 // read from it come first.
+//
+// Deprecated: Only clusterd itself uses this.
 func NewSession(conn io.ReadWriteCloser, read *bufio.Reader) *Session {
 	if read == nil {
 		read = bufio.NewReader(conn)
@@ -183,6 +185,8 @@ func (c *Client) MayExecOn(ctx context.Context, m registry.MachineID) error {
 }
 
 // LocalExec is Exec for the machine the client is connected to, or with an empty name ExecOn.
+//
+// Deprecated: Only clusterd itself uses this.
 func (c *Client) LocalExec(ctx context.Context, name unit.Name, e Exec) (*Session, error) {
 	if name == "" {
 		return c.session(ctx, LocalExecOnCall, e)
@@ -382,6 +386,8 @@ func (c *Client) Order(ctx context.Context, name unit.Name, m registry.MachineID
 }
 
 // LocalOrder is Order for the machine the client is connected to.
+//
+// Deprecated: Only clusterd itself uses this.
 func (c *Client) LocalOrder(ctx context.Context, name unit.Name, o Order, w io.Writer) (int, error) {
 	return o.call(LocalLookCall, LocalOrderCall).At(string(name)).Copy(ctx, c, o, w)
 }

@@ -14,15 +14,6 @@ var (
 		Summary: "Check a restore, and list which units must stop"}
 	RestoreVolumeCall = Call[VolumeRestore, VolumeRestored]{Method: "POST", Path: "/volumes/{volume}/restore", Allow: ForOperators,
 		Summary: "Restore volumes from a snapshot; repeat the call until it answers that it is done", Audit: "volume restored"}
-
-	LocalSnapshotsCall = Call[None, DatasetSnapshots]{Method: "GET", Path: "/local/datasets/{dataset}/snapshots", Allow: ForViewers | ForControl, Scope: EachMachine,
-		Summary: "This machine's snapshots of a dataset"}
-	LocalTakeSnapshotCall = Call[SnapshotRequest, history.Snapshot]{Method: "POST", Path: "/local/datasets/{dataset}/snapshots", Allow: ForControl, Scope: EachMachine,
-		Summary: "Take a snapshot of a dataset that this machine holds"}
-	LocalDeleteSnapshotCall = Call[history.Snapshot, history.Snapshot]{Method: "POST", Path: "/local/datasets/{dataset}/snapshots/delete", Allow: ForControl, Scope: EachMachine,
-		Summary: "Delete one of this machine's snapshots of a dataset"}
-	LocalRestoreCall = Call[VolumeRestore, VolumeRestored]{Method: "POST", Path: "/local/datasets/{dataset}/restore", Allow: ForControl, Scope: EachMachine,
-		Summary: "Restore volumes of a dataset that this machine holds"}
 )
 
 // VolumeSnapshot is a snapshot on a machine.

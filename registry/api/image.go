@@ -24,21 +24,6 @@ var (
 		Audit: "image removed", Summary: "Remove a pushed image, or end the keeping of one that was pulled ahead"}
 	ImageVolumesCall = Call[ImageQuery, ImageVolumes]{Method: "POST", Path: "/images/volumes", Allow: ForOperators | ForDeployers,
 		Summary: "The paths that an image declares with VOLUME; no layer is pulled"}
-
-	ImageSourcesCall = Call[ImageName, ImageSources]{Method: "POST", Path: "/images/sources", Allow: ForMachines, Scope: ControlOnly,
-		Summary: "The machines from which the caller can get an image that it needs"}
-	ImageNeedCall = Call[ImageNeed, None]{Method: "POST", Path: "/images/need", Allow: ForMachines, Scope: ControlOnly,
-		Summary: "Check that the caller may give an image to another machine"}
-	LocalImageOfferCall = Call[ImageName, ImageOffer]{Method: "POST", Path: "/local/images/offer", Allow: ForMachines, Scope: EachMachine,
-		Summary: "Whether this machine has an image, or is getting it"}
-	LocalImageParcelCall = Call[ImageLayers, None]{Method: "POST", Path: "/local/images/parcel", Allow: ForMachines, Scope: EachMachine, Media: MediaBinary,
-		Summary: "An image of this machine, with some of its layers"}
-	LocalLackingLayersCall = Call[ImageLayers, ImageLayers]{Method: "POST", Path: "/local/images/lacking", Allow: ForControl, Scope: EachMachine,
-		Summary: "Those of some layers that this machine lacks"}
-	LocalImageVolumesCall = Call[LocalImageQuery, ImageVolumes]{Method: "POST", Path: "/local/images/volumes", Allow: ForControl, Scope: EachMachine,
-		Summary: "The paths that an image declares with VOLUME, from this machine's copy or the image registry"}
-	LocalReceiveImageCall = Call[ImageName, None]{Method: "POST", Path: "/local/images/receive", Allow: ForControl, Scope: EachMachine, Upgrade: ExecProtocol,
-		Summary: "Store a pushed image on this machine; its parcel is sent as the session's input"}
 )
 
 // The limits of pushed images.
@@ -185,13 +170,6 @@ type ImageQuery struct {
 	Image   string `json:"image"`
 	Set     string `json:"set,omitempty"`
 	Offline bool   `json:"offline,omitempty"` // no image registry is asked
-}
-
-// LocalImageQuery is an ImageQuery for one machine.
-type LocalImageQuery struct {
-	Image   string `json:"image"`
-	Offline bool   `json:"offline,omitempty"`
-	Login   string `json:"login,omitempty"` // as in ImageSources
 }
 
 // ImageVolumes are the paths that an image declares with VOLUME: absolute, clean and sorted.

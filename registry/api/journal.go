@@ -80,6 +80,8 @@ func ParseJournalEntry(line []byte) (JournalEntry, error) {
 }
 
 // NoteLine is a line that ParseJournalEntry reads as a Note.
+//
+// Deprecated: Only clusterd itself uses this.
 func NoteLine(note string) []byte {
 	line, _ := json.Marshal(map[string]string{"note": note}) // a text always has a JSON form
 	return append(line, '\n')
@@ -149,6 +151,8 @@ func (c *Client) ReadJournal(ctx context.Context, r JournalRequest) iter.Seq2[Jo
 
 // LocalEntries copies entries of the journal of the machine that the client is connected
 // to, in journalctl's JSON form.
+//
+// Deprecated: Only clusterd itself uses this.
 func (c *Client) LocalEntries(ctx context.Context, r JournalRequest, w io.Writer) error {
 	return errorOf(LocalEntriesCall.Copy(ctx, c, r, w))
 }

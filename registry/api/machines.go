@@ -75,6 +75,8 @@ func (c *Client) Usage(ctx context.Context) ([]Usage, error) {
 }
 
 // LocalUsage is that of the machine the client is connected to.
+//
+// Deprecated: Only clusterd itself uses this.
 func (c *Client) LocalUsage(ctx context.Context) (Usage, error) {
 	return LocalUsageCall.Do(ctx, c, None{})
 }

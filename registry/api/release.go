@@ -55,6 +55,8 @@ const (
 )
 
 // ImagesSize is the number of bytes in a map of images.
+//
+// Deprecated: Only clusterd itself uses this.
 func ImagesSize(images map[string]string) (size int) {
 	for key, value := range images {
 		size += len(key) + len(value)

@@ -133,6 +133,8 @@ func (c *Client) RemoveSecret(ctx context.Context, name string) error {
 }
 
 // UnitSecrets gets the values of a unit's secrets, for the machine it is assigned to.
+//
+// Deprecated: Only clusterd itself uses this.
 func (c *Client) UnitSecrets(ctx context.Context, r UnitSecretsRequest) (UnitSecrets, error) {
 	return UnitSecretsCall.Do(ctx, c, r)
 }

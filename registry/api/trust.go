@@ -20,8 +20,6 @@ var (
 		Summary: "The rules for signatures of images"}
 	ChangeTrustCall = Call[TrustChange, TrustResult]{Method: "POST", Path: "/image-trust", Allow: ForAdmins, Audit: "rules for signatures changed",
 		Summary: "Add or remove a rule for signatures of images; with dryRun, ask all machines what that would refuse"}
-	LocalTryTrustCall = Call[TrustRules, TrustFindings]{Method: "POST", Path: "/local/image-trust", Allow: ForAdmins | ForControl, Scope: EachMachine,
-		Summary: "The running units of this machine whose images these rules would refuse"}
 )
 
 // TrustRules is all rules of a cluster.
@@ -71,4 +69,6 @@ type UncheckedMachine struct {
 }
 
 // TrustTrier returns the running units of its machine whose images the rules would refuse.
+//
+// Deprecated: Only clusterd itself uses this.
 type TrustTrier func(ctx context.Context, rules []run.TrustRule) ([]RefusedUnit, error)

@@ -172,11 +172,15 @@ func (c *Client) PlanVolumeMove(ctx context.Context, name string, r VolumePlanRe
 }
 
 // LocalSurveyVolume looks through a volume of the machine that the client is connected to.
+//
+// Deprecated: Only clusterd itself uses this.
 func (c *Client) LocalSurveyVolume(ctx context.Context, name string) (VolumeSurvey, error) {
 	return doSlowly(ctx, c, LocalSurveyVolumeCall.At(name), None{})
 }
 
 // LocalVolumeRoom says what the machine that the client is connected to has for a volume.
+//
+// Deprecated: Only clusterd itself uses this.
 func (c *Client) LocalVolumeRoom(ctx context.Context, name string, r VolumeRoomRequest) (VolumeRoom, error) {
 	return doSlowly(ctx, c, LocalVolumeRoomCall.At(name), r)
 }
@@ -192,6 +196,8 @@ func doSlowly[In, Out any](ctx context.Context, c *Client, call Call[In, Out], i
 }
 
 // LocalHaveVolume tells the machine that has offered a volume what the caller has of it.
+//
+// Deprecated: Only clusterd itself uses this.
 func (c *Client) LocalHaveVolume(ctx context.Context, name string, have VolumeHave) error {
 	return LocalHaveVolumeCall.At(name).Send(ctx, c, have)
 }
@@ -202,6 +208,8 @@ func (c *Client) MoveVolume(ctx context.Context, name string, move VolumeMove, p
 }
 
 // LocalTakeVolume makes the machine that the client is connected to fetch a volume.
+//
+// Deprecated: Only clusterd itself uses this.
 func (c *Client) LocalTakeVolume(ctx context.Context, name string, take VolumeTake, progress func(VolumeProgress)) error {
 	return followCopy(ctx, c, LocalTakeVolumeCall.At(name), take, progress)
 }
@@ -228,16 +236,22 @@ func followCopy[In any](ctx context.Context, c *Client, call Call[In, VolumeProg
 }
 
 // LocalOfferVolume lets another machine read a volume of the one that the client is connected to.
+//
+// Deprecated: Only clusterd itself uses this.
 func (c *Client) LocalOfferVolume(ctx context.Context, name string, offer VolumeOffer) error {
 	return LocalOfferVolumeCall.At(name).Send(ctx, c, offer)
 }
 
 // LocalReadVolume copies a volume to w, as the machine that has it writes it.
+//
+// Deprecated: Only clusterd itself uses this.
 func (c *Client) LocalReadVolume(ctx context.Context, name string, read VolumeRead, w io.Writer) error {
 	return errorOf(LocalReadVolumeCall.At(name).Copy(ctx, c, read, w))
 }
 
 // LocalRemoveVolume deletes a volume of the machine that the client is connected to.
+//
+// Deprecated: Only clusterd itself uses this.
 func (c *Client) LocalRemoveVolume(ctx context.Context, name string) error {
 	return LocalRemoveVolumeCall.At(name).Send(ctx, c, None{})
 }

@@ -14,12 +14,6 @@ var (
 		Summary: "Fill a volume from a backup", Audit: "volume restored from a backup"}
 	CheckBackupCall = Call[BackupCheck, BackupChecked]{Method: "POST", Path: "/volumes/{volume}/check-backup", Allow: ForOperators,
 		Summary: "Run a unit's health check on the latest backup of its volumes", Audit: "backup of a volume checked"}
-	LocalCheckBackupCall = Call[BackupCheck, BackupChecked]{Method: "POST", Path: "/local/datasets/{dataset}/check-backup", Allow: ForControl, Scope: EachMachine,
-		Summary: "Check the latest backup of a volume that this machine holds"}
-	LocalBackUpCall = Call[BackupRequest, VolumeBackups]{Method: "POST", Path: "/local/datasets/{dataset}/backup", Allow: ForControl, Scope: EachMachine,
-		Summary: "Back up a dataset that this machine holds"}
-	LocalRestoreBackupCall = Call[BackupRestore, VolumeBackup]{Method: "POST", Path: "/local/datasets/{dataset}/restore-backup", Allow: ForControl, Scope: EachMachine,
-		Summary: "Fill a volume that this machine holds from a backup"}
 )
 
 // BackupRequest asks for a backup.

@@ -17,6 +17,7 @@ import (
 	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -216,7 +217,7 @@ func (r *rig) join(request api.JoinRequest, text string) (api.Joined, error) {
 	own, csr := selfSigned(r.t)
 	client := r.dial("https://"+strings.Join(token.Endpoints, ",https://"), pki.JoinTLS(own, token.Pin))
 	request.Secret, request.Address, request.CSR = token.Secret, "127.0.0.1", csr
-	return client.Join(r.ctx, request)
+	return calls.Join(client, r.ctx, request)
 }
 
 func (r *rig) token(ttl time.Duration) string {
@@ -270,7 +271,7 @@ func TestJoin(t *testing.T) {
 	own, _ := selfSigned(t)
 	_, csr := selfSigned(t)
 	client := r.dial("https://"+r.tcp, pki.JoinTLS(own, pin))
-	if _, err := client.Join(r.ctx, api.JoinRequest{Secret: parsed.Secret, Machine: machineC, Hostname: "x", Address: "127.0.0.1", CSR: csr}); api.ExitCode(err) != api.ExitRefused {
+	if _, err := calls.Join(client, r.ctx, api.JoinRequest{Secret: parsed.Secret, Machine: machineC, Hostname: "x", Address: "127.0.0.1", CSR: csr}); api.ExitCode(err) != api.ExitRefused {
 		t.Errorf("another's key: %v", err)
 	}
 	if _, err := r.joinAs(machineC, good); err != nil {
@@ -351,7 +352,7 @@ func TestWithoutTokenNothingIsLearnt(t *testing.T) {
 	}
 	own, csr := selfSigned(t)
 	client := r.dial("https://"+r.tcp, pki.JoinTLS(own, token.Pin))
-	_, err = client.Join(r.ctx, api.JoinRequest{Secret: strings.Repeat("x", strangerBodyMax), Machine: machineC, Hostname: "x", Address: "127.0.0.1", CSR: csr})
+	_, err = calls.Join(client, r.ctx, api.JoinRequest{Secret: strings.Repeat("x", strangerBodyMax), Machine: machineC, Hostname: "x", Address: "127.0.0.1", CSR: csr})
 	if api.IDOf(err) != "bad-input" || !golden.Matches(t, err, "larger-than-kib 64") {
 		t.Errorf("a stranger with much to say: %v", err)
 	}
@@ -366,7 +367,7 @@ func TestRemovedMachineHasToJoinAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.put(registry.MemberKey(machineB), &registry.Member{})
-	if _, err := asB.ControlCredentials(r.ctx, api.ControlRequest{CSR: csr}); api.ExitCode(err) != api.ExitRefused || !golden.Matches(t, err, "was-removed-from-cluster") {
+	if _, err := calls.ControlCredentials(asB, r.ctx, api.ControlRequest{CSR: csr}); api.ExitCode(err) != api.ExitRefused || !golden.Matches(t, err, "was-removed-from-cluster") {
 		t.Errorf("removed: %v", err)
 	}
 	r.write(registry.Op{Delete: registry.Single(registry.MemberKey(machineB))})
@@ -431,15 +432,15 @@ func TestControlCredentials(t *testing.T) {
 	r := newRig(t)
 	_, csr := selfSigned(t)
 	asB := r.as(pki.Machine, string(machineB))
-	if _, err := asB.ControlCredentials(r.ctx, api.ControlRequest{CSR: csr}); api.ExitCode(err) != api.ExitRefused {
+	if _, err := calls.ControlCredentials(asB, r.ctx, api.ControlRequest{CSR: csr}); api.ExitCode(err) != api.ExitRefused {
 		t.Fatalf("a machine nobody chose: %v", err)
 	}
 	r.put(registry.MemberKey(machineC), &registry.Member{})
-	if _, err := asB.ControlCredentials(r.ctx, api.ControlRequest{CSR: csr}); api.ExitCode(err) != api.ExitRefused {
+	if _, err := calls.ControlCredentials(asB, r.ctx, api.ControlRequest{CSR: csr}); api.ExitCode(err) != api.ExitRefused {
 		t.Fatalf("another machine than the chosen one: %v", err)
 	}
 	r.put(registry.MemberKey(machineB), &registry.Member{})
-	got, err := asB.ControlCredentials(r.ctx, api.ControlRequest{CSR: csr})
+	got, err := calls.ControlCredentials(asB, r.ctx, api.ControlRequest{CSR: csr})
 	must(t, err)
 	for _, pair := range [][2][]byte{{got.CA, got.CAKey}, {got.PeerCA, got.PeerCAKey}} {
 		if _, err := pki.ParseAuthority(pair[0], pair[1]); err != nil {

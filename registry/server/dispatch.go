@@ -11,6 +11,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/sessions"
@@ -85,7 +86,7 @@ func (s *Server) admit(i int, r *handler.Request) {
 		limit = strangerBodyMax
 	}
 	if err == nil && r.ContentLength > limit {
-		err = api.TooLarge(r.URL.Path, limit)
+		err = calls.TooLarge(r.URL.Path, limit)
 	}
 	if err == nil {
 		r.Body = http.MaxBytesReader(w, r.Body, limit)
@@ -177,7 +178,7 @@ func (s *Server) audited(call *handler.Route, r *handler.Request) error {
 		return call.Handle(r)
 	}
 	r.Request = r.WithContext(context.WithValue(r.Context(), changeKey{}, true))
-	r.Audit = handler.Audit{Why: api.ReasonOf(r.Header), Write: func() { s.writeAudit(call.Audit, r) }}
+	r.Audit = handler.Audit{Why: calls.ReasonOf(r.Header), Write: func() { s.writeAudit(call.Audit, r) }}
 	err := call.Handle(r)
 	if !r.Audit.Skip && (err == nil || len(r.Audit.Changes) > 0) {
 		r.Audit.Write()

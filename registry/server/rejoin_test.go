@@ -7,6 +7,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/pki"
 )
 
@@ -79,7 +80,7 @@ func TestJoinRenewsACertificateOutOfItsTime(t *testing.T) {
 				request.Secret = token.Secret
 			}
 			client := r.dial("https://"+r.tcp, pki.JoinTLS(shown, pki.Pin(r.authority.Certificate)))
-			got, err := client.Join(r.ctx, request)
+			got, err := calls.Join(client, r.ctx, request)
 			if c.want == "refused" {
 				if api.ExitCode(err) != api.ExitRefused {
 					t.Errorf("want a refusal, got %v", err)
@@ -94,7 +95,7 @@ func TestJoinRenewsACertificateOutOfItsTime(t *testing.T) {
 			if is, err := r.server.Credentials.Verify(cert); err != nil || is.Role != role || is.Name != string(machineB) {
 				t.Errorf("the new certificate is of %v, %v", is, err)
 			}
-			if _, err := client.Join(r.ctx, request); c.token && api.ExitCode(err) != api.ExitRefused {
+			if _, err := calls.Join(client, r.ctx, request); c.token && api.ExitCode(err) != api.ExitRefused {
 				t.Errorf("the token once more: %v", err)
 			}
 		})

@@ -20,6 +20,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/exec"
@@ -53,9 +54,9 @@ type Config struct {
 	// Images are this machine's; nil: it has none.
 	Images images.Store
 	// Newest looks up new images for this machine's units; nil: it has none.
-	Newest api.ImageAsker
+	Newest calls.ImageAsker
 	// TryTrust checks this machine's units against rules for signatures; nil: it has no units.
-	TryTrust api.TrustTrier
+	TryTrust calls.TrustTrier
 	// Keeper is the service that keeps this machine's copies of volumes; nil: it has none.
 	Keeper *api.Client
 	// Probe checks the tunnels of this machine's overlay networks; nil: it has none.

@@ -21,6 +21,7 @@ import (
 	"github.com/clusterd/clusterd/agent/image/parcel"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/backoff"
+	"github.com/clusterd/clusterd/registry/calls"
 )
 
 const (
@@ -168,7 +169,7 @@ func (x *Exchange) takeFrom(ctx context.Context, p *pull, source api.ImageSource
 	defer cancel(nil)
 	watchdog := time.AfterFunc(answerMax, func() { cancel(errors.New("it has stopped answering")) })
 	defer watchdog.Stop()
-	offer, err := api.LocalImageOfferCall.Do(ctx, client, api.ImageName{Image: ref.String()})
+	offer, err := calls.LocalImageOfferCall.Do(ctx, client, api.ImageName{Image: ref.String()})
 	switch {
 	case err != nil:
 		return cmp.Or(context.Cause(ctx), err)
@@ -190,7 +191,7 @@ func (x *Exchange) takeFrom(ctx context.Context, p *pull, source api.ImageSource
 		return err
 	}
 	watchdog.Reset(answerMax)
-	res, err := api.LocalImageParcelCall.Open(ctx, client, api.ImageLayers{Image: ref.String(), Layers: x.lacking(contents.DiffIDs)})
+	res, err := calls.LocalImageParcelCall.Open(ctx, client, api.ImageLayers{Image: ref.String(), Layers: x.lacking(contents.DiffIDs)})
 	if err != nil && api.IDOf(err) == api.IDOf(errBusy()) {
 		return waiting{err.Error(), 1}
 	} else if err != nil {

@@ -8,11 +8,12 @@ import (
 
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls"
 )
 
 // Volumes returns what an image declares with VOLUME: the one at its image registry, or with
 // in.Offline this machine's copy.
-func (x *Exchange) Volumes(ctx context.Context, in api.LocalImageQuery) (found api.ImageVolumes, err error) {
+func (x *Exchange) Volumes(ctx context.Context, in calls.LocalImageQuery) (found api.ImageVolumes, err error) {
 	if in.Offline {
 		img, err := x.Store.Resolve(in.Image)
 		if err != nil {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls"
 )
 
 // runsSomethingElse stands for systemd-run. Its program ends at once, and leaves another one
@@ -44,14 +45,14 @@ func TestASlowClientGetsAllOutput(t *testing.T) {
 			ran := make(chan error, 1)
 			go func() {
 				defer there.Close()
-				s := api.NewSession(there, nil)
+				s := calls.NewSession(there, nil)
 				exit, err := New(Config{Log: slog.New(slog.DiscardHandler)}).Exec(ctx, "web.service", e, s)
 				_ = s.SendJSON(api.FrameEnd, api.ExecEnd{Exit: exit})
 				ran <- err
 			}()
 			var out slowReader
 			var errs bytes.Buffer
-			exit, err := api.NewSession(here, nil).Play(nil, &out, &errs)
+			exit, err := calls.NewSession(here, nil).Play(nil, &out, &errs)
 			here.Close()
 			if failed := <-ran; err != nil || failed != nil || exit != 3 {
 				t.Errorf("exit %d, %v, %v, %s", exit, err, failed, &errs)

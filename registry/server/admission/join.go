@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/backup"
+	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/machines"
@@ -44,9 +45,9 @@ func Routes(remover machines.Remover, keys Keys) []handler.Route {
 	h := handlers{remover, keys}
 	return []handler.Route{
 		handler.JSON(api.CreateTokenCall, h.createToken),
-		handler.JSON(api.JoinCall, h.join),
+		handler.JSON(calls.JoinCall, h.join),
 		handler.JSON(api.RenewCall, h.renew),
-		handler.JSON(api.ControlCredentialsCall, h.controlCredentials),
+		handler.JSON(calls.ControlCredentialsCall, h.controlCredentials),
 	}
 }
 

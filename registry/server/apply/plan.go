@@ -8,6 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/server/secrets"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
@@ -55,7 +56,7 @@ func checkApply(a api.Apply, changesMax int) (*changeSet, error) {
 			return nil, api.BadRequest("apply: file %s has the hash %s; send it again", hash.Short(), unit.HashOf(src).Short())
 		}
 	}
-	a.Why = api.ClipReason(a.Why)
+	a.Why = calls.ClipReason(a.Why)
 	c := &changeSet{Apply: a, parsed: map[unit.Name]*unit.File{}, verifiedBy: map[unit.Hash]string{}, needs: map[unit.Hash]int{},
 		files: map[unit.Hash]*unit.File{}, perInstance: map[unit.Hash]bool{}, secretSizes: secrets.Sizes{},
 		images: map[unit.Hash]namedImages{}, renewed: map[unit.Name]bool{}, unpinnable: map[string]bool{}}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
@@ -38,7 +39,7 @@ func (h Applier) Routes() []handler.Route {
 		handler.JSON(api.DryRunApplySinceCall, withRevision(h.dryRun)),
 		handler.JSON(api.VerifyConfinedCall, h.verifyConfined),
 		handler.Stream(api.VerifyCall, h.verify),
-		handler.Stream(api.LocalVerifyCall, h.localVerify),
+		handler.Stream(calls.LocalVerifyCall, h.localVerify),
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/run"
@@ -126,7 +127,7 @@ func (c *changeSet) newImages(change api.Change, old *registry.Unit) (map[string
 	if maps.Equal(images, registry.Present(old).GetImages()) {
 		return nil, nil
 	}
-	if api.ImagesSize(images) > api.UnitImagesSizeMax {
+	if calls.ImagesSize(images) > api.UnitImagesSizeMax {
 		return nil, api.BadRequest("%s: the names and digests of its images would have more than %d KiB; give only those of its file", change.Name, api.UnitImagesSizeMax>>10)
 	}
 	return images, nil

@@ -11,6 +11,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/lazy"
@@ -38,13 +39,13 @@ func Routes(e *handler.Env, remote *handler.Remote, executor Executor) []handler
 	return []handler.Route{
 		handler.Stream(api.LookCall, checkOrder(true, h.unitOrder)),
 		handler.Stream(api.OrderCall, checkOrder(false, h.unitOrder)),
-		handler.Stream(api.LocalLookCall, checkOrder(true, h.localOrder)),
-		handler.Stream(api.LocalOrderCall, checkOrder(false, h.localOrder)),
+		handler.Stream(calls.LocalLookCall, checkOrder(true, h.localOrder)),
+		handler.Stream(calls.LocalOrderCall, checkOrder(false, h.localOrder)),
 		handler.Stream(api.ExecCall, checkExec(h.unitExec)),
 		handler.Stream(api.ExecOnCall, checkExec(h.machineExec)),
-		handler.Stream(api.LocalExecCall, checkExec(h.localExec)),
-		handler.Stream(api.LocalExecOnCall, checkExec(h.localExec)),
-		handler.Stream(api.LocalExecConfinedCall, checkExec(h.localExecConfined)),
+		handler.Stream(calls.LocalExecCall, checkExec(h.localExec)),
+		handler.Stream(calls.LocalExecOnCall, checkExec(h.localExec)),
+		handler.Stream(calls.LocalExecConfinedCall, checkExec(h.localExecConfined)),
 	}
 }
 
@@ -124,7 +125,7 @@ func (h handlers) execAt(r *handler.Request, m registry.MachineID, name unit.Nam
 	}
 	ctx, cancel := r.StreamContext()
 	defer cancel()
-	there, err := client.LocalExec(ctx, name, e)
+	there, err := calls.LocalExec(client, ctx, name, e)
 	if e.Confined && err != nil && api.IDOf(err) == api.OlderClusterd {
 		return api.Refused("exec %s: refused: the clusterd of machine %s is too old to keep a deployer's program in its container; upgrade it", name, m.Short())
 	}
@@ -228,7 +229,9 @@ func (h handlers) unitOrder(r *handler.Request, o api.Order) error {
 	if err != nil {
 		return fmt.Errorf("%s %s: %w", o.Verb, u.Name, err)
 	}
-	return r.Stream(func(ctx context.Context, out io.Writer) (int, error) { return client.LocalOrder(ctx, u.Name, o, out) })
+	return r.Stream(func(ctx context.Context, out io.Writer) (int, error) {
+		return calls.LocalOrder(client, ctx, u.Name, o, out)
+	})
 }
 
 // orderHere carries an order out on this machine.

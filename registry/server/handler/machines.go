@@ -10,6 +10,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -39,19 +40,19 @@ type Local interface {
 type peerLocal struct{ client *api.Client }
 
 func (r peerLocal) Journal(ctx context.Context, name unit.Name, o api.JournalOptions, w io.Writer) error {
-	return r.client.LocalJournal(ctx, name, o, w)
+	return calls.LocalJournal(r.client, ctx, name, o, w)
 }
 
 func (r peerLocal) Status(ctx context.Context, name unit.Name, w io.Writer) (int, error) {
-	return r.client.LocalStatus(ctx, name, w)
+	return calls.LocalStatus(r.client, ctx, name, w)
 }
 
 func (r peerLocal) Verify(ctx context.Context, v api.VerifyRequest, w io.Writer) (int, error) {
-	return r.client.LocalVerify(ctx, v, w)
+	return calls.LocalVerify(r.client, ctx, v, w)
 }
 
 func (r peerLocal) Text(ctx context.Context, name unit.Name, w io.Writer) error {
-	return r.client.LocalText(ctx, name, w)
+	return calls.LocalText(r.client, ctx, name, w)
 }
 
 // RunsNothing is the error of a call that needs a part which this machine does not have.

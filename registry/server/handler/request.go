@@ -13,6 +13,7 @@ import (
 	"strconv"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -89,7 +90,7 @@ func (a *Audit) AddNow(about ...any) {
 // Because gives a reason from the call's body, in place of the one in its header.
 func (a *Audit) Because(why string) {
 	if why != "" {
-		a.Why = api.ClipReason(why)
+		a.Why = calls.ClipReason(why)
 	}
 }
 
@@ -168,7 +169,7 @@ func (r *Request) OpenSession() (*api.Session, error) {
 		conn.Close()
 		return nil, err
 	}
-	return api.NewSession(conn, buffered.Reader), nil
+	return calls.NewSession(conn, buffered.Reader), nil
 }
 
 type stopKey struct{}

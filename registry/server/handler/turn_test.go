@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/pki"
 )
 
@@ -28,11 +29,11 @@ func TestOnlyLargeReadsWait(t *testing.T) {
 		waits bool
 	}{
 		{"a dry run of many units", api.Spec(api.DryRunApplyCall), pki.Viewer, many, true},
-		{"a long file", api.Spec(api.LocalVerifyCall), pki.Viewer, long, true},
+		{"a long file", api.Spec(calls.LocalVerifyCall), pki.Viewer, long, true},
 		{"a small dry run", api.Spec(api.DryRunApplyCall), pki.Viewer, "[1]", false},
 		{"a change", api.Spec(api.ApplyCall), pki.Deployer, many, false},
 		{"a stream", api.Spec(api.WatchCall), pki.Viewer, many, false},
-		{"a control machine's part of a dry run", api.Spec(api.LocalVerifyCall), pki.Control, long, false},
+		{"a control machine's part of a dry run", api.Spec(calls.LocalVerifyCall), pki.Control, long, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			q := NewQueue()

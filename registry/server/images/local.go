@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/server/handler"
 )
 
@@ -16,11 +17,11 @@ const takerStallMax = time.Minute
 // LocalRoutes are the calls that each machine answers. store is nil if it runs no units.
 func LocalRoutes(store Store) []handler.Route {
 	routes := []handler.Route{
-		handler.JSON(api.LocalImageOfferCall, func(r *handler.Request, in api.ImageName) (*api.ImageOffer, error) {
+		handler.JSON(calls.LocalImageOfferCall, func(r *handler.Request, in api.ImageName) (*api.ImageOffer, error) {
 			offer, err := store.Offer(r.Context(), callerOf(r), in.Image)
 			return &offer, err
 		}),
-		handler.Stream(api.LocalImageParcelCall, func(r *handler.Request, in api.ImageLayers) error {
+		handler.Stream(calls.LocalImageParcelCall, func(r *handler.Request, in api.ImageLayers) error {
 			ctx, cancel := r.StreamContext()
 			defer cancel()
 			var out *handler.Output
@@ -34,15 +35,15 @@ func LocalRoutes(store Store) []handler.Route {
 			out.End(0, err)
 			return nil
 		}),
-		handler.JSON(api.LocalLackingLayersCall, func(_ *handler.Request, in api.ImageLayers) (*api.ImageLayers, error) {
+		handler.JSON(calls.LocalLackingLayersCall, func(_ *handler.Request, in api.ImageLayers) (*api.ImageLayers, error) {
 			lacks, err := store.Lacking(in.Layers)
 			return &api.ImageLayers{Layers: lacks}, err
 		}),
-		handler.JSON(api.LocalImageVolumesCall, func(r *handler.Request, in api.LocalImageQuery) (*api.ImageVolumes, error) {
+		handler.JSON(calls.LocalImageVolumesCall, func(r *handler.Request, in calls.LocalImageQuery) (*api.ImageVolumes, error) {
 			found, err := store.Volumes(r.Context(), in)
 			return &found, err
 		}),
-		handler.Stream(api.LocalReceiveImageCall, func(r *handler.Request, in api.ImageName) error {
+		handler.Stream(calls.LocalReceiveImageCall, func(r *handler.Request, in api.ImageName) error {
 			return r.ReceiveArchive(func(ctx context.Context, parcel io.Reader) error { return store.Receive(ctx, in.Image, parcel) })
 		}),
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/backoff"
+	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/images"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -99,7 +100,7 @@ func (h handlers) planPush(r *handler.Request, in api.ImagePush) (*api.ImagePush
 		var client *api.Client
 		if client, failures[i] = h.Peer(p, m); failures[i] == nil {
 			asking.Go(func() {
-				answers[i], failures[i] = api.LocalLackingLayersCall.Do(ctx, client, api.ImageLayers{Layers: in.Layers})
+				answers[i], failures[i] = calls.LocalLackingLayersCall.Do(ctx, client, api.ImageLayers{Layers: in.Layers})
 			})
 		}
 	}
@@ -153,7 +154,7 @@ func (h handlers) push(r *handler.Request, in api.ImagePush) error {
 				cancel(api.NoAnswer("it has stopped answering; try again, and another machine is chosen"))
 			}
 		}()
-		if err := api.SendArchive(sending, client, api.LocalReceiveImageCall, api.ImageName{Image: ref.String()}, parcel); err != nil {
+		if err := api.SendArchive(sending, client, calls.LocalReceiveImageCall, api.ImageName{Image: ref.String()}, parcel); err != nil {
 			return fmt.Errorf("machine %s: %w", p.Called(in.Machine), cmp.Or(context.Cause(sending), err))
 		}
 		err := h.add(ctx, record, in.Machine)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/images"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -21,7 +22,7 @@ type Store interface {
 	// Give calls begin, and writes a parcel to its result, unless it refuses.
 	Give(ctx context.Context, to registry.MachineID, in api.ImageLayers, begin func() io.Writer) error
 	Lacking(layers []string) ([]string, error)
-	Volumes(ctx context.Context, in api.LocalImageQuery) (api.ImageVolumes, error)
+	Volumes(ctx context.Context, in calls.LocalImageQuery) (api.ImageVolumes, error)
 	Receive(ctx context.Context, image string, parcel io.Reader) error
 }
 
@@ -48,8 +49,8 @@ func Routes(e, seen *handler.Env, w *handler.Writer, remote *handler.Remote, aut
 		handler.JSON(api.PullImageCall, h.pullAhead),
 		handler.JSON(api.RemoveImageCall, h.remove),
 		handler.JSON(api.ImageVolumesCall, h.volumes),
-		handler.JSON(api.ImageSourcesCall, h.sources),
-		handler.Action(api.ImageNeedCall, h.checkNeed),
+		handler.JSON(calls.ImageSourcesCall, h.sources),
+		handler.Action(calls.ImageNeedCall, h.checkNeed),
 	}
 }
 

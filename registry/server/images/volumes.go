@@ -7,6 +7,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/images"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/secrets"
@@ -39,7 +40,7 @@ func (h handlers) volumes(r *handler.Request, in api.ImageQuery) (*api.ImageVolu
 	all := slices.DeleteFunc(others(p, images.Spread{}), func(m registry.MachineID) bool { return !answers(m) })
 	var failure error = api.NotFound("no machine that was asked has %s", ref.Familiar())
 	if !in.Offline && len(all) > 0 {
-		m, query := all[0], api.LocalImageQuery{Image: ref.String()}
+		m, query := all[0], calls.LocalImageQuery{Image: ref.String()}
 		if slices.Contains(all, h.Machine) { // no other machine gets a login before it needs the image
 			m = h.Machine
 			if query.Login, err = secrets.Login(p, h.authority, ref.Registry); err != nil {
@@ -65,7 +66,7 @@ const storedWait = 3 * time.Second
 func (h handlers) storedVolumes(ctx context.Context, p *status.Snapshot, machines []registry.MachineID, image string) *api.ImageVolumes {
 	for _, m := range machines[:min(len(machines), othersMax)] {
 		asking, cancel := context.WithTimeout(ctx, storedWait)
-		found, err := h.askVolumes(asking, p, m, api.LocalImageQuery{Image: image, Offline: true})
+		found, err := h.askVolumes(asking, p, m, calls.LocalImageQuery{Image: image, Offline: true})
 		cancel()
 		if err == nil {
 			return found
@@ -74,11 +75,11 @@ func (h handlers) storedVolumes(ctx context.Context, p *status.Snapshot, machine
 	return nil
 }
 
-func (h handlers) askVolumes(ctx context.Context, p *status.Snapshot, m registry.MachineID, query api.LocalImageQuery) (*api.ImageVolumes, error) {
+func (h handlers) askVolumes(ctx context.Context, p *status.Snapshot, m registry.MachineID, query calls.LocalImageQuery) (*api.ImageVolumes, error) {
 	client, err := h.Peer(p, m)
 	if err != nil {
 		return nil, err
 	}
-	found, err := api.LocalImageVolumesCall.Do(ctx, client, query)
+	found, err := calls.LocalImageVolumesCall.Do(ctx, client, query)
 	return &found, err
 }

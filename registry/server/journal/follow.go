@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/backoff"
+	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/status"
 )
 
@@ -94,7 +95,7 @@ func (f *journalFollower) gather(ctx context.Context, first api.JournalEntry) []
 
 // enqueueNote sends a note among the entries.
 func (f *journalFollower) enqueueNote(ctx context.Context, format string, args ...any) {
-	text := strings.TrimSuffix(string(api.NoteLine(fmt.Sprintf(format, args...))), "\n")
+	text := strings.TrimSuffix(string(calls.NoteLine(fmt.Sprintf(format, args...))), "\n")
 	f.enqueue(ctx, api.JournalEntry{Time: f.Now(), JSON: []byte(text)})
 }
 

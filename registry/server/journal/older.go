@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -38,7 +39,7 @@ func olderEntries(ctx context.Context, client *api.Client, r api.JournalRequest,
 	for i, name := range r.Units {
 		asking.Go(func() {
 			from := func(ctx context.Context, _ api.JournalRequest, w io.Writer) error {
-				return client.LocalJournal(ctx, unit.Name(name), ask, w)
+				return calls.LocalJournal(client, ctx, unit.Name(name), ask, w)
 			}
 			errs[i] = copyEntries(ctx, from, r, func(e api.JournalEntry) {
 				mu.Lock()

@@ -14,6 +14,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
@@ -402,7 +403,7 @@ func (q *journalQuery) send(lines ...[]byte) error {
 }
 
 func (q *journalQuery) note(format string, args ...any) {
-	_ = q.send(bytes.TrimSuffix(api.NoteLine(fmt.Sprintf(format, args...)), []byte{'\n'})) // an error means that the reader left
+	_ = q.send(bytes.TrimSuffix(calls.NoteLine(fmt.Sprintf(format, args...)), []byte{'\n'})) // an error means that the reader left
 }
 
 // startHeartbeat keeps telling the reader that the server is still there, until stop is called:

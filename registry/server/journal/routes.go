@@ -11,6 +11,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 )
@@ -34,11 +35,11 @@ func Routes(e *handler.Env, remote *handler.Remote, reader Reader, memoryBytes i
 	h := handlers{e, remote, reader, cmp.Or(memoryBytes, lastBytesMax)}
 	return []handler.Route{
 		handler.Stream(api.ReadJournalCall, h.readJournals),
-		handler.Stream(api.LocalEntriesCall, h.localEntries),
+		handler.Stream(calls.LocalEntriesCall, h.localEntries),
 		handler.Stream(api.FailureJournalCall, h.failureJournal),
 		// Older release: it knows only these two.
 		handler.Raw(api.JournalCall, h.unitJournal),
-		handler.Raw(api.LocalJournalCall, h.localJournal),
+		handler.Raw(calls.LocalJournalCall, h.localJournal),
 	}
 }
 
@@ -62,7 +63,7 @@ func (h handlers) wholeJournalOf(p *status.Snapshot, m registry.MachineID) sourc
 		if unreachable != nil {
 			return unreachable
 		}
-		err := client.LocalEntries(ctx, r, w)
+		err := calls.LocalEntries(client, ctx, r, w)
 		if p := (*api.Problem)(nil); errors.As(err, &p) && p.Status == http.StatusNotFound {
 			return olderEntries(ctx, client, r, w) // Older release: it has no such call.
 		}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/fleetv1"
 	"github.com/clusterd/clusterd/registry/membership"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -41,7 +42,7 @@ func Routes(remover Remover, remote *handler.Remote, meter Meter) []handler.Rout
 		handler.Action(api.CancelRebootsCall, h.cancelReboots),
 		handler.Action(api.DryRunRebootCall, h.dryRunReboots),
 		handler.JSON(api.UsageCall, h.usage),
-		handler.JSON(api.LocalUsageCall, h.localUsage),
+		handler.JSON(calls.LocalUsageCall, h.localUsage),
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 )
@@ -109,7 +110,7 @@ func (h handlers) usageOf(ctx context.Context, p *status.Snapshot, m registry.Ma
 		return api.Usage{}, err
 	}
 	if !withUnits {
-		return api.LocalUsageCall.With("units", "no").Do(ctx, client, api.None{})
+		return calls.LocalUsageCall.With("units", "no").Do(ctx, client, api.None{})
 	}
-	return client.LocalUsage(ctx)
+	return calls.LocalUsage(client, ctx)
 }

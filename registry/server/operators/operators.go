@@ -8,6 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
@@ -107,7 +108,7 @@ func (h handlers) revokeOperator(r *handler.Request, _ api.None) (*api.Revocatio
 	}
 	var done Revocation
 	if _, err := h.Update(r.Context(), func(p *status.Snapshot) (guards []registry.Guard, ops []registry.Op, err error) {
-		done, guards, ops, err = PlanRevocation(p.View, name, who.ID.Name, api.ReasonOf(r.Header), h.Now())
+		done, guards, ops, err = PlanRevocation(p.View, name, who.ID.Name, calls.ReasonOf(r.Header), h.Now())
 		return guards, ops, err
 	}); err != nil {
 		return nil, err

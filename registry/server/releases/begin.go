@@ -13,6 +13,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/scope"
 	"github.com/clusterd/clusterd/registry/server/apply"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -134,7 +135,7 @@ func checkRequest(set string, in api.ReleaseRequest) error {
 		return api.BadRequest("set %s: the time limit for jobs is %s; give at most %d days", set, in.JobTimeout, api.JobTimeoutDaysMax)
 	case len(in.ComposeFile) > fileNameMax:
 		return api.BadRequest("set %s: the name of the compose file has more than %d bytes; give it without its directory", set, fileNameMax)
-	case api.ImagesSize(in.Images) > api.ReleaseImagesSizeMax:
+	case calls.ImagesSize(in.Images) > api.ReleaseImagesSizeMax:
 		return api.BadRequest("set %s: the replaced images have more than %d KiB together; write them into the unit files", set, api.ReleaseImagesSizeMax>>10)
 	}
 	return nil
@@ -152,7 +153,7 @@ func (h handlers) plan(r *handler.Request, set, id string, in api.ReleaseRequest
 	if !snapshot.Releases {
 		return p, api.OlderClusterd.Errorf("set %s: the leading control machine has an older clusterd, which doesn't carry out releases; upgrade the control machines", set)
 	}
-	release := &registry.Release{Id: id, Who: r.Caller.ID.Name, Why: api.ClipReason(in.Why), SubmittedUnixMs: h.Now().UnixMilli(),
+	release := &registry.Release{Id: id, Who: r.Caller.ID.Name, Why: calls.ClipReason(in.Why), SubmittedUnixMs: h.Now().UnixMilli(),
 		Images: in.Images, ComposeFile: in.ComposeFile, BackTo: in.BackTo, JobTimeoutMs: cmp.Or(in.JobTimeout, api.JobTimeout).Milliseconds()}
 	var earlier map[unit.Name]*registry.UnitState
 	if in.BackTo != 0 {

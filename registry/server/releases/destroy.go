@@ -9,6 +9,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/scope"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
@@ -83,7 +84,7 @@ func (h handlers) destroy(r *handler.Request, set string, _ api.None) (*api.Dest
 		r.Audit.Add("set", set)
 	}
 	for some := range slices.Chunk(names, api.ChangesMax) {
-		applied, err := h.Apply(r, api.Apply{Why: api.ReasonOf(r.Header), Changes: destruction(some)})
+		applied, err := h.Apply(r, api.Apply{Why: calls.ReasonOf(r.Header), Changes: destruction(some)})
 		if err != nil {
 			return nil, err
 		}

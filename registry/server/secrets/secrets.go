@@ -9,6 +9,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/secret"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -39,7 +40,7 @@ func Routes(e, seen *handler.Env, w *handler.Writer, authority *pki.Authority, w
 		handler.JSON(api.StoreSecretsCall, h.storeSecrets),
 		handler.JSON(api.DryRunStoreSecretsCall, h.dryRunStoreSecrets),
 		handler.Action(api.RemoveSecretCall, h.removeSecret),
-		handler.JSON(api.UnitSecretsCall, h.unitSecrets),
+		handler.JSON(calls.UnitSecretsCall, h.unitSecrets),
 	}
 }
 

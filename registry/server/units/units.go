@@ -12,6 +12,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/scope"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/journal"
@@ -28,12 +29,12 @@ type handlers struct {
 	*handler.Writer
 	*handler.Remote
 	engine Explainer
-	newest api.ImageAsker
+	newest calls.ImageAsker
 	tail   journal.Tail
 }
 
 // Routes are the calls about units. The engine and the source of the newest images may be nil.
-func Routes(e *handler.Env, w *handler.Writer, remote *handler.Remote, engine Explainer, newest api.ImageAsker, tail journal.Tail) []handler.Route {
+func Routes(e *handler.Env, w *handler.Writer, remote *handler.Remote, engine Explainer, newest calls.ImageAsker, tail journal.Tail) []handler.Route {
 	h := handlers{e, w, remote, engine, newest, tail}
 	return []handler.Route{
 		handler.UnitList(e, api.UnitsCall, status.AnswerUnits),
@@ -44,11 +45,11 @@ func Routes(e *handler.Env, w *handler.Writer, remote *handler.Remote, engine Ex
 		handler.JSON(api.MoveCall, h.moveUnit),
 		handler.JSON(api.ExplainCall, h.explain),
 		handler.Raw(api.StatusCall, h.unitStatus),
-		handler.Raw(api.LocalStatusCall, h.localStatus),
+		handler.Raw(calls.LocalStatusCall, h.localStatus),
 		handler.Raw(api.UnitTextCall, h.unitText),
-		handler.Raw(api.LocalTextCall, h.localText),
+		handler.Raw(calls.LocalTextCall, h.localText),
 		handler.JSON(api.UpdatesCall, h.updates),
-		handler.JSON(api.LocalNewestCall, h.localNewest),
+		handler.JSON(calls.LocalNewestCall, h.localNewest),
 	}
 }
 

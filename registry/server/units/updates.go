@@ -11,6 +11,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
@@ -145,7 +146,7 @@ func (h handlers) asker(p *status.Snapshot, at api.UnitState, name unit.Name, fi
 	client, err := h.Peer(p, at.Machine)
 	return func(ctx context.Context) (found api.ImageAnswer, _ error) {
 		if err == nil {
-			found, err = client.LocalNewest(ctx, name, file)
+			found, err = calls.LocalNewest(client, ctx, name, file)
 		}
 		return found, handler.MachineError(p, at.Machine, err)
 	}

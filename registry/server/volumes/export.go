@@ -6,6 +6,7 @@ import (
 	"io"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 )
@@ -34,7 +35,7 @@ func (h handlers) exportVolume(r *handler.Request, _ api.None) error {
 	}
 	r.Audit.AddNow("volume", v.Name, "machine", v.Machine)
 	return r.Stream(func(ctx context.Context, out io.Writer) (int, error) {
-		_, err := api.LocalExportVolumeCall.At(v.Name).Copy(ctx, client, api.None{}, out)
+		_, err := calls.LocalExportVolumeCall.At(v.Name).Copy(ctx, client, api.None{}, out)
 		return 0, holderError(v, err)
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls"
 )
 
 func TestOlderMachineIsNamed(t *testing.T) {
@@ -13,7 +14,7 @@ func TestOlderMachineIsNamed(t *testing.T) {
 		http.Error(w, `{"error":{"exit":1,"message":"`+r.URL.Path+api.NoSuchPath+`"}}`, http.StatusNotFound)
 	}))
 	v := api.Volume{Name: "pgdata", Hostname: "m2"}
-	err := holderError(v, api.LocalCheckVolumeImportCall.At(v.Name).Send(t.Context(), older, api.VolumeImport{}))
+	err := holderError(v, calls.LocalCheckVolumeImportCall.At(v.Name).Send(t.Context(), older, api.VolumeImport{}))
 	if api.IDOf(err) != api.OlderClusterd || !strings.Contains(err.Error(), "machine m2") || strings.Contains(err.Error(), "control") {
 		t.Errorf("got %v", err)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/volume/volumemove"
@@ -46,7 +47,7 @@ func (h handlers) checkedImport(r *handler.Request, in api.VolumeImport) (plan a
 		client, err = h.holderOf(p, v)
 	}
 	if err == nil {
-		err = holderError(v, api.LocalCheckVolumeImportCall.At(v.Name).Send(r.Context(), client, in))
+		err = holderError(v, calls.LocalCheckVolumeImportCall.At(v.Name).Send(r.Context(), client, in))
 	}
 	if err != nil {
 		return plan, nil, err
@@ -72,7 +73,7 @@ func (h handlers) importVolume(r *handler.Request, in api.VolumeImport) error {
 	v := plan.Volumes[0]
 	return r.ReceiveArchive(func(ctx context.Context, archive io.Reader) error {
 		r.Audit.AddNow("volume", v.Name, "machine", v.Machine, "replace", in.Replace)
-		if err := api.SendArchive(ctx, client, api.LocalImportVolumeCall.At(v.Name), in, archive); err != nil {
+		if err := api.SendArchive(ctx, client, calls.LocalImportVolumeCall.At(v.Name), in, archive); err != nil {
 			return holderError(v, err)
 		}
 		if v.Replication != nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/backoff"
+	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/unit/run"
 )
@@ -145,7 +146,7 @@ func (h handlers) volumeRoom(r *handler.Request, in api.VolumeRoomRequest) error
 
 // agreeOnFormat finds the format in which a machine can send the volume that it has offered.
 func agreeOnFormat(ctx context.Context, from *api.Client, name string) (api.VolumeFormat, error) {
-	err := from.LocalHaveVolume(ctx, name, api.VolumeHave{})
+	err := calls.LocalHaveVolume(from, ctx, name, api.VolumeHave{})
 	if isOlder(err) { // Older release: it knows only the first format.
 		return api.VolumeFormat1, nil
 	}
@@ -159,12 +160,12 @@ func isOlder(err error) bool { return err != nil && api.ProblemOf(err).ID == api
 func fetchVolume(ctx context.Context, from *api.Client, name string, format api.VolumeFormat, have []api.VolumeFile, bodyMax int, w io.Writer) error {
 	for format >= api.VolumeFormat2 && len(have) > 0 {
 		part := fitting(have, bodyMax/16)
-		if err := from.LocalHaveVolume(ctx, name, api.VolumeHave{Have: part}); err != nil {
+		if err := calls.LocalHaveVolume(from, ctx, name, api.VolumeHave{Have: part}); err != nil {
 			return err
 		}
 		have = have[len(part):]
 	}
-	return from.LocalReadVolume(ctx, name, api.VolumeRead{Have: fitting(have, bodyMax-1024), Format: format}, w)
+	return calls.LocalReadVolume(from, ctx, name, api.VolumeRead{Have: fitting(have, bodyMax-1024), Format: format}, w)
 }
 
 // fitting returns the first files of a list, as many as fit a number of bytes in JSON, and at

@@ -15,6 +15,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/handler"
 )
@@ -80,10 +81,10 @@ func TestListOfArrivedFilesMayExceedARequest(t *testing.T) {
 		t.Fatal(err)
 	}
 	have := slices.Repeat([]api.VolumeFile{{Path: strings.Repeat("d", bodyMax/1024)}}, 1100)
-	if err := from.LocalOfferVolume(t.Context(), "mail", api.VolumeOffer{To: machineA}); err != nil {
+	if err := calls.LocalOfferVolume(from, t.Context(), "mail", api.VolumeOffer{To: machineA}); err != nil {
 		t.Fatal(err)
 	}
-	if err := from.LocalHaveVolume(t.Context(), "mail", api.VolumeHave{Have: have[:1]}); err != nil { // of an earlier attempt
+	if err := calls.LocalHaveVolume(from, t.Context(), "mail", api.VolumeHave{Have: have[:1]}); err != nil { // of an earlier attempt
 		t.Fatal(err)
 	}
 	var got strings.Builder

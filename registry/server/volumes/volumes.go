@@ -14,6 +14,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/backoff"
+	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/ownership"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/volumes/replica"
@@ -44,19 +45,19 @@ func Routes(e *handler.Env, w *handler.Writer, remote *handler.Remote, store Sto
 		handler.Action(api.RemoveVolumeCall, h.removeVolume),
 		handler.Stream(api.PlanVolumeMoveCall, h.planVolumeMove),
 		handler.Stream(api.MoveVolumeCall, h.moveVolume),
-		handler.Action(api.LocalRemoveVolumeCall, h.dropVolume),
-		handler.Action(api.LocalOfferVolumeCall, h.offerVolume),
-		handler.Raw(api.LocalSurveyVolumeCall, h.surveyVolume),
-		handler.Stream(api.LocalVolumeRoomCall, h.volumeRoom),
-		handler.Action(api.LocalHaveVolumeCall, h.haveVolume),
-		handler.Stream(api.LocalReadVolumeCall, h.readVolume),
-		handler.Stream(api.LocalTakeVolumeCall, h.receiveVolume),
+		handler.Action(calls.LocalRemoveVolumeCall, h.dropVolume),
+		handler.Action(calls.LocalOfferVolumeCall, h.offerVolume),
+		handler.Raw(calls.LocalSurveyVolumeCall, h.surveyVolume),
+		handler.Stream(calls.LocalVolumeRoomCall, h.volumeRoom),
+		handler.Action(calls.LocalHaveVolumeCall, h.haveVolume),
+		handler.Stream(calls.LocalReadVolumeCall, h.readVolume),
+		handler.Stream(calls.LocalTakeVolumeCall, h.receiveVolume),
 		handler.Stream(api.ExportVolumeCall, h.exportVolume),
 		handler.JSON(api.PlanVolumeImportCall, h.planImport),
 		handler.Stream(api.ImportVolumeCall, h.importVolume),
-		handler.Stream(api.LocalExportVolumeCall, h.exportLocalVolume),
-		handler.Action(api.LocalCheckVolumeImportCall, h.checkLocalImport),
-		handler.Stream(api.LocalImportVolumeCall, h.importLocalVolume),
+		handler.Stream(calls.LocalExportVolumeCall, h.exportLocalVolume),
+		handler.Action(calls.LocalCheckVolumeImportCall, h.checkLocalImport),
+		handler.Stream(calls.LocalImportVolumeCall, h.importLocalVolume),
 	}
 }
 
@@ -176,7 +177,7 @@ func (h handlers) removeFrom(ctx context.Context, p *status.Snapshot, v api.Volu
 	if err != nil {
 		return err
 	}
-	if err := client.LocalRemoveVolume(ctx, v.Name); err != nil {
+	if err := calls.LocalRemoveVolume(client, ctx, v.Name); err != nil {
 		return fmt.Errorf("machine %s: %w", v.Called(), err)
 	}
 	h.Await(ctx, registry.VolumeKey(v.Machine, v.Name), false, handler.WriteWait) // it is gone, even if the report is late
@@ -253,7 +254,7 @@ func (t *transfer) check(ctx context.Context) (notes []string, err error) {
 		}
 		one := volumemove.Copy{Volume: v}
 		var ask api.VolumeRoomRequest
-		if survey, err := from.LocalSurveyVolume(ctx, v.Name); err == nil {
+		if survey, err := calls.LocalSurveyVolume(from, ctx, v.Name); err == nil {
 			one.Survey, ask.Attributes, t.volumes[i].Bytes = &survey, slices.Sorted(maps.Keys(survey.Attributes)), uint64(survey.Bytes)
 			t.stamps[v.Name] = survey.Stamp
 		} else if !isOlder(err) {
@@ -263,7 +264,7 @@ func (t *transfer) check(ctx context.Context) (notes []string, err error) {
 			t.arrived[v.Name] = true
 			continue
 		}
-		if room, err := taker.LocalVolumeRoom(ctx, v.Name, ask); err == nil {
+		if room, err := calls.LocalVolumeRoom(taker, ctx, v.Name, ask); err == nil {
 			one.Room = &room
 		} else if !isOlder(err) {
 			return nil, t.targetError(v, err)
@@ -281,7 +282,7 @@ func (t *transfer) hasArrived(ctx context.Context, taker *api.Client, v api.Volu
 	if _, has := t.otherCopy(v); !has || t.stamps[v.Name] == "" {
 		return false
 	}
-	there, err := taker.LocalSurveyVolume(ctx, v.Name)
+	there, err := calls.LocalSurveyVolume(taker, ctx, v.Name)
 	hasFiles := there.Files > 1 // besides its own directory; an empty one is simply replaced
 	return err == nil && hasFiles && there.Origin == t.stamps[v.Name]
 }
@@ -317,7 +318,7 @@ func (t *transfer) copy(ctx context.Context, v api.Volume, progress func(api.Vol
 		return err
 	}
 	offer := api.VolumeOffer{To: t.to}
-	if err := from.LocalOfferVolume(ctx, v.Name, offer); err != nil {
+	if err := calls.LocalOfferVolume(from, ctx, v.Name, offer); err != nil {
 		return fmt.Errorf("machine %s: %w", v.Called(), err)
 	}
 	// The target reads its partial copy before it asks for the rest, which may take longer
@@ -328,7 +329,7 @@ func (t *transfer) copy(ctx context.Context, v api.Volume, progress func(api.Vol
 	defer begun()
 	renewing.Go(func() {
 		for backoff.Sleep(waiting, offerLasts/4) {
-			_ = from.LocalOfferVolume(waiting, v.Name, offer) // if it ends, the target says so
+			_ = calls.LocalOfferVolume(from, waiting, v.Name, offer) // if it ends, the target says so
 		}
 	})
 	take := api.VolumeTake{From: v.Machine, Address: t.p.Machine(v.Machine).Record.GetApi(), DropAttributes: t.request.DropAttributes}
@@ -338,7 +339,7 @@ func (t *transfer) copy(ctx context.Context, v api.Volume, progress func(api.Vol
 	for _, u := range v.Units {
 		take.Units = append(take.Units, string(u))
 	}
-	err = taker.LocalTakeVolume(ctx, v.Name, take, func(now api.VolumeProgress) {
+	err = calls.LocalTakeVolume(taker, ctx, v.Name, take, func(now api.VolumeProgress) {
 		if now.Bytes > 0 {
 			begun()
 		}

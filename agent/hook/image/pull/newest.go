@@ -9,6 +9,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
 )
@@ -16,7 +17,7 @@ import (
 // NewAsker returns a function that tells which image a unit with AutoUpdate= can have
 // now: the one at its registry, which `nsrun pull` asks with the unit's own logins and
 // proxy, or the one among this machine's images.
-func NewAsker(nsrun string) api.ImageAsker {
+func NewAsker(nsrun string) calls.ImageAsker {
 	own := os.Environ()
 	return func(ctx context.Context, u unit.Name, src []byte) (found api.ImageAnswer, err error) {
 		f, err := unit.Parse(string(u), src)

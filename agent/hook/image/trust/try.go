@@ -11,13 +11,14 @@ import (
 	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/agent/systemd/tools"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/run"
 )
 
 // NewTrier returns a function that has nsrun verify the images that the containers of units run or
 // mount. The signatures that it fetches stay, so the units' next starts need no image registry.
-func NewTrier(nsrun string, containers *store.Dir) api.TrustTrier {
+func NewTrier(nsrun string, containers *store.Dir) calls.TrustTrier {
 	return func(ctx context.Context, rules []run.TrustRule) (refused []api.RefusedUnit, err error) {
 		in, err := json.Marshal(rules)
 		if err != nil {

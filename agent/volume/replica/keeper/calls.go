@@ -11,20 +11,21 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls"
 )
 
 // serveCalls answers the calls that clusterd passes on, until ctx ends. clusterd has checked the
 // caller's role.
 func (k *keeper) serveCalls(ctx context.Context, l net.Listener) {
 	routes := http.NewServeMux()
-	handle(k, routes, api.LocalVolumeLagCall, (*dataset).lag)
-	handle(k, routes, api.LocalSnapshotsCall, (*dataset).listHistory)
-	handle(k, routes, api.LocalTakeSnapshotCall, (*dataset).takeForCaller)
-	handle(k, routes, api.LocalDeleteSnapshotCall, (*dataset).deleteForCaller)
-	handle(k, routes, api.LocalRestoreCall, (*dataset).restoreForCaller)
-	handle(k, routes, api.LocalBackUpCall, (*dataset).backUpForCaller)
-	handle(k, routes, api.LocalRestoreBackupCall, (*dataset).restoreBackupForCaller)
-	handle(k, routes, api.LocalCheckBackupCall, (*dataset).checkForCaller)
+	handle(k, routes, calls.LocalVolumeLagCall, (*dataset).lag)
+	handle(k, routes, calls.LocalSnapshotsCall, (*dataset).listHistory)
+	handle(k, routes, calls.LocalTakeSnapshotCall, (*dataset).takeForCaller)
+	handle(k, routes, calls.LocalDeleteSnapshotCall, (*dataset).deleteForCaller)
+	handle(k, routes, calls.LocalRestoreCall, (*dataset).restoreForCaller)
+	handle(k, routes, calls.LocalBackUpCall, (*dataset).backUpForCaller)
+	handle(k, routes, calls.LocalRestoreBackupCall, (*dataset).restoreBackupForCaller)
+	handle(k, routes, calls.LocalCheckBackupCall, (*dataset).checkForCaller)
 	server := http.Server{Handler: routes, ReadHeaderTimeout: answerMax}
 	k.stopping = ctx.Done()
 	defer context.AfterFunc(ctx, func() { server.Close() })()

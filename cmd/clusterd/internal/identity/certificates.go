@@ -14,6 +14,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/backoff"
+	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/pki"
 )
 
@@ -236,7 +237,7 @@ func (c *Certificates) Promote(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	got, err := CallControl(ctx, c, (*api.Client).ControlCredentials, api.ControlRequest{CSR: csr})
+	got, err := CallControl(ctx, c, calls.ControlCredentials, api.ControlRequest{CSR: csr})
 	if err != nil {
 		return err
 	}

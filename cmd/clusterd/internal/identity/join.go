@@ -20,6 +20,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/config"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/etcd"
 	"github.com/clusterd/clusterd/registry/pki"
 )
@@ -202,7 +203,7 @@ func askToJoin(ctx context.Context, token pki.Token, key *ecdsa.PrivateKey, requ
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 	request.Secret, request.CSR = token.Secret, csr
-	return client.Join(ctx, request)
+	return calls.Join(client, ctx, request)
 }
 
 // isCopy says whether the identity in a data directory is another machine's.

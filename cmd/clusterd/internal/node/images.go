@@ -7,6 +7,7 @@ import (
 	"github.com/clusterd/clusterd/agent/image/peers"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/identity"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/server/handler"
 )
 
@@ -15,10 +16,10 @@ func (d *daemon) newExchange(machines handler.Peers) (*peers.Exchange, error) {
 	return peers.New(peers.Config{
 		Machine: d.id.Machine, Cluster: d.id.Cluster, Store: store, Log: d.log, Peer: machines.Client, Tool: peers.NewTool(d.NsrunPath),
 		Sources: func(ctx context.Context, in api.ImageName) (api.ImageSources, error) {
-			return identity.CallControl(ctx, d.certificates, callOf(api.ImageSourcesCall), in)
+			return identity.CallControl(ctx, d.certificates, callOf(calls.ImageSourcesCall), in)
 		},
 		CheckNeed: func(ctx context.Context, in api.ImageNeed) error {
-			_, err := identity.CallControl(ctx, d.certificates, callOf(api.ImageNeedCall), in)
+			_, err := identity.CallControl(ctx, d.certificates, callOf(calls.ImageNeedCall), in)
 			return err
 		},
 	}), err

@@ -6,13 +6,14 @@ import (
 	"github.com/clusterd/clusterd/agent/hook/secrets"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/identity"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/unit"
 )
 
 // secretsOf asks a control machine for the values of the secrets of a unit here. A
 // control machine asks in the same way.
 func (d *daemon) secretsOf(ctx context.Context, u unit.Name) (map[string]secrets.Secret, error) {
-	got, err := identity.CallControl(ctx, d.certificates, (*api.Client).UnitSecrets, api.UnitSecretsRequest{Unit: u})
+	got, err := identity.CallControl(ctx, d.certificates, calls.UnitSecrets, api.UnitSecretsRequest{Unit: u})
 	if err != nil {
 		return nil, err
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit/run"
@@ -25,16 +26,16 @@ type handlers struct {
 	*handler.Env
 	writer *handler.Writer
 	remote *handler.Remote
-	try    api.TrustTrier
+	try    calls.TrustTrier
 }
 
 // Routes returns the calls about rules for signatures. try is nil if this machine runs no units.
-func Routes(e *handler.Env, w *handler.Writer, remote *handler.Remote, try api.TrustTrier) []handler.Route {
+func Routes(e *handler.Env, w *handler.Writer, remote *handler.Remote, try calls.TrustTrier) []handler.Route {
 	h := handlers{e, w, remote, try}
 	return []handler.Route{
 		handler.JSON(api.TrustRulesCall, h.list),
 		handler.JSON(api.ChangeTrustCall, h.change),
-		handler.JSON(api.LocalTryTrustCall, func(r *handler.Request, in api.TrustRules) (*api.TrustFindings, error) {
+		handler.JSON(calls.LocalTryTrustCall, func(r *handler.Request, in api.TrustRules) (*api.TrustFindings, error) {
 			refused, err := h.tryHere(r.Context(), in.Rules)
 			return &api.TrustFindings{Refused: refused}, err
 		}),
@@ -130,7 +131,7 @@ func unchecked(machine string, err error) api.UncheckedMachine {
 	return api.UncheckedMachine{Machine: machine, Why: err.Error()}
 }
 
-func (h handlers) trier(p *status.Snapshot, m registry.MachineID) api.TrustTrier {
+func (h handlers) trier(p *status.Snapshot, m registry.MachineID) calls.TrustTrier {
 	if m == h.Machine {
 		return h.tryHere
 	}
@@ -142,7 +143,7 @@ func (h handlers) trier(p *status.Snapshot, m registry.MachineID) api.TrustTrier
 		if err != nil {
 			return nil, err
 		}
-		found, err := api.LocalTryTrustCall.Do(ctx, client, api.TrustRules{Rules: rules})
+		found, err := calls.LocalTryTrustCall.Do(ctx, client, api.TrustRules{Rules: rules})
 		return found.Refused, err
 	}
 }

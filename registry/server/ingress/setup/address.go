@@ -13,6 +13,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
@@ -49,7 +50,7 @@ func (h handlers) setAddressUnit(r *handler.Request, p *status.Snapshot, next *r
 	has := registry.Lookup[registry.Unit](p.View, registry.UnitKey(unit.IngressAddress))
 	text, _ := p.View.Get(registry.FileKey(unit.Hash(has.GetFile())))
 	ours := has.GetSet() == "" && bytes.HasPrefix(text.Value, []byte(addressHeader))
-	a := api.Apply{Changes: []api.Change{{Name: unit.IngressAddress, Target: api.TargetGone}}, Why: api.ReasonOf(r.Header)}
+	a := api.Apply{Changes: []api.Change{{Name: unit.IngressAddress, Target: api.TargetGone}}, Why: calls.ReasonOf(r.Header)}
 	switch {
 	case len(next.GetAddresses()) == 0 && !ours:
 		return nil

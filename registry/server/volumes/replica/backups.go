@@ -2,6 +2,7 @@ package replica
 
 import (
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 )
@@ -25,7 +26,7 @@ func (h handlers) backUp(r *handler.Request, in api.BackupRequest) (*api.VolumeB
 	if err != nil {
 		return nil, err
 	}
-	out, err := AskHolder(r.Context(), h.Remote, p, d, api.LocalBackUpCall, in)
+	out, err := AskHolder(r.Context(), h.Remote, p, d, calls.LocalBackUpCall, in)
 	r.Audit.Skip = err == nil && out.UnderWay
 	return out, audited(r, err, "supersede", in.Supersede)
 }
@@ -37,7 +38,7 @@ func (h handlers) restoreBackup(r *handler.Request, in api.BackupRestore) (*api.
 	if err != nil {
 		return nil, err
 	}
-	out, err := AskHolder(r.Context(), h.Remote, p, d, api.LocalRestoreBackupCall, in)
+	out, err := AskHolder(r.Context(), h.Remote, p, d, calls.LocalRestoreBackupCall, in)
 	r.Audit.Skip = err == nil && out.UnderWay
 	return out, audited(r, err, "backup", in.ID, "replace", in.Replace)
 }
@@ -56,7 +57,7 @@ func (h handlers) checkBackup(r *handler.Request, in api.BackupCheck) (*api.Back
 	for _, v := range p.Volumes(in.Volume) { // with Backup= in a .volume file, the container is another unit
 		in.Units = append(in.Units, v.Units...)
 	}
-	out, err := AskHolder(r.Context(), h.Remote, p, d, api.LocalCheckBackupCall, in)
+	out, err := AskHolder(r.Context(), h.Remote, p, d, calls.LocalCheckBackupCall, in)
 	r.Audit.Skip = err == nil && out.UnderWay
 	return out, audited(r, err)
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 )
@@ -23,13 +24,13 @@ func Routes(e *handler.Env, w *handler.Writer, remote *handler.Remote, keeper *a
 		handler.Action(api.PromoteVolumeCall, h.promote),
 		handler.Action(api.HandOverVolumeCall, h.handOver),
 		handler.JSON(api.VolumeLagCall, h.lag),
-		Relay(keeper, api.LocalVolumeLagCall),
+		Relay(keeper, calls.LocalVolumeLagCall),
 		handler.JSON(api.BackUpVolumeCall, h.backUp),
 		handler.JSON(api.RestoreBackupCall, h.restoreBackup),
 		handler.JSON(api.CheckBackupCall, h.checkBackup),
-		Relay(keeper, api.LocalCheckBackupCall),
-		Relay(keeper, api.LocalBackUpCall),
-		Relay(keeper, api.LocalRestoreBackupCall),
+		Relay(keeper, calls.LocalCheckBackupCall),
+		Relay(keeper, calls.LocalBackUpCall),
+		Relay(keeper, calls.LocalRestoreBackupCall),
 	}
 }
 
@@ -137,5 +138,5 @@ func (h handlers) lag(r *handler.Request, _ api.None) (*api.VolumeLag, error) {
 	if err != nil {
 		return nil, err
 	}
-	return AskHolder(r.Context(), h.Remote, p, d, api.LocalVolumeLagCall, api.None{})
+	return AskHolder(r.Context(), h.Remote, p, d, calls.LocalVolumeLagCall, api.None{})
 }

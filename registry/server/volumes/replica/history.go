@@ -10,6 +10,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/volume/history"
@@ -28,10 +29,10 @@ func HistoryRoutes(e *handler.Env, remote *handler.Remote, keeper *api.Client) [
 		handler.JSON(api.DeleteVolumeSnapshotCall, ofVolume(h, h.deleteSnapshot)),
 		handler.JSON(api.PlanVolumeRestoreCall, ofVolume(h, h.planRestore)),
 		handler.JSON(api.RestoreVolumeCall, ofVolume(h, h.restore)),
-		Relay(keeper, api.LocalSnapshotsCall),
-		Relay(keeper, api.LocalTakeSnapshotCall),
-		Relay(keeper, api.LocalDeleteSnapshotCall),
-		Relay(keeper, api.LocalRestoreCall),
+		Relay(keeper, calls.LocalSnapshotsCall),
+		Relay(keeper, calls.LocalTakeSnapshotCall),
+		Relay(keeper, calls.LocalDeleteSnapshotCall),
+		Relay(keeper, calls.LocalRestoreCall),
 	}
 }
 
@@ -75,7 +76,7 @@ func (h handlers) snapshotsOf(ctx context.Context, p *status.Snapshot, d status.
 	var asking sync.WaitGroup
 	for i, id := range machines {
 		asking.Go(func() {
-			answers[i], errs[i] = askMachine(ctx, h.Remote, p, d, registry.MachineID(id), api.LocalSnapshotsCall, api.None{})
+			answers[i], errs[i] = askMachine(ctx, h.Remote, p, d, registry.MachineID(id), calls.LocalSnapshotsCall, api.None{})
 		})
 	}
 	asking.Wait()
@@ -117,7 +118,7 @@ func (h handlers) listSnapshots(r *handler.Request, p *status.Snapshot, d status
 
 func (h handlers) takeSnapshot(r *handler.Request, p *status.Snapshot, d status.Dataset, _ api.None) (*api.VolumeSnapshot, error) {
 	r.Audit.Add("volume", r.PathValue("volume"))
-	s, err := AskHolder(r.Context(), h.Remote, p, d, api.LocalTakeSnapshotCall, api.SnapshotRequest{})
+	s, err := AskHolder(r.Context(), h.Remote, p, d, calls.LocalTakeSnapshotCall, api.SnapshotRequest{})
 	if err != nil {
 		return nil, err
 	}
@@ -128,7 +129,7 @@ func (h handlers) deleteSnapshot(r *handler.Request, p *status.Snapshot, d statu
 	r.Audit.Add("volume", r.PathValue("volume"), "snapshot", r.PathValue("snapshot"))
 	s, err := h.findSnapshot(r.Context(), p, d, r.PathValue("snapshot"), r.PathValue("volume"))
 	if err == nil {
-		_, err = askMachine(r.Context(), h.Remote, p, d, s.Machine, api.LocalDeleteSnapshotCall, s.Snapshot)
+		_, err = askMachine(r.Context(), h.Remote, p, d, s.Machine, calls.LocalDeleteSnapshotCall, s.Snapshot)
 	}
 	return &s, err
 }
@@ -174,7 +175,7 @@ func (h handlers) restore(r *handler.Request, p *status.Snapshot, d status.Datas
 	if _, err := volumesToRestore(r, p, d, in); err != nil {
 		return nil, err
 	}
-	out, err := AskHolder(r.Context(), h.Remote, p, d, api.LocalRestoreCall, in)
+	out, err := AskHolder(r.Context(), h.Remote, p, d, calls.LocalRestoreCall, in)
 	r.Audit.Skip = err == nil && !out.Done
 	return out, err
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
@@ -42,7 +43,7 @@ func SnapshotSet(ctx context.Context, remote *handler.Remote, p *status.Snapshot
 	var asking sync.WaitGroup
 	for i, d := range used {
 		asking.Go(func() {
-			if _, err := askMachine(ctx, remote, p, d, registry.MachineID(d.Holder), api.LocalTakeSnapshotCall, api.SnapshotRequest{Release: release}); err != nil {
+			if _, err := askMachine(ctx, remote, p, d, registry.MachineID(d.Holder), calls.LocalTakeSnapshotCall, api.SnapshotRequest{Release: release}); err != nil {
 				notes[i] = fmt.Sprintf("volume %s has no snapshot from before this release: %v", strings.Join(d.Volumes, ", "), err)
 			}
 		})
