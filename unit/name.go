@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/clusterd/clusterd/unit/textcheck"
 )
 
 // Name is a unit's full name, such as web@1.service. Make one with ParseName.
@@ -83,16 +85,7 @@ func badBegin(rest string) string {
 
 // quoteShort quotes s for an error where it could be mistaken, and shortens it.
 func quoteShort(s string) string {
-	const shown = 60
-	if len(s) > shown {
-		return fmt.Sprintf("%q...", s[:shown])
-	}
-	for i := 0; i < len(s); i++ {
-		if !nameByte(s[i]) {
-			return fmt.Sprintf("%q", s)
-		}
-	}
-	return s
+	return textcheck.Clip(s, slices.ContainsFunc([]byte(s), func(c byte) bool { return !nameByte(c) }))
 }
 
 // String returns the full name.

@@ -81,11 +81,10 @@ const DefaultElection = time.Second
 
 // Member is an etcd member in this process.
 type Member struct {
-	etcd    *embed.Etcd
-	machine registry.MachineID
-	conn    *Connection
-	listen  netip.AddrPort
-	log     *slog.Logger
+	etcd   *embed.Etcd
+	conn   *Connection
+	listen netip.AddrPort
+	log    *slog.Logger
 }
 
 // Initialised says whether dir holds a member's data already.
@@ -133,7 +132,7 @@ func StartMember(ctx context.Context, c MemberConfig) (*Member, error) {
 	if err != nil {
 		return nil, fmt.Errorf("start etcd member at %s: %w", c.Listen, err)
 	}
-	m := &Member{etcd: running, machine: c.Machine, listen: peerAddress(membership.PeerURL(c.Listen)), log: c.Log}
+	m := &Member{etcd: running, listen: peerAddress(membership.PeerURL(c.Listen)), log: c.Log}
 	m.conn = inProcess(running.Server)
 	go limitSilence(m.Done(), m.isPeer)
 	go func() {

@@ -10,6 +10,7 @@ import (
 	"github.com/clusterd/clusterd/unit/container"
 	"github.com/clusterd/clusterd/unit/lazy"
 	"github.com/clusterd/clusterd/unit/scope"
+	"github.com/clusterd/clusterd/unit/textcheck"
 )
 
 // Result is what Check found.
@@ -263,12 +264,5 @@ func (c *checker) needUnit(name unit.Name, line int) {
 
 // clip shortens what a message repeats, and quotes it if it has spaces or control characters.
 func clip(s string) string {
-	const shown = 60
-	switch {
-	case len(s) > shown:
-		return fmt.Sprintf("%q...", s[:shown])
-	case s == "" || strings.ContainsFunc(s, func(r rune) bool { return r <= ' ' }):
-		return fmt.Sprintf("%q", s)
-	}
-	return s
+	return textcheck.Clip(s, s == "" || strings.ContainsFunc(s, func(r rune) bool { return r <= ' ' }))
 }

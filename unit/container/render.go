@@ -9,6 +9,7 @@ import (
 
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/run"
+	"github.com/clusterd/clusterd/unit/textcheck"
 )
 
 // Section is the section of a container, the first of those that Render stands for;
@@ -436,13 +437,4 @@ func lineCount(text []byte) int {
 }
 
 // clip quotes and shortens what an error repeats.
-func clip(s string) string {
-	const shown = 60
-	if len(s) > shown {
-		return fmt.Sprintf("%q...", s[:shown])
-	}
-	if strings.ContainsFunc(s, special) {
-		return fmt.Sprintf("%q", s)
-	}
-	return s
-}
+func clip(s string) string { return textcheck.Clip(s, strings.ContainsFunc(s, special)) }

@@ -50,7 +50,7 @@ func Load(ctx context.Context, r compose.Request) (m *Model, err error) {
 			return nil, err
 		}
 	}
-	m.origins = newOrigins(m.Dir)
+	m.origins = newOrigins()
 	dotenv.RegisterFormat("raw", readRaw)
 	logrus.SetOutput(io.Discard)
 	logrus.StandardLogger().ReplaceHooks(logrus.LevelHooks{logrus.WarnLevel: {warnings{m}}})

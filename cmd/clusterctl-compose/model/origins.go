@@ -26,7 +26,6 @@ var shownKeys = []string{"command", "entrypoint", "healthcheck.test", "labels", 
 // origins follows the values of variables through interpolation. compose-go substitutes each
 // string, and then calls the cast for its key, so a cast sees the variables that were just used.
 type origins struct {
-	dir     string
 	used    map[string]string            // by the last string
 	shown   map[string]map[string]string // variables and their values, by one of shownKeys
 	passed  map[string]bool              // NAME=value, for a name that stands alone in a list
@@ -35,8 +34,8 @@ type origins struct {
 	plain   map[string]bool              // the texts in environment that have no variable's value
 }
 
-func newOrigins(dir string) *origins {
-	return &origins{dir: dir, used: map[string]string{}, shown: map[string]map[string]string{}, passed: map[string]bool{},
+func newOrigins() *origins {
+	return &origins{used: map[string]string{}, shown: map[string]map[string]string{}, passed: map[string]bool{},
 		all: map[string]string{}, plain: map[string]bool{}}
 }
 
