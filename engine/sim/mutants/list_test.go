@@ -322,7 +322,7 @@ var mutants = []mutant{
 		file: "engine/network/controller.go",
 		old:  "m != nil && m.Known.State == placement.Held {",
 		new:  "m != nil && m.Known.State == placement.Held && false {",
-		seed: 2, tale: networks,
+		seed: 18, tale: networks,
 	},
 	{
 		what: "addresses are given after a restore while a lost machine may hold them",
