@@ -1,12 +1,13 @@
 package main
 
 import (
-	"errors"
+	"context"
 	"fmt"
-	"os"
 
 	"golang.org/x/sys/unix"
 	"golang.zx2c4.com/wireguard/tun"
+
+	"github.com/clusterd/clusterd/agent/kernelwatch"
 )
 
 // link is a TUN device that reports only changes of its MTU. WireGuard would otherwise close its
@@ -50,22 +51,11 @@ func openLink(name string) (tun.Device, error) {
 
 // watchLinks asks WireGuard to read the MTU again whenever any link has changed, or events were lost.
 func watchLinks() (<-chan tun.Event, error) {
-	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, unix.NETLINK_ROUTE)
+	links, err := kernelwatch.Subscribe(unix.NETLINK_ROUTE, unix.RTNLGRP_LINK)
 	if err != nil {
 		return nil, err
 	}
-	socket := os.NewFile(uintptr(fd), "netlink")
-	if err := unix.Bind(fd, &unix.SockaddrNetlink{Family: unix.AF_NETLINK, Groups: unix.RTMGRP_LINK}); err != nil {
-		return nil, err
-	}
 	events := make(chan tun.Event)
-	go func() {
-		for discarded := make([]byte, 1); ; {
-			if _, err := socket.Read(discarded); err != nil && !errors.Is(err, unix.ENOBUFS) {
-				return
-			}
-			events <- tun.EventMTUUpdate
-		}
-	}()
+	go links.Run(context.Background(), nil, func() { events <- tun.EventMTUUpdate })
 	return events, nil
 }

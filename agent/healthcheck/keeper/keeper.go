@@ -15,6 +15,7 @@ import (
 	"github.com/clusterd/clusterd/agent/healthcheck/watch"
 	"github.com/clusterd/clusterd/agent/runtime"
 	"github.com/clusterd/clusterd/agent/runtime/store"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/unit/health"
 )
 
@@ -48,16 +49,14 @@ func New(c Config) *Keeper {
 
 // Run checks until ctx ends. Checks under way then are discarded.
 func (k *Keeper) Run(ctx context.Context) {
-	for pause := time.Second; ; pause = min(2*pause, time.Minute) { // nsrun links this, and may not import backoff
+	pauses := backoff.Backoff{First: time.Second, Max: time.Minute, NoJitter: true}
+	for {
 		err := k.watch(ctx)
 		if ctx.Err() != nil {
 			break
 		}
 		k.Log.Warn("health of containers not checked", "error", err)
-		select {
-		case <-ctx.Done():
-		case <-time.After(pause):
-		}
+		pauses.Wait(ctx)
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
