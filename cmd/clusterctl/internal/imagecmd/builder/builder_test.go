@@ -89,7 +89,13 @@ func TestHash(t *testing.T) {
 		{"a/b/c", "*\n!**c", true},
 		{"a/b/c", "!a/b/c\na", false},
 		{"a/b/c", "\ufeffa\r\n", false},
-		{"a/b/c.log", "**.log", false},
+		{"a/b/c.log", "**.log", true}, // podman and buildah copy it
+		{"c.log", "/**.log", true},
+		{"a/b/c.log", "**/*.log", false},
+		{"a/b/c.log", "*\n!**.log", true},
+		{"a/b/c", "**b", false},
+		{"a/b/c", "**", false},
+		{"a/b/c", "**.", true},
 		{"a/b/c", "*\n!**.go", false},
 		{"a/b/c", "a\n!a[^x]b/c", true},
 	} {

@@ -10,7 +10,7 @@ import (
 	"github.com/moby/patternmatcher/ignorefile"
 )
 
-// ignoreList is a .containerignore or .dockerignore file, as docker reads it.
+// ignoreList is a .containerignore or .dockerignore file. It excludes what all build tools do.
 type ignoreList struct{ *patternmatcher.PatternMatcher }
 
 func parseIgnoreList(text string) (ignoreList, error) {
@@ -23,6 +23,12 @@ func parseIgnoreList(text string) (ignoreList, error) {
 			return ignoreList{}, fmt.Errorf("%d: %s is not a pattern; complete it, or escape its [ or ! with a backslash", i+1, strings.TrimSpace(line))
 		}
 		all = append(all, patterns...)
+	}
+	for i, pattern := range all {
+		// Only docker takes **.md for a suffix. podman and buildah read **/.md, and copy README.md.
+		if rest, ok := strings.CutPrefix(pattern, "**"); ok && rest != "." {
+			all[i] = "**/" + rest // New cleans it
+		}
 	}
 	matcher, err := patternmatcher.New(all)
 	return ignoreList{matcher}, err
