@@ -12,7 +12,7 @@ import (
 	"github.com/clusterd/clusterd/registry/pki"
 )
 
-// PeerClients is route.Peers with a machine's own certificate. Use NewPeers.
+// PeerClients is handler.Peers with a machine's own certificate. Use NewPeers.
 type PeerClients struct {
 	credentials *pki.Credentials
 	mu          sync.Mutex
@@ -36,7 +36,7 @@ func NewPeers(credentials *pki.Credentials) *PeerClients {
 	return &PeerClients{credentials: credentials, clients: map[registry.MachineID]*peerClient{}}
 }
 
-// Client implements route.Peers.
+// Client implements handler.Peers.
 func (p *PeerClients) Client(m registry.MachineID, hostPort string) (*api.Client, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -2,6 +2,6 @@
 // replicated volumes.
 //
 // Both sides send their whole state as one line of JSON whenever it changes: [Orders] from the
-// hook in package hook/replicated, and [Reports] from package keeper. Without a connection the
-// service goes on with its last orders.
+// hook in package hook/volumes/replica, and [Reports] from package keeper. Without a connection
+// the service goes on with its last orders.
 package replica
