@@ -9,7 +9,7 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
-	"github.com/clusterd/clusterd/cmd/clusterctl-compose/routes"
+	"github.com/clusterd/clusterd/cmd/clusterctl-compose/ingress/routes"
 	"github.com/clusterd/clusterd/cmd/clusterctl/compose"
 )
 
