@@ -66,11 +66,18 @@ type watch struct {
 
 // Watch has apply called for each record below prefix and for its deletion, with the rest of the
 // key. The prefix includes the first slash of its keys. The shared state has the event already.
+//
+// It panics for units, assignments and reports: there may be millions, so the engine loads and
+// confirms them without events.
 func (h *Hooks) Watch(prefix string, apply func(rest string, e registry.Event)) {
 	if h.watches == nil {
 		h.watches = map[string][]watch{}
 	}
 	kind, _, _ := strings.Cut(prefix, "/")
+	switch kind + "/" {
+	case registry.UnitsPrefix, registry.AssignmentsPrefix, registry.ObservedPrefix:
+		panic("a controller can't watch " + prefix + "; use the hooks UnitLoaded and UnitSynced")
+	}
 	h.watches[kind] = append(h.watches[kind], watch{prefix, apply})
 }
 
