@@ -43,7 +43,8 @@ const attributeMax = 64 << 10
 // Attributes lists the file's extended attributes, ACLs and capabilities among them.
 func (e Entry) Attributes() ([]string, error) {
 	size, err := unix.Llistxattr(e.Path, nil)
-	if err == unix.ENOTSUP || err == nil && size == 0 {
+	hasNone := err == unix.ENOTSUP || err == unix.ENODATA // CIFS and FUSE can answer with the second
+	if hasNone || err == nil && size == 0 {
 		return nil, nil
 	}
 	names := make([]byte, attributeMax)
