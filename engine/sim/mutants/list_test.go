@@ -378,7 +378,7 @@ var mutants = []mutant{
 		file: "engine/volume/replica/elect.go",
 		old:  "Compare(position(k.Reports[best])) > 0",
 		new:  "Compare(position(k.Reports[best])) < 0",
-		seed: 4, tale: copies,
+		seed: 219786, tale: copies,
 	},
 	{
 		what: "a writable copy counts as its last snapshot",
