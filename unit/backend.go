@@ -101,12 +101,13 @@ type listener struct {
 	publishesMore bool // by --publish-all, or with a value that only the machine or an instance knows
 	variablePort  bool // such a value may name a port of the machine
 	exposed       []publish.Port
+	defaultPort   string // see composeValue
 }
 
 func (f *File) listener(n Name, o *Options) listener {
 	for _, v := range f.Values("Service", "ExecStart") {
 		if program, args := startsContainer(v.Text); program != "" {
-			l := listener{container: true}
+			l := listener{container: true, defaultPort: f.composeValue("DefaultPort")}
 			rest := flagsOf(args, func(flag *docker.Flag, g docker.Given) {
 				if flag != nil {
 					l.addFlag(n, flag.Name, g.Value)
@@ -204,10 +205,12 @@ func (l *listener) onlyPort(others func() []uint16) (port uint16, what, fix stri
 		}
 	}
 	slices.Sort(ports)
-	switch ports = slices.Compact(ports); len(ports) {
-	case 0:
+	switch ports = slices.Compact(ports); {
+	case len(ports) != 1 && l.defaultPort == "http":
+		return 80, "", ""
+	case len(ports) == 0:
 		return 0, "Route= needs a port, and " + source + " names none", "add the one on which the program serves HTTP, as in RoutePort=8080"
-	case 1:
+	case len(ports) == 1, l.defaultPort == "lowest":
 		return ports[0], "", ""
 	}
 	return 0, fmt.Sprintf("Route= needs one port, and %s names several, such as %d and %d", source, ports[0], ports[1]),

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/clusterd/clusterd/unit/option"
 )
@@ -12,8 +13,19 @@ const backupSecretDefault = "backup"
 
 // Backup is what a unit asks with Backup= and BackupSecret=. The zero value asks nothing.
 type Backup struct {
-	Calendar string // as in OnCalendar=
+	Calendar string // as in OnCalendar=; semicolons separate several
 	Secret   string // the name of the secret that describes the repository
+}
+
+// Calendars returns each calendar event.
+func (b Backup) Calendars() (all []string) {
+	if b.Calendar == "" {
+		return nil
+	}
+	for event := range strings.SplitSeq(b.Calendar, ";") {
+		all = append(all, strings.TrimSpace(event))
+	}
+	return all
 }
 
 // backupKey is declared here, and not in a package of its own, because it needs parseCalendar.
@@ -21,7 +33,7 @@ func backupKey() option.Key[string] {
 	return option.New("Backup", option.WholeValue, option.RestartsAtFirst, "daily",
 		"Sends the unit's named volumes to a restic repository at these times, written as in `OnCalendar=`: see [backups](backups.md).",
 		func(_ string, w option.Word) (string, error) {
-			if !parseCalendar(w.Text) {
+			if slices.ContainsFunc(Backup{Calendar: w.Text}.Calendars(), func(event string) bool { return event == "" || !parseCalendar(event) }) {
 				return "", errors.New("it is not a calendar event of systemd.time(7)")
 			}
 			return w.Text, nil
@@ -29,7 +41,7 @@ func backupKey() option.Key[string] {
 }
 
 func backupSecretKey() option.Key[string] {
-	return option.New("BackupSecret", option.OneWord|option.Literal, option.Restarts, "offsite",
+	return option.New("BackupSecret", option.OneWord|option.Literal, option.NoRestart, "offsite",
 		"With `Backup=`: the secret that has the repository and its password. The default is `backup`.",
 		func(_ string, w option.Word) (string, error) {
 			if !IsSecretName(w.Text) {
@@ -95,4 +107,10 @@ func (f *File) OnlyForBackup(n Name) string {
 		}
 	}
 	return ""
+}
+
+// SameOwnSecrets says that a unit has Backup=, and that two sets of revisions agree in the secrets
+// that the unit itself gets.
+func SameOwnSecrets[R comparable](f *File, n Name, a, b map[string]R) bool {
+	return f.mentionsBackup() && !slices.ContainsFunc(f.Secrets(n), func(s Secret) bool { return !s.ForBackup && a[s.Name] != b[s.Name] })
 }

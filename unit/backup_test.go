@@ -14,6 +14,9 @@ func TestBackupKeys(t *testing.T) {
 		"Backup=often":                                 "not a calendar event",
 		"BackupSecret=far":                             "no effect without Backup=",
 		"Backup=daily\nGlobal=yes":                     "runs on every machine",
+		"Backup=03:00; Mon":                            "{03:00; Mon backup}",
+		"Backup=daily; soon":                           "not a calendar event",
+		"Backup=daily;":                                "not a calendar event",
 		"Backup=daily\nData=fresh":                     "Backup= and Data=fresh contradict",
 	} {
 		f, err := Parse("a.service", []byte("[Service]\nExecStart=/usr/bin/nsrun run -v data:/data busybox\n[X-Cluster]\n"+lines+"\n"))

@@ -42,7 +42,7 @@ func TestEveryOptionKeyDoesWhatItsRowSays(t *testing.T) {
 		if got, want := show(line+k.Name+"=\n"), show(""); got != want {
 			t.Errorf("%s= after its example gives %s, want %s", k.Name, got, want)
 		}
-		for head, want := range map[string]bool{"[Service]\n": k.Restart == option.Restarts || k.Restart == option.RestartsAtFirst, "[Timer]\n": k.Restart != option.NoRestart} {
+		for head, want := range map[string]bool{"[Service]\n": k.Restart != option.NoRestart && k.Restart != option.RestartsTimer, "[Timer]\n": k.Restart != option.NoRestart} {
 			if restarts := !parseSection(t, head, line).SameOnMachine(parseSection(t, head, "")); restarts != want {
 				t.Errorf("%s after %s restarts the unit: %v", line, head, restarts)
 			}

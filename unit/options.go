@@ -420,7 +420,7 @@ var exclusiveKeys = [][2]string{
 	{"MachineID", "MachineOf"}, {"MachineID", "Conflicts"}, {"MachineID", "Global"}, {"MachineID", "Replaces"}, {"MachineID", "Spread"}, {"MachineID", "Prefer"},
 	{"Global", "MachineOf"}, {"Global", "Replaces"}, {"Global", "Spread"}, {"Global", "Prefer"},
 	{"MachineOf", "Spread"}, {"Conflicts", "Replaces"}, {"Global", "MinAvailable"}, {"Global", "Fencing"},
-	{"Global", "Copies"}, {"Global", "HostPath"},
+	{"Global", "Copies"}, {"Global", "DataMax"}, {"Global", "HostPath"},
 }
 
 // combinations refuses settings that contradict each other.

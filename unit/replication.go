@@ -28,13 +28,13 @@ type Replication struct {
 	MaxLoss time.Duration
 }
 
-// Replication returns what Copies= and MaxLoss= say. Backup= implies Copies=1.
+// Replication returns what Copies= and MaxLoss= say. Backup= and DataMax= imply Copies=1.
 func (o *Options) Replication() Replication {
 	if len(o.features) == 0 {
 		return Replication{}
 	}
 	n, set := OptionValue(o, copiesKey())
-	if !set && o.Backup().Calendar == "" {
+	if !set && o.Backup().Calendar == "" && o.DataMax() == 0 {
 		return Replication{}
 	}
 	return Replication{max(n, 1), cmp.Or(o.maxLoss, MaxLossDefault)}
@@ -59,6 +59,9 @@ func (r *optionReader) replicate() {
 			r.fail(at, "MaxLoss= has no effect without Copies=", "add Copies=2, or take it out")
 		}
 		key, line = "Backup=", r.backupLine()
+	}
+	if limited := r.limitData(); line == 0 {
+		key, line = "DataMax=", limited
 	}
 	if line == 0 {
 		return
@@ -115,7 +118,7 @@ const copiesMax = 5
 
 // copiesKey declares Copies=.
 func copiesKey() option.Key[int] {
-	return option.New("Copies", option.OneWord|option.Literal, option.Restarts, "2",
+	return option.New("Copies", option.OneWord|option.Literal, option.RestartsAtTwo, "2",
 		"Keeps the unit's named volumes on this many machines, so that it survives the loss of its own: see [replicated volumes](copies.md).",
 		func(_ int, w option.Word) (int, error) {
 			if n, err := strconv.Atoi(w.Text); err == nil && n >= 1 && n <= copiesMax {

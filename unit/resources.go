@@ -25,6 +25,8 @@ type Resource struct {
 	// From is the key that says so, such as MemoryMax; empty when none does.
 	From string
 	Line int
+	// Ceiling is a limit that is not reserved on a machine, but counts for the limit of a set.
+	Ceiling uint64
 }
 
 // Of is how much the unit needs of a machine that has whole; 0 when it doesn't say.
@@ -60,14 +62,25 @@ var limits = struct{ memory, cpu, tasks []string }{
 
 // Resources returns what the unit's own limits say it needs, and where they
 // say nothing, or infinity, what Requests= does. Values that systemd would
-// ignore say nothing: Check names them.
+// ignore say nothing: Check names them. A compose service needs only its Requests=.
 func (f *File) Resources(n Name) (Resources, error) {
 	o, err := f.Options(n)
 	if err != nil {
 		return Resources{}, err
 	}
 	own := f.ownLimits(n.Type())
+	if own != (Resources{}) && f.composeValue("Reserve") == "requests" {
+		own = Resources{own.Memory.above(o.Requests.Memory), own.CPU.above(o.Requests.CPU), own.Tasks.above(o.Requests.Tasks)}
+	}
 	return Resources{cmp.Or(own.Memory, o.Requests.Memory), cmp.Or(own.CPU, o.Requests.CPU), cmp.Or(own.Tasks, o.Requests.Tasks)}, nil
+}
+
+// above makes a fixed limit the ceiling above a request.
+func (r Resource) above(request Resource) Resource {
+	if r.Amount > 0 {
+		r.Ceiling, r.Amount, r.Share = r.Amount, request.Amount, request.Share
+	}
+	return r
 }
 
 // Unbounded says of which resources a unit may use any amount.
@@ -80,7 +93,7 @@ func (f *File) Unbounded(n Name, needs Resources) Unbounded {
 	if !f.runsProgram(n) {
 		return Unbounded{}
 	}
-	return Unbounded{Memory: needs.Memory.From != "MemoryMax" || needs.Memory.Amount == 0, CPU: needs.CPU.From != "CPUQuota"}
+	return Unbounded{Memory: needs.Memory.From != "MemoryMax" || max(needs.Memory.Amount, needs.Memory.Ceiling) == 0, CPU: needs.CPU.From != "CPUQuota"}
 }
 
 // runsProgram reports whether a unit is a service that does more than the services of .volume,

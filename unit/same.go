@@ -2,6 +2,7 @@ package unit
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/clusterd/clusterd/unit/option"
@@ -13,7 +14,11 @@ func (f *File) SameOnMachine(other *File) bool {
 	if a, b := f.overlayOnMachine(), other.overlayOnMachine(); a != nil && b != nil {
 		return slices.Equal(a, b)
 	}
-	return slices.Equal(f.onMachine(optionKeys()), other.onMachine(optionKeys()))
+	a, b := f.onMachine(optionKeys()), other.onMachine(optionKeys())
+	if f.composeValue("Service")+other.composeValue("Service") != "" {
+		a, b = slices.CompactFunc(a, afterSameService), slices.CompactFunc(b, afterSameService)
+	}
+	return slices.Equal(a, b)
 }
 
 // overlayOnMachine are the settings of an overlay network that are worth a restart of its members;
@@ -44,7 +49,7 @@ func (f *File) onMachine(keys optionTable) []string {
 		if !goesOn && strings.HasPrefix(shown, "[") {
 			section = strings.Trim(shown, "[]")
 		}
-		if shown != "" && !isClusterSection(section) {
+		if shown != "" && !isClusterSection(section) && section != ComposeSection {
 			lines = append(lines, shown)
 		}
 		if strings.HasPrefix(shown, "#") || strings.HasPrefix(shown, ";") {
@@ -60,8 +65,12 @@ func (f *File) onMachine(keys optionTable) []string {
 		if !isClusterSection(a.section) {
 			continue
 		}
-		if k := keys.find(canonical(a.key)); k != nil && (k.Restart == option.Restarts || k.Restart == option.RestartsTimer && timer) {
+		switch k := keys.find(canonical(a.key)); {
+		case k == nil:
+		case k.Restart == option.Restarts, k.Restart == option.RestartsTimer && timer:
 			lines = append(lines, k.Name+"="+a.Text)
+		case k.Restart == option.RestartsAtTwo:
+			lines = append(lines, k.Name+"="+atMostTwo(a.Text))
 		}
 	}
 	for i := range keys {
@@ -70,6 +79,13 @@ func (f *File) onMachine(keys optionTable) []string {
 		}
 	}
 	return lines
+}
+
+func atMostTwo(number string) string {
+	if n, err := strconv.Atoi(number); err == nil && n > 2 {
+		return "2"
+	}
+	return number
 }
 
 // SameMachines says that options keep a running unit on the same machines as other does. Whether it

@@ -39,6 +39,7 @@ func (r Result) lines() (lines []int) {
 // allowedLines has a harmless line for each key that a deployer may use. Allowing another key
 // takes a change here, too.
 var allowedLines = map[string]string{
+	"X-Compose": `Service=web AwaitsHealth=db MustBeHealthy=yes Optional=yes Retries=1 Reserve=requests DefaultPort=lowest`,
 	"Unit": `Description=x Documentation=man:x StartLimitBurst=3 StartLimitInterval=1 StartLimitIntervalSec=1 After=db.service Before=db.service
 		Requires=db.container Requisite=db.service Wants=db.service BindsTo=db.service PartOf=db.service OnFailure=db.service OnSuccess=db.service`,
 	"Service": `Restart=unless-stopped RestartSec=1 RestartSteps=2 RestartMaxDelaySec=9 RestartPreventExitStatus=1 RestartForceExitStatus=1 SuccessExitStatus=1
@@ -154,7 +155,7 @@ func TestRefusedValues(t *testing.T) {
 			"UserNS=host", "UserNS=keep-id", "UserNS=nomap", "UserNS=%i",
 			"Image=oci:/srv/image", "Image=docker-archive:image", "Image=oci-archive:/x.tar", "Image=app.image", "Image=${IMAGE}", "Image=%h/x",
 			"Volume=/srv:/x", "Volume=/etc/localtime:/etc/localtime:ro", "Volume=%S/x:/x", "Volume=${DIR}:/x", "Volume=/var/lib/nsrun/volumes/other:/x",
-			"Volume=" + bundle.Dir + ":/x:ro", "Volume=" + strings.Repeat("ab", 32) + ":/x", "Volume=../x:/x",
+			"Volume=" + bundle.Dir + ":/x:ro", "Volume=" + strings.Repeat("ab", 32) + ":/x", "Volume=../x:/x", "Volume=./site.conf:/x:ro,copy",
 			"Mount=type=bind,source=/srv,target=/x", "Mount=type=image,source=oci:/srv/image,target=/x", "Mount=type=volume,source=/srv,target=/x,type=bind",
 			"EnvironmentFile=/etc/app.env", "EnvironmentFile=%E/app.env", "EnvironmentFile=./bare.env", "EnvironmentFile=env-%i",
 			"Environment=https_proxy", "Environment=A=${https_proxy}", "Exec=echo $HOME", `Exec=echo \x24{HOME}`, "Exec=echo %m", "HealthCmd=echo ${A}",

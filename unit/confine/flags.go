@@ -105,7 +105,8 @@ func (c *checker) checkMount(w word, v run.Volume, err error) {
 	case v.Image != "":
 		c.checkImage(word{text: v.Image, line: w.line})
 	case v.Source != "":
-		if _, ok := c.bundled(v.Source); !ok || !v.ReadOnly || v.Own {
+		writes := !v.ReadOnly || v.Own || v.Copy
+		if _, ok := c.bundled(v.Source); !ok || writes {
 			c.refuse(w.line, "a deployer may not mount "+clip(v.Source)+", a path of the machine", "use a named volume, or a file beside the unit file: ./NAME")
 		}
 	case strings.HasSuffix(v.Name, ".volume"):

@@ -51,9 +51,12 @@ var rules = sync.OnceValue(func() map[string]keyRules {
 	install, quadlet := keyRules{}, keyRules{}
 	install.allowIf("WantedBy RequiredBy", (*checker).namesUnits)
 	quadlet.allow("DefaultDependencies") // it changes nothing
+	compose := keyRules{}
+	compose.allow("Service AwaitsHealth MustBeHealthy Optional Retries") // they only concern the units of After=
+	compose.allow("Reserve DefaultPort")                                 // a ceiling still counts for the limit of the set
 	return map[string]keyRules{
 		"Unit": unitRules(), "Service": serviceRules(), "Timer": timerRules(), "Install": install, "X-Cluster": clusterRules(),
-		"Container": containerRules(), "Volume": volumeRules(), "Network": networkRules(), "Quadlet": quadlet,
+		"Container": containerRules(), "Volume": volumeRules(), "Network": networkRules(), "Quadlet": quadlet, unit.ComposeSection: compose,
 	}
 })
 
@@ -102,6 +105,7 @@ func clusterRules() keyRules {
 	k.refuse("Network", "it is for services without a container", "write Network= in [Container]")
 	k.refuse("Copies MaxLoss", "it takes disk space on other machines, which no limit of the set counts", "ask an operator to apply the unit")
 	k.refuse("Backup BackupSecret", "the machine would write to the repository as root", "ask an operator to apply the unit")
+	k.refuse("DataMax", "it turns on quotas, which slow the volumes of other sets", "ask an operator to apply the unit")
 	k.refuse("HostPath", "it is a path of the machine", "keep the data in a named volume")
 	k.refuse("Priority", "it would rank the unit against those of other sets", leaveOut)
 	return k

@@ -77,6 +77,8 @@ func TestServedKeys(t *testing.T) {
 		{keys: "PublishPort=8000-8002:80-81", err: "pin:not-port PublishPort=8000-8002:80-81 3 2"},
 		{keys: "PublishPort=[::1]:80:80", want: "--publish=[::1]:80:80"},
 		{keys: "PublishPort=9:9/sctp", err: "pin:not-supported PublishPort=9:9/sctp Network=host"},
+		{keys: "PublishPort=1-4096:1-4096", want: "--publish=1-4096:1-4096"},
+		{keys: "PublishPort=1-4096:1-4096\nPublishPort=53:53/udp", err: "pin:too-many-ports 53:53/udp 4096"},
 		{keys: "Network=none\nPublishPort=80:80", err: "pin:does-not-go-2 PublishPort=80:80 Network=none Network=bridge"},
 		{keys: "Network=bridge:ip=10.86.0.9,mac=02:00:00:00:00:09,alias=db", want: "--network=bridge:ip=10.86.0.9,mac=02:00:00:00:00:09,alias=db"},
 		{keys: "Network=bridge:name=x", err: "pin:not-supported-2 Network=bridge:name=x ip= ip6= mac= alias="},

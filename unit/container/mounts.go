@@ -95,6 +95,9 @@ func (r *renderer) bind(p string) (must bool) {
 // --mount can't express stays as it is.
 func asMount(text string, v run.Volume) (string, bool) {
 	part := strings.Split(text, ":")
+	if v.Copy {
+		return "", false
+	}
 	if len(part) < 2 || strings.ContainsAny(part[0]+part[1], `,"`) || variable(strings.Join(part[2:], "")) {
 		return "", false
 	}

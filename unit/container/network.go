@@ -3,6 +3,7 @@ package container
 import (
 	"net/netip"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/clusterd/clusterd/unit"
@@ -99,7 +100,26 @@ func (r *renderer) publishAll() string {
 	for _, v := range r.f.Values(r.Section, "PublishPort") {
 		r.publish(v, network)
 	}
+	if kind, _ := networkKind(network); kind == "bridge" {
+		r.countPorts()
+	}
 	return network
+}
+
+// countPorts refuses more ports than nsrun publishes.
+func (r *renderer) countPorts() {
+	count, seen := 0, map[publish.Port]bool{}
+	for _, v := range r.f.Values(r.Section, "PublishPort") {
+		p, err := publish.Parse(bare(v.Text))
+		if err != nil || seen[p] {
+			continue
+		}
+		seen[p] = true
+		if count += int(p.InsideLast-p.Inside) + 1; count > publish.PortsMax {
+			r.fail(v.Line, "with "+p.String()+", more than "+strconv.Itoa(publish.PortsMax)+" ports are published", "publish fewer, or run it on the host's network")
+			return
+		}
+	}
 }
 
 // publish judges a PublishPort=. On the bridge it is as with docker. On the

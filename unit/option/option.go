@@ -28,6 +28,7 @@ const (
 	Restarts                           // the machine acts on the key
 	RestartsTimer                      // it does so for timers only
 	RestartsAtFirst                    // the machine acts only on whether the key is set
+	RestartsAtTwo                      // it acts on whether the key is set, and on whether its number is above 1
 )
 
 // Word is one word of a value, with its specifiers expanded.

@@ -18,6 +18,9 @@ type Port struct {
 	Protocol           string // tcp, udp or sctp
 }
 
+// PortsMax bounds how many ports one container publishes.
+const PortsMax = 4096
+
 // Fixed says whether p takes all of First to Last. Otherwise it takes one free port for
 // each of the container's: one of these, or any if First is zero.
 func (p Port) Fixed() bool { return p.First != 0 && p.Last-p.First == p.InsideLast-p.Inside }

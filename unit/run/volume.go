@@ -24,6 +24,7 @@ type Volume struct {
 	Shared   bool // asked for with Slave; see [CheckShared]
 	Own      bool // everything in it is given to the container's user
 	NoCopy   bool // a volume that is empty is not filled with what the image has there
+	Copy     bool // a Source that is empty is filled, as a volume is
 	Exists   bool // Source must be there; otherwise a directory is made
 	There    bool // each container has it anyway, for itself: nothing has to be done
 }
@@ -82,10 +83,12 @@ func (r Reader) volumeOption(v *Volume, option string) error {
 		v.NoExec = true
 	case "nocopy":
 		v.NoCopy = true
+	case "copy":
+		v.Copy = true
 	case "U":
 		v.Own = true
 	// These are the defaults. The labels of z and Z are SELinux's, which is not used here.
-	case "", "rw", "z", "Z", "exec", "rbind", "nodev", "nosuid", "copy", "idmap", "cached", "delegated", "consistent":
+	case "", "rw", "z", "Z", "exec", "rbind", "nodev", "nosuid", "idmap", "cached", "delegated", "consistent":
 	default:
 		if r.open(option) {
 			return nil

@@ -1,0 +1,63 @@
+package composed
+
+import (
+	"slices"
+	"strconv"
+
+	"github.com/clusterd/clusterd/unit"
+)
+
+// The keys of the section, as the fields of [Service].
+const (
+	KeyService       = "Service"
+	KeyAwaitsHealth  = "AwaitsHealth"
+	KeyMustBeHealthy = "MustBeHealthy"
+	KeyOptional      = "Optional"
+	KeyRetries       = "Retries"
+)
+
+// RetriesMax bounds [Service.Retries].
+const RetriesMax = 90
+
+// Service is what the section says. The zero value stands for a unit without it.
+type Service struct {
+	Name          string      // in the compose file
+	After         []unit.Name // from After= of [Unit]
+	AwaitsHealth  []string    // the services among those that have to be healthy, not only started
+	MustBeHealthy bool        // another service requires that
+	Optional      bool        // all that depend on it start even if it fails
+	Retries       uint32      // how often it may exit in a release that also starts other services
+}
+
+// Read returns the service that a unit's file stands for. f may be nil.
+func Read(name unit.Name, f *unit.File) Service {
+	last := func(key string) string {
+		v, _ := f.Last(unit.ComposeSection, key)
+		return v.Text
+	}
+	if f == nil || last(KeyService) == "" {
+		return Service{}
+	}
+	retries, _ := strconv.ParseUint(last(KeyRetries), 10, 32)
+	s := Service{
+		Name: last(KeyService), Retries: uint32(min(retries, RetriesMax)),
+		MustBeHealthy: last(KeyMustBeHealthy) == "yes", Optional: last(KeyOptional) == "yes",
+	}
+	for _, v := range f.Values(unit.ComposeSection, KeyAwaitsHealth) {
+		s.AwaitsHealth = append(s.AwaitsHealth, v.Text)
+	}
+	for _, d := range f.Dependencies(name) {
+		if d.Kind == "After" {
+			s.After = append(s.After, d.Unit)
+		}
+	}
+	return s
+}
+
+// Exists says whether the unit is a service of a compose file.
+func (s Service) Exists() bool { return s.Name != "" }
+
+// AwaitsHealthOf says whether the condition for a dependency is service_healthy.
+func (s Service) AwaitsHealthOf(other Service) bool {
+	return slices.Contains(s.AwaitsHealth, other.Name)
+}
