@@ -176,7 +176,7 @@ func New(c Config) (*Agent, error) {
 	a.records = newHookStore(c.Store)
 	if c.Hooks != nil {
 		a.hooks = c.Hooks(hook.Env{
-			Agent: hookAgent{a}, Units: hookAgent{a}, Epoch: a.epoch.Load,
+			Agent: hookAgent{a}, Units: hookAgent{a}, Epoch: a.epoch.Load, Boot: c.Incarnation,
 			Store: a.records, Reader: c.Store, Machine: c.ID, RunDir: c.RunDir, IsNsrun: c.IsNsrun, Log: c.Log,
 		})
 	}
@@ -237,7 +237,7 @@ func (a *Agent) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return
 		}
-		if err := a.presence.verify(ctx); err != nil {
+		if err := a.presence.claimIdentity(ctx); err != nil {
 			stop(err)
 			return
 		}

@@ -1,11 +1,13 @@
 package agent
 
 import (
+	"bytes"
 	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
 
+	"github.com/clusterd/clusterd/agent/fence"
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/agent/schedule"
 	"github.com/clusterd/clusterd/registry"
@@ -37,13 +39,25 @@ func (a *Agent) dropIn(u hook.Unit, hooks []byte, placed uint64, timer *schedule
 		add(dropInNote+"["+u.Name.Section()+"]\n", strings.Join(lines, "\n")+"\n")
 	}
 	add(dropInHead, string(hooks))
-	if kind := fencingOf(u.Name, u.File); kind >= unit.FencingLease && a.Fence != nil {
+	if kind := fencingWith(u); kind >= unit.FencingLease && a.Fence != nil {
 		add(dropInNote, a.Fence.DropIn(u.Name, kind, placed))
 	}
 	if timer != nil {
 		add(dropInNote, timer.DropIn)
 	}
 	return text, notes
+}
+
+// fencingWith is a unit's own fencing, or the one that it gets for its volumes.
+func fencingWith(u hook.Unit) unit.Fencing {
+	if u.Fenced {
+		return unit.FencingLease
+	}
+	return fencingOf(u.Name, u.File)
+}
+
+func isBoundToLease(dropIn []byte) bool {
+	return bytes.Contains(dropIn, []byte("BindsTo="+fence.Service))
 }
 
 // replacedSettings are current settings for those that this version of systemd no longer

@@ -197,6 +197,8 @@ func (a *Agent) handleAssignment(e registry.Event) {
 		AllowUnknown: r.AllowUnknown, VerifiedBy: r.VerifiedBy,
 		Secrets: hook.RevisionsOf(r.Secrets), Reload: r.ReloadGeneration, TimerMoves: r.TimerMoves,
 		Images: digestList(r.Images), Origin: registry.Origin(r.Origin),
+		Pooled: strings.Join(r.Pooled, " "), Fenced: r.Fenced,
+		Held: r.Order != nil && r.Order.ClearedFor != a.Incarnation,
 	}
 	a.timers.track(u, r)
 	if m.want == nil || !m.want.same(want) {

@@ -104,6 +104,7 @@ func (p *presence) checkHolder(ctx context.Context, other *rival) (lives bool, e
 // holder returns ErrDuplicate, and that boot's lease, if another boot holds the identity.
 func (p *presence) holder(ctx context.Context) (registry.LeaseID, error) {
 	known, _, err := readOwn[registry.Machine](ctx, p.Store, registry.MachineKey(p.ID))
+	p.recorded = known
 	p.wasUnknown = p.wasUnknown || err == nil && known == nil
 	if err != nil || known == nil {
 		return 0, err
@@ -111,6 +112,9 @@ func (p *presence) holder(ctx context.Context) (registry.LeaseID, error) {
 	alive, rec, err := readOwn[registry.Alive](ctx, p.Store, registry.AliveKey(p.ID))
 	if err != nil {
 		return 0, err
+	}
+	if alive != nil {
+		p.takenAt = time.Now()
 	}
 	return rec.Lease, p.contested(known, alive, rec)
 }

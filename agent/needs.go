@@ -70,7 +70,8 @@ func (a *Agent) needs(ctx context.Context, u unit.Name, m *managed, has Observed
 		return target, Needs{}, err
 	}
 	hooks := a.hooks.Needs(target)
-	n := Needs{Hooks: hooks.Steps, Fenced: fencingOf(u, target.File) == unit.FencingLease, Service: a.timers.serviceToStop(u, m)}
+	fenced := fencingWith(target) == unit.FencingLease || !writes && isBoundToLease(m.state.DropIn)
+	n := Needs{Hooks: hooks.Steps, Fenced: fenced, Service: a.timers.serviceToStop(u, m)}
 	if Fresh(*m.want, has) {
 		n.Schedule = a.timers.planStart(u, *m.want, target.File)
 	}
@@ -134,6 +135,9 @@ func (a *Agent) observed(u unit.Name, m *managed) Observed {
 		Done: e.Done, Outlived: e.Outlived, Restarted: e.Restarted, Begun: e.Begun, Again: e.Again, Secrets: e.Secrets,
 		Restart: m.restart,
 	}
+	if m.want != nil && m.want.Fenced && a.Fence != nil {
+		o.Unfenced = !isBoundToLease(m.state.DropIn)
+	}
 	if e.Cut && e.Outlived && o.Again == "" {
 		o.Again = "it was stopped for a change that was lost with the registry"
 	}
@@ -144,6 +148,7 @@ func (a *Agent) observed(u unit.Name, m *managed) Observed {
 	if err != nil {
 		return o
 	}
+	o.SameOwnSecrets = o.Secrets != m.want.Secrets && unit.SameOwnSecrets(l.File, u, o.Secrets.ByName(), m.want.Secrets.ByName())
 	hooks := a.hooks.Needs(l)
 	dropIn, _ := a.dropIn(l, hooks.DropIn, m.placed, a.timers.planStart(u, *m.want, l.File))
 	if hooks.Reloads && m.want.Reload == m.want.Generation && m.want.Images != "" && !bytes.Equal(l.Text, m.state.File) {
@@ -152,6 +157,7 @@ func (a *Agent) observed(u unit.Name, m *managed) Observed {
 			l = unpinned
 		}
 	}
+	o.StopsFirst = hooks.StopsFirst
 	o.Reloads, o.StaleDropIn = hooks.Reloads, !bytes.Equal(dropIn, m.state.DropIn) || !bytes.Equal(l.Text, m.state.File)
 	if m.want.Target == registry.Target_LOADED && m.want.Images != "" && !bytes.Equal(l.Text, m.state.File) {
 		unpinned, err := load(u, Desired{}, m.source) // a unit that has found these digests itself stays as it is
@@ -162,7 +168,7 @@ func (a *Agent) observed(u unit.Name, m *managed) Observed {
 
 // describe is a unit as hooks see it, without its file.
 func describe(u unit.Name, want Desired) hook.Unit {
-	return hook.Unit{Name: u, Hash: want.File, Secrets: want.Secrets}
+	return hook.Unit{Name: u, Hash: want.File, Secrets: want.Secrets, Pooled: strings.Fields(want.Pooled), Fenced: want.Fenced, Held: want.Held}
 }
 
 // load is describe with a file of the cluster, which is rendered if need be.

@@ -57,11 +57,16 @@ type Desired struct {
 	Images string
 	// Origin says which unit of this name the generations belong to.
 	Origin registry.Origin
+	// Pooled, with spaces between the names, and Fenced are as in its assignment.
+	Pooled string
+	Fenced bool
+	// Held is as in hook.Unit. The hook notices its end by itself.
+	Held bool
 }
 
 // same says whether two orders lead to the same steps now.
 func (d Desired) same(other Desired) bool {
-	d.Images, d.Origin = other.Images, other.Origin
+	d.Images, d.Origin, d.Held = other.Images, other.Origin, other.Held
 	return d == other
 }
 
@@ -81,6 +86,10 @@ type Observed struct {
 	// StaleDropIn says that another drop-in would be written today, or the file
 	// rendered to another text.
 	StaleDropIn bool
+	// Unfenced says that it is to be fenced for its volumes, and that its drop-in is from before.
+	Unfenced bool
+	// StopsFirst is as in hook.Needs.
+	StopsFirst bool
 	// OtherImages says that its file doesn't have the digests that its images are to have.
 	OtherImages bool
 	// Done and Restarted are the last generations that were carried out, Begun
@@ -88,6 +97,8 @@ type Observed struct {
 	Done, Restarted, Begun uint64
 	// Secrets are those of the last generation begun or carried out.
 	Secrets hook.Revisions
+	// SameOwnSecrets says that the wanted secrets differ at most in the one for backups, which the unit doesn't get.
+	SameOwnSecrets bool
 	// Reloads says that a reload gives it the current values of its secrets.
 	Reloads bool
 	// Outlived says that the registry was restored since Done was carried out, and may
@@ -307,6 +318,9 @@ func (p *planner) plan() {
 		// then is left that way. Only a lost file is written again.
 		if p.has.File == "" && !p.has.Loaded {
 			p.add(Write, "its file is missing")
+		} else if p.has.Unfenced && p.has.File == p.want.File && !p.has.toStop() { // a timer may start it
+			p.add(Write, "its volumes have a standby now")
+			p.add(Check, "the loaded unit must match its file")
 		}
 		switch {
 		case p.has.Again != "":
@@ -389,7 +403,8 @@ func (p *planner) launched() {
 	const reason = "it should be launched"
 	begun := p.has.Begun == p.want.Generation && p.has.File == p.want.File
 	restart, why := p.want.Restart > max(p.has.Restarted, p.has.Begun), "a restart was requested"
-	if known := p.has.Ours && max(p.has.Done, p.has.Begun) > 0; known && !restart && p.want.Secrets != p.has.Secrets {
+	newSecrets := p.want.Secrets != p.has.Secrets && !p.has.SameOwnSecrets
+	if known := p.has.Ours && max(p.has.Done, p.has.Begun) > 0; known && !restart && newSecrets {
 		restart, why = true, "its secrets changed"
 	}
 	restart = restart && p.has.File != "" && !begun
@@ -402,6 +417,10 @@ func (p *planner) launched() {
 		p.add(Reload, why)
 		return
 	case restart && p.has.running() && !p.has.StaleDropIn:
+		if p.has.StopsFirst {
+			p.add(Stop, why).Cuts = p.cuts()
+			break
+		}
 		p.add(Restart, why)
 		return
 	case restart && p.has.running():

@@ -40,6 +40,9 @@ type presence struct {
 	leaseWatch leaseWatch
 	staleness  staleness
 	fence      *fencing // nil: this machine has no fenced units
+
+	recorded *registry.Machine // the machine's record, as verify last read it
+	takenAt  time.Time         // when verify last saw the identity in use
 }
 
 // askVersion adds systemd's version to what the cluster is told of this machine.

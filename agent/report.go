@@ -46,6 +46,7 @@ func report(name unit.Name, v view, incarnation string) *registry.Observed {
 	}
 	taken := ""
 	if v.want != nil {
+		o.Fenced = v.want.Fenced && !v.has.Unfenced
 		taken = TakenBy(*v.want, v.has, name, v.unitDir)
 		switch {
 		case v.gone:

@@ -184,3 +184,28 @@ func TestLostSecretsAreFetchedAgain(t *testing.T) {
 		_ = w.stop()
 	})
 }
+
+func TestNewBackupSecretRestartsNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, v := newWorld(t), &vault{says: map[string]secrets.Secret{}}
+		w.secrets = v.secrets
+		w.start()
+		generation := uint64(0)
+		give := func(revisions map[string]uint64) string {
+			for name, revision := range revisions {
+				v.set(name, revision, fmt.Sprint(revision))
+			}
+			generation++
+			w.assignSecret("ExecStartPost=/usr/bin/nsrun run -v data:/d --secret db busybox\n[X-Cluster]\nBackup=daily\n", registry.Target_LAUNCHED, generation, revisions, generation)
+			w.settle()
+			return w.manager.took()
+		}
+		give(map[string]uint64{"db": 1})
+		w.want("steps of the first value", give(map[string]uint64{"db": 1, "backup": 1}), "")
+		w.want("steps of a new value", give(map[string]uint64{"db": 1, "backup": 2}), "")
+		w.want("files", w.secretFiles(), "-rwx------; backup -r-------- 2; db -r-------- 1")
+		w.want("steps of another name", give(map[string]uint64{"db": 1, "offsite": 1}), "")
+		w.want("files", w.secretFiles(), "-rwx------; db -r-------- 1; offsite -r-------- 1")
+		w.want("steps of its own secret", give(map[string]uint64{"db": 2, "offsite": 2}), "restart web.service")
+	})
+}

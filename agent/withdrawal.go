@@ -57,13 +57,15 @@ func (a *Agent) reportRoute(u unit.Name, m *managed, o *registry.Observed) (chan
 		o.Health, o.HealthReason = h.Status, h.Why
 	}
 	o.Addresses, o.Backend, o.Withdrawn = route.Addresses, route.Backend, len(m.routing.withdrawals) > 0
+	o.HostName = route.HostName
 	m.routing.reported = o
 	if was == nil {
 		a.routed.Add(1)
 		return true
 	}
-	return was.Active != o.Active || was.Health != o.Health || was.Withdrawn != o.Withdrawn ||
-		!maps.Equal(was.Addresses, o.Addresses) || !proto.Equal(was.Backend, o.Backend)
+	moved := was.HostName != o.HostName || !maps.Equal(was.Addresses, o.Addresses) || !proto.Equal(was.Backend, o.Backend)
+	changedState := was.Active != o.Active || was.Health != o.Health || was.Withdrawn != o.Withdrawn
+	return moved || changedState
 }
 
 // withdrawFirst makes a Stop or Restart withdraw its unit, and those that stop with it.

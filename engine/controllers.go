@@ -6,12 +6,14 @@ import (
 
 	"github.com/clusterd/clusterd/engine/assign"
 	"github.com/clusterd/clusterd/engine/controller"
+	"github.com/clusterd/clusterd/engine/depends"
 	"github.com/clusterd/clusterd/engine/handler"
 	"github.com/clusterd/clusterd/engine/image"
 	"github.com/clusterd/clusterd/engine/ingress"
 	"github.com/clusterd/clusterd/engine/job"
 	"github.com/clusterd/clusterd/engine/network"
 	"github.com/clusterd/clusterd/engine/network/address"
+	"github.com/clusterd/clusterd/engine/oneoff"
 	"github.com/clusterd/clusterd/engine/probe"
 	"github.com/clusterd/clusterd/engine/reboot"
 	"github.com/clusterd/clusterd/engine/release"
@@ -40,11 +42,12 @@ func (x *index) newControllers(overlayRange netip.Prefix) phases {
 	standIns, overlays, addresses := rollout.NewStandIns(s), network.NewOverlays(s), address.New(s)
 	handlers, volumes, restored := handler.New(s), volume.New(s), restore.New(s)
 	rollouts, guests := rollout.New(s, standIns), ingress.New(s, overlays)
+	dependencies := depends.New(s)
 
 	x.versions, x.overlays = rollouts, overlays
 	x.assigner = &assign.Assigner{State: s, Subjects: assign.Subjects{
 		Rollouts: rollouts, StandIns: standIns, Handlers: handlers, Overlays: overlays, Ingress: guests,
-		Addresses: addresses, Volumes: volumes, Restore: restored, Refusals: x.refusals,
+		Addresses: addresses, Volumes: volumes, Restore: restored, Refusals: x.refusals, Depends: dependencies,
 		Jobs: job.New(s), Images: image.New(s), // they read only the records of the unit that is decided
 	}}
 
@@ -54,16 +57,18 @@ func (x *index) newControllers(overlayRange netip.Prefix) phases {
 			rollouts,
 			// That file may need a path or a device that machines must be asked for.
 			probe.New(s),
+			// A one-off unit that has lost its machine is destroyed instead of placed.
+			oneoff.New(s),
 			// Slices follow the stored assignments, so no unit may have been placed yet.
 			network.New(s, overlayRange, restored, guests),
 		},
 		// Their hooks don't depend on each other. Package assign has the order of its questions.
-		duringPlacement: []controller.Controller{handlers, setlimit.New(s, handlers), standIns, overlays, guests, addresses, restored},
+		duringPlacement: []controller.Controller{handlers, setlimit.New(s, handlers), standIns, overlays, guests, addresses, restored, dependencies},
 		afterPlacement: []controller.Decider{
 			// A standby must fit beside the units that were just placed.
 			volumes,
 			// A unit that was just placed must not fail its release by an outdated pending record.
-			release.New(s),
+			release.New(s, volumes),
 		},
 		afterSweep: []controller.Decider{
 			// A machine must not go down while one of its units is still to be decided.

@@ -22,6 +22,7 @@ func TestBecameOf(t *testing.T) {
 		{"killed for memory", &registry.Observed{Active: "active"}, &registry.Observed{Active: "failed", Result: "signal", OutOfMemory: true}, "failed: pin:failed-out-of-memory signal"},
 		{"restarted after that", &registry.Observed{Active: "active"}, &registry.Observed{Active: "active", Result: "success", Restarts: 1, OutOfMemory: true}, "restarted: pin:out-of-memory"},
 		{"pulling", nil, &registry.Observed{Reason: registry.Pulling + "busybox: fetching"}, ": "},
+		{"waiting", nil, &registry.Observed{Reason: registry.ReasonAwaits + "db.service"}, ": "},
 		{"refused", nil, &registry.Observed{Reason: registry.RefusalReason(registry.RuleNameTaken, "/etc/x")}, "failed: /etc/x"},
 		{"restarted", &registry.Observed{Active: "activating"}, &registry.Observed{Active: "active", Restarts: 1}, "restarted: pin:ended"},
 		{"again", &registry.Observed{Restarts: 3}, &registry.Observed{Active: "active", Restarts: 4}, ": "},

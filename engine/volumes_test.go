@@ -73,3 +73,10 @@ func TestRestoredUnitWaitsForAVolumeThatNobodyHasReported(t *testing.T) {
 	story(t, nil, append(wait, step{after: time.Hour, given: "volume m3 books a.service\nreturns m3 boot2", want: `put assignments/m3/a.service launched g1 + delete pending/a.service`})...)
 	story(t, nil, append(wait, step{after: time.Hour, given: "removed m3", want: `put assignments/m1/a.service launched g1 + delete pending/a.service`})...)
 }
+
+// The backup may be older than the unit, and its copies on a machine that has not returned.
+func TestNewUnitWithCopiesWaitsForAllMachinesAfterARestore(t *testing.T) {
+	given := "machine m1 btrfs\nmachine m2\nmachine m3 dead\nrestored"
+	story(t, nil, step{given: given}, step{after: time.Minute},
+		step{after: time.Minute, given: "unit a.service launched Volume=books Copies=1", want: `put pending/a.service pin:dead-restored-may-have-volume m3 books remove`})
+}

@@ -181,6 +181,8 @@ func (w *world) machine(name string, words []string) {
 			rec.TasksMax, _ = strconv.ParseUint(strings.TrimPrefix(word, "tasks:"), 10, 64)
 		case word == "fences":
 			rec.Facts = map[string]string{registry.FactFencing: registry.Fencing{Within: 15 * time.Second, Away: 15 * time.Minute}.String()}
+		case word == "btrfs":
+			rec.Facts = map[string]string{registry.FactPool: registry.PoolBtrfs}
 		case word == "overlays":
 			rec.Software, rec.OverlaySoftware = "2", "2"
 		case word == "probes":

@@ -98,11 +98,40 @@ type Dataset struct {
 	Unwanted  bool                   `protobuf:"varint,21,opt,name=unwanted,proto3" json:"unwanted,omitempty"`                                                                            // its units no longer ask for it, so volumes outside the pool stay there
 	SilentMs  int64                  `protobuf:"varint,20,opt,name=silent_ms,json=silentMs,proto3" json:"silent_ms,omitempty"`                                                            // for how long the holder had had no lease when the election began
 	// The API sets these for operators, and the leader clears the first two.
-	MoveTo        string       `protobuf:"bytes,15,opt,name=move_to,json=moveTo,proto3" json:"move_to,omitempty"`
-	AcceptLoss    bool         `protobuf:"varint,16,opt,name=accept_loss,json=acceptLoss,proto3" json:"accept_loss,omitempty"`
-	Removed       bool         `protobuf:"varint,17,opt,name=removed,proto3" json:"removed,omitempty"`
-	Declined      string       `protobuf:"bytes,18,opt,name=declined,proto3" json:"declined,omitempty"` // why the last move_to was cleared without a move
-	Backup        *BackupOrder `protobuf:"bytes,30,opt,name=backup,proto3" json:"backup,omitempty"`     // absent: no unit asks for backups
+	MoveTo     string       `protobuf:"bytes,15,opt,name=move_to,json=moveTo,proto3" json:"move_to,omitempty"`
+	AcceptLoss bool         `protobuf:"varint,16,opt,name=accept_loss,json=acceptLoss,proto3" json:"accept_loss,omitempty"`
+	Removed    bool         `protobuf:"varint,17,opt,name=removed,proto3" json:"removed,omitempty"`
+	Declined   string       `protobuf:"bytes,18,opt,name=declined,proto3" json:"declined,omitempty"` // why the last move_to was cleared without a move
+	Stayed     bool         `protobuf:"varint,70,opt,name=stayed,proto3" json:"stayed,omitempty"`    // a hand-over has failed, so its units may return to a holder that takes no others
+	Backup     *BackupOrder `protobuf:"bytes,30,opt,name=backup,proto3" json:"backup,omitempty"`     // absent: no unit asks for backups
+	// By machine: why a standby could not take over, or why the holder is to give way.
+	Unready      map[string]string `protobuf:"bytes,50,rep,name=unready,proto3" json:"unready,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Images       []string          `protobuf:"bytes,51,rep,name=images,proto3" json:"images,omitempty"`                                    // of its units, with their digests if known; standbys pull and keep them
+	LocalImages  []string          `protobuf:"bytes,52,rep,name=local_images,json=localImages,proto3" json:"local_images,omitempty"`       // that its units never pull; standbys only look for them
+	ImageUsers   []string          `protobuf:"bytes,53,rep,name=image_users,json=imageUsers,proto3" json:"image_users,omitempty"`          // the units for whose images standbys get logins, and copies from other machines
+	DataMaxBytes int64             `protobuf:"varint,80,opt,name=data_max_bytes,json=dataMaxBytes,proto3" json:"data_max_bytes,omitempty"` // for all its volumes together; 0: no limit
+	// Barriers are numbered; see Dataset.NextBarrier.
+	BarrierAsked  uint64   `protobuf:"varint,100,opt,name=barrier_asked,json=barrierAsked,proto3" json:"barrier_asked,omitempty"`
+	BarrierPassed uint64   `protobuf:"varint,101,opt,name=barrier_passed,json=barrierPassed,proto3" json:"barrier_passed,omitempty"`
+	MissedBarrier []string `protobuf:"bytes,102,rep,name=missed_barrier,json=missedBarrier,proto3" json:"missed_barrier,omitempty"` // standbys that may lack what a barrier has confirmed
+	// The terms in which the holder has held it without a write being given up. They count only while
+	// held_until is the present term: an older leader changes the holder, and leaves them as they are.
+	HeldSince *Term  `protobuf:"bytes,60,opt,name=held_since,json=heldSince,proto3" json:"held_since,omitempty"`
+	HeldUntil *Term  `protobuf:"bytes,61,opt,name=held_until,json=heldUntil,proto3" json:"held_until,omitempty"`
+	StoppedMs int64  `protobuf:"varint,62,opt,name=stopped_ms,json=stoppedMs,proto3" json:"stopped_ms,omitempty"` // for how long the holder had surely not written when the election began
+	Unfenced  bool   `protobuf:"varint,63,opt,name=unfenced,proto3" json:"unfenced,omitempty"`                    // in an election: the holder may have written for any time without a lease
+	Line      string `protobuf:"bytes,64,opt,name=line,proto3" json:"line,omitempty"`                             // the holder's line of descent, while machines are to delete their copies
+	// A dataset follows its group of units; see package engine/volume/regroup. A record has no volumes
+	// before the first one has joined it, and after the last one has left.
+	Users         []string          `protobuf:"bytes,40,rep,name=users,proto3" json:"users,omitempty"`                                                                               // all units that use its volumes, or those that are to join
+	Unused        []string          `protobuf:"bytes,41,rep,name=unused,proto3" json:"unused,omitempty"`                                                                             // those of its volumes that no unit uses
+	Apart         map[string]string `protobuf:"bytes,42,rep,name=apart,proto3" json:"apart,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`     // the group's other volumes on the holder, with their datasets; empty for a plain one
+	Joining       []string          `protobuf:"bytes,43,rep,name=joining,proto3" json:"joining,omitempty"`                                                                           // volumes that the holder is to stage once nothing uses them
+	Sources       map[string]string `protobuf:"bytes,44,rep,name=sources,proto3" json:"sources,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // volumes that not all copies have yet, with the datasets that they came from
+	Erased        []string          `protobuf:"bytes,45,rep,name=erased,proto3" json:"erased,omitempty"`                                                                             // former volumes whose directories are to be deleted
+	JoinWaits     string            `protobuf:"bytes,46,opt,name=join_waits,json=joinWaits,proto3" json:"join_waits,omitempty"`                                                      // what keeps volumes apart, other than running units
+	Outside       []string          `protobuf:"bytes,47,rep,name=outside,proto3" json:"outside,omitempty"`                                                                           // the group's volumes with which units may start outside the pool, on the holder
+	Portable      []string          `protobuf:"bytes,48,rep,name=portable,proto3" json:"portable,omitempty"`                                                                         // those of them that have no data on a machine, and go where the holder is
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -284,6 +313,13 @@ func (x *Dataset) GetDeclined() string {
 	return ""
 }
 
+func (x *Dataset) GetStayed() bool {
+	if x != nil {
+		return x.Stayed
+	}
+	return false
+}
+
 func (x *Dataset) GetBackup() *BackupOrder {
 	if x != nil {
 		return x.Backup
@@ -291,12 +327,167 @@ func (x *Dataset) GetBackup() *BackupOrder {
 	return nil
 }
 
+func (x *Dataset) GetUnready() map[string]string {
+	if x != nil {
+		return x.Unready
+	}
+	return nil
+}
+
+func (x *Dataset) GetImages() []string {
+	if x != nil {
+		return x.Images
+	}
+	return nil
+}
+
+func (x *Dataset) GetLocalImages() []string {
+	if x != nil {
+		return x.LocalImages
+	}
+	return nil
+}
+
+func (x *Dataset) GetImageUsers() []string {
+	if x != nil {
+		return x.ImageUsers
+	}
+	return nil
+}
+
+func (x *Dataset) GetDataMaxBytes() int64 {
+	if x != nil {
+		return x.DataMaxBytes
+	}
+	return 0
+}
+
+func (x *Dataset) GetBarrierAsked() uint64 {
+	if x != nil {
+		return x.BarrierAsked
+	}
+	return 0
+}
+
+func (x *Dataset) GetBarrierPassed() uint64 {
+	if x != nil {
+		return x.BarrierPassed
+	}
+	return 0
+}
+
+func (x *Dataset) GetMissedBarrier() []string {
+	if x != nil {
+		return x.MissedBarrier
+	}
+	return nil
+}
+
+func (x *Dataset) GetHeldSince() *Term {
+	if x != nil {
+		return x.HeldSince
+	}
+	return nil
+}
+
+func (x *Dataset) GetHeldUntil() *Term {
+	if x != nil {
+		return x.HeldUntil
+	}
+	return nil
+}
+
+func (x *Dataset) GetStoppedMs() int64 {
+	if x != nil {
+		return x.StoppedMs
+	}
+	return 0
+}
+
+func (x *Dataset) GetUnfenced() bool {
+	if x != nil {
+		return x.Unfenced
+	}
+	return false
+}
+
+func (x *Dataset) GetLine() string {
+	if x != nil {
+		return x.Line
+	}
+	return ""
+}
+
+func (x *Dataset) GetUsers() []string {
+	if x != nil {
+		return x.Users
+	}
+	return nil
+}
+
+func (x *Dataset) GetUnused() []string {
+	if x != nil {
+		return x.Unused
+	}
+	return nil
+}
+
+func (x *Dataset) GetApart() map[string]string {
+	if x != nil {
+		return x.Apart
+	}
+	return nil
+}
+
+func (x *Dataset) GetJoining() []string {
+	if x != nil {
+		return x.Joining
+	}
+	return nil
+}
+
+func (x *Dataset) GetSources() map[string]string {
+	if x != nil {
+		return x.Sources
+	}
+	return nil
+}
+
+func (x *Dataset) GetErased() []string {
+	if x != nil {
+		return x.Erased
+	}
+	return nil
+}
+
+func (x *Dataset) GetJoinWaits() string {
+	if x != nil {
+		return x.JoinWaits
+	}
+	return ""
+}
+
+func (x *Dataset) GetOutside() []string {
+	if x != nil {
+		return x.Outside
+	}
+	return nil
+}
+
+func (x *Dataset) GetPortable() []string {
+	if x != nil {
+		return x.Portable
+	}
+	return nil
+}
+
 // BackupOrder is what Backup= and BackupSecret= ask.
 type BackupOrder struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Calendars     []string               `protobuf:"bytes,1,rep,name=calendars,proto3" json:"calendars,omitempty"`
-	Unit          string                 `protobuf:"bytes,2,opt,name=unit,proto3" json:"unit,omitempty"`     // with which the holder gets the secret
-	Secret        string                 `protobuf:"bytes,3,opt,name=secret,proto3" json:"secret,omitempty"` // its name
+	state         protoimpl.MessageState  `protogen:"open.v1"`
+	Calendars     []string                `protobuf:"bytes,1,rep,name=calendars,proto3" json:"calendars,omitempty"`
+	Unit          string                  `protobuf:"bytes,2,opt,name=unit,proto3" json:"unit,omitempty"`                                                                                      // with which the holder gets the secret
+	Secret        string                  `protobuf:"bytes,3,opt,name=secret,proto3" json:"secret,omitempty"`                                                                                  // its name
+	Elsewhere     map[string]*BackupOrder `protobuf:"bytes,40,rep,name=elsewhere,proto3" json:"elsewhere,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // the unit and secret of volumes that have another repository
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -350,6 +541,13 @@ func (x *BackupOrder) GetSecret() string {
 		return x.Secret
 	}
 	return ""
+}
+
+func (x *BackupOrder) GetElsewhere() map[string]*BackupOrder {
+	if x != nil {
+		return x.Elsewhere
+	}
+	return nil
 }
 
 // BackupState is what one machine knows of a dataset's backups.
@@ -499,8 +697,32 @@ type DatasetCopy struct {
 	CaughtUp        string            `protobuf:"bytes,14,opt,name=caught_up,json=caughtUp,proto3" json:"caught_up,omitempty"`                                                                                                // the successor, once its increments are small
 	HandedOver      string            `protobuf:"bytes,15,opt,name=handed_over,json=handedOver,proto3" json:"handed_over,omitempty"`                                                                                          // the last snapshot, once the successor has it
 	Backup          *BackupState      `protobuf:"bytes,31,opt,name=backup,proto3" json:"backup,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// Why the machine can't write to its pool. The other fields are then from before that.
+	Broken           string            `protobuf:"bytes,50,opt,name=broken,proto3" json:"broken,omitempty"`
+	BrokenTerm       *Term             `protobuf:"bytes,51,opt,name=broken_term,json=brokenTerm,proto3" json:"broken_term,omitempty"`                                                                                             // the latest that it was told of; it will not serve an earlier one
+	AtLimit          bool              `protobuf:"varint,80,opt,name=at_limit,json=atLimit,proto3" json:"at_limit,omitempty"`                                                                                                     // the data has reached data_max_bytes, or nearly
+	LimitProblem     string            `protobuf:"bytes,81,opt,name=limit_problem,json=limitProblem,proto3" json:"limit_problem,omitempty"`                                                                                       // why that limit is not enforced
+	Pressure         string            `protobuf:"bytes,82,opt,name=pressure,proto3" json:"pressure,omitempty"`                                                                                                                   // what it takes of a pool that is short of room; only from the largest dataset
+	LeftOut          []string          `protobuf:"bytes,83,rep,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"`                                                                                                      // what snapshots, copies and backups lack, and why
+	Damage           string            `protobuf:"bytes,90,opt,name=damage,proto3" json:"damage,omitempty"`                                                                                                                       // a file of the present data that can't be read; empty: none is known
+	DamagedSnapshots []string          `protobuf:"bytes,91,rep,name=damaged_snapshots,json=damagedSnapshots,proto3" json:"damaged_snapshots,omitempty"`                                                                           // the names of those with such a file
+	MissingSnapshots map[string]string `protobuf:"bytes,92,rep,name=missing_snapshots,json=missingSnapshots,proto3" json:"missing_snapshots,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // of the holder, by standby: how many it has lacked for a minute, and why
+	ScrubProblem     string            `protobuf:"bytes,93,opt,name=scrub_problem,json=scrubProblem,proto3" json:"scrub_problem,omitempty"`                                                                                       // why the last scrub did not finish
+	Unverified       bool              `protobuf:"varint,94,opt,name=unverified,proto3" json:"unverified,omitempty"`                                                                                                              // the holder has to read its data before its last standby may go
+	TakesBarriers    bool              `protobuf:"varint,100,opt,name=takes_barriers,json=takesBarriers,proto3" json:"takes_barriers,omitempty"`                                                                                  // an older service ignores them
+	BarrierPassed    uint64            `protobuf:"varint,101,opt,name=barrier_passed,json=barrierPassed,proto3" json:"barrier_passed,omitempty"`                                                                                  // by the holder, in this term; the standbys in in_sync have its writes
+	Line             string            `protobuf:"bytes,60,opt,name=line,proto3" json:"line,omitempty"`                                                                                                                           // its line of descent; only of the holder, or during an election
+	SetBack          *SetBack          `protobuf:"bytes,61,opt,name=set_back,json=setBack,proto3" json:"set_back,omitempty"`                                                                                                      // only of the holder
+	InSyncFrom       string            `protobuf:"bytes,62,opt,name=in_sync_from,json=inSyncFrom,proto3" json:"in_sync_from,omitempty"`                                                                                           // a recent snapshot that all of in_sync have had
+	CurrentUnixMs    int64             `protobuf:"varint,63,opt,name=current_unix_ms,json=currentUnixMs,proto3" json:"current_unix_ms,omitempty"`                                                                                 // when the newest snapshot was known to be current; reported only during an election
+	Overdue          bool              `protobuf:"varint,64,opt,name=overdue,proto3" json:"overdue,omitempty"`                                                                                                                    // since then, the standby has run for longer than MaxLoss= without news from the holder
+	Restarted        bool              `protobuf:"varint,65,opt,name=restarted,proto3" json:"restarted,omitempty"`                                                                                                                // behind_ms includes a time in which the standby did not run
+	Staged           []string          `protobuf:"bytes,40,rep,name=staged,proto3" json:"staged,omitempty"`                                                                                                                       // of the order's joining volumes: it has their data, and nothing can write to them
+	Missing          []string          `protobuf:"bytes,41,rep,name=missing,proto3" json:"missing,omitempty"`                                                                                                                     // of the order's volumes and erased volumes: its newest data has no such directory
+	Inherited        []string          `protobuf:"bytes,42,rep,name=inherited,proto3" json:"inherited,omitempty"`                                                                                                                 // of the order's sources: it has taken over their snapshots
+	JoinProblem      string            `protobuf:"bytes,43,opt,name=join_problem,json=joinProblem,proto3" json:"join_problem,omitempty"`                                                                                          // why the last attempt to stage a volume failed
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *DatasetCopy) Reset() {
@@ -666,11 +888,233 @@ func (x *DatasetCopy) GetBackup() *BackupState {
 	return nil
 }
 
+func (x *DatasetCopy) GetBroken() string {
+	if x != nil {
+		return x.Broken
+	}
+	return ""
+}
+
+func (x *DatasetCopy) GetBrokenTerm() *Term {
+	if x != nil {
+		return x.BrokenTerm
+	}
+	return nil
+}
+
+func (x *DatasetCopy) GetAtLimit() bool {
+	if x != nil {
+		return x.AtLimit
+	}
+	return false
+}
+
+func (x *DatasetCopy) GetLimitProblem() string {
+	if x != nil {
+		return x.LimitProblem
+	}
+	return ""
+}
+
+func (x *DatasetCopy) GetPressure() string {
+	if x != nil {
+		return x.Pressure
+	}
+	return ""
+}
+
+func (x *DatasetCopy) GetLeftOut() []string {
+	if x != nil {
+		return x.LeftOut
+	}
+	return nil
+}
+
+func (x *DatasetCopy) GetDamage() string {
+	if x != nil {
+		return x.Damage
+	}
+	return ""
+}
+
+func (x *DatasetCopy) GetDamagedSnapshots() []string {
+	if x != nil {
+		return x.DamagedSnapshots
+	}
+	return nil
+}
+
+func (x *DatasetCopy) GetMissingSnapshots() map[string]string {
+	if x != nil {
+		return x.MissingSnapshots
+	}
+	return nil
+}
+
+func (x *DatasetCopy) GetScrubProblem() string {
+	if x != nil {
+		return x.ScrubProblem
+	}
+	return ""
+}
+
+func (x *DatasetCopy) GetUnverified() bool {
+	if x != nil {
+		return x.Unverified
+	}
+	return false
+}
+
+func (x *DatasetCopy) GetTakesBarriers() bool {
+	if x != nil {
+		return x.TakesBarriers
+	}
+	return false
+}
+
+func (x *DatasetCopy) GetBarrierPassed() uint64 {
+	if x != nil {
+		return x.BarrierPassed
+	}
+	return 0
+}
+
+func (x *DatasetCopy) GetLine() string {
+	if x != nil {
+		return x.Line
+	}
+	return ""
+}
+
+func (x *DatasetCopy) GetSetBack() *SetBack {
+	if x != nil {
+		return x.SetBack
+	}
+	return nil
+}
+
+func (x *DatasetCopy) GetInSyncFrom() string {
+	if x != nil {
+		return x.InSyncFrom
+	}
+	return ""
+}
+
+func (x *DatasetCopy) GetCurrentUnixMs() int64 {
+	if x != nil {
+		return x.CurrentUnixMs
+	}
+	return 0
+}
+
+func (x *DatasetCopy) GetOverdue() bool {
+	if x != nil {
+		return x.Overdue
+	}
+	return false
+}
+
+func (x *DatasetCopy) GetRestarted() bool {
+	if x != nil {
+		return x.Restarted
+	}
+	return false
+}
+
+func (x *DatasetCopy) GetStaged() []string {
+	if x != nil {
+		return x.Staged
+	}
+	return nil
+}
+
+func (x *DatasetCopy) GetMissing() []string {
+	if x != nil {
+		return x.Missing
+	}
+	return nil
+}
+
+func (x *DatasetCopy) GetInherited() []string {
+	if x != nil {
+		return x.Inherited
+	}
+	return nil
+}
+
+func (x *DatasetCopy) GetJoinProblem() string {
+	if x != nil {
+		return x.JoinProblem
+	}
+	return ""
+}
+
+// SetBack says that a holder lacks writes that it once had, as after its disk was reverted.
+type SetBack struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Standby       string                 `protobuf:"bytes,1,opt,name=standby,proto3" json:"standby,omitempty"`                    // that has them; empty: not known
+	ServedMs      int64                  `protobuf:"varint,2,opt,name=served_ms,json=servedMs,proto3" json:"served_ms,omitempty"` // for how long the holder had served the older data when it found out
+	InUse         bool                   `protobuf:"varint,3,opt,name=in_use,json=inUse,proto3" json:"in_use,omitempty"`          // units may still write to it
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetBack) Reset() {
+	*x = SetBack{}
+	mi := &file_registry_dataset_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetBack) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetBack) ProtoMessage() {}
+
+func (x *SetBack) ProtoReflect() protoreflect.Message {
+	mi := &file_registry_dataset_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetBack.ProtoReflect.Descriptor instead.
+func (*SetBack) Descriptor() ([]byte, []int) {
+	return file_registry_dataset_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *SetBack) GetStandby() string {
+	if x != nil {
+		return x.Standby
+	}
+	return ""
+}
+
+func (x *SetBack) GetServedMs() int64 {
+	if x != nil {
+		return x.ServedMs
+	}
+	return 0
+}
+
+func (x *SetBack) GetInUse() bool {
+	if x != nil {
+		return x.InUse
+	}
+	return false
+}
+
 var File_registry_dataset_proto protoreflect.FileDescriptor
 
 const file_registry_dataset_proto_rawDesc = "" +
 	"\n" +
-	"\x16registry/dataset.proto\x12\x11clusterd.registry\"\x8b\x06\n" +
+	"\x16registry/dataset.proto\x12\x11clusterd.registry\"\x81\x0e\n" +
 	"\aDataset\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
 	"\avolumes\x18\x02 \x03(\tR\avolumes\x12\x14\n" +
@@ -694,15 +1138,57 @@ const file_registry_dataset_proto_rawDesc = "" +
 	"\vaccept_loss\x18\x10 \x01(\bR\n" +
 	"acceptLoss\x12\x18\n" +
 	"\aremoved\x18\x11 \x01(\bR\aremoved\x12\x1a\n" +
-	"\bdeclined\x18\x12 \x01(\tR\bdeclined\x126\n" +
-	"\x06backup\x18\x1e \x01(\v2\x1e.clusterd.registry.BackupOrderR\x06backup\x1a<\n" +
+	"\bdeclined\x18\x12 \x01(\tR\bdeclined\x12\x16\n" +
+	"\x06stayed\x18F \x01(\bR\x06stayed\x126\n" +
+	"\x06backup\x18\x1e \x01(\v2\x1e.clusterd.registry.BackupOrderR\x06backup\x12A\n" +
+	"\aunready\x182 \x03(\v2'.clusterd.registry.Dataset.UnreadyEntryR\aunready\x12\x16\n" +
+	"\x06images\x183 \x03(\tR\x06images\x12!\n" +
+	"\flocal_images\x184 \x03(\tR\vlocalImages\x12\x1f\n" +
+	"\vimage_users\x185 \x03(\tR\n" +
+	"imageUsers\x12$\n" +
+	"\x0edata_max_bytes\x18P \x01(\x03R\fdataMaxBytes\x12#\n" +
+	"\rbarrier_asked\x18d \x01(\x04R\fbarrierAsked\x12%\n" +
+	"\x0ebarrier_passed\x18e \x01(\x04R\rbarrierPassed\x12%\n" +
+	"\x0emissed_barrier\x18f \x03(\tR\rmissedBarrier\x126\n" +
+	"\n" +
+	"held_since\x18< \x01(\v2\x17.clusterd.registry.TermR\theldSince\x126\n" +
+	"\n" +
+	"held_until\x18= \x01(\v2\x17.clusterd.registry.TermR\theldUntil\x12\x1d\n" +
+	"\n" +
+	"stopped_ms\x18> \x01(\x03R\tstoppedMs\x12\x1a\n" +
+	"\bunfenced\x18? \x01(\bR\bunfenced\x12\x12\n" +
+	"\x04line\x18@ \x01(\tR\x04line\x12\x14\n" +
+	"\x05users\x18( \x03(\tR\x05users\x12\x16\n" +
+	"\x06unused\x18) \x03(\tR\x06unused\x12;\n" +
+	"\x05apart\x18* \x03(\v2%.clusterd.registry.Dataset.ApartEntryR\x05apart\x12\x18\n" +
+	"\ajoining\x18+ \x03(\tR\ajoining\x12A\n" +
+	"\asources\x18, \x03(\v2'.clusterd.registry.Dataset.SourcesEntryR\asources\x12\x16\n" +
+	"\x06erased\x18- \x03(\tR\x06erased\x12\x1d\n" +
+	"\n" +
+	"join_waits\x18. \x01(\tR\tjoinWaits\x12\x18\n" +
+	"\aoutside\x18/ \x03(\tR\aoutside\x12\x1a\n" +
+	"\bportable\x180 \x03(\tR\bportable\x1a<\n" +
 	"\x0eAddressesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"W\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
+	"\fUnreadyEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a8\n" +
+	"\n" +
+	"ApartEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
+	"\fSourcesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x82\x02\n" +
 	"\vBackupOrder\x12\x1c\n" +
 	"\tcalendars\x18\x01 \x03(\tR\tcalendars\x12\x12\n" +
 	"\x04unit\x18\x02 \x01(\tR\x04unit\x12\x16\n" +
-	"\x06secret\x18\x03 \x01(\tR\x06secret\"\x8f\x01\n" +
+	"\x06secret\x18\x03 \x01(\tR\x06secret\x12K\n" +
+	"\telsewhere\x18( \x03(\v2-.clusterd.registry.BackupOrder.ElsewhereEntryR\telsewhere\x1a\\\n" +
+	"\x0eElsewhereEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x124\n" +
+	"\x05value\x18\x02 \x01(\v2\x1e.clusterd.registry.BackupOrderR\x05value:\x028\x01\"\x8f\x01\n" +
 	"\vBackupState\x12 \n" +
 	"\flast_unix_ms\x18\x01 \x01(\x03R\n" +
 	"lastUnixMs\x12\x1e\n" +
@@ -711,7 +1197,7 @@ const file_registry_dataset_proto_rawDesc = "" +
 	"\x0efailed_unix_ms\x18\x04 \x01(\x03R\ffailedUnixMs\"2\n" +
 	"\x04Term\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x14\n" +
-	"\x05count\x18\x02 \x01(\x04R\x05count\"\xf8\x05\n" +
+	"\x05count\x18\x02 \x01(\x04R\x05count\"\x81\r\n" +
 	"\vDatasetCopy\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
 	"\avolumes\x18\x02 \x03(\tR\avolumes\x12+\n" +
@@ -734,10 +1220,44 @@ const file_registry_dataset_proto_rawDesc = "" +
 	"\tcaught_up\x18\x0e \x01(\tR\bcaughtUp\x12\x1f\n" +
 	"\vhanded_over\x18\x0f \x01(\tR\n" +
 	"handedOver\x126\n" +
-	"\x06backup\x18\x1f \x01(\v2\x1e.clusterd.registry.BackupStateR\x06backup\x1aB\n" +
+	"\x06backup\x18\x1f \x01(\v2\x1e.clusterd.registry.BackupStateR\x06backup\x12\x16\n" +
+	"\x06broken\x182 \x01(\tR\x06broken\x128\n" +
+	"\vbroken_term\x183 \x01(\v2\x17.clusterd.registry.TermR\n" +
+	"brokenTerm\x12\x19\n" +
+	"\bat_limit\x18P \x01(\bR\aatLimit\x12#\n" +
+	"\rlimit_problem\x18Q \x01(\tR\flimitProblem\x12\x1a\n" +
+	"\bpressure\x18R \x01(\tR\bpressure\x12\x19\n" +
+	"\bleft_out\x18S \x03(\tR\aleftOut\x12\x16\n" +
+	"\x06damage\x18Z \x01(\tR\x06damage\x12+\n" +
+	"\x11damaged_snapshots\x18[ \x03(\tR\x10damagedSnapshots\x12a\n" +
+	"\x11missing_snapshots\x18\\ \x03(\v24.clusterd.registry.DatasetCopy.MissingSnapshotsEntryR\x10missingSnapshots\x12#\n" +
+	"\rscrub_problem\x18] \x01(\tR\fscrubProblem\x12\x1e\n" +
+	"\n" +
+	"unverified\x18^ \x01(\bR\n" +
+	"unverified\x12%\n" +
+	"\x0etakes_barriers\x18d \x01(\bR\rtakesBarriers\x12%\n" +
+	"\x0ebarrier_passed\x18e \x01(\x04R\rbarrierPassed\x12\x12\n" +
+	"\x04line\x18< \x01(\tR\x04line\x125\n" +
+	"\bset_back\x18= \x01(\v2\x1a.clusterd.registry.SetBackR\asetBack\x12 \n" +
+	"\fin_sync_from\x18> \x01(\tR\n" +
+	"inSyncFrom\x12&\n" +
+	"\x0fcurrent_unix_ms\x18? \x01(\x03R\rcurrentUnixMs\x12\x18\n" +
+	"\aoverdue\x18@ \x01(\bR\aoverdue\x12\x1c\n" +
+	"\trestarted\x18A \x01(\bR\trestarted\x12\x16\n" +
+	"\x06staged\x18( \x03(\tR\x06staged\x12\x18\n" +
+	"\amissing\x18) \x03(\tR\amissing\x12\x1c\n" +
+	"\tinherited\x18* \x03(\tR\tinherited\x12!\n" +
+	"\fjoin_problem\x18+ \x01(\tR\vjoinProblem\x1aB\n" +
 	"\x14StandbyProblemsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01*k\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aC\n" +
+	"\x15MissingSnapshotsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"W\n" +
+	"\aSetBack\x12\x18\n" +
+	"\astandby\x18\x01 \x01(\tR\astandby\x12\x1b\n" +
+	"\tserved_ms\x18\x02 \x01(\x03R\bservedMs\x12\x15\n" +
+	"\x06in_use\x18\x03 \x01(\bR\x05inUse*k\n" +
 	"\fDatasetPhase\x12\x13\n" +
 	"\x0fDATASET_SERVING\x10\x00\x12\x18\n" +
 	"\x14DATASET_HANDING_OVER\x10\x01\x12\x14\n" +
@@ -757,7 +1277,7 @@ func file_registry_dataset_proto_rawDescGZIP() []byte {
 }
 
 var file_registry_dataset_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_registry_dataset_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_registry_dataset_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_registry_dataset_proto_goTypes = []any{
 	(DatasetPhase)(0),   // 0: clusterd.registry.DatasetPhase
 	(*Dataset)(nil),     // 1: clusterd.registry.Dataset
@@ -765,24 +1285,40 @@ var file_registry_dataset_proto_goTypes = []any{
 	(*BackupState)(nil), // 3: clusterd.registry.BackupState
 	(*Term)(nil),        // 4: clusterd.registry.Term
 	(*DatasetCopy)(nil), // 5: clusterd.registry.DatasetCopy
-	nil,                 // 6: clusterd.registry.Dataset.AddressesEntry
-	nil,                 // 7: clusterd.registry.DatasetCopy.StandbyProblemsEntry
+	(*SetBack)(nil),     // 6: clusterd.registry.SetBack
+	nil,                 // 7: clusterd.registry.Dataset.AddressesEntry
+	nil,                 // 8: clusterd.registry.Dataset.UnreadyEntry
+	nil,                 // 9: clusterd.registry.Dataset.ApartEntry
+	nil,                 // 10: clusterd.registry.Dataset.SourcesEntry
+	nil,                 // 11: clusterd.registry.BackupOrder.ElsewhereEntry
+	nil,                 // 12: clusterd.registry.DatasetCopy.StandbyProblemsEntry
+	nil,                 // 13: clusterd.registry.DatasetCopy.MissingSnapshotsEntry
 }
 var file_registry_dataset_proto_depIdxs = []int32{
-	4, // 0: clusterd.registry.Dataset.term:type_name -> clusterd.registry.Term
-	0, // 1: clusterd.registry.Dataset.phase:type_name -> clusterd.registry.DatasetPhase
-	6, // 2: clusterd.registry.Dataset.addresses:type_name -> clusterd.registry.Dataset.AddressesEntry
-	2, // 3: clusterd.registry.Dataset.backup:type_name -> clusterd.registry.BackupOrder
-	4, // 4: clusterd.registry.DatasetCopy.term:type_name -> clusterd.registry.Term
-	4, // 5: clusterd.registry.DatasetCopy.holder_term:type_name -> clusterd.registry.Term
-	4, // 6: clusterd.registry.DatasetCopy.live:type_name -> clusterd.registry.Term
-	7, // 7: clusterd.registry.DatasetCopy.standby_problems:type_name -> clusterd.registry.DatasetCopy.StandbyProblemsEntry
-	3, // 8: clusterd.registry.DatasetCopy.backup:type_name -> clusterd.registry.BackupState
-	9, // [9:9] is the sub-list for method output_type
-	9, // [9:9] is the sub-list for method input_type
-	9, // [9:9] is the sub-list for extension type_name
-	9, // [9:9] is the sub-list for extension extendee
-	0, // [0:9] is the sub-list for field type_name
+	4,  // 0: clusterd.registry.Dataset.term:type_name -> clusterd.registry.Term
+	0,  // 1: clusterd.registry.Dataset.phase:type_name -> clusterd.registry.DatasetPhase
+	7,  // 2: clusterd.registry.Dataset.addresses:type_name -> clusterd.registry.Dataset.AddressesEntry
+	2,  // 3: clusterd.registry.Dataset.backup:type_name -> clusterd.registry.BackupOrder
+	8,  // 4: clusterd.registry.Dataset.unready:type_name -> clusterd.registry.Dataset.UnreadyEntry
+	4,  // 5: clusterd.registry.Dataset.held_since:type_name -> clusterd.registry.Term
+	4,  // 6: clusterd.registry.Dataset.held_until:type_name -> clusterd.registry.Term
+	9,  // 7: clusterd.registry.Dataset.apart:type_name -> clusterd.registry.Dataset.ApartEntry
+	10, // 8: clusterd.registry.Dataset.sources:type_name -> clusterd.registry.Dataset.SourcesEntry
+	11, // 9: clusterd.registry.BackupOrder.elsewhere:type_name -> clusterd.registry.BackupOrder.ElsewhereEntry
+	4,  // 10: clusterd.registry.DatasetCopy.term:type_name -> clusterd.registry.Term
+	4,  // 11: clusterd.registry.DatasetCopy.holder_term:type_name -> clusterd.registry.Term
+	4,  // 12: clusterd.registry.DatasetCopy.live:type_name -> clusterd.registry.Term
+	12, // 13: clusterd.registry.DatasetCopy.standby_problems:type_name -> clusterd.registry.DatasetCopy.StandbyProblemsEntry
+	3,  // 14: clusterd.registry.DatasetCopy.backup:type_name -> clusterd.registry.BackupState
+	4,  // 15: clusterd.registry.DatasetCopy.broken_term:type_name -> clusterd.registry.Term
+	13, // 16: clusterd.registry.DatasetCopy.missing_snapshots:type_name -> clusterd.registry.DatasetCopy.MissingSnapshotsEntry
+	6,  // 17: clusterd.registry.DatasetCopy.set_back:type_name -> clusterd.registry.SetBack
+	2,  // 18: clusterd.registry.BackupOrder.ElsewhereEntry.value:type_name -> clusterd.registry.BackupOrder
+	19, // [19:19] is the sub-list for method output_type
+	19, // [19:19] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_registry_dataset_proto_init() }
@@ -796,7 +1332,7 @@ func file_registry_dataset_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_registry_dataset_proto_rawDesc), len(file_registry_dataset_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   7,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1,6 +1,10 @@
 package registry
 
-import "strings"
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"strings"
+)
 
 // The keys of images. Machines watch their orders only once ImagesInUseKey exists.
 const (
@@ -24,6 +28,19 @@ func ImageKey(id string) string         { return ImageRecordsPrefix + id }
 func ImagesOf(m MachineID) string       { return ImageMachinesPrefix + string(m) + "/" }
 func ImageOrdersOf(m MachineID) string  { return ImagesOf(m) + "orders/" }
 func ImageReportsOf(m MachineID) string { return ImagesOf(m) + "reports/" }
+
+// StandbyImagesOf has the orders for the images that a machine needs as a standby of volumes. Older
+// machines don't read them: they would replace an image that they have by its registry's.
+func StandbyImagesOf(m MachineID) string { return ImagesOf(m) + "standby/" }
+
+// StandbyImagePrefix begins the IDs of those orders, and of their reports.
+const StandbyImagePrefix = "standby-"
+
+// StandbyImageID is the ID for an image that a dataset names.
+func StandbyImageID(image string) string {
+	sum := sha256.Sum256([]byte(image))
+	return StandbyImagePrefix + hex.EncodeToString(sum[:16])
+}
 
 // CutImageKey splits what follows ImageMachinesPrefix in the key of an order or a report.
 func CutImageKey(rest string) (m MachineID, id string, isOrder bool) {

@@ -170,6 +170,7 @@ type ImageOrder struct {
 	Version       uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
 	Image         string                 `protobuf:"bytes,2,opt,name=image,proto3" json:"image,omitempty"`                                   // in normal form, with its digest if that is known
 	AddedUnixMs   int64                  `protobuf:"varint,3,opt,name=added_unix_ms,json=addedUnixMs,proto3" json:"added_unix_ms,omitempty"` // the record's; with another value, a tag is looked up again
+	NeverPull     bool                   `protobuf:"varint,4,opt,name=never_pull,json=neverPull,proto3" json:"never_pull,omitempty"`         // only for a standby, whose orders are under images/machines/<machine>/standby/<id>
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -223,6 +224,13 @@ func (x *ImageOrder) GetAddedUnixMs() int64 {
 		return x.AddedUnixMs
 	}
 	return 0
+}
+
+func (x *ImageOrder) GetNeverPull() bool {
+	if x != nil {
+		return x.NeverPull
+	}
+	return false
 }
 
 // ImageReport is kept under images/machines/<machine>/reports/<id>, written by the machine.
@@ -321,12 +329,14 @@ const file_registry_image_proto_rawDesc = "" +
 	" \x01(\tR\x03who\x12\x17\n" +
 	"\akeep_ms\x18\v \x01(\x03R\x06keepMs\x12$\n" +
 	"\x0eunused_unix_ms\x18\f \x01(\x03R\funusedUnixMs\x12\x14\n" +
-	"\x05build\x18\r \x01(\tR\x05build\"`\n" +
+	"\x05build\x18\r \x01(\tR\x05build\"\x7f\n" +
 	"\n" +
 	"ImageOrder\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x14\n" +
 	"\x05image\x18\x02 \x01(\tR\x05image\x12\"\n" +
-	"\radded_unix_ms\x18\x03 \x01(\x03R\vaddedUnixMs\"\x93\x01\n" +
+	"\radded_unix_ms\x18\x03 \x01(\x03R\vaddedUnixMs\x12\x1d\n" +
+	"\n" +
+	"never_pull\x18\x04 \x01(\bR\tneverPull\"\x93\x01\n" +
 	"\vImageReport\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\"\n" +
 	"\radded_unix_ms\x18\x02 \x01(\x03R\vaddedUnixMs\x12\x16\n" +

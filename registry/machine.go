@@ -68,6 +68,12 @@ const (
 	FactProxyDown = "proxy-down"
 	// FactSubPaths is "yes" where containers can mount subpaths of volumes.
 	FactSubPaths = "volume-subpaths"
+	// FactLimits is "yes" where a pool enforces DataMax=.
+	FactLimits = "volume-limits"
+	// FactOneOffs is "yes" where the container of a one-off unit waits for its client.
+	FactOneOffs = "one-offs"
+	// FactRegroups says that it can move volumes from one dataset to another; units can't ask for it.
+	FactRegroups = "volume-groups"
 	// FactSetNames says that it resolves the names of sets that were applied with --as; units can't ask for it.
 	FactSetNames = "set-names"
 )
@@ -75,7 +81,7 @@ const (
 // IsFact says whether a key names a fact, which operators can't change.
 func IsFact(key string) bool {
 	switch key {
-	case FactArch, FactKernel, FactSystemd, FactOS, FactPool, FactSubPaths:
+	case FactArch, FactKernel, FactSystemd, FactOS, FactPool, FactSubPaths, FactLimits, FactOneOffs:
 		return true
 	}
 	return false
@@ -87,7 +93,7 @@ func IsFact(key string) bool {
 // the result is the caller's.
 func Selectable(m *Machine, s *Settings) map[string]string {
 	all := EffectiveMetadata(m, s)
-	for _, key := range [...]string{FactArch, FactKernel, FactSystemd, FactOS, FactPool, FactSubPaths} {
+	for _, key := range [...]string{FactArch, FactKernel, FactSystemd, FactOS, FactPool, FactSubPaths, FactLimits, FactOneOffs} {
 		fact := m.GetFacts()[key]
 		if n := SystemdNumber(fact); key == FactSystemd && n > 0 {
 			fact = strconv.Itoa(n)

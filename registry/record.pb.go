@@ -450,6 +450,9 @@ type Unit struct {
 	VolumeMove           []string               `protobuf:"bytes,23,rep,name=volume_move,json=volumeMove,proto3" json:"volume_move,omitempty"`                                                    // the volumes for whose move it was stopped
 	VolumeMoveGeneration uint64                 `protobuf:"varint,24,opt,name=volume_move_generation,json=volumeMoveGeneration,proto3" json:"volume_move_generation,omitempty"`                   // of that stop; volume_move is void after a later change, which an older clusterd makes without clearing it
 	Release              *ReleaseMark           `protobuf:"bytes,25,opt,name=release,proto3" json:"release,omitempty"`                                                                            // absent: no release has written this record
+	StoppedFor           string                 `protobuf:"bytes,70,opt,name=stopped_for,json=stoppedFor,proto3" json:"stopped_for,omitempty"`                                                    // the operation that has stopped it, and will start it again; a person's stop clears it
+	OneOff               bool                   `protobuf:"varint,85,opt,name=one_off,json=oneOff,proto3" json:"one_off,omitempty"`                                                               // it is part of no release, and is destroyed when its client's lease ends
+	CheckPassed          bool                   `protobuf:"varint,93,opt,name=check_passed,json=checkPassed,proto3" json:"check_passed,omitempty"`                                                // it is a compose service, and some version of it was healthy
 	unknownFields        protoimpl.UnknownFields
 	sizeCache            protoimpl.SizeCache
 }
@@ -659,6 +662,27 @@ func (x *Unit) GetRelease() *ReleaseMark {
 	return nil
 }
 
+func (x *Unit) GetStoppedFor() string {
+	if x != nil {
+		return x.StoppedFor
+	}
+	return ""
+}
+
+func (x *Unit) GetOneOff() bool {
+	if x != nil {
+		return x.OneOff
+	}
+	return false
+}
+
+func (x *Unit) GetCheckPassed() bool {
+	if x != nil {
+		return x.CheckPassed
+	}
+	return false
+}
+
 // ReleaseMark says which release last wrote a unit's record.
 type ReleaseMark struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -667,6 +691,8 @@ type ReleaseMark struct {
 	Stage         ReleaseStage           `protobuf:"varint,3,opt,name=stage,proto3,enum=clusterd.registry.ReleaseStage" json:"stage,omitempty"`
 	Watched       bool                   `protobuf:"varint,4,opt,name=watched,proto3" json:"watched,omitempty"`                               // the unit was started without a rollout, so the release judges it
 	PlacedBefore  bool                   `protobuf:"varint,5,opt,name=placed_before,json=placedBefore,proto3" json:"placed_before,omitempty"` // with STAGE_UNDONE: the unit had a machine with this version, so its set's limit admits it again
+	Work          *JobWork               `protobuf:"bytes,6,opt,name=work,proto3" json:"work,omitempty"`                                      // absent: it is no job, it has no replicated volumes, or its work is durable
+	Retries       uint32                 `protobuf:"varint,15,opt,name=retries,proto3" json:"retries,omitempty"`                              // how often this generation may exit before it counts as failed
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -736,6 +762,158 @@ func (x *ReleaseMark) GetPlacedBefore() bool {
 	return false
 }
 
+func (x *ReleaseMark) GetWork() *JobWork {
+	if x != nil {
+		return x.Work
+	}
+	return nil
+}
+
+func (x *ReleaseMark) GetRetries() uint32 {
+	if x != nil {
+		return x.Retries
+	}
+	return 0
+}
+
+// JobWork is the writes of a release's job, until they are durable.
+type JobWork struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Generation    uint64                 `protobuf:"varint,1,opt,name=generation,proto3" json:"generation,omitempty"` // of the job's run
+	Datasets      []*JobDataset          `protobuf:"bytes,2,rep,name=datasets,proto3" json:"datasets,omitempty"`
+	Lost          string                 `protobuf:"bytes,3,opt,name=lost,proto3" json:"lost,omitempty"` // why the writes may be lost; empty: nothing suggests that
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *JobWork) Reset() {
+	*x = JobWork{}
+	mi := &file_registry_record_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *JobWork) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*JobWork) ProtoMessage() {}
+
+func (x *JobWork) ProtoReflect() protoreflect.Message {
+	mi := &file_registry_record_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use JobWork.ProtoReflect.Descriptor instead.
+func (*JobWork) Descriptor() ([]byte, []int) {
+	return file_registry_record_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *JobWork) GetGeneration() uint64 {
+	if x != nil {
+		return x.Generation
+	}
+	return 0
+}
+
+func (x *JobWork) GetDatasets() []*JobDataset {
+	if x != nil {
+		return x.Datasets
+	}
+	return nil
+}
+
+func (x *JobWork) GetLost() string {
+	if x != nil {
+		return x.Lost
+	}
+	return ""
+}
+
+// JobDataset is a dataset that a job may write to, as it was last seen.
+type JobDataset struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Term          uint64                 `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"` // its count
+	Holder        string                 `protobuf:"bytes,3,opt,name=holder,proto3" json:"holder,omitempty"`
+	Boot          string                 `protobuf:"bytes,4,opt,name=boot,proto3" json:"boot,omitempty"`        // of the holder
+	Barrier       uint64                 `protobuf:"varint,5,opt,name=barrier,proto3" json:"barrier,omitempty"` // that covers the job's writes; 0: the job has not finished
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *JobDataset) Reset() {
+	*x = JobDataset{}
+	mi := &file_registry_record_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *JobDataset) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*JobDataset) ProtoMessage() {}
+
+func (x *JobDataset) ProtoReflect() protoreflect.Message {
+	mi := &file_registry_record_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use JobDataset.ProtoReflect.Descriptor instead.
+func (*JobDataset) Descriptor() ([]byte, []int) {
+	return file_registry_record_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *JobDataset) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *JobDataset) GetTerm() uint64 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
+}
+
+func (x *JobDataset) GetHolder() string {
+	if x != nil {
+		return x.Holder
+	}
+	return ""
+}
+
+func (x *JobDataset) GetBoot() string {
+	if x != nil {
+		return x.Boot
+	}
+	return ""
+}
+
+func (x *JobDataset) GetBarrier() uint64 {
+	if x != nil {
+		return x.Barrier
+	}
+	return 0
+}
+
 // TimerState is what a timer needs to continue on another machine, or after a reboot.
 // Its times only rise, so that two states merge; 0 is never, or not known.
 type TimerState struct {
@@ -752,7 +930,7 @@ type TimerState struct {
 
 func (x *TimerState) Reset() {
 	*x = TimerState{}
-	mi := &file_registry_record_proto_msgTypes[4]
+	mi := &file_registry_record_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -764,7 +942,7 @@ func (x *TimerState) String() string {
 func (*TimerState) ProtoMessage() {}
 
 func (x *TimerState) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[4]
+	mi := &file_registry_record_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -777,7 +955,7 @@ func (x *TimerState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TimerState.ProtoReflect.Descriptor instead.
 func (*TimerState) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{4}
+	return file_registry_record_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *TimerState) GetGeneration() uint64 {
@@ -840,7 +1018,7 @@ type Rollout struct {
 
 func (x *Rollout) Reset() {
 	*x = Rollout{}
-	mi := &file_registry_record_proto_msgTypes[5]
+	mi := &file_registry_record_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -852,7 +1030,7 @@ func (x *Rollout) String() string {
 func (*Rollout) ProtoMessage() {}
 
 func (x *Rollout) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[5]
+	mi := &file_registry_record_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -865,7 +1043,7 @@ func (x *Rollout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollout.ProtoReflect.Descriptor instead.
 func (*Rollout) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{5}
+	return file_registry_record_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Rollout) GetGeneration() uint64 {
@@ -938,7 +1116,7 @@ type RolloutFailure struct {
 
 func (x *RolloutFailure) Reset() {
 	*x = RolloutFailure{}
-	mi := &file_registry_record_proto_msgTypes[6]
+	mi := &file_registry_record_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -950,7 +1128,7 @@ func (x *RolloutFailure) String() string {
 func (*RolloutFailure) ProtoMessage() {}
 
 func (x *RolloutFailure) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[6]
+	mi := &file_registry_record_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -963,7 +1141,7 @@ func (x *RolloutFailure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutFailure.ProtoReflect.Descriptor instead.
 func (*RolloutFailure) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{6}
+	return file_registry_record_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *RolloutFailure) GetUnit() string {
@@ -1015,7 +1193,7 @@ type Wish struct {
 
 func (x *Wish) Reset() {
 	*x = Wish{}
-	mi := &file_registry_record_proto_msgTypes[7]
+	mi := &file_registry_record_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1027,7 +1205,7 @@ func (x *Wish) String() string {
 func (*Wish) ProtoMessage() {}
 
 func (x *Wish) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[7]
+	mi := &file_registry_record_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1040,7 +1218,7 @@ func (x *Wish) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Wish.ProtoReflect.Descriptor instead.
 func (*Wish) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{7}
+	return file_registry_record_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Wish) GetMachine() string {
@@ -1086,7 +1264,7 @@ type UnitVersion struct {
 
 func (x *UnitVersion) Reset() {
 	*x = UnitVersion{}
-	mi := &file_registry_record_proto_msgTypes[8]
+	mi := &file_registry_record_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1098,7 +1276,7 @@ func (x *UnitVersion) String() string {
 func (*UnitVersion) ProtoMessage() {}
 
 func (x *UnitVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[8]
+	mi := &file_registry_record_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1111,7 +1289,7 @@ func (x *UnitVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnitVersion.ProtoReflect.Descriptor instead.
 func (*UnitVersion) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{8}
+	return file_registry_record_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *UnitVersion) GetFile() string {
@@ -1250,7 +1428,7 @@ type Machine struct {
 
 func (x *Machine) Reset() {
 	*x = Machine{}
-	mi := &file_registry_record_proto_msgTypes[9]
+	mi := &file_registry_record_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1262,7 +1440,7 @@ func (x *Machine) String() string {
 func (*Machine) ProtoMessage() {}
 
 func (x *Machine) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[9]
+	mi := &file_registry_record_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1275,7 +1453,7 @@ func (x *Machine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Machine.ProtoReflect.Descriptor instead.
 func (*Machine) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{9}
+	return file_registry_record_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Machine) GetVersion() uint32 {
@@ -1493,7 +1671,7 @@ type PathFault struct {
 
 func (x *PathFault) Reset() {
 	*x = PathFault{}
-	mi := &file_registry_record_proto_msgTypes[10]
+	mi := &file_registry_record_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1505,7 +1683,7 @@ func (x *PathFault) String() string {
 func (*PathFault) ProtoMessage() {}
 
 func (x *PathFault) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[10]
+	mi := &file_registry_record_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1518,7 +1696,7 @@ func (x *PathFault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathFault.ProtoReflect.Descriptor instead.
 func (*PathFault) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{10}
+	return file_registry_record_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *PathFault) GetKind() string {
@@ -1553,7 +1731,7 @@ type Alive struct {
 
 func (x *Alive) Reset() {
 	*x = Alive{}
-	mi := &file_registry_record_proto_msgTypes[11]
+	mi := &file_registry_record_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1565,7 +1743,7 @@ func (x *Alive) String() string {
 func (*Alive) ProtoMessage() {}
 
 func (x *Alive) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[11]
+	mi := &file_registry_record_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1578,7 +1756,7 @@ func (x *Alive) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Alive.ProtoReflect.Descriptor instead.
 func (*Alive) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{11}
+	return file_registry_record_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Alive) GetVersion() uint32 {
@@ -1611,7 +1789,7 @@ type Settings struct {
 
 func (x *Settings) Reset() {
 	*x = Settings{}
-	mi := &file_registry_record_proto_msgTypes[12]
+	mi := &file_registry_record_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1623,7 +1801,7 @@ func (x *Settings) String() string {
 func (*Settings) ProtoMessage() {}
 
 func (x *Settings) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[12]
+	mi := &file_registry_record_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1636,7 +1814,7 @@ func (x *Settings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Settings.ProtoReflect.Descriptor instead.
 func (*Settings) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{12}
+	return file_registry_record_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Settings) GetVersion() uint32 {
@@ -1704,7 +1882,7 @@ type Away struct {
 
 func (x *Away) Reset() {
 	*x = Away{}
-	mi := &file_registry_record_proto_msgTypes[13]
+	mi := &file_registry_record_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1716,7 +1894,7 @@ func (x *Away) String() string {
 func (*Away) ProtoMessage() {}
 
 func (x *Away) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[13]
+	mi := &file_registry_record_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1729,7 +1907,7 @@ func (x *Away) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Away.ProtoReflect.Descriptor instead.
 func (*Away) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{13}
+	return file_registry_record_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Away) GetVersion() uint32 {
@@ -1789,7 +1967,7 @@ type Reboot struct {
 
 func (x *Reboot) Reset() {
 	*x = Reboot{}
-	mi := &file_registry_record_proto_msgTypes[14]
+	mi := &file_registry_record_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1801,7 +1979,7 @@ func (x *Reboot) String() string {
 func (*Reboot) ProtoMessage() {}
 
 func (x *Reboot) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[14]
+	mi := &file_registry_record_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1814,7 +1992,7 @@ func (x *Reboot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reboot.ProtoReflect.Descriptor instead.
 func (*Reboot) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{14}
+	return file_registry_record_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Reboot) GetVersion() uint32 {
@@ -1901,7 +2079,7 @@ type Removed struct {
 
 func (x *Removed) Reset() {
 	*x = Removed{}
-	mi := &file_registry_record_proto_msgTypes[15]
+	mi := &file_registry_record_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1913,7 +2091,7 @@ func (x *Removed) String() string {
 func (*Removed) ProtoMessage() {}
 
 func (x *Removed) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[15]
+	mi := &file_registry_record_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1926,7 +2104,7 @@ func (x *Removed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Removed.ProtoReflect.Descriptor instead.
 func (*Removed) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{15}
+	return file_registry_record_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Removed) GetVersion() uint32 {
@@ -1972,13 +2150,16 @@ type Assignment struct {
 	RefusedBy         string                 `protobuf:"bytes,21,opt,name=refused_by,json=refusedBy,proto3" json:"refused_by,omitempty"`                                                       // the machine on which this generation was placed first, if that refused it; only clients use this
 	Refusal           string                 `protobuf:"bytes,22,opt,name=refusal,proto3" json:"refusal,omitempty"`                                                                            // that machine's Observed.reason
 	Origin            int64                  `protobuf:"varint,23,opt,name=origin,proto3" json:"origin,omitempty"`                                                                             // of the unit, see Origin; 0: unknown
+	Pooled            []string               `protobuf:"bytes,40,rep,name=pooled,proto3" json:"pooled,omitempty"`                                                                              // its volumes that its group keeps in a dataset; it waits for the order about them
+	Fenced            bool                   `protobuf:"varint,41,opt,name=fenced,proto3" json:"fenced,omitempty"`                                                                             // it is to run as with Fencing=lease, because its volumes have a standby
+	Order             *StartOrder            `protobuf:"bytes,55,opt,name=order,proto3" json:"order,omitempty"`                                                                                // absent: it depends on no compose service
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
 
 func (x *Assignment) Reset() {
 	*x = Assignment{}
-	mi := &file_registry_record_proto_msgTypes[16]
+	mi := &file_registry_record_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1990,7 +2171,7 @@ func (x *Assignment) String() string {
 func (*Assignment) ProtoMessage() {}
 
 func (x *Assignment) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[16]
+	mi := &file_registry_record_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2003,7 +2184,7 @@ func (x *Assignment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Assignment.ProtoReflect.Descriptor instead.
 func (*Assignment) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{16}
+	return file_registry_record_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Assignment) GetVersion() uint32 {
@@ -2139,6 +2320,88 @@ func (x *Assignment) GetOrigin() int64 {
 	return 0
 }
 
+func (x *Assignment) GetPooled() []string {
+	if x != nil {
+		return x.Pooled
+	}
+	return nil
+}
+
+func (x *Assignment) GetFenced() bool {
+	if x != nil {
+		return x.Fenced
+	}
+	return false
+}
+
+func (x *Assignment) GetOrder() *StartOrder {
+	if x != nil {
+		return x.Order
+	}
+	return nil
+}
+
+// StartOrder delays a unit's first start in each boot of its machine, for a bounded time.
+type StartOrder struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	ClearedFor    string                 `protobuf:"bytes,1,opt,name=cleared_for,json=clearedFor,proto3" json:"cleared_for,omitempty"` // the incarnation in which it need not wait
+	Awaited       string                 `protobuf:"bytes,2,opt,name=awaited,proto3" json:"awaited,omitempty"`                         // the unit that it waits for; empty: none so far
+	Failure       string                 `protobuf:"bytes,3,opt,name=failure,proto3" json:"failure,omitempty"`                         // why that unit is unhealthy; empty: it isn't
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StartOrder) Reset() {
+	*x = StartOrder{}
+	mi := &file_registry_record_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StartOrder) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StartOrder) ProtoMessage() {}
+
+func (x *StartOrder) ProtoReflect() protoreflect.Message {
+	mi := &file_registry_record_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StartOrder.ProtoReflect.Descriptor instead.
+func (*StartOrder) Descriptor() ([]byte, []int) {
+	return file_registry_record_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *StartOrder) GetClearedFor() string {
+	if x != nil {
+		return x.ClearedFor
+	}
+	return ""
+}
+
+func (x *StartOrder) GetAwaited() string {
+	if x != nil {
+		return x.Awaited
+	}
+	return ""
+}
+
+func (x *StartOrder) GetFailure() string {
+	if x != nil {
+		return x.Failure
+	}
+	return ""
+}
+
 // Observed is kept under observed/<machine>/<unit>, written by the machine
 // when it changes.
 type Observed struct {
@@ -2172,13 +2435,15 @@ type Observed struct {
 	Withdrawn         bool                   `protobuf:"varint,27,opt,name=withdrawn,proto3" json:"withdrawn,omitempty"`                                                                          // it is about to be stopped, and is to get no new calls
 	Backend           *Backend               `protobuf:"bytes,28,opt,name=backend,proto3" json:"backend,omitempty"`                                                                               // absent: it has no Route=, or doesn't run
 	Origin            int64                  `protobuf:"varint,29,opt,name=origin,proto3" json:"origin,omitempty"`                                                                                // of the unit that generation belongs to, as it was assigned
+	HostName          string                 `protobuf:"bytes,37,opt,name=host_name,json=hostName,proto3" json:"host_name,omitempty"`                                                             // that nsrun chose for its container, if that is on an overlay network
+	Fenced            bool                   `protobuf:"varint,40,opt,name=fenced,proto3" json:"fenced,omitempty"`                                                                                // Assignment.fenced is in force
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
 
 func (x *Observed) Reset() {
 	*x = Observed{}
-	mi := &file_registry_record_proto_msgTypes[17]
+	mi := &file_registry_record_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2190,7 +2455,7 @@ func (x *Observed) String() string {
 func (*Observed) ProtoMessage() {}
 
 func (x *Observed) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[17]
+	mi := &file_registry_record_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2203,7 +2468,7 @@ func (x *Observed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Observed.ProtoReflect.Descriptor instead.
 func (*Observed) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{17}
+	return file_registry_record_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Observed) GetVersion() uint32 {
@@ -2409,6 +2674,20 @@ func (x *Observed) GetOrigin() int64 {
 	return 0
 }
 
+func (x *Observed) GetHostName() string {
+	if x != nil {
+		return x.HostName
+	}
+	return ""
+}
+
+func (x *Observed) GetFenced() bool {
+	if x != nil {
+		return x.Fenced
+	}
+	return false
+}
+
 // Backend is where a unit with Route= serves.
 type Backend struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2422,7 +2701,7 @@ type Backend struct {
 
 func (x *Backend) Reset() {
 	*x = Backend{}
-	mi := &file_registry_record_proto_msgTypes[18]
+	mi := &file_registry_record_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2434,7 +2713,7 @@ func (x *Backend) String() string {
 func (*Backend) ProtoMessage() {}
 
 func (x *Backend) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[18]
+	mi := &file_registry_record_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2447,7 +2726,7 @@ func (x *Backend) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Backend.ProtoReflect.Descriptor instead.
 func (*Backend) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{18}
+	return file_registry_record_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Backend) GetPort() uint32 {
@@ -2493,7 +2772,7 @@ type Volume struct {
 
 func (x *Volume) Reset() {
 	*x = Volume{}
-	mi := &file_registry_record_proto_msgTypes[19]
+	mi := &file_registry_record_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2505,7 +2784,7 @@ func (x *Volume) String() string {
 func (*Volume) ProtoMessage() {}
 
 func (x *Volume) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[19]
+	mi := &file_registry_record_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2518,7 +2797,7 @@ func (x *Volume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Volume.ProtoReflect.Descriptor instead.
 func (*Volume) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{19}
+	return file_registry_record_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Volume) GetVersion() uint32 {
@@ -2568,7 +2847,7 @@ type Loss struct {
 
 func (x *Loss) Reset() {
 	*x = Loss{}
-	mi := &file_registry_record_proto_msgTypes[20]
+	mi := &file_registry_record_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2580,7 +2859,7 @@ func (x *Loss) String() string {
 func (*Loss) ProtoMessage() {}
 
 func (x *Loss) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[20]
+	mi := &file_registry_record_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2593,7 +2872,7 @@ func (x *Loss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Loss.ProtoReflect.Descriptor instead.
 func (*Loss) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{20}
+	return file_registry_record_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Loss) GetVersion() uint32 {
@@ -2625,7 +2904,7 @@ type LostVolume struct {
 
 func (x *LostVolume) Reset() {
 	*x = LostVolume{}
-	mi := &file_registry_record_proto_msgTypes[21]
+	mi := &file_registry_record_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2637,7 +2916,7 @@ func (x *LostVolume) String() string {
 func (*LostVolume) ProtoMessage() {}
 
 func (x *LostVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[21]
+	mi := &file_registry_record_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2650,7 +2929,7 @@ func (x *LostVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LostVolume.ProtoReflect.Descriptor instead.
 func (*LostVolume) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{21}
+	return file_registry_record_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *LostVolume) GetName() string {
@@ -2715,7 +2994,7 @@ type Secret struct {
 
 func (x *Secret) Reset() {
 	*x = Secret{}
-	mi := &file_registry_record_proto_msgTypes[22]
+	mi := &file_registry_record_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2727,7 +3006,7 @@ func (x *Secret) String() string {
 func (*Secret) ProtoMessage() {}
 
 func (x *Secret) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[22]
+	mi := &file_registry_record_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2740,7 +3019,7 @@ func (x *Secret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Secret.ProtoReflect.Descriptor instead.
 func (*Secret) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{22}
+	return file_registry_record_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Secret) GetVersion() uint32 {
@@ -2824,7 +3103,7 @@ type Sealed struct {
 
 func (x *Sealed) Reset() {
 	*x = Sealed{}
-	mi := &file_registry_record_proto_msgTypes[23]
+	mi := &file_registry_record_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2836,7 +3115,7 @@ func (x *Sealed) String() string {
 func (*Sealed) ProtoMessage() {}
 
 func (x *Sealed) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[23]
+	mi := &file_registry_record_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2849,7 +3128,7 @@ func (x *Sealed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sealed.ProtoReflect.Descriptor instead.
 func (*Sealed) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{23}
+	return file_registry_record_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Sealed) GetVersion() uint32 {
@@ -2881,7 +3160,7 @@ type Pending struct {
 
 func (x *Pending) Reset() {
 	*x = Pending{}
-	mi := &file_registry_record_proto_msgTypes[24]
+	mi := &file_registry_record_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2893,7 +3172,7 @@ func (x *Pending) String() string {
 func (*Pending) ProtoMessage() {}
 
 func (x *Pending) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[24]
+	mi := &file_registry_record_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2906,7 +3185,7 @@ func (x *Pending) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pending.ProtoReflect.Descriptor instead.
 func (*Pending) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{24}
+	return file_registry_record_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Pending) GetVersion() uint32 {
@@ -2964,7 +3243,7 @@ type Refusal struct {
 
 func (x *Refusal) Reset() {
 	*x = Refusal{}
-	mi := &file_registry_record_proto_msgTypes[25]
+	mi := &file_registry_record_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2976,7 +3255,7 @@ func (x *Refusal) String() string {
 func (*Refusal) ProtoMessage() {}
 
 func (x *Refusal) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[25]
+	mi := &file_registry_record_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2989,7 +3268,7 @@ func (x *Refusal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Refusal.ProtoReflect.Descriptor instead.
 func (*Refusal) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{25}
+	return file_registry_record_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Refusal) GetRule() string {
@@ -3026,20 +3305,22 @@ type Leader struct {
 	Version       uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
 	Machine       string                 `protobuf:"bytes,2,opt,name=machine,proto3" json:"machine,omitempty"`
 	Incarnation   string                 `protobuf:"bytes,3,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
-	Rollouts      bool                   `protobuf:"varint,4,opt,name=rollouts,proto3" json:"rollouts,omitempty"`  // it ends units' rollouts; an older one lets them be
-	Reboots       bool                   `protobuf:"varint,5,opt,name=reboots,proto3" json:"reboots,omitempty"`    // it carries out machines' reboots; an older one lets them be
-	Choices       bool                   `protobuf:"varint,6,opt,name=choices,proto3" json:"choices,omitempty"`    // it heeds which machines were promoted or demoted; an older one doesn't
-	Releases      bool                   `protobuf:"varint,7,opt,name=releases,proto3" json:"releases,omitempty"`  // it carries out releases of sets; an older one ignores them
-	Overlays      bool                   `protobuf:"varint,8,opt,name=overlays,proto3" json:"overlays,omitempty"`  // it gives addresses to overlay networks; an older one doesn't
-	Ingress       bool                   `protobuf:"varint,9,opt,name=ingress,proto3" json:"ingress,omitempty"`    // it knows the ingress, floating addresses and UpdateOrder=; an older one doesn't
-	Notifies      bool                   `protobuf:"varint,10,opt,name=notifies,proto3" json:"notifies,omitempty"` // it sends notifications; an older one doesn't
+	Rollouts      bool                   `protobuf:"varint,4,opt,name=rollouts,proto3" json:"rollouts,omitempty"`               // it ends units' rollouts; an older one lets them be
+	Reboots       bool                   `protobuf:"varint,5,opt,name=reboots,proto3" json:"reboots,omitempty"`                 // it carries out machines' reboots; an older one lets them be
+	Choices       bool                   `protobuf:"varint,6,opt,name=choices,proto3" json:"choices,omitempty"`                 // it heeds which machines were promoted or demoted; an older one doesn't
+	Releases      bool                   `protobuf:"varint,7,opt,name=releases,proto3" json:"releases,omitempty"`               // it carries out releases of sets; an older one ignores them
+	Overlays      bool                   `protobuf:"varint,8,opt,name=overlays,proto3" json:"overlays,omitempty"`               // it gives addresses to overlay networks; an older one doesn't
+	Ingress       bool                   `protobuf:"varint,9,opt,name=ingress,proto3" json:"ingress,omitempty"`                 // it knows the ingress, floating addresses and UpdateOrder=; an older one doesn't
+	Notifies      bool                   `protobuf:"varint,10,opt,name=notifies,proto3" json:"notifies,omitempty"`              // it sends notifications; an older one doesn't
+	Operations    bool                   `protobuf:"varint,70,opt,name=operations,proto3" json:"operations,omitempty"`          // it carries out operations on volumes; an older one ignores them
+	OneOffs       bool                   `protobuf:"varint,85,opt,name=one_offs,json=oneOffs,proto3" json:"one_offs,omitempty"` // it destroys one-off units; an older one would leave them
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Leader) Reset() {
 	*x = Leader{}
-	mi := &file_registry_record_proto_msgTypes[26]
+	mi := &file_registry_record_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3051,7 +3332,7 @@ func (x *Leader) String() string {
 func (*Leader) ProtoMessage() {}
 
 func (x *Leader) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[26]
+	mi := &file_registry_record_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3064,7 +3345,7 @@ func (x *Leader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Leader.ProtoReflect.Descriptor instead.
 func (*Leader) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{26}
+	return file_registry_record_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Leader) GetVersion() uint32 {
@@ -3137,6 +3418,20 @@ func (x *Leader) GetNotifies() bool {
 	return false
 }
 
+func (x *Leader) GetOperations() bool {
+	if x != nil {
+		return x.Operations
+	}
+	return false
+}
+
+func (x *Leader) GetOneOffs() bool {
+	if x != nil {
+		return x.OneOffs
+	}
+	return false
+}
+
 // Token is kept under tokens/<sha256 of the secret>, on a lease of its own,
 // and deleted by the transaction that spends it.
 type Token struct {
@@ -3151,7 +3446,7 @@ type Token struct {
 
 func (x *Token) Reset() {
 	*x = Token{}
-	mi := &file_registry_record_proto_msgTypes[27]
+	mi := &file_registry_record_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3163,7 +3458,7 @@ func (x *Token) String() string {
 func (*Token) ProtoMessage() {}
 
 func (x *Token) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[27]
+	mi := &file_registry_record_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3176,7 +3471,7 @@ func (x *Token) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Token.ProtoReflect.Descriptor instead.
 func (*Token) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{27}
+	return file_registry_record_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Token) GetVersion() uint32 {
@@ -3223,7 +3518,7 @@ type Operator struct {
 
 func (x *Operator) Reset() {
 	*x = Operator{}
-	mi := &file_registry_record_proto_msgTypes[28]
+	mi := &file_registry_record_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3235,7 +3530,7 @@ func (x *Operator) String() string {
 func (*Operator) ProtoMessage() {}
 
 func (x *Operator) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[28]
+	mi := &file_registry_record_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3248,7 +3543,7 @@ func (x *Operator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Operator.ProtoReflect.Descriptor instead.
 func (*Operator) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{28}
+	return file_registry_record_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Operator) GetVersion() uint32 {
@@ -3300,7 +3595,7 @@ type OperatorCertificate struct {
 
 func (x *OperatorCertificate) Reset() {
 	*x = OperatorCertificate{}
-	mi := &file_registry_record_proto_msgTypes[29]
+	mi := &file_registry_record_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3312,7 +3607,7 @@ func (x *OperatorCertificate) String() string {
 func (*OperatorCertificate) ProtoMessage() {}
 
 func (x *OperatorCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[29]
+	mi := &file_registry_record_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3325,7 +3620,7 @@ func (x *OperatorCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorCertificate.ProtoReflect.Descriptor instead.
 func (*OperatorCertificate) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{29}
+	return file_registry_record_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *OperatorCertificate) GetSerial() string {
@@ -3385,7 +3680,7 @@ type Grant struct {
 
 func (x *Grant) Reset() {
 	*x = Grant{}
-	mi := &file_registry_record_proto_msgTypes[30]
+	mi := &file_registry_record_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3397,7 +3692,7 @@ func (x *Grant) String() string {
 func (*Grant) ProtoMessage() {}
 
 func (x *Grant) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[30]
+	mi := &file_registry_record_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3410,7 +3705,7 @@ func (x *Grant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Grant.ProtoReflect.Descriptor instead.
 func (*Grant) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{30}
+	return file_registry_record_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Grant) GetVersion() uint32 {
@@ -3467,7 +3762,7 @@ type PortRange struct {
 
 func (x *PortRange) Reset() {
 	*x = PortRange{}
-	mi := &file_registry_record_proto_msgTypes[31]
+	mi := &file_registry_record_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3479,7 +3774,7 @@ func (x *PortRange) String() string {
 func (*PortRange) ProtoMessage() {}
 
 func (x *PortRange) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[31]
+	mi := &file_registry_record_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3492,7 +3787,7 @@ func (x *PortRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PortRange.ProtoReflect.Descriptor instead.
 func (*PortRange) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{31}
+	return file_registry_record_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *PortRange) GetFirst() uint32 {
@@ -3527,7 +3822,7 @@ type Owner struct {
 
 func (x *Owner) Reset() {
 	*x = Owner{}
-	mi := &file_registry_record_proto_msgTypes[32]
+	mi := &file_registry_record_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3539,7 +3834,7 @@ func (x *Owner) String() string {
 func (*Owner) ProtoMessage() {}
 
 func (x *Owner) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[32]
+	mi := &file_registry_record_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3552,7 +3847,7 @@ func (x *Owner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Owner.ProtoReflect.Descriptor instead.
 func (*Owner) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{32}
+	return file_registry_record_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Owner) GetVersion() uint32 {
@@ -3589,7 +3884,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\bpromoted\x18\x05 \x01(\bR\bpromoted\x12\x10\n" +
 	"\x03api\x18\x06 \x01(\tR\x03api\x12\x12\n" +
 	"\x04gate\x18\a \x01(\tR\x04gate\x12\x16\n" +
-	"\x06gossip\x18\b \x01(\tR\x06gossip\"\xd5\b\n" +
+	"\x06gossip\x18\b \x01(\tR\x06gossip\"\xb2\t\n" +
 	"\x04Unit\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
 	"\x04file\x18\x02 \x01(\tR\x04file\x121\n" +
@@ -3620,13 +3915,17 @@ const file_registry_record_proto_rawDesc = "" +
 	"\vvolume_move\x18\x17 \x03(\tR\n" +
 	"volumeMove\x124\n" +
 	"\x16volume_move_generation\x18\x18 \x01(\x04R\x14volumeMoveGeneration\x128\n" +
-	"\arelease\x18\x19 \x01(\v2\x1e.clusterd.registry.ReleaseMarkR\arelease\x1a9\n" +
+	"\arelease\x18\x19 \x01(\v2\x1e.clusterd.registry.ReleaseMarkR\arelease\x12\x1f\n" +
+	"\vstopped_for\x18F \x01(\tR\n" +
+	"stoppedFor\x12\x17\n" +
+	"\aone_off\x18U \x01(\bR\x06oneOff\x12!\n" +
+	"\fcheck_passed\x18] \x01(\bR\vcheckPassed\x1a9\n" +
 	"\vImagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
 	"\fSecretsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xb3\x01\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xfd\x01\n" +
 	"\vReleaseMark\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1e\n" +
 	"\n" +
@@ -3634,7 +3933,22 @@ const file_registry_record_proto_rawDesc = "" +
 	"generation\x125\n" +
 	"\x05stage\x18\x03 \x01(\x0e2\x1f.clusterd.registry.ReleaseStageR\x05stage\x12\x18\n" +
 	"\awatched\x18\x04 \x01(\bR\awatched\x12#\n" +
-	"\rplaced_before\x18\x05 \x01(\bR\fplacedBefore\"\xf0\x01\n" +
+	"\rplaced_before\x18\x05 \x01(\bR\fplacedBefore\x12.\n" +
+	"\x04work\x18\x06 \x01(\v2\x1a.clusterd.registry.JobWorkR\x04work\x12\x18\n" +
+	"\aretries\x18\x0f \x01(\rR\aretries\"x\n" +
+	"\aJobWork\x12\x1e\n" +
+	"\n" +
+	"generation\x18\x01 \x01(\x04R\n" +
+	"generation\x129\n" +
+	"\bdatasets\x18\x02 \x03(\v2\x1d.clusterd.registry.JobDatasetR\bdatasets\x12\x12\n" +
+	"\x04lost\x18\x03 \x01(\tR\x04lost\"z\n" +
+	"\n" +
+	"JobDataset\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
+	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x16\n" +
+	"\x06holder\x18\x03 \x01(\tR\x06holder\x12\x12\n" +
+	"\x04boot\x18\x04 \x01(\tR\x04boot\x12\x18\n" +
+	"\abarrier\x18\x05 \x01(\x04R\abarrier\"\xf0\x01\n" +
 	"\n" +
 	"TimerState\x12\x1e\n" +
 	"\n" +
@@ -3779,7 +4093,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\aRemoved\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x10\n" +
 	"\x03who\x18\x02 \x01(\tR\x03who\x12&\n" +
-	"\x0fremoved_unix_ms\x18\x03 \x01(\x03R\rremovedUnixMs\"\xda\x06\n" +
+	"\x0fremoved_unix_ms\x18\x03 \x01(\x03R\rremovedUnixMs\"\xbf\a\n" +
 	"\n" +
 	"Assignment\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
@@ -3807,13 +4121,22 @@ const file_registry_record_proto_rawDesc = "" +
 	"\n" +
 	"refused_by\x18\x15 \x01(\tR\trefusedBy\x12\x18\n" +
 	"\arefusal\x18\x16 \x01(\tR\arefusal\x12\x16\n" +
-	"\x06origin\x18\x17 \x01(\x03R\x06origin\x1a9\n" +
+	"\x06origin\x18\x17 \x01(\x03R\x06origin\x12\x16\n" +
+	"\x06pooled\x18( \x03(\tR\x06pooled\x12\x16\n" +
+	"\x06fenced\x18) \x01(\bR\x06fenced\x123\n" +
+	"\x05order\x187 \x01(\v2\x1d.clusterd.registry.StartOrderR\x05order\x1a9\n" +
 	"\vImagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
 	"\fSecretsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xf1\b\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"a\n" +
+	"\n" +
+	"StartOrder\x12\x1f\n" +
+	"\vcleared_for\x18\x01 \x01(\tR\n" +
+	"clearedFor\x12\x18\n" +
+	"\aawaited\x18\x02 \x01(\tR\aawaited\x12\x18\n" +
+	"\afailure\x18\x03 \x01(\tR\afailure\"\xa6\t\n" +
 	"\bObserved\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
 	"\x04load\x18\x02 \x01(\tR\x04load\x12\x16\n" +
@@ -3847,7 +4170,9 @@ const file_registry_record_proto_rawDesc = "" +
 	"\taddresses\x18\x1a \x03(\v2*.clusterd.registry.Observed.AddressesEntryR\taddresses\x12\x1c\n" +
 	"\twithdrawn\x18\x1b \x01(\bR\twithdrawn\x124\n" +
 	"\abackend\x18\x1c \x01(\v2\x1a.clusterd.registry.BackendR\abackend\x12\x16\n" +
-	"\x06origin\x18\x1d \x01(\x03R\x06origin\x1a9\n" +
+	"\x06origin\x18\x1d \x01(\x03R\x06origin\x12\x1b\n" +
+	"\thost_name\x18% \x01(\tR\bhostName\x12\x16\n" +
+	"\x06fenced\x18( \x01(\bR\x06fenced\x1a9\n" +
 	"\vImagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a<\n" +
@@ -3909,7 +4234,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x04rule\x18\x01 \x01(\tR\x04rule\x12\x16\n" +
 	"\x06detail\x18\x02 \x01(\tR\x06detail\x12\x1a\n" +
 	"\bmachines\x18\x03 \x03(\tR\bmachines\x12\x16\n" +
-	"\x06others\x18\x04 \x01(\rR\x06others\"\x9c\x02\n" +
+	"\x06others\x18\x04 \x01(\rR\x06others\"\xd7\x02\n" +
 	"\x06Leader\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
 	"\amachine\x18\x02 \x01(\tR\amachine\x12 \n" +
@@ -3921,7 +4246,11 @@ const file_registry_record_proto_rawDesc = "" +
 	"\boverlays\x18\b \x01(\bR\boverlays\x12\x18\n" +
 	"\aingress\x18\t \x01(\bR\aingress\x12\x1a\n" +
 	"\bnotifies\x18\n" +
-	" \x01(\bR\bnotifies\"w\n" +
+	" \x01(\bR\bnotifies\x12\x1e\n" +
+	"\n" +
+	"operations\x18F \x01(\bR\n" +
+	"operations\x12\x19\n" +
+	"\bone_offs\x18U \x01(\bR\aoneOffs\"w\n" +
 	"\x05Token\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12&\n" +
 	"\x0fexpires_unix_ms\x18\x02 \x01(\x03R\rexpiresUnixMs\x12\x10\n" +
@@ -3991,7 +4320,7 @@ func file_registry_record_proto_rawDescGZIP() []byte {
 }
 
 var file_registry_record_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_registry_record_proto_msgTypes = make([]protoimpl.MessageInfo, 46)
+var file_registry_record_proto_msgTypes = make([]protoimpl.MessageInfo, 49)
 var file_registry_record_proto_goTypes = []any{
 	(Target)(0),                 // 0: clusterd.registry.Target
 	(ReleaseStage)(0),           // 1: clusterd.registry.ReleaseStage
@@ -4001,89 +4330,95 @@ var file_registry_record_proto_goTypes = []any{
 	(*Member)(nil),              // 5: clusterd.registry.Member
 	(*Unit)(nil),                // 6: clusterd.registry.Unit
 	(*ReleaseMark)(nil),         // 7: clusterd.registry.ReleaseMark
-	(*TimerState)(nil),          // 8: clusterd.registry.TimerState
-	(*Rollout)(nil),             // 9: clusterd.registry.Rollout
-	(*RolloutFailure)(nil),      // 10: clusterd.registry.RolloutFailure
-	(*Wish)(nil),                // 11: clusterd.registry.Wish
-	(*UnitVersion)(nil),         // 12: clusterd.registry.UnitVersion
-	(*Machine)(nil),             // 13: clusterd.registry.Machine
-	(*PathFault)(nil),           // 14: clusterd.registry.PathFault
-	(*Alive)(nil),               // 15: clusterd.registry.Alive
-	(*Settings)(nil),            // 16: clusterd.registry.Settings
-	(*Away)(nil),                // 17: clusterd.registry.Away
-	(*Reboot)(nil),              // 18: clusterd.registry.Reboot
-	(*Removed)(nil),             // 19: clusterd.registry.Removed
-	(*Assignment)(nil),          // 20: clusterd.registry.Assignment
-	(*Observed)(nil),            // 21: clusterd.registry.Observed
-	(*Backend)(nil),             // 22: clusterd.registry.Backend
-	(*Volume)(nil),              // 23: clusterd.registry.Volume
-	(*Loss)(nil),                // 24: clusterd.registry.Loss
-	(*LostVolume)(nil),          // 25: clusterd.registry.LostVolume
-	(*Secret)(nil),              // 26: clusterd.registry.Secret
-	(*Sealed)(nil),              // 27: clusterd.registry.Sealed
-	(*Pending)(nil),             // 28: clusterd.registry.Pending
-	(*Refusal)(nil),             // 29: clusterd.registry.Refusal
-	(*Leader)(nil),              // 30: clusterd.registry.Leader
-	(*Token)(nil),               // 31: clusterd.registry.Token
-	(*Operator)(nil),            // 32: clusterd.registry.Operator
-	(*OperatorCertificate)(nil), // 33: clusterd.registry.OperatorCertificate
-	(*Grant)(nil),               // 34: clusterd.registry.Grant
-	(*PortRange)(nil),           // 35: clusterd.registry.PortRange
-	(*Owner)(nil),               // 36: clusterd.registry.Owner
-	nil,                         // 37: clusterd.registry.Unit.ImagesEntry
-	nil,                         // 38: clusterd.registry.Unit.SecretsEntry
-	nil,                         // 39: clusterd.registry.Rollout.OnTrialEntry
-	nil,                         // 40: clusterd.registry.UnitVersion.ImagesEntry
-	nil,                         // 41: clusterd.registry.UnitVersion.SecretsEntry
-	nil,                         // 42: clusterd.registry.Machine.MetadataEntry
-	nil,                         // 43: clusterd.registry.Machine.FactsEntry
-	nil,                         // 44: clusterd.registry.Settings.MetadataEntry
-	nil,                         // 45: clusterd.registry.Settings.AcknowledgedEntry
-	nil,                         // 46: clusterd.registry.Assignment.ImagesEntry
-	nil,                         // 47: clusterd.registry.Assignment.SecretsEntry
-	nil,                         // 48: clusterd.registry.Observed.ImagesEntry
-	nil,                         // 49: clusterd.registry.Observed.AddressesEntry
+	(*JobWork)(nil),             // 8: clusterd.registry.JobWork
+	(*JobDataset)(nil),          // 9: clusterd.registry.JobDataset
+	(*TimerState)(nil),          // 10: clusterd.registry.TimerState
+	(*Rollout)(nil),             // 11: clusterd.registry.Rollout
+	(*RolloutFailure)(nil),      // 12: clusterd.registry.RolloutFailure
+	(*Wish)(nil),                // 13: clusterd.registry.Wish
+	(*UnitVersion)(nil),         // 14: clusterd.registry.UnitVersion
+	(*Machine)(nil),             // 15: clusterd.registry.Machine
+	(*PathFault)(nil),           // 16: clusterd.registry.PathFault
+	(*Alive)(nil),               // 17: clusterd.registry.Alive
+	(*Settings)(nil),            // 18: clusterd.registry.Settings
+	(*Away)(nil),                // 19: clusterd.registry.Away
+	(*Reboot)(nil),              // 20: clusterd.registry.Reboot
+	(*Removed)(nil),             // 21: clusterd.registry.Removed
+	(*Assignment)(nil),          // 22: clusterd.registry.Assignment
+	(*StartOrder)(nil),          // 23: clusterd.registry.StartOrder
+	(*Observed)(nil),            // 24: clusterd.registry.Observed
+	(*Backend)(nil),             // 25: clusterd.registry.Backend
+	(*Volume)(nil),              // 26: clusterd.registry.Volume
+	(*Loss)(nil),                // 27: clusterd.registry.Loss
+	(*LostVolume)(nil),          // 28: clusterd.registry.LostVolume
+	(*Secret)(nil),              // 29: clusterd.registry.Secret
+	(*Sealed)(nil),              // 30: clusterd.registry.Sealed
+	(*Pending)(nil),             // 31: clusterd.registry.Pending
+	(*Refusal)(nil),             // 32: clusterd.registry.Refusal
+	(*Leader)(nil),              // 33: clusterd.registry.Leader
+	(*Token)(nil),               // 34: clusterd.registry.Token
+	(*Operator)(nil),            // 35: clusterd.registry.Operator
+	(*OperatorCertificate)(nil), // 36: clusterd.registry.OperatorCertificate
+	(*Grant)(nil),               // 37: clusterd.registry.Grant
+	(*PortRange)(nil),           // 38: clusterd.registry.PortRange
+	(*Owner)(nil),               // 39: clusterd.registry.Owner
+	nil,                         // 40: clusterd.registry.Unit.ImagesEntry
+	nil,                         // 41: clusterd.registry.Unit.SecretsEntry
+	nil,                         // 42: clusterd.registry.Rollout.OnTrialEntry
+	nil,                         // 43: clusterd.registry.UnitVersion.ImagesEntry
+	nil,                         // 44: clusterd.registry.UnitVersion.SecretsEntry
+	nil,                         // 45: clusterd.registry.Machine.MetadataEntry
+	nil,                         // 46: clusterd.registry.Machine.FactsEntry
+	nil,                         // 47: clusterd.registry.Settings.MetadataEntry
+	nil,                         // 48: clusterd.registry.Settings.AcknowledgedEntry
+	nil,                         // 49: clusterd.registry.Assignment.ImagesEntry
+	nil,                         // 50: clusterd.registry.Assignment.SecretsEntry
+	nil,                         // 51: clusterd.registry.Observed.ImagesEntry
+	nil,                         // 52: clusterd.registry.Observed.AddressesEntry
 }
 var file_registry_record_proto_depIdxs = []int32{
 	0,  // 0: clusterd.registry.Unit.target:type_name -> clusterd.registry.Target
-	12, // 1: clusterd.registry.Unit.history:type_name -> clusterd.registry.UnitVersion
-	11, // 2: clusterd.registry.Unit.wish:type_name -> clusterd.registry.Wish
-	37, // 3: clusterd.registry.Unit.images:type_name -> clusterd.registry.Unit.ImagesEntry
-	38, // 4: clusterd.registry.Unit.secrets:type_name -> clusterd.registry.Unit.SecretsEntry
-	9,  // 5: clusterd.registry.Unit.rollout:type_name -> clusterd.registry.Rollout
-	8,  // 6: clusterd.registry.Unit.timer:type_name -> clusterd.registry.TimerState
+	14, // 1: clusterd.registry.Unit.history:type_name -> clusterd.registry.UnitVersion
+	13, // 2: clusterd.registry.Unit.wish:type_name -> clusterd.registry.Wish
+	40, // 3: clusterd.registry.Unit.images:type_name -> clusterd.registry.Unit.ImagesEntry
+	41, // 4: clusterd.registry.Unit.secrets:type_name -> clusterd.registry.Unit.SecretsEntry
+	11, // 5: clusterd.registry.Unit.rollout:type_name -> clusterd.registry.Rollout
+	10, // 6: clusterd.registry.Unit.timer:type_name -> clusterd.registry.TimerState
 	7,  // 7: clusterd.registry.Unit.release:type_name -> clusterd.registry.ReleaseMark
 	1,  // 8: clusterd.registry.ReleaseMark.stage:type_name -> clusterd.registry.ReleaseStage
-	12, // 9: clusterd.registry.Rollout.before:type_name -> clusterd.registry.UnitVersion
-	10, // 10: clusterd.registry.Rollout.failure:type_name -> clusterd.registry.RolloutFailure
-	39, // 11: clusterd.registry.Rollout.on_trial:type_name -> clusterd.registry.Rollout.OnTrialEntry
-	40, // 12: clusterd.registry.UnitVersion.images:type_name -> clusterd.registry.UnitVersion.ImagesEntry
-	41, // 13: clusterd.registry.UnitVersion.secrets:type_name -> clusterd.registry.UnitVersion.SecretsEntry
-	42, // 14: clusterd.registry.Machine.metadata:type_name -> clusterd.registry.Machine.MetadataEntry
-	43, // 15: clusterd.registry.Machine.facts:type_name -> clusterd.registry.Machine.FactsEntry
-	14, // 16: clusterd.registry.Machine.path_faults:type_name -> clusterd.registry.PathFault
-	44, // 17: clusterd.registry.Settings.metadata:type_name -> clusterd.registry.Settings.MetadataEntry
-	2,  // 18: clusterd.registry.Settings.control:type_name -> clusterd.registry.Choice
-	45, // 19: clusterd.registry.Settings.acknowledged:type_name -> clusterd.registry.Settings.AcknowledgedEntry
-	3,  // 20: clusterd.registry.Reboot.phase:type_name -> clusterd.registry.RebootPhase
-	0,  // 21: clusterd.registry.Assignment.target:type_name -> clusterd.registry.Target
-	46, // 22: clusterd.registry.Assignment.images:type_name -> clusterd.registry.Assignment.ImagesEntry
-	47, // 23: clusterd.registry.Assignment.secrets:type_name -> clusterd.registry.Assignment.SecretsEntry
-	8,  // 24: clusterd.registry.Assignment.timer:type_name -> clusterd.registry.TimerState
-	48, // 25: clusterd.registry.Observed.images:type_name -> clusterd.registry.Observed.ImagesEntry
-	8,  // 26: clusterd.registry.Observed.timer:type_name -> clusterd.registry.TimerState
-	49, // 27: clusterd.registry.Observed.addresses:type_name -> clusterd.registry.Observed.AddressesEntry
-	22, // 28: clusterd.registry.Observed.backend:type_name -> clusterd.registry.Backend
-	25, // 29: clusterd.registry.Loss.volumes:type_name -> clusterd.registry.LostVolume
-	10, // 30: clusterd.registry.Secret.failure:type_name -> clusterd.registry.RolloutFailure
-	29, // 31: clusterd.registry.Pending.refusals:type_name -> clusterd.registry.Refusal
-	33, // 32: clusterd.registry.Operator.certificates:type_name -> clusterd.registry.OperatorCertificate
-	35, // 33: clusterd.registry.Grant.ports:type_name -> clusterd.registry.PortRange
-	34, // [34:34] is the sub-list for method output_type
-	34, // [34:34] is the sub-list for method input_type
-	34, // [34:34] is the sub-list for extension type_name
-	34, // [34:34] is the sub-list for extension extendee
-	0,  // [0:34] is the sub-list for field type_name
+	8,  // 9: clusterd.registry.ReleaseMark.work:type_name -> clusterd.registry.JobWork
+	9,  // 10: clusterd.registry.JobWork.datasets:type_name -> clusterd.registry.JobDataset
+	14, // 11: clusterd.registry.Rollout.before:type_name -> clusterd.registry.UnitVersion
+	12, // 12: clusterd.registry.Rollout.failure:type_name -> clusterd.registry.RolloutFailure
+	42, // 13: clusterd.registry.Rollout.on_trial:type_name -> clusterd.registry.Rollout.OnTrialEntry
+	43, // 14: clusterd.registry.UnitVersion.images:type_name -> clusterd.registry.UnitVersion.ImagesEntry
+	44, // 15: clusterd.registry.UnitVersion.secrets:type_name -> clusterd.registry.UnitVersion.SecretsEntry
+	45, // 16: clusterd.registry.Machine.metadata:type_name -> clusterd.registry.Machine.MetadataEntry
+	46, // 17: clusterd.registry.Machine.facts:type_name -> clusterd.registry.Machine.FactsEntry
+	16, // 18: clusterd.registry.Machine.path_faults:type_name -> clusterd.registry.PathFault
+	47, // 19: clusterd.registry.Settings.metadata:type_name -> clusterd.registry.Settings.MetadataEntry
+	2,  // 20: clusterd.registry.Settings.control:type_name -> clusterd.registry.Choice
+	48, // 21: clusterd.registry.Settings.acknowledged:type_name -> clusterd.registry.Settings.AcknowledgedEntry
+	3,  // 22: clusterd.registry.Reboot.phase:type_name -> clusterd.registry.RebootPhase
+	0,  // 23: clusterd.registry.Assignment.target:type_name -> clusterd.registry.Target
+	49, // 24: clusterd.registry.Assignment.images:type_name -> clusterd.registry.Assignment.ImagesEntry
+	50, // 25: clusterd.registry.Assignment.secrets:type_name -> clusterd.registry.Assignment.SecretsEntry
+	10, // 26: clusterd.registry.Assignment.timer:type_name -> clusterd.registry.TimerState
+	23, // 27: clusterd.registry.Assignment.order:type_name -> clusterd.registry.StartOrder
+	51, // 28: clusterd.registry.Observed.images:type_name -> clusterd.registry.Observed.ImagesEntry
+	10, // 29: clusterd.registry.Observed.timer:type_name -> clusterd.registry.TimerState
+	52, // 30: clusterd.registry.Observed.addresses:type_name -> clusterd.registry.Observed.AddressesEntry
+	25, // 31: clusterd.registry.Observed.backend:type_name -> clusterd.registry.Backend
+	28, // 32: clusterd.registry.Loss.volumes:type_name -> clusterd.registry.LostVolume
+	12, // 33: clusterd.registry.Secret.failure:type_name -> clusterd.registry.RolloutFailure
+	32, // 34: clusterd.registry.Pending.refusals:type_name -> clusterd.registry.Refusal
+	36, // 35: clusterd.registry.Operator.certificates:type_name -> clusterd.registry.OperatorCertificate
+	38, // 36: clusterd.registry.Grant.ports:type_name -> clusterd.registry.PortRange
+	37, // [37:37] is the sub-list for method output_type
+	37, // [37:37] is the sub-list for method input_type
+	37, // [37:37] is the sub-list for extension type_name
+	37, // [37:37] is the sub-list for extension extendee
+	0,  // [0:37] is the sub-list for field type_name
 }
 
 func init() { file_registry_record_proto_init() }
@@ -4097,7 +4432,7 @@ func file_registry_record_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_registry_record_proto_rawDesc), len(file_registry_record_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   46,
+			NumMessages:   49,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

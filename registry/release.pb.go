@@ -509,6 +509,9 @@ type ReleaseStep struct {
 	AwaitedJob    bool                   `protobuf:"varint,3,opt,name=awaited_job,json=awaitedJob,proto3" json:"awaited_job,omitempty"`          // its units are jobs that others wait for
 	StopsFirst    bool                   `protobuf:"varint,4,opt,name=stops_first,json=stopsFirst,proto3" json:"stops_first,omitempty"`          // its units are removed, and a later step needs what they hold
 	AwaitedHealth bool                   `protobuf:"varint,5,opt,name=awaited_health,json=awaitedHealth,proto3" json:"awaited_health,omitempty"` // its units count as started once they are healthy, as with Notify=healthy
+	AfterStart    []uint32               `protobuf:"varint,15,rep,packed,name=after_start,json=afterStart,proto3" json:"after_start,omitempty"`  // those of after whose new units only have to run
+	Optional      bool                   `protobuf:"varint,16,opt,name=optional,proto3" json:"optional,omitempty"`                               // a failed start neither holds up later steps nor takes the release back
+	Retries       uint32                 `protobuf:"varint,17,opt,name=retries,proto3" json:"retries,omitempty"`                                 // as in ReleaseMark
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -576,6 +579,27 @@ func (x *ReleaseStep) GetAwaitedHealth() bool {
 		return x.AwaitedHealth
 	}
 	return false
+}
+
+func (x *ReleaseStep) GetAfterStart() []uint32 {
+	if x != nil {
+		return x.AfterStart
+	}
+	return nil
+}
+
+func (x *ReleaseStep) GetOptional() bool {
+	if x != nil {
+		return x.Optional
+	}
+	return false
+}
+
+func (x *ReleaseStep) GetRetries() uint32 {
+	if x != nil {
+		return x.Retries
+	}
+	return 0
 }
 
 // ReleaseUnits are units that go from one state to another: one unit, or instances.
@@ -793,7 +817,7 @@ const file_registry_release_proto_rawDesc = "" +
 	"\bstand_in\x18\t \x01(\bR\astandIn\"`\n" +
 	"\x0eReleaseContent\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x124\n" +
-	"\x05steps\x18\x02 \x03(\v2\x1e.clusterd.registry.ReleaseStepR\x05steps\"\xc3\x01\n" +
+	"\x05steps\x18\x02 \x03(\v2\x1e.clusterd.registry.ReleaseStepR\x05steps\"\x9a\x02\n" +
 	"\vReleaseStep\x12\x14\n" +
 	"\x05after\x18\x01 \x03(\rR\x05after\x125\n" +
 	"\x05units\x18\x02 \x03(\v2\x1f.clusterd.registry.ReleaseUnitsR\x05units\x12\x1f\n" +
@@ -801,7 +825,11 @@ const file_registry_release_proto_rawDesc = "" +
 	"awaitedJob\x12\x1f\n" +
 	"\vstops_first\x18\x04 \x01(\bR\n" +
 	"stopsFirst\x12%\n" +
-	"\x0eawaited_health\x18\x05 \x01(\bR\rawaitedHealth\"\xda\x01\n" +
+	"\x0eawaited_health\x18\x05 \x01(\bR\rawaitedHealth\x12\x1f\n" +
+	"\vafter_start\x18\x0f \x03(\rR\n" +
+	"afterStart\x12\x1a\n" +
+	"\boptional\x18\x10 \x01(\bR\boptional\x12\x18\n" +
+	"\aretries\x18\x11 \x01(\rR\aretries\"\xda\x01\n" +
 	"\fReleaseUnits\x12\x14\n" +
 	"\x05names\x18\x01 \x03(\tR\x05names\x120\n" +
 	"\x04want\x18\x02 \x01(\v2\x1c.clusterd.registry.UnitStateR\x04want\x124\n" +

@@ -35,6 +35,8 @@ const (
 	// ReasonOvertaken is the reason for a start that was cancelled by another change, such
 	// as the stop of a unit that it requires. The unit is started again once that is done.
 	ReasonOvertaken = "another request took its place"
+	// ReasonAwaits begins the reason of a unit that its [StartOrder] holds back. That is no failure.
+	ReasonAwaits = "waits for its dependency "
 	// WhyFleetStop is the reason for a stop through fleet's API.
 	WhyFleetStop = "stopped through fleet's API"
 	// ChangeMove is the message of the event for an operator's move of a unit.

@@ -36,6 +36,7 @@ func disks(context.Context) []Finding {
 		seen[disk.ID] = true
 		found = append(found, room(dir, disk.Used()))
 	}
+	found = append(found, poolSupport()...)
 	return append(found, partialCopies(store.New("/var/lib/nsrun", "/run/nsrun"))...)
 }
 

@@ -4,8 +4,10 @@ package doctor
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/clusterd/clusterd/agent/runtime/store"
+	"github.com/clusterd/clusterd/agent/volume/replica/pool"
 )
 
 // partialCopies finds what interrupted moves of volumes have left.
@@ -23,4 +25,14 @@ func partialCopies(dir *store.Dir) (found []Finding) {
 		})
 	}
 	return found
+}
+
+// poolSupport finds a machine that has btrfs-progs, and still can't make a pool.
+func poolSupport() []Finding {
+	err := pool.CheckKernel("/dev", "/var/lib/nsrun/pool", "")
+	if err == nil || !pool.Available() {
+		return nil
+	}
+	why, fix, _ := strings.Cut(err.Error(), "; ")
+	return []Finding{{About: "volumes", Grade: Doubt, Is: "units with Copies= or Backup= can't run here: " + why, Fix: fix}}
 }

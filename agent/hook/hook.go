@@ -108,6 +108,7 @@ type Run struct {
 // Route is how calls reach the present run of a unit.
 type Route struct {
 	Addresses map[string]string // by network
+	HostName  string            // that nsrun chose for the container with these addresses; empty: the unit sets one
 	Container string            // the name of the container that answers; empty: not known
 	Backend   *registry.Backend // nil: the ingress doesn't call it; never changed
 }
@@ -119,6 +120,8 @@ type Needs struct {
 	DropIn []byte
 	// Reloads says that a reload gives the running unit the current values of its secrets.
 	Reloads bool
+	// StopsFirst says that a restart must be a stop and a start: the hook has work to do in between.
+	StopsFirst bool
 }
 
 // Step is something that a hook does as part of a unit's plan.
@@ -176,6 +179,7 @@ type Env struct {
 	Store   registry.Records
 	Reader  registry.Reader // to follow records
 	Machine registry.MachineID
+	Boot    string                    // the incarnation
 	RunDir  string                    // lasts until the machine is rebooted
 	IsNsrun func(program string) bool // whether a program, as a unit names it, is nsrun here
 	Log     *slog.Logger
@@ -216,6 +220,7 @@ func (l List) Needs(u Unit) (all Needs) {
 		n := h.Needs(u)
 		all.add(i, n.Steps)
 		all.DropIn = append(all.DropIn, n.DropIn...)
+		all.StopsFirst = all.StopsFirst || n.StopsFirst
 		all.Reloads = all.Reloads || n.Reloads
 	}
 	return all
@@ -273,6 +278,7 @@ func (l List) Route(u unit.Name, run Run) (all Route, routed bool) {
 			all.Addresses, routed = map[string]string{}, true
 		}
 		maps.Copy(all.Addresses, route.Addresses)
+		all.HostName = cmp.Or(all.HostName, route.HostName)
 		all.Container, all.Backend = cmp.Or(all.Container, route.Container), cmp.Or(all.Backend, route.Backend)
 	}
 	Each(l, func(r Router) { add(r.Route(u)) })

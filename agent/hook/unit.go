@@ -20,6 +20,11 @@ type Unit struct {
 	Hash    unit.Hash         // of the file that is wanted
 	Secrets Revisions         // of its secrets that the cluster has
 	Digests map[string]string // that its images are to have, by name, as far as they are known
+	// Pooled and Fenced are as in its assignment.
+	Pooled []string
+	Fenced bool
+	// Held says that its assignment has a [registry.StartOrder] that is not cleared for this boot.
+	Held bool
 	// Source is the file as it was submitted: the wanted one if the plan writes it, otherwise
 	// the one on the machine. Loaded is how systemd gets it; its File is nil if it can't be read.
 	Source []byte

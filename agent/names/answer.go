@@ -19,7 +19,8 @@ func (s *Server) own(ctx context.Context, r *dns.Msg, from, to netip.Addr) *dns.
 	q, maybeUnit := s.readFrom(r.Question[0].Name, from, to)
 	member := s.membership(from)
 	maybeUnit = maybeUnit && (q.inZone || !member.hides(q))
-	answered := s.answerOverlayReverse(m, member) || s.answerReverse(ctx, m) || s.answerOverlay(ctx, m, q, from, member) ||
+	answered := s.answerOverlayReverse(m, member) || s.answerReverse(ctx, m) ||
+		s.answerDockerName(m, q, from, member) || s.answerOverlay(ctx, m, q, from, member) ||
 		s.answerSearch(m, q, from) || s.answerAlias(ctx, m, q, from, member) ||
 		maybeUnit && s.answerUnit(ctx, m, q, from) || s.answerSetSearch(m, q, from)
 	if !answered {

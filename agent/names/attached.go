@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/agent/network"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/backoff"
+	"github.com/clusterd/clusterd/unit"
 )
 
 // attachedEvery is how soon the aliases of a new container's networks are followed.
@@ -27,6 +28,7 @@ type attached struct {
 	of       map[netip.Addr][]string
 	sets     map[netip.Addr]string
 	enclosed map[netip.Addr]bool
+	units    map[netip.Addr]unit.Name
 }
 
 // networks returns all names of the networks of the container with an address.
@@ -52,6 +54,24 @@ func (a *attached) isEnclosed(from netip.Addr) bool {
 	return a.enclosed[from]
 }
 
+// member returns the unit of the container with an address, and its address in a slice of an
+// overlay network. Each is zero if it has none.
+func (a *attached) member(from netip.Addr, slice netip.Prefix) (unit.Name, netip.Addr) {
+	a.all()
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	name := a.units[from]
+	if slice.Contains(from) {
+		return name, from
+	}
+	for address, other := range a.units {
+		if name != "" && other == name && slice.Contains(address) {
+			return name, address
+		}
+	}
+	return name, netip.Addr{}
+}
+
 // all returns the networks by address. The map is never changed afterwards.
 func (a *attached) all() map[netip.Addr][]string {
 	info, err := os.Stat(a.file)
@@ -65,12 +85,14 @@ func (a *attached) all() map[netip.Addr][]string {
 	}
 	if text, err := os.ReadFile(a.file); err == nil { // otherwise the last content holds, and the next query reads again
 		a.read, a.of, a.sets = info, map[netip.Addr][]string{}, map[netip.Addr]string{}
-		a.enclosed = map[netip.Addr]bool{}
+		a.enclosed, a.units = map[netip.Addr]bool{}, map[netip.Addr]unit.Name{}
 		for line := range strings.Lines(string(text)) {
 			first, names, _ := strings.Cut(line, " ")
 			if address, err := netip.ParseAddr(first); err == nil {
 				names, set, _ := strings.Cut(names, network.SetPrefix)
 				names, _, a.enclosed[address] = strings.Cut(names, network.Enclosed)
+				names, name, _ := strings.Cut(names, network.UnitPrefix)
+				a.units[address] = unit.Name(strings.TrimSpace(name))
 				a.of[address], a.sets[address] = strings.Fields(names), strings.TrimSpace(set)
 			}
 		}

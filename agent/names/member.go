@@ -89,13 +89,13 @@ func (s *Server) answerOverlay(ctx context.Context, m *dns.Msg, q question, from
 		m.Rcode = dns.RcodeServerFailure
 	case shadowed:
 		return s.answerUnit(ctx, m, q, from)
-	case service.Address.IsValid() && q.protocol == "":
+	case q.protocol == "":
 		asked := m.Question[0]
 		owner := asked.Name
 		if q.searched && !service.Alias {
 			owner = service.Name + "." + string(s.Zone)
 		}
-		if m.Answer = address(owner, service.Address.String(), asked.Qtype); len(m.Answer) > 0 && owner != asked.Name {
+		if m.Answer = records(owner, s.addressesFor(from, n, service), asked.Qtype); len(m.Answer) > 0 && owner != asked.Name {
 			m.Answer = slices.Insert(m.Answer, 0, dns.RR(&dns.CNAME{Hdr: header(asked.Name, dns.TypeCNAME), Target: owner}))
 		}
 	}

@@ -36,6 +36,7 @@ type overlayNetwork struct {
 	name   unit.Network
 	own    views.Peer
 	blocks []netip.Prefix
+	hosts  map[string]netip.Addr
 	names  map[string]views.Service
 	at     map[netip.Addr]views.Service
 }
@@ -94,9 +95,8 @@ func (o *overlays) load(name unit.Network) *overlayNetwork {
 		o.log.Warn("names of overlay networks may be out of date", "error", err)
 		return old
 	}
-	n := &overlayNetwork{info, name, s.Own, s.Blocks, map[string]views.Service{}, map[netip.Addr]views.Service{}}
+	n := &overlayNetwork{info, name, s.Own, s.Blocks, s.Hosts, map[string]views.Service{}, map[netip.Addr]views.Service{}}
 	for _, service := range s.Services {
-		service.Ready = nil
 		n.names[service.Name], n.at[service.Address] = service, service
 	}
 	return n

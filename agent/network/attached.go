@@ -19,7 +19,7 @@ const SearchLabel = "via-search"
 // AttachedFile is where the cluster's name server, which can't read the records, finds the
 // networks of the containers in this network namespace. Each line has an address of a
 // container, and then all names of all its networks. That of a container of a renamed set has
-// the set, too, after SetPrefix. Before that comes Enclosed, where it applies.
+// the set, too, after SetPrefix. Before that come UnitPrefix and Enclosed, where they apply.
 func (d *Dir) AttachedFile() string {
 	return filepath.Join(d.names, "networks."+filepath.Base(d.own))
 }
@@ -27,6 +27,9 @@ func (d *Dir) AttachedFile() string {
 // Enclosed is the word in [Dir.AttachedFile] for a member of an overlay network whose networks
 // are all internal.
 const Enclosed = "internal=yes"
+
+// UnitPrefix, in [Dir.AttachedFile], comes before the unit of a member of an overlay network.
+const UnitPrefix = "unit="
 
 // attached is the text of AttachedFile.
 func attached(s State, live []Record) string {
@@ -40,6 +43,9 @@ func attached(s State, live []Record) string {
 				names = slices.Concat(names, []string{n.Name}, n.Aliases)
 			}
 			member, internal = member || e.Overlay, internal && n.Internal
+		}
+		if member && r.Unit != "" {
+			names = append(names, UnitPrefix+r.Unit)
 		}
 		if member && internal {
 			names = append(names, Enclosed)

@@ -85,9 +85,6 @@ func (f Forward) clashes(g Forward) bool {
 		f.IPv6 != "" && g.IPv6 != "" && (f.IPv6 == AllIPv6 || g.IPv6 == AllIPv6 || f.IPv6 == g.IPv6)
 }
 
-// portsMax bounds how many ports one container publishes.
-const portsMax = 4096
-
 // Assign turns what a container wants published into ports of the machine.
 // free returns nil when nobody has a port; first and last bound the ports to
 // choose from when none is named, and name decides where the search begins.
@@ -99,8 +96,8 @@ func Assign(name string, wanted []publish.Port, first, last uint16, free func(Fo
 				return fmt.Errorf("port %d/%s is published twice", f.Port, f.Protocol)
 			}
 		}
-		if len(got) >= portsMax {
-			return fmt.Errorf("more than %d ports are published; with --network=host each is the machine's", portsMax)
+		if len(got) >= publish.PortsMax {
+			return fmt.Errorf("more than %d ports are published; with --network=host each is the machine's", publish.PortsMax)
 		}
 		err := free(f)
 		if err == nil {

@@ -277,13 +277,12 @@ func (r Ruleset) Chains() []Chain {
 			rule(ToTargetAt),
 			rule(ToTarget, ToMachine),
 		)},
-		{"from-machine", "nat", "output", -100, []Rule{
+		{"from-machine", "nat", "output", -100, slices.Concat([]Rule{
 			rule(Return, ToNamesNear),
 			rule(Return, ToNamesOfSets),
 			rule(Return, ToNamesFar),
 			rule(ToTargetAt),
-			rule(ToTarget, ToMachine),
-		}},
+		}, r.sparingResolved(), []Rule{rule(ToTarget, ToMachine)})},
 		{"leaving", "nat", "postrouting", 100, r.leaving()},
 		{"passing", "filter", "forward", 0, forward},
 	}, asking, r.marking(), r.tunnelChains())

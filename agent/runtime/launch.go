@@ -337,7 +337,11 @@ func (l *launch) fill(step makeTree) error {
 	case step.SubPath != "" && !step.Exists:
 		return l.dir.MakeSubPath(step.Source, step.SubPath, c)
 	case step.Fill != "":
-		if err := l.dir.Fill(step.Source, c); err != nil {
+		fill := l.dir.Fill
+		if step.Bound {
+			fill = l.dir.FillBound
+		}
+		if err := fill(step.Source, c); err != nil {
 			return fmt.Errorf("fill %s from the image's %s: %w", step.Source, step.Fill, err)
 		}
 	}

@@ -85,7 +85,7 @@ func volumeTree(i int, v Volume, mapped bool) makeTree {
 		t.SubPath, t.Exists = v.SubPath, v.Exists
 	}
 	if v.Fill {
-		t.Fill = v.Target
+		t.Fill, t.Bound = v.Target, v.Name == ""
 	}
 	return t
 }

@@ -44,6 +44,7 @@ type (
 		Resolved bool   // no link may be on the way to Source
 		Slave    bool   // what is mounted below Source later is here, too
 		Fill     string // while Source is empty, copy what the root has there
+		Bound    bool   // Source is a directory of the machine, and no volume
 	}
 	lookUpUser struct {
 		User   string

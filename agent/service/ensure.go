@@ -54,7 +54,7 @@ func (s Service) ensure(o Options, dir string, systemctl func(...string) error) 
 	if done == nil {
 		done = func() bool { known, _ := os.ReadFile(marker); return string(known) == texts }
 		if done() {
-			return nil
+			return s.reviveSocket(systemctl)
 		}
 	}
 	unlock, err := kvfile.Lock(marker, unix.O_RDWR|unix.O_CREAT, unix.LOCK_EX)
@@ -69,6 +69,18 @@ func (s Service) ensure(o Options, dir string, systemctl func(...string) error) 
 		return err
 	}
 	return os.WriteFile(marker, []byte(texts), 0o600)
+}
+
+// reviveSocket starts a hosted service's socket, which somebody may have stopped. systemd refuses
+// that while the service runs.
+func (s Service) reviveSocket(systemctl func(...string) error) error {
+	if s.Run == nil || s.Trigger != Socket {
+		return nil
+	}
+	if systemctl("start", s.TriggerName()) == nil {
+		return nil
+	}
+	return errors.Join(systemctl("stop", s.ServiceName()), systemctl("start", s.TriggerName()))
 }
 
 // expand fills the paths into the texts. It refuses a path that would need quoting.

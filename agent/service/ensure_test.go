@@ -131,3 +131,27 @@ nsrun-firewall.service nsrun-firewall.path delete nsrun-network setup --run /run
 		t.Errorf("got\n%swant\n%s", got, want)
 	}
 }
+
+func TestStoppedSocketOfAHostedServiceStartsAgain(t *testing.T) {
+	s := Service{Name: "hosted", Trigger: Socket, TriggerUnit: "[Socket]", Run: func(context.Context, io.Writer) error { return nil }}
+	dir, active := t.TempDir(), map[string]bool{}
+	ensure := func() {
+		err := s.ensure(Options{Program: "/p"}, dir, func(args ...string) error {
+			if args[0] == "start" && active["hosted.service"] && !active["hosted.socket"] {
+				return errors.New("socket service already active, refusing")
+			}
+			active[args[1]] = args[0] == "start"
+			return nil
+		})
+		if err != nil || !active["hosted.socket"] {
+			t.Fatalf("active: %v, %v", active, err)
+		}
+	}
+	ensure()
+	active["hosted.service"] = true
+	if ensure(); !active["hosted.service"] {
+		t.Error("a working service was stopped")
+	}
+	active["hosted.socket"] = false
+	ensure()
+}

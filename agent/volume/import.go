@@ -131,7 +131,9 @@ func explainImport(err error) error {
 		err = errIncomplete
 	case corrupt, ignore(err, tar.ErrHeader, gzip.ErrHeader, gzip.ErrChecksum, errTrailing) == nil:
 		err = fmt.Errorf("the archive is damaged, or is neither tar nor tar with gzip (%w)", err)
-	case errors.Is(err, unix.ENOSPC), errors.Is(err, unix.EDQUOT):
+	case errors.Is(err, unix.EDQUOT):
+		return fmt.Errorf("%w; nothing was changed; raise DataMax= or the quota: the old and the new content must both fit", err)
+	case errors.Is(err, unix.ENOSPC):
 		return fmt.Errorf("%w; nothing was changed; free disk space: the old and the new content must both fit", err)
 	}
 	return fmt.Errorf("%w; nothing was changed", err)

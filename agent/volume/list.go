@@ -20,6 +20,7 @@ import (
 type Store struct {
 	dir     *store.Dir
 	changed chan struct{}
+	locked  chan struct{}
 
 	mu        sync.Mutex
 	receiving map[string]int // by volume, how many calls of Take are under way
@@ -27,7 +28,7 @@ type Store struct {
 
 // New returns the Store of the volumes that are kept in dir.
 func New(dir *store.Dir) *Store {
-	return &Store{dir: dir, changed: make(chan struct{}, 1), receiving: map[string]int{}}
+	return &Store{dir: dir, changed: make(chan struct{}, 1), locked: make(chan struct{}, 1), receiving: map[string]int{}}
 }
 
 // Changed receives a value whenever this package has added or removed a volume.

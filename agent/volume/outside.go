@@ -15,6 +15,7 @@ import (
 	"github.com/clusterd/clusterd/agent/program"
 	"github.com/clusterd/clusterd/agent/systemd/tools"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/volumeop"
 )
 
 // Outside is a Store for a daemon that may not write where volumes are: what changes them
@@ -22,6 +23,9 @@ import (
 type Outside struct {
 	*Store
 	Program []string
+	// LockDir is a durable directory that the daemon may write. The store gets a link to it, so
+	// that setting and ending a lock need no service.
+	LockDir string
 }
 
 // command is the program in a service that ends with ctx.
@@ -40,7 +44,12 @@ type request struct {
 	Take       api.VolumeTake `json:"take,omitzero"`
 	Attributes []string       `json:"attributes,omitempty"`
 
-	Import api.VolumeImport `json:"import,omitzero"`
+	Import  api.VolumeImport `json:"import,omitzero"`
+	Lock    volumeop.Lock    `json:"lock,omitzero"`
+	LockDir string           `json:"lockDir,omitempty"`
+
+	Dataset  string `json:"dataset,omitempty"`
+	Snapshot string `json:"snapshot,omitempty"`
 }
 
 // run runs the program to its end.
@@ -164,10 +173,17 @@ func (s *Store) Serve(ctx context.Context, args []string, in io.Reader, out io.W
 		return s.serveTake(ctx, name, r, io.MultiReader(input.Buffered(), in), json.NewEncoder(out))
 	case "export":
 		return s.Export(ctx, name, out)
+	case "export-snapshot":
+		return s.ExportSnapshot(ctx, name, r.Dataset, r.Snapshot, out)
 	case "check-import":
 		return s.CheckImport(ctx, name, r.Import)
 	case "import":
 		return s.Import(ctx, name, r.Import, io.MultiReader(input.Buffered(), in))
+	case "link":
+		return s.linkLocks(r.LockDir)
+	case "discard":
+		answer, err := s.Discard(ctx, r.Lock)
+		return errors.Join(err, json.NewEncoder(out).Encode(answer))
 	case "tidy":
 		return RemoveAbandoned(s.dir, s.dir.VolumeEntry(""))
 	case "rm":

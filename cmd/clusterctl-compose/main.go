@@ -7,6 +7,7 @@ import (
 	"os"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl-compose/convert"
+	"github.com/clusterd/clusterd/cmd/clusterctl-compose/outline"
 	"github.com/clusterd/clusterd/cmd/clusterctl/compose"
 	"github.com/clusterd/clusterd/registry/api"
 )
@@ -28,6 +29,9 @@ func run() error {
 	decoder.DisallowUnknownFields()
 	if err := decoder.Decode(&request); err != nil {
 		return fmt.Errorf("read the request: %w; install clusterctl and clusterctl-compose from the same release", err)
+	}
+	if request.Query != nil {
+		return json.NewEncoder(os.Stdout).Encode(outline.Project(context.Background(), request))
 	}
 	return json.NewEncoder(os.Stdout).Encode(convert.Project(context.Background(), request))
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/accesscmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/backupcmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/composecmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/grantcmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/imagecmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/ingresscmd"
@@ -41,6 +42,7 @@ func commands() []command {
 		{"cp", "units", remote.NewCp, cli.PrintsData},
 		{"port-forward", "units", remote.NewPortForward, 0},
 		{"apply", "units", unitcmd.NewApply, 0},
+		{"compose", "units", composecmd.NewCompose, 0},
 		{"submit", "units", unitcmd.NewSubmit, cli.TakesRevision},
 		{"load", "units", unitcmd.NewLoad, cli.TakesRevision},
 		{"start", "units", unitcmd.NewStart, cli.TakesRevision},

@@ -24,12 +24,13 @@ func newHelp() *cobra.Command {
 	}
 }
 
-// showHelp prints the help of a command or, where no command has the name, a topic.
+// showHelp prints the help of a command or, where no command has the name, a topic. The page
+// compose comes before the command.
 func showHelp(help *cobra.Command, args []string) error {
 	word := strings.TrimPrefix(strings.ToLower(strings.Join(args, "-")), "clusterd-") // as man calls the pages
 	topic := manual.TopicFor(word)
 	cmd, rest, err := help.Root().Find(args)
-	if len(args) > 0 && (err != nil || cmd == help.Root()) {
+	if len(args) > 0 && (err != nil || cmd == help.Root()) || word == "compose" {
 		if found, err := manual.Show(help.OutOrStdout(), cmp.Or(topic, word)); found {
 			return err
 		}

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
@@ -44,6 +45,9 @@ func execute(args []string, stdout, stderr io.Writer) error {
 		}
 	}
 	err := root.ExecuteContext(ctx)
+	if _, unknown := errors.AsType[*pflag.NotExistError](err); unknown && root.TraverseChildren { // cobra skips FlagError for a flag before the verb
+		err = cli.UsageError("compose: %v; see clusterctl compose --help", err)
+	}
 	var exit cli.ExitStatus
 	var problem *api.Problem
 	switch {

@@ -32,7 +32,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	testscript.Main(m, map[string]func(){"clusterctl": mainWithErrorID})
+	testscript.Main(m, map[string]func(){"clusterctl": mainWithErrorID, "clusterctl-compose": converterMain})
 }
 
 // mainWithErrorID is main, and also writes the ID of the error that it printed to the file
@@ -71,6 +71,7 @@ func TestScripts(t *testing.T) {
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
 			"exits": exits, "errorid": errorID, "message": script.Message("script"),
 			"place": assign, "hold": hold, "copy": holdCopy, "lose": lose,
+			"obey":     obey,
 			"report":   report,
 			"pending":  pend,
 			"forget":   forget,
@@ -153,6 +154,7 @@ func newCluster() (*cluster, error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() { _ = mirror.Run(ctx) })
+	running.Go(func() { served.Run(ctx) })
 	running.Go(func() { _ = served.ServeUnix(ctx, listener) })
 	c.stop = func() {
 		cancel()

@@ -52,10 +52,13 @@ func TestManualsCommands(t *testing.T) {
 
 // understood makes clusterctl parse a command line, and do nothing.
 func understood(args []string) error {
-	root := newRoot(&cli.Program{Stdout: io.Discard, Stderr: io.Discard, Getenv: func(string) string { return "" }})
+	root := newRoot(&cli.Program{Args: args, Stdout: io.Discard, Stderr: io.Discard, Getenv: func(string) string { return "" }})
 	root.InitDefaultHelpCmd()
 	root.InitDefaultCompletionCmd()
 	cmd, rest, err := root.Find(args)
+	if root.TraverseChildren {
+		cmd, rest, err = root.Traverse(args)
+	}
 	if err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/composecmd"
 	"github.com/clusterd/clusterd/cmd/manual"
 	"github.com/clusterd/clusterd/cmd/release"
 )
@@ -44,6 +45,7 @@ func newRoot(p *cli.Program) *cobra.Command {
 	addCommands(p, root)
 	root.SetHelpCommand(newHelp())
 	cli.AsGroup(root)
+	root.TraverseChildren = composecmd.IsTyped(root, p.Args)
 	completeNames(p, root)
 	root.InitDefaultCompletionCmd()
 	for _, c := range root.Commands() {

@@ -19,7 +19,7 @@ func TestOtherProgramsVerbs(t *testing.T) {
 		{"daemon-reload", `no command "daemon-reload"; it is not needed: `},
 		{"mask a b", `clusterctl unload a b`},
 		{"node drain m1", `no command "node"; see clusterctl machine drain m1`},
-		{"logs -f web", `no command "logs"; did you mean journal?`},
+		{"logs -f web", `no command "logs"; did you mean compose logs or journal?`},
 		{"cordon m1", `did you mean machine cordon?`},
 		{"get -o wide pods", `did you mean list-units?`},
 		{"strat web", `did you mean start?`},

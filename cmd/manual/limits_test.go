@@ -56,9 +56,11 @@ var limitSources = map[string][]string{
 	"the text of a notification":         {"engine/notify.textBytesMax"},
 	"problems remembered for a receiver": {"engine/notify.noticesMax"},
 
-	"a compose file":        {"cmd/clusterctl-compose/model.fileMax"},
-	"a project's name":      {"unit/scope.NameMax"},
-	"replicas of a service": {"cmd/clusterctl-compose/convert.replicasMax"},
+	"text that variables expand to":      {"cmd/clusterctl-compose/model.expansionMax"},
+	"unset variables that warnings name": {"cmd/clusterctl-compose/model.unsetMax"},
+	"a compose file, an env file":        {"cmd/clusterctl-compose/model.fileMax"},
+	"a project's name":                   {"unit/scope.NameMax"},
+	"replicas of a service":              {"cmd/clusterctl-compose/convert.replicasMax"},
 
 	"`Copies=`":                                    {"unit.copiesMax"},
 	"units remembered for one volume":              {"registry.VolumeUsersMax"},
@@ -125,7 +127,7 @@ var limitSources = map[string][]string{
 
 	"a container's name that is made from its unit's": {"unit/container.nameMax"},
 	"a container's host name":                         {"agent/runtime.hostnameMax", "unit/container.bytesMax"},
-	"published ports of a container":                  {"agent/network.portsMax"},
+	"published ports of a container":                  {"unit/publish.PortsMax"},
 	"volumes of a container":                          {"agent/runtime.fdsMax"},
 	"groups of a container's user":                    {"agent/runtime.groupsMax"},
 	"a seccomp profile":                               {"agent/runtime.profileMax"},

@@ -16,6 +16,7 @@ import (
 func TestTableOfClusterKeys(t *testing.T) {
 	restart := map[option.Restart]string{
 		option.Restarts: " A change restarts the unit.", option.RestartsTimer: " A change restarts a timer.",
+		option.RestartsAtTwo:   " A change between numbers above 1 doesn't restart the unit; other changes do.",
 		option.RestartsAtFirst: " Adding the first value or removing the last one restarts the unit; other changes don't.",
 	}
 	var rows strings.Builder

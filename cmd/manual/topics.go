@@ -19,9 +19,9 @@ var pages embed.FS
 
 // topics are the pages, in the order in which somebody new needs them.
 var topics = []string{
-	"first-cluster", "concepts", "moving", "compose", "units", "quadlet", "keys",
+	"first-cluster", "concepts", "moving", "compose", "compose-commands", "compose-storage", "compose-health", "compose-jobs", "units", "quadlet", "keys",
 	"containers", "flags", "container-units", "images", "own-images", "signatures", "mounts", "bridges", "health", "isolation",
-	"directories", "releases", "environments", "updates", "networks", "naming", "routing", "https", "floating", "proxy", "data", "copies", "snapshots", "backups", "timers", "fencing",
+	"directories", "releases", "environments", "updates", "networks", "naming", "routing", "https", "floating", "proxy", "data", "copies", "snapshots", "backups", "volume-operations", "space", "timers", "fencing",
 	"machines", "systems", "firewalls", "packages", "upgrade", "failures", "troubleshooting", "browser", "monitoring", "notifications",
 	"command-line", "access", "web-team", "deployers", "confinement", "grants", "certificates", "security", "registry",
 	"api", "limits", "figures", "architecture", "code",

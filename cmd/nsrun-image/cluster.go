@@ -25,7 +25,7 @@ func (t *tool) forDaemon(ctx context.Context, args []string) (err error) {
 	return v.Run(ctx, args)
 }
 
-// printVolumes asks an image's registry for its VOLUME paths. Standard input has the cluster's login, if any.
+// printVolumes asks an image's registry for its digest and VOLUME paths. Standard input has the cluster's login, if any.
 func (t *tool) printVolumes(ctx context.Context, name string) error {
 	login, err := io.ReadAll(t.stdin)
 	if err != nil {
@@ -43,5 +43,8 @@ func (t *tool) printVolumes(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	return json.NewEncoder(t.stdout).Encode(image.VolumePaths(found.Config.Volumes))
+	return json.NewEncoder(t.stdout).Encode(struct { // as api.ImageVolumes
+		Paths  []string     `json:"paths"`
+		Digest image.Digest `json:"digest"`
+	}{image.VolumePaths(found.Config.Volumes), found.Digest})
 }

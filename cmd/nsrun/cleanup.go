@@ -25,6 +25,7 @@ func (a *app) cleanup(args []string) error {
 	if unit == "" || len(rest) > 0 {
 		return usageError{errors.New("which unit? write cleanup --unit UNIT")}
 	}
+	os.Remove(a.oneOffSocket(unit)) // if its client never came
 	defer a.tidyNetwork()
 	defer a.dir.EndHooks()
 	code := exitOfUnit(os.Getenv("EXIT_CODE"), os.Getenv("EXIT_STATUS"))

@@ -88,12 +88,6 @@ func (o *runOptions) labelFile(file string) error {
 // shared fills in what needs other containers, and what flags mean together.
 func (o *runOptions) shared(dir *runtime.Dir) error {
 	s := &o.spec
-	if s.HostUTS {
-		if s.Hostname != "" {
-			return usageError{errors.New("--hostname: with --uts=host the name is the machine's; leave one of the two out")}
-		}
-		s.Hostname, _ = os.Hostname()
-	}
 	if o.readOnlyTmpfs {
 		if !s.ReadOnly {
 			return usageError{errors.New("--read-only-tmpfs: needs --read-only; without it the whole root is writable")}

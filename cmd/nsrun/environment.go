@@ -3,10 +3,12 @@ package main
 import (
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/clusterd/clusterd/agent/runtime"
 	"github.com/clusterd/clusterd/unit/envfile"
+	docker "github.com/clusterd/clusterd/unit/run"
 )
 
 const defaultPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
@@ -22,9 +24,16 @@ func (o *runOptions) environment(image []string) ([]string, error) {
 			}
 		}
 	}
+	var unset []string
+	for _, label := range o.spec.Labels {
+		if names, ok := strings.CutPrefix(label, docker.UnsetEnv); ok {
+			unset = strings.Split(names, ",")
+		}
+	}
 	for _, entry := range image {
-		name, value, _ := strings.Cut(entry, "=")
-		env = runtime.SetEnv(env, name, value)
+		if name, value, _ := strings.Cut(entry, "="); !slices.Contains(unset, name) {
+			env = runtime.SetEnv(env, name, value)
+		}
 	}
 	env, err := givenEnv(env, o.envFiles, o.env)
 	if err != nil {

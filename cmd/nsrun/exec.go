@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/agent/runtime"
+	"github.com/clusterd/clusterd/unit/oneoff"
 )
 
 // execOptions is what the flags of exec say.
@@ -38,7 +39,9 @@ func (a *app) exec(args []string) error {
 	if err != nil {
 		return err
 	}
-	return a.execIn(name, o)
+	err = a.execIn(name, o)
+	a.logStopHook(name, err)
+	return err
 }
 
 // parseExec takes apart what follows a verb that runs a command in something.
@@ -129,6 +132,9 @@ func (a *app) execUnit(args []string) error {
 	if err != nil {
 		return err
 	}
+	if o.spec.Argv[0] == oneoff.Start {
+		return a.startOneOff(unit, o)
+	}
 	switch name, err := a.containerOf(unit); {
 	case err != nil:
 		return err
@@ -159,6 +165,10 @@ func (a *app) execConfined(args []string) error {
 	if err != nil {
 		return err
 	}
+	o.confined = true
+	if o.spec.Argv[0] == oneoff.Start {
+		return a.startOneOff(unit, o)
+	}
 	name, err := a.containerOf(unit)
 	if err != nil {
 		return err
@@ -166,7 +176,6 @@ func (a *app) execConfined(args []string) error {
 	if name == "" {
 		return noContainerError(unit)
 	}
-	o.confined = true
 	return a.execIn(name, o)
 }
 

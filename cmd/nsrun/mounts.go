@@ -41,6 +41,9 @@ func (o *runOptions) mounts(dir *runtime.Dir) error {
 		}
 		v.Source = dir.VolumeDir(v.Name)
 		if !o.explain && !v.Made {
+			if err := dir.CheckUnlocked(v.Name); err != nil {
+				return err
+			}
 			if _, err := dir.Volume(v.Name); err != nil {
 				return err
 			}
@@ -142,7 +145,7 @@ func (o *runOptions) addVolume(v docker.Volume) error {
 	}
 	o.spec.Volumes = append(o.spec.Volumes, runtime.Volume{
 		Source: v.Source, Name: v.Name, SubPath: v.SubPath, Target: v.Target, ReadOnly: v.ReadOnly, NoExec: v.NoExec,
-		Slave: v.Slave, Exists: v.Exists, Fill: v.Source == "" && !v.NoCopy, Own: v.Own,
+		Slave: v.Slave, Exists: v.Exists, Fill: (v.Source == "" || v.Copy) && !v.NoCopy, Own: v.Own,
 	})
 	return nil
 }

@@ -7,11 +7,13 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/runtime"
 	"github.com/clusterd/clusterd/agent/runtime/store"
+	docker "github.com/clusterd/clusterd/unit/run"
 )
 
 func (a *app) run(args []string) error {
@@ -20,6 +22,13 @@ func (a *app) run(args []string) error {
 	if err != nil {
 		return err
 	}
+	if o.isOneOff() {
+		return a.runOneOff(o, rest)
+	}
+	return a.runParsed(o, rest)
+}
+
+func (a *app) runParsed(o *runOptions, rest []string) (err error) {
 	o.splitEntrypoint()
 	if err := a.pod(o); err != nil {
 		return err
@@ -85,6 +94,11 @@ func (a *app) start(o *runOptions, img *image.Image, command []string) (code int
 	host := runtime.InspectHost(o.spec.Masked...)
 	if err := a.terminal(&o.spec, host.HandOver); err != nil {
 		return 0, err
+	}
+	if host.HandOver && slices.Contains(o.spec.Labels, docker.OpenStdin) {
+		if err := keepOpen(0); err != nil {
+			return 0, err
+		}
 	}
 	plan, err := runtime.Make(o.spec, host)
 	if err != nil {
@@ -162,7 +176,10 @@ func (o *runOptions) complete(dir *runtime.Dir, img *image.Image, command []stri
 	}
 	s.User = cmp.Or(s.User, config.User)
 	s.StopSignal = cmp.Or(s.StopSignal, config.StopSignal)
-	if s.Network == runtime.NetworkHost && s.Hostname == "" {
+	if s.HostUTS && s.Hostname != "" {
+		return usageError{errors.New("--hostname: with --uts=host the name is the machine's; leave one of the two out")}
+	}
+	if (s.HostUTS || s.Network == runtime.NetworkHost) && s.Hostname == "" {
 		s.Hostname, _ = os.Hostname()
 	}
 	if err := o.healthCheck(config.Healthcheck); err != nil {

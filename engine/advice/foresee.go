@@ -110,7 +110,7 @@ func unitAs(c *placement.Cluster, add api.ForeseenUnit, would placement.Unit) pl
 
 // scenario says in placement's words how machines would differ from what they are.
 func scenario(c *placement.Cluster, f api.Foreseen) placement.Scenario {
-	s := placement.Scenario{Lose: f.Lose, Forget: f.RemoveMachines, Remove: f.Remove}
+	s := placement.Scenario{Lose: f.Lose, Forget: f.RemoveMachines, Remove: f.Remove, Found: f.Found}
 	for _, to := range f.Machines {
 		is, ok := c.Machine(to.Machine)
 		if !ok {

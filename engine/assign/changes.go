@@ -19,6 +19,9 @@ func (as *Assigner) changesOf(u *state.Unit, d placement.Decision) []state.Chang
 	if c := as.Jobs.RecordRun(u); len(c.Ops) > 0 {
 		return []state.Change{c} // it is decided again once that is seen
 	}
+	if c := as.Depends.NoteCheck(u); len(c.Ops) > 0 {
+		return []state.Change{c} // before a new version replaces the report
+	}
 	var changes []state.Change
 	add := func(c state.Change) {
 		if len(c.Ops) > 0 {
@@ -106,6 +109,7 @@ func (as *Assigner) putOn(u *state.Unit, id registry.MachineID, c *state.Change)
 		Secrets: u.Record.Secrets, Images: registry.Pinned(u.Record), Origin: int64(as.OriginOn(u, id)),
 	}
 	as.Jobs.CarryTimer(u, id, want)
+	as.Volumes.Inherit(u.Name, id, want)
 	has := u.Assigned.At(id)
 	want.RefusedBy, want.Refusal = as.Refusals.First(u, id, want)
 	if rolling.PhaseOf(u.Record) != rolling.Back { // a reload may not repair what a bad secret has done
@@ -117,6 +121,10 @@ func (as *Assigner) putOn(u *state.Unit, id registry.MachineID, c *state.Change)
 	if guest := as.Ingress.IsGuest(u, id); guest != want.ForIngress {
 		want = proto.CloneOf(want)
 		want.ForIngress = guest
+	}
+	if order := as.Depends.OrderOn(u, id, want); order != want.Order {
+		want = proto.CloneOf(want)
+		want.Order = order
 	}
 	if has.Assignment != nil && proto.Equal(has.Assignment, want) {
 		return
@@ -266,7 +274,8 @@ func (as *Assigner) unneeded(u *state.Unit, id registry.MachineID, d placement.D
 	case len(d.On) != 1 || d.On[0] == id:
 		return false
 	}
-	if o := as.Cluster.Unit(u.Name).Options; o.Fencing > unit.FencingNone || len(o.Addresses()) > 0 {
+	pooled := len(u.Assigned.At(d.On[0]).GetPooled()) > 0
+	if o := as.Cluster.Unit(u.Name).Options; pooled || o.Fencing > unit.FencingNone || len(o.Addresses()) > 0 {
 		return true // its new machine waits until it is gone here
 	}
 	return (ordered || as.Files.Alike(u.Observed.At(id).File, u.Record.File)) && as.confirmed(u, d.On[0])

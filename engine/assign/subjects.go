@@ -58,6 +58,7 @@ type Subjects struct {
 	Volumes interface {
 		AwaitsPredecessor(*state.Unit, placement.Decision) bool
 		GuardUnmadeVolumes(*state.Unit, registry.MachineID, *state.Change)
+		Inherit(unit.Name, registry.MachineID, *registry.Assignment)
 		Waits(unit.Name) string
 		Moving(unit.Name) bool
 	}
@@ -66,6 +67,11 @@ type Subjects struct {
 		UnheardFor(*state.Unit) string
 		StaysAsChanged(*state.Unit, placement.Decision) string
 		UnplaceWaitingMembers([]placement.Decision)
+	}
+	// Depends orders the starts of compose services.
+	Depends interface {
+		OrderOn(*state.Unit, registry.MachineID, *registry.Assignment) *registry.StartOrder
+		NoteCheck(*state.Unit) state.Change
 	}
 	// Images records the digests of a version.
 	Images interface {

@@ -58,11 +58,14 @@ func (ds *Controller) NoteDigests(u *state.Unit) state.Change {
 func (ds *Controller) imagesOf(u *state.Unit) map[string]string {
 	var found map[string]string
 	var on registry.MachineID
+	// systemd may forget a short job before its result is read. A pull must know whether to run it again.
+	succeeded := u.Record.Set != "" && u.Finished() && u.Record.Failure == ""
 	for id, o := range u.Observed.All() {
 		if len(o.GetImages()) == 0 || found != nil && on < id {
 			continue
 		}
 		ran := o.Active == "active" || o.Active == "inactive" && o.Reason == "" && o.Result == "success" // as a job does
+		ran = ran || succeeded
 		if ran && ds.Machines.IsCurrent(id, o) && ds.Files.Alike(o.File, u.Record.File) && o.Generation >= u.Record.Generation {
 			found, on = o.Images, id
 		}

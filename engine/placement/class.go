@@ -72,6 +72,7 @@ func (w wants) key(to []byte) []byte {
 	to = appendInt(appendInt(to, o.MinAvailable.Count), o.MinAvailable.Percent)
 	for _, r := range []unit.Resource{w.needs.Memory, w.needs.CPU, w.needs.Tasks} {
 		to = binary.AppendUvarint(binary.AppendUvarint(to, r.Amount), r.Share)
+		to = binary.AppendUvarint(to, r.Ceiling)
 	}
 	to = appendInt(to, len(w.requires))
 	for _, name := range w.requires {

@@ -139,10 +139,21 @@ func (c *Cluster) bound(u *member) (dataSite, bool) {
 	return site, len(site.copies) > 0 && !c.startsEmpty(u)
 }
 
+// IsDataLost says that a unit needs a volume that is not replicated, and only on lost machines.
+func (c *Cluster) IsDataLost(name unit.Name) bool {
+	u := c.units.get(name)
+	if u == nil {
+		return false
+	}
+	mayServe := func(v *volume) bool { return c.machines[v.on].State != Lost || len(c.volumes.held[v.Name]) > 0 }
+	site, bound := c.bound(u)
+	return bound && slices.ContainsFunc(site.copies, func(copies []*volume) bool { return !slices.ContainsFunc(copies, mayServe) })
+}
+
 // hasData says whether u's data is on m, if there is any.
 func (c *Cluster) hasData(k *checks, u *member, m *machine) bool {
 	site, bound := c.bound(u)
-	return !bound || slices.Contains(site.machines, m) || k.add(RuleData, c.describeSite(site))
+	return !bound || k.withData || slices.Contains(site.machines, m) || k.add(RuleData, c.describeSite(site))
 }
 
 // keepsData is hasData for a machine that u is on. A unit that runs there has its data there: it
@@ -209,27 +220,44 @@ func (c *Cluster) explainData(said []Refusal) (text string, ok bool) {
 	}
 	home := said[i].Home
 	var why []string
-	drained := false
+	drained, elsewhere := false, registry.MachineID("")
+	volume := said[i].Volume
 	for _, r := range said {
 		if r.Rule == RuleData && slices.Contains(r.Machines, home) {
-			why = append(why, "lacks other data: "+r.Detail)
+			why = append(why, "which lacks other data: "+r.Detail)
+			if elsewhere = r.Home; unit.IsDirectory(volume) {
+				volume, elsewhere = r.Volume, home
+			}
 		} else if slices.Contains(r.Machines, home) {
-			why = append(why, r.Detail)
+			why = append(why, relativeClause(r))
 			drained = drained || r.Rule == RuleDrain
 		}
 	}
 	if text = said[i].Detail; len(why) > 0 {
-		text += ", which " + strings.Join(why, ", and ")
+		text += ", " + strings.Join(why, ", and ")
 	}
 	switch {
 	case c.machines[home] != nil && c.machines[home].State == Lost:
 		// Not Data=fresh: with it, the unit would start empty each time its machine is away.
 		name := c.name(c.machines[home])
 		text += "; if " + name + " is permanently lost, and this data with it: clusterctl machine remove " + name
+	case c.machines[elsewhere] != nil && !unit.IsDirectory(volume):
+		text += "; to bring them together: clusterctl volume move " + volume + " " + c.name(c.machines[elsewhere])
 	case drained && unit.IsDirectory(said[i].Volume):
 		text += "; to move the unit: stop it, copy " + said[i].Volume + " to another machine, then clusterctl move UNIT MACHINE"
 	case drained:
 		text += "; to move the data: clusterctl volume move " + said[i].Volume + " MACHINE"
 	}
 	return text, true
+}
+
+// relativeClause words a refusal so that it can follow its machine's name.
+func relativeClause(r Refusal) string {
+	switch r.Rule {
+	case RulePorts:
+		return "where " + r.Detail
+	case RuleMachineOf:
+		return "while " + r.Detail
+	}
+	return "which " + r.Detail
 }

@@ -74,7 +74,7 @@ func (c *Cluster) hostsOf(u *member, subject string) hosts {
 
 // dataHosts is hostsOf for a path with data. The first of these that exists counts: the machine
 // where the path was used, those where it has content, those where other units are about to
-// fill it, those with an empty directory, any.
+// fill it, those of the paths inside and above it, those with an empty directory, any.
 func (c *Cluster) dataHosts(u *member, path string, p *probe) hosts {
 	able, old := c.byProbing()
 	among := func(on *set) hosts {
@@ -92,13 +92,19 @@ func (c *Cluster) dataHosts(u *member, path string, p *probe) hosts {
 	if used := c.usedOn(u, path, p); used.n > 0 {
 		return among(used)
 	}
+	nested := c.nestedOn(u, path)
 	if p.present.n > 0 {
+		if nested.within(&p.present); nested.n > 0 && u.staysWith(path) {
+			return among(nested)
+		}
 		return among(&p.present)
 	}
 	others := c.othersOn(u, path)
 	switch {
 	case others.n > 0 && (u.staysWith(path) || p.empty.n == 0):
 		return among(others)
+	case nested.n > 0 && (u.staysWith(path) || p.empty.n == 0):
+		return among(nested)
 	case p.unknown.n > 0 || old.n > 0 && p.created != 0:
 		unheard := p.unknown.clone()
 		unheard.union(old)
@@ -187,15 +193,17 @@ func (c *Cluster) mayBeChosen(u *member, path string, p *probe, m *machine) bool
 }
 
 // pathFounders appends the units that are to be placed together with u, because they all begin to
-// use a path whose content no machine has.
+// use a path, or nested ones, whose content no machine has.
 func (c *Cluster) pathFounders(u *member, to []*member) []*member {
 	for _, path := range u.class.subjects {
 		users := c.probes.needed[path]
-		if len(users.staying) < 2 || !users.staying[u] || len(users.on) > 0 || c.latest(path, maps.Values(c.volumes.on[path])) != nil {
+		if !users.staying[u] || !c.isUnfounded(path) {
 			continue
 		}
-		if p := c.probed(path); p == nil || p.present.n == 0 {
-			to = slices.AppendSeq(to, maps.Keys(users.staying))
+		for _, other := range append(c.nestedWith(path), path) {
+			if c.isUnfounded(other) {
+				to = slices.AppendSeq(to, maps.Keys(c.probes.needed[other].staying))
+			}
 		}
 	}
 	return to

@@ -97,7 +97,8 @@ func (c *Cluster) waitingOf(set string, chosen func(*member) bool) (names []unit
 
 // demand is what one copy of a unit needs of a limit.
 func (k *class) demand() amounts {
-	return amounts{min(k.needs.Memory.Amount, amountMax), min(k.needs.CPU.Amount, amountMax)}
+	most := func(r unit.Resource) uint64 { return min(max(r.Amount, r.Ceiling), amountMax) }
+	return amounts{most(k.needs.Memory), most(k.needs.CPU)}
 }
 
 // setCharge replaces a unit's charge; the zero charge is none.

@@ -436,7 +436,7 @@ func (c *Cluster) fresh(u *member) verdict {
 	if to == nil {
 		return verdict{refusals: refused}
 	}
-	return verdict{on: c.just(to), reason: c.reason(u)}
+	return verdict{on: c.just(to), reason: c.reason(u) + c.search.sparing(to)}
 }
 
 // reason says by what a machine was chosen among those that fit.

@@ -13,6 +13,7 @@ import (
 // reported about them. A subject is an absolute path, or a CDI name. See hosts.go for the rules.
 type probes struct {
 	needed   map[string]*subjectUsers
+	inside   map[string]map[string]bool // the needed paths, by each directory that they are in
 	asked    map[string]*probe
 	findings map[registry.MachineID]*registry.Findings
 	version  int // of findings
@@ -22,7 +23,7 @@ type probes struct {
 }
 
 func newProbes() probes {
-	return probes{needed: map[string]*subjectUsers{}, asked: map[string]*probe{}, findings: map[registry.MachineID]*registry.Findings{}}
+	return probes{needed: map[string]*subjectUsers{}, inside: map[string]map[string]bool{}, asked: map[string]*probe{}, findings: map[registry.MachineID]*registry.Findings{}}
 }
 
 // subjectUsers are the units that need a subject.
@@ -43,6 +44,7 @@ type probe struct {
 	created                 registry.Revision
 	present, empty, unknown set // unknown includes those that have not answered, but not old ones
 	presentOrOld            set
+	given                   map[registry.MachineID]registry.Finding // by a scenario, in the place of reports
 	madeAt                  tableStamp
 }
 
@@ -118,11 +120,15 @@ func (c *Cluster) probed(subject string) *probe {
 	if p == nil || p.madeAt == c.stamp() {
 		return p
 	}
-	*p = probe{created: p.created, madeAt: c.stamp()}
+	*p = probe{created: p.created, given: p.given, madeAt: c.stamp()}
 	able, old := c.byProbing()
 	for slot := range able.all() {
 		f := c.probes.findings[c.bySlot[slot].ID]
-		switch finding := f.GetSubjects()[subject]; {
+		finding := f.GetSubjects()[subject]
+		if p.given != nil {
+			finding = p.given[c.bySlot[slot].ID]
+		}
+		switch {
 		case f.GetAnswered() < int64(p.created):
 			p.unknown.add(slot)
 		case finding == registry.Finding_FINDING_PRESENT:
@@ -172,11 +178,17 @@ func (c *Cluster) needSubjects(u *member, in bool) {
 		if users == nil {
 			users = &subjectUsers{all: map[*member]bool{}, staying: map[*member]bool{}, on: map[*machine]int{}}
 			c.probes.needed[subject] = users
+			for dir := range above(subject) {
+				put(c.probes.inside, dir, subject, true)
+			}
 		}
 		setMember(users.all, u, in)
 		setMember(users.staying, u, in && u.staysWith(subject))
 		if len(users.all) == 0 {
 			delete(c.probes.needed, subject)
+			for dir := range above(subject) {
+				drop(c.probes.inside, dir, subject)
+			}
 		}
 	}
 }

@@ -1,7 +1,6 @@
 package placement
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/clusterd/clusterd/registry"
@@ -66,69 +65,4 @@ func (c *Cluster) usersOf(volumes []string) (users []*member) {
 	}
 	slices.SortFunc(users, byName)
 	return slices.Compact(users)
-}
-
-// RefusesCopy says why the units of some volumes could not run on a machine even if it held them;
-// empty: they could.
-func (c *Cluster) RefusesCopy(volumes []string, id registry.MachineID) string {
-	c.settle()
-	m := c.machines[id]
-	if m == nil || !m.registered {
-		return "is not registered"
-	}
-	return c.refusesUsers(c.usersOf(volumes), m)
-}
-
-func (c *Cluster) refusesUsers(users []*member, m *machine) string {
-	switch {
-	case m.State != Ready:
-		return m.Why
-	case m.Drained:
-		return "is being drained"
-	case m.Cordoned:
-		return "is cordoned"
-	case m.Metadata[registry.FactPool] != registry.PoolBtrfs:
-		return "lacks " + registry.FactPool + "=" + registry.PoolBtrfs
-	}
-	for _, u := range users {
-		k := &checks{first: true}
-		if c.machineID(k, u, m, false) && c.meets(k, u, m) && c.conflicting(k, u, m) && c.portsFree(k, u, m) &&
-			c.suffices(k, u, m) && c.nameTaken(k, u, m) && c.suits(k, u, m) && c.hasSubjects(k, u, m) {
-			continue
-		}
-		return "can't run " + string(u.name) + ": " + k.found[0].about("it")
-	}
-	return ""
-}
-
-// StandbyFor returns the best machine for one more copy of some volumes; empty if none fits. It
-// prefers one that differs from those with a copy in the units' Spread= keys, and then one with
-// few copies and units.
-func (c *Cluster) StandbyFor(volumes []string, have []registry.MachineID, copies map[registry.MachineID]int) registry.MachineID {
-	c.settle()
-	users := c.usersOf(volumes)
-	alike := func(m *machine) (n int) {
-		for _, u := range users {
-			for _, key := range u.class.options.Spread {
-				for _, id := range have {
-					if other := c.machines[id]; other != nil && other.Metadata[key] == m.Metadata[key] {
-						n++
-					}
-				}
-			}
-		}
-		return n
-	}
-	var best *machine
-	for slot := range c.open.all() {
-		m := c.bySlot[slot]
-		better := best == nil || cmp.Or(cmp.Compare(alike(m), alike(best)), cmp.Compare(copies[m.ID], copies[best.ID]), cmp.Compare(m.load, best.load)) < 0
-		if better && !slices.Contains(have, m.ID) && c.refusesUsers(users, m) == "" {
-			best = m
-		}
-	}
-	if best == nil {
-		return ""
-	}
-	return best.ID
 }

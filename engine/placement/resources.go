@@ -220,6 +220,17 @@ func (a *amounts) give(u *member, m *machine) bool {
 	return true
 }
 
+// shortOf names the resource for which give has refused a unit.
+func (a *amounts) shortOf(u *member, m *machine) string {
+	switch need := u.class.need(m); {
+	case need[memory] > a[memory]:
+		return "has too little unreserved memory"
+	case need[cpu] > a[cpu]:
+		return "has too little unreserved CPU"
+	}
+	return "has too few unreserved tasks"
+}
+
 // needy says whether a unit needs any resource.
 func needy(needs unit.Resources) bool {
 	for _, r := range [...]unit.Resource{needs.Memory, needs.CPU, needs.Tasks} {

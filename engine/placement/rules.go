@@ -46,11 +46,12 @@ type problem struct{ rule, detail string }
 // checks collects what keeps a unit off a machine, or with first set only the
 // first thing found.
 type checks struct {
-	first bool
-	all   bool // a machine that isn't ready may have other problems, too
-	alone bool // ignore the units that it requires
-	over  bool // as if those that the unit ousts were gone
-	found []problem
+	first    bool
+	all      bool // a machine that isn't ready may have other problems, too
+	alone    bool // ignore the units that it requires
+	over     bool // as if those that the unit ousts were gone
+	withData bool // as if its volumes were there
+	found    []problem
 }
 
 // add reports whether to go on.
@@ -71,6 +72,7 @@ func (c *Cluster) refuseBy(k *checks, u *member, m *machine) []problem {
 		}
 	}
 	switch {
+	case (m.Drained || m.Cordoned) && c.admitsBack(u, m):
 	case m.Drained:
 		k.add(RuleDrain, "is being drained")
 	case m.Cordoned:

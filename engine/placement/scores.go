@@ -7,7 +7,8 @@ import (
 )
 
 // Among the machines that suit a unit, the better ones are: those that meet more of
-// its Prefer=, then those with fewer instances of its template for their value of its
+// its Prefer=, then those that suit its followers,
+// then those with fewer instances of its template for their value of its
 // Spread=, then those that it need not leave again soon, then those that its overlay networks
 // favour, then the less loaded. All but the last are ladders: sets of machines, the best
 // first, that together cover all machines that suit.
@@ -18,6 +19,7 @@ func (c *Cluster) ladders(u *member) [][]*set {
 	if len(u.class.options.Prefer) > 0 {
 		all = append(all, c.preferred(u.class))
 	}
+	all = append(all, c.followerLadder(u)...)
 	if u.family.key != "" {
 		for _, key := range u.class.options.Spread {
 			all = append(all, c.spreadOf(u, key).rungs())

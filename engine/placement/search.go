@@ -24,17 +24,19 @@ type search struct {
 	own  []int32 // where the unit is, to be looked at by the rules
 	fits []int32 // those of them that suit
 	over []*set  // the rungs it stands on; they are in in, list or also, too
+
+	spared *machine // the first that it has passed over for a standby's sake
 }
 
 // start gathers the sets. It is false when no machine can match.
 func (s *search) start(c *Cluster, u *member, not *machine) bool {
-	s.c, s.u, s.not, s.list = c, u, not, nil
+	s.c, s.u, s.not, s.list, s.spared = c, u, not, nil, nil
 	s.in, s.also, s.out, s.bar = s.in[:0], s.also[:0], s.out[:0], s.bar[:0]
 	s.own, s.fits, s.over = s.own[:0], s.fits[:0], s.over[:0]
 	if u.place.m != nil || u.more != nil {
 		s.home()
 	}
-	s.within(&c.open)
+	s.within(c.openTo(u))
 	if k := u.class.mask; k != nil {
 		s.within(c.fit(k))
 	}
@@ -354,13 +356,13 @@ func (c *Cluster) best(u *member, not *machine) *machine {
 	}
 	followers := c.Followers(u.name)
 	var best *machine
-	left := 0 // how many followers would be left behind
+	left := 0 // its drawback
 	picky := c.hasSpecialRequirement(u)
 	s.climb(c.ladders(u), func(m *machine) bool {
 		if m == not || picky && !c.hasRequired(&checks{first: true}, u, m) {
 			return false
 		}
-		if n := c.leftBehind(u, followers, m); best == nil || n < left {
+		if n := s.drawback(m, c.leftBehind(u, followers, m), u); best == nil || n < left {
 			best, left = m, n
 		}
 		return left == 0

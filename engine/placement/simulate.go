@@ -21,6 +21,8 @@ type Scenario struct {
 	Add    []Unit               // wanted, whether or not they are known yet
 	// More yields further units like those of Add, which would take 800 bytes for each; nil: none.
 	More iter.Seq[Unit]
+	// Found is what machines have of the paths and devices that have no probe.
+	Found map[string]map[registry.MachineID]registry.Finding
 }
 
 // Outcome is the result of a Scenario.
@@ -67,6 +69,12 @@ func (c *Cluster) Simulate(s Scenario) Outcome {
 func (c *Cluster) SimulateUnless(s Scenario, tooMuch func(units int) bool) (o Outcome, done bool) {
 	c.settle()
 	t := &trial{c: c, tooMuch: tooMuch, machines: map[registry.MachineID]Machine{}, units: map[unit.Name]*original{}, left: map[unit.Name][]Directory{}}
+	for subject, on := range s.Found {
+		if c.probes.asked[subject] == nil {
+			c.probes.asked[subject] = &probe{given: on}
+			defer delete(c.probes.asked, subject)
+		}
+	}
 	c.trial, c.resting = t, true
 	o, done = t.run(s)
 	c.trial, c.resting = nil, false

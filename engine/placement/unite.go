@@ -41,7 +41,7 @@ func (c *Cluster) unite() []verdict {
 		if c.takesAll(h.m) == nil {
 			return c.holdBack(c.gather(h.m, ""))
 		}
-		if c.holdsAny(h) || h.active > 0 && h.m.State == Ready && c.keepsAll(h.m) {
+		if c.anchors(h) {
 			return c.wait(h.m)
 		}
 	}
@@ -57,7 +57,7 @@ func (c *Cluster) unite() []verdict {
 		return c.holdBack(c.gather(to, "it takes the place of "+string(victim.name)))
 	}
 	if to := c.homeFor(); to != nil {
-		return c.holdBack(c.gather(to, c.reason(c.lead())))
+		return c.holdBack(c.gather(to, c.reason(c.lead())+c.search.sparing(to)))
 	}
 	if to, victim := c.takeOverAll(!fresh); to != nil {
 		return c.holdBack(c.gather(to, "it takes the place of "+string(victim.name)))
@@ -131,6 +131,19 @@ func (c *Cluster) atRest(h home) bool {
 	return true
 }
 
+// anchors says that the rest of the group has to come to a home. Units that run there give way only
+// to a replicated volume, whose holder the cluster chooses.
+func (c *Cluster) anchors(h home) bool {
+	if c.holdsAny(h) {
+		return true
+	}
+	runs := h.active > 0 && h.m.State == Ready && c.keepsAll(h.m)
+	return runs && !slices.ContainsFunc(c.group, func(u *member) bool {
+		site, bound := c.bound(u)
+		return bound && c.heldElsewhere(site, h.m)
+	})
+}
+
 // keepsAll says that those of the group that are on a machine may stay there.
 func (c *Cluster) keepsAll(m *machine) bool {
 	for _, u := range c.group {
@@ -200,7 +213,7 @@ func (c *Cluster) firstAgainst(m *machine, over bool) (*member, *problem) {
 			}
 		}
 		if !free.give(u, m) {
-			return nil, &problem{RuleResources, "has too few free resources for " + c.groupText()}
+			return nil, &problem{RuleResources, free.shortOf(u, m) + " for " + c.groupText()}
 		}
 	}
 	return nil, nil
@@ -213,7 +226,7 @@ func (c *Cluster) heldBy(u *member) *machine {
 		if s := u.on(h.m); s != nil && !s.leaving {
 			return nil
 		}
-		if h.active > 0 && h.m.State == Ready && c.keepsAll(h.m) || c.holdsAny(h) {
+		if c.anchors(h) {
 			return h.m
 		}
 	}
@@ -311,7 +324,7 @@ func (c *Cluster) leaves(u *member, m *machine) string {
 		return c.name(m) + " " + m.whyShed(u)
 	case misfits:
 		if m.registered {
-			return c.name(m) + " " + c.expel(u, m)[0].detail
+			return c.expel(u, m)[0].about(c.name(m))
 		}
 		return c.name(m) + " " + m.Why
 	}
@@ -414,7 +427,7 @@ func (c *Cluster) homeFor() *machine {
 		}
 	}
 	var best *machine
-	left := 0 // how many followers would be left behind
+	left := 0 // its drawback
 	s.climb(c.ladders(lead), func(m *machine) bool {
 		if c.takesAll(m) != nil {
 			return false
@@ -423,6 +436,7 @@ func (c *Cluster) homeFor() *machine {
 		for _, u := range c.group {
 			n += c.leftBehind(u, c.Followers(u.name), m)
 		}
+		n = s.drawback(m, n, c.group...)
 		if best == nil || n < left {
 			best, left = m, n
 		}

@@ -33,14 +33,18 @@ type volumes struct {
 	abandoned map[string]map[*volume]bool // by name, those without an owner
 	// sharers are by name; see unit.Options.SharesVolume. They are true if their previous file
 	// is known not to have named the volume.
-	sharers map[string]map[*member]bool
-	held    map[string][]*volume // by name, those that are replicated; see HoldVolume
+	sharers  map[string]map[*member]bool
+	held     map[string][]*volume                   // by name, those that are replicated; see HoldVolume
+	back     map[string]registry.MachineID          // by name; see AdmitBack
+	standbys map[registry.MachineID]map[string]bool // see SetStandby
 }
 
 func newVolumes() volumes {
 	return volumes{
-		on: map[string]map[registry.MachineID]*volume{}, users: map[unit.Name]map[*volume]bool{},
+		standbys: map[registry.MachineID]map[string]bool{},
+		on:       map[string]map[registry.MachineID]*volume{}, users: map[unit.Name]map[*volume]bool{},
 		abandoned: map[string]map[*volume]bool{}, sharers: map[string]map[*member]bool{}, held: map[string][]*volume{},
+		back: map[string]registry.MachineID{},
 	}
 }
 

@@ -166,6 +166,11 @@ func (ps *Controller) withhold(now time.Time) {
 		if name := next[0]; !ps.withheld[name] {
 			ps.withheld[name] = true
 			next = append(append(next, ps.Cluster.Group(name)...), ps.Cluster.Followers(name)...)
+			for _, peer := range ps.Cluster.Unit(name).Options.MachineOf { // it prefers a machine that suits its follower
+				if len(ps.Cluster.PlacedOn(unit.Name(peer))) == 0 {
+					next = append(next, unit.Name(peer))
+				}
+			}
 		}
 	}
 	for name := range ps.skipped {

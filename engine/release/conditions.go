@@ -12,6 +12,8 @@ import (
 func (rs *Controller) ConditionOf(u *state.Unit) steps.Condition {
 	is := rs.Cluster.Unit(u.Name)
 	c := steps.Condition{State: steps.Stranded, Told: true, Settle: is.Options.UpdateSettle}
+	c.NeverFinishes = rs.Cluster.IsGlobal(u.Name) || u.Record != nil && !rs.Files.IsJob(u)
+	c.Started = rs.Machines.HoldsAnywhere(u, hasStarted)
 	pending := u.Pending != nil && u.Pending.Generation >= u.Record.GetGeneration()
 	launched, copies := u.Record.GetTarget() == registry.Target_LAUNCHED && !u.Finished(), 0
 	for id, a := range u.Assigned.All() {
@@ -23,6 +25,7 @@ func (rs *Controller) ConditionOf(u *state.Unit) steps.Condition {
 			continue
 		}
 		c.Told = c.Told && (!a.Live() || a.Generation >= u.Record.GetGeneration())
+		c.Restarts += u.Observed.At(id).GetRestarts()
 		if judged, why := rs.ofCopy(u, id, launched); judged > c.State {
 			c.State, c.Why, c.Machine = judged, why, id
 		}
@@ -44,6 +47,11 @@ func (rs *Controller) ConditionOf(u *state.Unit) steps.Condition {
 	return c
 }
 
+func hasStarted(a *registry.Assignment, o *registry.Observed) bool {
+	ran := o.Active == "active" || o.Sub == "auto-restart" || o.Restarts > 0
+	return a.Target == registry.Target_LAUNCHED && ran
+}
+
 // ofCopy returns the state of a unit on one machine. A unit that is not launched only has to stop.
 func (rs *Controller) ofCopy(u *state.Unit, id registry.MachineID, launched bool) (steps.State, string) {
 	m, a, o := rs.Machines.ByID[id], u.Assigned.At(id), u.Observed.At(id)
@@ -56,8 +64,14 @@ func (rs *Controller) ofCopy(u *state.Unit, id registry.MachineID, launched bool
 		return steps.Done, ""
 	}
 	ending := rs.Files.EndingOf(u.Name, a.File)
-	judged, why := rolling.Judge(a.Assignment, o.Observed, true, ending != state.NeverEnds)
+	judged, why := rolling.JudgeRetrying(a.Assignment, rs.Files.Report(u, id), true, ending != state.NeverEnds, rs.Files.RetriesOf(u))
 	switch {
+	case judged == rolling.Changing && a.Order.GetFailure() != "":
+		return steps.Failed, "its dependency " + a.Order.Awaited + " is unhealthy: " + a.Order.Failure
+	case judged == rolling.Well && o.Health == "" && rs.Files.ServiceOf(u).MustBeHealthy:
+		return steps.Failing, "it has no healthcheck, but another service depends on it with service_healthy"
+	case judged == rolling.Finished && rs.Files.ServiceOf(u).MustBeHealthy:
+		return steps.Failing, "it has exited, but another service depends on it with service_healthy"
 	case judged == rolling.Well:
 		return steps.Well, ""
 	case judged == rolling.Finished:

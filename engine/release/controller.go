@@ -1,6 +1,7 @@
 package release
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"maps"
@@ -22,6 +23,7 @@ import (
 // its input, and turns its decisions into changes. It also keeps the files of earlier releases.
 type Controller struct {
 	*state.State
+	volumes Volumes
 
 	leading bool // a time in the past would wake a standby without end
 
@@ -30,13 +32,14 @@ type Controller struct {
 }
 
 // New returns the controller for a state that has no records yet.
-func New(s *state.State) *Controller {
-	return &Controller{State: s, kept: map[string]map[string][]unit.Hash{}, underWay: map[string]*releaseState{}}
+func New(s *state.State, volumes Volumes) *Controller {
+	return &Controller{State: s, volumes: volumes, kept: map[string]map[string][]unit.Hash{}, underWay: map[string]*releaseState{}}
 }
 
 // Attach implements [controller.Controller].
 func (rs *Controller) Attach(h *controller.Hooks) {
 	h.Watch(registry.SetsPrefix, rs.apply)
+	h.DescribeUnit.Add(rs.placeNewVolume)
 	h.UnitSynced.Add(rs.note)
 	h.Resume.Add(rs.resume)
 	h.Pause.Add(rs.pause)
@@ -52,6 +55,7 @@ type releaseState struct {
 	members  map[unit.Name]*steps.Member
 	stale    map[unit.Name]bool // members whose records or conditions have to be read again
 	due      time.Time          // when to decide again at the latest; zero: when something changes
+	hasJobs  bool               // whose work is tracked
 }
 
 var errRestored = errors.New("the cluster was restored or recovered while it was under way; apply the directory again")
@@ -64,6 +68,9 @@ func (rs *Controller) apply(set string, e registry.Event) {
 	record := state.ReadEvent[registry.Set](rs.Records, e)
 	rs.keepFiles(set, record)
 	latest, r := sets.Latest(record), rs.underWay[set]
+	if r != nil && (!sets.UnderWay(latest) || r.Id != latest.Id) {
+		rs.untieNewVolumes(r)
+	}
 	if !sets.UnderWay(latest) {
 		delete(rs.underWay, set)
 		return
@@ -150,11 +157,13 @@ func (rs *Controller) deadline() (next time.Time) {
 func (rs *Controller) Decide(now time.Time) (changes []state.Change) {
 	for _, set := range state.SortedKeys(rs.underWay) {
 		r := rs.underWay[set]
-		if len(r.stale) == 0 && (r.due.IsZero() || now.Before(r.due)) {
-			continue
-		}
+		isDue := len(r.stale) > 0 || !r.due.IsZero() && !now.Before(r.due)
 		for name := range r.stale {
 			rs.read(r.members[name], now)
+			rs.noteJob(r, r.members[name], now)
+		}
+		if changed := rs.readDatasets(r); !changed && !isDue {
+			continue
 		}
 		r.stale = state.Emptied(r.stale)
 		d := steps.Next(r.Release, now)
@@ -182,6 +191,9 @@ func (rs *Controller) read(m *steps.Member, now time.Time) {
 	u, was := rs.Records.Unit(m.Name), m.Condition
 	same := m.Record.GetGeneration() == u.Record.GetGeneration()
 	m.Record, m.Condition = u.Record, rs.ConditionOf(u)
+	if m.State == steps.Well && m.Restarts != was.Restarts {
+		same = false // it is another run
+	}
 	if m.Since = was.Since; !same || m.State != was.State || m.Machine != was.Machine || was.Since.IsZero() {
 		m.Since = now
 	}
@@ -278,6 +290,15 @@ func (fs releaseFiles) Alike(a, b string) bool { return fs.Files.Alike(a, b) }
 
 func (fs releaseFiles) IsJob(name unit.Name, file string) bool {
 	return fs.Files.EndingOf(name, file) >= state.JobOnce
+}
+
+func (fs releaseFiles) Remains(name unit.Name, file string) bool {
+	text := fs.Records.Text(unit.Hash(file))
+	if !bytes.Contains(text, []byte("RemainAfterExit")) { // which spares the parsing of most files
+		return false
+	}
+	f, err := unit.Parse(string(name), text) // as it was written: a .volume file is rendered to such a unit
+	return err == nil && f.IsOneshot() && !f.IsJob()
 }
 
 func (fs releaseFiles) MayMove(name unit.Name, a, b string) bool {

@@ -61,7 +61,9 @@ func (re *Controller) UnheardFor(u *state.Unit) string {
 			return fmt.Sprintf("%s %s, and may run it: the restored registry doesn't know; once that machine is off, confirm it: clusterctl machine confirm-dead %s", m.Name(), m.Known.Why, m.Name())
 		}
 	}
-	if target == registry.Target_GONE || u.Created > re.RestoredAt {
+	// A new unit may be one that the backup lacks. If it began empty, that would replace its copies.
+	mayBeginEmpty := u.Created > re.RestoredAt && is.Options.Replication().Copies == 0
+	if target == registry.Target_GONE || mayBeginEmpty {
 		return ""
 	}
 	// Its volume may have been made or moved since the backup, so only an operator can give it up.

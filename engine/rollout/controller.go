@@ -67,6 +67,7 @@ type unitCopy struct {
 type sample struct {
 	state      rolling.State
 	generation uint64
+	restarts   uint32 // no report may show the time between two runs
 	since      time.Time
 }
 
@@ -243,11 +244,12 @@ func (ro *Controller) groupsOf(r *familyState, now time.Time) []*group {
 			if s := ro.standIns.current(u, id); s != nil && !c.New && c.State > rolling.Unplaced {
 				c, g.begun = ro.standIns.asCopy(c, s, id), append(g.begun, len(g.Copies))
 			}
-			was := r.seen[at]
-			if c.Since = was.since; was.state != c.State || was.generation != a.Generation {
+			was, restarts := r.seen[at], u.Observed.At(id).GetRestarts()
+			ranAgain := c.State == rolling.Well && was.restarts != restarts
+			if c.Since = was.since; was.state != c.State || was.generation != a.Generation || ranAgain {
 				c.Since = now
 			}
-			seen[at] = sample{c.State, a.Generation, c.Since}
+			seen[at] = sample{c.State, a.Generation, restarts, c.Since}
 			g.Copies, g.copies = append(g.Copies, c), append(g.copies, at)
 		}
 		if len(g.Copies) == copies && !u.Finished() { // it is missing, which MinAvailable= must know
@@ -299,8 +301,7 @@ func (ro *Controller) stateOf(u *state.Unit, id registry.MachineID, a state.Assi
 		c.Hostname = ro.Machines.Entry(id).Name()
 	}
 	m, o := ro.Machines.ByID[id], u.Observed.At(id)
-	c.Untouched = c.New && !g.Back && a.File != u.Record.File && registry.SameExtras(u.Record.Rollout.GetBefore(), u.Record) &&
-		ro.Files.Alike(u.Record.Rollout.GetBefore().GetFile(), u.Record.File) // see textFor in package assign
+	c.Untouched = c.New && !g.Back && ro.keepsRunning(u, a)
 	switch {
 	case !c.New && m != nil && m.Known.State == placement.Lost && (global || len(u.Pending.GetRefusals()) > 0):
 		c.State = rolling.Unplaced
@@ -311,7 +312,8 @@ func (ro *Controller) stateOf(u *state.Unit, id registry.MachineID, a state.Assi
 	case c.New && u.Finished() && u.Record.Failure == "": // maybe on a machine that was cut off; its second run is stopped
 		c.State = rolling.Finished
 	default:
-		c.State, c.Why = rolling.Judge(a.Assignment, o.Observed, c.New && !c.Untouched, ro.Files.EndingOf(u.Name, a.File) != state.NeverEnds)
+		o, ends := ro.Files.Report(u, id), ro.Files.EndingOf(u.Name, a.File) != state.NeverEnds
+		c.State, c.Why = rolling.JudgeRetrying(a.Assignment, o, c.New && !c.Untouched, ends, ro.Files.RetriesOf(u))
 		c.Unconfirmed = o.Generation < a.Generation && o.File == a.File && o.Reason == "" && o.Serves()
 	}
 	return c
@@ -438,7 +440,7 @@ func (ro *Controller) GenerationNow(u *state.Unit) uint64 {
 // version together, so a late write could stop all of them after they have come up.
 func (ro *Controller) GuardDown(u *state.Unit, id registry.MachineID, c *state.Change) {
 	o := u.Observed.At(id)
-	serves := ro.Machines.IsCurrent(id, o) && o.Serves() && o.Generation >= u.Assigned.At(id).GetGeneration()
+	serves := ro.Machines.IsCurrent(id, o) && ro.Files.Report(u, id).Serves() && o.Generation >= u.Assigned.At(id).GetGeneration()
 	if ro.mayTake(unitCopy{u.Name, id}) && !serves {
 		c.Guard(registry.ObservedKey(id, u.Name), o.Modified)
 	}

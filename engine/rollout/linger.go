@@ -63,6 +63,11 @@ func (ss *standIns) awaitsSuccessor(u *state.Unit, id registry.MachineID) bool {
 
 // mayRunTwice says that a unit's next machine doesn't wait for it to stop.
 func (ss *standIns) mayRunTwice(name unit.Name) bool {
+	for _, a := range ss.Records.Unit(name).Assigned.All() {
+		if len(a.GetPooled()) > 0 { // its volumes are handed over only after it has stopped
+			return false
+		}
+	}
 	options := ss.Cluster.Unit(name).Options
 	order, _ := unit.OptionValue(&options, updateorder.Key())
 	return order != updateorder.StopFirst && options.Fencing == unit.FencingNone && len(options.Addresses()) == 0 && !ss.Files.IsJob(ss.Records.Unit(name))

@@ -145,7 +145,7 @@ func (ss *standIns) judge(s *state.Unit, id registry.MachineID) (rolling.State, 
 	if !ss.Machines.IsCurrent(id, o) {
 		return rolling.Changing, ""
 	}
-	return rolling.Judge(a.Assignment, o.Observed, true, false)
+	return rolling.JudgeRetrying(a.Assignment, ss.Files.Report(s, id), true, false, ss.Files.RetriesOf(s))
 }
 
 // asCopy returns what a rollout sees of a copy whose stand-in is trying the new version.
@@ -221,7 +221,7 @@ func (ss *standIns) restarts(name unit.Name, has, want *registry.Assignment) boo
 // confirm doesn't restart it.
 func (ss *standIns) servesUnconfirmed(u *state.Unit, id registry.MachineID) bool {
 	a, o := u.Assigned.At(id), u.Observed.At(id)
-	if !ss.Machines.IsCurrent(id, o) || !o.Serves() || o.Withdrawn {
+	if !ss.Machines.IsCurrent(id, o) || !ss.Files.Report(u, id).Serves() || o.Withdrawn {
 		return false
 	}
 	return o.File == a.File && a.RestartGeneration <= o.Generation

@@ -1,169 +1,256 @@
 package sim
 
 import (
+	"fmt"
 	"maps"
+	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
 
-// ledger is what the rules know of a replicated volume.
-type ledger struct {
-	written []time.Time // when each write was made, by its number
-	current content     // what the next write must follow: all writes but those that promotions gave up
-
-	faultless   bool // nothing goes wrong, so no write may be given up
-	interrupted bool // except that a holder was shut down
-	movedLate   bool // an operator chose the successor after the holder was told to reboot
-}
-
-// usersOf are the units that run on the machine with a volume.
-func (m *machine) usersOf(volume string) (users []unit.Name) {
-	if !m.on {
-		return nil
-	}
-	for _, u := range slices.Sorted(maps.Keys(m.systemd.runs)) {
-		if kindOf(u) == volume && m.systemd.runs[u].alive() {
-			users = append(users, u)
-		}
-	}
-	return users
-}
-
-// keepWriting lets the running units write, now and then.
-func (w *world) keepWriting() {
-	for _, m := range w.machines {
-		for _, volume := range w.volumeNames() {
-			for _, u := range m.usersOf(volume) {
-				m.systemd.writes(u, m.systemd.runs[u])
+// checkOneInstant is told of each start. No volume of the group may have a write that came after
+// one which another volume lacks.
+func (s *systemd) checkOneInstant(u unit.Name, l *ledger) {
+	mounts := s.machine.mountsOf(l.kind)
+	for _, a := range mounts {
+		last, _ := stateIn(a.dir)
+		for _, b := range mounts {
+			if l.wasApart && filepath.Dir(a.dir) != filepath.Dir(b.dir) {
+				continue
+			}
+			has, _ := stateIn(b.dir)
+			if lacking := l.lacks(has, l.writes[last].beside[b.volume]); len(lacking) > 0 && len(s.wrong) == 0 {
+				s.broken("%s starts %s on a state that never existed: %s has write %d, and %s lacks the earlier %v", s.machine.name, u, a.volume, last, b.volume, lacking)
 			}
 		}
 	}
-	w.after(w.dice("writes").upTo(5*time.Second), w.keepWriting)
 }
 
-// writes is one write of a unit, which also makes one as it starts and as it ends. It must be the
-// only writer, and find all that was written before.
-func (s *systemd) writes(u unit.Name, r *running) {
-	volume, m := kindOf(u), s.machine
-	l := s.ledgers[volume]
-	if l == nil || r.pid == 0 || len(s.wrong) > 0 {
+// checkWriter is told of each write. It must be on the only machine that writes, and find all that
+// was written before.
+func (s *systemd) checkWriter(u unit.Name, v mount) {
+	l, m := s.ledgerOf(v.volume), s.machine
+	if len(s.wrong) > 0 {
 		return
 	}
 	for _, other := range s.machines {
-		if other != m && len(other.usersOf(volume)) > 0 {
-			s.broken("%s and %s both write to %s", m.name, other.name, volume)
+		if other != m && !other.pool.failed && slices.ContainsFunc(other.mountsOf(l.kind), func(o mount) bool { return o.volume == v.volume }) {
+			s.broken("%s and %s both write to %s", m.name, other.name, v.volume)
 		}
 	}
-	disk := m.pool.disks[volume]
-	switch {
-	case disk == nil || !disk.hasLive:
-		s.broken("%s runs %s without a writable copy", m.name, u)
-	case !slices.Equal(disk.live, l.current):
-		s.broken("%s runs %s on a copy that lacks the writes %v, and has %v, which were given up", m.name, u, l.current.without(disk.live), disk.live.without(l.current))
+	switch found, there := stateIn(v.dir); {
+	case !there || v.dir != m.pool.Store.VolumeDir(v.volume):
+		s.broken("%s runs %s, and its volume %s was taken from under it", m.name, u, v.volume)
+	case found == l.current[v.volume]:
+	case m.pool.setBack && !m.couldFindNewer(v.volume, found):
+		s.say("%s can't know that %s lacks the writes %v", m.name, v.volume, l.lacks(found, l.current[v.volume]))
+		l.current[v.volume] = found
 	default:
-		disk.live = append(slices.Clip(disk.live), len(l.written))
-		l.current, l.written = disk.live, append(l.written, time.Now())
+		s.broken("%s runs %s on a copy of %s that lacks the writes %v, and has %v, which were given up",
+			m.name, u, v.volume, l.lacks(found, l.current[v.volume]), l.lacks(l.current[v.volume], found))
 	}
 }
 
-func (c content) without(other content) content {
-	return slices.DeleteFunc(slices.Clone(c), func(n int) bool { _, has := slices.BinarySearch(other, n); return has })
+// couldFindNewer says that a standby with a newer copy has been within reach since the machine's boot.
+func (m *machine) couldFindNewer(volume string, found state) bool {
+	name, d := m.datasetOf(volume)
+	if d.GetHolder() != string(m.id) {
+		return true // the registry says so
+	}
+	if m.pool.disturbed.After(m.booted.Add(time.Second)) || m.lossy {
+		return false
+	}
+	return slices.ContainsFunc(d.GetStandbys(), func(id string) bool {
+		other := m.machineOf(registry.MachineID(id))
+		answers := other.on && other.pool.disturbed.Before(m.booted) && other.lost.Before(other.booted) && other.booted.Add(time.Minute).Before(m.booted)
+		return answers && other.hasNewer(name, volume, found)
+	})
 }
 
-// checkDataset looks at a change of a volume's record. Only an election gives writes up, and
-// without an operator only those that no machine within reach has.
-func (w *world) checkDataset(volume string, before registry.Record, e registry.Event) {
-	l, was := w.ledgers[volume], datasetIn(before)
+// hasNewer says that the machine's copy is closer to a volume's current state than another one.
+func (m *machine) hasNewer(dataset, volume string, than state) bool {
+	l := m.ledgerOf(volume)
+	has, _ := m.copyOf(dataset, volume)
+	return !m.pool.failed && len(l.lacks(has, l.current[volume])) < len(l.lacks(than, l.current[volume]))
+}
+
+// checkDataset looks at a change of a dataset's record.
+func (w *world) checkDataset(name string, before registry.Record, e registry.Event) {
+	l, was := w.ledgerOf(name), datasetIn(before)
 	if e.Deleted {
-		if w.say("registry: %s has no record", volume); len(l.current) > 0 && !was.AcceptLoss {
-			w.broken("the record of %s is deleted, which has data", volume)
+		w.say("registry: %s has no record", name)
+		for _, volume := range was.Volumes {
+			if _, other := w.datasetOf(volume); other == nil && was.AcceptLoss {
+				l.current[volume] = 0
+			} else if other == nil && l.current[volume] > 0 {
+				w.broken("the record of %s is deleted, which has data", volume)
+			}
 		}
 		return
 	}
 	is := datasetIn(e.Record)
-	w.say("registry: %s is in %v, term %d, holder %s from %q, standbys %v, dropped %v, successor %q; %s", volume, is.Phase, is.Term.Count, is.Holder, is.Origin, is.Standbys, is.Dropped, is.Successor, is.Waits)
+	if w.loud && describe(is) != describe(was) {
+		w.say("registry: %s %s", name, describe(is))
+	}
 	if w.years != nil && is.Successor != was.GetSuccessor() {
 		l.movedLate = was.GetMoveTo() != "" && w.years.reboots[registry.MachineID(is.Holder)].GetPhase() == registry.RebootPhase_REBOOT_DOWN
 	}
 	if is.Phase == registry.DatasetPhase_DATASET_HANDING_OVER {
-		w.book.wished[unit.Name(volume+".service")] = time.Now()
+		for u := range l.files() {
+			w.book.wished[u] = time.Now()
+		}
 	}
 	if was == nil || is.Term.Compare(was.Term) == 0 {
 		return
 	}
-	if w.disturbTerm(volume); is.InElection() {
+	if w.disturbTerm(name); is.InElection() {
 		return
 	}
-	heir := w.machineOf(registry.MachineID(is.Holder))
-	has := heir.pool.disks[volume].data()
-	lost := l.current.without(has)
-	l.current = has
-	switch {
-	case len(lost) == 0:
+	for _, volume := range is.Volumes {
+		w.checkPromotion(name, volume, was, is)
+	}
+}
+
+// describe leaves out what is empty. The text of protobuf differs from build to build.
+func describe(d *registry.Dataset) string {
+	if d == nil {
+		return ""
+	}
+	text := fmt.Sprintf("%v is in %v, term %d, holder %s, standbys %v", d.Volumes, d.Phase, d.Term.GetCount(), d.Holder, d.Standbys)
+	for _, part := range []string{
+		"origin " + d.Origin, fmt.Sprint("dropped ", d.Dropped), "successor " + d.Successor, fmt.Sprint("unready ", d.Unready), fmt.Sprint("outside ", d.Outside),
+		fmt.Sprint("apart ", d.Apart), fmt.Sprint("joining ", d.Joining), fmt.Sprint("sources ", d.Sources), fmt.Sprint("erased ", d.Erased), "waits: " + d.Waits + d.JoinWaits,
+	} {
+		if !strings.HasSuffix(part, " ") && !strings.HasSuffix(part, "[]") {
+			text += ", " + part
+		}
+	}
+	return text
+}
+
+// checkPromotion checks that only an election gives writes up, and without an operator only those
+// that no machine within reach has.
+func (w *world) checkPromotion(name, volume string, was, is *registry.Dataset) {
+	l, heir := w.ledgerOf(volume), w.machineOf(registry.MachineID(is.Holder))
+	has, _ := heir.copyOf(name, volume)
+	if heir.pool.failed || heir.pool.setBack && time.Since(heir.lost) < lateMax+slack {
+		return // the leader may have decided before the disk's fault; checkWriter judges what follows
+	}
+	if l.operation.mayHaveRestored(volume, has) {
+		return
+	}
+	lost := l.lacks(has, l.current[volume])
+	newer := slices.IndexFunc(w.machines, func(m *machine) bool { return m.there() && m.hasNewer(name, volume, has) })
+	regained := l.lacks(l.current[volume], has)
+	l.current[volume] = has
+	switch former := w.machineOf(registry.MachineID(was.Holder)); {
+	case !was.AcceptLoss && l.writes[has].undone:
+		w.broken("the copy of %s on %s is promoted with write %d, which a restore has undone", volume, heir.name, has)
+	case len(lost) == 0, was.AcceptLoss:
+	case !was.InElection() && former.pool.setBack:
 	case !was.InElection(), l.faultless && !l.interrupted:
 		w.broken("%s moves to %s without the writes %v", volume, heir.name, lost)
-	case was.AcceptLoss:
-	case l.written[lost[len(lost)-1]].Sub(l.written[lost[0]]) > time.Duration(is.MaxLossMs)*time.Millisecond+2*machineLease: // until it is fenced
+	case former.pool.setBack && len(regained) > 0: // it yields to the writes that its disk lost, and keeps its own
+	case newer >= 0 && time.Since(w.book.counted) > slack:
+		w.broken("the copy of %s on %s is promoted without the writes %v, though %s has a newer one", volume, heir.name, lost, w.machines[newer].name)
+	case heir == former && heir.pool.setBack:
+	case l.writes[lost[len(lost)-1]].at.Sub(l.writes[lost[0]].at) > time.Duration(is.MaxLossMs)*time.Millisecond+2*machineLease: // until it is fenced
 		w.broken("the copy of %s on %s is promoted without the writes %v, which is more than MaxLoss=", volume, heir.name, lost)
-	default:
-		for _, m := range w.machines {
-			if m.there() && time.Since(w.book.counted) > slack && len(lost.without(m.pool.disks[volume].data())) < len(lost) {
-				w.broken("the copy of %s on %s is promoted without the writes %v, though %s has a newer one", volume, heir.name, lost, m.name)
-			}
-		}
 	}
 }
 
 // interruptsCopies is told of each shutdown. A volume that had no machine to move to in time
-// loses its last writes, because the model of the keeper sends no last snapshot.
+// loses its last writes, because the model of systemd stops nothing before the power goes.
 func (m *machine) interruptsCopies() {
-	for volume, l := range m.ledgers {
-		if d := m.datasetNow(volume); d.GetHolder() == string(m.id) && (d.Successor == "" || l.movedLate) {
+	for name, d := range m.datasets() {
+		if l := m.ledgerOf(name); d.Holder == string(m.id) && (d.Successor == "" || l.movedLate) {
 			l.interrupted = true
 		}
 	}
 }
 
-// followsHolder says that a unit may leave a machine, because its volume is elsewhere or on its way.
+// followsHolder says that a unit may leave a machine, because its volumes are elsewhere or on their way.
 func (w *world) followsHolder(u unit.Name, from *machine) bool {
-	d := w.datasetNow(kindOf(u))
-	return d != nil && (d.Holder != string(from.id) || d.Phase != registry.DatasetPhase_DATASET_SERVING)
+	for name, d := range w.datasets() {
+		if name[:3] == kindOf(u) && (d.Holder != string(from.id) || d.Phase != registry.DatasetPhase_DATASET_SERVING) {
+			return true
+		}
+	}
+	return w.ledgers[kindOf(u)] != nil && from.wasUnfit
 }
 
-// awaitsCopy says that a unit waits for a dead machine, because no other one has a copy.
+// keepsCopies says that the machine can hold volumes or stand by.
+func (m *machine) keepsCopies() bool { return m.on && !m.unfit && !m.pool.failed }
+
+// awaitsCopy says that a unit can't run: no machine fits, or only dead machines and broken pools
+// have a whole copy. In every other case it must run in the end.
 func (w *world) awaitsCopy(u unit.Name) bool {
-	return w.ledgers != nil && w.dead != nil && !slices.ContainsFunc(w.machines, func(m *machine) bool { return m.on && m.pool.disks[kindOf(u)].hasData() })
+	l := w.ledgers[kindOf(u)]
+	if l == nil {
+		return false
+	}
+	isLost := func(m *machine) bool { return !m.on || m.pool.failed }
+	hasCopy := func(m *machine) bool {
+		return !isLost(m) && !slices.ContainsFunc(w.usedVolumes(l), func(volume string) bool {
+			name, _ := w.datasetOf(volume)
+			_, there := m.copyOf(name, volume)
+			return !there
+		})
+	}
+	return !slices.ContainsFunc(w.machines, (*machine).keepsCopies) || slices.ContainsFunc(w.machines, isLost) && !slices.ContainsFunc(w.machines, hasCopy)
 }
 
 // copiesSettled checks that no write was discarded, and that each volume has its copies again.
 func (w *world) copiesSettled() {
-	for _, volume := range w.volumeNames() {
-		l, d := w.ledgers[volume], w.datasetNow(volume)
-		var missing content
-		for n := range l.written {
-			missing = append(missing, n)
-		}
-		recent := 0
-		for _, m := range w.machines {
-			if disk := m.pool.disks[volume]; disk != nil {
-				missing = missing.without(disk.data())
-				for _, s := range disk.kept {
-					missing = missing.without(s.content)
-				}
-				if lacks := l.current.without(disk.data()); m.on && disk.hasData() && (len(lacks) == 0 || time.Since(l.written[lacks[0]]) < 15*time.Second) {
-					recent++
-				}
+	if len(w.wrong) > 0 {
+		return
+	}
+	stored := map[*write]bool{}
+	for _, m := range w.machines {
+		maps.Copy(stored, m.storedWrites())
+	}
+	for _, kind := range w.groups() {
+		l := w.ledgers[kind]
+		var missing []int
+		for n := 1; n < len(l.writes); n++ {
+			if !stored[&l.writes[n]] && !l.writes[n].excused {
+				missing = append(missing, n)
 			}
 		}
 		if len(missing) > 0 {
-			w.broken("the writes %v to %s are on no machine", missing, volume)
+			w.broken("the writes %v to %s are on no machine", missing, l.writes[missing[0]].volume)
 		}
-		up := len(slices.DeleteFunc(slices.Clone(w.machines), func(m *machine) bool { return !m.on }))
-		if (recent != min(int(d.GetCopies()), up) || d.GetSuccessor() != "") && !w.awaitsCopy(unit.Name(volume+".service")) {
-			w.broken("%s has %d recent copies in the end: %v", volume, recent, d)
+		if !w.awaitsCopy(l.main()) {
+			w.operationsSettled(l)
+			for _, volume := range w.usedVolumes(l) {
+				w.checkRecentCopies(volume)
+			}
 		}
+	}
+}
+
+func (w *world) checkRecentCopies(volume string) {
+	l := w.ledgerOf(volume)
+	name, d := w.datasetOf(volume)
+	if d != nil && w.machineOf(registry.MachineID(d.Holder)).pool.failed {
+		w.broken("%s stays in a broken pool, though another machine has a whole copy: %s", volume, describe(d))
+	}
+	recent, possible := 0, 0
+	for _, m := range w.machines {
+		if !m.keepsCopies() && d.GetHolder() != string(m.id) {
+			continue
+		}
+		possible++
+		has, there := m.copyOf(name, volume)
+		if lacks := l.lacks(has, l.current[volume]); there && (len(lacks) == 0 || time.Since(l.writes[lacks[0]].at) < 15*time.Second) {
+			recent++
+		}
+	}
+	if recent != min(max(int(d.GetCopies()), 2), possible) || d.GetSuccessor() != "" {
+		w.broken("%s has %d recent copies in the end: %v", volume, recent, d)
 	}
 }

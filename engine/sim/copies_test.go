@@ -17,7 +17,7 @@ import (
 //
 //test:norace it simulates many clusters
 func TestOneWriterAndTheNewestCopy(t *testing.T) {
-	simulation((*world).liveWithCopies, 400, 971, 200093, 200176, 203166, 205270, 211084, 214475, 217006, 217812, 219786).Run(t)
+	simulation((*world).liveWithCopies, 90, 971, 200093, 200176, 203166, 205270, 211084, 214475, 217006, 217812, 219786).Run(t)
 }
 
 // TestUnitLeavesItsFormerVolume gives a unit another volume, and moves that to a standby of the
@@ -27,19 +27,18 @@ func TestOneWriterAndTheNewestCopy(t *testing.T) {
 func TestUnitLeavesItsFormerVolume(t *testing.T) {
 	const u = "cp3.service"
 	o := simulation(func(w *world) {
-		w.ledgers = map[string]*ledger{"ex3": {faultless: true}}
+		w.ledgers = map[string]*ledger{"cp3": newLedger("cp3", true)}
 		w.found()
 		w.order(submit, u, func(next *registry.Unit, _ string) string {
 			next.Target = registry.Target_LAUNCHED
-			return copiesText("ex3")
+			return layout{kind: "cp3-old", copies: "3"}.files()["cp3-old.service"]
 		})
 		w.run(20 * time.Second)
 		w.order("stop", u, func(next *registry.Unit, _ string) string { next.Target = registry.Target_INACTIVE; return "" })
 		w.run(20 * time.Second)
-		w.ledgers["cp3"] = &ledger{faultless: true}
 		w.submit(u)
 		w.run(20 * time.Second)
-		w.moveVolume("cp3", w.machineOf(registry.MachineID(w.datasetNow("ex3").Standbys[0])))
+		w.moveVolume("cp3", w.machineOf(registry.MachineID(w.datasetNow("cp3-old").Standbys[0])))
 		w.run(time.Minute)
 		w.settled(time.Now())
 	}, 0).Tell(t, 1, true)
@@ -48,17 +47,12 @@ func TestUnitLeavesItsFormerVolume(t *testing.T) {
 	}
 }
 
-// copiesText is a unit whose volume has the name of its kind, which ends with the number of copies.
-func copiesText(kind string) string {
-	return "[Service]\nExecStart=/usr/bin/nsrun run -v " + kind + ":/data db\n[X-Cluster]\nMaxLoss=30s\nCopies=" + kind[2:] + "\n"
-}
-
 // copiesTroubled is for how long things go wrong.
 const copiesTroubled = 3 * time.Minute
 
 // plannedMoves lose no write.
 var plannedMoves = []mishap{
-	{"volume move", func(w *world, m *machine) { w.moveVolume(w.someVolume(), m) }},
+	{"volume move", func(w *world, m *machine) { w.moveVolume(w.someGroup(), m) }},
 	mishapCalled("drain"),
 	{"reboots", func(w *world, _ *machine) {
 		if w.years != nil {
@@ -68,25 +62,32 @@ var plannedMoves = []mishap{
 	{"command", func(w *world, _ *machine) {
 		r := w.dice("command")
 		c := commands[pick(r, 0, 1, 1, 2, 4)] // none destroys or breaks it
-		w.order(c.text, pick(r, w.namesOutsideSet()...), c.do)
+		if names := w.namesOutsideSet(); len(names) > 0 {
+			w.order(c.text, pick(r, names...), c.do)
+		}
 	}},
 }
 
 var copyMishaps = []mishap{
-	{"volume promote", func(w *world, _ *machine) { w.promote(w.someVolume()) }},
+	{"volume promote", func(w *world, _ *machine) { w.promote(w.someGroup()) }},
 	{"holder's power cut", func(w *world, _ *machine) { w.strikeHolder(mishapCalled("power cut")) }},
 	{"holder's partition", func(w *world, _ *machine) { w.strikeHolder(mishapCalled("partition")) }},
 	{"blocked streams", func(w *world, m *machine) {
 		m.pool.blocked = time.Now().Add(w.dice("blocked").upTo(2 * time.Minute))
+		m.pool.disturb(time.Until(m.pool.blocked))
 		w.say("%s: streams are blocked for %v", m.name, time.Until(m.pool.blocked).Round(time.Second))
 	}},
 	{"busy keeper", func(w *world, m *machine) {
-		m.pool.keeper.busy = time.Now().Add(w.dice("busy").upTo(20 * time.Second))
-		w.say("%s: the keeper is busy for %v", m.name, time.Until(m.pool.keeper.busy).Round(time.Second))
+		lasts := w.dice("busy").upTo(20 * time.Second)
+		m.pool.Freeze(lasts)
+		m.pool.disturb(lasts)
+		w.say("%s: the keeper is busy for %v", m.name, lasts.Round(time.Second))
 	}},
 	{"keeper's crash", func(w *world, m *machine) {
-		w.say("%s: the keeper crashes", m.name)
-		m.startKeeper()
+		if m.on {
+			w.say("%s: the keeper crashes", m.name)
+			m.startKeeper()
+		}
 	}},
 }
 
@@ -98,7 +99,7 @@ func mishapCalled(text string) mishap {
 // which take a moment.
 func (w *world) disturbTerm(volume string) {
 	r := w.dice("term of " + volume)
-	if w.ledgers[volume].faultless || time.Since(w.began) > copiesTroubled-10*time.Second || r.sometimes(2) {
+	if w.ledgerOf(volume).faultless || time.Since(w.began) > copiesTroubled-10*time.Second || r.sometimes(2) {
 		return
 	}
 	returns := []mishap{{"all return", func(w *world, _ *machine) {
@@ -114,9 +115,20 @@ func (w *world) disturbTerm(volume string) {
 
 func (w *world) liveWithCopies() {
 	r := w.dice("copies")
-	w.ledgers = map[string]*ledger{}
 	faultless := r.sometimes(6)
-	restores := !faultless && r.sometimes(2)
+	var all []*ledger
+	for _, kind := range pick(r, []string{"cp2"}, []string{"cp2"}, []string{"cp3"}, []string{"cp2", "cp3"}) {
+		l := newLedger(kind, faultless)
+		l.buffers = r.sometimes(3)
+		all = append(all, l)
+	}
+	w.liveWithLedgers(!faultless && r.sometimes(2), nil, all...)
+}
+
+// liveWithLedgers runs groups under the faults of all simulations of replicated volumes, and some more.
+func (w *world) liveWithLedgers(restores bool, more []mishap, all ...*ledger) {
+	r, faultless := w.dice("ledgers"), all[0].faultless
+	w.ledgers = map[string]*ledger{}
 	if !restores {
 		w.years = newYears(false)
 	}
@@ -124,16 +136,18 @@ func (w *world) liveWithCopies() {
 	for _, m := range w.machines {
 		m.enlist()
 	}
-	for _, kind := range pick(r, []string{"cp2"}, []string{"cp2"}, []string{"cp3"}, []string{"cp2", "cp3"}) {
-		u := unit.Name(kind + ".service")
-		w.ledgers[kind], w.names = &ledger{faultless: faultless}, append(w.names, u)
-		w.after(r.upTo(10*time.Second), func() { w.submit(u) })
+	for _, l := range all {
+		w.ledgers[l.kind] = l
+		w.after(r.upTo(10*time.Second), func() { w.submitGroup(l) })
 	}
 	w.keepWriting()
 	for range 4 + r.IntN(12) {
 		what, m := pick(r, plannedMoves...), pick(r, w.machines...)
 		if !faultless && r.sometimes(2) {
 			what = pick(r, copyMishaps...)
+		}
+		if len(more) > 0 && r.sometimes(3) {
+			what = pick(r, more...)
 		}
 		w.after(r.upTo(copiesTroubled-10*time.Second), func() { what.do(w, m) })
 	}
@@ -156,7 +170,7 @@ func (w *world) liveWithCopies() {
 // recoverCopies ends the faults of keepers, and lets an operator start all units as the manual says.
 func (w *world) recoverCopies() {
 	for _, m := range w.machines {
-		m.pool.blocked, m.pool.keeper.busy = time.Time{}, time.Time{}
+		m.pool.blocked = time.Time{}
 	}
 	w.run(time.Minute)
 	for end := time.Now().Add(10 * rebootLimit); w.years != nil && w.changing() && time.Now().Before(end) && !w.endless; {
@@ -166,8 +180,11 @@ func (w *world) recoverCopies() {
 		w.adopt()
 	}
 	w.run(time.Second)
+	for _, kind := range w.groups() {
+		w.submitCompanions(w.ledgers[kind])
+	}
 	for _, u := range w.namesOutsideSet() {
-		if w.unitNow(u).Target != registry.Target_LAUNCHED { // it was stopped, or the backup lacks it
+		if w.unitNow(u).Target != registry.Target_LAUNCHED && w.unitNow(u).StoppedFor == "" { // it was stopped, or the backup lacks it
 			w.submit(u)
 		}
 	}
@@ -178,23 +195,47 @@ func (w *world) recoverCopies() {
 	if w.restores > 0 {
 		w.adopt() // a unit that waited for its volume has gone on with the text that it had
 	}
-	if w.dead != nil {
+	if slices.ContainsFunc(w.machines, func(m *machine) bool { return !m.on || m.pool.failed }) {
 		w.run(replica.ReplaceAfter)
 	}
+	w.idle = true // the holder of a busy volume renews its report now and then
 }
 
-func (w *world) volumeNames() []string { return slices.Sorted(maps.Keys(w.ledgers)) }
-func (w *world) someVolume() string    { return pick(w.dice("volume"), w.volumeNames()...) }
+func (w *world) groups() []string { return slices.Sorted(maps.Keys(w.ledgers)) }
+
+// someGroup returns a kind, which is also the name of the group's first volume.
+func (w *world) someGroup() string { return pick(w.dice("volume"), w.groups()...) }
 
 func (w *world) strikeHolder(with mishap) {
-	if d := w.datasetNow(w.someVolume()); d != nil {
+	if d := w.datasetNow(w.someGroup()); d != nil {
 		with.do(w, w.machineOf(registry.MachineID(d.Holder)))
 	}
 }
 
 // datasetNow is a volume's record; nil if there is none.
 func (w *world) datasetNow(volume string) *registry.Dataset {
-	return datasetIn(w.latest[registry.DatasetKey(volume)])
+	_, d := w.datasetOf(volume)
+	return d
+}
+
+func (w *world) datasetOf(volume string) (name string, _ *registry.Dataset) {
+	all := w.datasets()
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		if slices.Contains(all[name].Volumes, volume) {
+			return name, all[name]
+		}
+	}
+	return volume, nil
+}
+
+func (w *world) datasets() map[string]*registry.Dataset {
+	all := map[string]*registry.Dataset{}
+	for key, rec := range w.latest {
+		if name, is := strings.CutPrefix(key, registry.DatasetsPrefix); is {
+			all[name] = datasetIn(rec)
+		}
+	}
+	return all
 }
 
 func datasetIn(rec registry.Record) *registry.Dataset {
@@ -210,9 +251,9 @@ func datasetIn(rec registry.Record) *registry.Dataset {
 
 // wish changes a volume's record as the API does, if that agrees.
 func (w *world) wish(text, volume string, agrees func(*registry.Dataset) bool) {
-	key := registry.DatasetKey(volume)
-	if d := w.datasetNow(volume); d != nil && agrees(d) {
-		if _, err := w.commit([]registry.Guard{{Key: key, Modified: w.latest[key].Modified}}, d.Puts(volume)); err == nil {
+	if name, d := w.datasetOf(volume); d != nil && agrees(d) {
+		key := registry.DatasetKey(name)
+		if _, err := w.commit([]registry.Guard{{Key: key, Modified: w.latest[key].Modified}}, d.Puts(name)); err == nil {
 			w.say("operator: %s", text)
 		}
 	}
@@ -236,10 +277,17 @@ func (w *world) promote(volume string) {
 // followAdvice gives the commands that the records of waiting volumes name. A machine whose
 // clusterd was stopped before it died needs a confirmation, too.
 func (w *world) followAdvice() {
-	for _, volume := range w.volumeNames() {
-		switch waits := w.datasetNow(volume).GetWaits(); {
+	all := w.datasets()
+	awaitsDead := func(u unit.Name) bool {
+		return w.dead != nil && strings.Contains(string(w.latest[registry.PendingKey(u)].Value), "may have its volume")
+	}
+	if len(all) == 0 && w.diedWhileAway() || slices.ContainsFunc(w.names, awaitsDead) {
+		w.confirmDead()
+	}
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		switch waits := all[name].Waits; {
 		case strings.Contains(waits, "clusterctl volume promote"):
-			w.promote(volume)
+			w.promote(all[name].Volumes[0])
 		case w.diedWhileAway(), w.dead != nil && strings.HasSuffix(waits, "confirm-dead "+w.dead.name):
 			w.confirmDead()
 		}

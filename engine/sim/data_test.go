@@ -75,7 +75,7 @@ func (s *systemd) opensVolume(u unit.Name, r *running) {
 			s.broken("%s starts %s on a new volume, and its data is on %s", s.machine.name, u, other.name)
 		}
 	}
-	s.machine.volumes.set(volumeName, true)
+	s.machine.volumes.add(volumeName)
 }
 
 // followsVolume says that a unit may leave a machine for the one with its data, or with the
@@ -94,6 +94,15 @@ func (w *world) awaitsVolume(u unit.Name) bool {
 type volumes struct {
 	mu    sync.Mutex
 	names map[string]bool
+}
+
+func (v *volumes) add(name string) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if v.names == nil {
+		v.names = map[string]bool{}
+	}
+	v.names[name] = true
 }
 
 func (v *volumes) has() bool {

@@ -45,7 +45,9 @@ func (s source) name() unit.Name {
 var setKinds = []string{"job", "job", "web", "web", instanceKind, globalKind, dataKind, portKind}
 
 // inSet reports whether releases change a unit, rather than commands.
-func (w *world) inSet(u unit.Name) bool { return w.shop != nil && slices.Contains(setKinds, kindOf(u)) }
+func (w *world) inSet(u unit.Name) bool {
+	return w.project != nil || w.shop != nil && slices.Contains(setKinds, kindOf(u))
+}
 
 func (w *world) namesInSet() []unit.Name {
 	return slices.DeleteFunc(slices.Clone(w.names), func(u unit.Name) bool { return !w.inSet(u) })

@@ -21,7 +21,7 @@ func (w *world) liveWithEverything() {
 	r := w.dice("everything")
 	volume := pick(r, "cp2", "cp3")
 	w.hasData, w.floats, w.healthy = true, true, map[unit.Name]time.Time{}
-	w.years, w.lans, w.ledgers = newYears(false), newLans(), map[string]*ledger{volume: {}}
+	w.years, w.lans, w.ledgers = newYears(false), newLans(), map[string]*ledger{volume: newLedger(volume, false)}
 	w.shop = &shop{sources: newSources(r), until: time.Now().Add(copiesTroubled), plans: map[string]*planned{}, faults: true}
 	w.found()
 	for _, m := range w.machines {

@@ -1,197 +1,244 @@
 package sim
 
 import (
+	"bufio"
 	"context"
-	"encoding/json"
-	"fmt"
 	"maps"
 	"net"
-	"os"
 	"path/filepath"
-	"reflect"
 	"slices"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/clusterd/clusterd/agent/hook"
 	volumehook "github.com/clusterd/clusterd/agent/hook/volumes"
+	"github.com/clusterd/clusterd/agent/hook/volumes/locks"
 	replicated "github.com/clusterd/clusterd/agent/hook/volumes/replica"
 	"github.com/clusterd/clusterd/agent/runtime/store"
-	copies "github.com/clusterd/clusterd/agent/volume/replica"
+	"github.com/clusterd/clusterd/agent/volume"
+	"github.com/clusterd/clusterd/agent/volume/replica/host"
+	"github.com/clusterd/clusterd/agent/volume/replica/hostsim"
+	"github.com/clusterd/clusterd/agent/volume/replica/keeper"
 	"github.com/clusterd/clusterd/registry"
 )
 
-// pool is what a machine has of replicated volumes. It outlasts power cuts.
+// pool is a machine's disk with its volumes, and the real clusterd-copies.service on it.
 type pool struct {
-	dir     *store.Dir // has only the volumes' links, which the hook reads
-	disks   map[string]*copyDisk
-	keeper  *keeper
-	blocked time.Time // until when no stream comes or goes
+	*hostsim.Machine
+	orders, calls *socket // of the service's present run
+	onDisk        *volume.Store
+
+	blocked   time.Time // until when no stream comes or goes
+	disturbed time.Time // until when the service may not have answered other machines
+	setBack   bool      // the disk was, at some time
+	failed    bool      // the pool is broken
 }
 
-// keeper is a model of one run of clusterd-copies.service: see package agent/volume/replica/keeper.
-type keeper struct {
-	*machine
-	busy     time.Time // until when it does nothing
-	conn     net.Conn
-	orders   *copies.Orders // nil: it has had none
-	datasets map[string]*dataset
-	reported copies.Reports // on this connection
+// peerFaults is what the keepers' goroutines read of the world.
+type peerFaults struct {
+	trouble
+	apartUntil [3]time.Time // by machine
 }
 
-const roundEvery = 2 * time.Second
-
-func (m *machine) mountPool() {
-	if m.pool == nil {
-		root := filepath.Join(m.root, m.name+"-pool")
-		m.pool = &pool{dir: store.New(root, root), disks: map[string]*copyDisk{}}
+// publishFaults is called after each step of the world.
+func (w *world) publishFaults() {
+	now := peerFaults{trouble: w.trouble}
+	w.lossy = w.lossy || w.trouble.lose > 0
+	for i, m := range w.machines {
+		switch {
+		case m.cut && w.seed%2 == 0:
+			now.apartUntil[i] = w.began.AddDate(1, 0, 0)
+			m.pool.disturb(0)
+		default:
+			now.apartUntil[i] = m.pool.blocked
+		}
 	}
-	m.startKeeper()
+	if was := w.peerFaults.Load(); was == nil || *was != now {
+		w.peerFaults.Store(new(now))
+	}
+}
+
+func (p *pool) disturb(d time.Duration) { p.disturbed = latest(p.disturbed, time.Now().Add(d)) }
+
+// addPools gives each machine a disk, and connects their keepers.
+func (w *world) addPools() {
+	network, index := hostsim.NewNetwork(w.seed), map[string]int{}
+	network.Passes = func(from, to string) bool {
+		f := w.peerFaults.Load()
+		return !time.Now().Before(latest(f.apartUntil[index[from]], f.apartUntil[index[to]])) && !w.dice(from+to).sometimes(f.lose)
+	}
+	network.StreamTime = func(from, to string) time.Duration {
+		r := w.dice(from + to)
+		return r.upTo(pick(r, 100*time.Millisecond, time.Second, time.Second, 4*time.Second))
+	}
+	for i, m := range w.machines {
+		index[string(m.id)] = i
+		m.pool = &pool{Machine: network.Add(string(m.id), filepath.Join(w.root, m.name+"-disk"))}
+		m.pool.onDisk = volume.New(m.pool.Store)
+		m.pool.Inject(m.interruptKeeper)
+	}
 }
 
 // startKeeper replaces the service, and with it all that was only in its memory.
 func (m *machine) startKeeper() {
-	if old := m.pool.keeper; old != nil && old.conn != nil {
-		old.conn.Close()
-	}
-	m.pool.keeper = &keeper{machine: m, datasets: map[string]*dataset{}}
-	m.pool.keeper.tick()
+	p := m.pool
+	p.Crash()
+	p.disturb(time.Second)
+	p.Containers = m.systemd.volumeUsers
+	p.Start(func(ctx context.Context, h *host.Host) func() {
+		orders, calls := newSocket(ctx), newSocket(ctx)
+		p.orders, p.calls = orders, calls
+		log := (&link{machine: m, who: m.name + "'s keeper", killed: p.Killed}).log()
+		return func() { keeper.Serve(ctx, h, orders, calls, log) }
+	})
 }
 
-func (k *keeper) runs() bool    { return k.on && k.pool.keeper == k }
-func (k *keeper) answers() bool { return k.runs() && !time.Now().Before(k.busy) }
-
-func (k *keeper) tick() {
-	if k.runs() {
-		k.work()
-		k.after(k.by(roundEvery), k.tick)
+// interruptKeeper now and then puts a crash or a power cut between two operations on the disk.
+func (m *machine) interruptKeeper(operation, _ string) error {
+	often := m.peerFaults.Load().crash
+	changesDisk := slices.Contains([]string{"Create", "Snapshot", "Clone", "Delete", "CopyTree", "Received", "WriteSync", "SyncDir"}, operation)
+	if often == 0 || !changesDisk || !m.dice(m.name+operation).sometimes(2*often) {
+		return nil
 	}
+	m.pool.Kill()
+	m.post(&question{who: m.name, text: "the keeper has ended", fate: func(*question) {
+		if m.say("%s: the keeper ends before %s", m.name, operation); m.dice("power").sometimes(3) {
+			m.cutPower(20 * time.Second)
+		} else if m.on {
+			m.startKeeper()
+		}
+	}})
+	return nil
+}
+
+// cutPower turns a machine off for at most a time.
+func (m *machine) cutPower(most time.Duration) {
+	if m.on {
+		m.powerOff()
+		m.after(m.dice("power").upTo(most), m.boot)
+	}
+}
+
+// volumeUsers are the containers of the units that run.
+func (s *systemd) volumeUsers() (all []*store.Container) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, u := range slices.Sorted(maps.Keys(s.runs)) {
+		if r := s.runs[u]; r.alive() && len(r.mounts) > 0 {
+			c := &store.Container{Live: &store.Live{}}
+			c.Name, c.Unit = u.Prefix(), string(u)
+			for _, v := range r.mounts {
+				c.Volumes = append(c.Volumes, store.Volume{Name: v.volume, Source: v.dir})
+			}
+			all = append(all, c)
+		}
+	}
+	return all
+}
+
+// poolFacts are those of a machine that has btrfs.
+func poolFacts() map[string]string {
+	return map[string]string{registry.FactPool: registry.PoolBtrfs, registry.FactRegroups: "yes"}
 }
 
 // replicationHooks are the real hooks, in clusterd's order.
 func (l *link) replicationHooks(env hook.Env) hook.List {
-	changed := make(chan struct{}, 1)
-	h := replicated.New(env, "", "", l.pool.dir, func() { hook.Signal(changed) })
+	onDisk := l.pool.onDisk
+	h := replicated.New(env, "", "", l.pool.Store, onDisk.NoteChange)
 	h.Dial = l.dialKeeper
-	return hook.List{h, volumehook.New(env, writable{&l.volumes, changed})}
+	return hook.List{h, locks.New(env, onDisk), volumehook.New(env, allVolumes{&l.volumes, onDisk})}
 }
 
-// writable lists the volumes that have a writable copy.
-type writable struct {
+// allVolumes are those that are only modelled, and those on the disk.
+type allVolumes struct {
 	*volumes
-	changed chan struct{}
+	onDisk *volume.Store
 }
 
-func (w writable) Changed() <-chan struct{} { return w.changed }
+func (v allVolumes) Changed() <-chan struct{} { return v.onDisk.Changed() }
 
-func (v *volumes) set(name string, there bool) {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	if v.names == nil {
-		v.names = map[string]bool{}
+func (v allVolumes) List() ([]volumehook.Volume, error) {
+	list, err := v.volumes.List()
+	found, _ := v.onDisk.List() // a new disk has no directory for them
+	for _, one := range found {
+		list = append(list, volumehook.Volume{Name: one.Name}) // the times of files are not simulated
 	}
-	if v.names[name] = true; !there {
-		delete(v.names, name)
+	return list, err
+}
+
+// socket is a listener in memory.
+type socket struct {
+	open     context.Context
+	close    context.CancelFunc
+	arriving chan net.Conn
+}
+
+func newSocket(ctx context.Context) *socket {
+	s := &socket{arriving: make(chan net.Conn)}
+	s.open, s.close = context.WithCancel(ctx)
+	return s
+}
+
+func (s *socket) Addr() net.Addr { return &net.UnixAddr{} }
+func (s *socket) Close() error   { s.close(); return nil }
+
+func (s *socket) Accept() (net.Conn, error) {
+	select {
+	case conn := <-s.arriving:
+		return conn, nil
+	case <-s.open.Done():
+		return nil, net.ErrClosed
 	}
+}
+
+func (s *socket) dial(ctx context.Context) (net.Conn, error) {
+	ours, theirs := net.Pipe()
+	select {
+	case s.arriving <- theirs:
+		return ours, nil
+	case <-s.open.Done():
+	case <-ctx.Done():
+	}
+	return nil, net.ErrClosed
 }
 
 func (l *link) dialKeeper(ctx context.Context) (net.Conn, error) {
-	ours, theirs := net.Pipe()
-	context.AfterFunc(ctx, func() { ours.Close() })
-	return theirs, l.ask(ctx, &question{who: l.who, text: "dial the keeper", fate: func(q *question) {
-		if l.gone() || ctx.Err() != nil {
-			q.answered <- net.ErrClosed
-			return
-		}
-		k := l.pool.keeper
-		k.conn, k.reported = ours, nil
-		go k.listen(l, ours)
+	var orders *socket
+	err := l.ask(ctx, &question{who: l.who, text: "dial the keeper", fate: func(q *question) {
+		orders = l.pool.orders
 		q.answered <- nil
 	}})
+	if err != nil || l.gone() {
+		return nil, net.ErrClosed
+	}
+	service, err := orders.dial(ctx)
+	if err != nil {
+		return nil, err
+	}
+	ours, theirs := net.Pipe()
+	open, end := context.WithCancel(orders.open)
+	context.AfterFunc(open, func() { ours.Close(); service.Close() })
+	go func() { defer end(); l.relay(open, "orders", ours, service) }()
+	go func() { defer end(); l.relay(open, "reports", service, ours) }()
+	return theirs, nil
 }
 
-// listen hands orders to the simulation. Of those of one moment, only the last counts.
-func (k *keeper) listen(l *link, conn net.Conn) {
-	var mu sync.Mutex
-	var last *copies.Orders
-	take := func(*question) {
-		mu.Lock()
-		defer mu.Unlock()
-		if orders := last; orders != nil && k.conn == conn {
-			last, k.orders = nil, orders
-			k.after(k.dice(k.name+" orders").upTo(20*time.Millisecond), k.work)
-		}
-	}
-	for from := json.NewDecoder(conn); ; {
-		var orders copies.Orders
-		if from.Decode(&orders) != nil || l.gone() {
-			conn.Close()
+// relay passes lines on after a moment. Each line has the whole state, and only the latest is
+// passed on: how many a program writes at one moment is up to the scheduler.
+func (l *link) relay(ctx context.Context, what string, from, to net.Conn) {
+	var waiting atomic.Pointer[[]byte]
+	for lines := bufio.NewReader(from); ; {
+		line, err := lines.ReadBytes('\n')
+		if err != nil || l.gone() {
 			return
 		}
-		mu.Lock()
-		last = &orders
-		mu.Unlock()
-		k.post(&question{who: k.name, text: "orders for the keeper", fate: take})
-	}
-}
-
-// work carries out the orders, begins the rounds that are due, and reports.
-func (k *keeper) work() {
-	if !k.answers() || k.orders == nil {
-		return
-	}
-	for name := range k.orders.Datasets {
-		if k.pool.disks[name] == nil {
-			k.pool.disks[name] = &copyDisk{state: &registry.DatasetCopy{}}
+		if waiting.Swap(&line) != nil {
+			continue
 		}
-	}
-	for _, name := range slices.Sorted(maps.Keys(k.pool.disks)) {
-		if k.datasets[name] == nil {
-			k.datasets[name] = &dataset{keeper: k, name: name, copyDisk: k.pool.disks[name]}
-		}
-		d := k.datasets[name]
-		order, ordered := k.orders.Datasets[name]
-		var rec *registry.Dataset
-		if ordered {
-			rec = datasetIn(registry.Record{Key: name, Value: order.Record})
-		}
-		d.follow(rec, order.InUse)
-		d.beginRounds()
-		if !ordered && !d.hasData() && len(d.kept) == 0 {
-			delete(k.datasets, name)
-			delete(k.pool.disks, name)
-		}
-	}
-	k.report()
-}
-
-func (k *keeper) report() {
-	reports := copies.Reports{}
-	for name, d := range k.datasets {
-		reports[name] = copies.Report{Record: registry.Encode(d.report()), Serves: d.serves}
-	}
-	if k.conn != nil && !reflect.DeepEqual(reports, k.reported) {
-		k.reported = reports
-		_ = json.NewEncoder(k.conn).Encode(reports) // an error means that clusterd is gone
-	}
-}
-
-// link makes a volume's name lead into the pool, or takes that back.
-func (k *keeper) link(volume string, linked bool) {
-	var err error
-	switch _, is := k.pool.dir.Pooled(volume); {
-	case linked && !is:
-		entry := k.pool.dir.VolumeEntry(volume)
-		for _, dir := range []string{filepath.Dir(entry), k.pool.dir.PoolDir()} {
-			if err := os.MkdirAll(dir, 0o700); err != nil {
-				panic(err)
+		time.AfterFunc(1+l.dice(l.who+what).upTo(10*time.Millisecond), func() {
+			if ctx.Err() == nil {
+				_, _ = to.Write(*waiting.Swap(nil)) // the other direction notices the end
 			}
-		}
-		err = os.Symlink(filepath.Join(k.pool.dir.PoolDir(), volume), entry)
-	case is && !linked:
-		err = os.Remove(k.pool.dir.VolumeEntry(volume))
-	}
-	if err != nil {
-		panic(fmt.Sprint("link volume ", volume, ": ", err))
+		})
 	}
 }

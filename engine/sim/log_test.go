@@ -22,7 +22,8 @@ type teller struct {
 }
 
 func (t *teller) Enabled(_ context.Context, level slog.Level) bool {
-	return !t.of.gone() && (level >= slog.LevelInfo || *calls)
+	ended := t.of.gone() || t.of.killed != nil && t.of.killed()
+	return !ended && (level >= slog.LevelInfo || *calls)
 }
 func (t *teller) WithAttrs([]slog.Attr) slog.Handler { return t }
 func (t *teller) Handle(_ context.Context, r slog.Record) error {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent"
 	"github.com/clusterd/clusterd/agent/hook"
+	"github.com/clusterd/clusterd/agent/hook/depends"
 	volumehook "github.com/clusterd/clusterd/agent/hook/volumes"
 	"github.com/clusterd/clusterd/engine"
 	"github.com/clusterd/clusterd/registry"
@@ -41,7 +42,8 @@ type machine struct {
 	pool    *pool     // nil: no volume is replicated
 	lost    time.Time // when it last ended, or the registry thought so
 
-	lastSettings *registry.Settings // that an operator asked for
+	lastSettings    *registry.Settings // that an operator asked for
+	unfit, wasUnfit bool               // an operator has taken its tier away
 
 	// The rest is for TestMachinesChange.
 	moves     int  // to another address
@@ -65,6 +67,7 @@ type clusterd struct {
 	left   chan error // of its agent
 	engine chan error // nil without one
 	leader *engine.Engine
+	mirror *registry.Copy
 	agent  *agent.Agent
 
 	handsOver bool        // it begins again at once, at another address
@@ -84,7 +87,7 @@ func (m *machine) boot() {
 	m.dir, m.disk = m.newDir(), &disk{files: map[string]string{}}
 	m.say("%s boots", m.name)
 	if m.ledgers != nil {
-		m.mountPool()
+		m.startKeeper()
 	}
 	m.start()
 	m.spread()
@@ -115,11 +118,14 @@ func (m *machine) start() {
 		KeepAlive: m.by(1500 * time.Millisecond), LeaseTTL: machineLease, Fence: m.newSwitch(), End: m.systemd.killNow,
 	}
 	config.Hooks = l.hooks
+	if m.project != nil {
+		config.Checks = m.systemd.watchChecks
+	}
 	if m.hasData || m.ledgers != nil {
 		config.IsNsrun = func(string) bool { return true }
 	}
 	if m.ledgers != nil {
-		config.Machine.Facts = map[string]string{registry.FactPool: registry.PoolBtrfs}
+		config.Machine.Facts, config.Machine.Metadata = poolFacts(), map[string]string{tier: "db"}
 	}
 	if m.lans != nil {
 		config.Machine.Software, config.Machine.OverlaySoftware = "2", "2"
@@ -160,7 +166,7 @@ func (l *link) hooks(env hook.Env) (list hook.List) {
 	if l.lans != nil {
 		list = append(list, l.overlayHook(env)...)
 	}
-	return list
+	return append(list, depends.New(env))
 }
 
 // stand has an engine stand for election.
@@ -175,7 +181,7 @@ func (m *machine) stand(ctx context.Context, c *clusterd) {
 	if err != nil {
 		panic(err)
 	}
-	c.leader, c.engine = e, make(chan error, 1)
+	c.leader, c.mirror, c.engine = e, mirror, make(chan error, 1)
 	followed := make(chan error, 1)
 	go func() { followed <- mirror.Run(ctx) }()
 	go func() {
@@ -289,5 +295,8 @@ func (m *machine) powerOff() {
 	m.on, m.held, m.lost = false, nil, time.Now()
 	m.systemd.kill()
 	m.crash()
+	if m.pool != nil {
+		m.loseCache()
+	}
 	m.spread()
 }

@@ -24,8 +24,6 @@ var kinds = map[string]string{
 	instanceKind: instanceText,
 	firstKind:    firstText,
 	networkKind:  "[Network]\nDriver=overlay\n",
-	"cp2":        copiesText("cp2"),
-	"cp3":        copiesText("cp3"),
 	"me3":        memberText("3"),
 	"me2":        memberText("2"),
 }
@@ -35,8 +33,12 @@ func kindOf(u unit.Name) string { return string(u[:3]) }
 
 // textFor is the text of a unit's kind. Where there are networks, a replicated unit is on one.
 func (w *world) textFor(u unit.Name) string {
-	text := kinds[kindOf(u)]
-	if w.lans == nil || w.ledgers[kindOf(u)] == nil {
+	l := w.ledgers[kindOf(u)]
+	if l == nil {
+		return kinds[kindOf(u)]
+	}
+	text := l.files()[u]
+	if w.lans == nil {
 		return text
 	}
 	n := networkOf(u)
@@ -102,6 +104,9 @@ func (w *world) commandFor(u unit.Name, r dice) {
 
 // settings changes what an operator says of a machine.
 func (w *world) settings(text string, m *machine, s *registry.Settings) {
+	if m.unfit {
+		s.MetadataRemoved = []string{tier}
+	}
 	m.lastSettings = s
 	w.write(func() { w.say("operator: %s %s", text, m.name) }, func() []registry.Op {
 		if m.lastSettings != s {
@@ -153,7 +158,7 @@ func (w *world) order(text string, u unit.Name, change func(next *registry.Unit,
 		w.say("operator: %s %s, generation %d", text, u, next.Generation)
 	}, func() (ops []registry.Op) {
 		now := w.unitNow(u)
-		if known := now.File != "" && now.Target != registry.Target_GONE; !known && text != submit {
+		if known := now.File != "" && now.Target != registry.Target_GONE; !known && text != submit || w.isOperatedOn(u) {
 			return nil // the API refuses
 		}
 		next = proto.CloneOf(now)

@@ -61,7 +61,7 @@ func (w *world) checkSet(e registry.Event) {
 	case !sets.UnderWay(last) || last.First:
 		s.old = s.plan().saw
 		if last.GetPhase() == removing {
-			maps.DeleteFunc(s.old, func(u unit.Name, _ status) bool { return s.plans[last.Id].want[u] == "" })
+			maps.DeleteFunc(s.old, func(u unit.Name, _ unitStatus) bool { return s.plans[last.Id].want[u] == "" })
 		}
 	}
 	w.interfere(8)
@@ -187,7 +187,7 @@ func (w *world) checkKept(file string) {
 	record, _, _ := sets.Read(records(w.latest), setName)
 	for _, r := range record.Releases {
 		texts := slices.Collect(maps.Values(w.shop.plans[r.Id].want.statuses()))
-		if slices.Contains(r.Parts, file) || slices.ContainsFunc(texts, func(s status) bool { return s.file == file }) {
+		if slices.Contains(r.Parts, file) || slices.ContainsFunc(texts, func(s unitStatus) bool { return s.file == file }) {
 			w.broken("a file of release %d is deleted", r.Number)
 		}
 	}

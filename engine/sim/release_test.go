@@ -34,17 +34,17 @@ type shop struct {
 	sources  []source
 	until    time.Time // when operators stop
 	requests int
-	faults   bool                 // anything may go wrong
-	calm     bool                 // nothing does, and no machine dies
-	plans    map[string]*planned  // by the release's ID
-	release  *registry.Release    // the newest
-	old      map[unit.Name]status // what it has to go back to
+	faults   bool                     // anything may go wrong
+	calm     bool                     // nothing does, and no machine dies
+	plans    map[string]*planned      // by the release's ID
+	release  *registry.Release        // the newest
+	old      map[unit.Name]unitStatus // what it has to go back to
 }
 
 // planned is what an operator asked for, and what the set had at that moment.
 type planned struct {
 	want directory
-	saw  map[unit.Name]status
+	saw  map[unit.Name]unitStatus
 	back bool // it is a rollback, which runs no job
 }
 
@@ -222,21 +222,21 @@ func (all records) Range(r registry.Range) iter.Seq[registry.Record] {
 	}
 }
 
-// status is what a release determines of a unit.
-type status struct {
+// unitStatus is what a release determines of a unit.
+type unitStatus struct {
 	file   string
 	target registry.Target
 }
 
-func (s status) String() string { return fmt.Sprintf("%.4s %s", s.file, word(s.target)) }
+func (s unitStatus) String() string { return fmt.Sprintf("%.4s %s", s.file, word(s.target)) }
 
 // statuses are those of the set's units that are not being destroyed.
-func (w *world) statuses() map[unit.Name]status {
-	all := map[unit.Name]status{}
+func (w *world) statuses() map[unit.Name]unitStatus {
+	all := map[unit.Name]unitStatus{}
 	for key := range w.latest {
 		if name, isUnit := strings.CutPrefix(key, registry.UnitsPrefix); isUnit && w.inSet(unit.Name(name)) {
 			if u := w.unitNow(unit.Name(name)); u.Target != registry.Target_GONE {
-				all[unit.Name(name)] = status{u.File, u.Target}
+				all[unit.Name(name)] = unitStatus{u.File, u.Target}
 			}
 		}
 	}
@@ -244,10 +244,10 @@ func (w *world) statuses() map[unit.Name]status {
 }
 
 // statuses are those that the units have after a good release.
-func (d directory) statuses() map[unit.Name]status {
-	all := map[unit.Name]status{}
+func (d directory) statuses() map[unit.Name]unitStatus {
+	all := map[unit.Name]unitStatus{}
 	for u, text := range d {
-		s := status{string(unit.HashOf([]byte(text))), registry.Target_LAUNCHED}
+		s := unitStatus{string(unit.HashOf([]byte(text))), registry.Target_LAUNCHED}
 		if u.IsTemplate() {
 			s.target = registry.Target_INACTIVE
 		}

@@ -123,7 +123,7 @@ func (w *world) adopt() {
 			continue
 		}
 		for _, u := range slices.Sorted(maps.Keys(m.systemd.files)) {
-			r, now, text := m.systemd.runs[u], w.unitNow(u), string(m.systemd.files[u][0])
+			r, now, text := m.systemd.runs[u], w.unitNow(u), sourceOf(string(m.systemd.files[u][0]))
 			o, _ := registry.Decode[registry.Observed](w.latest[registry.ObservedKey(m.id, u)])
 			active := "activating"
 			if r != nil && r.alive() {

@@ -244,7 +244,7 @@ func (w *world) placesOf(records map[string]registry.Record, u unit.Name) []*mac
 
 // checkPlaces checks that a unit is on one machine, and only leaves it for a reason.
 func (w *world) checkPlaces(u unit.Name, before, now []*machine) {
-	if kindOf(u) == networkKind { // it follows its members
+	if kindOf(u) == networkKind || isCompanion(u) { // it follows its members
 		return
 	}
 	staying := slices.DeleteFunc(slices.Clone(now), func(m *machine) bool { return w.leavesWithOldCopy(u, m) })

@@ -54,6 +54,7 @@ func (w *world) checkSettled(u unit.Name, order *registry.Unit) {
 		wanted = 1
 	}
 	if runs != wanted {
+		w.sayWhyWaits(u)
 		w.broken("%s is to be %s, and runs %d times", u, word(order.Target), runs)
 	}
 	if w.isBroken(order) && registry.UnderWay(w.unitNow(u)) && w.hasFailed(u) {
@@ -68,6 +69,19 @@ func (w *world) checkSettled(u unit.Name, order *registry.Unit) {
 	for key := range w.latest {
 		if strings.HasSuffix(key, "/"+string(u)) && !w.outlastsRecord(u, key) {
 			w.broken("%s was destroyed, and %s is still there", u, key)
+		}
+	}
+}
+
+// sayWhyWaits adds to the story what the registry has about a unit's state.
+func (w *world) sayWhyWaits(u unit.Name) {
+	if pending, is := w.latest[registry.PendingKey(u)]; is {
+		w.say("registry: %s is pending: %q", u, pending.Value)
+	}
+	for _, m := range w.machines {
+		if o, is := w.latest[registry.ObservedKey(m.id, u)]; is {
+			report, _ := registry.Decode[registry.Observed](o)
+			w.say("registry: %s reports %v", m.name, report)
 		}
 	}
 }

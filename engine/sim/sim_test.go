@@ -16,7 +16,7 @@ import (
 
 var calls = flag.Bool("calls", false, "have a seed's story tell of each call, too")
 
-var troubles = simulation((*world).live, 4000, 200555, 204154, 205913, 209968, 212824, 215359, 215469)
+var troubles = simulation((*world).live, 4140, 200555, 204154, 205913, 209968, 212824, 215359, 215469)
 
 func TestCluster(t *testing.T) { troubles.Run(t) }
 
@@ -25,9 +25,20 @@ func TestCluster(t *testing.T) { troubles.Run(t) }
 //
 //test:norace the detector changes the order of what happens at one moment
 func TestOneSeedOneStory(t *testing.T) {
-	for n := range uint64(20) {
-		story := troubles.Tell(t, n+1, true).Story
-		again := troubles.Tell(t, n+1, true).Story
+	tellTwice(t, troubles, 20)
+}
+
+//test:norace the detector changes the order of what happens at one moment
+func TestOneSeedOneStoryOfVolumes(t *testing.T) {
+	for _, live := range []func(*world){(*world).liveWithCopies, (*world).liveInGroups, (*world).liveOnBadDisks} {
+		tellTwice(t, simulation(live, 0), 2)
+	}
+}
+
+func tellTwice(t *testing.T, s seeds.Simulation, count uint64) {
+	for n := range count {
+		story := s.Tell(t, n+1, true).Story
+		again := s.Tell(t, n+1, true).Story
 		if again == story {
 			continue
 		}
@@ -53,7 +64,7 @@ func simulation(live func(*world), share uint64, regressions ...uint64) seeds.Si
 			m.powerOff()
 		}
 		w.unfollow()
-		return seeds.Outcome{Story: w.story.String(), Wrong: w.wrong}
+		return seeds.Outcome{Story: strings.ReplaceAll(w.story.String(), w.root, ""), Wrong: w.wrong}
 	}}
 }
 
@@ -70,6 +81,9 @@ func (w *world) found() {
 		}
 		w.machines = append(w.machines, m)
 		w.after(w.dice(name).upTo(time.Second), m.boot)
+	}
+	if w.ledgers != nil {
+		w.addPools()
 	}
 	w.run(5 * time.Second)
 }

@@ -29,12 +29,14 @@ type systemd struct {
 	changed map[unit.Name]bool
 	news    chan struct{}
 	holder  holder
+	checked chan struct{}        // some health has changed
 	updates map[string]time.Time // when a service was told to stop for a new run, by that run
 }
 
 // running is one run of a unit, from its start on.
 type running struct {
 	file       string
+	mounts     []mount // only of units with a ledger
 	generation uint64
 	active     string // activating, active, deactivating, inactive, failed
 	since      time.Time
@@ -45,6 +47,7 @@ type running struct {
 	heard      bool          // its end was awaited
 	outlives   bool          // it outlived a restore of the registry, and nobody has asked for anything else since
 	cut        bool          // it was stopped before it had done its work
+	program                  // of a compose service
 	next       *running      // begins when this one has ended
 }
 
@@ -55,7 +58,7 @@ func (r *running) alive() bool { return r.active != "inactive" && r.active != "f
 func (w *world) newSystemd(m *machine) *systemd {
 	return &systemd{
 		world: w, machine: m, files: map[unit.Name][2][]byte{}, runs: map[unit.Name]*running{}, changed: map[unit.Name]bool{},
-		news: make(chan struct{}, 1), updates: map[string]time.Time{},
+		news: make(chan struct{}, 1), checked: make(chan struct{}, 1), updates: map[string]time.Time{},
 	}
 }
 
@@ -111,6 +114,9 @@ func (s *systemd) status(u unit.Name) agent.Status {
 	}
 	sub := map[string]string{"active": "running", "activating": "start", "deactivating": "stop-sigterm", "failed": "failed"}[r.active]
 	status := agent.Status{Load: "loaded", Active: r.active, Sub: sub, Since: r.since, MainPID: r.pid, Result: "success"}
+	if status.Restarts = r.restarts; r.exited && r.active == "activating" {
+		status.Sub, status.Result = "auto-restart", "exit-code"
+	}
 	if r.active == "failed" {
 		status.Result, status.MainPID = "exit-code", 0
 	}
@@ -144,7 +150,7 @@ func (s *systemd) Watch(ctx context.Context, changed func(unit.Name, agent.Statu
 // becomes changes how a run is.
 func (s *systemd) becomes(u unit.Name, r *running, active string) {
 	was := r.active
-	s.writes(u, r)
+	s.writes(u, r, active == "inactive" || active == "failed")
 	if r.active, r.since = active, time.Now(); was == "active" {
 		s.keepsServing(u)
 	}
@@ -153,6 +159,9 @@ func (s *systemd) becomes(u unit.Name, r *running, active string) {
 	}
 	if !r.alive() {
 		shut(r.stopped)
+	}
+	if s.project != nil {
+		s.runProgram(u, r)
 	}
 	s.changed[u] = true
 	select {
@@ -273,7 +282,7 @@ func (s *systemd) start(step agent.Request, asked time.Time) *running {
 	if before != nil && step.Awaits { // it has just ended
 		return before
 	}
-	r := &running{file: string(s.files[u][0]), generation: step.Desired.Generation, started: make(chan struct{}), stopped: make(chan struct{})}
+	r := &running{file: sourceOf(string(s.files[u][0])), generation: step.Desired.Generation, started: make(chan struct{}), stopped: make(chan struct{})}
 	s.startsFor(u, r, step, asked)
 	if before != nil && before.alive() {
 		before.next = r
@@ -287,7 +296,7 @@ func (s *systemd) start(step agent.Request, asked time.Time) *running {
 // begin begins a run. Its unit's text says what happens to it.
 func (s *systemd) begin(u unit.Name, r *running) {
 	s.runs[u] = r
-	if !s.mayStart(u) {
+	if !s.mayStart(u) || !s.mountVolumes(u, r) {
 		s.becomes(u, r, "failed")
 		return
 	}

@@ -10,12 +10,14 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing/synctest"
 	"time"
 
 	"github.com/clusterd/clusterd/engine"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/mem"
+	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -35,6 +37,8 @@ type world struct {
 	leaderless bool // the registry has no leader
 	full       bool // the registry is full
 	lying      bool // gossip is wrong
+	idle       bool // units write only as they start and end
+	lossy      bool // calls were lost at some time
 	queue      queue
 	count      int
 	steps      int
@@ -49,8 +53,10 @@ type world struct {
 	gapless  bool                    // no unit may be without an active copy
 	healthy  map[unit.Name]time.Time // when instances last were; nil: there are none
 	shop     *shop                   // nil: there are no releases
+	project  *project                // nil: there are no compose services
 	lans     *lans                   // nil: there are no overlay networks
-	ledgers  map[string]*ledger      // by volume; nil: none is replicated
+	ledgers  map[string]*ledger      // by kind; nil: no volume is replicated
+	texts    *status.Files           // a cache for operations
 	machines []*machine
 	dead     *machine                   // it doesn't come back; nil: all do
 	told     int                        // how much of past the rules have seen
@@ -62,6 +68,8 @@ type world struct {
 
 	// history is what has changed up to when the simulation last looked.
 	history []registry.Changes
+
+	peerFaults atomic.Pointer[peerFaults]
 
 	mu        sync.Mutex
 	asked     []*question
@@ -151,6 +159,9 @@ func (w *world) run(d time.Duration) {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	for !w.endless {
+		if w.ledgers != nil {
+			w.publishFaults()
+		}
 		synctest.Wait()
 		w.takeUp()
 		if w.steps++; w.steps > stepsMax {

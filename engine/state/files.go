@@ -10,6 +10,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/bundle"
+	"github.com/clusterd/clusterd/unit/composed"
 )
 
 // Files counts the references to unit files, collects the unused ones, and answers
@@ -43,6 +44,8 @@ type File struct {
 	bundled    []unit.Hash       // what comes with it, while it is there
 	ends       Ending            // how a unit that runs it ends; set when first asked
 	networks   bool              // it is there, and has NetworkSuffix in it
+	composed   bool              // it is there, and mentions unit.ComposeSection
+	service    *composed.Service // set when first asked
 	Floats     bool              // it is there, and has the word Address
 	NoHandlers bool              // it is there, and has neither OnFailure= nor OnSuccess=
 	// Same is what the file asks for each instance of the template SameOf, once
@@ -146,6 +149,7 @@ func (fs *Files) Apply(h unit.Hash, e registry.Event) {
 	f.Modified, f.Same, f.ends = Modified(e), nil, unasked
 	f.NoHandlers = !e.Deleted && !bytes.Contains(e.Value, []byte("OnFailure")) && !bytes.Contains(e.Value, []byte("OnSuccess"))
 	f.networks = !e.Deleted && bytes.Contains(e.Value, []byte(NetworkSuffix))
+	f.composed, f.service = !e.Deleted && bytes.Contains(e.Value, []byte(unit.ComposeSection)), nil
 	f.Floats = !e.Deleted && unit.MayHaveAddress(e.Value)
 	fs.AnyFloats = fs.AnyFloats || f.Floats
 	fs.AnyNetworks = fs.AnyNetworks || f.networks

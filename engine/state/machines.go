@@ -18,15 +18,16 @@ type Machines struct {
 	timing  Timing
 	Gossip  Gossip
 	cluster *placement.Cluster
+	files   *Files
 
 	ByID      map[registry.MachineID]*Machine
 	Unsettled map[registry.MachineID]bool // to be judged again: changed, or waiting for a time
 	Braked    bool                        // too many are missing for units to move
 }
 
-func newMachines(log *slog.Logger, timing Timing, gossip Gossip, cluster *placement.Cluster) *Machines {
+func newMachines(log *slog.Logger, timing Timing, gossip Gossip, cluster *placement.Cluster, files *Files) *Machines {
 	return &Machines{
-		log: log, timing: timing, Gossip: gossip, cluster: cluster,
+		log: log, timing: timing, Gossip: gossip, cluster: cluster, files: files,
 		ByID: map[registry.MachineID]*Machine{}, Unsettled: map[registry.MachineID]bool{},
 	}
 }

@@ -18,7 +18,7 @@ func (ms *Machines) IsCurrent(id registry.MachineID, o Observation) bool {
 // once that has carried out what it was assigned.
 func (ms *Machines) HoldsOn(u *Unit, id registry.MachineID, holds func(*registry.Assignment, *registry.Observed) bool) bool {
 	a, o := u.Assigned.At(id), u.Observed.At(id)
-	return a.Assignment != nil && ms.IsCurrent(id, o) && o.Generation >= a.Generation && holds(a.Assignment, o.Observed)
+	return a.Assignment != nil && ms.IsCurrent(id, o) && o.Generation >= a.Generation && holds(a.Assignment, ms.files.Report(u, id))
 }
 
 // HoldsAnywhere is HoldsOn, for any of the unit's machines.

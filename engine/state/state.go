@@ -29,9 +29,10 @@ type State struct {
 func New(log *slog.Logger, timing Timing, gossip Gossip) *State {
 	cluster := placement.New()
 	records, queue := newRecords(log, cluster), newQueue()
+	files := newFiles(timing.FileGrace, records, queue)
 	return &State{
 		Log: log, Timing: timing, Cluster: cluster, Records: records, Queue: queue,
-		Machines: newMachines(log, timing, gossip, cluster), Files: newFiles(timing.FileGrace, records, queue),
+		Machines: newMachines(log, timing, gossip, cluster, files), Files: files,
 	}
 }
 

@@ -16,10 +16,11 @@ func (ds *Controller) applyVolume(rest string, e registry.Event) {
 	if !ok || id == "" || volume == "" {
 		return
 	}
+	ds.wakeGroupOf(volume)
 	before := ds.Cluster.VolumeUsers(volume)
 	rec := state.ReadEvent[registry.Volume](ds.Records, e)
 	switch {
-	case e.Deleted:
+	case e.Deleted, ds.isSpare(id, volume):
 		ds.Cluster.DropVolume(registry.MachineID(id), volume)
 	case rec == nil: // what can't be read leaves things as they were
 		return
@@ -43,7 +44,23 @@ func (ds *Controller) applyVolume(rest string, e registry.Event) {
 // AwaitsPredecessor says that a unit is not to be started yet, because the unit whose data it
 // inherits has not stopped.
 func (ds *Controller) AwaitsPredecessor(u *state.Unit, d placement.Decision) bool {
-	return len(d.On) == 1 && u.Record.Target == registry.Target_LAUNCHED && ds.Cluster.AwaitsPredecessor(u.Name, d.On[0])
+	if len(d.On) != 1 || u.Record.Target != registry.Target_LAUNCHED {
+		return false
+	}
+	return ds.Cluster.AwaitsPredecessor(u.Name, d.On[0]) || ds.writesElsewhere(u, d.On[0])
+}
+
+// writesElsewhere says that a unit which its group fences may still run on the machine that it leaves.
+// A holder with a broken pool is replaced before its units have stopped.
+func (ds *Controller) writesElsewhere(u *state.Unit, to registry.MachineID) bool {
+	for id := range u.Assigned.All() {
+		if id != to && !u.Assigned.At(to).Live() && ds.Machines.MayRun(id, unit.FencingLease) {
+			var a registry.Assignment
+			ds.Inherit(u.Name, to, &a)
+			return a.Fenced
+		}
+	}
+	return false
 }
 
 // GuardUnmadeVolumes lets a unit leave a machine only if that has not made its volumes meanwhile.

@@ -22,6 +22,9 @@ const partBytes = 16 << 20
 type DryRun struct {
 	Notes []string `json:"notes,omitempty"` // as in Applied
 	Joins bool     `json:"joins,omitempty"` // of a release: the same one is under way, and would only be waited for
+	Keeps bool     `json:"keeps,omitempty"` // of a release: some units have Keep, and the control machine knows that field
+	// Data is what the changes would do to volumes and directories.
+	Data []DataEffect `json:"data,omitempty"`
 }
 
 // Apply changes units. The changes of one call are validated together and done
@@ -64,7 +67,7 @@ func (c *Client) DryRunApply(ctx context.Context, a Apply) (DryRun, error) {
 		if err != nil {
 			return DryRun{}, err
 		}
-		all.Notes = append(all.Notes, result.Notes...)
+		all.Notes, all.Data = append(all.Notes, result.Notes...), append(all.Data, result.Data...)
 	}
 	return all, nil
 }

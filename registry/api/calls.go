@@ -122,7 +122,7 @@ var (
 	AcknowledgeDataCall = Call[DataAcknowledgement, DataProblems]{Method: "POST", Path: "/data-problems/acknowledge", Allow: ForOperators,
 		Summary: "Acknowledge data problems", Audit: "data problem acknowledged"}
 	VolumesCall      = Call[None, Volumes]{Method: "GET", Path: "/volumes", Allow: ForViewers | ForDeployers, Summary: "Named volumes"}
-	RemoveVolumeCall = Call[None, None]{Method: "DELETE", Path: "/volumes/{volume}", Query: "machine with...", Allow: ForOperators,
+	RemoveVolumeCall = Call[None, None]{Method: "DELETE", Path: "/volumes/{volume}", Query: "machine with...", Allow: ForOperators | ForDeployers,
 		Summary: "Remove a volume", Audit: "volume removed"}
 	MoveVolumeCall = Call[VolumeMove, VolumeProgress]{Method: "POST", Path: "/volumes/{volume}/move", Allow: ForOperators,
 		Summary: "Copy a volume to another machine, and report the progress", Audit: "volume copied"}

@@ -34,6 +34,8 @@ type Standby struct {
 	MachineName
 	InSync  bool   `json:"inSync"` // it would take over without an operator
 	Problem string `json:"problem,omitempty"`
+	// Unready says why the units could not take over there at once, with all that they have now.
+	Unready string `json:"unready,omitempty"`
 	// Lag is nil in a list of volumes; clusterctl fills it in from VolumeLagCall.
 	Lag *time.Duration `json:"lagNanoseconds,omitempty"`
 }

@@ -24,6 +24,10 @@ var (
 		Audit: "image removed", Summary: "Remove a pushed image, or end the keeping of one that was pulled ahead"}
 	ImageVolumesCall = Call[ImageQuery, ImageVolumes]{Method: "POST", Path: "/images/volumes", Allow: ForOperators | ForDeployers,
 		Summary: "The paths that an image declares with VOLUME; no layer is pulled"}
+	LookUpTagCall = Call[ImageTag, ImageTag]{Method: "POST", Path: "/images/tags/look-up", Allow: ForOperators | ForDeployers,
+		Summary: "The digest that a tag has at its image registry; none for a pushed image"}
+	RecordTagCall = Call[ImageTag, None]{Method: "POST", Path: "/images/tags", Allow: ForOperators | ForDeployers,
+		Audit: "tag pulled", Summary: "Record the digest that a set's units get for a tag in their next release"}
 )
 
 // The limits of pushed images.
@@ -115,6 +119,16 @@ type ImagePull struct {
 	Keep     time.Duration `json:"keepNanoseconds"`
 }
 
+// ImageTag is a tag of an image registry, as the units of a set name it.
+type ImageTag struct {
+	Name   string `json:"name"`
+	Set    string `json:"set"`
+	Digest string `json:"digest,omitempty"`
+}
+
+// ImageTagKeep is how long the digest of a pulled tag stays recorded while no unit of its set names the tag.
+const ImageTagKeep = 30 * 24 * time.Hour
+
 // ImageRemoval names the images to remove. Without a digest in Name, it means all of that name.
 type ImageRemoval struct {
 	Name string `json:"name"`
@@ -175,4 +189,6 @@ type ImageQuery struct {
 // ImageVolumes are the paths that an image declares with VOLUME: absolute, clean and sorted.
 type ImageVolumes struct {
 	Paths []string `json:"paths,omitempty"`
+	// Digest is that of the image, if its image registry was asked.
+	Digest string `json:"digest,omitempty"`
 }

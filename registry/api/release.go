@@ -80,6 +80,8 @@ type Set struct {
 	OldSecrets int `json:"oldSecrets,omitempty"` // units that lack the current revision of a secret
 	// Revision is that of the set's record in the registry; 0: it has no releases.
 	Revision registry.Revision `json:"revision,omitempty"`
+	// ReadsCompose says that the control machine that answers, and the leader, know [X-Compose].
+	ReadsCompose bool `json:"readsCompose,omitempty"`
 	// OlderLeader says that the leading control machine has a clusterd that doesn't carry out releases.
 	OlderLeader bool          `json:"olderLeader,omitempty"`
 	Stale       time.Duration `json:"staleNanoseconds,omitempty"`
@@ -145,6 +147,8 @@ type ReleaseFailure struct {
 type UnitRelease struct {
 	ID         string `json:"id"`
 	Generation uint64 `json:"generation"` // of the unit, after that change
+	// Syncing says that it is a job that has finished, and that its work is not durable yet.
+	Syncing bool `json:"syncing,omitempty"`
 }
 
 // ReleaseRequest is all that a set is to have. Its other units are removed.
@@ -165,6 +169,8 @@ type ReleaseRequest struct {
 	AssumeSecrets []string `json:"assumeSecrets,omitempty"` // as in Apply
 	// ComposeFile records the name of the compose file that the units came from, without its directory.
 	ComposeFile string `json:"composeFile,omitempty"`
+	// NeedsSnapshot refuses the release if a snapshot of the set's volumes fails. Otherwise that is a note.
+	NeedsSnapshot bool `json:"needsSnapshot,omitempty"`
 }
 
 // ReleaseUnit is one unit of a release.
@@ -174,7 +180,9 @@ type ReleaseUnit struct {
 	Start   bool      `json:"start,omitempty"`   // it is to be launched; otherwise it keeps its target
 	Again   bool      `json:"again,omitempty"`   // it is launched, but has failed or was stopped by others
 	Follows bool      `json:"follows,omitempty"` // it takes its template's text, and does not join the set
-	// Secrets are the revisions of its secrets. A request always gets the current ones.
+	// Keep leaves it the secrets and images that it has, if its text stays; see DryRun.Keeps.
+	Keep bool `json:"keep,omitempty"`
+	// Secrets are the revisions of its secrets. Without Keep, a request gets the current ones.
 	Secrets map[string]uint64 `json:"secrets,omitempty"`
 	Images  map[string]string `json:"images,omitempty"` // the digests that are known, by name; not read in a request
 }

@@ -253,6 +253,10 @@ type Change struct {
 
 	NewSecrets bool `json:"newSecrets,omitempty"` // the unit takes the current values of its secrets
 	NewImages  bool `json:"newImages,omitempty"`  // the unit takes the latest push of each of its images
+
+	// OneOff makes a new unit of a set that releases ignore. It is destroyed when it ends, or has no
+	// lease from PUT /sets/{set}/one-offs/{unit}.
+	OneOff bool `json:"oneOff,omitempty"`
 }
 
 // Applied is the units after the changes, in the changes' order, each with

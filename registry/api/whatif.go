@@ -89,6 +89,8 @@ type Foreseen struct {
 	// RemoveMachines and Rebalance are as in the Scenario.
 	RemoveMachines []registry.MachineID
 	Rebalance      bool
+	// Found is what machines have answered about the paths and devices that only Add names.
+	Found map[string]map[registry.MachineID]registry.Finding
 }
 
 // ForeseenUnit is a unit that would run with this file.

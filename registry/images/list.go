@@ -39,6 +39,8 @@ func (r *Record) Describe(p *status.Snapshot) api.Image {
 		image.Origin = api.ImagePushed
 	} else if r.IsPushed() {
 		image.Origin = api.ImageReplaced
+	} else if status.IsPulledTag(r.Image) {
+		image.Origin = api.ImagePulled
 	}
 	machines := r.Machines()
 	for _, m := range r.AheadOn { // the leader may not have written their orders yet

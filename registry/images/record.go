@@ -28,6 +28,8 @@ func ID(i *registry.Image) string {
 	text := i.Set + " " + i.Name
 	if i.IsPushed() {
 		text += " " + i.Digest
+	} else if status.IsPulledTag(i) {
+		text += " tag"
 	}
 	sum := sha256.Sum256([]byte(text))
 	return hex.EncodeToString(sum[:16])

@@ -37,19 +37,26 @@ func Of(p *status.Snapshot, name unit.Name, v version) iter.Seq2[string, run.Ima
 }
 
 // Users returns for the ID of each pushed image that must stay the units whose kept versions have
-// it. The list is empty if only a kept release has it.
+// it. The list is empty if only a kept release has it, and for a pulled tag that its set still names.
 func Users(p *status.Snapshot, all []*Record) map[string][]unit.Name {
 	users, byDigest := map[string][]unit.Name{}, map[string][]*Record{}
+	tags := map[[2]string]string{} // IDs, by set and name
 	for _, r := range all {
 		if r.IsPushed() {
 			byDigest[r.Digest] = append(byDigest[r.Digest], r)
+		} else if status.IsPulledTag(r.Image) {
+			tags[[2]string{r.Set, r.Name}] = r.ID
 		}
 	}
-	if len(byDigest) == 0 {
+	if len(byDigest)+len(tags) == 0 {
 		return users
 	}
 	note := func(name unit.Name, set string, v version, use func(*Record)) {
 		for written, ref := range Of(p, name, v) {
+			tag := run.Image{Registry: ref.Registry, Repository: ref.Repository, Tag: ref.Tag}
+			if id, pulled := tags[[2]string{set, tag.String()}]; pulled {
+				users[id] = nil
+			}
 			if ref.Digest == "" { // it gets the pushed one at its next start
 				ref.Digest = p.Pushed(p.ImageSet(name, set, v.GetFile()), written).GetDigest()
 			}
@@ -98,6 +105,28 @@ func assignments(p *status.Snapshot, m registry.MachineID) iter.Seq2[unit.Name, 
 	}
 }
 
+// mayRun yields the units that a machine is to have, and those for whose volumes it is a standby.
+func mayRun(p *status.Snapshot, m registry.MachineID) iter.Seq2[unit.Name, version] {
+	return func(yield func(unit.Name, version) bool) {
+		for name, a := range assignments(p, m) {
+			if !yield(name, a) {
+				return
+			}
+		}
+		for _, rec := range registry.Under[string](p.View, registry.CopyOrdersOf(m)) {
+			d, _ := registry.Decode[registry.Dataset](rec) // one that can't be read has no standbys
+			if !slices.Contains(d.GetStandbys(), string(m)) {
+				continue
+			}
+			for _, name := range d.ImageUsers {
+				if !yield(unit.Name(name), registry.Lookup[registry.Unit](p.View, registry.UnitKey(unit.Name(name)))) {
+					return
+				}
+			}
+		}
+	}
+}
+
 // Need is why a machine may have an image.
 type Need int
 
@@ -126,10 +155,10 @@ func NeedOf(p *status.Snapshot, m registry.MachineID, ref run.Image) Need {
 			need = max(need, needOf(r.Set))
 		}
 	}
-	for name, a := range assignments(p, m) {
+	for name, a := range mayRun(p, m) {
 		for written, own := range Of(p, name, a) {
 			owner, _ := name.StandsInFor()
-			switch set := p.ImageSet(owner, registry.Lookup[registry.Unit](p.View, registry.UnitKey(owner)).GetSet(), a.File); {
+			switch set := p.ImageSet(owner, registry.Lookup[registry.Unit](p.View, registry.UnitKey(owner)).GetSet(), a.GetFile()); {
 			case !IsSame(own, ref):
 			case own.Digest != "" && ref.Digest != "", p.Pushed(set, written) == nil:
 				need = max(need, needOf(set))

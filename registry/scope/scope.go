@@ -24,6 +24,7 @@ type Scope struct {
 	files func() map[unit.Hash]bool
 	// coming are the units that releases of other sets have, whether or not they have records yet.
 	coming func() map[unit.Name]bool
+	spares func() map[string]bool
 }
 
 type standing uint8
@@ -39,6 +40,7 @@ func New(whole registry.View, sets []string) *Scope {
 	s := &Scope{whole: whole, sets: sets, units: map[unit.Name]standing{}, texts: map[unit.Hash]bool{}}
 	s.files = sync.OnceValue(s.allFiles)
 	s.coming = sync.OnceValue(s.othersReleased)
+	s.spares = sync.OnceValue(func() map[string]bool { return status.SpareCopies(whole) })
 	return s
 }
 
@@ -178,7 +180,7 @@ func (s *Scope) show(rec registry.Record) (registry.Record, bool) {
 	case registry.ObservedPrefix:
 		return edited[registry.Observed](s, rec, s.ownsCopy(unit.Name(last)), nil)
 	case registry.VolumesPrefix:
-		return edited(s, rec, s.ownsVolume(last), func(v *registry.Volume) { v.Units = s.ownOf(v.Units) })
+		return edited(s, rec, s.ownsVolume(last) && !s.spares()[rec.Key], func(v *registry.Volume) { v.Units = s.ownOf(v.Units) })
 	case registry.LossesPrefix:
 		return edited(s, rec, true, s.keepOwnLosses)
 	case registry.SecretsPrefix: // never the values, which lie one level below
@@ -197,7 +199,7 @@ func (s *Scope) show(rec registry.Record) (registry.Record, bool) {
 		return rec, rec.Key == registry.VolumeOwnerKey(last) && s.ownsVolume(last)
 	case registry.ImagesPrefix:
 		image := registry.Lookup[registry.Image](s.whole, registry.ImageKey(rec.Key[strings.LastIndexByte(rec.Key, '/')+1:]))
-		return rec, image.IsPushed() && (image.Set == "" || s.hasSet(image.Set))
+		return rec, image != nil && (image.IsPushed() || status.IsPulledTag(image)) && (image.Set == "" || s.hasSet(image.Set))
 	case registry.GrantsPrefix:
 		return rec, s.hasSet(rest)
 	}

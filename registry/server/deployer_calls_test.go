@@ -21,6 +21,7 @@ import (
 	"github.com/clusterd/clusterd/registry/overview"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/handler"
+	"github.com/clusterd/clusterd/registry/volume/edits"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -148,6 +149,7 @@ func (about target) bodies() []any {
 	files := map[unit.Hash][]byte{hash: text}
 	return []any{
 		api.ImagePush{Name: "example.test/built:1", Set: about["set"], Digest: pushedDigest(1), Architecture: "amd64", Copies: 1},
+		api.ImageTag{Name: "example.test/built:1", Set: about["set"], Digest: pushedDigest(1)},
 		api.ImageRemoval{Name: "example.test/built:1", Set: about["set"]},
 		api.WatchRequest{Names: []unit.Name{name}},
 		api.ExplainRequest{Unit: name},
@@ -164,6 +166,7 @@ func (about target) bodies() []any {
 		api.ReleaseRequest{Units: []api.ReleaseUnit{{Name: name, File: hash, Start: true, Again: true}}, Files: files},
 		api.ReleaseRequest{Units: []api.ReleaseUnit{{Name: name, File: hash, Follows: true}}},
 		api.ReleaseRequest{BackTo: 1},
+		edits.Query{Files: []edits.File{{Name: "a"}}},
 		api.Exec{Argv: []string{"id"}},
 		api.ImageQuery{Image: "example.test/built:1", Set: about["set"], Offline: true},
 		api.VerifyRequest{Files: []api.VerifyFile{{Name: name, File: []byte(ownText)}}},
@@ -306,10 +309,11 @@ func TestHiddenUnitIsNoSuchUnit(t *testing.T) {
 			continue
 		}
 		ask := func(name unit.Name) string {
-			status, answer := answerTo(t, ci, call.Spec, "https://"+r.tcp+api.PathPrefix+strings.Replace(call.Path, "{unit}", string(name), 1), []byte(`{"argv":["id"]}`))
+			status, answer := answerTo(t, ci, call.Spec, "https://"+r.tcp+api.PathPrefix+strings.NewReplacer("{unit}", string(name), "{set}", "shop").Replace(call.Path), []byte(`{"argv":["id"]}`))
 			return fmt.Sprint(status, strings.ReplaceAll(answer, string(name), "NAME"))
 		}
-		if hidden, missing := ask(otherUnit), ask("missing.service"); hidden != missing || !strings.HasPrefix(hidden, "404") {
+		needsUnit := !strings.Contains(call.Path, "/one-offs/") // a lease is taken before its unit exists
+		if hidden, missing := ask(otherUnit), ask("missing.service"); hidden != missing || needsUnit && !strings.HasPrefix(hidden, "404") {
 			t.Errorf("%s %s:\n%s\n%s", call.Method, call.Path, hidden, missing)
 		}
 	}

@@ -28,8 +28,10 @@ import (
 	"github.com/clusterd/clusterd/registry/server/names"
 	"github.com/clusterd/clusterd/registry/server/networks"
 	"github.com/clusterd/clusterd/registry/server/networks/reaches"
+	"github.com/clusterd/clusterd/registry/server/oneoffs"
 	"github.com/clusterd/clusterd/registry/server/operators"
 	"github.com/clusterd/clusterd/registry/server/overviews"
+	"github.com/clusterd/clusterd/registry/server/ports"
 	"github.com/clusterd/clusterd/registry/server/receivers"
 	"github.com/clusterd/clusterd/registry/server/releases"
 	"github.com/clusterd/clusterd/registry/server/secrets"
@@ -38,6 +40,7 @@ import (
 	"github.com/clusterd/clusterd/registry/server/units"
 	"github.com/clusterd/clusterd/registry/server/usages"
 	"github.com/clusterd/clusterd/registry/server/volumes"
+	"github.com/clusterd/clusterd/registry/server/volumes/operations"
 	"github.com/clusterd/clusterd/registry/server/volumes/replica"
 )
 
@@ -49,7 +52,7 @@ import (
 // what other sets have. They keep the caller to its sets themselves.
 func (s *Server) routes(c *Control, e, seen *handler.Env, w *handler.Writer) []handler.Route {
 	remote := handler.NewRemote(e, s.Peers)
-	applier := apply.Applier{Env: e, Writer: w, Remote: remote, Names: c.directory, Passed: &c.passed}
+	applier := c.applier(e, w, remote)
 	remover := machines.Remover{Env: seen, Writer: w, Credentials: s.Credentials, Wait: cmp.Or(c.leave, machines.LeaveWait)}
 	keys := admission.Keys{Authority: c.Authority, PeerAuthority: c.PeerAuthority, GossipKey: c.GossipKey, KeyPrefix: c.KeyPrefix}
 	certs := certificates.Handlers{Env: e, Writer: w, Watcher: c.Store, Authority: c.Authority, Table: c.ingress.Table}
@@ -72,20 +75,33 @@ func (s *Server) routes(c *Control, e, seen *handler.Env, w *handler.Writer) []h
 		machines.Routes(remover, remote, s.Executor),
 		names.Routes(e, c.directory, c.MachinesRead),
 		networks.Routes(seen, remote, c.networks, s.Probe),
+		oneoffs.Routes(w),
 		operators.Routes(e, w, s.Credentials, s.learnRevoked),
 		overviews.Routes(seen),
+		ports.Routes(seen, remote, s.Ports),
 		reaches.Routes(s.Paths, s.MachineAt),
 		receivers.Routes(seen, w, receiver.Sender{Authority: c.Authority, Deliver: c.Deliver}),
 		releases.Routes(applier),
 		routes.Routes(e, seen, c.ingress, c.certificatesOf, setup.AddressProblems(e, remote, s.Ingress)),
 		secrets.Routes(e, seen, w, c.Authority, applier.Write),
 		sessions.Handlers{Env: e, Writer: w}.Routes(),
-		snapshots.Handlers{Env: seen, Keys: keys, Version: s.Version, AwayLimit: c.AwayLimit, Foresee: c.Foresee}.Routes(),
+		snapshots.Handlers{Env: seen, Remote: remote, Find: s.Find, Keys: keys, Version: s.Version, AwayLimit: c.AwayLimit, Foresee: c.Foresee}.Routes(),
 		trust.Routes(e, w, remote, s.TryTrust),
 		units.Routes(seen, w, remote, c.Explain, s.Newest, journal.NewTail(seen, remote, s.Journal)),
 		usages.Routes(seen, remote, s.Past),
-		volumes.Routes(seen, w, remote, s.Volumes, c.ForeseeMove),
+		volumes.Routes(e, seen, w, remote, s.Volumes, c.ForeseeMove, releases.Rollbacks{Applier: applier}),
+		operations.Routes(seen, w),
 	)
+}
+
+func (c *Control) applier(e *handler.Env, w *handler.Writer, remote *handler.Remote) apply.Applier {
+	return apply.Applier{Env: e, Writer: w, Remote: remote, Names: c.directory, Passed: &c.passed}
+}
+
+// operations returns the controller of operations on volumes.
+func (s *Server) operations(c *binding) operations.Controller {
+	remote := handler.NewRemote(c.env, s.Peers)
+	return volumes.Controller(c.env, c.writer, remote, releases.Rollbacks{Applier: c.applier(c.env, c.writer, remote)})
 }
 
 // ownRoutes are the calls about the server itself.

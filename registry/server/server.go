@@ -30,6 +30,8 @@ import (
 	"github.com/clusterd/clusterd/registry/server/machines"
 	"github.com/clusterd/clusterd/registry/server/networks"
 	"github.com/clusterd/clusterd/registry/server/networks/reaches"
+	"github.com/clusterd/clusterd/registry/server/ports"
+	"github.com/clusterd/clusterd/registry/server/snapshots"
 	"github.com/clusterd/clusterd/registry/server/usages"
 	"github.com/clusterd/clusterd/registry/server/volumes"
 )
@@ -47,6 +49,8 @@ type Config struct {
 	Journal journal.Reader
 	// Executor runs commands for this machine's units; nil: it has none.
 	Executor Executor
+	// Ports reads the ports that this machine's containers have published; nil: it has none.
+	Ports ports.Reader
 	// Past has the past CPU and memory of this machine's units; nil: it has none.
 	Past usages.Recorder
 	// Volumes are this machine's; nil: it has none.
@@ -61,6 +65,8 @@ type Config struct {
 	Keeper *api.Client
 	// Probe checks the tunnels of this machine's overlay networks; nil: it has none.
 	Probe networks.Prober
+	// Find looks for paths and devices on this machine; nil: it runs no units.
+	Find snapshots.Finder
 	// Paths measures network paths.
 	Paths reaches.Local
 	// Ingress reaches this machine's proxy.
@@ -171,6 +177,7 @@ func (s *Server) Run(ctx context.Context) {
 		if c := s.control.Load(); c != nil {
 			running.Go(func() { c.watchMissing(inner) })
 			running.Go(func() { c.ingress.Run(inner) })
+			running.Go(func() { s.operations(c).Run(inner) })
 			running.Go(func() { c.networks.Run(inner) })
 			running.Go(func() { s.followOperators(inner, c) })
 		}

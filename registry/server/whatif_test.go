@@ -30,7 +30,7 @@ func TestSimulate(t *testing.T) {
 	if got := fmt.Sprint(p, err); got != "{[{a.service ["+string(machineA)+"] []  [] []}] [{a.service false no machine fits []}] [] [] map[] false} <nil>" {
 		t.Errorf("prospect: %s", got)
 	}
-	if got := fmt.Sprint(seen); got != fmt.Sprintf("{[%s] [{%s false true map[disk:ssd gpu:1 hostname:alpha]}] [] [] [] false}", machineB, machineA) {
+	if got := fmt.Sprint(seen); got != fmt.Sprintf("{[%s] [{%s false true map[disk:ssd gpu:1 hostname:alpha]}] [] [] [] false map[]}", machineB, machineA) {
 		t.Errorf("the engine was asked of %s", got)
 	}
 	list, err := r.client.Machines(r.ctx)

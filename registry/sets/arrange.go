@@ -8,6 +8,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api/deploy"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/composed"
 )
 
 // step is a ReleaseStep whose place in the order is not known yet.
@@ -19,12 +20,14 @@ type step struct {
 	awaitedJob    bool
 	startsHealthy bool
 	stopsFirst    bool
+	service       composed.Service
+	retries       uint32
 }
 
 // arrange puts the units of a release into steps, and orders the steps.
 func arrange(members []member, text func(unit.Hash) []byte) (*registry.ReleaseContent, error) {
-	texts := texts{read: text, parsed: map[string]*deploy.Text{}}
 	byName := make(map[unit.Name]member, len(members))
+	texts := texts{read: text, parsed: map[string]*deploy.Text{}, members: byName}
 	var files []deploy.File
 	var removed []member
 	for _, m := range members {
@@ -45,6 +48,8 @@ func arrange(members []member, text func(unit.Hash) []byte) (*registry.ReleaseCo
 	for i, g := range groups {
 		s := steps[i]
 		s.isJob, s.startsHealthy = g.Example().Runs().IsJob(), g.Example().Runs().StartsHealthy()
+		s.service = composed.Read(g.Example().Name, g.Example().Runs())
+		s.startsHealthy = s.startsHealthy || s.service.MustBeHealthy
 		for _, f := range g.Files {
 			s.members = append(s.members, byName[f.Name])
 		}
@@ -58,6 +63,7 @@ func arrange(members []member, text func(unit.Hash) []byte) (*registry.ReleaseCo
 	}
 	steps = append(steps, removals(steps, removed, texts)...)
 	jobsFirst(steps)
+	allowRetries(steps)
 	return contentOf(sorted(steps)), nil
 }
 
@@ -167,8 +173,12 @@ func contentOf(steps []*step) *registry.ReleaseContent {
 	for i, s := range steps {
 		index[s] = uint32(i)
 		out := &registry.ReleaseStep{Units: merge(s.members), AwaitedJob: s.awaitedJob, AwaitedHealth: s.startsHealthy, StopsFirst: s.stopsFirst}
+		out.Optional, out.Retries = s.service.Optional, s.retries
 		for _, other := range s.after {
 			out.After = append(out.After, index[other])
+			if s.withoutHealth(other) {
+				out.AfterStart = append(out.AfterStart, index[other])
+			}
 		}
 		slices.Sort(out.After)
 		out.After, content.Steps = slices.Compact(out.After), append(content.Steps, out)
@@ -190,8 +200,9 @@ func merge(members []member) (all []*registry.ReleaseUnits) {
 
 // texts parses each file of a release once.
 type texts struct {
-	read   func(unit.Hash) []byte
-	parsed map[string]*deploy.Text // by family and hash
+	read    func(unit.Hash) []byte
+	parsed  map[string]*deploy.Text // by family and hash
+	members map[unit.Name]member
 }
 
 func (t texts) file(name unit.Name, v *registry.UnitVersion) deploy.File {

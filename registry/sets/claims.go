@@ -35,11 +35,7 @@ func (t texts) claims(name unit.Name, state *registry.UnitState) claims {
 		p.Line = 0
 		c.ports[p] = true
 	}
-	for _, written := range append(runs.Volumes(name), runs.Directories(name)...) {
-		if full, err := name.Expand(written); err == nil {
-			c.names[full] = true
-		}
-	}
+	t.claimData(c, name, runs, map[unit.Name]bool{})
 	for _, written := range runs.ContainerNames() {
 		if full, err := name.Expand(written); err == nil {
 			c.names["container "+full] = true
@@ -58,6 +54,34 @@ func (t texts) claims(name unit.Name, state *registry.UnitState) claims {
 		c.names["service "+options.Name] = true
 	}
 	return c
+}
+
+// claimData adds a unit's volumes and directories, with those that it gets from .volume files and
+// from its pod.
+func (t texts) claimData(c claims, name unit.Name, runs *unit.File, seen map[unit.Name]bool) {
+	for _, written := range append(runs.Volumes(name), runs.Directories(name)...) {
+		if full, err := name.Expand(written); err == nil {
+			c.names[full] = true
+		}
+	}
+	for _, required := range runs.Required(name) {
+		from := name.Companion(required)
+		switch {
+		case seen[from]:
+			continue
+		case unit.MakesVolume(from): // its file may be outside the release
+			c.names["volume of "+string(from)] = true
+		case !strings.HasSuffix(from.Prefix(), "-pod"):
+			continue
+		}
+		seen[from] = true
+		m := t.members[from]
+		for _, state := range append([]*registry.UnitState{m.GetWant()}, m.may...) {
+			if state != nil {
+				t.claimData(c, from, t.file(from, state.Version).Runs(), seen)
+			}
+		}
+	}
 }
 
 // mayHold returns what a unit holds in any of the states that it may be in.

@@ -23,7 +23,7 @@ type Wanted struct {
 	// State is what the unit is to have. Without a target it keeps its own, or is only submitted.
 	State  *registry.UnitState
 	Again  bool     // it is started though it is launched already: it has failed, or was stopped
-	Pushed []string // its images that are pushed ones
+	Pushed []string // its images that were pushed, or pulled for the set
 }
 
 // Request is a new release, before it is compared with the registry.
@@ -72,6 +72,7 @@ func Propose(view View, r Request) (Proposal, error) {
 	}
 	present := unitsOf(view, r.Set, r.Units)
 	members := compare(view, r, present, unfinished(latest, underWay, present))
+	addEarlierDigests(members, r.Units, present)
 	p := Proposal{Release: release, Guard: guard}
 	if p.Content, err = arrange(members, r.Text); err != nil {
 		return Proposal{}, err
@@ -110,7 +111,8 @@ func unitsOf(view View, set string, wanted []Wanted) map[unit.Name]*registry.Uni
 	for rec := range view.Range(registry.Prefix(registry.UnitsPrefix)) {
 		name := unit.Name(strings.TrimPrefix(rec.Key, registry.UnitsPrefix))
 		u, err := registry.Decode[registry.Unit](rec)
-		if _, named := units[name]; err == nil && u.Target != registry.Target_GONE && (named || u.Set == set) {
+		isMember := u.GetSet() == set && !u.GetOneOff()
+		if _, named := units[name]; err == nil && u.Target != registry.Target_GONE && (named || isMember) {
 			units[name] = u
 		}
 	}

@@ -21,8 +21,8 @@ const (
 )
 
 // cluster is a registry with the set shop. Its units are written as "web 2 after:db -p:80:80; db 1":
-// a name, a version, and any of job, after:UNIT, name:NAME, nsrun's FLAG:VALUE, and the states
-// done, failed, stopped, again and keep, which asks for no target.
+// a name, a version, and any of job, after:UNIT, requires:UNIT, name:NAME, nsrun's FLAG:VALUE, and
+// the states done, failed, stopped, again and keep, which asks for no target.
 type cluster struct {
 	t       testing.TB
 	records map[string][]byte
@@ -67,6 +67,8 @@ func (c *cluster) read(units string) (all []Wanted) {
 				service = "Type=oneshot\n"
 			case "after":
 				order += "After=" + value + ".service\n"
+			case "requires":
+				order += "Requires=" + value + ".service\n"
 			case "name":
 				options = "[X-Cluster]\nName=" + value + "\n"
 			case "address":
@@ -192,6 +194,17 @@ func TestSteps(t *testing.T) {
 		{"and a floating address", "a 1 address:192.0.2.5/24", "b 1 address:192.0.2.5/24", "a 1> stops; b >1 after a"},
 		{"another port is not", "a 1 -p:80:80", "b 1 -p:81:80", "b >1; a 1>"},
 		{"a volume", "a 1 -v:data:/d", "b 1 -v:data:/e", "a 1> stops; b >1 after a"},
+		{"that of a .volume file", "d-volume 1 -v:data:/d; a 1 requires:d-volume", "d-volume 1 -v:data:/d; b 1 requires:d-volume", "d-volume; a 1> stops; b >1 after a"},
+		{"also outside the set", "a 1 requires:d-volume", "b 1 requires:d-volume", "a 1> stops; b >1 after a"},
+		{"or named in two ways", "d-volume 1 -v:data:/d; a 1 -v:data:/d", "d-volume 1 -v:data:/d; b 1 requires:d-volume", "d-volume; a 1> stops; b >1 after a"},
+		{"or renamed with its unit", "d-volume 1 -v:data:/d; a 1 requires:d-volume", "e-volume 1 -v:data:/d; b 1 requires:e-volume", "a 1> d-volume 1> stops; e-volume >1 after a; b >1 after a"},
+		{"not another .volume file", "a 1 requires:d-volume", "b 1 requires:e-volume", "b >1; a 1>"},
+		{"nor one that both have had", "a 1 requires:d-volume; b 1 requires:d-volume", "b 2 requires:d-volume", "b 1>2; a 1>"},
+		{"nor the volume of a required service", "d 1 -v:data:/d; a 1 requires:d", "d 1 -v:data:/d; b 1 requires:d", "d; b >1; a 1>"},
+		{"a pod's volume", "p-pod 1 -v:data:/d; a 1 requires:p-pod", "p-pod 1 -v:data:/d; b 1 requires:p-pod", "p-pod; a 1> stops; b >1 after a"},
+		{"a pod's directory", "p-pod 1 -v:/srv/x:/d; a 1 requires:p-pod", "p-pod 1 -v:/srv/x:/d; b 1 requires:p-pod", "p-pod; a 1> stops; b >1 after a"},
+		{"a pod's .volume file", "p-pod 1 requires:d-volume; a 1 requires:p-pod", "p-pod 1 requires:d-volume; b 1 requires:p-pod", "p-pod; a 1> stops; b >1 after a"},
+		{"pods without data, which require each other", "p-pod 1 requires:q-pod; q-pod 1 requires:p-pod; a 1 requires:p-pod", "p-pod 1 requires:q-pod; q-pod 1 requires:p-pod; b 1 requires:p-pod", "p-pod; q-pod; b >1; a 1>"},
 		{"a directory below", "a 1 -v:/srv/x/y:/d", "b 1 -v:/srv/x:/d", "a 1> stops; b >1 after a"},
 		{"a directory above", "a 1 -v:/srv/x:/d", "b 1 -v:/srv/x/y:/d", "a 1> stops; b >1 after a"},
 		{"not a directory beside", "a 1 -v:/srv/x:/d", "b 1 -v:/srv/xy:/d", "b >1; a 1>"},

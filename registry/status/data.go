@@ -21,7 +21,7 @@ const LossesMax = 1000
 func AnswerDataProblems(p *Snapshot, r *http.Request) (*api.DataProblems, error) {
 	list := api.DataProblems{Problems: []api.DataProblem{}}
 	of := unit.Name(r.URL.Query().Get("unit"))
-	list.Copies = slices.DeleteFunc(p.CopyProblems(), func(c api.CopyProblem) bool { return of != "" && !slices.Contains(c.Units, of) })
+	list.Copies = slices.DeleteFunc(append(p.operationProblems(), p.CopyProblems()...), func(c api.CopyProblem) bool { return of != "" && !slices.Contains(c.Units, of) })
 	if of == "" {
 		list.Problems = append(list.Problems, p.DataProblems()...)
 		return &list, nil
@@ -70,7 +70,7 @@ func (p *Snapshot) copies(wanted func(name string) bool) []datacheck.Copy {
 	var named map[string][]unit.Name
 	var acknowledged map[string]int64
 	datasets := p.Datasets()
-	for rec := range p.View.Range(registry.Prefix(registry.VolumesPrefix)) {
+	for rec := range p.volumeReports() {
 		id, name, _ := strings.Cut(strings.TrimPrefix(rec.Key, registry.VolumesPrefix), "/")
 		if d, replicated := datasets[name]; !wanted(name) || replicated && d.Holder != id {
 			continue
@@ -183,7 +183,11 @@ func dataIn(name unit.Name, f *unit.File, o *unit.Options) map[string]datacheck.
 // LostWith returns the data that units would miss if a machine were removed.
 func (p *Snapshot) LostWith(m registry.MachineID) []api.DataProblem {
 	var all []api.DataProblem
+	datasets := p.Datasets()
 	for _, c := range datacheck.Lost(p.copies(anyName), m) {
+		if p.hasStandby(datasets[c.Name]) {
+			continue
+		}
 		lost := api.DataProblem{Kind: api.DataLost, Volume: c.Name, Bytes: c.Bytes, From: &c.Machine}
 		for _, u := range c.Users {
 			lost.Units = append(lost.Units, u.Name)

@@ -2,7 +2,6 @@ package status
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -77,6 +76,7 @@ func (p *Snapshot) replication(d Dataset) *api.Replication {
 			MachineName: api.MachineName{Machine: registry.MachineID(id), Hostname: m.Record.GetHostname()},
 			InSync:      m.Reachable() && slices.Contains(holder.GetInSync(), id),
 			Problem:     cmp.Or(p.CopyReport(d, id).GetProblem(), holder.GetStandbyProblems()[id]),
+			Unready:     d.Unready[id],
 		}
 		if !m.Reachable() {
 			s.Problem = "the machine is " + m.State
@@ -92,7 +92,10 @@ func (p *Snapshot) CopyProblems() (found []api.CopyProblem) {
 	for _, volume := range slices.Sorted(maps.Keys(all)) {
 		if d := all[volume]; volume == d.Volumes[0] {
 			found = append(found, p.problemsOf(d)...)
+			found = append(found, p.groupProblems(d)...)
 			found = append(found, p.backupProblems(d)...)
+			found = append(found, p.spaceProblems(d)...)
+			found = append(found, p.historyProblems(d)...)
 		}
 	}
 	return append(found, p.unknownCopies()...)
@@ -120,7 +123,7 @@ func (p *Snapshot) problemsOf(d Dataset) (found []api.CopyProblem) {
 		found = append(found, api.CopyProblem{Volume: strings.Join(d.Volumes, ", "), Units: d.UnitNames(), Kind: kind, What: what, Next: next, Bad: bad})
 	}
 	const list = "clusterctl volume list"
-	r, holder := p.replication(d), p.Called(registry.MachineID(d.Holder))
+	r := p.replication(d)
 	switch {
 	case d.InElection():
 		add("holder", true, "has no holder: "+r.Waits, list)
@@ -129,23 +132,6 @@ func (p *Snapshot) problemsOf(d Dataset) (found []api.CopyProblem) {
 	case d.Waits != "":
 		add("standbys", false, "lacks a standby: "+d.Waits, "add a machine that has btrfs-progs and fits its units, or lower Copies=")
 	}
-	if problem := p.CopyReport(d, d.Holder).GetProblem(); problem != "" {
-		add("service", false, "on "+holder+": "+problem, "journalctl -u clusterd-copies on "+holder)
-	}
-	for _, s := range r.Standbys {
-		switch on := p.Called(s.Machine); {
-		case d.InElection() || d.Removed:
-		case s.Problem != "":
-			add("standby "+string(s.Machine), false, fmt.Sprintf("is not replicated to %s: %s", on, s.Problem), list)
-		case !s.InSync:
-			add("standby "+string(s.Machine), false, "has no current copy on "+on+": it is catching up, or can't keep up with the writes", list)
-		}
-	}
-	for _, id := range d.Machines() {
-		for _, path := range p.CopyReport(d, id).GetKept() {
-			on := p.Called(registry.MachineID(id))
-			add("kept "+id+" "+path, false, "has writes on "+on+" that its present holder never got, in "+path, "take what you need, and then on "+on+": btrfs subvolume delete "+path)
-		}
-	}
+	found = append(found, p.memberProblems(d, r.Standbys)...)
 	return found
 }

@@ -7,8 +7,10 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/volume/datacheck"
+	"github.com/clusterd/clusterd/registry/volume/forecast"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/bundle"
+	"github.com/clusterd/clusterd/unit/composed"
 	"github.com/clusterd/clusterd/unit/container"
 )
 
@@ -49,7 +51,9 @@ type About struct {
 	StopsWith    []unit.Name // see unit.File.StopsWith
 	// Networks are its [unit.File.Memberships].
 	Networks map[unit.Network][]unit.ServiceName
+	Composed bool // it has Networks, and is a service of a compose file
 	Routing  unit.Routing
+	Data     *forecast.Unit // see [forecast.UnitOf]
 }
 
 // Ports are the ports that the unit needs on its machine.
@@ -128,9 +132,10 @@ func (c *Files) About(view registry.View, hash unit.Hash, name unit.Name) About 
 			}
 		}
 		about.Overlay = f.IsOverlay(name)
+		about.Data = forecast.UnitOf(name, runs)
 		about.ports = runs.Ports(name)
 		if MayNameNetwork(rec.Value) {
-			about.Networks = runs.Memberships(name)
+			about.Networks, about.Composed = runs.Memberships(name), composed.Read(name, f).Exists()
 		}
 		o, err := f.Options(name)
 		about.fresh, about.data = o.Fresh, dataIn(name, runs, &o)

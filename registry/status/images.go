@@ -10,15 +10,21 @@ import (
 )
 
 // pushedName is an image's name in normal form, in a set or in none.
-type pushedName struct{ set, name string }
+type pushedName struct {
+	set, name string
+	pulled    bool // see IsPulledTag
+}
 
-// HasPushed reports whether the cluster has any pushed image.
-func (p *Snapshot) HasPushed() bool {
+// HasPushedOrPulled reports whether the cluster has any pushed image or pulled tag.
+func (p *Snapshot) HasPushedOrPulled() bool {
 	if p.pushed == nil {
 		p.pushed = map[pushedName]*registry.Image{}
 		for rec := range p.View.Range(registry.Prefix(registry.ImageRecordsPrefix)) {
 			i, err := registry.Decode[registry.Image](rec)
-			if key := (pushedName{i.GetSet(), i.GetName()}); err == nil && i.IsPushed() && i.Number >= p.pushed[key].GetNumber() {
+			if err != nil {
+				continue
+			}
+			if key := (pushedName{i.Set, i.Name, IsPulledTag(i)}); (i.IsPushed() || key.pulled) && i.Number >= p.pushed[key].GetNumber() {
 				p.pushed[key] = i
 			}
 		}
@@ -29,14 +35,14 @@ func (p *Snapshot) HasPushed() bool {
 // Pushed returns the pushed image that a name stands for in the units of a set: the set's own, or
 // else one without a set. It is nil if there is none, or if the name has a digest.
 func (p *Snapshot) Pushed(set, image string) *registry.Image {
-	if !p.HasPushed() {
+	if !p.HasPushedOrPulled() {
 		return nil
 	}
 	ref, err := run.ParseImage(image)
 	if err != nil {
 		return nil
 	}
-	return cmp.Or(p.pushed[pushedName{set, ref.String()}], p.pushed[pushedName{"", ref.String()}])
+	return cmp.Or(p.pushed[pushedName{set: set, name: ref.String()}], p.pushed[pushedName{name: ref.String()}])
 }
 
 // ImageSet returns the set whose pushed images a unit with this set and text gets. An instance
@@ -48,14 +54,14 @@ func (p *Snapshot) ImageSet(name unit.Name, set, file string) string {
 	return set
 }
 
-// oldImages returns those of a unit's images that were pushed with another digest than the unit has.
+// oldImages returns those of a unit's images that were pushed or pulled with another digest than the unit has.
 func (p *Snapshot) oldImages(name unit.Name, u *registry.Unit, named []string) (old []string) {
-	if len(named) == 0 || u.GetTarget() == registry.Target_GONE || !p.HasPushed() {
+	if len(named) == 0 || u.GetTarget() == registry.Target_GONE || !p.HasPushedOrPulled() {
 		return nil
 	}
 	set := p.ImageSet(name, u.GetSet(), u.GetFile())
 	return slices.DeleteFunc(slices.Clone(named), func(image string) bool {
-		digest := p.Pushed(set, image).GetDigest()
+		digest := p.LatestDigest(set, image, name, u)
 		return digest == "" || digest == registry.Pinned(u)[image]
 	})
 }

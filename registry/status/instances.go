@@ -26,21 +26,34 @@ type Instance struct {
 	Why     string // it isn't Preferred
 	// Unclaimed says that it would be ready if it were assigned.
 	Unclaimed bool
+	// Up says that it is ready, or lacks only the end of its start or a passed health check.
+	Up bool
+	// HostName is the one that nsrun chose for a compose service; empty for other units.
+	HostName string
 }
 
 // Instance describes a unit's copy on a machine that has this slice of a network; false: there
 // is none. It is ranked by the same rule as the places of a name.
 func (p *Snapshot) Instance(network unit.Network, slice netip.Prefix, name unit.Name, m registry.MachineID) (Instance, bool) {
 	var backend *registry.Backend
+	var hostName string
 	in, file, ok := p.instance(name, m, func(o *registry.Observed) (netip.Addr, string) {
-		backend = o.GetBackend()
+		backend, hostName = o.GetBackend(), o.GetHostName()
 		return addressIn(slice, network, o)
 	})
 	if in.Address.IsValid() && backend.GetNetwork() == string(network) && backend.GetPort() <= math.MaxUint16 {
 		in.Routed = uint16(backend.GetPort())
 	}
-	if file != "" {
-		in.Names = p.Files.About(p.View, file, name).Networks[network]
+	if file == "" {
+		return in, ok
+	}
+	about := p.Files.About(p.View, file, name)
+	in.Names = about.Networks[network]
+	if about.Composed {
+		in.HostName = hostName
+		if in.Up {
+			in.Rank = max(in.Rank, Unready)
+		}
 	}
 	return in, ok
 }
@@ -92,7 +105,20 @@ func (p *Snapshot) instance(name unit.Name, m registry.MachineID, locate func(*r
 			in.Rank = LastResort
 		}
 	}
+	if in.Address.IsValid() && p.notReady(onceHealthy(s)) == "" {
+		rank, _ := p.rank(m)
+		in.Up = leaseless || rank != Unfit
+	}
 	return in, file, true
+}
+
+// onceHealthy is a unit's state after it has finished its start and passed its check.
+func onceHealthy(s api.UnitState) api.UnitState {
+	if s.Active == "activating" {
+		s.Active = "active"
+	}
+	s.Health = ""
+	return s
 }
 
 // ServiceAddress is the address of a name on a network; zero: it has none.

@@ -42,8 +42,11 @@ type Machine struct {
 }
 
 // Machine looks a machine up; one without a record is not known, but may be
-// alive all the same.
+// alive all the same. Unlike most methods, it is safe for concurrent use, since
+// handlers ask several machines at once.
 func (p *Snapshot) Machine(m registry.MachineID) *Machine {
+	p.lookup.Lock()
+	defer p.lookup.Unlock()
 	if info, ok := p.machines[m]; ok {
 		return info
 	}

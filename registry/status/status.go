@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
@@ -38,6 +39,7 @@ type Snapshot struct {
 	Stale      time.Duration                   // how old the view is, if the registry doesn't answer
 	Notice     string                          // what operators should know of the registry's etcd
 	machines   map[registry.MachineID]*Machine // what was looked at so far
+	lookup     sync.Mutex                      // guards machines
 	Leader     registry.MachineID
 	Settles    bool                          // rollouts are finished; an older leader ignores them
 	Reboots    bool                          // machines are rebooted on request; an older leader ignores that, too
@@ -50,7 +52,7 @@ type Snapshot struct {
 	templates map[unit.Name]*registry.Unit
 	// secrets caches the records of the secrets that were asked for.
 	secrets map[string]*registry.Secret
-	// pushed caches the latest push of each name; see HasPushed.
+	// pushed caches the latest push and pull of each name; see HasPushedOrPulled.
 	pushed map[pushedName]*registry.Image
 }
 
@@ -72,11 +74,12 @@ func New(view registry.View, files *Files, h Health, now time.Time) *Snapshot {
 	return p
 }
 
-// OfSet are the names of the units that belong to a set, sorted.
+// OfSet are the names of the units that belong to a set, sorted. One-off units are left out: a
+// plan would remove them.
 func (p *Snapshot) OfSet(set string) []unit.Name {
 	var names []unit.Name
 	for name, u := range p.StoredUnits() {
-		if u.GetSet() == set {
+		if u.GetSet() == set && !u.GetOneOff() {
 			names = append(names, name)
 		}
 	}

@@ -20,6 +20,8 @@ func UnitStates() []string {
 // CountedState is the one of UnitStates that a unit has on a machine.
 func CountedState(s api.UnitState) string {
 	switch {
+	case strings.HasPrefix(s.Reason, registry.ReasonAwaits):
+		return "activating"
 	case s.Reason != "" && s.Active != "active":
 		return "failed"
 	case !s.Reported || !slices.Contains(UnitStates(), s.Active):

@@ -31,6 +31,7 @@ func (p *Snapshot) describe(name unit.Name, rec registry.Record, states []api.Un
 	u.Set = r.GetSet()
 	if mark := r.GetRelease(); mark.GetStage() == registry.ReleaseStage_STAGE_TAKEN {
 		u.Release = &api.UnitRelease{ID: mark.Id, Generation: mark.Generation}
+		u.Release.Syncing = registry.IsFinished(r) && r.Failure == "" && len(mark.Work.GetDatasets()) > 0
 	}
 	if u.Version = r.GetNumber(); u.Version == 0 { // it was written before versions had numbers
 		u.Version = registry.Present(r).GetNumber()
@@ -66,6 +67,7 @@ func (p *Snapshot) describe(name unit.Name, rec registry.Record, states []api.Un
 	u.Activates = about.activates
 	u.OldSecrets = p.OldSecrets(name, r, about.Secrets)
 	u.OldImages = p.oldImages(name, r, about.pinnable)
+	markLostWork(&u, r.GetRelease().GetWork())
 	markFinished(&u, r)
 	if u.Target == api.TargetGone && len(states) == 0 {
 		// Its record is only a note for machines that may still come back with the unit.
@@ -105,6 +107,15 @@ func (p *Snapshot) wishOf(r *registry.Unit) *api.Wish {
 	}
 	m := registry.MachineID(w.GetMachine())
 	return &api.Wish{Machine: m, Hostname: p.Machine(m).Record.GetHostname(), Who: w.GetWho(), Declined: w.GetDeclined()}
+}
+
+// markLostWork fails a run whose writes may be lost, once it has ended. The record of a global job, or
+// of a unit with RemainAfterExit=, has no failure of its own.
+func markLostWork(u *api.Unit, work *registry.JobWork) {
+	runs := func(s api.UnitState) bool { return s.Active == "activating" }
+	if work.GetGeneration() == u.Generation && !slices.ContainsFunc(u.States, runs) {
+		u.Failure = work.GetLost()
+	}
 }
 
 // markFinished shows a finished job as people think of it: it was launched and did its

@@ -14,7 +14,7 @@ import (
 // Volumes lists the volumes of a name, or all, by name.
 func (p *Snapshot) Volumes(name string) []api.Volume {
 	list := []api.Volume{}
-	for rec := range p.View.Range(registry.Prefix(registry.VolumesPrefix)) {
+	for rec := range p.volumeReports() {
 		id, volume, _ := strings.Cut(strings.TrimPrefix(rec.Key, registry.VolumesPrefix), "/")
 		v, err := registry.Decode[registry.Volume](rec)
 		info := p.Machine(registry.MachineID(id))

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io/fs"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -72,9 +73,18 @@ func withUser(v *registry.Volume, u unit.Name, used time.Time) *registry.Volume 
 	} else {
 		units = append(units, string(u))
 	}
+	// Each compose run has a new name. They must not displace the units that still need the data.
+	for i := len(units) - 1; i > 0 && len(units) > registry.VolumeUsersMax; i-- {
+		if isOneOff, _ := path.Match(oneOffNames, units[i]); isOneOff {
+			units = slices.Delete(units, i, i+1)
+		}
+	}
 	v.Units = units[:min(len(units), registry.VolumeUsersMax)]
 	return v
 }
+
+// oneOffNames matches the units of compose run, of which only the names remain.
+const oneOffNames = "*-run-????????.service"
 
 // ReportFirst reports the volumes before the machine counts as alive. After a restore, or an upgrade
 // from a release that reported none, the engine would otherwise take the machine to have none. If

@@ -41,6 +41,7 @@ type job struct {
 	order   *registry.ImageOrder
 	pulling context.CancelFunc // nil: no pull is under way
 	pulled  bool               // its tag was looked up for this order
+	standby bool               // any copy will do, as for the unit that would start here
 	problem string
 	retryAt time.Time
 	pause   time.Duration
@@ -127,6 +128,11 @@ func (k *keeper) pass(ctx context.Context, view registry.View, workers *sync.Wai
 		if img := k.find(j); img != nil {
 			report.Digest, report.Bytes, report.Problem = string(k.Store.Pulled(j.order.Image)), uint64(k.Store.Bytes(img)), ""
 			held[room.HolderPrefix+id] = img.Ref
+			if j.standby && report.Digest == "" { // it came from no registry
+				report.Digest = string(img.Digest)
+			}
+		} else if j.order.NeverPull {
+			report.Problem = "its unit never pulls it; load it there, or use clusterctl image push"
 		} else if j.pulling != nil {
 			pulls++
 		} else {
@@ -168,9 +174,20 @@ func (k *keeper) readOrders(view registry.View) {
 			k.jobs[id] = j
 		}
 	}
+	for id, rec := range registry.Under[string](view, registry.StandbyImagesOf(k.Machine)) {
+		if order, err := registry.Decode[registry.ImageOrder](rec); err == nil {
+			k.jobs[id] = had[id]
+			if had[id] == nil || had[id].order.NeverPull != order.NeverPull {
+				k.jobs[id] = &job{order: order, standby: true}
+			}
+		}
+	}
 	for id, j := range had {
 		if k.jobs[id] != j && j.pulling != nil {
 			j.pulling()
+		}
+		if j.standby {
+			continue // the machine may have become the holder
 		}
 		if ref, err := image.ParseReference(j.order.Image); k.jobs[id] == nil && err == nil && ref.Digest != "" {
 			ref.Tag = ""
@@ -182,7 +199,8 @@ func (k *keeper) readOrders(view registry.View) {
 // find returns nil while an order's image is not here, or its tag was not looked up.
 func (k *keeper) find(j *job) *image.Image {
 	img, err := k.Store.Resolve(j.order.Image)
-	if err != nil || !k.Store.Intact(img) || !j.pulled && !strings.Contains(j.order.Image, "@") {
+	current := j.pulled || j.standby || strings.Contains(j.order.Image, "@")
+	if err != nil || !k.Store.Intact(img) || !current {
 		return nil
 	}
 	return img

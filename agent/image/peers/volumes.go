@@ -25,6 +25,6 @@ func (x *Exchange) Volumes(ctx context.Context, in calls.LocalImageQuery) (found
 	if err := x.Tool(ctx, strings.NewReader(in.Login), &out, forDaemon, "volumes", in.Image); err != nil {
 		return found, api.Conflict("%v", err)
 	}
-	err = json.Unmarshal(out.Bytes(), &found.Paths)
+	err = json.Unmarshal(out.Bytes(), &found)
 	return found, err
 }

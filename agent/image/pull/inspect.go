@@ -8,9 +8,15 @@ import (
 	"github.com/clusterd/clusterd/agent/image"
 )
 
+// Inspected is an image at its registry.
+type Inspected struct {
+	*image.Blueprint
+	Digest image.Digest // that its name stands for
+}
+
 // Inspect reads an image's configuration at its registry. It fetches no layer, and stores nothing.
 // login is the cluster's, or empty.
-func (p *Puller) Inspect(ctx context.Context, name, login string) (*image.Blueprint, error) {
+func (p *Puller) Inspect(ctx context.Context, name, login string) (*Inspected, error) {
 	ref, err := image.ParseReference(name)
 	if err != nil {
 		return nil, err
@@ -30,7 +36,7 @@ func (p *Puller) Inspect(ctx context.Context, name, login string) (*image.Bluepr
 	return nil, fmt.Errorf("ask for %s: %w", name, errors.Join(failed...))
 }
 
-func (p *Puller) inspectAt(ctx context.Context, ref image.Reference, src image.Source) (*image.Blueprint, error) {
+func (p *Puller) inspectAt(ctx context.Context, ref image.Reference, src image.Source) (*Inspected, error) {
 	from, err := connect(ctx, src, p.hosts, p.cfg.Keychain)
 	if err == nil && ref.Digest == "" {
 		ref.Digest, err = from.digest(ctx, ref.Tag)
@@ -46,5 +52,6 @@ func (p *Puller) inspectAt(ctx context.Context, ref image.Reference, src image.S
 	if err != nil {
 		return nil, fmt.Errorf("configuration: %w", err)
 	}
-	return image.ParseConfig(config)
+	blueprint, err := image.ParseConfig(config)
+	return &Inspected{blueprint, ref.Digest}, err
 }

@@ -2,6 +2,7 @@ package bridge
 
 import (
 	"bufio"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -42,7 +43,11 @@ func checkPortFree(f network.Forward) error {
 	}
 	switch err := unix.Bind(fd, address); {
 	case errors.Is(err, unix.EADDRINUSE):
-		name := listener(f)
+		others, spared := socketsOn(f)
+		if spared && len(others) == 0 {
+			return nil
+		}
+		name := listener(others)
 		if !f.ByIPv4() && strings.HasPrefix(name, "nsrun-network ") {
 			return nil // the proxy is about to close it: that container has ended
 		}
@@ -55,21 +60,42 @@ func checkPortFree(f network.Forward) error {
 	return nil
 }
 
-// listener names the program that has a port, for a message. What it can't read only makes that vaguer.
-func listener(f network.Forward) string {
-	inodes := map[string]bool{}
+// socketsOn returns the sockets that have a port, as /proc/PID/fd shows them, and whether it has left
+// out one that f spares.
+func socketsOn(f network.Forward) (inodes map[string]bool, spared bool) {
+	inodes = map[string]bool{}
 	for _, family := range []string{"", "6"} {
 		file, err := os.Open("/proc/thread-self/net/" + f.Protocol + family)
 		if err != nil {
 			continue
 		}
 		for lines := bufio.NewScanner(file); lines.Scan(); {
-			if inode, ok := socketOn(lines.Text(), f.Port, f.Protocol == "tcp"); ok {
+			inode, ok := socketOn(lines.Text(), f.Port, f.Protocol == "tcp")
+			if !ok {
+				continue
+			}
+			switch local, is4 := localAddress(lines.Text()); {
+			case is4 && f.Spares(local):
+				spared = f.ByIPv4()
+			case !is4 && spared: // it has IPv6 only, like the proxy's, or the resolver could not listen
+			default:
 				inodes["socket:["+inode+"]"] = true
 			}
 		}
 		file.Close()
 	}
+	return inodes, spared
+}
+
+// localAddress reads it from a line that socketOn has accepted; false: it is an IPv6 address.
+func localAddress(line string) (network.Address, bool) {
+	digits, _, _ := strings.Cut(strings.Fields(line)[1], ":")
+	n, err := strconv.ParseUint(digits, 16, 32)
+	return network.Address(binary.BigEndian.Uint32(binary.NativeEndian.AppendUint32(nil, uint32(n)))), err == nil && len(digits) == 8
+}
+
+// listener names the program that has one of these sockets, for a message. What it can't read only makes that vaguer.
+func listener(inodes map[string]bool) string {
 	links, _ := filepath.Glob("/proc/[0-9]*/fd/*") // only a bad pattern fails
 	for _, link := range links {
 		if to, err := os.Readlink(link); err == nil && inodes[to] {

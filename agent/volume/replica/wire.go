@@ -1,5 +1,7 @@
 package replica
 
+import "time"
+
 // The service takes orders at Socket, and calls of the API at CallSocket. The first connection starts it.
 const (
 	Socket     = "/run/clusterd/copies.sock"
@@ -23,6 +25,10 @@ type Orders struct {
 type Order struct {
 	Record []byte `json:"record"` // a registry.Dataset
 	InUse  bool   `json:"inUse"`  // a unit here may write to it, or start at any time
+	// Attempt changes when a unit is about to start while volumes are joining.
+	Attempt int64 `json:"attempt,omitempty"`
+	// Starting are the joining volumes that a container is about to have.
+	Starting []string `json:"starting,omitempty"`
 }
 
 // Reports are those of all datasets that the machine has, or has orders for, by name.
@@ -32,4 +38,14 @@ type Reports map[string]Report
 type Report struct {
 	Record []byte `json:"record"` // a registry.DatasetCopy
 	Serves bool   `json:"serves"` // the record's volumes are writable here, in the record's term
+	// Attempt is that of the order which was carried out last.
+	Attempt int64 `json:"attempt,omitempty"`
+	// InSyncUntil is when a standby that the record calls in sync may be behind by MaxLoss=, unless
+	// another report follows. It is zero if there is none, and from an older service.
+	InSyncUntil time.Time `json:"inSyncUntil,omitzero"`
+}
+
+// Equal says whether two reports say the same, however long that holds.
+func (r Report) Equal(other Report) bool {
+	return r.Serves == other.Serves && r.Attempt == other.Attempt && string(r.Record) == string(other.Record)
 }

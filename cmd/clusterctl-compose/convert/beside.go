@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"maps"
 	"path"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -24,11 +25,17 @@ func besideFile(v types.ServiceVolumeConfig) (string, bool) {
 // decidePaths decides about the paths beside the file, for all services together.
 func (p *project) decidePaths() {
 	project := paths.Project{Name: p.Name, Dir: p.Dir, Uses: map[string][]paths.Use{}, Forced: map[string]paths.Kind{}, Volumes: p.request.Volumes, Withheld: p.withheld()}
-	first := map[string]compose.Place{}
+	first, users := map[string]compose.Place{}, map[string][]pathUser{}
+	project.Obstacle = func(name, volume string) string { return p.obstacle(users[name], volume) }
+	for _, file := range p.request.Files {
+		abs, _ := filepath.Abs(file) // it has been read
+		project.Sources = append(project.Sources, abs)
+	}
 	for _, s := range p.services {
 		for _, v := range s.allMounts(nil) {
 			if name, ok := besideFile(v); ok {
-				project.Uses[name] = append(project.Uses[name], paths.Use{Target: v.Target, ReadOnly: v.ReadOnly})
+				project.Uses[name] = append(project.Uses[name], paths.Use{Target: v.Target, ReadOnly: v.ReadOnly, Writable: v.Volume != nil || p.SaysWritable(s.Name, v.Target)})
+				users[name] = append(users[name], pathUser{s, v.Target})
 				first[name] = cmp.Or(first[name], s.item("volumes", v.Target))
 			}
 		}
@@ -36,9 +43,13 @@ func (p *project) decidePaths() {
 	for _, s := range p.services {
 		s.forcePaths(project)
 	}
+	if len(users) > 0 {
+		project.Neighbours = p.neighbours()
+	}
 	p.paths, p.out.Needs.Seeds = paths.Decide(project)
 	for _, name := range slices.Sorted(maps.Keys(p.paths)) {
 		p.describe(first[name], name, p.paths[name])
+		p.describeCopies(first[name], name, p.paths[name], users[name][0])
 	}
 }
 
@@ -58,7 +69,7 @@ func (p *project) describe(at compose.Place, name string, d *paths.Path) {
 	}
 	switch d.Kind {
 	case paths.Volume:
-		p.decide("volume", "%s is kept in %s, since %s; later changes here don't reach it", shown, path.Join(d.Volume, d.Sub), d.Why)
+		p.decide("volume", "%s is kept in %s, since %s; later changes here don't reach it, and what services write stays there", shown, path.Join(d.Volume, d.Sub), d.Why)
 	case paths.Secret:
 		p.decide("files", "%s travels as a secret, since %s", shown, d.Why)
 	case paths.Files:
@@ -92,13 +103,16 @@ func (s *service) mountBeside(at compose.Place, name string, v types.ServiceVolu
 		mode := types.FileMode(d.Files[0].Mode | 0o444)
 		s.secretFile(at, s.p.secret(at, "path."+paths.Slug(name), d.Files[0].Content), types.FileReferenceConfig{Target: v.Target, Mode: &mode})
 	case d.Kind == paths.Files:
+		if s.mountOwned(at, name, v) {
+			return
+		}
 		v.ReadOnly, v.Bind = true, nil
 		s.bind(at, "./"+bundledAs(name), v)
-	default: // a directory of the host is never filled from the image
+	default: // a directory of the host is filled from the image only if a named volume binds it
 		if user, _, _ := strings.Cut(s.User, ":"); d.Missing && !v.ReadOnly && !slices.Contains([]string{"", "0", "root"}, user) && !slices.Contains(s.p.request.Volumes, d.Volume) {
 			s.p.warn(at, paths.Shown(name)+" does not exist, so it will belong to root, and the user "+user+" can't write to it", "before the first apply, create it here with that owner")
 		}
-		v.Volume = &types.ServiceVolumeVolume{NoCopy: true, Subpath: d.Sub}
+		v.Volume = &types.ServiceVolumeVolume{NoCopy: !s.isFilled(v), Subpath: d.Sub}
 		s.volume(at, d.Volume, v)
 	}
 }

@@ -30,6 +30,11 @@ func (s *service) count() {
 		}
 	}
 	s.cluster = slices.DeleteFunc(s.cluster, func(l line) bool { return l.Key == "Instances" })
+	if n, given := s.p.request.Scale[s.Name]; given {
+		if s.replicas = n; n > 1 && s.ContainerName != "" {
+			s.p.fail(s.at("container_name"), "replicas can't have the same name", "remove it")
+		}
+	}
 	if !slices.Contains([]string{"", "replicated", "global", "replicated-job", "global-job"}, s.Deploy.Mode) {
 		s.p.fail(s.at("deploy.mode"), s.Deploy.Mode+" is not a mode", "write replicated, global, replicated-job or global-job")
 	}
@@ -41,17 +46,12 @@ func (s *service) count() {
 		s.p.noEffect(s.at("deploy.replicas"), "a global service runs once on each machine")
 		s.replicas = 1
 	}
-	s.job = s.job || s.isAwaited(types.ServiceConditionCompletedSuccessfully)
-}
-
-// isAwaited says whether another service waits for this one with a condition.
-func (s *service) isAwaited(condition string) bool {
-	return slices.ContainsFunc(slices.Collect(maps.Values(s.p.Services)), func(other types.ServiceConfig) bool { return other.DependsOn[s.Name].Condition == condition })
+	s.job = s.job || s.p.demands[s.Name].completed
 }
 
 // shape decides which units the service has. Its mounts are known by then.
 func (s *service) shape() {
-	s.numbered = s.replicas > 1 && len(s.volumes) > 0 && !s.extends("Data")
+	s.numbered = s.areSeparateUnits()
 	if s.global {
 		s.set(s.at("deploy.mode"), cluster, "Global", "yes")
 	}
@@ -66,7 +66,7 @@ func (s *service) shape() {
 
 func (s *service) restart() {
 	at, delay, window := s.at("restart"), 5*time.Second, "infinity" // with that delay, systemd never gives up by itself
-	policy, tries, _ := strings.Cut(s.Restart, ":")
+	policy, tries, _ := strings.Cut(cmp.Or(s.Restart, s.defaultRestart()), ":")
 	if r := s.Deploy.RestartPolicy; r != nil {
 		at, policy, tries = s.at("deploy.restart_policy"), cmp.Or(r.Condition, "any"), ""
 		if r.MaxAttempts != nil {
@@ -94,6 +94,7 @@ func (s *service) restart() {
 	}
 	s.set(at, "Service", "Restart", policy)
 	s.set(at, "Service", "RestartSec", seconds(max(delay, time.Second)))
+	s.allowRetries(max(delay, time.Second))
 	if n, err := strconv.ParseUint(cmp.Or(tries, "0"), 10, 31); err != nil {
 		s.p.fail(at, tries+" is not a number of attempts", "write for example on-failure:3")
 	} else if n > 0 {
@@ -105,8 +106,7 @@ func (s *service) restart() {
 }
 
 // dependencies order the units. Unlike Requires=, depends_on ties a service neither to another's
-// machine nor to its life. The condition is the other unit's matter: it counts as started when it
-// is healthy, or has completed.
+// machine nor to its life.
 func (s *service) dependencies() {
 	for _, name := range slices.Sorted(maps.Keys(s.DependsOn)) {
 		at, other := s.at("depends_on", name), s.p.service(name)
@@ -116,15 +116,12 @@ func (s *service) dependencies() {
 		for _, unit := range other.names() {
 			s.set(at, "Unit", "After", unit+".service")
 		}
-		if implied := s.NetworkMode == types.ServicePrefix+name || s.Ipc == types.ServicePrefix+name || len(s.Links) > 0; s.DependsOn[name].Restart && !implied {
+		linked := slices.ContainsFunc(s.Links, func(link string) bool { return strings.Split(link, ":")[0] == name })
+		if implied := s.NetworkMode == types.ServicePrefix+name || s.Ipc == types.ServicePrefix+name || linked; s.DependsOn[name].Restart && !implied {
 			s.p.noEffect(s.at("depends_on", name, "restart"), name+" keeps its address when it is updated")
 		}
 	}
-	if s.isAwaited(types.ServiceConditionHealthy) && !s.job {
-		const start = 90 * time.Second // systemd's own limit
-		s.flags(s.at("healthcheck"), "sdnotify=healthy")
-		s.set(s.at("healthcheck"), "Service", "TimeoutStartSec", seconds(start+s.untilUnhealthy()))
-	}
+	s.conditions()
 }
 
 var constraint = regexp.MustCompile(`^\s*([\w./-]+)\s*(==|!=)\s*(.*?)\s*$`)
@@ -169,7 +166,7 @@ func (s *service) placement() {
 	case most == 1 && !s.numbered:
 		s.set(at, cluster, "Conflicts", s.stem+"@*.service")
 	default:
-		s.p.noEffect(at, "only 1 is supported, for replicas without a volume")
+		s.p.noEffect(at, "only 1 is supported, for replicas that share no volume")
 	}
 }
 

@@ -33,7 +33,7 @@ func (p *project) extensionOf(extensions types.Extensions, key ...string) (lines
 			p.noEffect(p.At(slices.Concat(key[:len(key)-1], []string{other})...), "did you mean "+extension+"?")
 		}
 	}
-	names := slices.Collect(maps.Keys(pathKeys))
+	names := append(slices.Collect(maps.Keys(pathKeys)), scheduleKey)
 	for _, spec := range unit.OptionKeys() {
 		names = append(names, spec.Name)
 	}
@@ -74,20 +74,7 @@ func (p *project) extensionOf(extensions types.Extensions, key ...string) (lines
 func (s *service) readExtension() { s.cluster = s.p.extensionOf(s.Extensions, "services", s.Name) }
 
 // extends says whether x-cluster has a key.
-func (s *service) extends(key string) bool {
-	return slices.ContainsFunc(s.cluster, func(l line) bool { return l.Key == key })
-}
-
-// inherit takes the keys of a volume's x-cluster that the service does not have.
-func (s *service) inherit(volume string) {
-	lines := s.p.extensionOf(s.p.Volumes[volume].Extensions, "volumes", volume)
-	for _, l := range lines {
-		if l.Key == "Instances" || l.Key == "Global" {
-			s.p.fail(l.place, "it is not for a volume", "write it in the service")
-		}
-	}
-	s.cluster = append(s.cluster, slices.DeleteFunc(lines, func(l line) bool { return s.extends(l.Key) })...)
-}
+func (s *service) extends(key string) bool { return hasKey(s.cluster, key) }
 
 // forcePaths notes what x-cluster says about paths beside the file.
 func (s *service) forcePaths(project paths.Project) {
@@ -106,6 +93,7 @@ func (s *service) forcePaths(project paths.Project) {
 
 // applyExtension puts the keys of x-cluster in the place of those that the service has got otherwise.
 func (s *service) applyExtension() {
+	s.checkInherited()
 	for _, l := range s.cluster {
 		if l.Key != "MachineMetadata" || l.Value == "" { // conditions add up
 			s.drop(cluster, l.Key)

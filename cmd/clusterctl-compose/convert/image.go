@@ -29,7 +29,7 @@ func (s *service) image() {
 		s.p.warn(s.at("pull_policy"), "the image must be on the machine", "or remove the key, and send the image with clusterctl image push")
 		s.flags(s.at("pull_policy"), "pull=never")
 	case !slices.Contains([]string{"", types.PullPolicyMissing, types.PullPolicyIfNotPresent, types.PullPolicyBuild, types.PullPolicyNever}, policy):
-		s.p.noEffect(s.at("pull_policy"), "clusterctl auto-update updates the services with the label io.containers.autoupdate=registry")
+		s.p.noEffect(s.at("pull_policy"), "write always, or run clusterctl compose pull before up")
 	}
 }
 
@@ -44,9 +44,10 @@ func (s *service) builds(image string) bool {
 	// compose pulls such an image if it can. Only an image registry knows that, but a name without
 	// a slash would be one of Docker's official images.
 	info, err := os.Stat(file)
-	if asked := s.PullPolicy == types.PullPolicyBuild || s.PullPolicy == types.PullPolicyNever; s.Image != "" && !asked &&
+	byPolicy := s.PullPolicy == types.PullPolicyBuild || s.PullPolicy == types.PullPolicyNever
+	if asked := byPolicy || s.p.request.Build && err == nil; s.Image != "" && !asked &&
 		(strings.Contains(s.Image, "/") || s.PullPolicy == types.PullPolicyAlways || err != nil && b.DockerfileInline == "") {
-		s.p.decide("image", "%s of %s is pulled; to build it, write pull_policy: build", s.Image, s.Name)
+		s.p.decide("image", "%s of %s is pulled, unless it was built or pushed before; to build it, write pull_policy: build", s.Image, s.Name)
 		return false
 	}
 	switch {
@@ -89,10 +90,34 @@ func (s *service) buildFile(image, context, file string) {
 	for _, pair := range slices.Sorted(slices.Values(types.Mapping(b.Labels).Values())) {
 		set(s.at("build.labels"), "Label", pair)
 	}
+	variables := map[string]string{}
+	for _, use := range b.Secrets {
+		at, id := s.at("build.secrets"), "id="+cmp.Or(use.Target, use.Source)
+		switch secret := s.p.Secrets[use.Source]; {
+		case secret.File != "":
+			set(at, "Secret", id+",src="+local(s.p.Abs(secret.File)))
+		case secret.Environment != "":
+			set(at, "Secret", id+",env="+secret.Environment)
+			if value, isSet := s.p.Environment[secret.Environment]; isSet {
+				variables[secret.Environment] = value
+			}
+		default:
+			s.p.fail(at, "a build runs on this computer, and can't read the cluster's secret "+use.Source, "give it file or environment")
+		}
+		for _, key := range otherKeys(use, "source target") {
+			s.p.warn(at, key+" has no effect, as in docker", "set it in RUN --mount=type=secret")
+		}
+	}
+	for _, key := range slices.SortedFunc(slices.Values(b.SSH), func(a, b types.SSHKey) int { return cmp.Compare(a.ID, b.ID) }) {
+		if key.Path != "" {
+			key.ID += "=" + local(s.p.Abs(key.Path))
+		}
+		set(s.at("build.ssh"), "SSH", key.ID)
+	}
 	s.shown("build.args", b.Args.ToMapping().Values()...)
 	s.shown("build.labels", types.Mapping(b.Labels).Values()...)
-	for _, key := range otherKeys(b, "context dockerfile target network pull args labels") {
-		if slices.Contains([]string{"secrets", "ssh", "additional_contexts", "privileged", "entitlements"}, key) {
+	for _, key := range otherKeys(b, "context dockerfile target network pull args labels secrets ssh") {
+		if slices.Contains([]string{"additional_contexts", "privileged", "entitlements"}, key) {
 			s.p.fail(s.at("build", key), "it is not supported", "build the image yourself, send it with clusterctl image push, and write image instead of build")
 		} else {
 			s.p.noEffect(s.at("build", key), "")
@@ -102,5 +127,6 @@ func (s *service) buildFile(image, context, file string) {
 	made := t.unit("", "").Text
 	if !slices.ContainsFunc(s.p.out.Units, func(u compose.Unit) bool { return string(u.Text) == string(made) }) {
 		s.p.add(s.stem+".build", s.Name, t)
+		s.p.out.Units[len(s.p.out.Units)-1].Variables = variables
 	}
 }

@@ -10,8 +10,6 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
-	"github.com/clusterd/clusterd/cmd/clusterctl-compose/paths"
-	"github.com/clusterd/clusterd/cmd/clusterctl/compose"
 	"github.com/clusterd/clusterd/unit/container"
 )
 
@@ -53,26 +51,37 @@ func (s *service) postpones(target string) bool {
 	if !slices.Contains(image.Unkept, target) || slices.Contains(s.p.request.Volumes, name) {
 		return false
 	}
-	when, from := "this change", s.stem
-	if image.Unchanged {
-		when = "its next restart"
-	}
-	if s.replicas > 1 {
+	from := s.stem
+	if !s.bare {
 		from, name = "REPLICA", s.imageVolume(target, "NUMBER")
 	}
-	s.p.warn(s.at("image"), fmt.Sprintf("%s runs without a volume for its VOLUME %s, so %s empties it", s.Name, target, when),
-		fmt.Sprintf("to keep that data, stop all writing, run clusterctl cp %s:%s/. - | clusterctl volume import %s --machine MACHINE, and then apply", from, target, name))
+	what := fmt.Sprintf("%s runs without a volume for its VOLUME %s", s.Name, target)
+	keep := fmt.Sprintf("to keep that data, stop all writing, run clusterctl cp %s:%s/. - | clusterctl volume import %s --machine MACHINE as an admin, and then apply", from, target, name)
+	if image.Unchanged {
+		s.p.warn(s.at("image"), what+", so its next restart empties it", keep)
+	} else {
+		s.p.warn(s.at("image"), what+", so this change empties it", keep)
+	}
+	if !slices.Contains(image.Added, target) {
+		refusal := fmt.Sprintf("%s, and this plan would empty it\n  %s\n  to discard it, run clusterctl compose -p %s stop %s, and then apply", what, keep, s.p.Name, s.Name)
+		s.p.out.Unkept[s.Name] = append(s.p.out.Unkept[s.Name], refusal)
+	}
+	s.postponed = image.Unchanged
 	return image.Unchanged
 }
 
 // imageVolume names the volume for a VOLUME. Without replicas, that is the name of an anonymous
 // volume, so the data stays if the path is added to the file.
 func (s *service) imageVolume(target, replica string) string {
-	name := compose.ServiceVolumes(s.p.Name) + s.Name + "." + paths.Slug(target[1:])
-	if s.replicas > 1 {
-		name += "-" + replica
+	name := s.ownVolume(target)
+	if s.replicas <= 1 && s.bare {
+		replica = "1"
 	}
-	return name
+	hadNumber := slices.Contains(s.p.request.Volumes, name+"-1") && !slices.Contains(s.p.request.Volumes, name)
+	if s.bare && replica == "1" && !hadNumber {
+		return name
+	}
+	return name + "-" + replica
 }
 
 // mountOfImage adds the volume for a VOLUME of the service's image, or of one in volumes_from.

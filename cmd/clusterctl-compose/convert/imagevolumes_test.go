@@ -27,7 +27,7 @@ func TestImageVolumes(t *testing.T) {
 		{"also for an anonymous volume there", "scale: 2, volumes: [/data]", fresh, "", kept + "-%i", ""},
 		{"and beside a shared volume", "scale: 2, volumes: ['store:/a']", fresh, "", "shop_store " + kept + "-1 shop_store " + kept + "-2", ""},
 		{"a further replica leaves nothing behind", "scale: 3", fresh, kept + "-1 " + kept + "-2", kept + "-%i", ""},
-		{"the second one does", "scale: 2", fresh, kept, kept + "-%i", "is not mounted"},
+		{"nor does the second", "scale: 2", fresh, kept, kept + " " + kept + "-2", ""},
 		{"volumes_from shares it", "}, dump: {image: busybox, volumes_from: [db]", fresh, "", kept + " " + kept, ""},
 		{"two copies share it", "deploy: {update_config: {order: start-first}}", fresh, "", kept, "two copies"},
 		{"a running service is not restarted for it", "", running, "", "", "next restart empties"},

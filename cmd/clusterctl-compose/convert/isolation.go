@@ -11,6 +11,7 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl-compose/paths"
 	"github.com/clusterd/clusterd/cmd/clusterctl/compose"
+	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/run"
 	"github.com/clusterd/clusterd/unit/suggest"
 )
@@ -22,6 +23,7 @@ func (s *service) isolation() {
 	for _, option := range s.SecurityOpt {
 		s.flags(s.item("security_opt", option), "security-opt="+s.withProfile(option))
 	}
+	s.defaultPrivileges()
 	s.each("userns_mode", "userns", s.UserNSMode)
 	s.each("uts", "uts", s.Uts)
 	s.each("cgroup", "cgroupns", s.Cgroup)
@@ -144,6 +146,9 @@ func (s *service) resources() {
 	if requests := strings.TrimSpace(option("cpu", number(reserved.NanoCPUs)) + " " + option("memory", number(cmp.Or(s.MemReservation, reserved.MemoryBytes)))); requests != "" {
 		s.set(s.at("deploy.resources.reservations"), cluster, "Requests", requests)
 	}
+	if cmp.Or(number(s.MemLimit), number(limits.MemoryBytes), number(s.CPUS), number(limits.NanoCPUs), number(s.CPUQuota), number(s.PidsLimit), number(limits.Pids)) != "" {
+		s.set(s.place, unit.ComposeSection, "Reserve", "requests")
+	}
 	if s.CPUQuota > 0 {
 		s.flags(s.at("cpu_quota"), "cpu-quota="+number(s.CPUQuota), "cpu-period="+cmp.Or(number(s.CPUPeriod), "0"))
 	} else if s.CPUPeriod != 0 {
@@ -151,6 +156,9 @@ func (s *service) resources() {
 	}
 	s.each("cpu_shares", "cpu-shares", number(s.CPUShares))
 	s.each("cpuset", "cpuset-cpus", s.CPUSet)
+	if s.CPUSet != "" {
+		s.p.warn(s.at("cpuset"), "it has no effect on a machine with cgroup v1", "there, limit the service with cpus")
+	}
 	s.each("oom_score_adj", "oom-score-adj", number(s.OomScoreAdj))
 	for _, name := range slices.Sorted(maps.Keys(s.Ulimits)) {
 		u := s.Ulimits[name]

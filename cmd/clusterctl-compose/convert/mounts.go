@@ -30,8 +30,9 @@ func (s *service) allMounts(from []string) (all []types.ServiceVolumeConfig) {
 			for _, other := range otherKeys(s.p.Volumes[v.Source], "name driver driver_opts") {
 				s.p.noEffect(s.p.At("volumes", v.Source, other), "")
 			}
-			v = types.ServiceVolumeConfig{Type: types.VolumeTypeBind, Source: options["device"], Target: v.Target, ReadOnly: v.ReadOnly}
-		case v.Source == "" && s.replicas <= 1:
+			v = types.ServiceVolumeConfig{Type: types.VolumeTypeBind, Source: options["device"], Target: v.Target, ReadOnly: v.ReadOnly,
+				Volume: cmp.Or(v.Volume, &types.ServiceVolumeVolume{})}
+		case v.Source == "" && s.bare && !s.isOneOff():
 			v.Source = anonymous + s.Name + "." + paths.Slug(strings.TrimPrefix(v.Target, "/"))
 		}
 		if name, beside := besideFile(v); beside { // ../shop/data may be ./data
@@ -194,7 +195,7 @@ func (s *service) namedVolume(key string) string {
 // external says what docker would refuse: a volume that should exist, and does not.
 func (p *project) external(at compose.Place, name string) {
 	if p.request.Volumes != nil && !slices.Contains(p.request.Volumes, name) {
-		p.warn(at, "the cluster has no volume "+name+", so it begins empty", "to bring its data, first run clusterctl volume import "+name+" --machine MACHINE")
+		p.warn(at, "the cluster has no volume "+name+", so it begins empty", "to bring its data, first run clusterctl volume import "+name+" FILE.tar --machine MACHINE")
 	}
 }
 
@@ -208,7 +209,8 @@ func (p *project) leftBehind() {
 		}
 	}
 	left := slices.DeleteFunc(slices.Clone(p.request.Volumes), func(name string) bool {
-		return !strings.HasPrefix(name, p.Name+"_") || slices.Contains(mounted, name)
+		isOurs := strings.HasPrefix(name, p.Name+"_") || paths.ProjectOf(name) != "" && p.hasUsed(name)
+		return !isOurs || slices.Contains(mounted, name)
 	})
 	fresh := slices.DeleteFunc(mounted, func(name string) bool { return slices.Contains(p.request.Volumes, name) })
 	if len(left) > 0 && len(fresh) > 0 {
@@ -219,23 +221,53 @@ func (p *project) leftBehind() {
 	}
 }
 
+// runsWithout says that the service is running with a mount, and without a setting for it that only
+// matters at the first start. To add that now would restart it for nothing.
+func (s *service) runsWithout(mount, setting string) bool {
+	now := s.now()
+	return now.Active && strings.Contains(now.Text, mount) && !strings.Contains(now.Text, setting)
+}
+
+// isFilled says whether a bind mount stands for a named volume, which gets the image's files while it is empty.
+func (s *service) isFilled(v types.ServiceVolumeConfig) bool {
+	if v.Volume == nil || v.Volume.NoCopy {
+		return false
+	}
+	if _, beside := besideFile(v); beside {
+		return !s.now().Active || !strings.Contains(s.now().Text, ":"+v.Target+":nocopy")
+	}
+	mount := s.p.Abs(v.Source) + ":" + v.Target
+	return !s.runsWithout(mount, mount+":copy")
+}
+
 // hostPath mounts a path of the machine.
 func (s *service) hostPath(at compose.Place, source string, v types.ServiceVolumeConfig) {
 	if err := run.CheckSource(source); err != nil {
 		s.refuseSource(at, source, err)
 		return
 	}
-	s.bind(at, source, v)
+	if s.isFilled(v) {
+		s.bind(at, source, v, "copy")
+	} else {
+		s.bind(at, source, v)
+	}
 	top, _, _ := strings.Cut(source[1:], "/")
 	if top == "proc" || top == "sys" {
 		return
 	}
 	// With this line nsrun creates a missing directory, as docker does; that is no help for the machine's own files.
-	if v.Bind != nil && bool(v.Bind.CreateHostPath) && top != "etc" && top != "dev" {
-		s.set(at, "Unit", "RequiresMountsFor", container.Quote(strings.ReplaceAll(source, "%", "%%")))
+	quoted := container.Quote(strings.ReplaceAll(source, "%", "%%"))
+	switch {
+	case v.Bind == nil || !bool(v.Bind.CreateHostPath) || top == "dev", source == "/etc/localtime":
+	case source == "/etc/timezone":
+		s.p.decide("machine", "/etc/timezone must exist on the machine, and newer systems lack it; there, set TZ in environment instead")
+	case top == "etc" && !paths.IsOwnConfiguration(source):
+		s.p.decide("machine", "%s must exist on the machine; docker would create a directory in its place", source)
+	case top != "etc" || !s.runsWithout("Volume="+source+":", "RequiresMountsFor="+quoted+"\n"):
+		s.set(at, "Unit", "RequiresMountsFor", quoted)
 	}
 	if !s.global {
-		s.set(at, cluster, "HostPath", container.Quote(strings.ReplaceAll(source, "%", "%%")))
+		s.set(at, cluster, "HostPath", quoted)
 	}
 	if strings.HasPrefix(v.Source, "~") {
 		s.p.warn(at, v.Source+" is "+source+" on the machine, after your home directory here", "write the path itself")

@@ -37,7 +37,7 @@ func (p *project) network(key string) network {
 	}
 	// Other projects name a network that has name: as external, so it must outlive this one.
 	shared := bool(c.External) || p.own(c.Name) != p.Name+"_"+key && !p.request.Separate
-	n, known := network{name: c.Name + ".network", bridge: !shared && p.hasFixedAddresses(key)}, "name external driver internal attachable"
+	n, known := network{name: c.Name + ".network", bridge: !shared && p.named.fixed[key]}, "name external driver internal attachable"
 	if n.overlay = !n.bridge; !shared {
 		n.name = p.own(c.Name) + ".network"
 	}
@@ -65,16 +65,9 @@ func (p *project) network(key string) network {
 	return n
 }
 
-func (p *project) hasFixedAddresses(key string) bool {
-	return slices.ContainsFunc(p.services, func(s *service) bool {
-		member := s.Networks[key]
-		return member != nil && member.Ipv4Address+member.Ipv6Address != ""
-	})
-}
-
 // bridge writes a network whose members have fixed addresses, which an overlay network can't give.
 func (p *project) bridge(t *text, key string, c types.NetworkConfig) {
-	p.decide("network", "%s is a bridge, since services have fixed addresses on it; they all run on one machine", key)
+	p.decide("network", "%s is a bridge, since services have fixed addresses on it; they all run on one machine, and SERVICE.NETWORK is no name there", key)
 	t.set(t.place, "Network", "Driver", "bridge")
 	for _, other := range otherKeys(c.Ipam, "config") {
 		if other != "driver" || c.Ipam.Driver != "default" {
@@ -105,9 +98,7 @@ func (s *service) network() {
 	at, mode := s.at("network_mode"), s.NetworkMode
 	other, joins := strings.CutPrefix(mode, types.ServicePrefix)
 	if name, ok := strings.CutPrefix(mode, types.ContainerPrefix); ok {
-		if i := slices.IndexFunc(s.p.services, func(o *service) bool { return o.ContainerName == name }); i >= 0 {
-			other, joins = s.p.services[i].Name, true
-		} else {
+		if other, joins = s.p.named.containers[name]; !joins {
 			s.p.fail(at, "no service of this project has the container_name "+name, "put both into one project, and write service:NAME")
 			return
 		}
@@ -125,6 +116,8 @@ func (s *service) network() {
 	if s.Hostname == "" && s.DomainName != "" {
 		s.drop(container.Section, "HostName")
 		s.p.noEffect(s.at("domainname"), "it needs hostname")
+	} else if s.DomainName != "" {
+		s.p.warn(s.at("domainname"), "it becomes part of the host name, which docker leaves short", "remove it if the program needs the short name")
 	}
 	if joins {
 		for _, key := range otherKeys(s.ServiceConfig, "") {
@@ -145,6 +138,7 @@ func (s *service) network() {
 	s.each("dns_search", "dns-search", s.DNSSearch...)
 	s.each("expose", "expose", s.Expose...)
 	s.ports()
+	s.sharedPorts()
 }
 
 // join adds the service's networks, and says whether it has a name on one.
@@ -189,13 +183,7 @@ func (s *service) aliases(member types.ServiceNetworkConfig) (names []string) {
 	if s.ContainerName == "" && s.replicas >= 1 {
 		all = append(all, s.replicaName("1"))
 	}
-	for _, other := range s.p.services {
-		for _, link := range other.Links {
-			if target, alias, _ := strings.Cut(link, ":"); target == s.Name {
-				all = append(all, alias)
-			}
-		}
-	}
+	all = slices.Concat(all, s.p.named.linkedAs[s.Name], []string{s.hostAlias()})
 	for _, name := range all {
 		if name != "" && !slices.Contains(names, name) {
 			names = append(names, name)
@@ -211,6 +199,8 @@ func (s *service) replicaName(number string) string { return s.p.Name + "-" + s.
 func (s *service) replica(number string) *text {
 	t := &text{s.place, slices.Clone(s.lines)}
 	s.mountImageVolumes(t, number)
+	s.separateVolumes(t, number)
+	s.fillTemplates(t, number)
 	for i, l := range t.lines {
 		if l.Key == "Network" {
 			t.lines[i].Value = strings.TrimSuffix(strings.Replace(l.Value+",", "="+s.replicaName("1")+",", "="+s.replicaName(number)+",", 1), ",")

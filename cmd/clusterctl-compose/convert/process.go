@@ -41,6 +41,7 @@ func (s *service) process() {
 	}
 	s.hooks("post_start", "ExecStartPost", s.PostStart)
 	s.hooks("pre_stop", "ExecStop", s.PreStop)
+	s.terminal()
 	s.labels()
 	s.logging()
 }
@@ -82,7 +83,7 @@ func (s *service) hooks(key, setting string, hooks []types.ServiceHook) {
 			flags = append(flags, "--env="+variable)
 		}
 		name := "systemd-%N"
-		if s.replicas > 1 && !s.numbered {
+		if s.isTemplate() {
 			name = "systemd-%p_%i"
 		}
 		prefix := map[string]string{"ExecStop": "-"}[setting] // the container may have exited
@@ -121,7 +122,7 @@ func (s *service) health() {
 	if h == nil {
 		return
 	}
-	if h.Disable || len(h.Test) > 0 && h.Test[0] == "NONE" {
+	if s.checkIsDisabled() {
 		s.flags(s.at("healthcheck"), "no-healthcheck")
 		return
 	}
@@ -140,23 +141,4 @@ func (s *service) health() {
 	if h.Retries != nil {
 		s.each("healthcheck.retries", "health-retries", number(int64(*h.Retries)))
 	}
-}
-
-// untilUnhealthy is about how long docker would wait for the service to become healthy.
-func (s *service) untilUnhealthy() time.Duration {
-	h := s.HealthCheck
-	if h == nil || len(h.Test) == 0 {
-		return 5 * time.Minute // only the image knows
-	}
-	or := func(d *types.Duration, otherwise time.Duration) time.Duration {
-		if d == nil || *d == 0 {
-			return otherwise
-		}
-		return time.Duration(*d)
-	}
-	retries := uint64(3)
-	if h.Retries != nil && *h.Retries > 0 {
-		retries = min(*h.Retries, 10_000)
-	}
-	return or(h.StartPeriod, 0) + time.Duration(retries)*min(or(h.Interval, 30*time.Second), 24*time.Hour) + or(h.Timeout, 30*time.Second)
 }

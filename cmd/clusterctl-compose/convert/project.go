@@ -21,9 +21,15 @@ type project struct {
 	out     compose.Project
 
 	services []*service // by name
+	demands  map[string]demand
 	networks map[string]network
+	named    nameIndex
 	paths    map[string]*paths.Path
 	files    map[string]compose.File
+	left     leftOut
+	disputed map[string]bool // the private variables that have several values
+	swarm    string          // see swarmSign
+	older    bool            // see decideOlder
 }
 
 // Project converts the files of a request.
@@ -37,11 +43,16 @@ func Project(ctx context.Context, r compose.Request) *compose.Project {
 		p.out.Errors = strings.Split(err.Error(), "\n")
 		return &p.out
 	}
-	p.out.Name = m.Name
+	p.out.Name, p.out.Unkept = m.Name, map[string][]string{}
 	p.topLevel()
+	p.swarm = p.swarmSign()
+	p.decideOlder()
+	p.leaveOut()
+	p.demands, p.disputed = demandsOf(p.Services), p.disputedVariables()
 	for _, name := range m.ServiceNames() {
 		p.services = append(p.services, p.newService(m.Services[name]))
 	}
+	p.indexNames()
 	p.decidePaths()
 	for _, s := range p.services {
 		s.mounts()
@@ -50,11 +61,15 @@ func Project(ctx context.Context, r compose.Request) *compose.Project {
 	p.leftBehind()
 	for _, s := range p.services {
 		s.convert()
+		s.takeOver()
 	}
 	p.routes()
+	p.keepTogether()
 	for _, s := range p.services {
 		s.finish()
+		s.addTimer()
 	}
+	p.keepOnlyOneOff()
 	for _, name := range slices.Sorted(maps.Keys(p.files)) {
 		p.out.Files = append(p.out.Files, p.files[name])
 	}
@@ -85,7 +100,7 @@ func (p *project) topLevel() {
 }
 
 func (p *project) service(name string) *service {
-	if i := slices.IndexFunc(p.services, func(s *service) bool { return s.Name == name }); i >= 0 {
+	if i, found := slices.BinarySearchFunc(p.services, name, func(s *service, name string) int { return strings.Compare(s.Name, name) }); found {
 		return p.services[i]
 	}
 	return nil
@@ -117,6 +132,9 @@ func (p *project) add(file, service string, t *text) {
 	}
 	if p.request.Separate && !strings.HasSuffix(file, ".build") {
 		t.set(t.place, cluster, scope.KeyName, p.Name)
+	}
+	if p.older {
+		t.dropComposeSection()
 	}
 	p.out.Units = append(p.out.Units, t.unit(file, service))
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/clusterd/clusterd/cmd/clusterctl-compose/replaced"
 	"github.com/clusterd/clusterd/cmd/clusterctl/compose"
 	"github.com/clusterd/clusterd/unit/suggest"
 )
@@ -41,7 +42,7 @@ func (s *service) refuseSocket(at compose.Place) {
 }
 
 func (s *service) refuseSource(at compose.Place, source string, err error) {
-	if strings.HasSuffix(source, "/docker.sock") || strings.HasSuffix(source, "/podman.sock") {
+	if replaced.IsSocket(source) {
 		s.refuseSocket(at)
 		return
 	}

@@ -11,12 +11,15 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl-compose/ingress/routes"
 	"github.com/clusterd/clusterd/cmd/clusterctl/compose"
+	"github.com/clusterd/clusterd/unit"
 )
 
 // routes gives the services the routes that their labels ask a proxy for.
 func (p *project) routes() {
 	var seen []routes.Service
-	for _, s := range p.services {
+	byName := map[string]*service{}
+	for _, s := range slices.Concat(p.services, p.left.proxies) {
+		byName[s.Name] = s
 		labels := maps.Collect(maps.All(s.Labels))
 		for key, value := range s.Deploy.Labels { // the proxy may read either, so a guard in one of them counts
 			if other, twice := labels[key]; twice && other != value {
@@ -31,18 +34,20 @@ func (p *project) routes() {
 	}
 	wishes := routes.Read(seen)
 	for i, w := range wishes {
-		s := p.service(w.Service)
+		s := byName[w.Service]
 		wishes[i].Port, wishes[i].Obstacle = cmp.Or(w.Port, s.lowestPort()), cmp.Or(w.Obstacle, s.unroutable(w))
 	}
 	routes.Withhold(wishes)
 	for _, w := range wishes {
-		p.service(w.Service).route(w, wishes)
+		byName[w.Service].route(w, wishes)
 	}
 }
 
 // unroutable says why the ingress can't serve a wish; empty if it can.
 func (s *service) unroutable(w routes.Wish) string {
 	switch {
+	case slices.Contains(s.p.left.proxies, s):
+		return "the service is left out"
 	case w.Route.Host.IsWildcard() && !s.extends("RouteCertificate"):
 		return "a wildcard needs RouteCertificate in x-cluster"
 	case s.job:
@@ -78,22 +83,42 @@ func (s *service) lowestPort() uint16 {
 
 func (s *service) route(w routes.Wish, all []routes.Wish) {
 	at := s.placeOfWish(w.Key)
+	inDoubt := w.Obstacle == "" && s.doubt() != ""
+	confirmed := slices.ContainsFunc(s.cluster, func(l line) bool {
+		return l.Key == "Route" && slices.Contains(strings.Fields(l.Value), w.Route.String())
+	})
 	switch {
-	case s.extends("Route"):
+	case slices.Contains(s.p.left.proxies, s):
+		s.p.decide("no route", "%s of %s is not published, since that service is left out", w.Name(), s.Name)
+	case inDoubt && !confirmed:
+		s.p.decide("no route", "%s of %s is not published", w.Name(), s.Name)
+		s.p.warn(at, w.Name()+" is not published: "+s.doubt(), "if everybody may reach it, confirm that in this service with x-cluster: {Route: ["+w.Route.String()+"]}")
+	case s.extends("Route") && !inDoubt:
 		s.p.noEffect(at, "Route in x-cluster takes its place")
 	case w.Obstacle == "":
 		if !slices.ContainsFunc(s.lines, func(l line) bool { return l.Key == "Route" && l.Value == w.Route.String() }) {
 			s.set(at, cluster, "Route", w.Route.String())
 		}
-		if w.Port != 0 && !s.has(cluster, "RoutePort") {
-			s.set(at, cluster, "RoutePort", strconv.Itoa(int(w.Port)))
-		}
+		s.routePort(at, w)
 		s.p.decide("route", "https://%s leads to %s", w.Route, s.Name)
 	case slices.ContainsFunc(all, func(other routes.Wish) bool { return other.Obstacle == "" && other.Route == w.Route }):
 		s.p.noEffect(at, "the ingress redirects plain HTTP to HTTPS")
 	default:
 		s.p.decide("no route", "%s of %s is not published", w.Name(), s.Name)
 		s.p.warn(at, w.Name()+" is not published: "+w.Obstacle, "to publish an HTTP site without that, write Route and RoutePort in x-cluster")
+	}
+}
+
+// routePort writes a wish's port, or else how its proxy would choose among those of the image.
+func (s *service) routePort(at compose.Place, w routes.Wish) {
+	switch {
+	case s.has(cluster, "RoutePort"), s.extends("RoutePort"), s.has(unit.ComposeSection, "DefaultPort"):
+	case w.Port != 0:
+		s.set(at, cluster, "RoutePort", strconv.Itoa(int(w.Port)))
+	case w.Key == "VIRTUAL_HOST":
+		s.set(at, unit.ComposeSection, "DefaultPort", "http")
+	default:
+		s.set(at, unit.ComposeSection, "DefaultPort", "lowest")
 	}
 }
 

@@ -15,34 +15,58 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl-compose/paths"
 	"github.com/clusterd/clusterd/cmd/clusterctl/compose"
 	"github.com/clusterd/clusterd/cmd/clusterctl/provision"
+	"github.com/clusterd/clusterd/unit/envfile"
+	"github.com/clusterd/clusterd/unit/run"
 	"github.com/clusterd/clusterd/unit/suggest"
 )
 
 // environment writes the variables into the unit, or into secrets if they are private.
 func (s *service) environment() {
+	var unset []string
 	for _, name := range slices.Sorted(maps.Keys(s.Environment)) {
 		at, value := s.at("environment", name), s.Environment[name]
 		switch {
-		case value == nil:
-			s.p.warn(at, "the variable is not set, so it is left out", "set it in .env, or give it a value")
 		case name == "" || strings.ContainsAny(name, " \t\r\n,="):
 			s.p.warn(at, fmt.Sprintf("%q is left out, since it is not the name of a variable", name), "write NAME=value, without a blank before the =")
+		case value == nil:
+			unset = append(unset, name)
+			s.p.warn(at, "the variable is not set, so it is left out", "set it in .env, or give it a value")
+		case len(name)+len(*value)+len("=\x00") > envfile.VariableMax:
+			s.p.fail(at, fmt.Sprintf("Linux takes no variable of more than %d KiB", envfile.VariableMax>>10), "pass it as a file, in secrets or configs")
 		case s.p.IsPrivate(s.Name, name):
 			s.flags(at, "secret="+s.p.secret(at, s.secretOf(name), []byte(*value))+",type=env,target="+name)
 		default:
 			s.flags(at, "env="+name+"="+*value)
 		}
 	}
+	if len(unset) > 0 { // compose also removes the image's value
+		s.flags(s.at("environment"), "annotation="+run.UnsetEnv+strings.Join(unset, ","))
+	}
+	s.warnOfHiddenTemplates()
 }
 
 // secretOf names the secret of a variable. Services that agree on its value share one.
 func (s *service) secretOf(variable string) string {
-	if slices.ContainsFunc(s.p.services, func(other *service) bool {
-		return s.p.IsPrivate(other.Name, variable) && *other.Environment[variable] != *s.Environment[variable]
-	}) {
+	if s.p.disputed[variable] {
 		return s.Name + "-env." + paths.Slug(variable)
 	}
 	return "env." + paths.Slug(variable)
+}
+
+func (p *project) disputedVariables() map[string]bool {
+	values, disputed := map[string]string{}, map[string]bool{}
+	for name, s := range p.Services {
+		for variable, value := range s.Environment {
+			if !p.IsPrivate(name, variable) {
+				continue
+			}
+			if other, seen := values[variable]; seen && other != *value {
+				disputed[variable] = true
+			}
+			values[variable] = *value
+		}
+	}
+	return disputed
 }
 
 // secret adds a secret to the project, and returns its name in the cluster.

@@ -21,17 +21,23 @@ type service struct {
 	text
 	p *project
 
-	stem     string   // of its units' names
-	cluster  []line   // of x-cluster
-	volumes  []string // named ones that it mounts
-	replicas int
-	global   bool
-	job      bool
+	stem      string // of its units' names
+	cluster   []line // of x-cluster: own and inherited, merged
+	own       []line
+	inherited map[string][]line // by volume
+	volumes   []string          // named ones that it mounts
+	replicas  int
+	global    bool
+	job       bool
+	schedule  []line // of a job that a timer starts
 	// numbered says that its replicas are separate units, because they share a volume. The instances
 	// of a template would have one on each machine.
 	numbered bool
+	// bare says that the first replica has no number. Further ones are then separate units too.
+	bare bool
 	// imagePaths are the VOLUME paths of its image for which each replica gets a volume.
 	imagePaths []string
+	postponed  bool // one of them gets none yet, to spare it a restart
 }
 
 func (p *project) newService(c types.ServiceConfig) *service {
@@ -39,8 +45,11 @@ func (p *project) newService(c types.ServiceConfig) *service {
 	s.Deploy = cmp.Or(s.Deploy, &types.DeployConfig{})
 	s.place = s.at()
 	s.set(s.place, "Unit", "Description", c.Name+" of "+p.Name)
+	s.applyRunFlags()
 	s.readExtension()
 	s.count()
+	s.readSchedule()
+	s.bare = s.isFirstBare()
 	return s
 }
 
@@ -106,12 +115,10 @@ const convertedKeys = `name profiles extends deploy scale restart image build pu
 	depends_on links networks network_mode ports expose extra_hosts dns dns_opt dns_search mac_address sysctls volumes volumes_from tmpfs read_only shm_size
 	secrets configs devices gpus runtime cap_add cap_drop security_opt userns_mode ipc pid uts cgroup ulimits oom_score_adj logging
 	mem_limit mem_reservation memswap_limit cpus cpu_shares cpu_quota cpu_period cpuset pids_limit blkio_config
-	privileged use_api_socket provider models pre_start volume_driver`
+	privileged use_api_socket provider models pre_start volume_driver tty stdin_open`
 
 // advice is for keys without an effect whose loss may be felt.
 var advice = map[string]string{
-	"tty":                 "a unit has no terminal, so a shell as its command exits at once",
-	"stdin_open":          "a unit has no input, so a shell as its command exits at once",
 	"external_links":      "services on a shared network find each other by their names",
 	"device_cgroup_rules": "name each device in devices",
 }
@@ -142,10 +149,14 @@ func (s *service) unused(key string, others []string) {
 	}
 }
 
+func (s *service) isTemplate() bool { return !s.bare && !s.numbered }
+
 // names returns the names of the service's units that run, without their suffix.
 func (s *service) names() (names []string) {
-	for i := 1; i <= s.replicas && s.replicas > 1; i++ {
-		if s.numbered {
+	for i := 1; i <= s.replicas; i++ {
+		if s.bare && i == 1 {
+			names = append(names, s.stem)
+		} else if s.numbered {
 			names = append(names, fmt.Sprintf("%s-%d", s.stem, i))
 		} else {
 			names = append(names, fmt.Sprintf("%s@%d", s.stem, i))
@@ -162,7 +173,9 @@ func (s *service) finish() {
 	s.applyExtension()
 	switch {
 	case s.numbered:
-		s.p.decide("replicas", "the %d replicas of %s share the volume %s, so they run on one machine", s.replicas, s.Name, s.volumes[0])
+		if shared := s.sharedVolumes(); len(shared) > 0 && s.replicas > 1 {
+			s.p.decide("replicas", "the %d replicas of %s share the volume %s, so they run on one machine", s.replicas, s.Name, shared[0])
+		}
 		for i, name := range s.names() {
 			t := s.replica(strconv.Itoa(i + 1))
 			if i > 0 { // one at a time
@@ -170,7 +183,7 @@ func (s *service) finish() {
 			}
 			s.p.add(name+container.Suffix, s.Name, t)
 		}
-	case s.replicas > 1:
+	case s.isTemplate():
 		s.set(s.at("deploy.replicas"), cluster, "Instances", strconv.Itoa(s.replicas))
 		s.p.add(s.stem+"@"+container.Suffix, s.Name, s.replica("%i"))
 	default:

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/compose"
+	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
 )
 
@@ -37,7 +38,7 @@ func (t *text) unit(file, service string) compose.Unit {
 	write := func(at compose.Place, text string) {
 		u.Text, u.Places = append(u.Text, text+"\n"...), append(u.Places, at)
 	}
-	for _, section := range []string{"Unit", container.Section, "Network", "Volume", "Build", "Service", cluster} {
+	for _, section := range []string{"Unit", container.Section, "Network", "Volume", "Build", "Service", unit.ComposeSection, "Timer", cluster} {
 		begun := false
 		for _, l := range t.lines {
 			if l.Section != section {

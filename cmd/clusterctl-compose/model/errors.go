@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -56,6 +57,9 @@ func syntaxError(name string, err error) error {
 
 // explain gives each line of compose-go's error a place and a fix.
 func (m *Model) explain(err error) error {
+	if placed, ok := errors.AsType[placedError](err); ok {
+		return placed
+	}
 	if err := m.envFileError(err.Error()); err != nil {
 		return err
 	}
@@ -173,13 +177,24 @@ func (w warnings) Fire(entry *logrus.Entry) error {
 	if strings.Contains(text, "`version` is obsolete") {
 		return nil // it never had an effect in this version of the format, so nobody expects one
 	}
-	place := m.placeIn(text)
 	if found := unsetIn.FindStringSubmatch(text); found != nil {
-		place = m.find(`\$\{?` + regexp.QuoteMeta(found[1]) + `\b`)
-		text = fmt.Sprintf("the variable %s is not set, so it is empty; set it in .env, or write $$ for a dollar sign", found[1])
-	}
-	if warning := fmt.Sprintf("%s: %s", place, text); !slices.Contains(m.Warnings, warning) {
+		m.unset[found[1]] = true
+	} else if warning := fmt.Sprintf("%s: %s", m.placeIn(text), text); !slices.Contains(m.Warnings, warning) {
 		m.Warnings = append(m.Warnings, warning)
 	}
 	return nil
+}
+
+// unsetMax bounds the unset variables that get a warning each: its place takes a search of all files.
+const unsetMax = 20
+
+func (m *Model) warnOfUnset() {
+	names := slices.Sorted(maps.Keys(m.unset))
+	for _, name := range names[:min(len(names), unsetMax)] {
+		place := m.find(`\$\{?` + regexp.QuoteMeta(name) + `\b`)
+		m.Warnings = append(m.Warnings, fmt.Sprintf("%s: the variable %s is not set, so it is empty; set it in .env, or write $$ for a dollar sign", place, name))
+	}
+	if more := len(names) - unsetMax; more > 0 {
+		m.Warnings = append(m.Warnings, fmt.Sprintf("%s: %d more variables are not set, beginning with %s; check that .env or --env-file is the right file", m.files[0].name, more, names[unsetMax]))
+	}
 }

@@ -1,6 +1,7 @@
 package model
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -31,6 +32,7 @@ type Model struct {
 
 	files   []*file
 	origins *origins
+	unset   map[string]bool            // the variables that were used without a value
 	private map[string]map[string]bool // by service and variable
 	configs map[string]bool            // those with a private value
 }
@@ -41,8 +43,8 @@ func Load(ctx context.Context, r compose.Request) (m *Model, err error) {
 	if len(r.Files) == 0 {
 		return nil, errors.New("no compose file is given")
 	}
-	m = &Model{}
-	if m.Dir, err = filepath.Abs(filepath.Dir(r.Files[0])); err != nil {
+	m = &Model{unset: map[string]bool{}}
+	if m.Dir, err = filepath.Abs(cmp.Or(r.Dir, filepath.Dir(r.Files[0]))); err != nil {
 		return nil, err
 	}
 	for _, name := range r.Files {
@@ -54,7 +56,8 @@ func Load(ctx context.Context, r compose.Request) (m *Model, err error) {
 	dotenv.RegisterFormat("raw", readRaw)
 	logrus.SetOutput(io.Discard)
 	logrus.StandardLogger().ReplaceHooks(logrus.LevelHooks{logrus.WarnLevel: {warnings{m}}})
-	if err := m.load(ctx, r); err != nil {
+	err = m.load(ctx, r)
+	if m.warnOfUnset(); err != nil {
 		return m, m.explain(err)
 	}
 	slices.Sort(m.Warnings)
@@ -68,15 +71,37 @@ func (m *Model) load(ctx context.Context, r compose.Request) (err error) {
 			err = fmt.Errorf("a value has the wrong type: %v", cause)
 		}
 	}()
-	options, err := cli.NewProjectOptions(r.Files, cli.WithName(r.Name), cli.WithOsEnv, cli.WithEnvFiles(r.EnvFiles...), cli.WithDotEnv,
-		cli.WithDefaultProfiles(r.Profiles...), cli.WithResolvedPaths(false), cli.WithoutEnvironmentResolution, cli.WithoutLabelsResolution,
-		cli.WithResourceLoader(remote{}), cli.WithLoadOptions(m.origins.watch))
+	options, err := cli.NewProjectOptions(r.Files, cli.WithName(r.Name), cli.WithWorkingDirectory(r.Dir), cli.WithOsEnv, cli.WithEnvFiles(r.EnvFiles...), m.noteEnvFiles, cli.WithDotEnv)
 	if err != nil {
 		return err
 	}
-	if m.Project, err = options.LoadProject(ctx); err != nil {
+	m.Project, err = loadProject(ctx, options, func(o *loader.Options) {
+		o.ResolvePaths, o.SkipResolveEnvironment, o.SkipResolveLabels = false, true, true
+		o.ResourceLoaders = append(o.ResourceLoaders, remote{})
+		if o.Profiles = r.Profiles; len(r.Profiles) == 0 {
+			o.Profiles = strings.Fields(strings.ReplaceAll(options.Environment[consts.ComposeProfiles], ",", " "))
+		}
+		m.origins.watch(o)
+	})
+	if err != nil {
 		return err
 	}
+	if err := m.enable(r.Services); err != nil {
+		return err
+	}
+	for _, s := range m.DisabledServices {
+		for _, file := range s.EnvFiles {
+			m.EnvFiles = append(m.EnvFiles, m.Abs(file.Path))
+		}
+	}
+	if m.Environment[consts.ComposeFilePath] != "" && r.Dir == "" {
+		m.Warnings = append(m.Warnings, m.files[0].name+": the variable COMPOSE_FILE has no effect; name its files on the command line, or use clusterctl compose up")
+	}
+	return m.resolve()
+}
+
+// noteEnvFiles lists and checks the files whose variables are for interpolation.
+func (m *Model) noteEnvFiles(options *cli.ProjectOptions) error {
 	for _, name := range options.EnvFiles {
 		path, _ := filepath.Abs(name) // that has worked for Dir
 		m.EnvFiles = append(m.EnvFiles, path)
@@ -84,15 +109,7 @@ func (m *Model) load(ctx context.Context, r compose.Request) (err error) {
 	for _, f := range m.files {
 		m.EnvFiles = append(m.EnvFiles, f.envFiles...)
 	}
-	for _, s := range m.DisabledServices {
-		for _, file := range s.EnvFiles {
-			m.EnvFiles = append(m.EnvFiles, m.Abs(file.Path))
-		}
-	}
-	if m.Environment[consts.ComposeFilePath] != "" {
-		m.Warnings = append(m.Warnings, m.files[0].name+": the variable COMPOSE_FILE has no effect; name its files on the command line")
-	}
-	return m.resolve()
+	return m.checkEnvFiles(m.EnvFiles, options.Environment)
 }
 
 // resolve reads the services' env files and label files, and sorts out the private values.
@@ -110,6 +127,9 @@ func (m *Model) resolve() (err error) {
 		for _, variable := range m.origins.unmark(s.Environment, m.Environment) {
 			plain[[2]string{name, variable}] = true
 		}
+	}
+	if err := m.checkEnvFiles(m.EnvFiles, m.Environment); err != nil {
+		return err
 	}
 	if m.Project, err = m.WithServicesEnvironmentResolved(true); err != nil {
 		return err

@@ -32,6 +32,8 @@ type origins struct {
 	invalid []string                     // the texts that can't be interpolated
 	all     map[string]string            // every variable that was used
 	plain   map[string]bool              // the texts in environment that have no variable's value
+
+	expansion expansion
 }
 
 func newOrigins() *origins {
@@ -40,9 +42,6 @@ func newOrigins() *origins {
 }
 
 func (o *origins) watch(options *loader.Options) {
-	if options.Interpolate == nil {
-		return // the files are only being read
-	}
 	casts := maps.Clone(options.Interpolate.TypeCastMapping)
 	add := func(key string, change func(string) string) {
 		casts[tree.Path(key)] = func(value string) (any, error) { return change(value), nil }
@@ -73,12 +72,12 @@ func (o *origins) substitute(text string, lookUp template.Mapping) (string, erro
 		if value != "" && name != consts.ComposeProjectName {
 			o.used[name], o.all[name] = value, value
 		}
-		return value, ok
+		return o.expansion.admit(name, value), ok
 	})
 	if cause, ok := errors.AsType[*template.InvalidTemplateError](err); ok {
 		o.invalid = append(o.invalid, cause.Template)
 	}
-	return result, err
+	return result, cmp.Or(err, o.expansion.err)
 }
 
 func (o *origins) markPrivate(value string) string {

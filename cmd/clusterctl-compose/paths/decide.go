@@ -30,6 +30,7 @@ const (
 type Use struct {
 	Target   string
 	ReadOnly bool
+	Writable bool // the file says so explicitly
 }
 
 // Project is what a decision depends on. Its paths are clean, and relative to Dir.
@@ -39,6 +40,11 @@ type Project struct {
 	Forced    map[string]Kind
 	Volumes   []string // that the cluster has
 	Withheld  []string // absolute paths of files that travel only as secrets
+	Sources   []string // absolute paths of the compose files
+
+	Neighbours []Neighbour
+	// Obstacle says why a path's services can't have a neighbour's volume, or a new one if the name is empty.
+	Obstacle func(name, volume string) string
 }
 
 // Path is the decision about one path.
@@ -55,6 +61,11 @@ type Path struct {
 	// LeftOut are the files below it that don't travel, and Keys those that do and have a private key.
 	LeftOut, Keys []string
 
+	// Sent is what was the seed of a volume that exists.
+	Sent *provision.Seed
+	// Unshared are volumes of other projects that may have the same path.
+	Unshared []string
+
 	root  string // the path that Volume belongs to
 	blank bool   // nothing is there, and its mounts are read-only
 }
@@ -69,7 +80,9 @@ func Decide(p Project) (decided map[string]*Path, seeds []provision.Seed) {
 	}
 	for _, name := range names {
 		d := decided[name]
-		if d.root = p.rootOf(name, decided); d.blank && d.root != name {
+		d.root = p.rootOf(name, decided)
+		isOthers := d.Kind == Files && p.Forced[name] == "" && ProjectOf(p.volumeOf(d.root, false)) != p.Name
+		if (d.blank || isOthers) && d.root != name {
 			d.Kind, d.Why = Volume, "it is inside a volume"
 		}
 		if d.Kind != Volume {
@@ -81,7 +94,13 @@ func Decide(p Project) (decided map[string]*Path, seeds []provision.Seed) {
 		}
 	}
 	for _, name := range names {
-		if d := decided[name]; d.Kind == Volume && d.root == name && !d.Missing && d.Err == nil && !p.hasVolume(name, d.IsFile) {
+		d := decided[name]
+		d.Unshared = p.unshared(name, d)
+		switch hasOwnVolume := d.Kind == Volume && d.root == name; {
+		case !hasOwnVolume || d.Missing || d.Err != nil:
+		case p.hasVolume(name, d.IsFile):
+			d.Sent = p.sent(name, decided)
+		default:
 			seeds = append(seeds, p.seed(name, decided))
 		}
 	}
@@ -90,13 +109,32 @@ func Decide(p Project) (decided map[string]*Path, seeds []provision.Seed) {
 
 func (p Project) abs(name string) string { return filepath.Join(p.Dir, name) }
 
-// volumeOf names the volume of a path. The name tells a file from a directory, since the next
-// apply may come from a computer that has neither.
+// volumeOf returns the volume of a path: its own if that exists, or else a neighbour's.
 func (p Project) volumeOf(name string, isFile bool) string {
-	if isFile {
-		return p.Name + "_file." + Slug(name)
+	own, shared := volumeName(p.Name, name, isFile), p.sharedVolume(name, isFile)
+	if shared == "" || slices.Contains(p.Volumes, own) {
+		return own
 	}
-	return p.Name + "_path." + Slug(name)
+	for used := range p.Uses {
+		if _, inside := Below(name, used); (inside || used == name) && p.Obstacle(used, shared) != "" {
+			return own
+		}
+	}
+	for at := name; at != "." && path.Base(at) != ".."; {
+		if at = path.Dir(at); slices.Contains(p.Volumes, volumeName(p.Name, at, false)) {
+			return own // its data is in that volume
+		}
+	}
+	return shared
+}
+
+// volumeName names the volume of a path. The name tells a file from a directory, since the next
+// apply may come from a computer that has neither.
+func volumeName(project, name string, isFile bool) string {
+	if isFile {
+		return project + "_file." + Slug(name)
+	}
+	return project + "_path." + Slug(name)
 }
 
 func (p Project) hasVolume(name string, isFile bool) bool {
@@ -122,6 +160,8 @@ func (p Project) kindOf(name string, inner map[string]*Path) *Path {
 		d.Err = p.collect(d, name, inner)
 	case forced == Volume:
 		d.Why = "x-cluster says so"
+	case kept && ProjectOf(p.volumeOf(name, d.IsFile)) != p.Name:
+		d.Why = "the project " + ProjectOf(p.volumeOf(name, d.IsFile)) + " has the same path"
 	case kept && len(written) > 0:
 		d.Why = "the cluster has its volume"
 	case d.Missing && len(written) > 0:
@@ -133,6 +173,9 @@ func (p Project) kindOf(name string, inner map[string]*Path) *Path {
 	default:
 		d.Err = p.collect(d, name, inner)
 		d.byContent(name, forced == Files, len(written) > 0)
+		if forced == "" && d.Kind == Files && len(written) > 0 {
+			p.makeWritable(d, name, written)
+		}
 	}
 	if d.Kind == Secret && d.Err == nil && len(d.Files[0].Content) == 0 {
 		d.Kind, d.Why = Files, "it is empty"
@@ -143,6 +186,25 @@ func (p Project) kindOf(name string, inner map[string]*Path) *Path {
 		d.Why += " (its volume " + p.volumeOf(name, d.IsFile) + " is kept, but not mounted)"
 	}
 	return d
+}
+
+// makeWritable overrules the guess that a writable path is configuration, where the file shows otherwise.
+func (p Project) makeWritable(d *Path, name string, written []Use) {
+	why := ""
+	isOwn := func(f compose.File) bool { return hasContent(f) && !isAmong(p.abs(f.Path), p.Sources) }
+	switch {
+	case slices.ContainsFunc(written, func(u Use) bool { return u.Writable }):
+		why = "it is mounted with rw"
+	case name == "." && !slices.ContainsFunc(d.Files, isOwn):
+		why = "it is writable, and has only the compose file"
+	default:
+		return
+	}
+	if obstacle := p.Obstacle(name, ""); obstacle != "" {
+		d.Why = obstacle + ", although " + why
+		return
+	}
+	d.Kind, d.Why, d.LeftOut = Volume, why, nil
 }
 
 // byContent decides about a path whose files have been read.
@@ -210,6 +272,25 @@ func (p Project) seed(name string, decided map[string]*Path) provision.Seed {
 	slices.Sort(seed.Except)
 	seed.Except = slices.Compact(seed.Except)
 	return seed
+}
+
+// sent is seed without the files whose changes arrive in another way.
+func (p Project) sent(name string, decided map[string]*Path) *provision.Seed {
+	seed := p.seed(name, decided)
+	decided[name].LeftOut = nil // nothing travels now
+	others := slices.Clone(p.Sources)
+	for other, d := range decided {
+		if d.Kind != Volume {
+			others = append(others, p.abs(other))
+		}
+	}
+	for _, other := range others {
+		if rest, inside := Below(p.abs(name), other); inside {
+			seed.Except = append(seed.Except, rest)
+		}
+	}
+	slices.Sort(seed.Except)
+	return &seed
 }
 
 // resolved is a path without symbolic links, if it exists.

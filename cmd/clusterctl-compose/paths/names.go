@@ -45,6 +45,19 @@ func isConfiguration(name, target string) bool {
 		named("src app code static public templates scripts init initdb migrations sql provisioning dashboards")
 }
 
+// IsForExchange guesses that people fetch files from a directory.
+func IsForExchange(name string) bool {
+	return slices.Contains(strings.Fields("backup dump export output out download report result"), strings.TrimSuffix(path.Base(name), "s"))
+}
+
+// IsOwnConfiguration guesses that a path below /etc is an application's directory. A directory in
+// the place of one of the system's files would harm the machine.
+func IsOwnConfiguration(source string) bool {
+	const files = "localtime timezone hosts hostname passwd group shadow gshadow machine-id os-release lsb-release fstab mtab crontab sudoers environment nologin exports"
+	base := strings.TrimSuffix(path.Base(source), ".d")
+	return !strings.Contains(base, ".") && !slices.Contains(strings.Fields(files), base)
+}
+
 // isData says whether programs write files of this name.
 func isData(name string) bool {
 	return slices.Contains(strings.Fields(".db .sqlite .sqlite3 .log .rdb .aof .pid"), path.Ext(name)) || slices.Contains([]string{"acme.json", "PG_VERSION"}, path.Base(name))

@@ -37,7 +37,7 @@ func projectOf(t *testing.T, files, mounts string) Project {
 	}
 	for mount := range strings.FieldsSeq(mounts) {
 		parts := strings.Split(mount+":", ":")
-		if p.Uses[parts[0]] = append(p.Uses[parts[0]], Use{parts[1], parts[2] == "ro"}); parts[2] != "ro" {
+		if p.Uses[parts[0]] = append(p.Uses[parts[0]], Use{Target: parts[1], ReadOnly: parts[2] == "ro"}); parts[2] != "ro" {
 			p.Forced[parts[0]] = Kind(parts[2])
 		}
 	}
@@ -126,7 +126,7 @@ func TestDataStays(t *testing.T) {
 			clear(p.Uses)
 			for _, name := range names {
 				if n := random.IntN(3); n > 0 {
-					p.Uses[name] = []Use{{"/x", n == 2}}
+					p.Uses[name] = []Use{{Target: "/x", ReadOnly: n == 2}}
 				}
 			}
 			decided, _ := Decide(p)

@@ -89,7 +89,7 @@ func (f *Found) add(arg string) error {
 // unreadBeside names the compose files among arguments that are read as units.
 func unreadBeside(args []string) (notes []string) {
 	for _, file := range Beside(args) {
-		notes = append(notes, fmt.Sprintf("%s is not read, since there are unit files, too; to use it instead of them, name it", file))
+		notes = append(notes, fmt.Sprintf("%s is not read, since there are unit files, too; to use it instead of them, name it; for both, name it before the directory", file))
 	}
 	return notes
 }

@@ -13,10 +13,24 @@ type Request struct {
 	EnvFiles []string // empty: .env in that directory
 	Profiles []string
 	Name     string // empty: the one that the files or their directory give
+	// Dir is where paths begin, for a project that a Query has found.
+	Dir string `json:",omitempty"`
+	// Services are named on the command line, which chooses their profiles too.
+	Services []string `json:",omitempty"`
+	Query    *Query   `json:",omitempty"`
+	OneOff   *OneOff  `json:",omitempty"`
+	// Only are the services that get new units; empty: all.
+	Only []string `json:",omitempty"`
 	// Separate asks for a copy that shares nothing with the original, as with --as.
 	Separate bool
 	// Volumes are those that the cluster has. A path that has its volume keeps it.
-	Volumes []string
+	Volumes      []string
+	VolumePlaces map[string]VolumePlace `json:",omitempty"`
+	Deployed     Deployed               `json:",omitzero"`
+	// Scale overrides the number of replicas, by service.
+	Scale map[string]int `json:",omitempty"`
+	// Build asks to build the images that could also be pulled.
+	Build bool `json:",omitempty"`
 	// Home is the directory from which .build files name their contexts; empty: by absolute paths.
 	Home string
 	// ImageVolumes are by service. Only a cluster knows them.
@@ -30,6 +44,10 @@ type ImageVolumes struct {
 	Unkept []string
 	// Unchanged says that nothing else would restart the service.
 	Unchanged bool
+	// StartTimeout is the TimeoutStartSec= that such a service has from release 0.3, with Notify=healthy.
+	StartTimeout string `json:",omitempty"`
+	// Added are those of Unkept that only a new image declares. Docker would not keep their content either.
+	Added []string `json:",omitempty"`
 }
 
 // ServiceVolumes begins the names of the volumes that have none in a project's file.
@@ -41,6 +59,14 @@ type Project struct {
 	Units []Unit
 	Files []File // that the units bundle
 	Needs provision.Needs
+	// AsksDeployed says that the units depend on Deployed of the request.
+	AsksDeployed bool `json:",omitempty"`
+	// Unkept has, by service, the refusals of a plan that would end its containers.
+	Unkept map[string][]string `json:",omitempty"`
+	// Variables are those that a OneOff asks for, as NAME=value.
+	Variables []string `json:",omitempty"`
+	// Outline answers a Query.
+	Outline *Outline `json:",omitempty"`
 	// Plan says what becomes of paths, labels and variables.
 	Plan []Decision
 	// Warnings and Errors begin with their place. With errors, the units must not be used.
@@ -53,6 +79,8 @@ type Unit struct {
 	Service string // that it runs; empty: none
 	Text    []byte
 	Places  []Place // of each line of Text
+	// Variables have the values of the secrets of a .build file. They stay on this computer.
+	Variables map[string]string `json:",omitempty"`
 }
 
 // File is a file or a directory beside the units.

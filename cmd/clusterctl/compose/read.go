@@ -14,9 +14,13 @@ const converter = "clusterctl-compose"
 
 // Read converts compose files. What is wrong with them is in the project's Errors.
 func Read(ctx context.Context, r Request) (*Project, error) {
+	file := UsualName
+	if len(r.Files) > 0 {
+		file = r.Files[0]
+	}
 	path, err := program.Find(converter)
 	if err != nil {
-		return nil, fmt.Errorf("read %s: compose files need the program %s; install it beside clusterctl, from the same release", r.Files[0], converter)
+		return nil, fmt.Errorf("read %s: compose files need the program %s; install it beside clusterctl, from the same release", file, converter)
 	}
 	request, err := json.Marshal(r)
 	if err != nil {
@@ -29,12 +33,12 @@ func Read(ctx context.Context, r Request) (*Project, error) {
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	} else if err != nil {
-		return nil, fmt.Errorf("read %s: %s: %w: %s", r.Files[0], path, err, bytes.TrimSpace(said.Bytes()))
+		return nil, fmt.Errorf("read %s: %s: %w: %s", file, path, err, bytes.TrimSpace(said.Bytes()))
 	}
 	project, decoder := &Project{}, json.NewDecoder(bytes.NewReader(answer))
 	decoder.DisallowUnknownFields()
 	if err := decoder.Decode(project); err != nil {
-		return nil, fmt.Errorf("read %s: the answer of %s: %w; install it from the same release as clusterctl", r.Files[0], path, err)
+		return nil, fmt.Errorf("read %s: the answer of %s: %w; install it from the same release as clusterctl", file, path, err)
 	}
 	return project, nil
 }

@@ -7,6 +7,8 @@ type Needs struct {
 	Secrets  []Secret
 	Seeds    []Seed
 	Networks []Network
+	// Sent are only compared with their volumes.
+	Sent []Sent `json:",omitempty"`
 }
 
 // Secret is a secret of the set, with the value that the set's units are to get.

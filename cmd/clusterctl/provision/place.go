@@ -13,6 +13,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api/deploy"
 	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/bundle"
 )
 
 // place adds the seeds to the plan, each with the machine that the cluster would give its units.
@@ -65,7 +66,8 @@ func scenarioOf(due []placedSeed, steps deploy.Plan) (scenario api.Scenario, use
 				continue
 			}
 			if users[volume], concerned = append(others, step.Name), true; len(others) > 0 {
-				text = fmt.Appendf(slices.Clip(text), "\n[Unit]\nRequires=%s\n", others[0])
+				own, files := bundle.Cut(text) // their list must stay at the end
+				text = bundle.Append(fmt.Appendf(slices.Clip(own), "\n[Unit]\nRequires=%s\n", others[0]), files)
 			}
 		}
 		if concerned {

@@ -34,6 +34,16 @@ func NewPlan(ctx context.Context, client *api.Client, needs Needs, set deploy.Se
 	return p, err
 }
 
+// Seeds reports whether Do would fill a volume.
+func (p *Plan) Seeds(volume string) bool {
+	for _, s := range p.seeds {
+		if s.Volume == volume {
+			return true
+		}
+	}
+	return false
+}
+
 // HasWork reports whether Do would change the cluster.
 func (p *Plan) HasWork() bool { return len(p.networks)+len(p.seeds)+len(p.secrets) > 0 }
 

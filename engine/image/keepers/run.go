@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
@@ -29,6 +30,10 @@ func Run(ctx context.Context, copied *registry.Copy, store registry.Records, lea
 		changed, now := copied.Changed(), time.Now()
 		s := State{Snapshot: status.New(copied.View(), files, status.Health{}, now)}
 		var again <-chan time.Time
+		for ops := range slices.Chunk(PlanStandbys(s.View), registry.OpsMin-2) {
+			commit(ctx, store, leads, []Change{{Guard: s.View.Unchanged(registry.ClusterKey), Ops: ops}}, log)
+			again = time.After(usersEvery)
+		}
 		if _, inUse := s.View.Get(registry.ImagesInUseKey); inUse {
 			silent := map[registry.MachineID]time.Time{}
 			s.Silent = func(m registry.MachineID) time.Duration {

@@ -78,18 +78,33 @@ func (r *Release) needsRemovedInstance() bool {
 func (r *Release) look(now time.Time, idle bool) *pass {
 	p := &pass{Release: r, now: now, idle: idle, stuck: r.stuckAt(registry.ReleaseStage_STAGE_TAKEN)}
 	reached := make([]progress, len(r.Steps))
+	started := make([]progress, len(r.Steps)) // the same, for steps that don't wait for health
 	for i := range r.Steps {
 		s := &r.Steps[i]
 		for _, earlier := range s.After {
-			reached[i] = max(reached[i], reached[earlier])
+			if slices.Contains(s.AfterStart, earlier) {
+				reached[i] = max(reached[i], started[earlier])
+			} else {
+				reached[i] = max(reached[i], reached[earlier])
+			}
 		}
+		started[i] = reached[i]
 		hasTurn := reached[i] <= settling
 		for _, m := range s.Members {
 			own := p.advance(s, m, hasTurn)
 			p.seen[own], reached[i] = true, max(reached[i], own)
+			if !p.runsNew(m) {
+				started[i] = max(started[i], own)
+			}
 		}
 	}
 	return p
+}
+
+// runsNew says that the release has started a unit that did not run before. It may need later steps
+// to become healthy.
+func (p *pass) runsNew(m *Member) bool {
+	return p.at(m, registry.ReleaseStage_STAGE_TAKEN) && m.Record.Release.Watched && m.Started
 }
 
 // advance adds what has to be written about a unit, and returns how far it is. One that waits for
@@ -123,6 +138,9 @@ func (p *pass) advance(s *Step, m *Member, hasTurn bool) progress {
 
 // judge says how far a unit is that has its new record.
 func (p *pass) judge(s *Step, m *Member) progress {
+	if own, decided := p.judgeWork(s, m); decided {
+		return own
+	}
 	u := m.Record
 	switch {
 	case u.Rollout.GetFailed() != "" && u.Rollout.Generation >= u.Release.Generation:
@@ -161,7 +179,7 @@ func (p *pass) judgeStart(s *Step, m *Member) progress {
 		if !p.over(m.Since, registry.DiesAtOnce) {
 			return working
 		}
-		if p.Changed+p.Removed > 0 && !p.over(m.Since, m.Settle) {
+		if (p.Changed+p.Removed > 0 || m.Restarts > 0) && !p.over(m.Since, m.Settle) {
 			return settling
 		}
 		return passed
@@ -171,7 +189,7 @@ func (p *pass) judgeStart(s *Step, m *Member) progress {
 
 // judgeJob is for a job that other units wait for: nothing but its success lets them begin.
 func (p *pass) judgeJob(s *Step, m *Member) progress {
-	limit := time.Duration(p.JobTimeoutMs) * time.Millisecond
+	limit := p.jobTimeout()
 	switch {
 	case m.Record.Target != registry.Target_LAUNCHED:
 		return p.fail(s, m, fmt.Sprintf("%s stopped it", cmp.Or(m.Record.Who, "someone")))
@@ -206,10 +224,14 @@ func (p *pass) over(since time.Time, d time.Duration) bool {
 // fail notes a unit's failure. The release goes back, unless that would not help: the set was
 // empty, or the unit was down before and the release is not to blame.
 func (p *pass) fail(s *Step, m *Member, cause string) progress {
+	optional := s.Optional && !p.foreign(m) && m.Record.GetRelease().GetWatched()
 	unchanged := m.Before != nil && m.Want != nil && sets.Has(m.Before.Version, m.Want.Version)
 	wasUnplaced := m.State == Unplaced && m.Told && rolling.PhaseOf(m.Record) == rolling.Forward // or it would have kept its machine
 	p.note(&registry.ReleaseFailure{Unit: string(m.Name), Machine: string(m.Machine), Cause: cause, Unplaceable: m.State == Unplaced, UnixMs: p.now.UnixMilli()},
-		!p.First && (s.AwaitedJob || p.foreign(m) || !unchanged && !wasUnplaced))
+		!p.First && !optional && (s.AwaitedJob || p.foreign(m) || !unchanged && !wasUnplaced))
+	if optional {
+		return passed
+	}
 	// Removals go ahead in a failed release, so the units that replace them must start.
 	if s.AwaitedJob || p.foreign(m) || s.AwaitedHealth && p.Removed == 0 {
 		return blocked

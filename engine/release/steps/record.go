@@ -20,6 +20,8 @@ type Files interface {
 	// MayMove reports whether the second text asks for other machines than the first.
 	MayMove(name unit.Name, a, b string) bool
 	IsJob(name unit.Name, file string) bool
+	// Remains reports whether it would be a job, but for RemainAfterExit=.
+	Remains(name unit.Name, file string) bool
 }
 
 // Record returns a unit's record after a write. generation is that of the unit's next change.
@@ -39,6 +41,12 @@ func Record(r *Release, w Write, files Files, generation uint64, now time.Time) 
 		// If the previous version fails too, the other copies never have their turn.
 		goingBack := rolling.PhaseOf(w.Record) == rolling.Back && w.State >= Busy
 		mark.Watched = (wasDown || goingBack) && rolling.PhaseOf(next) != rolling.Forward
+		mark.Work = c.firstWork(next)
+		if w.Step != nil {
+			mark.Retries = w.Step.GetRetries()
+		}
+	case Track:
+		return c.tracked()
 	case Stop:
 		next = c.to(withTarget(sets.StateOf(w.Record), registry.Target_INACTIVE))
 	case Remove:
@@ -46,6 +54,7 @@ func Record(r *Release, w Write, files Files, generation uint64, now time.Time) 
 	case Undo:
 		next, mark.Stage = c.undone(), registry.ReleaseStage_STAGE_UNDONE
 		mark.PlacedBefore = w.Before.GetPlaced()
+		mark.Work = c.abandonWork(next)
 	}
 	mark.Generation, next.Release = next.Generation, mark
 	return next
@@ -117,6 +126,9 @@ func (c change) to(state *registry.UnitState) *registry.Unit {
 	}
 	if alike && !maps.Equal(registry.Pinned(old), registry.Pinned(next)) && next.Target == registry.Target_LAUNCHED {
 		next.RestartGeneration = next.Generation // machines only notice a change of the text
+	}
+	if again && c.NeverFinishes && hasLostWork(old) {
+		next.RestartGeneration = next.Generation // it may still be active
 	}
 	// A job runs again for a new text or image, or when it is asked to, but not for new secrets.
 	if state.Finished {

@@ -14,6 +14,8 @@ type Release struct {
 	*registry.Release
 	Set   string
 	Steps []Step // each after those that it waits for
+
+	Datasets []Dataset // by name; only needed once a job has had its turn
 }
 
 // Step is units that change together.
@@ -33,12 +35,16 @@ type Member struct {
 
 // Condition is how a unit is doing with its present record.
 type Condition struct {
-	State   State
-	Since   time.Time          // since when it is in that state, as far as is known
-	Why     string             // it is Failing, Failed or Unplaced
-	Machine registry.MachineID // where it is Failing or Failed, or else where it is; empty: nowhere
-	Told    bool               // all its machines that are alive were given the record
-	Settle  time.Duration      // its UpdateSettle=
+	State    State
+	Since    time.Time          // since when it is in that state, as far as is known
+	Why      string             // it is Failing, Failed or Unplaced
+	Machine  registry.MachineID // where it is Failing or Failed, or else where it is; empty: nowhere
+	Told     bool               // all its machines that are alive were given the record
+	Settle   time.Duration      // its UpdateSettle=
+	Started  bool               // a copy runs, or is restarted by systemd
+	Restarts uint32             // of all copies
+	// NeverFinishes says that its record never tells of its end: it is global, or no job.
+	NeverFinishes bool
 }
 
 // State is the worst state among a unit's copies. The order is from good to bad.
@@ -91,11 +97,12 @@ const (
 	Take                  // give it what the release wants
 	Stop                  // take it off its machine, before it is removed
 	Remove
-	Undo // give it what it had before
+	Undo  // give it what it had before
+	Track // note what has become of a job's work
 )
 
 func (a Action) String() string {
-	return [...]string{"prepare", "reserve", "take", "stop", "remove", "undo"}[a]
+	return [...]string{"prepare", "reserve", "take", "stop", "remove", "undo", "track"}[a]
 }
 
 // Write is a change of one unit's record.

@@ -22,13 +22,19 @@ type mutant struct {
 type tale string
 
 const (
-	changes   tale = "TestMachinesChange"
-	data      tale = "TestUnitsKeepTheirData"
-	copies    tale = "TestOneWriterAndTheNewestCopy"
-	updates   tale = "TestUpdatesKeepInstances"
-	releases  tale = "TestReleasesEndWhole"
-	handovers tale = "TestOneCopyAlwaysServes"
-	networks  tale = "TestAddressesAreGivenOnce"
+	changes    tale = "TestMachinesChange"
+	data       tale = "TestUnitsKeepTheirData"
+	copies     tale = "TestOneWriterAndTheNewestCopy"
+	groups     tale = "TestGroupsStayWhole"
+	disks      tale = "TestVolumesOutliveTheirDisks"
+	operations tale = "TestOperationsAreFinishedOrUndone"
+	reverts    tale = "TestRevertedHolderLooksFirst"
+	successor  tale = "TestCutOffSuccessorBecomesAStandby"
+	orphan     tale = "TestStandbyOutlivesHolderAndRegistry"
+	updates    tale = "TestUpdatesKeepInstances"
+	releases   tale = "TestReleasesEndWhole"
+	handovers  tale = "TestOneCopyAlwaysServes"
+	networks   tale = "TestAddressesAreGivenOnce"
 )
 
 // TestMutantsApply checks that the list matches the source. It builds nothing.

@@ -7,7 +7,7 @@
 //     wins again.
 //   - An election first makes the machines refuse the former holder's streams, and then compares
 //     their snapshots. So no newer copy can appear afterwards.
-//   - A copy is dropped only while enough others are in sync.
+//   - A copy is dropped only while enough others are in sync, and ready: see ready.go.
 //
 // Package volume writes the records, and package agent/volume/replica carries them out.
 package replica

@@ -6,9 +6,9 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"time"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/volume/lineage"
 )
 
 // position is how new a machine's data is. A writable copy is newer than all snapshots of its term.
@@ -37,9 +37,14 @@ func (k *decider) elect() {
 				return // it may be writing
 			}
 			absent = cmp.Or(absent, id)
-		case r.HasData() && (best == "" || position(r).Compare(position(k.Reports[best])) > 0):
+		case r.HasData() && (best == "" || k.compareCopies(r, k.Reports[best]) > 0):
+			best = id
+		case r.HasData() && k.compareCopies(r, k.Reports[best]) == 0 && k.isReadier(id, best):
 			best = id
 		}
+	}
+	if last := k.newestDropped(); best+absent == "" && last != "" && k.d.AcceptLoss {
+		best, k.d.Standbys, k.d.Dropped = last, append(k.d.Standbys, last), without(k.d.Dropped, last)
 	}
 	if k.d.Waits = k.obstacle(best, absent); k.d.Waits != "" {
 		return
@@ -49,15 +54,24 @@ func (k *decider) elect() {
 		return
 	}
 	origin := k.Reports[best].Newest
-	if k.Reports[best].Live == nil {
+	var heldSince *registry.Term
+	switch {
+	case best == k.d.Holder && k.setBack() != nil:
+		k.Event = "goes on with the older copy on " + k.machine(best).Name
+	case k.Reports[best].Live == nil, best != k.d.Holder && k.d.Phase == registry.DatasetPhase_DATASET_ELECTING:
 		k.Event = fmt.Sprintf("the copy on %s takes over from %s; %s", k.machine(best).Name, k.machine(k.d.Holder).Name, k.describeLoss(best))
-	} else if best == k.d.Holder {
-		origin = k.d.Origin
+	case best == k.d.Holder:
+		origin, heldSince = k.d.Origin, lineage.HeldSince(k.d)
+	}
+	if k.Event != "" && k.setBack() != nil {
+		k.Event += "; the disk of " + k.machine(k.d.Holder).Name + " was set back"
 	}
 	recovering := k.d.Phase == registry.DatasetPhase_DATASET_RECOVERING
 	if k.promote(best, origin); recovering { // standbys that the record doesn't know go, unless they are chosen again
 		k.keepCopies()
 		k.d.Dropped = append(k.d.Dropped, slices.DeleteFunc(k.strangers(), func(id string) bool { return slices.Contains(k.d.Dropped, id) })...)
+	} else {
+		k.d.HeldSince = heldSince
 	}
 }
 
@@ -97,6 +111,9 @@ func (k *decider) addReported() {
 // doubt says why a restored record's members may lack the newest copy; empty: nothing suggests that.
 func (k *decider) doubt(best string) string {
 	for _, id := range k.strangers() {
+		if k.Reports[id].Term == nil {
+			return k.machine(id).Name + " has a copy that it has not read yet; wait for it, or turn it off and go on"
+		}
 		if best == "" || k.Reports[id].HolderTerm.Compare(k.Reports[best].HolderTerm) > 0 {
 			return k.machine(id).Name + " reports a newer copy that the restored registry doesn't know; to use the newest copy"
 		}
@@ -124,8 +141,13 @@ func (k *decider) obstacle(best, absent string) string {
 	switch {
 	case recovering && !k.d.AcceptLoss && k.doubt(best) != "":
 		return k.doubt(best) + ": " + promote
+	case !recovering && k.torn(best) != "":
+		return k.torn(best)
 	case best == "" && absent != "":
 		return "no reachable machine has a complete copy; " + gone.Name + " must return"
+	case best == "" && k.newestDropped() != "":
+		last := k.newestDropped()
+		return fmt.Sprintf("only %s has a copy, from when it was a standby; if the pool of %s can't be brought back, accept that %s: %s", k.machine(last).Name, holder.Name, k.describeLoss(last), promote)
 	case best == "" && k.d.Started && !k.d.AcceptLoss:
 		return "no machine has a copy; if the pool of " + holder.Name + " can't be brought back, begin with empty volumes: " + promote
 	case best == "":
@@ -134,47 +156,19 @@ func (k *decider) obstacle(best, absent string) string {
 		return "the registry was restored, and " + gone.Name + " may be writing to a newer copy; once that machine is off, confirm it: clusterctl machine confirm-dead " + gone.Name
 	case recovering && absent != "" && !k.d.AcceptLoss:
 		return "the registry was restored, and " + gone.Name + " may have a newer copy; to go on without it: " + promote
+	case best == k.d.Holder && k.setBack() != nil && !k.d.AcceptLoss:
+		return "the disk of " + holder.Name + " was set back, and no reachable machine has a newer copy; bring one back, or go on with the older data: " + promote
 	case recovering || best == k.d.Holder:
 		return ""
 	case !holder.Ready && !holder.Fenced && !holder.Removed:
 		return holder.Name + " may be writing to it again"
+	case !k.d.AcceptLoss && k.missedBarrier(best):
+		return fmt.Sprintf("the copy on %s may lack the work of a release's job, or a restore; wait for %s, or accept that, and repeat the work: %s", k.machine(best).Name, holder.Name, promote)
+	case k.setBack() != nil && absent == "" && !k.Reports[best].Partial: // there is no better copy to wait for
+		return ""
 	case k.d.AcceptLoss || k.withinLimit(best):
 		return ""
 	}
 	return fmt.Sprintf("the copy on %s may be further behind than MaxLoss=%v; wait for %s, or accept that %s: %s",
 		k.machine(best).Name, k.maxLoss(), holder.Name, k.describeLoss(best), promote)
-}
-
-func (k *decider) maxLoss() time.Duration { return time.Duration(k.d.MaxLossMs) * time.Millisecond }
-
-// withinLimit says whether a copy lacks less than MaxLoss=. It is the newest of those that have
-// answered, so any of them can vouch for it.
-func (k *decider) withinLimit(best string) bool {
-	behind := k.Reports[best].BehindMs
-	if k.Reports[best].Partial || behind-k.d.SilentMs > k.d.MaxLossMs { // the holder's service may have hung
-		return false
-	}
-	last := k.Reports[k.d.Holder]
-	trusted := !k.machine(k.d.Holder).Unattended && last.GetLive() != nil && last.Term.Compare(k.d.Term) < 0
-	vouches := func(id string) bool { return k.machine(id).Ready && k.current(id).GetComplete() }
-	if trusted && slices.ContainsFunc(last.InSync, vouches) {
-		return true
-	}
-	return behind > 0 && behind <= k.d.MaxLossMs
-}
-
-// describeLoss counts until the holder's lease expired: nobody knows when it wrote last.
-func (k *decider) describeLoss(best string) string {
-	behind := k.Reports[best].BehindMs
-	if k.Reports[best].Partial {
-		return "a volume that was added lately is lost"
-	}
-	if behind == 0 {
-		return "the writes since its last snapshot are lost"
-	}
-	text := fmt.Sprintf("up to %d s of writes are lost", max(behind-k.d.SilentMs, 0)/1000+1)
-	if k.d.SilentMs > 0 {
-		text += ", and any made after the lease expired"
-	}
-	return text
 }

@@ -32,12 +32,12 @@ func TestElection(t *testing.T) {
 		accept  bool
 		want    string
 	}{
-		{"the newest copy wins", reports{"a": holder("b"), "b": standby("9", 19_000), "c": standby("10", 17_500)}, false, "the copy on c takes over from a; up to 3 s"},
+		{"the newest copy wins", reports{"a": holder("b"), "b": standby("9", 19_000), "c": standby("10", 17_500)}, false, "the copy on c takes over from a; up to 18 s of writes are lost (3 s"},
 		{"all that answer are awaited", reports{"a": holder("b"), "b": standby("9", 19_000)}, false, "c has not reported"},
 		{"a rebooted standby that was in sync", reports{"a": holder("b"), "b": standby("9", 0), "c": {Term: now}}, false, "the copy on b takes over"},
 		{"a rebooted standby that was not", reports{"a": holder(), "b": standby("9", 0), "c": {Term: now}}, false, "the copy on b may be further behind"},
 		{"the holder's list is hours old", reports{"a": holder("b"), "b": standby("9", 7_200_000), "c": {Term: now}}, false, "the copy on b may be further behind"},
-		{"an operator accepts that", reports{"a": holder("b"), "b": standby("9", 7_200_000), "c": {Term: now}}, true, "the copy on b takes over from a; up to 7186 s"},
+		{"an operator accepts that", reports{"a": holder("b"), "b": standby("9", 7_200_000), "c": {Term: now}}, true, "the copy on b takes over from a; up to 7201 s"},
 		{"a volume is missing", reports{"a": holder("b"), "b": partial, "c": {Term: now}}, false, "the copy on b may be further behind"},
 		{"no first copy", reports{"a": holder(), "b": {Term: now}, "c": {Term: now}}, true, "no reachable machine has a complete copy"},
 		{"a stranger's claim", reports{"a": holder("b"), "b": standby("9", 17_000), "c": {Term: now}, "d": {Term: now, Live: now}}, false, "the copy on b takes over"},

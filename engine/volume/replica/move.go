@@ -13,13 +13,14 @@ func (k *decider) move() {
 	if k.d.MoveTo == k.d.Holder {
 		k.d.MoveTo = ""
 	}
+	k.declineIfAnchored()
 	if k.d.MoveTo != "" {
-		if why := k.Cluster.Refuses(k.d.MoveTo); why != "" {
+		if why := refuses(k.d.MoveTo, k.Reports, k.Cluster); why != "" {
 			k.decline(k.machine(k.d.MoveTo).Name + " " + why)
 		}
 	}
 	k.d.Successor = k.d.MoveTo
-	if k.d.Successor == "" && k.Wanted {
+	if k.d.Successor == "" && (k.Wanted || k.machine(k.d.Holder).Drained) {
 		k.d.Successor = Heir(k.d, k.Reports, k.Cluster)
 	}
 	switch to := k.d.Successor; {
@@ -37,19 +38,31 @@ func (k *decider) decline(why string) {
 	}
 }
 
-// Heir is the standby that takes over because units are to leave the holder; empty if they are
-// not, or if none can. A standby that fails to take snapshots would hold up a drain for ever.
+// Heir is the standby that takes over because units are to leave the holder, or that is unready;
+// empty otherwise, or if none can. A standby that fails to take snapshots would hold up a drain.
 func Heir(d *registry.Dataset, reports map[string]*registry.DatasetCopy, c Cluster) (best string) {
-	if holder := c.Machine(d.Holder); !holder.Ready || !holder.Leaving {
+	if len(d.Anchors()) > 0 {
+		return ""
+	}
+	if holder := c.Machine(d.Holder); !holder.Ready || !holder.Leaving && d.Unready[d.Holder] == "" {
 		return ""
 	}
 	report := reports[d.Holder]
 	if report.GetProblem() != "" && len(report.GetInSync()) == 0 {
 		return ""
 	}
+	rank := func(id string) (n int) {
+		if slices.Contains(report.GetInSync(), id) {
+			n++
+		}
+		if d.Unready[id] == "" {
+			n += 2
+		}
+		return n
+	}
 	for _, id := range d.Standbys {
-		better := best == "" || slices.Contains(report.GetInSync(), id) && !slices.Contains(report.GetInSync(), best)
-		if better && report.GetStandbyProblems()[id] == "" && c.Refuses(id) == "" {
+		better := best == "" || rank(id) > rank(best)
+		if better && report.GetStandbyProblems()[id] == "" && refuses(id, reports, c) == "" {
 			best = id
 		}
 	}
@@ -60,19 +73,29 @@ func Heir(d *registry.Dataset, reports map[string]*registry.DatasetCopy, c Clust
 func (k *decider) handOver() {
 	from, to := k.machine(k.d.Holder), k.machine(k.d.Successor)
 	report := k.current(k.d.Holder)
-	switch problem := report.GetStandbyProblems()[k.d.Successor]; {
-	case to.Ready && report.GetHandedOver() != "":
+	problem, damage := report.GetStandbyProblems()[k.d.Successor], k.Reports[k.d.Successor].GetDamage()
+	if damage != "" {
+		problem = "its copy is damaged: " + damage
+	}
+	switch {
+	case to.Ready && report.GetHandedOver() != "" && damage == "":
 		k.Event = fmt.Sprintf("moved from %s to %s; no write was lost", from.Name, to.Name)
-		k.d.MoveTo = ""
+		k.d.MoveTo, k.d.Stayed = "", false
 		k.promote(k.d.Successor, report.HandedOver)
 	case k.d.MoveTo == k.d.Holder:
-		k.begin(registry.DatasetPhase_DATASET_SERVING)
+		k.stay()
 	case !to.Ready || problem != "":
 		if problem == "" {
 			problem = "it does not answer"
 		}
 		k.Event = fmt.Sprintf("stays on %s: the move to %s failed: %s", from.Name, to.Name, problem)
 		k.decline(to.Name + ": " + problem)
-		k.begin(registry.DatasetPhase_DATASET_SERVING)
+		k.stay()
 	}
+}
+
+// stay ends a hand-over without a move. The units have left the holder, and must be let back in.
+func (k *decider) stay() {
+	k.begin(registry.DatasetPhase_DATASET_SERVING)
+	k.d.Stayed = true
 }

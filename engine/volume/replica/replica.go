@@ -1,13 +1,13 @@
 package replica
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/volume/lineage"
 )
 
 // ReplaceAfter is how long a standby may be lost before another machine gets a copy. A machine
@@ -27,6 +27,10 @@ type Machine struct {
 	Silent time.Duration
 	// Unattended says that its clusterd was stopped while its units ran on: its report is old.
 	Unattended bool
+	// FencesWithin is how long its units may write on without a lease, unless it is Unfenced: then
+	// only an operator's word says that they have ended, and not since when.
+	FencesWithin time.Duration
+	Unfenced     bool
 }
 
 // Cluster answers what a decision asks about machines.
@@ -45,13 +49,19 @@ type State struct {
 	Epoch   uint64                           // the cluster's
 	Wanted  bool                             // a unit that asks for copies is to run
 	Cluster Cluster
+
+	Fits         map[string]Fit // by member
+	HasPlainData bool           // the holder has reported one of the volumes, which may be outside its pool
+	Now          time.Time
+	Since        map[Condition]time.Time // the last decision's Lasting
 }
 
 // Decision is the next step.
 type Decision struct {
-	Dataset *registry.Dataset // nil: the record is to be deleted
-	Event   string            // what an operator should hear of; empty: nothing
-	Again   time.Duration     // when time alone changes the answer; 0: never
+	Dataset *registry.Dataset       // nil: the record is to be deleted
+	Event   string                  // what an operator should hear of; empty: nothing
+	Again   time.Duration           // when time alone changes the answer; 0: never
+	Lasting map[Condition]time.Time // since when each condition has held
 }
 
 type decider struct {
@@ -65,33 +75,38 @@ func Decide(s State) Decision {
 	k := decider{State: s, d: proto.CloneOf(s.Dataset)}
 	k.Decision.Dataset, k.d.Waits = k.d, ""
 	k.forgetRemoved()
+	k.noteBarrier()
 	k.d.Started = k.d.Started || k.Reports[k.d.Holder].HasData()
 	switch holder := k.machine(k.d.Holder); {
 	case k.d.Removed:
 		k.remove()
 	case k.d.Term.GetEpoch() < s.Epoch:
 		k.begin(registry.DatasetPhase_DATASET_RECOVERING)
+	case k.d.Phase == registry.DatasetPhase_DATASET_ELECTING && k.firstHolder() != "":
+		k.beginElsewhere()
 	case k.d.InElection():
 		k.elect()
+	case k.isBroken(k.d.Holder):
+		k.leaveBrokenHolder()
 	case holder.Removed, holder.Fenced && s.Wanted && len(k.d.Standbys) > 0, holder.Ready && k.holderLostItsData():
 		k.begin(registry.DatasetPhase_DATASET_ELECTING)
-		if !holder.Unattended {
-			k.d.SilentMs = holder.Silent.Milliseconds()
-		}
+		k.noteSilence(holder)
+	case holder.Ready && k.setBack() != nil:
+		k.yield()
 	case k.d.Phase == registry.DatasetPhase_DATASET_HANDING_OVER:
 		k.handOver()
 	default:
+		k.noteUnready()
 		k.move()
 		k.keepCopies()
 	}
+	k.tellLine()
 	return k.Decision
 }
 
-func (k *decider) machine(id string) Machine { return k.Cluster.Machine(id) }
-
 // current is a machine's report, if it knows of the present term.
 func (k *decider) current(id string) *registry.DatasetCopy {
-	if r := k.Reports[id]; r != nil && r.Term.Compare(k.d.Term) == 0 {
+	if r := k.Reports[id]; r.GetBroken() == "" && r != nil && r.Term.Compare(k.d.Term) == 0 {
 		return r
 	}
 	return nil
@@ -105,8 +120,11 @@ func (k *decider) holderLostItsData() bool {
 
 // begin begins the next term.
 func (k *decider) begin(phase registry.DatasetPhase) {
+	k.d.HeldSince = lineage.HeldSince(k.d)
 	k.d.Term = &registry.Term{Epoch: max(k.Epoch, k.d.Term.GetEpoch()), Count: k.d.Term.GetCount() + 1}
 	k.d.Phase, k.d.Successor, k.d.AcceptLoss, k.d.SilentMs = phase, "", false, 0
+	k.d.Unready = nil
+	k.d.HeldUntil, k.d.StoppedMs, k.d.Unfenced = k.d.Term, 0, false
 }
 
 // promote makes a member the holder, and the former holder a standby.
@@ -114,6 +132,7 @@ func (k *decider) promote(id, origin string) {
 	k.d.Standbys = without(k.d.Members(), id)
 	k.d.Holder, k.d.Origin, k.d.Started = id, origin, true
 	k.begin(registry.DatasetPhase_DATASET_SERVING)
+	k.d.HeldSince = nil
 	k.forgetRemoved()
 }
 
@@ -143,7 +162,7 @@ func (k *decider) keepsOnlySnapshots(id string) bool {
 // remove deletes the record once no machine has a copy: one that returned would bring it back.
 func (k *decider) remove() {
 	for _, id := range k.d.Machines() {
-		if m := k.machine(id); !m.Removed && !k.emptied(id) {
+		if m := k.machine(id); !m.Removed && !k.emptied(id) && !k.neverHadCopy(id) {
 			k.d.Waits = "it is being removed, and " + m.Name + " still has a copy"
 			return
 		}
@@ -153,36 +172,4 @@ func (k *decider) remove() {
 
 func (k *decider) inSync(id string) bool {
 	return k.machine(id).Ready && slices.Contains(k.current(k.d.Holder).GetInSync(), id)
-}
-
-// keepCopies adds and drops standbys.
-func (k *decider) keepCopies() {
-	wanted, counted, good := int(k.d.Copies)-1, 0, []string(nil)
-	for _, id := range k.d.Standbys {
-		m := k.machine(id)
-		if !m.Ready && m.Silent < ReplaceAfter && (k.Again == 0 || ReplaceAfter-m.Silent < k.Again) {
-			k.Again = ReplaceAfter - m.Silent
-		}
-		if m.Ready && !m.Drained || !m.Ready && m.Silent < ReplaceAfter {
-			counted++
-		}
-		if k.inSync(id) && !m.Drained {
-			good = append(good, id)
-		}
-	}
-	for ; counted < wanted && k.d.Started; counted++ { // so no standby has data that the record denies
-		id := k.Cluster.Standby(slices.DeleteFunc(k.d.Machines(), k.keepsOnlySnapshots))
-		if id == "" {
-			k.d.Waits = fmt.Sprintf("it has %d of %d copies: no other machine can run its units", counted+1, k.d.Copies)
-			break
-		}
-		k.d.Standbys, k.d.Dropped = append(k.d.Standbys, id), without(k.d.Dropped, id)
-	}
-	if len(good) >= wanted && k.d.Successor == "" && k.machine(k.d.Holder).Ready && k.current(k.d.Holder).GetLive() != nil {
-		for _, id := range slices.Clone(k.d.Standbys) {
-			if !slices.Contains(good[:wanted], id) {
-				k.d.Standbys, k.d.Dropped = without(k.d.Standbys, id), append(k.d.Dropped, id)
-			}
-		}
-	}
 }

@@ -184,11 +184,13 @@ func followers(set Set, given map[unit.Name]bool, c Cluster) (all []File) {
 // none. alike says that its text and the file's mean the same to machines.
 func planUnit(set string, f File, u api.Unit, alike, starts bool) Step {
 	alike = alike && len(u.OldImages) == 0
-	s := Step{File: f, Images: u.OldImages, Before: u.Hash, generation: u.Generation, revision: u.Revision, starts: starts, alike: alike && len(u.OldSecrets) == 0, Secrets: u.OldSecrets, Change: api.Change{Name: f.Name, Set: set}}
+	newSecrets := slices.ContainsFunc(u.OldSecrets, func(name string) bool { return name != f.Runs().OnlyForBackup(f.Name) })
+	s := Step{File: f, Images: u.OldImages, Before: u.Hash, generation: u.Generation, revision: u.Revision, starts: starts, alike: alike && !newSecrets, Secrets: u.OldSecrets, Change: api.Change{Name: f.Name, Set: set}}
 	started := u.Target == api.TargetLaunched
 	if starts && started {
 		now := Goal{Verb: VerbStart, Name: u.Name, Generation: u.Generation}.Concluded(u)
-		if failed := now.Err != nil && now.Machine != ""; failed || now.Done && now.Err == nil && f.staysUp() && isDown(u) {
+		failed := now.Err != nil && now.Machine != "" || u.Failure != "" // a failed job may have lost its machine
+		if failed || now.Done && now.Err == nil && f.staysUp() && isDown(u) {
 			started, s.again = false, true // the unit that it lacked, or that stopped it, may be there now
 		} else if now.Err != nil || !now.Done {
 			s.awaited = u.Generation

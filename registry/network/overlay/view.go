@@ -34,6 +34,8 @@ type View struct {
 	Routed []netip.AddrPort `json:"routed,omitempty"`
 	// RangeShared says that a machine of the cluster has its own address in Range.
 	RangeShared bool `json:"rangeShared,omitempty"`
+	// Hosts are the containers of compose services, by the host names that nsrun chose for them.
+	Hosts map[string]netip.Addr `json:"hosts,omitempty"`
 }
 
 // Peer is a machine with a slice of a network.
@@ -59,6 +61,10 @@ type Service struct {
 	Alias   bool         `json:"alias,omitempty"`  // no unit has it as its name in the cluster
 	Address netip.Addr   `json:"address,omitzero"` // zero: none is left, or none is given yet
 	Ready   []netip.Addr `json:"ready"`            // the instances that get new calls
+	// Spare are the instances that are up, but get no new calls at Address.
+	Spare []netip.Addr `json:"spare,omitempty"`
+	// Composed are the compose services that have the name. For each, it leads to its own address.
+	Composed []unit.Name `json:"composed,omitempty"`
 }
 
 // Peer returns a machine's part in the network; false: it has no slice.

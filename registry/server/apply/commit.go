@@ -191,6 +191,9 @@ func (h Applier) prepare(ctx context.Context, want *changeSet, p *status.Snapsho
 	if err := want.admit(p.View, caller); err != nil {
 		return nil, err
 	}
+	if err := want.checkOperations(p, caller); err != nil {
+		return nil, err
+	}
 	if err := want.checkRenamed(p.View, caller); err != nil {
 		return nil, err
 	}
@@ -216,6 +219,7 @@ func (h Applier) prepare(ctx context.Context, want *changeSet, p *status.Snapsho
 	if err == nil {
 		want.noteDependents(p, steps, caller)
 		want.noteIngress(p.View, steps)
+		want.noteData(p, steps, caller)
 	}
 	return steps, err
 }

@@ -24,6 +24,8 @@ type changeSet struct {
 	verifiedBy map[unit.Hash]string     // the version of the systemd that accepted a file
 	needs      map[unit.Hash]int        // the oldest systemd that supports a file
 	notes      []string
+	data       []api.DataEffect
+	isRelease  bool
 	restarts   map[unit.Name]int   // how many instances of a template are to be restarted; see restartsSeveral
 	traced     map[unit.Name]trace // see awaitsRollback
 	same       bundle.Alike        // the last question to sameOnMachine
@@ -190,6 +192,11 @@ func (c *changeSet) planChange(p *status.Snapshot, change api.Change, known trac
 		return s, err
 	}
 	next := file.inside(old)
+	if !present || leaving {
+		next.OneOff = change.OneOff
+	} else if change.OneOff && !old.GetOneOff() {
+		return s, api.Conflict("%s exists, so it can't be a one-off unit; choose another name", change.Name)
+	}
 	if next.Target, err = targetOf(change, old, !present || leaving, known); err != nil {
 		return s, err
 	}
@@ -221,6 +228,9 @@ func (c *changeSet) planChange(p *status.Snapshot, change api.Change, known trac
 		next.Finished = next.Generation
 	}
 	next.Who, next.Why, next.ChangedUnixMs = who, c.Why, now.UnixMilli()
+	if change.Target != "" {
+		next.StoppedFor = ""
+	}
 	if next.VolumeMove, next.VolumeMoveGeneration = c.VolumeMove, 0; len(c.VolumeMove) > 0 {
 		next.VolumeMoveGeneration = next.Generation
 	}

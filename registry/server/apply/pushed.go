@@ -37,13 +37,13 @@ func (c *changeSet) imagesIn(view registry.View, name unit.Name, file unit.Hash)
 	return named
 }
 
-// pinPushed adds the digests of pushed images to those that a change brings. Machines know such an
-// image only by its digest. As with brought, a nil result leaves the unit's digests as they are.
+// pinPushed adds the digests of pushed images and pulled tags to those that a change brings. Machines know
+// such an image only by its digest. As with brought, a nil result leaves the unit's digests as they are.
 //
 // A digest stays with its version. A new text takes the latest push, and so does a change that asks
 // for it. Any start takes it if the unit has no digest yet, or has Pull=always.
 func (c *changeSet) pinPushed(p *status.Snapshot, change api.Change, old, next *registry.Unit, brought map[string]string, s *step) map[string]string {
-	if !p.HasPushed() || next.Target == registry.Target_GONE {
+	if !p.HasPushedOrPulled() || next.Target == registry.Target_GONE {
 		return brought
 	}
 	newText := next.File != old.GetFile() || old.GetTarget() == registry.Target_GONE
@@ -61,14 +61,15 @@ func (c *changeSet) pinPushed(p *status.Snapshot, change api.Change, old, next *
 	pins := map[string]string{}
 	maps.Copy(pins, has)
 	for _, image := range named.pinnable {
-		latest := p.Pushed(set, image).GetDigest()
+		latest := p.LatestDigest(set, image, change.Name, old)
 		if latest == "" {
 			continue
 		}
 		s.pushed = append(s.pushed, image)
+		followsPush := named.newest && p.Pushed(set, image) != nil // a pull waits for a release
 		switch {
 		case change.Version != 0, change.Images[image] != "":
-		case change.NewImages, named.newest && (newText || change.Restart || starts && old.GetTarget() != registry.Target_LAUNCHED):
+		case change.NewImages, followsPush && (newText || change.Restart || starts && old.GetTarget() != registry.Target_LAUNCHED):
 			pins[image] = latest
 		case newText, has[image] == "" && (starts || loads):
 			pins[image] = cmp.Or(c.templatesPins(p, change.Name, next.File)[image], latest)

@@ -40,6 +40,8 @@ type Caller struct {
 	Sets  []string          // of a deployer
 	Web   bool              // a session of the published page; it has no Cert
 	Err   error             // why a certificate of ours gives no role; id is then empty
+
+	Operation string // the operation on volumes that acts for the caller; empty: none
 }
 
 func (c Caller) String() string {

@@ -35,9 +35,10 @@ func (h handlers) pullAhead(r *handler.Request, in api.ImagePull) (*api.Image, e
 	if err = cmp.Or(checkControl(p), err); err != nil {
 		return nil, err
 	}
-	for _, m := range withEarlier(p, record, machines) {
+	for _, m := range machines {
 		record.AheadOn = append(record.AheadOn, string(m))
 	}
+	record.AheadOn = withEarlier(p, record) // only with its machines does the record have its ID
 	if err := h.add(r.Context(), record); err != nil {
 		return nil, err
 	}
@@ -47,12 +48,13 @@ func (h handlers) pullAhead(r *handler.Request, in api.ImagePull) (*api.Image, e
 
 // withEarlier adds the machines of the record that this one replaces, so that they keep the image.
 // It leaves out those that fail, because the caller waits for all.
-func withEarlier(p *status.Snapshot, record *registry.Image, machines []registry.MachineID) []registry.MachineID {
+func withEarlier(p *status.Snapshot, record *registry.Image) []string {
+	machines := record.AheadOn
 	all, _ := images.WithMachines(p.View)
 	if at := slices.IndexFunc(all, func(r *images.Record) bool { return r.ID == images.ID(record) }); at >= 0 {
 		for _, place := range all[at].Describe(p).Machines {
 			if place.Problem == "" {
-				machines = append(machines, place.Machine)
+				machines = append(machines, string(place.Machine))
 			}
 		}
 	}
@@ -105,7 +107,9 @@ func (h handlers) remove(r *handler.Request, in api.ImageRemoval) (*api.Images, 
 		users, otherSet := images.Users(p, all), ""
 		removed.Images = nil
 		for _, record := range all {
-			switch names, used := users[record.ID]; {
+			names, used := users[record.ID]
+			used = used && record.IsPushed() // units don't need the record of a pull
+			switch {
 			case !images.IsSame(record.Ref, ref):
 			case record.Set != set && r.Caller.Sees(record.Set):
 				otherSet = record.Set

@@ -49,6 +49,8 @@ func Routes(e, seen *handler.Env, w *handler.Writer, remote *handler.Remote, aut
 		handler.JSON(api.PullImageCall, h.pullAhead),
 		handler.JSON(api.RemoveImageCall, h.remove),
 		handler.JSON(api.ImageVolumesCall, h.volumes),
+		handler.JSON(api.LookUpTagCall, h.lookUp),
+		handler.Action(api.RecordTagCall, h.recordTag),
 		handler.JSON(calls.ImageSourcesCall, h.sources),
 		handler.Action(calls.ImageNeedCall, h.checkNeed),
 	}

@@ -30,6 +30,8 @@ func (h handlers) volumes(r *handler.Request, in api.ImageQuery) (*api.ImageVolu
 	}
 	if pushed := p.Pushed(in.Set, in.Image); pushed != nil {
 		ref.Tag, ref.Digest, in.Offline = "", pushed.Digest, true
+	} else if pulled := p.PulledTag(in.Set, in.Image); pulled != nil {
+		ref.Tag, ref.Digest = "", pulled.Digest
 	}
 	answers := func(m registry.MachineID) bool {
 		return p.Machine(m).Reachable() && sharesFor(p, m, images.NeedsPushed)

@@ -55,7 +55,7 @@ func NewDirectory(see func(registry.View) *status.Snapshot, confirm func(context
 		see: see, confirm: confirm, loop: feed.NewLoop(),
 		slices:    relation[registry.MachineID, unit.Network]{},
 		addresses: addressIndex{map[unitCopy][]unit.Network{}, relation[site, unit.Name]{}},
-		members:   memberIndex{map[unit.Name]bool{}, map[unit.Name]map[unit.Network][]unit.ServiceName{}, relation[unit.Network, unit.Name]{}},
+		members:   memberIndex{map[unit.Name]bool{}, map[unit.Name]map[unit.Network][]unit.ServiceName{}, relation[unit.Network, unit.Name]{}, map[unit.Name]bool{}},
 		keys:      keyIndex{map[registry.MachineID]claim{}, relation[string, registry.MachineID]{}},
 		machines:  machineAddresses{},
 		followed:  map[unit.Network]*network{}, stale: map[*network]bool{}, followers: map[*follower]bool{}, early: map[*follower]bool{},

@@ -195,12 +195,12 @@ func TestNamesAreThoseOfTheRunningVersion(t *testing.T) {
 			write []registry.Op
 			want  string
 		}{
-			{updated.submitted(), "{www true invalid IP []}"},
-			{[]registry.Op{updated.reported(nil)}, "{www true invalid IP [10.48.1.2]}"},
-			{[]registry.Op{put(registry.ServiceAddressKey(shop, "www"), &registry.ServiceAddress{Address: "10.48.0.3"})}, "{www true 10.48.0.3 [10.48.1.2]}"},
+			{updated.submitted(), "{www true invalid IP [] [] []}"},
+			{[]registry.Op{updated.reported(nil)}, "{www true invalid IP [10.48.1.2] [] []}"},
+			{[]registry.Op{put(registry.ServiceAddressKey(shop, "www"), &registry.ServiceAddress{Address: "10.48.0.3"})}, "{www true 10.48.0.3 [10.48.1.2] [] []}"},
 		} {
 			c.write(step.write...)
-			want := "[{1.web false invalid IP [10.48.1.2]} {2.web false invalid IP [10.48.2.2]} {web false 10.48.0.2 [10.48.1.2 10.48.2.2]} " + step.want + "]"
+			want := "[{1.web false invalid IP [10.48.1.2] [] []} {2.web false invalid IP [10.48.2.2] [] []} {web false 10.48.0.2 [10.48.1.2 10.48.2.2] [] []} " + step.want + "]"
 			if got := fmt.Sprint(c.received(f)[0].Services); got != want {
 				t.Errorf("got  %s\nwant %s", got, want)
 			}

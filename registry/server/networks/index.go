@@ -71,6 +71,8 @@ type memberIndex struct {
 	unread map[unit.Name]bool
 	names  map[unit.Name]map[unit.Network][]unit.ServiceName
 	units  relation[unit.Network, unit.Name]
+	// composed are the members that are services of a compose file.
+	composed map[unit.Name]bool
 }
 
 // update records a changed unit, and reports whether read has work to do.
@@ -94,9 +96,13 @@ func (x memberIndex) read(p *status.Snapshot) (changed []unit.Network) {
 	for name := range x.unread {
 		delete(x.unread, name)
 		rec, _ := p.View.Get(registry.UnitKey(name))
-		before, now := x.names[name], p.Files.About(p.View, submittedFile(rec), name).Networks
-		if maps.EqualFunc(before, now, slices.Equal) {
+		about := p.Files.About(p.View, submittedFile(rec), name)
+		before, now := x.names[name], about.Networks
+		if maps.EqualFunc(before, now, slices.Equal) && x.composed[name] == about.Composed {
 			continue
+		}
+		if delete(x.composed, name); about.Composed && len(now) > 0 {
+			x.composed[name] = true
 		}
 		if delete(x.names, name); len(now) > 0 {
 			x.names[name] = now

@@ -6,6 +6,7 @@ import (
 	"math"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
@@ -72,9 +73,13 @@ func (d *Directory) declaredNames(p *status.Snapshot, n unit.Network) map[string
 	for name := range registry.Under[string](p.View, registry.ServiceAddressesOf(n)) {
 		all[name] = overlay.Service{Name: name, Alias: true, Address: p.ServiceAddress(n, name)}
 	}
-	for member := range d.members.units[n] {
+	for _, member := range slices.Sorted(maps.Keys(d.members.units[n])) {
 		for _, name := range d.members.names[member][n] {
-			all[name.Name] = withName(all[name.Name], name)
+			s := withName(all[name.Name], name)
+			if d.members.composed[member] {
+				s.Composed = append(s.Composed, member)
+			}
+			all[name.Name] = s
 		}
 	}
 	return all
@@ -105,6 +110,8 @@ func servicesOf(declared map[string]overlay.Service, instances []status.Instance
 			s := withName(all[name.Name], name)
 			if in.Rank.Serves(best[name.Name]) {
 				s.Ready = append(s.Ready, in.Address)
+			} else if in.Up {
+				s.Spare = append(s.Spare, in.Address)
 			}
 			all[name.Name] = s
 		}
@@ -113,6 +120,7 @@ func servicesOf(declared map[string]overlay.Service, instances []status.Instance
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		s := all[name]
 		s.Ready = sortedSet(s.Ready)
+		slices.SortFunc(s.Spare, netip.Addr.Compare)
 		services = append(services, s)
 	}
 	return services
@@ -148,10 +156,23 @@ func viewOf(name unit.Network, r *registry.Network, parts map[registry.MachineID
 			v.Unclaimed = append(v.Unclaimed, in.Address)
 		}
 	}
-	v.Routed = routedPorts(v.Peers, instances)
+	v.Routed, v.Hosts = routedPorts(v.Peers, instances), hostsOf(instances)
 	slices.SortFunc(v.Unclaimed, netip.Addr.Compare)
 	v.Running, v.Services = sortedSet(v.Running), servicesOf(declared, instances)
 	return v
+}
+
+// hostsOf returns the instances by their default host names, which are the beginnings of their
+// containers' IDs. A machine can't take any other name by reporting it.
+func hostsOf(instances []status.Instance) map[string]netip.Addr {
+	const digits = 12
+	hosts := map[string]netip.Addr{}
+	for _, in := range instances {
+		if len(in.HostName) == digits && strings.Trim(in.HostName, "0123456789abcdef") == "" {
+			hosts[in.HostName] = in.Address
+		}
+	}
+	return hosts
 }
 
 func prefixes(texts []string) []netip.Prefix {

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
@@ -33,23 +32,30 @@ type plan struct {
 
 func (h handlers) dryRun(r *handler.Request, set string, in api.ReleaseRequest) (*api.DryRun, error) {
 	p, err := h.plan(r, set, rand.Text(), in, true)
-	return &api.DryRun{Notes: p.Notes, Joins: len(p.Set) == 0}, err
+	keeps := slices.ContainsFunc(in.Units, func(u api.ReleaseUnit) bool { return u.Keep })
+	return &api.DryRun{Keeps: keeps, Notes: p.Notes, Data: p.Data, Joins: len(p.Set) == 0}, err
 }
 
 // release stores the files, and then begins the release with one write.
 func (h handlers) release(r *handler.Request, set string, in api.ReleaseRequest) (*api.Released, error) {
 	r.Audit.Because(in.Why)
-	id := rand.Text()
-	snapshot := sync.OnceValue(func() []string { return replica.SnapshotSet(r.Context(), h.Remote, h.Cached(), set, id) })
+	id := cmp.Or(r.Caller.Operation, rand.Text())
+	var notes []string
+	snapshotted := false
 	for try := 1; ; try++ {
 		p, err := h.plan(r, set, id, in, false)
 		if err != nil {
 			return nil, err
 		}
-		if len(p.Set) > 0 { // otherwise it joins a release under way
-			p.Notes = append(p.Notes, snapshot()...)
+		if len(p.Set) > 0 && !snapshotted { // without a record, it joins a release under way
+			release := replica.Release{Set: set, ID: id, Volumes: p.Volumes, NeedsSnapshot: in.NeedsSnapshot}
+			if notes, err = release.Snapshot(r, h.Remote, h.Cached()); err != nil {
+				return nil, err
+			}
+			snapshotted = true
 		}
-		if err = h.commit(r.Context(), p); err == nil {
+		p.Notes = append(p.Notes, notes...)
+		if err = h.commitFor(r, set, p); err == nil {
 			h.awaitNewUnits(r.Context(), p)
 			return p.answer(r, set, h.mask(r)), nil
 		}
@@ -160,6 +166,7 @@ func (h handlers) plan(r *handler.Request, set, id string, in api.ReleaseRequest
 		if in.Units, earlier, err = restored(snapshot, set, release); err != nil {
 			return p, err
 		}
+		keepStopped(snapshot, r.Caller.Operation, in.Units, earlier)
 	}
 	request := applyOf(snapshot, set, in)
 	if dry { // a short request may remove or bring back many units
@@ -212,7 +219,7 @@ func applyOf(p *status.Snapshot, set string, in api.ReleaseRequest) api.Apply {
 	named := make(map[unit.Name]bool, len(in.Units))
 	for _, u := range in.Units {
 		has := registry.Lookup[registry.Unit](p.View, registry.UnitKey(u.Name))
-		change := api.Change{Name: u.Name, File: u.File, Replace: true, NewSecrets: true, NewImages: in.BackTo == 0}
+		change := api.Change{Name: u.Name, File: u.File, Replace: true, NewSecrets: !u.Keep, NewImages: in.BackTo == 0 && !u.Keep}
 		if !u.Follows || sets.StateOf(has) == nil {
 			change.Set = set
 		}

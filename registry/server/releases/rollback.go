@@ -3,6 +3,7 @@ package releases
 import (
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 
@@ -26,6 +27,7 @@ func restored(p *status.Snapshot, set string, release *registry.Release) ([]api.
 	}
 	release.ComposeFile = earlier.ComposeFile
 	release.Images, release.Why = earlier.Images, strings.TrimSuffix(fmt.Sprintf("back to release %d: %s", earlier.Number, release.Why), ": ")
+	shareDigests(p, set, content)
 	var units []api.ReleaseUnit
 	states := map[unit.Name]*registry.UnitState{}
 	for name, u := range sets.Units(content) {
@@ -74,13 +76,18 @@ func laterInstances(p *status.Snapshot, states map[unit.Name]*registry.UnitState
 // only when they first ran, so they are in the units' histories, or else in the next release.
 func addDigests(p *status.Snapshot, releases []*registry.Release, content *registry.ReleaseContent) {
 	lacking, since := map[unit.Name]*registry.UnitVersion{}, releases[len(releases)-1].SubmittedUnixMs
+	until := int64(math.MaxInt64) // a later release may have the same text with another image
+	if len(releases) > 1 {
+		until = releases[len(releases)-2].SubmittedUnixMs
+	}
 	for name, u := range sets.Units(content) {
 		want := u.Want.GetVersion()
 		if want == nil || len(want.Images) > 0 {
 			continue
 		}
 		for _, v := range registry.Lookup[registry.Unit](p.View, registry.UnitKey(name)).GetHistory() {
-			if v.File == want.File && v.SubmittedUnixMs >= since && len(v.Images) > 0 {
+			isOfRelease := v.SubmittedUnixMs >= since && v.SubmittedUnixMs < until
+			if v.File == want.File && isOfRelease && len(v.Images) > 0 {
 				want.Images = v.Images // the oldest counts
 			}
 		}
@@ -93,6 +100,27 @@ func addDigests(p *status.Snapshot, releases []*registry.Release, content *regis
 	for name, u := range sets.Units(next) {
 		if want := lacking[name]; want != nil && len(want.Images) == 0 && u.Before.GetVersion().GetFile() == want.File {
 			want.Images = u.Before.Version.Images
+		}
+	}
+}
+
+// shareDigests gives the digests that other units of a release had to those that never found their
+// own, such as templates and the jobs of timers. They would keep those of a later pull.
+func shareDigests(p *status.Snapshot, set string, content *registry.ReleaseContent) {
+	known := map[string]string{}
+	for _, u := range sets.Units(content) {
+		maps.Copy(known, u.Want.GetVersion().GetImages())
+	}
+	for name, u := range sets.Units(content) {
+		want := u.Want.GetVersion()
+		if want == nil || len(want.Images) > 0 {
+			continue
+		}
+		want.Images = map[string]string{}
+		for _, image := range p.Files.About(p.View, unit.Hash(want.File), name).Images {
+			if known[image] != "" && p.PulledTag(set, image) != nil {
+				want.Images[image] = known[image]
+			}
 		}
 	}
 }

@@ -104,6 +104,8 @@ func (h handlers) set(r *handler.Request, name string, _ api.None) (*api.Set, er
 		return nil, unreadable(name, err)
 	}
 	set := &api.Set{Name: name, Releases: []api.Release{}, Revision: guard.Modified, OlderLeader: !p.Releases, Stale: p.Stale}
+	leader := registry.Lookup[registry.Leader](p.View, registry.LeaderKey)
+	set.ReadsCompose = leader == nil || leader.OneOffs // both came in one release
 	for _, release := range record.Releases {
 		set.Releases = append(set.Releases, describe(release, h.mask(r)))
 	}

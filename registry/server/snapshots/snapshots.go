@@ -7,6 +7,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/backup"
+	"github.com/clusterd/clusterd/registry/calls/paths"
 	"github.com/clusterd/clusterd/registry/server/admission"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/machines"
@@ -16,6 +17,8 @@ import (
 // Handlers answer these calls.
 type Handlers struct {
 	*handler.Env
+	Remote    *handler.Remote
+	Find      Finder // nil: this machine runs no units
 	Keys      admission.Keys
 	Version   string // of this software
 	AwayLimit time.Duration
@@ -29,6 +32,7 @@ func (h Handlers) Routes() []handler.Route {
 		handler.Raw(api.SnapshotCall, h.snapshot),
 		handler.Raw(api.BackupCall, h.backup),
 		handler.JSON(api.SimulateCall, h.simulate),
+		handler.JSON(paths.LocalFindCall, h.findLocal),
 	}
 }
 
@@ -91,6 +95,9 @@ func (h Handlers) simulate(r *handler.Request, scenario api.Scenario) (*api.Pros
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), foreseeWait)
 	defer cancel()
+	if within == nil && r.Caller.Operates() { // others must not learn which files a machine has
+		f.Found = h.find(ctx, p, newSubjects(p.View, f.Add))
+	}
 	prospect, err := h.Foresee(ctx, f)
 	if err != nil {
 		return nil, err

@@ -9,11 +9,14 @@ import (
 	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/volume/edits"
 )
 
 // Archiver turns this machine's volumes into tar archives, and back.
 type Archiver interface {
 	Export(ctx context.Context, name string, w io.Writer) error
+	ExportSnapshot(ctx context.Context, name, dataset, snapshot string, w io.Writer) error
+	Compare(name string, q edits.Query) (edits.Answer, error)
 	// CheckImport is nil if Import can begin once the volume's units have stopped.
 	CheckImport(ctx context.Context, name string, in api.VolumeImport) error
 	// Import changes the volume only if the whole archive could be unpacked.
@@ -47,6 +50,16 @@ func (h handlers) exportLocalVolume(r *handler.Request, _ api.None) error {
 	}
 	r.Audit.AddNow("volume", name)
 	return r.Stream(func(ctx context.Context, out io.Writer) (int, error) { return 0, h.store.Export(ctx, name, out) })
+}
+
+func (h handlers) exportLocalSnapshot(r *handler.Request, in calls.SnapshotName) error {
+	name, err := h.localVolume(r)
+	if err != nil {
+		return err
+	}
+	return r.Stream(func(ctx context.Context, out io.Writer) (int, error) {
+		return 0, h.store.ExportSnapshot(ctx, name, r.PathValue("dataset"), in.Name, out)
+	})
 }
 
 // holderOf returns the clusterd of a volume's machine.

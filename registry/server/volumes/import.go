@@ -10,6 +10,7 @@ import (
 	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/volume/operation"
 	"github.com/clusterd/clusterd/registry/volume/volumemove"
 	"github.com/clusterd/clusterd/unit/run"
 )
@@ -34,12 +35,15 @@ func importTarget(p *status.Snapshot, name, machine string) (api.Volume, error) 
 }
 
 // checkedImport makes all checks of an import. The client is that of the volume's machine.
-func (h handlers) checkedImport(r *handler.Request, in api.VolumeImport) (plan api.VolumePlan, client *api.Client, err error) {
-	p, err := h.Fresh(r.Context())
+func (h handlers) checkedImport(ctx context.Context, name string, in api.VolumeImport) (plan api.VolumePlan, client *api.Client, err error) {
+	p, err := h.Fresh(ctx)
+	if err == nil {
+		err = operation.CheckVolumeFree(p, name, "")
+	}
 	if err != nil {
 		return plan, nil, err
 	}
-	v, err := importTarget(p, r.PathValue("volume"), in.Machine)
+	v, err := importTarget(p, name, in.Machine)
 	if pooled := v.Replication; err == nil && pooled != nil && (pooled.MovingTo != "" || pooled.Waits != "") {
 		err = api.Conflict("volume %s is moving, or has no holder; try again afterwards", v.Name)
 	}
@@ -47,7 +51,7 @@ func (h handlers) checkedImport(r *handler.Request, in api.VolumeImport) (plan a
 		client, err = h.holderOf(p, v)
 	}
 	if err == nil {
-		err = holderError(v, calls.LocalCheckVolumeImportCall.At(v.Name).Send(r.Context(), client, in))
+		err = holderError(v, calls.LocalCheckVolumeImportCall.At(v.Name).Send(ctx, client, in))
 	}
 	if err != nil {
 		return plan, nil, err
@@ -60,31 +64,35 @@ func (h handlers) checkedImport(r *handler.Request, in api.VolumeImport) (plan a
 }
 
 func (h handlers) planImport(r *handler.Request, in api.VolumeImport) (*api.VolumePlan, error) {
-	plan, _, err := h.checkedImport(r, in)
+	plan, _, err := h.checkedImport(r.Context(), r.PathValue("volume"), in)
 	return &plan, err
 }
 
 func (h handlers) importVolume(r *handler.Request, in api.VolumeImport) error {
 	in.Stop = false // by now the units must have stopped
-	plan, client, err := h.checkedImport(r, in)
+	plan, client, err := h.checkedImport(r.Context(), r.PathValue("volume"), in)
 	if err != nil {
 		return err
 	}
 	v := plan.Volumes[0]
 	return r.ReceiveArchive(func(ctx context.Context, archive io.Reader) error {
 		r.Audit.AddNow("volume", v.Name, "machine", v.Machine, "replace", in.Replace)
-		if err := api.SendArchive(ctx, client, calls.LocalImportVolumeCall.At(v.Name), in, archive); err != nil {
-			return holderError(v, err)
+		if err := h.sendArchive(ctx, client, v, in, archive, v.Replication != nil); err != nil || v.Replication == nil {
+			return err
 		}
-		if v.Replication != nil {
-			return h.checkStillHeld(ctx, v)
-		}
-		// A unit that is started next would otherwise be placed without regard to a new volume.
-		if !h.Await(ctx, registry.VolumeKey(v.Machine, v.Name), true, handler.WriteWait) {
-			return api.NoAnswer("the data is on %s, but that machine has not reported the volume yet; before you start a unit with it, see clusterctl volume list", v.Called())
-		}
-		return nil
+		return h.checkStillHeld(ctx, v)
 	})
+}
+
+func (h handlers) sendArchive(ctx context.Context, client *api.Client, v api.Volume, in api.VolumeImport, archive io.Reader, pooled bool) error {
+	if err := api.SendArchive(ctx, client, calls.LocalImportVolumeCall.At(v.Name), in, archive); err != nil {
+		return holderError(v, err)
+	}
+	// A unit that is started next would otherwise be placed without regard to a new volume.
+	if !pooled && !h.Await(ctx, registry.VolumeKey(v.Machine, v.Name), true, handler.WriteWait) {
+		return api.NoAnswer("the data is on %s, but that machine has not reported the volume yet; before you start a unit with it, see clusterctl volume list", v.Called())
+	}
+	return nil
 }
 
 // checkStillHeld returns an error if a hand-over has begun during an import: its last snapshot may

@@ -28,6 +28,7 @@ type Store interface {
 	Take(ctx context.Context, name string, take api.VolumeTake, format api.VolumeFormat, fetch func(context.Context, []api.VolumeFile, io.Writer) error, progress func(bytes int64)) error
 	Remove(name string) error
 	Archiver
+	Locker
 }
 
 // offers are the volumes that other machines may read, and until when they may begin.

@@ -60,7 +60,7 @@ func (countingStore) Send(_ context.Context, _ string, read api.VolumeRead, w io
 func TestListOfArrivedFilesMayExceedARequest(t *testing.T) {
 	const bodyMax = 64 << 10
 	mux := http.NewServeMux()
-	for _, call := range Routes(&handler.Env{Now: time.Now}, nil, &handler.Remote{}, countingStore{}, nil) {
+	for _, call := range Routes(nil, &handler.Env{Now: time.Now}, nil, &handler.Remote{}, countingStore{}, nil, nil) {
 		mux.HandleFunc(call.Method+" "+api.PathPrefix+call.Path, func(w http.ResponseWriter, r *http.Request) {
 			r.Body = http.MaxBytesReader(w, r.Body, bodyMax)
 			if err := call.Handle(&handler.Request{Request: r, Writer: w, Caller: handler.Caller{ID: pki.Identity{Name: string(machineA)}}}); err != nil {

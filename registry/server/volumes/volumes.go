@@ -15,10 +15,13 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/paths"
+	"github.com/clusterd/clusterd/registry/calls/volumeop"
 	"github.com/clusterd/clusterd/registry/ownership"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/volumes/replica"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/volume/operation"
 	"github.com/clusterd/clusterd/registry/volume/volumemove"
 )
 
@@ -29,15 +32,17 @@ type handlers struct {
 	*handler.Env
 	*handler.Writer
 	*handler.Remote
-	store  Store
-	engine MovePlanner
-	offers *offers
+	store     Store
+	engine    MovePlanner
+	offers    *offers
+	rollbacks Rollbacks
+	whole     *handler.Env // with what a deployer does not see
 }
 
 // Routes are the calls about volumes. The store is nil on a machine without volumes. Without
 // an engine, placement is not checked before a move.
-func Routes(e *handler.Env, w *handler.Writer, remote *handler.Remote, store Store, engine MovePlanner) []handler.Route {
-	h := handlers{e, w, remote, store, engine, &offers{made: map[string]*offer{}}}
+func Routes(whole, e *handler.Env, w *handler.Writer, remote *handler.Remote, store Store, engine MovePlanner, rollbacks Rollbacks) []handler.Route {
+	h := handlers{e, w, remote, store, engine, &offers{made: map[string]*offer{}}, rollbacks, whole}
 	return []handler.Route{
 		handler.Status(e, api.VolumesCall, status.AnswerVolumes),
 		handler.Status(e, api.DataProblemsCall, status.AnswerDataProblems),
@@ -52,10 +57,17 @@ func Routes(e *handler.Env, w *handler.Writer, remote *handler.Remote, store Sto
 		handler.Action(calls.LocalHaveVolumeCall, h.haveVolume),
 		handler.Stream(calls.LocalReadVolumeCall, h.readVolume),
 		handler.Stream(calls.LocalTakeVolumeCall, h.receiveVolume),
+		handler.JSON(volumeop.BeginCall, h.begin),
+		handler.Stream(volumeop.FeedCall, h.feed),
+		handler.Action(volumeop.LocalLockCall, h.lockVolumes),
+		handler.JSON(volumeop.LocalDiscardCall, h.discardCopy),
 		handler.Stream(api.ExportVolumeCall, h.exportVolume),
+		handler.JSON(paths.CompareCall, h.compare),
+		handler.JSON(paths.LocalCompareCall, h.compareLocal),
 		handler.JSON(api.PlanVolumeImportCall, h.planImport),
 		handler.Stream(api.ImportVolumeCall, h.importVolume),
 		handler.Stream(calls.LocalExportVolumeCall, h.exportLocalVolume),
+		handler.Stream(calls.LocalExportSnapshotCall, h.exportLocalSnapshot),
 		handler.Action(calls.LocalCheckVolumeImportCall, h.checkLocalImport),
 		handler.Stream(calls.LocalImportVolumeCall, h.importLocalVolume),
 	}
@@ -106,6 +118,12 @@ func (h handlers) removeVolume(r *handler.Request, _ api.None) error {
 		return err
 	}
 	v, err := p.FindVolume(r.PathValue("volume"), r.URL.Query().Get("machine"), "")
+	if err == nil && r.Caller.IsDeployer() {
+		err = h.checkRemovalByDeployer(r, v)
+	}
+	if err == nil {
+		err = operation.CheckVolumeFree(p, v.Name, "")
+	}
 	if err == nil && v.Replication != nil {
 		return h.removeDataset(r, v)
 	}
@@ -129,22 +147,18 @@ func (h handlers) removeVolume(r *handler.Request, _ api.None) error {
 // these return.
 func (h handlers) removeDataset(r *handler.Request, v api.Volume) error {
 	named := slices.Sorted(slices.Values(append(r.URL.Query()["with"], v.Name)))
+	whole := false
 	err := replica.Change(r.Context(), h.Writer, v.Name, func(p *status.Snapshot, d status.Dataset) error {
-		if !slices.Equal(named, d.Volumes) {
-			return api.BadRequest("volumes %s are replicated together, and can only be removed together", strings.Join(d.Volumes, ", "))
-		}
-		for _, name := range slices.Concat(v.Units, d.UnitNames()) { // even a stopped one could be started by a timer
-			if u, known := p.Unit(name); known && (len(u.States) > 0 || u.Target == api.TargetLaunched || u.Target == api.TargetLoaded) {
-				return api.Conflict("volume %s: %s still has it; unload or destroy that unit first: clusterctl unload %[2]s", v.Name, name)
-			}
-		}
-		d.Removed = true
-		return nil
+		err := p.RemoveFrom(d, named)
+		whole = d.Removed
+		return err
 	})
 	if err != nil {
 		return err
 	}
-	h.Await(r.Context(), registry.DatasetKey(v.Replication.Dataset), false, handler.WriteWait) // the order is stored; the waits only keep the next list current
+	if whole { // the order is stored; the waits only keep the next list current
+		h.Await(r.Context(), registry.DatasetKey(v.Replication.Dataset), false, handler.WriteWait)
+	}
 	for _, name := range named {
 		r.Audit.Add("volume", name, "machine", v.Machine)
 		h.Await(r.Context(), registry.VolumeKey(v.Machine, name), false, time.Second)
@@ -191,6 +205,7 @@ type transfer struct {
 	volumes []api.Volume
 	to      registry.MachineID
 	peer    func(registry.MachineID) (*api.Client, error)
+	resumes bool // a copy on the target is from an earlier attempt of the same operation
 
 	// check fills these, by the volume's name.
 	stamps  map[string]string
@@ -209,6 +224,9 @@ func (h handlers) newTransfer(ctx context.Context, names []string, request api.V
 		return nil, err
 	}
 	for _, name := range names {
+		if err := operation.CheckVolumeFree(p, name, t.to); err != nil {
+			return nil, err
+		}
 		if all := p.Volumes(name); len(names) > 1 && len(all) == 1 && all[0].Machine == t.to {
 			continue
 		}
@@ -279,12 +297,13 @@ func (t *transfer) check(ctx context.Context) (notes []string, err error) {
 // hasArrived says that the target's copy was made from the source, which has not changed since.
 // If the target can't tell, its copy is refused like any other duplicate.
 func (t *transfer) hasArrived(ctx context.Context, taker *api.Client, v api.Volume) bool {
-	if _, has := t.otherCopy(v); !has || t.stamps[v.Name] == "" {
+	if _, has := t.otherCopy(v); !has && !t.resumes || t.stamps[v.Name] == "" {
 		return false
 	}
 	there, err := calls.LocalSurveyVolume(taker, ctx, v.Name)
-	hasFiles := there.Files > 1 // besides its own directory; an empty one is simply replaced
-	return err == nil && hasFiles && there.Origin == t.stamps[v.Name]
+	hasFiles := there.Files > 1                                             // besides its own directory; an empty one is simply replaced
+	same := there.Origin == t.stamps[v.Name] || t.resumes && t.request.Keep // then it has no origin
+	return err == nil && hasFiles && same
 }
 
 // otherCopy returns the target's own volume of the same name.
@@ -364,20 +383,25 @@ func (h handlers) planVolumeMove(r *handler.Request, in api.VolumePlanRequest) e
 		return err
 	}
 	return answerSlowly(r, func(ctx context.Context) (api.VolumePlan, error) {
-		if h.engine != nil {
-			prospect, err := h.engine(ctx, api.ForeseenMove{VolumePlan: units.Plan, To: t.to})
-			if err == nil {
-				err = units.CheckPlacement(prospect)
-			}
-			if err != nil {
-				return api.VolumePlan{}, err
-			}
+		if err := h.checkPlacement(ctx, units, t.to); err != nil {
+			return api.VolumePlan{}, err
 		}
 		notes, err := t.check(ctx)
 		plan := units.Plan
 		plan.Volumes, plan.Notes = t.volumes, append(plan.Notes, notes...)
 		return plan, err
 	})
+}
+
+func (h handlers) checkPlacement(ctx context.Context, units *volumemove.Units, to registry.MachineID) error {
+	if h.engine == nil {
+		return nil
+	}
+	prospect, err := h.engine(ctx, api.ForeseenMove{VolumePlan: units.Plan, To: to})
+	if err != nil {
+		return err
+	}
+	return units.CheckPlacement(prospect)
 }
 
 // moveVolume makes a machine fetch a volume from the one that has it, and removes it there

@@ -9,6 +9,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/volumeop"
 	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -46,6 +47,7 @@ func OfUnit(u api.Unit, now time.Time) (Problem, bool) {
 		case s.Active == "failed":
 			failed = append(failed, host)
 			t.What = endedWith(s)
+		case strings.HasPrefix(s.Reason, registry.ReasonAwaits): // if there is a problem, the dependency has it
 		case s.Reason != "":
 			failed = append(failed, host)
 			t.What = s.Reason
@@ -226,7 +228,8 @@ func FaultNote(m api.Machine) string {
 
 // OfCopies puts a problem with a replicated volume in words.
 func OfCopies(p api.CopyProblem) Problem {
-	return Problem{About: "volume " + p.Volume, What: p.What, Next: p.Next, Bad: p.Bad, Subject: "copies " + p.Volume + " " + p.Kind}
+	return Problem{About: "volume " + p.Volume, What: p.What, Next: p.Next, Bad: p.Bad, Subject: "copies " + p.Volume + " " + p.Kind,
+		Undecided: p.Kind == volumeop.ProblemKind}
 }
 
 // OfData puts a problem with data in words.

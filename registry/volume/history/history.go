@@ -22,7 +22,7 @@ const (
 	// ManualMax is how many manual snapshots a machine has of a dataset. They never expire, so a
 	// further one is refused.
 	ManualMax = 100
-	// formerHolderKeeps is the age at which snapshots expire on a machine that takes no new ones.
+	// formerHolderKeeps is the age at which snapshots expire on a machine that no longer has a copy.
 	formerHolderKeeps = 14 * 24 * time.Hour
 
 	timeLayout = "20060102T150405.000Z"
@@ -64,7 +64,7 @@ func Parse(name string) (Snapshot, bool) {
 	when, kind, _ := strings.Cut(name, "-")
 	taken, err := time.Parse(timeLayout, when)
 	s := Snapshot{Taken: taken, Kind: Kind(kind)}
-	if id, ok := strings.CutPrefix(kind, string(Release)+"-"); ok && !strings.ContainsFunc(id, func(c rune) bool { return c <= ' ' || c > '~' || c == '/' }) {
+	if id, ok := strings.CutPrefix(kind, string(Release)+"-"); ok && !strings.ContainsFunc(id, isUnsafe) {
 		s.Kind, s.Release = Release, id
 	}
 	return s, err == nil && s.Kind.countMax() > 0 && s.String() == name
@@ -102,16 +102,16 @@ func Due(all []Snapshot, now time.Time, changed func(Snapshot) bool) (Kind, bool
 	return Hourly, due(time.Hour, Hourly, Daily)
 }
 
-// Expired returns the sorted snapshots that are to be deleted, the newest first. The holder only
-// counts, so that data which seldom changes keeps its snapshots. Those from the future are not
+// Expired returns the sorted snapshots that are to be deleted, the newest first. A machine with a
+// copy only counts, so that data which seldom changes keeps its snapshots. Those from the future are not
 // counted: after a clock was set back, they would displace each new one.
-func Expired(all []Snapshot, now time.Time, holder bool) (expired []Snapshot) {
+func Expired(all []Snapshot, now time.Time, hasCopy bool) (expired []Snapshot) {
 	counts := map[Kind]int{}
 	for _, s := range slices.Backward(all) {
 		if s.Kind == Manual || s.Taken.After(now) {
 			continue
 		}
-		if counts[s.Kind]++; counts[s.Kind] > s.Kind.countMax() || !holder && now.Sub(s.Taken) > formerHolderKeeps {
+		if counts[s.Kind]++; counts[s.Kind] > s.Kind.countMax() || !hasCopy && now.Sub(s.Taken) > formerHolderKeeps {
 			expired = append(expired, s)
 		}
 	}

@@ -81,6 +81,19 @@ func PlanUnits(p *status.Snapshot, volumes []api.Volume, to registry.MachineID, 
 	return u, u.checkOtherVolumes()
 }
 
+// Users are the units that name one of the volumes, except global ones.
+func (u *Units) Users() (names []unit.Name) {
+	for _, c := range u.users {
+		names = append(names, c.Name)
+	}
+	return names
+}
+
+// InService are those of Users that run, or will when they are triggered.
+func (u *Units) InService() []unit.Name {
+	return slices.DeleteFunc(u.Users(), func(name unit.Name) bool { return !u.units[name].inService() })
+}
+
 // CheckIdle returns an error if a unit runs with a volume.
 func CheckIdle(p *status.Snapshot, v api.Volume) error {
 	return (&Units{units: candidates(p, []api.Volume{v})}).checkIdle(v)

@@ -61,6 +61,9 @@ func containersIn(dir *network.Dir) (all []Container, err error) {
 	records, err := dir.Records()
 	for _, r := range records {
 		c := Container{Name: r.Name, Unit: unit.Name(r.Unit), PID: r.PID, Start: r.Start, Addresses: map[unit.Network]netip.Addr{}}
+		if strings.HasPrefix(r.ID, r.Host) {
+			c.HostName = r.Host
+		}
 		for _, e := range r.Endpoints {
 			if e.Overlay {
 				c.Addresses[unit.Network(e.Name)] = addressOf(e.Address)

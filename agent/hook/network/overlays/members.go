@@ -25,6 +25,7 @@ const (
 type Container struct {
 	Name      string
 	Unit      unit.Name // empty: it was started by hand
+	HostName  string    // that nsrun chose; empty: it was given one
 	PID       int
 	Start     uint64                      // of that process, in ticks since boot
 	Addresses map[unit.Network]netip.Addr // on overlay networks
@@ -98,7 +99,7 @@ func (h *Hook) Route(u unit.Name) (hook.Route, bool) {
 		}
 		r, ok = h.routes[u]
 	}
-	return hook.Route{Addresses: r.addresses, Container: r.container.Name}, ok
+	return hook.Route{Addresses: r.addresses, HostName: r.container.HostName, Container: r.container.Name}, ok
 }
 
 // AwaitWithdrawn waits until no machine sends new calls to any of a unit's addresses, and its

@@ -187,7 +187,7 @@ func alone(s overlay.State) overlay.State {
 	s.Epoch, s.Revision, s.Peers = 0, 0, []views.Peer{s.Own}
 	s.Running, s.Services = own(s.Running), slices.Clone(s.Services)
 	for i := range s.Services {
-		s.Services[i].Ready = own(s.Services[i].Ready)
+		s.Services[i].Ready, s.Services[i].Spare = own(s.Services[i].Ready), own(s.Services[i].Spare)
 	}
 	return s
 }

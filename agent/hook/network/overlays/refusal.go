@@ -71,7 +71,10 @@ func without(v views.View, block netip.Prefix) views.View {
 	v.Peers = slices.DeleteFunc(slices.Clone(v.Peers), func(p views.Peer) bool { return block.Overlaps(p.Slice) })
 	v.Running, v.Services = slices.DeleteFunc(slices.Clone(v.Running), block.Contains), slices.Clone(v.Services)
 	v.Routed = slices.DeleteFunc(slices.Clone(v.Routed), func(a netip.AddrPort) bool { return block.Contains(a.Addr()) })
+	v.Hosts = maps.Clone(v.Hosts)
+	maps.DeleteFunc(v.Hosts, func(_ string, a netip.Addr) bool { return block.Contains(a) })
 	for i, service := range v.Services {
+		v.Services[i].Spare = slices.DeleteFunc(slices.Clone(service.Spare), block.Contains)
 		v.Services[i].Ready = slices.DeleteFunc(slices.Clone(service.Ready), block.Contains)
 		if block.Contains(service.Address) {
 			v.Services[i].Address = netip.Addr{}

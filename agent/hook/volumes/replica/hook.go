@@ -23,6 +23,10 @@ import (
 // showAfter is how long a unit waits for its volumes before its status says why.
 const showAfter = 2 * time.Second
 
+// showSilenceAfter is showAfter while the service has not answered: after a boot, it first waits
+// for the standbys.
+const showSilenceAfter = 8 * time.Second
+
 // Hook is made by New.
 type Hook struct {
 	hook.Nop
@@ -37,6 +41,7 @@ type Hook struct {
 	toService      chan struct{}
 	toRegistry     chan struct{}
 	forgotten      atomic.Bool // the registry may have lost the reports
+	noSocket       atomic.Bool // the service's socket was missing at the last attempt
 
 	// Pool is as in [replica.Orders]. It is set before Run.
 	Pool string
@@ -47,7 +52,10 @@ type Hook struct {
 	users   map[unit.Name]demand // the units whose files are here
 	reports replica.Reports      // nil: the service has not answered
 	adopted bool                 // the users were read
+	attempt int64                // see announceStart
 	changed chan struct{}        // closed when orders or reports change
+
+	inSyncUntil map[string]time.Time // of the last reports; it outlasts the connection
 }
 
 var (
@@ -62,6 +70,7 @@ func New(env hook.Env, pki, fenceEnded string, dir *store.Dir, volumesChanged fu
 		Dial: dial, env: env, pki: pki, fenceEnded: fenceEnded, store: dir, volumesChanged: volumesChanged,
 		toService: make(chan struct{}, 1), toRegistry: make(chan struct{}, 1),
 		orders: map[string]*registry.Dataset{}, users: map[unit.Name]demand{}, changed: make(chan struct{}),
+		inSyncUntil: map[string]time.Time{},
 	}
 }
 
@@ -70,6 +79,10 @@ type demand struct {
 	unit    unit.Name
 	volumes []string
 	copies  bool
+	pooled  []string // those of volumes that its assignment names
+	// unknown says that it has .volume files, and was found here without its assignment.
+	unknown  bool
+	starting bool // it may have no container yet
 }
 
 func demandOf(u hook.Unit) demand {
@@ -81,7 +94,8 @@ func demandOf(u hook.Unit) demand {
 		name, _ := u.Name.Expand(written) // it was tried before
 		d.volumes = append(d.volumes, name)
 	}
-	d.copies = copiesOf(u) > 0
+	d.copies, d.pooled = copiesOf(u) > 0, u.Pooled
+	d.volumes = append(d.volumes, u.Pooled...)
 	return d
 }
 
@@ -94,16 +108,17 @@ func copiesOf(u hook.Unit) int {
 }
 
 func (d demand) uses(o *registry.Dataset) bool {
-	return d.copies && slices.Contains(o.Units, string(d.unit)) ||
-		slices.ContainsFunc(d.volumes, func(name string) bool { return slices.Contains(o.Volumes, name) })
+	listed := d.copies && slices.Contains(o.Units, string(d.unit)) || d.unknown && slices.Contains(o.Users, string(d.unit))
+	return listed || d.joins(o) || slices.ContainsFunc(d.volumes, func(name string) bool { return slices.Contains(o.Volumes, name) })
 }
 
 // Needs orders the unit after the service, so that a shutdown replicates its last writes.
 func (h *Hook) Needs(u hook.Unit) hook.Needs {
-	if copiesOf(u) > 1 {
-		return hook.Needs{DropIn: []byte("[Unit]\nAfter=" + replica.Unit + "\n[Service]\n")}
+	needs := hook.Needs{StopsFirst: len(u.Pooled) > 0 && h.awaitsJoin(demandOf(u))}
+	if u.Fenced || copiesOf(u) > 1 {
+		needs.DropIn = []byte("[Unit]\nAfter=" + replica.Unit + "\n[Service]\n")
 	}
-	return hook.Needs{}
+	return needs
 }
 
 // Notify holds a unit back until this machine holds its volumes. That begins with its file, which
@@ -112,11 +127,15 @@ func (h *Hook) Notify(ctx context.Context, e hook.Event, u hook.Unit) error {
 	switch e {
 	case hook.Writing, hook.Starting:
 		if d := demandOf(u); d.copies || len(d.volumes) > 0 {
+			d.starting = e == hook.Starting
+			h.announceStart(d)
 			return h.await(ctx, d)
 		}
 		fallthrough
 	case hook.Gone:
 		h.leave(u.Name)
+	case hook.Done, hook.Stopped:
+		h.endStart(u.Name)
 	}
 	return nil
 }
@@ -126,7 +145,9 @@ func (h *Hook) Adopt(units iter.Seq[hook.Unit]) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for u := range units {
-		if d := demandOf(u); d.copies || len(d.volumes) > 0 {
+		d := demandOf(u)
+		d.unknown = u.File != nil && slices.ContainsFunc(u.File.Required(u.Name), unit.MakesVolume)
+		if d.copies || d.unknown || len(d.volumes) > 0 {
 			h.users[u.Name] = d
 		}
 	}
@@ -136,8 +157,7 @@ func (h *Hook) Adopt(units iter.Seq[hook.Unit]) {
 
 // await returns once a unit counts as a user of its volumes.
 func (h *Hook) await(ctx context.Context, d demand) error {
-	show, shown := time.NewTimer(showAfter), false
-	defer show.Stop()
+	showAt, shown := time.Now().Add(h.showDelay()), false
 	for {
 		changed, why := h.admit(d)
 		if why == nil {
@@ -149,16 +169,27 @@ func (h *Hook) await(ctx context.Context, d demand) error {
 			}
 			return nil
 		}
+		if !time.Now().Before(showAt) && ctx.Err() == nil {
+			h.env.Agent.ShowProgress(ctx, d.unit, why.Error())
+			showAt, shown = time.Now().Add(showAfter), true
+			continue // a call that has timed out is repeated at once
+		}
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("%w: %w", why, ctx.Err())
 		case <-changed:
-		case <-show.C:
-			h.env.Agent.ShowProgress(ctx, d.unit, why.Error())
-			show.Reset(showAfter)
-			shown = true
+		case <-time.After(time.Until(showAt)):
 		}
 	}
+}
+
+func (h *Hook) showDelay() time.Duration {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.reports == nil {
+		return showSilenceAfter
+	}
+	return showAfter
 }
 
 // admit checks a unit's volumes and notes their use under one lock. So the order to hand over
@@ -166,13 +197,20 @@ func (h *Hook) await(ctx context.Context, d demand) error {
 func (h *Hook) admit(d demand) (changed <-chan struct{}, why error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	var ordered []string
-	for name, o := range h.orders {
+	var ordered, outside []string
+	for _, name := range slices.Sorted(maps.Keys(h.orders)) {
+		o := h.orders[name]
+		if o.Holder == string(h.env.Machine) {
+			outside = append(outside, mayStayPlain(o)...)
+		}
 		if !d.uses(o) || o.Unwanted && !d.copies && !slices.ContainsFunc(d.volumes, h.isPooled) {
 			continue
 		}
 		if why := h.checkServes(name, o); why != "" {
-			return h.changed, fmt.Errorf("waits for volume %s: %s", o.Volumes[0], why)
+			return h.changed, fmt.Errorf("waits for volume %s: %s", firstVolume(o), why)
+		}
+		if h.isJoining(d, name, o) {
+			return h.changed, errors.New("waits for its volumes to be brought together in the pool")
 		}
 		ordered = append(ordered, o.Volumes...)
 	}
@@ -180,7 +218,7 @@ func (h *Hook) admit(d demand) (changed <-chan struct{}, why error) {
 		return h.changed, errors.New("waits for the leader to replicate its volumes")
 	}
 	for _, name := range d.volumes {
-		if (h.isPooled(name) || d.copies) && !slices.Contains(ordered, name) {
+		if (h.isPooled(name) || d.needsOrder(name, outside)) && !slices.Contains(ordered, name) {
 			return h.changed, fmt.Errorf("waits for the leader to say which machine holds volume %s", name)
 		}
 	}
@@ -202,7 +240,8 @@ func (h *Hook) confirm(ctx context.Context, d demand) error {
 	h.mu.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, hook.AnswerMax)
 	defer cancel()
-	for name, o := range orders {
+	for _, name := range slices.Sorted(maps.Keys(orders)) {
+		o := orders[name]
 		if !d.uses(o) || o.Copies < 2 {
 			continue
 		}
@@ -214,7 +253,7 @@ func (h *Hook) confirm(ctx context.Context, d demand) error {
 		if err == nil && now.GetTerm().Compare(o.Term) == 0 {
 			continue
 		}
-		return fmt.Errorf("waits for the registry to confirm that this machine holds volume %s", o.Volumes[0])
+		return fmt.Errorf("waits for the registry to confirm that this machine holds volume %s", firstVolume(o))
 	}
 	return nil
 }
@@ -225,8 +264,9 @@ func (h *Hook) confirm(ctx context.Context, d demand) error {
 func (h *Hook) Evicted(ctx context.Context, u unit.Name) (bool, error) {
 	h.mu.Lock()
 	d := h.users[u]
+	replicated := d.copies || slices.ContainsFunc(slices.Collect(maps.Values(h.orders)), d.uses)
 	h.mu.Unlock()
-	if !d.copies {
+	if !replicated {
 		return false, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, hook.AnswerMax)
@@ -237,16 +277,17 @@ func (h *Hook) Evicted(ctx context.Context, u unit.Name) (bool, error) {
 	}
 	for _, rec := range found.Records {
 		o, err := registry.Decode[registry.Dataset](rec)
-		if err != nil || !d.uses(o) {
-			continue
-		}
-		// A restored record may name an earlier holder.
-		restored := o.Phase == registry.DatasetPhase_DATASET_RECOVERING || o.Term.GetEpoch() < h.env.Epoch()
-		if !restored && o.Holder != string(h.env.Machine) {
+		if err == nil && d.uses(o) && h.isDeposed(o) {
 			return true, nil
 		}
 	}
 	return false, nil
+}
+
+// isDeposed says that another machine is surely the holder. A restored record may name an earlier one.
+func (h *Hook) isDeposed(o *registry.Dataset) bool {
+	restored := o.Phase == registry.DatasetPhase_DATASET_RECOVERING || o.Term.GetEpoch() < h.env.Epoch()
+	return !restored && o.Holder != string(h.env.Machine)
 }
 
 // leave notes that a unit no longer uses its volumes.

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
+	"io/fs"
 	"maps"
 	"net"
 	"os"
@@ -50,12 +52,19 @@ func (h *Hook) followOrders(ctx context.Context) {
 		defer h.mu.Unlock()
 		for _, e := range events {
 			name := strings.TrimPrefix(e.Key, prefix)
+			joining := h.orders[name].GetJoining()
 			delete(h.orders, name)
-			if o, err := registry.Decode[registry.Dataset](e.Record); !e.Deleted && err == nil && len(o.Volumes) > 0 {
+			if o, err := registry.Decode[registry.Dataset](e.Record); !e.Deleted && err == nil && o.Holder != "" {
 				h.orders[name] = o
+			}
+			if !slices.Equal(joining, h.orders[name].GetJoining()) {
+				h.nextAttempt()
 			}
 		}
 		h.listed = h.listed || last
+		if h.reports == nil {
+			hook.Signal(h.toRegistry) // see lapsed
+		}
 		h.noteChange()
 		hook.Signal(h.toService)
 	}
@@ -83,11 +92,20 @@ func (h *Hook) currentOrders() (orders replica.Orders, needed bool) {
 	orders = replica.Orders{Machine: string(h.env.Machine), PKI: h.pki, FenceEnded: h.fenceEnded, Datasets: map[string]replica.Order{}}
 	orders.Secrets, orders.Pool = secrets.Dir(h.env.RunDir), h.Pool
 	for name, o := range h.orders {
+		if o = withoutErasures(o, h.env.Epoch()); o == nil {
+			continue
+		}
 		inUse := false
 		for _, d := range h.users {
 			inUse = inUse || d.uses(o)
 		}
-		orders.Datasets[name] = replica.Order{Record: registry.Encode(o), InUse: inUse}
+		// A unit that can't run on the next holder stays here, and needs this machine as a standby to
+		// get its data back. The service still waits for running containers.
+		order := replica.Order{Record: registry.Encode(o), InUse: inUse && !h.isDeposed(o)}
+		if len(o.Joining) > 0 {
+			order.Attempt, order.Starting = h.attempt, h.starting(o.Joining)
+		}
+		orders.Datasets[name] = order
 	}
 	_, err := os.Stat(h.store.PoolDir()) // a restored registry may not know what is in it
 	return orders, h.listed && h.adopted && h.env.Epoch() != 0 && (len(h.orders) > 0 || err == nil)
@@ -100,6 +118,10 @@ func dial(ctx context.Context) (net.Conn, error) {
 // talk serves one connection to the service.
 func (h *Hook) talk(ctx context.Context) error {
 	conn, err := h.Dial(ctx)
+	h.noSocket.Store(errors.Is(err, fs.ErrNotExist))
+	if h.noSocket.Load() {
+		hook.Signal(h.toRegistry)
+	}
 	if err != nil {
 		return err
 	}
@@ -136,14 +158,22 @@ func (h *Hook) talk(ctx context.Context) error {
 func (h *Hook) takeReports(reports replica.Reports) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	if reports != nil {
+		clear(h.inSyncUntil)
+	}
+	onlyRenewed := false
+	for name, r := range reports {
+		h.inSyncUntil[name] = r.InSyncUntil
+		onlyRenewed = onlyRenewed || !r.InSyncUntil.Equal(h.reports[name].InSyncUntil)
+	}
+	onlyRenewed = onlyRenewed && maps.EqualFunc(reports, h.reports, replica.Report.Equal)
 	h.reports = reports
 	h.noteChange()
 	hook.Signal(h.toRegistry)
-	h.volumesChanged()
+	if !onlyRenewed {
+		h.volumesChanged()
+	}
 }
-
-// ReportFirst does nothing: an election waits for the reports.
-func (h *Hook) ReportFirst(context.Context) {}
 
 // Recheck implements [hook.Rechecker].
 func (h *Hook) Recheck() { h.ReportAgain() }
@@ -158,11 +188,17 @@ func (h *Hook) ReportAgain() {
 // writeReports keeps the registry's reports equal to the service's.
 func (h *Hook) writeReports(ctx context.Context) {
 	var written map[string][]byte // nil: not known
+	var lapse <-chan time.Time
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-h.toRegistry:
+		case <-lapse:
+		}
+		lapsed, next := h.lapsed()
+		if lapse = nil; !next.IsZero() {
+			lapse = time.After(time.Until(next))
 		}
 		h.mu.Lock()
 		reports := h.reports
@@ -170,11 +206,11 @@ func (h *Hook) writeReports(ctx context.Context) {
 		if h.forgotten.Swap(false) {
 			written = nil
 		}
-		if reports == nil || h.env.Epoch() == 0 {
+		if hasNews := reports != nil || h.noSocket.Load() || len(lapsed) > 0; !hasNews || h.env.Epoch() == 0 {
 			continue
 		}
 		var err error
-		if written, err = h.write(ctx, reports, written); err != nil {
+		if written, err = h.write(ctx, reports, written, lapsed...); err != nil {
 			h.env.Log.Debug("copies of volumes not reported", "error", err)
 			backoff.Sleep(ctx, retryAfter)
 			hook.Signal(h.toRegistry)
@@ -183,7 +219,7 @@ func (h *Hook) writeReports(ctx context.Context) {
 }
 
 // write returns what the registry has afterwards.
-func (h *Hook) write(ctx context.Context, reports replica.Reports, has map[string][]byte) (map[string][]byte, error) {
+func (h *Hook) write(ctx context.Context, reports replica.Reports, has map[string][]byte, lapsed ...string) (map[string][]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, hook.AnswerMax)
 	defer cancel()
 	prefix := registry.CopyReportsOf(h.env.Machine)
@@ -196,11 +232,19 @@ func (h *Hook) write(ctx context.Context, reports replica.Reports, has map[strin
 			has[rec.Key] = rec.Value
 		}
 	}
+	if reports == nil {
+		reports = h.withoutService(has)
+	}
 	wanted := map[string][]byte{}
 	var ops []registry.Op
 	for _, name := range slices.Sorted(maps.Keys(reports)) {
-		if wanted[prefix+name] = reports[name].Record; !bytes.Equal(has[prefix+name], reports[name].Record) {
-			ops = append(ops, registry.Op{Key: prefix + name, Value: reports[name].Record})
+		key := prefix + name
+		wanted[key] = overLast(reports[name].Record, has[key])
+		if slices.Contains(lapsed, name) {
+			wanted[key] = withoutInSync(wanted[key])
+		}
+		if !bytes.Equal(has[key], wanted[key]) {
+			ops = append(ops, registry.Op{Key: key, Value: wanted[key]})
 		}
 	}
 	for key := range has {

@@ -3,7 +3,8 @@ package keeper
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
+	"encoding/base32"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -13,9 +14,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/clusterd/clusterd/agent/atomicfile"
-	"github.com/clusterd/clusterd/agent/volume/replica/pool"
 	"github.com/clusterd/clusterd/agent/volume/replica/restic"
+	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 )
 
@@ -29,7 +29,9 @@ func (k *disk) historyFile(volume string) string {
 // a standby has it even if the holder dies just after a first backup. Older datasets lack it.
 func (k *disk) firstHistoryFile() string { return filepath.Join(k.live(), ".backup-first-history") }
 
-func newHistory() string { return rand.Text()[:12] }
+func (k *disk) newHistory() string {
+	return base32.StdEncoding.EncodeToString(binary.BigEndian.AppendUint64(nil, k.random()))[:12]
+}
 
 // backupHistory returns the name that a volume's backups carry; empty: it has none yet.
 func (k *disk) backupHistory(volume string) (string, error) {
@@ -59,13 +61,18 @@ func (k *disk) hasHadData(volume string) bool {
 	return exists(k.historyFile(volume)) || !k.isEmpty(volume)
 }
 
+// needsBackups is false for a new volume, and for one that no unit uses any more.
+func (d *dataset) needsBackups(volume string) bool {
+	return d.hasHadData(volume) && !slices.Contains(d.next.Load().GetUnused(), volume)
+}
+
 func (d *dataset) setHistory(volume, history string) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if err := d.checkWritable(); err != nil {
 		return err
 	}
-	return atomicfile.WriteSync(d.live(), d.historyFile(volume), []byte(history))
+	return d.despiteLimit(func() error { return d.host.WriteSync(d.live(), d.historyFile(volume), []byte(history)) })
 }
 
 func oneLine(err error) string { return strings.ReplaceAll(err.Error(), "\n", "; ") }
@@ -86,7 +93,7 @@ func (d *dataset) backUpNow(ctx context.Context, in api.BackupRequest) (api.Volu
 // backUp makes a backup, and records the result. One that was interrupted stays due.
 func (d *dataset) backUp(ctx context.Context, o order, in api.BackupRequest) ([]api.VolumeBackup, error) {
 	began := time.Now()
-	volumes := slices.DeleteFunc(slices.Clone(o.Volumes), func(v string) bool { return v != in.Volume && !d.hasHadData(v) })
+	volumes := slices.DeleteFunc(slices.Clone(o.Volumes), func(v string) bool { return v != in.Volume && !d.needsBackups(v) })
 	made, err := d.sendBackups(ctx, o, volumes, in)
 	if err == nil && len(made) == 0 {
 		err = errors.New("the volume is empty")
@@ -99,27 +106,50 @@ func (d *dataset) backUp(ctx context.Context, o order, in api.BackupRequest) ([]
 
 // sendBackups sends volumes from one snapshot. One that fails doesn't hold up the others.
 func (d *dataset) sendBackups(ctx context.Context, o order, volumes []string, in api.BackupRequest) (made []api.VolumeBackup, err error) {
-	repo, err := d.repository(o)
-	if err != nil {
-		return nil, err
-	}
-	if err := d.keeper.prepareRepository(ctx, repo); err != nil {
-		return nil, err
-	}
+	repos, err := d.prepareRepositories(ctx, o, volumes)
 	if err := errors.Join(d.removeBackupLeftovers(), os.MkdirAll(d.backupPath(""), 0o700)); err != nil {
 		return nil, err
 	}
-	if err := pool.Snapshot(d.live(), d.backupPath("snapshot")); err != nil {
+	if err := d.snapshotToBackUp(d.backupPath("snapshot")); err != nil {
 		return nil, err
 	}
 	at := time.Now()
 	for _, volume := range volumes {
+		repo := repos[o.Backup.For(volume).Secret]
+		if repo == nil {
+			continue // err says why
+		}
 		id, failed := d.sendBackup(ctx, repo, volume, in.Supersede && volume == in.Volume)
 		if err = errors.Join(err, failed); failed == nil {
 			made = append(made, api.VolumeBackup{Volume: volume, ID: id, Time: at})
 		}
 	}
 	return made, err
+}
+
+// prepareRepositories returns the volumes' repositories by their secrets; nil for those that fail.
+func (d *dataset) prepareRepositories(ctx context.Context, o order, volumes []string) (repos map[string]*restic.Repository, failed error) {
+	repos = map[string]*restic.Repository{}
+	for _, volume := range volumes {
+		secret := o.Backup.For(volume).Secret
+		if _, tried := repos[secret]; tried {
+			continue
+		}
+		repo, err := d.repository(o.backupOf(volume))
+		if err == nil {
+			err = d.keeper.prepareRepository(ctx, repo)
+		}
+		if err != nil {
+			repo, failed = nil, errors.Join(failed, err)
+		}
+		repos[secret] = repo
+	}
+	return repos, failed
+}
+
+// backupOf returns an order that has only a volume's repository.
+func (o order) backupOf(volume string) order {
+	return order{Dataset: &registry.Dataset{Backup: o.Backup.For(volume)}}
 }
 
 // prepareRepository removes stale locks, or creates the repository.
@@ -159,7 +189,7 @@ func (d *dataset) sendBackup(ctx context.Context, repo *restic.Repository, volum
 		}
 	}
 	if history == "" || !exists(d.historyFile(volume)) {
-		history = cmp.Or(history, newHistory())
+		history = cmp.Or(history, d.newHistory())
 		if err := d.setHistory(volume, history); err != nil {
 			return "", err
 		}
@@ -168,6 +198,14 @@ func (d *dataset) sendBackup(ctx context.Context, repo *restic.Repository, volum
 }
 
 func (d *dataset) restoreBackup(ctx context.Context, in api.BackupRestore) (api.VolumeBackup, error) {
+	d.mu.Lock()
+	made, err := d.receiptOf(operationOf(in.Attempt), in.Volume)
+	d.mu.Unlock()
+	if err != nil {
+		return api.VolumeBackup{}, err
+	} else if made != nil && !made.Reverted {
+		return made.Backup, nil
+	}
 	ctx, job, err := d.awaitBackupJob(ctx, in.Volume)
 	if err != nil {
 		return api.VolumeBackup{}, err
@@ -186,18 +224,16 @@ func (d *dataset) fetchBackup(ctx context.Context, o order, in api.BackupRestore
 		return restic.Snapshot{}, err
 	}
 	from, latest, err := d.unpackBackup(ctx, o, in.Volume, in.ID, 0)
-	if err == nil {
-		err = d.swapInBackup(in)
-	}
 	if err != nil {
 		return from, err
 	}
 	// Later backups follow the latest, also if an older one was restored.
-	return from, d.setHistory(in.Volume, latest.History())
+	return from, d.swapInBackup(in, from, latest.History())
 }
 
 // unpackBackup writes a volume's backup into restoreDir: the one whose ID begins with id, or the latest.
 func (d *dataset) unpackBackup(ctx context.Context, o order, volume, id string, spareBytes int64) (from, latest restic.Snapshot, err error) {
+	o = o.backupOf(volume)
 	repo, err := d.repository(o)
 	if err != nil {
 		return from, latest, err
@@ -252,11 +288,12 @@ func (d *dataset) checkRestorable(in api.BackupRestore) error {
 }
 
 // swapInBackup replaces a volume with the staged one. Its present state is kept as a snapshot.
-func (d *dataset) swapInBackup(in api.BackupRestore) error {
+func (d *dataset) swapInBackup(in api.BackupRestore, from restic.Snapshot, history string) error {
 	if err := d.checkRestorable(in); err != nil { // a unit may have written to it meanwhile
 		return err
 	}
-	if _, err := d.replaceFrom(d.restoreDir(), []string{in.Volume}); err != nil {
+	made := receipt{Operation: operationOf(in.Attempt), Backup: api.VolumeBackup{Volume: in.Volume, ID: from.ID, Time: from.Time}}
+	if _, err := d.restore(replacement{source: d.restoreDir(), volumes: []string{in.Volume}, receipt: made, backupHistory: history}); err != nil {
 		return err
 	}
 	d.mu.Lock()

@@ -1,6 +1,7 @@
 package keeper
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,9 +13,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/clusterd/clusterd/agent/atomicfile"
 	"github.com/clusterd/clusterd/agent/hook"
-	"github.com/clusterd/clusterd/agent/volume/replica/pool"
 	"github.com/clusterd/clusterd/agent/volume/replica/restic"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
@@ -27,7 +26,7 @@ const (
 	backupRetryMax = time.Hour
 	// backupJobMax ends a job that hangs, which would block all later ones.
 	backupJobMax = 24 * time.Hour
-	// backupOrderWait is how long a call waits for a unit that was only just loaded.
+	// backupOrderWait is how long a job waits for a unit that was only just loaded, and for its secret.
 	backupOrderWait = 10 * time.Second
 )
 
@@ -41,6 +40,7 @@ type backups struct {
 	retryAt    time.Time
 	retryAfter time.Duration
 	triedWith  time.Time // when the secret of the last attempt was written
+	waitsUntil time.Time // when a due backup begins even without its secrets; zero: none waits
 }
 
 // backupJob is a backup, a restore or a check. A dataset has one at a time.
@@ -83,6 +83,11 @@ func (d *dataset) secretTime(o order) (at time.Time) {
 	return at
 }
 
+// lacksSecret says that the secret of a volume's repository is not here. The lock is held.
+func (d *dataset) lacksSecret() bool {
+	return slices.ContainsFunc(d.order.Volumes, func(v string) bool { return !exists(d.secretFile(d.order.backupOf(v))) })
+}
+
 func (d *dataset) repository(o order) (*restic.Repository, error) {
 	name := o.Backup.Secret
 	text, err := os.ReadFile(d.secretFile(o))
@@ -104,6 +109,8 @@ func (d *dataset) tendBackups(ctx context.Context) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	b := &d.backups
+	waitsUntil := b.waitsUntil
+	b.waitsUntil = time.Time{}
 	if b.job != nil || !d.loaded {
 		return
 	}
@@ -120,6 +127,15 @@ func (d *dataset) tendBackups(ctx context.Context) {
 	due := b.state.DueUnixMs != 0 && now.UnixMilli() >= b.state.DueUnixMs || b.state.Failure != ""
 	// The secret arrives with the unit, and a new one may be the remedy.
 	if !due || !d.order.inUse || d.mayBeDeposed() || now.Before(b.retryAt) && d.secretTime(d.order).Equal(b.triedWith) {
+		return
+	}
+	// Between the steps of a restore, the present data would become the next volume's latest backup.
+	if slices.ContainsFunc(d.order.Volumes, func(v string) bool { return d.keeper.store.CheckUnlocked(v) != nil }) {
+		return
+	}
+	// On a new holder, the order can be here before the unit's secrets.
+	if end := cmp.Or(waitsUntil, now.Add(backupOrderWait)); now.Before(end) && d.lacksSecret() {
+		b.waitsUntil = end
 		return
 	}
 	ctx, job := d.beginBackupJob(ctx)
@@ -155,7 +171,7 @@ func (d *dataset) planBackup(ctx context.Context) {
 	}
 	switch calendars := d.order.Backup.Calendars; {
 	case b.state.LastUnixMs == 0:
-		if b.state.DueUnixMs == 0 && slices.ContainsFunc(d.order.Volumes, d.hasHadData) {
+		if b.state.DueUnixMs == 0 && slices.ContainsFunc(d.order.Volumes, d.needsBackups) {
 			b.state.DueUnixMs = time.Now().UnixMilli()
 			d.saveBackupState()
 		}
@@ -194,7 +210,7 @@ func (d *dataset) noteBackup(began time.Time, err error) {
 func (d *dataset) saveBackupState() {
 	text, err := proto.Marshal(d.backups.state)
 	if err = errors.Join(err, os.MkdirAll(d.backupPath(""), 0o700)); err == nil {
-		err = atomicfile.WriteSync(d.backupPath(""), d.backupPath(stateFile), text)
+		err = d.host.WriteSync(d.backupPath(""), d.backupPath(stateFile), text)
 	}
 	if err != nil {
 		d.keeper.log.Warn("state of backups not saved", "dataset", d.name, "error", err)
@@ -223,7 +239,8 @@ func (d *dataset) awaitBackupJob(ctx context.Context, volume string) (context.Co
 		if err == nil && (d.order.Backup == nil || !slices.Contains(d.order.Volumes, volume)) {
 			err = api.Conflict("this machine has no order to back up volume %s; try again", volume)
 		}
-		if err == nil && d.backups.job == nil && (d.order.inUse || time.Now().After(end)) {
+		mayBegin := err == nil && d.backups.job == nil
+		if mayBegin && (d.order.inUse && !d.lacksSecret() || time.Now().After(end)) {
 			defer d.mu.Unlock()
 			d.planBackup(ctx)
 			ctx, job := d.beginBackupJob(ctx)
@@ -263,7 +280,7 @@ func (d *dataset) endBackupJob() {
 // removeBackupLeftovers deletes the temporary snapshot and the staging directory.
 func (k *disk) removeBackupLeftovers() (err error) {
 	if snapshot := k.backupPath("snapshot"); exists(snapshot) {
-		err = pool.Delete(snapshot)
+		err = k.host.Delete(snapshot)
 	}
 	return errors.Join(err, os.RemoveAll(k.restoreDir()))
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/volumeop"
 )
 
 // serveCalls answers the calls that clusterd passes on, until ctx ends. clusterd has checked the
@@ -20,9 +21,13 @@ func (k *keeper) serveCalls(ctx context.Context, l net.Listener) {
 	routes := http.NewServeMux()
 	handle(k, routes, calls.LocalVolumeLagCall, (*dataset).lag)
 	handle(k, routes, calls.LocalSnapshotsCall, (*dataset).listHistory)
+	handle(k, routes, calls.LocalSizesCall, (*dataset).sizesForCaller)
 	handle(k, routes, calls.LocalTakeSnapshotCall, (*dataset).takeForCaller)
 	handle(k, routes, calls.LocalDeleteSnapshotCall, (*dataset).deleteForCaller)
 	handle(k, routes, calls.LocalRestoreCall, (*dataset).restoreForCaller)
+	handle(k, routes, calls.LocalDeleteKeptCall, (*dataset).deleteKept)
+	handle(k, routes, calls.LocalScrubCall, (*dataset).scrubForCaller)
+	handle(k, routes, volumeop.LocalRevertCall, (*dataset).revertForCaller)
 	handle(k, routes, calls.LocalBackUpCall, (*dataset).backUpForCaller)
 	handle(k, routes, calls.LocalRestoreBackupCall, (*dataset).restoreBackupForCaller)
 	handle(k, routes, calls.LocalCheckBackupCall, (*dataset).checkForCaller)

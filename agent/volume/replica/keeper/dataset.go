@@ -13,9 +13,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/clusterd/clusterd/agent/atomicfile"
 	"github.com/clusterd/clusterd/agent/volume/replica"
-	"github.com/clusterd/clusterd/agent/volume/replica/pool"
+	"github.com/clusterd/clusterd/agent/volume/replica/host"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 )
@@ -23,7 +22,9 @@ import (
 // order is what the cluster wants of a dataset here. Its Dataset is nil if it has said nothing.
 type order struct {
 	*registry.Dataset
-	inUse bool
+	inUse    bool
+	attempt  int64    // as in replica.Order
+	starting []string // likewise
 }
 
 // dataset is this machine's copy of one dataset.
@@ -40,8 +41,13 @@ type dataset struct {
 	order     order // that was carried out last
 	failed    error // why that is not complete
 	serves    bool  // it is the holder, and all volumes are in place
+	descent   descent
+	age       ageState
 	streams   *streams
+	barriers  barriers
+	joins     joinState
 	backups   backups
+	limit     limitState
 	backingUp slowCall[api.VolumeBackups]
 	restoring slowCall[api.VolumeBackup]
 	checking  slowCall[api.BackupChecked]
@@ -62,7 +68,7 @@ type streams struct {
 }
 
 func newDataset(k *keeper, name string) *dataset {
-	d := &dataset{keeper: k, name: name, wake: make(chan struct{}, 1), disk: disk{dir: k.store.Path("pool", name)}}
+	d := &dataset{keeper: k, name: name, wake: make(chan struct{}, 1), disk: disk{host: k.host, dir: k.store.Path("pool", name)}}
 	d.next.Store(&order{})
 	return d
 }
@@ -79,9 +85,15 @@ func (d *dataset) run(ctx context.Context) {
 		case <-d.wake:
 		case <-time.After(untilRound()):
 		}
+		d.host.Yield(d.name)
 		d.follow(ctx, *d.next.Load())
+		d.tendBarrier()
+		d.tendAge()
 		d.tendHistory(time.Now())
+		d.tendFollowers()
+		d.tendScrub(ctx)
 		d.tendBackups(ctx)
+		d.tendLimit(ctx)
 		if report, empty := d.report(); !d.keeper.publish(d, report, empty) {
 			return
 		}
@@ -103,9 +115,11 @@ func sameStreams(a, b *registry.Dataset) bool {
 
 // follow makes the disk match an order. Only run calls it, and only it changes d.order.
 func (d *dataset) follow(ctx context.Context, o order) {
-	if d.loaded && d.failed == nil && o.inUse == d.order.inUse && proto.Equal(o.Dataset, d.order.Dataset) {
+	same := o.inUse == d.order.inUse && o.attempt == d.order.attempt && proto.Equal(o.Dataset, d.order.Dataset)
+	if done := d.loaded && d.failed == nil && d.joins.isDone(); done && same {
 		return
 	}
+	d.look(ctx, o)
 	if !d.isHolder(o) {
 		d.endBackupJob()
 	}
@@ -116,9 +130,11 @@ func (d *dataset) follow(ctx context.Context, o order) {
 	defer d.mu.Unlock()
 	was := d.failed
 	d.order = o
-	if d.failed = d.carryOut(o); d.failed != nil && (was == nil || was.Error() != d.failed.Error()) {
+	d.failed = d.despiteLimit(func() error { return d.carryOut(o) })
+	if d.failed != nil && (was == nil || was.Error() != d.failed.Error()) {
 		d.keeper.log.Warn("order not carried out", "dataset", d.name, "error", d.failed)
 	}
+	d.regroup(o)
 	if d.streams == nil && d.failed == nil && o.Dataset != nil && !o.InElection() && !o.Removed {
 		d.streams = &streams{}
 		d.streams.ctx, d.streams.cancel = context.WithCancel(context.WithoutCancel(ctx))
@@ -155,7 +171,7 @@ func (d *dataset) carryOut(o order) error {
 		d.final = registry.SnapshotID{}
 	}
 	switch self := d.keeper.machine; {
-	case o.Removed, slices.Contains(o.Dropped, self):
+	case o.Removed, d.isToDrop(o):
 		return d.drop(o)
 	case o.InElection():
 		return d.remember(o)
@@ -172,10 +188,11 @@ func (d *dataset) remember(o order) error {
 	next := proto.CloneOf(d.state)
 	next.Term, next.Volumes = o.Term, o.Volumes
 	if o.Term.Compare(d.state.Term) != 0 {
-		next.BehindMs = d.behindMs(o)
+		d.noteAge(o, next)
 	}
 	if !o.InElection() {
 		next.HolderTerm, next.Holder, next.Standbys = o.Term, o.Holder, o.Standbys
+		next.SetBack = nil
 	}
 	if !o.InElection() && o.Holder == d.keeper.machine {
 		next.Live = o.Term
@@ -183,17 +200,11 @@ func (d *dataset) remember(o order) error {
 	return d.save(next)
 }
 
-// behindMs is the age of the newest snapshot as an election begins; 0: it is unknown, or there is no
-// election. It is stored, since a copy that is too old must not be promoted after a restart either.
-func (d *dataset) behindMs(o order) int64 {
-	if !o.InElection() || d.takenAt.IsZero() {
-		return 0
-	}
-	return time.Since(d.takenAt).Milliseconds() + 1
-}
-
 // hold makes the dataset writable.
-func (d *dataset) hold(o order, p *pool.Pool) error {
+func (d *dataset) hold(o order, p host.Pool) error {
+	if err := d.checkNotSetBack(o, d.descent.seen...); err != nil {
+		return err
+	}
 	if err := d.remember(o); err != nil {
 		return err
 	}
@@ -201,7 +212,7 @@ func (d *dataset) hold(o order, p *pool.Pool) error {
 	switch origin := registry.ParseSnapshotID(o.Origin); {
 	case d.hasLive:
 	case o.Origin != "" && precedes(origin, d.newest().String()): // a later one may have come with the hand-over
-		err = pool.Clone(d.path(d.newest()), d.live())
+		err = d.host.Clone(d.path(d.newest()), d.live())
 	case !o.Started && len(d.snapshots) == 0:
 		err = d.createLive()
 	default:
@@ -211,6 +222,12 @@ func (d *dataset) hold(o order, p *pool.Pool) error {
 		return err
 	}
 	d.hasLive = true
+	if err := d.finishReplacement(); err != nil {
+		return err
+	}
+	if err := d.mark(o); err != nil {
+		return err
+	}
 	var plain error
 	for _, volume := range o.Volumes {
 		if err := d.adopt(volume, p); errors.Is(err, errStaysPlain) {
@@ -243,7 +260,11 @@ func (d *dataset) demote(o order) error {
 	if err := d.checkUnused(o); err != nil {
 		return err
 	}
-	if err := atomicfile.SyncFS(d.dir); err != nil { // or writes in the page cache would not count as changes
+	if err := d.flatten(); err != nil {
+		return err
+	}
+	d.leftOut = leftOut{}                        // the last snapshot has the long paths, too
+	if err := d.host.SyncFS(d.dir); err != nil { // or writes in the page cache would not count as changes
 		return err
 	}
 	if d.changed() {
@@ -251,7 +272,7 @@ func (d *dataset) demote(o order) error {
 			return err
 		}
 	}
-	err := pool.Delete(d.live())
+	err := d.host.Delete(d.live())
 	d.hasLive, d.takenAt = err != nil, time.Time{}
 	return err
 }
@@ -264,14 +285,19 @@ func (d *dataset) checkUnused(o order) error {
 	return d.keeper.checkNoContainer(o.Volumes...)
 }
 
+// isToDrop is false for a copy during an election, which may find that it is the last one.
+func (d *dataset) isToDrop(o order) bool {
+	hasData := d.hasLive || len(d.snapshots) > 0
+	return slices.Contains(o.GetDropped(), d.keeper.machine) && !(hasData && o.InElection())
+}
+
 // drop deletes the copy. Unless the volume is removed, writes that only this machine has are kept.
 func (d *dataset) drop(o order) error {
 	if err := d.demote(o); err != nil {
 		return err
 	}
 	newest := d.newest()
-	ofOrigin := newest.Term().Compare(registry.ParseSnapshotID(o.Origin).Term()) == 0
-	if (ofOrigin || newest.Term().Compare(d.state.Live) == 0) && !precedes(newest, o.Origin) && !o.Removed {
+	if (isBeyondOrigin(newest, d.state.Live, o.Origin) || d.holderLacksCopy(o)) && !o.Removed {
 		if err := d.keep(newest); err != nil {
 			return err
 		}
@@ -285,6 +311,13 @@ func (d *dataset) drop(o order) error {
 		return err
 	}
 	return d.erase(o.Removed, &registry.DatasetCopy{Term: o.Term, Volumes: o.Volumes})
+}
+
+// isBeyondOrigin says that a snapshot has writes which the holder did not begin with. held is the
+// last term in which this machine was the holder.
+func isBeyondOrigin(id registry.SnapshotID, held *registry.Term, origin string) bool {
+	ofOrigin := id.Term().Compare(registry.ParseSnapshotID(origin).Term()) == 0
+	return (ofOrigin || id.Term().Compare(held) == 0) && !precedes(id, origin)
 }
 
 // precedes says that a snapshot is, or led to, the one from which the holder began.
@@ -316,6 +349,16 @@ func (d *dataset) report() (_ replica.Report, empty bool) {
 	r.Backup = d.backups.report(d.order)
 	if d.serves {
 		d.reportStandbys(r)
+		d.reportFollowers(r)
 	}
-	return replica.Report{Record: registry.Encode(r), Serves: d.serves}, d.loaded && !r.HasData() && len(r.Kept) == 0 && !r.OnlyHistory
+	d.reportScrub(r)
+	d.reportJoins(r)
+	d.reportBarrier(r)
+	d.reportLine(r)
+	d.reportAge(r)
+	d.reportSpace(r)
+	d.reportLeftOut(r)
+	d.reportBroken(r)
+	report := replica.Report{Record: registry.Encode(r), Attempt: d.order.attempt, Serves: d.serves && r.SetBack == nil, InSyncUntil: d.inSyncUntil(r.InSync)}
+	return report, d.loaded && !r.HasData() && len(r.Kept) == 0 && !r.OnlyHistory
 }

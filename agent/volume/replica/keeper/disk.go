@@ -3,15 +3,13 @@ package keeper
 import (
 	"errors"
 	"io/fs"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/clusterd/clusterd/agent/atomicfile"
-	"github.com/clusterd/clusterd/agent/volume/replica/pool"
+	"github.com/clusterd/clusterd/agent/volume/replica/host"
 	"github.com/clusterd/clusterd/registry"
 )
 
@@ -19,14 +17,17 @@ const stateFile = "state"
 
 // disk is a dataset's directory in the pool.
 type disk struct {
+	host   *host.Host
 	dir    string
 	loaded bool
 	// state has the volumes and terms of a report. Its Live is the last term in which this machine
 	// was the holder, and its Newest a snapshot that may be incomplete. Its BehindMs is the report's.
 	state     *registry.DatasetCopy
+	leftOut   leftOut
 	hasLive   bool
 	snapshots []registry.SnapshotID // complete ones, the oldest first
 	kept      []string              // their paths
+	ledger    ledger
 }
 
 func (k *disk) live() string        { return filepath.Join(k.dir, "live") }
@@ -35,6 +36,8 @@ func (k *disk) keptDir() string     { return filepath.Join(k.dir, "kept") }
 func (k *disk) path(id registry.SnapshotID) string {
 	return filepath.Join(k.snapshotDir(), id.String())
 }
+
+func (k *disk) random() uint64 { return k.host.Random(filepath.Base(k.dir)) }
 
 func exists(path string) bool {
 	_, err := os.Lstat(path)
@@ -46,24 +49,23 @@ func (k *disk) load() error {
 	if k.loaded {
 		return nil
 	}
-	file := filepath.Join(k.dir, stateFile)
-	text, err := os.ReadFile(file)
-	if k.state = (&registry.DatasetCopy{}); err == nil {
-		k.state, err = registry.Decode[registry.DatasetCopy](registry.Record{Key: file, Value: text})
-	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	hasState, err := k.readState()
+	if err != nil {
 		return err
 	}
+	k.loadLedger()
 	k.hasLive = exists(k.live())
 	if k.hasLive {
-		if err := pool.CountReplayedWrites(k.live()); err != nil {
+		if err := k.host.CountReplayedWrites(k.live()); err != nil {
 			return err
 		}
 	}
 	if k.kept, err = filepath.Glob(filepath.Join(k.keptDir(), "*")); err != nil {
 		return err
 	}
-	err = k.scan()
+	if err = k.scan(); err == nil && !hasState {
+		k.rebuildState()
+	}
 	k.loaded = err == nil
 	return err
 }
@@ -77,12 +79,12 @@ func (k *disk) scan() error {
 	var whole []registry.SnapshotID
 	for _, e := range found {
 		id, path := registry.ParseSnapshotID(e.Name()), filepath.Join(k.snapshotDir(), e.Name())
-		info, err := pool.Stat(path)
+		info, err := k.host.Stat(path)
 		if err == nil && info.ReadOnly && id.String() == e.Name() && e.Name() != k.state.Newest {
 			whole = append(whole, id)
 		} else if err != nil && id.String() == e.Name() {
 			return err
-		} else if pool.Delete(path) != nil {
+		} else if k.host.Delete(path) != nil {
 			if err := os.RemoveAll(path); err != nil {
 				return err
 			}
@@ -96,11 +98,11 @@ func (k *disk) scan() error {
 // createLive makes the writable copy of a new dataset. After an error, it can be called again.
 func (k *disk) createLive() error {
 	if !exists(k.live()) {
-		if err := pool.Create(k.live()); err != nil {
+		if err := k.host.Create(k.live()); err != nil {
 			return err
 		}
 	}
-	return atomicfile.WriteSync(k.live(), k.firstHistoryFile(), []byte(newHistory()))
+	return k.host.WriteSync(k.live(), k.firstHistoryFile(), []byte(k.newHistory()))
 }
 
 // save makes a state durable.
@@ -112,14 +114,14 @@ func (k *disk) save(next *registry.DatasetCopy) error {
 	if err := os.MkdirAll(k.snapshotDir(), 0o700); err != nil {
 		return err
 	}
-	if err := atomicfile.WriteSync(k.dir, file, registry.Encode(next)); err != nil {
+	if err := k.host.WriteSync(k.dir, file, registry.Encode(next)); err != nil {
 		return err
 	}
 	k.state = next
 	return nil
 }
 
-// markIncomplete notes which snapshot must not be trusted after a crash; the zero value: none.
+// markIncomplete notes which snapshot must not be trusted after a crash.
 func (k *disk) markIncomplete(id registry.SnapshotID) error {
 	next := proto.CloneOf(k.state)
 	next.Newest = id.String()
@@ -135,19 +137,22 @@ func (k *disk) newest() (id registry.SnapshotID) {
 
 // changed says whether the writable copy differs from the newest snapshot, or may.
 func (k *disk) changed() bool {
-	now, err := pool.Stat(k.live())
-	then, missing := pool.Stat(k.path(k.newest()))
+	now, err := k.host.Stat(k.live())
+	if l := &k.leftOut; len(l.long) > 0 {
+		return err != nil || l.short != k.newest() || now.Changed != l.shortOf
+	}
+	then, missing := k.host.Stat(k.path(k.newest()))
 	return err != nil || missing != nil || len(k.snapshots) == 0 || now.Changed != then.Changed
 }
 
 // snapshot takes the next snapshot of the writable copy.
 func (k *disk) snapshot() (registry.SnapshotID, error) {
-	live, err := pool.Stat(k.live()) // its transaction keeps the sequence rising after deleteSnapshots
+	live, err := k.host.Stat(k.live()) // its transaction keeps the sequence rising after deleteSnapshots
 	if err != nil {
 		return registry.SnapshotID{}, err
 	}
-	id := registry.SnapshotID{Epoch: k.state.Live.GetEpoch(), Count: k.state.Live.GetCount(), Sequence: max(k.newest().Sequence+1, live.Changed), Nonce: rand.Uint32()}
-	if err := pool.Snapshot(k.live(), k.path(id)); err != nil {
+	id := registry.SnapshotID{Epoch: k.state.Live.GetEpoch(), Count: k.state.Live.GetCount(), Sequence: max(k.newest().Sequence+1, live.Changed), Nonce: uint32(k.random())}
+	if err := k.snapshotToSend(id, live); err != nil {
 		return registry.SnapshotID{}, err
 	}
 	k.snapshots = append(k.snapshots, id)
@@ -159,24 +164,28 @@ func (k *disk) prune(needed []registry.SnapshotID) error {
 	var rest []registry.SnapshotID
 	var paths []string
 	for _, id := range k.snapshots {
-		if id == k.newest() || slices.Contains(needed, id) {
+		if id == k.newest() || slices.Contains(needed, id) || k.isPinned(k.path(id)) {
 			rest = append(rest, id)
 		} else {
 			paths = append(paths, k.path(id))
 		}
 	}
 	k.snapshots = rest // those that remain after an error are found again at the next start
-	return pool.Delete(paths...)
+	return k.host.Delete(paths...)
 }
 
 // deleteSnapshots is for a holder without standbys, where they would only hold on to old data.
 func (k *disk) deleteSnapshots() error {
+	var unwritten error
+	if len(k.snapshots) > 0 { // a former standby may return with one of them
+		unwritten = k.writeLine(k.line())
+	}
 	var paths []string
 	for _, id := range k.snapshots {
 		paths = append(paths, k.path(id))
 	}
 	k.snapshots = nil
-	return pool.Delete(paths...)
+	return errors.Join(unwritten, k.host.Delete(paths...))
 }
 
 // keep sets a snapshot aside for a person to look at.
@@ -188,7 +197,7 @@ func (k *disk) keep(id registry.SnapshotID) error {
 	if err := os.MkdirAll(k.keptDir(), 0o700); err != nil {
 		return err
 	}
-	if err := pool.Snapshot(k.path(id), path); err != nil {
+	if err := k.host.Snapshot(k.path(id), path); err != nil {
 		return err
 	}
 	k.kept = append(k.kept, path)
@@ -208,9 +217,11 @@ func (k *disk) erase(keptToo bool, rest *registry.DatasetCopy) error {
 		paths = append(paths, k.keptNow()...)
 		err = errors.Join(err, k.eraseHistory())
 	}
-	if err = errors.Join(err, pool.Delete(paths...)); err != nil {
+	if err = errors.Join(err, k.clearIncoming(), k.host.Delete(paths...)); err != nil {
 		return errors.Join(err, k.scan())
 	}
+	k.ledger.Damage, k.ledger.Complete = "", false
+	k.saveLedger()
 	if k.snapshots = nil; len(k.keptNow()) > 0 || k.hasHistory() {
 		return k.save(rest)
 	}
@@ -222,4 +233,4 @@ func (k *disk) erase(keptToo bool, rest *registry.DatasetCopy) error {
 }
 
 // syncPool is for deletions: btrfs commits a new snapshot at once, but not the end of one.
-func (k *disk) syncPool() error { return atomicfile.SyncFS(filepath.Dir(k.dir)) }
+func (k *disk) syncPool() error { return k.host.SyncFS(filepath.Dir(k.dir)) }

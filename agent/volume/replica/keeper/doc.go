@@ -6,7 +6,9 @@
 //	live/         only on the holder: a writable subvolume, with a directory for each volume
 //	snapshots/ID  read-only snapshots of it, taken here or received
 //	kept/ID       snapshots with writes that a later holder doesn't have; only a person deletes them
-//	history/NAME  snapshots to restore volumes from, taken here; package registry/volume/history has their rules
+//	history/NAME  snapshots to restore volumes from, taken here or received; package registry/volume/history has their rules
+//	incoming/     one of those, while it arrives
+//	ledger        which of them a holder has deleted, and what the last scrub has found
 //	backup/       the snapshot that restic is reading, and the backups that it has unpacked
 //
 // The holder sends each standby the difference to the last snapshot that both have. A standby takes

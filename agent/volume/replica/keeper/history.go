@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/clusterd/clusterd/agent/volume/replica/pool"
+	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/volume/history"
 )
@@ -23,10 +23,19 @@ type historyState struct {
 	tendedAt time.Time
 	served   bool // at that time
 
+	// The dataset's lock guards these.
+	followers      map[string]*follower // on the holder, by machine
+	followersOf    *streams
+	abortReceiving func() // on a standby, while a snapshot arrives
+	scrub          scrubState
+
 	// mu is separate from the dataset's lock, so that calls are answered during a restore.
 	mu      sync.Mutex
 	failed  error
-	restore slowCall[history.Snapshot] // the last one
+	restore slowCall[string] // the last one
+	revert  slowCall[string]
+
+	reverted string // the operation that was last undone; the dataset's lock guards it
 
 }
 
@@ -66,15 +75,10 @@ func (k *disk) addToHistory(kind history.Kind, release string) (history.Snapshot
 	if err := os.MkdirAll(k.historyDir(), 0o700); err != nil {
 		return s, err
 	}
-	return s, pool.Snapshot(k.live(), k.historyPath(s))
-}
-
-func (k *disk) deleteFromHistory(snapshots ...history.Snapshot) error {
-	var paths []string
-	for _, s := range snapshots {
-		paths = append(paths, k.historyPath(s))
-	}
-	return pool.Delete(paths...)
+	err := k.host.Snapshot(k.live(), k.historyPath(s))
+	k.ledger.addedAt = time.Now()
+	k.ledger.version++
+	return s, err
 }
 
 func (k *disk) eraseHistory() error {
@@ -84,8 +88,8 @@ func (k *disk) eraseHistory() error {
 
 // differsFrom says whether the writable copy has changed since a snapshot, or may have.
 func (k *disk) differsFrom(s history.Snapshot) bool {
-	now, err := pool.Stat(k.live())
-	then, missing := pool.Stat(k.historyPath(s))
+	now, err := k.host.Stat(k.live())
+	then, missing := k.host.Stat(k.historyPath(s))
 	return err != nil || missing != nil || now.Changed != then.Changed
 }
 
@@ -102,7 +106,7 @@ func (d *dataset) tendHistory(now time.Time) {
 	h.tendedAt, h.served = now, d.serves
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.noteHistory(errors.Join(d.removeUnfinished(), d.takePeriodic(now), d.expire()))
+	d.noteHistory(errors.Join(d.removeUnfinished(), d.finishDeletions(), d.takePeriodic(now), d.expire()))
 }
 
 func (h *historyState) problem() error {
@@ -125,7 +129,7 @@ func (d *dataset) noteHistory(err error) {
 
 func (d *dataset) takePeriodic(now time.Time) error {
 	all, err := d.readHistory()
-	if err != nil || !d.serves {
+	if err != nil || !d.serves || len(d.order.Volumes) == 0 {
 		return err
 	}
 	if kind, due := history.Due(all, now, d.differsFrom); due {
@@ -139,9 +143,12 @@ func (d *dataset) takePeriodic(now time.Time) error {
 func (d *dataset) expire() error {
 	all, err := d.readHistory()
 	if err == nil {
-		err = d.deleteFromHistory(history.Expired(all, time.Now(), d.hasLive)...)
+		err = d.deleteFromHistory(d.expired(all, time.Now(), d.hasLive || len(d.snapshots) > 0)...)
 	}
-	if err == nil && d.failed == nil && slices.Contains(d.order.GetDropped(), d.keeper.machine) {
+	if d.history.abortReceiving == nil { // a crash may have left a part of a snapshot
+		err = errors.Join(err, d.clearIncoming())
+	}
+	if err == nil && d.failed == nil && d.isToDrop(d.order) {
 		err = d.erase(false, d.state)
 	}
 	return err
@@ -149,13 +156,14 @@ func (d *dataset) expire() error {
 
 // expireAfterCall is expire for a call that has succeeded, and must say so.
 func (d *dataset) expireAfterCall() {
+	hook.Signal(d.wake) // for the standbys and the report
 	if err := d.expire(); err != nil {
 		d.noteHistory(err)
 	}
 }
 
 func (d *dataset) listHistory(context.Context, api.None) (api.DatasetSnapshots, error) {
-	list := api.DatasetSnapshots{ByVolume: map[string][]history.Snapshot{}}
+	list := api.DatasetSnapshots{ByVolume: map[string][]history.Snapshot{}, Kept: d.readKept(), Complete: d.ledger.complete.Load()}
 	if err := d.history.problem(); err != nil {
 		list.Problem = err.Error()
 	}
@@ -196,7 +204,7 @@ func (d *dataset) takeForCaller(ctx context.Context, in api.SnapshotRequest) (s 
 func (d *dataset) deleteForCaller(_ context.Context, s history.Snapshot) (history.Snapshot, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if _, ok := history.Parse(s.String()); !ok || !exists(d.historyPath(s)) {
+	if _, ok := history.Parse(s.String()); !ok { // one that is gone is no error: a standby may have followed its holder
 		return s, api.NotFound("it has no snapshot %s", s)
 	}
 	if err := d.deleteFromHistory(s); err != nil {

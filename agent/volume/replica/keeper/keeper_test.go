@@ -18,6 +18,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/agent/volume/replica"
+	"github.com/clusterd/clusterd/agent/volume/replica/host"
 	"github.com/clusterd/clusterd/agent/volume/replica/pool"
 	"github.com/clusterd/clusterd/functional/needs"
 	"github.com/clusterd/clusterd/registry"
@@ -45,7 +46,7 @@ type site struct {
 
 type machine struct {
 	*keeper
-	id, pkiDir string
+	id, pkiDir, address string
 }
 
 func newSite(t *testing.T) (s *site, holder, standby *machine) {
@@ -57,14 +58,16 @@ func newSite(t *testing.T) (s *site, holder, standby *machine) {
 	s = &site{T: t, ctx: t.Context(), authority: authority, port: storetest.FreePort()}
 	holder, standby = s.add("a", "127.0.0.2"), s.add("b", "127.0.0.3")
 	s.order = &registry.Dataset{Volumes: []string{"data"}, Copies: 2, MaxLossMs: 60_000, Term: &registry.Term{Epoch: 1, Count: 1},
-		Holder: holder.id, Standbys: []string{standby.id}, Addresses: map[string]string{holder.id: holder.host, standby.id: standby.host}}
+		Holder: holder.id, Standbys: []string{standby.id}, Addresses: map[string]string{holder.id: holder.address, standby.id: standby.address}}
 	return s, holder, standby
 }
 
-func (s *site) add(letter, host string) *machine {
+func (s *site) add(letter, address string) *machine {
 	data := s.TempDir()
-	m := &machine{newKeeper(store.New(data, filepath.Join(data, "run")), s.port, slog.New(slog.DiscardHandler)), strings.Repeat(letter, 32), s.TempDir()}
-	m.host, m.pki = host, pki.Dir{Path: m.pkiDir}
+	h, err := host.System(store.New(data, filepath.Join(data, "run")), address, s.port)
+	must(s.T, err)
+	m := &machine{newKeeper(h, slog.New(slog.DiscardHandler)), strings.Repeat(letter, 32), s.TempDir(), address}
+	m.pki = pki.Dir{Path: m.pkiDir}
 	cert, key, err := s.authority.NewCertificate(pki.Identity{Cluster: "test", Role: pki.Machine, Name: m.id}, nil, time.Now())
 	must(s.T, errors.Join(err, m.pki.Write(pki.CACertificate, s.authority.CertificatePEM()), m.pki.Write(pki.MachineCertificate, cert), m.pki.Write(pki.MachineKey, key)))
 	s.Cleanup(func() {
@@ -156,7 +159,7 @@ func TestBadStreamsChangeNothing(t *testing.T) {
 		{"cut between two commands", holder, 1, id, whole[:len(whole)-endCommand], io.ErrClosedPipe},
 		{"empty", holder, 1, id, nil, nil},
 	} {
-		p := tt.from.newPeer(standby.id, "data", &registry.Term{Epoch: 1, Count: tt.term}, func() string { return standby.host })
+		p := tt.from.newPeer(standby.id, "data", &registry.Term{Epoch: 1, Count: tt.term}, func() string { return standby.address })
 		err := p.send(s.ctx, transfer{id: tt.id, known: known, at: time.Now()}, func(_ context.Context, w io.Writer) error {
 			_, err := w.Write(tt.stream)
 			return errors.Join(err, tt.cut)

@@ -2,20 +2,20 @@ package keeper
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"net/url"
-	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"github.com/clusterd/clusterd/agent/volume/replica/host"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/volume/lineage"
 )
 
 const (
@@ -24,10 +24,13 @@ const (
 	stallMax = 2 * time.Minute
 	// textMax bounds what is read of an answer.
 	textMax = 4096
+	// lineHeader has the line of a standby's newest snapshot, also if it can take no stream.
+	lineHeader = "Clusterd-Line"
 )
 
 var (
 	errOtherOrder = errors.New("it does not know this machine as the holder")
+	errOlderPeer  = errors.New("its clusterd is older, and does not know the request")
 	errNotApplied = errors.New("it did not take the snapshot")
 )
 
@@ -37,58 +40,50 @@ type peer struct {
 	dataset string
 	term    *registry.Term
 	made    time.Time
-	client  *http.Transport
+	client  host.Client
+
+	isFull      atomic.Bool // at its last answer
+	frees       bool        // see checkFrees
+	measureNext time.Time
+	holes       *holeSupport
 }
 
 func (k *keeper) newPeer(machine, dataset string, term *registry.Term, address func() string) *peer {
-	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
-		own, err := k.pki.Machine() // read anew, because clusterd renews it
-		if err != nil {
-			return nil, err
-		}
-		config := own.ClientTLS(pki.Machine, pki.Control)
-		ofCluster := config.VerifyConnection
-		config.VerifyConnection = func(state tls.ConnectionState) error {
-			err := ofCluster(state)
-			if err == nil && nameOf(&state) != machine {
-				err = errors.New("another machine has its address")
-			}
-			return err
-		}
-		dialer := tls.Dialer{NetDialer: &net.Dialer{Timeout: answerMax}, Config: config}
-		return dialer.DialContext(ctx, "tcp", net.JoinHostPort(address(), strconv.Itoa(k.port)))
-	}
-	return &peer{machine: machine, dataset: dataset, term: term, made: time.Now(), client: &http.Transport{DialTLSContext: dial}}
-}
-
-// nameOf is the machine at the other end of a verified connection.
-func nameOf(state *tls.ConnectionState) string {
-	id, _ := pki.IdentityOf(state.PeerCertificates[0]) // the handshake has checked it
-	return id.Name
+	return &peer{machine: machine, dataset: dataset, term: term, made: time.Now(), holes: k.newHoleSupport(), client: k.host.Peers.Connect(k.pki, machine, address)}
 }
 
 func (p *peer) close() { p.client.CloseIdleConnections() }
 
 // ask returns the standby's snapshots, and tells it which one is current, if one is.
-func (p *peer) ask(ctx context.Context, current registry.SnapshotID) (theirs []registry.SnapshotID, err error) {
+func (p *peer) ask(ctx context.Context, current registry.SnapshotID) (theirCopy, error) {
 	ctx, cancel := context.WithTimeout(ctx, answerMax)
 	defer cancel()
-	text, err := p.call(ctx, http.MethodPost, url.Values{"current": {current.String()}}, nil)
+	text, header, err := p.exchange(ctx, http.MethodPost, url.Values{"current": {current.String()}}, nil)
+	theirs := theirCopy{machine: p.machine}
 	for word := range strings.FieldsSeq(text) {
-		theirs = append(theirs, registry.ParseSnapshotID(word))
+		theirs.newest = registry.ParseSnapshotID(word)
+		theirs.snapshots = append(theirs.snapshots, theirs.newest)
 	}
+	theirs.line = lineage.Parse(header.Get(lineHeader)).At(theirs.newest)
 	return theirs, err
 }
 
 // send streams what write produces. It returns nil once the standby has the snapshot on its disk.
 func (p *peer) send(ctx context.Context, t transfer, write func(context.Context, io.Writer) error) error {
+	query := url.Values{"snapshot": {t.id.String()}, "known": {t.known.String()}, "age": {time.Since(t.at).String()}}
+	if t.whole {
+		query.Set("whole", "")
+	}
+	return p.put(ctx, query, write)
+}
+
+func (p *peer) put(ctx context.Context, query url.Values, write func(context.Context, io.Writer) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	stalled := time.AfterFunc(stallMax, cancel)
 	defer stalled.Stop()
 	body, w := io.Pipe()
 	var writer sync.WaitGroup
-	writer.Go(func() { w.CloseWithError(write(ctx, progressWriter{w, stalled})) })
-	query := url.Values{"snapshot": {t.id.String()}, "known": {t.known.String()}, "age": {time.Since(t.at).String()}}
+	writer.Go(func() { w.CloseWithError(write(p.holes.mark(ctx), progressWriter{w, stalled})) })
 	_, err := p.call(ctx, http.MethodPut, query, body)
 	cancel()
 	body.Close()
@@ -107,29 +102,41 @@ func (w progressWriter) Write(b []byte) (int, error) {
 }
 
 func (p *peer) call(ctx context.Context, method string, query url.Values, body io.Reader) (string, error) {
+	text, _, err := p.exchange(ctx, method, query, body)
+	return text, err
+}
+
+func (p *peer) exchange(ctx context.Context, method string, query url.Values, body io.Reader) (string, http.Header, error) {
 	query.Set("term", termText(p.term))
+	if p.frees {
+		query.Set(freesParameter, "yes")
+	}
 	req, err := http.NewRequestWithContext(ctx, method, "https://standby/datasets/"+p.dataset+"?"+query.Encode(), body)
 	if err != nil {
-		return "", err
+		return "", nil, err
 	}
 	res, err := p.client.RoundTrip(req)
+	p.isFull.Store(err == nil && res.StatusCode == http.StatusInsufficientStorage)
 	// The text goes into the registry, so it must not change with each attempt, as ports do.
 	if _, network := errors.AsType[net.Error](err); network || errors.Is(err, context.Canceled) || errors.Is(err, io.EOF) {
-		return "", fmt.Errorf("it does not answer at TCP port %d", registry.CopiesPort)
+		return "", nil, fmt.Errorf("it does not answer at TCP port %d", registry.CopiesPort)
 	} else if err != nil {
-		return "", err
+		return "", nil, err
 	}
 	defer res.Body.Close()
+	p.holes.theirs.Store(res.Header.Get(holesHeader) != "")
 	answer, err := io.ReadAll(io.LimitReader(res.Body, textMax))
 	switch text := strings.TrimSpace(string(answer)); res.StatusCode {
 	case http.StatusOK:
-		return text, err
+		return text, res.Header, err
+	case http.StatusNotFound:
+		return "", res.Header, errOlderPeer
 	case http.StatusForbidden:
-		return "", errOtherOrder
+		return "", res.Header, errOtherOrder
 	case http.StatusUnprocessableEntity:
-		return "", fmt.Errorf("%w: %s", errNotApplied, text)
+		return "", res.Header, fmt.Errorf("%w: %s", errNotApplied, text)
 	default:
-		return "", errors.New(text)
+		return "", res.Header, errors.New(text)
 	}
 }
 

@@ -3,46 +3,42 @@ package keeper
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
-	"net"
 	"net/http"
+	"path/filepath"
 	"slices"
 	"time"
 
 	"github.com/clusterd/clusterd/agent/hook"
-	"github.com/clusterd/clusterd/agent/volume/replica/pool"
+	"github.com/clusterd/clusterd/agent/volume/replica/host"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/pki"
 )
 
 // standbyKeeps is how many snapshots a standby has. After an election, one of them is usually
 // known to the other standbys, too.
 const standbyKeeps = 3
 
-// serve answers holders until ctx ends.
-func (k *keeper) serve(ctx context.Context, l net.Listener) {
+// peerServer answers other keepers.
+func (k *keeper) peerServer() *http.Server {
 	routes := http.NewServeMux()
 	routes.HandleFunc("POST /datasets/{name}", k.fromHolder((*dataset).answer))
 	routes.HandleFunc("PUT /datasets/{name}", k.fromHolder((*dataset).receive))
-	server := http.Server{Handler: routes, ReadHeaderTimeout: answerMax, IdleTimeout: stallMax, ErrorLog: slog.NewLogLogger(k.log.Handler(), slog.LevelDebug)}
-	defer context.AfterFunc(ctx, func() { server.Close() })()
-	config := &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
-		own, err := k.pki.Machine() // read anew, because clusterd renews it
-		if err != nil {
-			return nil, err
-		}
-		return own.ServerTLS(pki.Machine, pki.Control), nil
-	}}
-	_ = server.Serve(tls.NewListener(l, config)) // it ends with ctx
+	routes.HandleFunc("POST /datasets/{name}/history", k.takeOffer)
+	routes.HandleFunc("PUT /datasets/{name}/history", k.fromHolder((*dataset).receiveHistory))
+	return &http.Server{Handler: routes, ReadHeaderTimeout: answerMax, IdleTimeout: stallMax, ErrorLog: slog.NewLogLogger(k.log.Handler(), slog.LevelDebug)}
 }
 
 // fromHolder admits only the holder of the term that this machine stands by in. The handler is
 // called with the dataset's lock.
 func (k *keeper) fromHolder(handle func(*dataset, http.ResponseWriter, *http.Request)) http.HandlerFunc {
+	return k.fromHolderTo((*registry.Dataset).GetStandbys, handle)
+}
+
+// fromHolderTo is fromHolder for the machines that have a role in the order.
+func (k *keeper) fromHolderTo(role func(*registry.Dataset) []string, handle func(*dataset, http.ResponseWriter, *http.Request)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		d := k.find(r.PathValue("name"))
 		if d == nil {
@@ -52,13 +48,15 @@ func (k *keeper) fromHolder(handle func(*dataset, http.ResponseWriter, *http.Req
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		switch o := d.order; {
-		case o.GetHolder() != nameOf(r.TLS) || termText(o.GetTerm()) != r.URL.Query().Get("term") || !slices.Contains(o.GetStandbys(), k.machine):
+		case o.GetHolder() != k.host.Peers.Caller(r) || termText(o.GetTerm()) != r.URL.Query().Get("term") || !slices.Contains(role(o.Dataset), k.machine):
 			http.Error(w, errOtherOrder.Error(), http.StatusForbidden)
 		case d.failed != nil:
+			w.Header().Set(lineHeader, d.line().String())
 			http.Error(w, d.failed.Error(), http.StatusConflict)
 		case d.streams == nil:
 			http.Error(w, errOtherOrder.Error(), http.StatusForbidden)
 		default:
+			k.announceHoles(w)
 			handle(d, w, r)
 		}
 	}
@@ -66,10 +64,14 @@ func (k *keeper) fromHolder(handle func(*dataset, http.ResponseWriter, *http.Req
 
 // answer lists the snapshots.
 func (d *dataset) answer(w http.ResponseWriter, r *http.Request) {
+	// Someone may have deleted them, which no stream of an idle dataset would show.
+	d.snapshots = slices.DeleteFunc(d.snapshots, func(id registry.SnapshotID) bool { return !exists(d.path(id)) })
+	w.Header().Set(lineHeader, d.line().String())
+	d.descent.answered = d.newest()
 	d.pruneIfFull()
 	if current := r.URL.Query().Get("current"); current != "" && current == d.newest().String() {
-		d.takenAt = time.Now()
-	} else if err := d.keeper.problem(); err != nil {
+		d.takenAt = d.age.sentAfter()
+	} else if err := d.keeper.refusalOf(r); err != nil {
 		http.Error(w, err.Error(), http.StatusInsufficientStorage)
 		return
 	}
@@ -94,7 +96,7 @@ func (d *dataset) receive(w http.ResponseWriter, r *http.Request) {
 	query := r.URL.Query()
 	id, known := registry.ParseSnapshotID(query.Get("snapshot")), registry.ParseSnapshotID(query.Get("known"))
 	age, ageErr := time.ParseDuration(query.Get("age"))
-	at, newest := time.Now().Add(-age), d.newest()
+	at, newest := d.age.sentAfter().Add(-age), d.newest()
 	switch {
 	case d.abortReceiving != nil: // the holder has given that stream up
 		d.abortReceiving()
@@ -103,22 +105,22 @@ func (d *dataset) receive(w http.ResponseWriter, r *http.Request) {
 	case id.Term().Compare(d.order.Term) != 0 || id.Compare(newest) <= 0:
 		http.Error(w, "it has a newer snapshot than the holder", http.StatusConflict)
 		return
+	case newest != known && newest != d.descent.answered: // a stream that the holder had given up has ended well
+		http.Error(w, "its copy has changed since the holder compared it", http.StatusConflict)
+		return
 	case ageErr != nil: // the copy would pass for a current one
 		http.Error(w, "the snapshot's age: "+ageErr.Error(), http.StatusBadRequest)
 		return
 	}
-	var err error
-	if newest != known && !precedes(newest, d.order.Origin) {
-		err = d.keep(newest)
+	err := d.markIncomplete(id)
+	if err == nil {
+		err = d.readStream(d.path(id), &d.abortReceiving, w, r)
 	}
 	if err == nil {
-		err = d.markIncomplete(id)
+		err = d.keepUnlessAncestor(newest, id, known)
 	}
 	if err == nil {
-		err = d.readStream(id, w, r)
-	}
-	if err == nil {
-		err = d.markIncomplete(registry.SnapshotID{})
+		err = d.markComplete(at)
 	}
 	if err = errors.Join(err, d.scan()); err != nil {
 		http.Error(w, err.Error(), http.StatusUnprocessableEntity)
@@ -127,14 +129,17 @@ func (d *dataset) receive(w http.ResponseWriter, r *http.Request) {
 	if d.takenAt = at; newest.Term().Compare(id.Term()) != 0 {
 		hook.Signal(d.wake)
 	}
+	if query.Has("whole") {
+		d.noteRenewed()
+	}
 	if err := d.prune(d.snapshots[max(len(d.snapshots)-standbyKeeps, 0):]); err != nil {
 		d.keeper.log.Warn("old snapshots not deleted", "dataset", d.name, "error", err)
 	}
 }
 
 // readStream gives up the dataset's lock meanwhile. A new order ends the stream, and waits for
-// this function.
-func (d *dataset) readStream(id registry.SnapshotID, w http.ResponseWriter, r *http.Request) error {
+// this function. Until it returns, abort is set.
+func (d *dataset) readStream(path string, abort *func(), w http.ResponseWriter, r *http.Request) error {
 	streams := d.streams
 	streams.ended.Add(1)
 	defer streams.ended.Done()
@@ -142,14 +147,14 @@ func (d *dataset) readStream(id registry.SnapshotID, w http.ResponseWriter, r *h
 	cancel := func() { stop(nil) }
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { _ = http.NewResponseController(w).SetReadDeadline(time.Now()) })() // fails only if the connection has ended
-	d.abortReceiving = cancel
+	*abort = cancel
 	d.mu.Unlock()
-	err := pool.Receive(ctx, d.snapshotDir(), &roomReader{from: r.Body, pool: d.keeper.pool, full: stop})
+	err := d.host.Receive(ctx, filepath.Dir(path), &roomReader{from: r.Body, pool: d.keeper.pool, full: stop, unchecked: -advanceFor(r)})
 	d.mu.Lock()
-	if d.abortReceiving = nil; err != nil {
+	if *abort = nil; err != nil {
 		return cmp.Or(context.Cause(ctx), err)
 	}
-	if info, err := pool.Stat(d.path(id)); err != nil || !info.ReadOnly {
+	if info, err := d.host.Stat(path); err != nil || !info.ReadOnly {
 		return errors.New("the stream did not contain the whole snapshot")
 	}
 	return nil
@@ -158,7 +163,7 @@ func (d *dataset) readStream(id registry.SnapshotID, w http.ResponseWriter, r *h
 // roomReader ends a stream before it fills the pool, in which units may have their volumes.
 type roomReader struct {
 	from      io.Reader
-	pool      *pool.Pool
+	pool      host.Pool
 	full      func(error)
 	unchecked int
 }

@@ -1,48 +1,42 @@
 package keeper
 
 import (
-	"context"
+	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 
-	"golang.org/x/sys/unix"
-
-	"github.com/clusterd/clusterd/agent/atomicfile"
+	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/agent/volume"
-	"github.com/clusterd/clusterd/agent/volume/replica/pool"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/volume/history"
 )
 
-// replacementDir has the volumes' new directories before an exchange, and the former ones after
-// it. No volume has such a name.
-func (k *disk) replacementDir() string { return filepath.Join(k.live(), ".replacement") }
+// Several volumes are replaced as one. Their new directories are staged in replacementDir, whose
+// renaming to replacingDir is the step that counts. From then on no container starts, and whoever
+// finds that directory moves the rest of it into place: this machine after a crash, or a standby
+// that has got such a state. No volume has either name.
 
-// restoreForCaller begins a restore unless it has begun, and waits a while for its end.
-func (d *dataset) restoreForCaller(ctx context.Context, in api.VolumeRestore) (api.VolumeRestored, error) {
-	from, ok := history.Parse(in.Snapshot)
-	if !ok || len(in.Volumes) == 0 {
-		return api.VolumeRestored{}, api.BadRequest("a restore needs volumes, and the name of a snapshot")
-	}
-	kept, done, err := d.history.restore.await(ctx, d.keeper, in.ID, func(context.Context) (history.Snapshot, error) {
-		return d.replaceFrom(d.historyPath(from), in.Volumes)
-	})
-	if !done || err != nil {
-		return api.VolumeRestored{}, err
-	}
-	return api.VolumeRestored{Done: true, Kept: kept.String()}, nil
+// replacementDir can always be deleted: it has staged directories, or the volumes' former ones.
+func (k *disk) replacementDir() string { return filepath.Join(k.live(), ".replacement") }
+func (k *disk) replacingDir() string   { return filepath.Join(k.live(), store.Replacing) }
+
+// replacement gives volumes copies of the directories of their names in source.
+type replacement struct {
+	source  string
+	volumes []string
+	receipt
+	backupHistory string // with a Backup: the content of the volume's historyFile; empty: it has none
 }
 
 // checkReplaceable needs the lock.
 func (d *dataset) checkReplaceable(volumes []string) error {
 	if err := d.checkWritable(); err != nil {
 		return err
-	}
-	if d.order.Successor != "" {
-		return api.Conflict("the volume is moving to another machine; try again afterwards")
 	}
 	for _, volume := range volumes {
 		if !slices.Contains(d.order.Volumes, volume) {
@@ -52,56 +46,103 @@ func (d *dataset) checkReplaceable(volumes []string) error {
 	return d.keeper.checkNoContainer(volumes...)
 }
 
-// replaceFrom replaces volumes with copies of the directories of their names in source, and returns
-// the snapshot of the state before. It holds the lock, so no standby gets a part of the change.
-// After a crash, each volume has either its former or its new content.
-func (d *dataset) replaceFrom(source string, volumes []string) (kept history.Snapshot, err error) {
-	volumes = slices.Compact(slices.Sorted(slices.Values(volumes))) // a second exchange would undo the first
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if err := d.checkReplaceable(volumes); err != nil {
-		return kept, err
+// replace returns the name of the snapshot of the state before. The lock is held, so neither a
+// standby nor a hand-over gets a part of the change.
+func (d *dataset) replace(r replacement) (kept string, err error) {
+	r.volumes = slices.Compact(slices.Sorted(slices.Values(r.volumes)))
+	if err := d.checkReplaceable(r.volumes); err != nil {
+		return "", err
 	}
+	defer d.liftLimit()()                  // for a moment, it has both contents
 	defer os.RemoveAll(d.replacementDir()) // removeUnfinished reports what stays
 	if err := errors.Join(os.RemoveAll(d.replacementDir()), os.Mkdir(d.replacementDir(), 0o700)); err != nil {
-		return kept, err
+		return "", err
 	}
-	for _, volume := range volumes {
-		if err := pool.CopyTree(filepath.Join(source, volume), filepath.Join(d.replacementDir(), volume)); err != nil {
-			return kept, fmt.Errorf("copy volume %s: %w", volume, err)
+	for _, volume := range r.volumes {
+		if err := d.host.CopyTree(filepath.Join(r.source, volume), filepath.Join(d.replacementDir(), volume)); err != nil {
+			return "", fmt.Errorf("copy volume %s: %w", volume, err)
 		}
 	}
-	if err := atomicfile.SyncFS(d.dir); err != nil {
-		return kept, err
+	if err := d.host.SyncFS(d.dir); err != nil { // the slow part, without the store's lock
+		return "", err
 	}
-	if kept, err = d.exchange(volumes); err != nil {
-		return kept, err
+	if kept, err = d.commitReplacement(r); err != nil {
+		return "", err
 	}
-	d.keeper.log.Info("volumes restored", "dataset", d.name, "volumes", volumes, "from", source, "kept", kept.String())
+	d.keeper.log.Info("volumes restored", "dataset", d.name, "volumes", r.volumes, "from", r.source, "kept", kept)
 	d.expireAfterCall() // not earlier: the source may be the oldest of its kind
-	return kept, atomicfile.SyncFS(d.dir)
+	return kept, nil
 }
 
-// exchange puts the replacements in place. The store's lock keeps containers from starting between
-// the check and the exchange, so the snapshot has every write to the former directories.
-func (d *dataset) exchange(volumes []string) (kept history.Snapshot, err error) {
+// commitReplacement holds the store's lock, which keeps containers from starting after the check.
+// So the snapshot has every write to the former directories.
+func (d *dataset) commitReplacement(r replacement) (kept string, err error) {
 	unlock, err := d.keeper.store.Lock()
 	if err != nil {
-		return kept, err
+		return "", err
 	}
 	defer unlock()
-	if err := d.keeper.checkNoContainer(volumes...); err != nil {
-		return kept, err
+	if err := d.keeper.checkNoContainer(r.volumes...); err != nil {
+		return "", err
 	}
-	if kept, err = d.addToHistory(history.BeforeRestore, ""); err != nil {
-		return kept, fmt.Errorf("keep the present state: %w", err)
+	before, err := d.addToHistory(history.BeforeRestore, "")
+	if err != nil {
+		return "", fmt.Errorf("keep the present state: %w", err)
 	}
-	for _, volume := range volumes {
-		if err := unix.Renameat2(unix.AT_FDCWD, filepath.Join(d.replacementDir(), volume), unix.AT_FDCWD, filepath.Join(d.live(), volume), unix.RENAME_EXCHANGE); err != nil {
-			return kept, fmt.Errorf("replace volume %s: %w; the state before the restore is snapshot %s", volume, err, kept)
+	r.Kept = cmp.Or(r.Kept, before.String())
+	text, err := json.Marshal(r.receipt)
+	for _, volume := range r.volumes {
+		err = errors.Join(err, os.WriteFile(filepath.Join(d.replacementDir(), receiptName(volume)), text, 0o600))
+		if r.Backup.ID != "" {
+			err = errors.Join(err, os.WriteFile(filepath.Join(d.replacementDir(), filepath.Base(d.historyFile(volume))), []byte(r.backupHistory), 0o600))
 		}
 	}
-	return kept, nil
+	if err := errors.Join(err, d.host.SyncFS(d.dir)); err != nil {
+		return "", err
+	}
+	if err := os.Rename(d.replacementDir(), d.replacingDir()); err != nil {
+		return "", err
+	}
+	return r.Kept, d.finishReplacement()
+}
+
+// finishReplacement completes a replacement that counts. It can be interrupted anywhere. The lock is held.
+func (d *dataset) finishReplacement() error {
+	entries, err := os.ReadDir(d.replacingDir())
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	if err := errors.Join(os.RemoveAll(d.replacementDir()), os.Mkdir(d.replacementDir(), 0o700)); err != nil {
+		return err
+	}
+	for _, e := range entries {
+		if err := d.putInPlace(e); err != nil {
+			return fmt.Errorf("finish the restore of %s: %w", e.Name(), err)
+		}
+	}
+	if err := os.Remove(d.replacingDir()); err != nil {
+		return err
+	}
+	return d.host.SyncFS(d.dir)
+}
+
+// putInPlace moves an entry of replacingDir into the writable copy. An empty file only takes its
+// predecessor away.
+func (d *dataset) putInPlace(e fs.DirEntry) error {
+	staged, place := filepath.Join(d.replacingDir(), e.Name()), filepath.Join(d.live(), e.Name())
+	info, err := e.Info()
+	if err := errors.Join(err, d.host.SyncDir(d.live())); err != nil { // the renames before must not be lost alone
+		return err
+	}
+	if err := os.Rename(place, filepath.Join(d.replacementDir(), e.Name())); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if !info.IsDir() && info.Size() == 0 {
+		return os.Remove(staged)
+	}
+	return os.Rename(staged, place)
 }
 
 // removeUnfinished deletes what an interrupted restore or import has left, also on a former holder.
@@ -110,5 +151,5 @@ func (d *dataset) removeUnfinished() error {
 	if !d.serves {
 		return nil
 	}
-	return errors.Join(os.RemoveAll(d.replacementDir()), volume.RemoveAbandoned(d.keeper.store, d.live()))
+	return errors.Join(d.finishReplacement(), os.RemoveAll(d.replacementDir()), volume.RemoveAbandoned(d.keeper.store, d.live()))
 }

@@ -8,10 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/clusterd/clusterd/agent/atomicfile"
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/agent/runtime/store"
-	"github.com/clusterd/clusterd/agent/volume/replica/pool"
 	"github.com/clusterd/clusterd/registry"
 )
 
@@ -40,8 +38,19 @@ type standby struct {
 	heardAt      time.Time // zero: it has not answered under this order
 	problem      error
 	problemAt    time.Time
-	rounds       int // good ones in a row, as the successor
-	failures     int // of increments in a row that it could not apply
+	rounds       int                 // good ones in a row, as the successor
+	failures     int                 // of increments in a row that it could not apply
+	needsWhole   bool                // its copy is damaged
+	whole        registry.SnapshotID // the last one that was sent without a parent
+}
+
+// hasCaughtUp says whether units may stop for a move to it. Before its first round as the successor,
+// a small lag may hide a large burst of writes.
+func (s *standby) hasCaughtUp() bool {
+	if s.problem != nil || s.rounds == 0 || s.currentAt.IsZero() {
+		return false
+	}
+	return time.Since(s.currentAt) < caughtUp || s.rounds >= caughtUpRounds
 }
 
 // startSenders begins the rounds, on the holder. The lock is held.
@@ -75,6 +84,7 @@ func (d *dataset) wakeSenders() {
 func (d *dataset) sendRounds(ctx context.Context, s *standby) {
 	defer s.peer.close()
 	for {
+		d.host.Yield(d.name + " to " + s.peer.machine)
 		began := time.Now()
 		err := d.round(ctx, s)
 		if ctx.Err() != nil {
@@ -88,7 +98,7 @@ func (d *dataset) sendRounds(ctx context.Context, s *standby) {
 		if err != nil && s.heardAt.IsZero() && time.Since(s.peer.made) < answerMax { // its order is on its way
 			pause, err = 0, nil
 		}
-		news := (err == nil) != (s.problem == nil) || d.order.Successor == s.peer.machine
+		news := (err == nil) != (s.problem == nil) || d.order.Successor == s.peer.machine || d.barriers.waiting()
 		if err != nil && s.problem == nil {
 			d.keeper.log.Warn("snapshot not sent", "dataset", d.name, "machine", s.peer.machine, "error", err)
 		}
@@ -120,6 +130,7 @@ func (d *dataset) round(ctx context.Context, s *standby) error {
 	if !due {
 		return nil
 	}
+	d.checkFrees(ctx, s)
 	theirs, err := s.peer.ask(ctx, idleAt)
 	if err != nil {
 		return err
@@ -129,10 +140,13 @@ func (d *dataset) round(ctx context.Context, s *standby) error {
 		return err
 	}
 	parent := ""
-	if t.known != (registry.SnapshotID{}) && s.failures < 2 { // some versions of btrfs can't apply every increment
+	if !t.whole {
 		parent = d.path(t.known)
 	}
-	err = s.peer.send(ctx, t, func(ctx context.Context, w io.Writer) error { return pool.Send(ctx, d.path(t.id), parent, w) })
+	err = s.peer.send(ctx, t, func(ctx context.Context, w io.Writer) error { return d.host.Send(ctx, d.path(t.id), parent, w) })
+	if ctx.Err() == nil && isOfBtrfs(err) {
+		d.findLongPaths(t.id)
+	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if errors.Is(err, errNotApplied) {
@@ -143,6 +157,9 @@ func (d *dataset) round(ctx context.Context, s *standby) error {
 			hook.Signal(d.wake) // it is in sync from now on
 		}
 		s.has, s.currentAt, s.failures = t.id, t.at, 0
+		if t.whole {
+			d.ledger.version++ // it needs the history again
+		}
 	}
 	return errors.Join(err, d.pruneSent())
 }
@@ -156,7 +173,7 @@ func (d *dataset) flushIfUnchanged() error {
 	if changed || !d.keeper.claimFlush() {
 		return nil
 	}
-	return atomicfile.SyncFS(d.dir)
+	return d.host.SyncFS(d.dir)
 }
 
 // claimFlush returns false if a dataset has flushed the pool in this round.
@@ -175,7 +192,7 @@ func (k *keeper) claimFlush() bool {
 func (d *dataset) isDue(s *standby) (due bool, idleAt registry.SnapshotID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if s.has != d.newest() || d.needsSnapshot() {
+	if s.has != d.newest() || s.needsWhole || d.needsSnapshot() {
 		return true, idleAt
 	}
 	return s.problem != nil || time.Since(s.heardAt) >= idleEvery, s.has
@@ -205,24 +222,33 @@ type transfer struct {
 	id    registry.SnapshotID
 	known registry.SnapshotID // the newest that both sides have
 	at    time.Time           // when it was last known to be current
+	whole bool                // it is sent without a parent
 }
 
 // prepare takes a snapshot if there is news, and finds what a standby has of it.
-func (d *dataset) prepare(s *standby, theirs []registry.SnapshotID) (t transfer, err error) {
+func (d *dataset) prepare(s *standby, theirs theirCopy) (t transfer, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if !d.serves {
 		return t, d.failed
 	}
+	if err := d.checkNotSetBack(d.order, theirs); err != nil {
+		return t, err
+	}
 	for _, id := range d.snapshots {
-		if slices.Contains(theirs, id) {
+		if slices.Contains(theirs.snapshots, id) {
 			t.known = id
 		}
 	}
 	if s.heardAt = time.Now(); s.has != t.known {
 		s.has, s.currentAt = t.known, time.Time{}
 	}
-	if final, began := d.awaitsFinal(), time.Now(); final || d.needsSnapshot() {
+	if final, began := d.awaitsFinal(), time.Now(); final || s.needsWhole || d.needsSnapshot() {
+		if final {
+			if err := d.flatten(); err != nil {
+				return t, err
+			}
+		}
 		id, err := d.snapshot()
 		if err != nil {
 			return t, err
@@ -232,6 +258,11 @@ func (d *dataset) prepare(s *standby, theirs []registry.SnapshotID) (t transfer,
 		}
 	}
 	t.id, t.at, s.sending = d.newest(), d.takenAt, d.newest()
+	hasParent := t.known != (registry.SnapshotID{}) && exists(d.path(t.known))
+	t.whole = s.needsWhole || !hasParent || s.failures >= 2 // some versions of btrfs can't apply every increment
+	if t.whole {
+		s.needsWhole, s.whole = false, t.id
+	}
 	return t, nil
 }
 
@@ -252,7 +283,7 @@ func (d *dataset) sendLast(ctx context.Context) {
 	if !d.serves {
 		return
 	}
-	if err := atomicfile.SyncFS(d.dir); err != nil {
+	if err := d.host.SyncFS(d.dir); err != nil {
 		d.keeper.log.Warn("last snapshot not sent", "dataset", d.name, "error", err)
 		return
 	}
@@ -261,6 +292,7 @@ func (d *dataset) sendLast(ctx context.Context) {
 	var last streams
 	for _, s := range d.standbys {
 		last.ended.Go(func() {
+			d.host.Yield(d.name + " last to " + s.peer.machine)
 			if err := d.round(ctx, s); err != nil {
 				d.keeper.log.Warn("last snapshot not sent", "dataset", d.name, "machine", s.peer.machine, "error", err)
 			}
@@ -271,11 +303,10 @@ func (d *dataset) sendLast(ctx context.Context) {
 
 // reportStandbys adds what the holder knows of the standbys. The lock is held.
 func (d *dataset) reportStandbys(r *registry.DatasetCopy) {
-	maxLoss := time.Duration(d.order.MaxLossMs) * time.Millisecond
 	for _, id := range slices.Sorted(maps.Keys(d.standbys)) {
 		s := d.standbys[id]
 		lag := time.Since(s.currentAt) // centuries, if that is not known
-		if lag < max(maxLoss-fenceMargin, maxLoss/2) {
+		if lag < d.order.inSyncLag() {
 			r.InSync = append(r.InSync, id)
 		}
 		if s.problem != nil {
@@ -290,7 +321,7 @@ func (d *dataset) reportStandbys(r *registry.DatasetCopy) {
 		// A container that is no unit's would not leave with the units.
 		if err := d.keeper.checkContainers(d.order.Volumes, func(c *store.Container) bool { return c.Unit == "" }); err != nil {
 			r.Problem = "it can't move: " + err.Error()
-		} else if (lag < caughtUp || s.rounds >= caughtUpRounds && !s.currentAt.IsZero()) && s.problem == nil {
+		} else if s.hasCaughtUp() {
 			r.CaughtUp = id
 		}
 		if d.final != (registry.SnapshotID{}) && s.has == d.newest() {

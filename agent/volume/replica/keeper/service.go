@@ -9,8 +9,8 @@ import (
 	"maps"
 	"net"
 	"os"
-	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/coreos/go-systemd/v22/activation"
@@ -20,7 +20,7 @@ import (
 	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/agent/service"
 	"github.com/clusterd/clusterd/agent/volume/replica"
-	"github.com/clusterd/clusterd/agent/volume/replica/pool"
+	"github.com/clusterd/clusterd/agent/volume/replica/host"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/pki"
@@ -68,14 +68,24 @@ func Run(ctx context.Context, log io.Writer) error {
 	if err != nil {
 		return err
 	}
-	k := newKeeper(dir.Dir, registry.CopiesPort, slog.New(slog.NewTextHandler(log, nil)))
-	defer context.AfterFunc(ctx, func() { sockets[0].Close() })()
+	h, err := host.System(dir.Dir, "", registry.CopiesPort)
+	if err != nil {
+		return err
+	}
+	Serve(ctx, h, sockets[0], sockets[1], slog.New(slog.NewTextHandler(log, nil)))
+	return nil
+}
+
+// Serve takes clusterd's orders and calls until ctx ends.
+func Serve(ctx context.Context, h *host.Host, orders, calls net.Listener, log *slog.Logger) {
+	k := newKeeper(h, log)
+	defer context.AfterFunc(ctx, func() { orders.Close() })()
 	defer k.workers.Wait()
-	k.workers.Go(func() { k.serveCalls(ctx, sockets[1]) })
+	k.workers.Go(func() { k.serveCalls(ctx, calls) })
 	for {
-		conn, err := sockets[0].Accept()
+		conn, err := orders.Accept()
 		if ctx.Err() != nil {
-			return nil
+			return
 		} else if err != nil {
 			continue // the connection was given up before it was accepted
 		}
@@ -86,8 +96,7 @@ func Run(ctx context.Context, log io.Writer) error {
 // keeper is the datasets of one machine.
 type keeper struct {
 	store    *store.Dir
-	host     string // at which it listens; empty: all addresses
-	port     int
+	host     *host.Host
 	log      *slog.Logger
 	workers  sync.WaitGroup
 	changed  chan struct{}   // a report has
@@ -101,10 +110,17 @@ type keeper struct {
 
 	initializing chan struct{} // full while a backup repository is created
 	checking     chan struct{} // full while a backup is checked
+	measuring    chan struct{} // full while sizes are measured for a caller
+
+	pressure  atomic.Pointer[pressure] // nil until the pool was looked at
+	scrubbing chan struct{}            // full during a scrub; it guards scrubbed
+	scrubbed  poolScrub
+
+	linking sync.Mutex // held while a volume's link changes
 
 	opening sync.Mutex
-	disk    string     // that the pool is to be on
-	pool    *pool.Pool // nil until it is open
+	disk    string    // that the pool is to be on
+	pool    host.Pool // nil until it is open
 
 	mu        sync.Mutex
 	datasets  map[string]*dataset
@@ -113,9 +129,9 @@ type keeper struct {
 	trouble   error // of the pool or the port; it concerns all datasets
 }
 
-func newKeeper(dir *store.Dir, port int, log *slog.Logger) *keeper {
-	return &keeper{store: dir, port: port, log: log, changed: make(chan struct{}, 1), datasets: map[string]*dataset{}, reports: replica.Reports{},
-		initializing: make(chan struct{}, 1), checking: make(chan struct{}, 1)}
+func newKeeper(h *host.Host, log *slog.Logger) *keeper {
+	return &keeper{store: h.Store, host: h, log: log, changed: make(chan struct{}, 1), datasets: map[string]*dataset{}, reports: replica.Reports{},
+		initializing: make(chan struct{}, 1), checking: make(chan struct{}, 1), measuring: make(chan struct{}, 1), scrubbing: make(chan struct{}, 1)}
 }
 
 // talk serves one connection of clusterd.
@@ -166,6 +182,7 @@ func (k *keeper) take(ctx context.Context, orders replica.Orders) {
 		k.fenceEnded = orders.FenceEnded
 		k.mu.Unlock()
 		k.workers.Go(func() { k.maintain(ctx) })
+		k.workers.Go(func() { k.tendRoom(ctx) })
 	}
 	found, _ := os.ReadDir(k.store.PoolDir()) // the pool's trouble is reported
 	k.mu.Lock()
@@ -182,7 +199,7 @@ func (k *keeper) take(ctx context.Context, orders replica.Orders) {
 		var next order
 		if o, has := orders.Datasets[name]; has {
 			next.Dataset, _ = registry.Decode[registry.Dataset](registry.Record{Value: o.Record}) // clusterd has read it
-			next.inUse = o.InUse
+			next.inUse, next.attempt, next.starting = o.InUse, o.Attempt, o.Starting
 		}
 		d.next.Store(&next)
 		hook.Signal(d.wake)
@@ -210,19 +227,19 @@ func (k *keeper) publish(d *dataset, r replica.Report, empty bool) bool {
 		hook.Signal(k.changed)
 		return false
 	}
-	if had, has := k.reports[d.name]; !has || had.Serves != r.Serves || string(had.Record) != string(r.Record) {
+	if had, has := k.reports[d.name]; !has || !had.Equal(r) || !had.InSyncUntil.Equal(r.InSyncUntil) {
 		k.reports[d.name] = r
 		hook.Signal(k.changed)
 	}
 	return true
 }
 
-func (k *keeper) openPool() (*pool.Pool, error) {
+func (k *keeper) openPool() (host.Pool, error) {
 	k.opening.Lock()
 	defer k.opening.Unlock()
 	var err error
 	if k.pool == nil {
-		k.pool, err = pool.Open(k.store.PoolDir(), k.disk)
+		k.pool, err = k.host.Open(k.store.PoolDir(), k.disk)
 	}
 	return k.pool, err
 }
@@ -239,11 +256,11 @@ func (k *keeper) maintain(ctx context.Context) {
 			err = errors.Join(p.Reserve(0), p.CheckOn(disk))
 		}
 		if !listening {
-			if l, failed := net.Listen("tcp", net.JoinHostPort(k.host, strconv.Itoa(k.port))); failed != nil {
+			if serve, failed := k.host.Peers.Listen(k.pki); failed != nil {
 				err = errors.Join(err, failed)
 			} else {
 				listening = true
-				k.workers.Go(func() { k.serve(ctx, l) })
+				k.workers.Go(func() { serve(ctx, k.peerServer()) })
 			}
 		}
 		k.mu.Lock()

@@ -20,10 +20,11 @@ type slowCall[Out any] struct {
 
 // attempt has its result once done is closed.
 type attempt[Out any] struct {
-	id   string
-	done chan struct{}
-	out  Out
-	err  error
+	id     string
+	done   chan struct{}
+	out    Out
+	err    error
+	cancel context.CancelFunc
 }
 
 // await begins the work unless it has begun, and waits a while for its end. The work goes on when
@@ -31,6 +32,7 @@ type attempt[Out any] struct {
 func (s *slowCall[Out]) await(ctx context.Context, k *keeper, id string, work func(context.Context) (Out, error)) (out Out, ended bool, err error) {
 	a, err := s.begin(id, func(a *attempt[Out]) {
 		ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+		a.cancel = cancel
 		k.workers.Go(func() {
 			defer close(a.done)
 			a.out, a.err = work(ctx)
@@ -48,6 +50,9 @@ func (s *slowCall[Out]) await(ctx context.Context, k *keeper, id string, work fu
 	}
 	select {
 	case <-a.done:
+		if a.err != nil && operationOf(id) != "" {
+			s.forget(a)
+		}
 		return a.out, true, a.err
 	case <-time.After(slowAnswerMax):
 	case <-ctx.Done():
@@ -74,4 +79,22 @@ func (s *slowCall[Out]) begin(id string, start func(*attempt[Out])) (*attempt[Ou
 	s.last = &attempt[Out]{id: id, done: make(chan struct{})}
 	start(s.last)
 	return s.last, nil
+}
+
+// forget lets an operation try again with the same ID.
+func (s *slowCall[Out]) forget(a *attempt[Out]) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.last == a {
+		s.last = nil
+	}
+}
+
+// cancel interrupts an operation's work.
+func (s *slowCall[Out]) cancel(operation string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.last != nil && operationOf(s.last.id) == operation {
+		s.last.cancel()
+	}
 }

@@ -11,9 +11,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/atomicfile"
 	"github.com/clusterd/clusterd/agent/runtime/store"
-	"github.com/clusterd/clusterd/agent/volume/replica/pool"
+	"github.com/clusterd/clusterd/agent/volume/replica/host"
 )
 
 // linked says whether a volume's name leads into this dataset.
@@ -22,10 +21,14 @@ func (d *dataset) linked(volume string) bool {
 	return target == filepath.Join(d.live(), volume)
 }
 
-// link makes a volume's name lead into the dataset. It replaces an empty directory, and nothing else.
+// link makes a volume's name lead into the dataset. It replaces an empty directory, or a link into a
+// dataset that the volume has left, and nothing else.
 func (d *dataset) link(volume string) error {
-	if d.linked(volume) {
+	if d.linked(volume) || d.yields(volume) {
 		return nil
+	}
+	if d.keeper.linkedDisk(volume) != nil {
+		return d.keeper.relink(volume, d)
 	}
 	entry := d.keeper.store.VolumeEntry(volume)
 	if err := os.MkdirAll(filepath.Dir(entry), 0o700); err != nil {
@@ -37,41 +40,49 @@ func (d *dataset) link(volume string) error {
 	if err := os.Symlink(filepath.Join(d.live(), volume), entry); err != nil {
 		return err
 	}
-	return atomicfile.SyncDir(filepath.Dir(entry)) // without the link, a container would get a new, empty volume
+	return d.host.SyncDir(filepath.Dir(entry)) // without the link, a container would get a new, empty volume
 }
 
-func (d *dataset) unlink(volume string) error {
-	if !d.linked(volume) {
-		return nil
+func (d *dataset) unlink(volume string) (err error) {
+	entry := d.keeper.store.VolumeEntry(volume)
+	d.keeper.linking.Lock()
+	linked := d.linked(volume)
+	if linked {
+		err = os.Remove(entry)
 	}
-	return atomicfile.Remove(d.keeper.store.VolumeEntry(volume))
+	d.keeper.linking.Unlock()
+	if !linked || err != nil {
+		return err
+	}
+	return d.host.SyncDir(filepath.Dir(entry))
 }
 
 // adopt gives a volume its directory in the writable copy, with the data that it has had outside
 // the pool. The exchange of the plain directory for the link is the step that counts: before it
 // the copy is begun again, and after it the copy is whole.
-func (d *dataset) adopt(volume string, p *pool.Pool) error {
+func (d *dataset) adopt(volume string, p host.Pool) error {
 	entry, dir := d.keeper.store.VolumeEntry(volume), filepath.Join(d.live(), volume)
-	coming, former := filepath.Join(d.live(), ".adopting."+volume), d.keeper.store.VolumeEntry(".adopted."+volume)
-	if !d.linked(volume) && !exists(dir) && exists(entry) {
-		if err := errors.Join(os.RemoveAll(coming), os.RemoveAll(former), d.checkAdoptable(volume)); err != nil {
-			return err
-		}
-		if err := copyIn(p, entry, coming); err != nil {
-			return errors.Join(err, os.RemoveAll(coming))
-		}
-		if err := d.exchangeForLink(volume, former); err != nil {
-			return errors.Join(err, os.RemoveAll(coming))
-		}
-		if err := atomicfile.SyncFS(filepath.Dir(entry)); err != nil {
+	coming, former := d.coming(volume), d.former(volume)
+	if d.yields(volume) {
+		return nil
+	}
+	if err := d.fetch(volume); err != nil {
+		return err
+	}
+	outside := !d.linked(volume) && exists(entry) && d.order.Sources[volume] == ""
+	if outside && !exists(dir) {
+		if err := d.bringIn(volume, p); err != nil {
 			return err
 		}
 	}
 	if err := d.link(volume); err != nil {
 		return err
 	}
-	if exists(coming) {
-		if err := errors.Join(os.Rename(coming, dir), atomicfile.SyncFS(d.dir)); err != nil {
+	if exists(coming) && !exists(dir) {
+		if err := d.host.SyncFS(filepath.Dir(entry)); err != nil { // after a crash, the link may not be on the disk yet
+			return err
+		}
+		if err := errors.Join(os.Rename(coming, dir), d.host.SyncFS(d.dir)); err != nil {
 			return err
 		}
 	}
@@ -81,11 +92,35 @@ func (d *dataset) adopt(volume string, p *pool.Pool) error {
 	return errors.Join(os.MkdirAll(dir, 0o755), os.RemoveAll(former))
 }
 
+// bringIn copies a volume from where its name leads, and then makes the name lead into the dataset.
+func (d *dataset) bringIn(volume string, p host.Pool) error {
+	entry, coming := d.keeper.store.VolumeEntry(volume), d.coming(volume)
+	if err := errors.Join(os.RemoveAll(coming), os.RemoveAll(d.former(volume)), d.checkAdoptable(volume)); err != nil {
+		return err
+	}
+	stamp, err := changeStamp(entry)
+	if err != nil {
+		return err
+	}
+	if from, pooled := d.keeper.store.Pooled(volume); pooled {
+		err = d.copyFromDataset(from, coming)
+	} else {
+		err = d.copyIn(p, entry, coming)
+	}
+	if err == nil {
+		err = d.exchangeForLink(volume, stamp)
+	}
+	if err != nil && !d.linked(volume) {
+		return errors.Join(err, os.RemoveAll(coming))
+	}
+	return errors.Join(err, d.host.SyncFS(filepath.Dir(entry)))
+}
+
 var errStaysPlain = errors.New("it could not be put into the pool, and stays a plain directory")
 
 // checkAdoptable says why a plain directory must stay one for now.
 func (d *dataset) checkAdoptable(volume string) error {
-	if d.next.Load().GetUnwanted() {
+	if d.next.Load().GetUnwanted() && d.keeper.linkedDisk(volume) == nil {
 		return errStaysPlain
 	}
 	if info, err := d.keeper.store.VolumeInfo(volume); err != nil || len(info.Options) > 0 {
@@ -94,9 +129,9 @@ func (d *dataset) checkAdoptable(volume string) error {
 	return d.keeper.checkNoContainer(volume)
 }
 
-// exchangeForLink leaves the plain directory at former. The store's lock keeps containers from
+// exchangeForLink leaves a plain directory at d.former. The store's lock keeps containers from
 // starting meanwhile.
-func (d *dataset) exchangeForLink(volume, former string) error {
+func (d *dataset) exchangeForLink(volume string, stamp int64) error {
 	unlock, err := d.keeper.store.Lock()
 	if err != nil {
 		return err
@@ -105,24 +140,31 @@ func (d *dataset) exchangeForLink(volume, former string) error {
 	if err := d.checkAdoptable(volume); err != nil {
 		return err
 	}
+	if now, err := changeStamp(d.keeper.store.VolumeEntry(volume)); err != nil || now != stamp { // as by a timer's job
+		return cmp.Or(err, errors.New("it was written to while it was copied"))
+	}
+	if d.keeper.linkedDisk(volume) != nil {
+		return d.keeper.relink(volume, d)
+	}
+	former := d.former(volume)
 	if err := os.Symlink(filepath.Join(d.live(), volume), former); err != nil {
 		return err
 	}
 	return os.NewSyscallError("replace it with a link", unix.Renameat2(unix.AT_FDCWD, former, unix.AT_FDCWD, d.keeper.store.VolumeEntry(volume), unix.RENAME_EXCHANGE))
 }
 
-func copyIn(p *pool.Pool, from, to string) error {
+func (d *dataset) copyIn(p host.Pool, from, to string) error {
 	from, err := filepath.EvalSymlinks(from)
 	if err == nil {
 		err = p.Reserve(store.DiskBytes(from))
 	}
 	if err == nil {
-		err = pool.CopyTree(from, to)
+		err = d.host.CopyTree(from, to)
 	}
 	if err != nil {
 		return err
 	}
-	return atomicfile.SyncFS(to)
+	return d.host.SyncFS(to)
 }
 
 // checkNoContainer returns an error if a running container has one of the volumes, also one that
@@ -132,7 +174,7 @@ func (k *keeper) checkNoContainer(volumes ...string) error {
 }
 
 func (k *keeper) checkContainers(volumes []string, counts func(*store.Container) bool) error {
-	all, err := k.store.List()
+	all, err := k.host.Containers()
 	for _, c := range all {
 		if c.Live != nil && counts(c) && slices.ContainsFunc(c.Volumes, func(v store.Volume) bool { return slices.Contains(volumes, v.Name) }) {
 			return fmt.Errorf("container %s uses it; stop that for a moment", c.Name)

@@ -11,7 +11,7 @@ import (
 	"github.com/clusterd/clusterd/functional/needs"
 )
 
-func must(t *testing.T, err error) {
+func must(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
@@ -30,7 +30,7 @@ func newDisk(t *testing.T) string {
 	return loop.Name()
 }
 
-func newDir(t *testing.T) string {
+func newDir(t testing.TB) string {
 	needs.Root(t)
 	needs.Program(t, "btrfs", "btrfs-progs")
 	dir := filepath.Join(t.TempDir(), "pool")

@@ -2,7 +2,8 @@
 //
 // [Open] mounts the disk of Pool= at the pool's directory. Without one it uses the directory as it
 // is if that is on btrfs, and otherwise mounts a preallocated file there, which [Pool.Reserve]
-// grows. The other functions work on subvolumes, with the program btrfs.
+// grows and [Pool.Shrink] shrinks. The other functions work on subvolumes, with the program btrfs
+// or, where they are called often, with its system calls.
 //
 // What is kept in a pool is the business of package replica/keeper.
 package pool

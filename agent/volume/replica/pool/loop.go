@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -57,18 +56,22 @@ func openFree(control *os.File) (*os.File, error) {
 	return os.OpenFile(path, os.O_RDWR, 0)
 }
 
-// loopOf returns the loop device that is mounted at dir; empty if there is none.
-func loopOf(dir string) (string, error) {
-	mounts, err := os.ReadFile("/proc/self/mounts")
-	for _, line := range slices.Backward(strings.Split(string(mounts), "\n")) {
-		if f := strings.Fields(line); len(f) > 1 && f[1] == dir && strings.HasPrefix(f[0], "/dev/loop") {
-			return f[0], nil
-		}
+// backs says whether a device is the loop device of a file.
+func backs(image, device string) bool {
+	var file unix.Stat_t
+	if !strings.HasPrefix(device, "/dev/loop") || unix.Stat(image, &file) != nil {
+		return false
 	}
-	return "", err
+	loop, err := os.Open(device)
+	if err != nil {
+		return false
+	}
+	defer loop.Close()
+	info, err := unix.IoctlLoopGetStatus64(int(loop.Fd()))
+	return err == nil && info.Inode == file.Ino
 }
 
-// resize tells a loop device that its file has grown.
+// resize tells a loop device that its file has another size.
 func resize(device string) error {
 	loop, err := os.OpenFile(device, os.O_RDWR, 0)
 	if err != nil {

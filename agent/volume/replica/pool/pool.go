@@ -8,21 +8,11 @@ import (
 	"os/exec"
 	"path/filepath"
 	"sync"
+	"time"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/atomicfile"
-)
-
-const (
-	// headroomBytes are kept free in a file's pool: writers must not outrun its growth, and
-	// btrfs allocates space in large chunks.
-	headroomBytes = 1 << 30
-	// stepBytes is the least by which the file grows, and minBytes the least that is of use.
-	stepBytes = 512 << 20
-	minBytes  = 256 << 20
-	// diskReserveBytes stay free on the disk below the file, for the registry and for logs.
-	diskReserveBytes = 512 << 20
 )
 
 // Available says whether this machine has the programs of btrfs. Whether the kernel has it too
@@ -39,8 +29,16 @@ func Available() bool {
 // Pool is a mounted pool.
 type Pool struct {
 	Dir  string
-	disk string     // Pool= when it was opened
-	mu   sync.Mutex // held while it grows
+	disk string // Pool= when it was opened
+
+	device     string // the loop device; empty: the pool is not in a file
+	sharesDisk bool   // it is a directory of the machine's own disk
+
+	mu         sync.Mutex // held while it grows
+	promisedAt time.Time  // of the last reservation
+	endShrink  func()     // interrupts Shrink, and waits for its work; nil: there is none
+
+	quotas sync.Mutex // held while they change
 }
 
 func (p *Pool) image() string { return p.Dir + ".img" }
@@ -49,7 +47,11 @@ func (p *Pool) image() string { return p.Dir + ".img" }
 // on btrfs; empty: the pool is in dir itself, or in a file beside it.
 func Open(dir, disk string) (*Pool, error) {
 	p := &Pool{Dir: dir, disk: disk}
-	if err := p.open(); err != nil {
+	err := p.open()
+	if err == nil {
+		err = p.locate()
+	}
+	if err != nil {
 		return nil, fmt.Errorf("open the pool %s: %w", dir, err)
 	}
 	return p, nil
@@ -93,8 +95,14 @@ func (p *Pool) format() error {
 	}
 	defer f.Close()
 	defer os.Remove(f.Name()) // the next attempt reuses what stays
-	if err := extend(f, 0, headroomBytes+stepBytes); err != nil {
+	spare, err := p.spareBytes()
+	if err != nil {
 		return err
+	} else if spare < minBytes {
+		return fmt.Errorf("the disk of %s %w; make room there", filepath.Dir(p.Dir), ErrFull)
+	}
+	if err := unix.Fallocate(int(f.Fd()), 0, 0, room{spare: spare}.growth(0)); err != nil {
+		return os.NewSyscallError("fallocate", err)
 	}
 	if err := run("mkfs.btrfs", "--quiet", "--nodiscard", "--metadata", "single", f.Name()); err != nil {
 		return err
@@ -103,67 +111,4 @@ func (p *Pool) format() error {
 		return err
 	}
 	return atomicfile.Rename(f.Name(), p.image())
-}
-
-// extend allocates up to so many more bytes for a file, as far as its disk can spare them.
-func extend(f *os.File, sizeBytes, moreBytes int64) error {
-	spare, err := freeBytes(filepath.Dir(f.Name()))
-	if err != nil {
-		return err
-	}
-	if moreBytes = min(moreBytes, spare-diskReserveBytes) &^ (1<<20 - 1); moreBytes < minBytes {
-		return fmt.Errorf("the disk of %s has less than %d MiB free; make room there", filepath.Dir(f.Name()), (diskReserveBytes+minBytes)>>20)
-	}
-	return os.NewSyscallError("fallocate", unix.Fallocate(int(f.Fd()), 0, sizeBytes, moreBytes))
-}
-
-func freeBytes(dir string) (int64, error) {
-	var st unix.Statfs_t
-	err := unix.Statfs(dir, &st)
-	return int64(st.Bavail) * int64(st.Bsize), os.NewSyscallError("statfs", err)
-}
-
-// Reserve grows the pool until it has room for so many bytes, and some more. It fails only if the
-// pool is nearly full with them.
-func (p *Pool) Reserve(bytes int64) error {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	free, err := freeBytes(p.Dir)
-	if err != nil || free >= bytes+headroomBytes {
-		return err
-	}
-	grown := p.grow(bytes + headroomBytes - free + stepBytes)
-	if free, err = freeBytes(p.Dir); err != nil || free >= bytes+minBytes {
-		return err
-	}
-	if grown != nil {
-		return fmt.Errorf("the pool %s is full, and can't grow: %w", p.Dir, grown)
-	}
-	return fmt.Errorf("the pool %s is full; make room on its disk", p.Dir)
-}
-
-// grow does nothing for a pool that is not in a file.
-func (p *Pool) grow(moreBytes int64) error {
-	device, err := loopOf(p.Dir)
-	if err != nil || device == "" {
-		return err
-	}
-	f, err := os.OpenFile(p.image(), os.O_RDWR, 0)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil // the device is somebody else's
-	} else if err != nil {
-		return err
-	}
-	defer f.Close()
-	info, err := f.Stat()
-	if err == nil {
-		err = extend(f, info.Size(), moreBytes)
-	}
-	if err == nil {
-		err = errors.Join(f.Sync(), resize(device))
-	}
-	if err != nil {
-		return err
-	}
-	return run("btrfs", "filesystem", "resize", "max", p.Dir)
 }

@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"time"
 	"unsafe"
@@ -27,10 +28,18 @@ func Create(path string) error {
 }
 
 // Snapshot makes a read-only copy of a subvolume, as it is at one instant.
-func Snapshot(from, to string) error { return run("btrfs", "subvolume", "snapshot", "-r", from, to) }
+func Snapshot(from, to string) error { return snapshot(to, "-r", from) }
 
 // Clone makes a writable copy of a subvolume.
-func Clone(from, to string) error { return run("btrfs", "subvolume", "snapshot", from, to) }
+func Clone(from, to string) error { return snapshot(to, from) }
+
+func snapshot(to string, args ...string) error {
+	if err := run("btrfs", slices.Concat([]string{"subvolume", "snapshot"}, args, []string{to})...); err != nil {
+		return err
+	}
+	dropInheritedLimit(to)
+	return nil
+}
 
 // Delete removes subvolumes.
 func Delete(paths ...string) error {
@@ -40,19 +49,30 @@ func Delete(paths ...string) error {
 	return run("btrfs", append([]string{"subvolume", "delete"}, paths...)...)
 }
 
-// Send writes a snapshot as a stream. With a parent, it has only the difference to that.
-func Send(ctx context.Context, snapshot, parent string, w io.Writer) error {
+// Send writes a snapshot as a stream. With a parent, it has only the difference to that. Data that
+// it shares with one of the sources, which the receiver must have too, is not sent but shared.
+func Send(ctx context.Context, snapshot, parent string, w io.Writer, sources ...string) error {
 	args := []string{"send", "--quiet"}
+	if ctx.Value(holesKey{}) != nil {
+		args = append(args, "--proto", "2")
+	}
 	if parent != "" {
 		args = append(args, "-p", parent)
+		for _, source := range sources {
+			args = append(args, "-c", source)
+		}
 	}
 	cmd := exec.CommandContext(ctx, "btrfs", append(args, snapshot)...)
 	return finish(cmd, func() error { return program.Stream(ctx, cmd, w) })
 }
 
 // Receive makes a snapshot in dir from a stream, which can reach nothing outside dir. The parent
-// must be there, too. After an error, a part of the snapshot may be left.
+// must be in the pool. After an error, a part of the snapshot may be left.
 func Receive(ctx context.Context, dir string, r io.Reader) error {
+	dir, err := receivePath(dir)
+	if err != nil {
+		return err
+	}
 	cmd := exec.CommandContext(ctx, "btrfs", "--quiet", "receive", "--chroot", "-e", dir)
 	cmd.Stdin = r
 	if err := finish(cmd, cmd.Run); err != nil {
@@ -65,6 +85,7 @@ func Receive(ctx context.Context, dir string, r io.Reader) error {
 type Info struct {
 	Changed  uint64 // the transaction that changed it last; a snapshot inherits it
 	ReadOnly bool
+	Created  time.Time
 }
 
 // subvolumeInfo is struct btrfs_ioctl_get_subvol_info_args.
@@ -73,7 +94,9 @@ type subvolumeInfo struct {
 	flags    uint64
 	_        [3 * 16]byte
 	ctransid uint64
-	_        [3*8 + 4*16 + 8*8]byte
+	_        [3*8 + 16]byte
+	otime    int64
+	_        [8 + 2*16 + 8*8]byte
 }
 
 // Stat starts no process: it is called for every idle volume in every round.
@@ -84,17 +107,22 @@ func Stat(path string) (Info, error) {
 	}
 	defer unix.Close(fd)
 	var info subvolumeInfo
-	const reads = unix.FS_IOC_GETFLAGS & 0xe0000000 // the bits differ between processors
 	const getSubvolumeInfo, readOnly = reads | unsafe.Sizeof(info)<<16 | 0x94<<8 | 60, 1
 	if _, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(fd), getSubvolumeInfo, uintptr(unsafe.Pointer(&info))); errno != 0 {
 		return Info{}, &os.PathError{Op: "read the state of subvolume", Path: path, Err: errno}
 	}
-	return Info{Changed: info.ctransid, ReadOnly: info.flags&readOnly != 0}, nil
+	return Info{Changed: info.ctransid, ReadOnly: info.flags&readOnly != 0, Created: time.Unix(info.otime, 0)}, nil
 }
 
 // CopyTree copies a directory with all attributes, into a pool.
 func CopyTree(from, to string) error {
-	return run("cp", "--archive", "--reflink=auto", "--no-target-directory", from, to)
+	cmd := exec.Command("cp", "--archive", "--reflink=auto", "--no-target-directory", from, to)
+	cmd.Env = append(os.Environ(), "LC_ALL=C")
+	err := finish(cmd, cmd.Run)
+	if err != nil && strings.HasSuffix(err.Error(), "uota exceeded") {
+		return &os.PathError{Op: "copy to", Path: to, Err: unix.EDQUOT}
+	}
+	return err
 }
 
 func run(name string, args ...string) error {

@@ -204,6 +204,7 @@ func (w *waiter) conclude(ctx context.Context, client *api.Client) error {
 	if r.Failure != nil { // the unit may be between two failures
 		return w.releaseError(ctx, client)
 	}
+	w.warnOfUnhealthy(ctx, client)
 	if w.noticed != "" || w.live.Terminal() {
 		w.p.Note("release %d of %s is good", r.Number, w.release.Set)
 	}

@@ -292,6 +292,9 @@ func (w *waiter) observe(u api.Unit, now time.Time) {
 		g.Back = r
 	}
 	o := g.Evaluate(u)
+	if w.releasing() && u.Release != nil && u.Release.Syncing {
+		o = deploy.Outcome{Waiting: "its work is being copied to the standbys; see clusterctl volume list"}
+	}
 	if o.Waiting != w.last[u.Name].Waiting || w.stood[u.Name].IsZero() {
 		w.stood[u.Name] = now
 	}

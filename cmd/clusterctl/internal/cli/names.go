@@ -166,8 +166,8 @@ func ResolveUnits(ctx context.Context, client *api.Client, verb string, args []s
 	lines := make([]string, len(unknown))
 	for i, name := range unknown {
 		lines[i] = NotInRegistry(verb, name)
-		if near := SuggestUnit(ctx, client, name); near != "" {
-			lines[i] = fmt.Sprintf("%s %s: not in the registry; did you mean %s?", verb, name, near)
+		if fix := SuggestFix(ctx, client, verb, name); fix != "" {
+			lines[i] = fmt.Sprintf("%s %s: not in the registry; %s", verb, name, fix)
 		}
 	}
 	return nil, api.NoSuchUnit.Errorf("%s", strings.Join(lines, "\n"))

@@ -54,19 +54,17 @@ var foreignCommands = map[string]string{
 	"nodes":         "see clusterctl list-machines",
 	"api-resources": "there are units, machines, secrets and volumes: clusterctl --help",
 	// docker
-	"pull":        "a machine pulls an image when a unit needs it: clusterctl start UNIT",
-	"push":        "push images to an image registry where they are built, with docker push or skopeo copy",
-	"build":       "images are built elsewhere, and named in Image=: clusterctl run IMAGE",
+	"push":        "see clusterctl image push --help",
+	"build":       "use clusterctl compose build; clusterctl apply builds the images of .build files",
 	"images":      "each machine has its own images: clusterctl shell MACHINE -- nsrun images",
 	"rmi":         "each machine removes its own images: clusterctl shell MACHINE -- nsrun rmi",
-	"port":        "see clusterctl names UNIT",
+	"port":        "use clusterctl compose port SERVICE PORT, or clusterctl names UNIT",
 	"rename":      "a unit is named after its file: submit it under the new name, and destroy the old one",
 	"login":       "logins are kept on the machines: nsrun login there",
 	"service":     "services are units: clusterctl --help",
-	"stack":       "a stack is a directory: clusterctl apply --help",
-	"compose":     "a project is a directory of units: clusterctl apply --help",
-	"up":          "see clusterctl apply --help",
-	"down":        "to remove a directory's units: clusterctl destroy UNIT",
+	"stack":       "a stack is a compose project: clusterctl compose -f FILE -p NAME up -d",
+	"up":          "use clusterctl compose up; for unit files, clusterctl apply DIRECTORY",
+	"down":        "use clusterctl compose down; for unit files, clusterctl destroy --set NAME",
 	"swarm":       "a cluster begins on a machine: clusterd init, then clusterctl token create",
 	"node":        "see clusterctl machine --help",
 	"node ls":     "see clusterctl list-machines",
@@ -102,7 +100,7 @@ func UnknownCommand(cmd *cobra.Command, words []string) error {
 	name := words[0]
 	fix := "see " + cmd.CommandPath() + " --help"
 	meant := equivalentCommands(cmd, name)
-	aboutUnits := name == "enable" || name == "disable" // not the ingress's
+	aboutUnits := slices.Contains([]string{"enable", "disable", "up", "down", "build", "port"}, name) // not only a subcommand of that name
 	if advice := adviceFor(words); (len(meant) == 0 || aboutUnits) && advice != "" && !cmd.HasParent() {
 		return UsageError("no command %q; %s", name, advice)
 	}

@@ -75,28 +75,56 @@ func (p Push) from(ctx context.Context, arg string) error {
 	if arg == "-" {
 		return p.File(ctx, os.Stdin)
 	}
-	_, notName := image.ParseReference(arg)
-	in, err := os.Open(arg)
-	if err != nil && (notName != nil || strings.Contains(arg, ".tar") || !errors.Is(err, fs.ErrNotExist)) {
-		return cli.FileError(err)
-	}
+	a, tool, err := openImage(ctx, arg)
 	if err != nil {
-		var tool string
-		if in, tool, err = builder.Save(ctx, arg); err != nil {
-			return err
-		}
+		return err
+	}
+	if tool != "" {
 		p.Note("clusterctl: note: taking %s from %s", arg, tool)
 		p.Name = cmp.Or(p.Name, arg) // podman calls it localhost/NAME
 	}
-	return p.File(ctx, in)
+	return p.archive(ctx, a)
+}
+
+// openImage opens an archive, or else a tool's image: a program or its sources often have the image's name.
+func openImage(ctx context.Context, arg string) (a *archive.Archive, tool string, _ error) {
+	_, notName := image.ParseReference(arg)
+	isPath := notName != nil || strings.Contains(arg, ".tar")
+	var notArchive error
+	switch in, err := os.Open(arg); {
+	case err == nil:
+		if a, notArchive = openArchive(ctx, in); notArchive == nil || isPath {
+			return a, "", notArchive
+		}
+	case isPath || !errors.Is(err, fs.ErrNotExist):
+		return nil, "", cli.FileError(err)
+	}
+	in, tool, err := builder.Save(ctx, arg)
+	if err != nil {
+		return nil, "", cmp.Or(notArchive, err)
+	}
+	a, err = openArchive(ctx, in)
+	return a, tool, err
+}
+
+func openArchive(ctx context.Context, in *os.File) (*archive.Archive, error) {
+	a, err := archive.OpenFile(ctx, in)
+	if err != nil {
+		return nil, cli.UsageError("%v", err)
+	}
+	return a, nil
 }
 
 // File pushes the images of an archive or a layout, and closes it.
 func (p Push) File(ctx context.Context, in *os.File) error {
-	a, err := archive.OpenFile(ctx, in)
+	a, err := openArchive(ctx, in)
 	if err != nil {
-		return cli.UsageError("%v", err)
+		return err
 	}
+	return p.archive(ctx, a)
+}
+
+func (p Push) archive(ctx context.Context, a *archive.Archive) error {
 	defer a.Close()
 	architecture, err := Architecture(ctx, p.Client)
 	if err != nil {

@@ -32,15 +32,17 @@ func OfProject(ctx context.Context, c Cluster, services []Service) (found map[st
 	answers := c.ask(ctx, usages)
 	found = map[string]compose.ImageVolumes{}
 	for i, s := range services {
-		now, err := c.deployedAs(ctx, s, unitOf(s, services, members.Units))
+		now, err := c.deployedAs(ctx, s, unitOf(s, services, members.Units), members.Units)
 		if err != nil {
 			return nil, nil, err
 		}
 		image := usages[i].image
 		if volumes := decide(c.Set, image, *answers[image], now); len(volumes.Paths) > 0 {
+			volumes.Added = c.added(ctx, image, volumes.Unkept, now)
 			found[s.Name] = volumes
 		}
-		if err := answers[image].err; err != nil && now.image != image && !c.IsBuilt(image) {
+		mayLose := now.runs && !now.unchanged
+		if err := answers[image].err; err != nil && (now.image != image || mayLose) && !c.IsBuilt(image) {
 			why, _, _ := strings.Cut(err.Error(), "\n")
 			warnings = append(warnings, fmt.Sprintf("service %s: it is not known whether %s declares a VOLUME, so add the paths of its data to volumes: %s", s.Name, image, why))
 		}
@@ -52,6 +54,8 @@ func OfProject(ctx context.Context, c Cluster, services []Service) (found map[st
 type deployed struct {
 	usage
 	runs, unchanged bool
+	outdated        bool // its image's name stands for a newer one
+	startTimeout    string
 }
 
 // stem is the name of a service's first unit, without the part that depends on its replicas.
@@ -74,7 +78,7 @@ func unitOf(s Service, all []Service, members []api.Unit) (renamed *api.Unit) {
 	return renamed
 }
 
-func (c Cluster) deployedAs(ctx context.Context, s Service, u *api.Unit) (d deployed, err error) {
+func (c Cluster) deployedAs(ctx context.Context, s Service, u *api.Unit, members []api.Unit) (d deployed, err error) {
 	if u == nil {
 		return d, nil
 	}
@@ -84,12 +88,14 @@ func (c Cluster) deployedAs(ctx context.Context, s Service, u *api.Unit) (d depl
 		if text, err = c.Client.File(ctx, u.Hash); err != nil {
 			return d, err
 		}
+		text, d.startTimeout = cutStartTimeout(text)
+		next, _ := cutStartTimeout(s.Text) // it has them for an older leader
 		before, errBefore := unit.Parse(string(u.Name), text)
-		after, errAfter := unit.Parse(string(u.Name), s.Text)
+		after, errAfter := unit.Parse(string(u.Name), next)
 		same = errBefore == nil && errAfter == nil && before.SameOnMachine(after)
 	}
 	unchanged := same && u.Name == s.Unit && len(u.OldImages) == 0
-	return deployed{usageOf(u.Name, text), u.Template || u.Target == api.TargetLaunched, unchanged}, nil
+	return deployed{usageOf(u.Name, text), isStarted(u.Name, members), unchanged, len(u.OldImages) > 0, d.startTimeout}, nil
 }
 
 // decide takes a volume from a service only for another image that is known to lack it. A tag may
@@ -107,6 +113,7 @@ func decide(set, image string, a answer, now deployed) (v compose.ImageVolumes) 
 	if now.runs {
 		v.Unkept = now.uncovered(v.Paths)
 		v.Unchanged = now.unchanged && len(v.Unkept) > 0
+		v.StartTimeout = now.startTimeout
 	}
 	return v
 }

@@ -94,8 +94,8 @@ func NewJournal(p *cli.Program) *cobra.Command {
 				return olderJournal(ctx, p, client, ask, output)
 			}
 			if api.ExitCode(err) == api.ExitUnknown && !several {
-				if near := cli.SuggestUnit(ctx, client, unit.Name(ask.Units[0])); near != "" {
-					return cli.Failure(api.ExitUnknown, "%v; did you mean %s?", err, near)
+				if fix := cli.SuggestFix(ctx, client, "journal", unit.Name(ask.Units[0])); fix != "" {
+					return cli.Failure(api.ExitUnknown, "%v; %s", err, fix)
 				}
 			}
 			return err

@@ -177,7 +177,7 @@ func runDrain(ctx context.Context, p *cli.Program, client *api.Client, machines 
 	for {
 		names, err := d.left(limited, client)
 		if err == nil && len(names) == 0 {
-			if err = d.awaitImages(limited, client); err == nil {
+			if err = errors.Join(d.awaitVolumes(limited, client), d.awaitImages(limited, client)); err == nil {
 				return d.done(machines)
 			}
 		} else if err == nil {
@@ -434,7 +434,7 @@ func (d *drain) failure(exit int, what, then string) error {
 		if l.Blocked != "" {
 			lines = append(lines, fmt.Sprintf("  %s can't leave: %s", name, l.Blocked))
 		} else {
-			lines = append(lines, fmt.Sprintf("  %s is still moving: %s", name, l.Waiting))
+			lines = append(lines, fmt.Sprintf("  %s is still moving: waiting for %s", name, l.Waiting))
 		}
 	}
 	lines = append(lines, output.Map(d.failed, func(text string) string { return "  " + text })...)

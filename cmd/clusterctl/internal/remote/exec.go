@@ -96,7 +96,11 @@ func oneTarget(cmd *cobra.Command, client *api.Client, arg, machine string) (Tar
 			choice = append(choice, string(t.Name))
 		}
 	}
-	return Target{}, cli.UsageError("%s %s: that matches %d; choose one: %s", cmd.Name(), arg, len(all), strings.Join(choice, ", "))
+	fix := strings.Join(choice, ", ")
+	if u, _ := client.Unit(cmd.Context(), all[0].Name); cli.ServiceOf(u) != "" && cmd.Name() == "exec" { // only for a hint
+		fix += fmt.Sprintf("; or take the first: clusterctl compose -p %s exec %s", u.Set, cli.ServiceOf(u))
+	}
+	return Target{}, cli.UsageError("%s %s: that matches %d; choose one: %s", cmd.Name(), arg, len(all), fix)
 }
 
 // NewShell builds the command shell.

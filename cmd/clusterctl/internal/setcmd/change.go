@@ -26,6 +26,8 @@ type Change struct {
 	// Data carries out a rollback that includes the volumes; nil: they stay as they are.
 	Data func(context.Context, DataRollback) error
 	Yes  bool // Data asks no question
+
+	shown []api.DataEffect // by the plan
 }
 
 // Rollback makes a new release with the content of an earlier one.
@@ -46,13 +48,15 @@ func (c Change) Rollback(ctx context.Context, numbers []uint64) error {
 		return err
 	}
 	request := api.ReleaseRequest{BackTo: to.Number, Why: c.Why}
-	if _, err := api.DryRunReleaseCall.At(c.Set).Do(ctx, c.Client, request); err != nil {
+	checked, err := api.DryRunReleaseCall.At(c.Set).Do(ctx, c.Client, request)
+	if err != nil {
 		return fmt.Errorf("rollback: %w", err)
 	}
 	text, err := c.differences(ctx, present, to)
 	if err != nil {
 		return fmt.Errorf("rollback: %w", err)
 	}
+	c.shown, text = checked.Data, DataLines(checked.Data)+text
 	if c.Data != nil {
 		return c.rollBackWithData(ctx, set, present, to, text)
 	}
@@ -73,7 +77,11 @@ func (c Change) release(ctx context.Context, request api.ReleaseRequest) error {
 	if err != nil {
 		return fmt.Errorf("rollback: %w", err)
 	}
-	for _, note := range append(released.Notes, "jobs are not run or undone; the next clusterctl apply undoes this rollback, so change the directory, too") {
+	return c.awaitRelease(ctx, released)
+}
+
+func (c Change) awaitRelease(ctx context.Context, released api.Released) error {
+	for _, note := range append(OtherNotes(released.Notes, c.shown), "jobs are not run or undone; the next clusterctl apply undoes this rollback, so change the directory, too") {
 		c.Note("clusterctl: note: %s", note)
 	}
 	return c.Wait.Release(ctx, c.Program, c.Client, "rollback", await.Release{Released: released, Set: c.Set})

@@ -15,6 +15,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/await"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/setcmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/unitfile"
 	"github.com/clusterd/clusterd/cmd/clusterctl/provision"
 	"github.com/clusterd/clusterd/cmd/clusterctl/unitdir"
@@ -24,7 +25,9 @@ import (
 )
 
 // NewApply builds the command apply.
-func NewApply(p *cli.Program) *cobra.Command {
+func NewApply(p *cli.Program) *cobra.Command { return newApply(p, nil) }
+
+func newApply(p *cli.Program, selection *Selection) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "apply DIRECTORY|FILE|-...",
 		Short: "Make the cluster match a directory of unit files, or a compose file",
@@ -55,7 +58,7 @@ for that set, unless --set names it. See clusterctl help compose.
 
 The image of a .build file is built here, with docker, podman or buildah, and pushed into
 the set, unless the cluster has it from the same files. Units get the latest push of
-their images.
+their images, and with --pull the images that their tags stand for now.
 
 With -, files come from standard input, each after a line such as "# web.service", as
 systemctl cat writes them.`,
@@ -71,7 +74,10 @@ systemctl cat writes them.`,
 	yes := flags.BoolP("yes", "y", false, "don't ask")
 	dry := flags.Bool("dry-run", false, "show what would be done, and change nothing")
 	rebuild := flags.Bool("rebuild", false, "build the images of .build files, even if their files are unchanged")
+	pull := flags.Bool("pull", false, "look up the tags of images, and update the units whose tags have moved")
+	noPrecheck := flags.Bool("no-precheck", false, "run a migration even if later units seem to lack their images or room")
 	jobTimeout := flags.Duration("job-timeout", api.JobTimeout, "how long a job that other units come after may run")
+	noSnapshot := flags.Bool("allow-no-snapshot", false, "begin the release even if a snapshot of its volumes fails")
 	allow := unitfile.AddAllowUnknown(cmd)
 	why := cli.AddMessageFlag(cmd)
 	stdin := unitfile.AddName(cmd)
@@ -81,7 +87,7 @@ systemctl cat writes them.`,
 		if err := unitfile.CheckName("apply", *stdin, args); err != nil {
 			return err
 		}
-		target, err := chooseSet(p, cmd, env, *set, args)
+		target, err := chooseSet(p, cmd, env, selection, *set, args)
 		if err != nil {
 			return err
 		}
@@ -89,8 +95,9 @@ systemctl cat writes them.`,
 		if err != nil {
 			return err
 		}
-		a := application{p: p, client: client, env: env, images: env.Images, request: api.Apply{AllowUnknown: *allow, Why: *why}}
-		a.jobTimeout, a.rebuild = *jobTimeout, *rebuild
+		a := application{p: p, client: client, env: env, selection: selection, images: env.Images, request: api.Apply{AllowUnknown: *allow, Why: *why}}
+		a.jobTimeout, a.rebuild, a.needsSnapshot = *jobTimeout, *rebuild, !*noSnapshot
+		a.pull, a.noPrecheck = *pull, *noPrecheck
 		return a.run(cmd.Context(), target, applyOptions{args: args, stdin: *stdin, yes: *yes, dry: *dry, wait: wait})
 	})
 	return cmd
@@ -119,17 +126,23 @@ func (a *application) run(ctx context.Context, target deploy.Set, o applyOptions
 	if err := a.prepare(ctx, target, o.args, o.stdin); err != nil {
 		return err
 	}
+	if err := a.checkKeeping(ctx); err != nil {
+		return err
+	}
 	if done, err := a.confirm(ctx, o.yes, o.dry); done || err != nil {
 		return a.locate(err)
 	}
 	if err := a.build(ctx); err != nil {
 		return err
 	}
+	if err := a.recordPulls(ctx, target.Name); err != nil {
+		return err
+	}
 	switch outdated, err := a.reviewBuilds(ctx); {
 	case err != nil:
 		return err
 	case outdated && !o.replanned:
-		a.p.Note("clusterctl: note: a built image declares a VOLUME, so the plan is made again")
+		a.p.Note("clusterctl: note: a new image declares a VOLUME, so the plan is made again")
 		again.rebuild, o.replanned = false, true
 		return again.run(ctx, target, o)
 	}
@@ -192,16 +205,20 @@ func filesToApply(paths []unitfile.Argument, stdin string) ([]unitfile.Source, e
 // application is one run of apply: it reads what package deploy needs for its plan, shows
 // the plan, and sends it.
 type application struct {
-	p         *cli.Program
-	client    *api.Client
-	env       *unitfile.Environment
-	images    map[string]string // of --image, by unit
-	sources   map[*deploy.Text]unitfile.Source
-	plan      deploy.Plan
-	diffs     map[unit.Name]string // how a changed unit's text differs
-	request   api.Apply
-	provision provision.Plan
+	p          *cli.Program
+	client     *api.Client
+	env        *unitfile.Environment
+	images     map[string]string // of --image, by unit
+	sources    map[*deploy.Text]unitfile.Source
+	plan       deploy.Plan
+	diffs      map[unit.Name]string // how a changed unit's text differs
+	request    api.Apply
+	provision  provision.Plan
+	selection  *Selection // nil: the files replace the whole set
+	kept       []api.Unit // the members that it leaves as they are
+	noPrecheck bool
 	releaser
+	pulling
 	building
 	declaring
 }
@@ -209,7 +226,7 @@ type application struct {
 // prepare reads the files and the cluster, and makes the plan and its request.
 func (a *application) prepare(ctx context.Context, set deploy.Set, args []string, stdin string) error {
 	members := sync.OnceValues(func() (list api.Units, err error) {
-		if set.Name == "" {
+		if set.Name == "" || a.env.Compose.Request.OneOff != nil { // nothing is removed
 			return list, nil
 		}
 		return a.client.UnitsOfSet(ctx, set.Name)
@@ -251,13 +268,14 @@ func (a *application) prepare(ctx context.Context, set deploy.Set, args []string
 	if err := a.planBuilds(ctx, builds, set, cluster); err != nil {
 		return err
 	}
+	a.askImagesOf(set.Name, builds)
+	if err := a.planPulls(ctx, set, cluster); err != nil {
+		return err
+	}
 	if err := a.planProvision(ctx, set, cluster); err != nil {
 		return err
 	}
-	if a.plan, err = deploy.NewPlan(set, cluster); err != nil {
-		return err
-	}
-	if err := a.checkOrigin(set, cluster.Members, args); err != nil {
+	if err := a.makePlan(set, cluster, args); err != nil {
 		return err
 	}
 	for _, s := range a.plan {
@@ -271,8 +289,9 @@ func (a *application) prepare(ctx context.Context, set deploy.Set, args []string
 	if err := a.fillRequest(ctx, cluster); err != nil {
 		return err
 	}
-	a.askImagesOf(set.Name, builds)
 	a.foresee(ctx)
+	a.findLosses(cluster.Members)
+	a.foreseeData(ctx, cluster.Texts)
 	return a.planSeeds(ctx, cluster)
 }
 
@@ -391,6 +410,12 @@ func (a *application) confirm(ctx context.Context, yes, dry bool) (done bool, er
 	a.noteRelease()
 	a.p.WarnEach(a.plan.LostOrderings())
 	a.p.NoteAll(a.provision.Notes)
+	if err := a.refuseLosses(); err != nil {
+		return true, err
+	}
+	if err := a.precheck(ctx); err != nil {
+		return true, err
+	}
 	switch {
 	case a.provision.HasWork() && yes && !dry: // what is provided would outlast a refusal
 		_, err := a.check(ctx)
@@ -409,7 +434,7 @@ func (a *application) confirm(ctx context.Context, yes, dry bool) (done bool, er
 		return true, err
 	}
 	if dry {
-		a.noteUnplanned(result)
+		a.noteUnplanned(api.Applied{Notes: result.Notes})
 		return true, cli.ExitStatus(api.ExitChanges)
 	}
 	a.pin()
@@ -423,7 +448,11 @@ func (a *application) print() {
 	for _, b := range a.due {
 		fmt.Fprintf(out, "%-9s %s (%s, for %s, with %s)\n", "build", b.Path, b.Tag, a.architecture, b.Builder)
 	}
+	for _, t := range a.pulled {
+		fmt.Fprintf(out, "%-9s %s (%.19s)\n", "pull", t.Name, t.Digest)
+	}
 	a.provision.Print(out)
+	fmt.Fprint(out, setcmd.DataLines(a.dataEffects()))
 	counts := map[deploy.Action]int{}
 	for _, s := range a.plan {
 		counts[s.Action]++
@@ -447,7 +476,7 @@ func (a *application) print() {
 			}
 		}
 		for _, image := range s.Images {
-			fmt.Fprintln(out, output.Indented("gets the latest push of the image "+image))
+			fmt.Fprintln(out, output.Indented("gets the latest push or pull of the image "+image))
 		}
 	}
 	for _, action := range []deploy.Action{deploy.Create, deploy.Replace, deploy.Start, deploy.Adopt, deploy.Remove} {
@@ -486,6 +515,9 @@ func (a *application) noteUnplanned(applied api.Applied) {
 		}
 	}
 	applied.Notes = slices.DeleteFunc(applied.Notes, func(note string) bool { return shown[note] })
+	if a.checked != nil {
+		applied.Notes = setcmd.OtherNotes(applied.Notes, a.checked.Data)
+	}
 	if a.env.Compose.IsFound() {
 		sources := a.sourcesByName()
 		applied.Notes = cli.Unique(output.Map(applied.Notes, func(note string) string { return a.env.LocateLine(note, sources) }), strings.Clone)

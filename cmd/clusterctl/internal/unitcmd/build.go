@@ -3,16 +3,16 @@ package unitcmd
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/imagecmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/imagecmd/builder"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/imagetags"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/container"
-	"github.com/clusterd/clusterd/unit/run"
 )
 
 // building is the part of an apply that builds the images of .build files.
@@ -44,8 +44,14 @@ func (a *application) planBuilds(ctx context.Context, builds []*builder.Build, s
 	if err != nil {
 		return fmt.Errorf("apply %s: %w", builds[0].Path, err)
 	}
+	tags := imagetags.Of(set.Files)
 	for _, b := range builds {
-		users := usersOf(b.Tag, set.Files)
+		users := map[unit.Name]bool{}
+		for _, t := range tags {
+			if b.Makes(t.Name) {
+				maps.Copy(users, t.Users)
+			}
+		}
 		if len(users) == 0 {
 			a.p.Note("clusterctl: note: %s is not built: no unit has its image in Image= or Mount=, or only with Pull=never", b.Path)
 			continue
@@ -55,13 +61,13 @@ func (a *application) planBuilds(ctx context.Context, builds []*builder.Build, s
 			return cli.UsageError("apply %s: %v", b.Path, err)
 		}
 		if !a.rebuild && slices.ContainsFunc(has.Images, func(i api.Image) bool {
-			return i.Origin == api.ImagePushed && i.Set == set.Name && i.Build == hash && isSameImage(i.Name, b.Tag)
+			return i.Origin == api.ImagePushed && i.Set == set.Name && i.Build == hash && b.Makes(i.Name)
 		}) {
 			continue
 		}
 		tool, err := b.Builder(ctx)
 		if err != nil {
-			return fmt.Errorf("apply %w", err)
+			return fmt.Errorf("build %w", err)
 		}
 		a.due = append(a.due, dueBuild{tool, hash})
 		cluster.Outdate(b.Tag, users)
@@ -69,25 +75,13 @@ func (a *application) planBuilds(ctx context.Context, builds []*builder.Build, s
 	return nil
 }
 
-func isSameImage(a, b string) bool {
-	x, errX := run.ParseImage(a)
-	y, errY := run.ParseImage(b)
-	return errX == nil && errY == nil && x == y
-}
-
-// usersOf returns the units that get a pushed image by its name.
-func usersOf(tag string, files []deploy.File) map[unit.Name]bool {
-	users, uses := map[unit.Name]bool{}, map[*deploy.Text]bool{}
-	for _, f := range files {
-		if _, known := uses[f.Text]; !known {
-			loaded, err := container.Load(f.Name, f.Bytes) // an error is reported when the text is checked
-			uses[f.Text] = err == nil && slices.ContainsFunc(loaded.Images, func(image string) bool { return isSameImage(image, tag) })
-		}
-		if uses[f.Text] {
-			users[f.Name] = true
-		}
+// Build builds images of a set's units, even if their files are unchanged, and pushes them. It changes no unit.
+func Build(ctx context.Context, p *cli.Program, client *api.Client, set deploy.Set, builds []*builder.Build) error {
+	a := application{p: p, client: client, building: building{rebuild: true}}
+	if err := a.planBuilds(ctx, builds, set, deploy.Cluster{}); err != nil {
+		return err
 	}
-	return users
+	return a.build(ctx)
 }
 
 // build builds and pushes the images that are due.
@@ -99,7 +93,7 @@ func (a *application) build(ctx context.Context) error {
 				Copies: api.ImageCopiesDefault, Keep: api.ImageKeepDefault, Timeout: imagecmd.CopiesTimeout}.File(ctx, archive)
 		}
 		if err != nil {
-			return fmt.Errorf("apply %s: %w; no unit was changed", b.Path, err)
+			return fmt.Errorf("build %s: %w; no unit was changed", b.Path, err)
 		}
 	}
 	return nil

@@ -10,6 +10,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/compose"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/unitfile"
+	"github.com/clusterd/clusterd/cmd/clusterctl/provision"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
 )
@@ -21,22 +22,28 @@ func (a *application) readProject(ctx context.Context) (deploy.Set, error) {
 		return deploy.Set{}, fmt.Errorf("apply: %w", err)
 	}
 	c.Request.ImageVolumes = nil
-	err := c.Read(ctx)
+	err := readWithDeployed(ctx, a.client, c)
 	if err == nil && len(c.Project.Errors) == 0 {
 		err = a.addImageVolumes(ctx)
 	}
 	if err != nil {
 		return deploy.Set{}, err
 	}
+	c.Project.Warnings = append(c.Project.Warnings, provision.EditWarnings(ctx, a.client, c.Project.Needs.Sent)...)
 	return deploy.Set{Name: c.Project.Name, Renamed: a.env.As != "", Named: a.env.As == "" && c.Request.Name != ""}, c.Report(a.p)
 }
 
 // addVolumes tells a conversion which volumes the cluster has.
 func addVolumes(ctx context.Context, client *api.Client, c *unitfile.Compose) error {
 	list, err := client.Volumes(ctx)
-	c.Request.Volumes = []string{}
+	c.Request.Volumes, c.Request.VolumePlaces = []string{}, map[string]compose.VolumePlace{}
 	for _, v := range list.Volumes {
 		c.Request.Volumes = append(c.Request.Volumes, v.Name)
+		place := compose.VolumePlace{Machine: cmp.Or(v.Hostname, v.Machine.Short())}
+		for _, name := range v.Units {
+			place.Units = append(place.Units, string(name))
+		}
+		c.Request.VolumePlaces[v.Name] = place
 	}
 	return err
 }
@@ -59,6 +66,9 @@ func readToVerify(ctx context.Context, p *cli.Program, c *unitfile.Compose, offl
 			return err
 		}
 		_ = addVolumes(ctx, client, c) // the checks in the cluster report that it does not answer
+		if readWithDeployed(ctx, client, c) == nil {
+			return nil
+		}
 	}
 	return c.Read(ctx)
 }

@@ -3,6 +3,7 @@ package unitcmd
 import (
 	"context"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 
@@ -47,6 +48,9 @@ Notes on standard error say what was left out. Nothing is sent to the cluster.`,
 				return cmd.Help()
 			}
 			return convertProject(cmd.Context(), p, &c, cmd.Flags().Args(), *set, *dir)
+		}
+		if info, err := os.Stat(args[0]); err == nil && info.IsDir() && !slices.Contains(args, "run") {
+			return cli.UsageError("convert %s: the directory has no compose.yaml, or has unit files too; name the compose files, also those of COMPOSE_FILE", args[0])
 		}
 		if slices.ContainsFunc([]string{"output", "set", "profile", "env-file"}, cmd.Flags().Changed) {
 			return cli.UsageError("convert %s: it is no compose file, and only those take flags here; write docker's flags after run", args[0])

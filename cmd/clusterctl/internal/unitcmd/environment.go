@@ -14,7 +14,11 @@ import (
 
 // chooseSet checks apply's flags for an environment, and returns the set without its files.
 // given is the value of --set.
-func chooseSet(p *cli.Program, cmd *cobra.Command, env *unitfile.Environment, given string, args []string) (deploy.Set, error) {
+func chooseSet(p *cli.Program, cmd *cobra.Command, env *unitfile.Environment, selection *Selection, given string, args []string) (deploy.Set, error) {
+	if selection != nil {
+		env.Compose = unitfile.Compose{Request: selection.Request, Only: selection.Services}
+		return deploy.Set{}, nil
+	}
 	if err := env.Check(p, cmd, given, args); err != nil {
 		return deploy.Set{}, err
 	}

@@ -5,11 +5,16 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/compose"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/imagecmd/builder"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/imagevolumes"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/unitfile"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/unit"
 )
 
 // declaring is the part of an apply that looks after the VOLUME paths of images.
@@ -17,11 +22,12 @@ type declaring struct {
 	imageCluster imagevolumes.Cluster
 	services     []imagevolumes.Service
 	warned       []string
+	losses       []string // for which the plan is refused
 }
 
 func (a *application) askImagesOf(set string, builds []*builder.Build) {
 	a.imageCluster = imagevolumes.Cluster{Client: a.client, Set: set, IsBuilt: func(image string) bool {
-		return slices.ContainsFunc(builds, func(b *builder.Build) bool { return isSameImage(b.Tag, image) })
+		return slices.ContainsFunc(builds, func(b *builder.Build) bool { return b.Makes(image) })
 	}}
 }
 
@@ -73,9 +79,9 @@ func (a *application) warnOfImageVolumes(ctx context.Context) {
 	a.warned = append(a.warned, warnings...)
 }
 
-// reviewBuilds looks at the images that were just built, and says whether they outdate the plan.
+// reviewBuilds looks at the images that were just built or pulled, and says whether they outdate the plan.
 func (a *application) reviewBuilds(ctx context.Context) (outdated bool, err error) {
-	if len(a.due) == 0 {
+	if len(a.due)+len(a.pulled) == 0 {
 		return false, nil
 	}
 	if !a.env.Compose.IsFound() {
@@ -91,4 +97,26 @@ func (a *application) reviewBuilds(ctx context.Context) (outdated bool, err erro
 	return !maps.EqualFunc(found, a.env.Compose.Request.ImageVolumes, func(x, y compose.ImageVolumes) bool {
 		return slices.Equal(x.Paths, y.Paths) && x.Unchanged == y.Unchanged
 	}), nil
+}
+
+// findLosses notes the data in a VOLUME without a volume that the plan would destroy.
+func (a *application) findLosses(members []api.Unit) {
+	project := a.env.Compose.Project
+	if project == nil || len(project.Unkept) == 0 {
+		return
+	}
+	running := map[unit.Name]string{}
+	for _, u := range members {
+		if deploy.Runs(u) && !u.Finished {
+			running[u.Name] = cli.ServiceOf(u)
+		}
+	}
+	a.losses = imagevolumes.Losses(a.plan, running, project.Unkept)
+}
+
+func (a *application) refuseLosses() error {
+	if len(a.losses) == 0 {
+		return nil
+	}
+	return cli.Failure(api.ExitRefused, "apply: no service was changed: %s", strings.Join(a.losses, "\n"))
 }

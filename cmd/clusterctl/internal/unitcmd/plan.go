@@ -11,6 +11,7 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/setcmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/whatif"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
@@ -166,9 +167,9 @@ func textsIn(files map[unit.Hash][]byte, added []api.Addition) map[unit.Hash][]b
 
 // dryRun has the cluster make the checks that it would make of a request, and returns the
 // notes and the error that the request would get.
-func dryRun(ctx context.Context, p *cli.Program, client *api.Client, verb string, request api.Apply) (api.Applied, error) {
+func dryRun(ctx context.Context, p *cli.Program, client *api.Client, verb string, request api.Apply) (api.DryRun, error) {
 	if len(request.Changes) == 0 {
-		return api.Applied{}, nil
+		return api.DryRun{}, nil
 	}
 	result, err := client.DryRunApply(ctx, request)
 	if err != nil && api.IDOf(err) == api.OlderClusterd {
@@ -176,15 +177,16 @@ func dryRun(ctx context.Context, p *cli.Program, client *api.Client, verb string
 		err = verifyFiles(ctx, p, client, request, verifyTimeout)
 	}
 	if err != nil {
-		return api.Applied{}, fmt.Errorf("%s: %w", verb, explainVersionSkew(ctx, client, err))
+		return api.DryRun{}, fmt.Errorf("%s: %w", verb, explainVersionSkew(ctx, client, err))
 	}
-	return api.Applied{Notes: result.Notes}, nil
+	return result, nil
 }
 
 // showDryRun is dryRun for a command that prints the notes as they are.
 func showDryRun(ctx context.Context, p *cli.Program, client *api.Client, verb string, request api.Apply) error {
 	result, err := dryRun(ctx, p, client, verb, request)
-	noteApplied(p, result, nil)
+	fmt.Fprint(p.Stdout, setcmd.DataLines(result.Data))
+	noteApplied(p, api.Applied{Notes: setcmd.OtherNotes(result.Notes, result.Data)}, nil)
 	return err
 }
 

@@ -19,6 +19,9 @@ type releaser struct {
 	jobTimeout time.Duration
 	basis      string // of the plan, once the user has confirmed it
 	tooOld     bool
+
+	needsSnapshot bool
+	checked       *api.DryRun // nil: the cluster was not asked about data, or refuses the plan
 }
 
 // readSet asks for the set's releases. It comes before the units are read, so that a release which
@@ -67,8 +70,8 @@ func (a *application) pin() {
 }
 
 func (a *application) releaseRequest() api.ReleaseRequest {
-	return api.ReleaseRequest{Units: a.plan.Units(), Files: a.request.Files, Why: a.request.Why, AllowUnknown: a.request.AllowUnknown,
-		Images: a.images, JobTimeout: a.jobTimeout, Basis: a.basis, AssumeSecrets: a.request.AssumeSecrets}
+	return api.ReleaseRequest{Units: a.releaseUnits(), Files: a.request.Files, Why: a.request.Why, AllowUnknown: a.request.AllowUnknown,
+		Images: a.images, JobTimeout: a.jobTimeout, Basis: a.basis, AssumeSecrets: a.request.AssumeSecrets, NeedsSnapshot: a.needsSnapshot}
 }
 
 // joins reports whether the release that is under way is the plan's own, so that there is nothing
@@ -85,16 +88,19 @@ func (a *application) joins(ctx context.Context) bool {
 }
 
 // check has the cluster make its checks of the plan, and returns its notes.
-func (a *application) check(ctx context.Context) (api.Applied, error) {
+func (a *application) check(ctx context.Context) (api.DryRun, error) {
+	if a.checked != nil {
+		return *a.checked, nil
+	}
 	request := a.releaseRequest()
 	if a.set == nil || len(request.Split()) > 0 { // a dry run stores no files
 		return dryRun(ctx, a.p, a.client, "apply", a.request)
 	}
 	result, err := api.DryRunReleaseCall.At(a.set.Name).Do(ctx, a.client, request)
 	if err != nil {
-		return api.Applied{}, fmt.Errorf("apply: %w", explainVersionSkew(ctx, a.client, err))
+		return result, fmt.Errorf("apply: %w", explainVersionSkew(ctx, a.client, err))
 	}
-	return api.Applied{Notes: result.Notes}, nil
+	return result, nil
 }
 
 // release begins the set's next release, and waits for its end.

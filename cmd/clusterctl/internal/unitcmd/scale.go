@@ -62,7 +62,7 @@ func scaleArgs(args []string) (template unit.Name, to int, err error) {
 	case err != nil:
 		return "", 0, fmt.Errorf("scale: %w", err)
 	case !template.IsTemplate():
-		fix := "name one, such as web@"
+		fix := "name one, such as web@, or for a compose service use clusterctl compose scale SERVICE=NUMBER"
 		if of, ok := template.Template(); ok {
 			fix = "it is an instance of " + string(of)
 		}

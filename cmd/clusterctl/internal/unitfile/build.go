@@ -29,7 +29,9 @@ func TakeBuilds(sources []Source) (units []Source, builds []*builder.Build, _ er
 			errs = append(errs, cli.Failure(api.ExitUsage, "%v", err))
 			continue
 		}
-		b.Path = d.File
+		if b.Path = d.File; d.made != nil {
+			b.Variables = d.made.Variables
+		}
 		ref, _ := run.ParseImage(b.Tag) // Read has checked it
 		if other, twice := madeBy[ref]; twice {
 			errs = append(errs, cli.UsageError("%s and %s both make the image %s; change one ImageTag=", other, d.File, b.Tag))

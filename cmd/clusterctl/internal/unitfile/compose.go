@@ -23,6 +23,8 @@ type Compose struct {
 	// Project is nil unless the arguments are compose files.
 	Project *compose.Project
 	Request compose.Request
+	// Only limits the project to some services; nil: it has all.
+	Only map[string]bool
 }
 
 // AddFlags adds --profile and --env-file.
@@ -37,6 +39,9 @@ func (c *Compose) IsFound() bool { return len(c.Request.Files) > 0 }
 // Find looks for compose files among the arguments. A set, or the name of a separate copy,
 // replaces the project's own name.
 func (c *Compose) Find(p *cli.Program, verb string, args []string, set, as string) error {
+	if last := len(args) - 1; verb == "apply" && last > 0 && isWord(args[last]) && IsCompose(args[0]) {
+		return cli.UsageError("apply: %s is no file, and apply deploys a whole project; for one service, use clusterctl compose up -d %[1]s", args[last])
+	}
 	found, err := compose.Find(args, set+as != "")
 	if err != nil {
 		return cli.UsageError("%s: %v", verb, err)
@@ -56,6 +61,9 @@ func (c *Compose) Find(p *cli.Program, verb string, args []string, set, as strin
 // Read converts the files that Find has found.
 func (c *Compose) Read(ctx context.Context) (err error) {
 	c.Project, err = compose.Read(ctx, c.Request)
+	if err == nil && c.Only != nil {
+		c.Project.Limit(c.Only)
+	}
 	return err
 }
 
@@ -137,6 +145,9 @@ func IsCompose(arg string) bool {
 func refuseCompose(verb, arg string) error {
 	return cli.UsageError("%s %s: a compose project is deployed as a whole; use clusterctl apply %[2]s, or see its plan with --dry-run", verb, arg)
 }
+
+// isWord says that an argument can only be a name.
+func isWord(arg string) bool { return arg != "-" && !strings.ContainsAny(arg, "./") && !exists(arg) }
 
 func exists(path string) bool {
 	_, err := os.Stat(path)

@@ -84,7 +84,7 @@ func ListDirectories(p *cli.Program, verb string, args []string, member func(uni
 // refuseUnread is the error for arguments that would not be read.
 func refuseUnread(verb string, files []string) error {
 	if i := slices.IndexFunc(files, compose.IsFile); i >= 0 {
-		return cli.UsageError("%s %s: a compose file can't be read together with units or other files; give it alone, or write its units with clusterctl convert %[2]s -o DIRECTORY and add yours there", verb, files[i])
+		return cli.UsageError("%s %s: a compose file is read only by apply and verify, and before any units; write clusterctl apply %[2]s UNIT...", verb, files[i])
 	}
 	return cli.UsageError("%s %s: not a unit file, and none of these units names it; leave it out, or give the directory", verb, strings.Join(files, ", "))
 }

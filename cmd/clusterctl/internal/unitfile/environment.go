@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/clusterd/clusterd/cmd/clusterctl/compose"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/provision"
 	"github.com/clusterd/clusterd/cmd/clusterctl/unitdir"
@@ -27,6 +28,7 @@ type Environment struct {
 	Compose Compose
 
 	images []string
+	units  []string // the arguments after the compose files
 	layers unitdir.Layers
 }
 
@@ -62,6 +64,10 @@ func (e *Environment) Check(p *cli.Program, cmd *cobra.Command, set string, args
 	if err := scope.Check(e.As); err != nil && cmd.Flags().Changed("as") { // an empty variable in a script must not deploy production
 		return cli.UsageError("%s: --as=%q can't be a name: %v; write one such as shop-staging", verb, e.As, err)
 	}
+	args, e.units = compose.SplitUnits(args)
+	if e.units != nil && e.As != "" {
+		return cli.UsageError("%s: with --as, the units of %s would still name the original's services and volumes; leave them out, or write them as services of the compose file", verb, e.units[0])
+	}
 	if err := e.Compose.Find(p, verb, args, set, e.As); err != nil || e.Compose.IsFound() || e.As == "" || !slices.ContainsFunc(args, unitdir.IsDirectory) {
 		return err
 	}
@@ -86,7 +92,11 @@ func (e *Environment) List(p *cli.Program, verb string, args []string, member fu
 			all = append(all, Argument{source: &sources[i]})
 		}
 		e.Needs = e.Compose.Project.Needs
-		return all, listing, err
+		if err != nil || e.units == nil {
+			return all, listing, err
+		}
+		units, listing, err := ListDirectories(p, verb, e.units, member)
+		return append(all, units...), listing, err
 	}
 	if renamed := member; e.As != "" && member != nil {
 		member = func(name unit.Name) bool { return renamed(unit.Name(scope.Name(e.As, string(name)))) }

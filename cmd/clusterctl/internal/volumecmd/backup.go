@@ -1,7 +1,6 @@
 package volumecmd
 
 import (
-	"context"
 	"crypto/rand"
 	"fmt"
 	"time"
@@ -76,20 +75,4 @@ It exits with 1 if the container ends, or is not healthy in time.`,
 		return nil
 	})
 	return cmd
-}
-
-func restoreFromBackup(ctx context.Context, p *cli.Program, client *api.Client, name string, request api.BackupRestore) error {
-	request.Attempt = rand.Text()
-	from := api.VolumeBackup{UnderWay: true}
-	for from.UnderWay {
-		var err error
-		switch from, err = api.RestoreBackupCall.At(name).Do(ctx, client, request); {
-		case err != nil && ctx.Err() != nil:
-			return cli.Failure(api.ExitCanceled, "volume restore %s: interrupted, but the restore goes on; clusterctl volume snapshots lists a new snapshot when it has ended", name)
-		case err != nil:
-			return fmt.Errorf("volume restore %s: %w", name, err)
-		}
-	}
-	fmt.Fprintf(p.Stdout, "Volume %s restored from backup %.8s of %s\n", name, from.ID, output.LocalTime(from.Time, time.DateTime))
-	return nil
 }

@@ -1,7 +1,6 @@
 package volumecmd
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -14,6 +13,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/backoff"
+	"github.com/clusterd/clusterd/registry/calls/volumeop"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -25,6 +25,10 @@ const (
 )
 
 func isReplicated(v api.Volume) bool { return v.Replication != nil }
+
+func anyReplicated(all []api.Volume, names []string) bool {
+	return slices.ContainsFunc(all, func(v api.Volume) bool { return isReplicated(v) && slices.Contains(names, v.Name) })
+}
 
 // AddLags asks the holders how far their standbys are behind.
 func AddLags(ctx context.Context, client *api.Client, volumes []api.Volume) {
@@ -61,6 +65,8 @@ func describeStandbys(v api.Volume) string {
 		switch {
 		case s.Problem != "":
 			state = append(state, "failing")
+		case s.Unready != "":
+			state = append(state, "not ready")
 		case !s.InSync:
 			state = append(state, "catching up")
 		case s.Lag == nil:
@@ -136,7 +142,7 @@ as a snapshot.`,
 	return cmd
 }
 
-// handOver moves replicated volumes. The leader does the work, so it goes on without clusterctl.
+// handOver moves replicated volumes.
 func (m *volumeMove) handOver(ctx context.Context, all []api.Volume) error {
 	const verb = "volume move"
 	if m.request.Keep || m.request.From != "" || m.request.DropAttributes {
@@ -151,54 +157,48 @@ func (m *volumeMove) handOver(ctx context.Context, all []api.Volume) error {
 		case !isReplicated(v):
 			return cli.UsageError("%s: %s is a plain directory, and another volume is replicated; move them one after the other", verb, name)
 		case v.Machine == m.to.ID && v.Replication.MovingTo == "":
-			return cli.Failure(api.ExitFailed, "%s: %s is there already", verb, name)
 		case !slices.ContainsFunc(moving, func(other api.Volume) bool { return other.Replication.Dataset == v.Replication.Dataset }):
 			moving = append(moving, v)
 		}
 	}
+	if len(moving) == 0 {
+		return cli.Failure(api.ExitFailed, "%s: %s is there already", verb, m.names[0])
+	}
+	if !m.dryRun {
+		return m.watchHandOver(ctx, moving)
+	}
 	for _, v := range moving {
-		if m.dryRun {
-			fmt.Fprintf(m.p.Stdout, "Would move volume %s from %s to %s\n", strings.Join(v.Replication.Volumes, ", "), v.Called(), output.MachineName(m.to))
-		} else if err := m.handOverOne(ctx, v); err != nil {
-			return err
-		}
+		fmt.Fprintf(m.p.Stdout, "Would move volume %s from %s to %s\n", strings.Join(v.Replication.Volumes, ", "), v.Called(), output.MachineName(m.to))
 	}
 	return nil
 }
 
-func (m *volumeMove) handOverOne(ctx context.Context, v api.Volume) error {
-	const verb = "volume move"
+// watchHandOver waits for the units only after all datasets have moved: a unit may need several.
+func (m *volumeMove) watchHandOver(ctx context.Context, moving []api.Volume) error {
+	w := watcher{p: m.p, client: m.client, verb: "volume move", wait: m.wait, report: func(part volumeop.Part) {
+		fmt.Fprintf(m.p.Stdout, "Volume %s moved to %s\n", strings.Join(part.Volumes, ", "), output.MachineName(m.to))
+	}}
+	request, run := volumeop.Request{Move: &m.request.VolumeMove}, w.run
 	var running []unit.Name
-	for _, name := range v.Units {
-		u, err := m.client.Unit(ctx, name)
-		if err != nil && api.ExitCode(err) != api.ExitUnknown { // the move would end without waiting for it
-			return fmt.Errorf("%s: %w", verb, err)
+	for _, v := range moving {
+		if request.Volumes = append(request.Volumes, v.Name); v.Machine == m.to.ID { // that calls its move off
+			run = w.withoutOperation
 		}
-		if u.Target == api.TargetLaunched && u.On(v.Machine) != nil && !u.Finished {
-			running = append(running, name)
-		}
-	}
-	if err := api.HandOverVolumeCall.At(v.Name).Send(ctx, m.client, api.VolumeHandOver{Machine: string(m.to.ID)}); err != nil {
-		return fmt.Errorf("%s: %w", verb, err)
-	}
-	noted := ""
-	err := awaitVolume(ctx, m.client, verb, v.Name, func(now api.Volume) (bool, error) {
-		for _, s := range now.Replication.Standbys {
-			if s.Machine == m.to.ID && s.Problem != "" && s.Problem != noted {
-				noted = s.Problem
-				m.p.Note("clusterctl: note: waiting for %s: %s; to give up: clusterctl volume move %s %s", output.MachineName(m.to), noted, v.Name, v.Called())
+		for _, name := range v.Units {
+			u, err := m.client.Unit(ctx, name)
+			if err != nil && api.ExitCode(err) != api.ExitUnknown { // the move would end without waiting for it
+				return fmt.Errorf("%s: %w", w.verb, err)
+			}
+			runs := u.Target == api.TargetLaunched && u.On(v.Machine) != nil && !u.Finished
+			if runs && !slices.Contains(running, name) {
+				running = append(running, name)
 			}
 		}
-		if now.Machine != m.to.ID && now.Replication.MovingTo != m.to.ID {
-			return false, cli.Failure(api.ExitUnplaced, "%s: %s stays on %s: %s", verb, v.Name, now.Called(), cmp.Or(now.Replication.Declined, "the move was called off"))
-		}
-		return now.Machine == m.to.ID, nil
-	})
-	if err != nil {
+	}
+	if err := run(ctx, request); err != nil {
 		return err
 	}
-	fmt.Fprintf(m.p.Stdout, "Volume %s moved to %s\n", strings.Join(v.Replication.Volumes, ", "), output.MachineName(m.to))
-	return m.awaitUnits(ctx, v.Name, running)
+	return m.awaitUnits(ctx, moving[0].Name, running)
 }
 
 // awaitUnits waits until the units of a replicated volume have followed it.

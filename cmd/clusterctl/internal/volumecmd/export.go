@@ -29,11 +29,15 @@ the export may be inconsistent, so stop a database first. This needs the role ad
 		Args:    cli.CheckArgs(cobra.RangeArgs(1, 2)),
 	}
 	machine := cmd.Flags().String("machine", "", "the machine to export it from, if several have it")
+	snapshot := cmd.Flags().String("snapshot", "", "export the volume as it is in this snapshot, of any kind")
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
 		ctx, file := cmd.Context(), archiveArg(args)
 		m, err := machineID(ctx, client, "volume export", *machine)
 		if err != nil {
 			return err
+		}
+		if cmd.Flags().Changed("snapshot") {
+			return exportSnapshot(ctx, p, client, args, *snapshot, m)
 		}
 		all, err := currentVolumes(ctx, client, "volume export", args[:1])
 		if err != nil {
@@ -58,6 +62,25 @@ the export may be inconsistent, so stop a database first. This needs the role ad
 		return nil
 	})
 	return cmd
+}
+
+func exportSnapshot(ctx context.Context, p *cli.Program, client *api.Client, args []string, snapshot, machine string) error {
+	volume, file := args[0], archiveArg(args)
+	if err := checkSnapshotName("volume export", volume, snapshot); err != nil {
+		return err
+	}
+	to := &archiveWriter{name: file}
+	err := to.fill(ctx, p, func() error {
+		_, err := api.ExportVolumeSnapshotCall.At(volume).At(snapshot).With("machine", machine).Copy(ctx, client, api.None{}, to)
+		return cmp.Or(to.err, err)
+	})
+	if err != nil {
+		return fmt.Errorf("volume export %s: %w", volume, err)
+	}
+	if file != "-" {
+		p.Note("Snapshot %s of %s exported to %s, %s", snapshot, volume, file, phrase.Size(to.bytes))
+	}
+	return nil
 }
 
 // archiveArg returns the FILE of NAME [FILE|-].

@@ -6,16 +6,14 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/await"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/unitcmd"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/registry/calls/volumeop"
 )
 
 func newVolumeImport(p *cli.Program) *cobra.Command {
@@ -26,7 +24,7 @@ func newVolumeImport(p *cli.Program) *cobra.Command {
 
 The archive is unpacked next to the volume, and replaces the volume's content in one step. If
 that fails, the volume stays as it was. No unit may use the volume meanwhile; --stop stops the
-units, and starts them again even if the import fails.
+units, and starts them again even if the import fails or the command is interrupted.
 
 With --machine, a volume that does not exist is created. Units that name it then run on that
 machine. This needs the role admin.`,
@@ -39,7 +37,7 @@ machine. This needs the role admin.`,
 	flags.BoolVar(&m.request.Replace, "replace", false, "discard the content of a volume that is not empty")
 	flags.BoolVar(&m.request.Stop, "stop", false, "stop the units that use the volume, and start them again afterwards")
 	flags.BoolVar(&m.request.DropAttributes, "drop-attributes", false, "leave out the ACLs and extended attributes that the machine's disk can't store")
-	flags.DurationVar(&m.wait.Timeout, "timeout", 5*time.Minute, "how long units may take to stop, and to start again")
+	flags.DurationVar(&m.wait.Timeout, "timeout", defaultTimeout, "how long units may take to stop, and to start again")
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
 		m.client, m.name = client, args[0]
 		archive, err := openArchive(archiveArg(args))
@@ -83,35 +81,12 @@ func (m *volumeImport) run(ctx context.Context, archive io.Reader) (err error) {
 	if err != nil {
 		return err
 	}
-	plan, err := api.PlanVolumeImportCall.At(m.name).Do(ctx, m.client, m.request)
-	if err != nil {
-		return fmt.Errorf("volume import %s: %w", m.name, err)
-	}
-	if err = m.change(ctx, "stop", api.TargetLoaded, plan.Stop); err == nil {
-		err = m.send(ctx, plan.Volumes[0], archive, len(copiesOf(all, m.name)) == 0)
-	}
-	if err != nil && ctx.Err() != nil {
-		err = cli.Failure(api.ExitCanceled, "volume import %s: interrupted; the volume has either its old content or the whole archive", m.name)
-	}
-	// The volume is whole in any case, so its units can run.
-	return errors.Join(err, m.change(context.WithoutCancel(ctx), "start", api.TargetLaunched, plan.Stop))
-}
-
-func (m *volumeImport) send(ctx context.Context, v api.Volume, archive io.Reader, creates bool) error {
-	m.request.Machine = string(v.Machine)
-	if err := api.SendArchive(ctx, m.client, api.ImportVolumeCall.At(v.Name), m.request, archive); err != nil {
-		return fmt.Errorf("volume import %s: %w", v.Name, err)
-	}
 	done := "imported"
-	if creates {
+	if len(copiesOf(all, m.name)) == 0 {
 		done = "created and imported"
 	}
-	fmt.Fprintf(m.p.Stdout, "Volume %s %s on %s\n", v.Name, done, v.Called())
-	return nil
-}
-
-func (m *volumeImport) change(ctx context.Context, verb, target string, units []unit.Name) error {
-	request := api.Apply{Why: "import of volume " + m.name}
-	request.Changes = output.Map(units, func(name unit.Name) api.Change { return api.Change{Name: name, Target: target, Existing: true} })
-	return unitcmd.Apply(ctx, m.p, m.client, verb, request, units, nil, m.wait)
+	w := watcher{p: m.p, client: m.client, verb: "volume import " + m.name, wait: m.wait, archive: archive, report: func(part volumeop.Part) {
+		fmt.Fprintf(m.p.Stdout, "Volume %s %s on %s\n", m.name, done, part.Machine)
+	}}
+	return w.run(ctx, volumeop.Request{Volumes: []string{m.name}, Stop: m.request.Stop, Import: &m.request})
 }

@@ -2,7 +2,6 @@ package volumecmd
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -15,22 +14,21 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/setcmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/unitcmd"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/status/phrase"
+	"github.com/clusterd/clusterd/registry/calls/volumeop"
 	"github.com/clusterd/clusterd/unit"
 )
 
 // NewRollback builds the command rollback, whose flag --data restores volumes.
 func NewRollback(p *cli.Program) *cobra.Command { return unitcmd.NewRollback(p, rollBackData) }
 
-// dataRollback is the restores of rollback --data, one for each dataset.
+// dataRollback is the restores of rollback --data, one for each snapshot.
 type dataRollback struct {
 	setcmd.DataRollback
-	restores []*volumeRestore
-	stop     []unit.Name
+	restores []api.VolumeRestore
 }
 
-// rollBackData stops the volumes' units, restores the volumes, and only then begins the release, so
-// that no unit runs with the data of another release.
+// rollBackData has the cluster stop the volumes' units, restore the volumes, and only then begin the
+// release, so that no unit runs with the data of another release.
 func rollBackData(ctx context.Context, r setcmd.DataRollback) error {
 	m := dataRollback{DataRollback: r}
 	if err := m.plan(ctx); err != nil {
@@ -39,41 +37,18 @@ func rollBackData(ctx context.Context, r setcmd.DataRollback) error {
 	if m.DryRun {
 		return cli.ExitStatus(api.ExitChanges)
 	}
-	names := strings.Join(output.Map(m.restores, (*volumeRestore).names), ", ")
+	names := strings.Join(output.Map(m.restores, func(r api.VolumeRestore) string { return strings.Join(r.Volumes, ", ") }), ", ")
 	if !m.Yes {
 		if err := m.Confirm(ctx, "rollback", "Undo all writes to "+names+" since then? The present state is kept as a snapshot."); err != nil {
 			return err
 		}
 	}
-	first := m.restores[0]
-	start := func(units []unit.Name) error {
-		return first.change(context.WithoutCancel(ctx), "start", api.TargetLaunched, units)
+	request := volumeop.Request{Stop: true, Timeout: defaultTimeout, Restores: m.restores, Set: m.Set, Why: m.Why}
+	if m.Release != nil {
+		request.BackTo = m.To
 	}
-	err := first.change(ctx, "stop", api.TargetLoaded, m.stop)
-	if err != nil {
-		return errors.Join(err, start(m.stop))
-	}
-	for _, restore := range m.restores {
-		if err := restore.restore(ctx); err != nil {
-			return m.unfinished(err)
-		}
-	}
-	if m.Release == nil {
-		return start(m.stop)
-	}
-	if err := m.Release(ctx); err != nil {
-		return m.unfinished(err)
-	}
-	// The release has started or removed the set's own units.
-	return start(slices.DeleteFunc(m.stop, func(name unit.Name) bool { return slices.Contains(m.Units, name) }))
-}
-
-// unfinished is for a failure after which the data may not fit the units, so they are not started.
-func (m *dataRollback) unfinished(err error) error {
-	if len(m.stop) > 0 {
-		m.Note("clusterctl: warning: the rollback is unfinished, and has stopped %s; repeat it: clusterctl rollback --set %s %d --data; or start the units as they are", phrase.Join(m.stop, " "), m.Set, m.To)
-	}
-	return err
+	w := watcher{p: m.Program, client: m.Client, verb: "rollback", wait: m.Wait, release: m.Release, setUnits: m.Units, report: func(part volumeop.Part) { printRestored(m.Program, part) }}
+	return w.run(ctx, request)
 }
 
 // plan finds the snapshots, has the cluster check the restores, and prints them.
@@ -82,38 +57,41 @@ func (m *dataRollback) plan(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	byDataset := map[string]*volumeRestore{}
+	var snapshots []string
 	for _, v := range all {
-		if !slices.ContainsFunc(v.Units, func(name unit.Name) bool { return slices.Contains(m.Units, name) }) {
+		// A holder knows only the units that have run there. Without any, the release's snapshot tells.
+		isOwn := slices.ContainsFunc(v.Units, func(name unit.Name) bool { return slices.Contains(m.Units, name) })
+		if !isOwn && len(v.Units) > 0 {
 			continue
 		}
 		s, found, err := m.snapshotOf(ctx, v)
-		if err != nil {
+		switch {
+		case err != nil && isOwn:
 			return err
-		} else if !found {
+		case err != nil:
+			m.Note("clusterctl: warning: the unused volume %s stays as it is: its snapshots are not known; see clusterctl volume snapshots %[1]s", v.Name)
+		case !found && isOwn:
 			m.Note("clusterctl: warning: volume %s stays as it is: it has no snapshot from the end of release %d", v.Name, m.To)
+		}
+		if !found {
 			continue
 		}
 		fmt.Fprintf(m.Stdout, "Volume %s: back to %s\n", v.Name, output.LocalTime(s.Taken, time.DateTime))
-		restore := byDataset[v.Replication.Dataset]
-		if restore == nil {
-			restore = &volumeRestore{p: m.Program, client: m.Client, wait: m.Wait, request: api.VolumeRestore{Snapshot: s.Name, Stop: true}}
-			byDataset[v.Replication.Dataset], m.restores = restore, append(m.restores, restore)
+		key := v.Replication.Dataset + "/" + s.Name // datasets that were merged since have a snapshot each
+		if !slices.Contains(snapshots, key) {
+			snapshots, m.restores = append(snapshots, key), append(m.restores, api.VolumeRestore{Snapshot: s.Name, Stop: true})
 		}
-		restore.request.Volumes = append(restore.request.Volumes, v.Name)
+		restore := &m.restores[slices.Index(snapshots, key)]
+		restore.Volumes = append(restore.Volumes, v.Name)
 	}
 	if len(m.restores) == 0 {
 		return cli.Failure(api.ExitFailed, "rollback --set %s: no volume has a snapshot from the end of release %d; leave --data out, and see clusterctl help snapshots", m.Set, m.To)
 	}
 	for _, restore := range m.restores {
-		plan, err := api.PlanVolumeRestoreCall.At(restore.request.Volumes[0]).Do(ctx, m.Client, restore.request)
-		if err != nil {
+		if _, err := api.PlanVolumeRestoreCall.At(restore.Volumes[0]).Do(ctx, m.Client, restore); err != nil {
 			return fmt.Errorf("rollback: %w", err)
 		}
-		m.stop = append(m.stop, plan.Stop...)
 	}
-	slices.Sort(m.stop)
-	m.stop = slices.Compact(m.stop)
 	return nil
 }
 

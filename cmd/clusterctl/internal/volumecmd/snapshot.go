@@ -1,7 +1,9 @@
 package volumecmd
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -18,7 +20,7 @@ func newVolumeSnapshot(p *cli.Program) *cobra.Command {
 		Use:   "snapshot NAME",
 		Short: "Take a snapshot of a volume, or delete one",
 		Long: `Take a snapshot of a volume whose unit has Copies=, while the unit runs. It includes the volumes
-that are replicated together with it, and stays on its machine until you delete it.`,
+that are replicated together with it, is sent to the standbys, and stays until you delete it.`,
 		Example: "  clusterctl volume snapshot ledger",
 		Args:    cli.CheckArgs(cobra.ExactArgs(1)),
 	}
@@ -27,8 +29,8 @@ that are replicated together with it, and stays on its machine until you delete 
 		const verb = "volume snapshot"
 		call, done := api.SnapshotVolumeCall.At(args[0]), "taken on"
 		if cmd.Flags().Changed("delete") {
-			if _, ok := history.Parse(*unwanted); !ok {
-				return cli.UsageError("%s: %q is not the name of a snapshot; see clusterctl volume snapshots %s", verb, *unwanted, args[0])
+			if err := checkSnapshotName(verb, args[0], *unwanted); err != nil {
+				return err
 			}
 			call, done = api.DeleteVolumeSnapshotCall.At(args[0]).At(*unwanted), "deleted from"
 		}
@@ -43,10 +45,21 @@ that are replicated together with it, and stays on its machine until you delete 
 		if copies := copiesOf(all, args[0]); len(copies) > 0 && isReplicated(copies[0]) {
 			args = copies[0].Replication.Volumes
 		}
-		fmt.Fprintf(p.Stdout, "Snapshot %s of %s %s %s\n", s.Name, strings.Join(args, ", "), done, output.HostOf(s.MachineName))
+		fmt.Fprintf(p.Stdout, "Snapshot %s of %s %s %s\n", s.Name, strings.Join(args, ", "), done, cmp.Or(hostsOf(s), output.HostOf(s.MachineName)))
 		return nil
 	})
 	return cmd
+}
+
+func checkSnapshotName(verb, volume, name string) error {
+	if _, ok := history.Path(name); !ok {
+		return cli.UsageError("%s: %q is not the name of a snapshot; see clusterctl volume snapshots %s", verb, name, volume)
+	}
+	return nil
+}
+
+func hostsOf(s api.VolumeSnapshot) string {
+	return strings.Join(output.Map(s.Copies, output.HostOf), ",")
 }
 
 func snapshotColumns(bool) []output.Column[api.VolumeSnapshot] {
@@ -55,18 +68,21 @@ func snapshotColumns(bool) []output.Column[api.VolumeSnapshot] {
 		{Name: "taken", Cell: func(s api.VolumeSnapshot) string { return output.LocalTime(s.Taken, time.DateTime) }},
 		{Name: "kind", Cell: func(s api.VolumeSnapshot) string { return string(s.Kind) }},
 		{Name: "machine", Cell: func(s api.VolumeSnapshot) string { return output.HostOf(s.MachineName) }},
+		{Name: "copies", Cell: hostsOf},
 	}
 }
 
 func newVolumeSnapshots(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
-		Use:     "snapshots NAME",
-		Short:   "List the snapshots of a volume",
-		Long:    "List the snapshots of a volume, the oldest first. Each is on the machine that held the volume at the time.",
+		Use:   "snapshots NAME",
+		Short: "List the snapshots of a volume",
+		Long: `List the snapshots of a volume, the oldest first; -o wide names all machines that have each.
+Those of the kind kept precede the others: they have a former holder's writes that the present one never got.`,
 		Example: "  clusterctl volume snapshots ledger",
 		Args:    cli.CheckArgs(cobra.ExactArgs(1)),
 	}
 	flags := output.AddTableFlags(cmd, snapshotColumns, "name", "taken", "kind", "machine")
+	sizes := cmd.Flags().Bool("sizes", false, "add the column size: what deleting only that snapshot would free")
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
 		list, err := api.VolumeSnapshotsCall.At(args[0]).Do(cmd.Context(), client, api.None{})
 		if err != nil {
@@ -78,7 +94,14 @@ func newVolumeSnapshots(p *cli.Program) *cobra.Command {
 		for _, why := range list.Problems {
 			p.Note("clusterctl: warning: snapshots are not taken or not deleted: %s", why)
 		}
-		return output.PrintList(p.Stdout, flags, snapshotColumns, list.Snapshots, list.Snapshots)
+		all := slices.Insert(list.Snapshots, 0, list.Kept...) // the last line stays the newest that can be restored
+		if *sizes && !cmd.Flags().Changed("fields") {
+			flags.Fields = append(flags.Fields, "size")
+		}
+		if *sizes {
+			return printSizes(cmd.Context(), p, client, flags, args[0], all)
+		}
+		return output.PrintList(p.Stdout, flags, snapshotColumns, all, all)
 	})
 	return cmd
 }

@@ -34,11 +34,12 @@ func NewVolume(p *cli.Program) *cobra.Command {
 		Long:    "List the named volumes of all machines, move and remove them." + volumeLong,
 		Example: "  clusterctl volume move pgdata m2 --stop",
 	})
-	cmd.AddCommand(newVolumeList(p), cli.With(cli.TakesReason|cli.CleansUp, newVolumeMove(p)), cli.With(cli.TakesReason, newVolumeRemove(p)),
+	cmd.AddCommand(newVolumeList(p), cli.With(cli.TakesReason, newVolumeMove(p)), cli.With(cli.TakesReason, newVolumeRemove(p)),
 		cli.With(cli.TakesReason, newVolumePromote(p)), newVolumeProblems(p), newVolumeAcknowledge(p))
-	cmd.AddCommand(cli.With(cli.TakesReason|cli.PrintsData|cli.CleansUp, newVolumeExport(p)), cli.With(cli.TakesReason|cli.CleansUp, newVolumeImport(p)))
-	cmd.AddCommand(cli.With(cli.TakesReason, newVolumeSnapshot(p)), newVolumeSnapshots(p), cli.With(cli.TakesReason|cli.CleansUp, newVolumeRestore(p)))
-	cmd.AddCommand(cli.With(cli.TakesReason, newVolumeBackup(p)), cli.With(cli.TakesReason, newVolumeCheck(p)))
+	cmd.AddCommand(cli.With(cli.TakesReason|cli.PrintsData|cli.CleansUp, newVolumeExport(p)), cli.With(cli.TakesReason, newVolumeImport(p)))
+	cmd.AddCommand(cli.With(cli.TakesReason, newVolumeSnapshot(p)), newVolumeSnapshots(p), cli.With(cli.TakesReason, newVolumeRestore(p)))
+	cmd.AddCommand(cli.With(cli.TakesReason, newVolumeBackup(p)), cli.With(cli.TakesReason, newVolumeCheck(p)), cli.With(cli.TakesReason, newVolumeScrub(p)))
+	cmd.AddCommand(newVolumeOperations(p), cli.With(cli.TakesReason, newVolumeCancel(p)))
 	return cmd
 }
 
@@ -167,7 +168,7 @@ func newVolumeRemove(p *cli.Program) *cobra.Command {
 		Use:     "rm NAME...",
 		Aliases: []string{"remove"},
 		Short:   "Remove a volume and its data",
-		Long:    "Remove a volume and its data. A volume that a running unit uses is not removed.\n\nA replicated volume is removed with all its copies and snapshots. Name all volumes that are replicated together.\n\nThe partial copy that an interrupted move has left is called .coming.NAME.",
+		Long:    "Remove a volume and its data. A volume that a running unit uses is not removed.\n\nA replicated volume is removed with all its copies. Snapshots that it shares with other volumes keep\nits data until they expire or are deleted.\n\nThe partial copy that an interrupted move has left is called .coming.NAME.",
 		Example: "  clusterctl volume rm pgdata --yes",
 		Args:    cli.CheckArgs(cobra.MinimumNArgs(1)),
 	}
@@ -191,11 +192,8 @@ func newVolumeRemove(p *cli.Program) *cobra.Command {
 			return err
 		}
 		on := v.Called()
-		if r := v.Replication; r != nil { // all copies go, with the volumes that are replicated together
+		if r := v.Replication; r != nil { // all copies go
 			on = strings.Join(append([]string{on}, output.Map(r.Standbys, func(s api.Standby) string { return output.HostOf(s.MachineName) })...), ", ")
-			if !slices.Equal(slices.Sorted(slices.Values(args)), r.Volumes) {
-				return cli.UsageError("volume rm: these volumes are replicated together; name exactly them: clusterctl volume rm %s", strings.Join(r.Volumes, " "))
-			}
 		} else if len(args) > 1 {
 			return cli.UsageError("volume rm: remove one volume at a time; only volumes that are replicated together are removed together")
 		}

@@ -38,7 +38,6 @@ import (
 	"github.com/clusterd/clusterd/agent/systemd"
 	"github.com/clusterd/clusterd/agent/volume"
 	"github.com/clusterd/clusterd/agent/volume/replica"
-	"github.com/clusterd/clusterd/agent/volume/replica/pool"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/config"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/identity"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/member"
@@ -226,6 +225,7 @@ func newDaemon(ctx context.Context, c config.Config, id *identity.Identity, log 
 	if d.volumes, err = Volumes(); err != nil {
 		return nil, err
 	}
+	d.volumes.LockDir = filepath.Join(c.DataDir, "volume-locks")
 	containers, err := runtime.SystemDir()
 	if err != nil {
 		return nil, err
@@ -245,7 +245,7 @@ func newDaemon(ctx context.Context, c config.Config, id *identity.Identity, log 
 	own.MustRegister(meter)
 	d.server, err = server.New(server.Config{
 		Version: release.Version(), Cluster: id.Cluster, Machine: id.Machine,
-		Credentials: d.id.Credentials, Local: d.driver.Tools(), Journal: d.driver.Tools(), Executor: d.driver.Tools(), Volumes: d.volumes, Newest: pull.NewAsker(d.NsrunPath), Peers: peers,
+		Credentials: d.id.Credentials, Local: d.driver.Tools(), Journal: d.driver.Tools(), Executor: d.driver.Tools(), Ports: d.publishedPorts, Volumes: d.volumes, Newest: pull.NewAsker(d.NsrunPath), Peers: peers,
 		Forward: server.Forward{
 			Endpoints: d.peers.APIs,
 			CA:        d.id.PKI.File(pki.CACertificate), Certificate: c.OperatorCert, Key: c.OperatorKey,
@@ -258,6 +258,7 @@ func newDaemon(ctx context.Context, c config.Config, id *identity.Identity, log 
 		Keep:     d.id.PKI,
 		Log:      log,
 
+		Find:   probe.NewFinder(probe.HostView, nil, log).Find,
 		Keeper: keeper, Images: d.images, Probe: probeNetwork, Ingress: ingress.Local(), MachineAt: d.gossip.At, MemberFault: func() string { return d.supervisor.Fault().Reason },
 	})
 	return d, err
@@ -374,8 +375,8 @@ func (d *daemon) record(control bool) (*registry.Machine, error) {
 	if record.Facts[registry.FactImages] = registry.ImagesAll; !d.SharesImages {
 		record.Facts[registry.FactImages] = registry.ImagesPushed
 	}
-	if pool.Available() {
-		record.Facts[registry.FactPool] = registry.PoolBtrfs
+	if d.canHavePool() {
+		record.Facts[registry.FactPool], record.Facts[registry.FactLimits] = registry.PoolBtrfs, "yes"
 	}
 	if record.Addresses, err = machine.Addresses(); err != nil {
 		d.log.Warn("addresses of this machine are reported later", "error", err)

@@ -5,6 +5,7 @@ import (
 	"github.com/clusterd/clusterd/agent/fence"
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/agent/hook/bundle"
+	"github.com/clusterd/clusterd/agent/hook/depends"
 	"github.com/clusterd/clusterd/agent/hook/image/pull"
 	"github.com/clusterd/clusterd/agent/hook/network/address"
 	"github.com/clusterd/clusterd/agent/hook/network/joined"
@@ -14,8 +15,10 @@ import (
 	"github.com/clusterd/clusterd/agent/hook/scoped"
 	"github.com/clusterd/clusterd/agent/hook/secrets"
 	"github.com/clusterd/clusterd/agent/hook/volumes"
+	"github.com/clusterd/clusterd/agent/hook/volumes/locks"
 	"github.com/clusterd/clusterd/agent/hook/volumes/replica"
 	"github.com/clusterd/clusterd/agent/network"
+	"github.com/clusterd/clusterd/agent/volume/replica/pool"
 	unitbundle "github.com/clusterd/clusterd/unit/bundle"
 )
 
@@ -35,6 +38,8 @@ func (d *daemon) hooks(env hook.Env) hook.List {
 		d.routedHook(env),
 		d.trust,
 		probe.New(env, d.probes, probe.NewFinder(probe.HostView, nil, d.log)),
+		locks.New(env, d.volumes),
+		depends.New(env),
 	}
 }
 
@@ -42,4 +47,16 @@ func (d *daemon) replicatedHook(env hook.Env) *replica.Hook {
 	h := replica.New(env, d.id.PKI.Path, fence.EndedFile(agent.FenceDir(d.RunDir)), d.containers, d.volumes.NoteChange)
 	h.Pool = d.Pool
 	return h
+}
+
+// canHavePool says whether this machine may be given replicated volumes.
+func (d *daemon) canHavePool() bool {
+	if !pool.Available() {
+		return false
+	}
+	err := pool.CheckKernel(probe.HostView+"/dev", d.containers.PoolDir(), d.Pool)
+	if err != nil {
+		d.log.Warn("this machine takes no replicated volumes", "error", err)
+	}
+	return err == nil
 }

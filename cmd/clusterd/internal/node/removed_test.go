@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/config"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/identity"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/member"
@@ -271,6 +272,7 @@ func TestRefusedKeyPrefix(t *testing.T) {
 
 func TestACloneDoesNotWriteItsAddress(t *testing.T) {
 	control, d := newControl(t)
+	d.containers = store.New(t.TempDir(), t.TempDir())
 	key := registry.MachineKey(d.id.Machine)
 	_, err := control.store.Commit(t.Context(), nil, []registry.Op{
 		{Key: key, Value: registry.Encode(&registry.Machine{Address: "10.0.0.1"})},

@@ -5,10 +5,11 @@ import (
 	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/volume/operation"
 )
 
-// findBackedUp returns the dataset of a volume whose unit has Backup=.
-func findBackedUp(p *status.Snapshot, volume string) (status.Dataset, error) {
+// FindBackedUp returns the dataset of a volume whose unit has Backup=.
+func FindBackedUp(p *status.Snapshot, volume string) (status.Dataset, error) {
 	d := p.Datasets()[volume]
 	if d.GetBackup() != nil {
 		return d, nil
@@ -22,7 +23,7 @@ func findBackedUp(p *status.Snapshot, volume string) (status.Dataset, error) {
 func (h handlers) backUp(r *handler.Request, in api.BackupRequest) (*api.VolumeBackups, error) {
 	in.Volume = r.PathValue("volume")
 	p := h.Cached()
-	d, err := findBackedUp(p, in.Volume)
+	d, err := FindBackedUp(p, in.Volume)
 	if err != nil {
 		return nil, err
 	}
@@ -34,8 +35,11 @@ func (h handlers) backUp(r *handler.Request, in api.BackupRequest) (*api.VolumeB
 func (h handlers) restoreBackup(r *handler.Request, in api.BackupRestore) (*api.VolumeBackup, error) {
 	in.Volume = r.PathValue("volume")
 	p := h.Cached()
-	d, err := findBackedUp(p, in.Volume)
+	d, err := FindBackedUp(p, in.Volume)
 	if err != nil {
+		return nil, err
+	}
+	if err := operation.CheckVolumeFree(p, in.Volume, ""); err != nil {
 		return nil, err
 	}
 	out, err := AskHolder(r.Context(), h.Remote, p, d, calls.LocalRestoreBackupCall, in)
@@ -49,7 +53,7 @@ func (h handlers) checkBackup(r *handler.Request, in api.BackupCheck) (*api.Back
 		return nil, api.BadRequest("a check needs a timeout above 0")
 	}
 	p := h.Cached()
-	d, err := findBackedUp(p, in.Volume)
+	d, err := FindBackedUp(p, in.Volume)
 	if err != nil {
 		return nil, err
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/volume/operation"
 )
 
 type handlers struct {
@@ -119,17 +120,31 @@ func audited(r *handler.Request, err error, more ...any) error {
 func (h handlers) handOver(r *handler.Request, in api.VolumeHandOver) error {
 	return audited(r, Change(r.Context(), h.Writer, r.PathValue("volume"), func(p *status.Snapshot, d status.Dataset) error {
 		to, err := p.Find(in.Machine)
-		switch holder := registry.MachineID(d.Holder); {
-		case err != nil:
+		if err == nil && string(to) != d.Holder { // that calls a move off
+			err = operation.CheckVolumeFree(p, r.PathValue("volume"), to)
+		}
+		if err == nil {
+			err = CheckHandOver(p, d, r.PathValue("volume"), to)
+		}
+		if err != nil {
 			return err
-		case d.InElection() || !p.Machine(holder).Reachable():
-			return api.Conflict("volume %s has no holder that could hand it over; see clusterctl volume problems", r.PathValue("volume"))
-		case d.Phase == registry.DatasetPhase_DATASET_HANDING_OVER && d.Successor != string(to) && to != holder:
-			return api.Conflict("volume %s is just moving to %s; try again afterwards", r.PathValue("volume"), p.Called(registry.MachineID(d.Successor)))
 		}
 		d.MoveTo, d.Declined = string(to), ""
 		return nil
 	}), "to", in.Machine)
+}
+
+// CheckHandOver returns an error if a volume's dataset can't be asked to move now.
+func CheckHandOver(p *status.Snapshot, d status.Dataset, volume string, to registry.MachineID) error {
+	switch holder := registry.MachineID(d.Holder); {
+	case d.Removed:
+		return api.Conflict("volume %s is being removed", volume)
+	case d.InElection() || !p.Machine(holder).Reachable():
+		return api.Conflict("volume %s has no holder that could hand it over; see clusterctl volume problems", volume)
+	case d.Phase == registry.DatasetPhase_DATASET_HANDING_OVER && d.Successor != string(to) && to != holder:
+		return api.Conflict("volume %s is just moving to %s; try again afterwards", volume, p.Called(registry.MachineID(d.Successor)))
+	}
+	return nil
 }
 
 func (h handlers) lag(r *handler.Request, _ api.None) (*api.VolumeLag, error) {

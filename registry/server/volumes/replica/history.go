@@ -2,23 +2,20 @@ package replica
 
 import (
 	"context"
-	"fmt"
+	"errors"
 	"slices"
 	"strings"
-	"sync"
-	"time"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/volumeop"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/volume/history"
+	"github.com/clusterd/clusterd/registry/volume/operation"
 	"github.com/clusterd/clusterd/registry/volume/volumemove"
 )
-
-// listWait is how long machines get to list their snapshots.
-const listWait = 10 * time.Second
 
 // HistoryRoutes are the calls about snapshots. keeper is as in Routes.
 func HistoryRoutes(e *handler.Env, remote *handler.Remote, keeper *api.Client) []handler.Route {
@@ -29,10 +26,17 @@ func HistoryRoutes(e *handler.Env, remote *handler.Remote, keeper *api.Client) [
 		handler.JSON(api.DeleteVolumeSnapshotCall, ofVolume(h, h.deleteSnapshot)),
 		handler.JSON(api.PlanVolumeRestoreCall, ofVolume(h, h.planRestore)),
 		handler.JSON(api.RestoreVolumeCall, ofVolume(h, h.restore)),
+		handler.Stream(api.ExportVolumeSnapshotCall, h.exportSnapshot),
+		handler.JSON(api.ScrubVolumeCall, ofVolume(h, h.scrub)),
+		Relay(keeper, calls.LocalScrubCall),
+		Relay(keeper, calls.LocalDeleteKeptCall),
+		handler.JSON(api.VolumeSizesCall, ofVolume(h, h.sizes)),
+		Relay(keeper, calls.LocalSizesCall),
 		Relay(keeper, calls.LocalSnapshotsCall),
 		Relay(keeper, calls.LocalTakeSnapshotCall),
 		Relay(keeper, calls.LocalDeleteSnapshotCall),
 		Relay(keeper, calls.LocalRestoreCall),
+		Relay(keeper, volumeop.LocalRevertCall),
 	}
 }
 
@@ -63,48 +67,12 @@ func askMachine[In, Out any](ctx context.Context, remote *handler.Remote, p *sta
 	return out, handler.MachineError(p, m, err)
 }
 
-func describeSnapshot(p *status.Snapshot, m registry.MachineID, s history.Snapshot) *api.VolumeSnapshot {
-	return &api.VolumeSnapshot{Name: s.String(), Snapshot: s, MachineName: api.MachineName{Machine: m, Hostname: p.Machine(m).Record.GetHostname()}}
-}
-
-// snapshotsOf asks all machines of a dataset for the snapshots that have all the volumes.
-func (h handlers) snapshotsOf(ctx context.Context, p *status.Snapshot, d status.Dataset, volumes ...string) *api.VolumeSnapshots {
-	ctx, cancel := context.WithTimeout(ctx, listWait)
-	defer cancel()
-	machines := d.Machines()
-	answers, errs := make([]api.DatasetSnapshots, len(machines)), make([]error, len(machines))
-	var asking sync.WaitGroup
-	for i, id := range machines {
-		asking.Go(func() {
-			answers[i], errs[i] = askMachine(ctx, h.Remote, p, d, registry.MachineID(id), calls.LocalSnapshotsCall, api.None{})
-		})
-	}
-	asking.Wait()
-	list := &api.VolumeSnapshots{Snapshots: []api.VolumeSnapshot{}}
-	for i, answer := range answers {
-		m := registry.MachineID(machines[i])
-		if errs[i] != nil {
-			list.Missing = append(list.Missing, errs[i].Error())
-		}
-		if answer.Problem != "" {
-			list.Problems = append(list.Problems, fmt.Sprintf("machine %s: %s", p.Called(m), answer.Problem))
-		}
-		for _, s := range answer.ByVolume[volumes[0]] {
-			same := func(other history.Snapshot) bool { return other.String() == s.String() }
-			if !slices.ContainsFunc(volumes, func(volume string) bool { return !slices.ContainsFunc(answer.ByVolume[volume], same) }) {
-				list.Snapshots = append(list.Snapshots, *describeSnapshot(p, m, s))
-			}
-		}
-	}
-	slices.SortStableFunc(list.Snapshots, func(a, b api.VolumeSnapshot) int { return strings.Compare(a.Name, b.Name) })
-	return list
-}
-
 // findSnapshot returns the snapshot of a name, if it has all the volumes.
 func (h handlers) findSnapshot(ctx context.Context, p *status.Snapshot, d status.Dataset, name string, volumes ...string) (api.VolumeSnapshot, error) {
 	list := h.snapshotsOf(ctx, p, d, volumes...)
-	if i := slices.IndexFunc(list.Snapshots, func(s api.VolumeSnapshot) bool { return s.Name == name }); i >= 0 {
-		return list.Snapshots[i], nil
+	all := slices.Concat(list.Snapshots, list.Kept)
+	if i := slices.IndexFunc(all, func(s api.VolumeSnapshot) bool { return s.Name == name }); i >= 0 {
+		return all[i], nil
 	}
 	if len(list.Missing) > 0 {
 		return api.VolumeSnapshot{}, api.Conflict("no machine that answers has a snapshot %s: %s", name, strings.Join(list.Missing, "; "))
@@ -122,47 +90,76 @@ func (h handlers) takeSnapshot(r *handler.Request, p *status.Snapshot, d status.
 	if err != nil {
 		return nil, err
 	}
-	return describeSnapshot(p, registry.MachineID(d.Holder), *s), nil
+	return &api.VolumeSnapshot{Name: s.String(), Snapshot: *s, MachineName: machineName(p, registry.MachineID(d.Holder))}, nil
 }
 
 func (h handlers) deleteSnapshot(r *handler.Request, p *status.Snapshot, d status.Dataset, _ api.None) (*api.VolumeSnapshot, error) {
 	r.Audit.Add("volume", r.PathValue("volume"), "snapshot", r.PathValue("snapshot"))
 	s, err := h.findSnapshot(r.Context(), p, d, r.PathValue("snapshot"), r.PathValue("volume"))
-	if err == nil {
-		_, err = askMachine(r.Context(), h.Remote, p, d, s.Machine, calls.LocalDeleteSnapshotCall, s.Snapshot)
+	if err != nil {
+		return nil, err
+	}
+	for _, c := range s.Copies {
+		err = errors.Join(err, h.deleteCopy(r.Context(), p, d, c.Machine, s))
 	}
 	return &s, err
 }
 
+// deleteCopy succeeds if the snapshot is gone already: a standby follows its holder's deletions.
+func (h handlers) deleteCopy(ctx context.Context, p *status.Snapshot, d status.Dataset, m registry.MachineID, s api.VolumeSnapshot) (err error) {
+	if s.Kind == history.Kept {
+		_, err = askMachine(ctx, h.Remote, p, d, m, calls.LocalDeleteKeptCall, calls.SnapshotName{Name: s.Name})
+	} else {
+		_, err = askMachine(ctx, h.Remote, p, d, m, calls.LocalDeleteSnapshotCall, s.Snapshot)
+	}
+	return explainOlder(p, m, err)
+}
+
 // volumesToRestore checks that a request's volumes are all of the dataset.
-func volumesToRestore(r *handler.Request, p *status.Snapshot, d status.Dataset, in api.VolumeRestore) (volumes []api.Volume, err error) {
-	if !slices.Contains(in.Volumes, r.PathValue("volume")) {
-		return nil, api.BadRequest("the volumes to restore must include %s", r.PathValue("volume"))
+func volumesToRestore(volume string, p *status.Snapshot, d status.Dataset, in api.VolumeRestore) (volumes []api.Volume, err error) {
+	if !slices.Contains(in.Volumes, volume) {
+		return nil, api.BadRequest("the volumes to restore must include %s", volume)
 	}
 	for _, name := range in.Volumes {
 		if other, err := Find(p, name); err != nil {
 			return nil, err
 		} else if other.Name != d.Name {
-			return nil, api.BadRequest("%s and %s have separate snapshots; restore them one after the other", r.PathValue("volume"), name)
+			return nil, api.BadRequest("%s and %s have separate snapshots; restore them one after the other", volume, name)
 		}
 		volumes = append(volumes, p.Volumes(name)...)
+	}
+	return volumes, operation.CheckVolumeFree(p, volume, "")
+}
+
+// CheckRestore returns the volumes of a restore, if their holder has the snapshot.
+func CheckRestore(ctx context.Context, remote *handler.Remote, p *status.Snapshot, volume string, in api.VolumeRestore) ([]api.Volume, error) {
+	h := handlers{Remote: remote}
+	d, err := Find(p, volume)
+	if err != nil {
+		return nil, err
+	}
+	volumes, err := volumesToRestore(volume, p, d, in)
+	if err != nil {
+		return nil, err
+	}
+	holder := registry.MachineID(d.Holder)
+	switch s, err := h.findSnapshot(ctx, p, d, in.Snapshot, in.Volumes...); {
+	case err != nil:
+		return nil, err
+	case s.Kind == history.Kept:
+		return nil, api.BadRequest("%s has writes of a former holder, and can't be restored; export it, and import what you need: clusterctl volume export %s FILE --snapshot %[1]s", s.Name, in.Volumes[0])
+	case s.Machine != holder:
+		return nil, api.Conflict("snapshot %s is on %s, and %s holds the volume; move it there first: clusterctl volume move %s %[2]s", s.Name, p.Called(s.Machine), p.Called(holder), in.Volumes[0])
 	}
 	return volumes, nil
 }
 
 func (h handlers) planRestore(r *handler.Request, p *status.Snapshot, d status.Dataset, in api.VolumeRestore) (*api.VolumePlan, error) {
-	volumes, err := volumesToRestore(r, p, d, in)
+	volumes, err := CheckRestore(r.Context(), h.Remote, p, r.PathValue("volume"), in)
 	if err != nil {
 		return nil, err
 	}
-	holder := registry.MachineID(d.Holder)
-	switch s, err := h.findSnapshot(r.Context(), p, d, in.Snapshot, in.Volumes...); {
-	case err != nil:
-		return nil, err
-	case s.Machine != holder:
-		return nil, api.Conflict("snapshot %s is on %s, and %s holds the volume; move it there first: clusterctl volume move %s %[2]s", s.Name, p.Called(s.Machine), p.Called(holder), in.Volumes[0])
-	}
-	units, err := volumemove.PlanUnits(p, volumes, holder, in.Stop) // as for a move to where they are
+	units, err := volumemove.PlanUnits(p, volumes, registry.MachineID(d.Holder), in.Stop) // as for a move to where they are
 	if err != nil {
 		return nil, err
 	}
@@ -172,7 +169,7 @@ func (h handlers) planRestore(r *handler.Request, p *status.Snapshot, d status.D
 // restore leaves it to the holder to check that no container has the volumes.
 func (h handlers) restore(r *handler.Request, p *status.Snapshot, d status.Dataset, in api.VolumeRestore) (*api.VolumeRestored, error) {
 	r.Audit.Add("volume", strings.Join(in.Volumes, " "), "snapshot", in.Snapshot)
-	if _, err := volumesToRestore(r, p, d, in); err != nil {
+	if _, err := volumesToRestore(r.PathValue("volume"), p, d, in); err != nil {
 		return nil, err
 	}
 	out, err := AskHolder(r.Context(), h.Remote, p, d, calls.LocalRestoreCall, in)

@@ -20,10 +20,27 @@ const section = "Build"
 type Build struct {
 	Path string // of the .build file
 	Tag  string
+	// Variables are for secrets, in addition to those of this process.
+	Variables map[string]string
+	Options   Options
 
 	file, context string   // absolute paths of the Containerfile, and of the directory
 	flags         []string // of the build command; none has a local path
 	pull          bool
+	credentials   []credential
+}
+
+// Options are those of one command. They are no part of the hash, so the next apply takes the result.
+type Options struct {
+	Pull, NoCache, Quiet bool
+	Args, SSH            []string
+}
+
+// Makes says whether an image is the build's, in any form of its name.
+func (b *Build) Makes(image string) bool {
+	own, _ := run.ParseImage(b.Tag) // Read has checked it
+	other, err := run.ParseImage(image)
+	return err == nil && own == other
 }
 
 // reader reads one file.
@@ -97,12 +114,16 @@ func (r *reader) setting(in, key string, v unit.Value) {
 		r.pairs(key, "--env=", v)
 	case "Label":
 		r.pairs(key, "--label=", v)
+	case "Secret":
+		r.secret(word)
+	case "SSH":
+		r.ssh(word)
 	case "Pull":
 		if r.pull = word.Text == "always" || word.Text == "newer"; !r.pull && word.Text != "missing" {
 			r.fail(v.Line, "Pull="+word.Text+" is not supported in [Build]", "use missing, always or newer")
 		}
 	default:
-		r.fail(v.Line, key+"= is not supported in [Build]", "use ImageTag=, File=, SetWorkingDirectory=, BuildArg=, Environment=, Label=, Target=, Network= and Pull=, "+
+		r.fail(v.Line, key+"= is not supported in [Build]", "use ImageTag=, File=, SetWorkingDirectory=, BuildArg=, Environment=, Label=, Target=, Network=, Secret=, SSH= and Pull=, "+
 			"or build the image yourself, and run clusterctl image push")
 	}
 }

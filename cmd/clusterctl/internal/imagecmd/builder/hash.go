@@ -12,7 +12,7 @@ import (
 )
 
 // Hash identifies the build's arguments, Containerfile and context. It is the same for every
-// checkout: it leaves out times, owners, .git, and all permissions but the owner's x.
+// checkout: it leaves out times, owners, .git, and the permissions to write.
 func (b *Build) Hash(architecture string) (string, error) {
 	sum := sha256.New()
 	containerfile, err := hashOf(b.file)
@@ -66,12 +66,24 @@ func describe(path string, e fs.DirEntry) (string, error) {
 		return "", err
 	case info.Mode().IsRegular():
 		content, err := hashOf(path)
-		return fmt.Sprint(info.Mode()&0o100, content), err
+		return fmt.Sprint(info.Mode()&0o100, content) + denied(info.Mode()), err
+	case e.IsDir():
+		return e.Type().String() + denied(info.Mode()), nil
 	case e.Type() == fs.ModeSymlink:
 		to, err := os.Readlink(path)
 		return "link " + to, err
 	}
 	return e.Type().String(), nil
+}
+
+// denied names the owner's rights to read and execute that the group or others lack. It is empty for the
+// usual modes, so that the hashes of earlier releases stay valid.
+func denied(mode fs.FileMode) string {
+	owner := mode & 0o500
+	if lacking := (owner>>3 | owner>>6) &^ mode; lacking != 0 {
+		return fmt.Sprintf(" without %o", lacking)
+	}
+	return ""
 }
 
 func hashOf(path string) (string, error) {

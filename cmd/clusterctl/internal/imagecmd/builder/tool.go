@@ -40,10 +40,15 @@ func (t tool) command(ctx context.Context, args ...string) *exec.Cmd {
 }
 
 // run runs the tool. An error has the last line of its messages.
-func (t tool) run(ctx context.Context, args ...string) error {
-	_, err := t.command(ctx, args...).Output()
-	if exit, ok := errors.AsType[*exec.ExitError](err); ok && ctx.Err() == nil {
-		if said := strings.TrimSpace(string(exit.Stderr)); said != "" {
+func (t tool) run(ctx context.Context, args ...string) error { return t.runInto(ctx, nil, args...) }
+
+func (t tool) runInto(ctx context.Context, stdout io.Writer, args ...string) error {
+	var stderr strings.Builder
+	cmd := t.command(ctx, args...)
+	cmd.Stdout, cmd.Stderr = stdout, &stderr
+	err := cmd.Run()
+	if _, ok := errors.AsType[*exec.ExitError](err); ok && ctx.Err() == nil {
+		if said := strings.TrimSpace(stderr.String()); said != "" {
 			return fmt.Errorf("%s: %s", t, said[strings.LastIndexByte(said, '\n')+1:])
 		}
 	}
@@ -64,6 +69,10 @@ func Save(ctx context.Context, image string) (archive *os.File, from string, _ e
 		}
 		err := t.run(ctx, inspect...)
 		if err == nil || ctx.Err() != nil {
+			// Without a tag, docker saves all tags. An image's ID takes none.
+			if latest := image + ":latest"; t == docker && !strings.Contains(filepath.Base(image), ":") && t.run(ctx, "image", "inspect", latest) == nil {
+				image = latest
+			}
 			archive, err = t.save(ctx, image)
 			return archive, string(t), err
 		}
@@ -82,11 +91,26 @@ func (t tool) save(ctx context.Context, image string) (*os.File, error) {
 	}
 	defer os.RemoveAll(dir)
 	path := filepath.Join(dir, "image.tar")
+	if t == docker {
+		return t.saveThroughPipe(ctx, image, path)
+	}
 	args := []string{"save", "-o", path, image}
 	if t == buildah {
 		args = []string{"push", "--quiet", image, "docker-archive:" + path}
 	}
 	if err := t.run(ctx, args...); err != nil {
+		return nil, err
+	}
+	return os.Open(path)
+}
+
+// saveThroughPipe works with docker's snap, which has a /tmp of its own, and may not inherit a file of ours.
+func (t tool) saveThroughPipe(ctx context.Context, image, path string) (*os.File, error) {
+	out, err := os.Create(path)
+	if err != nil {
+		return nil, err
+	}
+	if err := errors.Join(t.runInto(ctx, struct{ io.Writer }{out}, "save", image), out.Close()); err != nil {
 		return nil, err
 	}
 	return os.Open(path)
@@ -100,6 +124,9 @@ type Builder struct {
 
 // Builder returns the first tool that works, and has what the file asks for.
 func (b *Build) Builder(ctx context.Context) (Builder, error) {
+	if err := b.checkCredentials(); err != nil {
+		return Builder{}, err
+	}
 	reasons := ""
 	for _, t := range installed() {
 		err := b.fits(ctx, t)
@@ -125,17 +152,44 @@ func (b *Build) fits(ctx context.Context, t tool) error {
 // String is the tool's name.
 func (b Builder) String() string { return string(b.tool) }
 
+func (b *Build) unhashedFlags() (flags []string) {
+	for _, c := range b.credentials {
+		flags = append(flags, c.flag)
+	}
+	for _, key := range b.Options.SSH {
+		flags = append(flags, "--ssh="+key)
+	}
+	for _, arg := range b.Options.Args {
+		flags = append(flags, "--build-arg="+arg)
+	}
+	if b.Options.NoCache {
+		flags = append(flags, "--no-cache")
+	}
+	if b.Options.Quiet {
+		flags = append(flags, "--quiet")
+	}
+	return flags
+}
+
 // Run builds the image, and returns an archive as Save does. hash is the result of Hash.
 func (b Builder) Run(ctx context.Context, architecture, hash string, progress io.Writer) (*os.File, error) {
 	own := "localhost/clusterctl-build:" + hash // another build may take the image's tag meanwhile
 	args := append([]string{"build", "--platform=linux/" + architecture, "--tag=" + b.Tag, "--tag=" + own, "--file=" + b.file}, b.flags...)
 	if b.tool != docker {
-		args = append(args, "--layers", "--format=docker") // unchanged layers aren't sent again; the OCI format has no HEALTHCHECK
+		args = append(args, "--layers") // unchanged layers aren't sent again
 	}
-	if b.pull {
+	if b.pull || b.Options.Pull {
 		args = append(args, map[tool]string{docker: "--pull", podman: "--pull=always", buildah: "--pull-always"}[b.tool])
 	}
-	cmd := b.tool.command(ctx, append(args, b.context)...)
+	cmd := b.tool.command(ctx, slices.Concat(args, b.unhashedFlags(), []string{b.context})...)
+	// The OCI format has no HEALTHCHECK. This is no flag, since a program called docker may be podman.
+	cmd.Env = append(os.Environ(), "BUILDAH_FORMAT=docker")
+	if len(b.credentials)+len(b.Options.SSH) > 0 {
+		cmd.Env = append(cmd.Env, "DOCKER_BUILDKIT=1") // not the default before docker 23
+	}
+	for name, value := range b.Variables {
+		cmd.Env = append(cmd.Env, name+"="+value)
+	}
 	cmd.Stdout, cmd.Stderr = progress, progress
 	if err := cmd.Run(); err != nil {
 		return nil, fmt.Errorf("%s build: %w", b.tool, errors.Join(ctx.Err(), err))

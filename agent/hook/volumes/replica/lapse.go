@@ -1,0 +1,42 @@
+package replica
+
+import (
+	"time"
+
+	"github.com/clusterd/clusterd/registry"
+)
+
+// A service that hangs can't take back that standbys are in sync, and the leader would promote them
+// however much the units have written since. So that part of a report lapses.
+
+// lapsed returns the datasets for which it has, and when the next one will; zero: none will.
+func (h *Hook) lapsed() (names []string, next time.Time) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for name, o := range h.orders {
+		if o.Holder != string(h.env.Machine) || len(o.Standbys) == 0 {
+			continue
+		}
+		if h.reports == nil && h.inSyncUntil[name].IsZero() { // the registry may have the report of an earlier process
+			h.inSyncUntil[name] = time.Now().Add(time.Duration(o.MaxLossMs) * time.Millisecond)
+		}
+		switch until := h.inSyncUntil[name]; {
+		case until.IsZero():
+		case !time.Now().Before(until):
+			names = append(names, name)
+		case next.IsZero() || until.Before(next):
+			next = until
+		}
+	}
+	return names, next
+}
+
+// withoutInSync leaves the report of a broken pool as it is: nothing writes to that.
+func withoutInSync(report []byte) []byte {
+	r, err := registry.Decode[registry.DatasetCopy](registry.Record{Value: report})
+	if err != nil || r.Broken != "" {
+		return report
+	}
+	r.InSync, r.CaughtUp = nil, ""
+	return registry.Encode(r)
+}

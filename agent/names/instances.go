@@ -1,0 +1,104 @@
+package names
+
+import (
+	"math/rand/v2"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/miekg/dns"
+
+	views "github.com/clusterd/clusterd/registry/network/overlay"
+)
+
+// tasksLabel, before a name, asks for all of its instances, as in docker's Swarm.
+const tasksLabel = "tasks."
+
+// about returns the same question for another name.
+func (q question) about(name string) question {
+	dot := strings.LastIndexByte(name, '.')
+	q.one, q.name = name[:max(dot, 0)], name[dot+1:]
+	return q
+}
+
+// answerDockerName answers the names that docker derives: tasks.NAME, NAME.NETWORK, and a
+// container's default host name. A name that a unit declares comes first.
+func (s *Server) answerDockerName(m *dns.Msg, q question, from netip.Addr, member membership) bool {
+	if declared, _ := member.find(q); declared != nil || q.protocol != "" {
+		return false
+	}
+	addresses, ok := member.instances(q, q.short)
+	if !ok {
+		addresses, ok = s.onNamedNetwork(q, from, member)
+	}
+	if !ok {
+		return false
+	}
+	if m.Answer = records(m.Question[0].Name, addresses, m.Question[0].Qtype); len(m.Answer) == 0 {
+		s.endSearch(m, q, from)
+	}
+	return true
+}
+
+// instances returns the addresses of tasks.NAME or of a default host name; false: it is neither.
+func (member membership) instances(q question, name string) ([]netip.Addr, bool) {
+	if rest, ok := strings.CutPrefix(name, tasksLabel); ok {
+		n, service := member.find(q.about(rest))
+		// The alias example.org must not hide the host tasks.example.org.
+		mayBeOutside := service.Alias && strings.Contains(rest, ".") && name == q.short
+		return instancesOf(service), n != nil && !mayBeOutside
+	}
+	for _, n := range member {
+		if a, ok := n.hosts[name]; ok {
+			return []netip.Addr{a}, true
+		}
+	}
+	return nil, false
+}
+
+// onNamedNetwork returns the addresses of NAME.NETWORK. Only compose services have that name: with
+// a file shop.network, web.shop may well be an outside host.
+func (s *Server) onNamedNetwork(q question, from netip.Addr, member membership) ([]netip.Addr, bool) {
+	for _, n := range member {
+		name, ok := strings.CutSuffix(q.short, "."+strings.ToLower(strings.TrimSuffix(string(n.name), ".network")))
+		if !ok {
+			continue
+		}
+		if service := n.names[name]; len(service.Composed) > 0 {
+			return s.addressesFor(from, n, service), true
+		}
+		if addresses, ok := (membership{n}).instances(q, name); ok {
+			return addresses, true
+		}
+	}
+	return nil, false
+}
+
+// addressesFor returns where a name leads for a caller. A compose service that asks for its own
+// name gets its own address, at which it can listen, even before the cluster has heard of its start.
+func (s *Server) addressesFor(from netip.Addr, n *overlayNetwork, service views.Service) []netip.Addr {
+	if len(service.Composed) > 0 {
+		caller, own := s.attached.member(from, n.own.Slice)
+		if caller, _ = caller.StandsInFor(); own.IsValid() && slices.Contains(service.Composed, caller) {
+			return []netip.Addr{own}
+		}
+	}
+	if !service.Address.IsValid() {
+		return nil
+	}
+	return []netip.Addr{service.Address}
+}
+
+// instancesOf shuffles the addresses, since programs take the first.
+func instancesOf(service views.Service) []netip.Addr {
+	all := slices.Concat(service.Ready, service.Spare)
+	rand.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
+	return all
+}
+
+func records(owner string, addresses []netip.Addr, qtype uint16) (all []dns.RR) {
+	for _, a := range addresses {
+		all = append(all, address(owner, a.String(), qtype)...)
+	}
+	return all
+}

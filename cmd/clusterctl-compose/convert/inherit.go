@@ -1,0 +1,154 @@
+package convert
+
+import (
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/clusterd/clusterd/unit"
+	unitoption "github.com/clusterd/clusterd/unit/option"
+)
+
+// inherit notes the x-cluster of a volume that the service mounts.
+func (s *service) inherit(volume string) {
+	if s.inherited == nil {
+		s.own, s.inherited = s.cluster, map[string][]line{}
+	}
+	if _, known := s.inherited[volume]; known {
+		return
+	}
+	s.inherited[volume] = s.p.extensionOf(s.p.Volumes[volume].Extensions, "volumes", volume)
+	for _, l := range s.inherited[volume] {
+		if l.Key == "Instances" || l.Key == "Global" || l.Key == scheduleKey {
+			s.p.fail(l.place, "it is not for a volume", "write it in the service")
+		}
+	}
+	s.cluster, _ = s.mergeExtensions()
+}
+
+// strictness ranks the values of the keys that protect data; more is stricter.
+func strictness(l line) (rank int64, ranked bool) {
+	o, valid := optionsOf(l)
+	switch l.Key {
+	case "Copies":
+		return int64(o.Replication().Copies), valid
+	case "MaxLoss":
+		return -int64(o.Replication().MaxLoss), valid
+	case "Fencing":
+		return int64(o.Fencing), valid
+	case "Backup":
+		i := slices.Index([]string{"", "yearly", "semiannually", "quarterly", "monthly", "weekly", "daily", "hourly", "minutely"}, l.Value)
+		return int64(i), i >= 0
+	}
+	return 0, false
+}
+
+// optionsOf reads one line as the unit will.
+func optionsOf(l line) (_ unit.Options, valid bool) {
+	text := "[Container]\nImage=any\n[X-Cluster]\n" + l.Key + "=" + l.Value + "\n"
+	if l.Key == "MaxLoss" {
+		text += "Copies=2\n"
+	}
+	f, err := unit.Parse("any.service", []byte(text))
+	if err != nil {
+		return unit.Options{}, false
+	}
+	o, err := f.Options("any.service")
+	return o, err == nil
+}
+
+// mergeExtensions returns one x-cluster for the service and its volumes, whatever the order of its mounts.
+// Conflicts are pairs of values of which neither is stricter, unless the service decides.
+func (s *service) mergeExtensions() (merged []line, conflicts [][2]line) {
+	merged = slices.Clone(s.own)
+	for _, volume := range slices.Sorted(maps.Keys(s.inherited)) {
+		earlier := len(merged)
+		for _, l := range s.inherited[volume] {
+			sameKey := func(other line) bool { return other.Key == l.Key }
+			i := slices.IndexFunc(merged[:earlier], sameKey)
+			if i < 0 {
+				merged = append(merged, l)
+				continue
+			}
+			rank, ranked := strictness(l)
+			best, bestRanked := strictness(merged[i])
+			switch sum := addLimits(merged[i], l); {
+			case ranked && bestRanked:
+				if rank > best {
+					merged[i] = l
+				}
+			case l.Key == "Backup":
+				times := append(unit.Backup{Calendar: merged[i].Value}.Calendars(), unit.Backup{Calendar: l.Value}.Calendars()...)
+				merged[i].Value = strings.Join(slices.Compact(slices.Sorted(slices.Values(times))), "; ")
+			case i < len(s.own):
+			case sum != "":
+				merged[i].Value = sum
+			case slices.ContainsFunc(merged, func(other line) bool { return sameKey(other) && other.Value == l.Value }):
+			case isList(l.Key):
+				merged = append(merged, l)
+			default:
+				conflicts = append(conflicts, [2]line{merged[i], l})
+			}
+		}
+	}
+	if slices.ContainsFunc(slices.Collect(maps.Values(s.inherited)), countsOnDefaultLoss) && !hasKey(s.own, "MaxLoss") {
+		merged = slices.DeleteFunc(merged, func(l line) bool { return replicationOf(l).MaxLoss > unit.MaxLossDefault })
+	}
+	return merged, conflicts
+}
+
+// countsOnDefaultLoss says that a volume asks for a standby, and has no MaxLoss=.
+func countsOnDefaultLoss(lines []line) bool {
+	return !hasKey(lines, "MaxLoss") && slices.ContainsFunc(lines, func(l line) bool { return replicationOf(l).Copies > 1 })
+}
+
+func replicationOf(l line) unit.Replication {
+	o, _ := optionsOf(l) // the unit's check reports a wrong line
+	return o.Replication()
+}
+
+func hasKey(lines []line, key string) bool {
+	return slices.ContainsFunc(lines, func(l line) bool { return l.Key == key })
+}
+
+// addLimits returns the DataMax= for two volumes together, with the smaller of their suffixes;
+// empty if the lines are no such limits.
+func addLimits(a, b line) string {
+	first, _ := optionsOf(a)
+	second, _ := optionsOf(b)
+	if first.DataMax() == 0 || second.DataMax() == 0 {
+		return ""
+	}
+	suffixes := []string{"", "K", "M", "G", "T", "P"}
+	powerOf := func(l line) int { return max(0, slices.Index(suffixes, l.Value[len(l.Value)-1:])) }
+	power := min(powerOf(a), powerOf(b))
+	sum := math.Ldexp(float64(first.DataMax()+second.DataMax()), -10*power)
+	// A fraction was cut to whole bytes, which the last digits would show.
+	return strings.TrimSuffix(strings.TrimRight(strconv.FormatFloat(sum, 'f', 5, 64), "0"), ".") + suffixes[power]
+}
+
+// isWrongLimit says that a DataMax= is no valid size, and so can't be added to another.
+func isWrongLimit(l line) bool {
+	_, valid := optionsOf(l)
+	return l.Key == "DataMax" && !valid
+}
+
+func isList(key string) bool {
+	return pathKeys[key] != "" || slices.ContainsFunc(unit.OptionKeys(), func(spec unitoption.Spec) bool { return spec.Name == key && spec.Syntax&unitoption.List != 0 })
+}
+
+// checkInherited refuses volumes whose settings can't be merged.
+func (s *service) checkInherited() {
+	_, conflicts := s.mergeExtensions()
+	for _, pair := range conflicts {
+		if i := slices.IndexFunc(pair[:], isWrongLimit); i >= 0 {
+			s.p.fail(pair[i].place, pair[i].Value+" is not a size from 16M to 1P", "write it as in DataMax: 10G")
+			continue
+		}
+		s.p.fail(pair[1].place, fmt.Sprintf("the volumes of the service %s have both %s and %s", s.Name, pair[0].Value, pair[1].Value),
+			"they share one "+pair[0].Key+"; give them the same value, or set it in the x-cluster of the service")
+	}
+}

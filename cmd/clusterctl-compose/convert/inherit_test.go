@@ -1,0 +1,68 @@
+package convert
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl/compose"
+)
+
+// inherited returns the errors of a service with two volumes, or else its values of a key.
+func inherited(t *testing.T, key, own, mounts, thumbs, db string) string {
+	file := filepath.Join(t.TempDir(), "compose.yaml")
+	text := fmt.Sprintf("services: {app: {image: busybox, x-cluster: {%s}, volumes: [%s]}}\nvolumes: {thumbs: {x-cluster: {%s}}, db: {x-cluster: {%s}}}\n", own, mounts, thumbs, db)
+	if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	p := Project(t.Context(), compose.Request{Files: []string{file}, Name: "shop"})
+	if len(p.Errors) > 0 {
+		return strings.Join(p.Errors, "\n")
+	}
+	var values []string
+	for _, u := range p.Units {
+		for line := range strings.SplitSeq(string(u.Text), "\n") {
+			if value, has := strings.CutPrefix(line, key+"="); has {
+				values = append(values, value)
+			}
+		}
+	}
+	return fmt.Sprint(len(values), values)
+}
+
+func TestStrictestSettingOfVolumesWins(t *testing.T) {
+	for _, c := range []struct{ name, key, own, one, other, want string }{
+		{"most copies", "Copies", "", "Copies: 1", "Copies: 2", "1 [2]"},
+		{"also over those of the service", "Copies", "Copies: 1", "", "Copies: 2", "1 [2]"},
+		{"unless that has more", "Copies", "Copies: 3", "Copies: 1", "Copies: 2", "1 [3]"},
+		{"least loss", "MaxLoss", "", "Copies: 2, MaxLoss: 2min", "Copies: 2, MaxLoss: 30s", "1 [30s]"},
+		{"the default is a limit too", "MaxLoss", "", "Copies: 2, MaxLoss: 1h", "Copies: 2", "0 []"},
+		{"but not without a standby", "MaxLoss", "", "Copies: 2, MaxLoss: 1h", "Copies: 1", "1 [1h]"},
+		{"nor over a stricter one", "MaxLoss", "", "Copies: 2, MaxLoss: 30s", "Copies: 2", "1 [30s]"},
+		{"safest fencing", "Fencing", "", "Fencing: lease", "Fencing: manual", "1 [manual]"},
+		{"most backups", "Backup", "", "Backup: weekly", "Backup: hourly", "1 [hourly]"},
+		{"limits add up", "DataMax", "", "DataMax: 1G", "DataMax: 1G", "1 [2G]"},
+		{"in the smaller unit", "DataMax", "", "DataMax: 1G", "DataMax: 500M", "1 [1524M]"},
+		{"with fractions", "DataMax", "", "DataMax: 1.1G", "DataMax: 2.2G", "1 [3.3G]"},
+		{"or in bytes", "DataMax", "", "DataMax: 16M", "DataMax: '20000000'", "1 [36777216]"},
+		{"one limit stays as written", "DataMax", "", "DataMax: 8192M", "", "1 [8192M]"},
+		{"so do conditions", "MachineMetadata", "", "MachineMetadata: disk=ssd", "MachineMetadata: zone=eu", "2 ["},
+		{"equal values agree", "Backup", "", "Backup: '03:00'", "Backup: '03:00'", "1 [03:00]"},
+		{"times that can't be compared add up", "Backup", "", "Backup: '03:00'", "Backup: Mon", "1 [03:00; Mon]"},
+		{"each once", "Backup", "Backup: '04:00; Mon'", "Backup: '03:00'", "Backup: Mon", "1 [03:00; 04:00; Mon]"},
+		{"two repositories", "BackupSecret", "Backup: daily", "BackupSecret: near", "BackupSecret: far", "they share one BackupSecret"},
+		{"the service decides those", "BackupSecret", "Backup: daily, BackupSecret: own", "BackupSecret: near", "BackupSecret: far", "1 [own]"},
+		{"a mistake is not dropped", "Copies", "", "Copies: two", "Copies: 1", "two"},
+		{"a wrong size is no conflict", "DataMax", "", "DataMax: 5gb", "DataMax: 1G", "5gb is not a size"},
+	} {
+		for _, mounts := range []string{"thumbs:/e, db:/d", "db:/d, thumbs:/e, db:/again"} {
+			for _, of := range [][2]string{{c.one, c.other}, {c.other, c.one}} {
+				if got := inherited(t, c.key, c.own, mounts, of[0], of[1]); !strings.Contains(got, c.want) {
+					t.Errorf("%s, with %s and %q: got %q, want %q", c.name, mounts, of, got, c.want)
+				}
+			}
+		}
+	}
+}

@@ -1,0 +1,52 @@
+package convert
+
+import (
+	"maps"
+	"slices"
+	"strings"
+)
+
+// defaultPrivileges gives a service with the machine's user IDs what docker grants by default, and
+// nsrun only on request. Where that is not possible, it says so.
+func (s *service) defaultPrivileges() {
+	isHost := func(key string) bool { return s.p.Networks[key].Name == "host" }
+	onHost := s.NetworkMode == "host" || slices.ContainsFunc(slices.Collect(maps.Keys(s.Networks)), isHost)
+	wantsRaw := !namesCapability(s.CapDrop, "NET_RAW")
+	wantsSetuid := s.securityOption("no-new-privileges") == ""
+	if onHost || s.UserNSMode == "host" {
+		if wantsRaw && !namesCapability(s.CapAdd, "NET_RAW") {
+			s.flags(s.place, "cap-add=NET_RAW")
+		}
+		if wantsSetuid {
+			s.flags(s.place, "security-opt=no-new-privileges=false")
+		}
+		return
+	}
+	if profile := s.securityOption("seccomp"); wantsSetuid && profile != "" && !strings.HasSuffix(profile, "unconfined") {
+		s.p.warn(s.item("security_opt", profile), "with its own profile, setuid programs such as sudo gain no privileges", "add no-new-privileges:false to allow that, or no-new-privileges:true")
+	}
+	switch _, owner, joins := strings.Cut(s.NetworkMode, ":"); {
+	case !joins:
+	case namesCapability(s.CapAdd, "NET_ADMIN") || namesCapability(s.CapAdd, "NET_RAW"):
+		s.p.warn(s.at("cap_add"), "NET_ADMIN and NET_RAW have no effect on the network of "+owner, "let that service join this one's network instead, or add userns_mode: host")
+	case wantsRaw:
+		s.p.decide("network", "%s has no raw sockets (NET_RAW), since its network belongs to %s", s.Name, owner)
+	}
+}
+
+func namesCapability(list []string, name string) bool {
+	return slices.ContainsFunc(list, func(c string) bool {
+		c = strings.TrimPrefix(strings.ToUpper(c), "CAP_")
+		return c == name || c == "ALL"
+	})
+}
+
+// securityOption returns the item of security_opt with a name; empty if there is none.
+func (s *service) securityOption(name string) string {
+	for _, option := range s.SecurityOpt {
+		if strings.HasPrefix(option, name) {
+			return option
+		}
+	}
+	return ""
+}

@@ -1,0 +1,21 @@
+package imagevolumes
+
+import (
+	"bytes"
+
+	"github.com/clusterd/clusterd/unit/lazy"
+)
+
+var startTimeoutLine = lazy.Regexp(`(?m)^TimeoutStartSec=(\d+)\n`)
+
+// cutStartTimeout removes the lines that release 0.3 wrote for service_healthy, and returns their
+// time limit. They alone are no reason for a restart that empties a VOLUME.
+func cutStartTimeout(text []byte) (rest []byte, timeout string) {
+	const notify = "\nNotify=healthy\n"
+	found := startTimeoutLine().FindSubmatch(text)
+	if found == nil || !bytes.Contains(text, []byte(notify)) {
+		return text, ""
+	}
+	rest = bytes.Replace(startTimeoutLine().ReplaceAll(text, nil), []byte(notify), []byte("\n"), 1)
+	return bytes.Replace(rest, []byte("\n[Service]\n\n"), []byte("\n"), 1), string(found[1])
+}

@@ -1,0 +1,52 @@
+package imagevolumes
+
+import (
+	"context"
+	"slices"
+
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// isStarted says that a unit, or an instance of it, is to run.
+func isStarted(name unit.Name, members []api.Unit) bool {
+	return slices.ContainsFunc(members, func(u api.Unit) bool {
+		template, _ := u.Name.Template()
+		return u.Target == api.TargetLaunched && (u.Name == name || template == name)
+	})
+}
+
+// added returns the paths that the running image is not known to declare.
+func (c Cluster) added(ctx context.Context, image string, paths []string, now deployed) []string {
+	switch {
+	case len(paths) == 0, now.outdated:
+		return paths
+	case image == now.image:
+		return nil
+	}
+	had := c.ask(ctx, []usage{now.usage})[now.image].Paths
+	return slices.DeleteFunc(slices.Clone(paths), func(p string) bool { return slices.Contains(had, p) })
+}
+
+// Losses returns those of a project's refusals that apply: the plan restarts, moves or renames the
+// service. running has the service of each unit that runs.
+func Losses(plan deploy.Plan, running map[unit.Name]string, unkept map[string][]string) (refusals []string) {
+	stays := map[string]bool{} // so its removed units are surplus replicas
+	for _, s := range plan {
+		if s.Action != deploy.Remove {
+			stays[running[s.Name]] = true
+		}
+	}
+	for _, s := range plan {
+		service := running[s.Name]
+		ends := s.Effect == deploy.Restarts || s.Effect == deploy.RestartsWith || s.Effect == deploy.Moves
+		// A unit that fits nowhere now may do so by its turn in the release.
+		mayEnd := s.Effect == deploy.MayMove || s.Effect == deploy.Unplaceable
+		if renamed := s.Action == deploy.Remove && !stays[service]; ends || mayEnd || renamed {
+			refusals = append(refusals, unkept[service]...)
+		}
+	}
+	slices.Sort(refusals)
+	return slices.Compact(refusals)
+}

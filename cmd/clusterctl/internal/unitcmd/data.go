@@ -1,0 +1,42 @@
+package unitcmd
+
+import (
+	"context"
+	"slices"
+
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/registry/volume/forecast"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// foreseeData asks the cluster what the plan does to data. texts are those that it replaces.
+func (a *application) foreseeData(ctx context.Context, texts map[unit.Hash][]byte) {
+	seen := map[[2]unit.Hash]bool{}
+	mayConcernData := func(s deploy.Step) bool {
+		if s.Action == deploy.Keep || s.Action == deploy.Remove || s.Name.IsTemplate() {
+			return s.Action == deploy.Remove
+		}
+		pair := [2]unit.Hash{s.Before, s.Hash}
+		if seen[pair] {
+			return false
+		}
+		seen[pair] = true
+		return forecast.UnitOf(s.Name, s.Runs()) != nil || forecast.UnitOf(s.Name, deploy.NewFile(s.Name, "", texts[s.Before]).Runs()) != nil
+	}
+	if !a.tooOld && slices.ContainsFunc(a.plan, mayConcernData) {
+		if result, err := a.check(ctx); err == nil { // a refusal comes again, below the plan
+			a.checked = &result
+		}
+	}
+}
+
+// dataEffects are those that the cluster has foreseen. It doesn't know that a seed fills a new volume.
+func (a *application) dataEffects() []api.DataEffect {
+	if a.checked == nil {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(a.checked.Data), func(e api.DataEffect) bool {
+		return (e.Kind == forecast.Empty || e.Kind == forecast.Replaced) && slices.ContainsFunc(e.Volumes, a.provision.Seeds)
+	})
+}

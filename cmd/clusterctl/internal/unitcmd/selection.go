@@ -1,0 +1,93 @@
+package unitcmd
+
+import (
+	"context"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl/compose"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// Selection limits an apply to some services of a compose project. The set's other units stay as they are.
+type Selection struct {
+	Request compose.Request
+	// Services has all services of the files; true: it is applied.
+	Services map[string]bool
+	// RemoveOrphans removes the services that the files no longer have.
+	RemoveOrphans bool
+}
+
+// NewApply builds the command apply for the selection, which takes the place of its arguments.
+func (s *Selection) NewApply(p *cli.Program) *cobra.Command { return newApply(p, s) }
+
+// makePlan plans the units, and refuses to replace another project.
+func (a *application) makePlan(set deploy.Set, cluster deploy.Cluster, args []string) (err error) {
+	members, planned := cluster.Members, set
+	var kept map[unit.Name]bool
+	if a.selection != nil {
+		// The plan first has the units that the files lack: they show a project from another directory.
+		var related bool
+		cluster.Members, kept, related = a.selection.divide(set, members)
+		planned.Named = set.Named || related
+	}
+	if a.plan, err = deploy.NewPlan(planned, cluster); err != nil {
+		return err
+	}
+	if err := a.checkOrigin(set, members, args); err != nil {
+		return err
+	}
+	a.plan = slices.DeleteFunc(a.plan, func(s deploy.Step) bool { return kept[s.Name] })
+	for _, u := range members {
+		if kept[u.Name] && u.Target != api.TargetGone {
+			a.kept = append(a.kept, u)
+		}
+	}
+	return nil
+}
+
+// divide returns the members without the files' services that are not applied, the members that stay
+// as they are, and whether any member is a service of the files.
+func (s *Selection) divide(set deploy.Set, members []api.Unit) (planned []api.Unit, kept map[unit.Name]bool, related bool) {
+	kept = map[unit.Name]bool{}
+	for _, u := range members {
+		service := cli.ServiceOf(u)
+		applied, known := s.Services[service]
+		isOrphan := service != "" && !known
+		goes := isOrphan && s.RemoveOrphans
+		kept[u.Name], related = !applied && !goes, related || known
+		if applied || !known {
+			planned = append(planned, u)
+		}
+	}
+	for _, f := range set.Files {
+		delete(kept, f.Name)
+	}
+	return planned, kept, related
+}
+
+// releaseUnits are all units that the set has after the release.
+func (a *application) releaseUnits() []api.ReleaseUnit {
+	units := a.plan.Units()
+	for _, u := range a.kept {
+		units = append(units, api.ReleaseUnit{Name: u.Name, File: u.Hash, Keep: true})
+	}
+	return units
+}
+
+// checkKeeping refuses a release in which an older control machine may restart the kept units.
+func (a *application) checkKeeping(ctx context.Context) error {
+	isOutdated := func(u api.Unit) bool { return len(u.OldSecrets)+len(u.OldImages) > 0 }
+	mayChange := len(a.due)+len(a.provision.Secrets()) > 0 || slices.ContainsFunc(a.kept, isOutdated)
+	if len(a.kept) == 0 || a.set == nil || !mayChange {
+		return nil
+	}
+	if result, err := api.DryRunReleaseCall.At(a.set.Name).Do(ctx, a.client, a.releaseRequest()); err != nil || result.Keeps {
+		return nil // the release's own checks report the error
+	}
+	return api.OlderClusterd.Errorf("apply: the control machines have an older clusterd, which would give new secrets and images to the other services too; upgrade them, or bring up all services that run")
+}

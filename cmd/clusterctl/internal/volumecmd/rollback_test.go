@@ -1,0 +1,59 @@
+package volumecmd
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/setcmd"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/volume/history"
+	"github.com/clusterd/clusterd/unit"
+)
+
+func TestWhichVolumesARollbackRestores(t *testing.T) {
+	taken := func(name, release string) api.VolumeSnapshots {
+		return api.VolumeSnapshots{Snapshots: []api.VolumeSnapshot{{Name: name, Snapshot: history.Snapshot{Release: release}}}}
+	}
+	own, others := []unit.Name{"db.service"}, []unit.Name{"blog.service"}
+	silent := api.VolumeSnapshots{Missing: []string{"m2 is dead"}}
+	for _, tt := range []struct {
+		name      string
+		dataset   string // of wal, like the next two; rows always goes back
+		units     []unit.Name
+		snapshots api.VolumeSnapshots
+		want      string
+		warns     bool
+	}{
+		{"one dataset goes back in one step", "rows", own, taken("s", "next"), "[rows wal]", false},
+		{"unless it was merged since", "rows", own, taken("t", "next"), "[rows][wal]", false},
+		{"another dataset has its own step", "wal", own, taken("s", "next"), "[rows][wal]", false},
+		{"the volume of another set stays", "rows", others, taken("s", "next"), "[rows]", false},
+		{"so does a later one", "wal", own, taken("s", "later"), "[rows]", true},
+		{"a silent machine may have the snapshot", "wal", own, silent, "refused", false},
+		{"the holder has changed since its unit was removed", "wal", nil, taken("s", "next"), "[rows][wal]", false},
+		{"or since it was renamed", "rows", nil, taken("s", "next"), "[rows wal]", false},
+		{"any other volume without units is no concern", "wal", nil, taken("s", "foreign"), "[rows]", false},
+		{"nor does its dead holder keep the set from going back", "wal", nil, silent, "[rows]", true},
+	} {
+		c := newControl(t)
+		c.has([]api.Volume{
+			{Name: "rows", Units: own, Replication: &api.Replication{Dataset: "rows"}},
+			{Name: "wal", Units: tt.units, Replication: &api.Replication{Dataset: tt.dataset}},
+		})
+		answer(c, api.VolumeSnapshotsCall, func(volume string, _ api.None) api.VolumeSnapshots {
+			return map[string]api.VolumeSnapshots{"rows": taken("s", "next"), "wal": tt.snapshots}[volume]
+		})
+		m := dataRollback{DataRollback: setcmd.DataRollback{Change: setcmd.Change{Program: c.program, Client: c.client}, Next: "next", Units: own}}
+		got, err := "", m.plan(t.Context())
+		for _, r := range m.restores {
+			got += fmt.Sprint(r.Volumes)
+		}
+		if err != nil {
+			got = "refused"
+		}
+		if got != tt.want || strings.Contains(c.printed.String(), "warning") != tt.warns {
+			t.Errorf("%s: got %s (%v), want %s; it prints:\n%s", tt.name, got, err, tt.want, &c.printed)
+		}
+	}
+}

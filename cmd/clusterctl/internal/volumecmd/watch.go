@@ -1,0 +1,182 @@
+package volumecmd
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/await"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/registry/status/phrase"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// defaultTimeout is how long units may take to stop, and to start again.
+const defaultTimeout = 5 * time.Minute
+
+// watcher follows an operation, which the cluster finishes or undoes with or without it.
+type watcher struct {
+	p      *cli.Program
+	client *api.Client
+	verb   string
+	wait   *await.Flags
+
+	archive  io.Reader                                 // of an import
+	report   func(volumeop.Part)                       // prints the result for a part
+	release  func(context.Context, api.Released) error // waits for the release of a rollback
+	setUnits []unit.Name                               // which that release starts or removes
+
+	now   volumeop.Operation
+	noted []string
+}
+
+// run begins an operation, and returns its result.
+func (w *watcher) run(ctx context.Context, request volumeop.Request) (err error) {
+	request.Timeout = cmp.Or(w.wait.Timeout, request.Timeout)
+	w.now, err = volumeop.BeginCall.At(registry.OperationIDPrefix+strings.ToLower(rand.Text()[:10])).Do(ctx, w.client, request)
+	switch {
+	case err == nil:
+		err = w.follow(ctx)
+	case cli.IsUnknownCall(err):
+		return w.withoutOperation(ctx, request)
+	case ctx.Err() != nil, api.ExitCode(err) == api.ExitNoAnswer:
+		return fmt.Errorf("%s: %w; to see whether it has begun: clusterctl volume operations", w.verb, err)
+	default:
+		return fmt.Errorf("%s: %w", w.verb, err)
+	}
+	switch {
+	case err == nil || ctx.Err() == nil:
+		return err
+	case w.archive != nil:
+		return cli.Failure(api.ExitCanceled, "%s: interrupted; the volume has either its old content or the whole archive, and the cluster starts its units again", w.verb)
+	}
+	return cli.Failure(api.ExitCanceled, "%s: interrupted, but the cluster goes on; to undo it: clusterctl volume cancel %s", w.verb, w.now.Parts[0].Volumes[0])
+}
+
+func (w *watcher) follow(ctx context.Context) error {
+	var unsent, released error
+	if err := w.awaitStop(ctx); err != nil {
+		return err
+	}
+	if w.archive != nil && w.now.Phase == volumeop.Act {
+		unsent = api.SendArchive(ctx, w.client, volumeop.FeedCall.At(w.now.ID), api.None{}, w.archive)
+	}
+	if err := w.until(ctx, func(o volumeop.Operation) bool { return o.Launched || o.Released != nil }); err != nil {
+		return err
+	}
+	for _, part := range w.now.Parts {
+		if w.now.Failure == "" {
+			w.report(part)
+		}
+	}
+	if w.now.Released != nil {
+		released = w.release(ctx, *w.now.Released)
+		if w.wait.NoBlock || api.ExitCode(released) == api.ExitTimeout {
+			return released
+		}
+	}
+	err := w.finish(ctx)
+	switch {
+	case w.now.Phase == volumeop.Done && w.now.Waits != "":
+		return errors.Join(cli.Failure(api.ExitFailed, "%s: the old copy is still there, and the cluster keeps trying to delete it: %s", w.verb, w.now.Waits), err)
+	case w.now.Failure == "":
+		return errors.Join(released, err)
+	case unsent != nil && strings.HasPrefix(unsent.Error(), "read the archive"): // the cluster only knows that it ended early
+		return errors.Join(fmt.Errorf("%s: %w", w.verb, unsent), err)
+	}
+	return errors.Join(cmp.Or(released, cli.Failure(w.now.Exit, "%s: %s", w.verb, w.now.Failure)), err)
+}
+
+func (w *watcher) awaitStop(ctx context.Context) error {
+	var stopped strings.Builder
+	for _, name := range w.now.Stops { // now, before they move
+		if u, err := w.client.Unit(ctx, name); err == nil && len(u.States) == 1 {
+			fmt.Fprintf(&stopped, "Unit %s stopped on %s\n", name, deploy.Place(&u.States[0], false))
+		}
+	}
+	err := w.until(ctx, func(o volumeop.Operation) bool { return o.Phase != volumeop.Prepare && o.Phase != volumeop.Stop })
+	if err == nil && w.now.Failure == "" {
+		fmt.Fprint(w.p.Stdout, stopped.String())
+	}
+	return err
+}
+
+// finish waits for the units that the operation starts again, and for its end.
+func (w *watcher) finish(ctx context.Context) error {
+	if err := w.until(ctx, func(o volumeop.Operation) bool { return o.Launched }); err != nil {
+		return err
+	}
+	var goals []deploy.Goal
+	for _, name := range slices.Sorted(maps.Keys(w.now.Started)) {
+		goals = append(goals, deploy.Goal{Verb: deploy.VerbStart, Name: name, Generation: w.now.Started[name]})
+	}
+	if err := w.wait.Wait(ctx, w.p, w.client, "start", goals...); err != nil {
+		return err
+	}
+	return w.until(ctx, volumeop.Operation.Ended)
+}
+
+// until shows an operation's progress until it has reached a state, or its end.
+func (w *watcher) until(ctx context.Context, reached func(volumeop.Operation) bool) error {
+	line := w.p.Live()
+	defer line.Clear()
+	err := cli.Reconnecting(ctx, func() (heard bool, err error) {
+		for unchanged := false; ; heard = true {
+			line.Clear()
+			if w.note(unchanged); reached(w.now) || w.now.Ended() {
+				return heard, nil
+			}
+			if i := slices.IndexFunc(w.now.Parts, func(part volumeop.Part) bool { return !part.Done && part.Bytes > 0 }); i >= 0 {
+				line.Show(describeProgress(w.now.Parts[i]))
+			}
+			next, err := volumeop.GetCall.At(w.now.ID).With("revision", strconv.FormatInt(w.now.Revision, 10)).Do(ctx, w.client, api.None{})
+			if err != nil {
+				return heard, err
+			}
+			unchanged, w.now = next.Revision == w.now.Revision, next
+		}
+	})
+	if err != nil {
+		return fmt.Errorf("%s: %w; the cluster goes on; see clusterctl volume operations", w.verb, err)
+	}
+	return nil
+}
+
+func describeProgress(part volumeop.Part) string {
+	return fmt.Sprintf("%s: %s of %s", part.Volumes[0], phrase.Size(uint64(part.Bytes)), phrase.Size(uint64(max(part.Of, part.Bytes))))
+}
+
+// note prints each warning once, and what holds the operation up if that has lasted a while.
+func (w *watcher) note(lasts bool) {
+	for _, text := range w.now.Notes {
+		if !slices.Contains(w.noted, text) {
+			w.noted = append(w.noted, text)
+			fmt.Fprintf(w.p.Stderr, "clusterctl: warning: %s\n", text)
+		}
+	}
+	text := w.now.Waits
+	if text == "" || slices.Contains(w.noted, text) {
+		return
+	}
+	switch volume := w.now.Parts[0].Volumes[0]; {
+	case !lasts:
+		return
+	case w.now.Phase == volumeop.Undo:
+		w.p.Note("clusterctl: note: waiting to undo it: %s; to leave the data as it is: clusterctl volume cancel %s --force", text, volume)
+	default:
+		w.p.Note("clusterctl: note: waiting: %s; to give up: clusterctl volume cancel %s", text, volume)
+	}
+	w.noted = append(w.noted, text)
+}

@@ -1,0 +1,86 @@
+package provision
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"time"
+	"unicode/utf8"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/agent/filetree"
+	"github.com/clusterd/clusterd/cmd/clusterctl/unitdir"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/paths"
+	"github.com/clusterd/clusterd/registry/status/phrase"
+	"github.com/clusterd/clusterd/registry/volume/edits"
+)
+
+// Sent is a seed whose volume exists.
+type Sent struct {
+	Seed
+	Fix string // how a change gets there
+}
+
+// compareWait is how long a plan waits for all comparisons.
+const compareWait = 15 * time.Second
+
+var errTooMany = fmt.Errorf("only its first %d files are compared", edits.FilesMax)
+
+// EditWarnings names the local edits that the volumes have not got.
+func EditWarnings(ctx context.Context, client *api.Client, all []Sent) (warnings []string) {
+	ctx, cancel := context.WithTimeout(ctx, compareWait)
+	defer cancel()
+	for _, s := range all {
+		warnings = append(warnings, s.warnings(ctx, func(q edits.Query) (edits.Answer, error) {
+			return paths.CompareCall.At(s.Volume).Do(ctx, client, q)
+		})...)
+	}
+	return warnings
+}
+
+func (s Sent) warnings(ctx context.Context, compare func(edits.Query) (edits.Answer, error)) (warnings []string) {
+	query, failure := s.query(ctx)
+	var edited []string
+	if len(query.Files) > 0 {
+		answer, err := compare(query)
+		if err != nil {
+			failure = err
+		}
+		for _, older := range answer.Older {
+			if older.Differs(filepath.Join(s.Dir, older.Name)) {
+				edited = append(edited, older.Name)
+			}
+		}
+	}
+	if len(edited) > 0 {
+		warnings = append(warnings, fmt.Sprintf("%s has changes that its volume %s does not get: %s; %s", s.Shown, s.Volume, phrase.SomeOf(edited), s.Fix))
+	}
+	if failure != nil {
+		warnings = append(warnings, fmt.Sprintf("%s may have changes that its volume %s does not get: %v", s.Shown, s.Volume, failure))
+	}
+	return warnings
+}
+
+// query lists the files of a seed; after an error, those that it has seen.
+func (s Seed) query(ctx context.Context) (q edits.Query, err error) {
+	err = s.walk(ctx, func(e filetree.Entry) error {
+		switch {
+		case s.Only == "" && unitdir.IsToolFile(filepath.Base(e.Name)):
+			return fs.SkipDir
+		case e.Kind() != unix.S_IFREG || !utf8.ValidString(e.Name):
+		case len(q.Files) == edits.FilesMax:
+			return errTooMany
+		default:
+			q.Files = append(q.Files, edits.File{Name: e.Name, Bytes: e.Stat.Size, Modified: e.Stat.Mtim.Nano()})
+		}
+		return nil
+	})
+	if errors.Is(err, fs.ErrPermission) { // a container's own data, which this user can't have edited
+		err = nil
+	}
+	return q, err
+}

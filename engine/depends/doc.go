@@ -1,0 +1,9 @@
+// Package depends makes a compose file's depends_on hold outside of releases: after a reboot, a move
+// or a start by hand.
+//
+// A machine can't read the reports of others. So a dependent service's assignment has a
+// [registry.StartOrder], which the leader clears once for each boot of the machine. The wait and its
+// time limit are left to agent/hook/depends, so that no service stays down without a leader.
+//
+// The controller also records that a service's health check has passed.
+package depends

@@ -1,0 +1,30 @@
+package rolling
+
+import (
+	"testing"
+
+	"github.com/clusterd/clusterd/registry"
+)
+
+func TestJudgeRetrying(t *testing.T) {
+	for _, c := range []struct {
+		name          string
+		o             *registry.Observed
+		with, without State // two retries
+	}{
+		{"it runs", &registry.Observed{Active: "active"}, Well, Well},
+		{"it has exited", &registry.Observed{Active: "activating", Sub: "auto-restart"}, Changing, Failed},
+		{"during its start", &registry.Observed{Active: "activating", Sub: "auto-restart", Reason: "exit-code"}, Changing, Failing},
+		{"systemd may still restart it", &registry.Observed{Active: "failed", Reason: "exit-code"}, Failing, Failed},
+		{"its last retry runs", &registry.Observed{Active: "active", Restarts: 2}, Well, Failed},
+		{"one too many", &registry.Observed{Active: "active", Restarts: 3}, Failed, Failed},
+		{"a retry is unhealthy", &registry.Observed{Active: "active", Restarts: 1, Health: "unhealthy"}, Failed, Failed},
+		{"the previous version's restarts", &registry.Observed{Active: "active", Restarts: 9, File: "old"}, Changing, Changing},
+	} {
+		for retries, want := range map[uint32]State{2: c.with, 0: c.without} {
+			if got, why := JudgeRetrying(&registry.Assignment{}, c.o, true, false, retries); got != want {
+				t.Errorf("%s, with %d retries: %v (%s), want %v", c.name, retries, got, why, want)
+			}
+		}
+	}
+}

@@ -1,0 +1,152 @@
+package sim
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/clusterd/clusterd/agent/volume/replica/hostsim"
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// TestGroupsStayWhole has groups of several units and volumes, which volumes join and leave.
+//
+//test:norace it simulates many clusters
+func TestGroupsStayWhole(t *testing.T) { simulation((*world).liveInGroups, 70, 76).Run(t) }
+
+// TestVolumesOutliveTheirDisks has disks that are set back, break or fill up, and machines that
+// stop fitting.
+//
+//test:norace it simulates many clusters
+func TestVolumesOutliveTheirDisks(t *testing.T) { simulation((*world).liveOnBadDisks, 55).Run(t) }
+
+// TestRevertedHolderLooksFirst sets a holder's disk back, and boots it before it is missed. Nothing
+// else goes wrong, so the rules allow no start on the older data.
+//
+//test:norace it simulates many clusters
+func TestRevertedHolderLooksFirst(t *testing.T) {
+	simulation(func(w *world) {
+		l := newLedger("cp2", false)
+		l.vary(w.dice("layout"))
+		w.ledgers = map[string]*ledger{l.kind: l}
+		w.found()
+		w.run(copiesTroubled) // until then, new terms meet random faults
+		p := w.startPair("")
+		p.revertHolder(0)
+		p.wantOn(p.standby)
+	}, 10).Run(t)
+}
+
+func (w *world) liveInGroups() {
+	r := w.dice("groups")
+	l := newLedger(pick(r, "cp2", "cp2", "cp3"), r.sometimes(4))
+	if l.vary(r); r.sometimes(4) {
+		l.side, l.wasApart = untied, true
+	}
+	w.liveWithLedgers(!l.faultless && r.sometimes(5), regroupings, l)
+}
+
+func (w *world) liveOnBadDisks() {
+	r := w.dice("disks")
+	l := newLedger(pick(r, "cp2", "cp2", "cp3"), false)
+	if r.sometimes(3) {
+		l.vary(r)
+	}
+	first := pick(r, diskMishaps...)
+	onHolder := mishap{"holder's " + first.text, func(w *world, _ *machine) { w.strikeHolder(first) }}
+	w.liveWithLedgers(false, []mishap{onHolder, pick(r, diskMishaps...)}, l)
+}
+
+func (l *layout) vary(r dice) {
+	l.extras, l.volumeFiles = pick(r, nil, []string{"-log"}, []string{"-log"}), r.sometimes(2)
+	l.side, l.buffers = pick(r, noSide, noSide, byPod, byMachineOf, byVolume), r.sometimes(4)
+}
+
+var regroupings = []mishap{
+	{"volume joins or leaves", func(w *world, _ *machine) {
+		l, ending := w.ledgers[w.someGroup()], pick(w.dice("ending"), "-log", "-new")
+		if i := slices.Index(l.extras, ending); i >= 0 {
+			l.extras = slices.Delete(l.extras, i, i+1)
+		} else {
+			l.extras = append(l.extras, ending)
+		}
+		w.submitCompanions(l)
+		w.order("change the volumes of", l.main(), func(_ *registry.Unit, text string) string { return text })
+	}},
+	{"unit joins or leaves", func(w *world, _ *machine) {
+		l, tie := w.ledgers[w.someGroup()], pick(w.dice("tie"), byMachineOf, byVolume)
+		switch {
+		case l.side == noSide:
+			l.side = tie
+			w.submitGroup(l)
+		case l.wasApart:
+			if l.side != untied {
+				tie = untied
+			}
+			l.side = tie
+			w.order("change the tie of", unit.Name(l.kind+"-side.service"), func(_ *registry.Unit, text string) string { return text })
+		}
+	}},
+}
+
+var diskMishaps = []mishap{
+	{"disk set back", func(w *world, m *machine) {
+		image, r := m.pool.Image(), w.dice("set back")
+		w.say("%s: an image of its disk is taken", m.name)
+		w.after(min(r.upTo(time.Minute), copiesTroubled-time.Since(w.began)), func() { m.setBack(image) })
+	}},
+	{"broken pool", func(w *world, m *machine) {
+		if !m.on || m.pool.failed {
+			return
+		}
+		w.say("%s: its pool breaks", m.name)
+		m.pool.Sync()
+		m.pool.Break()
+		m.pool.failed = true
+		if lasts := w.dice("repair").upTo(2 * time.Minute); time.Since(w.began)+lasts < copiesTroubled {
+			w.after(lasts, m.repairPool)
+		}
+	}},
+	{"full pool", func(w *world, m *machine) {
+		r := w.dice("full pool")
+		w.say("%s: its pool is full", m.name)
+		m.pool.Resize(pick[int64](r, 0, hostsim.SpareBytes/2))
+		lasts := min(r.upTo(time.Minute), copiesTroubled-time.Since(w.began))
+		m.pool.disturb(lasts)
+		w.after(lasts, func() {
+			w.say("%s: its pool has room", m.name)
+			m.pool.Resize(hostsim.SizeBytes)
+		})
+	}},
+	{"machine stops fitting", func(w *world, m *machine) {
+		m.unfit, m.wasUnfit = !m.unfit, true
+		text := map[bool]string{true: "take the tier from", false: "give the tier back to"}[m.unfit]
+		w.settings(text, m, &registry.Settings{Version: registry.RecordVersion, Cordon: m.lastSettings.GetCordon(), Drain: m.lastSettings.GetDrain()})
+	}},
+}
+
+// setBack reverts the disk, as the snapshot of a virtual machine does. The machine is often back
+// before it is missed.
+func (m *machine) setBack(to hostsim.Image) {
+	m.cutPower(pick(m.dice("back"), 2*time.Second, 30*time.Second))
+	m.say("%s: its disk is set back", m.name)
+	lost := m.storedWrites()
+	m.pool.SetBack(to)
+	m.pool.setBack, m.lost = true, time.Now()
+	for _, other := range m.machines {
+		for w := range other.storedWrites() {
+			delete(lost, w)
+		}
+	}
+	for w := range lost {
+		w.excused = true
+	}
+}
+
+func (m *machine) repairPool() {
+	m.cutPower(5 * time.Second)
+	m.say("%s: its pool is repaired", m.name)
+	m.pool.Repair()
+	m.pool.failed = false
+}

@@ -1,0 +1,57 @@
+package state
+
+import (
+	"google.golang.org/protobuf/proto"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/composed"
+)
+
+// ServiceOf returns the compose service that a unit is. It reads the record's file, since a machine
+// keeps its text if only that section changes.
+func (fs *Files) ServiceOf(u *Unit) composed.Service {
+	h := unit.Hash(u.Record.GetFile())
+	f := fs.ByHash[h]
+	if f == nil || !f.composed {
+		return composed.Service{}
+	}
+	if f.service == nil {
+		s := composed.Read(u.Name, Parse(u.Name, fs.records.Text(h)).Runs)
+		f.service = &s
+	}
+	return *f.service
+}
+
+// Report returns what a unit is judged by on a machine. The failures of a compose service's check
+// are left out if it has never passed, and neither another service nor the ingress needs it to.
+func (fs *Files) Report(u *Unit, id registry.MachineID) *registry.Observed {
+	o := u.Observed.At(id).Observed
+	if o.GetHealth() != "unhealthy" || o.Backend != nil {
+		return o
+	}
+	u = fs.principal(u)
+	if s := fs.ServiceOf(u); !s.Exists() || s.MustBeHealthy || u.Record.CheckPassed {
+		return o
+	}
+	o = proto.CloneOf(o)
+	o.Health, o.HealthReason = "", ""
+	return o
+}
+
+// RetriesOf is how often a unit's present generation may exit before it counts as failed.
+func (fs *Files) RetriesOf(u *Unit) uint32 {
+	r := fs.principal(u).Record
+	if r.GetRelease().GetGeneration() != r.GetGeneration() {
+		return 0
+	}
+	return r.GetRelease().GetRetries()
+}
+
+// principal returns the unit that a stand-in stands in for, and any other unit itself.
+func (fs *Files) principal(u *Unit) *Unit {
+	if name, is := u.Name.StandsInFor(); is && u.Record == nil {
+		return fs.records.Unit(name)
+	}
+	return u
+}

@@ -1,0 +1,125 @@
+package volume
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/clusterd/clusterd/engine/placement"
+	"github.com/clusterd/clusterd/engine/volume/regroup"
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/volume/group"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// enrol returns the drafts of the marked datasets, and of all that a change of their groups concerns.
+func (ds *Controller) enrol(epoch uint64) []*regroup.Dataset {
+	ds.findGroups()
+	if len(ds.dirty)+len(ds.groups.dirty) == 0 {
+		return nil
+	}
+	c := closure{Controller: ds, names: map[string]bool{}, found: map[*group.Group]bool{}}
+	for g := range ds.groups.dirty {
+		c.addGroup(g)
+	}
+	clear(ds.groups.dirty)
+	for name, d := range ds.byName {
+		if ds.dirty[name] || len(d.rec.GetVolumes()) == 0 || len(d.rec.Sources) > 0 {
+			c.addDataset(d)
+		}
+	}
+	s := regroup.State{Epoch: epoch, Cluster: groupView{ds}}
+	s.Locked = slices.Concat(slices.Collect(maps.Values(ds.locked))...)
+	s.Recorded = func(name string) bool { return ds.byName[name] != nil && ds.byName[name].rec != nil }
+	s.Groups = slices.SortedFunc(maps.Keys(c.found), func(a, b *group.Group) int { return slices.Compare(a.Volumes, b.Volumes) })
+	for _, name := range slices.Sorted(maps.Keys(c.names)) {
+		d := ds.byName[name]
+		s.Datasets = append(s.Datasets, &regroup.Dataset{Dataset: proto.CloneOf(d.rec), Name: name, Reports: d.reports})
+	}
+	return regroup.Plan(s)
+}
+
+// closure collects datasets and groups that must be decided together.
+type closure struct {
+	*Controller
+	names map[string]bool
+	found map[*group.Group]bool
+}
+
+func (c closure) addGroup(g *group.Group) {
+	if g == nil || c.found[g] {
+		return
+	}
+	c.found[g] = true
+	for _, d := range c.having(g.Volumes) {
+		c.addDataset(d)
+	}
+}
+
+func (c closure) addDataset(d *datasetEntry) {
+	if d == nil || c.names[d.name] {
+		return
+	}
+	c.names[d.name] = true
+	volumes := slices.Concat(d.rec.GetVolumes(), d.rec.GetJoining())
+	if d.rec == nil {
+		for _, r := range d.reports {
+			volumes = append(volumes, r.Volumes...)
+		}
+	}
+	for _, volume := range volumes {
+		c.addGroup(c.groups.byVolume[volume])
+		c.addDataset(c.byVolume[volume])
+	}
+	for _, source := range d.rec.GetSources() {
+		c.addDataset(c.byName[source])
+	}
+}
+
+// groupView is the cluster as package regroup sees it.
+type groupView struct{ *Controller }
+
+func (v groupView) Machine(id string) regroup.Machine {
+	m := v.Machines.ByID[registry.MachineID(id)]
+	if m == nil || m.Known.ID == "" {
+		return regroup.Machine{}
+	}
+	return regroup.Machine{
+		Name: m.Name(), Ready: m.Known.State == placement.Ready, Lost: m.Known.State == placement.Lost, Leaving: m.Known.Drained,
+		Old: m.Record.GetFacts()[registry.FactRegroups] == "",
+	}
+}
+
+func (v groupView) OldControl() string {
+	var names []string
+	for id, m := range v.Machines.ByID {
+		if m.Record.GetGate() != "" && v.Machine(string(id)).Old {
+			names = append(names, m.Name())
+		}
+	}
+	slices.Sort(names)
+	return strings.Join(names, ", ")
+}
+
+func (v groupView) Unit(name unit.Name) regroup.Unit {
+	u, is := v.Records.Unit(name), v.Cluster.Unit(name)
+	to := regroup.Unit{Updating: is.Updating, Moved: len(v.of(name)) > 0, Modified: u.Modified}
+	for id, a := range u.Assigned.All() {
+		if !a.Live() {
+			continue
+		}
+		if to.On == "" && (a.File == u.Record.GetFile() || a.Generation >= u.Record.GetGeneration()) {
+			to.On = string(id)
+		}
+		if active := u.Observed.At(id).GetActive(); !slices.Contains([]string{"", "inactive", "failed"}, active) {
+			to.ActiveOn = string(id)
+		}
+	}
+	return to
+}
+
+func (v groupView) Volume(name string) (on []string, known bool) {
+	return v.Cluster.VolumeOn(name), len(v.Cluster.VolumeUsers(name)) > 0
+}

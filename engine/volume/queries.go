@@ -1,0 +1,50 @@
+package volume
+
+import (
+	"cmp"
+
+	"github.com/clusterd/clusterd/engine/placement"
+	"github.com/clusterd/clusterd/engine/volume/replica"
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// Moving says that the data of a unit, or of its group, is on its way to another machine, or is
+// about to be.
+func (ds *Controller) Moving(name unit.Name) bool {
+	if len(ds.byVolume) == 0 {
+		return false
+	}
+	for _, member := range append(ds.Cluster.Group(name), name) {
+		for _, d := range ds.of(member) {
+			view := &datasetView{Controller: ds, volumes: ds.withGroups(d.rec.Volumes)}
+			if d.rec.Successor != "" || d.rec.Copies > 1 && replica.Heir(d.rec, d.reports, view) != "" {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// HandingOver names the volumes whose last writes are still on a machine that their units have left.
+func (ds *Controller) HandingOver(id registry.MachineID) (volumes []string) {
+	for _, d := range ds.byName {
+		if d.rec.GetHolder() == string(id) && d.rec.Phase == registry.DatasetPhase_DATASET_HANDING_OVER {
+			volumes = append(volumes, "volume "+d.rec.Volumes[0])
+		}
+	}
+	return volumes
+}
+
+// Waits says why a unit's data has no holder; empty if it has one.
+func (ds *Controller) Waits(name unit.Name) string {
+	for _, d := range ds.of(name) {
+		holder := ds.Machines.ByID[registry.MachineID(d.rec.Holder)]
+		if d.rec.InElection() {
+			return "volume " + d.rec.Volumes[0] + " has no holder: " + cmp.Or(d.rec.Waits, "its copies are being compared")
+		} else if holder != nil && holder.Known.State == placement.Lost && d.rec.Copies > 1 && len(d.rec.Standbys) > 0 {
+			return "volume " + d.rec.Volumes[0] + " has no holder: its copies are being compared"
+		}
+	}
+	return ""
+}

@@ -1,0 +1,127 @@
+package regroup
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/volume/group"
+)
+
+// enrol adds the volumes that nothing can be writing to. A new dataset begins on the machine that
+// was given a unit which asks for copies.
+func (p *planner) enrol(g *group.Group) {
+	for _, m := range g.Members {
+		if m.Asks() {
+			p.enrolOwn(g, m)
+		}
+	}
+	datasets := p.datasetsOf(g)
+	if g.Copies == 0 || len(datasets) == 0 {
+		return
+	}
+	d := slices.MinFunc(datasets, byClaim)
+	// An older holder would let the other units start before their volumes are in the pool.
+	if holder := p.Cluster.Machine(d.Holder); !holder.Ready || holder.Old || !p.serving(d) {
+		return
+	}
+	for _, volume := range without(p.unpooled(g.Volumes), d.Erased...) {
+		if on, _ := p.Cluster.Volume(volume); len(on) == 0 && p.unrecorded(volume) == nil {
+			p.add(d, volume)
+		}
+	}
+}
+
+func (p *planner) unpooled(volumes []string) []string {
+	return slices.DeleteFunc(slices.Clone(volumes), func(volume string) bool { return p.byVolume[volume] != nil })
+}
+
+// enrolOwn adds the volumes of a unit that asks for copies. It does not start without them.
+func (p *planner) enrolOwn(g *group.Group, m group.Member) {
+	own := g.VolumesOf(m.Name)
+	if len(p.unpooled(g.Volumes)) == 0 {
+		return
+	}
+	u := p.Cluster.Unit(m.Name)
+	for _, volume := range g.Volumes {
+		if d := p.unrecorded(volume); d != nil && p.byVolume[volume] == nil {
+			p.recreate(d, g, u)
+		}
+	}
+	fresh := p.unpooled(own)
+	here := slices.DeleteFunc(p.datasetsOf(g), func(d *Dataset) bool { return d.Holder != u.On })
+	switch {
+	case len(fresh) == 0 || u.On == "":
+	case len(here) > 0:
+		if d := slices.MinFunc(here, byClaim); !d.Removed {
+			p.add(d, without(fresh, d.Erased...)...)
+		}
+	case len(fresh) == len(own): // else it is about to follow its other volumes
+		p.add(p.create(fresh[0], u.On, u.Modified), fresh...)
+	}
+}
+
+// create returns a dataset without volumes, named after its first. The revision outgrows the terms
+// of a dataset that had this name before.
+func (p *planner) create(volume, holder string, revision registry.Revision) *Dataset {
+	name := volume
+	for n := 2; p.isTaken(name); n++ {
+		name = fmt.Sprintf("%s-%d", volume, n)
+	}
+	d := p.byName[name]
+	if d == nil {
+		d = &Dataset{Name: name}
+		p.byName[name], p.Datasets = d, append(p.Datasets, d)
+	}
+	d.Dataset = &registry.Dataset{Version: registry.RecordVersion, Holder: holder, Copies: 1, Term: &registry.Term{Epoch: p.Epoch, Count: uint64(revision)}}
+	return d
+}
+
+func (p *planner) isTaken(name string) bool {
+	d := p.byName[name]
+	return p.Recorded(name) || d != nil && (d.Dataset != nil || len(d.withData()) > 0)
+}
+
+// withData returns the reports of the machines that have a copy.
+func (d *Dataset) withData() (reports []*registry.DatasetCopy) {
+	for _, id := range slices.Sorted(maps.Keys(d.Reports)) {
+		if r := d.Reports[id]; r.HasData() {
+			reports = append(reports, r)
+		}
+	}
+	return reports
+}
+
+// unrecorded returns a dataset without a record of which machines report a volume, as after a restore.
+func (p *planner) unrecorded(volume string) *Dataset {
+	has := func(r *registry.DatasetCopy) bool { return slices.Contains(r.Volumes, volume) }
+	for _, d := range p.Datasets {
+		if d.Dataset == nil && slices.ContainsFunc(d.withData(), has) {
+			return d
+		}
+	}
+	return nil
+}
+
+// recreate gives reported copies a record. Its term is of no epoch, so an election follows.
+func (p *planner) recreate(d *Dataset, g *group.Group, u Unit) {
+	rec := &registry.Dataset{Version: registry.RecordVersion, Holder: u.On, Started: true, Term: &registry.Term{Count: uint64(u.Modified)}}
+	var volumes []string
+	for _, r := range d.withData() {
+		if rec.Holder == "" && p.Cluster.Machine(r.Holder).Lost { // the unit waits for that machine, and so would the record
+			rec.Holder = r.Holder
+		}
+		rec.Term.Count = max(rec.Term.Count, r.Term.GetCount())
+		for _, volume := range p.unpooled(r.Volumes) {
+			// A volume that the cluster knows in another place is not a machine's to claim.
+			if _, known := p.Cluster.Volume(volume); !known || slices.Contains(g.Volumes, volume) {
+				volumes = append(volumes, volume)
+			}
+		}
+	}
+	if rec.Holder != "" {
+		d.Dataset = rec
+		p.add(d, volumes...)
+	}
+}

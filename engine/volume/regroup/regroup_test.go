@@ -1,0 +1,152 @@
+package regroup
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/volume/group"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// scene has db.service running on m1, with the datasets base and wal. Their standby is m2.
+type scene struct {
+	State
+	base, wal *Dataset
+	machines  map[string]Machine
+	control   string // that is old
+	asked     int    // for that
+}
+
+func (s *scene) Machine(id string) Machine    { return s.machines[id] }
+func (*scene) Unit(unit.Name) Unit            { return Unit{On: "m1", ActiveOn: "m1"} }
+func (*scene) Volume(string) ([]string, bool) { return []string{"m1"}, true }
+func (s *scene) OldControl() string           { s.asked++; return s.control }
+
+func newScene(t *testing.T, plain ...string) *scene {
+	f, err := unit.Parse("db.service", []byte("[Container]\nImage=app\nVolume=base:/d\n[X-Cluster]\nCopies=2\n"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	db, err := group.MemberOf("db.service", f)
+	if err != nil {
+		t.Fatal(err)
+	}
+	db.Volumes = []string{"base", "wal"}
+	side := group.Member{Name: "side.service", Requires: []unit.Name{db.Name}, Volumes: plain}
+	s := &scene{base: replicated("base"), wal: replicated("wal"), machines: map[string]Machine{}}
+	for _, id := range []string{"m1", "m2", "m3"} {
+		s.machines[id] = Machine{Name: id, Ready: true}
+	}
+	s.State = State{Groups: group.Partition([]group.Member{db, side}), Datasets: []*Dataset{s.base, s.wal}, Epoch: 1, Cluster: s}
+	return s
+}
+
+func replicated(volumes ...string) *Dataset {
+	term := &registry.Term{Epoch: 1, Count: 5}
+	return &Dataset{
+		Name:    volumes[0],
+		Dataset: &registry.Dataset{Volumes: volumes, Holder: "m1", Standbys: []string{"m2"}, Copies: 2, Started: true, Term: term},
+		Reports: map[string]*registry.DatasetCopy{
+			"m1": {Term: term, Volumes: slices.Clone(volumes), Complete: true, Live: term, InSync: []string{"m2"}},
+			"m2": {Term: term, Volumes: slices.Clone(volumes), Complete: true},
+		},
+	}
+}
+
+func TestWhatHoldsUpAJoin(t *testing.T) {
+	for name, tt := range map[string]struct {
+		change func(*scene)
+		waits  string // empty: nothing does
+	}{
+		"nothing":                  {func(*scene) {}, ""},
+		"an older standby":         {func(s *scene) { s.machines["m2"] = Machine{Name: "m2", Old: true} }, "upgrade clusterd on m2"},
+		"an older bystander":       {func(s *scene) { s.machines["m3"] = Machine{Name: "m3", Old: true} }, ""},
+		"an older control machine": {func(s *scene) { s.control = "m3" }, "upgrade clusterd on m3"},
+		"a holder that was lost":   {func(s *scene) { s.wal.Reports["m2"].Live = &registry.Term{Count: 3} }, "former holder m2"},
+		"one that has handed over": {func(s *scene) { s.wal.Reports["m2"].Live = &registry.Term{Count: 4} }, ""},
+		"the only whole standby":   {func(s *scene) { s.base.Reports["m2"].Complete = false }, "no standby in common"},
+		"its earlier directory":    {func(s *scene) { s.base.Erased = []string{"wal"} }, "last change of wal"},
+	} {
+		s := newScene(t)
+		tt.change(s)
+		Plan(s.State)
+		if joins := len(s.base.Joining) > 0; joins != (tt.waits == "") || !strings.Contains(s.base.JoinWaits, tt.waits) {
+			t.Errorf("%s: %v", name, s.base.Dataset)
+		}
+	}
+}
+
+func TestStagedCopyCountsOnlyWhileItIsCurrent(t *testing.T) {
+	for name, change := range map[string]func(*scene){
+		"":                            func(*scene) {},
+		"the report's term is over":   func(s *scene) { s.base.Term = &registry.Term{Epoch: 1, Count: 7} },
+		"the join was called off":     func(s *scene) { s.base.Joining = nil },
+		"the source has moved":        func(s *scene) { s.wal.Holder = "m3" },
+		"the source is about to move": func(s *scene) { s.wal.Successor = "m2" },
+		"the target is about to move": func(s *scene) { s.base.MoveTo = "m2" },
+		"the source has no holder":    func(s *scene) { s.wal.Phase = registry.DatasetPhase_DATASET_ELECTING },
+		"the registry was restored":   func(s *scene) { s.Epoch++ },
+		"an operation has the volume": func(s *scene) { s.Locked = []string{"wal"} },
+	} {
+		s := newScene(t)
+		s.base.Joining, s.base.Reports["m1"].Staged = []string{"wal"}, []string{"wal"}
+		change(s)
+		Plan(s.State)
+		joined, left, atOnce := len(s.base.Volumes) == 2, len(s.wal.Volumes) == 0, s.base.With == s.wal
+		if want := name == ""; joined != want || left != want || atOnce != want {
+			t.Errorf("%q: %v and %v", name, s.base.Dataset, s.wal.Dataset)
+		}
+	}
+}
+
+func TestSourceStaysUntilAllCopiesHaveItsVolume(t *testing.T) {
+	for name, change := range map[string]func(*Dataset){
+		"":                            func(*Dataset) {},
+		"the standby lacks the data":  func(d *Dataset) { d.Reports["m2"].Missing = []string{"wal"} },
+		"it lacks the snapshots":      func(d *Dataset) { d.Reports["m2"].Inherited = nil },
+		"its report is from before":   func(d *Dataset) { d.Reports["m2"].Volumes = []string{"base"} },
+		"there is no standby yet":     func(d *Dataset) { d.Standbys = nil },
+		"a dropped machine is silent": func(d *Dataset) { d.Dropped = []string{"m3"} },
+		"there is no holder":          func(d *Dataset) { d.Phase = registry.DatasetPhase_DATASET_ELECTING },
+	} {
+		s := newScene(t)
+		*s.base = *replicated("base", "wal")
+		s.base.Sources, s.wal.Volumes = map[string]string{"wal": "wal"}, nil
+		for _, r := range s.base.Reports {
+			r.Inherited = []string{"wal"}
+		}
+		change(s.base)
+		if Plan(s.State); s.wal.Removed != (name == "") {
+			t.Errorf("%q: the source is %v", name, s.wal.Dataset)
+		}
+	}
+}
+
+func TestErasedNameIsFreeOnceNoFailoverBringsItBack(t *testing.T) {
+	for _, tt := range []struct {
+		erasedOn, inSync string
+		free             bool
+	}{{"m1 m2", "m2", true}, {"m1", "m2", false}, {"m2", "m2", false}, {"m1", "", true}} {
+		s := newScene(t)
+		s.base.Erased, s.base.Reports["m1"].InSync = []string{"media"}, strings.Fields(tt.inSync)
+		for id := range strings.FieldsSeq(tt.erasedOn) {
+			s.base.Reports[id].Missing = []string{"media"}
+		}
+		if Plan(s.State); (len(s.base.Erased) == 0) != tt.free {
+			t.Errorf("%+v: %v", tt, s.base.Dataset)
+		}
+	}
+}
+
+func TestPlainVolumesJoinUnlessTheyAreLocked(t *testing.T) {
+	s := newScene(t, "logs", "notes")
+	s.Locked = []string{"notes"}
+	if Plan(s.State); !slices.Equal(s.base.Joining, []string{"logs", "wal"}) || !slices.Contains(s.base.Outside, "notes") {
+		t.Errorf("got %v", s.base.Dataset)
+	}
+	if s.asked != 1 {
+		t.Errorf("all machines were read %d times", s.asked)
+	}
+}

@@ -1,0 +1,147 @@
+package regroup
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/clusterd/clusterd/registry"
+)
+
+// pair says whether two records can be written together in this step. Pairs keep transactions small.
+func pair(a, b *Dataset) bool {
+	if a.With == nil && b.With == nil {
+		a.With, b.With = b, a
+	}
+	return a.With == b
+}
+
+// commitStaged moves the volumes that the holder has staged into the record.
+func (p *planner) commitStaged(d *Dataset) {
+	var joined []string
+	for _, volume := range d.current(d.Holder).GetStaged() {
+		from := p.byVolume[volume]
+		if !slices.Contains(d.Joining, volume) || from == d || !p.canGive(volume, from, d) {
+			continue
+		}
+		if from != nil {
+			if !pair(d, from) {
+				continue
+			}
+			if d.Sources == nil {
+				d.Sources = map[string]string{}
+			}
+			d.Sources[volume], from.Volumes = from.Name, without(from.Volumes, volume)
+			if len(from.Volumes) == 0 { // its other machines get this order, to hand their snapshots over
+				d.Dropped = append(d.Dropped, without(from.Machines(), d.Machines()...)...)
+				d.Units = union(d.Units, from.Units...)
+			}
+		}
+		p.add(d, volume)
+		joined = append(joined, volume)
+	}
+	if len(joined) > 0 {
+		d.Event = strings.Join(joined, ", ") + " joined"
+	}
+}
+
+// undoSplit gives volumes back if their holder is lost before any standby has the new dataset, and
+// an operator has accepted the loss. The copies of their source still have them.
+func (p *planner) undoSplit(d *Dataset) {
+	if !d.AcceptLoss || len(d.Sources) == 0 || d.Phase != registry.DatasetPhase_DATASET_ELECTING {
+		return
+	}
+	mayHaveData := func(id string) bool {
+		return p.Cluster.Machine(id).Ready && (d.current(id) == nil || d.Reports[id].HasData())
+	}
+	volume := slices.Min(slices.Collect(maps.Keys(d.Sources)))
+	from := p.byName[d.Sources[volume]]
+	if from == nil || len(from.GetVolumes()) == 0 || slices.ContainsFunc(d.Members(), mayHaveData) || !pair(d, from) {
+		return
+	}
+	for volume, source := range d.Sources {
+		if source == from.Name {
+			p.add(from, volume)
+			d.Volumes = without(d.Volumes, volume)
+			delete(d.Sources, volume)
+		}
+	}
+	from.Event = "the writes to " + volume + " since it left these volumes are lost"
+	if len(d.Volumes) == 0 { // not removed: the holder may return with later writes
+		d.Dataset = nil
+	}
+}
+
+// releaseSources lets a volume's former dataset erase it, once all copies of the new one have it.
+func (p *planner) releaseSources(d *Dataset) {
+	for _, volume := range slices.Sorted(maps.Keys(d.Sources)) {
+		from := p.byName[d.Sources[volume]]
+		switch {
+		case from == nil || from.Dataset == nil:
+			delete(d.Sources, volume)
+		case (d.Removed || p.hasArrived(d, volume)) && pair(d, from):
+			delete(d.Sources, volume)
+			from.Erased = union(from.Erased, volume)
+		}
+	}
+}
+
+func (p *planner) hasArrived(d *Dataset, volume string) bool {
+	if !p.settled(d) || d.Copies > 1 && len(d.Standbys) == 0 {
+		return false
+	}
+	for _, id := range d.Machines() {
+		r := d.current(id)
+		lacks := slices.Contains(d.Members(), id) && slices.Contains(r.GetMissing(), volume)
+		if lacks || !slices.Contains(r.GetInherited(), volume) {
+			return false
+		}
+	}
+	return true
+}
+
+// forgetErased frees the name of a volume once a failover would not bring its directory back.
+func (p *planner) forgetErased(d *Dataset) {
+	d.Erased = slices.DeleteFunc(d.Erased, func(volume string) bool {
+		return !slices.ContainsFunc(d.Members(), func(id string) bool {
+			m := p.Cluster.Machine(id)
+			follows := m.Ready && !m.Old && slices.Contains(d.Reports[d.Holder].GetInSync(), id)
+			return (id == d.Holder || follows) && !slices.Contains(d.current(id).GetMissing(), volume)
+		})
+	})
+}
+
+// retire ends a dataset that has no volumes, and gets none. Its copies stay as they are while another
+// dataset may need them.
+func (p *planner) retire(d *Dataset) {
+	if len(d.Volumes)+len(d.Joining) > 0 {
+		return
+	}
+	d.Phase, d.Units, d.Erased = registry.DatasetPhase_DATASET_ELECTING, nil, nil
+	d.Removed = d.Removed || !slices.ContainsFunc(p.Datasets, func(other *Dataset) bool {
+		return slices.Contains(slices.Collect(maps.Values(other.GetSources())), d.Name)
+	})
+}
+
+// afterRestore drops the orders to delete data: their names may mean other data by now. A volume that
+// was split off since the backup is given up, so that enrol finds its copies.
+func (p *planner) afterRestore(d *Dataset) {
+	if p.restored(d) {
+		if d.Erased, d.Sources = nil, nil; len(d.Volumes) == 0 {
+			d.Dataset = nil
+		}
+		return
+	}
+	if d.Phase != registry.DatasetPhase_DATASET_RECOVERING {
+		return
+	}
+	for _, r := range d.withData() {
+		for _, volume := range r.Missing {
+			left := r.Live != nil && p.byVolume[volume] == d && p.unrecorded(volume) != nil
+			if left && len(d.Volumes) > 1 {
+				d.Volumes = without(d.Volumes, volume)
+				delete(p.byVolume, volume)
+			}
+		}
+	}
+}

@@ -1,0 +1,77 @@
+package replica
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/clusterd/clusterd/registry"
+)
+
+func (k *decider) maxLoss() time.Duration { return time.Duration(k.d.MaxLossMs) * time.Millisecond }
+
+// noteSilence records, as an election begins, until when the holder may have written.
+func (k *decider) noteSilence(holder Machine) {
+	k.d.Unfenced = holder.Unfenced
+	if holder.Unattended {
+		return
+	}
+	k.d.SilentMs = holder.Silent.Milliseconds()
+	if !holder.Unfenced && holder.FencesWithin > 0 {
+		k.d.StoppedMs = max(holder.Silent-holder.FencesWithin, 0).Milliseconds()
+	}
+}
+
+// lossMs is the longest time whose writes a copy can lack: from when it was last current until the
+// holder had surely stopped. It returns false if the copy's age is not known.
+func (k *decider) lossMs(r *registry.DatasetCopy) (int64, bool) {
+	return max(r.BehindMs-k.d.StoppedMs, 0), r.BehindMs > 0
+}
+
+// withinLimit says whether a copy lacks less than MaxLoss=.
+func (k *decider) withinLimit(best string) bool {
+	r := k.Reports[best]
+	switch loss, known := k.lossMs(r); {
+	case r.Partial:
+		return false
+	case known && loss <= k.d.MaxLossMs:
+		return true
+	case k.d.Unfenced || k.machine(k.d.Holder).Unattended: // it may have written long after its last report
+		return false
+	case r.Restarted: // its age may include a blackout, in which nobody wrote
+		return !r.Overdue && k.wasInSync(r)
+	}
+	return r.BehindMs-k.d.SilentMs <= k.d.MaxLossMs && k.wasInSync(r) // or the holder's service has hung
+}
+
+// wasInSync says whether the holder's last report vouches for a copy. That is the newest of those
+// that have answered, so any of them may be on the list, unless its disk was set back since.
+func (k *decider) wasInSync(best *registry.DatasetCopy) bool {
+	last := k.Reports[k.d.Holder]
+	if last.GetLive() == nil || last.Term.Compare(k.d.Term) >= 0 {
+		return false
+	}
+	answers := func(id string) bool { return k.machine(id).Ready && k.current(id).GetComplete() }
+	return slices.ContainsFunc(last.InSync, answers) && position(best).Compare(registry.ParseSnapshotID(last.InSyncFrom)) >= 0
+}
+
+// describeLoss names an upper bound, since a holder that is cut off writes on without a lease.
+func (k *decider) describeLoss(best string) string {
+	r := k.Reports[best]
+	loss, known := k.lossMs(r)
+	switch {
+	case r.Partial:
+		return "a volume that was added lately is lost"
+	case !known:
+		return "the writes since its last snapshot are lost"
+	}
+	most, ifOff := loss/1000+1, max(r.BehindMs-k.d.SilentMs, 0)/1000+1
+	text := fmt.Sprintf("up to %d s of writes are lost", most)
+	if ifOff < most {
+		text += fmt.Sprintf(" (%d s if %s lost its power)", ifOff, k.machine(k.d.Holder).Name)
+	}
+	if r.Restarted {
+		text += ", all made after " + time.UnixMilli(r.CurrentUnixMs).UTC().Format("2006-01-02 15:04:05 MST")
+	}
+	return text
+}

@@ -1,0 +1,139 @@
+package replica
+
+import (
+	"time"
+
+	"github.com/clusterd/clusterd/registry"
+)
+
+// Fit is how a member suits the dataset's units, apart from their data.
+type Fit struct {
+	// Misfit says why they can't run there. Of the holder, it says why one of them can't come.
+	Misfit   string
+	Cordoned bool
+	// Image is one that the machine lacks, and ImageProblem why; empty while its first pull lasts.
+	Image, ImageProblem string
+}
+
+// Condition names something that lasts on a machine.
+type Condition struct{ Machine, Kind string }
+
+const (
+	// A pool's disk may appear late in a boot, and a failover loses writes.
+	brokenAfter = 10 * time.Second
+	// The unit that is in the way may just be stopping.
+	strandedAfter = 5 * time.Second
+	// A short job is not worth a whole new copy.
+	misfitReplaceAfter = time.Minute
+	// Each release has standbys pull.
+	pullNoticeAfter = time.Minute
+	// A pull or a round may fail once.
+	failureNoticeAfter = 10 * time.Second
+	// A large image takes long on any machine.
+	pullReplaceAfter = 30 * time.Minute
+)
+
+// flaw is what keeps a standby from being ready. The zero value is none.
+type flaw struct {
+	kind, why                 string
+	noticeAfter, replaceAfter time.Duration
+	// shared says that the cause may be the holder or an image registry, so that any machine would have it.
+	shared bool
+}
+
+// flawOf judges a reachable standby by its own report and by the holder's. Whether it is in sync
+// is another matter: that decides whether it is promoted.
+func flawOf(id string, fit Fit, own, holder *registry.DatasetCopy) flaw {
+	switch {
+	case own.GetBroken() != "":
+		return flaw{kind: "broken", why: "has a broken pool: " + own.Broken, replaceAfter: brokenAfter}
+	case own.GetDamage() != "": // meanwhile it may get a new copy
+		return flaw{kind: "damaged", why: "has a damaged copy: " + own.Damage, replaceAfter: ReplaceAfter}
+	case fit.Cordoned:
+		return flaw{kind: "cordoned", why: "is cordoned", noticeAfter: strandedAfter, replaceAfter: ReplaceAfter}
+	case fit.Misfit != "":
+		return flaw{kind: "misfit", why: fit.Misfit, noticeAfter: strandedAfter, replaceAfter: misfitReplaceAfter}
+	case holder.GetStandbyProblems()[id] != "":
+		return flaw{"rounds", "takes no snapshots: " + holder.StandbyProblems[id], failureNoticeAfter, ReplaceAfter, true}
+	case fit.ImageProblem != "":
+		return flaw{"image", "lacks the image " + fit.Image + ": " + fit.ImageProblem, failureNoticeAfter, ReplaceAfter, true}
+	case holder.GetMissingSnapshots()[id] != "":
+		return flaw{"snapshots", holder.MissingSnapshots[id], 0, pullReplaceAfter, true}
+	case fit.Image != "":
+		return flaw{"pulling", "is still pulling the image " + fit.Image, pullNoticeAfter, pullReplaceAfter, true}
+	}
+	return flaw{}
+}
+
+func (k *decider) flaw(id string) flaw {
+	m, fit := k.Cluster.Machine(id), k.Fits[id]
+	if !m.Ready {
+		return flaw{}
+	}
+	if m.Leaving { // a reboot passes, and a drain replaces it anyway
+		fit.Misfit, fit.Cordoned = "", false
+	}
+	return flawOf(id, fit, k.Reports[id], k.current(k.d.Holder))
+}
+
+// age notes that a condition holds, and returns for how long it has.
+func (k *decider) age(c Condition) time.Duration {
+	since, known := k.Since[c]
+	if !known {
+		since = k.Now
+	}
+	if k.Lasting == nil {
+		k.Lasting = map[Condition]time.Time{}
+	}
+	k.Lasting[c] = since
+	return k.Now.Sub(since)
+}
+
+// hasLasted says whether a condition has held for some time. If not, it asks for a decision then.
+func (k *decider) hasLasted(c Condition, least time.Duration) bool {
+	left := least - k.age(c)
+	k.decideAgainIn(left)
+	return left <= 0
+}
+
+func (k *decider) decideAgainIn(left time.Duration) {
+	if left > 0 && (k.Again == 0 || left < k.Again) {
+		k.Again = left
+	}
+}
+
+// noteUnready records the flaws that have lasted. A new leader does not withdraw those of the last.
+func (k *decider) noteUnready() {
+	known := k.d.Unready
+	k.d.Unready = map[string]string{}
+	note := func(id string, f flaw) {
+		if f.why != "" && (k.hasLasted(Condition{id, f.kind}, f.noticeAfter) || known[id] != "") {
+			k.d.Unready[id] = f.why
+		}
+	}
+	for _, id := range k.d.Standbys {
+		note(id, k.flaw(id))
+	}
+	switch holder := k.d.Holder; {
+	case k.d.Copies < 2 || !k.machine(holder).Ready:
+	case k.Reports[holder].GetDamage() != "":
+		note(holder, flawOf(holder, Fit{}, k.Reports[holder], nil))
+	case !k.machine(holder).Leaving:
+		note(holder, flaw{kind: "stranded", why: k.Fits[holder].Misfit, noticeAfter: strandedAfter})
+	}
+}
+
+// refuses says why the dataset must not move to a machine; empty: it may. A missing image is no
+// reason, since a unit may have a login or a proxy of its own.
+func refuses(id string, reports map[string]*registry.DatasetCopy, c Cluster) string {
+	return flawOf(id, Fit{Misfit: c.Refuses(id)}, reports[id], nil).why
+}
+
+// isReadier says that of two equally new copies, the first is the better holder.
+func (k *decider) isReadier(id, other string) bool {
+	damaged := k.Reports[id].GetDamage() != ""
+	if otherDamaged := k.Reports[other].GetDamage() != ""; damaged != otherDamaged {
+		return otherDamaged
+	}
+	return k.flaw(id).why == "" && k.flaw(other).why != ""
+}

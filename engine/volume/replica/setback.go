@@ -1,0 +1,63 @@
+package replica
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/volume/lineage"
+)
+
+// setBack is what the holder has reported of writes that it no longer has; nil: nothing.
+func (k *decider) setBack() *registry.SetBack { return k.current(k.d.Holder).GetSetBack() }
+
+// yield takes the dataset from a holder that was set back. If that has served for longer than
+// MaxLoss= since, its new writes can't be given up, and the standby keeps its own ones aside.
+func (k *decider) yield() {
+	switch back := k.setBack(); {
+	case back.ServedMs > k.d.MaxLossMs:
+		k.Event = fmt.Sprintf("stays on %s, whose disk was set back: it has served for longer than MaxLoss=%v since; the writes that it lacks are kept on %s",
+			k.machine(k.d.Holder).Name, k.maxLoss(), k.machine(back.Standby).Name)
+		k.begin(registry.DatasetPhase_DATASET_SERVING)
+		k.d.HeldSince = nil
+	case back.InUse && slices.Contains(k.d.Standbys, back.Standby): // an election would not stop its units
+		k.d.Phase, k.d.Successor = registry.DatasetPhase_DATASET_HANDING_OVER, back.Standby
+	default:
+		k.begin(registry.DatasetPhase_DATASET_ELECTING)
+	}
+}
+
+// lineOf is the descent of a copy in an election; empty if that is not known.
+func lineOf(r *registry.DatasetCopy) lineage.Line {
+	if r.GetLive() != nil && r.Line == "" {
+		return nil
+	}
+	served := registry.SnapshotID{Epoch: r.GetLive().GetEpoch(), Count: r.GetLive().GetCount()}
+	return lineage.Parse(r.GetLine()).At(registry.ParseSnapshotID(r.GetNewest())).At(served)
+}
+
+// compareCopies is positive if a has the newer data. A descendant is newer than its ancestor. Of two
+// branches, the one that a holder lost with its disk is newer, or else the one of the later term.
+func (k *decider) compareCopies(a, b *registry.DatasetCopy) int {
+	ofA, ofB := lineOf(a), lineOf(b)
+	forA, forB := ofA.Contains(ofB), ofB.Contains(ofA)
+	if !forA && !forB {
+		lost := lineOf(k.current(k.Reports[k.d.Holder].GetSetBack().GetStandby()))
+		forA, forB = ofA.Contains(lost), ofB.Contains(lost)
+	}
+	switch {
+	case len(ofA) == 0 || len(ofB) == 0 || forA == forB:
+		return position(a).Compare(position(b))
+	case forA:
+		return 1
+	}
+	return -1
+}
+
+// tellLine lets the machines that are to delete their copies see whether the holder has all of them.
+func (k *decider) tellLine() {
+	k.d.Line = ""
+	if len(k.d.Dropped) > 0 {
+		k.d.Line = k.Reports[k.d.Holder].GetLine()
+	}
+}

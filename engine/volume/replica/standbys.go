@@ -1,0 +1,73 @@
+package replica
+
+import (
+	"fmt"
+	"slices"
+)
+
+// keepCopies adds and drops standbys.
+func (k *decider) keepCopies() {
+	wanted := int(k.d.Copies) - 1
+	if k.d.Started { // so no standby has data that the record denies
+		k.addStandbys(wanted)
+	}
+	holder := k.current(k.d.Holder)
+	sound := k.machine(k.d.Holder).Ready && holder.GetLive() != nil && holder.Damage == ""
+	if sound && k.d.Successor == "" && k.d.Unready[k.d.Holder] == "" {
+		k.dropStandbys(max(wanted, 0))
+	}
+}
+
+// addStandbys adds one for each that is missing, or is to be replaced.
+func (k *decider) addStandbys(wanted int) {
+	// Units that can't run on the holder don't wait for a standby to recover.
+	urgent := k.d.Unready[k.d.Holder] != "" && k.Fits[k.d.Holder].Misfit != "" && k.d.Successor == ""
+	var counted, flawed, shared int
+	for _, id := range k.d.Standbys {
+		switch m, f := k.Cluster.Machine(id), k.flaw(id); {
+		case !m.Ready:
+			k.decideAgainIn(ReplaceAfter - m.Silent)
+			if m.Silent < ReplaceAfter && !urgent {
+				counted++
+			}
+		case m.Drained:
+		case f.why == "", !k.hasLasted(Condition{id, f.kind}, f.replaceAfter) && !urgent:
+			counted++
+		case f.shared:
+			shared++
+		default:
+			flawed++
+		}
+	}
+	// One more machine shows whether a flaw is shared. Trying all would fill their pools.
+	for ; counted < wanted && counted+shared <= wanted; counted++ {
+		id := k.Cluster.Standby(slices.DeleteFunc(k.d.Machines(), k.keepsOnlySnapshots))
+		if id == "" {
+			break
+		}
+		k.d.Standbys, k.d.Dropped = append(k.d.Standbys, id), without(k.d.Dropped, id)
+	}
+	if has := counted + flawed + shared; has < wanted {
+		k.d.Waits = fmt.Sprintf("it has %d of %d copies: no other machine can run its units", has+1, k.d.Copies)
+	}
+}
+
+// dropStandbys drops those that others have replaced. A drained one gives way to any whole copy that
+// is in sync, and the rest only to ready ones.
+func (k *decider) dropStandbys(wanted int) {
+	whole := slices.DeleteFunc(slices.Clone(k.d.Standbys), func(id string) bool {
+		intact := k.Reports[id].HasData() && k.Reports[id].GetDamage() == "" // the holder is late to learn of a lost disk
+		return !intact || !k.inSync(id) || k.machine(id).Drained
+	})
+	ready := slices.DeleteFunc(slices.Clone(whole), func(id string) bool { return k.flaw(id).why != "" })
+	for _, id := range slices.Clone(k.d.Standbys) {
+		if wanted == 0 && k.Reports[k.d.Holder].GetUnverified() && k.Reports[id].HasData() {
+			continue // it may be the only undamaged copy
+		}
+		replaced := len(ready) >= wanted && !slices.Contains(ready[:wanted], id)
+		if replaced || len(whole) >= wanted && k.machine(id).Drained {
+			k.d.Standbys, k.d.Dropped = without(k.d.Standbys, id), append(k.d.Dropped, id)
+			delete(k.d.Unready, id)
+		}
+	}
+}

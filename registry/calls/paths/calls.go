@@ -1,0 +1,27 @@
+package paths
+
+import (
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/volume/edits"
+)
+
+// The calls about paths.
+var (
+	LocalFindCall = api.Call[Subjects, Found]{Method: "POST", Path: "/local/probes", Allow: api.ForControl, Scope: api.EachMachine,
+		Summary: "Which of some paths and devices this machine has"}
+	CompareCall = api.Call[edits.Query, edits.Answer]{Method: "POST", Path: "/volumes/{volume}/compare", Allow: api.ForOperators | api.ForDeployers,
+		Summary: "Which of the caller's files are newer than those in a volume"}
+	LocalCompareCall = api.Call[edits.Query, edits.Answer]{Method: "POST", Path: "/local/volumes/{volume}/compare", Allow: api.ForControl, Scope: api.EachMachine,
+		Summary: "Which of some files are newer than those in this machine's volume"}
+)
+
+// Subjects are absolute paths and CDI names.
+type Subjects struct {
+	Subjects []string `json:"subjects"`
+}
+
+// Found lacks the subjects that are absent.
+type Found struct {
+	Findings map[string]registry.Finding `json:"findings,omitempty"`
+}

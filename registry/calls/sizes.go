@@ -1,0 +1,7 @@
+package calls
+
+import "github.com/clusterd/clusterd/registry/api"
+
+// LocalSizesCall is one machine's part of [api.VolumeSizesCall].
+var LocalSizesCall = api.Call[api.None, api.CopySizes]{Method: "GET", Path: "/local/datasets/{dataset}/sizes", Allow: api.ForViewers | api.ForControl, Scope: api.EachMachine,
+	Summary: "The disk space that this machine's copy of a dataset takes"}

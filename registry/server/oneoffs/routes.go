@@ -1,0 +1,86 @@
+package oneoffs
+
+import (
+	"context"
+	"slices"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/oneoff"
+	"github.com/clusterd/clusterd/registry/server/handler"
+	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// leasesMax bounds the records that the clients of one set can make.
+const leasesMax = 100
+
+type handlers struct{ *handler.Writer }
+
+// Routes are the calls about the leases.
+func Routes(w *handler.Writer) []handler.Route {
+	h := handlers{w}
+	return []handler.Route{handler.Action(oneoff.RenewCall, h.renew), handler.Action(oneoff.EndCall, h.end)}
+}
+
+// find returns the record that a request is about. Its lease is 0 if it does not exist.
+func (h handlers) find(r *handler.Request) (rec registry.Record, err error) {
+	set := r.PathValue("set")
+	if err := api.CheckSetName(set); err != nil {
+		return rec, err
+	}
+	if !r.Caller.Sees(set) {
+		return rec, api.Refused("set %s: refused to %s; name one of its own sets", set, r.Caller)
+	}
+	name, err := unit.ParseName(r.PathValue("unit"))
+	if err != nil {
+		return rec, api.BadRequest("%v", err)
+	}
+	rec, _, err = h.Read(r.Context(), oneoff.Key(set, name))
+	rec.Key = oneoff.Key(set, name)
+	return rec, err
+}
+
+func (h handlers) renew(r *handler.Request, _ api.None) error {
+	rec, err := h.find(r)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), handler.WriteWait)
+	defer cancel()
+	if rec.Lease != 0 {
+		_, err = h.Store.KeepAlive(ctx, rec.Lease)
+		return err
+	}
+	lease, err := h.Store.Grant(ctx, 0, oneoff.TTL)
+	if err != nil {
+		return err
+	}
+	_, err = h.Update(ctx, func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
+		return nil, []registry.Op{{Key: rec.Key, Lease: lease}}, admit(p, r.PathValue("set"))
+	})
+	if err != nil {
+		h.DropLease(ctx, lease)
+	}
+	return err
+}
+
+// admit says why a set can have no further lease.
+func admit(p *status.Snapshot, set string) error {
+	if leader := registry.Lookup[registry.Leader](p.View, registry.LeaderKey); leader != nil && !leader.OneOffs {
+		return api.OlderClusterd.Errorf("the leader has an older clusterd, which would not remove a one-off container; upgrade the control machines")
+	}
+	if len(slices.Collect(p.View.Range(registry.Prefix(oneoff.Key(set, ""))))) >= leasesMax {
+		return api.Conflict("the set %s has %d one-off containers, which is the limit; wait until one has ended", set, leasesMax)
+	}
+	return nil
+}
+
+func (h handlers) end(r *handler.Request, _ api.None) error {
+	rec, err := h.find(r)
+	if rec.Lease != 0 {
+		r.Audit.Add("unit", r.PathValue("unit"))
+		h.DropLease(r.Context(), rec.Lease)
+	}
+	return err
+}

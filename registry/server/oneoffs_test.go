@@ -1,0 +1,73 @@
+package server
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/oneoff"
+	"github.com/clusterd/clusterd/unit"
+)
+
+func TestLeasesOfOneOffUnits(t *testing.T) {
+	r := twoSets(t)
+	ci := r.deployer("shop")
+	call := func(c api.Call[api.None, api.None], client *api.Client, set, name string) error {
+		return c.At(set).At(name).Send(r.ctx, client, api.None{})
+	}
+	leases := func() []registry.Record {
+		must(t, r.copy.Fresh(r.ctx))
+		return slices.Collect(r.copy.View().Range(registry.Prefix(oneoff.Prefix)))
+	}
+	if err := call(oneoff.RenewCall, ci, "shop", "a.service"); err == nil || api.IDOf(err) != api.OlderClusterd || len(leases()) > 0 {
+		t.Errorf("under an older leader: %v, with the leases %v", err, leases())
+	}
+	r.put(registry.LeaderKey, &registry.Leader{Machine: string(machineA), OneOffs: true})
+
+	must(t, call(oneoff.RenewCall, r.client, "zebra", "a.service"))
+	first := leases()[0]
+	must(t, call(oneoff.RenewCall, r.client, "zebra", "a.service"))
+	for _, c := range []api.Call[api.None, api.None]{oneoff.RenewCall, oneoff.EndCall, oneoff.EndCall} {
+		if err := call(c, ci, "zebra", "a.service"); api.ExitCode(err) != api.ExitRefused {
+			t.Errorf("%s in another set: %v", c.Method, err)
+		}
+		must(t, call(c, ci, "shop", "a.service"))
+	}
+	if now := leases(); len(now) != 1 || now[0].Modified != first.Modified || first.Lease == 0 {
+		t.Errorf("the leases are %v, want only %v", now, first)
+	}
+
+	for i := range 101 {
+		if err := call(oneoff.RenewCall, ci, "shop", fmt.Sprintf("a%d.service", i)); (err == nil) != (i < 100) {
+			t.Fatalf("lease %d: %v", i+1, err)
+		}
+	}
+	must(t, call(oneoff.RenewCall, ci, "shop", "a0.service"))
+	must(t, call(oneoff.RenewCall, r.client, "zebra", "b.service"))
+}
+
+func TestReleasesIgnoreOneOffUnits(t *testing.T) {
+	r := twoSets(t)
+	ci, hash := r.deployer("shop"), unit.HashOf([]byte(ownText))
+	files := map[unit.Hash][]byte{hash: []byte(ownText)}
+	submit := func(name unit.Name) error {
+		_, err := ci.Apply(r.ctx, api.Apply{Files: files, Changes: []api.Change{{Name: name, File: hash, Set: "shop", Target: api.TargetLaunched, OneOff: true}}})
+		return err
+	}
+	if submit(ownUnit) == nil {
+		t.Error("a service has become a one-off unit")
+	}
+	must(t, submit("shop-run.service"))
+	members, err := ci.UnitsOfSet(r.ctx, "shop")
+	must(t, err)
+	if slices.ContainsFunc(members.Units, func(u api.Unit) bool { return u.Name == "shop-run.service" }) {
+		t.Error("a plan would find the one-off unit, and remove it")
+	}
+	released, err := api.ReleaseCall.At("shop").Do(r.ctx, r.client, api.ReleaseRequest{Files: files, Units: []api.ReleaseUnit{{Name: ownUnit, File: hash, Start: true}}})
+	must(t, err)
+	if !slices.Contains(released.Removes, "shop-api.service") || slices.Contains(released.Removes, "shop-run.service") {
+		t.Errorf("the release removes %v, want only ordinary units", released.Removes)
+	}
+}

@@ -1,0 +1,52 @@
+package ports
+
+import (
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/ports"
+	"github.com/clusterd/clusterd/registry/server/handler"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// Reader returns the ports of a unit on the machine that the API runs on.
+type Reader func(unit.Name) ([]ports.PublishedPort, error)
+
+type handlers struct {
+	*handler.Env
+	*handler.Remote
+	read Reader
+}
+
+// Routes are the calls for ports. The reader is nil on a machine without units.
+func Routes(e *handler.Env, remote *handler.Remote, read Reader) []handler.Route {
+	h := handlers{e, remote, read}
+	return []handler.Route{handler.JSON(ports.Call, h.ofUnit), handler.JSON(ports.LocalCall, h.local)}
+}
+
+func (h handlers) local(r *handler.Request, _ api.None) (*ports.PublishedPorts, error) {
+	name, err := r.UnitName()
+	if err != nil {
+		return nil, err
+	}
+	if h.read == nil {
+		return nil, handler.RunsNothing()
+	}
+	found, err := h.read(name)
+	return &ports.PublishedPorts{Ports: found}, err
+}
+
+func (h handlers) ofUnit(r *handler.Request, none api.None) (*ports.PublishedPorts, error) {
+	u, err := h.LocateOne(r, "ports of")
+	if err != nil {
+		return nil, err
+	}
+	m := u.On[0].Machine
+	if m == h.Machine {
+		return h.local(r, none)
+	}
+	client, err := h.Peer(u.Snapshot, m)
+	if err != nil {
+		return nil, err
+	}
+	answer, err := ports.LocalCall.At(string(u.Name)).Do(r.Context(), client, none)
+	return &answer, handler.MachineError(u.Snapshot, m, err)
+}

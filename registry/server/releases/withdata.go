@@ -1,0 +1,98 @@
+package releases
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/server/apply"
+	"github.com/clusterd/clusterd/registry/server/handler"
+	"github.com/clusterd/clusterd/registry/sets"
+	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/volume/operation"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// Rollbacks begins the releases of operations that roll a set back with its volumes. Such a release
+// has its operation's ID.
+type Rollbacks struct{ Applier apply.Applier }
+
+// requestOf stands for the operator who has begun an operation; no lower role can.
+func requestOf(ctx context.Context, o *registry.Operation) (*handler.Request, api.ReleaseRequest) {
+	caller := handler.Caller{ID: pki.Identity{Role: pki.Operator, Name: o.Who}, Operation: o.Id}
+	return &handler.Request{Request: new(http.Request).WithContext(ctx), Caller: caller}, api.ReleaseRequest{BackTo: o.BackTo, Why: o.Why}
+}
+
+// Check makes the release's checks before anything is stopped.
+func (b Rollbacks) Check(ctx context.Context, o *registry.Operation) error {
+	if err := api.CheckSetName(o.Set); err != nil {
+		return err
+	}
+	if latest := sets.Latest(registry.Lookup[registry.Set](b.Applier.Cached().View, registry.SetKey(o.Set))); sets.UnderWay(latest) {
+		return api.Conflict("set %s: release %d is under way; wait for its end", o.Set, latest.Number)
+	}
+	if o.BackTo == 0 {
+		return nil
+	}
+	r, in := requestOf(ctx, o)
+	_, err := handlers{b.Applier}.plan(r, o.Set, o.Id, in, true)
+	return err
+}
+
+// Begin updates the operation's record in the transaction that begins the release.
+func (b Rollbacks) Begin(ctx context.Context, o *registry.Operation) error {
+	r, in := requestOf(ctx, o)
+	_, err := handlers{b.Applier}.release(r, o.Set, in)
+	return err
+}
+
+// commitFor is commit. For an operation, it writes that record together with the set's.
+func (h handlers) commitFor(r *handler.Request, set string, p plan) error {
+	if r.Caller.Operation == "" {
+		return h.commit(r.Context(), p)
+	}
+	now, task := h.Cached(), operation.Task{Verb: operation.BeginRelease}
+	o := now.Operation(r.Caller.Operation)
+	if o == nil || len(p.Set) == 0 || operation.Plan(now, o, operation.Elapsed{}).Task != task {
+		return api.NoAnswer("it has changed during the rollback")
+	}
+	answer, err := json.Marshal(p.answer(r, set, nil))
+	if err != nil {
+		return err
+	}
+	step, commit := operation.Record(now, o, task, operation.Result{Released: answer}), h.Commit
+	h.Writer = handler.NewWriter(h.Env, h.Store, func(ctx context.Context, guards []registry.Guard, ops []registry.Op) (registry.Revision, error) {
+		last := len(ops) - 1
+		if ops[last].Key != p.Guard.Key {
+			return commit(ctx, guards, ops)
+		}
+		if last > 0 { // the batch may be full
+			if _, err := commit(ctx, guards, ops[:last]); err != nil {
+				return 0, err
+			}
+		}
+		return commit(ctx, append(step.Guards, p.Guard), append(step.Ops, ops[last]))
+	})
+	return h.commit(r.Context(), p)
+}
+
+// keepStopped keeps an operation's release from starting the units that somebody has stopped meanwhile.
+func keepStopped(p *status.Snapshot, id string, units []api.ReleaseUnit, states map[unit.Name]*registry.UnitState) {
+	stop := p.Operation(id).GetStop()
+	for i, u := range units {
+		if !u.Start || !slices.Contains(stop, string(u.Name)) {
+			continue
+		}
+		now := registry.Lookup[registry.Unit](p.View, registry.UnitKey(u.Name))
+		if sets.StateOf(now) != nil && now.StoppedFor != id {
+			states[u.Name] = proto.CloneOf(states[u.Name]) // instances share it
+			units[i].Start, states[u.Name].Target = false, now.Target
+		}
+	}
+}

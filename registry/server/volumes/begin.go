@@ -1,0 +1,263 @@
+package volumes
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/registry/server/handler"
+	"github.com/clusterd/clusterd/registry/server/volumes/operations"
+	"github.com/clusterd/clusterd/registry/server/volumes/replica"
+	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/volume/operation"
+	"github.com/clusterd/clusterd/registry/volume/volumemove"
+	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/run"
+)
+
+const operationIDMax = 40
+
+// backupsMax is how many before-restore snapshots are kept. An undo needs one for each volume.
+const backupsMax = 10
+
+func checkOperationID(id string) error {
+	if !strings.HasPrefix(id, registry.OperationIDPrefix) || !run.IsName(id) || len(id) > operationIDMax {
+		return api.BadRequest("%q is not the ID of an operation; use %s and at most %d letters and digits", id, registry.OperationIDPrefix, operationIDMax-len(registry.OperationIDPrefix))
+	}
+	return nil
+}
+
+// begin checks an operation and stores it. A repeated call, or the same move once more, gets the
+// operation that has begun already.
+func (h handlers) begin(r *handler.Request, in volumeop.Request) (*volumeop.Operation, error) {
+	id := r.PathValue("operation")
+	if err := checkOperationID(id); err != nil {
+		return nil, err
+	}
+	if in.Import != nil && !api.ImportVolumeCall.Allow.Has(r.Caller.ID.Role) {
+		return nil, api.Refused("import: refused to %s; it needs the role admin", r.Caller)
+	}
+	r.Audit.Because(in.Why)
+	in.Volumes = slices.Compact(slices.Sorted(slices.Values(in.Volumes)))
+	err := operations.Update(r.Context(), h.Writer, func(p *status.Snapshot) (operation.Step, error) {
+		for _, other := range p.Operations() {
+			if other.Id == id || isSameMove(p, other, in) {
+				id = other.Id
+				return operation.Step{}, nil
+			}
+		}
+		o := &registry.Operation{Id: id, AcceptedBy: string(h.Machine), Who: r.Caller.ID.Name, Why: calls.ClipReason(r.Audit.Why), TimeoutMs: in.Timeout.Milliseconds()}
+		if err := h.draft(r.Context(), p, o, in); err != nil {
+			return operation.Step{}, err
+		}
+		if err := checkSiblings(p, o); err != nil {
+			return operation.Step{}, err
+		}
+		return operation.Begin(p, o)
+	})
+	if err != nil {
+		return nil, err
+	}
+	out, err := operations.Describe(r.Context(), h.Env, id)
+	if err != nil {
+		r.Audit.Add("operation", id)
+		return nil, err
+	}
+	r.Audit.Add("operation", id, "volume", out.Parts[0].Volumes[0], "what", out.Title)
+	return out, nil
+}
+
+func isSameMove(p *status.Snapshot, o *registry.Operation, in volumeop.Request) bool {
+	if in.Move == nil || o.Ended() || o.Failure != "" {
+		return false
+	}
+	to, err := p.Find(in.Move.Machine)
+	covered := len(in.Volumes) > 0 && !slices.ContainsFunc(in.Volumes, func(name string) bool { return !slices.Contains(o.Volumes(), name) })
+	return err == nil && o.To == string(to) && covered && o.Keep == in.Move.Keep
+}
+
+// draft fills in what a request asks for, unless it is refused.
+func (h handlers) draft(ctx context.Context, p *status.Snapshot, o *registry.Operation, in volumeop.Request) error {
+	kinds := slices.DeleteFunc([]bool{in.Move != nil, in.Import != nil, in.Backup != nil, len(in.Restores) > 0}, func(is bool) bool { return !is })
+	switch {
+	case len(kinds) != 1:
+		return api.BadRequest("an operation needs exactly one of move, import, backup and restores")
+	case len(in.Restores) > 0:
+		return h.draftRestore(ctx, p, o, in)
+	case len(in.Volumes) == 0, in.Volumes[0] == "", len(in.Volumes) > 1 && in.Import != nil:
+		return api.BadRequest("name the volumes; an import takes one")
+	}
+	for _, name := range in.Volumes { // the other checks would blame the units that are being stopped
+		if err := operation.CheckVolumeFree(p, name, ""); err != nil {
+			return err
+		}
+	}
+	switch {
+	case in.Import != nil:
+		return h.draftImport(ctx, p, o, in)
+	case in.Backup != nil:
+		return draftBackup(p, o, in)
+	case p.Datasets()[in.Volumes[0]].Dataset != nil:
+		return draftHandOver(p, o, in)
+	}
+	return h.draftMove(ctx, p, o, in)
+}
+
+func addUnits(list []string, names ...unit.Name) []string {
+	for _, name := range names {
+		if !slices.Contains(list, string(name)) && !unit.MakesVolume(name) {
+			list = append(list, string(name))
+		}
+	}
+	return list
+}
+
+// addPart adds volumes that stay on their machine, and the units that must stop for them.
+func addPart(p *status.Snapshot, o *registry.Operation, volumes []api.Volume, source string, stop bool) error {
+	units, err := volumemove.PlanUnits(p, volumes, volumes[0].Machine, stop)
+	if err != nil {
+		return err
+	}
+	part := &registry.OperationPart{Machine: string(volumes[0].Machine), Source: source, Term: p.Datasets()[volumes[0].Name].GetTerm().GetCount()}
+	for _, v := range volumes {
+		part.Volumes = append(part.Volumes, v.Name)
+	}
+	o.Parts, o.Stop, o.Users = append(o.Parts, part), addUnits(o.Stop, units.Plan.Stop...), addUnits(o.Users, units.Users()...)
+	return nil
+}
+
+func (h handlers) draftImport(ctx context.Context, p *status.Snapshot, o *registry.Operation, in volumeop.Request) error {
+	in.Import.Stop = in.Stop
+	plan, _, err := h.checkedImport(ctx, in.Volumes[0], *in.Import)
+	if err != nil {
+		return err
+	}
+	o.Kind, o.Replace, o.DropAttributes = operation.Import, in.Import.Replace, in.Import.DropAttributes
+	return addPart(p, o, plan.Volumes, "", in.Stop)
+}
+
+func draftBackup(p *status.Snapshot, o *registry.Operation, in volumeop.Request) error {
+	switch {
+	case len(in.Volumes) > backupsMax:
+		return api.BadRequest("restore at most %d volumes from backups at once; for more, stop their units first", backupsMax)
+	case len(in.Volumes) > 1 && in.Backup.ID != "":
+		return api.BadRequest("an ID names the backup of one volume; stop the units, and restore each volume with its own --backup-id")
+	}
+	o.Kind, o.Replace = operation.RestoreBackup, in.Backup.Replace
+	for _, name := range in.Volumes {
+		_, err := replica.FindBackedUp(p, name)
+		if err == nil {
+			err = addPart(p, o, p.Volumes(name), in.Backup.ID, in.Stop)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (h handlers) draftRestore(ctx context.Context, p *status.Snapshot, o *registry.Operation, in volumeop.Request) error {
+	o.Kind, o.Set, o.BackTo = operation.Restore, in.Set, in.BackTo
+	for _, restore := range in.Restores {
+		if len(restore.Volumes) == 0 || slices.ContainsFunc(o.Volumes(), func(name string) bool { return slices.Contains(restore.Volumes, name) }) {
+			return api.BadRequest("each restore needs volumes that no other has")
+		}
+		volumes, err := replica.CheckRestore(ctx, h.Remote, p, restore.Volumes[0], restore)
+		if err == nil {
+			err = addPart(p, o, volumes, restore.Snapshot, in.Stop)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if o.Set == "" && o.BackTo == 0 {
+		return nil
+	}
+	return h.rollbacks.Check(ctx, o)
+}
+
+func draftHandOver(p *status.Snapshot, o *registry.Operation, in volumeop.Request) error {
+	to, err := p.Find(in.Move.Machine)
+	if err != nil {
+		return err
+	}
+	o.Kind, o.To = operation.HandOver, string(to)
+	for _, name := range in.Volumes {
+		d, err := replica.Find(p, name)
+		if err == nil {
+			err = replica.CheckHandOver(p, d, name, to)
+		}
+		if err != nil {
+			return err
+		}
+		if !slices.Contains(o.Volumes(), name) {
+			o.Parts, o.Users = append(o.Parts, &registry.OperationPart{Volumes: d.Volumes, Machine: d.Holder}), addUnits(o.Users, d.UnitNames()...)
+		}
+	}
+	return nil
+}
+
+// draftMove leaves the checks that read all files to the phase prepare.
+func (h handlers) draftMove(ctx context.Context, p *status.Snapshot, o *registry.Operation, in volumeop.Request) error {
+	to, err := p.Find(in.Move.Machine)
+	if err != nil {
+		return err
+	}
+	o.Kind, o.To, o.Keep, o.DropAttributes = operation.Move, string(to), in.Move.Keep, in.Move.DropAttributes
+	var arrived []*registry.OperationPart
+	for _, name := range in.Volumes {
+		if all := p.Volumes(name); len(all) == 1 && all[0].Machine == to {
+			arrived = append(arrived, &registry.OperationPart{Volumes: []string{name}, Machine: o.To, Done: true})
+		}
+	}
+	if adoptLeftStopped(p, o, in); len(o.Stop) > 0 && len(arrived) == len(in.Volumes) {
+		o.Parts = arrived
+		return nil
+	}
+	t, err := h.newTransfer(ctx, in.Volumes, *in.Move)
+	if err != nil {
+		return err
+	}
+	units, err := volumemove.PlanUnits(t.p, t.volumes, to, in.Stop)
+	if err == nil {
+		err = h.checkPlacement(ctx, units, to)
+	}
+	if err != nil {
+		return err
+	}
+	for _, v := range t.volumes {
+		o.Parts = append(o.Parts, &registry.OperationPart{Volumes: []string{v.Name}, Machine: string(v.Machine)})
+	}
+	o.Parts, o.Notes = append(o.Parts, arrived...), append(o.Notes, units.Plan.Notes...)
+	o.Stop, o.Users = addUnits(o.Stop, units.Plan.Stop...), addUnits(nil, units.Users()...)
+	o.Fresh, o.Follow = addUnits(o.Fresh, units.Plan.Move...), addUnits(o.Follow, units.InService()...)
+	return nil
+}
+
+// adoptLeftStopped adds the units that an interrupted move has stopped. Older release: its
+// clusterctl advises to repeat the command, which must then start them.
+func adoptLeftStopped(p *status.Snapshot, o *registry.Operation, in volumeop.Request) {
+	var users []unit.Name
+	for _, name := range in.Volumes {
+		for _, v := range p.Volumes(name) {
+			users = append(users, v.Units...)
+		}
+	}
+	for u := range p.Units(nil) {
+		switch {
+		case !operation.LeftStopped(u, in.Volumes):
+		case !in.Stop:
+			o.Notes = append(o.Notes, fmt.Sprintf("%s is still stopped by an earlier move; finish that with --stop, or afterwards: clusterctl start %[1]s", u.Name))
+		case slices.Contains(users, u.Name) && !u.Global:
+			o.Fresh, o.Follow = addUnits(o.Fresh, u.Name), addUnits(o.Follow, u.Name)
+			fallthrough
+		default:
+			o.Stop = addUnits(o.Stop, u.Name)
+		}
+	}
+}

@@ -1,0 +1,97 @@
+package operations
+
+import (
+	"context"
+	"strconv"
+	"time"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/registry/server/handler"
+	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/volume/operation"
+)
+
+// changeWait is how long a call waits for an operation's next revision.
+const changeWait = 2 * time.Second
+
+type handlers struct {
+	*handler.Env
+	*handler.Writer
+}
+
+// Routes are the calls about operations that have begun.
+func Routes(e *handler.Env, w *handler.Writer) []handler.Route {
+	h := handlers{e, w}
+	return []handler.Route{
+		handler.JSON(volumeop.ListCall, h.list),
+		handler.JSON(volumeop.GetCall, h.get),
+		handler.Action(volumeop.CancelCall, h.cancel),
+	}
+}
+
+// Find returns the operation with an ID.
+func Find(p *status.Snapshot, id string) (*registry.Operation, error) {
+	if o := p.Operation(id); o != nil {
+		return o, nil
+	}
+	return nil, api.NotFound("there is no operation %s; see clusterctl volume operations", id)
+}
+
+// Describe returns an operation as it is now.
+func Describe(ctx context.Context, e *handler.Env, id string) (*volumeop.Operation, error) {
+	p, err := e.Fresh(ctx)
+	if err != nil {
+		return nil, err
+	}
+	o, err := Find(p, id)
+	if err != nil {
+		return nil, err
+	}
+	return new(p.DescribeOperation(o)), nil
+}
+
+func (h handlers) list(r *handler.Request, _ api.None) (*volumeop.List, error) {
+	p, err := h.Recent(r.Context())
+	if err != nil {
+		return nil, err
+	}
+	list := &volumeop.List{Operations: []volumeop.Operation{}, Stale: p.Stale}
+	for _, o := range p.Operations() {
+		list.Operations = append(list.Operations, p.DescribeOperation(o))
+	}
+	return list, nil
+}
+
+func (h handlers) get(r *handler.Request, _ api.None) (*volumeop.Operation, error) {
+	id := r.PathValue("operation")
+	waiting, cancel := context.WithTimeout(r.Context(), changeWait)
+	defer cancel()
+	for waiting.Err() == nil {
+		changed := h.Copy.Changed()
+		if rec, _ := h.Copy.Get(registry.OperationKey(id)); strconv.FormatInt(int64(rec.Modified), 10) != r.URL.Query().Get("revision") {
+			break
+		}
+		select {
+		case <-changed:
+		case <-waiting.Done():
+		}
+	}
+	return Describe(r.Context(), h.Env, id)
+}
+
+func (h handlers) cancel(r *handler.Request, in volumeop.Cancellation) error {
+	id := r.PathValue("operation")
+	err := Update(r.Context(), h.Writer, func(p *status.Snapshot) (operation.Step, error) {
+		o, err := Find(p, id)
+		if err != nil {
+			return operation.Step{}, err
+		}
+		return operation.Cancel(p, o, r.Caller.ID.Name, in.Force)
+	})
+	if err == nil {
+		r.Audit.Add("operation", id, "force", in.Force)
+	}
+	return err
+}

@@ -1,0 +1,206 @@
+package volumes
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/registry/server/handler"
+	"github.com/clusterd/clusterd/registry/server/volumes/operations"
+	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/volume/operation"
+)
+
+// recordEvery is how often the progress of a copy or an import is written to the registry.
+const recordEvery = 2 * time.Second
+
+// Rollbacks are the releases of rollback --data.
+type Rollbacks interface {
+	Check(context.Context, *registry.Operation) error
+	// Begin also records the result of [operation.BeginRelease].
+	Begin(context.Context, *registry.Operation) error
+}
+
+// Controller returns the controller of operations on volumes.
+func Controller(e *handler.Env, w *handler.Writer, remote *handler.Remote, rollbacks Rollbacks) operations.Controller {
+	return operations.Controller{Env: e, Writer: w, Do: handlers{Env: e, Writer: w, Remote: remote, rollbacks: rollbacks}.do}
+}
+
+// job is one attempt at a task.
+type job struct {
+	handlers
+	p      *status.Snapshot
+	o      *registry.Operation
+	task   operation.Task
+	part   *registry.OperationPart
+	on     registry.MachineID
+	client *api.Client
+	result operation.Result
+}
+
+func (h handlers) do(ctx context.Context, o *registry.Operation, t operation.Task, progress func(operation.Result)) operation.Result {
+	if t.Verb == operation.BeginRelease {
+		return operation.Result{Err: h.rollbacks.Begin(ctx, o)}
+	}
+	j := &job{handlers: h, p: h.Cached(), o: o, task: t, part: o.Parts[t.Part], on: registry.MachineID(t.Machine)}
+	var err error
+	if j.client, err = h.Peer(j.p, j.on); err != nil {
+		return operation.Result{Err: err}
+	}
+	switch t.Verb {
+	case operation.LockVolumes:
+		err = j.named(j.lock(ctx, false))
+	case operation.CheckTarget:
+		j.result.Notes, err = j.transfer(o.Parts...).check(ctx)
+	case operation.CopyVolume:
+		err = j.copy(ctx, progress)
+	case operation.DiscardCopy:
+		err = j.named(j.discard(ctx))
+	case operation.RestoreVolumes:
+		err = j.named(j.restore(ctx))
+	case operation.RevertVolumes:
+		err = j.named(j.revert(ctx))
+	}
+	j.result.Err = err
+	return j.result
+}
+
+// named adds the task's machine to an error.
+func (j *job) named(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("machine %s: %w", j.p.Called(j.on), err)
+}
+
+func (j *job) noteOlder(lack string) {
+	j.result.Notes = append(j.result.Notes, j.p.Called(j.on)+" has an older clusterd, which "+lack)
+}
+
+func (j *job) lock(ctx context.Context, sync bool) error {
+	err := volumeop.LocalLockCall.Send(ctx, j.client, volumeop.Lock{Operation: j.o.Id, Volumes: j.o.Volumes(), Sync: sync})
+	if isOlder(err) {
+		j.noteOlder("does not keep containers from starting during the operation")
+		return nil
+	}
+	return err
+}
+
+// transfer is the copying of those parts that have not arrived.
+func (j *job) transfer(parts ...*registry.OperationPart) *transfer {
+	t := &transfer{p: j.p, to: j.on, request: api.VolumeMove{Keep: j.o.Keep, DropAttributes: j.o.DropAttributes},
+		peer: func(m registry.MachineID) (*api.Client, error) { return j.Peer(j.p, m) }}
+	for _, part := range parts {
+		if v, err := j.p.FindVolume(part.Volumes[0], part.Machine, ""); err == nil && !part.Done {
+			t.volumes = append(t.volumes, v)
+		}
+	}
+	return t
+}
+
+func (j *job) copy(ctx context.Context, progress func(operation.Result)) error {
+	t, name := j.transfer(j.part), j.part.Volumes[0]
+	if len(t.volumes) == 0 {
+		return api.NotFound("%s no longer has volume %s", j.p.Called(registry.MachineID(j.part.Machine)), name)
+	}
+	_, err := t.check(ctx) // the volume may have grown
+	if err != nil {        // the target may refuse it for the copy of an earlier attempt
+		t.resumes = true
+		_, err = t.check(ctx)
+	}
+	j.result.Stamp = t.stamps[name]
+	switch recorded := j.Now(); {
+	case err != nil:
+	case t.arrived[name]: // the attempt that brought it may have ended before its sync
+		err = j.named(j.lock(ctx, true))
+	default:
+		err = t.copy(ctx, t.volumes[0], func(now api.VolumeProgress) {
+			if j.result.Bytes = now.Bytes; j.Now().Sub(recorded) >= recordEvery {
+				progress(operation.Result{UnderWay: true, Bytes: now.Bytes, Size: now.Of})
+				recorded = j.Now()
+			}
+		})
+	}
+	if err == nil && !j.Await(ctx, registry.VolumeKey(j.on, name), true, handler.WriteWait) { // a unit would start on an empty volume
+		err = api.NoAnswer("%s has not reported its copy of %s", t.target(), name)
+	}
+	return err
+}
+
+// discard returns once the machine no longer reports the copy, which would otherwise count again.
+func (j *job) discard(ctx context.Context) error {
+	volume, in := j.part.Volumes[0], volumeop.Lock{Operation: j.o.Id, Volumes: j.part.Volumes}
+	if j.o.Switched {
+		in.Stamp = j.part.Source
+	}
+	names := []string{".coming." + volume, volume} // in this order, since the first becomes the second
+	answer, err := volumeop.LocalDiscardCall.Do(ctx, j.client, in)
+	if isOlder(err) {
+		answer, err = j.discardOnOlder(ctx, in, names)
+	}
+	if answer.Changed {
+		j.result.Notes = []string{fmt.Sprintf("volume %s has changed on %s since it was copied, so that copy stays; see clusterctl volume problems", volume, j.p.Called(j.on))}
+	}
+	for _, name := range names {
+		if answer.Deleted && !j.Await(ctx, registry.VolumeKey(j.on, name), false, handler.WriteWait) {
+			return api.NoAnswer("it still reports %s", name)
+		}
+	}
+	return err
+}
+
+func (j *job) discardOnOlder(ctx context.Context, in volumeop.Lock, names []string) (volumeop.Discarded, error) {
+	switch now, err := calls.LocalSurveyVolume(j.client, ctx, in.Volumes[0]); {
+	case api.ExitCode(err) == api.ExitNoAnswer:
+		return volumeop.Discarded{}, err
+	case err == nil && in.Stamp != "" && now.Stamp != in.Stamp:
+		return volumeop.Discarded{Changed: true}, nil
+	}
+	for _, name := range names {
+		if err := calls.LocalRemoveVolume(j.client, ctx, name); err != nil {
+			return volumeop.Discarded{}, err
+		}
+	}
+	return volumeop.Discarded{Deleted: true}, nil
+}
+
+// attempt differs in each term: a holder remembers its last answer, but may have lost the data since.
+func (j *job) attempt() string { return fmt.Sprintf("%s/%d/%d", j.o.Id, j.task.Part, j.task.Term) }
+
+func (j *job) restore(ctx context.Context) (err error) {
+	if j.o.Kind == operation.Restore {
+		return j.replace(ctx, calls.LocalRestoreCall, j.attempt(), j.part.Source)
+	}
+	in := api.BackupRestore{Attempt: j.attempt(), Volume: j.part.Volumes[0], ID: j.part.Source, Replace: j.o.Replace}
+	for more := true; more; more = err == nil && j.result.Backup.UnderWay {
+		j.result.Backup, err = calls.LocalRestoreBackupCall.At(j.task.Dataset).Do(ctx, j.client, in)
+	}
+	return err
+}
+
+func (j *job) replace(ctx context.Context, call api.Call[api.VolumeRestore, api.VolumeRestored], attempt, snapshot string) error {
+	for {
+		state, err := call.At(j.task.Dataset).Do(ctx, j.client, api.VolumeRestore{ID: attempt, Volumes: j.part.Volumes, Snapshot: snapshot})
+		if err != nil || state.Done {
+			j.result.Kept = state.Kept
+			return err
+		}
+	}
+}
+
+func (j *job) revert(ctx context.Context) error {
+	switch err := j.replace(ctx, volumeop.LocalRevertCall, j.attempt(), ""); {
+	case !isOlder(err):
+		return err
+	case j.part.Kept != "":
+		err = j.replace(ctx, calls.LocalRestoreCall, "undo-"+j.attempt(), j.part.Kept)
+		j.result.Kept = j.part.Kept
+		return err
+	}
+	j.noteOlder("can't undo a restore; it has made one if clusterctl volume snapshots " + j.part.Volumes[0] + " lists a new before-restore snapshot")
+	return nil
+}

@@ -1,0 +1,45 @@
+package server
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/volumeop"
+)
+
+func TestReplacingSomeVolumesOfAUnit(t *testing.T) {
+	backup := func(id, volumes string) volumeop.Request {
+		return volumeop.Request{Volumes: strings.Fields(volumes), Stop: true, Backup: &api.BackupRestore{ID: id}}
+	}
+	for _, tt := range []struct {
+		name    string
+		request volumeop.Request
+		unused  []string
+		want    string
+	}{
+		{"both in one operation", backup("", "wal rows"), nil, "2 parts, stops [db.service], notes []"},
+		{"one is refused", backup("", "rows"), nil, "0 parts, stops [], notes []: db.service would start with the present data of wal; restore them together: clusterctl volume restore rows wal --from-backup --replace --stop"},
+		{"unless the other is out of use", backup("", "rows"), []string{"wal"}, "1 parts, stops [db.service], notes []"},
+		{"an ID is of one volume", backup("ab", "rows wal"), nil, "an ID names the backup of one volume"},
+		{"so the advice is to go one by one", backup("ab", "rows"), nil, "data of wal; to replace volumes one by one: clusterctl stop db.service"},
+		{"too many to undo", backup("", "a b c d e f g h i j k"), nil, "at most 10"},
+		{"an unknown one", backup("", "rows wal x"), nil, "no machine has a volume x"},
+		{"an import warns", importRows(), nil, "notes [db.service will start with the present data of wal"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			r := newOperationRig(t)
+			r.put(registry.VolumeKey(machineB, "wal"), &registry.Volume{Units: []string{"db.service"}})
+			r.put(registry.VolumeKey(machineB, "foreign"), &registry.Volume{Units: []string{"blog.service"}})
+			if tt.request.Backup != nil {
+				r.put(registry.DatasetKey("rows"), &registry.Dataset{Volumes: []string{"rows", "wal"}, Unused: tt.unused, Copies: 1, Started: true, Holder: string(machineB), Backup: &registry.BackupOrder{Secret: "backup"}})
+			}
+			o, err := volumeop.BeginCall.At("op-1").Do(r.ctx, r.client, tt.request)
+			if got := fmt.Sprintf("%d parts, stops %v, notes %v: %v", len(o.Parts), o.Stops, o.Notes, err); !strings.Contains(got, tt.want) {
+				t.Errorf("got  %s\nwant %s", got, tt.want)
+			}
+		})
+	}
+}

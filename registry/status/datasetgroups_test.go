@@ -1,0 +1,48 @@
+package status
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/clusterd/clusterd/registry"
+)
+
+func TestRemoveFrom(t *testing.T) {
+	for _, tt := range []struct {
+		name, volumes, regroups string
+		target                  registry.Target
+		want                    string
+	}{
+		{"an unused volume goes alone", "media", "yes", registry.Target_LAUNCHED, "[posts] [media] false"},
+		{"a used one stays", "posts", "yes", registry.Target_LOADED, "db.service still has it"},
+		{"also beside an unused one", "media posts", "yes", registry.Target_LAUNCHED, "db.service still has it"},
+		{"all go with the dataset", "media posts", "", registry.Target_INACTIVE, "[media posts] [] true"},
+		{"an older holder would keep the data", "media", "", registry.Target_INACTIVE, "upgrade"},
+		{"a stranger is refused", "media other", "yes", registry.Target_INACTIVE, "not replicated together"},
+	} {
+		rec := &registry.Dataset{Volumes: []string{"media", "posts"}, Unused: []string{"media"}, Holder: "m1", Users: []string{"db.service"}}
+		p := snapshotOf(t, append(rec.Puts("media"),
+			registry.Op{Key: registry.MachineKey("m1"), Value: registry.Encode(&registry.Machine{Facts: map[string]string{registry.FactRegroups: tt.regroups}})},
+			registry.Op{Key: registry.UnitKey("db.service"), Value: registry.Encode(&registry.Unit{Target: tt.target})})...)
+		d := p.Datasets()["media"]
+		err := p.RemoveFrom(d, strings.Fields(tt.volumes))
+		got := fmt.Sprint(d.Volumes, d.Erased, d.Removed, err)
+		if !strings.Contains(got, tt.want) || strings.Contains(got, "volume rm") {
+			t.Errorf("%s: got %s, want %s", tt.name, got, tt.want)
+		}
+	}
+}
+
+func TestVolumeWithAStandbyIsNotLostWithItsHolder(t *testing.T) {
+	for _, complete := range []bool{false, true} {
+		rec := &registry.Dataset{Volumes: []string{"posts"}, Holder: "m1", Standbys: []string{"m2"}}
+		p := snapshotOf(t, append(rec.Puts("posts"),
+			registry.Op{Key: registry.MachineKey("m1"), Value: registry.Encode(&registry.Machine{})},
+			registry.Op{Key: registry.VolumeKey("m1", "posts"), Value: registry.Encode(&registry.Volume{SizeBytes: 1})},
+			registry.Op{Key: registry.CopyReportsOf("m2") + "posts", Value: registry.Encode(&registry.DatasetCopy{Complete: complete})})...)
+		if lost := p.LostWith("m1"); (len(lost) == 0) != complete {
+			t.Errorf("the standby's copy is complete: %t; lost: %v", complete, lost)
+		}
+	}
+}

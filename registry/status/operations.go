@@ -1,0 +1,149 @@
+package status
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"iter"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// Operation returns nil if there is none with this ID, or its record can't be read.
+func (p *Snapshot) Operation(id string) *registry.Operation {
+	o := registry.Lookup[registry.Operation](p.View, registry.OperationKey(id))
+	if len(o.GetParts()) == 0 || slices.ContainsFunc(o.Parts, func(part *registry.OperationPart) bool { return len(part.Volumes) == 0 }) {
+		return nil
+	}
+	return o
+}
+
+// Operations are the operations on volumes, the oldest first.
+func (p *Snapshot) Operations() (all []*registry.Operation) {
+	for id := range registry.Under[string](p.View, registry.OperationsPrefix) {
+		if o := p.Operation(id); o != nil {
+			all = append(all, o)
+		}
+	}
+	slices.SortStableFunc(all, func(a, b *registry.Operation) int { return cmp.Compare(a.BegunUnixMs, b.BegunUnixMs) })
+	return all
+}
+
+// LeaderIgnoresOperations says that the leader has an older clusterd.
+func (p *Snapshot) LeaderIgnoresOperations() bool {
+	leader := registry.Lookup[registry.Leader](p.View, registry.LeaderKey)
+	return leader != nil && !leader.Operations
+}
+
+// SpareCopies has the keys of the reports about copies that don't count as their volumes.
+func SpareCopies(view registry.View) map[string]bool {
+	spare := map[string]bool{}
+	for _, o := range (&Snapshot{View: view}).Operations() {
+		for _, s := range o.Spares {
+			spare[registry.VolumeKey(registry.MachineID(s.Machine), s.Volume)] = true
+			spare[registry.VolumeKey(registry.MachineID(s.Machine), ".coming."+s.Volume)] = true
+		}
+	}
+	return spare
+}
+
+// volumeReports are the machines' reports of their volumes, without the spare copies of moves.
+func (p *Snapshot) volumeReports() iter.Seq[registry.Record] {
+	spare := SpareCopies(p.View)
+	return func(yield func(registry.Record) bool) {
+		for rec := range p.View.Range(registry.Prefix(registry.VolumesPrefix)) {
+			if !spare[rec.Key] && !yield(rec) {
+				return
+			}
+		}
+	}
+}
+
+// OperationTitle says what an operation does, as a noun phrase.
+func OperationTitle(p *Snapshot, o *registry.Operation) string {
+	volumes := "volume " + strings.Join(o.Volumes(), ", ")
+	switch {
+	case o.To != "":
+		return "move of " + volumes + " to " + p.Called(registry.MachineID(o.To))
+	case o.Kind == registry.OperationKind_OPERATION_IMPORT:
+		return "import of " + volumes
+	case o.Set != "":
+		return "rollback of set " + o.Set + " with " + volumes
+	}
+	return "restore of " + volumes
+}
+
+// BusyError refuses what would get in an operation's way.
+func (p *Snapshot) BusyError(o *registry.Operation) error {
+	return api.Conflict("the %s is under way; wait for its end, or cancel it: clusterctl volume cancel %s", OperationTitle(p, o), o.Volumes()[0])
+}
+
+// DescribeOperation returns an operation in the API's types.
+func (p *Snapshot) DescribeOperation(o *registry.Operation) volumeop.Operation {
+	out := volumeop.Operation{
+		ID: o.Id, Title: OperationTitle(p, o), Who: o.Who, Begun: time.UnixMilli(o.BegunUnixMs),
+		Phase:    strings.ToLower(strings.TrimPrefix(o.Phase.String(), "OPERATION_")),
+		Revision: int64(p.View.Unchanged(registry.OperationKey(o.Id)).Modified),
+		Waits:    o.Waits, Notes: o.Notes, Failure: o.Failure, Exit: int(o.Exit), Launched: o.Launched, Started: map[unit.Name]uint64{},
+	}
+	switch {
+	case o.Ended() && o.Failure != "":
+		out.Phase = volumeop.Failed
+	case o.Ended():
+		out.Phase = volumeop.Done
+	case p.LeaderIgnoresOperations() && !p.Machine(registry.MachineID(o.AcceptedBy)).Reachable():
+		out.Waits = "the leader has an older clusterd; upgrade it, or bring back " + p.Called(registry.MachineID(o.AcceptedBy))
+	}
+	if o.Ended() && len(o.Spares) > 0 {
+		out.Waits = cmp.Or(o.Waits, "the spare copy on "+p.Called(registry.MachineID(o.Spares[0].Machine))+" is yet to be deleted")
+	}
+	for _, name := range o.Stop {
+		out.Stops = append(out.Stops, unit.Name(name))
+	}
+	for name, generation := range o.Started {
+		out.Started[unit.Name(name)] = generation
+	}
+	for _, part := range o.Parts {
+		one := volumeop.Part{Volumes: part.Volumes, Machine: p.Called(registry.MachineID(part.Machine)), Done: part.Done,
+			Source: part.Source, Kept: part.Kept, Bytes: part.Bytes, Of: part.SizeBytes}
+		if part.SourceUnixMs != 0 {
+			one.SourceTime = time.UnixMilli(part.SourceUnixMs)
+		}
+		out.Parts = append(out.Parts, one)
+	}
+	_ = json.Unmarshal(o.Released, &out.Released) // it stays nil without a release
+	return out
+}
+
+// operationProblems are the operations under way, and the spare copies that a live machine fails to delete.
+func (p *Snapshot) operationProblems() (found []api.CopyProblem) {
+	for _, o := range p.Operations() {
+		stuck := len(o.Spares) > 0 && o.Waits != "" && p.Machine(registry.MachineID(o.Spares[0].Machine)).Reachable()
+		if o.Ended() && !stuck {
+			continue
+		}
+		now := p.DescribeOperation(o)
+		problem := api.CopyProblem{Volume: strings.Join(o.Volumes(), ", "), Units: []unit.Name{}, Kind: volumeop.ProblemKind,
+			What: fmt.Sprintf("is busy: the %s by %s is in the phase %s", now.Title, o.Who, now.Phase), Next: "clusterctl volume operations"}
+		for _, name := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(o.Stop, o.Users)))) {
+			problem.Units = append(problem.Units, unit.Name(name))
+		}
+		if o.Ended() {
+			problem.What = "has a spare copy that can't be deleted"
+		}
+		if now.Waits != "" {
+			problem.What += ": " + now.Waits
+		}
+		if now.Waits != "" && o.Phase >= registry.OperationPhase_OPERATION_UNDO { // no timeout ends that
+			problem.Kind = "stuck " + o.Id
+		}
+		found = append(found, problem)
+	}
+	return found
+}

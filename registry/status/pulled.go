@@ -1,0 +1,57 @@
+package status
+
+import (
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/run"
+)
+
+// IsPulledTag says that a record only notes which digest a tag had when a set last pulled it. No
+// machine keeps an image for it.
+func IsPulledTag(i *registry.Image) bool { return !i.IsPushed() && len(i.AheadOn) == 0 }
+
+// PulledTag returns the record of a set's last pull of an image, or nil.
+func (p *Snapshot) PulledTag(set, image string) *registry.Image {
+	ref, err := run.ParseImage(image)
+	if err != nil || !p.HasPushedOrPulled() {
+		return nil
+	}
+	return p.pushed[pushedName{set: set, name: ref.String(), pulled: true}]
+}
+
+// LatestDigest returns the digest that the next apply gives to an image of a unit: that of the latest
+// push, or else of the set's last pull. It is empty if there is neither. u is the unit's record, if any.
+func (p *Snapshot) LatestDigest(set, image string, name unit.Name, u *registry.Unit) string {
+	if pushed := p.Pushed(set, image); pushed != nil {
+		return pushed.Digest
+	}
+	pull := p.PulledTag(set, image)
+	if pull == nil {
+		return ""
+	}
+	if u.GetFile() == "" || u.Target == registry.Target_GONE {
+		u = p.Template(name) // a further instance runs what the others run
+	}
+	if own := registry.Pinned(u)[image]; own != "" && choseSince(u, image, pull) {
+		return own
+	}
+	return pull.Digest
+}
+
+// choseSince says that a unit got its digest after a pull, as by a rollback or by auto-update. The
+// return from a failed release doesn't count: other units of that release never had their turn, and
+// they must not get the image without this one, which may be their migration.
+func choseSince(u *registry.Unit, image string, pull *registry.Image) bool {
+	for _, v := range u.History {
+		switch {
+		case v.Failed != "" && v.Images[image] == pull.Digest:
+			return false
+		case v.Failed != "":
+		case v.Images[image] != u.Images[image]:
+			return true
+		case v.SubmittedUnixMs <= pull.AddedUnixMs:
+			return false
+		}
+	}
+	return true
+}

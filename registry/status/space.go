@@ -1,0 +1,51 @@
+package status
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/status/phrase"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// spaceProblems are those of a dataset's limit, of its pools' room, and of data that its copies lack.
+func (p *Snapshot) spaceProblems(d Dataset) (found []api.CopyProblem) {
+	add := func(kind string, bad bool, what, next string) {
+		found = append(found, api.CopyProblem{Volume: strings.Join(d.Volumes, ", "), Units: d.UnitNames(), Kind: kind, What: what, Next: next, Bad: bad})
+	}
+	for _, id := range d.Machines() {
+		if m, text := registry.MachineID(id), p.CopyReport(d, id).GetPressure(); text != "" && p.Machine(m).Reachable() {
+			add("room "+id, false, "is the largest user of the pool on "+p.Called(m)+", which is short of room: "+text,
+				"delete data or snapshots, or make room on that disk; see clusterctl volume snapshots --sizes "+d.Volumes[0])
+		}
+	}
+	if d.InElection() || d.Removed {
+		return found
+	}
+	holder, report := registry.MachineID(d.Holder), p.CopyReport(d, d.Holder)
+	switch record := p.Machine(holder).Record; {
+	case d.DataMaxBytes == 0:
+	case record != nil && record.Facts[registry.FactLimits] == "":
+		add("limit", false, "is not limited on "+p.Called(holder)+": its clusterd doesn't know DataMax=", "upgrade that machine")
+	case report.GetLimitProblem() != "":
+		add("limit", true, "is not limited on "+p.Called(holder)+": "+report.LimitProblem, "clusterctl volume move "+d.Volumes[0]+" MACHINE")
+	case report.GetAtLimit():
+		add("limit", true, "is at the limit of "+phrase.Size(uint64(d.DataMaxBytes))+", beyond which the writes of "+phrase.FirstOf(d.writers(), phrase.NamesMax)+" fail",
+			"delete files in it, or raise DataMax=")
+	}
+	if left := report.GetLeftOut(); len(left) > 0 {
+		add("left out", false, "has data that its copies and backups lack: "+strings.Join(left, "; "), "move that data to an ordinary directory with a short path")
+	}
+	return found
+}
+
+// writers are the units that use a dataset, without its .volume files if it has others.
+func (d Dataset) writers() []string {
+	users := slices.DeleteFunc(slices.Clone(d.Users), func(name string) bool { return unit.MakesVolume(unit.Name(name)) })
+	if len(users) == 0 {
+		return d.Units
+	}
+	return users
+}

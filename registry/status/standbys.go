@@ -1,0 +1,48 @@
+package status
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+)
+
+// memberProblems are those of the machines that have a dataset's copies, one for each.
+func (p *Snapshot) memberProblems(d Dataset, standbys []api.Standby) (found []api.CopyProblem) {
+	add := func(kind string, bad bool, what, next string) {
+		found = append(found, api.CopyProblem{Volume: strings.Join(d.Volumes, ", "), Units: d.UnitNames(), Kind: kind, What: what, Next: next, Bad: bad})
+	}
+	for _, id := range d.Machines() {
+		if why, on := p.CopyReport(d, id).GetBroken(), p.Called(registry.MachineID(id)); why != "" {
+			add("pool "+id, id == d.Holder, "can't use the pool on "+on+": "+why, "repair or replace that disk, and reboot "+on+"; see clusterctl help copies")
+		}
+	}
+	holder, report := p.Called(registry.MachineID(d.Holder)), p.CopyReport(d, d.Holder)
+	if report.GetBroken() != "" { // no standby is to blame
+		return found
+	}
+	if report.GetProblem() != "" {
+		add("service", false, "on "+holder+": "+report.Problem, "journalctl -u clusterd-copies on "+holder)
+	}
+	if d.InElection() || d.Removed {
+		return found
+	}
+	const list = "clusterctl volume list"
+	if why := d.Unready[d.Holder]; why != "" && report.GetDamage() == "" {
+		add("stranded", true, "is on "+holder+", which "+why, "it moves as soon as a machine that fits has a copy: "+list)
+	}
+	for _, s := range standbys {
+		id, on := string(s.Machine), p.Called(s.Machine)
+		switch {
+		case p.CopyReport(d, id).GetBroken() != "":
+		case s.Problem != "":
+			add("standby "+id, false, fmt.Sprintf("is not replicated to %s: %s", on, s.Problem), list)
+		case s.Unready != "":
+			add("standby "+id, false, "has a standby that is not ready: "+on+" "+s.Unready, "put that right, or wait until a machine that fits has replaced it: "+list)
+		case !s.InSync:
+			add("standby "+id, false, "has no current copy on "+on+": it is catching up, or can't keep up with the writes", list)
+		}
+	}
+	return found
+}

@@ -1,0 +1,22 @@
+package status
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/clusterd/clusterd/registry"
+)
+
+func TestAdviceExportsAllKeptWritesBeforeItDeletesThem(t *testing.T) {
+	p := snapshotOf(t, registry.Op{Key: registry.CopyReportsOf("m2") + "rows", Value: registry.Encode(&registry.DatasetCopy{Kept: []string{"kept/1"}})})
+	found := p.historyProblems(Dataset{Name: "rows", Dataset: &registry.Dataset{Volumes: []string{"rows", "wal"}, Holder: "m1", Standbys: []string{"m2"}}})
+	if len(found) != 1 {
+		t.Fatalf("got %+v, want one problem", found)
+	}
+	before, _, _ := strings.Cut(found[0].Next, "--delete")
+	for _, want := range []string{"export rows rows-kept", "export wal wal-kept"} {
+		if !strings.Contains(before, want) {
+			t.Errorf("the advice lacks %q: %s", want, found[0].Next)
+		}
+	}
+}

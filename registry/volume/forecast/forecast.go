@@ -1,0 +1,257 @@
+package forecast
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/status/phrase"
+	"github.com/clusterd/clusterd/registry/volume/space"
+)
+
+// The kinds of effects that say that a volume has no data yet.
+const (
+	Empty    = "empty"
+	Replaced = "replaced"
+)
+
+// Change is the units before and after a change, and the data that the cluster has.
+type Change struct {
+	Before, After []Unit
+	Stored        map[string]Stored // by volume
+	Pools         int               // how many machines can keep copies
+}
+
+// Stored is a volume that exists.
+type Stored struct {
+	Copies   int      // that its dataset is to have; 0: it has none
+	Standbys []string // host names; the last is dropped first
+}
+
+// finding is an effect without its volumes. In its texts, @@ stands for them.
+type finding struct {
+	kind         string
+	warning      bool
+	one, several string
+	apart        string // findings that differ only in this are not joined
+}
+
+type forecast struct {
+	Change
+	before, after layout
+	found         []finding
+	volumes       map[finding][]string
+}
+
+// Effects returns what a change does to data, the warnings first.
+func Effects(c Change) (effects []api.DataEffect) {
+	f := forecast{Change: c, before: layoutOf(c.Before), after: layoutOf(c.After), volumes: map[finding][]string{}}
+	names := slices.AppendSeq(slices.Collect(maps.Keys(f.before.volumes)), maps.Keys(f.after.volumes))
+	slices.Sort(names)
+	names = slices.Compact(names)
+	f.compareUse(names)
+	for _, compare := range []func(name string, was, is volume){f.compareBackups, f.compareCopies, f.compareFresh, f.compareLimits, f.compareOwners} {
+		for _, name := range names {
+			compare(name, f.before.volumes[name], f.after.volumes[name])
+		}
+	}
+	f.compareDirectories()
+	var others []api.DataEffect
+	for _, found := range f.found {
+		if e := found.about(f.volumes[found]); e.Warning {
+			effects = append(effects, e)
+		} else {
+			others = append(others, e)
+		}
+	}
+	return append(effects, others...)
+}
+
+func (f finding) about(volumes []string) api.DataEffect {
+	text := f.one
+	if len(volumes) > 1 {
+		text = cmp.Or(f.several, f.one)
+	}
+	return api.DataEffect{Kind: f.kind, Volumes: volumes, Warning: f.warning, Text: strings.Replace(text, "@@", phrase.SomeOf(volumes), 1)}
+}
+
+// add joins the volumes that have the same finding.
+func (f *forecast) add(found finding, volumes ...string) {
+	if f.volumes[found] == nil && len(volumes) > 0 {
+		f.found = append(f.found, found)
+	}
+	f.volumes[found] = append(f.volumes[found], volumes...)
+}
+
+func warning(kind, one, several, rest string) finding {
+	return finding{kind: kind, warning: true, one: one + rest, several: cmp.Or(several, one) + rest}
+}
+
+func remark(kind, one, several, rest string) finding {
+	found := warning(kind, one, several, rest)
+	found.warning = false
+	return found
+}
+
+// compareUse finds the volumes that come and go. Both at once is what a rename looks like.
+func (f *forecast) compareUse(names []string) {
+	var fresh, left []string
+	for _, name := range names {
+		_, stored := f.Stored[name]
+		switch was, is := f.before.volumes[name].used(), f.after.volumes[name].used(); {
+		case is && !was && !stored:
+			fresh = append(fresh, name)
+		case was && !is && stored:
+			left = append(left, name)
+		}
+	}
+	unused := warning("unused", "@@ is no longer used; its", "@@ are no longer used; their", " data stays until clusterctl volume rm")
+	if len(fresh) > 0 && len(left) > 0 {
+		f.add(warning(Replaced, "@@ starts", "@@ start", " empty, and "+unused.about(left).Text), fresh...)
+		return
+	}
+	f.add(unused, left...)
+	existed := func(u Unit) bool { _, did := f.before.units[u.Name]; return did }
+	for _, name := range fresh {
+		if slices.ContainsFunc(f.after.volumes[name].users, existed) { // nobody expects data in a new unit
+			f.add(remark(Empty, "@@ starts", "@@ start", " empty"), name)
+		}
+	}
+}
+
+func (f *forecast) compareBackups(name string, was, is volume) {
+	switch {
+	case was.backup == is.backup:
+	case is.backup == "":
+		f.add(warning("backups-end", "backups of @@ end", "", ""), name)
+	case was.backup != "":
+		f.add(remark("backups-move", "backups of @@ go to the repository of the secret ", "", is.backup+", and no longer to that of "+was.backup), name)
+	case was.used():
+		f.add(remark("backups-begin", "backups of @@ begin", "", ""), name)
+	}
+}
+
+func (f *forecast) compareCopies(name string, was, is volume) {
+	if is.mounted && !was.mounted {
+		f.add(warning("not-replicated", "@@ is not replicated: it mounts", "@@ are not replicated: they mount", " a disk or directory of one machine"), name)
+	}
+	if !is.shared || was.shared && was.copies == is.copies { // a volume without units keeps its copies
+		return
+	}
+	stored, exists := f.Stored[name]
+	had, kept := cmp.Or(stored.Copies, was.copies), max(is.copies, 1)
+	switch {
+	case kept < had:
+		f.add(fewerCopies(kept, stored.Standbys), name)
+	case is.copies <= max(had, 1):
+	case is.because != "":
+		f.add(warning("replicated-with", "@@ gets", "@@ get", fmt.Sprintf(" %d copies too, because %s asks for them and runs on the same machine", is.copies, is.because)), name)
+	case exists:
+		f.add(remark("more-copies", "@@ gets", "@@ get", fmt.Sprintf(" %d copies", is.copies)), name)
+	}
+	if exists && had == 0 && is.copies > 0 {
+		f.add(remark("into-pool", "@@ is copied into the pool; its", "@@ are copied into the pool; their", " units wait for that at their next start"), name)
+	}
+	if is.copies > max(f.Pools, 1) {
+		f.add(warning("few-machines", "@@ can have only ", "", fmt.Sprintf("%d of %d copies; add machines that have btrfs-progs, or lower Copies=", f.Pools, is.copies)), name)
+	}
+}
+
+// compareFresh finds, across two files, the contradiction that is refused within one.
+func (f *forecast) compareFresh(name string, was, is volume) {
+	for _, u := range slices.Sorted(slices.Values(is.fresh)) {
+		if !slices.Contains(was.fresh, u) {
+			f.add(warning("fresh", "Data=fresh of "+u+" contradicts the Copies=, Backup= or DataMax= of @@", "", ": the unit does not follow the data; take Data=fresh out, or give the unit a volume of its own"), name)
+		}
+	}
+}
+
+func fewerCopies(kept int, standbys []string) finding {
+	rest := " no standby"
+	if kept > 1 {
+		rest = fmt.Sprintf(" %d copies", kept)
+	}
+	if dropped := standbys[min(kept-1, len(standbys)):]; len(dropped) == 1 {
+		rest += ": the copy on " + dropped[0] + " is deleted"
+	} else if len(dropped) > 1 {
+		rest += ": the copies on " + phrase.SomeOf(dropped) + " are deleted"
+	}
+	return warning("fewer-copies", "@@ keeps", "@@ keep", rest)
+}
+
+func (f *forecast) compareLimits(name string, was, is volume) {
+	switch {
+	case !is.shared || was.limit == is.limit:
+	case is.limit == 0:
+		f.add(remark("limit", "@@ is", "@@ are", " no longer limited by DataMax="), name)
+	default:
+		size, cost := sizeText(is.limit), quotaCost(is.limit)
+		found := finding{kind: "limit", one: "@@ is limited to " + size + cost, several: "@@ are limited to " + size + " together" + cost, apart: is.together[0]}
+		if f.volumes[found] == nil {
+			f.add(found, is.together...)
+		}
+	}
+}
+
+// quotaCost says when a limit begins to slow its neighbours.
+func quotaCost(limitBytes int64) string {
+	when := "with so small a limit"
+	if free := space.Slack(limitBytes, 0, false); free > 0 {
+		when = "above " + phrase.Size(uint64(free))
+	}
+	return " (" + when + ", quotas slow random writes in the machine's whole pool)"
+}
+
+// sizeText writes a size as DataMax= takes it.
+func sizeText(bytes int64) string {
+	suffix := ""
+	for _, next := range []string{"K", "M", "G", "T"} {
+		if bytes%1024 == 0 {
+			bytes, suffix = bytes/1024, next
+		}
+	}
+	return fmt.Sprint(bytes, suffix)
+}
+
+// compareOwners warns a set that begins to use the volume of another. Units outside any set share
+// volumes on purpose.
+func (f *forecast) compareOwners(name string, was, is volume) {
+	before := was.owners()
+	if !is.shared || !slices.ContainsFunc(is.owners(), func(set string) bool { return !slices.Contains(before, set) }) {
+		return
+	}
+	var others []string
+	for _, u := range is.users {
+		switch {
+		case !slices.Contains(before, u.Set):
+		case u.Set == "":
+			others = append(others, family(u.Name))
+		default:
+			others = append(others, "the set "+u.Set)
+		}
+	}
+	if slices.Sort(others); len(others) > 0 {
+		f.add(warning("shared", "@@ is", "@@ are", " also used by "+phrase.SomeOf(slices.Compact(others))+"; for separate data, choose another name"), name)
+	}
+}
+
+func (f *forecast) compareDirectories() {
+	byName := func(a, b stray) int { return cmp.Or(cmp.Compare(a.unit, b.unit), cmp.Compare(a.path, b.path)) }
+	for _, s := range slices.SortedFunc(maps.Keys(f.after.strays), byName) {
+		if _, known := f.before.strays[s]; known {
+			continue
+		}
+		fix := "; to keep them together, set HostPath=; if an empty directory will do, Data=fresh"
+		if hasStandby := f.after.strays[s]; hasStandby {
+			fix = "; only named volumes are replicated"
+		}
+		one, several := "the directory @@ does", "the directories @@ do"
+		if s.state {
+			one, several, fix = "StateDirectory= does", "", ": @@ would stay behind"+fix
+		}
+		f.add(warning("directory", one, several, " not follow "+s.unit+" to another machine"+fix), s.path)
+	}
+}

@@ -1,0 +1,286 @@
+package forecast
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/container"
+)
+
+// units reads a list such as "db Volume=pgdata:/d Copies=2; blog/web StateDirectory=web". A name may
+// begin with a set other than shop, and is that of a .volume file if it ends in -volume.
+func units(t *testing.T, text string) (all []Unit) {
+	t.Helper()
+	sections := map[string]string{"Volume": "Container", "Requires": "Unit", "StateDirectory": "Service", "Device": "Volume", "Type": "Volume"}
+	for one := range strings.SplitSeq(text, ";") {
+		words := strings.Fields(one)
+		if len(words) == 0 {
+			continue
+		}
+		set, stem, named := strings.Cut(words[0], "/")
+		if !named {
+			set, stem = "shop", set
+		}
+		name, file := unit.Name(stem+".service"), "[Container]\nImage=busybox\n"
+		if unit.MakesVolume(name) {
+			file = "[Volume]\n"
+		}
+		for _, word := range words[1:] {
+			key, _, _ := strings.Cut(word, "=")
+			section, known := sections[key]
+			if !known {
+				section = "X-Cluster"
+			}
+			file += "[" + section + "]\n" + word + "\n"
+		}
+		loaded, err := container.Load(name, []byte(file))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := loaded.File.Options(name); err != nil {
+			t.Fatal(err)
+		}
+		if u := UnitOf(name, loaded.File); u != nil {
+			u.Set = set
+			all = append(all, *u)
+		}
+	}
+	return all
+}
+
+// stored reads a list such as "media pgdata:m1,m3", in which the machines are those of a dataset.
+func stored(text string) map[string]Stored {
+	all := map[string]Stored{}
+	for word := range strings.FieldsSeq(text) {
+		name, list, pooled := strings.Cut(word, ":")
+		if all[name] = (Stored{}); pooled {
+			machines := strings.Split(list, ",")
+			all[name] = Stored{len(machines), machines[1:]}
+		}
+	}
+	return all
+}
+
+// said has each effect up to its advice, and ! before a warning.
+func said(c Change) string {
+	var lines []string
+	for _, e := range Effects(c) {
+		line, _, _ := strings.Cut(e.Text, "; ")
+		if e.Warning {
+			line = "!" + line
+		}
+		lines = append(lines, line)
+	}
+	return strings.Join(lines, " | ")
+}
+
+type row struct{ name, before, after, stored, want string }
+
+func check(t *testing.T, rows []row) {
+	for _, tt := range rows {
+		t.Run(tt.name, func(t *testing.T) {
+			c := Change{Before: units(t, tt.before), After: units(t, tt.after), Stored: stored(tt.stored), Pools: 3}
+			if got := said(c); got != tt.want {
+				t.Errorf("\n got %s\nwant %s", got, tt.want)
+			}
+			slices.Reverse(c.Before)
+			slices.Reverse(c.After)
+			if got := said(c); got != tt.want {
+				t.Errorf("with the units in reverse order: %s", got)
+			}
+			if c.Before = c.After; said(c) != "" {
+				t.Errorf("the same files once more: %s", said(c))
+			}
+		})
+	}
+}
+
+const db = "db Volume=pgdata:/d "
+
+func TestVolumesComeAndGo(t *testing.T) {
+	check(t, []row{
+		{name: "a new application is no news", after: db + "Copies=2 Backup=daily"},
+		{name: "a renamed unit keeps its data", before: db + "Copies=2 Backup=daily", after: "pg Volume=pgdata:/d Copies=2 Backup=daily", stored: "pgdata:m1,m3"},
+		{
+			name:   "a renamed volume",
+			before: "web Volume=media:/m", after: "web Volume=uploads:/m", stored: "media",
+			want: "!uploads starts empty, and media is no longer used",
+		},
+		{
+			name:   "a volume that is renamed with its unit",
+			before: "web Volume=media:/m Backup=daily", after: "www Volume=uploads:/m Backup=daily", stored: "media:m1",
+			want: "!uploads starts empty, and media is no longer used | !backups of media end",
+		},
+		{
+			name:   "a .volume file has another name than it seems",
+			before: db, after: "db Volume=pgdata.volume:/d; pgdata-volume", stored: "pgdata",
+			want: "!systemd-pgdata starts empty, and pgdata is no longer used",
+		},
+		{
+			name:   "the way back finds the old data",
+			before: "web Volume=uploads:/m", after: "web Volume=media:/m", stored: "media uploads",
+			want: "!uploads is no longer used",
+		},
+		{
+			name:   "a .volume file alone uses nothing",
+			before: "db Volume=a.volume:/d; a-volume", after: "db; a-volume", stored: "systemd-a",
+			want: "!systemd-a is no longer used",
+		},
+		{
+			name:   "the volumes of instances",
+			before: "w@1 Volume=a-%i:/d; w@2 Volume=a-%i:/d", after: "w@1 Volume=b-%i:/d; w@2 Volume=b-%i:/d", stored: "a-1 a-2",
+			want: "!b-1, b-2 start empty, and a-1, a-2 are no longer used",
+		},
+		{
+			name:   "those of a global unit",
+			before: "w Volume=old:/d Global=true", after: "w Volume=new:/d Global=true", stored: "old",
+			want: "!new starts empty, and old is no longer used",
+		},
+		{name: "a further volume", before: db, after: db + "Volume=wal:/w", stored: "pgdata", want: "wal starts empty"},
+		{name: "another unit still uses it", before: db + "; blog/dump Volume=pgdata:/d", after: "blog/dump Volume=pgdata:/d", stored: "pgdata"},
+		{name: "it never had data", before: db},
+	})
+}
+
+func TestCopies(t *testing.T) {
+	check(t, []row{
+		{
+			name:   "the key is taken out",
+			before: db + "Copies=2", after: db, stored: "pgdata:m1,m3",
+			want: "!pgdata keeps no standby: the copy on m3 is deleted",
+		},
+		{
+			name:   "one of two standbys goes",
+			before: db + "Copies=3", after: db + "Copies=2", stored: "pgdata:m1,m2,m3",
+			want: "!pgdata keeps 2 copies: the copy on m3 is deleted",
+		},
+		{
+			name:   "both go, of two volumes",
+			before: db + "Volume=wal:/w Copies=3", after: db + "Volume=wal:/w Copies=1", stored: "pgdata:m1,m2,m3 wal:m1,m2,m3",
+			want: "!pgdata, wal keep no standby: the copies on m2, m3 are deleted",
+		},
+		{
+			name:  "a destroyed unit returns without the key",
+			after: db, stored: "pgdata:m1,m3",
+			want: "!pgdata keeps no standby: the copy on m3 is deleted",
+		},
+		{
+			name:   "the unit that asked is removed",
+			before: db + "; dump Volume=pgdata:/d Copies=2", after: db, stored: "pgdata:m1,m3",
+			want: "!pgdata keeps no standby: the copy on m3 is deleted",
+		},
+		{
+			name:   "another unit still asks",
+			before: db + "Copies=2; dump Volume=pgdata:/d Copies=2", after: db + "; dump Volume=pgdata:/d Copies=2", stored: "pgdata:m1,m3",
+		},
+		{name: "an unused volume keeps them", before: db + "Copies=2", stored: "pgdata:m1,m3", want: "!pgdata is no longer used"},
+		{name: "the dataset is hidden from the caller", before: db + "Copies=2", after: db, stored: "pgdata", want: "!pgdata keeps no standby"},
+		{
+			name:   "a plain volume gets them",
+			before: db, after: db + "Copies=2", stored: "pgdata",
+			want: "pgdata gets 2 copies | pgdata is copied into the pool",
+		},
+		{
+			name:  "a volume beside a replicated one",
+			after: "db Volume=main.volume:/d Volume=scratch:/e; main-volume Copies=2",
+			want:  "!scratch gets 2 copies too, because main-volume.service asks for them and runs on the same machine",
+		},
+		{
+			name:   "that of a unit which requires the database",
+			before: db + "Copies=2", after: db + "Copies=2; web Requires=db.service Volume=cache:/c", stored: "pgdata:m1,m3",
+			want: "!cache gets 2 copies too, because db.service asks for them and runs on the same machine",
+		},
+		{
+			name:  "a disk can't come along",
+			after: db + "Volume=disk.volume:/e Copies=2; disk-volume Device=/dev/sdb Type=ext4",
+			want:  "!systemd-disk is not replicated: it mounts a disk or directory of one machine",
+		},
+		{name: "as many as machines", after: db + "Copies=3"},
+		{name: "more than machines", after: db + "Copies=4", want: "!pgdata can have only 3 of 4 copies"},
+	})
+}
+
+func TestBackupsAndLimits(t *testing.T) {
+	check(t, []row{
+		{name: "they end", before: db + "Backup=daily", after: db, stored: "pgdata:m1", want: "!backups of pgdata end"},
+		{name: "they begin", before: db + "Copies=1", after: db + "Backup=daily", stored: "pgdata:m1", want: "backups of pgdata begin"},
+		{name: "other times", before: db + "Backup=daily", after: db + "Backup=hourly", stored: "pgdata:m1"},
+		{
+			name:   "another repository",
+			before: db + "Backup=daily", after: db + "Backup=daily BackupSecret=offsite", stored: "pgdata:m1",
+			want: "backups of pgdata go to the repository of the secret offsite, and no longer to that of backup",
+		},
+		{
+			name:   "a unit leaves the group",
+			before: db + "Backup=daily; web Requires=db.service Volume=media:/m", after: db + "Backup=daily; web Volume=media:/m", stored: "pgdata:m1 media:m1",
+			want: "!backups of media end",
+		},
+		{
+			name:   "a volume comes under the limit of another",
+			before: db + "DataMax=2G", after: db + "DataMax=2G; web Requires=db.service Volume=media:/m", stored: "pgdata:m1",
+			want: "media, pgdata are limited to 2G together (with so small a limit, quotas slow random writes in the machine's whole pool)",
+		},
+		{
+			name:  "two groups have a limit each",
+			after: db + "DataMax=3584M; web Volume=media:/m DataMax=3584M",
+			want: "media is limited to 3584M (above 1.5 GiB, quotas slow random writes in the machine's whole pool) | " +
+				"pgdata is limited to 3584M (above 1.5 GiB, quotas slow random writes in the machine's whole pool)",
+		},
+		{name: "the limit goes", before: db + "DataMax=2G", after: db, stored: "pgdata:m1", want: "pgdata is no longer limited by DataMax="},
+	})
+}
+
+func TestFreshUnitWithAVolumeThatHasAHolder(t *testing.T) {
+	const web, want = "web Volume=media.volume:/m ", "!Data=fresh of web.service contradicts the Copies=, Backup= or DataMax= of systemd-media: the unit does not follow the data"
+	check(t, []row{
+		{name: "through its file", after: web + "Data=fresh; media-volume Copies=2", want: want},
+		{name: "with backups", after: web + "Data=fresh; media-volume Backup=daily", want: want},
+		{name: "added later", before: web + "; media-volume Copies=2", after: web + "Data=fresh; media-volume Copies=2", stored: "systemd-media:m1,m2", want: want},
+		{name: "by its name", after: "web Volume=systemd-media:/m Data=fresh; db Volume=systemd-media:/m Copies=2", want: want},
+		{name: "a plain volume", after: web + "Data=fresh; media-volume"},
+		{name: "a cache beside a database", after: web + "Data=fresh Requires=db.service; media-volume; " + db + "Copies=2"},
+	})
+}
+
+func TestSharedVolumes(t *testing.T) {
+	const blog = "blog/posts Volume=data:/d; "
+	check(t, []row{
+		{name: "with another set", before: blog, after: blog + "db Volume=data:/d", stored: "data", want: "!data is also used by the set blog"},
+		{name: "before that has started", before: blog, after: blog + "/db Volume=data:/d", want: "!data is also used by the set blog"},
+		{name: "with a single unit", before: "/a Volume=data:/d", after: "/a Volume=data:/d; db Volume=data:/d", want: "!data is also used by a.service"},
+		{name: "within a set", before: blog, after: blog + "blog/dump Volume=data:/d", stored: "data"},
+		{name: "between single units", before: "/a Volume=data:/d", after: "/a Volume=data:/d; /b Volume=data:/d", stored: "data"},
+		{name: "a set adopts a unit", before: "/a Volume=data:/d", after: "a Volume=data:/d", stored: "data"},
+	})
+}
+
+func TestDirectories(t *testing.T) {
+	const stays = "!the directory /srv/a does not follow db.service to another machine"
+	check(t, []row{
+		{
+			name:  "StateDirectory=",
+			after: "db StateDirectory=db",
+			want:  "!StateDirectory= does not follow db.service to another machine: /var/lib/db would stay behind",
+		},
+		{
+			name:  "once for all instances",
+			after: "w@1 Volume=/srv/%i:/a Volume=/srv/b:/b; w@2 Volume=/srv/%i:/a Volume=/srv/b:/b",
+			want:  "!the directories /srv/%i, /srv/b do not follow w@.service to another machine",
+		},
+		{name: "a bind mount", after: "db Volume=/srv/a:/a", want: stays},
+		{name: "a read-only one", after: "db Volume=/srv/a:/a:ro"},
+		{name: "a socket", after: "db Volume=/run/a:/a"},
+		{name: "HostPath= keeps the unit there", after: "db Volume=/srv/a:/a HostPath=/srv"},
+		{name: "until it is taken out", before: "db Volume=/srv/a:/a HostPath=/srv", after: "db Volume=/srv/a:/a", want: stays},
+		{name: "so does a machine's ID", after: "db Volume=/srv/a:/a MachineID=m1"},
+		{name: "or its name", after: "db Volume=/srv/a:/a MachineMetadata=hostname=m1"},
+		{name: "or a unit that stays", after: "db Volume=/srv/a:/a MachineOf=b.service; b MachineID=m1"},
+		{name: "or a plain volume", after: db + "Volume=/srv/a:/a"},
+		{name: "but not one with a standby", before: db + "Volume=/srv/a:/a", after: db + "Volume=/srv/a:/a Copies=2", want: stays},
+		{name: "even with HostPath=", after: db + "Volume=/srv/a:/a HostPath=/srv/a Copies=2", want: stays},
+		{name: "an empty one will do", after: "db StateDirectory=db Data=fresh"},
+		{name: "a global unit doesn't move", after: "db StateDirectory=db Global=true"},
+	})
+}

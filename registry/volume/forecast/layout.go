@@ -1,0 +1,109 @@
+package forecast
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/clusterd/clusterd/registry/volume/group"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// layout is the data of all units, before or after a change.
+type layout struct {
+	units   map[unit.Name]Unit
+	volumes map[string]volume
+	strays  map[stray]bool // true: its unit has a standby
+}
+
+// volume is what the units ask of a named volume. The zero value is a volume that none names.
+type volume struct {
+	users    []Unit // that mount it
+	shared   bool   // they all have the same data
+	copies   int
+	because  string // the unit that asks for these copies, unless one of its own does
+	backup   string // the secret of its repository; empty: it has no backups
+	limit    int64
+	together []string // the volumes of its group
+	mounted  bool     // from its machine, although its group has a standby
+	fresh    []string // the units with Data=fresh that mount it although it has a holder
+}
+
+// stray is a directory that doesn't follow a unit, or the instances of a template.
+type stray struct {
+	unit string
+	directory
+}
+
+func layoutOf(units []Unit) layout {
+	l := layout{units: map[unit.Name]Unit{}, volumes: map[string]volume{}, strays: map[stray]bool{}}
+	var members []group.Member
+	for _, u := range units {
+		l.units[u.Name], members = u, append(members, u.Member)
+	}
+	for _, g := range group.Partition(members) {
+		l.addGroup(g)
+	}
+	for _, u := range units {
+		l.addUnshared(u)
+	}
+	return l
+}
+
+func (l layout) addGroup(g *group.Group) {
+	backup, limit := g.Backup(), g.DataMax()
+	asksMost := func(m group.Member) bool { return m.Options.Replication().Copies == g.Copies }
+	because := family(g.Members[slices.IndexFunc(g.Members, asksMost)].Name)
+	for _, name := range g.Volumes {
+		secret := cmp.Or(backup.GetElsewhere()[name], backup).GetSecret()
+		l.volumes[name] = volume{shared: true, copies: g.Copies, because: because, backup: secret, limit: limit, together: g.Volumes}
+	}
+	for _, name := range g.Local {
+		l.volumes[name] = volume{mounted: g.Copies > 1}
+	}
+	for _, m := range g.Members {
+		for _, name := range g.VolumesOf(m.Name) {
+			v := l.volumes[name]
+			if !unit.MakesVolume(m.Name) {
+				v.users = append(v.users, l.units[m.Name])
+			}
+			v.noteFresh(l.units[m.Name])
+			if asksMost(m) {
+				v.because = ""
+			}
+			l.volumes[name] = v
+		}
+		for _, d := range l.units[m.Name].leftBehind(g) {
+			l.strays[stray{family(m.Name), d}] = g.Copies > 1
+		}
+	}
+}
+
+// addUnshared adds the volumes of which each machine has its own.
+func (l layout) addUnshared(u Unit) {
+	for _, written := range u.Volumes {
+		name, _ := u.Name.Expand(written) // unit.File.Volumes has tried that
+		if v := l.volumes[name]; !u.Options.SharesVolume(u.Name, written) {
+			if v.noteFresh(u); !v.shared {
+				v.users = append(v.users, u)
+			}
+			l.volumes[name] = v
+		}
+	}
+}
+
+func (v *volume) noteFresh(u Unit) {
+	if u.Options.Fresh && v.copies > 0 && !slices.Contains(v.fresh, family(u.Name)) {
+		v.fresh = append(v.fresh, family(u.Name))
+	}
+}
+
+func (v volume) used() bool { return len(v.users) > 0 }
+
+// owners are the sets that use a volume; for a unit without one, the empty string.
+func (v volume) owners() (sets []string) {
+	for _, u := range v.users {
+		sets = append(sets, u.Set)
+	}
+	slices.Sort(sets)
+	return slices.Compact(sets)
+}

@@ -1,0 +1,73 @@
+package forecast
+
+import (
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/clusterd/clusterd/registry/volume/group"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// Unit is a unit that is to be placed.
+type Unit struct {
+	group.Member
+	Set string
+
+	directories []directory
+}
+
+// directory is a path of its machine that a unit writes to.
+type directory struct {
+	path  string // with specifiers
+	state bool   // it is from StateDirectory=
+}
+
+// UnitOf reads a unit from its file as systemd gets it. It returns nil if the unit has no data, and
+// is tied to no other.
+func UnitOf(name unit.Name, rendered *unit.File) *Unit {
+	member, err := group.MemberOf(name, rendered)
+	paths := rendered.Directories(name)
+	if err != nil || len(paths)+len(member.Volumes)+len(member.Tied()) == 0 && !isPinned(member) {
+		return nil
+	}
+	var state []string
+	for _, v := range rendered.Values("Service", "StateDirectory") {
+		for word := range strings.FieldsSeq(v.Text) {
+			state = append(state, path.Join("/var/lib", word))
+		}
+	}
+	u := &Unit{Member: member}
+	for _, p := range paths {
+		u.directories = append(u.directories, directory{p, slices.Contains(state, p)})
+	}
+	return u
+}
+
+// family is the unit's name, or that of its template.
+func family(name unit.Name) string {
+	if template, ok := name.Template(); ok {
+		return string(template)
+	}
+	return string(name)
+}
+
+// isPinned says that a unit waits for its machine, and doesn't start on another.
+func isPinned(m group.Member) bool {
+	namesMachine := func(r unit.Requirement) bool { return r.Key == "hostname" && r.Op == unit.In && len(r.Values) == 1 }
+	return m.Options.MachineID != "" || slices.ContainsFunc(m.Options.Requirements, namesMachine) || len(m.Options.DataPaths(m.Name)) > 0
+}
+
+// leftBehind returns the directories that a unit of a group would start without on another machine.
+func (u Unit) leftBehind(g *group.Group) []directory {
+	failsOver := g.Copies > 1
+	staysWithVolume := len(g.Volumes)+len(g.Local)+len(u.Volumes) > 0 && !failsOver
+	if u.Options.Fresh || staysWithVolume || slices.ContainsFunc(g.Members, isPinned) {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(u.directories), func(d directory) bool {
+		full, _ := u.Name.Expand(d.path) // unit.File.Directories has tried that
+		covers := func(hostPath string) bool { return strings.HasPrefix(full+"/", hostPath+"/") }
+		return !failsOver && slices.ContainsFunc(u.Options.HostPaths(), covers)
+	})
+}

@@ -1,0 +1,8 @@
+// Package group says which volumes and settings belong to units that must run together. It does no I/O.
+//
+// Units are tied by what they require (which covers pods and .volume files), by MachineOf=, and by
+// volumes that they share. [Partition] follows these ties. Each [Group] that asks for copies gets one
+// dataset, with all its named volumes and the strictest settings of its units.
+//
+// Package engine/volume/regroup makes the datasets match the groups.
+package group
