@@ -21,7 +21,7 @@ PREFIX := /usr
 
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 
-.PHONY: help build released deps install install-clusterd install-docker package pack demo quick test test-all test-rest test-release test-raced-labs check format lint lint-generated lint-arches test-unit golden test-simulated test-functional lab-helpers lab-programs test-images test-systems test-kernel faults power-cuts fuzz soak new-seeds mutants screenshots bench bench-compare bench-runtime bench-scale lab-down clean
+.PHONY: help build released deps install install-clusterd install-docker package pack demo quick test test-all test-rest test-release test-raced-labs check format lint lint-generated lint-arches test-unit golden test-simulated test-functional lab-helpers lab-programs test-images test-docker compose-corpus test-systems test-kernel faults power-cuts data-faults fuzz soak new-seeds mutants screenshots bench bench-compare bench-runtime bench-scale lab-down clean
 
 help: ## show this
 	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "  make %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -72,6 +72,14 @@ bin/rivals:
 	for deb in *.deb; do dpkg-deb -x $$deb rivals; done; \
 	mkdir -p rivals/usr/lib/$$(gcc -dumpmachine); ln -s usr/lib/$$(gcc -dumpmachine) rivals/libraries; \
 	mv rivals ..
+
+# docker and Compose, which run only in lab machines. Compose's go.mod rules out go install.
+COMPOSE := github.com/docker/compose/v5@v5.5.1
+bin/docker:
+	@MIRROR='$(MIRROR)' functional/oracle/fetch-docker.sh $@
+bin/docker/docker-compose: | bin/docker
+	@cd / && $(GO) mod download $(COMPOSE)
+	@$(GO) build -C "$$($(GO) env GOMODCACHE)/$(COMPOSE)" -ldflags '-s -w' -o '$(CURDIR)/$@' ./cmd
 
 # fleet's own client, which goes on working.
 bin/fleetctl: functional/testdata/fleetctl/go.mod
@@ -173,12 +181,12 @@ test-all: ## make test, then lint, the race detector, 10,000 simulated clusters,
 	@functional/steps.sh test $(REST)
 
 # Not Debian unstable: it changes from day to day, and would fail commits that have no part in that.
-REST := lint lint-arches lint-generated test-unit test-simulated 'test-functional EXCEPT=main' 'test-systems SYSTEMS=stable MARK=systemd'
+REST := test-unit test-simulated 'idle lint lint-arches lint-generated' 'test-functional EXCEPT=main' 'test-systems SYSTEMS=stable MARK=systemd'
 test-rest: ## test-all without make test (root)
 	@functional/steps.sh $(REST)
 
 test-release: ## what a release needs beyond test-all: hours, in parts that can be called alone (root)
-	@functional/steps.sh 'mutants PART=1/2' 'mutants PART=2/2' test-kernel 'test-kernel GUEST=trixie' test-images 'fuzz FUZZTIME=20s' new-seeds faults power-cuts \
+	@functional/steps.sh 'mutants PART=1/2' 'mutants PART=2/2' test-kernel 'test-kernel GUEST=trixie' test-images test-docker 'fuzz FUZZTIME=20s' new-seeds faults power-cuts data-faults \
 	  'test-raced-labs TESTS=^Test[A-M]' 'test-raced-labs TESTS=^Test[^A-M]' bench-compare bench-runtime bench bench-scale
 
 check: lint lint-arches test-unit test-simulated fuzz ## everything that boots no machine, and some fuzzing
@@ -188,7 +196,7 @@ format:
 
 # Tests behind a build tag.
 ON_MACHINES := ./agent/systemd ./agent/systemd/tools ./unit
-TAGGED := -tags lint,machine,release ./cmd $(ON_MACHINES) ./engine/sim/mutants
+TAGGED := -tags lint,machine,release ./cmd $(ON_MACHINES) ./engine/sim/mutants ./functional
 lint: format ## formatting, vet, staticcheck, and the client's types on macOS
 	$(GO) test -vet=off -count=1 -tags lint -run MacOS ./cmd
 	$(GO) vet ./...
@@ -268,6 +276,17 @@ test-images: PACKAGES += debootstrap musl-tools
 test-images: deps build ## make and run stand-ins for the images that people use most (root)
 	$(GO) test -count=1 -timeout 60m ./functional/images/ -all
 
+test-docker compose-corpus: PACKAGES += iptables
+test-docker: deps build lab-helpers bin/docker/docker-compose ## see that docker still does what the tests of compose expect; UPDATE=1 records it anew (root)
+	$(GO) test -tags release -count=1 -v -run '^TestDockerReports$$' ./functional/ -args $(if $(UPDATE),-record-docker)
+
+# docker's reports are kept for the next run. Remove them after a change of the probe.
+REPORTS := bin/corpus
+compose-corpus: $(CHECK_LABS) deps build lab-helpers bin/docker/docker-compose ## compare with docker on the compose files that the file CORPUS= lists (root; REPORTS=, LABS=)
+	@[ -f '$(CORPUS)' ] || { echo "make: CORPUS='$(CORPUS)' is no file; name one that lists compose files beside it, as REPOSITORY/PATH" >&2; exit 1; }
+	@mkdir -p '$(REPORTS)' && rm -f '$(REPORTS)'/p*.{cluster,cluster-plan,cluster-output,differences}
+	$(GO) test -tags release -count=1 -v -run '^TestComposeCorpus$$' -timeout 0 -parallel $(or $(LABS),2) ./functional/ -args -corpus '$(abspath $(CORPUS))' -corpus-reports '$(abspath $(REPORTS))'
+
 # Other systems than this one's: names of Debian's releases. They are made once, and kept.
 SYSTEMS := stable unstable
 bin/systems/%:
@@ -306,6 +325,11 @@ faults: positive-ROUNDS positive-MACHINES deps build ## random faults on lab mac
 CUTS ?= 100
 power-cuts: positive-CUTS deps build ## power cuts during deployments, releases, moves and backups, CUTS= of them; SEED= says which (root)
 	$(GO) test -count=1 -v -run '^TestRandomPowerCuts$$' -timeout 0 ./functional/ -args -seed $(SEED) -cuts $(CUTS)
+
+FAULTS ?= 200
+data-faults: PACKAGES += debootstrap
+data-faults: positive-FAULTS deps build ## faults and operations under three replicated databases, FAULTS= of them; SEED= says which (root)
+	$(GO) test -tags release -count=1 -v -run '^TestDatabasesSurvive$$' -timeout 0 ./functional/ -args -seed $(SEED) -data-faults $(FAULTS)
 
 screenshots: PACKAGES += chromium-headless-shell fonts-inter
 screenshots: deps build ## photograph the web page's views into bin/screenshots, and renew the README's picture (root)

@@ -66,11 +66,11 @@ func TestComposeProject(t *testing.T) {
 		{"a bad update takes its secret back", `echo PASSWORD=three >blog/.env; echo 'services: {web: {command: "false"}}' >blog/compose.override.yaml; clusterctl apply -y blog`, atOnce, 9, "restored"},
 		{"", "rm blog/compose.override.yaml; sees blog-db", soon, 0, "two seeded written\n$"},
 		{"so does a rollback", "clusterctl rollback --set blog 1 && sees blog-web@1", atOnce, 0, "one seeded written\n$"},
-		{"the data belongs to its path", "sed -i 's/ db:/ store:/; s/{db:/{store:/; s/replicas: 2/replicas: 1/' blog/compose.yaml; clusterctl apply -y --set blog blog && sees blog-web store", atOnce, 0, "three seeded written\n$"},
-		{"convert writes the same units", "clusterctl convert blog -o units && clusterctl apply --dry-run --set blog units", atOnce, 0, "3 as before"},
+		{"the data belongs to its path", "sed -i 's/ db:/ store:/; s/{db:/{store:/; s/replicas: 2/replicas: 1/' blog/compose.yaml; clusterctl apply -y --set blog blog && sees blog-web@1 store", atOnce, 0, "three seeded written\n$"},
 		{"a copy has its own data", "clusterctl apply -y --as stage blog && sees stage-web store", atOnce, 0, "three local\n$"},
 		{"the shared network outlives a project", "clusterctl destroy -y --set stage && clusterctl is-active proxy-network", atOnce, 0, "active"},
 		{"so does its data", "clusterctl destroy -y --set blog && clusterctl apply -y blog && sees blog-web store", atOnce, 0, "three seeded written\n$"},
+		{"convert writes the same units", "clusterctl convert blog -o units && clusterctl apply --dry-run --set blog units", atOnce, 0, "3 as before"},
 
 		{"a service does not start without the healthy one that it waits for", "clusterctl apply -y sick", atOnce, 1, "sick-db"},
 		{"", "clusterctl is-enabled sick-app", atOnce, 1, "disabled"},

@@ -143,8 +143,8 @@ func TestDataSurvivesItsMachine(t *testing.T) {
 
 	l.refused(1, []string{"still has it"}, "volume", "rm", "rows", "wal", "--yes")
 	l.ctl("destroy", "ledger", "rows-volume")
-	l.refused(2, []string{"replicated together"}, "volume", "rm", "rows", "--yes")
-	l.ctl("volume", "rm", "rows", "wal", "--yes")
+	l.ctl("volume", "rm", "rows", "--yes")
+	l.ctl("volume", "rm", "wal", "--yes")
 	for _, m := range l.running() {
 		l.eventually("nothing is left on "+m, soon, func() (string, bool) {
 			left, _ := l.on(m, "sh", "-c", "ls /var/lib/nsrun/pool /var/lib/nsrun/volumes 2>/dev/null | grep -v '^/'")

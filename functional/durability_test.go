@@ -218,23 +218,24 @@ func TestMoveEndsAfterItsCopy(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, servers(lab.Options{Name: "moveends", Machines: 2}))
 	const sum = "/var/lib/nsrun/volumes/sums/sum"
-	interrupt := func(from, to string) (move []string) {
-		move = []string{"volume", "move", "sums", to, "--stop"}
+	interrupt := func(from, to, meanwhile string) {
 		c.must(from, "nsrun", "run", "--name=obstacle", "--volume=sums:/data", "busybox", "true")
-		c.refused(1, []string{"obstacle"}, move...)
-		c.must(from, "nsrun", "rm", "obstacle")
-		return move
+		c.refused(1, []string{"obstacle"}, "volume", "move", "sums", to, "--stop")
+		c.ctl("exec", "sums", "grep", "42", "/data/sum")
+		c.must(from, "sh", "-c", meanwhile)
+		c.eventually("the cluster has dealt with the old copy", soon, func() (string, bool) {
+			seen := c.ctl("volume", "operations")
+			return seen, !strings.Contains(seen, "obstacle")
+		})
 	}
 	c.ctl("start", c.file("sums.container", idleBox+"Volume=sums:/data\n[X-Cluster]\nPrefer=hostname=m1\n"))
 	c.must("m1", "sh", "-c", "echo 42 >"+sum)
-	c.ctl(interrupt("m1", "m2")...)
+	interrupt("m1", "m2", "nsrun rm obstacle")
 	c.must("m1", "test", "!", "-e", sum)
-	c.ctl("exec", "sums", "grep", "42", "/data/sum")
 
-	move := interrupt("m2", "m1")
-	c.must("m2", "sh", "-c", "echo 43 >"+sum)
-	c.refused(1, []string{"volume sums"}, move...)
+	interrupt("m2", "m1", "echo 43 >"+sum)
 	c.must("m2", "grep", "43", sum)
+	c.refused(2, []string{"several machines"}, "volume", "rm", "sums")
 }
 
 // TestMoveEndsWhenItsVolumeLeavesAgain has a unit whose start never ends on the target. A second

@@ -70,8 +70,9 @@ func TestApplyDestroysNothingInSilence(t *testing.T) {
 
 		{"unit files get a warning", "clusterctl convert old -o units && clusterctl apply -y --set old units && writes old-db d", atOnce, 0, `declares VOLUME "/data"`},
 		{"a service that runs without the volume is left alone", "clusterctl apply -y old && has old-db", atOnce, 0, "next restart empties.*\nd\n$"},
+		{"and is not changed", "clusterctl apply -y --image db=store:2 old", atOnce, 5, "would empty it.*volume import.*stop db"},
 		{"until its data is saved", "clusterctl cp old-db:/data/. - | clusterctl volume import old_service.db.data --machine m1 && clusterctl apply -y old && has old-db", atOnce, 0, "1 changed.*\nd\n$"},
-		{"a unit does not take the project's place", "clusterctl apply --dry-run --set old old/compose.yaml report.service", atOnce, 2, "can't be read together"},
+		{"a unit does not take the project's place", "clusterctl apply --dry-run --set old old/compose.yaml report.service", atOnce, 8, "1 new, 2 as before"},
 		{"", "cp report.service old; clusterctl apply --dry-run --set old old", atOnce, 2, "all services of the project old"},
 
 		{"a deployer's replicas get volumes", "tar -c till | clusterctl lab shell m1 -- sh -c 'cd /root && tar -x && clusterd operator ci --role deployer --set till'", atOnce, 0, ""},

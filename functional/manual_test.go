@@ -242,6 +242,9 @@ func (r *reader) follow(s shown) {
 		if code == 3 && strings.HasPrefix(s.command, "clusterctl status ") {
 			code = 0 // as with systemctl: the unit is not active
 		}
+		if code == 8 && strings.Contains(s.command, " --dry-run") {
+			code = 0 // something would change
+		}
 		if code == 0 && missing == "" {
 			r.printed = out
 			r.tokenShown, r.tokenPrinted = max(r.tokenShown, tokenShown), max(r.tokenPrinted, tokenPrinted)
@@ -298,7 +301,7 @@ func TestExamplesOfNsrun(t *testing.T) {
 }
 
 // elsewhere are commands whose examples need more than a cluster, and have tests of their own.
-const elsewhere = " image-push image-untrust import freeze thaw machine-remove machine-confirm-dead machine-promote machine-demote operator operator-revoke volume-acknowledge volume-promote notify-add notify-test notify-rm "
+const elsewhere = " image-push image-untrust import freeze thaw machine-remove machine-confirm-dead machine-promote machine-demote operator operator-revoke volume-acknowledge volume-cancel volume-promote notify-add notify-test notify-rm "
 
 // TestExamplesOfClusterctl runs at least one example from each command's help.
 func TestExamplesOfClusterctl(t *testing.T) {

@@ -10,8 +10,8 @@ import (
 	"github.com/clusterd/clusterd/functional/lab"
 )
 
-// TestVolumeSnapshots: volumes go back to a snapshot, alone or with a release. Snapshots stay on
-// their machine when its copy is dropped, and go with the volume.
+// TestVolumeSnapshots: volumes go back to a snapshot, alone or with a release. Snapshots move
+// with the volume, and go with it.
 func TestVolumeSnapshots(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, servers(lab.Options{Name: "snapshots", Machines: 2}))
@@ -58,15 +58,13 @@ func TestVolumeSnapshots(t *testing.T) {
 
 	c.ctl("volume", "move", "rows", "m2")
 	c.eventually("m1 has dropped its copy", time.Minute, func() (string, bool) {
-		text, code := c.on("m1", "readlink", "/var/lib/nsrun/volumes/wal")
-		return text, code != 0
+		text, code := c.on("m1", "ls", "/var/lib/nsrun/pool")
+		return text, code == 0 && strings.TrimSpace(text) == ""
 	})
 	second := snapshot()
 	if list := c.ctl("volume", "snapshots", "wal"); !strings.Contains(list, first) || !strings.Contains(list, second) || !strings.Contains(list, "daily") {
 		t.Errorf("the list lacks %s, %s or a daily snapshot:\n%s", first, second, list)
 	}
-	c.refused(1, []string{"clusterctl volume move rows m1"}, "volume", "restore", "rows", "--at", first, "--stop")
-	c.ctl("volume", "move", "rows", "m1")
 	c.ctl("volume", "restore", "rows", "wal", "--at", first, "--stop")
 	has("1 one one")
 	c.ctl("volume", "snapshot", "rows", "--delete", first)

@@ -41,7 +41,7 @@ func TestVolumeComesBackFromItsBackup(t *testing.T) {
 	if out, code := c.on("m1", "sh", "-c", "systemctl cat ledger.service | grep LoadCredential"); code == 0 {
 		t.Errorf("the unit gets the repository's password: %s", out)
 	}
-	c.refused(1, []string{"uses it"}, "volume", "restore", "ledger", "--from-backup", "--replace")
+	c.refused(1, []string{"is using it", "--stop"}, "volume", "restore", "ledger", "--from-backup", "--replace")
 
 	// What a crash during a backup leaves must not keep the volume from being removed.
 	c.must("m1", "btrfs", "subvolume", "snapshot", "-r", "/var/lib/nsrun/pool/ledger/live", "/var/lib/nsrun/pool/ledger/backup/snapshot")

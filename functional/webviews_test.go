@@ -108,7 +108,7 @@ func TestWebViews(test *testing.T) {
 	}
 	t.sees("#stale", "The registry does not answer")
 	t.click("Overview")
-	t.sees("main", "it doesn't answer, so this information may be out of date")
+	t.sees("main", "doesn't answer, so this information may be out of date")
 	if err := c.lab.Start(c.Context(), "m3"); err != nil {
 		c.Fatal(err)
 	}

@@ -1,0 +1,44 @@
+package functional
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/clusterd/clusterd/functional/lab"
+)
+
+// TestMigrationIsNotLostInAFailover: a release waits until the standby has a job's work, and runs the
+// job again if the holder is lost before that.
+func TestMigrationIsNotLostInAFailover(t *testing.T) {
+	takeTurn(t)
+	c := ownCluster(t, servers(lab.Options{Name: "barrier", Machines: 2}))
+	apply := func(schema, copies string, flags ...string) []string {
+		const base = "[Container]\nImage=busybox\nRunInit=yes\nVolume=rows:/rows\n"
+		db := c.file("db.container", base+"Exec=sleep infinity\n[X-Cluster]\nPrefer=hostname=m2\nCopies="+copies+"\n")
+		job := c.file("migrate.container", base+"Exec=sh -c 'echo "+schema+" >/rows/schema'\n[Unit]\nAfter=db.service\n[Service]\nType=oneshot\n")
+		return append([]string{"apply", "--yes", "--set", "shop", db, job}, flags...)
+	}
+	prints := func(want string, command ...string) {
+		t.Helper()
+		c.eventually(strings.Join(command, " ")+" prints "+want, copyFailover, func() (string, bool) {
+			said := c.try(command...)
+			return said.String(), strings.Contains(said.stdout, want)
+		})
+	}
+	c.ctl(apply("one", "2")...)
+	holder, standby := c.inSync("rows")
+	prints("data      rows keeps no standby: the copy on "+standby+" is deleted", apply("one", "1", "--dry-run")...)
+
+	c.ctl(apply("two", "2")...)
+	c.must(standby, "nft", "add table inet test; add chain inet test in { type filter hook input priority 0; }; add rule inet test in tcp dport 7427 reject with tcp reset")
+	c.ctl(apply("three", "2", "--no-block")...)
+	prints(`"syncing": true`, "list-unit-files", "-o", "json", "migrate")
+	c.cutPower(holder)
+	c.refused(1, []string{"volume rows has no snapshot", "--allow-no-snapshot"}, apply("four", "2")...)
+
+	prints("rolled back", "history", "--set", "shop")
+	prints("volume rows lost its holder", "history", "--set", "shop", "-o", "wide")
+	prints("two", "exec", "db", "cat", "/rows/schema")
+	c.ctl(apply("three", "2")...)
+	prints("three", "exec", "db", "cat", "/rows/schema")
+}

@@ -1,0 +1,44 @@
+package oracle
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
+)
+
+// Row is a difference that no plan mentions.
+type Row struct {
+	Subject, Docker, Here string
+	covers                func(*Project, Difference) bool
+}
+
+// Intended is the table that compose.md prints.
+var Intended = []Row{
+	{"files outside volumes", "stay until the container is replaced", "are lost at each restart", func(_ *Project, d Difference) bool {
+		return d.Kind == "layer" && d.Step != Write && d.Here == "no"
+	}},
+	{"a service without `restart`, or with `on-failure`, after a reboot", "stays stopped", "starts", func(_ *Project, d Difference) bool {
+		return d.Kind == "running" && d.Step == Reboot && d.Docker == ""
+	}},
+	{"the capabilities `MKNOD` and `AUDIT_WRITE`", "granted", "only with `cap_add`", func(p *Project, d Difference) bool {
+		isAdded := slices.ContainsFunc(p.model.Services[d.Service].CapAdd, func(name string) bool { return strings.HasSuffix(name, d.Subject) })
+		isMissing := d.Kind == "capability" && d.Here == "" && !isAdded
+		return isMissing && (d.Subject == "MKNOD" || d.Subject == "AUDIT_WRITE")
+	}},
+	{"the variable `container`", "unset", "`docker`", func(_ *Project, d Difference) bool {
+		return d.Kind == "variable" && d.Subject == "container" && d.Docker == ""
+	}},
+	{"the mode of a secret from a file", "the file's", "0444, or its `mode`", func(p *Project, d Difference) bool {
+		return d.Kind == "mode" && slices.ContainsFunc(p.model.Services[d.Service].Secrets, func(s types.ServiceSecretConfig) bool {
+			isOfFile := p.model.Secrets[s.Source].File != "" && fileMount("/run/secrets", s.Source, s.Target).target == d.Subject
+			return isOfFile && (s.Mode != nil || d.Here == "-r--r--r--")
+		})
+	}},
+	{"the mode of a tmpfs after a restart", "can become 0755", "stays", func(p *Project, d Difference) bool {
+		isTmpfs := slices.Contains(p.mounts(p.model.Services[d.Service]), mount{target: d.Subject, isTmpfs: true})
+		hasRestarted := d.Step == Crash || d.Step == Restart || d.Step == Reboot
+		isReset := d.Kind == "mode" && d.Docker == "drwxr-xr-x"
+		return isTmpfs && hasRestarted && isReset
+	}},
+}

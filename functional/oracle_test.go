@@ -1,0 +1,70 @@
+package functional
+
+import (
+	"os"
+	"testing"
+	"time"
+
+	"github.com/clusterd/clusterd/functional/lab"
+	"github.com/clusterd/clusterd/functional/needs"
+	"github.com/clusterd/clusterd/functional/oracle"
+)
+
+// TestComposeBehavesAsUnderDocker compares our projects with docker's recorded reports.
+func TestComposeBehavesAsUnderDocker(t *testing.T) {
+	takeTurn(t)
+	projects, docker := oracleProjects(t), map[string]oracle.History{}
+	for _, p := range projects {
+		docker[p.Name] = readHistory(t, dockerReport(p))
+	}
+	results, err := oracle.Cluster(t.Context(), oracleBatch(t, lab.Options{Name: "oracle", Machines: 3}, projects), docker)
+	if err != nil {
+		t.Fatal(err)
+	}
+	seen := map[string]bool{}
+	for _, p := range projects {
+		here := results[p.Name]
+		differences := oracle.Compare(p, docker[p.Name], here, oracle.Steps...)
+		for _, d := range differences {
+			seen[d.Reason] = true
+			if d.Verdict != oracle.InTable {
+				t.Log(p.Name, d, d.Reason)
+			}
+		}
+		if oracle.Worst(differences) == oracle.Unnamed {
+			t.Errorf("%s differs in ways that its plan does not name:\n%s%s", p.Name, here.Plan, here.Output)
+		}
+	}
+	for _, row := range oracle.Intended {
+		if !seen[row.Subject] {
+			t.Errorf("no project differs in %q; remove the row from the table, or add a project", row.Subject)
+		}
+	}
+}
+
+func oracleProjects(t *testing.T) []*oracle.Project {
+	projects, err := oracle.Own(t.Context(), t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	return projects
+}
+
+func oracleBatch(t *testing.T, o lab.Options, projects []*oracle.Project) oracle.Batch {
+	probe := needs.Built(t, "../bin/helpers/oracleprobe", "lab-helpers")
+	return oracle.Batch{Lab: ownCluster(t, o).lab, Probe: probe, Projects: projects, Quiet: soon, Timeout: 3 * time.Minute, Log: func(line string) { t.Log(line) }}
+}
+
+func dockerReport(p *oracle.Project) string { return "oracle/testdata/" + p.Name + ".docker" }
+
+func readHistory(t *testing.T, file string) oracle.History {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	history, err := oracle.ParseHistory(string(text))
+	if err != nil {
+		t.Fatalf("%s: %v", file, err)
+	}
+	return history
+}

@@ -1,0 +1,16 @@
+// Oracleprobe is the program of the images that package oracle runs.
+package main
+
+import (
+	"fmt"
+	"os"
+
+	"github.com/clusterd/clusterd/functional/oracle/probe"
+)
+
+func main() {
+	if err := probe.Main(os.Args[1:]); err != nil {
+		fmt.Fprintln(os.Stderr, "probe:", err)
+		os.Exit(1)
+	}
+}
