@@ -217,7 +217,11 @@ func (l *link) dialKeeper(ctx context.Context) (net.Conn, error) {
 	}
 	ours, theirs := net.Pipe()
 	open, end := context.WithCancel(orders.open)
-	context.AfterFunc(open, func() { ours.Close(); service.Close() })
+	context.AfterFunc(open, func() {
+		service.Close()
+		// The agent reads the disk when it loses the keeper, and a crash rewrites all files at this moment.
+		time.AfterFunc(1, func() { ours.Close() })
+	})
 	go func() { defer end(); l.relay(open, "orders", ours, service) }()
 	go func() { defer end(); l.relay(open, "reports", service, ours) }()
 	return theirs, nil
