@@ -276,7 +276,7 @@ test-images: PACKAGES += debootstrap musl-tools
 test-images: deps build ## make and run stand-ins for the images that people use most (root)
 	$(GO) test -count=1 -timeout 60m ./functional/images/ -all
 
-test-docker compose-corpus: PACKAGES += iptables
+test-docker compose-corpus: PACKAGES += iptables musl-tools
 test-docker: deps build lab-helpers bin/docker/docker-compose ## see that docker still does what the tests of compose expect; UPDATE=1 records it anew (root)
 	$(GO) test -tags release -count=1 -v -run '^TestDockerReports$$' ./functional/ -args $(if $(UPDATE),-record-docker)
 
