@@ -62,7 +62,7 @@ func (c *checker) linesOfWords(first int) (lines []int) {
 
 // expand replaces specifiers and $$ as systemd does, and refuses what only the machine can replace.
 func (c *checker) expand(w word) string {
-	text, err := c.name.Expand(w.written)
+	text, err := c.name.Expand(withoutMachineNames(w.written))
 	if err != nil {
 		c.refuse(w.line, "a deployer may use only specifiers that follow from the unit's name: "+err.Error(), "use %n, %N, %p, %i or %j, or %% for a percent sign")
 		return w.written
@@ -72,6 +72,22 @@ func (c *checker) expand(w word) string {
 		c.refuse(w.line, "systemd would replace a variable in this line with the machine's", "write $$ to pass a $ to the container")
 	}
 	return strings.ReplaceAll(text, "$$", "$")
+}
+
+// withoutMachineNames puts a placeholder for the machine's host name and ID where no check depends
+// on them: in the container's host name, and in the value of a variable.
+func withoutMachineNames(written string) string {
+	value := ""
+	switch flag, rest, _ := strings.Cut(written, "="); flag {
+	case "--hostname":
+		value = rest
+	case "--env":
+		_, value, _ = strings.Cut(rest, "=")
+	}
+	if !strings.Contains(value, "%") {
+		return written
+	}
+	return strings.TrimSuffix(written, value) + strings.NewReplacer("%%", "%%", "%H", "machine", "%m", "machine").Replace(value)
 }
 
 // is says whether a command begins with these words.

@@ -44,7 +44,7 @@ var allowedLines = map[string]string{
 		Requires=db.container Requisite=db.service Wants=db.service BindsTo=db.service PartOf=db.service OnFailure=db.service OnSuccess=db.service`,
 	"Service": `Restart=unless-stopped RestartSec=1 RestartSteps=2 RestartMaxDelaySec=9 RestartPreventExitStatus=1 RestartForceExitStatus=1 SuccessExitStatus=1
 		RemainAfterExit=yes TimeoutSec=1 TimeoutStartSec=1 TimeoutStopSec=1 RuntimeMaxSec=1 WatchdogSec=1 NotifyAccess=all KillSignal=INT OOMPolicy=kill
-		StartLimitBurst=1 StartLimitInterval=1 MemoryMax=1G MemoryHigh=1G MemorySwapMax=0 CPUQuota=50% TasksMax=99 LimitNOFILE=99 LimitNPROC=99 LimitSTACK=8M
+		StartLimitBurst=1 StartLimitInterval=1 MemoryMax=1G MemoryHigh=1G MemorySwapMax=0 MemoryLow=0 CPUQuota=50% TasksMax=99 LimitNOFILE=99 LimitNPROC=99 LimitSTACK=8M
 		LimitCORE=0 LimitMEMLOCK=1M LogLevelMax=info SyslogLevel=info Type=oneshot KillMode=mixed StandardOutput=null StandardError=journal CPUWeight=50
 		IOWeight=100 SyslogIdentifier=shop`,
 	"Timer": `OnActiveSec=1 OnBootSec=1 OnStartupSec=1 OnUnitActiveSec=1 OnUnitInactiveSec=1 OnCalendar=daily OnClockChange=yes OnTimezoneChange=yes AccuracySec=1
@@ -325,5 +325,27 @@ func TestAliasesAreBounded(t *testing.T) {
 	}
 	if r := check("web.service", text+"NetworkAlias=more\n"); len(r.Refused) != 1 || !strings.Contains(r.Refused[0].What, "at most 32") {
 		t.Errorf("over the limit: got %v", r.Refused)
+	}
+}
+
+func TestReservationsAndMachineNames(t *testing.T) {
+	const reserves = "[X-Cluster]\nRequests=memory=64M\n[Service]\n"
+	for text, allowed := range map[string]bool{
+		reserves + "MemoryLow=64M":      true,
+		reserves + "MemoryLow=65M":      false,
+		reserves + "MemoryLow=1%":       false,
+		reserves + "MemoryLow=infinity": false,
+		"[Service]\nMemoryLow=1M":       false,
+		"HostName=%H":                   true,
+		"Environment=A=%m.%H.%%H":       true,
+		"Environment=%H=a":              false,
+		"Environment=%H":                false,
+		"Environment=A=%H%t":            false,
+		"Environment=A=%H${B}":          false,
+		"Volume=%H:/data":               false,
+	} {
+		if r := check("web.service", base+text+"\n"); (len(r.Refused) == 0) != allowed {
+			t.Errorf("%q: refused %v", text, r.Refused)
+		}
 	}
 }

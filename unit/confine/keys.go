@@ -79,6 +79,7 @@ func serviceRules() keyRules {
 	k.allowIf("KillMode", oneOf("mixed", "control-group"))
 	k.allowIf("StandardOutput StandardError", oneOf("journal", "null", "inherit"))
 	k.allowIf("CPUWeight IOWeight", (*checker).weight)
+	k.allowIf("MemoryLow", (*checker).protectedMemory)
 	k.allowIf("SyslogIdentifier", (*checker).logName)
 	k.refuse("ExecCondition ExecStartPre ExecStart ExecStartPost ExecReload ExecReloadPost ExecStop ExecStopPost",
 		"it runs on the machine, as root", "run the command in a container: Exec= or ReloadCmd= in [Container]")
@@ -167,6 +168,17 @@ func (c *checker) weight(key string, v unit.Value) {
 	const usual = 100
 	if n, err := strconv.Atoi(v.Text); v.Text != "idle" && (err != nil || n > usual) {
 		c.refuse(v.Line, key+"="+clip(v.Text)+" would rank the unit above those of other sets", "write at most 100")
+	}
+}
+
+// protectedMemory allows a unit to protect only the memory that placement reserves for it.
+func (c *checker) protectedMemory(key string, v unit.Value) {
+	if v.Text == "0" {
+		return
+	}
+	needs, _ := c.loaded.File.Resources(c.name) // checkOptions reports the error
+	if bytes, ok := unit.ParseBytes(v.Text); !ok || bytes > needs.Memory.Amount {
+		c.refuse(v.Line, key+"="+clip(v.Text)+" could protect more memory than is reserved for the unit", "write a size within its memory limit, or without one, within Requests=memory= of [X-Cluster]")
 	}
 }
 
