@@ -16,9 +16,13 @@ func (s *service) defaultPrivileges() {
 	if onHost || s.UserNSMode == "host" {
 		if wantsRaw && !namesCapability(s.CapAdd, "NET_RAW") {
 			s.flags(s.place, "cap-add=NET_RAW")
+			if onHost {
+				s.p.decide("access", "%s has raw sockets (NET_RAW) on the machine's network, as in docker; to forbid that, add cap_drop: [NET_RAW]", s.Name)
+			}
 		}
 		if wantsSetuid {
 			s.flags(s.place, "security-opt=no-new-privileges=false")
+			s.p.decide("access", "setuid programs of %s can become the machine's root, as in docker; to forbid that, add security_opt: [no-new-privileges]", s.Name)
 		}
 		return
 	}

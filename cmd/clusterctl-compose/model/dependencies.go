@@ -36,6 +36,10 @@ func loadProject(ctx context.Context, options *cli.ProjectOptions, configure fun
 	if err != nil {
 		return nil, err
 	}
+	services, _ := tree["services"].(mapping)
+	if err := checkServiceCount(len(services)); err != nil {
+		return nil, err
+	}
 	dependencies, err := cutDependencies(tree)
 	if err != nil {
 		return nil, err

@@ -52,6 +52,9 @@ func Load(ctx context.Context, r compose.Request) (m *Model, err error) {
 			return nil, err
 		}
 	}
+	if err := checkServiceCount(m.writtenServices()); err != nil {
+		return nil, fmt.Errorf("%s: %w", r.Files[0], err)
+	}
 	m.origins = newOrigins()
 	dotenv.RegisterFormat("raw", readRaw)
 	logrus.SetOutput(io.Discard)

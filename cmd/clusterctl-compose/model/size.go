@@ -15,6 +15,31 @@ import (
 // double in each line.
 const expansionMax = 16 << 20
 
+// servicesMax bounds the services of a project, with those of all profiles.
+const servicesMax = 2000
+
+func checkServiceCount(n int) error {
+	if n > servicesMax {
+		return fmt.Errorf("the project has %d services, and may have %d; split it, or use deploy.replicas for equal ones", n, servicesMax)
+	}
+	return nil
+}
+
+// writtenServices counts services before compose-go spends its time on them. It misses those that
+// an anchor or a variable brings in.
+func (m *Model) writtenServices() int {
+	names := map[string]bool{}
+	for _, f := range m.files {
+		for _, document := range f.documents {
+			_, services := child(document, "services")
+			for i := 0; services != nil && i < len(services.Content); i += 2 {
+				names[services.Content[i].Value] = true
+			}
+		}
+	}
+	return len(names)
+}
+
 // expansion counts those bytes.
 type expansion struct {
 	bytes int

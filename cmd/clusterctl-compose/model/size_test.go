@@ -64,3 +64,17 @@ func TestManyUnsetVariablesAreCounted(t *testing.T) {
 		}
 	}
 }
+
+func TestTooManyServicesAreRefused(t *testing.T) {
+	services := func(n int, prefix string) string { return repeated(n, "  "+prefix+"%d: {image: x%d}\n") }
+	for name, text := range map[string]string{
+		"before anything is validated": "wrong: key\nservices:\n" + services(2001, "a"),
+		"with those of an include":     "include: [b.yaml]\nservices:\n" + services(2000, "a"),
+		"from an anchor":               "x-all: &all\n" + services(2001, "a") + "services: {<<: *all}",
+	} {
+		_, err := load(t, text, "b.yaml", web)
+		if got := fmt.Sprint(err); !strings.Contains(got, "2001 services, and may have 2000") {
+			t.Errorf("%s: got %.200s", name, got)
+		}
+	}
+}
