@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/clusterd/clusterd/unit/composed/terms"
 	"github.com/clusterd/clusterd/unit/publish"
 	docker "github.com/clusterd/clusterd/unit/run"
 )
@@ -41,6 +42,9 @@ type BackendFacts struct {
 func (f *File) Backend(n Name, o *Options, facts BackendFacts) (Backend, error) {
 	l := f.listener(n, o)
 	refuse := func(key, what, fix string) (Backend, error) {
+		if f.composeValue("Service") != "" {
+			what, fix = terms.Reword(what), terms.Reword(fix)
+		}
 		return Backend{}, &SyntaxError{f.name, cmp.Or(f.optionLine(key), f.optionLine("Route")), what, fix}
 	}
 	if what, fix := l.foreignNetwork(); what != "" {

@@ -10,6 +10,8 @@ import (
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/composed"
+	"github.com/clusterd/clusterd/unit/composed/terms"
 )
 
 // Container is a running container of nsrun's.
@@ -72,7 +74,11 @@ type found struct {
 func (c Config) find(f *file, ports []uint16) found {
 	var in Container
 	problem := func(patience time.Duration, format string, args ...any) found {
-		return found{backend: &registry.Backend{Problem: fmt.Sprintf(format, args...)}, container: in.Name, patience: patience}
+		text := fmt.Sprintf(format, args...)
+		if composed.Read(f.name, f.text).Exists() {
+			text = terms.Reword(text)
+		}
+		return found{backend: &registry.Backend{Problem: text}, container: in.Name, patience: patience}
 	}
 	if f.contained {
 		var runs bool

@@ -21,9 +21,10 @@ import (
 )
 
 const (
-	web   unit.Name = "web.service"
-	route           = "[X-Cluster]\nRoute=web.example.org\n"
-	plain           = "[Service]\nExecStart=/bin/web\n" + route + "RoutePort=80\n"
+	web       unit.Name = "web.service"
+	route               = "[X-Cluster]\nRoute=web.example.org\n"
+	ofCompose           = "[X-Compose]\nService=web\n"
+	plain               = "[Service]\nExecStart=/bin/web\n" + route + "RoutePort=80\n"
 )
 
 // machine has one unit, and records what is reported of it.
@@ -123,6 +124,11 @@ func TestBackend(t *testing.T) {
 		{"published elsewhere", image + "PublishPort=192.0.2.2:8080:80\n" + route, published("192.0.2.2:8080"), "7 0.0.0.0:80", "0 the container's port 80 is not published at"},
 		{"loopback in a container", image + "PublishPort=80\n" + route, published("0.0.0.0:32768"), "7 127.0.0.1:80", "0 the program listens on port 80 only at 127.0.0.1"},
 		{"the machine's network", image + "Network=host\n" + route + "RoutePort=80\n", &Container{PID: 7}, "7 0.0.0.0:80", "80"},
+		{"compose: another port", plain + ofCompose, nil, "0 0.0.0.0:81", "0 nothing listens on port 80; set x-cluster.RoutePort to"},
+		{"compose: two ports", image + "Network=host\n" + route + ofCompose, &Container{PID: 7, Exposed: []uint16{80, 90}}, "7 0.0.0.0:90",
+			"0 a route needs one port, and its image names several, such as 80 and 90; add the one on which the program serves HTTP, as in x-cluster: {RoutePort: 80}"},
+		{"compose: published elsewhere", image + "PublishPort=192.0.2.2:8080:80\n" + route + ofCompose, published("192.0.2.2:8080"), "7 0.0.0.0:80",
+			`0 the container's port 80 is not published at the machine's address 192.0.2.1; add ports: ["8080:80"],`},
 		{"no container", image + "PublishPort=80\n" + route, nil, "0 0.0.0.0:80", "0 its container doesn't run"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
