@@ -11,6 +11,9 @@ import (
 // VersionsMax is how many versions of a unit are kept, the present one included.
 const VersionsMax = 10
 
+// DependencyWaitMax is how long a [StartOrder] holds a unit back.
+const DependencyWaitMax = 5 * time.Minute
+
 // DiesAtOnce is how long a program has to run before its start counts as a success. systemd
 // calls it running before it has even begun.
 const DiesAtOnce = 150 * time.Millisecond

@@ -48,6 +48,8 @@ func StateOf(u *api.Unit, s *api.UnitState, now time.Time) State {
 	}
 	problem, troubled := attention.OfUnit(api.Unit{States: []api.UnitState{*s}}, now)
 	switch {
+	case problem.Undecided:
+		return State{"starting", Busy}
 	case troubled && !problem.Bad:
 		return State{"restarting", Warn}
 	case troubled && s.Health == "unhealthy" && s.Active != "failed":

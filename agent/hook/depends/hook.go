@@ -2,14 +2,13 @@ package depends
 
 import (
 	"context"
-	"time"
 
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/registry"
 )
 
 // WaitMax is how long a service waits. It may well work without its dependency.
-const WaitMax = 5 * time.Minute
+const WaitMax = registry.DependencyWaitMax
 
 // Hook carries out the start orders of assignments.
 type Hook struct {

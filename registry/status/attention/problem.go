@@ -38,7 +38,8 @@ type Problem struct {
 func OfUnit(u api.Unit, now time.Time) (Problem, bool) {
 	name := strings.TrimSuffix(string(u.Name), ".service")
 	t := Problem{About: name, Unit: u.Name, Next: "clusterctl journal " + name, Subject: unitSubject(u.Name)}
-	var failed, unwell, looping []string
+	var failed, unwell, looping, held []string
+	awaited := ""
 	restarts := uint32(0)
 	for _, s := range u.States {
 		host := cmp.Or(s.Hostname, s.Machine.Short())
@@ -47,7 +48,8 @@ func OfUnit(u api.Unit, now time.Time) (Problem, bool) {
 		case s.Active == "failed":
 			failed = append(failed, host)
 			t.What = endedWith(s)
-		case strings.HasPrefix(s.Reason, registry.ReasonAwaits): // if there is a problem, the dependency has it
+		case strings.HasPrefix(s.Reason, registry.ReasonAwaits):
+			held, awaited = append(held, host), strings.TrimPrefix(s.Reason, registry.ReasonAwaits)
 		case s.Reason != "":
 			failed = append(failed, host)
 			t.What = s.Reason
@@ -85,6 +87,10 @@ func OfUnit(u api.Unit, now time.Time) (Problem, bool) {
 	case u.Rollout != nil && u.Rollout.Failed != "":
 		t.What, t.Next = fmt.Sprintf("version %d was rolled back: %s", u.Rollout.Number, u.Rollout.Failed), "clusterctl history "+name
 		t.Kind = fmt.Sprint("rolled back ", u.Rollout.Number)
+	case len(held) > 0: // worth no message: if anything is broken, it is the dependency
+		t.What = fmt.Sprintf("%s%s (depends_on), for up to %.0f minutes", registry.ReasonAwaits, awaited, registry.DependencyWaitMax.Minutes())
+		t.Next, t.Undecided = "clusterctl status "+awaited, true
+		say("not started", held)
 	default:
 		return Problem{}, false
 	}
