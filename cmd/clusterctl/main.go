@@ -60,7 +60,7 @@ func execute(args []string, stdout, stderr io.Writer) error {
 		if p.Debug || output.IsTerminal(stderr) { // scripts expect the lines without this
 			who += " (" + string(api.IDOf(err)) + ")"
 		}
-		for line := range strings.SplitSeq(err.Error(), "\n") {
+		for line := range strings.SplitSeq(p.Project.AddToHints(err.Error()), "\n") {
 			fmt.Fprintf(messages, "%s: %s\n", who, line)
 		}
 	}

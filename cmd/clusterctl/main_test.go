@@ -71,24 +71,27 @@ func TestScripts(t *testing.T) {
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
 			"exits": exits, "errorid": errorID, "message": script.Message("script"),
 			"place": assign, "hold": hold, "copy": holdCopy, "lose": lose,
-			"obey":     obey,
-			"report":   report,
-			"pending":  pend,
-			"forget":   forget,
-			"breakoff": breakoff,
-			"notice":   notice,
-			"damage":   damage,
-			"systemd":  systemd,
-			"upgrade":  upgrade,
-			"ail":      ail,
-			"changing": changing,
-			"settle":   settle,
-			"finish":   finish,
-			"takeback": takeBack,
-			"push":     push,
-			"oldfleet": oldFleet,
-			"overlay":  overlayRecord,
-			"run":      runInstances,
+			"obey":      obey,
+			"restarted": restarted,
+			"pulled":    pulled,
+			"inrun":     inRun,
+			"report":    report,
+			"pending":   pend,
+			"forget":    forget,
+			"breakoff":  breakoff,
+			"notice":    notice,
+			"damage":    damage,
+			"systemd":   systemd,
+			"upgrade":   upgrade,
+			"ail":       ail,
+			"changing":  changing,
+			"settle":    settle,
+			"finish":    finish,
+			"takeback":  takeBack,
+			"push":      push,
+			"oldfleet":  oldFleet,
+			"overlay":   overlayRecord,
+			"run":       runInstances,
 		},
 	})
 }
@@ -259,6 +262,10 @@ func (local) Usage(context.Context) (api.Usage, error) {
 
 // Exec prints the command and its input, and exits with how many words that has.
 func (local) Exec(_ context.Context, name unit.Name, e api.Exec, s *api.Session) (int, error) {
+	hangIfAsked(e, s)
+	if slices.Contains(e.Argv, "cut-off") { // as when clusterd stops
+		return 0, context.Canceled
+	}
 	fmt.Fprintf(s.Writer(api.FrameOutput), "%s: %q\n", name, e.Argv)
 	for e.Stdin {
 		kind, data, err := s.Receive()

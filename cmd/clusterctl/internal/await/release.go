@@ -25,6 +25,8 @@ type Release struct {
 	api.Released
 	Set    string
 	Others []deploy.Goal // of units that the release doesn't change
+	// WatchStarts asks to wait a moment for crashes of the compose services that have just started.
+	WatchStarts bool
 }
 
 // setUpdate is a set as it is now, or why that isn't known.
@@ -205,6 +207,9 @@ func (w *waiter) conclude(ctx context.Context, client *api.Client) error {
 		return w.releaseError(ctx, client)
 	}
 	w.warnOfUnhealthy(ctx, client)
+	if w.warnOfCrashes(ctx, client) {
+		return nil
+	}
 	if w.noticed != "" || w.live.Terminal() {
 		w.p.Note("release %d of %s is good", r.Number, w.release.Set)
 	}

@@ -25,6 +25,7 @@ type Program struct {
 	client         *api.Client
 	closeSaved     func() // ends the engine that answers for --snapshot
 	Quiet, Debug   bool
+	Project        ProjectFlags // of clusterctl compose
 }
 
 // NewWithClient returns a program that has no environment, and uses a client that it must not close.
@@ -37,7 +38,7 @@ func (p *Program) Note(format string, args ...any) {
 	if p.Quiet {
 		return
 	}
-	fmt.Fprintf(p.Stderr, format+"\n", args...)
+	fmt.Fprintln(p.Stderr, p.Project.AddToHints(fmt.Sprintf(format, args...)))
 }
 
 // Colours says whether standard output gets colours.

@@ -53,6 +53,7 @@ func TestStatusInDockersWords(t *testing.T) {
 		"Unknown":               {Unit: launched, on: seen(api.Unknown, "running", "", 0)},
 		"Pending":               {Unit: launched, on: api.UnitState{Reported: true, Active: "inactive", Generation: 3, Done: 2}},
 		"Pending: no memory":    {Unit: api.Unit{Target: api.TargetLaunched, Pending: &api.Pending{Text: "no memory"}}},
+		"Pending: waits for db": {Unit: launched, on: api.UnitState{Reported: true, Active: "inactive", Reason: "waits for db"}},
 		"Created":               {Unit: api.Unit{Target: api.TargetInactive}},
 	} {
 		if got := r.status(); got != want {

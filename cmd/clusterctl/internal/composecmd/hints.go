@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
+	"github.com/clusterd/clusterd/registry/status/phrase"
 )
 
 // otherVerbs are those of docker compose that we lack, with what replaces them.
@@ -34,6 +35,7 @@ var otherVerbs = map[string]string{
 // addHints completes the command, once it has its verbs.
 func (c *command) addHints(group *cobra.Command) {
 	for _, verb := range group.Commands() {
+		c.keepProjectFlags(verb)
 		if strings.Contains(verb.Use, "SERVICE") {
 			verb.ValidArgsFunction = c.completeServices
 		}
@@ -41,6 +43,7 @@ func (c *command) addHints(group *cobra.Command) {
 	group.Flags().SetInterspersed(false) // the flags of an unknown verb are not the mistake
 	group.Args = func(_ *cobra.Command, args []string) error {
 		if len(args) > 0 && otherVerbs[args[0]] != "" {
+			c.p.Project = c.projectFlags()
 			return cli.UsageError("compose: docker's %s is not supported; %s", args[0], otherVerbs[args[0]])
 		}
 		return nil
@@ -58,6 +61,31 @@ func (c *command) addHints(group *cobra.Command) {
 		}
 		return c.p.FlagError(cmd, err)
 	})
+}
+
+// keepProjectFlags gives a verb's hints the user's flags.
+func (c *command) keepProjectFlags(verb *cobra.Command) {
+	run := verb.RunE
+	verb.RunE = func(cmd *cobra.Command, args []string) error {
+		c.p.Project = c.projectFlags()
+		return run(cmd, args)
+	}
+}
+
+func (c *command) projectFlags() cli.ProjectFlags {
+	typed := func(flag string, values ...string) (text string) {
+		for _, value := range values {
+			if value != "" {
+				text += flag + " " + phrase.ShellWord(value) + " "
+			}
+		}
+		return text
+	}
+	g := c.given
+	return cli.ProjectFlags{
+		Name:   typed("-p", g.Name),
+		Others: typed("-f", g.Files...) + typed("--project-directory", g.Dir) + typed("--env-file", g.EnvFiles...) + typed("--profile", g.Profiles...),
+	}
 }
 
 func (c *command) completeServices(cmd *cobra.Command, args []string, begun string) ([]string, cobra.ShellCompDirective) {

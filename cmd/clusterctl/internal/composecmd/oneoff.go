@@ -70,6 +70,9 @@ func (c *command) runOneOff(ctx context.Context, pr *project, o runOptions) erro
 	p.Stdout = io.Discard
 	goal := deploy.Goal{Verb: deploy.VerbStart, Name: copied.Unit, Generation: applied.Units[0].Generation}
 	if err := await.Wait(ctx, &p, client, "compose run", []deploy.Goal{goal}, 0); err != nil {
+		if ctx.Err() != nil {
+			return cli.Failure(api.ExitCanceled, "%s: interrupted before the command began", what)
+		}
 		return err
 	}
 	ctx, stop := untilMachineIsLost(ctx, client, copied.Unit)
@@ -78,6 +81,8 @@ func (c *command) runOneOff(ctx context.Context, pr *project, o runOptions) erro
 	err = remote.StartOneOff(ctx, c.p, client, what, copied.Unit, o.exec)
 	if errors.Is(err, context.Canceled) && context.Cause(ctx) == errMachineLost {
 		err = errMachineLost
+	} else if errors.Is(err, context.Canceled) {
+		return cli.Failure(api.ExitCanceled, "%s: interrupted; its container is removed, so check how far the command got", what)
 	}
 	problem, isProblem := errors.AsType[*api.Problem](err)
 	if err == errMachineLost || isProblem && problem.Exit == api.ExitNoAnswer { // exit code 7 would say that a retry is safe

@@ -20,6 +20,8 @@ type project struct {
 	// request converts it, with the profiles of the named services.
 	request compose.Request
 	prefix  string // of the verb's errors
+
+	watchStarts bool // as in await.Release
 }
 
 // open finds the project's files, and checks that they have the named services.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
+	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -30,7 +31,7 @@ func (c *command) newPs() *cobra.Command {
 		Example: "  clusterctl compose ps",
 	}
 	flags, known := cmd.Flags(), []string{"running", "restarting", "exited", "created", "pending", "unknown"}
-	all := flags.BoolP("all", "a", false, "also list those that are stopped")
+	all := flags.BoolP("all", "a", false, "also list those that are stopped, and the copies of compose run")
 	quiet := flags.BoolP("quiet", "q", false, "print only the names of their units")
 	services := flags.Bool("services", false, "print only the names of their services")
 	orphans := flags.Bool("orphans", true, "also list the services of other profiles, and those that the files no longer have")
@@ -44,6 +45,11 @@ func (c *command) newPs() *cobra.Command {
 		}
 		if i := slices.IndexFunc(*states, func(s string) bool { return !slices.Contains(known, s) }); i >= 0 {
 			return cli.UsageError("compose ps: %s is not a state; write one of %s", (*states)[i], strings.Join(known, ", "))
+		}
+		if *all {
+			if err := d.addOneOffs(ctx); err != nil {
+				return err
+			}
 		}
 		names := d.chosen()
 		if *orphans && len(d.request.Services) == 0 {
@@ -67,6 +73,22 @@ func (c *command) newPs() *cobra.Command {
 		return printRows(c.p.Stdout, *format, rows)
 	})
 	return cmd
+}
+
+// addOneOffs adds the copies of compose run to their services. The list of a set leaves them out.
+func (d *deployed) addOneOffs(ctx context.Context) error {
+	list, err := d.client.Units(ctx, d.name+"-*-run-*.service")
+	if err != nil {
+		return fmt.Errorf("%s%w", d.prefix, err)
+	}
+	for _, u := range list.Units {
+		service, described := strings.CutPrefix(u.Description, "compose run ")
+		isCopy := described && strings.HasPrefix(string(u.Name), d.name+"-"+strings.ReplaceAll(service, ".", "-"))
+		if isCopy && u.Set == d.name && u.Target != api.TargetGone {
+			d.units[service] = append(d.units[service], u)
+		}
+	}
+	return nil
 }
 
 func (c *command) psRows(ctx context.Context, d *deployed, replicas []replica) (rows []psRow, err error) {
@@ -113,6 +135,8 @@ func (r replica) status() string {
 		return fmt.Sprintf("%s (%d)", word, r.exitCode())
 	case r.Pending != nil:
 		return word + ": " + r.Pending.Text
+	case state == "pending" && r.on.Reason != "":
+		return word + ": " + r.on.Reason
 	}
 	return word
 }

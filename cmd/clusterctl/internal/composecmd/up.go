@@ -90,7 +90,7 @@ func (c *command) bringUp(ctx context.Context, pr *project, o *upOptions) error 
 	if !o.noDeps {
 		services = pr.withDependencies(services)
 	}
-	pr.request.Build = o.build
+	pr.request.Build, pr.watchStarts = o.build, true
 	pr.RemoveOrphans = pr.RemoveOrphans || o.removeOrphans
 	before, err := c.readDeployed(ctx, pr)
 	if err != nil {
@@ -125,25 +125,6 @@ func unchanged(before, now []api.Unit) []api.Unit {
 	return slices.DeleteFunc(now, func(u api.Unit) bool { return generations[string(u.Name)] != u.Generation })
 }
 
-// awaitHealth waits until no health check of the services is still starting. A limit of 0 is none.
-func (c *command) awaitHealth(ctx context.Context, d *deployed, services []string, began time.Time, limit time.Duration) error {
-	return c.poll(ctx, d, func(now *deployed) (done bool, err error) {
-		done = true
-		for _, r := range now.replicas(services...) {
-			switch isLate := limit > 0 && time.Since(began) > limit; {
-			case r.isStopped(), r.on.Health == "", r.on.Health == "healthy":
-			case r.on.Health == "unhealthy":
-				return true, cli.Failure(api.ExitFailed, "%sthe service %s is unhealthy: %s; see clusterctl compose logs %[2]s", d.prefix, r.service, r.on.HealthReason)
-			case isLate:
-				return true, cli.Failure(api.ExitTimeout, "%sthe service %s is not healthy after %v; see clusterctl compose logs %[2]s", d.prefix, r.service, limit)
-			default:
-				done = false
-			}
-		}
-		return done, nil
-	})
-}
-
 // up applies these services, with the project's networks and volumes.
 func (c *command) up(ctx context.Context, pr *project, services []string, applyFlags ...string) error {
 	d, err := c.readDeployed(ctx, pr)
@@ -153,7 +134,7 @@ func (c *command) up(ctx context.Context, pr *project, services []string, applyF
 	if err := d.followSeparateCopy(ctx); err != nil {
 		return err
 	}
-	s := &unitcmd.Selection{Request: pr.request, Services: map[string]bool{}, RemoveOrphans: pr.RemoveOrphans}
+	s := &unitcmd.Selection{Request: pr.request, Services: map[string]bool{}, RemoveOrphans: pr.RemoveOrphans, WatchStarts: pr.watchStarts}
 	// A running service of another profile still decides what shares a machine, and what a path becomes.
 	s.Request.Services, s.Request.Only = slices.Concat(pr.request.Services, d.services()), services
 	for _, service := range pr.Services {

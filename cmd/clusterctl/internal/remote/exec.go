@@ -171,6 +171,8 @@ func session(ctx context.Context, p *cli.Program, what string, e api.Exec, begin
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
+	case api.ExitCode(err) == api.ExitNoAnswer && strings.HasSuffix(err.Error(), context.Canceled.Error()): // only the text is sent
+		return api.NoAnswer("%s: the cluster ended the session, as it does when clusterd stops or restarts", what)
 	case err != nil:
 		return fmt.Errorf("%s: %w", what, err)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/await"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/imagetags"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
@@ -81,7 +82,11 @@ func (c Change) release(ctx context.Context, request api.ReleaseRequest) error {
 }
 
 func (c Change) awaitRelease(ctx context.Context, released api.Released) error {
-	for _, note := range append(OtherNotes(released.Notes, c.shown), "jobs are not run or undone; the next clusterctl apply undoes this rollback, so change the directory, too") {
+	undone := "jobs are not run or undone; the next clusterctl apply undoes this rollback, so change the directory, too"
+	if pulled := imagetags.Pulled(ctx, c.Client, c.Set); len(pulled) > 0 {
+		undone = "jobs are not run or undone; the next clusterctl apply undoes this rollback, except for pulled images, which stay until the next pull: " + strings.Join(pulled, ", ")
+	}
+	for _, note := range append(OtherNotes(released.Notes, c.shown), undone) {
 		c.Note("clusterctl: note: %s", note)
 	}
 	return c.Wait.Release(ctx, c.Program, c.Client, "rollback", await.Release{Released: released, Set: c.Set})

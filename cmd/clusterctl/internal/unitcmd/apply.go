@@ -444,7 +444,7 @@ func (a *application) confirm(ctx context.Context, yes, dry bool) (done bool, er
 // print prints the steps that do something, and the totals.
 func (a *application) print() {
 	out := bufio.NewWriter(a.p.Stdout)
-	printDecisions(out, a.env.Compose.Project)
+	printDecisions(a.p, out, a.env.Compose.Project)
 	for _, b := range a.due {
 		fmt.Fprintf(out, "%-9s %s (%s, for %s, with %s)\n", "build", b.Path, b.Tag, a.architecture, b.Builder)
 	}

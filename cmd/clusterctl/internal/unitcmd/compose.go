@@ -49,12 +49,12 @@ func addVolumes(ctx context.Context, client *api.Client, c *unitfile.Compose) er
 }
 
 // printDecisions prints what has become of a project's paths, labels and variables.
-func printDecisions(out io.Writer, project *compose.Project) {
+func printDecisions(p *cli.Program, out io.Writer, project *compose.Project) {
 	if project == nil {
 		return
 	}
 	for _, d := range slices.SortedStableFunc(slices.Values(project.Plan), func(a, b compose.Decision) int { return cmp.Compare(a.Kind, b.Kind) }) {
-		fmt.Fprintf(out, "%-9s %s\n", d.Kind, d.Text)
+		fmt.Fprintf(out, "%-9s %s\n", d.Kind, p.Project.AddToHints(d.Text))
 	}
 }
 

@@ -70,7 +70,7 @@ func (o *OneOff) Provide(ctx context.Context, copied compose.OneOff, pull bool) 
 	if _, err := dryRun(ctx, a.p, a.client, "compose run", a.request); err != nil { // what is provided would outlast a refusal
 		return api.Apply{}, a.locate(err)
 	}
-	printDecisions(a.p.Stdout, a.env.Compose.Project)
+	printDecisions(a.p, a.p.Stdout, a.env.Compose.Project)
 	a.provision.Print(a.p.Stdout)
 	a.p.NoteAll(a.provision.Notes)
 	if err := a.build(ctx); err != nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/imagetags"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/unit/run"
 )
 
 // pulling is the part of an apply that follows the tags of images.
@@ -82,4 +83,25 @@ func (a *application) recordPulls(ctx context.Context, set string) error {
 		}
 	}
 	return nil
+}
+
+// noteKeptPulls says, after a failed release, that the images which it brought stay pulled. They are
+// not forgotten by themselves, since a migration may already have run with one.
+func (a *application) noteKeptPulls(ctx context.Context) {
+	brought := map[string]bool{}
+	for _, s := range a.plan {
+		for _, name := range s.Images {
+			if ref, err := run.ParseImage(name); err == nil {
+				brought[ref.Familiar()] = true
+			}
+		}
+	}
+	if len(brought) == 0 {
+		return
+	}
+	for _, name := range imagetags.Pulled(ctx, a.client, a.set.Name) {
+		if brought[name] {
+			a.p.Note("clusterctl: note: later releases also take the pulled image %s; if it is at fault, pull a corrected one, or forget it: clusterctl image rm --set %s %[1]s", name, a.set.Name)
+		}
+	}
 }

@@ -122,5 +122,10 @@ func (a *application) release(ctx context.Context, wait *await.Flags) error {
 		_, changes := slices.BinarySearch(released.Changes, g.Name)
 		return changes
 	})
-	return wait.Release(ctx, a.p, a.client, "apply", await.Release{Released: released, Set: a.set.Name, Others: others})
+	watch := a.selection != nil && a.selection.WatchStarts
+	err = wait.Release(ctx, a.p, a.client, "apply", await.Release{Released: released, Set: a.set.Name, Others: others, WatchStarts: watch})
+	if exit := cli.ExitCode(err); exit == api.ExitFailed || exit == api.ExitWentBack {
+		a.noteKeptPulls(ctx)
+	}
+	return err
 }

@@ -20,6 +20,8 @@ type Selection struct {
 	Services map[string]bool
 	// RemoveOrphans removes the services that the files no longer have.
 	RemoveOrphans bool
+	// WatchStarts is as in await.Release.
+	WatchStarts bool
 }
 
 // NewApply builds the command apply for the selection, which takes the place of its arguments.

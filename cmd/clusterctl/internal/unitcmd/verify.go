@@ -122,7 +122,7 @@ With -, files come from standard input, as with submit.`,
 		if env.Compose.IsFound() {
 			results = asProject(&env.Compose, results)
 			if *format == "" && results[0].OK {
-				printDecisions(p.Stderr, env.Compose.Project)
+				printDecisions(p, p.Stderr, env.Compose.Project)
 			}
 		}
 		return showVerified(p, results, *format == "json")
