@@ -77,7 +77,8 @@ func judge(p *Project, d Difference, plan string) (Verdict, string) {
 	}
 	who, what := p.terms(d)
 	for line := range strings.Lines(plan) {
-		if mentions(line, who) && mentions(line, what) {
+		asInDocker := strings.HasPrefix(line, "access ") // such a line excuses no difference
+		if !asInDocker && mentions(line, who) && mentions(line, what) {
 			return Named, strings.TrimSpace(line)
 		}
 	}
