@@ -92,6 +92,7 @@ func TestScripts(t *testing.T) {
 			"oldfleet":  oldFleet,
 			"overlay":   overlayRecord,
 			"run":       runInstances,
+			"declare":   declare,
 		},
 	})
 }

@@ -63,7 +63,7 @@ func (s *service) postpones(target string) bool {
 		s.p.warn(s.at("image"), what+", so this change empties it", keep)
 	}
 	if !slices.Contains(image.Added, target) {
-		refusal := fmt.Sprintf("%s, and this plan would empty it\n  %s\n  to discard it, run clusterctl compose -p %s stop %s, and then apply", what, keep, s.p.Name, s.Name)
+		refusal := fmt.Sprintf("%s, and this plan would empty it\n  %s\n  to discard it, run clusterctl compose -p %s stop %s --discard, and then apply", what, keep, s.p.Name, s.Name)
 		s.p.out.Unkept[s.Name] = append(s.p.out.Unkept[s.Name], refusal)
 	}
 	s.postponed = image.Unchanged

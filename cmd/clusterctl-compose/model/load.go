@@ -29,6 +29,8 @@ type Model struct {
 	// EnvFiles are the absolute paths of all files with variables, also those of other profiles.
 	EnvFiles []string
 	Warnings []string
+	// Renamed says that the request or COMPOSE_PROJECT_NAME has given the name.
+	Renamed bool
 
 	files   []*file
 	origins *origins
@@ -78,6 +80,7 @@ func (m *Model) load(ctx context.Context, r compose.Request) (err error) {
 	if err != nil {
 		return err
 	}
+	m.Renamed = givenName(options) != "" // before the loader sets the variable itself
 	m.Project, err = loadProject(ctx, options, func(o *loader.Options) {
 		o.ResolvePaths, o.SkipResolveEnvironment, o.SkipResolveLabels = false, true, true
 		o.ResourceLoaders = append(o.ResourceLoaders, remote{})

@@ -14,7 +14,7 @@ import (
 
 // projectName follows docker's order. It is empty if the files name the project.
 func projectName(options *cli.ProjectOptions, details *types.ConfigDetails) (name string, overridesFiles bool) {
-	if given := cmp.Or(options.Name, options.Environment[consts.ComposeProjectName]); given != "" {
+	if given := givenName(options); given != "" {
 		return given, true
 	}
 	for _, f := range details.ConfigFiles {
@@ -28,4 +28,8 @@ func projectName(options *cli.ProjectOptions, details *types.ConfigDetails) (nam
 		logrus.Warnf("the project is named after the symbolic link %s; to choose its name, write name: in the file", name)
 	}
 	return loader.NormalizeProjectName(name), false
+}
+
+func givenName(options *cli.ProjectOptions) string {
+	return cmp.Or(options.Name, options.Environment[consts.ComposeProjectName])
 }

@@ -35,6 +35,7 @@ func fill(ctx context.Context, r compose.Request, out *compose.Project) (err err
 	}
 	o := out.Outline
 	out.Name, o.Files, o.EnvFiles, o.Dir = m.Name, r.Files, r.EnvFiles, r.Dir
+	o.Renamed = m.Renamed
 	o.RemoveOrphans = utils.StringToBool(m.Environment["COMPOSE_REMOVE_ORPHANS"])
 	o.IgnoreOrphans = utils.StringToBool(m.Environment["COMPOSE_IGNORE_ORPHANS"])
 	all, leftOut := m.AllServices(), replaced.Find(m.Services)

@@ -19,6 +19,8 @@ type Outline struct {
 	Config   []byte
 	// RemoveOrphans and IgnoreOrphans are COMPOSE_REMOVE_ORPHANS and COMPOSE_IGNORE_ORPHANS.
 	RemoveOrphans, IgnoreOrphans bool
+	// Renamed says that -p or COMPOSE_PROJECT_NAME has given the project its name.
+	Renamed bool
 }
 
 // Service is a service of the files.

@@ -102,7 +102,7 @@ func (d *deployed) separateName(v compose.Volume) string {
 	return d.name + "_" + strings.TrimPrefix(v.Name, d.name+"_")
 }
 
-// checkFormerCopy refuses -p for a separate copy of which only volumes are left. It would mount or
+// checkFormerCopy refuses the name of a separate copy of which only volumes are left. It would mount or
 // delete those of the original.
 func (d *deployed) checkFormerCopy(ctx context.Context) error {
 	originals := map[string]string{}
@@ -114,7 +114,7 @@ func (d *deployed) checkFormerCopy(ctx context.Context) error {
 	for _, v := range d.Volumes {
 		delete(originals, v.Name)
 	}
-	if d.request.Name == "" || len(originals) == 0 {
+	if !d.Renamed || len(originals) == 0 {
 		return nil
 	}
 	list, err := d.client.Volumes(ctx)
@@ -123,7 +123,7 @@ func (d *deployed) checkFormerCopy(ctx context.Context) error {
 	}
 	for _, v := range list.Volumes {
 		if original := originals[v.Name]; original != "" {
-			return api.Refused("%s%s seems to have been a separate copy, but -p would now take the volume %s instead of its own; "+
+			return api.Refused("%s%s seems to have been a separate copy, but it would now take the volume %s instead of its own; "+
 				"bring it back with clusterctl apply --as %[2]s, or delete its data: clusterctl volume rm %[4]s", d.prefix, d.name, original, v.Name)
 		}
 	}

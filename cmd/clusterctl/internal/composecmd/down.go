@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/spf13/cobra"
 
@@ -138,6 +139,7 @@ func (c *command) removeVolumes(ctx context.Context, d *deployed, services []str
 		return fmt.Errorf("%s%w", d.prefix, err)
 	}
 	removed := unitNames(d.unitsOf(services))
+	remaining := sync.OnceValues(func() (map[string][]unit.Name, error) { return d.remainingUsers(ctx, removed) })
 	var errs []error
 	for _, v := range list.Volumes {
 		if !d.ownsVolume(services, v.Name) {
@@ -146,12 +148,20 @@ func (c *command) removeVolumes(ctx context.Context, d *deployed, services []str
 			}
 			continue
 		}
+		mounting, err := remaining()
+		if err != nil {
+			return fmt.Errorf("%sno volume was deleted: %w", d.prefix, err)
+		}
 		found, err := cli.Lookup(ctx, d.client, v.Units)
-		users := slices.DeleteFunc(v.Units, func(name unit.Name) bool { return !found[name].Known || slices.Contains(removed, string(name)) })
-		switch {
+		users := slices.DeleteFunc(slices.Clone(v.Units), func(name unit.Name) bool { return !found[name].Known || slices.Contains(removed, string(name)) })
+		switch doubt := d.otherOwner(v.Name, list.Volumes); {
 		case err != nil:
 		case len(users) > 0:
 			fmt.Fprintf(c.p.Stdout, "Volume %s stays, since %s has used it too\n", v.Name, phrase.Join(users, ", "))
+		case len(mounting[v.Name]) > 0:
+			fmt.Fprintf(c.p.Stdout, "Volume %s stays, since %s mounts it too\n", v.Name, mounting[v.Name][0])
+		case doubt != "":
+			fmt.Fprintf(c.p.Stdout, "Volume %s stays, since %s; to delete its data: clusterctl volume rm %[1]s\n", v.Name, doubt)
 		case dry:
 			fmt.Fprintf(c.p.Stdout, "Volume %s would be removed from %s\n", v.Name, v.Called())
 		default:

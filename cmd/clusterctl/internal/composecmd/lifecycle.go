@@ -32,12 +32,18 @@ func (c *command) newRestart() *cobra.Command {
 		Short:   "Restart services; changes of the files need up",
 		Example: "  clusterctl compose restart web",
 	}
+	discard := addDiscard(cmd)
 	noDeps := cmd.Flags().Bool("no-deps", false, "don't restart the services that depend on these with restart: true")
 	lackTimeout(cmd)
 	cmd.RunE = c.onDeployed(func(ctx context.Context, d *deployed) error {
 		services := d.chosen()
 		if !*noDeps {
 			services = d.withDependents(services, func(s *compose.Service) []string { return s.RestartsWith })
+		}
+		if !*discard {
+			if err := c.refuseLosses(ctx, d, d.startable(services)); err != nil {
+				return err
+			}
 		}
 		defer c.warnOfPreStop(ctx, d, services)
 		return c.launch(ctx, d, unitcmd.NewRestart, services)
@@ -50,15 +56,21 @@ func (c *command) newStop() *cobra.Command {
 		Use:     "stop [SERVICE...]",
 		Short:   "Stop services, before those that they depend on",
 		Example: "  clusterctl compose stop web",
-		RunE: c.onDeployed(func(ctx context.Context, d *deployed) error {
-			for _, stage := range slices.Backward(d.stages(d.chosen())) {
-				if err := c.stop(ctx, d, stage); err != nil {
-					return err
-				}
-			}
-			return nil
-		}),
 	}
+	discard := addDiscard(cmd)
+	cmd.RunE = c.onDeployed(func(ctx context.Context, d *deployed) error {
+		if !*discard {
+			if err := c.refuseLosses(ctx, d, d.unitsOf(d.chosen())); err != nil {
+				return err
+			}
+		}
+		for _, stage := range slices.Backward(d.stages(d.chosen())) {
+			if err := c.stop(ctx, d, stage); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
 	lackTimeout(cmd)
 	return cmd
 }

@@ -101,7 +101,7 @@ func (c *command) bringUp(ctx context.Context, pr *project, o *upOptions) error 
 	}
 	now, err := c.readDeployed(ctx, pr)
 	if err == nil && o.recreate {
-		err = c.change(ctx, unitcmd.NewRestart, unchanged(before.startable(pr.chosen()), now.startable(pr.chosen())))
+		err = c.recreate(ctx, now, unchanged(before.startable(pr.chosen()), now.startable(pr.chosen())))
 	}
 	switch {
 	case err != nil:
@@ -114,6 +114,14 @@ func (c *command) bringUp(ctx context.Context, pr *project, o *upOptions) error 
 	c.p.Note("clusterctl: note: the services run on after Ctrl-C; to stop them: clusterctl compose stop")
 	o.logs.since, o.logs.lines, o.logs.follow = began.Format(time.RFC3339Nano), -1, true
 	return c.logs(ctx, now, o.logs)
+}
+
+// recreate looks for losses only after the release, which may have mounted the data that was saved.
+func (c *command) recreate(ctx context.Context, d *deployed, units []api.Unit) error {
+	if err := c.refuseLosses(ctx, d, units); err != nil {
+		return err
+	}
+	return c.change(ctx, unitcmd.NewRestart, units)
 }
 
 // unchanged returns the units that a release has not touched.

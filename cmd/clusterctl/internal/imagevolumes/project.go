@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/compose"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -37,7 +38,7 @@ func OfProject(ctx context.Context, c Cluster, services []Service) (found map[st
 			return nil, nil, err
 		}
 		image := usages[i].image
-		if volumes := decide(c.Set, image, *answers[image], now); len(volumes.Paths) > 0 {
+		if volumes := decide(c.Set, image, *answers[image], now); len(volumes.Paths) > 0 || volumes.Older {
 			volumes.Added = c.added(ctx, image, volumes.Unkept, now)
 			found[s.Name] = volumes
 		}
@@ -53,6 +54,7 @@ func OfProject(ctx context.Context, c Cluster, services []Service) (found map[st
 // deployed is a service as the cluster has it; zero if it is new.
 type deployed struct {
 	usage
+	name            unit.Name
 	runs, unchanged bool
 	outdated        bool // its image's name stands for a newer one
 	startTimeout    string
@@ -95,7 +97,7 @@ func (c Cluster) deployedAs(ctx context.Context, s Service, u *api.Unit, members
 		same = errBefore == nil && errAfter == nil && before.SameOnMachine(after)
 	}
 	unchanged := same && u.Name == s.Unit && len(u.OldImages) == 0
-	return deployed{usageOf(u.Name, text), isStarted(u.Name, members), unchanged, len(u.OldImages) > 0, d.startTimeout}, nil
+	return deployed{usageOf(u.Name, text), u.Name, isStarted(u.Name, members), unchanged, len(u.OldImages) > 0, d.startTimeout}, nil
 }
 
 // decide takes a volume from a service only for another image that is known to lack it. A tag may
@@ -113,6 +115,7 @@ func decide(set, image string, a answer, now deployed) (v compose.ImageVolumes) 
 	if now.runs {
 		v.Unkept = now.uncovered(v.Paths)
 		v.Unchanged = now.unchanged && len(v.Unkept) > 0
+		v.Older = cli.IsUnknownCall(a.err)
 		v.StartTimeout = now.startTimeout
 	}
 	return v

@@ -12,21 +12,25 @@ import (
 // isStarted says that a unit, or an instance of it, is to run.
 func isStarted(name unit.Name, members []api.Unit) bool {
 	return slices.ContainsFunc(members, func(u api.Unit) bool {
-		template, _ := u.Name.Template()
-		return u.Target == api.TargetLaunched && (u.Name == name || template == name)
+		return u.Target == api.TargetLaunched && isOrInstantiates(u.Name, name)
 	})
 }
 
-// added returns the paths that the running image is not known to declare.
+func isOrInstantiates(u, name unit.Name) bool {
+	template, _ := u.Template()
+	return u == name || template == name
+}
+
+// added returns the paths that the running image is known to lack.
 func (c Cluster) added(ctx context.Context, image string, paths []string, now deployed) []string {
-	switch {
-	case len(paths) == 0, now.outdated:
-		return paths
-	case image == now.image:
+	if len(paths) == 0 || image == now.image && !now.outdated {
 		return nil
 	}
-	had := c.ask(ctx, []usage{now.usage})[now.image].Paths
-	return slices.DeleteFunc(slices.Clone(paths), func(p string) bool { return slices.Contains(had, p) })
+	had := c.askRunning(ctx, now)
+	if had.err != nil {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(paths), func(p string) bool { return slices.Contains(had.Paths, p) })
 }
 
 // Losses returns those of a project's refusals that apply: the plan restarts, moves or renames the

@@ -1,6 +1,7 @@
 package imagevolumes
 
 import (
+	"context"
 	"testing"
 
 	"github.com/clusterd/clusterd/registry/api"
@@ -34,5 +35,20 @@ func TestStoppedReplicasHaveNothingToLose(t *testing.T) {
 	members := []api.Unit{{Name: "db@.service", Template: true}, {Name: "db@1.service", Target: api.TargetLoaded}, {Name: "web@1.service", Target: api.TargetLaunched}}
 	if isStarted("db@.service", members) || !isStarted("web@.service", members) {
 		t.Error("want only web to be started")
+	}
+}
+
+func TestAnUnreadRunningImageMayHoldData(t *testing.T) {
+	client, err := api.Dial("unix://"+t.TempDir()+"/none", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	c := Cluster{Client: client, Set: "shop", IsBuilt: func(string) bool { return false }}
+	for image, outdated := range map[string]bool{"db:1": true, "db:2": false} {
+		if added := c.added(ctx, image, []string{"/data"}, deployed{usage: usage{image: "db:1"}, outdated: outdated}); len(added) > 0 {
+			t.Errorf("%s: %v counts as new, so it would be emptied", image, added)
+		}
 	}
 }

@@ -445,6 +445,7 @@ func (a *application) confirm(ctx context.Context, yes, dry bool) (done bool, er
 func (a *application) print() {
 	out := bufio.NewWriter(a.p.Stdout)
 	printDecisions(a.p, out, a.env.Compose.Project)
+	a.printRestartNote(out)
 	for _, b := range a.due {
 		fmt.Fprintf(out, "%-9s %s (%s, for %s, with %s)\n", "build", b.Path, b.Tag, a.architecture, b.Builder)
 	}

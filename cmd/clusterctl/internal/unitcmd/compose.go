@@ -58,6 +58,15 @@ func printDecisions(p *cli.Program, out io.Writer, project *compose.Project) {
 	}
 }
 
+// printRestartNote names a difference from docker that all services have, when one is created.
+func (a *application) printRestartNote(out io.Writer) {
+	c := &a.env.Compose
+	creates := slices.ContainsFunc(a.plan, func(s deploy.Step) bool { return s.Action == deploy.Create })
+	if creates && c.IsFound() && c.Request.OneOff == nil {
+		fmt.Fprintf(out, "%-9s %s\n", "note", "unlike under docker, files written outside volumes are lost at each restart")
+	}
+}
+
 // readToVerify converts the compose files among verify's arguments.
 func readToVerify(ctx context.Context, p *cli.Program, c *unitfile.Compose, offline bool) error {
 	if !offline {

@@ -102,8 +102,15 @@ func (a *application) reviewBuilds(ctx context.Context) (outdated bool, err erro
 // findLosses notes the data in a VOLUME without a volume that the plan would destroy.
 func (a *application) findLosses(members []api.Unit) {
 	project := a.env.Compose.Project
-	if project == nil || len(project.Unkept) == 0 {
+	if project == nil {
 		return
+	}
+	unkept := map[string][]string{}
+	maps.Copy(unkept, project.Unkept)
+	for service, volumes := range a.env.Compose.Request.ImageVolumes {
+		if volumes.Older {
+			unkept[service] = []string{imagevolumes.OlderRefusal(project.Name, service)}
+		}
 	}
 	running := map[unit.Name]string{}
 	for _, u := range members {
@@ -111,7 +118,7 @@ func (a *application) findLosses(members []api.Unit) {
 			running[u.Name] = cli.ServiceOf(u)
 		}
 	}
-	a.losses = imagevolumes.Losses(a.plan, running, project.Unkept)
+	a.losses = imagevolumes.Losses(a.plan, running, unkept)
 }
 
 func (a *application) refuseLosses() error {

@@ -1,0 +1,71 @@
+package imagevolumes
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// askRunning reads the image that a service runs. Its tag may stand for a newer one by now.
+func (c Cluster) askRunning(ctx context.Context, now deployed) answer {
+	u := now.usage
+	if now.outdated {
+		present, err := api.ReleaseUnitsCall.At(c.Set).At("0").Do(ctx, c.Client, api.None{})
+		if err != nil {
+			return answer{err: err}
+		}
+		i := slices.IndexFunc(present.Units, func(r api.ReleaseUnit) bool { return isOrInstantiates(r.Name, now.name) && r.Images[u.image] != "" })
+		if i < 0 {
+			return answer{err: api.NotFound("the digest of the running %s is not known", u.image)}
+		}
+		u.image, u.neverPull = u.image+"@"+present.Units[i].Images[u.image], true
+	}
+	return *c.ask(ctx, []usage{u})[u.image]
+}
+
+// StopLosses returns a refusal for each service that would lose the data of a VOLUME if these units
+// stopped, and a warning for each whose image can't be read.
+func StopLosses(ctx context.Context, client *api.Client, set string, units []api.Unit) (refusals, warnings []string, err error) {
+	c := Cluster{Client: client, Set: set, IsBuilt: func(string) bool { return false }}
+	seen := map[unit.Hash]bool{}
+	for _, u := range units {
+		if !deploy.Runs(u) || u.Finished || seen[u.Hash] {
+			continue
+		}
+		seen[u.Hash] = true
+		text, err := client.File(ctx, u.Hash)
+		if err != nil {
+			return nil, nil, err
+		}
+		service, now := cli.ServiceOf(u), deployed{usage: usageOf(u.Name, text), name: u.Name, outdated: len(u.OldImages) > 0}
+		now.neverPull = true // its machine has the image
+		a := c.askRunning(ctx, now)
+		if a.err != nil && now.outdated { // the tag's new image is the best evidence left
+			now.outdated = false
+			a = c.askRunning(ctx, now)
+		}
+		switch paths := now.uncovered(a.Paths); {
+		case cli.IsUnknownCall(a.err):
+			refusals = append(refusals, OlderRefusal(set, service))
+		case a.err != nil:
+			warnings = append(warnings, fmt.Sprintf("service %s: it is not known whether %s has a VOLUME that this empties: %v", service, now.image, a.err))
+		case len(paths) > 0:
+			refusals = append(refusals, fmt.Sprintf("%s runs without a volume for its VOLUME %s, and this would empty it\n"+
+				"  to keep that data, follow the warning of clusterctl compose -p %s up --dry-run %[1]s\n"+
+				"  to discard it, run clusterctl compose -p %[3]s stop %[1]s --discard", service, strings.Join(paths, ", "), set))
+		}
+	}
+	return slices.Compact(refusals), slices.Compact(warnings), nil
+}
+
+// OlderRefusal is for a running service whose image the control machine is too old to read.
+func OlderRefusal(set, service string) string {
+	return fmt.Sprintf("%s may have data in a VOLUME of its image, which this would empty; a control machine's clusterd is too old to tell\n"+
+		"  upgrade the control machines first; or, if the file mounts all its data, run clusterctl compose -p %s stop %[1]s --discard, and try again", service, set)
+}
