@@ -64,6 +64,9 @@ func (o *origins) watch(options *loader.Options) {
 
 func (o *origins) substitute(text string, lookUp template.Mapping) (string, error) {
 	clear(o.used)
+	if o.expansion.err != nil { // only the value that passed the limit is reported
+		return text, nil
+	}
 	if value, ok := lookUp(text); ok {
 		o.passed[text+"="+value] = true
 	}
