@@ -46,8 +46,6 @@ type ImageVolumes struct {
 	Unchanged bool
 	// StartTimeout is the TimeoutStartSec= that such a service has from release 0.3, with Notify=healthy.
 	StartTimeout string `json:",omitempty"`
-	// Older says that a control machine is too old to read the image of the running service.
-	Older bool `json:",omitempty"`
 	// Added are those of Unkept that only a new image declares. Docker would not keep their content either.
 	Added []string `json:",omitempty"`
 }

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/compose"
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -38,7 +37,7 @@ func OfProject(ctx context.Context, c Cluster, services []Service) (found map[st
 			return nil, nil, err
 		}
 		image := usages[i].image
-		if volumes := decide(c.Set, image, *answers[image], now); len(volumes.Paths) > 0 || volumes.Older {
+		if volumes := decide(c.Set, image, *answers[image], now); len(volumes.Paths) > 0 {
 			volumes.Added = c.added(ctx, image, volumes.Unkept, now)
 			found[s.Name] = volumes
 		}
@@ -115,7 +114,6 @@ func decide(set, image string, a answer, now deployed) (v compose.ImageVolumes) 
 	if now.runs {
 		v.Unkept = now.uncovered(v.Paths)
 		v.Unchanged = now.unchanged && len(v.Unkept) > 0
-		v.Older = cli.IsUnknownCall(a.err)
 		v.StartTimeout = now.startTimeout
 	}
 	return v

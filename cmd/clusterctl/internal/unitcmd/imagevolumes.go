@@ -102,15 +102,8 @@ func (a *application) reviewBuilds(ctx context.Context) (outdated bool, err erro
 // findLosses notes the data in a VOLUME without a volume that the plan would destroy.
 func (a *application) findLosses(members []api.Unit) {
 	project := a.env.Compose.Project
-	if project == nil {
+	if project == nil || len(project.Unkept) == 0 {
 		return
-	}
-	unkept := map[string][]string{}
-	maps.Copy(unkept, project.Unkept)
-	for service, volumes := range a.env.Compose.Request.ImageVolumes {
-		if volumes.Older {
-			unkept[service] = []string{imagevolumes.OlderRefusal(project.Name, service)}
-		}
 	}
 	running := map[unit.Name]string{}
 	for _, u := range members {
@@ -118,7 +111,7 @@ func (a *application) findLosses(members []api.Unit) {
 			running[u.Name] = cli.ServiceOf(u)
 		}
 	}
-	a.losses = imagevolumes.Losses(a.plan, running, unkept)
+	a.losses = imagevolumes.Losses(a.plan, running, project.Unkept)
 }
 
 func (a *application) refuseLosses() error {
