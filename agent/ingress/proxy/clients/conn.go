@@ -28,6 +28,7 @@ type Conn struct {
 	requests, streams int
 	quietAt           time.Time // when it may be closed, if it is unused until then
 	readingSince      time.Time // zero unless a read waits for the client
+	readBytes         uint64    // that Read has returned
 	goAway            func()    // nil unless it has HTTP/2
 }
 
@@ -56,15 +57,17 @@ func Context(ctx context.Context, conn net.Conn) context.Context {
 func Of(ctx context.Context) *Conn { return ctx.Value(connKey{}).(*Conn) }
 
 func (c *Conn) Read(p []byte) (int, error) {
-	c.setReading(time.Now())
-	defer c.setReading(time.Time{})
-	return c.TCPConn.Read(p)
+	c.setReading(time.Now(), 0)
+	n, err := c.TCPConn.Read(p)
+	c.setReading(time.Time{}, n)
+	return n, err
 }
 
-func (c *Conn) setReading(since time.Time) {
+func (c *Conn) setReading(since time.Time, readBytes int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.readingSince = since
+	c.readBytes += uint64(readBytes)
 }
 
 // Close closes the connection, and takes it out of its set.
@@ -161,11 +164,15 @@ func (c *Conn) clientIsSilent() bool {
 	if c.readingSince.IsZero() || time.Since(c.readingSince) < quietTime {
 		return false
 	}
-	unread := 0
+	// The queue is also empty when a read has taken a request, and has not returned yet.
+	silent := true
 	if raw, err := c.SyscallConn(); err == nil { // a closed connection has nothing to read
-		raw.Control(func(fd uintptr) { unread, _ = unix.IoctlGetInt(int(fd), unix.SIOCINQ) })
+		raw.Control(func(fd uintptr) {
+			info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
+			silent = err != nil || info.Bytes_received <= c.readBytes
+		})
 	}
-	return unread == 0
+	return silent
 }
 
 // ServeHTTP2 serves a connection that has negotiated HTTP/2, until it is closed. It needs a server

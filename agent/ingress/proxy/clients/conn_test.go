@@ -50,3 +50,33 @@ func TestEndClosesOnlyConnectionsThatWaitForTheirClient(t *testing.T) {
 		}
 	}
 }
+
+func TestARequestThatWasJustReadIsNotSilence(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	client, err := net.Dial("tcp", l.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	conn, err := NewSet(func(netip.Addr) bool { return false }).Listen(l).Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	c := conn.(*Conn)
+
+	io.WriteString(client, "1")
+	c.Read(make([]byte, 1))
+	if c.readingSince = time.Now().Add(-time.Minute); !c.clientIsSilent() {
+		t.Error("a client is not silent a minute after its last request")
+	}
+	io.WriteString(client, "2")
+	c.TCPConn.Read(make([]byte, 1)) // the system call has returned, but Read has not
+	if c.clientIsSilent() {
+		t.Error("a client is silent while its request is being read")
+	}
+}
