@@ -89,6 +89,8 @@ type UnitState struct {
 	Done       uint64             `json:"done,omitempty"` // the generation the machine has carried out
 	Unclaimed  bool               `json:"unclaimed,omitempty"`
 	Since      time.Time          `json:"since,omitzero"`
+	// JustClaimed says that it is assigned, but that the report is from when it was unclaimed.
+	JustClaimed bool `json:"justClaimed,omitempty"`
 	// LastTrigger is when a timer last elapsed, on whichever machine it was, and
 	// NextTrigger when it does next. The first may be a minute out of date.
 	LastTrigger time.Time `json:"lastTrigger,omitzero"`

@@ -32,7 +32,7 @@ func (p *Snapshot) unitState(m registry.MachineID, assignment, observation regis
 	case !assigned && !info.Reachable():
 		return s, false // it has moved away, and its last state here is not reliable
 	}
-	s.Unclaimed = !assigned
+	s.Unclaimed, s.JustClaimed = !assigned, assigned && observed.GetUnclaimed()
 	return s, true
 }
 

@@ -66,12 +66,13 @@ func strays(units []api.Unit) []stray {
 		for i := range u.States {
 			s := &u.States[i]
 			running := s.Active != "" && s.Active != "inactive" && s.Active != "failed"
+			keepsText := s.Done == s.Generation || s.JustClaimed
 			switch {
 			case !running || s.Hash == "" || u.Target == "gone":
 				continue
 			case s.Unclaimed:
 				found = append(found, stray{u.Name, s, "unclaimed"})
-			case s.Done == s.Generation && s.Hash != u.Hash && u.Rollout == nil:
+			case keepsText && s.Hash != u.Hash && u.Rollout == nil:
 				found = append(found, stray{u.Name, s, "another text"})
 			default:
 				continue
