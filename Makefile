@@ -9,8 +9,9 @@ LAB_PACKAGES := debootstrap musl-tools chromium-headless-shell libnss3-tools ope
 DEPS_FOR_ROOT := $(if $(filter 0,$(shell id -u)),deps)
 BINARIES := clusterd clusterd-ingress clusterd-notify clusterd-tunnel clusterctl clusterctl-compose nsrun nsrun-device nsrun-image nsrun-network nsrun-output
 
-# The same for programs, checks and tests, so that one compiles what the next needs, too.
-export GOFLAGS := -buildvcs=false -trimpath
+# The same for programs, checks and tests, so that one compiles what the next needs, too. All are
+# linked without debug information, so the compiler need not write any.
+export GOFLAGS := -buildvcs=false -trimpath -gcflags=all=-dwarf=false
 export CGO_ENABLED := 0
 
 # What is built or installed; programs that run here, which write their manual pages; where
@@ -52,7 +53,7 @@ bin/released/%:
 	  echo "make: commit $(COMMIT) is neither in this clone nor at its origin; a whole clone has it: git fetch --unshallow" >&2; exit 1; }
 	@mkdir -p $(@D); new=$$(mktemp -d bin/new.XXXXXX); trap 'rm -rf $$new' EXIT; set -e -o pipefail; \
 	git archive $(COMMIT) | tar x -C $$new; \
-	$(MAKE) -s -C $$new build VERSION=$*; \
+	$(MAKE) -s -C $$new build VERSION=$* GOFLAGS='$(GOFLAGS)'; \
 	find $$new/cmd/clusterd \( -name '*.service' -o -name '*.socket' \) -exec cp -t $$new/bin {} +; \
 	mv $$new/bin $@
 
