@@ -58,6 +58,14 @@ type Usage struct {
 	Memory      uint64        `json:"memoryBytes,omitempty"`
 	MemoryTotal uint64        `json:"memoryTotalBytes,omitempty"`
 	Units       []UnitUsage   `json:"units,omitempty"` // by name
+	Disks       []DiskUsage   `json:"disks,omitempty"` // that hold the system, the registry, images or volumes
+}
+
+// DiskUsage is how full a file system is, as df counts it.
+type DiskUsage struct {
+	Dir  string `json:"dir"` // a directory on it
+	Used uint64 `json:"usedBytes"`
+	Free uint64 `json:"freeBytes"`
 }
 
 // UnitUsage is what the processes of a unit use on one machine.

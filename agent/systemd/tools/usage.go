@@ -29,6 +29,7 @@ func (t *Runner) MachineUsage() (api.Usage, error) {
 	if err != nil {
 		return u, fmt.Errorf("read the machine's resource usage: %w", err)
 	}
+	u.Disks = disksUsage("/")
 	return u, nil
 }
 
