@@ -28,3 +28,14 @@ func (i *Ingress) Matches(id MachineID, metadata map[string]string) bool {
 func (m *Machine) HasIngress() bool {
 	return m.GetIngressSoftware() != "" && m.GetIngressSoftware() == m.GetSoftware()
 }
+
+// IngressChangeKey is the key of the [IngressChange].
+const IngressChangeKey = "cluster/last-ingress-change"
+
+// After reports whether c is a later change than other. nil is the earliest.
+func (c *IngressChange) After(other *IngressChange) bool {
+	if c.GetEpoch() != other.GetEpoch() {
+		return c.GetEpoch() > other.GetEpoch()
+	}
+	return c.GetRevision() > other.GetRevision()
+}

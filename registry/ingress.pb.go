@@ -124,6 +124,76 @@ func (x *Ingress) GetAddresses() []string {
 	return nil
 }
 
+// IngressChange is kept under cluster/last-ingress-change, and written whenever the ingress is enabled
+// or disabled. Ingress machines keep a copy, and hand it to a restored registry that lacks the change.
+type IngressChange struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Version       uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
+	Epoch         uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"` // changes are ordered by epoch, then by revision
+	Revision      int64                  `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`
+	Sealed        []byte                 `protobuf:"bytes,4,opt,name=sealed,proto3" json:"sealed,omitempty"` // the Ingress record, so that no machine can make one up; empty: disabled
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *IngressChange) Reset() {
+	*x = IngressChange{}
+	mi := &file_registry_ingress_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *IngressChange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*IngressChange) ProtoMessage() {}
+
+func (x *IngressChange) ProtoReflect() protoreflect.Message {
+	mi := &file_registry_ingress_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use IngressChange.ProtoReflect.Descriptor instead.
+func (*IngressChange) Descriptor() ([]byte, []int) {
+	return file_registry_ingress_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *IngressChange) GetVersion() uint32 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *IngressChange) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *IngressChange) GetRevision() int64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *IngressChange) GetSealed() []byte {
+	if x != nil {
+		return x.Sealed
+	}
+	return nil
+}
+
 var File_registry_ingress_proto protoreflect.FileDescriptor
 
 const file_registry_ingress_proto_rawDesc = "" +
@@ -140,7 +210,12 @@ const file_registry_ingress_proto_rawDesc = "" +
 	"\n" +
 	"acme_roots\x18\x06 \x01(\tR\tacmeRoots\x12'\n" +
 	"\x0ftrusted_proxies\x18\a \x03(\tR\x0etrustedProxies\x12\x1c\n" +
-	"\taddresses\x18\b \x03(\tR\taddressesB'Z%github.com/clusterd/clusterd/registryb\x06proto3"
+	"\taddresses\x18\b \x03(\tR\taddresses\"s\n" +
+	"\rIngressChange\x12\x18\n" +
+	"\aversion\x18\x01 \x01(\rR\aversion\x12\x14\n" +
+	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x1a\n" +
+	"\brevision\x18\x03 \x01(\x03R\brevision\x12\x16\n" +
+	"\x06sealed\x18\x04 \x01(\fR\x06sealedB'Z%github.com/clusterd/clusterd/registryb\x06proto3"
 
 var (
 	file_registry_ingress_proto_rawDescOnce sync.Once
@@ -154,9 +229,10 @@ func file_registry_ingress_proto_rawDescGZIP() []byte {
 	return file_registry_ingress_proto_rawDescData
 }
 
-var file_registry_ingress_proto_msgTypes = make([]protoimpl.MessageInfo, 1)
+var file_registry_ingress_proto_msgTypes = make([]protoimpl.MessageInfo, 2)
 var file_registry_ingress_proto_goTypes = []any{
-	(*Ingress)(nil), // 0: clusterd.registry.Ingress
+	(*Ingress)(nil),       // 0: clusterd.registry.Ingress
+	(*IngressChange)(nil), // 1: clusterd.registry.IngressChange
 }
 var file_registry_ingress_proto_depIdxs = []int32{
 	0, // [0:0] is the sub-list for method output_type
@@ -177,7 +253,7 @@ func file_registry_ingress_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_registry_ingress_proto_rawDesc), len(file_registry_ingress_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   1,
+			NumMessages:   2,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -3314,6 +3314,7 @@ type Leader struct {
 	Notifies      bool                   `protobuf:"varint,10,opt,name=notifies,proto3" json:"notifies,omitempty"`              // it sends notifications; an older one doesn't
 	Operations    bool                   `protobuf:"varint,70,opt,name=operations,proto3" json:"operations,omitempty"`          // it carries out operations on volumes; an older one ignores them
 	OneOffs       bool                   `protobuf:"varint,85,opt,name=one_offs,json=oneOffs,proto3" json:"one_offs,omitempty"` // it destroys one-off units; an older one would leave them
+	Backups       bool                   `protobuf:"varint,140,opt,name=backups,proto3" json:"backups,omitempty"`               // it makes the scheduled backups of the cluster; an older one makes none
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3428,6 +3429,13 @@ func (x *Leader) GetOperations() bool {
 func (x *Leader) GetOneOffs() bool {
 	if x != nil {
 		return x.OneOffs
+	}
+	return false
+}
+
+func (x *Leader) GetBackups() bool {
+	if x != nil {
+		return x.Backups
 	}
 	return false
 }
@@ -4234,7 +4242,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x04rule\x18\x01 \x01(\tR\x04rule\x12\x16\n" +
 	"\x06detail\x18\x02 \x01(\tR\x06detail\x12\x1a\n" +
 	"\bmachines\x18\x03 \x03(\tR\bmachines\x12\x16\n" +
-	"\x06others\x18\x04 \x01(\rR\x06others\"\xd7\x02\n" +
+	"\x06others\x18\x04 \x01(\rR\x06others\"\xf2\x02\n" +
 	"\x06Leader\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
 	"\amachine\x18\x02 \x01(\tR\amachine\x12 \n" +
@@ -4250,7 +4258,8 @@ const file_registry_record_proto_rawDesc = "" +
 	"\n" +
 	"operations\x18F \x01(\bR\n" +
 	"operations\x12\x19\n" +
-	"\bone_offs\x18U \x01(\bR\aoneOffs\"w\n" +
+	"\bone_offs\x18U \x01(\bR\aoneOffs\x12\x19\n" +
+	"\abackups\x18\x8c\x01 \x01(\bR\abackups\"w\n" +
 	"\x05Token\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12&\n" +
 	"\x0fexpires_unix_ms\x18\x02 \x01(\x03R\rexpiresUnixMs\x12\x10\n" +
