@@ -104,6 +104,7 @@ type Dataset struct {
 	Declined   string       `protobuf:"bytes,18,opt,name=declined,proto3" json:"declined,omitempty"` // why the last move_to was cleared without a move
 	Stayed     bool         `protobuf:"varint,70,opt,name=stayed,proto3" json:"stayed,omitempty"`    // a hand-over has failed, so its units may return to a holder that takes no others
 	Backup     *BackupOrder `protobuf:"bytes,30,opt,name=backup,proto3" json:"backup,omitempty"`     // absent: no unit asks for backups
+	Rescue     *Rescue      `protobuf:"bytes,120,opt,name=rescue,proto3" json:"rescue,omitempty"`    // absent: no restore asks for another holder
 	// By machine: why a standby could not take over, or why the holder is to give way.
 	Unready      map[string]string `protobuf:"bytes,50,rep,name=unready,proto3" json:"unready,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	Images       []string          `protobuf:"bytes,51,rep,name=images,proto3" json:"images,omitempty"`                                    // of its units, with their digests if known; standbys pull and keep them
@@ -323,6 +324,13 @@ func (x *Dataset) GetStayed() bool {
 func (x *Dataset) GetBackup() *BackupOrder {
 	if x != nil {
 		return x.Backup
+	}
+	return nil
+}
+
+func (x *Dataset) GetRescue() *Rescue {
+	if x != nil {
+		return x.Rescue
 	}
 	return nil
 }
@@ -619,6 +627,67 @@ func (x *BackupState) GetFailedUnixMs() int64 {
 	return 0
 }
 
+// Rescue gives a dataset whose copies are all lost a holder that fills it from backups.
+type Rescue struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Machine       string                 `protobuf:"bytes,1,opt,name=machine,proto3" json:"machine,omitempty"`   // the leader's choice; it is a member without data while it downloads
+	Obstacle      string                 `protobuf:"bytes,2,opt,name=obstacle,proto3" json:"obstacle,omitempty"` // why the leader has chosen none
+	Ready         bool                   `protobuf:"varint,3,opt,name=ready,proto3" json:"ready,omitempty"`      // the operation has the backups there, so that machine is to take over
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Rescue) Reset() {
+	*x = Rescue{}
+	mi := &file_registry_dataset_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Rescue) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Rescue) ProtoMessage() {}
+
+func (x *Rescue) ProtoReflect() protoreflect.Message {
+	mi := &file_registry_dataset_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Rescue.ProtoReflect.Descriptor instead.
+func (*Rescue) Descriptor() ([]byte, []int) {
+	return file_registry_dataset_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Rescue) GetMachine() string {
+	if x != nil {
+		return x.Machine
+	}
+	return ""
+}
+
+func (x *Rescue) GetObstacle() string {
+	if x != nil {
+		return x.Obstacle
+	}
+	return ""
+}
+
+func (x *Rescue) GetReady() bool {
+	if x != nil {
+		return x.Ready
+	}
+	return false
+}
+
 // Term is a period with at most one holder. Terms are ordered by epoch, then by count.
 type Term struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -630,7 +699,7 @@ type Term struct {
 
 func (x *Term) Reset() {
 	*x = Term{}
-	mi := &file_registry_dataset_proto_msgTypes[3]
+	mi := &file_registry_dataset_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -642,7 +711,7 @@ func (x *Term) String() string {
 func (*Term) ProtoMessage() {}
 
 func (x *Term) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_dataset_proto_msgTypes[3]
+	mi := &file_registry_dataset_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -655,7 +724,7 @@ func (x *Term) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Term.ProtoReflect.Descriptor instead.
 func (*Term) Descriptor() ([]byte, []int) {
-	return file_registry_dataset_proto_rawDescGZIP(), []int{3}
+	return file_registry_dataset_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Term) GetEpoch() uint64 {
@@ -727,7 +796,7 @@ type DatasetCopy struct {
 
 func (x *DatasetCopy) Reset() {
 	*x = DatasetCopy{}
-	mi := &file_registry_dataset_proto_msgTypes[4]
+	mi := &file_registry_dataset_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -739,7 +808,7 @@ func (x *DatasetCopy) String() string {
 func (*DatasetCopy) ProtoMessage() {}
 
 func (x *DatasetCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_dataset_proto_msgTypes[4]
+	mi := &file_registry_dataset_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -752,7 +821,7 @@ func (x *DatasetCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DatasetCopy.ProtoReflect.Descriptor instead.
 func (*DatasetCopy) Descriptor() ([]byte, []int) {
-	return file_registry_dataset_proto_rawDescGZIP(), []int{4}
+	return file_registry_dataset_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *DatasetCopy) GetVersion() uint32 {
@@ -1061,7 +1130,7 @@ type SetBack struct {
 
 func (x *SetBack) Reset() {
 	*x = SetBack{}
-	mi := &file_registry_dataset_proto_msgTypes[5]
+	mi := &file_registry_dataset_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1073,7 +1142,7 @@ func (x *SetBack) String() string {
 func (*SetBack) ProtoMessage() {}
 
 func (x *SetBack) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_dataset_proto_msgTypes[5]
+	mi := &file_registry_dataset_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1086,7 +1155,7 @@ func (x *SetBack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetBack.ProtoReflect.Descriptor instead.
 func (*SetBack) Descriptor() ([]byte, []int) {
-	return file_registry_dataset_proto_rawDescGZIP(), []int{5}
+	return file_registry_dataset_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *SetBack) GetStandby() string {
@@ -1114,7 +1183,7 @@ var File_registry_dataset_proto protoreflect.FileDescriptor
 
 const file_registry_dataset_proto_rawDesc = "" +
 	"\n" +
-	"\x16registry/dataset.proto\x12\x11clusterd.registry\"\x81\x0e\n" +
+	"\x16registry/dataset.proto\x12\x11clusterd.registry\"\xb4\x0e\n" +
 	"\aDataset\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
 	"\avolumes\x18\x02 \x03(\tR\avolumes\x12\x14\n" +
@@ -1140,7 +1209,8 @@ const file_registry_dataset_proto_rawDesc = "" +
 	"\aremoved\x18\x11 \x01(\bR\aremoved\x12\x1a\n" +
 	"\bdeclined\x18\x12 \x01(\tR\bdeclined\x12\x16\n" +
 	"\x06stayed\x18F \x01(\bR\x06stayed\x126\n" +
-	"\x06backup\x18\x1e \x01(\v2\x1e.clusterd.registry.BackupOrderR\x06backup\x12A\n" +
+	"\x06backup\x18\x1e \x01(\v2\x1e.clusterd.registry.BackupOrderR\x06backup\x121\n" +
+	"\x06rescue\x18x \x01(\v2\x19.clusterd.registry.RescueR\x06rescue\x12A\n" +
 	"\aunready\x182 \x03(\v2'.clusterd.registry.Dataset.UnreadyEntryR\aunready\x12\x16\n" +
 	"\x06images\x183 \x03(\tR\x06images\x12!\n" +
 	"\flocal_images\x184 \x03(\tR\vlocalImages\x12\x1f\n" +
@@ -1194,7 +1264,11 @@ const file_registry_dataset_proto_rawDesc = "" +
 	"lastUnixMs\x12\x1e\n" +
 	"\vdue_unix_ms\x18\x02 \x01(\x03R\tdueUnixMs\x12\x18\n" +
 	"\afailure\x18\x03 \x01(\tR\afailure\x12$\n" +
-	"\x0efailed_unix_ms\x18\x04 \x01(\x03R\ffailedUnixMs\"2\n" +
+	"\x0efailed_unix_ms\x18\x04 \x01(\x03R\ffailedUnixMs\"T\n" +
+	"\x06Rescue\x12\x18\n" +
+	"\amachine\x18\x01 \x01(\tR\amachine\x12\x1a\n" +
+	"\bobstacle\x18\x02 \x01(\tR\bobstacle\x12\x14\n" +
+	"\x05ready\x18\x03 \x01(\bR\x05ready\"2\n" +
 	"\x04Term\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\x04R\x05count\"\x81\r\n" +
@@ -1277,48 +1351,50 @@ func file_registry_dataset_proto_rawDescGZIP() []byte {
 }
 
 var file_registry_dataset_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_registry_dataset_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_registry_dataset_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_registry_dataset_proto_goTypes = []any{
 	(DatasetPhase)(0),   // 0: clusterd.registry.DatasetPhase
 	(*Dataset)(nil),     // 1: clusterd.registry.Dataset
 	(*BackupOrder)(nil), // 2: clusterd.registry.BackupOrder
 	(*BackupState)(nil), // 3: clusterd.registry.BackupState
-	(*Term)(nil),        // 4: clusterd.registry.Term
-	(*DatasetCopy)(nil), // 5: clusterd.registry.DatasetCopy
-	(*SetBack)(nil),     // 6: clusterd.registry.SetBack
-	nil,                 // 7: clusterd.registry.Dataset.AddressesEntry
-	nil,                 // 8: clusterd.registry.Dataset.UnreadyEntry
-	nil,                 // 9: clusterd.registry.Dataset.ApartEntry
-	nil,                 // 10: clusterd.registry.Dataset.SourcesEntry
-	nil,                 // 11: clusterd.registry.BackupOrder.ElsewhereEntry
-	nil,                 // 12: clusterd.registry.DatasetCopy.StandbyProblemsEntry
-	nil,                 // 13: clusterd.registry.DatasetCopy.MissingSnapshotsEntry
+	(*Rescue)(nil),      // 4: clusterd.registry.Rescue
+	(*Term)(nil),        // 5: clusterd.registry.Term
+	(*DatasetCopy)(nil), // 6: clusterd.registry.DatasetCopy
+	(*SetBack)(nil),     // 7: clusterd.registry.SetBack
+	nil,                 // 8: clusterd.registry.Dataset.AddressesEntry
+	nil,                 // 9: clusterd.registry.Dataset.UnreadyEntry
+	nil,                 // 10: clusterd.registry.Dataset.ApartEntry
+	nil,                 // 11: clusterd.registry.Dataset.SourcesEntry
+	nil,                 // 12: clusterd.registry.BackupOrder.ElsewhereEntry
+	nil,                 // 13: clusterd.registry.DatasetCopy.StandbyProblemsEntry
+	nil,                 // 14: clusterd.registry.DatasetCopy.MissingSnapshotsEntry
 }
 var file_registry_dataset_proto_depIdxs = []int32{
-	4,  // 0: clusterd.registry.Dataset.term:type_name -> clusterd.registry.Term
+	5,  // 0: clusterd.registry.Dataset.term:type_name -> clusterd.registry.Term
 	0,  // 1: clusterd.registry.Dataset.phase:type_name -> clusterd.registry.DatasetPhase
-	7,  // 2: clusterd.registry.Dataset.addresses:type_name -> clusterd.registry.Dataset.AddressesEntry
+	8,  // 2: clusterd.registry.Dataset.addresses:type_name -> clusterd.registry.Dataset.AddressesEntry
 	2,  // 3: clusterd.registry.Dataset.backup:type_name -> clusterd.registry.BackupOrder
-	8,  // 4: clusterd.registry.Dataset.unready:type_name -> clusterd.registry.Dataset.UnreadyEntry
-	4,  // 5: clusterd.registry.Dataset.held_since:type_name -> clusterd.registry.Term
-	4,  // 6: clusterd.registry.Dataset.held_until:type_name -> clusterd.registry.Term
-	9,  // 7: clusterd.registry.Dataset.apart:type_name -> clusterd.registry.Dataset.ApartEntry
-	10, // 8: clusterd.registry.Dataset.sources:type_name -> clusterd.registry.Dataset.SourcesEntry
-	11, // 9: clusterd.registry.BackupOrder.elsewhere:type_name -> clusterd.registry.BackupOrder.ElsewhereEntry
-	4,  // 10: clusterd.registry.DatasetCopy.term:type_name -> clusterd.registry.Term
-	4,  // 11: clusterd.registry.DatasetCopy.holder_term:type_name -> clusterd.registry.Term
-	4,  // 12: clusterd.registry.DatasetCopy.live:type_name -> clusterd.registry.Term
-	12, // 13: clusterd.registry.DatasetCopy.standby_problems:type_name -> clusterd.registry.DatasetCopy.StandbyProblemsEntry
-	3,  // 14: clusterd.registry.DatasetCopy.backup:type_name -> clusterd.registry.BackupState
-	4,  // 15: clusterd.registry.DatasetCopy.broken_term:type_name -> clusterd.registry.Term
-	13, // 16: clusterd.registry.DatasetCopy.missing_snapshots:type_name -> clusterd.registry.DatasetCopy.MissingSnapshotsEntry
-	6,  // 17: clusterd.registry.DatasetCopy.set_back:type_name -> clusterd.registry.SetBack
-	2,  // 18: clusterd.registry.BackupOrder.ElsewhereEntry.value:type_name -> clusterd.registry.BackupOrder
-	19, // [19:19] is the sub-list for method output_type
-	19, // [19:19] is the sub-list for method input_type
-	19, // [19:19] is the sub-list for extension type_name
-	19, // [19:19] is the sub-list for extension extendee
-	0,  // [0:19] is the sub-list for field type_name
+	4,  // 4: clusterd.registry.Dataset.rescue:type_name -> clusterd.registry.Rescue
+	9,  // 5: clusterd.registry.Dataset.unready:type_name -> clusterd.registry.Dataset.UnreadyEntry
+	5,  // 6: clusterd.registry.Dataset.held_since:type_name -> clusterd.registry.Term
+	5,  // 7: clusterd.registry.Dataset.held_until:type_name -> clusterd.registry.Term
+	10, // 8: clusterd.registry.Dataset.apart:type_name -> clusterd.registry.Dataset.ApartEntry
+	11, // 9: clusterd.registry.Dataset.sources:type_name -> clusterd.registry.Dataset.SourcesEntry
+	12, // 10: clusterd.registry.BackupOrder.elsewhere:type_name -> clusterd.registry.BackupOrder.ElsewhereEntry
+	5,  // 11: clusterd.registry.DatasetCopy.term:type_name -> clusterd.registry.Term
+	5,  // 12: clusterd.registry.DatasetCopy.holder_term:type_name -> clusterd.registry.Term
+	5,  // 13: clusterd.registry.DatasetCopy.live:type_name -> clusterd.registry.Term
+	13, // 14: clusterd.registry.DatasetCopy.standby_problems:type_name -> clusterd.registry.DatasetCopy.StandbyProblemsEntry
+	3,  // 15: clusterd.registry.DatasetCopy.backup:type_name -> clusterd.registry.BackupState
+	5,  // 16: clusterd.registry.DatasetCopy.broken_term:type_name -> clusterd.registry.Term
+	14, // 17: clusterd.registry.DatasetCopy.missing_snapshots:type_name -> clusterd.registry.DatasetCopy.MissingSnapshotsEntry
+	7,  // 18: clusterd.registry.DatasetCopy.set_back:type_name -> clusterd.registry.SetBack
+	2,  // 19: clusterd.registry.BackupOrder.ElsewhereEntry.value:type_name -> clusterd.registry.BackupOrder
+	20, // [20:20] is the sub-list for method output_type
+	20, // [20:20] is the sub-list for method input_type
+	20, // [20:20] is the sub-list for extension type_name
+	20, // [20:20] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_registry_dataset_proto_init() }
@@ -1332,7 +1408,7 @@ func file_registry_dataset_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_registry_dataset_proto_rawDesc), len(file_registry_dataset_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   13,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -450,18 +450,24 @@ func (x *Operation) GetReleased() []byte {
 
 // OperationPart is volumes that change in one step: a plain one, or some of one dataset.
 type OperationPart struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Volumes       []string               `protobuf:"bytes,1,rep,name=volumes,proto3" json:"volumes,omitempty"`
-	Machine       string                 `protobuf:"bytes,2,opt,name=machine,proto3" json:"machine,omitempty"` // that had them at the beginning
-	Source        string                 `protobuf:"bytes,3,opt,name=source,proto3" json:"source,omitempty"`   // the name of a snapshot, or the ID of a backup
-	Done          bool                   `protobuf:"varint,4,opt,name=done,proto3" json:"done,omitempty"`
-	Undone        bool                   `protobuf:"varint,5,opt,name=undone,proto3" json:"undone,omitempty"`
-	Term          uint64                 `protobuf:"varint,6,opt,name=term,proto3" json:"term,omitempty"`       // the dataset's, when that was done or undone
-	Barrier       uint64                 `protobuf:"varint,7,opt,name=barrier,proto3" json:"barrier,omitempty"` // that carries the result to the standbys; 0: not asked for yet
-	Kept          string                 `protobuf:"bytes,8,opt,name=kept,proto3" json:"kept,omitempty"`        // the snapshot of the state before
-	Bytes         int64                  `protobuf:"varint,9,opt,name=bytes,proto3" json:"bytes,omitempty"`     // that have arrived
-	SizeBytes     int64                  `protobuf:"varint,10,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
-	SourceUnixMs  int64                  `protobuf:"varint,11,opt,name=source_unix_ms,json=sourceUnixMs,proto3" json:"source_unix_ms,omitempty"` // of the backup
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	Volumes      []string               `protobuf:"bytes,1,rep,name=volumes,proto3" json:"volumes,omitempty"`
+	Machine      string                 `protobuf:"bytes,2,opt,name=machine,proto3" json:"machine,omitempty"` // that had them at the beginning
+	Source       string                 `protobuf:"bytes,3,opt,name=source,proto3" json:"source,omitempty"`   // the name of a snapshot, or the ID of a backup
+	Done         bool                   `protobuf:"varint,4,opt,name=done,proto3" json:"done,omitempty"`
+	Undone       bool                   `protobuf:"varint,5,opt,name=undone,proto3" json:"undone,omitempty"`
+	Term         uint64                 `protobuf:"varint,6,opt,name=term,proto3" json:"term,omitempty"`       // the dataset's, when that was done or undone
+	Barrier      uint64                 `protobuf:"varint,7,opt,name=barrier,proto3" json:"barrier,omitempty"` // that carries the result to the standbys; 0: not asked for yet
+	Kept         string                 `protobuf:"bytes,8,opt,name=kept,proto3" json:"kept,omitempty"`        // the snapshot of the state before
+	Bytes        int64                  `protobuf:"varint,9,opt,name=bytes,proto3" json:"bytes,omitempty"`     // that have arrived
+	SizeBytes    int64                  `protobuf:"varint,10,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
+	SourceUnixMs int64                  `protobuf:"varint,11,opt,name=source_unix_ms,json=sourceUnixMs,proto3" json:"source_unix_ms,omitempty"` // of the backup
+	// Of a restore from backups.
+	Backups       []*PartBackup `protobuf:"bytes,120,rep,name=backups,proto3" json:"backups,omitempty"`                               // one for each volume
+	DownloadedOn  string        `protobuf:"bytes,121,opt,name=downloaded_on,json=downloadedOn,proto3" json:"downloaded_on,omitempty"` // the machine that has unpacked them beside the volumes
+	Lost          bool          `protobuf:"varint,122,opt,name=lost,proto3" json:"lost,omitempty"`                                    // no machine had the data at the beginning
+	Plain         bool          `protobuf:"varint,123,opt,name=plain,proto3" json:"plain,omitempty"`                                  // the volumes were outside the pool at the beginning
+	Waiting       []string      `protobuf:"bytes,124,rep,name=waiting,proto3" json:"waiting,omitempty"`                               // units that can't have started, for lack of the data
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -573,6 +579,134 @@ func (x *OperationPart) GetSourceUnixMs() int64 {
 	return 0
 }
 
+func (x *OperationPart) GetBackups() []*PartBackup {
+	if x != nil {
+		return x.Backups
+	}
+	return nil
+}
+
+func (x *OperationPart) GetDownloadedOn() string {
+	if x != nil {
+		return x.DownloadedOn
+	}
+	return ""
+}
+
+func (x *OperationPart) GetLost() bool {
+	if x != nil {
+		return x.Lost
+	}
+	return false
+}
+
+func (x *OperationPart) GetPlain() bool {
+	if x != nil {
+		return x.Plain
+	}
+	return false
+}
+
+func (x *OperationPart) GetWaiting() []string {
+	if x != nil {
+		return x.Waiting
+	}
+	return nil
+}
+
+// PartBackup is the backup from which a volume is restored.
+type PartBackup struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Volume        string                 `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
+	Of            string                 `protobuf:"bytes,2,opt,name=of,proto3" json:"of,omitempty"`         // the volume that was backed up
+	Secret        string                 `protobuf:"bytes,3,opt,name=secret,proto3" json:"secret,omitempty"` // the name of the one that describes the repository
+	Id            string                 `protobuf:"bytes,4,opt,name=id,proto3" json:"id,omitempty"`         // restic's; while unix_ms is 0, its beginning, or empty for the latest
+	UnixMs        int64                  `protobuf:"varint,5,opt,name=unix_ms,json=unixMs,proto3" json:"unix_ms,omitempty"`
+	SizeBytes     int64                  `protobuf:"varint,6,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"` // 0: not known
+	History       string                 `protobuf:"bytes,7,opt,name=history,proto3" json:"history,omitempty"`                       // that the volume's later backups continue
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PartBackup) Reset() {
+	*x = PartBackup{}
+	mi := &file_registry_operation_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PartBackup) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PartBackup) ProtoMessage() {}
+
+func (x *PartBackup) ProtoReflect() protoreflect.Message {
+	mi := &file_registry_operation_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PartBackup.ProtoReflect.Descriptor instead.
+func (*PartBackup) Descriptor() ([]byte, []int) {
+	return file_registry_operation_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *PartBackup) GetVolume() string {
+	if x != nil {
+		return x.Volume
+	}
+	return ""
+}
+
+func (x *PartBackup) GetOf() string {
+	if x != nil {
+		return x.Of
+	}
+	return ""
+}
+
+func (x *PartBackup) GetSecret() string {
+	if x != nil {
+		return x.Secret
+	}
+	return ""
+}
+
+func (x *PartBackup) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *PartBackup) GetUnixMs() int64 {
+	if x != nil {
+		return x.UnixMs
+	}
+	return 0
+}
+
+func (x *PartBackup) GetSizeBytes() int64 {
+	if x != nil {
+		return x.SizeBytes
+	}
+	return 0
+}
+
+func (x *PartBackup) GetHistory() string {
+	if x != nil {
+		return x.History
+	}
+	return ""
+}
+
 // SpareCopy is a copy of a plain volume that does not count as the volume: the target's until a
 // move has switched, and then the source's. It is deleted when the move ends, or its machine returns.
 type SpareCopy struct {
@@ -585,7 +719,7 @@ type SpareCopy struct {
 
 func (x *SpareCopy) Reset() {
 	*x = SpareCopy{}
-	mi := &file_registry_operation_proto_msgTypes[2]
+	mi := &file_registry_operation_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -597,7 +731,7 @@ func (x *SpareCopy) String() string {
 func (*SpareCopy) ProtoMessage() {}
 
 func (x *SpareCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_operation_proto_msgTypes[2]
+	mi := &file_registry_operation_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -610,7 +744,7 @@ func (x *SpareCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpareCopy.ProtoReflect.Descriptor instead.
 func (*SpareCopy) Descriptor() ([]byte, []int) {
-	return file_registry_operation_proto_rawDescGZIP(), []int{2}
+	return file_registry_operation_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *SpareCopy) GetMachine() string {
@@ -678,7 +812,7 @@ const file_registry_operation_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\bR\x05value:\x028\x01\x1a:\n" +
 	"\fStartedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xa4\x02\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xc6\x03\n" +
 	"\rOperationPart\x12\x18\n" +
 	"\avolumes\x18\x01 \x03(\tR\avolumes\x12\x18\n" +
 	"\amachine\x18\x02 \x01(\tR\amachine\x12\x16\n" +
@@ -692,7 +826,22 @@ const file_registry_operation_proto_rawDesc = "" +
 	"\n" +
 	"size_bytes\x18\n" +
 	" \x01(\x03R\tsizeBytes\x12$\n" +
-	"\x0esource_unix_ms\x18\v \x01(\x03R\fsourceUnixMs\"=\n" +
+	"\x0esource_unix_ms\x18\v \x01(\x03R\fsourceUnixMs\x127\n" +
+	"\abackups\x18x \x03(\v2\x1d.clusterd.registry.PartBackupR\abackups\x12#\n" +
+	"\rdownloaded_on\x18y \x01(\tR\fdownloadedOn\x12\x12\n" +
+	"\x04lost\x18z \x01(\bR\x04lost\x12\x14\n" +
+	"\x05plain\x18{ \x01(\bR\x05plain\x12\x18\n" +
+	"\awaiting\x18| \x03(\tR\awaiting\"\xae\x01\n" +
+	"\n" +
+	"PartBackup\x12\x16\n" +
+	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x0e\n" +
+	"\x02of\x18\x02 \x01(\tR\x02of\x12\x16\n" +
+	"\x06secret\x18\x03 \x01(\tR\x06secret\x12\x0e\n" +
+	"\x02id\x18\x04 \x01(\tR\x02id\x12\x17\n" +
+	"\aunix_ms\x18\x05 \x01(\x03R\x06unixMs\x12\x1d\n" +
+	"\n" +
+	"size_bytes\x18\x06 \x01(\x03R\tsizeBytes\x12\x18\n" +
+	"\ahistory\x18\a \x01(\tR\ahistory\"=\n" +
 	"\tSpareCopy\x12\x18\n" +
 	"\amachine\x18\x01 \x01(\tR\amachine\x12\x16\n" +
 	"\x06volume\x18\x02 \x01(\tR\x06volume*\xa2\x01\n" +
@@ -724,28 +873,30 @@ func file_registry_operation_proto_rawDescGZIP() []byte {
 }
 
 var file_registry_operation_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_registry_operation_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_registry_operation_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
 var file_registry_operation_proto_goTypes = []any{
 	(OperationKind)(0),    // 0: clusterd.registry.OperationKind
 	(OperationPhase)(0),   // 1: clusterd.registry.OperationPhase
 	(*Operation)(nil),     // 2: clusterd.registry.Operation
 	(*OperationPart)(nil), // 3: clusterd.registry.OperationPart
-	(*SpareCopy)(nil),     // 4: clusterd.registry.SpareCopy
-	nil,                   // 5: clusterd.registry.Operation.LocksEntry
-	nil,                   // 6: clusterd.registry.Operation.StartedEntry
+	(*PartBackup)(nil),    // 4: clusterd.registry.PartBackup
+	(*SpareCopy)(nil),     // 5: clusterd.registry.SpareCopy
+	nil,                   // 6: clusterd.registry.Operation.LocksEntry
+	nil,                   // 7: clusterd.registry.Operation.StartedEntry
 }
 var file_registry_operation_proto_depIdxs = []int32{
 	0, // 0: clusterd.registry.Operation.kind:type_name -> clusterd.registry.OperationKind
 	1, // 1: clusterd.registry.Operation.phase:type_name -> clusterd.registry.OperationPhase
 	3, // 2: clusterd.registry.Operation.parts:type_name -> clusterd.registry.OperationPart
-	5, // 3: clusterd.registry.Operation.locks:type_name -> clusterd.registry.Operation.LocksEntry
-	4, // 4: clusterd.registry.Operation.spares:type_name -> clusterd.registry.SpareCopy
-	6, // 5: clusterd.registry.Operation.started:type_name -> clusterd.registry.Operation.StartedEntry
-	6, // [6:6] is the sub-list for method output_type
-	6, // [6:6] is the sub-list for method input_type
-	6, // [6:6] is the sub-list for extension type_name
-	6, // [6:6] is the sub-list for extension extendee
-	0, // [0:6] is the sub-list for field type_name
+	6, // 3: clusterd.registry.Operation.locks:type_name -> clusterd.registry.Operation.LocksEntry
+	5, // 4: clusterd.registry.Operation.spares:type_name -> clusterd.registry.SpareCopy
+	7, // 5: clusterd.registry.Operation.started:type_name -> clusterd.registry.Operation.StartedEntry
+	4, // 6: clusterd.registry.OperationPart.backups:type_name -> clusterd.registry.PartBackup
+	7, // [7:7] is the sub-list for method output_type
+	7, // [7:7] is the sub-list for method input_type
+	7, // [7:7] is the sub-list for extension type_name
+	7, // [7:7] is the sub-list for extension extendee
+	0, // [0:7] is the sub-list for field type_name
 }
 
 func init() { file_registry_operation_proto_init() }
@@ -759,7 +910,7 @@ func file_registry_operation_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_registry_operation_proto_rawDesc), len(file_registry_operation_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   5,
+			NumMessages:   6,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
