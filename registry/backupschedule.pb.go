@@ -34,6 +34,7 @@ type BackupSchedule struct {
 	Who             string                 `protobuf:"bytes,6,opt,name=who,proto3" json:"who,omitempty"`
 	Request         uint64                 `protobuf:"varint,7,opt,name=request,proto3" json:"request,omitempty"` // rises whenever a backup is wanted at once
 	RequestedUnixMs int64                  `protobuf:"varint,8,opt,name=requested_unix_ms,json=requestedUnixMs,proto3" json:"requested_unix_ms,omitempty"`
+	Paused          bool                   `protobuf:"varint,9,opt,name=paused,proto3" json:"paused,omitempty"` // by a restore, which may be a drill
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -122,6 +123,13 @@ func (x *BackupSchedule) GetRequestedUnixMs() int64 {
 		return x.RequestedUnixMs
 	}
 	return 0
+}
+
+func (x *BackupSchedule) GetPaused() bool {
+	if x != nil {
+		return x.Paused
+	}
+	return false
 }
 
 // BackupResult is kept under backup/result. The leader writes it after each attempt.
@@ -222,7 +230,7 @@ var File_registry_backupschedule_proto protoreflect.FileDescriptor
 
 const file_registry_backupschedule_proto_rawDesc = "" +
 	"\n" +
-	"\x1dregistry/backupschedule.proto\x12\x11clusterd.registry\"\xea\x01\n" +
+	"\x1dregistry/backupschedule.proto\x12\x11clusterd.registry\"\x82\x02\n" +
 	"\x0eBackupSchedule\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x1a\n" +
 	"\bcalendar\x18\x02 \x01(\tR\bcalendar\x12\x16\n" +
@@ -233,7 +241,8 @@ const file_registry_backupschedule_proto_rawDesc = "" +
 	"\x04keep\x18\x05 \x01(\tR\x04keep\x12\x10\n" +
 	"\x03who\x18\x06 \x01(\tR\x03who\x12\x18\n" +
 	"\arequest\x18\a \x01(\x04R\arequest\x12*\n" +
-	"\x11requested_unix_ms\x18\b \x01(\x03R\x0frequestedUnixMs\"\xd2\x01\n" +
+	"\x11requested_unix_ms\x18\b \x01(\x03R\x0frequestedUnixMs\x12\x16\n" +
+	"\x06paused\x18\t \x01(\bR\x06paused\"\xd2\x01\n" +
 	"\fBackupResult\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
 	"\arequest\x18\x02 \x01(\x04R\arequest\x12\x18\n" +
