@@ -22,6 +22,7 @@ const (
 	EventHealth      = "health"
 	EventOOM         = "out-of-memory" // the kernel killed one of its processes
 	EventInterrupted = "interrupted"   // a timer left its machine during a run, which is repeated
+	EventFenced      = "fenced"        // its machine stopped it for lack of a lease; reason says why, and for how long
 	EventVolume      = "volume"        // its replicated volumes have another holder; reason says what was lost
 	EventMachine     = "machine"       // state says how it is from then on
 	EventRelease     = "release"       // of a set; reason says how far it is
@@ -40,5 +41,5 @@ const (
 // Events are all kinds of events.
 func Events() []string {
 	return []string{EventChange, EventPlaced, EventMoved, EventTakenOff, EventPending, EventUpdated, EventSettled, EventTakenBack,
-		EventDestroyed, EventStarted, EventStopped, EventFailed, EventRestarted, EventHealth, EventOOM, EventInterrupted, EventMachine, EventLeader, EventRelease, EventVolume}
+		EventDestroyed, EventStarted, EventStopped, EventFailed, EventRestarted, EventHealth, EventOOM, EventInterrupted, EventMachine, EventLeader, EventRelease, EventVolume, EventFenced}
 }

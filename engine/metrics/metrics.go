@@ -38,7 +38,7 @@ func New() *Metrics {
 		}),
 	}
 	for _, event := range registry.Events() {
-		if event != registry.EventChange { // the API reports those
+		if event != registry.EventChange && event != registry.EventFenced { // the API reports those
 			m.events.WithLabelValues(event)
 		}
 	}
