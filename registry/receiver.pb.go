@@ -25,14 +25,15 @@ const (
 
 // Receiver is kept under receivers/<name>. Only control machines read it, and snapshots lack it.
 type Receiver struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Version       uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
-	Kind          string                 `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`            // such as ntfy or mail
-	Heartbeat     bool                   `protobuf:"varint,3,opt,name=heartbeat,proto3" json:"heartbeat,omitempty"` // it gets pings, and no messages
-	SealedUrl     []byte                 `protobuf:"bytes,4,opt,name=sealed_url,json=sealedUrl,proto3" json:"sealed_url,omitempty"`
-	Who           string                 `protobuf:"bytes,5,opt,name=who,proto3" json:"who,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state            protoimpl.MessageState `protogen:"open.v1"`
+	Version          uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
+	Kind             string                 `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`            // such as ntfy or mail
+	Heartbeat        bool                   `protobuf:"varint,3,opt,name=heartbeat,proto3" json:"heartbeat,omitempty"` // it gets pings, and no messages
+	SealedUrl        []byte                 `protobuf:"bytes,4,opt,name=sealed_url,json=sealedUrl,proto3" json:"sealed_url,omitempty"`
+	Who              string                 `protobuf:"bytes,5,opt,name=who,proto3" json:"who,omitempty"`
+	MutedUntilUnixMs int64                  `protobuf:"varint,150,opt,name=muted_until_unix_ms,json=mutedUntilUnixMs,proto3" json:"muted_until_unix_ms,omitempty"` // it gets no messages before then
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Receiver) Reset() {
@@ -98,6 +99,13 @@ func (x *Receiver) GetWho() string {
 		return x.Who
 	}
 	return ""
+}
+
+func (x *Receiver) GetMutedUntilUnixMs() int64 {
+	if x != nil {
+		return x.MutedUntilUnixMs
+	}
+	return 0
 }
 
 // Notified is kept under notified/<name>, and says what that receiver knows. The leader writes it.
@@ -183,8 +191,10 @@ type Notice struct {
 	Subject       uint64                 `protobuf:"fixed64,1,opt,name=subject,proto3" json:"subject,omitempty"` // a hash, as is kind
 	Kind          uint64                 `protobuf:"fixed64,2,opt,name=kind,proto3" json:"kind,omitempty"`
 	Bad           bool                   `protobuf:"varint,3,opt,name=bad,proto3" json:"bad,omitempty"`
-	Text          string                 `protobuf:"bytes,4,opt,name=text,proto3" json:"text,omitempty"`  // its beginning
-	Owed          bool                   `protobuf:"varint,5,opt,name=owed,proto3" json:"owed,omitempty"` // the message about it has not arrived
+	Text          string                 `protobuf:"bytes,4,opt,name=text,proto3" json:"text,omitempty"`        // its beginning
+	Owed          bool                   `protobuf:"varint,5,opt,name=owed,proto3" json:"owed,omitempty"`       // the message about it has not arrived
+	Outage        bool                   `protobuf:"varint,150,opt,name=outage,proto3" json:"outage,omitempty"` // visitors noticed it
+	Effect        bool                   `protobuf:"varint,151,opt,name=effect,proto3" json:"effect,omitempty"` // another problem caused it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -254,31 +264,48 @@ func (x *Notice) GetOwed() bool {
 	return false
 }
 
+func (x *Notice) GetOutage() bool {
+	if x != nil {
+		return x.Outage
+	}
+	return false
+}
+
+func (x *Notice) GetEffect() bool {
+	if x != nil {
+		return x.Effect
+	}
+	return false
+}
+
 var File_registry_receiver_proto protoreflect.FileDescriptor
 
 const file_registry_receiver_proto_rawDesc = "" +
 	"\n" +
-	"\x17registry/receiver.proto\x12\x11clusterd.registry\"\x87\x01\n" +
+	"\x17registry/receiver.proto\x12\x11clusterd.registry\"\xb7\x01\n" +
 	"\bReceiver\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x1c\n" +
 	"\theartbeat\x18\x03 \x01(\bR\theartbeat\x12\x1d\n" +
 	"\n" +
 	"sealed_url\x18\x04 \x01(\fR\tsealedUrl\x12\x10\n" +
-	"\x03who\x18\x05 \x01(\tR\x03who\"\xc8\x01\n" +
+	"\x03who\x18\x05 \x01(\tR\x03who\x12.\n" +
+	"\x13muted_until_unix_ms\x18\x96\x01 \x01(\x03R\x10mutedUntilUnixMs\"\xc8\x01\n" +
 	"\bNotified\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x123\n" +
 	"\anotices\x18\x02 \x03(\v2\x19.clusterd.registry.NoticeR\anotices\x12 \n" +
 	"\fsent_unix_ms\x18\x03 \x01(\x03R\n" +
 	"sentUnixMs\x12\x18\n" +
 	"\afailure\x18\x04 \x01(\tR\afailure\x121\n" +
-	"\x15failing_since_unix_ms\x18\x05 \x01(\x03R\x12failingSinceUnixMs\"p\n" +
+	"\x15failing_since_unix_ms\x18\x05 \x01(\x03R\x12failingSinceUnixMs\"\xa2\x01\n" +
 	"\x06Notice\x12\x18\n" +
 	"\asubject\x18\x01 \x01(\x06R\asubject\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\x06R\x04kind\x12\x10\n" +
 	"\x03bad\x18\x03 \x01(\bR\x03bad\x12\x12\n" +
 	"\x04text\x18\x04 \x01(\tR\x04text\x12\x12\n" +
-	"\x04owed\x18\x05 \x01(\bR\x04owedB'Z%github.com/clusterd/clusterd/registryb\x06proto3"
+	"\x04owed\x18\x05 \x01(\bR\x04owed\x12\x17\n" +
+	"\x06outage\x18\x96\x01 \x01(\bR\x06outage\x12\x17\n" +
+	"\x06effect\x18\x97\x01 \x01(\bR\x06effectB'Z%github.com/clusterd/clusterd/registryb\x06proto3"
 
 var (
 	file_registry_receiver_proto_rawDescOnce sync.Once

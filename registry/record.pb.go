@@ -3312,6 +3312,7 @@ type Leader struct {
 	Overlays      bool                   `protobuf:"varint,8,opt,name=overlays,proto3" json:"overlays,omitempty"`               // it gives addresses to overlay networks; an older one doesn't
 	Ingress       bool                   `protobuf:"varint,9,opt,name=ingress,proto3" json:"ingress,omitempty"`                 // it knows the ingress, floating addresses and UpdateOrder=; an older one doesn't
 	Notifies      bool                   `protobuf:"varint,10,opt,name=notifies,proto3" json:"notifies,omitempty"`              // it sends notifications; an older one doesn't
+	Mutes         bool                   `protobuf:"varint,150,opt,name=mutes,proto3" json:"mutes,omitempty"`                   // it sends none to a muted receiver; an older one does
 	Operations    bool                   `protobuf:"varint,70,opt,name=operations,proto3" json:"operations,omitempty"`          // it carries out operations on volumes; an older one ignores them
 	OneOffs       bool                   `protobuf:"varint,85,opt,name=one_offs,json=oneOffs,proto3" json:"one_offs,omitempty"` // it destroys one-off units; an older one would leave them
 	Backups       bool                   `protobuf:"varint,140,opt,name=backups,proto3" json:"backups,omitempty"`               // it makes the scheduled backups of the cluster; an older one makes none
@@ -3415,6 +3416,13 @@ func (x *Leader) GetIngress() bool {
 func (x *Leader) GetNotifies() bool {
 	if x != nil {
 		return x.Notifies
+	}
+	return false
+}
+
+func (x *Leader) GetMutes() bool {
+	if x != nil {
+		return x.Mutes
 	}
 	return false
 }
@@ -4242,7 +4250,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x04rule\x18\x01 \x01(\tR\x04rule\x12\x16\n" +
 	"\x06detail\x18\x02 \x01(\tR\x06detail\x12\x1a\n" +
 	"\bmachines\x18\x03 \x03(\tR\bmachines\x12\x16\n" +
-	"\x06others\x18\x04 \x01(\rR\x06others\"\xf2\x02\n" +
+	"\x06others\x18\x04 \x01(\rR\x06others\"\x89\x03\n" +
 	"\x06Leader\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
 	"\amachine\x18\x02 \x01(\tR\amachine\x12 \n" +
@@ -4254,7 +4262,8 @@ const file_registry_record_proto_rawDesc = "" +
 	"\boverlays\x18\b \x01(\bR\boverlays\x12\x18\n" +
 	"\aingress\x18\t \x01(\bR\aingress\x12\x1a\n" +
 	"\bnotifies\x18\n" +
-	" \x01(\bR\bnotifies\x12\x1e\n" +
+	" \x01(\bR\bnotifies\x12\x15\n" +
+	"\x05mutes\x18\x96\x01 \x01(\bR\x05mutes\x12\x1e\n" +
 	"\n" +
 	"operations\x18F \x01(\bR\n" +
 	"operations\x12\x19\n" +
