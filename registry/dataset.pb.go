@@ -106,11 +106,15 @@ type Dataset struct {
 	Backup     *BackupOrder `protobuf:"bytes,30,opt,name=backup,proto3" json:"backup,omitempty"`     // absent: no unit asks for backups
 	Rescue     *Rescue      `protobuf:"bytes,120,opt,name=rescue,proto3" json:"rescue,omitempty"`    // absent: no restore asks for another holder
 	// By machine: why a standby could not take over, or why the holder is to give way.
-	Unready      map[string]string `protobuf:"bytes,50,rep,name=unready,proto3" json:"unready,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	Images       []string          `protobuf:"bytes,51,rep,name=images,proto3" json:"images,omitempty"`                                    // of its units, with their digests if known; standbys pull and keep them
-	LocalImages  []string          `protobuf:"bytes,52,rep,name=local_images,json=localImages,proto3" json:"local_images,omitempty"`       // that its units never pull; standbys only look for them
-	ImageUsers   []string          `protobuf:"bytes,53,rep,name=image_users,json=imageUsers,proto3" json:"image_users,omitempty"`          // the units for whose images standbys get logins, and copies from other machines
-	DataMaxBytes int64             `protobuf:"varint,80,opt,name=data_max_bytes,json=dataMaxBytes,proto3" json:"data_max_bytes,omitempty"` // for all its volumes together; 0: no limit
+	Unready     map[string]string `protobuf:"bytes,50,rep,name=unready,proto3" json:"unready,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Images      []string          `protobuf:"bytes,51,rep,name=images,proto3" json:"images,omitempty"`                              // of its units, with their digests if known; standbys pull and keep them
+	LocalImages []string          `protobuf:"bytes,52,rep,name=local_images,json=localImages,proto3" json:"local_images,omitempty"` // that its units never pull; standbys only look for them
+	ImageUsers  []string          `protobuf:"bytes,53,rep,name=image_users,json=imageUsers,proto3" json:"image_users,omitempty"`    // the units for whose images standbys get logins, and copies from other machines
+	// What holders have reported of backups; it outlives them. Times are in Unix milliseconds.
+	LastBackups       map[string]int64 `protobuf:"bytes,130,rep,name=last_backups,json=lastBackups,proto3" json:"last_backups,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // by volume that has had Backup=; 0: none is known
+	LastUnnamedBackup int64            `protobuf:"varint,131,opt,name=last_unnamed_backup,json=lastUnnamedBackup,proto3" json:"last_unnamed_backup,omitempty"`                                                       // from an older release, which doesn't say of which volumes
+	Accepted          []string         `protobuf:"bytes,132,rep,name=accepted,proto3" json:"accepted,omitempty"`                                                                                                     // new volumes that somebody has chosen over their backups, until the holder knows
+	DataMaxBytes      int64            `protobuf:"varint,80,opt,name=data_max_bytes,json=dataMaxBytes,proto3" json:"data_max_bytes,omitempty"`                                                                       // for all its volumes together; 0: no limit
 	// Barriers are numbered; see Dataset.NextBarrier.
 	BarrierAsked  uint64   `protobuf:"varint,100,opt,name=barrier_asked,json=barrierAsked,proto3" json:"barrier_asked,omitempty"`
 	BarrierPassed uint64   `protobuf:"varint,101,opt,name=barrier_passed,json=barrierPassed,proto3" json:"barrier_passed,omitempty"`
@@ -359,6 +363,27 @@ func (x *Dataset) GetLocalImages() []string {
 func (x *Dataset) GetImageUsers() []string {
 	if x != nil {
 		return x.ImageUsers
+	}
+	return nil
+}
+
+func (x *Dataset) GetLastBackups() map[string]int64 {
+	if x != nil {
+		return x.LastBackups
+	}
+	return nil
+}
+
+func (x *Dataset) GetLastUnnamedBackup() int64 {
+	if x != nil {
+		return x.LastUnnamedBackup
+	}
+	return 0
+}
+
+func (x *Dataset) GetAccepted() []string {
+	if x != nil {
+		return x.Accepted
 	}
 	return nil
 }
@@ -766,6 +791,7 @@ type DatasetCopy struct {
 	CaughtUp        string            `protobuf:"bytes,14,opt,name=caught_up,json=caughtUp,proto3" json:"caught_up,omitempty"`                                                                                                // the successor, once its increments are small
 	HandedOver      string            `protobuf:"bytes,15,opt,name=handed_over,json=handedOver,proto3" json:"handed_over,omitempty"`                                                                                          // the last snapshot, once the successor has it
 	Backup          *BackupState      `protobuf:"bytes,31,opt,name=backup,proto3" json:"backup,omitempty"`
+	Holds           *Holds            `protobuf:"bytes,130,opt,name=holds,proto3" json:"holds,omitempty"` // only of the holder; an older release holds no unit back
 	// Why the machine can't write to its pool. The other fields are then from before that.
 	Broken           string            `protobuf:"bytes,50,opt,name=broken,proto3" json:"broken,omitempty"`
 	BrokenTerm       *Term             `protobuf:"bytes,51,opt,name=broken_term,json=brokenTerm,proto3" json:"broken_term,omitempty"`                                                                                             // the latest that it was told of; it will not serve an earlier one
@@ -953,6 +979,13 @@ func (x *DatasetCopy) GetHandedOver() string {
 func (x *DatasetCopy) GetBackup() *BackupState {
 	if x != nil {
 		return x.Backup
+	}
+	return nil
+}
+
+func (x *DatasetCopy) GetHolds() *Holds {
+	if x != nil {
+		return x.Holds
 	}
 	return nil
 }
@@ -1179,11 +1212,134 @@ func (x *SetBack) GetInUse() bool {
 	return false
 }
 
+// Holds is what a holder knows of new volumes, whose names may have backups.
+type Holds struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Checking      []string               `protobuf:"bytes,1,rep,name=checking,proto3" json:"checking,omitempty"`                                                                             // units wait while the repository is asked
+	Held          map[string]int64       `protobuf:"bytes,2,rep,name=held,proto3" json:"held,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`          // units wait for a choice; the time of the latest backup, in Unix milliseconds
+	Unchecked     map[string]string      `protobuf:"bytes,3,rep,name=unchecked,proto3" json:"unchecked,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // units may start; why the repository could not be asked
+	Accepted      []string               `protobuf:"bytes,4,rep,name=accepted,proto3" json:"accepted,omitempty"`                                                                             // those of the order's accepted volumes that it has noted on its disk
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Holds) Reset() {
+	*x = Holds{}
+	mi := &file_registry_dataset_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Holds) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Holds) ProtoMessage() {}
+
+func (x *Holds) ProtoReflect() protoreflect.Message {
+	mi := &file_registry_dataset_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Holds.ProtoReflect.Descriptor instead.
+func (*Holds) Descriptor() ([]byte, []int) {
+	return file_registry_dataset_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *Holds) GetChecking() []string {
+	if x != nil {
+		return x.Checking
+	}
+	return nil
+}
+
+func (x *Holds) GetHeld() map[string]int64 {
+	if x != nil {
+		return x.Held
+	}
+	return nil
+}
+
+func (x *Holds) GetUnchecked() map[string]string {
+	if x != nil {
+		return x.Unchecked
+	}
+	return nil
+}
+
+func (x *Holds) GetAccepted() []string {
+	if x != nil {
+		return x.Accepted
+	}
+	return nil
+}
+
+// Discarded is kept under discarded/<volume>. Somebody has given up a volume that had Backup=, so the
+// next one of its name may start empty. The leader writes it, and deletes it when that one begins.
+type Discarded struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Version       uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
+	Epoch         uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"` // it does not count after a restore of the registry
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Discarded) Reset() {
+	*x = Discarded{}
+	mi := &file_registry_dataset_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Discarded) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Discarded) ProtoMessage() {}
+
+func (x *Discarded) ProtoReflect() protoreflect.Message {
+	mi := &file_registry_dataset_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Discarded.ProtoReflect.Descriptor instead.
+func (*Discarded) Descriptor() ([]byte, []int) {
+	return file_registry_dataset_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *Discarded) GetVersion() uint32 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *Discarded) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
 var File_registry_dataset_proto protoreflect.FileDescriptor
 
 const file_registry_dataset_proto_rawDesc = "" +
 	"\n" +
-	"\x16registry/dataset.proto\x12\x11clusterd.registry\"\xb4\x0e\n" +
+	"\x16registry/dataset.proto\x12\x11clusterd.registry\"\x93\x10\n" +
 	"\aDataset\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
 	"\avolumes\x18\x02 \x03(\tR\avolumes\x12\x14\n" +
@@ -1215,7 +1371,10 @@ const file_registry_dataset_proto_rawDesc = "" +
 	"\x06images\x183 \x03(\tR\x06images\x12!\n" +
 	"\flocal_images\x184 \x03(\tR\vlocalImages\x12\x1f\n" +
 	"\vimage_users\x185 \x03(\tR\n" +
-	"imageUsers\x12$\n" +
+	"imageUsers\x12O\n" +
+	"\flast_backups\x18\x82\x01 \x03(\v2+.clusterd.registry.Dataset.LastBackupsEntryR\vlastBackups\x12/\n" +
+	"\x13last_unnamed_backup\x18\x83\x01 \x01(\x03R\x11lastUnnamedBackup\x12\x1b\n" +
+	"\baccepted\x18\x84\x01 \x03(\tR\baccepted\x12$\n" +
 	"\x0edata_max_bytes\x18P \x01(\x03R\fdataMaxBytes\x12#\n" +
 	"\rbarrier_asked\x18d \x01(\x04R\fbarrierAsked\x12%\n" +
 	"\x0ebarrier_passed\x18e \x01(\x04R\rbarrierPassed\x12%\n" +
@@ -1243,7 +1402,10 @@ const file_registry_dataset_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
 	"\fUnreadyEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a8\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a>\n" +
+	"\x10LastBackupsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\x1a8\n" +
 	"\n" +
 	"ApartEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
@@ -1271,7 +1433,7 @@ const file_registry_dataset_proto_rawDesc = "" +
 	"\x05ready\x18\x03 \x01(\bR\x05ready\"2\n" +
 	"\x04Term\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x14\n" +
-	"\x05count\x18\x02 \x01(\x04R\x05count\"\x81\r\n" +
+	"\x05count\x18\x02 \x01(\x04R\x05count\"\xb2\r\n" +
 	"\vDatasetCopy\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
 	"\avolumes\x18\x02 \x03(\tR\avolumes\x12+\n" +
@@ -1294,7 +1456,8 @@ const file_registry_dataset_proto_rawDesc = "" +
 	"\tcaught_up\x18\x0e \x01(\tR\bcaughtUp\x12\x1f\n" +
 	"\vhanded_over\x18\x0f \x01(\tR\n" +
 	"handedOver\x126\n" +
-	"\x06backup\x18\x1f \x01(\v2\x1e.clusterd.registry.BackupStateR\x06backup\x12\x16\n" +
+	"\x06backup\x18\x1f \x01(\v2\x1e.clusterd.registry.BackupStateR\x06backup\x12/\n" +
+	"\x05holds\x18\x82\x01 \x01(\v2\x18.clusterd.registry.HoldsR\x05holds\x12\x16\n" +
 	"\x06broken\x182 \x01(\tR\x06broken\x128\n" +
 	"\vbroken_term\x183 \x01(\v2\x17.clusterd.registry.TermR\n" +
 	"brokenTerm\x12\x19\n" +
@@ -1331,7 +1494,21 @@ const file_registry_dataset_proto_rawDesc = "" +
 	"\aSetBack\x12\x18\n" +
 	"\astandby\x18\x01 \x01(\tR\astandby\x12\x1b\n" +
 	"\tserved_ms\x18\x02 \x01(\x03R\bservedMs\x12\x15\n" +
-	"\x06in_use\x18\x03 \x01(\bR\x05inUse*k\n" +
+	"\x06in_use\x18\x03 \x01(\bR\x05inUse\"\xb5\x02\n" +
+	"\x05Holds\x12\x1a\n" +
+	"\bchecking\x18\x01 \x03(\tR\bchecking\x126\n" +
+	"\x04held\x18\x02 \x03(\v2\".clusterd.registry.Holds.HeldEntryR\x04held\x12E\n" +
+	"\tunchecked\x18\x03 \x03(\v2'.clusterd.registry.Holds.UncheckedEntryR\tunchecked\x12\x1a\n" +
+	"\baccepted\x18\x04 \x03(\tR\baccepted\x1a7\n" +
+	"\tHeldEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\x1a<\n" +
+	"\x0eUncheckedEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\";\n" +
+	"\tDiscarded\x12\x18\n" +
+	"\aversion\x18\x01 \x01(\rR\aversion\x12\x14\n" +
+	"\x05epoch\x18\x02 \x01(\x04R\x05epoch*k\n" +
 	"\fDatasetPhase\x12\x13\n" +
 	"\x0fDATASET_SERVING\x10\x00\x12\x18\n" +
 	"\x14DATASET_HANDING_OVER\x10\x01\x12\x14\n" +
@@ -1351,7 +1528,7 @@ func file_registry_dataset_proto_rawDescGZIP() []byte {
 }
 
 var file_registry_dataset_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_registry_dataset_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_registry_dataset_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
 var file_registry_dataset_proto_goTypes = []any{
 	(DatasetPhase)(0),   // 0: clusterd.registry.DatasetPhase
 	(*Dataset)(nil),     // 1: clusterd.registry.Dataset
@@ -1361,40 +1538,49 @@ var file_registry_dataset_proto_goTypes = []any{
 	(*Term)(nil),        // 5: clusterd.registry.Term
 	(*DatasetCopy)(nil), // 6: clusterd.registry.DatasetCopy
 	(*SetBack)(nil),     // 7: clusterd.registry.SetBack
-	nil,                 // 8: clusterd.registry.Dataset.AddressesEntry
-	nil,                 // 9: clusterd.registry.Dataset.UnreadyEntry
-	nil,                 // 10: clusterd.registry.Dataset.ApartEntry
-	nil,                 // 11: clusterd.registry.Dataset.SourcesEntry
-	nil,                 // 12: clusterd.registry.BackupOrder.ElsewhereEntry
-	nil,                 // 13: clusterd.registry.DatasetCopy.StandbyProblemsEntry
-	nil,                 // 14: clusterd.registry.DatasetCopy.MissingSnapshotsEntry
+	(*Holds)(nil),       // 8: clusterd.registry.Holds
+	(*Discarded)(nil),   // 9: clusterd.registry.Discarded
+	nil,                 // 10: clusterd.registry.Dataset.AddressesEntry
+	nil,                 // 11: clusterd.registry.Dataset.UnreadyEntry
+	nil,                 // 12: clusterd.registry.Dataset.LastBackupsEntry
+	nil,                 // 13: clusterd.registry.Dataset.ApartEntry
+	nil,                 // 14: clusterd.registry.Dataset.SourcesEntry
+	nil,                 // 15: clusterd.registry.BackupOrder.ElsewhereEntry
+	nil,                 // 16: clusterd.registry.DatasetCopy.StandbyProblemsEntry
+	nil,                 // 17: clusterd.registry.DatasetCopy.MissingSnapshotsEntry
+	nil,                 // 18: clusterd.registry.Holds.HeldEntry
+	nil,                 // 19: clusterd.registry.Holds.UncheckedEntry
 }
 var file_registry_dataset_proto_depIdxs = []int32{
 	5,  // 0: clusterd.registry.Dataset.term:type_name -> clusterd.registry.Term
 	0,  // 1: clusterd.registry.Dataset.phase:type_name -> clusterd.registry.DatasetPhase
-	8,  // 2: clusterd.registry.Dataset.addresses:type_name -> clusterd.registry.Dataset.AddressesEntry
+	10, // 2: clusterd.registry.Dataset.addresses:type_name -> clusterd.registry.Dataset.AddressesEntry
 	2,  // 3: clusterd.registry.Dataset.backup:type_name -> clusterd.registry.BackupOrder
 	4,  // 4: clusterd.registry.Dataset.rescue:type_name -> clusterd.registry.Rescue
-	9,  // 5: clusterd.registry.Dataset.unready:type_name -> clusterd.registry.Dataset.UnreadyEntry
-	5,  // 6: clusterd.registry.Dataset.held_since:type_name -> clusterd.registry.Term
-	5,  // 7: clusterd.registry.Dataset.held_until:type_name -> clusterd.registry.Term
-	10, // 8: clusterd.registry.Dataset.apart:type_name -> clusterd.registry.Dataset.ApartEntry
-	11, // 9: clusterd.registry.Dataset.sources:type_name -> clusterd.registry.Dataset.SourcesEntry
-	12, // 10: clusterd.registry.BackupOrder.elsewhere:type_name -> clusterd.registry.BackupOrder.ElsewhereEntry
-	5,  // 11: clusterd.registry.DatasetCopy.term:type_name -> clusterd.registry.Term
-	5,  // 12: clusterd.registry.DatasetCopy.holder_term:type_name -> clusterd.registry.Term
-	5,  // 13: clusterd.registry.DatasetCopy.live:type_name -> clusterd.registry.Term
-	13, // 14: clusterd.registry.DatasetCopy.standby_problems:type_name -> clusterd.registry.DatasetCopy.StandbyProblemsEntry
-	3,  // 15: clusterd.registry.DatasetCopy.backup:type_name -> clusterd.registry.BackupState
-	5,  // 16: clusterd.registry.DatasetCopy.broken_term:type_name -> clusterd.registry.Term
-	14, // 17: clusterd.registry.DatasetCopy.missing_snapshots:type_name -> clusterd.registry.DatasetCopy.MissingSnapshotsEntry
-	7,  // 18: clusterd.registry.DatasetCopy.set_back:type_name -> clusterd.registry.SetBack
-	2,  // 19: clusterd.registry.BackupOrder.ElsewhereEntry.value:type_name -> clusterd.registry.BackupOrder
-	20, // [20:20] is the sub-list for method output_type
-	20, // [20:20] is the sub-list for method input_type
-	20, // [20:20] is the sub-list for extension type_name
-	20, // [20:20] is the sub-list for extension extendee
-	0,  // [0:20] is the sub-list for field type_name
+	11, // 5: clusterd.registry.Dataset.unready:type_name -> clusterd.registry.Dataset.UnreadyEntry
+	12, // 6: clusterd.registry.Dataset.last_backups:type_name -> clusterd.registry.Dataset.LastBackupsEntry
+	5,  // 7: clusterd.registry.Dataset.held_since:type_name -> clusterd.registry.Term
+	5,  // 8: clusterd.registry.Dataset.held_until:type_name -> clusterd.registry.Term
+	13, // 9: clusterd.registry.Dataset.apart:type_name -> clusterd.registry.Dataset.ApartEntry
+	14, // 10: clusterd.registry.Dataset.sources:type_name -> clusterd.registry.Dataset.SourcesEntry
+	15, // 11: clusterd.registry.BackupOrder.elsewhere:type_name -> clusterd.registry.BackupOrder.ElsewhereEntry
+	5,  // 12: clusterd.registry.DatasetCopy.term:type_name -> clusterd.registry.Term
+	5,  // 13: clusterd.registry.DatasetCopy.holder_term:type_name -> clusterd.registry.Term
+	5,  // 14: clusterd.registry.DatasetCopy.live:type_name -> clusterd.registry.Term
+	16, // 15: clusterd.registry.DatasetCopy.standby_problems:type_name -> clusterd.registry.DatasetCopy.StandbyProblemsEntry
+	3,  // 16: clusterd.registry.DatasetCopy.backup:type_name -> clusterd.registry.BackupState
+	8,  // 17: clusterd.registry.DatasetCopy.holds:type_name -> clusterd.registry.Holds
+	5,  // 18: clusterd.registry.DatasetCopy.broken_term:type_name -> clusterd.registry.Term
+	17, // 19: clusterd.registry.DatasetCopy.missing_snapshots:type_name -> clusterd.registry.DatasetCopy.MissingSnapshotsEntry
+	7,  // 20: clusterd.registry.DatasetCopy.set_back:type_name -> clusterd.registry.SetBack
+	18, // 21: clusterd.registry.Holds.held:type_name -> clusterd.registry.Holds.HeldEntry
+	19, // 22: clusterd.registry.Holds.unchecked:type_name -> clusterd.registry.Holds.UncheckedEntry
+	2,  // 23: clusterd.registry.BackupOrder.ElsewhereEntry.value:type_name -> clusterd.registry.BackupOrder
+	24, // [24:24] is the sub-list for method output_type
+	24, // [24:24] is the sub-list for method input_type
+	24, // [24:24] is the sub-list for extension type_name
+	24, // [24:24] is the sub-list for extension extendee
+	0,  // [0:24] is the sub-list for field type_name
 }
 
 func init() { file_registry_dataset_proto_init() }
@@ -1408,7 +1594,7 @@ func file_registry_dataset_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_registry_dataset_proto_rawDesc), len(file_registry_dataset_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   14,
+			NumMessages:   19,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

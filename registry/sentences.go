@@ -37,6 +37,10 @@ const (
 	ReasonOvertaken = "another request took its place"
 	// ReasonAwaits begins the reason of a unit that its [StartOrder] holds back. That is no failure.
 	ReasonAwaits = "waits for its dependency "
+	// ReasonHeld begins the reason of a unit whose new volume has a name with backups. That is no failure.
+	ReasonHeld = "waits for a restore of volume "
+	// ReasonChecksBackups begins its reason until that is known.
+	ReasonChecksBackups = "looking for backups of the new volume "
 	// WhyFleetStop is the reason for a stop through fleet's API.
 	WhyFleetStop = "stopped through fleet's API"
 	// ChangeMove is the message of the event for an operator's move of a unit.

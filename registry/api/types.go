@@ -44,6 +44,8 @@ type Unit struct {
 	Revision registry.Revision `json:"revision,omitempty"`
 	// Stale is how old the answer is when the registry itself gave none.
 	Stale time.Duration `json:"staleNanoseconds,omitempty"`
+	// BackedUp says that its file has Backup=.
+	BackedUp bool `json:"backedUp,omitempty"`
 }
 
 // Rollout is a change of a launched unit that waits for its turn, or is watched

@@ -24,6 +24,8 @@ type Volume struct {
 	Used      time.Time          `json:"used,omitzero"`
 	// Replication is nil for a plain directory.
 	Replication *Replication `json:"replication,omitempty"`
+	// Backup is nil for a volume that has no backups, and is to have none.
+	Backup *BackupStatus `json:"backup,omitempty"`
 }
 
 // Volumes is a list, as Units is.
@@ -281,12 +283,16 @@ type DataProblem struct {
 	Empty bool          `json:"empty,omitempty"` // it is known to have been empty there at first
 	From  *MachineName  `json:"from,omitempty"`  // where the data is or was; nil for a duplicate
 	Bytes uint64        `json:"bytes,omitempty"` // that were lost; 0: not known
+	// Restore is the command that brings the volume back from its backup; empty: none is known.
+	Restore string `json:"restore,omitempty"`
 }
 
 // DataProblems is a list, sorted by volume.
 type DataProblems struct {
 	Problems []DataProblem `json:"problems"`
 	Copies   []CopyProblem `json:"copies,omitempty"` // which can't be acknowledged
+	// Backups are of the volumes that have any, or are to, whether or not they have problems.
+	Backups []BackupStatus `json:"backups,omitempty"`
 }
 
 // DataAcknowledgement names the volumes and directories whose problems need no more attention.
