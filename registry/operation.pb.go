@@ -453,7 +453,7 @@ type OperationPart struct {
 	state        protoimpl.MessageState `protogen:"open.v1"`
 	Volumes      []string               `protobuf:"bytes,1,rep,name=volumes,proto3" json:"volumes,omitempty"`
 	Machine      string                 `protobuf:"bytes,2,opt,name=machine,proto3" json:"machine,omitempty"` // that had them at the beginning
-	Source       string                 `protobuf:"bytes,3,opt,name=source,proto3" json:"source,omitempty"`   // the name of a snapshot, or the ID of a backup
+	Source       string                 `protobuf:"bytes,3,opt,name=source,proto3" json:"source,omitempty"`   // the name of a snapshot
 	Done         bool                   `protobuf:"varint,4,opt,name=done,proto3" json:"done,omitempty"`
 	Undone       bool                   `protobuf:"varint,5,opt,name=undone,proto3" json:"undone,omitempty"`
 	Term         uint64                 `protobuf:"varint,6,opt,name=term,proto3" json:"term,omitempty"`       // the dataset's, when that was done or undone
@@ -465,7 +465,7 @@ type OperationPart struct {
 	// Of a restore from backups.
 	Backups       []*PartBackup `protobuf:"bytes,120,rep,name=backups,proto3" json:"backups,omitempty"`                               // one for each volume
 	DownloadedOn  string        `protobuf:"bytes,121,opt,name=downloaded_on,json=downloadedOn,proto3" json:"downloaded_on,omitempty"` // the machine that has unpacked them beside the volumes
-	Lost          bool          `protobuf:"varint,122,opt,name=lost,proto3" json:"lost,omitempty"`                                    // no machine had the data at the beginning
+	Lost          bool          `protobuf:"varint,122,opt,name=lost,proto3" json:"lost,omitempty"`                                    // no machine had the data, and none has taken over yet
 	Plain         bool          `protobuf:"varint,123,opt,name=plain,proto3" json:"plain,omitempty"`                                  // the volumes were outside the pool at the beginning
 	Waiting       []string      `protobuf:"bytes,124,rep,name=waiting,proto3" json:"waiting,omitempty"`                               // units that can't have started, for lack of the data
 	unknownFields protoimpl.UnknownFields
@@ -623,7 +623,8 @@ type PartBackup struct {
 	Id            string                 `protobuf:"bytes,4,opt,name=id,proto3" json:"id,omitempty"`         // restic's; while unix_ms is 0, its beginning, or empty for the latest
 	UnixMs        int64                  `protobuf:"varint,5,opt,name=unix_ms,json=unixMs,proto3" json:"unix_ms,omitempty"`
 	SizeBytes     int64                  `protobuf:"varint,6,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"` // 0: not known
-	History       string                 `protobuf:"bytes,7,opt,name=history,proto3" json:"history,omitempty"`                       // that the volume's later backups continue
+	Tags          []string               `protobuf:"bytes,7,rep,name=tags,proto3" json:"tags,omitempty"`
+	LatestTags    []string               `protobuf:"bytes,8,rep,name=latest_tags,json=latestTags,proto3" json:"latest_tags,omitempty"` // of the latest backup, which the volume's next one follows
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -700,11 +701,18 @@ func (x *PartBackup) GetSizeBytes() int64 {
 	return 0
 }
 
-func (x *PartBackup) GetHistory() string {
+func (x *PartBackup) GetTags() []string {
 	if x != nil {
-		return x.History
+		return x.Tags
 	}
-	return ""
+	return nil
+}
+
+func (x *PartBackup) GetLatestTags() []string {
+	if x != nil {
+		return x.LatestTags
+	}
+	return nil
 }
 
 // SpareCopy is a copy of a plain volume that does not count as the volume: the target's until a
@@ -831,7 +839,7 @@ const file_registry_operation_proto_rawDesc = "" +
 	"\rdownloaded_on\x18y \x01(\tR\fdownloadedOn\x12\x12\n" +
 	"\x04lost\x18z \x01(\bR\x04lost\x12\x14\n" +
 	"\x05plain\x18{ \x01(\bR\x05plain\x12\x18\n" +
-	"\awaiting\x18| \x03(\tR\awaiting\"\xae\x01\n" +
+	"\awaiting\x18| \x03(\tR\awaiting\"\xc9\x01\n" +
 	"\n" +
 	"PartBackup\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x0e\n" +
@@ -840,8 +848,10 @@ const file_registry_operation_proto_rawDesc = "" +
 	"\x02id\x18\x04 \x01(\tR\x02id\x12\x17\n" +
 	"\aunix_ms\x18\x05 \x01(\x03R\x06unixMs\x12\x1d\n" +
 	"\n" +
-	"size_bytes\x18\x06 \x01(\x03R\tsizeBytes\x12\x18\n" +
-	"\ahistory\x18\a \x01(\tR\ahistory\"=\n" +
+	"size_bytes\x18\x06 \x01(\x03R\tsizeBytes\x12\x12\n" +
+	"\x04tags\x18\a \x03(\tR\x04tags\x12\x1f\n" +
+	"\vlatest_tags\x18\b \x03(\tR\n" +
+	"latestTags\"=\n" +
 	"\tSpareCopy\x12\x18\n" +
 	"\amachine\x18\x01 \x01(\tR\amachine\x12\x16\n" +
 	"\x06volume\x18\x02 \x01(\tR\x06volume*\xa2\x01\n" +
