@@ -13,6 +13,9 @@ const PoolBtrfs = "btrfs"
 // CopiesPort is the TCP port at which standbys receive snapshots.
 const CopiesPort = 7427
 
+// RepositoriesPrefix is followed by the hash of a [Repository]'s location.
+const RepositoriesPrefix = "repositories/"
+
 func DatasetKey(name string) string    { return DatasetsPrefix + name }
 func CopiesOf(m MachineID) string      { return CopiesPrefix + string(m) + "/" }
 func CopyOrdersOf(m MachineID) string  { return CopiesOf(m) + "orders/" }

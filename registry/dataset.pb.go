@@ -521,6 +521,7 @@ type BackupOrder struct {
 	Unit          string                  `protobuf:"bytes,2,opt,name=unit,proto3" json:"unit,omitempty"`                                                                                      // with which the holder gets the secret
 	Secret        string                  `protobuf:"bytes,3,opt,name=secret,proto3" json:"secret,omitempty"`                                                                                  // its name
 	Elsewhere     map[string]*BackupOrder `protobuf:"bytes,40,rep,name=elsewhere,proto3" json:"elsewhere,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // the unit and secret of volumes that have another repository
+	Keep          map[string]*BackupKeep  `protobuf:"bytes,110,rep,name=keep,proto3" json:"keep,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`          // by volume; one without an entry keeps all its backups
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -583,6 +584,152 @@ func (x *BackupOrder) GetElsewhere() map[string]*BackupOrder {
 	return nil
 }
 
+func (x *BackupOrder) GetKeep() map[string]*BackupKeep {
+	if x != nil {
+		return x.Keep
+	}
+	return nil
+}
+
+// BackupKeep is what BackupKeep= asks.
+type BackupKeep struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Daily         uint32                 `protobuf:"varint,1,opt,name=daily,proto3" json:"daily,omitempty"`
+	Weekly        uint32                 `protobuf:"varint,2,opt,name=weekly,proto3" json:"weekly,omitempty"`
+	Monthly       uint32                 `protobuf:"varint,3,opt,name=monthly,proto3" json:"monthly,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupKeep) Reset() {
+	*x = BackupKeep{}
+	mi := &file_registry_dataset_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupKeep) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupKeep) ProtoMessage() {}
+
+func (x *BackupKeep) ProtoReflect() protoreflect.Message {
+	mi := &file_registry_dataset_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupKeep.ProtoReflect.Descriptor instead.
+func (*BackupKeep) Descriptor() ([]byte, []int) {
+	return file_registry_dataset_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *BackupKeep) GetDaily() uint32 {
+	if x != nil {
+		return x.Daily
+	}
+	return 0
+}
+
+func (x *BackupKeep) GetWeekly() uint32 {
+	if x != nil {
+		return x.Weekly
+	}
+	return 0
+}
+
+func (x *BackupKeep) GetMonthly() uint32 {
+	if x != nil {
+		return x.Monthly
+	}
+	return 0
+}
+
+// Repository is kept under repositories/<hash of its location>. It says which restic repository
+// belongs there, and lets one machine at a time create it.
+type Repository struct {
+	state              protoimpl.MessageState `protogen:"open.v1"`
+	Version            uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
+	Id                 string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`                                                                                                       // restic's, of a repository that all machines reach
+	LocalIds           map[string]string      `protobuf:"bytes,3,rep,name=local_ids,json=localIds,proto3" json:"local_ids,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by machine, of a directory on its own disk
+	Creator            string                 `protobuf:"bytes,4,opt,name=creator,proto3" json:"creator,omitempty"`                                                                                             // the machine and program that may create it now
+	CreatorUntilUnixMs int64                  `protobuf:"varint,5,opt,name=creator_until_unix_ms,json=creatorUntilUnixMs,proto3" json:"creator_until_unix_ms,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
+}
+
+func (x *Repository) Reset() {
+	*x = Repository{}
+	mi := &file_registry_dataset_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Repository) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Repository) ProtoMessage() {}
+
+func (x *Repository) ProtoReflect() protoreflect.Message {
+	mi := &file_registry_dataset_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Repository.ProtoReflect.Descriptor instead.
+func (*Repository) Descriptor() ([]byte, []int) {
+	return file_registry_dataset_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Repository) GetVersion() uint32 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *Repository) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *Repository) GetLocalIds() map[string]string {
+	if x != nil {
+		return x.LocalIds
+	}
+	return nil
+}
+
+func (x *Repository) GetCreator() string {
+	if x != nil {
+		return x.Creator
+	}
+	return ""
+}
+
+func (x *Repository) GetCreatorUntilUnixMs() int64 {
+	if x != nil {
+		return x.CreatorUntilUnixMs
+	}
+	return 0
+}
+
 // BackupState is what one machine knows of a dataset's backups.
 type BackupState struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -590,13 +737,18 @@ type BackupState struct {
 	DueUnixMs     int64                  `protobuf:"varint,2,opt,name=due_unix_ms,json=dueUnixMs,proto3" json:"due_unix_ms,omitempty"`    // 0: the volumes have had no data yet
 	Failure       string                 `protobuf:"bytes,3,opt,name=failure,proto3" json:"failure,omitempty"`                            // of the last attempt; empty: it succeeded
 	FailedUnixMs  int64                  `protobuf:"varint,4,opt,name=failed_unix_ms,json=failedUnixMs,proto3" json:"failed_unix_ms,omitempty"`
+	Next          string                 `protobuf:"bytes,110,opt,name=next,proto3" json:"next,omitempty"`                                        // the command that ends the failure; empty: another attempt
+	Warning       string                 `protobuf:"bytes,111,opt,name=warning,proto3" json:"warning,omitempty"`                                  // why the last backup may not help after a loss
+	Volumes       []string               `protobuf:"bytes,112,rep,name=volumes,proto3" json:"volumes,omitempty"`                                  // that had files in the last complete one
+	Identified    bool                   `protobuf:"varint,114,opt,name=identified,proto3" json:"identified,omitempty"`                           // the cluster has a record of that one's repository, unlike in an older release
+	ExpiryFailure string                 `protobuf:"bytes,113,opt,name=expiry_failure,json=expiryFailure,proto3" json:"expiry_failure,omitempty"` // why old backups were not deleted
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *BackupState) Reset() {
 	*x = BackupState{}
-	mi := &file_registry_dataset_proto_msgTypes[2]
+	mi := &file_registry_dataset_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -608,7 +760,7 @@ func (x *BackupState) String() string {
 func (*BackupState) ProtoMessage() {}
 
 func (x *BackupState) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_dataset_proto_msgTypes[2]
+	mi := &file_registry_dataset_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -621,7 +773,7 @@ func (x *BackupState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupState.ProtoReflect.Descriptor instead.
 func (*BackupState) Descriptor() ([]byte, []int) {
-	return file_registry_dataset_proto_rawDescGZIP(), []int{2}
+	return file_registry_dataset_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *BackupState) GetLastUnixMs() int64 {
@@ -652,6 +804,41 @@ func (x *BackupState) GetFailedUnixMs() int64 {
 	return 0
 }
 
+func (x *BackupState) GetNext() string {
+	if x != nil {
+		return x.Next
+	}
+	return ""
+}
+
+func (x *BackupState) GetWarning() string {
+	if x != nil {
+		return x.Warning
+	}
+	return ""
+}
+
+func (x *BackupState) GetVolumes() []string {
+	if x != nil {
+		return x.Volumes
+	}
+	return nil
+}
+
+func (x *BackupState) GetIdentified() bool {
+	if x != nil {
+		return x.Identified
+	}
+	return false
+}
+
+func (x *BackupState) GetExpiryFailure() string {
+	if x != nil {
+		return x.ExpiryFailure
+	}
+	return ""
+}
+
 // Rescue gives a dataset whose copies are all lost a holder that fills it from backups.
 type Rescue struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -664,7 +851,7 @@ type Rescue struct {
 
 func (x *Rescue) Reset() {
 	*x = Rescue{}
-	mi := &file_registry_dataset_proto_msgTypes[3]
+	mi := &file_registry_dataset_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -676,7 +863,7 @@ func (x *Rescue) String() string {
 func (*Rescue) ProtoMessage() {}
 
 func (x *Rescue) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_dataset_proto_msgTypes[3]
+	mi := &file_registry_dataset_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -689,7 +876,7 @@ func (x *Rescue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rescue.ProtoReflect.Descriptor instead.
 func (*Rescue) Descriptor() ([]byte, []int) {
-	return file_registry_dataset_proto_rawDescGZIP(), []int{3}
+	return file_registry_dataset_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Rescue) GetMachine() string {
@@ -724,7 +911,7 @@ type Term struct {
 
 func (x *Term) Reset() {
 	*x = Term{}
-	mi := &file_registry_dataset_proto_msgTypes[4]
+	mi := &file_registry_dataset_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -736,7 +923,7 @@ func (x *Term) String() string {
 func (*Term) ProtoMessage() {}
 
 func (x *Term) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_dataset_proto_msgTypes[4]
+	mi := &file_registry_dataset_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -749,7 +936,7 @@ func (x *Term) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Term.ProtoReflect.Descriptor instead.
 func (*Term) Descriptor() ([]byte, []int) {
-	return file_registry_dataset_proto_rawDescGZIP(), []int{4}
+	return file_registry_dataset_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Term) GetEpoch() uint64 {
@@ -822,7 +1009,7 @@ type DatasetCopy struct {
 
 func (x *DatasetCopy) Reset() {
 	*x = DatasetCopy{}
-	mi := &file_registry_dataset_proto_msgTypes[5]
+	mi := &file_registry_dataset_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -834,7 +1021,7 @@ func (x *DatasetCopy) String() string {
 func (*DatasetCopy) ProtoMessage() {}
 
 func (x *DatasetCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_dataset_proto_msgTypes[5]
+	mi := &file_registry_dataset_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -847,7 +1034,7 @@ func (x *DatasetCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DatasetCopy.ProtoReflect.Descriptor instead.
 func (*DatasetCopy) Descriptor() ([]byte, []int) {
-	return file_registry_dataset_proto_rawDescGZIP(), []int{5}
+	return file_registry_dataset_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *DatasetCopy) GetVersion() uint32 {
@@ -1163,7 +1350,7 @@ type SetBack struct {
 
 func (x *SetBack) Reset() {
 	*x = SetBack{}
-	mi := &file_registry_dataset_proto_msgTypes[6]
+	mi := &file_registry_dataset_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1175,7 +1362,7 @@ func (x *SetBack) String() string {
 func (*SetBack) ProtoMessage() {}
 
 func (x *SetBack) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_dataset_proto_msgTypes[6]
+	mi := &file_registry_dataset_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1188,7 +1375,7 @@ func (x *SetBack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetBack.ProtoReflect.Descriptor instead.
 func (*SetBack) Descriptor() ([]byte, []int) {
-	return file_registry_dataset_proto_rawDescGZIP(), []int{6}
+	return file_registry_dataset_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *SetBack) GetStandby() string {
@@ -1225,7 +1412,7 @@ type Holds struct {
 
 func (x *Holds) Reset() {
 	*x = Holds{}
-	mi := &file_registry_dataset_proto_msgTypes[7]
+	mi := &file_registry_dataset_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1237,7 +1424,7 @@ func (x *Holds) String() string {
 func (*Holds) ProtoMessage() {}
 
 func (x *Holds) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_dataset_proto_msgTypes[7]
+	mi := &file_registry_dataset_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1250,7 +1437,7 @@ func (x *Holds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Holds.ProtoReflect.Descriptor instead.
 func (*Holds) Descriptor() ([]byte, []int) {
-	return file_registry_dataset_proto_rawDescGZIP(), []int{7}
+	return file_registry_dataset_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Holds) GetChecking() []string {
@@ -1293,7 +1480,7 @@ type Discarded struct {
 
 func (x *Discarded) Reset() {
 	*x = Discarded{}
-	mi := &file_registry_dataset_proto_msgTypes[8]
+	mi := &file_registry_dataset_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1305,7 +1492,7 @@ func (x *Discarded) String() string {
 func (*Discarded) ProtoMessage() {}
 
 func (x *Discarded) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_dataset_proto_msgTypes[8]
+	mi := &file_registry_dataset_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1318,7 +1505,7 @@ func (x *Discarded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Discarded.ProtoReflect.Descriptor instead.
 func (*Discarded) Descriptor() ([]byte, []int) {
-	return file_registry_dataset_proto_rawDescGZIP(), []int{8}
+	return file_registry_dataset_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Discarded) GetVersion() uint32 {
@@ -1412,21 +1599,47 @@ const file_registry_dataset_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
 	"\fSourcesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x82\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x98\x03\n" +
 	"\vBackupOrder\x12\x1c\n" +
 	"\tcalendars\x18\x01 \x03(\tR\tcalendars\x12\x12\n" +
 	"\x04unit\x18\x02 \x01(\tR\x04unit\x12\x16\n" +
 	"\x06secret\x18\x03 \x01(\tR\x06secret\x12K\n" +
-	"\telsewhere\x18( \x03(\v2-.clusterd.registry.BackupOrder.ElsewhereEntryR\telsewhere\x1a\\\n" +
+	"\telsewhere\x18( \x03(\v2-.clusterd.registry.BackupOrder.ElsewhereEntryR\telsewhere\x12<\n" +
+	"\x04keep\x18n \x03(\v2(.clusterd.registry.BackupOrder.KeepEntryR\x04keep\x1a\\\n" +
 	"\x0eElsewhereEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x124\n" +
-	"\x05value\x18\x02 \x01(\v2\x1e.clusterd.registry.BackupOrderR\x05value:\x028\x01\"\x8f\x01\n" +
+	"\x05value\x18\x02 \x01(\v2\x1e.clusterd.registry.BackupOrderR\x05value:\x028\x01\x1aV\n" +
+	"\tKeepEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x123\n" +
+	"\x05value\x18\x02 \x01(\v2\x1d.clusterd.registry.BackupKeepR\x05value:\x028\x01\"T\n" +
+	"\n" +
+	"BackupKeep\x12\x14\n" +
+	"\x05daily\x18\x01 \x01(\rR\x05daily\x12\x16\n" +
+	"\x06weekly\x18\x02 \x01(\rR\x06weekly\x12\x18\n" +
+	"\amonthly\x18\x03 \x01(\rR\amonthly\"\x8a\x02\n" +
+	"\n" +
+	"Repository\x12\x18\n" +
+	"\aversion\x18\x01 \x01(\rR\aversion\x12\x0e\n" +
+	"\x02id\x18\x02 \x01(\tR\x02id\x12H\n" +
+	"\tlocal_ids\x18\x03 \x03(\v2+.clusterd.registry.Repository.LocalIdsEntryR\blocalIds\x12\x18\n" +
+	"\acreator\x18\x04 \x01(\tR\acreator\x121\n" +
+	"\x15creator_until_unix_ms\x18\x05 \x01(\x03R\x12creatorUntilUnixMs\x1a;\n" +
+	"\rLocalIdsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x9e\x02\n" +
 	"\vBackupState\x12 \n" +
 	"\flast_unix_ms\x18\x01 \x01(\x03R\n" +
 	"lastUnixMs\x12\x1e\n" +
 	"\vdue_unix_ms\x18\x02 \x01(\x03R\tdueUnixMs\x12\x18\n" +
 	"\afailure\x18\x03 \x01(\tR\afailure\x12$\n" +
-	"\x0efailed_unix_ms\x18\x04 \x01(\x03R\ffailedUnixMs\"T\n" +
+	"\x0efailed_unix_ms\x18\x04 \x01(\x03R\ffailedUnixMs\x12\x12\n" +
+	"\x04next\x18n \x01(\tR\x04next\x12\x18\n" +
+	"\awarning\x18o \x01(\tR\awarning\x12\x18\n" +
+	"\avolumes\x18p \x03(\tR\avolumes\x12\x1e\n" +
+	"\n" +
+	"identified\x18r \x01(\bR\n" +
+	"identified\x12%\n" +
+	"\x0eexpiry_failure\x18q \x01(\tR\rexpiryFailure\"T\n" +
 	"\x06Rescue\x12\x18\n" +
 	"\amachine\x18\x01 \x01(\tR\amachine\x12\x1a\n" +
 	"\bobstacle\x18\x02 \x01(\tR\bobstacle\x12\x14\n" +
@@ -1528,59 +1741,66 @@ func file_registry_dataset_proto_rawDescGZIP() []byte {
 }
 
 var file_registry_dataset_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_registry_dataset_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
+var file_registry_dataset_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
 var file_registry_dataset_proto_goTypes = []any{
 	(DatasetPhase)(0),   // 0: clusterd.registry.DatasetPhase
 	(*Dataset)(nil),     // 1: clusterd.registry.Dataset
 	(*BackupOrder)(nil), // 2: clusterd.registry.BackupOrder
-	(*BackupState)(nil), // 3: clusterd.registry.BackupState
-	(*Rescue)(nil),      // 4: clusterd.registry.Rescue
-	(*Term)(nil),        // 5: clusterd.registry.Term
-	(*DatasetCopy)(nil), // 6: clusterd.registry.DatasetCopy
-	(*SetBack)(nil),     // 7: clusterd.registry.SetBack
-	(*Holds)(nil),       // 8: clusterd.registry.Holds
-	(*Discarded)(nil),   // 9: clusterd.registry.Discarded
-	nil,                 // 10: clusterd.registry.Dataset.AddressesEntry
-	nil,                 // 11: clusterd.registry.Dataset.UnreadyEntry
-	nil,                 // 12: clusterd.registry.Dataset.LastBackupsEntry
-	nil,                 // 13: clusterd.registry.Dataset.ApartEntry
-	nil,                 // 14: clusterd.registry.Dataset.SourcesEntry
-	nil,                 // 15: clusterd.registry.BackupOrder.ElsewhereEntry
-	nil,                 // 16: clusterd.registry.DatasetCopy.StandbyProblemsEntry
-	nil,                 // 17: clusterd.registry.DatasetCopy.MissingSnapshotsEntry
-	nil,                 // 18: clusterd.registry.Holds.HeldEntry
-	nil,                 // 19: clusterd.registry.Holds.UncheckedEntry
+	(*BackupKeep)(nil),  // 3: clusterd.registry.BackupKeep
+	(*Repository)(nil),  // 4: clusterd.registry.Repository
+	(*BackupState)(nil), // 5: clusterd.registry.BackupState
+	(*Rescue)(nil),      // 6: clusterd.registry.Rescue
+	(*Term)(nil),        // 7: clusterd.registry.Term
+	(*DatasetCopy)(nil), // 8: clusterd.registry.DatasetCopy
+	(*SetBack)(nil),     // 9: clusterd.registry.SetBack
+	(*Holds)(nil),       // 10: clusterd.registry.Holds
+	(*Discarded)(nil),   // 11: clusterd.registry.Discarded
+	nil,                 // 12: clusterd.registry.Dataset.AddressesEntry
+	nil,                 // 13: clusterd.registry.Dataset.UnreadyEntry
+	nil,                 // 14: clusterd.registry.Dataset.LastBackupsEntry
+	nil,                 // 15: clusterd.registry.Dataset.ApartEntry
+	nil,                 // 16: clusterd.registry.Dataset.SourcesEntry
+	nil,                 // 17: clusterd.registry.BackupOrder.ElsewhereEntry
+	nil,                 // 18: clusterd.registry.BackupOrder.KeepEntry
+	nil,                 // 19: clusterd.registry.Repository.LocalIdsEntry
+	nil,                 // 20: clusterd.registry.DatasetCopy.StandbyProblemsEntry
+	nil,                 // 21: clusterd.registry.DatasetCopy.MissingSnapshotsEntry
+	nil,                 // 22: clusterd.registry.Holds.HeldEntry
+	nil,                 // 23: clusterd.registry.Holds.UncheckedEntry
 }
 var file_registry_dataset_proto_depIdxs = []int32{
-	5,  // 0: clusterd.registry.Dataset.term:type_name -> clusterd.registry.Term
+	7,  // 0: clusterd.registry.Dataset.term:type_name -> clusterd.registry.Term
 	0,  // 1: clusterd.registry.Dataset.phase:type_name -> clusterd.registry.DatasetPhase
-	10, // 2: clusterd.registry.Dataset.addresses:type_name -> clusterd.registry.Dataset.AddressesEntry
+	12, // 2: clusterd.registry.Dataset.addresses:type_name -> clusterd.registry.Dataset.AddressesEntry
 	2,  // 3: clusterd.registry.Dataset.backup:type_name -> clusterd.registry.BackupOrder
-	4,  // 4: clusterd.registry.Dataset.rescue:type_name -> clusterd.registry.Rescue
-	11, // 5: clusterd.registry.Dataset.unready:type_name -> clusterd.registry.Dataset.UnreadyEntry
-	12, // 6: clusterd.registry.Dataset.last_backups:type_name -> clusterd.registry.Dataset.LastBackupsEntry
-	5,  // 7: clusterd.registry.Dataset.held_since:type_name -> clusterd.registry.Term
-	5,  // 8: clusterd.registry.Dataset.held_until:type_name -> clusterd.registry.Term
-	13, // 9: clusterd.registry.Dataset.apart:type_name -> clusterd.registry.Dataset.ApartEntry
-	14, // 10: clusterd.registry.Dataset.sources:type_name -> clusterd.registry.Dataset.SourcesEntry
-	15, // 11: clusterd.registry.BackupOrder.elsewhere:type_name -> clusterd.registry.BackupOrder.ElsewhereEntry
-	5,  // 12: clusterd.registry.DatasetCopy.term:type_name -> clusterd.registry.Term
-	5,  // 13: clusterd.registry.DatasetCopy.holder_term:type_name -> clusterd.registry.Term
-	5,  // 14: clusterd.registry.DatasetCopy.live:type_name -> clusterd.registry.Term
-	16, // 15: clusterd.registry.DatasetCopy.standby_problems:type_name -> clusterd.registry.DatasetCopy.StandbyProblemsEntry
-	3,  // 16: clusterd.registry.DatasetCopy.backup:type_name -> clusterd.registry.BackupState
-	8,  // 17: clusterd.registry.DatasetCopy.holds:type_name -> clusterd.registry.Holds
-	5,  // 18: clusterd.registry.DatasetCopy.broken_term:type_name -> clusterd.registry.Term
-	17, // 19: clusterd.registry.DatasetCopy.missing_snapshots:type_name -> clusterd.registry.DatasetCopy.MissingSnapshotsEntry
-	7,  // 20: clusterd.registry.DatasetCopy.set_back:type_name -> clusterd.registry.SetBack
-	18, // 21: clusterd.registry.Holds.held:type_name -> clusterd.registry.Holds.HeldEntry
-	19, // 22: clusterd.registry.Holds.unchecked:type_name -> clusterd.registry.Holds.UncheckedEntry
-	2,  // 23: clusterd.registry.BackupOrder.ElsewhereEntry.value:type_name -> clusterd.registry.BackupOrder
-	24, // [24:24] is the sub-list for method output_type
-	24, // [24:24] is the sub-list for method input_type
-	24, // [24:24] is the sub-list for extension type_name
-	24, // [24:24] is the sub-list for extension extendee
-	0,  // [0:24] is the sub-list for field type_name
+	6,  // 4: clusterd.registry.Dataset.rescue:type_name -> clusterd.registry.Rescue
+	13, // 5: clusterd.registry.Dataset.unready:type_name -> clusterd.registry.Dataset.UnreadyEntry
+	14, // 6: clusterd.registry.Dataset.last_backups:type_name -> clusterd.registry.Dataset.LastBackupsEntry
+	7,  // 7: clusterd.registry.Dataset.held_since:type_name -> clusterd.registry.Term
+	7,  // 8: clusterd.registry.Dataset.held_until:type_name -> clusterd.registry.Term
+	15, // 9: clusterd.registry.Dataset.apart:type_name -> clusterd.registry.Dataset.ApartEntry
+	16, // 10: clusterd.registry.Dataset.sources:type_name -> clusterd.registry.Dataset.SourcesEntry
+	17, // 11: clusterd.registry.BackupOrder.elsewhere:type_name -> clusterd.registry.BackupOrder.ElsewhereEntry
+	18, // 12: clusterd.registry.BackupOrder.keep:type_name -> clusterd.registry.BackupOrder.KeepEntry
+	19, // 13: clusterd.registry.Repository.local_ids:type_name -> clusterd.registry.Repository.LocalIdsEntry
+	7,  // 14: clusterd.registry.DatasetCopy.term:type_name -> clusterd.registry.Term
+	7,  // 15: clusterd.registry.DatasetCopy.holder_term:type_name -> clusterd.registry.Term
+	7,  // 16: clusterd.registry.DatasetCopy.live:type_name -> clusterd.registry.Term
+	20, // 17: clusterd.registry.DatasetCopy.standby_problems:type_name -> clusterd.registry.DatasetCopy.StandbyProblemsEntry
+	5,  // 18: clusterd.registry.DatasetCopy.backup:type_name -> clusterd.registry.BackupState
+	10, // 19: clusterd.registry.DatasetCopy.holds:type_name -> clusterd.registry.Holds
+	7,  // 20: clusterd.registry.DatasetCopy.broken_term:type_name -> clusterd.registry.Term
+	21, // 21: clusterd.registry.DatasetCopy.missing_snapshots:type_name -> clusterd.registry.DatasetCopy.MissingSnapshotsEntry
+	9,  // 22: clusterd.registry.DatasetCopy.set_back:type_name -> clusterd.registry.SetBack
+	22, // 23: clusterd.registry.Holds.held:type_name -> clusterd.registry.Holds.HeldEntry
+	23, // 24: clusterd.registry.Holds.unchecked:type_name -> clusterd.registry.Holds.UncheckedEntry
+	2,  // 25: clusterd.registry.BackupOrder.ElsewhereEntry.value:type_name -> clusterd.registry.BackupOrder
+	3,  // 26: clusterd.registry.BackupOrder.KeepEntry.value:type_name -> clusterd.registry.BackupKeep
+	27, // [27:27] is the sub-list for method output_type
+	27, // [27:27] is the sub-list for method input_type
+	27, // [27:27] is the sub-list for extension type_name
+	27, // [27:27] is the sub-list for extension extendee
+	0,  // [0:27] is the sub-list for field type_name
 }
 
 func init() { file_registry_dataset_proto_init() }
@@ -1594,7 +1814,7 @@ func file_registry_dataset_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_registry_dataset_proto_rawDesc), len(file_registry_dataset_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   19,
+			NumMessages:   23,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"errors"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/clusterd/clusterd/unit/option"
 )
 
-const backupSecretDefault = "backup"
+// BackupSecretDefault is the secret of a unit without BackupSecret=.
+const BackupSecretDefault = "backup"
 
 // Backup is what a unit asks with Backup= and BackupSecret=. The zero value asks nothing.
 type Backup struct {
@@ -51,6 +53,39 @@ func backupSecretKey() option.Key[string] {
 		})
 }
 
+// BackupKeep is for how many days, weeks and months the last backup is kept. The zero value keeps all.
+type BackupKeep struct{ Daily, Weekly, Monthly uint32 }
+
+func backupKeepKey() option.Key[BackupKeep] {
+	return option.New("BackupKeep", option.WholeValue, option.NoRestart, "daily=7 weekly=4 monthly=12",
+		"With `Backup=`: keeps the last backup of so many days, weeks and months, and deletes the others. The default is to keep all.",
+		func(_ BackupKeep, w option.Word) (BackupKeep, error) { return ParseBackupKeep(w.Text) })
+}
+
+// ParseBackupKeep reads a value such as "daily=7 monthly=12".
+func ParseBackupKeep(text string) (keep BackupKeep, err error) {
+	counts := map[string]*uint32{"daily": &keep.Daily, "weekly": &keep.Weekly, "monthly": &keep.Monthly}
+	for word := range strings.FieldsSeq(text) {
+		period, number, _ := strings.Cut(word, "=")
+		count, err := strconv.ParseUint(number, 10, 16)
+		switch {
+		case counts[period] == nil:
+			return BackupKeep{}, errors.New("it takes daily=, weekly= and monthly=, each at most once")
+		case err != nil || count == 0:
+			return BackupKeep{}, errors.New(period + "= needs a count from 1 to 65535")
+		}
+		*counts[period] = uint32(count)
+		delete(counts, period)
+	}
+	return keep, nil
+}
+
+// BackupKeep returns what BackupKeep= says.
+func (o *Options) BackupKeep() BackupKeep {
+	keep, _ := OptionValue(o, backupKeepKey())
+	return keep
+}
+
 // Backup returns what Backup= and BackupSecret= say.
 func (o *Options) Backup() Backup {
 	calendar, set := OptionValue(o, backupKey())
@@ -58,7 +93,7 @@ func (o *Options) Backup() Backup {
 		return Backup{}
 	}
 	secret, _ := OptionValue(o, backupSecretKey())
-	return Backup{calendar, cmp.Or(secret, backupSecretDefault)}
+	return Backup{calendar, cmp.Or(secret, BackupSecretDefault)}
 }
 
 // backupLine is 0 if the unit asks for no backups.
@@ -73,8 +108,10 @@ func (r *optionReader) backupLine() int {
 // checkBackup refuses what Backup= can't work with, beyond what replicate refuses.
 func (r *optionReader) checkBackup() {
 	_, asked := r.features["Backup"]
-	if at := r.line("BackupSecret"); at != 0 && !r.file.mentionsBackup() {
-		r.fail(at, "BackupSecret= has no effect without Backup=", "add Backup=daily, or take it out")
+	for _, key := range []string{"BackupSecret", "BackupKeep"} {
+		if at := r.line(key); at != 0 && !r.file.mentionsBackup() {
+			r.fail(at, key+"= has no effect without Backup=", "add Backup=daily, or take it out")
+		}
 	}
 	if asked && r.Global {
 		r.fail(r.backupLine(), "Backup= needs one holder for each volume, and a unit with Global= runs on every machine", "take one of them out")

@@ -62,6 +62,9 @@ func (f *File) Claims(n Name) []Claim {
 		}
 	}
 	for _, s := range f.Secrets(n) {
+		if s.ForBackup && f.AppliedAs() != "" {
+			continue // a copy shares the repository, where its volumes have their own names
+		}
 		all = append(all, Claim{ClaimSecret, s.Name, s.Line})
 	}
 	if called, ok := n.Called(); ok {

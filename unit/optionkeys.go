@@ -91,6 +91,7 @@ var optionKeys = sync.OnceValue(func() optionTable {
 			each((*optionReader).readMaxLoss), func(r *optionReader) { r.maxLoss = 0 }),
 		feature(backupKey()),
 		feature(backupSecretKey()),
+		feature(backupKeepKey()),
 		feature(dataMaxKey()),
 	}
 })

@@ -28,7 +28,7 @@ func TestEveryOptionKeyDoesWhatItsRowSays(t *testing.T) {
 		return fmt.Sprintf("%+v, %v", o, err)
 	}
 	for i, k := range optionKeys() {
-		needed = map[string]string{"MaxLoss": "Copies=2\n", "BackupSecret": "Backup=daily\n"}[k.Name]
+		needed = map[string]string{"MaxLoss": "Copies=2\n", "BackupSecret": "Backup=daily\n", "BackupKeep": "Backup=daily\n"}[k.Name]
 		if optionKeys().find(k.Name) != &optionKeys()[i] {
 			t.Errorf("%s= is in the table twice", k.Name)
 		}

@@ -23,6 +23,10 @@ type BackupRequest struct {
 	Volume  string `json:"volume,omitempty"` // the control machine fills it in
 	// Supersede lets the volume follow the backups of another volume with its name.
 	Supersede bool `json:"supersede,omitempty"`
+	// TakeOver lets the volumes continue the backups of another cluster.
+	TakeOver bool `json:"takeOver,omitempty"`
+	// NewRepository accepts or creates a repository in place of the one that the cluster knows.
+	NewRepository bool `json:"newRepository,omitempty"`
 }
 
 // BackupRestore asks that a volume be filled from a backup.
@@ -65,4 +69,5 @@ type VolumeBackup struct {
 type VolumeBackups struct {
 	UnderWay bool           `json:"underWay,omitempty"` // the rest is not known yet
 	Backups  []VolumeBackup `json:"backups"`
+	Warning  string         `json:"warning,omitempty"` // why they may not help after a loss
 }
