@@ -267,15 +267,17 @@ func (p *powerCuts) awaitReplicated(volume string) {
 
 // backup sends a volume to a repository on its own machine's disk, which is sometimes new.
 func (p *powerCuts) backup() operation {
+	args := []string{"volume", "backup", "archive"}
 	if p.expected["archive"] == "" {
 		p.ctl("secret", "set", "backup", p.file("backup.env", "RESTIC_REPOSITORY=/var/backups/repo\nRESTIC_PASSWORD=horse\n"))
 	} else if p.oneIn(4) {
 		p.must(p.holderOf("archive"), "sh", "-ec", "rm -r /var/backups/repo; sync -f /var")
+		args = append(args, "--new-repository")
 	}
 	p.addData("archive", "Backup=yearly\n")
 	holder := p.holderOf("archive")
 	return operation{
-		args: []string{"volume", "backup", "archive"}, machines: []string{holder},
+		args: args, machines: []string{holder},
 		check: func(stdout string) {
 			_, id, _ := strings.Cut(stdout, "backed up as ")
 			p.must(holder, "sh", "-ec", fmt.Sprintf(`cd $(mktemp -d)

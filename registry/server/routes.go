@@ -34,6 +34,7 @@ import (
 	"github.com/clusterd/clusterd/registry/server/ports"
 	"github.com/clusterd/clusterd/registry/server/receivers"
 	"github.com/clusterd/clusterd/registry/server/releases"
+	"github.com/clusterd/clusterd/registry/server/repositories"
 	"github.com/clusterd/clusterd/registry/server/secrets"
 	"github.com/clusterd/clusterd/registry/server/sessions"
 	"github.com/clusterd/clusterd/registry/server/snapshots"
@@ -82,6 +83,7 @@ func (s *Server) routes(c *Control, e, seen *handler.Env, w *handler.Writer) []h
 		reaches.Routes(s.Paths, s.MachineAt),
 		receivers.Routes(seen, w, receiver.Sender{Authority: c.Authority, Deliver: c.Deliver}),
 		releases.Routes(applier),
+		repositories.Routes(e, w),
 		routes.Routes(e, seen, c.ingress, c.certificatesOf, setup.AddressProblems(e, remote, s.Ingress)),
 		secrets.Routes(e, seen, w, c.Authority, applier.Write),
 		sessions.Handlers{Env: e, Writer: w}.Routes(),

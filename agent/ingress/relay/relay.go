@@ -1,6 +1,7 @@
 package relay
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/json"
@@ -30,6 +31,7 @@ const silenceMax = api.WatchBeat * 3 / 2
 type Relay struct {
 	Endpoints func() []string // of the control machines, the preferred one first
 	TLS       *tls.Config
+	Prefix    string // of the paths that it passes on; empty: the proxy's
 
 	mu        sync.Mutex
 	endpoints []string    // of client
@@ -42,13 +44,13 @@ type Relay struct {
 func (r *Relay) Serve(ctx context.Context, socket string) error {
 	l, err := listen(socket)
 	if err != nil {
-		return fmt.Errorf("listen for the ingress: %w", err)
+		return fmt.Errorf("listen at %s: %w", socket, err)
 	}
 	server := &http.Server{Handler: r, ReadHeaderTimeout: 10 * time.Second}
 	defer context.AfterFunc(ctx, func() { server.Close() })()
 	defer l.Close()
 	if err := server.Serve(l); ctx.Err() == nil {
-		return fmt.Errorf("listen for the ingress: %w", err)
+		return fmt.Errorf("listen at %s: %w", socket, err)
 	}
 	return nil
 }
@@ -108,9 +110,10 @@ func (r *Relay) ServeHTTP(w http.ResponseWriter, call *http.Request) {
 
 // open makes a call at a control machine, and returns the client that it used, if any.
 func (r *Relay) open(ctx context.Context, call *http.Request) (res *http.Response, client *api.Client, err error) {
-	path, ok := strings.CutPrefix(call.URL.RequestURI(), api.PathPrefix+ingress.ProxyPrefix)
+	prefix := cmp.Or(r.Prefix, ingress.ProxyPrefix)
+	path, ok := strings.CutPrefix(call.URL.RequestURI(), api.PathPrefix+prefix)
 	if !ok || slices.Contains(strings.Split(call.URL.Path, "/"), "..") {
-		return nil, nil, api.Refused("%s: this socket takes only the calls of the ingress", call.URL.Path)
+		return nil, nil, api.Refused("%s: this socket takes only the calls below %s", call.URL.Path, prefix)
 	}
 	body, err := io.ReadAll(io.LimitReader(call.Body, api.BodyMax+1)) // the client refuses one that is too large
 	if err != nil {
@@ -119,7 +122,7 @@ func (r *Relay) open(ctx context.Context, call *http.Request) (res *http.Respons
 	if client, err = r.control(); err != nil {
 		return nil, nil, err
 	}
-	spec := api.Spec{Method: call.Method, Path: ingress.ProxyPrefix + path}
+	spec := api.Spec{Method: call.Method, Path: prefix + path}
 	if len(body) == 0 {
 		res, err = api.Call[api.None, api.None](spec).Open(ctx, client, api.None{})
 	} else {

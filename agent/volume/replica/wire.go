@@ -8,12 +8,17 @@ const (
 	CallSocket = "/run/clusterd/copies-calls.sock"
 )
 
+// RelaySocket is where clusterd passes the service's calls about repositories to a control machine.
+const RelaySocket = "/run/clusterd/copies/relay/control.sock"
+
 // Unit is the service's name in systemd.
 const Unit = "clusterd-copies.service"
 
 // Orders is what the service is to do.
 type Orders struct {
 	Machine    string           `json:"machine"`
+	Cluster    string           `json:"cluster"` // its ID
+	Epoch      uint64           `json:"epoch"`
 	PKI        string           `json:"pki"`        // the directory of the machine's certificate
 	Secrets    string           `json:"secrets"`    // the directory with a directory of secrets for each unit
 	FenceEnded string           `json:"fenceEnded"` // a file that exists while the machine has fenced its units

@@ -114,17 +114,33 @@ func (g *Group) Backup() (order *registry.BackupOrder) {
 			continue
 		}
 		if order == nil {
-			order = &registry.BackupOrder{Unit: string(m.Name), Secret: asks.Secret, Elsewhere: map[string]*registry.BackupOrder{}}
+			order = &registry.BackupOrder{Unit: string(m.Name), Secret: asks.Secret, Keep: map[string]*registry.BackupKeep{}, Elsewhere: map[string]*registry.BackupOrder{}}
 		}
 		order.Calendars = sortedSet(append(order.Calendars, asks.Calendars()...))
 		for _, volume := range g.uses[m.Name] {
 			if !decided[volume] && asks.Secret != order.Secret {
 				order.Elsewhere[volume] = &registry.BackupOrder{Unit: string(m.Name), Secret: asks.Secret}
 			}
+			if keep := g.backupKeep(volume); keep != nil {
+				order.Keep[volume] = keep
+			}
 			decided[volume] = true
 		}
 	}
 	return order
+}
+
+// backupKeep is the most that a volume's own units with Backup= ask to keep; nil: all backups.
+func (g *Group) backupKeep(volume string) *registry.BackupKeep {
+	most := &registry.BackupKeep{}
+	for _, m := range g.Users(volume) {
+		keep := m.Options.BackupKeep()
+		if m.Options.Backup().Calendar != "" && keep == (unit.BackupKeep{}) {
+			return nil
+		}
+		most.Daily, most.Weekly, most.Monthly = max(most.Daily, keep.Daily), max(most.Weekly, keep.Weekly), max(most.Monthly, keep.Monthly)
+	}
+	return most
 }
 
 // DataMax is the limit in bytes for all volumes together; 0: there is none.

@@ -43,8 +43,10 @@ type Hook struct {
 	forgotten      atomic.Bool // the registry may have lost the reports
 	noSocket       atomic.Bool // the service's socket was missing at the last attempt
 
-	// Pool is as in [replica.Orders]. It is set before Run.
-	Pool string
+	// Pool and Cluster are as in [replica.Orders]. They are set before Run.
+	Pool, Cluster string
+	// Relay serves [replica.RelaySocket] until its context ends; nil: nothing does.
+	Relay func(context.Context) error
 
 	mu      sync.Mutex
 	orders  map[string]*registry.Dataset

@@ -91,6 +91,7 @@ func (h *Hook) currentOrders() (orders replica.Orders, needed bool) {
 	defer h.mu.Unlock()
 	orders = replica.Orders{Machine: string(h.env.Machine), PKI: h.pki, FenceEnded: h.fenceEnded, Datasets: map[string]replica.Order{}}
 	orders.Secrets, orders.Pool = secrets.Dir(h.env.RunDir), h.Pool
+	orders.Cluster, orders.Epoch = h.Cluster, h.env.Epoch()
 	for name, o := range h.orders {
 		if o = withoutErasures(o, h.env.Epoch()); o == nil {
 			continue
@@ -129,6 +130,13 @@ func (h *Hook) talk(ctx context.Context) error {
 	context.AfterFunc(ctx, func() { conn.Close() })
 	var reader sync.WaitGroup
 	defer reader.Wait()
+	if h.Relay != nil {
+		reader.Go(func() {
+			if err := h.Relay(ctx); err != nil {
+				h.env.Log.Warn("backups can't ask the cluster for their repository", "error", err)
+			}
+		})
+	}
 	reader.Go(func() {
 		defer h.takeReports(nil)
 		for from := json.NewDecoder(conn); ; {

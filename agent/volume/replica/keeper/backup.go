@@ -87,62 +87,83 @@ func (d *dataset) backUpNow(ctx context.Context, in api.BackupRequest) (api.Volu
 	if err != nil {
 		err = api.Conflict("%s", oneLine(err))
 	}
-	return api.VolumeBackups{Backups: made}, err
+	return made, err
 }
 
 // backUp makes a backup, and records the result. One that was interrupted stays due.
-func (d *dataset) backUp(ctx context.Context, o order, in api.BackupRequest) ([]api.VolumeBackup, error) {
+func (d *dataset) backUp(ctx context.Context, o order, in api.BackupRequest) (api.VolumeBackups, error) {
 	began := time.Now()
 	volumes := slices.DeleteFunc(slices.Clone(o.Volumes), func(v string) bool { return v != in.Volume && !d.needsBackups(v) })
-	made, err := d.sendBackups(ctx, o, volumes, in)
-	if err == nil && len(made) == 0 {
+	made, filled, err := d.sendBackups(ctx, o, volumes, in)
+	if err == nil && len(made.Backups) == 0 {
 		err = errors.New("the volume is empty")
 	}
-	if ctx.Err() == nil || errors.Is(context.Cause(ctx), errBackupTooLong) {
-		d.noteBackup(began, err)
+	if isJobResult(ctx) {
+		d.noteBackup(backupResult{began: began, filled: filled, warning: made.Warning, requested: in.Volume != "", err: err})
 	}
 	return made, err
 }
 
-// sendBackups sends volumes from one snapshot. One that fails doesn't hold up the others.
-func (d *dataset) sendBackups(ctx context.Context, o order, volumes []string, in api.BackupRequest) (made []api.VolumeBackup, err error) {
-	repos, err := d.prepareRepositories(ctx, o, volumes)
+// sendBackups sends volumes from one snapshot, and names those that had files. One that fails
+// doesn't hold up the others.
+func (d *dataset) sendBackups(ctx context.Context, o order, volumes []string, in api.BackupRequest) (made api.VolumeBackups, filled []string, err error) {
+	repos, err := d.openRepositories(ctx, o, volumes, in)
 	if err := errors.Join(d.removeBackupLeftovers(), os.MkdirAll(d.backupPath(""), 0o700)); err != nil {
-		return nil, err
+		return made, nil, err
 	}
 	if err := d.snapshotToBackUp(d.backupPath("snapshot")); err != nil {
-		return nil, err
+		return made, nil, err
 	}
 	at := time.Now()
+	var warnings []string
+	written := map[*restic.Repository]bool{}
 	for _, volume := range volumes {
 		repo := repos[o.Backup.For(volume).Secret]
 		if repo == nil {
 			continue // err says why
 		}
-		id, failed := d.sendBackup(ctx, repo, volume, in.Supersede && volume == in.Volume)
-		if err = errors.Join(err, failed); failed == nil {
-			made = append(made, api.VolumeBackup{Volume: volume, ID: id, Time: at})
+		sent, failed := d.sendBackup(ctx, repo, volume, at, in)
+		if failed != nil {
+			err = errors.Join(err, failed)
+			continue
+		}
+		if !written[repo] {
+			written[repo] = true
+			_ = repo.Unlock(ctx) // a stale lock that stays blocks only a prune, which then says so
+		}
+		made.Backups = append(made.Backups, api.VolumeBackup{Volume: volume, ID: sent.ID, Time: at})
+		warnings = append(warnings, backupWarnings(ctx, repo, volume, sent)...)
+		if !sent.IsEmpty() {
+			filled = append(filled, volume)
 		}
 	}
-	return made, err
+	slices.Sort(warnings)
+	made.Warning = strings.Join(slices.Compact(warnings), "; ")
+	return made, filled, err
 }
 
-// prepareRepositories returns the volumes' repositories by their secrets; nil for those that fail.
-func (d *dataset) prepareRepositories(ctx context.Context, o order, volumes []string) (repos map[string]*restic.Repository, failed error) {
+// backupWarnings say why a good backup may not help after a loss.
+func backupWarnings(ctx context.Context, repo *restic.Repository, volume string, sent restic.Snapshot) (warnings []string) {
+	if repo.IsLocal() {
+		warnings = append(warnings, "the repository is a directory on the machine's own disk, and is lost with it; use sftp:, s3: or a network file system")
+	}
+	const holesBytesMax = 1 << 30
+	size, _ := sent.Size()
+	if room, err := repo.RoomFor(ctx, sent); err == nil && room-size > holesBytesMax {
+		warnings = append(warnings, fmt.Sprintf("a restore of %s needs %d MiB, because this restic fills the holes of sparse files; install restic 0.15 or later", volume, room>>20))
+	}
+	return warnings
+}
+
+// openRepositories returns the volumes' repositories by their secrets; nil for those that fail.
+func (d *dataset) openRepositories(ctx context.Context, o order, volumes []string, in api.BackupRequest) (repos map[string]*restic.Repository, failed error) {
 	repos = map[string]*restic.Repository{}
 	for _, volume := range volumes {
 		secret := o.Backup.For(volume).Secret
-		if _, tried := repos[secret]; tried {
-			continue
+		if _, tried := repos[secret]; !tried {
+			repo, err := d.openRepository(ctx, o, volume, in.NewRepository && secret == o.Backup.For(in.Volume).Secret)
+			repos[secret], failed = repo, errors.Join(failed, err)
 		}
-		repo, err := d.repository(o.backupOf(volume))
-		if err == nil {
-			err = d.keeper.prepareRepository(ctx, repo)
-		}
-		if err != nil {
-			repo, failed = nil, errors.Join(failed, err)
-		}
-		repos[secret] = repo
 	}
 	return repos, failed
 }
@@ -152,49 +173,30 @@ func (o order) backupOf(volume string) order {
 	return order{Dataset: &registry.Dataset{Backup: o.Backup.For(volume)}}
 }
 
-// prepareRepository removes stale locks, or creates the repository.
-func (k *keeper) prepareRepository(ctx context.Context, repo *restic.Repository) error {
-	if err := repo.Unlock(ctx); !errors.Is(err, restic.ErrNoRepository) {
-		return err
-	}
-	// Two at once would leave two keys, of which only one fits.
-	select {
-	case k.initializing <- struct{}{}:
-		defer func() { <-k.initializing }()
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
-	err := repo.Init(ctx)
-	if err != nil && repo.Unlock(ctx) == nil {
-		return nil // another one was first
-	}
-	return err
-}
-
-func (d *dataset) sendBackup(ctx context.Context, repo *restic.Repository, volume string, supersede bool) (id string, err error) {
+func (d *dataset) sendBackup(ctx context.Context, repo *restic.Repository, volume string, at time.Time, in api.BackupRequest) (sent restic.Snapshot, err error) {
 	all, err := repo.Snapshots(ctx, volume)
 	if err != nil {
-		return "", err
+		return sent, err
 	}
-	history, err := d.backupHistory(volume)
+	own, err := d.backupLabels(volume)
 	if err != nil {
-		return "", err
+		return sent, err
 	}
-	parent := ""
+	var latest restic.Snapshot
 	if len(all) > 0 {
-		latest := all[len(all)-1]
-		if parent = latest.ID; !supersede && (history == "" || history != latest.History()) {
-			return "", fmt.Errorf("the repository has backups of another volume named %s, which this one would hide; "+
-				"restore them: clusterctl volume restore %[1]s --from-backup; or keep the present data: clusterctl volume backup %[1]s --supersede", volume)
+		latest = all[len(all)-1]
+		if err := checkSeries(volume, own, latest, in); err != nil {
+			return sent, err
 		}
 	}
-	if history == "" || !exists(d.historyFile(volume)) {
-		history = cmp.Or(history, d.newHistory())
-		if err := d.setHistory(volume, history); err != nil {
-			return "", err
+	if own.History == "" || !exists(d.historyFile(volume)) {
+		own.History = cmp.Or(own.History, d.newHistory())
+		if err := d.setHistory(volume, own.History); err != nil {
+			return sent, err
 		}
 	}
-	return repo.Backup(ctx, d.backupPath("snapshot"), volume, history, parent)
+	own.Instant = at
+	return repo.Backup(ctx, d.backupPath("snapshot"), volume, own, latest.ID)
 }
 
 func (d *dataset) backUpForCaller(ctx context.Context, in api.BackupRequest) (api.VolumeBackups, error) {

@@ -36,6 +36,10 @@ type backups struct {
 	planned []string              // the calendars from which the due time was computed
 	tidy    bool                  // what a crash may have left is gone
 	job     *backupJob
+	expiry  expiry
+
+	hastened []string  // see lacksFirstBackup
+	searchAt time.Time // when volumes without a backup are next searched for files
 
 	retryAt    time.Time
 	retryAfter time.Duration
@@ -43,11 +47,12 @@ type backups struct {
 	waitsUntil time.Time // when a due backup begins even without its secrets; zero: none waits
 }
 
-// backupJob is a backup, a restore or a check. A dataset has one at a time.
+// backupJob is a backup, an expiry, a restore or a check. A dataset has one at a time.
 type backupJob struct {
 	order
-	cancel context.CancelCauseFunc
-	done   chan struct{}
+	cancel   context.CancelCauseFunc
+	done     chan struct{}
+	givesWay bool // to a call
 }
 
 func (b *backups) report(o order) *registry.BackupState {
@@ -125,12 +130,22 @@ func (d *dataset) tendBackups(ctx context.Context) {
 	d.planBackup(ctx)
 	now := time.Now()
 	due := b.state.DueUnixMs != 0 && now.UnixMilli() >= b.state.DueUnixMs || b.state.Failure != ""
+	if !d.order.inUse || d.mayBeDeposed() {
+		return
+	}
 	// The secret arrives with the unit, and a new one may be the remedy.
-	if !due || !d.order.inUse || d.mayBeDeposed() || now.Before(b.retryAt) && d.secretTime(d.order).Equal(b.triedWith) {
+	if due && now.Before(b.retryAt) && d.secretTime(d.order).Equal(b.triedWith) {
+		return
+	}
+	if !due && b.expiry.dueSince.IsZero() && b.state.ExpiryFailure == "" {
 		return
 	}
 	// Between the steps of a restore, the present data would become the next volume's latest backup.
 	if slices.ContainsFunc(d.order.Volumes, func(v string) bool { return d.keeper.store.CheckUnlocked(v) != nil }) {
+		return
+	}
+	if !due {
+		d.tendExpiry(ctx)
 		return
 	}
 	// On a new holder, the order can be here before the unit's secrets.
@@ -186,16 +201,55 @@ func (d *dataset) planBackup(ctx context.Context) {
 		}
 		d.saveBackupState()
 	}
+	if now := time.Now(); b.state.DueUnixMs > now.UnixMilli() && now.After(b.searchAt) {
+		if slices.ContainsFunc(d.order.Volumes, d.lacksFirstBackup) {
+			b.state.DueUnixMs = now.UnixMilli()
+		}
+		b.searchAt = now.Add(1000 * time.Since(now)) // a volume may have many empty directories
+	}
+}
+
+// lacksFirstBackup says that a volume has got its files since the last backup. It says so once,
+// because files that come and go may be in no snapshot. The lock is held.
+func (d *dataset) lacksFirstBackup(volume string) bool {
+	if slices.Contains(d.backups.state.Volumes, volume) || slices.Contains(d.backups.hastened, volume) || !d.needsBackups(volume) {
+		return false
+	}
+	has, _ := restic.HasFiles(filepath.Join(d.live(), volume)) // the next scheduled backup reports an error
+	if has {
+		d.backups.hastened = append(d.backups.hastened, volume)
+	}
+	return has
+}
+
+// backupResult is how an attempt has ended.
+type backupResult struct {
+	began     time.Time
+	filled    []string // the volumes that had files
+	warning   string
+	requested bool // by an operator
+	err       error
+}
+
+// isJobResult is false if the job was interrupted, which says nothing about the repository.
+func isJobResult(ctx context.Context) bool {
+	return ctx.Err() == nil || errors.Is(context.Cause(ctx), errBackupTooLong)
 }
 
 // noteBackup records the result of an attempt.
-func (d *dataset) noteBackup(began time.Time, err error) {
+func (d *dataset) noteBackup(r backupResult) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	b := &d.backups
-	if err == nil {
+	b.state.Next = ""
+	if refused := new(refusedBackup); errors.As(r.err, &refused) {
+		b.state.Next = refused.command
+	}
+	if err := r.err; err == nil {
 		d.keeper.log.Info("backup made", "dataset", d.name)
-		b.state.LastUnixMs, b.state.Failure, b.state.FailedUnixMs = began.UnixMilli(), "", 0
+		b.state.Volumes, b.state.Warning, b.state.Identified = r.filled, r.warning, true
+		b.expiry.noteBackup(time.Now(), r.requested)
+		b.state.LastUnixMs, b.state.Failure, b.state.FailedUnixMs = r.began.UnixMilli(), "", 0
 		b.state.DueUnixMs, b.planned, b.retryAt, b.retryAfter = time.Now().UnixMilli(), nil, time.Time{}, 0
 	} else {
 		d.keeper.log.Warn("backup failed", "dataset", d.name, "error", err)
@@ -238,6 +292,9 @@ func (d *dataset) awaitBackupJob(ctx context.Context, volume string) (context.Co
 		err := d.checkWritable()
 		if err == nil && (d.order.Backup == nil || !slices.Contains(d.order.Volumes, volume)) {
 			err = api.Conflict("this machine has no order to back up volume %s; try again", volume)
+		}
+		if job := d.backups.job; job != nil && job.givesWay {
+			job.cancel(errExpiryGivesWay)
 		}
 		mayBegin := err == nil && d.backups.job == nil
 		if mayBegin && (d.order.inUse && !d.lacksSecret() || time.Now().After(end)) {

@@ -45,7 +45,7 @@ func (d *dataset) fetchBackup(ctx context.Context, o order, in api.BackupRestore
 		return from, err
 	}
 	// Later backups follow the latest, also if an older one was restored.
-	return from, d.swapInBackup(in, from, latest.History())
+	return from, d.swapInBackup(in, from, d.historyAfterRestore(in.Volume, latest))
 }
 
 // unpackBackup writes a volume's backup into restoreDir: the one whose ID begins with id, or the latest.

@@ -21,6 +21,7 @@ import (
 	"github.com/clusterd/clusterd/agent/service"
 	"github.com/clusterd/clusterd/agent/volume/replica"
 	"github.com/clusterd/clusterd/agent/volume/replica/host"
+	"github.com/clusterd/clusterd/agent/volume/replica/restic"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/pki"
@@ -108,15 +109,15 @@ type keeper struct {
 	fenceEnded string
 	secrets    string
 
-	initializing chan struct{} // full while a backup repository is created
-	checking     chan struct{} // full while a backup is checked
-	measuring    chan struct{} // full while sizes are measured for a caller
+	checking  chan struct{} // full while a backup is checked
+	measuring chan struct{} // full while sizes are measured for a caller
 
 	pressure  atomic.Pointer[pressure] // nil until the pool was looked at
 	scrubbing chan struct{}            // full during a scrub; it guards scrubbed
 	scrubbed  poolScrub
 
-	linking sync.Mutex // held while a volume's link changes
+	linking  sync.Mutex // held while a volume's link changes
+	sighting sync.Mutex // held while the record of a backup repository changes
 
 	opening sync.Mutex
 	disk    string    // that the pool is to be on
@@ -125,13 +126,14 @@ type keeper struct {
 	mu        sync.Mutex
 	datasets  map[string]*dataset
 	reports   replica.Reports
+	cluster   string // as backups name it
 	flushedAt time.Time
 	trouble   error // of the pool or the port; it concerns all datasets
 }
 
 func newKeeper(h *host.Host, log *slog.Logger) *keeper {
 	return &keeper{store: h.Store, host: h, log: log, changed: make(chan struct{}, 1), datasets: map[string]*dataset{}, reports: replica.Reports{},
-		initializing: make(chan struct{}, 1), checking: make(chan struct{}, 1), measuring: make(chan struct{}, 1), scrubbing: make(chan struct{}, 1)}
+		checking: make(chan struct{}, 1), measuring: make(chan struct{}, 1), scrubbing: make(chan struct{}, 1)}
 }
 
 // talk serves one connection of clusterd.
@@ -187,6 +189,7 @@ func (k *keeper) take(ctx context.Context, orders replica.Orders) {
 	found, _ := os.ReadDir(k.store.PoolDir()) // the pool's trouble is reported
 	k.mu.Lock()
 	defer k.mu.Unlock()
+	k.cluster = restic.Writer(orders.Cluster, orders.Epoch)
 	for _, e := range found {
 		if _, err := os.Stat(k.store.Path("pool", e.Name(), stateFile)); err == nil {
 			k.ensure(ctx, e.Name())

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"regexp"
 	"strings"
 
 	"github.com/clusterd/clusterd/agent/atomicfile"
@@ -21,6 +22,9 @@ func (r *Repository) Init(ctx context.Context) error {
 		}
 	}
 	_, err := r.run(ctx, "/", "init")
+	if err != nil && strings.Contains(err.Error(), "already contains keys") { // restic 0.17 or later
+		return fmt.Errorf("%w; if its directory data has no files, its creation was interrupted: delete the files in its directory keys", err)
+	}
 	return err
 }
 
@@ -47,4 +51,39 @@ func removeOrphanedKeys(dir string) error {
 		err = errors.Join(err, atomicfile.Remove(key))
 	}
 	return err
+}
+
+// damagedKey returns the key that fits the password but not the repository, if err is about one.
+func damagedKey(err error) string {
+	if err == nil {
+		return ""
+	}
+	if m := regexp.MustCompile(`config or key ([0-9a-f]{8,}) is damaged`).FindStringSubmatch(err.Error()); m != nil {
+		return m[1]
+	}
+	return ""
+}
+
+// removeStrayKey repairs a repository that was created twice: after an interruption, or by two
+// machines of an older release. restic lists no keys before one fits, but it takes the beginning of
+// a key's name as a hint.
+func (r *Repository) removeStrayKey(ctx context.Context, stray string) error {
+	const sharedDigitsMax = 2
+	for shared := range sharedDigitsMax + 1 {
+		for _, digit := range "0123456789abcdef" {
+			hint := "--key-hint=" + stray[:shared] + string(digit)
+			packs, err := r.run(ctx, "/", "list", "packs", "--quiet", "--no-lock", hint)
+			switch {
+			case damagedKey(err) != "":
+				continue
+			case err != nil:
+				return err
+			case len(packs) > 0: // that key may be all that can decrypt them
+				return fmt.Errorf("the repository has a key that does not fit it; move its file keys/%s to another place", stray)
+			}
+			_, err = r.run(ctx, "/", "key", "remove", stray, hint)
+			return err
+		}
+	}
+	return fmt.Errorf("the repository's file config or keys/%s is damaged; put back a copy, or name another repository in the secret", stray)
 }

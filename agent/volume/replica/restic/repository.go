@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"slices"
@@ -17,8 +18,7 @@ import (
 
 const (
 	// host is the same on all machines, so that the backups of a volume that moves stay one series.
-	host       = "clusterd"
-	historyTag = "history="
+	host = "clusterd"
 	// exitIncomplete is restic's exit code when it has made a snapshot that lacks files.
 	exitIncomplete = 3
 )
@@ -40,25 +40,19 @@ type Snapshot struct {
 	Parent string    `json:"parent"`
 }
 
-// History tells apart volumes that have had the same name; empty: the snapshot doesn't say.
-func (s Snapshot) History() string {
-	for _, tag := range s.Tags {
-		if history, is := strings.CutPrefix(tag, historyTag); is {
-			return history
-		}
-	}
-	return ""
-}
-
 // Unlock removes the locks of processes that have died, and no others.
 func (r *Repository) Unlock(ctx context.Context) error {
 	_, err := r.run(ctx, "/", "unlock")
 	return err
 }
 
-// Snapshots lists a volume's backups, the oldest first.
+// Snapshots lists a volume's backups, the oldest first; those of all volumes if volume is empty.
 func (r *Repository) Snapshots(ctx context.Context, volume string) (all []Snapshot, err error) {
-	out, err := r.run(ctx, "/", "snapshots", "--json", "--no-lock", "--host="+host, "--tag="+volume)
+	args := []string{"snapshots", "--json", "--no-lock", "--host=" + host}
+	if volume != "" {
+		args = append(args, "--tag="+volume)
+	}
+	out, err := r.run(ctx, "/", args...)
 	if err != nil {
 		return nil, err
 	}
@@ -89,14 +83,23 @@ func sortSnapshots(all []Snapshot) {
 	slices.SortStableFunc(all, func(a, b Snapshot) int { return timeOf(a).Compare(timeOf(b)) })
 }
 
-// Backup sends dir/volume, and returns the new snapshot's ID. Files that are as in the snapshot
+// Backup sends dir/volume, and returns the new snapshot. Files that are as in the snapshot
 // parent, which may be empty, are not read.
-func (r *Repository) Backup(ctx context.Context, dir, volume, history, parent string) (string, error) {
-	args := []string{"backup", "--json", "--quiet", "--host=" + host, "--tag=" + volume, "--tag=" + historyTag + history}
+func (r *Repository) Backup(ctx context.Context, dir, volume string, labels Labels, parent string) (Snapshot, error) {
+	used, err := measure(ctx, dir+"/"+volume)
+	if err != nil {
+		return Snapshot{}, err
+	}
+	tags := append([]string{volume}, labels.tags(used)...)
+	args := []string{"backup", "--json", "--quiet", "--host=" + host, "--tag=" + strings.Join(tags, ",")}
 	if parent != "" {
 		args = append(args, "--parent="+parent)
 	}
-	out, err := r.run(ctx, dir, append(args, "--", volume)...)
+	var out []byte
+	err = r.whenUnlocked(ctx, func() (err error) {
+		out, err = r.run(ctx, dir, append(args, "--", volume)...)
+		return err
+	})
 	var summary struct {
 		ID string `json:"snapshot_id"`
 	}
@@ -104,58 +107,99 @@ func (r *Repository) Backup(ctx context.Context, dir, volume, history, parent st
 		_ = json.Unmarshal(line, &summary) // other lines don't matter
 	}
 	if failed := new(failure); errors.As(err, &failed) && failed.code == exitIncomplete && summary.ID != "" {
-		_, left := r.run(ctx, "/", "forget", summary.ID) // or it would be restored as the latest
-		return "", errors.Join(err, left)
+		return Snapshot{}, errors.Join(err, r.whenUnlocked(ctx, func() error {
+			_, err := r.run(ctx, "/", "forget", summary.ID) // or it would be restored as the latest
+			return err
+		}))
 	}
 	if err == nil && summary.ID == "" {
 		err = errors.New("restic named no snapshot")
 	}
-	return summary.ID, err
+	return Snapshot{ID: summary.ID, Time: labels.Instant, Tags: tags, Parent: parent}, err
 }
 
-// Restore writes a snapshot to dir/VOLUME. Sparse files stay sparse with restic 0.15 or later.
+// Restore writes a snapshot to dir/VOLUME, which must not exist.
 func (r *Repository) Restore(ctx context.Context, id, dir string) error {
-	help, err := r.run(ctx, "/", "restore", "--help")
-	if err != nil {
-		return err
-	}
 	args := []string{"restore", "--quiet", "--no-lock", "--target=" + dir, id}
-	if bytes.Contains(help, []byte("--sparse")) {
+	if r.KeepsHoles(ctx) {
 		args = append(args, "--sparse")
 	}
-	_, err = r.run(ctx, "/", args...)
-	return err
+	before, _ := os.ReadDir(dir) // restic makes dir, or says why it can't
+	return r.despitePrune(ctx, invocation{dir: "/", args: args}, func() (err error) {
+		now, _ := os.ReadDir(dir)
+		for _, e := range now {
+			if !slices.ContainsFunc(before, func(old os.DirEntry) bool { return old.Name() == e.Name() }) {
+				err = errors.Join(err, os.RemoveAll(dir+"/"+e.Name()))
+			}
+		}
+		return err
+	})
 }
 
-// run gives restic the lowest priority, and nothing of this process's environment but PATH.
-func (r *Repository) run(ctx context.Context, dir string, args ...string) ([]byte, error) {
+// invocation is one run of restic. Only dir and args are needed.
+type invocation struct {
+	dir     string
+	args    []string
+	stdin   io.Reader
+	stdout  io.Writer
+	started func(pid int)
+	// endsAtVanished ends the run with errVanished, where restic would ask for the same file for minutes.
+	endsAtVanished bool
+}
+
+// run returns restic's output, also with an error.
+func (r *Repository) run(ctx context.Context, dir string, args ...string) (_ []byte, err error) {
+	var out bytes.Buffer
+	in := invocation{dir: dir, args: args, stdout: &out}
+	if slices.Contains(args, "--no-lock") {
+		err = r.despitePrune(ctx, in, func() error { out.Reset(); return nil })
+	} else {
+		err = r.execute(ctx, in)
+	}
+	return out.Bytes(), err
+}
+
+// execute gives restic the lowest priority, and nothing of this process's environment but PATH.
+func (r *Repository) execute(ctx context.Context, in invocation) error {
 	program, err := exec.LookPath("restic")
 	if err != nil {
-		return nil, errors.New("restic is not installed; install the package restic on this machine")
+		return errors.New("restic is not installed; install the package restic on this machine")
 	}
-	cmd := exec.CommandContext(ctx, "nice", append([]string{"-n", "19", program}, args...)...)
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	var said messages
+	if in.endsAtVanished {
+		said.vanished = func(file string) {
+			cancel(fmt.Errorf("restic %s: %w: %s; see restic check", in.args[0], errVanished, file))
+		}
+	}
+	cmd := exec.CommandContext(ctx, "nice", append([]string{"-n", "19", program}, in.args...)...)
 	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=/root", "RESTIC_CACHE_DIR=" + r.CacheDir}
 	for name, value := range r.values {
 		cmd.Env = append(cmd.Env, name+"="+value)
 	}
-	var out, said bytes.Buffer
-	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = dir, &out, &said, 3*time.Second
+	cmd.Dir, cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = in.dir, in.stdin, in.stdout, &said, 3*time.Second
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) } // it then removes its lock
 	if err := cmd.Start(); err != nil {
-		return nil, cmp.Or(context.Cause(ctx), err)
+		return cmp.Or(context.Cause(ctx), err)
 	}
 	// When memory runs out, restic goes before a unit does. An error means that it has ended.
 	_ = os.WriteFile(fmt.Sprintf("/proc/%d/oom_score_adj", cmd.Process.Pid), []byte("500"), 0)
+	if in.started != nil {
+		in.started(cmd.Process.Pid)
+	}
 	switch err := cmd.Wait(); {
 	case ctx.Err() != nil:
-		return nil, context.Cause(ctx)
+		return context.Cause(ctx)
 	case err != nil:
-		return out.Bytes(), &failure{
-			code: cmd.ProcessState.ExitCode(), text: "restic " + args[0] + ": " + cmp.Or(r.cause(said.String()), err.Error()),
-			missing: strings.Contains(said.String(), "Is there a repository at"),
+		text := said.text.String()
+		missing := strings.Contains(text, "Is there a repository at")
+		return &failure{
+			code: cmd.ProcessState.ExitCode(), text: "restic " + in.args[0] + ": " + cmp.Or(r.cause(text), err.Error()),
+			missing: missing, absent: missing && saysMissing(text), locked: strings.Contains(text, "repository is already locked"),
 		}
 	}
-	return out.Bytes(), nil
+	return nil
 }
 
 // cause picks the line of restic's messages that says most. Viewers see it, so it has no keys.
@@ -209,7 +253,11 @@ type failure struct {
 	code    int
 	text    string
 	missing bool
+	absent  bool
+	locked  bool
 }
 
-func (f *failure) Error() string        { return f.text }
-func (f *failure) Is(target error) bool { return f.missing && target == ErrNoRepository }
+func (f *failure) Error() string { return f.text }
+func (f *failure) Is(target error) bool {
+	return target == ErrNoRepository && f.missing || target == ErrLocked && f.locked
+}

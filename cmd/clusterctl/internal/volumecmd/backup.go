@@ -23,6 +23,8 @@ unit must have Backup= in [X-Cluster], and keeps running.`,
 	}
 	var request api.BackupRequest
 	cmd.Flags().BoolVar(&request.Supersede, "supersede", false, "go on although the repository's latest backup is of another volume with this name")
+	cmd.Flags().BoolVar(&request.TakeOver, "take-over", false, "continue the backups of another cluster, which is gone; not for a drill")
+	cmd.Flags().BoolVar(&request.NewRepository, "new-repository", false, "create or accept a repository in place of the one that has the earlier backups")
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
 		request.Attempt = rand.Text()
 		made := api.VolumeBackups{UnderWay: true}
@@ -34,6 +36,9 @@ unit must have Backup= in [X-Cluster], and keeps running.`,
 		}
 		for _, b := range made.Backups {
 			fmt.Fprintf(p.Stdout, "Volume %s backed up as %.8s\n", b.Volume, b.ID)
+		}
+		if made.Warning != "" {
+			p.Note("clusterctl: warning: %s", made.Warning)
 		}
 		return nil
 	})

@@ -1,6 +1,8 @@
 package node
 
 import (
+	"context"
+
 	"github.com/clusterd/clusterd/agent"
 	"github.com/clusterd/clusterd/agent/fence"
 	"github.com/clusterd/clusterd/agent/hook"
@@ -17,8 +19,12 @@ import (
 	"github.com/clusterd/clusterd/agent/hook/volumes"
 	"github.com/clusterd/clusterd/agent/hook/volumes/locks"
 	"github.com/clusterd/clusterd/agent/hook/volumes/replica"
+	"github.com/clusterd/clusterd/agent/ingress/relay"
 	"github.com/clusterd/clusterd/agent/network"
+	copies "github.com/clusterd/clusterd/agent/volume/replica"
 	"github.com/clusterd/clusterd/agent/volume/replica/pool"
+	"github.com/clusterd/clusterd/registry/calls/repository"
+	"github.com/clusterd/clusterd/registry/pki"
 	unitbundle "github.com/clusterd/clusterd/unit/bundle"
 )
 
@@ -45,7 +51,11 @@ func (d *daemon) hooks(env hook.Env) hook.List {
 
 func (d *daemon) replicatedHook(env hook.Env) *replica.Hook {
 	h := replica.New(env, d.id.PKI.Path, fence.EndedFile(agent.FenceDir(d.RunDir)), d.containers, d.volumes.NoteChange)
-	h.Pool = d.Pool
+	h.Pool, h.Cluster = d.Pool, d.id.Credentials.Identity().Cluster
+	h.Relay = func(ctx context.Context) error {
+		r := &relay.Relay{Prefix: repository.Prefix, Endpoints: d.controlEndpoints, TLS: d.id.Credentials.ClientTLS(pki.Control)}
+		return r.Serve(ctx, copies.RelaySocket)
+	}
 	return h
 }
 

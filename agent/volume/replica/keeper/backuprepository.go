@@ -1,0 +1,131 @@
+package keeper
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/clusterd/clusterd/agent/volume/replica"
+	"github.com/clusterd/clusterd/agent/volume/replica/restic"
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/repository"
+)
+
+// openRepository returns a volume's repository, ready to be written to.
+func (d *dataset) openRepository(ctx context.Context, o order, volume string, replace bool) (*restic.Repository, error) {
+	repo, err := d.repository(o.backupOf(volume))
+	if err != nil {
+		return nil, err
+	}
+	d.mu.Lock()
+	fromOlderRelease := d.backups.state.GetLastUnixMs() != 0 && !d.backups.state.Identified
+	d.mu.Unlock()
+	err = repo.Open(ctx, restic.Opening{
+		Machine: d.keeper.machine, Program: fmt.Sprintf("%x", sha256.Sum256([]byte(d.name))),
+		Replace: replace, Expected: fromOlderRelease && exists(d.historyFile(volume)),
+		Ask: func(ctx context.Context, s repository.Sighting) (repository.Answer, error) {
+			answer, err := askCluster(ctx, s)
+			return d.keeper.settleSighting(s, answer, err)
+		},
+	})
+	if errors.Is(err, repository.ErrUnknown) {
+		return nil, &refusedBackup{fmt.Sprintf("secret %s: %v; or go on without the earlier backups", o.Backup.For(volume).Secret, err),
+			"clusterctl volume backup " + volume + " --new-repository"}
+	} else if err != nil {
+		return nil, err
+	}
+	return repo, nil
+}
+
+// errOlderControl says that the control machine keeps no records of repositories.
+var errOlderControl = errors.New("the control machine has an older clusterd")
+
+func askCluster(ctx context.Context, s repository.Sighting) (repository.Answer, error) {
+	client, err := api.Dial("unix://"+replica.RelaySocket, nil)
+	if err != nil {
+		return repository.Answer{}, err
+	}
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(ctx, 3*answerMax)
+	defer cancel()
+	answer, err := repository.SightCall.Do(ctx, client, s)
+	if err != nil && api.IDOf(err) == api.OlderClusterd {
+		err = errOlderControl
+	}
+	return answer, err
+}
+
+// settleSighting remembers a repository that the cluster has accepted, so that backups to it go on
+// while the registry is down. Older release: under its control machines, this machine decides alone.
+func (k *keeper) settleSighting(s repository.Sighting, answer repository.Answer, unanswered error) (repository.Answer, error) {
+	k.sighting.Lock()
+	defer k.sighting.Unlock()
+	file := filepath.Join(k.store.PoolDir(), ".repository."+s.Location)
+	text, _ := os.ReadFile(file) // one that can't be read counts as none
+	known, _ := registry.Decode[registry.Repository](registry.Record{Value: text})
+	accepted := repository.Accept(nil, s)
+	switch {
+	case errors.Is(unanswered, errOlderControl):
+		answer, known = repository.Judge(known, s, time.Now())
+	case unanswered != nil && s.ID != "" && bytes.Equal(text, registry.Encode(accepted)):
+		return repository.Answer{Verdict: repository.Use}, nil
+	case unanswered != nil:
+		return answer, fmt.Errorf("ask the cluster which repository to use: %w", unanswered)
+	case answer.Verdict == repository.Use:
+		known = accepted
+	default:
+		return answer, nil
+	}
+	if next := registry.Encode(known); !bytes.Equal(next, text) {
+		if err := k.host.WriteSync(k.store.PoolDir(), file, next); err != nil { // a full pool must not end the backups
+			k.log.Warn("identity of a backup repository not saved", "error", err)
+		}
+	}
+	return answer, nil
+}
+
+// refusedBackup is a failure that lasts until somebody decides.
+type refusedBackup struct{ why, command string }
+
+func (r *refusedBackup) Error() string { return r.why + ": " + r.command }
+
+// checkSeries refuses a backup that would become the latest of another volume's or cluster's series.
+func checkSeries(volume string, own restic.Labels, latest restic.Snapshot, in api.BackupRequest) error {
+	otherCluster, otherVolume := own.Conflicts(latest)
+	command := "clusterctl volume backup " + volume
+	if otherCluster {
+		command += " --take-over"
+	}
+	switch supersedes := in.Supersede && volume == in.Volume; {
+	case otherVolume && !supersedes:
+		return fmt.Errorf("the repository has backups of another volume named %s, which this one would hide; "+
+			"restore them: clusterctl volume restore %[1]s --from-backup --replace --stop; or keep the present data: %s --supersede", volume, command)
+	case otherCluster && !in.TakeOver:
+		if otherVolume {
+			command += " --supersede"
+		}
+		return &refusedBackup{fmt.Sprintf("the latest backup of %s is from another cluster, or from before this one was restored or upgraded; "+
+			"in a drill, leave it so; if no other cluster makes these backups any more, continue them", volume), command}
+	}
+	return nil
+}
+
+// backupLabels are those of a volume's next backup, without the instant.
+func (d *dataset) backupLabels(volume string) (restic.Labels, error) {
+	history, err := d.backupHistory(volume)
+	d.keeper.mu.Lock()
+	defer d.keeper.mu.Unlock()
+	return restic.Labels{History: history, Cluster: d.keeper.cluster}, err
+}
+
+// historyAfterRestore lets later backups follow the latest one, unless that is another cluster's.
+func (d *dataset) historyAfterRestore(volume string, latest restic.Snapshot) string {
+	own, _ := d.backupLabels(volume) // a history that can't be read gives no right
+	return own.HistoryAfterRestore(latest, d.newHistory())
+}
