@@ -109,8 +109,9 @@ func (r *optionReader) backupLine() int {
 func (r *optionReader) checkBackup() {
 	_, asked := r.features["Backup"]
 	for _, key := range []string{"BackupSecret", "BackupKeep"} {
-		if at := r.line(key); at != 0 && !r.file.mentionsBackup() {
-			r.fail(at, key+"= has no effect without Backup=", "add Backup=daily, or take it out")
+		if _, set := r.features[key]; set && !r.file.mentionsBackup() {
+			v, _ := r.file.Last(clusterSection, key)
+			r.fail(max(v.Line, 1), key+"= has no effect without Backup=", "add Backup=daily, or take it out")
 		}
 	}
 	if asked && r.Global {
