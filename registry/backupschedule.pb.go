@@ -34,7 +34,8 @@ type BackupSchedule struct {
 	Who             string                 `protobuf:"bytes,6,opt,name=who,proto3" json:"who,omitempty"`
 	Request         uint64                 `protobuf:"varint,7,opt,name=request,proto3" json:"request,omitempty"` // rises whenever a backup is wanted at once
 	RequestedUnixMs int64                  `protobuf:"varint,8,opt,name=requested_unix_ms,json=requestedUnixMs,proto3" json:"requested_unix_ms,omitempty"`
-	Paused          bool                   `protobuf:"varint,9,opt,name=paused,proto3" json:"paused,omitempty"` // by a restore, which may be a drill
+	Paused          bool                   `protobuf:"varint,9,opt,name=paused,proto3" json:"paused,omitempty"`                                     // by a restore, which may be a drill
+	NewRepository   bool                   `protobuf:"varint,10,opt,name=new_repository,json=newRepository,proto3" json:"new_repository,omitempty"` // the first attempt for this request accepts another repository
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -132,6 +133,13 @@ func (x *BackupSchedule) GetPaused() bool {
 	return false
 }
 
+func (x *BackupSchedule) GetNewRepository() bool {
+	if x != nil {
+		return x.NewRepository
+	}
+	return false
+}
+
 // BackupResult is kept under backup/result. The leader writes it after each attempt.
 type BackupResult struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
@@ -143,6 +151,7 @@ type BackupResult struct {
 	LastUnixMs    int64  `protobuf:"varint,5,opt,name=last_unix_ms,json=lastUnixMs,proto3" json:"last_unix_ms,omitempty"`
 	Snapshot      string `protobuf:"bytes,6,opt,name=snapshot,proto3" json:"snapshot,omitempty"`
 	Images        uint32 `protobuf:"varint,7,opt,name=images,proto3" json:"images,omitempty"`
+	Local         bool   `protobuf:"varint,8,opt,name=local,proto3" json:"local,omitempty"` // it is on the disk of the machine that made it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -226,11 +235,18 @@ func (x *BackupResult) GetImages() uint32 {
 	return 0
 }
 
+func (x *BackupResult) GetLocal() bool {
+	if x != nil {
+		return x.Local
+	}
+	return false
+}
+
 var File_registry_backupschedule_proto protoreflect.FileDescriptor
 
 const file_registry_backupschedule_proto_rawDesc = "" +
 	"\n" +
-	"\x1dregistry/backupschedule.proto\x12\x11clusterd.registry\"\x82\x02\n" +
+	"\x1dregistry/backupschedule.proto\x12\x11clusterd.registry\"\xa9\x02\n" +
 	"\x0eBackupSchedule\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x1a\n" +
 	"\bcalendar\x18\x02 \x01(\tR\bcalendar\x12\x16\n" +
@@ -242,7 +258,9 @@ const file_registry_backupschedule_proto_rawDesc = "" +
 	"\x03who\x18\x06 \x01(\tR\x03who\x12\x18\n" +
 	"\arequest\x18\a \x01(\x04R\arequest\x12*\n" +
 	"\x11requested_unix_ms\x18\b \x01(\x03R\x0frequestedUnixMs\x12\x16\n" +
-	"\x06paused\x18\t \x01(\bR\x06paused\"\xd2\x01\n" +
+	"\x06paused\x18\t \x01(\bR\x06paused\x12%\n" +
+	"\x0enew_repository\x18\n" +
+	" \x01(\bR\rnewRepository\"\xe8\x01\n" +
 	"\fBackupResult\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
 	"\arequest\x18\x02 \x01(\x04R\arequest\x12\x18\n" +
@@ -251,7 +269,8 @@ const file_registry_backupschedule_proto_rawDesc = "" +
 	"\flast_unix_ms\x18\x05 \x01(\x03R\n" +
 	"lastUnixMs\x12\x1a\n" +
 	"\bsnapshot\x18\x06 \x01(\tR\bsnapshot\x12\x16\n" +
-	"\x06images\x18\a \x01(\rR\x06imagesB'Z%github.com/clusterd/clusterd/registryb\x06proto3"
+	"\x06images\x18\a \x01(\rR\x06images\x12\x14\n" +
+	"\x05local\x18\b \x01(\bR\x05localB'Z%github.com/clusterd/clusterd/registryb\x06proto3"
 
 var (
 	file_registry_backupschedule_proto_rawDescOnce sync.Once

@@ -30,12 +30,17 @@ func (b Backup) Calendars() (all []string) {
 	return all
 }
 
+// HasValidCalendars reports whether systemd would accept each calendar event.
+func (b Backup) HasValidCalendars() bool {
+	return !slices.ContainsFunc(b.Calendars(), func(event string) bool { return event == "" || !parseCalendar(event) })
+}
+
 // backupKey is declared here, and not in a package of its own, because it needs parseCalendar.
 func backupKey() option.Key[string] {
 	return option.New("Backup", option.WholeValue, option.RestartsAtFirst, "daily",
 		"Sends the unit's named volumes to a restic repository at these times, written as in `OnCalendar=`: see [backups](backups.md).",
 		func(_ string, w option.Word) (string, error) {
-			if slices.ContainsFunc(Backup{Calendar: w.Text}.Calendars(), func(event string) bool { return event == "" || !parseCalendar(event) }) {
+			if !(Backup{Calendar: w.Text}).HasValidCalendars() {
 				return "", errors.New("it is not a calendar event of systemd.time(7)")
 			}
 			return w.Text, nil
