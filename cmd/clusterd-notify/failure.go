@@ -92,6 +92,8 @@ func describe(err error) string {
 		return "no answer in time"
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 		return "the server closed the connection"
+	case errors.Is(err, errNoStartTLS):
+		return errNoStartTLS.Error()
 	case strings.HasSuffix(err.Error(), "unencrypted connection"): // net/smtp has no sentinel for it
 		return "the mail server offers no TLS, so the password was not sent; use port 465 or 587"
 	}

@@ -6,7 +6,6 @@ import (
 	"crypto/tls"
 	"encoding/json"
 	"errors"
-	"mime"
 	"net/http"
 	"net/url"
 	"strings"
@@ -14,7 +13,6 @@ import (
 
 	"github.com/nicholas-fedor/shoutrrr/pkg/services/chat/discord"
 	"github.com/nicholas-fedor/shoutrrr/pkg/services/chat/slack"
-	"github.com/nicholas-fedor/shoutrrr/pkg/services/email/smtp"
 	"github.com/nicholas-fedor/shoutrrr/pkg/services/push/ntfy"
 
 	"github.com/clusterd/clusterd/registry/receiver/delivery"
@@ -161,26 +159,5 @@ func openDiscord(u *url.URL) sendFunc {
 		})
 		err := s.Send(string(body), nil)
 		return cmp.Or(once.err, err)
-	}
-}
-
-// onlyQuitFailed begins shoutrrr's error if the server has taken the mail, and then ended badly. Each
-// retry would deliver the mail again. The error's type is in an internal package.
-const onlyQuitFailed = "failed to send to some recipients: error closing session"
-
-// openMail takes one recipient: if a server refused one of two, each retry would reach the other.
-func openMail(u *url.URL) sendFunc {
-	var s smtp.Service
-	if s.Initialize(u, nil) != nil || len(s.Config.ToAddresses) != 1 || len(u.Query()["to"]) > 1 || s.Config.ToAddresses[0] == "" || s.Config.UseHTML {
-		return nil
-	}
-	s.Config.FromName = cmp.Or(s.Config.FromName, "clusterd")
-	s.Config.FixEmailTags() // Send does it too late for the From header
-	return func(m delivery.Message) error {
-		s.Config.Subject = mime.QEncoding.Encode("utf-8", titled(s.Config.Subject, m))
-		if err := s.Send(m.Text+"\n", nil); err != nil && !strings.HasPrefix(err.Error(), onlyQuitFailed) {
-			return err
-		}
-		return nil
 	}
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"crypto/tls"
 	"fmt"
 	"io"
 	"net"
@@ -97,6 +98,13 @@ func TestRefusedPasswordHasAFixThatWorks(t *testing.T) {
 
 // mailTo delivers to a local mail server that gives these answers to AUTH and QUIT.
 func mailTo(t *testing.T, auth, quit string) (delivery.Result, string) {
+	return mailOver(t, "", "", auth, quit)
+}
+
+// mailOver is mailTo with a server that has TLS, STARTTLS or neither, and with options for the URL.
+func mailOver(t *testing.T, encryption, options, auth, quit string) (delivery.Result, string) {
+	certified := httptest.NewTLSServer(nil)
+	certified.Close()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -110,10 +118,18 @@ func mailTo(t *testing.T, auth, quit string) (delivery.Result, string) {
 			return
 		}
 		defer conn.Close()
+		if encryption == "TLS" {
+			conn = tls.Server(conn, certified.TLS)
+		}
 		c := textproto.NewConn(conn)
 		c.PrintfLine("220 mock")
 		for line, err := c.ReadLine(); err == nil; line, err = c.ReadLine() {
-			switch all += line + "\n"; strings.Fields(line)[0] {
+			switch all += line + "\n"; strings.Split(line, " ")[0] {
+			case "EHLO":
+				c.PrintfLine("250-mock\r\n250 %s", encryption)
+			case "STARTTLS":
+				c.PrintfLine("220 go on")
+				c = textproto.NewConn(tls.Server(conn, certified.TLS))
 			case "AUTH":
 				c.PrintfLine("%s", auth)
 			case "DATA":
@@ -131,7 +147,7 @@ func mailTo(t *testing.T, auth, quit string) (delivery.Result, string) {
 			}
 		}
 	}()
-	url := "smtp://me@x.test:a%2Fb@" + listener.Addr().String() + "/?from=a+1@x.test&to=b+2@x.test"
+	url := "smtp://me@x.test:a%2Fb@" + listener.Addr().String() + "/?from=a+1@x.test&to=b+2@x.test" + options
 	result := deliver(delivery.Request{URL: url, Message: message()}, new(http.Transport))
 	listener.Close()
 	return result, <-heard
@@ -140,7 +156,11 @@ func mailTo(t *testing.T, auth, quit string) (delivery.Result, string) {
 func TestMail(t *testing.T) {
 	for _, quit := range []string{"221 bye", "\x00\x1a", "421 closing", ""} { // some servers end badly, after they have taken the mail
 		result, heard := mailTo(t, "235 ok", quit)
-		for _, want := range []string{"AUTH PLAIN AG1lQHgudGVzdABhL2I=\n", "RCPT TO:<b+2@x.test>", "From: clusterd <a+1@x.test>\n", "Subject: web failed\n", "\n\n" + message().Text + "\nQUIT"} {
+		if strings.Contains(heard, "EHLO localhost") {
+			t.Error("providers refuse the greeting localhost")
+		}
+		for _, want := range []string{"AUTH PLAIN AG1lQHgudGVzdABhL2I=\n", "RCPT TO:<b+2@x.test>", "From: \"clusterd\" <a+1@x.test>\n",
+			"Message-ID: <", "Content-Transfer-Encoding: quoted-printable\n", "Subject: web failed\n", "\n\n" + message().Text + "\nQUIT"} {
 			if result.Failure != "" || !strings.Contains(heard, want) {
 				t.Errorf("%v; want %q in:\n%s", result, want, heard)
 			}

@@ -1,0 +1,161 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/rand"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"mime"
+	"mime/quotedprintable"
+	"net"
+	"net/mail"
+	"net/netip"
+	"net/smtp"
+	"net/url"
+	"os"
+	"strings"
+	"time"
+
+	mailurl "github.com/nicholas-fedor/shoutrrr/pkg/services/email/smtp"
+
+	"github.com/clusterd/clusterd/registry/receiver/delivery"
+)
+
+var errNoStartTLS = errors.New("the mail server offers no STARTTLS, which the URL requires; use port 465 or 587")
+
+// mailer sends to one recipient: if a server refused one of two, each retry would reach the other.
+// shoutrrr only reads the URL, because its own mail lacks headers that providers require.
+type mailer struct{ *mailurl.Config }
+
+// openMail returns nil for a URL that it can't use.
+func openMail(u *url.URL) sendFunc {
+	var s mailurl.Service
+	if s.Initialize(u, nil) != nil || s.Config.UseHTML {
+		return nil
+	}
+	if to := s.Config.ToAddresses; len(to) != 1 || to[0] == "" || len(u.Query()["to"]) > 1 {
+		return nil
+	}
+	s.Config.FixEmailTags()
+	if !strings.Contains(strings.ToLower(u.RawQuery), "clienthost=") {
+		s.Config.ClientHost = "auto"
+	}
+	return mailer{s.Config}.send
+}
+
+func (c mailer) send(m delivery.Message) error {
+	conn, err := net.DialTimeout("tcp", net.JoinHostPort(c.Host, fmt.Sprint(c.Port)), c.Timeout)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	client, err := c.greet(conn)
+	if err != nil {
+		return err
+	}
+	if auth := c.auth(); auth != nil {
+		if err := client.Auth(auth); err != nil {
+			return err
+		}
+	}
+	if err := client.Mail(c.FromAddress); err != nil {
+		return err
+	}
+	if err := client.Rcpt(c.ToAddresses[0]); err != nil {
+		return err
+	}
+	data, err := client.Data()
+	if err != nil {
+		return err
+	}
+	if _, err := data.Write(c.compose(m, time.Now())); err != nil {
+		return err
+	}
+	if err := data.Close(); err != nil {
+		return err
+	}
+	// The server has taken the mail. If it now ends badly, a retry would deliver the mail again.
+	_ = conn.SetDeadline(time.Now().Add(time.Second))
+	_ = client.Quit()
+	return nil
+}
+
+// greet begins a session, with TLS if the server has that.
+func (c mailer) greet(conn net.Conn) (*smtp.Client, error) {
+	secure := &tls.Config{ServerName: c.Host, InsecureSkipVerify: c.SkipTLSVerify}
+	beginsWithTLS := c.Encryption == mailurl.EncImplicitTLS || c.Encryption == mailurl.EncAuto && c.Port == mailurl.ImplicitTLSPort
+	if beginsWithTLS {
+		conn = tls.Client(conn, secure)
+	}
+	client, err := smtp.NewClient(conn, c.Host)
+	if err != nil {
+		return nil, err
+	}
+	name := c.ClientHost
+	if name == "auto" {
+		hostname, _ := os.Hostname() // without one, the address serves
+		name = greetingName(hostname, conn.LocalAddr().(*net.TCPAddr).AddrPort().Addr())
+	}
+	if err := client.Hello(name); err != nil {
+		return nil, err
+	}
+	switch offered, _ := client.Extension("STARTTLS"); {
+	case beginsWithTLS, !c.UseStartTLS:
+	case offered:
+		err = client.StartTLS(secure)
+	case c.RequireStartTLS:
+		err = errNoStartTLS
+	}
+	return client, err
+}
+
+// greetingName is a fully qualified name, or else an address literal, as RFC 5321, 4.1.4 asks.
+func greetingName(hostname string, local netip.Addr) string {
+	switch local = local.Unmap().WithZone(""); {
+	case strings.Contains(hostname, ".") && !strings.HasPrefix(hostname, "localhost."):
+		return hostname
+	case local.Is6():
+		return "[IPv6:" + local.String() + "]"
+	}
+	return "[" + local.String() + "]"
+}
+
+func (c mailer) auth() smtp.Auth {
+	switch c.Auth {
+	case mailurl.AuthTypes.Plain:
+		return smtp.PlainAuth("", c.Username, c.Password, c.Host)
+	case mailurl.AuthTypes.CRAMMD5:
+		return smtp.CRAMMD5Auth(c.Username, c.Password)
+	case mailurl.AuthTypes.OAuth2:
+		return mailurl.OAuth2Auth(c.Username, c.Password)
+	}
+	return nil
+}
+
+// compose returns the mail in 7 bits, which every relay passes on unchanged.
+func (c mailer) compose(m delivery.Message, now time.Time) []byte {
+	var text bytes.Buffer
+	header := func(name, value string) { text.WriteString(name + ": " + value + "\r\n") }
+	from := mail.Address{Name: cmp.Or(c.FromName, "clusterd"), Address: c.FromAddress}
+	_, domain, qualified := strings.Cut(c.FromAddress, "@")
+	header("Date", now.Format(time.RFC1123Z))
+	if qualified {
+		header("From", from.String())
+	} else { // a local relay completes it
+		header("From", c.FromAddress)
+	}
+	header("To", c.ToAddresses[0])
+	header("Subject", strings.ReplaceAll(mime.QEncoding.Encode("utf-8", titled(c.Subject, m)), "?= =?", "?=\r\n =?"))
+	header("Message-ID", "<"+rand.Text()+"@"+cmp.Or(domain, "clusterd.invalid")+">")
+	header("Auto-Submitted", "auto-generated")
+	header("MIME-Version", "1.0")
+	header("Content-Type", "text/plain; charset=utf-8")
+	header("Content-Transfer-Encoding", "quoted-printable")
+	text.WriteString("\r\n")
+	body := quotedprintable.NewWriter(&text)
+	fmt.Fprintln(body, m.Text)
+	body.Close() // a buffer takes everything
+	return text.Bytes()
+}
