@@ -266,7 +266,7 @@ func (w *waiter) releaseError(ctx context.Context, client *api.Client) error {
 		defer cancel()
 		var journal strings.Builder // without an answer, the error names the command that shows it
 		_, _ = api.FailureJournalCall.At(set).At(fmt.Sprint(r.Number)).Copy(ctx, client, api.None{}, &journal)
-		if lines := lastLines(runAt(journal.String(), w.failedAt(f))); len(lines) > 0 {
+		if lines := lastLines(runAt(journal.String(), r.Submitted, w.failedAt(f))); len(lines) > 0 {
 			text += "\n  | " + strings.Join(lines, "\n  | ")
 		}
 	}

@@ -34,7 +34,8 @@ type rollback struct {
 // attempt is how a unit was on a machine that was told of a new version.
 type attempt struct {
 	api.UnitState
-	notRun string // why the previous version still ran there
+	notRun  string    // why the previous version still ran there
+	changed time.Time // when the new version was submitted; zero: not seen
 }
 
 // noteTried remembers how a unit did with its new version, because nothing shows that
@@ -48,7 +49,7 @@ func (w *waiter) noteTried(u api.Unit) {
 	w.tried[u.Name] = nil
 	for _, s := range u.States {
 		if s.AwaitsStandIn() && r.Failed == "" && !s.StandIn.Loaded && s.StandIn.Reason != "" {
-			w.tried[u.Name] = append(w.tried[u.Name], attempt{s, s.StandIn.Reason})
+			w.tried[u.Name] = append(w.tried[u.Name], attempt{s, s.StandIn.Reason, u.Changed})
 		}
 		if s.Assigned != "launched" || s.Generation < r.Generation && r.Failed == "" {
 			continue
@@ -57,6 +58,9 @@ func (w *waiter) noteTried(u api.Unit) {
 			s.Since = u.Changed
 		}
 		a := attempt{UnitState: s}
+		if r.Failed == "" {
+			a.changed = u.Changed
+		}
 		if r.Failed == "" && s.Hash != "" && s.Hash != u.Hash {
 			a.notRun = s.Reason
 		}
@@ -81,9 +85,11 @@ func (w *waiter) rollbackErrors(ctx context.Context, client *api.Client) []error
 		}
 		slices.Sort(others)
 		where, machine, until, ran := "", registry.MachineID(""), time.Time{}, true
+		var changed time.Time
 		for _, s := range w.tried[f.Unit] {
 			if on == "" || s.Hostname == on {
 				where, machine, until = " on "+output.MachineOf(&s.UnitState), s.Machine, s.Since
+				changed = s.changed
 				ran = s.notRun == "" || s.notRun != cause
 			}
 		}
@@ -99,7 +105,7 @@ func (w *waiter) rollbackErrors(ctx context.Context, client *api.Client) []error
 		}
 		var lines []string
 		if ran { // otherwise the journal only has entries of other versions
-			lines = journalOf(ctx, client, unit.Name(failed), machine, until, f.StandIn)
+			lines = journalOf(ctx, client, unit.Name(failed), machine, changed, until, f.StandIn)
 		}
 		if len(lines) > 0 {
 			text += "\n  | " + strings.Join(lines, "\n  | ")
@@ -117,7 +123,7 @@ func (w *waiter) rollbackErrors(ctx context.Context, client *api.Client) []error
 
 // journalOf returns the last lines of the unit's run that was current at a given
 // time, or of its stand-in's; none if there is no answer.
-func journalOf(ctx context.Context, client *api.Client, name unit.Name, machine registry.MachineID, at time.Time, standIn bool) []string {
+func journalOf(ctx context.Context, client *api.Client, name unit.Name, machine registry.MachineID, changed, at time.Time, standIn bool) []string {
 	var text strings.Builder
 	if client.Journal(ctx, name, machine, api.JournalOptions{Lines: journalOfRun, Output: "json"}, &text) != nil {
 		return nil
@@ -125,17 +131,25 @@ func journalOf(ctx context.Context, client *api.Client, name unit.Name, machine 
 	entries := slices.DeleteFunc(slices.Collect(strings.Lines(text.String())), func(entry string) bool {
 		return standIn && !strings.Contains(entry, strconv.Quote(string(name.StandIn())))
 	})
-	return lastLines(runAt(strings.Join(entries, ""), at))
+	return lastLines(runAt(strings.Join(entries, ""), changed, at))
 }
 
-// unitFailed is systemd's id of the message with which a run of a unit ends as failed.
-const unitFailed = "d9b373ed55a64feb8242e02dbe79a49c"
+// The ids of systemd's messages about a run of a unit.
+const (
+	unitStarting = "7d4958e842da4a758f6c1cdc7b36dcc5"
+	unitStarted  = "39f53479d3a045ac8e11786248231fbf"
+	unitStopping = "de5b426a63be47a7b6ac3eaac82e2f6f" // on request
+	unitFailed   = "d9b373ed55a64feb8242e02dbe79a49c"
+)
 
 // runAt picks from a JSON journal the messages of the run that was current at a given time;
 // after it, the journal continues with the previous version. A run that had just failed is
 // preferred to the run after it. That later run was stopped while it was being restarted,
 // or already belongs to the previous version, which may start within a few milliseconds.
-func runAt(journal string, at time.Time) string {
+//
+// The version that was replaced at the time changed may have failed too: before then, or when it was
+// stopped. Its runs are not preferred.
+func runAt(journal string, changed, at time.Time) string {
 	const slack = 50 * time.Millisecond // systemd notes how a run ended after its state has changed
 	const recent = time.Minute
 	type entry struct {
@@ -147,6 +161,7 @@ func runAt(journal string, at time.Time) string {
 	}
 	var entries []entry
 	last, run, failed, begun := "", "", "", map[string]bool{}
+	startedAnew, replaced := map[string]bool{}, map[string]bool{}
 	for line := range strings.Lines(journal) {
 		var e entry
 		if json.Unmarshal([]byte(line), &e) != nil {
@@ -162,7 +177,14 @@ func runAt(journal string, at time.Time) string {
 			run = e.Run
 		}
 		begun[e.Run] = true
-		if e.ID == unitFailed && after <= slack && after > -recent {
+		isRecent := after <= slack && after > -recent
+		switch {
+		case time.UnixMicro(us).Before(changed):
+		case e.ID == unitStarting, e.ID == unitStarted:
+			startedAnew[e.Run] = true
+		case e.ID == unitStopping:
+			replaced[e.Run] = !startedAnew[e.Run]
+		case e.ID == unitFailed && isRecent && !replaced[e.Run]:
 			failed = e.Run
 		}
 	}

@@ -156,7 +156,7 @@ func (w *waiter) showJournals(ctx context.Context, client *api.Client) {
 		shown++
 		var lines []string
 		if at := w.last[g.Name].At; !at.IsZero() {
-			lines = journalOf(ctx, client, g.Name, machine, at, false)
+			lines = journalOf(ctx, client, g.Name, machine, time.Time{}, at, false)
 		}
 		var text strings.Builder // without an answer, the error names the command that shows the journal
 		if len(lines) == 0 && client.Journal(ctx, g.Name, machine, api.JournalOptions{Lines: journalRead, Output: "cat"}, &text) == nil {

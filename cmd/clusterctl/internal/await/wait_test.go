@@ -2,6 +2,7 @@ package await
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"strings"
 	"sync"
@@ -91,18 +92,18 @@ not JSON
 `
 	want := "Started web.service.\noh \nMain process exited\n"
 	for _, at := range []int64{2_000_000, 3_000_000} {
-		if got := runAt(journal, time.UnixMicro(at)); got != want {
+		if got := runAt(journal, time.Time{}, time.UnixMicro(at)); got != want {
 			t.Errorf("at %d: got %q, want %q", at, got, want)
 		}
 	}
-	if got := runAt(journal, time.UnixMicro(9_000_000)); !strings.Contains(got, "old again") {
+	if got := runAt(journal, time.Time{}, time.UnixMicro(9_000_000)); !strings.Contains(got, "old again") {
 		t.Errorf("the last run: %q", got)
 	}
 	const brief = `{"__REALTIME_TIMESTAMP":"1000000","INVOCATION_ID":"a","MESSAGE":"Started web.service."}
 {"__REALTIME_TIMESTAMP":"1000100","MESSAGE":"no such disk"}
 {"__REALTIME_TIMESTAMP":"1000200","INVOCATION_ID":"a","MESSAGE_ID":"d9b373ed55a64feb8242e02dbe79a49c","MESSAGE":"Failed with result 'exit-code'."}
 `
-	if got := runAt(brief, time.UnixMicro(1_000_200)); !strings.Contains(got, "no such disk") {
+	if got := runAt(brief, time.Time{}, time.UnixMicro(1_000_200)); !strings.Contains(got, "no such disk") {
 		t.Errorf("a program that ended at once said %q", got)
 	}
 	const again = `{"__REALTIME_TIMESTAMP":"1000000","_SYSTEMD_INVOCATION_ID":"a","MESSAGE":"no such file"}
@@ -111,7 +112,7 @@ not JSON
 {"__REALTIME_TIMESTAMP":"1200000","INVOCATION_ID":"b","MESSAGE":"Stopped web.service."}
 {"__REALTIME_TIMESTAMP":"1210000","INVOCATION_ID":"c","MESSAGE":"Starting the version before..."}
 `
-	if got := runAt(again, time.UnixMicro(1_200_000)); !strings.Contains(got, "no such file") || strings.Contains(got, "Sto") || strings.Contains(got, "before") {
+	if got := runAt(again, time.Time{}, time.UnixMicro(1_200_000)); !strings.Contains(got, "no such file") || strings.Contains(got, "Sto") || strings.Contains(got, "before") {
 		t.Errorf("stopped as it was started again: %q", got)
 	}
 }
@@ -132,6 +133,27 @@ func TestStartNotesARefusalOnce(t *testing.T) {
 		}
 		if got := notes.String(); strings.Count(got, "/etc/web.service") != 1 || !strings.Contains(got, refusing.Address) {
 			t.Errorf("the refusal was %s: start notes %q", name, got)
+		}
+	}
+}
+
+func TestRunAtShowsTheNewVersion(t *testing.T) {
+	ids := map[string]string{"started": unitStarted, "stopping": unitStopping, "failed": unitFailed}
+	for name, story := range map[string]string{
+		"the old one is killed at its stop timeout": "old:started CHANGE old:stopping old:failed new:started AT new:traceback new:failed back:started",
+		"the journal begins with the release":       "CHANGE old:stopping old:failed new:started AT new:traceback",
+		"the old one had crashed":                   "old:started old:failed CHANGE new:started new:traceback AT",
+		"both are killed":                           "CHANGE old:stopping old:failed new:started new:traceback new:stopping new:failed back:started AT",
+	} {
+		journal, times := "", map[string]time.Time{}
+		for i, word := range strings.Fields(story) {
+			times[word] = time.Unix(int64(i), 0)
+			if run, what, ok := strings.Cut(word, ":"); ok {
+				journal += fmt.Sprintf(`{"__REALTIME_TIMESTAMP":"%d","INVOCATION_ID":%q,"MESSAGE_ID":%q,"MESSAGE":%q}`+"\n", times[word].UnixMicro(), run, ids[what], word)
+			}
+		}
+		if got := runAt(journal, times["CHANGE"], times["AT"]); !strings.Contains(got, "new:traceback") {
+			t.Errorf("%s: %q", name, got)
 		}
 	}
 }
