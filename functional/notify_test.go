@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -69,8 +70,8 @@ func (in *inbox) with(c *cluster, name, text string) (found []string) {
 	return found
 }
 
-// TestNotifications has a release rolled back, and then kills the leader, which has 20 units, while
-// one of two receivers is down.
+// TestNotifications has a release rolled back, and then kills the leader, which has 20 units and a
+// site's database, while one receiver is down and another is muted.
 func TestNotifications(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "notify"})
@@ -89,6 +90,9 @@ func TestNotifications(t *testing.T) {
 		t.Fatalf("add and test a receiver: %s", out)
 	}
 	in.with(c, "team", "test message")
+	c.ctl("notify", "add", "sleeper", in.url+"sleeper")
+	c.refused(2, []string{"not a length of time"}, "notify", "mute", "--for", "lunch")
+	c.ctl("notify", "mute", "sleeper", "--for", "1d")
 
 	write := func(name, text string) {
 		if err := os.MkdirAll(dir, 0o755); err != nil || os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644) != nil {
@@ -101,6 +105,12 @@ func TestNotifications(t *testing.T) {
 	c.refused(9, nil, "apply", "--yes", dir)
 	c.ctl("submit", c.file("pinned@.service", brief("[X-Cluster]\nMachineID="+leader+"\n")))
 	c.ctl("scale", "pinned@", "20")
+	c.install("site")
+	c.ctl("ingress", "enable", "--machines", stays)
+	c.ctl("apply", "--yes", "--set", "wiki", c.dir(map[string]string{
+		"wiki.service": "[Unit]\nAfter=db.service\n[Service]\nExecStart=/var/lib/site wiki\n" + routed("wiki.example.org") + "MachineID=" + stays + "\n",
+		"db.container": site("db", "Volume=pages:/data\n[X-Cluster]\nPrefer=hostname="+leader+"\n"),
+	}))
 	in.with(c, "phone", "set shop release 2 was rolled back: new")
 	c.eventually("both messages are recorded", soon, func() (string, bool) {
 		out := c.ctl("notify", "list", "--output=json")
@@ -110,9 +120,16 @@ func TestNotifications(t *testing.T) {
 	in.setDown("team")
 	c.cutPower(leader)
 	death := in.with(c, "phone", leader+" dead")
-	if !strings.Contains(death[0], leader+" and 20 more need attention") {
-		t.Errorf("the death and its 20 units are not one message:\n%s", death[0])
+	outage := "wiki.example.org is down: " + leader + " is dead, and has its data"
+	if !strings.HasPrefix(death[0], "clusterd: "+outage+"\n"+outage) || !strings.Contains(death[0], "\n  - and 18 more") {
+		t.Errorf("want one message with the outage, the death, and its 21 units under it:\n%s", death[0])
 	}
+	story := regexp.MustCompile(`Muted: sleeper until .*\n\n` + outage + `\n  next: .*\n\n` + leader + ` dead.*\n  next: .*\n  - db pending`)
+	if seen := c.ctl("status"); !story.MatchString(seen) {
+		t.Errorf("want the mute, the outage, the death, and its units under it:\n%s", seen)
+	}
+	c.adviceShows(outage, "clusterctl explain db", "pages")
+	c.ctl("notify", "unmute")
 	c.eventually("status shows the receiver's trouble", soon, func() (string, bool) {
 		out := c.try("is-system-running").stderr
 		return out, strings.Contains(out, "receiver team gets no notifications: HTTP status 503")
@@ -123,6 +140,9 @@ func TestNotifications(t *testing.T) {
 	}
 	in.setDown("")
 	in.with(c, "team", leader+" dead")
+	if first := in.with(c, "sleeper", "")[0]; !strings.Contains(first, outage) {
+		t.Errorf("want no message during the mute, and the outage after it:\n%s", first)
+	}
 
 	if err := c.lab.Start(t.Context(), leader); err != nil {
 		t.Fatal(err)
@@ -135,7 +155,7 @@ func TestNotifications(t *testing.T) {
 	})
 	for _, name := range []string{"phone", "team"} {
 		in.with(c, name, "Over: "+leader+" dead")
-		for _, once := range []string{"set shop needs attention", "clusterd: " + leader + " and", "Over: " + leader + " dead"} {
+		for _, once := range []string{"set shop needs attention", "clusterd: " + outage, "Over: " + outage, "Over: " + leader + " dead"} {
 			if got := in.with(c, name, once); len(got) != 1 {
 				t.Errorf("%s was told %d times: %q", name, len(got), got)
 			}

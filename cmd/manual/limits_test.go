@@ -52,6 +52,7 @@ var limitSources = map[string][]string{
 
 	"receivers of notifications":         {"registry/receiver.CountMax"},
 	"a receiver's name":                  {"registry/receiver.NameMax"},
+	"a receiver's mute":                  {"registry/receiver.MuteDaysMax"},
 	"a receiver's URL":                   {"registry/receiver.URLBytesMax"},
 	"the text of a notification":         {"engine/notify.textBytesMax"},
 	"problems remembered for a receiver": {"engine/notify.noticesMax"},

@@ -54,6 +54,13 @@ func (c *courier) serve(ctx context.Context, seen tracker) error {
 	if err := c.sync(ctx); err != nil {
 		return err
 	}
+	if seen.now.UnixMilli() < c.receiver.MutedUntilUnixMs {
+		c.state = proto.CloneOf(c.state)
+		for _, notice := range c.state.Notices {
+			notice.Kind = kindMuted
+		}
+		return c.sync(ctx)
+	}
 	var n news
 	var m delivery.Message
 	if !c.receiver.Heartbeat {

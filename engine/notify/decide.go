@@ -17,6 +17,8 @@ const (
 	noticesMax = 2000
 	// noticeBytesMax is how much of a problem's text is recorded.
 	noticeBytesMax = 160
+	// kindMuted replaces the kind of a notice during a mute, so that its problem is told again afterwards.
+	kindMuted = 0
 )
 
 // news is what a receiver has to be told.
@@ -55,13 +57,41 @@ func decide(t tracker, name string, notices []*registry.Notice) (n news, due boo
 			n.over = append(n.over, notice)
 		}
 	}
-	slices.SortFunc(n.over, func(a, b *registry.Notice) int { return cmp.Compare(a.Text, b.Text) })
+	slices.SortFunc(n.over, func(a, b *registry.Notice) int { return cmp.Or(rankOf(a)-rankOf(b), cmp.Compare(a.Text, b.Text)) })
 	gathered := t.now.Sub(newest) >= quietTime || t.now.Sub(ripe) >= gatherMax
 	if due = due || len(n.fresh) > 0 && !t.now.Before(ripe) && gathered; !due {
 		n.fresh = nil
 	}
+	n.fresh = withoutEarlyWarnings(n.fresh, known, t.now)
 	n.ifSent, n.ifFailed = n.applied(known, true), n.applied(known, false)
 	return n, due || len(n.over) > 0 && !moreAreEnding(t, findings, known)
+}
+
+// rankOf sorts the problems that are over: outages first, and consequences last.
+func rankOf(notice *registry.Notice) int {
+	switch {
+	case notice.Outage:
+		return 0
+	case notice.Effect:
+		return 2
+	}
+	return 1
+}
+
+// withoutEarlyWarnings keeps warnings that may yet end by themselves out of the message about a failure,
+// unless they are its causes or consequences. Once one warning has lasted, the others go with it.
+func withoutEarlyWarnings(fresh []finding, known map[uint64]*registry.Notice, now time.Time) []finding {
+	subjects, causes := map[string]bool{}, map[string]bool{}
+	for _, f := range fresh {
+		if !f.Bad && !now.Before(f.ripe()) {
+			return fresh
+		}
+		subjects[f.Subject], causes[f.Cause] = true, true
+	}
+	return slices.DeleteFunc(fresh, func(f finding) bool {
+		isLinked := subjects[f.Cause] || causes[f.Subject]
+		return !f.Bad && !isLinked && known[f.subject] == nil
+	})
 }
 
 // isNews reports whether to tell of a finding, given the notice about its subject, which may be nil.
@@ -69,7 +99,7 @@ func isNews(t tracker, f finding, notice *registry.Notice) bool {
 	switch {
 	case !f.last.Equal(t.now):
 		return false
-	case notice == nil, f.Bad && !notice.Bad:
+	case notice == nil, notice.Kind == kindMuted, f.Bad && !notice.Bad:
 		return true
 	case notice.Kind == f.kind:
 		return notice.Owed
@@ -111,7 +141,7 @@ func bounded(findings []finding, known map[uint64]*registry.Notice) (kept []find
 	if left == 0 {
 		return kept
 	}
-	rest.Problem = attention.Problem{About: "cluster", What: fmt.Sprintf("has %d more problems", left), Next: "clusterctl status", Subject: "more"}
+	rest.Problem = attention.Problem{About: "cluster", What: fmt.Sprintf("has %d more problems", left), Next: "clusterctl status", Subject: "more", Bad: rest.Bad}
 	rest.identity = identityOf(rest.Problem)
 	return append(kept, rest)
 }
@@ -122,7 +152,8 @@ func (n news) applied(known map[uint64]*registry.Notice, sent bool) []*registry.
 	after := maps.Clone(known)
 	for _, f := range n.fresh {
 		if old := known[f.subject]; sent || !old.GetOwed() || old.Kind != f.kind { // or each attempt would be a write
-			after[f.subject] = &registry.Notice{Subject: f.subject, Kind: f.kind, Bad: f.Bad, Text: line(f.About+" "+f.What, noticeBytesMax), Owed: !sent}
+			after[f.subject] = &registry.Notice{Subject: f.subject, Kind: f.kind, Bad: f.Bad, Text: line(f.About+" "+f.What, noticeBytesMax), Owed: !sent,
+				Outage: f.Outage, Effect: f.Cause != ""}
 		}
 	}
 	for _, notice := range n.over {

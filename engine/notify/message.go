@@ -6,6 +6,7 @@ import (
 	"unicode"
 
 	"github.com/clusterd/clusterd/registry/receiver/delivery"
+	"github.com/clusterd/clusterd/registry/status/attention"
 )
 
 const (
@@ -15,14 +16,20 @@ const (
 	lineBytesMax = 250
 	// listedMax is how many new problems a message lists, and how many that are over.
 	listedMax = 8
+	// effectsMax is how many consequences it lists under one cause.
+	effectsMax = 3
+	// countBytes is the room for the line that counts what is not listed.
+	countBytes = len("and 1000000 more\n\n")
 )
 
 // message puts the news in words.
 func (n news) message(cluster string) delivery.Message {
-	var fresh, over []string
+	var problems []attention.Problem
 	for _, f := range n.fresh {
-		fresh = append(fresh, line(f.About+" "+f.What, lineBytesMax)+"\n  "+line(f.Next, lineBytesMax))
+		problems = append(problems, f.Problem)
 	}
+	groups := attention.Groups(problems, effectsMax)
+	var over []string
 	for _, notice := range n.over {
 		if notice.Owed {
 			over = append(over, "Over, before you could be told: "+notice.Text)
@@ -30,12 +37,10 @@ func (n news) message(cluster string) delivery.Message {
 			over = append(over, "Over: "+notice.Text)
 		}
 	}
-	m := delivery.Message{Cluster: cluster, New: len(fresh), Over: len(over), Open: len(n.ifSent)}
+	m := delivery.Message{Cluster: cluster, New: len(n.fresh), Over: len(over), Open: len(n.ifSent)}
 	switch {
-	case m.New == 1:
-		m.Title = titleWord(n.fresh[0].About) + " needs attention"
-	case m.New > 1:
-		m.Title = fmt.Sprintf("%s and %d more need attention", titleWord(n.fresh[0].About), m.New-1)
+	case m.New > 0:
+		m.Title = titleOf(groups)
 	case m.Over == 1:
 		m.Title = "1 problem is over"
 	default:
@@ -44,14 +49,59 @@ func (n news) message(cluster string) delivery.Message {
 	m.Title = "clusterd: " + m.Title
 	footer := fmt.Sprintf("Open problems in cluster %.8s: %d", cluster, m.Open)
 	room := textBytesMax - len(footer)
-	m.Text = listed(fresh, room-min(len(over), 2)*lineBytesMax)
+	m.Text = describe(groups, room-min(len(over), 2)*lineBytesMax)
 	m.Text += listed(over, room-len(m.Text)) + footer
 	return m
 }
 
+func titleOf(groups []attention.Group) string {
+	first := groups[0]
+	switch {
+	case first.Outage:
+		state, why, _ := strings.Cut(first.What, ": ")
+		why, _, _ = strings.Cut(why, ": ")
+		return titleWord(first.About) + " " + titleWord(state) + ": " + titleWord(why)
+	case len(groups) == 1:
+		return titleWord(first.About) + " needs attention"
+	}
+	return fmt.Sprintf("%s and %d more need attention", titleWord(first.About), len(groups)-1)
+}
+
+// describe lists the outages, and then the other problems. These have their consequences under them, if
+// all of that fits.
+func describe(groups []attention.Group, room int) string {
+	outages, others := attention.CutOutages(groups)
+	const oneEntry = 2*lineBytesMax + 2*countBytes
+	text := listed(entriesOf(outages, 0), max(room/2, oneEntry))
+	room -= len(text)
+	effects := effectsMax
+	for effects > 0 && len(strings.Join(entriesOf(others, effects), "\n"))+countBytes >= room {
+		effects--
+	}
+	return text + listed(entriesOf(others, effects), room)
+}
+
+// entriesOf puts each group in words, with at most that many effects.
+func entriesOf(groups []attention.Group, effects int) (entries []string) {
+	for _, g := range groups {
+		entry := line(g.About+" "+g.What, lineBytesMax) + "\n  " + line(g.Next, lineBytesMax)
+		shown := g.Effects[:min(effects, len(g.Effects))]
+		for _, e := range shown {
+			entry += "\n  - " + line(e.About+" "+e.What, noticeBytesMax)
+			if hasRemedy := e.Bad && e.Unit == ""; hasRemedy {
+				entry += "\n    " + line(e.Next, lineBytesMax)
+			}
+		}
+		if more := g.More + len(g.Effects) - len(shown); more > 0 {
+			entry += fmt.Sprintf("\n  - and %d more", more)
+		}
+		entries = append(entries, entry)
+	}
+	return entries
+}
+
 // listed returns a paragraph with the first entries, and counts those that don't fit.
 func listed(entries []string, room int) string {
-	const countBytes = len("and 1000000 more\n\n")
 	text := ""
 	for i, entry := range entries {
 		if i == listedMax || len(text)+len(entry)+1+countBytes > room {
@@ -82,7 +132,7 @@ func line(text string, bytesMax int) string {
 // titleWord makes a name fit for a header of HTTP or mail.
 func titleWord(name string) string {
 	name = strings.Map(func(c rune) rune {
-		if c <= unicode.MaxASCII && (unicode.IsLetter(c) || unicode.IsDigit(c) || strings.ContainsRune(" ._@:/-", c)) {
+		if c <= unicode.MaxASCII && (unicode.IsLetter(c) || unicode.IsDigit(c) || strings.ContainsRune(" ._@:/-,*'", c)) {
 			return c
 		}
 		return '_'

@@ -101,6 +101,8 @@ func problemsOf(words []string, now time.Time) (all []attention.Problem) {
 		default:
 			if state == "looping" {
 				s.Sub = "auto-restart"
+			} else if state == "pulling" {
+				s.Reason = registry.Pulling + "web"
 			} else if state == "starting" {
 				s.Active, s.Health = "active", state
 			}
@@ -110,7 +112,7 @@ func problemsOf(words []string, now time.Time) (all []attention.Problem) {
 	return slices.Concat(all, attention.List(machines, units, now), attention.Undecided(units))
 }
 
-// play runs steps: a duration with the problems during it, "elect", or "b" with its state.
+// play runs steps: a duration with the problems during it, "elect", "mute" with a time for b, or "b" with its state.
 func play(t *testing.T, steps string) *world {
 	w := &world{t: t, store: mem.New(mem.Options{}), resign: func() {}, got: map[string][]delivery.Message{}}
 	w.put(registry.ReceiverKey("a"), &registry.Receiver{})
@@ -122,6 +124,11 @@ func play(t *testing.T, steps string) *world {
 		words := strings.Fields(step)
 		if words[0] == "elect" {
 			w.elect()
+			continue
+		}
+		if words[0] == "mute" {
+			lasts, _ := time.ParseDuration(words[1])
+			w.put(registry.ReceiverKey("b"), &registry.Receiver{MutedUntilUnixMs: time.Now().Add(lasts).UnixMilli()})
 			continue
 		}
 		lasts, _ := time.ParseDuration(words[0])
@@ -171,6 +178,14 @@ func TestRun(t *testing.T) {
 		{name: "a receiver is back", steps: "b down; 1h m1=dead; b; 6m m1=dead; 1m", a: "+1-0 +0-1"},
 		{name: "it learns what it has missed", steps: "b down; 1m m1=dead; 1m; elect; b; 1m", a: "+1-0 +0-1", b: "+0-1"},
 		{name: "also what came and went between two attempts", steps: "b down; 11m m1=dead; 1m m1=dead m2=dead; 1m m1=dead; b; 6m m1=dead", a: "+1-0 +1-0 +0-1", b: "+1-1"},
+		{name: "a pull is no failure", steps: "4m web=pulling; 1m; 4m web=pulling m1=dead", a: "+1-0"},
+		{name: "one that doesn't end is told", steps: "7m web=pulling; 1m", a: "+1-0 +0-1"},
+		{name: "a brief warning doesn't join a failure", steps: "30s m1=dead m2=disk80; 5m m1=dead", a: "+1-0"},
+		{name: "one that lasts follows it", steps: "5m m1=dead m2=disk80", a: "+1-0 +1-0"},
+		{name: "a mute outlasts the leader", steps: "mute 1h; 5m m1=dead; elect; 5m m1=dead", a: "+1-0", b: " "},
+		{name: "after a mute, only what still stands", steps: "mute 10m; 5m m1=dead m2=dead; 20m m1=dead", a: "+2-0 +0-1", b: "+1-0"},
+		{name: "also if it was told before", steps: "1m m1=dead; mute 1h; 5m m1=dead; mute 0s; 5m m1=dead", a: "+1-0", b: "+1-0 +1-0"},
+		{name: "an end during a mute is told after it", steps: "1m m1=dead; mute 10m; 11m", a: "+1-0 +0-1"},
 		{name: "a full record has room for a death", steps: "2m many=5000; 1m many=5000 m1=dead; 1m", a: "+1001-0 +1-0 +0-1002"},
 	} {
 		t.Run(row.name, func(t *testing.T) {

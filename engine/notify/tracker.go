@@ -56,14 +56,19 @@ type tracker struct {
 	now       time.Time // of the last look
 	sureSince time.Time // since when all looks were complete; zero: the last was not
 	findings  map[identity]finding
-	undecided map[uint64]bool // subjects whose problem, if they had one, may not be over
+	undecided map[uint64]bool      // subjects whose problem, if they had one, may not be over
+	busySince map[uint64]time.Time // when the work began that is in progress on a subject
 }
 
 // after returns the tracker after a look at the cluster.
 func (t tracker) after(problems []attention.Problem, now time.Time) tracker {
-	next := tracker{now: now, sureSince: cmp.Or(t.sureSince, now), findings: map[identity]finding{}, undecided: map[uint64]bool{}}
+	next := tracker{now: now, sureSince: cmp.Or(t.sureSince, now), findings: map[identity]finding{}, undecided: map[uint64]bool{}, busySince: map[uint64]time.Time{}}
 	for _, p := range problems {
 		id := identityOf(p)
+		if p.Patience > 0 {
+			next.busySince[id.subject] = cmp.Or(t.busySince[id.subject], now)
+			p.Undecided = now.Sub(next.busySince[id.subject]) < p.Patience
+		}
 		if p.Undecided {
 			next.undecided[id.subject] = true
 			continue
@@ -92,7 +97,7 @@ func (t tracker) unsure() tracker {
 // sure reports whether the findings that the tracker lacks have been absent for clearTime.
 func (t tracker) sure() bool { return !t.sureSince.IsZero() && t.now.Sub(t.sureSince) >= clearTime }
 
-// sorted returns the findings in the order of a message: machines first, as the likely cause of
+// sorted returns the findings in a fixed order: machines first, as the likely cause of
 // the rest, then the worst.
 func (t tracker) sorted() []finding {
 	rank := func(f finding) (r int) {

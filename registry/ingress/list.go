@@ -53,6 +53,7 @@ type Problem struct {
 // Problems is the answer of [ProblemsCall].
 type Problems struct {
 	Problems []Problem `json:"problems"`
+	Sites    []Site    `json:"sites,omitempty"`
 }
 
 // The calls that describe routes.

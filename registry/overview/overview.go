@@ -132,10 +132,10 @@ func Of(machines []api.Machine, units iter.Seq[api.Unit], now time.Time) Overvie
 	return o
 }
 
-// addProblems keeps the first problems in the order of attention.List: the bad ones first.
+// addProblems keeps the first problems by their rank: the bad ones first.
 func (o *Overview) addProblems(more []attention.Problem) {
 	for _, p := range more {
-		at := slices.IndexFunc(o.Problems, func(kept attention.Problem) bool { return p.Bad && !kept.Bad })
+		at := slices.IndexFunc(o.Problems, func(kept attention.Problem) bool { return p.Rank() < kept.Rank() })
 		if at < 0 {
 			at = len(o.Problems)
 		}

@@ -23,6 +23,10 @@ func TestStateOf(t *testing.T) {
 		{"failed", Bad}:    func(_ *api.Unit, s *api.UnitState) { s.Active = "failed" },
 		{"unhealthy", Bad}: func(_ *api.Unit, s *api.UnitState) { s.Health = "unhealthy" },
 		{"unknown", Warn}:  func(_ *api.Unit, s *api.UnitState) { s.Active = api.Unknown },
+		{"down", Bad}: func(u *api.Unit, s *api.UnitState) {
+			s.Active, s.MachineIs = api.Unknown, api.StateDead
+			u.States = []api.UnitState{*s}
+		},
 		{"starting", Busy}: func(_ *api.Unit, s *api.UnitState) { s.Health = "starting" },
 		{"stopping", Busy}: func(_ *api.Unit, s *api.UnitState) { s.Assigned = api.TargetGone },
 		{"stopped", Idle}:  func(_ *api.Unit, s *api.UnitState) { s.Active, s.Assigned = "inactive", api.TargetLoaded },

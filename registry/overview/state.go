@@ -56,6 +56,8 @@ func StateOf(u *api.Unit, s *api.UnitState, now time.Time) State {
 		return State{"unhealthy", Bad}
 	case troubled:
 		return State{"failed", Bad}
+	case attention.IsStranded(*u):
+		return State{"down", Bad}
 	case s.Active == api.Unknown:
 		return State{"unknown", Warn}
 	case s.Active == "deactivating", s.Assigned == api.TargetGone:

@@ -12,6 +12,8 @@ const (
 	CountMax    = 20
 	NameMax     = 63
 	URLBytesMax = 4 << 10
+	MuteDaysMax = 30
+	MuteMax     = MuteDaysMax * 24 * time.Hour
 )
 
 // The calls about receivers. No answer contains a URL.
@@ -24,6 +26,8 @@ var (
 		Summary: "Remove a receiver of notifications"}
 	TestCall = api.Call[api.None, api.None]{Method: "POST", Path: "/receivers/{receiver}/test", Allow: api.ForAdmins, Audit: "receiver tested",
 		Summary: "Send a test message to a receiver, or ping a heartbeat"}
+	MuteCall = api.Call[Mute, Muted]{Method: "POST", Path: "/receiver-mutes", Allow: api.ForAdmins, Audit: "receiver mute changed",
+		Summary: "Send no messages to a receiver, or to any, for a time; or end that"}
 )
 
 // List is the answer of [ListCall].
@@ -40,6 +44,19 @@ type Receiver struct {
 	Sent         time.Time `json:"sent,omitzero"`     // when it got its last message; zero for a heartbeat
 	Failure      string    `json:"failure,omitempty"` // why it gets nothing; a fix may follow a semicolon
 	FailingSince time.Time `json:"failingSince,omitzero"`
+	MutedUntil   time.Time `json:"mutedUntil,omitzero"` // zero: it is not muted
+}
+
+// Mute is the request of [MuteCall].
+type Mute struct {
+	Name string        `json:"name,omitempty"` // empty: all receivers but the heartbeats
+	For  time.Duration `json:"forNanoseconds"` // zero ends the mute
+}
+
+// Muted is the answer of [MuteCall].
+type Muted struct {
+	Names []string  `json:"names"`
+	Until time.Time `json:"until,omitzero"`
 }
 
 // Addition is the request of [AddCall].

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
@@ -56,5 +57,45 @@ func TestReceivers(t *testing.T) {
 	}
 	if found := attention.OfReceivers(r.ctx, r.deployer("shop")); len(found) != 0 {
 		t.Errorf("a deployer finds %v", found)
+	}
+}
+
+func TestReceiversAreMuted(t *testing.T) {
+	r := newRig(t)
+	admin := r.as(pki.Admin, "ann")
+	for _, name := range []string{"mail", "monitor", "phone"} {
+		must(t, receiver.AddCall.At(name).Send(r.ctx, admin, receiver.Addition{URL: "hunter2", Heartbeat: name == "monitor"}))
+	}
+	for _, step := range []struct {
+		name           string
+		lasts          time.Duration
+		olderLeader    bool
+		refusal, muted string
+	}{
+		{name: "nobody", lasts: time.Hour, refusal: "no receiver nobody"},
+		{name: "monitor", lasts: time.Hour, refusal: "is a heartbeat"},
+		{lasts: receiver.MuteMax + 1, refusal: "up to 30 days"},
+		{name: "phone", lasts: time.Hour, muted: "phone"},
+		{lasts: receiver.MuteMax, muted: "mail phone"},
+		{lasts: time.Hour, olderLeader: true, refusal: "older clusterd"},
+		{name: "phone", muted: "mail"},
+		{},
+	} {
+		r.put(registry.LeaderKey, &registry.Leader{Machine: string(machineA), Notifies: true, Mutes: !step.olderLeader})
+		err := receiver.MuteCall.Send(r.ctx, admin, receiver.Mute{Name: step.name, For: step.lasts})
+		if (err == nil) != (step.refusal == "") || !strings.Contains(fmt.Sprint(err), step.refusal) {
+			t.Errorf("%+v: %v", step, err)
+		}
+		list, err := receiver.ListCall.Do(r.ctx, admin, api.None{})
+		must(t, err)
+		var muted []string
+		for _, one := range list.Receivers {
+			if !one.MutedUntil.IsZero() {
+				muted = append(muted, one.Name)
+			}
+		}
+		if strings.Join(muted, " ") != step.muted {
+			t.Errorf("%+v: muted are %v", step, muted)
+		}
 	}
 }

@@ -34,6 +34,8 @@ type fileOf struct {
 type About struct {
 	activates    unit.Name   // what a timer, socket or path starts
 	makers       []unit.Name // the units of the .volume files whose volumes it uses
+	dependencies []unit.Name // the services that it needs, or starts after
+	staysRunning bool        // it is a service, and no job
 	description  string
 	Global       bool
 	Overlay      bool                      // it is an overlay network
@@ -133,6 +135,8 @@ func (c *Files) About(view registry.View, hash unit.Hash, name unit.Name) About 
 		}
 		about.Overlay = f.IsOverlay(name)
 		about.Data = forecast.UnitOf(name, runs)
+		about.dependencies = dependenciesIn(name, runs)
+		about.staysRunning = isService(name) && !runs.IsOneshot() && !about.Overlay
 		about.ports = runs.Ports(name)
 		if MayNameNetwork(rec.Value) {
 			about.Networks, about.Composed = runs.Memberships(name), composed.Read(name, f).Exists()

@@ -20,7 +20,7 @@ func UnitStates() []string {
 // CountedState is the one of UnitStates that a unit has on a machine.
 func CountedState(s api.UnitState) string {
 	switch {
-	case strings.HasPrefix(s.Reason, registry.ReasonAwaits):
+	case registry.IsProgress(s.Reason) && s.Active != "active" && s.Active != "failed":
 		return "activating"
 	case s.Reason != "" && s.Active != "active":
 		return "failed"

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
@@ -59,7 +58,7 @@ func openApp(v *visit) func() (page, error) {
 		if err != nil {
 			return page{}, err
 		}
-		problems, members := attention.List(nil, list.Units, time.Now()), map[unit.Name]bool{}
+		problems, members := attention.OfSet(ctx, v.client, name, list.Units), map[unit.Name]bool{}
 		p := appPage{Name: name, Problems: problems[:min(len(problems), overview.ProblemsMax)],
 			Routes: slices.DeleteFunc(routes.Routes, func(r ingress.RouteState) bool { return r.Set != name })}
 		for _, u := range list.Units {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
@@ -19,6 +20,8 @@ const namedMax = 24
 type overviewPage struct {
 	overview.Overview
 	Verdict  overview.State
+	Groups   []attention.Group
+	Unlisted int // further problems
 	Map      []machineCard
 	Releases map[string]releaseRow // the latest of each set
 }
@@ -41,14 +44,8 @@ func openOverview(v *visit) func() (page, error) {
 			return page{}, err
 		}
 		all := attention.Complete(v.Context(), v.client, slices.Clone(o.Problems), o.Stale)
-		o.Problems, o.ProblemCount = all[:min(len(all), overview.ProblemsMax)], o.ProblemCount+len(all)-len(o.Problems)
-		p := overviewPage{Overview: o, Verdict: overview.State{Word: "All is well", Grade: overview.Good}, Releases: map[string]releaseRow{}}
-		if len(all) > 0 {
-			p.Verdict = overview.State{Word: output.Plural(o.ProblemCount, "problem needs", "problems need") + " attention", Grade: overview.Warn}
-			if all[0].Bad {
-				p.Verdict.Grade = overview.Bad
-			}
-		}
+		p := overviewPage{Overview: o, Releases: map[string]releaseRow{}}
+		p.showProblems(groupsOf(all), o.ProblemCount-len(o.Problems))
 		for _, set := range sets.Sets {
 			p.Releases[set.Name] = rowOfRelease(set.Name, set.Latest())
 		}
@@ -58,6 +55,32 @@ func openOverview(v *visit) func() (page, error) {
 		}
 		return newPage(p.Verdict.Word, "overview.html", p), nil
 	}
+}
+
+func groupsOf(all []attention.Problem) []attention.Group {
+	return attention.Groups(all, overview.ProblemsMax)
+}
+
+// showProblems sets the verdict and the groups. unlisted is how many problems the server has left out.
+func (p *overviewPage) showProblems(groups []attention.Group, unlisted int) {
+	outages, others := attention.CutOutages(groups)
+	p.Groups = slices.Concat(outages[:min(len(outages), overview.ProblemsMax)], others[:min(len(others), overview.ProblemsMax)])
+	p.Unlisted = unlisted + len(groups) - len(p.Groups)
+	word := attention.Verdict(groups, unlisted)
+	p.Verdict = overview.State{Word: strings.ToUpper(word[:1]) + word[1:], Grade: overview.Good}
+	if len(groups) > 0 {
+		p.Verdict.Grade = severityOf(groups[0].Problem).Grade
+	}
+}
+
+func severityOf(p attention.Problem) overview.State {
+	switch {
+	case p.Undecided:
+		return overview.State{Word: "In progress", Grade: overview.Busy}
+	case p.Bad:
+		return overview.State{Word: "Error", Grade: overview.Bad}
+	}
+	return overview.State{Word: "Warning", Grade: overview.Warn}
 }
 
 // room is what a machine has free.

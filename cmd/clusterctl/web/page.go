@@ -58,6 +58,7 @@ var templates = sync.OnceValue(func() *template.Template {
 	return template.Must(template.New("").Funcs(template.FuncMap{
 		"unitURL": unitURL, "appURL": appURL, "machineURL": machineURL, "short": short, "size": phrase.Size, "plural": output.Plural,
 		"machineName": output.MachineName, "hostOf": output.HostOf, "ago": ago, "span": span, "lines": linesOf, "advice": adviceOf,
+		"groups": groupsOf, "severity": severityOf,
 		"some": phrase.SomeOf[string], "successor": successor, "loss": loss,
 		"stamp": func(t time.Time) string { return t.UTC().Format(time.RFC3339) },
 		"minus": func(a, b int) int { return a - b },

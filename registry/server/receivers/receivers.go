@@ -27,6 +27,7 @@ func Routes(e *handler.Env, w *handler.Writer, s receiver.Sender) []handler.Rout
 		handler.JSON(receiver.AddCall, h.add),
 		handler.Action(receiver.RemoveCall, h.remove),
 		handler.Action(receiver.TestCall, h.test),
+		handler.JSON(receiver.MuteCall, h.mute),
 	}
 }
 
@@ -42,6 +43,9 @@ func list(p *status.Snapshot, _ *http.Request) (*receiver.List, error) {
 			r.Failure = err.Error()
 		} else if leader != nil && !leader.Notifies {
 			r.Failure = "the leader has an older clusterd, which sends nothing; upgrade the control machines"
+		}
+		if until := timeOf(record.GetMutedUntilUnixMs()); until.After(p.Now) && leaderMutes(p) {
+			r.MutedUntil = until
 		}
 		all.Receivers = append(all.Receivers, r)
 	}

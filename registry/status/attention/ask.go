@@ -17,10 +17,27 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// Complete adds the problems of routes, networks, images, data, releases and receivers to those of [List]. A list that
-// is stale is a problem, too.
+// Complete adds the problems of sites, routes, networks, images, data, releases and receivers to those of [List], in the
+// order of [Explain]. A list that is stale is a problem, too.
 func Complete(ctx context.Context, client *api.Client, all []Problem, stale time.Duration) []Problem {
-	for _, t := range slices.Concat(OfRoutes(ctx, client), OfNetworks(ctx, client), OfImages(ctx, client), new(DataLookup).List(ctx, client, ""),
+	all, _ = complete(ctx, client, all, stale)
+	return all
+}
+
+// OfSet returns the problems of a set's sites, units and volumes.
+func OfSet(ctx context.Context, client *api.Client, set string, units []api.Unit) []Problem {
+	_, sites := OfRoutes(ctx, client)
+	sites = slices.DeleteFunc(sites, func(s ingress.Site) bool { return s.Set != set })
+	volumes := slices.DeleteFunc(new(DataLookup).List(ctx, client, ""), func(p Problem) bool {
+		return !slices.ContainsFunc(units, func(u api.Unit) bool { return slices.Contains(p.Users, u.Name) })
+	})
+	all, _ := Explain(append(volumes, List(nil, units, time.Now())...), sites, time.Now())
+	return all
+}
+
+func complete(ctx context.Context, client *api.Client, all []Problem, stale time.Duration) (_, undecided []Problem) {
+	routes, sites := OfRoutes(ctx, client)
+	for _, t := range slices.Concat(routes, OfNetworks(ctx, client), OfImages(ctx, client), new(DataLookup).List(ctx, client, ""),
 		OfReleases(ctx, client, all), OfReceivers(ctx, client)) {
 		if t.Bad { // lost data comes first
 			all = slices.Insert(all, 0, t)
@@ -32,10 +49,10 @@ func Complete(ctx context.Context, client *api.Client, all []Problem, stale time
 		all = slices.Insert(all, 0, Problem{About: "the registry", What: "doesn't answer, so this information may be out of date", Bad: true,
 			Next: "clusterctl doctor shows what is wrong with the control machines; if most are permanently lost: clusterd recover --help"})
 	}
-	return all
+	return Explain(all, sites, time.Now())
 }
 
-// Find returns all that clusterctl status finds, and the [Undecided] units. It is an error if the
+// Find returns all that clusterctl status finds, and the [Undecided] units and sites. It is an error if the
 // registry doesn't answer.
 func Find(ctx context.Context, client *api.Client) ([]Problem, error) {
 	machines, err := client.MachinesUncounted(ctx)
@@ -49,8 +66,8 @@ func Find(ctx context.Context, client *api.Client) ([]Problem, error) {
 	if machines.Stale > 0 || units.Stale > 0 {
 		return nil, registry.ErrNoAnswer
 	}
-	all := Complete(ctx, client, List(machines.Machines, units.Units, time.Now()), 0)
-	return append(all, Undecided(units.Units)...), nil
+	all, sites := complete(ctx, client, List(machines.Machines, units.Units, time.Now()), 0)
+	return slices.Concat(all, sites, Undecided(units.Units)), nil
 }
 
 // hidesProblems reports whether a call has failed that could have listed problems. An older clusterd
@@ -126,22 +143,27 @@ func OfImages(ctx context.Context, client *api.Client) (all []Problem) {
 		if t.Bad = i.Reachable() == 0; t.Bad {
 			t.Next = "bring a keeper back, or push the image again"
 		}
+		for _, keeper := range i.Machines {
+			if keeper.Problem != "" && (keeper.Has || t.Cause == "") {
+				t.Cause = machineSubject(keeper.Machine)
+			}
+		}
 		all = append(all, t)
 	}
 	return all
 }
 
-// OfRoutes asks the cluster for the problems of its routes and their certificates.
-func OfRoutes(ctx context.Context, client *api.Client) (all []Problem) {
+// OfRoutes asks the cluster for the problems of its routes and their certificates, and for the sites that lack something.
+func OfRoutes(ctx context.Context, client *api.Client) (all []Problem, sites []ingress.Site) {
 	list, err := ingress.ProblemsCall.Do(ctx, client, api.None{})
 	if hidesProblems(err) {
-		return []Problem{unknown("routes", err, "clusterctl routes")}
+		return []Problem{unknown("routes", err, "clusterctl routes")}, nil
 	}
 	for _, p := range list.Problems {
 		all = append(all, Problem{About: p.About, What: p.Text, Next: cmp.Or(strings.Map(phrase.Printable, p.Fix), "clusterctl routes"), Bad: p.Unusable,
 			Subject: "route " + p.About + " " + stem(p.Text)})
 	}
-	return all
+	return all, list.Sites
 }
 
 // rolledBackFor is how long a release that was rolled back is a problem. It needs an end, because
@@ -183,7 +205,7 @@ func OfReceivers(ctx context.Context, client *api.Client) (all []Problem) {
 		return []Problem{unknown("receivers", err, "clusterctl notify list")}
 	}
 	for _, r := range list.Receivers {
-		if cause, fix, _ := strings.Cut(r.Failure, "; "); cause != "" {
+		if cause, fix, _ := strings.Cut(r.Failure, "; "); cause != "" && r.MutedUntil.IsZero() {
 			all = append(all, Problem{About: "receiver " + r.Name, What: "gets no notifications: " + cause,
 				Next: cmp.Or(fix, "clusterctl notify test "+r.Name), Subject: ReceiverSubject(r.Name)})
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/api/deploy"
 	"github.com/clusterd/clusterd/registry/calls/volumeop"
 	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/unit"
@@ -25,31 +26,47 @@ type Problem struct {
 	Machine registry.MachineID `json:"machine,omitempty"`
 	// Subject is the same from the problem's beginning to its end, whatever its text says, and no
 	// other problem has it. Kind tells apart the states that it can go through meanwhile.
-	Subject string `json:"-"`
+	Subject string `json:"subject,omitempty"`
 	Kind    string `json:"-"`
 	// Unknown says that it stands for problems that could not be listed.
 	Unknown bool `json:"-"`
 	// Undecided says that the outcome is not known yet. It is worth no message, and doesn't end an
 	// earlier problem with its Subject.
-	Undecided bool `json:"-"`
+	Undecided bool `json:"undecided,omitempty"`
+	// Patience is how long it may stay Undecided before it is worth a message; zero: for ever.
+	Patience time.Duration `json:"-"`
+	// Cause is the Subject of the problem that explains it, if there is such a problem.
+	Cause string `json:"cause,omitempty"`
+	// Absent says that its Machine doesn't answer. No other problem of a machine is a Cause.
+	Absent bool `json:"absent,omitempty"`
+	// Outage says that it is about a site that visitors can't use.
+	Outage bool `json:"-"`
+	// Users are the units of the volume that it is about.
+	Users []unit.Name `json:"-"`
 }
+
+// progressMax is how long a start may take, with its pulls, before it is worth a message.
+const progressMax = 5 * time.Minute
+
+// kindRun is the Kind of a unit that fails, is unhealthy or keeps restarting.
+const kindRun = ""
 
 // OfUnit says what is wrong with a unit; false when nothing is.
 func OfUnit(u api.Unit, now time.Time) (Problem, bool) {
-	name := strings.TrimSuffix(string(u.Name), ".service")
+	name := shortName(u.Name)
 	t := Problem{About: name, Unit: u.Name, Next: "clusterctl journal " + name, Subject: unitSubject(u.Name)}
-	var failed, unwell, looping, held []string
-	awaited := ""
+	var failed, unwell, looping, starting []string
+	progress := ""
 	restarts := uint32(0)
 	for _, s := range u.States {
-		host := cmp.Or(s.Hostname, s.Machine.Short())
+		host := hostOf(s)
 		restarts = max(restarts, s.Restarts)
 		switch {
 		case s.Active == "failed":
 			failed = append(failed, host)
 			t.What = endedWith(s)
-		case strings.HasPrefix(s.Reason, registry.ReasonAwaits):
-			held, awaited = append(held, host), strings.TrimPrefix(s.Reason, registry.ReasonAwaits)
+		case registry.IsProgress(s.Reason):
+			starting, progress = append(starting, host), s.Reason
 		case s.Reason != "":
 			failed = append(failed, host)
 			t.What = s.Reason
@@ -71,6 +88,10 @@ func OfUnit(u api.Unit, now time.Time) (Problem, bool) {
 	case u.Pending != nil:
 		t.What, t.Next, t.Bad = "pending: "+u.Pending.Text, "clusterctl explain "+name, len(u.States) == 0
 		t.Kind = "pending"
+		if len(u.States) == 1 && deploy.OutOfReach(u.States[0].MachineIs) {
+			_, t.Bad = strandedOn(u)
+			t.Cause = machineSubject(u.States[0].Machine)
+		}
 	case len(failed) > 0:
 		say("failed", failed)
 		t.Bad = true
@@ -87,15 +108,48 @@ func OfUnit(u api.Unit, now time.Time) (Problem, bool) {
 	case u.Rollout != nil && u.Rollout.Failed != "":
 		t.What, t.Next = fmt.Sprintf("version %d was rolled back: %s", u.Rollout.Number, u.Rollout.Failed), "clusterctl history "+name
 		t.Kind = fmt.Sprint("rolled back ", u.Rollout.Number)
-	case len(held) > 0: // worth no message: if anything is broken, it is the dependency
-		t.What = fmt.Sprintf("%s%s (depends_on), for up to %.0f minutes", registry.ReasonAwaits, awaited, registry.DependencyWaitMax.Minutes())
-		t.Next, t.Undecided = "clusterctl status "+awaited, true
-		say("not started", held)
+	case len(starting) > 0:
+		t = inProgress(t, progress, strings.Join(starting, ", "))
 	default:
 		return Problem{}, false
 	}
 	return t, true
 }
+
+// inProgress completes the problem of a unit whose start is under way on some machines.
+func inProgress(t Problem, reason, on string) Problem {
+	t.Undecided = true
+	if awaited, ok := strings.CutPrefix(reason, registry.ReasonAwaits); ok { // if anything is broken, it is the dependency
+		t.What = fmt.Sprintf("not started on %s: %s (depends_on), for up to %.0f minutes", on, reason, registry.DependencyWaitMax.Minutes())
+		t.Next, t.Cause = "clusterctl status "+awaited, unitSubject(unit.Name(awaited))
+		return t
+	}
+	t.What, t.Next = "is still starting on "+on+": "+reason, "clusterctl status "+t.About
+	t.Kind, t.Patience = "starting", progressMax
+	return t
+}
+
+// strandedOn returns a state of a unit that should run, but is only on dead machines.
+func strandedOn(u api.Unit) (api.UnitState, bool) {
+	shouldRun := u.Target == api.TargetLaunched && !u.Finished
+	isElsewhere := slices.ContainsFunc(u.States, func(s api.UnitState) bool { return !deploy.IsOnDead(s) })
+	if !shouldRun || isElsewhere || len(u.States) == 0 {
+		return api.UnitState{}, false
+	}
+	return u.States[0], true
+}
+
+// IsStranded reports whether a unit should run, but is only on dead machines.
+func IsStranded(u api.Unit) bool {
+	_, stranded := strandedOn(u)
+	return stranded
+}
+
+func hostOf(s api.UnitState) string { return cmp.Or(s.Hostname, s.Machine.Short()) }
+
+func shortName(name unit.Name) string { return strings.TrimSuffix(string(name), ".service") }
+
+func machineSubject(id registry.MachineID) string { return "machine " + string(id) }
 
 func unitSubject(name unit.Name) string { return "unit " + string(name) }
 
@@ -155,7 +209,8 @@ const diskNearlyFull = 95
 // OfMachine says what is wrong with a machine; false when nothing is.
 func OfMachine(m api.Machine) (Problem, bool) {
 	name := cmp.Or(m.Hostname, m.ID.Short())
-	t := Problem{About: name, Machine: m.ID, What: m.State, Next: "clusterctl events " + name, Subject: "machine " + string(m.ID), Kind: m.State}
+	t := Problem{About: name, Machine: m.ID, What: m.State, Next: "clusterctl events " + name, Subject: machineSubject(m.ID), Kind: m.State,
+		Absent: m.State != api.StateAlive}
 	if m.Why != "" {
 		t.What += ": " + m.Why
 	}
@@ -234,8 +289,12 @@ func FaultNote(m api.Machine) string {
 
 // OfCopies puts a problem with a replicated volume in words.
 func OfCopies(p api.CopyProblem) Problem {
-	return Problem{About: "volume " + p.Volume, What: p.What, Next: p.Next, Bad: p.Bad, Subject: "copies " + p.Volume + " " + p.Kind,
-		Undecided: p.Kind == volumeop.ProblemKind}
+	t := Problem{About: "volume " + p.Volume, What: p.What, Next: p.Next, Bad: p.Bad, Subject: "copies " + p.Volume + " " + p.Kind,
+		Undecided: p.Kind == volumeop.ProblemKind, Users: p.Units}
+	if standby, ok := strings.CutPrefix(p.Kind, "standby "); ok {
+		t.Cause = machineSubject(registry.MachineID(standby))
+	}
+	return t
 }
 
 // OfData puts a problem with data in words.

@@ -28,6 +28,8 @@ func TestTroubleOf(t *testing.T) {
 		{"refused", on(api.UnitState{Active: "inactive", Reason: "its file is bad"}), "failed on m1: its file is bad -> clusterctl journal web"},
 		{"held back by depends_on", on(api.UnitState{Active: "inactive", Reason: "waits for its dependency db.service"}),
 			"not started on m1: waits for its dependency db.service (depends_on), for up to 5 minutes -> clusterctl status db.service"},
+		{"a pull", on(api.UnitState{Reason: "pulling shop: 35MB/58MB"}), "is still starting on m1: pulling shop: 35MB/58MB -> clusterctl status web"},
+		{"a wait for a volume", on(api.UnitState{Reason: "waits for volume rows"}), "is still starting on m1: waits for volume rows -> clusterctl status web"},
 		{"pending", api.Unit{Name: "web.service", Pending: &api.Pending{Text: "no machine fits"}}, "pending: no machine fits -> clusterctl explain web"},
 		{"taken back", api.Unit{Name: "web.service", Rollout: &api.Rollout{Failed: "it ended", Number: 4}}, "version 4 was rolled back: it ended -> clusterctl history web"},
 	} {

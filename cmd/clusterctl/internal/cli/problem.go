@@ -22,3 +22,14 @@ func ColourOf(t attention.Problem) string {
 	}
 	return output.Orange
 }
+
+// PrintGroup prints a problem, and its consequences under it.
+func (p *Program) PrintGroup(g attention.Group) {
+	p.PrintProblem(g.Problem)
+	for _, t := range g.Effects {
+		fmt.Fprintf(p.Stdout, "  - %s %s\n    next: %s\n", t.About, strings.Map(phrase.Printable, t.What), t.Next)
+	}
+	if g.More > 0 {
+		fmt.Fprintf(p.Stdout, "  and %d more; clusterctl is-system-running lists all\n", g.More)
+	}
+}

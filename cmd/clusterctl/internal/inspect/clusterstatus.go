@@ -15,6 +15,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/registry/receiver"
 	"github.com/clusterd/clusterd/registry/status/attention"
 	"github.com/clusterd/clusterd/registry/status/phrase"
 )
@@ -35,22 +36,39 @@ func clusterStatus(ctx context.Context, p *cli.Program, client *api.Client) erro
 	p.Warn(cmp.Or(list.Notice, units.Notice))
 	all := attention.Complete(ctx, client, attention.List(list.Machines, units.Units, time.Now()), list.Stale)
 	colour := p.Colours()
-	dot, word := output.Green, "all is well"
-	if len(all) > 0 {
-		dot, word = cli.ColourOf(all[0]), output.Plural(len(all), "problem needs", "problems need")+" attention"
+	dot, groups := output.Green, attention.Groups(all, problemsShown)
+	if len(groups) > 0 {
+		dot = cli.ColourOf(groups[0].Problem)
 	}
-	fmt.Fprintf(p.Stdout, "%s cluster: %s\n", colour.In(dot, "●"), word)
+	fmt.Fprintf(p.Stdout, "%s cluster: %s\n", colour.In(dot, "●"), attention.Verdict(groups, 0))
 	fmt.Fprintf(p.Stdout, "   Machines: %s\n", machineCounts(list.Machines))
 	fmt.Fprintf(p.Stdout, "    Control: %s\n", controlText(list.Machines))
 	fmt.Fprintf(p.Stdout, "      Units: %s\n", unitCounts(units.Units))
-	for _, t := range all[:min(len(all), problemsShown)] {
-		p.PrintProblem(t)
-	}
-	if more := len(all) - problemsShown; more > 0 {
-		fmt.Fprintf(p.Stdout, "\nand %d more: clusterctl list-units --state failed,pending,unhealthy,auto-restart; clusterctl list-machines; clusterctl volume problems\n", more)
-	}
+	printMutes(ctx, p, client)
+	outages, others := attention.CutOutages(groups)
+	printFirst(p, outages, "clusterctl is-system-running lists all")
+	printFirst(p, others, "clusterctl list-units --state failed,pending,unhealthy,auto-restart; clusterctl list-machines; clusterctl volume problems")
 	journalcmd.PrintLastEvents(ctx, p, client)
 	return p.NoteStale(max(list.Stale, units.Stale))
+}
+
+// printFirst prints the groups that fit, and says where to see the rest.
+func printFirst(p *cli.Program, groups []attention.Group, rest string) {
+	for _, g := range groups[:min(len(groups), problemsShown)] {
+		p.PrintGroup(g)
+	}
+	if more := len(groups) - problemsShown; more > 0 {
+		fmt.Fprintf(p.Stdout, "\nand %d more: %s\n", more, rest)
+	}
+}
+
+func printMutes(ctx context.Context, p *cli.Program, client *api.Client) {
+	list, _ := receiver.ListCall.Do(ctx, client, api.None{}) // its failure is among the problems
+	for _, r := range list.Receivers {
+		if !r.MutedUntil.IsZero() {
+			fmt.Fprintf(p.Stdout, "      Muted: %s until %s\n", r.Name, output.LocalTime(r.MutedUntil, time.DateTime))
+		}
+	}
 }
 
 // tally counts words and lists them, the most frequent first.
@@ -153,11 +171,8 @@ func (s *statusPrinter) showMachine(ctx context.Context, m api.Machine) error {
 		fmt.Fprintf(s.Stdout, "   Metadata: %s\n", text)
 	}
 	fmt.Fprintf(s.Stdout, "      Units: %s\n", unitCounts(units.Units))
-	if t, ok := attention.OfMachine(m); ok {
-		s.PrintProblem(t)
-	}
-	for _, t := range append(attention.OfPaths(m), attention.List(nil, units.Units, time.Now())...) {
-		s.PrintProblem(t)
+	for _, g := range attention.Groups(attention.List([]api.Machine{m}, units.Units, time.Now()), len(units.Units)) {
+		s.PrintGroup(g)
 	}
 	journalcmd.PrintLastEvents(ctx, s.Program, s.client, string(m.ID))
 	return nil

@@ -26,7 +26,8 @@ func NewNotify(p *cli.Program) *cobra.Command {
 and another when the problem is over. See clusterctl help notifications.`,
 		Example: "  clusterctl notify add phone ntfy://ntfy.example.org/my-topic\n  clusterctl notify list",
 	})
-	cmd.AddCommand(cli.With(cli.TakesReason, newAdd(p)), newTest(p), newList(p), cli.With(cli.TakesReason, newRemove(p)))
+	cmd.AddCommand(cli.With(cli.TakesReason, newAdd(p)), newTest(p), newList(p), cli.With(cli.TakesReason, newRemove(p)),
+		cli.With(cli.TakesReason, newMute(p)), cli.With(cli.TakesReason, newUnmute(p)))
 	return cmd
 }
 
@@ -163,6 +164,8 @@ func columns(bool) []output.Column[receiver.Receiver] {
 		}},
 		{Name: "state", Cell: func(r receiver.Receiver) string {
 			switch {
+			case !r.MutedUntil.IsZero():
+				return "muted until " + output.LocalTime(r.MutedUntil, time.DateTime)
 			case r.Failure == "":
 				return "ok"
 			case r.FailingSince.IsZero():

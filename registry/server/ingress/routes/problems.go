@@ -18,7 +18,14 @@ func (h handlers) problems(r *handler.Request, _ api.None) (*ingress.Problems, e
 	if list.Enabled && !r.Caller.IsDeployer() {
 		all = append(all, h.addresses(r.Context(), h.Cached())...)
 	}
-	return &ingress.Problems{Problems: all}, nil
+	if len(list.Routes) == 0 {
+		return &ingress.Problems{Problems: all}, nil
+	}
+	seen, err := h.seen.Recent(r.Context())
+	if err != nil {
+		return nil, err
+	}
+	return &ingress.Problems{Problems: all, Sites: seen.TroubledSites(list.Routes)}, nil
 }
 
 // problemsOf names each problem once, though routes share hosts and instances.

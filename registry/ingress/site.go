@@ -1,0 +1,33 @@
+package ingress
+
+import "github.com/clusterd/clusterd/registry/api"
+
+// Site is a route that lacks something that its visitors need.
+type Site struct {
+	Name string `json:"name"` // as in Route=
+	Set  string `json:"set,omitempty"`
+	// Why says why no instance is ready; empty: one is. A fix may follow a semicolon.
+	Why string `json:"why,omitempty"`
+	// Lacks are the units that don't serve, sorted by role.
+	Lacks []Lack `json:"lacks,omitempty"`
+	// DeadProxy is one of the ingress machines, if all of them are dead.
+	DeadProxy api.MachineName `json:"deadProxy,omitzero"`
+}
+
+// Lack is a unit that serves on no machine. Neither does another instance of its template.
+type Lack struct {
+	Role Role     `json:"role"`
+	Unit api.Unit `json:"unit"`
+}
+
+// Role is what a unit is to a site.
+type Role string
+
+// The roles, beginning with the most likely cause of an outage.
+const (
+	RoleAddress    Role = "address"    // it has the floating addresses of the ingress
+	RoleDatabase   Role = "database"   // the site depends on it, and it has data
+	RoleServer     Role = "server"     // it has the route
+	RoleDependency Role = "dependency" // the site depends on it, and it has no data
+	RoleNeighbour  Role = "neighbour"  // it has data, and shares the site's set or network
+)

@@ -1,0 +1,70 @@
+package receivers
+
+import (
+	"strings"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/receiver"
+	"github.com/clusterd/clusterd/registry/server/handler"
+	"github.com/clusterd/clusterd/registry/status"
+)
+
+// leaderMutes is false under a leader that would send to a muted receiver.
+func leaderMutes(p *status.Snapshot) bool {
+	leader := registry.Lookup[registry.Leader](p.View, registry.LeaderKey)
+	return leader == nil || leader.Mutes
+}
+
+func (h handlers) mute(r *handler.Request, m receiver.Mute) (*receiver.Muted, error) {
+	if m.For < 0 || m.For > receiver.MuteMax {
+		return nil, api.BadRequest("a mute lasts up to %d days; for longer, remove the receiver: clusterctl notify rm NAME", receiver.MuteDaysMax)
+	}
+	var until int64
+	if m.For > 0 {
+		until = h.Now().Add(m.For).UnixMilli()
+	}
+	muted := &receiver.Muted{Until: timeOf(until)}
+	_, err := h.writer.Update(r.Context(), func(p *status.Snapshot) (guards []registry.Guard, ops []registry.Op, err error) {
+		if m.For > 0 && !leaderMutes(p) {
+			return nil, nil, api.OlderClusterd.Errorf("the leader has an older clusterd, which can't mute; upgrade the control machines")
+		}
+		muted.Names, err = toMute(p, m.Name)
+		for _, name := range muted.Names {
+			key := registry.ReceiverKey(name)
+			record := registry.Lookup[registry.Receiver](p.View, key)
+			record.MutedUntilUnixMs = until
+			guards, ops = append(guards, p.View.Unchanged(key)), append(ops, registry.Op{Key: key, Value: registry.Encode(record)})
+		}
+		return guards, ops, err
+	})
+	if err != nil {
+		return nil, err
+	}
+	r.Audit.Add("receiver", strings.Join(muted.Names, ","), "for", m.For.String())
+	return muted, nil
+}
+
+// toMute returns the named receiver, or without a name all that get messages.
+func toMute(p *status.Snapshot, named string) (names []string, err error) {
+	if named != "" {
+		if _, err := find(p, named); err != nil {
+			return nil, err
+		}
+	}
+	for name, rec := range registry.Under[string](p.View, registry.ReceiversPrefix) {
+		switch record, err := registry.Decode[registry.Receiver](rec); {
+		case named != "" && name != named:
+		case err != nil:
+			return nil, err
+		case !record.Heartbeat:
+			names = append(names, name)
+		case name == named:
+			return nil, api.Conflict("%s is a heartbeat, and its monitor would alert you if the pings stopped; pause that monitor instead", name)
+		}
+	}
+	if len(names) == 0 {
+		return nil, api.NotFound("no receiver gets messages; add one: clusterctl notify add NAME URL")
+	}
+	return names, nil
+}

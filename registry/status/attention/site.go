@@ -1,0 +1,93 @@
+package attention
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/ingress"
+	"github.com/clusterd/clusterd/registry/status/phrase"
+)
+
+// The words with which the problem of a site begins.
+const (
+	isDown    = "is down: "
+	mayBeDown = "may be down: " // it answers, and may work without the unit that it lacks
+)
+
+// ofSite says what the visitors of a site notice, and why; false if they notice nothing. known are the
+// cluster's other problems. The result is Undecided while the site is stopped, or starts after a change.
+func ofSite(site ingress.Site, known []Problem, now time.Time) (Problem, bool) {
+	p := Problem{About: site.Name, Subject: "site " + site.Name, Outage: true}
+	down := func(what, next string) (Problem, bool) {
+		p.What, p.Next, p.Bad, p.Undecided = what, strings.Map(phrase.Printable, next), true, false
+		return p, true
+	}
+	server := slices.IndexFunc(site.Lacks, func(l ingress.Lack) bool { return l.Role == ingress.RoleServer && isLaunched(l) })
+	if isStopped := site.Why != "" && server < 0; isStopped {
+		p.Undecided = true
+		return p, true
+	}
+	if m := site.DeadProxy; m.Machine != "" {
+		host := cmp.Or(m.Hostname, m.Machine.Short())
+		return down(isDown+host+" is dead, and no other machine runs the ingress", "bring "+host+" back, or choose other machines; see clusterctl ingress show")
+	}
+	for _, l := range site.Lacks {
+		isOptional := l.Role == ingress.RoleDependency || l.Role == ingress.RoleNeighbour
+		fault, isFault := faultOf(l, known, now)
+		switch p.Kind = fault.Kind; {
+		case isFault && isOptional && site.Why == "":
+			return down(mayBeDown+fault.What, fault.Next)
+		case isFault:
+			return down(isDown+fault.What, fault.Next)
+		case isLaunched(l), !isOptional:
+			p.Undecided = true
+		}
+	}
+	if server < 0 {
+		return p, p.Undecided
+	}
+	u := site.Lacks[server].Unit
+	why, fix, _ := strings.Cut(site.Why, "; ")
+	if isDeploying := fix == "" || len(u.States) == 0; isDeploying && now.Sub(u.Changed) < progressMax {
+		return p, true
+	}
+	return down(isDown+why, cmp.Or(fix, "clusterctl status "+shortName(u.Name)))
+}
+
+func isLaunched(l ingress.Lack) bool { return l.Unit.Target == api.TargetLaunched }
+
+// faultOf says in What why a unit doesn't serve its site; false if it is only stopped or starting.
+func faultOf(l ingress.Lack, known []Problem, now time.Time) (Problem, bool) {
+	u := l.Unit
+	own, troubled := OfUnit(u, now)
+	volume, hasVolumeFault := volumeFault(u.Name, known)
+	var fault Problem
+	switch at, isStranded := strandedOn(u); {
+	case isStranded:
+		host, name := hostOf(at), shortName(u.Name)
+		fault.What, fault.Next = host+" is dead, and ran "+name, "bring "+host+" back, or see what else helps: clusterctl explain "+name
+		if hasVolumeFault || isBoundByData(u) {
+			fault.What = host + " is dead, and has its data"
+		}
+	case hasVolumeFault:
+		fault.What = volume.About + " " + volume.What
+	case troubled && !own.Undecided && (own.Bad || own.Kind == kindRun):
+		fault.What, fault.Next = own.About+" "+own.What, own.Next
+	default:
+		return fault, false
+	}
+	if hasVolumeFault { // a new remedy is worth a new message
+		fault.Next, fault.Kind = volume.Next, volume.Subject
+	}
+	return fault, true
+}
+
+// ruleData is the engine's rule that keeps a unit with its volumes.
+const ruleData = "data"
+
+func isBoundByData(u api.Unit) bool {
+	return u.Pending != nil && slices.ContainsFunc(u.Pending.Refusals, func(r api.Refusal) bool { return r.Rule == ruleData })
+}
