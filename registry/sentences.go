@@ -40,7 +40,7 @@ const (
 	// ReasonHeld begins the reason of a unit whose new volume has a name with backups. That is no failure.
 	ReasonHeld = "waits for a restore of volume "
 	// ReasonChecksBackups begins its reason until that is known.
-	ReasonChecksBackups = "looking for backups of the new volume "
+	ReasonChecksBackups = "waits for the list of backups of the new volume "
 	// WhyFleetStop is the reason for a stop through fleet's API.
 	WhyFleetStop = "stopped through fleet's API"
 	// ChangeMove is the message of the event for an operator's move of a unit.

@@ -215,6 +215,11 @@ func (s *Store) swap(name, staged string, replace bool) error {
 		}
 	}
 	dir := s.dir.VolumeDir(name)
+	if _, err := os.Lstat(dir); errors.Is(err, fs.ErrNotExist) {
+		if err := s.dir.MarkSeed(name); err != nil {
+			return explainImport(err)
+		}
+	}
 	err = unix.Rename(staged, dir) // succeeds if the volume is missing or empty
 	if errors.Is(err, unix.ENOTEMPTY) || errors.Is(err, unix.EEXIST) {
 		if !replace {

@@ -3,13 +3,16 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/image"
+	"github.com/clusterd/clusterd/agent/image/starttimeout"
 	"github.com/clusterd/clusterd/agent/runtime"
 	"github.com/clusterd/clusterd/agent/runtime/store"
 	docker "github.com/clusterd/clusterd/unit/run"
@@ -41,12 +44,14 @@ func (o *runOptions) mounts(dir *runtime.Dir) error {
 		}
 		v.Source = dir.VolumeDir(v.Name)
 		if !o.explain && !v.Made {
+			awaitHold(dir, v.Name)
 			if err := dir.CheckUnlocked(v.Name); err != nil {
 				return err
 			}
 			if _, err := dir.Volume(v.Name); err != nil {
 				return err
 			}
+			dir.ForgetSeed(v.Name)
 		}
 		s.Volumes[i] = v
 	}
@@ -57,6 +62,18 @@ func (o *runOptions) mounts(dir *runtime.Dir) error {
 	var err error
 	s.Devices, err = runtime.PrepareDevices(s.Devices, s.HostIDs || s.Network == runtime.NetworkHost)
 	return err
+}
+
+// awaitHold returns once a volume is not held. clusterd holds back the starts that it makes; this is for
+// those of a timer, a pod or a dependency, which nothing would repeat after a failure.
+func awaitHold(dir *runtime.Dir, volume string) {
+	if !dir.IsHeld(volume) {
+		return
+	}
+	fmt.Fprintf(os.Stderr, "nsrun: waiting for volume %s: it is new, and its name may have backups; see clusterctl status\n", volume)
+	for timeout := starttimeout.New(); dir.IsHeld(volume); time.Sleep(100 * time.Millisecond) {
+		timeout.Extend()
+	}
 }
 
 // placesMissing says whether a directory that the container needs isn't there in the root

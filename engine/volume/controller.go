@@ -33,6 +33,8 @@ type Controller struct {
 	moves    map[string]*registry.Operation // that have spare copies, by ID
 	locked   map[string][]string            // by operation, the volumes that it may still change
 
+	discarded map[string]discarded // by volume
+
 	rejudgeAt time.Time // zero: nothing has happened since all datasets were judged
 }
 
@@ -54,6 +56,7 @@ func New(s *state.State) *Controller {
 		groups: groups{byUnit: map[unit.Name]*group.Group{}, byVolume: map[string]*group.Group{}, dirty: map[*group.Group]bool{}},
 		dirty:  map[string]bool{}, due: map[string]time.Time{},
 		moves: map[string]*registry.Operation{}, locked: map[string][]string{},
+		discarded: map[string]discarded{},
 	}
 }
 
@@ -63,6 +66,7 @@ func (ds *Controller) Attach(h *controller.Hooks) {
 	h.Watch(registry.OperationsPrefix, ds.applyOperation)
 	h.Watch(registry.DatasetsPrefix, ds.apply)
 	h.Watch(registry.CopiesPrefix, ds.applyReport)
+	h.Watch(registry.DiscardedPrefix, ds.applyDiscarded)
 	h.NeedsSync.Add(func(_ *state.Unit, is *placement.Unit) bool { return is.Options.Replication().Copies > 0 })
 	h.UnitSynced.Add(ds.note)
 	h.AfterSync.Add(ds.findGroups)
@@ -238,6 +242,7 @@ func (ds *Controller) decideOne(d *datasetEntry, draft *regroup.Dataset, epoch u
 	if delete(ds.due, d.name); next.Again > 0 {
 		ds.due[d.name] = now.Add(next.Again)
 	}
+	ds.followBackups(d, next.Dataset, now, &c)
 	ds.write(d, next.Dataset, &c)
 	next.Event = cmp.Or(next.Event, draft.Event)
 	units := slices.Concat(rec.Units, rec.Users)

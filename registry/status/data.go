@@ -22,6 +22,7 @@ func AnswerDataProblems(p *Snapshot, r *http.Request) (*api.DataProblems, error)
 	list := api.DataProblems{Problems: []api.DataProblem{}}
 	of := unit.Name(r.URL.Query().Get("unit"))
 	list.Copies = slices.DeleteFunc(append(p.operationProblems(), p.CopyProblems()...), func(c api.CopyProblem) bool { return of != "" && !slices.Contains(c.Units, of) })
+	list.Backups = p.backupStatuses(of)
 	if of == "" {
 		list.Problems = append(list.Problems, p.DataProblems()...)
 		return &list, nil
@@ -189,6 +190,9 @@ func (p *Snapshot) LostWith(m registry.MachineID) []api.DataProblem {
 			continue
 		}
 		lost := api.DataProblem{Kind: api.DataLost, Volume: c.Name, Bytes: c.Bytes, From: &c.Machine}
+		if d := datasets[c.Name]; d.GetBackup() != nil && d.LastBackup() != 0 {
+			lost.Restore = p.RestoreCommand(d)
+		}
 		for _, u := range c.Users {
 			lost.Units = append(lost.Units, u.Name)
 		}
@@ -200,7 +204,8 @@ func (p *Snapshot) LostWith(m registry.MachineID) []api.DataProblem {
 // PlanLoss returns what records the data that is given up with a machine, for the transaction
 // that removes it; nothing if no unit would miss any.
 func (p *Snapshot) PlanLoss(m registry.MachineID) ([]registry.Guard, []registry.Op) {
-	lost := p.LostWith(m)
+	// The units of a volume with backups wait, and its dataset says why.
+	lost := slices.DeleteFunc(p.LostWith(m), func(l api.DataProblem) bool { return l.Restore != "" })
 	if len(lost) == 0 {
 		return nil, nil
 	}

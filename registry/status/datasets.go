@@ -48,7 +48,7 @@ func (p *Snapshot) withDatasets(list []api.Volume, name string) []api.Volume {
 		if i := slices.IndexFunc(list, func(had api.Volume) bool { return had.Name == volume && had.Machine == holder }); i >= 0 {
 			v = list[i]
 		}
-		v.Replication = p.replication(d)
+		v.Replication, v.Backup = p.replication(d), p.backupStatus(d, volume)
 		list = append(slices.DeleteFunc(list, func(had api.Volume) bool { return had.Name == volume }), v)
 	}
 	return list
@@ -93,7 +93,7 @@ func (p *Snapshot) CopyProblems() (found []api.CopyProblem) {
 		if d := all[volume]; volume == d.Volumes[0] {
 			found = append(found, p.problemsOf(d)...)
 			found = append(found, p.groupProblems(d)...)
-			found = append(found, p.backupProblems(d)...)
+			found = append(found, p.restoreOrBackupProblems(d)...)
 			found = append(found, p.spaceProblems(d)...)
 			found = append(found, p.historyProblems(d)...)
 		}
@@ -125,6 +125,7 @@ func (p *Snapshot) problemsOf(d Dataset) (found []api.CopyProblem) {
 	const list = "clusterctl volume list"
 	r := p.replication(d)
 	switch {
+	case d.InElection() && p.OnlyBackupIsLeft(d):
 	case d.InElection():
 		add("holder", true, "has no holder: "+r.Waits, list)
 	case d.Waits != "" && d.Removed:

@@ -43,6 +43,7 @@ type About struct {
 	reportsReady bool                      // see unit.File.ReportsReadiness
 	fresh        bool                      // Data=fresh
 	data         map[string]datacheck.Need // its volumes and directories
+	backedUp     bool                      // Backup=
 	fenced       bool                      // it must never run twice
 	broken       string
 	ports        []unit.Port
@@ -147,6 +148,7 @@ func (c *Files) About(view registry.View, hash unit.Hash, name unit.Name) About 
 			about.Routing.Certificate = f.Frontend(name).Certificate.Value // none, if it depends on the instance
 		}
 		about.StartsFirst = runs.StartsFirst(name, &o, true)
+		about.backedUp = o.Backup().Calendar != ""
 		about.fenced = o.Fencing >= unit.FencingLease
 		if about.Global = o.Global && !about.Overlay; err != nil {
 			about.broken = err.Error()

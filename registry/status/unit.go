@@ -54,6 +54,7 @@ func (p *Snapshot) describe(name unit.Name, rec registry.Record, states []api.Un
 	}
 	about := p.Files.About(p.View, u.Hash, name)
 	u.Description, u.Global, u.Overlay, u.Broken = about.description, about.Global, about.Overlay, about.broken
+	u.BackedUp = about.backedUp
 	for i := range states { // an assignment is marked as global for either reason
 		states[i].Follows = states[i].Follows && !u.Global
 		states[i].Ready = about.reportsReady && states[i].Active == "active" && states[i].Hash == u.Hash

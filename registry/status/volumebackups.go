@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"strings"
 	"time"
 
@@ -15,6 +16,7 @@ const backupGrace = time.Hour
 type Backups struct {
 	Last    time.Time // of the last complete one that a machine knows of; zero: none
 	Problem string    // empty: the last attempt succeeded, and the next is not overdue
+	Next    string    // the command that ends the problem; empty: another attempt
 }
 
 // Backups returns false for a dataset that is not to have any.
@@ -26,39 +28,50 @@ func (p *Snapshot) Backups(d Dataset) (Backups, bool) {
 	for _, id := range d.Machines() {
 		all = append(all, p.CopyReport(d, id).GetBackup())
 	}
+	all = append(all, &registry.BackupState{LastUnixMs: d.LastBackup()}) // the machine that made it may be gone
 	return judgeBackups(all[0], all, p.Now), true
+}
+
+func backupTime(unixMs int64) string {
+	return time.UnixMilli(unixMs).UTC().Format("2006-01-02 15:04 MST")
 }
 
 // judgeBackups goes by the holder's report. A new holder that has none yet hides nothing: then
 // the report with the latest news counts.
 func judgeBackups(holder *registry.BackupState, all []*registry.BackupState, now time.Time) (b Backups) {
 	news := func(s *registry.BackupState) int64 { return max(s.GetLastUnixMs(), s.GetFailedUnixMs()) }
-	when := func(unixMs int64) string { return time.UnixMilli(unixMs).UTC().Format("2006-01-02 15:04 MST") }
 	state, last := holder, int64(0)
 	for _, s := range all {
 		if last = max(last, s.GetLastUnixMs()); holder == nil && news(s) > news(state) {
 			state = s
 		}
 	}
-	has := "has no backup"
+	has := "is not being backed up" // the repository may have backups that the cluster doesn't know
 	if last != 0 {
-		b.Last, has = time.UnixMilli(last), "has no backup since "+when(last)
+		b.Last, has = time.UnixMilli(last), "has no backup since "+backupTime(last)
 	}
 	switch {
 	case state == nil:
 		b.Problem = has + ": its holder has not scheduled one yet"
 	case state.Failure != "":
-		b.Problem = has + ": the attempt at " + when(state.FailedUnixMs) + " failed: " + state.Failure
+		b.Problem = has + ": the attempt at " + backupTime(state.FailedUnixMs) + " failed: " + state.Failure
+		b.Next = state.Next
 	case state.DueUnixMs != 0 && now.Sub(time.UnixMilli(state.DueUnixMs)) > backupGrace:
-		b.Problem = has + ": the one that was due at " + when(state.DueUnixMs) + " is overdue"
+		b.Problem = has + ": the one that was due at " + backupTime(state.DueUnixMs) + " is overdue"
 	}
 	return b
 }
 
 func (p *Snapshot) backupProblems(d Dataset) []api.CopyProblem {
-	b, _ := p.Backups(d)
-	if b.Problem == "" {
+	b, ordered := p.Backups(d)
+	found := api.CopyProblem{Volume: strings.Join(d.Volumes, ", "), Units: d.UnitNames(), Next: cmp.Or(b.Next, "clusterctl volume backup "+d.Volumes[0])}
+	switch expiry := p.CopyReport(d, d.Holder).GetBackup().GetExpiryFailure(); {
+	case b.Problem != "":
+		found.Kind, found.What = "backup", b.Problem
+	case ordered && expiry != "":
+		found.Kind, found.What = "old backups", "keeps its old backups: "+expiry
+	default:
 		return nil
 	}
-	return []api.CopyProblem{{Volume: strings.Join(d.Volumes, ", "), Units: d.UnitNames(), Kind: "backup", What: b.Problem, Next: "clusterctl volume backup " + d.Volumes[0]}}
+	return []api.CopyProblem{found}
 }

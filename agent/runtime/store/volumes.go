@@ -131,6 +131,7 @@ func (d *Dir) holder(name, but string) (*Container, error) {
 
 // dropVolume moves a volume to the trash. The lock is held.
 func (d *Dir) dropVolume(name string) error {
+	d.ForgetSeed(name)
 	for isMount(d.volume(name)) { // what is mounted there isn't ours to delete; two starts may both have mounted it
 		if err := unix.Unmount(d.volume(name), unix.MNT_DETACH); err != nil {
 			return fmt.Errorf("remove volume %s: unmount it: %w", name, err)

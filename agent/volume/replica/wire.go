@@ -1,6 +1,9 @@
 package replica
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // The service takes orders at Socket, and calls of the API at CallSocket. The first connection starts it.
 const (
@@ -34,6 +37,10 @@ type Order struct {
 	Attempt int64 `json:"attempt,omitempty"`
 	// Starting are the joining volumes that a container is about to have.
 	Starting []string `json:"starting,omitempty"`
+	// Starters are the units that are about to start, and so have their secrets; only with Backup=.
+	Starters []string `json:"starters,omitempty"`
+	// Fresh are the volumes of units with Data=fresh.
+	Fresh []string `json:"fresh,omitempty"`
 }
 
 // Reports are those of all datasets that the machine has, or has orders for, by name.
@@ -48,9 +55,14 @@ type Report struct {
 	// InSyncUntil is when a standby that the record calls in sync may be behind by MaxLoss=, unless
 	// another report follows. It is zero if there is none, and from an older service.
 	InSyncUntil time.Time `json:"inSyncUntil,omitzero"`
+	// CanHold is false from an older service, which holds no unit back for a restore.
+	CanHold bool `json:"canHold,omitempty"`
+	// Starters are those of the order from which the record's holds are.
+	Starters []string `json:"starters,omitempty"`
 }
 
 // Equal says whether two reports say the same, however long that holds.
 func (r Report) Equal(other Report) bool {
-	return r.Serves == other.Serves && r.Attempt == other.Attempt && string(r.Record) == string(other.Record)
+	sameOrder := r.Attempt == other.Attempt && slices.Equal(r.Starters, other.Starters)
+	return sameOrder && r.Serves == other.Serves && string(r.Record) == string(other.Record)
 }

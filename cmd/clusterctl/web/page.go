@@ -73,17 +73,10 @@ func short(name unit.Name) string { return strings.TrimSuffix(string(name), ".se
 
 // span writes a duration in its largest unit.
 func span(d time.Duration) string {
-	switch {
-	case d < 10*time.Second:
+	if d < 10*time.Second {
 		return fmt.Sprintf("%.1f s", d.Seconds())
-	case d < 2*time.Minute:
-		return fmt.Sprintf("%.0f s", d.Seconds())
-	case d < 2*time.Hour:
-		return fmt.Sprintf("%.0f min", d.Minutes())
-	case d < 48*time.Hour:
-		return fmt.Sprintf("%.0f h", d.Hours())
 	}
-	return fmt.Sprintf("%.0f days", d.Hours()/24)
+	return phrase.Age(d)
 }
 
 // ago has no seconds, so that a view at rest is seldom sent again.

@@ -32,6 +32,10 @@ func (p *planner) commitStaged(d *Dataset) {
 				d.Sources = map[string]string{}
 			}
 			d.Sources[volume], from.Volumes = from.Name, without(from.Volumes, volume)
+			if last := from.LastBackups[volume]; last != 0 {
+				d.LastBackups = maps.Collect(maps.All(d.LastBackups)) // it may be nil
+				d.LastBackups[volume] = last
+			}
 			if len(from.Volumes) == 0 { // its other machines get this order, to hand their snapshots over
 				d.Dropped = append(d.Dropped, without(from.Machines(), d.Machines()...)...)
 				d.Units = union(d.Units, from.Units...)

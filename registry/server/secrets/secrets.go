@@ -83,6 +83,19 @@ func neededRevisions(p *status.Snapshot, name string) map[uint64]bool {
 	return needed
 }
 
+// Current returns the current value of a secret, for the control machine's own use.
+func Current(p *status.Snapshot, authority *pki.Authority, name string) ([]byte, error) {
+	revision := registry.CurrentRevision(p.Secret(name))
+	if revision == 0 {
+		return nil, api.NotFound("the secret %s is not set; set it: clusterctl secret set %[1]s", name)
+	}
+	box, err := handlers{authority: authority}.box()
+	if err != nil {
+		return nil, err
+	}
+	return openSecret(p.View, box, name, revision)
+}
+
 func openSecret(view registry.View, box *secret.Box, name string, revision uint64) ([]byte, error) {
 	rec, ok := view.Get(registry.SealedKey(name, revision))
 	if !ok {

@@ -85,6 +85,8 @@ type demand struct {
 	// unknown says that it has .volume files, and was found here without its assignment.
 	unknown  bool
 	starting bool // it may have no container yet
+	backup   bool // it has Backup=
+	fresh    bool // it has Data=fresh
 }
 
 func demandOf(u hook.Unit) demand {
@@ -96,7 +98,9 @@ func demandOf(u hook.Unit) demand {
 		name, _ := u.Name.Expand(written) // it was tried before
 		d.volumes = append(d.volumes, name)
 	}
-	d.copies, d.pooled = copiesOf(u) > 0, u.Pooled
+	o, _ := u.File.Options(u.Name) // the engine has read them
+	d.copies, d.pooled = o.Replication().Copies > 0, u.Pooled
+	d.backup, d.fresh = o.Backup().Calendar != "", o.Fresh
 	d.volumes = append(d.volumes, u.Pooled...)
 	return d
 }
@@ -162,6 +166,9 @@ func (h *Hook) await(ctx context.Context, d demand) error {
 	showAt, shown := time.Now().Add(h.showDelay()), false
 	for {
 		changed, why := h.admit(d)
+		if why == nil {
+			why = h.checkHolds(d, shown)
+		}
 		if why == nil {
 			why = h.confirm(ctx, d)
 		}

@@ -106,6 +106,7 @@ func (h *Hook) currentOrders() (orders replica.Orders, needed bool) {
 		if len(o.Joining) > 0 {
 			order.Attempt, order.Starting = h.attempt, h.starting(o.Joining)
 		}
+		order.Starters, order.Fresh = h.startersAndFresh(o)
 		orders.Datasets[name] = order
 	}
 	_, err := os.Stat(h.store.PoolDir()) // a restored registry may not know what is in it

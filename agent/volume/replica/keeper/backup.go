@@ -63,7 +63,7 @@ func (k *disk) hasHadData(volume string) bool {
 
 // needsBackups is false for a new volume, and for one that no unit uses any more.
 func (d *dataset) needsBackups(volume string) bool {
-	return d.hasHadData(volume) && !slices.Contains(d.next.Load().GetUnused(), volume)
+	return d.hasHadData(volume) && !exists(d.holdFile(volume)) && !slices.Contains(d.next.Load().GetUnused(), volume)
 }
 
 func (d *dataset) setHistory(volume, history string) error {

@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/backuplist"
 	"github.com/clusterd/clusterd/registry/calls/volumeop"
 )
 
@@ -31,6 +32,9 @@ func (k *keeper) serveCalls(ctx context.Context, l net.Listener) {
 	handle(k, routes, calls.LocalBackUpCall, (*dataset).backUpForCaller)
 	handle(k, routes, calls.LocalRestoreBackupCall, (*dataset).restoreBackupForCaller)
 	handle(k, routes, calls.LocalCheckBackupCall, (*dataset).checkForCaller)
+	bind(routes, backuplist.LocalCall, func(r *http.Request, in backuplist.Repository) (backuplist.List, error) {
+		return k.listBackups(r.Context(), in)
+	})
 	server := http.Server{Handler: routes, ReadHeaderTimeout: answerMax}
 	k.stopping = ctx.Done()
 	defer context.AfterFunc(ctx, func() { server.Close() })()
@@ -39,14 +43,23 @@ func (k *keeper) serveCalls(ctx context.Context, l net.Listener) {
 
 // handle binds a call about a {dataset} to its handler, which is called without the dataset's lock.
 func handle[In, Out any](k *keeper, routes *http.ServeMux, call api.Call[In, Out], answer func(*dataset, context.Context, In) (Out, error)) {
+	bind(routes, call, func(r *http.Request, in In) (out Out, err error) {
+		d := k.find(r.PathValue("dataset"))
+		if d == nil {
+			return out, api.NotFound("this machine has no copy of %s", r.PathValue("dataset"))
+		}
+		return answer(d, r.Context(), in)
+	})
+}
+
+// bind serves a call with JSON in both directions.
+func bind[In, Out any](routes *http.ServeMux, call api.Call[In, Out], answer func(*http.Request, In) (Out, error)) {
 	routes.HandleFunc(call.Method+" "+api.PathPrefix+call.Path, func(w http.ResponseWriter, r *http.Request) {
 		var in In
 		var out Out
 		err := json.NewDecoder(r.Body).Decode(&in)
-		if d := k.find(r.PathValue("dataset")); d == nil {
-			err = api.NotFound("this machine has no copy of %s", r.PathValue("dataset"))
-		} else if err == nil || errors.Is(err, io.EOF) {
-			out, err = answer(d, r.Context(), in)
+		if err == nil || errors.Is(err, io.EOF) {
+			out, err = answer(r, in)
 		}
 		w.Header().Set("Content-Type", api.MediaJSON)
 		if err != nil {

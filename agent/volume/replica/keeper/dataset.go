@@ -25,6 +25,8 @@ type order struct {
 	inUse    bool
 	attempt  int64    // as in replica.Order
 	starting []string // likewise
+	starters []string // likewise
+	fresh    []string // likewise
 }
 
 // dataset is this machine's copy of one dataset.
@@ -47,6 +49,7 @@ type dataset struct {
 	barriers  barriers
 	joins     joinState
 	backups   backups
+	holds     holds
 	limit     limitState
 	backingUp slowCall[api.VolumeBackups]
 	restoring slowCall[api.VolumeBackup]
@@ -86,7 +89,9 @@ func (d *dataset) run(ctx context.Context) {
 		case <-time.After(untilRound()):
 		}
 		d.host.Yield(d.name)
-		d.follow(ctx, *d.next.Load())
+		o := *d.next.Load()
+		d.follow(ctx, o)
+		d.tendHolds(ctx, o)
 		d.tendBarrier()
 		d.tendAge()
 		d.tendHistory(time.Now())
@@ -350,6 +355,7 @@ func (d *dataset) report() (_ replica.Report, empty bool) {
 	if d.serves {
 		d.reportStandbys(r)
 		d.reportFollowers(r)
+		r.Holds = d.holds.report
 	}
 	d.reportScrub(r)
 	d.reportJoins(r)
@@ -360,5 +366,6 @@ func (d *dataset) report() (_ replica.Report, empty bool) {
 	d.reportLeftOut(r)
 	d.reportBroken(r)
 	report := replica.Report{Record: registry.Encode(r), Attempt: d.order.attempt, Serves: d.serves && r.SetBack == nil, InSyncUntil: d.inSyncUntil(r.InSync)}
+	report.CanHold, report.Starters = true, d.holds.starters
 	return report, d.loaded && !r.HasData() && len(r.Kept) == 0 && !r.OnlyHistory
 }

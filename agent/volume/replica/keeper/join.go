@@ -168,6 +168,9 @@ func (d *dataset) eraseVolume(volume, dir string) error {
 	if err := d.keeper.checkNoContainer(volume); err != nil && d.linked(volume) {
 		return err
 	}
+	if err := errors.Join(os.RemoveAll(d.holdFile(volume)), os.RemoveAll(d.releaseFile(volume))); err != nil {
+		return err
+	}
 	// A later volume of this name must not continue the series of backups.
 	if err := errors.Join(d.unlink(volume), d.host.WriteSync(d.live(), d.firstHistoryFile(), []byte(d.newHistory())), os.RemoveAll(d.historyFile(volume))); err != nil {
 		return err

@@ -203,6 +203,7 @@ func (k *keeper) take(ctx context.Context, orders replica.Orders) {
 		if o, has := orders.Datasets[name]; has {
 			next.Dataset, _ = registry.Decode[registry.Dataset](registry.Record{Value: o.Record}) // clusterd has read it
 			next.inUse, next.attempt, next.starting = o.InUse, o.Attempt, o.Starting
+			next.starters, next.fresh = o.Starters, o.Fresh
 		}
 		d.next.Store(&next)
 		hook.Signal(d.wake)

@@ -92,6 +92,8 @@ type waiter struct {
 	timeout time.Duration
 	over    <-chan time.Time // when that has passed; nil: there is no limit
 
+	backedUp map[unit.Name]bool // see noteBackedUp; true while the unit is held
+
 	release     *Release // nil: the goals belong to none
 	sets        <-chan setUpdate
 	olderLeader bool
@@ -107,6 +109,7 @@ func newWaiter(p *cli.Program, verb string, goals []deploy.Goal, timeout time.Du
 	w := &waiter{p: p, verb: verb, goals: goals, open: map[unit.Name]int{}, last: map[unit.Name]deploy.Outcome{},
 		errs: make([]error, len(goals)), since: map[unit.Name]time.Time{}, refused: map[unit.Name][]string{}, runs: map[unit.Name]time.Time{},
 		live: p.Live(), stood: map[unit.Name]time.Time{}, tried: map[unit.Name][]attempt{}, backs: map[string]*rollback{}}
+	w.backedUp = map[unit.Name]bool{}
 	if w.timeout = timeout; timeout > 0 {
 		w.over = time.After(timeout)
 	}
@@ -129,11 +132,11 @@ func Wait(ctx context.Context, p *cli.Program, client *api.Client, verb string, 
 func (w *waiter) watch(ctx context.Context, client *api.Client) error {
 	defer w.live.Clear()
 	if len(w.open) == 0 {
-		return w.loop(ctx, nil)
+		return w.loop(ctx, client, nil)
 	}
 	updates, stop := Follow(ctx, client, w.openNames())
 	defer stop()
-	return w.loop(ctx, updates)
+	return w.loop(ctx, client, updates)
 }
 
 // result is the errors of all goals.
@@ -141,6 +144,7 @@ func (w *waiter) result(ctx context.Context, client *api.Client) error {
 	ctx, cancel := context.WithTimeout(ctx, journalWait)
 	defer cancel()
 	w.showJournals(ctx, client)
+	w.warnOfUnchecked(ctx, client)
 	return errors.Join(append(w.rollbackErrors(ctx, client), w.errs...)...)
 }
 
@@ -223,7 +227,7 @@ func sendUpdates(ctx context.Context, client *api.Client, names []unit.Name, upd
 	}
 }
 
-func (w *waiter) loop(ctx context.Context, updates <-chan Update) error {
+func (w *waiter) loop(ctx context.Context, client *api.Client, updates <-chan Update) error {
 	tick := time.NewTicker(NoticeAfter)
 	defer tick.Stop()
 	var settled <-chan time.Time
@@ -260,6 +264,9 @@ func (w *waiter) loop(ctx context.Context, updates <-chan Update) error {
 				return err
 			}
 		case now := <-tick.C:
+			if err := w.heldError(ctx, client); err != nil {
+				return err
+			}
 			w.acceptUnsure(now)
 			w.notice()
 			w.show(now)
@@ -288,6 +295,7 @@ func (w *waiter) observe(u api.Unit, now time.Time) {
 		w.noteRefused(u)
 	}
 	w.noteTried(u)
+	w.noteBackedUp(*g, u)
 	if r := u.Rollout; r != nil && r.Failed != "" && r.Generation >= g.Generation && g.Back == nil {
 		g.Back = r
 	}

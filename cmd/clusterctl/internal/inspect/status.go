@@ -170,6 +170,8 @@ func (s *statusPrinter) showUnit(ctx context.Context, u api.Unit, brief bool) er
 		}
 	}
 	s.exit = cmp.Or(s.exit, exit)
+	ofData := s.data.List(ctx, s.client, u.Name)
+	output.PrintBackups(s.Stdout, s.data.Backups(u.Name), time.Now())
 	if !brief {
 		journalcmd.PrintLastEvents(ctx, s.Program, s.client, string(u.Name))
 	}
@@ -179,7 +181,7 @@ func (s *statusPrinter) showUnit(ctx context.Context, u api.Unit, brief bool) er
 	if t, ok := attention.OfOldSecrets(u); ok {
 		s.PrintProblem(t)
 	}
-	for _, t := range s.data.List(ctx, s.client, u.Name) {
+	for _, t := range ofData {
 		s.PrintProblem(t)
 	}
 	return nil

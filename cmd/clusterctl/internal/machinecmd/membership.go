@@ -212,6 +212,9 @@ func lostData(ctx context.Context, client *api.Client, prospect api.Prospect, m 
 		if l.Bytes > 0 {
 			text += ", " + phrase.Size(l.Bytes)
 		}
+		if l.Restore != "" {
+			text += " (but this has a backup, so its units wait for " + l.Restore + ")"
+		}
 		texts = append(texts, text)
 	}
 	return strings.Join(texts, "; ")

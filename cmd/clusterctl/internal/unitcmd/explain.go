@@ -14,6 +14,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/unitfile"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/status/attention"
 	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -59,12 +60,26 @@ that the unit fits nowhere.`,
 		if err := printExplanations(p, answers, *all, *format); err != nil {
 			return err
 		}
+		if *format == "text" {
+			printRestores(cmd.Context(), p, client, questions)
+		}
 		if slices.ContainsFunc(answers, func(e api.Explanation) bool { return e.Pending }) {
 			return cli.ExitStatus(api.ExitUnplaced)
 		}
 		return nil
 	}
 	return cmd
+}
+
+// printRestores adds what placement doesn't know: that units wait for data which a backup has.
+func printRestores(ctx context.Context, p *cli.Program, client *api.Client, questions []api.ExplainRequest) {
+	list, _ := client.DataProblems(ctx, "") // status reports them, too
+	for _, problem := range list.Copies {
+		asked := slices.ContainsFunc(questions, func(q api.ExplainRequest) bool { return slices.Contains(problem.Units, q.Unit) })
+		if asked && (problem.Kind == api.ProblemRestore || problem.Kind == api.ProblemHeld) {
+			p.PrintProblem(attention.OfCopies(problem))
+		}
+	}
 }
 
 // explainRequests turns arguments into questions: paths are files that may not

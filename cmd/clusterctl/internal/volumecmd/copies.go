@@ -105,7 +105,10 @@ func newVolumePromote(p *cli.Program) *cobra.Command {
 		Short: "Accept lost writes, and let a standby copy of a volume take over",
 		Long: `Let the newest reachable copy of a replicated volume take over, although it may be further behind
 than MaxLoss= allows. If the former holder returns, the writes that only it has are kept there
-as a snapshot.`,
+as a snapshot.
+
+If no copy is left, or a new volume holds its units because its name has backups, they start without
+the data. To get it back instead, use clusterctl restore.`,
 		Example: "  clusterctl volume promote pgdata --yes",
 		Args:    cli.CheckArgs(cobra.ExactArgs(1)),
 	}
@@ -121,25 +124,60 @@ as a snapshot.`,
 		if err != nil {
 			return err
 		}
-		if isReplicated(v) && v.Replication.Waits != "" && !*yes {
-			if err := p.Confirm(ctx, verb, "Go on without the writes to "+v.Name+" that only "+v.Called()+" has?"); err != nil {
+		if question := promoteQuestion(v); question != "" && !*yes {
+			if err := p.Confirm(ctx, verb, question); err != nil {
 				return err
 			}
 		}
 		if err := api.PromoteVolumeCall.At(v.Name).Send(ctx, client, api.None{}); err != nil {
 			return fmt.Errorf("%s: %w", verb, err)
 		}
-		end := time.Now().Add(promoteWait)
-		return awaitVolume(ctx, client, verb, v.Name, func(v api.Volume) (bool, error) {
-			if v.Replication.Waits == "" {
-				fmt.Fprintf(p.Stdout, "Volume %s is held by %s\n", v.Name, v.Called())
-			} else if time.Now().After(end) {
-				return false, cli.Failure(api.ExitFailed, "%s: %s still has no holder: %s", verb, v.Name, v.Replication.Waits)
-			}
-			return v.Replication.Waits == "", nil
-		})
+		return awaitPromotion(ctx, p, client, v)
 	})
 	return cmd
+}
+
+func isHeld(v api.Volume) bool { return v.Backup != nil && v.Backup.Held }
+
+// promoteQuestion is empty if there is nothing to promote. The cluster then says why.
+func promoteQuestion(v api.Volume) string {
+	switch {
+	case !isReplicated(v), v.Replication.Waits == "" && !isHeld(v):
+		return ""
+	case isHeld(v):
+		return "Start the units of " + v.Name + " without the data that the backups of their new volumes have?"
+	case v.Backup != nil && len(v.Replication.Standbys) == 0:
+		return "Go on without the data of " + v.Name + " that " + v.Called() + " had, and without restoring a backup?"
+	}
+	return "Go on without the writes to " + v.Name + " that only " + v.Called() + " has?"
+}
+
+func awaitPromotion(ctx context.Context, p *cli.Program, client *api.Client, was api.Volume) error {
+	const verb = "volume promote"
+	end, now := time.Now().Add(promoteWait), was
+	err := awaitVolume(ctx, client, verb, was.Name, func(v api.Volume) (bool, error) {
+		switch now = v; {
+		case v.Replication.Waits == "" && !(isHeld(was) && isHeld(v)):
+			return true, nil
+		case time.Now().Before(end):
+			return false, nil
+		case isHeld(v):
+			return false, cli.Failure(api.ExitFailed, "%s: %s has not released %s yet; see clusterctl volume problems", verb, v.Called(), v.Name)
+		}
+		return false, cli.Failure(api.ExitFailed, "%s: %s still has no holder: %s", verb, v.Name, v.Replication.Waits)
+	})
+	switch {
+	case api.ExitCode(err) == api.ExitUnknown: // no copy was left, so its record has gone
+		fmt.Fprintf(p.Stdout, "Volume %s is given up, and its units get a new one\n", was.Name)
+	case err != nil:
+		return err
+	case isHeld(was):
+		fmt.Fprintf(p.Stdout, "Volume %s starts without its backup on %s\n", was.Name, now.Called())
+		p.Note("clusterctl: note: %s gets no backups until you let it supersede the earlier ones; once it has data, clusterctl status names the command", was.Name)
+	default:
+		fmt.Fprintf(p.Stdout, "Volume %s is held by %s\n", was.Name, now.Called())
+	}
+	return nil
 }
 
 // handOver moves replicated volumes.

@@ -39,7 +39,7 @@ func NewVolume(p *cli.Program) *cobra.Command {
 	cmd.AddCommand(cli.With(cli.TakesReason|cli.PrintsData|cli.CleansUp, newVolumeExport(p)), cli.With(cli.TakesReason, newVolumeImport(p)))
 	cmd.AddCommand(cli.With(cli.TakesReason, newVolumeSnapshot(p)), newVolumeSnapshots(p), cli.With(cli.TakesReason, newVolumeRestore(p)))
 	cmd.AddCommand(cli.With(cli.TakesReason, newVolumeBackup(p)), cli.With(cli.TakesReason, newVolumeCheck(p)), cli.With(cli.TakesReason, newVolumeScrub(p)))
-	cmd.AddCommand(newVolumeOperations(p), cli.With(cli.TakesReason, newVolumeCancel(p)))
+	cmd.AddCommand(newVolumeBackups(p), newVolumeOperations(p), cli.With(cli.TakesReason, newVolumeCancel(p)))
 	return cmd
 }
 
@@ -63,6 +63,12 @@ func volumeColumns(bool) []output.Column[api.Volume] {
 		{Name: "units", Cell: func(v api.Volume) string { return phrase.Join(v.Units, ",") }},
 		{Name: "used", Cell: func(v api.Volume) string { return output.LocalTime(v.Used, time.DateTime) }},
 		{Name: "standbys", Cell: describeStandbys},
+		{Name: "backup", Cell: func(v api.Volume) string {
+			if v.Backup == nil {
+				return "-"
+			}
+			return output.LastBackup(*v.Backup, time.Now())
+		}},
 	}
 }
 

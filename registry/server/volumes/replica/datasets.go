@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
@@ -99,6 +100,11 @@ func (h handlers) promote(r *handler.Request, _ api.None) error {
 		switch {
 		case d.InElection():
 			d.AcceptLoss = true
+			return nil
+		case p.OnlyBackupIsLeft(d):
+			return api.Conflict("volume %s has no standby copy; bring %s back, or restore its backup: %s", r.PathValue("volume"), holder, p.RestoreCommand(d))
+		case slices.Contains(p.HeldVolumes(d), r.PathValue("volume")):
+			d.Accepted = slices.Compact(slices.Sorted(slices.Values(append(d.Accepted, p.HeldVolumes(d)...))))
 			return nil
 		case p.Machine(registry.MachineID(d.Holder)).Reachable():
 			return api.Conflict("%s holds volume %s, and is alive; to choose another holder: clusterctl volume move %[2]s MACHINE", holder, r.PathValue("volume"))

@@ -1,0 +1,72 @@
+package replica
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/clusterd/clusterd/agent/volume/replica"
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// startersAndFresh returns those fields of a [replica.Order]. The lock is held.
+func (h *Hook) startersAndFresh(o *registry.Dataset) (starters, fresh []string) {
+	if o.Backup == nil && len(o.LastBackups) == 0 {
+		return nil, nil
+	}
+	for _, d := range h.users {
+		if d.starting && d.uses(o) && o.Backup != nil {
+			starters = append(starters, string(d.unit))
+		}
+		if d.fresh && d.uses(o) {
+			fresh = append(fresh, d.volumes...)
+		}
+	}
+	slices.Sort(starters)
+	return starters, fresh
+}
+
+// checkHolds says why an admitted unit must not start on its new volumes. It is loaded meanwhile, so
+// that the machine has the secret of its repository. hasWaited ends the wait for an order with the
+// unit's own Backup=, which a later version of the unit may lack.
+func (h *Hook) checkHolds(d demand, hasWaited bool) error {
+	if !d.starting {
+		return nil
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, name := range slices.Sorted(maps.Keys(h.orders)) {
+		o := h.orders[name]
+		if !d.uses(o) || !h.reports[name].CanHold {
+			continue
+		}
+		if d.backup && o.Backup == nil && !hasWaited {
+			return errors.New(registry.ReasonChecksBackups + firstVolume(o))
+		}
+		if why := d.heldBy(o, h.reports[name]); why != nil {
+			return why
+		}
+	}
+	return nil
+}
+
+func (d demand) heldBy(o *registry.Dataset, report replica.Report) error {
+	if o.Backup != nil && !slices.Contains(report.Starters, string(d.unit)) {
+		return fmt.Errorf("waits for volume %s: %s is busy", firstVolume(o), replica.Unit)
+	}
+	if unit.MakesVolume(d.unit) { // it writes nothing, and a restore does not stop it
+		return nil
+	}
+	r, _ := registry.Decode[registry.DatasetCopy](registry.Record{Value: report.Record}) // admit has read it
+	for _, volume := range d.volumes {
+		if _, held := r.GetHolds().GetHeld()[volume]; held {
+			return errors.New(registry.ReasonHeld + volume + ", which is new and has backups")
+		}
+		if slices.Contains(r.GetHolds().GetChecking(), volume) {
+			return errors.New(registry.ReasonChecksBackups + volume)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,43 @@
+package replica
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/clusterd/clusterd/agent/hook"
+	"github.com/clusterd/clusterd/agent/runtime/store"
+	"github.com/clusterd/clusterd/agent/volume/replica"
+	"github.com/clusterd/clusterd/registry"
+)
+
+func TestWhichStartsAreHeld(t *testing.T) {
+	base := []string{"base"}
+	db := demand{unit: "db.service", volumes: base, starting: true}
+	says := func(holds *registry.Holds) replica.Report {
+		return replica.Report{CanHold: true, Starters: []string{"base-volume.service", "db.service"}, Record: registry.Encode(&registry.DatasetCopy{Holds: holds})}
+	}
+	held := says(&registry.Holds{Held: map[string]int64{"base": 7}})
+	for _, row := range []struct {
+		name   string
+		demand demand
+		report replica.Report
+		want   string
+	}{
+		{"nothing is held", db, says(nil), "<nil>"},
+		{"the report is from before its secret came", db, replica.Report{CanHold: true}, "waits for volume base"},
+		{"an older service would never answer", db, replica.Report{}, "<nil>"},
+		{"the repository is asked", db, says(&registry.Holds{Checking: base}), registry.ReasonChecksBackups},
+		{"it has a backup", db, held, registry.ReasonHeld},
+		{"the unit is loaded all the same", demand{unit: db.unit, volumes: base}, held, "<nil>"},
+		{"a .volume file starts", demand{unit: "base-volume.service", volumes: base, starting: true}, held, "<nil>"},
+		{"so does a unit with other volumes", demand{unit: db.unit, volumes: []string{"logs"}, starting: true}, held, "<nil>"},
+	} {
+		h := New(hook.Env{Machine: "m1"}, "", "", &store.Dir{}, nil)
+		h.orders["base"] = &registry.Dataset{Holder: "m1", Volumes: []string{"base", "logs"}, Backup: &registry.BackupOrder{}}
+		h.reports = replica.Reports{"base": row.report}
+		if got := fmt.Sprint(h.checkHolds(row.demand, false)); !strings.HasPrefix(got, row.want) {
+			t.Errorf("%s: got %s, want %s", row.name, got, row.want)
+		}
+	}
+}

@@ -1,0 +1,33 @@
+package keeper
+
+import (
+	"context"
+
+	"github.com/clusterd/clusterd/agent/volume/replica/restic"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/backuplist"
+)
+
+// listBackups runs in this service, because clusterd's sandbox has another view of directories. It
+// needs no pool.
+func (k *keeper) listBackups(ctx context.Context, in backuplist.Repository) (list backuplist.List, err error) {
+	repo, err := restic.Parse(in.Secret)
+	if err != nil {
+		return list, api.Conflict("%v", err)
+	}
+	repo.CacheDir = k.listCacheDir()
+	all, err := repo.Snapshots(ctx, "")
+	if err != nil {
+		return list, api.Conflict("%s", oneLine(err))
+	}
+	for _, s := range all {
+		size, _ := s.Size() // an older release has noted none
+		list.Backups = append(list.Backups, backuplist.Backup{
+			Volume: s.Volume(), ID: s.ID, Time: s.Time, Instant: s.Instant(), Bytes: size, Cluster: s.Cluster(), History: s.History(), Tags: s.Tags,
+		})
+	}
+	return list, nil
+}
+
+// listCacheDir is restic's cache for lists of backups. It is outside the pool.
+func (k *keeper) listCacheDir() string { return k.store.Path("backup-list-cache") }

@@ -1,0 +1,119 @@
+package keeper
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/clusterd/clusterd/registry"
+)
+
+func TestNextHold(t *testing.T) {
+	type facts = holdFacts
+	waiting, unchecked := holdNote{Phase: holdWaiting, BackupUnixMs: 7}, holdNote{Phase: holdUnchecked, Failure: "down"}
+	checking, settled := holdNote{Phase: holdChecking}, holdNote{Phase: holdSettled}
+	asked := func(r lookupResult) facts { return facts{isNew: true, ordered: true, lookup: r} }
+	for _, row := range []struct {
+		name  string
+		was   holdNote
+		facts facts
+		want  holdNote
+	}{
+		{"a new volume waits for the answer", holdNote{}, asked(lookupResult{}), checking},
+		{"one with data does not", holdNote{}, facts{ordered: true, knownUnixMs: 7}, holdNote{}},
+		{"no backup settles it", checking, asked(lookupResult{answered: true}), settled},
+		{"a backup holds it", checking, asked(lookupResult{answered: true, latestUnixMs: 7}), waiting},
+		{"no answer lets it start", checking, asked(lookupResult{failure: "down"}), unchecked},
+		{"but not if the cluster knows a backup", checking, facts{isNew: true, ordered: true, knownUnixMs: 7, lookup: lookupResult{failure: "down"}}, waiting},
+		{"a reboot does not wait again", unchecked, asked(lookupResult{}), unchecked},
+		{"a new secret does", unchecked, asked(lookupResult{newSecret: true}), checking},
+		{"a late answer holds what is still empty", unchecked, asked(lookupResult{answered: true, latestUnixMs: 7}), waiting},
+		{"a rollback is no choice", waiting, facts{isNew: true}, waiting},
+		{"without Backup=, nobody could answer", checking, facts{isNew: true}, holdNote{}},
+		{"a choice ends the hold", waiting, facts{isNew: true, accepted: true, knownUnixMs: 7}, settled},
+		{"and lasts", settled, facts{isNew: true, ordered: true, knownUnixMs: 7}, settled},
+		{"a restore ends it, but may be undone", waiting, facts{ordered: true}, holdNote{}},
+	} {
+		if got := nextHold(row.was, row.facts); got != row.want {
+			t.Errorf("%s: got %+v, want %+v", row.name, got, row.want)
+		}
+	}
+}
+
+// withBackups orders backups whose secret is missing. The cluster knows a backup of each named volume.
+func (r *rig) withBackups(known ...string) (secretFile string) {
+	dir := r.TempDir()
+	r.a.inUse = true
+	r.tell(func(o *registry.Dataset) {
+		o.Backup, o.LastBackups = &registry.BackupOrder{Unit: dir, Secret: "backup", Calendars: []string{"daily"}}, map[string]int64{}
+		for _, volume := range known {
+			o.LastBackups[volume] = 7
+		}
+	})
+	return filepath.Join(dir, "backup")
+}
+
+func (r *rig) awaitHeld(m *rigMachine, volume string, want bool) {
+	r.Helper()
+	r.await(m, "the hold of "+volume+" is as wanted", func(c *registry.DatasetCopy) bool {
+		return c.Holds != nil && c.Holds.Held[volume] != 0 == want && m.Store.IsHeld(volume) == want
+	})
+}
+
+func TestAHoldLastsUntilAChoice(t *testing.T) {
+	withRig(t, func(r *rig) {
+		r.withBackups("data")
+		r.awaitHeld(r.a, "data", true)
+		r.tell(func(o *registry.Dataset) { o.Backup, o.LastBackups = nil, nil })
+		r.a.PowerCut()
+		r.a.start()
+		r.awaitHeld(r.a, "data", true)
+
+		r.tell(func(o *registry.Dataset) { o.Accepted = []string{"data"} })
+		r.await(r.a, "the choice is noted", func(c *registry.DatasetCopy) bool { return len(c.Holds.GetAccepted()) == 1 })
+		r.a.PowerCut()
+		r.orders["data"].Accepted = nil
+		r.withBackups("data")
+		r.a.start()
+		r.awaitHeld(r.a, "data", false)
+	})
+}
+
+func TestAnAddedSeedIsHeldAlsoAfterAFailover(t *testing.T) {
+	withRig(t, func(r *rig) {
+		r.replicate("orders")
+		r.a.write("media", "from the project's directory")
+		must(r.T, r.a.Store.MarkSeed("media"))
+		r.orders["data"].Volumes = []string{"data", "media"}
+		r.withBackups("data", "media")
+		r.awaitHeld(r.a, "media", true)
+		r.awaitHeld(r.a, "data", false)
+		r.replicate("more orders")
+		r.a.PowerCut()
+		r.elect(r.b)
+		r.awaitHeld(r.b, "media", true)
+	})
+}
+
+func TestAnUncheckedVolumeStartsAndIsCheckedWithTheNextSecret(t *testing.T) {
+	withRig(t, func(r *rig) {
+		secret := r.withBackups()
+		r.pass(lookupSecretWait / 2)
+		if !slices.Contains(r.a.report("data").Holds.GetChecking(), "data") || !r.a.Store.IsHeld("data") {
+			r.Fatal("a container can start before the secret could arrive")
+		}
+		warns := func(words string) {
+			r.await(r.a, "it warns: "+words, func(c *registry.DatasetCopy) bool {
+				return strings.Contains(c.Holds.GetUnchecked()["data"], words) && !r.a.Store.IsHeld("data")
+			})
+		}
+		warns("clusterctl secret set backup")
+		must(r.T, os.WriteFile(secret, nil, 0o600))
+		warns("it lacks RESTIC_REPOSITORY")
+		r.replicate("written")
+		r.pass(2 * roundEvery)
+		warns("it lacks RESTIC_REPOSITORY")
+	})
+}

@@ -1,0 +1,131 @@
+package keeper
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/clusterd/clusterd/agent/hook"
+	"github.com/clusterd/clusterd/agent/volume/replica/restic"
+	"github.com/clusterd/clusterd/registry/backoff"
+)
+
+const (
+	// lookupMax is how long units wait for a repository that does not answer.
+	lookupMax = time.Minute
+	// lookupSecretWait is how long they wait for a secret whose own unit is not starting.
+	lookupSecretWait = 2 * backupOrderWait
+)
+
+// lookup is the search for the backups of a new volume's name. The dataset's lock guards it.
+type lookup struct {
+	lookupResult
+	running     bool
+	triedWith   time.Time // when the secret of the last attempt was written
+	retryAt     time.Time
+	retryAfter  time.Duration
+	secretUntil time.Time // when it fails without its secret; zero: no unit is here yet
+}
+
+type lookupResult struct {
+	answered     bool
+	latestUnixMs int64  // 0: the repository has no backup of that name
+	failure      string // of the last attempt
+	newSecret    bool   // an attempt with another secret has failed
+}
+
+// lookupResult forgets a failure once the secret has changed.
+func (d *dataset) lookupResult(o order, volume string) lookupResult {
+	l := d.holds.lookups[volume]
+	if l == nil || o.Backup == nil {
+		return lookupResult{}
+	}
+	if l.failure != "" && !d.secretTime(o.backupOf(volume)).Equal(l.triedWith) {
+		l = &lookup{lookupResult: lookupResult{newSecret: true}}
+		d.holds.lookups[volume] = l
+	}
+	return l.lookupResult
+}
+
+// beginLookups asks each repository once for all the volumes whose lookups are due.
+func (d *dataset) beginLookups(ctx context.Context, o order) {
+	h := &d.holds
+	if h.lookups == nil {
+		h.lookups = map[string]*lookup{}
+	}
+	bySecret := map[string][]string{}
+	for _, volume := range slices.AppendSeq(slices.Clone(h.report.Checking), maps.Keys(h.report.Unchecked)) {
+		if h.lookups[volume] == nil {
+			h.lookups[volume] = &lookup{}
+		}
+		if l := h.lookups[volume]; l.isDue() && d.isNew(volume) && !d.awaitsSecret(o, volume, l) {
+			secret := o.Backup.For(volume).Secret
+			bySecret[secret] = append(bySecret[secret], volume)
+		}
+	}
+	for _, volumes := range bySecret {
+		repository, lookups := o.backupOf(volumes[0]), map[string]*lookup{}
+		for _, volume := range volumes {
+			l := h.lookups[volume]
+			l.running, l.triedWith, lookups[volume] = true, d.secretTime(o.backupOf(volume)), l
+		}
+		d.keeper.workers.Go(func() { d.lookUp(ctx, repository, lookups) })
+	}
+}
+
+func (l *lookup) isDue() bool { return !l.running && !time.Now().Before(l.retryAt) }
+
+// awaitsSecret says that a volume's secret may still be on its way.
+func (d *dataset) awaitsSecret(o order, volume string, l *lookup) bool {
+	switch own := o.backupOf(volume); {
+	case exists(d.secretFile(own)), slices.Contains(o.starters, own.Backup.Unit):
+		return false
+	case !o.inUse:
+		return true
+	case l.secretUntil.IsZero():
+		l.secretUntil = time.Now().Add(lookupSecretWait)
+	}
+	return time.Now().Before(l.secretUntil)
+}
+
+func (d *dataset) lookUp(ctx context.Context, repository order, lookups map[string]*lookup) {
+	latest, err := d.latestBackups(ctx, repository)
+	if ctx.Err() != nil { // the service stops, which says nothing of the repository
+		return
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for volume, l := range lookups {
+		l.running, l.lookupResult = false, lookupResult{answered: err == nil, latestUnixMs: latest[volume]}
+		if err != nil {
+			d.keeper.log.Warn("new volume not checked for backups", "volume", volume, "error", err)
+			l.failure, l.retryAfter = oneLine(err), backoff.Double(l.retryAfter, backupRetryMin, backupRetryMax)
+			l.retryAt = time.Now().Add(l.retryAfter)
+		}
+	}
+	hook.Signal(d.wake)
+}
+
+// latestBackups returns the time of each volume's latest backup, in Unix milliseconds.
+func (d *dataset) latestBackups(ctx context.Context, repository order) (map[string]int64, error) {
+	repo, err := d.repository(repository)
+	if err != nil {
+		return nil, err
+	}
+	repo.CacheDir = d.keeper.listCacheDir() // the dataset may be removed meanwhile
+	ctx, cancel := context.WithTimeoutCause(ctx, lookupMax, fmt.Errorf("the repository did not answer in %v", lookupMax))
+	defer cancel()
+	all, err := repo.Snapshots(ctx, "")
+	if restic.IsAbsent(err) {
+		return nil, nil
+	}
+	latest := map[string]int64{}
+	for _, s := range all {
+		if !s.IsEmpty() || latest[s.Volume()] != 0 { // a volume that was always empty has nothing to restore
+			latest[s.Volume()] = s.Instant().UnixMilli()
+		}
+	}
+	return latest, err
+}

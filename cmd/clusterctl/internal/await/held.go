@@ -1,0 +1,62 @@
+package await
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/registry/status/phrase"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// noteBackedUp remembers the starting units that may have new volumes with backups. Without any, the
+// cluster is not asked about those.
+func (w *waiter) noteBackedUp(g deploy.Goal, u api.Unit) {
+	held := slices.ContainsFunc(u.States, func(s api.UnitState) bool { return strings.HasPrefix(s.Reason, registry.ReasonHeld) })
+	if starts := g.Verb == deploy.VerbStart || g.Verb == deploy.VerbRestart; starts && (u.BackedUp || held) {
+		w.backedUp[u.Name] = held
+	}
+}
+
+// heldError ends the wait for units that only a person's choice can start.
+func (w *waiter) heldError(ctx context.Context, client *api.Client) error {
+	isHeld := func(name unit.Name) bool {
+		_, open := w.open[name]
+		return open && w.backedUp[name]
+	}
+	if len(w.backedUp) == 0 || !slices.ContainsFunc(w.openNames(), isHeld) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, journalWait)
+	defer cancel()
+	list, _ := client.DataProblems(ctx, "") // without an answer, the wait goes on
+	var errs []error
+	for _, p := range list.Copies {
+		if p.Kind == api.ProblemHeld && slices.ContainsFunc(p.Units, isHeld) {
+			errs = append(errs, cli.Failure(api.ExitFailed, "%s: volume %s %s\n  next: %s", w.verb, p.Volume, p.What, p.Next))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// warnOfUnchecked names the new volumes whose units have started although their names may have backups.
+func (w *waiter) warnOfUnchecked(ctx context.Context, client *api.Client) {
+	if len(w.backedUp) == 0 {
+		return
+	}
+	isOwn := func(name unit.Name) bool {
+		_, noted := w.backedUp[name]
+		return noted
+	}
+	list, _ := client.DataProblems(ctx, "") // status reports them, too
+	for _, b := range list.Backups {
+		if b.Unchecked != "" && slices.ContainsFunc(b.Units, isOwn) {
+			w.p.Note("clusterctl: warning: volume %s is new, and was not checked for earlier backups: %s; see clusterctl volume backups %[1]s", b.Volume, strings.Map(phrase.Printable, b.Unchecked))
+		}
+	}
+}

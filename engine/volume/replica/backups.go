@@ -1,0 +1,55 @@
+package replica
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/clusterd/clusterd/registry"
+)
+
+// NoteBackups copies into a record what its holder has reported of backups, so that it outlives the holder.
+func NoteBackups(d *registry.Dataset, holder *registry.DatasetCopy, now time.Time) {
+	state, last := holder.GetBackup(), map[string]int64{}
+	for _, volume := range d.Volumes {
+		recorded, had := d.LastBackups[volume]
+		reported := holder.GetHolds().GetHeld()[volume]
+		if slices.Contains(state.GetVolumes(), volume) {
+			reported = max(reported, state.LastUnixMs)
+		}
+		if had || d.Backup != nil {
+			last[volume] = laterBackup(recorded, reported, now)
+		}
+	}
+	d.LastBackups = last
+	if len(state.GetVolumes()) == 0 {
+		d.LastUnnamedBackup = laterBackup(d.LastUnnamedBackup, state.GetLastUnixMs(), now)
+	} else if state.LastUnixMs >= d.LastUnnamedBackup {
+		d.LastUnnamedBackup = 0
+	}
+	// A choice must not outlast the data that it was about.
+	d.Accepted = slices.DeleteFunc(d.Accepted, func(volume string) bool {
+		return d.InElection() || slices.Contains(holder.GetHolds().GetAccepted(), volume) || !slices.Contains(d.Volumes, volume)
+	})
+}
+
+// laterBackup lets a report correct a time from a clock that was ahead.
+func laterBackup(recorded, reported int64, now time.Time) int64 {
+	if reported != 0 && recorded > now.UnixMilli() {
+		return reported
+	}
+	return max(recorded, reported)
+}
+
+// GivenUp returns the volumes with backups that leave a record because somebody has removed them, or
+// has accepted their loss although a restore was offered. next is nil if the record is deleted.
+func GivenUp(was, next *registry.Dataset) []string {
+	choseEmpty := was.GetAcceptLoss() && was.LastBackup() != 0
+	whole := next == nil && (was.GetRemoved() || choseEmpty)
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(was.GetLastBackups())), func(volume string) bool {
+		if slices.Contains(was.Erased, volume) {
+			return next.GetRemoved() // it is returned when the record goes
+		}
+		return !whole || !slices.Contains(was.Volumes, volume)
+	})
+}

@@ -1,0 +1,41 @@
+package backuplist
+
+import (
+	"time"
+
+	"github.com/clusterd/clusterd/registry/api"
+)
+
+var (
+	// Call's parameters are optional. It is not for viewers,
+	// because it sends a secret to a machine.
+	Call = api.Call[api.None, List]{Method: "GET", Path: "/volume-backups", Query: "volume secret machine", Allow: api.ForOperators,
+		Summary: "The backups of volumes, as their repositories list them"}
+	// LocalCall needs no dataset on the machine.
+	LocalCall = api.Call[Repository, List]{Method: "POST", Path: "/local/volume-backups", Allow: api.ForControl, Scope: api.EachMachine,
+		Summary: "List the backups in a repository, as this machine reaches it"}
+)
+
+// Repository says where to look.
+type Repository struct {
+	Secret []byte `json:"secret"` // its value
+}
+
+// Backup is one snapshot of one volume.
+type Backup struct {
+	Volume  string    `json:"volume"`
+	ID      string    `json:"id"`
+	Time    time.Time `json:"time"`
+	Instant time.Time `json:"instant"`         // of its data; the same for volumes that were backed up together
+	Bytes   int64     `json:"bytes,omitempty"` // 0: not known
+	Cluster string    `json:"cluster,omitempty"`
+	History string    `json:"history,omitempty"` // tells apart volumes that have had the same name
+	Tags    []string  `json:"tags"`              // restic's
+	Secret  string    `json:"secret"`            // the name of the one that describes the repository
+}
+
+// List has each volume's oldest backup first.
+type List struct {
+	Backups []Backup `json:"backups"`
+	Missing []string `json:"missing,omitempty"` // why some repositories are not listed
+}

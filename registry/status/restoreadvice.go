@@ -1,0 +1,234 @@
+package status
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/status/phrase"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// holds is what a dataset's holder has said of new volumes; nil: nothing, or it no longer counts.
+func (p *Snapshot) holds(d Dataset) *registry.Holds {
+	if d.InElection() || d.Removed {
+		return nil
+	}
+	return p.CopyReport(d, d.Holder).GetHolds()
+}
+
+// HeldVolumes are the new volumes whose units wait for a restore or another choice, sorted.
+func (p *Snapshot) HeldVolumes(d Dataset) []string {
+	return slices.Sorted(maps.Keys(p.holds(d).GetHeld()))
+}
+
+// allUnits are the units that use a dataset's volumes, or did so last.
+func (d Dataset) allUnits() []unit.Name {
+	names := d.UnitNames()
+	for _, name := range d.Users {
+		names = append(names, unit.Name(name))
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// unitWords names a dataset's units in a command. Those of .volume files count only if there are no others.
+func (d Dataset) unitWords() string {
+	names := slices.DeleteFunc(d.allUnits(), unit.MakesVolume)
+	if len(names) == 0 {
+		names = d.allUnits()
+	}
+	var words []string
+	for _, name := range names {
+		words = append(words, phrase.ShellWord(strings.TrimSuffix(string(name), ".service")))
+	}
+	return strings.Join(words, " ")
+}
+
+// RestoreCommand brings a dataset back from its backups.
+func (p *Snapshot) RestoreCommand(d Dataset) string {
+	for _, name := range d.allUnits() {
+		if set := registry.Lookup[registry.Unit](p.View, registry.UnitKey(name)).GetSet(); set != "" {
+			return "clusterctl restore --set " + phrase.ShellWord(set)
+		}
+	}
+	return "clusterctl restore " + d.unitWords()
+}
+
+// lastBackup is that of one volume, in Unix milliseconds. The holder's report may be ahead of the
+// record, and an older leader records nothing.
+func (p *Snapshot) lastBackup(d Dataset, volume string) int64 {
+	report := p.CopyReport(d, d.Holder)
+	last := max(d.LastBackups[volume], d.LastUnnamedBackup, report.GetHolds().GetHeld()[volume])
+	if named := report.GetBackup().GetVolumes(); len(named) == 0 || slices.Contains(named, volume) {
+		last = max(last, report.GetBackup().GetLastUnixMs())
+	}
+	return last
+}
+
+// backupAge describes the oldest of the volumes' last backups; empty: none is known.
+func (p *Snapshot) backupAge(d Dataset, volumes []string) string {
+	var oldest int64
+	for _, volume := range volumes {
+		if last := p.lastBackup(d, volume); last != 0 {
+			oldest = min(cmp.Or(oldest, last), last)
+		}
+	}
+	if oldest == 0 {
+		return ""
+	}
+	return phrase.Age(p.Now.Sub(time.UnixMilli(oldest))) + " old (" + backupTime(oldest) + ")"
+}
+
+// backupStatus is nil for a volume that has no backups, and is to have none.
+func (p *Snapshot) backupStatus(d Dataset, volume string) *api.BackupStatus {
+	if d.Removed || d.Backup == nil && d.LastBackup() == 0 {
+		return nil
+	}
+	report, holds := p.CopyReport(d, d.Holder), p.holds(d)
+	s := &api.BackupStatus{Volume: volume, Units: d.allUnits(), Unchecked: holds.GetUnchecked()[volume], Warning: report.GetBackup().GetWarning()}
+	_, s.Held = holds.GetHeld()[volume]
+	olderHolder := report.GetBackup() != nil && report.Holds == nil && !d.InElection()
+	if last := p.lastBackup(d, volume); last != 0 {
+		s.Last = time.UnixMilli(last)
+	} else if olderHolder && report.Problem == "" {
+		s.Unchecked = p.Called(registry.MachineID(d.Holder)) + " has an older clusterd"
+	}
+	return s
+}
+
+// backupStatuses are those of a unit's volumes, or of all if the name is empty.
+func (p *Snapshot) backupStatuses(of unit.Name) (all []api.BackupStatus) {
+	datasets := p.Datasets()
+	for _, volume := range slices.Sorted(maps.Keys(datasets)) {
+		if s := p.backupStatus(datasets[volume], volume); s != nil && (of == "" || slices.Contains(s.Units, of)) {
+			all = append(all, *s)
+		}
+	}
+	return all
+}
+
+// whyLost says why only a backup has a dataset's data; empty: a copy may still turn up by itself, as
+// from a machine that reboots or has yet to report.
+func (p *Snapshot) whyLost(d Dataset) string {
+	if d.Removed {
+		return ""
+	}
+	var causes []string
+	for _, id := range d.Members() {
+		m, r, name := p.Machine(registry.MachineID(id)), p.CopyReport(d, id), p.Called(registry.MachineID(id))
+		reportsNone := r.GetTerm().Compare(d.Term) == 0 && !r.HasData()
+		switch {
+		case !m.known:
+			causes = append(causes, "its machine was removed")
+		case m.State == api.StateDead && !p.isRebooting(registry.MachineID(id)):
+			causes = append(causes, name+" is dead")
+		case r.GetBroken() != "":
+			causes = append(causes, name+" has a broken pool")
+		case d.InElection() && reportsNone:
+			causes = append(causes, name+" lacks the data")
+		default:
+			return ""
+		}
+	}
+	return strings.Join(slices.Compact(causes), ", and ")
+}
+
+func (p *Snapshot) isRebooting(m registry.MachineID) bool {
+	r := p.rebootOf(m)
+	return r != nil && r.Phase == api.RebootDown && r.Failed == ""
+}
+
+// lostProblem offers the backups of a dataset whose copies are lost; false if that is not its state.
+func (p *Snapshot) lostProblem(d Dataset) (api.CopyProblem, bool) {
+	if d.Backup == nil && d.LastBackup() == 0 {
+		return api.CopyProblem{}, false
+	}
+	why := p.whyLost(d)
+	found := api.CopyProblem{Volume: strings.Join(d.Volumes, ", "), Units: d.allUnits(), Kind: "unlisted backups",
+		What: "has no reachable copy: " + why, Next: "clusterctl volume backups " + d.Volumes[0]}
+	switch age := p.backupAge(d, d.Volumes); {
+	case age == "":
+		found.What += "; the cluster has recorded no backup, but if the repository has one: " + p.RestoreCommand(d)
+	case d.Backup == nil:
+		found.What += "; its last backup is " + age + ", and a restore needs a loaded unit with Backup="
+	default:
+		found.What += "; its last backup is " + age
+		found.Kind, found.Next, found.Bad = api.ProblemRestore, p.RestoreCommand(d), true
+	}
+	if warning := p.CopyReport(d, d.Holder).GetBackup().GetWarning(); warning != "" {
+		found.What += "; " + warning
+	}
+	return found, why != ""
+}
+
+// OnlyBackupIsLeft says that a dataset is lost, and can be restored. A former standby's copy is another choice.
+func (p *Snapshot) OnlyBackupIsLeft(d Dataset) bool {
+	if found, lost := p.lostProblem(d); !lost || found.Kind != api.ProblemRestore {
+		return false
+	}
+	for m := range registry.Under[registry.MachineID](p.View, registry.MachinesPrefix) {
+		if p.Machine(m).Reachable() && p.CopyReport(d, string(m)).HasData() {
+			return false
+		}
+	}
+	return true
+}
+
+// heldProblem asks for the choice that a dataset's new volumes wait for; false if no unit has one.
+func (p *Snapshot) heldProblem(d Dataset) (api.CopyProblem, bool) {
+	held := slices.DeleteFunc(p.HeldVolumes(d), func(volume string) bool { return slices.Contains(d.Unused, volume) })
+	if len(held) == 0 {
+		return api.CopyProblem{}, false
+	}
+	found := api.CopyProblem{Volume: strings.Join(held, ", "), Units: d.allUnits(), Kind: api.ProblemHeld, Next: p.RestoreCommand(d), Bad: true,
+		What: fmt.Sprintf("is new, but has a backup that is %s, so its units wait; to start without that data instead: clusterctl volume promote %s", p.backupAge(d, held), held[0])}
+	if d.Backup == nil {
+		found.Next = "give its unit Backup= again; then: " + found.Next
+	} else if p.CopyReport(d, d.Holder).GetBackup().GetLastUnixMs() != 0 && len(held) < len(d.Volumes) { // the other volumes must not go back in time
+		found.Next = fmt.Sprintf("clusterctl stop %s; clusterctl volume restore %s --from-backup --replace; clusterctl start %[1]s", d.unitWords(), strings.Join(held, " "))
+	}
+	return found, true
+}
+
+// uncheckedProblems warn of new volumes whose units may start although their names may have backups.
+func (p *Snapshot) uncheckedProblems(d Dataset) []api.CopyProblem {
+	causes := p.holds(d).GetUnchecked()
+	volumes := slices.Sorted(maps.Keys(causes))
+	if len(volumes) == 0 {
+		return nil
+	}
+	return []api.CopyProblem{{Volume: strings.Join(volumes, ", "), Units: d.allUnits(), Kind: "backup",
+		What: "is new, and was not checked for earlier backups: " + causes[volumes[0]], Next: "clusterctl volume backups " + volumes[0]}}
+}
+
+// restoreOrBackupProblems names only the first cause: a lost or held volume also misses its backups.
+func (p *Snapshot) restoreOrBackupProblems(d Dataset) []api.CopyProblem {
+	found, is := p.lostProblem(d)
+	if !is {
+		found, is = p.heldProblem(d)
+	}
+	switch {
+	case is && p.hasOperation(d):
+		return nil
+	case is:
+		return []api.CopyProblem{found}
+	case d.InElection(): // nobody is to make one now
+		return nil
+	}
+	if failed := p.backupProblems(d); len(failed) > 0 {
+		return failed
+	}
+	return p.uncheckedProblems(d)
+}
+
+// hasOperation says that an operation is under way on a dataset. It is listed itself.
+func (p *Snapshot) hasOperation(d Dataset) bool {
+	isOwn := func(volume string) bool { return slices.Contains(d.Volumes, volume) }
+	return slices.ContainsFunc(p.Operations(), func(o *registry.Operation) bool { return !o.Ended() && slices.ContainsFunc(o.Volumes(), isOwn) })
+}
