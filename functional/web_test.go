@@ -68,6 +68,9 @@ func TestWeb(test *testing.T) {
 		{"a login outlasts a machine that is starting", (*tab).retriesLogin},
 		{"users' text stays text", (*tab).showsText},
 		{"the journal", (*tab).followsJournal},
+		{"a pause and a period", (*tab).pausesJournal},
+		{"an application's journal", (*tab).joinsJournals},
+		{"events", (*tab).showsEvents},
 		{"the search for units", (*tab).searchesUnits},
 		{"actions", (*tab).acts},
 		{"further clicks do nothing", (*tab).actsOnce},
@@ -113,7 +116,7 @@ func (t *tab) retriesLogin() {
 }
 
 func (t *tab) showsText() {
-	for path, text := range map[string]string{"/": markup, "/units": markup, "/units/till.service": markup, "/apps/till": markup, "/apps/till/releases/2": markup,
+	for path, text := range map[string]string{"/": markup, "/units": markup, "/units/till.service": markup, "/apps/till": markup, "/apps/till/releases/2": markup, "/events": markup,
 		"/units/talker.service": "m1 " + markup, "/units/choosy.service": "lacks a=<i>b", "/machines/m2": "note=<i>", "/apps/%3Ci%3E": "<i>", "/units?q=%22%3E%3Ci%3E": "No units"} {
 		t.open(path)
 		if t.sees("main", text); evaluate[bool](t, "!!document.querySelector('main i')") {
@@ -241,7 +244,8 @@ func (t *tab) limitsDeployer() {
 	link, _ := t.servePage(t.as("ci", "deployer", "--set", "till")...)
 	deployer := t.newTab().logIn(link)
 	for path, text := range map[string]string{"/": "1 running", "/units": "till", "/apps/till": "Release 1", "/units/till.service": "Started till",
-		"/units/talker.service": "Not found", "/what-if": "Not allowed", "/machines/m1": "Not allowed"} {
+		"/units/talker.service": "Not found", "/what-if": "Not allowed", "/machines/m1": "Not allowed",
+		"/events": "Not allowed", "/apps/till/journal": "Started till", "/apps/duet/journal": "Not "} {
 		deployer.open(path)
 		if deployer.sees("main", text); strings.Contains(deployer.text("main"), "choosy") {
 			t.Errorf("%s shows a deployer another unit: %s", path, deployer.text("main"))

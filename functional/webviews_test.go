@@ -80,7 +80,7 @@ func TestWebViews(test *testing.T) {
 			}
 		}
 	}
-	take("overview", "/", "All is well", "cores free")
+	take("overview", "/", "All is well", "cores free", "Disk")
 	typed("clusterctl start --no-block transcode.service")
 	take("units", "/units", "shop-db")
 	take("pending", "/units/transcode.service", "Why it is pending")
@@ -92,6 +92,8 @@ func TestWebViews(test *testing.T) {
 	typed(`sed -i 's/"1.5"/"1.6"/; s/UpdateSettle: 2s/UpdateSettle: 30min/' shop/compose.yaml && clusterctl apply -y --no-block -m 'gift cards' shop`)
 	take("app", "/apps/shop", "of 3 units have settled", "behind")
 	take("unit", "/units/shop-web@1.service", "GET /orders/1 200", "peak")
+	take("journal", "/apps/shop/journal", "shop-web@1 GET /orders/", "shop-web@3 GET /orders/")
+	take("events", "/events", "gift cards")
 
 	t.open("/")
 	m2 := "#m-" + c.active("shop-db.service")["shop-db.service"].Machine

@@ -14,7 +14,7 @@ const poolDir = "/var/lib/nsrun/pool"
 
 // disksUsage lists the file systems below root to which the cluster writes, each once.
 func disksUsage(root string) (disks []api.DiskUsage) {
-	dirs := []string{"/", "/var/lib/clusterd", "/var/lib/nsrun", "/var/lib/nsrun/volumes"}
+	dirs := []string{"/", "/var", "/var/lib/clusterd", "/var/lib/nsrun", "/var/lib/nsrun/volumes"}
 	// A pool in a file grows on demand, so it always looks nearly full. Its room is that of its disk.
 	if _, err := os.Stat(filepath.Join(root, poolDir+".img")); err != nil {
 		dirs = append(dirs, poolDir)

@@ -2,7 +2,7 @@
 //
 // [Handler] serves one empty frame for every address. Its script asks for the same address again,
 // with the session's token, and gets server-sent events: the view as HTML whenever it has changed,
-// and a unit's journal. There are no cookies, which a browser would share between the ports of a host.
+// and a journal's lines. There are no cookies, which a browser would share between the ports of a host.
 //
 // The page is a client of the API with its user's rights, and decides nothing: plans and actions are
 // clusterctl's own commands. Listening is left to package webcmd.

@@ -58,6 +58,7 @@ func Handler(c Config) http.Handler {
 	for pattern, open := range map[string]opener{
 		"/{$}": openOverview, "/units": openUnits, "/units/{unit}": openUnit, "/machines/{machine}": openMachine, "/what-if": openWhatIf,
 		"/apps/{set}": openApp, "/apps/{set}/releases/{release}": openRelease, "/do/{action}/{target}": openPlan, "/": openUnknown,
+		"/apps/{set}/journal": openAppJournal, "/events": openEvents,
 	} {
 		mux.HandleFunc("GET "+pattern, func(w http.ResponseWriter, r *http.Request) {
 			if r.Header.Get("Accept") == mediaEvents {

@@ -3,93 +3,83 @@ package web
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/journalcmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/unit"
 )
 
-const (
-	// linesMax is how many lines of a journal the page shows.
-	linesMax = 500
-	// lineMax is how many characters of a line are shown.
-	lineMax = 2000
-	// linesPause gathers the lines of a busy unit, and journalPause is the wait after an error.
-	linesPause, journalPause = 100 * time.Millisecond, 3 * time.Second
-)
+// lineMax is how many characters of a line are shown.
+const lineMax = 2000
 
-// lines is an event with news of a journal.
-type lines struct {
-	// Fresh says that they replace all earlier ones. Each connection begins so, and no line is shown twice.
-	Fresh bool   `json:"fresh,omitempty"`
-	Lines []line `json:"lines"`
-	Keep  int    `json:"keep"`
-	Note  string `json:"note,omitempty"`
-}
-
-type line struct {
-	Time     int64  `json:"time"` // in ms since 1970
-	Machine  string `json:"machine"`
-	Priority string `json:"priority"`
-	Text     string `json:"text"`
-}
-
-// sendJournal follows the lines of a unit that contain a text, until the visit ends.
-func (v *visit) sendJournal(name unit.Name, search string) {
-	ask := api.JournalRequest{Units: []string{string(name)}, Lines: linesMax, Follow: !v.once, Show: []string{"MESSAGE", "PRIORITY", "_HOSTNAME"}}
-	if search != "" {
-		ask.Grep = "(?i)" + regexp.QuoteMeta(search)
-	}
-	for {
-		if v.readJournal(ask); v.once || !backoff.Sleep(v.Context(), journalPause) {
-			return
+// journalOf is the lines of units that contain the view's search text.
+func (v *visit) journalOf(units ...string) source {
+	return func(ctx context.Context, ask api.JournalRequest, to *feed) error {
+		ask.Units, ask.Show = units, []string{"MESSAGE", "PRIORITY", "_HOSTNAME"}
+		if len(units) > 1 {
+			ask.Show = append(ask.Show, "UNIT", "_SYSTEMD_UNIT")
 		}
-	}
-}
-
-func (v *visit) readJournal(ask api.JournalRequest) {
-	var mu sync.Mutex
-	news := lines{Fresh: true, Keep: linesMax}
-	flush := func() {
-		mu.Lock()
-		batch := news
-		news = lines{Keep: linesMax}
-		mu.Unlock()
-		if batch.Lines = batch.Lines[max(0, len(batch.Lines)-linesMax):]; batch.Fresh || len(batch.Lines) > 0 || batch.Note != "" {
-			send(v, "lines", batch)
+		if search := filterOf(v.Request).Search; search != "" {
+			ask.Grep = "(?i)" + regexp.QuoteMeta(search)
 		}
-	}
-	ctx, stop := context.WithCancel(v.Context())
-	var flushing sync.WaitGroup
-	flushing.Go(func() {
-		for pause := 3 * linesPause; !v.once && backoff.Sleep(ctx, pause); pause = linesPause { // the first lines come together
-			flush()
-		}
-	})
-	for e, err := range v.client.ReadJournal(ctx, ask) {
-		mu.Lock()
-		switch {
-		case err != nil:
-			news.Note = err.Error()
-		case e.Note != "":
-			news.Note = e.Note
-		default:
-			if news.Lines = append(news.Lines, lineOf(e)); len(news.Lines) == 2*linesMax { // a browser that is slow skips lines
-				news.Lines = news.Lines[linesMax:]
+		for e, err := range v.client.ReadJournal(ctx, ask) {
+			switch {
+			case err != nil:
+				return err
+			case e.Note != "":
+				fmt.Fprint(to, e.Note)
+			default:
+				to.add(lineOf(e, len(units) > 1))
 			}
 		}
-		mu.Unlock()
+		return nil
 	}
-	stop()
-	if flushing.Wait(); v.Context().Err() == nil {
-		flush()
+}
+
+type journalPage struct {
+	Set    string
+	Filter filter
+}
+
+// openAppJournal reads the journal anew when a release adds or removes units.
+func openAppJournal(v *visit) func() (page, error) {
+	set := v.PathValue("set")
+	var followed []string
+	stop := func() {}
+	return func() (page, error) {
+		list, err := v.client.UnitsOfSet(v.Context(), set)
+		names := namesWithJournal(list.Units)
+		if err == nil && len(names) == 0 {
+			err = api.NotFound("there is no application %s with units; the overview lists them", set)
+		}
+		if err != nil {
+			stop()
+			followed = nil
+			return page{}, err
+		}
+		if !slices.Equal(names, followed) {
+			stop()
+			var ctx context.Context
+			ctx, stop = context.WithCancel(v.Context())
+			followed, v.drawn = names, func() { v.sendLines(ctx, v.journalOf(names...)) }
+		}
+		return newPage("Journal of "+set, "journal.html", journalPage{set, filterOf(v.Request)}), nil
 	}
+}
+
+func namesWithJournal(units []api.Unit) (names []string) {
+	for _, u := range units {
+		if !u.Template {
+			names = append(names, string(u.Name))
+		}
+	}
+	return names
 }
 
 // terminalCodes matches the escape sequences of ECMA-48: those for colours and the cursor, those for
@@ -98,11 +88,15 @@ var terminalCodes = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`\x1b(\[[0-?]*[ -/]*[@-~]|\][^\a\x1b]*(\a|\x1b\\)|[ -/]*[0-~])`)
 })
 
-func lineOf(e api.JournalEntry) line {
+func lineOf(e api.JournalEntry, withUnit bool) line {
 	field := journalcmd.Fields(e)
 	text := strings.ReplaceAll(strings.TrimRight(field("MESSAGE"), "\r\n"), "\t", "    ")
 	if strings.Contains(text, "\x1b") {
 		text = terminalCodes().ReplaceAllString(text, "")
 	}
-	return line{e.Time.UnixMilli(), cmp.Or(field("_HOSTNAME"), e.Machine.Short()), field("PRIORITY"), output.CutTo(output.PrintableLines(text), lineMax)}
+	from := cmp.Or(field("_HOSTNAME"), e.Machine.Short())
+	if withUnit {
+		from += " " + short(unit.Name(cmp.Or(field("UNIT"), field("_SYSTEMD_UNIT"))))
+	}
+	return line{e.Time.UnixMilli(), from, field("PRIORITY"), output.CutTo(output.PrintableLines(text), lineMax)}
 }

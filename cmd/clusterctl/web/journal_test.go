@@ -18,7 +18,7 @@ func TestJournalLineHasNoTerminalCodes(t *testing.T) {
 		"10%\r20%\r\n":                                     "10% 20%",
 	} {
 		entry, err := json.Marshal(map[string]string{"MESSAGE": message})
-		if got := lineOf(api.JournalEntry{JSON: entry}).Text; got != want || err != nil {
+		if got := lineOf(api.JournalEntry{JSON: entry}, false).Text; got != want || err != nil {
 			t.Errorf("%q is shown as %q, want %q; %v", message, got, want, err)
 		}
 	}

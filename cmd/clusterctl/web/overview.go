@@ -89,6 +89,7 @@ type room struct {
 	CPUs               float64
 	CPUUsed            int // percent
 	HasCPU             bool
+	Disks              []disk
 	usage              api.Usage
 }
 
@@ -114,7 +115,7 @@ func watchRooms(v *visit) func([]registry.MachineID) map[registry.MachineID]room
 
 func roomOf(u, before api.Usage) room {
 	used := min(u.Memory, u.MemoryTotal)
-	r := room{Memory: u.MemoryTotal - used, MemoryUsed: 100 * used / u.MemoryTotal, usage: u}
+	r := room{Memory: u.MemoryTotal - used, MemoryUsed: 100 * used / u.MemoryTotal, Disks: output.Map(u.Disks, diskOf), usage: u}
 	if r.HasCPU = before.Uptime > 0 && u.Uptime > before.Uptime && u.CPU >= before.CPU; r.HasCPU {
 		busy := min(float64(u.CPU-before.CPU)/float64(u.Uptime-before.Uptime), float64(u.CPUs))
 		r.CPUs, r.CPUUsed = float64(u.CPUs)-busy, int(100*busy)/cmp.Or(u.CPUs, 1)

@@ -27,7 +27,7 @@ type unitPage struct {
 	Explained *api.Explanation
 	Reasons   []unitcmd.ReasonGroup
 
-	Search  string
+	Filter  filter
 	Hour    bool // the charts show an hour, not a day
 	Charts  []chart
 	Missing []string
@@ -38,11 +38,11 @@ func openUnit(v *visit) func() (page, error) {
 	if err != nil {
 		return func() (page, error) { return page{}, api.NotFound("%v", err) }
 	}
-	search, period := v.URL.Query().Get("q"), 24*time.Hour
+	period := 24 * time.Hour
 	if v.URL.Query().Get("since") == "1h" {
 		period = time.Hour
 	}
-	v.drawn = func() { v.sendJournal(name, search) }
+	v.drawn = func() { v.sendLines(v.Context(), v.journalOf(string(name))) }
 	past := slowly(v, 10*time.Second, func(ctx context.Context, name unit.Name) usage.Past {
 		past, err := usage.PastCall.With("since", period.String()).With("name", cli.QuoteGlob(name)).Do(ctx, v.client, api.None{})
 		if err != nil {
@@ -56,7 +56,7 @@ func openUnit(v *visit) func() (page, error) {
 			return page{}, err
 		}
 		used := past(name)
-		p.Search, p.Hour, p.Charts, p.Missing = search, period == time.Hour, chartsOf(used.Series), used.Missing
+		p.Filter, p.Hour, p.Charts, p.Missing = filterOf(v.Request), period == time.Hour, chartsOf(used.Series), used.Missing
 		return newPage(short(name), "unit.html", p), nil
 	}
 }

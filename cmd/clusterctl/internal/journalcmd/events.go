@@ -259,17 +259,20 @@ func (a *eventQuery) line(e event) []byte {
 		return append(text, '\n')
 	}
 	subject, text := a.sentence(e)
-	colour := map[string]string{registry.EventFailed: output.Red, registry.EventTakenBack: output.Red, registry.EventPending: output.Orange, registry.EventRestarted: output.Orange, registry.EventOOM: output.Orange}[e.Event]
-	if e.condition == registry.ConditionDead {
-		colour = output.Red
-	}
 	text = strings.Map(phrase.Printable, text)
 	if room := a.width - len(time.Stamp) - len(subject) - 2; a.width > 0 && a.folds {
 		text = fold(text, room, a.width-eventIndent, eventIndent)
 	} else if a.width > 0 {
 		text = output.CutTo(text, max(output.SentenceMin, room))
 	}
-	return fmt.Appendf(nil, "%s %s %s\n", e.Time.Local().Format("Jan 02 15:04:05"), a.colour.In(output.Bold, subject), a.colour.In(colour, text))
+	return fmt.Appendf(nil, "%s %s %s\n", e.Time.Local().Format("Jan 02 15:04:05"), a.colour.In(output.Bold, subject), a.colour.In(e.colour(), text))
+}
+
+func (e event) colour() string {
+	if e.condition == registry.ConditionDead {
+		return output.Red
+	}
+	return map[string]string{registry.EventFailed: output.Red, registry.EventTakenBack: output.Red, registry.EventPending: output.Orange, registry.EventRestarted: output.Orange, registry.EventOOM: output.Orange}[e.Event]
 }
 
 // eventIndent is the indent of an event's further lines: they start under its subject.

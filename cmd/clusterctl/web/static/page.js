@@ -37,18 +37,37 @@ function element(name, className, ...children) {
 }
 
 const clock = new Intl.DateTimeFormat('en-GB', {month: 'short', day: '2-digit', hour: '2-digit', minute: '2-digit', second: '2-digit'});
+const zone = () => `${clock.resolvedOptions().timeZone} ${-new Date().getTimezoneOffset()}`;
+
+let paused; // during a pause, a copy of the journal takes the new lines
 
 function showLines({fresh, lines, keep, note}) {
-  const journal = byId('journal');
+  const journal = paused ?? byId('journal');
   if (!journal) return;
   const atEnd = !journal.firstChild || journal.scrollHeight - journal.scrollTop - journal.clientHeight < 30;
   if (fresh) journal.replaceChildren();
   journal.dataset.own = 'read';
   journal.append(...(lines ?? []).map(l =>
-    element('p', 'priority' + l.priority, element('span', 'muted', `${clock.format(l.time)} ${l.machine} `), l.text)));
+    element('p', 'priority' + l.priority, element('span', 'muted', `${clock.format(l.time)} ${l.source} `), l.text)));
   if (note) journal.append(element('p', 'note', note));
   while (journal.childElementCount > keep) journal.firstChild.remove();
+  journal.dataset.cut = journal.childElementCount < keep ? '' : `These are the last ${keep} lines. For earlier ones, give an earlier end.`;
   if (atEnd) journal.scrollTop = journal.scrollHeight;
+  if (paused && !fresh && byId('pause')) byId('pause').textContent = 'Resume: new lines';
+}
+
+function pauseLines() {
+  paused = byId('journal').cloneNode(true);
+  byId('pause').textContent = 'Resume';
+}
+
+function resumeLines() {
+  if (paused && byId('journal')) {
+    byId('journal').replaceWith(paused);
+    paused.scrollTop = paused.scrollHeight;
+    byId('pause').textContent = 'Pause';
+  }
+  paused = undefined;
 }
 
 let shownPath;
@@ -58,6 +77,7 @@ function showView({title, html, who}) {
   const arrives = shownPath !== location.pathname;
   if (arrives) view.replaceChildren();
   update(view, fresh);
+  if (!byId('journal')) resumeLines();
   if (arrives && shownPath) {
     view.focus({preventScroll: true});
     scrollTo(0, 0);
@@ -81,6 +101,7 @@ const showStale = stale => byId('stale').hidden = !stale;
 function showLogin(why) {
   connection.abort();
   view.replaceChildren();
+  resumeLines();
   showLost();
   showStale(false);
   document.title = 'Log in · clusterd';
@@ -102,7 +123,7 @@ async function listen(signal) {
   const silence = new AbortController();
   let timer = setTimeout(() => silence.abort(), silenceMax);
   try {
-    const response = await ask(location.href, {signal: AbortSignal.any([signal, silence.signal]), headers: {Accept: 'text/event-stream'}});
+    const response = await ask(location.href, {signal: AbortSignal.any([signal, silence.signal]), headers: {Accept: 'text/event-stream', 'Time-Zone': zone()}});
     if (response.status === 403) return showLogin((await answerOf(response)).text);
     if (!response.ok) return showLost((await answerOf(response)).text);
     showStale(false);
@@ -145,6 +166,7 @@ function forgetTyping() {
 }
 
 function go(url, how = 'pushState') {
+  resumeLines();
   history[how](null, '', url);
   follow();
 }
@@ -188,6 +210,7 @@ async function logIn() {
 addEventListener('click', event => {
   const target = event.target.closest('a, button');
   if (target?.id === 'logout') logOut();
+  else if (target?.id === 'pause') paused ? resumeLines() : pauseLines();
   else if (target?.dataset.post) post(target);
   else if (target?.origin === location.origin && !target.hash && !(event.ctrlKey || event.metaKey || event.shiftKey || event.altKey)) {
     event.preventDefault();
@@ -196,7 +219,7 @@ addEventListener('click', event => {
   }
 });
 
-const search = form => go('?' + new URLSearchParams(new FormData(form)), 'replaceState');
+const search = form => go('?' + new URLSearchParams([...new FormData(form)].filter(([, value]) => value)), 'replaceState');
 addEventListener('submit', event => {
   event.preventDefault();
   search(event.target);
@@ -207,13 +230,14 @@ addEventListener('input', ({target}) => {
 });
 addEventListener('keydown', event => {
   const field = view.querySelector('input[type=search]');
-  if (event.key === '/' && field && event.target !== field) {
+  if (event.key === '/' && field && !event.target.matches('input')) {
     event.preventDefault();
     field.focus();
   }
 });
 addEventListener('popstate', () => {
   forgetTyping();
+  resumeLines();
   logIn().finally(follow);
 });
 addEventListener('storage', follow); // another tab has logged in or out
