@@ -132,7 +132,7 @@ func transition(was, now *registry.Observed) (event, reason string) {
 	}
 	_, refused, isRefusal := registry.CutRefusal(now.Reason)
 	switch {
-	case now.Gone, strings.HasPrefix(now.Reason, registry.Pulling), strings.HasPrefix(now.Reason, registry.ReasonAwaits):
+	case now.Gone, registry.IsProgress(now.Reason):
 	case strings.HasPrefix(now.Reason, registry.ReasonHeld), strings.HasPrefix(now.Reason, registry.ReasonChecksBackups):
 	case now.Reason != was.Reason && now.Reason != "":
 		if isRefusal {
