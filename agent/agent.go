@@ -18,6 +18,7 @@ import (
 	"github.com/clusterd/clusterd/agent/schedule"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/backoff"
+	"github.com/clusterd/clusterd/registry/calls/fences"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -57,6 +58,8 @@ type Config struct {
 	Fence *fence.Switch
 	// End kills units at once, whatever systemd does meanwhile. It is for Fence.
 	End fence.Kill
+	// Fenced is told of each fence when it is over, and must not block; nil: nobody is.
+	Fenced func(fences.Fence)
 	// Stopping says whether the whole machine is going down; nil means no.
 	Stopping func(ctx context.Context) bool
 	// Faults returns the facts of the machine that come and go; nil: it has none.

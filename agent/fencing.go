@@ -11,6 +11,7 @@ import (
 	"github.com/clusterd/clusterd/agent/fence"
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/calls/fences"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -23,6 +24,7 @@ type fencing struct {
 	ledger  *ledger
 	cluster string // the file of the clusterCheck
 	end     fence.Kill
+	fenced  func(fences.Fence)
 	manager Manager
 	hooks   hook.List
 	replan  func([]unit.Name) // called with units whose ledger entries were reopened
@@ -39,7 +41,7 @@ func (a *Agent) newFencing() *fencing {
 	}
 	a.Machine.Facts[registry.FactFencing] = a.Fence.Promise().String()
 	return &fencing{
-		Switch: a.Fence, store: a.Store, id: a.ID, ledger: a.ledger, cluster: a.cluster.path, end: a.End, manager: a.Manager, log: a.Log,
+		Switch: a.Fence, store: a.Store, id: a.ID, ledger: a.ledger, cluster: a.cluster.path, end: a.End, fenced: a.Fenced, manager: a.Manager, log: a.Log,
 		hooks: a.hooks, revive: func() {}, replan: func([]unit.Name) {},
 	}
 }
@@ -64,6 +66,7 @@ func (f *fencing) now() fence.Moment {
 func (f *fencing) feed(lease registry.LeaseID, sent fence.Moment) {
 	if f != nil && sent != 0 {
 		f.warn(f.Feed(lease, sent), "fenced units may end")
+		f.report()
 	}
 }
 
@@ -78,6 +81,13 @@ func (f *fencing) feedInherited(lease registry.LeaseID, sent fence.Moment) {
 func (f *fencing) feedAgain(lease registry.LeaseID, sent fence.Moment) {
 	if f.feed(lease, sent); f != nil && f.Ended() {
 		f.revive()
+	}
+}
+
+// report passes on a fence that is over.
+func (f *fencing) report() {
+	if over := f.Conclude(); len(over.Units) > 0 && f.fenced != nil {
+		f.fenced(over)
 	}
 }
 
@@ -129,6 +139,7 @@ func (f *fencing) watch(ctx context.Context) {
 			return
 		case <-ticker.C:
 		}
+		f.Running()
 		if was && !f.Held() {
 			continue // it was done
 		}
@@ -313,6 +324,9 @@ func (a *Agent) revive(names []unit.Name, states map[unit.Name]State) error {
 		if m == nil || !ours || !stopped {
 			continue
 		}
+		if e.Again == "" { // otherwise it has not run since an earlier stop
+			a.Fence.NoteStopped(u)
+		}
 		// A missing assignment may still come: the watch lags, or the registry was restored.
 		if m.want != nil && m.want.Target != registry.Target_LAUNCHED {
 			continue
@@ -326,6 +340,7 @@ func (a *Agent) revive(names []unit.Name, states map[unit.Name]State) error {
 			return err
 		}
 	}
+	defer a.presence.fence.report()
 	return a.Fence.Settle()
 }
 

@@ -14,5 +14,7 @@
 // Timers go on, but cluster-timers.service keeps what they start from starting for as long
 // as the machine is out of touch, and then starts what fell due. See [Switch.KeepTimer].
 //
+// Afterwards, [Switch.Conclude] has the cause and duration, and a [Reporter] tells the cluster.
+//
 // The engine decides when a unit may start elsewhere, by [registry.Fencing].
 package fence

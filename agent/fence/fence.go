@@ -57,10 +57,12 @@ type Switch struct {
 
 	killing chan struct{} // holds a token while a goroutine looks for what is overdue
 
-	mu     sync.Mutex
-	ending bool               // what is overdue is being killed
-	term   registry.LeaseID   // the lease that permissions are given under; 0: none is held
-	runs   map[unit.Name]bool // for each unit that may start here: whether it ran when it was last seen
+	mu      sync.Mutex
+	lapses  lapses
+	stopped []unit.Name        // by a fence that is not concluded yet
+	ending  bool               // what is overdue is being killed
+	term    registry.LeaseID   // the lease that permissions are given under; 0: none is held
+	runs    map[unit.Name]bool // for each unit that may start here: whether it ran when it was last seen
 }
 
 // New makes the switch of a machine whose lease lasts that long, and whose units keep running for
@@ -105,6 +107,7 @@ func (s *Switch) Feed(lease registry.LeaseID, sent Moment) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.term = lease
+	s.noteFeed()
 	return s.write(lease, sent+Moment(heldFor*s.lease))
 }
 
@@ -259,6 +262,9 @@ func (s *Switch) Allows(u unit.Name) bool { return s.has(s.allowed(string(u))) }
 func (s *Switch) Forbid(u unit.Name) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.runs[u] && s.Ended() {
+		s.stopped = append(s.stopped, u)
+	}
 	delete(s.runs, u)
 	if err := s.disk.Remove(s.allowed(string(u))); err != nil {
 		return fmt.Errorf("revoke the permission for %s to start: %w", u, err)

@@ -1,0 +1,105 @@
+package fence
+
+import (
+	"slices"
+	"time"
+
+	"github.com/clusterd/clusterd/registry/calls/fences"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// earlyEnd is how long before the deadline the service may end; see watchScript.
+const earlyEnd = 30 * hundredth
+
+// lapseKept is how long after its end a lapse explains a stop: systemd may be slow to notice one.
+const lapseKept = 15 * time.Second
+
+// lapses remembers when and why the deadline last passed. It decides nothing about units.
+type lapses struct {
+	fed     bool   // this clusterd has moved the deadline
+	ran     Moment // when it was last seen to run
+	stalled bool   // it has not run for a lease's time, since the deadline last moved
+
+	cause    fences.Cause // empty: there is no lapse
+	from, to Moment
+}
+
+// running notes that clusterd runs. It is called about every second.
+func (l *lapses) running(now Moment, lease time.Duration) {
+	if l.ran != 0 && time.Duration(now-l.ran) > max(lease, 2*time.Second) {
+		l.stalled = true
+	}
+	l.ran = now
+}
+
+// feeding notes that the deadline is about to move on from until. ended says that units have been
+// stopped, and are not started again yet.
+func (l *lapses) feeding(now, until Moment, ended func() bool) {
+	late := until != 0 && now > until-Moment(earlyEnd)
+	// The answer to an old heartbeat sets a deadline that has passed already.
+	continues := l.cause != "" && until <= l.to+Moment(earlyEnd)
+	switch {
+	case late && continues:
+		l.to = now
+	case late:
+		l.cause, l.from, l.to = l.presentCause(), min(until, now-Moment(hundredth)), now
+	case l.cause != "" && time.Duration(now-l.to) > lapseKept && !ended():
+		l.cause = ""
+	}
+	l.fed, l.stalled = true, false
+}
+
+func (l *lapses) presentCause() fences.Cause {
+	switch {
+	case !l.fed:
+		return fences.Stopped
+	case l.stalled:
+		return fences.Stalled
+	}
+	return fences.NoAnswer
+}
+
+// Running is to be called every second, to tell a clusterd that stood still from one without answers.
+func (s *Switch) Running() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if now, err := s.Clock(); err == nil {
+		s.lapses.running(now, s.lease)
+	}
+}
+
+// noteFeed is called with s.mu held, before the deadline moves.
+func (s *Switch) noteFeed() {
+	if len(s.runs)+len(s.stopped) == 0 {
+		s.lapses = lapses{fed: true}
+		return
+	}
+	until, _ := s.until()
+	if now, err := s.Clock(); err == nil {
+		s.lapses.running(now, s.lease)
+		s.lapses.feeding(now, until, s.Ended)
+	}
+}
+
+// NoteStopped says that the fence has stopped a unit.
+func (s *Switch) NoteStopped(u unit.Name) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.stopped = append(s.stopped, u)
+}
+
+// Conclude describes a fence that is over, once. It has no units if there is none.
+func (s *Switch) Conclude() fences.Fence {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.stopped) == 0 || !s.Held() || s.Ended() {
+		return fences.Fence{}
+	}
+	slices.Sort(s.stopped)
+	f := fences.Fence{Units: slices.Compact(s.stopped), Cause: fences.Watchdog}
+	if l := s.lapses; l.cause != "" {
+		f.Cause, f.Duration = l.cause, time.Duration(l.to-l.from)
+	}
+	s.stopped = nil
+	return f
+}

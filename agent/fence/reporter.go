@@ -1,0 +1,67 @@
+package fence
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/clusterd/clusterd/registry/backoff"
+	"github.com/clusterd/clusterd/registry/calls/fences"
+)
+
+const (
+	reportsWaitingMax = 64
+	// reportTries last for about half an hour. Older release: it refuses each of them.
+	reportTries = 64
+)
+
+// Reporter tells the cluster of this machine's fences. Make it with NewReporter.
+type Reporter struct {
+	send    func(context.Context, fences.Fence) error
+	waiting chan fences.Fence
+	log     *slog.Logger
+}
+
+// NewReporter returns a Reporter whose send makes [fences.ReportCall].
+func NewReporter(send func(context.Context, fences.Fence) error, log *slog.Logger) *Reporter {
+	return &Reporter{send, make(chan fences.Fence, reportsWaitingMax), log}
+}
+
+// Report logs a fence on this machine, and queues it for the cluster. It does not block.
+func (r *Reporter) Report(f fences.Fence) {
+	for units := range slices.Chunk(f.Units, fences.UnitsMax) {
+		f.Units = units
+		r.log.Warn("units were fenced", "units", units, "reason", f.Reason())
+		select {
+		case r.waiting <- f:
+		default:
+			r.log.Warn("a fence is missing from the cluster's events", "error", "too many reports are waiting")
+		}
+	}
+}
+
+// Run sends the reports until ctx ends.
+func (r *Reporter) Run(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case f := <-r.waiting:
+			if err := r.deliver(ctx, f); err != nil {
+				r.log.Warn("a fence is missing from the cluster's events", "error", err)
+			}
+		}
+	}
+}
+
+func (r *Reporter) deliver(ctx context.Context, f fences.Fence) (err error) {
+	var pause time.Duration
+	for range reportTries {
+		pause = backoff.Double(pause, time.Second, 30*time.Second)
+		if err = r.send(ctx, f); err == nil || !backoff.Sleep(ctx, pause) {
+			break
+		}
+	}
+	return err
+}
