@@ -22,7 +22,7 @@ PREFIX := /usr
 
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 
-.PHONY: help build released deps install install-clusterd install-docker package pack demo quick test test-all test-rest test-release test-raced-labs check format lint lint-generated lint-arches test-unit golden test-simulated test-functional lab-helpers lab-programs test-images test-docker compose-corpus test-systems test-kernel faults power-cuts data-faults fuzz soak new-seeds mutants screenshots bench bench-compare bench-runtime bench-scale lab-down clean
+.PHONY: help build released deps install install-clusterd install-docker package pack demo quick test test-all test-rest test-release test-raced-labs check format lint lint-generated lint-arches test-unit golden test-simulated test-functional lab-helpers lab-programs test-images test-docker test-journal-upload compose-corpus test-systems test-kernel faults power-cuts data-faults fuzz soak new-seeds mutants screenshots bench bench-compare bench-runtime bench-scale lab-down clean
 
 help: ## show this
 	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "  make %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -187,7 +187,7 @@ test-rest: ## test-all without make test (root)
 	@functional/steps.sh $(REST)
 
 test-release: ## what a release needs beyond test-all: hours, in parts that can be called alone (root)
-	@functional/steps.sh 'mutants PART=1/2' 'mutants PART=2/2' test-kernel 'test-kernel GUEST=trixie' test-images test-docker 'fuzz FUZZTIME=20s' new-seeds faults power-cuts data-faults \
+	@functional/steps.sh 'mutants PART=1/2' 'mutants PART=2/2' test-kernel 'test-kernel GUEST=trixie' test-images test-docker test-journal-upload 'fuzz FUZZTIME=20s' new-seeds faults power-cuts data-faults \
 	  'test-raced-labs TESTS=^Test[A-M]' 'test-raced-labs TESTS=^Test[^A-M]' bench-compare bench-runtime bench bench-scale
 
 check: lint lint-arches test-unit test-simulated fuzz ## everything that boots no machine, and some fuzzing
@@ -276,6 +276,17 @@ lab-programs: build lab-helpers bin/cosign bin/gotestsum bin/nfpm bin/pebble bin
 test-images: PACKAGES += debootstrap musl-tools
 test-images: deps build ## make and run stand-ins for the images that people use most (root)
 	$(GO) test -count=1 -timeout 60m ./functional/images/ -all
+
+# The package is only unpacked, in the lab's machines: installing it may upgrade the host's systemd.
+bin/journal-remote:
+	@mkdir -p bin; new=$$(mktemp -d "$$PWD/bin/new.XXXXXX"); trap 'rm -rf $$new' EXIT; set -e; mkdir $$new/debs; cd $$new/debs; \
+	apt-cache show systemd-journal-remote >/dev/null 2>&1 || apt-get update -qq; \
+	apt-get download -qq -o APT::Sandbox::User=root systemd-journal-remote $$(apt-cache depends systemd-journal-remote | awk '$$2 ~ /^libmicrohttpd/ {print $$2}'); \
+	mv $$new/debs ../../journal-remote
+
+test-journal-upload: PACKAGES += openssl
+test-journal-upload: deps build bin/journal-remote ## follow the manual's recipe for systemd-journal-upload (root)
+	$(GO) test -tags release -count=1 -v -run '^TestJournalUpload$$' ./functional/
 
 test-docker compose-corpus: PACKAGES += iptables musl-tools
 test-docker: deps build lab-helpers bin/docker/docker-compose ## see that docker still does what the tests of compose expect; UPDATE=1 records it anew (root)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -41,6 +42,7 @@ func uptime(t testing.TB) time.Duration {
 type awayFault struct {
 	name       string
 	begin, end func(c *cluster, machines []string) error
+	forgets    bool // the machine loses its memory, and can report no fence
 	frozen     bool // the whole machine is frozen, and may run its units for a moment afterwards
 }
 
@@ -70,7 +72,7 @@ func awayFaults() []awayFault {
 			end:   each(func(c *cluster, m string) error { return c.lab.Resume(m) })},
 		{name: "with a clusterd that hangs", begin: signal("STOP"), end: signal("CONT")},
 		{name: "deaf", begin: func(c *cluster, m []string) error { return c.lab.PartitionOneWay(m...) }, end: heal},
-		{name: "without power",
+		{name: "without power", forgets: true,
 			begin: each(func(c *cluster, m string) error { return c.lab.Kill(m) }),
 			end:   each(func(c *cluster, m string) error { return c.lab.Start(c.Context(), m) })},
 	}
@@ -171,6 +173,12 @@ func (c *cluster) breakUnder(f awayFault, round int, sum *fencedSum) {
 		units := c.units("db@*")
 		return summary(units), !slices.ContainsFunc(units, func(u unit) bool { return len(u.States) != 1 || u.States[0].Active != "active" })
 	})
+	for name, s := range where {
+		if slices.Contains(broken, s.Hostname) && !f.forgets {
+			c.awaitFenceEvent(name, s.Hostname, begun)
+			break
+		}
+	}
 	sum.faults, sum.units = sum.faults+1, sum.units+hit
 	allowed := time.Duration(0)
 	if f.frozen {
@@ -195,7 +203,7 @@ func (c *cluster) breakUnder(f awayFault, round int, sum *fencedSum) {
 // and no machine can have it instead. It is to start again where it was.
 func (c *cluster) returnsWithTheCluster(name string) {
 	c.Helper()
-	on := c.active(name)[name].Hostname
+	on, begun := c.active(name)[name].Hostname, time.Now()
 	others := slices.DeleteFunc(c.running(), func(m string) bool { return m == on })
 	for _, m := range others {
 		if err := c.lab.Pause(m); err != nil {
@@ -215,5 +223,18 @@ func (c *cluster) returnsWithTheCluster(name string) {
 	c.eventually(name+" runs again where it was", failover, func() (string, bool) {
 		seen := state()
 		return seen, seen == "active"
+	})
+	c.awaitFenceEvent(name, on, begun)
+}
+
+func (c *cluster) awaitFenceEvent(name, machine string, since time.Time) {
+	c.Helper()
+	want := regexp.MustCompile(`fenced on ` + machine + `: stopped for \w+ because .*`)
+	c.eventually("an event says that "+name+" was fenced", failover, func() (string, bool) {
+		seen := c.try("events", name, "--since", fmt.Sprint("@", since.Unix())).stdout
+		if event := want.FindString(seen); event != "" {
+			c.Log(name, event)
+		}
+		return seen, want.MatchString(seen)
 	})
 }

@@ -25,6 +25,7 @@ var notTyped = map[string]string{
 	"code":         "its commands are make targets; TestPagesNameWhatExists in cmd/manual looks for them",
 	"environments": "TestEnvironments types it, and goes on with its sets",
 	"proxy":        "its commands need an ingress machine; TestIngressProxyLifeCycle runs them",
+	"logging":      "its commands need a lost machine and another package; TestLogsSurviveTheirMachine and TestJournalUpload run them",
 	"floating":     "its addresses must be on the reader's network; TestFloatingAddress runs such units",
 	"browser":      "its command runs until it is interrupted; TestWeb runs it",
 	"upgrade":      "it needs packages of two releases; TestPackages types it",

@@ -55,6 +55,9 @@ func (g guestbook) upgradeUnderLoad(release string) (requests int) {
 		g.inSync("book_data")
 	}
 	g.placesAUnit()
+	for _, m := range g.machines() { // the first ones had only older machines to ask
+		g.awaitCopy(m, "clusterd.service", "MESSAGE")
+	}
 	requests, failures := stop()
 	if requests == 0 || len(failures) > 0 {
 		g.Fatalf("%d of %d requests failed:\n%s", len(failures), requests, strings.Join(failures, "\n"))

@@ -45,6 +45,14 @@ var limitSources = map[string][]string{
 	"curves in a chart":                     {"cmd/clusterctl/web.curvesMax"},
 	"visible tabs that get changes at once": {"cmd/clusterctl/web.localStreamsMax"},
 
+	"copied lines of a unit":              {"registry/calls/journals.linesKept"},
+	"copied events of a control machine":  {"registry/calls/journals.eventsKept"},
+	"a copied line with its fields":       {"registry/calls/journals.EntryBytesMax"},
+	"the copy of one machine":             {"agent/journalcopy.copyBytesMax"},
+	"all copies on one keeper":            {"agent/journalcopy.storeBytesMax"},
+	"free disk space that a keeper needs": {"agent/journalcopy.freeBytesMin"},
+	"one answer from a copy":              {"registry/server/journal.copiedBytesMax"},
+
 	"units with a past on one machine":         {"agent/past.unitsMax"},
 	"machines searched for the past of a unit": {"registry/server/usages.machinesSearchedMax"},
 	"machines asked for the past of units":     {"registry/server/usages.machinesAskedMax"},

@@ -22,7 +22,7 @@ var topics = []string{
 	"first-cluster", "concepts", "moving", "compose", "compose-commands", "compose-storage", "compose-health", "compose-jobs", "units", "quadlet", "keys",
 	"containers", "flags", "container-units", "images", "own-images", "signatures", "mounts", "bridges", "health", "isolation",
 	"directories", "releases", "environments", "updates", "networks", "naming", "routing", "https", "floating", "proxy", "data", "copies", "snapshots", "backups", "volume-operations", "space", "timers", "fencing",
-	"machines", "systems", "firewalls", "packages", "upgrade", "failures", "troubleshooting", "browser", "monitoring", "notifications",
+	"machines", "systems", "firewalls", "packages", "upgrade", "failures", "troubleshooting", "logging", "browser", "monitoring", "notifications",
 	"command-line", "access", "web-team", "deployers", "confinement", "grants", "certificates", "security", "registry",
 	"api", "limits", "figures", "architecture", "code",
 }
@@ -74,6 +74,8 @@ func TopicFor(word string) string {
 		return "machines"
 	case "night":
 		return "troubleshooting"
+	case "audit", "journal-upload":
+		return "logging"
 	case "prometheus", "metrics":
 		return "monitoring"
 	case "notify", "alerts", "ntfy", "slack", "discord":

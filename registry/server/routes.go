@@ -14,6 +14,7 @@ import (
 	"github.com/clusterd/clusterd/registry/server/admission"
 	"github.com/clusterd/clusterd/registry/server/apply"
 	"github.com/clusterd/clusterd/registry/server/exec"
+	"github.com/clusterd/clusterd/registry/server/fences"
 	"github.com/clusterd/clusterd/registry/server/fleet"
 	"github.com/clusterd/clusterd/registry/server/grants"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -68,12 +69,14 @@ func (s *Server) routes(c *Control, e, seen *handler.Env, w *handler.Writer) []h
 		certs.Routes(),
 		routes.OnlyIngress(e, certs.ProxyRoutes()...),
 		exec.Routes(seen, remote, s.Executor),
+		fences.Routes(e),
 		fleet.Routes(seen, w, applier.Apply),
 		grants.Routes(e, w),
 		images.Routes(e, seen, w, remote, c.Authority),
 		images.LocalRoutes(s.Images),
 		setup.Routes(e, w, remote, applier.Apply, s.Ingress),
-		journal.Routes(seen, remote, s.Journal, c.journalBytes),
+		journal.Routes(seen, remote, s.Journal, s.JournalCopies, c.journalBytes),
+		journal.CopyRoutes(e, s.JournalCopies, c.MachinesRead),
 		machines.Routes(remover, remote, s.Executor),
 		names.Routes(e, c.directory, c.MachinesRead),
 		networks.Routes(seen, remote, c.networks, s.Probe),

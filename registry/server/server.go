@@ -47,6 +47,8 @@ type Config struct {
 	Local handler.Local
 	// Journal is this machine's; nil: it can't be read.
 	Journal journal.Reader
+	// JournalCopies has the last lines of other machines; nil: this one keeps none.
+	JournalCopies journal.Copies
 	// Executor runs commands for this machine's units; nil: it has none.
 	Executor Executor
 	// Ports reads the ports that this machine's containers have published; nil: it has none.

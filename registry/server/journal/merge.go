@@ -2,14 +2,12 @@ package journal
 
 import (
 	"context"
-	"fmt"
-	"io"
 	"iter"
-	"sync"
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/journals"
 )
 
 // journal is one machine's part of what was asked for, read ahead a little, so that the
@@ -62,7 +60,7 @@ func readParts(ctx context.Context, from source, r api.JournalRequest, part int,
 	for left := r.Lines; left > 0 && ctx.Err() == nil; part, same = 4*part, 4*same+10 {
 		ask, before := r, last
 		if ask.Lines = min(left, part); before.Cursor != "" {
-			ask.Until = journalTime(before.Time)
+			ask.Until = journals.Time(before.Time)
 			ask.Lines += same
 		}
 		got, known := 0, before.Cursor != ""
@@ -84,22 +82,9 @@ func readParts(ctx context.Context, from source, r api.JournalRequest, part int,
 	return nil
 }
 
-// journalTime is a time as journalctl reads it.
-func journalTime(t time.Time) string { return fmt.Sprintf("@%d.%06d", t.Unix(), t.Nanosecond()/1000) }
-
 // copyEntries passes on entries up to the last, or until ctx ends, which is not an error.
 func copyEntries(ctx context.Context, from source, r api.JournalRequest, emit func(api.JournalEntry)) error {
-	ctx, cancel := context.WithCancel(ctx)
-	out, in := io.Pipe()
-	var reading sync.WaitGroup
-	defer reading.Wait()
-	defer out.Close()
-	defer cancel()
-	reading.Go(func() { in.CloseWithError(from(ctx, r, in)) })
-	for e, err := range api.JournalEntries(out) {
-		if ctx.Err() != nil {
-			return nil
-		}
+	for e, err := range journals.Read(ctx, from, r) {
 		if err != nil {
 			return err
 		}

@@ -1,11 +1,11 @@
 package journal
 
 import (
-	"bytes"
+	"bufio"
 	"context"
-	"encoding/json"
 	"errors"
 	"io"
+	"math"
 	"regexp"
 	"slices"
 	"strconv"
@@ -56,6 +56,11 @@ func olderEntries(ctx context.Context, client *api.Client, r api.JournalRequest,
 		})
 	}
 	asking.Wait()
+	return errors.Join(append(errs, writeLast(w, all, r))...)
+}
+
+// writeLast sorts entries, and writes as many as r asks for, in its order.
+func writeLast(w io.Writer, all []api.JournalEntry, r api.JournalRequest) error {
 	slices.SortStableFunc(all, func(a, b api.JournalEntry) int { return a.Time.Compare(b.Time) })
 	if r.Lines >= 0 {
 		all = all[max(0, len(all)-r.Lines):]
@@ -63,12 +68,11 @@ func olderEntries(ctx context.Context, client *api.Client, r api.JournalRequest,
 	if r.Reverse {
 		slices.Reverse(all)
 	}
-	var text bytes.Buffer
+	text := bufio.NewWriterSize(w, 64<<10)
 	for _, e := range all {
-		text.Write(append(e.JSON, '\n'))
+		_, _ = text.Write(append(e.JSON, '\n')) // Flush has the error
 	}
-	_, err = w.Write(text.Bytes())
-	return errors.Join(append(errs, err)...)
+	return text.Flush()
 }
 
 // matcher reports whether an entry matches a request, as journalctl would.
@@ -85,31 +89,47 @@ func matcher(r api.JournalRequest) (func(api.JournalEntry) bool, error) {
 	if err != nil {
 		return nil, api.BadRequest("read journal: bad pattern %q: %v", r.Grep, err)
 	}
-	var after, until time.Time
+	var after time.Time
 	for _, cursor := range r.After { // there is only this machine's cursor
 		after = timeOfCursor(cursor)
 	}
-	if seconds, err := strconv.ParseFloat(strings.TrimPrefix(r.Until, "@"), 64); err == nil {
-		until = time.UnixMicro(int64(seconds * 1e6))
-	}
+	until, _ := absoluteTime(r.Until)
 	return func(e api.JournalEntry) bool {
-		fields := map[string]any{}
-		_ = json.Unmarshal(e.JSON, &fields) // it was read before
-		has := func(kv string) bool {
-			key, value, _ := strings.Cut(kv, "=")
-			return fields[key] == value
+		if !e.Time.After(after) || !until.IsZero() && e.Time.After(until) {
+			return false
 		}
-		priority, _ := fields["PRIORITY"].(string)
-		message, _ := fields["MESSAGE"].(string)
-		return e.Time.After(after) && (until.IsZero() || !e.Time.After(until)) &&
-			(r.Priority == "" || worst <= priority && priority <= mildest) && grep.MatchString(message) &&
-			(len(r.Fields) == 0 || slices.ContainsFunc(r.Fields, func(all []string) bool {
-				return !slices.ContainsFunc(all, func(kv string) bool { // a key none of whose values matches
-					key, _, _ := strings.Cut(kv, "=")
-					return !slices.ContainsFunc(all, func(other string) bool { return strings.HasPrefix(other, key+"=") && has(other) })
-				})
-			}))
+		f := fieldsOf(e)
+		priority := f.text("PRIORITY")
+		severe := r.Priority == "" || worst <= priority && priority <= mildest
+		has := func(key, value string) bool { return f[key] != nil && f.text(key) == value }
+		return severe && grep.MatchString(f.text("MESSAGE")) && matchesFields(r.Fields, has)
 	}, nil
+}
+
+// matchesFields applies [api.JournalRequest.Fields] to an entry.
+func matchesFields(alternatives [][]string, has func(key, value string) bool) bool {
+	return len(alternatives) == 0 || slices.ContainsFunc(alternatives, func(fields []string) bool {
+		matched := map[string]bool{}
+		for _, field := range fields {
+			key, value, _ := strings.Cut(field, "=")
+			matched[key] = matched[key] || has(key, value)
+		}
+		for _, ok := range matched {
+			if !ok {
+				return false
+			}
+		}
+		return true
+	})
+}
+
+// absoluteTime reads a time as clusterctl sends it, @SECONDS. An empty text is the zero time.
+func absoluteTime(text string) (_ time.Time, ok bool) {
+	seconds, err := strconv.ParseFloat(strings.TrimPrefix(text, "@"), 64)
+	if err != nil {
+		return time.Time{}, text == ""
+	}
+	return time.UnixMicro(int64(math.Round(seconds * 1e6))), true
 }
 
 // timeOfCursor is when the entry of a journal's cursor was written.

@@ -15,6 +15,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/journals"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
@@ -57,6 +58,10 @@ type journalQuery struct {
 	// last are the newest entries that were read of each machine.
 	last     map[registry.MachineID]string
 	reported map[registry.MachineID]bool // the machines that were already reported as not answering
+	// everywhere are the units to look for in the copies of machines that are not asked, such as
+	// removed ones; none if only certain machines are of interest.
+	everywhere []string
+	copied     map[registry.MachineID]source // the copies that are read in place of journals
 	// searching describes the search for a unit that the registry doesn't know, while it lasts.
 	searching atomic.Pointer[string]
 }
@@ -160,6 +165,9 @@ func isPattern(name string) bool { return strings.ContainsAny(name, `*?[`) }
 func (q *journalQuery) machines(p *status.Snapshot) (machines []registry.MachineID, chosen bool, err error) {
 	for _, text := range q.Machines {
 		m, err := p.Find(text)
+		if id := registry.MachineID(text); !q.Follow && q.wasRemoved(id) {
+			m, err = id, nil
+		}
 		if err != nil {
 			return nil, true, err
 		}
@@ -210,6 +218,9 @@ func (q *journalQuery) places(p *status.Snapshot) (places map[registry.MachineID
 		for _, m := range among {
 			places[m] = names
 		}
+		if len(q.Machines) == 0 && q.Scope() == nil {
+			q.everywhere = names
+		}
 		return places, unknown, nil
 	}
 	for _, u := range known {
@@ -222,28 +233,11 @@ func (q *journalQuery) places(p *status.Snapshot) (places map[registry.MachineID
 
 // sendExisting sends what the journals have now, and says whether there was anything.
 func (q *journalQuery) sendExisting(ctx context.Context, p *status.Snapshot, places map[registry.MachineID][]string) (found bool, err error) {
-	newestFirst := q.Lines >= 0 // read no more from each machine than is shown
-	var journals []*journal
-	var dead []string
-	for _, m := range slices.Sorted(maps.Keys(places)) {
-		if p.Machine(m).State == api.StateDead && len(q.Machines) == 0 {
-			q.reported[m] = true
-			dead = append(dead, q.hostname(m))
-			continue
-		}
-		r := q.on(m, places[m])
-		r.Reverse = newestFirst
-		if q.Lines == 0 {
-			r.Lines = 1 // only to learn where to resume
-		}
-		j := open(ctx, m, q.journalOf(p, m), r, partMin+2*q.Lines/len(places), q.timeout())
+	journals := q.openAll(ctx, p, places)
+	for _, j := range journals {
 		defer j.close()
-		journals = append(journals, j)
 	}
-	if len(dead) > 0 {
-		q.note("the lines of dead machines are missing: %s", strings.Join(dead, ", "))
-	}
-	if newestFirst {
+	if q.Lines >= 0 {
 		return q.sendLast(ctx, p, places, journals)
 	}
 	for e := range merged(journals, false) {
@@ -293,9 +287,9 @@ func (q *journalQuery) sendLast(ctx context.Context, p *status.Snapshot, places 
 func (q *journalQuery) sendFrom(ctx context.Context, p *status.Snapshot, places map[registry.MachineID][]string, first map[registry.MachineID]api.JournalEntry, count int) error {
 	var journals []*journal
 	for _, m := range slices.Sorted(maps.Keys(first)) {
-		r := q.on(m, places[m])
+		r := q.on(m, q.unitsOn(places, m))
 		r.Lines, r.Reverse, r.After = -1, false, map[registry.MachineID]string{m: first[m].Cursor}
-		j := open(ctx, m, q.journalOf(p, m), r, 0, q.timeout())
+		j := open(ctx, m, q.sourceOf(p, m), r, 0, q.timeout())
 		defer j.close()
 		j.head, j.has = first[m], true
 		journals = append(journals, j)
@@ -343,9 +337,11 @@ func (q *journalQuery) hasAnyEntry(ctx context.Context, p *status.Snapshot, plac
 		return false // the query already asked that
 	}
 	var journals []*journal
-	for m, units := range places {
-		if p.Machine(m).State != api.StateDead {
-			j := open(ctx, m, q.journalOf(p, m), api.JournalRequest{Units: units, Lines: 1}, 1, firstEntryTimeout)
+	machines := slices.AppendSeq(slices.Collect(maps.Keys(places)), maps.Keys(q.copied))
+	slices.Sort(machines)
+	for _, m := range slices.Compact(machines) {
+		if q.copied[m] != nil || p.Machine(m).State != api.StateDead {
+			j := open(ctx, m, q.sourceOf(p, m), api.JournalRequest{Units: q.unitsOn(places, m), Lines: 1}, 1, firstEntryTimeout)
 			defer j.close()
 			journals = append(journals, j)
 		}
@@ -382,7 +378,7 @@ func (q *journalQuery) on(m registry.MachineID, units []string) api.JournalReque
 		}
 	}
 	if !newest.IsZero() {
-		r.Since = journalTime(newest)
+		r.Since = journals.Time(newest)
 	}
 	return r
 }

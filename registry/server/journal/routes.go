@@ -26,13 +26,14 @@ type handlers struct {
 	*handler.Env
 	*handler.Remote
 	reader      Reader
+	keeper      keeper
 	memoryBytes int
 }
 
 // Routes are the calls for journals. The reader is nil if this machine's can't be read.
 // memoryBytes limits the memory of one call for the last lines; 0 means lastBytesMax.
-func Routes(e *handler.Env, remote *handler.Remote, reader Reader, memoryBytes int) []handler.Route {
-	h := handlers{e, remote, reader, cmp.Or(memoryBytes, lastBytesMax)}
+func Routes(e *handler.Env, remote *handler.Remote, reader Reader, copies Copies, memoryBytes int) []handler.Route {
+	h := handlers{e, remote, reader, keeper{copies}, cmp.Or(memoryBytes, lastBytesMax)}
 	return []handler.Route{
 		handler.Stream(api.ReadJournalCall, h.readJournals),
 		handler.Stream(calls.LocalEntriesCall, h.localEntries),
@@ -48,10 +49,15 @@ type source func(context.Context, api.JournalRequest, io.Writer) error
 
 // journalOf is how to read what the caller may see of a machine's journal.
 func (h handlers) journalOf(p *status.Snapshot, m registry.MachineID) source {
+	return h.permitted(p, m, h.wholeJournalOf(p, m))
+}
+
+// permitted limits a machine's journal, or the copy of it, to what the caller may see.
+func (h handlers) permitted(p *status.Snapshot, m registry.MachineID, whole source) source {
 	if h.Scope() != nil {
-		return h.ownEntries(p, m, h.wholeJournalOf(p, m))
+		return h.ownEntries(p, m, whole)
 	}
-	return h.wholeJournalOf(p, m)
+	return whole
 }
 
 func (h handlers) wholeJournalOf(p *status.Snapshot, m registry.MachineID) source {

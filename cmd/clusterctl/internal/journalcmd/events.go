@@ -27,7 +27,8 @@ const eventsHelp = `Print what happened to units and machines, by whom and why: 
 units placed, moved, started, failed or restarted, new versions kept or rolled back,
 machines dead and alive again.
 
-This comes from the journals of the control machines, and goes back as far as they do.`
+This comes from the journals of the control machines, and goes back as far as they do.
+For a lost machine it comes from a copy; see clusterctl help logging.`
 
 // NewEvents builds the command events.
 func NewEvents(p *cli.Program) *cobra.Command {
@@ -95,6 +96,8 @@ type event struct {
 	What     string    `json:"what,omitempty"` // of a change: what was asked for
 
 	condition string // of a machine; see registry.ConditionKey
+	// source and sourceName are the id and host name of the machine that logged it.
+	source, sourceName string
 }
 
 // eventFields are those of journal entries that make an event.
@@ -116,6 +119,7 @@ func eventOf(e api.JournalEntry) event {
 	out := event{Time: e.Time, Event: of("EVENT"), Unit: of("UNIT"), Machine: of("MACHINE"), Hostname: of("HOSTNAME"),
 		From: of("LEAVES"), Reason: cmp.Or(of("REASON"), of("STATE")), Who: of("WHO"), Why: of("WHY"),
 		condition: cmp.Or(of("CONDITION"), api.ConditionOf(of("STATE")))}
+	out.source, out.sourceName = string(e.Machine), fields.text("_HOSTNAME")
 	message := fields.text("MESSAGE")
 	at := len(message)
 	if first := changeDetails().FindStringIndex(message); first != nil {
@@ -162,7 +166,7 @@ func unquoted(value string) string {
 // state; a report that repeats the previous one is left out.
 func readEvents(ctx context.Context, p *cli.Program, client *api.Client, ask api.JournalRequest, take func(event) error) error {
 	ask.Units, ask.Control = []string{"clusterd.service"}, true
-	ask.Show = []string{"MESSAGE"}
+	ask.Show = []string{"MESSAGE", "_HOSTNAME"}
 	for _, name := range eventFields {
 		ask.Show = append(ask.Show, eventField+name)
 	}
@@ -251,6 +255,9 @@ func (a *eventQuery) host(id string) string {
 
 // line is an event as it is printed.
 func (a *eventQuery) line(e event) []byte {
+	if a.hosts[e.source] == "" && e.sourceName != "" { // it was removed
+		a.hosts[e.source] = e.sourceName
+	}
 	if e.Machine != "" {
 		e.Hostname = cmp.Or(e.Hostname, a.host(e.Machine))
 	}
@@ -272,7 +279,7 @@ func (e event) colour() string {
 	if e.condition == registry.ConditionDead {
 		return output.Red
 	}
-	return map[string]string{registry.EventFailed: output.Red, registry.EventTakenBack: output.Red, registry.EventPending: output.Orange, registry.EventRestarted: output.Orange, registry.EventOOM: output.Orange}[e.Event]
+	return map[string]string{registry.EventFailed: output.Red, registry.EventFenced: output.Red, registry.EventTakenBack: output.Red, registry.EventPending: output.Orange, registry.EventRestarted: output.Orange, registry.EventOOM: output.Orange}[e.Event]
 }
 
 // eventIndent is the indent of an event's further lines: they start under its subject.
@@ -307,6 +314,7 @@ var eventVerbs = map[string]string{
 	registry.EventRestarted: "restarted by itself on %s", registry.EventHealth: "on %s", registry.EventOOM: "out of memory on %s",
 	registry.EventSettled: "new version is well", registry.EventTakenBack: "new version taken back", registry.EventPending: "pending",
 	registry.EventDestroyed: "destroyed", registry.EventLeader: "leads the cluster", registry.EventInterrupted: "interrupted on %s",
+	registry.EventFenced: "fenced on %s",
 }
 
 // sentence is an event in words: its subject, and what happened to it.

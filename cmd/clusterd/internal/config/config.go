@@ -135,6 +135,9 @@ func GroupID(name string) (int, error) {
 // EtcdDir holds the data of this machine's etcd member.
 func (c Config) EtcdDir() string { return filepath.Join(c.DataDir, "etcd") }
 
+// JournalsDir holds the last lines that this machine keeps for others.
+func (c Config) JournalsDir() string { return filepath.Join(c.DataDir, "journals") }
+
 // EtcdAccess reads the files that the configuration names for an outside etcd.
 func (c Config) EtcdAccess(now time.Time) (etcd.Access, error) {
 	access := etcd.Access{TLS: &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: x509.NewCertPool()}, User: c.EtcdUser}

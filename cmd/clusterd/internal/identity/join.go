@@ -238,7 +238,7 @@ func Forget(c config.Config) error {
 	if errors.Is(err, os.ErrNotExist) {
 		err = nil // it was not a control machine
 	}
-	err = errors.Join(err, os.RemoveAll(PKI(c.DataDir).Path), os.RemoveAll(Path(c.DataDir)), atomicfile.SyncFS(c.DataDir))
+	err = errors.Join(err, os.RemoveAll(PKI(c.DataDir).Path), os.RemoveAll(Path(c.DataDir)), os.RemoveAll(c.JournalsDir()), atomicfile.SyncFS(c.DataDir))
 	if err != nil {
 		return fmt.Errorf("forget this machine's former cluster: %w", err)
 	}

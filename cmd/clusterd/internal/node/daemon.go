@@ -29,6 +29,7 @@ import (
 	"github.com/clusterd/clusterd/agent/image/peers"
 	"github.com/clusterd/clusterd/agent/ingress"
 	"github.com/clusterd/clusterd/agent/ingress/installer"
+	"github.com/clusterd/clusterd/agent/journalcopy"
 	"github.com/clusterd/clusterd/agent/machine"
 	"github.com/clusterd/clusterd/agent/network/reach"
 	"github.com/clusterd/clusterd/agent/network/reach/trial"
@@ -66,6 +67,7 @@ type daemon struct {
 	justBooted   bool // this is the first clusterd of this boot, and has not read the registry yet
 	driver       *systemd.Driver
 	past         *past.Recorder
+	fences       *fence.Reporter
 	volumes      volume.Outside
 	images       *peers.Exchange
 	containers   *store.Dir
@@ -144,6 +146,8 @@ func serveAt(ctx context.Context, c config.Config, id *identity.Identity, log *s
 	if err = d.checkNotClone(ctx); err == nil { // a clone would speak in the original's name
 		waitCluster = start(rest, stop, []task{
 			{"gossip", loop(d.gossip.Run)},
+			{"copy of the journal", loop(d.copyJournal)},
+			{"reports of fences", loop(d.fences.Run)},
 			{"ingress", loop(d.proxy.Run)},
 			{"network paths", loop(d.watchPaths)},
 			{"health of the proxy", loop(d.watchProxy)},
@@ -214,6 +218,7 @@ func newDaemon(ctx context.Context, c config.Config, id *identity.Identity, log 
 		return nil, err
 	}
 	d.connectMember()
+	d.fences = fence.NewReporter(d.reportFence, log)
 	monitor, err := d.newMonitor()
 	if err != nil {
 		return nil, err
@@ -244,7 +249,7 @@ func newDaemon(ctx context.Context, c config.Config, id *identity.Identity, log 
 	own := prometheus.NewRegistry()
 	own.MustRegister(meter)
 	d.server, err = server.New(server.Config{
-		Version: release.Version(), Cluster: id.Cluster, Machine: id.Machine,
+		Version: release.Version(), Cluster: id.Cluster, Machine: id.Machine, JournalCopies: journalcopy.NewStore(c.JournalsDir()),
 		Credentials: d.id.Credentials, Local: d.driver.Tools(), Journal: d.driver.Tools(), Executor: d.driver.Tools(), Ports: d.publishedPorts, Volumes: d.volumes, Newest: pull.NewAsker(d.NsrunPath), Peers: peers,
 		Forward: server.Forward{
 			Endpoints: d.peers.APIs,
@@ -319,7 +324,7 @@ func (d *daemon) newAgent(store *etcd.Store, control bool) (*agent.Agent, error)
 		Store: store, Manager: d.driver, ID: d.id.Machine, Machine: record,
 		Incarnation: d.bootID, ClusterID: d.id.Cluster, RunDir: d.RunDir, Faults: d.faults,
 		IsNsrun: agent.ResolveNsrun(d.NsrunPath), Stopping: d.driver.Stopping, Version: d.driver.Version, Reboot: d.driver.Reboot,
-		Checks: d.watchHealth, CheckOf: d.healthOf, Hooks: d.hooks, Fence: fenced, End: fence.KillNow,
+		Checks: d.watchHealth, CheckOf: d.healthOf, Hooks: d.hooks, Fence: fenced, End: fence.KillNow, Fenced: d.fences.Report,
 		LeaseTTL: d.MachineLease, LeaseLeft: store.LeaseLeft, KeepAlive: keepAliveOf(d.MachineLease), Log: d.log,
 	})
 	if err == nil {

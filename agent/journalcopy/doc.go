@@ -1,0 +1,10 @@
+// Package journalcopy keeps the end of each machine's journal on a second machine: the events,
+// the audit log, and the last lines of each unit.
+//
+// A [Sender] reads this machine's journal when that has changed, and sends the new entries to its
+// keeper. It has no queue: the journal is the queue, and a new keeper gets all last lines from it.
+// A [Store] has the copies that this machine keeps for others, in files of a bounded size.
+// Nothing is written to the registry.
+//
+// Package registry/server/journal chooses the keepers, and reads the copies of lost machines.
+package journalcopy

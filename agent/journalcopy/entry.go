@@ -1,0 +1,96 @@
+package journalcopy
+
+import (
+	"bytes"
+	"encoding/json"
+	"slices"
+	"strings"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/calls/journals"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// copiedFields are those that a copy has of an entry, besides its time and cursor.
+func copiedFields() []string {
+	return strings.Fields(`MESSAGE PRIORITY SYSLOG_IDENTIFIER _COMM _PID _UID _HOSTNAME _MACHINE_ID
+		_SYSTEMD_UNIT UNIT OBJECT_SYSTEMD_UNIT COREDUMP_UNIT _SYSTEMD_INVOCATION_ID INVOCATION_ID
+		CLUSTERD_EVENT CLUSTERD_UNIT CLUSTERD_SET CLUSTERD_MACHINE CLUSTERD_HOSTNAME CLUSTERD_LEAVES CLUSTERD_REASON
+		CLUSTERD_STATE CLUSTERD_CONDITION CLUSTERD_WHO CLUSTERD_WHY CLUSTERD_ROLE CLUSTERD_FROM`)
+}
+
+// streamsOf returns the streams that an entry belongs to. Any program can write fields without a
+// leading underscore, so they count only where they do for journalctl --unit.
+func streamsOf(entry []byte) (streams []journals.Stream) {
+	var f struct {
+		PID    string    `json:"_PID"`
+		UID    string    `json:"_UID"`
+		Writer unit.Name `json:"_SYSTEMD_UNIT"`
+		About  unit.Name `json:"UNIT"`
+		Object unit.Name `json:"OBJECT_SYSTEMD_UNIT"`
+		Dumped unit.Name `json:"COREDUMP_UNIT"`
+		Event  string    `json:"CLUSTERD_EVENT"`
+	}
+	_ = json.Unmarshal(entry, &f) // a field that is repeated or binary stays empty
+	names := []unit.Name{f.Writer}
+	if f.PID == "1" {
+		names = append(names, f.About)
+	}
+	if f.UID == "0" {
+		names = append(names, f.Object, f.Dumped)
+	}
+	for _, name := range names {
+		name, _ = name.StandsInFor()
+		if s := journals.Stream(name); s.Valid() && !s.OfEvents() && !slices.Contains(streams, s) {
+			streams = append(streams, s)
+		}
+	}
+	switch {
+	case journals.Stream(f.Writer) != journals.Daemon || f.Event == "":
+		return streams
+	case f.Event == registry.EventChange:
+		return append(streams, journals.Audit)
+	}
+	return append(streams, journals.Events)
+}
+
+const cutMark = " [cut]"
+
+// shortened returns an entry whose longest fields are cut until it fits into a copy.
+func shortened(entry []byte) string {
+	if len(entry) <= journals.EntryBytesMax {
+		return string(entry)
+	}
+	var fields map[string]json.RawMessage
+	_ = json.Unmarshal(entry, &fields) // it was read before
+	for limit := journals.EntryBytesMax * 3 / 4; len(entry) > journals.EntryBytesMax && limit > 0; limit /= 2 {
+		for key, value := range fields {
+			if len(value) <= limit || strings.HasPrefix(key, "_") { // those are journald's, and short
+				continue
+			}
+			text := textOf(value)
+			if len(text) > limit || text == "" {
+				text = text[:min(len(text), limit)] + cutMark
+			}
+			fields[key], _ = json.Marshal(strings.ToValidUTF8(text, "")) // a text always has a JSON form
+		}
+		entry, _ = json.Marshal(fields) // the same
+	}
+	return string(entry)
+}
+
+// textOf reads a field, which journalctl writes as a list of bytes if it is not printable.
+func textOf(value json.RawMessage) (text string) {
+	var raw []byte
+	if json.Unmarshal(value, &text) != nil && json.Unmarshal(value, &raw) == nil {
+		return string(raw)
+	}
+	return text
+}
+
+// cursorOf finds an entry's cursor without parsing it. Inside a value, these quotes would be escaped.
+func cursorOf(entry []byte) string {
+	_, rest, _ := bytes.Cut(entry, []byte(`"__CURSOR":"`))
+	cursor, _, _ := bytes.Cut(rest, []byte(`"`))
+	return string(cursor)
+}

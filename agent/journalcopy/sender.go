@@ -1,0 +1,262 @@
+package journalcopy
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/backoff"
+	"github.com/clusterd/clusterd/registry/calls/journals"
+	"github.com/clusterd/clusterd/unit"
+)
+
+const (
+	// period is the pause between two rounds. It leaves a busy machine most of the promised 10 s.
+	period = 3 * time.Second
+	// answerMax is how long another machine may take for a call.
+	answerMax = 5 * time.Second
+	// reviewEach is how often the keeper is chosen again: readers look for it near the front of the
+	// present order. Control machines are few, and their events should soon be on one of them.
+	reviewEach, reviewControlEach = 10 * time.Minute, 10 * time.Second
+	// retryMax is the longest pause between two searches for a keeper.
+	retryMax = 30 * time.Second
+	// warnAfter is how long copying may fail before that is logged. Machines restart.
+	warnAfter = time.Minute
+	// A round reads scanMin new entries, and scanPerStream more for each stream. If there are more
+	// still, it is cheaper to look up the last lines of each stream.
+	scanMin, scanPerStream = 500, 10
+	// fillGroupsMax is how many groups get their earlier lines in one round. New lines wait meanwhile.
+	fillGroupsMax = 4
+	// batchBytes is the size from which a batch is sent.
+	batchBytes = 1 << 20
+)
+
+// Config is what a Sender works with. All fields are needed.
+type Config struct {
+	Hostname string
+	Journal  Journal
+	Stamp    func() string      // see [Stamp]
+	Units    func() []unit.Name // the cluster's units on this machine
+	Control  func() bool        // whether this is a control machine
+	// Alone reports that no other machine is alive, and Boot names the boot of a machine that is.
+	// Neither may use the network.
+	Alone func() bool
+	Boot  func(registry.MachineID) string
+	// Keepers and Send make [journals.KeepersCall] and [journals.KeepCall].
+	Keepers func(context.Context) (journals.Keepers, error)
+	Send    func(context.Context, journals.Keeper, journals.Batch) (journals.Receipt, error)
+	Log     *slog.Logger
+}
+
+// Sender keeps a copy of this machine's last lines on another machine.
+type Sender struct {
+	Config
+	candidates []journals.Keeper // the last ones named; they serve while no control machine answers
+	keeper     journals.Keeper   // zero: none
+	keeperBoot string            // Config.Boot of the keeper when it was chosen
+	review     time.Time         // when to choose again
+	pause      time.Duration     // before the last search; 0 after a round that succeeded
+	sent       progress
+}
+
+// progress is what one keeper has got during one run of its clusterd.
+type progress struct {
+	machine registry.MachineID
+	receipt journals.Receipt
+	stamp   string   // of the journal, before it was last read
+	end     position // all new entries up to here were sent
+	// filled has the streams of the last round, and whether their earlier lines were sent; nil
+	// before the first round.
+	filled map[journals.Stream]bool
+}
+
+// Run sends until ctx ends. While the journal does not change, it starts no program and sends no lines.
+func (s *Sender) Run(ctx context.Context) {
+	good, warned := time.Now(), false
+	for backoff.Sleep(ctx, period) {
+		err := s.round(ctx)
+		switch {
+		case err != nil && !warned && time.Since(good) > warnAfter && ctx.Err() == nil:
+			s.Log.Warn("this machine's last lines and events have no copy on another machine", "error", err)
+			warned = true
+		case err == nil && s.keeper.Machine != "":
+			if warned {
+				s.Log.Info("this machine's last lines and events have a copy again", "keeper", s.keeper.Machine)
+			}
+			good, warned = time.Now(), false
+		}
+	}
+}
+
+func (s *Sender) round(ctx context.Context) (err error) {
+	due := !time.Now().Before(s.review)
+	switch {
+	case s.keeper.Machine == "" && (!due || s.Alone()):
+		return nil
+	case due || s.Boot(s.keeper.Machine) != s.keeperBoot:
+		err = s.chooseKeeper(ctx)
+	}
+	if err == nil && s.keeper.Machine != "" {
+		err = s.update(ctx)
+	}
+	if err != nil || s.keeper.Machine == "" {
+		s.pause = backoff.Double(s.pause, time.Second, retryMax)
+		s.keeper, s.review = journals.Keeper{}, time.Now().Add(s.pause)
+		return err
+	}
+	s.pause = 0
+	if soon := time.Now().Add(reviewControlEach); s.Control() && s.review.After(soon) {
+		s.review = soon
+	}
+	return nil
+}
+
+// chooseKeeper takes the first candidate that accepts lines. It is no error if there is no candidate.
+func (s *Sender) chooseKeeper(ctx context.Context) error {
+	asking, cancel := context.WithTimeout(ctx, answerMax)
+	defer cancel()
+	named, failed := s.Keepers(asking)
+	if failed == nil {
+		s.candidates = named.Keepers
+	}
+	failed = explainOlder(failed)
+	for _, k := range s.candidates {
+		s.keeper, s.keeperBoot = k, s.Boot(k.Machine)
+		receipt, err := s.call(ctx, nil)
+		if err != nil {
+			failed = errors.Join(failed, err)
+			continue
+		}
+		if s.sent.machine != k.Machine || s.sent.receipt != receipt {
+			s.sent = progress{machine: k.Machine, receipt: receipt}
+		}
+		s.review = time.Now().Add(backoff.Jitter(reviewEach))
+		return nil
+	}
+	s.keeper = journals.Keeper{}
+	return failed
+}
+
+// update sends the new entries, and the earlier ones of some streams that the keeper lacks.
+func (s *Sender) update(ctx context.Context) (err error) {
+	stamp, streams := s.Stamp(), s.streams()
+	end := s.sent.end
+	if s.sent.filled == nil {
+		end, err = s.Journal.end(ctx)
+	} else if stamp != s.sent.stamp {
+		end, err = s.sendNew(ctx) // also the last words of units that have just left
+	}
+	if err != nil {
+		return err
+	}
+	filled := make(map[journals.Stream]bool, len(streams))
+	for _, stream := range streams {
+		filled[stream] = s.sent.filled[stream]
+	}
+	s.sent.stamp, s.sent.end, s.sent.filled = stamp, end, filled
+	lacking := groups(slices.DeleteFunc(streams, func(stream journals.Stream) bool { return filled[stream] }))
+	for _, group := range lacking[:min(len(lacking), fillGroupsMax)] {
+		if err := s.sendLast(ctx, group, time.Time{}); err != nil {
+			return err
+		}
+		for _, stream := range group {
+			filled[stream] = true
+		}
+	}
+	return nil
+}
+
+func (s *Sender) streams() []journals.Stream {
+	streams := []journals.Stream{journals.Audit, journals.Events, journals.Daemon}
+	for _, name := range s.Units() {
+		if name, _ = name.StandsInFor(); name.Type() != "slice" { // a slice's lines are those of its units
+			streams = append(streams, journals.Stream(name))
+		}
+	}
+	return streams
+}
+
+// sendNew sends what the streams of the last round have got since, and returns the journal's end.
+func (s *Sender) sendNew(ctx context.Context) (position, error) {
+	streams := s.sent.filled
+	found, end, err := s.Journal.after(ctx, s.sent.end, scanMin+scanPerStream*len(streams))
+	if err == nil && found != nil {
+		maps.DeleteFunc(found, func(stream journals.Stream, _ []string) bool { _, ours := streams[stream]; return !ours })
+		return end, s.send(ctx, found)
+	}
+	// There are too many entries, or the cursor is no longer valid.
+	if end, err = s.Journal.end(ctx); err != nil {
+		return end, err
+	}
+	since := s.sent.end.time
+	if end.time.Before(since) { // the clock was set back
+		since = time.Time{}
+	}
+	for _, group := range groups(slices.Collect(maps.Keys(streams))) {
+		if err := s.sendLast(ctx, group, since); err != nil {
+			return end, err
+		}
+	}
+	return end, nil
+}
+
+func (s *Sender) sendLast(ctx context.Context, group []journals.Stream, since time.Time) error {
+	found, err := s.Journal.last(ctx, group, since)
+	if err != nil {
+		return err
+	}
+	return s.send(ctx, found)
+}
+
+func (s *Sender) send(ctx context.Context, found entries) error {
+	for _, batch := range batches(found) {
+		receipt, err := s.call(ctx, batch)
+		if err != nil {
+			return err
+		}
+		if receipt != s.sent.receipt {
+			return fmt.Errorf("machine %s: its clusterd was restarted", s.keeper.Machine.Short())
+		}
+	}
+	return nil
+}
+
+// batches divides those entries that a copy would keep.
+func batches(found entries) (all []entries) {
+	room := 0
+	for stream, lines := range found {
+		for _, line := range lines[max(0, len(lines)-stream.Kept()):] {
+			if room <= 0 {
+				all, room = append(all, entries{}), batchBytes
+			}
+			batch := all[len(all)-1]
+			batch[stream], room = append(batch[stream], line), room-len(line)
+		}
+	}
+	return all
+}
+
+func (s *Sender) call(ctx context.Context, batch entries) (journals.Receipt, error) {
+	ctx, cancel := context.WithTimeout(ctx, answerMax)
+	defer cancel()
+	receipt, err := s.Send(ctx, s.keeper, journals.Batch{Hostname: s.Hostname, Entries: batch})
+	if err != nil {
+		err = fmt.Errorf("machine %s: %w", s.keeper.Machine.Short(), explainOlder(err))
+	}
+	return receipt, err
+}
+
+// explainOlder replaces the error for an unknown call. Older release: it has none of ours.
+func explainOlder(err error) error {
+	if p, ok := errors.AsType[*api.Problem](err); ok && p.Status == http.StatusNotFound {
+		return errors.New("a clusterd before 0.4 knows no copies of journals; upgrade all machines")
+	}
+	return err
+}

@@ -1,0 +1,49 @@
+package node
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/clusterd/clusterd/agent/gossip"
+	"github.com/clusterd/clusterd/agent/journalcopy"
+	"github.com/clusterd/clusterd/cmd/clusterd/internal/identity"
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/fences"
+	"github.com/clusterd/clusterd/registry/calls/journals"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// copyJournal keeps this machine's last lines on another machine.
+func (d *daemon) copyJournal(ctx context.Context) {
+	tools := d.driver.Tools()
+	sender := journalcopy.Sender{Config: journalcopy.Config{
+		Hostname: identity.Hostname(), Journal: tools.Entries, Stamp: journalcopy.Stamp, Log: d.log,
+		Units:   func() []unit.Name { return slices.Collect(maps.Keys(tools.Restarts())) },
+		Control: func() bool { return d.engine.Load() != nil },
+		Alone:   func() bool { return len(d.gossip.Members()) < 2 },
+		Boot: func(m registry.MachineID) string {
+			if state := d.gossip.State(m); state != gossip.Alive && state != gossip.Suspect {
+				return ""
+			}
+			return d.gossip.Boot(m)
+		},
+		Keepers: func(ctx context.Context) (journals.Keepers, error) {
+			return identity.CallControl(ctx, d.certificates, callOf(journals.KeepersCall), api.None{})
+		},
+		Send: func(ctx context.Context, k journals.Keeper, batch journals.Batch) (journals.Receipt, error) {
+			client, err := d.server.Peers.Client(k.Machine, k.API)
+			if err != nil {
+				return journals.Receipt{}, err
+			}
+			return journals.KeepCall.Do(ctx, client, batch)
+		},
+	}}
+	sender.Run(ctx)
+}
+
+func (d *daemon) reportFence(ctx context.Context, f fences.Fence) error {
+	_, err := identity.CallControl(ctx, d.certificates, callOf(fences.ReportCall), f)
+	return err
+}

@@ -1,0 +1,91 @@
+package journals
+
+import (
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/unit"
+)
+
+var (
+	// KeepersCall names the machines that may keep the caller's copy, the preferred one first.
+	KeepersCall = api.Call[api.None, Keepers]{Method: "GET", Path: "/journal/keepers", Allow: api.ForMachines, Scope: api.ControlOnly,
+		Summary: "Machines that may keep a copy of the caller's last lines"}
+	// KeepCall adds to the caller's own copy. An empty batch only asks whether that is possible.
+	KeepCall = api.Call[Batch, Receipt]{Method: "POST", Path: "/local/journal-copies", Allow: api.ForMachines, Scope: api.EachMachine,
+		Summary: "Add to this machine's copy of the caller's last lines"}
+	// ListCall lists a keeper's copies.
+	ListCall = api.Call[api.None, Copies]{Method: "GET", Path: "/local/journal-copies", Allow: api.ForControl, Scope: api.EachMachine,
+		Summary: "Machines whose last lines this machine keeps"}
+	// ReadCall reads a copy as if it was the machine's journal. It does not follow.
+	ReadCall = api.Call[api.JournalRequest, api.None]{Method: "POST", Path: "/local/journal-copies/{machine}", Allow: api.ForControl, Scope: api.EachMachine,
+		Media: api.MediaText, Summary: "Entries of this machine's copy of another's last lines"}
+)
+
+// Stream is a part of a journal with a limit of its own: a unit's name, [Events] or [Audit].
+type Stream string
+
+const (
+	Audit  Stream = "audit"  // the changes that people made; no flood of other events displaces them
+	Events Stream = "events" // all other events
+	Daemon Stream = "clusterd.service"
+)
+
+const (
+	linesKept  = 200
+	eventsKept = 10_000
+	// EntryBytesMax is the longest line of JSON for one entry.
+	EntryBytesMax = 4 << 10
+)
+
+// OfEvents reports whether s is not a unit's stream.
+func (s Stream) OfEvents() bool { return s == Audit || s == Events }
+
+// Kept is how many of the stream's last entries a copy has.
+func (s Stream) Kept() int {
+	if s.OfEvents() {
+		return eventsKept
+	}
+	return linesKept
+}
+
+// Valid reports whether s names a stream. Such a name is safe as a file's name.
+func (s Stream) Valid() bool {
+	name, err := unit.ParseName(string(s))
+	return s.OfEvents() || err == nil && Stream(name) == s
+}
+
+// Keepers is the answer of [KeepersCall].
+type Keepers struct {
+	Keepers []Keeper `json:"keepers"`
+}
+
+// Keeper is a machine that may keep a copy.
+type Keeper struct {
+	Machine registry.MachineID `json:"machine"`
+	API     string             `json:"api"` // host:port
+}
+
+// Batch has entries for a copy. An entry may be sent again; its last position counts.
+type Batch struct {
+	Hostname string              `json:"hostname"`
+	Entries  map[Stream][]string `json:"entries,omitempty"` // in journalctl's JSON form, the oldest first
+}
+
+// Receipt is the answer of [KeepCall].
+type Receipt struct {
+	// Run differs for each run of the keeper's clusterd. Copies are not synced, and may be
+	// incomplete after a restart: they are then sent again.
+	Run string `json:"run"`
+}
+
+// Copies is the answer of [ListCall].
+type Copies struct {
+	Copies []Copy `json:"copies"`
+}
+
+// Copy says whose lines a keeper has.
+type Copy struct {
+	Machine  registry.MachineID `json:"machine"`
+	Hostname string             `json:"hostname"`
+	Control  bool               `json:"control,omitempty"` // it has sent lines with a control machine's certificate
+}

@@ -1,0 +1,197 @@
+package journal
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/journals"
+	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/server/handler"
+	"github.com/clusterd/clusterd/registry/status"
+)
+
+// Copies has the last lines that this machine keeps for others.
+type Copies interface {
+	Keep(from journals.Copy, batch map[journals.Stream][]string) (journals.Receipt, error)
+	List() ([]journals.Copy, error)
+	// Lines returns a stream's entries, the newest first.
+	Lines(m registry.MachineID, stream journals.Stream) ([][]byte, error)
+}
+
+const (
+	// keepersNamed is how many machines a sender may try. A reader asks keepersAsked, because
+	// machines may have joined or returned since.
+	keepersNamed, keepersAsked = 4, 16
+	// ringMax bounds the search for keepers when most machines are dead.
+	ringMax = 200
+	// copiedBytesMax limits the memory for one answer from a copy.
+	copiedBytesMax = 96 << 20
+)
+
+// CopyRoutes are the calls between machines for copies of journals. copies is nil if this machine
+// keeps none. Without machinesRead, only control machines may see the lines of others.
+func CopyRoutes(e *handler.Env, copies Copies, machinesRead bool) []handler.Route {
+	k := keeper{copies}
+	return []handler.Route{
+		handler.JSON(journals.KeepersCall, func(r *handler.Request, _ api.None) (*journals.Keepers, error) {
+			return keepersOf(e.Cached(), registry.MachineID(r.Caller.ID.Name), machinesRead), nil
+		}),
+		handler.JSON(journals.KeepCall, k.keep),
+		handler.JSON(journals.ListCall, func(*handler.Request, api.None) (*journals.Copies, error) {
+			list, err := k.list()
+			return &list, err
+		}),
+		handler.Stream(journals.ReadCall, func(r *handler.Request, request api.JournalRequest) error {
+			return r.Stream(func(_ context.Context, out io.Writer) (int, error) {
+				return 0, k.read(registry.MachineID(r.PathValue("machine")), request, out)
+			})
+		}),
+	}
+}
+
+// keepersOf returns the machines that may keep m's copy: those that follow it in the order of ids,
+// so that each machine keeps about one copy. A control machine's goes to another control machine,
+// because an ordinary one could alter the audit log.
+func keepersOf(p *status.Snapshot, m registry.MachineID, machinesRead bool) *journals.Keepers {
+	_, isMember := p.View.Get(registry.MemberKey(m))
+	order := following(p.View, registry.MembersPrefix, m)
+	onlyMembers := len(order) > 0 && (isMember || !machinesRead)
+	if !onlyMembers {
+		order = following(p.View, registry.MachinesPrefix, m)
+	}
+	named := []journals.Keeper{}
+	for _, k := range order {
+		info := p.Machine(k)
+		mayRead := machinesRead || info.Record.GetGate() != ""
+		if info.Reachable() && mayRead {
+			named = append(named, journals.Keeper{Machine: k, API: info.Record.GetApi()})
+		}
+		if len(named) == keepersNamed {
+			break
+		}
+	}
+	return &journals.Keepers{Keepers: named}
+}
+
+// following returns the machines with a record under prefix, in a ring that begins after m.
+func following(view registry.View, prefix string, m registry.MachineID) (ring []registry.MachineID) {
+	own := prefix + string(m)
+	for _, span := range []registry.Range{{From: own + "\x00", To: registry.Prefix(prefix).To}, {From: prefix, To: own}} {
+		for rec := range view.Range(span) {
+			if len(ring) == ringMax {
+				return ring
+			}
+			ring = append(ring, registry.MachineID(strings.TrimPrefix(rec.Key, prefix)))
+		}
+	}
+	return ring
+}
+
+// keeper answers from this machine's copies.
+type keeper struct{ copies Copies }
+
+func (k keeper) keep(r *handler.Request, batch journals.Batch) (*journals.Receipt, error) {
+	if k.copies == nil {
+		return nil, handler.RunsNothing()
+	}
+	from := journals.Copy{Machine: registry.MachineID(r.Caller.ID.Name), Hostname: batch.Hostname, Control: r.Caller.ID.Role == pki.Control}
+	receipt, err := k.copies.Keep(from, batch.Entries)
+	return &receipt, err
+}
+
+func (k keeper) list() (journals.Copies, error) {
+	if k.copies == nil {
+		return journals.Copies{}, handler.RunsNothing()
+	}
+	all, err := k.copies.List()
+	return journals.Copies{Copies: all}, err
+}
+
+// read writes what m's own journal would answer, as far as the copy has it.
+func (k keeper) read(m registry.MachineID, r api.JournalRequest, w io.Writer) error {
+	if k.copies == nil {
+		return handler.RunsNothing()
+	}
+	matches, err := copyMatcher(r)
+	if err != nil {
+		return err
+	}
+	streams := r.Units
+	if slices.Contains(streams, string(journals.Daemon)) {
+		streams = slices.Concat([]string{string(journals.Audit), string(journals.Events)}, streams)
+	}
+	var all collection
+	for _, stream := range streams {
+		lines, err := k.copies.Lines(m, journals.Stream(stream))
+		if err != nil {
+			return err
+		}
+		for _, e := range slices.Backward(firstMatches(lines, r, matches)) {
+			if err := all.add(e); err != nil {
+				return err
+			}
+		}
+	}
+	return writeLast(w, all.entries, r)
+}
+
+// copyMatcher is matcher for entries that journalctl has not selected before.
+func copyMatcher(r api.JournalRequest) (func(api.JournalEntry) bool, error) {
+	since, sinceOK := absoluteTime(r.Since)
+	if _, untilOK := absoluteTime(r.Until); !sinceOK || !untilOK {
+		return nil, api.Conflict("a copy takes times only as @SECONDS")
+	}
+	if r.Boot != "" {
+		return nil, api.Conflict("a copy can't tell one boot from another; leave out --boot")
+	}
+	matches, err := matcher(r)
+	return func(e api.JournalEntry) bool { return !e.Time.Before(since) && matches(e) }, err
+}
+
+// firstMatches returns as many matching entries as r asks for.
+func firstMatches(lines [][]byte, r api.JournalRequest, matches func(api.JournalEntry) bool) (found []api.JournalEntry) {
+	for _, line := range lines {
+		if len(found) == r.Lines {
+			break
+		}
+		// Few of the events are about one unit, and parsing them all would delay its status.
+		mayHave := func(_, value string) bool { return bytes.Contains(line, []byte(value)) || mayBeEscaped(value) }
+		if !matchesFields(r.Fields, mayHave) {
+			continue
+		}
+		if e, err := api.ParseJournalEntry(bytes.Clone(line)); err == nil && e.Note == "" && matches(e) {
+			found = append(found, e)
+		}
+	}
+	return found
+}
+
+func mayBeEscaped(value string) bool {
+	return strings.ContainsFunc(value, func(c rune) bool { return !strconv.IsPrint(c) || strings.ContainsRune(`"\<>&`, c) })
+}
+
+// collection has entries of one machine, each once.
+type collection struct {
+	entries []api.JournalEntry
+	cursors map[string]bool
+	bytes   int
+}
+
+func (c *collection) add(e api.JournalEntry) error {
+	if c.cursors == nil {
+		c.cursors = map[string]bool{}
+	}
+	if !c.cursors[e.Cursor] {
+		c.entries, c.cursors[e.Cursor], c.bytes = append(c.entries, e), true, c.bytes+len(e.JSON)
+	}
+	if c.bytes > copiedBytesMax {
+		return api.Conflict("more than %d MiB match; ask for fewer units or lines", copiedBytesMax>>20)
+	}
+	return nil
+}
