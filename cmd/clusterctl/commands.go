@@ -65,6 +65,7 @@ func commands() []command {
 		{"adopt", "units", unitcmd.NewAdopt, 0},
 		{"import", "units", unitcmd.NewImport, cli.PrintsData},
 		{"rollback", "units", volumecmd.NewRollback, cli.TakesRevision},
+		{"restore", "units", volumecmd.NewRestore, 0},
 		{"auto-update", "units", unitcmd.NewAutoUpdate, 0},
 
 		{"list-units", "look", inspect.NewListUnits, 0},

@@ -95,7 +95,7 @@ func (s *Server) routes(c *Control, e, seen *handler.Env, w *handler.Writer) []h
 		trust.Routes(e, w, remote, s.TryTrust),
 		units.Routes(seen, w, remote, c.Explain, s.Newest, journal.NewTail(seen, remote, s.Journal)),
 		usages.Routes(seen, remote, s.Past),
-		volumes.Routes(e, seen, w, remote, s.Volumes, c.ForeseeMove, releases.Rollbacks{Applier: applier}),
+		volumes.Routes(e, seen, w, remote, s.Volumes, c.ForeseeMove, releases.Rollbacks{Applier: applier}, replica.Lister{Remote: remote, Authority: c.Authority}),
 		operations.Routes(seen, w),
 	)
 }
@@ -107,7 +107,7 @@ func (c *Control) applier(e *handler.Env, w *handler.Writer, remote *handler.Rem
 // operations returns the controller of operations on volumes.
 func (s *Server) operations(c *binding) operations.Controller {
 	remote := handler.NewRemote(c.env, s.Peers)
-	return volumes.Controller(c.env, c.writer, remote, releases.Rollbacks{Applier: c.applier(c.env, c.writer, remote)})
+	return volumes.Controller(c.env, c.writer, remote, releases.Rollbacks{Applier: c.applier(c.env, c.writer, remote)}, replica.Lister{Remote: remote, Authority: c.Authority})
 }
 
 // ownRoutes are the calls about the server itself.

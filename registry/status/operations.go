@@ -110,12 +110,11 @@ func (p *Snapshot) DescribeOperation(o *registry.Operation) volumeop.Operation {
 		out.Started[unit.Name(name)] = generation
 	}
 	for _, part := range o.Parts {
-		one := volumeop.Part{Volumes: part.Volumes, Machine: p.Called(registry.MachineID(part.Machine)), Done: part.Done,
-			Source: part.Source, Kept: part.Kept, Bytes: part.Bytes, Of: part.SizeBytes}
-		if part.SourceUnixMs != 0 {
-			one.SourceTime = time.UnixMilli(part.SourceUnixMs)
+		for _, name := range part.Waiting {
+			out.Waiting = append(out.Waiting, unit.Name(name))
 		}
-		out.Parts = append(out.Parts, one)
+		out.Parts = append(out.Parts, volumeop.Part{Volumes: part.Volumes, Machine: p.Called(registry.MachineID(part.Machine)), Done: part.Done,
+			Source: part.Source, Backups: BackupsOfPart(part), Kept: part.Kept, Bytes: part.Bytes, Of: part.SizeBytes})
 	}
 	_ = json.Unmarshal(o.Released, &out.Released) // it stays nil without a release
 	return out

@@ -66,7 +66,8 @@ func (p *planner) applySettings(d *Dataset, g *group.Group) {
 		return
 	}
 	uses := func(name string) bool { return slices.Contains(d.Users, name) }
-	if slices.ContainsFunc(d.Units, uses) || len(d.Units) == 0 && len(d.Users) > 0 {
+	unasked := slices.ContainsFunc(d.Units, uses) || len(d.Units) == 0 && len(d.Users) > 0
+	if unasked && !p.isLocked("", d) { // a restore needs its volumes in the pool
 		d.Copies, d.DataMaxBytes, d.Unwanted = 1, 0, true
 	}
 	// No standby of a dataset that lists a unit would start it with its other volumes.

@@ -82,6 +82,9 @@ func Decide(s State) Decision {
 		k.remove()
 	case k.d.Term.GetEpoch() < s.Epoch:
 		k.begin(registry.DatasetPhase_DATASET_RECOVERING)
+		k.d.Rescue = nil
+	case k.needsRescue():
+		k.rescue()
 	case k.d.Phase == registry.DatasetPhase_DATASET_ELECTING && k.firstHolder() != "":
 		k.beginElsewhere()
 	case k.d.InElection():

@@ -40,6 +40,7 @@ type Request struct {
 	Move     *api.VolumeMove     `json:"move,omitempty"`
 	Import   *api.VolumeImport   `json:"import,omitempty"`
 	Backup   *api.BackupRestore  `json:"backup,omitempty"`
+	Backups  []Backup            `json:"backups,omitempty"`  // with Backup: those of an Application, instead of Volumes
 	Restores []api.VolumeRestore `json:"restores,omitempty"` // one for each snapshot, with its volumes
 
 	// Set makes the restores a rollback, after which the set goes back to the release BackTo; 0: it stays.
@@ -69,6 +70,7 @@ type Operation struct {
 	Revision int64       `json:"revision"`
 	Parts    []Part      `json:"parts"`
 	Stops    []unit.Name `json:"stops,omitempty"`
+	Waiting  []unit.Name `json:"waiting,omitempty"` // units that were not running, for lack of their data
 	Waits    string      `json:"waits,omitempty"`
 	Notes    []string    `json:"notes,omitempty"`
 	Failure  string      `json:"failure,omitempty"`
@@ -84,14 +86,14 @@ func (o Operation) Ended() bool { return o.Phase == Done || o.Phase == Failed }
 
 // Part is volumes that change in one step.
 type Part struct {
-	Volumes    []string  `json:"volumes"`
-	Machine    string    `json:"machine"` // the name of the one that had them at the beginning
-	Done       bool      `json:"done,omitempty"`
-	Source     string    `json:"source,omitempty"` // a snapshot or a backup
-	SourceTime time.Time `json:"sourceTime,omitzero"`
-	Kept       string    `json:"kept,omitempty"` // the snapshot of the state before
-	Bytes      int64     `json:"bytes,omitempty"`
-	Of         int64     `json:"of,omitempty"`
+	Volumes []string `json:"volumes"`
+	Machine string   `json:"machine"` // the name of the one that had them at the beginning
+	Done    bool     `json:"done,omitempty"`
+	Source  string   `json:"source,omitempty"` // a snapshot
+	Backups []Backup `json:"backups,omitempty"`
+	Kept    string   `json:"kept,omitempty"` // the snapshot of the state before
+	Bytes   int64    `json:"bytes,omitempty"`
+	Of      int64    `json:"of,omitempty"`
 }
 
 // List has operations, the oldest first.

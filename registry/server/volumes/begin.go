@@ -22,9 +22,6 @@ import (
 
 const operationIDMax = 40
 
-// backupsMax is how many before-restore snapshots are kept. An undo needs one for each volume.
-const backupsMax = 10
-
 func checkOperationID(id string) error {
 	if !strings.HasPrefix(id, registry.OperationIDPrefix) || !run.IsName(id) || len(id) > operationIDMax {
 		return api.BadRequest("%q is not the ID of an operation; use %s and at most %d letters and digits", id, registry.OperationIDPrefix, operationIDMax-len(registry.OperationIDPrefix))
@@ -55,7 +52,7 @@ func (h handlers) begin(r *handler.Request, in volumeop.Request) (*volumeop.Oper
 		if err := h.draft(r.Context(), p, o, in); err != nil {
 			return operation.Step{}, err
 		}
-		if err := checkSiblings(p, o); err != nil {
+		if err := checkSiblings(p, o); err != nil && len(in.Backups) == 0 { // a plan has named what stays
 			return operation.Step{}, err
 		}
 		return operation.Begin(p, o)
@@ -89,6 +86,8 @@ func (h handlers) draft(ctx context.Context, p *status.Snapshot, o *registry.Ope
 		return api.BadRequest("an operation needs exactly one of move, import, backup and restores")
 	case len(in.Restores) > 0:
 		return h.draftRestore(ctx, p, o, in)
+	case in.Backup != nil && len(in.Backups) > 0:
+		return draftBackup(p, o, in)
 	case len(in.Volumes) == 0, in.Volumes[0] == "", len(in.Volumes) > 1 && in.Import != nil:
 		return api.BadRequest("name the volumes; an import takes one")
 	}
@@ -108,15 +107,6 @@ func (h handlers) draft(ctx context.Context, p *status.Snapshot, o *registry.Ope
 	return h.draftMove(ctx, p, o, in)
 }
 
-func addUnits(list []string, names ...unit.Name) []string {
-	for _, name := range names {
-		if !slices.Contains(list, string(name)) && !unit.MakesVolume(name) {
-			list = append(list, string(name))
-		}
-	}
-	return list
-}
-
 // addPart adds volumes that stay on their machine, and the units that must stop for them.
 func addPart(p *status.Snapshot, o *registry.Operation, volumes []api.Volume, source string, stop bool) error {
 	units, err := volumemove.PlanUnits(p, volumes, volumes[0].Machine, stop)
@@ -127,7 +117,7 @@ func addPart(p *status.Snapshot, o *registry.Operation, volumes []api.Volume, so
 	for _, v := range volumes {
 		part.Volumes = append(part.Volumes, v.Name)
 	}
-	o.Parts, o.Stop, o.Users = append(o.Parts, part), addUnits(o.Stop, units.Plan.Stop...), addUnits(o.Users, units.Users()...)
+	o.Parts, o.Stop, o.Users = append(o.Parts, part), operation.AddUnits(o.Stop, units.Plan.Stop...), operation.AddUnits(o.Users, units.Users()...)
 	return nil
 }
 
@@ -139,26 +129,6 @@ func (h handlers) draftImport(ctx context.Context, p *status.Snapshot, o *regist
 	}
 	o.Kind, o.Replace, o.DropAttributes = operation.Import, in.Import.Replace, in.Import.DropAttributes
 	return addPart(p, o, plan.Volumes, "", in.Stop)
-}
-
-func draftBackup(p *status.Snapshot, o *registry.Operation, in volumeop.Request) error {
-	switch {
-	case len(in.Volumes) > backupsMax:
-		return api.BadRequest("restore at most %d volumes from backups at once; for more, stop their units first", backupsMax)
-	case len(in.Volumes) > 1 && in.Backup.ID != "":
-		return api.BadRequest("an ID names the backup of one volume; stop the units, and restore each volume with its own --backup-id")
-	}
-	o.Kind, o.Replace = operation.RestoreBackup, in.Backup.Replace
-	for _, name := range in.Volumes {
-		_, err := replica.FindBackedUp(p, name)
-		if err == nil {
-			err = addPart(p, o, p.Volumes(name), in.Backup.ID, in.Stop)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 func (h handlers) draftRestore(ctx context.Context, p *status.Snapshot, o *registry.Operation, in volumeop.Request) error {
@@ -196,7 +166,7 @@ func draftHandOver(p *status.Snapshot, o *registry.Operation, in volumeop.Reques
 			return err
 		}
 		if !slices.Contains(o.Volumes(), name) {
-			o.Parts, o.Users = append(o.Parts, &registry.OperationPart{Volumes: d.Volumes, Machine: d.Holder}), addUnits(o.Users, d.UnitNames()...)
+			o.Parts, o.Users = append(o.Parts, &registry.OperationPart{Volumes: d.Volumes, Machine: d.Holder}), operation.AddUnits(o.Users, d.UnitNames()...)
 		}
 	}
 	return nil
@@ -234,8 +204,8 @@ func (h handlers) draftMove(ctx context.Context, p *status.Snapshot, o *registry
 		o.Parts = append(o.Parts, &registry.OperationPart{Volumes: []string{v.Name}, Machine: string(v.Machine)})
 	}
 	o.Parts, o.Notes = append(o.Parts, arrived...), append(o.Notes, units.Plan.Notes...)
-	o.Stop, o.Users = addUnits(o.Stop, units.Plan.Stop...), addUnits(nil, units.Users()...)
-	o.Fresh, o.Follow = addUnits(o.Fresh, units.Plan.Move...), addUnits(o.Follow, units.InService()...)
+	o.Stop, o.Users = operation.AddUnits(o.Stop, units.Plan.Stop...), operation.AddUnits(nil, units.Users()...)
+	o.Fresh, o.Follow = operation.AddUnits(o.Fresh, units.Plan.Move...), operation.AddUnits(o.Follow, units.InService()...)
 	return nil
 }
 
@@ -254,10 +224,10 @@ func adoptLeftStopped(p *status.Snapshot, o *registry.Operation, in volumeop.Req
 		case !in.Stop:
 			o.Notes = append(o.Notes, fmt.Sprintf("%s is still stopped by an earlier move; finish that with --stop, or afterwards: clusterctl start %[1]s", u.Name))
 		case slices.Contains(users, u.Name) && !u.Global:
-			o.Fresh, o.Follow = addUnits(o.Fresh, u.Name), addUnits(o.Follow, u.Name)
+			o.Fresh, o.Follow = operation.AddUnits(o.Fresh, u.Name), operation.AddUnits(o.Follow, u.Name)
 			fallthrough
 		default:
-			o.Stop = addUnits(o.Stop, u.Name)
+			o.Stop = operation.AddUnits(o.Stop, u.Name)
 		}
 	}
 }

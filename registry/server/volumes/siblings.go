@@ -53,7 +53,7 @@ func checkSiblings(p *status.Snapshot, o *registry.Operation) error {
 	dataset := p.Datasets()[o.Volumes()[0]].GetVolumes()
 	apart := slices.ContainsFunc(left, func(name string) bool { return !slices.Contains(dataset, name) })
 	switch {
-	case o.Kind == operation.RestoreBackup && source == "":
+	case o.Kind == operation.RestoreBackup && o.Parts[0].Backups[0].Id == "":
 		return api.Conflict("%s would %s; %s --from-backup --replace --stop; %s", units, mixed, together, singly)
 	case o.Kind == operation.RestoreBackup:
 		return api.Conflict("%s would %s; %s", units, mixed, singly)

@@ -11,6 +11,7 @@ import (
 	"github.com/clusterd/clusterd/registry/calls/volumeop"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/volumes/operations"
+	"github.com/clusterd/clusterd/registry/server/volumes/replica"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/volume/operation"
 )
@@ -26,8 +27,8 @@ type Rollbacks interface {
 }
 
 // Controller returns the controller of operations on volumes.
-func Controller(e *handler.Env, w *handler.Writer, remote *handler.Remote, rollbacks Rollbacks) operations.Controller {
-	return operations.Controller{Env: e, Writer: w, Do: handlers{Env: e, Writer: w, Remote: remote, rollbacks: rollbacks}.do}
+func Controller(e *handler.Env, w *handler.Writer, remote *handler.Remote, rollbacks Rollbacks, backups replica.Lister) operations.Controller {
+	return operations.Controller{Env: e, Writer: w, Do: handlers{Env: e, Writer: w, Remote: remote, rollbacks: rollbacks, backups: backups}.do}
 }
 
 // job is one attempt at a task.
@@ -60,6 +61,8 @@ func (h handlers) do(ctx context.Context, o *registry.Operation, t operation.Tas
 		err = j.copy(ctx, progress)
 	case operation.DiscardCopy:
 		err = j.named(j.discard(ctx))
+	case operation.DownloadBackups:
+		err = j.named(j.download(ctx, progress))
 	case operation.RestoreVolumes:
 		err = j.named(j.restore(ctx))
 	case operation.RevertVolumes:
@@ -171,15 +174,11 @@ func (j *job) discardOnOlder(ctx context.Context, in volumeop.Lock, names []stri
 // attempt differs in each term: a holder remembers its last answer, but may have lost the data since.
 func (j *job) attempt() string { return fmt.Sprintf("%s/%d/%d", j.o.Id, j.task.Part, j.task.Term) }
 
-func (j *job) restore(ctx context.Context) (err error) {
+func (j *job) restore(ctx context.Context) error {
 	if j.o.Kind == operation.Restore {
 		return j.replace(ctx, calls.LocalRestoreCall, j.attempt(), j.part.Source)
 	}
-	in := api.BackupRestore{Attempt: j.attempt(), Volume: j.part.Volumes[0], ID: j.part.Source, Replace: j.o.Replace}
-	for more := true; more; more = err == nil && j.result.Backup.UnderWay {
-		j.result.Backup, err = calls.LocalRestoreBackupCall.At(j.task.Dataset).Do(ctx, j.client, in)
-	}
-	return err
+	return j.swap(ctx)
 }
 
 func (j *job) replace(ctx context.Context, call api.Call[api.VolumeRestore, api.VolumeRestored], attempt, snapshot string) error {

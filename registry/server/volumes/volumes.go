@@ -36,13 +36,14 @@ type handlers struct {
 	engine    MovePlanner
 	offers    *offers
 	rollbacks Rollbacks
+	backups   replica.Lister
 	whole     *handler.Env // with what a deployer does not see
 }
 
 // Routes are the calls about volumes. The store is nil on a machine without volumes. Without
 // an engine, placement is not checked before a move.
-func Routes(whole, e *handler.Env, w *handler.Writer, remote *handler.Remote, store Store, engine MovePlanner, rollbacks Rollbacks) []handler.Route {
-	h := handlers{e, w, remote, store, engine, &offers{made: map[string]*offer{}}, rollbacks, whole}
+func Routes(whole, e *handler.Env, w *handler.Writer, remote *handler.Remote, store Store, engine MovePlanner, rollbacks Rollbacks, backups replica.Lister) []handler.Route {
+	h := handlers{e, w, remote, store, engine, &offers{made: map[string]*offer{}}, rollbacks, backups, whole}
 	return []handler.Route{
 		handler.Status(e, api.VolumesCall, status.AnswerVolumes),
 		handler.Status(e, api.DataProblemsCall, status.AnswerDataProblems),
@@ -57,6 +58,7 @@ func Routes(whole, e *handler.Env, w *handler.Writer, remote *handler.Remote, st
 		handler.Action(calls.LocalHaveVolumeCall, h.haveVolume),
 		handler.Stream(calls.LocalReadVolumeCall, h.readVolume),
 		handler.Stream(calls.LocalTakeVolumeCall, h.receiveVolume),
+		handler.JSON(volumeop.PlanRestoreCall, h.planRestore),
 		handler.JSON(volumeop.BeginCall, h.begin),
 		handler.Stream(volumeop.FeedCall, h.feed),
 		handler.Action(volumeop.LocalLockCall, h.lockVolumes),

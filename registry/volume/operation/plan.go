@@ -199,12 +199,17 @@ func (k *planner) dataset(part *registry.OperationPart) status.Dataset {
 }
 
 func (k *planner) holder(part *registry.OperationPart) string {
-	return cmp.Or(k.dataset(part).GetHolder(), part.Machine)
+	d := k.dataset(part)
+	return cmp.Or(d.GetRescue().GetMachine(), d.GetHolder(), part.Machine)
 }
 
 func (k *planner) goForward() {
 	if m := k.lostMachine(); m != "" {
 		k.fail(api.ExitFailed, "%s does not answer", k.called(m))
+		return
+	}
+	downloads := k.Kind == RestoreBackup && k.Phase < Act
+	if downloads && !k.downloadAll() {
 		return
 	}
 	if k.Kind == Move && !k.checkTarget() || !k.lockCopies() {
@@ -213,7 +218,7 @@ func (k *planner) goForward() {
 	if k.Phase == Prepare {
 		k.enter(Stop)
 	}
-	if !k.stopUnits() {
+	if !k.stopUnits() || downloads && !k.prepareHolders() {
 		return
 	}
 	if k.Phase == Stop {
@@ -238,6 +243,9 @@ func (k *planner) lostMachine() string {
 		return k.To
 	}
 	for _, part := range k.Parts {
+		if part.Lost && k.dataset(part).GetRescue().GetMachine() == "" {
+			continue
+		}
 		needed := k.Phase < Act || !part.Done && (k.Kind == Move || k.Kind == Import)
 		if m := k.holder(part); needed && !k.reachable(m) {
 			return m

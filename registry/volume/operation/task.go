@@ -7,6 +7,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/volumeop"
 	"github.com/clusterd/clusterd/registry/status"
 )
 
@@ -15,14 +16,15 @@ type Verb string
 
 // The verbs.
 const (
-	LockVolumes    Verb = "lock"
-	CheckTarget    Verb = "check"
-	CopyVolume     Verb = "copy"
-	DiscardCopy    Verb = "discard"
-	RestoreVolumes Verb = "restore"
-	RevertVolumes  Verb = "revert"
-	BeginRelease   Verb = "release" // it records its own result, in the release's transaction
-	FeedArchive    Verb = "feed"    // Plan doesn't give it: the client does
+	LockVolumes     Verb = "lock"
+	CheckTarget     Verb = "check"
+	CopyVolume      Verb = "copy"
+	DiscardCopy     Verb = "discard"
+	DownloadBackups Verb = "download"
+	RestoreVolumes  Verb = "restore"
+	RevertVolumes   Verb = "revert"
+	BeginRelease    Verb = "release" // it records its own result, in the release's transaction
+	FeedArchive     Verb = "feed"    // Plan doesn't give it: the client does
 )
 
 // Task is work outside the registry. It goes on for as long as Plan returns an equal one.
@@ -44,8 +46,8 @@ type Result struct {
 	Bytes    int64
 	Size     int64
 	Kept     string
-	Stamp    string // of the source that was copied
-	Backup   api.VolumeBackup
+	Stamp    string            // of the source that was copied
+	Backups  []volumeop.Backup // in the order of the part's
 	Released []byte
 }
 
@@ -64,6 +66,9 @@ func Record(p *status.Snapshot, o *registry.Operation, t Task, r Result) Step {
 	}
 	part := k.Parts[t.Part]
 	k.Waits, part.Bytes, part.SizeBytes = "", cmp.Or(r.Bytes, part.Bytes), cmp.Or(r.Size, part.SizeBytes)
+	for i := range min(len(r.Backups), len(part.Backups)) {
+		SetBackup(part.Backups[i], r.Backups[i])
+	}
 	switch t.Verb {
 	case LockVolumes:
 		k.Locks[t.Machine] = true
@@ -78,8 +83,9 @@ func Record(p *status.Snapshot, o *registry.Operation, t Task, r Result) Step {
 		k.Spares = slices.DeleteFunc(k.Spares, func(s *registry.SpareCopy) bool { return s.Machine == t.Machine && s.Volume == part.Volumes[0] })
 	case RestoreVolumes:
 		part.Done, part.Term, part.Barrier, part.Kept = true, t.Term, 0, r.Kept
-		if r.Backup.ID != "" {
-			part.Source, part.SourceUnixMs = r.Backup.ID, r.Backup.Time.UnixMilli()
+	case DownloadBackups:
+		if !r.UnderWay {
+			part.DownloadedOn = t.Machine
 		}
 	case RevertVolumes:
 		part.Undone, part.Term, part.Barrier, part.Kept = true, t.Term, 0, r.Kept

@@ -47,6 +47,23 @@ func (k *planner) progress(name string) (carriedOut, running bool) {
 	return carriedOut, running
 }
 
+// AddUnits adds to a record's list the units that it lacks, except those of .volume files.
+func AddUnits(list []string, names ...unit.Name) []string {
+	for _, name := range names {
+		if !slices.Contains(list, string(name)) && !unit.MakesVolume(name) {
+			list = append(list, string(name))
+		}
+	}
+	return list
+}
+
+// Stops returns the units that an operation would stop if it began now.
+func Stops(p *status.Snapshot, o *registry.Operation) []string {
+	k := newPlanner(p, o)
+	k.stopArrivals()
+	return k.Stop
+}
+
 // stopArrivals adds the units that are on their way to a holder, as in a drain or a failover. They
 // would fail on the locks, and nothing would start them again.
 func (k *planner) stopArrivals() {
@@ -55,7 +72,8 @@ func (k *planner) stopArrivals() {
 			u := k.record(name)
 			isToRun := u.GetTarget() == registry.Target_LAUNCHED && !registry.IsFinished(u) && !unit.MakesVolume(unit.Name(name))
 			there := registry.Lookup[registry.Assignment](k.p.View, registry.AssignmentKey(registry.MachineID(part.Machine), unit.Name(name)))
-			if isToRun && there.GetTarget() != registry.Target_LAUNCHED && !slices.Contains(k.Stop, name) {
+			arrives := there.GetTarget() != registry.Target_LAUNCHED || k.lacksData(name)
+			if isToRun && arrives && !slices.Contains(k.Stop, name) {
 				k.Stop = append(k.Stop, name)
 			}
 		}
@@ -76,6 +94,7 @@ func (k *planner) stopUnits() bool {
 		case u.GetTarget() == registry.Target_LAUNCHED, LeftStopped(k.unit(name), k.Volumes()):
 			u.StoppedFor = k.Id
 			k.setTarget(name, u, registry.Target_LOADED)
+		case k.lacksData(name):
 		case pulledIn && k.elapsed.Idle >= stopAgainAfter:
 			k.setTarget(name, u, registry.Target_LOADED)
 		case running || !carriedOut:
@@ -99,6 +118,9 @@ func LeftStopped(u api.Unit, volumes []string) bool {
 
 // start launches the units again. The source of a move keeps its copy until they have started.
 func (k *planner) start() {
+	if k.Kind == RestoreBackup && !k.settleBackups() {
+		return
+	}
 	if !k.Launched {
 		// A global unit also starts on the source, whose copy is locked until it is deleted.
 		global := slices.ContainsFunc(k.Stop, func(name string) bool { return k.unit(name).Global })

@@ -29,6 +29,8 @@ func (k *keeper) serveCalls(ctx context.Context, l net.Listener) {
 	handle(k, routes, calls.LocalDeleteKeptCall, (*dataset).deleteKept)
 	handle(k, routes, calls.LocalScrubCall, (*dataset).scrubForCaller)
 	handle(k, routes, volumeop.LocalRevertCall, (*dataset).revertForCaller)
+	handle(k, routes, volumeop.LocalDownloadCall, (*dataset).downloadForCaller)
+	handle(k, routes, volumeop.LocalSwapCall, (*dataset).swapForCaller)
 	handle(k, routes, calls.LocalBackUpCall, (*dataset).backUpForCaller)
 	handle(k, routes, calls.LocalRestoreBackupCall, (*dataset).restoreBackupForCaller)
 	handle(k, routes, calls.LocalCheckBackupCall, (*dataset).checkForCaller)

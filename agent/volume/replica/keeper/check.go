@@ -76,7 +76,7 @@ func (d *dataset) checkBackup(ctx context.Context, o order, in api.BackupCheck) 
 			out.Empty = append(out.Empty, written)
 			continue
 		}
-		from, _, err := d.unpackBackup(ctx, o, volume, "", checkRoomBytes)
+		from, err := d.unpackLatest(ctx, o, volume, checkRoomBytes)
 		if err != nil {
 			return out, err
 		}

@@ -17,6 +17,7 @@ import (
 	"github.com/clusterd/clusterd/agent/volume/replica/host"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/volumeop"
 )
 
 // order is what the cluster wants of a dataset here. Its Dataset is nil if it has said nothing.
@@ -52,7 +53,8 @@ type dataset struct {
 	holds     holds
 	limit     limitState
 	backingUp slowCall[api.VolumeBackups]
-	restoring slowCall[api.VolumeBackup]
+	restoring slowCall[volumeop.Downloaded]
+	download  *download // the last one; nil: there was none
 	checking  slowCall[api.BackupChecked]
 
 	abortReceiving func() // on a standby, while a stream arrives
@@ -219,7 +221,9 @@ func (d *dataset) hold(o order, p host.Pool) error {
 	case o.Origin != "" && precedes(origin, d.newest().String()): // a later one may have come with the hand-over
 		err = d.host.Clone(d.path(d.newest()), d.live())
 	case !o.Started && len(d.snapshots) == 0:
-		err = d.createLive()
+		if err = d.beginWithDownload(o); err == nil {
+			err = d.createLive()
+		}
 	default:
 		err = errors.New("it is to hold the volume, but lacks the data")
 	}
@@ -302,7 +306,9 @@ func (d *dataset) drop(o order) error {
 		return err
 	}
 	newest := d.newest()
-	if (isBeyondOrigin(newest, d.state.Live, o.Origin) || d.holderLacksCopy(o)) && !o.Removed {
+	beganAnew := o.Origin == "" && d.state.Holder != "" && d.state.Holder != o.Holder // from backups, and not from a copy
+	isUnique := beganAnew || isBeyondOrigin(newest, d.state.Live, o.Origin) || d.holderLacksCopy(o)
+	if isUnique && !o.Removed {
 		if err := d.keep(newest); err != nil {
 			return err
 		}

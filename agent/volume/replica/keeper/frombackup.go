@@ -10,117 +10,157 @@ import (
 	"strings"
 	"time"
 
+	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/agent/volume/replica/restic"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/volumeop"
 )
 
-func (d *dataset) restoreBackup(ctx context.Context, in api.BackupRestore) (api.VolumeBackup, error) {
-	d.mu.Lock()
-	made, err := d.receiptOf(operationOf(in.Attempt), in.Volume)
-	d.mu.Unlock()
-	if err != nil {
-		return api.VolumeBackup{}, err
-	} else if made != nil && !made.Reverted {
-		return made.Backup, nil
+// resolveBackup completes a backup that no plan has chosen, and gives it the size that it takes here.
+func resolveBackup(ctx context.Context, repo *restic.Repository, b volumeop.Backup) (_ volumeop.Backup, err error) {
+	if b.Time.IsZero() {
+		all, err := repo.Snapshots(ctx, b.Of)
+		matches := slices.DeleteFunc(slices.Clone(all), func(s restic.Snapshot) bool { return !strings.HasPrefix(s.ID, b.ID) })
+		switch {
+		case err != nil:
+			return b, err
+		case len(all) == 0:
+			return b, fmt.Errorf("the repository has no backup of volume %s; check its secret", b.Of)
+		case b.ID != "" && len(matches) != 1:
+			return b, fmt.Errorf("%d backups of volume %s have the ID %s; see clusterctl volume backups %[2]s", len(matches), b.Of, b.ID)
+		}
+		from := matches[len(matches)-1]
+		b.ID, b.Time, b.Tags, b.LatestTags = from.ID, from.Instant(), from.Tags, all[len(all)-1].Tags
 	}
-	ctx, job, err := d.awaitBackupJob(ctx, in.Volume)
-	if err != nil {
-		return api.VolumeBackup{}, err
-	}
-	defer d.finishBackupJob(job)
-	from, err := d.fetchBackup(ctx, job.order, in)
-	if err != nil {
-		return api.VolumeBackup{}, api.Conflict("%s", oneLine(err))
-	}
-	d.keeper.log.Info("volume restored from a backup", "volume", in.Volume, "backup", from.ID)
-	return api.VolumeBackup{Volume: in.Volume, ID: from.ID, Time: from.Time}, nil
+	b.Bytes, err = repo.RoomFor(ctx, restic.Snapshot{ID: b.ID, Tags: b.Tags})
+	return b, err
 }
 
-func (d *dataset) fetchBackup(ctx context.Context, o order, in api.BackupRestore) (restic.Snapshot, error) {
-	if err := errors.Join(d.checkRestorable(in), d.removeBackupLeftovers()); err != nil {
-		return restic.Snapshot{}, err
-	}
-	from, latest, err := d.unpackBackup(ctx, o, in.Volume, in.ID, 0)
-	if err != nil {
-		return from, err
-	}
-	// Later backups follow the latest, also if an older one was restored.
-	return from, d.swapInBackup(in, from, d.historyAfterRestore(in.Volume, latest))
-}
-
-// unpackBackup writes a volume's backup into restoreDir: the one whose ID begins with id, or the latest.
-func (d *dataset) unpackBackup(ctx context.Context, o order, volume, id string, spareBytes int64) (from, latest restic.Snapshot, err error) {
-	o = o.backupOf(volume)
-	repo, err := d.repository(o)
-	if err != nil {
-		return from, latest, err
-	}
-	all, err := repo.Snapshots(ctx, volume)
-	matches := slices.DeleteFunc(slices.Clone(all), func(s restic.Snapshot) bool { return !strings.HasPrefix(s.ID, id) })
-	switch {
-	case err != nil:
-		return from, latest, err
-	case len(all) == 0:
-		return from, latest, fmt.Errorf("the repository has no backup of volume %s; check the secret %s", volume, o.Backup.Secret)
-	case id != "" && len(matches) != 1:
-		return from, latest, fmt.Errorf("%d backups of volume %s have the ID %s; see restic snapshots --tag %[2]s", len(matches), volume, id)
-	}
-	from, latest = matches[len(matches)-1], all[len(all)-1]
-	if err := d.makeRoom(ctx, repo, from.ID, spareBytes); err != nil {
-		return from, latest, err
-	}
-	if err := repo.Restore(ctx, from.ID, d.restoreDir()); err != nil {
-		return from, latest, err
-	}
-	if info, err := os.Lstat(filepath.Join(d.restoreDir(), volume)); err != nil || !info.IsDir() {
-		return from, latest, fmt.Errorf("the backup has no directory %s", volume)
-	}
-	return from, latest, nil
-}
-
-// makeRoom refuses a backup that would fill the pool, to which units are writing.
-func (d *dataset) makeRoom(ctx context.Context, repo *restic.Repository, id string, spareBytes int64) error {
-	size, err := repo.Size(ctx, id)
-	if err != nil {
-		return err
-	}
-	p, err := d.keeper.openPool()
+// makeRoom refuses backups that would fill the pool, to which units are writing.
+func (k *keeper) makeRoom(bytes int64) error {
+	p, err := k.openPool()
 	if err == nil {
-		err = p.Reserve(size + spareBytes)
+		err = p.Reserve(bytes)
 	}
 	if err != nil {
-		return fmt.Errorf("it needs %d MiB: %w", (size+spareBytes)>>20, err)
-	}
-	return os.MkdirAll(d.restoreDir(), 0o700)
-}
-
-func (d *dataset) checkRestorable(in api.BackupRestore) error {
-	if err := d.keeper.checkNoContainer(in.Volume); err != nil {
-		return err
-	}
-	if !in.Replace && !d.isEmpty(in.Volume) {
-		return errors.New("the volume is not empty; --replace keeps its content only as a snapshot")
+		return fmt.Errorf("it needs %d MiB: %w", bytes>>20, err)
 	}
 	return nil
 }
 
-// swapInBackup replaces a volume with the staged one. Its present state is kept as a snapshot.
-func (d *dataset) swapInBackup(in api.BackupRestore, from restic.Snapshot, history string) error {
-	if err := d.checkRestorable(in); err != nil { // a unit may have written to it meanwhile
-		return err
+// unpack writes a backup to dir/VOLUME. restic checks each block against its hash.
+func unpack(ctx context.Context, repo *restic.Repository, b volumeop.Backup, dir string, progress func(bytes int64)) error {
+	target := filepath.Join(dir, ".unpacking") // the backup has the name of its own volume
+	if err := repo.RestoreWithProgress(ctx, b.ID, target, progress); err != nil {
+		return fmt.Errorf("unpack backup %.8s of volume %s: %w; if it is damaged, choose an earlier one: clusterctl volume backups %[2]s", b.ID, b.Of, err)
 	}
-	made := receipt{Operation: operationOf(in.Attempt), Backup: api.VolumeBackup{Volume: in.Volume, ID: from.ID, Time: from.Time}}
-	if _, err := d.restore(replacement{source: d.restoreDir(), volumes: []string{in.Volume}, receipt: made, backupHistory: history}); err != nil {
-		return err
+	if info, err := os.Lstat(filepath.Join(target, b.Of)); err != nil || !info.IsDir() {
+		return fmt.Errorf("backup %.8s has no directory %s", b.ID, b.Of)
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.backups.retryAt = time.Time{} // the restore may be what a refused backup asked for
+	return errors.Join(os.Rename(filepath.Join(target, b.Of), filepath.Join(dir, b.Volume)), os.RemoveAll(target))
+}
+
+// unpackLatest writes a volume's latest backup into restoreDir.
+func (d *dataset) unpackLatest(ctx context.Context, o order, volume string, spareBytes int64) (b volumeop.Backup, err error) {
+	repo, err := d.repository(o.backupOf(volume))
+	if err != nil {
+		return b, err
+	}
+	if b, err = resolveBackup(ctx, repo, volumeop.Backup{Volume: volume, Of: volume}); err != nil {
+		return b, err
+	}
+	if err := errors.Join(d.keeper.makeRoom(b.Bytes+spareBytes), os.MkdirAll(d.restoreDir(), 0o700)); err != nil {
+		return b, err
+	}
+	return b, unpack(ctx, repo, b, d.restoreDir(), func(int64) {})
+}
+
+func (d *dataset) checkEmpty(in volumeop.Download) error {
+	for _, b := range in.Backups {
+		hasData := exists(d.live()) && !d.isEmpty(b.Volume) && !d.isNew(b.Volume)
+		if hasData && !in.Replace {
+			return api.Conflict("volume %s is not empty; --replace keeps its content only as a snapshot", b.Volume)
+		}
+	}
 	return nil
 }
 
-func (d *dataset) restoreBackupForCaller(ctx context.Context, in api.BackupRestore) (api.VolumeBackup, error) {
-	out, done, err := d.restoring.await(ctx, d.keeper, in.Attempt, func(ctx context.Context) (api.VolumeBackup, error) { return d.restoreBackup(ctx, in) })
+func (d *dataset) swapForCaller(ctx context.Context, in volumeop.Download) (volumeop.Downloaded, error) {
+	if err := checkDownload(in); err != nil {
+		return volumeop.Downloaded{}, err
+	}
+	out, done, err := d.restoring.await(ctx, d.keeper, in.Attempt, func(ctx context.Context) (volumeop.Downloaded, error) { return d.swapIn(ctx, in) })
 	out.UnderWay = !done
 	return out, err
+}
+
+// swapIn replaces volumes with their backups, at most once for an operation. After a restart or a
+// failover it downloads them again.
+func (d *dataset) swapIn(ctx context.Context, in volumeop.Download) (out volumeop.Downloaded, err error) {
+	r := replacement{volumes: volumesOf(in), consumes: true, receipt: receipt{Operation: operationOf(in.Attempt)}, backupHistories: map[string]string{}}
+	d.mu.Lock()
+	made, err := d.receiptOf(r.Operation, r.volumes[0])
+	d.mu.Unlock()
+	switch {
+	case err != nil:
+		return out, err
+	case made != nil && !made.Reverted:
+		return volumeop.Downloaded{Backups: in.Backups, Kept: made.Kept}, nil
+	case slices.ContainsFunc(r.volumes, func(v string) bool { return !d.linked(v) }):
+		return out, api.Conflict("not all of %s are in the pool; see clusterctl volume problems", strings.Join(r.volumes, ", "))
+	}
+	l := d.beginDownload(ctx, in)
+	defer l.cancel()
+	defer context.AfterFunc(ctx, l.cancel)()
+	if <-l.unpacked; l.err != nil {
+		return out, l.err
+	}
+	if err := d.checkEmpty(in); err != nil { // a unit may have written to it meanwhile
+		return out, err
+	}
+	d.endBackupJob() // the former content must not become the latest backup of the restored one
+	for _, b := range l.Backups {
+		r.Backup = api.VolumeBackup{Volume: b.Volume, ID: b.ID, Time: b.Time}
+		if b.Of == b.Volume { // later backups follow the latest, also if an older one was restored
+			r.backupHistories[b.Volume] = d.historyAfterRestore(b.Volume, restic.Snapshot{ID: "latest", Tags: b.LatestTags})
+		}
+	}
+	kept, err := d.restoreDownload(l, r)
+	return volumeop.Downloaded{Backups: l.Backups, Kept: kept}, err
+}
+
+func (d *dataset) restoreDownload(l *download, r replacement) (kept string, err error) {
+	l.using.Lock()
+	defer l.using.Unlock()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if !l.isIntact(d.order.GetTerm()) {
+		return "", errInterrupted()
+	}
+	defer hook.Signal(d.wake)
+	r.source, d.backups.retryAt = l.dir, time.Time{} // the restore may be what a refused backup asked for
+	return d.replaceOnce(r)
+}
+
+// restoreBackupForCaller is swapForCaller for a client that begins no operation. The secret is the unit's.
+func (d *dataset) restoreBackupForCaller(ctx context.Context, in api.BackupRestore) (api.VolumeBackup, error) {
+	out, done, err := d.restoring.await(ctx, d.keeper, in.Attempt, func(ctx context.Context) (out volumeop.Downloaded, err error) {
+		_, job, err := d.awaitBackupJob(ctx, in.Volume) // it waits for the secret
+		if err != nil {
+			return out, err
+		}
+		d.finishBackupJob(job)
+		o := job.backupOf(in.Volume)
+		secret, _ := os.ReadFile(d.secretFile(o)) // repository explains an error
+		_, err = d.repository(o)
+		if err := errors.Join(d.keeper.checkNoContainer(in.Volume), err); err != nil {
+			return out, api.Conflict("%s", oneLine(err))
+		}
+		return d.swapIn(ctx, volumeop.Download{Attempt: in.Attempt, Replace: in.Replace,
+			Backups: []volumeop.Backup{{Volume: in.Volume, Of: in.Volume, ID: in.ID}}, Secrets: map[string][]byte{in.Volume: secret}})
+	})
+	if !done || err != nil {
+		return api.VolumeBackup{UnderWay: !done}, err
+	}
+	return api.VolumeBackup{Volume: in.Volume, ID: out.Backups[0].ID, Time: out.Backups[0].Time}, nil
 }

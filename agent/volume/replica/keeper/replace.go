@@ -30,7 +30,8 @@ type replacement struct {
 	source  string
 	volumes []string
 	receipt
-	backupHistory string // with a Backup: the content of the volume's historyFile; empty: it has none
+	consumes        bool              // source is about to be deleted, so its directories may be moved
+	backupHistories map[string]string // the new content of some volumes' historyFile; empty: it has none
 }
 
 // checkReplaceable needs the lock.
@@ -59,7 +60,7 @@ func (d *dataset) replace(r replacement) (kept string, err error) {
 		return "", err
 	}
 	for _, volume := range r.volumes {
-		if err := d.host.CopyTree(filepath.Join(r.source, volume), filepath.Join(d.replacementDir(), volume)); err != nil {
+		if err := d.stageReplacement(r, volume); err != nil {
 			return "", fmt.Errorf("copy volume %s: %w", volume, err)
 		}
 	}
@@ -69,10 +70,24 @@ func (d *dataset) replace(r replacement) (kept string, err error) {
 	if kept, err = d.commitReplacement(r); err != nil {
 		return "", err
 	}
+	if d.moves(r) { // the units need not wait until the former content is deleted
+		_ = os.Rename(d.replacementDir(), filepath.Join(r.source, ".former")) // else it is deleted now
+	}
 	d.keeper.log.Info("volumes restored", "dataset", d.name, "volumes", r.volumes, "from", r.source, "kept", kept)
 	d.expireAfterCall() // not earlier: the source may be the oldest of its kind
 	return kept, nil
 }
+
+func (d *dataset) stageReplacement(r replacement, volume string) error {
+	from, to := filepath.Join(r.source, volume), filepath.Join(d.replacementDir(), volume)
+	if d.moves(r) {
+		return os.Rename(from, to)
+	}
+	return d.host.CopyTree(from, to)
+}
+
+// moves says that a replacement needs no copy. No rename leads from one subvolume into another.
+func (k *disk) moves(r replacement) bool { return r.consumes && filepath.Dir(r.source) == k.live() }
 
 // commitReplacement holds the store's lock, which keeps containers from starting after the check.
 // So the snapshot has every write to the former directories.
@@ -93,8 +108,8 @@ func (d *dataset) commitReplacement(r replacement) (kept string, err error) {
 	text, err := json.Marshal(r.receipt)
 	for _, volume := range r.volumes {
 		err = errors.Join(err, os.WriteFile(filepath.Join(d.replacementDir(), receiptName(volume)), text, 0o600))
-		if r.Backup.ID != "" {
-			err = errors.Join(err, os.WriteFile(filepath.Join(d.replacementDir(), filepath.Base(d.historyFile(volume))), []byte(r.backupHistory), 0o600))
+		if text, changes := r.backupHistories[volume]; changes {
+			err = errors.Join(err, os.WriteFile(filepath.Join(d.replacementDir(), filepath.Base(d.historyFile(volume))), []byte(text), 0o600))
 		}
 	}
 	if err := errors.Join(err, d.host.SyncFS(d.dir)); err != nil {
@@ -149,7 +164,7 @@ func (d *dataset) putInPlace(e fs.DirEntry) error {
 // The lock is held.
 func (d *dataset) removeUnfinished() error {
 	if !d.serves {
-		return nil
+		return d.removeAbandonedDownload()
 	}
-	return errors.Join(d.finishReplacement(), os.RemoveAll(d.replacementDir()), volume.RemoveAbandoned(d.keeper.store, d.live()))
+	return errors.Join(d.finishReplacement(), d.removeAbandonedDownload(), os.RemoveAll(d.replacementDir()), volume.RemoveAbandoned(d.keeper.store, d.live()))
 }

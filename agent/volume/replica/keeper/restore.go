@@ -80,6 +80,11 @@ func (d *dataset) restoreForCaller(ctx context.Context, in api.VolumeRestore) (a
 func (d *dataset) restore(r replacement) (kept string, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	return d.replaceOnce(r)
+}
+
+// replaceOnce is restore with the lock held.
+func (d *dataset) replaceOnce(r replacement) (kept string, err error) {
 	switch made, err := d.receiptOf(r.Operation, r.volumes[0]); {
 	case err != nil:
 		return "", err
@@ -124,13 +129,16 @@ func (d *dataset) revert(operation string, volumes []string) (kept string, err e
 		return "", api.Conflict("the restore can't be undone: this machine lacks the snapshot %s", made.Kept)
 	}
 	made.Reverted = true
-	r := replacement{source: d.historyPath(before), volumes: volumes, receipt: *made}
-	if made.Backup.ID != "" { // or the former content could hide the backups that it is not part of
-		text, err := os.ReadFile(filepath.Join(r.source, filepath.Base(d.historyFile(volumes[0]))))
+	r := replacement{source: d.historyPath(before), volumes: volumes, receipt: *made, backupHistories: map[string]string{}}
+	if made.Backup.ID == "" {
+		return d.replace(r)
+	}
+	for _, volume := range volumes { // or the former content could hide the backups that it is not part of
+		text, err := os.ReadFile(filepath.Join(r.source, filepath.Base(d.historyFile(volume))))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return "", err
 		}
-		r.backupHistory = string(text)
+		r.backupHistories[volume] = string(text)
 	}
 	return d.replace(r)
 }

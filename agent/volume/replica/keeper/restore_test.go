@@ -8,6 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/volumeop"
 )
 
 // beforeRestore leaves "two" in both volumes, and returns the request that brings "one" back.
@@ -147,11 +148,11 @@ func TestUndoneRestoreOfABackupLeavesItsSeries(t *testing.T) {
 		in, d := beforeRestore(r), r.a.keeper.find("data")
 		in.Volumes = in.Volumes[:1]
 		must(r.T, r.a.Store.LockVolumes("op-1", in.Volumes))
-		_, err := d.restore(replacement{source: d.historyDir() + "/" + in.Snapshot, volumes: in.Volumes, backupHistory: "SERIES",
+		_, err := d.restore(replacement{source: d.historyDir() + "/" + in.Snapshot, volumes: in.Volumes, backupHistories: map[string]string{"data": "SERIES"},
 			receipt: receipt{Operation: "op-1", Backup: api.VolumeBackup{ID: "abc"}}})
 		must(r.T, err)
-		again, err := d.restoreBackupForCaller(r.a.ctx, api.BackupRestore{Attempt: in.ID, Volume: "data"})
-		if series, _ := d.backupHistory("data"); err != nil || again.ID != "abc" || series != "SERIES" {
+		again, err := d.swapForCaller(r.a.ctx, volumeop.Download{Attempt: in.ID, Backups: []volumeop.Backup{{Volume: "data", Of: "data"}}})
+		if series, _ := d.backupHistory("data"); err != nil || again.Kept == "" || series != "SERIES" {
 			r.Fatalf("repeated, it answers %v, %v; the series is %q", again, err, series)
 		}
 		r.pass(time.Second)

@@ -116,6 +116,9 @@ type keeper struct {
 	scrubbing chan struct{}            // full during a scrub; it guards scrubbed
 	scrubbed  poolScrub
 
+	downloading   chan struct{} // has a value for each download that runs restic
+	promisedBytes atomic.Int64  // that these have yet to write
+
 	linking  sync.Mutex // held while a volume's link changes
 	sighting sync.Mutex // held while the record of a backup repository changes
 
@@ -133,7 +136,8 @@ type keeper struct {
 
 func newKeeper(h *host.Host, log *slog.Logger) *keeper {
 	return &keeper{store: h.Store, host: h, log: log, changed: make(chan struct{}, 1), datasets: map[string]*dataset{}, reports: replica.Reports{},
-		checking: make(chan struct{}, 1), measuring: make(chan struct{}, 1), scrubbing: make(chan struct{}, 1)}
+		checking: make(chan struct{}, 1), measuring: make(chan struct{}, 1), scrubbing: make(chan struct{}, 1),
+		downloading: make(chan struct{}, downloadsMax)}
 }
 
 // talk serves one connection of clusterd.

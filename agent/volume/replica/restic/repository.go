@@ -120,12 +120,16 @@ func (r *Repository) Backup(ctx context.Context, dir, volume string, labels Labe
 
 // Restore writes a snapshot to dir/VOLUME, which must not exist.
 func (r *Repository) Restore(ctx context.Context, id, dir string) error {
+	return r.restore(ctx, id, dir, nil)
+}
+
+func (r *Repository) restore(ctx context.Context, id, dir string, started func(pid int)) error {
 	args := []string{"restore", "--quiet", "--no-lock", "--target=" + dir, id}
 	if r.KeepsHoles(ctx) {
 		args = append(args, "--sparse")
 	}
 	before, _ := os.ReadDir(dir) // restic makes dir, or says why it can't
-	return r.despitePrune(ctx, invocation{dir: "/", args: args}, func() (err error) {
+	return r.despitePrune(ctx, invocation{dir: "/", args: args, started: started}, func() (err error) {
 		now, _ := os.ReadDir(dir)
 		for _, e := range now {
 			if !slices.ContainsFunc(before, func(old os.DirEntry) bool { return old.Name() == e.Name() }) {

@@ -112,7 +112,7 @@ func (w *watcher) restoreBackupDirectly(ctx context.Context, r volumeop.Request)
 		if err != nil {
 			return err
 		} else if !from.UnderWay {
-			w.report(volumeop.Part{Volumes: r.Volumes, Source: from.ID, SourceTime: from.Time})
+			w.report(volumeop.Part{Volumes: r.Volumes, Backups: []volumeop.Backup{{Volume: r.Volumes[0], Of: r.Volumes[0], ID: from.ID, Time: from.Time}}})
 			return nil
 		}
 	}

@@ -27,8 +27,9 @@ Several volumes must be ones that are replicated together.
 No unit may use the volumes meanwhile; --stop stops the units, and starts them again even if
 the restore fails. It goes on if the command is interrupted; volume cancel undoes it.
 
-With --from-backup, each volume is filled from its latest backup; if one fails, all are undone.
-Their unit must have Backup= in [X-Cluster], and be loaded or running.`,
+With --from-backup, the volumes are filled from their latest backups, or the newest until --at.
+Their unit must have Backup= in [X-Cluster], and be loaded or running. For a whole application, see
+clusterctl restore.`,
 		Example: "  clusterctl volume restore ledger --at now --stop\n  clusterctl volume restore pgdata wal --at '2026-12-24 03:00' --stop\n  clusterctl volume restore ledger --from-backup --replace",
 		Args:    cli.CheckArgs(cobra.MinimumNArgs(1)),
 	}
@@ -44,11 +45,11 @@ Their unit must have Backup= in [X-Cluster], and be loaded or running.`,
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) (err error) {
 		w := watcher{p: p, client: client, verb: "volume restore", wait: m.wait, report: func(part volumeop.Part) { printRestored(p, part) }}
 		switch {
-		case *fromBackup && *at != "":
-			return cli.UsageError("volume restore: --from-backup takes no --at; choose a backup with --backup-id")
+		case backup.ID != "" && *at != "":
+			return cli.UsageError("volume restore: give --at or --backup-id, not both")
 		case *fromBackup:
 			warnOfPartialRestore(cmd.Context(), p, client, args, "--from-backup")
-			return w.run(cmd.Context(), volumeop.Request{Volumes: args, Stop: m.request.Stop, Backup: &backup})
+			return w.restoreFromBackups(cmd.Context(), volumeop.Request{Volumes: args, Stop: m.request.Stop, Backup: &backup}, *at)
 		case backup.ID != "" || backup.Replace:
 			return cli.UsageError("volume restore: --backup-id and --replace are for backups; add --from-backup")
 		}
@@ -93,11 +94,34 @@ func (m *volumeRestore) snapshotAt(ctx context.Context, text string) (string, er
 	return s.String(), nil
 }
 
-func printRestored(p *cli.Program, part volumeop.Part) {
-	names := strings.Join(part.Volumes, ", ")
-	if part.SourceTime.IsZero() {
-		fmt.Fprintf(p.Stdout, "Volume %s restored from %s\nThe state before is kept as %s\n", names, part.Source, part.Kept)
-		return
+// restoreFromBackups leaves the choice of a single volume's backup to its holder, which may have an older clusterd.
+func (w *watcher) restoreFromBackups(ctx context.Context, r volumeop.Request, atText string) error {
+	at, err := backupMoment(w.verb, atText)
+	if err != nil {
+		return err
 	}
-	fmt.Fprintf(p.Stdout, "Volume %s restored from backup %.8s of %s\n", names, part.Source, output.LocalTime(part.SourceTime, time.DateTime))
+	if r.Backup.ID != "" || len(r.Volumes) == 1 && at.IsZero() {
+		return w.run(ctx, r)
+	}
+	plan, err := planRestore(ctx, w.p, w.client, w.verb, volumeop.RestoreQuery{Volumes: r.Volumes, At: at})
+	if err != nil {
+		return err
+	}
+	for _, a := range plan.Applications {
+		if a.Failure != "" {
+			return cli.Failure(a.Exit, "%s: %s", w.verb, a.Failure)
+		}
+		w.p.WarnEach(a.Notes)
+		r.Volumes, r.Backups, w.noted = nil, append(r.Backups, a.Backups...), a.Notes
+	}
+	return w.run(ctx, r)
+}
+
+func printRestored(p *cli.Program, part volumeop.Part) {
+	if len(part.Backups) == 0 {
+		fmt.Fprintf(p.Stdout, "Volume %s restored from %s\nThe state before is kept as %s\n", strings.Join(part.Volumes, ", "), part.Source, part.Kept)
+	}
+	for _, b := range part.Backups {
+		fmt.Fprintf(p.Stdout, "Volume %s restored from %s\n", b.Volume, describeBackup(b))
+	}
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/await"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
@@ -25,6 +26,9 @@ import (
 
 // defaultTimeout is how long units may take to stop, and to start again.
 const defaultTimeout = 5 * time.Minute
+
+// printEvery is how often progress is written to a log.
+const printEvery = 10 * time.Second
 
 // watcher follows an operation, which the cluster finishes or undoes with or without it.
 type watcher struct {
@@ -38,25 +42,37 @@ type watcher struct {
 	release  func(context.Context, api.Released) error // waits for the release of a rollback
 	setUnits []unit.Name                               // which that release starts or removes
 
-	now   volumeop.Operation
-	noted []string
+	now       volumeop.Operation
+	noted     []string
+	printedAt time.Time // of the last line of progress
 }
 
 // run begins an operation, and returns its result.
-func (w *watcher) run(ctx context.Context, request volumeop.Request) (err error) {
+func (w *watcher) run(ctx context.Context, request volumeop.Request) error {
+	switch err := w.begin(ctx, request); {
+	case cli.IsUnknownCall(err):
+		return w.withoutOperation(ctx, request)
+	case err != nil:
+		return err
+	}
+	return w.watch(ctx)
+}
+
+func (w *watcher) begin(ctx context.Context, request volumeop.Request) (err error) {
 	request.Timeout = cmp.Or(w.wait.Timeout, request.Timeout)
 	w.now, err = volumeop.BeginCall.At(registry.OperationIDPrefix+strings.ToLower(rand.Text()[:10])).Do(ctx, w.client, request)
 	switch {
 	case err == nil:
-		err = w.follow(ctx)
-	case cli.IsUnknownCall(err):
-		return w.withoutOperation(ctx, request)
+		return nil
 	case ctx.Err() != nil, api.ExitCode(err) == api.ExitNoAnswer:
 		return fmt.Errorf("%s: %w; to see whether it has begun: clusterctl volume operations", w.verb, err)
-	default:
-		return fmt.Errorf("%s: %w", w.verb, err)
 	}
-	switch {
+	return fmt.Errorf("%s: %w", w.verb, err)
+}
+
+// watch returns the result of the operation that has begun.
+func (w *watcher) watch(ctx context.Context) error {
+	switch err := w.follow(ctx); {
 	case err == nil || ctx.Err() == nil:
 		return err
 	case w.archive != nil:
@@ -102,7 +118,7 @@ func (w *watcher) follow(ctx context.Context) error {
 func (w *watcher) awaitStop(ctx context.Context) error {
 	var stopped strings.Builder
 	for _, name := range w.now.Stops { // now, before they move
-		if u, err := w.client.Unit(ctx, name); err == nil && len(u.States) == 1 {
+		if u, err := w.client.Unit(ctx, name); err == nil && len(u.States) == 1 && !slices.Contains(w.now.Waiting, name) {
 			fmt.Fprintf(&stopped, "Unit %s stopped on %s\n", name, deploy.Place(&u.States[0], false))
 		}
 	}
@@ -138,9 +154,7 @@ func (w *watcher) until(ctx context.Context, reached func(volumeop.Operation) bo
 			if w.note(unchanged); reached(w.now) || w.now.Ended() {
 				return heard, nil
 			}
-			if i := slices.IndexFunc(w.now.Parts, func(part volumeop.Part) bool { return !part.Done && part.Bytes > 0 }); i >= 0 {
-				line.Show(describeProgress(w.now.Parts[i]))
-			}
+			w.showProgress(line)
 			next, err := volumeop.GetCall.At(w.now.ID).With("revision", strconv.FormatInt(w.now.Revision, 10)).Do(ctx, w.client, api.None{})
 			if err != nil {
 				return heard, err
@@ -154,8 +168,24 @@ func (w *watcher) until(ctx context.Context, reached func(volumeop.Operation) bo
 	return nil
 }
 
+// showProgress is about the last part that has begun. Without a terminal, only downloads are shown.
+func (w *watcher) showProgress(line *output.Live) {
+	for _, part := range slices.Backward(w.now.Parts) {
+		if part.Done || part.Bytes == 0 {
+			continue
+		}
+		line.Show(describeProgress(part))
+		downloads := len(part.Backups) > 0 && part.Bytes < part.Of
+		if downloads && !line.Terminal() && time.Since(w.printedAt) >= printEvery {
+			w.p.Note("%s", describeProgress(part))
+			w.printedAt = time.Now()
+		}
+		return
+	}
+}
+
 func describeProgress(part volumeop.Part) string {
-	return fmt.Sprintf("%s: %s of %s", part.Volumes[0], phrase.Size(uint64(part.Bytes)), phrase.Size(uint64(max(part.Of, part.Bytes))))
+	return fmt.Sprintf("%s: %s of %s", strings.Join(part.Volumes, ", "), phrase.Size(uint64(part.Bytes)), phrase.Size(uint64(max(part.Of, part.Bytes))))
 }
 
 // note prints each warning once, and what holds the operation up if that has lasted a while.

@@ -28,6 +28,7 @@ func scenarios() []scenario {
 		{name: "import", kind: operation.Import},
 		{name: "replicated import", kind: operation.Import, replicated: true},
 		{name: "restore", kind: operation.Restore, replicated: true},
+		{name: "restore of backups", kind: operation.RestoreBackup, replicated: true},
 		{name: "rollback", kind: operation.Restore, replicated: true, backTo: 1},
 		{name: "failing rollback", kind: operation.Restore, replicated: true, backTo: 1, releaseFails: true},
 	}

@@ -332,6 +332,7 @@ func (w *world) replicate(volume string) {
 		standby.volumes[volume], d.BarrierPassed = holder.volumes[volume], d.BarrierAsked
 	}
 	w.put(registry.DatasetKey(volume), d)
+	w.put(registry.CopyReportsOf(registry.MachineID(d.Holder))+volume, &registry.DatasetCopy{Term: d.Term})
 }
 
 func (w *world) release() {

@@ -37,6 +37,8 @@ func HistoryRoutes(e *handler.Env, remote *handler.Remote, keeper *api.Client) [
 		Relay(keeper, calls.LocalDeleteSnapshotCall),
 		Relay(keeper, calls.LocalRestoreCall),
 		Relay(keeper, volumeop.LocalRevertCall),
+		Relay(keeper, volumeop.LocalDownloadCall),
+		Relay(keeper, volumeop.LocalSwapCall),
 	}
 }
 

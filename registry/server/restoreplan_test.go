@@ -1,0 +1,142 @@
+package server
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"path"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/backuplist"
+	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// serveBackups is a keeper that lists backups, and restores them only as an older release does.
+func serveBackups(w http.ResponseWriter, r *http.Request) {
+	var in struct {
+		backuplist.Repository
+		api.BackupRestore
+	}
+	_ = json.NewDecoder(r.Body).Decode(&in)
+	switch call := path.Base(r.URL.Path); {
+	case string(in.Secret) == "wrong":
+		http.Error(w, `{"error":{"exit":1,"message":"wrong password"}}`, http.StatusConflict)
+	case call == "volume-backups":
+		w.Header().Set("Content-Type", api.MediaJSON)
+		_ = json.NewEncoder(w).Encode(backuplist.List{Backups: []backuplist.Backup{{Volume: "rows", ID: "aa", Time: time.Unix(1, 0)}, {Volume: "wal", ID: "bb", Time: time.Unix(2, 0)}}})
+	case call == "restore-backup":
+		w.Header().Set("Content-Type", api.MediaJSON)
+		_ = json.NewEncoder(w).Encode(api.VolumeBackup{ID: "latest-" + in.Volume, Time: time.Unix(1, 0)})
+	default:
+		http.Error(w, `{"error":{"exit":1,"message":"`+r.URL.Path+api.NoSuchPath+`"}}`, http.StatusNotFound)
+	}
+}
+
+// newRestoreRig has on beta the set shop, its copy trial without Backup=, and a blog with a wrong password.
+func newRestoreRig(t *testing.T, state string) operationRig {
+	r := newRig(t)
+	var running sync.WaitGroup
+	t.Cleanup(running.Wait)
+	_, _, tcp := serve(t, t.Context(), &running, Config{Version: "test", Cluster: testCluster, Machine: machineB, Credentials: r.credentials(pki.Machine, string(machineB)),
+		Volumes: &reportedVolumes{r: r, id: machineB, busy: make(chan struct{}, 9)}, Keeper: api.Within("keeper", http.HandlerFunc(serveBackups))})
+	r.put(registry.MachineKey(machineB), &registry.Machine{Hostname: "beta", Api: tcp, Facts: map[string]string{registry.FactPool: registry.PoolBtrfs}})
+	r.alive(machineB)
+	for _, u := range []struct{ name, set, secret, volumes string }{
+		{"db.service", "shop", "right", "rows wal"}, {"trial-db.service", "trial", "", "trial-rows trial-tmp"}, {"blog.service", "", "wrong", "posts"},
+	} {
+		text, volumes := "[Container]\nImage=busybox\n", strings.Fields(u.volumes)
+		for _, volume := range volumes {
+			text += "Volume=" + volume + ":/" + volume + "\n"
+			r.put(registry.VolumeKey(machineB, volume), &registry.Volume{Units: []string{u.name}})
+		}
+		r.has(unit.Name(u.name), state, text)
+		r.change(api.Change{Name: unit.Name(u.name), Set: u.set})
+		if u.secret != "" {
+			r.setSecret(u.secret, u.secret)
+			r.put(registry.DatasetKey(volumes[0]), &registry.Dataset{Volumes: volumes, Users: []string{u.name}, Holder: string(machineB), Backup: &registry.BackupOrder{Secret: u.secret}})
+		}
+	}
+	return operationRig{rig: r}
+}
+
+func (r *rig) wantRestorePlan(c *api.Client, q volumeop.RestoreQuery, words ...string) volumeop.RestorePlan {
+	r.t.Helper()
+	plan, err := volumeop.PlanRestoreCall.Do(r.ctx, c, q)
+	got := fmt.Sprintln("exit", api.ExitCode(err), err, plan.Notes)
+	for _, a := range plan.Applications {
+		got += a.Name + ":"
+		for _, b := range a.Backups {
+			got += strings.TrimSuffix(" "+b.Volume+"="+b.ID+"@"+b.LostOn, "@")
+		}
+		got += fmt.Sprintln("", a.Stops, a.Failure)
+	}
+	for _, want := range words {
+		if !strings.Contains(got, want) {
+			r.t.Errorf("%+v: want %q in\n%s", q, want, got)
+		}
+	}
+	return plan
+}
+
+func TestRestorePlan(t *testing.T) {
+	type query = volumeop.RestoreQuery
+	r := newRestoreRig(t, "running")
+	r.wantRestorePlan(r.client, query{All: true}, "--set shop: rows=aa wal=bb [db.service]", "blog.service: [] ", "wrong password", "trial-rows is left out")
+	r.wantRestorePlan(r.client, query{Units: []unit.Name{"db.service"}}, "db.service: rows=aa wal=bb [db.service]")
+	r.wantRestorePlan(r.client, query{Volumes: []string{"rows"}}, "would start with the present data of wal")
+	r.wantRestorePlan(r.client, query{Set: "trial", From: "shop"}, "trial-rows=aa [trial-db.service]", "trial-tmp is left out")
+	r.wantRestorePlan(r.deployer("trial"), query{Set: "trial", From: "shop"}, "exit 5")
+	r.wantRestorePlan(r.client, query{Set: "shop", From: "trial"}, "exit 1", "backups of trial-rows")
+	r.wantRestorePlan(r.client, query{Set: "trial"}, "exit 1", "no volume to restore")
+	r.wantRestorePlan(r.client, query{Set: "shop", From: "shop"}, "exit 2")
+	r.wantRestorePlan(r.client, query{Set: "trial", From: "shp"}, "exit 4")
+
+	r.has("trial-report.service", "running", "[Container]\nImage=busybox\nVolume=wal:/wal\n")
+	r.change(api.Change{Name: "trial-report.service", Set: "trial"})
+	r.wantRestorePlan(r.client, query{Set: "trial", From: "shop"}, "trial-rows=aa [trial-db.service]", "wal is left out: set shop uses it, too")
+}
+
+func TestRestoreGivesUpOnlyADeadHolder(t *testing.T) {
+	r, shop := newRestoreRig(t, "running"), volumeop.RestoreQuery{Set: "shop"}
+	r.machine(machineC, "gamma", "127.0.0.1:1")
+	r.put(registry.AwayKey(machineC), &registry.Away{SinceUnixMs: time.Now().UnixMilli()})
+	d := &registry.Dataset{Volumes: []string{"rows", "wal"}, Users: []string{"db.service"}, Holder: string(machineC), Standbys: []string{string(machineB)},
+		Backup: &registry.BackupOrder{Secret: "right"}, LastBackups: map[string]int64{"rows": 1, "wal": 1}}
+	r.put(registry.DatasetKey("rows"), d)
+	r.wantRestorePlan(r.client, shop, "clusterctl machine confirm-dead gamma")
+	must(t, r.client.ConfirmDead(r.ctx, "gamma"))
+	plan := r.wantRestorePlan(r.client, shop, "rows=aa@gamma wal=bb@gamma [db.service]")
+
+	refused := func(words string, in volumeop.Request) {
+		t.Helper()
+		if _, err := volumeop.BeginCall.At("op-1").Do(r.ctx, r.client, in); err == nil || !strings.Contains(err.Error(), words) {
+			t.Errorf("got %v, want %q", err, words)
+		}
+	}
+	replace := &api.BackupRestore{Replace: true}
+	refused("add --replace", volumeop.Request{Volumes: d.Volumes, Backup: &api.BackupRestore{}})
+	refused("wal was lost together with rows", volumeop.Request{Volumes: d.Volumes[:1], Backup: replace})
+	r.put(registry.LeaderKey, &registry.Leader{Machine: string(machineB)})
+	r.wantRestorePlan(r.client, shop, "the leader has an older clusterd")
+
+	r.put(registry.CopyReportsOf(machineB)+"rows", &registry.DatasetCopy{Complete: true})
+	r.wantRestorePlan(r.client, shop, "may be newer than the backup")
+	refused("since the plan", volumeop.Request{Backups: plan.Applications[0].Backups, Backup: replace})
+}
+
+func TestOlderHolderRestoresEachVolumeByItself(t *testing.T) {
+	r := newRestoreRig(t, "finished")
+	_, err := volumeop.BeginCall.At("op-1").Do(r.ctx, r.client, volumeop.Request{Volumes: []string{"rows", "wal"}, Backup: &api.BackupRestore{}})
+	must(t, err)
+	o := r.until(volumeop.Operation.Ended)
+	if o.Failure != "" || o.Parts[0].Backups[1].ID != "latest-wal" || !strings.Contains(fmt.Sprint(o.Notes), "older clusterd") {
+		t.Errorf("%+v", o)
+	}
+}

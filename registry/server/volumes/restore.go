@@ -1,0 +1,190 @@
+package volumes
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/backuplist"
+	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/registry/server/handler"
+	"github.com/clusterd/clusterd/registry/server/secrets"
+	"github.com/clusterd/clusterd/registry/server/volumes/replica"
+	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/volume/operation"
+	"github.com/clusterd/clusterd/registry/volume/restoreplan"
+	"github.com/clusterd/clusterd/unit"
+)
+
+func (h handlers) planRestore(r *handler.Request, in volumeop.RestoreQuery) (*volumeop.RestorePlan, error) {
+	p, err := h.Fresh(r.Context())
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range in.Volumes {
+		if _, err := replica.FindBackedUp(p, name); err != nil {
+			return nil, err
+		}
+	}
+	all, notes, err := restoreplan.Select(p, in)
+	if err != nil {
+		return nil, err
+	}
+	plan, list := &volumeop.RestorePlan{Notes: notes}, h.listBackups(r.Context(), p, all)
+	for _, a := range all {
+		out := volumeop.Application{Name: a.Name}
+		if out.Backups, out.Notes, err = restoreplan.Choose(a, in.At, list); err == nil {
+			err = foreseeRestore(p, &out, in)
+		}
+		if err != nil {
+			out = volumeop.Application{Name: a.Name, Backups: []volumeop.Backup{}, Failure: err.Error(), Exit: api.ExitCode(err)}
+		}
+		plan.Applications = append(plan.Applications, out)
+	}
+	return plan, nil
+}
+
+// listBackups reads all repositories at once, so that one which hangs costs the others no time. Each
+// holder is asked for itself, since a directory may be another repository on each machine.
+func (h handlers) listBackups(ctx context.Context, p *status.Snapshot, all []restoreplan.Application) func(restoreplan.Volume) ([]backuplist.Backup, error) {
+	type listing struct {
+		backups []backuplist.Backup
+		err     error
+	}
+	key := func(v restoreplan.Volume) [2]string { return [2]string{v.Secret(), v.Source.Holder} }
+	lists := map[[2]string]*listing{}
+	var asking sync.WaitGroup
+	for _, a := range all {
+		for _, v := range a.Volumes {
+			if l := new(listing); lists[key(v)] == nil {
+				lists[key(v)] = l
+				asking.Go(func() {
+					l.backups, l.err = h.backups.List(ctx, p, replica.ListQuery{Secret: v.Secret(), Dataset: v.Source})
+				})
+			}
+		}
+	}
+	asking.Wait()
+	return func(v restoreplan.Volume) ([]backuplist.Backup, error) {
+		return lists[key(v)].backups, lists[key(v)].err
+	}
+}
+
+// foreseeRestore makes the checks of the operation, and adds what that would do.
+func foreseeRestore(p *status.Snapshot, a *volumeop.Application, q volumeop.RestoreQuery) error {
+	cluster := registry.Lookup[registry.Cluster](p.View, registry.ClusterKey)
+	isForeign := func(tag string) bool {
+		return strings.HasPrefix(tag, "cluster=") && tag != fmt.Sprintf("cluster=%s.%d", cluster.GetId(), cluster.GetEpoch())
+	}
+	for i, b := range a.Backups {
+		a.Foreign = a.Foreign || b.Of == b.Volume && slices.ContainsFunc(b.LatestTags, isForeign)
+		a.Backups[i].LostOn = restoreplan.LostOn(p, b.Volume)
+	}
+	o := &registry.Operation{}
+	if err := restoreplan.Draft(p, o, a.Backups, true); err != nil {
+		return err
+	}
+	for _, name := range operation.Stops(p, o) {
+		if q.From != "" && slices.Contains(p.OfSet(q.From), unit.Name(name)) {
+			return api.Conflict("%s of set %s would have to stop, too; take out its dependency on the other set", name, q.From)
+		}
+		a.Stops = append(a.Stops, unit.Name(name))
+	}
+	if len(q.Volumes) > 0 { // the other queries take all of a unit's volumes
+		if err := checkSiblings(p, o); err != nil {
+			return err
+		}
+	}
+	a.Notes = append(a.Notes, o.Notes...)
+	return operation.CheckFree(p, o)
+}
+
+// draftBackup takes the backups of a plan, or leaves the choice to the volumes' holders.
+func draftBackup(p *status.Snapshot, o *registry.Operation, in volumeop.Request) error {
+	if len(in.Volumes) > 1 && in.Backup.ID != "" {
+		return api.BadRequest("an ID names the backup of one volume; for several, choose a time with --at")
+	}
+	backups := slices.Clone(in.Backups)
+	for _, name := range in.Volumes {
+		if _, err := replica.FindBackedUp(p, name); err != nil {
+			return err
+		}
+		backups = append(backups, volumeop.Backup{Volume: name, Of: name, ID: in.Backup.ID, LostOn: restoreplan.LostOn(p, name)})
+	}
+	for _, b := range backups {
+		d := p.Datasets()[b.Volume]
+		_, mayReturn := p.View.Get(registry.MachineKey(registry.MachineID(d.GetHolder())))
+		if b.LostOn != "" && mayReturn && !in.Backup.Replace {
+			return api.Conflict("volume %s is on %s, which can't serve it; to give up that data and restore it elsewhere, add --replace, or run: clusterctl restore %s", b.Volume, b.LostOn, strings.Join(d.Units, " "))
+		}
+	}
+	o.Replace = in.Backup.Replace
+	return restoreplan.Draft(p, o, backups, in.Stop)
+}
+
+// download has the part's backups unpacked. The lock under the operation's own name stops no
+// container; the machine keeps the download for as long as it lasts.
+func (j *job) download(ctx context.Context, progress func(operation.Result)) error {
+	err := volumeop.LocalLockCall.Send(ctx, j.client, volumeop.Lock{Operation: j.o.Id, Volumes: []string{j.o.Id}})
+	if err == nil {
+		err = j.askForBackups(ctx, volumeop.LocalDownloadCall, progress)
+	}
+	if !isOlder(err) {
+		return err
+	}
+	if err := j.checkOlderCanRestore(); err != nil {
+		return err
+	}
+	j.noteOlder("downloads each backup while the units are stopped, and replaces its volume at once")
+	return nil
+}
+
+func (j *job) checkOlderCanRestore() error {
+	if j.part.Lost || slices.ContainsFunc(j.part.Backups, func(b *registry.PartBackup) bool { return b.Of != b.Volume }) {
+		return api.OlderClusterd.Errorf("it has an older clusterd, which restores only its own volumes from their own backups; upgrade it")
+	}
+	return nil
+}
+
+func (j *job) swap(ctx context.Context) error {
+	if err := j.askForBackups(ctx, volumeop.LocalSwapCall, func(operation.Result) {}); !isOlder(err) {
+		return err
+	}
+	err := j.checkOlderCanRestore()
+	for _, b := range j.part.Backups {
+		in := api.BackupRestore{Attempt: j.attempt() + "/" + b.Volume, Volume: b.Volume, ID: b.Id, Replace: j.o.Replace}
+		made := api.VolumeBackup{UnderWay: true}
+		for made.UnderWay && err == nil {
+			made, err = calls.LocalRestoreBackupCall.At(j.task.Dataset).Do(ctx, j.client, in)
+		}
+		j.result.Backups = append(j.result.Backups, volumeop.Backup{Volume: b.Volume, Of: b.Of, ID: made.ID, Time: made.Time})
+	}
+	return err
+}
+
+// askForBackups sends the secrets along: the machine may have no unit that brings them.
+func (j *job) askForBackups(ctx context.Context, call api.Call[volumeop.Download, volumeop.Downloaded], progress func(operation.Result)) (err error) {
+	in := volumeop.Download{Attempt: j.attempt(), Backups: status.BackupsOfPart(j.part), Replace: j.o.Replace, Secrets: map[string][]byte{}}
+	for _, b := range j.part.Backups {
+		if in.Secrets[b.Volume], err = secrets.Current(j.p, j.backups.Authority, b.Secret); err != nil {
+			return err
+		}
+	}
+	for {
+		now, err := call.At(j.task.Dataset).Do(ctx, j.client, in)
+		if err != nil {
+			return err
+		}
+		result := operation.Result{UnderWay: now.UnderWay, Bytes: now.Bytes, Size: now.Of, Backups: now.Backups, Kept: now.Kept}
+		if !now.UnderWay {
+			j.result = result
+			return nil
+		}
+		progress(result)
+	}
+}

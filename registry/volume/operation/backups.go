@@ -1,0 +1,157 @@
+package operation
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/volumeop"
+)
+
+// A restore from backups unpacks all of them before it replaces any volume, or gives up a lost holder.
+
+// downloadAll returns true once each dataset's backups are on the machine that is to serve them.
+func (k *planner) downloadAll() bool {
+	for i, part := range k.Parts {
+		d := k.dataset(part)
+		switch {
+		case d.Dataset == nil && part.Plain: // see pool
+		case d.Dataset == nil:
+			k.fail(api.ExitFailed, "volume %s no longer exists", part.Volumes[0])
+			return false
+		case part.Lost && !k.findRescuer(part), !k.download(i):
+			return false
+		}
+	}
+	return true
+}
+
+func (k *planner) download(i int) bool {
+	part := k.Parts[i]
+	d, m := k.dataset(part), k.holder(part)
+	switch {
+	case part.DownloadedOn == m:
+		return true
+	case k.p.CopyReport(d, m).GetTerm().Compare(d.Term) != 0:
+		k.wait("%s has not prepared its pool for volume %s; see clusterctl volume problems", k.called(m), part.Volumes[0])
+		return false
+	}
+	if k.Locks == nil {
+		k.Locks = map[string]bool{}
+	}
+	if _, listed := k.Locks[m]; !listed { // the machine deletes the download when it is no longer listed
+		k.Locks[m] = false
+	}
+	k.step.Task = Task{Verb: DownloadBackups, Machine: m, Part: i, Dataset: d.Name, Term: d.Term.GetCount()}
+	return false
+}
+
+// findRescuer returns true once the engine has chosen a machine for a dataset without copies.
+func (k *planner) findRescuer(part *registry.OperationPart) bool {
+	switch d := k.dataset(part); {
+	case d.Holder == part.DownloadedOn && d.Rescue == nil && !d.InElection():
+		part.Lost = false
+		return true
+	case !k.p.LacksCopies(d):
+		k.fail(api.ExitFailed, "a machine has returned with volume %s, whose data may be newer than the backup; to replace it anyway, repeat the command", part.Volumes[0])
+	case d.Rescue == nil:
+		d.Rescue = &registry.Rescue{}
+		k.putDataset(d)
+	case d.Rescue.Obstacle != "" || d.Rescue.Machine == "":
+		k.wait("volume %s needs another machine: %s", part.Volumes[0], cmp.Or(d.Rescue.Obstacle, "the leader is choosing one"))
+	default:
+		return true
+	}
+	return false
+}
+
+// prepareHolders follows the stop of the units. It returns true once each part has a dataset with a holder.
+func (k *planner) prepareHolders() bool {
+	for _, part := range k.Parts {
+		if k.dataset(part).Dataset == nil {
+			k.pool(part)
+			return false
+		}
+	}
+	for _, part := range k.Parts {
+		d := k.dataset(part)
+		if part.Lost && !d.Rescue.Ready {
+			d.Rescue.Ready = true
+			k.putDataset(d)
+		}
+		if part.Lost {
+			k.wait("%s is taking over volume %s", k.called(k.holder(part)), part.Volumes[0])
+			return false
+		}
+	}
+	return true
+}
+
+// pool gives plain volumes a dataset, in which their present state can stay as a snapshot.
+func (k *planner) pool(part *registry.OperationPart) {
+	d := k.dataset(part)
+	d.Name = part.Volumes[0]
+	if _, taken := k.p.View.Get(registry.DatasetKey(d.Name)); taken {
+		d.Name += "-" + k.Id
+	}
+	revision := k.p.View.Unchanged(registry.OperationKey(k.Id)).Modified // it outgrows the terms of earlier datasets with this name
+	d.Dataset = &registry.Dataset{Version: registry.RecordVersion, Volumes: part.Volumes, Holder: part.Machine, Copies: 1,
+		Term: &registry.Term{Epoch: k.Epoch, Count: uint64(revision)}}
+	k.putDataset(d)
+}
+
+// lacksData says that a unit could not start. Its machine may not confirm a stop before it has the data.
+func (k *planner) lacksData(name string) bool {
+	return slices.ContainsFunc(k.Parts, func(part *registry.OperationPart) bool { return slices.Contains(part.Waiting, name) })
+}
+
+// settleBackups returns true once the restore has left nothing in other records.
+func (k *planner) settleBackups() bool {
+	for _, part := range k.Parts {
+		if k.Failure == "" {
+			k.forgetLoss(part)
+		} else {
+			k.callOffRescue(part)
+		}
+		if len(k.step.Ops) > 0 {
+			return false
+		}
+	}
+	return true
+}
+
+func (k *planner) callOffRescue(part *registry.OperationPart) {
+	d := k.dataset(part)
+	if d.GetRescue() == nil {
+		return
+	}
+	if i := slices.Index(d.Standbys, d.Rescue.Machine); i >= 0 && !k.p.CopyReport(d, d.Rescue.Machine).HasData() {
+		d.Standbys, d.Dropped = slices.Delete(d.Standbys, i, i+1), append(d.Dropped, d.Rescue.Machine)
+	}
+	d.Rescue = nil
+	k.putDataset(d)
+}
+
+// forgetLoss acknowledges one of a part's volumes that was given up with a removed machine.
+func (k *planner) forgetLoss(part *registry.OperationPart) {
+	for m, rec := range registry.Under[registry.MachineID](k.p.View, registry.LossesPrefix) {
+		loss, _ := registry.Decode[registry.Loss](rec) // one that can't be read is not reported either
+		for _, v := range loss.GetVolumes() {
+			if slices.Contains(part.Volumes, v.Name) {
+				problem := api.DataProblem{Kind: api.DataLost, Volume: v.Name, From: &api.MachineName{Machine: m}}
+				k.step.Guards, k.step.Ops, _ = k.p.PlanAcknowledgement(problem) // only other kinds can fail
+				return
+			}
+		}
+	}
+}
+
+// SetBackup stores which backup a volume gets.
+func SetBackup(to *registry.PartBackup, b volumeop.Backup) {
+	to.Volume, to.Of, to.Id, to.SizeBytes = b.Volume, b.Of, b.ID, b.Bytes
+	to.Tags, to.LatestTags = b.Tags, b.LatestTags
+	if !b.Time.IsZero() {
+		to.UnixMs = b.Time.UnixMilli()
+	}
+}

@@ -1,0 +1,118 @@
+package restoreplan
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/backuplist"
+	"github.com/clusterd/clusterd/registry/calls/volumeop"
+)
+
+// series is a volume's backups, the oldest first.
+type series struct {
+	Volume
+	backups []backuplist.Backup
+	latest  backuplist.Backup // also if it is later than was asked for
+}
+
+// Choose returns the newest backups until at, or the latest if that is zero. list returns the
+// backups in a volume's repository, the oldest first.
+func Choose(a Application, at time.Time, list func(Volume) ([]backuplist.Backup, error)) (chosen []volumeop.Backup, notes []string, err error) {
+	datasets := map[string][]series{}
+	for _, v := range a.Volumes {
+		all, err := list(v)
+		if err != nil {
+			return nil, nil, err
+		}
+		switch own := slices.DeleteFunc(slices.Clone(all), func(b backuplist.Backup) bool { return b.Volume != v.Of }); {
+		case len(own) > 0:
+			datasets[v.Source.Name] = append(datasets[v.Source.Name], series{v, own, own[len(own)-1]})
+		case v.Required, v.Source.LastBackups[v.Of] != 0:
+			return nil, nil, noBackup(v)
+		default:
+			notes = append(notes, fmt.Sprintf("volume %s is left out: %s has no backup, as when it has always been empty", v.Name, v.Of))
+		}
+	}
+	if len(datasets) == 0 {
+		return nil, nil, noBackup(a.Volumes[0])
+	}
+	for _, name := range slices.Sorted(maps.Keys(datasets)) {
+		together := datasets[name]
+		inferInstants(together)
+		if err := cutAfter(together, at); err != nil {
+			return nil, nil, err
+		}
+		notes = append(notes, cutToCommonInstant(together)...)
+		for _, s := range together {
+			b := s.last()
+			chosen = append(chosen, volumeop.Backup{Volume: s.Name, Of: s.Of, ID: b.ID, Time: b.Instant, Bytes: b.Bytes, Tags: b.Tags, LatestTags: s.latest.Tags})
+		}
+	}
+	return chosen, notes, nil
+}
+
+func (s series) last() backuplist.Backup { return s.backups[len(s.backups)-1] }
+
+func noBackup(v Volume) error {
+	return api.NotFound("the repository has no backup of volume %s; check the secret %s", v.Of, v.Secret())
+}
+
+func when(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05 MST") }
+
+// inferInstants is for backups that don't name their instant. Older release: it sends the volumes of
+// one snapshot in the order of their names, so a name that is not later begins the next snapshot.
+func inferInstants(together []series) {
+	var untagged []*backuplist.Backup
+	for _, s := range together {
+		for i, b := range s.backups {
+			if !slices.ContainsFunc(b.Tags, func(tag string) bool { return strings.HasPrefix(tag, "instant=") }) {
+				untagged = append(untagged, &s.backups[i])
+			}
+		}
+	}
+	slices.SortStableFunc(untagged, func(a, b *backuplist.Backup) int { return a.Time.Compare(b.Time) })
+	for i, b := range untagged {
+		b.Instant = b.Time
+		if i > 0 && untagged[i-1].Volume < b.Volume {
+			b.Instant = untagged[i-1].Instant
+		}
+	}
+}
+
+// cutAfter drops the backups after a time. That is given in seconds, as lists show it.
+func cutAfter(together []series, at time.Time) error {
+	for i, s := range together {
+		first := s.backups[0].Instant
+		together[i].backups = slices.DeleteFunc(s.backups, func(b backuplist.Backup) bool { return !at.IsZero() && b.Instant.Truncate(time.Second).After(at) })
+		if len(together[i].backups) == 0 {
+			return api.NotFound("volume %s has no backup at or before %s; its first is of %s; see clusterctl volume backups %[1]s", s.Of, when(at), when(first))
+		}
+	}
+	return nil
+}
+
+// cutToCommonInstant drops the backups after the last instant that all volumes have, if there is one.
+func cutToCommonInstant(together []series) (notes []string) {
+	for _, candidate := range slices.Backward(together[0].backups) {
+		isThen := func(b backuplist.Backup) bool { return b.Instant.Equal(candidate.Instant) }
+		if slices.ContainsFunc(together, func(s series) bool { return !slices.ContainsFunc(s.backups, isThen) }) {
+			continue
+		}
+		for i, s := range together {
+			if !isThen(s.last()) {
+				notes = append(notes, fmt.Sprintf("volume %s has a later backup, of %s, but not all volumes beside it have", s.Of, when(s.last().Instant)))
+				together[i].backups = s.backups[:slices.IndexFunc(s.backups, isThen)+1]
+			}
+		}
+		return notes
+	}
+	var names []string
+	for _, s := range together {
+		names = append(names, s.Of)
+	}
+	return []string{"the volumes " + strings.Join(names, ", ") + " have no backups of one instant, so their data may not match"}
+}
