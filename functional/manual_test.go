@@ -302,7 +302,7 @@ func TestExamplesOfNsrun(t *testing.T) {
 }
 
 // elsewhere are commands whose examples need more than a cluster, and have tests of their own.
-const elsewhere = " image-push image-untrust import freeze thaw machine-remove machine-confirm-dead machine-promote machine-demote operator operator-revoke volume-acknowledge volume-cancel volume-promote notify-add notify-test notify-rm "
+const elsewhere = " image-push image-untrust import freeze thaw machine-remove machine-confirm-dead machine-promote machine-demote operator operator-revoke volume-acknowledge volume-cancel volume-promote notify-add notify-mute notify-unmute notify-test notify-rm "
 
 // TestExamplesOfClusterctl runs at least one example from each command's help.
 func TestExamplesOfClusterctl(t *testing.T) {

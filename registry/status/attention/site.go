@@ -59,7 +59,8 @@ func ofSite(site ingress.Site, known []Problem, now time.Time) (Problem, bool) {
 
 func isLaunched(l ingress.Lack) bool { return l.Unit.Target == api.TargetLaunched }
 
-// faultOf says in What why a unit doesn't serve its site; false if it is only stopped or starting.
+// faultOf says in What why a unit doesn't serve its site; false if it is only stopped or starting. A
+// database that starts without a recent change counts.
 func faultOf(l ingress.Lack, known []Problem, now time.Time) (Problem, bool) {
 	u := l.Unit
 	own, troubled := OfUnit(u, now)
@@ -76,6 +77,8 @@ func faultOf(l ingress.Lack, known []Problem, now time.Time) (Problem, bool) {
 		fault.What = volume.About + " " + volume.What
 	case troubled && !own.Undecided && (own.Bad || own.Kind == kindRun):
 		fault.What, fault.Next = own.About+" "+own.What, own.Next
+	case l.Role == ingress.RoleDatabase && isLaunched(l) && now.Sub(u.Changed) >= progressMax:
+		fault.What, fault.Next = shortName(u.Name)+" is not ready", "clusterctl status "+shortName(u.Name)
 	default:
 		return fault, false
 	}

@@ -69,7 +69,7 @@ func TestSitesThatAreDown(t *testing.T) {
 		apps     []app
 		write    ops
 		bIsDead  bool
-		deployed bool // web, just now
+		deployed bool // just now
 		volumes  []api.CopyProblem
 		want     string
 	}{
@@ -96,7 +96,8 @@ func TestSitesThatAreDown(t *testing.T) {
 			want: "shop.test, www.test are down: web failed on a -> clusterctl journal web | web"},
 		{name: "a deployment pulls", apps: []app{web}, deployed: true, write: ops{web.reported(pulling)}, want: "web | shop.test?"},
 		{name: "a failover pulls", apps: []app{web}, write: ops{web.reported(pulling)}, want: "shop.test is down: web.service on a: it is starting -> clusterctl status web | web"},
-		{name: "the database starts again", apps: []app{web, db}, write: ops{db.reported(pulling)}, want: "db | shop.test?"},
+		{name: "the database doesn't come up", apps: []app{web, db}, write: ops{db.reported(pulling)}, want: "shop.test is down: db is not ready -> clusterctl status db | db"},
+		{name: "the database is updated", apps: []app{web, db}, deployed: true, write: ops{db.reported(pulling)}, want: "db | shop.test?"},
 		{name: "the site was stopped", apps: []app{web, db}, write: append(stopped(web), db.reported(failed)), want: "db | shop.test?"},
 		{name: "an undeclared tool was stopped", apps: []app{alone, db}, write: stopped(db)},
 		{name: "the only ingress machine is dead", apps: []app{alone}, bIsDead: true, write: ops{put(registry.IngressKey, &registry.Ingress{MachineIds: []string{"b"}})},
@@ -107,9 +108,9 @@ func TestSitesThatAreDown(t *testing.T) {
 				c := newCluster(t)
 				for _, a := range row.apps {
 					c.write(a.running()...)
-				}
-				if row.deployed {
-					c.write(web.submitted(func(u *registry.Unit) { u.ChangedUnixMs = time.Now().UnixMilli() })...)
+					if row.deployed {
+						c.write(a.submitted(func(u *registry.Unit) { u.ChangedUnixMs = time.Now().UnixMilli() })...)
+					}
 				}
 				if row.bIsDead {
 					c.gossipLoses("b")
