@@ -2,6 +2,7 @@ package server
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"fmt"
 	"net"
 	"sync"
@@ -26,6 +27,7 @@ const peerIdle = 10 * time.Minute
 
 type peerClient struct {
 	hostPort string
+	own      *x509.Certificate // its connections keep this one's role, also after a promotion
 	client   *api.Client
 	used     time.Time
 }
@@ -40,10 +42,10 @@ func NewPeers(credentials *pki.Credentials) *PeerClients {
 func (p *PeerClients) Client(m registry.MachineID, hostPort string) (*api.Client, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	now := time.Now()
+	now, own := time.Now(), p.credentials.Certificate()
 	p.dropUnused(now)
 	if have, ok := p.clients[m]; ok {
-		if have.hostPort == hostPort {
+		if have.hostPort == hostPort && have.own == own {
 			have.used = now
 			return have.client, nil
 		}
@@ -57,7 +59,7 @@ func (p *PeerClients) Client(m registry.MachineID, hostPort string) (*api.Client
 	if err != nil {
 		return nil, err
 	}
-	p.clients[m] = &peerClient{hostPort, client, now}
+	p.clients[m] = &peerClient{hostPort, own, client, now}
 	return client, nil
 }
 

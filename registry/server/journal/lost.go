@@ -42,6 +42,9 @@ func (q *journalQuery) openAll(ctx context.Context, p *status.Snapshot, places m
 	for m, copied := range q.openCopies(ctx, p, places, answers) {
 		if failed := opened[m]; failed != nil {
 			failed.close()
+			if api.ExitCode(failed.err) != api.ExitNoAnswer {
+				q.note("machine %s: %v", q.hostname(m), failed.err)
+			}
 		}
 		opened[m] = copied
 	}
