@@ -30,6 +30,9 @@ func (o ownership) ownerOf(name string, old *registry.Secret) (string, error) {
 	if o.asked != "" && !o.caller.Sees(o.asked) {
 		return "", api.Refused("your certificate is not for the set %s; it is for %s", o.asked, strings.Join(o.caller.Sets, ", "))
 	}
+	if o.caller.IsDeployer() && seesAll(o.p, o.caller, o.users[name]...) && o.isForBackups(name, old) {
+		return "", api.Refused("the secret %s is for backups, so only an operator can set it; ask one, or use another name", name)
+	}
 	if old != nil && o.caller.Sees(old.Set) && (o.asked == "" || o.asked == old.Set) {
 		if !seesAll(o.p, o.caller, o.users[name]...) {
 			return "", sharedError(o.p, o.caller, name, o.users[name])

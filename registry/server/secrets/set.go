@@ -112,7 +112,7 @@ func planValues(p *status.Snapshot, box *secret.Box, caller handler.Caller, give
 		if err != nil {
 			return t, err
 		}
-		t.answer.Notes = append(t.answer.Notes, own.notes(v.Name, owner)...)
+		t.answer.Notes = slices.Concat(t.answer.Notes, own.notes(v.Name, owner), repositoryNotes(v.Name, v.Text))
 		current := registry.CurrentRevision(old)
 		if present, err := openSecret(p.View, box, v.Name, current); err == nil && bytes.Equal(present, v.Text) {
 			t.answer.Secrets = append(t.answer.Secrets, api.SecretResult{Name: v.Name, Revision: current})

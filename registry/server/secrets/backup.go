@@ -1,0 +1,31 @@
+package secrets
+
+import (
+	"regexp"
+	"slices"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/container"
+)
+
+// isForBackups says that a secret tells root on a machine where to write. The default name counts
+// from the start, or an admin would later put the password into a deployer's secret.
+func (o ownership) isForBackups(name string, old *registry.Secret) bool {
+	if name == unit.BackupSecretDefault && old == nil {
+		return true
+	}
+	return slices.ContainsFunc(o.users[name], func(user unit.Name) bool {
+		u := registry.Lookup[registry.Unit](o.p.View, registry.UnitKey(user))
+		loaded, err := container.Load(user, o.p.View.File(unit.Hash(u.GetFile())))
+		return err == nil && slices.ContainsFunc(loaded.File.Secrets(user), func(s unit.Secret) bool { return s.ForBackup && s.Name == name })
+	})
+}
+
+// repositoryNotes warn of a repository that may not outlast a machine.
+func repositoryNotes(name string, text []byte) []string {
+	if !regexp.MustCompile(`(?m)^\s*(export )?RESTIC_REPOSITORY=["']?/`).Match(text) {
+		return nil
+	}
+	return []string{"the repository of " + name + " is a directory; unless that is on a network file system, it is lost with its machine"}
+}
