@@ -24,9 +24,15 @@ func TestVolumeComesBackFromItsBackup(t *testing.T) {
 			return text, strings.Contains(text, words)
 		})
 	}
-	file := c.file("ledger.container", "[Container]\nImage=busybox\nExec=sleep infinity\nStopSignal=KILL\nVolume=ledger:/data\nHealthCmd=test \"$$(cat /data/sum)\" != 41\n[X-Cluster]\nBackup=yearly\n")
+	file := c.file("ledger.container", "[Container]\nImage=busybox\nExec=sleep infinity\nStopSignal=KILL\nVolume=ledger:/data\nVolume=/var/sockets:/sockets\n"+
+		"HealthCmd=test \"$$(cat /data/sum)\" != 41 -a ! -S /sockets/live\n[X-Cluster]\nBackup=yearly\n")
 	setPassword("right-horse")
+	c.must("m1", "mkdir", "/var/sockets")
 	c.ctl("start", file)
+	if r := c.try("volume", "backup", "ledger"); !strings.Contains(r.stderr, "on the machine's own disk") {
+		t.Errorf("no warning of a local directory: %v", r)
+	}
+	c.refused(1, []string{"has no files"}, "volume", "check", "ledger")
 	c.must("m1", "sh", "-c", "echo 41 >"+data+"sum")
 	c.ctl("volume", "backup", "ledger")
 	c.must("m1", "sh", "-c", "echo 42 >"+data+"sum; chown 70:70 "+data+"; chmod 750 "+data)
@@ -34,7 +40,9 @@ func TestVolumeComesBackFromItsBackup(t *testing.T) {
 	c.refused(1, []string{"on the backup", "not healthy in 3s"}, "volume", "check", "ledger", "--timeout", "3s")
 	c.must("m1", "rm", data+"../.backup-history.ledger") // as on a standby that takes over just after the first backup
 	c.ctl("volume", "backup", "ledger")
+	c.must("m1", "systemd-run", "--socket-property=ListenStream=/var/sockets/live", "true")
 	c.ctl("volume", "check", "ledger")
+	c.must("m1", "rm", "/var/sockets/live")
 	if got := c.must("m1", "sh", "-c", restic+"dump --tag ledger latest /ledger/sum"); strings.TrimSpace(got) != "42" {
 		t.Errorf("plain restic reads %q", got)
 	}

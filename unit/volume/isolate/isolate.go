@@ -86,11 +86,22 @@ func (c *Container) Volumes() (names []string) {
 
 // Commands returns the command that starts the second container, and is ready once that is healthy,
 // and the command that removes it. Named volumes are replaced by dirs; those without one are empty.
-func (c *Container) Commands(name string, dirs map[string]string) (start, remove []string) {
+// sockets lists those below a path of the machine, relative to it; each is hidden.
+func (c *Container) Commands(name string, dirs map[string]string, sockets func(source string) []string) (start, remove []string) {
 	start = append([]string{c.program, "run", "--name=" + name, "--rm", "--replace", "--network=none", "--pull=never", "--sdnotify=healthy", "--health-interval=2s"}, c.flags...)
+	var masks []string
 	for _, v := range c.volumes {
 		if source := path.Clean(v.Source) + "/"; strings.HasPrefix(source, "/run/") || strings.HasPrefix(source, "/var/run/") {
 			v.Source = "" // the sockets of other services work in a read-only mount, too
+		}
+		if v.Source != "" {
+			for _, socket := range sockets(path.Join(v.Source, v.SubPath)) {
+				if socket == "." {
+					v.Source, v.SubPath = "/dev/null", ""
+				} else {
+					masks = append(masks, "--volume=/dev/null:"+strings.ReplaceAll(path.Join(v.Target, socket), "$", "$$")+":ro")
+				}
+			}
 		}
 		mount, source := v.Target, dirs[v.Name]+v.Source
 		if source != "" && v.SubPath != "" { // not as one path: a link in the volume could lead anywhere
@@ -105,5 +116,5 @@ func (c *Container) Commands(name string, dirs map[string]string) (start, remove
 		}
 		start = append(start, "--volume="+mount)
 	}
-	return append(start, c.rest...), []string{c.program, "rm", "--force", "--volumes", name}
+	return slices.Concat(start, masks, c.rest), []string{c.program, "rm", "--force", "--volumes", name}
 }

@@ -11,6 +11,7 @@ func TestCommands(t *testing.T) {
 		{"nothing leads outside", "docker run -d -p 80:80 --network shop --ip 10.0.0.1 --device /dev/sda --ipc host --pod p --health-on-failure kill db", "2s db"},
 		{"the machine's directories are read-only", "nsrun run -v /etc/db:/etc/db --mount type=bind,source=/log,target=/log db", "--volume=/etc/db:/etc/db:ro --volume=/log:/log:ro db"},
 		{"it gets no socket of a service", "nsrun run -v /run/mysqld:/run/mysqld:ro db", "2s --volume=/run/mysqld db"},
+		{"nor one outside /run", "nsrun run -v /srv:/s -v /srv/db.sock:/db db", "--volume=/srv:/s:ro --volume=/dev/null:/db:ro --volume=/dev/null:/s/db.sock:ro db"},
 		{"other volumes are new", "nsrun run -v cache:/cache:ro --mount source=pg,target=/data,readonly db", "--volume=/cache --volume=/restored/pg:/data:ro db"},
 		{"a subpath stays inside the restored volume", "nsrun run --mount source=pg,target=/data,volume-subpath=a/b db", "--mount=type=bind,source=/restored/pg,subpath=a/b,target=/data,readonly=false db"},
 		{"memory and secrets stay", "nsrun run --mount type=tmpfs,target=/t --read-only --secret pw ${IMAGE}", "--mount=type=tmpfs,target=/t --read-only --secret=pw ${IMAGE}"},
@@ -24,7 +25,7 @@ func TestCommands(t *testing.T) {
 		if err != nil {
 			got = err.Error()
 		} else {
-			start, _ := c.Commands("check", map[string]string{"pg": "/restored/pg"})
+			start, _ := c.Commands("check", map[string]string{"pg": "/restored/pg"}, sockets)
 			got = strings.Join(start, " ")
 		}
 		if !strings.HasSuffix(got, row.want) || err == nil && !strings.Contains(got, "--network=none") {
@@ -40,9 +41,13 @@ func FuzzRead(f *testing.F) {
 		if err != nil {
 			return
 		}
-		start, _ := c.Commands("check", nil)
+		start, _ := c.Commands("check", nil, sockets)
 		if again, err := Read(start); err == nil && len(again.Volumes()) > 0 {
 			t.Fatalf("%q still mounts %q", start, again.Volumes())
 		}
 	})
+}
+
+func sockets(source string) []string {
+	return map[string][]string{"/srv": {"db.sock"}, "/srv/db.sock": {"."}}[source]
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -16,6 +17,7 @@ import (
 	"github.com/clusterd/clusterd/agent/systemd"
 	"github.com/clusterd/clusterd/agent/systemd/tools"
 	"github.com/clusterd/clusterd/agent/volume/replica"
+	"github.com/clusterd/clusterd/agent/volume/replica/restic"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/volume/isolate"
@@ -83,8 +85,13 @@ func (d *dataset) checkBackup(ctx context.Context, o order, in api.BackupCheck) 
 		dirs[written] = filepath.Join(d.restoreDir(), volume)
 		out.Backups = append(out.Backups, api.VolumeBackup{Volume: volume, ID: from.ID, Time: from.Time})
 	}
+	// A program that initializes an empty directory would pass.
+	if has, err := restic.HasFiles(filepath.Join(d.restoreDir(), in.Volume)); !has {
+		out.Failure = "the backup of " + in.Volume + " has no files"
+		return out, err
+	}
 	name, began := "cluster-check-"+d.name, time.Now()
-	start, remove := c.container.Commands(name, dirs)
+	start, remove := c.container.Commands(name, dirs, func(source string) []string { return socketsBelow(ctx, source) })
 	limited, cancel := context.WithTimeout(ctx, in.Timeout)
 	defer cancel()
 	switch err = c.twin.Start(limited, name+".service", replica.Unit, start, remove); {
@@ -100,6 +107,23 @@ func (d *dataset) checkBackup(ctx context.Context, o order, in api.BackupCheck) 
 		out.Output = lastOutput(ctx, name+".service", began)
 	}
 	return out, err
+}
+
+// socketsBelow returns the sockets at or below a path, relative to it. They lead to live services
+// even through a read-only mount.
+func socketsBelow(ctx context.Context, source string) (sockets []string) {
+	root, _ := filepath.EvalSymlinks(source) // what root can't read, the container can't reach
+	_ = filepath.WalkDir(root, func(name string, e fs.DirEntry, err error) error {
+		if name == "/proc" || name == "/sys" {
+			return fs.SkipDir
+		}
+		if err == nil && e.Type() == fs.ModeSocket {
+			below, _ := filepath.Rel(root, name)
+			sockets = append(sockets, below)
+		}
+		return ctx.Err()
+	})
+	return sockets
 }
 
 // findCheck takes the first of the units whose container mounts the volume, and can be checked.
