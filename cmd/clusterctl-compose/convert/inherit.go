@@ -142,7 +142,8 @@ func isList(key string) bool {
 
 // checkInherited refuses volumes whose settings can't be merged.
 func (s *service) checkInherited() {
-	_, conflicts := s.mergeExtensions()
+	merged, conflicts := s.mergeExtensions()
+	s.checkInheritedKeep(merged)
 	for _, pair := range conflicts {
 		if i := slices.IndexFunc(pair[:], isWrongLimit); i >= 0 {
 			s.p.fail(pair[i].place, pair[i].Value+" is not a size from 16M to 1P", "write it as in DataMax: 10G")
@@ -150,5 +151,20 @@ func (s *service) checkInherited() {
 		}
 		s.p.fail(pair[1].place, fmt.Sprintf("the volumes of the service %s have both %s and %s", s.Name, pair[0].Value, pair[1].Value),
 			"they share one "+pair[0].Key+"; give them the same value, or set it in the x-cluster of the service")
+	}
+}
+
+// checkInheritedKeep refuses one volume's BackupKeep if it would delete the backups of another.
+func (s *service) checkInheritedKeep(merged []line) {
+	i := slices.IndexFunc(merged, func(l line) bool { return l.Key == "BackupKeep" })
+	if i < 0 || hasKey(s.own, "BackupKeep") {
+		return
+	}
+	for _, volume := range slices.Sorted(maps.Keys(s.inherited)) {
+		asksForBackups := hasKey(s.own, "Backup") || hasKey(s.inherited[volume], "Backup")
+		if asksForBackups && !hasKey(s.inherited[volume], "BackupKeep") {
+			s.p.fail(merged[i].place, fmt.Sprintf("it would also delete backups of %s, another volume of the service %s", volume, s.Name),
+				"give them the same value, or set it in the x-cluster of the service")
+		}
 	}
 }

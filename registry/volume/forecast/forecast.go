@@ -53,7 +53,7 @@ func Effects(c Change) (effects []api.DataEffect) {
 	slices.Sort(names)
 	names = slices.Compact(names)
 	f.compareUse(names)
-	for _, compare := range []func(name string, was, is volume){f.compareBackups, f.compareCopies, f.compareFresh, f.compareLimits, f.compareOwners} {
+	for _, compare := range []func(name string, was, is volume){f.compareBackups, f.compareKeep, f.compareCopies, f.compareFresh, f.compareLimits, f.compareOwners} {
 		for _, name := range names {
 			compare(name, f.before.volumes[name], f.after.volumes[name])
 		}
@@ -119,6 +119,16 @@ func (f *forecast) compareUse(names []string) {
 		if slices.ContainsFunc(f.after.volumes[name].users, existed) { // nobody expects data in a new unit
 			f.add(remark(Empty, "@@ starts", "@@ start", " empty"), name)
 		}
+	}
+}
+
+func (f *forecast) compareKeep(name string, was, is volume) {
+	if was.backup == "" || is.keep == nil {
+		return
+	}
+	hasLowerCount := is.keep.Daily < was.keep.GetDaily() || is.keep.Weekly < was.keep.GetWeekly() || is.keep.Monthly < was.keep.GetMonthly()
+	if was.keep == nil || hasLowerCount {
+		f.add(warning("backups-expire", "BackupKeep= deletes old backups of @@", "", " that were kept so far"), name)
 	}
 }
 

@@ -206,6 +206,9 @@ func TestBackupsAndLimits(t *testing.T) {
 	check(t, []row{
 		{name: "they end", before: db + "Backup=daily", after: db, stored: "pgdata:m1", want: "!backups of pgdata end"},
 		{name: "they begin", before: db + "Copies=1", after: db + "Backup=daily", stored: "pgdata:m1", want: "backups of pgdata begin"},
+		{name: "they expire", before: db + "Backup=daily", after: db + "Backup=daily BackupKeep=daily=7", stored: "pgdata:m1", want: "!BackupKeep= deletes old backups of pgdata that were kept so far"},
+		{name: "sooner", before: db + "Backup=daily BackupKeep=weekly=2", after: db + "Backup=daily BackupKeep=daily=7", stored: "pgdata:m1", want: "!BackupKeep= deletes old backups of pgdata that were kept so far"},
+		{name: "later", before: db + "Backup=daily BackupKeep=daily=2", after: db + "Backup=daily BackupKeep=daily=7", stored: "pgdata:m1"},
 		{name: "other times", before: db + "Backup=daily", after: db + "Backup=hourly", stored: "pgdata:m1"},
 		{
 			name:   "another repository",

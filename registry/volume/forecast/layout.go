@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/volume/group"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -20,8 +21,9 @@ type volume struct {
 	users    []Unit // that mount it
 	shared   bool   // they all have the same data
 	copies   int
-	because  string // the unit that asks for these copies, unless one of its own does
-	backup   string // the secret of its repository; empty: it has no backups
+	because  string               // the unit that asks for these copies, unless one of its own does
+	backup   string               // the secret of its repository; empty: it has no backups
+	keep     *registry.BackupKeep // nil: all backups
 	limit    int64
 	together []string // the volumes of its group
 	mounted  bool     // from its machine, although its group has a standby
@@ -55,7 +57,7 @@ func (l layout) addGroup(g *group.Group) {
 	because := family(g.Members[slices.IndexFunc(g.Members, asksMost)].Name)
 	for _, name := range g.Volumes {
 		secret := cmp.Or(backup.GetElsewhere()[name], backup).GetSecret()
-		l.volumes[name] = volume{shared: true, copies: g.Copies, because: because, backup: secret, limit: limit, together: g.Volumes}
+		l.volumes[name] = volume{shared: true, copies: g.Copies, because: because, backup: secret, keep: backup.GetKeep()[name], limit: limit, together: g.Volumes}
 	}
 	for _, name := range g.Local {
 		l.volumes[name] = volume{mounted: g.Copies > 1}

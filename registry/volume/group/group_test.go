@@ -47,6 +47,9 @@ func describe(groups []*Group) string {
 			for _, volume := range slices.Sorted(maps.Keys(b.Elsewhere)) {
 				line += ", " + volume + " to " + b.Elsewhere[volume].Secret
 			}
+			for _, volume := range slices.Sorted(maps.Keys(b.Keep)) {
+				line += fmt.Sprint(", ", volume, " keeps ", b.Keep[volume].Daily, b.Keep[volume].Weekly)
+			}
 		}
 		lines = append(lines, line)
 	}
@@ -55,6 +58,10 @@ func describe(groups []*Group) string {
 
 func TestPartition(t *testing.T) {
 	for _, tt := range []struct{ name, units, want string }{
+		{"a volume keeps what any of its own units asks for", `a Volume=va:/a Volume=vb:/b Volume=vc:/c | Backup=daily BackupKeep=daily=7
+			b Volume=va:/a | Backup=daily BackupKeep=weekly=4
+			c Volume=vb:/b | Backup=daily
+			d Volume=vc:/c Volume=vd:/d`, "[va vb vc vd] 1 1m0s none [daily] to backup, va keeps 7 4, vc keeps 7 0"},
 		{"two .volume files get the strictest settings", `db Volume=base.volume:/a Volume=wal.volume:/b
 			base-volume | Copies=3 MaxLoss=5min
 			wal-volume | Copies=2 MaxLoss=30s`, "[base wal] 3 30s lease"},
