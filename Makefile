@@ -22,7 +22,7 @@ PREFIX := /usr
 
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 
-.PHONY: help build released deps install install-clusterd install-docker package pack demo quick test test-all test-rest test-release test-raced-labs check format lint lint-generated lint-arches test-unit golden test-simulated test-functional lab-helpers lab-programs test-images test-docker test-journal-upload compose-corpus test-systems test-kernel faults power-cuts data-faults fuzz soak new-seeds mutants screenshots bench bench-compare bench-runtime bench-scale lab-down clean
+.PHONY: help build released deps install install-clusterd install-docker package pack demo quick test test-all test-rest test-release test-raced-labs check format lint lint-generated lint-arches test-unit golden test-simulated test-functional lab-helpers lab-programs test-images test-backups test-docker test-journal-upload compose-corpus test-systems test-kernel faults power-cuts data-faults fuzz soak new-seeds mutants screenshots bench bench-compare bench-runtime bench-scale lab-down clean
 
 help: ## show this
 	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "  make %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -73,6 +73,18 @@ bin/rivals:
 	for deb in *.deb; do dpkg-deb -x $$deb rivals; done; \
 	mkdir -p rivals/usr/lib/$$(gcc -dumpmachine); ln -s usr/lib/$$(gcc -dumpmachine) rivals/libraries; \
 	mv rivals ..
+
+# Servers for backups, which run only in lab machines.
+bin/sshd.tar:
+	@mkdir -p bin; new=$$(mktemp -d "$$PWD/bin/new.XXXXXX"); trap 'rm -rf $$new' EXIT; set -e; cd $$new; \
+	apt-cache show openssh-server >/dev/null 2>&1 || apt-get update -qq; \
+	apt-get download -qq -o APT::Sandbox::User=root openssh-server $$(apt-get install -s --no-install-recommends openssh-server | awk '$$1 == "Inst" && $$2 ~ /^lib/ {print $$2}'); \
+	for deb in *.deb; do dpkg-deb -x $$deb .; done; \
+	tar -cf sshd.tar usr/sbin usr/lib; mv sshd.tar ..
+
+bin/seaweedfs:
+	@command -v micromamba >/dev/null || { echo "make: the S3 server SeaweedFS is installed by micromamba; install that, or put weed into $@/bin" >&2; exit 1; }
+	micromamba create -q -y -p $(CURDIR)/$@ -c conda-forge seaweedfs
 
 # docker and Compose, which run only in lab machines. Compose's go.mod rules out go install.
 COMPOSE := github.com/docker/compose/v5@v5.5.1
@@ -187,7 +199,7 @@ test-rest: ## test-all without make test (root)
 	@functional/steps.sh $(REST)
 
 test-release: ## what a release needs beyond test-all: hours, in parts that can be called alone (root)
-	@functional/steps.sh 'mutants PART=1/2' 'mutants PART=2/2' test-kernel 'test-kernel GUEST=trixie' test-images test-docker test-journal-upload 'fuzz FUZZTIME=20s' new-seeds faults power-cuts data-faults \
+	@functional/steps.sh 'mutants PART=1/2' 'mutants PART=2/2' test-kernel 'test-kernel GUEST=trixie' test-images test-backups test-docker test-journal-upload 'fuzz FUZZTIME=20s' new-seeds faults power-cuts data-faults \
 	  'test-raced-labs TESTS=^Test[A-M]' 'test-raced-labs TESTS=^Test[^A-M]' bench-compare bench-runtime bench bench-scale
 
 check: lint lint-arches test-unit test-simulated fuzz ## everything that boots no machine, and some fuzzing
@@ -197,7 +209,7 @@ format:
 
 # Tests behind a build tag.
 ON_MACHINES := ./agent/systemd ./agent/systemd/tools ./unit
-TAGGED := -tags lint,machine,release ./cmd $(ON_MACHINES) ./engine/sim/mutants ./functional
+TAGGED := -tags lint,machine,release ./cmd $(ON_MACHINES) ./agent/volume/replica/restic ./engine/sim/mutants ./functional
 lint: format ## formatting, vet, staticcheck, and the client's types on macOS
 	$(GO) test -vet=off -count=1 -tags lint -run MacOS ./cmd
 	$(GO) vet ./...
@@ -270,7 +282,7 @@ lab-helpers: $(DEPS_FOR_ROOT)
 	@gcc -static -o bin/helpers/resolver-glibc functional/testdata/musl/resolver.c
 	@musl-gcc -static -o bin/helpers/resolver-musl functional/testdata/musl/resolver.c
 
-lab-programs: build lab-helpers bin/cosign bin/gotestsum bin/nfpm bin/pebble bin/pebble-challtestsrv bin/prometheus bin/fleetctl
+lab-programs: build lab-helpers bin/cosign bin/gotestsum bin/nfpm bin/pebble bin/pebble-challtestsrv bin/prometheus bin/sshd.tar bin/fleetctl
 	@$(MAKE) -s --keep-going released || true # the tests that need a release name it
 
 test-images: PACKAGES += debootstrap musl-tools
@@ -287,6 +299,9 @@ bin/journal-remote:
 test-journal-upload: PACKAGES += openssl
 test-journal-upload: deps build bin/journal-remote ## follow the manual's recipe for systemd-journal-upload (root)
 	$(GO) test -tags release -count=1 -v -run '^TestJournalUpload$$' ./functional/
+
+test-backups: deps build bin/seaweedfs ## backups on a real S3 server, in a drill, and during a prune (root)
+	$(GO) test -tags release -count=1 -v -timeout 30m -run '^TestRepository' ./agent/volume/replica/restic ./functional/
 
 test-docker compose-corpus: PACKAGES += iptables musl-tools
 test-docker: deps build lab-helpers bin/docker/docker-compose ## see that docker still does what the tests of compose expect; UPDATE=1 records it anew (root)

@@ -69,8 +69,8 @@ func (m *messages) Write(p []byte) (int, error) {
 		if !saysMissing(string(line)) {
 			continue
 		}
-		if file := regexp.MustCompile(`\b(data|index|snapshots?)/[0-9a-f/]{8,}`).Find(line); file != nil {
-			m.vanished(string(file))
+		if file := regexp.MustCompile(`<((data|index|snapshot)/[0-9a-f]+)>`).FindSubmatch(line); file != nil {
+			m.vanished(string(file[1]))
 		}
 	}
 	return len(p), nil

@@ -1,8 +1,11 @@
 package volumecmd
 
 import (
+	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -14,35 +17,74 @@ import (
 
 func newVolumeBackup(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "backup NAME",
+		Use:   "backup {NAME | --all}",
 		Short: "Back up a volume now, and wait for the result",
 		Long: `Send a snapshot of a volume to its restic repository, with the other volumes of its unit. The
 unit must have Backup= in [X-Cluster], and keeps running.`,
 		Example: "  clusterctl volume backup ledger",
-		Args:    cli.CheckArgs(cobra.ExactArgs(1)),
+		Args:    cli.CheckArgs(cobra.MaximumNArgs(1)),
 	}
 	var request api.BackupRequest
 	cmd.Flags().BoolVar(&request.Supersede, "supersede", false, "go on although the repository's latest backup is of another volume with this name")
 	cmd.Flags().BoolVar(&request.TakeOver, "take-over", false, "continue the backups of another cluster, which is gone; not for a drill")
 	cmd.Flags().BoolVar(&request.NewRepository, "new-repository", false, "create or accept a repository in place of the one that has the earlier backups")
+	all := cmd.Flags().Bool("all", false, "back up every volume whose unit has Backup=")
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
-		request.Attempt = rand.Text()
-		made := api.VolumeBackups{UnderWay: true}
-		for made.UnderWay {
-			var err error
-			if made, err = api.BackUpVolumeCall.At(args[0]).Do(cmd.Context(), client, request); err != nil {
-				return fmt.Errorf("volume backup %s: %w", args[0], err)
-			}
+		switch {
+		case *all == (len(args) == 1):
+			return cli.UsageError("volume backup: give either a volume's name or --all")
+		case *all && request.Supersede:
+			return cli.UsageError("volume backup: --supersede is for one volume; give its name")
+		case *all:
+			return backUpAll(cmd.Context(), p, client, request)
 		}
-		for _, b := range made.Backups {
-			fmt.Fprintf(p.Stdout, "Volume %s backed up as %.8s\n", b.Volume, b.ID)
-		}
-		if made.Warning != "" {
-			p.Note("clusterctl: warning: %s", made.Warning)
-		}
-		return nil
+		return backUp(cmd.Context(), p, client, args[0], request)
 	})
 	return cmd
+}
+
+func backUp(ctx context.Context, p *cli.Program, client *api.Client, volume string, request api.BackupRequest) (err error) {
+	request.Attempt = rand.Text()
+	made := api.VolumeBackups{UnderWay: true}
+	for made.UnderWay {
+		if made, err = api.BackUpVolumeCall.At(volume).Do(ctx, client, request); err != nil {
+			return fmt.Errorf("volume backup %s: %w", volume, err)
+		}
+	}
+	for _, b := range made.Backups {
+		fmt.Fprintf(p.Stdout, "Volume %s backed up as %.8s\n", b.Volume, b.ID)
+	}
+	if made.Warning != "" {
+		p.Note("clusterctl: warning: %s", made.Warning)
+	}
+	return nil
+}
+
+// backUpAll asks once for volumes that are backed up together, and goes on after a failure.
+func backUpAll(ctx context.Context, p *cli.Program, client *api.Client, request api.BackupRequest) (failed error) {
+	list, err := client.Volumes(ctx)
+	if err != nil {
+		return fmt.Errorf("volume backup: %w", err)
+	}
+	units, err := client.Units(ctx)
+	if err != nil {
+		return fmt.Errorf("volume backup: %w", err)
+	}
+	asked := map[string]bool{}
+	for _, v := range list.Volumes {
+		if v.Backup == nil || v.Replication == nil || len(v.Units) == 0 {
+			continue
+		}
+		isBackedUp := slices.ContainsFunc(units.Units, func(u api.Unit) bool { return u.BackedUp && slices.Contains(v.Backup.Units, u.Name) })
+		if isBackedUp && !asked[v.Replication.Dataset] && ctx.Err() == nil {
+			asked[v.Replication.Dataset] = true
+			failed = errors.Join(failed, backUp(ctx, p, client, v.Name, request))
+		}
+	}
+	if len(asked) == 0 {
+		return cli.Failure(api.ExitUnknown, "volume backup: no volume of a unit has Backup=; see clusterctl volume list")
+	}
+	return failed
 }
 
 func newVolumeCheck(p *cli.Program) *cobra.Command {
@@ -52,7 +94,7 @@ func newVolumeCheck(p *cli.Program) *cobra.Command {
 		Long: `Restore the latest backup beside the volume, start a second container of its unit on it, and wait
 until that is healthy. The container has no network, and the unit keeps running.
 
-It exits with 1 if the container ends, or is not healthy in time.`,
+It exits with 1 if the backup has no files, or the container ends, or is not healthy in time.`,
 		Example: "  clusterctl volume check ledger",
 		Args:    cli.CheckArgs(cobra.ExactArgs(1)),
 	}

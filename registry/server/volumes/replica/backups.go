@@ -29,7 +29,7 @@ func (h handlers) backUp(r *handler.Request, in api.BackupRequest) (*api.VolumeB
 	}
 	out, err := AskHolder(r.Context(), h.Remote, p, d, calls.LocalBackUpCall, in)
 	r.Audit.Skip = err == nil && out.UnderWay
-	return out, audited(r, err, "supersede", in.Supersede, "takeOver", in.TakeOver, "newRepository", in.NewRepository)
+	return out, audited(r, err, "supersede", in.Supersede, "take-over", in.TakeOver, "new-repository", in.NewRepository)
 }
 
 func (h handlers) restoreBackup(r *handler.Request, in api.BackupRestore) (*api.VolumeBackup, error) {
