@@ -41,6 +41,25 @@ func NewAuthority(cluster, purpose string, now time.Time) (*Authority, error) {
 	if err != nil {
 		return nil, fmt.Errorf("make authority: %w", err)
 	}
+	return authorityWith(key, cluster, purpose, now)
+}
+
+// DeriveAuthority is NewAuthority with a key that follows from a's. If it is lost and derived
+// again, clients that have its first certificate still trust it.
+func (a *Authority) DeriveAuthority(cluster, purpose string, now time.Time) (*Authority, error) {
+	raw, err := a.Derive("authority "+purpose+" of "+cluster, 32)
+	if err != nil {
+		return nil, err
+	}
+	raw[0] &= 0x7f // below the order of the curve
+	key, err := ecdsa.ParseRawPrivateKey(elliptic.P256(), raw)
+	if err != nil {
+		return nil, fmt.Errorf("make authority: %w", err)
+	}
+	return authorityWith(key, cluster, purpose, now)
+}
+
+func authorityWith(key *ecdsa.PrivateKey, cluster, purpose string, now time.Time) (*Authority, error) {
 	template := &x509.Certificate{
 		SerialNumber:          newSerial(),
 		Subject:               pkix.Name{Organization: []string{cluster}, CommonName: "clusterd " + purpose + " authority"},

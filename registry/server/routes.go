@@ -74,7 +74,7 @@ func (s *Server) routes(c *Control, e, seen *handler.Env, w *handler.Writer) []h
 		grants.Routes(e, w),
 		images.Routes(e, seen, w, remote, c.Authority),
 		images.LocalRoutes(s.Images),
-		setup.Routes(e, w, remote, applier.Apply, s.Ingress),
+		setup.Routes(e, w, remote, applier.Apply, s.Ingress, c.Authority),
 		journal.Routes(seen, remote, s.Journal, s.JournalCopies, c.journalBytes),
 		journal.CopyRoutes(e, s.JournalCopies, c.MachinesRead),
 		machines.Routes(remover, remote, s.Executor),

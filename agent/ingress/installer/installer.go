@@ -17,6 +17,7 @@ import (
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/backoff"
+	"github.com/clusterd/clusterd/registry/ingress"
 )
 
 // The pauses after a failure, such as a port that is taken. systemd allows five starts in 10 s.
@@ -29,10 +30,11 @@ const (
 type Config struct {
 	Cluster string
 	Machine registry.MachineID
-	File    string                      // exists while the machine has the proxy, and outlasts a reboot
-	Install func() error                // starts the proxy's units; it may be called again
-	Remove  func() error                // stops and removes them, with the proxy's state
-	Relay   func(context.Context) error // serves the proxy's calls until the context ends
+	File    string                                           // exists while the machine has the proxy, and outlasts a reboot
+	Install func() error                                     // starts the proxy's units; it may be called again
+	Remove  func() error                                     // stops and removes them, with the proxy's state
+	Relay   func(context.Context) error                      // serves the proxy's calls until the context ends
+	Restore func(context.Context, ingress.SavedChange) error // makes ingress.RestoreCall
 	Log     *slog.Logger
 }
 
@@ -47,13 +49,16 @@ type Installer struct {
 
 	mu     sync.Mutex
 	wanted selection
-	lost   bool // that was logged
+	lost   bool   // that was logged
+	lostIn uint64 // the epoch of a restored registry that lacks wanted.Change; 0: none does
 
 	// Only Run touches these, and Uninstall after it.
 	saved    selection // what File says
 	present  bool      // File exists
 	running  bool      // Install has succeeded
 	endRelay func()    // nil: no relay runs
+
+	restoredIn uint64 // the last epoch whose registry has got saved.Change
 }
 
 // New returns an Installer over what an earlier one left in File.
@@ -79,7 +84,17 @@ func (i *Installer) RunsElsewhere() bool { return i.elsewhere.Load() }
 func (i *Installer) sight(s sighting) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
+	held := i.wanted.Change.record()
+	i.lostIn = 0
+	if held.After(s.change) && held.GetEpoch() < s.at.Epoch {
+		i.lostIn = s.at.Epoch
+		hook.Signal(i.wake)
+		return
+	}
 	next, lost := i.wanted.after(s)
+	if next != (selection{}) && !held.After(s.change) {
+		next.Change = saveChange(s.change)
+	}
 	if lost && !i.lost {
 		i.Log.Warn("in the restored registry this is no ingress machine; its proxy serves the routes that it last knew, until clusterctl ingress enable")
 	}
@@ -95,10 +110,14 @@ func (i *Installer) Run(ctx context.Context) {
 	pauses := backoff.Backoff{First: retryFirst, Max: retryMax, NoJitter: true}
 	for logged := ""; ; {
 		i.mu.Lock()
-		wanted := i.wanted
+		wanted, lostIn := i.wanted, i.lostIn
 		i.mu.Unlock()
 		var again <-chan time.Time
-		if err := i.reconcile(ctx, wanted); err == nil {
+		err := i.reconcile(ctx, wanted)
+		if lostIn > i.restoredIn {
+			err = errors.Join(err, i.restoreSettings(ctx, wanted.Change, lostIn))
+		}
+		if err == nil {
 			pauses.Reset()
 			logged = ""
 		} else if again = time.After(pauses.Next()); err.Error() != logged {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/mem"
 )
 
@@ -47,7 +48,14 @@ func (m *machine) boot(connected bool) {
 		Cluster: m.cluster, Machine: "m1", File: m.file, Log: log,
 		Install: func() error { return m.do("install") },
 		Remove:  func() error { return m.do("remove") },
-		Relay:   func(ctx context.Context) error { <-ctx.Done(); return nil },
+		Restore: func(ctx context.Context, saved ingress.SavedChange) error {
+			if err := m.do("hand-back"); err != nil {
+				return err
+			}
+			_, err := m.store.Commit(ctx, nil, []registry.Op{{Key: registry.IngressKey, Value: registry.Encode(&registry.Ingress{})}, {Key: registry.IngressChangeKey, Value: saved.Record}})
+			return err
+		},
+		Relay: func(ctx context.Context) error { <-ctx.Done(); return nil },
 	})
 	ctx, cancel := context.WithCancel(m.Context())
 	var tasks sync.WaitGroup
@@ -77,6 +85,10 @@ func (m *machine) step(name string) {
 	switch name {
 	case "enable":
 		m.put(registry.IngressKey, &registry.Ingress{})
+	case "sealed":
+		m.put(registry.IngressChangeKey, &registry.IngressChange{Epoch: 5, Sealed: []byte("settings")})
+	case "disabled-since":
+		m.put(registry.IngressChangeKey, &registry.IngressChange{Epoch: 6})
 	case "elsewhere":
 		m.put(registry.IngressKey, &registry.Ingress{MachineIds: []string{"m2"}})
 	case "on-edges":
@@ -96,6 +108,7 @@ func (m *machine) step(name string) {
 	case "restored": // from a backup without the ingress
 		m.stop()
 		m.put(registry.IngressKey, nil)
+		m.put(registry.IngressChangeKey, nil)
 		m.put(registry.ClusterKey, &registry.Cluster{Id: "ours", Epoch: 6})
 		m.boot(true)
 	case "rejoined":
@@ -132,6 +145,10 @@ func TestInstaller(t *testing.T) {
 		{"enable restored", "install install", 1},
 		{"enable restored elsewhere", "install install remove", 1},
 		{"enable restored enable disable", "install install remove", 1},
+		{"enable restored disabled-since", "install install remove", 1},
+		{"enable sealed boot", "install install", 0},
+		{"enable sealed restored", "install install hand-back", 0},
+		{"enable sealed restored disable", "install install hand-back remove", 0},
 		{"enable rejoined", "install remove", 0},
 		{"taken enable freed", "install", 1},
 	} {

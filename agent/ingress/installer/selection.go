@@ -6,6 +6,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/ingress"
 )
 
 // selection says when a machine was seen to be an ingress machine. Zero: it is none.
@@ -13,13 +14,15 @@ type selection struct {
 	Cluster  string            `json:"cluster"`
 	Epoch    uint64            `json:"epoch"`
 	Revision registry.Revision `json:"revision"`
+	Change   savedChange       `json:"change,omitempty"` // the latest that the machine has seen
 }
 
 // sighting is what one look at the registry shows.
 type sighting struct {
 	at       selection
 	selected bool
-	set      bool // the ingress has a record that was written in this epoch
+	set      bool // the ingress was enabled or disabled in this epoch
+	change   *registry.IngressChange
 }
 
 // after returns the selection that follows a sighting. lost says that a restore has lost it.
@@ -41,7 +44,7 @@ func (i *Installer) Follow(cluster *registry.Copy, store registry.Store) func(co
 	changed := make(chan struct{}, 1)
 	cluster.Subscribe(func(news registry.Changes) {
 		if news.Revision > 0 && !i.read.Load() || slices.ContainsFunc(news.Events, func(e registry.Event) bool {
-			return e.Key == registry.IngressKey || e.Key == registry.ClusterKey
+			return e.Key == registry.IngressKey || e.Key == registry.IngressChangeKey || e.Key == registry.ClusterKey
 		}) {
 			hook.Signal(changed)
 		}
@@ -111,8 +114,10 @@ func (i *Installer) look(cluster, own *registry.Copy) (needsOwn bool) {
 	}
 	i.elsewhere.Store(selectsOthers(settings, i.Machine, metadata))
 	i.health.setNeeded(settings.Matches(i.Machine, metadata) && len(settings.GetAddresses()) > 0)
+	change := ingress.LastChange(view)
+	set := record.Modified > id.Modified || change.GetEpoch() == now.Epoch
 	// This program has the ingress, whatever its machine's record says so far.
-	i.sight(sighting{selection{now.ID, now.Epoch, view.Revision()}, settings.Matches(i.Machine, metadata), record.Modified > id.Modified})
+	i.sight(sighting{selection{Cluster: now.ID, Epoch: now.Epoch, Revision: view.Revision()}, settings.Matches(i.Machine, metadata), set, change})
 	return needsOwn
 }
 

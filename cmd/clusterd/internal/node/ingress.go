@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/clusterd/clusterd/cmd/clusterd/internal/identity"
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/agent/hook/ingress/routed"
 	"github.com/clusterd/clusterd/agent/ingress"
@@ -28,6 +29,10 @@ func (d *daemon) newInstaller() *installer.Installer {
 	return installer.New(installer.Config{
 		Cluster: d.id.Cluster, Machine: d.id.Machine, File: filepath.Join(d.DataDir, ingress.SelectedFile), Log: d.log,
 		Install: installProxy, Remove: service.Ingress().Remove,
+		Restore: func(ctx context.Context, saved calls.SavedChange) error {
+			_, err := identity.CallControl(ctx, d.certificates, callOf(calls.RestoreCall), saved)
+			return err
+		},
 		Relay: func(ctx context.Context) error {
 			r := &relay.Relay{Endpoints: d.controlEndpoints, TLS: d.id.Credentials.ClientTLS(pki.Control)}
 			return r.Serve(ctx, filepath.Join(ingress.RelayDir, ingress.RelaySocket))

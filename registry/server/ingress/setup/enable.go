@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/ingress"
@@ -24,14 +25,16 @@ type handlers struct {
 	remote *handler.Remote
 	apply  Apply
 	local  ingress.Local
+	authority *pki.Authority
 }
 
 // Routes are the calls that enable, disable and describe the ingress.
-func Routes(e *handler.Env, w *handler.Writer, remote *handler.Remote, apply Apply, local ingress.Local) []handler.Route {
-	h := handlers{e, w, remote, apply, local}
+func Routes(e *handler.Env, w *handler.Writer, remote *handler.Remote, apply Apply, local ingress.Local, authority *pki.Authority) []handler.Route {
+	h := handlers{e, w, remote, apply, local, authority}
 	return []handler.Route{
 		handler.JSON(ingress.EnableCall, h.enable),
 		handler.Action(ingress.DisableCall, h.disable),
+		handler.Action(ingress.RestoreCall, h.restore),
 		handler.JSON(ingress.ShowCall, h.show),
 		handler.JSON(ingress.LocalProxyCall, func(r *handler.Request, _ api.None) (*ingress.Proxy, error) {
 			proxy, err := h.proxyHere(r.Context())
@@ -69,8 +72,7 @@ func (h handlers) enable(r *handler.Request, s ingress.Settings) (*ingress.State
 		return nil, err
 	}
 	state.Warnings = append(state.Warnings, unasked...)
-	_, err = h.writer.Commit(r.Context(), nil, []registry.Op{{Key: registry.IngressKey, Value: registry.Encode(next)}})
-	return state, err
+	return state, h.write(r, next)
 }
 
 func (h handlers) disable(r *handler.Request, _ api.None) error {
@@ -79,7 +81,7 @@ func (h handlers) disable(r *handler.Request, _ api.None) error {
 		err = h.setAddressUnit(r, p, nil)
 	}
 	if err == nil {
-		_, err = h.writer.Commit(r.Context(), nil, []registry.Op{{Delete: registry.Single(registry.IngressKey)}})
+		err = h.write(r, nil)
 	}
 	return err
 }
