@@ -24,6 +24,7 @@ var notTyped = map[string]string{
 	"figures":      "its commands are benchmarks; TestPagesNameWhatExists in cmd/manual looks for them",
 	"code":         "its commands are make targets; TestPagesNameWhatExists in cmd/manual looks for them",
 	"environments": "TestEnvironments types it, and goes on with its sets",
+	"recovery":     "it loses all machines; TestRecovery types it",
 	"proxy":        "its commands need an ingress machine; TestIngressProxyLifeCycle runs them",
 	"logging":      "its commands need a lost machine and another package; TestLogsSurviveTheirMachine and TestJournalUpload run them",
 	"floating":     "its addresses must be on the reader's network; TestFloatingAddress runs such units",

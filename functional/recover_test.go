@@ -141,26 +141,7 @@ func (c *cluster) restoredFromBackup(text, fresh, plain string) {
 func TestRestoredOnAnotherMachine(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, servers(lab.Options{Name: "elsewhere", Machines: 4, Bare: true}))
-	for _, m := range c.running() {
-		c.bring(m, "clusterd.service", "../cmd/clusterd/clusterd.service")
-		c.must(m, "cp", "/root/clusterd.service", "/etc/systemd/system/")
-		c.must(m, "systemctl", "daemon-reload")
-	}
-	c.must("m1", "sh", "-c", "clusterd init --members 1 && systemctl start clusterd")
-	for _, m := range []string{"m2", "m3"} {
-		var token string
-		c.eventually("a token is made", soon, func() (string, bool) {
-			said, code := c.on("m1", "sh", "-c", "clusterctl token create 2>/dev/null")
-			token = said
-			return said, code == 0
-		})
-		c.must(m, "sh", "-c", "clusterd join "+token+" && systemctl start clusterd")
-	}
-	c.at = "m1"
-	c.eventually("all are there", soon, func() (string, bool) {
-		seen := c.ctl("list-machines", "--no-legend", "--fields", "hostname,state")
-		return seen, strings.Count(seen, "alive") == 3
-	})
+	c.foundOnM1("m2", "m3")
 	const text = "[Service]\nExecStart=/bin/sleep 1000\n"
 	c.ctl("start", c.file("moved.service", text), c.file("stays.service", text))
 	c.ctl("move", "moved", "m2")
@@ -172,6 +153,7 @@ func TestRestoredOnAnotherMachine(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.ctl("backup", "--passphrase-file", phrase, saved)
+	c.ctl("ingress", "enable", "--machines", "m2")
 	c.ctl("move", "moved", "m3")
 	c.ctl("start", "loaded")
 	c.ctl("move", "loaded", "m3")
@@ -204,6 +186,10 @@ func TestRestoredOnAnotherMachine(t *testing.T) {
 		})
 		c.returnsAsAnother("m1")
 	})
+	c.eventually("the ingress, which the backup lacks, is enabled again", time.Minute, func() (string, bool) {
+		seen := c.try("ingress", "show").stdout
+		return seen, strings.Contains(seen, "m2") && strings.Contains(seen, "serving")
+	})
 	if after := copies(); after != before {
 		t.Errorf("copies of a unit with Global=yes were\n%s\nand are\n%s", before, after)
 	}
@@ -226,4 +212,29 @@ func (c *cluster) returnsAsAnother(machine string) {
 	if !strings.Contains(said, "an ordinary machine now") || strings.Contains(said, "engine leads") {
 		c.Errorf("%s led the cluster it had:\n%s", machine, said)
 	}
+}
+
+// foundOnM1 makes a cluster of bare machines, with m1 as its only control machine.
+func (c *cluster) foundOnM1(others ...string) {
+	c.Helper()
+	for _, m := range c.running() {
+		c.bring(m, "clusterd.service", "../cmd/clusterd/clusterd.service")
+		c.must(m, "cp", "/root/clusterd.service", "/etc/systemd/system/")
+		c.must(m, "systemctl", "daemon-reload")
+	}
+	c.must("m1", "sh", "-c", "clusterd init --members 1 && systemctl start clusterd")
+	for _, m := range others {
+		var token string
+		c.eventually("a token is made", soon, func() (string, bool) {
+			said, code := c.on("m1", "sh", "-c", "clusterctl token create 2>/dev/null")
+			token = said
+			return said, code == 0
+		})
+		c.must(m, "sh", "-c", "clusterd join "+token+" && systemctl start clusterd")
+	}
+	c.at = "m1"
+	c.eventually("all are there", soon, func() (string, bool) {
+		seen := c.ctl("list-machines", "--no-legend", "--fields", "hostname,state")
+		return seen, strings.Count(seen, "alive") == 1+len(others)
+	})
 }

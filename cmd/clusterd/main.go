@@ -132,7 +132,7 @@ clusterd example prints one with all settings.`,
 	o.register(root.PersistentFlags())
 	root.Flags().BoolVar(&o.check, "check-config", false, "print the effective settings and their sources, and exit")
 	root.AddCommand(initCommand(&o, stdout), joinCommand(&o, stdout), operatorCommand(&o, stdout, stderr), restoreCommand(&o, stdout, stderr), recoverCommand(&o, stdout), findCommand(&o, stdout), namesCommand(&o, stderr), versionCommand(stdout), volumeCommand(stdout),
-		serviceCommand(stdout, stderr), pathsCommand(stdout), exampleCommand(stdout), firewallFilesCommand(), manual.Command())
+		serviceCommand(stdout, stderr), pathsCommand(stdout), backupJobCommand(stdout), exampleCommand(stdout), firewallFilesCommand(), manual.Command())
 	return root
 }
 

@@ -1,18 +1,17 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
-	"time"
 
 	"filippo.io/age"
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
-	"github.com/clusterd/clusterd/cmd/clusterd/internal/identity"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/restore"
 	"github.com/clusterd/clusterd/cmd/prompt"
 	"github.com/clusterd/clusterd/registry/backup"
@@ -20,7 +19,7 @@ import (
 )
 
 func restoreCommand(o *options, stdout, stderr io.Writer) *cobra.Command {
-	key := backupKey{stderr: stderr}
+	key, r := backupKey{stderr: stderr}, restore.Request{Stdout: stdout, Stderr: stderr}
 	var yes, check bool
 	cmd := &cobra.Command{
 		Use:   "restore FILE",
@@ -34,24 +33,34 @@ it by themselves, and become control machines as before.
 No unit stops. Units that run and are not in the backup continue; clusterctl adopt adds
 them to the cluster again.
 
+With --repository it restores a scheduled backup, with its pushed images. If none of the
+cluster's machines answers, their units start here. See clusterctl help recovery.
+
 With --check it restores into a scratch directory in TMPDIR and deletes that again. This
 works on any machine, without root, and changes nothing.`,
 		Example: `  clusterd restore --key /root/backup.key /mnt/monday && systemctl enable --now clusterd
-  clusterd restore --passphrase-file /root/phrase /mnt/monday`,
+  clusterd restore --passphrase-file /root/phrase /mnt/monday
+  clusterd restore --key backup.key --repository backup.env`,
 		Args: usage(cobra.ExactArgs(1)),
 	}
 	cmd.Flags().StringVar(&key.keyFile, "key", "", "the private key that decrypts the backup: an age key file, or an ssh key")
 	cmd.Flags().StringVar(&key.phraseFile, "passphrase-file", "", "a file whose first line is the passphrase of the key, or else of the backup (default: prompt for it)")
 	cmd.Flags().BoolVar(&check, "check", false, "only check that the backup can be restored, in a scratch directory")
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "don't ask")
+	cmd.Flags().BoolVar(&r.Repository, "repository", false, "FILE has the address and the password of a restic repository, as the secret backup does")
+	cmd.Flags().StringVar(&r.BackupID, "backup-id", "", "with --repository: the backup to restore (default: the latest)")
+	cmd.Flags().BoolVar(&r.AllowMissingImages, "allow-missing-images", false, "with --repository: go on if a pushed image can't be restored")
+	cmd.Flags().BoolVar(&r.Drill, "drill", false, "restore a separate copy of the cluster, which leaves the real one alone")
+	cmd.Flags().StringSliceVar(&r.LeaveStopped, "leave-stopped", nil, "units that are not to start; patterns such as '*.timer' are allowed")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if check {
-			saved, err := key.open(cmd.Context(), args[0])
+		ctx := cmd.Context()
+		if r.File = args[0]; check {
+			err := key.open(ctx, &r)
 			if err == nil {
-				err = restore.Check(cmd.Context(), saved, stdout, stderr)
+				err = r.Check(ctx)
 			}
 			if err != nil {
-				return fmt.Errorf("check backup %s: %w", args[0], err)
+				return fmt.Errorf("check backup %s: %w", r.File, err)
 			}
 			return nil
 		}
@@ -59,25 +68,13 @@ works on any machine, without root, and changes nothing.`,
 		if err != nil {
 			return usageError{err}
 		}
-		saved, err := key.open(cmd.Context(), args[0])
-		if err != nil {
-			return fmt.Errorf("restore %s: %w", args[0], err)
+		if err := key.open(ctx, &r); err != nil {
+			return fmt.Errorf("restore %s: %w", r.File, err)
 		}
-		id, err := identity.New(c.Config, false)
-		if err != nil {
+		if err := r.Run(ctx, c.Config, func() error { return agreed(ctx, stdout, yes) }); err != nil {
 			return fmt.Errorf("restore: %w", err)
 		}
-		fmt.Fprintf(stdout, "This machine, %s at %s, becomes the only control machine of cluster %s, as it was at %s (%d records).\nAll its former control machines must be off, or lost.\n",
-			id.Machine.Short(), id.Address, saved.ID, saved.Taken.Local().Format(time.DateTime), len(saved.Records))
-		if err := agreed(cmd.Context(), stdout, yes); err != nil {
-			return fmt.Errorf("restore: %w", err)
-		}
-		if err := restore.Restore(cmd.Context(), c.Config, id, saved); err != nil {
-			return fmt.Errorf("restore: %w", err)
-		}
-		fmt.Fprintf(stdout, "cluster %s is restored here\n  start it:             systemctl enable --now clusterd\n  its other machines:   find this one by themselves, if they are up; nothing is to be done there\n  units not in backup:  clusterctl list-units shows them as unclaimed; clusterctl adopt keeps them\n  destroyed since:      these units start again, and so may stopped ones; destroy or stop them again\n  people revoked since: have access again until a machine that knows of the revocation becomes a control machine; to be sure: clusterctl operator revoke NAME\n", saved.ID)
 		noteMissingUnits(stdout, unitPath)
-		restore.NoteQuota(stderr, c.Config, saved)
 		return nil
 	}
 	return cmd
@@ -130,22 +127,18 @@ type backupKey struct {
 }
 
 // open reads a backup into memory.
-func (k backupKey) open(ctx context.Context, name string) (backup.Cluster, error) {
+func (k backupKey) open(ctx context.Context, r *restore.Request) error {
+	switch {
+	case !r.Repository && (r.BackupID != "" || r.AllowMissingImages):
+		return usageError{errors.New("--backup-id and --allow-missing-images are for a repository; add --repository")}
+	case r.Repository && k.keyFile == "":
+		return usageError{errors.New("a scheduled backup is encrypted for a key; name the private one: --key FILE")}
+	}
 	identities, err := k.identities(ctx)
-	if ctx.Err() != nil {
-		return backup.Cluster{}, ctx.Err()
-	}
 	if err != nil {
-		return backup.Cluster{}, usageError{err}
+		return cmp.Or(ctx.Err(), error(usageError{err}))
 	}
-	return prompt.Interruptible(ctx, func() (backup.Cluster, error) {
-		file, err := os.Open(name)
-		if err != nil {
-			return backup.Cluster{}, err
-		}
-		defer file.Close()
-		return backup.Open(file, identities...)
-	})
+	return r.Open(ctx, identities)
 }
 
 func (k backupKey) identities(ctx context.Context) ([]age.Identity, error) {

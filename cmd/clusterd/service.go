@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/agent/network/reach/trial"
 	"github.com/clusterd/clusterd/agent/service"
 	"github.com/clusterd/clusterd/agent/service/catalog"
+	"github.com/clusterd/clusterd/cmd/clusterd/internal/node"
 )
 
 // serviceCommand is for the package's scripts, doctor and systemd.
@@ -42,6 +43,14 @@ func pathsCommand(stdout io.Writer) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return trial.Serve(cmd.Context(), strings.Join(args, " "), os.Stdin, stdout)
 		},
+	}
+}
+
+// backupJobCommand is what the leader runs in a service, which can write to the repository.
+func backupJobCommand(stdout io.Writer) *cobra.Command {
+	return &cobra.Command{
+		Use: node.BackupVerb, Short: "make a scheduled backup for the daemon", Hidden: true,
+		RunE: func(cmd *cobra.Command, _ []string) error { return node.ServeBackup(cmd.Context(), os.Stdin, stdout) },
 	}
 }
 

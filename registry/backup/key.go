@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 
 	"filippo.io/age"
 	"filippo.io/age/agessh"
@@ -85,4 +86,21 @@ func parseEncryptedAge(file io.Reader, passphrase func() (string, error)) ([]age
 		return nil, err
 	}
 	return age.ParseIdentities(plain)
+}
+
+// ParseRecipients reads public keys. Its error repeats none, which may be a private key by mistake.
+func ParseRecipients(keys ...string) ([]age.Recipient, error) {
+	all := make([]age.Recipient, len(keys))
+	for i, key := range keys {
+		var err error
+		if strings.HasPrefix(key, "ssh-") {
+			all[i], err = agessh.ParseRecipient(key)
+		} else {
+			all[i], err = age.ParseX25519Recipient(key)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("key %d is not a public key (age1..., ssh-ed25519 ..., ssh-rsa ...)", i+1)
+		}
+	}
+	return all, nil
 }

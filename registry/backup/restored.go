@@ -22,6 +22,8 @@ func (c Cluster) Restored(now time.Time) (ops []registry.Op, cluster *registry.C
 				return nil, nil, err
 			}
 			continue
+		case rec.Key == registry.BackupScheduleKey:
+			rec.Value = paused(rec)
 		case rec.Key == registry.LeaderKey, ofAMoment(rec.Key), beingDestroyed(rec):
 			continue
 		}
@@ -33,6 +35,17 @@ func (c Cluster) Restored(now time.Time) (ops []registry.Op, cluster *registry.C
 	cluster.Epoch = registry.NextEpoch(cluster.Epoch, now)
 	cluster.BackupRevision = int64(c.Revision)
 	return append(ops, registry.Op{Key: registry.ClusterKey, Value: registry.Encode(cluster)}), cluster, nil
+}
+
+// paused keeps a restored cluster from writing backups, and from deleting any: the cluster that
+// made them may still run.
+func paused(rec registry.Record) []byte {
+	schedule, err := registry.Decode[registry.BackupSchedule](rec)
+	if err != nil { // no leader follows it
+		return rec.Value
+	}
+	schedule.Paused = true
+	return registry.Encode(schedule)
 }
 
 func ofAMoment(key string) bool {

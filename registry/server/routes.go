@@ -13,6 +13,7 @@ import (
 	"github.com/clusterd/clusterd/registry/receiver"
 	"github.com/clusterd/clusterd/registry/server/admission"
 	"github.com/clusterd/clusterd/registry/server/apply"
+	"github.com/clusterd/clusterd/registry/server/clusterbackups"
 	"github.com/clusterd/clusterd/registry/server/exec"
 	"github.com/clusterd/clusterd/registry/server/fences"
 	"github.com/clusterd/clusterd/registry/server/fleet"
@@ -68,6 +69,7 @@ func (s *Server) routes(c *Control, e, seen *handler.Env, w *handler.Writer) []h
 		drains.Routes(e, remote, s.Ingress.Proxy),
 		certs.Routes(),
 		routes.OnlyIngress(e, certs.ProxyRoutes()...),
+		clusterbackups.Routes(seen, w, c.Authority),
 		exec.Routes(seen, remote, s.Executor),
 		fences.Routes(e),
 		fleet.Routes(seen, w, applier.Apply),

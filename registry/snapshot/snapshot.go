@@ -83,7 +83,7 @@ func WriteAll(w io.Writer, h Header, records iter.Seq[registry.Record]) error {
 // isSecret says whether a record lets somebody in, or holds a secret's value or a key, even if sealed.
 func isSecret(key string) bool {
 	name, ofSecret := strings.CutPrefix(key, registry.SecretsPrefix)
-	return strings.HasPrefix(key, registry.TokensPrefix) || strings.HasPrefix(key, registry.CertificatesPrefix) ||
+	return key == registry.BackupScheduleKey || strings.HasPrefix(key, registry.TokensPrefix) || strings.HasPrefix(key, registry.CertificatesPrefix) ||
 		strings.HasPrefix(key, registry.ReceiversPrefix) || ofSecret && strings.Contains(name, "/")
 }
 

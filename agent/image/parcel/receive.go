@@ -37,27 +37,43 @@ type Receiver struct {
 	Admit func(context.Context, *image.Image) error
 }
 
+// opened is a parcel whose description was read. Its user closes plain.
+type opened struct {
+	plain       *zstd.Decoder
+	layers      *tar.Reader
+	description Description
+	contents    Contents
+}
+
+func open(from io.Reader, digest image.Digest, platform image.Platform) (o opened, err error) {
+	o.plain, err = zstd.NewReader(from, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(windowBytes))
+	if err != nil {
+		return o, err
+	}
+	o.layers = tar.NewReader(o.plain)
+	if _, err = o.layers.Next(); err == nil {
+		err = json.NewDecoder(io.LimitReader(o.layers, DescriptionBytesMax)).Decode(&o.description)
+	}
+	if err != nil {
+		o.plain.Close()
+		return o, fmt.Errorf("read its description: %w", err)
+	}
+	o.description.Digest = digest
+	if o.contents, err = o.description.Read(platform); err != nil {
+		o.plain.Close()
+	}
+	return o, err
+}
+
 // Receive stores the image with ref's digest, under ref's tag if it has one. Its name appears last,
 // so after an error there is no half of an image. Complete layers stay for the next attempt.
 func (r Receiver) Receive(ctx context.Context, ref image.Reference, from io.Reader) error {
-	plain, err := zstd.NewReader(from, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(windowBytes))
+	in, err := open(from, ref.Digest, image.Here())
 	if err != nil {
 		return err
 	}
-	defer plain.Close()
-	in := tar.NewReader(plain)
-	d := Description{}
-	if _, err = in.Next(); err == nil {
-		err = json.NewDecoder(io.LimitReader(in, DescriptionBytesMax)).Decode(&d)
-	}
-	if err != nil {
-		return fmt.Errorf("read its description: %w", err)
-	}
-	d.Digest = ref.Digest
-	c, err := d.Read(image.Here())
-	if err != nil {
-		return err
-	}
+	defer in.plain.Close()
+	d, c := in.description, in.contents
 	session, err := r.Store.Begin(ctx)
 	if err != nil {
 		return err
@@ -72,7 +88,7 @@ func (r Receiver) Receive(ctx context.Context, ref image.Reference, from io.Read
 			return err
 		}
 	}
-	if err := r.layers(ctx, session, in, c.DiffIDs); err != nil {
+	if err := r.layers(ctx, session, in.layers, c.DiffIDs); err != nil {
 		if errors.Is(err, unix.ENOSPC) {
 			session.Undo()
 		}

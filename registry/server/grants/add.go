@@ -129,6 +129,13 @@ func (pl *plan) addSecret(name string) error {
 	case secret.Set != "":
 		return ownedError("secret", name, secret.Set)
 	}
+	schedule, _, err := readGuarded[registry.BackupSchedule](pl, registry.BackupScheduleKey)
+	if err != nil {
+		return err
+	}
+	if schedule.GetSecret() == name {
+		return api.Refused("the secret %s says where the backups of the cluster go, so no deployer may have it; give the set another secret", name)
+	}
 	if err := pl.checkUsers("secret", name, pl.users.secrets[name]); err != nil {
 		return err
 	}

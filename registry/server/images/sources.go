@@ -125,10 +125,19 @@ func (h handlers) checkNeed(r *handler.Request, in api.ImageNeed) error {
 		return err
 	}
 	switch need := images.NeedOf(p, in.Machine, ref); {
+	case backsUp(p, in.Machine, ref):
 	case need == images.NoNeed:
 		return api.Refused("machine %s has no unit with %s, and no order to keep it", p.Called(in.Machine), ref.Familiar())
 	case !sharesFor(p, callerOf(r), need):
 		return api.Refused("machine %s has Peers=no", p.Called(callerOf(r)))
 	}
 	return nil
+}
+
+// backsUp reports whether a machine may need an image for the cluster's scheduled backup.
+func backsUp(p *status.Snapshot, m registry.MachineID, ref run.Image) bool {
+	if _, scheduled := p.View.Get(registry.BackupScheduleKey); !scheduled || m != p.Leader {
+		return false
+	}
+	return slices.ContainsFunc(images.Records(p.View), func(r *images.Record) bool { return r.IsPushed() && images.IsSame(r.Ref, ref) })
 }

@@ -38,7 +38,7 @@ func OfSet(ctx context.Context, client *api.Client, set string, units []api.Unit
 func complete(ctx context.Context, client *api.Client, all []Problem, stale time.Duration) (_, undecided []Problem) {
 	routes, sites := OfRoutes(ctx, client)
 	for _, t := range slices.Concat(routes, OfNetworks(ctx, client), OfImages(ctx, client), new(DataLookup).List(ctx, client, ""),
-		OfReleases(ctx, client, all), OfReceivers(ctx, client)) {
+		OfReleases(ctx, client, all), OfReceivers(ctx, client), OfClusterBackup(ctx, client)) {
 		if t.Bad { // lost data comes first
 			all = slices.Insert(all, 0, t)
 		} else {

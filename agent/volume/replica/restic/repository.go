@@ -28,7 +28,7 @@ var ErrNoRepository = errors.New("no repository found")
 
 // Repository is made by Parse.
 type Repository struct {
-	CacheDir string
+	CacheDir string // empty: no cache
 	values   map[string]string
 }
 
@@ -52,6 +52,10 @@ func (r *Repository) Snapshots(ctx context.Context, volume string) (all []Snapsh
 	if volume != "" {
 		args = append(args, "--tag="+volume)
 	}
+	return r.list(ctx, args)
+}
+
+func (r *Repository) list(ctx context.Context, args []string) (all []Snapshot, err error) {
 	out, err := r.run(ctx, "/", args...)
 	if err != nil {
 		return nil, err
@@ -100,22 +104,17 @@ func (r *Repository) Backup(ctx context.Context, dir, volume string, labels Labe
 		out, err = r.run(ctx, dir, append(args, "--", volume)...)
 		return err
 	})
-	var summary struct {
-		ID string `json:"snapshot_id"`
-	}
-	for line := range bytes.Lines(out) {
-		_ = json.Unmarshal(line, &summary) // other lines don't matter
-	}
-	if failed := new(failure); errors.As(err, &failed) && failed.code == exitIncomplete && summary.ID != "" {
+	id := snapshotID(out)
+	if failed := new(failure); errors.As(err, &failed) && failed.code == exitIncomplete && id != "" {
 		return Snapshot{}, errors.Join(err, r.whenUnlocked(ctx, func() error {
-			_, err := r.run(ctx, "/", "forget", summary.ID) // or it would be restored as the latest
+			_, err := r.run(ctx, "/", "forget", id) // or it would be restored as the latest
 			return err
 		}))
 	}
-	if err == nil && summary.ID == "" {
+	if err == nil && id == "" {
 		err = errors.New("restic named no snapshot")
 	}
-	return Snapshot{ID: summary.ID, Time: labels.Instant, Tags: tags, Parent: parent}, err
+	return Snapshot{ID: id, Time: labels.Instant, Tags: tags, Parent: parent}, err
 }
 
 // Restore writes a snapshot to dir/VOLUME, which must not exist.
@@ -138,6 +137,17 @@ func (r *Repository) restore(ctx context.Context, id, dir string, started func(p
 		}
 		return err
 	})
+}
+
+// snapshotID reads the output of restic backup.
+func snapshotID(out []byte) string {
+	var summary struct {
+		ID string `json:"snapshot_id"`
+	}
+	for line := range bytes.Lines(out) {
+		_ = json.Unmarshal(line, &summary) // other lines don't matter
+	}
+	return summary.ID
 }
 
 // invocation is one run of restic. Only dir and args are needed.
@@ -178,6 +188,9 @@ func (r *Repository) execute(ctx context.Context, in invocation) error {
 		}
 	}
 	cmd := exec.CommandContext(ctx, "nice", append([]string{"-n", "19", program}, in.args...)...)
+	if r.CacheDir == "" {
+		cmd.Args = slices.Insert(cmd.Args, len(cmd.Args)-len(in.args)+1, "--no-cache")
+	}
 	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=/root", "RESTIC_CACHE_DIR=" + r.CacheDir}
 	for name, value := range r.values {
 		cmd.Env = append(cmd.Env, name+"="+value)

@@ -13,7 +13,6 @@ import (
 	"syscall"
 
 	"filippo.io/age"
-	"filippo.io/age/agessh"
 	"github.com/spf13/cobra"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
@@ -28,7 +27,7 @@ import (
 func NewBackup(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "backup FILE|-",
-		Short: "Save a backup of the cluster to an encrypted file",
+		Short: "Save a backup of the cluster to an encrypted file, or schedule backups",
 		Long: `Save everything that is needed to restore the cluster: units with their files and
 history, secrets, machines, and the keys of its certificates. clusterd restore FILE does
 that. Data in volumes is not part of the backup. An existing FILE is overwritten.
@@ -39,18 +38,25 @@ with such lines.
 
 With --check, FILE is read instead: the program clusterd restores it into a scratch directory
 in TMPDIR, and deletes that again. This needs no cluster and no root, and is safe on a control
-machine. Name the private key with --key, unless the backup has a passphrase.`,
+machine. Name the private key with --key, unless the backup has a passphrase.
+
+With --schedule and no FILE, the cluster saves itself and its pushed images in a restic
+repository. Each --schedule replaces all earlier settings. See clusterctl help recovery.`,
 		Example: `  clusterctl backup /backup/monday
   clusterctl backup --to-key ./backup.pub ./monday
   clusterctl backup --check --key ./backup.key ./monday
-  clusterctl backup --to-key "$(cat ~/.ssh/id_ed25519.pub)" - | ssh safe "cat > monday"`,
-		Args: oneFile(),
+  clusterctl backup --to-key "$(cat ~/.ssh/id_ed25519.pub)" - | ssh safe "cat > monday"
+  clusterctl backup --schedule daily --keep daily=14 --to-key ./backup.pub`,
 	}
+	schedule := addScheduleFlags(cmd)
+	cmd.Args = schedule.checkArgs
 	keys := cmd.Flags().StringArray("to-key", nil, "a public key to encrypt the backup for, or a file with several keys")
 	phrase := cmd.Flags().String("passphrase-file", "", "a file whose first line is the passphrase (default: prompt for it)")
 	check := cmd.Flags().Bool("check", false, "check that FILE can be restored, in a scratch directory; --key then names its private key")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		switch {
+		switch mode, _ := schedule.mode(cmd); {
+		case mode != "":
+			return schedule.run(cmd.Context(), p, mode, *keys)
 		case *check && len(*keys) > 0:
 			return cli.UsageError("backup: --to-key is for taking a backup; with --check, name the private key: --key FILE")
 		case *check:
@@ -112,15 +118,11 @@ func recipients(ctx context.Context, p *cli.Program, keys []string, phraseFile s
 	case len(keys) > 0 && phraseFile != "":
 		return nil, cli.UsageError("backup: --to-key and --passphrase-file can't be combined; choose one")
 	case len(keys) > 0:
-		var all []age.Recipient
-		for _, key := range keys {
-			found, err := readRecipients(key)
-			if err != nil {
-				return nil, cli.UsageError("backup: --to-key=%s: %v", key, err)
-			}
-			all = append(all, found...)
+		all, err := publicKeys(keys)
+		if err != nil {
+			return nil, err
 		}
-		return all, nil
+		return backup.ParseRecipients(all...)
 	}
 	phrase, err := passphrase(ctx, p, phraseFile)
 	if err != nil {
@@ -146,10 +148,22 @@ func passphrase(ctx context.Context, p *cli.Program, file string) (string, error
 	return phrase, err
 }
 
+// publicKeys reads the values of --to-key.
+func publicKeys(values []string) (all []string, _ error) {
+	for _, value := range values {
+		found, err := readRecipients(value)
+		if err != nil {
+			return nil, cli.UsageError("backup: --to-key=%s: %v", value, err)
+		}
+		all = append(all, found...)
+	}
+	return all, nil
+}
+
 // readRecipients reads a public key, or a file with one in each line.
-func readRecipients(text string) ([]age.Recipient, error) {
-	if one, err := recipient(text); err == nil {
-		return []age.Recipient{one}, nil
+func readRecipients(text string) ([]string, error) {
+	if _, err := backup.ParseRecipients(text); err == nil {
+		return []string{text}, nil
 	}
 	content, err := smallfile.Read(text)
 	if _, missing := os.Stat(text); err != nil && missing == nil {
@@ -158,28 +172,20 @@ func readRecipients(text string) ([]age.Recipient, error) {
 	if err != nil {
 		return nil, fmt.Errorf("it is neither a public key (age1..., ssh-ed25519 ..., ssh-rsa ...) nor a file of public keys")
 	}
-	var all []age.Recipient
+	var all []string
 	for i, line := range strings.Split(string(bytes.TrimSpace(content)), "\n") {
 		if line = strings.TrimSpace(line); line == "" || strings.HasPrefix(line, "#") {
 			continue
 		}
-		one, err := recipient(line)
-		if err != nil {
+		if _, err := backup.ParseRecipients(line); err != nil {
 			return nil, fmt.Errorf("line %d is not a public key (age1..., ssh-ed25519 ..., ssh-rsa ...)", i+1)
 		}
-		all = append(all, one)
+		all = append(all, line)
 	}
 	if len(all) == 0 {
 		return nil, fmt.Errorf("the file has no public key")
 	}
 	return all, nil
-}
-
-func recipient(text string) (age.Recipient, error) {
-	if strings.HasPrefix(text, "ssh-") {
-		return agessh.ParseRecipient(text)
-	}
-	return age.ParseX25519Recipient(text)
 }
 
 func backUp(ctx context.Context, p *cli.Program, name string, to []age.Recipient) (c backup.Cluster, err error) {

@@ -40,14 +40,14 @@ func NoteQuota(w io.Writer, c config.Config, saved backup.Cluster) {
 	}
 }
 
-// Restore makes this machine the only control machine of the cluster in a backup.
-func Restore(ctx context.Context, c config.Config, id *identity.Identity, saved backup.Cluster) error {
-	return restore(ctx, c.DataDir, member.EtcdConfig(c, id), id, saved, time.Now())
+// Restore makes this machine the only control machine of the cluster in a backup, with added records.
+func Restore(ctx context.Context, c config.Config, id *identity.Identity, saved backup.Cluster, added ...registry.Op) error {
+	return restore(ctx, c.DataDir, member.EtcdConfig(c, id), id, saved, time.Now(), added...)
 }
 
 // restore writes the identity last: until then this machine is in no cluster, and restore
 // can be begun again. etcdConfig is the etcd member of dataDir.
-func restore(ctx context.Context, dataDir string, etcdConfig etcd.MemberConfig, id *identity.Identity, saved backup.Cluster, now time.Time) error {
+func restore(ctx context.Context, dataDir string, etcdConfig etcd.MemberConfig, id *identity.Identity, saved backup.Cluster, now time.Time, added ...registry.Op) error {
 	if slices.ContainsFunc(saved.Records, func(rec registry.Record) bool { return rec.Key == registry.RemovedKey(id.Machine) }) {
 		return fmt.Errorf("machine %s was removed from the cluster in this backup, and could not lead it; restore on another machine, or give this one a new /etc/machine-id", id.Machine.Short())
 	}
@@ -67,6 +67,10 @@ func restore(ctx context.Context, dataDir string, etcdConfig etcd.MemberConfig, 
 	if err != nil {
 		return err
 	}
+	ops = slices.DeleteFunc(ops, func(op registry.Op) bool { // a transaction writes a key once
+		return slices.ContainsFunc(added, func(other registry.Op) bool { return other.Key == op.Key })
+	})
+	ops = slices.Concat(added, ops)
 	id.Members, id.Epoch, id.Gossip = int(cluster.GetMembersWanted()), cluster.GetEpoch(), member.GossipAddresses(slices.Values(saved.Records), func(registry.MachineID) bool { return true })
 	if err := os.RemoveAll(etcdConfig.Dir); err != nil { // of a restore that was cut off
 		return err

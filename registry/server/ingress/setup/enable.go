@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/ingress"
+	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
@@ -21,10 +21,10 @@ type Apply func(*handler.Request, api.Apply) (*api.Applied, error)
 
 type handlers struct {
 	*handler.Env
-	writer *handler.Writer
-	remote *handler.Remote
-	apply  Apply
-	local  ingress.Local
+	writer    *handler.Writer
+	remote    *handler.Remote
+	apply     Apply
+	local     ingress.Local
 	authority *pki.Authority
 }
 

@@ -1,0 +1,88 @@
+package restore
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/backup"
+	"github.com/clusterd/clusterd/unit"
+)
+
+func savedSite() (saved backup.Cluster) {
+	saved.ID, saved.Keys.GossipKey = "production", []byte("production")
+	put := func(key string, value []byte) {
+		if at, has := find(saved, key); !has {
+			saved.Records = slices.Insert(saved.Records, at, registry.Record{Key: key, Value: value})
+		}
+	}
+	launched := func(text string, finished uint64) *registry.Unit {
+		hash := unit.HashOf([]byte(text))
+		put(registry.FileKey(hash), []byte(text))
+		return &registry.Unit{File: string(hash), Target: registry.Target_LAUNCHED, Generation: 1, Finished: finished}
+	}
+	const service, job = "[Service]\nExecStart=/bin/true\n", "[Service]\nType=oneshot\nExecStart=/bin/true\n"
+	for key, m := range map[string]registry.Message{
+		registry.ClusterKey:        &registry.Cluster{Id: "production"},
+		registry.BackupScheduleKey: &registry.BackupSchedule{Secret: "production"},
+		registry.IngressKey:        &registry.Ingress{MachineIds: []string{"a"}, Addresses: []string{"production"}, AcmeDirectory: "production"},
+		"receivers/phone":          &registry.Receiver{Who: "production"},
+		"machines/a":               &registry.Machine{Api: "production", Gossip: "production"},
+		"machines/b":               &registry.Machine{Gate: "production", EtcdPeer: "production"},
+		"units/web.service":        launched(service, 0),
+		"units/vip.service":        launched(service+"[X-Cluster]\nAddress=192.0.2.9/24\n", 0),
+		"units/bill.service":       launched(job, 0),
+		"units/done.service":       launched(job, 1),
+		"units/mail.timer":         launched("[Timer]\nOnCalendar=daily\n", 0),
+		"units/nofile.service":     &registry.Unit{Target: registry.Target_LAUNCHED, Generation: 1},
+		"units/stopped.service":    &registry.Unit{Target: registry.Target_LOADED},
+		"units/gone.service":       &registry.Unit{Target: registry.Target_GONE},
+	} {
+		put(key, registry.Encode(m))
+	}
+	return saved
+}
+
+func TestPlanNamesWhatReturns(t *testing.T) {
+	for want, stopped := range map[string][]string{
+		"{[nofile.service vip.service web.service] [bill.service] [mail.timer]}": nil,
+		"{[nofile.service vip.service web.service] [] []}":                       {"bill", "*.timer"},
+		"{[] [] []}": {"*", "web"},
+	} {
+		saved := savedSite()
+		if err := leaveStopped(saved, stopped); err != nil || fmt.Sprint(returningOf(saved)) != want {
+			t.Errorf("without %q: want %s, got %v, %v", stopped, want, returningOf(saved), err)
+		}
+	}
+	for _, wrong := range []string{"wbe", "[", "gone"} {
+		if leaveStopped(savedSite(), []string{"web", wrong}) == nil {
+			t.Errorf("%q is accepted", wrong)
+		}
+	}
+}
+
+func TestDrillHasNothingThatReachesProduction(t *testing.T) {
+	drill := asDrill(savedSite())
+	for _, rec := range append(drill.Records, registry.Record{Key: "ID", Value: []byte(drill.ID)}, registry.Record{Key: "gossip key", Value: drill.Keys.GossipKey}) {
+		if bytes.Contains(rec.Value, []byte("production")) {
+			t.Errorf("%s is %q", rec.Key, rec.Value)
+		}
+	}
+	if got := fmt.Sprint(returningOf(drill).units); got != "[nofile.service web.service]" {
+		t.Errorf("these units start: %s", got)
+	}
+}
+
+func TestReinstalledMachineDoesNotCountAsLost(t *testing.T) {
+	saved := savedSite()
+	if marks := replaceMachines(saved, "b", time.Now()); len(marks) != 1 || marks[0].Key != registry.AwayKey("a") {
+		t.Errorf("marks: %v", marks)
+	}
+	at, _ := find(saved, registry.IngressKey)
+	if settings, err := registry.Decode[registry.Ingress](saved.Records[at]); !settings.Matches("b", nil) {
+		t.Errorf("the ingress is %v, %v", settings, err)
+	}
+}

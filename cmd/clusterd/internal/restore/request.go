@@ -1,0 +1,225 @@
+package restore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"runtime"
+	"strings"
+	"time"
+
+	"filippo.io/age"
+
+	"github.com/clusterd/clusterd/agent/image/peers"
+	"github.com/clusterd/clusterd/agent/volume/replica/restic"
+	"github.com/clusterd/clusterd/cmd/clusterd/internal/config"
+	"github.com/clusterd/clusterd/cmd/clusterd/internal/identity"
+	"github.com/clusterd/clusterd/cmd/clusterd/internal/offsite"
+	"github.com/clusterd/clusterd/cmd/prompt"
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/backup"
+	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/smallfile"
+	"github.com/clusterd/clusterd/registry/status/phrase"
+)
+
+// Request is what a user asks of clusterd restore. Call Open, and then Check or Run.
+type Request struct {
+	File               string // the backup, or the text of a repository's secret
+	Repository         bool   // File describes a repository
+	BackupID           string // empty: the latest
+	Drill              bool
+	AllowMissingImages bool
+	LeaveStopped       []string // patterns of units
+	Stdout, Stderr     io.Writer
+
+	stored      *offsite.Stored
+	staleSecret string // the schedule's secret, if it differs from File
+}
+
+// Open reads the backup's registry into memory.
+func (r *Request) Open(ctx context.Context, keys []age.Identity) (err error) {
+	r.stored, err = prompt.Interruptible(ctx, func() (*offsite.Stored, error) {
+		if r.Repository {
+			return r.openRepository(ctx, keys)
+		}
+		file, err := os.Open(r.File)
+		if err != nil {
+			return nil, err
+		}
+		defer file.Close()
+		saved, err := backup.Open(file, keys...)
+		return &offsite.Stored{Cluster: saved}, err
+	})
+	if err != nil || len(r.LeaveStopped) == 0 {
+		return err
+	}
+	return leaveStopped(r.stored.Cluster, r.LeaveStopped)
+}
+
+func (r *Request) openRepository(ctx context.Context, keys []age.Identity) (*offsite.Stored, error) {
+	text, err := smallfile.Read(r.File)
+	if err != nil {
+		return nil, err
+	}
+	repo, err := restic.Parse(text)
+	if err != nil {
+		return nil, err
+	}
+	stored, err := offsite.Find(ctx, repo, r.BackupID, keys)
+	if err != nil {
+		return nil, err
+	}
+	if schedule := lookup[registry.BackupSchedule](stored.Cluster, registry.BackupScheduleKey); schedule != nil {
+		if old, err := restic.Parse(secretOf(stored.Cluster, schedule.Secret)); err != nil || !old.IsSame(repo) {
+			r.staleSecret = schedule.Secret
+		}
+	}
+	return stored, nil
+}
+
+// Check reads all of the backup, and changes nothing.
+func (r *Request) Check(ctx context.Context) error {
+	for _, i := range r.stored.Images {
+		if err := r.stored.ReadImage(ctx, i, i.Verify); err != nil {
+			return fmt.Errorf("image %s: %w", i.Name, err)
+		}
+	}
+	if err := Check(ctx, r.stored.Cluster, r.Stdout, r.Stderr); err != nil {
+		return err
+	}
+	r.printContents(r.Stderr, r.stored.Cluster)
+	return nil
+}
+
+func (r *Request) printContents(w io.Writer, saved backup.Cluster) {
+	var images []string
+	for _, i := range r.stored.Images {
+		images = append(images, i.Name)
+	}
+	back := returningOf(saved)
+	printNames(w, "Units that start, even if they were stopped or destroyed since", back.units)
+	printNames(w, "Jobs that run, even if they have finished since", back.jobs)
+	printNames(w, "Timers that start, and may repeat or skip the runs since", back.timers)
+	printNames(w, "Pushed images", images)
+}
+
+func printNames(w io.Writer, heading string, names []string) {
+	if len(names) > 0 {
+		fmt.Fprintf(w, "%s:\n  %s\n", heading, strings.Map(phrase.Printable, strings.Join(names, " ")))
+	}
+}
+
+// Run shows the plan, calls confirm, and makes this machine the cluster's only control machine.
+func (r *Request) Run(ctx context.Context, c config.Config, confirm func() error) error {
+	id, err := identity.New(c, false)
+	if err != nil {
+		return err
+	}
+	alone, err := r.isAlone(ctx, id.Machine)
+	if err != nil {
+		return err
+	}
+	saved := r.stored.Cluster
+	if r.Drill {
+		saved = asDrill(saved)
+	}
+	r.printPlan(saved, id, alone)
+	if err := confirm(); err != nil {
+		return err
+	}
+	images, err := r.loadImages(ctx, func(i offsite.Image, parcel io.Reader) error {
+		return peers.NewTool(c.NsrunPath)(ctx, parcel, nil, "for-clusterd", "receive", i.Name)
+	})
+	if err != nil {
+		return err
+	}
+	added := keepOrders(saved, id.Machine, images)
+	if alone {
+		added = append(added, replaceMachines(saved, id.Machine, time.Now())...)
+	}
+	if err := Restore(ctx, c, id, saved, added...); err != nil {
+		return err
+	}
+	r.printNextSteps(saved, alone)
+	NoteQuota(r.Stderr, c, saved)
+	return nil
+}
+
+// isAlone reports whether the backup's machines count as lost. Otherwise units wait for them.
+func (r *Request) isAlone(ctx context.Context, own registry.MachineID) (bool, error) {
+	if r.Drill || !r.Repository {
+		return r.Drill, nil
+	}
+	alive, err := survivors(ctx, r.stored.Cluster, own)
+	if controls := alive[pki.Control]; len(controls) > 0 {
+		return false, fmt.Errorf("the cluster still has a control machine (%s); to try the backup beside it, add --drill; if it has lost its quorum, run clusterd recover there; to replace it, stop its clusterd", phrase.SomeOf(controls))
+	}
+	return len(alive) == 0, err
+}
+
+func (r *Request) printPlan(saved backup.Cluster, id *identity.Identity, alone bool) {
+	fmt.Fprintf(r.Stdout, "This machine, %s at %s, becomes the only control machine of cluster %s, as it was at %s (%d records).\n",
+		id.Machine.Short(), id.Address, saved.ID, saved.Taken.Local().Format(time.DateTime), len(saved.Records))
+	switch {
+	case r.Drill:
+		fmt.Fprintf(r.Stdout, "It is a drill: a copy of cluster %s, without its machines, receivers, floating addresses, ACME server and schedule of backups. Its units have the real secrets.\n", r.stored.Cluster.ID)
+	case alone:
+		var lost []string
+		for _, m := range under[registry.Machine](saved, registry.MachinesPrefix) {
+			lost = append(lost, m.Hostname)
+		}
+		printNames(r.Stdout, "None of its machines answers. They must be off, or lost, since their units start here", lost)
+	default:
+		fmt.Fprintln(r.Stdout, "All its former control machines must be off, or lost.")
+	}
+	r.printContents(r.Stdout, saved)
+}
+
+// loadImages returns the names of the images that receive has taken.
+func (r *Request) loadImages(ctx context.Context, receive func(offsite.Image, io.Reader) error) (loaded []string, _ error) {
+	for n, i := range r.stored.Images {
+		fmt.Fprintf(r.Stderr, "Restoring image %d of %d\n", n+1, len(r.stored.Images))
+		err := errors.New("it is made for " + i.Architecture)
+		if i.Architecture == runtime.GOARCH {
+			err = r.stored.ReadImage(ctx, i, func(parcel io.Reader) error { return receive(i, parcel) })
+		}
+		switch {
+		case ctx.Err() != nil:
+			return nil, ctx.Err()
+		case err == nil:
+			loaded = append(loaded, i.Name)
+		case r.AllowMissingImages:
+			fmt.Fprintf(r.Stderr, "clusterd: warning: image %s is not restored: %v; push it again\n", i.Name, err)
+		default:
+			return nil, fmt.Errorf("image %s: %w; try again, or go on without it: --allow-missing-images", i.Name, err)
+		}
+	}
+	return loaded, nil
+}
+
+func (r *Request) printNextSteps(saved backup.Cluster, alone bool) {
+	step := func(label, text string) { fmt.Fprintf(r.Stdout, "  %-21s %s\n", label+":", text) }
+	fmt.Fprintf(r.Stdout, "cluster %s is restored here\n", saved.ID)
+	step("start it", "systemctl enable --now clusterd")
+	if r.staleSecret != "" {
+		step("its repository", "had another address or password; first: clusterctl secret set "+r.staleSecret+" "+phrase.ShellWord(r.File))
+	}
+	if alone {
+		step("its volumes", "clusterctl restore --all")
+		step("its lost machines", "clusterctl machine remove NAME")
+		if i := lookup[registry.Ingress](saved, registry.IngressKey); i.GetMetadata() != "" || len(i.GetAddresses()) > 0 {
+			step("its ingress", "has metadata or addresses of the old site; check clusterctl ingress show")
+		}
+	} else {
+		step("its other machines", "find this one by themselves, if they are up; nothing is to be done there")
+		step("units not in backup", "clusterctl list-units shows them as unclaimed; clusterctl adopt keeps them")
+	}
+	if _, scheduled := find(saved, registry.BackupScheduleKey); scheduled {
+		step("its backups", "are paused; unless this is a drill: clusterctl backup --take-over")
+	}
+	step("destroyed since", "these units start again, and so may stopped ones; destroy or stop them again")
+	step("people revoked since", "have access again until a machine that knows of the revocation becomes a control machine; to be sure: clusterctl operator revoke NAME")
+}

@@ -1,0 +1,66 @@
+package clusterbackup
+
+import (
+	"time"
+
+	"github.com/clusterd/clusterd/registry/api"
+)
+
+// Settings say when, where and for whom the cluster is backed up.
+type Settings struct {
+	Calendar string `json:"calendar"`       // as in Backup=
+	Secret   string `json:"secret"`         // as in BackupSecret=
+	Keep     string `json:"keep,omitempty"` // as in BackupKeep=
+	// Keys are public keys. Only admins see them: with the repository's password, they suffice to forge a backup.
+	Keys []string `json:"keys,omitempty"`
+}
+
+// State is the schedule and its last result.
+type State struct {
+	Settings *Settings `json:"settings,omitempty"` // nil: there is no schedule
+	Pending  bool      `json:"pending,omitempty"`  // a backup was asked for, and has not ended
+	Due      time.Time `json:"due,omitzero"`
+	Last     Backup    `json:"last,omitzero"`
+	Problem  Problem   `json:"problem,omitzero"`
+}
+
+// Backup is a complete backup.
+type Backup struct {
+	ID     string    `json:"id"` // of restic's snapshot
+	Time   time.Time `json:"time"`
+	Images int       `json:"images"`
+	Local  bool      `json:"local,omitempty"` // it is on a control machine's own disk
+}
+
+// Problem says why the cluster lacks a recent backup.
+type Problem struct {
+	Kind string `json:"kind"`
+	What string `json:"what"`
+	Next string `json:"next"`
+}
+
+// The kinds of a [Problem].
+const (
+	Paused      = "paused"
+	OlderLeader = "older-leader"
+	Failed      = "failed"
+	Overdue     = "overdue"
+)
+
+// Run asks for a backup now.
+type Run struct {
+	TakeOver      bool `json:"takeOver,omitempty"`      // ends the pause after a restore
+	NewRepository bool `json:"newRepository,omitempty"` // in place of the one that has the earlier backups
+}
+
+// The calls. None waits for a backup.
+var (
+	ShowCall = api.Call[api.None, State]{Method: "GET", Path: "/backup/schedule", Allow: api.ForViewers | api.ForDeployers,
+		Summary: "The schedule of the cluster's backups, and its last result"}
+	SetCall = api.Call[Settings, api.None]{Method: "PUT", Path: "/backup/schedule", Allow: api.ForAdmins, Audit: "backups scheduled",
+		Summary: "Back the cluster up to a repository, now and on a schedule"}
+	EndCall = api.Call[api.None, api.None]{Method: "DELETE", Path: "/backup/schedule", Allow: api.ForAdmins, Audit: "schedule of backups ended",
+		Summary: "End the schedule of the cluster's backups"}
+	RunCall = api.Call[Run, api.None]{Method: "POST", Path: "/backup/schedule/run", Allow: api.ForAdmins, Audit: "backup requested",
+		Summary: "Make the scheduled backup now"}
+)

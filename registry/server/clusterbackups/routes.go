@@ -1,0 +1,164 @@
+package clusterbackups
+
+import (
+	"strings"
+	"time"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/backup"
+	"github.com/clusterd/clusterd/registry/calls/clusterbackup"
+	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/server/handler"
+	"github.com/clusterd/clusterd/registry/server/secrets"
+	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/unit"
+)
+
+const (
+	keysMax = 32
+	// overdueAfter is how long after its time a backup may end.
+	overdueAfter = time.Hour
+	takeOver     = "clusterctl backup --take-over"
+	olderLeader  = "the leader has an older clusterd, which makes no scheduled backups"
+)
+
+type handlers struct {
+	*handler.Env
+	*handler.Writer
+	authority *pki.Authority
+}
+
+// Routes are the calls about the schedule. e is what the caller sees, so a deployer finds none.
+func Routes(e *handler.Env, w *handler.Writer, authority *pki.Authority) []handler.Route {
+	h := handlers{e, w, authority}
+	return []handler.Route{
+		handler.JSON(clusterbackup.ShowCall, h.show),
+		handler.Action(clusterbackup.SetCall, h.set),
+		handler.Action(clusterbackup.EndCall, h.end),
+		handler.Action(clusterbackup.RunCall, h.run),
+	}
+}
+
+func hasOlderLeader(p *status.Snapshot) bool {
+	leader := registry.Lookup[registry.Leader](p.View, registry.LeaderKey)
+	return leader != nil && !leader.Backups
+}
+
+func (h handlers) show(r *handler.Request, _ api.None) (*clusterbackup.State, error) {
+	p, err := h.Recent(r.Context())
+	if err != nil {
+		return nil, err
+	}
+	rec, scheduled := p.View.Get(registry.BackupScheduleKey)
+	if !scheduled {
+		return &clusterbackup.State{}, nil
+	}
+	s, err := registry.Decode[registry.BackupSchedule](rec)
+	if err != nil {
+		return nil, err
+	}
+	state := describe(p, s)
+	if r.Caller.ID.Role == pki.Admin {
+		state.Settings.Keys = s.Recipients
+	}
+	return state, nil
+}
+
+func describe(p *status.Snapshot, s *registry.BackupSchedule) *clusterbackup.State {
+	result := registry.Lookup[registry.BackupResult](p.View, registry.BackupResultKey)
+	state := &clusterbackup.State{Settings: &clusterbackup.Settings{Calendar: s.Calendar, Secret: s.Secret, Keep: s.Keep},
+		Pending: result.GetRequest() != s.Request, Due: time.UnixMilli(result.GetDueUnixMs())}
+	if state.Pending {
+		state.Due = time.UnixMilli(s.RequestedUnixMs)
+	}
+	if result.GetSnapshot() != "" {
+		state.Last = clusterbackup.Backup{ID: result.Snapshot, Time: time.UnixMilli(result.LastUnixMs), Images: int(result.Images), Local: result.Local}
+	}
+	const again = "clusterctl backup --now"
+	switch {
+	case s.Paused:
+		state.Pending, state.Due = false, time.Time{}
+		state.Problem = clusterbackup.Problem{Kind: clusterbackup.Paused, What: "is paused since the cluster was restored", Next: "unless this is a drill: " + takeOver}
+	case hasOlderLeader(p):
+		state.Problem = clusterbackup.Problem{Kind: clusterbackup.OlderLeader, What: "is not made: " + olderLeader, Next: "upgrade the control machines"}
+	case result.GetFailure() != "":
+		state.Problem = clusterbackup.Problem{Kind: clusterbackup.Failed, What: "has failed: " + result.Failure, Next: "correct that; then: " + again}
+	case p.Now.Sub(state.Due) > overdueAfter:
+		state.Problem = clusterbackup.Problem{Kind: clusterbackup.Overdue, What: "is not complete an hour after its time", Next: again}
+	}
+	return state
+}
+
+func check(in clusterbackup.Settings) error {
+	if in.Calendar == "" || !(unit.Backup{Calendar: in.Calendar}).HasValidCalendars() {
+		return api.BadRequest("the schedule %q is not a calendar event of systemd.time(7); write one such as daily", in.Calendar)
+	}
+	if _, err := unit.ParseBackupKeep(in.Keep); err != nil {
+		return api.BadRequest("keep %q: %v", in.Keep, err)
+	}
+	if !unit.IsSecretName(in.Secret) {
+		return api.BadRequest("%q is not the name of a secret; see clusterctl secret list", in.Secret)
+	}
+	if len(in.Keys) == 0 || len(in.Keys) > keysMax {
+		return api.BadRequest("%d public keys; give 1 to %d", len(in.Keys), keysMax)
+	}
+	if _, err := backup.ParseRecipients(in.Keys...); err != nil {
+		return api.BadRequest("%v", err)
+	}
+	return nil
+}
+
+// set leaves a pause as it is: a drill may run the script that has set production up.
+func (h handlers) set(r *handler.Request, in clusterbackup.Settings) error {
+	if err := check(in); err != nil {
+		return err
+	}
+	r.Audit.Add("schedule", in.Calendar, "secret", in.Secret, "keep", in.Keep)
+	return h.request(r, func(s *registry.BackupSchedule) error {
+		s.Calendar, s.Secret, s.Keep, s.Recipients, s.Who = in.Calendar, in.Secret, strings.TrimSpace(in.Keep), in.Keys, r.Caller.ID.Name
+		return nil
+	})
+}
+
+func (h handlers) run(r *handler.Request, in clusterbackup.Run) error {
+	r.Audit.Add("take-over", in.TakeOver, "new-repository", in.NewRepository)
+	return h.request(r, func(s *registry.BackupSchedule) error {
+		if s.Calendar == "" {
+			return api.NotFound("the cluster has no schedule of backups; set one: clusterctl backup --schedule daily --to-key KEY")
+		}
+		if s.Paused && !in.TakeOver {
+			return api.Conflict("backups are paused since the cluster was restored; unless this is a drill: " + takeOver)
+		}
+		s.Paused, s.NewRepository = false, in.NewRepository
+		return nil
+	})
+}
+
+// request changes the schedule, and asks for a backup at once.
+func (h handlers) request(r *handler.Request, change func(*registry.BackupSchedule) error) error {
+	_, err := h.Update(r.Context(), func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
+		if hasOlderLeader(p) {
+			return nil, nil, api.OlderClusterd.Errorf(olderLeader + "; upgrade the control machines")
+		}
+		s := registry.Lookup[registry.BackupSchedule](p.View, registry.BackupScheduleKey)
+		if s == nil {
+			s = &registry.BackupSchedule{}
+		}
+		s.NewRepository = false
+		if err := change(s); err != nil {
+			return nil, nil, err
+		}
+		if _, err := secrets.ForClusterBackup(p.View, h.authority, s.Secret); err != nil {
+			return nil, nil, err
+		}
+		s.Request, s.RequestedUnixMs = s.Request+1, p.Now.UnixMilli()
+		return []registry.Guard{p.View.Unchanged(registry.BackupScheduleKey)}, []registry.Op{{Key: registry.BackupScheduleKey, Value: registry.Encode(s)}}, nil
+	})
+	return err
+}
+
+func (h handlers) end(r *handler.Request, _ api.None) error {
+	_, err := h.Commit(r.Context(), nil, []registry.Op{{Delete: registry.Single(registry.BackupScheduleKey)}, {Delete: registry.Single(registry.BackupResultKey)}})
+	return err
+}

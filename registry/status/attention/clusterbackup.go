@@ -1,0 +1,20 @@
+package attention
+
+import (
+	"context"
+
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/clusterbackup"
+)
+
+// OfClusterBackup asks the cluster whether its scheduled backup is made.
+func OfClusterBackup(ctx context.Context, client *api.Client) []Problem {
+	state, err := clusterbackup.ShowCall.Do(ctx, client, api.None{})
+	if hidesProblems(err) {
+		return []Problem{unknown("cluster backups", err, "clusterctl backup --status")}
+	}
+	if p := state.Problem; p.Kind != "" {
+		return []Problem{{About: "cluster backup", What: p.What, Next: p.Next, Subject: "cluster backup", Kind: p.Kind}}
+	}
+	return nil
+}
