@@ -133,12 +133,17 @@ func (k *planner) callOffRescue(part *registry.OperationPart) {
 	k.putDataset(d)
 }
 
-// forgetLoss acknowledges one of a part's volumes that was given up with a removed machine.
+// forgetLoss acknowledges one of a part's volumes that was given up with a removed machine, or one
+// beside them of which the plan has said that it has no backup.
 func (k *planner) forgetLoss(part *registry.OperationPart) {
+	hasNoBackup := func(volume string) bool {
+		last, hadBackupOrder := k.dataset(part).GetLastBackups()[volume]
+		return hadBackupOrder && last == 0
+	}
 	for m, rec := range registry.Under[registry.MachineID](k.p.View, registry.LossesPrefix) {
 		loss, _ := registry.Decode[registry.Loss](rec) // one that can't be read is not reported either
 		for _, v := range loss.GetVolumes() {
-			if slices.Contains(part.Volumes, v.Name) {
+			if slices.Contains(part.Volumes, v.Name) || hasNoBackup(v.Name) {
 				problem := api.DataProblem{Kind: api.DataLost, Volume: v.Name, From: &api.MachineName{Machine: m}}
 				k.step.Guards, k.step.Ops, _ = k.p.PlanAcknowledgement(problem) // only other kinds can fail
 				return
