@@ -145,6 +145,8 @@ func (p *pass) judge(s *Step, m *Member) progress {
 	switch {
 	case u.Rollout.GetFailed() != "" && u.Rollout.Generation >= u.Release.Generation:
 		return p.failRollout(m)
+	case u.StoppedFor != "" && u.StoppedFor != p.Id: // an operation on its volumes will start it again; a rollback's has the release's ID
+		return working
 	case s.AwaitedJob && m.Want.Target == registry.Target_LAUNCHED:
 		return p.judgeJob(s, m)
 	case m.State == Stranded, m.State == Done && registry.IsFinished(u):

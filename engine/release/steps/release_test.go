@@ -99,6 +99,8 @@ func (r *Release) hear(s *Step, m *Member, word string) {
 	case "halted":
 		m.Record.Target, m.Record.Who, m.Record.ChangedUnixMs = registry.Target_LOADED, "root", now.UnixMilli()
 		m.Record.Generation++
+	case "for":
+		m.Record.StoppedFor = file
 	case "foreign":
 		m.Record = &registry.Unit{File: "x", Target: registry.Target_LAUNCHED, Set: "other"}
 	case "destroyed":
@@ -159,6 +161,9 @@ func TestNext(t *testing.T) {
 		{"until it has succeeded", "forward", "m j1>j2 take done awaited; b v1>v2 after:0", "take b"},
 		{"or its time is over", "forward", "m j1>j2 take late awaited; b v1>v2 after:0", "back: m: it has not finished within 5s (--job-timeout)"},
 		{"or it is stopped", "forward", "m j1>j2 take halted awaited; b v1>v2 after:0", "back: m: root stopped it"},
+		{"but not by a restore, however long", "forward", "m j1>j2 take halted for:op-1 late awaited; b v1>v2 after:0", "wait"},
+		{"a service that a restore has stopped is not passed untried", "first", "a >v1 take halted for:op-1", "wait"},
+		{"a rollback does not wait for itself", "first", "a >v1 take halted for:r", "removing"},
 		{"an unchanged job that fails keeps the rest from changing", "forward", "m j1>j1 again take failed awaited; b v1>v2 after:0", "back: m: it ended"},
 
 		{"a unit stops before its successor is placed", "forward", "a v1> stops; b >v1 after:0", "stop a, reserve b"},

@@ -101,6 +101,9 @@ func foreseeRestore(p *status.Snapshot, a *volumeop.Application, q volumeop.Rest
 		}
 	}
 	a.Notes = append(a.Notes, o.Notes...)
+	if len(a.Stops) == 0 && len(q.Volumes) == 0 {
+		a.Notes = append(a.Notes, "no unit is to run with volume "+o.Volumes()[0]+", so the restore starts none; afterwards, start or apply them")
+	}
 	return operation.CheckFree(p, o)
 }
 

@@ -13,6 +13,9 @@ import (
 
 // downloadAll returns true once each dataset's backups are on the machine that is to serve them.
 func (k *planner) downloadAll() bool {
+	if k.stopWaiting(); len(k.step.Ops) > 0 {
+		return false
+	}
 	for i, part := range k.Parts {
 		d := k.dataset(part)
 		switch {
@@ -104,6 +107,16 @@ func (k *planner) pool(part *registry.OperationPart) {
 // lacksData says that a unit could not start. Its machine may not confirm a stop before it has the data.
 func (k *planner) lacksData(name string) bool {
 	return slices.ContainsFunc(k.Parts, func(part *registry.OperationPart) bool { return slices.Contains(part.Waiting, name) })
+}
+
+// stopWaiting comes before the download, during which a release would give up on a job that waits.
+func (k *planner) stopWaiting() {
+	for _, name := range k.Stop {
+		if u := k.record(name); k.lacksData(name) && u.GetTarget() == registry.Target_LAUNCHED && !k.full() {
+			u.StoppedFor = k.Id
+			k.setTarget(name, u, registry.Target_LOADED)
+		}
+	}
 }
 
 // settleBackups returns true once the restore has left nothing in other records.

@@ -15,10 +15,15 @@ import (
 
 // LostOn names the former holder of a volume of which no machine that answers has a copy; empty: one has.
 func LostOn(p *status.Snapshot, volume string) string {
-	if d := p.Datasets()[volume]; p.LacksCopies(d) {
-		return p.Called(registry.MachineID(d.Holder))
+	d := p.Datasets()[volume]
+	if !p.LacksCopies(d) {
+		return ""
 	}
-	return ""
+	holder := registry.MachineID(d.Holder)
+	if lost := registry.Lookup[registry.Loss](p.View, registry.LossKey(holder)).GetVolumes(); len(lost) > 0 && lost[0].Hostname != "" {
+		return lost[0].Hostname // it was removed
+	}
+	return p.Called(holder)
 }
 
 // Draft fills in the operation that restores some backups, with a part for each dataset.

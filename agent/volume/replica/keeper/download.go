@@ -221,7 +221,7 @@ func (d *dataset) unpackAll(ctx context.Context, l *download) error {
 	for i, b := range l.Backups {
 		repo, err := restic.Parse(l.Secrets[b.Volume])
 		if err == nil {
-			repo.CacheDir, repos[i] = d.backupPath("cache"), repo
+			repo.CacheDir, repo.Urgent, repos[i] = d.backupPath("cache"), true, repo
 			l.Backups[i], err = resolveBackup(ctx, repo, b)
 		}
 		if err != nil {

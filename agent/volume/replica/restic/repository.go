@@ -29,6 +29,7 @@ var ErrNoRepository = errors.New("no repository found")
 // Repository is made by Parse.
 type Repository struct {
 	CacheDir string // empty: no cache
+	Urgent   bool   // restic runs at the normal CPU priority
 	values   map[string]string
 }
 
@@ -187,7 +188,11 @@ func (r *Repository) execute(ctx context.Context, in invocation) error {
 			cancel(fmt.Errorf("restic %s: %w: %s; see restic check", in.args[0], errVanished, file))
 		}
 	}
-	cmd := exec.CommandContext(ctx, "nice", append([]string{"-n", "19", program}, in.args...)...)
+	niceness := "19"
+	if r.Urgent {
+		niceness = "0"
+	}
+	cmd := exec.CommandContext(ctx, "nice", append([]string{"-n", niceness, program}, in.args...)...)
 	if r.CacheDir == "" {
 		cmd.Args = slices.Insert(cmd.Args, len(cmd.Args)-len(in.args)+1, "--no-cache")
 	}
