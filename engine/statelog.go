@@ -133,7 +133,6 @@ func transition(was, now *registry.Observed) (event, reason string) {
 	_, refused, isRefusal := registry.CutRefusal(now.Reason)
 	switch {
 	case now.Gone, registry.IsProgress(now.Reason):
-	case strings.HasPrefix(now.Reason, registry.ReasonHeld), strings.HasPrefix(now.Reason, registry.ReasonChecksBackups):
 	case now.Reason != was.Reason && now.Reason != "":
 		if isRefusal {
 			return registry.EventFailed, refused

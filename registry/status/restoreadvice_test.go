@@ -62,6 +62,7 @@ func TestAdviceAboutBackedUpVolumes(t *testing.T) {
 	}{
 		{"all is well", func(*site) {}, "", ""},
 		{"the holder is dead", func(s *site) { s.dead = true }, restore, "m1 is dead; its last backup is 3 h old"},
+		{"its repository may have died with it", func(s *site) { s.dead, s.report.Backup.Warning = true, "lost with it" }, restore, "UTC); lost with it"},
 		{"outside a set", func(s *site) { s.dead, s.set = true, "" }, "restore: clusterctl restore db", ""},
 		{"it only reboots", func(s *site) { s.dead, s.reboot = true, &registry.Reboot{Phase: registry.RebootPhase_REBOOT_DOWN} }, "", ""},
 		{"it was removed", func(s *site) { elect(s); s.machine, s.report = nil, nil }, restore, "was removed; its last backup is 3 h old"},
