@@ -19,8 +19,10 @@ func UnitStates() []string {
 
 // CountedState is the one of UnitStates that a unit has on a machine.
 func CountedState(s api.UnitState) string {
+	// Other waits, as for a volume, may have no end, and only "failed" raises an alert.
+	endsByItself := strings.HasPrefix(s.Reason, registry.ReasonAwaits) || strings.HasPrefix(s.Reason, registry.Pulling)
 	switch {
-	case registry.IsProgress(s.Reason) && s.Active != "active" && s.Active != "failed":
+	case endsByItself && s.Active != "active" && s.Active != "failed":
 		return "activating"
 	case s.Reason != "" && s.Active != "active":
 		return "failed"
