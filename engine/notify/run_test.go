@@ -106,7 +106,11 @@ func problemsOf(words []string, now time.Time) (all []attention.Problem) {
 			} else if state == "starting" {
 				s.Active, s.Health = "active", state
 			}
-			units = append(units, api.Unit{Name: "web.service", States: []api.UnitState{s}})
+			u := api.Unit{Name: "web.service", States: []api.UnitState{s}}
+			if name == "rolledBack" {
+				u.Rollout = &api.Rollout{Failed: "it ended"}
+			}
+			units = append(units, u)
 		}
 	}
 	return slices.Concat(all, attention.List(machines, units, now), attention.Undecided(units))
@@ -180,6 +184,7 @@ func TestRun(t *testing.T) {
 		{name: "also what came and went between two attempts", steps: "b down; 11m m1=dead; 1m m1=dead m2=dead; 1m m1=dead; b; 6m m1=dead", a: "+1-0 +1-0 +0-1", b: "+1-1"},
 		{name: "a pull is no failure", steps: "4m web=pulling; 1m; 4m web=pulling m1=dead", a: "+1-0"},
 		{name: "one that doesn't end is told", steps: "7m web=pulling; 1m", a: "+1-0 +0-1"},
+		{name: "also after an earlier rollback", steps: "5m rolledBack=active; 7m rolledBack=pulling", a: "+1-0 +1-0"},
 		{name: "a brief warning doesn't join a failure", steps: "30s m1=dead m2=disk80; 5m m1=dead", a: "+1-0"},
 		{name: "one that lasts follows it", steps: "5m m1=dead m2=disk80", a: "+1-0 +1-0"},
 		{name: "a mute outlasts the leader", steps: "mute 1h; 5m m1=dead; elect; 5m m1=dead", a: "+1-0", b: " "},

@@ -61,13 +61,14 @@ func OfUnit(u api.Unit, now time.Time) (Problem, bool) {
 	for _, s := range u.States {
 		host := hostOf(s)
 		restarts = max(restarts, s.Restarts)
-		switch {
+		runsUnhealthy := s.Active == "active" && s.Health == "unhealthy"
+		switch isProgress := registry.IsProgress(s.Reason); {
 		case s.Active == "failed":
 			failed = append(failed, host)
 			t.What = endedWith(s)
-		case registry.IsProgress(s.Reason):
+		case isProgress && !runsUnhealthy:
 			starting, progress = append(starting, host), s.Reason
-		case s.Reason != "":
+		case s.Reason != "" && !isProgress:
 			failed = append(failed, host)
 			t.What = s.Reason
 		case s.Health == "unhealthy":
@@ -105,11 +106,11 @@ func OfUnit(u api.Unit, now time.Time) (Problem, bool) {
 		if restarts > 1 {
 			t.What += fmt.Sprintf(" (%d times so far)", restarts)
 		}
+	case len(starting) > 0:
+		t = inProgress(t, progress, strings.Join(starting, ", "))
 	case u.Rollout != nil && u.Rollout.Failed != "":
 		t.What, t.Next = fmt.Sprintf("version %d was rolled back: %s", u.Rollout.Number, u.Rollout.Failed), "clusterctl history "+name
 		t.Kind = fmt.Sprint("rolled back ", u.Rollout.Number)
-	case len(starting) > 0:
-		t = inProgress(t, progress, strings.Join(starting, ", "))
 	default:
 		return Problem{}, false
 	}

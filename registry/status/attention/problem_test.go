@@ -31,6 +31,7 @@ func TestTroubleOf(t *testing.T) {
 		{"a pull", on(api.UnitState{Reason: "pulling shop: 35MB/58MB"}), "is still starting on m1: pulling shop: 35MB/58MB -> clusterctl status web"},
 		{"a wait for a volume", on(api.UnitState{Reason: "waits for volume rows"}), "is still starting on m1: waits for volume rows -> clusterctl status web"},
 		{"pending", api.Unit{Name: "web.service", Pending: &api.Pending{Text: "no machine fits"}}, "pending: no machine fits -> clusterctl explain web"},
+		{"a pull hides no failure", on(api.UnitState{Active: "active", Health: "unhealthy", Reason: "pulling shop"}), "unhealthy on m1 -> clusterctl journal web"},
 		{"taken back", api.Unit{Name: "web.service", Rollout: &api.Rollout{Failed: "it ended", Number: 4}}, "version 4 was rolled back: it ended -> clusterctl history web"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
