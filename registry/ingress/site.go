@@ -10,6 +10,8 @@ type Site struct {
 	Why string `json:"why,omitempty"`
 	// Lacks are the units that don't serve, sorted by role.
 	Lacks []Lack `json:"lacks,omitempty"`
+	// NoProxy says that the ingress has no machine, or only dead ones.
+	NoProxy bool `json:"noProxy,omitempty"`
 	// DeadProxy is one of the ingress machines, if all of them are dead.
 	DeadProxy api.MachineName `json:"deadProxy,omitzero"`
 }

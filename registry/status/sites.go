@@ -15,25 +15,44 @@ import (
 // instancesJudged is how many instances of a template stand for all in [ingress.Site.Lacks].
 const instancesJudged = 3
 
+// neighboursJudged is the same for the services with data of a set or network.
+const neighboursJudged = 10
+
 // TroubledSites returns the served routes that lack something that their visitors need.
 func (p *Snapshot) TroubledSites(routes []ingress.RouteState) (sites []ingress.Site) {
 	if len(routes) == 0 {
 		return nil
 	}
-	withData, deadProxy := p.servicesWithData(), p.deadProxy()
-	parts, units := make([]map[unit.Name]ingress.Role, len(routes)), map[unit.Name]api.Unit{}
+	neighbours := p.servicesWithData(routes)
+	parts, names := make([]map[unit.Name]ingress.Role, len(routes)), map[unit.Name]ingress.Role{}
 	for i, r := range routes {
-		parts[i] = p.partsOf(r, withData)
-		for name := range parts[i] {
-			units[name] = api.Unit{}
-		}
+		parts[i] = p.partsOf(r)
+		maps.Copy(names, parts[i])
 	}
-	for u := range p.eachNamed(slices.Sorted(maps.Keys(units))) {
+	for _, some := range neighbours {
+		maps.Copy(names, some)
+	}
+	units := map[unit.Name]api.Unit{}
+	for u := range p.eachNamed(slices.Sorted(maps.Keys(names))) {
 		units[u.Name] = u
 	}
+	// Neighbours are judged once for all routes, and never replace a unit that a route depends on.
+	lackingIn := map[application][]ingress.Lack{}
+	for app, some := range neighbours {
+		lacks := p.lacking(some, units)
+		lackingIn[app] = lacks[:min(len(lacks), neighboursJudged)]
+	}
+	deadProxy, noProxy := p.deadProxy()
 	for i, r := range routes {
-		site := ingress.Site{Name: r.Name, Set: r.Set, Why: r.Problem, Lacks: p.lacking(parts[i], units), DeadProxy: deadProxy}
-		if troubled := len(site.Lacks) > 0 || deadProxy.Machine != ""; troubled && !r.Unserved {
+		site := ingress.Site{Name: r.Name, Set: r.Set, Why: r.Problem, Lacks: p.lacking(parts[i], units), NoProxy: noProxy, DeadProxy: deadProxy}
+		for _, app := range applicationsOf(r.Set, p.aboutNow(r.Units[0])) {
+			for _, l := range lackingIn[app] {
+				if _, isDeclared := parts[i][l.Unit.Name]; !isDeclared {
+					site.Lacks = append(site.Lacks, l)
+				}
+			}
+		}
+		if troubled := len(site.Lacks) > 0 || noProxy; troubled && !r.Unserved {
 			sites = append(sites, site)
 		}
 	}
@@ -50,18 +69,23 @@ func applicationsOf(set string, about About) (all []application) {
 	if set != "" {
 		return []application{{set: set}}
 	}
-	for n := range about.Networks {
+	for _, n := range slices.Sorted(maps.Keys(about.Networks)) {
 		all = append(all, application{network: n})
 	}
 	return all
 }
 
-// servicesWithData returns the launched services that have data and no route. Many applications use
-// their database without declaring that.
-func (p *Snapshot) servicesWithData() map[application][]unit.Name {
-	all := map[application][]unit.Name{}
+// servicesWithData returns the launched services that have data and no route, in the applications of
+// some routes. Many applications use their database without declaring that.
+func (p *Snapshot) servicesWithData(routes []ingress.RouteState) map[application]map[unit.Name]ingress.Role {
+	all, sets := map[application]map[unit.Name]ingress.Role{}, map[string]bool{}
+	for _, r := range routes {
+		for _, app := range applicationsOf(r.Set, p.aboutNow(r.Units[0])) {
+			all[app], sets[app.set] = map[unit.Name]ingress.Role{}, true
+		}
+	}
 	for name, u := range p.StoredUnits() {
-		if u.Target != registry.Target_LAUNCHED || u.OneOff {
+		if !sets[u.Set] || u.Target != registry.Target_LAUNCHED || u.OneOff {
 			continue
 		}
 		about := p.Files.About(p.View, unit.Hash(u.File), name)
@@ -69,8 +93,8 @@ func (p *Snapshot) servicesWithData() map[application][]unit.Name {
 			continue
 		}
 		for _, app := range applicationsOf(u.Set, about) {
-			if p.hasOwnData(name) {
-				all[app] = append(all[app], name)
+			if all[app] != nil && p.hasOwnData(name) {
+				all[app][name] = ingress.RoleNeighbour
 			}
 		}
 	}
@@ -87,13 +111,8 @@ func (p *Snapshot) hasOwnData(name unit.Name) bool {
 }
 
 // partsOf returns the units that a route needs. Its own count only while none of them is ready.
-func (p *Snapshot) partsOf(r ingress.RouteState, withData map[application][]unit.Name) map[unit.Name]ingress.Role {
+func (p *Snapshot) partsOf(r ingress.RouteState) map[unit.Name]ingress.Role {
 	parts := map[unit.Name]ingress.Role{unit.IngressAddress: ingress.RoleAddress}
-	for _, app := range applicationsOf(r.Set, p.aboutNow(r.Units[0])) {
-		for _, name := range withData[app] {
-			parts[name] = ingress.RoleNeighbour
-		}
-	}
 	queue, visited := slices.Clone(r.Units), map[unit.Name]bool{}
 	for i := 0; i < len(queue); i++ {
 		name, isOwn := queue[i], i < len(r.Units)
@@ -145,20 +164,24 @@ func (p *Snapshot) lacking(parts map[unit.Name]ingress.Role, units map[unit.Name
 	return lacks
 }
 
-// deadProxy returns one of the ingress machines, if all of them are dead.
-func (p *Snapshot) deadProxy() (dead api.MachineName) {
+// deadProxy returns one of the ingress machines, if all of them are dead. noneAlive is also true if
+// the last one was removed.
+func (p *Snapshot) deadProxy() (dead api.MachineName, noneAlive bool) {
 	settings := registry.Lookup[registry.Ingress](p.View, registry.IngressKey)
+	if settings == nil { // a deployer does not see them
+		return dead, false
+	}
 	for id := range registry.Under[registry.MachineID](p.View, registry.MachinesPrefix) {
 		m := p.Machine(id)
-		if settings == nil || !settings.Selects(id, m.Record, registry.EffectiveMetadata(m.Record, p.settings(id))) {
+		if !settings.Selects(id, m.Record, registry.EffectiveMetadata(m.Record, p.settings(id))) {
 			continue
 		}
 		if m.State != api.StateDead {
-			return api.MachineName{}
+			return api.MachineName{}, false
 		}
 		dead = api.MachineName{Machine: id, Hostname: m.Record.GetHostname()}
 	}
-	return dead
+	return dead, true
 }
 
 // dependenciesIn returns the services that a file needs or starts after, for About.

@@ -14,11 +14,11 @@ import (
 // result is sorted by [Problem.Rank]. undecided are the sites that are stopped or starting.
 func Explain(known []Problem, sites []ingress.Site, now time.Time) (all, undecided []Problem) {
 	all = slices.Clone(known)
-	volumes := slices.DeleteFunc(slices.Clone(known), func(p Problem) bool { return len(p.Users) == 0 })
-	link(all, volumes, sites)
+	index := indexOf(known)
+	link(all, index, sites)
 	var outages []Problem
 	for _, site := range sites {
-		if p, ok := ofSite(site, volumes, now); ok && p.Undecided {
+		if p, ok := ofSite(site, index, now); ok && p.Undecided {
 			undecided = append(undecided, p)
 		} else if ok {
 			outages = append(outages, p)
@@ -30,12 +30,8 @@ func Explain(known []Problem, sites []ingress.Site, now time.Time) (all, undecid
 }
 
 // link sets the causes that only the whole list shows.
-func link(all, volumes []Problem, sites []ingress.Site) {
-	bySubject := map[string]Problem{}
-	for _, p := range all {
-		bySubject[p.Subject] = p
-	}
-	delete(bySubject, "") // an older server sends no subjects
+func link(all []Problem, known problemIndex, sites []ingress.Site) {
+	bySubject := known.bySubject
 	databaseOf := map[unit.Name]string{}
 	for _, site := range sites {
 		database := ""
@@ -57,31 +53,44 @@ func link(all, volumes []Problem, sites []ingress.Site) {
 		if p.Subject != unitSubject(p.Unit) {
 			continue
 		}
-		volume, _ := volumeFault(p.Unit, volumes)
-		p.Cause = cmp.Or(p.Cause, volume.Subject, databaseOf[p.Unit])
-		if machine := bySubject[p.Cause]; machine.Absent && machine.Undecided { // it is back after its reboot
+		p.Cause = cmp.Or(p.Cause, known.volumeFaults[p.Unit].Subject, databaseOf[p.Unit])
+		if bySubject[p.Cause].isReboot() {
 			p.Bad = false
 		}
 	}
 }
 
-// volumeFault returns the problem of a volume that keeps a unit from running. It prefers one that a restore ends.
-func volumeFault(name unit.Name, known []Problem) (fault Problem, found bool) {
+// problemIndex finds the problems that may explain others.
+type problemIndex struct {
+	bySubject map[string]Problem
+	// volumeFaults keep units from running. One that a restore ends is preferred.
+	volumeFaults map[unit.Name]Problem
+}
+
+func indexOf(known []Problem) problemIndex {
+	index := problemIndex{map[string]Problem{}, map[unit.Name]Problem{}}
 	for _, p := range known {
-		isBetter := !found || strings.Contains(p.Next, "clusterctl restore ")
-		if p.Bad && isBetter && slices.Contains(p.Users, name) {
-			fault, found = p, true
+		index.bySubject[p.Subject] = p
+		for _, name := range p.Users {
+			_, found := index.volumeFaults[name]
+			if isBetter := !found || strings.Contains(p.Next, "clusterctl restore "); p.Bad && isBetter {
+				index.volumeFaults[name] = p
+			}
 		}
 	}
-	return fault, found
+	delete(index.bySubject, "") // an older server sends no subjects
+	return index
 }
+
+// isReboot reports whether p is about a machine that is down for an ordered reboot.
+func (p Problem) isReboot() bool { return p.Absent && p.Undecided }
 
 // Rank sorts problems: outages, other failures, warnings, and then work in progress.
 func (p Problem) Rank() int {
 	switch {
 	case p.Undecided:
 		return 3
-	case p.Outage:
+	case p.Outage && p.Bad:
 		return 0
 	case p.Bad:
 		return 1

@@ -19,10 +19,14 @@ const (
 
 // ofSite says what the visitors of a site notice, and why; false if they notice nothing. known are the
 // cluster's other problems. The result is Undecided while the site is stopped, or starts after a change.
-func ofSite(site ingress.Site, known []Problem, now time.Time) (Problem, bool) {
+func ofSite(site ingress.Site, known problemIndex, now time.Time) (Problem, bool) {
 	p := Problem{About: site.Name, Subject: "site " + site.Name, Outage: true}
-	down := func(what, next string) (Problem, bool) {
-		p.What, p.Next, p.Bad, p.Undecided = what, strings.Map(phrase.Printable, next), true, false
+	down := func(state string, fault Problem) (Problem, bool) {
+		p.Bad, p.Undecided = true, false
+		if machine := known.bySubject[fault.Cause]; machine.isReboot() {
+			fault, p.Bad = Problem{What: machine.About + " " + machine.What, Next: machine.Next}, false
+		}
+		p.What, p.Kind, p.Next = state+fault.What, state+fault.Kind, strings.Map(phrase.Printable, fault.Next)
 		return p, true
 	}
 	server := slices.IndexFunc(site.Lacks, func(l ingress.Lack) bool { return l.Role == ingress.RoleServer && isLaunched(l) })
@@ -30,18 +34,17 @@ func ofSite(site ingress.Site, known []Problem, now time.Time) (Problem, bool) {
 		p.Undecided = true
 		return p, true
 	}
-	if m := site.DeadProxy; m.Machine != "" {
-		host := cmp.Or(m.Hostname, m.Machine.Short())
-		return down(isDown+host+" is dead, and no other machine runs the ingress", "bring "+host+" back, or choose other machines; see clusterctl ingress show")
+	if fault, isFault := proxyFault(site); isFault {
+		return down(isDown, fault)
 	}
 	for _, l := range site.Lacks {
 		isOptional := l.Role == ingress.RoleDependency || l.Role == ingress.RoleNeighbour
 		fault, isFault := faultOf(l, known, now)
-		switch p.Kind = fault.Kind; {
+		switch {
 		case isFault && isOptional && site.Why == "":
-			return down(mayBeDown+fault.What, fault.Next)
+			return down(mayBeDown, fault)
 		case isFault:
-			return down(isDown+fault.What, fault.Next)
+			return down(isDown, fault)
 		case isLaunched(l), !isOptional:
 			p.Undecided = true
 		}
@@ -54,22 +57,34 @@ func ofSite(site ingress.Site, known []Problem, now time.Time) (Problem, bool) {
 	if isDeploying := fix == "" || len(u.States) == 0; isDeploying && now.Sub(u.Changed) < progressMax {
 		return p, true
 	}
-	return down(isDown+why, cmp.Or(fix, "clusterctl status "+shortName(u.Name)))
+	return down(isDown, Problem{What: why, Next: cmp.Or(fix, "clusterctl status "+shortName(u.Name))})
+}
+
+// proxyFault says why no machine takes a site's requests; false if one does.
+func proxyFault(site ingress.Site) (Problem, bool) {
+	const choose = "choose other machines; see clusterctl ingress show"
+	m := site.DeadProxy
+	if m.Machine == "" {
+		return Problem{What: "no machine runs the ingress", Next: choose, Kind: "no proxy"}, site.NoProxy
+	}
+	host := cmp.Or(m.Hostname, m.Machine.Short())
+	return Problem{What: host + " is dead, and no other machine runs the ingress", Next: "bring " + host + " back, or " + choose, Cause: machineSubject(m.Machine)}, true
 }
 
 func isLaunched(l ingress.Lack) bool { return l.Unit.Target == api.TargetLaunched }
 
 // faultOf says in What why a unit doesn't serve its site; false if it is only stopped or starting. A
 // database that starts without a recent change counts.
-func faultOf(l ingress.Lack, known []Problem, now time.Time) (Problem, bool) {
+func faultOf(l ingress.Lack, known problemIndex, now time.Time) (Problem, bool) {
 	u := l.Unit
 	own, troubled := OfUnit(u, now)
-	volume, hasVolumeFault := volumeFault(u.Name, known)
+	volume, hasVolumeFault := known.volumeFaults[u.Name]
 	var fault Problem
 	switch at, isStranded := strandedOn(u); {
 	case isStranded:
 		host, name := hostOf(at), shortName(u.Name)
 		fault.What, fault.Next = host+" is dead, and ran "+name, "bring "+host+" back, or see what else helps: clusterctl explain "+name
+		fault.Cause = machineSubject(at.Machine)
 		if hasVolumeFault || isBoundByData(u) {
 			fault.What = host + " is dead, and has its data"
 		}

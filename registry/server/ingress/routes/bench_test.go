@@ -86,3 +86,35 @@ func BenchmarkFirstTable(b *testing.B) {
 		(*edition)(nil).next(p.View, newIndex(p).update(p)).line(0)
 	}
 }
+
+// BenchmarkTroubledSites judges 1,000 healthy routes on 10,000 machines, among 100,000 other units.
+func BenchmarkTroubledSites(b *testing.B) {
+	for _, sets := range []int{1000, 1} {
+		b.Run(fmt.Sprint("sets=", sets), func(b *testing.B) {
+			c := newCluster(b)
+			c.fill(0, 10_000)
+			plain := []byte("[Service]\nExecStart=/bin/job\n")
+			records := ops{{Key: registry.FileKey(unit.HashOf(plain)), Value: plain}}
+			for i := range 1000 {
+				m, set := registry.MachineID(fmt.Sprint("m", i)), fmt.Sprint("set", i%sets)
+				c.write(app{unit.Name(fmt.Sprintf("app%d.service", i)), m, fmt.Sprintf("Route=app%d.test", i), set}.running()...)
+				c.write(app{unit.Name(fmt.Sprintf("db%d.service", i)), m, "[Service]\nStateDirectory=rows\n", set}.running()...)
+			}
+			for i := range 100_000 {
+				record := &registry.Unit{File: string(unit.HashOf(plain)), Target: registry.Target_LAUNCHED, Set: "jobs"}
+				records = append(records, put(registry.UnitKey(unit.Name(fmt.Sprintf("job@%d.service", i))), record))
+			}
+			c.write(records...)
+			p, err := c.snapshot(b.Context())
+			c.must(err)
+			x := newIndex(p)
+			x.update(p)
+			routes := x.describe(p, all)
+			for b.Loop() {
+				if sites := c.see(p.View).TroubledSites(routes); len(sites) > 0 {
+					b.Fatal(sites[0])
+				}
+			}
+		})
+	}
+}

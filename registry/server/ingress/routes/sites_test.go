@@ -49,6 +49,8 @@ func TestSitesThatAreDown(t *testing.T) {
 	web, db := alone.with(alone.keys+after("db.service")), app{"db.service", "b", hasData, "shop"}
 	cache1, cache2 := app{"cache@1.service", "b", "", "shop"}, app{"cache@2.service", "c", "", "shop"}
 	cached := alone.with(alone.keys + after("cache@1.service cache@2.service"))
+	tenant := alone.with(alone.keys + after("db@shop.service"))
+	ownDB, otherDB := app{"db@shop.service", "b", hasData, "shop"}, app{"db@blog.service", "c", hasData, "shop"}
 	failed := func(o *registry.Observed) { o.Active = "failed" }
 	looping := func(o *registry.Observed) { o.Active, o.Sub = "activating", "auto-restart" }
 	pulling := func(o *registry.Observed) { o.Active, o.Reason = "activating", registry.Pulling+"shop: 35MB/58MB" }
@@ -99,6 +101,11 @@ func TestSitesThatAreDown(t *testing.T) {
 		{name: "the database doesn't come up", apps: []app{web, db}, write: ops{db.reported(pulling)}, want: "shop.test is down: db is not ready -> clusterctl status db | db"},
 		{name: "the database is updated", apps: []app{web, db}, deployed: true, write: ops{db.reported(pulling)}, want: "db | shop.test?"},
 		{name: "the site was stopped", apps: []app{web, db}, write: append(stopped(web), db.reported(failed)), want: "db | shop.test?"},
+		{name: "another tenant's database is no replica", write: ops{ownDB.reported(failed)}, apps: []app{tenant, ownDB, otherDB},
+			want: "shop.test is down: db@shop failed on b -> clusterctl journal db@shop | db@shop"},
+		{name: "nor is it missed", write: ops{otherDB.reported(failed)}, apps: []app{tenant, ownDB, otherDB}, want: "db@blog"},
+		{name: "the only ingress machine was removed", apps: []app{alone}, write: ops{put(registry.IngressKey, &registry.Ingress{MachineIds: []string{"gone"}})},
+			want: "shop.test is down: no machine runs the ingress -> choose other machines; see clusterctl ingress show"},
 		{name: "an undeclared tool was stopped", apps: []app{alone, db}, write: stopped(db)},
 		{name: "the only ingress machine is dead", apps: []app{alone}, bIsDead: true, write: ops{put(registry.IngressKey, &registry.Ingress{MachineIds: []string{"b"}})},
 			want: "shop.test is down: b is dead, and no other machine runs the ingress -> bring b back, or choose other machines; see clusterctl ingress show | b"},
