@@ -44,7 +44,9 @@ func TestRepositoryOfTheClusterInADrill(t *testing.T) {
 		r.do([]shown{
 			{machine: "m3", command: "clusterd restore --check --key backup.key --repository backup.env"},
 			{machine: "m3", command: "clusterd restore --yes --drill --leave-stopped mailer --key backup.key --repository backup.env"},
-			{machine: "m3", command: "systemctl start clusterd && clusterctl restore --all --yes"},
+			{machine: "m3", command: "systemctl start clusterd"},
+			{machine: "m3", command: "clusterctl list-machines --fields hostname,state", shows: []string{"m3 alive"}},
+			{machine: "m3", command: "clusterctl restore --all --yes"},
 			{machine: "m3", command: "curl -sSk --connect-to ::localhost https://shop.example.org/", shows: []string{"42 orders"}},
 			{machine: "m3", command: "clusterctl list-units member", shows: []string{"member.service …running…"}},
 			{machine: "m3", command: "! systemctl is-active mailer && ! clusterctl backup --now && ! clusterctl volume backup orders"},

@@ -68,6 +68,7 @@ func (r *Request) openRepository(ctx context.Context, keys []age.Identity) (*off
 	if err != nil {
 		return nil, err
 	}
+	repo.Urgent = true
 	stored, err := offsite.Find(ctx, repo, r.BackupID, keys)
 	if err != nil {
 		return nil, err
