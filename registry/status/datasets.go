@@ -122,17 +122,28 @@ func (p *Snapshot) problemsOf(d Dataset) (found []api.CopyProblem) {
 	add := func(kind string, bad bool, what, next string) {
 		found = append(found, api.CopyProblem{Volume: strings.Join(d.Volumes, ", "), Units: d.UnitNames(), Kind: kind, What: what, Next: next, Bad: bad})
 	}
-	const list = "clusterctl volume list"
 	r := p.replication(d)
 	switch {
 	case d.InElection() && p.OnlyBackupIsLeft(d):
 	case d.InElection():
-		add("holder", true, "has no holder: "+r.Waits, list)
+		why, next, _ := strings.Cut(r.Waits, "; ")
+		add("holder", true, "has no holder: "+why, cmp.Or(next, "wait for its machines; see clusterctl volume list"))
 	case d.Waits != "" && d.Removed:
-		add("removal", false, "is not gone yet: "+d.Waits, "bring that machine back, or remove it: clusterctl machine remove")
+		add("removal", false, "is not gone yet: "+d.Waits, p.finishRemoval(d))
 	case d.Waits != "":
 		add("standbys", false, "lacks a standby: "+d.Waits, "add a machine that has btrfs-progs and fits its units, or lower Copies=")
 	}
 	found = append(found, p.memberProblems(d, r.Standbys)...)
 	return found
+}
+
+// finishRemoval says what to do about the machine that a dataset's removal waits for.
+func (p *Snapshot) finishRemoval(d Dataset) string {
+	for _, id := range d.Machines() {
+		m := registry.MachineID(id)
+		if isAwaited := slices.Contains(strings.Fields(d.Waits), p.Called(m)); isAwaited && !p.Machine(m).Reachable() {
+			return "bring that machine back, or remove it: clusterctl machine remove " + p.Called(m)
+		}
+	}
+	return "if this lasts, see journalctl -u clusterd-copies on that machine"
 }

@@ -30,7 +30,7 @@ func (p *Snapshot) spaceProblems(d Dataset) (found []api.CopyProblem) {
 	case record != nil && record.Facts[registry.FactLimits] == "":
 		add("limit", false, "is not limited on "+p.Called(holder)+": its clusterd doesn't know DataMax=", "upgrade that machine")
 	case report.GetLimitProblem() != "":
-		add("limit", true, "is not limited on "+p.Called(holder)+": "+report.LimitProblem, "clusterctl volume move "+d.Volumes[0]+" MACHINE")
+		add("limit", true, "is not limited on "+p.Called(holder)+": "+report.LimitProblem, "choose a machine whose pool has quotas: clusterctl volume move "+d.Volumes[0]+" MACHINE")
 	case report.GetAtLimit():
 		add("limit", true, "is at the limit of "+phrase.Size(uint64(d.DataMaxBytes))+", beyond which the writes of "+phrase.FirstOf(d.writers(), phrase.NamesMax)+" fail",
 			"delete files in it, or raise DataMax=")

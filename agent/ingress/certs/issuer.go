@@ -102,7 +102,7 @@ func failureOf(err error, directory string, now time.Time) ingress.Outcome {
 		}
 		o.Problem = "the order did not finish: " + cause.Error()
 		if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
-			o.Problem += "; name the ACME server's root with clusterctl ingress enable --acme-root"
+			o.Problem += "; name the ACME server's root with clusterctl ingress enable --acme-root FILE"
 		}
 		return o
 	}

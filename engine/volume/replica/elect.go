@@ -137,6 +137,7 @@ func (k *decider) doubt(best string) string {
 func (k *decider) obstacle(best, absent string) string {
 	holder, gone := k.machine(k.d.Holder), k.machine(absent)
 	recovering := k.d.Phase == registry.DatasetPhase_DATASET_RECOVERING
+	restore := "restore the backup: see clusterctl restore --help"
 	promote := "clusterctl volume promote " + k.d.Volumes[0]
 	switch {
 	case recovering && !k.d.AcceptLoss && k.doubt(best) != "":
@@ -144,14 +145,14 @@ func (k *decider) obstacle(best, absent string) string {
 	case !recovering && k.torn(best) != "":
 		return k.torn(best)
 	case best == "" && absent != "" && k.d.LastBackup() != 0:
-		return "no reachable machine has a complete copy; bring " + gone.Name + " back, or restore the backup: see clusterctl status"
+		return "no reachable machine has a complete copy; bring " + gone.Name + " back, or " + restore
 	case best == "" && absent != "":
 		return "no reachable machine has a complete copy; " + gone.Name + " must return"
 	case best == "" && k.newestDropped() != "":
 		last := k.newestDropped()
 		return fmt.Sprintf("only %s has a copy, from when it was a standby; if the pool of %s can't be brought back, accept that %s: %s", k.machine(last).Name, holder.Name, k.describeLoss(last), promote)
 	case best == "" && k.d.LastBackup() != 0 && !k.d.AcceptLoss:
-		return "no machine has a copy; restore the backup: see clusterctl status"
+		return "no machine has a copy; " + restore
 	case best == "" && k.d.Started && !k.d.AcceptLoss:
 		return "no machine has a copy; if the pool of " + holder.Name + " can't be brought back, begin with empty volumes: " + promote
 	case best == "":

@@ -365,7 +365,11 @@ func (c *changeSet) contents(view registry.View, opsMax int) [][]registry.Op {
 		}
 		put[change.File] = true
 		_, known := view.Get(registry.FileKey(change.File))
-		for _, h := range bundle.Stored(c.Files[change.File]) {
+		files := bundle.Stored(c.Files[change.File])
+		if !known && registry.Lookup[registry.Unit](view, registry.UnitKey(change.Name)).GetFile() == string(change.File) {
+			files, put[change.File] = append(files, change.File), false // the text itself is lost, and its unit may need no write
+		}
+		for _, h := range files {
 			content, came := c.Files[h]
 			if _, stored := view.Get(registry.FileKey(h)); !came || put[h] || known && stored {
 				continue

@@ -47,7 +47,7 @@ func complete(ctx context.Context, client *api.Client, all []Problem, stale time
 	}
 	if stale > 0 {
 		all = slices.Insert(all, 0, Problem{About: "the registry", What: "doesn't answer, so this information may be out of date", Bad: true,
-			Next: "clusterctl doctor shows what is wrong with the control machines; if most are permanently lost: clusterd recover --help"})
+			Next: "check the control machines: clusterctl doctor; if most are permanently lost: clusterd recover --help"})
 	}
 	return Explain(all, sites, time.Now())
 }

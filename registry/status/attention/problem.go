@@ -84,7 +84,7 @@ func OfUnit(u api.Unit, now time.Time) (Problem, bool) {
 	}
 	switch {
 	case u.Broken != "":
-		t.What, t.Next, t.Bad = "its record can't be read: "+u.Broken, "clusterctl cat "+name, true
+		t.What, t.Next, t.Bad = "its record can't be read: "+u.Broken, "replace it with its unit file: clusterctl submit --replace FILE", true
 		t.Kind = "broken"
 	case u.Pending != nil:
 		t.What, t.Next, t.Bad = "pending: "+u.Pending.Text, "clusterctl explain "+name, len(u.States) == 0
@@ -125,7 +125,7 @@ func inProgress(t Problem, reason, on string) Problem {
 		t.Next, t.Cause = "clusterctl status "+awaited, unitSubject(unit.Name(awaited))
 		return t
 	}
-	t.What, t.Next = "is still starting on "+on+": "+reason, "clusterctl status "+t.About
+	t.What, t.Next = "is still starting on "+on+": "+reason, "wait for it; see clusterctl status "+t.About
 	t.Kind, t.Patience = "starting", progressMax
 	return t
 }
@@ -179,7 +179,7 @@ func OfOldSecrets(u api.Unit) (Problem, bool) {
 		t.What = "has old revisions of the secrets " + phrase.SomeOf(u.OldSecrets)
 	}
 	if u.Set != "" {
-		t.Next = "apply the directory of the set " + u.Set + " again: clusterctl apply DIRECTORY"
+		t.Next = "apply its set again: clusterctl apply --set " + phrase.ShellWord(u.Set) + " DIRECTORY"
 	}
 	return t, true
 }
@@ -220,6 +220,8 @@ func OfMachine(m api.Machine) (Problem, bool) {
 		t.What, t.Next, t.Undecided = "is down for its reboot", "wait for it; see clusterctl events "+name, true
 	case m.State == api.StateDead:
 		t.Next, t.Bad = "bring it back, or if it is permanently gone: clusterctl machine remove "+name, true
+	case m.State == api.StateAway && m.Drain:
+		t.Next = "start clusterd there; then, to place units there again: clusterctl machine restore " + name
 	case m.State == api.StateAway:
 		t.Next = "start clusterd there, or move its units away: clusterctl machine drain " + name
 	case m.MemberFault != "":
@@ -233,7 +235,9 @@ func OfMachine(m api.Machine) (Problem, bool) {
 		if t.Kind = "disk"; m.DiskPercent >= diskNearlyFull {
 			t.Kind = "disk nearly full"
 		}
-	case m.State == api.StateAlive && m.Why == "" && !m.Damaged:
+	case m.Damaged:
+		t.Next = "clusterctl machine restore " + name
+	case m.State == api.StateAlive && m.Why == "":
 		return Problem{}, false
 	}
 	return t, true
@@ -317,7 +321,8 @@ func OfData(p api.DataProblem) Problem {
 	case p.Kind == api.DataDuplicate:
 		return Problem{About: "volume " + p.Volume, Subject: t.Subject,
 			What: fmt.Sprintf("exists on %d machines (%s), each with its own data; it is named by %s", len(on), phrase.SomeOf(on), phrase.SomeOf(units)),
-			Next: "compare them in clusterctl volume list, and remove all but one with clusterctl volume rm; or keep all: " + acknowledge}
+			Next: "compare them in clusterctl volume list, and remove all but one with clusterctl volume rm " + phrase.ShellWord(p.Volume) +
+				" --machine MACHINE; or keep all: " + acknowledge}
 	case p.Kind == api.DataLeftBehind:
 		t.What = fmt.Sprintf("started with an empty %s on %s: its data stayed on %s", p.Volume, on[0], from)
 		t.Next = "copy the data, or send the unit back with MachineID=" + from + "; then: " + acknowledge

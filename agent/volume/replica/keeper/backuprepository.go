@@ -104,8 +104,8 @@ func checkSeries(volume string, own restic.Labels, latest restic.Snapshot, in ap
 	}
 	switch supersedes := in.Supersede && volume == in.Volume; {
 	case otherVolume && !supersedes:
-		return fmt.Errorf("the repository has backups of another volume named %s, which this one would hide; "+
-			"restore them: clusterctl volume restore %[1]s --from-backup --replace --stop; or keep the present data: %s --supersede", volume, command)
+		return &refusedBackup{"the repository has backups of another volume named " + volume + ", which this one would hide; restore them",
+			fmt.Sprintf("clusterctl volume restore %s --from-backup --replace --stop; or keep the present data: %s --supersede", volume, command)}
 	case otherCluster && !in.TakeOver:
 		if otherVolume {
 			command += " --supersede"

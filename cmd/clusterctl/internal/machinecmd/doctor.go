@@ -177,6 +177,11 @@ func checkAll(ctx context.Context, client *api.Client, args []string) ([]checkRe
 	var looking sync.WaitGroup
 	slots := make(chan struct{}, checksAtOnce)
 	for i, m := range chosen {
+		if list.Stale > 0 && m.Member && m.State != api.StateAlive { // no machine can be removed without a quorum
+			found[i] = []checkResult{{output.MachineName(m), doctor.Finding{About: "machine", Grade: doctor.Bad, Is: m.State,
+				Fix: "bring it back; if most control machines are permanently lost: clusterd recover --help"}}}
+			continue
+		}
 		slots <- struct{}{}
 		looking.Go(func() {
 			found[i] = checkOne(ctx, client, m, toReach(m, list.Machines))

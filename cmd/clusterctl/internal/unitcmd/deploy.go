@@ -243,7 +243,7 @@ func change(ctx context.Context, p *cli.Program, client *api.Client, verb string
 	case len(d.Unbundled) > 0: // that alone gives it a different text
 		return change, unitfile.Check(d, flags.allowUnknown)
 	case (inRegistry || fromTemplate) && source.Hash == hash:
-		if inRegistry && current.Hash == hash && (flags.allowUnknown || len(d.Contents) > 0) {
+		if inRegistry && current.Hash == hash && (flags.allowUnknown || len(d.Contents) > 0 || current.Broken != "") {
 			change.File = hash // unknown keys may be allowed from now on; the files that come with it may have been lost
 		}
 		return change, nil // the same text

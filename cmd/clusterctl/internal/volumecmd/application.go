@@ -38,6 +38,7 @@ func NewRestore(p *cli.Program) *cobra.Command {
 		Use:   "restore {--set SET [--from SET] | UNIT... | --all}",
 		Short: "Restore applications' data from their backups",
 		Long: `Give all volumes of a set, or of some units, the content of their backups. It shows its plan, and asks.
+The units must be loaded, and have Backup=.
 
 The backups are downloaded first, so a failure replaces nothing. Then the units that use the volumes
 stop, the present state is kept as a snapshot, and they start again. If their machine is dead, they

@@ -2,6 +2,7 @@ package volumecmd
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -76,6 +77,8 @@ func describeStandbys(v api.Volume) string {
 	}), ", ")
 }
 
+var errNotReplicated = errors.New("is no longer replicated")
+
 // awaitVolume polls a replicated volume until done says so, or returns an error.
 func awaitVolume(ctx context.Context, client *api.Client, verb, name string, done func(api.Volume) (bool, error)) error {
 	for {
@@ -88,7 +91,7 @@ func awaitVolume(ctx context.Context, client *api.Client, verb, name string, don
 			return err
 		}
 		if !isReplicated(v) {
-			return cli.Failure(api.ExitFailed, "%s: %s is no longer replicated", verb, name)
+			return fmt.Errorf("%s: %s %w", verb, name, errNotReplicated)
 		}
 		if ended, err := done(v); ended || err != nil {
 			return err
@@ -167,7 +170,7 @@ func awaitPromotion(ctx context.Context, p *cli.Program, client *api.Client, was
 		return false, cli.Failure(api.ExitFailed, "%s: %s still has no holder: %s", verb, v.Name, v.Replication.Waits)
 	})
 	switch {
-	case api.ExitCode(err) == api.ExitUnknown: // no copy was left, so its record has gone
+	case api.ExitCode(err) == api.ExitUnknown, errors.Is(err, errNotReplicated): // no copy was left, so its record has gone
 		fmt.Fprintf(p.Stdout, "Volume %s is given up, and its units get a new one\n", was.Name)
 	case err != nil:
 		return err

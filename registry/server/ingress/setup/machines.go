@@ -77,16 +77,22 @@ func (a answer) problem(host string) string {
 	switch {
 	case a.err != nil:
 		return fmt.Sprintf("it gave no answer: %v; see clusterctl status %s", a.err, host)
-	case len(a.Taken) > 0:
-		return fmt.Sprintf("another program listens on port %d; stop it: ss -ltnp names it", a.Taken[0])
-	case a.Status == nil:
-		return "its proxy does not answer; see clusterctl shell " + host + " journalctl -u 'clusterd-ingress*'"
+	case len(a.Taken) > 0, a.Status == nil:
+		return a.whyDown(host)
 	case a.Status.Revision == 0:
 		return "its proxy has no routes yet; if that lasts, see clusterctl doctor"
 	case a.Status.Silent > ingress.SilenceMax:
 		return "its proxy hears no control machine, and serves the routes that it last knew; see clusterctl doctor"
 	}
 	return ""
+}
+
+// whyDown says why no proxy has the ports.
+func (a answer) whyDown(host string) string {
+	if len(a.Taken) > 0 {
+		return fmt.Sprintf("another program listens on port %d; stop it: ss -ltnp names it", a.Taken[0])
+	}
+	return "its proxy does not answer; see clusterctl shell " + host + " journalctl -u 'clusterd-ingress*'"
 }
 
 // ask asks machines about their proxies, side by side.
