@@ -18,11 +18,11 @@ func (c *cluster) awaitAdvice(words, commands string) {
 }
 
 // tryAdvice runs the commands that status advises, as printed, and confirms their questions. It
-// returns the result of the first that fails, or of the last.
-func (c *cluster) tryAdvice(words, commands string) (r result) {
+// returns the result of the first that fails, or of the last. fill has pairs of a placeholder and its value.
+func (c *cluster) tryAdvice(words, commands string, fill ...string) (r result) {
 	c.Helper()
 	c.awaitAdvice(words, commands)
-	for _, args := range nextstep.Commands(commands) {
+	for _, args := range nextstep.Commands(strings.NewReplacer(fill...).Replace(commands)) {
 		if r = c.try(args...); r.code != 0 && nextstep.Asks(r.stderr) {
 			r = c.try(append(args, "--yes")...)
 		}
@@ -34,9 +34,9 @@ func (c *cluster) tryAdvice(words, commands string) (r result) {
 }
 
 // adviceEnds checks that the advised commands succeed, and end the problem. It returns the last one's output.
-func (c *cluster) adviceEnds(words, commands string) string {
+func (c *cluster) adviceEnds(words, commands string, fill ...string) string {
 	c.Helper()
-	r := c.tryAdvice(words, commands)
+	r := c.tryAdvice(words, commands, fill...)
 	if r.code != 0 {
 		c.Fatalf("%s: %v", commands, r)
 	}
@@ -49,9 +49,9 @@ func (c *cluster) adviceEnds(words, commands string) string {
 }
 
 // adviceShows checks that the advised command names the cause, or the step after it.
-func (c *cluster) adviceShows(words, commands, want string) {
+func (c *cluster) adviceShows(words, commands, want string, fill ...string) {
 	c.Helper()
-	if r := c.tryAdvice(words, commands); !strings.Contains(r.stdout+r.stderr, want) {
+	if r := c.tryAdvice(words, commands, fill...); !strings.Contains(r.stdout+r.stderr, want) {
 		c.Fatalf("%s: want it to say %q, got %v", commands, want, r)
 	}
 }

@@ -21,13 +21,7 @@ func TestTheDiskOfAControlMachineIsFull(t *testing.T) {
 	c.keepsUnits("while the disk of a control machine is full", where, func() {
 		c.must(full, "fallocate", "--length", "650M", "/var/lib/ballast")
 		c.awaitState(full, "alive (disk 8")
-		if err := c.lab.Fill(full); err != nil {
-			t.Fatal(err)
-		}
-		for i := range 8 { // which etcd has to write down everywhere
-			text := "[Service]\nExecStart=/bin/true\n" + strings.Repeat(fmt.Sprintf("# %0100d\n", i), 2000)
-			c.ctl("submit", c.file(fmt.Sprintf("large-%d.service", i), text))
-		}
+		c.fillDiskOfMember(full)
 		c.awaitState(full, "alive (etcd: disk full)")
 		if said, _ := c.on(full, "clusterctl", "doctor", "--here"); !strings.Contains(said, "member is down: disk full") {
 			t.Errorf("doctor says:\n%s", said)
@@ -53,6 +47,16 @@ func TestTheDiskOfAControlMachineIsFull(t *testing.T) {
 	c.controls("m1", "m2", "m3")
 	if left := c.must(full, "find", "/var/lib/clusterd", "-name", "*.broken", "-o", "-name", "etcd.removed"); left != "" {
 		t.Errorf("left over: %s", left)
+	}
+}
+
+func (c *cluster) fillDiskOfMember(machine string) {
+	if err := c.lab.Fill(machine); err != nil {
+		c.Fatal(err)
+	}
+	for i := range 8 { // which etcd has to write down everywhere
+		text := "[Service]\nExecStart=/bin/true\n" + strings.Repeat(fmt.Sprintf("# %0100d\n", i), 2000)
+		c.ctl("submit", c.file(fmt.Sprintf("large-%d.service", i), text))
 	}
 }
 

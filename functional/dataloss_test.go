@@ -67,7 +67,7 @@ func TestDataIsNeverLeftInSilence(t *testing.T) {
 		})
 	}
 	shows("started with an empty /var/lib/uploads", "its data stayed on m4")
-	c.ctl("volume", "acknowledge", "/var/lib/uploads/")
+	c.adviceEnds("started with an empty", "clusterctl volume acknowledge /var/lib/uploads")
 	if plan := c.ctl("machine", "remove", "--dry-run", "m4"); !strings.Contains(plan, "would be lost") || !strings.Contains(plan, "Unit pg.service would move from m4") {
 		t.Errorf("the dry run says:\n%s", plan)
 	}
@@ -76,6 +76,7 @@ func TestDataIsNeverLeftInSilence(t *testing.T) {
 		t.Errorf("the units of one volume are on two machines: %v", on)
 	}
 	shows("started empty on", "volume books", "was lost when m4 was removed")
+	c.refused(4, []string{"nothing to acknowledge about /var/lib/uploads;"}, "volume", "acknowledge", "/var/lib/uploads/")
 	c.refused(4, []string{"nothing to acknowledge about other"}, "volume", "acknowledge", "other")
 	c.ctl("volume", "acknowledge", "books")
 	if left := c.ctl("volume", "problems"); left != "" {
