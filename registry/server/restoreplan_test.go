@@ -131,6 +131,16 @@ func TestRestoreGivesUpOnlyADeadHolder(t *testing.T) {
 	refused("since the plan", volumeop.Request{Backups: plan.Applications[0].Backups, Backup: replace})
 }
 
+func TestRestoreWarnsOfDataThatIsNotLost(t *testing.T) {
+	r, shop := newRestoreRig(t, "running"), volumeop.RestoreQuery{Set: "shop"}
+	r.wantRestorePlan(r.client, shop, "exit 0 <nil> []")
+	order := &registry.BackupOrder{Secret: "right"}
+	r.put(registry.DatasetKey("rows"), &registry.Dataset{Volumes: []string{"rows"}, Users: []string{"db.service"}, Holder: string(machineB), Backup: order})
+	r.put(registry.DatasetKey("wal"), &registry.Dataset{Volumes: []string{"wal"}, Users: []string{"log.service"}, Holder: string(machineC), Standbys: []string{string(machineB)}, Backup: order})
+	r.has("log.service", "running", "[Container]\nImage=busybox\nVolume=wal:/wal\n")
+	r.wantRestorePlan(r.client, shop, "the data of rows is not lost", "clusterctl restore log.service]")
+}
+
 func TestOlderHolderRestoresEachVolumeByItself(t *testing.T) {
 	r := newRestoreRig(t, "finished")
 	_, err := volumeop.BeginCall.At("op-1").Do(r.ctx, r.client, volumeop.Request{Volumes: []string{"rows", "wal"}, Backup: &api.BackupRestore{}})

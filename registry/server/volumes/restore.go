@@ -46,6 +46,7 @@ func (h handlers) planRestore(r *handler.Request, in volumeop.RestoreQuery) (*vo
 		}
 		plan.Applications = append(plan.Applications, out)
 	}
+	plan.Notes = append(plan.Notes, restoreplan.IntactNotes(p, plan.Applications)...)
 	return plan, nil
 }
 

@@ -49,6 +49,7 @@ func Choose(a Application, at time.Time, list func(Volume) ([]backuplist.Backup,
 		notes = append(notes, cutToCommonInstant(together)...)
 		for _, s := range together {
 			b := s.last()
+			notes = append(notes, s.emptyNotes()...)
 			chosen = append(chosen, volumeop.Backup{Volume: s.Name, Of: s.Of, ID: b.ID, Time: b.Instant, Bytes: b.Bytes, Tags: b.Tags, LatestTags: s.latest.Tags})
 		}
 	}
@@ -56,6 +57,16 @@ func Choose(a Application, at time.Time, list func(Volume) ([]backuplist.Backup,
 }
 
 func (s series) last() backuplist.Backup { return s.backups[len(s.backups)-1] }
+
+// emptyNotes warn of a backup that was made after all files were deleted.
+func (s series) emptyNotes() []string {
+	isEmpty := func(b backuplist.Backup) bool { return slices.Contains(b.Tags, "size=0") }
+	filled := slices.DeleteFunc(slices.Clone(s.backups), isEmpty)
+	if !isEmpty(s.last()) || len(filled) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("this backup of %s has no files; the last one with files is of %s, and --at chooses it", s.Of, when(filled[len(filled)-1].Instant))}
+}
 
 func noBackup(v Volume) error {
 	return api.NotFound("the repository has no backup of volume %s; check the secret %s", v.Of, v.Secret())
@@ -95,12 +106,28 @@ func cutAfter(together []series, at time.Time) error {
 	return nil
 }
 
+// droppedMax is the longest run of a volume's backups that is passed over for a common instant. A
+// volume whose backups have ended must not take the others back by months.
+const droppedMax = 24 * time.Hour
+
 // cutToCommonInstant drops the backups after the last instant that all volumes have, if there is one.
 func cutToCommonInstant(together []series) (notes []string) {
+	var names []string
+	for _, s := range together {
+		names = append(names, s.Of)
+	}
+	mismatch := "the volumes " + strings.Join(names, ", ") + " have no backups of one instant"
 	for _, candidate := range slices.Backward(together[0].backups) {
 		isThen := func(b backuplist.Backup) bool { return b.Instant.Equal(candidate.Instant) }
 		if slices.ContainsFunc(together, func(s series) bool { return !slices.ContainsFunc(s.backups, isThen) }) {
 			continue
+		}
+		dropsTooMuch := func(s series) bool {
+			later := s.backups[slices.IndexFunc(s.backups, isThen)+1:]
+			return len(later) > 0 && s.last().Instant.Sub(later[0].Instant) > droppedMax
+		}
+		if slices.ContainsFunc(together, dropsTooMuch) {
+			return []string{mismatch + " since " + when(candidate.Instant) + ", so their data may not match; --at chooses that instant"}
 		}
 		for i, s := range together {
 			if !isThen(s.last()) {
@@ -110,9 +137,5 @@ func cutToCommonInstant(together []series) (notes []string) {
 		}
 		return notes
 	}
-	var names []string
-	for _, s := range together {
-		names = append(names, s.Of)
-	}
-	return []string{"the volumes " + strings.Join(names, ", ") + " have no backups of one instant, so their data may not match"}
+	return []string{mismatch + ", so their data may not match"}
 }

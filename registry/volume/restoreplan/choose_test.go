@@ -12,14 +12,19 @@ import (
 	"github.com/clusterd/clusterd/registry/status"
 )
 
-// listed reads words such as a10: a backup of the volume a in second 10. With a final ?, it has no tags.
+// listed reads words such as a10: a backup of the volume a in second 10. With a final ?, it has no tags,
+// and with a final !, no files.
 func listed(words string) (all []backuplist.Backup) {
 	for word := range strings.FieldsSeq(words) {
 		id, untagged := strings.CutSuffix(word, "?")
+		id, empty := strings.CutSuffix(id, "!")
 		second, _ := strconv.ParseInt(id[1:], 10, 64)
 		b := backuplist.Backup{Volume: id[:1], ID: id, Time: time.Unix(second, 5e8), Instant: time.Unix(second, 5e8)}
 		if !untagged {
 			b.Tags = []string{"instant=" + id[1:]}
+		}
+		if empty {
+			b.Tags = append(b.Tags, "size=0")
 		}
 		all = append(all, b)
 	}
@@ -36,6 +41,11 @@ func TestChoose(t *testing.T) {
 		{"a time as lists show it", "a10 b10 a20 b20", 10, "[a10 b10] []"},
 		{"the last backup failed halfway", "a10 b10 a20", 0, "[a10 b10] [volume a has a later backup"},
 		{"each failed once", "a10 b10 a20 b30", 0, "[a10 b10]"},
+		{"a weekly one failed halfway", "a10 b10 a600000 a600060", 0, "[a10 b10]"},
+		{"one has had no backups for days", "a10 b10 a90000 a180000", 0, "[a180000 b10] [the volumes a, b have no backups of one instant since 1970-01-01 00:00:10"},
+		{"their last common one is asked for", "a10 b10 a90000 a180000", 10, "[a10 b10] []"},
+		{"a backup after everything was deleted", "a10 b10 a20! b20", 0, "[a20 b20] [this backup of a has no files; the last one with files is of 1970-01-01 00:00:10"},
+		{"one never had files", "a10! b10 a20! b20", 0, "[a20 b20] []"},
 		{"a clock was ahead", "a90 b90 a20 b20", 0, "[a20 b20] []"},
 		{"never together", "a10 b20", 0, "[a10 b20] [the volumes a, b have no backups of one instant"},
 		{"an older release", "a10? b13? a20? b23?", 0, "[a20 b23] []"},
