@@ -107,6 +107,9 @@ func IsAbsent(err error) bool {
 
 // saysMissing knows how a directory, SFTP and S3 report a file that is not there.
 func saysMissing(message string) bool {
+	if strings.Contains(message, "does not exist in our records") { // S3 says that of an access key
+		return false
+	}
 	return strings.Contains(message, "no such file") || strings.Contains(message, "does not exist")
 }
 
