@@ -202,7 +202,7 @@ func (r *Repository) execute(ctx context.Context, in invocation) error {
 	}
 	cmd.Dir, cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = in.dir, in.stdin, in.stdout, &said, 3*time.Second
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) } // it then removes its lock
-	if err := cmd.Start(); err != nil {
+	if err := startWithUniqueHostname(cmd); err != nil {
 		return cmp.Or(context.Cause(ctx), err)
 	}
 	// When memory runs out, restic goes before a unit does. An error means that it has ended.
