@@ -209,7 +209,7 @@ format:
 
 # Tests behind a build tag.
 ON_MACHINES := ./agent/systemd ./agent/systemd/tools ./unit
-TAGGED := -tags lint,machine,release ./cmd $(ON_MACHINES) ./agent/volume/replica/restic ./engine/sim/mutants ./functional
+TAGGED := -tags lint,machine,release ./cmd $(ON_MACHINES) ./agent/volume/replica/keeper ./agent/volume/replica/restic ./engine/sim/mutants ./functional
 lint: format ## formatting, vet, staticcheck, and the client's types on macOS
 	$(GO) test -vet=off -count=1 -tags lint -run MacOS ./cmd
 	$(GO) vet ./...
@@ -304,7 +304,7 @@ test-advice: deps build ## follow the advice of status about control machines an
 	$(GO) test -tags release -count=1 -v -timeout 30m -run '^TestAdviceFor' ./functional/
 
 test-backups: deps build bin/seaweedfs ## backups on a real S3 server, in a drill, and during a prune (root)
-	$(GO) test -tags release -count=1 -v -timeout 30m -run '^TestRepository' ./agent/volume/replica/restic ./functional/
+	$(GO) test -tags release -count=1 -v -timeout 30m -run '^TestRepository' ./agent/volume/replica/keeper ./agent/volume/replica/restic ./functional/
 
 test-docker compose-corpus: PACKAGES += iptables musl-tools
 test-docker: deps build lab-helpers bin/docker/docker-compose ## see that docker still does what the tests of compose expect; UPDATE=1 records it anew (root)

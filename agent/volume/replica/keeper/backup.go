@@ -94,7 +94,9 @@ func (d *dataset) backUpNow(ctx context.Context, in api.BackupRequest) (api.Volu
 func (d *dataset) backUp(ctx context.Context, o order, in api.BackupRequest) (api.VolumeBackups, error) {
 	began := time.Now()
 	volumes := slices.DeleteFunc(slices.Clone(o.Volumes), func(v string) bool { return v != in.Volume && !d.needsBackups(v) })
-	made, filled, err := d.sendBackups(ctx, o, volumes, in)
+	repos, unopened := d.openRepositories(ctx, o, volumes, in)
+	made, filled, err := d.sendBackups(ctx, o, repos, volumes, in)
+	err = errors.Join(unopened, err)
 	if err == nil && len(made.Backups) == 0 {
 		err = errors.New("the volume is empty")
 	}
@@ -106,8 +108,7 @@ func (d *dataset) backUp(ctx context.Context, o order, in api.BackupRequest) (ap
 
 // sendBackups sends volumes from one snapshot, and names those that had files. One that fails
 // doesn't hold up the others.
-func (d *dataset) sendBackups(ctx context.Context, o order, volumes []string, in api.BackupRequest) (made api.VolumeBackups, filled []string, err error) {
-	repos, err := d.openRepositories(ctx, o, volumes, in)
+func (d *dataset) sendBackups(ctx context.Context, o order, repos map[string]*restic.Repository, volumes []string, in api.BackupRequest) (made api.VolumeBackups, filled []string, err error) {
 	if err := errors.Join(d.removeBackupLeftovers(), os.MkdirAll(d.backupPath(""), 0o700)); err != nil {
 		return made, nil, err
 	}
@@ -117,12 +118,18 @@ func (d *dataset) sendBackups(ctx context.Context, o order, volumes []string, in
 	at := time.Now()
 	var warnings []string
 	written := map[*restic.Repository]bool{}
-	for _, volume := range volumes {
+	// Volumes without a series come last: a drill, whose other volumes are refused, must begin none.
+	hasSeries := func(volume string) bool { return exists(d.historyFile(volume)) }
+	first := slices.DeleteFunc(slices.Clone(volumes), func(volume string) bool { return !hasSeries(volume) })
+	for _, volume := range append(first, slices.DeleteFunc(slices.Clone(volumes), hasSeries)...) {
+		if !hasSeries(volume) && needsTakeOver(err) {
+			break
+		}
 		repo := repos[o.Backup.For(volume).Secret]
 		if repo == nil {
-			continue // err says why
+			continue // it could not be opened
 		}
-		sent, failed := d.sendBackup(ctx, repo, volume, at, in)
+		sent, failed := d.sendBackup(ctx, o, repo, volume, at, in)
 		if failed != nil {
 			err = errors.Join(err, failed)
 			continue
@@ -137,6 +144,7 @@ func (d *dataset) sendBackups(ctx context.Context, o order, volumes []string, in
 			filled = append(filled, volume)
 		}
 	}
+	slices.SortFunc(made.Backups, func(a, b api.VolumeBackup) int { return cmp.Compare(a.Volume, b.Volume) })
 	slices.Sort(warnings)
 	made.Warning = strings.Join(slices.Compact(warnings), "; ")
 	return made, filled, err
@@ -173,12 +181,12 @@ func (o order) backupOf(volume string) order {
 	return order{Dataset: &registry.Dataset{Backup: o.Backup.For(volume)}}
 }
 
-func (d *dataset) sendBackup(ctx context.Context, repo *restic.Repository, volume string, at time.Time, in api.BackupRequest) (sent restic.Snapshot, err error) {
+func (d *dataset) sendBackup(ctx context.Context, o order, repo *restic.Repository, volume string, at time.Time, in api.BackupRequest) (sent restic.Snapshot, err error) {
 	all, err := repo.Snapshots(ctx, volume)
 	if err != nil {
 		return sent, err
 	}
-	own, err := d.backupLabels(volume)
+	own, err := d.backupLabels(o, volume)
 	if err != nil {
 		return sent, err
 	}

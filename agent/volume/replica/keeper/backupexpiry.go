@@ -104,12 +104,12 @@ func (d *dataset) expireBackups(ctx context.Context, o order, unfinished bool) e
 
 // expiredBackups are only ever the volume's own, and none once another has taken over its name.
 func (d *dataset) expiredBackups(ctx context.Context, o order, repo *restic.Repository, volume string) ([]string, error) {
-	own, err := d.backupLabels(volume)
+	own, err := d.backupLabels(o, volume)
 	if err != nil {
 		return nil, err
 	}
 	all, err := repo.Snapshots(ctx, volume)
-	if len(all) == 0 || !own.Owns(all[len(all)-1]) {
+	if len(all) == 0 || !own.Owns(all[len(all)-1]) || own.IsOvertakenBy(all[len(all)-1]) {
 		return nil, err
 	}
 	series, keep := slices.DeleteFunc(all, func(s restic.Snapshot) bool { return !own.Owns(s) }), o.Backup.Keep[volume]

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/clusterd/clusterd/agent/volume/replica"
@@ -95,17 +96,26 @@ type refusedBackup struct{ why, command string }
 
 func (r *refusedBackup) Error() string { return r.why + ": " + r.command }
 
+// needsTakeOver says that a backup was refused because another cluster or holder has its series.
+func needsTakeOver(err error) bool {
+	var refused *refusedBackup
+	return errors.As(err, &refused) && strings.HasSuffix(refused.command, " --take-over")
+}
+
 // checkSeries refuses a backup that would become the latest of another volume's or cluster's series.
 func checkSeries(volume string, own restic.Labels, latest restic.Snapshot, in api.BackupRequest) error {
 	otherCluster, otherVolume := own.Conflicts(latest)
 	command := "clusterctl volume backup " + volume
-	if otherCluster {
+	overtaken := own.IsOvertakenBy(latest)
+	if otherCluster || overtaken {
 		command += " --take-over"
 	}
 	switch supersedes := in.Supersede && volume == in.Volume; {
 	case otherVolume && !supersedes:
 		return &refusedBackup{"the repository has backups of another volume named " + volume + ", which this one would hide; restore them",
 			fmt.Sprintf("clusterctl volume restore %s --from-backup --replace --stop; or keep the present data: %s --supersede", volume, command)}
+	case overtaken && !in.TakeOver:
+		return &refusedBackup{fmt.Sprintf("the latest backup of %s is from a later holder; if this machine has the right data, continue its backups", volume), command}
 	case otherCluster && !in.TakeOver:
 		if otherVolume {
 			command += " --supersede"
@@ -117,15 +127,16 @@ func checkSeries(volume string, own restic.Labels, latest restic.Snapshot, in ap
 }
 
 // backupLabels are those of a volume's next backup, without the instant.
-func (d *dataset) backupLabels(volume string) (restic.Labels, error) {
+func (d *dataset) backupLabels(o order, volume string) (restic.Labels, error) {
 	history, err := d.backupHistory(volume)
 	d.keeper.mu.Lock()
 	defer d.keeper.mu.Unlock()
-	return restic.Labels{History: history, Cluster: d.keeper.cluster}, err
+	term := restic.Term{Dataset: d.name, Epoch: o.GetTerm().GetEpoch(), Count: o.GetTerm().GetCount()}
+	return restic.Labels{History: history, Cluster: d.keeper.cluster, Term: term}, err
 }
 
 // historyAfterRestore lets later backups follow the latest one, unless that is another cluster's.
 func (d *dataset) historyAfterRestore(volume string, latest restic.Snapshot) string {
-	own, _ := d.backupLabels(volume) // a history that can't be read gives no right
+	own, _ := d.backupLabels(*d.next.Load(), volume) // a history that can't be read gives no right
 	return own.HistoryAfterRestore(latest, d.newHistory())
 }

@@ -17,13 +17,23 @@ const (
 	instantTag = "instant="
 	sizeTag    = "size="
 	lengthTag  = "length="
+	termTag    = "term="
 )
 
 // Labels become the tags of a snapshot; see the methods of [Snapshot].
 type Labels struct {
 	History, Cluster string
 	Instant          time.Time
+	Term             Term
 }
+
+// Term is the term of a dataset in which its holder has made a snapshot.
+type Term struct {
+	Dataset      string
+	Epoch, Count uint64
+}
+
+const termFormat = "%d.%d/%s"
 
 // Writer names a cluster in its snapshots. A copy of a cluster that was restored from the backup of
 // its registry differs only in the epoch.
@@ -39,6 +49,7 @@ func (l Labels) tags(u usage) []string {
 		historyTag + l.History, clusterTag + l.Cluster,
 		instantTag + l.Instant.UTC().Format(time.RFC3339Nano),
 		fmt.Sprint(sizeTag, u.sizeBytes), fmt.Sprint(lengthTag, u.lengthBytes),
+		fmt.Sprintf(termTag+termFormat, l.Term.Epoch, l.Term.Count, l.Term.Dataset),
 	}
 }
 
@@ -66,6 +77,11 @@ func (s Snapshot) History() string { return s.tag(historyTag) }
 
 // Cluster is the snapshot's [Writer]; empty: it is from an older release.
 func (s Snapshot) Cluster() string { return s.tag(clusterTag) }
+
+func (s Snapshot) term() (t Term) {
+	_, _ = fmt.Sscanf(s.tag(termTag), termFormat, &t.Epoch, &t.Count, &t.Dataset) // an older release has noted none
+	return t
+}
 
 // Instant is the time of the data. It is the same for volumes that were backed up together, unless
 // an older release did that.

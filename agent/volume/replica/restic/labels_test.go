@@ -15,7 +15,7 @@ func succeeds(t *testing.T, err error) {
 }
 
 func TestTagsDescribeTheVolume(t *testing.T) {
-	dir, labels := t.TempDir(), Labels{"H", Writer("c", 2), time.Unix(1e9, 5).UTC()}
+	dir, labels := t.TempDir(), Labels{"H", Writer("c", 2), time.Unix(1e9, 5).UTC(), Term{"data", 2, 7}}
 	describe := func(empty bool) Snapshot {
 		used, err := measure(t.Context(), dir)
 		succeeds(t, err)
@@ -29,7 +29,7 @@ func TestTagsDescribeTheVolume(t *testing.T) {
 	describe(true)
 	succeeds(t, errors.Join(os.WriteFile(dir+"/a/image", nil, 0o600), os.Truncate(dir+"/a/image", 6<<30), os.Link(dir+"/a/image", dir+"/link")))
 	s := describe(false)
-	if got := (Labels{s.History(), s.Cluster(), s.Instant()}); got != labels || s.Volume() != "data" {
+	if got := (Labels{s.History(), s.Cluster(), s.Instant(), s.term()}); got != labels || s.Volume() != "data" {
 		t.Errorf("%s are read as %v", s.Tags, got)
 	}
 	bin := t.TempDir()

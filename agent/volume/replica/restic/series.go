@@ -1,6 +1,9 @@
 package restic
 
-import "strings"
+import (
+	"cmp"
+	"strings"
+)
 
 // copiedPrefix begins the history of a volume that was restored from another cluster's backup.
 const copiedPrefix = "copy-"
@@ -25,6 +28,14 @@ func (l Labels) Owns(s Snapshot) bool {
 	ours, _, _ := strings.Cut(l.Cluster, ".")
 	theirs, _, _ := strings.Cut(s.Cluster(), ".")
 	return l.History != "" && l.History == s.History() && (theirs == "" || theirs == ours)
+}
+
+// IsOvertakenBy says that a later holder of this volume has made a snapshot. A former holder that is
+// cut off from the cluster learns of that only from the repository.
+func (l Labels) IsOvertakenBy(s Snapshot) bool {
+	theirs := s.term()
+	isLater := cmp.Or(cmp.Compare(theirs.Epoch, l.Term.Epoch), cmp.Compare(theirs.Count, l.Term.Count)) > 0
+	return l.Owns(s) && theirs.Dataset == l.Term.Dataset && isLater
 }
 
 // HistoryAfterRestore returns the history of a volume once it is filled from a backup. latest is
