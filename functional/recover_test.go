@@ -218,9 +218,10 @@ func (c *cluster) returnsAsAnother(machine string) {
 func (c *cluster) foundOnM1(others ...string) {
 	c.Helper()
 	for _, m := range c.running() {
-		c.bring(m, "clusterd.service", "../cmd/clusterd/clusterd.service")
-		c.must(m, "cp", "/root/clusterd.service", "/etc/systemd/system/")
-		c.must(m, "systemctl", "daemon-reload")
+		for _, name := range []string{"clusterd.service", "clusterd-names.service", "clusterd-names.socket"} {
+			c.bring(m, name, "../cmd/clusterd/"+name)
+		}
+		c.must(m, "sh", "-c", "cp /root/clusterd* /etc/systemd/system/ && systemctl daemon-reload")
 	}
 	c.must("m1", "sh", "-c", "clusterd init --members 1 && systemctl start clusterd")
 	for _, m := range others {
