@@ -98,6 +98,9 @@ func (s *scheduleFlags) send(ctx context.Context, p *cli.Program) error {
 		return err
 	case s.now, s.takeOver:
 		err = clusterbackup.RunCall.Send(ctx, client, clusterbackup.Run{TakeOver: s.takeOver, NewRepository: s.newRepository})
+		if err == nil && s.takeOver {
+			p.Note("clusterctl: note: restored volumes need their own take-over: clusterctl volume backup --all --take-over")
+		}
 	default:
 		if err = clusterbackup.SetCall.Send(ctx, client, s.settings); err == nil {
 			fmt.Fprintf(p.Stdout, "Backups of the cluster scheduled: %s\n", s.settings.Calendar)

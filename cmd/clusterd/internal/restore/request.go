@@ -221,6 +221,9 @@ func (r *Request) printNextSteps(saved backup.Cluster, alone bool) {
 	if _, scheduled := find(saved, registry.BackupScheduleKey); scheduled {
 		step("its backups", "are paused; unless this is a drill: clusterctl backup --take-over")
 	}
+	if alone && !r.Drill {
+		step("its volumes' backups", "once they are restored: clusterctl volume backup --all --take-over")
+	}
 	step("destroyed since", "these units start again, and so may stopped ones; destroy or stop them again")
 	step("people revoked since", "have access again until a machine that knows of the revocation becomes a control machine; to be sure: clusterctl operator revoke NAME")
 }
