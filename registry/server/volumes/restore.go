@@ -22,6 +22,8 @@ import (
 )
 
 func (h handlers) planRestore(r *handler.Request, in volumeop.RestoreQuery) (*volumeop.RestorePlan, error) {
+	// The API answers before its machine has registered, and a new site has no other to read the repository.
+	h.Await(r.Context(), registry.AliveKey(h.Machine), true, handler.WriteWait)
 	p, err := h.Fresh(r.Context())
 	if err != nil {
 		return nil, err
