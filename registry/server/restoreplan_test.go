@@ -150,3 +150,9 @@ func TestOlderHolderRestoresEachVolumeByItself(t *testing.T) {
 		t.Errorf("%+v", o)
 	}
 }
+
+func TestRestorePlanNamesARemovedHolder(t *testing.T) {
+	r := newRestoreRig(t, "running")
+	r.put(registry.DatasetKey("rows"), &registry.Dataset{Volumes: []string{"rows", "wal"}, Holder: string(machineC), Standbys: []string{string(machineB)}, Backup: &registry.BackupOrder{Secret: "right"}})
+	r.wantRestorePlan(r.client, volumeop.RestoreQuery{Set: "shop"}, "rows=aa@a removed machine")
+}

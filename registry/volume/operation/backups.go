@@ -37,7 +37,7 @@ func (k *planner) download(i int) bool {
 	case part.DownloadedOn == m:
 		return true
 	case k.p.CopyReport(d, m).GetTerm().Compare(d.Term) != 0:
-		k.wait("%s has not prepared its pool for volume %s; see clusterctl volume problems", k.called(m), part.Volumes[0])
+		k.wait("%s is preparing its pool for volume %s", k.called(m), part.Volumes[0])
 		return false
 	}
 	if k.Locks == nil {
@@ -146,17 +146,12 @@ func (k *planner) callOffRescue(part *registry.OperationPart) {
 	k.putDataset(d)
 }
 
-// forgetLoss acknowledges one of a part's volumes that was given up with a removed machine, or one
-// beside them of which the plan has said that it has no backup.
+// forgetLoss acknowledges one of a part's volumes that was given up with a removed machine.
 func (k *planner) forgetLoss(part *registry.OperationPart) {
-	hasNoBackup := func(volume string) bool {
-		last, hadBackupOrder := k.dataset(part).GetLastBackups()[volume]
-		return hadBackupOrder && last == 0
-	}
 	for m, rec := range registry.Under[registry.MachineID](k.p.View, registry.LossesPrefix) {
 		loss, _ := registry.Decode[registry.Loss](rec) // one that can't be read is not reported either
 		for _, v := range loss.GetVolumes() {
-			if slices.Contains(part.Volumes, v.Name) || hasNoBackup(v.Name) {
+			if slices.Contains(part.Volumes, v.Name) {
 				problem := api.DataProblem{Kind: api.DataLost, Volume: v.Name, From: &api.MachineName{Machine: m}}
 				k.step.Guards, k.step.Ops, _ = k.p.PlanAcknowledgement(problem) // only other kinds can fail
 				return

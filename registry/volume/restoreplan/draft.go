@@ -20,8 +20,8 @@ func LostOn(p *status.Snapshot, volume string) string {
 		return ""
 	}
 	holder := registry.MachineID(d.Holder)
-	if lost := registry.Lookup[registry.Loss](p.View, registry.LossKey(holder)).GetVolumes(); len(lost) > 0 && lost[0].Hostname != "" {
-		return lost[0].Hostname // it was removed
+	if _, registered := p.View.Get(registry.MachineKey(holder)); !registered {
+		return "a removed machine"
 	}
 	return p.Called(holder)
 }

@@ -45,7 +45,7 @@ stop, the present state is kept as a snapshot, and they start again. If their ma
 start on another. The cluster goes on if the command is interrupted; volume cancel undoes it.
 
 With --all, each application is restored by itself, and one that fails holds up no other.`,
-		Example: "  clusterctl restore --set shop --at '2026-12-24 03:00'\n  clusterctl restore --set staging --from shop\n  clusterctl restore --all --yes",
+		Example: "  clusterctl restore --set shop --at '2026-12-24 03:00'\n  clusterctl restore --set staging --from shop\n  clusterctl restore ledger --yes\n  clusterctl restore --all",
 		Args:    m.checkArgs,
 	}
 	flags := cmd.Flags()
