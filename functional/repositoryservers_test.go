@@ -29,6 +29,7 @@ func TestRepositoryOnS3(t *testing.T) {
 	const secret = "RESTIC_REPOSITORY=s3:http://10.77.0.11:8333/backups/one\nRESTIC_PASSWORD=horse\nAWS_ACCESS_KEY_ID=LABKEY\nAWS_SECRET_ACCESS_KEY=LABSECRET\n"
 	b.useRepository(secret)
 	b.deploy()
+	b.prints([]string{"books", "posts"}, "volume", "backups", "--machine", "m1")
 	b.expires()
 	b.restores()
 	b.restic("restic check --read-data")

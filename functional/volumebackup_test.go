@@ -60,7 +60,7 @@ func TestVolumeComesBackFromItsBackup(t *testing.T) {
 		return text, !strings.Contains(text, "ledger")
 	})
 
-	// As on a new cluster, but the unit is started too early, and with a wrong password.
+	// The removal was a choice, so the unit starts empty, even with a wrong password.
 	setPassword("wrong-horse")
 	c.ctl("start", file)
 	c.must("m1", "sh", "-c", "echo 0 >"+data+"sum")

@@ -70,7 +70,7 @@ func TestNoUnitStartsEmptyWhileItsBackupExists(t *testing.T) {
 	}
 	c.prints([]string{restore}, "machine", "remove", "m2", "--yes")
 	c.awaitAdvice("its machine was removed", restore)
-	if got := c.ctl("volume", "problems"); strings.Contains(got, "empty") || strings.Contains(got, "no backup") {
+	if got := c.ctl("volume", "problems"); strings.Contains(got, "empty") || strings.Count(got, "shop_rows") != 1 {
 		t.Errorf("after the removal, the problems are:\n%s", got)
 	}
 }

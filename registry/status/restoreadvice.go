@@ -53,11 +53,28 @@ func (d Dataset) unitWords() string {
 // RestoreCommand brings a dataset back from its backups.
 func (p *Snapshot) RestoreCommand(d Dataset) string {
 	for _, name := range d.allUnits() {
-		if set := registry.Lookup[registry.Unit](p.View, registry.UnitKey(name)).GetSet(); set != "" {
+		if set := registry.Lookup[registry.Unit](p.View, registry.UnitKey(name)).GetSet(); set != "" && !p.hasOtherData(set, d) {
 			return "clusterctl restore --set " + phrase.ShellWord(set)
 		}
 	}
 	return "clusterctl restore " + d.unitWords()
+}
+
+// hasOtherData says that a restore of a whole set would also take an intact dataset back in time.
+func (p *Snapshot) hasOtherData(set string, but Dataset) bool {
+	isInSet := func(name unit.Name) bool {
+		return registry.Lookup[registry.Unit](p.View, registry.UnitKey(name)).GetSet() == set
+	}
+	for _, d := range p.Datasets() {
+		restorable := d.Name != but.Name && d.Backup != nil && d.LastBackup() != 0
+		if !restorable || !slices.ContainsFunc(d.allUnits(), isInSet) {
+			continue
+		}
+		if p.whyLost(d) == "" && len(p.HeldVolumes(d)) == 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // lastBackup is that of one volume, in Unix milliseconds. The holder's report may be ahead of the
@@ -186,11 +203,16 @@ func (p *Snapshot) heldProblem(d Dataset) (api.CopyProblem, bool) {
 	if len(held) == 0 {
 		return api.CopyProblem{}, false
 	}
-	found := api.CopyProblem{Volume: strings.Join(held, ", "), Units: d.allUnits(), Kind: api.ProblemHeld, Next: p.RestoreCommand(d), Bad: true,
-		What: fmt.Sprintf("is new, but has a backup that is %s, so its units wait; to start without that data instead: clusterctl volume promote %s", p.backupAge(d, held), held[0])}
-	if d.Backup == nil {
+	found := api.CopyProblem{Volume: strings.Join(held, ", "), Units: d.allUnits(), Kind: api.ProblemHeld, Next: p.RestoreCommand(d), Bad: true}
+	choice := "; to start without that data instead: clusterctl volume promote " + held[0]
+	found.What = "is new, but has a backup that is " + p.backupAge(d, held) + ", so its units wait" + choice
+	switch cause := p.holds(d).Unchecked[held[0]]; {
+	case cause != "":
+		found.What = fmt.Sprintf("is new, and may have backups, so its units wait: %s; correct the secret %s%s", cause, d.Backup.For(held[0]).GetSecret(), choice)
+		found.Next = "clusterctl volume backups " + held[0]
+	case d.Backup == nil:
 		found.Next = "give its unit Backup= again; then: " + found.Next
-	} else if p.CopyReport(d, d.Holder).GetBackup().GetLastUnixMs() != 0 && len(held) < len(d.Volumes) { // the other volumes must not go back in time
+	case p.CopyReport(d, d.Holder).GetBackup().GetLastUnixMs() != 0 && len(held) < len(d.Volumes): // the other volumes must not go back in time
 		found.Next = fmt.Sprintf("clusterctl stop %s; clusterctl volume restore %s --from-backup --replace; clusterctl start %[1]s", d.unitWords(), strings.Join(held, " "))
 	}
 	return found, true

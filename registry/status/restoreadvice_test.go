@@ -12,6 +12,7 @@ import (
 // backedUpSite is the records about a volume whose last backup is 3 h old. One that is nil is missing.
 type backedUpSite struct {
 	dataset *registry.Dataset
+	other   *registry.Dataset // of the same set, on m1
 	report  *registry.DatasetCopy
 	machine *registry.Machine
 	reboot  *registry.Reboot
@@ -33,6 +34,10 @@ func (s *backedUpSite) snapshot(t *testing.T) *Snapshot {
 	ops := s.dataset.Puts("rows")
 	put := func(key string, value []byte) { ops = append(ops, registry.Op{Key: key, Value: value}) }
 	put(registry.UnitKey("db.service"), registry.Encode(&registry.Unit{Set: s.set}))
+	if s.other != nil {
+		ops = append(ops, s.other.Puts("wiki")...)
+		put(registry.UnitKey("wiki.service"), registry.Encode(&registry.Unit{Set: s.set}))
+	}
 	if s.report != nil {
 		put(registry.CopyReportsOf("m1")+"rows", registry.Encode(s.report))
 	}
@@ -54,6 +59,9 @@ func TestAdviceAboutBackedUpVolumes(t *testing.T) {
 	type site = backedUpSite
 	elect := func(s *site) { s.dataset.Phase = registry.DatasetPhase_DATASET_ELECTING }
 	hold := func(s *site) { s.report.Holds.Held = s.dataset.LastBackups }
+	addWiki := func(s *site) {
+		s.other = &registry.Dataset{Volumes: []string{"wiki"}, Holder: "m1", Users: []string{"wiki.service"}, Backup: s.dataset.Backup, LastBackups: map[string]int64{"wiki": 1}}
+	}
 	const restore = "restore: clusterctl restore --set shop"
 	for _, row := range []struct {
 		name        string
@@ -74,6 +82,11 @@ func TestAdviceAboutBackedUpVolumes(t *testing.T) {
 			s.dead, s.report.Backup.LastUnixMs, s.dataset.LastBackups = true, s.dataset.LastBackup(), nil
 		}, restore, "3 h old"},
 		{"the volume is new", hold, "held: clusterctl restore --set shop", "is new, but has a backup that is 3 h old"},
+		{"the set's other data is intact", func(s *site) { hold(s); addWiki(s) }, "held: clusterctl restore db", ""},
+		{"or lost, too", func(s *site) { s.dead = true; addWiki(s) }, restore + " | " + restore, ""},
+		{"the password is wrong", func(s *site) {
+			s.report.Holds = &registry.Holds{Held: map[string]int64{"rows": 0}, Unchecked: map[string]string{"rows": "wrong password"}}
+		}, "held: clusterctl volume backups rows", "wrong password; correct the secret"},
 		{"its release was rolled back", func(s *site) { hold(s); s.dataset.Unused = s.dataset.Volumes }, "", ""},
 		{"it was added to volumes with data", func(s *site) {
 			hold(s)

@@ -154,6 +154,9 @@ func (k *decider) obstacle(best, absent string) string {
 	case best == "" && k.d.LastBackup() != 0 && !k.d.AcceptLoss:
 		return "no machine has a copy; " + restore
 	case best == "" && k.d.Started && !k.d.AcceptLoss:
+		if k.d.Backup != nil { // the holder may have been lost before it reported its first one
+			return "no machine has a copy, and no backup is recorded; begin with new volumes, which wait for a restore if the repository has one: " + promote
+		}
 		return "no machine has a copy; if the pool of " + holder.Name + " can't be brought back, begin with empty volumes: " + promote
 	case best == "":
 		return ""

@@ -62,7 +62,7 @@ func (d demand) heldBy(o *registry.Dataset, report replica.Report) error {
 	r, _ := registry.Decode[registry.DatasetCopy](registry.Record{Value: report.Record}) // admit has read it
 	for _, volume := range d.volumes {
 		if _, held := r.GetHolds().GetHeld()[volume]; held {
-			return errors.New(registry.ReasonHeld + volume + ", which is new and has backups")
+			return errors.New(registry.ReasonHeld + volume + ", which is new")
 		}
 		if slices.Contains(r.GetHolds().GetChecking(), volume) {
 			return errors.New(registry.ReasonChecksBackups + volume)

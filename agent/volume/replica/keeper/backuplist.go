@@ -15,7 +15,7 @@ func (k *keeper) listBackups(ctx context.Context, in backuplist.Repository) (lis
 	if err != nil {
 		return list, api.Conflict("%v", err)
 	}
-	repo.CacheDir = k.listCacheDir()
+	repo.CacheDir, repo.Urgent = k.listCacheDir(), true
 	all, err := repo.Snapshots(ctx, "")
 	if err != nil {
 		return list, api.Conflict("%s", oneLine(err))

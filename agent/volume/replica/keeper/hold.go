@@ -29,21 +29,24 @@ type holdPhase string
 
 const (
 	holdNone      holdPhase = ""
-	holdChecking  holdPhase = "checking"  // units wait while the repository is asked
-	holdWaiting   holdPhase = "waiting"   // units wait for a choice
-	holdUnchecked holdPhase = "unchecked" // units may start, and the repository is asked again
-	holdSettled   holdPhase = "settled"   // there is no backup, or somebody has chosen
+	holdChecking  holdPhase = "checking"   // units wait while the repository is asked
+	holdWaiting   holdPhase = "waiting"    // units wait for a choice
+	holdLockedOut holdPhase = "locked-out" // units wait for the right password, or for a choice
+	holdUnchecked holdPhase = "unchecked"  // units may start, and the repository is asked again
+	holdSettled   holdPhase = "settled"    // there is no backup, or somebody has chosen
 )
 
 // holdNote is kept beside a volume, and is replicated with it.
 type holdNote struct {
 	Phase        holdPhase `json:"phase"`
 	BackupUnixMs int64     `json:"backupUnixMs,omitempty"` // with holdWaiting
-	Failure      string    `json:"failure,omitempty"`      // with holdUnchecked
+	Failure      string    `json:"failure,omitempty"`      // with holdLockedOut and holdUnchecked
 	Seed         bool      `json:"seed,omitempty"`         // its files are only from an import; a later holder can't tell
 }
 
-func (n holdNote) blocks() bool { return n.Phase == holdChecking || n.Phase == holdWaiting }
+func (n holdNote) blocks() bool {
+	return n.Phase == holdChecking || n.Phase == holdWaiting || n.Phase == holdLockedOut
+}
 
 // holdFacts are what a volume's next note depends on.
 type holdFacts struct {
@@ -66,11 +69,13 @@ func nextHold(was holdNote, f holdFacts) holdNote {
 		return holdNote{Phase: holdWaiting, BackupUnixMs: latest}
 	case !f.ordered:
 		return holdNote{}
+	case f.lookup.wrongPassword, was.Phase == holdLockedOut && f.lookup.failure != "":
+		return holdNote{Phase: holdLockedOut, Failure: f.lookup.failure}
 	case f.lookup.failure != "":
 		return holdNote{Phase: holdUnchecked, Failure: f.lookup.failure}
 	case f.lookup.answered:
 		return holdNote{Phase: holdSettled}
-	case was.Phase == holdUnchecked && !f.lookup.newSecret: // a reboot or a failover does not wait again
+	case was.Failure != "" && !f.lookup.newSecret: // a reboot or a failover changes nothing
 		return was
 	}
 	return holdNote{Phase: holdChecking}
@@ -186,6 +191,8 @@ func (d *dataset) tendHold(o order, volume string) (err error) {
 		report.Checking = append(report.Checking, volume)
 	case next.Phase == holdWaiting:
 		report.Held[volume] = next.BackupUnixMs
+	case next.Phase == holdLockedOut: // it is held, and no time is known
+		report.Held[volume], report.Unchecked[volume] = 0, next.Failure
 	case next.Phase == holdUnchecked, startedUnchecked:
 		report.Unchecked[volume] = cmp.Or(next.Failure, facts.lookup.failure)
 	case err == nil:

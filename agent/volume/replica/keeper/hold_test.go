@@ -14,6 +14,7 @@ func TestNextHold(t *testing.T) {
 	type facts = holdFacts
 	waiting, unchecked := holdNote{Phase: holdWaiting, BackupUnixMs: 7}, holdNote{Phase: holdUnchecked, Failure: "down"}
 	checking, settled := holdNote{Phase: holdChecking}, holdNote{Phase: holdSettled}
+	lockedOut := holdNote{Phase: holdLockedOut, Failure: "down"}
 	asked := func(r lookupResult) facts { return facts{isNew: true, ordered: true, lookup: r} }
 	for _, row := range []struct {
 		name  string
@@ -30,6 +31,10 @@ func TestNextHold(t *testing.T) {
 		{"a reboot does not wait again", unchecked, asked(lookupResult{}), unchecked},
 		{"a new secret does", unchecked, asked(lookupResult{newSecret: true}), checking},
 		{"a late answer holds what is still empty", unchecked, asked(lookupResult{answered: true, latestUnixMs: 7}), waiting},
+		{"a wrong password is an answer", checking, asked(lookupResult{failure: "down", wrongPassword: true}), lockedOut},
+		{"that outlasts a reboot", lockedOut, asked(lookupResult{}), lockedOut},
+		{"and a later outage", lockedOut, asked(lookupResult{failure: "down"}), lockedOut},
+		{"until the secret changes", lockedOut, asked(lookupResult{newSecret: true}), checking},
 		{"a rollback is no choice", waiting, facts{isNew: true}, waiting},
 		{"without Backup=, nobody could answer", checking, facts{isNew: true}, holdNote{}},
 		{"a choice ends the hold", waiting, facts{isNew: true, accepted: true, knownUnixMs: 7}, settled},

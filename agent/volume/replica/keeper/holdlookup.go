@@ -30,10 +30,11 @@ type lookup struct {
 }
 
 type lookupResult struct {
-	answered     bool
-	latestUnixMs int64  // 0: the repository has no backup of that name
-	failure      string // of the last attempt
-	newSecret    bool   // an attempt with another secret has failed
+	answered      bool
+	latestUnixMs  int64  // 0: the repository has no backup of that name
+	failure       string // of the last attempt
+	wrongPassword bool   // that failure shows that there is a repository
+	newSecret     bool   // an attempt with another secret has failed
 }
 
 // lookupResult forgets a failure once the secret has changed.
@@ -102,7 +103,7 @@ func (d *dataset) lookUp(ctx context.Context, repository order, lookups map[stri
 		if err != nil {
 			d.keeper.log.Warn("new volume not checked for backups", "volume", volume, "error", err)
 			l.failure, l.retryAfter = oneLine(err), backoff.Double(l.retryAfter, backupRetryMin, backupRetryMax)
-			l.retryAt = time.Now().Add(l.retryAfter)
+			l.retryAt, l.wrongPassword = time.Now().Add(l.retryAfter), restic.IsWrongPassword(err)
 		}
 	}
 	hook.Signal(d.wake)
@@ -115,6 +116,7 @@ func (d *dataset) latestBackups(ctx context.Context, repository order) (map[stri
 		return nil, err
 	}
 	repo.CacheDir = d.keeper.listCacheDir() // the dataset may be removed meanwhile
+	repo.Urgent = true
 	ctx, cancel := context.WithTimeoutCause(ctx, lookupMax, fmt.Errorf("the repository did not answer in %v", lookupMax))
 	defer cancel()
 	all, err := repo.Snapshots(ctx, "")
