@@ -40,6 +40,7 @@ type Sighting struct {
 	Replace  bool   `json:"replace,omitempty"`  // an operator accepts a new repository
 	Expected bool   `json:"expected,omitempty"` // the machine has made backups that no record knows of
 	GivesUp  bool   `json:"givesUp,omitempty"`  // it could not create the repository
+	DryRun   bool   `json:"dryRun,omitempty"`   // it has found none, and only asks whether one should be there
 }
 
 // Verdict is what the machine is to do.
@@ -77,7 +78,9 @@ func Judge(known *registry.Repository, s Sighting, now time.Time) (Answer, *regi
 	isOwn := elsewhere && s.Local
 	mayAccept, mayCreate := s.Replace || isFirst || isOwn, s.Replace || isFirst && !s.Expected
 	switch {
-	case s.GivesUp:
+	case s.DryRun && isFirst:
+		return Answer{Verdict: Create}, r
+	case s.GivesUp, s.DryRun:
 	case found && isKnown:
 		return Answer{Verdict: Use}, r
 	case r.Creator != "":

@@ -16,6 +16,7 @@ func TestJudge(t *testing.T) {
 		"one that was made by hand":                "a X use; b X use",
 		"a share that is not mounted":              "a X use; a - local refuse; b - local refuse; a X use",
 		"a stray repository below the mount point": "a X use; b Y local refuse",
+		"a reader claims nothing":                  "a - dry create; b - create; a - dry create; a - wait; b X use; a - dry refuse",
 		"another repository":                       "a X use; a Y refuse; a Y replace use; b Y use; b X refuse",
 		"a new one on request":                     "a X use; a - replace create; b - replace wait; a Y replace use; b Y use",
 		"a request that fails forgets nothing":     "a X use; a - replace create; a - gives-up refuse; b - refuse; b X use",
@@ -42,7 +43,7 @@ func TestJudge(t *testing.T) {
 			}
 			var got Answer
 			got, record = Judge(record, Sighting{Machine: words[0], ID: strings.Trim(words[1], "-"),
-				Local: has("local"), Replace: has("replace"), Expected: has("expected"), GivesUp: has("gives-up")}, now)
+				Local: has("local"), Replace: has("replace"), Expected: has("expected"), GivesUp: has("gives-up"), DryRun: has("dry")}, now)
 			want := Answer{Verdict: Verdict(words[len(words)-1])}
 			if has("elsewhere") {
 				want = Answer{Refuse, true}

@@ -30,10 +30,7 @@ func (d *dataset) openRepository(ctx context.Context, o order, volume string, re
 	err = repo.Open(ctx, restic.Opening{
 		Machine: d.keeper.machine, Program: fmt.Sprintf("%x", sha256.Sum256([]byte(d.name))),
 		Replace: replace, Expected: fromOlderRelease && exists(d.historyFile(volume)),
-		Ask: func(ctx context.Context, s repository.Sighting) (repository.Answer, error) {
-			answer, err := askCluster(ctx, s)
-			return d.keeper.settleSighting(s, answer, err)
-		},
+		Ask: d.keeper.reportSighting,
 	})
 	if errors.Is(err, repository.ErrUnknown) {
 		return nil, &refusedBackup{fmt.Sprintf("secret %s: %v; or go on without the earlier backups", o.Backup.For(volume).Secret, err),
@@ -42,6 +39,11 @@ func (d *dataset) openRepository(ctx context.Context, o order, volume string, re
 		return nil, err
 	}
 	return repo, nil
+}
+
+func (k *keeper) reportSighting(ctx context.Context, s repository.Sighting) (repository.Answer, error) {
+	answer, err := askCluster(ctx, s)
+	return k.settleSighting(s, answer, err)
 }
 
 // errOlderControl says that the control machine keeps no records of repositories.

@@ -119,10 +119,7 @@ func (d *dataset) latestBackups(ctx context.Context, repository order) (map[stri
 	repo.Urgent = true
 	ctx, cancel := context.WithTimeoutCause(ctx, lookupMax, fmt.Errorf("the repository did not answer in %v", lookupMax))
 	defer cancel()
-	all, err := repo.Snapshots(ctx, "")
-	if restic.IsAbsent(err) {
-		return nil, nil
-	}
+	all, err := repo.SnapshotsIfAny(ctx, restic.Opening{Machine: d.keeper.machine, Ask: d.keeper.reportSighting})
 	latest := map[string]int64{}
 	for _, s := range all {
 		if !s.IsEmpty() || latest[s.Volume()] != 0 { // a volume that was always empty has nothing to restore

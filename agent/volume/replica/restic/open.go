@@ -29,8 +29,7 @@ type Opening struct {
 // cluster knows none. Otherwise the error is [repository.ErrUnknown]. Calls that may overlap need
 // different values of Machine or Program.
 func (r *Repository) Open(ctx context.Context, o Opening) error {
-	s := repository.Sighting{Machine: o.Machine, Program: o.Program, Replace: o.Replace, Expected: o.Expected,
-		Location: fmt.Sprintf("%x", sha256.Sum256([]byte(path.Clean(r.values[repositoryVariable]))))}
+	s := repository.Sighting{Machine: o.Machine, Program: o.Program, Replace: o.Replace, Expected: o.Expected, Location: r.locationSum()}
 	for refused := false; ; {
 		var err error
 		if s.ID, err = r.identify(ctx); err != nil {
@@ -52,6 +51,29 @@ func (r *Repository) Open(ctx context.Context, o Opening) error {
 			return refusal(s, answer)
 		}
 	}
+}
+
+func (r *Repository) locationSum() string {
+	return fmt.Sprintf("%x", sha256.Sum256([]byte(path.Clean(r.values[repositoryVariable]))))
+}
+
+// SnapshotsIfAny lists the backups of all volumes, and creates nothing. An absent repository has none,
+// unless the cluster knows it: then the error is [repository.ErrUnknown].
+func (r *Repository) SnapshotsIfAny(ctx context.Context, o Opening) ([]Snapshot, error) {
+	all, err := r.Snapshots(ctx, "")
+	if !IsAbsent(err) {
+		return all, err
+	}
+	s := repository.Sighting{Machine: o.Machine, Location: r.locationSum(), DryRun: true}
+	answer, err := o.Ask(ctx, s)
+	if err != nil || answer.Verdict != repository.Refuse {
+		return nil, err
+	}
+	all, err = r.Snapshots(ctx, "") // another machine may have just created it
+	if IsAbsent(err) {
+		return nil, refusal(s, answer)
+	}
+	return all, err
 }
 
 func refusal(s repository.Sighting, answer repository.Answer) error {

@@ -1,12 +1,17 @@
 package restic
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"testing"
+	"time"
 
 	"github.com/clusterd/clusterd/functional/needs"
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/calls/repository"
 )
 
 // A repository that counts as absent lets a new volume's units start without a warning.
@@ -30,6 +35,22 @@ func TestRevokedKeyIsNoAbsentRepository(t *testing.T) {
 		r.CacheDir = t.TempDir()
 		if _, err := r.Snapshots(t.Context(), ""); err == nil || IsAbsent(err) != row.absent {
 			t.Errorf("%s: absent: %t, with %v", row.code, IsAbsent(err), err)
+		}
+	}
+}
+
+func TestUnmountedRepositoryIsNoEmptyOne(t *testing.T) {
+	needs.Program(t, "restic", "restic")
+	r, err := Parse([]byte("RESTIC_PASSWORD=horse\nRESTIC_REPOSITORY=" + t.TempDir()))
+	succeeds(t, err)
+	r.CacheDir = t.TempDir()
+	for id, want := range map[string]error{"": nil, "X": repository.ErrUnknown} {
+		_, err := r.SnapshotsIfAny(t.Context(), Opening{Ask: func(_ context.Context, s repository.Sighting) (repository.Answer, error) {
+			answer, _ := repository.Judge(&registry.Repository{Id: id}, s, time.Now())
+			return answer, nil
+		}})
+		if !errors.Is(err, want) {
+			t.Errorf("the cluster knows %q: got %v, want %v", id, err, want)
 		}
 	}
 }
