@@ -25,6 +25,7 @@ const (
 type news struct {
 	fresh []finding          // have appeared or changed
 	over  []*registry.Notice // have ended
+	all   []finding          // also those that are no news
 	// What the receiver knows if the message arrives, and if it doesn't.
 	ifSent, ifFailed []*registry.Notice
 }
@@ -62,7 +63,7 @@ func decide(t tracker, name string, notices []*registry.Notice) (n news, due boo
 	if due = due || len(n.fresh) > 0 && !t.now.Before(ripe) && gathered; !due {
 		n.fresh = nil
 	}
-	n.fresh = withoutEarlyWarnings(n.fresh, known, t.now)
+	n.fresh, n.all = withoutEarlyWarnings(n.fresh, known, t.now), findings
 	n.ifSent, n.ifFailed = n.applied(known, true), n.applied(known, false)
 	return n, due || len(n.over) > 0 && !moreAreEnding(t, findings, known)
 }

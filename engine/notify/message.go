@@ -47,11 +47,27 @@ func (n news) message(cluster string) delivery.Message {
 		m.Title = fmt.Sprintf("%d problems are over", m.Over)
 	}
 	m.Title = "clusterd: " + m.Title
-	footer := fmt.Sprintf("Open problems in cluster %.8s: %d", cluster, m.Open)
+	footer := fmt.Sprintf("Open problems in cluster %.8s: %d", cluster, n.openGroups())
 	room := textBytesMax - len(footer)
 	m.Text = describe(groups, room-min(len(over), 2)*lineBytesMax)
 	m.Text += listed(over, room-len(m.Text)) + footer
 	return m
+}
+
+// openGroups counts the open problems as status does: a cause and its consequences are one.
+func (n news) openGroups() int {
+	unmatched := map[uint64]bool{}
+	for _, notice := range n.ifSent {
+		unmatched[notice.Subject] = true
+	}
+	var open []attention.Problem
+	for _, f := range n.all {
+		if unmatched[f.subject] {
+			open = append(open, f.Problem)
+			delete(unmatched, f.subject)
+		}
+	}
+	return len(attention.Groups(open, 0)) + len(unmatched)
 }
 
 func titleOf(groups []attention.Group) string {

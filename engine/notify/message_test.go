@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/status/attention"
@@ -57,5 +58,19 @@ func TestManyOutagesLeaveRoomForTheirCause(t *testing.T) {
 		if text := n.message("c").Text; len(text) > textBytesMax || !strings.HasPrefix(text, "site is down") || !strings.Contains(text, "m1 dead") {
 			t.Fatalf("%d bytes:\n%s", len(text), text)
 		}
+	}
+}
+
+func TestFooterCountsAsStatusDoes(t *testing.T) {
+	problems := []attention.Problem{
+		{Subject: "m1", Machine: "m1", Bad: true, Absent: true},
+		{Subject: "db", Cause: "m1", Bad: true},
+		{Subject: "web", Cause: "db", Bad: true},
+		{Subject: "job", Cause: "a problem that is over", Bad: true},
+	}
+	now := time.Unix(1e9, 0)
+	n, _ := decide(tracker{}.after(problems, now).after(problems, now.Add(quietTime)), "phone", nil)
+	if m := n.message("c"); !strings.HasSuffix(m.Text, "cluster c: 2") || m.Open != 4 {
+		t.Errorf("%d are open:\n%s", m.Open, m.Text)
 	}
 }
