@@ -236,8 +236,11 @@ func (c *Cluster) explainData(said []Refusal) (text string, ok bool) {
 	if text = said[i].Detail; len(why) > 0 {
 		text += ", " + strings.Join(why, ", and ")
 	}
-	switch {
-	case c.machines[home] != nil && c.machines[home].State == Lost:
+	isLost := c.machines[home] != nil && c.machines[home].State == Lost
+	switch restore := c.restoreCommand(said[i].Volume); {
+	case isLost && restore != "":
+		text += "; to go on from its backup: " + restore
+	case isLost:
 		// Not Data=fresh: with it, the unit would start empty each time its machine is away.
 		name := c.name(c.machines[home])
 		text += "; if " + name + " is permanently lost, and this data with it: clusterctl machine remove " + name

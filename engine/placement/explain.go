@@ -78,7 +78,7 @@ func (c *Cluster) ExplainUnit(name unit.Name) (Explanation, bool) {
 	})
 	if e.Pending = u.wanted && !c.content(u); e.Pending {
 		if e.Change = c.limitRemedy(u); e.Change == nil {
-			e.Change = c.remedy(u, e.Machines)
+			e.Change = c.withRestore(u, c.remedy(u, e.Machines))
 		}
 	}
 	return e, true

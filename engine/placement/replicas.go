@@ -12,6 +12,7 @@ import (
 // end that.
 func (c *Cluster) HoldVolume(name string, on []registry.MachineID) {
 	delete(c.volumes.held, name)
+	delete(c.volumes.restores, name)
 	for _, id := range on {
 		c.volumes.held[name] = append(c.volumes.held[name], &volume{Volume: Volume{Name: name}, on: id})
 	}

@@ -36,6 +36,7 @@ type volumes struct {
 	sharers  map[string]map[*member]bool
 	held     map[string][]*volume                   // by name, those that are replicated; see HoldVolume
 	back     map[string]registry.MachineID          // by name; see AdmitBack
+	restores map[string]string                      // by name; see OfferRestore
 	standbys map[registry.MachineID]map[string]bool // see SetStandby
 }
 
@@ -44,7 +45,7 @@ func newVolumes() volumes {
 		standbys: map[registry.MachineID]map[string]bool{},
 		on:       map[string]map[registry.MachineID]*volume{}, users: map[unit.Name]map[*volume]bool{},
 		abandoned: map[string]map[*volume]bool{}, sharers: map[string]map[*member]bool{}, held: map[string][]*volume{},
-		back: map[string]registry.MachineID{},
+		back: map[string]registry.MachineID{}, restores: map[string]string{},
 	}
 }
 

@@ -120,6 +120,7 @@ func (ds *Controller) hold(d *datasetEntry) {
 	for _, volume := range slices.Concat(d.rec.GetVolumes(), d.rec.GetPortable()) {
 		ds.Cluster.HoldVolume(volume, on)
 	}
+	ds.offerRestore(d.rec)
 }
 
 // index adds a dataset's record to the indexes, or takes it out, and marks its units.
