@@ -133,6 +133,7 @@ func (d *driver) logEnd(ctx context.Context, before *registry.Operation) {
 	}
 	if o := p.Operation(d.id); o != nil && o.Ended() && !before.Ended() {
 		d.Log.Info("operation ended", "operation", d.id, "what", status.OperationTitle(p, o), "failure", o.Failure)
+		logEvents(d.Log, p, o)
 	}
 }
 
