@@ -15,6 +15,7 @@ import (
 	"github.com/clusterd/clusterd/registry/calls/backuplist"
 	"github.com/clusterd/clusterd/registry/calls/volumeop"
 	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/volume/operation"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -155,4 +156,32 @@ func TestRestorePlanNamesARemovedHolder(t *testing.T) {
 	r := newRestoreRig(t, "running")
 	r.put(registry.DatasetKey("rows"), &registry.Dataset{Volumes: []string{"rows", "wal"}, Holder: string(machineC), Standbys: []string{string(machineB)}, Backup: &registry.BackupOrder{Secret: "right"}})
 	r.wantRestorePlan(r.client, volumeop.RestoreQuery{Set: "shop"}, "rows=aa@a removed machine")
+}
+
+func TestRestoreWarnsOfDiscardedData(t *testing.T) {
+	r := newRestoreRig(t, "running")
+	notes := func(q volumeop.RestoreQuery) string {
+		return fmt.Sprint(r.wantRestorePlan(r.client, q).Applications[0].Notes)
+	}
+	for _, c := range []struct {
+		name, id, of, failure string
+		endedUnixMs           int64
+		want                  string
+	}{
+		{"an earlier backup", "99", "rows", "", 5000, "discarded then; --at '1970-01-01 00:00:00 UTC' repeats that restore]"},
+		{"another set's", "99", "posts", "", 5000, "discarded then]"},
+		{"the same", "aa", "rows", "", 5000, "[]"},
+		{"it failed", "99", "rows", "no room", 5000, "[]"},
+		{"a backup has followed", "99", "rows", "", 500, "[]"},
+	} {
+		r.put(registry.OperationKey("op-0"), &registry.Operation{Id: "op-0", Kind: operation.RestoreBackup, Phase: operation.Ended, EndedUnixMs: c.endedUnixMs, Failure: c.failure,
+			Parts: []*registry.OperationPart{{Volumes: []string{"rows"}, Backups: []*registry.PartBackup{{Volume: "rows", Of: c.of, Id: c.id, UnixMs: 1}}}}})
+		if got := notes(volumeop.RestoreQuery{Set: "shop"}); !strings.HasSuffix(got, c.want) {
+			t.Errorf("%s: got %s", c.name, got)
+		}
+	}
+	r.put(registry.DatasetKey("trial-rows"), &registry.Dataset{Volumes: []string{"trial-rows"}, Holder: string(machineB), Backup: &registry.BackupOrder{Secret: "right"}})
+	if got := notes(volumeop.RestoreQuery{Set: "trial", From: "shop"}); !strings.Contains(got, "clusterctl volume backup trial-rows") {
+		t.Errorf("a copy with backups of its own: got %s", got)
+	}
 }

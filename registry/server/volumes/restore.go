@@ -103,7 +103,7 @@ func foreseeRestore(p *status.Snapshot, a *volumeop.Application, q volumeop.Rest
 			return err
 		}
 	}
-	a.Notes = append(a.Notes, o.Notes...)
+	a.Notes = slices.Concat(a.Notes, o.Notes, restoreplan.DiscardedNotes(p, *a, q.At))
 	if len(a.Stops) == 0 && len(q.Volumes) == 0 {
 		a.Notes = append(a.Notes, "no unit is to run with volume "+o.Volumes()[0]+", so the restore starts none; afterwards, start or apply them")
 	}

@@ -40,12 +40,15 @@ func Choose(a Application, at time.Time, list func(Volume) ([]backuplist.Backup,
 	if len(datasets) == 0 {
 		return nil, nil, noBackup(a.Volumes[0])
 	}
+	var groups [][]series
 	for _, name := range slices.Sorted(maps.Keys(datasets)) {
-		together := datasets[name]
-		inferInstants(together)
-		if err := cutAfter(together, at); err != nil {
-			return nil, nil, err
-		}
+		inferInstants(datasets[name])
+		groups = append(groups, datasets[name])
+	}
+	if err := cutAfter(groups, at); err != nil {
+		return nil, nil, err
+	}
+	for _, together := range groups {
 		notes = append(notes, cutToCommonInstant(together)...)
 		for _, s := range together {
 			b := s.last()
@@ -92,18 +95,6 @@ func inferInstants(together []series) {
 			b.Instant = untagged[i-1].Instant
 		}
 	}
-}
-
-// cutAfter drops the backups after a time. That is given in seconds, as lists show it.
-func cutAfter(together []series, at time.Time) error {
-	for i, s := range together {
-		first := s.backups[0].Instant
-		together[i].backups = slices.DeleteFunc(s.backups, func(b backuplist.Backup) bool { return !at.IsZero() && b.Instant.Truncate(time.Second).After(at) })
-		if len(together[i].backups) == 0 {
-			return api.NotFound("volume %s has no backup at or before %s; its first is of %s; see clusterctl volume backups %[1]s", s.Of, when(at), when(first))
-		}
-	}
-	return nil
 }
 
 // droppedMax is the longest run of a volume's backups that is passed over for a common instant. A

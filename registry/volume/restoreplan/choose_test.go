@@ -89,3 +89,22 @@ func TestCounterpart(t *testing.T) {
 		}
 	}
 }
+
+func TestTooEarlyNamesAWayOn(t *testing.T) {
+	volume := func(name, of, dataset string) Volume {
+		return Volume{Name: name, Of: of, Source: status.Dataset{Name: dataset, Dataset: &registry.Dataset{Users: []string{dataset + ".service"}}}}
+	}
+	const at = " --at '1970-01-01 00:00:15 UTC'"
+	for want, first := range map[string]Volume{
+		": clusterctl restore db.service" + at: volume("a", "a", "db"),
+		": clusterctl stop web.service; clusterctl volume restore a --from-backup --replace" + at + "; clusterctl start web.service": volume("a", "a", "web"),
+		"all volumes is --at '1970-01-01 00:00:20 UTC'": volume("staging-a", "a", "db"),
+		"all volumes is --at '1970-01-01 00:00:30 UTC'": volume("c", "c", "wiki"),
+	} {
+		a := Application{Volumes: []Volume{first, volume("b", "b", "web")}}
+		_, _, err := Choose(a, time.Unix(15, 0), func(Volume) ([]backuplist.Backup, error) { return listed("a10 a20 b20 c30"), nil })
+		if !strings.HasSuffix(fmt.Sprint(err), want) {
+			t.Errorf("got  %v\nwant %s", err, want)
+		}
+	}
+}
