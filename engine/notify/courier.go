@@ -31,6 +31,8 @@ type courier struct {
 	receiver  *registry.Receiver
 	unchanged registry.Guard // holds until the receiver is removed or replaced
 
+	sending atomic.Pointer[attempt] // nil: no delivery is under way
+
 	busy         atomic.Bool        // whoever sets it owns the fields below
 	state, saved *registry.Notified // nil until the record is read
 	notBefore    time.Time
@@ -40,6 +42,7 @@ type courier struct {
 // start acts on a look at the cluster, unless the last delivery is still under way.
 func (c *courier) start(ctx context.Context, running *sync.WaitGroup, seen tracker) {
 	if !c.busy.CompareAndSwap(false, true) {
+		c.sending.Load().withdrawIfOutdated(seen)
 		return
 	}
 	running.Go(func() {
@@ -80,9 +83,9 @@ func (c *courier) serve(ctx context.Context, seen tracker) error {
 		return nil
 	}
 	next := proto.CloneOf(c.state)
-	err := c.Send(ctx, c.name, c.receiver, m)
+	err := c.deliver(ctx, n, m)
 	switch now := time.Now(); {
-	case ctx.Err() != nil:
+	case ctx.Err() != nil, errors.Is(err, errOutdated):
 		return nil
 	case err != nil:
 		if next.Failure != err.Error() {
