@@ -106,7 +106,7 @@ var eventFields = []string{"EVENT", "UNIT", "MACHINE", "HOSTNAME", "LEAVES", "RE
 const eventField = "CLUSTERD_" // begins the names of all fields of ours
 
 // changeDetails is what follows the message itself: key=value, the value quoted or not.
-var changeDetails = lazy.Regexp(` ([a-z_]+)=("(?:[^"\\]|\\.)*"|\S*)`)
+var changeDetails = lazy.Regexp(` ([a-z_][a-z_-]*)=("(?:[^"\\]|\\.)*"|\S*)`)
 
 // machineIDs finds what may be the id of a machine.
 var machineIDs = lazy.Regexp(`\b[0-9a-f]{32}\b`)

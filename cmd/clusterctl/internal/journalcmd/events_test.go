@@ -31,6 +31,7 @@ func TestEventsInWords(t *testing.T) {
 			"db move asked for to m2; by anna"},
 		{`"CLUSTERD_EVENT":"change","CLUSTERD_MACHINE":"` + string(apitest.M1) + `","CLUSTERD_WHO":"anna","MESSAGE":"volume copied volume=notes machine=` + string(apitest.M1) + ` to=` + string(apitest.M2) + `"`,
 			"m1 volume copied, volume notes, to m2; by anna"},
+		{`"CLUSTERD_EVENT":"change","CLUSTERD_WHO":"anna","MESSAGE":"volume backed up volume=rows take-over=true"`, "cluster volume backed up, volume rows, take-over true; by anna"},
 	} {
 		e, err := api.ParseJournalEntry([]byte(`{"__REALTIME_TIMESTAMP":"1",` + c.entry + `}`))
 		if err != nil {
