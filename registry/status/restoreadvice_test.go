@@ -93,6 +93,7 @@ func TestAdviceAboutBackedUpVolumes(t *testing.T) {
 			s.dataset.Volumes, s.report.Backup.LastUnixMs = []string{"rows", "wal"}, 1
 		}, "held: clusterctl stop db; clusterctl volume restore rows --from-backup --replace; clusterctl start db", ""},
 		{"a failure has its own remedy", func(s *site) { s.report.Backup = &registry.BackupState{Failure: "refused", Next: "take over"} }, "backup: take over", "refused"},
+		{"a take-over has its caveat", func(s *site) { s.report.Backup = &registry.BackupState{Failure: "refused", Next: "x --take-over"} }, "backup: unless this is a drill: x --take-over", ""},
 		{"old backups stay", func(s *site) { s.report.Backup.ExpiryFailure = "locked" }, "old backups: clusterctl volume backup rows", "locked"},
 		{"the repository did not answer", func(s *site) { s.report.Holds.Unchecked = map[string]string{"rows": "timeout"} }, "backup: clusterctl volume backups rows", "timeout"},
 	} {

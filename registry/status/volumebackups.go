@@ -56,6 +56,9 @@ func judgeBackups(holder *registry.BackupState, all []*registry.BackupState, now
 	case state.Failure != "":
 		b.Problem = has + ": the attempt at " + backupTime(state.FailedUnixMs) + " failed: " + state.Failure
 		b.Next = state.Next
+		if strings.HasSuffix(b.Next, " --take-over") {
+			b.Next = "unless this is a drill: " + b.Next
+		}
 	case state.DueUnixMs != 0 && now.Sub(time.UnixMilli(state.DueUnixMs)) > backupGrace:
 		b.Problem = has + ": the one that was due at " + backupTime(state.DueUnixMs) + " is overdue"
 	}

@@ -50,6 +50,9 @@ func link(all []Problem, known problemIndex, sites []ingress.Site) {
 				p.Cause = cmp.Or(p.Cause, machine.Subject)
 			}
 		}
+		if p.Cause == "" && p.Bad && len(p.Users) > 0 { // a restored registry has its units on no machine
+			p.Cause = known.deadHolder(*p)
+		}
 		if p.Subject != unitSubject(p.Unit) {
 			continue
 		}
@@ -65,12 +68,23 @@ type problemIndex struct {
 	bySubject map[string]Problem
 	// volumeFaults keep units from running. One that a restore ends is preferred.
 	volumeFaults map[unit.Name]Problem
+	absent       map[string]string // the subjects of machines, by their names
+}
+
+// deadHolder returns the subject of the machine that a lost volume's problem names first; empty: none.
+func (index problemIndex) deadHolder(volume Problem) string {
+	_, why, _ := strings.Cut(volume.What, ": ")
+	name, _, _ := strings.Cut(why, " is dead")
+	return index.absent[name]
 }
 
 func indexOf(known []Problem) problemIndex {
-	index := problemIndex{map[string]Problem{}, map[unit.Name]Problem{}}
+	index := problemIndex{map[string]Problem{}, map[unit.Name]Problem{}, map[string]string{}}
 	for _, p := range known {
 		index.bySubject[p.Subject] = p
+		if p.Absent {
+			index.absent[p.About] = p.Subject
+		}
 		for _, name := range p.Users {
 			_, found := index.volumeFaults[name]
 			if isBetter := !found || strings.Contains(p.Next, "clusterctl restore "); p.Bad && isBetter {

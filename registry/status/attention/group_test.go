@@ -2,10 +2,12 @@ package attention
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/unit"
 )
 
 func TestGroups(t *testing.T) {
@@ -39,5 +41,15 @@ func TestGroups(t *testing.T) {
 		if got != row.want {
 			t.Errorf("%s:\n got %s\nwant %s", row.name, got, row.want)
 		}
+	}
+}
+
+func TestLostSiteWithAReplacementOfTheSameName(t *testing.T) {
+	machines := []api.Machine{{ID: "old", Hostname: "m2", State: api.StateDead}, {ID: "new", Hostname: "m2", State: api.StateAlive}}
+	units := []api.Unit{{Name: "db.service", Target: api.TargetLaunched, Pending: &api.Pending{}}}
+	lost := OfCopies(api.CopyProblem{Volume: "rows", Units: []unit.Name{"db.service"}, Bad: true, What: "has no reachable copy: m2 is dead; its last backup is 3 h old"})
+	all, _ := Explain(append(List(machines, units, time.Now()), lost), nil, time.Now())
+	if groups := Groups(all, 9); len(groups) != 1 || !strings.HasSuffix(groups[0].Next, "clusterctl machine remove old") {
+		t.Errorf("got %+v", groups)
 	}
 }

@@ -258,7 +258,7 @@ func List(machines []api.Machine, units []api.Unit, now time.Time) []Problem {
 	var all []Problem
 	for _, m := range machines {
 		if t, ok := OfMachine(m); ok {
-			all = append(all, t)
+			all = append(all, withUniqueName(t, machines))
 		}
 		all = append(all, OfPaths(m)...)
 	}
@@ -279,6 +279,15 @@ func List(machines []api.Machine, units []api.Unit, now time.Time) []Problem {
 		}
 	}
 	return append(bad, others...)
+}
+
+// withUniqueName puts a machine's ID into its next step, if a replacement has the same host name.
+func withUniqueName(t Problem, machines []api.Machine) Problem {
+	isNamesake := func(m api.Machine) bool { return m.ID != t.Machine && strings.EqualFold(m.Hostname, t.About) }
+	if command, named := strings.CutSuffix(t.Next, " "+t.About); named && slices.ContainsFunc(machines, isNamesake) {
+		t.Next = command + " " + string(t.Machine)
+	}
+	return t
 }
 
 // FaultNote says what is wrong with a machine that runs; empty: nothing.

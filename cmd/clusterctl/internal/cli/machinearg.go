@@ -61,7 +61,12 @@ func chooseMachine(machines []api.Machine, verb, text string) (api.Machine, erro
 	case 1:
 		return found[0], nil
 	}
-	ids := output.Map(found, func(m api.Machine) string { return fmt.Sprintf("%s (%s)", m.ID, m.Hostname) })
+	ids := output.Map(found, func(m api.Machine) string {
+		if m.State == api.StateDead {
+			return fmt.Sprintf("%s (%s, dead)", m.ID, m.Hostname)
+		}
+		return fmt.Sprintf("%s (%s)", m.ID, m.Hostname)
+	})
 	return api.Machine{}, UsageError("%s: %s matches %d machines: %s; give more of the id", verb, text, len(found), strings.Join(ids, ", "))
 }
 

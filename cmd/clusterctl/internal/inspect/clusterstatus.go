@@ -46,19 +46,20 @@ func clusterStatus(ctx context.Context, p *cli.Program, client *api.Client) erro
 	fmt.Fprintf(p.Stdout, "      Units: %s\n", unitCounts(units.Units))
 	printMutes(ctx, p, client)
 	outages, others := attention.CutOutages(groups)
-	printFirst(p, outages, "clusterctl is-system-running lists all")
-	printFirst(p, others, "clusterctl list-units --state failed,pending,unhealthy,auto-restart; clusterctl list-machines; clusterctl volume problems")
+	printFirst(p, outages)
+	printFirst(p, others)
+	offerRestoreOfAll(ctx, p, client, all)
 	journalcmd.PrintLastEvents(ctx, p, client)
 	return p.NoteStale(max(list.Stale, units.Stale))
 }
 
 // printFirst prints the groups that fit, and says where to see the rest.
-func printFirst(p *cli.Program, groups []attention.Group, rest string) {
+func printFirst(p *cli.Program, groups []attention.Group) {
 	for _, g := range groups[:min(len(groups), problemsShown)] {
 		p.PrintGroup(g)
 	}
 	if more := len(groups) - problemsShown; more > 0 {
-		fmt.Fprintf(p.Stdout, "\nand %d more: %s\n", more, rest)
+		fmt.Fprintf(p.Stdout, "\nand %d more: clusterctl is-system-running lists all\n", more)
 	}
 }
 
