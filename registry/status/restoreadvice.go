@@ -204,17 +204,17 @@ func (p *Snapshot) heldProblem(d Dataset) (api.CopyProblem, bool) {
 		return api.CopyProblem{}, false
 	}
 	found := api.CopyProblem{Volume: strings.Join(held, ", "), Units: d.allUnits(), Kind: api.ProblemHeld, Next: p.RestoreCommand(d), Bad: true}
-	choice := "; to start without that data instead: clusterctl volume promote " + held[0]
-	found.What = "is new, but has a backup that is " + p.backupAge(d, held) + ", so its units wait" + choice
+	found.What = "is new, but has a backup that is " + p.backupAge(d, held) + ", so its units wait"
 	switch cause := p.holds(d).Unchecked[held[0]]; {
 	case cause != "":
-		found.What = fmt.Sprintf("is new, and may have backups, so its units wait: %s; correct the secret %s%s", cause, d.Backup.For(held[0]).GetSecret(), choice)
+		found.What = fmt.Sprintf("is new, and may have backups, so its units wait: %s; correct the secret %s", cause, d.Backup.For(held[0]).GetSecret())
 		found.Next = "clusterctl volume backups " + held[0]
 	case d.Backup == nil:
 		found.Next = "give its unit Backup= again; then: " + found.Next
 	case p.CopyReport(d, d.Holder).GetBackup().GetLastUnixMs() != 0 && len(held) < len(d.Volumes): // the other volumes must not go back in time
 		found.Next = fmt.Sprintf("clusterctl stop %s; clusterctl volume restore %s --from-backup --replace; clusterctl start %[1]s", d.unitWords(), strings.Join(held, " "))
 	}
+	found.What += "; to start without that data instead: clusterctl volume promote " + held[0]
 	return found, true
 }
 

@@ -62,7 +62,7 @@ func ofSite(site ingress.Site, known problemIndex, now time.Time) (Problem, bool
 
 // proxyFault says why no machine takes a site's requests; false if one does.
 func proxyFault(site ingress.Site) (Problem, bool) {
-	const choose = "choose other machines; see clusterctl ingress show"
+	const choose = "choose other machines: clusterctl ingress enable --machines MACHINES"
 	m := site.DeadProxy
 	if m.Machine == "" {
 		return Problem{What: "no machine runs the ingress", Next: choose, Kind: "no proxy"}, site.NoProxy

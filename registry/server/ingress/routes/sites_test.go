@@ -105,10 +105,10 @@ func TestSitesThatAreDown(t *testing.T) {
 			want: "shop.test is down: db@shop failed on b -> clusterctl journal db@shop | db@shop"},
 		{name: "nor is it missed", write: ops{otherDB.reported(failed)}, apps: []app{tenant, ownDB, otherDB}, want: "db@blog"},
 		{name: "the only ingress machine was removed", apps: []app{alone}, write: ops{put(registry.IngressKey, &registry.Ingress{MachineIds: []string{"gone"}})},
-			want: "shop.test is down: no machine runs the ingress -> choose other machines; see clusterctl ingress show"},
+			want: "shop.test is down: no machine runs the ingress -> choose other machines: clusterctl ingress enable --machines MACHINES"},
 		{name: "an undeclared tool was stopped", apps: []app{alone, db}, write: stopped(db)},
 		{name: "the only ingress machine is dead", apps: []app{alone}, bIsDead: true, write: ops{put(registry.IngressKey, &registry.Ingress{MachineIds: []string{"b"}})},
-			want: "shop.test is down: b is dead, and no other machine runs the ingress -> bring b back, or choose other machines; see clusterctl ingress show | b"},
+			want: "shop.test is down: b is dead, and no other machine runs the ingress -> bring b back, or choose other machines: clusterctl ingress enable --machines MACHINES | b"},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
