@@ -60,6 +60,7 @@ func TestRestoreReplacesNothingUntilItHasEverything(t *testing.T) {
 	// The largest pack has the log, which is in the second volume.
 	c.script("m2", `cd /var/backups; cp -a repo whole; dd if=/dev/zero of="$(ls -S repo/data/*/* | head -1)" bs=1k seek=9 count=1 conv=notrunc`)
 	c.refused(1, []string{"of volume wal"}, "restore", "--set", "till", "--yes")
+	c.adviceShows("was not restored at", "clusterctl volume operations", "of volume wal")
 	if has("db", "later"); c.identity("m2", "db.service") != process {
 		t.Error("the unit was restarted by a restore of another set, or by one that failed")
 	}

@@ -120,11 +120,14 @@ func (p *Snapshot) DescribeOperation(o *registry.Operation) volumeop.Operation {
 	return out
 }
 
-// operationProblems are the operations under way, and the spare copies that a live machine fails to delete.
+// operationProblems are the operations under way, the restores that have failed, and the spare copies
+// that a live machine fails to delete.
 func (p *Snapshot) operationProblems() (found []api.CopyProblem) {
-	for _, o := range p.Operations() {
+	all := p.Operations()
+	for i, o := range all {
+		failed := p.isFailedRestore(o, all[i+1:])
 		stuck := len(o.Spares) > 0 && o.Waits != "" && p.Machine(registry.MachineID(o.Spares[0].Machine)).Reachable()
-		if o.Ended() && !stuck {
+		if o.Ended() && !stuck && !failed {
 			continue
 		}
 		now := p.DescribeOperation(o)
@@ -142,7 +145,30 @@ func (p *Snapshot) operationProblems() (found []api.CopyProblem) {
 		if now.Waits != "" && o.Phase >= registry.OperationPhase_OPERATION_UNDO { // no timeout ends that
 			problem.Kind = "stuck " + o.Id
 		}
+		if failed {
+			problem.Kind, problem.What = "failed restore", "was not restored at "+backupTime(o.EndedUnixMs)+": "+o.Failure
+		}
 		found = append(found, problem)
 	}
 	return found
+}
+
+// CanceledBy begins the failure of an operation that somebody has canceled.
+const CanceledBy = "it was canceled by "
+
+// failedRestoreFor is how long a failed restore is a problem, unless another follows.
+const failedRestoreFor = 24 * time.Hour
+
+// isFailedRestore says that volumes still lack the backups that were to replace their data.
+func (p *Snapshot) isFailedRestore(o *registry.Operation, later []*registry.Operation) bool {
+	isRestore := o.Kind == registry.OperationKind_OPERATION_RESTORE_BACKUP && o.Replace
+	hasFailed := o.Ended() && o.Failure != "" && !strings.HasPrefix(o.Failure, CanceledBy)
+	if !isRestore || !hasFailed || p.Now.Sub(time.UnixMilli(o.EndedUnixMs)) > failedRestoreFor {
+		return false
+	}
+	isOwn := func(volume string) bool { return slices.Contains(o.Volumes(), volume) }
+	replacesData := func(next *registry.Operation) bool {
+		return next.To == "" && slices.ContainsFunc(next.Volumes(), isOwn)
+	}
+	return !slices.ContainsFunc(later, replacesData)
 }

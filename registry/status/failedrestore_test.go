@@ -1,0 +1,36 @@
+package status
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/clusterd/clusterd/registry"
+)
+
+func TestFailedRestoreIsAProblem(t *testing.T) {
+	ended := func(volume, failure string, ago time.Duration) registry.Op {
+		at := time.Now().Add(-ago).UnixMilli()
+		o := &registry.Operation{Id: "op-" + ago.String(), Kind: registry.OperationKind_OPERATION_RESTORE_BACKUP, Phase: registry.OperationPhase_OPERATION_ENDED,
+			Replace: true, Failure: failure, BegunUnixMs: at, EndedUnixMs: at, Parts: []*registry.OperationPart{{Volumes: []string{volume}}}}
+		return registry.Op{Key: registry.OperationKey(o.Id), Value: registry.Encode(o)}
+	}
+	failed := ended("rows", "damaged", time.Hour)
+	for _, row := range []struct {
+		name string
+		ops  []registry.Op
+		want int
+	}{
+		{"it failed", []registry.Op{failed}, 1},
+		{"twice", []registry.Op{failed, ended("rows", "damaged", 0)}, 1},
+		{"another volume was restored", []registry.Op{failed, ended("wal", "", 0)}, 1},
+		{"the next attempt succeeded", []registry.Op{failed, ended("rows", "", 0)}, 0},
+		{"it was canceled", []registry.Op{ended("rows", CanceledBy+"ann", 0)}, 0},
+		{"long ago", []registry.Op{ended("rows", "damaged", 2*failedRestoreFor)}, 0},
+	} {
+		got := snapshotOf(t, row.ops...).operationProblems()
+		if len(got) != row.want || len(got) > 0 && !strings.HasSuffix(got[0].What, "UTC: damaged") {
+			t.Errorf("%s: got %+v", row.name, got)
+		}
+	}
+}
