@@ -18,6 +18,7 @@ import (
 	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/handler"
+	"github.com/clusterd/clusterd/registry/server/volumes/replica"
 )
 
 const machineA, machineB registry.MachineID = "a", "b"
@@ -60,7 +61,7 @@ func (countingStore) Send(_ context.Context, _ string, read api.VolumeRead, w io
 func TestListOfArrivedFilesMayExceedARequest(t *testing.T) {
 	const bodyMax = 64 << 10
 	mux := http.NewServeMux()
-	for _, call := range Routes(nil, &handler.Env{Now: time.Now}, nil, &handler.Remote{}, countingStore{}, nil, nil) {
+	for _, call := range Routes(nil, &handler.Env{Now: time.Now}, nil, &handler.Remote{}, countingStore{}, nil, nil, replica.Lister{}) {
 		mux.HandleFunc(call.Method+" "+api.PathPrefix+call.Path, func(w http.ResponseWriter, r *http.Request) {
 			r.Body = http.MaxBytesReader(w, r.Body, bodyMax)
 			if err := call.Handle(&handler.Request{Request: r, Writer: w, Caller: handler.Caller{ID: pki.Identity{Name: string(machineA)}}}); err != nil {

@@ -53,7 +53,7 @@ func BenchmarkWait100000(b *testing.B) {
 		for _, g := range goals {
 			updates <- Update{Unit: api.Unit{Name: g.Name, Known: true, Generation: 3, Target: "launched", States: active}}
 		}
-		if err := newWaiter(cli.NewWithClient(nil, nil, io.Discard), "start", goals, 0).loop(b.Context(), updates); err != nil {
+		if err := newWaiter(cli.NewWithClient(nil, nil, io.Discard), "start", goals, 0).loop(b.Context(), nil, updates); err != nil {
 			b.Fatal(err)
 		}
 	}
