@@ -66,6 +66,11 @@ func TestRestoreReplacesNothingUntilItHasEverything(t *testing.T) {
 	}
 
 	c.must("m1", "sh", "-c", `mkdir -p /var/backups; echo "$0" | base64 -d | tar -xzC /var/backups`, c.script("m2", "tar -czC /var/backups repo whole | base64"))
+	c.refused(1, []string{"read back", "the repository is damaged"}, "volume", "backup", "rows")
+	c.eventually("status reports the backup that reuses the damaged pack", time.Minute, func() (string, bool) {
+		out := c.try("status").stdout
+		return out, strings.Contains(out, "read back backup")
+	})
 	c.cutPower("m2")
 	c.awaitState("m2", "dead")
 	c.refused(1, []string{"of volume wal"}, "restore", "db", "--yes")

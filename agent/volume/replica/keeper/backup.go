@@ -116,6 +116,7 @@ func (d *dataset) sendBackups(ctx context.Context, o order, repos map[string]*re
 		return made, nil, err
 	}
 	at := time.Now()
+	readsBack := exists(d.readBackFile())
 	var warnings []string
 	written := map[*restic.Repository]bool{}
 	// Volumes without a series come last: a drill, whose other volumes are refused, must begin none.
@@ -143,6 +144,9 @@ func (d *dataset) sendBackups(ctx context.Context, o order, repos map[string]*re
 		if !sent.IsEmpty() {
 			filled = append(filled, volume)
 		}
+	}
+	if readsBack && len(made.Backups) == len(volumes) && len(filled) > 0 {
+		d.setReadBack(false)
 	}
 	slices.SortFunc(made.Backups, func(a, b api.VolumeBackup) int { return cmp.Compare(a.Volume, b.Volume) })
 	slices.Sort(warnings)
@@ -204,6 +208,9 @@ func (d *dataset) sendBackup(ctx context.Context, o order, repo *restic.Reposito
 		}
 	}
 	own.Instant = at
+	if exists(d.readBackFile()) {
+		return repo.BackupAndReadBack(ctx, d.backupPath("snapshot"), volume, own)
+	}
 	return repo.Backup(ctx, d.backupPath("snapshot"), volume, own, latest.ID)
 }
 

@@ -249,7 +249,7 @@ func (d *dataset) unpackInto(ctx context.Context, l *download, repos []*restic.R
 	}
 	for i, b := range l.Backups {
 		before := l.bytes.Load()
-		if err := unpack(ctx, repos[i], b, dir, func(bytes int64) { advance(before + min(bytes, b.Bytes)) }); err != nil {
+		if err := d.unpack(ctx, repos[i], b, dir, func(bytes int64) { advance(before + min(bytes, b.Bytes)) }); err != nil {
 			return err
 		}
 		advance(before + b.Bytes)

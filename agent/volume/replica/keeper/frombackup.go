@@ -49,10 +49,13 @@ func (k *keeper) makeRoom(bytes int64) error {
 }
 
 // unpack writes a backup to dir/VOLUME. restic checks each block against its hash.
-func unpack(ctx context.Context, repo *restic.Repository, b volumeop.Backup, dir string, progress func(bytes int64)) error {
+func (d *dataset) unpack(ctx context.Context, repo *restic.Repository, b volumeop.Backup, dir string, progress func(bytes int64)) error {
 	target := filepath.Join(dir, ".unpacking") // the backup has the name of its own volume
 	if err := repo.RestoreWithProgress(ctx, b.ID, target, progress); err != nil {
-		return fmt.Errorf("unpack backup %.8s of volume %s: %w; if it is damaged, choose an earlier one: clusterctl volume backups %[2]s", b.ID, b.Of, err)
+		if ctx.Err() == nil { // whatever the message: each version of restic has its own for damage
+			d.setReadBack(true)
+		}
+		return fmt.Errorf("unpack backup %.8s of volume %s: %w; an earlier backup may be intact: clusterctl volume backups %[2]s", b.ID, b.Of, err)
 	}
 	if info, err := os.Lstat(filepath.Join(target, b.Of)); err != nil || !info.IsDir() {
 		return fmt.Errorf("backup %.8s has no directory %s", b.ID, b.Of)
@@ -72,7 +75,7 @@ func (d *dataset) unpackLatest(ctx context.Context, o order, volume string, spar
 	if err := errors.Join(d.keeper.makeRoom(b.Bytes+spareBytes), os.MkdirAll(d.restoreDir(), 0o700)); err != nil {
 		return b, err
 	}
-	return b, unpack(ctx, repo, b, d.restoreDir(), func(int64) {})
+	return b, d.unpack(ctx, repo, b, d.restoreDir(), func(int64) {})
 }
 
 func (d *dataset) checkEmpty(in volumeop.Download) error {

@@ -91,12 +91,17 @@ func sortSnapshots(all []Snapshot) {
 // Backup sends dir/volume, and returns the new snapshot. Files that are as in the snapshot
 // parent, which may be empty, are not read.
 func (r *Repository) Backup(ctx context.Context, dir, volume string, labels Labels, parent string) (Snapshot, error) {
+	return r.backup(ctx, dir, volume, labels, parent)
+}
+
+func (r *Repository) backup(ctx context.Context, dir, volume string, labels Labels, parent string, flags ...string) (Snapshot, error) {
 	used, err := measure(ctx, dir+"/"+volume)
 	if err != nil {
 		return Snapshot{}, err
 	}
 	tags := append([]string{volume}, labels.tags(used)...)
 	args := []string{"backup", "--json", "--quiet", "--host=" + host, "--tag=" + strings.Join(tags, ",")}
+	args = append(args, flags...)
 	if parent != "" {
 		args = append(args, "--parent="+parent)
 	}
@@ -129,7 +134,7 @@ func (r *Repository) restore(ctx context.Context, id, dir string, started func(p
 		args = append(args, "--sparse")
 	}
 	before, _ := os.ReadDir(dir) // restic makes dir, or says why it can't
-	return r.despitePrune(ctx, invocation{dir: "/", args: args, started: started}, func() (err error) {
+	err := r.despitePrune(ctx, invocation{dir: "/", args: args, started: started}, func() (err error) {
 		now, _ := os.ReadDir(dir)
 		for _, e := range now {
 			if !slices.ContainsFunc(before, func(old os.DirEntry) bool { return old.Name() == e.Name() }) {
@@ -138,6 +143,7 @@ func (r *Repository) restore(ctx context.Context, id, dir string, started func(p
 		}
 		return err
 	})
+	return explainDamage(err)
 }
 
 // snapshotID reads the output of restic backup.
@@ -219,6 +225,7 @@ func (r *Repository) execute(ctx context.Context, in invocation) error {
 		return &failure{
 			code: cmd.ProcessState.ExitCode(), text: "restic " + in.args[0] + ": " + cmp.Or(r.cause(text), err.Error()),
 			missing: missing, absent: missing && saysMissing(text), locked: strings.Contains(text, "repository is already locked"),
+			damaged: saysDamaged(text),
 		}
 	}
 	return nil
@@ -234,6 +241,9 @@ func (r *Repository) cause(said string) string {
 	lines := strings.Split(strings.TrimSpace(said), "\n")
 	line := lines[max(0, slices.IndexFunc(lines, func(l string) bool { return strings.Contains(l, "Fatal: ") }))]
 	line = fromJSON(line)
+	if strings.Contains(line, "There were ") {
+		line += firstFileError(lines)
+	}
 	if where, _, is := strings.Cut(line, "unable to start the sftp session"); is {
 		why := "ssh has ended" // restic sometimes exits before it has passed ssh's message on
 		for _, l := range lines {
@@ -277,6 +287,7 @@ type failure struct {
 	missing bool
 	absent  bool
 	locked  bool
+	damaged bool
 }
 
 func (f *failure) Error() string { return f.text }
