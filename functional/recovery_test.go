@@ -42,11 +42,11 @@ func TestRecovery(t *testing.T) {
 		return r.must(m, "sh", "-c", "openssl s_client -connect localhost:443 -servername shop.example.org </dev/null 2>/dev/null | openssl x509")
 	}
 	before := certificate("m1")
-	takeOver := slices.IndexFunc(steps, func(s shown) bool { return s.command == "clusterctl backup --take-over" })
+	takeOver := slices.IndexFunc(steps, func(s shown) bool { return s.command == "clusterctl backup --take-over --yes" })
 	r.do(steps[:takeOver])
 	r.at = "m3"
 	r.refused(1, []string{"paused"}, "backup", "--now")
-	if out := r.adviceEnds("is paused since the cluster was restored", steps[takeOver].command); lacking(out, steps[takeOver], nil) != "" {
+	if out := r.adviceEnds("is paused since the cluster was restored", "clusterctl backup --take-over"); lacking(out, steps[takeOver], nil) != "" {
 		t.Errorf("the take-over prints %s", out)
 	}
 	r.do(steps[takeOver+1:])

@@ -39,21 +39,34 @@ func TestRepositoryOfTheClusterInADrill(t *testing.T) {
 		}
 	}
 
-	before := r.inRepository("list snapshots | sort")
+	const listFiles = "find /var/backups/repo -printf '%p %T@\n' | sort" // a lock changes its directory's time
+	before := r.must("m3", "sh", "-c", listFiles)
 	r.keepsUnits("a drill", r.active("web.service", "mailer.service"), func() {
 		r.do([]shown{
 			{machine: "m3", command: "clusterd restore --check --key backup.key --repository backup.env"},
 			{machine: "m3", command: "clusterd restore --yes --drill --leave-stopped mailer --key backup.key --repository backup.env"},
 			{machine: "m3", command: "systemctl start clusterd"},
 			{machine: "m3", command: "clusterctl list-machines --fields hostname,state", shows: []string{"m3 alive"}},
-			{machine: "m3", command: "clusterctl restore --all --yes"},
+			{machine: "m3", command: "clusterctl restore --all --yes >restored 2>&1 || { cat restored; false; }"},
 			{machine: "m3", command: "curl -sSk --connect-to ::localhost https://shop.example.org/", shows: []string{"42 orders"}},
 			{machine: "m3", command: "clusterctl list-units member", shows: []string{"member.service …running…"}},
-			{machine: "m3", command: "! systemctl is-active mailer && ! clusterctl backup --now && ! clusterctl volume backup orders"},
+			{machine: "m3", command: "! systemctl is-active mailer"},
+			{machine: "m3", command: `printf '[Container]\nImage=busybox\nExec=sleep infinity\nVolume=fresh:/data\n[X-Cluster]\nBackup=daily\n' >fresh.container
+				clusterctl start ./fresh.container && clusterctl exec fresh touch /data/row`},
 		})
+		for _, args := range []string{"volume backup orders", "volume backup fresh --new-repository", "volume backup --all --take-over --yes",
+			"backup --take-over --yes", "backup --schedule daily --to-key other.key.pub"} {
+			if code, out := r.types(shown{machine: "m3", command: "clusterctl " + args}); code != 1 || !strings.Contains(out, "this cluster is a drill") {
+				t.Errorf("%s: exit code %d: %s", args, code, out)
+			}
+		}
+		_, advice := r.types(shown{machine: "m3", command: "cat restored; clusterctl status; clusterctl volume problems"})
+		if strings.Contains(advice, "take-over") || strings.Contains(advice, "volume backup ") {
+			t.Errorf("the drill is advised to make backups: %s", advice)
+		}
 	})
-	if after := r.inRepository("list snapshots | sort"); after != before {
-		t.Errorf("production's snapshots were\n%s\nand are\n%s", before, after)
+	if after := r.must("m3", "sh", "-c", listFiles); after != before {
+		t.Errorf("production's files were\n%s\nand are\n%s", before, after)
 	}
 	r.ctl("volume", "backup", "orders")
 

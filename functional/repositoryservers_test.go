@@ -84,9 +84,9 @@ func TestRepositoryInADrill(t *testing.T) {
 		t.Errorf("the drill has changed the repository from\n%s\nto\n%s", before, after)
 	}
 
-	drill.ctl("volume", "backup", "--all", "--take-over")
+	drill.ctl("volume", "backup", "--all", "--take-over", "--yes")
 	drill.ctl("volume", "backup", "posts")
 	carry(drill, production)
 	production.refused(1, []string{"--take-over --supersede"}, "volume", "backup", "posts")
-	production.ctl("volume", "backup", "posts", "--take-over", "--supersede")
+	production.ctl("volume", "backup", "posts", "--take-over", "--supersede", "--yes")
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/repository"
 )
 
 // backupGrace is how long after its time a backup may be incomplete before it is overdue.
@@ -29,7 +30,16 @@ func (p *Snapshot) Backups(d Dataset) (Backups, bool) {
 		all = append(all, p.CopyReport(d, id).GetBackup())
 	}
 	all = append(all, &registry.BackupState{LastUnixMs: d.LastBackup()}) // the machine that made it may be gone
-	return judgeBackups(all[0], all, p.Now), true
+	b := judgeBackups(all[0], all, p.Now)
+	if b.Problem != "" && p.IsDrill() {
+		return Backups{Last: b.Last}, true
+	}
+	return b, true
+}
+
+// IsDrill says that the cluster was restored as a drill, and so makes no backups.
+func (p *Snapshot) IsDrill() bool {
+	return repository.IsDrill(registry.Lookup[registry.Cluster](p.View, registry.ClusterKey).GetId())
 }
 
 func backupTime(unixMs int64) string {

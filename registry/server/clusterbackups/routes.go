@@ -8,6 +8,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/backup"
 	"github.com/clusterd/clusterd/registry/calls/clusterbackup"
+	"github.com/clusterd/clusterd/registry/calls/repository"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/secrets"
@@ -137,6 +138,9 @@ func (h handlers) run(r *handler.Request, in clusterbackup.Run) error {
 
 // request changes the schedule, and asks for a backup at once.
 func (h handlers) request(r *handler.Request, change func(*registry.BackupSchedule) error) error {
+	if err := repository.CheckWriter(h.Cluster); err != nil {
+		return err
+	}
 	_, err := h.Update(r.Context(), func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
 		if hasOlderLeader(p) {
 			return nil, nil, api.OlderClusterd.Errorf(olderLeader + "; upgrade the control machines")

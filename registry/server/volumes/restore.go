@@ -88,6 +88,7 @@ func foreseeRestore(p *status.Snapshot, a *volumeop.Application, q volumeop.Rest
 		a.Foreign = a.Foreign || b.Of == b.Volume && slices.ContainsFunc(b.LatestTags, isForeign)
 		a.Backups[i].LostOn = restoreplan.LostOn(p, b.Volume)
 	}
+	a.Foreign = a.Foreign && !p.IsDrill() // it makes the client advise a take-over
 	o := &registry.Operation{}
 	if err := restoreplan.Draft(p, o, a.Backups, true); err != nil {
 		return err

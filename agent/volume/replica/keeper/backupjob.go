@@ -18,6 +18,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/backoff"
+	"github.com/clusterd/clusterd/registry/calls/repository"
 )
 
 const (
@@ -130,7 +131,7 @@ func (d *dataset) tendBackups(ctx context.Context) {
 	d.planBackup(ctx)
 	now := time.Now()
 	due := b.state.DueUnixMs != 0 && now.UnixMilli() >= b.state.DueUnixMs || b.state.Failure != ""
-	if !d.order.inUse || d.mayBeDeposed() {
+	if !d.order.inUse || d.mayBeDeposed() || repository.IsDrill(d.order.clusterID) {
 		return
 	}
 	// The secret arrives with the unit, and a new one may be the remedy.

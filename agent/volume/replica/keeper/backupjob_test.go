@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/repository"
 )
 
 // failOverBeforeSecrets makes b the holder, with a unit whose secret has yet to be written.
@@ -76,5 +78,20 @@ func TestADueBackupWaitsForAnOperation(t *testing.T) {
 		}
 		must(r.T, r.b.Store.UnlockVolumes("op-1"))
 		awaitBackupFailure(r)
+	})
+}
+
+func TestADrillOpensNoRepositoryToWrite(t *testing.T) {
+	withRig(t, func(r *rig) {
+		r.clusterID = repository.DrillPrefix + "1"
+		failOverBeforeSecrets(r)()
+		r.pass(2 * backupOrderWait)
+		if state := r.b.report("data").Backup; state.GetDueUnixMs() == 0 || state.Failure != "" {
+			r.Errorf("want a first backup that is due and not tried, got %v", state)
+		}
+		_, err := r.b.keeper.find("data").backUpNow(r.b.ctx, api.BackupRequest{Volume: "data", TakeOver: true})
+		if err == nil || !strings.Contains(err.Error(), "is a drill") {
+			r.Errorf("a take-over: %v", err)
+		}
 	})
 }

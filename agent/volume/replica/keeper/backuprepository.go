@@ -20,6 +20,9 @@ import (
 
 // openRepository returns a volume's repository, ready to be written to.
 func (d *dataset) openRepository(ctx context.Context, o order, volume string, replace bool) (*restic.Repository, error) {
+	if err := repository.CheckWriter(o.clusterID); err != nil {
+		return nil, err
+	}
 	repo, err := d.repository(o.backupOf(volume))
 	if err != nil {
 		return nil, err

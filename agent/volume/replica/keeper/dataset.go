@@ -28,6 +28,8 @@ type order struct {
 	starting []string // likewise
 	starters []string // likewise
 	fresh    []string // likewise
+
+	clusterID string
 }
 
 // dataset is this machine's copy of one dataset.

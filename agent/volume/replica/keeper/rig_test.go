@@ -26,6 +26,8 @@ type rig struct {
 	a, b, c *rigMachine
 	// orders are by dataset. At first, a is to hold "data" and b to stand by, but nobody was told.
 	orders map[string]*registry.Dataset
+
+	clusterID string
 }
 
 type rigMachine struct {
@@ -90,7 +92,7 @@ func (m *rigMachine) tell() {
 	if m.deaf || m.ctx.Err() != nil {
 		return
 	}
-	orders := replica.Orders{Machine: m.ID, Datasets: map[string]replica.Order{}}
+	orders := replica.Orders{Machine: m.ID, Cluster: m.rig.clusterID, Datasets: map[string]replica.Order{}}
 	for name, o := range m.rig.orders {
 		if o.Holder == m.ID || slices.Contains(o.Standbys, m.ID) || slices.Contains(o.Dropped, m.ID) {
 			orders.Datasets[name] = replica.Order{Record: registry.Encode(o), InUse: m.inUse}

@@ -19,11 +19,14 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
+const takeOverQuestion = "After a take-over, clusterd restore uses this cluster's backups in place of the old cluster's, " +
+	"and the schedule's --keep deletes those, too. The old cluster must be gone. Take over?"
+
 // scheduleFlags are the flags of backup that are about a repository, and not a file.
 type scheduleFlags struct {
 	settings                       clusterbackup.Settings
 	status, now, takeOver, noBlock bool
-	newRepository                  bool
+	newRepository, yes             bool
 }
 
 func addScheduleFlags(cmd *cobra.Command) *scheduleFlags {
@@ -36,6 +39,7 @@ func addScheduleFlags(cmd *cobra.Command) *scheduleFlags {
 	flags.BoolVar(&s.takeOver, "take-over", false, "after clusterd restore: continue the scheduled backups of the lost cluster")
 	flags.BoolVar(&s.newRepository, "new-repository", false, "with --now: create or accept a repository in place of the one that has the earlier backups")
 	flags.BoolVar(&s.noBlock, "no-block", false, "don't wait for the backup")
+	flags.BoolVarP(&s.yes, "yes", "y", false, "don't ask before --take-over")
 	return s
 }
 
@@ -47,7 +51,7 @@ func (s *scheduleFlags) mode(cmd *cobra.Command) (flag string, takes []string) {
 	case cmd.Flags().Changed("schedule"):
 		return "--schedule", []string{"schedule", "to-key", "secret", "keep", "no-block"}
 	case s.takeOver:
-		return "--take-over", []string{"take-over", "no-block"}
+		return "--take-over", []string{"take-over", "no-block", "yes"}
 	case s.now:
 		return "--now", []string{"now", "new-repository", "no-block"}
 	case s.status:
@@ -58,7 +62,7 @@ func (s *scheduleFlags) mode(cmd *cobra.Command) (flag string, takes []string) {
 
 func (s *scheduleFlags) checkArgs(cmd *cobra.Command, args []string) error {
 	mode, takes := s.mode(cmd)
-	for name := range strings.FieldsSeq("to-key passphrase-file check secret keep status now take-over new-repository no-block") {
+	for name := range strings.FieldsSeq("to-key passphrase-file check secret keep status now take-over new-repository no-block yes") {
 		if cmd.Flags().Changed(name) && !slices.Contains(takes, name) {
 			return cli.UsageError("backup: --%s can't be combined with %s; see clusterctl backup --help", name, cmp.Or(mode, "a file"))
 		}
@@ -78,6 +82,11 @@ func (s *scheduleFlags) checkArgs(cmd *cobra.Command, args []string) error {
 func (s *scheduleFlags) run(ctx context.Context, p *cli.Program, mode string, keys []string) (err error) {
 	if s.settings.Keys, err = publicKeys(keys); err != nil {
 		return err
+	}
+	if s.takeOver && !s.yes {
+		if err := p.Confirm(ctx, "backup", takeOverQuestion); err != nil {
+			return err
+		}
 	}
 	if err := s.send(ctx, p); err != nil {
 		return fmt.Errorf("backup %s: %w", mode, err)

@@ -15,6 +15,9 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 )
 
+const takeOverQuestion = "A take-over makes this cluster's data the latest backup, which restores then use. " +
+	"If the cluster that made the earlier backups still runs, its backups are refused from then on. Take over?"
+
 func newVolumeBackup(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "backup {NAME | --all}",
@@ -29,13 +32,19 @@ unit must have Backup= in [X-Cluster], and keeps running.`,
 	cmd.Flags().BoolVar(&request.TakeOver, "take-over", false, "continue the backups of another cluster, which is gone; not for a drill")
 	cmd.Flags().BoolVar(&request.NewRepository, "new-repository", false, "create or accept a repository in place of the one that has the earlier backups")
 	all := cmd.Flags().Bool("all", false, "back up every volume whose unit has Backup=")
+	yes := cmd.Flags().BoolP("yes", "y", false, "don't ask before --take-over")
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
 		switch {
 		case *all == (len(args) == 1):
 			return cli.UsageError("volume backup: give either a volume's name or --all")
 		case *all && request.Supersede:
 			return cli.UsageError("volume backup: --supersede is for one volume; give its name")
-		case *all:
+		case request.TakeOver && !*yes:
+			if err := p.Confirm(cmd.Context(), "volume backup", takeOverQuestion); err != nil {
+				return err
+			}
+		}
+		if *all {
 			return backUpAll(cmd.Context(), p, client, request)
 		}
 		return backUp(cmd.Context(), p, client, args[0], request)

@@ -13,6 +13,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/offsite"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/backup"
+	"github.com/clusterd/clusterd/registry/calls/repository"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/secret"
 	"github.com/clusterd/clusterd/unit"
@@ -149,7 +150,7 @@ func keepOrders(saved backup.Cluster, own registry.MachineID, images []string) (
 func asDrill(saved backup.Cluster) backup.Cluster {
 	random := make([]byte, 8)
 	rand.Read(random)
-	saved.ID, saved.Keys.GossipKey = hex.EncodeToString(random), pki.NewGossipKey()
+	saved.ID, saved.Keys.GossipKey = repository.DrillPrefix+hex.EncodeToString(random), pki.NewGossipKey()
 	dropped := []string{registry.ReceiversPrefix, registry.NotifiedPrefix, registry.MembersPrefix,
 		registry.BackupScheduleKey, registry.BackupResultKey, registry.IngressChangeKey, registry.UnitKey(unit.IngressAddress)}
 	saved.Records = slices.DeleteFunc(slices.Clone(saved.Records), func(rec registry.Record) bool {

@@ -166,7 +166,7 @@ func (r *Request) printPlan(saved backup.Cluster, id *identity.Identity, alone b
 		id.Machine.Short(), id.Address, saved.ID, saved.Taken.Local().Format(time.DateTime), len(saved.Records))
 	switch {
 	case r.Drill:
-		fmt.Fprintf(r.Stdout, "It is a drill: a copy of cluster %s, without its machines, receivers, floating addresses, ACME server and schedule of backups. Its units have the real secrets.\n", r.stored.Cluster.ID)
+		fmt.Fprintf(r.Stdout, "It is a drill: a copy of cluster %s, without its machines, receivers, floating addresses and ACME server. It reads backups, and never makes any. Its units have the real secrets.\n", r.stored.Cluster.ID)
 	case alone:
 		var lost []string
 		for _, m := range under[registry.Machine](saved, registry.MachinesPrefix) {

@@ -3,6 +3,7 @@ package replica
 import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/repository"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/volume/operation"
@@ -21,6 +22,9 @@ func FindBackedUp(p *status.Snapshot, volume string) (status.Dataset, error) {
 }
 
 func (h handlers) backUp(r *handler.Request, in api.BackupRequest) (*api.VolumeBackups, error) {
+	if err := repository.CheckWriter(h.Cluster); err != nil {
+		return nil, err
+	}
 	in.Volume = r.PathValue("volume")
 	p := h.Cached()
 	d, err := FindBackedUp(p, in.Volume)
