@@ -7,8 +7,10 @@ import (
 )
 
 func TestADrillMissesNoBackup(t *testing.T) {
+	dataset := newBackedUpSite().dataset
+	dataset.LastBackups = nil
 	for id, want := range map[string]int{"0123": 1, "drill-0123": 0} {
-		p := snapshotOf(t, append(newBackedUpSite().dataset.Puts("rows"),
+		p := snapshotOf(t, append(dataset.Puts("rows"),
 			registry.Op{Key: registry.ClusterKey, Value: registry.Encode(&registry.Cluster{Id: id, Epoch: 1})})...)
 		if got := p.backupProblems(p.Datasets()["rows"]); len(got) != want {
 			t.Errorf("cluster %s has the problems %v", id, got)

@@ -115,16 +115,18 @@ func (h handlers) set(r *handler.Request, in clusterbackup.Settings) error {
 	if err := check(in); err != nil {
 		return err
 	}
-	r.Audit.Add("schedule", in.Calendar, "secret", in.Secret, "keep", in.Keep)
-	return h.request(r, func(s *registry.BackupSchedule) error {
+	err := h.request(r, func(s *registry.BackupSchedule) error {
 		s.Calendar, s.Secret, s.Keep, s.Recipients, s.Who = in.Calendar, in.Secret, strings.TrimSpace(in.Keep), in.Keys, r.Caller.ID.Name
 		return nil
 	})
+	if err == nil {
+		r.Audit.Add("schedule", in.Calendar, "secret", in.Secret, "keep", in.Keep)
+	}
+	return err
 }
 
 func (h handlers) run(r *handler.Request, in clusterbackup.Run) error {
-	r.Audit.Add("take-over", in.TakeOver, "new-repository", in.NewRepository)
-	return h.request(r, func(s *registry.BackupSchedule) error {
+	err := h.request(r, func(s *registry.BackupSchedule) error {
 		if s.Calendar == "" {
 			return api.NotFound("the cluster has no schedule of backups; set one: clusterctl backup --schedule daily --to-key KEY")
 		}
@@ -134,6 +136,10 @@ func (h handlers) run(r *handler.Request, in clusterbackup.Run) error {
 		s.Paused, s.NewRepository = false, in.NewRepository
 		return nil
 	})
+	if err == nil {
+		r.Audit.Add("take-over", in.TakeOver, "new-repository", in.NewRepository)
+	}
+	return err
 }
 
 // request changes the schedule, and asks for a backup at once.

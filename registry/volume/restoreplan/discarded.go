@@ -15,6 +15,7 @@ import (
 // DiscardedNotes warn that no backup follows a restore, so the latest one may have the discarded data.
 func DiscardedNotes(p *status.Snapshot, a volumeop.Application, at time.Time) (notes []string) {
 	datasets, operations, advised := p.Datasets(), p.Operations(), map[string]bool{}
+	mayBackUp := !a.Foreign && !p.IsDrill()
 	for _, b := range a.Backups {
 		isLatest := b.Of == b.Volume && (at.IsZero() || slices.Equal(b.Tags, b.LatestTags))
 		if at.IsZero() {
@@ -22,7 +23,7 @@ func DiscardedNotes(p *status.Snapshot, a volumeop.Application, at time.Time) (n
 		}
 		// A new holder makes a backup by itself, and a drill must make none.
 		d := datasets[b.Volume]
-		waitsForSchedule := d.GetBackup() != nil && b.LostOn == "" && !a.Foreign
+		waitsForSchedule := d.GetBackup() != nil && b.LostOn == "" && mayBackUp
 		if !isLatest && waitsForSchedule && !advised[d.Name] {
 			advised[d.Name] = true
 			notes = append(notes, fmt.Sprintf("the restored data does not become the latest backup of %s; once you have checked it: clusterctl volume backup %[1]s", b.Volume))
