@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
+	"github.com/clusterd/clusterd/agent/image/peers"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/restore"
 	"github.com/clusterd/clusterd/cmd/prompt"
 	"github.com/clusterd/clusterd/registry/backup"
@@ -70,6 +71,9 @@ works on any machine, without root, and changes nothing.`,
 		}
 		if err := key.open(ctx, &r); err != nil {
 			return fmt.Errorf("restore %s: %w", r.File, err)
+		}
+		r.ReceiveImage = func(ctx context.Context, name string, parcel io.Reader) error {
+			return peers.NewTool(c.NsrunPath)(ctx, parcel, nil, "for-clusterd", "receive", name)
 		}
 		if err := r.Run(ctx, c.Config, func() error { return agreed(ctx, stdout, yes) }); err != nil {
 			return fmt.Errorf("restore: %w", err)

@@ -12,7 +12,6 @@ import (
 
 	"filippo.io/age"
 
-	"github.com/clusterd/clusterd/agent/image/peers"
 	"github.com/clusterd/clusterd/agent/volume/replica/restic"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/config"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/identity"
@@ -34,6 +33,8 @@ type Request struct {
 	AllowMissingImages bool
 	LeaveStopped       []string // patterns of units
 	Stdout, Stderr     io.Writer
+	// ReceiveImage stores a pushed image on this machine. Only Run needs it.
+	ReceiveImage func(ctx context.Context, name string, parcel io.Reader) error
 
 	stored      *offsite.Stored
 	staleSecret string // the schedule's secret, if it differs from File
@@ -132,7 +133,7 @@ func (r *Request) Run(ctx context.Context, c config.Config, confirm func() error
 		return err
 	}
 	images, err := r.loadImages(ctx, func(i offsite.Image, parcel io.Reader) error {
-		return peers.NewTool(c.NsrunPath)(ctx, parcel, nil, "for-clusterd", "receive", i.Name)
+		return r.ReceiveImage(ctx, i.Name, parcel)
 	})
 	if err != nil {
 		return err
