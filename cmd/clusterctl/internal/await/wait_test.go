@@ -54,7 +54,7 @@ func TestStartOfWhatDiesAtOnce(t *testing.T) {
 			})
 			p := &cli.Program{Stdout: io.Discard, Stderr: io.Discard, Getenv: func(string) string { return "" }}
 			w := newWaiter(p, "start", []deploy.Goal{{Verb: "start", Name: "web.service", Generation: 3}}, 0)
-			if err := w.loop(ctx, updates); err != nil {
+			if err := w.loop(ctx, nil, updates); err != nil {
 				t.Fatal(err)
 			}
 			if got := cli.ExitCode(w.errs[0]); got != want {
