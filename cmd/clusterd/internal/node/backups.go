@@ -36,9 +36,9 @@ type backupOrder struct {
 	API     string // this machine's host:port
 }
 
-func (c *controller) backupScheduler(copied *registry.Copy, leader registry.Guard) offsite.Scheduler {
+func (c *controller) backupScheduler(copied *registry.Copy, store registry.Records, leader registry.Guard) offsite.Scheduler {
 	return offsite.Scheduler{
-		Copy: copied, Store: c.store, Leader: leader, Log: c.log, Next: restic.Next, Write: c.writeBackup, Do: c.runBackup,
+		Copy: copied, Store: store, Leader: leader, Log: c.log, Next: restic.Next, Write: c.writeBackup, Do: c.runBackup,
 		Secret: func(view registry.View, name string) ([]byte, error) {
 			authority, err := c.id.PKI.Authority()
 			if err != nil {

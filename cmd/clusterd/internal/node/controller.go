@@ -257,7 +257,7 @@ func (c *controller) newEngine(copied *registry.Copy) (*engine.Engine, error) {
 					c.log.Error("notifications are not sent", "error", err)
 				}
 			})
-			side.Go(func() { c.backupScheduler(copied, guard).Run(ctx) })
+			side.Go(func() { c.backupScheduler(copied, store, guard).Run(ctx) })
 			if side.Go(func() { keepers.Run(ctx, copied, store, guard, c.log) }); c.member == nil {
 				return
 			}
