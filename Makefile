@@ -232,8 +232,9 @@ golden: export TMPDIR ?= $(if $(filter tmpfs,$(shell stat -f -c %T /tmp)),/var/t
 golden: deps ## rewrite the messages that tests expect, after rewording some; then review the diff (root)
 	$(GO) test -vet=off -timeout 20m -p 2 $(addprefix ./,$(sort $(dir $(shell git grep -l --untracked -e '/functional/golden[/"]' -e 'flag.Bool."update"' -- '*_test.go')))) -update
 
-# Every package whose tests import engine/sim/seeds has simulations, and takes its flags.
-SIMULATIONS = $(sort $(dir $(shell grep -rl --include='*_test.go' --exclude-dir=bin '/engine/sim/seeds"$$' .)))
+# Every package whose tests import engine/sim/seeds has simulations, and takes its flags. Those
+# in cmd only borrow its clock, and run with the unit tests.
+SIMULATIONS = $(sort $(dir $(shell grep -rl --include='*_test.go' --exclude-dir=bin --exclude-dir=cmd '/engine/sim/seeds"$$' .)))
 SIMULATE = set -o pipefail; simulate() { $(GO) test -vet=off -v -p 1 $(SIMULATIONS) "$$@" | \
   awk '/ ran [0-9]+ seeds / { n += $$4 } !/^=== |^ *--- PASS/ { print; fflush() } END { print n + 0, "simulated clusters" }'; }; simulate
 
