@@ -109,7 +109,7 @@ func (c *Control) applier(e *handler.Env, w *handler.Writer, remote *handler.Rem
 // operations returns the controller of operations on volumes.
 func (s *Server) operations(c *binding) operations.Controller {
 	remote := handler.NewRemote(c.env, s.Peers)
-	return volumes.Controller(c.env, c.writer, remote, releases.Rollbacks{Applier: c.applier(c.env, c.writer, remote)}, replica.Lister{Remote: remote, Authority: c.Authority})
+	return volumes.Controller(c.env, c.writer, remote, releases.Rollbacks{Applier: c.applier(c.env, c.writer, remote)}, c.backups)
 }
 
 // ownRoutes are the calls about the server itself.
@@ -134,16 +134,17 @@ func (s *Server) ownRoutes() []handler.Route {
 // binding is a Control with the routes whose handlers work on it.
 type binding struct {
 	*Control
-	env    *handler.Env
-	writer *handler.Writer
-	routes []handler.Route
+	env     *handler.Env
+	writer  *handler.Writer
+	routes  []handler.Route
+	backups replica.Lister
 }
 
 func (s *Server) bind(c *Control) *binding {
 	e := &handler.Env{Cluster: s.Cluster, Machine: s.Machine, Local: s.Local, Now: s.Now, Log: s.Log,
 		Heartbeat: cmp.Or(c.beat, api.WatchBeat), Registry: c, Copy: c.Copy, Notice: c.Notice}
 	w := handler.NewWriter(e, c.Store, c.Commit)
-	return &binding{c, e, w, s.routes(c, e, e, w)}
+	return &binding{c, e, w, s.routes(c, e, e, w), replica.Lister{Remote: handler.NewRemote(e, s.Peers), Authority: c.Authority}}
 }
 
 // routeFor returns route i with the handler that answers a caller.

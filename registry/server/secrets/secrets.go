@@ -83,9 +83,10 @@ func neededRevisions(p *status.Snapshot, name string) map[uint64]bool {
 	return needed
 }
 
-// Current returns the current value of a secret, for the control machine's own use.
+// Current returns the current value of a secret, for the control machine's own use. It bypasses the
+// snapshot's cache, so several goroutines may call it with one snapshot.
 func Current(p *status.Snapshot, authority *pki.Authority, name string) ([]byte, error) {
-	revision := registry.CurrentRevision(p.Secret(name))
+	revision := registry.CurrentRevision(registry.Lookup[registry.Secret](p.View, registry.SecretKey(name)))
 	if revision == 0 {
 		return nil, api.NotFound("the secret %s is not set; set it: clusterctl secret set %[1]s", name)
 	}
