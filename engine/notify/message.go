@@ -148,7 +148,8 @@ func line(text string, bytesMax int) string {
 // titleWord makes a name fit for a header of HTTP or mail.
 func titleWord(name string) string {
 	name = strings.Map(func(c rune) rune {
-		if c <= unicode.MaxASCII && (unicode.IsLetter(c) || unicode.IsDigit(c) || strings.ContainsRune(" ._@:/-,*'", c)) {
+		harmless := unicode.IsLetter(c) || unicode.IsDigit(c) || strings.ContainsRune(" ._@:/-,*'", c)
+		if c <= unicode.MaxASCII && harmless {
 			return c
 		}
 		return '_'

@@ -76,7 +76,8 @@ func Judge(known *registry.Repository, s Sighting, now time.Time) (Answer, *regi
 	elsewhere := !isFirst && r.Id == "" && r.LocalIds[s.Machine] == ""
 	// Older release: it made a repository on each machine's disk. Those stay in use.
 	isOwn := elsewhere && s.Local
-	mayAccept, mayCreate := s.Replace || isFirst || isOwn, s.Replace || isFirst && !s.Expected
+	mayAccept := s.Replace || isFirst || isOwn
+	mayCreate := s.Replace || isFirst && !s.Expected
 	switch {
 	case s.DryRun && isFirst:
 		return Answer{Verdict: Create}, r

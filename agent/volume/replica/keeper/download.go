@@ -68,7 +68,8 @@ func (l *download) isIntact(term *registry.Term) bool {
 
 func (l *download) isFor(in volumeop.Download) bool {
 	operation := operationOf(in.Attempt)
-	return l.Attempt == in.Attempt || operation != "" && operation == operationOf(l.Attempt) && slices.Equal(l.volumes, volumesOf(in))
+	sameOperation := operation != "" && operation == operationOf(l.Attempt)
+	return l.Attempt == in.Attempt || sameOperation && slices.Equal(l.volumes, volumesOf(in))
 }
 
 func volumesOf(in volumeop.Download) (volumes []string) {
@@ -81,7 +82,8 @@ func volumesOf(in volumeop.Download) (volumes []string) {
 // checkDownload keeps paths and options out of what restic gets.
 func checkDownload(in volumeop.Download) error {
 	isWrong := func(b volumeop.Backup) bool {
-		return !run.IsName(b.Volume) || !run.IsName(b.Of) || !b.Time.IsZero() && strings.Trim(b.ID, "0123456789abcdef") != ""
+		badID := !b.Time.IsZero() && strings.Trim(b.ID, "0123456789abcdef") != ""
+		return !run.IsName(b.Volume) || !run.IsName(b.Of) || badID
 	}
 	if len(in.Backups) == 0 || slices.ContainsFunc(in.Backups, isWrong) {
 		return api.BadRequest("a restore needs names of volumes, and restic's IDs of their backups")

@@ -27,7 +27,8 @@ func (l Labels) Conflicts(latest Snapshot) (otherCluster, otherVolume bool) {
 func (l Labels) Owns(s Snapshot) bool {
 	ours, _, _ := strings.Cut(l.Cluster, ".")
 	theirs, _, _ := strings.Cut(s.Cluster(), ".")
-	return l.History != "" && l.History == s.History() && (theirs == "" || theirs == ours)
+	sameHistory := l.History != "" && l.History == s.History()
+	return sameHistory && (theirs == "" || theirs == ours)
 }
 
 // IsOvertakenBy says that a later holder of this volume has made a snapshot. A former holder that is

@@ -18,7 +18,8 @@ import (
 // cluster is not asked about those.
 func (w *waiter) noteBackedUp(g deploy.Goal, u api.Unit) {
 	held := slices.ContainsFunc(u.States, func(s api.UnitState) bool { return strings.HasPrefix(s.Reason, registry.ReasonHeld) })
-	if starts := g.Verb == deploy.VerbStart || g.Verb == deploy.VerbRestart; starts && (u.BackedUp || held) {
+	starts := g.Verb == deploy.VerbStart || g.Verb == deploy.VerbRestart
+	if starts && (u.BackedUp || held) {
 		w.backedUp[u.Name] = held
 	}
 }
