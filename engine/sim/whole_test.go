@@ -13,7 +13,7 @@ import (
 // TestGroupsStayWhole has groups of several units and volumes, which volumes join and leave.
 //
 //test:norace it simulates many clusters
-func TestGroupsStayWhole(t *testing.T) { simulation((*world).liveInGroups, 70, 76).Run(t) }
+func TestGroupsStayWhole(t *testing.T) { simulation((*world).liveInGroups, 70, 76, 7000032).Run(t) }
 
 // TestVolumesOutliveTheirDisks has disks that are set back, break or fill up, and machines that
 // stop fitting.

@@ -272,15 +272,22 @@ func (h *Hook) confirm(ctx context.Context, d demand) error {
 // for a request that it had queued.
 func (h *Hook) Evicted(ctx context.Context, u unit.Name) (bool, error) {
 	h.mu.Lock()
-	d := h.users[u]
+	d, hasVolumes := h.users[u]
 	replicated := d.copies || slices.ContainsFunc(slices.Collect(maps.Values(h.orders)), d.uses)
+	// Copies= may be in another file. Until the orders are read, any volume may be replicated.
+	mayBeReplicated := replicated || hasVolumes && !h.listed
 	h.mu.Unlock()
-	if !replicated {
+	if !mayBeReplicated {
 		return false, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, hook.AnswerMax)
 	defer cancel()
 	found, err := h.env.Store.Range(ctx, registry.Prefix(registry.CopyOrdersOf(h.env.Machine)))
+	if errors.Is(err, registry.ErrRefused) && !replicated {
+		// Older release: a control machine without replication never lets the orders be read. An
+		// error would end every fenced unit here.
+		return false, nil
+	}
 	if err != nil {
 		return false, fmt.Errorf("read which volumes this machine holds: %w", err)
 	}

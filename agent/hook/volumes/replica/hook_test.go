@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"context"
+	"errors"
 	"testing"
 
 	"github.com/clusterd/clusterd/agent/hook"
@@ -31,6 +33,59 @@ func TestEvicted(t *testing.T) {
 		h.users["db.service"] = demand{unit: "db.service", volumes: []string{"data"}, copies: true}
 		if got, err := h.Evicted(t.Context(), "db.service"); got != tt.want || err != nil {
 			t.Errorf("%s: evicted is %v, %v; want %v", tt.name, got, err, tt.want)
+		}
+	}
+}
+
+// failingReads is a registry whose reads return err, unless that is nil.
+type failingReads struct {
+	registry.Records
+	err error
+}
+
+func (f failingReads) Range(ctx context.Context, r registry.Range) (registry.Snapshot, error) {
+	if f.err != nil {
+		return registry.Snapshot{}, f.err
+	}
+	return f.Records.Range(ctx, r)
+}
+
+// After a restart of clusterd, the lease may be back before the orders are read.
+func TestEvictedBeforeTheOrdersAreRead(t *testing.T) {
+	const db = "db.service"
+	volumeFile := &demand{unit: db, unknown: true}
+	named := &demand{unit: db, volumes: []string{"data"}}
+	copies := &demand{unit: db, volumes: []string{"data"}, copies: true}
+	silent := context.DeadlineExceeded
+	for _, tt := range []struct {
+		name, holder     string
+		demand           *demand
+		listed, want     bool
+		readErr, wantErr error
+	}{
+		{name: "Copies= is in its .volume file", demand: volumeFile, holder: "m2", want: true},
+		{name: "Copies= is in another unit", demand: named, holder: "m2", want: true},
+		{name: "this machine is still the holder", demand: volumeFile, holder: "m1"},
+		{name: "a silent registry gives no verdict", demand: volumeFile, readErr: silent, wantErr: silent},
+		{name: "a unit without volumes needs no answer", readErr: silent},
+		{name: "nor does one whose volumes are known to be plain", demand: named, listed: true, readErr: silent},
+		{name: "an older control machine has no orders", demand: named, readErr: registry.ErrRefused},
+		{name: "but it can't vouch for copies", demand: copies, readErr: registry.ErrRefused, wantErr: registry.ErrRefused},
+	} {
+		store := mem.New(mem.Options{})
+		order := &registry.Dataset{Volumes: []string{"data"}, Users: []string{db}, Holder: tt.holder, Term: &registry.Term{Epoch: 1}}
+		_, err := store.Commit(t.Context(), nil, []registry.Op{{Key: registry.CopyOrdersOf("m1") + "data", Value: registry.Encode(order)}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		env := hook.Env{Store: failingReads{store, tt.readErr}, Machine: "m1", Epoch: func() uint64 { return 1 }}
+		h := New(env, "", "", nil, nil)
+		h.listed = tt.listed
+		if tt.demand != nil {
+			h.users[db] = *tt.demand
+		}
+		if got, err := h.Evicted(t.Context(), db); got != tt.want || !errors.Is(err, tt.wantErr) {
+			t.Errorf("%s: evicted is %v, %v; want %v, %v", tt.name, got, err, tt.want, tt.wantErr)
 		}
 	}
 }
