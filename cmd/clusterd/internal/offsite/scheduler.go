@@ -49,7 +49,10 @@ func (s Scheduler) Run(ctx context.Context) {
 	for backoff.Sleep(ctx, lookEvery) {
 		changed, view := s.Copy.Changed(), s.Copy.View()
 		var timeout <-chan time.Time
-		if schedule := registry.Lookup[registry.BackupSchedule](view, registry.BackupScheduleKey); schedule != nil && !schedule.Paused {
+		// A new clusterd may lead while its copy is still being listed. A backup of that would lack units.
+		isComplete := view.Revision() > 0
+		schedule := registry.Lookup[registry.BackupSchedule](view, registry.BackupScheduleKey)
+		if isComplete && schedule != nil && !schedule.Paused {
 			if now := (inputs{view.Unchanged(registry.BackupScheduleKey), view.Unchanged(registry.SecretKey(schedule.Secret))}); now != tried {
 				tried, retryAt, pause = now, time.Time{}, 0
 			}

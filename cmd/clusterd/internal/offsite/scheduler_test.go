@@ -11,6 +11,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/mem"
+	"github.com/clusterd/clusterd/registry/storetest"
 )
 
 // leader runs a Scheduler whose jobs succeed, fail or hang, as the secret says.
@@ -117,5 +118,22 @@ func TestHangingBackupIsEnded(t *testing.T) {
 		if got := l.after(jobMax+time.Minute/2, 1); got.GetFailure() != "restic did not finish in 24h0m0s" || got.Request != 2 {
 			l.Errorf("got %v", got)
 		}
+	})
+}
+
+// A restarted clusterd may be elected while its copy has the schedule, but not yet the units.
+func TestNoBackupOfAnIncompleteCopy(t *testing.T) {
+	onLeader(t, "right", func(l *leader) {
+		l.after(time.Minute, 1)
+		l.resign()
+		l.after(2*day, 0)
+		resume := make(chan struct{})
+		paused := storetest.PausedList{Store: l.store, Before: registry.UnitsPrefix, Resume: resume}
+		l.copied = registry.NewCopy(paused, []registry.Range{registry.Everything()}, slog.New(slog.DiscardHandler))
+		go l.copied.Run(l.Context())
+		l.elect()
+		l.after(time.Minute, 0)
+		close(resume)
+		l.after(time.Minute, 1)
 	})
 }
