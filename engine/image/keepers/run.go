@@ -29,6 +29,10 @@ func Run(ctx context.Context, copied *registry.Copy, store registry.Records, lea
 	for pause := time.Duration(0); backoff.Sleep(ctx, pause); {
 		changed, now := copied.Changed(), time.Now()
 		s := State{Snapshot: status.New(copied.View(), files, status.Health{}, now)}
+		if s.View.Revision() == 0 { // the copy is still being listed, and may lack the users of images
+			pause = passPause
+			continue
+		}
 		var again <-chan time.Time
 		for ops := range slices.Chunk(PlanStandbys(s.View), registry.OpsMin-2) {
 			commit(ctx, store, leads, []Change{{Guard: s.View.Unchanged(registry.ClusterKey), Ops: ops}}, log)
