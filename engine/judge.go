@@ -66,6 +66,7 @@ func (x *index) judgeMachines(now time.Time) {
 
 func (x *index) judgeMachine(m *state.Machine, now time.Time) {
 	if !m.Registered() {
+		x.assumeJustRemoved(m)
 		if !x.outlives(m, now) {
 			x.dropMachine(m)
 		}
@@ -165,6 +166,22 @@ func (x *index) markMachine(m *state.Machine) {
 // are decided again: a write for each of the others would be too many.
 const refreshMax = 1000
 
+// assumeJustRemoved is for a machine that was removed before this engine began, and still has
+// assignments: the last leader may have been waiting for its fence. The machine's promise was
+// deleted with its record, so the longest of the other machines is used.
+func (x *index) assumeJustRemoved(m *state.Machine) {
+	if x.Listed || x.Machines.IsUnused(m) {
+		return
+	}
+	if _, removed := x.Records.Get(registry.RemovedKey(m.ID)); !removed {
+		return
+	}
+	for _, other := range x.Machines.ByID {
+		m.Promise.Within = max(m.Promise.Within, other.Promise.Within)
+	}
+	m.Known = placement.Machine{ID: m.ID, Hostname: m.Name(), Fences: true}
+}
+
 // outlives says that a machine which was removed may still run units that must never
 // run twice at once. They stay with it until it has surely ended them.
 func (x *index) outlives(m *state.Machine, now time.Time) bool {
@@ -172,7 +189,8 @@ func (x *index) outlives(m *state.Machine, now time.Time) bool {
 		return false
 	}
 	for name := range x.Cluster.Units(m.ID) {
-		if x.Cluster.Unit(name).Options.Fencing == unit.FencingNone {
+		_, isRead := x.Cluster.Standing(name) // the first list leaves some units to the first sync
+		if isRead && x.Cluster.Unit(name).Options.Fencing == unit.FencingNone {
 			continue
 		}
 		if !m.Removed {

@@ -77,6 +77,7 @@ func (ds *Controller) Attach(h *controller.Hooks) {
 	h.Watch(registry.DiscardedPrefix, ds.applyDiscarded)
 	h.NeedsSync.Add(func(_ *state.Unit, is *placement.Unit) bool { return is.Options.Replication().Copies > 0 })
 	h.NeedsSync.Add(ds.mayConfirm)
+	h.UnitLoaded.Add(ds.noteLoaded)
 	h.UnitSynced.Add(ds.note)
 	h.UnitSynced.Add(ds.noteConfirmer)
 	h.AfterSync.Add(ds.findGroups)

@@ -25,6 +25,21 @@ func (ds *Controller) note(u *state.Unit, is *placement.Unit) {
 	}
 }
 
+// noteLoaded has the users of datasets synced before the first decision, which would otherwise call
+// a dataset unused if no unit of its group has Copies=. The first list has datasets before units.
+// NeedsSync would not do: it is asked of only one instance of a template.
+func (ds *Controller) noteLoaded(u *state.Unit, is *placement.Unit) {
+	if len(ds.byVolume) == 0 {
+		return
+	}
+	for _, written := range is.Volumes {
+		volume, _ := u.Name.Expand(written) // it was tried before
+		if ds.byVolume[volume] != nil {
+			ds.Queue.Mark(u.Name)
+		}
+	}
+}
+
 // noteAssigned lets a dataset begin on the machine that was given its unit.
 func (ds *Controller) noteAssigned(name unit.Name) {
 	if g := ds.groups.byUnit[name]; g != nil {

@@ -33,8 +33,19 @@ func New(s *state.State) *Controller {
 
 // Attach implements [controller.Controller].
 func (as *Controller) Attach(h *controller.Hooks) {
-	h.NeedsSync.Add(func(_ *state.Unit, is *placement.Unit) bool { return len(is.Options.Addresses()) > 0 })
+	h.NeedsSync.Add(as.mayHaveAddress)
 	h.UnitSynced.Add(as.note)
+}
+
+// mayHaveAddress also looks at a unit's earlier files, since a machine may still run one of them.
+func (as *Controller) mayHaveAddress(u *state.Unit, is *placement.Unit) bool {
+	if !as.Files.AnyFloats {
+		return false
+	}
+	hadAddress := func(h unit.Hash) bool {
+		return string(h) != u.Record.GetFile() && len(as.inFile(u.Name, "", string(h))) > 0
+	}
+	return len(is.Options.Addresses()) > 0 || slices.ContainsFunc(u.AppendFiles(nil), hadAddress)
 }
 
 // holding is an address that a unit may have on a machine.
