@@ -66,21 +66,23 @@ func (d Dir) Get(n unit.Network) (s State, err error) {
 	return s, nil
 }
 
-// List reads all networks, in the order of their names.
+// List reads all networks, in the order of their names. If some files can't be read, it returns the
+// other networks together with the error.
 func (d Dir) List() (all []State, err error) {
 	entries, err := os.ReadDir(string(d))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("list overlay networks: %w", err)
 	}
+	var unread error
 	for _, e := range entries {
 		if n := unit.Network(e.Name()); n.Service() != "" { // otherwise it is being written
 			s, err := d.Get(n)
 			if err == nil {
 				all = append(all, s)
 			} else if !errors.Is(err, fs.ErrNotExist) {
-				return nil, err
+				unread = errors.Join(unread, err)
 			}
 		}
 	}
-	return all, nil
+	return all, unread
 }
