@@ -49,6 +49,9 @@ type Config struct {
 	// Checks calls changed with the health of a unit's container, and again
 	// when that changes, until ctx ends; nil: nobody checks.
 	Checks func(ctx context.Context, changed func(u unit.Name, h Health))
+	// ChecksListed is closed once Checks has told of the containers that ran at its start; nil: the
+	// first reports don't wait for that.
+	ChecksListed <-chan struct{}
 	// CheckOf reads what Checks is yet to tell of a container, by its name; nil: Checks alone counts.
 	CheckOf func(container string) Health
 	// Version asks the service manager for its version, a fact of Machine; nil leaves it.
@@ -245,6 +248,7 @@ func (a *Agent) Run(ctx context.Context) error {
 			return
 		}
 		past := a.reporter.readPreviousBoot(ctx)
+		a.awaitChecks(ctx)
 		admit := sync.OnceFunc(func() {
 			a.restorePreviousBoot(past)
 			a.verified = true

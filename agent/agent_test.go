@@ -46,6 +46,7 @@ type world struct {
 	told    atomic.Int64 // how often the agent was told of changes
 	pull    pull.Puller
 	checks  func(context.Context, func(unit.Name, Health))
+	listed  chan struct{} // see Config.ChecksListed
 	secrets secrets.Source
 	volumes volumes.Store
 	fence   *fence.Switch
@@ -102,7 +103,7 @@ func (w *world) agent() *Agent {
 		Store: heardStore{slowStore{w.store, w.slow, &w.stall}, &w.told}, Manager: w.manager, ID: me, Machine: &w.machine, Incarnation: cmp.Or(w.boot, "boot1"), ClusterID: w.cluster,
 		RunDir: w.dir, Log: slog.New(slog.DiscardHandler), Stopping: func(context.Context) bool { return w.down }, Hooks: w.hooks, Checks: w.checks,
 		Version: w.manager.version, IsNsrun: func(program string) bool { return program == "nsrun" },
-		Fence: w.fence, End: func(context.Context, ...unit.Name) ([]unit.Name, error) { return nil, nil },
+		ChecksListed: w.listed, Fence: w.fence, End: func(context.Context, ...unit.Name) ([]unit.Name, error) { return nil, nil },
 	})
 	must(w.t, err)
 	if w.router != nil {

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -18,6 +19,11 @@ import (
 // Files calls look with the name of each container that has a file in dir, and again
 // when that changes or goes, until ctx ends or there is an error.
 func Files(ctx context.Context, dir string, look func(name string)) error {
+	return filesInBatches(ctx, dir, look, func() {})
+}
+
+// filesInBatches is Files, and calls done after each batch of names. The first batch has all of them.
+func filesInBatches(ctx context.Context, dir string, look func(name string), done func()) error {
 	files, err := kernelwatch.NewDir(dir, 0)
 	if err != nil {
 		return err
@@ -30,6 +36,7 @@ func Files(ctx context.Context, dir string, look func(name string)) error {
 				look(name)
 			}
 		}
+		done()
 		if err != nil {
 			return err
 		}
@@ -44,8 +51,9 @@ type Report struct {
 
 // Units calls changed for each unit whose container has a check, and again when its
 // status changes; with an empty report when that container is gone. It returns when ctx
-// ends.
-func Units(ctx context.Context, dir *store.Dir, log *slog.Logger, changed func(unit string, r Report)) {
+// ends. It closes listed once it has told of the present containers, or has failed to read them.
+func Units(ctx context.Context, dir *store.Dir, log *slog.Logger, listed chan<- struct{}, changed func(unit string, r Report)) {
+	noteListed := sync.OnceFunc(func() { close(listed) })
 	told := map[string]Report{} // by unit
 	units := map[string]string{}
 	look := func(name string) {
@@ -67,11 +75,12 @@ func Units(ctx context.Context, dir *store.Dir, log *slog.Logger, changed func(u
 		}
 	}
 	for ctx.Err() == nil {
-		err := appears(ctx, dir.HealthDir())
-		if err == nil {
-			err = Files(ctx, dir.HealthDir(), look)
+		err := filesInBatches(ctx, dir.HealthDir(), look, noteListed)
+		noteListed()
+		if errors.Is(err, os.ErrNotExist) {
+			err = appears(ctx, dir.HealthDir())
 		}
-		if ctx.Err() == nil {
+		if err != nil && ctx.Err() == nil {
 			log.Debug("health of containers not monitored", "error", err)
 			select {
 			case <-ctx.Done():

@@ -23,10 +23,12 @@ func TestUnits(t *testing.T) {
 	d := store.New(t.TempDir(), filepath.Join(run, "nsrun/state"))
 	ctx, cancel := context.WithCancel(t.Context())
 	heard, ended := make(chan string, 10), make(chan bool)
+	listed := make(chan struct{})
 	go func() {
-		Units(ctx, d, slog.New(slog.DiscardHandler), func(u string, r Report) { heard <- fmt.Sprintf("%s %s %s", u, r.Status, r.Why) })
+		Units(ctx, d, slog.New(slog.DiscardHandler), listed, func(u string, r Report) { heard <- fmt.Sprintf("%s %s %s", u, r.Status, r.Why) })
 		close(ended)
 	}()
+	<-listed
 	want := func(text string) {
 		t.Helper()
 		select {
@@ -55,6 +57,28 @@ func TestUnits(t *testing.T) {
 	want("web.service  ")
 	cancel()
 	<-ended
+}
+
+func TestUnitsAreToldOfBeforeTheyCountAsListed(t *testing.T) {
+	d := store.New(t.TempDir(), t.TempDir())
+	must(t, d.SetHealth("web", &store.Health{ID: "a", Unit: "web.service", State: health.State{Status: health.Unhealthy}}))
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	listed, told := make(chan struct{}), false
+	go func() {
+		<-listed
+		cancel()
+	}()
+	Units(ctx, d, slog.New(slog.DiscardHandler), listed, func(string, Report) {
+		select {
+		case <-listed:
+		default:
+			told = true
+		}
+	})
+	if !told || !errors.Is(ctx.Err(), context.Canceled) {
+		t.Errorf("told before the end of the list: %v; the watch ended with %v", told, ctx.Err())
+	}
 }
 
 func must(t *testing.T, errs ...error) {

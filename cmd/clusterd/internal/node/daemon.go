@@ -332,11 +332,14 @@ func (d *daemon) newAgent(store *etcd.Store, control bool) (*agent.Agent, error)
 	if err != nil {
 		return nil, err
 	}
+	listed := make(chan struct{})
+	checks := func(ctx context.Context, changed func(unit.Name, agent.Health)) { d.watchHealth(ctx, listed, changed) }
 	a, err := agent.New(agent.Config{
 		Store: store, Manager: d.driver, ID: d.id.Machine, Machine: record,
 		Incarnation: d.bootID, ClusterID: d.id.Cluster, RunDir: d.RunDir, Faults: d.faults,
 		IsNsrun: agent.ResolveNsrun(d.NsrunPath), Stopping: d.driver.Stopping, Version: d.driver.Version, Reboot: d.driver.Reboot,
-		Checks: d.watchHealth, CheckOf: d.healthOf, Hooks: d.hooks, Fence: fenced, End: fence.KillNow, Fenced: d.fences.Report,
+		Checks: checks, ChecksListed: listed, CheckOf: d.healthOf,
+		Hooks: d.hooks, Fence: fenced, End: fence.KillNow, Fenced: d.fences.Report,
 		LeaseTTL: d.MachineLease, LeaseLeft: store.LeaseLeft, KeepAlive: keepAliveOf(d.MachineLease), Log: d.log,
 	})
 	if err == nil {
@@ -368,8 +371,8 @@ func (d *daemon) updateMetadata() {
 }
 
 // watchHealth tells an agent what the checks of units' containers say.
-func (d *daemon) watchHealth(ctx context.Context, changed func(unit.Name, agent.Health)) {
-	watch.Units(ctx, d.containers, d.log, func(u string, r watch.Report) {
+func (d *daemon) watchHealth(ctx context.Context, listed chan<- struct{}, changed func(unit.Name, agent.Health)) {
+	watch.Units(ctx, d.containers, d.log, listed, func(u string, r watch.Report) {
 		changed(unit.Name(u), agent.Health{Status: string(r.Status), Why: r.Why})
 	})
 }
