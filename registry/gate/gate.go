@@ -199,6 +199,10 @@ func (g *Gate) admit(ctx context.Context) (context.Context, registry.MachineID, 
 	if !ok {
 		return nil, "", status.Error(codes.Unauthenticated, etcd.RefusedMark+"a caller without TLS")
 	}
+	// Before Identify, which may wait for the registry: the caller should try another gate at once.
+	if needsLeader(ctx) && !g.config.Backend.HasLeader() {
+		return nil, "", rpctypes.ErrGRPCNoLeader
+	}
 	machine, err := g.config.Identify(secure.State)
 	if errors.Is(err, registry.ErrNoAnswer) {
 		return nil, "", status.Errorf(codes.Unavailable, "the certificate's owner can't be checked now: %v", err)
@@ -211,9 +215,6 @@ func (g *Gate) admit(ctx context.Context) (context.Context, registry.MachineID, 
 	}
 	if machine == "" || strings.ContainsAny(string(machine), "/\x00") {
 		return nil, "", status.Errorf(codes.Unauthenticated, "%smachine id %q: it is not one", etcd.RefusedMark, machine)
-	}
-	if needsLeader(ctx) && !g.config.Backend.HasLeader() {
-		return nil, "", rpctypes.ErrGRPCNoLeader
 	}
 	return context.WithValue(ctx, machineKey{}, machine), machine, nil
 }

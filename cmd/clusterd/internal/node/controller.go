@@ -233,13 +233,17 @@ func (c *controller) newGate(ctx context.Context, copied *registry.Copy) (*gate.
 
 // admit refuses a machine that was removed: its certificate is still valid. The
 // copy may be behind, and the machine may have joined again, so the registry is
-// asked.
+// asked. It is also asked until the copy is complete.
 func (c *controller) admit(ctx context.Context, copied *registry.Copy, m registry.MachineID) error {
 	mark := registry.RemovedKey(m)
-	if _, marked := copied.Get(mark); !marked {
+	isComplete := copied.Revision() > 0
+	if _, marked := copied.Get(mark); isComplete && !marked {
 		return nil
 	}
 	now, err := c.store.Range(ctx, registry.Single(mark))
+	if ctx.Err() != nil { // the gate stops, which must not read as a refusal
+		return registry.ErrNoAnswer
+	}
 	if err == nil && len(now.Records) > 0 {
 		err = registry.ErrRemoved
 	}

@@ -191,6 +191,19 @@ func TestJoinedAgainAtAGateThatIsBehind(t *testing.T) {
 	}
 }
 
+func TestRemovedMachineAtAGateThatHasJustStarted(t *testing.T) {
+	control, d := newControl(t)
+	unread := registry.NewCopy(control.store, server.CopyRanges(), control.log)
+	if err := control.admit(t.Context(), unread, d.id.Machine); err != nil {
+		t.Errorf("a machine of the cluster: %v", err)
+	}
+	_, err := control.store.Commit(t.Context(), nil, []registry.Op{{Key: registry.RemovedKey(d.id.Machine)}})
+	must(t, err)
+	if err := control.admit(t.Context(), unread, d.id.Machine); !errors.Is(err, registry.ErrRemoved) {
+		t.Errorf("removed: %v", err)
+	}
+}
+
 // A machine that was removed waits, also while it has no identity at all, and goes on
 // as what it has joined, even if it joined before it began to wait.
 func TestRemovedMachineWaitsUntilItJoinsAgain(t *testing.T) {
