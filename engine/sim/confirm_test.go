@@ -20,7 +20,7 @@ import (
 // all faults of replicated volumes. Only an operator may give a confirmed write up.
 //
 //test:norace it simulates many clusters
-func TestConfirmedWritesSurvive(t *testing.T) { simulation((*world).liveWithCallers, 60, 45).Run(t) }
+func TestConfirmedWritesSurvive(t *testing.T) { simulation((*world).liveWithCallers, 150, 45).Run(t) }
 
 // ingressID is a fourth machine, which reaches the others through every partition.
 const ingressID = "ingress"

@@ -13,13 +13,13 @@ import (
 // TestGroupsStayWhole has groups of several units and volumes, which volumes join and leave.
 //
 //test:norace it simulates many clusters
-func TestGroupsStayWhole(t *testing.T) { simulation((*world).liveInGroups, 70, 76, 7000032).Run(t) }
+func TestGroupsStayWhole(t *testing.T) { simulation((*world).liveInGroups, 150, 76, 7000032).Run(t) }
 
 // TestVolumesOutliveTheirDisks has disks that are set back, break or fill up, and machines that
 // stop fitting.
 //
 //test:norace it simulates many clusters
-func TestVolumesOutliveTheirDisks(t *testing.T) { simulation((*world).liveOnBadDisks, 55).Run(t) }
+func TestVolumesOutliveTheirDisks(t *testing.T) { simulation((*world).liveOnBadDisks, 100).Run(t) }
 
 // TestRevertedHolderLooksFirst sets a holder's disk back, and boots it before it is missed. Nothing
 // else goes wrong, so the rules allow no start on the older data.

@@ -1,55 +1,91 @@
-//go:build release
-
 package mutants
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/json"
 	"flag"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"testing"
+	"time"
 )
 
 var (
-	part = flag.String("part", "1/1", "which part of the mutants to run, such as 2/3")
-	most = flag.Uint64("most", 5000, "how many seeds to try when the one in the list doesn't do")
+	pattern = flag.String("mutants", "", "try the mutants whose description matches this `regexp`; . matches all")
+	order   = flag.Uint64("seed", 0, "shuffle the mutants with this `seed`")
+	budget  = flag.Duration("for", 0, "begin no further mutant after this `duration`")
+	search  = flag.Duration("search", 2*time.Minute, "how long to look for another seed if the listed seed misses its mutant")
 )
 
-// TestMutantsAreCaught builds and runs each mutant, which takes long: see make mutants.
+// cheapMutant is tried by default. Only package engine is compiled again, and its seeds are quick.
+const cheapMutant = "a deposed leader goes on writing"
+
+// TestMutantsAreCaught builds and runs the mutants that the flags select.
+//
+//test:slow it compiles the simulation again for each mutant
+//test:norace the mutants run in programs of their own
 func TestMutantsAreCaught(t *testing.T) {
-	var nth, parts int
-	_, err := fmt.Sscanf(*part, "%d/%d", &nth, &parts)
-	if err != nil || nth < 1 || nth > min(parts, len(mutants)) {
-		t.Fatalf("there is no part %q; write the second of three as 2/3", *part)
-	}
-	for i := nth - 1; i < len(mutants); i += parts {
-		m := mutants[i]
+	began := time.Now()
+	tried := 0
+	for _, m := range selectMutants(t) {
 		t.Run(m.what, func(t *testing.T) {
-			overlay := m.overlay(t)
+			tried++
 			if m.test != "" {
-				m.wantFailingTest(t, overlay)
-				return
-			}
-			program := filepath.Join(t.TempDir(), "sim.test")
-			build := exec.Command("go", "test", "-vet=off", "-ldflags=-s -w", "-overlay", overlay, "-c", "-o", program, "..")
-			if out, err := build.CombinedOutput(); err != nil {
-				t.Fatalf("build: %v\n%s", err, out)
-			}
-			why := m.caught(t, program, m.seed, 1)
-			if why == "" { // the product has changed since, and each seed's story with it
-				why = m.caught(t, program, 1, *most)
-				t.Logf("seed %d no longer catches it; put another one into the list", m.seed)
-			}
-			if t.Log(why); why == "" {
-				t.Errorf("none of %d seeds catches it", *most)
+				m.wantFailingTest(t, m.overlay(t))
+			} else {
+				m.wantBrokenRule(t, m.overlay(t))
 			}
 		})
+		if *budget > 0 && time.Since(began) >= *budget {
+			break
+		}
 	}
+	if tried == 0 {
+		t.Fatal("no mutant is selected; name a description from list.go with -mutants")
+	}
+	t.Logf("%s tried %d of %d mutants", t.Name(), tried, len(mutants))
+}
+
+func selectMutants(t *testing.T) []mutant {
+	text := *pattern
+	if text == "" && *budget == 0 {
+		text = cheapMutant
+	}
+	wanted, err := regexp.Compile(text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	list := slices.DeleteFunc(slices.Clone(mutants), func(m mutant) bool { return !wanted.MatchString(m.what) })
+	if *order != 0 {
+		rand.New(rand.NewPCG(*order, 0)).Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
+	}
+	return list
+}
+
+func (m mutant) wantBrokenRule(t *testing.T, overlay string) {
+	program := filepath.Join(t.TempDir(), "sim.test")
+	build := exec.Command("go", "test", "-vet=off", "-ldflags=-s -w", "-overlay", overlay, "-c", "-o", program, "..")
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("build: %v\n%s", err, out)
+	}
+	// A change of the product can change the story of each seed, so other seeds get a chance.
+	for _, flags := range [][]string{
+		{"-first", fmt.Sprint(m.seed), "-seeds", "1"},
+		{"-caught"},
+		{"-for", search.String()},
+	} {
+		if why := m.caught(t, program, flags); why != "" {
+			t.Log(why)
+			return
+		}
+		t.Logf("%v misses the mutant; put another seed into the list", flags)
+	}
+	t.Errorf("no seed catches the mutant; to search for longer: -mutants %q -search 20m", regexp.QuoteMeta(m.what))
 }
 
 func (m mutant) wantFailingTest(t *testing.T, overlay string) {
@@ -82,9 +118,10 @@ func (m mutant) overlay(t *testing.T) string {
 var verdict = regexp.MustCompile(`seed (\d+) breaks a rule: (.*)`)
 
 // caught runs seeds, and returns the first broken rule; empty: none was.
-func (m mutant) caught(t *testing.T, program string, first, seeds uint64) string {
-	tale := cmp.Or(m.tale, "TestCluster")
-	cmd := exec.Command(program, "-test.run", "^"+string(tale)+"$", "-test.timeout", "5m", "-first", fmt.Sprint(first), "-seeds", fmt.Sprint(seeds))
+func (m mutant) caught(t *testing.T, program string, flags []string) string {
+	timeout := *search + 5*time.Minute
+	cmd := exec.Command(program, "-test.run", "^"+m.simulation()+"$", "-test.timeout", timeout.String())
+	cmd.Args = append(cmd.Args, flags...)
 	out, err := cmd.CombinedOutput()
 	if err == nil {
 		return ""

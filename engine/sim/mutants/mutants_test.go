@@ -9,42 +9,6 @@ import (
 	"testing"
 )
 
-// mutant is the product with one thing broken.
-type mutant struct {
-	what     string // what it does wrong
-	file     string // from the top of the source
-	old, new string // text of it, which is there once
-	seed     uint64 // that catches it
-	tale     tale   // that the seed is one of; zero: TestCluster
-	// test is set instead for a rule that the simulation can't reach. It is in the file's package.
-	test string
-}
-
-// tale is a test of the simulation.
-type tale string
-
-const (
-	changes     tale = "TestMachinesChange"
-	data        tale = "TestUnitsKeepTheirData"
-	copies      tale = "TestOneWriterAndTheNewestCopy"
-	groups      tale = "TestGroupsStayWhole"
-	disks       tale = "TestVolumesOutliveTheirDisks"
-	operations  tale = "TestOperationsAreFinishedOrUndone"
-	reverts     tale = "TestRevertedHolderLooksFirst"
-	successor   tale = "TestCutOffSuccessorBecomesAStandby"
-	orphan      tale = "TestStandbyOutlivesHolderAndRegistry"
-	updates     tale = "TestUpdatesKeepInstances"
-	releases    tale = "TestReleasesEndWhole"
-	overlaps    tale = "TestVersionSettlesOnce"
-	badVersions tale = "TestBadVersionStaysSmall"
-	handovers   tale = "TestOneCopyAlwaysServes"
-	drains      tale = "TestDrainsKeepAnInstance"
-	losses      tale = "TestSurvivalComesTrue"
-	confirms    tale = "TestConfirmedWritesSurvive"
-	grants      tale = "TestStandbysGrantTheLease"
-	networks    tale = "TestAddressesAreGivenOnce"
-)
-
 // TestMutantsApply checks that the list matches the source. It builds nothing.
 func TestMutantsApply(t *testing.T) {
 	for _, m := range mutants {

@@ -14,19 +14,26 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/clusterd/clusterd/engine/sim/mutants"
 )
 
 var (
 	only      = flag.Uint64("seed", 0, "run only this `seed`, and print its story")
-	first     = flag.Uint64("first", 1, "the first `seed` of many; from 1, the regression seeds run too")
+	first     = flag.Uint64("first", 1, "the first `seed` of many")
 	percent   = flag.Uint64("percent", 2, "how much of its share of seeds each simulation runs")
 	count     = flag.Uint64("seeds", 0, "how many seeds each simulation runs, whatever its share")
+	caught    = flag.Bool("caught", false, "run only the seeds that have caught a fault or a mutant")
+	budget    = flag.Duration("for", 0, "run each simulation for this `duration`, and for at least one seed")
 	keepGoing = flag.Bool("keep-going", false, "list all seeds that fail, without their stories")
 )
 
+// shortDivisor is by how much -short divides a share.
+const shortDivisor = 4
+
 // Simulation is a kind of story, of which each seed tells another one.
 type Simulation struct {
-	Share       uint64   // how many seeds make test-simulated runs
+	Share       uint64   // how many seeds make test-all runs
 	Regressions []uint64 // seeds that have found a fault
 
 	// Live runs one cluster in simulated time. Several calls run at once.
@@ -58,21 +65,18 @@ func (s Simulation) Run(t *testing.T) {
 	}
 	// A cluster's heap is so small that the collector would run all the time.
 	defer debug.SetGCPercent(debug.SetGCPercent(800))
-	if testing.Short() {
-		s.Share /= 2
-	}
-	list := s.choose(*first, *count, *percent)
-	var next, ran atomic.Int64
+	seedAt := s.schedule(t.Name())
+	var next, ran atomic.Uint64
 	var workers sync.WaitGroup
 	for range runtime.GOMAXPROCS(0) {
 		workers.Go(func() {
 			t.Run("seeds", func(worker *testing.T) {
 				for *keepGoing || !t.Failed() {
-					i := int(next.Add(1)) - 1
-					if i >= len(list) {
+					seed, ok := seedAt(next.Add(1) - 1)
+					if !ok {
 						return
 					}
-					s.try(worker, list[i])
+					s.try(worker, seed)
 					ran.Add(1)
 				}
 			})
@@ -95,14 +99,37 @@ func Each(t *testing.T, share uint64, live func(t *testing.T, seed uint64), regr
 	}}.Run(t)
 }
 
-// choose returns count seeds, or if that is 0 a percentage of the share, but at least one.
-func (s Simulation) choose(first, count, percent uint64) (list []uint64) {
-	count = cmp.Or(count, s.Share*percent/100, 1)
-	if first == 1 {
-		list = slices.DeleteFunc(slices.Clone(s.Regressions), func(seed uint64) bool { return seed <= count })
+// schedule returns a function that gives a run's seeds by their index, and false once the run is over.
+func (s Simulation) schedule(test string) func(index uint64) (seed uint64, ok bool) {
+	if *budget > 0 && !*caught {
+		end := time.Now().Add(*budget)
+		return func(i uint64) (uint64, bool) { return *first + i, i == 0 || time.Now().Before(end) }
 	}
-	for i := range count {
-		list = append(list, first+i)
+	list := s.choose(test)
+	slices.Sort(list)
+	list = slices.Compact(list)
+	return func(i uint64) (uint64, bool) {
+		if i >= uint64(len(list)) {
+			return 0, false
+		}
+		return list[i], true
+	}
+}
+
+// choose returns the seeds of a run without a time limit. A seed may be there twice.
+func (s Simulation) choose(test string) (list []uint64) {
+	proven := slices.Concat(s.Regressions, mutants.Seeds(test))
+	if *caught {
+		return proven
+	}
+	share := s.Share
+	if testing.Short() {
+		share /= shortDivisor
+	} else if *first == 1 && *count == 0 {
+		list = proven
+	}
+	for i := range cmp.Or(*count, share**percent/100, 1) {
+		list = append(list, *first+i)
 	}
 	return list
 }

@@ -4,8 +4,11 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
+
+	"github.com/clusterd/clusterd/engine/sim/mutants"
 )
 
 // TestFlags runs itself as a simulation in which every tenth seed fails.
@@ -24,8 +27,14 @@ func TestFlags(t *testing.T) {
 		return
 	}
 	for flags, want := range map[string]string{
-		"":                              "<971><1><2><3><4>PASS",
-		"-percent 0":                    "<2><971><1>PASS",
+		"":                              "<1><2><3><4><971>PASS",
+		"-percent 0":                    "<1><2><971>PASS",
+		"-test.short":                   "<1>PASS",
+		"-seeds 1":                      "<1>PASS",
+		"-caught":                       "<2><971>PASS",
+		"-caught -test.short":           "<2><971>PASS",
+		"-for 1ns":                      "<1>PASS",
+		"-for 1h -first 5":              "<5><6><7><8><9><10><10><story><wrong>FAIL",
 		"-first 5 -percent 1":           "<5><6>PASS",
 		"-first 9 -seeds 3":             "<9><10><10><story><wrong>FAIL",
 		"-first 9 -seeds 3 -keep-going": "<9><10><wrong><11>FAIL",
@@ -38,5 +47,17 @@ func TestFlags(t *testing.T) {
 		if got := strings.Join(regexp.MustCompile(`(?m)<\w+>|^PASS|^FAIL`).FindAllString(string(out), -1), ""); got != want {
 			t.Errorf("%q gives %s, want %s: %v\n%s", flags, got, want, err, out)
 		}
+	}
+}
+
+func TestCaughtSeedsIncludeThoseOfMutants(t *testing.T) {
+	defer func(was bool) { *caught = was }(*caught)
+	*caught = true
+	want := mutants.Seeds("TestCluster")
+	if got := (Simulation{Share: 100}).choose("TestCluster"); len(got) == 0 || !slices.Equal(got, want) {
+		t.Errorf("TestCluster runs %v, want %v", got, want)
+	}
+	if got := (Simulation{Share: 100}).choose("TestWithoutMutants"); len(got) > 0 {
+		t.Errorf("a simulation that has caught nothing runs %v", got)
 	}
 }
