@@ -2,6 +2,7 @@ package registry
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -13,6 +14,7 @@ const (
 	auditKeys      = 2000             // known keys that are compared at once
 	auditPause     = 20               // the pause after a look is at least this many times as long as the look
 	auditWatchWait = 30 * time.Second // how long a watch may take to deliver what a look has already seen
+	auditAskAgain  = 10 * time.Second // how often that watch is asked for progress meanwhile
 	auditLogged    = 10               // differences of one look that are logged one by one
 )
 
@@ -35,6 +37,8 @@ type audit struct {
 type comparison struct {
 	span      *span
 	part      Range
+	delivered Revision  // the revision of the span when the registry was asked
+	deadline  time.Time // for the watch to reach revision
 	took      time.Duration
 	records   []Record
 	revision  Revision // 0 until the registry answered
@@ -48,26 +52,30 @@ func newAudit(f *follower) *audit {
 	for _, s := range f.spans {
 		a.round += 1 + s.listed/auditKeys
 	}
-	if len(f.spans) > 0 {
+	if len(f.spans) > 0 && f.to.Audit > 0 {
 		a.from = f.spans[0].From
-		a.wait(0)
+		// Everything was just listed, so the first look waits for half a round.
+		a.timer.Reset(f.to.Audit/2 + backoff.Random(a.interval()+1))
 	}
 	return a
+}
+
+// interval is the mean time between two looks.
+func (a *audit) interval() time.Duration {
+	return a.to.Audit / time.Duration(max(a.round, 1))
 }
 
 // wait schedules the next look, so that a round of looks takes as long as
 // intended. The time is random, so that machines don't all look at once.
 func (a *audit) wait(took time.Duration) {
-	if a.to.Audit > 0 {
-		even := a.to.Audit / time.Duration(max(a.round, 1))
-		a.timer.Reset(max(even/2+backoff.Random(even+1), auditPause*took))
-	}
+	even := a.interval()
+	a.timer.Reset(max(even/2+backoff.Random(even+1), auditPause*took))
 }
 
-// due is called when the timer ran out: look, or give up waiting for the watch.
+// due is called when the timer ran out: look, or go on waiting for the watch.
 func (a *audit) due(ctx context.Context) {
 	if a.now != nil {
-		a.late(ctx)
+		a.awaitWatch(ctx)
 		return
 	}
 	s := a.spans[a.span]
@@ -87,6 +95,7 @@ func (a *audit) request(ctx context.Context, l *comparison) {
 	a.timer.Stop()
 	a.now = l
 	answer := *l
+	answer.delivered = l.span.revision
 	a.others.Go(func() {
 		began := time.Now()
 		answer.err = a.store.List(ctx, answer.part, Listing{KeysOnly: !answer.confirmed}, func(p Part) {
@@ -109,19 +118,35 @@ func (a *audit) touch(s *span, events []Event) {
 	}
 }
 
-func (a *audit) receive(ctx context.Context, l *comparison) {
+// receive handles the registry's answer to a look. Its only error is ErrRestored.
+func (a *audit) receive(ctx context.Context, l *comparison) error {
 	if l.err != nil {
 		a.log.Debug("audit of the registry postponed", "error", l.err)
 		a.now = nil
 		a.wait(l.took)
-		return
+		return nil
+	}
+	if l.revision < l.delivered {
+		return fmt.Errorf("%w: it is at revision %d, after %d", ErrRestored, l.revision, l.delivered)
 	}
 	a.now = l
-	a.timer.Reset(auditWatchWait)
+	l.deadline = time.Now().Add(auditWatchWait)
 	if a.proceed(ctx); a.now == l {
 		// Either the watch is behind what the look saw, or nothing changed.
-		a.others.Go(func() { _ = a.store.Progress(ctx) })
+		a.awaitWatch(ctx)
 	}
+	return nil
+}
+
+// awaitWatch asks for progress, until the look's deadline. One request is not enough: etcd ignores
+// it while a watch catches up, and the watch's member may be behind the member that was listed.
+func (a *audit) awaitWatch(ctx context.Context) {
+	if !time.Now().Before(a.now.deadline) {
+		a.late(ctx)
+		return
+	}
+	a.timer.Reset(auditAskAgain)
+	a.others.Go(func() { _ = a.store.Progress(ctx) })
 }
 
 // proceed compares once the watch has delivered everything that the registry had

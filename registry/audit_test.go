@@ -2,36 +2,35 @@ package registry_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
-	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/mem"
+	"github.com/clusterd/clusterd/registry/storetest"
 )
 
-// lossy is a store whose watches lose the events of some keys, or stop
-// delivering anything.
-type lossy struct {
+// sticking is a store in which some watches deliver nothing.
+type sticking struct {
 	registry.Store
-	lost  map[string]bool
 	stuck map[int]bool // watches, by when they were made
 	made  int
 }
 
-func (s *lossy) Watch(ctx context.Context, r registry.Range, after registry.Revision) <-chan registry.Changes {
+func (s *sticking) Watch(ctx context.Context, r registry.Range, after registry.Revision) <-chan registry.Changes {
 	out := make(chan registry.Changes)
 	number := s.made
 	s.made++
 	go func() {
 		defer close(out)
 		for c := range s.Store.Watch(ctx, r, after) {
-			c.Events = slices.DeleteFunc(slices.Clone(c.Events), func(e registry.Event) bool { return s.lost[e.Key] })
 			if s.stuck[number] && c.Err == nil {
 				continue
 			}
@@ -64,7 +63,8 @@ func audited(t *testing.T, store registry.Store) (*diary, *strings.Builder) {
 
 func TestAudit_MendsWhatAWatchLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		store := &lossy{Store: mem.New(mem.Options{}), lost: map[string]bool{"b/2": true, "b/3": true, "b/4": true}}
+		lost := map[string]bool{"b/2": true, "b/3": true, "b/4": true}
+		store := storetest.Lossy{Store: mem.New(mem.Options{}), Loses: func(e registry.Event) bool { return lost[e.Key] }}
 		commit(t, store, put("a/1", "x"), put("b/1", "x"), put("b/2", "x"), put("b/3", "x"))
 		told, log := audited(t, store)
 		told.take()
@@ -138,7 +138,7 @@ func (s *slowAnswers) List(ctx context.Context, r registry.Range, how registry.L
 
 func TestAudit_WatchesAgainWhereAWatchIsStuck(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		store := &lossy{Store: mem.New(mem.Options{}), stuck: map[int]bool{1: true}} // the watch of b/
+		store := &sticking{Store: mem.New(mem.Options{}), stuck: map[int]bool{1: true}} // the watch of b/
 		commit(t, store, put("b/1", "x"))
 		told, log := audited(t, store)
 		told.take()
@@ -228,4 +228,75 @@ func TestFollow_FirstListBreaksOff(t *testing.T) {
 			})
 		})
 	}
+}
+
+// metered is a store that counts lists, and ignores every other request for progress, as etcd does
+// while a watch catches up.
+type metered struct {
+	registry.Store
+	lists    atomic.Int32
+	requests atomic.Int32
+}
+
+func (s *metered) List(ctx context.Context, r registry.Range, how registry.Listing, each func(registry.Part)) error {
+	s.lists.Add(1)
+	return s.Store.List(ctx, r, how, each)
+}
+
+func (s *metered) Progress(ctx context.Context) error {
+	if s.requests.Add(1)%2 == 1 {
+		return nil
+	}
+	return s.Store.Progress(ctx)
+}
+
+func TestAudit_IdleRangesInABusyCluster(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := &metered{Store: mem.New(mem.Options{})}
+		_, log := audited(t, store)
+		listsDuring := func(d time.Duration) int32 {
+			store.lists.Store(0)
+			for i := range d / time.Second {
+				commit(t, store, put(fmt.Sprintf("others/%d", i), "x"))
+				time.Sleep(time.Second)
+			}
+			return store.lists.Load()
+		}
+		if n := listsDuring(5*time.Minute - time.Second); n != 0 {
+			t.Errorf("%d lists follow the first ones within five minutes", n)
+		}
+		if n := listsDuring(time.Hour); n < 8 || n > 24 {
+			t.Errorf("%d lists of two ranges in an hour, want about 12", n)
+		}
+		if log.Len() != 0 {
+			t.Errorf("the audit raises a false alarm:\n%s", log)
+		}
+	})
+}
+
+// An agent would act on the assignments of a backup before it has seen that backup's epoch.
+func TestAudit_TakesNothingFromARestoredRegistry(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		now, backup := mem.New(mem.Options{}), mem.New(mem.Options{})
+		commit(t, backup, put("a/1", "x"))
+		commit(t, now, put("a/1", "x"))
+		commit(t, now, put("a/1", "y"))
+		var told diary
+		to := told.following()
+		to.Audit = registry.AuditTime
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		defer cancel()
+		err := registry.Follow(ctx, silentlyRestored{&restored{now, backup}}, []registry.Range{registry.Prefix("a/")}, to, quiet)
+		told.want(t, "list a/: a/1=y")
+		if !errors.Is(err, registry.ErrRestored) {
+			t.Errorf("got %v, want ErrRestored", err)
+		}
+	})
+}
+
+// silentlyRestored has watches that wait for a future revision, as those of etcd do.
+type silentlyRestored struct{ *restored }
+
+func (s silentlyRestored) Watch(ctx context.Context, r registry.Range, after registry.Revision) <-chan registry.Changes {
+	return s.backup.Watch(ctx, r, after)
 }

@@ -34,7 +34,8 @@ type Following struct {
 	Audit time.Duration
 }
 
-// AuditTime is a good Following.Audit for callers that follow everything.
+// AuditTime is a good Following.Audit for callers that follow for a long time. A round costs
+// one read of keys for each small range, however large the rest of the registry is.
 const AuditTime = 10 * time.Minute
 
 // Reader is what following needs of a Store.
@@ -170,8 +171,7 @@ func (f *follower) send(ctx context.Context, a arrival) {
 // handle handles what arrived; an error ends the following.
 func (f *follower) handle(ctx context.Context, a arrival) error {
 	if a.comparison != nil {
-		f.audit.receive(ctx, a.comparison)
-		return nil
+		return f.audit.receive(ctx, a.comparison)
 	}
 	if a.watch != a.span.watches {
 		return nil // of a watch that was given up

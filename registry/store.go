@@ -159,10 +159,12 @@ type Watcher interface {
 	// Watch delivers the changes of r after a revision, usually that of a Snapshot.
 	// The channel is closed after a Changes with Err set, at the latest when ctx
 	// ends. A connection lost in between is resumed without a gap; it is not an
-	// error. Rarely, progress overtakes the first events; ErrCompacted then follows them.
+	// error. Only an old outside etcd reports progress ahead of events; ErrCompacted
+	// then follows them.
 	Watch(ctx context.Context, r Range, after Revision) <-chan Changes
 	// Progress asks that every watch of this Store be sent a Changes without events
-	// once it has been sent everything up to now.
+	// once it has been sent everything up to now. A request may be ignored, so a
+	// caller that waits asks again.
 	Progress(ctx context.Context) error
 }
 
