@@ -32,7 +32,7 @@ type Connection struct {
 	// instead.
 	HasLeader func() bool
 
-	streams streams
+	toGates bool              // false: the other side is etcd itself; see Store.Watch
 	lines   *lines            // nil: gRPC connects by itself
 	alive   chan *aliveStream // those that are open and not in use
 	opsMax  int               // of a transaction
@@ -41,17 +41,20 @@ type Connection struct {
 	room    string // how to make room in a full etcd, if this side knows who runs it
 }
 
-// Dial prepares a connection to endpoints (host:port, or unix:PATH), with
+// Dial prepares a connection to gates (host:port, or unix:PATH), with
 // secure as the client's side of mutual TLS; nil means no TLS, for unix sockets
 // only. It does not wait for an answer. With several endpoints each call goes to the
 // next one, so that one that is dead is left for another within seconds.
 func Dial(endpoints []string, secure *tls.Config) (*Connection, error) {
-	if slices.ContainsFunc(endpoints, func(e string) bool { return strings.HasPrefix(e, "unix:") }) {
-		return dial(context.Background(), endpoints, Access{TLS: secure})
+	var l *lines
+	var options []grpc.DialOption
+	if !slices.ContainsFunc(endpoints, func(e string) bool { return strings.HasPrefix(e, "unix:") }) {
+		l = &lines{to: map[string]net.Conn{}}
+		options = append(options, grpc.WithContextDialer(l.dial))
 	}
-	l := &lines{to: map[string]net.Conn{}}
-	conn, err := dial(context.Background(), endpoints, Access{TLS: secure}, grpc.WithContextDialer(l.dial))
+	conn, err := dial(context.Background(), endpoints, Access{TLS: secure}, options...)
 	if err == nil {
+		conn.toGates = true
 		conn.lines = l
 	}
 	return conn, err

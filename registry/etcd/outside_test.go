@@ -300,6 +300,8 @@ func TestWatch_AfterTheLoginEnded(t *testing.T) {
 	start := put("a")
 	first := store.Watch(t.Context(), registry.Single("a"), start)
 	hears("the first watch", first, put("a"))
+	// This keeps a stream of the same age open, which shows when the login has ended.
+	conn.Client.Watch(clientv3.WithRequireLeader(t.Context()), "/ours/a")
 	lease, err := store.Grant(t.Context(), 0, time.Minute)
 	must(t, err)
 	eventually(t, "etcd refuses the first stream's login", func() (string, bool) {

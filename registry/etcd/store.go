@@ -24,8 +24,9 @@ const callTimeout = 5 * time.Second
 
 // Store is the registry in etcd, under a prefix.
 type Store struct {
-	conn   *Connection
-	prefix string
+	conn    *Connection
+	prefix  string
+	watches watchSet
 }
 
 var _ registry.Store = (*Store)(nil)

@@ -5,14 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
-
-	"google.golang.org/grpc/metadata"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -31,20 +27,28 @@ const (
 // Watch implements registry.Watcher. etcd's client resumes a lost connection by itself,
 // from where it was. If it gives up a watch anyway, as when the member it talks to has
 // no leader, a new watch continues from the last revision that was delivered.
+//
+// Both resume after a progress notification too, and callers rely on its revision, so it must never
+// overtake an event. etcd's client hands each notification to all watches of a stream, and etcd may
+// send it after confirming a newer watch that has not caught up. So each watch of etcd has a stream
+// of its own. A gate sends everything in order, and a machine's watches share one stream to it.
 func (s *Store) Watch(ctx context.Context, r registry.Range, after registry.Revision) <-chan registry.Changes {
-	w := &watch{store: s, span: r, delivered: after, out: make(chan registry.Changes)}
+	w := &watch{store: s, span: r, delivered: after, out: make(chan registry.Changes), progressWanted: make(chan struct{}, 1)}
+	s.watches.add(w)
 	go w.run(ctx)
 	return w.out
 }
 
 // Progress implements registry.Watcher.
 func (s *Store) Progress(ctx context.Context) error {
+	if !s.conn.toGates {
+		s.watches.wantProgress()
+		return nil
+	}
 	c := s.begin(ctx)
 	defer c.cancel()
-	for _, stream := range s.conn.streams.inUse() {
-		if err := s.conn.Client.RequestProgress(onStream(c, stream)); err != nil {
-			return c.failed("ask for progress", err)
-		}
+	if err := s.conn.Client.RequestProgress(c); err != nil {
+		return c.failed("ask for progress", err)
 	}
 	return nil
 }
@@ -55,10 +59,13 @@ type watch struct {
 	delivered registry.Revision
 	out       chan registry.Changes
 	refused   int // logins in a row
+
+	progressWanted chan struct{} // makes the watch ask for progress on its own stream
 }
 
 func (w *watch) run(ctx context.Context) {
 	defer close(w.out)
+	defer w.store.watches.remove(w)
 	pauses := backoff.Backoff{First: watchPauseFirst, Max: watchPauseLast}
 	for ctx.Err() == nil {
 		before := w.delivered
@@ -80,10 +87,19 @@ func (w *watch) run(ctx context.Context) {
 
 // once watches until etcd's client gives up. An error ends the whole watch.
 func (w *watch) once(ctx context.Context) error {
-	stream := w.store.conn.streams.enter()
-	defer w.store.conn.streams.leave(stream)
-	ctx, cancel := context.WithCancel(onStream(clientv3.WithRequireLeader(ctx), stream))
+	conn := w.store.conn
+	if conn.Client.Ctx().Err() != nil {
+		return nil // the connection is closed
+	}
+	stream := conn.Client.Watcher
+	if !conn.toGates {
+		stream = clientv3.NewWatchFromWatchClient(conn.Watch, conn.Client)
+		defer stream.Close()
+	}
+	ctx, cancel := context.WithCancel(clientv3.WithRequireLeader(ctx))
 	defer cancel()
+	stop := context.AfterFunc(conn.Client.Ctx(), cancel)
+	defer stop()
 	key, end := w.store.bounds(w.span)
 	// Not in fragments: etcd measures all that is left again for each event of a large
 	// response, which takes minutes for a client that has to catch up with 1,000
@@ -92,14 +108,18 @@ func (w *watch) once(ctx context.Context) error {
 	if end != "" {
 		opts = append(opts, clientv3.WithRange(end))
 	}
-	for resp := range w.store.conn.Client.Watch(ctx, key, opts...) {
+	responses := stream.Watch(ctx, key, opts...)
+	for {
+		resp, open := w.receive(ctx, stream, responses)
+		if !open {
+			return nil
+		}
 		if err := resp.Err(); err != nil {
 			sentinel := classify(err)
 			if ctx.Err() != nil {
 				return nil
 			}
-			if loginEnded(err) {
-				w.store.conn.streams.renew(stream)
+			if loginEnded(err) { // the next stream logs in again
 				if w.refused++; w.refused < loginsRefused {
 					return nil
 				}
@@ -121,14 +141,24 @@ func (w *watch) once(ctx context.Context) error {
 		if !w.deliver(ctx, changes) {
 			return nil
 		}
-		// etcd's client gives a progress notification to all watches of a stream, even to one that was
-		// created after the notification was made, and has not caught up. Its events then come late.
+		// An outside etcd before 3.5.13 may report progress to a watch that has not caught up.
 		if len(changes.Events) > 0 && changes.Events[0].Modified <= w.delivered {
 			return fmt.Errorf("%w: progress was reported ahead of events", registry.ErrCompacted)
 		}
 		w.delivered = changes.Revision
 	}
-	return nil
+}
+
+// receive waits for the next response, and sends requests for progress meanwhile.
+func (w *watch) receive(ctx context.Context, stream clientv3.Watcher, responses clientv3.WatchChan) (clientv3.WatchResponse, bool) {
+	for {
+		select {
+		case resp, open := <-responses:
+			return resp, open
+		case <-w.progressWanted:
+			_ = stream.RequestProgress(ctx) // a stream that fails also ends its responses
+		}
+	}
 }
 
 // changes reads a response: its events, or the revision up to which everything was delivered.
@@ -159,54 +189,37 @@ func (w *watch) deliver(ctx context.Context, c registry.Changes) bool {
 	}
 }
 
-// streams numbers the gRPC streams that watches use. An etcd with users checks each
-// new watch by the login that its stream began with, which ends after some minutes:
-// from then on the stream serves its older watches only, and new ones need another.
-type streams struct {
-	mu      sync.Mutex
-	newest  int
-	watches map[int]int // by stream
+// watchSet holds the running watches of a Store.
+type watchSet struct {
+	mu  sync.Mutex
+	all map[*watch]bool
 }
 
-// enter counts one more watch, and returns the stream that it should use.
-func (s *streams) enter() int {
+func (s *watchSet) add(w *watch) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.watches == nil {
-		s.watches = map[int]int{}
+	if s.all == nil {
+		s.all = map[*watch]bool{}
 	}
-	s.watches[s.newest]++
-	return s.newest
+	s.all[w] = true
 }
 
-func (s *streams) leave(stream int) {
+func (s *watchSet) remove(w *watch) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.watches[stream]--; s.watches[stream] == 0 {
-		delete(s.watches, stream)
+	delete(s.all, w)
+}
+
+// wantProgress makes each watch ask for progress, and waits for none of them.
+func (s *watchSet) wantProgress() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for w := range s.all {
+		select {
+		case w.progressWanted <- struct{}{}:
+		default:
+		}
 	}
-}
-
-// renew makes later watches use a different stream from this one.
-func (s *streams) renew(stream int) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.newest = max(s.newest, stream+1)
-}
-
-func (s *streams) inUse() []int {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return slices.Sorted(maps.Keys(s.watches))
-}
-
-// onStream makes etcd's client use that stream: it keeps one for all calls with the
-// same metadata.
-func onStream(ctx context.Context, stream int) context.Context {
-	if stream == 0 {
-		return ctx
-	}
-	return metadata.AppendToOutgoingContext(ctx, "clusterd-stream", strconv.Itoa(stream))
 }
 
 // loginEnded says whether a watch was refused for the login of its stream. etcd's
