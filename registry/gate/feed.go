@@ -143,6 +143,7 @@ func (f *feed) follow(ctx context.Context) error {
 	if err := f.ask(&etcdserverpb.WatchRequest{RequestUnion: &etcdserverpb.WatchRequest_CreateRequest{CreateRequest: create}}); err != nil {
 		return err
 	}
+	created := false
 	for {
 		news, err := stream.Recv()
 		switch {
@@ -158,6 +159,10 @@ func (f *feed) follow(ctx context.Context) error {
 				return err
 			}
 			f.following.Store(true)
+			created = true
+		case !created:
+			// etcd holds events back until it has confirmed the watch, but not progress. With that
+			// revision, the feed would drop those events as already sent.
 		default:
 			f.tell(news)
 		}

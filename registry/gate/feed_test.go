@@ -7,8 +7,11 @@ import (
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/server/v3/proxy/grpcproxy/adapter"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/etcd"
 )
 
 // TestFeed_FindsWhoWatches: of random ranges, each that holds a key is told of it,
@@ -135,5 +138,41 @@ func must(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
+	}
+}
+
+// scriptedEtcd answers a watch with its responses, and ends the stream.
+type scriptedEtcd struct {
+	etcdserverpb.UnimplementedWatchServer
+	responses []*etcdserverpb.WatchResponse
+}
+
+func (e *scriptedEtcd) Watch(stream etcdserverpb.Watch_WatchServer) error {
+	if _, err := stream.Recv(); err != nil {
+		return err
+	}
+	for _, r := range e.responses {
+		if err := stream.Send(r); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func TestFeed_LosesNoEventToEarlyProgress(t *testing.T) {
+	now := &etcdserverpb.ResponseHeader{Revision: 3}
+	server := &scriptedEtcd{responses: []*etcdserverpb.WatchResponse{
+		{Header: now, WatchId: clientv3.InvalidWatchID},
+		{Header: now, Created: true},
+		{Header: now, Events: []*mvccpb.Event{{Kv: &mvccpb.KeyValue{Key: []byte("a"), ModRevision: 2}}}},
+	}}
+	f := newFeed(&etcd.Connection{Watch: adapter.WatchServerToWatchClient(server)}, registry.Range{}, nil)
+	must(t, f.open(t.Context(), &etcdserverpb.ResponseHeader{Revision: 1}))
+	machine := &viewer{}
+	f.add(&watcher{viewer: machine, span: registry.Single("a")})
+	machine.waiting = nil
+	ended := f.follow(t.Context())
+	if len(machine.waiting) != 1 || len(machine.waiting[0].Events) != 1 {
+		t.Errorf("the machine is sent %v, want the event; the stream ended with %v", machine.waiting, ended)
 	}
 }
