@@ -112,7 +112,9 @@ func (c *Control) awaitReceipt(ctx context.Context, receipt []byte, after regist
 	}
 }
 
-// findReceipt returns the revision that wrote a receipt, or 0 if none has so far.
+// findReceipt returns the revision that wrote a receipt, or 0 if none has so far. That answer
+// needs the key's whole history up to its present value. If the watch may have skipped a part, the
+// error is ErrNoAnswer.
 func (c *Control) findReceipt(ctx context.Context, receipt []byte, after registry.Revision) (registry.Revision, error) {
 	key := registry.Single(registry.ReceiptKey)
 	now, err := c.Store.Range(ctx, key)
@@ -124,6 +126,9 @@ func (c *Control) findReceipt(ctx context.Context, receipt []byte, after registr
 	for changes := range c.Store.Watch(ctx, key, after) {
 		if changes.Err != nil {
 			return 0, changes.Err
+		}
+		if len(changes.Events) == 0 { // progress, although events are still due
+			return 0, registry.ErrNoAnswer
 		}
 		for _, e := range changes.Events {
 			if bytes.Equal(e.Value, receipt) {

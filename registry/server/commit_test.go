@@ -7,10 +7,13 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/mem"
+	"github.com/clusterd/clusterd/registry/storetest"
 )
 
 // scripted is a store whose first commits go through a function each, which is given the write.
@@ -146,4 +149,24 @@ func TestChangeOutlastsAnElection(t *testing.T) {
 	r.store.Cut()
 	defer time.AfterFunc(freshWait+time.Second/2, r.store.Heal).Stop()
 	r.mustSubmit(web, "", "web.service")
+}
+
+// A later receipt is no proof that a write has failed, if the watch has skipped revisions.
+func TestReceiptIsFoundAfterAWatchHasSkippedIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var skipped atomic.Bool
+		store := storetest.Lossy{Store: mem.New(mem.Options{}), Loses: func(registry.Event) bool { return !skipped.Swap(true) }}
+		write := func(receipt string) registry.Revision {
+			at, err := store.Commit(t.Context(), nil, []registry.Op{{Key: registry.ReceiptKey, Value: []byte(receipt)}})
+			must(t, err)
+			return at
+		}
+		before := write("earlier")
+		want := write("ours")
+		write("later")
+		c := &Control{Store: store}
+		if got, err := c.awaitReceipt(t.Context(), []byte("ours"), before); got != want || err != nil {
+			t.Errorf("the receipt is found at revision %d, %v; want %d", got, err, want)
+		}
+	})
 }
