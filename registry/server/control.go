@@ -34,6 +34,9 @@ type Control struct {
 	// Deliver checks the URLs of receivers, and sends test messages.
 	Deliver delivery.Func
 	Store   registry.Store
+	// ClientWatcher makes the watches that last as long as a client's call; nil: Store does. There
+	// may be one for each machine, and Store.Progress would wake them all.
+	ClientWatcher registry.Watcher
 	// Copy mirrors everything, see CopyRanges. The code that creates it runs it, after SetControl.
 	Copy *registry.Copy
 	// Authority and PeerAuthority issue certificates; GossipKey goes to machines

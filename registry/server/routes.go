@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/usage"
 	"github.com/clusterd/clusterd/registry/openapi"
@@ -60,7 +61,8 @@ func (s *Server) routes(c *Control, e, seen *handler.Env, w *handler.Writer) []h
 	applier.Foresee = c.Foresee // for the warnings of plans, which operations have nobody to show
 	remover := machines.Remover{Env: seen, Writer: w, Credentials: s.Credentials, Wait: cmp.Or(c.leave, machines.LeaveWait)}
 	keys := admission.Keys{Authority: c.Authority, PeerAuthority: c.PeerAuthority, GossipKey: c.GossipKey, KeyPrefix: c.KeyPrefix}
-	certs := certificates.Handlers{Env: e, Writer: w, Watcher: c.Store, Authority: c.Authority, Table: c.ingress.Table}
+	watcher := cmp.Or[registry.Watcher](c.ClientWatcher, c.Store)
+	certs := certificates.Handlers{Env: e, Writer: w, Watcher: watcher, Authority: c.Authority, Table: c.ingress.Table}
 	return slices.Concat(
 		s.ownRoutes(),
 		admission.Routes(remover, keys),
