@@ -66,6 +66,7 @@ func (a *Agent) follow(ctx context.Context, stop context.CancelCauseFunc) {
 				a.post(ctx, func() { handle(r, c.Events); a.updateFrozen(ctx) })
 			}
 		},
+		Audit: registry.AuditTime,
 		State: func(err error) {
 			a.presence.leaseWatch.followed(err == nil, time.Now())
 			a.presence.staleness.noteFollowed(err == nil)

@@ -83,6 +83,7 @@ func (h *Hook) followOrders(ctx context.Context) {
 				take(c.Events, false)
 			}
 		},
+		Audit: registry.AuditTime,
 	}, h.env.Log)
 }
 
