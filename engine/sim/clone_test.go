@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent"
+	"github.com/clusterd/clusterd/engine/sim/exception"
 	"github.com/clusterd/clusterd/registry"
 )
 
@@ -41,8 +42,11 @@ func (m *machine) beCloned() {
 func (m *machine) isDisplaced() bool { return strings.HasPrefix(m.holder, m.name+"-clone") }
 
 // mayBeRefused says that the cluster has a reason to keep this machine out with that error.
-func (m *machine) mayBeRefused(err error) bool {
-	return errors.Is(err, agent.ErrDuplicate) && (m.original != nil || m.rivalled.Load()) || errors.Is(err, registry.ErrRemoved) && m.original != nil
+func (m *machine) mayBeRefused(c *clusterd, err error) bool {
+	if m.original != nil {
+		return errors.Is(err, agent.ErrDuplicate) || errors.Is(err, registry.ErrRemoved)
+	}
+	return errors.Is(err, agent.ErrDuplicate) && m.Excuses(exception.OriginalRefused, c.metClone.Load())
 }
 
 // checkIdentity checks that one boot holds the machine's identity while its lease lives.
@@ -51,7 +55,6 @@ func (m *machine) checkIdentity(e registry.Event) {
 		m.holder = ""
 		if m.clone != nil { // what follows is the operator's fault
 			m.clone.hadChance, m.years.quiet = true, false
-			m.rivalled.Store(true)
 		}
 		return
 	}
@@ -60,11 +63,17 @@ func (m *machine) checkIdentity(e registry.Event) {
 		m.broken("%s takes the identity of %s, whose lease lives", alive.GetIncarnation(), m.holder)
 	}
 	m.holder = alive.GetIncarnation()
+	m.rivalled.set(m.isDisplaced())
+	for _, c := range []*clusterd{m.run, m.leaving} {
+		if c != nil && m.isDisplaced() {
+			c.metClone.Store(true)
+		}
+	}
 }
 
 // actsFor is told of each write and each start: the original is to notice nothing of a clone.
 func (m *machine) actsFor(what string) {
-	if m.original != nil && !m.hadChance {
+	if m.original != nil && !m.Excuses(exception.CloneActs, m.hadChance) {
 		m.broken("%s acts beside %s: %s", m.name, m.original.name, what)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/agent/volume/replica/confirm"
 	"github.com/clusterd/clusterd/agent/volume/replica/host"
 	"github.com/clusterd/clusterd/agent/volume/replica/hostsim"
+	"github.com/clusterd/clusterd/engine/sim/exception"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/pki"
 )
@@ -20,7 +21,7 @@ import (
 // all faults of replicated volumes. Only an operator may give a confirmed write up.
 //
 //test:norace it simulates many clusters
-func TestConfirmedWritesSurvive(t *testing.T) { simulation((*world).liveWithCallers, 150, 45).Run(t) }
+func TestConfirmedWritesSurvive(t *testing.T) { simulation((*world).liveWithCallers, 240, 45).Run(t) }
 
 // ingressID is a fourth machine, which reaches the others through every partition.
 const ingressID = "ingress"
@@ -167,8 +168,12 @@ func (c *callers) refuse(n state, stretch uint64, why error) {
 	c.refused++
 	// A planned move fails no answer, unless the table stays behind for too long. The model lets a
 	// unit's route end without waiting for its requests.
-	hasExcuse := time.Since(c.staleTo) < answerMax || stretch <= c.l.unrouted
-	if c.l.faultless && !c.l.interrupted && !hasExcuse {
+	switch {
+	case !c.l.faultless:
+	case c.Excuses(exception.StaleIngress, time.Since(c.staleTo) < answerMax):
+	case c.Excuses(exception.EndedRoute, stretch <= c.l.unrouted):
+	case c.Excuses(exception.InterruptedHolder, c.l.interrupted.within(answerMax)):
+	default:
 		c.broken("write %d is not confirmed, though nothing went wrong: %v", n, why)
 	}
 }

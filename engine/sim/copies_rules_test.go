@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/clusterd/clusterd/engine/sim/exception"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -19,11 +20,10 @@ func (s *systemd) checkOneInstant(u unit.Name, l *ledger) {
 	for _, a := range mounts {
 		last, _ := stateIn(a.dir)
 		for _, b := range mounts {
-			if l.wasApart && filepath.Dir(a.dir) != filepath.Dir(b.dir) {
-				continue
-			}
+			apart := l.wasApart && filepath.Dir(a.dir) != filepath.Dir(b.dir)
 			has, _ := stateIn(b.dir)
-			if lacking := l.lacks(has, l.writes[last].beside[b.volume]); len(lacking) > 0 && len(s.wrong) == 0 {
+			lacking := l.lacks(has, l.writes[last].beside[b.volume])
+			if len(lacking) > 0 && len(s.wrong) == 0 && !s.Excuses(exception.UnmergedVolumes, apart) {
 				s.broken("%s starts %s on a state that never existed: %s has write %d, and %s lacks the earlier %v", s.machine.name, u, a.volume, last, b.volume, lacking)
 			}
 		}
@@ -38,7 +38,8 @@ func (s *systemd) checkWriter(u unit.Name, v mount) {
 		return
 	}
 	for _, other := range s.machines {
-		if other != m && !other.pool.failed && slices.ContainsFunc(other.mountsOf(l.kind), func(o mount) bool { return o.volume == v.volume }) {
+		mounted := other != m && slices.ContainsFunc(other.mountsOf(l.kind), func(o mount) bool { return o.volume == v.volume })
+		if mounted && !s.Excuses(exception.BrokenWriter, other.pool.failed) {
 			s.broken("%s and %s both write to %s", m.name, other.name, v.volume)
 		}
 	}
@@ -46,7 +47,7 @@ func (s *systemd) checkWriter(u unit.Name, v mount) {
 	case !there || v.dir != m.pool.Store.VolumeDir(v.volume):
 		s.broken("%s runs %s, and its volume %s was taken from under it", m.name, u, v.volume)
 	case found == l.current[v.volume]:
-	case m.pool.setBack && !m.couldFindNewer(v.volume, found):
+	case s.Excuses(exception.RevertedServes, m.pool.reverted.on && !m.couldFindNewer(v.volume, found)):
 		s.say("%s can't know that %s lacks the writes %v", m.name, v.volume, l.lacks(found, l.current[v.volume]))
 		l.current[v.volume] = found
 	default:
@@ -153,10 +154,11 @@ func describeGrant(d *registry.Dataset) string {
 func (w *world) checkPromotion(name, volume string, was, is *registry.Dataset) {
 	l, heir := w.ledgerOf(volume), w.machineOf(registry.MachineID(is.Holder))
 	has, _ := heir.copyOf(name, volume)
-	if heir.pool.failed || heir.pool.setBack && time.Since(heir.lost) < lateMax+slack {
+	justReverted := heir.pool.reverted.on && time.Since(heir.pool.reverted.began) < lateMax+slack
+	if w.Excuses(exception.BrokenHeir, heir.pool.failed) || w.Excuses(exception.RevertedHeir, justReverted) {
 		return // the leader may have decided before the disk's fault; checkWriter judges what follows
 	}
-	if l.operation.mayHaveRestored(volume, has) {
+	if w.Excuses(exception.RestoreUnderWay, l.operation.mayHaveRestored(volume, has)) {
 		return
 	}
 	lost := l.lacks(has, l.current[volume])
@@ -169,15 +171,16 @@ func (w *world) checkPromotion(name, volume string, was, is *registry.Dataset) {
 	switch former := w.machineOf(registry.MachineID(was.Holder)); {
 	case !was.AcceptLoss && l.writes[has].undone:
 		w.broken("the copy of %s on %s is promoted with write %d, which a restore has undone", volume, heir.name, has)
-	case len(lost) == 0, was.AcceptLoss:
-	case !was.InElection() && former.pool.setBack:
-	case !was.InElection(), l.faultless && !l.interrupted:
+	case len(lost) == 0, w.Excuses(exception.AcceptedLoss, was.AcceptLoss):
+	case !was.InElection() && w.Excuses(exception.RevertedYields, former.pool.reverted.on):
+	case !was.InElection(), l.faultless && !w.Excuses(exception.InterruptedHolder, l.interrupted.on):
 		w.broken("%s moves to %s without the writes %v", volume, heir.name, lost)
-	case former.pool.setBack && len(regained) > 0: // it yields to the writes that its disk lost, and keeps its own
-	case newer >= 0 && time.Since(w.book.counted) > slack:
+	case len(regained) > 0 && w.Excuses(exception.RevertedYields, former.pool.reverted.on):
+	case newer >= 0 && !w.countIsStale():
 		w.broken("the copy of %s on %s is promoted without the writes %v, though %s has a newer one", volume, heir.name, lost, w.machines[newer].name)
-	case heir == former && heir.pool.setBack:
-	case l.writes[lost[len(lost)-1]].at.Sub(l.writes[lost[0]].at) > time.Duration(is.MaxLossMs)*time.Millisecond+2*machineLease: // until it is fenced
+	case l.writes[lost[len(lost)-1]].at.Sub(l.writes[lost[0]].at) <= time.Duration(is.MaxLossMs)*time.Millisecond+2*machineLease: // until it is fenced
+	case heir == former && w.Excuses(exception.RevertedStays, heir.pool.reverted.on):
+	default:
 		w.broken("the copy of %s on %s is promoted without the writes %v, which is more than MaxLoss=", volume, heir.name, lost)
 	}
 }
@@ -187,7 +190,7 @@ func (w *world) checkPromotion(name, volume string, was, is *registry.Dataset) {
 func (m *machine) interruptsCopies() {
 	for name, d := range m.datasets() {
 		if l := m.ledgerOf(name); d.Holder == string(m.id) && (d.Successor == "" || l.movedLate) {
-			l.interrupted = true
+			l.interrupted.begin()
 		}
 	}
 }
@@ -199,7 +202,7 @@ func (w *world) followsHolder(u unit.Name, from *machine) bool {
 			return true
 		}
 	}
-	return w.ledgers[kindOf(u)] != nil && from.wasUnfit
+	return false
 }
 
 // keepsCopies says that the machine can hold volumes or stand by.
@@ -236,14 +239,14 @@ func (w *world) copiesSettled() {
 		l := w.ledgers[kind]
 		var missing []int
 		for n := 1; n < len(l.writes); n++ {
-			if !stored[&l.writes[n]] && !l.writes[n].excused {
+			if !stored[&l.writes[n]] && !w.Excuses(exception.VanishedWrite, l.writes[n].excused) {
 				missing = append(missing, n)
 			}
 		}
 		if len(missing) > 0 {
 			w.broken("the writes %v to %s are on no machine", missing, l.writes[missing[0]].volume)
 		}
-		if !w.awaitsCopy(l.main()) {
+		if !w.Excuses(exception.AwaitsCopy, w.awaitsCopy(l.main())) {
 			w.operationsSettled(l)
 			for _, volume := range w.usedVolumes(l) {
 				w.checkRecentCopies(volume)

@@ -189,7 +189,7 @@ func TestNewestDataWins(t *testing.T) {
 	named := regexp.MustCompile(`takes over from \S+; up to (\d+) s of writes are lost`)
 	for _, tt := range descentStories {
 		t.Run(tt.name, func(t *testing.T) {
-			for seed := range uint64(3) {
+			for seed := range oneIfShort(3) {
 				l := newLedger("cp2", false)
 				o := simulation(func(w *world) {
 					w.ledgers = map[string]*ledger{"cp2": l}

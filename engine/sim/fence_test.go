@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/clusterd/clusterd/agent/fence"
+	"github.com/clusterd/clusterd/engine/sim/exception"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -161,18 +163,29 @@ func (s *systemd) killNow(ctx context.Context, names ...unit.Name) (ran []unit.N
 	return ran, nil
 }
 
+// fencedWithin is how long a machine may take to end its fenced units: its lease, and then their stop.
+const fencedWithin = 2*machineLease + slack
+
+// asksForOneCopy reads the operator's file, since the product may have failed to write the drop-in.
+// All volumes that volumesIn finds are replicated.
+func asksForOneCopy(file string) bool {
+	return strings.Contains(file, "Fencing=lease") || strings.Contains(file, "Fencing=manual") || len(volumesIn(file)) > 0
+}
+
 // onlyCopy checks that a unit which must never run twice at once has only one copy.
 func (s *systemd) onlyCopy(u unit.Name) {
+	if !asksForOneCopy(s.runs[u].file) {
+		return
+	}
 	for _, m := range s.machines {
-		// A clone that takes the place of a machine is taken for its next boot, and nobody waits
-		// until the original has ended its units.
-		if m.rivalled.Load() {
+		if m == s.machine || m.systemd == nil {
 			continue
 		}
-		if m == s.machine || m.systemd == nil || !s.isFenced(u) {
-			continue
-		}
-		if r := m.systemd.runs[u]; r != nil && r.alive() && !r.frozen {
+		switch r := m.systemd.runs[u]; {
+		case r == nil || !r.alive():
+		case s.Excuses(exception.FrozenCopy, r.frozen):
+		case s.Excuses(exception.CloneOverlap, m.rivalled.within(fencedWithin)):
+		default:
 			s.broken("%s starts %s, which is to run only once, while %s runs it", s.machine.name, u, m.name)
 		}
 	}

@@ -33,7 +33,7 @@ func TestDataReturnsToTheOnlyMachineThatFits(t *testing.T) {
 			tellOfPair(t, func(l *layout) { l.volumeFiles = volumeFiles }, func(p replicatedPair) {
 				for _, m := range p.machines {
 					if m != p.holder {
-						m.unfit, m.wasUnfit = true, true
+						m.unfit = true
 						p.settings("take the tier from", m, &registry.Settings{Version: registry.RecordVersion})
 					}
 				}

@@ -240,7 +240,7 @@ var grantStories = []struct {
 func TestStandbysGrantTheLease(t *testing.T) {
 	for _, tt := range grantStories {
 		t.Run(tt.name, func(t *testing.T) {
-			for _, seed := range []uint64{1, 3} {
+			for _, seed := range []uint64{1, 3}[:oneIfShort(2)] {
 				o := simulation(func(w *world) { w.tellOfGrants(tt.kind, tt.tell) }, 0).Tell(t, seed, true)
 				if len(o.Wrong) > 0 {
 					t.Fatalf("seed %d breaks a rule: %s\n%s", seed, o.Wrong[0], o.Story)

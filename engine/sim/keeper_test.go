@@ -31,7 +31,7 @@ type pool struct {
 	blocked   time.Time // until when no stream comes or goes
 	disturbed time.Time // until when the service may not have answered other machines
 	deaf      bool      // its requests arrive, but no answers
-	setBack   bool      // the disk was, at some time
+	reverted  spell     // the disk was set back, and the copies have not caught up yet
 	failed    bool      // the pool is broken
 }
 

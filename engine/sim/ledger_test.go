@@ -26,9 +26,9 @@ type ledger struct {
 	keepsCalling bool // callers don't slow down after the faults
 	scripted     bool // only its story's faults happen
 
-	faultless   bool // nothing goes wrong, so no write may be given up
-	interrupted bool // except that a holder was shut down
-	movedLate   bool // an operator chose the successor after the holder was told to reboot
+	faultless   bool  // nothing goes wrong, so no write may be given up
+	interrupted spell // except that a holder was shut down, and the copies have not caught up yet
+	movedLate   bool  // an operator chose the successor after the holder was told to reboot
 }
 
 // state is the content of a volume: the number of its last write; 0: it is empty.
@@ -180,6 +180,7 @@ func (s *systemd) writes(u unit.Name, r *running, ends bool) {
 		if s.checkWriter(u, v); len(s.wrong) > 0 {
 			return
 		}
+		s.endRecoveries(v.volume)
 		next := write{volume: v.volume, follows: l.current[v.volume], at: time.Now(), beside: map[string]state{}, synced: !l.buffers || ends}
 		for _, other := range m.mountsOf(l.kind) {
 			if !l.wasApart || filepath.Dir(other.dir) == filepath.Dir(v.dir) { // a merge may wait for a restart

@@ -43,8 +43,9 @@ type machine struct {
 	pool    *pool     // nil: no volume is replicated
 	lost    time.Time // when it last ended, or the registry thought so
 
-	lastSettings    *registry.Settings // that an operator asked for
-	unfit, wasUnfit bool               // an operator has taken its tier away
+	lastSettings *registry.Settings // that an operator asked for
+	unfit        bool               // an operator has taken its tier away
+	lacksTier    spell              // the registry has it as unfit
 
 	// The rest is for TestMachinesChange.
 	moves     int  // to another address
@@ -52,13 +53,13 @@ type machine struct {
 	empty     bool // it has to join again
 	stopping  bool // it shuts down
 	wish      agent.RebootWish
-	inhibited time.Time   // until when a program holds a reboot back; zero: none has in this boot
-	turnEnded time.Time   // when its units last had to leave for a reboot
-	holder    string      // the boot that the registry has as alive; empty: none
-	clone     *machine    // of it, that is on
-	rivalled  atomic.Bool // a clone may have taken its place
-	original  *machine    // nil: it is not a clone
-	hadChance bool        // a clone's: the original's lease has ended since it was made
+	inhibited time.Time // until when a program holds a reboot back; zero: none has in this boot
+	turnEnded time.Time // when its units last had to leave for a reboot
+	holder    string    // the boot that the registry has as alive; empty: none
+	clone     *machine  // of it, that is on
+	rivalled  spell     // a clone was the last to take its identity
+	original  *machine  // nil: it is not a clone
+	hadChance bool      // a clone's: the original's lease has ended since it was made
 }
 
 // clusterd is one run of the program.
@@ -74,6 +75,7 @@ type clusterd struct {
 	handsOver bool        // it begins again at once, at another address
 	stopping  atomic.Bool // it ends because the machine shuts down
 	duplicate atomic.Bool // it has ended, since another boot has its identity
+	metClone  atomic.Bool // a clone had the identity during this run
 }
 
 // boot turns the machine on, unless it is already on, or is off for good.
@@ -114,6 +116,7 @@ func (m *machine) by(d time.Duration) time.Duration { return time.Duration(float
 func (m *machine) start() {
 	l := &link{machine: m, who: m.name, to: m.restores, from: m.moves}
 	c := &clusterd{link: l, left: make(chan error, 1)}
+	c.metClone.Store(m.isDisplaced())
 	config := agent.Config{
 		Store: l, Manager: m.systemd, ID: m.id, Machine: m.record(),
 		Incarnation: m.incarnation(), ClusterID: "c1", RunDir: m.dir, Log: l.log(),
@@ -273,7 +276,7 @@ func (m *machine) crash() {
 
 // wait returns once a program that is to end has ended.
 func (m *machine) wait(c *clusterd) {
-	if err := <-c.left; err != nil && !errors.Is(err, registry.ErrRestored) && !m.mayBeRefused(err) {
+	if err := <-c.left; err != nil && !errors.Is(err, registry.ErrRestored) && !m.mayBeRefused(c, err) {
 		m.gaveUp(fmt.Sprintf("clusterd of %s ended: %v", m.name, err))
 	}
 	if c.engine == nil {

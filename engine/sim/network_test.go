@@ -16,6 +16,7 @@ import (
 	"github.com/clusterd/clusterd/agent/hook/network/overlays"
 	"github.com/clusterd/clusterd/agent/network/overlay"
 	"github.com/clusterd/clusterd/engine/network/subnet"
+	"github.com/clusterd/clusterd/engine/sim/exception"
 	"github.com/clusterd/clusterd/registry"
 	views "github.com/clusterd/clusterd/registry/network/overlay"
 	"github.com/clusterd/clusterd/unit"
@@ -44,7 +45,7 @@ func memberText(digit string) string {
 type lans struct {
 	texts    map[unit.Network]string     // as operators gave them last
 	changed  map[unit.Network]bool       // its Subnet= was changed, so its names may get new addresses
-	ended    map[string]bool             // the names whose units were destroyed, or lost with the registry
+	ended    map[string]spell            // by name: its unit is destroyed, or lost with the registry
 	members  int                         // how many were submitted
 	restored time.Time                   // when the registry was
 	heard    map[registry.MachineID]bool // alive since then
@@ -57,7 +58,7 @@ type lans struct {
 }
 
 func newLans() *lans {
-	return &lans{texts: map[unit.Network]string{}, changed: map[unit.Network]bool{}, ended: map[string]bool{}}
+	return &lans{texts: map[unit.Network]string{}, changed: map[unit.Network]bool{}, ended: map[string]spell{}}
 }
 
 // networkOf is the network of a unit whose kind ends with a digit; empty for other units.
@@ -298,9 +299,7 @@ func (w *world) checkNetworks(before map[string]registry.Record, c registry.Chan
 				w.lans.heard[registry.MachineID(rest)] = true
 			}
 		case registry.UnitsPrefix:
-			if name := strings.TrimSuffix(rest, ".service"); w.unitNow(unit.Name(rest)).Target == registry.Target_GONE {
-				w.lans.ended[name] = true
-			}
+			w.noteName(strings.TrimSuffix(rest, ".service"))
 		}
 	}
 	if !written {
@@ -324,6 +323,14 @@ func (w *world) checkNetworks(before map[string]registry.Record, c registry.Chan
 	}
 }
 
+// noteName notes whether the registry has a unit for a name.
+func (w *world) noteName(name string) {
+	record := w.unitNow(unit.Name(name + ".service"))
+	ended := w.lans.ended[name]
+	ended.set(record.File == "" || record.Target == registry.Target_GONE)
+	w.lans.ended[name] = ended
+}
+
 // noteRestore is told of the restore. The backup may lack units, and have other texts of networks.
 func (w *world) noteRestore() {
 	w.lans.restored, w.lans.heard = time.Now(), map[registry.MachineID]bool{}
@@ -341,7 +348,7 @@ func (w *world) noteRestore() {
 	}
 	for i := range w.lans.members {
 		for _, name := range []string{fmt.Sprint("me3-", i+1), fmt.Sprint("me2-", i+1)} {
-			w.lans.ended[name] = w.lans.ended[name] || w.unitNow(unit.Name(name+".service")).File == ""
+			w.noteName(name)
 		}
 	}
 }
@@ -444,7 +451,16 @@ func fit(all, in []netip.Prefix) bool {
 // checkNames checks that names keep their addresses.
 func (w *world) checkNames(was, now views.View) {
 	for _, s := range was.Services {
-		if a := addressIn(now, s.Name); a != s.Address && !w.lans.ended[s.Name] && !w.lans.changed[now.Name] {
+		a := addressIn(now, s.Name)
+		destroyed := w.lans.ended[s.Name]
+		changed := w.lans.changed[now.Name]
+		inSubnet := slices.ContainsFunc(now.Blocks, func(p netip.Prefix) bool { return p.Contains(s.Address) })
+		switch {
+		case a == s.Address:
+		case w.Excuses(exception.DestroyedName, destroyed.within(lateMax+slack)):
+		case w.Excuses(exception.ChangedSubnet, changed && !inSubnet):
+		case was.Epoch != now.Epoch && w.Excuses(exception.OutdatedName, changed || !destroyed.began.IsZero()):
+		default:
 			w.broken("%s had %s, and has %s", s.Name, s.Address, a)
 		}
 	}
@@ -454,7 +470,7 @@ func (w *world) checkNames(was, now views.View) {
 func (w *world) checkAdopted(now views.View) {
 	for _, m := range w.machines {
 		for _, s := range m.networks() {
-			if s.Name != now.Name || w.lans.late[m.id] {
+			if s.Name != now.Name || w.Excuses(exception.LateMachine, w.lans.late[m.id]) {
 				continue
 			}
 			if p, _ := now.Peer(m.id); p.Slice != s.Own.Slice {
@@ -478,7 +494,7 @@ func (w *world) checkHeld() {
 	var used []netip.Prefix
 	for _, m := range w.machines {
 		for _, s := range m.networks() {
-			if s.Epoch != w.epoch() && w.lans.late[m.id] && w.lans.unknown[m.id] {
+			if s.Epoch != w.epoch() && w.Excuses(exception.UnknownMachine, w.lans.late[m.id] && w.lans.unknown[m.id]) {
 				continue
 			}
 			if slices.ContainsFunc(used, s.Own.Slice.Overlaps) {

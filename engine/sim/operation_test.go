@@ -29,7 +29,7 @@ import (
 //
 //test:norace it simulates many clusters
 func TestOperationsAreFinishedOrUndone(t *testing.T) {
-	simulation((*world).liveWithOperations, 120, 30, 176).Run(t)
+	simulation((*world).liveWithOperations, 150, 30, 176).Run(t)
 }
 
 // The unit has left the holder, and waits on the successor.

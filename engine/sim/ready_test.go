@@ -10,7 +10,7 @@ import (
 )
 
 func (p replicatedPair) spoilStandby() {
-	p.standby.unfit, p.standby.wasUnfit = true, true
+	p.standby.unfit = true
 	p.settings("take the tier from", p.standby, &registry.Settings{Version: registry.RecordVersion})
 	if p.run(15 * time.Second); !strings.Contains(p.datasetNow("cp2").Unready[string(p.standby.id)], tier) {
 		p.broken("the standby counts as ready: %v", p.datasetNow("cp2"))

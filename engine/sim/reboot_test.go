@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent"
+	"github.com/clusterd/clusterd/engine/sim/exception"
 	"github.com/clusterd/clusterd/registry"
 )
 
@@ -185,7 +186,7 @@ func (m *machine) checkDown(order *registry.Reboot) {
 		}
 		since, silent := m.book.silent[other.id]
 		excused := slices.Contains(order.Without, string(other.id)) && !(m.control && other.control)
-		if silent && time.Since(since) > m.staleness() && !excused {
+		if silent && time.Since(since) > m.staleness() && !m.Excuses(exception.RebootWithout, excused) {
 			m.broken("%s is told to reboot while %s is missing", m.name, other.name)
 		}
 		refuge = refuge || other.there() && time.Since(other.booted) > machineLease+slack

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/engine/rollout/rolling"
+	"github.com/clusterd/clusterd/engine/sim/exception"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/sets"
 	"github.com/clusterd/clusterd/unit"
@@ -87,10 +88,11 @@ func (w *world) checkPhase() {
 		return
 	}
 	for u, has := range now {
-		if r.First && r.Phase == failed && want[u].file == has.file {
-			want[u] = has // it is not started after a failed job
+		if want[u] == has {
+			continue
 		}
-		if s.judgedLate(u, w.unitNow(u)) {
+		notStarted := r.First && r.Phase == failed && want[u].file == has.file
+		if w.Excuses(exception.NotStartedAfterJob, notStarted) || w.Excuses(exception.JudgedLate, s.judgedLate(u, w.unitNow(u))) {
 			want[u] = has
 		}
 	}
@@ -107,14 +109,16 @@ func (w *world) checkVerdict() {
 	s := w.shop
 	r, p := s.release, s.plan()
 	if f := r.Failure; f != nil && flawOf(p.want[unit.Name(f.Unit)]) == "" {
-		if excused := f.Unplaceable || strings.Contains(f.Cause, "--job-timeout") || strings.Contains(f.Cause, "to the registry"); s.calm || !excused {
+		excused := f.Unplaceable || strings.Contains(f.Cause, "--job-timeout") || strings.Contains(f.Cause, "to the registry")
+		if s.calm || !w.Excuses(exception.GoodVersionFails, excused) {
 			w.broken("%s, which is a good version", sets.Describe(setName, r))
 		}
 	}
 	for u, want := range p.want.statuses() {
 		flaw := flawOf(p.want[u])
 		harmless := flaw == "" || u.IsTemplate() || kindOf(u) == "job" && p.back || flaw == slow && (!p.want.isAwaited(u) || !s.calm)
-		if r.Phase == good && !harmless && s.old[u] != want && !s.mayBeStranded(u) {
+		provedGood := r.Phase == good && s.old[u] != want
+		if provedGood && !harmless && !w.Excuses(exception.StrandedVersion, s.mayBeStranded(u)) {
 			w.broken("release %d is good, and its %s is %s", r.Number, u, flaw)
 		}
 	}
@@ -175,8 +179,8 @@ func (w *world) checkUndo(u unit.Name, before records) {
 	d := w.shop.plan().want
 	for _, later := range d.names() {
 		rec, _ := registry.Decode[registry.Unit](before[registry.UnitKey(later)])
-		isBack := sets.StateOf(rec) == nil || rec.File == w.shop.old[later].file || w.shop.judgedLate(later, rec)
-		if slices.Contains(d.after(later), u) && !isBack {
+		isBack := sets.StateOf(rec) == nil || rec.File == w.shop.old[later].file
+		if slices.Contains(d.after(later), u) && !isBack && !w.Excuses(exception.JudgedLate, w.shop.judgedLate(later, rec)) {
 			w.broken("%s goes back before %s", u, later)
 		}
 	}
@@ -199,7 +203,6 @@ func (w *world) checkKept(file string) {
 func (w *world) checkInstances(before records) {
 	s := w.shop
 	backToBad := s.release.GetPhase() == goingBack && flawOf(w.textOf(s.old[template].file)) != ""
-	removalsCount := s.calm && !backToBad
 	var stopped, left []unit.Name
 	for _, u := range w.names {
 		if kindOf(u) != instanceKind {
@@ -210,7 +213,9 @@ func (w *world) checkInstances(before records) {
 			now, _ := registry.Decode[registry.Assignment](w.latest[registry.AssignmentKey(m.id, u)])
 			overdue := was.Generation < w.book.halted[u] // the next release has overtaken a rollback's order to stop
 			updated := now.GetTarget() == registry.Target_LAUNCHED && now.File != was.File
-			if updated && !overdue || now.GetTarget() == registry.Target_GONE && removalsCount {
+			updateCounts := updated && !w.Excuses(exception.OverdueStop, overdue)
+			removalCounts := now.GetTarget() == registry.Target_GONE && !w.Excuses(exception.RemovedInstance, !s.calm || backToBad)
+			if updateCounts || removalCounts {
 				stopped = append(stopped, u)
 				delete(w.healthy, u)
 			}
@@ -237,11 +242,12 @@ func (w *world) losesNothing(u unit.Name, m *machine) bool {
 
 // holdsAlone is told of each start: a unit's predecessor has given up its volume or its port.
 func (s *systemd) holdsAlone(u unit.Name) {
-	if s.shop == nil || s.shop.faults || !isExclusive(u) {
+	if s.shop == nil || !isExclusive(u) {
 		return
 	}
 	for other, r := range s.runs {
-		if other != u && kindOf(other) == kindOf(u) && r.alive() {
+		overlaps := other != u && kindOf(other) == kindOf(u) && r.alive()
+		if overlaps && !s.Excuses(exception.RenameOverlap, s.shop.faults) {
 			s.broken("%s starts %s while %s still runs", s.machine.name, u, other)
 		}
 	}
@@ -252,11 +258,11 @@ func (w *world) checkCopies() {
 	all := w.statuses()
 	for _, u := range w.namesInSet() {
 		text, runs := w.textOf(all[u].file), 0
-		if flawOf(text) != "" {
+		if w.Excuses(exception.BadVersionLeft, flawOf(text) != "") {
 			continue // MinAvailable= keeps healthy copies from going back to a bad version
 		}
 		for _, m := range w.machines {
-			if r := m.systemd.runs[u]; r != nil && r.alive() && !w.isUnclaimed(u, m) {
+			if r := m.systemd.runs[u]; r != nil && r.alive() && !w.Excuses(exception.UnclaimedCopy, w.isUnclaimed(u, m)) {
 				if runs++; !runAlike(r.file, text) {
 					w.broken("%s runs on %s with another text than its own", u, m.name)
 				}

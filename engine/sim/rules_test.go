@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent"
+	"github.com/clusterd/clusterd/engine/sim/exception"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -121,9 +122,14 @@ func (w *world) checkAlive(id registry.MachineID, gone bool) {
 
 func (w *world) noteSettings(e registry.Event) {
 	for _, m := range w.machines {
-		if s, err := registry.Decode[registry.Settings](e.Record); e.Key == registry.SettingsKey(m.id) && err == nil && s.Drain {
+		if e.Key != registry.SettingsKey(m.id) {
+			continue
+		}
+		s, _ := registry.Decode[registry.Settings](e.Record) // a deleted record has no settings
+		m.lacksTier.set(slices.Contains(s.GetMetadataRemoved(), tier))
+		if s.GetDrain() {
 			w.book.drained[m.id] = time.Now().Add(time.Hour)
-		} else if e.Key == registry.SettingsKey(m.id) && w.book.drained[m.id].After(time.Now()) {
+		} else if w.book.drained[m.id].After(time.Now()) {
 			w.book.drained[m.id] = time.Now()
 		}
 	}
@@ -152,8 +158,9 @@ func (w *world) checkOrder(u unit.Name, e registry.Event) {
 		w.book.wished[u] = time.Now()
 	}
 	mayFitNowhere := w.ledgers != nil || w.lans != nil && w.awaitsMachine()
+	unplaced := mayFitNowhere && strings.Contains(now.Rollout.GetFailed(), "can't be placed")
 	switch back := now.Rollout.GetFailed() != "" && now.Generation == order.Generation+1; {
-	case back && (w.isBroken(order) || mayFitNowhere && strings.Contains(now.Rollout.Failed, "can't be placed")):
+	case back && (w.isBroken(order) || w.Excuses(exception.GoodVersionFails, unplaced)):
 		w.say("registry: the new version of %s is taken back: %s", u, now.Rollout.Failed)
 		w.book.orders[u] = now
 	case back:
@@ -248,7 +255,7 @@ func (w *world) checkPlaces(u unit.Name, before, now []*machine) {
 		return
 	}
 	staying := slices.DeleteFunc(slices.Clone(now), func(m *machine) bool { return w.leavesWithOldCopy(u, m) })
-	if len(staying) > 1 && kindOf(u) != globalKind {
+	if len(now) > 1 && kindOf(u) != globalKind && !w.Excuses(exception.LeavingStandIn, len(staying) <= 1) {
 		w.broken("%s is assigned to %d machines", u, len(staying))
 	}
 	for _, m := range now {
@@ -261,7 +268,7 @@ func (w *world) checkPlaces(u unit.Name, before, now []*machine) {
 		if slices.Contains(now, m) || w.unitNow(u).Target < registry.Target_LOADED || w.unitNow(u).Target == registry.Target_GONE {
 			continue
 		}
-		if why := w.staysOn(u, m); why != "" {
+		if why := w.staysOn(u, m); why != "" && !w.excusesMove(u, m) {
 			w.broken("%s leaves %s, %s", u, m.name, why)
 		}
 	}
@@ -292,7 +299,7 @@ func (w *world) staysOn(u unit.Name, m *machine) string {
 	switch asked := max(time.Since(w.book.drained[m.id]), 0); {
 	case !w.book.drained[m.id].IsZero() && asked < slack, time.Since(w.book.wished[u]) < time.Minute:
 		return ""
-	case w.wasRemoved(m.id), m.leavesToReboot(), w.followsVolume(u, m), w.followsHolder(u, m), w.losesNothing(u, m), w.cannotJoin(u, m):
+	case w.wasRemoved(m.id), m.leavesToReboot():
 		return ""
 	case !silent:
 		return "which is well"
@@ -300,10 +307,23 @@ func (w *world) staysOn(u unit.Name, m *machine) string {
 		return fmt.Sprintf("which has been silent for %v only", time.Since(since).Round(time.Millisecond))
 	case left && !mark.GetShutdown() && time.Since(since) > slack:
 		return "whose clusterd was only stopped"
-	case 2*missing > registered && time.Since(w.book.counted) > slack:
+	case 2*missing > registered && !w.countIsStale():
 		return fmt.Sprintf("though %d of %d machines are silent", missing, registered)
 	}
 	return ""
+}
+
+// excusesMove reports whether an exception lets a unit leave a machine on which it should stay.
+func (w *world) excusesMove(u unit.Name, m *machine) bool {
+	return w.Excuses(exception.FollowsData, w.followsVolume(u, m) || w.followsHolder(u, m)) ||
+		w.Excuses(exception.UnplaceableVersion, w.losesNothing(u, m)) ||
+		w.Excuses(exception.NoSlice, w.cannotJoin(u, m)) ||
+		w.Excuses(exception.UnfitMachine, w.ledgers[kindOf(u)] != nil && m.lacksTier.within(slack))
+}
+
+// countIsStale excuses a decision that the leader may have made before a machine came or went.
+func (w *world) countIsStale() bool {
+	return w.Excuses(exception.StaleCount, time.Since(w.book.counted) <= slack)
 }
 
 func (w *world) machineOf(id registry.MachineID) *machine {
@@ -322,7 +342,11 @@ func (s *systemd) startsFor(u unit.Name, r *running, step agent.Request, asked t
 	}
 	for _, done := range s.book.work[u] {
 		queuedBefore := done.on != s.machine && asked.Before(done.at) // in the busy systemd of a lost machine
-		if done.generation == r.generation && !done.on.lost.After(done.at) && !queuedBefore {
+		switch {
+		case done.generation != r.generation:
+		case s.Excuses(exception.WorkOnLostMachine, done.on.lost.After(done.at)):
+		case s.Excuses(exception.QueuedJob, queuedBefore):
+		default:
 			s.broken("%s starts %s, which had done its work on %s", s.machine.name, u, done.on.name)
 		}
 	}
@@ -335,13 +359,12 @@ func (s *systemd) startsFor(u unit.Name, r *running, step agent.Request, asked t
 func (s *systemd) wasTold(step agent.Request, asked time.Time) {
 	u := step.Unit
 	update := run(u, step.Desired.Generation)
-	if stopped, ok := s.updates[update]; ok {
-		asked = stopped
-		delete(s.updates, update)
-	}
+	stopped, isUpdate := s.updates[update]
+	delete(s.updates, update)
 	key := registry.AssignmentKey(s.machine.id, u)
 	left, gone := s.book.left[key]
-	if gone && !lingers(s.latest[key]) && asked.Sub(left) > machineLease+slack {
+	tooLate := gone && !lingers(s.latest[key]) && asked.Sub(left) > machineLease+slack
+	if tooLate && !s.Excuses(exception.UpdateWhileCutOff, isUpdate && stopped.Sub(left) <= machineLease+slack) {
 		s.broken("%s starts %s, which went elsewhere %v before", s.machine.name, u, asked.Sub(left).Round(time.Second))
 	}
 }
@@ -362,7 +385,7 @@ func (s *systemd) worked(u unit.Name, r *running) {
 	_, assigned := s.latest[registry.AssignmentKey(m.id, u)]
 	unreachable := silent || m.cut || m.stalled || m.isDisplaced()
 	givenUp := m.lost.After(r.since) && !assigned
-	if r.noted && !unreachable && !givenUp {
+	if !s.Excuses(exception.UnreportedWork, !r.noted || unreachable || givenUp) {
 		s.book.work[u] = append(s.book.work[u], piece{r.generation, m, time.Now()})
 	}
 }

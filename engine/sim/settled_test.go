@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/clusterd/clusterd/engine/sim/exception"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -37,14 +38,15 @@ func (w *world) settled(since time.Time) {
 }
 
 func (w *world) checkSettled(u unit.Name, order *registry.Unit) {
-	if w.awaitsReturn(u, order) || w.awaitsVolume(u) || w.awaitsCopy(u) {
+	awaitsDead := w.awaitsReturn(u, order) || w.awaitsVolume(u)
+	if w.Excuses(exception.AwaitsDeadMachine, awaitsDead) || w.Excuses(exception.AwaitsCopy, w.awaitsCopy(u)) {
 		return
 	}
 	runs := 0
 	for _, m := range w.machines {
 		r := m.systemd.runs[u]
 		listed := w.outlastsBrokenText(u, order, m) || w.outlastsRecord(u, registry.ObservedKey(m.id, u))
-		if r != nil && r.alive() && !listed {
+		if r != nil && r.alive() && !w.Excuses(exception.UnclaimedCopy, listed) {
 			runs++
 			w.checkRun(u, order, m, r)
 		}
@@ -67,7 +69,7 @@ func (w *world) checkSettled(u unit.Name, order *registry.Unit) {
 		return
 	}
 	for key := range w.latest {
-		if strings.HasSuffix(key, "/"+string(u)) && !w.outlastsRecord(u, key) {
+		if strings.HasSuffix(key, "/"+string(u)) && !w.Excuses(exception.UnclaimedCopy, w.outlastsRecord(u, key)) {
 			w.broken("%s was destroyed, and %s is still there", u, key)
 		}
 	}

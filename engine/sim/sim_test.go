@@ -31,8 +31,16 @@ func TestOneSeedOneStory(t *testing.T) {
 //test:norace the detector changes the order of what happens at one moment
 func TestOneSeedOneStoryOfVolumes(t *testing.T) {
 	for _, live := range []func(*world){(*world).liveWithCopies, (*world).liveInGroups, (*world).liveOnBadDisks} {
-		tellTwice(t, simulation(live, 0), 2)
+		tellTwice(t, simulation(live, 0), oneIfShort(2))
 	}
+}
+
+// oneIfShort is how many seeds an expensive test runs that names its own seeds.
+func oneIfShort(count uint64) uint64 {
+	if testing.Short() {
+		return 1
+	}
+	return count
 }
 
 func tellTwice(t *testing.T, s seeds.Simulation, count uint64) {
@@ -55,7 +63,8 @@ func tellTwice(t *testing.T, s seeds.Simulation, count uint64) {
 func simulation(live func(*world), share uint64, regressions ...uint64) seeds.Simulation {
 	return seeds.Simulation{Share: share, Regressions: regressions, Live: func(_ *testing.T, trial seeds.Trial) seeds.Outcome {
 		w := &world{
-			seed: trial.Seed, loud: trial.Loud, began: time.Now(), news: make(chan struct{}, 1), root: trial.Dir,
+			Counter: trial.Exceptions,
+			seed:    trial.Seed, loud: trial.Loud, began: time.Now(), news: make(chan struct{}, 1), root: trial.Dir,
 			latest: map[string]registry.Record{}, rumours: map[rumour]engine.Liveness{}, unheard: map[rumour]time.Time{}, parted: map[rumour]time.Time{}, book: newBook(),
 		}
 		w.begin(mem.New(mem.Options{}), 0)

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/clusterd/clusterd/engine/sim/exception"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -88,14 +89,15 @@ func (w *world) noStandInIsLeft() {
 	for _, u := range w.names {
 		for _, m := range w.machines {
 			r := m.systemd.runs[u.StandIn()]
-			if m == w.dead || r != nil && r.active == "active" && w.unitNow(u).Target == registry.Target_LAUNCHED && w.isBroken(w.unitNow(u)) {
+			serves := r != nil && r.active == "active" && w.unitNow(u).Target == registry.Target_LAUNCHED
+			if serves && w.Excuses(exception.StandInLeft, w.isBroken(w.unitNow(u))) {
 				continue
 			}
 			if r != nil && r.alive() {
 				w.broken("the stand-in of %s still runs on %s", u, m.name)
 			}
 			for key := range w.latest {
-				if strings.HasSuffix(key, string(m.id)+"/"+string(u.StandIn())) {
+				if strings.HasSuffix(key, string(m.id)+"/"+string(u.StandIn())) && !w.Excuses(exception.AwaitsDeadMachine, m == w.dead) {
 					w.broken("%s is still there", key)
 				}
 			}

@@ -13,7 +13,7 @@ import (
 // TestGroupsStayWhole has groups of several units and volumes, which volumes join and leave.
 //
 //test:norace it simulates many clusters
-func TestGroupsStayWhole(t *testing.T) { simulation((*world).liveInGroups, 150, 76, 7000032).Run(t) }
+func TestGroupsStayWhole(t *testing.T) { simulation((*world).liveInGroups, 200, 76, 7000032).Run(t) }
 
 // TestVolumesOutliveTheirDisks has disks that are set back, break or fill up, and machines that
 // stop fitting.
@@ -120,7 +120,7 @@ var diskMishaps = []mishap{
 		})
 	}},
 	{"machine stops fitting", func(w *world, m *machine) {
-		m.unfit, m.wasUnfit = !m.unfit, true
+		m.unfit = !m.unfit
 		text := map[bool]string{true: "take the tier from", false: "give the tier back to"}[m.unfit]
 		w.settings(text, m, &registry.Settings{Version: registry.RecordVersion, Cordon: m.lastSettings.GetCordon(), Drain: m.lastSettings.GetDrain()})
 	}},
@@ -133,7 +133,8 @@ func (m *machine) setBack(to hostsim.Image) {
 	m.say("%s: its disk is set back", m.name)
 	lost := m.storedWrites()
 	m.pool.SetBack(to)
-	m.pool.setBack, m.lost = true, time.Now()
+	m.pool.reverted.begin()
+	m.lost = time.Now()
 	for _, other := range m.machines {
 		for w := range other.storedWrites() {
 			delete(lost, w)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/volume/replica/hostsim"
 	"github.com/clusterd/clusterd/engine"
+	"github.com/clusterd/clusterd/engine/sim/exception"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/mem"
 	"github.com/clusterd/clusterd/registry/status"
@@ -25,6 +26,8 @@ import (
 // world is a cluster from one seed. Except for what mu guards, only the goroutine that
 // calls run touches it.
 type world struct {
+	*exception.Counter
+
 	seed       uint64
 	store      *mem.Store
 	restores   int                // of the registry, from a backup

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/clusterd/clusterd/engine/sim/exception"
 	"github.com/clusterd/clusterd/engine/sim/seeds"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
@@ -22,7 +23,7 @@ const (
 
 // A rule says what is wrong with the successful runs of a timer that was started at one time
 // and watched until another; nil if nothing is.
-type rule func(did []success, from, until time.Time) error
+type rule func(used *exception.Counter, did []success, from, until time.Time) error
 
 // timerKinds are [Timer] sections, each with its rule.
 var timerKinds = []struct {
@@ -39,19 +40,24 @@ var timerKinds = []struct {
 	{name: "inactive", lines: "OnActiveSec=1\nOnUnitInactiveSec=5min", rule: apart(func(s success) time.Time { return s.ended })},
 }
 
-func onceInEachPeriod(did []success, from, until time.Time) error {
+func onceInEachPeriod(used *exception.Counter, did []success, from, until time.Time) error {
 	var due []time.Duration
 	for d := period; d < until.Sub(from); d += period {
 		due = append(due, d)
 	}
-	return onceAt(due...)(did, from, until)
+	return onceAt(due...)(used, did, from, until)
+}
+
+// isLost reports whether a run is too late to count.
+func isLost(used *exception.Counter, delay time.Duration) bool {
+	return delay > time.Second && !used.Excuses(exception.LateTimer, delay <= delayMax)
 }
 
 // onceAt wants one run for each time that is due.
 func onceAt(due ...time.Duration) rule {
-	return func(did []success, from, _ time.Time) error {
+	return func(used *exception.Counter, did []success, from, _ time.Time) error {
 		for i, d := range due {
-			if i == len(did) || did[i].began.Sub(from) > d+delayMax {
+			if i == len(did) || isLost(used, did[i].began.Sub(from)-d) {
 				return fmt.Errorf("the run that was due at %v is lost", d)
 			}
 			if at := did[i].began.Sub(from); at < d {
@@ -67,7 +73,7 @@ func onceAt(due ...time.Duration) rule {
 
 // apart wants each run a period after some moment of the run before.
 func apart(moment func(success) time.Time) rule {
-	return func(did []success, from, until time.Time) error {
+	return func(used *exception.Counter, did []success, from, until time.Time) error {
 		if len(did) == 0 {
 			return errors.New("it never ran")
 		}
@@ -78,7 +84,7 @@ func apart(moment func(success) time.Time) rule {
 					return fmt.Errorf("the run at %v is one too many: it was due at %v", next.Sub(from), due.Sub(from))
 				}
 			}
-			if next.Sub(due) > delayMax {
+			if isLost(used, next.Sub(due)) {
 				return fmt.Errorf("the run that was due at %v is lost", due.Sub(from))
 			}
 		}
@@ -103,6 +109,7 @@ func simulateTimers(t *testing.T, trial seeds.Trial) seeds.Outcome {
 	}
 	// An operator's run that is interrupted is repeated as a job, and its timer still counts
 	// from the first attempt.
+	trial.Exceptions.Use(exception.SparedManualRun)
 	time.Sleep(time.Minute)
 	for time.Since(from) < periods*period {
 		time.Sleep(time.Duration(1000+r.IntN(40_000)) * time.Millisecond)
@@ -121,7 +128,7 @@ func simulateTimers(t *testing.T, trial seeds.Trial) seeds.Outcome {
 	var wrong []string
 	interrupted := 0
 	for service, rule := range rules {
-		if err := rule(c.did[service], from, time.Now()); err != nil {
+		if err := rule(trial.Exceptions, c.did[service], from, time.Now()); err != nil {
 			wrong = append(wrong, fmt.Sprintf("%s: %v", timerOf(service), err))
 		}
 		interrupted += c.runs[service] - len(c.did[service])

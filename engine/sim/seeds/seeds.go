@@ -15,6 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/clusterd/clusterd/engine/sim/exception"
 	"github.com/clusterd/clusterd/engine/sim/mutants"
 )
 
@@ -45,6 +46,9 @@ type Trial struct {
 	Seed uint64
 	Loud bool   // the story is wanted
 	Dir  string // an empty directory in memory
+
+	// Exceptions counts the exceptions that the rules make.
+	Exceptions *exception.Counter
 }
 
 // Outcome is what happened in a trial.
@@ -55,8 +59,10 @@ type Outcome struct {
 
 // Run runs the seeds that the flags ask for, on all processors.
 func (s Simulation) Run(t *testing.T) {
+	used := new(exception.Counter)
+	defer used.Log(t)
 	if *only != 0 {
-		o := s.Tell(t, *only, true)
+		o := s.live(t, Trial{Seed: *only, Loud: true, Exceptions: used})
 		t.Logf("seed %d:\n%s", *only, o.Story)
 		if len(o.Wrong) > 0 {
 			t.Error(verdict(*only, o))
@@ -76,7 +82,7 @@ func (s Simulation) Run(t *testing.T) {
 					if !ok {
 						return
 					}
-					s.try(worker, seed)
+					s.try(worker, seed, used)
 					ran.Add(1)
 				}
 			})
@@ -135,8 +141,8 @@ func (s Simulation) choose(test string) (list []uint64) {
 }
 
 // try runs a seed. A story costs time, so only a seed that fails is run again for it.
-func (s Simulation) try(t *testing.T, seed uint64) {
-	o := s.Tell(t, seed, false)
+func (s Simulation) try(t *testing.T, seed uint64, used *exception.Counter) {
+	o := s.live(t, Trial{Seed: seed, Exceptions: used})
 	if len(o.Wrong) == 0 {
 		return
 	}
@@ -152,8 +158,13 @@ func verdict(seed uint64, o Outcome) string {
 	return fmt.Sprintf("seed %d breaks a rule: %s", seed, strings.Join(o.Wrong, "\n"))
 }
 
-// Tell runs one seed.
-func (s Simulation) Tell(t *testing.T, seed uint64, loud bool) (o Outcome) {
+// Tell runs one seed, whatever the flags say, and prints no exceptions.
+func (s Simulation) Tell(t *testing.T, seed uint64, loud bool) Outcome {
+	return s.live(t, Trial{Seed: seed, Loud: loud, Exceptions: new(exception.Counter)})
+}
+
+// live gives a trial its directory, and runs it in simulated time.
+func (s Simulation) live(t *testing.T, trial Trial) (o Outcome) {
 	dir, err := os.MkdirTemp("/dev/shm", "sim")
 	if err != nil {
 		t.Fatal(err)
@@ -161,8 +172,9 @@ func (s Simulation) Tell(t *testing.T, seed uint64, loud bool) (o Outcome) {
 	defer os.RemoveAll(dir)
 	done := make(chan struct{})
 	defer close(done)
-	go watchStandstill(seed, done)
-	synctest.Test(t, func(t *testing.T) { o = s.Live(t, Trial{Seed: seed, Loud: loud, Dir: dir}) })
+	trial.Dir = dir
+	go watchStandstill(trial.Seed, done)
+	synctest.Test(t, func(t *testing.T) { o = s.Live(t, trial) })
 	return o
 }
 

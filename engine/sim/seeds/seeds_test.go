@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/clusterd/clusterd/engine/sim/exception"
 	"github.com/clusterd/clusterd/engine/sim/mutants"
 )
 
@@ -16,6 +17,7 @@ func TestFlags(t *testing.T) {
 	if os.Getenv("SEEDS_CHILD") != "" {
 		Simulation{Share: 200, Regressions: []uint64{2, 971}, Live: func(t *testing.T, trial Trial) (o Outcome) {
 			t.Logf("<%d>", trial.Seed)
+			trial.Exceptions.Excuses(exception.FrozenCopy, trial.Seed > 1000)
 			if trial.Loud {
 				o.Story = "<story>"
 			}
@@ -38,13 +40,14 @@ func TestFlags(t *testing.T) {
 		"-first 5 -percent 1":           "<5><6>PASS",
 		"-first 9 -seeds 3":             "<9><10><10><story><wrong>FAIL",
 		"-first 9 -seeds 3 -keep-going": "<9><10><wrong><11>FAIL",
+		"-first 1001 -seeds 2":          "<1001><1002>frozen-copy: used 2 timesPASS",
 		"-seed 7":                       "<7><story>PASS",
 		"-seed 20":                      "<20><story><wrong>FAIL",
 	} {
 		child := exec.Command(os.Args[0], strings.Fields("-test.v -test.cpu 1 -test.run ^TestFlags$ "+flags)...)
 		child.Env = append(os.Environ(), "SEEDS_CHILD=1")
 		out, err := child.CombinedOutput()
-		if got := strings.Join(regexp.MustCompile(`(?m)<\w+>|^PASS|^FAIL`).FindAllString(string(out), -1), ""); got != want {
+		if got := strings.Join(regexp.MustCompile(`(?m)<\w+>|\S+ used [1-9]\d* times|^PASS|^FAIL`).FindAllString(string(out), -1), ""); got != want {
 			t.Errorf("%q gives %s, want %s: %v\n%s", flags, got, want, err, out)
 		}
 	}
