@@ -46,7 +46,18 @@ func (h *Hook) Run(ctx context.Context) {
 	}
 }
 
+// followOrders begins again after a restore. The agent may not notice the same restore and replace
+// the hook: by the time of its own audit, the registry may have passed the old revision.
 func (h *Hook) followOrders(ctx context.Context) {
+	for errors.Is(h.followUntilRestore(ctx), registry.ErrRestored) && backoff.Sleep(ctx, retryAfter) {
+	}
+}
+
+// followUntilRestore keeps earlier orders until a complete list lacks them.
+func (h *Hook) followUntilRestore(ctx context.Context) error {
+	h.mu.Lock()
+	unlisted := maps.Clone(h.orders)
+	h.mu.Unlock()
 	prefix := registry.CopyOrdersOf(h.env.Machine)
 	take := func(events []registry.Event, last bool) {
 		h.mu.Lock()
@@ -55,6 +66,7 @@ func (h *Hook) followOrders(ctx context.Context) {
 			name := strings.TrimPrefix(e.Key, prefix)
 			joining := h.orders[name].GetJoining()
 			delete(h.orders, name)
+			delete(unlisted, name)
 			if o, err := registry.Decode[registry.Dataset](e.Record); !e.Deleted && err == nil && o.Holder != "" {
 				h.orders[name] = o
 			}
@@ -62,15 +74,19 @@ func (h *Hook) followOrders(ctx context.Context) {
 				h.nextAttempt()
 			}
 		}
-		h.listed = h.listed || last
+		if last {
+			for name := range unlisted {
+				delete(h.orders, name)
+			}
+			h.listed = true
+		}
 		if h.reports == nil {
 			hook.Signal(h.toRegistry) // see lapsed
 		}
 		h.noteChange()
 		hook.Signal(h.toService)
 	}
-	// Its only error is a restore, after which the agent begins again with new hooks.
-	_ = registry.Follow(ctx, h.env.Reader, []registry.Range{registry.Prefix(prefix)}, registry.Following{
+	return registry.Follow(ctx, h.env.Reader, []registry.Range{registry.Prefix(prefix)}, registry.Following{
 		Snapshot: func(_ registry.Range, p registry.Part) {
 			var events []registry.Event
 			for _, rec := range p.Records {

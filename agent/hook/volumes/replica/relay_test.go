@@ -1,7 +1,11 @@
 package replica
 
 import (
+	"context"
 	"log/slog"
+	"maps"
+	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -37,5 +41,50 @@ func TestAuditFindsAnElectionThatTheWatchLost(t *testing.T) {
 		wantHolder("before the audit", "m1")
 		time.Sleep(2 * registry.AuditTime)
 		wantHolder("after the audit", "m2")
+	})
+}
+
+// switchedReader is a registry that can be replaced without ending its watches.
+type switchedReader struct{ current atomic.Pointer[mem.Store] }
+
+func (s *switchedReader) List(ctx context.Context, r registry.Range, how registry.Listing, each func(registry.Part)) error {
+	return s.current.Load().List(ctx, r, how, each)
+}
+
+func (s *switchedReader) Watch(ctx context.Context, r registry.Range, after registry.Revision) <-chan registry.Changes {
+	return s.current.Load().Watch(ctx, r, after)
+}
+
+func (s *switchedReader) Progress(ctx context.Context) error { return s.current.Load().Progress(ctx) }
+
+func TestOrdersAreFollowedAfterARestoreThatTheAgentMissed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		reader := &switchedReader{}
+		h := New(hook.Env{Reader: reader, Machine: "m1", Log: slog.New(slog.DiscardHandler)}, "", "", nil, nil)
+		order := func(datasets ...string) {
+			for _, name := range datasets {
+				op := registry.Op{Key: registry.CopyOrdersOf("m1") + name, Value: registry.Encode(&registry.Dataset{Holder: "m1"})}
+				if _, err := reader.current.Load().Commit(t.Context(), nil, []registry.Op{op}); err != nil {
+					t.Fatal(err)
+				}
+			}
+		}
+		reader.current.Store(mem.New(mem.Options{}))
+		order("kept", "lost")
+		go h.followOrders(t.Context())
+		synctest.Wait()
+
+		reader.current.Store(mem.New(mem.Options{}))
+		order("kept")
+		time.Sleep(2 * registry.AuditTime)
+		order("new")
+		synctest.Wait()
+
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		got := slices.Sorted(maps.Keys(h.orders))
+		if want := []string{"kept", "new"}; !slices.Equal(got, want) || !h.listed {
+			t.Errorf("the orders are %v, listed is %v; want %v, true", got, h.listed, want)
+		}
 	})
 }
