@@ -31,7 +31,7 @@ deps: ## install what the operating system lacks (Debian, Ubuntu; root)
 	@[ "$$(id -u)" = 0 ] || { echo "make: this needs root, as it installs packages and boots machines; try sudo make" >&2; exit 1; }
 	@missing=; for p in $(PACKAGES); do \
 	  dpkg-query -W -f='$${Status}' $$p 2>/dev/null | grep -q 'ok installed' || missing="$$missing $$p"; done; \
-	if [ -n "$$missing" ]; then echo "installing:$$missing"; \
+	if [ -n "$$missing" ]; then echo "Packages: installing$$missing"; \
 	  apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends $$missing >/dev/null; fi
 
 build: ## build the programs into bin/
@@ -190,8 +190,8 @@ pack: bin/nfpm
 	  said=$$(sed '$(if $(COMPRESSION),s/^deb:$$/&\n  compression: "$(COMPRESSION)"/)' cmd/package/$(PACKAGE).yaml | bin/nfpm package -f - -p $$format -t '$(TO)/' 2>&1) || { echo "$$said" >&2; exit 1; }; done
 
 demo: PACKAGES += debootstrap
-demo: deps build ## boot three machines here, run a unit and a shop on them, release, cut the power (root)
-	@functional/demo.sh
+demo: deps ## boot three machines here, run a unit and a shop on them, release, cut the power (root)
+	@functional/demo.sh $(addprefix ./cmd/,$(BINARIES))
 
 lab-down: ## take the machines of the demo down (root)
 	@bin/clusterctl lab down

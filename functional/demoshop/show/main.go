@@ -29,7 +29,7 @@ func run() error {
 	if err != nil {
 		return err
 	}
-	say("Start the shop. The first demo on a host builds its images from Debian's packages, which takes a minute or more.")
+	say("Start the shop.")
 	shop, err := demoshop.Open(ctx, demoshop.Config{
 		Lab: l, Clusterctl: "bin/clusterctl", File: "functional/testdata/demoshop/compose.yaml", Versions: 2, Terminal: os.Stdout,
 	})
