@@ -8,12 +8,17 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
 	"sync"
 	"testing"
 
 	"github.com/clusterd/clusterd/functional/evidence"
 	"github.com/clusterd/clusterd/functional/lab"
 	"github.com/clusterd/clusterd/functional/needs"
+	"github.com/clusterd/clusterd/functional/seal"
+	"github.com/clusterd/clusterd/functional/seal/decoy"
 )
 
 // bin is where make build puts the programs, or where the environment says.
@@ -34,15 +39,27 @@ func TestMain(m *testing.M) {
 		fmt.Fprintf(os.Stderr, "functional tests: %v\n", err)
 		os.Exit(1)
 	}
-	for _, key := range []string{"ENDPOINT", "CERT", "KEY", "CA", "NAME", "CONFIG"} {
-		os.Unsetenv("CLUSTERCTL_" + key) // they lead to somebody's real cluster
-	}
-	code := m.Run()
+	code := seal.Clients(m)
 	if err := clusterPool.down(); err != nil {
 		fmt.Fprintf(os.Stderr, "functional tests: take the shared labs down: %v\n", err)
 		code = 1
 	}
 	os.Exit(code)
+}
+
+func TestHostIsLeftAlone(t *testing.T) {
+	needs.Built(t, filepath.Join(bin, "clusterctl"), "build")
+	decoy.Rerun(t, "^TestClientWithoutALabKnowsNoCluster$")
+}
+
+// TestClientWithoutALabKnowsNoCluster only lists contexts, so that it calls no cluster even if
+// the seal is broken.
+func TestClientWithoutALabKnowsNoCluster(t *testing.T) {
+	program := needs.Built(t, filepath.Join(bin, "clusterctl"), "build")
+	out, err := exec.CommandContext(t.Context(), program, "context").CombinedOutput()
+	if err != nil || strings.Count(string(out), "://") != 1 || !strings.Contains(string(out), "unix:///proc/") {
+		t.Errorf("want one endpoint, which leads nowhere; got %v:\n%s", err, out)
+	}
 }
 
 // pool has the labs of the tests that kill nothing. Each test has one to itself

@@ -22,6 +22,7 @@ import (
 	"github.com/clusterd/clusterd/agent/volume"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/functional/golden/script"
+	"github.com/clusterd/clusterd/functional/seal"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/usage"
@@ -32,6 +33,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
+	seal.Process("clusterctl", "clusterctl-compose")
 	testscript.Main(m, map[string]func(){"clusterctl": mainWithErrorID, "clusterctl-compose": converterMain})
 }
 

@@ -19,6 +19,7 @@ import (
 
 	"github.com/clusterd/clusterd/functional/golden/script"
 	"github.com/clusterd/clusterd/functional/lab/ociregistry"
+	"github.com/clusterd/clusterd/functional/seal"
 )
 
 // raceExit keeps the race detector, when it is in, from sleeping for a second at
@@ -26,6 +27,7 @@ import (
 const raceExit = "atexit_sleep_ms=0"
 
 func TestMain(m *testing.M) {
+	seal.Process("nsrun-image")
 	os.Setenv("GORACE", raceExit)
 	testscript.Main(m, map[string]func(){
 		"nsrun-image": func() { os.Exit(runUntilSignal(os.Args)) },

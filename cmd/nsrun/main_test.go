@@ -15,9 +15,11 @@ import (
 
 	"github.com/clusterd/clusterd/functional/golden/script"
 	"github.com/clusterd/clusterd/functional/needs"
+	"github.com/clusterd/clusterd/functional/seal"
 )
 
 func TestMain(m *testing.M) {
+	seal.Process("nsrun", "docker", "without")
 	if filepath.Base(os.Args[0]) != "nsrun" && filepath.Base(os.Args[0]) != "docker" {
 		if err := ownMachine(); err != nil {
 			fmt.Fprintf(os.Stderr, "make namespaces for the tests: %v\n", err)

@@ -1,0 +1,11 @@
+package main
+
+import (
+	"testing"
+
+	"github.com/clusterd/clusterd/functional/seal/decoy"
+)
+
+func TestHostIsLeftAlone(t *testing.T) {
+	decoy.Rerun(t, "^TestScripts$/^archive$")
+}
