@@ -118,7 +118,12 @@ func (r Roles) String() string {
 	return strings.Join(words, " or ")
 }
 
+// The methods of Call are not inlined. Each package that sees a call would compile their bodies
+// again for it, and there are hundreds of calls.
+
 // At returns the call with the next parameter of its path filled in.
+//
+//go:noinline
 func (k Call[In, Out]) At(value string) Call[In, Out] {
 	k.Path = fillParameter(k.Path, value)
 	return k
@@ -131,6 +136,8 @@ func fillParameter(path, value string) string {
 }
 
 // With returns the call with a query parameter for each of the values.
+//
+//go:noinline
 func (k Call[In, Out]) With(key string, values ...string) Call[In, Out] {
 	k.Path = addQuery(k.Path, url.Values{key: values})
 	return k
@@ -149,23 +156,31 @@ func addQuery(path string, values url.Values) string {
 
 // Open makes the call and returns the response, whose status is good. The caller closes its
 // body.
+//
+//go:noinline
 func (k Call[In, Out]) Open(ctx context.Context, c *Client, in In) (*http.Response, error) {
 	return c.ask(ctx, k.Method, k.Path, k.Upgrade, in)
 }
 
 // Do makes the call and returns its answer.
+//
+//go:noinline
 func (k Call[In, Out]) Do(ctx context.Context, c *Client, in In) (out Out, err error) {
 	err = c.decode(ctx, Spec(k), in, &out)
 	return out, err
 }
 
 // Send makes a call whose answer has no content.
+//
+//go:noinline
 func (k Call[In, Out]) Send(ctx context.Context, c *Client, in In) error {
 	return c.decode(ctx, Spec(k), in, &None{})
 }
 
 // Copy makes the call, copies its streamed answer to w, and returns the exit code or the
 // error at the stream's end.
+//
+//go:noinline
 func (k Call[In, Out]) Copy(ctx context.Context, c *Client, in In, w io.Writer) (exit int, err error) {
 	res, err := k.Open(ctx, c, in)
 	if err != nil {
@@ -177,6 +192,8 @@ func (k Call[In, Out]) Copy(ctx context.Context, c *Client, in In, w io.Writer) 
 // Lines makes a call whose answer has one value on each line, and yields them. An error is the
 // last thing yielded, and begins with verb if the connection is lost or has been silent for
 // c.SilenceMax: a machine that is gone may not close it.
+//
+//go:noinline
 func (k Call[In, Out]) Lines(ctx context.Context, c *Client, in In, verb string) iter.Seq2[Out, error] {
 	return func(yield func(Out, error) bool) {
 		var out, none Out
