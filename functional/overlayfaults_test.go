@@ -62,7 +62,8 @@ func (o overlay) staysClosedWithoutRules() {
 
 func (o overlay) outlivesTunnelRestart() {
 	o.underCalls("restart", func() {
-		o.everywhere("systemctl", "try-restart", "clusterd-tunnel")
+		// With the kernel's WireGuard, there is no such service.
+		o.everywhere("sh", "-c", "ip -details link show clusterd-wg | grep -qw wireguard || systemctl try-restart clusterd-tunnel")
 		o.reaches("client", "db", "shopdb")
 		o.must("m1", "ip", "link", "delete", "clusterd-wg")
 	})
