@@ -1,5 +1,3 @@
-//go:build lint
-
 package cmd_test
 
 import (
@@ -14,6 +12,8 @@ import (
 
 // TestClientCompilesForMacOS checks the types of the client and of all that it imports, as they
 // are on macOS. go build and go vet would also compile them, which takes many times as long.
+//
+//test:slow make lint runs it
 func TestClientCompilesForMacOS(t *testing.T) {
 	t.Setenv("GOOS", "darwin")
 	t.Setenv("GOARCH", "arm64")

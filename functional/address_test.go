@@ -104,8 +104,6 @@ func (m *moving) reached(machine string) {
 
 // TestAMachineGetsAnotherAddress, while it runs and while it is off, and so do control
 // machines meanwhile. Then all change to IPv6, and back.
-//
-//test:long about a minute
 func TestAMachineGetsAnotherAddress(t *testing.T) {
 	takeTurn(t)
 	m := newMoving(ownCluster(t, lab.Options{Name: "address", Machines: 4}))

@@ -44,7 +44,9 @@ func BenchmarkConfirmedFailover(b *testing.B) {
 			cut := ownCluster(b, servers(lab.Options{Name: "confirmcut"})).shopFailsOver(row.partition, row.leads)
 			b.ReportMetric(cut.Outage.Seconds(), "away-s")
 			b.ReportMetric(float64(cut.Lost), "lost")
-			goal.AtMost(b, "confirmed orders lost", float64(cut.Lost), 0)
+			if cut.Lost > 0 {
+				b.Errorf("%d confirmed orders were lost", cut.Lost)
+			}
 			goal.AtMost(b, "seconds until orders are taken again", cut.Outage.Seconds(), row.outageMax)
 		})
 	}

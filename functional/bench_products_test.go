@@ -142,6 +142,7 @@ type composeProduct struct {
 }
 
 func bootDocker(b *testing.B, machines int) composeProduct {
+	needs.Program(b, "iptables", "iptables")
 	programs := filepath.Dir(needs.Built(b, "../bin/docker/docker-compose", "bin/docker/docker-compose"))
 	c := ownCluster(b, lab.Options{Name: benchName(), Machines: machines, Bare: true})
 	c.check(oracle.StartDocker(b.Context(), c.lab, programs))

@@ -203,9 +203,7 @@ awk '/^VmRSS/ { print $2 }' /proc/$pid/status; kill $pid; wait $pid || true`)
 	t.print(b)
 	b.ReportMetric(kib/1024, "MiB-parent")
 	b.ReportMetric(0, "ns/op")
-	if kib > 3*1024 {
-		b.Errorf("nsrun beside a container in a shell: %.1f MiB, want 3 at most", kib/1024)
-	}
+	goal.AtMost(b, "nsrun beside a container in a shell, MiB", kib/1024, 3)
 }
 
 // compare prints what the ways took and checks the medians of the ratios, round
@@ -230,8 +228,8 @@ func compare(b *testing.B, head string, samples map[string]sample, ways []way, g
 		}
 		t.row("%s / %s\t%.2f\t%.2f\t%s\t%s", g.ours, g.theirs, wall, cpu, bound(g.most), bound(g.goal))
 		b.ReportMetric(wall, "x-"+strings.ReplaceAll(g.theirs, " ", ""))
-		if g.most > 0 && wall > g.most {
-			b.Errorf("%s takes %.2f of the time of %s, want %.2f at most", g.ours, wall, g.theirs, g.most)
+		if g.most > 0 {
+			goal.AtMost(b, g.ours+", ratio to "+g.theirs, wall, g.most)
 		}
 	}
 	t.print(b)

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/clusterd/clusterd/functional/goal"
 )
 
 // startTimed starts a unit by its file or name, and destroys it again. It returns how long the
@@ -42,9 +44,7 @@ func BenchmarkAnswers(b *testing.B) {
 		}
 		ratio := middle(ratios(took, floor))
 		t.row("%s\t%s\t%.1f", strings.Join(args, " "), ms(middle(took)), ratio)
-		if middle(took) > 100*time.Millisecond {
-			b.Errorf("clusterctl %s takes %s, want at most 100 ms", strings.Join(args, " "), ms(middle(took)))
-		}
+		goal.AtMost(b, "clusterctl "+strings.Join(args, " ")+", ms", inMilliseconds(middle(took)), 100)
 	}
 	t.print(b)
 	b.ReportMetric(0, "ns/op")

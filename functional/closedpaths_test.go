@@ -56,7 +56,6 @@ func (c *cluster) doctorFinds(texts ...string) {
 
 const idleContainer = "[Container]\nImage=busybox\nRunInit=yes\nExec=sleep infinity\n"
 
-//test:long about two minutes
 func TestClosedPathsOfEachFirewall(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "closedpaths", Machines: 3, Profiles: []lab.Profile{lab.UFW, lab.Nftables, lab.Firewalld}})

@@ -72,7 +72,7 @@ func (c *cluster) tryIn(dir string, args ...string) result {
 	switch {
 	case c.at != "":
 		cmd.Env = append(cmd.Env, "CLUSTERCTL_ENDPOINT=unix://"+c.lab.Socket(c.at))
-	case filepath.Base(c.bin) == filepath.Base(firstRelease): // it prefers the host's clusterd to CLUSTERD_LAB
+	case filepath.Base(c.bin) == "0.1": // this release prefers the host's clusterd to CLUSTERD_LAB
 		sockets, _ := filepath.Glob(c.lab.Socket("*")) // the pattern is valid
 		cmd.Env = append(cmd.Env, "CLUSTERCTL_ENDPOINT=unix://"+strings.Join(sockets, ",unix://"))
 	}

@@ -1,8 +1,7 @@
-//go:build release
-
 package functional
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -17,10 +16,8 @@ import (
 )
 
 var (
-	confirmFaults = flag.Int("confirm-faults", 200, "how many faults TestNoConfirmedWriteIsLost makes")
-	confirmFor    = flag.Duration("confirm-for", 0, "after how long it begins no further fault; 0: no limit")
+	confirmFaults = flag.Int("confirm-faults", 0, "how many random faults TestNoConfirmedWriteIsLost makes; 0: each fault of the holder once")
 	confirmKinds  = flag.String("confirm-kinds", "", "a regular expression for its faults, such as 'pause of the holder'")
-	unconfirmed   = flag.Bool("unconfirmed", false, "make it leave out confirm=replicated, and demand losses")
 )
 
 // confirmFault is a kind of fault, and the role of the machine that it hits.
@@ -52,6 +49,7 @@ func chosenConfirmFaults(chosen *regexp.Regexp) (faults []confirmFault) {
 // watchedStore is a store with all that its customers have seen.
 type watchedStore struct {
 	orderStore
+	mayLose         bool // its route lacks the option
 	holder, standby string
 	crowds          map[string]*customers.Crowd // by the machine that they call
 	recent          []customers.Order           // of this round
@@ -71,25 +69,47 @@ type confirmRound struct {
 // TestNoConfirmedWriteIsLost hits PostgreSQL, SQLite and plain files with random faults, on machines
 // that lose cached writes. Each must take orders again without an operator, and have all that it
 // has confirmed. A drain must fail no order.
+//
+//test:promise confirmed writes
+//test:campaign faults of each role
+//test:data confirmed orders
 func TestNoConfirmedWriteIsLost(t *testing.T) {
-	takeTurn(t)
-	begun := time.Now()
 	faults := chosenConfirmFaults(regexp.MustCompile(*confirmKinds))
+	if *confirmFaults == 0 && *campaignFor == 0 && *confirmKinds == "" {
+		faults = faultsOfTheHolder()
+	}
 	if len(faults) == 0 {
 		t.Fatalf("-confirm-kinds %s matches no fault", *confirmKinds)
 	}
-	c := ownCluster(t, servers(lab.Options{Name: fmt.Sprint("confirm-", *seed)}))
+	ordersLost(t, "confirm", "confirm=replicated", faults, cmp.Or(*confirmFaults, len(faults)))
+}
+
+// TestWritesAreLostWithoutConfirmation is the control of TestNoConfirmedWriteIsLost.
+func TestWritesAreLostWithoutConfirmation(t *testing.T) {
+	if ordersLost(t, "control", "", faultsOfTheHolder(), 25) == 0 {
+		t.Error("nothing was lost without the option, so these faults prove nothing")
+	}
+}
+
+func faultsOfTheHolder() []confirmFault {
+	twice := chosenConfirmFaults(regexp.MustCompile("holder$"))
+	return slices.CompactFunc(twice, func(a, b confirmFault) bool { return a.kind == b.kind })
+}
+
+// ordersLost makes count faults under routes with the option. A loss ends it while its traces are fresh.
+func ordersLost(t *testing.T, labName, option string, faults []confirmFault, count int) (lost int) {
+	takeTurn(t)
+	begun := time.Now()
+	c := ownCluster(t, servers(lab.Options{Name: fmt.Sprint(labName, "-", *seed)}))
 	defer func() {
 		if t.Failed() {
 			t.Log(c.try("status"), c.try("events"))
 		}
 	}()
-	stores := c.openWatchedStores()
+	stores := c.openWatchedStores(option)
 	random := rand.New(rand.NewPCG(*seed, 0))
-	inTime := func() bool { return *confirmFor == 0 || time.Since(begun) < *confirmFor }
-	var made, lost, kept int
-	goesOn := func() bool { return inTime() && (lost == 0 || *unconfirmed) } // a loss ends it while its traces are fresh
-	for ; made < *confirmFaults && goesOn(); made++ {
+	var made, kept int
+	for goesOn := beginCampaign(count); goesOn(made) && lost == 0; made++ {
 		if made%len(faults) == 0 { // each comes once before any comes again
 			random.Shuffle(len(faults), func(i, j int) { faults[i], faults[j] = faults[j], faults[i] })
 		}
@@ -103,20 +123,15 @@ func TestNoConfirmedWriteIsLost(t *testing.T) {
 	t.Logf("%d faults in %v: %d confirmed orders kept, %d lost", made, time.Since(begun).Round(time.Second), kept, lost)
 	if made == 0 {
 		t.Error("no fault was made")
-	} else if *unconfirmed && lost == 0 {
-		t.Error("nothing was lost without the option, so these faults prove nothing")
 	}
+	return lost
 }
 
-func (c *cluster) openWatchedStores() (stores []*watchedStore) {
-	option := "confirm=replicated"
-	if *unconfirmed {
-		option = ""
-	}
+func (c *cluster) openWatchedStores(option string) (stores []*watchedStore) {
 	c.pushStore(c.imageOf(databasesImage))
 	c.ctl("ingress", "enable")
 	for _, kind := range []string{"postgres", "sqlite", "files"} {
-		stores = append(stores, &watchedStore{orderStore: c.openStore(kind, option)})
+		stores = append(stores, &watchedStore{orderStore: c.openStore(kind, option), mayLose: option == ""})
 	}
 	_, standby := c.inSync(stores[0].volume())
 	c.ctl("volume", "move", stores[0].volume(), standby) // so that no copy is from the middle of initdb
@@ -259,7 +274,7 @@ func (s *watchedStore) judge(begun time.Time, victim string) (outcome string, lo
 // countLost fails the test for a loss, unless the routes lack the option.
 func (s *watchedStore) countLost(orders []customers.Order, stored []string) int {
 	lost := customers.Lost(orders, stored)
-	if len(lost) > 0 && !*unconfirmed {
+	if len(lost) > 0 && !s.mayLose {
 		s.Errorf("%s lacks %d confirmed orders, from\n%v to\n%v", s.name, len(lost), lost[0], lost[len(lost)-1])
 	}
 	return len(lost)

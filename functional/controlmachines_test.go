@@ -106,8 +106,6 @@ func (c *cluster) awaitEvents(machine string, words ...string) {
 
 // TestAMemberWhoseDataIsOfNoUseComesBackAsANewOne, whether that was set back, damaged or
 // deleted. The machine takes its own place again, though another one could.
-//
-//test:long about a minute
 func TestAMemberWhoseDataIsOfNoUseComesBackAsANewOne(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "set-back", Machines: 4})

@@ -1,5 +1,3 @@
-//go:build release
-
 package functional
 
 import (
@@ -22,7 +20,7 @@ import (
 )
 
 var (
-	dataFaults = flag.Int("data-faults", 200, "how many faults and operations TestDatabasesSurvive makes")
+	dataFaults = flag.Int("data-faults", 4, "how many faults and operations TestDatabasesSurvive makes")
 	dataKinds  = flag.String("data-kinds", "", "a regular expression for their names")
 )
 
@@ -81,6 +79,9 @@ type trialRound struct {
 // TestDatabasesSurvive hits three databases with random faults and operations, on machines that
 // lose cached writes. Afterwards each must take writes without help, pass its own check, and lack
 // at most the seconds that events name.
+//
+//test:campaign pairs of faults and operations
+//test:data three databases
 func TestDatabasesSurvive(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, servers(lab.Options{Name: fmt.Sprint("databases-", *seed)}))
@@ -108,7 +109,8 @@ func TestDatabasesSurvive(t *testing.T) {
 		t.Fatalf("-data-kinds %s matches no fault", chosen)
 	}
 	random := rand.New(rand.NewPCG(*seed, 0))
-	for made := 0; made < *dataFaults; {
+	goesOn := beginCampaign(*dataFaults)
+	for made := 0; goesOn(made); {
 		pair := []blow{kinds[random.IntN(len(kinds))], kinds[random.IntN(len(kinds))]}
 		slices.SortStableFunc(pair, func(a, b blow) int { return int(a.class - b.class) })
 		pair = slices.CompactFunc(pair, func(a, b blow) bool { return a.class == b.class })

@@ -68,8 +68,6 @@ func (l lookups) lead(units ...string) {
 }
 
 // TestUnitsFindEachOtherByName has nothing configured but what an installation has.
-//
-//test:long about a minute
 func TestUnitsFindEachOtherByName(t *testing.T) {
 	takeTurn(t)
 	// These machines name their servers in resolv.conf; TestNeighbours has systemd-resolved.

@@ -10,5 +10,5 @@
 // what it wants with a generous deadline, and says what it saw last. Root and the
 // programs in bin/ are required:
 //
-//	make test-functional
+//	make test-all MODE=lab
 package functional

@@ -155,7 +155,7 @@ var durableWrites = []durableWrite{
 // TestWhatIsDoneSurvivesAPowerCut cuts the power after each command, since the sync of a later
 // command would hide a missing one.
 //
-//test:long about three minutes
+//test:promise durability
 func TestWhatIsDoneSurvivesAPowerCut(t *testing.T) {
 	needs.Program(t, "ssh-keygen", "openssh-client")
 	takeTurn(t)

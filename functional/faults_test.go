@@ -89,7 +89,7 @@ func (c *cluster) someUnits() map[string]state {
 // TestFaultsOfClusterdStopNoUnit breaks what is ours, one thing after the other, and finds every unit
 // as it was.
 //
-//test:long about four minutes
+//test:promise a calm machine
 func TestFaultsOfClusterdStopNoUnit(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "calm"})
@@ -297,8 +297,6 @@ func TestShutdownHandsOver(t *testing.T) {
 // TestMassLossMovesNothing: more than half of the machines vanish, and
 // nothing moves until they are back, except from one that an operator confirms
 // dead.
-//
-//test:long about a minute
 func TestMassLossMovesNothing(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "c05", Machines: 5})

@@ -3,7 +3,6 @@ package functional
 import (
 	"cmp"
 	"errors"
-	"flag"
 	"fmt"
 	"maps"
 	"os"
@@ -17,8 +16,6 @@ import (
 
 	"github.com/clusterd/clusterd/functional/lab"
 )
-
-var fencingFor = flag.Duration("fencing-for", 0, "how long TestNeverTwoCopies breaks machines; it does so at least once in each way")
 
 // quickLeases make a machine's death known, and its fenced units ended, in less than half
 // the usual time.
@@ -86,7 +83,8 @@ const thawedMax = 2 * time.Second
 // after the other, until these run elsewhere. By what the units note on their
 // machines, none is to run twice at any moment.
 //
-//test:long about two minutes
+//test:promise one writer
+//test:campaign it repeats its faults
 func TestNeverTwoCopies(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "c07", Machines: 4, Config: quickLeases})
@@ -98,7 +96,7 @@ func TestNeverTwoCopies(t *testing.T) {
 	c.ctl(args...)
 	begun, sums := time.Now(), map[string]*fencedSum{}
 	faults := awayFaults()
-	for round := 0; round < len(faults) || time.Since(begun) < *fencingFor; round++ {
+	for round := 0; round < len(faults) || time.Since(begun) < *campaignFor; round++ {
 		f := faults[round%len(faults)]
 		if sums[f.name] == nil {
 			sums[f.name] = &fencedSum{}

@@ -227,8 +227,6 @@ func fleetContainers() []typed {
 }
 
 // TestFleetWhenMachinesFail: what becomes of units when machines do.
-//
-//test:long about two minutes
 func TestFleetWhenMachinesFail(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "fleet", Machines: 4})

@@ -1,5 +1,3 @@
-//go:build release
-
 package functional
 
 import (
@@ -12,7 +10,7 @@ import (
 // TestFreshServers checks what the tests of machine add assume. With -keep, its lab stays up for
 // trials by hand:
 //
-//	go test -tags release -run '^TestFreshServers$' ./functional -args -keep
+//	make test-all TESTS=TestFreshServers ARGS=-keep
 //	bin/clusterctl lab shell --name f-fresh m4 -- su - ann
 //	bin/clusterctl lab down --name f-fresh
 func TestFreshServers(t *testing.T) {

@@ -55,8 +55,6 @@ type habit struct {
 
 // TestComposeHabits starts 40 projects side by side, and compares each container with what Docker
 // Compose says of its service.
-//
-//test:long about two minutes
 func TestComposeHabits(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, servers(lab.Options{Name: "habits", Machines: 3}))

@@ -70,8 +70,6 @@ services:
 
 // TestComposeServicesStayWithTheirPaths takes services with absolute paths through an update and
 // a power cut, after which their machine boots again.
-//
-//test:long about a minute
 func TestComposeServicesStayWithTheirPaths(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, servers(lab.Options{Name: "composepaths", Machines: 3}))

@@ -38,8 +38,6 @@ Address=` + fenced4 + "/24 " + fenced6 + "/64\n"
 )
 
 // TestFloatingAddress follows addresses of both families from a neighbour of the machines.
-//
-//test:long about a minute
 func TestFloatingAddress(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, servers(lab.Options{Name: "float", Config: quickLeases}))

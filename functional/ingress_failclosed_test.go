@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/functional/lab"
-	"github.com/clusterd/clusterd/functional/needs"
 )
 
 // backOffice is a public shop with guarded paths, on the control machine m1 and the machine m2.
@@ -30,9 +29,11 @@ const (
 func adminURL(user string) string { return "https://" + user + ":password@shop.example.org/admin" }
 
 // TestGuardsFailClosed tries the guards at both proxies without a break, whatever happens to the cluster.
+//
+//test:promise guards
 func TestGuardsFailClosed(t *testing.T) {
 	takeTurn(t)
-	c := ownCluster(t, lab.Options{Name: "closed", Machines: 2, Bin: needs.Built(t, thirdRelease, "released")}).with(bin, "m1")
+	c := ownCluster(t, lab.Options{Name: "closed", Machines: 2, Bin: builtRelease(t, thirdRelease)}).with(bin, "m1")
 	c.install("site")
 	c.ctl("ingress", "enable")
 	o := backOffice{c, c.visit("10.77.0.11", true), c.visit("10.77.0.12", false)}

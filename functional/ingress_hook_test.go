@@ -22,7 +22,6 @@ func webSite(name string) string {
 	return strings.Replace(file, "Exec=/site "+name, `Exec=sh -c "sleep 1; exec /site `+name+`"`, 1)
 }
 
-//test:long about a minute
 func TestIngressMachine(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, servers(lab.Options{Name: "edge", Machines: 2}))

@@ -9,8 +9,6 @@ import (
 )
 
 // TestJobsAndTimersMove drains their machines, and cuts the power.
-//
-//test:long about a minute
 func TestJobsAndTimersMove(t *testing.T) {
 	run := operate(t, "jobs")
 	run("JobsRunOnce", (*cluster).jobsRunOnce)

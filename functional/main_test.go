@@ -1,4 +1,5 @@
 //test:lab its tests boot machines
+//test:benchtime 1x
 package functional
 
 import (

@@ -34,8 +34,8 @@ var notTyped = map[string]string{
 	"floating":     "its addresses must be on the reader's network; TestFloatingAddress and TestAddressOfAProvider run such units",
 	"browser":      "its command runs until it is interrupted; TestWeb runs it",
 	"upgrade":      "it needs packages of two releases; TestPackages types it",
-	"adding":       "it needs fresh servers and a laptop; TestThreeCommands and the tests of make test-machine-add follow it",
-	"rented":       "it needs machines behind NAT; the tests of make test-rented follow it",
+	"adding":       "it needs fresh servers and a laptop; TestThreeCommands and TestMachineAdd… follow it",
+	"rented":       "it needs machines behind NAT; TestRentedServer… follow it",
 
 	"first-cluster": "it begins with fresh servers and a laptop; TestTutorial types it",
 }
@@ -52,8 +52,6 @@ var inTheLab = []string{"failures", "fencing"}
 //   - In a fenced block, a line "# name.ext" begins a file.
 //   - A line "<!-- $ command -->" is typed, too, but no reader sees it. It does what the page
 //     says in words, such as cutting the power.
-//
-//test:long about three minutes
 func TestManual(t *testing.T) {
 	takeTurn(t)
 	c := installedMachines(t)
@@ -316,8 +314,6 @@ func TestExamplesOfNsrun(t *testing.T) {
 const elsewhere = " image-push image-untrust import freeze thaw machine-add machine-upgrade machine-remove machine-confirm-dead machine-promote machine-demote operator operator-revoke volume-acknowledge volume-cancel volume-promote notify-add notify-mute notify-unmute notify-test notify-rm "
 
 // TestExamplesOfClusterctl runs at least one example from each command's help.
-//
-//test:long about two minutes
 func TestExamplesOfClusterctl(t *testing.T) {
 	c := clusterPool.cluster(t)
 	story, err := txtar.ParseFile("testdata/examples.txtar")

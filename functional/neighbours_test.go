@@ -22,8 +22,6 @@ const (
 )
 
 // TestNeighbours restarts and reloads the other programs of ordinary servers.
-//
-//test:long about two minutes
 func TestNeighbours(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "neighbours", Machines: 4, Profiles: []lab.Profile{lab.UFW, lab.Nftables, lab.Firewalld, lab.Docker}})

@@ -72,8 +72,6 @@ func (in *inbox) with(c *cluster, name, text string) (found []string) {
 
 // TestNotifications has a release rolled back, and then kills the leader, which has 20 units and a
 // site's database, while one receiver is down and another is muted.
-//
-//test:long about two minutes
 func TestNotifications(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "notify"})

@@ -12,8 +12,6 @@ import (
 )
 
 // TestOperations does to machines what operators do.
-//
-//test:long about a minute
 func TestOperations(t *testing.T) {
 	run := operate(t, "ops")
 	run("DrainLeavesEnoughActive", (*cluster).drainLeavesEnoughActive)

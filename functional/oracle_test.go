@@ -11,8 +11,6 @@ import (
 )
 
 // TestComposeBehavesAsUnderDocker compares our projects with docker's recorded reports.
-//
-//test:long about two minutes
 func TestComposeBehavesAsUnderDocker(t *testing.T) {
 	takeTurn(t)
 	projects, docker := oracleProjects(t), map[string]oracle.History{}

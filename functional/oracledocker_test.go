@@ -1,5 +1,3 @@
-//go:build release
-
 package functional
 
 import (
@@ -20,14 +18,18 @@ import (
 	"github.com/clusterd/clusterd/functional/oracle"
 )
 
+// sampleCorpus keeps the measurement working between runs on the files of strangers.
+const sampleCorpus = "testdata/corpus/list.txt"
+
 var (
 	recordDocker  = flag.Bool("record-docker", false, "make TestDockerReports rewrite docker's reports")
-	corpusList    = flag.String("corpus", "", "for TestComposeCorpus: a file that lists compose files beside it, as REPOSITORY/PATH")
+	corpusList    = flag.String("corpus", sampleCorpus, "for TestComposeCorpus: a file that lists compose files beside it, as REPOSITORY/PATH")
 	corpusReports = flag.String("corpus-reports", "", "the directory for its reports; a project whose report is there does not run again")
 )
 
 // TestDockerReports checks the recorded reports against docker itself.
 func TestDockerReports(t *testing.T) {
+	takeTurn(t)
 	projects := oracleProjects(t)
 	results := underDocker(t, "dockerd", projects)
 	for _, p := range projects {
@@ -38,13 +40,14 @@ func TestDockerReports(t *testing.T) {
 			writeReport(t, dockerReport(p), now.History.String())
 		} else {
 			for _, d := range oracle.Compare(p, readHistory(t, dockerReport(p)), now, oracle.Steps...) {
-				t.Errorf("%s after %s: %s is %q, but %q is recorded; see make test-docker UPDATE=1", p.Name, d.Step, d.Key, d.Here, d.Docker)
+				t.Errorf("%s after %s: %s is %q, but %q is recorded; see make test-all TESTS=TestDockerReports ARGS=-record-docker", p.Name, d.Step, d.Key, d.Here, d.Docker)
 			}
 		}
 	}
 }
 
 func underDocker(t *testing.T, labName string, projects []*oracle.Project) map[string]*oracle.Result {
+	needs.Program(t, "iptables", "iptables")
 	programs := filepath.Dir(needs.Built(t, "../bin/docker/docker-compose", "bin/docker/docker-compose"))
 	batch := oracleBatch(t, lab.Options{Name: labName, Machines: 1, Bare: true}, projects)
 	batch.Quiet, batch.Timeout = 2*time.Minute, 10*time.Minute // a report that comes too early would be kept
@@ -69,8 +72,9 @@ type corpus struct {
 
 // TestComposeCorpus measures how many files of strangers behave as under docker.
 func TestComposeCorpus(t *testing.T) {
-	if *corpusList == "" || *corpusReports == "" {
-		t.Skip("needs compose files: make compose-corpus CORPUS=LIST")
+	t.Parallel()
+	if *corpusReports == "" {
+		*corpusReports = t.TempDir()
 	}
 	c := readCorpus(t)
 	c.runMissing(t, "docker", underDocker)
@@ -102,11 +106,15 @@ func readCorpus(t *testing.T) *corpus {
 	if err != nil {
 		t.Fatal(err)
 	}
+	dir, err := filepath.Abs(filepath.Dir(*corpusList))
+	if err != nil {
+		t.Fatal(err)
+	}
 	c := &corpus{leftOut: map[string][]string{}}
 	for line := range strings.Lines(string(list)) {
 		listed, _, _ := strings.Cut(strings.TrimSpace(line), "\t")
 		repository, file, _ := strings.Cut(listed, "/")
-		p, err := oracle.Foreign(t.Context(), fmt.Sprintf("p%08x", crc32.ChecksumIEEE([]byte(listed))), filepath.Join(filepath.Dir(*corpusList), repository), file)
+		p, err := oracle.Foreign(t.Context(), fmt.Sprintf("p%08x", crc32.ChecksumIEEE([]byte(listed))), filepath.Join(dir, repository), file)
 		if err != nil {
 			reason, detail, _ := strings.Cut(err.Error(), ": ")
 			c.leaveOut(reason, listed+" "+detail)
@@ -172,7 +180,11 @@ func (c *corpus) judge(t *testing.T, docker map[string]oracle.History) {
 		}
 		writeReport(t, corpusReport(p, "differences"), text)
 	}
+	explained := count[oracle.InTable] + count[oracle.Named]
+	if explained == 0 {
+		t.Errorf("none of %d files behaves as under docker", len(c.projects))
+	}
 	share := func(n int) string { return fmt.Sprintf("%d (%.1f %%)", n, 100*float64(n)/float64(len(c.projects))) }
 	t.Logf("of %d files, %s have no difference that the plan does not name, and %s none beyond the table; see %s/*.differences",
-		len(c.projects), share(count[oracle.InTable]+count[oracle.Named]), share(count[oracle.InTable]), *corpusReports)
+		len(c.projects), share(explained), share(count[oracle.InTable]), *corpusReports)
 }

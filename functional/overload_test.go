@@ -54,8 +54,6 @@ Fencing=lease
 // machine is declared dead, and no database is fenced.
 //
 // It takes no turn: go test runs it to its end before the tests in the queue begin.
-//
-//test:long about two minutes
 func TestOverload(t *testing.T) {
 	c := ownCluster(t, servers(lab.Options{Name: "overload"}))
 	c.needsController("cpu")

@@ -19,8 +19,6 @@ import (
 // TestPackages installs the packages for Debian on machines that have nothing of ours, makes
 // a cluster of them, and upgrades that from the first release, takes it back to both releases, and
 // upgrades it again, while units run.
-//
-//test:long about two minutes
 func TestPackages(t *testing.T) {
 	takeTurn(t)
 	now, first, second, docker := pack(t, bin, "0.4.0"), pack(t, firstRelease, "0.1.0"), pack(t, secondRelease, "0.2.0"), packDocker(t)
@@ -329,6 +327,7 @@ func TestDockersLink(t *testing.T) {
 // pack makes a package of the programs in a directory, and returns its file.
 func pack(t *testing.T, programs, version string) string {
 	t.Helper()
+	needs.Built(t, "../bin/nfpm", "bin/nfpm")
 	dir := t.TempDir()
 	stage := filepath.Join(dir, "stage")
 	to := filepath.Join(stage, "usr/bin")
@@ -338,7 +337,7 @@ func pack(t *testing.T, programs, version string) string {
 	if programs == bin {
 		runHere(t, "make", "-s", "-C", "..", "install-clusterd", "DESTDIR="+stage)
 	} else { // its own make install takes what is in bin/
-		files, err := os.ReadDir(needs.Built(t, programs, "released"))
+		files, err := os.ReadDir(builtRelease(t, programs))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -34,8 +34,6 @@ var (
 
 // TestPostgres releases an application with a real database under load, and runs it twice.
 // nginx and PostgreSQL are on different machines of an overlay network, and no request is repeated.
-//
-//test:long about three minutes
 func TestPostgres(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, servers(lab.Options{Name: "postgres", Machines: 3}))

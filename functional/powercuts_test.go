@@ -41,7 +41,8 @@ type powerCuts struct {
 // TestRandomPowerCuts cuts the power of one machine or of all, during a command or at its end. If
 // the command fails, it is repeated unchanged, as a script would. Nothing else may be needed.
 //
-//test:long about two minutes
+//test:campaign power cuts
+//test:data what was reported as done
 func TestRandomPowerCuts(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: fmt.Sprintf("cuts-%d", *seed), Machine: lab.Kind{DiskBytes: 6 << 30}})
@@ -52,10 +53,11 @@ func TestRandomPowerCuts(t *testing.T) {
 	}{{p.deployment, 3 * time.Second}, {p.release, 4 * time.Second}, {p.move, 2 * time.Second}, {p.backup, 6 * time.Second}}
 	defer func() {
 		if t.Failed() {
-			t.Logf("the same choices again: make power-cuts SEED=%d CUTS=%d", *seed, p.round)
+			t.Logf("the same choices again: make test-all TESTS=%s ARGS='-seed %d -cuts %d'", t.Name(), *seed, p.round)
 		}
 	}()
-	for p.round = 1; p.round <= *cuts; p.round++ {
+	goesOn := beginCampaign(*cuts)
+	for p.round = 1; goesOn(p.round - 1); p.round++ {
 		kind := &kinds[(p.round-1)%len(kinds)]
 		op := kind.prepare()
 		stdout := p.complete(op, p.interrupt(op, &kind.span))

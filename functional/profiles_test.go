@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/functional/demoshop"
+	"github.com/clusterd/clusterd/functional/goal"
 	"github.com/clusterd/clusterd/functional/lab"
 )
 
@@ -127,9 +128,7 @@ func BenchmarkBoot(b *testing.B) {
 			floor, added := without[rounds/2], with[rounds/2]-without[rounds/2]
 			b.ReportMetric(floor.Seconds(), "without-s")
 			b.ReportMetric(added.Seconds(), "added-s")
-			if added >= addedMax {
-				b.Errorf("our units add %v to a boot of %v; the limit is %v", added, floor, addedMax)
-			}
+			goal.AtMost(b, fmt.Sprint("seconds that our units add to a boot of ", floor), added.Seconds(), addedMax.Seconds())
 		})
 	}
 }

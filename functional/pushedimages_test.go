@@ -64,8 +64,6 @@ func (c *cluster) keepersOf(image string) (machines []string) {
 }
 
 // TestImagesWithoutARegistry brings a cluster to life from archives, while no machine can reach an image registry.
-//
-//test:long about a minute
 func TestImagesWithoutARegistry(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, servers(lab.Options{Name: "pushed", Config: quickLeases}))

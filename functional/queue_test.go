@@ -30,7 +30,7 @@ func (q *queue) open() (err error) {
 }
 
 // takeTurn is t.Parallel for a test that boots a lab of its own. A test whose subtests take turns
-// must not hold one itself.
+// must not hold one itself, and must call t.Parallel: the tests before it in line are paused until then.
 func takeTurn(t *testing.T) { turns.wait(t, &turns.own) }
 
 func (q *queue) wait(t *testing.T, line *[]chan struct{}) {

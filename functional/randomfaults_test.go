@@ -22,8 +22,7 @@ import (
 )
 
 var (
-	seed   = flag.Uint64("seed", 1, "which random faults TestOneCopyAfterRandomFaults and TestRandomPowerCuts make")
-	rounds = flag.Int("rounds", 2, "how many rounds of them")
+	rounds = flag.Int("rounds", 2, "how many rounds of faults TestOneCopyAfterRandomFaults makes")
 	broken = flag.Int("machines", 3, "on how many machines; the first three are control machines")
 )
 
@@ -34,18 +33,20 @@ const restLimit = 90 * time.Second
 // the machines' own word: what no fault hit goes on as the same process, of
 // each unit one copy is left, jobs ran once, and all that was promised holds.
 //
-//test:long about a minute
+//test:campaign faults of power, network, disks, systemd and clusterd
 func TestOneCopyAfterRandomFaults(t *testing.T) {
 	takeTurn(t)
 	name := fmt.Sprintf("faults-%d-%d", *seed, *broken) // several can run at once
 	c := ownCluster(t, lab.Options{Name: name, Machines: *broken, Machine: lab.Kind{DiskBytes: 1 << 30}})
 	r := &randomFaults{cluster: c, names: c.running(), dir: t.TempDir(), out: t.Output(), begun: time.Now()}
 	r.load()
-	for n, round := range faults.Plan(*seed, *rounds, r.names) {
+	goesOn := beginCampaign(*rounds)
+	for n := 0; goesOn(n); n++ {
+		round := faults.Plan(*seed, n+1, r.names)[n]
 		r.say("round %d: %v", n+1, round)
 		r.play(round)
 		if !r.rest(round, restLimit) {
-			t.Fatalf("round %d failed; the same again: make faults SEED=%d ROUNDS=%d MACHINES=%d", n+1, *seed, n+1, *broken)
+			t.Fatalf("round %d failed; the same again: make test-all TESTS=%s ARGS='-seed %d -rounds %d -machines %d'", n+1, t.Name(), *seed, n+1, *broken)
 		}
 	}
 }

@@ -23,8 +23,6 @@ func (c *cluster) cutPower(machines ...string) {
 
 // TestOneControlMachineGoesOnAlone uses one cluster: first two of its
 // three control machines are lost, then all.
-//
-//test:long about a minute
 func TestOneControlMachineGoesOnAlone(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, servers(lab.Options{Name: "recover", Machines: 4}))

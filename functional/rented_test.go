@@ -20,8 +20,6 @@ func rented(o lab.Options) lab.Options {
 func publicAddress(machine string) string { return "10.77.0.1" + machine[1:] }
 
 // TestShopOnRentedServers runs the shop where machines have nothing in common but the internet.
-//
-//test:long about two minutes
 func TestShopOnRentedServers(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, rented(lab.Options{Name: "rented"}))

@@ -1,5 +1,3 @@
-//go:build release
-
 package functional
 
 import (
@@ -10,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/clusterd/clusterd/functional/lab"
-	"github.com/clusterd/clusterd/functional/needs"
 )
 
 // atProvider changes the nftables of a machine's router.
@@ -175,7 +172,7 @@ func TestRentedServersOverTheYears(t *testing.T) {
 // TestRentedServerInAnOlderCluster adds a machine behind NAT to two whose clusterd knows nothing of that.
 func TestRentedServerInAnOlderCluster(t *testing.T) {
 	takeTurn(t)
-	release := needs.Built(t, thirdRelease, "released")
+	release := builtRelease(t, thirdRelease)
 	c := ownCluster(t, lab.Options{Name: "rentedold", Machines: 2, Bare: true})
 	_, err := c.lab.Add(t.Context(), lab.Kind{Routed: true})
 	c.check(err)

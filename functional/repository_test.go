@@ -86,8 +86,6 @@ func (b backedUp) missesRepository() {
 }
 
 // TestMachinesShareARepository uses a real sshd.
-//
-//test:long about a minute
 func TestMachinesShareARepository(t *testing.T) {
 	takeTurn(t)
 	b := backedUp{ownCluster(t, lab.Options{Name: "repository", Machines: 2})}

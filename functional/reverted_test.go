@@ -10,7 +10,7 @@ import (
 
 // TestNothingStartsOnOldData reverts a holder's disk, and then the registry to before the unit.
 //
-//test:long about a minute
+//test:promise no old data
 func TestNothingStartsOnOldData(t *testing.T) {
 	takeTurn(t)
 	l := ledger{ownCluster(t, lab.Options{Name: "reverted"})}

@@ -33,8 +33,6 @@ type shop struct {
 // TestShop is the story of a week: a directory is applied, changed well and
 // badly, and brought back while customers ask through a proxy; machines come and
 // go; what leaves the directory leaves the cluster.
-//
-//test:long about two minutes
 func TestShop(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, servers(lab.Options{Name: "story", Machines: 4}))

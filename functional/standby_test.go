@@ -10,8 +10,6 @@ import (
 )
 
 // TestUnitOutlivesItsPoolAndAnUnfitStandby does so while no machine can reach the image registry.
-//
-//test:long about a minute
 func TestUnitOutlivesItsPoolAndAnUnfitStandby(t *testing.T) {
 	takeTurn(t)
 	l := ledger{ownCluster(t, servers(lab.Options{Name: "standby"}))}

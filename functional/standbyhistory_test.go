@@ -11,8 +11,6 @@ import (
 
 // TestStandbyIsWholeAndHasTheHistory: a drain finds changed bytes on the standby before the unit gets
 // there. After a failover, a release goes back with its data, and the lost writes can be exported.
-//
-//test:long about a minute
 func TestStandbyIsWholeAndHasTheHistory(t *testing.T) {
 	takeTurn(t)
 	l := ledger{ownCluster(t, servers(lab.Options{Name: "history"}))}

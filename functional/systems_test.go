@@ -70,7 +70,7 @@ func TestOldLimitsHold(t *testing.T) {
 //test:systemd it needs two versions
 func TestMixedSystems(t *testing.T) {
 	if *system == "" {
-		t.Skip("needs a second system: make test-systems")
+		t.Skip("needs a second system: make test-all MODE=system-lab")
 	}
 	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "mixed", Machines: 2})

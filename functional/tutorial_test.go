@@ -1,5 +1,3 @@
-//go:build release
-
 package functional
 
 import (
@@ -14,6 +12,8 @@ import (
 // TestTutorial types the first page as a user without root, for rented servers that have nothing
 // of ours. Pebble stands for Let's Encrypt, SFTP on the laptop for the bucket, and curl's
 // configuration for DNS.
+//
+//test:promise the tutorial
 func TestTutorial(t *testing.T) {
 	takeTurn(t)
 	f := freshServers(t, lab.Options{Name: "tutorial", Machines: 3, Machine: lab.Kind{Routed: true}})

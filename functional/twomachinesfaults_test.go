@@ -1,5 +1,3 @@
-//go:build release
-
 package functional
 
 import (
@@ -7,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/clusterd/clusterd/functional/lab"
-	"github.com/clusterd/clusterd/functional/needs"
 )
 
 // copyFollows waits until a new change has arrived in a machine's copy.
@@ -182,7 +179,7 @@ func TestTwoMachinesAreUpgraded(t *testing.T) {
 	takeTurn(t)
 	for first, second := range map[string]string{"m1": "m2", "m2": "m1"} {
 		t.Run(first+" first", func(t *testing.T) {
-			c := ownCluster(t, lab.Options{Name: "pairup", Machines: 2, Bin: needs.Built(t, thirdRelease, "released")}).with(bin, "m1")
+			c := ownCluster(t, lab.Options{Name: "pairup", Machines: 2, Bin: builtRelease(t, thirdRelease)}).with(bin, "m1")
 			c.keepsUnits("the upgrade", c.someUnits(), func() {
 				c.upgrade(first)
 				c.steadily("m2 gets no keys", leaseTime, c.placesAUnit, func() (string, bool) {

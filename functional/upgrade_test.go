@@ -17,22 +17,28 @@ import (
 
 // The programs that clusters out there run; see the Makefile.
 const (
-	firstRelease  = "../bin/released/0.1"
+	//test:needs bin/released/0.1
+	firstRelease = "../bin/released/0.1"
+	//test:needs bin/released/0.2
 	secondRelease = "../bin/released/0.2"
-	thirdRelease  = "../bin/released/0.3"
+	//test:needs bin/released/0.3
+	thirdRelease = "../bin/released/0.3"
 )
+
+// builtRelease returns the absolute path of a release's programs, or skips the test.
+func builtRelease(t *testing.T, release string) string {
+	t.Helper()
+	return needs.Built(t, release, strings.TrimPrefix(release, "../"))
+}
 
 // TestUpgradeStopsNothing and the next test upgrade a cluster machine by machine, each from
 // another release and in another order, while units of all kinds run. No unit is started
 // again or lost; and half upgraded, the old and the new clusterctl do what the
 // old one did in the old cluster.
-//
-//test:long about two minutes
 func TestUpgradeStopsNothing(t *testing.T) {
 	releasedCluster(t, "d14fi", firstRelease).upgradeAll(firstRelease, true)
 }
 
-//test:long about two minutes
 func TestUpgradeStopsNothingControlMachinesLast(t *testing.T) {
 	releasedCluster(t, "d14la", secondRelease).upgradeAll(secondRelease, false)
 }
@@ -40,7 +46,7 @@ func TestUpgradeStopsNothingControlMachinesLast(t *testing.T) {
 func releasedCluster(t *testing.T, name, release string) *cluster {
 	t.Helper()
 	takeTurn(t)
-	needs.Built(t, release, "released")
+	builtRelease(t, release)
 	return ownCluster(t, lab.Options{Name: name, Machines: 4, Bin: release})
 }
 

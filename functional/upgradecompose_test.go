@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/clusterd/clusterd/functional/lab"
-	"github.com/clusterd/clusterd/functional/needs"
 )
 
 // olderProject has the keys that the third release read in another way. It let db and home keep their
@@ -57,7 +56,7 @@ volumes: {store: {}, home: {}, queue: {}}
 // upgrade and after it.
 func TestUpgradeKeepsAComposeProject(t *testing.T) {
 	takeTurn(t)
-	c := ownCluster(t, lab.Options{Name: "oldercompose", Machines: 2, Bin: needs.Built(t, thirdRelease, "released")})
+	c := ownCluster(t, lab.Options{Name: "oldercompose", Machines: 2, Bin: builtRelease(t, thirdRelease)})
 	dir := c.dir(map[string]string{"compose.yaml": olderProject, ".env": "PASSWORD=horse\n", "settings.json": "{}\n"})
 	c.check(os.Mkdir(filepath.Join(dir, "data"), 0o755))
 	c.with(thirdRelease, "m1").in(dir, "apply", "--yes", ".")

@@ -7,11 +7,13 @@ import (
 	"testing"
 
 	"github.com/clusterd/clusterd/functional/lab"
-	"github.com/clusterd/clusterd/functional/needs"
 )
 
 // TestUpgradeFromTheLatestReleases upgrades a [guestbook] from the third release, and from later
-// ones, which make released builds under the names of their tags.
+// ones, which the Makefile builds under the names of their tags.
+//
+//test:promise upgrade
+//test:needs tagged-release
 func TestUpgradeFromTheLatestReleases(t *testing.T) {
 	t.Parallel()
 	tagged, err := filepath.Glob("../bin/released/v*")
@@ -21,7 +23,7 @@ func TestUpgradeFromTheLatestReleases(t *testing.T) {
 	for i, release := range append(tagged, thirdRelease) {
 		t.Run(filepath.Base(release), func(t *testing.T) {
 			takeTurn(t)
-			g := guestbook{ownCluster(t, lab.Options{Name: fmt.Sprint("latest", i), Bin: needs.Built(t, release, "released")})}
+			g := guestbook{ownCluster(t, lab.Options{Name: fmt.Sprint("latest", i), Bin: builtRelease(t, release)})}
 			g.deploy()
 			if *saveSample != "" {
 				g.saveDisks(*saveSample)

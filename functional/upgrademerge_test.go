@@ -5,14 +5,13 @@ import (
 	"testing"
 
 	"github.com/clusterd/clusterd/functional/lab"
-	"github.com/clusterd/clusterd/functional/needs"
 )
 
 // TestUpgradeMergesDatasets: the third release gave each .volume file a dataset, left the unit's
 // plain volume out, and did not fence the unit.
 func TestUpgradeMergesDatasets(t *testing.T) {
 	takeTurn(t)
-	l := ledger{ownCluster(t, lab.Options{Name: "merge", Machines: 2, Bin: needs.Built(t, thirdRelease, "released")})}
+	l := ledger{ownCluster(t, lab.Options{Name: "merge", Machines: 2, Bin: builtRelease(t, thirdRelease)})}
 	old := l.with(thirdRelease, "m1")
 	const keys = "\n[X-Cluster]\nCopies=2\n"
 	unit := func(more string) string {

@@ -32,8 +32,6 @@ func (c *cluster) loseClient(unit string, signal syscall.Signal, args ...string)
 
 // TestOperationsOutliveClientLeaderAndTarget: whoever is lost while a unit is stopped for its data,
 // the unit runs again.
-//
-//test:long about a minute
 func TestOperationsOutliveClientLeaderAndTarget(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, servers(lab.Options{Name: "operations"}))

@@ -11,8 +11,6 @@ import (
 
 // TestDatabaseStaysWithItsData: a database whose machine dies waits for it, goes on with
 // its rows, isn't drained away from them, and moves together with them.
-//
-//test:long about a minute
 func TestDatabaseStaysWithItsData(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, servers(lab.Options{Name: "data"}))

@@ -44,8 +44,6 @@ MachineMetadata="a=<i>b"
 `
 
 // TestWeb acts through the page, as an admin, a viewer and a deployer.
-//
-//test:long about a minute
 func TestWeb(test *testing.T) {
 	takeTurn(test)
 	c := ownCluster(test, lab.Options{Name: "web", Machines: 2})

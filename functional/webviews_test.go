@@ -51,8 +51,6 @@ MachineMetadata=gpu=yes
 `
 
 // TestWebViews visits each view, in light, dark and on a phone, and then watches a machine die.
-//
-//test:long about two minutes
 func TestWebViews(test *testing.T) {
 	takeTurn(test)
 	c := ownCluster(test, lab.Options{Name: "webviews", Machines: 3})

@@ -1,5 +1,3 @@
-//go:build release
-
 package functional
 
 import (
@@ -8,14 +6,13 @@ import (
 	"testing"
 
 	"github.com/clusterd/clusterd/functional/lab"
-	"github.com/clusterd/clusterd/functional/needs"
 	"github.com/clusterd/clusterd/functional/pebble"
 )
 
 // m2 is first an ordinary machine of 0.3, and then returns as a worker.
 func TestWorkerInAnUpgradeAndARestore(t *testing.T) {
 	takeTurn(t)
-	needs.Built(t, thirdRelease, "released")
+	builtRelease(t, thirdRelease)
 	c := ownCluster(t, lab.Options{Name: "workerup", Machines: 2, Bin: thirdRelease}).with(bin, "m1")
 	c.upgrade("m1")
 	c.refused(1, []string{"m2 has an older clusterd"}, "token", "create", "--worker")

@@ -1,5 +1,6 @@
 //go:build machine
 
+//test:inside TestUnitsAsSystemdHasThem
 package unit
 
 // These tests show files to a real systemd, process 1 of a machine that may be

@@ -18,6 +18,10 @@ jobs:
   test:
     runs-on: ubuntu-24.04
     timeout-minutes: 180
+    strategy:
+      fail-fast: false
+      matrix:
+        shard: [ci, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24]
     # The tests need root on Debian 12. Lab machines need namespaces, cgroups, loop devices, and
     # directories that are not on overlayfs. Never run this job on a self-hosted runner.
     container:
@@ -33,10 +37,16 @@ jobs:
           fetch-depth: 0 # upgrade tests build earlier releases
           persist-credentials: false
       - run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
+      # Ubuntu restricts unprivileged user namespaces, also in a privileged container. nsrun needs them without root.
+      - run: echo 0 >/proc/sys/kernel/apparmor_restrict_unprivileged_userns
+      - uses: mamba-org/setup-micromamba@v2 # for the S3 server and oauth2-proxy
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
       - run: .ci/run
-        if: github.event_name != 'schedule'
-      - run: make test-all
-        if: github.event_name == 'schedule'
+        if: matrix.shard == 'ci'
+      - run: make test-all SHARD=${{ matrix.shard }}/24
+        if: matrix.shard != 'ci'
 
   govulncheck:
     runs-on: ubuntu-24.04

@@ -1,5 +1,6 @@
 //go:build machine
 
+//test:inside TestDriverOnSystemd
 package systemd
 
 // These tests need systemd as process 1 of a machine that may be spoiled.

@@ -75,6 +75,9 @@ type bench struct{ *testing.B }
 
 // BenchmarkProxy runs wrk against the three proxies in turns, on loopback. All have the same
 // certificate and the same instance. Only clusterd-ingress writes an access log.
+//
+//test:benchtime 1x
+//test:needs build bin/rivals
 func BenchmarkProxy(tb *testing.B) {
 	b := bench{tb}
 	instance := b.site()

@@ -20,6 +20,9 @@ var guardRounds = flag.Int("rounds", 21, "how often each proxy of BenchmarkProxy
 
 // BenchmarkProxyGuards compares routes with and without guards to release 0.3, which has none. The
 // proxies take turns, and get the same requests.
+//
+//test:benchtime 1x
+//test:needs build bin/rivals bin/released/0.3
 func BenchmarkProxyGuards(tb *testing.B) {
 	b := bench{tb}
 	instance := b.site()

@@ -14,6 +14,7 @@ import (
 // Around its end the holder is lost, reboots or hands over. The job has then failed, or its write is there.
 //
 //test:norace it simulates many clusters
+//test:data a job's write
 func TestFinishedJobKeepsItsWork(t *testing.T) {
 	simulation((*world).liveWithMigration, 40, 16, 22).Run(t)
 }

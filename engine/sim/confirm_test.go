@@ -21,6 +21,7 @@ import (
 // all faults of replicated volumes. Only an operator may give a confirmed write up.
 //
 //test:norace it simulates many clusters
+//test:data confirmed writes
 func TestConfirmedWritesSurvive(t *testing.T) { simulation((*world).liveWithCallers, 240, 45).Run(t) }
 
 // ingressID is a fourth machine, which reaches the others through every partition.

@@ -16,6 +16,7 @@ import (
 // promote those, and everything goes wrong. The rules are in copies_rules_test.go.
 //
 //test:norace it simulates many clusters
+//test:data one writer
 func TestOneWriterAndTheNewestCopy(t *testing.T) {
 	simulation((*world).liveWithCopies, 240, 971, 200093, 200176, 203166, 205270, 211084, 214475, 217006, 217812, 219786).Run(t)
 }

@@ -20,6 +20,7 @@ import (
 // newest data. Nobody moves the volume, so no second machine may ever make it.
 //
 //test:norace it simulates many clusters
+//test:data plain volumes
 func TestUnitsKeepTheirData(t *testing.T) {
 	simulation((*world).liveWithData, 1200).Run(t)
 }

@@ -237,6 +237,7 @@ var grantStories = []struct {
 }
 
 //test:norace it simulates clusters
+//test:data the holder's lease
 func TestStandbysGrantTheLease(t *testing.T) {
 	for _, tt := range grantStories {
 		t.Run(tt.name, func(t *testing.T) {

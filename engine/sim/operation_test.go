@@ -28,6 +28,7 @@ import (
 // The planner, the locks and the keepers are real; the API server around the planner is a model.
 //
 //test:norace it simulates many clusters
+//test:data restores and moves
 func TestOperationsAreFinishedOrUndone(t *testing.T) {
 	simulation((*world).liveWithOperations, 150, 30, 176).Run(t)
 }

@@ -21,6 +21,7 @@ func withoutRandomFaults(story func(*world)) func(*world) {
 // its volume. The unit waits for the holder, but the standby's copy must be listed meanwhile.
 //
 //test:norace it simulates clusters
+//test:data the last copy
 func TestStandbyOutlivesHolderAndRegistry(t *testing.T) {
 	simulation(withoutRandomFaults(func(w *world) {
 		p := w.restoreToBeforePair()
@@ -39,6 +40,7 @@ func TestStandbyOutlivesHolderAndRegistry(t *testing.T) {
 // it is back, nothing there may go on waiting, and the volume can move to it.
 //
 //test:norace it simulates clusters
+//test:data hand-overs
 func TestCutOffSuccessorBecomesAStandby(t *testing.T) {
 	simulation(withoutRandomFaults(func(w *world) {
 		p := w.startPair("")

@@ -13,18 +13,21 @@ import (
 // TestGroupsStayWhole has groups of several units and volumes, which volumes join and leave.
 //
 //test:norace it simulates many clusters
+//test:data groups of volumes
 func TestGroupsStayWhole(t *testing.T) { simulation((*world).liveInGroups, 200, 76, 7000032).Run(t) }
 
 // TestVolumesOutliveTheirDisks has disks that are set back, break or fill up, and machines that
 // stop fitting.
 //
 //test:norace it simulates many clusters
+//test:data broken disks
 func TestVolumesOutliveTheirDisks(t *testing.T) { simulation((*world).liveOnBadDisks, 100).Run(t) }
 
 // TestRevertedHolderLooksFirst sets a holder's disk back, and boots it before it is missed. Nothing
 // else goes wrong, so the rules allow no start on the older data.
 //
 //test:norace it simulates many clusters
+//test:data reverted disks
 func TestRevertedHolderLooksFirst(t *testing.T) {
 	simulation(func(w *world) {
 		l := newLedger("cp2", false)

@@ -35,7 +35,7 @@ func copySource(t *testing.T, commit string, built ...string) string {
 	needs.Program(t, "rpm", "rpm")
 	needs.Program(t, "locale-gen", "locales")
 	for _, name := range built {
-		needs.Built(t, filepath.Join(top, "bin", name), "lab-programs")
+		needs.Built(t, filepath.Join(top, "bin", name), "build bin/nfpm")
 	}
 	source := filepath.Join(t.TempDir(), "source")
 	shell(t, top, `mkdir -p "$1/bin"; chmod a+x "$1/../.."

@@ -4,7 +4,7 @@
 // One test packs programs that are built already. Another compares the whole of make dist with a
 // second build from an empty build cache:
 //
-//	make test-dist
+//	make test-all TESTS=TestDist
 //
 // Installing the packages is left to the packages functional and functional/kernel.
 package dist

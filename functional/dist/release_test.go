@@ -1,5 +1,3 @@
-//go:build release
-
 package dist
 
 import (
@@ -13,6 +11,7 @@ import (
 
 var cache = flag.String("build-cache", "", "a build cache from which the second build may take compiled packages")
 
+//test:heavy it builds for all platforms
 func TestDistIsComplete(t *testing.T) {
 	dist := needs.Built(t, top+"/bin/dist", "dist")
 	version := shell(t, dist, "dpkg-deb --field clusterd_*_amd64.deb Version")
@@ -29,6 +28,7 @@ func TestDistIsComplete(t *testing.T) {
 	}
 }
 
+//test:heavy it builds for all platforms
 func TestDistIsReproducible(t *testing.T) {
 	dist := needs.Built(t, top+"/bin/dist", "dist")
 	version := shell(t, dist, "dpkg-deb --field clusterd_*_amd64.deb Version")

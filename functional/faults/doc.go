@@ -6,5 +6,5 @@
 // what each machine's systemd, journal and units say; it never asks clusterd.
 //
 // The package touches no machine: the tests in package functional do, and
-// `make faults` runs them for as long as one likes.
+// `make soak` runs them for as long as one likes.
 package faults

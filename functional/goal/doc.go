@@ -1,3 +1,3 @@
-// Package goal fails a benchmark that misses its threshold. A measurement
-// that is not a number, as from a division of zero by zero, misses every goal.
+// Package goal prints a benchmark's figure beside its goal. A missed goal is no failure, since
+// figures depend on the host. A figure that is not a finite number fails: nothing was measured.
 package goal

@@ -1,25 +1,46 @@
 package goal
 
 import (
+	"fmt"
 	"math"
+	"strings"
 	"testing"
 )
 
-type verdict struct{ failed bool }
+type recorder struct {
+	log    string
+	failed bool
+}
 
-func (*verdict) Helper()                 {}
-func (v *verdict) Errorf(string, ...any) { v.failed = true }
+func (*recorder) Helper()                           {}
+func (*recorder) Name() string                      { return "BenchmarkA" }
+func (r *recorder) Logf(format string, args ...any) { r.log += fmt.Sprintf(format, args...) }
+func (r *recorder) Errorf(string, ...any)           { r.failed = true }
 
-func TestAMissFails(t *testing.T) {
+func (r *recorder) verdict() string {
+	if r.failed {
+		return "failed"
+	}
+	verdict, _, _ := strings.Cut(strings.Join(Lines(r.log), ""), ":")
+	return verdict
+}
+
+func TestAMissIsReportedAndNoNumberFails(t *testing.T) {
 	for _, row := range []struct {
-		measured        float64
-		tooMuch, tooFew bool
-	}{{0.99, false, true}, {1, false, false}, {1.01, true, false}, {math.NaN(), true, true}, {math.Inf(1), true, true}} {
-		var most, least verdict
+		measured    float64
+		most, least string
+	}{
+		{0.99, "goal met", "goal MISSED"},
+		{1, "goal met", "goal met"},
+		{1.01, "goal MISSED", "goal met"},
+		{math.NaN(), "failed", "failed"},
+		{math.Inf(1), "failed", "failed"},
+	} {
+		var most, least recorder
 		AtMost(&most, "ratio", row.measured, 1)
 		AtLeast(&least, "ratio", row.measured, 1)
-		if most.failed != row.tooMuch || least.failed != row.tooFew {
-			t.Errorf("%+v: AtMost fails: %v, AtLeast fails: %v", row, most.failed, least.failed)
+		if most.verdict() != row.most || least.verdict() != row.least {
+			t.Errorf("%+v: AtMost says %q, AtLeast says %q", row, most.verdict(), least.verdict())
 		}
 	}
 }

@@ -7,5 +7,5 @@
 // recipe changes. The tests run each on a lab machine: by hand, as a unit with
 // docker run, and as a [Container] section. README.md says what the results were.
 //
-// make test-all runs the quick ones, make test-images all.
+// make test-all runs them.
 package images

@@ -19,10 +19,7 @@ import (
 	"github.com/clusterd/clusterd/functional/needs"
 )
 
-var (
-	all  = flag.Bool("all", false, "run all images, not only the quick ones")
-	keep = flag.Bool("keep", false, "leave the machine up when a test fails")
-)
+var keep = flag.Bool("keep", false, "leave the machine up when a test fails")
 
 const (
 	labName = "f-images"
@@ -39,9 +36,14 @@ const (
 
 var bin = cmp.Or(os.Getenv("CLUSTERD_BIN"), "../../bin")
 
-// TestImages runs each image in three ways. It must answer, log, keep its data
+// Each test takes a third of the images, so that a shard has the time to build them.
+func TestImages1(t *testing.T) { runImages(t, 0) }
+func TestImages2(t *testing.T) { runImages(t, 1) }
+func TestImages3(t *testing.T) { runImages(t, 2) }
+
+// runImages runs each image in three ways. It must answer, log, keep its data
 // over a restart, and stop by its own signal in time and in good order.
-func TestImages(t *testing.T) {
+func runImages(t *testing.T, third int) {
 	needs.Lab(t, bin)
 	needs.Program(t, "debootstrap", "debootstrap")
 	needs.Program(t, "musl-gcc", "musl-tools")
@@ -49,7 +51,7 @@ func TestImages(t *testing.T) {
 	cache := DefaultCache()
 	turns := make(chan struct{}, 2) // they share one machine, and have to stop in time
 	for i, s := range standIns {
-		if !s.quick && !*all {
+		if i%3 != third {
 			continue
 		}
 		t.Run(s.Name+s.variant, func(t *testing.T) {

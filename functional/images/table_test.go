@@ -12,7 +12,6 @@ import (
 type standIn struct {
 	Recipe
 	variant string // added to its name, of one more row for an image
-	quick   bool   // make test-all runs it, too
 	files   string // script that makes what the machine must have, below /srv/$name
 	flags   string // docker run's
 	command string // what follows the image
@@ -93,7 +92,6 @@ var standIns = []standIn{
 				ln -sf /dev/stderr /var/log/nginx/error.log`,
 			Config: v1.Config{Cmd: []string{"nginx", "-g", "daemon off;"}, ExposedPorts: set("80/tcp"), StopSignal: "SIGQUIT"},
 		},
-		quick: true,
 		flags: "-p 127.0.0.1:$port:80",
 		ask:   page, answer: "Welcome to nginx", says: `"GET / HTTP/1.1" 200`, bye: "(SIGQUIT) received",
 	},
@@ -169,14 +167,13 @@ END
 	},
 	{
 		Recipe: postgres,
-		quick:  true,
 		flags:  "--shm-size=128m -e POSTGRES_PASSWORD=secret -v $name:/var/lib/postgresql/data",
 		ask:    "nsrun exec $name psql -U postgres -tc 'select 6*7'", answer: "42",
 		says: "database system is ready to accept connections", bye: "received fast shutdown request",
 		keep: `nsrun exec $name psql -U postgres -c "create table words as select 'kept' as word"`, kept: "nsrun exec $name psql -U postgres -tc 'select word from words'",
 	}, {
 		Recipe: postgres, variant: "-overlay", // its data is where ids can't be mapped: /opt of a lab's machine
-		quick: true, files: "mkdir -p /opt/$name",
+		files: "mkdir -p /opt/$name",
 		flags: "--shm-size=128m -v /opt/$name:/var/lib/postgresql/data",
 		ask:   "nsrun exec $name psql -U postgres -tc 'select 6*7'", answer: "42",
 		says: "database system is ready to accept connections", bye: "received fast shutdown request",
@@ -289,7 +286,6 @@ END
 				Entrypoint: []string{"tini", "--"}, Cmd: []string{"python3", "-m", "http.server", "8000"}, ExposedPorts: set("8000/tcp"),
 			},
 		},
-		quick: true,
 		flags: "-p 127.0.0.1:$port:8000",
 		ask:   page, answer: "python answers", says: `"GET / HTTP/1.1" 200`, exit: 143,
 	},
@@ -332,7 +328,6 @@ END
 				} >/etc/supervisor/supervisord.conf`,
 			Config: v1.Config{Cmd: []string{"supervisord", "-c", "/etc/supervisor/supervisord.conf"}, ExposedPorts: set("80/tcp")},
 		},
-		quick: true,
 		flags: "-p 127.0.0.1:$port:80",
 		ask:   page, answer: "Welcome to nginx", says: "Ready to accept connections", bye: "Received SIGTERM scheduling shutdown",
 	},
@@ -343,8 +338,7 @@ END
 				echo '@reboot root { echo the job ran | tee /ran; } >/proc/1/fd/1 2>/proc/1/fd/2' >/etc/cron.d/job`,
 			Config: v1.Config{Cmd: []string{"cron", "-f"}},
 		},
-		quick: true,
-		ask:   "nsrun exec $name cat /ran", answer: "the job ran", says: "the job ran", exit: deaf,
+		ask: "nsrun exec $name cat /ran", answer: "the job ran", says: "the job ran", exit: deaf,
 	},
 	{
 		Recipe: Recipe{
@@ -390,7 +384,6 @@ END
 	},
 	{
 		Recipe: capable("pihole", "cap_net_raw", `socket(my $raw, PF_INET, SOCK_RAW, 1) or die "open a raw socket: $!\n";`),
-		quick:  true,
 		flags:  "--cap-add=NET_RAW -p 127.0.0.1:$port:8200",
 		ask:    "busybox nc -w 5 127.0.0.1 $port </dev/null", answer: "pihole answers", says: "pihole started", bye: "pihole ends",
 	},

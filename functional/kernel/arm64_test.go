@@ -1,3 +1,4 @@
+//test:inside TestKernelOfARM64
 package kernel
 
 import (
@@ -5,7 +6,7 @@ import (
 	"testing"
 )
 
-// TestPackageOnARM64 is the only test in the guest of make test-arm64.
+// TestPackageOnARM64 is the only test in the guest of TestKernelOfARM64.
 func TestPackageOnARM64(t *testing.T) {
 	showJournalOnFailure(t)
 	saveImage(t)

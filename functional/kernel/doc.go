@@ -8,7 +8,7 @@
 //
 // The tests load and block kernel modules, so they run nowhere else:
 //
-//	make test-kernel
+//	make test-all TESTS=TestKernelOf
 //
-// make test-arm64 installs the arm64 package in a smaller guest, which arm64.sh makes.
+// TestKernelOfARM64 installs the arm64 package in a smaller guest, which arm64.sh makes.
 package kernel

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# guest.sh runs the tests of this directory on Debian's kernel, for the Makefile:
+# guest.sh runs the tests of this directory on Debian's kernel, for package guests:
 #
 #   make RELEASE DIR   make the kernel, initrd and disk of a Debian release in DIR
 #   test DIR           boot them with the programs of bin/, and run the tests that match $TESTS
@@ -116,13 +116,13 @@ test_guest() {
   fi
   case $code in
   0) ;;
-  124 | 137) fail "the guest still ran after $minutes minutes; see $dir.console, or allow more time: MINUTES=$((minutes * 2))" ;;
+  124 | 137) fail "the guest still ran after $minutes minutes; see $dir.console, or allow more time: ARGS=-minutes=$((minutes * 2))" ;;
   *) fail "qemu ended with exit code $code" ;;
   esac
   grep -q '^exit code ' "$work/output" || fail "the guest stopped before the tests ended; see $dir.console"
   [ "$(tail -n 1 "$work/output")" = "exit code 0" ] || fail "tests failed in the guest"
   ! grep -q '^ *--- SKIP' "$work/output" || fail "tests were skipped in the guest"
-  [[ ${TESTS:-} == *Server* ]] || ! grep -q 'no tests to run' "$work/output" || fail "no test ran in the guest; check TESTS="
+  [[ ${TESTS:-} == *Server* ]] || ! grep -q 'no tests to run' "$work/output" || fail "no test ran in the guest; check -in-guest"
 }
 
 work=

@@ -15,7 +15,7 @@ import (
 	"github.com/clusterd/clusterd/functional/lab"
 )
 
-var guest = flag.Bool("guest", false, "this is the virtual machine of make test-kernel")
+var guest = flag.Bool("guest", false, "this is the virtual machine of guest.sh")
 
 // soon is how long anything may take, by the guest's clock.
 const soon = 2 * time.Minute
@@ -29,7 +29,7 @@ var machines *lab.Lab
 func TestMain(m *testing.M) {
 	flag.Parse()
 	if !*guest {
-		fmt.Println("these tests change the kernel, so they run only in a virtual machine: make test-kernel")
+		fmt.Println("these tests change the kernel, so they run only in a virtual machine: make test-all TESTS=TestKernelOf")
 		return
 	}
 	m.Run() // the lab ends with the guest

@@ -1,3 +1,4 @@
+//test:inside TestKernelOfDebian12 TestKernelOfDebian13
 package kernel
 
 import (

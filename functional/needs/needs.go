@@ -1,5 +1,6 @@
 // Package needs skips a test that this user or machine can't run, and names what is missing.
-// In make test-all and in CI, such a skip is a failure.
+// make test-all first installs the packages and makes the targets that the calls name in literals;
+// there and in CI, such a skip is a failure.
 package needs
 
 import (
@@ -61,7 +62,7 @@ func Lab(t testing.TB, bin string) {
 	Program(t, "restic", "restic")
 	runsAll := flag.Lookup("test.run").Value.String()+flag.Lookup("test.bench").Value.String() == ""
 	if runsAll && flag.Lookup("test.timeout").Value.String() == defaultTimeout.String() {
-		lacks(t, "more than go test's ten minutes: make test-functional, or give -run or -timeout")
+		lacks(t, "more than go test's ten minutes: make test-all, or give -run or -timeout")
 	}
 }
 

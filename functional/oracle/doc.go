@@ -8,7 +8,7 @@
 // Our own projects are in testdata/projects.txtar, with docker's reports beside them. After
 // changing a project or the probe, renew the reports, and review their diff:
 //
-//	make test-docker UPDATE=1
+//	make test-all TESTS=TestDockerReports ARGS=-record-docker
 //
 // [Foreign] prepares the file of a stranger, so that it runs nothing but probes.
 package oracle

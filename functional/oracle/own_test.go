@@ -85,7 +85,7 @@ func TestRecordedReportsShowEveryServiceAndStep(t *testing.T) {
 			version.Kind, version.Subject = "variable", "PROBE_VERSION"
 			got := h[Up][version] + h[Restart][version] + h[Update][version] + h[Down][version]
 			if got != `"1""1""2"` && !p.isAwaited(s.Name, types.ServiceConditionCompletedSuccessfully) {
-				t.Errorf("%s of %s has the versions %s; run make test-docker UPDATE=1", s.Name, p.Name, got)
+				t.Errorf("%s of %s has the versions %s; run make test-all TESTS=TestDockerReports ARGS=-record-docker", s.Name, p.Name, got)
 			}
 		}
 	}

@@ -116,6 +116,8 @@ func TestSpreadToManyMachines(t *testing.T) {
 }
 
 // BenchmarkSpread reports simulated time.
+//
+//test:benchtime 1x
 func BenchmarkSpread(b *testing.B) {
 	one, _ := simulate(b, 1, Spread.Sources)
 	all, _ := simulate(b, 1000, Spread.Sources)

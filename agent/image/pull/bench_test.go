@@ -189,6 +189,8 @@ func alone(dir, kind string, blob []byte, want image.Digest) error {
 // wait for the disk all lower it. Other figures tell where a ratio comes from:
 // cpu-ratio compares processor time, durable-ratio lets the work alone wait for the
 // disk, too, best-ratio takes each side's best round.
+//
+//test:benchtime 5x
 func BenchmarkPull(b *testing.B) {
 	layers := benchLayers(b)
 	root := b.TempDir() // of all kinds: see settleDisk

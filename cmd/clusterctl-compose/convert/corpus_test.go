@@ -1,5 +1,3 @@
-//go:build release
-
 package convert
 
 import (
@@ -21,7 +19,7 @@ import (
 )
 
 var (
-	corpusList   = flag.String("corpus", "", "a file that lists compose files beside it, as REPOSITORY/PATH")
+	corpusList   = flag.String("corpus", "../../../functional/testdata/corpus/list.txt", "a file that lists compose files beside it, as REPOSITORY/PATH")
 	corpusBefore = flag.String("before", "", "an older clusterctl-compose to compare with")
 )
 
@@ -35,9 +33,6 @@ func readText(t *testing.T, file string) string {
 
 // TestRoutesCorpus converts files offline. A route to the old proxy's own dashboard does not count.
 func TestRoutesCorpus(t *testing.T) {
-	if *corpusList == "" {
-		t.Skip("needs compose files: make routes-corpus CORPUS=LIST")
-	}
 	counts := map[string]int{}
 	for line := range strings.Lines(readText(t, *corpusList)) {
 		file, _, _ := strings.Cut(strings.TrimSpace(line), "\t")

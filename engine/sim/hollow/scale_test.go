@@ -1,3 +1,4 @@
+//test:benchtime 1x
 package hollow
 
 import (

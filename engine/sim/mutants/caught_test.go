@@ -29,6 +29,7 @@ const cheapMutant = "a deposed leader goes on writing"
 //
 //test:slow it compiles the simulation again for each mutant
 //test:norace the mutants run in programs of their own
+//test:campaign it takes the mutants in the order of the seed
 func TestMutantsAreCaught(t *testing.T) {
 	began := time.Now()
 	tried := 0

@@ -34,6 +34,8 @@ func (c *cluster) populate(networks, machinesEach int) (members []member) {
 // BenchmarkChange measures from the commit of an instance's health until each machine of its
 // network has taken the view. The machines are hollow: they have records, and a follower without
 // a connection. MB/change is what connections would carry.
+//
+//test:benchtime 200x
 func BenchmarkChange(b *testing.B) {
 	for _, size := range []struct{ networks, machinesEach int }{{2000, 5}, {1, 1000}} {
 		b.Run(fmt.Sprintf("machines=%d/networks=%d", size.networks*size.machinesEach, size.networks), func(b *testing.B) {

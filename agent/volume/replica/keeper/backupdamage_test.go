@@ -1,5 +1,3 @@
-//go:build release
-
 package keeper
 
 import (
@@ -20,6 +18,7 @@ import (
 	"github.com/clusterd/clusterd/registry/calls/volumeop"
 )
 
+//test:slow it runs the real restic
 func TestRepositoryThatIsDamagedFailsBackupsUntilItIsRepaired(t *testing.T) {
 	needs.Program(t, "restic", "restic")
 	dir := t.TempDir()

@@ -1,5 +1,3 @@
-//go:build release
-
 package keeper
 
 import (
@@ -15,6 +13,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 )
 
+//test:slow it runs the real restic
 func TestRepositoryTakesNothingFromAFormerHolderOrADrill(t *testing.T) {
 	needs.Program(t, "restic", "restic")
 	repo, err := restic.Parse([]byte("RESTIC_PASSWORD=horse\nRESTIC_REPOSITORY=" + t.TempDir()))

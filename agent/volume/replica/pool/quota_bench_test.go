@@ -14,6 +14,8 @@ import (
 // BenchmarkQuotas compares pools with full and simple quotas to one without, in turns. A writer
 // overwrites random pages of 8 KiB, and syncs after every eighth. A round takes a snapshot every
 // two seconds, and deletes the one before.
+//
+//test:benchtime 1x
 func BenchmarkQuotas(b *testing.B) {
 	for _, history := range []int{2, 38} {
 		b.Run(fmt.Sprint("snapshots=", history), func(b *testing.B) {

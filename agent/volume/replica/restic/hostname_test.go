@@ -1,5 +1,3 @@
-//go:build release
-
 package restic
 
 import (
@@ -15,6 +13,8 @@ import (
 )
 
 // A running backup of a machine with this one's host name has a lock whose process is not found here.
+//
+//test:slow it runs the real restic
 func TestRepositoryIsNotPrunedUnderANamesake(t *testing.T) {
 	needs.Root(t)
 	r, dir := newRealRepository(t)

@@ -1,5 +1,3 @@
-//go:build release
-
 package restic
 
 import (
@@ -12,6 +10,7 @@ import (
 	"testing"
 )
 
+//test:slow it runs the real restic
 func TestRepositoryWithADamagedDirectoryFailsTheReadBack(t *testing.T) {
 	r, dir := newRealRepository(t)
 	r.Urgent = true

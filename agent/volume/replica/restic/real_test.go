@@ -1,5 +1,3 @@
-//go:build release
-
 package restic
 
 import (
@@ -31,6 +29,7 @@ func filesLike(pattern string) []string {
 	return names
 }
 
+//test:slow it runs the real restic
 func TestRepositoryWithTwoKeysIsRepaired(t *testing.T) {
 	r, dir := newRealRepository(t)
 	_, other := newRealRepository(t)
@@ -55,6 +54,8 @@ func TestRepositoryWithTwoKeysIsRepaired(t *testing.T) {
 }
 
 // The restore is stopped once it has read the index, and continued when its packs have been replaced.
+//
+//test:slow it runs the real restic
 func TestRepositoryIsPrunedDuringARestore(t *testing.T) {
 	r, _ := newRealRepository(t)
 	source, target, data := t.TempDir(), t.TempDir(), make([]byte, 2<<20)
@@ -84,6 +85,8 @@ func TestRepositoryIsPrunedDuringARestore(t *testing.T) {
 }
 
 // restic check has the same lock as a prune.
+//
+//test:slow it runs the real restic
 func TestRepositoryThatIsLockedIsWaitedFor(t *testing.T) {
 	r, dir := newRealRepository(t)
 	succeeds(t, r.execute(t.Context(), invocation{dir: "/", args: []string{"check"}, started: func(pid int) {

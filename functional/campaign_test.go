@@ -1,0 +1,24 @@
+package functional
+
+import (
+	"flag"
+	"time"
+)
+
+// The flags of all tests with the mark campaign. Without -for, each makes a few fixed faults.
+var (
+	seed        = flag.Uint64("seed", 1, "which random faults the campaigns make")
+	campaignFor = flag.Duration("for", 0, "after how long a campaign begins no further fault; it replaces the number of faults")
+)
+
+// beginCampaign returns a function that says whether another fault follows those that are made:
+// until -for is over, or without that flag until there are count of them.
+func beginCampaign(count int) (goesOn func(made int) bool) {
+	begun := time.Now()
+	return func(made int) bool {
+		if *campaignFor > 0 {
+			return made == 0 || time.Since(begun) < *campaignFor
+		}
+		return made < count
+	}
+}

@@ -1,0 +1,2 @@
+// Package guests boots the virtual machines in which the tests of package kernel run.
+package guests
