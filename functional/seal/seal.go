@@ -36,7 +36,9 @@ const deadEnd = "[Cluster]\nEndpoint=unix://" + nowhere + "/clusterd.sock\nCert=
 // Clients runs the tests, and returns their exit code. A clusterctl or fleetctl that inherits
 // their environment reaches only the lab or the endpoint that a test names.
 func Clients(m *testing.M) int {
-	flag.Parse()
+	if !flag.Parsed() { // a second time would undo what TestMain has set
+		flag.Parse()
+	}
 	kept := []string{"CLUSTERD_BIN", "CLUSTERD_IMAGES", "CLUSTERD_BENCH_"} // settings of the tests themselves
 	if flag.Lookup("test.bench").Value.String() != "" {
 		kept = append(kept, "CLUSTERD_LAB") // benchmarks derive the name of their own lab from it
