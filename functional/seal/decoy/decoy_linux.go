@@ -28,6 +28,13 @@ func Rerun(t *testing.T, pattern string) { RerunAs(t, 0, pattern) }
 // RerunAs is [Rerun] for the user with the ID uid.
 func RerunAs(t *testing.T, uid uint32, pattern string) {
 	needs.Root(t)
+	runtime.LockOSThread()
+	if unix.Gettid() == unix.Getpid() {
+		// The first thread can't end, and /proc/self would show its mounts to all later tests.
+		defer runtime.UnlockOSThread()
+		t.Run("on another thread", func(t *testing.T) { RerunAs(t, uid, pattern) })
+		return
+	}
 	program, err := os.ReadFile("/proc/self/exe")
 	must(t, err)
 	enterNamespace(t)
@@ -57,10 +64,9 @@ func RerunAs(t *testing.T, uid uint32, pattern string) {
 	}
 }
 
-// enterNamespace gives this goroutine an empty /run and /var/lib, and an /etc whose changes stay
+// enterNamespace gives this thread an empty /run and /var/lib, and an /etc whose changes stay
 // in memory. The thread stays locked, so that the namespace ends with the test.
 func enterNamespace(t *testing.T) {
-	runtime.LockOSThread()
 	must(t, unix.Unshare(unix.CLONE_NEWNS))
 	unix.Umask(0) // of this thread only
 	must(t, unix.Mount("", "/", "", unix.MS_PRIVATE|unix.MS_REC, ""))
