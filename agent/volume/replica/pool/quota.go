@@ -49,6 +49,17 @@ func readQuotas(f *os.File, kind uint32) (map[uint64]int64, error) {
 	return all, searchQuotas(f, kind, func(i item) { all[i.offset] = int64(i.uint64At(8)) })
 }
 
+// setLimit changes the limit of an open subvolume through the directory above it. Some kernels charge
+// the change to the subvolume through which it is made, and so refuse to lift a limit that is exceeded.
+func setLimit(subvolume *os.File, id uint64, bytes int64) error {
+	above, err := os.Open(subvolume.Name() + "/..")
+	if err != nil {
+		return err
+	}
+	defer above.Close()
+	return writeLimit(above, id, bytes)
+}
+
 func writeLimit(f *os.File, id uint64, bytes int64) error {
 	const limitReferenced = 1
 	limit := uint64(bytes)
@@ -75,7 +86,7 @@ func (p *Pool) Limit(subvolume string, bytes int64) (usedBytes int64, err error)
 	}
 	limits, err := readQuotas(f, quotaLimitItem)
 	if nothingToLift := bytes == Lifted && limits[id] == 0; err == nil && limits[id] != bytes && !nothingToLift {
-		err = writeLimit(f, id, bytes)
+		err = setLimit(f, id, bytes)
 	}
 	if err != nil {
 		return 0, err
@@ -165,7 +176,7 @@ func dropInheritedLimit(snapshot string) {
 	}
 	defer f.Close()
 	if limits, _ := readQuotas(f, quotaLimitItem); limits[id] != 0 {
-		_ = writeLimit(f, id, 0)
+		_ = setLimit(f, id, 0)
 	}
 }
 
@@ -178,7 +189,7 @@ func despiteLimit(f *os.File, id uint64, change func() error) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(writeLimit(f, id, Lifted), change(), writeLimit(f, id, limits[id]))
+	return errors.Join(setLimit(f, id, Lifted), change(), setLimit(f, id, limits[id]))
 }
 
 // Lifted is a limit that no subvolume reaches. Unlike 0, it leaves quotas on or off.
