@@ -21,6 +21,7 @@ put mac/go.mod 'module mac.test'; put mac/mac.go 'package mac'
 put LICENSE UNWANTED; put lib/unused/LICENSE UNWANTED; put lib/license.go 'package UNWANTED'
 `
 
+//test:slow it reads the licences of all modules
 func TestLicensesOfLinkedCode(t *testing.T) {
 	script, err := filepath.Abs("package/licenses.sh")
 	if err != nil {
