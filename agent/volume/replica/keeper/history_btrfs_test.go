@@ -125,6 +125,7 @@ func TestReplicatedSnapshotsShareTheirExtents(t *testing.T) {
 	}
 }
 
+//test:slow it waits for scrubs
 func TestChangedBytesInAPoolAreFoundAndRepaired(t *testing.T) {
 	s, holder, standby := newSite(t)
 	s.write(holder, "one")

@@ -143,6 +143,7 @@ func TestMoveDoesNotWaitForTheCheckOfALargeCopy(t *testing.T) {
 	})
 }
 
+//test:slow it waits for scrubs
 func TestPoolIsScrubbedOnceAWeekForAllDatasets(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.orders["other"] = &registry.Dataset{Volumes: []string{"other"}, Copies: 1, Term: &registry.Term{Epoch: 1, Count: 1}, Holder: "b"}
