@@ -12,6 +12,9 @@ import (
 	"github.com/clusterd/clusterd/functional/suite/plan"
 )
 
+// causeLines is how much of a failed or skipped benchmark's output the summary repeats.
+const causeLines = 8
+
 // bench runs each benchmark in a process of its own, and repeats the lines of all goals at the end.
 func (r *runner) bench() error {
 	jobs, rows, err := plan.Benchmarks(r.tests, r.rows)
@@ -29,8 +32,10 @@ func (r *runner) bench() error {
 		cmd.Args = append(cmd.Args, r.testFlags...)
 		var output strings.Builder
 		cmd.Stdout = io.MultiWriter(os.Stdout, &output)
-		if err := cmd.Run(); err != nil {
-			r.fail("%s %s: %v", j.Package, j.Name, err)
+		if err := cmd.Run(); err != nil || strings.Contains(output.String(), "--- SKIP") {
+			lines := strings.Split(strings.TrimSpace(output.String()), "\n")
+			last := lines[max(len(lines)-causeLines, 0):]
+			r.fail("%s %s:\n  %s", j.Package, j.Name, strings.Join(last, "\n  "))
 		}
 		for _, line := range goal.Lines(output.String()) {
 			r.summary += line + "\n"

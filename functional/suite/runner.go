@@ -141,7 +141,7 @@ func (r *runner) call(name string, c *plan.Command, how invocation) {
 	name = fmt.Sprintf("%s.%d.%s", name, r.calls, c.Mode)
 	events := filepath.Join(results, name+".json")
 	os.Remove(events) // an earlier run must not answer for this one
-	fmt.Printf("== %s: running %d tests\n", name, len(c.Jobs))
+	fmt.Printf("== %s: building and running %d tests\n", name, len(c.Jobs))
 	format := "standard-quiet"
 	if len(r.testFlags) > 0 { // they can ask for a story, a measurement or any number of faults
 		format = "standard-verbose"

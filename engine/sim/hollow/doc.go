@@ -6,5 +6,5 @@
 // process from the control machine, which is an etcd member on a real disk, the
 // gate and an engine.
 //
-// There is nothing here but benchmarks, which `make bench-scale` runs.
+// There is nothing here but benchmarks, which `make bench ROWS='Scale*'` runs.
 package hollow

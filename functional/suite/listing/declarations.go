@@ -94,21 +94,27 @@ func (s scope) declare(name *ast.Ident, doc *ast.CommentGroup, body ast.Node) *d
 	return d
 }
 
-func (s scope) resolve(selector *ast.SelectorExpr) symbol {
-	if left, isName := selector.X.(*ast.Ident); isName {
-		return symbol{s.imports[left.Name], selector.Sel.Name}
+// resolve returns zero for an expression that is no name.
+func (s scope) resolve(e ast.Expr) symbol {
+	switch e := e.(type) {
+	case *ast.Ident:
+		return symbol{s.dir, e.Name}
+	case *ast.SelectorExpr:
+		if left, isName := e.X.(*ast.Ident); isName {
+			return symbol{s.imports[left.Name], e.Sel.Name}
+		}
+		return symbol{name: e.Sel.Name}
 	}
-	return symbol{name: selector.Sel.Name}
+	return symbol{}
 }
 
 // noteNeed records the last argument of needs.Built and needs.Program, if that is a literal.
 func (s scope) noteNeed(d *declaration, call *ast.CallExpr) {
-	function, isSelector := call.Fun.(*ast.SelectorExpr)
-	if !isSelector || len(call.Args) == 0 {
+	if len(call.Args) == 0 {
 		return
 	}
 	asked := strings.Fields(stringOf(call.Args[len(call.Args)-1]))
-	switch s.resolve(function) {
+	switch s.resolve(call.Fun) {
 	case symbol{"functional/needs", "Built"}:
 		d.targets = append(d.targets, asked...)
 	case symbol{"functional/needs", "Program"}:

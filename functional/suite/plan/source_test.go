@@ -138,6 +138,9 @@ func TestRunnersAndTargetsExist(t *testing.T) {
 			if !slices.ContainsFunc(all, func(j Job) bool { return j.Name == runner }) {
 				t.Errorf("%s runs inside %s, which no shard has", test.Name, runner)
 			}
+			if runner == "TestUnitsAsSystemdHasThem" && !strings.HasPrefix(test.Name, "TestMachine") {
+				t.Errorf("%s leaves %s out; begin its name with TestMachine", runner, test.Name)
+			}
 		}
 	}
 	if out, err := bash("MAKEFLAGS= make --dry-run SHELL=true " + strings.Join(targets, " ") + " >/dev/null"); err != nil {
@@ -220,6 +223,16 @@ func TestCIRunsTheSimulationsOfAllMutants(t *testing.T) {
 	for _, found := range named {
 		if !slices.ContainsFunc(promises, func(j Job) bool { return j.Mode == Caught && j.Name == found[1] }) {
 			t.Errorf("%s catches mutants, but CI doesn't run it on every commit", found[1])
+		}
+	}
+}
+
+// Without the build, a lab test would judge the programs of an earlier source.
+func TestLabsGetFreshPrograms(t *testing.T) {
+	tests, _ := ourTests(t)
+	for _, j := range slices.Concat(Main(tests), Promises(tests)) {
+		if j.Mode == Lab && !slices.Contains(j.Targets, "build") {
+			t.Errorf("%s asks only for %v", j.Name, j.Targets)
 		}
 	}
 }

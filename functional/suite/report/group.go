@@ -104,12 +104,10 @@ func (g *Group) add(e event) {
 	}
 }
 
-// Require makes it a failure if the package passed without running the test.
+// Require makes it a failure if the test did not run.
 func (g *Group) Require(dir, test string) {
-	whole := g.byName[Name{Package: dir}]
-	isExplained := whole != nil && whole.verdict == "fail"
 	// go test only compiles an example that states no output.
-	if g.byName[Name{dir, test}] == nil && !isExplained && !strings.HasPrefix(test, "Example") {
+	if g.byName[Name{dir, test}] == nil && !strings.HasPrefix(test, "Example") {
 		g.missing = append(g.missing, Name{dir, test}.String())
 	}
 }
