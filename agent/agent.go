@@ -248,7 +248,7 @@ func (a *Agent) Run(ctx context.Context) error {
 			return
 		}
 		past := a.reporter.readPreviousBoot(ctx)
-		a.awaitChecks(ctx)
+		awaitChecks(ctx, a.ChecksListed)
 		admit := sync.OnceFunc(func() {
 			a.restorePreviousBoot(past)
 			a.verified = true

@@ -33,12 +33,12 @@ func (a *Agent) watchHealth(ctx context.Context) {
 
 // awaitChecks comes before the first reports. After a restart of clusterd, they would otherwise lack
 // the health of running containers, and an unhealthy unit would count as serving.
-func (a *Agent) awaitChecks(ctx context.Context) {
-	if a.ChecksListed == nil {
+func awaitChecks(ctx context.Context, listed <-chan struct{}) {
+	if listed == nil {
 		return
 	}
 	select {
-	case <-a.ChecksListed:
+	case <-listed:
 	case <-ctx.Done():
 	}
 }
