@@ -65,7 +65,7 @@ stop_jobs() {
 
 package_line='^[a-z][^ :]*$' # as go list and go build -v print them
 count_packages() { (cd "$logs" && cat "$@") | grep -c "$package_line" || true; }
-compiled() { step "Compiling: $(count_packages "$@") of at most $(count_packages modules) packages"; }
+compiled() { step "Compiling: $(count_packages "$@") of about $(count_packages modules) packages"; }
 downloaded() { step "Modules: $(grep -c '^go: downloading' "$logs/modules") so far"; }
 
 if [ "$(id -u)" != 0 ]; then
@@ -81,7 +81,7 @@ step "Modules: downloading those that are missing"
 start modules "$go" list -deps "$@"
 start image-builder "${compiler[@]}" "$go" build -v -ldflags '-s -w' -o bin/demo/ ./functional/demoshop/image
 finish modules downloaded
-step "Compiling: the first time, this takes about four minutes on two cores"
+step "Compiling: the first time, this takes four to five minutes on two cores"
 finish image-builder compiled image-builder
 step "Image: building the shop's from Debian's packages meanwhile, unless it is cached"
 start image bin/demo/image
