@@ -57,6 +57,9 @@ func (c *cluster) try(args ...string) result {
 	return c.tryIn("", args...)
 }
 
+// noSettings is a configuration for clusterctl that names no cluster.
+var noSettings, _ = filepath.Abs("testdata/clusterctl.conf") // go test runs in this directory
+
 // tryIn runs clusterctl in a directory of the host, where it may find files.
 func (c *cluster) tryIn(dir string, args ...string) result {
 	c.Helper()
@@ -68,7 +71,7 @@ func (c *cluster) tryIn(dir string, args ...string) result {
 	var out, errs bytes.Buffer
 	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, &out, &errs
 	cmd.Env = append(slices.Concat(os.Environ(), c.env), "CLUSTERD_LAB="+c.lab.Name())
-	cmd.Env = append(cmd.Env, "CLUSTERCTL_CONFIG="+os.DevNull) // released clients would add the host's file
+	cmd.Env = append(cmd.Env, "CLUSTERCTL_CONFIG="+noSettings) // released clients would add the host's file
 	switch {
 	case c.at != "":
 		cmd.Env = append(cmd.Env, "CLUSTERCTL_ENDPOINT=unix://"+c.lab.Socket(c.at))
