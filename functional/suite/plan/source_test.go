@@ -77,7 +77,7 @@ func grepTests(t *testing.T) map[string][]string {
 func TestShardsHoldEveryTest(t *testing.T) {
 	tests, times := ourTests(t)
 	inSource := grepTests(t)
-	for _, n := range []int{1, 24, shardsMax} {
+	for _, n := range []int{1, 30, shardsMax} {
 		runs := map[string][]Mode{}
 		for k, shard := range Shards(All(tests), n, times) {
 			if len(shard.Jobs) == 0 {

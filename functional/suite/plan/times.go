@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/clusterd/clusterd/functional/suite/listing"
 )
 
 // TimesFile has the measured times, from the top of the source.
@@ -66,6 +68,10 @@ func (t Times) cost(j Job) float64 {
 		return float64(guess)
 	}
 	switch {
+	case j.Has(listing.Heavy):
+		return measuredOr(900)
+	case j.Package == "functional/images":
+		return measuredOr(300)
 	case j.Mode == Seeds:
 		return measuredOr(30)
 	case !j.Mode.BootsMachines():

@@ -116,15 +116,19 @@ func (g *Group) Require(dir, test string) {
 // the sum of its turns, without the wait for them.
 func (g *Group) Times() map[Name]time.Duration {
 	turns := map[Name]time.Duration{}
+	longest := map[Name]time.Duration{} // a test's own time lacks its parallel subtests
 	for _, o := range g.inOrder {
-		if top, _, _ := strings.Cut(o.Test, "/"); !o.turn.IsZero() {
-			turns[Name{o.Package, top}] += o.took
+		test, _, _ := strings.Cut(o.Test, "/")
+		top := Name{o.Package, test}
+		longest[top] = max(longest[top], o.took)
+		if !o.turn.IsZero() {
+			turns[top] += o.took
 		}
 	}
 	times := map[Name]time.Duration{}
 	for _, o := range g.inOrder {
 		if o.verdict == "pass" && !strings.Contains(o.Test, "/") {
-			times[o.Name] = cmp.Or(turns[o.Name], o.took)
+			times[o.Name] = cmp.Or(turns[o.Name], longest[o.Name])
 		}
 	}
 	return times
