@@ -31,7 +31,7 @@ func pinned(machine string) string { return "[X-Cluster]\nUpdateSettle=1\nMachin
 
 const (
 	overlayNetwork = "[Network]\nDriver=overlay\n"
-	overlayWeb     = "HealthCmd=test ! -e /tmp/sick\nHealthInterval=1s\nHealthRetries=1\nNotify=healthy\n[X-Cluster]\nInstances=4\nMinAvailable=3\nUpdateSettle=1\n"
+	overlayWeb     = "HealthCmd=test ! -e /tmp/sick && netstat -ltn | grep -q :7000\nHealthStartPeriod=1m\nHealthInterval=1s\nHealthRetries=1\nNotify=healthy\n[X-Cluster]\nInstances=4\nMinAvailable=3\nUpdateSettle=1\n"
 )
 
 // TestOverlayNetwork has nothing configured but what an installation has. A capture of all
@@ -274,8 +274,9 @@ func (o overlay) failsNoCall(name string, do func()) {
 
 // updateFailsNoCall updates web servers that exit at once when they are told to stop.
 func (o overlay) updateFailsNoCall() {
+	const listensLate = "sh -c 'sleep 1; exec /caller serve %N'" // as any server can on a busy machine
 	address, before := o.resolve("web"), o.identities(o.active("web@*"))
-	if err := os.WriteFile(filepath.Join(o.dir, "web@.container"), []byte(member("shop.network", "/caller serve %N", "Environment=VERSION=2\n"+overlayWeb)), 0o644); err != nil {
+	if err := os.WriteFile(filepath.Join(o.dir, "web@.container"), []byte(member("shop.network", listensLate, "Environment=VERSION=2\n"+overlayWeb)), 0o644); err != nil {
 		o.Fatal(err)
 	}
 	o.failsNoCall("web", func() { o.ctl("apply", "--yes", "--set", "overlay", o.dir) })
