@@ -65,7 +65,7 @@ func (h *Hook) linkedVolumes() map[string][]string {
 	return linked
 }
 
-// askService gives the service no order, so that it only reports what is in the pool.
+// askService has the service report what is in the pool, and leaves its orders as they are.
 func (h *Hook) askService(ctx context.Context) (reports replica.Reports, err error) {
 	ctx, cancel := context.WithTimeout(ctx, hook.AnswerMax)
 	defer cancel()
@@ -75,6 +75,7 @@ func (h *Hook) askService(ctx context.Context) (reports replica.Reports, err err
 	}
 	context.AfterFunc(ctx, func() { conn.Close() })
 	orders, _ := h.currentOrders()
+	orders.Unread = true
 	if err := json.NewEncoder(conn).Encode(orders); err != nil {
 		return nil, err
 	}

@@ -28,7 +28,11 @@ func TestCopiesAreReportedBeforeTheMachineCounts(t *testing.T) {
 				asked++
 				conn, service := net.Pipe()
 				go func() {
-					if json.NewDecoder(service).Decode(new(replica.Orders)) == nil && answers {
+					var orders replica.Orders
+					if err := json.NewDecoder(service).Decode(&orders); err != nil || !orders.Unread {
+						t.Errorf("the question withdraws the service's orders: %+v, %v", orders, err)
+					}
+					if answers {
 						_ = json.NewEncoder(service).Encode(replica.Reports{"db": {Record: report}})
 					}
 				}()

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/clusterd/clusterd/agent/volume/replica"
 	"github.com/clusterd/clusterd/registry"
 )
 
@@ -52,6 +53,41 @@ func TestHolderNeedsAllItsGrantors(t *testing.T) {
 		r.tell(func(o *registry.Dataset) { o.Grant.Grantors = []string{"b"} })
 		r.until("b's promise is enough", r.mayRun)
 	})
+}
+
+// askForReports does what clusterd does after a restore, before it has read its orders.
+func (m *rigMachine) askForReports() {
+	defer m.enter()()
+	m.keeper.take(m.ctx, replica.Orders{Machine: m.ID, Unread: true})
+}
+
+func TestUnreadOrdersEndNoGrant(t *testing.T) {
+	for name, happens := range map[string]func(*rig){
+		"on the holder": func(r *rig) { r.a.askForReports() },
+		"on a standby":  func(r *rig) { r.b.askForReports() },
+		"on a holder whose service has restarted": func(r *rig) {
+			r.a.Crash()
+			r.a.launch()
+			r.a.askForReports()
+			r.pass(100 * time.Millisecond)
+			if !r.mayRun() || !r.a.report("data").HasData() {
+				r.Errorf("lease: %v, report: %v", r.mayRun(), r.a.report("data"))
+			}
+			r.a.tell()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withGrant(t, func(r *rig) {
+				happens(r)
+				for range 300 {
+					r.pass(100 * time.Millisecond)
+					if !r.mayRun() {
+						r.Fatal("the unit has lost its lease")
+					}
+				}
+			})
+		})
+	}
 }
 
 func TestStandbyIsFreeOnlyAfterTheHoldersDeadline(t *testing.T) {

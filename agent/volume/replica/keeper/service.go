@@ -114,6 +114,8 @@ type keeper struct {
 	leases     fence.Leases
 	secrets    string
 
+	heartbeats sync.Once // without orders for the datasets, they would end all grants
+
 	checking  chan struct{} // full while a backup is checked
 	measuring chan struct{} // full while sizes are measured for a caller
 
@@ -194,7 +196,6 @@ func (k *keeper) take(ctx context.Context, orders replica.Orders) {
 		k.mu.Unlock()
 		k.workers.Go(func() { k.maintain(ctx) })
 		k.workers.Go(func() { k.tendRoom(ctx) })
-		defer k.workers.Go(func() { k.sendHeartbeats(ctx) }) // with the orders, or it would end all grants
 	}
 	found, _ := os.ReadDir(k.store.PoolDir()) // the pool's trouble is reported
 	k.mu.Lock()
@@ -204,6 +205,13 @@ func (k *keeper) take(ctx context.Context, orders replica.Orders) {
 		if _, err := os.Stat(k.store.Path("pool", e.Name(), stateFile)); err == nil {
 			k.ensure(ctx, e.Name())
 		}
+	}
+	defer hook.Signal(k.changed)
+	if orders.Unread {
+		for _, d := range k.datasets {
+			hook.Signal(d.wake) // a new one has no report yet
+		}
+		return
 	}
 	for name := range orders.Datasets {
 		k.ensure(ctx, name)
@@ -218,8 +226,8 @@ func (k *keeper) take(ctx context.Context, orders replica.Orders) {
 		d.next.Store(&next)
 		hook.Signal(d.wake)
 	}
+	k.heartbeats.Do(func() { k.workers.Go(func() { k.sendHeartbeats(ctx) }) })
 	hook.Signal(k.ordered)
-	hook.Signal(k.changed)
 }
 
 // ensure starts a dataset's worker. The lock is held.
