@@ -2,6 +2,8 @@ package installer
 
 import (
 	"context"
+	"os"
+	"path/filepath"
 	"sync/atomic"
 	"time"
 
@@ -29,13 +31,40 @@ func (h *health) setNeeded(needed bool) {
 	hook.Signal(h.wake)
 }
 
+// downFile exists while the proxy is down. Without it, a restart of clusterd would invite the
+// address back until the misses are counted again.
+func (i *Installer) downFile() string { return filepath.Join(i.RunDir, "proxy-down") }
+
+func (i *Installer) recallHealth() {
+	_, err := os.Stat(i.downFile())
+	i.health.down.Store(err == nil)
+	i.health.needed.Store(err == nil) // until the registry is read
+}
+
+func (i *Installer) setDown(down bool) {
+	i.health.down.Store(down)
+	var err error
+	if down {
+		err = os.WriteFile(i.downFile(), nil, 0o600)
+	} else {
+		err = os.RemoveAll(i.downFile())
+	}
+	if err != nil {
+		i.Log.Warn("state of the proxy not saved for a restart of clusterd", "error", err)
+	}
+}
+
 // ProxyDown says that the floating addresses of the ingress should be on another machine.
 func (i *Installer) ProxyDown() bool { return i.health.down.Load() }
 
 // WatchProxy calls changed whenever [Installer.ProxyDown] has changed, until ctx ends. It asks the
 // proxy only on the machines of an ingress with a floating address.
 func (i *Installer) WatchProxy(ctx context.Context, ask func(context.Context) error, changed func()) {
-	for misses := 0; ctx.Err() == nil; {
+	misses := 0
+	if i.ProxyDown() {
+		misses = missesMax
+	}
+	for ctx.Err() == nil {
 		var err error
 		needed, next := i.health.needed.Load(), time.Now().Add(askEach)
 		if needed {
@@ -51,7 +80,7 @@ func (i *Installer) WatchProxy(ctx context.Context, ask func(context.Context) er
 			if down {
 				i.Log.Warn("the proxy does not answer; the address of the ingress avoids this machine", "error", err)
 			}
-			i.health.down.Store(down)
+			i.setDown(down)
 			changed()
 		}
 		if needed {

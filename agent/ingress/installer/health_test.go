@@ -12,7 +12,7 @@ import (
 
 func TestOnlyALastingSilenceOfTheProxyCounts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		i := New(Config{File: filepath.Join(t.TempDir(), "none"), Log: slog.New(slog.DiscardHandler)})
+		i := New(Config{File: filepath.Join(t.TempDir(), "none"), RunDir: t.TempDir(), Log: slog.New(slog.DiscardHandler)})
 		var hangs, reported atomic.Bool
 		go i.WatchProxy(t.Context(), func(ctx context.Context) error {
 			if hangs.Load() {
@@ -41,6 +41,30 @@ func TestOnlyALastingSilenceOfTheProxyCounts(t *testing.T) {
 			if reported.Load() != step.down {
 				t.Errorf("%s: down is %v", step.name, !step.down)
 			}
+		}
+	})
+}
+
+func TestSilentProxyStaysDownAcrossARestartOfClusterd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		config := Config{File: filepath.Join(t.TempDir(), "none"), RunDir: t.TempDir(), Log: slog.New(slog.DiscardHandler)}
+		watch := func(i *Installer, answer error) (changes int) {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			i.WatchProxy(ctx, func(context.Context) error { return answer }, func() { changes++ })
+			return changes
+		}
+		first := New(config)
+		first.health.setNeeded(true)
+		watch(first, context.DeadlineExceeded)
+
+		second := New(config) // it has not read the registry
+		if changes := watch(second, context.DeadlineExceeded); changes != 0 || !second.ProxyDown() {
+			t.Errorf("down is %v after %d changes", second.ProxyDown(), changes)
+		}
+		watch(New(config), nil)
+		if New(config).ProxyDown() {
+			t.Error("the proxy is down after an answer and another restart")
 		}
 	})
 }

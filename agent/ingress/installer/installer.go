@@ -32,6 +32,7 @@ type Config struct {
 	Machine registry.MachineID
 	Worker  bool
 	File    string                                           // exists while the machine has the proxy, and outlasts a reboot
+	RunDir  string                                           // outlasts a restart of clusterd, but no reboot
 	State   string                                           // the proxy's state directory
 	Install func() error                                     // starts the proxy's units; it may be called again
 	Remove  func() error                                     // stops and removes them, with the proxy's state
@@ -69,6 +70,7 @@ type Installer struct {
 // New returns an Installer over what an earlier one left in File.
 func New(c Config) *Installer {
 	i := &Installer{Config: c, wake: make(chan struct{}, 1), health: health{wake: make(chan struct{}, 1)}}
+	i.recallHealth()
 	data, err := os.ReadFile(c.File)
 	i.present = !errors.Is(err, fs.ErrNotExist)
 	if i.present && json.Unmarshal(data, &i.saved) != nil {

@@ -84,6 +84,8 @@ type assigner struct {
 	runDir  string
 	log     *slog.Logger
 
+	recalled []netip.Addr // their failures are from an earlier clusterd
+
 	mu     sync.Mutex
 	claims map[netip.Addr]claim
 	stops  map[netip.Addr]func()                        // each ends the one goroutine of an address, and waits
@@ -101,7 +103,12 @@ func (a *assigner) serve(ctx context.Context) {
 		return func() { cancel(); running.Wait() }
 	}
 	for ip := range a.claims {
-		a.restart(ip)
+		a.begin(ip)
+	}
+	for _, ip := range a.recalled {
+		if a.stops[ip] == nil {
+			a.restart(ip)
+		}
 	}
 	a.mu.Unlock()
 	<-ctx.Done()
@@ -139,16 +146,22 @@ func (a *assigner) restart(ip netip.Addr) {
 	if stop := a.stops[ip]; stop != nil {
 		stop()
 	}
-	c, claimed := a.claims[ip]
+	_, claimed := a.claims[ip]
 	if !claimed {
 		_ = os.Remove(a.successFile(ip)) // there may have been no success
+	}
+	if a.start == nil { // an adopted claim keeps its recalled failure
+		return
 	}
 	if claimed || !a.results.get(ip).Avoid {
 		a.report(ip, provider.Result{})
 	}
-	if a.start == nil {
-		return
-	}
+	a.begin(ip)
+}
+
+// begin starts the goroutine of an address. It needs mu.
+func (a *assigner) begin(ip netip.Addr) {
+	c, claimed := a.claims[ip]
 	a.stops[ip] = a.start(func(ctx context.Context) {
 		if claimed {
 			a.keepAssigned(ctx, c)
@@ -165,6 +178,9 @@ func (a *assigner) successFile(ip netip.Addr) string {
 }
 
 func (a *assigner) report(ip netip.Addr, r provider.Result) {
+	if r.Failure != "" || a.results.get(ip).Failure != "" {
+		a.saveFailure(ip, r)
+	}
 	if a.results.set(ip, r) {
 		a.changed()
 	}
@@ -174,7 +190,8 @@ func (a *assigner) keepAssigned(ctx context.Context, c claim) {
 	ip := c.address.Addr()
 	_, err := os.Stat(a.successFile(ip))
 	delivered := err == nil
-	var failingSince, lastRun time.Time
+	lastRun := time.Now() // a recalled failure counts from here
+	var failingSince time.Time
 	var look, repeat, pause time.Duration
 	for backoff.Sleep(ctx, pause) {
 		if !a.isOurs(ctx, c) {

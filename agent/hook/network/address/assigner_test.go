@@ -46,12 +46,12 @@ func (m *rented) Range(ctx context.Context, keys registry.Range) (registry.Snaps
 	return m.Store.Range(ctx, keys)
 }
 
-func (m *rented) startClusterd() {
+func (m *rented) startClusterd(units ...hook.Unit) {
 	env := hook.Env{Store: m, Machine: "m1", Epoch: m.epoch.Load, RunDir: m.dir, Log: slog.New(slog.DiscardHandler)}
 	m.results = &Results{}
 	m.hook = onMachine(m.t, &m.held).WithCommands(env, m.results, func() {})
 	m.hook.assigner.run = m.run
-	m.hook.Adopt(slices.Values([]hook.Unit{unitWith(m.t, withCommand)}))
+	m.hook.Adopt(slices.Values(units))
 	ctx, cancel := context.WithCancel(m.t.Context())
 	var running sync.WaitGroup
 	running.Go(func() { m.hook.Run(ctx) })
@@ -89,6 +89,8 @@ func (m *rented) do(step string) error {
 		defer m.mu.Unlock()
 		m.command = step
 	case "start":
+		m.startClusterd(unitWith(m.t, withCommand))
+	case "start-empty":
 		m.startClusterd()
 	case "stop":
 		m.stop()
@@ -154,6 +156,11 @@ func TestTheProviderIsTold(t *testing.T) {
 		{"a success of an earlier stay doesn't count", "start 1s released gone fails written held 1m", avoided},
 		{"the address doesn't come straight back", "fails start 11s released gone 119s", avoided},
 		{"but it may later", "fails start 11s released gone 121s", "running 0, []"},
+		{"a restart of clusterd doesn't bring it back", "fails start 11s released gone 1m stop start-empty 1s", avoided},
+		{"nor keep it away", "fails start 11s released gone stop start-empty 121s", "running 0, []"},
+		{"a restart hides no failure", "start 1s fails 1h stop cut start 1s", kept},
+		{"and revives none that has ended", "fails start 11s works 3s stop cut start 1s", "running 0, []"},
+		{"nor one from long ago", "fails start 11s stop 1h cut start 1s", "running 0, []"},
 		{"the failure of a stopped unit expires, too", "fails start 11s released 123s", "running 0, []"},
 		{"a corrected command runs at once", "fails start 1h works edited 1ms", told},
 		{"an unchanged one is not disturbed", "hangs start 1s written 1s", "runs [0], running 1, []"},

@@ -23,6 +23,7 @@ import (
 func (h *Hook) WithCommands(env hook.Env, results *Results, changed func()) *Hook {
 	a := &h.assigner
 	a.results, a.changed, a.runDir, a.log = results, changed, env.RunDir, env.Log
+	a.recallFailures()
 	a.run = func(ctx context.Context, c claim) error { return runCommand(ctx, c, env.RunDir) }
 	a.isOurs = func(ctx context.Context, c claim) bool {
 		held, _ := h.holds(c.address.Addr()) // it is asked again

@@ -31,7 +31,7 @@ import (
 func (d *daemon) newInstaller() *installer.Installer {
 	return installer.New(installer.Config{
 		Cluster: d.id.Cluster, Machine: d.id.Machine, Worker: d.id.IsWorker(), File: filepath.Join(d.DataDir, ingress.SelectedFile), Log: d.log,
-		State: ingress.StateDir, Install: d.installProxy, Remove: service.Ingress().Remove,
+		RunDir: d.RunDir, State: ingress.StateDir, Install: d.installProxy, Remove: service.Ingress().Remove,
 		Restore: func(ctx context.Context, saved calls.SavedChange) error {
 			_, err := identity.CallControl(ctx, d.certificates, callOf(calls.RestoreCall), saved)
 			return err
