@@ -148,6 +148,10 @@ func (r *reader) makeCluster() {
 	r.do(steps[:cut])
 	for _, m := range []string{"m1", "m2", "m3"} {
 		said := r.journal(m, "clusterd")
+		if strings.Contains(said, `step="remove copy-`) {
+			// The second machine kept a copy of the registry until the third joined. That learner was removed.
+			said = strings.ReplaceAll(said, "etcd: rejected stream from remote peer because it was removed", "")
+		}
 		if !strings.Contains(said, "machine registered") || strings.Contains(said, "was removed") || strings.Contains(said, "no quorum") || strings.Contains(said, "majority") {
 			r.Errorf("want %s registered, and no word of a removal or a lost quorum:\n%s", m, said)
 		}
