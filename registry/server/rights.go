@@ -198,14 +198,23 @@ func (s *Server) followOperators(ctx context.Context, c *binding) {
 	}
 }
 
+// errViewLags says that a revocation was missing only from this machine's copy of the registry.
+var errViewLags = errors.New("the registry has the revocation")
+
 // restoreRevocations writes revocations that the registry has lost. It returns whether the registry now
 // has all of them.
 func (s *Server) restoreRevocations(ctx context.Context, c *binding, view registry.View) bool {
 	for name, until := range s.lostRevocations(view) {
 		_, err := c.writer.Update(ctx, func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
+			if !lacksRevocation(p.View, name, until) {
+				return nil, nil, errViewLags
+			}
 			_, guards, ops, err := operators.PlanRevocation(p.View, name, "", "known to a machine from before the registry was restored", until)
 			return guards, ops, err
 		})
+		if errors.Is(err, errViewLags) {
+			continue
+		}
 		if err != nil {
 			s.Log.Warn("a revocation that the registry has lost is not written there yet", "operator", name, "error", err)
 			return false
@@ -221,12 +230,16 @@ func (s *Server) lostRevocations(view registry.View) pki.Revoked {
 	defer s.rights.mu.Unlock()
 	lost := pki.Revoked{}
 	for name, until := range s.rights.revoked {
-		record, _, err := operators.Record(view, name)
-		if err == nil && record.GetRevokedUnixMs() < until.UnixMilli() {
+		if lacksRevocation(view, name, until) {
 			lost[name] = until
 		}
 	}
 	return lost
+}
+
+func lacksRevocation(view registry.View, name string, until time.Time) bool {
+	record, _, err := operators.Record(view, name)
+	return err == nil && record.GetRevokedUnixMs() < until.UnixMilli()
 }
 
 // noteFirstUse lists a certificate that was made while the registry didn't answer.

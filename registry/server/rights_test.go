@@ -180,6 +180,22 @@ func TestRevocationsOutliveTheRegistry(t *testing.T) {
 	}
 }
 
+// The machine that revokes knows of it before its copy of the registry does.
+func TestLaggingCopyRewritesNoRevocation(t *testing.T) {
+	r := newRig(t)
+	before := r.copy.View()
+	_, err := r.client.RevokeOperator(api.WithReason(r.ctx, "laptop stolen"), "vera")
+	must(t, err)
+	if !r.server.restoreRevocations(r.ctx, r.server.control.Load(), before) {
+		t.Error("the revocation counts as lost")
+	}
+	all, err := r.client.Operators(r.ctx)
+	must(t, err)
+	if len(all.Operators) != 1 || all.Operators[0].RevokedWhy != "laptop stolen" {
+		t.Errorf("the list is %+v", all.Operators)
+	}
+}
+
 // safeText is what several goroutines write.
 type safeText struct {
 	mu sync.Mutex
