@@ -56,6 +56,8 @@ type Config struct {
 	CheckOf func(container string) Health
 	// Version asks the service manager for its version, a fact of Machine; nil leaves it.
 	Version func(ctx context.Context) (string, error)
+	// LastFinished says when a job last succeeded here; nil: one whose start got no answer runs again.
+	LastFinished func(context.Context, unit.Name) (time.Time, error)
 	// Fence ends units with Fencing=lease when the cluster can't be reached; nil: this
 	// machine can't have such units.
 	Fence *fence.Switch

@@ -146,6 +146,15 @@ func (x *executor) start(ctx context.Context, t *task, s Action, e entry) error 
 			return err
 		}
 	}
+	if s.Verb == Start {
+		if x.hasRunUnanswered(ctx, e, s.Desired) {
+			x.begun(e, s.Desired)
+			return nil
+		}
+		if err := x.noteAsked(t.unit, e, s.Desired); err != nil {
+			return err
+		}
+	}
 	r := Request{Action: s, Begun: func() { x.begun(e, s.Desired) }}
 	if s.Verb == Restart {
 		x.withdrawFirst(ctx, &t.withdrawal, &r)
@@ -215,6 +224,7 @@ func (x *executor) notBegun(u unit.Name) {
 // no clusterd runs is not run twice.
 func (x *executor) begun(e entry, d Desired) {
 	e.File, e.Begun, e.Secrets, e.Again, e.Cut = d.File, d.Generation, d.Secrets, "", false
+	e.Asked = nil
 	if err := x.ledger.put(e); err != nil {
 		x.Log.Warn("start not saved for a restart of clusterd", "unit", e.Unit, "error", err)
 	}
@@ -222,7 +232,7 @@ func (x *executor) begun(e entry, d Desired) {
 
 // done records that a generation is carried out, or why that failed.
 func (x *executor) done(e entry, d Desired, reason string) error {
-	e.Secrets, e.Outlived = d.Secrets, false
+	e.Secrets, e.Outlived, e.Asked = d.Secrets, false, nil
 	e.File, e.Done, e.Restarted, e.Reason, e.Failed = d.File, d.Generation, d.Restart, reason, time.Time{}
 	e.Begun = min(e.Begun, e.Done) // it is past that only when the registry was restored
 	if reason != "" {

@@ -28,6 +28,13 @@ type fakeManager struct {
 	watched map[unit.Name]bool
 	gone    bool          // does not answer
 	lag     time.Duration // of Observe; Watch has a third of it. Set it before the agent starts
+
+	finished   time.Time // what the journal says of any unit
+	journalErr error
+}
+
+func (f *fakeManager) lastFinished(context.Context, unit.Name) (time.Time, error) {
+	return f.finished, f.journalErr
 }
 
 type fakeUnit struct {

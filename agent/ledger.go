@@ -40,6 +40,8 @@ type entry struct {
 	Again    string            `json:"again,omitempty"` // why it is to be started again; set until that is begun
 	// Origin says which unit of this name the generations belong to.
 	Origin registry.Origin `json:"origin,omitempty"`
+	// Asked is a job's start that the service manager has not answered; nil: there is none.
+	Asked *askedStart `json:"asked,omitempty"`
 }
 
 // dependent is a unit that was stopped along with another one.
@@ -171,7 +173,7 @@ func (l *ledger) reopen(u unit.Name) error {
 	if !ours {
 		return nil
 	}
-	e.Done, e.Begun, e.Restarted = 0, 0, 0
+	e.Done, e.Begun, e.Restarted, e.Asked = 0, 0, 0, nil
 	return l.put(e)
 }
 
@@ -188,7 +190,7 @@ func (l *ledger) adopt(u unit.Name, want Desired) error {
 	if countsAgain && !alreadyLoaded && !e.Outlived {
 		e.Done, e.Begun, e.Restarted, e.Reason = 0, 0, 0, ""
 	}
-	e.Origin = want.Origin
+	e.Origin, e.Asked = want.Origin, nil
 	return l.put(e)
 }
 

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/clusterd/clusterd/functional/lab"
 )
 
 // TestJobsAndTimersMove drains their machines, and cuts the power.
@@ -15,6 +17,30 @@ func TestJobsAndTimersMove(t *testing.T) {
 	run("TimerTakesItsLastRunAlong", (*cluster).timerTakesItsLastRunAlong)
 	run("TimersContinue", (*cluster).timersContinue)
 	run("HandlersComeAlong", (*cluster).handlersComeAlong)
+}
+
+// A full disk has ended clusterd between its request and systemd's answer. That moment is too short
+// to aim at, so the test removes what the agent has saved after the answer.
+func TestJobOutlastsAnUnansweredStart(t *testing.T) {
+	takeTurn(t)
+	const ledger, runs = "/run/clusterd/units/ledger", "/var/lib/runs"
+	c := ownCluster(t, lab.Options{Name: "unanswered", Machines: 1})
+	awaitLedger := func(field string) {
+		c.eventually("the ledger has "+field, soon, func() (string, bool) {
+			text, _ := c.on("m1", "grep", "once.service", ledger)
+			return text, strings.Contains(text, field)
+		})
+	}
+	c.ctl("start", "--no-block", c.file("once.service",
+		"[Service]\nType=oneshot\nExecStart=/bin/sh -c 'until [ -e /run/go ]; do sleep 0.1; done; echo ran >>"+runs+"'\n"))
+	awaitLedger(`"begun":1`)
+	c.must("m1", "systemctl", "stop", "clusterd")
+	c.must("m1", "sed", "-i", `/once.service.*"begun":1/d`, ledger)
+	c.must("m1", "touch", "/run/go")
+	c.jobsEnd("m1", "once")
+	c.must("m1", "systemctl", "start", "clusterd")
+	awaitLedger(`"done":1`)
+	c.ran("after the restart", runs, 1)
 }
 
 // ranIn is how often a program noted in a file of a machine's disk that it ran, on all

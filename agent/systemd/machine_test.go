@@ -140,6 +140,25 @@ func TestJoinedStartRunsAJobOnce(t *testing.T) {
 	}
 }
 
+func TestJournalKnowsAFinishedJob(t *testing.T) {
+	r := newRig(t)
+	for u, command := range map[unit.Name]string{`drv\x2dended@a.service`: "/bin/true", "drv-ended-badly.service": "/bin/false"} {
+		r.track(u)
+		r.put(u, service(command, "Type=oneshot"))
+		for run := range 2 {
+			asked := time.Now()
+			before, err := LastFinished(t.Context(), u)
+			must(t, err)
+			startErr := r.Do(t.Context(), agent.Request{Action: agent.Action{Verb: agent.Start, Unit: u}})
+			after, err := LastFinished(t.Context(), u)
+			must(t, err)
+			if before.After(asked) || after.After(asked) != (command == "/bin/true") {
+				t.Errorf("%s, run %d at %v (%v): finished at %v, then at %v", u, run, asked, startErr, before, after)
+			}
+		}
+	}
+}
+
 func TestLifeOfAUnit(t *testing.T) {
 	for _, u := range []unit.Name{"drv-life.service", `drv\x2dlife@a\x2db:1.service`} {
 		t.Run(string(u), func(t *testing.T) {

@@ -338,7 +338,7 @@ func (d *daemon) newAgent(store *etcd.Store, control bool) (*agent.Agent, error)
 		Store: store, Manager: d.driver, ID: d.id.Machine, Machine: record,
 		Incarnation: d.bootID, ClusterID: d.id.Cluster, RunDir: d.RunDir, Faults: d.faults,
 		IsNsrun: agent.ResolveNsrun(d.NsrunPath), Stopping: d.driver.Stopping, Version: d.driver.Version, Reboot: d.driver.Reboot,
-		Checks: checks, ChecksListed: listed, CheckOf: d.healthOf,
+		Checks: checks, ChecksListed: listed, CheckOf: d.healthOf, LastFinished: systemd.LastFinished,
 		Hooks: d.hooks, Fence: fenced, End: fence.KillNow, Fenced: d.fences.Report,
 		LeaseTTL: d.MachineLease, LeaseLeft: store.LeaseLeft, KeepAlive: keepAliveOf(d.MachineLease), Log: d.log,
 	})
