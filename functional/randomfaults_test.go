@@ -237,10 +237,7 @@ func (r *randomFaults) rest(round faults.Round, within time.Duration) bool {
 			passing = append(passing, r.listed(seen)...)
 		}
 		if len(lasting) > 0 || time.Since(healed) > within {
-			for _, line := range append(lasting, passing...) {
-				r.say("  WRONG: %s", line)
-			}
-			r.Fail()
+			r.Errorf("after %.1f s: %s", time.Since(r.begun).Seconds(), strings.Join(append(lasting, passing...), "\n"))
 			return false
 		}
 		if len(passing) == 0 {
