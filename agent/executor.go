@@ -212,10 +212,12 @@ func (x *executor) interrupt(yes bool, services ...unit.Name) {
 // notBegun removes the note that a unit's start is under way: it has to be tried again.
 func (x *executor) notBegun(u unit.Name) {
 	e, _ := x.ledger.get(u)
-	if e.Begun <= e.Done {
+	if e.Begun > e.Done {
+		e.Begun = 0
+	} else if e.Asked == nil {
 		return
 	}
-	if e.Begun = 0; x.ledger.put(e) != nil {
+	if e.Asked = nil; x.ledger.put(e) != nil {
 		x.Log.Warn("start not cancelled", "unit", u)
 	}
 }

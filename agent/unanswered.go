@@ -1,7 +1,9 @@
 package agent
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"time"
 
 	"github.com/clusterd/clusterd/agent/hook"
@@ -35,9 +37,10 @@ func (x *executor) hasRunUnanswered(ctx context.Context, e entry, d Desired) boo
 	ctx, cancel := context.WithTimeout(ctx, hook.AnswerMax)
 	defer cancel()
 	finished, err := x.LastFinished(ctx, e.Unit)
-	if err != nil {
-		x.Log.Warn("a job may run twice: the result of its earlier start is unknown", "unit", e.Unit, "error", err)
-		return false
+	if err == nil && finished.After(e.Asked.At) && !finished.After(time.Now()) {
+		return true
 	}
-	return finished.After(e.Asked.At) && !finished.After(time.Now())
+	x.Log.Warn("a job may run twice, because its earlier start got no answer; check its runs with clusterctl journal",
+		"unit", e.Unit, "error", cmp.Or(err, ctx.Err(), errors.New("the journal shows no success")))
+	return false
 }

@@ -1,11 +1,15 @@
 package agent
 
 import (
+	"context"
 	"errors"
+	"log/slog"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/unit"
 )
 
 func TestJobWhoseStartWasNotAnsweredRunsOnce(t *testing.T) {
@@ -42,5 +46,30 @@ func TestJobWhoseStartWasNotAnsweredRunsOnce(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+func TestWarningPrecedesAPossibleSecondRun(t *testing.T) {
+	for _, journalErr := range []error{nil, errors.New("damaged")} {
+		var log strings.Builder
+		x := executor{Config: &Config{
+			Log:          slog.New(slog.NewTextHandler(&log, nil)),
+			LastFinished: func(context.Context, unit.Name) (time.Time, error) { return time.Time{}, journalErr },
+		}}
+		asked := entry{Unit: web, Asked: &askedStart{1, time.Now()}}
+		if x.hasRunUnanswered(t.Context(), asked, Desired{Generation: 1}) || !strings.Contains(log.String(), "level=WARN") {
+			t.Errorf("with the journal's error %v, the log is %q", journalErr, log.String())
+		}
+	}
+}
+
+func TestRefusedStartCountsAsAnswered(t *testing.T) {
+	l, err := openLedger(t.TempDir())
+	must(t, err)
+	must(t, l.put(entry{Unit: web, Asked: &askedStart{1, time.Now()}}))
+	x := executor{ledger: l}
+	x.notBegun(web)
+	if e, _ := l.get(web); e.Asked != nil {
+		t.Errorf("the ledger has %+v", e)
 	}
 }
