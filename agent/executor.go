@@ -146,14 +146,12 @@ func (x *executor) start(ctx context.Context, t *task, s Action, e entry) error 
 			return err
 		}
 	}
-	if s.Verb == Start {
-		if x.hasRunUnanswered(ctx, e, s.Desired) {
-			x.begun(e, s.Desired)
-			return nil
-		}
-		if err := x.noteAsked(t.unit, e, s.Desired); err != nil {
-			return err
-		}
+	if x.hasRunUnanswered(ctx, e, s.Desired) {
+		x.begun(e, s.Desired)
+		return nil
+	}
+	if err := x.noteAsked(t.unit, e, s); err != nil {
+		return err
 	}
 	r := Request{Action: s, Begun: func() { x.begun(e, s.Desired) }}
 	if s.Verb == Restart {

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -56,17 +57,47 @@ func TestWarningPrecedesAPossibleSecondRun(t *testing.T) {
 			Log:          slog.New(slog.NewTextHandler(&log, nil)),
 			LastFinished: func(context.Context, unit.Name) (time.Time, error) { return time.Time{}, journalErr },
 		}}
-		asked := entry{Unit: web, Asked: &askedStart{1, time.Now()}}
+		asked := entry{Unit: web, Asked: &askedStart{Generation: 1, At: time.Now()}}
 		if x.hasRunUnanswered(t.Context(), asked, Desired{Generation: 1}) || !strings.Contains(log.String(), "level=WARN") {
 			t.Errorf("with the journal's error %v, the log is %q", journalErr, log.String())
 		}
 	}
 }
 
+// A success in the journal may be that of the run which the restart was to end.
+func TestUnansweredRestartOfAJobIsRepeatedWithAWarning(t *testing.T) {
+	for _, second := range []Verb{Start, Restart} {
+		inWorld(t, func(t *testing.T, w *world) {
+			var log strings.Builder
+			x := w.agent().executor
+			x.Log = slog.New(slog.NewTextHandler(&log, nil))
+			file, err := unit.Parse(string(web), []byte("[Service]\nType=oneshot\nExecStart=/bin/true\n"))
+			must(t, err)
+			job := &task{unit: hook.Unit{Name: web}}
+			job.unit.File = file
+			step := Action{Verb: Restart, Unit: web, Desired: Desired{Generation: 2}}
+			must(t, x.ledger.put(entry{Unit: web}))
+			w.manager.refuses = "restart"
+			if x.start(t.Context(), job, step, entry{Unit: web}) == nil || log.Len() > 0 {
+				t.Fatalf("the first attempt was answered, or logged %q", log.String())
+			}
+			w.manager.refuses = ""
+			w.manager.finished = <-time.After(time.Second)
+			step.Verb = second
+			saved, _ := x.ledger.get(web)
+			must(t, x.start(t.Context(), job, step, saved))
+			w.want("the second attempt", w.manager.took(), step.String())
+			if !strings.Contains(log.String(), "level=WARN") {
+				t.Errorf("%s without a warning", step)
+			}
+		})
+	}
+}
+
 func TestRefusedStartCountsAsAnswered(t *testing.T) {
 	l, err := openLedger(t.TempDir())
 	must(t, err)
-	must(t, l.put(entry{Unit: web, Asked: &askedStart{1, time.Now()}}))
+	must(t, l.put(entry{Unit: web, Asked: &askedStart{Generation: 1, At: time.Now()}}))
 	x := executor{ledger: l}
 	x.notBegun(web)
 	if e, _ := l.get(web); e.Asked != nil {
