@@ -167,19 +167,30 @@ func (x *index) markMachine(m *state.Machine) {
 const refreshMax = 1000
 
 // assumeJustRemoved is for a machine that was removed before this engine began, and still has
-// assignments: the last leader may have been waiting for its fence. The machine's promise was
-// deleted with its record, so the longest of the other machines is used.
+// assignments: the last leader may have been waiting for its fence.
 func (x *index) assumeJustRemoved(m *state.Machine) {
 	if x.Listed || x.Machines.IsUnused(m) {
 		return
 	}
-	if _, removed := x.Records.Get(registry.RemovedKey(m.ID)); !removed {
+	mark, removed := x.Records.Get(registry.RemovedKey(m.ID))
+	if !removed {
 		return
 	}
-	for _, other := range x.Machines.ByID {
-		m.Promise.Within = max(m.Promise.Within, other.Promise.Within)
-	}
+	m.Promise.Within = x.fenceTimeOf(state.Read[registry.Removed](x.Records, mark))
 	m.Known = placement.Machine{ID: m.ID, Hostname: m.Name(), Fences: true}
+}
+
+// fenceTimeOf returns a removed machine's promise. The mark of an older control machine
+// has none, so the longest of the other machines stands in.
+func (x *index) fenceTimeOf(mark *registry.Removed) time.Duration {
+	if ms := mark.GetFencesWithinMs(); ms > 0 {
+		return time.Duration(ms) * time.Millisecond
+	}
+	var longest time.Duration
+	for _, other := range x.Machines.ByID {
+		longest = max(longest, other.Promise.Within)
+	}
+	return longest
 }
 
 // outlives says that a machine which was removed may still run units that must never

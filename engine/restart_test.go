@@ -34,18 +34,44 @@ func TestRestartedEngineAwaitsTheFenceOfARemovedMachine(t *testing.T) {
 	} {
 		w := newWorld(t, machines+"unit db.service launched "+options+"\nassigned m1 db.service launched\nobserved m1 db.service active")
 		w.put(registry.RemovedKey("m1"), &registry.Removed{})
-		x := w.restarted(start)
-		var waited time.Duration
-		for ; waited < time.Minute; waited += time.Second {
-			w.feed(x, start.Add(waited))
-			if strings.Contains(w.carryOut(x.decided(start.Add(waited))), "put assignments/") {
-				break
-			}
-		}
-		if waited != want {
+		if waited := w.waitBeforeMove(); waited != want {
 			t.Errorf("%s: the unit moves after %v, want %v", options, waited, want)
 		}
 	}
+}
+
+func TestRestartedEngineAwaitsTheRemovedMachinesOwnPromise(t *testing.T) {
+	for name, tt := range map[string]struct {
+		mark []byte
+		want time.Duration
+	}{
+		"a longer lease":         {registry.Encode(&registry.Removed{FencesWithinMs: 45_000}), 45 * time.Second},
+		"a shorter lease":        {registry.Encode(&registry.Removed{FencesWithinMs: 6_000}), 6 * time.Second},
+		"a mark without promise": {[]byte("\x08\x01\x12\x05admin\x18\x01"), 15 * time.Second}, // as up to release 0.4
+		"an unreadable mark":     {[]byte("damaged"), 15 * time.Second},
+	} {
+		w := newWorld(t, `machine m2 fences
+			unit db.service launched Fencing=lease
+			assigned m1 db.service launched
+			observed m1 db.service active`)
+		w.commit(registry.Op{Key: registry.RemovedKey("m1"), Value: tt.mark})
+		if waited := w.waitBeforeMove(); waited != tt.want {
+			t.Errorf("%s: the unit moves after %v, want %v", name, waited, tt.want)
+		}
+	}
+}
+
+// waitBeforeMove returns the time from an engine's restart to its first assignment.
+func (w *world) waitBeforeMove() time.Duration {
+	x := w.restarted(start)
+	var waited time.Duration
+	for ; waited < time.Minute; waited += time.Second {
+		w.feed(x, start.Add(waited))
+		if strings.Contains(w.carryOut(x.decided(start.Add(waited))), "put assignments/") {
+			break
+		}
+	}
+	return waited
 }
 
 func TestRestartedEngineKnowsTheAddressOfAnEarlierFile(t *testing.T) {

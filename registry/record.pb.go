@@ -2256,12 +2256,13 @@ func (x *Reboot) GetByItself() bool {
 // certificate may last that the machine still holds: with it, the machine is
 // refused until it joins again.
 type Removed struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Version       uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
-	Who           string                 `protobuf:"bytes,2,opt,name=who,proto3" json:"who,omitempty"` // who removed it
-	RemovedUnixMs int64                  `protobuf:"varint,3,opt,name=removed_unix_ms,json=removedUnixMs,proto3" json:"removed_unix_ms,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Version        uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
+	Who            string                 `protobuf:"bytes,2,opt,name=who,proto3" json:"who,omitempty"` // who removed it
+	RemovedUnixMs  int64                  `protobuf:"varint,3,opt,name=removed_unix_ms,json=removedUnixMs,proto3" json:"removed_unix_ms,omitempty"`
+	FencesWithinMs int64                  `protobuf:"varint,4,opt,name=fences_within_ms,json=fencesWithinMs,proto3" json:"fences_within_ms,omitempty"` // Fencing.Within from the machine's deleted record; 0: unknown
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Removed) Reset() {
@@ -2311,6 +2312,13 @@ func (x *Removed) GetWho() string {
 func (x *Removed) GetRemovedUnixMs() int64 {
 	if x != nil {
 		return x.RemovedUnixMs
+	}
+	return 0
+}
+
+func (x *Removed) GetFencesWithinMs() int64 {
+	if x != nil {
+		return x.FencesWithinMs
 	}
 	return 0
 }
@@ -4436,11 +4444,12 @@ const file_registry_record_proto_rawDesc = "" +
 	"\awithout\x18\b \x03(\tR\awithout\x12\x16\n" +
 	"\x06guests\x18\t \x03(\tR\x06guests\x12\x1b\n" +
 	"\tby_itself\x18\n" +
-	" \x01(\bR\bbyItself\"]\n" +
+	" \x01(\bR\bbyItself\"\x87\x01\n" +
 	"\aRemoved\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x10\n" +
 	"\x03who\x18\x02 \x01(\tR\x03who\x12&\n" +
-	"\x0fremoved_unix_ms\x18\x03 \x01(\x03R\rremovedUnixMs\"\xbf\a\n" +
+	"\x0fremoved_unix_ms\x18\x03 \x01(\x03R\rremovedUnixMs\x12(\n" +
+	"\x10fences_within_ms\x18\x04 \x01(\x03R\x0efencesWithinMs\"\xbf\a\n" +
 	"\n" +
 	"Assignment\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +

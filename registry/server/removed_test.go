@@ -137,3 +137,18 @@ func TestOlderRemovalReachesOrdinaryMachines(t *testing.T) {
 		}
 	}
 }
+
+func TestRemovalKeepsTheMachinesFencingPromise(t *testing.T) {
+	r := newRig(t)
+	promise := registry.Fencing{Within: 45 * time.Second}
+	r.put(registry.MachineKey(machineB), &registry.Machine{Hostname: "beta", Facts: map[string]string{registry.FactFencing: promise.String()}})
+	_, err := r.client.RemoveMachine(r.ctx, "beta", false)
+	must(t, err)
+	must(t, r.copy.Fresh(r.ctx))
+	stored, _ := r.copy.Get(registry.RemovedKey(machineB))
+	mark, err := registry.Decode[registry.Removed](stored)
+	must(t, err)
+	if mark.FencesWithinMs != 45_000 || mark.RemovedUnixMs == 0 || stored.Lease == 0 {
+		t.Errorf("the mark is %v, with lease %v", mark, stored.Lease)
+	}
+}

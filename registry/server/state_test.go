@@ -307,7 +307,7 @@ func TestRemoveControlMachine(t *testing.T) {
 		t.Errorf("one of three: %v", err)
 	}
 	plan := func(name string) *machines.Removal {
-		gone, err := machines.PlanRemoval(r.control.Cached(), name, true, registry.Op{})
+		gone, err := machines.PlanRemoval(r.control.Cached(), name, true, machines.Mark{})
 		must(t, err)
 		return gone
 	}

@@ -46,9 +46,7 @@ func (h Remover) Remove(ctx context.Context, machine string, force bool, who str
 	var gone *Removal
 	_, err = h.Update(ctx, func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
 		gone = nil
-		next, err := PlanRemoval(p, machine, force, registry.Op{
-			Lease: lease, Value: registry.Encode(&registry.Removed{Who: who, RemovedUnixMs: h.Now().UnixMilli()}),
-		})
+		next, err := PlanRemoval(p, machine, force, Mark{Who: who, At: h.Now(), Lease: lease})
 		if err != nil {
 			return nil, nil, err
 		}
@@ -91,21 +89,39 @@ type Removal struct {
 	Ops     []registry.Op
 }
 
+// Mark is the caller's part of a registry.Removed record.
+type Mark struct {
+	Who   string
+	At    time.Time
+	Lease registry.LeaseID
+}
+
+// encode adds the machine's promise, which an engine that starts after the removal needs.
+func (m Mark) encode(machine *registry.Machine) []byte {
+	promise, _ := registry.FencingOf(machine)
+	return registry.Encode(&registry.Removed{
+		Who:            m.Who,
+		RemovedUnixMs:  m.At.UnixMilli(),
+		FencesWithinMs: promise.Within.Milliseconds(),
+	})
+}
+
 // PlanRemoval deletes a machine's own records and leaves mark in their place, which
 // keeps the machine from writing them again. Its assignments are deleted when the
 // engine sees the mark; if the leader is removed, another machine's engine does
 // that. A simulation passes the machines that would have been removed before.
-func PlanRemoval(p *status.Snapshot, text string, force bool, mark registry.Op, before ...registry.MachineID) (*Removal, error) {
+func PlanRemoval(p *status.Snapshot, text string, force bool, mark Mark, before ...registry.MachineID) (*Removal, error) {
 	m, err := p.Find(text)
 	if err != nil {
 		return nil, err
 	}
-	mark.Key = registry.RemovedKey(m)
+	info := p.Machine(m)
+	value := mark.encode(info.Record)
 	plan := &Removal{machine: m,
 		Guards: []registry.Guard{p.View.Unchanged(registry.MachineKey(m)), p.View.Unchanged(registry.LeaderKey)},
 		Ops: []registry.Op{
-			mark,
-			{Key: registry.FormerKey(m), Value: mark.Value, Lease: mark.Lease},
+			{Key: registry.RemovedKey(m), Value: value, Lease: mark.Lease},
+			{Key: registry.FormerKey(m), Value: value, Lease: mark.Lease},
 			{Delete: registry.Single(registry.MachineKey(m))},
 			{Delete: registry.Single(registry.SettingsKey(m))},
 			{Delete: registry.Single(registry.AwayKey(m))},
@@ -119,7 +135,6 @@ func PlanRemoval(p *status.Snapshot, text string, force bool, mark registry.Op, 
 	if p.Leader == m {
 		plan.Ops = append(plan.Ops, registry.Op{Delete: registry.Single(registry.LeaderKey)})
 	}
-	info := p.Machine(m)
 	called := p.Called(m)
 	then := "stop its clusterd (there: systemctl disable --now clusterd), or give --force"
 	if rec, ok := p.View.Get(registry.MemberKey(m)); ok {

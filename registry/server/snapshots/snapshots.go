@@ -82,7 +82,7 @@ func (h Handlers) simulate(r *handler.Request, scenario api.Scenario) (*api.Pros
 	}
 	var lost []api.DataProblem
 	for i, m := range scenario.RemoveMachines {
-		if _, err := machines.PlanRemoval(p, string(m), scenario.Force, registry.Op{}, scenario.RemoveMachines[:i]...); err != nil {
+		if _, err := machines.PlanRemoval(p, string(m), scenario.Force, machines.Mark{}, scenario.RemoveMachines[:i]...); err != nil {
 			return nil, err
 		}
 		lost = append(lost, p.LostWith(m)...)
