@@ -139,6 +139,9 @@ func (m *managed) recorded(e entry, ours, canFence bool) Observed {
 		Done: e.Done, Outlived: e.Outlived, Restarted: e.Restarted, Begun: e.Begun, Again: e.Again, Secrets: e.Secrets,
 		Restart: m.restart,
 	}
+	if e.Asked != nil && !e.Asked.Restart {
+		o.Asked = e.Asked.Generation
+	}
 	bound := fence.BindingIn(m.state.DropIn)
 	o.Granted = bound == fence.ToVolumes
 	if m.want != nil && m.want.Fenced && canFence {

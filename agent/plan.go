@@ -98,6 +98,8 @@ type Observed struct {
 	// Done and Restarted are the last generations that were carried out, Begun
 	// the last one whose start or restart the service manager has accepted.
 	Done, Restarted, Begun uint64
+	// Asked is the generation of a job whose Start got no answer; 0: none.
+	Asked uint64
 	// Secrets are those of the last generation begun or carried out.
 	Secrets hook.Revisions
 	// SameOwnSecrets says that the wanted secrets differ at most in the one for backups, which the unit doesn't get.
@@ -121,7 +123,7 @@ func (o Observed) running() bool { return running(o.Active) }
 // toStop says that a unit has to be stopped for it not to run: it runs, or
 // systemd was told to start it and its end was not awaited. A start that waits for
 // its turn doesn't show in the unit's state.
-func (o Observed) toStop() bool { return o.running() || o.Begun > o.Done }
+func (o Observed) toStop() bool { return o.running() || max(o.Begun, o.Asked) > o.Done }
 
 // running says so of an ActiveState.
 func running(active string) bool {

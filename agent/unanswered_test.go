@@ -104,3 +104,32 @@ func TestRefusedStartCountsAsAnswered(t *testing.T) {
 		t.Errorf("the ledger has %+v", e)
 	}
 }
+
+const oneshot = "job\nType=oneshot"
+
+// stopDuringStart ends the agent after the start of a job, in generation 1, has got no answer.
+func (w *world) stopDuringStart(restart uint64) {
+	w.manager.refuse("start")
+	w.put(registry.AssignmentKey(me, web), &registry.Assignment{
+		File: string(w.file(oneshot)), Target: registry.Target_LAUNCHED, Generation: 1, RestartGeneration: restart,
+	})
+	w.settle()
+	_ = w.stop()
+	w.manager.took()
+	w.manager.refuse("")
+}
+
+// A start that waits for another unit doesn't show in the job's state.
+func TestUnansweredStartIsCancelled(t *testing.T) {
+	for target, want := range map[registry.Target]string{
+		registry.Target_LOADED: "stop web.service",
+		registry.Target_GONE:   "stop web.service; remove web.service",
+	} {
+		withAgent(t, func(t *testing.T, w *world) {
+			w.stopDuringStart(0)
+			w.assign(web, oneshot, target, 2)
+			w.start()
+			w.want(target.String(), w.manager.took(), want)
+		})
+	}
+}
