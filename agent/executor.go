@@ -141,16 +141,17 @@ func (x *executor) start(ctx context.Context, t *task, s Action, e entry) error 
 		return err
 	}
 	if s.Awaits { // a job that has ended since the plan would run a second time
+		if e.isAsked(s.Desired) { // the plan saw it run, which is as good as an answer
+			x.begun(e, s.Desired)
+		}
 		states, err := x.Manager.Observe(ctx, []unit.Name{s.Unit})
 		if err != nil || !running(states[s.Unit].Active) {
 			return err
 		}
-	}
-	if x.hasRunUnanswered(ctx, e, s.Desired) {
+	} else if x.hasRunUnanswered(ctx, e, s.Desired) {
 		x.begun(e, s.Desired)
 		return nil
-	}
-	if err := x.noteAsked(t.unit, e, s); err != nil {
+	} else if err := x.noteAsked(t.unit, e, s); err != nil {
 		return err
 	}
 	r := Request{Action: s, Begun: func() { x.begun(e, s.Desired) }}

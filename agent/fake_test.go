@@ -22,6 +22,7 @@ type fakeManager struct {
 	refuses string                    // a step that gets no answer: "write web.service"
 	log     []string                  // what changed: "start web.service"
 	looked  []string                  // what was verified
+	joins   int                       // starts that only awaited one under way
 	pid     uint32
 	changed map[unit.Name]bool
 	wake    chan struct{}
@@ -183,6 +184,9 @@ func (f *fakeManager) Do(ctx context.Context, s Request) error {
 func (f *fakeManager) start(ctx context.Context, s Request, x *fakeUnit) error {
 	if s.Verb == Restart && strings.Contains(string(x.File), "stubborn") {
 		return &Failure{s.Unit, "refused"}
+	}
+	if s.Awaits {
+		f.joins++
 	}
 	x.running = x.File
 	if s.Begun != nil {

@@ -405,7 +405,8 @@ func (p *planner) loaded() {
 
 func (p *planner) launched() {
 	const reason = "it should be launched"
-	begun := p.has.Begun == p.want.Generation && p.has.File == p.want.File
+	runsUnanswered := p.has.Asked == p.want.Generation && p.has.running()
+	begun := (p.has.Begun == p.want.Generation || runsUnanswered) && p.has.File == p.want.File
 	restart, why := p.want.Restart > max(p.has.Restarted, p.has.Begun), "a restart was requested"
 	newSecrets := p.want.Secrets != p.has.Secrets && !p.has.SameOwnSecrets
 	if known := p.has.Ours && max(p.has.Done, p.has.Begun) > 0; known && !restart && newSecrets {

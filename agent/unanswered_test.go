@@ -133,3 +133,17 @@ func TestUnansweredStartIsCancelled(t *testing.T) {
 		})
 	}
 }
+
+// A new start would run the job again if it ended just before.
+func TestUnansweredStartOfARunningJobIsJoined(t *testing.T) {
+	for _, restart := range []uint64{0, 1} {
+		withAgent(t, func(t *testing.T, w *world) {
+			w.stopDuringStart(restart)
+			w.manager.set(web, "activating", "start")
+			w.start()
+			if took := w.manager.took(); took != "start web.service" || w.manager.joins != 1 {
+				t.Errorf("restart %d: got %q with %d joins, want one start that joins", restart, took, w.manager.joins)
+			}
+		})
+	}
+}
