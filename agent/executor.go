@@ -115,6 +115,7 @@ func (x *executor) do(ctx context.Context, t *task, s Action) error {
 		_ = x.hooks.Notify(ctx, hook.Done, t.unit) // which can't fail
 		return x.done(e, s.Desired, t.failure)
 	case Gone:
+		t.worked = t.worked || x.hasRunUnanswered(ctx, e, s.Desired)
 		return x.gone(ctx, t, s)
 	}
 	return x.send(ctx, u, Request{Action: s})

@@ -147,3 +147,18 @@ func TestUnansweredStartOfARunningJobIsJoined(t *testing.T) {
 		})
 	}
 }
+
+func TestJobThatMovesAfterAnUnansweredStartKeepsItsSuccess(t *testing.T) {
+	for finishedAgo, want := range map[time.Duration]string{0: "success", time.Hour: ""} {
+		withAgent(t, func(t *testing.T, w *world) {
+			w.stopDuringStart(0)
+			w.manager.finished = time.Now().Add(-finishedAgo)
+			w.assign(web, oneshot, registry.Target_GONE, 1)
+			w.start()
+			w.want("the report", w.observed(web), "gone generation 1")
+			o, _, err := readRecord[registry.Observed](t.Context(), w.store, registry.ObservedKey(me, web))
+			must(t, err)
+			w.want("the result", o.GetResult(), want)
+		})
+	}
+}
