@@ -90,6 +90,19 @@ func TestUnreadOrdersEndNoGrant(t *testing.T) {
 	}
 }
 
+// A clusterd that ignores the registry has epoch 0.
+func TestUnreadOrdersKeepTheLabelOfBackups(t *testing.T) {
+	withGrant(t, func(r *rig) {
+		defer r.a.enter()()
+		k := r.a.keeper
+		k.take(r.a.ctx, replica.Orders{Machine: r.a.ID, Cluster: "c1", Epoch: 2})
+		k.take(r.a.ctx, replica.Orders{Machine: r.a.ID, Cluster: "c1", Unread: true})
+		if k.cluster != "c1.2" {
+			r.Errorf("backups are labelled %q, want c1.2", k.cluster)
+		}
+	})
+}
+
 func TestStandbyIsFreeOnlyAfterTheHoldersDeadline(t *testing.T) {
 	for name, tt := range map[string]struct {
 		olderLeader bool

@@ -200,7 +200,6 @@ func (k *keeper) take(ctx context.Context, orders replica.Orders) {
 	found, _ := os.ReadDir(k.store.PoolDir()) // the pool's trouble is reported
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.cluster = restic.Writer(orders.Cluster, orders.Epoch)
 	for _, e := range found {
 		if _, err := os.Stat(k.store.Path("pool", e.Name(), stateFile)); err == nil {
 			k.ensure(ctx, e.Name())
@@ -213,6 +212,7 @@ func (k *keeper) take(ctx context.Context, orders replica.Orders) {
 		}
 		return
 	}
+	k.cluster = restic.Writer(orders.Cluster, orders.Epoch)
 	for name := range orders.Datasets {
 		k.ensure(ctx, name)
 	}
