@@ -101,7 +101,12 @@ func mishapCalled(text string) mishap {
 // which take a moment.
 func (w *world) disturbTerm(volume string) {
 	r := w.dice("term of " + volume)
-	if l := w.ledgerOf(volume); l.faultless || l.scripted {
+	l := w.ledgerOf(volume)
+	if fault := l.atNextTerm; fault != nil {
+		l.atNextTerm = nil
+		fault()
+	}
+	if l.faultless || l.scripted {
 		return
 	}
 	if time.Since(w.began) > copiesTroubled-10*time.Second || r.sometimes(2) {

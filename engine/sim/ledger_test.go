@@ -29,6 +29,8 @@ type ledger struct {
 	faultless   bool  // nothing goes wrong, so no write may be given up
 	interrupted spell // except that a holder was shut down, and the copies have not caught up yet
 	movedLate   bool  // an operator chose the successor after the holder was told to reboot
+
+	atNextTerm func() // a story's fault, which must strike before a keeper acts on the term
 }
 
 // state is the content of a volume: the number of its last write; 0: it is empty.

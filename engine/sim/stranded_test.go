@@ -46,10 +46,12 @@ func TestCutOffSuccessorBecomesAStandby(t *testing.T) {
 		p := w.startPair("")
 		next := p.standby
 		assigned := func() bool { return w.latest[registry.AssignmentKey(next.id, "cp2.service")].Key != "" }
+		w.ledgerOf("cp2").atNextTerm = func() {
+			next.pool.Freeze(2 * time.Second) // so that it serves only once the registry is out of reach
+			next.pool.disturb(2 * time.Second)
+		}
 		w.moveVolume("cp2", next)
 		w.runUntil("the volume has moved", func() bool { return w.datasetNow("cp2").Holder == string(next.id) })
-		next.pool.Freeze(2 * time.Second) // so that it serves only once the registry is out of reach
-		next.pool.disturb(2 * time.Second)
 		w.runUntil("the unit has followed", assigned)
 		w.run(w.dice("cut").upTo(time.Second))
 		next.cut = true
@@ -63,7 +65,7 @@ func TestCutOffSuccessorBecomesAStandby(t *testing.T) {
 		w.run(time.Minute)
 		w.moveVolume("cp2", next)
 		p.wantOn(next)
-	}), 3).Run(t)
+	}), 3, 109873339).Run(t)
 }
 
 func (w *world) runUntil(what string, holds func() bool) {

@@ -174,6 +174,9 @@ func (p *process) random(dataset string) uint64 {
 
 func (p *process) yield(worker string) {
 	sleep(p.alive, p.frozenFor()+p.network.upTo(time.Millisecond, p.ID, worker))
+	if rest := p.frozenFor(); rest > 0 { // the freeze began during that sleep
+		sleep(p.alive, rest+p.network.upTo(time.Millisecond, p.ID, worker))
+	}
 }
 
 func sleep(ctx context.Context, d time.Duration) bool {
