@@ -12,7 +12,7 @@ import (
 //
 //test:norace it simulates many clusters
 func TestAnyStackSettles(t *testing.T) {
-	settleStories(30, nil, anyStack).Run(t)
+	settleStories(30, []uint64{109873338}, anyStack).Run(t)
 }
 
 func anyStack(w *world, r dice) {

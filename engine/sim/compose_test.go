@@ -165,6 +165,7 @@ func (w *world) release(d directory, want registry.ReleasePhase, within time.Dur
 	if _, err := w.commit([]registry.Guard{p.Guard}, ops); err != nil {
 		panic(err)
 	}
+	w.run(0) // the next release must see this one, even if no time passes
 	r := p.Release
 	for end := time.Now().Add(within); sets.UnderWay(r) && time.Now().Before(end) && !w.endless; {
 		w.run(time.Second)

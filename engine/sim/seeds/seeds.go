@@ -174,8 +174,18 @@ func (s Simulation) live(t *testing.T, trial Trial) (o Outcome) {
 	defer close(done)
 	trial.Dir = dir
 	go watchStandstill(trial.Seed, done)
-	synctest.Test(t, func(t *testing.T) { o = s.Live(t, trial) })
+	synctest.Test(t, func(t *testing.T) {
+		defer nameSeedInPanic(trial.Seed)
+		o = s.Live(t, trial)
+	})
 	return o
+}
+
+// nameSeedInPanic must be deferred. Seeds run side by side, so the output alone doesn't tell which it was.
+func nameSeedInPanic(seed uint64) {
+	if cause := recover(); cause != nil {
+		panic(fmt.Sprintf("with -seed %d: %v", seed, cause))
+	}
 }
 
 // watchStandstill panics unless a seed is done in two minutes. It adds up short waits, so that the

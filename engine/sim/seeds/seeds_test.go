@@ -64,3 +64,17 @@ func TestCaughtSeedsIncludeThoseOfMutants(t *testing.T) {
 		t.Errorf("a simulation that has caught nothing runs %v", got)
 	}
 }
+
+func TestPanicNamesItsSeed(t *testing.T) {
+	if os.Getenv("SEEDS_CHILD") != "" {
+		Simulation{Live: func(_ *testing.T, trial Trial) Outcome {
+			_ = os.Remove(trial.Dir) // the panic skips the clean-up
+			panic("broken")
+		}}.Run(t)
+	}
+	child := exec.Command(os.Args[0], "-test.run=^TestPanicNamesItsSeed$", "-first=7")
+	child.Env = append(os.Environ(), "SEEDS_CHILD=1")
+	if out, err := child.CombinedOutput(); err == nil || !strings.Contains(string(out), "with -seed 7: broken") {
+		t.Errorf("%v: %s", err, out)
+	}
+}
