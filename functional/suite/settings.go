@@ -49,7 +49,7 @@ func takeSettings(verb string) (settings, error) {
 		mode:     plan.Mode(text("MODE", "test-all", "list")),
 		system:   cmp.Or(text("SYSTEM", "test-all", "list"), "stable"),
 		rows:     text("ROWS", "bench"),
-		labs:     number("LABS", min(runtime.NumCPU()+1, 12), verb), // more are slower: see functional/queue_test.go
+		labs:     number("LABS", defaultLabs(verb, runtime.NumCPU()), verb),
 		minutes:  number("MINUTES", 15, "soak"),
 		seed:     number("SEED", firstNewSeed+rand.IntN(1<<30), "soak"),
 		isStrict: text("STRICT", verb) != "" || verb != "test",
@@ -58,4 +58,13 @@ func takeSettings(verb string) (settings, error) {
 		errs = append(errs, fmt.Errorf("MODE=%q is unknown; name one of %v", s.mode, plan.Modes))
 	}
 	return s, errors.Join(errs...)
+}
+
+// defaultLabs returns how many labs run at once. Most tests mainly wait (see functional/queue_test.go),
+// but a campaign keeps its machines busy: three on two cores made a drain outlast the ingress's timeout.
+func defaultLabs(verb string, cores int) int {
+	if verb == "soak" {
+		return max(cores/2, 1)
+	}
+	return min(cores+1, 12)
 }
