@@ -166,11 +166,17 @@ func TestOpen(t *testing.T) {
 }
 
 func FuzzValues(f *testing.F) {
-	for _, s := range []string{"/a:/b:ro,z", "name:/b", "./a:/b:noexec", "type=bind,src=/a,dst=/b,ro", "type=tmpfs,dst=/b,size=1m", "source=a,target=/b", "-/dev/zero:/dev/x:rwm", "64m", "/dev/../etc/passwd"} {
+	for _, s := range []string{"/a:/b:ro,z", "name:/b", "./a:/b:noexec", "type=bind,src=/a,dst=/b,ro", "type=tmpfs,dst=/b,size=1m", "source=a,target=/b", "-/dev/zero:/dev/x:rwm", "64m", "/dev/../etc/passwd", "nvidia.com/gpu=all"} {
 		f.Add(s)
 	}
 	sound := func(v Volume) bool {
 		return path.IsAbs(v.Target) && (v.Source == "" || v.Name == "") && (v.Name == "" || IsName(v.Name))
+	}
+	soundDevice := func(d Device) bool {
+		if IsCDIName(d.Source) {
+			return d.Target == ""
+		}
+		return strings.HasPrefix(d.Source, "/dev/") && d.Target != ""
 	}
 	open := Reader{Open: func(string) bool { return true }}
 	f.Fuzz(func(t *testing.T, s string) {
@@ -180,7 +186,7 @@ func FuzzValues(f *testing.F) {
 		if v, m, err := (Reader{}).Mount(s); err == nil && m.Target == "" && !sound(v) {
 			t.Errorf("--mount=%q is %+v", s, v)
 		}
-		if d, err := (Reader{}).Device(s); err == nil && (!strings.HasPrefix(d.Source, "/dev/") || d.Target == "") {
+		if d, err := (Reader{}).Device(s); err == nil && !soundDevice(d) {
 			t.Errorf("--device=%q is %+v", s, d)
 		}
 		if n, err := ParseSize(s); err == nil && n == 0 {
