@@ -95,7 +95,7 @@ func (x *executor) do(ctx context.Context, t *task, s Action) error {
 	case Write:
 		// First of all it is known to be ours, so that no crash leaves a file
 		// that nobody owns.
-		e.File = s.Desired.File
+		e.File, e.Pooled = s.Desired.File, s.Desired.Pooled
 		if err := x.ledger.put(e); err != nil {
 			return err
 		}

@@ -223,6 +223,28 @@ func TestEvictedUnitMayNotStart(t *testing.T) {
 	})
 }
 
+// A tenant that doesn't know a unit's volumes can't evict it, and the unit thaws on discarded data.
+func TestPooledVolumesOutlastClusterd(t *testing.T) {
+	for name, assignments := range map[string][][]string{
+		"from the start":             {{"data"}},
+		"learned while the unit ran": {nil, {"data"}}, // as after an upgrade
+	} {
+		withAgent(t, func(t *testing.T, w *world) {
+			for _, pooled := range append(assignments, nil) {
+				a := &registry.Assignment{File: string(w.file("v1")), Target: registry.Target_LAUNCHED, Generation: 1, Pooled: pooled}
+				w.put(registry.AssignmentKey(me, web), a)
+				w.settle()
+			}
+			_ = w.stop()
+			w.start()
+			here := slices.Collect(w.running.unitsHere)
+			if len(here) != 1 || !slices.Equal(here[0].Pooled, []string{"data"}) {
+				t.Errorf("%s: the hooks adopt %+v", name, here)
+			}
+		})
+	}
+}
+
 // slowTenant lets the test act after the fence has read the machine's assignments.
 type slowTenant struct {
 	hook.Nop

@@ -42,6 +42,8 @@ type entry struct {
 	Origin registry.Origin `json:"origin,omitempty"`
 	// Asked is a job's start that the service manager has not answered; nil: there is none.
 	Asked *askedStart `json:"asked,omitempty"`
+	// Pooled is as in Desired. The registry forgets a unit's volumes when the unit is to leave.
+	Pooled string `json:"pooled,omitempty"`
 }
 
 // dependent is a unit that was stopped along with another one.
@@ -174,6 +176,16 @@ func (l *ledger) reopen(u unit.Name) error {
 		return nil
 	}
 	e.Done, e.Begun, e.Restarted, e.Asked = 0, 0, 0, nil
+	return l.put(e)
+}
+
+// notePooled saves the volumes of the file that is here, for the next clusterd.
+func (l *ledger) notePooled(u unit.Name, want Desired) error {
+	e, ours := l.get(u)
+	if !ours || e.File != want.File || want.Pooled == "" || e.Pooled == want.Pooled {
+		return nil
+	}
+	e.Pooled = want.Pooled
 	return l.put(e)
 }
 

@@ -32,6 +32,9 @@ func (a *Agent) plan(ctx context.Context, u unit.Name, m *managed) *task {
 	if err == nil {
 		err = a.ledger.adopt(u, want)
 	}
+	if err == nil {
+		err = a.ledger.notePooled(u, want)
+	}
 	if err != nil {
 		m.failed(err)
 		a.retryLater(ctx, u, m)
