@@ -158,7 +158,7 @@ func (w *world) checkPromotion(name, volume string, was, is *registry.Dataset) {
 	if w.Excuses(exception.BrokenHeir, heir.pool.failed) || w.Excuses(exception.RevertedHeir, justReverted) {
 		return // the leader may have decided before the disk's fault; checkWriter judges what follows
 	}
-	if w.Excuses(exception.RestoreUnderWay, l.operation.mayHaveRestored(volume, has)) {
+	if w.Excuses(exception.RestoreUnderWay, l.operation.mayHaveRestored(volume, has, newOrigin(was, is))) {
 		return
 	}
 	lost := l.lacks(has, l.current[volume])
@@ -183,6 +183,14 @@ func (w *world) checkPromotion(name, volume string, was, is *registry.Dataset) {
 	default:
 		w.broken("the copy of %s on %s is promoted without the writes %v, which is more than MaxLoss=", volume, heir.name, lost)
 	}
+}
+
+// newOrigin is the snapshot that a new holder starts from; empty if the holder has kept its copy.
+func newOrigin(was, is *registry.Dataset) string {
+	if is.Origin == was.Origin {
+		return ""
+	}
+	return is.Origin
 }
 
 // interruptsCopies is told of each shutdown. A volume that had no machine to move to in time

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"net"
 	"net/http"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -30,7 +31,7 @@ import (
 //test:norace it simulates many clusters
 //test:data restores and moves
 func TestOperationsAreFinishedOrUndone(t *testing.T) {
-	simulation((*world).liveWithOperations, 150, 30, 176).Run(t)
+	simulation((*world).liveWithOperations, 150, 30, 176, 997896658, 997896686).Run(t)
 }
 
 // The unit has left the holder, and waits on the successor.
@@ -75,6 +76,7 @@ type driver struct {
 	ledger   *ledger
 	record   *registry.Operation // as it was last written
 	restores map[string]state    // the content of its snapshot, by volume
+	before   registry.SnapshotID // the newest when it began to act
 
 	phaseAt, changedAt, failedAt time.Time
 	awaitsAnswer                 bool
@@ -258,6 +260,9 @@ func (d *driver) follow(next *registry.Operation) {
 	if next.Phase != was.Phase {
 		d.phaseAt = time.Now()
 	}
+	if was.Phase < operation.Act && next.Phase >= operation.Act {
+		d.before = d.newestSnapshot()
+	}
 	if next.Phase != was.Phase || next.Parts[0].Done != was.Parts[0].Done {
 		d.disturb()
 	}
@@ -293,12 +298,28 @@ func (d *driver) disturb() {
 }
 
 // mayHaveRestored says that a copy has the content of a restore that is not yet finished or undone.
-func (d *driver) mayHaveRestored(volume string, has state) bool {
+// A lagging copy may have the same content, but from an earlier snapshot.
+func (d *driver) mayHaveRestored(volume string, has state, origin string) bool {
 	if d == nil || d.record.Phase != operation.Act && d.record.Phase != operation.Undo {
 		return false
 	}
 	restored, is := d.restores[volume]
-	return is && has == restored
+	lags := origin != "" && registry.ParseSnapshotID(origin).Compare(d.before) <= 0
+	return is && has == restored && !lags
+}
+
+// newestSnapshot searches all machines' copies of the operation's dataset.
+func (d *driver) newestSnapshot() (newest registry.SnapshotID) {
+	name, _ := d.datasetOf(d.ledger.kind)
+	for _, m := range d.machines {
+		found, _ := os.ReadDir(m.pool.Store.Path("pool", name, "snapshots")) // it may have no copy
+		for _, e := range found {
+			if id := registry.ParseSnapshotID(e.Name()); id.Compare(newest) > 0 {
+				newest = id
+			}
+		}
+	}
+	return newest
 }
 
 // operationsSettled checks that each operation has ended, and has left no unit stopped and no volume locked.
