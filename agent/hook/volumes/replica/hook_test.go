@@ -54,6 +54,7 @@ func (f failingReads) Range(ctx context.Context, r registry.Range) (registry.Sna
 func TestEvictedBeforeTheOrdersAreRead(t *testing.T) {
 	const db = "db.service"
 	volumeFile := &demand{unit: db, unknown: true}
+	unloaded := &demand{unit: "unloaded.service", unknown: true, remembered: []string{"data"}}
 	named := &demand{unit: db, volumes: []string{"data"}}
 	copies := &demand{unit: db, volumes: []string{"data"}, copies: true}
 	silent := context.DeadlineExceeded
@@ -65,6 +66,7 @@ func TestEvictedBeforeTheOrdersAreRead(t *testing.T) {
 	}{
 		{name: "Copies= is in its .volume file", demand: volumeFile, holder: "m2", want: true},
 		{name: "Copies= is in another unit", demand: named, holder: "m2", want: true},
+		{name: "it has left the list of users", demand: unloaded, holder: "m2", want: true},
 		{name: "this machine is still the holder", demand: volumeFile, holder: "m1"},
 		{name: "a silent registry gives no verdict", demand: volumeFile, readErr: silent, wantErr: silent},
 		{name: "a unit without volumes needs no answer", readErr: silent},
