@@ -202,6 +202,7 @@ func (w *world) recoverCopies() {
 		w.run(20 * time.Second)
 		w.followAdvice()
 	}
+	w.restartToJoin()
 	if w.restores > 0 {
 		w.adopt() // a unit that waited for its volume has gone on with the text that it had
 	}
@@ -300,6 +301,31 @@ func (w *world) followAdvice() {
 			w.promote(all[name].Volumes[0])
 		case w.diedWhileAway(), w.dead != nil && strings.HasSuffix(waits, "confirm-dead "+w.dead.name):
 			w.confirmDead()
+		}
+	}
+}
+
+// restartToJoin follows the advice of status for a plain volume whose unit ran before it got copies.
+func (w *world) restartToJoin() {
+	all := w.datasets()
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		d := all[name]
+		isPlain := func(volume string) bool { return slices.Contains(d.Outside, volume) }
+		if d.JoinWaits != "" || !slices.ContainsFunc(d.Joining, isPlain) {
+			continue
+		}
+		running := slices.DeleteFunc(slices.Clone(w.namesOutsideSet()), func(u unit.Name) bool {
+			return !slices.Contains(d.Users, string(u)) || w.activeRun(u) == nil
+		})
+		for _, u := range running {
+			w.order("stop", u, func(next *registry.Unit, _ string) string {
+				next.Target = registry.Target_LOADED
+				return ""
+			})
+		}
+		w.run(20 * time.Second)
+		for _, u := range running {
+			w.submit(u)
 		}
 	}
 }
