@@ -159,7 +159,8 @@ func (r *randomFaults) fail(f faults.Fault) error {
 }
 
 // killAgain kills clusterd at another moment after each start: there is a lot that it
-// can be in the middle of. It lives long enough, now and then, to keep its lease.
+// can be in the middle of. Every second start lives until it has renewed its lease, however
+// slow the host is: a machine without heartbeats would rightly lose its units.
 func (r *randomFaults) killAgain(machine string, during time.Duration) error {
 	begun := time.Now()
 	for n := 0; ; n++ {
@@ -169,9 +170,20 @@ func (r *randomFaults) killAgain(machine string, during time.Duration) error {
 		if time.Since(begun) > during {
 			return nil
 		}
-		const restart = 1100 * time.Millisecond // until systemd has started it again
-		pause(r.cluster, restart+time.Duration(n*7%10)*200*time.Millisecond)
+		if n%2 == 0 {
+			pause(r.cluster, 1100*time.Millisecond) // until systemd has started it again
+		} else if err := r.awaitRegistration(machine); err != nil {
+			return err
+		}
+		pause(r.cluster, time.Duration(n*7%10)*100*time.Millisecond)
 	}
+}
+
+// awaitRegistration gives up after 10 s, since another fault may have cost the quorum.
+func (r *randomFaults) awaitRegistration(machine string) error {
+	const script = `grep -q "machine registered" <(timeout 10 journalctl -f -u clusterd --since "@$EPOCHREALTIME" 2>&1)`
+	_, err := r.lab.Shell(r.Context(), machine, []string{"bash", "-c", script}, nil, nil, nil)
+	return err
 }
 
 func (r *randomFaults) signalSystemd(machine string, signal syscall.Signal) error {
