@@ -9,6 +9,7 @@ import (
 
 	"github.com/clusterd/clusterd/engine/placement"
 	"github.com/clusterd/clusterd/engine/volume/regroup"
+	"github.com/clusterd/clusterd/engine/volume/replica"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/volume/group"
 	"github.com/clusterd/clusterd/unit"
@@ -105,6 +106,11 @@ func (v groupView) OldControl() string {
 	}
 	slices.Sort(names)
 	return strings.Join(names, ", ")
+}
+
+func (v groupView) CanMove(d *regroup.Dataset, to string) bool {
+	view := &datasetView{Controller: v.Controller, volumes: v.withGroups(d.Volumes)}
+	return replica.CanMove(d.Dataset, to, d.Reports, view)
 }
 
 func (v groupView) Unit(name unit.Name) regroup.Unit {

@@ -48,6 +48,8 @@ type Cluster interface {
 	Volume(name string) (on []string, known bool)
 	// OldControl names the control machines that could not finish a join as the leader.
 	OldControl() string
+	// CanMove says that nothing is known to keep a dataset from moving to a machine now.
+	CanMove(d *Dataset, to string) bool
 }
 
 // State is some groups with all their datasets, and all groups and sources of these in turn.

@@ -15,14 +15,18 @@ type scene struct {
 	State
 	base, wal *Dataset
 	machines  map[string]Machine
-	control   string // that is old
-	asked     int    // for that
+	control   string   // that is old
+	asked     int      // for that
+	activeOn  string   // where the units run
+	refusing  []string // machines to which no dataset can move
 }
 
 func (s *scene) Machine(id string) Machine    { return s.machines[id] }
-func (*scene) Unit(unit.Name) Unit            { return Unit{On: "m1", ActiveOn: "m1"} }
+func (s *scene) Unit(unit.Name) Unit          { return Unit{On: "m1", ActiveOn: s.activeOn} }
 func (*scene) Volume(string) ([]string, bool) { return []string{"m1"}, true }
 func (s *scene) OldControl() string           { s.asked++; return s.control }
+
+func (s *scene) CanMove(_ *Dataset, to string) bool { return !slices.Contains(s.refusing, to) }
 
 func newScene(t *testing.T, plain ...string) *scene {
 	f, err := unit.Parse("db.service", []byte("[Container]\nImage=app\nVolume=base:/d\n[X-Cluster]\nCopies=2\n"))
@@ -35,7 +39,7 @@ func newScene(t *testing.T, plain ...string) *scene {
 	}
 	db.Volumes = []string{"base", "wal"}
 	side := group.Member{Name: "side.service", Requires: []unit.Name{db.Name}, Volumes: plain}
-	s := &scene{base: replicated("base"), wal: replicated("wal"), machines: map[string]Machine{}}
+	s := &scene{base: replicated("base"), wal: replicated("wal"), machines: map[string]Machine{}, activeOn: "m1"}
 	for _, id := range []string{"m1", "m2", "m3"} {
 		s.machines[id] = Machine{Name: id, Ready: true}
 	}
@@ -148,5 +152,28 @@ func TestPlainVolumesJoinUnlessTheyAreLocked(t *testing.T) {
 	}
 	if s.asked != 1 {
 		t.Errorf("all machines were read %d times", s.asked)
+	}
+}
+
+func TestDeclinedMoveDoesNotKeepAGroupApart(t *testing.T) {
+	for name, tt := range map[string]struct {
+		baseDeclined, activeOn, refusing string
+		baseTo, walTo                    string
+	}{
+		"the other dataset moves first": {baseTo: "m2"},
+		"the other dataset is in use":   {activeOn: "m1", walTo: "m1"},
+		"its machine still refuses":     {activeOn: "m1", refusing: "m1"},
+		"both were declined":            {baseDeclined: "m3 is cordoned", walTo: "m1"},
+		"one holder refuses":            {baseDeclined: "m3 is cordoned", refusing: "m1", baseTo: "m2"},
+		"both holders refuse":           {baseDeclined: "m3 is cordoned", refusing: "m1 m2"},
+	} {
+		s := newScene(t)
+		s.activeOn, s.refusing = tt.activeOn, strings.Fields(tt.refusing)
+		s.wal.Holder, s.wal.Standbys = "m2", []string{"m1"}
+		s.base.Declined, s.wal.Declined = tt.baseDeclined, "m3 is cordoned"
+		Plan(s.State)
+		if s.base.MoveTo != tt.baseTo || s.wal.MoveTo != tt.walTo {
+			t.Errorf("%s: base moves to %q and wal to %q, want %q and %q", name, s.base.MoveTo, s.wal.MoveTo, tt.baseTo, tt.walTo)
+		}
 	}
 }

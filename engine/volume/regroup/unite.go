@@ -157,9 +157,9 @@ func (p *planner) keepTogether(g *group.Group) {
 		if to == "" || d.Holder == to {
 			continue
 		}
-		canMove := p.settled(d) && d.Declined == "" && p.Cluster.Machine(d.Holder).Ready
-		if canMove && (stopping || !p.isBusy(d)) {
-			d.MoveTo = to
+		canMove := p.settled(d) && p.Cluster.Machine(d.Holder).Ready
+		if canMove && (stopping && d.Declined == "" || !stopping && !p.isBusy(d)) {
+			d.MoveTo, d.Declined = to, ""
 		} else if d.vanished() { // only the other dataset can have its volumes
 			d.Holder, d.Standbys = to, without(d.Members(), to)
 		}
@@ -169,7 +169,7 @@ func (p *planner) keepTogether(g *group.Group) {
 // destination is where a group's datasets are to be; empty: that is not known now. stopping says
 // that its units stop for a hand-over anyway.
 func (p *planner) destination(g *group.Group, owned []*Dataset) (to string, stopping bool) {
-	var fixed, others []string // machines with data that can't move, and that can
+	var fixed, declined, others []string // machines with data that can't move, that once could not, and that can
 	for _, d := range owned {
 		if d.Phase == registry.DatasetPhase_DATASET_HANDING_OVER {
 			return d.Successor, true
@@ -180,8 +180,10 @@ func (p *planner) destination(g *group.Group, owned []*Dataset) (to string, stop
 		case d.vanished():
 		case !p.settled(d):
 			return "", false
-		case p.isBusy(d) || d.Declined != "":
+		case p.isBusy(d):
 			fixed = append(fixed, d.Holder)
+		case d.Declined != "":
+			declined = append(declined, d.Holder)
 		default:
 			others = append(others, d.Holder)
 		}
@@ -191,17 +193,26 @@ func (p *planner) destination(g *group.Group, owned []*Dataset) (to string, stop
 			fixed = append(fixed, on[0])
 		}
 	}
+	candidates := slices.Concat(declined, others)
 	if fixed = union(fixed); len(fixed) > 1 {
 		return "", false // placement asks for an operator
 	} else if len(fixed) == 1 {
-		others = fixed
+		candidates = fixed
 	}
-	for _, id := range others {
-		if m := p.Cluster.Machine(id); m.Ready && !m.Leaving {
+	for _, id := range candidates {
+		if m := p.Cluster.Machine(id); m.Ready && !m.Leaving && !p.declinesAgain(owned, id) {
 			return id, false
 		}
 	}
 	return "", false
+}
+
+// declinesAgain says that a dataset whose last move was declined can't move to a machine now either.
+// The old reason alone does not count: it may have passed, or concern another machine.
+func (p *planner) declinesAgain(owned []*Dataset, to string) bool {
+	return slices.ContainsFunc(owned, func(d *Dataset) bool {
+		return d.Declined != "" && d.Holder != to && !d.vanished() && !p.Cluster.CanMove(d, to)
+	})
 }
 
 // isBusy says that a move would stop a program.

@@ -33,6 +33,15 @@ func (k *decider) move() {
 	}
 }
 
+// CanMove says that a move to a machine would be neither declined nor held up, as far as is known now.
+func CanMove(d *registry.Dataset, to string, reports map[string]*registry.DatasetCopy, c Cluster) bool {
+	holder := reports[d.Holder]
+	if holder.GetBroken() != "" || holder.GetStandbyProblems()[to] != "" {
+		return false
+	}
+	return len(d.Anchors()) == 0 && refuses(to, reports, c) == ""
+}
+
 func (k *decider) decline(why string) {
 	if k.d.MoveTo != "" {
 		k.d.MoveTo, k.d.Declined = "", why
