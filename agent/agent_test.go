@@ -51,6 +51,7 @@ type world struct {
 	volumes volumes.Store
 	fence   *fence.Switch
 	router  *fakeRouter
+	tenant  func(hook.Env) hook.Hook
 }
 
 func newWorld(t *testing.T) *world {
@@ -124,6 +125,9 @@ func (w *world) hooks(env hook.Env) hook.List {
 	if w.router != nil {
 		w.router.env = env
 		list = append(list, w.router)
+	}
+	if w.tenant != nil {
+		list = append(list, w.tenant(env))
 	}
 	return list
 }

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/clusterd/clusterd/agent/fence"
@@ -247,7 +248,8 @@ func (f *fencing) gone(ctx context.Context, units []unit.Name) ([]unit.Name, err
 	}
 	var gone []unit.Name
 	for _, u := range units {
-		evicted, err := f.hooks.Evicted(ctx, u)
+		e, _ := f.ledger.get(u)
+		evicted, err := f.hooks.Evicted(ctx, u, strings.Fields(e.Pooled))
 		if err != nil {
 			return nil, err
 		}
@@ -275,7 +277,7 @@ func (f *fencing) allow(ctx context.Context, u unit.Name, p fence.Permit, starts
 		a, _, err := readRecord[registry.Assignment](ctx, f.store, registry.AssignmentKey(f.id, u))
 		evicted := false
 		if err == nil && starts && !f.Allows(u) { // begin has revoked what the unit got with its file
-			evicted, err = f.hooks.Evicted(ctx, u)
+			evicted, err = f.hooks.Evicted(ctx, u, a.GetPooled())
 		}
 		switch {
 		case err != nil: // it is not the unit's fault that the registry doesn't answer

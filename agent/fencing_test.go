@@ -198,7 +198,7 @@ type tenant struct {
 	evicted bool
 }
 
-func (t *tenant) Evicted(context.Context, unit.Name) (bool, error) { return t.evicted, nil }
+func (t *tenant) Evicted(context.Context, unit.Name, []string) (bool, error) { return t.evicted, nil }
 
 // A unit can stay assigned to a lost machine while its volume gets another holder.
 func TestEvictedUnitMayNotStart(t *testing.T) {
@@ -237,10 +237,8 @@ func TestPooledVolumesOutlastClusterd(t *testing.T) {
 			}
 			_ = w.stop()
 			w.start()
-			here := slices.Collect(w.running.unitsHere)
-			if len(here) != 1 || !slices.Equal(here[0].Pooled, []string{"data"}) {
-				t.Errorf("%s: the hooks adopt %+v", name, here)
-			}
+			e, _ := w.running.ledger.get(web)
+			w.want(name, e.Pooled, "data")
 		})
 	}
 }
@@ -251,7 +249,7 @@ type slowTenant struct {
 	meanwhile func()
 }
 
-func (s slowTenant) Evicted(context.Context, unit.Name) (bool, error) {
+func (s slowTenant) Evicted(context.Context, unit.Name, []string) (bool, error) {
 	s.meanwhile()
 	return false, nil
 }

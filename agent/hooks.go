@@ -72,8 +72,7 @@ func (h hookAgent) Restart(ctx context.Context, u unit.Name, why string) {
 func (a *Agent) unitsHere(yield func(hook.Unit) bool) {
 	for _, u := range slices.Sorted(maps.Keys(a.units)) {
 		if src := a.units[u].source; src != nil {
-			e, _ := a.ledger.get(u)
-			if h, err := load(u, Desired{Pooled: e.Pooled}, src); err == nil && !yield(h) {
+			if h, err := load(u, Desired{}, src); err == nil && !yield(h) {
 				return
 			}
 		}

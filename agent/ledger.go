@@ -179,7 +179,7 @@ func (l *ledger) reopen(u unit.Name) error {
 	return l.put(e)
 }
 
-// notePooled saves the volumes of the file that is here, for the next clusterd.
+// notePooled saves the volumes of the file that is here, for an eviction by this clusterd or the next.
 func (l *ledger) notePooled(u unit.Name, want Desired) error {
 	e, ours := l.get(u)
 	if !ours || e.File != want.File || want.Pooled == "" || e.Pooled == want.Pooled {

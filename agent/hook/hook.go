@@ -73,8 +73,9 @@ type Releaser interface {
 // Tenant is a Hook that holds something for fenced units which the cluster can give to another
 // machine while this one has no lease, even if the units stay assigned here.
 type Tenant interface {
-	// Evicted asks the registry whether that has happened to a unit.
-	Evicted(ctx context.Context, u unit.Name) (bool, error)
+	// Evicted asks the registry whether that has happened to a unit. pooled is as in [Unit], and may
+	// have changed since the unit's last event.
+	Evicted(ctx context.Context, u unit.Name, pooled []string) (bool, error)
 }
 
 // Router is a Hook through which calls reach units. Such a unit's reports are written without
@@ -259,10 +260,10 @@ func (l List) Notify(ctx context.Context, e Event, u Unit) error {
 }
 
 // Evicted says whether any [Tenant] has lost what a unit needs.
-func (l List) Evicted(ctx context.Context, u unit.Name) (evicted bool, err error) {
+func (l List) Evicted(ctx context.Context, u unit.Name, pooled []string) (evicted bool, err error) {
 	Each(l, func(t Tenant) {
 		if !evicted && err == nil {
-			evicted, err = t.Evicted(ctx, u)
+			evicted, err = t.Evicted(ctx, u, pooled)
 		}
 	})
 	return evicted, err

@@ -87,9 +87,6 @@ type demand struct {
 	starting bool // it may have no container yet
 	backup   bool // it has Backup=
 	fresh    bool // it has Data=fresh
-	// remembered are the pooled volumes of a unit that was found here. They count only for an
-	// eviction: a unit that a restored registry lacks would block a hand-over for ever.
-	remembered []string
 }
 
 func demandOf(u hook.Unit) demand {
@@ -154,10 +151,7 @@ func (h *Hook) Adopt(units iter.Seq[hook.Unit]) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for u := range units {
-		remembered := u.Pooled
-		u.Pooled = nil
 		d := demandOf(u)
-		d.remembered = remembered
 		d.unknown = u.File != nil && slices.ContainsFunc(u.File.Required(u.Name), unit.MakesVolume)
 		if d.copies || d.unknown || len(d.volumes) > 0 {
 			h.users[u.Name] = d
@@ -276,10 +270,11 @@ func (h *Hook) confirm(ctx context.Context, d demand) error {
 // Evicted says that another machine has become the holder of a unit's volumes. The unit stays
 // assigned here if it can't run there, and systemd could start it on the old data: for a timer, or
 // for a request that it had queued.
-func (h *Hook) Evicted(ctx context.Context, u unit.Name) (bool, error) {
+func (h *Hook) Evicted(ctx context.Context, u unit.Name, pooled []string) (bool, error) {
 	h.mu.Lock()
 	d, hasVolumes := h.users[u]
-	d.volumes = slices.Concat(d.volumes, d.remembered)
+	d.volumes = slices.Concat(d.volumes, pooled)
+	hasVolumes = hasVolumes || len(pooled) > 0
 	replicated := d.copies || slices.ContainsFunc(slices.Collect(maps.Values(h.orders)), d.uses)
 	// Copies= may be in another file. Until the orders are read, any volume may be replicated.
 	mayBeReplicated := replicated || hasVolumes && !h.listed

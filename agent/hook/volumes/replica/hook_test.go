@@ -31,7 +31,7 @@ func TestEvicted(t *testing.T) {
 		}
 		h := New(hook.Env{Store: store, Machine: "m1", Epoch: func() uint64 { return 2 }}, "", "", nil, nil)
 		h.users["db.service"] = demand{unit: "db.service", volumes: []string{"data"}, copies: true}
-		if got, err := h.Evicted(t.Context(), "db.service"); got != tt.want || err != nil {
+		if got, err := h.Evicted(t.Context(), "db.service", nil); got != tt.want || err != nil {
 			t.Errorf("%s: evicted is %v, %v; want %v", tt.name, got, err, tt.want)
 		}
 	}
@@ -54,19 +54,20 @@ func (f failingReads) Range(ctx context.Context, r registry.Range) (registry.Sna
 func TestEvictedBeforeTheOrdersAreRead(t *testing.T) {
 	const db = "db.service"
 	volumeFile := &demand{unit: db, unknown: true}
-	unloaded := &demand{unit: "unloaded.service", unknown: true, remembered: []string{"data"}}
+	unloaded := &demand{unit: "unloaded.service", unknown: true}
 	named := &demand{unit: db, volumes: []string{"data"}}
 	copies := &demand{unit: db, volumes: []string{"data"}, copies: true}
 	silent := context.DeadlineExceeded
 	for _, tt := range []struct {
 		name, holder     string
 		demand           *demand
+		pooled           []string
 		listed, want     bool
 		readErr, wantErr error
 	}{
 		{name: "Copies= is in its .volume file", demand: volumeFile, holder: "m2", want: true},
 		{name: "Copies= is in another unit", demand: named, holder: "m2", want: true},
-		{name: "it has left the list of users", demand: unloaded, holder: "m2", want: true},
+		{name: "it has left the list of users", demand: unloaded, pooled: []string{"data"}, holder: "m2", want: true},
 		{name: "this machine is still the holder", demand: volumeFile, holder: "m1"},
 		{name: "a silent registry gives no verdict", demand: volumeFile, readErr: silent, wantErr: silent},
 		{name: "a unit without volumes needs no answer", readErr: silent},
@@ -86,7 +87,7 @@ func TestEvictedBeforeTheOrdersAreRead(t *testing.T) {
 		if tt.demand != nil {
 			h.users[db] = *tt.demand
 		}
-		if got, err := h.Evicted(t.Context(), db); got != tt.want || !errors.Is(err, tt.wantErr) {
+		if got, err := h.Evicted(t.Context(), db, tt.pooled); got != tt.want || !errors.Is(err, tt.wantErr) {
 			t.Errorf("%s: evicted is %v, %v; want %v, %v", tt.name, got, err, tt.want, tt.wantErr)
 		}
 	}
