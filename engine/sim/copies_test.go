@@ -202,6 +202,7 @@ func (w *world) recoverCopies() {
 		w.run(20 * time.Second)
 		w.followAdvice()
 	}
+	w.moveToPlainVolumes()
 	w.restartToJoin()
 	if w.restores > 0 {
 		w.adopt() // a unit that waited for its volume has gone on with the text that it had
@@ -301,6 +302,24 @@ func (w *world) followAdvice() {
 			w.promote(all[name].Volumes[0])
 		case w.diedWhileAway(), w.dead != nil && strings.HasSuffix(waits, "confirm-dead "+w.dead.name):
 			w.confirmDead()
+		}
+	}
+}
+
+// moveToPlainVolumes follows the advice for a unit whose plain volume was left behind while it was
+// not loaded. Datasets must come together without an operator.
+func (w *world) moveToPlainVolumes() {
+	for _, u := range w.namesOutsideSet() {
+		if !strings.Contains(string(w.latest[registry.PendingKey(u)].Value), "move it to one machine") {
+			continue
+		}
+		for _, m := range w.machines {
+			volume := u.Prefix()
+			_, there := stateIn(m.pool.Store.VolumeDir(volume))
+			if _, pooled := m.pool.Store.Pooled(volume); there && !pooled {
+				w.moveVolume(kindOf(u), m)
+				w.run(time.Minute)
+			}
 		}
 	}
 }
