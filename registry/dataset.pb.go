@@ -1068,6 +1068,7 @@ type DatasetCopy struct {
 	Missing          []string          `protobuf:"bytes,41,rep,name=missing,proto3" json:"missing,omitempty"`                                                                                                                     // of the order's volumes and erased volumes: its newest data has no such directory
 	Inherited        []string          `protobuf:"bytes,42,rep,name=inherited,proto3" json:"inherited,omitempty"`                                                                                                                 // of the order's sources: it has taken over their snapshots
 	JoinProblem      string            `protobuf:"bytes,43,opt,name=join_problem,json=joinProblem,proto3" json:"join_problem,omitempty"`                                                                                          // why the last attempt to stage a volume failed
+	Unlisted         []string          `protobuf:"bytes,44,rep,name=unlisted,proto3" json:"unlisted,omitempty"`                                                                                                                   // volumes in this copy that the order lacks, as after a restore of the registry
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -1450,6 +1451,13 @@ func (x *DatasetCopy) GetJoinProblem() string {
 		return x.JoinProblem
 	}
 	return ""
+}
+
+func (x *DatasetCopy) GetUnlisted() []string {
+	if x != nil {
+		return x.Unlisted
+	}
+	return nil
 }
 
 // SetBack says that a holder lacks writes that it once had, as after its disk was reverted.
@@ -1925,7 +1933,7 @@ const file_registry_dataset_proto_rawDesc = "" +
 	"\x05ready\x18\x03 \x01(\bR\x05ready\"2\n" +
 	"\x04Term\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x14\n" +
-	"\x05count\x18\x02 \x01(\x04R\x05count\"\xb0\x0f\n" +
+	"\x05count\x18\x02 \x01(\x04R\x05count\"\xcc\x0f\n" +
 	"\vDatasetCopy\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
 	"\avolumes\x18\x02 \x03(\tR\avolumes\x12+\n" +
@@ -1986,7 +1994,8 @@ const file_registry_dataset_proto_rawDesc = "" +
 	"\x06staged\x18( \x03(\tR\x06staged\x12\x18\n" +
 	"\amissing\x18) \x03(\tR\amissing\x12\x1c\n" +
 	"\tinherited\x18* \x03(\tR\tinherited\x12!\n" +
-	"\fjoin_problem\x18+ \x01(\tR\vjoinProblem\x1aB\n" +
+	"\fjoin_problem\x18+ \x01(\tR\vjoinProblem\x12\x1a\n" +
+	"\bunlisted\x18, \x03(\tR\bunlisted\x1aB\n" +
 	"\x14StandbyProblemsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aC\n" +

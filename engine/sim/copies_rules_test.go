@@ -115,9 +115,19 @@ func (w *world) checkDataset(name string, before registry.Record, e registry.Eve
 	if w.disturbTerm(name); is.InElection() {
 		return
 	}
-	for _, volume := range is.Volumes {
+	for _, volume := range slices.Concat(is.Volumes, w.unlistedVolumes(name, is)) {
 		w.checkPromotion(name, volume, was, is)
 	}
+}
+
+// unlistedVolumes are in the holder's copy, and in no record, as after a restore. They fail over with that copy.
+func (w *world) unlistedVolumes(name string, d *registry.Dataset) []string {
+	holder := w.machineOf(registry.MachineID(d.Holder))
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(w.ledgerOf(name).current)), func(volume string) bool {
+		target, _ := holder.pool.Store.Pooled(volume)
+		_, there := holder.copyOf(name, volume)
+		return !there || target != holder.pool.Store.Path("pool", name, "live", volume) || w.datasetNow(volume) != nil
+	})
 }
 
 // describe leaves out what is empty. The text of protobuf differs from build to build.

@@ -27,7 +27,7 @@ func (ds *Controller) enrol(epoch uint64) []*regroup.Dataset {
 	}
 	clear(ds.groups.dirty)
 	for name, d := range ds.byName {
-		if ds.dirty[name] || len(d.rec.GetVolumes()) == 0 || len(d.rec.Sources) > 0 {
+		if ds.dirty[name] || len(d.rec.GetVolumes()) == 0 || len(d.rec.Sources)+len(d.unlisted()) > 0 {
 			c.addDataset(d)
 		}
 	}
@@ -41,6 +41,9 @@ func (ds *Controller) enrol(epoch uint64) []*regroup.Dataset {
 	}
 	return regroup.Plan(s)
 }
+
+// unlisted are the volumes that the holder has in the dataset, and that its order lacks.
+func (d *datasetEntry) unlisted() []string { return d.reports[d.rec.GetHolder()].GetUnlisted() }
 
 // closure collects datasets and groups that must be decided together.
 type closure struct {
@@ -64,7 +67,7 @@ func (c closure) addDataset(d *datasetEntry) {
 		return
 	}
 	c.names[d.name] = true
-	volumes := slices.Concat(d.rec.GetVolumes(), d.rec.GetJoining())
+	volumes := slices.Concat(d.rec.GetVolumes(), d.rec.GetJoining(), d.unlisted())
 	if d.rec == nil {
 		for _, r := range d.reports {
 			volumes = append(volumes, r.Volumes...)

@@ -1,6 +1,7 @@
 package volume
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/clusterd/clusterd/engine/state"
@@ -10,13 +11,13 @@ import (
 // keptPause is how often a hand-over that waits for another instance is decided again.
 const keptPause = 500 * time.Millisecond
 
-// judgeKept notes whether a drain's hand-over would stop the last instance of a template.
+// judgeKept notes whether a drain's hand-over would stop the last instance of a template, or never end.
 func (ds *Controller) judgeKept(d *datasetEntry, view *datasetView) {
 	was := d.kept
 	d.kept = ""
 	hasStandby := d.rec.GetPhase() == registry.DatasetPhase_DATASET_SERVING && len(d.rec.GetStandbys()) > 0
 	if hasStandby && d.rec.MoveTo == "" && view.Machine(d.rec.Holder).Leaving {
-		d.kept = ds.Cluster.KeepsVolumes(view.volumes, ds.stopping)
+		d.kept = cmp.Or(view.Occupied(d.rec.Holder), ds.Cluster.KeepsVolumes(view.volumes, ds.stopping))
 	}
 	if d.kept != was {
 		for _, volume := range view.volumes {

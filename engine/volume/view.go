@@ -1,6 +1,7 @@
 package volume
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/clusterd/clusterd/engine/placement"
@@ -41,6 +42,19 @@ func (v *datasetView) Machine(id string) replica.Machine {
 
 func (v *datasetView) Refuses(id string) string {
 	return v.Cluster.RefusesCopy(v.volumes, registry.MachineID(id))
+}
+
+func (v *datasetView) Occupied(holder string) string {
+	id := registry.MachineID(holder)
+	for _, volume := range v.volumes {
+		for _, name := range v.Cluster.VolumeUsers(volume) {
+			u := v.Records.Unit(name)
+			if u.Modified <= v.RestoredAt && u.Observed.At(id).GetUnclaimed() && !u.Wanted(v.Cluster) {
+				return fmt.Sprintf("%s uses volume %s, and is unclaimed since the registry was restored; start it again, or remove it: clusterctl destroy %[1]s", name, volume)
+			}
+		}
+	}
+	return ""
 }
 
 func (v *datasetView) Standby(members []string) string {

@@ -55,7 +55,7 @@ type Cluster interface {
 // State is some groups with all their datasets, and all groups and sources of these in turn.
 type State struct {
 	Groups []*group.Group
-	// Datasets are sorted by name. They include all that have sources, no volumes or no record.
+	// Datasets are sorted by name. They include all that have sources, unlisted volumes, no volumes or no record.
 	Datasets []*Dataset
 	Epoch    uint64
 	Cluster  Cluster
@@ -83,7 +83,7 @@ func Plan(s State) []*Dataset {
 			p.byVolume[volume] = d
 		}
 	}
-	p.each(p.afterRestore, p.commitStaged, p.undoSplit, p.releaseSources, p.forgetErased)
+	p.each(p.afterRestore, p.listUnlisted, p.commitStaged, p.undoSplit, p.releaseSources, p.forgetErased)
 	for _, g := range s.Groups {
 		p.enrol(g)
 	}

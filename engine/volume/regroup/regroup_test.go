@@ -177,3 +177,24 @@ func TestDeclinedMoveDoesNotKeepAGroupApart(t *testing.T) {
 		}
 	}
 }
+
+func TestUnlistedVolumeIsTakenOnlyIfNoOtherCopyCounts(t *testing.T) {
+	for name, change := range map[string]func(*scene){
+		"":                            func(*scene) {},
+		"its own dataset has a copy":  func(s *scene) { s.wal.Reports["m2"].Complete = true },
+		"a machine has not reported":  func(s *scene) { delete(s.wal.Reports, "m2") },
+		"it is being erased":          func(s *scene) { s.base.Erased = []string{"wal"} },
+		"only a standby has it":       func(s *scene) { s.base.Holder, s.base.Standbys = "m2", []string{"m1"} },
+		"an operation has the volume": func(s *scene) { s.Locked = []string{"wal"} },
+	} {
+		s := newScene(t)
+		s.base.Reports["m1"].Unlisted, s.wal.Phase = []string{"wal"}, registry.DatasetPhase_DATASET_RECOVERING
+		for _, r := range s.wal.Reports {
+			r.Live, r.Complete = nil, false
+		}
+		change(s)
+		if Plan(s.State); slices.Contains(s.base.Volumes, "wal") != (name == "") {
+			t.Errorf("%q: %v", name, s.base.Dataset)
+		}
+	}
+}

@@ -24,29 +24,37 @@ func (p *planner) commitStaged(d *Dataset) {
 		if !slices.Contains(d.Joining, volume) || from == d || !p.canGive(volume, from, d) {
 			continue
 		}
-		if from != nil {
-			if !pair(d, from) {
-				continue
-			}
-			if d.Sources == nil {
-				d.Sources = map[string]string{}
-			}
-			d.Sources[volume], from.Volumes = from.Name, without(from.Volumes, volume)
-			if last := from.LastBackups[volume]; last != 0 {
-				d.LastBackups = maps.Collect(maps.All(d.LastBackups)) // it may be nil
-				d.LastBackups[volume] = last
-			}
-			if len(from.Volumes) == 0 { // its other machines get this order, to hand their snapshots over
-				d.Dropped = append(d.Dropped, without(from.Machines(), d.Machines()...)...)
-				d.Units = union(d.Units, from.Units...)
-			}
+		if p.transfer(volume, from, d) {
+			joined = append(joined, volume)
 		}
-		p.add(d, volume)
-		joined = append(joined, volume)
 	}
 	if len(joined) > 0 {
 		d.Event = strings.Join(joined, ", ") + " joined"
 	}
+}
+
+// transfer moves a volume from one record to another, if both can be written in this step. from is
+// nil for a volume without a record.
+func (p *planner) transfer(volume string, from, to *Dataset) bool {
+	if from != nil {
+		if !pair(to, from) {
+			return false
+		}
+		if to.Sources == nil {
+			to.Sources = map[string]string{}
+		}
+		to.Sources[volume], from.Volumes = from.Name, without(from.Volumes, volume)
+		if last := from.LastBackups[volume]; last != 0 {
+			to.LastBackups = maps.Collect(maps.All(to.LastBackups)) // it may be nil
+			to.LastBackups[volume] = last
+		}
+		if len(from.Volumes) == 0 { // its other machines get this order, to hand their snapshots over
+			to.Dropped = append(to.Dropped, without(from.Machines(), to.Machines()...)...)
+			to.Units = union(to.Units, from.Units...)
+		}
+	}
+	p.add(to, volume)
+	return true
 }
 
 // undoSplit gives volumes back if their holder is lost before any standby has the new dataset, and
@@ -146,6 +154,26 @@ func (p *planner) afterRestore(d *Dataset) {
 				d.Volumes = without(d.Volumes, volume)
 				delete(p.byVolume, volume)
 			}
+		}
+	}
+}
+
+// listUnlisted gives a restored record the volumes that have joined its dataset since the backup.
+// Otherwise their units would begin with empty ones after a failover. The holder's report from the
+// election is enough, since the holder may be lost before its next one.
+func (p *planner) listUnlisted(d *Dataset) {
+	if !p.serving(d) {
+		return
+	}
+	for _, volume := range without(d.Reports[d.Holder].GetUnlisted(), d.Erased...) {
+		from := p.byVolume[volume]
+		on, _ := p.Cluster.Volume(volume)
+		switch {
+		case from != nil && !from.vanished():
+		case from == nil && len(without(on, d.Machines()...)) > 0: // a volume in another place is not a machine's to claim
+		case p.unrecorded(volume) != nil, p.isLocked(volume, from):
+		case p.transfer(volume, from, d):
+			d.Event = volume + " had joined after the backup of the registry"
 		}
 	}
 }

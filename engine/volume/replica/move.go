@@ -28,6 +28,8 @@ func (k *decider) move() {
 	case !slices.Contains(k.d.Standbys, to):
 		k.d.Standbys, k.d.Dropped = append(k.d.Standbys, to), without(k.d.Dropped, to)
 	case k.Kept && k.d.MoveTo == "":
+	case k.Cluster.Occupied(k.d.Holder) != "": // the other units would stop for a hand-over that never ends
+		k.decline(k.Cluster.Occupied(k.d.Holder))
 	case k.machine(k.d.Holder).Ready && k.current(k.d.Holder).GetCaughtUp() == to:
 		k.d.Phase = registry.DatasetPhase_DATASET_HANDING_OVER
 	}
@@ -39,7 +41,7 @@ func CanMove(d *registry.Dataset, to string, reports map[string]*registry.Datase
 	if holder.GetBroken() != "" || holder.GetStandbyProblems()[to] != "" {
 		return false
 	}
-	return len(d.Anchors()) == 0 && refuses(to, reports, c) == ""
+	return len(d.Anchors()) == 0 && c.Occupied(d.Holder) == "" && refuses(to, reports, c) == ""
 }
 
 func (k *decider) decline(why string) {

@@ -36,6 +36,8 @@ func (s *site) Machine(id string) Machine {
 	return m
 }
 
+func (*site) Occupied(string) string { return "" }
+
 func (s *site) Refuses(id string) string {
 	if !s.Machine(id).Ready {
 		return "is dead"

@@ -43,6 +43,8 @@ type Cluster interface {
 	Machine(id string) Machine
 	// Refuses says why the dataset's units can't go to a machine; empty: they can.
 	Refuses(id string) string
+	// Occupied names a user of the dataset that the engine would not take off the holder; empty: none.
+	Occupied(holder string) string
 	// Standby returns the best machine for one more copy; empty: none fits.
 	Standby(members []string) string
 }

@@ -34,6 +34,12 @@ type order struct {
 	users    []unit.Name // likewise
 
 	clusterID string
+	epoch     uint64 // the registry's
+}
+
+// isRestored says that the order comes from a backup of the registry, and may be older than the copy.
+func (o order) isRestored() bool {
+	return o.Dataset != nil && (o.Term.GetEpoch() < o.epoch || o.Phase == registry.DatasetPhase_DATASET_RECOVERING)
 }
 
 // dataset is this machine's copy of one dataset.

@@ -19,6 +19,7 @@ import (
 // engine/volume/regroup describes the steps.
 type joinState struct {
 	staged    []string
+	unlisted  []string  // volumes whose names lead into the dataset, though the order lacks them
 	inherited []string  // volumes whose former snapshots are in the history
 	refused   error     // why staging failed; it is tried again at the next start of a unit
 	failed    error     // why the rest failed; it is tried again in the next round
@@ -46,7 +47,7 @@ func (d *dataset) former(volume string) string {
 // regroup follows carryOut. Its failures leave the dataset's own volumes in service. The lock is held.
 func (d *dataset) regroup(o order) {
 	j := &d.joins
-	j.staged, j.retryAt = nil, time.Time{}
+	j.staged, j.unlisted, j.retryAt = nil, nil, time.Time{}
 	if !d.loaded {
 		return
 	}
@@ -116,7 +117,8 @@ func (d *dataset) releaseLinks(o order, joining []string) error {
 			continue
 		}
 		switch owner := d.keeper.ownerOf(volume); {
-		case exists(filepath.Join(d.live(), volume)): // a restored record may lack it
+		case (d.hasLive || o.isRestored()) && exists(filepath.Join(d.newestData(), volume)): // a restored record may lack it
+			d.joins.unlisted = append(d.joins.unlisted, volume)
 		case slices.Contains(joining, volume) && exists(d.coming(volume)):
 		case owner != nil:
 			err = errors.Join(err, d.keeper.relink(volume, owner))
@@ -185,6 +187,11 @@ func (d *dataset) reportJoins(r *registry.DatasetCopy) {
 		return
 	}
 	r.Staged, r.Inherited = j.staged, j.inherited
+	for _, volume := range j.unlisted {
+		if d.linked(volume) { // it may have been erased or taken since
+			r.Unlisted = append(r.Unlisted, volume)
+		}
+	}
 	if err := errors.Join(j.refused, j.failed); err != nil {
 		r.JoinProblem = oneLine(err)
 	}

@@ -39,6 +39,9 @@ func (d *dataset) yields(volume string) bool {
 	if other == nil {
 		return false
 	}
+	if d.order.isRestored() { // the link is newer than the order
+		return true
+	}
 	o := other.next.Load()
 	return slices.Contains(o.GetVolumes(), volume) || slices.Contains(o.GetJoining(), volume) && to.hasCopyOf(volume)
 }

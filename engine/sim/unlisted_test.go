@@ -1,0 +1,93 @@
+package sim
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/clusterd/clusterd/registry"
+)
+
+const sideUnit = "cp2-side.service"
+
+// restoreToBeforeTie ties the side unit to the main one, and restores a registry that knows nothing of it.
+func (p replicatedPair) restoreToBeforeTie(meanwhile func()) {
+	l := p.ledgers["cp2"]
+	p.backUp(2 * time.Minute)
+	l.side = byMachineOf
+	p.submit(sideUnit)
+	if p.run(time.Minute); !slices.Contains(p.datasetNow("cp2").Volumes, "cp2-side") {
+		p.broken("the volume has not joined: %v", p.datasetNow("cp2"))
+	}
+	p.run(59 * time.Second)
+	meanwhile()
+	p.run(time.Minute)
+}
+
+func (p replicatedPair) wantSideUnit() {
+	if p.run(time.Minute); p.activeRun(sideUnit) == nil {
+		p.broken("%s does not run: %v", sideUnit, p.datasetNow("cp2-side"))
+	}
+}
+
+//test:norace it simulates a cluster
+func TestRestoredRecordFindsItsMergedVolume(t *testing.T) {
+	tellOfPair(t, func(l *layout) { l.side, l.wasApart = untied, true }, func(p replicatedPair) {
+		p.moveVolume("cp2-side", p.holder)
+		p.run(time.Minute)
+		p.restoreToBeforeTie(func() {})
+		p.holder.cutPower(time.Second)
+		p.wantSideUnit()
+	})
+}
+
+// The rules see whether the side unit finds its writes.
+//
+//test:norace it simulates clusters
+func TestVolumeThatARestoredRecordLacksKeepsItsData(t *testing.T) {
+	for _, holderIsLost := range []bool{false, true} {
+		t.Run(fmt.Sprint("holder is lost ", holderIsLost), func(t *testing.T) {
+			tellOfPair(t, func(*layout) {}, func(p replicatedPair) {
+				p.restoreToBeforeTie(func() {
+					if holderIsLost {
+						p.holder.powerOff()
+					}
+				})
+				p.holder.powerOff()
+				p.dead = p.holder
+				p.confirmDead()
+				p.run(time.Minute)
+				p.followAdvice()
+				p.wantOn(p.standby)
+				l := p.ledgers["cp2"]
+				l.side, l.wasApart = untied, true
+				p.submit(sideUnit)
+				p.wantSideUnit()
+			})
+		})
+	}
+}
+
+// The engine can't stop a unit that the registry lacks, so a hand-over would never end.
+//
+//test:norace it simulates a cluster
+func TestHandOverWaitsForAnUnclaimedUser(t *testing.T) {
+	tellOfPair(t, func(*layout) {}, func(p replicatedPair) {
+		p.restoreToBeforeTie(func() {})
+		p.moveVolume("cp2", p.standby)
+		if p.wantOn(p.holder); !strings.Contains(p.datasetNow("cp2").Declined, sideUnit) {
+			p.broken("the move is not declined: %v", p.datasetNow("cp2"))
+		}
+		p.settings("drain", p.holder, &registry.Settings{Version: registry.RecordVersion, Drain: true})
+		if p.wantOn(p.holder); p.activeRun("cp2.service") == nil {
+			p.broken("the drain has stopped the main unit")
+		}
+		if pending := p.latest[registry.PendingKey("cp2.service")].Value; !strings.Contains(string(pending), sideUnit) {
+			p.broken("the drain does not name %s: %q", sideUnit, pending)
+		}
+		p.submit(sideUnit)
+		p.wantOn(p.standby)
+	})
+}
