@@ -317,10 +317,12 @@ func fencingOf(u unit.Name, f *unit.File) unit.Fencing {
 	return o.Fencing
 }
 
-// replan has the next round look at units again.
+// replan has the next round look at units that were killed. Their states are read again: planned as
+// running, they would count as started.
 func (a *Agent) replan(units []unit.Name) {
 	for _, u := range units {
-		if a.units[u] != nil {
+		if m := a.units[u]; m != nil {
+			m.known = m.known && m.working
 			a.dirty[u] = true
 		}
 	}
