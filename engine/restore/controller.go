@@ -44,9 +44,20 @@ func (re *Controller) UnheardMachines() []registry.MachineID { return re.unheard
 // does, and the unit may be placed, or forgotten if it is to be gone.
 func (re *Controller) UnheardFor(u *state.Unit) string {
 	delete(re.awaiting, u.Name)
+	why := re.unheardFor(u)
+	if why != "" {
+		re.awaiting[u.Name] = true
+	}
+	return why
+}
+
+func (re *Controller) unheardFor(u *state.Unit) string {
 	target := u.Record.GetTarget()
-	if len(re.unheard) == 0 || len(u.Assigned) > 0 || target == registry.Target_INACTIVE {
+	if len(re.unheard) == 0 || len(u.Assigned) > 0 {
 		return ""
+	}
+	if target == registry.Target_INACTIVE {
+		return re.unheardForUsers(u)
 	}
 	is := re.Cluster.Unit(u.Name)
 	if is.OnSeveral() || u.Finished() || len(re.onItsNetworks(&is, re.Machines.RunningUnclaimed(u))) > 0 {
@@ -58,12 +69,11 @@ func (re *Controller) UnheardFor(u *state.Unit) string {
 	}
 	for _, id := range re.unheard {
 		if m := re.Machines.ByID[id]; re.mayHave(u, m, fencing) {
-			re.awaiting[u.Name] = true
 			return fmt.Sprintf("%s %s, and may run it: the restored registry doesn't know; once that machine is off, confirm it: clusterctl machine confirm-dead %s", m.Name(), m.Known.Why, m.Name())
 		}
 	}
 	// A new unit may be one that the backup lacks. If it began empty, that would replace its copies.
-	mayBeginEmpty := u.Created > re.RestoredAt && is.Options.Replication().Copies == 0
+	mayBeginEmpty := u.Created > re.RestoredAt && !slices.ContainsFunc(append(re.Cluster.Group(u.Name), u.Name), re.wouldBeginCopies)
 	if target == registry.Target_GONE || mayBeginEmpty {
 		return ""
 	}
@@ -71,11 +81,33 @@ func (re *Controller) UnheardFor(u *state.Unit) string {
 	missing := re.Cluster.MissingVolume(u.Name)
 	for _, id := range re.unheard {
 		if m := re.Machines.ByID[id]; missing != "" && m.Known.Sure < unit.FencingManual {
-			re.awaiting[u.Name] = true
 			return fmt.Sprintf("%s %s, and may have its volume %s: the restored registry doesn't know; if that machine is permanently lost, and the unit may start empty: clusterctl machine remove %s", m.Name(), m.Known.Why, missing, m.Name())
 		}
 	}
 	return ""
+}
+
+// wouldBeginCopies says that a unit's first assignment would give its volumes a holder.
+func (re *Controller) wouldBeginCopies(name unit.Name) bool {
+	is := re.Cluster.Unit(name)
+	return is.Options.Replication().Copies > 0 && len(re.Records.Unit(name).Assigned) == 0
+}
+
+// unheardForUsers is UnheardFor for a .volume file with copies, which waits while all its users do.
+func (re *Controller) unheardForUsers(u *state.Unit) (why string) {
+	if !re.wouldBeginCopies(u.Name) {
+		return ""
+	}
+	for _, name := range re.Cluster.Group(u.Name) {
+		user := re.Records.Unit(name)
+		if !user.WantedItself() {
+			continue
+		}
+		if why = re.unheardFor(user); why == "" {
+			return ""
+		}
+	}
+	return why
 }
 
 // StaysAsChanged says why a unit stays where no one assigned it, though the backup would have

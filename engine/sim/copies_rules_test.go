@@ -115,18 +115,20 @@ func (w *world) checkDataset(name string, before registry.Record, e registry.Eve
 	if w.disturbTerm(name); is.InElection() {
 		return
 	}
-	for _, volume := range slices.Concat(is.Volumes, w.unlistedVolumes(name, is)) {
+	for _, volume := range slices.Concat(is.Volumes, w.unlistedVolumes(name)) {
 		w.checkPromotion(name, volume, was, is)
 	}
 }
 
-// unlistedVolumes are in the holder's copy, and in no record, as after a restore. They fail over with that copy.
-func (w *world) unlistedVolumes(name string, d *registry.Dataset) []string {
-	holder := w.machineOf(registry.MachineID(d.Holder))
+// unlistedVolumes are in a dataset, and in no record, as after a restore. They fail over with it.
+func (w *world) unlistedVolumes(name string) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(w.ledgerOf(name).current)), func(volume string) bool {
-		target, _ := holder.pool.Store.Pooled(volume)
-		_, there := holder.copyOf(name, volume)
-		return !there || target != holder.pool.Store.Path("pool", name, "live", volume) || w.datasetNow(volume) != nil
+		has := func(m *machine) bool {
+			target, _ := m.pool.Store.Pooled(volume)
+			_, there := m.copyOf(name, volume)
+			return there && target == m.pool.Store.Path("pool", name, "live", volume)
+		}
+		return w.datasetNow(volume) != nil || !slices.ContainsFunc(w.machines, has)
 	})
 }
 

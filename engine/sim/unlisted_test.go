@@ -91,3 +91,39 @@ func TestHandOverWaitsForAnUnclaimedUser(t *testing.T) {
 		p.wantOn(p.standby)
 	})
 }
+
+//test:norace it simulates a cluster
+func TestUnitWaitsForTheRecoveryOfItsUnlistedVolume(t *testing.T) {
+	tellOfPair(t, func(*layout) {}, func(p replicatedPair) {
+		p.restoreToBeforeTie(p.holder.powerOff)
+		p.dead = p.holder
+		p.confirmDead()
+		l := p.ledgers["cp2"]
+		l.side, l.wasApart = untied, true
+		p.submit(sideUnit)
+		p.wantOperator()
+		p.wantSideUnit()
+	})
+}
+
+//test:norace it simulates a cluster
+func TestVolumeFileWaitsForCopiesThatTheBackupLacks(t *testing.T) {
+	o := simulation(withoutRandomFaults(func(w *world) {
+		l := w.ledgers["cp2"]
+		l.volumeFiles = true
+		w.machines[0].unfit = true // so that an engine is left
+		w.settings("take the tier from", w.machines[0], &registry.Settings{Version: registry.RecordVersion})
+		p := w.restoreToBeforePair()
+		w.submitCompanions(l)
+		w.run(time.Second)
+		w.machines[0].unfit = false
+		w.settings("give the tier back to", w.machines[0], &registry.Settings{Version: registry.RecordVersion})
+		w.run(time.Minute)
+		p.standby.boot()
+		p.holder.boot()
+		p.wantOn(p.holder)
+	}), 0).Tell(t, 1, true)
+	if len(o.Wrong) > 0 {
+		t.Error(o.Wrong, o.Story)
+	}
+}

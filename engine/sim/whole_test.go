@@ -18,6 +18,15 @@ func TestGroupsStayWhole(t *testing.T) {
 	simulation((*world).liveInGroups, 200, 76, 7000032, 997896724, 997896764, 997896834, 41000004, 41000087, 41000384).Run(t)
 }
 
+// TestGroupsOutliveARestore restores the registry in each story that has faults, so that its records
+// are older than the groups.
+//
+//test:norace it simulates many clusters
+//test:data groups in a restored registry
+func TestGroupsOutliveARestore(t *testing.T) {
+	simulation(func(w *world) { w.regroup(true) }, 20, 43000041, 43000044, 43000264, 43000284).Run(t)
+}
+
 // TestVolumesOutliveTheirDisks has disks that are set back, break or fill up, and machines that
 // stop fitting.
 //
@@ -43,13 +52,15 @@ func TestRevertedHolderLooksFirst(t *testing.T) {
 	}, 10).Run(t)
 }
 
-func (w *world) liveInGroups() {
+func (w *world) liveInGroups() { w.regroup(false) }
+
+func (w *world) regroup(alwaysRestores bool) {
 	r := w.dice("groups")
 	l := newLedger(pick(r, "cp2", "cp2", "cp3"), r.sometimes(4))
 	if l.vary(r); r.sometimes(4) {
 		l.side, l.wasApart = untied, true
 	}
-	w.liveWithLedgers(!l.faultless && r.sometimes(5), regroupings, l)
+	w.liveWithLedgers(!l.faultless && (r.sometimes(5) || alwaysRestores), regroupings, l)
 }
 
 func (w *world) liveOnBadDisks() {

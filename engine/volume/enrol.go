@@ -42,8 +42,17 @@ func (ds *Controller) enrol(epoch uint64) []*regroup.Dataset {
 	return regroup.Plan(s)
 }
 
-// unlisted are the volumes that the holder has in the dataset, and that its order lacks.
-func (d *datasetEntry) unlisted() []string { return d.reports[d.rec.GetHolder()].GetUnlisted() }
+// unlisted are the volumes that the holder's copy has, and the record lacks. Until a restored record
+// has a holder again, all copies count.
+func (d *datasetEntry) unlisted() (volumes []string) {
+	if d.rec.GetPhase() != registry.DatasetPhase_DATASET_RECOVERING {
+		return d.reports[d.rec.GetHolder()].GetUnlisted()
+	}
+	for _, r := range d.reports {
+		volumes = slices.Concat(volumes, r.Volumes, r.Unlisted)
+	}
+	return slices.DeleteFunc(volumes, func(volume string) bool { return slices.Contains(d.rec.Volumes, volume) })
+}
 
 // closure collects datasets and groups that must be decided together.
 type closure struct {

@@ -57,9 +57,21 @@ func (p *planner) enrolOwn(g *group.Group, m group.Member) {
 		if d := slices.MinFunc(here, byClaim); !d.Removed {
 			p.add(d, without(fresh, d.Erased...)...)
 		}
+	case p.mayBeRecovered(g, fresh):
 	case len(fresh) == len(own): // else it is about to follow its other volumes
 		p.add(p.create(fresh[0], u.On, u.Modified), fresh...)
 	}
+}
+
+// mayBeRecovered says that volumes without a record may be in the copies of a restored one.
+func (p *planner) mayBeRecovered(g *group.Group, volumes []string) bool {
+	hasOne := func(r *registry.DatasetCopy) bool {
+		return len(without(volumes, slices.Concat(r.Volumes, r.Unlisted)...)) < len(volumes)
+	}
+	return slices.ContainsFunc(p.Datasets, func(d *Dataset) bool {
+		recovers := d.Dataset != nil && (p.restored(d) || d.Phase == registry.DatasetPhase_DATASET_RECOVERING)
+		return recovers && (slices.Contains(p.datasetsOf(g), d) || slices.ContainsFunc(d.withData(), hasOne))
+	})
 }
 
 // create returns a dataset without volumes, named after its first. The revision outgrows the terms

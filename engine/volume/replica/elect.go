@@ -172,7 +172,7 @@ func (k *decider) obstacle(best, absent string) string {
 		return fmt.Sprintf("only %s has a copy, from when it was a standby; if the pool of %s can't be brought back, accept that %s: %s", k.machine(last).Name, holder.Name, k.describeLoss(last), promote)
 	case best == "" && k.d.LastBackup() != 0 && !k.d.AcceptLoss:
 		return "no machine has a copy; " + restore
-	case best == "" && k.d.Started && !k.d.AcceptLoss:
+	case best == "" && (k.d.Started || recovering) && !k.d.AcceptLoss: // it may have started since the backup
 		if k.d.Backup != nil { // the holder may have been lost before it reported its first one
 			return "no machine has a copy, and no backup is recorded; begin with new volumes, which wait for a restore if the repository has one: " + promote
 		}
