@@ -61,6 +61,17 @@ func (k *planner) revert() {
 	k.enter(Start)
 }
 
+// returnToFormerHolder moves a dataset back, once, if its new holder can't undo the restore. The
+// snapshot from before the restore reaches a standby later than the restored data.
+func (k *planner) returnToFormerHolder(part *registry.OperationPart) {
+	d := k.dataset(part)
+	note := "volume " + part.Volumes[0] + " is asked to move back to " + k.called(part.Machine) + ", to undo the restore there"
+	if slices.Contains(d.GetStandbys(), part.Machine) && k.reachable(part.Machine) && !d.InElection() && !k.noted(note) {
+		k.note(note)
+		k.askHolder(part, part.Machine)
+	}
+}
+
 // onHolder returns true once a task's result is on the holder and the standbys. The holder of a
 // later term may lack it, and so gets the task again.
 func (k *planner) onHolder(i int, verb Verb, done bool) bool {

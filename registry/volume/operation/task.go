@@ -109,6 +109,9 @@ func (k *planner) recordFailure(t Task, r Result) {
 	case t.Verb == FeedArchive: // the archive can't be read twice
 		k.Parts[0].Undone = !unanswered
 		k.fail(exit, "%v", r.Err)
+	case t.Verb == RevertVolumes && !unanswered:
+		k.Waits = r.Err.Error()
+		k.returnToFormerHolder(k.Parts[t.Part])
 	case k.Phase >= Undo, dispensable, unanswered && r.Failing < Patience:
 		k.Waits = r.Err.Error()
 	default:
