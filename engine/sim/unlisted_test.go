@@ -127,3 +127,26 @@ func TestVolumeFileWaitsForCopiesThatTheBackupLacks(t *testing.T) {
 		t.Error(o.Wrong, o.Story)
 	}
 }
+
+// While no standby has the new dataset, the source keeps its own, older copy of the volume.
+//
+//test:norace it simulates clusters
+func TestRestoredSourceYieldsToItsNewerCopy(t *testing.T) {
+	for name, ties := range map[string][2]tie{"merge": {untied, byMachineOf}, "split": {byMachineOf, untied}} {
+		t.Run(name, func(t *testing.T) {
+			tellOfPair(t, func(l *layout) { l.side, l.wasApart = ties[0], true }, func(p replicatedPair) {
+				p.moveVolume("cp2-side", p.holder)
+				p.run(time.Minute)
+				p.backUp(30 * time.Second)
+				p.ledgers["cp2"].side = ties[1]
+				p.submit(sideUnit)
+				p.runUntil("the volume has joined", func() bool { return len(p.datasetNow("cp2-side").Sources) > 0 })
+				p.holder.pool.blocked = time.Now().Add(time.Minute)
+				p.holder.pool.disturb(time.Minute)
+				p.run(2 * time.Minute)
+				p.holder.cutPower(time.Second)
+				p.wantSideUnit()
+			})
+		})
+	}
+}

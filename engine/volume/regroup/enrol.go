@@ -63,17 +63,6 @@ func (p *planner) enrolOwn(g *group.Group, m group.Member) {
 	}
 }
 
-// mayBeRecovered says that volumes without a record may be in the copies of a restored one.
-func (p *planner) mayBeRecovered(g *group.Group, volumes []string) bool {
-	hasOne := func(r *registry.DatasetCopy) bool {
-		return len(without(volumes, slices.Concat(r.Volumes, r.Unlisted)...)) < len(volumes)
-	}
-	return slices.ContainsFunc(p.Datasets, func(d *Dataset) bool {
-		recovers := d.Dataset != nil && (p.restored(d) || d.Phase == registry.DatasetPhase_DATASET_RECOVERING)
-		return recovers && (slices.Contains(p.datasetsOf(g), d) || slices.ContainsFunc(d.withData(), hasOne))
-	})
-}
-
 // create returns a dataset without volumes, named after its first. The revision outgrows the terms
 // of a dataset that had this name before.
 func (p *planner) create(volume, holder string, revision registry.Revision) *Dataset {

@@ -83,7 +83,7 @@ func Plan(s State) []*Dataset {
 			p.byVolume[volume] = d
 		}
 	}
-	p.each(p.afterRestore, p.listUnlisted, p.commitStaged, p.undoSplit, p.releaseSources, p.forgetErased)
+	p.each(p.afterRestore, p.repeatMerge, p.listUnlisted, p.commitStaged, p.undoSplit, p.releaseSources, p.forgetErased)
 	for _, g := range s.Groups {
 		p.enrol(g)
 	}

@@ -199,10 +199,16 @@ func (d *dataset) reportJoins(r *registry.DatasetCopy) {
 		return
 	}
 	for _, volume := range slices.Concat(o.Volumes, o.Erased) {
-		if !exists(filepath.Join(d.newestData(), volume)) {
+		if !exists(filepath.Join(d.newestData(), volume)) || o.isRestored() && d.hasLeft(volume) {
 			r.Missing = append(r.Missing, volume)
 		}
 	}
+}
+
+// hasLeft says that a volume's name leads to a writable copy in another dataset.
+func (d *dataset) hasLeft(volume string) bool {
+	target, pooled := d.keeper.store.Pooled(volume)
+	return pooled && !d.linked(volume) && exists(target)
 }
 
 // newestData is the writable copy, or else the newest snapshot.

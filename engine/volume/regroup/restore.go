@@ -1,0 +1,87 @@
+package regroup
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/volume/group"
+)
+
+const joinedSinceBackup = " had joined after the backup of the registry"
+
+// afterRestore drops the orders to delete data: their names may mean other data by now. A volume that
+// was split off since the backup is given up, so that enrol finds its copies.
+func (p *planner) afterRestore(d *Dataset) {
+	if p.restored(d) {
+		if d.Erased, d.Sources = nil, nil; len(d.Volumes) == 0 {
+			d.Dataset = nil
+		}
+		return
+	}
+	if d.Phase != registry.DatasetPhase_DATASET_RECOVERING {
+		return
+	}
+	for _, r := range d.withData() {
+		for _, volume := range r.Missing {
+			left := r.Live != nil && p.byVolume[volume] == d && p.unrecorded(volume) != nil
+			if left && len(d.Volumes) > 1 {
+				d.Volumes = without(d.Volumes, volume)
+				delete(p.byVolume, volume)
+			}
+		}
+	}
+}
+
+// listUnlisted gives a restored record the volumes that have joined its dataset since the backup.
+// Otherwise their units would begin with empty ones after a failover. The holder's report from the
+// election is enough, since the holder may be lost before its next one.
+func (p *planner) listUnlisted(d *Dataset) {
+	if !p.serving(d) {
+		return
+	}
+	for _, volume := range without(d.Reports[d.Holder].GetUnlisted(), d.Erased...) {
+		from := p.byVolume[volume]
+		on, _ := p.Cluster.Volume(volume)
+		switch {
+		case from != nil && !from.vanished():
+		case from == nil && len(without(on, d.Machines()...)) > 0: // a volume in another place is not a machine's to claim
+		case p.unrecorded(volume) != nil, p.isLocked(volume, from):
+		case p.transfer(volume, from, d):
+			d.Event = volume + joinedSinceBackup
+		}
+	}
+}
+
+// repeatMerge takes a volume from a restored record whose dataset it has left since the backup. That
+// dataset may still have an older copy, which must not be served.
+func (p *planner) repeatMerge(d *Dataset) {
+	if p.restored(d) || d.Removed {
+		return
+	}
+	for _, id := range slices.Sorted(maps.Keys(d.Reports)) {
+		r := d.Reports[id]
+		for _, volume := range without(slices.Concat(r.Volumes, r.Unlisted), d.Volumes...) {
+			from := p.byVolume[volume]
+			if from == nil || from == d || from.Phase != registry.DatasetPhase_DATASET_RECOVERING {
+				continue
+			}
+			hasBoth := r.HasData() && from.Reports[id].HasData()
+			isKnown := slices.Contains(d.Members(), id) || slices.Contains(from.Members(), id)
+			if hasBoth && isKnown && p.transfer(volume, from, d) {
+				d.Event = volume + joinedSinceBackup
+			}
+		}
+	}
+}
+
+// mayBeRecovered says that volumes without a record may be in the copies of a restored one.
+func (p *planner) mayBeRecovered(g *group.Group, volumes []string) bool {
+	hasOne := func(r *registry.DatasetCopy) bool {
+		return len(without(volumes, slices.Concat(r.Volumes, r.Unlisted)...)) < len(volumes)
+	}
+	return slices.ContainsFunc(p.Datasets, func(d *Dataset) bool {
+		recovers := d.Dataset != nil && (p.restored(d) || d.Phase == registry.DatasetPhase_DATASET_RECOVERING)
+		return recovers && (slices.Contains(p.datasetsOf(g), d) || slices.ContainsFunc(d.withData(), hasOne))
+	})
+}
