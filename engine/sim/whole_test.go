@@ -32,7 +32,9 @@ func TestGroupsOutliveARestore(t *testing.T) {
 //
 //test:norace it simulates many clusters
 //test:data broken disks
-func TestVolumesOutliveTheirDisks(t *testing.T) { simulation((*world).liveOnBadDisks, 100).Run(t) }
+func TestVolumesOutliveTheirDisks(t *testing.T) {
+	simulation((*world).liveOnBadDisks, 100, 41000394).Run(t)
+}
 
 // TestRevertedHolderLooksFirst sets a holder's disk back, and boots it before it is missed. Nothing
 // else goes wrong, so the rules allow no start on the older data.

@@ -37,13 +37,16 @@ func lineOf(r *registry.DatasetCopy) lineage.Line {
 }
 
 // compareCopies is positive if a has the newer data. A descendant is newer than its ancestor. Of two
-// branches, the one that a holder lost with its disk is newer, or else the one of the later term.
+// branches, the one that a holder lost with its disk is newer, or else the one that was served last.
 func (k *decider) compareCopies(a, b *registry.DatasetCopy) int {
 	ofA, ofB := lineOf(a), lineOf(b)
 	forA, forB := ofA.Contains(ofB), ofB.Contains(ofA)
 	if !forA && !forB {
 		lost := lineOf(k.current(k.Reports[k.d.Holder].GetSetBack().GetStandby()))
 		forA, forB = ofA.Contains(lost), ofB.Contains(lost)
+		if forA == forB {
+			forA, forB = ofA.ServedAfter(ofB), ofB.ServedAfter(ofA)
+		}
 	}
 	switch {
 	case len(ofA) == 0 || len(ofB) == 0 || forA == forB:

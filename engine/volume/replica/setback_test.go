@@ -72,6 +72,20 @@ func TestHolderThatReturnsSetBackLosesTheElection(t *testing.T) {
 	c.elects(t, "the copy on b takes over from a")
 }
 
+func TestElectionPrefersTheBranchThatWasServedLast(t *testing.T) {
+	for line, want := range map[string]string{"1.1.5/a/100 1.1.50/b/200": "b", "1.1.5/a/100 1.1.6/b/400": "a"} {
+		c := newTrio()
+		c.lost["a"] = Machine{}
+		c.step()
+		clear(c.lost)
+		c.has("a", 6, line)
+		c.has("b", 9, "1.1.5/a/100 1.1.9/c/300")
+		if c.step(); c.d.Holder != want || c.d.InElection() {
+			t.Errorf("a has %s: want the holder %s, got %v", line, want, c.d)
+		}
+	}
+}
+
 func TestHolderThatWinsAgainGivesNoWriteUp(t *testing.T) {
 	c := newTrio()
 	c.lost["a"] = Machine{}

@@ -76,18 +76,32 @@ func (l Line) Lacks(other Line, since *registry.Term) bool {
 }
 
 // LeftAt is when a holder first served this copy apart from the other one; zero if none has.
-// It returns false if the lines have no mark in common.
+// Stretches from before the other copy's last one don't count: the holder had abandoned them, and a
+// second revert has brought them back. It returns false if the lines have no mark in common, or if
+// there are only such stretches, which a clock that was set back can also cause.
 func (l Line) LeftAt(other Line) (at time.Time, known bool) {
+	abandoned := false
 	for _, s := range slices.Backward(l) {
 		if s.mark == 0 {
 			continue
 		}
 		if slices.ContainsFunc(other, func(o stretch) bool { return o.mark == s.mark }) {
-			return at, true
+			return at, !abandoned || !at.IsZero()
+		}
+		if s.beganUnixMs < other.head().beganUnixMs {
+			abandoned = true
+			continue
 		}
 		at = time.UnixMilli(s.beganUnixMs)
 	}
 	return time.Time{}, false
+}
+
+// ServedAfter says that one holder served both copies last, and this one later. It is false for
+// copies of different terms, whose times may be from different clocks.
+func (l Line) ServedAfter(other Line) bool {
+	sameClock := l.Marked() && other.Marked() && l.Term().Compare(other.Term()) == 0
+	return sameClock && l.head().beganUnixMs > other.head().beganUnixMs
 }
 
 const stretchFormat = "%d.%d.%d/%x/%d"

@@ -112,6 +112,16 @@ func TestOlderHolderDoesNotExtendTheMarkThatItInherited(t *testing.T) {
 	}
 }
 
+func TestLeftAtSkipsAnAbandonedBranch(t *testing.T) {
+	standby := Parse("1.1.5/a/100 1.1.12/c/300")
+	if got, known := Parse("1.1.5/a/100 1.1.6/b/200").LeftAt(standby); known {
+		t.Errorf("before it is served again: got %v", got)
+	}
+	if got, known := Parse("1.1.5/a/100 1.1.6/b/200 1.1.7/d/400").LeftAt(standby); !known || got.UnixMilli() != 400 {
+		t.Errorf("after it is served again: got %v, %v", got, known)
+	}
+}
+
 func TestLeftAt(t *testing.T) {
 	standby := Parse("1.1.9/a/100 1.1.12/b/200")
 	for holder, want := range map[string]time.Time{"1.1.5/a/100": {}, "1.1.5/a/100 1.1.6/c/300 1.1.7/d/400": time.UnixMilli(300)} {

@@ -123,6 +123,32 @@ func TestStandbyThatReturnsLaterIsNotOverwritten(t *testing.T) {
 	}
 }
 
+// The second revert brings back a branch that the holder had left before the standby's began.
+func TestAbandonedBranchDoesNotCountAsServed(t *testing.T) {
+	withRig(t, func(r *rig) {
+		r.replicate("old")
+		beforeBranch := r.a.Image()
+		r.b.cut.Store(true)
+		r.a.PowerCut()
+		r.a.start()
+		r.until("a goes on without b", func() bool { return r.a.serves("data") })
+		r.a.write("data", "abandoned")
+		r.pass(time.Minute)
+		onBranch := r.a.Image()
+
+		r.a.SetBack(beforeBranch)
+		r.b.cut.Store(false)
+		r.a.start()
+		r.until("a serves again", func() bool { return r.a.serves("data") })
+		r.replicate("new")
+
+		r.a.SetBack(onBranch)
+		if back := r.refusesToServe(r.a); back.Standby != "b" || back.ServedMs != 0 {
+			r.Errorf("it reports %v", back)
+		}
+	})
+}
+
 func TestDroppedStandbyKeepsOnlyWhatTheHolderLacks(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.serveOldData()
