@@ -47,12 +47,37 @@ func (s *systemd) checkWriter(u unit.Name, v mount) {
 	case !there || v.dir != m.pool.Store.VolumeDir(v.volume):
 		s.broken("%s runs %s, and its volume %s was taken from under it", m.name, u, v.volume)
 	case found == l.current[v.volume]:
-	case s.Excuses(exception.RevertedServes, m.pool.reverted.on && !m.couldFindNewer(v.volume, found)):
-		s.say("%s can't know that %s lacks the writes %v", m.name, v.volume, l.lacks(found, l.current[v.volume]))
-		l.current[v.volume] = found
+	case m.excuseRevert(v.volume, found):
 	default:
 		s.broken("%s runs %s on a copy of %s that lacks the writes %v, and has %v, which were given up",
 			m.name, u, v.volume, l.lacks(found, l.current[v.volume]), l.lacks(l.current[v.volume], found))
+	}
+	if m.pool.reverted.on {
+		m.excuseRevertBeside(v.volume)
+	}
+}
+
+// excuseRevert makes the state that a reverted holder has found the current one, and returns true,
+// if the holder can't know of a newer state.
+func (m *machine) excuseRevert(volume string, found state) bool {
+	if !m.Excuses(exception.RevertedServes, m.pool.reverted.on && !m.couldFindNewer(volume, found)) {
+		return false
+	}
+	l := m.ledgerOf(volume)
+	m.say("%s can't know that %s lacks the writes %v", m.name, volume, l.lacks(found, l.current[volume]))
+	l.current[volume] = found
+	return true
+}
+
+// excuseRevertBeside judges the other volumes of a written volume's dataset. The holder serves them
+// all at once, but their units may start only after the exception has ended.
+func (m *machine) excuseRevertBeside(written string) {
+	_, d := m.datasetOf(written)
+	for _, volume := range d.GetVolumes() {
+		found, there := stateIn(m.pool.Store.VolumeDir(volume))
+		if there && found != m.ledgerOf(volume).current[volume] {
+			m.excuseRevert(volume, found)
+		}
 	}
 }
 
