@@ -217,9 +217,23 @@ func (w *world) checkPromotion(name, volume string, was, is *registry.Dataset) {
 		w.broken("the copy of %s on %s is promoted without the writes %v, though %s has a newer one", volume, heir.name, lost, w.machines[newer].name)
 	case l.writes[lost[len(lost)-1]].at.Sub(l.writes[lost[0]].at) <= time.Duration(is.MaxLossMs)*time.Millisecond+2*machineLease: // until it is fenced
 	case heir == former && w.Excuses(exception.RevertedStays, heir.pool.reverted.on):
+	case w.Excuses(exception.RevertedErases, former.pool.reverted.on && w.areErased(was, l, lost)):
 	default:
 		w.broken("the copy of %s on %s is promoted without the writes %v, which is more than MaxLoss=", volume, heir.name, lost)
 	}
+}
+
+// areErased says that an election has nothing to wait for: all machines of the dataset are
+// alive, and no disk has any of the lost writes.
+func (w *world) areErased(d *registry.Dataset, l *ledger, lost []state) bool {
+	for _, m := range w.machines {
+		isAbsent := slices.Contains(d.Members(), string(m.id)) && w.latest[registry.AliveKey(m.id)].Key == ""
+		stored := m.storedWrites()
+		if isAbsent || slices.ContainsFunc(lost, func(n state) bool { return stored[&l.writes[n]] }) {
+			return false
+		}
+	}
+	return true
 }
 
 // newOrigin is the snapshot that a new holder starts from; empty if the holder has kept its copy.

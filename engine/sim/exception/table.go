@@ -53,6 +53,8 @@ var (
 	RevertedYields = declare("reverted-yields", revertEnds)
 	// RevertedStays: a reverted holder is elected again, though it lacks more than MaxLoss=.
 	RevertedStays = declare("reverted-stays", revertEnds)
+	// RevertedErases: a standby is promoted beyond MaxLoss=, because the holder's revert has erased all that it lacks.
+	RevertedErases = declare("reverted-erases", revertEnds)
 	// RevertedHeir: a copy is promoted by a decision from before its disk was reverted.
 	RevertedHeir = declare("reverted-heir", "15 s after the revert")
 	// BrokenHeir: a copy in a broken pool is promoted. Its first write is judged instead.
