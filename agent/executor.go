@@ -226,6 +226,7 @@ func (x *executor) notBegun(u unit.Name) {
 // no clusterd runs is not run twice.
 func (x *executor) begun(e entry, d Desired) {
 	e.File, e.Begun, e.Secrets, e.Again, e.Cut = d.File, d.Generation, d.Secrets, "", false
+	e.Killed = false
 	e.Asked = nil
 	if err := x.ledger.put(e); err != nil {
 		x.Log.Warn("start not saved for a restart of clusterd", "unit", e.Unit, "error", err)
@@ -240,7 +241,7 @@ func (x *executor) done(e entry, d Desired, reason string) error {
 	if reason != "" {
 		e.Failed = time.Now()
 	}
-	if e.Again = ""; d.Target != registry.Target_LAUNCHED {
+	if e.Again, e.Killed = "", false; d.Target != registry.Target_LAUNCHED {
 		e.Dependents = nil // an operator's stop stops them for good
 	}
 	return x.ledger.put(e)

@@ -317,12 +317,10 @@ func fencingOf(u unit.Name, f *unit.File) unit.Fencing {
 	return o.Fencing
 }
 
-// replan has the next round look at units that were killed. Their states are read again: planned as
-// running, they would count as started.
+// replan has the next round look at units again.
 func (a *Agent) replan(units []unit.Name) {
 	for _, u := range units {
-		if m := a.units[u]; m != nil {
-			m.known = m.known && m.working
+		if a.units[u] != nil {
 			a.dirty[u] = true
 		}
 	}

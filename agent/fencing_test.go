@@ -97,6 +97,26 @@ func TestUnitComesBackFromElsewhere(t *testing.T) {
 	})
 }
 
+// systemd shows a killed unit as active until its processes have ended.
+func TestKilledUnitDoesNotCountAsStarted(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.start()
+		w.assign(web, "v1", registry.Target_LAUNCHED, 1)
+		w.settle()
+		w.manager.took()
+		a := w.running
+		must(t, a.ledger.reopen(web))
+		a.call(t.Context(), func() { a.replan([]unit.Name{web}) })
+		w.settle()
+		w.assign(web, "v1", registry.Target_LAUNCHED, 2)
+		w.settle()
+		if did := w.manager.took(); strings.Count(did, "restart "+string(web)) != 1 {
+			t.Errorf("want one restart, got %q", did)
+		}
+		_ = w.stop()
+	})
+}
+
 // A unit that was ended while the cluster was out of reach isn't reported as one that failed:
 // the leader would take a new version back.
 func TestUnitsToReviveAreStarting(t *testing.T) {

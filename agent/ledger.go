@@ -37,7 +37,8 @@ type entry struct {
 	// from a registry; ImagesOf is the file that names them.
 	Images   map[string]string `json:"images,omitempty"`
 	ImagesOf unit.Hash         `json:"imagesOf,omitempty"`
-	Again    string            `json:"again,omitempty"` // why it is to be started again; set until that is begun
+	Again    string            `json:"again,omitempty"`  // why it is to be started again; set until that is begun
+	Killed   bool              `json:"killed,omitempty"` // it was evicted, and not started since
 	// Origin says which unit of this name the generations belong to.
 	Origin registry.Origin `json:"origin,omitempty"`
 	// Asked is a job's start that the service manager has not answered; nil: there is none.
@@ -176,6 +177,7 @@ func (l *ledger) reopen(u unit.Name) error {
 		return nil
 	}
 	e.Done, e.Begun, e.Restarted, e.Asked = 0, 0, 0, nil
+	e.Killed = true
 	return l.put(e)
 }
 

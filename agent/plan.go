@@ -112,6 +112,8 @@ type Observed struct {
 	// Again says why it is to be started once more, though its generation is
 	// carried out or begun; empty when it isn't.
 	Again string
+	// Killed says that its processes were killed, though systemd may still show it as running.
+	Killed bool
 	// Restart says that Again holds even though it runs.
 	Restart bool
 	// Worked says that its run of the generation that is to be gone has ended well.
@@ -411,6 +413,9 @@ func (p *planner) launched() {
 	newSecrets := p.want.Secrets != p.has.Secrets && !p.has.SameOwnSecrets
 	if known := p.has.Ours && max(p.has.Done, p.has.Begun) > 0; known && !restart && newSecrets {
 		restart, why = true, "its secrets changed"
+	}
+	if p.has.Killed {
+		restart, why = true, "it was killed while it belonged to another machine"
 	}
 	restart = restart && p.has.File != "" && !begun
 	switch {
