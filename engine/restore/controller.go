@@ -73,14 +73,17 @@ func (re *Controller) unheardFor(u *state.Unit) string {
 		}
 	}
 	// A new unit may be one that the backup lacks. If it began empty, that would replace its copies.
+	// Without copies, it waits only until the silent machines are judged.
 	mayBeginEmpty := u.Created > re.RestoredAt && !slices.ContainsFunc(append(re.Cluster.Group(u.Name), u.Name), re.wouldBeginCopies)
-	if target == registry.Target_GONE || mayBeginEmpty {
+	if target == registry.Target_GONE {
 		return ""
 	}
 	// Its volume may have been made or moved since the backup, so only an operator can give it up.
 	missing := re.Cluster.MissingVolume(u.Name)
 	for _, id := range re.unheard {
-		if m := re.Machines.ByID[id]; missing != "" && m.Known.Sure < unit.FencingManual {
+		m := re.Machines.ByID[id]
+		isExpected := m.Known.State == placement.Held && !m.Braked
+		if missing != "" && m.Known.Sure < unit.FencingManual && (!mayBeginEmpty || isExpected) {
 			return fmt.Sprintf("%s %s, and may have its volume %s: the restored registry doesn't know; if that machine is permanently lost, and the unit may start empty: clusterctl machine remove %s", m.Name(), m.Known.Why, missing, m.Name())
 		}
 	}
