@@ -1,6 +1,7 @@
 package regroup
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -105,9 +106,19 @@ func (p *planner) unrecorded(volume string) *Dataset {
 	return nil
 }
 
+// latestOfRivals is the latest holder if several machines report a writable copy, which may keep the
+// units from being placed; empty otherwise.
+func (d *Dataset) latestOfRivals() string {
+	rivals := slices.DeleteFunc(d.withData(), func(r *registry.DatasetCopy) bool { return r.Live == nil })
+	if len(rivals) < 2 {
+		return ""
+	}
+	return slices.MaxFunc(rivals, func(a, b *registry.DatasetCopy) int { return a.Live.Compare(b.Live) }).Holder
+}
+
 // recreate gives reported copies a record. Its term is of no epoch, so an election follows.
 func (p *planner) recreate(d *Dataset, g *group.Group, u Unit) {
-	rec := &registry.Dataset{Version: registry.RecordVersion, Holder: u.On, Started: true, Term: &registry.Term{Count: uint64(u.Modified)}}
+	rec := &registry.Dataset{Version: registry.RecordVersion, Holder: cmp.Or(u.On, d.latestOfRivals()), Started: true, Term: &registry.Term{Count: uint64(u.Modified)}}
 	var volumes []string
 	for _, r := range d.withData() {
 		if rec.Holder == "" && p.Cluster.Machine(r.Holder).Lost { // the unit waits for that machine, and so would the record

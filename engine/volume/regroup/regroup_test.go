@@ -198,3 +198,20 @@ func TestUnlistedVolumeIsTakenOnlyIfNoOtherCopyCounts(t *testing.T) {
 		}
 	}
 }
+
+func TestMergeIsRepeatedOnlyOnTheWordOfARecentHolder(t *testing.T) {
+	for name, change := range map[string]func(*scene){
+		"":                                    func(*scene) {},
+		"it was a standby":                    func(s *scene) { s.base.Reports["m1"].Live = nil },
+		"it was replaced before the backup":   func(s *scene) { s.wal.Reports["m1"].Live = &registry.Term{Count: 3} },
+		"the volume has just come from there": func(s *scene) { s.wal.Sources = map[string]string{"wal": "base"} },
+		"the registry was not restored":       func(s *scene) { s.wal.Phase = registry.DatasetPhase_DATASET_ELECTING },
+	} {
+		s := newScene(t)
+		s.base.Reports["m1"].Unlisted, s.wal.Phase = []string{"wal"}, registry.DatasetPhase_DATASET_RECOVERING
+		change(s)
+		if Plan(s.State); slices.Contains(s.base.Volumes, "wal") != (name == "") {
+			t.Errorf("%q: %v", name, s.base.Dataset)
+		}
+	}
+}

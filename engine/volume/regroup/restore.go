@@ -56,23 +56,34 @@ func (p *planner) listUnlisted(d *Dataset) {
 // repeatMerge takes a volume from a restored record whose dataset it has left since the backup. That
 // dataset may still have an older copy, which must not be served.
 func (p *planner) repeatMerge(d *Dataset) {
-	if p.restored(d) || d.Removed {
+	if p.restored(d) || d.Removed || len(d.Volumes) == 0 {
 		return
 	}
 	for _, id := range slices.Sorted(maps.Keys(d.Reports)) {
 		r := d.Reports[id]
-		for _, volume := range without(slices.Concat(r.Volumes, r.Unlisted), d.Volumes...) {
+		has := r.Unlisted
+		if r.Term.GetEpoch() < p.Epoch { // later, its volumes only repeat the restored order
+			has = union(has, without(r.Volumes, r.Missing...)...)
+		}
+		for _, volume := range without(has, d.Volumes...) {
 			from := p.byVolume[volume]
 			if from == nil || from == d || from.Phase != registry.DatasetPhase_DATASET_RECOVERING {
 				continue
 			}
-			hasBoth := r.HasData() && from.Reports[id].HasData()
+			// The view of a machine that has missed a change would undo it.
+			heldBoth := r.Live != nil && from.heldSinceBackup(id) && from.Sources[volume] == ""
 			isKnown := slices.Contains(d.Members(), id) || slices.Contains(from.Members(), id)
-			if hasBoth && isKnown && p.transfer(volume, from, d) {
+			if heldBoth && isKnown && p.transfer(volume, from, d) {
 				d.Event = volume + joinedSinceBackup
 			}
 		}
 	}
+}
+
+// heldSinceBackup says that a machine was the holder in the term before the recovery, or in a later one.
+func (d *Dataset) heldSinceBackup(id string) bool {
+	live := d.Reports[id].GetLive()
+	return live != nil && live.Count+1 >= d.Term.GetCount()
 }
 
 // mayBeRecovered says that volumes without a record may be in the copies of a restored one.
