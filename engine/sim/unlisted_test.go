@@ -12,13 +12,22 @@ import (
 
 const sideUnit = "cp2-side.service"
 
+// loadSideUnit leaves the unit stopped, so that its volume can change its dataset.
+func (p replicatedPair) loadSideUnit(with tie) {
+	p.ledgers["cp2"].side = with
+	p.order(submit, sideUnit, func(next *registry.Unit, text string) string {
+		next.Target = registry.Target_LOADED
+		return text
+	})
+}
+
 // restoreToBeforeTie ties the side unit to the main one, and restores a registry that knows nothing of it.
 func (p replicatedPair) restoreToBeforeTie(meanwhile func()) {
-	l := p.ledgers["cp2"]
 	p.backUp(2 * time.Minute)
-	l.side = byMachineOf
+	p.loadSideUnit(byMachineOf)
+	p.run(20 * time.Second)
 	p.submit(sideUnit)
-	if p.run(time.Minute); !slices.Contains(p.datasetNow("cp2").Volumes, "cp2-side") {
+	if p.run(40 * time.Second); !slices.Contains(p.datasetNow("cp2").Volumes, "cp2-side") {
 		p.broken("the volume has not joined: %v", p.datasetNow("cp2"))
 	}
 	p.run(59 * time.Second)
@@ -137,10 +146,13 @@ func TestRestoredSourceYieldsToItsNewerCopy(t *testing.T) {
 			tellOfPair(t, func(l *layout) { l.side, l.wasApart = ties[0], true }, func(p replicatedPair) {
 				p.moveVolume("cp2-side", p.holder)
 				p.run(time.Minute)
-				p.backUp(30 * time.Second)
-				p.ledgers["cp2"].side = ties[1]
+				p.backUp(40 * time.Second)
+				p.loadSideUnit(ties[1])
+				joined := func() bool { return len(p.datasetNow("cp2-side").Sources) > 0 }
+				startAt := time.Now().Add(10 * time.Second)
+				p.runUntil("the unit has stopped", func() bool { return joined() || time.Now().After(startAt) })
 				p.submit(sideUnit)
-				p.runUntil("the volume has joined", func() bool { return len(p.datasetNow("cp2-side").Sources) > 0 })
+				p.runUntil("the volume has joined", joined)
 				p.holder.pool.blocked = time.Now().Add(time.Minute)
 				p.holder.pool.disturb(time.Minute)
 				p.run(2 * time.Minute)
