@@ -8,6 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/volume/group"
+	"github.com/clusterd/clusterd/unit/run"
 )
 
 // enrol adds the volumes that nothing can be writing to. A new dataset begins on the machine that
@@ -127,7 +128,7 @@ func (p *planner) recreate(d *Dataset, g *group.Group, u Unit) {
 		rec.Term.Count = max(rec.Term.Count, r.Term.GetCount())
 		for _, volume := range p.unpooled(r.Volumes) {
 			// A volume that the cluster knows in another place is not a machine's to claim.
-			if _, known := p.Cluster.Volume(volume); !known || slices.Contains(g.Volumes, volume) {
+			if _, known := p.Cluster.Volume(volume); !known && run.IsName(volume) || slices.Contains(g.Volumes, volume) {
 				volumes = append(volumes, volume)
 			}
 		}

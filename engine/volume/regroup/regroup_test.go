@@ -215,3 +215,11 @@ func TestMergeIsRepeatedOnlyOnTheWordOfARecentHolder(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyValidNamesAreTakenFromAReport(t *testing.T) {
+	s := newScene(t)
+	s.base.Reports["m1"].Unlisted = []string{"", "../x", "a b", "notes"}
+	if Plan(s.State); !slices.Equal(s.base.Volumes, []string{"base", "notes"}) {
+		t.Errorf("the volumes are %q", s.base.Volumes)
+	}
+}

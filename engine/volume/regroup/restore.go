@@ -6,6 +6,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/volume/group"
+	"github.com/clusterd/clusterd/unit/run"
 )
 
 const joinedSinceBackup = " had joined after the backup of the registry"
@@ -44,6 +45,7 @@ func (p *planner) listUnlisted(d *Dataset) {
 		from := p.byVolume[volume]
 		on, _ := p.Cluster.Volume(volume)
 		switch {
+		case !run.IsName(volume): // other machines make a path of it
 		case from != nil && !from.vanished():
 		case from == nil && len(without(on, d.Machines()...)) > 0: // a volume in another place is not a machine's to claim
 		case p.unrecorded(volume) != nil, p.isLocked(volume, from):
