@@ -41,6 +41,11 @@ func CanMove(d *registry.Dataset, to string, reports map[string]*registry.Datase
 	if holder.GetBroken() != "" || holder.GetStandbyProblems()[to] != "" {
 		return false
 	}
+	// A failed hand-over begins a term, in which the holder has forgotten the problem.
+	inSync := holder.GetTerm().Compare(d.Term) == 0 && slices.Contains(holder.GetInSync(), to)
+	if slices.Contains(d.Standbys, to) && !inSync {
+		return false
+	}
 	return len(d.Anchors()) == 0 && c.Occupied(d.Holder) == "" && refuses(to, reports, c) == ""
 }
 
