@@ -82,8 +82,11 @@ func (re *Controller) unheardFor(u *state.Unit) string {
 	missing := re.Cluster.MissingVolume(u.Name)
 	for _, id := range re.unheard {
 		m := re.Machines.ByID[id]
-		isExpected := m.Known.State == placement.Held && !m.Braked
-		if missing != "" && m.Known.Sure < unit.FencingManual && (!mayBeginEmpty || isExpected) {
+		switch {
+		case missing == "" || m.Known.Sure >= unit.FencingManual:
+		case mayBeginEmpty && m.Known.State == placement.Held && !m.Braked:
+			return fmt.Sprintf("%s %s, and may have its volume %s: the restored registry doesn't know; the unit starts once that machine is back, or counts as dead", m.Name(), m.Known.Why, missing)
+		case !mayBeginEmpty:
 			return fmt.Sprintf("%s %s, and may have its volume %s: the restored registry doesn't know; if that machine is permanently lost, and the unit may start empty: clusterctl machine remove %s", m.Name(), m.Known.Why, missing, m.Name())
 		}
 	}
@@ -176,7 +179,7 @@ func (re *Controller) findUnheard() {
 	for _, id := range slices.Sorted(maps.Keys(re.Machines.Unsettled)) {
 		if m := re.Machines.ByID[id]; m.Registered() && !m.Living && m.Away == nil {
 			re.unheard = append(re.unheard, id)
-			seen += fmt.Sprintln(id, m.Known.State, m.Known.Sure)
+			seen += fmt.Sprintln(id, m.Known.State, m.Known.Sure, m.Braked)
 		}
 	}
 	if seen != re.unheardAs {
