@@ -86,6 +86,9 @@ func (m *machine) copyOf(dataset, volume string) (state, bool) {
 		if s, there := stateIn(m.pool.Store.VolumeDir(volume)); there { // it may not be in the dataset yet
 			return s, true
 		}
+		if target, _ := m.pool.Store.Pooled(volume); target == filepath.Join(dir, "live", volume) { // staged, but not renamed yet
+			return stateIn(filepath.Join(dir, "live", ".adopting."+volume))
+		}
 		return stateIn(filepath.Join(dir, "live", volume))
 	}
 	text, _ := os.ReadFile(dir + "/state") // a machine without a copy has neither of these
