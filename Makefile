@@ -44,9 +44,10 @@ build: ## build the programs into bin/
 RELEASE_0.1 := fdf655c87a8e31f112cd681e5ebf000724ec21dd
 RELEASE_0.2 := f1e9da58062f60b7d9699d343edbc40c03307eaf
 RELEASE_0.3 := 11b9379f41ad3df3d66db7ed18604e4bc3d31895
+RELEASE_0.4 := 0a82093c819b04cd146717b018680e2ae6dd5bf6
 TAG := $(shell git describe --tags --abbrev=0 --match 'v*' HEAD^ 2>/dev/null)
 tagged-release: $(addprefix bin/released/,$(TAG))
-released: $(addprefix bin/released/,0.1 0.2 0.3) tagged-release ## build earlier releases into bin/released, for tests of upgrades
+released: $(addprefix bin/released/,0.1 0.2 0.3 0.4) tagged-release ## build earlier releases into bin/released, for tests of upgrades
 bin/released/%: COMMIT = $(or $(RELEASE_$*),$*)
 bin/released/%:
 	@git cat-file -e '$(COMMIT)^{commit}' 2>/dev/null || git fetch -q --depth 1 origin $(COMMIT) || { \
