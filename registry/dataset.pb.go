@@ -1049,6 +1049,7 @@ type DatasetCopy struct {
 	MissingSnapshots map[string]string `protobuf:"bytes,92,rep,name=missing_snapshots,json=missingSnapshots,proto3" json:"missing_snapshots,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // of the holder, by standby: how many it has lacked for a minute, and why
 	ScrubProblem     string            `protobuf:"bytes,93,opt,name=scrub_problem,json=scrubProblem,proto3" json:"scrub_problem,omitempty"`                                                                                       // why the last scrub did not finish
 	Unverified       bool              `protobuf:"varint,94,opt,name=unverified,proto3" json:"unverified,omitempty"`                                                                                                              // the holder has to read its data before its last standby may go
+	Release          uint32            `protobuf:"varint,102,opt,name=release,proto3" json:"release,omitempty"`                                                                                                                   // the number of the copy service; 0 before 0.5
 	TakesBarriers    bool              `protobuf:"varint,100,opt,name=takes_barriers,json=takesBarriers,proto3" json:"takes_barriers,omitempty"`                                                                                  // an older service ignores them
 	BarrierPassed    uint64            `protobuf:"varint,101,opt,name=barrier_passed,json=barrierPassed,proto3" json:"barrier_passed,omitempty"`                                                                                  // by the holder, in this term; the standbys in in_sync have its writes
 	Boot             string            `protobuf:"bytes,140,opt,name=boot,proto3" json:"boot,omitempty"`                                                                                                                          // the machine's; only with confirms_for
@@ -1318,6 +1319,13 @@ func (x *DatasetCopy) GetUnverified() bool {
 		return x.Unverified
 	}
 	return false
+}
+
+func (x *DatasetCopy) GetRelease() uint32 {
+	if x != nil {
+		return x.Release
+	}
+	return 0
 }
 
 func (x *DatasetCopy) GetTakesBarriers() bool {
@@ -1933,7 +1941,7 @@ const file_registry_dataset_proto_rawDesc = "" +
 	"\x05ready\x18\x03 \x01(\bR\x05ready\"2\n" +
 	"\x04Term\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x14\n" +
-	"\x05count\x18\x02 \x01(\x04R\x05count\"\xcc\x0f\n" +
+	"\x05count\x18\x02 \x01(\x04R\x05count\"\xe6\x0f\n" +
 	"\vDatasetCopy\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
 	"\avolumes\x18\x02 \x03(\tR\avolumes\x12+\n" +
@@ -1971,7 +1979,8 @@ const file_registry_dataset_proto_rawDesc = "" +
 	"\rscrub_problem\x18] \x01(\tR\fscrubProblem\x12\x1e\n" +
 	"\n" +
 	"unverified\x18^ \x01(\bR\n" +
-	"unverified\x12%\n" +
+	"unverified\x12\x18\n" +
+	"\arelease\x18f \x01(\rR\arelease\x12%\n" +
 	"\x0etakes_barriers\x18d \x01(\bR\rtakesBarriers\x12%\n" +
 	"\x0ebarrier_passed\x18e \x01(\x04R\rbarrierPassed\x12\x13\n" +
 	"\x04boot\x18\x8c\x01 \x01(\tR\x04boot\x12>\n" +

@@ -3532,6 +3532,7 @@ type Leader struct {
 	Version       uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
 	Machine       string                 `protobuf:"bytes,2,opt,name=machine,proto3" json:"machine,omitempty"`
 	Incarnation   string                 `protobuf:"bytes,3,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
+	Release       uint32                 `protobuf:"varint,11,opt,name=release,proto3" json:"release,omitempty"`                // its number; 0 before 0.5. The flags below are written only for those releases.
 	Rollouts      bool                   `protobuf:"varint,4,opt,name=rollouts,proto3" json:"rollouts,omitempty"`               // it ends units' rollouts; an older one lets them be
 	Reboots       bool                   `protobuf:"varint,5,opt,name=reboots,proto3" json:"reboots,omitempty"`                 // it carries out machines' reboots; an older one lets them be
 	Choices       bool                   `protobuf:"varint,6,opt,name=choices,proto3" json:"choices,omitempty"`                 // it heeds which machines were promoted or demoted; an older one doesn't
@@ -3597,6 +3598,13 @@ func (x *Leader) GetIncarnation() string {
 		return x.Incarnation
 	}
 	return ""
+}
+
+func (x *Leader) GetRelease() uint32 {
+	if x != nil {
+		return x.Release
+	}
+	return 0
 }
 
 func (x *Leader) GetRollouts() bool {
@@ -4598,11 +4606,12 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x04rule\x18\x01 \x01(\tR\x04rule\x12\x16\n" +
 	"\x06detail\x18\x02 \x01(\tR\x06detail\x12\x1a\n" +
 	"\bmachines\x18\x03 \x03(\tR\bmachines\x12\x16\n" +
-	"\x06others\x18\x04 \x01(\rR\x06others\"\xa6\x03\n" +
+	"\x06others\x18\x04 \x01(\rR\x06others\"\xc0\x03\n" +
 	"\x06Leader\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
 	"\amachine\x18\x02 \x01(\tR\amachine\x12 \n" +
-	"\vincarnation\x18\x03 \x01(\tR\vincarnation\x12\x1a\n" +
+	"\vincarnation\x18\x03 \x01(\tR\vincarnation\x12\x18\n" +
+	"\arelease\x18\v \x01(\rR\arelease\x12\x1a\n" +
 	"\brollouts\x18\x04 \x01(\bR\brollouts\x12\x18\n" +
 	"\areboots\x18\x05 \x01(\bR\areboots\x12\x18\n" +
 	"\achoices\x18\x06 \x01(\bR\achoices\x12\x1a\n" +

@@ -1,0 +1,11 @@
+// Package feature decides whether machines are new enough for a feature. No other package compares
+// releases.
+//
+// Each program has one [Number], which its machine reports. Releases before 0.5 report none, so
+// signals.go derives theirs from what they wrote instead. The table in table.go gives each feature
+// its number, and the roles that need it. Admission asks [Require], and placement and status ask
+// [Number.Lacks].
+//
+// A new feature is one row of the table. If a unit's text asks for the feature, the row is all that
+// admission, placement and status need. The handler of any other request calls [Require].
+package feature
