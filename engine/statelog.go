@@ -132,7 +132,7 @@ func transition(was, now *registry.Observed) (event, reason string) {
 	}
 	_, refused, isRefusal := registry.CutRefusal(now.Reason)
 	switch {
-	case now.Gone, registry.IsProgress(now.Reason):
+	case now.Gone, now.Cause().IsProgress():
 	case now.Reason != was.Reason && now.Reason != "":
 		if isRefusal {
 			return registry.EventFailed, refused

@@ -24,20 +24,74 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// Shortage is what a full network lacks.
+type Shortage int32
+
+const (
+	Shortage_SHORTAGE_UNSPECIFIED Shortage = 0
+	Shortage_SHORTAGE_REPORTS     Shortage = 1 // after a restore, machines have yet to report the addresses that they hold
+	Shortage_SHORTAGE_SLICES      Shortage = 2 // no further machine gets a slice
+	Shortage_SHORTAGE_ADDRESSES   Shortage = 3 // besides, a name has no service address
+)
+
+// Enum value maps for Shortage.
+var (
+	Shortage_name = map[int32]string{
+		0: "SHORTAGE_UNSPECIFIED",
+		1: "SHORTAGE_REPORTS",
+		2: "SHORTAGE_SLICES",
+		3: "SHORTAGE_ADDRESSES",
+	}
+	Shortage_value = map[string]int32{
+		"SHORTAGE_UNSPECIFIED": 0,
+		"SHORTAGE_REPORTS":     1,
+		"SHORTAGE_SLICES":      2,
+		"SHORTAGE_ADDRESSES":   3,
+	}
+)
+
+func (x Shortage) Enum() *Shortage {
+	p := new(Shortage)
+	*p = x
+	return p
+}
+
+func (x Shortage) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Shortage) Descriptor() protoreflect.EnumDescriptor {
+	return file_registry_network_proto_enumTypes[0].Descriptor()
+}
+
+func (Shortage) Type() protoreflect.EnumType {
+	return &file_registry_network_proto_enumTypes[0]
+}
+
+func (x Shortage) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Shortage.Descriptor instead.
+func (Shortage) EnumDescriptor() ([]byte, []int) {
+	return file_registry_network_proto_rawDescGZIP(), []int{0}
+}
+
 // Network is kept under networks/<network>, written by the leader. Its blocks are cut into
 // pieces of equal size. A piece is one machine's slice, or a pool of service addresses.
 type Network struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Version       uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
-	Blocks        []string               `protobuf:"bytes,2,rep,name=blocks,proto3" json:"blocks,omitempty"`                         // in the order in which they were given
-	PieceBits     uint32                 `protobuf:"varint,3,opt,name=piece_bits,json=pieceBits,proto3" json:"piece_bits,omitempty"` // the prefix length of its pieces
-	Pools         []string               `protobuf:"bytes,4,rep,name=pools,proto3" json:"pools,omitempty"`                           // the pieces that service addresses come from
-	Range         string                 `protobuf:"bytes,5,opt,name=range,proto3" json:"range,omitempty"`                           // the cluster's range, which the blocks come from; empty with Subnet=
-	Internal      bool                   `protobuf:"varint,6,opt,name=internal,proto3" json:"internal,omitempty"`                    // Internal=yes
-	Epoch         uint64                 `protobuf:"varint,7,opt,name=epoch,proto3" json:"epoch,omitempty"`                          // of the cluster; after a restore, written once what machines hold is recorded
-	Problem       string                 `protobuf:"bytes,8,opt,name=problem,proto3" json:"problem,omitempty"`                       // why no machine can have it, with the fix; empty: none
-	Full          string                 `protobuf:"bytes,9,opt,name=full,proto3" json:"full,omitempty"`                             // why no further machine or name gets addresses, with the fix; empty: it isn't
-	Note          string                 `protobuf:"bytes,10,opt,name=note,proto3" json:"note,omitempty"`                            // what else an operator should know, such as a Subnet= that is not in effect yet
+	Blocks        []string               `protobuf:"bytes,2,rep,name=blocks,proto3" json:"blocks,omitempty"`                                       // in the order in which they were given
+	PieceBits     uint32                 `protobuf:"varint,3,opt,name=piece_bits,json=pieceBits,proto3" json:"piece_bits,omitempty"`               // the prefix length of its pieces
+	Pools         []string               `protobuf:"bytes,4,rep,name=pools,proto3" json:"pools,omitempty"`                                         // the pieces that service addresses come from
+	Range         string                 `protobuf:"bytes,5,opt,name=range,proto3" json:"range,omitempty"`                                         // the cluster's range, which the blocks come from; empty with Subnet=
+	Internal      bool                   `protobuf:"varint,6,opt,name=internal,proto3" json:"internal,omitempty"`                                  // Internal=yes
+	Epoch         uint64                 `protobuf:"varint,7,opt,name=epoch,proto3" json:"epoch,omitempty"`                                        // of the cluster; after a restore, written once what machines hold is recorded
+	Problem       string                 `protobuf:"bytes,8,opt,name=problem,proto3" json:"problem,omitempty"`                                     // why no machine can have it, with the fix; empty: none
+	Full          string                 `protobuf:"bytes,9,opt,name=full,proto3" json:"full,omitempty"`                                           // why no further machine or name gets addresses, with the fix; empty: it isn't
+	Note          string                 `protobuf:"bytes,10,opt,name=note,proto3" json:"note,omitempty"`                                          // what else an operator should know, such as a Subnet= that is not in effect yet
+	Shortage      Shortage               `protobuf:"varint,11,opt,name=shortage,proto3,enum=clusterd.registry.Shortage" json:"shortage,omitempty"` // the cause of full; unspecified from a leader before 0.5, so read it with Lacks
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -140,6 +194,13 @@ func (x *Network) GetNote() string {
 		return x.Note
 	}
 	return ""
+}
+
+func (x *Network) GetShortage() Shortage {
+	if x != nil {
+		return x.Shortage
+	}
+	return Shortage_SHORTAGE_UNSPECIFIED
 }
 
 // Slice is kept under networks/<network>/slices/<machine>, written by the leader.
@@ -439,7 +500,7 @@ var File_registry_network_proto protoreflect.FileDescriptor
 
 const file_registry_network_proto_rawDesc = "" +
 	"\n" +
-	"\x16registry/network.proto\x12\x11clusterd.registry\"\xfa\x01\n" +
+	"\x16registry/network.proto\x12\x11clusterd.registry\"\xb3\x02\n" +
 	"\aNetwork\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x16\n" +
 	"\x06blocks\x18\x02 \x03(\tR\x06blocks\x12\x1d\n" +
@@ -452,7 +513,8 @@ const file_registry_network_proto_rawDesc = "" +
 	"\aproblem\x18\b \x01(\tR\aproblem\x12\x12\n" +
 	"\x04full\x18\t \x01(\tR\x04full\x12\x12\n" +
 	"\x04note\x18\n" +
-	" \x01(\tR\x04note\"9\n" +
+	" \x01(\tR\x04note\x127\n" +
+	"\bshortage\x18\v \x01(\x0e2\x1b.clusterd.registry.ShortageR\bshortage\"9\n" +
 	"\x05Slice\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\"X\n" +
@@ -478,7 +540,12 @@ const file_registry_network_proto_rawDesc = "" +
 	"\x05proof\x18\xbe\x01 \x01(\tR\x05proof\x1a<\n" +
 	"\x0eAddressesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B'Z%github.com/clusterd/clusterd/registryb\x06proto3"
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01*g\n" +
+	"\bShortage\x12\x18\n" +
+	"\x14SHORTAGE_UNSPECIFIED\x10\x00\x12\x14\n" +
+	"\x10SHORTAGE_REPORTS\x10\x01\x12\x13\n" +
+	"\x0fSHORTAGE_SLICES\x10\x02\x12\x16\n" +
+	"\x12SHORTAGE_ADDRESSES\x10\x03B'Z%github.com/clusterd/clusterd/registryb\x06proto3"
 
 var (
 	file_registry_network_proto_rawDescOnce sync.Once
@@ -492,23 +559,26 @@ func file_registry_network_proto_rawDescGZIP() []byte {
 	return file_registry_network_proto_rawDescData
 }
 
+var file_registry_network_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
 var file_registry_network_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
 var file_registry_network_proto_goTypes = []any{
-	(*Network)(nil),        // 0: clusterd.registry.Network
-	(*Slice)(nil),          // 1: clusterd.registry.Slice
-	(*ServiceAddress)(nil), // 2: clusterd.registry.ServiceAddress
-	(*Tunnel)(nil),         // 3: clusterd.registry.Tunnel
-	(*HeldNetwork)(nil),    // 4: clusterd.registry.HeldNetwork
-	nil,                    // 5: clusterd.registry.HeldNetwork.AddressesEntry
+	(Shortage)(0),          // 0: clusterd.registry.Shortage
+	(*Network)(nil),        // 1: clusterd.registry.Network
+	(*Slice)(nil),          // 2: clusterd.registry.Slice
+	(*ServiceAddress)(nil), // 3: clusterd.registry.ServiceAddress
+	(*Tunnel)(nil),         // 4: clusterd.registry.Tunnel
+	(*HeldNetwork)(nil),    // 5: clusterd.registry.HeldNetwork
+	nil,                    // 6: clusterd.registry.HeldNetwork.AddressesEntry
 }
 var file_registry_network_proto_depIdxs = []int32{
-	4, // 0: clusterd.registry.Tunnel.networks:type_name -> clusterd.registry.HeldNetwork
-	5, // 1: clusterd.registry.HeldNetwork.addresses:type_name -> clusterd.registry.HeldNetwork.AddressesEntry
-	2, // [2:2] is the sub-list for method output_type
-	2, // [2:2] is the sub-list for method input_type
-	2, // [2:2] is the sub-list for extension type_name
-	2, // [2:2] is the sub-list for extension extendee
-	0, // [0:2] is the sub-list for field type_name
+	0, // 0: clusterd.registry.Network.shortage:type_name -> clusterd.registry.Shortage
+	5, // 1: clusterd.registry.Tunnel.networks:type_name -> clusterd.registry.HeldNetwork
+	6, // 2: clusterd.registry.HeldNetwork.addresses:type_name -> clusterd.registry.HeldNetwork.AddressesEntry
+	3, // [3:3] is the sub-list for method output_type
+	3, // [3:3] is the sub-list for method input_type
+	3, // [3:3] is the sub-list for extension type_name
+	3, // [3:3] is the sub-list for extension extendee
+	0, // [0:3] is the sub-list for field type_name
 }
 
 func init() { file_registry_network_proto_init() }
@@ -521,13 +591,14 @@ func file_registry_network_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_registry_network_proto_rawDesc), len(file_registry_network_proto_rawDesc)),
-			NumEnums:      0,
+			NumEnums:      1,
 			NumMessages:   6,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
 		GoTypes:           file_registry_network_proto_goTypes,
 		DependencyIndexes: file_registry_network_proto_depIdxs,
+		EnumInfos:         file_registry_network_proto_enumTypes,
 		MessageInfos:      file_registry_network_proto_msgTypes,
 	}.Build()
 	File_registry_network_proto = out.File

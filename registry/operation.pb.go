@@ -174,10 +174,17 @@ type Operation struct {
 	Exit           int32                  `protobuf:"varint,30,opt,name=exit,proto3" json:"exit,omitempty"`                                                                                 // clusterctl's exit code for that
 	Waits          string                 `protobuf:"bytes,31,opt,name=waits,proto3" json:"waits,omitempty"`                                                                                // what holds it up
 	Notes          []string               `protobuf:"bytes,32,rep,name=notes,proto3" json:"notes,omitempty"`
-	Heartbeats     uint64                 `protobuf:"varint,33,opt,name=heartbeats,proto3" json:"heartbeats,omitempty"` // of the control machine that receives an archive
-	Released       []byte                 `protobuf:"bytes,34,opt,name=released,proto3" json:"released,omitempty"`      // the API's answer about the rollback's release, in JSON
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	Heartbeats     uint64                 `protobuf:"varint,33,opt,name=heartbeats,proto3" json:"heartbeats,omitempty"`                          // of the control machine that receives an archive
+	Released       []byte                 `protobuf:"bytes,34,opt,name=released,proto3" json:"released,omitempty"`                               // the API's answer about the rollback's release, in JSON
+	LocksGivenUp   []string               `protobuf:"bytes,40,rep,name=locks_given_up,json=locksGivenUp,proto3" json:"locks_given_up,omitempty"` // the standbys whose locks are no longer waited for
+	// How many notes, from the first, need no reading because fields have their facts. A leader of
+	// 0.4 appends notes without setting those fields.
+	NotesInFields uint32 `protobuf:"varint,41,opt,name=notes_in_fields,json=notesInFields,proto3" json:"notes_in_fields,omitempty"`
+	// The failure that a user's cancellation has set. It is no flag, because a leader of 0.4 would
+	// keep a flag when it replaces the failure.
+	Cancellation  string `protobuf:"bytes,42,opt,name=cancellation,proto3" json:"cancellation,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Operation) Reset() {
@@ -448,20 +455,44 @@ func (x *Operation) GetReleased() []byte {
 	return nil
 }
 
+func (x *Operation) GetLocksGivenUp() []string {
+	if x != nil {
+		return x.LocksGivenUp
+	}
+	return nil
+}
+
+func (x *Operation) GetNotesInFields() uint32 {
+	if x != nil {
+		return x.NotesInFields
+	}
+	return 0
+}
+
+func (x *Operation) GetCancellation() string {
+	if x != nil {
+		return x.Cancellation
+	}
+	return ""
+}
+
 // OperationPart is volumes that change in one step: a plain one, or some of one dataset.
 type OperationPart struct {
-	state        protoimpl.MessageState `protogen:"open.v1"`
-	Volumes      []string               `protobuf:"bytes,1,rep,name=volumes,proto3" json:"volumes,omitempty"`
-	Machine      string                 `protobuf:"bytes,2,opt,name=machine,proto3" json:"machine,omitempty"` // that had them at the beginning
-	Source       string                 `protobuf:"bytes,3,opt,name=source,proto3" json:"source,omitempty"`   // the name of a snapshot
-	Done         bool                   `protobuf:"varint,4,opt,name=done,proto3" json:"done,omitempty"`
-	Undone       bool                   `protobuf:"varint,5,opt,name=undone,proto3" json:"undone,omitempty"`
-	Term         uint64                 `protobuf:"varint,6,opt,name=term,proto3" json:"term,omitempty"`       // the dataset's, when that was done or undone
-	Barrier      uint64                 `protobuf:"varint,7,opt,name=barrier,proto3" json:"barrier,omitempty"` // that carries the result to the standbys; 0: not asked for yet
-	Kept         string                 `protobuf:"bytes,8,opt,name=kept,proto3" json:"kept,omitempty"`        // the snapshot of the state before
-	Bytes        int64                  `protobuf:"varint,9,opt,name=bytes,proto3" json:"bytes,omitempty"`     // that have arrived
-	SizeBytes    int64                  `protobuf:"varint,10,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
-	SourceUnixMs int64                  `protobuf:"varint,11,opt,name=source_unix_ms,json=sourceUnixMs,proto3" json:"source_unix_ms,omitempty"` // of the backup
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Volumes         []string               `protobuf:"bytes,1,rep,name=volumes,proto3" json:"volumes,omitempty"`
+	Machine         string                 `protobuf:"bytes,2,opt,name=machine,proto3" json:"machine,omitempty"` // that had them at the beginning
+	Source          string                 `protobuf:"bytes,3,opt,name=source,proto3" json:"source,omitempty"`   // the name of a snapshot
+	Done            bool                   `protobuf:"varint,4,opt,name=done,proto3" json:"done,omitempty"`
+	Undone          bool                   `protobuf:"varint,5,opt,name=undone,proto3" json:"undone,omitempty"`
+	Term            uint64                 `protobuf:"varint,6,opt,name=term,proto3" json:"term,omitempty"`       // the dataset's, when that was done or undone
+	Barrier         uint64                 `protobuf:"varint,7,opt,name=barrier,proto3" json:"barrier,omitempty"` // that carries the result to the standbys; 0: not asked for yet
+	Kept            string                 `protobuf:"bytes,8,opt,name=kept,proto3" json:"kept,omitempty"`        // the snapshot of the state before
+	Bytes           int64                  `protobuf:"varint,9,opt,name=bytes,proto3" json:"bytes,omitempty"`     // that have arrived
+	SizeBytes       int64                  `protobuf:"varint,10,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
+	SourceUnixMs    int64                  `protobuf:"varint,11,opt,name=source_unix_ms,json=sourceUnixMs,proto3" json:"source_unix_ms,omitempty"`            // of the backup
+	AskedBack       bool                   `protobuf:"varint,12,opt,name=asked_back,json=askedBack,proto3" json:"asked_back,omitempty"`                       // the dataset was asked to return to machine, to undo a restore there
+	SyncGivenUp     bool                   `protobuf:"varint,13,opt,name=sync_given_up,json=syncGivenUp,proto3" json:"sync_given_up,omitempty"`               // the standbys are no longer waited for to get the restored data
+	UndoSyncGivenUp bool                   `protobuf:"varint,14,opt,name=undo_sync_given_up,json=undoSyncGivenUp,proto3" json:"undo_sync_given_up,omitempty"` // the standbys are no longer waited for to get the earlier data back
 	// Of a restore from backups.
 	Backups       []*PartBackup `protobuf:"bytes,120,rep,name=backups,proto3" json:"backups,omitempty"`                               // one for each volume
 	DownloadedOn  string        `protobuf:"bytes,121,opt,name=downloaded_on,json=downloadedOn,proto3" json:"downloaded_on,omitempty"` // the machine that has unpacked them beside the volumes
@@ -577,6 +608,27 @@ func (x *OperationPart) GetSourceUnixMs() int64 {
 		return x.SourceUnixMs
 	}
 	return 0
+}
+
+func (x *OperationPart) GetAskedBack() bool {
+	if x != nil {
+		return x.AskedBack
+	}
+	return false
+}
+
+func (x *OperationPart) GetSyncGivenUp() bool {
+	if x != nil {
+		return x.SyncGivenUp
+	}
+	return false
+}
+
+func (x *OperationPart) GetUndoSyncGivenUp() bool {
+	if x != nil {
+		return x.UndoSyncGivenUp
+	}
+	return false
 }
 
 func (x *OperationPart) GetBackups() []*PartBackup {
@@ -773,7 +825,8 @@ var File_registry_operation_proto protoreflect.FileDescriptor
 
 const file_registry_operation_proto_rawDesc = "" +
 	"\n" +
-	"\x18registry/operation.proto\x12\x11clusterd.registry\"\xa0\t\n" +
+	"\x18registry/operation.proto\x12\x11clusterd.registry\"\x92\n" +
+	"\n" +
 	"\tOperation\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x124\n" +
@@ -813,14 +866,17 @@ const file_registry_operation_proto_rawDesc = "" +
 	"\n" +
 	"heartbeats\x18! \x01(\x04R\n" +
 	"heartbeats\x12\x1a\n" +
-	"\breleased\x18\" \x01(\fR\breleased\x1a8\n" +
+	"\breleased\x18\" \x01(\fR\breleased\x12$\n" +
+	"\x0elocks_given_up\x18( \x03(\tR\flocksGivenUp\x12&\n" +
+	"\x0fnotes_in_fields\x18) \x01(\rR\rnotesInFields\x12\"\n" +
+	"\fcancellation\x18* \x01(\tR\fcancellation\x1a8\n" +
 	"\n" +
 	"LocksEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\bR\x05value:\x028\x01\x1a:\n" +
 	"\fStartedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xc6\x03\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xb6\x04\n" +
 	"\rOperationPart\x12\x18\n" +
 	"\avolumes\x18\x01 \x03(\tR\avolumes\x12\x18\n" +
 	"\amachine\x18\x02 \x01(\tR\amachine\x12\x16\n" +
@@ -834,7 +890,11 @@ const file_registry_operation_proto_rawDesc = "" +
 	"\n" +
 	"size_bytes\x18\n" +
 	" \x01(\x03R\tsizeBytes\x12$\n" +
-	"\x0esource_unix_ms\x18\v \x01(\x03R\fsourceUnixMs\x127\n" +
+	"\x0esource_unix_ms\x18\v \x01(\x03R\fsourceUnixMs\x12\x1d\n" +
+	"\n" +
+	"asked_back\x18\f \x01(\bR\taskedBack\x12\"\n" +
+	"\rsync_given_up\x18\r \x01(\bR\vsyncGivenUp\x12+\n" +
+	"\x12undo_sync_given_up\x18\x0e \x01(\bR\x0fundoSyncGivenUp\x127\n" +
 	"\abackups\x18x \x03(\v2\x1d.clusterd.registry.PartBackupR\abackups\x12#\n" +
 	"\rdownloaded_on\x18y \x01(\tR\fdownloadedOn\x12\x12\n" +
 	"\x04lost\x18z \x01(\bR\x04lost\x12\x14\n" +

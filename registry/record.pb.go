@@ -2633,6 +2633,8 @@ type Observed struct {
 	HostName          string                 `protobuf:"bytes,37,opt,name=host_name,json=hostName,proto3" json:"host_name,omitempty"`                                                             // that nsrun chose for its container, if that is on an overlay network
 	Fenced            bool                   `protobuf:"varint,40,opt,name=fenced,proto3" json:"fenced,omitempty"`                                                                                // Assignment.fenced is in force
 	Granted           bool                   `protobuf:"varint,41,opt,name=granted,proto3" json:"granted,omitempty"`                                                                              // it is bound to the lease of its volumes, and not to the machine's
+	ReasonKind        string                 `protobuf:"bytes,50,opt,name=reason_kind,json=reasonKind,proto3" json:"reason_kind,omitempty"`                                                       // a ReasonKind; empty from a machine before 0.5, so read it with Cause
+	ReasonSubject     string                 `protobuf:"bytes,51,opt,name=reason_subject,json=reasonSubject,proto3" json:"reason_subject,omitempty"`                                              // see Reason.Subject
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -2889,6 +2891,20 @@ func (x *Observed) GetGranted() bool {
 		return x.Granted
 	}
 	return false
+}
+
+func (x *Observed) GetReasonKind() string {
+	if x != nil {
+		return x.ReasonKind
+	}
+	return ""
+}
+
+func (x *Observed) GetReasonSubject() string {
+	if x != nil {
+		return x.ReasonSubject
+	}
+	return ""
 }
 
 // Backend is where a unit with Route= serves.
@@ -4500,7 +4516,8 @@ const file_registry_record_proto_rawDesc = "" +
 	"\vcleared_for\x18\x01 \x01(\tR\n" +
 	"clearedFor\x12\x18\n" +
 	"\aawaited\x18\x02 \x01(\tR\aawaited\x12\x18\n" +
-	"\afailure\x18\x03 \x01(\tR\afailure\"\xc0\t\n" +
+	"\afailure\x18\x03 \x01(\tR\afailure\"\x88\n" +
+	"\n" +
 	"\bObserved\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
 	"\x04load\x18\x02 \x01(\tR\x04load\x12\x16\n" +
@@ -4537,7 +4554,10 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x06origin\x18\x1d \x01(\x03R\x06origin\x12\x1b\n" +
 	"\thost_name\x18% \x01(\tR\bhostName\x12\x16\n" +
 	"\x06fenced\x18( \x01(\bR\x06fenced\x12\x18\n" +
-	"\agranted\x18) \x01(\bR\agranted\x1a9\n" +
+	"\agranted\x18) \x01(\bR\agranted\x12\x1f\n" +
+	"\vreason_kind\x182 \x01(\tR\n" +
+	"reasonKind\x12%\n" +
+	"\x0ereason_subject\x183 \x01(\tR\rreasonSubject\x1a9\n" +
 	"\vImagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a<\n" +

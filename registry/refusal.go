@@ -25,17 +25,6 @@ const (
 // RefusalReason is the Reason of an Observed by which a machine refuses a unit.
 func RefusalReason(rule, detail string) string { return rule + "(" + detail + ")" }
 
-// Pulling begins the reason of a unit whose image is being pulled. That is no failure.
-const Pulling = "pulling "
-
-// Waiting begins the reason of a unit whose start waits for a dependency or a volume.
-const Waiting = "waits for "
-
-// IsProgress reports whether the Reason of an Observed describes a start that is under way, and no failure.
-func IsProgress(reason string) bool {
-	return strings.HasPrefix(reason, Pulling) || strings.HasPrefix(reason, Waiting) || reason == ReasonOvertaken
-}
-
 // CutRefusal takes a RefusalReason apart; false for any other reason.
 func CutRefusal(reason string) (rule, detail string, ok bool) {
 	for _, rule := range []string{RuleNameTaken, RuleUnfit, RuleMissing, RuleNoPath} {

@@ -27,20 +27,31 @@ const (
 	StatusMemberDown = "its etcd member is down: "
 	// StatusClone begins that line on a clone. The cause, "; " and the fix follow.
 	StatusClone = "a clone: "
+	// ReasonOvertaken is the text of a [Reason] of [KindOvertaken].
+	ReasonOvertaken = "another request took its place"
+	// Pulling begins the text of [KindPull].
+	Pulling = "pulling "
+	// ReasonAwaits begins the text of [KindDependency].
+	ReasonAwaits = "waits for its dependency "
+	// ReasonHeld begins the text of [KindRestore].
+	ReasonHeld = "waits for a restore of volume "
+	// Waiting begins every text of [KindWait], such as ReasonChecksBackups.
+	Waiting             = "waits for "
+	ReasonChecksBackups = "waits for the list of backups of the new volume "
+	// FullNoSlice and FullNoAddress are parts of Network.Full; see Network.Shortage.
+	FullNoSlice   = "no slice for another machine"
+	FullNoAddress = ", and no service address for "
+	// FailureCanceled begins Operation.Failure; see Operation.Cancellation.
+	FailureCanceled = "it was canceled by "
+	// DetailLastInstance is a part of a refusal's detail; see api.WouldDefer.KeepsLast.
+	DetailLastInstance = " is the last instance of "
+	// NextRestore begins the command that restores backups; see api.CopyProblem.Restores.
+	NextRestore = "clusterctl restore "
 )
 
 // These sentences are codes: their place has room for one string only, so a program writes
-// the constant and another compares with it. Never reword them either.
+// the constant and another compares the whole string with it. Never reword them either.
 const (
-	// ReasonOvertaken is the reason for a start that was cancelled by another change, such
-	// as the stop of a unit that it requires. The unit is started again once that is done.
-	ReasonOvertaken = "another request took its place"
-	// ReasonAwaits begins the reason of a unit that its [StartOrder] holds back. That is no failure.
-	ReasonAwaits = "waits for its dependency "
-	// ReasonHeld begins the reason of a unit whose new volume has a name with backups. That is no failure.
-	ReasonHeld = "waits for a restore of volume "
-	// ReasonChecksBackups begins its reason until that is known.
-	ReasonChecksBackups = "waits for the list of backups of the new volume "
 	// WhyFleetStop is the reason for a stop through fleet's API.
 	WhyFleetStop = "stopped through fleet's API"
 	// ChangeMove is the message of the event for an operator's move of a unit.

@@ -3,6 +3,7 @@ package api
 import (
 	"bufio"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -28,6 +29,9 @@ var (
 		Audit: "volume import started", Summary: "Fill a volume from a tar archive, which is sent as the session's input"}
 )
 
+// ErrReadArchive is in the error of [SendArchive] if the caller's own reader has failed.
+var ErrReadArchive = errors.New("read the archive")
+
 // SendArchive makes a call that takes an archive, and returns once the server has stored all of it.
 // If the call fails early, a read of archive may still be in progress.
 func SendArchive[In any](ctx context.Context, c *Client, call Call[In, None], in In, archive io.Reader) error {
@@ -49,7 +53,7 @@ func SendArchive[In any](ctx context.Context, c *Client, call Call[In, None], in
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case unread != nil && *unread != io.EOF: // the server only knows that the archive ended early
-		return fmt.Errorf("read the archive: %w", *unread)
+		return fmt.Errorf("%w: %w", ErrReadArchive, *unread)
 	case answers.failure.Load() != nil && ExitCode(err) == ExitNoAnswer:
 		return NoAnswer("the connection was lost; either nothing or the whole archive was stored; try again")
 	}

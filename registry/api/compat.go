@@ -57,6 +57,41 @@ func (m *Move) UnmarshalJSON(text []byte) error {
 	return nil
 }
 
+// UnmarshalJSON also fills in KeepsLast. Older release: it sends only the words.
+func (w *WouldDefer) UnmarshalJSON(text []byte) error {
+	type plain WouldDefer
+	if err := json.Unmarshal(text, (*plain)(w)); err != nil || w.KeepsLast {
+		return err
+	}
+	w.KeepsLast = strings.Contains(w.Text, registry.DetailLastInstance)
+	return nil
+}
+
+// UnmarshalJSON also fills in Restores and DeadHolder. Older release: it sends only the words.
+func (p *CopyProblem) UnmarshalJSON(text []byte) error {
+	type plain CopyProblem
+	if err := json.Unmarshal(text, (*plain)(p)); err != nil || p.Restores || p.DeadHolder != "" {
+		return err
+	}
+	p.Restores = strings.HasPrefix(p.Next, registry.NextRestore)
+	_, why, _ := strings.Cut(p.What, ": ")
+	name, rest, _ := strings.Cut(why, " ")
+	if p.Bad && strings.HasPrefix(rest, registry.StateDead) {
+		p.DeadHolder = name
+	}
+	return nil
+}
+
+// Cause returns Reason with its kind, whichever release has answered.
+func (s UnitState) Cause() registry.Reason {
+	return registry.ReadReason(s.ReasonKind, s.ReasonSubject, s.Reason)
+}
+
+// Cause returns Reason with its kind, whichever release has answered.
+func (s StandIn) Cause() registry.Reason {
+	return registry.ReadReason(s.ReasonKind, s.ReasonSubject, s.Reason)
+}
+
 // ConditionOf returns the registry.ConditionKey of a machine's event that lacks it, given
 // the event's state.
 func ConditionOf(state string) string {

@@ -62,4 +62,8 @@ type CopyProblem struct {
 	What   string      `json:"what"`
 	Next   string      `json:"next"`
 	Bad    bool        `json:"bad,omitempty"` // its units can't run
+	// Restores says that Next is just a command that restores the volume's backups.
+	Restores bool `json:"restores,omitempty"`
+	// DeadHolder is the name of the machine that held a lost volume, if that machine is dead.
+	DeadHolder string `json:"deadHolder,omitempty"`
 }

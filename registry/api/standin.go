@@ -1,11 +1,16 @@
 package api
 
+import "github.com/clusterd/clusterd/registry"
+
 // StandIn is the temporary copy that serves while a unit which starts first is restarted.
 type StandIn struct {
 	State      string `json:"state"`                // starting, serving, failed or stopping
 	Generation uint64 `json:"generation,omitempty"` // of its unit, that it runs
 	Loaded     bool   `json:"loaded,omitempty"`     // its machine has its file
 	Reason     string `json:"reason,omitempty"`     // why it fails
+	// ReasonKind and ReasonSubject are as in UnitState.
+	ReasonKind    registry.ReasonKind `json:"reasonKind,omitempty"`
+	ReasonSubject string              `json:"reasonSubject,omitempty"`
 }
 
 // The states of a [StandIn].

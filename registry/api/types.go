@@ -94,6 +94,10 @@ type UnitState struct {
 	Done       uint64             `json:"done,omitempty"` // the generation the machine has carried out
 	Unclaimed  bool               `json:"unclaimed,omitempty"`
 	Since      time.Time          `json:"since,omitzero"`
+	// ReasonKind says what Reason means: failure, overtaken, pull, dependency, restore or wait.
+	// ReasonSubject is the image of a pull, or the dependency. A server before 0.5 sends neither.
+	ReasonKind    registry.ReasonKind `json:"reasonKind,omitempty"`
+	ReasonSubject string              `json:"reasonSubject,omitempty"`
 	// OnGrant says that its machine has no lease, but that the standbys of a volume there still hear
 	// that machine. The state is the last one reported.
 	OnGrant bool `json:"onGrant,omitempty"`

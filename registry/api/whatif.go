@@ -77,6 +77,8 @@ type WouldDefer struct {
 	Unit   unit.Name `json:"unit"`
 	Before bool      `json:"before,omitempty"` // it is so already
 	Text   string    `json:"text"`
+	// KeepsLast says that the unit would stay because it is the last instance of its template that serves.
+	KeepsLast bool `json:"keepsLast,omitempty"`
 	// On is where it would be, though it should not; empty: nowhere.
 	On []registry.MachineID `json:"on,omitempty"`
 }

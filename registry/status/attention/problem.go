@@ -67,7 +67,7 @@ func OfUnit(u api.Unit, now time.Time) (Problem, bool) {
 		host := hostOf(s)
 		restarts = max(restarts, s.Restarts)
 		runsUnhealthy := s.Active == "active" && s.Health == "unhealthy"
-		switch isProgress := registry.IsProgress(s.Reason); {
+		switch isProgress := s.Cause().IsProgress(); {
 		case s.Active == "failed":
 			failed = append(failed, host)
 			t.What = endedWith(s)

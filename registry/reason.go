@@ -1,0 +1,56 @@
+package registry
+
+// ReasonKind tells programs what the reason in a unit's report means. Empty: there is no reason.
+type ReasonKind string
+
+// The kinds of reasons. They are stored and sent, so they never change.
+const (
+	KindFailure    ReasonKind = "failure"    // a step has failed, or the machine refuses the unit
+	KindOvertaken  ReasonKind = "overtaken"  // another change has canceled the start, which will be repeated
+	KindPull       ReasonKind = "pull"       // an image is being pulled
+	KindDependency ReasonKind = "dependency" // the unit's [StartOrder] holds it back
+	KindRestore    ReasonKind = "restore"    // a new volume has backups, and waits for a restore
+	KindWait       ReasonKind = "wait"       // the start waits for something else, such as a volume
+)
+
+// Reason is why a unit is not as its assignment asks. The zero value is no reason.
+type Reason struct {
+	Kind ReasonKind
+	// Subject is the image of KindPull, or the awaited unit of KindDependency.
+	Subject string
+	// Text is for people. Releases before 0.5 read its beginning; see sentences.go.
+	Text string
+}
+
+// FailureReason returns a reason of KindFailure, or no reason for an empty text.
+func FailureReason(text string) Reason {
+	if text == "" {
+		return Reason{}
+	}
+	return Reason{Kind: KindFailure, Text: text}
+}
+
+// PullReason describes a pull by the latest line of its progress.
+func PullReason(image, line string) Reason {
+	return Reason{Kind: KindPull, Subject: image, Text: Pulling + image + ": " + line}
+}
+
+// DependencyReason describes a start that waits for another unit.
+func DependencyReason(awaited string) Reason {
+	return Reason{Kind: KindDependency, Subject: awaited, Text: ReasonAwaits + awaited}
+}
+
+// IsProgress reports whether the reason describes a start that is under way, and no failure.
+func (r Reason) IsProgress() bool { return r.Kind != "" && r.Kind != KindFailure }
+
+// Cause returns the report's reason with its kind, whichever release wrote it. o may be nil.
+func (o *Observed) Cause() Reason {
+	return ReadReason(ReasonKind(o.GetReasonKind()), o.GetReasonSubject(), o.GetReason())
+}
+
+// SetCause replaces the report's reason.
+func (o *Observed) SetCause(r Reason) {
+	o.Reason = r.Text
+	o.ReasonKind = string(r.Kind)
+	o.ReasonSubject = r.Subject
+}
