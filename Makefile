@@ -231,7 +231,8 @@ format:
 ON_MACHINES := ./agent/systemd ./agent/systemd/tools ./unit
 lint: export GOGC ?= 400
 lint: export GOMEMLIMIT ?= 3GiB
-lint: format ## all static checks: formatting, vet, staticcheck, other platforms, generated code
+lint: format ## all static checks: formatting, density, vet, staticcheck, other platforms, generated code
+	$(GO) run ./functional/density $(RELEASE_0.4)
 	$(GO) vet ./...
 	$(GO) vet -tags machine $(ON_MACHINES)
 	$(GO) run $(STATICCHECK) -checks inherit,-ST1005 ./...
