@@ -55,6 +55,7 @@ type BackupChecked struct {
 	Empty    []string       `json:"empty,omitempty"`   // its volumes that have no backup, and were empty in the check
 	Failure  string         `json:"failure,omitempty"` // empty: the container became healthy
 	Output   string         `json:"output,omitempty"`  // its last lines, after a failure
+	NoFiles  bool           `json:"noFiles,omitempty"` // the volume and its backup are both empty
 }
 
 // VolumeBackup is a snapshot in a restic repository.
