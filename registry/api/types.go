@@ -201,6 +201,8 @@ type Machine struct {
 	// releases that concern the machine.
 	Release string `json:"release,omitempty"`
 	Lacks   []Lack `json:"lacks,omitempty"`
+	// Floor is the oldest release that this control machine may have; empty: any.
+	Floor string `json:"floor,omitempty"`
 	// Where the Metadata comes from: what the machine says of itself, and what
 	// operators set to override that.
 	Own   map[string]string `json:"own,omitempty"`
