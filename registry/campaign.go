@@ -81,12 +81,15 @@ func (l *Leadership) Resign(ctx context.Context) error {
 // Campaign waits until me leads, and returns an error only when ctx ends. It
 // waits for the deletion of the leader's record, without polling. The lease lasts
 // ttl and is kept alive each keepAlive, which must be less than half of ttl. A
-// machine that was removed from the cluster never leads.
-func Campaign(ctx context.Context, store Store, me *Leader, ttl, keepAlive time.Duration, log *slog.Logger) (*Leadership, error) {
+// machine that was removed from the cluster never leads, and nor does one whose conditions fail.
+func Campaign(
+	ctx context.Context, store Store, me *Leader, ttl, keepAlive time.Duration, log *slog.Logger, conditions ...Guard,
+) (*Leadership, error) {
 	if keepAlive <= 0 || keepAlive*2 >= ttl {
 		return nil, fmt.Errorf("campaign: a keep-alive each %v is too rare for a lease of %v: %w", keepAlive, ttl, ErrInvalid)
 	}
 	c := candidate{store: store, value: Encode(me), removed: RemovedKey(MachineID(me.Machine)), ttl: ttl, keepAlive: keepAlive, log: log}
+	c.conditions = conditions
 	var pause backoff.Backoff
 	for failures := 0; ctx.Err() == nil; {
 		leadership, err := c.try(ctx)
@@ -109,8 +112,12 @@ func Campaign(ctx context.Context, store Store, me *Leader, ttl, keepAlive time.
 
 // Depose tries once to take the leadership from the leader that was elected at a revision. The
 // result is nil if another machine leads.
-func Depose(ctx context.Context, store Store, elected Revision, me *Leader, ttl, keepAlive time.Duration, log *slog.Logger) (*Leadership, error) {
+func Depose(
+	ctx context.Context, store Store, elected Revision, me *Leader, ttl, keepAlive time.Duration, log *slog.Logger,
+	conditions ...Guard,
+) (*Leadership, error) {
 	c := candidate{store: store, value: Encode(me), removed: RemovedKey(MachineID(me.Machine)), ttl: ttl, keepAlive: keepAlive, log: log}
+	c.conditions = conditions
 	return c.claim(ctx, elected)
 }
 
@@ -121,7 +128,13 @@ type candidate struct {
 	ttl       time.Duration
 	keepAlive time.Duration
 	log       *slog.Logger
+
+	conditions []Guard
+	refusals   int // of its claims, since it has last seen a leader
 }
+
+// refusalsMax is how many claims in a row may fail by chance. After that, a condition is the cause.
+const refusalsMax = 3
 
 // try stands for election once. If it returns neither a leadership nor an
 // error, another machine was or became the leader: try again.
@@ -131,9 +144,18 @@ func (c *candidate) try(ctx context.Context) (*Leadership, error) {
 		return nil, err
 	}
 	if len(now.Records) > 0 {
+		c.refusals = 0
 		return nil, c.awaitVacancy(ctx, now.Revision)
 	}
-	return c.claim(ctx, 0)
+	leadership, err := c.claim(ctx, 0)
+	if leadership != nil || err != nil {
+		return leadership, err
+	}
+	c.refusals++
+	if c.refusals > refusalsMax {
+		return nil, ErrGuard // so that Campaign pauses
+	}
+	return nil, nil
 }
 
 // claim writes the leader's record if there is none, after it has deleted the one that was created
@@ -144,12 +166,14 @@ func (c *candidate) claim(ctx context.Context, deposed Revision) (*Leadership, e
 	if err != nil {
 		return nil, err
 	}
-	vacant, welcome := Guard{Key: LeaderKey}, Guard{Key: c.removed}
+	welcome := append([]Guard{{Key: c.removed}}, c.conditions...)
 	if deposed != 0 {
-		_, err = c.store.Commit(ctx, []Guard{{Key: LeaderKey, Created: deposed}, welcome}, []Op{{Delete: Single(LeaderKey)}})
+		stillLeads := Guard{Key: LeaderKey, Created: deposed}
+		_, err = c.store.Commit(ctx, append(welcome, stillLeads), []Op{{Delete: Single(LeaderKey)}})
 	}
 	if err == nil {
-		_, err = c.store.Commit(ctx, []Guard{vacant, welcome}, []Op{{Key: LeaderKey, Value: c.value, Lease: lease}})
+		vacant := Guard{Key: LeaderKey}
+		_, err = c.store.Commit(ctx, append(welcome, vacant), []Op{{Key: LeaderKey, Value: c.value, Lease: lease}})
 	}
 	won, lost := c.outcome(ctx, lease, err)
 	if won == nil {
