@@ -109,8 +109,8 @@ var mutants = []mutant{
 	{
 		what: "two candidates can be elected",
 		file: "registry/campaign.go",
-		old:  "[]Guard{vacant, welcome}",
-		new:  "[]Guard{{Key: vacant.Key + \"?\"}, welcome}",
+		old:  "append(welcome, vacant)",
+		new:  "append(welcome, Guard{Key: vacant.Key + \"?\"})",
 		seed: 74,
 	},
 	{
