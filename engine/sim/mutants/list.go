@@ -564,9 +564,9 @@ var mutants = []mutant{
 	},
 	{
 		what: "a round confirms writes that came after its start",
-		file: "agent/volume/replica/keeper/send.go",
-		old:  "d.noteCovered(s, asked)",
-		new:  "d.noteCovered(s, max(asked, d.confirmations.asked))",
+		file: "agent/volume/replica/protocol/confirmations.go",
+		old:  "max(c.covered[r.standby], r.covers)",
+		new:  "c.asked",
 		seed: 16, tale: confirms,
 	},
 	{
@@ -578,9 +578,9 @@ var mutants = []mutant{
 	},
 	{
 		what: "answers go on without a standby before the registry knows",
-		file: "agent/volume/replica/confirm/roster.go",
-		old:  "slices.Delete(r.listed, i, i+1), append(r.owed, id)",
-		new:  "slices.Delete(r.listed, i, i+1), nil",
+		file: "agent/volume/replica/protocol/roster.go",
+		old:  "r.owed = append(r.owed, id)",
+		new:  "r.owed = nil",
 		seed: 2, tale: confirms,
 	},
 	{
@@ -592,9 +592,9 @@ var mutants = []mutant{
 	},
 	{
 		what: "a standby is listed again without the writes that it has missed",
-		file: "agent/volume/replica/confirm/roster.go",
-		old:  "recorded.GetStandbys(), standbys), owed",
-		new:  "standbys, standbys), owed",
+		file: "agent/volume/replica/protocol/roster.go",
+		old:  "among(recorded.GetStandbys(), standbys)",
+		new:  "among(standbys, standbys)",
 		seed: 1, tale: grants,
 	},
 	{
@@ -620,16 +620,16 @@ var mutants = []mutant{
 	},
 	{
 		what: "a standby forgets its promise when it restarts",
-		file: "agent/volume/replica/keeper/promise.go",
+		file: "agent/volume/replica/protocol/lease.go",
 		old:  "p.lastAt.IsZero() && mayHavePromised",
 		new:  "false && mayHavePromised",
 		seed: 1, tale: grants,
 	},
 	{
 		what: "one standby's promise is enough",
-		file: "agent/volume/replica/keeper/heartbeat.go",
-		old:  "first := slices.MinFunc(",
-		new:  "first := slices.MaxFunc(",
+		file: "agent/volume/replica/protocol/lease.go",
+		old:  "slices.Min(ends)",
+		new:  "slices.Max(ends)",
 		seed: 1, tale: grants,
 	},
 	{
@@ -655,16 +655,16 @@ var mutants = []mutant{
 	},
 	{
 		what: "one standby's round confirms for all",
-		file: "agent/volume/replica/keeper/confirm.go",
-		old:  "len(lacking) == 0",
-		new:  "len(lacking) == 0 || len(lacking) < len(c.roster.Awaited())",
+		file: "agent/volume/replica/protocol/confirmations.go",
+		old:  "len(c.lacking(r)) > 0",
+		new:  "len(c.lacking(r)) >= max(len(c.Awaited()), 1)",
 		seed: 1, tale: grants,
 	},
 	{
 		what: "a round that has failed confirms",
 		file: "agent/volume/replica/keeper/send.go",
-		old:  "err == nil && owed",
-		new:  "owed",
+		old:  "err == nil && round.Owed",
+		new:  "round.Owed",
 		seed: 1, tale: grants,
 	},
 	{
@@ -705,8 +705,8 @@ var mutants = []mutant{
 	{
 		what: "a confirmation needs the registry",
 		file: "agent/volume/replica/keeper/confirm.go",
-		old:  "stretch == 0 || d.confirmations.stretch != stretch",
-		new:  "stretch == 0 || d.confirmations.stretch != stretch || !d.keeper.leases.Holds(\"\")",
+		old:  "\t\tswitch c.Judge(request) {",
+		new:  "if !d.keeper.leases.Holds(\"\") { return false, errNotServing }; switch c.Judge(request) {",
 		seed: 1, tale: grants,
 	},
 	{
@@ -747,15 +747,15 @@ var mutants = []mutant{
 	{
 		what: "a standby forgets that it has closed a term",
 		file: "agent/volume/replica/keeper/promise.go",
-		old:  "p.stored == nil || o.GetTerm().Compare(p.stored) < 0",
-		new:  "false",
+		old:  "p.state.Stored = d.state.Term",
+		new:  "p.state.Stored = d.order.GetTerm()",
 		test: "TestClosedTermIsNotRenewedUnderAnOldOrder",
 	},
 	{
 		what: "an idle holder confirms in a closed term",
 		file: "agent/volume/replica/keeper/send.go",
-		old:  "if !due && !owed {",
-		new:  "if !due { d.mu.Lock(); d.noteCovered(s, asked); d.mu.Unlock()",
+		old:  "if !due && !round.Owed {",
+		new:  "if !due { d.mu.Lock(); d.acknowledge(round); d.mu.Unlock()",
 		test: "TestHolderThatMayHaveBeenReplacedConfirmsNothing",
 	},
 	{

@@ -92,7 +92,7 @@ func (d *dataset) tendAge() {
 func (d *dataset) noteAge(o order, next *registry.DatasetCopy) {
 	next.BehindMs, next.Restarted, next.UnheardMs = 0, false, 0
 	silentMs := o.SilentMs
-	if unheard, has := d.sincePromise(o); has && o.InElection() {
+	if unheard, has := d.lastPromise(o).Age(time.Now()); has && o.InElection() {
 		next.UnheardMs = unheard.Milliseconds() + 1
 		silentMs = min(silentMs, next.UnheardMs)
 	}

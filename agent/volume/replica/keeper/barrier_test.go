@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/clusterd/clusterd/agent/volume/replica/protocol"
 	"github.com/clusterd/clusterd/registry"
 )
 
@@ -96,7 +97,8 @@ func TestBarrierNeedsTheHoldersDisk(t *testing.T) {
 			return nil
 		})
 		r.migrate("schema 2")
-		if r.pass(2 * barrierPatience); r.barrierPassed() || !strings.Contains(r.a.report("data").Problem, "input/output") {
+		r.pass(2 * protocol.BarrierPatience)
+		if r.barrierPassed() || !strings.Contains(r.a.report("data").Problem, "input/output") {
 			r.Fatalf("got %v", r.a.report("data"))
 		}
 		r.a.Inject(nil)

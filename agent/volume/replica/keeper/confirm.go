@@ -11,19 +11,12 @@ import (
 
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/agent/volume/replica/confirm"
+	"github.com/clusterd/clusterd/agent/volume/replica/protocol"
 	"github.com/clusterd/clusterd/registry"
 )
 
-const (
-	// silentPatience is how long answers wait for a standby that fails, or doesn't answer.
-	silentPatience = 3 * time.Second
-	// slowPatience is how long one waits for any standby.
-	slowPatience = 8 * time.Second
-	// keepsUp is the longest round after which answers begin to wait for a standby again.
-	keepsUp = slowPatience / 2
-	// recheckEvery is how often a waiting answer looks at those times.
-	recheckEvery = 250 * time.Millisecond
-)
+// recheckEvery is how often a waiting answer looks for overdue standbys.
+const recheckEvery = 250 * time.Millisecond
 
 var (
 	errNotServing = errors.New("this machine does not serve the volume at the moment")
@@ -33,12 +26,9 @@ var (
 // confirmations are the requests to make all writes until then durable, which are numbered. The
 // dataset's lock guards them.
 type confirmations struct {
-	asked   uint64
+	protocol.Confirmations
 	waiting int
 	changed chan struct{} // closed when a waiting one should look again; nil: none does
-
-	stretch uint64 // that roster is of; 0: no request is served
-	roster  confirm.Roster
 }
 
 func (c *confirmations) notify() {
@@ -76,59 +66,43 @@ func (d *dataset) confirm(ctx context.Context, stretch uint64) error {
 func (d *dataset) awaitStandbys(ctx context.Context, stretch uint64) (onStandby bool, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if err := d.checkStretch(stretch); err != nil {
-		return false, err
-	}
-	c, began := &d.confirmations, time.Now()
-	c.asked, c.waiting = c.asked+1, c.waiting+1
-	defer func() { c.waiting-- }()
-	number := c.asked
-	for _, id := range c.roster.Awaited() {
-		d.wakeSender(id)
-	}
-	for hasFlushed := false; ; {
-		lacking := d.lacking(number)
-		if len(lacking) == 0 {
-			return len(c.roster.Awaited()) > 0, nil
+	c := &d.confirmations
+	began := time.Now()
+	request, isServed := c.Begin(stretch)
+	if isServed {
+		for _, id := range c.Awaited() {
+			d.wakeSender(id)
 		}
-		switch overdue := d.overdue(lacking, time.Since(began)); {
+	}
+	c.waiting++
+	defer func() { c.waiting-- }()
+	for hasFlushed := false; err == nil; {
+		switch c.Judge(request) {
+		case protocol.Replicated:
+			return true, nil
+		case protocol.Alone:
+			return false, nil
+		case protocol.Lost:
+			return false, confirm.ErrLost
+		case protocol.NotServing:
+			return false, errNotServing
+		}
+		switch overdue := c.Overdue(request, time.Since(began), d.allProgress()); {
 		case len(overdue) > 0 && !hasFlushed:
-			hasFlushed, err = true, d.checkOwnDisk()
+			hasFlushed = true
+			err = d.checkOwnDisk()
 		case d.excuse(overdue):
 		default:
-			err = d.awaitNews(ctx, number)
-		}
-		if err != nil {
-			return false, err
-		}
-		if err := d.checkStretch(stretch); err != nil {
-			return false, err
+			err = d.awaitNews(ctx, request.Number)
 		}
 	}
+	return false, err
 }
 
 func (d *dataset) wakeSender(id string) {
 	if s := d.standbys[id]; s != nil {
 		hook.Signal(s.wake)
 	}
-}
-
-// checkStretch says why writes that began in a stretch can't be confirmed here. The lock is held.
-func (d *dataset) checkStretch(stretch uint64) error {
-	switch {
-	case d.order.GetStretch() > stretch:
-		return confirm.ErrLost
-	case stretch == 0 || d.confirmations.stretch != stretch:
-		return errNotServing
-	}
-	return nil
-}
-
-// lacking returns the awaited standbys that no round has brought a request's writes yet.
-func (d *dataset) lacking(number uint64) []string {
-	return slices.DeleteFunc(d.confirmations.roster.Awaited(), func(id string) bool {
-		return d.standbys[id] != nil && d.standbys[id].covers >= number
-	})
 }
 
 // awaitNews gives up the lock meanwhile.
@@ -149,19 +123,6 @@ func (d *dataset) awaitNews(ctx context.Context, number uint64) error {
 	return ctx.Err()
 }
 
-// overdue returns the standbys that an answer has waited for long enough.
-func (d *dataset) overdue(lacking []string, waited time.Duration) (ids []string) {
-	for _, id := range lacking {
-		s := d.standbys[id]
-		fails := s != nil && s.problem != nil && time.Since(s.problemAt) >= silentPatience
-		isSilent := slices.Contains(d.order.ActiveGrantors(), id) && d.granted.silence(id) >= silentPatience
-		if fails || isSilent || waited >= slowPatience {
-			ids = append(ids, id)
-		}
-	}
-	return ids
-}
-
 // checkOwnDisk is due before a standby is excused. Rounds also fail or hang when the holder's disk
 // dies, and the standby must then stay fit for promotion. It gives up the lock meanwhile.
 func (d *dataset) checkOwnDisk() error {
@@ -180,7 +141,7 @@ func (d *dataset) flush() error {
 // excuse says whether it has proposed to go on without a standby.
 func (d *dataset) excuse(standbys []string) (excused bool) {
 	for _, id := range standbys {
-		if !d.confirmations.roster.Excuse(id) {
+		if !d.confirmations.Excuse(id) {
 			continue
 		}
 		d.keeper.log.Warn("answers are to go on without a standby, once the registry knows", "dataset", d.name, "machine", id)
@@ -192,39 +153,24 @@ func (d *dataset) excuse(standbys []string) (excused bool) {
 
 // followConfirmations is called after each order. The lock is held.
 func (d *dataset) followConfirmations() {
-	c, o := &d.confirmations, d.order
-	defer c.notify()
-	switch {
-	case !d.serves || o.Stretch == 0 || o.StretchBoot != d.host.BootID:
-		c.stretch, c.roster = 0, confirm.Roster{}
-	case c.stretch != o.Stretch:
-		c.stretch, c.roster = o.Stretch, confirm.NewRoster(o.Standbys, o.Confirming, time.Now())
-	default:
-		c.roster.Follow(o.Standbys, o.Confirming)
-	}
+	holder := protocol.Holder{Serves: d.serves, Boot: d.host.BootID}
+	d.confirmations.Follow(d.order.Dataset, holder, time.Now())
+	d.confirmations.notify()
 }
 
-// owes returns the newest request, and whether it needs a round to this standby. The lock is held.
-func (d *dataset) owes(s *standby) (asked uint64, owed bool) {
-	c := &d.confirmations
-	return c.asked, s.covers < c.asked && slices.Contains(c.roster.Awaited(), s.peer.machine)
-}
-
-// noteCovered notes that a standby has all writes from before a request. The lock is held.
-func (d *dataset) noteCovered(s *standby, asked uint64) {
-	c := &d.confirmations
-	s.covers = max(s.covers, asked)
-	if c.roster.Reached(s.peer.machine, s.covers) {
+// acknowledge notes that a standby has made a round durable. The lock is held.
+func (d *dataset) acknowledge(round protocol.Round) {
+	isListed := d.confirmations.Acknowledge(round)
+	if isListed {
 		hook.Signal(d.wake)
 	}
-	c.notify()
+	d.confirmations.notify()
 }
 
 // considerReturn lets answers wait again for a standby that has had a good round. The lock is held.
 func (d *dataset) considerReturn(s *standby, took time.Duration) {
-	c := &d.confirmations
-	if c.stretch != 0 && took < keepsUp && c.roster.Await(s.peer.machine, c.asked+1) {
-		c.asked++
+	returns := d.confirmations.ConsiderReturn(s.peer.machine, took)
+	if returns {
 		hook.Signal(s.wake)
 	}
 }
@@ -234,8 +180,8 @@ func (d *dataset) reportConfirmations(r *registry.DatasetCopy) {
 	if len(d.order.GetConfirmsFor()) > 0 || d.order.GetConfirming() != nil {
 		r.Boot = d.host.BootID
 	}
-	if c := &d.confirmations; c.stretch != 0 {
-		r.Confirming = c.roster.Proposal()
+	if proposal := d.confirmations.Proposal(); proposal != nil {
+		r.Confirming = proposal
 		r.InSync = slices.DeleteFunc(r.InSync, func(id string) bool { return !slices.Contains(r.Confirming.Standbys, id) })
 	}
 }

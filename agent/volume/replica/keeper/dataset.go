@@ -17,6 +17,7 @@ import (
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/agent/volume/replica"
 	"github.com/clusterd/clusterd/agent/volume/replica/host"
+	"github.com/clusterd/clusterd/agent/volume/replica/protocol"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/volumeop"
@@ -133,10 +134,15 @@ func untilRound() time.Duration {
 	return now.Truncate(roundEvery).Add(roundEvery).Sub(now)
 }
 
-// sameStreams says whether two orders allow the same transfers.
-func sameStreams(a, b *registry.Dataset) bool {
-	return a != nil && b != nil && a.Term.Compare(b.Term) == 0 && a.Removed == b.Removed &&
-		slices.Equal(a.Standbys, b.Standbys) && slices.Equal(a.Volumes, b.Volumes)
+// ownCopy describes the disk to package protocol. The lock is held.
+func (d *dataset) ownCopy() protocol.Copy {
+	return protocol.Copy{
+		Machine:  d.keeper.machine,
+		Term:     d.state.GetTerm(),
+		HeldIn:   d.state.GetLive(),
+		Writable: d.hasLive,
+		Newest:   d.newest(),
+	}
 }
 
 // follow makes the disk match an order. Only run calls it, and only it changes d.order.
@@ -149,7 +155,7 @@ func (d *dataset) follow(ctx context.Context, o order) {
 	if !d.isHolder(o) {
 		d.endBackupJob()
 	}
-	if !sameStreams(o.Dataset, d.order.Dataset) {
+	if !protocol.RoundsGoOn(d.order.Dataset, o.Dataset) {
 		d.endStreams()
 	}
 	d.mu.Lock()
@@ -163,7 +169,7 @@ func (d *dataset) follow(ctx context.Context, o order) {
 	d.regroup(o)
 	d.noteStoredTerm()
 	d.followConfirmations()
-	if d.streams == nil && d.failed == nil && o.Dataset != nil && !o.InElection() && !o.Removed {
+	if d.streams == nil && d.failed == nil && protocol.AllowsRounds(o.Dataset) {
 		d.streams = &streams{}
 		d.streams.ctx, d.streams.cancel = context.WithCancel(context.WithoutCancel(ctx))
 		d.startSenders()
@@ -189,21 +195,21 @@ func (d *dataset) carryOut(o order) error {
 	if err == nil {
 		err = d.load()
 	}
-	switch {
-	case err != nil || o.Dataset == nil:
+	if err != nil || o.Dataset == nil {
 		return err
-	case o.Term.Compare(d.state.Term) < 0 && (d.hasLive || len(d.snapshots) > 0):
-		return fmt.Errorf("its copy is of term %d, which is later than the registry's %d", d.state.Term.Count, o.Term.GetCount())
 	}
 	if o.Term.Compare(d.state.Term) > 0 {
 		d.final = registry.SnapshotID{}
 	}
-	switch self := d.keeper.machine; {
-	case o.Removed, d.isToDrop(o):
+	switch d.ownCopy().RoleIn(o.Dataset) {
+	case protocol.Refuse:
+		return fmt.Errorf("its copy is of term %d, which is later than the registry's %d",
+			d.state.Term.Count, o.Term.GetCount())
+	case protocol.Drop:
 		return d.drop(o)
-	case o.InElection():
+	case protocol.CloseTerm:
 		return d.remember(o)
-	case o.Holder == self:
+	case protocol.Hold:
 		err = d.hold(o, p)
 		d.serves = err == nil || errors.Is(err, errStaysPlain) // but it is neither replicated nor moved
 		return err
@@ -213,17 +219,9 @@ func (d *dataset) carryOut(o order) error {
 
 // remember stores the order's term, before anything is done under it.
 func (d *dataset) remember(o order) error {
-	next := proto.CloneOf(d.state)
-	next.Term, next.Volumes = o.Term, o.Volumes
+	next := protocol.NextState(d.state, o.Dataset, d.keeper.machine)
 	if o.Term.Compare(d.state.Term) != 0 {
 		d.noteAge(o, next)
-	}
-	if !o.InElection() {
-		next.HolderTerm, next.Holder, next.Standbys = o.Term, o.Holder, o.Standbys
-		next.SetBack = nil
-	}
-	if !o.InElection() && o.Holder == d.keeper.machine {
-		next.Live = o.Term
 	}
 	return d.save(next)
 }
@@ -240,11 +238,11 @@ func (d *dataset) hold(o order, p host.Pool) error {
 		return err
 	}
 	var err error
-	switch origin := registry.ParseSnapshotID(o.Origin); {
-	case d.hasLive:
-	case o.Origin != "" && precedes(origin, d.newest().String()): // a later one may have come with the hand-over
+	switch d.ownCopy().SourceFor(o.Dataset) {
+	case protocol.WritableCopy:
+	case protocol.NewestSnapshot:
 		err = d.host.Clone(d.path(d.newest()), d.live())
-	case !o.Started && len(d.snapshots) == 0:
+	case protocol.NewVolumes:
 		if err = d.beginWithDownload(o); err == nil {
 			err = d.createLive()
 		}
@@ -318,12 +316,6 @@ func (d *dataset) checkUnused(o order) error {
 	return d.keeper.checkNoContainer(o.Volumes...)
 }
 
-// isToDrop is false for a copy during an election, which may find that it is the last one.
-func (d *dataset) isToDrop(o order) bool {
-	hasData := d.hasLive || len(d.snapshots) > 0
-	return slices.Contains(o.GetDropped(), d.keeper.machine) && !(hasData && o.InElection())
-}
-
 // drop deletes the copy. Unless the volume is removed, writes that only this machine has are kept.
 func (d *dataset) drop(o order) error {
 	if err := d.demote(o); err != nil {
@@ -331,7 +323,7 @@ func (d *dataset) drop(o order) error {
 	}
 	newest := d.newest()
 	beganAnew := o.Origin == "" && d.state.Holder != "" && d.state.Holder != o.Holder // from backups, and not from a copy
-	isUnique := beganAnew || isBeyondOrigin(newest, d.state.Live, o.Origin) || d.holderLacksCopy(o)
+	isUnique := beganAnew || protocol.IsBeyondOrigin(newest, d.state.Live, o.Origin) || d.holderLacksCopy(o)
 	if isUnique && !o.Removed {
 		if err := d.keep(newest); err != nil {
 			return err
@@ -346,19 +338,6 @@ func (d *dataset) drop(o order) error {
 		return err
 	}
 	return d.erase(o.Removed, &registry.DatasetCopy{Term: o.Term, Volumes: o.Volumes})
-}
-
-// isBeyondOrigin says that a snapshot has writes which the holder did not begin with. held is the
-// last term in which this machine was the holder.
-func isBeyondOrigin(id registry.SnapshotID, held *registry.Term, origin string) bool {
-	ofOrigin := id.Term().Compare(registry.ParseSnapshotID(origin).Term()) == 0
-	return (ofOrigin || id.Term().Compare(held) == 0) && !precedes(id, origin)
-}
-
-// precedes says that a snapshot is, or led to, the one from which the holder began.
-func precedes(id registry.SnapshotID, origin string) bool {
-	from := registry.ParseSnapshotID(origin)
-	return id == from || id.Term().Compare(from.Term()) == 0 && id.Sequence < from.Sequence
 }
 
 // report describes the copy, and says whether nothing of it is on the disk.

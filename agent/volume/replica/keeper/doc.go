@@ -16,4 +16,6 @@
 //
 // The holder also sends heartbeats, which the standbys answer with promises; package fence keeps its
 // units running on them. And it confirms writes for the ingress, with rounds that begin at once.
+//
+// The decisions on which safety rests are in package protocol. ../README.md explains them.
 package keeper

@@ -2,7 +2,6 @@ package keeper
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"io"
@@ -16,7 +15,7 @@ import (
 	"github.com/clusterd/clusterd/agent/fence"
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/agent/volume/replica/host"
-	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/agent/volume/replica/protocol"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -55,8 +54,8 @@ type link struct {
 type held struct {
 	*dataset
 	order    *order
-	promises map[string]fence.Moment // by grantor, until when
-	ranAt    time.Time               // when its units last ran, as far as that was looked at
+	promises protocol.Lease
+	ranAt    time.Time // when its units last ran, as far as that was looked at
 }
 
 // granted is what the heartbeats tell a dataset's worker.
@@ -120,7 +119,7 @@ func (h *heartbeats) findHeld() {
 		if o := d.next.Load(); o.GetHolder() == k.machine {
 			one := before[name]
 			if one == nil {
-				one = &held{promises: map[string]fence.Moment{}}
+				one = &held{promises: protocol.Lease{}}
 			}
 			one.dataset, one.order, h.held[name] = d, o, one
 		}
@@ -138,14 +137,8 @@ func (h *heartbeats) beats() map[string][]beat {
 		if inTouch || d.unitsRun(inUse()) {
 			d.ranAt = time.Now()
 		}
-		if d.order.InElection() {
-			continue
-		}
-		for _, id := range d.order.ActiveGrantors() {
-			if !slices.Contains(d.order.Standbys, id) { // Older release: its leader replaces standbys, and not grantors.
-				continue
-			}
-			beats[id] = append(beats[id], beat{name, termText(d.order.Term), time.Since(d.ranAt) > restartMax})
+		for _, id := range protocol.GrantorsToAsk(d.order.Dataset) {
+			beats[id] = append(beats[id], beat{name, protocol.TermText(d.order.Term), time.Since(d.ranAt) > restartMax})
 			h.connect(id, d.order.Addresses[id])
 		}
 	}
@@ -209,7 +202,7 @@ func (l *link) ask(ctx context.Context, beats []beat) (promised []string) {
 }
 
 func (d *held) notePromise(grantor string, sent fence.Moment) {
-	d.promises[grantor] = sent + fence.Moment(registry.PromiseLasts)
+	d.promises.Note(grantor, time.Duration(sent))
 	g := &d.granted
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -219,15 +212,9 @@ func (d *held) notePromise(grantor string, sent fence.Moment) {
 	g.heardAt[grantor] = time.Now()
 }
 
-// grantFor is the earliest of the grantors' promises. Grantors that are not asked count, too: the next
-// leader may rely on the short deadline before this machine hears from it.
 func (d *held) grantFor(u unit.Name) fence.Grant {
-	grantors := d.order.HoldersGrant().GetGrantors()
-	if len(grantors) == 0 {
-		return fence.Grant{Unit: u, None: true}
-	}
-	first := slices.MinFunc(grantors, func(a, b string) int { return cmp.Compare(d.promises[a], d.promises[b]) })
-	return fence.Grant{Unit: u, Until: d.promises[first]}
+	until, hasGrantors := d.promises.Deadline(d.order.Dataset)
+	return fence.Grant{Unit: u, Until: fence.Moment(until), None: !hasGrantors}
 }
 
 // publish lets the datasets report a grant only once their units' deadlines follow it.

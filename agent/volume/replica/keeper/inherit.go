@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/clusterd/clusterd/agent/volume/replica/protocol"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/volume/history"
 )
@@ -142,7 +143,7 @@ func (d *dataset) notYetKept(source *disk) ([]string, error) {
 			newest = id
 		}
 	}
-	if !isBeyondOrigin(newest, state.Live, other.next.Load().GetOrigin()) {
+	if !protocol.IsBeyondOrigin(newest, state.Live, other.next.Load().GetOrigin()) {
 		return nil, nil
 	}
 	return []string{source.path(newest)}, nil

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/clusterd/clusterd/agent/hook"
+	"github.com/clusterd/clusterd/agent/volume/replica/protocol"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/volume/lineage"
@@ -131,16 +132,6 @@ func (d *dataset) awaitAnswer(ctx context.Context, id string, term *registry.Ter
 	}
 }
 
-// lacksOrigin says that the copy is from before the snapshot with which this machine took over.
-func (d *dataset) lacksOrigin(o order) bool {
-	origin, hasSnapshots := registry.ParseSnapshotID(o.Origin), len(d.snapshots) > 0
-	if !d.hasLive {
-		return hasSnapshots && !precedes(origin, d.newest().String())
-	}
-	served := d.state.Live.Compare(origin.Term())
-	return served < 0 || served == 0 && hasSnapshots && d.newest().Compare(origin) < 0
-}
-
 // checkNotSetBack returns errSetBack if the holder lacks writes that nobody has given up. That is
 // stored until the leader has decided, since the standby may not answer again. The lock is held.
 func (d *dataset) checkNotSetBack(o order, copies ...theirCopy) error {
@@ -164,7 +155,7 @@ func (d *dataset) findSetBack(o order, copies []theirCopy) *registry.SetBack {
 	if !d.hasLive && len(d.snapshots) == 0 {
 		return nil // the leader sees that it has no data
 	}
-	if d.lacksOrigin(o) {
+	if d.ownCopy().LacksOrigin(o.Dataset) {
 		return &registry.SetBack{}
 	}
 	for _, theirs := range copies {
@@ -194,7 +185,7 @@ func (d *dataset) keepUnlessAncestor(former, arrived, known registry.SnapshotID)
 	if line.Marked() && line.Contains(before) {
 		return nil
 	}
-	if bothMarked := line.Marked() && before.Marked(); !bothMarked && precedes(former, d.order.Origin) {
+	if bothMarked := line.Marked() && before.Marked(); !bothMarked && protocol.Precedes(former, d.order.Origin) {
 		return nil
 	}
 	return d.keep(former)

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent/volume/replica/host"
+	"github.com/clusterd/clusterd/agent/volume/replica/protocol"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/volume/lineage"
 )
@@ -107,7 +108,7 @@ func (p *peer) call(ctx context.Context, method string, query url.Values, body i
 }
 
 func (p *peer) exchange(ctx context.Context, method string, query url.Values, body io.Reader) (string, http.Header, error) {
-	query.Set("term", termText(p.term))
+	query.Set("term", protocol.TermText(p.term))
 	if p.frees {
 		query.Set(freesParameter, "yes")
 	}
@@ -139,5 +140,3 @@ func (p *peer) exchange(ctx context.Context, method string, query url.Values, bo
 		return "", res.Header, errors.New(text)
 	}
 }
-
-func termText(t *registry.Term) string { return fmt.Sprintf("%d.%d", t.GetEpoch(), t.GetCount()) }

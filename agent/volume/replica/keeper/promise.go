@@ -5,20 +5,15 @@ import (
 	"errors"
 	"io"
 	"net/http"
-	"slices"
 	"sync"
 	"time"
 
+	"github.com/clusterd/clusterd/agent/volume/replica/protocol"
 	"github.com/clusterd/clusterd/registry"
 )
 
 const (
-	// promiseBinds is how long after a heartbeat its sender's units may still run.
-	promiseBinds = registry.PromiseLasts + registry.FreezeMargin
-	// hearsFor is how long after its last heartbeat a holder counts as heard. The standby of a dead
-	// machine says so before its lease has ended.
-	hearsFor = 3500 * time.Millisecond
-	// roundsSilentMax is how long it does so without a round. Heartbeats go on when its disk hangs.
+	// roundsSilentMax is how long a holder counts as heard without a round. Heartbeats go on when its disk hangs.
 	roundsSilentMax = 3 * idleEvery
 	// vouchEvery is how often a standby tells clusterd again that it hears the holder.
 	vouchEvery = 10 * time.Second
@@ -29,11 +24,9 @@ const (
 // promise is what a standby has told the holder. It has a lock of its own, so that no heartbeat
 // waits for a disk.
 type promise struct {
-	mu      sync.Mutex
-	stored  *registry.Term // the latest term on the disk; nil: the state was not read
-	lastAt  time.Time      // of the last promise
-	unitsAt time.Time      // when the holder last said that its units run
-	timer   *time.Timer    // wakes the dataset when time alone changes its report
+	mu    sync.Mutex
+	state protocol.Promise
+	timer *time.Timer // wakes the dataset when time alone changes its report
 }
 
 // answerHeartbeat returns the datasets for which this machine promises not to be promoted.
@@ -58,42 +51,27 @@ func (d *dataset) makePromise(caller string, b beat) bool {
 	p := &d.promise
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	o := d.next.Load()
-	isHolder := o.GetHolder() == caller && termText(o.GetTerm()) == b.Term
-	isClosed := p.stored == nil || o.GetTerm().Compare(p.stored) < 0
-	if !isHolder || isClosed || !slices.Contains(o.ActiveGrantors(), d.keeper.machine) {
-		return false
+	heartbeat := protocol.Heartbeat{Sender: protocol.Sender{Machine: caller, Term: b.Term}, Idle: b.Idle}
+	promised := p.state.Renew(d.next.Load().Dataset, d.keeper.machine, heartbeat, time.Now())
+	if promised && !b.Idle {
+		p.timer.Reset(protocol.HearsFor)
 	}
-	if p.lastAt = time.Now(); !b.Idle {
-		p.unitsAt = p.lastAt
-		p.timer.Reset(hearsFor)
-	}
-	return true
+	return promised
 }
 
-// sincePromise returns false if this machine has made none. An earlier process may have made one just
-// before it ended. The dataset's lock is held.
-func (d *dataset) sincePromise(o order) (time.Duration, bool) {
+// lastPromise includes a promise that an earlier process may have made. The dataset's lock is held.
+func (d *dataset) lastPromise(o order) protocol.Promise {
 	p := &d.promise
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	isGrantor := slices.Contains(o.GetGrant().GetGrantors(), d.keeper.machine) // maybe a former holder that still has its writable copy
-	mayHavePromised := isGrantor || o.GetGrant() != nil && !d.hasLive
-	if p.lastAt.IsZero() && mayHavePromised {
-		p.lastAt = d.keeper.started
-	}
-	return time.Since(p.lastAt), !p.lastAt.IsZero()
+	p.state.Inherit(o.Dataset, d.ownCopy(), d.keeper.started)
+	return p.state
 }
 
 // checkPromiseEnded keeps a standby from becoming the holder while the former one may run on its promise.
-// Older release: its leader may finish an election that a newer one has begun, and takes the reports
-// for that one as the end of the lease. The dataset's lock is held.
+// The dataset's lock is held.
 func (d *dataset) checkPromiseEnded(o order) error {
-	holdsAlready := d.state.Live.Compare(o.Term) == 0
-	if holdsAlready || !o.IsOfOlderLeader() {
-		return nil
-	}
-	if since, has := d.sincePromise(o); has && since < promiseBinds {
+	if d.ownCopy().MustAwaitOwnPromise(o.Dataset) && d.lastPromise(o).BindsFor(time.Now()) > 0 {
 		return errors.New("its last promise to the former holder has not ended yet")
 	}
 	return nil
@@ -105,7 +83,7 @@ func (d *dataset) noteStoredTerm() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if d.loaded {
-		p.stored = d.state.Term
+		p.state.Stored = d.state.Term
 	}
 }
 
@@ -117,11 +95,12 @@ func (d *dataset) reportPromise(r *registry.DatasetCopy) {
 		r.HearsHolder = d.promise.hearsUnits() && getsRounds
 		return
 	}
-	since, has := d.sincePromise(d.order)
-	if r.Promised = has && since < promiseBinds; !r.Promised {
+	bindsFor := d.lastPromise(d.order).BindsFor(time.Now())
+	r.Promised = bindsFor > 0
+	if !r.Promised {
 		return
 	}
-	d.promise.timer.Reset(promiseBinds - since)
+	d.promise.timer.Reset(bindsFor)
 	// Older release: its leader knows no promises, and waits only for a report of its term.
 	if d.order.IsOfOlderLeader() {
 		r.Term = r.HolderTerm
@@ -135,5 +114,5 @@ func vouchesUntil() time.Time { return time.Now().Truncate(vouchEvery).Add(2 * v
 func (p *promise) hearsUnits() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return time.Since(p.unitsAt) < hearsFor
+	return p.state.HearsUnits(time.Now())
 }

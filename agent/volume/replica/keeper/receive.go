@@ -15,6 +15,7 @@ import (
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/agent/volume/replica/confirm"
 	"github.com/clusterd/clusterd/agent/volume/replica/host"
+	"github.com/clusterd/clusterd/agent/volume/replica/protocol"
 	"github.com/clusterd/clusterd/registry"
 )
 
@@ -50,8 +51,9 @@ func (k *keeper) fromHolderTo(role func(*registry.Dataset) []string, handle func
 		}
 		d.mu.Lock()
 		defer d.mu.Unlock()
+		sender := protocol.Sender{Machine: k.host.Peers.Caller(r), Term: r.URL.Query().Get("term")}
 		switch o := d.order; {
-		case o.GetHolder() != k.host.Peers.Caller(r) || termText(o.GetTerm()) != r.URL.Query().Get("term") || !slices.Contains(role(o.Dataset), k.machine):
+		case !sender.IsHolderIn(o.Dataset) || !slices.Contains(role(o.Dataset), k.machine):
 			http.Error(w, errOtherOrder.Error(), http.StatusForbidden)
 		case d.failed != nil:
 			w.Header().Set(lineHeader, d.line().String())
@@ -101,16 +103,14 @@ func (d *dataset) receive(w http.ResponseWriter, r *http.Request) {
 	id, known := registry.ParseSnapshotID(query.Get("snapshot")), registry.ParseSnapshotID(query.Get("known"))
 	age, ageErr := time.ParseDuration(query.Get("age"))
 	at, newest := d.age.sentAfter().Add(-age), d.newest()
+	refusal := protocol.Offer{Snapshot: id, Known: known}.Check(d.order.Term, newest, d.descent.answered)
 	switch {
 	case d.abortReceiving != nil: // the holder has given that stream up
 		d.abortReceiving()
 		http.Error(w, "it is still ending an earlier stream", http.StatusConflict)
 		return
-	case id.Term().Compare(d.order.Term) != 0 || id.Compare(newest) <= 0:
-		http.Error(w, "it has a newer snapshot than the holder", http.StatusConflict)
-		return
-	case newest != known && newest != d.descent.answered: // a stream that the holder had given up has ended well
-		http.Error(w, "its copy has changed since the holder compared it", http.StatusConflict)
+	case refusal != nil:
+		http.Error(w, refusal.Error(), http.StatusConflict)
 		return
 	case ageErr != nil: // the copy would pass for a current one
 		http.Error(w, "the snapshot's age: "+ageErr.Error(), http.StatusBadRequest)

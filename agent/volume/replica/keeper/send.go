@@ -10,6 +10,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/agent/runtime/store"
+	"github.com/clusterd/clusterd/agent/volume/replica/protocol"
 	"github.com/clusterd/clusterd/registry"
 )
 
@@ -38,7 +39,6 @@ type standby struct {
 	heardAt      time.Time // zero: it has not answered under this order
 	problem      error
 	problemAt    time.Time
-	covers       uint64              // it has the writes of this confirmation, and of all before it
 	rounds       int                 // good ones in a row, as the successor
 	failures     int                 // of increments in a row that it could not apply
 	needsWhole   bool                // its copy is damaged
@@ -54,8 +54,34 @@ func (s *standby) hasCaughtUp() bool {
 	return time.Since(s.currentAt) < caughtUp || s.rounds >= caughtUpRounds
 }
 
+// progressOf describes a standby to package protocol. The lock is held.
+func (d *dataset) progressOf(id string) (p protocol.Progress) {
+	if slices.Contains(d.order.ActiveGrantors(), id) {
+		p.SilentFor = d.granted.silence(id)
+	}
+	s := d.standbys[id]
+	if s == nil {
+		return p
+	}
+	p.Has = s.has
+	if s.problem != nil {
+		p.Fails = true
+		p.FailsFor = time.Since(s.problemAt)
+	}
+	return p
+}
+
+func (d *dataset) allProgress() map[string]protocol.Progress {
+	all := map[string]protocol.Progress{}
+	for _, id := range d.order.Standbys {
+		all[id] = d.progressOf(id)
+	}
+	return all
+}
+
 // startSenders begins the rounds, on the holder. The lock is held.
 func (d *dataset) startSenders() {
+	d.confirmations.ForgetRounds()
 	had, streams := d.standbys, d.streams
 	if d.standbys = map[string]*standby{}; !d.serves {
 		return
@@ -98,13 +124,13 @@ func (d *dataset) sendRounds(ctx context.Context, s *standby) {
 		}
 		if err == nil {
 			d.considerReturn(s, time.Since(began))
-		} else if _, owed := d.owes(s); owed && d.confirmations.waiting > 0 {
+		} else if d.confirmations.NextRound(s.peer.machine).Owed && d.confirmations.waiting > 0 {
 			pause = 0
 		}
 		if err != nil && s.heardAt.IsZero() && time.Since(s.peer.made) < answerMax { // its order is on its way
 			pause, err = 0, nil
 		}
-		news := (err == nil) != (s.problem == nil) || d.order.Successor == s.peer.machine || d.barriers.waiting()
+		news := (err == nil) != (s.problem == nil) || d.order.Successor == s.peer.machine || d.barriers.IsPending()
 		if err != nil && s.problem == nil {
 			d.keeper.log.Warn("snapshot not sent", "dataset", d.name, "machine", s.peer.machine, "error", err)
 		}
@@ -130,13 +156,13 @@ func (d *dataset) sendRounds(ctx context.Context, s *standby) {
 // round brings a standby up to date.
 func (d *dataset) round(ctx context.Context, s *standby) error {
 	d.mu.Lock()
-	asked, owed := d.owes(s) // only a round that begins after a request has its writes
+	round := d.confirmations.NextRound(s.peer.machine)
 	d.mu.Unlock()
-	if err := d.flushIfUnchanged(owed); err != nil {
+	if err := d.flushIfUnchanged(round.Owed); err != nil {
 		return err
 	}
 	due, idleAt := d.isDue(s)
-	if !due && !owed { // a confirmation also needs to hear that the standby has not closed the term
+	if !due && !round.Owed { // a confirmation also needs to hear that the standby has not closed the term
 		return nil
 	}
 	d.checkFrees(ctx, s)
@@ -150,8 +176,8 @@ func (d *dataset) round(ctx context.Context, s *standby) error {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if err == nil && owed {
-		d.noteCovered(s, asked)
+	if err == nil && round.Owed {
+		d.acknowledge(round)
 	}
 	if t.id == t.known {
 		return err
@@ -346,7 +372,7 @@ func (d *dataset) reportStandbys(r *registry.DatasetCopy) {
 		} else if s.hasCaughtUp() {
 			r.CaughtUp = id
 		}
-		if d.final != (registry.SnapshotID{}) && s.has == d.newest() {
+		if d.ownCopy().HasHandedOver(d.final, s.has) {
 			r.HandedOver = s.has.String()
 		}
 	}

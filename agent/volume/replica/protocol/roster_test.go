@@ -1,4 +1,4 @@
-package confirm
+package protocol
 
 import (
 	"math/rand/v2"

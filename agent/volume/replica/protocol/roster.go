@@ -1,4 +1,4 @@
-package confirm
+package protocol
 
 import (
 	"maps"
@@ -30,8 +30,10 @@ func NewRoster(standbys []string, recorded *registry.Confirming, now time.Time) 
 		number = recorded.GetNumber() + 1 + number%uint64(time.Hour.Microseconds())
 	}
 	return Roster{
-		number: number,
-		listed: among(recorded.GetStandbys(), standbys), owed: slices.Clone(standbys), returning: map[string]uint64{},
+		number:    number,
+		listed:    among(recorded.GetStandbys(), standbys),
+		owed:      slices.Clone(standbys),
+		returning: map[string]uint64{},
 	}
 }
 
@@ -47,12 +49,14 @@ func (r *Roster) Follow(standbys []string, recorded *registry.Confirming) {
 		r.owed = nil
 	case recorded.GetNumber() >= r.number:
 		// The leader has dropped a standby and added it again, or the list is an earlier process's.
-		r.number, r.owed = recorded.Number+outbid, append(r.owed, recorded.Standbys...)
+		r.number = recorded.Number + outbid
+		r.owed = append(r.owed, recorded.Standbys...)
 	}
 	if len(listed) < len(r.listed) {
 		r.number++
 	}
-	r.listed, r.owed = listed, among(r.owed, standbys)
+	r.listed = listed
+	r.owed = among(r.owed, standbys)
 	maps.DeleteFunc(r.returning, func(id string, _ uint64) bool { return !slices.Contains(standbys, id) })
 }
 
@@ -75,7 +79,8 @@ func (r *Roster) Excuse(id string) bool {
 		return wasReturning
 	}
 	r.number++
-	r.listed, r.owed = slices.Delete(r.listed, i, i+1), append(r.owed, id)
+	r.listed = slices.Delete(r.listed, i, i+1)
+	r.owed = append(r.owed, id)
 	return true
 }
 

@@ -1,0 +1,133 @@
+package protocol
+
+import (
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/clusterd/clusterd/registry"
+)
+
+// Copy describes the data that one machine has of a dataset.
+type Copy struct {
+	Machine  string
+	Term     *registry.Term      // the latest term on the machine's disk
+	HeldIn   *registry.Term      // the last term in which the machine was the holder
+	Writable bool                // the machine has a writable copy, possibly as a former holder
+	Newest   registry.SnapshotID // the newest complete snapshot; zero: there is none
+}
+
+func (c Copy) hasSnapshot() bool { return c.Newest != registry.SnapshotID{} }
+func (c Copy) hasData() bool     { return c.Writable || c.hasSnapshot() }
+
+// Role is the task that an order gives a machine.
+type Role string
+
+const (
+	Refuse    Role = "refuse"         // the order is of a term that the machine has closed
+	Drop      Role = "drop"           // the machine deletes its copy
+	CloseTerm Role = "close the term" // the machine stores the election's term, and reports its copy
+	Hold      Role = "hold"           // the machine makes its copy writable
+	StandBy   Role = "stand by"       // the machine accepts the holder's rounds
+)
+
+// RoleIn returns the machine's role under an order, which must not be nil. A machine without data
+// follows an order of any term, because a new dataset of the same name counts its terms anew.
+func (c Copy) RoleIn(order *registry.Dataset) Role {
+	switch {
+	case order.Term.Compare(c.Term) < 0 && c.hasData():
+		return Refuse
+	case order.Removed, c.IsToDrop(order):
+		return Drop
+	case order.InElection():
+		return CloseTerm
+	case order.Holder == c.Machine:
+		return Hold
+	}
+	return StandBy
+}
+
+// IsToDrop says that the machine is no longer to have a copy. Data stays during an election, which
+// may find that no other copy is left.
+func (c Copy) IsToDrop(order *registry.Dataset) bool {
+	mayBeNeeded := c.hasData() && order.InElection()
+	return slices.Contains(order.GetDropped(), c.Machine) && !mayBeNeeded
+}
+
+// NextState returns the state that a machine must have on its disk before it acts under an order.
+// Storing that state closes all earlier terms.
+func NextState(stored *registry.DatasetCopy, order *registry.Dataset, machine string) *registry.DatasetCopy {
+	next := proto.CloneOf(stored)
+	next.Term = order.Term
+	next.Volumes = order.Volumes
+	if order.InElection() {
+		return next
+	}
+	next.HolderTerm = order.Term
+	next.Holder = order.Holder
+	next.Standbys = order.Standbys
+	next.SetBack = nil
+	if order.Holder == machine {
+		next.Live = order.Term
+	}
+	return next
+}
+
+// Source is the data that a holder serves.
+type Source string
+
+const (
+	WritableCopy   Source = "the writable copy"
+	NewestSnapshot Source = "the newest snapshot"
+	NewVolumes     Source = "new volumes"
+	NoSource       Source = "nothing" // the machine lacks the data, and must not serve
+)
+
+// SourceFor returns the data with which the machine can be the holder of an order.
+func (c Copy) SourceFor(order *registry.Dataset) Source {
+	switch {
+	case c.Writable:
+		return WritableCopy
+	case order.Origin != "" && c.hasReachedOrigin(order):
+		return NewestSnapshot
+	case !order.Started && !c.hasSnapshot():
+		return NewVolumes
+	}
+	return NoSource
+}
+
+// hasReachedOrigin also accepts a snapshot after the origin, which a hand-over may have brought.
+func (c Copy) hasReachedOrigin(order *registry.Dataset) bool {
+	return Precedes(registry.ParseSnapshotID(order.Origin), c.Newest.String())
+}
+
+// LacksOrigin says that a holder's copy is from before the snapshot with which it took over, as
+// after its disk was reverted.
+func (c Copy) LacksOrigin(order *registry.Dataset) bool {
+	if !c.Writable {
+		return c.hasSnapshot() && !c.hasReachedOrigin(order)
+	}
+	origin := registry.ParseSnapshotID(order.Origin)
+	served := c.HeldIn.Compare(origin.Term())
+	isBehind := c.hasSnapshot() && c.Newest.Compare(origin) < 0
+	return served < 0 || served == 0 && isBehind
+}
+
+// IsBeyondOrigin says that a snapshot has writes which the holder did not begin with. held is the
+// last term in which the snapshot's machine was the holder.
+func IsBeyondOrigin(id registry.SnapshotID, held *registry.Term, origin string) bool {
+	ofOrigin := id.Term().Compare(registry.ParseSnapshotID(origin).Term()) == 0
+	return (ofOrigin || id.Term().Compare(held) == 0) && !Precedes(id, origin)
+}
+
+// Precedes says that a snapshot is the named snapshot, or an earlier snapshot of the same term.
+func Precedes(id registry.SnapshotID, name string) bool {
+	other := registry.ParseSnapshotID(name)
+	return id == other || id.Term().Compare(other.Term()) == 0 && id.Sequence < other.Sequence
+}
+
+// HasHandedOver says that a holder's successor has every write. final is the snapshot that the
+// holder took after its units had left; zero: it has taken none yet.
+func (c Copy) HasHandedOver(final, successorHas registry.SnapshotID) bool {
+	return final != registry.SnapshotID{} && successorHas == c.Newest
+}
