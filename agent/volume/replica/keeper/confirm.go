@@ -153,7 +153,7 @@ func (d *dataset) excuse(standbys []string) (excused bool) {
 
 // followConfirmations is called after each order. The lock is held.
 func (d *dataset) followConfirmations() {
-	holder := protocol.Holder{Serves: d.serves, Boot: d.host.BootID}
+	holder := protocol.Holder{Serves: d.serves, Boot: d.host.BootID, InUse: d.order.inUse}
 	d.confirmations.Follow(d.order.Dataset, holder, time.Now())
 	d.confirmations.notify()
 }

@@ -27,18 +27,25 @@ type Confirmations struct {
 	roster  Roster
 	asked   uint64            // the number of the latest request
 	covered map[string]uint64 // by standby: the latest request whose writes it has
+	// successor may have become the holder without this machine's knowledge; empty: no standby may.
+	successor string
 }
 
 // Holder is the condition of a machine that has carried out an order.
 type Holder struct {
 	Serves bool   // the machine is the holder, and its volumes are writable
 	Boot   string // the machine's boot ID
+	InUse  bool   // a unit on the machine may write to the volumes
 }
 
 // Follow is due after each order. A reboot loses buffered writes, so a holder serves only a stretch
 // that the leader has recorded for its present boot.
 func (c *Confirmations) Follow(order *registry.Dataset, h Holder, now time.Time) {
 	c.ordered = order.GetStretch()
+	c.successor = ""
+	if order.GetPhase() == registry.DatasetPhase_DATASET_HANDING_OVER && !h.InUse {
+		c.successor = order.Successor
+	}
 	switch {
 	case !h.Serves || order.Stretch == 0 || order.StretchBoot != h.Boot:
 		c.stretch = 0
@@ -96,8 +103,16 @@ func (c *Confirmations) Judge(r Request) Verdict {
 }
 
 // Awaited returns the standbys that requests wait for, in a new slice. A standby may be there twice.
+//
+// Once the units have left for a hand-over, the successor is awaited even if it is not listed. The
+// stretch and this machine's lease outlast the hand-over, so only the successor's answer shows that
+// a request is not about a write at the successor.
 func (c *Confirmations) Awaited() []string {
-	return c.roster.Awaited()
+	awaited := c.roster.Awaited()
+	if c.stretch != 0 && c.successor != "" {
+		awaited = append(awaited, c.successor)
+	}
+	return awaited
 }
 
 func (c *Confirmations) lacking(r Request) []string {
