@@ -57,6 +57,11 @@ func bans() []ban {
 		{of: "agent", banned: []string{"agent/hook/..."}, allowed: []string{"agent/hook"}, reason: "the agent knows hooks only as a list, which cmd/clusterd/internal/node makes"},
 		{of: "agent/hook/...", banned: slices.Concat(dbus, []string{"agent", "agent/systemd"}), reason: "a hook reaches the agent only through hook.Env, and starts no unit"},
 		{of: "agent/systemd/tools", banned: slices.Concat(dbus, []string{"agent"}), reason: "it runs systemd's programs; D-Bus and plans are the driver's"},
+		{
+			of: "agent/volume/replica/protocol", direct: true,
+			banned: []string{"agent/...", "context", "log/...", "math/rand/...", "net/...", "os/...", "sync/..."},
+			reason: "the decisions of replication are pure; the keeper has the locks and the I/O",
+		},
 		{of: "agent/atomicfile", banned: []string{"agent/...", "registry/...", "unit/...", "golang.org/..."}, allowed: []string{"golang.org/x/sys/unix"}, reason: "every program replaces files with it"},
 		{of: "agent/kernelwatch", banned: []string{"github.com/...", "golang.org/...", "net"}, allowed: []string{"golang.org/x/sys/unix"}, reason: "nsrun links it, and must start in about a millisecond"},
 		{of: "registry/backoff", banned: []string{"github.com/...", "golang.org/...", "net"}, reason: "nsrun links it, and must start in about a millisecond"},

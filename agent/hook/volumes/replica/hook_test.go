@@ -92,3 +92,23 @@ func TestEvictedBeforeTheOrdersAreRead(t *testing.T) {
 		}
 	}
 }
+
+// After a partition, the lease may be back before the watch has delivered a later term.
+func TestStartReadsTheOrderAgain(t *testing.T) {
+	orderOf := func(count uint64) *registry.Dataset {
+		return &registry.Dataset{Volumes: []string{"data"}, Copies: 2, Term: &registry.Term{Epoch: 1, Count: count}}
+	}
+	for count, starts := range map[uint64]bool{1: true, 2: false} {
+		store := mem.New(mem.Options{})
+		put := registry.Op{Key: registry.CopyOrdersOf("m1") + "data", Value: registry.Encode(orderOf(count))}
+		if _, err := store.Commit(t.Context(), nil, []registry.Op{put}); err != nil {
+			t.Fatal(err)
+		}
+		h := New(hook.Env{Store: store, Machine: "m1"}, "", "", nil, nil)
+		h.orders["data"] = orderOf(1)
+		err := h.confirm(t.Context(), demand{unit: "db.service", volumes: []string{"data"}})
+		if (err == nil) != starts {
+			t.Errorf("admitted in term 1, with term %d in the registry: got %v", count, err)
+		}
+	}
+}
