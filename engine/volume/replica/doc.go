@@ -12,5 +12,6 @@
 // grant.go has the lease that standbys give the holder, and confirm.go the standbys that have all
 // writes which the ingress has confirmed.
 //
-// Package volume writes the records, and package agent/volume/replica carries them out.
+// Package volume writes the records, and package agent/volume/replica carries them out. The README.md
+// of that package argues why the rules are safe.
 package replica
