@@ -161,6 +161,7 @@ func newCluster() (*cluster, error) {
 	var running sync.WaitGroup
 	running.Go(func() { _ = mirror.Run(ctx) })
 	running.Go(func() { served.Run(ctx) })
+	running.Go(func() { served.RunOperations(ctx) })
 	running.Go(func() { _ = served.ServeUnix(ctx, listener) })
 	c.stop = func() {
 		cancel()

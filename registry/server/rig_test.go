@@ -50,6 +50,8 @@ type rig struct {
 	tcp       string // host:port
 	client    *api.Client
 	log       *safeText // what the server has logged
+
+	stopOperations func() // it also waits for their end
 }
 
 // clockAt is a clock that tests move.
@@ -98,6 +100,7 @@ func rigThatWaits(t testing.TB, wait time.Duration) *rig {
 	must(t, r.server.SetControl(r.control))
 	running.Go(func() { _ = r.copy.Run(ctx) })
 	running.Go(func() { r.server.Run(ctx) })
+	r.startOperations()
 	r.put(registry.ClusterKey, &registry.Cluster{Id: testCluster})
 	r.machine(machineA, "alpha", r.tcp)
 	r.alive(machineA)
@@ -110,6 +113,20 @@ func (r *rig) reconfigure() {
 	r.t.Helper()
 	r.server.table = r.server.bind(&Control{}).routes
 	must(r.t, r.server.SetControl(r.control))
+	r.stopOperations()
+	r.startOperations()
+}
+
+// startOperations does the leader's work on operations, with a new controller.
+func (r *rig) startOperations() {
+	ctx, cancel := context.WithCancel(r.ctx)
+	var running sync.WaitGroup
+	running.Go(func() { r.server.RunOperations(ctx) })
+	r.stopOperations = func() {
+		cancel()
+		running.Wait()
+	}
+	r.t.Cleanup(r.stopOperations)
 }
 
 // serve starts a server on a unix socket and a TLS port.

@@ -179,7 +179,6 @@ func (s *Server) Run(ctx context.Context) {
 		if c := s.control.Load(); c != nil {
 			running.Go(func() { c.watchMissing(inner) })
 			running.Go(func() { c.ingress.Run(inner) })
-			running.Go(func() { s.operations(c).Run(inner) })
 			running.Go(func() { c.networks.Run(inner) })
 			running.Go(func() { s.followOperators(inner, c) })
 		}
@@ -190,6 +189,14 @@ func (s *Server) Run(ctx context.Context) {
 		case <-s.wake:
 			cancel()
 		}
+	}
+}
+
+// RunOperations carries out the operations on volumes for which this machine is responsible, until
+// ctx ends. It uses the Control that is set when it is called, and returns at once without one.
+func (s *Server) RunOperations(ctx context.Context) {
+	if c := s.control.Load(); c != nil {
+		s.operations(c).Run(ctx)
 	}
 }
 

@@ -170,7 +170,8 @@ func TestNextControllerFindsTheCopyThatHasArrived(t *testing.T) {
 		if again, err := volumeop.BeginCall.At("op-2").Do(r.ctx, r.client, request); again.ID != "op-1" {
 			t.Errorf("the repeated command gets %+v, %v", again, err)
 		}
-		must(t, r.server.SetControl(r.control))
+		r.stopOperations()
+		r.startOperations()
 		r.assign(machineC, "db.service", registry.Target_LOADED)
 		r.put(registry.ObservedKey(machineC, "db.service"), &registry.Observed{Generation: 99, Incarnation: "boot-" + string(machineC)})
 		if r.reaches(volumeop.Done); r.gamma.takes.Load() != 1 || r.beta.has("rows") != keep {

@@ -7,14 +7,12 @@ import (
 	"os"
 	"runtime/debug"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/clusterd/clusterd/agent/gossip"
 	"github.com/clusterd/clusterd/engine"
 	"github.com/clusterd/clusterd/engine/advice"
-	"github.com/clusterd/clusterd/engine/image/keepers"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/backoff"
@@ -98,8 +96,8 @@ func (c *controller) run(ctx context.Context) error {
 		}},
 	})
 	own := gossip.Control{Gate: c.id.HostPort(c.GatePort), API: c.id.HostPort(c.APIPort), Gossip: c.id.HostPort(c.GossipPort)}
+	waitLeaderWork := start(ctx, c.stop, standingTasks(c.leaderWork(copied)))
 	waitWork := start(ctx, c.stop, []task{
-		{"engine", eng.Run},
 		{"status", loop(func(ctx context.Context) { c.reportStatus(ctx, eng) })},
 		{"other machines", loop(func(ctx context.Context) { c.peers.Follow(ctx, copied) })},
 		{"etcd member", loop(func(ctx context.Context) {
@@ -122,6 +120,7 @@ func (c *controller) run(ctx context.Context) error {
 	}
 	stopOnError(c.stop, "agent", err)
 	c.stop(nil)
+	waitLeaderWork()
 	waitWork()
 	_ = c.server.SetControl(nil) // only a Control that lacks something is refused
 	endServing()
@@ -260,33 +259,15 @@ func (c *controller) newEngine(copied *registry.Copy) (*engine.Engine, error) {
 	if err != nil {
 		return nil, err
 	}
-	store := c.store
 	return engine.New(engine.Config{
-		Store: store, Copy: copied, Machine: c.id.Machine, Incarnation: c.bootID, Log: c.log,
+		Store: c.store, Copy: copied, Machine: c.id.Machine, Incarnation: c.bootID, Log: c.log,
 		Gossip: liveness{c.gossip},
 		Timing: engine.Timing{
 			Lease: c.EngineLease, KeepAlive: keepAliveOf(c.EngineLease), Silence: c.silence(),
 			Grace: c.Grace, AwayLimit: c.AwayLimit, Brake: c.BrakeFraction, Reboot: c.RebootLimit,
 		},
 		Metrics: c.metrics, OverlayRange: c.OverlayRange, SliceKey: sliceKey,
-		WhileLeading: func(ctx context.Context, guard registry.Guard) {
-			var side sync.WaitGroup
-			defer side.Wait()
-			side.Go(func() {
-				if err := c.notify(ctx, copied, store, guard); err != nil {
-					c.log.Error("notifications are not sent", "error", err)
-				}
-			})
-			side.Go(func() { c.backupScheduler(copied, store, guard).Run(ctx) })
-			if side.Go(func() { keepers.Run(ctx, copied, store, guard, c.log) }); c.member == nil {
-				return
-			}
-			m := etcd.Membership{Store: store, Cluster: c.member.Client(), Machine: c.id.Machine, Guard: guard, Log: c.log,
-				Identify: server.Identifier(c.id.Credentials)}
-			if err := m.Run(ctx); err != nil && ctx.Err() == nil {
-				c.log.Error("membership of etcd is not maintained", "error", err)
-			}
-		},
+		WhileLeading: func(ctx context.Context, guard registry.Guard) { runTerm(ctx, c.leaderWork(copied), guard, c.log) },
 	})
 }
 

@@ -1,0 +1,81 @@
+package node
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+
+	"github.com/clusterd/clusterd/engine/image/keepers"
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/etcd"
+	"github.com/clusterd/clusterd/registry/server"
+)
+
+// duty is one part of the leader's work. It has one of the two functions.
+type duty struct {
+	name string
+	// standing runs on every control machine, and finds out itself when to act. Its error ends
+	// the machine's control role.
+	standing func(context.Context) error
+	// inTerm runs from this machine's election until the leadership ends. The guard makes a write
+	// fail once another machine leads. An error is logged, and the other duties continue.
+	inTerm func(context.Context, registry.Guard) error
+}
+
+// leaderWork lists all work of the leader. No other code starts any.
+func (c *controller) leaderWork(copied *registry.Copy) []duty {
+	return []duty{
+		// The engine stands for election. While it leads, it places units, and runs the controllers of
+		// engine/controllers.go as steps of the same pass: rollouts, releases, networks, volumes, reboots.
+		{name: "engine", standing: func(ctx context.Context) error { return c.engine.Load().Run(ctx) }},
+		// Moves, imports and restores. Without a leader that knows them, each is continued by the
+		// control machine that has accepted it.
+		{name: "operations on volumes", standing: loop(c.server.RunOperations)},
+		{name: "notifications", inTerm: func(ctx context.Context, guard registry.Guard) error {
+			return c.notify(ctx, copied, c.store, guard)
+		}},
+		{name: "scheduled backups of the cluster", inTerm: func(ctx context.Context, guard registry.Guard) error {
+			c.backupScheduler(copied, c.store, guard).Run(ctx)
+			return nil
+		}},
+		{name: "keepers of pushed images", inTerm: func(ctx context.Context, guard registry.Guard) error {
+			keepers.Run(ctx, copied, c.store, guard, c.log)
+			return nil
+		}},
+		{name: "membership of etcd", inTerm: c.maintainMembership},
+	}
+}
+
+func (c *controller) maintainMembership(ctx context.Context, guard registry.Guard) error {
+	if c.member == nil { // an outside etcd has its own operator
+		return nil
+	}
+	m := etcd.Membership{Store: c.store, Cluster: c.member.Client(), Machine: c.id.Machine, Guard: guard, Log: c.log,
+		Identify: server.Identifier(c.id.Credentials)}
+	return m.Run(ctx)
+}
+
+func standingTasks(duties []duty) (tasks []task) {
+	for _, d := range duties {
+		if d.standing != nil {
+			tasks = append(tasks, task{d.name, d.standing})
+		}
+	}
+	return tasks
+}
+
+// runTerm runs the duties of one term as the leader, and returns when all have ended.
+func runTerm(ctx context.Context, duties []duty, guard registry.Guard, log *slog.Logger) {
+	var running sync.WaitGroup
+	defer running.Wait()
+	for _, d := range duties {
+		if d.inTerm == nil {
+			continue
+		}
+		running.Go(func() {
+			if err := d.inTerm(ctx, guard); err != nil && ctx.Err() == nil {
+				log.Error("work of the leader has stopped", "work", d.name, "error", err)
+			}
+		})
+	}
+}
