@@ -25,7 +25,7 @@ func TestFailedRestoreIsAProblem(t *testing.T) {
 		{"twice", []registry.Op{failed, ended("rows", "damaged", 0)}, 1},
 		{"another volume was restored", []registry.Op{failed, ended("wal", "", 0)}, 1},
 		{"the next attempt succeeded", []registry.Op{failed, ended("rows", "", 0)}, 0},
-		{"it was canceled", []registry.Op{ended("rows", CanceledBy+"ann", 0)}, 0},
+		{"it was canceled", []registry.Op{ended("rows", registry.FailureCanceled+"ann", 0)}, 0},
 		{"long ago", []registry.Op{ended("rows", "damaged", 2*failedRestoreFor)}, 0},
 	} {
 		got := snapshotOf(t, row.ops...).operationProblems()

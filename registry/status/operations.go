@@ -153,16 +153,13 @@ func (p *Snapshot) operationProblems() (found []api.CopyProblem) {
 	return found
 }
 
-// CanceledBy begins the failure of an operation that somebody has canceled.
-const CanceledBy = "it was canceled by "
-
 // failedRestoreFor is how long a failed restore is a problem, unless another follows.
 const failedRestoreFor = 24 * time.Hour
 
 // isFailedRestore says that volumes still lack the backups that were to replace their data.
 func (p *Snapshot) isFailedRestore(o *registry.Operation, later []*registry.Operation) bool {
 	isRestore := o.Kind == registry.OperationKind_OPERATION_RESTORE_BACKUP && o.Replace
-	hasFailed := o.Ended() && o.Failure != "" && !strings.HasPrefix(o.Failure, CanceledBy)
+	hasFailed := o.Ended() && o.Failure != "" && !o.Canceled()
 	if !isRestore || !hasFailed || p.Now.Sub(time.UnixMilli(o.EndedUnixMs)) > failedRestoreFor {
 		return false
 	}

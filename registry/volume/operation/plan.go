@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -59,7 +58,9 @@ type planner struct {
 }
 
 func newPlanner(p *status.Snapshot, o *registry.Operation) *planner {
-	return &planner{Operation: proto.CloneOf(o), p: p, was: o, datasets: p.Datasets()}
+	k := &planner{Operation: proto.CloneOf(o), p: p, was: o, datasets: p.Datasets()}
+	k.readOlderNotes()
+	return k
 }
 
 // Plan returns the next step of an operation, which must be the one that p has.
@@ -162,12 +163,8 @@ func (k *planner) abandon(why string) {
 func (k *planner) note(text string) {
 	if !slices.Contains(k.Notes, text) {
 		k.Notes = append(k.Notes, text)
+		k.NotesInFields = uint32(len(k.Notes))
 	}
-}
-
-// noted says whether a note begins so. What the operation has given up with a note, it doesn't try again.
-func (k *planner) noted(beginning string) bool {
-	return slices.ContainsFunc(k.Notes, func(text string) bool { return strings.HasPrefix(text, beginning) })
 }
 
 func (k *planner) exceeds(d time.Duration) bool {
@@ -259,7 +256,7 @@ func (k *planner) lostMachine() string {
 func (k *planner) lockCopies() bool {
 	for _, part := range k.Parts {
 		for _, m := range append([]string{k.holder(part)}, k.dataset(part).GetStandbys()...) {
-			givenUp := k.onlyStandsBy(m) && k.noted(k.unlockedNote(m))
+			givenUp := k.onlyStandsBy(m) && slices.Contains(k.LocksGivenUp, m)
 			if k.reachable(m) && !givenUp && !k.lock(m) {
 				return false
 			}
@@ -273,8 +270,10 @@ func (k *planner) onlyStandsBy(m string) bool {
 	return m != k.To && !slices.ContainsFunc(k.Parts, func(part *registry.OperationPart) bool { return k.holder(part) == m })
 }
 
-func (k *planner) unlockedNote(m string) string {
-	return "the standby " + k.called(m) + " has not locked the volumes: "
+func (k *planner) giveUpLock(standby string) {
+	if !slices.Contains(k.LocksGivenUp, standby) {
+		k.LocksGivenUp = append(k.LocksGivenUp, standby)
+	}
 }
 
 func (k *planner) lock(m string) (locked bool) {

@@ -65,9 +65,10 @@ func (k *planner) revert() {
 // snapshot from before the restore reaches a standby later than the restored data.
 func (k *planner) returnToFormerHolder(part *registry.OperationPart) {
 	d := k.dataset(part)
-	note := "volume " + part.Volumes[0] + " is asked to move back to " + k.called(part.Machine) + ", to undo the restore there"
-	if slices.Contains(d.GetStandbys(), part.Machine) && k.reachable(part.Machine) && !d.InElection() && !k.noted(note) {
-		k.note(note)
+	canReturn := slices.Contains(d.GetStandbys(), part.Machine) && k.reachable(part.Machine) && !d.InElection()
+	if canReturn && !part.AskedBack {
+		part.AskedBack = true
+		k.note(k.askedBackNote(part))
 		k.askHolder(part, part.Machine)
 	}
 }
@@ -92,13 +93,14 @@ func (k *planner) onHolder(i int, verb Verb, done bool) bool {
 // replicated returns true once no failover can bring back the state before, or the units have
 // waited long enough for that: a large volume may take hours, and to undo it would take as long.
 func (k *planner) replicated(part *registry.OperationPart) bool {
-	d, standbys, state := k.dataset(part), "the standbys of volume "+part.Volumes[0], "earlier"
+	d := k.dataset(part)
+	givenUp := &part.SyncGivenUp
 	if k.Phase == Undo {
-		state = "restored"
+		givenUp = &part.UndoSyncGivenUp
 	}
-	waits, late := standbys+" are catching up", standbys+" may still have the "+state+" data; see clusterctl volume list"
+	waits := "the standbys of volume " + part.Volumes[0] + " are catching up"
 	switch {
-	case len(d.GetStandbys()) == 0, k.noted(late):
+	case len(d.GetStandbys()) == 0, *givenUp:
 		return true
 	case k.p.LeaderIgnoresOperations():
 		k.note("the leader has an older clusterd, so the standbys were not waited for")
@@ -110,7 +112,8 @@ func (k *planner) replicated(part *registry.OperationPart) bool {
 	case d.BarrierPassed >= part.Barrier:
 		return true
 	case k.Waits == waits && k.exceeds(k.elapsed.Idle):
-		k.note(late)
+		*givenUp = true
+		k.note(lateNote(part, k.Phase))
 		return true
 	}
 	k.Waits = waits

@@ -104,6 +104,7 @@ func (k *planner) recordFailure(t Task, r Result) {
 	dispensable := t.Verb == LockVolumes && k.onlyStandsBy(t.Machine)
 	switch {
 	case dispensable && r.Failing >= Patience:
+		k.giveUpLock(t.Machine)
 		k.note(k.unlockedNote(t.Machine) + r.Err.Error())
 		k.Waits = ""
 	case t.Verb == FeedArchive: // the archive can't be read twice

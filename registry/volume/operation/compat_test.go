@@ -1,0 +1,107 @@
+package operation
+
+import (
+	"errors"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/clusterd/clusterd/registry"
+)
+
+// forgetGivenUp leaves the record as a leader of 0.4 would have written it.
+func (b bench) forgetGivenUp() {
+	o := b.now().Operation("op-1")
+	o.NotesInFields = 0
+	o.LocksGivenUp = nil
+	for _, part := range o.Parts {
+		part.AskedBack = false
+		part.SyncGivenUp = false
+		part.UndoSyncGivenUp = false
+	}
+	b.put(registry.OperationKey(o.Id), o)
+}
+
+// wantNote fails unless the operation has the words that a leader of 0.4 looks for.
+func (b bench) wantNote(text string) {
+	b.Helper()
+	if notes := b.now().Operation("op-1").Notes; !slices.Contains(notes, text) {
+		b.Errorf("got the notes %q, want %q", notes, text)
+	}
+}
+
+func (b bench) giveUpLockOfB() {
+	b.commit(Begin(b.now(), ofRows(Restore)))
+	b.answers(Task{Verb: LockVolumes, Machine: "b"}, Result{Err: errors.New("no"), Failing: Patience})
+}
+
+func TestLockStaysGivenUp(t *testing.T) {
+	for name, change := range map[string]func(bench){
+		"the standby is renamed":  func(b bench) { b.put(registry.MachineKey("b"), &registry.Machine{Hostname: "new"}) },
+		"an older leader gave up": bench.forgetGivenUp,
+	} {
+		b := newBench(t)
+		b.replicate("rows")
+		b.giveUpLockOfB()
+		b.wantNote("the standby b has not locked the volumes: no")
+		change(b)
+		if b.waitsIn(Act, 0).Locks["b"] {
+			t.Errorf("%s: the standby is asked again", name)
+		}
+	}
+}
+
+func TestStandbyWithTheSameHostNameIsStillLocked(t *testing.T) {
+	b := newBench(t)
+	b.put(registry.MachineKey("c"), &registry.Machine{Hostname: "b"})
+	b.put(registry.AliveKey("c"), &registry.Alive{})
+	b.replicate("rows")
+	b.changeRows(func(d *registry.Dataset) { d.Standbys = []string{"b", "c"} })
+	b.giveUpLockOfB()
+	if o := b.waitsIn(Act, 0); !o.Locks["c"] {
+		t.Errorf("the second standby is not locked: %v", o)
+	}
+}
+
+func TestWaitsThatAnOlderLeaderGaveUpAreNotRepeated(t *testing.T) {
+	b := newBench(t)
+	b.replicate("rows", "wal")
+	b.commit(Begin(b.now(), ofBoth(Restore)))
+	givesUpIn := func(phase registry.OperationPhase, data string) {
+		b.waitsIn(phase, 0)
+		want := b.waitsIn(phase, time.Hour).Waits
+		b.wantNote("the standbys of volume rows may still have the " + data + " data; see clusterctl volume list")
+		b.forgetGivenUp()
+		if got := b.waitsIn(phase, 0).Waits; got != want {
+			t.Errorf("%v: got %q, want %q", phase, got, want)
+		}
+	}
+	givesUpIn(Act, "earlier")
+	b.commit(Cancel(b.now(), b.now().Operation("op-1"), "ada", false))
+	givesUpIn(Undo, "restored")
+}
+
+func TestDatasetIsAskedBackOnce(t *testing.T) {
+	b := newBench(t)
+	b.replicate("rows")
+	b.commit(Begin(b.now(), ofRows(Restore)))
+	o := b.waitsIn(Act, 0)
+	b.commit(Cancel(b.now(), o, "ada", false))
+	asksBack := func() bool {
+		b.changeRows(func(d *registry.Dataset) {
+			d.Holder = "b"
+			d.Standbys = []string{"a"}
+			d.MoveTo = ""
+		})
+		b.answer(errors.New("no such snapshot"))
+		return b.rows().MoveTo == "a"
+	}
+	if got := []bool{asksBack(), asksBack()}; !slices.Equal(got, []bool{true, false}) {
+		t.Errorf("asked back after two failures: %v", got)
+	}
+	b.wantNote("volume rows is asked to move back to a, to undo the restore there")
+	b.forgetGivenUp()
+	if asksBack() {
+		t.Error("it is asked back again after an older leader")
+	}
+}
