@@ -127,8 +127,8 @@ type managed struct {
 	placed     uint64    // rises with each place that it is given: see fencing
 	source     []byte    // the cluster's file that state.File is, or was rendered from
 	hash       unit.Hash // of source
-	reason     string
-	delay      string // the last reason that was only a wait for the cluster
+	reason     registry.Reason
+	delay      registry.Reason // the last reason that was only a wait for the cluster
 	tried      uint64
 	doneBefore uint64 // the generation that was done when its worker began
 	gone       bool

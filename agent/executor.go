@@ -33,9 +33,9 @@ type executor struct {
 type task struct {
 	unit       hook.Unit
 	steps      []Action
-	confirm    *Action // see stepToConfirm
-	failure    string  // why the unit itself failed
-	worked     bool    // a stop found that its run had ended well
+	confirm    *Action         // see stepToConfirm
+	failure    registry.Reason // why the unit itself failed
+	worked     bool            // a stop found that its run had ended well
 	withdrawal withdrawal
 }
 
@@ -49,7 +49,7 @@ func (x *executor) carryOut(ctx context.Context, t *task, barrier *barrier) erro
 			written()
 		}
 		if s.Verb == Start || s.Verb == Restart {
-			if t.failure != "" {
+			if t.failure.Text != "" {
 				continue // what was loaded can't be started
 			}
 			barrier.await(ctx)
@@ -70,7 +70,7 @@ func (x *executor) carryOut(ctx context.Context, t *task, barrier *barrier) erro
 				<-ctx.Done()
 				return ctx.Err()
 			}
-			t.failure = failure.Why
+			t.failure = failure.reason()
 		case err != nil:
 			return fmt.Errorf("%s: %w", s, err)
 		}
@@ -234,11 +234,16 @@ func (x *executor) begun(e entry, d Desired) {
 }
 
 // done records that a generation is carried out, or why that failed.
-func (x *executor) done(e entry, d Desired, reason string) error {
+func (x *executor) done(e entry, d Desired, reason registry.Reason) error {
 	e.Secrets, e.Outlived, e.Asked = d.Secrets, false, nil
-	e.File, e.Done, e.Restarted, e.Reason, e.Failed = d.File, d.Generation, d.Restart, reason, time.Time{}
+	e.File = d.File
+	e.Done = d.Generation
+	e.Restarted = d.Restart
+	e.Reason = reason.Text
+	e.ReasonKind = reason.Kind
+	e.Failed = time.Time{}
 	e.Begun = min(e.Begun, e.Done) // it is past that only when the registry was restored
-	if reason != "" {
+	if reason.Text != "" {
 		e.Failed = time.Now()
 	}
 	if e.Again, e.Killed = "", false; d.Target != registry.Target_LAUNCHED {

@@ -183,7 +183,7 @@ func (f *fakeManager) Do(ctx context.Context, s Request) error {
 
 func (f *fakeManager) start(ctx context.Context, s Request, x *fakeUnit) error {
 	if s.Verb == Restart && strings.Contains(string(x.File), "stubborn") {
-		return &Failure{s.Unit, "refused"}
+		return &Failure{Unit: s.Unit, Why: "refused"}
 	}
 	if s.Awaits {
 		f.joins++
@@ -203,7 +203,7 @@ func (f *fakeManager) start(ctx context.Context, s Request, x *fakeUnit) error {
 		return ctx.Err()
 	case strings.Contains(text, "fail"):
 		f.set(s.Unit, "failed", "failed")
-		return &Failure{s.Unit, "exit-code 3"}
+		return &Failure{Unit: s.Unit, Why: "exit-code 3"}
 	case strings.Contains(text, "job"):
 		f.set(s.Unit, "inactive", "dead")
 	default:

@@ -140,7 +140,8 @@ func TestUnitsToReviveAreStarting(t *testing.T) {
 // Nor is a version blamed when the machine has yet to get its lease back.
 func TestWhatWaitsForALeaseHasNotFailed(t *testing.T) {
 	want := Desired{Target: registry.Target_LAUNCHED, Generation: 1}
-	v := view{want: &want, has: Observed{Done: 1, Ours: true}, status: Status{Load: "loaded", Active: "failed"}, reason: fence.ErrNoLease.Error(), again: true}
+	v := view{want: &want, has: Observed{Done: 1, Ours: true}, status: Status{Load: "loaded", Active: "failed"},
+		reason: registry.FailureReason(fence.ErrNoLease.Error()), again: true}
 	if o := report(web, v, "boot1"); o.Active != "activating" || o.Reason != "" {
 		t.Errorf("told of as %s: %s", o.Active, o.Reason)
 	}

@@ -203,7 +203,10 @@ func (a *Agent) handleAssignment(e registry.Event) {
 	}
 	a.timers.track(u, r)
 	if m.want == nil || !m.want.same(want) {
-		m.gone, m.reason, m.tried, m.worked = false, "", 0, false
+		m.gone = false
+		m.reason = registry.Reason{}
+		m.tried = 0
+		m.worked = false
 	}
 	m.want, m.placed = &want, a.cluster.since(e.Created)
 	if m.working && !m.planned.same(want) {

@@ -14,10 +14,11 @@ import (
 // hookAgent is the agent as its hooks see it.
 type hookAgent struct{ a *Agent }
 
-func (h hookAgent) ShowProgress(ctx context.Context, u unit.Name, text string) {
+func (h hookAgent) ShowProgress(ctx context.Context, u unit.Name, reason registry.Reason) {
 	h.a.post(ctx, func() {
 		if m := h.a.units[u]; m != nil && m.want != nil && m.working && m.want.same(m.planned) {
-			m.reason, m.tried = text, 0
+			m.reason = reason
+			m.tried = 0
 			h.a.publish(u, m)
 		}
 	})

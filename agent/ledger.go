@@ -39,6 +39,8 @@ type entry struct {
 	ImagesOf unit.Hash         `json:"imagesOf,omitempty"`
 	Again    string            `json:"again,omitempty"`  // why it is to be started again; set until that is begun
 	Killed   bool              `json:"killed,omitempty"` // it was evicted, and not started since
+	// ReasonKind is the kind of Reason. A release before 0.5 writes none.
+	ReasonKind registry.ReasonKind `json:"reasonKind,omitempty"`
 	// Origin says which unit of this name the generations belong to.
 	Origin registry.Origin `json:"origin,omitempty"`
 	// Asked is a job's start that the service manager has not answered; nil: there is none.

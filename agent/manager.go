@@ -51,6 +51,15 @@ type Request struct {
 type Failure struct {
 	Unit unit.Name
 	Why  string // in words, such as "exit-code 3"
+	// Overtaken says that another request has canceled the start, so the unit is not at fault.
+	Overtaken bool
+}
+
+func (f *Failure) reason() registry.Reason {
+	if f.Overtaken {
+		return registry.Reason{Kind: registry.KindOvertaken, Text: f.Why}
+	}
+	return registry.FailureReason(f.Why)
 }
 
 func (f *Failure) Error() string { return fmt.Sprintf("%s failed: %s", f.Unit, f.Why) }

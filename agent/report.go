@@ -24,9 +24,9 @@ type view struct {
 	status  Status
 	unitDir string
 	frozen  string
-	broken  string // why its assignment or file can't be used
-	reason  string // why its last steps failed
-	tried   uint64 // the generation whose steps were tried and failed
+	broken  string          // why its assignment or file can't be used
+	reason  registry.Reason // why its last steps failed
+	tried   uint64          // the generation whose steps were tried and failed
 	gone    bool
 	worked  bool // its run had ended well by then
 	again   bool // it was stopped through no fault of its own, and is to be started again
@@ -60,13 +60,13 @@ func report(name unit.Name, v view, incarnation string) *registry.Observed {
 			o.Generation = v.want.Generation
 		}
 	}
-	o.Reason = cmp.Or(v.broken, v.reason)
+	o.SetCause(cmp.Or(registry.FailureReason(v.broken), v.reason))
 	if taken != "" {
-		o.Reason = registry.RefusalReason(registry.RuleNameTaken, taken)
+		o.SetCause(registry.FailureReason(registry.RefusalReason(registry.RuleNameTaken, taken)))
 		return o // what runs under this name is not the cluster's
 	}
 	if o.Reason == "" && v.frozen != "" {
-		o.Reason = v.frozen
+		o.SetCause(registry.FailureReason(v.frozen))
 	}
 	s := v.status
 	o.File, o.Load, o.Active, o.Sub = string(v.has.File), s.Load, s.Active, s.Sub
@@ -77,7 +77,7 @@ func report(name unit.Name, v view, incarnation string) *registry.Observed {
 	if v.again && !running(o.Active) { // otherwise a new version would be blamed for it
 		o.Active, o.Sub = "activating", "start"
 		if v.tried != v.want.Generation { // it is not the unit's fault either that it waits
-			o.Reason = cmp.Or(v.broken, v.frozen)
+			o.SetCause(registry.FailureReason(cmp.Or(v.broken, v.frozen)))
 		}
 	}
 	o.Images, o.Origin = v.images, int64(v.origin)

@@ -181,7 +181,7 @@ func (a *Agent) recheckTaken(ctx context.Context, u unit.Name, m *managed) {
 
 // failed notes why a unit's steps can't be done for now.
 func (m *managed) failed(err error) {
-	m.reason = err.Error()
+	m.reason = registry.FailureReason(err.Error())
 	delayed := errors.Is(err, fence.ErrNoLease) || errors.Is(err, hook.ErrDelayed)
 	if delayed { // it hasn't begun yet, and a new version isn't to blame
 		m.delay = m.reason
@@ -190,11 +190,11 @@ func (m *managed) failed(err error) {
 	}
 	// The engine reads a refusal's reason, so nothing may be added to it.
 	if unfit, ok := errors.AsType[*Unfit](err); ok {
-		m.reason = unfit.Error()
+		m.reason = registry.FailureReason(unfit.Error())
 	} else if missing, ok := errors.AsType[*Missing](err); ok {
-		m.reason = missing.Error()
+		m.reason = registry.FailureReason(missing.Error())
 	} else if refusal, ok := errors.AsType[*hook.Refusal](err); ok {
-		m.reason = refusal.Error()
+		m.reason = registry.FailureReason(refusal.Error())
 	}
 }
 
@@ -225,13 +225,13 @@ func (a *Agent) publish(u unit.Name, m *managed) {
 		v.again = e.Again != "" || a.Fence != nil && a.Fence.Revives(u)
 	}
 	if m.delayIsOver(e) {
-		v.reason = ""
+		v.reason = registry.Reason{}
 	}
 	if e.ImagesOf == v.has.File {
 		v.images = e.Images
 	}
-	if v.reason == "" && (m.state.Active != "active" || m.state.Since.Before(e.Failed)) {
-		v.reason = e.Reason // systemd has not managed to start it since then
+	if v.reason.Text == "" && (m.state.Active != "active" || m.state.Since.Before(e.Failed)) {
+		v.reason = registry.ReadReason(e.ReasonKind, "", e.Reason) // systemd has not managed to start it since then
 	}
 	if o := report(u, v, a.Incarnation); o != nil {
 		// A start is waited for until its end; what happens on the way to it can
@@ -324,10 +324,11 @@ func (a *Agent) finish(ctx context.Context, m *managed, t *task, err error) {
 	m.worked = m.worked || current && t.worked
 	switch {
 	case err == nil:
-		m.reason, m.retry = "", 0
+		m.reason = registry.Reason{}
+		m.retry = 0
 		m.gone = current && t.steps[len(t.steps)-1].Verb == Gone
-		if t.failure != "" {
-			a.Log.Warn("unit failed", "unit", u, "machine", a.ID, "reason", t.failure)
+		if t.failure.Text != "" {
+			a.Log.Warn("unit failed", "unit", u, "machine", a.ID, "reason", t.failure.Text)
 		}
 		if current && !running(m.state.Active) {
 			a.publish(u, m) // the next round may be a while away, and a job's end is to be known before the machine dies

@@ -195,8 +195,8 @@ func (e Env) RetriesFirstReport(err error) bool {
 
 // Agent is what a hook may ask of the agent, from Do or Run.
 type Agent interface {
-	// ShowProgress reports what a unit's current step is doing; an empty text ends that.
-	ShowProgress(ctx context.Context, u unit.Name, text string)
+	// ShowProgress reports what a unit's current step is doing; the zero reason ends that.
+	ShowProgress(ctx context.Context, u unit.Name, reason registry.Reason)
 	// RecordImages notes the digests, by name, of the images that a unit is about to run.
 	RecordImages(u Unit, digests map[string]string) error
 	// WithdrawRefusal plans the unit again or, if it has left, tells the cluster that it may

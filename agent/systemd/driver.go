@@ -276,7 +276,7 @@ func (d *Driver) start(ctx context.Context, b *bus, method string, s agent.Reque
 	if to := b.lacksTriggered(ctx, u); to != "" {
 		return &agent.Missing{Unit: to}
 	}
-	return &agent.Failure{Unit: u, Why: d.whyFailed(ctx, b, u, result)}
+	return &agent.Failure{Unit: u, Why: d.whyFailed(ctx, b, u, result), Overtaken: result == "canceled"}
 }
 
 // touchUnitDir makes systemd look again for a unit whose file is there. It reads a directory

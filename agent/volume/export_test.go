@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/clusterd/clusterd/agent/exitcause"
 	"github.com/clusterd/clusterd/agent/runtime/store"
 )
 
@@ -31,5 +32,13 @@ func TestExportOfASnapshot(t *testing.T) {
 		if (err != nil) != (row.want == "") || !strings.Contains(archive.String(), row.want) {
 			t.Errorf("%s: %d bytes, %v", row.name, archive.Len(), err)
 		}
+	}
+}
+
+func TestTruncatedArchiveHasItsCause(t *testing.T) {
+	volumes := New(store.New(t.TempDir(), t.TempDir()))
+	err := volumes.Serve(t.Context(), []string{"take", "rows"}, strings.NewReader("{}"), &bytes.Buffer{})
+	if exitcause.Of(err) != exitcause.Truncated {
+		t.Errorf("got the cause %d for %v", exitcause.Of(err), err)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/clusterd/clusterd/agent/exitcause"
 	"github.com/clusterd/clusterd/agent/program"
 	"github.com/clusterd/clusterd/agent/systemd/tools"
 	"github.com/clusterd/clusterd/registry/api"
@@ -31,7 +32,7 @@ type Outside struct {
 // command is the program in a service that ends with ctx.
 func (o Outside) command(ctx context.Context, verb, name string) (*exec.Cmd, *bytes.Buffer) {
 	service := tools.Service{Prefix: "clusterd-volume-", Description: "Volume " + verb + " " + name,
-		Flags: []string{"--nice=10", "--property=TimeoutStopSec=5"}, StopWait: lockWait}
+		Flags: []string{"--nice=10", "--property=TimeoutStopSec=5", "--setenv=" + exitcause.Request}, StopWait: lockWait}
 	cmd := service.Command(ctx, slices.Concat(o.Program, []string{verb, name})...)
 	said := &bytes.Buffer{}
 	cmd.Stderr, cmd.WaitDelay = said, 5*time.Second
@@ -76,7 +77,8 @@ func ask[Answer any](ctx context.Context, o Outside, verb, name string, r reques
 func exitError(err error, said *bytes.Buffer) error {
 	text := strings.TrimSpace(said.String())
 	if exit := (*exec.ExitError)(nil); errors.As(err, &exit) && text != "" {
-		return errors.New(strings.TrimPrefix(text[strings.LastIndexByte(text, '\n')+1:], "clusterd: "))
+		message := strings.TrimPrefix(text[strings.LastIndexByte(text, '\n')+1:], "clusterd: ")
+		return exitcause.Read(exit.ExitCode(), errors.New(message))
 	}
 	return err
 }
@@ -138,7 +140,7 @@ func (o Outside) Take(ctx context.Context, name string, take api.VolumeTake, for
 	}
 	ended := exitError(cmd.Wait(), said)
 	cancel()
-	if err := <-sent; err != nil && (ended == nil || strings.Contains(ended.Error(), io.ErrUnexpectedEOF.Error())) {
+	if err := <-sent; err != nil && (ended == nil || exitcause.Of(ended) == exitcause.Truncated) {
 		return err // the transfer was incomplete, for this reason
 	}
 	return ended
@@ -208,5 +210,8 @@ func (s *Store) serveTake(ctx context.Context, name string, r request, archive i
 		}
 	})
 	_ = lines.Encode(more)
+	if errors.Is(err, io.ErrUnexpectedEOF) {
+		return exitcause.Truncated.Mark(err)
+	}
 	return err
 }

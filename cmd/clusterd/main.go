@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/clusterd/clusterd/agent/exitcause"
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/systemd/verbatim"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/config"
@@ -66,6 +67,8 @@ func exitCode(err error) int {
 		return api.ExitUsage
 	case errors.Is(err, config.ErrNotRoot):
 		return api.ExitRefused
+	case api.ExitCode(err) == api.ExitFailed:
+		return exitcause.Code(err)
 	}
 	return api.ExitCode(err)
 }

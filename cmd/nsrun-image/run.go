@@ -11,16 +11,16 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/clusterd/clusterd/agent/exitcause"
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/image/report"
 	"github.com/clusterd/clusterd/cmd/escape"
 	"github.com/clusterd/clusterd/cmd/release"
 )
 
-// Exit codes, docker's where docker has one.
+// Exit codes, docker's where docker has one. Package exitcause has the code of a failure.
 const (
 	exitDone        = 0
-	exitFailed      = 1
 	exitUsage       = 125
 	exitInterrupted = 130
 )
@@ -86,7 +86,7 @@ func exitCode(ctx context.Context, err error) int {
 	case ctx.Err() != nil:
 		return exitInterrupted
 	}
-	return exitFailed
+	return exitcause.Code(err)
 }
 
 func (t *tool) dispatch(ctx context.Context, args []string) error {

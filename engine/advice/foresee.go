@@ -153,7 +153,9 @@ func prospect(o placement.Outcome) api.Prospect {
 		p.Moves = append(p.Moves, move)
 	}
 	for _, u := range o.Pending {
-		p.Pending = append(p.Pending, api.WouldDefer{Unit: u.Unit, Before: u.Before, Text: u.Text, On: u.On})
+		deferred := api.WouldDefer{Unit: u.Unit, Before: u.Before, Text: u.Text, On: u.On}
+		deferred.KeepsLast = slices.ContainsFunc(u.Refusals, func(r placement.Refusal) bool { return r.KeepsLast })
+		p.Pending = append(p.Pending, deferred)
 	}
 	return p
 }
@@ -203,6 +205,3 @@ func moveVolumes(c *placement.Cluster, m api.ForeseenMove) (s placement.Scenario
 	}
 	return s
 }
-
-// IsKeptAsLast says whether a unit would stay so that one instance of a template serves.
-func IsKeptAsLast(u api.WouldDefer) bool { return placement.NamesLastInstance(u.Text) }

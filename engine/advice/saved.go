@@ -58,8 +58,9 @@ func unchanging(*http.Request) ([]any, error) {
 	return nil, api.Refused("refused: this is a saved cluster, which can't be changed; leave out --snapshot")
 }
 
+// absent answers a call that needs a live machine. Its status tells the answer from an outage.
 func absent(*http.Request) ([]any, error) {
-	return nil, api.NoAnswer("%s", api.NotInSnapshot)
+	return nil, &api.Problem{Status: http.StatusNotImplemented, Exit: api.ExitNoAnswer, Message: api.NotInSnapshot}
 }
 
 func (p *savedCluster) calls() http.Handler {

@@ -56,7 +56,7 @@ func (as *Assigner) DecidePart(names []unit.Name, written map[unit.Name]bool) []
 		}
 		state.SetMember(as.Queue.Unplaced, d.Unit, (len(d.On) == 0 || len(d.Refusals) > 0) && as.Cluster.Wanted(d.Unit))
 		as.Queue.Kept.SetInstance(d.Unit, len(d.Refusals) > 0 && placement.Keeps(d.Refusals[0].Rule))
-		state.SetMember(as.Queue.KeptLast, d.Unit, len(d.Refusals) > 0 && d.Refusals[0].KeepsLast())
+		state.SetMember(as.Queue.KeptLast, d.Unit, len(d.Refusals) > 0 && d.Refusals[0].KeepsLast)
 		if as.Rollouts.NoteObstacle(d) || as.Stops.Holds(d.Unit) {
 			continue
 		}

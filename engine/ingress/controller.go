@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/engine/controller"
-	"github.com/clusterd/clusterd/engine/network/subnet"
 	"github.com/clusterd/clusterd/engine/placement"
 	"github.com/clusterd/clusterd/engine/rollout/rolling"
 	"github.com/clusterd/clusterd/engine/state"
@@ -183,7 +182,8 @@ func (in *Controller) MachinesOf(n unit.Network) (ids []registry.MachineID) {
 		}
 	}
 	slices.Sort(ids)
-	if noSlice, noAddress := subnet.Lacks(limits.Full); noSlice && crowded || noAddress {
+	noSlice := limits.Lacks == registry.Shortage_SHORTAGE_SLICES
+	if noSlice && crowded || limits.Lacks == registry.Shortage_SHORTAGE_ADDRESSES {
 		if i := in.yielding(n, ids); i >= 0 {
 			ids = slices.Delete(ids, i, i+1)
 		}

@@ -344,6 +344,7 @@ func (ns *Controller) planFor(cluster subnet.Cluster, stored storedNetwork, want
 	if cluster.Awaited != "" && want.Overlay != nil && !claimed && (ns.stale[n] || len(has.Blocks) == 0) {
 		next.Network = has
 		next.Problem, next.Full = cluster.Awaited, ""
+		next.Shortage = registry.Shortage_SHORTAGE_UNSPECIFIED
 		return next, true
 	}
 	next.Network = cluster.Plan(has, want)

@@ -43,6 +43,7 @@ func (ol *overlayLimits) applyNetwork(rest string, e registry.Event) {
 		}
 	} else if rec := state.ReadEvent[registry.Network](ol.Records, e); (rec != nil || e.Deleted) && (rec.GetProblem() != n.Problem || rec.GetFull() != n.Full) {
 		n.Problem, n.Full, ol.changed[network] = rec.GetProblem(), rec.GetFull(), true
+		n.Lacks = rec.Lacks()
 	}
 	ol.Cluster.SetNetwork(network, n)
 }

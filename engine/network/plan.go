@@ -32,6 +32,7 @@ func readNetworkRecord(rd *state.Records, n unit.Network) storedNetwork {
 	s.Network = subnet.Network{
 		Blocks: subnet.ReadPrefixes(s.rec.GetBlocks()), PieceBits: int(s.rec.GetPieceBits()), Pools: subnet.ReadPrefixes(s.rec.GetPools()),
 		Slices: map[registry.MachineID]netip.Prefix{}, Addresses: map[string]netip.Addr{}, Full: s.rec.GetFull(),
+		Shortage: s.rec.Lacks(),
 	}
 	s.Range, _ = netip.ParsePrefix(s.rec.GetRange())
 	return s
@@ -128,7 +129,7 @@ func (p networkPlan) record() *registry.Network {
 	}
 	rec := &registry.Network{
 		Version: registry.RecordVersion, Blocks: prefixTexts(p.Blocks), PieceBits: uint32(p.PieceBits), Pools: prefixTexts(p.Pools),
-		Internal: p.internal, Epoch: p.epoch, Problem: p.Problem, Full: p.Full, Note: p.Note,
+		Internal: p.internal, Epoch: p.epoch, Problem: p.Problem, Full: p.Full, Shortage: p.Shortage, Note: p.Note,
 	}
 	if p.Range.IsValid() {
 		rec.Range = p.Range.String()

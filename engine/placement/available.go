@@ -74,7 +74,7 @@ func (u *member) serve(launched, active bool) {
 }
 
 // mustStay says why u may not be moved just now; nil when it may.
-func (c *Cluster) mustStay(u *member) *problem {
+func (c *Cluster) mustStay(u *member) *stay {
 	least := u.class.options.MinAvailable
 	if !least.IsSet() || !u.launched || !u.active && !c.resting {
 		return nil
@@ -111,7 +111,7 @@ func (c *Cluster) Needed(names []unit.Name) (why string, final bool) {
 
 // short says why u may not stop along with others of its template; together is how many
 // would stop; nil when it may.
-func (c *Cluster) short(u *member, together int) *problem {
+func (c *Cluster) short(u *member, together int) *stay {
 	least := u.class.options.MinAvailable
 	s := c.instanceCountOf(u)
 	need, template := least.Of(s.launched), templateOf(u.name)
@@ -121,9 +121,9 @@ func (c *Cluster) short(u *member, together int) *problem {
 		if least.Of(s.launched+1) > s.launched {
 			fix = "lower MinAvailable="
 		}
-		return &problem{RuleTooFew, fmt.Sprintf("MinAvailable=%v keeps it, and %d of %s should run: %s", least, s.launched, template, fix)}
+		return &stay{rule: RuleTooFew, detail: fmt.Sprintf("MinAvailable=%v keeps it, and %d of %s should run: %s", least, s.launched, template, fix)}
 	case !c.resting && s.active-together < need:
-		return &problem{RuleMinAvailable, fmt.Sprintf("MinAvailable=%v keeps it for now: %d of %d of %s are active", least, s.active, s.launched, template)}
+		return &stay{rule: RuleMinAvailable, detail: fmt.Sprintf("MinAvailable=%v keeps it for now: %d of %d of %s are active", least, s.active, s.launched, template)}
 	}
 	return nil
 }
@@ -134,8 +134,10 @@ func templateOf(name unit.Name) unit.Name {
 }
 
 // kept is the verdict on a unit that MinAvailable= keeps where it is.
-func (c *Cluster) kept(u *member, here []*machine, why *problem) verdict {
-	return verdict{on: here, refusals: []Refusal{{Rule: why.rule, Detail: why.detail, Machines: []registry.MachineID{here[0].ID}}}}
+func (c *Cluster) kept(u *member, here []*machine, why *stay) verdict {
+	refusal := Refusal{Rule: why.rule, Detail: why.detail, KeepsLast: why.isLast}
+	refusal.Machines = []registry.MachineID{here[0].ID}
+	return verdict{on: here, refusals: []Refusal{refusal}}
 }
 
 // Declined says why a unit's requested move is declined, as Plan found when it decided the

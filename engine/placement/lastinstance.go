@@ -3,8 +3,8 @@ package placement
 import (
 	"fmt"
 	"slices"
-	"strings"
 
+	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -15,14 +15,11 @@ import (
 // While one of them is starting, the rule is RuleMinAvailable.
 const RuleLastInstance = "last-instance"
 
-const isLastOf = " is the last instance of "
-
-// KeepsLast tells these refusals from those of MinAvailable=. Released clients wait only for
-// RuleMinAvailable, so both use it.
-func (r Refusal) KeepsLast() bool { return Keeps(r.Rule) && NamesLastInstance(r.Detail) }
-
-// NamesLastInstance says whether the text of a pending unit has such a refusal.
-func NamesLastInstance(text string) bool { return strings.Contains(text, isLastOf) }
+// stay is why a unit may not stop now.
+type stay struct {
+	rule, detail string
+	isLast       bool // see Refusal.KeepsLast
+}
 
 // SetStartsFirst gives the function that says whether the last instance of a template would serve
 // on its old machine until it does on the new one.
@@ -36,7 +33,7 @@ type stop struct {
 }
 
 // keptAsLast says why a unit or a group may not leave a machine now; nil when it may.
-func (c *Cluster) keptAsLast(from *machine, units ...*member) *problem {
+func (c *Cluster) keptAsLast(from *machine, units ...*member) *stay {
 	isAsked := func(u *member) bool { return u.more != nil && u.more.moveTo != "" }
 	if !from.Drained && !slices.ContainsFunc(units, isAsked) {
 		return nil
@@ -75,7 +72,7 @@ func (c *Cluster) KeepsVolumes(volumes, others []string) string {
 const plenty = 64
 
 // lastOf says which template would have no instance left that serves; nil if none.
-func (c *Cluster) lastOf(s stop) *problem {
+func (c *Cluster) lastOf(s stop) *stay {
 	var checked []*member
 	for _, u := range s.units {
 		if !u.isReplica() || !u.active {
@@ -93,7 +90,7 @@ func (c *Cluster) lastOf(s stop) *problem {
 }
 
 // awaitsSibling says which other instance has to serve before u may stop; nil if none.
-func (c *Cluster) awaitsSibling(u *member, s stop) *problem {
+func (c *Cluster) awaitsSibling(u *member, s stop) *stay {
 	var starting, stuck []*member
 	for _, other := range c.relatives(u) {
 		if !other.isSiblingOf(u) || slices.Contains(s.units, other) {
@@ -110,10 +107,11 @@ func (c *Cluster) awaitsSibling(u *member, s stop) *problem {
 			starting = append(starting, other)
 		}
 	}
-	const last = "%s" + isLastOf + "%s that serves"
+	const last = "%s" + registry.DetailLastInstance + "%s that serves"
 	switch {
 	case len(starting) > 0 && !c.resting:
-		return &problem{RuleMinAvailable, fmt.Sprintf(last+", and stays until %s does", u.name, u.replicated(), slices.MinFunc(starting, byName).name)}
+		detail := fmt.Sprintf(last+", and stays until %s does", u.name, u.replicated(), slices.MinFunc(starting, byName).name)
+		return &stay{rule: RuleMinAvailable, detail: detail, isLast: true}
 	case len(starting) > 0, len(stuck) == 0:
 		return nil
 	case !s.inPlace && c.startsFirst != nil && c.startsFirst(u.name):
@@ -123,7 +121,8 @@ func (c *Cluster) awaitsSibling(u *member, s stop) *problem {
 	if other.isStranded() {
 		state = "finds no machine"
 	}
-	return &problem{RuleLastInstance, fmt.Sprintf(last+", and %s %s; repair that, or accept an interruption: clusterctl stop %[3]s", u.name, u.replicated(), other.name, state)}
+	detail := fmt.Sprintf(last+", and %s %s; repair that, or accept an interruption: clusterctl stop %[3]s", u.name, u.replicated(), other.name, state)
+	return &stay{rule: RuleLastInstance, detail: detail, isLast: true}
 }
 
 // goesOnServing says that u is active, and is not about to stop for a new version or to follow

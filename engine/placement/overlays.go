@@ -23,6 +23,7 @@ const (
 type Network struct {
 	Problem string                        // why no machine can have it; empty: none
 	Full    string                        // why no further machine gets a slice; empty: it isn't full
+	Lacks   registry.Shortage             // the cause of Full
 	Slices  map[registry.MachineID]bool   // the machines that have a slice
 	Refused map[registry.MachineID]string // why machines refuse it
 }

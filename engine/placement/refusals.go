@@ -21,6 +21,9 @@ type Refusal struct {
 	Home     registry.MachineID   // of RuleData: the machine that has it; empty: several
 	Volume   string               // of RuleData: one that it has, or a path
 	passing  bool                 // of RuleSetLimit: an update that is under way will free some of the limit
+	// KeepsLast says that the unit stays as the last instance that serves. Rule doesn't always tell,
+	// because released clients wait only for RuleMinAvailable.
+	KeepsLast bool
 }
 
 // refusals collects what keeps a unit off machines, each thing with the set of

@@ -366,7 +366,7 @@ func (c *Cluster) wait(home *machine) []verdict {
 }
 
 // waitFor leaves all where they are for the sake of MinAvailable=.
-func (c *Cluster) waitFor(why *problem) []verdict {
+func (c *Cluster) waitFor(why *stay) []verdict {
 	verdicts := make([]verdict, len(c.group))
 	for i, u := range c.group {
 		here := u.placed(nil)

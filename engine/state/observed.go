@@ -84,7 +84,7 @@ func (ms *Machines) ServesOn(u *Unit, id registry.MachineID) bool {
 func Fails(a *registry.Assignment, o *registry.Observed) bool {
 	isDown := o.Active == "failed" || o.Sub == "auto-restart" || o.Health == "unhealthy"
 	_, _, isRefused := registry.CutRefusal(o.Reason) // it gets another machine
-	isPassing := isRefused || o.Reason == registry.ReasonOvertaken
+	isPassing := isRefused || o.Cause().Kind == registry.KindOvertaken
 	cannotStart := o.Active == "inactive" && o.Reason != "" && !isPassing
 	return (isDown || cannotStart) && a.Target == registry.Target_LAUNCHED
 }

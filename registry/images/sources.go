@@ -57,7 +57,8 @@ func SpreadOf(p *status.Snapshot, ref run.Image, counts func(registry.MachineID)
 		o := registry.Lookup[registry.Observed](p.View, registry.ObservedKey(m, name))
 		for written, own := range Of(p, name, a) {
 			runs := o.GetFile() == a.File && o.Active == "active" && o.Generation >= a.Generation
-			ended := o.GetFile() == a.File && o.Generation >= a.Generation && o.Active != "activating" && !strings.HasPrefix(o.Reason, registry.Pulling)
+			starting := o.GetActive() == "activating" || o.Cause().Kind == registry.KindPull
+			ended := o.GetFile() == a.File && o.Generation >= a.Generation && !starting
 			had := own
 			if had.Digest = o.GetImages()[written]; had.Digest != "" && IsSame(had, ref) || runs && had.Digest == "" && IsSame(own, ref) {
 				note(m, true, 0)

@@ -8,6 +8,8 @@ type Site struct {
 	Set  string `json:"set,omitempty"`
 	// Why says why no instance is ready; empty: one is. A fix may follow a semicolon.
 	Why string `json:"why,omitempty"`
+	// HasFix says that the cause in Why lasts until somebody acts.
+	HasFix bool `json:"hasFix"`
 	// Lacks are the units that don't serve, sorted by role.
 	Lacks []Lack `json:"lacks,omitempty"`
 	// NoProxy says that the ingress has no machine, or only dead ones.

@@ -54,6 +54,8 @@ type Result struct {
 	Address netip.Addr `json:"address"`
 	// Failure is empty after a success. It never has the command's output, which may show a token.
 	Failure string `json:"failure,omitempty"`
+	// Missing is the path of the command's program, if the failure is that it is not installed.
+	Missing string `json:"missing,omitempty"`
 	// Avoid says that the command has not succeeded since the address came to this machine.
 	Avoid bool `json:"avoid,omitempty"`
 }
@@ -80,13 +82,14 @@ func Avoided(m *registry.Machine) (all []netip.Addr) {
 const ServicePrefix = "clusterd-provider-"
 
 // NotInstalled, and the path of a program, is the failure of a command that has left no journal.
+// Release 0.4 reads these words.
 const NotInstalled = "is not installed: there is no "
 
 // Faults returns the failures that a machine reports, for people.
 func Faults(m *registry.Machine) (all []*registry.PathFault) {
 	for _, r := range ResultsOf(m) {
 		fix := "journalctl -u '" + ServicePrefix + "*'"
-		if program, missing := strings.CutPrefix(r.Failure, NotInstalled); missing {
+		if program := r.missingProgram(); program != "" {
 			fix = "install " + program
 		}
 		if r.Failure != "" {

@@ -156,6 +156,15 @@ func (p *Snapshot) whyLost(d Dataset) string {
 	return strings.Join(slices.Compact(causes), ", and ")
 }
 
+// deadHolder returns the name of a dataset's holder if that machine is dead; otherwise it is empty.
+func (p *Snapshot) deadHolder(d Dataset) string {
+	holder := registry.MachineID(d.Holder)
+	if m := p.Machine(holder); !m.known || m.State != api.StateDead {
+		return ""
+	}
+	return p.Called(holder)
+}
+
 func (p *Snapshot) isRebooting(m registry.MachineID) bool {
 	r := p.rebootOf(m)
 	return r != nil && r.Phase == api.RebootDown && r.Failed == ""
@@ -177,6 +186,8 @@ func (p *Snapshot) lostProblem(d Dataset) (api.CopyProblem, bool) {
 	default:
 		found.What += "; its last backup is " + age
 		found.Kind, found.Next, found.Bad = api.ProblemRestore, p.RestoreCommand(d), true
+		found.Restores = true
+		found.DeadHolder = p.deadHolder(d)
 	}
 	if warning := p.CopyReport(d, d.Holder).GetBackup().GetWarning(); warning != "" {
 		found.What += "; " + warning
@@ -213,6 +224,8 @@ func (p *Snapshot) heldProblem(d Dataset) (api.CopyProblem, bool) {
 		found.Next = "give its unit Backup= again; then: " + found.Next
 	case p.CopyReport(d, d.Holder).GetBackup().GetLastUnixMs() != 0 && len(held) < len(d.Volumes): // the other volumes must not go back in time
 		found.Next = fmt.Sprintf("clusterctl stop %s; clusterctl volume restore %s --from-backup --replace; clusterctl start %[1]s", d.unitWords(), strings.Join(held, " "))
+	default:
+		found.Restores = true
 	}
 	found.What += "; to start without that data instead: clusterctl volume promote " + held[0]
 	return found, true

@@ -103,6 +103,9 @@ func TestAdviceAboutBackedUpVolumes(t *testing.T) {
 		var got []string
 		for _, p := range problems {
 			got = append(got, p.Kind+": "+p.Next)
+			if p.Restores != strings.HasPrefix(p.Next, registry.NextRestore) || (p.DeadHolder == "m1") != (s.dead && p.Bad) {
+				t.Errorf("%s: the fields contradict the words: %+v", row.name, p)
+			}
 		}
 		if text := fmt.Sprint(problems); strings.Join(got, " | ") != row.want || !strings.Contains(text, row.words) || strings.Contains(text, "has no backup:") {
 			t.Errorf("%s: got %s, want %q with %q", row.name, text, row.want, row.words)

@@ -2,7 +2,6 @@ package status
 
 import (
 	"cmp"
-	"strings"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
@@ -23,10 +22,12 @@ func (p *Snapshot) standIn(name unit.Name, m registry.MachineID) *api.StandIn {
 		return nil
 	}
 	in := &api.StandIn{State: api.StandInStarting, Generation: s.Generation, Loaded: s.Hash != "", Reason: cmp.Or(s.Reason, s.HealthReason, s.Ingress)}
+	in.ReasonKind = cmp.Or(s.ReasonKind, registry.FailureReason(in.Reason).Kind)
+	in.ReasonSubject = s.ReasonSubject
 	switch {
 	case s.Assigned != api.TargetLaunched:
 		in.State = api.StandInStopping
-	case strings.HasPrefix(s.Reason, registry.Pulling):
+	case s.ReasonKind == registry.KindPull:
 	case s.Reason != "" || s.Active == "failed" || s.Health == "unhealthy":
 		in.State = api.StandInFailed
 	case p.notReady(s) == "" && s.Ingress == "":

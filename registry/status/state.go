@@ -81,6 +81,9 @@ func readObserved(s *api.UnitState, rec registry.Record, info *Machine) *registr
 	s.Hash, s.Ingress = unit.Hash(o.GetFile()), describeBackend(o)
 	s.MainPID = o.GetMainPid()
 	s.Result, s.ExitStatus, s.Reason = o.GetResult(), o.GetExitStatus(), o.GetReason()
+	cause := o.Cause()
+	s.ReasonKind = cause.Kind
+	s.ReasonSubject = cause.Subject
 	s.Done, s.Health, s.HealthReason = o.GetGeneration(), o.GetHealth(), o.GetHealthReason()
 	s.Restarts, s.OOMKills, s.OutOfMemory = o.GetRestarts(), o.GetOomKills(), o.GetOutOfMemory()
 	s.Since, s.LastTrigger, s.NextTrigger = fromMicros(o.GetSinceUnixUs()), fromMicros(o.GetLastTriggerUnixUs()), fromMicros(o.GetNextTriggerUnixUs())

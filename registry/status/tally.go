@@ -20,7 +20,8 @@ func UnitStates() []string {
 // CountedState is the one of UnitStates that a unit has on a machine.
 func CountedState(s api.UnitState) string {
 	// Other waits, as for a volume, may have no end, and only "failed" raises an alert.
-	endsByItself := strings.HasPrefix(s.Reason, registry.ReasonAwaits) || strings.HasPrefix(s.Reason, registry.Pulling)
+	kind := s.Cause().Kind
+	endsByItself := kind == registry.KindDependency || kind == registry.KindPull
 	switch {
 	case endsByItself && s.Active != "active" && s.Active != "failed":
 		return "activating"

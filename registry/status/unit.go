@@ -135,6 +135,7 @@ func markFinished(u *api.Unit, r *registry.Unit) {
 		s.Assigned = api.TargetLaunched
 		if s.Reported && s.Reason == "" && s.Done >= r.Generation {
 			s.Reason = r.Failure
+			s.ReasonKind = registry.FailureReason(r.Failure).Kind
 		}
 	}
 }

@@ -43,7 +43,7 @@ func (h *Hook) Do(ctx context.Context, _ hook.Step, u hook.Unit) error {
 			cleared = true
 			stop()
 		} else if order.Awaited != "" {
-			h.env.Agent.ShowProgress(ctx, u.Name, registry.ReasonAwaits+order.Awaited)
+			h.env.Agent.ShowProgress(ctx, u.Name, registry.DependencyReason(order.Awaited))
 		}
 	}
 	own := registry.Single(registry.AssignmentKey(h.env.Machine, u.Name))
@@ -66,6 +66,6 @@ func (h *Hook) Do(ctx context.Context, _ hook.Step, u hook.Unit) error {
 	if !cleared && ctx.Err() == nil {
 		h.env.Log.Warn("unit starts without its dependency", "unit", u.Name, "dependency", order.GetAwaited(), "waited", WaitMax)
 	}
-	h.env.Agent.ShowProgress(ctx, u.Name, "")
+	h.env.Agent.ShowProgress(ctx, u.Name, registry.Reason{})
 	return ctx.Err()
 }

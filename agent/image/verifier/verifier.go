@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/clusterd/clusterd/agent/exitcause"
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/image/pull"
 	"github.com/clusterd/clusterd/unit/run"
@@ -116,7 +117,8 @@ type search struct {
 	session  *image.Session
 	img      *image.Image
 	unmet    []image.Requirement
-	problems []string // why signatures don't count, or were not received
+	problems []string        // why signatures don't count, or were not received
+	cause    exitcause.Cause // of the refusal, if requirements stay unmet
 }
 
 func (v Verifier) require(ctx context.Context, policy *image.Policy, img *image.Image) error {
@@ -129,7 +131,7 @@ func (v Verifier) require(ctx context.Context, policy *image.Policy, img *image.
 		return err
 	}
 	defer session.Close()
-	s := &search{session: session, img: img, unmet: unmet}
+	s := &search{session: session, img: img, unmet: unmet, cause: exitcause.Unsigned}
 	for _, d := range img.Signable() {
 		stored, err := image.DecodeSignatures(v.Store.Signatures(d))
 		s.note(err)
@@ -150,7 +152,8 @@ func (v Verifier) require(ctx context.Context, policy *image.Policy, img *image.
 	}
 	// One line, because clusterd reports the last line of a pull.
 	why := strings.ReplaceAll(strings.Join(s.problems[:min(3, len(s.problems))], "; "), "\n", "; ")
-	return fmt.Errorf("%w: %s needs a signature of %s by %s: %.500s", image.ErrRefused, s.unmet[0], img.Digest, join(s.unmet[0].Signers, " or "), image.Printable(why))
+	return s.cause.Mark(fmt.Errorf("%w: %s"+exitcause.WordsUnsigned+"%s by %s: %.500s",
+		image.ErrRefused, s.unmet[0], img.Digest, join(s.unmet[0].Signers, " or "), image.Printable(why)))
 }
 
 func (v Verifier) ask(ctx context.Context, s *search) error {
@@ -168,7 +171,8 @@ func (v Verifier) ask(ctx context.Context, s *search) error {
 	defer cancel()
 	for found, err := range puller.Signatures(ctx, ref, s.img.Signable()) {
 		if err != nil {
-			s.note(fmt.Errorf("ask for signatures: %w", err))
+			s.cause = exitcause.SignaturesUnreachable
+			s.note(fmt.Errorf(exitcause.WordsUnreachable+"%w", err))
 		}
 		if err := s.try(found); err != nil || len(s.unmet) == 0 {
 			return err

@@ -32,6 +32,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/types"
 	"github.com/sigstore/sigstore/pkg/cryptoutils"
 
+	"github.com/clusterd/clusterd/agent/exitcause"
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/image/archive"
 	"github.com/clusterd/clusterd/agent/image/pull"
@@ -272,7 +273,7 @@ func TestAnUnsignedImageDoesNotTakeTheName(t *testing.T) {
 	m.attach(d, k.layer(d))
 	must(m.pull())
 	m.push()
-	if _, err := m.pull(); !errors.Is(err, image.ErrRefused) {
+	if _, err := m.pull(); !errors.Is(err, image.ErrRefused) || exitcause.Of(err) != exitcause.Unsigned {
 		t.Fatalf("got %v, want a refusal", err)
 	}
 	if img := must(m.Store.Resolve(m.host + "/app:1")); img.Digest != d {
@@ -349,6 +350,9 @@ func TestARegistryThatRefusesIsNamed(t *testing.T) {
 	m.trust(newKey().signer())
 	m.down.Store(true)
 	m.expect(img, "ask for signatures: ")
+	if err := m.Require(t.Context(), img.Ref, img); exitcause.Of(err) != exitcause.SignaturesUnreachable {
+		t.Errorf("got the cause %d for %v", exitcause.Of(err), err)
+	}
 }
 
 func TestAnIDStandsForAllNames(t *testing.T) {

@@ -1,20 +1,6 @@
 package subnet
 
-import (
-	"net/netip"
-	"strings"
-)
-
-// What a full network lacks, in [Network.Full].
-const (
-	lacksSlice   = "no slice for another machine"
-	lacksAddress = ", and no service address for "
-)
-
-// Lacks reads [Network.Full]. Both are false if the network only waits for machines.
-func Lacks(full string) (slice, address bool) {
-	return strings.Contains(full, lacksSlice), strings.Contains(full, lacksAddress)
-}
+import "net/netip"
 
 // giveSpare gives guests the slices that members and names have left. The last one is kept for a
 // member, unless no other machine could need it. Guests don't make a network grow once half of the

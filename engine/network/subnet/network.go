@@ -70,7 +70,8 @@ type Network struct {
 	Slices    map[registry.MachineID]netip.Prefix
 	Addresses map[string]netip.Addr // service addresses, by name
 
-	Problem, Full, Note string // as in [registry.Network]
+	Problem, Full, Note string            // as in [registry.Network]
+	Shortage            registry.Shortage // the cause of Full
 }
 
 // draft is a network that is being built. Its methods refuse what is malformed, outside the

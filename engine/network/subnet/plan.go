@@ -85,10 +85,12 @@ func (c Cluster) Plan(has Network, want Demand) Network {
 	c.giveSpare(d, want)
 	if c.Awaited != "" {
 		d.Full = c.Awaited
+		d.Shortage = registry.Shortage_SHORTAGE_REPORTS
 	} else if freed == 0 { // otherwise the next plan has room
-		d.Full = c.full(d, want.Name, unserved)
+		d.Full, d.Shortage = c.full(d, want.Name, unserved)
 	} else if len(d.pieces) >= d.pieceCount() {
 		d.Full = has.Full
+		d.Shortage = has.Shortage
 	}
 	return d.Network
 }
@@ -266,18 +268,20 @@ func (c Cluster) giveAddresses(d *draft, want Demand) (unserved []string) {
 }
 
 // full says why no further machine gets a slice; empty: one would.
-func (c Cluster) full(d *draft, name unit.Network, unserved []string) string {
+func (c Cluster) full(d *draft, name unit.Network, unserved []string) (string, registry.Shortage) {
 	if len(d.pieces) < d.pieceCount() || c.nextBlock(d, name).IsValid() {
-		return ""
+		return "", registry.Shortage_SHORTAGE_UNSPECIFIED
 	}
-	lacks := lacksSlice
+	lacks := registry.FullNoSlice
+	shortage := registry.Shortage_SHORTAGE_SLICES
 	if len(unserved) > 0 {
-		lacks += lacksAddress + unserved[0]
+		lacks += registry.FullNoAddress + unserved[0]
+		shortage = registry.Shortage_SHORTAGE_ADDRESSES
 	}
 	if d.Range.IsValid() {
-		return fmt.Sprintf("the range %s has %s; %s, or run its members on fewer machines", d.Range, lacks, widenRange)
+		return fmt.Sprintf("the range %s has %s; %s, or run its members on fewer machines", d.Range, lacks, widenRange), shortage
 	}
-	return fmt.Sprintf("Subnet=%s has %s; choose a larger subnet, or leave Subnet= out", d.Blocks[0], lacks)
+	return fmt.Sprintf("Subnet=%s has %s; choose a larger subnet, or leave Subnet= out", d.Blocks[0], lacks), shortage
 }
 
 // Tight says that the network's next plan may depend on the blocks of other networks, or on

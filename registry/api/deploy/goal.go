@@ -271,13 +271,13 @@ func (g Goal) judgeState(s *api.UnitState) Outcome {
 		return Outcome{Waiting: g.describe(s)}
 	case Refusal(s) != "":
 		return Outcome{Waiting: g.describe(s)} // the engine looks for another machine
-	case s.Reason == registry.ReasonOvertaken && s.Active == "inactive": // it may be started again
+	case s.Cause().Kind == registry.KindOvertaken && s.Active == "inactive": // it may be started again
 		o := g.failedOn(s, s.Reason)
 		o.Waiting, o.Unsure = g.describe(s), true
 		return o
-	case s.Reason == registry.ReasonOvertaken && s.Active == "activating": // it is started again
+	case s.Cause().Kind == registry.KindOvertaken && s.Active == "activating": // it is started again
 		return Outcome{Waiting: g.describe(s)}
-	case s.Reason == registry.ReasonOvertaken && s.Active == "active":
+	case s.Cause().Kind == registry.KindOvertaken && s.Active == "active":
 		return Outcome{Done: true}
 	case s.Reason != "" && s.Reason != s.Result:
 		return g.failedOn(s, s.Reason)

@@ -11,7 +11,8 @@ import (
 // TTL is how long a unit outlives the last renewal. It outlasts an election.
 const TTL = 30 * time.Second
 
-// MachineLost is the Why of a unit that was destroyed for that reason.
+// MachineLost is the Why of a unit that was destroyed for that reason. It is a code, which
+// clients of all releases compare as a whole, so never reword it.
 const MachineLost = "its machine is lost"
 
 // Prefix begins the keys of leases. It is below tokens, which backups leave out.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -87,7 +88,7 @@ func Find(ctx context.Context, client *api.Client) ([]Problem, error) {
 // hidesProblems reports whether a call has failed that could have listed problems. An older clusterd
 // and a saved cluster have none of the kinds that they lack a call for.
 func hidesProblems(err error) bool {
-	return err != nil && api.IDOf(err) != api.OlderClusterd && !strings.Contains(err.Error(), api.NotInSnapshot)
+	return err != nil && api.IDOf(err) != api.OlderClusterd && api.ProblemOf(err).Status != http.StatusNotImplemented
 }
 
 func unknown(about string, err error, next string) Problem {

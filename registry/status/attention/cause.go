@@ -3,7 +3,6 @@ package attention
 import (
 	"cmp"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/clusterd/clusterd/registry/ingress"
@@ -50,8 +49,8 @@ func link(all []Problem, known problemIndex, sites []ingress.Site) {
 				p.Cause = cmp.Or(p.Cause, machine.Subject)
 			}
 		}
-		if p.Cause == "" && p.Bad && len(p.Users) > 0 { // a restored registry has its units on no machine
-			p.Cause = known.deadHolder(*p)
+		if p.Cause == "" && p.Bad && p.DeadHolder != "" { // a restored registry has its units on no machine
+			p.Cause = known.absent[p.DeadHolder]
 		}
 		if p.Subject != unitSubject(p.Unit) {
 			continue
@@ -71,13 +70,6 @@ type problemIndex struct {
 	absent       map[string]string // the subjects of machines, by their names
 }
 
-// deadHolder returns the subject of the machine that a lost volume's problem names first; empty: none.
-func (index problemIndex) deadHolder(volume Problem) string {
-	_, why, _ := strings.Cut(volume.What, ": ")
-	name, _, _ := strings.Cut(why, " is dead")
-	return index.absent[name]
-}
-
 func indexOf(known []Problem) problemIndex {
 	index := problemIndex{map[string]Problem{}, map[unit.Name]Problem{}, map[string]string{}}
 	for _, p := range known {
@@ -87,7 +79,7 @@ func indexOf(known []Problem) problemIndex {
 		}
 		for _, name := range p.Users {
 			_, found := index.volumeFaults[name]
-			if isBetter := !found || strings.Contains(p.Next, "clusterctl restore "); p.Bad && isBetter {
+			if isBetter := !found || p.Restores; p.Bad && isBetter {
 				index.volumeFaults[name] = p
 			}
 		}

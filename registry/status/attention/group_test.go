@@ -47,7 +47,8 @@ func TestGroups(t *testing.T) {
 func TestLostSiteWithAReplacementOfTheSameName(t *testing.T) {
 	machines := []api.Machine{{ID: "old", Hostname: "m2", State: api.StateDead}, {ID: "new", Hostname: "m2", State: api.StateAlive}}
 	units := []api.Unit{{Name: "db.service", Target: api.TargetLaunched, Pending: &api.Pending{}}}
-	lost := OfCopies(api.CopyProblem{Volume: "rows", Units: []unit.Name{"db.service"}, Bad: true, What: "has no reachable copy: m2 is dead; its last backup is 3 h old"})
+	lost := OfCopies(api.CopyProblem{Volume: "rows", Units: []unit.Name{"db.service"}, Bad: true, DeadHolder: "m2",
+		What: "has no reachable copy: m2 is dead; its last backup is 3 h old"})
 	all, _ := Explain(append(List(machines, units, time.Now()), lost), nil, time.Now())
 	if groups := Groups(all, 9); len(groups) != 1 || !strings.HasSuffix(groups[0].Next, "clusterctl machine remove old") {
 		t.Errorf("got %+v", groups)

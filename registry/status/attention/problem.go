@@ -43,6 +43,9 @@ type Problem struct {
 	Outage bool `json:"-"`
 	// Users are the units of the volume that it is about.
 	Users []unit.Name `json:"-"`
+	// Restores and DeadHolder are as in [api.CopyProblem].
+	Restores   bool   `json:"-"`
+	DeadHolder string `json:"-"`
 }
 
 // progressMax is how long a start may take, with its pulls, before it is worth a message.
@@ -61,7 +64,7 @@ func OfUnit(u api.Unit, now time.Time) (Problem, bool) {
 	name := shortName(u.Name)
 	t := Problem{About: name, Unit: u.Name, Next: "clusterctl journal " + name, Subject: unitSubject(u.Name)}
 	var failed, unwell, looping, starting []string
-	progress := ""
+	var progress registry.Reason
 	restarts := uint32(0)
 	for _, s := range u.States {
 		host := hostOf(s)
@@ -72,7 +75,8 @@ func OfUnit(u api.Unit, now time.Time) (Problem, bool) {
 			failed = append(failed, host)
 			t.What = endedWith(s)
 		case isProgress && !runsUnhealthy:
-			starting, progress = append(starting, host), s.Reason
+			starting = append(starting, host)
+			progress = s.Cause()
 		case s.Reason != "" && !isProgress:
 			failed = append(failed, host)
 			t.What = s.Reason
@@ -123,14 +127,15 @@ func OfUnit(u api.Unit, now time.Time) (Problem, bool) {
 }
 
 // inProgress completes the problem of a unit whose start is under way on some machines.
-func inProgress(t Problem, reason, on string) Problem {
+func inProgress(t Problem, reason registry.Reason, on string) Problem {
 	t.Undecided = true
-	if awaited, ok := strings.CutPrefix(reason, registry.ReasonAwaits); ok { // if anything is broken, it is the dependency
-		t.What = fmt.Sprintf("not started on %s: %s (depends_on), for up to %.0f minutes", on, reason, registry.DependencyWaitMax.Minutes())
+	if awaited := reason.Subject; reason.Kind == registry.KindDependency { // if anything is broken, it is the dependency
+		t.What = fmt.Sprintf("not started on %s: %s (depends_on), for up to %.0f minutes", on, reason.Text, registry.DependencyWaitMax.Minutes())
 		t.Next, t.Cause = "clusterctl status "+awaited, unitSubject(unit.Name(awaited))
 		return t
 	}
-	t.What, t.Next = "is still starting on "+on+": "+reason, "wait for it; see clusterctl status "+t.About
+	t.What = "is still starting on " + on + ": " + reason.Text
+	t.Next = "wait for it; see clusterctl status " + t.About
 	t.Kind, t.Patience = "starting", progressMax
 	return t
 }
@@ -322,7 +327,7 @@ func FaultNote(m api.Machine) string {
 // OfCopies puts a problem with a replicated volume in words.
 func OfCopies(p api.CopyProblem) Problem {
 	t := Problem{About: "volume " + p.Volume, What: p.What, Next: p.Next, Bad: p.Bad, Subject: "copies " + p.Volume + " " + p.Kind,
-		Undecided: p.Kind == volumeop.ProblemKind, Users: p.Units}
+		Undecided: p.Kind == volumeop.ProblemKind, Users: p.Units, Restores: p.Restores, DeadHolder: p.DeadHolder}
 	if strings.Contains(p.Volume, ", ") {
 		t.About = "volume group " + p.Volume
 	}

@@ -54,7 +54,7 @@ func ofSite(site ingress.Site, known problemIndex, now time.Time) (Problem, bool
 	}
 	u := site.Lacks[server].Unit
 	why, fix, _ := strings.Cut(site.Why, "; ")
-	if isDeploying := fix == "" || len(u.States) == 0; isDeploying && now.Sub(u.Changed) < progressMax {
+	if isDeploying := !site.HasFix || len(u.States) == 0; isDeploying && now.Sub(u.Changed) < progressMax {
 		return p, true
 	}
 	return down(isDown, Problem{What: why, Next: cmp.Or(fix, "clusterctl status "+shortName(u.Name))})

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/clusterd/clusterd/agent/exitcause"
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/registry"
@@ -76,9 +77,10 @@ func (h *Precheck) Do(ctx context.Context, _ hook.Step, u hook.Unit) error {
 	return ctx.Err()
 }
 
-// isRefusal reads an error that has come as text from nsrun.
+// isRefusal reports whether nsrun has refused an image for the lack of a signature.
 func isRefusal(err error) bool {
-	return err != nil && strings.Contains(err.Error(), " needs a signature of ")
+	cause := exitcause.Of(err)
+	return cause == exitcause.Unsigned || cause == exitcause.SignaturesUnreachable
 }
 
 // check does for an image what the unit's commands will do.
@@ -90,8 +92,9 @@ func (h *Precheck) check(ctx context.Context, u hook.Unit, ref string) error {
 	env, policies := environment(u.Name, u.File), u.File.RunFlags("pull")
 	mustPull := use.mustPull || !state.here && !slices.Contains(policies, "never")
 	if mustPull || use.pulls {
-		_, err := h.pull(ctx, ref, true, env, func(line string) { h.agent.ShowProgress(ctx, u.Name, registry.Pulling+ref+": "+line) })
-		h.agent.ShowProgress(ctx, u.Name, "")
+		progress := func(line string) { h.agent.ShowProgress(ctx, u.Name, registry.PullReason(ref, line)) }
+		_, err := h.pull(ctx, ref, true, env, progress)
+		h.agent.ShowProgress(ctx, u.Name, registry.Reason{})
 		if err == nil {
 			return nil
 		}
@@ -104,7 +107,7 @@ func (h *Precheck) check(ctx context.Context, u hook.Unit, ref string) error {
 	}
 	err := h.verify(ctx, ref)
 	hasOwnAccess := pullEnvironment(nil, env) != ""
-	if err != nil && hasOwnAccess && strings.Contains(err.Error(), "ask for signatures: ") {
+	if hasOwnAccess && exitcause.Of(err) == exitcause.SignaturesUnreachable {
 		return nil // the unit's login or proxy may get them
 	}
 	return err

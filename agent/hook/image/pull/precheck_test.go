@@ -6,14 +6,16 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/clusterd/clusterd/agent/exitcause"
 	"github.com/clusterd/clusterd/agent/hook"
+	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
 )
 
 type silentAgent struct{ hook.Agent }
 
-func (silentAgent) ShowProgress(context.Context, unit.Name, string) {}
+func (silentAgent) ShowProgress(context.Context, unit.Name, registry.Reason) {}
 
 func TestPrecheckRefusesOnlyWhatTheStartWouldRefuse(t *testing.T) {
 	const (
@@ -25,8 +27,8 @@ func TestPrecheckRefusesOnlyWhatTheStartWouldRefuse(t *testing.T) {
 		absent   = imageState{needsSignature: true}
 		here     = imageState{needsSignature: true, here: true}
 		verified = imageState{needsSignature: true, here: true, verified: true}
-		unsigned = errors.New("refused: a rule needs a signature of sha256:1 by key 2: it has no signature")
-		unasked  = errors.New("refused: a rule needs a signature of sha256:1 by key 2: ask for signatures: 401")
+		unsigned = exitcause.Unsigned.Mark(errors.New("refused"))
+		unasked  = exitcause.SignaturesUnreachable.Mark(errors.New("refused"))
 		down     = errors.New("connection refused")
 	)
 	for _, c := range []struct {

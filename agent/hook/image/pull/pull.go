@@ -42,7 +42,7 @@ func (h *Hook) Needs(u hook.Unit) (n hook.Needs) {
 func (h *Hook) Do(ctx context.Context, _ hook.Step, u hook.Unit) error {
 	env, found := environment(u.Name, u.File), map[string]string{}
 	for _, image := range u.Images {
-		progress := func(line string) { h.agent.ShowProgress(ctx, u.Name, registry.Pulling+image+": "+line) }
+		progress := func(line string) { h.agent.ShowProgress(ctx, u.Name, registry.PullReason(image, line)) }
 		digest, err := h.pull(ctx, image, u.Refresh, env, progress)
 		if err != nil {
 			return err
@@ -52,7 +52,7 @@ func (h *Hook) Do(ctx context.Context, _ hook.Step, u hook.Unit) error {
 			found[name] = digest
 		}
 	}
-	h.agent.ShowProgress(ctx, u.Name, "")
+	h.agent.ShowProgress(ctx, u.Name, registry.Reason{})
 	return h.agent.RecordImages(u, found)
 }
 

@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/clusterd/clusterd/agent/exitcause"
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/systemd/tools"
 )
@@ -176,7 +177,7 @@ func (p *puller) broadcast(f *flight, line string) {
 // pullCommand runs nsrun pull with flags. env is a file with variables; empty: there are none.
 func pullCommand(ctx context.Context, nsrun, ref, env string, flags ...string) *exec.Cmd {
 	service := tools.Service{Prefix: "clusterd-pull-", Description: "Pull of image " + ref,
-		Flags: []string{"--uid=0"}} // with it comes HOME, where logins are kept
+		Flags: []string{"--uid=0", "--setenv=" + exitcause.Request}} // with --uid comes HOME, where logins are kept
 	if env != "" {
 		service.Flags = append(service.Flags, "--property=EnvironmentFile="+env)
 	}
@@ -224,7 +225,8 @@ func runPull(ctx context.Context, nsrun string, o pullRequest, progress func(str
 		return ctx.Err()
 	case errors.As(err, &exit) && out.last != "":
 		// The caller knows what was to be pulled.
-		return errors.New(strings.TrimPrefix(strings.TrimPrefix(out.last, "nsrun: "), "pull "+o.ref+": "))
+		message := strings.TrimPrefix(strings.TrimPrefix(out.last, "nsrun: "), "pull "+o.ref+": ")
+		return exitcause.Read(exit.ExitCode(), errors.New(message))
 	case err != nil:
 		return fmt.Errorf("run %s pull: %w", nsrun, err)
 	}

@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+
+	"github.com/clusterd/clusterd/agent/exitcause"
 )
 
 func TestLastLine(t *testing.T) {
@@ -165,7 +167,8 @@ func TestPullArgs(t *testing.T) {
 		t.Errorf("%v: %s\nwant %s", err, text, want)
 	}
 	for env, want := range map[string]string{"": " -- /usr/bin/nsrun pull app:1", f.Name(): " --property=EnvironmentFile=" + f.Name() + " -- /usr/bin/nsrun pull app:1"} {
-		if got := strings.Join(pullCommand(t.Context(), "/usr/bin/nsrun", "app:1", env).Args, " "); !strings.HasSuffix(got, "Pull of image app:1 --pipe --uid=0"+want) {
+		got := strings.Join(pullCommand(t.Context(), "/usr/bin/nsrun", "app:1", env).Args, " ")
+		if !strings.HasSuffix(got, "Pull of image app:1 --pipe --uid=0 --setenv="+exitcause.Request+want) {
 			t.Errorf("systemd-run %s", got)
 		}
 	}

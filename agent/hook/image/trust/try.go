@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/clusterd/clusterd/agent/exitcause"
 	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/agent/systemd/tools"
 	"github.com/clusterd/clusterd/registry/api"
@@ -59,7 +60,8 @@ func (h *Hook) Verify(ctx context.Context, ref string) error {
 
 // verify runs nsrun verify in a service of its own, because the daemon may not write to the image store.
 func verify(ctx context.Context, nsrun string, stdin []byte, args ...string) ([]byte, error) {
-	service := tools.Service{Prefix: "clusterd-verify-", Description: "Verification of signatures of images", Flags: []string{"--uid=0"}}
+	service := tools.Service{Prefix: "clusterd-verify-", Description: "Verification of signatures of images",
+		Flags: []string{"--uid=0", "--setenv=" + exitcause.Request}}
 	cmd := service.Command(ctx, append([]string{nsrun, "verify"}, args...)...)
 	var stderr bytes.Buffer
 	cmd.Stdin, cmd.Stderr, cmd.WaitDelay = bytes.NewReader(stdin), &stderr, time.Second
@@ -68,7 +70,8 @@ func verify(ctx context.Context, nsrun string, stdin []byte, args ...string) ([]
 	case ctx.Err() != nil:
 		return nil, ctx.Err()
 	case err != nil:
-		return nil, fmt.Errorf("run nsrun verify: %w: %s", err, strings.TrimSpace(stderr.String()))
+		err = fmt.Errorf("run nsrun verify: %w: %s", err, strings.TrimSpace(stderr.String()))
+		return nil, exitcause.Read(cmd.ProcessState.ExitCode(), err)
 	}
 	return out, nil
 }

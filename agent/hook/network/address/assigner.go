@@ -220,7 +220,8 @@ func (a *assigner) keepAssigned(ctx context.Context, c claim) {
 			}
 			failing := time.Since(failingSince)
 			if failing >= failingMax {
-				a.report(ip, provider.Result{Address: ip, Failure: err.Error(), Avoid: !delivered})
+				missing, _ := errors.AsType[notInstalledError](err)
+				a.report(ip, provider.Result{Address: ip, Failure: err.Error(), Missing: missing.program, Avoid: !delivered})
 			}
 			pause = min(max(2*time.Second, failing/4), repeatMax)
 		}

@@ -129,7 +129,11 @@ func (m *rented) String() string {
 	defer m.mu.Unlock()
 	record := &registry.Machine{Facts: map[string]string{}}
 	m.results.AddTo(record.Facts)
-	return fmt.Sprintf("runs %v, running %d, %v", m.runs, m.running, provider.ResultsOf(record))
+	var results []string
+	for _, r := range provider.ResultsOf(record) {
+		results = append(results, fmt.Sprintf("{%s %s %t}", r.Address, r.Failure, r.Avoid))
+	}
+	return fmt.Sprintf("runs %v, running %d, %v", m.runs, m.running, results)
 }
 
 func TestTheProviderIsTold(t *testing.T) {

@@ -51,12 +51,16 @@ func isAssigned(ctx context.Context, env hook.Env, name unit.Name) bool {
 	return err == nil && a.Target != registry.Target_GONE
 }
 
+type notInstalledError struct{ program string }
+
+func (e notInstalledError) Error() string { return provider.NotInstalled + e.program }
+
 // runCommand returns an error that continues the sentence "the command …". systemd kills the
 // command when the unit stops, and keeps the address until then, also while clusterd is down.
 func runCommand(ctx context.Context, c claim, runDir string) error {
 	argv := strings.Fields(c.Command)
 	if _, err := os.Stat(argv[0]); errors.Is(err, fs.ErrNotExist) {
-		return errors.New(provider.NotInstalled + argv[0])
+		return notInstalledError{argv[0]}
 	}
 	hostname, _ := os.Hostname() // it can't fail on Linux
 	flags := []string{

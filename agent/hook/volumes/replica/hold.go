@@ -62,11 +62,25 @@ func (d demand) heldBy(o *registry.Dataset, report replica.Report) error {
 	r, _ := registry.Decode[registry.DatasetCopy](registry.Record{Value: report.Record}) // admit has read it
 	for _, volume := range d.volumes {
 		if _, held := r.GetHolds().GetHeld()[volume]; held {
-			return errors.New(registry.ReasonHeld + volume + ", which is new")
+			return heldError{volume}
 		}
 		if slices.Contains(r.GetHolds().GetChecking(), volume) {
 			return errors.New(registry.ReasonChecksBackups + volume)
 		}
 	}
 	return nil
+}
+
+// heldError says that a new volume has backups, so that an operator must choose its data.
+type heldError struct{ volume string }
+
+func (e heldError) Error() string { return registry.ReasonHeld + e.volume + ", which is new" }
+
+// waitReason describes a start that waits for its volumes. For older releases, the text of why
+// must begin with [registry.Waiting].
+func waitReason(why error) registry.Reason {
+	if errors.As(why, &heldError{}) {
+		return registry.Reason{Kind: registry.KindRestore, Text: why.Error()}
+	}
+	return registry.Reason{Kind: registry.KindWait, Text: why.Error()}
 }

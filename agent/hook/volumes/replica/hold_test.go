@@ -39,5 +39,8 @@ func TestWhichStartsAreHeld(t *testing.T) {
 		if got := fmt.Sprint(h.checkHolds(row.demand, false)); !strings.HasPrefix(got, row.want) {
 			t.Errorf("%s: got %s, want %s", row.name, got, row.want)
 		}
+		if why := h.checkHolds(row.demand, false); why != nil && waitReason(why) != registry.ReadReason("", "", why.Error()) {
+			t.Errorf("%s: an older release would read %+v as another kind", row.name, waitReason(why))
+		}
 	}
 }

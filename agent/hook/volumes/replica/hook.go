@@ -174,12 +174,12 @@ func (h *Hook) await(ctx context.Context, d demand) error {
 		}
 		if why == nil {
 			if shown {
-				h.env.Agent.ShowProgress(ctx, d.unit, "")
+				h.env.Agent.ShowProgress(ctx, d.unit, registry.Reason{})
 			}
 			return nil
 		}
 		if !time.Now().Before(showAt) && ctx.Err() == nil {
-			h.env.Agent.ShowProgress(ctx, d.unit, why.Error())
+			h.env.Agent.ShowProgress(ctx, d.unit, waitReason(why))
 			showAt, shown = time.Now().Add(showAfter), true
 			continue // a call that has timed out is repeated at once
 		}

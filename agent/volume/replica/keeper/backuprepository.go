@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/clusterd/clusterd/agent/volume/replica"
@@ -101,10 +100,14 @@ type refusedBackup struct{ why, command string }
 
 func (r *refusedBackup) Error() string { return r.why + ": " + r.command }
 
+// takeOverError is a refusedBackup that a take-over alone would end.
+type takeOverError struct{ error }
+
+func (e takeOverError) Unwrap() error { return e.error }
+
 // needsTakeOver says that a backup was refused because another cluster or holder has its series.
 func needsTakeOver(err error) bool {
-	var refused *refusedBackup
-	return errors.As(err, &refused) && strings.HasSuffix(refused.command, " --take-over")
+	return errors.As(err, &takeOverError{})
 }
 
 // checkSeries refuses a backup that would become the latest of another volume's or cluster's series.
@@ -120,13 +123,14 @@ func checkSeries(volume string, own restic.Labels, latest restic.Snapshot, in ap
 		return &refusedBackup{"the repository has backups of another volume named " + volume + ", which this one would hide; restore them",
 			fmt.Sprintf("clusterctl volume restore %s --from-backup --replace --stop; or keep the present data: %s --supersede", volume, command)}
 	case overtaken && !in.TakeOver:
-		return &refusedBackup{fmt.Sprintf("the latest backup of %s is from a later holder; if this machine has the right data, continue its backups", volume), command}
+		return takeOverError{&refusedBackup{fmt.Sprintf("the latest backup of %s is from a later holder; if this machine has the right data, continue its backups", volume), command}}
 	case otherCluster && !in.TakeOver:
+		why := fmt.Sprintf("the latest backup of %s is from another cluster, or from before this one was restored or upgraded; "+
+			"in a drill, leave it so; if no other cluster makes these backups any more, continue them", volume)
 		if otherVolume {
-			command += " --supersede"
+			return &refusedBackup{why, command + " --supersede"}
 		}
-		return &refusedBackup{fmt.Sprintf("the latest backup of %s is from another cluster, or from before this one was restored or upgraded; "+
-			"in a drill, leave it so; if no other cluster makes these backups any more, continue them", volume), command}
+		return takeOverError{&refusedBackup{why, command}}
 	}
 	return nil
 }

@@ -1,8 +1,8 @@
 package keeper
 
 import (
+	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/clusterd/clusterd/agent/volume/replica/pool"
@@ -25,8 +25,10 @@ type leftOut struct {
 	shortOf    uint64              // the writable copy's transaction at that time
 }
 
-// isOfBtrfs says that a stream has failed at one of its ends, which has only a text for the cause.
-func isOfBtrfs(err error) bool { return err != nil && strings.Contains(err.Error(), "btrfs: ") }
+// isOfBtrfs says that a stream has failed at one of its ends, and not on the network.
+func isOfBtrfs(err error) bool {
+	return errors.Is(err, errNotApplied) || errors.As(err, &sourceError{})
+}
 
 // findLongPaths follows a stream that has failed: to read all directories costs too much for each round.
 func (d *dataset) findLongPaths(id registry.SnapshotID) {

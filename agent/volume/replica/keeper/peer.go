@@ -84,13 +84,24 @@ func (p *peer) put(ctx context.Context, query url.Values, write func(context.Con
 	defer stalled.Stop()
 	body, w := io.Pipe()
 	var writer sync.WaitGroup
-	writer.Go(func() { w.CloseWithError(write(p.holes.mark(ctx), progressWriter{w, stalled})) })
+	writer.Go(func() {
+		err := write(p.holes.mark(ctx), progressWriter{w, stalled})
+		if err != nil {
+			err = sourceError{err}
+		}
+		w.CloseWithError(err)
+	})
 	_, err := p.call(ctx, http.MethodPut, query, body)
 	cancel()
 	body.Close()
 	writer.Wait()
 	return err
 }
+
+// sourceError is a failure to produce a stream on this machine.
+type sourceError struct{ error }
+
+func (e sourceError) Unwrap() error { return e.error }
 
 type progressWriter struct {
 	io.Writer

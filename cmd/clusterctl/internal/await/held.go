@@ -17,7 +17,7 @@ import (
 // noteBackedUp remembers the starting units that may have new volumes with backups. Without any, the
 // cluster is not asked about those.
 func (w *waiter) noteBackedUp(g deploy.Goal, u api.Unit) {
-	held := slices.ContainsFunc(u.States, func(s api.UnitState) bool { return strings.HasPrefix(s.Reason, registry.ReasonHeld) })
+	held := slices.ContainsFunc(u.States, func(s api.UnitState) bool { return s.Cause().Kind == registry.KindRestore })
 	starts := g.Verb == deploy.VerbStart || g.Verb == deploy.VerbRestart
 	if starts && (u.BackedUp || held) {
 		w.backedUp[u.Name] = held

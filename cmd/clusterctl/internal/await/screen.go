@@ -67,16 +67,15 @@ func (w *waiter) headline() string {
 func pullOf(u api.Unit) string {
 	var pulls []string
 	for _, s := range u.States {
-		reason := s.Reason
+		reason := s.Cause()
 		if s.AwaitsStandIn() {
-			reason = cmp.Or(s.StandIn.Reason, reason)
+			reason = cmp.Or(s.StandIn.Cause(), reason)
 		}
-		rest, isPull := strings.CutPrefix(reason, registry.Pulling)
-		if !isPull || cmp.Or(s.MachineIs, api.StateAlive) != api.StateAlive {
+		if reason.Kind != registry.KindPull || cmp.Or(s.MachineIs, api.StateAlive) != api.StateAlive {
 			continue
 		}
-		image, said, _ := strings.Cut(rest, ": ")
-		image, _, _ = strings.Cut(image, "@")
+		_, said, _ := strings.Cut(reason.Text, ": ")
+		image, _, _ := strings.Cut(reason.Subject, "@")
 		image = image[strings.LastIndexByte(image, '/')+1:]
 		pulls = append(pulls, fmt.Sprintf("%s: pulling %s%s", cmp.Or(s.Hostname, s.Machine.Short()), image, pullProgress(said)))
 	}

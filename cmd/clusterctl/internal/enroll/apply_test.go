@@ -15,6 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/clusterd/clusterd/agent/exitcause"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/sshhost"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
@@ -125,7 +126,7 @@ func (s *server) interpret(script, stdin string) (string, error) {
 	case is(pendingFile + ".new"):
 		s.has["pending"] = strings.Split(script, "'")[1]
 	case enters && s.cluster != "":
-		return "", errors.New("this machine already belongs to cluster " + s.cluster)
+		return "", &sshhost.ScriptError{Code: int(exitcause.AlreadyJoined)}
 	case is("clusterd init"):
 		s.created++
 		s.cluster, s.has["control"] = "of-"+s.name, ""

@@ -2,10 +2,12 @@ package enroll
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
 
+	"github.com/clusterd/clusterd/agent/exitcause"
 	"github.com/clusterd/clusterd/agent/network/firewall"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/sshhost"
 	"github.com/clusterd/clusterd/registry/api"
@@ -165,8 +167,11 @@ func (p *Plan) joinStep(c *change, cluster Cluster) step {
 		if err != nil {
 			return err
 		}
-		_, err = c.Shell.Run(ctx, sshhost.Locked("clusterd join -"+c.address.flags()), []byte(token))
-		if err != nil && c.Cluster != "" && strings.Contains(err.Error(), "already belongs to cluster "+c.Cluster) {
+		_, err = c.Shell.Run(ctx, sshhost.Locked(exitcause.Request+" clusterd join -"+c.address.flags()), []byte(token))
+		if script, failed := errors.AsType[*sshhost.ScriptError](err); failed {
+			err = exitcause.Read(script.Code, err)
+		}
+		if c.Cluster != "" && exitcause.Of(err) == exitcause.AlreadyJoined {
 			return nil // it was not removed, and only has to start
 		}
 		return err

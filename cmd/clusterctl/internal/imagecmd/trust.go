@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -136,7 +135,7 @@ func (t trustChanger) run(ctx context.Context, client *api.Client, change api.Tr
 	change.DryRun = true
 	result, err := api.ChangeTrustCall.Do(ctx, client, change)
 	hasPattern := change.Add != nil && change.Add.IdentityPattern != ""
-	if hasPattern && err != nil && strings.Contains(err.Error(), "give either a public key") { // Older release: it sees no identity.
+	if hasPattern && seesNoIdentity(err) {
 		err = api.OlderClusterd.Errorf("the control machine has an older clusterd, which lacks --identity-pattern; upgrade the control machines")
 	}
 	if err != nil {

@@ -41,7 +41,7 @@ func clusterStatus(ctx context.Context, p *cli.Program, client *api.Client, full
 		return fmt.Errorf("status: %w", err)
 	}
 	survives := askSurvives(ctx, client, list, len(units.Units), full)
-	if survives.AnyOneMachine && strings.HasSuffix(controlText(list.Machines), noSpare) { // a control machine has come since
+	if survives.AnyOneMachine && hasBareQuorum(list.Machines) { // a control machine has come since
 		if list, err = client.Machines(ctx); err != nil {
 			return fmt.Errorf("status: %w", err)
 		}
@@ -131,11 +131,8 @@ func machineCounts(machines []api.Machine) string {
 	return text
 }
 
-const noSpare = "; one more failure loses the quorum"
-
-// controlText says which machines control the cluster, and whether enough of them are there.
-func controlText(machines []api.Machine) string {
-	members, living := 0, 0
+// countMembers counts the members of etcd, and those of them that can vote.
+func countMembers(machines []api.Machine) (members, living int) {
 	for _, m := range machines {
 		if m.Member {
 			members++
@@ -144,16 +141,28 @@ func controlText(machines []api.Machine) string {
 			living++
 		}
 	}
+	return members, living
+}
+
+// hasBareQuorum reports whether etcd has several members, and needs each one that is alive.
+func hasBareQuorum(machines []api.Machine) bool {
+	members, living := countMembers(machines)
+	return members > 1 && living == members/2+1
+}
+
+// controlText says which machines control the cluster, and whether enough of them are there.
+func controlText(machines []api.Machine) string {
+	members, living := countMembers(machines)
 	leader := cmp.Or(machinecmd.MachineNames(machines, func(m api.Machine) bool { return m.Leader }), "nobody")
 	if members == 0 {
 		return leader + " leads; etcd is external"
 	}
 	text := fmt.Sprintf("%d of %d alive (%s); %s leads", living, members, machinecmd.MachineNames(machines, machinecmd.IsControlMachine), leader)
-	switch spare := living - members/2 - 1; {
-	case spare < 0:
+	switch {
+	case living <= members/2:
 		text += "; too few for a quorum"
-	case spare == 0 && members > 1:
-		text += noSpare
+	case hasBareQuorum(machines):
+		text += "; one more failure loses the quorum"
 	}
 	return text
 }

@@ -15,7 +15,7 @@ func TestStatusClaimsNoQuorumThatIsLost(t *testing.T) {
 		want   string
 	}{
 		{"alive alive alive", 0, "3 of 3 alive (a, b, c); nobody leads\n      Units: none"},
-		{"alive alive dead", 0, noSpare},
+		{"alive alive dead", 0, "; one more failure loses the quorum"},
 		{"alive dead dead", 0, "leads; too few for a quorum\n"},
 		{"alive alive alive", time.Minute, "last known: 3 alive\n    Control: no quorum answers (a, b, c)\n      Units: last known:"},
 	} {

@@ -13,7 +13,7 @@ import (
 
 // offerRestoreOfAll names one command in place of several, as after the loss of a site.
 func offerRestoreOfAll(ctx context.Context, p *cli.Program, client *api.Client, all []attention.Problem) {
-	if !slices.ContainsFunc(all, func(t attention.Problem) bool { return isRestore(t.Next) }) {
+	if !slices.ContainsFunc(all, func(t attention.Problem) bool { return t.Restores }) {
 		return
 	}
 	data, _ := client.DataProblems(ctx, "") // without it, each problem still has its own command
@@ -22,13 +22,11 @@ func offerRestoreOfAll(ctx context.Context, p *cli.Program, client *api.Client, 
 	}
 }
 
-func isRestore(next string) bool { return strings.HasPrefix(next, "clusterctl restore ") }
-
 // needsRestoreOfAll is false if one command is enough anyway, or if intact data would go back in time.
 func needsRestoreOfAll(data api.DataProblems) bool {
 	commands, missing := map[string]bool{}, []string{}
 	for _, c := range data.Copies {
-		if isRestore(c.Next) {
+		if c.Restores {
 			commands[c.Next] = true
 			missing = append(missing, strings.Split(c.Volume, ", ")...)
 		}

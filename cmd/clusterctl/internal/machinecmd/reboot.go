@@ -14,7 +14,6 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/whatif"
-	"github.com/clusterd/clusterd/engine/advice"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/backoff"
@@ -210,7 +209,7 @@ func rebootOf(m registry.MachineID, prospect api.Prospect, names map[registry.Ma
 	for _, u := range prospect.Pending {
 		switch {
 		case !slices.Contains(u.On, m):
-		case advice.IsKeptAsLast(u):
+		case u.KeepsLast:
 			stops = append(stops, fmt.Sprintf("%s can't leave, and holds up the reboot: %s", u.Unit, u.Text))
 		default:
 			stops = append(stops, fmt.Sprintf("%s can't leave, and stops while it reboots: %s", u.Unit, u.Text))

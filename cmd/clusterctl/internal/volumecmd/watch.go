@@ -109,7 +109,7 @@ func (w *watcher) follow(ctx context.Context) error {
 		return errors.Join(cli.Failure(api.ExitFailed, "%s: the old copy is still there, and the cluster keeps trying to delete it: %s", w.verb, w.now.Waits), err)
 	case w.now.Failure == "":
 		return errors.Join(released, err)
-	case unsent != nil && strings.HasPrefix(unsent.Error(), "read the archive"): // the cluster only knows that it ended early
+	case errors.Is(unsent, api.ErrReadArchive): // the cluster only knows that it ended early
 		return errors.Join(fmt.Errorf("%s: %w", w.verb, unsent), err)
 	}
 	return errors.Join(cmp.Or(released, cli.Failure(w.now.Exit, "%s: %s", w.verb, w.now.Failure)), err)

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent/atomicfile"
+	"github.com/clusterd/clusterd/agent/exitcause"
 	"github.com/clusterd/clusterd/agent/machine"
 	"github.com/clusterd/clusterd/agent/network/announced"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/config"
@@ -47,8 +48,9 @@ func New(c config.Config, removed bool) (*Identity, error) {
 			return nil, err
 		}
 	case err == nil:
-		return nil, fmt.Errorf("this machine already belongs to cluster %s; if it is a clone: %s; otherwise, to leave it, run clusterctl machine remove %s on a control machine, and join another; "+
+		err = fmt.Errorf("this machine "+exitcause.WordsAlreadyJoined+"%s; if it is a clone: %s; otherwise, to leave it, run clusterctl machine remove %s on a control machine, and join another; "+
 			"if that cluster is gone, or to make a new one, stop clusterd here and delete %s", old.Cluster, api.OwnIdentity, old.Machine.Short(), c.DataDir)
+		return nil, exitcause.AlreadyJoined.Mark(err)
 	case !errors.Is(err, errNoIdentity):
 		return nil, err
 	}
