@@ -103,8 +103,10 @@ func (w *world) agent() *Agent {
 	a, err := New(Config{
 		Store: heardStore{slowStore{w.store, w.slow, &w.stall}, &w.told}, Manager: w.manager, ID: me, Machine: &w.machine, Incarnation: cmp.Or(w.boot, "boot1"), ClusterID: w.cluster,
 		RunDir: w.dir, Log: slog.New(slog.DiscardHandler), Stopping: func(context.Context) bool { return w.down }, Hooks: w.hooks, Checks: w.checks,
-		Version: w.manager.version, LastFinished: w.manager.lastFinished, IsNsrun: func(program string) bool { return program == "nsrun" },
-		ChecksListed: w.listed, Fence: w.fence, End: func(context.Context, ...unit.Name) ([]unit.Name, error) { return nil, nil },
+		Version: w.manager.version, LastFinished: w.manager.lastFinished,
+		IsNsrun:      func(program string) bool { return program == "nsrun" },
+		ChecksListed: w.listed, Fence: w.fence,
+		End: func(context.Context, ...unit.Name) ([]unit.Name, error) { return nil, nil },
 	})
 	must(w.t, err)
 	if w.router != nil {

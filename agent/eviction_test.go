@@ -20,7 +20,9 @@ func (replicaTenant) ReportFirst(context.Context) {}
 
 // A unit with a .volume file learns of its volumes only from its assignment, and at any time.
 func TestEvictionFollowsAssignedVolumes(t *testing.T) {
-	const restart, pooled, plain = "restart", "pooled", "plain"
+	const restart = "restart"
+	const pooled = "pooled"
+	const plain = "plain"
 	text := []byte("[Unit]\nRequires=data-volume.service\n[Service]\nExecStart=/bin/true\n")
 	for _, tt := range []struct {
 		name     string
@@ -59,7 +61,8 @@ func TestEvictionFollowsAssignedVolumes(t *testing.T) {
 				t.Errorf("the unit may run on discarded data: gone are %v, %v", gone, err)
 			}
 			err := f.allow(t.Context(), web, fence.Permit{Binding: fence.ToMachine}, true)
-			if tt.mayStart && err != nil || !tt.mayStart && !errors.Is(err, hook.ErrDelayed) {
+			isAsWanted := tt.mayStart && err == nil || !tt.mayStart && errors.Is(err, hook.ErrDelayed)
+			if !isAsWanted {
 				t.Errorf("its start gets %v", err)
 			}
 		}

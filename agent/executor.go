@@ -95,7 +95,8 @@ func (x *executor) do(ctx context.Context, t *task, s Action) error {
 	case Write:
 		// First of all it is known to be ours, so that no crash leaves a file
 		// that nobody owns.
-		e.File, e.Pooled = s.Desired.File, s.Desired.Pooled
+		e.File = s.Desired.File
+		e.Pooled = s.Desired.Pooled
 		if err := x.ledger.put(e); err != nil {
 			return err
 		}
@@ -217,7 +218,8 @@ func (x *executor) notBegun(u unit.Name) {
 	} else if e.Asked == nil {
 		return
 	}
-	if e.Asked = nil; x.ledger.put(e) != nil {
+	e.Asked = nil
+	if x.ledger.put(e) != nil {
 		x.Log.Warn("start not cancelled", "unit", u)
 	}
 }
@@ -235,7 +237,9 @@ func (x *executor) begun(e entry, d Desired) {
 
 // done records that a generation is carried out, or why that failed.
 func (x *executor) done(e entry, d Desired, reason registry.Reason) error {
-	e.Secrets, e.Outlived, e.Asked = d.Secrets, false, nil
+	e.Secrets = d.Secrets
+	e.Outlived = false
+	e.Asked = nil
 	e.File = d.File
 	e.Done = d.Generation
 	e.Restarted = d.Restart
@@ -246,7 +250,9 @@ func (x *executor) done(e entry, d Desired, reason registry.Reason) error {
 	if reason.Text != "" {
 		e.Failed = time.Now()
 	}
-	if e.Again, e.Killed = "", false; d.Target != registry.Target_LAUNCHED {
+	e.Again = ""
+	e.Killed = false
+	if d.Target != registry.Target_LAUNCHED {
 		e.Dependents = nil // an operator's stop stops them for good
 	}
 	return x.ledger.put(e)

@@ -252,7 +252,8 @@ func TestPooledVolumesOutlastClusterd(t *testing.T) {
 	} {
 		withAgent(t, func(t *testing.T, w *world) {
 			for _, pooled := range append(assignments, nil) {
-				a := &registry.Assignment{File: string(w.file("v1")), Target: registry.Target_LAUNCHED, Generation: 1, Pooled: pooled}
+				a := &registry.Assignment{File: string(w.file("v1")), Target: registry.Target_LAUNCHED, Generation: 1,
+					Pooled: pooled}
 				w.put(registry.AssignmentKey(me, web), a)
 				w.settle()
 			}

@@ -178,7 +178,10 @@ func (l *ledger) reopen(u unit.Name) error {
 	if !ours {
 		return nil
 	}
-	e.Done, e.Begun, e.Restarted, e.Asked = 0, 0, 0, nil
+	e.Done = 0
+	e.Begun = 0
+	e.Restarted = 0
+	e.Asked = nil
 	e.Killed = true
 	return l.put(e)
 }
@@ -186,7 +189,8 @@ func (l *ledger) reopen(u unit.Name) error {
 // notePooled saves the volumes of the file that is here, for an eviction by this clusterd or the next.
 func (l *ledger) notePooled(u unit.Name, want Desired) error {
 	e, ours := l.get(u)
-	if !ours || e.File != want.File || want.Pooled == "" || e.Pooled == want.Pooled {
+	hasFile := ours && e.File == want.File
+	if !hasFile || want.Pooled == "" || e.Pooled == want.Pooled {
 		return nil
 	}
 	e.Pooled = want.Pooled
@@ -206,7 +210,8 @@ func (l *ledger) adopt(u unit.Name, want Desired) error {
 	if countsAgain && !alreadyLoaded && !e.Outlived {
 		e.Done, e.Begun, e.Restarted, e.Reason = 0, 0, 0, ""
 	}
-	e.Origin, e.Asked = want.Origin, nil
+	e.Origin = want.Origin
+	e.Asked = nil
 	return l.put(e)
 }
 

@@ -415,7 +415,8 @@ func (p *planner) launched() {
 		restart, why = true, "its secrets changed"
 	}
 	if p.has.Killed {
-		restart, why = true, "it was killed while it belonged to another machine"
+		restart = true
+		why = "it was killed while it belonged to another machine"
 	}
 	restart = restart && p.has.File != "" && !begun
 	switch {

@@ -38,7 +38,8 @@ func TestJobWhoseStartWasNotAnsweredRunsOnce(t *testing.T) {
 				_ = w.stop()
 				w.manager.took()
 				w.manager.refuses = ""
-				w.manager.finished, w.manager.journalErr = asked.Add(tt.finishedAfter), tt.journalErr
+				w.manager.finished = asked.Add(tt.finishedAfter)
+				w.manager.journalErr = tt.journalErr
 				w.assign(web, job, registry.Target_LAUNCHED, tt.generation)
 				w.start()
 				w.want("afterwards", w.manager.took(), tt.want)

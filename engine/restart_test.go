@@ -11,7 +11,8 @@ import (
 // restarted returns the index of a new clusterd that is elected as soon as it has listed the
 // registry. Its sweep has not reached any unit.
 func (w *world) restarted(now time.Time) *index {
-	x, all := w.index(nil), w.records(registry.Everything())
+	x := w.index(nil)
+	all := w.records(registry.Everything())
 	x.Records.SetView(snapshot(all))
 	clear(w.known)
 	for _, rec := range all {
@@ -81,9 +82,11 @@ func TestRestartedEngineKnowsTheAddressOfAnEarlierFile(t *testing.T) {
 		observed m1 a.service active
 		unit b.service launched Address=192.0.2.53/24`)
 	// The unit was stopped and has given up its address, but m1 has not carried that out.
-	before, next := w.fileOf("a.service"), string(w.file(nil))
+	before := w.fileOf("a.service")
+	next := string(w.file(nil))
 	history := []*registry.UnitVersion{{File: next}, {File: before}}
-	w.put(registry.UnitKey("a.service"), &registry.Unit{File: next, Target: registry.Target_LOADED, Generation: 2, History: history})
+	w.put(registry.UnitKey("a.service"),
+		&registry.Unit{File: next, Target: registry.Target_LOADED, Generation: 2, History: history})
 	w.say("assigned m1 a.service loaded g2")
 	x := w.restarted(start)
 	if got := w.carryOut(x.decided(start)); got != "" {

@@ -23,7 +23,8 @@ func TestJobsAndTimersMove(t *testing.T) {
 // to aim at, so the test removes what the agent has saved after the answer.
 func TestJobOutlastsAnUnansweredStart(t *testing.T) {
 	takeTurn(t)
-	const ledger, runs = "/run/clusterd/units/ledger", "/var/lib/runs"
+	const ledger = "/run/clusterd/units/ledger"
+	const runs = "/var/lib/runs"
 	c := ownCluster(t, lab.Options{Name: "unanswered", Machines: 1})
 	awaitLedger := func(field string) {
 		c.eventually("the ledger has "+field, soon, func() (string, bool) {

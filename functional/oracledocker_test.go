@@ -114,7 +114,8 @@ func readCorpus(t *testing.T) *corpus {
 	for line := range strings.Lines(string(list)) {
 		listed, _, _ := strings.Cut(strings.TrimSpace(line), "\t")
 		repository, file, _ := strings.Cut(listed, "/")
-		p, err := oracle.Foreign(t.Context(), fmt.Sprintf("p%08x", crc32.ChecksumIEEE([]byte(listed))), filepath.Join(dir, repository), file)
+		p, err := oracle.Foreign(t.Context(), fmt.Sprintf("p%08x", crc32.ChecksumIEEE([]byte(listed))),
+			filepath.Join(dir, repository), file)
 		if err != nil {
 			reason, detail, _ := strings.Cut(err.Error(), ": ")
 			c.leaveOut(reason, listed+" "+detail)

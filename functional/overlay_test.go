@@ -276,7 +276,9 @@ func (o overlay) failsNoCall(name string, do func()) {
 func (o overlay) updateFailsNoCall() {
 	const listensLate = "sh -c 'sleep 1; exec /caller serve %N'" // as any server can on a busy machine
 	address, before := o.resolve("web"), o.identities(o.active("web@*"))
-	if err := os.WriteFile(filepath.Join(o.dir, "web@.container"), []byte(member("shop.network", listensLate, "Environment=VERSION=2\n"+overlayWeb)), 0o644); err != nil {
+	err := os.WriteFile(filepath.Join(o.dir, "web@.container"),
+		[]byte(member("shop.network", listensLate, "Environment=VERSION=2\n"+overlayWeb)), 0o644)
+	if err != nil {
 		o.Fatal(err)
 	}
 	o.failsNoCall("web", func() { o.ctl("apply", "--yes", "--set", "overlay", o.dir) })

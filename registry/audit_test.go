@@ -277,7 +277,8 @@ func TestAudit_IdleRangesInABusyCluster(t *testing.T) {
 // An agent would act on the assignments of a backup before it has seen that backup's epoch.
 func TestAudit_TakesNothingFromARestoredRegistry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		now, backup := mem.New(mem.Options{}), mem.New(mem.Options{})
+		now := mem.New(mem.Options{})
+		backup := mem.New(mem.Options{})
 		commit(t, backup, put("a/1", "x"))
 		commit(t, now, put("a/1", "x"))
 		commit(t, now, put("a/1", "y"))
@@ -286,7 +287,8 @@ func TestAudit_TakesNothingFromARestoredRegistry(t *testing.T) {
 		to.Audit = registry.AuditTime
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
-		err := registry.Follow(ctx, silentlyRestored{&restored{now, backup}}, []registry.Range{registry.Prefix("a/")}, to, quiet)
+		err := registry.Follow(ctx, silentlyRestored{&restored{now, backup}}, []registry.Range{registry.Prefix("a/")},
+			to, quiet)
 		told.want(t, "list a/: a/1=y")
 		if !errors.Is(err, registry.ErrRestored) {
 			t.Errorf("got %v, want ErrRestored", err)
@@ -297,6 +299,8 @@ func TestAudit_TakesNothingFromARestoredRegistry(t *testing.T) {
 // silentlyRestored has watches that wait for a future revision, as those of etcd do.
 type silentlyRestored struct{ *restored }
 
-func (s silentlyRestored) Watch(ctx context.Context, r registry.Range, after registry.Revision) <-chan registry.Changes {
+func (s silentlyRestored) Watch(
+	ctx context.Context, r registry.Range, after registry.Revision,
+) <-chan registry.Changes {
 	return s.backup.Watch(ctx, r, after)
 }

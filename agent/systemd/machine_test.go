@@ -142,7 +142,9 @@ func TestJoinedStartRunsAJobOnce(t *testing.T) {
 
 func TestJournalKnowsAFinishedJob(t *testing.T) {
 	r := newRig(t)
-	for u, command := range map[unit.Name]string{`drv\x2dended@a.service`: "/bin/true", "drv-ended-badly.service": "/bin/false"} {
+	for u, command := range map[unit.Name]string{
+		`drv\x2dended@a.service`: "/bin/true", "drv-ended-badly.service": "/bin/false",
+	} {
 		r.track(u)
 		r.put(u, service(command, "Type=oneshot"))
 		for run := range 2 {

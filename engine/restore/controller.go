@@ -74,7 +74,8 @@ func (re *Controller) unheardFor(u *state.Unit) string {
 	}
 	// A new unit may be one that the backup lacks. If it began empty, that would replace its copies.
 	// Without copies, it waits only until the silent machines are judged.
-	mayBeginEmpty := u.Created > re.RestoredAt && !slices.ContainsFunc(append(re.Cluster.Group(u.Name), u.Name), re.wouldBeginCopies)
+	mayBeginEmpty := u.Created > re.RestoredAt &&
+		!slices.ContainsFunc(append(re.Cluster.Group(u.Name), u.Name), re.wouldBeginCopies)
 	if target == registry.Target_GONE {
 		return ""
 	}

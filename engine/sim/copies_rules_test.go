@@ -38,7 +38,8 @@ func (s *systemd) checkWriter(u unit.Name, v mount) {
 		return
 	}
 	for _, other := range s.machines {
-		mounted := other != m && slices.ContainsFunc(other.mountsOf(l.kind), func(o mount) bool { return o.volume == v.volume })
+		isSame := func(o mount) bool { return o.volume == v.volume }
+		mounted := other != m && slices.ContainsFunc(other.mountsOf(l.kind), isSame)
 		if mounted && !s.Excuses(exception.BrokenWriter, other.pool.failed) {
 			s.broken("%s and %s both write to %s", m.name, other.name, v.volume)
 		}
@@ -215,7 +216,8 @@ func (w *world) checkPromotion(name, volume string, was, is *registry.Dataset) {
 	case len(regained) > 0 && w.Excuses(exception.RevertedYields, former.pool.reverted.on):
 	case newer >= 0 && !w.countIsStale():
 		w.broken("the copy of %s on %s is promoted without the writes %v, though %s has a newer one", volume, heir.name, lost, w.machines[newer].name)
-	case l.writes[lost[len(lost)-1]].at.Sub(l.writes[lost[0]].at) <= time.Duration(is.MaxLossMs)*time.Millisecond+2*machineLease: // until it is fenced
+	case l.writes[lost[len(lost)-1]].at.Sub(l.writes[lost[0]].at) <=
+		time.Duration(is.MaxLossMs)*time.Millisecond+2*machineLease: // until it is fenced
 	case heir == former && w.Excuses(exception.RevertedStays, heir.pool.reverted.on):
 	case w.Excuses(exception.RevertedErases, former.pool.reverted.on && w.areErased(was, l, lost)):
 	default:

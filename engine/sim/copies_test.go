@@ -18,7 +18,8 @@ import (
 //test:norace it simulates many clusters
 //test:data one writer
 func TestOneWriterAndTheNewestCopy(t *testing.T) {
-	simulation((*world).liveWithCopies, 240, 971, 200093, 200176, 203166, 205270, 211084, 214475, 217006, 217812, 219786).Run(t)
+	simulation((*world).liveWithCopies, 240, 971, 200093, 200176, 203166, 205270, 211084, 214475, 217006, 217812,
+		219786).Run(t)
 }
 
 // TestUnitLeavesItsFormerVolume gives a unit another volume, and moves that to a standby of the

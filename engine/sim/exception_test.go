@@ -85,7 +85,9 @@ func (w *world) wantVerdict(event string, wantBroken bool, check func()) {
 
 //test:norace it simulates clusters
 func TestExceptionsEnd(t *testing.T) {
-	for name, story := range map[string]func(replicatedPair){"reverted disk": revertEnds, "unfit machine": unfitEnds, "clone": rivalryEnds} {
+	for name, story := range map[string]func(replicatedPair){
+		"reverted disk": revertEnds, "unfit machine": unfitEnds, "clone": rivalryEnds,
+	} {
 		t.Run(name, func(t *testing.T) { tellOfPair(t, func(*layout) {}, story) })
 	}
 }

@@ -86,7 +86,8 @@ func (m *machine) copyOf(dataset, volume string) (state, bool) {
 		if s, there := stateIn(m.pool.Store.VolumeDir(volume)); there { // it may not be in the dataset yet
 			return s, true
 		}
-		if target, _ := m.pool.Store.Pooled(volume); target == filepath.Join(dir, "live", volume) { // staged, but not renamed yet
+		// staged, but not renamed yet
+		if target, _ := m.pool.Store.Pooled(volume); target == filepath.Join(dir, "live", volume) {
 			return stateIn(filepath.Join(dir, "live", ".adopting."+volume))
 		}
 		return stateIn(filepath.Join(dir, "live", volume))

@@ -92,7 +92,8 @@ func (w *world) checkPhase() {
 			continue
 		}
 		notStarted := r.First && r.Phase == failed && want[u].file == has.file
-		if w.Excuses(exception.NotStartedAfterJob, notStarted) || w.Excuses(exception.JudgedLate, s.judgedLate(u, w.unitNow(u))) {
+		if w.Excuses(exception.NotStartedAfterJob, notStarted) ||
+			w.Excuses(exception.JudgedLate, s.judgedLate(u, w.unitNow(u))) {
 			want[u] = has
 		}
 	}
@@ -214,7 +215,8 @@ func (w *world) checkInstances(before records) {
 			overdue := was.Generation < w.book.halted[u] // the next release has overtaken a rollback's order to stop
 			updated := now.GetTarget() == registry.Target_LAUNCHED && now.File != was.File
 			updateCounts := updated && !w.Excuses(exception.OverdueStop, overdue)
-			removalCounts := now.GetTarget() == registry.Target_GONE && !w.Excuses(exception.RemovedInstance, !s.calm || backToBad)
+			removalCounts := now.GetTarget() == registry.Target_GONE &&
+				!w.Excuses(exception.RemovedInstance, !s.calm || backToBad)
 			if updateCounts || removalCounts {
 				stopped = append(stopped, u)
 				delete(w.healthy, u)

@@ -97,7 +97,8 @@ func (w *world) noStandInIsLeft() {
 				w.broken("the stand-in of %s still runs on %s", u, m.name)
 			}
 			for key := range w.latest {
-				if strings.HasSuffix(key, string(m.id)+"/"+string(u.StandIn())) && !w.Excuses(exception.AwaitsDeadMachine, m == w.dead) {
+				isOfStandIn := strings.HasSuffix(key, string(m.id)+"/"+string(u.StandIn()))
+				if isOfStandIn && !w.Excuses(exception.AwaitsDeadMachine, m == w.dead) {
 					w.broken("%s is still there", key)
 				}
 			}

@@ -43,7 +43,10 @@ func (p replicatedPair) wantSideUnit() {
 
 //test:norace it simulates a cluster
 func TestRestoredRecordFindsItsMergedVolume(t *testing.T) {
-	tellOfPair(t, func(l *layout) { l.side, l.wasApart = untied, true }, func(p replicatedPair) {
+	tellOfPair(t, func(l *layout) {
+		l.side = untied
+		l.wasApart = true
+	}, func(p replicatedPair) {
 		p.moveVolume("cp2-side", p.holder)
 		p.run(time.Minute)
 		p.restoreToBeforeTie(func() {})
@@ -71,7 +74,8 @@ func TestVolumeThatARestoredRecordLacksKeepsItsData(t *testing.T) {
 				p.followAdvice()
 				p.wantOn(p.standby)
 				l := p.ledgers["cp2"]
-				l.side, l.wasApart = untied, true
+				l.side = untied
+				l.wasApart = true
 				p.submit(sideUnit)
 				p.wantSideUnit()
 			})
@@ -108,7 +112,8 @@ func TestUnitWaitsForTheRecoveryOfItsUnlistedVolume(t *testing.T) {
 		p.dead = p.holder
 		p.confirmDead()
 		l := p.ledgers["cp2"]
-		l.side, l.wasApart = untied, true
+		l.side = untied
+		l.wasApart = true
 		p.submit(sideUnit)
 		p.wantOperator()
 		p.wantSideUnit()
@@ -143,7 +148,10 @@ func TestVolumeFileWaitsForCopiesThatTheBackupLacks(t *testing.T) {
 func TestRestoredSourceYieldsToItsNewerCopy(t *testing.T) {
 	for name, ties := range map[string][2]tie{"merge": {untied, byMachineOf}, "split": {byMachineOf, untied}} {
 		t.Run(name, func(t *testing.T) {
-			tellOfPair(t, func(l *layout) { l.side, l.wasApart = ties[0], true }, func(p replicatedPair) {
+			tellOfPair(t, func(l *layout) {
+				l.side = ties[0]
+				l.wasApart = true
+			}, func(p replicatedPair) {
 				p.moveVolume("cp2-side", p.holder)
 				p.run(time.Minute)
 				p.backUp(40 * time.Second)

@@ -15,7 +15,8 @@ import (
 //test:norace it simulates many clusters
 //test:data groups of volumes
 func TestGroupsStayWhole(t *testing.T) {
-	simulation((*world).liveInGroups, 200, 76, 7000032, 997896724, 997896764, 997896834, 41000004, 41000087, 41000384, 741809184).Run(t)
+	simulation((*world).liveInGroups, 200, 76, 7000032, 997896724, 997896764, 997896834, 41000004, 41000087,
+		41000384, 741809184).Run(t)
 }
 
 // TestGroupsOutliveARestore restores the registry in each story that has faults, so that its records
@@ -24,7 +25,8 @@ func TestGroupsStayWhole(t *testing.T) {
 //test:norace it simulates many clusters
 //test:data groups in a restored registry
 func TestGroupsOutliveARestore(t *testing.T) {
-	simulation(func(w *world) { w.regroup(true) }, 20, 43000041, 43000044, 43000264, 43000284, 44000021, 45000318, 45000413, 45000459).Run(t)
+	simulation(func(w *world) { w.regroup(true) }, 20, 43000041, 43000044, 43000264, 43000284, 44000021, 45000318,
+		45000413, 45000459).Run(t)
 }
 
 // TestVolumesOutliveTheirDisks has disks that are set back, break or fill up, and machines that

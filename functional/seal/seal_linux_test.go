@@ -38,7 +38,9 @@ func TestNothingOfTheHostIsVisible(t *testing.T) {
 			t.Errorf("%s can be run", path)
 		}
 	}
-	for _, name := range []string{"CLUSTERCTL_ENDPOINT", "CLUSTERCTL_CONTEXT", "CLUSTERD_LAB", "FLEETCTL_ENDPOINT", "NSRUN_DIR"} {
+	for _, name := range []string{
+		"CLUSTERCTL_ENDPOINT", "CLUSTERCTL_CONTEXT", "CLUSTERD_LAB", "FLEETCTL_ENDPOINT", "NSRUN_DIR",
+	} {
 		if value := os.Getenv(name); value != "" {
 			t.Errorf("%s is %s", name, value)
 		}

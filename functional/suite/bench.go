@@ -24,7 +24,8 @@ func (r *runner) bench() error {
 	r.prepare(jobs)
 	for _, j := range jobs {
 		fmt.Println("==", j.Package, j.Name)
-		cmd := command(cmp.Or(os.Getenv("GO"), "go"), "test", "-vet=off", "-v", "-timeout=0", "-run=^$", "-bench=^"+j.Name+"$",
+		cmd := command(cmp.Or(os.Getenv("GO"), "go"), "test", "-vet=off", "-v", "-timeout=0", "-run=^$",
+			"-bench=^"+j.Name+"$",
 			"-benchtime="+cmp.Or(j.Marks[listing.Benchtime], "1s"), "./"+j.Package, "-args")
 		if j.TakesRows() {
 			cmd.Args = append(cmd.Args, "-bench-rows="+strings.Join(rows, ","))

@@ -80,7 +80,8 @@ type invocation struct {
 
 func (r *runner) invocationOf(mode plan.Mode) invocation {
 	// More packages run at once than there are cores, since many wait for a timeout or a lease.
-	how := invocation{goFlags: []string{"-timeout=20m", fmt.Sprint("-p=", runtime.NumCPU()+2), "-parallel=6"}, expectedSkips: "^$"}
+	how := invocation{goFlags: []string{"-timeout=20m", fmt.Sprint("-p=", runtime.NumCPU()+2), "-parallel=6"},
+		expectedSkips: "^$"}
 	if mode.BootsMachines() {
 		// With -p=1, nothing is compiled while labs run.
 		how.goFlags = []string{"-count=1", "-p=1", fmt.Sprint("-parallel=", r.labs)}
@@ -149,7 +150,8 @@ func (r *runner) call(name string, c *plan.Command, how invocation) {
 	}
 	cmd := command("bin/gotestsum", slices.Concat(
 		[]string{"--format", format, "--hide-summary=skipped", "--jsonfile", events},
-		[]string{"--packages", "./" + strings.Join(c.Packages, " ./"), "--", quickTools, "-vet=off"}, // make lint vets everything
+		// make lint vets everything
+		[]string{"--packages", "./" + strings.Join(c.Packages, " ./"), "--", quickTools, "-vet=off"},
 		how.goFlags, c.Filter(r.selection.Subtests), []string{"-args"}, how.testFlags, r.testFlags)...)
 	cmd.Env = append(cmd.Env, how.env...)
 	runErr := cmd.Run()

@@ -33,7 +33,8 @@ const (
 // send it after confirming a newer watch that has not caught up. So each watch of etcd has a stream
 // of its own. A gate sends everything in order, and a machine's watches share one stream to it.
 func (s *Store) Watch(ctx context.Context, r registry.Range, after registry.Revision) <-chan registry.Changes {
-	w := &watch{store: s, span: r, delivered: after, out: make(chan registry.Changes), progressWanted: make(chan struct{}, 1)}
+	w := &watch{store: s, span: r, delivered: after, out: make(chan registry.Changes),
+		progressWanted: make(chan struct{}, 1)}
 	s.watches.add(w)
 	go w.run(ctx)
 	return w.out
@@ -150,7 +151,9 @@ func (w *watch) once(ctx context.Context) error {
 }
 
 // receive waits for the next response, and sends requests for progress meanwhile.
-func (w *watch) receive(ctx context.Context, stream clientv3.Watcher, responses clientv3.WatchChan) (clientv3.WatchResponse, bool) {
+func (w *watch) receive(
+	ctx context.Context, stream clientv3.Watcher, responses clientv3.WatchChan,
+) (clientv3.WatchResponse, bool) {
 	for {
 		select {
 		case resp, open := <-responses:

@@ -155,7 +155,8 @@ func TestChangeOutlastsAnElection(t *testing.T) {
 func TestReceiptIsFoundAfterAWatchHasSkippedIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var skipped atomic.Bool
-		store := storetest.Lossy{Store: mem.New(mem.Options{}), Loses: func(registry.Event) bool { return !skipped.Swap(true) }}
+		store := storetest.Lossy{Store: mem.New(mem.Options{}),
+			Loses: func(registry.Event) bool { return !skipped.Swap(true) }}
 		write := func(receipt string) registry.Revision {
 			at, err := store.Commit(t.Context(), nil, []registry.Op{{Key: registry.ReceiptKey, Value: []byte(receipt)}})
 			must(t, err)

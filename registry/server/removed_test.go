@@ -141,7 +141,8 @@ func TestOlderRemovalReachesOrdinaryMachines(t *testing.T) {
 func TestRemovalKeepsTheMachinesFencingPromise(t *testing.T) {
 	r := newRig(t)
 	promise := registry.Fencing{Within: 45 * time.Second}
-	r.put(registry.MachineKey(machineB), &registry.Machine{Hostname: "beta", Facts: map[string]string{registry.FactFencing: promise.String()}})
+	r.put(registry.MachineKey(machineB),
+		&registry.Machine{Hostname: "beta", Facts: map[string]string{registry.FactFencing: promise.String()}})
 	_, err := r.client.RemoveMachine(r.ctx, "beta", false)
 	must(t, err)
 	must(t, r.copy.Fresh(r.ctx))

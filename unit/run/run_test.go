@@ -166,7 +166,10 @@ func TestOpen(t *testing.T) {
 }
 
 func FuzzValues(f *testing.F) {
-	for _, s := range []string{"/a:/b:ro,z", "name:/b", "./a:/b:noexec", "type=bind,src=/a,dst=/b,ro", "type=tmpfs,dst=/b,size=1m", "source=a,target=/b", "-/dev/zero:/dev/x:rwm", "64m", "/dev/../etc/passwd", "nvidia.com/gpu=all"} {
+	for _, s := range []string{
+		"/a:/b:ro,z", "name:/b", "./a:/b:noexec", "type=bind,src=/a,dst=/b,ro", "type=tmpfs,dst=/b,size=1m",
+		"source=a,target=/b", "-/dev/zero:/dev/x:rwm", "64m", "/dev/../etc/passwd", "nvidia.com/gpu=all",
+	} {
 		f.Add(s)
 	}
 	sound := func(v Volume) bool {

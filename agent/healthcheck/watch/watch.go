@@ -52,7 +52,9 @@ type Report struct {
 // Units calls changed for each unit whose container has a check, and again when its
 // status changes; with an empty report when that container is gone. It returns when ctx
 // ends. It closes listed once it has told of the present containers, or has failed to read them.
-func Units(ctx context.Context, dir *store.Dir, log *slog.Logger, listed chan<- struct{}, changed func(unit string, r Report)) {
+func Units(
+	ctx context.Context, dir *store.Dir, log *slog.Logger, listed chan<- struct{}, changed func(unit string, r Report),
+) {
 	noteListed := sync.OnceFunc(func() { close(listed) })
 	told := map[string]Report{} // by unit
 	units := map[string]string{}

@@ -25,7 +25,8 @@ func TestUnits(t *testing.T) {
 	heard, ended := make(chan string, 10), make(chan bool)
 	listed := make(chan struct{})
 	go func() {
-		Units(ctx, d, slog.New(slog.DiscardHandler), listed, func(u string, r Report) { heard <- fmt.Sprintf("%s %s %s", u, r.Status, r.Why) })
+		Units(ctx, d, slog.New(slog.DiscardHandler), listed,
+			func(u string, r Report) { heard <- fmt.Sprintf("%s %s %s", u, r.Status, r.Why) })
 		close(ended)
 	}()
 	<-listed
@@ -64,7 +65,8 @@ func TestUnitsAreToldOfBeforeTheyCountAsListed(t *testing.T) {
 	must(t, d.SetHealth("web", &store.Health{ID: "a", Unit: "web.service", State: health.State{Status: health.Unhealthy}}))
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	listed, told := make(chan struct{}), false
+	listed := make(chan struct{})
+	told := false
 	go func() {
 		<-listed
 		cancel()

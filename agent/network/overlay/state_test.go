@@ -12,7 +12,8 @@ func TestDamagedFileHidesNoOtherNetwork(t *testing.T) {
 	dir := t.TempDir()
 	var sound State
 	sound.Name = "shop.network"
-	if err := errors.Join(Dir(dir).Put(sound), os.WriteFile(filepath.Join(dir, "a.network"), []byte("{"), 0o600)); err != nil {
+	err := errors.Join(Dir(dir).Put(sound), os.WriteFile(filepath.Join(dir, "a.network"), []byte("{"), 0o600))
+	if err != nil {
 		t.Fatal(err)
 	}
 	if all, err := Dir(dir).List(); err == nil || len(all) != 1 || all[0].Name != sound.Name {

@@ -15,9 +15,11 @@ import (
 // A restarted clusterd may be elected while its copy has the images, but not yet their users.
 func TestNoImageExpiresBeforeTheUnitsAreRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		store, log := mem.New(mem.Options{}), slog.New(slog.DiscardHandler)
+		store := mem.New(mem.Options{})
+		log := slog.New(slog.DiscardHandler)
 		key := registry.ImageKey(images.ID(pushed()))
-		ops := []registry.Op{{Key: registry.ImagesInUseKey, Value: []byte("yes")}, {Key: key, Value: registry.Encode(pushed())}}
+		ops := []registry.Op{{Key: registry.ImagesInUseKey, Value: []byte("yes")},
+			{Key: key, Value: registry.Encode(pushed())}}
 		written, err := store.Commit(t.Context(), nil, ops)
 		if err != nil {
 			t.Fatal(err)

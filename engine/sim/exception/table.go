@@ -88,7 +88,8 @@ var (
 	NotStartedAfterJob = declare("not-started-after-job", "with that release")
 	// OverdueStop: an instance stops regardless of MinAvailable=, on an earlier rollback's order.
 	OverdueStop = declare("overdue-stop", "when the instance has that rollback's generation")
-	// RemovedInstance: an instance is removed regardless of MinAvailable=, under faults or on the way back to a bad version.
+	// RemovedInstance: an instance is removed regardless of MinAvailable=, under faults or on the way
+	// back to a bad version.
 	RemovedInstance = declare("removed-instance", "with that removal")
 	// RenameOverlap: under faults, a unit starts beside the predecessor that has its volume or port.
 	RenameOverlap = declare("rename-overlap", "when the predecessor has stopped")

@@ -119,7 +119,8 @@ func (d *Dataset) latestOfRivals() string {
 
 // recreate gives reported copies a record. Its term is of no epoch, so an election follows.
 func (p *planner) recreate(d *Dataset, g *group.Group, u Unit) {
-	rec := &registry.Dataset{Version: registry.RecordVersion, Holder: cmp.Or(u.On, d.latestOfRivals()), Started: true, Term: &registry.Term{Count: uint64(u.Modified)}}
+	rec := &registry.Dataset{Version: registry.RecordVersion, Holder: cmp.Or(u.On, d.latestOfRivals()),
+		Started: true, Term: &registry.Term{Count: uint64(u.Modified)}}
 	var volumes []string
 	for _, r := range d.withData() {
 		if rec.Holder == "" && p.Cluster.Machine(r.Holder).Lost { // the unit waits for that machine, and so would the record

@@ -168,9 +168,12 @@ func TestDeclinedMoveDoesNotKeepAGroupApart(t *testing.T) {
 		"both holders refuse":           {baseDeclined: "m3 is cordoned", refusing: "m1 m2"},
 	} {
 		s := newScene(t)
-		s.activeOn, s.refusing = tt.activeOn, strings.Fields(tt.refusing)
-		s.wal.Holder, s.wal.Standbys = "m2", []string{"m1"}
-		s.base.Declined, s.wal.Declined = tt.baseDeclined, "m3 is cordoned"
+		s.activeOn = tt.activeOn
+		s.refusing = strings.Fields(tt.refusing)
+		s.wal.Holder = "m2"
+		s.wal.Standbys = []string{"m1"}
+		s.base.Declined = tt.baseDeclined
+		s.wal.Declined = "m3 is cordoned"
 		Plan(s.State)
 		if s.base.MoveTo != tt.baseTo || s.wal.MoveTo != tt.walTo {
 			t.Errorf("%s: base moves to %q and wal to %q, want %q and %q", name, s.base.MoveTo, s.wal.MoveTo, tt.baseTo, tt.walTo)
@@ -180,17 +183,22 @@ func TestDeclinedMoveDoesNotKeepAGroupApart(t *testing.T) {
 
 func TestUnlistedVolumeIsTakenOnlyIfNoOtherCopyCounts(t *testing.T) {
 	for name, change := range map[string]func(*scene){
-		"":                            func(*scene) {},
-		"its own dataset has a copy":  func(s *scene) { s.wal.Reports["m2"].Complete = true },
-		"a machine has not reported":  func(s *scene) { delete(s.wal.Reports, "m2") },
-		"it is being erased":          func(s *scene) { s.base.Erased = []string{"wal"} },
-		"only a standby has it":       func(s *scene) { s.base.Holder, s.base.Standbys = "m2", []string{"m1"} },
+		"":                           func(*scene) {},
+		"its own dataset has a copy": func(s *scene) { s.wal.Reports["m2"].Complete = true },
+		"a machine has not reported": func(s *scene) { delete(s.wal.Reports, "m2") },
+		"it is being erased":         func(s *scene) { s.base.Erased = []string{"wal"} },
+		"only a standby has it": func(s *scene) {
+			s.base.Holder = "m2"
+			s.base.Standbys = []string{"m1"}
+		},
 		"an operation has the volume": func(s *scene) { s.Locked = []string{"wal"} },
 	} {
 		s := newScene(t)
-		s.base.Reports["m1"].Unlisted, s.wal.Phase = []string{"wal"}, registry.DatasetPhase_DATASET_RECOVERING
+		s.base.Reports["m1"].Unlisted = []string{"wal"}
+		s.wal.Phase = registry.DatasetPhase_DATASET_RECOVERING
 		for _, r := range s.wal.Reports {
-			r.Live, r.Complete = nil, false
+			r.Live = nil
+			r.Complete = false
 		}
 		change(s)
 		if Plan(s.State); slices.Contains(s.base.Volumes, "wal") != (name == "") {
@@ -208,7 +216,8 @@ func TestMergeIsRepeatedOnlyOnTheWordOfARecentHolder(t *testing.T) {
 		"the registry was not restored":       func(s *scene) { s.wal.Phase = registry.DatasetPhase_DATASET_ELECTING },
 	} {
 		s := newScene(t)
-		s.base.Reports["m1"].Unlisted, s.wal.Phase = []string{"wal"}, registry.DatasetPhase_DATASET_RECOVERING
+		s.base.Reports["m1"].Unlisted = []string{"wal"}
+		s.wal.Phase = registry.DatasetPhase_DATASET_RECOVERING
 		change(s)
 		if Plan(s.State); slices.Contains(s.base.Volumes, "wal") != (name == "") {
 			t.Errorf("%q: %v", name, s.base.Dataset)

@@ -15,7 +15,9 @@ const joinedSinceBackup = " had joined after the backup of the registry"
 // was split off since the backup is given up, so that enrol finds its copies.
 func (p *planner) afterRestore(d *Dataset) {
 	if p.restored(d) {
-		if d.Erased, d.Sources = nil, nil; len(d.Volumes) == 0 {
+		d.Erased = nil
+		d.Sources = nil
+		if len(d.Volumes) == 0 {
 			d.Dataset = nil
 		}
 		return

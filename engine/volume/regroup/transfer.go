@@ -43,7 +43,8 @@ func (p *planner) transfer(volume string, from, to *Dataset) bool {
 		if to.Sources == nil {
 			to.Sources = map[string]string{}
 		}
-		to.Sources[volume], from.Volumes = from.Name, without(from.Volumes, volume)
+		to.Sources[volume] = from.Name
+		from.Volumes = without(from.Volumes, volume)
 		if last := from.LastBackups[volume]; last != 0 {
 			to.LastBackups = maps.Collect(maps.All(to.LastBackups)) // it may be nil
 			to.LastBackups[volume] = last

@@ -158,8 +158,10 @@ func (p *planner) keepTogether(g *group.Group) {
 			continue
 		}
 		canMove := p.settled(d) && p.Cluster.Machine(d.Holder).Ready
-		if canMove && (stopping && d.Declined == "" || !stopping && !p.isBusy(d)) {
-			d.MoveTo, d.Declined = to, ""
+		movesNow := canMove && (stopping && d.Declined == "" || !stopping && !p.isBusy(d))
+		if movesNow {
+			d.MoveTo = to
+			d.Declined = ""
 		} else if d.vanished() { // only the other dataset can have its volumes
 			d.Holder, d.Standbys = to, without(d.Members(), to)
 		}

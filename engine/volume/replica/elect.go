@@ -156,6 +156,7 @@ func (k *decider) doubt(best string) string {
 func (k *decider) obstacle(best, absent string) string {
 	holder, gone := k.machine(k.d.Holder), k.machine(absent)
 	recovering := k.d.Phase == registry.DatasetPhase_DATASET_RECOVERING
+	mayHaveStarted := k.d.Started || recovering // a restored registry misses a start after its backup
 	restore := "restore the backup: see clusterctl restore --help"
 	promote := "clusterctl volume promote " + k.d.Volumes[0]
 	switch {
@@ -172,7 +173,7 @@ func (k *decider) obstacle(best, absent string) string {
 		return fmt.Sprintf("only %s has a copy, from when it was a standby; if the pool of %s can't be brought back, accept that %s: %s", k.machine(last).Name, holder.Name, k.describeLoss(last), promote)
 	case best == "" && k.d.LastBackup() != 0 && !k.d.AcceptLoss:
 		return "no machine has a copy; " + restore
-	case best == "" && (k.d.Started || recovering) && !k.d.AcceptLoss: // it may have started since the backup
+	case best == "" && mayHaveStarted && !k.d.AcceptLoss:
 		if k.d.Backup != nil { // the holder may have been lost before it reported its first one
 			return "no machine has a copy, and no backup is recorded; begin with new volumes, which wait for a restore if the repository has one: " + promote
 		}

@@ -45,7 +45,8 @@ func (k *decider) compareCopies(a, b *registry.DatasetCopy) int {
 		lost := lineOf(k.current(k.Reports[k.d.Holder].GetSetBack().GetStandby()))
 		forA, forB = ofA.Contains(lost), ofB.Contains(lost)
 		if forA == forB {
-			forA, forB = ofA.ServedAfter(ofB), ofB.ServedAfter(ofA)
+			forA = ofA.ServedAfter(ofB)
+			forB = ofB.ServedAfter(ofA)
 		}
 	}
 	switch {

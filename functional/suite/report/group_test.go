@@ -94,7 +94,8 @@ func TestSummaryOfRealRuns(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if got, passed := g.Summary(regexp.MustCompile(tt.expected)); passed != tt.passes || !strings.Contains(got, tt.want) {
+			got, passed := g.Summary(regexp.MustCompile(tt.expected))
+			if passed != tt.passes || !strings.Contains(got, tt.want) {
 				t.Errorf("passed: %v, with\n%swant %v, with %q", passed, got, tt.passes, tt.want)
 			}
 			g.Require("sample", "TestForgotten")

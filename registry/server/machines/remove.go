@@ -110,7 +110,9 @@ func (m Mark) encode(machine *registry.Machine) []byte {
 // keeps the machine from writing them again. Its assignments are deleted when the
 // engine sees the mark; if the leader is removed, another machine's engine does
 // that. A simulation passes the machines that would have been removed before.
-func PlanRemoval(p *status.Snapshot, text string, force bool, mark Mark, before ...registry.MachineID) (*Removal, error) {
+func PlanRemoval(
+	p *status.Snapshot, text string, force bool, mark Mark, before ...registry.MachineID,
+) (*Removal, error) {
 	m, err := p.Find(text)
 	if err != nil {
 		return nil, err

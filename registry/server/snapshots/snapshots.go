@@ -82,7 +82,8 @@ func (h Handlers) simulate(r *handler.Request, scenario api.Scenario) (*api.Pros
 	}
 	var lost []api.DataProblem
 	for i, m := range scenario.RemoveMachines {
-		if _, err := machines.PlanRemoval(p, string(m), scenario.Force, machines.Mark{}, scenario.RemoveMachines[:i]...); err != nil {
+		_, err := machines.PlanRemoval(p, string(m), scenario.Force, machines.Mark{}, scenario.RemoveMachines[:i]...)
+		if err != nil {
 			return nil, err
 		}
 		lost = append(lost, p.LostWith(m)...)

@@ -76,8 +76,10 @@ func TestEvictedBeforeTheOrdersAreRead(t *testing.T) {
 		{name: "but it can't vouch for copies", demand: copies, readErr: registry.ErrRefused, wantErr: registry.ErrRefused},
 	} {
 		store := mem.New(mem.Options{})
-		order := &registry.Dataset{Volumes: []string{"data"}, Users: []string{db}, Holder: tt.holder, Term: &registry.Term{Epoch: 1}}
-		_, err := store.Commit(t.Context(), nil, []registry.Op{{Key: registry.CopyOrdersOf("m1") + "data", Value: registry.Encode(order)}})
+		order := &registry.Dataset{Volumes: []string{"data"}, Users: []string{db}, Holder: tt.holder,
+			Term: &registry.Term{Epoch: 1}}
+		_, err := store.Commit(t.Context(), nil,
+			[]registry.Op{{Key: registry.CopyOrdersOf("m1") + "data", Value: registry.Encode(order)}})
 		if err != nil {
 			t.Fatal(err)
 		}

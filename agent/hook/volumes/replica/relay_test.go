@@ -21,7 +21,8 @@ func TestAuditFindsAnElectionThatTheWatchLost(t *testing.T) {
 		store := storetest.Lossy{Store: mem.New(mem.Options{}), Loses: func(registry.Event) bool { return true }}
 		h := New(hook.Env{Reader: store, Machine: "m1", Log: slog.New(slog.DiscardHandler)}, "", "", nil, nil)
 		elect := func(holder string) {
-			order := registry.Op{Key: registry.CopyOrdersOf("m1") + "data", Value: registry.Encode(&registry.Dataset{Holder: holder})}
+			order := registry.Op{Key: registry.CopyOrdersOf("m1") + "data",
+				Value: registry.Encode(&registry.Dataset{Holder: holder})}
 			if _, err := store.Commit(t.Context(), nil, []registry.Op{order}); err != nil {
 				t.Fatal(err)
 			}
@@ -47,7 +48,9 @@ func TestAuditFindsAnElectionThatTheWatchLost(t *testing.T) {
 // switchedReader is a registry that can be replaced without ending its watches.
 type switchedReader struct{ current atomic.Pointer[mem.Store] }
 
-func (s *switchedReader) List(ctx context.Context, r registry.Range, how registry.Listing, each func(registry.Part)) error {
+func (s *switchedReader) List(
+	ctx context.Context, r registry.Range, how registry.Listing, each func(registry.Part),
+) error {
 	return s.current.Load().List(ctx, r, how, each)
 }
 

@@ -47,7 +47,9 @@ func (d *dataset) former(volume string) string {
 // regroup follows carryOut. Its failures leave the dataset's own volumes in service. The lock is held.
 func (d *dataset) regroup(o order) {
 	j := &d.joins
-	j.staged, j.unlisted, j.retryAt = nil, nil, time.Time{}
+	j.staged = nil
+	j.unlisted = nil
+	j.retryAt = time.Time{}
 	if !d.loaded {
 		return
 	}
