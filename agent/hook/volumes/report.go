@@ -188,6 +188,7 @@ func (h *Hook) read(ctx context.Context) error {
 				was = withUser(was, unit.Name(u), time.UnixMilli(now.UsedUnixMs))
 			}
 			was.BeganEmptyUnixMs = cmp.Or(was.BeganEmptyUnixMs, now.BeganEmptyUnixMs)
+			was.SizeBytes = cmp.Or(now.SizeBytes, was.SizeBytes) // the last measurement may not be stored yet
 		}
 		h.known[name] = was
 	}

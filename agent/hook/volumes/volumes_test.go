@@ -164,3 +164,24 @@ func TestVolumesAreToldOnce(t *testing.T) {
 		t.Errorf("two volumes took %d commits", store.commits)
 	}
 }
+
+type sizedVolume struct{ oneVolume }
+
+func (sizedVolume) Size(context.Context, string) (uint64, error) { return 5, nil }
+
+func TestMeasuredSizeSurvivesARecheck(t *testing.T) {
+	env := hook.Env{Store: mem.New(mem.Options{}), Machine: me, Log: slog.New(slog.DiscardHandler)}
+	h := New(env, sizedVolume{})
+	if err := h.reportOnce(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	h.Recheck()
+	h.measureDue(t.Context())
+	stored, err := env.Store.Range(t.Context(), registry.Prefix(registry.VolumesOf(me)))
+	if err != nil || len(stored.Records) != 1 {
+		t.Fatalf("got %v, %v", stored, err)
+	}
+	if v, err := registry.Decode[registry.Volume](stored.Records[0]); v.GetSizeBytes() != 5 {
+		t.Errorf("got %v, %v; want 5 bytes", v, err)
+	}
+}
