@@ -7,11 +7,13 @@ import (
 	"path/filepath"
 
 	"github.com/clusterd/clusterd/agent/atomicfile"
+	"github.com/clusterd/clusterd/agent/kvfile"
 )
 
 // PolicyInForce is [LoadPolicy] that keeps a copy of the last valid file in the directory of a
 // store. While the file has a mistake, the copy applies, and [Policy.Mistake] says so. Without a
-// copy, a mistake is an error: nothing tells what the file was meant to allow.
+// copy, a mistake is an error: nothing tells what the file was meant to allow. Only an invalid
+// Allow= beside a valid one is skipped, which allows no further image.
 func PolicyInForce(path, storeDir string) (*Policy, error) {
 	kept := filepath.Join(storeDir, "policy-"+DigestOf([]byte(path)).Short()+".conf")
 	last, _ := os.ReadFile(kept) // one that can't be read is none
@@ -24,10 +26,30 @@ func PolicyInForce(path, storeDir string) (*Policy, error) {
 	}
 	p, err := ParsePolicy(kept, last)
 	if err != nil || len(last) == 0 {
-		return nil, mistake
+		return withoutInvalidAllows(path, mistake)
 	}
 	p.Mistake = fmt.Errorf("%w; until that is corrected, the last valid version applies", mistake)
 	p.MaxBytes, p.MaxAge = 0, 0 // the edit may have raised them, and a removal can't be undone
+	return p.withStoredClusterRules()
+}
+
+// withoutInvalidAllows returns the mistake, unless the file is valid without those lines.
+// Older release: 0.2 accepted patterns that never match, and kept no copy of the file.
+func withoutInvalidAllows(path string, mistake error) (*Policy, error) {
+	text, err := kvfile.ReadFile(path)
+	if err != nil {
+		return nil, mistake
+	}
+	p, err := parsePolicy(path, text, func(p *Policy, key, value string, line int) error {
+		if err := p.set(key, value, line); key != "Allow" {
+			return err
+		}
+		return nil
+	})
+	if err != nil || len(p.allow) == 0 { // a policy without Allow= allows all images
+		return nil, mistake
+	}
+	p.Mistake = fmt.Errorf("%w; until that is corrected, the line allows nothing", mistake)
 	return p.withStoredClusterRules()
 }
 

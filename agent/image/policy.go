@@ -25,7 +25,7 @@ type Policy struct {
 	MaxBytes int64         // of layers, kept after a pull; 0: no bound
 	MaxAge   time.Duration // since an image was last pulled or used; 0: no bound
 
-	// Mistake says why an earlier version of the file applies; see [PolicyInForce].
+	// Mistake says why the file does not apply as it is written; see [PolicyInForce].
 	Mistake error
 
 	file        string
@@ -75,6 +75,13 @@ func loadOwnPolicy(path string) (*Policy, error) {
 // ParsePolicy reads the content of a policy.conf; file is its name in errors. The
 // form is in the package's documentation.
 func ParsePolicy(file string, data []byte) (*Policy, error) {
+	return parsePolicy(file, data, (*Policy).set)
+}
+
+// policySetter takes a line of the section [Policy].
+type policySetter func(p *Policy, key, value string, line int) error
+
+func parsePolicy(file string, data []byte, set policySetter) (*Policy, error) {
 	p := &Policy{file: file, text: data}
 	section := ""
 	err := eachLine(file, data, func(number int, line string) error {
@@ -94,7 +101,7 @@ func ParsePolicy(file string, data []byte) (*Policy, error) {
 		case err != nil:
 			return err
 		case section == "[Policy]":
-			return p.set(key, value, number)
+			return set(p, key, value, number)
 		case section == "[Trust]":
 			return p.trust[len(p.trust)-1].set(key, value)
 		}
