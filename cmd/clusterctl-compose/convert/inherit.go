@@ -20,6 +20,7 @@ func (s *service) inherit(volume string) {
 	if _, known := s.inherited[volume]; known {
 		return
 	}
+	s.mountOrder = append(s.mountOrder, volume)
 	s.inherited[volume] = s.p.extensionOf(s.p.Volumes[volume].Extensions, "volumes", volume)
 	for _, l := range s.inherited[volume] {
 		if slices.Contains([]string{"Instances", "Global", scheduleKey, publishKey}, l.Key) {
@@ -60,7 +61,8 @@ func optionsOf(l line) (_ unit.Options, valid bool) {
 	return o, err == nil
 }
 
-// mergeExtensions returns one x-cluster for the service and its volumes, whatever the order of its mounts.
+// mergeExtensions returns one x-cluster for the service and its volumes. The order of its mounts
+// matters only in a conflict.
 // Conflicts are pairs of values of which neither is stricter, unless the service decides.
 func (s *service) mergeExtensions() (merged []line, conflicts [][2]line) {
 	merged = slices.Clone(s.own)
@@ -91,6 +93,7 @@ func (s *service) mergeExtensions() (merged []line, conflicts [][2]line) {
 				merged = append(merged, l)
 			default:
 				conflicts = append(conflicts, [2]line{merged[i], l})
+				merged[i] = s.firstInherited(l.Key)
 			}
 		}
 	}
@@ -98,6 +101,21 @@ func (s *service) mergeExtensions() (merged []line, conflicts [][2]line) {
 		merged = slices.DeleteFunc(merged, func(l line) bool { return replicationOf(l).MaxLoss > unit.MaxLossDefault })
 	}
 	return merged, conflicts
+}
+
+// firstInherited returns a key's line from the first mounted volume that has the key.
+func (s *service) firstInherited(key string) line {
+	for _, volume := range s.mountOrder {
+		if i := slices.IndexFunc(s.inherited[volume], func(l line) bool { return l.Key == key }); i >= 0 {
+			return s.inherited[volume][i]
+		}
+	}
+	return line{}
+}
+
+// protectsData says whether another volume's value of a key could lose or expose a volume's data.
+func protectsData(key string) bool {
+	return slices.Contains([]string{"Copies", "MaxLoss", "Fencing", "BackupSecret", "BackupKeep", "DataMax"}, key)
 }
 
 // countsOnDefaultLoss says that a volume asks for a standby, and has no MaxLoss=.
@@ -140,7 +158,7 @@ func isList(key string) bool {
 	return pathKeys[key] != "" || slices.ContainsFunc(unit.OptionKeys(), func(spec unitoption.Spec) bool { return spec.Name == key && spec.Syntax&unitoption.List != 0 })
 }
 
-// checkInherited refuses volumes whose settings can't be merged.
+// checkInherited reports volumes whose settings can't be merged.
 func (s *service) checkInherited() {
 	merged, conflicts := s.mergeExtensions()
 	s.checkInheritedKeep(merged)
@@ -149,8 +167,14 @@ func (s *service) checkInherited() {
 			s.p.fail(pair[i].place, pair[i].Value+" is not a size from 16M to 1P", "write it as in DataMax: 10G")
 			continue
 		}
-		s.p.fail(pair[1].place, fmt.Sprintf("the volumes of the service %s have both %s and %s", s.Name, pair[0].Value, pair[1].Value),
-			"they share one "+pair[0].Key+"; give them the same value, or set it in the x-cluster of the service")
+		key := pair[0].Key
+		what := fmt.Sprintf("the volumes of the service %s have both %s and %s", s.Name, pair[0].Value, pair[1].Value)
+		fix := "they share one " + key + "; give them the same value, or set it in the x-cluster of the service"
+		if protectsData(key) {
+			s.p.fail(pair[1].place, what, fix)
+		} else {
+			s.p.warn(pair[1].place, what+", so it gets "+s.firstInherited(key).Value, fix)
+		}
 	}
 }
 

@@ -29,7 +29,7 @@ func inherited(t *testing.T, key, own, mounts, thumbs, db string) string {
 			}
 		}
 	}
-	return fmt.Sprint(len(values), values)
+	return fmt.Sprint(len(values), values, p.Warnings)
 }
 
 func TestStrictestSettingOfVolumesWins(t *testing.T) {
@@ -67,6 +67,15 @@ func TestStrictestSettingOfVolumesWins(t *testing.T) {
 					t.Errorf("%s, with %s and %q: got %q, want %q", c.name, mounts, of, got, c.want)
 				}
 			}
+		}
+	}
+}
+
+func TestFirstVolumeDecidesAKeyThatProtectsNoData(t *testing.T) {
+	for mounts, want := range map[string]string{"thumbs:/e, db:/d": "1 [3]", "db:/d, thumbs:/e": "1 [7]"} {
+		got := inherited(t, "Priority", "", mounts, "Priority: 3", "Priority: 7")
+		if !strings.HasPrefix(got, want) || !strings.Contains(got, "they share one Priority") {
+			t.Errorf("with %s: got %q, want %q and a warning", mounts, got, want)
 		}
 	}
 }

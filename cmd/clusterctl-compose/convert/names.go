@@ -27,7 +27,7 @@ func (p *project) indexNames() {
 	for _, s := range p.services {
 		byName[s.Name] = s
 		if other, taken := p.named.containers[s.ContainerName]; taken {
-			p.fail(s.at("container_name"), other+" has the container_name "+s.ContainerName+", too", "rename one, or share the name with aliases in networks")
+			p.reportSharedName(s, other)
 		} else if s.ContainerName != "" {
 			p.named.containers[s.ContainerName] = s.Name
 		}
@@ -38,6 +38,18 @@ func (p *project) indexNames() {
 		}
 	}
 	p.indexLinks(byName)
+}
+
+// reportSharedName warns of a container_name that another service has, too. It is an error only if
+// a service joins the network of that container, and so might join the wrong one.
+func (p *project) reportSharedName(s *service, other string) {
+	report := p.warn
+	joins := func(third *service) bool { return third.NetworkMode == types.ContainerPrefix+s.ContainerName }
+	if slices.ContainsFunc(p.services, joins) {
+		report = p.fail
+	}
+	report(s.at("container_name"), other+" has the container_name "+s.ContainerName+", too, so it leads to both",
+		"rename one, or share the name with aliases in networks")
 }
 
 func (p *project) indexLinks(byName map[string]*service) {

@@ -39,12 +39,16 @@ func TestNamesOfServices(t *testing.T) {
 	})
 }
 
-func TestContainerNameIsUnique(t *testing.T) {
+func TestSharedContainerName(t *testing.T) {
 	const two = web + "    container_name: one\n  db:\n    image: busybox\n    container_name: one\n"
-	if p := converted(t, two); len(p.Errors) != 1 || !strings.Contains(p.Errors[0], "compose.yaml:4") {
+	const joins = "  app: {image: busybox, network_mode: 'container:one'}\n"
+	if p := converted(t, two); len(p.Errors) > 0 || !strings.Contains(strings.Join(p.Warnings, " "), "leads to both") {
+		t.Errorf("want only a warning: %q, %q", p.Errors, p.Warnings)
+	}
+	if p := converted(t, two+joins); len(p.Errors) != 1 || !strings.Contains(p.Errors[0], "compose.yaml:4") {
 		t.Errorf("want one error, with its line: %q", p.Errors)
 	}
-	if p := converted(t, two+"    profiles: [other]\n"); len(p.Errors) > 0 {
+	if p := converted(t, two+"    profiles: [other]\n"+joins); len(p.Errors) > 0 {
 		t.Errorf("a service of another profile counts: %q", p.Errors)
 	}
 }

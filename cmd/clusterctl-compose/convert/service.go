@@ -21,16 +21,17 @@ type service struct {
 	text
 	p *project
 
-	stem      string // of its units' names
-	cluster   []line // of x-cluster: own and inherited, merged
-	own       []line
-	inherited map[string][]line // by volume
-	volumes   []string          // named ones that it mounts
-	replicas  int
-	global    bool
-	job       bool
-	consent   consent
-	schedule  []line // of a job that a timer starts
+	stem       string // of its units' names
+	cluster    []line // of x-cluster: own and inherited, merged
+	own        []line
+	inherited  map[string][]line // by volume
+	mountOrder []string          // the keys of inherited
+	volumes    []string          // named ones that it mounts
+	replicas   int
+	global     bool
+	job        bool
+	consent    consent
+	schedule   []line // of a job that a timer starts
 	// numbered says that its replicas are separate units, because they share a volume. The instances
 	// of a template would have one on each machine.
 	numbered bool
