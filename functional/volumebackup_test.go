@@ -32,8 +32,11 @@ func TestVolumeComesBackFromItsBackup(t *testing.T) {
 	if r := c.try("volume", "backup", "ledger"); !strings.Contains(r.stderr, "on the machine's own disk") {
 		t.Errorf("no warning of a local directory: %v", r)
 	}
-	c.refused(1, []string{"has no files"}, "volume", "check", "ledger")
+	if r := c.try("volume", "check", "ledger"); r.code != 0 || !strings.Contains(r.stderr, "have no files") {
+		t.Errorf("want a warning for the backup of an empty volume: %v", r)
+	}
 	c.must("m1", "sh", "-c", "echo 41 >"+data+"sum")
+	c.refused(1, []string{"has no files"}, "volume", "check", "ledger")
 	c.ctl("volume", "backup", "ledger")
 	c.must("m1", "sh", "-c", "echo 42 >"+data+"sum; chown 70:70 "+data+"; chmod 750 "+data)
 	c.reloadsBeforeStart("m1", "cluster-check-")

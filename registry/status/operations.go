@@ -87,6 +87,7 @@ func (p *Snapshot) BusyError(o *registry.Operation) error {
 // DescribeOperation returns an operation in the API's types.
 func (p *Snapshot) DescribeOperation(o *registry.Operation) volumeop.Operation {
 	out := volumeop.Operation{
+		To: o.To, Keep: o.Keep,
 		ID: o.Id, Title: OperationTitle(p, o), Who: o.Who, Begun: time.UnixMilli(o.BegunUnixMs),
 		Phase:    strings.ToLower(strings.TrimPrefix(o.Phase.String(), "OPERATION_")),
 		Revision: int64(p.View.Unchanged(registry.OperationKey(o.Id)).Modified),

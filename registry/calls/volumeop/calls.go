@@ -1,6 +1,7 @@
 package volumeop
 
 import (
+	"slices"
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
@@ -79,6 +80,23 @@ type Operation struct {
 	Launched bool                 `json:"launched,omitempty"`
 	Started  map[unit.Name]uint64 `json:"started,omitempty"`
 	Released *api.Released        `json:"released,omitempty"` // by a rollback
+	// To is the ID of the machine that a move goes to, and Keep says that the old copy stays.
+	To   string `json:"to,omitempty"`
+	Keep bool   `json:"keep,omitempty"`
+}
+
+// Fulfils says whether the operation is under way, and makes a move that is asked for once more.
+// The move names its machine by the ID.
+func (o Operation) Fulfils(volumes []string, move api.VolumeMove) bool {
+	if o.Ended() || o.Failure != "" || len(volumes) == 0 {
+		return false
+	}
+	for _, name := range volumes {
+		if !slices.ContainsFunc(o.Parts, func(p Part) bool { return slices.Contains(p.Volumes, name) }) {
+			return false
+		}
+	}
+	return o.To == move.Machine && o.Keep == move.Keep
 }
 
 // Ended says whether it is done or has failed.

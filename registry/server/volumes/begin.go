@@ -70,12 +70,12 @@ func (h handlers) begin(r *handler.Request, in volumeop.Request) (*volumeop.Oper
 }
 
 func isSameMove(p *status.Snapshot, o *registry.Operation, in volumeop.Request) bool {
-	if in.Move == nil || o.Ended() || o.Failure != "" {
+	if in.Move == nil {
 		return false
 	}
 	to, err := p.Find(in.Move.Machine)
-	covered := len(in.Volumes) > 0 && !slices.ContainsFunc(in.Volumes, func(name string) bool { return !slices.Contains(o.Volumes(), name) })
-	return err == nil && o.To == string(to) && covered && o.Keep == in.Move.Keep
+	move := api.VolumeMove{Machine: string(to), Keep: in.Move.Keep}
+	return err == nil && p.DescribeOperation(o).Fulfils(in.Volumes, move)
 }
 
 // draft fills in what a request asks for, unless it is refused.

@@ -85,11 +85,13 @@ func (d *dataset) checkBackup(ctx context.Context, o order, in api.BackupCheck) 
 		dirs[written] = filepath.Join(d.restoreDir(), volume)
 		out.Backups = append(out.Backups, api.VolumeBackup{Volume: volume, ID: from.ID, Time: from.Time})
 	}
-	// A program that initializes an empty directory would pass.
-	if has, err := restic.HasFiles(filepath.Join(d.restoreDir(), in.Volume)); !has {
+	// A program that initializes an empty directory would pass, although the backup lacks the data.
+	hasFiles, err := restic.HasFiles(filepath.Join(d.restoreDir(), in.Volume))
+	if err != nil || !hasFiles && d.expectsFiles(in.Volume) {
 		out.Failure = "the backup of " + in.Volume + " has no files"
 		return out, err
 	}
+	out.NoFiles = !hasFiles
 	name, began := "cluster-check-"+d.name, time.Now()
 	start, remove := c.container.Commands(name, dirs, func(source string) []string { return socketsBelow(ctx, source) })
 	limited, cancel := context.WithTimeout(ctx, in.Timeout)
@@ -107,6 +109,12 @@ func (d *dataset) checkBackup(ctx context.Context, o order, in api.BackupCheck) 
 		out.Output = lastOutput(ctx, name+".service", began)
 	}
 	return out, err
+}
+
+// expectsFiles says whether a volume has files, may have some, or waits for its restore.
+func (d *dataset) expectsFiles(volume string) bool {
+	hasFiles, err := restic.HasFiles(filepath.Join(d.live(), volume))
+	return hasFiles || err != nil || exists(d.holdFile(volume))
 }
 
 // socketsBelow returns the sockets at or below a path, relative to it. They lead to live services

@@ -103,7 +103,8 @@ func newVolumeCheck(p *cli.Program) *cobra.Command {
 		Long: `Restore the latest backup beside the volume, start a second container of its unit on it, and wait
 until that is healthy. The container has no network, and the unit keeps running.
 
-It exits with 1 if the backup has no files, or the container ends, or is not healthy in time.`,
+It exits with 1 if the volume has files and its backup has none, or if the container ends, or is
+not healthy in time.`,
 		Example: "  clusterctl volume check ledger",
 		Args:    cli.CheckArgs(cobra.ExactArgs(1)),
 	}
@@ -122,6 +123,9 @@ It exits with 1 if the backup has no files, or the container ends, or is not hea
 		}
 		for _, volume := range result.Empty {
 			fmt.Fprintf(p.Stdout, "Volume %s: no backup; empty in the check\n", volume)
+		}
+		if result.NoFiles {
+			p.Warn("the volume " + args[0] + " and its backup have no files; check where the program writes its data")
 		}
 		if result.Failure != "" {
 			fmt.Fprint(p.Stderr, output.PrintableLines(result.Output))

@@ -90,6 +90,14 @@ func (m *volumeMove) run(ctx context.Context, names []string, machine string) er
 }
 
 func (m *volumeMove) printPlan(ctx context.Context) error {
+	// The cluster makes no plan for a busy volume, because older clients would carry it out themselves.
+	list, _ := volumeop.ListCall.Do(ctx, m.client, api.None{}) // without the list, the plan's error is the answer
+	for _, o := range list.Operations {
+		if o.Fulfils(m.names, m.request.VolumeMove) {
+			m.p.Warn("the " + o.Title + " is under way already; the command would wait for its end")
+			return nil
+		}
+	}
 	m.request.With = m.names[1:]
 	plan, err := m.client.PlanVolumeMove(ctx, m.names[0], m.request)
 	if err != nil {
