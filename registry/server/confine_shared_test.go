@@ -142,7 +142,9 @@ func TestACommandDoesNotTakeDockerHubsImageForAPushedOne(t *testing.T) {
 	one := func(c api.Change) api.Apply { return api.Apply{Changes: []api.Change{c}} }
 	r := newRig(t)
 	r.mustApplyAll(intoSet("", "placed.service", run+"myapp:1\n", "submitted.service", run+"myapp:1\n"), one(api.Change{Name: "placed.service", Target: api.TargetLaunched}))
+	r.applyTo("", "w@1.service", run+"myapp:1\n")
 	r.hasPush("", "docker.io/library/myapp:1", "1")
+	r.hasPush("", "docker.io/library/myapp:2", "4")
 	r.hasPush("shop", "docker.io/acme/cart:latest", "2")
 	r.hasPush("", "r.example/app:1", "3")
 	for _, tt := range []struct {
@@ -164,7 +166,9 @@ func TestACommandDoesNotTakeDockerHubsImageForAPushedOne(t *testing.T) {
 		{"never pulled", intoSet("", "a.service", "[Container]\nImage=myapp:1\nPull=never\n"), "warns"},
 		{"a unit that ran before the push restarts", one(api.Change{Name: "placed.service", Restart: true}), "warns"},
 		{"stops", one(api.Change{Name: "placed.service", Target: api.TargetLoaded}), "ok"},
-		{"gets no new text with the name", intoSet("", "placed.service", run+"myapp:1 serve\n"), "exit 2"},
+		{"keeps its image in a new text", intoSet("", "placed.service", run+"myapp:1 serve\n"), "warns"},
+		{"but takes no other", intoSet("", "placed.service", run+"myapp:2\n"), "exit 2"},
+		{"a further instance runs what the first does", intoSet("", "w@2.service", run+"myapp:1\n"), "warns"},
 		{"and is destroyed", one(api.Change{Name: "placed.service", Target: api.TargetGone}), "ok"},
 	} {
 		applied, err := r.client.Apply(r.ctx, tt.request)

@@ -153,3 +153,31 @@ func TestReleaseNeedsItsSnapshot(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyNewCodeNeedsASnapshot(t *testing.T) {
+	const db = withPgdata + "Volume=wal:/w\n"
+	const job = db + "[Service]\nType=oneshot\n"
+	for _, tt := range []struct {
+		name, before, after string
+		isRefused           bool
+	}{
+		{"a unit is removed", db, db, false},
+		{"a key changes that restarts nothing", db, db + "[X-Cluster]\nPrefer=disk=ssd\n", false},
+		{"a new command", db, db + "Exec=migrate\n", true},
+		{"a job starts", job, job, true},
+	} {
+		r := newRig(t)
+		r.withFullPool()
+		r.heldBy(machineB, "wal")
+		r.applyTo("shop", "db.service", tt.before)
+		r.applyTo("shop", "web.service", confinedBase)
+		r.change(api.Change{Name: "db.service", Target: api.TargetLoaded})
+		request := releaseOf("db.service", tt.after)
+		request.NeedsSnapshot = true
+		released, err := api.ReleaseCall.At("shop").Do(r.ctx, r.client, request)
+		said := fmt.Sprint(released.Notes, err)
+		if (err != nil) != tt.isRefused || !strings.Contains(said, "wal has no snapshot") {
+			t.Errorf("%s: %s", tt.name, said)
+		}
+	}
+}

@@ -22,6 +22,7 @@ func TestPolicy_ReservedNames(t *testing.T) {
 	for _, name := range []string{"clusterd-web.service", "Clusterd-Web@.service", "clusterd-ingress.service", "ingress-address.service", "Ingress-Address.service"} {
 		r.expect(name, r.tries(r.ci, shopRuns(name, confinedBase)), "5 reserved")
 	}
+	r.expect("no name of ours", r.tries(r.ci, shopRuns("clusterd-demo.service", confinedBase)), "0 later release")
 	for _, name := range []string{"clusterd-web", "ingress-address"} {
 		r.expect("Name="+name, r.tries(r.ci, shopRuns("shop-a.service", confinedBase+"[X-Cluster]\nName="+name+"\n")), "5 reserved")
 	}
@@ -41,6 +42,11 @@ func TestPolicy_AnAdminsValueGoesToNoDeployerUnasked(t *testing.T) {
 	r.expect("taken from the set", r.sets(r.client, "", "db-password", "3"), "5 shop-a.service would still get")
 	r.mustApplyAll(shopRuns("shop-a.service", ""))
 	r.expect("without the reader", r.sets(r.client, "", "db-password", "3"), "0")
+
+	r.expect("named after the set", r.sets(r.ci, "shop", "shop-eu-key", "1"), "0")
+	r.expect("so the admin means that set", r.sets(r.client, "", "shop-eu-key", "2"), "0 belongs to the set shop")
+	r.applyTo("shop-eu", "eu.service", confinedBase)
+	r.expect("unless another set fits the name", r.sets(r.client, "", "shop-eu-key", "3"), refused)
 
 	r.expect("an admin's own", r.sets(r.client, "shop", "smtp", "1"), "0")
 	r.expect("is rotated as before", r.sets(r.client, "", "smtp", "2"), "0 belongs to the set shop")

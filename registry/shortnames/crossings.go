@@ -131,11 +131,27 @@ func (c Change) sharedAliases() (notes []string) {
 	return notes
 }
 
-// CheckCallers refuses the first release of a copy that an older clusterd has applied, if that would
-// cut off a unit that calls db:5433 beside production's db:5432. A note might go unread in a timer.
-func (c Change) CheckCallers() error {
+// CheckCallers judges a release of a copy that an older clusterd has applied. Recording its names
+// would cut off a unit that calls db:5433 beside production's db:5432. The release must then record
+// none, and the result is a warning. But it is refused if it removes a unit: without the record,
+// that unit's name would lead to production.
+func (c Change) CheckCallers() (staysOpen string, err error) {
+	call := c.callBesideNamesake()
+	if call == "" {
+		return "", nil
+	}
+	for _, short := range slices.Sorted(maps.Keys(c.before[c.set])) {
+		if _, stays := c.after[c.set][short]; !stays {
+			return "", api.Refused("once %s is removed, its name could lead to another set, because %s", short, call)
+		}
+	}
+	return fmt.Sprintf("names in the set %s can still lead to other sets, because %s", c.set, call), nil
+}
+
+// callBesideNamesake describes a call that the set's first record of names would cut off, and its fix.
+func (c Change) callBesideNamesake() string {
 	if len(c.names) == 0 || len(recorded(c.p.View, c.set)) > 0 {
-		return nil
+		return ""
 	}
 	all := c.after[c.set]
 	shorts := slices.Sorted(maps.Keys(all))
@@ -143,12 +159,12 @@ func (c Change) CheckCallers() error {
 		for _, port := range c.portsBesideNamesake(short) {
 			call := regexp.MustCompile(fmt.Sprintf(`(?m)^[^#;\n].*[^\w.\n-]%s:%d\b`, regexp.QuoteMeta(short), port.Number))
 			if i := slices.IndexFunc(shorts, func(caller string) bool { return call.Match(all[caller].text) }); i >= 0 {
-				return api.Refused("%s calls %s:%d, but that name would lose its address, since another set's %[2]s runs on the same machine; write %[4]s:%[3]d",
+				return fmt.Sprintf("%s calls %s:%d, and another set's %[2]s runs on the same machine; write %[4]s:%[3]d",
 					all[shorts[i]].name, short, port.Number, scope.Name(c.set, short))
 			}
 		}
 	}
-	return nil
+	return ""
 }
 
 // portsBesideNamesake returns the ports of a service, if its short name would leave out its present machine.

@@ -178,7 +178,12 @@ func TestAReleaseAfterAnUpgradeCutsNoCallerOff(t *testing.T) {
 			{Key: registry.AssignmentKey("a", "db.service"), Value: assigned},
 			{Key: registry.AssignmentKey(c.machine, "s-db.service"), Value: assigned},
 		})
-		err := changeOf(t, before, "s", staging).CheckCallers()
+		warning, err := changeOf(t, before, "s", staging).CheckCallers()
+		if err != nil || c.refused != strings.HasSuffix(warning, "write s-db:5433") {
+			t.Errorf("%+v, without a removal: %q, %v", c, warning, err)
+		}
+		before = append(before, stored("s", c.recorded, setOf("s", "cache redis"))...)
+		_, err = changeOf(t, before, "s", staging).CheckCallers()
 		if c.refused != (err != nil) {
 			t.Errorf("%+v: %v", c, err)
 		}

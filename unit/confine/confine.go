@@ -130,12 +130,25 @@ var plainName = lazy.Regexp(`^[A-Za-z0-9][A-Za-z0-9_.-]*(@[A-Za-z0-9_.-]*)?\.[a-
 
 // systemName matches the services of systemd and clusterd that control a machine. A key that
 // names a unit means the machine's own, if there is one.
-var systemName = lazy.Regexp(`^((systemd|clusterd?|nsrun|initrd|dbus)-|(clusterd|ingress-address|nsrun|systemd|dbus|sshd?|rescue|emergency|debug-shell|halt|poweroff|reboot|kexec)(\.service$|\.timer$|@)|([a-z]+-)?getty[.@]|(user|user-runtime-dir|modprobe)@)`)
+var systemName = lazy.Regexp(`^((systemd|cluster|nsrun|initrd|dbus)-|` +
+	`(clusterd|ingress-address|nsrun|systemd|dbus|sshd?|rescue|emergency|debug-shell|` +
+	`halt|poweroff|reboot|kexec)(\.service$|\.timer$|@)|([a-z]+-)?getty[.@]|(user|user-runtime-dir|modprobe)@)`)
 
 // isClusterLabel says whether a DNS name is that of a unit which clusterd may create later.
 func isClusterLabel(label string) bool {
 	label = strings.ToLower(label)
-	return strings.HasPrefix(label, "clusterd-") || label == unit.IngressAddress.Prefix()
+	return ownName().MatchString(label) || label == unit.IngressAddress.Prefix()
+}
+
+// ownName matches the names that clusterd gives to its services. A test compares it with the source.
+var ownName = lazy.Regexp(`^clusterd-(announce|backup|check|cluster|confirm|copies|exec|guard|image|ingress|join|` +
+	`lab|names|notify|overlay|paths|ports|provider|pull|resolved|stop|try|tunnel|verify|volume|web|wg|worker)\b`)
+
+// checkOwnPrefix warns of a name that clusterd does not use yet.
+func (c *checker) checkOwnPrefix(line int, name string) {
+	if strings.HasPrefix(strings.ToLower(name), "clusterd-") && !isClusterLabel(name) {
+		c.restrict(line, "a later release of clusterd may need the name "+name, "choose one without clusterd-")
+	}
 }
 
 // startInterval is the one flag of a health check for which Quadlet has no key.
@@ -148,6 +161,7 @@ func (c *checker) checkName() {
 	case systemName().MatchString(string(c.name)), isClusterLabel(c.name.Prefix()):
 		c.refuse(0, "that name is reserved for the machine's own units", "rename it")
 	}
+	c.checkOwnPrefix(0, c.name.Prefix())
 	c.Needs = append(c.Needs, Need{Claim: LabelOf(c.name)})
 }
 
@@ -203,6 +217,7 @@ func (c *checker) checkOptions() {
 	}
 	if v, ok := c.source.Last("X-Cluster", "Name"); ok && o.Name != "" && !byInstance(c.name, v.Text) {
 		c.need(Label, o.Name, v.Line)
+		c.checkOwnPrefix(v.Line, o.Name)
 		if isClusterLabel(o.Name) {
 			c.refuse(v.Line, "the name "+o.Name+" is reserved for the cluster's own units", "choose another name")
 		}

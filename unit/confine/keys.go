@@ -195,7 +195,8 @@ func (c *checker) logName(key string, v unit.Value) {
 	if v.Text == "%N" { // the default; see checkName
 		return
 	}
-	if text, err := c.name.Expand(v.Text); err != nil || systemName().MatchString(text+".service") {
+	text, err := c.name.Expand(v.Text)
+	if err != nil || systemName().MatchString(text+".service") || ownName().MatchString(text) {
 		c.refuse(v.Line, key+"="+clip(v.Text)+" may be the name of one of the machine's own services", "choose another name")
 	}
 }

@@ -110,11 +110,9 @@ func mayPull(name unit.Name, f *unit.File) bool {
 }
 
 // checkShortNames refuses a command that names a pushed image, and would get Docker Hub's image
-// of that name. A unit that is placed may keep its text, and go back to an earlier one.
+// of that name. A unit that is placed may keep its text, and go back to an earlier one. An image
+// that is in use by that name gets only the warning of noteUnpinnable.
 func (c *changeSet) checkShortNames(p *status.Snapshot, change api.Change, old, next *registry.Unit) error {
-	isPlaced := func(u *registry.Unit) bool {
-		return u.GetTarget() == registry.Target_LOADED || u.GetTarget() == registry.Target_LAUNCHED
-	}
 	isNew := !hasHad(old, next.File) || isPlaced(next) && !isPlaced(old)
 	if !isNew || next.Target == registry.Target_GONE || !p.HasPushedOrPulled() {
 		return nil
@@ -124,10 +122,32 @@ func (c *changeSet) checkShortNames(p *status.Snapshot, change api.Change, old, 
 	for _, image := range named.others {
 		ref, _ := run.ParseImage(image) // the others are valid names
 		isShort := ref.Registry == run.DefaultRegistry && !strings.Contains(image, run.DefaultRegistry+"/")
-		if pushed := p.Pushed(set, image); pushed != nil && isShort && named.pulls {
+		pushed := p.Pushed(set, image)
+		isMistaken := pushed != nil && isShort && named.pulls
+		if isMistaken && !c.pullsAlready(p.View, change.Name, image) {
 			return api.BadRequest("%s: in a command, %s is Docker Hub's image, not the pushed one; use Image= in [Container], or write %[2]s@%s, or %s for Docker Hub's",
 				change.Name, image, pushed.Digest, ref)
 		}
 	}
 	return nil
+}
+
+// pullsAlready says whether a unit, or an instance of its template, is placed with a command that
+// pulls an image. A change then brings no image that did not run before.
+func (c *changeSet) pullsAlready(view registry.View, name unit.Name, image string) bool {
+	family := registry.Single(registry.UnitKey(name))
+	if stem, _, hasInstances := strings.Cut(string(name), "@"); hasInstances {
+		family = registry.Prefix(registry.UnitsPrefix + stem + "@")
+	}
+	for rec := range view.Range(family) {
+		u, err := registry.Decode[registry.Unit](rec)
+		if err != nil || !isPlaced(u) {
+			continue
+		}
+		named := c.imagesIn(view, unit.Name(strings.TrimPrefix(rec.Key, registry.UnitsPrefix)), unit.Hash(u.File))
+		if named.pulls && slices.Contains(named.others, image) {
+			return true
+		}
+	}
+	return false
 }

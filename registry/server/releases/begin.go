@@ -48,7 +48,8 @@ func (h handlers) release(r *handler.Request, set string, in api.ReleaseRequest)
 			return nil, err
 		}
 		if len(p.Set) > 0 && !snapshotted { // without a record, it joins a release under way
-			release := replica.Release{Set: set, ID: id, Volumes: p.Volumes, NeedsSnapshot: in.NeedsSnapshot}
+			needsSnapshot := in.NeedsSnapshot && p.mayMigrate()
+			release := replica.Release{Set: set, ID: id, Volumes: p.Volumes, NeedsSnapshot: needsSnapshot}
 			if notes, err = release.Snapshot(r, h.Remote, h.Cached()); err != nil {
 				return nil, err
 			}

@@ -17,13 +17,18 @@ func (p *plan) reserveNames(snapshot *status.Snapshot, caller handler.Caller, se
 		release.Units[u.Name] = p.Text(u.File)
 	}
 	names, notes := shortnames.Reserve(snapshot, release)
-	p.Notes = slices.Concat(p.Notes, notes, shortnames.Namesakes(snapshot, release, len(names) > 0, !caller.IsDeployer()))
 	change := shortnames.Compare(snapshot, release, names)
 	if in.BackTo == 0 { // the files of an earlier release can't be corrected
-		if err := change.CheckCallers(); err != nil {
+		staysOpen, err := change.CheckCallers()
+		if err != nil {
 			return nil, err
 		}
+		if staysOpen != "" {
+			p.Notes = append(p.Notes, staysOpen)
+			return nil, nil
+		}
 	}
-	p.Notes = append(p.Notes, change.Notes(!caller.IsDeployer())...)
+	namesakes := shortnames.Namesakes(snapshot, release, len(names) > 0, !caller.IsDeployer())
+	p.Notes = slices.Concat(p.Notes, notes, namesakes, change.Notes(!caller.IsDeployer()))
 	return change.Names(), nil
 }

@@ -18,6 +18,9 @@ func (o ownership) checkClaim(name string, old *registry.Secret) error {
 	if old == nil || o.caller.IsDeployer() || o.asked != "" {
 		return nil
 	}
+	if o.isPlainlyOf(old.Set, name) {
+		return nil // a note says who can read the value
+	}
 	if old.Set != "" && (owners.IsClaimed(view, old) || owners.IsReservedSecret(view, name)) {
 		return api.Refused("the secret %s belongs to the set %s, whose deployers would read this value; if they may, add --set %[2]s; otherwise use another name, or remove theirs first: clusterctl secret rm %[1]s", name, old.Set)
 	}
@@ -28,6 +31,20 @@ func (o ownership) checkClaim(name string, old *registry.Secret) error {
 		return api.Refused("a deployer has created the secret %s, and its unit %s would still get this value; change or destroy that unit first, or use another name", name, o.users[name][i])
 	}
 	return nil
+}
+
+// isPlainlyOf says whether an operator who sets a secret can only mean it for one set: the name
+// begins with the set's, fits no other set better, and nothing outside the set relies on it.
+func (o ownership) isPlainlyOf(set, name string) bool {
+	if set == "" || !owners.IsNamedAfter(name, set) || owners.IsReservedSecret(o.p.View, name) {
+		return false
+	}
+	for _, u := range o.p.StoredUnits() {
+		if len(u.GetSet()) > len(set) && owners.IsNamedAfter(name, u.GetSet()) {
+			return false
+		}
+	}
+	return len(o.usersIn(set, name)) == len(o.users[name])
 }
 
 // staysClaimed says whether a secret is one that a deployer has named, after the caller has set it.
