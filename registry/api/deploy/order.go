@@ -22,19 +22,74 @@ func (g Group) Example() File { return g.Files[len(g.Files)-1] }
 
 // edge says that a group comes after another, and where that is written.
 type edge struct {
+	from int
 	to   int
 	in   File
 	line int // 0: the rendering of a Quadlet file implies it
 }
 
 // Order groups the files, and sorts the groups by After= and Before= of [Unit] and by After= of
-// [X-Cluster]. Units outside the files don't count. A cycle is an error.
+// [X-Cluster]. Units outside the files don't count. A cycle loses one line, or is an error; see [Cycles].
 func Order(files []File) ([]Group, error) {
+	groups, _, err := order(files)
+	return groups, err
+}
+
+// Cycles warns of each line that [Order] ignores to break a cycle. A cycle with a job is an error,
+// because a migration might run at the wrong time. So is a cycle without a line in [Unit].
+func Cycles(files []File) (warnings []string, err error) {
+	_, warnings, err = order(files)
+	return warnings, err
+}
+
+// Cycles returns the warnings of [Cycles] for the units that stay.
+func (p Plan) Cycles() []string {
+	var files []File
+	for _, s := range p {
+		if s.Action != Remove {
+			files = append(files, s.File)
+		}
+	}
+	warnings, _ := Cycles(files) // NewPlan has returned the error
+	return warnings
+}
+
+func order(files []File) (_ []Group, warnings []string, _ error) {
+	groups, edges := graph(files)
+	for {
+		sorted, cycle := sortGroups(slices.Clone(groups), edges)
+		if cycle == nil {
+			return sorted, warnings, nil
+		}
+		hasJob := slices.ContainsFunc(cycle, func(e edge) bool { return groups[e.to].Example().Runs().IsJob() })
+		i := slices.IndexFunc(cycle, func(e edge) bool { return e.mayIgnore(groups) })
+		if hasJob || i < 0 {
+			written := cycle[max(0, slices.IndexFunc(cycle, func(e edge) bool { return e.line > 0 }))]
+			return nil, nil, api.BadRequest("%s; remove one After= or Before=", describeCycle(groups, cycle, written))
+		}
+		ignored := cycle[i]
+		warnings = append(warnings, describeCycle(groups, cycle, ignored)+
+			"; a release ignores this line, but systemd may refuse these units on one machine; remove one After= or Before=")
+		edges[ignored.from] = slices.DeleteFunc(edges[ignored.from], func(e edge) bool { return e.to == ignored.to })
+	}
+}
+
+// mayIgnore says whether the edge is only a line in [Unit]. The leader obeys After= of [X-Cluster]
+// by itself, so a release in another order would wait for ever.
+func (e edge) mayIgnore(groups []Group) bool {
+	awaited := groups[e.from].Example().options().After
+	return e.line > 0 && !slices.ContainsFunc(groups[e.to].Files, func(f File) bool {
+		return slices.Contains(awaited, string(f.Name))
+	})
+}
+
+// graph returns the groups, and for each group its edges to the earlier groups.
+func graph(files []File) ([]Group, [][]edge) {
 	groups, groupOf := group(files)
 	edges := make([][]edge, len(groups))
 	link := func(later, earlier int, in File, line int) {
 		if later != earlier && !slices.ContainsFunc(edges[later], func(e edge) bool { return e.to == earlier }) {
-			edges[later] = append(edges[later], edge{earlier, in, line})
+			edges[later] = append(edges[later], edge{later, earlier, in, line})
 		}
 	}
 	for i, g := range groups {
@@ -52,7 +107,7 @@ func Order(files []File) ([]Group, error) {
 			}
 		}
 	}
-	return sortGroups(groups, edges)
+	return groups, edges
 }
 
 // LostOrderings warns of each After= in a changed file that probably means a unit of the plan, but
@@ -128,24 +183,23 @@ func orderings(f File) []unit.Dependency {
 	return all
 }
 
-// sortGroups puts each group after those that its edges lead to.
-func sortGroups(groups []Group, edges [][]edge) ([]Group, error) {
+// sortGroups puts each group after those that its edges lead to, or returns a cycle.
+func sortGroups(groups []Group, edges [][]edge) (sorted []Group, cycle []edge) {
 	const unseen, open = 0, -1
 	place := make([]int, len(groups)) // or the index in sorted, plus one
-	var sorted []Group
 	var path []edge
-	var visit func(i int) error
-	visit = func(i int) error {
+	var visit func(i int) []edge
+	visit = func(i int) []edge {
 		place[i] = open
 		for _, e := range edges[i] {
 			path = append(path, e)
 			if place[e.to] == open {
 				first := slices.IndexFunc(path[:len(path)-1], func(earlier edge) bool { return earlier.to == e.to })
-				return cycleError(groups, path[first+1:])
+				return path[first+1:]
 			}
 			if place[e.to] == unseen {
-				if err := visit(e.to); err != nil {
-					return err
+				if cycle := visit(e.to); cycle != nil {
+					return cycle
 				}
 			}
 			path, groups[i].After = path[:len(path)-1], append(groups[i].After, place[e.to]-1)
@@ -156,8 +210,8 @@ func sortGroups(groups []Group, edges [][]edge) ([]Group, error) {
 	}
 	for i := range groups {
 		if place[i] == unseen {
-			if err := visit(i); err != nil {
-				return nil, err
+			if cycle := visit(i); cycle != nil {
+				return nil, cycle
 			}
 		}
 	}
@@ -169,14 +223,13 @@ func sortGroups(groups []Group, edges [][]edge) ([]Group, error) {
 	return sorted, nil
 }
 
-// cycleError names the units of a cycle, and the first line that the user can remove.
-func cycleError(groups []Group, cycle []edge) error {
+// describeCycle names the units of a cycle, after the line of one of its edges.
+func describeCycle(groups []Group, cycle []edge, at edge) string {
 	names := []string{string(groups[cycle[len(cycle)-1].to].Example().Name)}
 	for _, e := range cycle {
 		names = append(names, string(groups[e.to].Example().Name))
 	}
-	written := cycle[max(0, slices.IndexFunc(cycle, func(e edge) bool { return e.line > 0 }))]
-	return api.BadRequest("%s: the order is a cycle: %s; remove one After= or Before=", written.in.Position(written.line), strings.Join(names, " after "))
+	return at.in.Position(at.line) + ": the order is a cycle: " + strings.Join(names, " after ")
 }
 
 // Position names a line of the text in a message; 0 stands for the whole text.

@@ -29,7 +29,7 @@ func Migration(plan deploy.Plan) (job deploy.File, found bool) {
 	if isFirst || len(runs) == 0 {
 		return job, false
 	}
-	groups, _ := deploy.Order(files) // the plan has no cycle
+	groups, _ := deploy.Order(files) // the plan has passed this check
 	for _, g := range groups {
 		for _, earlier := range g.After {
 			if job := groups[earlier].Example(); runs[job.Name] {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/clusterd/clusterd/cmd/clusterctl/compose"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/await"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
@@ -252,7 +253,7 @@ func (a *application) prepare(ctx context.Context, set deploy.Set, args []string
 	if err := unit.Errors(slices.Concat(unitfile.OverlayProblems(sources)...)); err != nil { // of unchanged members, too
 		return cli.Failure(api.ExitUsage, "%v", err)
 	}
-	unitfile.WarnOfFiles(a.p, sources, a.request.AllowUnknown)
+	unitfile.WarnOfFiles(a.p, sources)
 	a.sources = map[*deploy.Text]unitfile.Source{}
 	for _, d := range sources {
 		f := planFile(d)
@@ -275,7 +276,7 @@ func (a *application) prepare(ctx context.Context, set deploy.Set, args []string
 	if err := a.planProvision(ctx, set, cluster); err != nil {
 		return err
 	}
-	if err := a.makePlan(set, cluster, args); err != nil {
+	if err := a.makePlan(set, cluster, append(compose.Beside(args), listing.UnreadCompose...)); err != nil {
 		return err
 	}
 	for _, s := range a.plan {
@@ -409,6 +410,7 @@ func (a *application) confirm(ctx context.Context, yes, dry bool) (done bool, er
 	a.p.WarnEach(a.plan.RequiredOneshots())
 	a.noteRelease()
 	a.p.WarnEach(a.plan.LostOrderings())
+	a.p.WarnEach(a.plan.Cycles())
 	a.p.NoteAll(a.provision.Notes)
 	if err := a.refuseLosses(); err != nil {
 		return true, err

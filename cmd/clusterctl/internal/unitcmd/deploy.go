@@ -124,7 +124,7 @@ func deployRequest(ctx context.Context, p *cli.Program, client *api.Client, verb
 	if err != nil {
 		return request, nil, nil, err
 	}
-	unitfile.WarnOfFiles(p, deployments, flags.allowUnknown)
+	unitfile.WarnOfFiles(p, deployments)
 	var asked []unit.Name
 	for _, d := range deployments {
 		names = append(names, d.Name)

@@ -19,9 +19,9 @@ func (a *application) composeFile() string {
 }
 
 // checkOrigin refuses a plan that would replace a compose project by mistake.
-func (a *application) checkOrigin(set deploy.Set, members []api.Unit, args []string) error {
+func (a *application) checkOrigin(set deploy.Set, members []api.Unit, unreadCompose []string) error {
 	if !a.env.Compose.IsFound() {
-		return checkUnreadProject(set, members, compose.Beside(args))
+		return checkUnreadProject(set, members, unreadCompose)
 	}
 	if set.Named || set.Renamed || len(members) == 0 {
 		return nil
@@ -69,5 +69,5 @@ func checkUnreadProject(set deploy.Set, members []api.Unit, unread []string) err
 	if len(services) == 0 || slices.ContainsFunc(services, stays) {
 		return nil
 	}
-	return cli.UsageError("apply: all services of the project %s would be removed, since %s is not read beside unit files; name that file, or delete it to replace the project", set.Name, unread[0])
+	return cli.UsageError("apply: all services of the project %s would be removed, since %s is not read beside unit files; name that file first, or delete it to replace the project", set.Name, unread[0])
 }

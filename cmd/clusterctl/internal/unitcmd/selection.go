@@ -28,7 +28,7 @@ type Selection struct {
 func (s *Selection) NewApply(p *cli.Program) *cobra.Command { return newApply(p, s) }
 
 // makePlan plans the units, and refuses to replace another project.
-func (a *application) makePlan(set deploy.Set, cluster deploy.Cluster, args []string) (err error) {
+func (a *application) makePlan(set deploy.Set, cluster deploy.Cluster, unreadCompose []string) (err error) {
 	members, planned := cluster.Members, set
 	var kept map[unit.Name]bool
 	if a.selection != nil {
@@ -40,7 +40,7 @@ func (a *application) makePlan(set deploy.Set, cluster deploy.Cluster, args []st
 	if a.plan, err = deploy.NewPlan(planned, cluster); err != nil {
 		return err
 	}
-	if err := a.checkOrigin(set, members, args); err != nil {
+	if err := a.checkOrigin(set, members, unreadCompose); err != nil {
 		return err
 	}
 	a.plan = slices.DeleteFunc(a.plan, func(s deploy.Step) bool { return kept[s.Name] })

@@ -112,9 +112,7 @@ With -, files come from standard input, as with submit.`,
 				results[i].add(finding{Text: fmt.Sprintf("%s: %s makes %s, too; keep one of them", d.File, first[place], d.Name)})
 			}
 		}
-		if err := verifyOrder(files); err != nil && len(results) > 0 {
-			results[0].add(finding{Text: err.Error()})
-		}
+		verifyOrder(files, results)
 		verifyConfirm(files, results, env.Compose.IsFound() || areDirectories(args))
 		if *offline && *set != "" {
 			verifyConfinedAlone(files, results)
@@ -137,10 +135,15 @@ With -, files come from standard input, as with submit.`,
 	return cmd
 }
 
-// verifyOrder finds a cycle in After= among the files, which apply would refuse.
-func verifyOrder(sources []unitfile.Source) error {
-	_, err := deploy.Order(output.Map(sources, planFile))
-	return err
+// verifyOrder adds the cycles in After= among the files to the first result.
+func verifyOrder(sources []unitfile.Source, results []*verified) {
+	warnings, err := deploy.Cycles(output.Map(sources, planFile))
+	if err != nil {
+		results[0].add(finding{Text: err.Error()})
+	}
+	for _, text := range warnings {
+		results[0].add(finding{Text: text, Warning: true})
+	}
 }
 
 // verifyInCluster adds what only the cluster and its machines can find.

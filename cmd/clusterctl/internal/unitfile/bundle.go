@@ -150,10 +150,10 @@ func (d Source) withUnbundled(problems []unit.Problem) []unit.Problem {
 }
 
 // WarnOfFiles prints the warnings that the API can't give, since it sees no local files.
-func WarnOfFiles(p *cli.Program, all []Source, allowUnknown bool) {
+func WarnOfFiles(p *cli.Program, all []Source) {
 	var warnings []string
 	for _, d := range all {
-		for _, w := range d.fileProblems(allowUnknown) {
+		for _, w := range d.fileProblems() {
 			if w.Warning {
 				warnings = append(warnings, w.Error())
 			}
@@ -220,7 +220,8 @@ func (d *Source) report(name string, found []envfile.Error) {
 		switch {
 		case f.Ignored:
 			if ignored++; ignored <= envErrorsMax {
-				d.ignored = append(d.ignored, e)
+				e.What += ", so systemd ignores the line"
+				d.warn(e)
 			}
 		case f.Warning && warnings < envErrorsMax:
 			warnings++
