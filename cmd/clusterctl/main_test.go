@@ -53,8 +53,12 @@ func mainWithErrorID() {
 //
 //test:norace it starts programs
 func TestScripts(t *testing.T) {
-	testscript.Run(t, testscript.Params{
-		Dir: filepath.Join("testdata", "script"),
+	testscript.Run(t, scriptParams(filepath.Join("testdata", "script")))
+}
+
+func scriptParams(dir string) testscript.Params {
+	return testscript.Params{
+		Dir: dir,
 		Setup: func(env *testscript.Env) error {
 			c, err := newCluster()
 			if err != nil {
@@ -96,7 +100,7 @@ func TestScripts(t *testing.T) {
 			"run":       runInstances,
 			"declare":   declare,
 		},
-	})
+	}
 }
 
 // exits CODE [ID] COMMAND ARGS... runs a command that must exit with CODE. If clusterctl prints an

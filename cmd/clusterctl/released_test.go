@@ -1,0 +1,178 @@
+package main
+
+import (
+	"flag"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/rogpeppe/go-internal/testscript"
+	"github.com/rogpeppe/go-internal/txtar"
+
+	"github.com/clusterd/clusterd/functional/needs"
+)
+
+//test:needs bin/released/0.4
+const lastRelease = "0.4"
+
+var scriptsOf = flag.String("scripts-of", lastRelease, "the `release` whose scripts TestReleasedScripts runs")
+
+// departures are the lines of the last release's scripts that no longer hold. Each of these lines
+// must now have the opposite result, so a stale entry fails.
+var departures = []struct {
+	script string
+	lines  []int
+	reason string
+}{
+	{"named", []int{2, 4, 6, 8, 10, 12, 14, 16, 18, 20, 22}, "a file that is not read gets a warning, as in 0.3"},
+	{"named", []int{26}, "those commands have submitted their units"},
+	{"travelling", []int{23, 25}, "a line that systemd ignores in an environment file gets a warning, as in 0.2"},
+}
+
+// TestReleasedScripts runs the scripts of the last release, from git, against the present clusterctl.
+// Exit codes, kinds of errors, tables and other data count; the wording of messages does not.
+//
+//test:slow it runs all scripts once more, and needs the git history
+//test:norace it starts programs
+func TestReleasedScripts(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs all scripts once more")
+	}
+	target := "bin/released/" + *scriptsOf
+	released := needs.Built(t, "../../"+target+"/clusterctl", target)
+	scripts := scriptsAt(t, commitOf(t, *scriptsOf))
+	if *scriptsOf == lastRelease {
+		invertDepartures(t, scripts)
+	}
+	params := scriptParams(t.TempDir())
+	for name, script := range scripts {
+		script.Comment = withoutWording(script.Comment)
+		if err := os.WriteFile(filepath.Join(params.Dir, name+".txtar"), txtar.Format(script), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	params.ContinueOnError = true
+	params.Cmds["table"] = func(ts *testscript.TestScript, _ bool, args []string) { compareColumns(ts, released, args) }
+	testscript.Run(t, params)
+}
+
+// commitOf reads the commit of a release from the Makefile.
+func commitOf(t *testing.T, release string) string {
+	makefile, err := os.ReadFile("../../Makefile")
+	if err != nil {
+		t.Fatal(err)
+	}
+	all := regexp.MustCompile(`(?m)^RELEASE_(\S+) := (\w+)$`).FindAllStringSubmatch(string(makefile), -1)
+	i := slices.IndexFunc(all, func(match []string) bool { return match[1] == release })
+	if i < 0 {
+		t.Fatalf("the Makefile has no release %s", release)
+	}
+	if last := all[len(all)-1][1]; last != lastRelease {
+		t.Fatalf("the last release is %s; raise lastRelease, and empty departures", last)
+	}
+	return all[i][2]
+}
+
+// scriptsAt returns the scripts of a commit by their names.
+func scriptsAt(t *testing.T, commit string) map[string]*txtar.Archive {
+	git := func(args ...string) []byte {
+		cmd := exec.CommandContext(t.Context(), "git", args...)
+		cmd.Stderr = t.Output()
+		out, err := cmd.Output()
+		if err != nil {
+			t.Fatalf("%v: %v", cmd, err)
+		}
+		return out
+	}
+	dir := commit + ":cmd/clusterctl/testdata/script"
+	scripts := map[string]*txtar.Archive{}
+	for file := range strings.FieldsSeq(string(git("ls-tree", "--full-tree", "--name-only", dir))) {
+		scripts[strings.TrimSuffix(file, ".txtar")] = txtar.Parse(git("show", dir+"/"+file))
+	}
+	return scripts
+}
+
+func invertDepartures(t *testing.T, scripts map[string]*txtar.Archive) {
+	for _, d := range departures {
+		script := scripts[d.script]
+		if script == nil {
+			t.Fatalf("there is no script %s; remove the departure %q", d.script, d.reason)
+		}
+		lines := strings.Split(string(script.Comment), "\n")
+		checked := strings.Split(string(withoutWording(script.Comment)), "\n")
+		for _, n := range d.lines {
+			if n > len(lines) || checked[n-1] == "" || checked[n-1][0] == '#' {
+				t.Fatalf("line %d of %s checks nothing; correct the departure %q", n, d.script, d.reason)
+			}
+			lines[n-1] = inverted(lines[n-1])
+		}
+		script.Comment = []byte(strings.Join(lines, "\n"))
+	}
+}
+
+// inverted returns a line that passes only if the given line fails. A refused command must succeed.
+func inverted(line string) string {
+	if refusal := regexp.MustCompile(`^exits [1-9]\d* (\S+ )?clusterctl `).FindString(line); refusal != "" {
+		return "exec clusterctl " + strings.TrimPrefix(line, refusal)
+	}
+	if rest, isNegated := strings.CutPrefix(line, "! "); isNegated {
+		return rest
+	}
+	return "! " + line
+}
+
+const (
+	// lineStart matches the conditions and the negation before a script's command.
+	lineStart = `^(\[\S+\] )*(! )?`
+	// tableVerbs print a table, and change nothing.
+	tableVerbs = `(list-[a-z-]+|history|routes|names|top|[a-z]+ (list|ls|ps|declarations|operations|snapshots))( |$)`
+	// dataVerbs print other output that programs read.
+	dataVerbs = `(cat|config|convert|exec|export|is-[a-z-]+|port|ps|shell|show)( |$)`
+)
+
+var (
+	runsProgram   = regexp.MustCompile(lineStart + `(exec|exits|wait)\b`)
+	checksMessage = regexp.MustCompile(lineStart + `(message|stderr|cmp stderr) `)
+	checksStdout  = regexp.MustCompile(lineStart + `(stdout|cmp stdout) `)
+	printsTable   = regexp.MustCompile(`^exec clusterctl (` + tableVerbs + `|image trust$)[^&]*$`)
+	printsData    = regexp.MustCompile(`clusterctl (.* )?(` + tableVerbs + `|` + dataVerbs + `|-o|--output|--fields)`)
+	isForPeople   = regexp.MustCompile(`script -|help\b`) // script provides a terminal
+	tableHeader   = regexp.MustCompile(`(?m)^[A-Z][A-Z0-9%/_ -]*$`)
+)
+
+// withoutWording blanks the checks of messages, so that each line keeps its number. It passes the
+// commands that print tables to compareColumns.
+func withoutWording(script []byte) []byte {
+	lines := strings.Split(string(script), "\n")
+	isData := false
+	for i, line := range lines {
+		switch {
+		case printsTable.MatchString(line) && !isForPeople.MatchString(line):
+			isData = true
+			lines[i] = "table" + strings.TrimPrefix(line, "exec clusterctl")
+		case runsProgram.MatchString(line):
+			isData = printsData.MatchString(line) && !isForPeople.MatchString(line)
+		case checksMessage.MatchString(line), checksStdout.MatchString(line) && !isData:
+			lines[i] = ""
+		}
+	}
+	return []byte(strings.Join(lines, "\n"))
+}
+
+// compareColumns runs a command with the released clusterctl, and then with the present one, whose
+// table must begin with the same columns. Many scripts check only some cells by themselves.
+func compareColumns(ts *testscript.TestScript, released string, args []string) {
+	columnsOf := func(program string) []string {
+		ts.Check(ts.Exec(program, args...))
+		return strings.Fields(tableHeader.FindString(ts.ReadFile("stdout")))
+	}
+	was := columnsOf(released)
+	now := columnsOf("clusterctl")
+	if len(now) < len(was) || !slices.Equal(now[:len(was)], was) {
+		ts.Fatalf("the columns are %v, and were %v", now, was)
+	}
+}
