@@ -37,6 +37,9 @@ func TestStoredSamplesOfClusters(t *testing.T) {
 			g.becomeActive("book-front.service", "book-store.service")
 			g.serves("first")
 			g.hasGuests("in the sample", guestsBeforeUpgrade)
+			if release != "11b9379f" {
+				g.hasFourthFeatures()
+			}
 			g.releases()
 			g.movesAndRestores(guestsBeforeUpgrade)
 		})

@@ -53,8 +53,8 @@ const (
 // the checks need from deploy is in /root/sample of m1, so they also work on a stored sample.
 type guestbook struct{ *cluster }
 
-// deploy uses only the programs on the machines.
-func (g guestbook) deploy() {
+// deploy uses only the programs on the machines. The additions run before any backup.
+func (g guestbook) deploy(additions ...func()) {
 	g.Helper()
 	g.must("m1", "mkdir", "-p", "/root/sample/book")
 	dir := g.unpack(guestbookFiles)
@@ -72,6 +72,9 @@ func (g guestbook) deploy() {
 		clusterctl ingress enable --address ` + ingressAddress + `/24
 		clusterctl apply --yes book
 		clusterctl ingress ca >ingress-ca.pem`)
+	for _, add := range additions {
+		add()
+	}
 	g.serves("first")
 	g.sign("backup")
 	g.inSample("clusterctl volume backup book_data >said; sed -n 's/.* backed up as //p' said >backup-id")

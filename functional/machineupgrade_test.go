@@ -25,7 +25,7 @@ func madeByHand(t *testing.T, name string, machines int) *fresh {
 		}
 		f.must(m, "sh", "-c", enter+" && systemctl enable --now clusterd")
 	}
-	f.unpack(nativeArchive(t, "0.4.0"))
+	f.unpack(nativeArchive(t, "0.5.0"))
 	f.give("old/clusterd_"+thirdPackage+"_amd64.deb", old)
 	f.types("echo export CLUSTERCTL_ENDPOINT=ssh://root@m1 >>.profile")
 	return f
@@ -63,12 +63,12 @@ func TestMachineUpgradeFromTheThirdRelease(t *testing.T) {
 			t.FailNow()
 		}
 	})
-	f.havePackages("0.4.0 0.4.0 0.4.0")
+	f.havePackages("0.5.0 0.5.0 0.5.0")
 	f.must("m2", "grep", "-qx", "# edited", "/etc/clusterd/clusterd.conf")
 	f.canRestore(f.types("cat first.log"))
 	g.inSync("book_data")
 	// The cluster has recorded the login of m3.
-	f.isRefused(upgrade+"--package old", 1, "m3: it has 0.4.0, which is newer")
+	f.isRefused(upgrade+"--package old", 1, "m3: it has 0.5.0, which is newer")
 }
 
 // TestMachineUpgradeOfSmallClusters restarts the only control machine, which is also the client's
@@ -86,10 +86,10 @@ func TestMachineUpgradeOfSmallClusters(t *testing.T) {
 			}
 			f.disturbsNothing(f.seesHello(), helloURL, []string{"hello-web.service"}, func() {
 				t.Log(f.types("clusterctl machine upgrade --all --yes 2>&1"))
-				f.unpack(nativeArchive(t, "0.4.1"))
+				f.unpack(nativeArchive(t, "0.5.1"))
 				t.Log(f.types("clusterctl --endpoint ssh://root@m1 machine upgrade --all --yes --to-key .ssh/servers.pub --backup-dir mine 2>&1"))
 			})
-			f.havePackages(strings.TrimSpace(strings.Repeat("0.4.1 ", machines)))
+			f.havePackages(strings.TrimSpace(strings.Repeat("0.5.1 ", machines)))
 			f.types("! test -e mine/*/backup.key && scp -q mine/*/cluster.backup .ssh/servers root@m1: && ssh root@m1 clusterd restore --check --key servers cluster.backup")
 		})
 	}
@@ -111,11 +111,11 @@ func TestMachineUpgradeStops(t *testing.T) {
 	f.isRefused(upgrade+"--all --timeout 10s", 1, "stopped at m2", "journalctl -u clusterd", "Not begun: m3, m1", "doesn't start again")
 	f.isRefused(upgrade+"--all --timeout 1s", 1, "the cluster is not well", "clusterd.service fails on m2")
 	f.isRefused(upgrade+"m3 --timeout 1s --ignore-problems", 1, "without m2, the restart of m3")
-	f.havePackages(thirdPackage + " 0.4.0 " + thirdPackage)
+	f.havePackages(thirdPackage + " 0.5.0 " + thirdPackage)
 
 	f.must("m2", "sed", "-i", "/^Nonsense/d", "/etc/clusterd/clusterd.conf")
 	f.types(upgrade + "--all --ignore-problems")
-	f.havePackages("0.4.0 0.4.0 0.4.0")
+	f.havePackages("0.5.0 0.5.0 0.5.0")
 	if after := f.runs([]string{"stays.service"}); after != before {
 		t.Errorf("before:\n%s\nafter:\n%s", before, after)
 	}

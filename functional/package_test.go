@@ -21,7 +21,10 @@ import (
 // upgrades it again, while units run.
 func TestPackages(t *testing.T) {
 	takeTurn(t)
-	now, first, second, docker := pack(t, bin, "0.4.0"), pack(t, firstRelease, "0.1.0"), pack(t, secondRelease, "0.2.0"), packDocker(t)
+	now := pack(t, bin, "0.5.0")
+	first := pack(t, firstRelease, "0.1.0")
+	second := pack(t, secondRelease, "0.2.0")
+	docker := packDocker(t)
 	c := ownCluster(t, lab.Options{Name: "package", Machines: 3, Bare: true})
 	for _, m := range c.running() {
 		c.clean(m)
@@ -359,8 +362,9 @@ func packDocker(t *testing.T) string {
 	dir := t.TempDir()
 	stage := filepath.Join(dir, "stage")
 	runHere(t, "make", "-s", "-C", "..", "install-docker", "DESTDIR="+stage)
-	runHere(t, "make", "-s", "-C", "..", "pack", "PACKAGE=nsrun-docker", "ARCH=all", "FORMATS=deb", "PACKAGE_VERSION=0.4.0", "STAGE="+stage, "TO="+dir)
-	return filepath.Join(dir, "nsrun-docker_0.4.0_all.deb")
+	runHere(t, "make", "-s", "-C", "..", "pack", "PACKAGE=nsrun-docker", "ARCH=all", "FORMATS=deb",
+		"PACKAGE_VERSION=0.5.0", "STAGE="+stage, "TO="+dir)
+	return filepath.Join(dir, "nsrun-docker_0.5.0_all.deb")
 }
 
 // runHere runs a command on the host; it must succeed.

@@ -56,6 +56,7 @@ func (c *cluster) hasTheSamplesUnits() {
 	c.becomeActive("rack.service", "global.service", "report.timer", "web@?.service", "notes.service")
 	c.inSample("sh -e list | diff listed -")
 	c.inSample("sh -e list --snapshot snapshot | diff listed -")
+	c.inSample("if [ -e settings ]; then sh -e list-settings | diff settings -; fi") // from 0.4 on
 	want := c.inSample("cat log; tail -n 1 log")
 	c.eventually("the volume has its old lines, and the last one again", soon, func() (string, bool) {
 		seen := c.must("m1", "cat", "/var/lib/nsrun/volumes/notes/log")

@@ -41,7 +41,7 @@ const (
 func TestThreeCommands(t *testing.T) {
 	takeTurn(t)
 	f := freshServers(t, lab.Options{Name: "three"})
-	f.unpack(nativeArchive(t, "0.4.0"))
+	f.unpack(nativeArchive(t, "0.5.0"))
 	f.write("compose.yaml", helloProject+"      UpdateSettle: 1\n")
 	for _, line := range f.threeCommands() {
 		begun := time.Now()
@@ -53,19 +53,19 @@ func TestThreeCommands(t *testing.T) {
 		f.must(m, "sh", "-c", "iptables -S INPUT | grep -qx -e '-P INPUT DROP'")
 	}
 
-	f.unpack(nativeArchive(t, "0.4.1"))
+	f.unpack(nativeArchive(t, "0.5.1"))
 	f.isRefused("clusterctl machine upgrade --all", 2, "Upgrade 3 machines?")
-	f.havePackages("0.4.0 0.4.0 0.4.0")
+	f.havePackages("0.5.0 0.5.0 0.5.0")
 	var said string
 	f.disturbsNothing(visitor, helloURL, []string{"hello-web.service"}, func() {
 		said = f.types("clusterctl machine upgrade --all --yes")
 	})
-	f.havePackages("0.4.1 0.4.1 0.4.1")
+	f.havePackages("0.5.1 0.5.1 0.5.1")
 	for _, m := range f.servers {
 		f.runsNewPrograms(m)
 	}
 	f.canRestore(said)
-	if said := f.types("clusterctl machine upgrade --all"); strings.Count(said, "it has 0.4.1 already") != 3 {
+	if said := f.types("clusterctl machine upgrade --all"); strings.Count(said, "it has 0.5.1 already") != 3 {
 		t.Errorf("a second upgrade says:\n%s", said)
 	}
 }

@@ -18,7 +18,7 @@ func TestTutorial(t *testing.T) {
 	takeTurn(t)
 	f := freshServers(t, lab.Options{Name: "tutorial", Machines: 3, Machine: lab.Kind{Routed: true}})
 	f.must(f.laptop, "sh", "-c", "rm /usr/bin/clusterctl*")
-	f.give("clusterctl_0.4.0_linux_amd64.tar", nativeArchive(t, "0.4.0"))
+	f.give("clusterctl_0.5.0_linux_amd64.tar", nativeArchive(t, "0.5.0"))
 	f.serveSFTP(f.laptop)
 	inLab := strings.NewReplacer(
 		"--acme letsencrypt", f.serveACME("10.77.0.11"),

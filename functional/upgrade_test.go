@@ -23,6 +23,8 @@ const (
 	secondRelease = "../bin/released/0.2"
 	//test:needs bin/released/0.3
 	thirdRelease = "../bin/released/0.3"
+	//test:needs bin/released/0.4
+	fourthRelease = "../bin/released/0.4"
 )
 
 // builtRelease returns the absolute path of a release's programs, or skips the test.
@@ -31,7 +33,7 @@ func builtRelease(t *testing.T, release string) string {
 	return needs.Built(t, release, strings.TrimPrefix(release, "../"))
 }
 
-// TestUpgradeStopsNothing and the next test upgrade a cluster machine by machine, each from
+// TestUpgradeStopsNothing and the next tests upgrade a cluster machine by machine, each from
 // another release and in another order, while units of all kinds run. No unit is started
 // again or lost; and half upgraded, the old and the new clusterctl do what the
 // old one did in the old cluster.
@@ -41,6 +43,10 @@ func TestUpgradeStopsNothing(t *testing.T) {
 
 func TestUpgradeStopsNothingControlMachinesLast(t *testing.T) {
 	releasedCluster(t, "d14la", secondRelease).upgradeAll(secondRelease, false)
+}
+
+func TestUpgradeStopsNothingFromTheFourthRelease(t *testing.T) {
+	releasedCluster(t, "d14fo", fourthRelease).upgradeAll(fourthRelease, false)
 }
 
 func releasedCluster(t *testing.T, name, release string) *cluster {

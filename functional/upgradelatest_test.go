@@ -9,8 +9,8 @@ import (
 	"github.com/clusterd/clusterd/functional/lab"
 )
 
-// TestUpgradeFromTheLatestReleases upgrades a [guestbook] from the third release, and from later
-// ones, which the Makefile builds under the names of their tags.
+// TestUpgradeFromTheLatestReleases upgrades a [guestbook] from the third and the fourth release, and from
+// later ones, which the Makefile builds under the names of their tags.
 //
 //test:promise upgrade
 //test:needs tagged-release
@@ -20,17 +20,24 @@ func TestUpgradeFromTheLatestReleases(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for i, release := range append(tagged, thirdRelease) {
+	for i, release := range append(tagged, thirdRelease, fourthRelease) {
 		t.Run(filepath.Base(release), func(t *testing.T) {
 			takeTurn(t)
 			g := guestbook{ownCluster(t, lab.Options{Name: fmt.Sprint("latest", i), Bin: builtRelease(t, release)})}
-			g.deploy()
+			if release == thirdRelease {
+				g.deploy()
+			} else {
+				g.deploy(g.addFourthFeatures)
+			}
 			if *saveSample != "" {
 				g.saveDisks(*saveSample)
 				return
 			}
 			guests := guestsBeforeUpgrade + strings.Repeat("visitor\n", g.upgradeUnderLoad(release))
 			g.hasGuests("after the upgrade", guests)
+			if release != thirdRelease {
+				g.hasFourthFeatures()
+			}
 			g.releases()
 			g.movesAndRestores(guests)
 			g.trustNobody("localhost/since-the-backup")

@@ -69,7 +69,7 @@ func TestEachFormOfTheSourceHasItsVersion(t *testing.T) {
 
 func TestPackagesUpgrade(t *testing.T) {
 	needs.Program(t, "dpkg", "dpkg")
-	const released = "0.0.1315+f1e9da58 0.0.1989+11b9379f " // the packages of 0.2 and 0.3
+	const released = "0.0.1315+f1e9da58 0.0.1989+11b9379f 0.4.0+20270101062340.0a82093c819b " // of 0.2 to 0.4
 	rising := strings.Fields(released + Number + " " + inRepository(t, `git checkout -q HEAD^; version
 		git checkout -q main; version
 		echo >>Makefile; version

@@ -46,6 +46,12 @@ cat >list <<'LIST'
 clusterctl "$@" list-unit-files --full --fields unit,hash,dstate,target,global
 clusterctl "$@" cat known loaded web@.service web@2 notes report.timer
 LIST
+if clusterctl ingress declare --help 2>&1 | grep -q middleware; then # from 0.4 on
+  clusterctl ingress declare middleware lan@file allow=192.0.2.0/24
+  clusterctl grant --set wiki --isolate --copies 2 --units 50
+  echo 'clusterctl ingress declarations; clusterctl grant list --fields set,copies,units' >list-settings
+  sh -e list-settings >settings
+fi
 sh -e list >listed
 clusterctl snapshot snapshot
 systemctl stop clusterd notes

@@ -74,3 +74,29 @@ func TestBackupWithAComposeProjectRestoresWhole(t *testing.T) {
 		t.Errorf("got  %s\nwant %s", is, want)
 	}
 }
+
+// TestBackupOfTheFourthReleaseRestoresWhole: see ../../testdata/README.md.
+func TestBackupOfTheFourthReleaseRestoresWhole(t *testing.T) {
+	saved := storedBackup(t, "0a82093c.backup")
+	got := restored(t, saved)
+	for _, tt := range []struct {
+		prefix string
+		into   proto.Message
+		has    string
+	}{
+		{registry.DeclarationsKey, &registry.Declarations{}, "allow=192.0.2.0/24"},
+		{registry.GrantKey("wiki"), &registry.Grant{}, "isolated:true"},
+		{registry.BackupScheduleKey, &registry.BackupSchedule{}, `secret:"offsite"`},
+		{registry.SetKey("book"), &registry.Set{}, `compose_file:"compose.yaml"`},
+		{registry.DatasetsPrefix, &registry.Dataset{}, `volumes:"book_data"`},
+	} {
+		i := slices.IndexFunc(saved.Records, func(r registry.Record) bool { return strings.HasPrefix(r.Key, tt.prefix) })
+		if i < 0 {
+			t.Fatalf("no record begins with %s", tt.prefix)
+		}
+		must(t, proto.Unmarshal(got[saved.Records[i].Key], tt.into))
+		if !strings.Contains(fmt.Sprint(tt.into), tt.has) || len(tt.into.ProtoReflect().GetUnknown()) > 0 {
+			t.Errorf("%s lacks %s, or has unknown fields: %v", tt.prefix, tt.has, tt.into)
+		}
+	}
+}
