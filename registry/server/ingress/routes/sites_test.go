@@ -63,7 +63,8 @@ func TestSitesThatAreDown(t *testing.T) {
 	}
 	restorable := []api.CopyProblem{
 		{Volume: "rows", Kind: "holder", What: "has no holder", Next: "clusterctl volume list", Bad: true, Units: []unit.Name{db.name}},
-		{Volume: "rows", Kind: "restore", What: "is lost", Next: "clusterctl restore --set shop", Bad: true, Units: []unit.Name{db.name}},
+		{Volume: "rows", Kind: "restore", What: "is lost", Next: "clusterctl restore --set shop",
+			Restores: true, Bad: true, Units: []unit.Name{db.name}},
 	}
 	const lost = "b is dead, and has its data -> bring b back, or see what else helps: clusterctl explain db | b <db"
 	for _, row := range []struct {
