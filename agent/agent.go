@@ -196,7 +196,6 @@ func New(c Config) (*Agent, error) {
 	}
 	a.timers = &timers{Config: &a.Config, ledger: l, fencing: a.presence.fence, schedules: schedules, units: a.units, byService: map[unit.Name]unit.Name{}}
 	a.rebooter = &rebooter{Config: &a.Config, orders: make(chan bool, 1), withdrawAll: a.withdrawAll}
-	a.Machine.TakesReboots = a.Reboot != nil
 	a.leftovers = true // of an earlier boot
 	a.cluster.restored = func() {
 		a.Log.Warn("the registry was restored: units stay as they are, and the agent continues from the restored state")

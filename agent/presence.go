@@ -286,7 +286,7 @@ func (p *presence) register(ctx context.Context) error {
 		p.Machine.Addresses = *changed
 	}
 	if faults := p.paths.Load(); faults != nil {
-		p.Machine.PathFaults, p.Machine.PathSoftware = *faults, p.Machine.Software
+		p.Machine.PathFaults = *faults
 	}
 	if report := p.learner.Load(); report != nil {
 		p.Machine.Learner, report.Software = report, p.Machine.Software

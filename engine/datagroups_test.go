@@ -37,7 +37,7 @@ func newGroupWorld(t *testing.T, text string) *groupWorld {
 // install gives a machine a pool, and a clusterd that regroups or does not. m3 is the control machine.
 func (w *groupWorld) install(id, regroups string) {
 	m := &registry.Machine{Hostname: id, Software: "1", IngressSoftware: "1", Metadata: map[string]string{"hostname": id}, Facts: map[string]string{
-		registry.FactPool: registry.PoolBtrfs, registry.FactRegroups: regroups, registry.FactRouteOptions: "yes", registry.FactRouteConfirm: "yes",
+		registry.FactPool: registry.PoolBtrfs, registry.FactRegroups: regroups,
 		registry.FactFencing: registry.Fencing{Within: 15 * time.Second, Away: time.Hour}.String(),
 	}}
 	if id == "m3" {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/backoff"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/protection"
 )
 
@@ -28,7 +29,7 @@ func (e *Engine) campaign(ctx context.Context, me *registry.Leader) (*registry.L
 		}
 		leadership, err = registry.Depose(ctx, e.config.Store, elected, me, e.timing.Lease, e.timing.KeepAlive, e.log)
 		if leadership != nil {
-			e.log.Warn("leader replaced", "reason", "its clusterd is too old for this cluster's signatures, confinement or limits")
+			e.log.Warn("leader replaced", "reason", "its clusterd is too old for this cluster's protections")
 			return leadership, nil
 		}
 		e.log.Debug("older leader not replaced", "error", err)
@@ -45,9 +46,9 @@ const (
 func (e *Engine) awaitUnfitLeader(ctx context.Context) registry.Revision {
 	for ctx.Err() == nil {
 		changed, view := e.config.Copy.Changed(), e.config.Copy.View()
-		if leader := registry.Lookup[registry.Leader](view, registry.LeaderKey); leader != nil && !leader.Protects {
-			machine := registry.Lookup[registry.Machine](view, registry.MachineKey(registry.MachineID(leader.Machine)))
-			if protection.NewGaps(view).OfControl(machine) != 0 {
+		leader := feature.OfLeader(registry.Lookup[registry.Leader](view, registry.LeaderKey))
+		if !leader.Has(protection.OfLeaders) {
+			if protection.NewGaps(view).OfControl(leader) != 0 {
 				rec, _ := view.Get(registry.LeaderKey)
 				return rec.Created
 			}

@@ -96,7 +96,7 @@ func TestIngressMachinesJoinRoutedNetworks(t *testing.T) {
 			routedWeb, "m1 (m2) (m3)", "disabled", "m1", "enabled", "m1 (m2) (m3)", "unit web.service inactive g2", "m1"},
 		"the selection and the metadata count": {
 			routedShop, "m1 (m2) (m3)", "enabled edge=yes", "m1 (m2)", "machine m3 proxy edge=yes\nmachine m2 proxy", "m1 (m3)",
-			"machine m4 overlays edge=yes", "m1 (m3)", "machine m4 proxy edge=yes", "m1 (m3) (m4)"},
+			"machine m4 edge=yes", "m1 (m3)", "machine m4 proxy edge=yes", "m1 (m3) (m4)"},
 		"a guest gets a member and loses it": {
 			routedShop, "m1 (m2) (m3)", "unit db.service launched MachineID=m2" + inShop, "m1 m2 (m3)", "unit db.service gone g2", "m1 (m2) (m3)"},
 		"members don't follow guests": {routedShop, "m1 (m2) (m3)", "unit a.service launched" + inShop + "\nunit b.service launched" + inShop, "m1 (m2) (m3)"},

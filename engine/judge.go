@@ -85,17 +85,14 @@ func (x *index) judgeMachine(m *state.Machine, now time.Time) {
 		Memory:  m.Record.GetMemoryBytes(), CPU: 1000 * uint64(m.Record.GetCpus()), Tasks: m.Record.GetTasksMax(),
 	}
 	to.Sure, _ = state.FencedUpTo(m, now)
-	to.SetNames = m.Record.GetFacts()[registry.FactSetNames] != ""
-	to.Overlays, to.Probes = m.Record.HasOverlays(), m.Record.AnswersProbes()
-	to.Floats, to.Addresses = m.Record.HasIngress(), ownAddresses(m.Record.GetAddresses())
+	to.Addresses = ownAddresses(m.Record.GetAddresses())
 	to.NoCarrier = ownAddresses(strings.Fields(m.Record.GetFacts()[registry.FactNoCarrier]))
 	to.Links, to.Avoids = provider.LinksOf(m.Record), provider.Avoided(m.Record)
 	to.ProxyDown = m.Record.GetFacts()[registry.FactProxyDown] != ""
 	to.Fences = m.Promise.Within > 0
-	to.HidesVolumes = !to.Fences // both came with the same release
 	if m.Record == nil || m.Unreadable {
-		to.SetNames, to.Overlays, to.Probes = m.Known.SetNames, m.Known.Overlays, m.Known.Probes
-		to.Floats, to.Addresses, to.Links = m.Known.Floats, m.Known.Addresses, m.Known.Links
+		to.Addresses = m.Known.Addresses
+		to.Links = m.Known.Links
 		to.Metadata, to.Memory, to.CPU, to.Tasks = m.Known.Metadata, m.Known.Memory, m.Known.CPU, m.Known.Tasks
 	}
 	_, control := x.Records.Get(registry.MemberKey(m.ID))
@@ -129,11 +126,13 @@ func (x *index) judgeMachine(m *state.Machine, now time.Time) {
 
 func sameMachine(a, b placement.Machine) bool {
 	return a.Hostname == b.Hostname && a.State == b.State && a.Why == b.Why && a.Cordoned == b.Cordoned &&
-		a.Ingress == b.Ingress && a.Floats == b.Floats && a.Probes == b.Probes && slices.Equal(a.Addresses, b.Addresses) &&
+		a.Ingress == b.Ingress && slices.Equal(a.Addresses, b.Addresses) &&
 		a.Ignores == b.Ignores && slices.Equal(a.RunsOn, b.RunsOn) && slices.Equal(a.Ended, b.Ended) &&
 		maps.Equal(a.Links, b.Links) && slices.Equal(a.Avoids, b.Avoids) &&
 		a.ProxyDown == b.ProxyDown && slices.Equal(a.NoCarrier, b.NoCarrier) &&
-		a.Drained == b.Drained && a.Passing == b.Passing && a.Sure == b.Sure && a.Fences == b.Fences && a.SetNames == b.SetNames && a.Overlays == b.Overlays && a.Systemd == b.Systemd && a.Memory == b.Memory && a.CPU == b.CPU && a.Tasks == b.Tasks && maps.Equal(a.Metadata, b.Metadata)
+		a.Drained == b.Drained && a.Passing == b.Passing && a.Sure == b.Sure && a.Fences == b.Fences &&
+		a.Systemd == b.Systemd && a.Memory == b.Memory && a.CPU == b.CPU && a.Tasks == b.Tasks &&
+		maps.Equal(a.Metadata, b.Metadata)
 }
 
 func (x *index) dropMachine(m *state.Machine) {

@@ -83,7 +83,7 @@ func TestPlacementByWhatMachinesHave(t *testing.T) {
 		{"until that is removed", []string{"dies m3\n" + tv, "has m1\nhas m2", "removed m3"}, "m1/tv"},
 		{"or one is chosen", []string{"dies m3\nunit tv.service launched HostPath=/srv/a MachineID=m2", "has m1\nhas m2"}, "m2/tv"},
 		{"a file system that hangs may have it", []string{tv, nobody + "has m3 /srv/a:unknown"}, "…has not reported whether it has /srv/a (m3)"},
-		{"so may an old machine", []string{"machine m3\n" + tv, "has m1\nhas m2"}, "…m3 may have…too old (m3)"},
+		{"so may an old machine", []string{"machine m3\n" + tv, "has m1\nhas m2"}, "…m3 may have…clusterd 0.3 (m3)"},
 		{"it waits for a dead machine that has it", []string{"machine m2 probes cordoned\n" + tv, onM2, "dies m2"}, "its data (/srv/a) is on m2, which is dead…machine remove m2"},
 		{"it stays on a dead machine, though another has a copy", []string{tv, onM2, copied, "dies m2"}, "m2/tv | its data (/srv/a) is on m2, which is dead…"},
 		{"also before its machine has reported the use", []string{tv, nobody, "dies m1"}, "m1/tv | its data (/srv/a) is on m1…"},
@@ -110,7 +110,7 @@ func TestPlacementByWhatMachinesHave(t *testing.T) {
 		{"a global unit runs where its device is", []string{"unit hub.service launched Global=yes Device=/dev/x", nobody + "has m2 /dev/x", "has m3 /dev/x"}, "m2/hub | m3/hub"},
 		{"an optional device asks nothing", []string{"unit hub.service launched Device=-/dev/x"}, "m1/hub"},
 		{"old machines take a device's path", []string{"machine m1\nmachine m2\nmachine m3\n" + stick}, "m1/hub"},
-		{"but no CDI name", []string{"machine m1\nmachine m2\nmachine m3\n" + gpu}, "…too old (m1, m2, m3)"},
+		{"but no CDI name", []string{"machine m1\nmachine m2\nmachine m3\n" + gpu}, "…clusterd 0.3 (m1, m2, m3)"},
 		{"a reported device comes before an old machine", []string{"machine m1 cordoned\n" + stick, "has m2\nhas m3 /dev/ttyUSB0\nrestore m1"}, "m3/hub"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

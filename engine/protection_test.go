@@ -10,9 +10,14 @@ import (
 
 	"github.com/clusterd/clusterd/engine/placement"
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/feature"
 )
 
 // In these tests a plain machine has 0.2, one with set-names has 0.3, and a current one has this release.
+
+// A feature of this release is one row. Its key restarts no unit.
+var _ = feature.Define(feature.Row{Name: "a trial", Since: feature.Current, Of: feature.Host | feature.Standby,
+	AskedBy: func(u feature.Unit) bool { return u.Options.Priority == 73 }})
 
 // elapse lets the engine and the machines work for some seconds.
 func (w *world) elapse(seconds int) {
@@ -45,6 +50,10 @@ func TestProtectedUnitsAvoidOlderMachines(t *testing.T) {
 		mixed = "machine m1\nmachine m2 current\n"
 		onOld = "machine m1\n" + web
 		next  = web + ":2 g2 was:Image=shop/web"
+
+		trial = web + " Priority=73"
+		older = "machine m1 previous\n"
+		both  = older + "machine m2 current\n"
 	)
 	for _, tt := range []struct {
 		about string
@@ -89,6 +98,15 @@ func TestProtectedUnitsAvoidOlderMachines(t *testing.T) {
 		{"also for a machine that is away", []string{onOld, mixed + "machine m3 current\n" + rule, "dies m1\n" + web + ":2 g2"}, "m1/web g1"},
 		{"a global unit leaves", []string{onOld + " Global=yes", mixed + rule, web + ":2 g2 Global=yes"}, "m2/web g2"},
 		{"an update to another image stays", []string{onOld, mixed + rule, "unit web.service launched g2 Image=busybox was:Image=shop/web"}, "m1/web g2"},
+
+		{"a text's feature", []string{both + trial}, "m2/web g1"},
+		{"waits for a machine", []string{older + trial}, ""},
+		{"and for its upgrade", []string{older + trial, "machine m1 current"}, "m1/web g1"},
+		{"runs on after a downgrade", []string{"machine m1 current\n" + trial, older}, "m1/web g1"},
+		{"as does a route", []string{"machine m1 current\n" + web + " Route=a.org", "machine m1"}, "m1/web g1"},
+		{"until another machine has it", []string{"machine m1 current\n" + trial, older, both}, "m2/web g1"},
+		{"moves when it is added", []string{older + web, both, trial + " g2 was:Image=shop/web"}, "m2/web g2"},
+		{"or is taken back", []string{older + web, trial + " g2 was:Image=shop/web"}, "m1/web g3"},
 	} {
 		for _, newLeaders := range []bool{false, true} {
 			t.Run(fmt.Sprint(tt.about, ", new leaders: ", newLeaders), func(t *testing.T) {
@@ -158,8 +176,9 @@ func TestExplainNamesAnIgnoredProtection(t *testing.T) {
 	w.feed(x, start)
 	pending := w.carryOut(x.decided(start))
 	e, _ := x.Cluster.ExplainUnit("web.service")
-	for i, ignored := range []string{"signatures and confinement", "patterns of signers"} {
-		want := placement.Problem{Rule: placement.RuleProtection, Detail: "can't enforce " + ignored + ": its clusterd is too old"}
+	for i, ignored := range []string{"signatures and confinement and patterns of signers", "patterns of signers"} {
+		detail := "is too old for " + ignored + ": it needs clusterd 0.4"
+		want := placement.Problem{Rule: placement.RuleProtection, Detail: detail}
 		if got := e.Machines[i].Problems; len(got) != 1 || got[0] != want || !strings.Contains(pending, want.Detail) {
 			t.Errorf("want %v; explain has %v, and the record is %s", want, got, pending)
 		}
@@ -167,7 +186,8 @@ func TestExplainNamesAnIgnoredProtection(t *testing.T) {
 	if e.Change == nil || e.Change.String() != "upgrade clusterd on m1" {
 		t.Errorf("what would help: %v", e.Change)
 	}
-	if needs := x.Cluster.ProtectionsOf("new.service", []byte("[Container]\nImage=app\n")); needs.String() != "signatures" {
+	needs := x.Cluster.ProtectionsOf("new.service", []byte("[Container]\nImage=app\n"))
+	if needs != feature.Signatures|feature.IdentityPatterns {
 		t.Errorf("in a dry run, a new unit needs %q", needs)
 	}
 }
@@ -184,12 +204,19 @@ func TestAnOlderLeaderIsReplacedOnlyForAProtection(t *testing.T) {
 		{"0.3 enforces all three", "machine m1 set-names\ntrust **\ndeployed shop\nlimit shop 1G", false},
 		{"but doesn't avoid 0.2", "machine m1 set-names\nmachine m3\ntrust **", true},
 		{"which needs no limits", "machine m1 set-names\nmachine m3\nlimit shop 1G", false},
+		{"0.2 and a receiver", "machine m1\ngarbage " + registry.ReceiverKey("ops"), true},
+		{"0.3 and a schedule", "machine m1 set-names\ngarbage " + registry.BackupScheduleKey, true},
 		{"a removed machine replaces nobody", "garbage " + registry.RemovedKey("m2") + "\nmachine m1\ntrust **", false},
 	} {
 		t.Run(tt.about, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newWorld(t, "machine m2 current")
-				older, err := registry.Campaign(t.Context(), w.store, &registry.Leader{Machine: "m1"}, 10*time.Second, time.Second, w.log)
+				release := feature.Number(2)
+				if strings.Contains(tt.given, "m1 set-names") {
+					release = 3
+				}
+				me := release.Candidate("m1", "")
+				older, err := registry.Campaign(t.Context(), w.store, me, 10*time.Second, time.Second, w.log)
 				must(t, err)
 				defer func() { must(t, older.Resign(t.Context())) }()
 				e := w.run(w.store, "m2", nil)

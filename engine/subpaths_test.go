@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/unit"
 )
 
 func TestSubPathsNeedTheirVolumeAndANewMachine(t *testing.T) {
@@ -18,10 +17,10 @@ func TestSubPathsNeedTheirVolumeAndANewMachine(t *testing.T) {
 	} {
 		u, err := Prospective("db.service", []byte("[Container]\nImage=db\nMount="+mount+"\n"), 0)
 		fits := func(m *registry.Machine) bool {
-			return !slices.ContainsFunc(u.Options.Requirements, func(r unit.Requirement) bool { return !r.Matches(registry.Selectable(m, nil)) })
+			return u.OfHost().On(m)
 		}
 		if err != nil || !fits(current) || fits(old) != want.fitsOld || slices.Contains(u.Volumes, "data") != want.usesVolume {
-			t.Errorf("%s: requires %v, uses %q, want %+v: %v", mount, u.Options.Requirements, u.Volumes, want, err)
+			t.Errorf("%s: requires %v, uses %q, want %+v: %v", mount, u.Features, u.Volumes, want, err)
 		}
 	}
 }

@@ -146,3 +146,27 @@ func TestBackupSecretIsNotBlamedForItsUnit(t *testing.T) {
 		r.say("observed m4 db.service active g2 restarts=1")
 	}
 }
+
+func TestAnOlderMachineGetsNoNewCopyWhoseLimitItWouldIgnore(t *testing.T) {
+	const pool = " fences volume-pool=btrfs"
+	for _, tt := range []struct{ about, key, m3, then, want string }{
+		{"without a limit, an older machine will do", "", "", "", "m2"},
+		{"but a newer one is preferred", "", " current", "", "m3"},
+		{"with a limit, none will", "MaxLoss=30s", "", "", ""},
+		{"until its upgrade", "MaxLoss=30s", "", "machine m2" + pool + " current", "m2"},
+		{"a copy stays after a downgrade", "MaxLoss=30s", " current", "machine m3" + pool, "m3"},
+		{"a feature of this release", "Priority=73", " previous", "", ""},
+	} {
+		machines := "machine m1" + pool + " current\nmachine m2" + pool + "\nmachine m3" + pool + tt.m3
+		r := &replicated{now: start, world: newWorld(t, machines)}
+		text := []byte("[Container]\nImage=db\nVolume=data:/d\n[X-Cluster]\nCopies=2\n" + tt.key + "\n")
+		r.commit(registry.Op{Key: registry.FileKey(unit.HashOf(text)), Value: text})
+		r.say("unit db.service launched file=" + string(unit.HashOf(text)))
+		r.x = r.index(nil)
+		r.pass(time.Minute)
+		r.say("observed m1 db.service active\n" + tt.then)
+		if d := r.pass(time.Minute); strings.Join(d.Standbys, " ") != tt.want || len(d.Unready) > 0 {
+			t.Errorf("%s: %v", tt.about, d)
+		}
+	}
+}

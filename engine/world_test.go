@@ -16,6 +16,7 @@ import (
 	"github.com/clusterd/clusterd/engine/controller"
 	"github.com/clusterd/clusterd/engine/state"
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/mem"
 	"github.com/clusterd/clusterd/registry/provider"
 	"github.com/clusterd/clusterd/unit"
@@ -186,7 +187,8 @@ func (w *world) machine(name string, words []string) {
 		case word == "drained":
 			settings.Drain = true
 		case word == "wishes": // to be rebooted, and may be
-			rec.TakesReboots, rec.RebootsNow = true, true
+			rec.RebootsNow = true
+			feature.Current.MarkMachine(rec)
 		case strings.HasPrefix(word, "GiB:"):
 			gib, _ := strconv.Atoi(strings.TrimPrefix(word, "GiB:"))
 			rec.MemoryBytes = uint64(gib) << 30
@@ -217,7 +219,9 @@ func (w *world) machine(name string, words []string) {
 		case word == "proxy":
 			rec.Software, rec.OverlaySoftware, rec.IngressSoftware = "2", "2", "2"
 		case word == "current":
-			rec.Facts = map[string]string{registry.FactSetNames: "yes", registry.FactOneOffs: "yes"}
+			feature.Current.MarkMachine(rec)
+		case word == "previous":
+			(feature.Current - 1).MarkMachine(rec)
 		case word == "set-names":
 			rec.Facts = map[string]string{registry.FactSetNames: "yes"}
 		case strings.HasPrefix(word, "arch:"):

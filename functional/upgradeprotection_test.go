@@ -54,7 +54,7 @@ func (c *cluster) protectionAvoidsOldMachine(release, old, ignored string, addRu
 	c.comesToPrint("has guarded.service, but its clusterd is too old to enforce "+ignored, "status")
 	c.comesToPrint("is a control machine, but its clusterd is too old", "status")
 
-	why := "can't enforce " + ignored
+	why := "is too old for " + ignored
 	c.comesToPrint(why, "start", "--dry-run", file("unguarded", "1"))
 	c.with(release, old).refused(6, []string{why}, "start", file("unguarded", "1"))
 	c.comesToPrint(why, "explain", "unguarded")

@@ -37,8 +37,3 @@ func CutNetworkKey(rest string) (n unit.Network, m MachineID, name string, ok bo
 func IsServiceName(name string) bool {
 	return name != "" && len(name) <= 253 && !strings.ContainsAny(name, "/\x00")
 }
-
-// HasOverlays says whether the machine's clusterd has overlay networks.
-func (m *Machine) HasOverlays() bool {
-	return m.GetOverlaySoftware() != "" && m.GetOverlaySoftware() == m.GetSoftware()
-}

@@ -13,7 +13,3 @@ const ProbesMax = 1000
 func ProbeKey(subject string) string { return ProbesPrefix + subject }
 func FindingsKey(m MachineID) string { return FindingsPrefix + string(m) }
 
-// AnswersProbes says whether the machine's clusterd reports its paths and devices.
-func (m *Machine) AnswersProbes() bool {
-	return m.GetProbeSoftware() != "" && m.GetProbeSoftware() == m.GetSoftware()
-}

@@ -20,22 +20,6 @@ func (d *Dataset) HoldersGrant() *StandbyGrant {
 	return nil
 }
 
-// IsOfOlderLeader says that a leader of 0.3 has looked at the record last. That leader keeps the fields
-// that it doesn't know, but takes the holder's address out in its first pass.
-func (d *Dataset) IsOfOlderLeader() bool {
-	_, hasAddress := d.GetAddresses()[d.GetHolder()]
-	return !hasAddress
-}
-
-// ActiveGrantors are the standbys that may give the holder promises under this record. There are none
-// under an older leader, which would promote any standby without asking the others.
-func (d *Dataset) ActiveGrantors() []string {
-	if d.IsOfOlderLeader() {
-		return nil
-	}
-	return d.HoldersGrant().GetGrantors()
-}
-
 // RunsOnGrant says that the holder is out of touch with the registry, and that its standbys keep its
 // units running.
 func (d *Dataset) RunsOnGrant() bool { return d.HoldersGrant().GetRunsOn() && !d.InElection() }

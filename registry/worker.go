@@ -7,8 +7,6 @@ const FactWorker = "worker"
 // IsWorker reports whether the machine can never be a control machine.
 func (m *Machine) IsWorker() bool { return m.GetFacts()[FactWorker] == "yes" }
 
-// KnowsWorkers reports whether the machine's clusterd accepts the certificates of workers.
-func (m *Machine) KnowsWorkers() bool { return m.GetFacts()[FactWorker] != "" }
 
 // WorkerTokenKey holds the [Token] that admits a worker. An older clusterd does not look there,
 // and so can't mistake it for an ordinary token.

@@ -3,7 +3,7 @@ package registry
 import "testing"
 
 func TestWorkerIsAnIngressMachineOnlyByName(t *testing.T) {
-	worker := &Machine{Software: "1", IngressSoftware: "1", Facts: map[string]string{FactWorker: "yes"}}
+	worker := &Machine{Facts: map[string]string{FactWorker: "yes"}}
 	for _, c := range []struct {
 		name     string
 		settings *Ingress
@@ -15,7 +15,7 @@ func TestWorkerIsAnIngressMachineOnlyByName(t *testing.T) {
 		{"another is named", &Ingress{MachineIds: []string{"m1"}}, false},
 		{"it is named", &Ingress{MachineIds: []string{"m1", "w"}}, true},
 	} {
-		if got := c.settings.Selects("w", worker, map[string]string{"role": "edge"}); got != c.want {
+		if got := c.settings.Matches("w", worker.IsWorker(), map[string]string{"role": "edge"}); got != c.want {
 			t.Errorf("%s: selected is %t", c.name, got)
 		}
 	}

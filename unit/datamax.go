@@ -6,9 +6,6 @@ import (
 	"github.com/clusterd/clusterd/unit/option"
 )
 
-// limitRequirement keeps a unit with DataMax= off machines that would ignore the key.
-const limitRequirement = "volume-limits=yes"
-
 // dataMaxKey is declared here, and not in a package of its own, because it needs parseSize.
 func dataMaxKey() option.Key[int64] {
 	return option.New("DataMax", option.OneWord|option.Literal, option.RestartsAtFirst, "10G",
@@ -28,12 +25,10 @@ func (o *Options) DataMax() int64 {
 	return bytes
 }
 
-// limitData adds what DataMax= implies, and returns its line; 0: there is none.
-func (r *optionReader) limitData() int {
+// dataMaxLine returns the line of DataMax=; 0: there is none.
+func (r *optionReader) dataMaxLine() int {
 	if _, set := r.features["DataMax"]; !set {
 		return 0
 	}
-	line := r.line("DataMax")
-	_ = r.required.read([]string{limitRequirement}, line) // it is well formed
-	return line
+	return r.line("DataMax")
 }

@@ -9,8 +9,8 @@ import (
 func TestDataMax(t *testing.T) {
 	const data = "[Service]\nExecStart=/usr/bin/nsrun run -v data:/data busybox\n[X-Cluster]\n"
 	for _, tt := range []struct{ name, unit, text, want string }{
-		{"alone, it asks for a pool that limits", "db.service", data + "DataMax=1G", "1024 1 [volume-limits=yes volume-pool=btrfs]"},
-		{"with a standby", "db.service", data + "DataMax=16M\nCopies=2", "16 2 [volume-limits=yes volume-pool=btrfs]"},
+		{"alone, it asks for a pool", "db.service", data + "DataMax=1G", "1024 1 [volume-pool=btrfs]"},
+		{"with a standby", "db.service", data + "DataMax=16M\nCopies=2", "16 2 [volume-pool=btrfs]"},
 		{"taken back", "db.service", data + "DataMax=1G\nDataMax=", "0 0 []"},
 		{"in a volume's file", "db-volume.service", "[Service]\nExecStart=/usr/bin/nsrun volume create db\n[X-Cluster]\nDataMax=1.5G", "1536 1"},
 		{"a forgotten suffix", "db.service", data + "DataMax=500", "DataMax=500: it is a size from 16M"},

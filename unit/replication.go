@@ -60,7 +60,7 @@ func (r *optionReader) replicate() {
 		}
 		key, line = "Backup=", r.backupLine()
 	}
-	if limited := r.limitData(); line == 0 {
+	if limited := r.dataMaxLine(); line == 0 {
 		key, line = "DataMax=", limited
 	}
 	if line == 0 {

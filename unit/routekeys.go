@@ -11,13 +11,6 @@ import (
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 
-// routeOptionsRequirement keeps a unit off machines that can't read its Route=, and would therefore
-// ignore all of [X-Cluster].
-const routeOptionsRequirement = "route-options=yes"
-
-// routeConfirmRequirement does the same for confirm=, which came with a later release.
-const routeConfirmRequirement = "route-confirm=yes"
-
 // MayConfirm reports whether a unit's text may have confirm= in Route=. It parses nothing.
 func MayConfirm(text []byte) bool { return bytes.Contains(text, []byte("confirm=")) }
 
@@ -81,7 +74,7 @@ func quoteRouteWord(word string) string {
 	return "Route=" + excerpt(word)
 }
 
-// finishRoutes judges the Route= lines together, and adds what they imply.
+// finishRoutes judges the Route= lines together.
 func (r *optionReader) finishRoutes() {
 	all := r.routeLines()
 	if len(all.rules) == 0 {
@@ -96,10 +89,6 @@ func (r *optionReader) finishRoutes() {
 	}
 	if all.optionsLine == 0 {
 		return
-	}
-	_ = r.required.read([]string{routeOptionsRequirement}, all.optionsLine) // it is well formed
-	if i := slices.IndexFunc(all.rules, hasConfirm); i >= 0 {
-		_ = r.required.read([]string{routeConfirmRequirement}, all.lines[i]) // it is well formed
 	}
 	for i, rule := range all.rules {
 		if line := r.line("RouteCertificate"); line != 0 && rule.ClusterCertificate {

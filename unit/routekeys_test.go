@@ -26,11 +26,11 @@ func TestRouteLines(t *testing.T) {
 		{name: "a list needs no newer machine", lines: "Route=a.org b.org | RoutePort=80",
 			want: "[a.org b.org] ports [0] needs [] secrets [] []"},
 		{name: "options cover their line only", lines: "Route=a.org b.org port=81 password=p | Route=c.org | RoutePort=80",
-			want: "[a.org port=81 password=p b.org port=81 password=p c.org] ports [0 81] needs [route-options=yes] secrets [{p 4}] []"},
+			want: "[a.org port=81 password=p b.org port=81 password=p c.org] ports [0 81] needs [] secrets [{p 4}] []"},
 		{name: "an older machine can't read a default either", lines: "Route=a.org backend=http | RoutePort=80",
-			want: "[a.org] ports [0] needs [route-options=yes]"},
+			want: "[a.org] ports [0] needs []"},
 		{name: "confirm= needs a later release", lines: "Route=a.org confirm=replicated | RoutePort=80",
-			want: "[a.org confirm=replicated] ports [0] needs [route-confirm=yes route-options=yes]"},
+			want: "[a.org confirm=replicated] ports [0] needs []"},
 		{name: "a redirect needs no port", lines: "Route=www.a.org redirect=a.org",
 			want: "[www.a.org redirect=a.org] ports []"},
 		{name: "nor a program", unit: "old.target", lines: "Route=www.a.org redirect=a.org",
@@ -63,7 +63,7 @@ func TestRouteLines(t *testing.T) {
 		{name: "a template has no secret of an instance", unit: "web@.service", lines: "Route=%i.a.org port=80%i allow=%i password=%i | Route=b.org port=1 password=%p",
 			want: "secrets [{web 5}] []"},
 		{name: "an instance", unit: "web@7.service", lines: "Route=n%i.a.org port=80%i password=p%i auth=/a?b=%%2F",
-			want: "[n7.a.org port=807 password=p7 auth=/a?b=%2F] ports [807] needs [route-options=yes] secrets [{p7 4}]"},
+			want: "[n7.a.org port=807 password=p7 auth=/a?b=%2F] ports [807] needs [] secrets [{p7 4}]"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			name := cmp.Or(tt.unit, "web.service")

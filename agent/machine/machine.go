@@ -116,8 +116,7 @@ func Describe(c Config) (*registry.Machine, error) {
 
 // facts are what a machine is by nature. One that can't be found out is left out.
 func facts(c Config) map[string]string {
-	f := map[string]string{registry.FactArch: runtime.GOARCH, registry.FactWorker: "no", registry.FactSetNames: "yes", registry.FactSubPaths: "yes",
-		registry.FactRouteOptions: "yes", registry.FactRouteConfirm: "yes", registry.FactRegroups: "yes", registry.FactOneOffs: "yes"}
+	f := map[string]string{registry.FactArch: runtime.GOARCH, registry.FactWorker: "no"}
 	var name unix.Utsname
 	if unix.Uname(&name) == nil {
 		f[registry.FactKernel] = unix.ByteSliceToString(name.Release[:])

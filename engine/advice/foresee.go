@@ -95,6 +95,7 @@ func unitAs(c *placement.Cluster, add api.ForeseenUnit, would placement.Unit) pl
 	would.Protected = placement.Protected{Needs: c.ProtectionsOf(add.Name, add.File), Renewed: add.Changed}
 	if is := c.Unit(add.Name); is.Wanted {
 		is.Protected = would.Protected
+		is.Features = would.Features
 		is.Options, is.Needs, is.Ports, is.Requires, is.Volumes = would.Options, would.Needs, would.Ports, would.Requires, would.Volumes
 		is.Devices, is.Unbounded, is.Systemd, is.Drawn, is.Launched = would.Devices, would.Unbounded, would.Systemd, false, true
 		if add.Changed {

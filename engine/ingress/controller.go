@@ -8,6 +8,7 @@ import (
 	"github.com/clusterd/clusterd/engine/rollout/rolling"
 	"github.com/clusterd/clusterd/engine/state"
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -71,7 +72,7 @@ func (in *Controller) describe(m *state.Machine, to *placement.Machine) {
 	case m.Record == nil || m.Unreadable:
 		to.Ingress = m.Known.Ingress
 	default:
-		to.Ingress = in.rec.Selects(m.ID, m.Record, registry.EffectiveMetadata(m.Record, m.Settings))
+		to.Ingress = feature.IsIngress(in.rec, m.ID, m.Record, registry.EffectiveMetadata(m.Record, m.Settings))
 	}
 }
 
@@ -177,7 +178,7 @@ func (in *Controller) MachinesOf(n unit.Network) (ids []registry.MachineID) {
 		}
 		crowded = crowded || !limits.Slices[id]
 		there := m.Known.State == placement.Ready || m.Known.State == placement.Held && limits.Slices[id]
-		if m.Known.Ingress && m.Known.Overlays && there && limits.Refused[id] == "" {
+		if m.Known.Ingress && there && limits.Refused[id] == "" {
 			ids = append(ids, id)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/clusterd/clusterd/engine/placement"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/calls/survival"
+	"github.com/clusterd/clusterd/registry/membership"
 	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -111,7 +112,7 @@ func (j *judgement) judgeControl() {
 
 func (j *judgement) recovery() string {
 	for _, id := range j.Candidates {
-		hasRegistry := j.voters[id] || registry.KeepsCopy(j.view, id)
+		hasRegistry := j.voters[id] || membership.KeepsCopy(j.view, id)
 		if hasRegistry && !slices.Contains(j.lost, id) {
 			return "run clusterd recover on " + j.names[id]
 		}

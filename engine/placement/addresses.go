@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/network/floating"
 )
@@ -42,17 +43,12 @@ func withLink(links map[netip.Prefix]string, own netip.Prefix, name string) map[
 	return all
 }
 
-// againstIngress says why a machine can't have a unit that needs the ingress's software, and these
-// floating addresses; its rule is empty if it can. fronts says that they lead to the proxy.
-func (m *machine) againstIngress(needs, fronts bool, f floats) problem {
-	if len(f.addresses) > 0 && !m.Floats {
-		return problem{RuleNoAddresses, "can't have a floating address, as Address= requires: its clusterd is too old"}
-	}
-	if !f.IsZero() && m.Links == nil {
-		return problem{RuleNoAddresses, "doesn't know AddressLink= and AddressCommand=: its clusterd is too old"}
-	}
-	if needs && !m.Floats {
-		return problem{RuleNoRoutes, "doesn't know Route= and UpdateOrder=: its clusterd is too old"}
+// againstAddresses says why a machine can't have these floating addresses; its rule is empty if it
+// can. fronts says that they lead to the proxy.
+func (m *machine) againstAddresses(fronts bool, f floats) problem {
+	reportsLinks := m.supports(feature.Addresses) && (f.IsZero() || m.supports(feature.Providers))
+	if !reportsLinks { // Cluster.protects refuses such a machine
+		return problem{}
 	}
 	if fronts && !m.Ingress {
 		return problem{RuleNoProxy, "is not an ingress machine; see clusterctl ingress show"}
@@ -98,6 +94,9 @@ func (m *machine) whyShed(u *member) string {
 	if m.Drained {
 		return "is being drained"
 	}
+	if ignored := (u.class.features & m.Ignores).Of(feature.Host); ignored != 0 {
+		return ignoring(ignored)
+	}
 	return m.whyUnreachable(u.class.fronts, floatsOf(&u.class.options))
 }
 
@@ -119,15 +118,15 @@ func appendAddresses(to []byte, f floats) []byte {
 	return append(appendText(to, f.Link), flag(f.Command != ""))
 }
 
-// addresses names the machines that can't have the unit's floating addresses, routes or order of updates.
+// addresses names the machines that can't have the unit's floating addresses.
 func (r *refusals) addresses() {
-	if !r.u.class.options.NeedsIngress() {
+	if len(r.u.class.options.Addresses()) == 0 {
 		return
 	}
 	f := floatsOf(&r.u.class.options)
 	for slot := range r.ready.all() {
 		m := r.c.bySlot[slot]
-		if p := m.againstIngress(true, r.u.class.fronts, f); p.rule != "" {
+		if p := m.againstAddresses(r.u.class.fronts, f); p.rule != "" {
 			r.one(p.rule, p.detail, m)
 		}
 	}

@@ -107,7 +107,7 @@ func (c *Cluster) AdmitOn(id registry.MachineID, name unit.Name) []Refusal {
 		return nil
 	}
 	if ignored := c.machines[id].ignoredOf(u); ignored != 0 {
-		return []Refusal{{Rule: RuleProtection, Detail: ignoring(ignored), Machines: []registry.MachineID{id}}}
+		return []Refusal{{Rule: ruleOf(ignored), Detail: ignoring(ignored), Machines: []registry.MachineID{id}}}
 	}
 	if len(c.limits) == 0 {
 		return nil

@@ -144,7 +144,7 @@ func BenchmarkScores(b *testing.B) {
 			c, _ := fleet(b, 10000, 0)
 			for i := range 10000 {
 				m, _ := c.Machine(registry.MachineID(fleetID(i)))
-				m.Memory, m.Overlays = uint64(64+i%3*64)<<30, true
+				m.Memory = uint64(64+i%3*64) << 30
 				c.SetMachine(m)
 			}
 			for _, network := range u.Requires {

@@ -166,11 +166,7 @@ func (ch Change) machine(m Machine) Machine {
 	case UpgradeSystemd:
 		m.Systemd = fmt.Sprint(ch.Amount)
 	case UpgradeClusterd:
-		m.Overlays, m.Floats = true, true
 		m.Ignores = 0
-		if m.Links == nil {
-			m.Links = map[netip.Prefix]string{}
-		}
 	case ConnectMachine:
 		network, _ := netip.ParsePrefix(ch.Value) // it was written from one
 		m.Addresses = append(slices.Clone(m.Addresses), network)

@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"github.com/clusterd/clusterd/registry/protection"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -14,7 +14,6 @@ type class struct {
 	key     string
 	refs    int
 	options unit.Options
-	renamed bool // it was applied with --as
 	fronts  bool // it has the addresses of the ingress
 	systemd int
 	source  string
@@ -36,6 +35,8 @@ type class struct {
 	preference preference
 	shortage   shortage
 	protected  Protected
+	features   feature.Set // as in Unit
+	ofHost     feature.Set // see Unit.OfHost
 	replicaOf  unit.Name
 }
 
@@ -54,22 +55,25 @@ type wants struct {
 	unbounded unit.Unbounded
 	fronts    bool
 	protected Protected
+	features  feature.Set
 	replicaOf unit.Name
 }
 
 func (u Unit) wants() wants {
 	fronts := u.Name == unit.IngressAddress && len(u.Options.Addresses()) > 0
-	return wants{u.Options, u.Systemd, u.Needs, u.Ports, u.Source, u.Requires, u.Volumes, u.Devices, u.Set, u.Unbounded, fronts, u.Protected, u.ReplicaOf}
+	return wants{u.Options, u.Systemd, u.Needs, u.Ports, u.Source, u.Requires, u.Volumes, u.Devices,
+		u.Set, u.Unbounded, fronts, u.Protected, u.Features, u.ReplicaOf}
 }
 
 // key identifies a class. Line numbers and warnings are not part of it.
 func (w wants) key(to []byte) []byte {
 	o := &w.options
-	to = append(appendText(to, w.source), flag(o.Global), flag(o.Fresh), flag(isRenamed(o)), flag(o.NeedsIngress()), flag(w.fronts))
+	to = append(appendText(to, w.source), flag(o.Global), flag(o.Fresh), flag(o.NeedsIngress()), flag(w.fronts))
 	to = appendText(append(to, byte(o.Fencing), flag(w.unbounded.Memory), flag(w.unbounded.CPU)), w.set)
 	to = appendInt(appendInt(to, w.systemd), o.Priority)
 	to = appendText(appendText(to, o.MachineID), string(w.replicaOf))
-	to = append(to, byte(w.protected.Needs), flag(w.protected.Renewed), flag(o.Replication().Copies > 1))
+	to = appendFeatures(appendFeatures(to, w.protected.Needs), w.features)
+	to = append(to, flag(w.protected.Renewed), flag(o.Replication().Copies > 1))
 	for _, list := range [][]string{o.MachineOf, o.After, o.Conflicts, o.Replaces, o.Spread} {
 		to = appendTexts(to, list)
 	}
@@ -110,6 +114,8 @@ func flag(on bool) byte {
 
 func appendInt(to []byte, n int) []byte { return binary.AppendVarint(to, int64(n)) }
 
+func appendFeatures(to []byte, s feature.Set) []byte { return binary.AppendUvarint(to, uint64(s)) }
+
 func appendText(to []byte, s string) []byte { return append(appendInt(to, len(s)), s...) }
 
 func appendTexts(to []byte, list []string) []byte {
@@ -134,7 +140,9 @@ func (c *Cluster) classOf(w wants) *class {
 	k := c.classes[string(c.buffer)]
 	if k == nil {
 		k = &class{key: string(c.buffer), options: w.options, systemd: w.systemd, source: w.source, needs: w.needs, ports: w.ports, volumes: w.volumes}
-		k.needy, k.renamed = needy(w.needs), isRenamed(&k.options)
+		k.needy = needy(w.needs)
+		k.features = w.features
+		k.ofHost = w.protected.with(w.features)
 		k.set, k.unbounded, k.fronts = w.set, w.unbounded, w.fronts
 		k.devices, k.protected, k.replicaOf = w.devices, w.protected, w.replicaOf
 		k.mask, k.subjects = c.maskOf(k), subjectsOf(k)
@@ -198,32 +206,31 @@ type mask struct {
 	pin     string
 	systemd int
 	fenced  bool // it needs a machine that ends units by itself
-	renamed bool // it needs one that knows renamed sets
-	ingress bool // it needs one whose clusterd has the ingress
 	fronts  bool // it needs an ingress machine
 	needs   []unit.Requirement
 	floats  floats // it needs one that can have these addresses
 	epoch   int    // of the table
 	seen    int    // how many of the table's changes it includes
 
-	enforces protection.Kinds
+	enforces feature.Set
 }
 
 func (c *Cluster) maskOf(k *class) *mask {
 	o := &k.options
 	fenced := o.Fencing == unit.FencingLease
-	ingress, floats := o.NeedsIngress(), floatsOf(o)
+	floats := floatsOf(o)
 	selects := o.MachineID != "" || k.systemd != 0 || len(o.Requirements) > 0
-	needsFeature := ingress || fenced || k.renamed
-	if !selects && !needsFeature && k.protected.Needs == 0 {
+	needsFeature := fenced || k.ofHost != 0 || len(floats.addresses) > 0
+	if !selects && !needsFeature {
 		return nil
 	}
-	key := appendRequirements(appendText(append(appendInt(nil, k.systemd), flag(fenced), flag(k.renamed), flag(ingress), flag(k.fronts)), o.MachineID), o.Requirements)
-	key = appendAddresses(append(key, byte(k.protected.Needs)), floats)
+	key := append(appendInt(nil, k.systemd), flag(fenced), flag(k.fronts))
+	key = appendRequirements(appendText(key, o.MachineID), o.Requirements)
+	key = appendAddresses(appendFeatures(key, k.ofHost), floats)
 	m := c.masks[string(key)]
 	if m == nil {
-		m = &mask{key: string(key), pin: o.MachineID, systemd: k.systemd, fenced: fenced, renamed: k.renamed, ingress: ingress, fronts: k.fronts, needs: o.Requirements, floats: floats}
-		m.enforces = k.protected.Needs
+		m = &mask{key: string(key), pin: o.MachineID, systemd: k.systemd, fenced: fenced, fronts: k.fronts,
+			needs: o.Requirements, floats: floats, enforces: k.ofHost}
 		c.masks[m.key] = m
 	}
 	m.refs++
@@ -249,7 +256,9 @@ func (t *table) fit(m *mask) *set {
 
 // takes says whether a machine has what m asks of metadata and systemd.
 func (m *mask) takes(on *machine) bool {
-	if m.systemd > on.systemd && on.systemd > 0 || m.fenced && !on.Fences || m.renamed && !on.SetNames || on.againstIngress(m.ingress, m.fronts, m.floats).rule != "" {
+	lacksSystemd := m.systemd > on.systemd && on.systemd > 0
+	lacksFence := m.fenced && !on.Fences
+	if lacksSystemd || lacksFence || on.againstAddresses(m.fronts, m.floats).rule != "" {
 		return false
 	}
 	for _, r := range m.needs {
@@ -257,7 +266,7 @@ func (m *mask) takes(on *machine) bool {
 			return false
 		}
 	}
-	return m.enforces&on.Ignores == 0
+	return on.supports(m.enforces)
 }
 
 // made rebuilds a mask's set.

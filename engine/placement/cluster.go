@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/protection"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -38,7 +38,8 @@ type Unit struct {
 	Overlay bool
 	// Systemd is the oldest systemd that supports it; 0: any.
 	Systemd int
-	// Protected keeps it off machines that are too old.
+	// Features are those that its text asks for. They and Protected keep it off machines that are too old.
+	Features  feature.Set
 	Protected Protected
 	// Requires are the units that it requires on its machine, as from
 	// unit.File.Required. Those that are wanted go with it.
@@ -101,8 +102,8 @@ type Cluster struct {
 	masks    map[string]*mask
 	taken    map[unit.Name]map[*machine]bool // machines that have their own unit of a name
 
-	protections func(unit.Name, []byte) protection.Kinds // nil: no unit needs any
-	startsFirst func(unit.Name) bool                     // nil: no unit does
+	protections func(unit.Name, []byte) feature.Set // nil: no unit needs any
+	startsFirst func(unit.Name) bool                // nil: no unit does
 
 	conflicts, peers, victims relation
 	replacing                 map[*member]bool                // units with Replaces=

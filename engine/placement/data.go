@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -161,7 +162,7 @@ func (c *Cluster) hasData(k *checks, u *member, m *machine) bool {
 // machine hasn't got has to go.
 func (c *Cluster) keepsData(k *checks, u *member, m *machine) bool {
 	site, bound := c.bound(u)
-	if !bound || m.HidesVolumes {
+	if !bound || !m.supports(feature.VolumeReports) { // such a machine may have any volume
 		return true
 	}
 	if c.heldElsewhere(site, m) {

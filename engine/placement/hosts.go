@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -15,8 +16,6 @@ const (
 	RuleHostPath = "host-path"
 	RuleDevice   = "device"
 )
-
-const lacksProbes = "can't report its paths and devices: its clusterd is too old"
 
 // hosts are the machines on which a unit finds one of its subjects, and what the others lack.
 type hosts struct {
@@ -64,7 +63,9 @@ func (c *Cluster) hostsOf(u *member, subject string) hosts {
 		return hosts{subject: subject, on: able, lack: lacksPath}
 	}
 	h := c.dataHosts(u, subject, p)
-	if m := c.chosenFor(u); m != nil && m.Probes && !h.admit(m) && c.mayBeChosen(u, subject, p, m) {
+	m := c.chosenFor(u)
+	answers := m != nil && m.supports(feature.Probes)
+	if answers && !h.admit(m) && c.mayBeChosen(u, subject, p, m) {
 		on := h.on.clone()
 		on.add(m.slot)
 		h.on = &on
@@ -148,7 +149,8 @@ func (c *Cluster) ownUse(u *member, path string, p *probe) (on set) {
 
 // movedFrom says that a machine reports no content in the path now, and another one does.
 func (p *probe) movedFrom(m *machine) bool {
-	return p.present.n > 0 && m.State == Ready && m.Probes && !p.present.has(m.slot) && !p.unknown.has(m.slot)
+	hasAnswered := m.State == Ready && m.supports(feature.Probes) && !p.unknown.has(m.slot)
+	return p.present.n > 0 && hasAnswered && !p.present.has(m.slot)
 }
 
 // othersOn returns the machines where other units with a path have a place.
@@ -257,8 +259,8 @@ func (c *Cluster) lackOn(h hosts, m *machine) problem {
 		rule = RuleDevice
 	}
 	switch {
-	case !m.Probes:
-		return problem{rule, lacksProbes}
+	case !m.supports(feature.Probes):
+		return problem{rule, ignoring(feature.Probes)}
 	case h.lack == lacksData:
 		return problem{RuleData, "its data (" + h.subject + ") is on " + c.name(h.home)}
 	case p != nil && p.created == ProbeOverLimit:

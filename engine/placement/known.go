@@ -86,6 +86,7 @@ func (u *member) asUnit(overlay bool) Unit {
 	to.Set, to.Unbounded, to.Settling, to.Restored, to.Handler = k.set, k.unbounded, u.settling, u.restored, u.handler
 	to.Overlay, to.Devices = overlay, k.devices
 	to.Protected, to.Failing, to.ReplicaOf = k.protected, u.failing, k.replicaOf
+	to.Features = k.features
 	if u.more != nil {
 		to.Unfit, to.Running, to.MoveTo = u.more.unfit, u.more.running, u.more.moveTo
 	}

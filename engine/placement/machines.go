@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/protection"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -27,15 +27,11 @@ type Machine struct {
 	Hostname string
 	Metadata map[string]string // in force: see registry.EffectiveMetadata
 	State    State
-	Why      string           // why it isn't Ready, such as "is dead"
-	Help     string           // what would make it Ready; empty: bringing it back
-	Sure     unit.Fencing     // of a Lost one: up to this kind, units have surely ended there
-	SetNames bool             // it resolves the names of sets that were applied with --as
-	Ignores  protection.Kinds // because its clusterd is too old
-	Fences   bool             // it ends units with Fencing=lease by itself
-	Overlays bool             // its clusterd has overlay networks
-	Floats   bool             // its clusterd has floating addresses, routes and stand-ins
-	Probes   bool             // its clusterd reports paths and devices
+	Why      string       // why it isn't Ready, such as "is dead"
+	Help     string       // what would make it Ready; empty: bringing it back
+	Sure     unit.Fencing // of a Lost one: up to this kind, units have surely ended there
+	Ignores  feature.Set  // because its clusterd is too old
+	Fences   bool         // it ends units with Fencing=lease by itself
 	// Units with replicated volumes have leases of their own. Of a Lost one, these may run on
 	// whatever Sure says, and these have ended.
 	RunsOn, Ended []unit.Name
@@ -44,18 +40,16 @@ type Machine struct {
 	NoCarrier []netip.Prefix // those of its Addresses whose links have no carrier
 	Ingress   bool           // it is an ingress machine
 	ProxyDown bool           // its proxy does not answer
-	// Links names the link of each of its Addresses; nil: its clusterd is too old for AddressLink= and AddressCommand=.
-	Links  map[netip.Prefix]string
-	Avoids []netip.Addr // the floating addresses whose AddressCommand= fails there
-	// HidesVolumes says that its clusterd is too old to report volumes: it may have any.
-	HidesVolumes bool
-	Cordoned     bool   // takes no new units
-	Drained      bool   // takes no new units, and those it has move if they can
-	Passing      bool   // will soon be drained: units that come to it would move again
-	Systemd      string // the version of its systemd; empty: not known
-	Memory       uint64 // bytes; 0: not known, and then not counted
-	CPU          uint64 // thousandths; the same
-	Tasks        uint64 // the same
+	// Links names the link of each of its Addresses.
+	Links    map[netip.Prefix]string
+	Avoids   []netip.Addr // the floating addresses whose AddressCommand= fails there
+	Cordoned bool         // takes no new units
+	Drained  bool         // takes no new units, and those it has move if they can
+	Passing  bool         // will soon be drained: units that come to it would move again
+	Systemd  string       // the version of its systemd; empty: not known
+	Memory   uint64       // bytes; 0: not known, and then not counted
+	CPU      uint64       // thousandths; the same
+	Tasks    uint64       // the same
 }
 
 // machine is a machine with what is on it. One that has units but isn't
@@ -195,7 +189,7 @@ func (t *table) note(m *machine, in bool) {
 	t.cordoned.set(m.slot, in && m.State == Ready && m.Cordoned && !m.Drained)
 	t.open.set(m.slot, in && m.State == Ready && !m.Cordoned && !m.Drained)
 	t.passing.set(m.slot, in && m.Passing)
-	t.overlaying.set(m.slot, in && m.Overlays)
+	t.overlaying.set(m.slot, in && m.supports(feature.Overlays))
 	t.ingress.set(m.slot, in && m.Ingress)
 	if m.State != Ready {
 		s := t.unready[m.Why]

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -267,8 +268,9 @@ func (c *oracle) joins(k *checks, u *omember, m *omachine, stays bool) bool {
 		name, _ := service.Network()
 		n, rule, why := c.networks[name], RuleNetwork, ""
 		switch has := n.Slices[m.ID]; {
-		case !m.Overlays:
-			rule, why = RuleNoOverlays, "its clusterd is too old for overlay networks; upgrade it"
+		case m.Ignores&feature.Overlays != 0:
+			rule = RuleNoOverlays
+			why = "it is too old for overlay networks: it needs clusterd 0.3"
 		case stays && has && n.Refused[m.ID] == "":
 		case has:
 			why = cmp.Or(n.Problem, n.Refused[m.ID])

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -177,8 +178,8 @@ func (c *Cluster) Follow(name unit.Name, needed func(registry.MachineID) bool, i
 // against says what keeps members of a network off a machine; nothing if the rule is empty.
 func (c *Cluster) against(n *overlay, m *machine) problem {
 	switch limits := c.networks[n.name]; {
-	case !m.Overlays:
-		return problem{RuleNoOverlays, "can't join " + string(n.name) + ": its clusterd is too old for overlay networks; upgrade it"}
+	case !m.supports(feature.Overlays):
+		return problem{RuleNoOverlays, "can't join " + string(n.name) + ": it " + ignoring(feature.Overlays)}
 	case limits.Problem != "":
 		return problem{RuleNetwork, "can't join " + string(n.name) + ": " + limits.Problem}
 	case limits.Refused[m.ID] != "":
@@ -208,7 +209,8 @@ func (c *Cluster) keepsNetworks(k *checks, u *member, m *machine) bool {
 	}
 	for n := range c.overlaysOf(u) {
 		limits := c.networks[n.name]
-		if n.unit.updating || m.Overlays && limits.Slices[m.ID] && limits.Refused[m.ID] == "" {
+		hasSlice := m.supports(feature.Overlays) && limits.Slices[m.ID] && limits.Refused[m.ID] == ""
+		if n.unit.updating || hasSlice {
 			continue
 		}
 		if p := c.against(n, m); p.rule != "" && !k.add(p.rule, p.detail) {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -15,7 +16,11 @@ const shop unit.Name = "shop-network.service"
 func withShop(overlays bool, machines ...registry.MachineID) *Cluster {
 	c := New()
 	for _, id := range machines {
-		c.SetMachine(Machine{ID: id, Hostname: string(id), Metadata: map[string]string{"hostname": string(id)}, Memory: 4 << 30, Overlays: overlays})
+		m := Machine{ID: id, Hostname: string(id), Metadata: map[string]string{"hostname": string(id)}, Memory: 4 << 30}
+		if !overlays {
+			m.Ignores = feature.Overlays
+		}
+		c.SetMachine(m)
 	}
 	c.SetUnit(Unit{Name: shop, Overlay: true})
 	return c

@@ -11,6 +11,7 @@ import (
 
 	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -57,7 +58,7 @@ func machineOf(t testing.TB, id string, words []string) Machine {
 		case w == "drained":
 			m.Drained = true
 		case w == "old":
-			m.HidesVolumes = true
+			m.Ignores |= feature.VolumeReports
 		case w == "held":
 			m.State, m.Why = Held, "is silent"
 		case w == "lost":

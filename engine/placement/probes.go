@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -150,7 +151,7 @@ func (c *Cluster) byProbing() (able, old *set) {
 	if ps.madeAt != c.stamp() {
 		ps.able, ps.old, ps.madeAt = set{}, set{}, c.stamp()
 		for slot := range c.registered.all() {
-			if c.bySlot[slot].Probes {
+			if c.bySlot[slot].supports(feature.Probes) {
 				ps.able.add(slot)
 			} else {
 				ps.old.add(slot)

@@ -1,33 +1,73 @@
 package placement
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 
-	"github.com/clusterd/clusterd/registry/protection"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/unit"
 )
 
-// RuleProtection keeps a unit off a machine that would ignore its signatures or its confinement.
-const RuleProtection = "protection"
+// The rules that keep a unit off a machine whose clusterd is too old for it; see ruleOf.
+const (
+	RuleProtection = "protection"
+	RuleAppliedAs  = "applied-as"
+)
 
-// Protected is what a unit's machine must enforce.
+// ruleOf is RuleProtection, except for the features whose rules programs know by other names.
+func ruleOf(ignored feature.Set) string {
+	switch {
+	case ignored&(feature.Addresses|feature.Providers) != 0:
+		return RuleNoAddresses
+	case ignored&feature.Routes != 0:
+		return RuleNoRoutes
+	case ignored&feature.AppliedAs != 0:
+		return RuleAppliedAs
+	}
+	return RuleProtection
+}
+
+// Protected is what a unit's machine must enforce because of the cluster's settings.
 type Protected struct {
-	Needs protection.Kinds
-	// Renewed says that a machine which ignores some of that has another version of the unit.
+	Needs feature.Set
+	// Renewed says that a machine which ignores some of [Unit.OfHost] has another version of the unit.
 	// The version that is there may stay, so that no upgrade and no new rule stops a service.
 	Renewed bool
 }
 
-func ignoring(k protection.Kinds) string {
-	return "can't enforce " + k.String() + ": its clusterd is too old"
+func (p Protected) with(asked feature.Set) feature.Set { return p.Needs | asked.Of(feature.Host) }
+
+// OfHost returns all features that the unit's machine must have.
+func (u *Unit) OfHost() feature.Set { return u.Protected.with(u.Features) }
+
+func (m *machine) supports(s feature.Set) bool { return m.Ignores&s == 0 }
+
+func ignoring(s feature.Set) string {
+	return fmt.Sprintf("is too old for %v: it needs clusterd %v", s, s.Since())
+}
+
+// tooOldForCopy says why m must not get a new copy of volumes with these users; empty if it may.
+// A copy that is there stays, so that no upgrade takes a standby away.
+func (c *Cluster) tooOldForCopy(volumes []string, users []*member, m *machine) string {
+	var ignored feature.Set
+	for _, u := range users {
+		if !u.staysOn(m) {
+			ignored |= (u.class.features & m.Ignores).Of(feature.Standby)
+		}
+	}
+	hasCopy := func(volume string) bool { return c.volumes.standbys[m.ID][volume] }
+	if ignored == 0 || slices.ContainsFunc(volumes, hasCopy) {
+		return ""
+	}
+	return ignoring(ignored)
 }
 
 // UseProtections sets the function behind [Cluster.ProtectionsOf].
-func (c *Cluster) UseProtections(of func(unit.Name, []byte) protection.Kinds) { c.protections = of }
+func (c *Cluster) UseProtections(of func(unit.Name, []byte) feature.Set) { c.protections = of }
 
 // ProtectionsOf returns what a unit would need with this text.
-func (c *Cluster) ProtectionsOf(name unit.Name, text []byte) protection.Kinds {
+func (c *Cluster) ProtectionsOf(name unit.Name, text []byte) feature.Set {
 	if c.protections == nil {
 		return 0
 	}
@@ -36,8 +76,8 @@ func (c *Cluster) ProtectionsOf(name unit.Name, text []byte) protection.Kinds {
 
 // protects says that m enforces all that u needs.
 func (c *Cluster) protects(k *checks, u *member, m *machine) bool {
-	ignored := u.class.protected.Needs & m.Ignores
-	return ignored == 0 || k.add(RuleProtection, ignoring(ignored))
+	ignored := u.class.ofHost & m.Ignores
+	return ignored == 0 || k.add(ruleOf(ignored), ignoring(ignored))
 }
 
 // keepsProtected is protects for a machine that has u.
@@ -46,20 +86,20 @@ func (c *Cluster) keepsProtected(k *checks, u *member, m *machine) bool {
 }
 
 // ignoredOf returns what keeps a handler from coming to m, or from staying there.
-func (m *machine) ignoredOf(u *member) protection.Kinds {
+func (m *machine) ignoredOf(u *member) feature.Set {
 	if m == nil || u.on(m) != nil && !u.class.protected.Renewed {
 		return 0
 	}
-	return u.class.protected.Needs & m.Ignores
+	return u.class.ofHost & m.Ignores
 }
 
 // protections names the machines that ignore what the unit needs.
 func (r *refusals) protections() {
-	needs := r.u.class.protected.Needs
+	needs := r.u.class.ofHost
 	if needs == 0 {
 		return
 	}
-	old := map[protection.Kinds]*set{}
+	old := map[feature.Set]*set{}
 	for slot := range r.ready.all() {
 		ignored := needs & r.c.bySlot[slot].Ignores
 		if ignored == 0 {
@@ -71,6 +111,6 @@ func (r *refusals) protections() {
 		old[ignored].add(slot)
 	}
 	for _, ignored := range slices.Sorted(maps.Keys(old)) {
-		r.add(RuleProtection, ignoring(ignored), old[ignored])
+		r.add(ruleOf(ignored), ignoring(ignored), old[ignored])
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -141,8 +142,11 @@ func (p *pair) randomMachine(id registry.MachineID) Machine {
 	if p.r.IntN(3) > 0 {
 		m.Memory, m.CPU, m.Tasks = []uint64{4, 8}[p.r.IntN(2)]<<30, 2000, uint64(p.r.IntN(2))*1000
 	}
-	m.Overlays = len(p.networks) > 0 && p.r.IntN(6) > 0
-	m.Ingress = m.Overlays && m.ID[len(m.ID)-1]%3 > 0
+	hasOverlays := len(p.networks) > 0 && p.r.IntN(6) > 0
+	if !hasOverlays {
+		m.Ignores = feature.Overlays
+	}
+	m.Ingress = hasOverlays && m.ID[len(m.ID)-1]%3 > 0
 	switch p.r.IntN(12) {
 	case 0:
 		m.State, m.Why = Held, p.pick("is silent", "is away")

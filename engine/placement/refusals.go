@@ -77,7 +77,6 @@ func (c *Cluster) refusals(u *member) []Refusal {
 	}
 	r.systemd()
 	r.fencing()
-	r.setNames()
 	r.protections()
 	r.addresses()
 	r.data()

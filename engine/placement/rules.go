@@ -381,10 +381,7 @@ func (c *Cluster) suits(k *checks, u *member, m *machine) bool {
 	if u.class.options.Fencing == unit.FencingLease && !m.Fences && !k.add(RuleFencing, lacksFencing) {
 		return false
 	}
-	if u.class.renamed && !m.SetNames && !k.add(RuleAppliedAs, lacksSetNames) {
-		return false
-	}
-	p := m.againstIngress(u.class.options.NeedsIngress(), u.class.fronts, floatsOf(&u.class.options))
+	p := m.againstAddresses(u.class.fronts, floatsOf(&u.class.options))
 	if misfits := p.rule != "" && p.rule != RuleUnreachable; misfits && !k.add(p.rule, p.detail) {
 		return false
 	}

@@ -1,10 +1,12 @@
 package placement
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -81,7 +83,8 @@ func (c *Cluster) RefusesCopy(volumes []string, id registry.MachineID) string {
 	if m == nil || !m.registered {
 		return "is not registered"
 	}
-	return c.refusesUsers(c.usersOf(volumes), m)
+	users := c.usersOf(volumes)
+	return cmp.Or(c.refusesUsers(users, m), c.tooOldForCopy(volumes, users, m))
 }
 
 // Stranded says why units of some volumes can't come to their holder; empty if all are there, or can.
@@ -128,8 +131,9 @@ func (c *Cluster) refusesUsers(users []*member, m *machine) string {
 }
 
 // StandbyFor returns the best machine for one more copy of some volumes; empty if none fits. It
-// prefers one that differs from those with a copy in the units' Spread= keys, then one that has
-// room beside its other standbys, and then one with few copies and units.
+// prefers one that differs from those with a copy in the units' Spread= keys, then one with all
+// features of a standby, then one that has room beside its other standbys, and then one with few
+// copies and units.
 func (c *Cluster) StandbyFor(volumes []string, have []registry.MachineID, copies map[registry.MachineID]int) registry.MachineID {
 	c.settle()
 	users := c.usersOf(volumes)
@@ -146,16 +150,17 @@ func (c *Cluster) StandbyFor(volumes []string, have []registry.MachineID, copies
 		return n
 	}
 	var best registry.MachineID
-	var bestRank [4]int
+	var bestRank [5]int
 	for slot := range c.open.all() {
 		m := c.bySlot[slot]
-		rank := [...]int{alike(m), 0, copies[m.ID], m.load}
+		isOlder := m.Ignores.Of(feature.Standby) != 0
+		rank := [...]int{alike(m), int(flag(isOlder)), 0, copies[m.ID], m.load}
 		better := func() bool { return best == "" || slices.Compare(rank[:], bestRank[:]) < 0 }
 		if !better() || slices.Contains(have, m.ID) {
 			continue
 		}
-		rank[1] = c.crowding(m, users...) // the costly part
-		if better() && c.refusesUsers(users, m) == "" {
+		rank[2] = c.crowding(m, users...) // the costly part
+		if better() && c.refusesUsers(users, m) == "" && c.tooOldForCopy(volumes, users, m) == "" {
 			best, bestRank = m.ID, rank
 		}
 	}

@@ -1,5 +1,6 @@
-// Package protect is the controller that keeps units off machines whose release would ignore their
-// signatures or their confinement. Package registry/protection decides what a unit needs.
+// Package protect is the controller that keeps units off machines whose release would ignore a
+// feature that they need. A unit's text asks for some features, and package registry/protection
+// adds signatures and confinement.
 //
 // It reads no unit while all machines enforce what the cluster uses.
 package protect

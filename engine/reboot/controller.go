@@ -5,14 +5,14 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/clusterd/clusterd/engine/controller"
 	"github.com/clusterd/clusterd/engine/placement"
 	"github.com/clusterd/clusterd/engine/reboot/sequence"
 	"github.com/clusterd/clusterd/engine/state"
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/unit"
+	"google.golang.org/protobuf/proto"
 )
 
 // Controller takes machines through their reboots, one after the other. Package sequence decides
@@ -166,7 +166,8 @@ func (rb *Controller) decideAutomatic(now time.Time) []state.Change {
 	fewest, missing := 0, rb.missing()
 	for id := range rb.wanted {
 		m := rb.Machines.ByID[id]
-		if !m.Registered() || !m.There() || !m.Record.GetTakesReboots() || m.Reboot.Record != nil {
+		canReboot := m.Registered() && m.There() && feature.Reboots.On(m.Record)
+		if !canReboot || m.Reboot.Record != nil {
 			continue
 		}
 		if (sequence.Machine{ID: id, Control: rb.isControl(id)}).Held(missing) != "" {

@@ -8,15 +8,15 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/clusterd/clusterd/engine/controller"
 	"github.com/clusterd/clusterd/engine/placement"
 	"github.com/clusterd/clusterd/engine/release/steps"
 	"github.com/clusterd/clusterd/engine/state"
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/sets"
 	"github.com/clusterd/clusterd/unit"
+	"google.golang.org/protobuf/proto"
 )
 
 // Controller takes sets from one release to the next. Package steps decides; the controller gathers
@@ -311,11 +311,5 @@ func (fs releaseFiles) Remains(name unit.Name, file string) bool {
 }
 
 func (fs releaseFiles) MayMove(name unit.Name, a, b string) bool {
-	var options [2]unit.Options
-	for i, h := range []string{a, b} {
-		if f, err := unit.Parse(string(name), fs.Records.Text(unit.Hash(h))); err == nil {
-			options[i], _ = f.Options(name) // a unit with bad options is not placed at all
-		}
-	}
-	return options[0].MayMove(&options[1])
+	return feature.MayMove(name, fs.Records.Text(unit.Hash(a)), fs.Records.Text(unit.Hash(b)))
 }

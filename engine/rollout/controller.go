@@ -6,14 +6,14 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/clusterd/clusterd/engine/controller"
 	"github.com/clusterd/clusterd/engine/placement"
 	"github.com/clusterd/clusterd/engine/rollout/rolling"
 	"github.com/clusterd/clusterd/engine/state"
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/unit"
+	"google.golang.org/protobuf/proto"
 )
 
 // Controller gives new versions to units one copy after the other, and takes back those that
@@ -101,11 +101,7 @@ func (ro *Controller) note(u *state.Unit, _ *placement.Unit) {
 // The next leader, maybe days later, must not judge that version by what has happened to
 // the unit since.
 func (ro *Controller) noteOlderLeader() {
-	rec, led := ro.Records.Get(registry.LeaderKey)
-	if !led || len(ro.byFamily) == 0 {
-		return
-	}
-	if l, err := registry.Decode[registry.Leader](rec); err != nil || l.GetRollouts() {
+	if len(ro.byFamily) == 0 || feature.Updates.OnLeader(ro.Records) {
 		return
 	}
 	for _, r := range ro.byFamily {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/engine/placement"
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
 )
@@ -23,17 +24,19 @@ type Demands struct {
 	devices   []string
 	Unbounded unit.Unbounded
 	replicaOf unit.Name
+	features  feature.Set
 }
 
 // ApplyTo adds to what placement knows of a unit what its file asks.
 func (a Demands) ApplyTo(to *placement.Unit) {
 	to.Options, to.Needs, to.Ports, to.Requires, to.Volumes = a.Options, a.Needs, a.ports, a.Requires, a.volumes
 	to.Devices, to.Unbounded, to.ReplicaOf = a.devices, a.Unbounded, a.replicaOf
+	to.Features = a.features
 }
 
 // DemandsIn is what placement has of a unit's file.
 func DemandsIn(u placement.Unit) Demands {
-	return Demands{u.Options, u.Needs, u.Ports, u.Requires, u.Volumes, u.Devices, u.Unbounded, u.ReplicaOf}
+	return Demands{u.Options, u.Needs, u.Ports, u.Requires, u.Volumes, u.Devices, u.Unbounded, u.ReplicaOf, u.Features}
 }
 
 // DemandsOf reads what a unit's file asks. If before, which placement already has,
@@ -115,15 +118,22 @@ func (p Parsed) Demands(name unit.Name) (Demands, error) {
 	if err != nil {
 		return Demands{}, err
 	}
-	if p.Runs.MountsSubPath() { // an older machine could not start it
-		options.Requirements = append(options.Requirements, unit.Requirement{Key: registry.FactSubPaths, Op: unit.In, Values: []string{"yes"}})
-	}
 	needs, err := p.Runs.Resources(name)
 	if err != nil {
 		return Demands{}, err
 	}
 	data := append(p.Runs.Volumes(name), p.Runs.Directories(name)...)
-	return Demands{options, needs, p.Runs.Ports(name), p.Runs.Required(name), data, p.Runs.Devices(name), p.Runs.Unbounded(name, needs), replicaOf(name, p.Runs)}, nil
+	return Demands{
+		Options:   options,
+		Needs:     needs,
+		ports:     p.Runs.Ports(name),
+		Requires:  p.Runs.Required(name),
+		volumes:   data,
+		devices:   p.Runs.Devices(name),
+		Unbounded: p.Runs.Unbounded(name, needs),
+		replicaOf: replicaOf(name, p.Runs),
+		features:  feature.AskedBy(feature.Unit{Name: name, File: p.Runs, Options: &options}),
+	}, nil
 }
 
 // Ending says how a unit with this file ends by itself.

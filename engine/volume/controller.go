@@ -282,7 +282,7 @@ func (ds *Controller) write(d *datasetEntry, next *registry.Dataset, c *state.Ch
 	if next != nil {
 		next.Addresses = map[string]string{}
 		// The holder tells dropped machines which snapshots it has. Its own address shows that the leader
-		// knows of grants; see [registry.Dataset.IsOfOlderLeader].
+		// knows of grants; see [feature.LeaderKnowsGrants].
 		for _, id := range next.Machines() {
 			if m := ds.Machines.ByID[registry.MachineID(id)]; m != nil {
 				next.Addresses[id] = m.Record.GetAddress()

@@ -5,14 +5,14 @@ import (
 	"slices"
 	"strings"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/clusterd/clusterd/engine/placement"
 	"github.com/clusterd/clusterd/engine/volume/regroup"
 	"github.com/clusterd/clusterd/engine/volume/replica"
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/volume/group"
 	"github.com/clusterd/clusterd/unit"
+	"google.golang.org/protobuf/proto"
 )
 
 // enrol returns the drafts of the marked datasets, and of all that a change of their groups concerns.
@@ -101,7 +101,7 @@ func (v groupView) Machine(id string) regroup.Machine {
 	}
 	return regroup.Machine{
 		Name: m.Name(), Ready: m.Known.State == placement.Ready, Lost: m.Known.State == placement.Lost, Leaving: m.Known.Drained,
-		Old: m.Record.GetFacts()[registry.FactRegroups] == "",
+		Old: !feature.Groups.On(m.Record),
 	}
 }
 

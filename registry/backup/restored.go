@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/feature"
 )
 
 // Restored returns the records that a restored cluster starts with, including the cluster's
@@ -40,12 +41,12 @@ func (c Cluster) Restored(now time.Time) (ops []registry.Op, cluster *registry.C
 }
 
 // KeepSliceProofs says whether all machines among some records can prove their slices of overlay
-// networks. Proofs came with the same release as the options of routes, and as workers.
+// networks.
 func KeepSliceProofs(records []registry.Record) bool {
 	for _, rec := range records {
 		if strings.HasPrefix(rec.Key, registry.MachinesPrefix) {
 			m, _ := registry.Decode[registry.Machine](rec) // one that can't be read counts as older
-			if !m.HasRouteOptions() && !m.IsWorker() {
+			if !feature.Recovery.On(m) {
 				return false
 			}
 		}

@@ -32,7 +32,8 @@ func (n Number) Has(s Set) bool { return n.Lacks(s) == 0 }
 type Roles uint8
 
 const (
-	// Leader is the present leader. It suffices for work that can wait while an older machine leads.
+	// Leader is the present leader. That suffices if the work can wait while an older machine leads,
+	// or if a newer machine then takes the lead; see package protection.
 	Leader Roles = 1 << iota
 	// Control are all control machines, because each of them may lead.
 	Control
@@ -73,6 +74,9 @@ func Define(r Row) Set {
 	bit := Set(1) << len(rows)
 	if bit == 0 || r.Since > Current {
 		panic(fmt.Sprintf("feature %d, %s of %v: Set has no bit for it, or Current is too low", len(rows), r.Name, r.Since))
+	}
+	if r.AskedBy != nil && r.Since >= firstReported {
+		r.Of |= Control // an older leader would place the unit anywhere
 	}
 	rows = append(rows, r)
 	return bit
@@ -134,13 +138,26 @@ func AskedBy(u Unit) Set {
 
 // AskedByText parses a text for [AskedBy]. An invalid text asks for nothing, because no machine gets it.
 func AskedByText(name unit.Name, text []byte) Set {
+	_, asked := read(name, text)
+	return asked
+}
+
+// MayMove says whether a running unit may have to go to another machine when its text changes.
+func MayMove(name unit.Name, before, after []byte) bool {
+	oldOptions, oldAsked := read(name, before)
+	newOptions, newAsked := read(name, after)
+	needsMore := newAsked.Of(Host)&^oldAsked != 0 && oldOptions.Global == newOptions.Global
+	return needsMore || oldOptions.MayMove(&newOptions)
+}
+
+func read(name unit.Name, text []byte) (unit.Options, Set) {
 	loaded, err := container.Load(name, text)
 	if err != nil {
-		return 0
+		return unit.Options{}, 0
 	}
 	options, err := loaded.File.Options(name)
 	if err != nil {
-		return 0
+		return unit.Options{}, 0
 	}
-	return AskedBy(Unit{name, loaded.File, &options})
+	return options, AskedBy(Unit{name, loaded.File, &options})
 }

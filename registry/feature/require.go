@@ -121,3 +121,19 @@ func Require(view View, s Set, hosts ...registry.MachineID) error {
 	return api.OlderClusterd.Errorf("clusterd on %s is too old for %v; upgrade to %v or later with clusterctl machine upgrade, or remove a machine that is permanently gone",
 		phrase.FirstOf(names, namesMax), lacks, lacks.Since())
 }
+
+// LacksOf describes the features that a machine lacks in the roles that it has or may get.
+func LacksOf(view View, id registry.MachineID, m *registry.Machine) (all []api.Lack) {
+	lacks := OfMachine(m).Lacks(All)
+	if lacks == 0 {
+		return nil
+	}
+	roles := RolesOf(view, id, m) | Host | Standby
+	if roles&Control != 0 {
+		roles |= Leader
+	}
+	for _, r := range lacks.Of(roles).Rows() {
+		all = append(all, api.Lack{Feature: r.Name, Needs: r.Since.String(), Effect: r.Without})
+	}
+	return all
+}

@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/provider"
 )
 
 // Up to 0.4, each feature had a signal of its own: a fact, a flag, or a copy of the version string.
@@ -28,16 +29,21 @@ var (
 func OfMachine(m *registry.Machine) Number {
 	facts := m.GetFacts()
 	if reported := facts[factRelease]; reported != "" {
-		if n, err := strconv.ParseUint(reported, 10, 32); err == nil {
+		if n, err := strconv.ParseUint(reported, 10, 32); err == nil && Number(n) >= firstReported {
 			return Number(n)
 		}
 	}
-	hasFact := func(key string) bool { return facts[key] != "" }
-	isFresh := func(software string) bool { return software != "" && software == m.GetSoftware() }
+	hasFact := func(keys ...string) bool {
+		return slices.ContainsFunc(keys, func(key string) bool { return facts[key] != "" })
+	}
+	// A copy of the version string that differs from the original is from before a downgrade.
+	isFresh := func(copies ...string) bool { return m.GetSoftware() != "" && slices.Contains(copies, m.Software) }
 	switch {
-	case slices.ContainsFunc(factsOf4, hasFact):
+	case hasFact(factsOf4...), hasFact(registry.FactWorker, registry.FactLimits, provider.FactLinks),
+		isFresh(m.GetPathSoftware(), m.GetLearner().GetSoftware()):
 		return 4
-	case slices.ContainsFunc(factsOf3, hasFact), isFresh(m.GetOverlaySoftware()), isFresh(m.GetIngressSoftware()):
+	case hasFact(factsOf3...), hasFact(registry.FactImages, registry.FactPool),
+		isFresh(m.GetOverlaySoftware(), m.GetIngressSoftware(), m.GetProbeSoftware()):
 		return 3
 	case hasFact(registry.FactFencing): // takes_reboots outlasts a downgrade to 0.1
 		return 2
@@ -124,4 +130,21 @@ func MarkReport(r *registry.DatasetCopy) {
 	r.Release = uint32(Current)
 	r.TakesGrants = true
 	r.TakesBarriers = true
+}
+
+// LeaderKnowsGrants says whether the leader that has last written a dataset's record has [StandbyLease].
+// A number in the record would not tell, because a leader of 0.3 keeps the fields that it doesn't
+// know. But that leader takes the holder's address out in its first pass.
+func LeaderKnowsGrants(d *registry.Dataset) bool {
+	_, hasAddress := d.GetAddresses()[d.GetHolder()]
+	return hasAddress
+}
+
+// ActiveGrantors are the standbys that may give the holder promises under a record. There are none
+// under an older leader, which would promote any standby without asking the others.
+func ActiveGrantors(d *registry.Dataset) []string {
+	if !LeaderKnowsGrants(d) {
+		return nil
+	}
+	return d.HoldersGrant().GetGrantors()
 }

@@ -3,13 +3,12 @@ package feature
 import (
 	"slices"
 
-	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 
 // The table of features. A row without a name is used only through its AskedBy, or only by status.
 var (
-	Fencing = Define(Row{"Fencing=lease", 2, Host, asksFencing,
+	_ = Define(Row{"Fencing=lease", 2, Host, nil,
 		"its units and timers keep running when it is cut off"})
 	Updates = Define(Row{"rolling updates", 2, Leader, nil,
 		"all copies of a unit change at once, without a rollback"})
@@ -19,12 +18,12 @@ var (
 	VolumeReports = Define(Row{"reports of volumes", 2, Host, nil,
 		"the cluster does not know which volumes it has"})
 
-	Signatures = Define(Row{"signatures", 3, Control | Host, nil,
+	Signatures = Define(Row{"signatures", 3, Leader | Host, nil,
 		"it checks no image, so it gets no new unit that needs a signature"})
 	Confinement = Define(Row{"confinement", 3, Leader | Host, nil,
 		"it gets no new unit of a deployer, and refuses a deployer's certificate"})
-	Limits        = Define(Row{"limits of sets", 3, Control, nil, "it ignores them while it leads"})
-	Notifications = Define(Row{"notifications", 3, Control, nil, "it sends no messages or pings while it leads"})
+	Limits        = Define(Row{"limits of sets", 3, Leader, nil, "it ignores them while it leads"})
+	Notifications = Define(Row{"notifications", 3, Leader, nil, "it sends no messages or pings while it leads"})
 	_             = Define(Row{"recorded keys", 3, Everyone, nil,
 		"its certificate from before a rejoin can still be renewed, and it renews no expired certificate"})
 	Releases = Define(Row{"releases", 3, Leader, nil,
@@ -36,11 +35,12 @@ var (
 	SubPaths  = Define(Row{"subpaths of volumes", 3, Host, mountsSubPath, notPlaced})
 	Probes    = Define(Row{"reports of paths and devices", 3, Leader | Host, nil,
 		"a unit with HostPath= may wait for it, and it is the last choice for a device"})
+	_      = Define(Row{"replicated volumes", 3, Host, nil, "it has no pool, so it gets no such unit or copy"})
 	Pushes = Define(Row{"pushed images", 3, Control, nil, refused})
 	Images = Define(Row{"shared images", 3, Host, nil, "it pulls all images from their registries, and none ahead"})
 	_      = Define(Row{"the state of timers", 3, Leader | Host, nil, "a timer that moves can lose or repeat a run"})
 
-	_ = Define(Row{"checks of restored data", 4, Leader | Host, nil,
+	DataChecks = Define(Row{"checks of restored data", 4, Leader | Host, nil,
 		"a holder serves a reverted disk, and starts a new volume empty although its name has backups"})
 	_ = Define(Row{"MaxLoss=", 4, Standby, asksMaxLoss,
 		"it forgets the age of a copy when it restarts, so it gets no new copy with this limit"})
@@ -52,7 +52,7 @@ var (
 		"a release goes on before a job's work is on a standby, or although its snapshot has failed"})
 	SetNames = Define(Row{"isolated names of sets", 4, Control | Host, nil,
 		"a short name can lead to another set's unit or port"})
-	IdentityPatterns = Define(Row{"patterns of signers", 4, Control | Host, nil, notPlaced})
+	IdentityPatterns = Define(Row{"patterns of signers", 4, Leader | Host, nil, notPlaced})
 	Isolation        = Define(Row{"restrictions of sets", 4, Control, nil, refused})
 	ReadDenied       = Define(Row{"the cluster's MachinesRead=no", 4, Control, nil,
 		"it follows only its own configuration"})
@@ -64,20 +64,21 @@ var (
 		"it gets no such unit or copy, and its proxy answers 503 for such a route"})
 	DataMax = Define(Row{"DataMax=", 4, Control | Host | Standby, asksDataMax,
 		"it neither limits nor measures volumes, so it gets no new unit or copy with this limit"})
+	_         = Define(Row{"several times in Backup=", 4, Control | Host, asksSeveralBackups, notPlaced})
 	Providers = Define(Row{"AddressLink= and AddressCommand=", 4, Control | Host, asksProvider, notPlaced})
 	Workers   = Define(Row{"workers", 4, Everyone, nil, "it refuses their tokens and certificates"})
-	Backups   = Define(Row{"scheduled backups of the cluster", 4, Control, nil, "it makes none while it leads"})
+	Backups   = Define(Row{"scheduled backups of the cluster", 4, Leader, nil, "it makes none while it leads"})
 	Mutes     = Define(Row{"muted receivers", 4, Leader, nil, refused})
 	OneOffs   = Define(Row{"compose run", 4, Leader, nil, refused})
 
 	Operations = Define(Row{"operations on volumes", 4, Leader, nil,
 		"a move or restore does not wait for standbys, and can leave its units stopped if it fails"})
-	Readiness = Define(Row{"ready standbys", 4, Standby, nil,
+	_ = Define(Row{"ready standbys", 4, Standby, nil,
 		"as a standby it pulls no images and keeps no snapshots, and its pool is not scrubbed"})
 	Recovery = Define(Row{"copies of the registry and journals", 4, Everyone, nil,
 		"it keeps none, and nor does it remember guards and slices of networks for a restore"})
-	Paths = Define(Row{"measured paths", 4, Everyone, nil, "status does not show its closed ports"})
-	_     = Define(Row{"compose's order, health and names", 4, Leader | Host, nil,
+	Paths   = Define(Row{"measured paths", 4, Everyone, nil, "status does not show its closed ports"})
+	Compose = Define(Row{"compose's order, health and names", 4, Leader | Host, nil,
 		"a service waits for no other after a move, lacks its further names, and gets no bound volume filled"})
 	_ = Define(Row{"private sites", 4, Control, nil, "it signs no certificate beside ACME, and ignores --domains"})
 	_ = Define(Row{"overlapping updates and stop order", 4, Leader, nil,
@@ -89,17 +90,17 @@ const (
 	notPlaced = "it gets no new unit that needs this"
 )
 
-func asksFencing(u Unit) bool      { return u.Options.Fencing == unit.FencingLease }
-func asksAddress(u Unit) bool      { return len(u.Options.Addresses()) > 0 }
-func asksIngress(u Unit) bool      { return u.Options.NeedsIngress() && !asksAddress(u) }
-func asksProvider(u Unit) bool     { return !u.Options.AddressProvider().IsZero() }
-func asksRouteOptions(u Unit) bool { return u.Options.Routing().HasOptions() }
-func asksConfirm(u Unit) bool      { return u.Options.Routing().Confirms() }
-func asksDataMax(u Unit) bool      { return u.Options.DataMax() > 0 }
-func asksMaxLoss(u Unit) bool      { return len(u.File.Values("X-Cluster", "MaxLoss")) > 0 }
-func isOverlay(u Unit) bool        { return u.File.IsOverlay(u.Name) }
-func isRenamed(u Unit) bool        { return u.File.AppliedAs() != "" }
-func mountsSubPath(u Unit) bool    { return u.File.MountsSubPath() }
+func asksAddress(u Unit) bool        { return len(u.Options.Addresses()) > 0 }
+func asksIngress(u Unit) bool        { return u.Options.NeedsIngress() && !asksAddress(u) }
+func asksProvider(u Unit) bool       { return !u.Options.AddressProvider().IsZero() }
+func asksRouteOptions(u Unit) bool   { return u.Options.Routing().HasOptions() }
+func asksConfirm(u Unit) bool        { return u.Options.Routing().Confirms() }
+func asksDataMax(u Unit) bool        { return u.Options.DataMax() > 0 }
+func asksMaxLoss(u Unit) bool        { return len(u.File.Values("X-Cluster", "MaxLoss")) > 0 }
+func asksSeveralBackups(u Unit) bool { return len(u.Options.Backup().Calendars()) > 1 }
+func isOverlay(u Unit) bool          { return u.File.IsOverlay(u.Name) }
+func isRenamed(u Unit) bool          { return u.File.AppliedAs() != "" }
+func mountsSubPath(u Unit) bool      { return u.File.MountsSubPath() }
 
 func asksGuards(u Unit) bool {
 	return slices.ContainsFunc(u.Options.Routing().Rules, func(r route.Rule) bool {

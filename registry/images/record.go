@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit/run"
 )
@@ -105,7 +106,8 @@ func IsSame(a, b run.Image) bool {
 func CanKeep(p *status.Snapshot, m registry.MachineID, architecture string) bool {
 	info := p.Machine(m)
 	facts := info.Record.GetFacts()
-	return info.Reachable() && facts[registry.FactImages] != "" && facts[registry.FactArch] == architecture && !IsDrained(p, m)
+	fits := feature.Images.On(info.Record) && facts[registry.FactArch] == architecture
+	return info.Reachable() && fits && !IsDrained(p, m)
 }
 
 // IsDrained says that a machine's copies are to leave it.

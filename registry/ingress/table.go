@@ -5,6 +5,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
@@ -62,6 +63,9 @@ type Route struct {
 	Stopped   bool       `json:"stopped,omitempty"` // none of its units is launched, so requests don't wait
 	Instances []Instance `json:"instances"`
 	Redirect  route.Host `json:"redirect,omitempty"`
+
+	// Needs is the first release whose proxy has the features of the route's units; 0: it is before 0.5.
+	Needs feature.Number `json:"needs,omitempty"`
 
 	// Confirm says that answers wait until Datasets are replicated. While it has none, or one that is
 	// not ready, requests that may change something are not forwarded.

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"encoding/json"
 	"slices"
+
+	"github.com/clusterd/clusterd/registry/feature"
 )
 
 // routeFields is a [Route] without its JSON methods.
@@ -12,12 +14,13 @@ type routeFields Route
 // wireRoute is the JSON form of a [Route], in the feed and in the proxy's file.
 //
 // Older release: its proxy ignores unknown fields. A route that it would serve wrongly is therefore
-// nested in a stopped one without instances, which it refuses. Each release that adds such a
-// field has a nest of its own.
+// nested in a stopped one without instances, which it refuses. From 0.5 on, a proxy compares
+// Route.Needs with its own number, so all later features share one nest.
 type wireRoute struct {
 	routeFields
 	WithOptions *routeFields `json:"withOptions,omitempty"`
 	WithConfirm *routeFields `json:"withConfirm,omitempty"`
+	WithNeeds   *routeFields `json:"withNeeds,omitempty"`
 }
 
 // IsGuarded reports whether some callers are kept out.
@@ -36,6 +39,12 @@ func (r Route) NeedsOptions() bool {
 // MarshalJSON writes a form that the proxies of all releases serve correctly, or refuse.
 func (r Route) MarshalJSON() ([]byte, error) {
 	var w wireRoute
+	if r.Needs != 0 {
+		w.WithNeeds = new(routeFields(r))
+		r.Needs = 0
+		r.Stopped = true
+		r.Instances = []Instance{}
+	}
 	if r.Confirm { // a proxy without confirm= still gets the guards, which it reports back
 		w.WithConfirm = new(routeFields(r))
 		r.Confirm, r.Datasets, r.Stopped, r.Instances = false, nil, true, []Instance{}
@@ -51,6 +60,9 @@ func (r Route) MarshalJSON() ([]byte, error) {
 func (r *Route) UnmarshalJSON(text []byte) error {
 	var w wireRoute
 	err := json.Unmarshal(text, &w)
-	*r = Route(*cmp.Or(w.WithConfirm, w.WithOptions, &w.routeFields))
+	if w.WithNeeds != nil && w.WithNeeds.Needs > feature.Current {
+		w.WithNeeds = nil
+	}
+	*r = Route(*cmp.Or(w.WithNeeds, w.WithConfirm, w.WithOptions, &w.routeFields))
 	return err
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/network/reach"
 )
 
@@ -12,7 +13,7 @@ import (
 
 // reportsUnreachable says whether a machine has found that it accepts no connections.
 func reportsUnreachable(m *registry.Machine) bool {
-	isCurrent := m.PathSoftware == m.Software // and not from before a downgrade
+	isCurrent := feature.Paths.On(m) // and not from before a downgrade
 	return isCurrent && slices.ContainsFunc(m.PathFaults, func(f *registry.PathFault) bool { return f.Kind == reach.KindIncoming })
 }
 

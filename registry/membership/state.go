@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/feature"
 )
 
 // State is what Plan decides by.
@@ -104,10 +105,12 @@ func candidates(view registry.View) []Candidate {
 		}
 		if m, err := registry.Decode[registry.Machine](rec); err == nil {
 			c.Hostname, c.Peer, c.API, c.Gate, c.Gossip = m.Hostname, m.EtcdPeer, m.Api, m.Gate, m.Gossip
-			c.Fault, c.Lost, c.Copy = m.MemberFault, m.MemberLost, m.CurrentLearner()
+			c.Fault = m.MemberFault
+			c.Lost = m.MemberLost
+			c.Copy = CopyReport(m)
 			c.Unreachable = reportsUnreachable(m)
 			hasWorkers = hasWorkers || m.IsWorker()
-			if !m.KnowsWorkers() {
+			if !(feature.Workers | feature.StandbyLease).On(m) {
 				older = append(older, len(all))
 			}
 			if c.Peer == "" {

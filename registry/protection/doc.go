@@ -1,5 +1,5 @@
-// Package protection decides which protections a unit needs, and which of them the release of a
-// machine would ignore: rules for signatures, confinement, and the limits of sets.
+// Package protection decides which features the cluster's settings need of machines, such as rules for
+// signatures, confinement, and the limits of sets. Package feature says which machines lack them.
 //
 // It is pure. The engine keeps units off such machines, and package status reports the [Gaps]
 // that remain.

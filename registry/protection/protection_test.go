@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/run"
 )
@@ -38,10 +39,10 @@ var releases = map[string]*registry.Machine{
 
 func TestWhichUnitsNeedASignature(t *testing.T) {
 	rules := Rules{{Pattern: "r.example/shop/*"}, {Pattern: "r.example/ci/*", Signer: run.Signer{IdentityPattern: "*@example.org"}}}
-	const unknown = Signatures | IdentityPatterns
+	unknown := feature.Signatures | feature.IdentityPatterns
 	for _, tt := range []struct {
 		about, text string
-		want        Kinds
+		want        feature.Set
 	}{
 		{"no container", "[Service]\nExecStart=/bin/run pull\n", 0},
 		{"another image", "[Container]\nImage=busybox\n", 0},
@@ -49,16 +50,19 @@ func TestWhichUnitsNeedASignature(t *testing.T) {
 		{"another image in commands", "[Service]\nExecStartPre=docker pull busybox\nExecStart=docker run busybox\nExecStop=docker stop x\n", 0},
 		{"a volume", "[Volume]\n", 0},
 		{"a mount that is no image", "[Container]\nImage=busybox\nMount=type=bind,source=%t/x,target=/x\n", 0},
-		{"a container", "[Container]\nImage=r.example/shop/web:1\n", Signatures},
-		{"by digest", "[Container]\nImage=r.example/shop/web@sha256:" + strings.Repeat("0", 64) + "\n", Signatures},
-		{"that is never pulled", "[Container]\nImage=r.example/shop/web\nPull=never\n", Signatures},
-		{"by the instance's name", "[Container]\nImage=r.example/%i/web\n", Signatures},
-		{"mounted", "[Container]\nImage=busybox\nMount=type=image,source=r.example/shop/data,target=/x\n", Signatures},
-		{"mounted and never pulled", "[Container]\nImage=busybox\nPull=never\nMount=type=image,source=r.example/shop/data,target=/x\n", Signatures},
-		{"an image file", "[Image]\nImage=r.example/shop/web\n", Signatures},
-		{"a command", "[Service]\nExecStart=/usr/bin/docker run --rm -e A=b r.example/shop/web serve\n", Signatures},
-		{"a command before the start", "[Service]\nExecStartPre=nsrun run r.example/shop/web\nExecStart=/bin/true\n", Signatures},
-		{"a pattern of signers", "[Container]\nImage=r.example/ci/web\n", Signatures | IdentityPatterns},
+		{"a container", "[Container]\nImage=r.example/shop/web:1\n", feature.Signatures},
+		{"by digest", "[Container]\nImage=r.example/shop/web@sha256:" + strings.Repeat("0", 64) + "\n", feature.Signatures},
+		{"that is never pulled", "[Container]\nImage=r.example/shop/web\nPull=never\n", feature.Signatures},
+		{"by the instance's name", "[Container]\nImage=r.example/%i/web\n", feature.Signatures},
+		{"mounted", "[Container]\nImage=busybox\nMount=type=image,source=r.example/shop/data,target=/x\n",
+			feature.Signatures},
+		{"mounted and never pulled",
+			"[Container]\nImage=busybox\nPull=never\nMount=type=image,source=r.example/shop/data,target=/x\n",
+			feature.Signatures},
+		{"an image file", "[Image]\nImage=r.example/shop/web\n", feature.Signatures},
+		{"a command", "[Service]\nExecStart=/usr/bin/docker run --rm -e A=b r.example/shop/web serve\n", feature.Signatures},
+		{"a command before the start", "[Service]\nExecStartPre=nsrun run r.example/shop/web\nExecStart=/bin/true\n", feature.Signatures},
+		{"a pattern of signers", "[Container]\nImage=r.example/ci/web\n", feature.Signatures | feature.IdentityPatterns},
 		{"a command at the stop", "[Service]\nExecStart=/bin/true\nExecStopPost=nsrun run r.example/shop/web\n", unknown},
 		{"a variable", "[Service]\nExecStart=docker run ${IMAGE}\n", unknown},
 		{"a shell", "[Service]\nExecStart=sh -c 'exec docker container run r.example/shop/web'\n", unknown},
@@ -88,6 +92,7 @@ func TestGaps(t *testing.T) {
 	}
 	grant := func(g *registry.Grant) records { return records{registry.GrantKey("shop"): registry.Encode(g)} }
 	signed, patterned := rule(&registry.TrustRule{Pattern: "**"}), rule(&registry.TrustRule{Pattern: "**", Identity: "*@example.org", IdentityIsPattern: true})
+	limited := records{registry.FileKey(hash): []byte(text + "Volume=a-%i:/a\n[X-Cluster]\nDataMax=1G\n")}
 	deployed := records{registry.DeployedKey("shop"): nil}
 	for _, tt := range []struct {
 		about              string
@@ -109,6 +114,9 @@ func TestGaps(t *testing.T) {
 		{"an instance of a deployer's template", deployed, "0.3", "0.2", "confinement", "confinement"},
 		{"another set's deployer", records{registry.DeployedKey("blog"): nil}, "0.4", "0.2", "", ""},
 		{"a pattern of signers", patterned, "0.3", "0.3", "patterns of signers", "patterns of signers"},
+		{"a receiver", records{registry.ReceiverKey("ops"): nil}, "0.2", "0.2", "notifications", ""},
+		{"a schedule", records{registry.BackupScheduleKey: nil}, "0.3", "0.3", "scheduled backups of the cluster", ""},
+		{"a feature in the text", limited, "0.4", "0.3", "", "DataMax="},
 		{"a limit", grant(&registry.Grant{CpuMillis: 1}), "0.2", "0.4", "limits of sets", ""},
 		{"a host name is no limit", grant(&registry.Grant{Hosts: []string{"example.org"}}), "0.2", "0.2", "", ""},
 		{"isolation", grant(&registry.Grant{Isolated: true}), "0.3", "0.3", "restrictions of sets", ""},
@@ -125,9 +133,12 @@ func TestGaps(t *testing.T) {
 			registry.AssignmentKey("plain", "web@2.service"): registry.Encode(&registry.Assignment{File: string(hash), Target: registry.Target_GONE}),
 		}
 		maps.Copy(view, tt.uses)
+		askedBy := func(name unit.Name, file unit.Hash) feature.Set {
+			return feature.AskedByText(name, view[registry.FileKey(file)])
+		}
 		check := func(id registry.MachineID, release, lacks, sentence string) {
 			got := ""
-			for _, gap := range NewGaps(view).OfMachine(id, releases[release]) {
+			for _, gap := range NewGaps(view).OfMachine(id, releases[release], askedBy) {
 				got += gap.What
 			}
 			if lacks == "" {
@@ -143,7 +154,8 @@ func TestGaps(t *testing.T) {
 }
 
 func TestRulesThatOnlyAMachineHasAreAGap(t *testing.T) {
-	gaps := NewGaps(records{}).OfMachine("m1", &registry.Machine{Facts: map[string]string{FactKeptRules: "r.example/shop/*"}})
+	m := &registry.Machine{Facts: map[string]string{FactKeptRules: "r.example/shop/*"}}
+	gaps := NewGaps(records{}).OfMachine("m1", m, nil)
 	if len(gaps) != 1 || !strings.HasSuffix(gaps[0].What, "restore: r.example/shop/*") {
 		t.Errorf("got %v", gaps)
 	}
@@ -162,7 +174,7 @@ func TestOlderControlMachineIgnoresTheDefaultOfMachinesRead(t *testing.T) {
 		if c.control {
 			view[registry.MemberKey("m1")] = nil
 		}
-		if got := NewGaps(view).OfMachine("m1", releases[c.release]); len(got) != c.gaps {
+		if got := NewGaps(view).OfMachine("m1", releases[c.release], nil); len(got) != c.gaps {
 			t.Errorf("%+v: %v", c, got)
 		}
 	}

@@ -15,22 +15,13 @@ const (
 	FactResults = "address-commands"
 )
 
-// IsKnownTo says whether a machine's clusterd acts on AddressLink= and AddressCommand=.
-func IsKnownTo(m *registry.Machine) bool {
-	_, has := m.GetFacts()[FactLinks]
-	return has
-}
-
 // Links are the names of links, by the machine's own addresses on them.
 type Links map[netip.Prefix]string
 
-// LinksOf returns a machine's links; nil if its clusterd is too old to report them.
+// LinksOf returns a machine's links.
 func LinksOf(m *registry.Machine) Links {
-	if !IsKnownTo(m) {
-		return nil
-	}
 	links := Links{}
-	for word := range strings.FieldsSeq(m.Facts[FactLinks]) {
+	for word := range strings.FieldsSeq(m.GetFacts()[FactLinks]) {
 		name, address, _ := strings.Cut(word, "=")
 		if own, err := netip.ParsePrefix(address); err == nil {
 			links[own] = name

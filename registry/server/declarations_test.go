@@ -85,3 +85,17 @@ func TestDeclarationsAreChecked(t *testing.T) {
 		t.Errorf("a damaged record is read as %v", list)
 	}
 }
+
+func TestAClientThatIgnoresDeclarationsIsWarned(t *testing.T) {
+	for composeFile, want := range map[string]bool{"": true, "compose.yaml": false} {
+		r := newFrontendRig(t)
+		must(t, declare.ChangeCall.Send(r.ctx, r.client, lanDeclaration))
+		request := releaseOf("web.service", fronted("shop", "Route=a.example"))
+		request.ComposeFile = composeFile
+		answer, err := api.ReleaseCall.At("shop").Do(r.ctx, r.client, request)
+		must(t, err)
+		if strings.Contains(fmt.Sprint(answer.Notes), "ingress declare") != want {
+			t.Errorf("from %q, the notes are %q", composeFile, answer.Notes)
+		}
+	}
+}

@@ -132,10 +132,11 @@ func TestFrontends_OfReleasesAndOlderLeaders(t *testing.T) {
 	release := func(set, lines string) string {
 		return exitAndError(api.ReleaseCall.At(set).Do(r.ctx, r.client, releaseOf(unit.Name(set+".service"), fronted("shop", lines))))
 	}
-	leader := &registry.Leader{Machine: string(machineA), Rollouts: true, Releases: true, Overlays: true}
+	leader := &registry.Leader{Machine: string(machineA), Rollouts: true}
 	r.put(registry.LeaderKey, leader)
 	for _, line := range []string{"Route=a.example", "Address=192.0.2.53/24", "UpdateOrder=stop-first"} {
-		r.wantBeginning(line, release("one", line), "1 one.service: the leading control machine has an older clusterd")
+		got := exitAndError(r.client.Apply(r.ctx, intoSet("one", "one.service", fronted("shop", line))))
+		r.wantBeginning(line, got, "1 one.service: clusterd on m1 (0.2) is too old for")
 	}
 	leader.Ingress = true
 	r.put(registry.LeaderKey, leader)
@@ -171,11 +172,15 @@ func TestFrontends_OptionsNeedCurrentMachines(t *testing.T) {
 	guarded := intoSet("shop", "web.service", fronted("shop", "Route=a.example password=admins\nRoute=b.example password=admins"))
 	older := &registry.Machine{Hostname: "m2", Gate: "127.0.0.1:7422", Software: "0", IngressSoftware: "0", OverlaySoftware: "0"}
 	r.put(registry.MachineKey(machineB), older)
-	r.wantBeginning("an older control machine", exitAndError(r.client.Apply(r.ctx, guarded)), "1 web.service: the control machine m2 has an older clusterd")
+	r.wantBeginning("an older control machine", exitAndError(r.client.Apply(r.ctx, guarded)), "1 web.service: clusterd on m2 (0.3) is too old for options of Route=")
 	r.mustApplyAll(intoSet("shop", "web.service", fronted("shop", "Route=a.example b.example")))
 
 	older.Gate = ""
 	r.put(registry.MachineKey(machineB), older)
+	r.put(registry.AliveKey(machineB), &registry.Alive{})
+	r.wantBeginning("an older proxy", exitAndError(r.client.Apply(r.ctx, guarded)), "1 web.service: clusterd on m2 (0.3) is too old for guards")
+
+	r.write(registry.Op{Delete: registry.Single(registry.AliveKey(machineB))})
 	applied, err := r.client.Apply(r.ctx, guarded)
 	if must(t, err); !strings.Contains(fmt.Sprint(applied.Notes), "m2, where the proxy may still serve its last routes") {
 		t.Errorf("the notes are %q", applied.Notes)
@@ -183,6 +188,9 @@ func TestFrontends_OptionsNeedCurrentMachines(t *testing.T) {
 	if secrets := r.unit("web.service").Secrets; len(secrets) > 0 {
 		t.Errorf("the unit's machine would get %v", secrets)
 	}
+
+	r.put(registry.AliveKey(machineB), &registry.Alive{}) // a unit that has guards can still be changed
+	r.mustApplyAll(intoSet("shop", "web.service", fronted("shop", "Route=a.example password=admins")))
 }
 
 func TestFrontends_DeployersNeedGrants(t *testing.T) {

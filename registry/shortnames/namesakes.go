@@ -11,6 +11,7 @@ import (
 	"unicode"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
@@ -121,7 +122,7 @@ func Namesakes(p *status.Snapshot, r Release, isRenamed, seesAll bool) (notes []
 func olderMachines(p *status.Snapshot) []string {
 	var older []string
 	for m := range registry.Under[registry.MachineID](p.View, registry.MachinesPrefix) {
-		if record := p.Machine(m).Record; !record.HasRouteOptions() { // they came with the same release
+		if record := p.Machine(m).Record; !feature.SetNames.On(record) {
 			older = append(older, record.GetHostname())
 		}
 	}

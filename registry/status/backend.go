@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 	"github.com/clusterd/clusterd/unit/publish"
@@ -107,7 +108,7 @@ const (
 func (p *Snapshot) locateBackend(name unit.Name, m registry.MachineID, a *registry.Assignment, o *registry.Observed) (_ Backend, whyNot string) {
 	b := o.GetBackend()
 	switch {
-	case b == nil && !p.Machine(m).Record.HasIngress():
+	case b == nil && !feature.Routes.On(p.Machine(m).Record):
 		return Backend{}, "its machine has an older clusterd, which doesn't have the ingress; upgrade it"
 	case b.GetProblem() != "":
 		return Backend{}, b.GetProblem()

@@ -7,6 +7,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -68,7 +69,7 @@ func (p *Snapshot) writers(d Dataset) (running, unfenced []string) {
 }
 
 func (p *Snapshot) regroups(id registry.MachineID) bool {
-	return p.Machine(id).Record.GetFacts()[registry.FactRegroups] != ""
+	return feature.Groups.On(p.Machine(id).Record)
 }
 
 // tooOldFor names a machine of a dataset, or a control machine, that knows nothing of unused volumes.

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/volume/datacheck"
 	"github.com/clusterd/clusterd/registry/volume/forecast"
 	"github.com/clusterd/clusterd/unit"
@@ -47,7 +48,8 @@ type About struct {
 	backedUp     bool                      // Backup=
 	fenced       bool                      // it must never run twice
 	broken       string
-	routeSecrets []string // see unit.Frontend.Secrets
+	Features     feature.Set // that it asks for
+	routeSecrets []string    // see unit.Frontend.Secrets
 	ports        []unit.Port
 	Secrets      []string    // the secrets that it names
 	BackupSecret string      // the one of them that only Backup= uses
@@ -162,6 +164,7 @@ func (c *Files) About(view registry.View, hash unit.Hash, name unit.Name) About 
 		about.backedUp = o.Backup().Calendar != ""
 		about.fenced = o.Fencing >= unit.FencingLease
 		about.after = o.After
+		about.Features = feature.AskedBy(feature.Unit{Name: name, File: runs, Options: &o})
 		if about.Global = o.Global && !about.Overlay; err != nil {
 			about.broken = err.Error()
 		}

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/ingress/route"
@@ -90,21 +90,11 @@ func (p *Snapshot) RoutingIn(name unit.Name, file string) unit.Routing {
 func (p *Snapshot) IngressMachines() (all []registry.MachineID) {
 	settings := registry.Lookup[registry.Ingress](p.View, registry.IngressKey)
 	for id := range registry.Under[registry.MachineID](p.View, registry.MachinesPrefix) {
-		if r := p.Machine(id).Record; settings.Selects(id, r, registry.EffectiveMetadata(r, p.settings(id))) {
+		if r := p.Machine(id).Record; feature.IsIngress(settings, id, r, registry.EffectiveMetadata(r, p.settings(id))) {
 			all = append(all, id)
 		}
 	}
 	return all
-}
-
-// ControlHasRouteOptions returns an error if a control machine can't read the options of Route=.
-func (p *Snapshot) ControlHasRouteOptions() error {
-	for m := range registry.Under[registry.MachineID](p.View, registry.MachinesPrefix) {
-		if r := p.Machine(m).Record; r.GetGate() != "" && !r.HasRouteOptions() {
-			return api.OlderClusterd.Errorf("the control machine %s has an older clusterd, which can't read the options of Route=; upgrade it, or remove it if it is permanently gone", p.Called(m))
-		}
-	}
-	return nil
 }
 
 // GuardGaps are the host names of the ingress machines that don't follow the options of routes.
@@ -120,7 +110,7 @@ func (p *Snapshot) GuardGaps() (gaps GuardGaps) {
 		case registry.Lookup[registry.Away](p.View, registry.AwayKey(id)).GetShutdown():
 		case !m.Reachable():
 			gaps.CutOff = append(gaps.CutOff, p.Called(id))
-		case !m.Record.HasRouteOptions():
+		case !feature.Guards.On(m.Record):
 			gaps.Older = append(gaps.Older, p.Called(id))
 		}
 	}

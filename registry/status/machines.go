@@ -8,6 +8,8 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/feature"
+	"github.com/clusterd/clusterd/registry/membership"
 	"github.com/clusterd/clusterd/registry/protection"
 	"github.com/clusterd/clusterd/registry/provider"
 	"github.com/clusterd/clusterd/unit"
@@ -210,7 +212,7 @@ func (p *Snapshot) AllMachines(counts map[registry.MachineID]int) []api.Machine 
 
 func pathFaults(r *registry.Machine) (all []api.PathFault) {
 	faults := provider.Faults(r)
-	if r.GetPathSoftware() == r.GetSoftware() { // otherwise they are from before a downgrade
+	if feature.Paths.On(r) { // otherwise they are from before a downgrade
 		faults = append(faults, r.GetPathFaults()...)
 	}
 	for _, f := range faults {
@@ -230,6 +232,9 @@ func (p *Snapshot) describeMachine(id registry.MachineID, units int) api.Machine
 	}
 	if info.broken != nil {
 		m.Why = info.broken.Error()
+	} else if r.GetSoftware() != "" {
+		m.Release = feature.OfMachine(r).String()
+		m.Lacks = feature.LacksOf(p.View, id, r)
 	}
 	if rec, ok := p.View.Get(registry.MemberKey(id)); ok {
 		member, err := registry.Decode[registry.Member](rec)
@@ -240,12 +245,15 @@ func (p *Snapshot) describeMachine(id registry.MachineID, units int) api.Machine
 	}
 	if info.Reachable() {
 		m.DiskPercent = r.GetDiskPercent()
-		m.RegistryCopy, m.RegistryCopyFault = registry.KeepsCopy(p.View, id), r.CurrentLearner().GetFault()
+		m.RegistryCopy = membership.KeepsCopy(p.View, id)
+		m.RegistryCopyFault = membership.CopyReport(r).GetFault()
 		m.PathFaults = pathFaults(r)
 		if p.gaps == nil {
 			p.gaps = protection.NewGaps(p.View)
 		}
-		m.Gaps = p.gaps.OfMachine(id, r)
+		m.Gaps = p.gaps.OfMachine(id, r, func(name unit.Name, file unit.Hash) feature.Set {
+			return p.Files.About(p.View, file, name).Features
+		})
 	}
 	var settings *registry.Settings
 	if rec, ok := p.View.Get(registry.SettingsKey(id)); ok {

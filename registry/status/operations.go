@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -33,12 +34,6 @@ func (p *Snapshot) Operations() (all []*registry.Operation) {
 	}
 	slices.SortStableFunc(all, func(a, b *registry.Operation) int { return cmp.Compare(a.BegunUnixMs, b.BegunUnixMs) })
 	return all
-}
-
-// LeaderIgnoresOperations says that the leader has an older clusterd.
-func (p *Snapshot) LeaderIgnoresOperations() bool {
-	leader := registry.Lookup[registry.Leader](p.View, registry.LeaderKey)
-	return leader != nil && !leader.Operations
 }
 
 // SpareCopies has the keys of the reports about copies that don't count as their volumes.
@@ -98,7 +93,7 @@ func (p *Snapshot) DescribeOperation(o *registry.Operation) volumeop.Operation {
 		out.Phase = volumeop.Failed
 	case o.Ended():
 		out.Phase = volumeop.Done
-	case p.LeaderIgnoresOperations() && !p.Machine(registry.MachineID(o.AcceptedBy)).Reachable():
+	case !feature.Operations.OnLeader(p.View) && !p.Machine(registry.MachineID(o.AcceptedBy)).Reachable():
 		out.Waits = "the leader has an older clusterd; upgrade it, or bring back " + p.Called(registry.MachineID(o.AcceptedBy))
 	}
 	if o.Ended() && len(o.Spares) > 0 {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -110,7 +111,7 @@ func (p *Snapshot) backupStatus(d Dataset, volume string) *api.BackupStatus {
 	report, holds := p.CopyReport(d, d.Holder), p.holds(d)
 	s := &api.BackupStatus{Volume: volume, Units: d.allUnits(), Unchecked: holds.GetUnchecked()[volume], Warning: report.GetBackup().GetWarning()}
 	_, s.Held = holds.GetHeld()[volume]
-	olderHolder := report.GetBackup() != nil && report.Holds == nil && !d.InElection()
+	olderHolder := report.GetBackup() != nil && !feature.OfReport(report).Has(feature.DataChecks) && !d.InElection()
 	if last := p.lastBackup(d, volume); last != 0 {
 		s.Last = time.UnixMilli(last)
 	} else if olderHolder && report.Problem == "" {

@@ -42,10 +42,6 @@ type Snapshot struct {
 	machines   map[registry.MachineID]*Machine // what was looked at so far
 	lookup     sync.Mutex                      // guards machines
 	Leader     registry.MachineID
-	Settles    bool                          // rollouts are finished; an older leader ignores them
-	Reboots    bool                          // machines are rebooted on request; an older leader ignores that, too
-	Releases   bool                          // releases of sets are carried out
-	Choices    bool                          // machines are promoted and demoted on request
 	loaded     []registry.MachineID          // machinesWithUnits, once it was asked for
 	pended     map[unit.Name]registry.Record // the pending records of a window; nil: look each one up
 	mostSilent *bool                         // outOfTouch, once it was asked for
@@ -71,10 +67,8 @@ func New(view registry.View, files *Files, h Health, now time.Time) *Snapshot {
 			return Presence{Living: living, Missing: now}
 		}
 	}
-	p := &Snapshot{View: view, Files: files, Now: now, Health: h, machines: map[registry.MachineID]*Machine{}, Settles: true, Releases: true}
-	if l := registry.Lookup[registry.Leader](view, registry.LeaderKey); l != nil {
-		p.Leader, p.Settles, p.Reboots, p.Choices, p.Releases = registry.MachineID(l.Machine), l.Rollouts, l.Reboots, l.Choices, l.Releases
-	}
+	p := &Snapshot{View: view, Files: files, Now: now, Health: h, machines: map[registry.MachineID]*Machine{}}
+	p.Leader = registry.MachineID(registry.Lookup[registry.Leader](view, registry.LeaderKey).GetMachine())
 	return p
 }
 

@@ -2,14 +2,15 @@ package status
 
 import (
 	"bytes"
-	"github.com/clusterd/clusterd/unit/bundle"
 	"maps"
 	"slices"
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/bundle"
 )
 
 // describe adds what the unit's own record says, if that record exists (has a
@@ -41,7 +42,8 @@ func (p *Snapshot) describe(name unit.Name, rec registry.Record, states []api.Un
 	if r.GetVolumeMoveGeneration() == u.Generation {
 		u.VolumeMove = r.GetVolumeMove()
 	}
-	if u.Rollout = RolloutOf(r, states); !p.Settles && u.Rollout != nil && u.Rollout.Failed == "" {
+	u.Rollout = RolloutOf(r, states)
+	if u.Rollout != nil && u.Rollout.Failed == "" && !feature.Updates.OnLeader(p.View) {
 		u.Rollout = nil // nobody would end it
 	}
 	if ms := r.GetChangedUnixMs(); ms != 0 {

@@ -1,6 +1,10 @@
 package replica
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/clusterd/clusterd/registry/feature"
+)
 
 // noteBarrier records the holder's answer to a barrier, and which standbys it has left out.
 func (k *decider) noteBarrier() {
@@ -9,7 +13,7 @@ func (k *decider) noteBarrier() {
 		return
 	}
 	switch {
-	case !r.TakesBarriers: // Older release: it would never answer.
+	case !feature.OfReport(r).Has(feature.Barriers): // Older release: it would never answer.
 		k.d.BarrierPassed = k.d.BarrierAsked
 	case k.d.BarrierPassed < r.BarrierPassed && r.BarrierPassed <= k.d.BarrierAsked:
 		k.d.BarrierPassed, k.d.MissedBarrier = r.BarrierPassed, slices.Concat(k.d.Standbys, k.d.Dropped)

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/feature"
 )
 
 // noteGrant follows what the machines report of the holder's second lease.
@@ -28,7 +29,7 @@ func (k *decider) noteGrant() {
 	}
 	switch r := k.current(k.d.Holder); {
 	case r == nil:
-	case !r.TakesGrants: // Older release: it asks for no promise.
+	case !takesGrants(r): // Older release: it asks for no promise.
 		g.Closers, g.Open, g.Short = nil, false, false
 	case r.GrantNumber == g.Number:
 		g.Closers, g.Open, g.Short = slices.Clone(g.Grantors), len(g.Grantors) > 0, len(g.Grantors) > 0
@@ -83,7 +84,7 @@ func (k *decider) chooseGrantors() {
 
 func (k *decider) fitGrantors() []string {
 	wanted := k.Wanted && !k.Manual && !k.d.Removed
-	if !wanted || !k.Reports[k.d.Holder].GetTakesGrants() {
+	if !wanted || !takesGrants(k.Reports[k.d.Holder]) {
 		return nil
 	}
 	// Older release: as the leader, it would promote a standby that is no grantor, such as one that was
@@ -95,7 +96,7 @@ func (k *decider) fitGrantors() []string {
 		return k.Cluster.Machine(id).Lost || k.isBroken(id) || k.Reports[id] == nil
 	})
 	// Older release: its leader would promote such a standby while the others keep the holder running.
-	if slices.ContainsFunc(reporting, func(id string) bool { return !k.Reports[id].TakesGrants }) {
+	if slices.ContainsFunc(reporting, func(id string) bool { return !takesGrants(k.Reports[id]) }) {
 		return nil
 	}
 	return reporting
@@ -179,3 +180,5 @@ func (k *decider) depose() {
 		k.d.Deposed, k.d.DeposedUnits = k.d.Holder, k.Granted
 	}
 }
+
+func takesGrants(r *registry.DatasetCopy) bool { return feature.OfReport(r).Has(feature.StandbyLease) }

@@ -1,11 +1,13 @@
 package admission
 
 import (
+	"fmt"
 	"net"
 	"strings"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
@@ -16,10 +18,8 @@ func (h handlers) createWorkerToken(r *handler.Request, request api.TokenRequest
 	if err != nil {
 		return nil, err
 	}
-	for m := range registry.Under[registry.MachineID](p.View, registry.MachinesPrefix) {
-		if !p.Machine(m).Record.KnowsWorkers() {
-			return nil, api.OlderClusterd.Errorf("make token: %s has an older clusterd, which would refuse a worker's certificate; upgrade or remove it first", p.Called(m))
-		}
+	if err := feature.Require(p.View, feature.Workers); err != nil {
+		return nil, fmt.Errorf("make token: %w", err)
 	}
 	return h.makeToken(r, request.TTL, true)
 }

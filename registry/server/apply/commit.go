@@ -250,6 +250,9 @@ func (h Applier) planRest(want *changeSet, p *status.Snapshot, caller handler.Ca
 	if err := rest.checkSets(p, steps, caller); err != nil {
 		return nil, err
 	}
+	if err := rest.checkFeatures(p.View, steps); err != nil {
+		return nil, err
+	}
 	if err := rest.checkFrontends(p, steps, caller); err != nil {
 		return nil, err
 	}

@@ -2,12 +2,14 @@ package apply
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/ownership"
 	"github.com/clusterd/clusterd/registry/scope"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -147,8 +149,8 @@ func mayDeploy(view registry.View, m ownership.Member, caller handler.Caller) er
 		return api.Refused("%s: a deployer's unit must belong to one of its sets; run clusterctl apply", m.Name)
 	}
 	// Older release: as the leader it creates instances of any template, and nobody checks them.
-	if leader := registry.Lookup[registry.Leader](view, registry.LeaderKey); leader != nil && !leader.Releases {
-		return api.OlderClusterd.Errorf("%s: the leading control machine has an older clusterd, which doesn't confine a deployer's units; upgrade the control machines", m.Name)
+	if err := feature.Require(view, feature.Confinement); err != nil {
+		return fmt.Errorf("%s: %w", m.Name, err)
 	}
 	return nil
 }

@@ -28,8 +28,6 @@ type frontendCheck struct {
 	changed  map[unit.Name]*registry.Unit // the records that the steps write
 	checked  map[claimedFile]bool         // texts that are good for all instances
 	machines []machineAddress             // nil until it is needed
-
-	controlHasIngress, controlHasOptions, controlHasConfirm bool
 }
 
 type machineAddress struct {
@@ -182,24 +180,6 @@ func (x *frontendCheck) checkText(s *step) error {
 	o, err := loaded.File.Options(s.name)
 	if err != nil {
 		return api.BadRequest("%v", err)
-	}
-	if o.NeedsIngress() && !x.controlHasIngress {
-		if err := x.p.ControlHasIngress(); err != nil {
-			return fmt.Errorf("%s: %w", s.name, err)
-		}
-		x.controlHasIngress = true
-	}
-	if o.Routing().HasOptions() && !x.controlHasOptions {
-		if err := x.p.ControlHasRouteOptions(); err != nil {
-			return fmt.Errorf("%s: %w", s.name, err)
-		}
-		x.controlHasOptions = true
-	}
-	if o.Routing().Confirms() && !x.controlHasConfirm {
-		if err := x.p.ControlHasRouteConfirm(); err != nil {
-			return fmt.Errorf("%s: %w", s.name, err)
-		}
-		x.controlHasConfirm = true
 	}
 	if errs := loaded.File.CheckRouting(s.name, &o, unit.BackendFacts{IsOverlay: x.mayBeOverlay}); len(errs) > 0 {
 		errs[0].Line = loaded.Line(errs[0].Line)

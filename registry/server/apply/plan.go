@@ -33,8 +33,6 @@ type changeSet struct {
 
 	references int // see refer
 
-	controlChecked bool // all control machines have overlay networks
-
 	files        map[unit.Hash]*unit.File  // each is parsed once
 	lines        lineCount                 // of these
 	perInstance  map[unit.Hash]bool        // see groupOf
@@ -243,7 +241,7 @@ func (c *changeSet) planChange(p *status.Snapshot, change api.Change, known trac
 	}
 	next.Rollout = c.rollout(p, change, old, next, alike)
 	s.record, s.result = next, next
-	return s, cmp.Or(c.checkControl(p, change.Name, old, next), c.checkSecrets(view, change, old, next))
+	return s, c.checkSecrets(view, change, old, next)
 }
 
 // keep leaves the unit as it is, except for the set that it belongs to, which does not count

@@ -23,15 +23,11 @@ func (x *frontendCheck) providerIn(name unit.Name, file unit.Hash) floating.Prov
 	return o.AddressProvider()
 }
 
-// checkProvider refuses keys that a leader could not read, and a link that no machine has.
+// checkProvider refuses a link that no machine has.
 func (x *frontendCheck) checkProvider(name unit.Name, line int, p floating.Provider) error {
 	var links []string
 	for m := range registry.Under[registry.MachineID](x.p.View, registry.MachinesPrefix) {
 		record := x.p.Machine(m).Record
-		if record.GetGate() != "" && !provider.IsKnownTo(record) {
-			return api.OlderClusterd.Errorf("%s:%d: the control machine %s has an older clusterd, which knows no link or command for an address; upgrade it, or remove it if it is permanently gone",
-				name, line, x.p.Called(m))
-		}
 		links = slices.AppendSeq(links, maps.Values(provider.LinksOf(record)))
 	}
 	if p.Link == "" || slices.Contains(links, p.Link) {

@@ -10,6 +10,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/run"
@@ -142,7 +143,7 @@ func (c *changeSet) newImages(change api.Change, old *registry.Unit) (map[string
 // written for it, so that a newer leader, maybe days later, does not judge that change by what
 // has happened to the unit since.
 func (c *changeSet) rollout(p *status.Snapshot, change api.Change, old, next *registry.Unit, alike bool) *registry.Rollout {
-	if !p.Settles {
+	if !feature.Updates.OnLeader(p.View) {
 		return nil
 	}
 	r := registry.NewRollout(old, next, func() bool {
@@ -200,32 +201,12 @@ func (c *changeSet) isOverlay(view registry.View, name unit.Name, u *registry.Un
 	return err == nil && f.IsOverlay(name)
 }
 
-// checkControl refuses a new overlay network while a control machine has an older clusterd. As the
-// leader, that one would move all members to one machine.
-func (c *changeSet) checkControl(p *status.Snapshot, name unit.Name, old, next *registry.Unit) error {
-	view := p.View
-	if c.controlChecked || next.File == old.GetFile() || !c.isOverlay(view, name, next) {
-		return nil
-	}
-	if leader := registry.Lookup[registry.Leader](view, registry.LeaderKey); leader != nil && !leader.Overlays {
-		return api.OlderClusterd.Errorf("%s: the leading control machine has an older clusterd, which doesn't have overlay networks; upgrade the control machines", name)
-	}
-	for m := range registry.Under[registry.MachineID](view, registry.MachinesPrefix) {
-		if r := p.Machine(m).Record; r.GetGate() != "" && !r.HasOverlays() {
-			return api.OlderClusterd.Errorf("%s: the control machine %s has an older clusterd, which doesn't have overlay networks; upgrade it, or remove it if it is permanently gone", name, p.Called(m))
-		}
-	}
-	c.controlChecked = true
-	return nil
-}
-
 // mayMove says that a unit's new text asks for other machines than the old one.
 func (c *changeSet) mayMove(view registry.View, name unit.Name, old, next *registry.Unit) bool {
 	if old.File == next.File {
 		return false
 	}
-	before, after := c.options(view, name, old), c.options(view, name, next)
-	return before.MayMove(&after)
+	return feature.MayMove(name, c.text(view, unit.Hash(old.File)), c.text(view, unit.Hash(next.File)))
 }
 
 // options are those of a unit's file; none if it can't be read.

@@ -9,6 +9,7 @@ import (
 	"github.com/clusterd/clusterd/registry/backup"
 	"github.com/clusterd/clusterd/registry/calls/clusterbackup"
 	"github.com/clusterd/clusterd/registry/calls/repository"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/secrets"
@@ -39,11 +40,6 @@ func Routes(e *handler.Env, w *handler.Writer, authority *pki.Authority) []handl
 		handler.Action(clusterbackup.EndCall, h.end),
 		handler.Action(clusterbackup.RunCall, h.run),
 	}
-}
-
-func hasOlderLeader(p *status.Snapshot) bool {
-	leader := registry.Lookup[registry.Leader](p.View, registry.LeaderKey)
-	return leader != nil && !leader.Backups
 }
 
 func (h handlers) show(r *handler.Request, _ api.None) (*clusterbackup.State, error) {
@@ -81,7 +77,7 @@ func describe(p *status.Snapshot, s *registry.BackupSchedule) *clusterbackup.Sta
 	case s.Paused:
 		state.Pending, state.Due = false, time.Time{}
 		state.Problem = clusterbackup.Problem{Kind: clusterbackup.Paused, What: "is paused since the cluster was restored", Next: "unless this is a drill: " + takeOver}
-	case hasOlderLeader(p):
+	case !feature.Backups.OnLeader(p.View):
 		state.Problem = clusterbackup.Problem{Kind: clusterbackup.OlderLeader, What: "is not made: " + olderLeader, Next: "upgrade the control machines"}
 	case result.GetFailure() != "":
 		state.Problem = clusterbackup.Problem{Kind: clusterbackup.Failed, What: "has failed: " + result.Failure, Next: "correct that; then: " + again}
@@ -148,8 +144,8 @@ func (h handlers) request(r *handler.Request, change func(*registry.BackupSchedu
 		return err
 	}
 	_, err := h.Update(r.Context(), func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
-		if hasOlderLeader(p) {
-			return nil, nil, api.OlderClusterd.Errorf(olderLeader + "; upgrade the control machines")
+		if err := feature.Require(p.View, feature.Backups); err != nil {
+			return nil, nil, err
 		}
 		s := registry.Lookup[registry.BackupSchedule](p.View, registry.BackupScheduleKey)
 		if s == nil {

@@ -8,6 +8,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/grant"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/ownership"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
@@ -182,8 +183,8 @@ func (pl *plan) setLimits(asked grant.Grant) {
 		pl.record.CpuMillis = asked.CPUMillis
 		pl.note("cpus", grant.CPUsText(asked.CPUMillis))
 	}
-	if leader := registry.Lookup[registry.Leader](pl.View, registry.LeaderKey); leader != nil && !leader.Releases {
-		pl.warn("the leader, %s, runs an older clusterd, which ignores limits; upgrade the control machines", pl.Called(pl.Leader))
+	if err := feature.Require(pl.View, feature.Limits); err != nil {
+		pl.warn("%v", err)
 	}
 	pl.warnOfUnbounded(asked)
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/grant"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/ownership"
 	"github.com/clusterd/clusterd/registry/quota"
 	"github.com/clusterd/clusterd/unit"
@@ -27,7 +28,8 @@ func (pl *plan) addPolicy(asked grant.Policy) error {
 	if asked.Copies > copiesMax {
 		return api.BadRequest("%d copies; give 1 to %d", asked.Copies, copiesMax)
 	}
-	if err := cmp.Or(pl.addLists(asked), pl.addImages(asked.RunImages), pl.checkControl()); err != nil {
+	tooOld := feature.Require(pl.View, feature.Isolation)
+	if err := cmp.Or(pl.addLists(asked), pl.addImages(asked.RunImages), tooOld); err != nil {
 		return err
 	}
 	r := pl.record
@@ -200,16 +202,6 @@ func (pl *plan) checkAdminsSecret(name string) error {
 	}
 	if secret == nil {
 		pl.warn("the secret %s is not set yet: clusterctl secret set %[1]s", name)
-	}
-	return nil
-}
-
-// checkControl refuses while a control machine would ignore the policy.
-func (pl *plan) checkControl() error {
-	for id := range registry.Under[registry.MachineID](pl.View, registry.MachinesPrefix) {
-		if m := pl.Machine(id).Record; m.GetGate() != "" && !m.HasRouteOptions() { // both came with one release
-			return api.OlderClusterd.Errorf("the control machine %s has an older clusterd, which would ignore this setting; upgrade it, or remove it if it is permanently gone", pl.Called(id))
-		}
 	}
 	return nil
 }

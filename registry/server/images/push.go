@@ -13,6 +13,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/images"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/quota"
@@ -81,7 +82,7 @@ func (h handlers) planPush(r *handler.Request, in api.ImagePush) (*api.ImagePush
 	if err != nil {
 		return nil, err
 	}
-	if err := cmp.Or(checkControl(p), roomFor(p, r.Caller, record).Check(1)); err != nil {
+	if err := cmp.Or(feature.Require(p.View, feature.Pushes), roomFor(p, r.Caller, record).Check(1)); err != nil {
 		return nil, err
 	}
 	all, _ := images.WithMachines(p.View)
@@ -118,17 +119,6 @@ func (h handlers) planPush(r *handler.Request, in api.ImagePush) (*api.ImagePush
 	return plan, nil
 }
 
-// checkControl refuses while a control machine has an older clusterd. That one would neither choose
-// keepers nor name sources, and would let units take the name from an image registry.
-func checkControl(p *status.Snapshot) error {
-	for m := range registry.Under[registry.MachineID](p.View, registry.MachinesPrefix) {
-		if r := p.Machine(m).Record; r.GetGate() != "" && r.Facts[registry.FactImages] == "" {
-			return api.OlderClusterd.Errorf("the control machine %s has an older clusterd, which doesn't keep images; upgrade it, or remove it if it is permanently gone", p.Called(m))
-		}
-	}
-	return nil
-}
-
 // push writes the record only once a machine has the whole image.
 func (h handlers) push(r *handler.Request, in api.ImagePush) error {
 	record, ref, err := readPush(r.Caller, in)
@@ -143,7 +133,7 @@ func (h handlers) push(r *handler.Request, in api.ImagePush) error {
 		return api.Conflict("machine %s can't keep the image any more; try again", in.Machine.Short())
 	}
 	client, err := h.Peer(p, in.Machine)
-	if err = cmp.Or(checkControl(p), err); err != nil {
+	if err = cmp.Or(feature.Require(p.View, feature.Pushes), err); err != nil {
 		return err
 	}
 	r.Audit.Skip = true // ReceiveArchive reports a failure to the client, and returns nil

@@ -4,6 +4,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/logins"
+	"github.com/clusterd/clusterd/registry/membership"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 )
@@ -35,7 +36,7 @@ func endpointOf(view registry.View, id registry.MachineID) logins.Machine {
 	switch member := registry.Lookup[registry.Member](view, registry.MemberKey(id)); {
 	case member.GetPromoted():
 		m.Role = logins.Control
-	case member != nil, registry.KeepsCopy(view, id):
+	case member != nil, membership.KeepsCopy(view, id):
 		m.Role = logins.Learner
 	case record.GetEtcdPeer() == "", record.IsWorker(), settings.GetControl() == registry.Choice_DEMOTED:
 		m.Role = logins.Never

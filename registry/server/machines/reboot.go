@@ -6,6 +6,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 )
@@ -38,9 +39,6 @@ func planReboots(p *status.Snapshot, machines []registry.MachineID, order *regis
 	if p.Leader == "" {
 		return nil, nil, api.Conflict("reboot: no control machine leads the engine just now; try again in a moment")
 	}
-	if !p.Reboots {
-		return nil, nil, api.Conflict("reboot: %s leads the engine, and its clusterd is too old for this request; upgrade it first", p.Called(p.Leader))
-	}
 	missing, controls := missingMachines(p)
 	for i, text := range machines {
 		m, err := p.Find(string(text))
@@ -50,11 +48,11 @@ func planReboots(p *status.Snapshot, machines []registry.MachineID, order *regis
 		info := p.Machine(m)
 		called := p.Called(m)
 		_, control := p.View.Get(registry.MemberKey(m))
-		switch {
+		switch tooOld := feature.Require(p.View, feature.Reboots, m); {
 		case !info.Reachable():
 			return nil, nil, api.Conflict("reboot %s: it is %s, and can't receive the request; see clusterctl status %[1]s", called, info.State)
-		case !info.Record.GetTakesReboots():
-			return nil, nil, api.Conflict("reboot %s: its clusterd is too old for this request; upgrade it first", called)
+		case tooOld != nil:
+			return nil, nil, api.Conflict("reboot %s: %v", called, tooOld)
 		case control && !p.MemberDown(m) && len(controls) > 0:
 			return nil, nil, api.Conflict("reboot %s: it is a control machine, and so is %s, which is missing or has no working etcd member; two control machines must not be down together", called, controls[0])
 		}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/network/overlay"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
@@ -17,7 +18,8 @@ func isIngress(p *status.Snapshot, m registry.MachineID) bool {
 		return false
 	}
 	machine := p.Machine(m).Record
-	return rec.Selects(m, machine, registry.EffectiveMetadata(machine, registry.Lookup[registry.Settings](p.View, registry.SettingsKey(m))))
+	metadata := registry.EffectiveMetadata(machine, registry.Lookup[registry.Settings](p.View, registry.SettingsKey(m)))
+	return feature.IsIngress(rec, m, machine, metadata)
 }
 
 // ingressRole returns overlay.Peer's Ingress and Guest. A guest gets its slice before the network's

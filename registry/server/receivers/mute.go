@@ -5,16 +5,11 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/receiver"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 )
-
-// leaderMutes is false under a leader that would send to a muted receiver.
-func leaderMutes(p *status.Snapshot) bool {
-	leader := registry.Lookup[registry.Leader](p.View, registry.LeaderKey)
-	return leader == nil || leader.Mutes
-}
 
 func (h handlers) mute(r *handler.Request, m receiver.Mute) (*receiver.Muted, error) {
 	if m.For < 0 || m.For > receiver.MuteMax {
@@ -26,8 +21,8 @@ func (h handlers) mute(r *handler.Request, m receiver.Mute) (*receiver.Muted, er
 	}
 	muted := &receiver.Muted{Until: timeOf(until)}
 	_, err := h.writer.Update(r.Context(), func(p *status.Snapshot) (guards []registry.Guard, ops []registry.Op, err error) {
-		if m.For > 0 && !leaderMutes(p) {
-			return nil, nil, api.OlderClusterd.Errorf("the leader has an older clusterd, which can't mute; upgrade the control machines")
+		if err := feature.Require(p.View, feature.Mutes); err != nil && m.For > 0 {
+			return nil, nil, err
 		}
 		muted.Names, err = toMute(p, m.Name)
 		for _, name := range muted.Names {

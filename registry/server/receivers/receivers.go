@@ -7,6 +7,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/receiver"
 	"github.com/clusterd/clusterd/registry/receiver/delivery"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -33,7 +34,6 @@ func Routes(e *handler.Env, w *handler.Writer, s receiver.Sender) []handler.Rout
 
 func list(p *status.Snapshot, _ *http.Request) (*receiver.List, error) {
 	all := &receiver.List{Receivers: []receiver.Receiver{}, Stale: p.Stale}
-	leader := registry.Lookup[registry.Leader](p.View, registry.LeaderKey)
 	for name, rec := range registry.Under[string](p.View, registry.ReceiversPrefix) {
 		record, err := registry.Decode[registry.Receiver](rec)
 		state := registry.Lookup[registry.Notified](p.View, registry.NotifiedKey(name))
@@ -41,10 +41,10 @@ func list(p *status.Snapshot, _ *http.Request) (*receiver.List, error) {
 			Sent: timeOf(state.GetSentUnixMs()), Failure: state.GetFailure(), FailingSince: timeOf(state.GetFailingSinceUnixMs())}
 		if err != nil {
 			r.Failure = err.Error()
-		} else if leader != nil && !leader.Notifies {
-			r.Failure = "the leader has an older clusterd, which sends nothing; upgrade the control machines"
+		} else if err := feature.Require(p.View, feature.Notifications); err != nil {
+			r.Failure = err.Error()
 		}
-		if until := timeOf(record.GetMutedUntilUnixMs()); until.After(p.Now) && leaderMutes(p) {
+		if until := timeOf(record.GetMutedUntilUnixMs()); until.After(p.Now) && feature.Mutes.OnLeader(p.View) {
 			r.MutedUntil = until
 		}
 		all.Receivers = append(all.Receivers, r)

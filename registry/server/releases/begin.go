@@ -13,6 +13,8 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/feature"
+	"github.com/clusterd/clusterd/registry/ingress/exposure"
 	"github.com/clusterd/clusterd/registry/scope"
 	"github.com/clusterd/clusterd/registry/server/apply"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -157,8 +159,8 @@ func (h handlers) plan(r *handler.Request, set, id string, in api.ReleaseRequest
 	if err != nil {
 		return p, fmt.Errorf("set %s: %w; nothing was changed, try again", set, err)
 	}
-	if !snapshot.Releases {
-		return p, api.OlderClusterd.Errorf("set %s: the leading control machine has an older clusterd, which doesn't carry out releases; upgrade the control machines", set)
+	if err := feature.Require(snapshot.View, feature.Releases); err != nil {
+		return p, fmt.Errorf("set %s: %w", set, err)
 	}
 	release := &registry.Release{Id: id, Who: r.Caller.ID.Name, Why: calls.ClipReason(in.Why), SubmittedUnixMs: h.Now().UnixMilli(),
 		Images: in.Images, ComposeFile: in.ComposeFile, BackTo: in.BackTo, JobTimeoutMs: cmp.Or(in.JobTimeout, api.JobTimeout).Milliseconds()}
@@ -184,6 +186,7 @@ func (h handlers) plan(r *handler.Request, set, id string, in api.ReleaseRequest
 	if err := checkNetworks(snapshot, r.Caller, set, request.Changes); err != nil {
 		return p, err
 	}
+	p.Notes = append(p.Notes, undeclared(snapshot.View, in, p.Routes)...)
 	p.led = snapshot.Leader != ""
 	wanted, versions := make([]sets.Wanted, len(in.Units)), map[unit.Name]*registry.UnitVersion{}
 	for i, u := range in.Units {
@@ -296,4 +299,18 @@ func (h handlers) storeFiles(r *handler.Request, in api.StoredFiles) error {
 	}
 	r.Audit.Add("set", r.PathValue("set"), "files", len(all))
 	return nil
+}
+
+// undeclared warns of the public routes for which nobody has read the ingress's declarations. Only
+// the conversion of a compose file reads them. Older release: its clusterctl ignores them, and names
+// no compose file, so its request looks like that for a directory.
+func undeclared(view registry.View, in api.ReleaseRequest, routes []api.RouteEffect) []string {
+	declared := registry.Lookup[registry.Declarations](view, registry.DeclarationsKey).GetMeanings()
+	if len(declared) == 0 || in.ComposeFile != "" || in.BackTo != 0 {
+		return nil
+	}
+	if !slices.ContainsFunc(routes, func(e api.RouteEffect) bool { return e.Kind == exposure.Public }) {
+		return nil
+	}
+	return []string{"the guards and limits of clusterctl ingress declare don't apply to these routes; they need a compose file, and clusterctl 0.4 or later"}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/ownership"
 	"github.com/clusterd/clusterd/registry/scope"
 	"github.com/clusterd/clusterd/registry/server/apply"
@@ -104,9 +105,9 @@ func (h handlers) set(r *handler.Request, name string, _ api.None) (*api.Set, er
 	if err != nil {
 		return nil, unreadable(name, err)
 	}
-	set := &api.Set{Name: name, Releases: []api.Release{}, Revision: guard.Modified, OlderLeader: !p.Releases, Stale: p.Stale}
-	leader := registry.Lookup[registry.Leader](p.View, registry.LeaderKey)
-	set.ReadsCompose = leader == nil || leader.OneOffs // both came in one release
+	set := &api.Set{Name: name, Releases: []api.Release{}, Revision: guard.Modified, Stale: p.Stale}
+	set.OlderLeader = !feature.Releases.OnLeader(p.View)
+	set.ReadsCompose = feature.Compose.OnLeader(p.View)
 	set.ForDeployer = r.Caller.IsDeployer()
 	set.HasDeployers = set.ForDeployer || ownership.HasDeployers(p.View, name)
 	for _, release := range record.Releases {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/sets"
 )
 
@@ -102,7 +103,7 @@ func (k *planner) replicated(part *registry.OperationPart) bool {
 	switch {
 	case len(d.GetStandbys()) == 0, *givenUp:
 		return true
-	case k.p.LeaderIgnoresOperations():
+	case !feature.Operations.OnLeader(k.p.View):
 		k.note("the leader has an older clusterd, so the standbys were not waited for")
 		return true
 	case part.Barrier == 0 || part.Barrier > d.BarrierAsked:

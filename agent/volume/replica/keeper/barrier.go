@@ -57,7 +57,6 @@ func (d *dataset) passBarrier() {
 // registry learns both with one write. The lock is held.
 func (d *dataset) reportBarrier(r *registry.DatasetCopy) {
 	b := &d.barriers
-	r.TakesBarriers = true
 	r.BarrierPassed = b.Passed()
 	r.InSync = slices.DeleteFunc(r.InSync, func(id string) bool { return b.HasMissed(d.progressOf(id)) })
 	if b.failed != nil && r.Problem == "" {

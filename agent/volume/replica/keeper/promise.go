@@ -10,6 +10,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/volume/replica/protocol"
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/feature"
 )
 
 const (
@@ -89,7 +90,7 @@ func (d *dataset) noteStoredTerm() {
 
 // reportPromise tells the leader whether the holder is heard, or may still run. The dataset's lock is held.
 func (d *dataset) reportPromise(r *registry.DatasetCopy) {
-	r.TakesGrants = true
+	feature.MarkReport(r)
 	if !d.order.InElection() {
 		getsRounds := d.abortReceiving != nil || time.Since(d.askedAt) < roundsSilentMax
 		r.HearsHolder = d.promise.hearsUnits() && getsRounds
@@ -102,7 +103,7 @@ func (d *dataset) reportPromise(r *registry.DatasetCopy) {
 	}
 	d.promise.timer.Reset(bindsFor)
 	// Older release: its leader knows no promises, and waits only for a report of its term.
-	if d.order.IsOfOlderLeader() {
+	if !feature.LeaderKnowsGrants(d.order.Dataset) {
 		r.Term = r.HolderTerm
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/agent/volume/replica/protocol"
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/feature"
 )
 
 const (
@@ -56,7 +57,7 @@ func (s *standby) hasCaughtUp() bool {
 
 // progressOf describes a standby to package protocol. The lock is held.
 func (d *dataset) progressOf(id string) (p protocol.Progress) {
-	if slices.Contains(d.order.ActiveGrantors(), id) {
+	if slices.Contains(feature.ActiveGrantors(d.order.Dataset), id) {
 		p.SilentFor = d.granted.silence(id)
 	}
 	s := d.standbys[id]

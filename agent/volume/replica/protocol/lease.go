@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/feature"
 )
 
 const (
@@ -32,7 +33,7 @@ type Promise struct {
 // order can be older than the stored term, as after a restore of the registry.
 func (p *Promise) Renew(order *registry.Dataset, machine string, beat Heartbeat, now time.Time) bool {
 	isClosed := p.Stored == nil || order.GetTerm().Compare(p.Stored) < 0
-	if !beat.IsHolderIn(order) || isClosed || !slices.Contains(order.ActiveGrantors(), machine) {
+	if !beat.IsHolderIn(order) || isClosed || !slices.Contains(feature.ActiveGrantors(order), machine) {
 		return false
 	}
 	p.lastAt = now
@@ -75,7 +76,7 @@ func (p Promise) HearsUnits(now time.Time) bool { return now.Sub(p.unitsAt) < He
 // reports for that election as the end of the lease. Newer leaders wait before they promote.
 func (c Copy) MustAwaitOwnPromise(order *registry.Dataset) bool {
 	holdsAlready := c.HeldIn.Compare(order.Term) == 0
-	return !holdsAlready && order.IsOfOlderLeader()
+	return !holdsAlready && !feature.LeaderKnowsGrants(order)
 }
 
 // GrantorsToAsk returns the machines to which the holder of an order sends heartbeats.
@@ -84,7 +85,7 @@ func GrantorsToAsk(order *registry.Dataset) []string {
 		return nil
 	}
 	// Older release: its leader replaces standbys, and not grantors.
-	return among(order.ActiveGrantors(), order.Standbys)
+	return among(feature.ActiveGrantors(order), order.Standbys)
 }
 
 // Lease is a holder's record of promises: the end of each grantor's last promise, as a time since

@@ -63,6 +63,7 @@ func clusterStatus(ctx context.Context, p *cli.Program, client *api.Client, full
 	if shared := survives.SharedLine(); shared != "" {
 		fmt.Fprintf(p.Stdout, "   Replicas: %s\n", shared)
 	}
+	fmt.Fprint(p.Stdout, olderLines(list.Machines))
 	printMutes(ctx, p, client)
 	outages, others := attention.CutOutages(groups)
 	printFirst(p, outages)
@@ -217,6 +218,7 @@ func (s *statusPrinter) showMachine(ctx context.Context, m api.Machine) error {
 		fmt.Fprintf(s.Stdout, "   Metadata: %s\n", text)
 	}
 	fmt.Fprintf(s.Stdout, "      Units: %s\n", unitCounts(units.Units))
+	fmt.Fprint(s.Stdout, lackLines(m))
 	for _, g := range attention.Groups(attention.List([]api.Machine{m}, units.Units, time.Now()), len(units.Units)) {
 		s.PrintGroup(g)
 	}

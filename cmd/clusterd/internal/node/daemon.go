@@ -13,9 +13,6 @@ import (
 	"syscall"
 	"time"
 
-	sd "github.com/coreos/go-systemd/v22/daemon"
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/clusterd/clusterd/agent"
 	"github.com/clusterd/clusterd/agent/fence"
 	"github.com/clusterd/clusterd/agent/gossip"
@@ -52,12 +49,15 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/session"
 	"github.com/clusterd/clusterd/registry/etcd"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/network/nat"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/provider"
 	"github.com/clusterd/clusterd/registry/server"
 	"github.com/clusterd/clusterd/registry/server/networks/reaches"
 	"github.com/clusterd/clusterd/unit"
+	sd "github.com/coreos/go-systemd/v22/daemon"
+	"github.com/prometheus/client_golang/prometheus"
 )
 
 // daemon is what stays the same while this machine's role in the cluster
@@ -404,12 +404,11 @@ func (d *daemon) record(control bool) (*registry.Machine, error) {
 	if err != nil {
 		return nil, err
 	}
-	record.OverlaySoftware, record.IngressSoftware, record.ProbeSoftware = record.Software, record.Software, record.Software
 	if record.Facts[registry.FactImages] = registry.ImagesAll; !d.SharesImages {
 		record.Facts[registry.FactImages] = registry.ImagesPushed
 	}
 	if d.canHavePool() {
-		record.Facts[registry.FactPool], record.Facts[registry.FactLimits] = registry.PoolBtrfs, "yes"
+		record.Facts[registry.FactPool] = registry.PoolBtrfs
 	}
 	if record.Addresses, record.Facts[provider.FactLinks], err = machine.Addresses(); err != nil {
 		d.log.Warn("addresses of this machine are reported later", "error", err)
@@ -432,7 +431,7 @@ func (d *daemon) record(control bool) (*registry.Machine, error) {
 	}
 	record.CertificateSha256 = pki.Pin(d.id.Credentials.Certificate())
 	record.KeySha256 = pki.KeyPin(d.id.Credentials.Certificate())
-	return record, nil
+	return feature.Current.MarkMachine(record), nil
 }
 
 // reloadOnHangup applies what can change while running: the log level, and metadata.

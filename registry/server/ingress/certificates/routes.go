@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/backoff"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -120,7 +121,8 @@ func firstIngressMachine(view registry.View) registry.MachineID {
 	settings := registry.Lookup[registry.Ingress](view, registry.IngressKey)
 	for id := range registry.Under[registry.MachineID](view, registry.AlivePrefix) {
 		m := registry.Lookup[registry.Machine](view, registry.MachineKey(id))
-		if settings.Selects(id, m, registry.EffectiveMetadata(m, registry.Lookup[registry.Settings](view, registry.SettingsKey(id)))) {
+		metadata := registry.EffectiveMetadata(m, registry.Lookup[registry.Settings](view, registry.SettingsKey(id)))
+		if feature.IsIngress(settings, id, m, metadata) {
 			return id
 		}
 	}

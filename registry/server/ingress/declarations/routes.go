@@ -9,6 +9,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/declare"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 )
@@ -58,7 +59,7 @@ func (h handlers) change(r *handler.Request, d declare.Declaration) (*declare.De
 	previous := d
 	_, err = h.writer.Update(r.Context(), func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
 		// An older control machine would let a conversion believe that nothing is declared.
-		if err := p.ControlHasRouteOptions(); err != nil && d.Meaning != "" {
+		if err := feature.Require(p.View, feature.RouteOptions); err != nil && d.Meaning != "" {
 			return nil, nil, err
 		}
 		record, err := read(p.View)

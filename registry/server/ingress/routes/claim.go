@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/ingress/route"
@@ -31,7 +32,8 @@ const (
 type routing struct {
 	claims      []claim // those of the newest version first
 	certificate string
-	port        uint16 // RoutePort=
+	port        uint16         // RoutePort=
+	needs       feature.Number // see ingress.Route.Needs
 }
 
 // routingOf returns the routes of a unit's newest file and, during a rollout, of the one before.
@@ -40,12 +42,12 @@ func routingOf(p *status.Snapshot, name unit.Name, u *registry.Unit) (all routin
 	if _, standIn := name.StandsInFor(); u == nil || standIn || name.IsTemplate() {
 		return all
 	}
-	all.add(p.RoutingIn(name, u.GetFile()), newest)
+	all.add(p, name, u.GetFile(), newest)
 	if len(all.claims) == 0 {
 		all.claims = unreadableClaims(name, p.View.File(unit.Hash(u.GetFile())))
 	}
 	if registry.UnderWay(u) {
-		all.add(p.RoutingIn(name, u.GetRollout().GetBefore().GetFile()), previous)
+		all.add(p, name, u.GetRollout().GetBefore().GetFile(), previous)
 	}
 	for _, k := range p.KeptRules(name, u) {
 		all.claims = append(all.claims, claim{k.Rule, k.Via, rolledBack})
@@ -53,7 +55,13 @@ func routingOf(p *status.Snapshot, name unit.Name, u *registry.Unit) (all routin
 	return all
 }
 
-func (r *routing) add(file unit.Routing, v version) {
+func (r *routing) add(p *status.Snapshot, name unit.Name, hash string, v version) {
+	file := p.RoutingIn(name, hash)
+	if len(file.Rules) > 0 {
+		// Guards and confirm= are kept from older proxies by their own fields, for each route.
+		asked := p.Files.About(p.View, unit.Hash(hash), name).Features &^ (feature.Guards | feature.Confirm)
+		r.needs = max(r.needs, asked.Of(feature.Ingress).Since())
+	}
 	if len(r.claims) == 0 {
 		r.certificate, r.port = file.Certificate, file.Port
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
@@ -104,9 +105,8 @@ func confirmWarnings(p *status.Snapshot, routes []ingress.RouteState) []string {
 	if !slices.ContainsFunc(routes, func(r ingress.RouteState) bool { return r.Confirm }) {
 		return nil
 	}
-	warnings := p.RouteConfirmGaps()
-	if err := p.ControlHasRouteConfirm(); err != nil {
-		warnings = append(warnings, err.Error())
+	if err := feature.Require(p.View, feature.Confirm); err != nil {
+		return []string{err.Error()}
 	}
-	return warnings
+	return nil
 }

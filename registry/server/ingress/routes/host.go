@@ -49,6 +49,9 @@ func (h *host) remake(p *status.Snapshot, read func(secret string) passwords, kn
 		if r.Redirect == "" && confirms(name, paths[path]) {
 			r.Confirm, r.Datasets = true, known.of(paths[path])
 		}
+		for _, u := range paths[path] {
+			r.Needs = max(r.Needs, u.needs)
+		}
 		h.entry.Routes = append(h.entry.Routes, r)
 		if slices.ContainsFunc(claims, func(c claim) bool { return c.ClusterCertificate }) {
 			h.entry.ClusterCertificate = true

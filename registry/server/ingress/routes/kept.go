@@ -8,14 +8,14 @@ import (
 	"slices"
 	"strings"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit/ingress/route"
+	"google.golang.org/protobuf/proto"
 )
 
 // keptIn returns the record as it is for the present epoch. It is the caller's, and has no nil map.
@@ -137,7 +137,7 @@ func lacksReports(p *status.Snapshot) bool {
 		return false
 	}
 	machines := p.IngressMachines()
-	canReport := func(id registry.MachineID) bool { return p.Machine(id).Record.HasRouteOptions() }
+	canReport := func(id registry.MachineID) bool { return feature.Recovery.On(p.Machine(id).Record) }
 	isAwaited := func(id registry.MachineID) bool {
 		state := p.Machine(id).State
 		mayReport := canReport(id) || state == api.StateSilent // its record is still that of the backup

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/ingress/authroute"
 	serverroute "github.com/clusterd/clusterd/registry/server/handler"
@@ -63,7 +64,7 @@ func (h handlers) machineWarnings(r *serverroute.Request, p *status.Snapshot, ro
 	if !slices.ContainsFunc(routes, isGuarded) {
 		gaps.CutOff = nil
 	}
-	if err := p.ControlHasRouteOptions(); err != nil {
+	if err := feature.Require(p.View, feature.RouteOptions); err != nil {
 		return append(gaps.Warnings(), err.Error())
 	}
 	return gaps.Warnings()

@@ -5,6 +5,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/server/feed"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -87,7 +88,8 @@ func checkIngress(view registry.View, m registry.MachineID) error {
 		return api.Refused("refused: " + disabled)
 	}
 	record := registry.Lookup[registry.Machine](view, registry.MachineKey(m))
-	if !settings.Selects(m, record, registry.EffectiveMetadata(record, registry.Lookup[registry.Settings](view, registry.SettingsKey(m)))) {
+	metadata := registry.EffectiveMetadata(record, registry.Lookup[registry.Settings](view, registry.SettingsKey(m)))
+	if !feature.IsIngress(settings, m, record, metadata) {
 		return api.Refused("refused: machine %s is not an ingress machine; see clusterctl ingress show", m.Short())
 	}
 	return nil

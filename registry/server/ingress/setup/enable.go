@@ -10,6 +10,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/ingress/exposure"
 	"github.com/clusterd/clusterd/registry/pki"
@@ -56,7 +57,7 @@ func (h handlers) enable(r *handler.Request, s ingress.Settings) (*ingress.State
 		return nil, err
 	}
 	before, next := describe(p, recordOf(p)), cmp.Or(recordOf(p), &registry.Ingress{})
-	if err := cmp.Or(p.ControlHasIngress(), setRecord(next, p, s)); err != nil {
+	if err := cmp.Or(feature.Require(p.View, feature.Routes), setRecord(next, p, s)); err != nil {
 		return nil, err
 	}
 	state := describe(p, next)

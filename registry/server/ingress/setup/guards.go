@@ -7,6 +7,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
@@ -19,7 +20,7 @@ func GuardGaps(e *handler.Env, remote *handler.Remote, local ingress.Local) func
 	return func(ctx context.Context, p *status.Snapshot) status.GuardGaps {
 		var asked []ingress.Machine
 		for _, id := range p.IngressMachines() {
-			if m := p.Machine(id); m.Reachable() && m.Record.HasRouteOptions() && len(asked) < ingress.AskedMax {
+			if m := p.Machine(id); m.Reachable() && feature.Guards.On(m.Record) && len(asked) < ingress.AskedMax {
 				asked = append(asked, ingress.Machine{MachineName: api.MachineName{Machine: id, Hostname: p.Called(id)}})
 			}
 		}
@@ -52,7 +53,7 @@ func Unconfirmed(e *handler.Env, remote *handler.Remote, local ingress.Local) fu
 		for i, a := range h.ask(ctx, p, asked) {
 			id, wanted := asked[i].Machine, guards
 			hearsOfRoutes := a.Status != nil && a.Status.Silent == 0
-			if hearsOfRoutes && !p.Machine(id).Record.HasRouteConfirm() { // Older release: it refuses routes with confirm=.
+			if hearsOfRoutes && !feature.Confirm.On(p.Machine(id).Record) { // its proxy refuses such routes
 				wanted = guards.WithoutConfirm()
 			}
 			if !a.confirms(wanted) && !a.confirms(guards) {

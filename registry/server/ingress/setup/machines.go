@@ -9,14 +9,14 @@ import (
 	"slices"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/ingress/records"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
+	"golang.org/x/sync/errgroup"
 )
 
 const (
@@ -33,7 +33,7 @@ func describe(p *status.Snapshot, r *registry.Ingress) *ingress.State {
 	}
 	var older, workers []string
 	for _, m := range p.AllMachines(nil) {
-		if record := p.Machine(m.ID).Record; r.Selects(m.ID, record, m.Metadata) {
+		if record := p.Machine(m.ID).Record; feature.IsIngress(r, m.ID, record, m.Metadata) {
 			known, _ := netip.ParseAddr(m.Address) // one that is not valid is not chosen
 			state.Machines = append(state.Machines, ingress.Machine{MachineName: api.MachineName{Machine: m.ID, Hostname: m.Hostname}, State: m.State,
 				Addresses: records.AddressesOf(known.Unmap(), prefixes(record.GetAddresses()))})

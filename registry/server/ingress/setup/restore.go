@@ -6,6 +6,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/secret"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -46,7 +47,8 @@ func (h handlers) restore(r *handler.Request, saved ingress.SavedChange) error {
 	if err != nil || !change.After(ingress.LastChange(p.View)) {
 		return err
 	}
-	if err := cmp.Or(p.ControlHasIngress(), checkUnitsKnown(p, registry.MachineID(r.Caller.ID.Name))); err != nil {
+	tooOld := feature.Require(p.View, feature.Routes)
+	if err := cmp.Or(tooOld, checkUnitsKnown(p, registry.MachineID(r.Caller.ID.Name))); err != nil {
 		return err
 	}
 	if err := h.setAddressUnit(r, p, settings); err != nil {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/backoff"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/volume/operation"
@@ -36,7 +37,7 @@ func (c Controller) responsible(p *status.Snapshot, o *registry.Operation) bool 
 	if !whole || o == nil || operation.AtRest(o) {
 		return false
 	}
-	if p.Leader == "" || p.LeaderIgnoresOperations() {
+	if p.Leader == "" || !feature.Operations.OnLeader(p.View) {
 		return o.AcceptedBy == string(c.Machine)
 	}
 	return p.Leader == c.Machine

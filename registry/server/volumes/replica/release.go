@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/volume/history"
@@ -86,7 +87,8 @@ func (r Release) Snapshot(call *handler.Request, remote *handler.Remote, p *stat
 		}
 		if d.err != nil {
 			failures = append(failures, fmt.Sprintf("volume %s has no snapshot from before this release: %v", volumes, d.err))
-		} else if report := p.CopyReport(d.Dataset, d.Holder); report != nil && !report.TakesBarriers {
+		} else if report := p.CopyReport(d.Dataset, d.Holder); report != nil &&
+			!feature.OfReport(report).Has(feature.Barriers) {
 			notes = append(notes, fmt.Sprintf("volume %s is on %s, which has an older clusterd: the release does not wait until the work of jobs is durable", volumes, holder))
 		}
 	}
