@@ -40,7 +40,8 @@ build: ## build the programs into bin/
 	@ln -sf nsrun $(BIN)/nsrun-full
 
 # What clusters out there run: these releases, which have no tag, and the latest tag before this
-# commit. Tests upgrade from each. After a release, raise Number in cmd/release.
+# commit. Tests upgrade from each. After a release, raise Number in cmd/release, and Current in
+# registry/feature.
 RELEASE_0.1 := fdf655c87a8e31f112cd681e5ebf000724ec21dd
 RELEASE_0.2 := f1e9da58062f60b7d9699d343edbc40c03307eaf
 RELEASE_0.3 := 11b9379f41ad3df3d66db7ed18604e4bc3d31895

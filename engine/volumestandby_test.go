@@ -163,6 +163,8 @@ func TestAnOlderMachineGetsNoNewCopyWhoseLimitItWouldIgnore(t *testing.T) {
 		r.commit(registry.Op{Key: registry.FileKey(unit.HashOf(text)), Value: text})
 		r.say("unit db.service launched file=" + string(unit.HashOf(text)))
 		r.x = r.index(nil)
+		d := r.pass(time.Minute)
+		r.put(registry.CopyReportsOf("m1")+"data", &registry.DatasetCopy{Volumes: d.Volumes, Term: d.Term, Live: d.Term})
 		r.pass(time.Minute)
 		r.say("observed m1 db.service active\n" + tt.then)
 		if d := r.pass(time.Minute); strings.Join(d.Standbys, " ") != tt.want || len(d.Unready) > 0 {

@@ -112,7 +112,7 @@ func (c *cluster) upgradeAll(released string, controlFirst bool) {
 		}
 		if released == secondRelease { // with or without a release, as the leader can
 			c.with("", control[0]).ctl(c.setOfOne("2")...)
-			c.with("", control[0]).refused(1, []string{"older clusterd", "upgrade"}, "ingress", "enable")
+			c.with("", control[0]).refused(1, []string{"too old", "upgrade"}, "ingress", "enable")
 			upgraded := c.with("", control[0])
 			upgraded.protectionAvoidsOldMachine(released, leader, "signatures", upgraded.trustNobody)
 		}

@@ -15,7 +15,7 @@ func TestWorkerInAnUpgradeAndARestore(t *testing.T) {
 	builtRelease(t, thirdRelease)
 	c := ownCluster(t, lab.Options{Name: "workerup", Machines: 2, Bin: thirdRelease}).with(bin, "m1")
 	c.upgrade("m1")
-	c.refused(1, []string{"m2 has an older clusterd"}, "token", "create", "--worker")
+	c.refused(1, []string{"m2 (0.3) is too old"}, "token", "create", "--worker")
 
 	// Pebble, under a URL that counts as a public authority's.
 	server := pebble.Start(t, pebble.Options{Bin: bin, Wrap: []string{"nsenter", "--net=" + c.lab.Netns()}, Address: "10.77.0.1", Ports: [3]int{14000, 8053, 8055},

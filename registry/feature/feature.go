@@ -108,6 +108,11 @@ func (s Set) Of(roles Roles) Set {
 	return s.where(func(r *Row) bool { return r.Of&roles != 0 })
 }
 
+// OfTexts returns the features of s that a unit's text can ask for.
+func (s Set) OfTexts() Set {
+	return s.where(func(r *Row) bool { return r.AskedBy != nil })
+}
+
 // Since returns the first number that has all features of s; 0 if s is empty.
 func (s Set) Since() (n Number) {
 	for _, r := range s.Rows() {

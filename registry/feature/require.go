@@ -52,15 +52,16 @@ func RolesOf(view View, id registry.MachineID, m *registry.Machine) Roles {
 
 // IsIngress says whether the settings select a machine, and it is new enough to have a proxy.
 // metadata includes what operators have set. Nil settings select no machine.
-func IsIngress(settings *registry.Ingress, id registry.MachineID, m *registry.Machine, metadata map[string]string) bool {
-	return settings.Matches(id, m.IsWorker(), metadata) && Routes.On(m)
+func IsIngress(i *registry.Ingress, id registry.MachineID, m *registry.Machine, metadata map[string]string) bool {
+	return i.Matches(id, m.IsWorker(), metadata) && Routes.On(m)
 }
 
 // Older is a machine that lacks features.
 type Older struct {
-	Name  string
-	Has   Number
-	Lacks Set
+	Name      string
+	Has       Number
+	Lacks     Set
+	IsMissing bool
 }
 
 func (o Older) String() string { return fmt.Sprintf("%s (%v)", o.Name, o.Has) }
@@ -85,6 +86,8 @@ func Lacking(view View, s Set, hosts ...registry.MachineID) (older []Older) {
 			o.Lacks |= lacks
 		}
 		if o.Lacks != 0 {
+			_, alive := view.Get(registry.AliveKey(id))
+			o.IsMissing = !alive
 			older = append(older, o)
 		}
 	}
@@ -111,15 +114,19 @@ const namesMax = 10
 func Require(view View, s Set, hosts ...registry.MachineID) error {
 	var lacks Set
 	var names []string
+	orRemove := ""
 	for _, o := range Lacking(view, s, hosts...) {
 		lacks |= o.Lacks
 		names = append(names, o.String())
+		if o.IsMissing {
+			orRemove = ", or remove a machine that is permanently gone"
+		}
 	}
 	if lacks == 0 {
 		return nil
 	}
-	return api.OlderClusterd.Errorf("clusterd on %s is too old for %v; upgrade to %v or later with clusterctl machine upgrade, or remove a machine that is permanently gone",
-		phrase.FirstOf(names, namesMax), lacks, lacks.Since())
+	return api.OlderClusterd.Errorf("clusterd on %s is too old for %v; upgrade to %v or later with clusterctl machine upgrade%s",
+		phrase.FirstOf(names, namesMax), lacks, lacks.Since(), orRemove)
 }
 
 // LacksOf describes the features that a machine lacks in the roles that it has or may get.

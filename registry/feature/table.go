@@ -83,6 +83,9 @@ var (
 	_ = Define(Row{"private sites", 4, Control, nil, "it signs no certificate beside ACME, and ignores --domains"})
 	_ = Define(Row{"overlapping updates and stop order", 4, Leader, nil,
 		"each instance settles in turn, and all units stop at once"})
+
+	_ = Define(Row{"confirmations that wait for a successor", 5, Host, nil,
+		"just after a volume has moved away from it, it can confirm a write that only one machine has"})
 )
 
 const (

@@ -78,7 +78,7 @@ func (g *Gaps) OfMachine(id registry.MachineID, m *registry.Machine, askedBy Ask
 
 // unprotected returns the units of a machine that need what it ignores.
 func (g *Gaps) unprotected(id registry.MachineID, n feature.Number, askedBy AskedBy) ([]unit.Name, feature.Set) {
-	ignored := n.Lacks(feature.All).Of(feature.Host)
+	ignored := n.Lacks(feature.All.OfTexts() | g.placed).Of(feature.Host)
 	if ignored == 0 {
 		return nil, 0
 	}

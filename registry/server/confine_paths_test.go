@@ -67,7 +67,7 @@ func TestDeployersInstancesAreJudged(t *testing.T) {
 	r.answers("0", r.changeAs(r.client, api.Change{Name: "web@22.service"}))
 	r.answers("5 a.service:5: part@22.service is not a unit of the set", apply("a.service", confinedBase+"[Unit]\nRequires=part@22.service\n"))
 	r.put(registry.LeaderKey, &registry.Leader{Machine: string(machineA), Rollouts: true})
-	if err := apply("b.service", confinedBase); err == nil || !strings.Contains(err.Error(), "older clusterd") {
+	if err := apply("b.service", confinedBase); err == nil || !strings.Contains(err.Error(), "too old") {
 		t.Errorf("under an older leader: got %v, want a refusal", err)
 	}
 }

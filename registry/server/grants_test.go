@@ -67,7 +67,7 @@ func TestGrants_OlderLeaderIgnoresLimits(t *testing.T) {
 	for _, current := range []bool{false, true} {
 		r.put(registry.LeaderKey, &registry.Leader{Machine: string(machineA), Releases: current})
 		done, err := grant.AddCall.Do(r.ctx, r.as(pki.Admin, "ann"), grant.Grant{Set: "shop", MemoryBytes: 1 << 30})
-		if warned := strings.Contains(fmt.Sprint(done.Warnings), "older clusterd"); err != nil || warned == current {
+		if warned := strings.Contains(fmt.Sprint(done.Warnings), "too old"); err != nil || warned == current {
 			t.Errorf("leader is current: %v; warnings %q, %v", current, done.Warnings, err)
 		}
 	}

@@ -126,7 +126,7 @@ func TestPolicy_NeedsCurrentControlMachines(t *testing.T) {
 	r := newPolicyRig(t)
 	r.mustAllow(grant.Policy{Copies: 2})
 	r.put(registry.MachineKey(machineB), &registry.Machine{Hostname: "old", Gate: "127.0.0.1:7422"})
-	if got := r.allow(grant.Policy{Isolated: true}); !strings.Contains(got, "old has an older clusterd") {
+	if got := r.allow(grant.Policy{Isolated: true}); !strings.Contains(got, "old (0.1) is too old") {
 		t.Errorf("a setting that one control machine would ignore: %s", got)
 	}
 	must(t, errOf(grant.AddCall.Do(r.ctx, r.client, portGrant("shop", "8080"))))

@@ -8,10 +8,15 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/provider"
 	"github.com/clusterd/clusterd/unit"
 )
+
+func olderControlMachine() *registry.Machine {
+	return feature.Number(3).MarkMachine(&registry.Machine{Hostname: "m1", Gate: "127.0.0.1:7422"})
+}
 
 // putRented registers a machine behind NAT. Without a link, its clusterd is an older one.
 func (r *rig) putRented(id registry.MachineID, hostname, link string) {
@@ -29,8 +34,9 @@ func TestAddressOutsideTheNetworks(t *testing.T) {
 	apply := func(name, lines string) string {
 		return exitAndError(r.client.Apply(r.ctx, intoSet("shop", name, fronted("shop", lines))))
 	}
+	r.put(registry.MachineKey(machineA), olderControlMachine())
 	r.wantBeginning("an older control machine", apply("a.service", "Address=192.0.2.9/24\nAddressCommand=/bin/a"),
-		"1 a.service:6: the control machine m1 has an older clusterd")
+		"1 a.service: clusterd on m1 (0.3) is too old for AddressLink=")
 	r.putRented(machineA, "m1", "eth0")
 	r.setCertificate("blog", "blog-token")
 	const linked = "Address=203.0.113.7/32 2001:db8:7::1/64\nAddressLink=eth0"

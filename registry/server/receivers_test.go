@@ -52,7 +52,8 @@ func TestReceivers(t *testing.T) {
 		t.Errorf("a viewer finds %v", found)
 	}
 	r.put(registry.LeaderKey, &registry.Leader{Machine: string(machineA)})
-	if found := attention.OfReceivers(r.ctx, admin); len(found) != receiver.CountMax-1 || !strings.Contains(found[0].What, "older clusterd") {
+	found := attention.OfReceivers(r.ctx, admin)
+	if len(found) != receiver.CountMax-1 || !strings.Contains(found[0].What, "too old") {
 		t.Errorf("under an older leader: %v", found)
 	}
 	if found := attention.OfReceivers(r.ctx, r.deployer("shop")); len(found) != 0 {
@@ -77,7 +78,7 @@ func TestReceiversAreMuted(t *testing.T) {
 		{lasts: receiver.MuteMax + 1, refusal: "up to 30 days"},
 		{name: "phone", lasts: time.Hour, muted: "phone"},
 		{lasts: receiver.MuteMax, muted: "mail phone"},
-		{lasts: time.Hour, olderLeader: true, refusal: "older clusterd"},
+		{lasts: time.Hour, olderLeader: true, refusal: "too old"},
 		{name: "phone", muted: "mail"},
 		{},
 	} {

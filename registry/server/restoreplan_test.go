@@ -125,7 +125,7 @@ func TestRestoreGivesUpOnlyADeadHolder(t *testing.T) {
 	refused("add --replace", volumeop.Request{Volumes: d.Volumes, Backup: &api.BackupRestore{}})
 	refused("wal was lost together with rows", volumeop.Request{Volumes: d.Volumes[:1], Backup: replace})
 	r.put(registry.LeaderKey, &registry.Leader{Machine: string(machineB)})
-	r.wantRestorePlan(r.client, shop, "the leader has an older clusterd")
+	r.wantRestorePlan(r.client, shop, "beta (0.1) is too old")
 
 	r.put(registry.CopyReportsOf(machineB)+"rows", &registry.DatasetCopy{Complete: true})
 	r.wantRestorePlan(r.client, shop, "may be newer than the backup")

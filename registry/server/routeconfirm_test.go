@@ -24,8 +24,9 @@ func TestRouteConfirm_NeedsAReplicatedVolume(t *testing.T) {
 	r := newFrontendRig(t)
 	web, plain := fronted("shop", "Route=shop.test port=80 confirm=replicated"), fronted("shop", "Route=shop.test port=80")
 	const db = withPgdata + "[X-Cluster]\nCopies=2\n"
+	r.put(registry.MachineKey(machineA), olderControlMachine())
 	r.wantBeginning("an older control machine", exitAndError(r.client.Apply(r.ctx, intoSet("shop", "web.service", web))),
-		"1 web.service: the control machine m1 has an older clusterd, which can't read confirm=")
+		"1 web.service: clusterd on m1 (0.3) is too old for options of Route= and confirm=")
 	r.put(registry.MachineKey(machineA), &registry.Machine{Hostname: "m1", Address: "198.51.100.1", Gate: "127.0.0.1:7422", Software: "1", IngressSoftware: "1", OverlaySoftware: "1",
 		Facts: map[string]string{registry.FactRouteOptions: "yes", registry.FactRouteConfirm: "yes"}})
 	to := func(name unit.Name, target string) api.Apply {

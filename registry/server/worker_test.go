@@ -104,7 +104,7 @@ func TestWorkerTokenAndOlderMachines(t *testing.T) {
 		t.Error("an older clusterd would take it for an ordinary token")
 	}
 	r.machine(machineC, "gamma", "")
-	r.wantBeginning("with an older machine", exitAndError(worker.TokenCall.Do(r.ctx, r.client, api.TokenRequest{})), "1 make token: gamma has an older clusterd")
+	r.wantBeginning("with an older machine", exitAndError(worker.TokenCall.Do(r.ctx, r.client, api.TokenRequest{})), "1 make token: clusterd on gamma (0.1) is too old")
 }
 
 func TestWorkerKeepsOlderMachinesFromPromotion(t *testing.T) {
