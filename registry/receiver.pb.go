@@ -195,6 +195,7 @@ type Notice struct {
 	Owed          bool                   `protobuf:"varint,5,opt,name=owed,proto3" json:"owed,omitempty"`       // the message about it has not arrived
 	Outage        bool                   `protobuf:"varint,150,opt,name=outage,proto3" json:"outage,omitempty"` // visitors noticed it
 	Effect        bool                   `protobuf:"varint,151,opt,name=effect,proto3" json:"effect,omitempty"` // another problem caused it
+	About         uint64                 `protobuf:"fixed64,152,opt,name=about,proto3" json:"about,omitempty"`  // a hash of the name that text begins with; 0 from a leader before 0.5
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -278,6 +279,13 @@ func (x *Notice) GetEffect() bool {
 	return false
 }
 
+func (x *Notice) GetAbout() uint64 {
+	if x != nil {
+		return x.About
+	}
+	return 0
+}
+
 var File_registry_receiver_proto protoreflect.FileDescriptor
 
 const file_registry_receiver_proto_rawDesc = "" +
@@ -297,7 +305,7 @@ const file_registry_receiver_proto_rawDesc = "" +
 	"\fsent_unix_ms\x18\x03 \x01(\x03R\n" +
 	"sentUnixMs\x12\x18\n" +
 	"\afailure\x18\x04 \x01(\tR\afailure\x121\n" +
-	"\x15failing_since_unix_ms\x18\x05 \x01(\x03R\x12failingSinceUnixMs\"\xa2\x01\n" +
+	"\x15failing_since_unix_ms\x18\x05 \x01(\x03R\x12failingSinceUnixMs\"\xb9\x01\n" +
 	"\x06Notice\x12\x18\n" +
 	"\asubject\x18\x01 \x01(\x06R\asubject\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\x06R\x04kind\x12\x10\n" +
@@ -305,7 +313,8 @@ const file_registry_receiver_proto_rawDesc = "" +
 	"\x04text\x18\x04 \x01(\tR\x04text\x12\x12\n" +
 	"\x04owed\x18\x05 \x01(\bR\x04owed\x12\x17\n" +
 	"\x06outage\x18\x96\x01 \x01(\bR\x06outage\x12\x17\n" +
-	"\x06effect\x18\x97\x01 \x01(\bR\x06effectB'Z%github.com/clusterd/clusterd/registryb\x06proto3"
+	"\x06effect\x18\x97\x01 \x01(\bR\x06effect\x12\x15\n" +
+	"\x05about\x18\x98\x01 \x01(\x06R\x05aboutB'Z%github.com/clusterd/clusterd/registryb\x06proto3"
 
 var (
 	file_registry_receiver_proto_rawDescOnce sync.Once

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
@@ -74,7 +73,7 @@ func decide(t tracker, name string, notices []*registry.Notice) (n news, due boo
 // holder, status can't judge the standbys, so the warning's absence is no good news.
 func isHiddenByFailure(notice *registry.Notice, findings []finding) bool {
 	return !notice.Bad && slices.ContainsFunc(findings, func(f finding) bool {
-		return f.Bad && len(f.Users) > 0 && strings.HasPrefix(notice.Text, line(f.About+" ", noticeBytesMax))
+		return f.Bad && len(f.Users) > 0 && isAbout(notice, f.About)
 	})
 }
 
@@ -164,6 +163,7 @@ func (n news) applied(known map[uint64]*registry.Notice, sent bool) []*registry.
 	for _, f := range n.fresh {
 		if old := known[f.subject]; sent || !old.GetOwed() || old.Kind != f.kind { // or each attempt would be a write
 			after[f.subject] = &registry.Notice{Subject: f.subject, Kind: f.kind, Bad: f.Bad, Text: line(f.About+" "+f.What, noticeBytesMax), Owed: !sent,
+				About:  hash(f.About),
 				Outage: f.Outage, Effect: f.Cause != ""}
 		}
 	}
