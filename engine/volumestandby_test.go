@@ -172,3 +172,28 @@ func TestAnOlderMachineGetsNoNewCopyWhoseLimitItWouldIgnore(t *testing.T) {
 		}
 	}
 }
+
+func TestAFencedUnitLeavesAMachineThatCannotReadItsOptions(t *testing.T) {
+	const machine = "machine m1 fences volume-pool=btrfs"
+	for keys, stays := range map[string]bool{
+		"Route=a.org allow=10.0.0.0/8\nCopies=2":      false,
+		"Route=a.org allow=10.0.0.0/8\nFencing=lease": false,
+		"Route=a.org allow=10.0.0.0/8":                true,
+		"Route=a.org\nCopies=2":                       true,
+	} {
+		r := &replicated{now: start, world: newWorld(t, machine+" current")}
+		text := []byte("[Container]\nImage=db\nVolume=data:/d\n[X-Cluster]\nDataMax=1G\n" + keys + "\n")
+		r.commit(registry.Op{Key: registry.FileKey(unit.HashOf(text)), Value: text})
+		r.say("unit db.service launched file=" + string(unit.HashOf(text)))
+		r.x = r.index(nil)
+		r.pass(time.Minute)
+		r.say("observed m1 db.service active\n" + machine) // a downgrade to 0.3
+		r.pass(time.Minute)
+		stored := r.records(registry.Single(registry.AssignmentKey("m1", "db.service")))
+		a, err := registry.Decode[registry.Assignment](stored[0])
+		must(t, err)
+		if runs := a.Target == registry.Target_LAUNCHED; runs != stays {
+			t.Errorf("with %q, the target is %v", keys, a.Target)
+		}
+	}
+}

@@ -82,7 +82,14 @@ func (c *Cluster) protects(k *checks, u *member, m *machine) bool {
 
 // keepsProtected is protects for a machine that has u.
 func (c *Cluster) keepsProtected(k *checks, u *member, m *machine) bool {
-	return !u.class.protected.Renewed || c.protects(k, u, m)
+	mayStay := !u.class.protected.Renewed && !m.overlooksFencing(u)
+	return mayStay || c.protects(k, u, m)
+}
+
+// overlooksFencing says that m would start u without its fence, so that u could run twice.
+// Older release: an option in Route= is an error for 0.3, whose agent then ignores all of [X-Cluster].
+func (m *machine) overlooksFencing(u *member) bool {
+	return u.class.options.Fencing >= unit.FencingLease && !m.supports(u.class.features&feature.RouteOptions)
 }
 
 // ignoredOf returns what keeps a handler from coming to m, or from staying there.
