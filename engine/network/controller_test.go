@@ -51,3 +51,17 @@ func TestNothingIsParsedWithoutAnOverlay(t *testing.T) {
 		t.Errorf("the possible members are %v, want both containers", ns.members.unread)
 	}
 }
+
+// A leader of 0.4 rewrites Full and keeps the earlier Shortage, so the next leader corrects only that field.
+func TestACorrectedShortageReachesPlacement(t *testing.T) {
+	limits := newOverlayLimits(state.New(slog.New(slog.DiscardHandler), state.Timing{}, nil))
+	key := registry.NetworkKey("shop")
+	for _, want := range []registry.Shortage{registry.Shortage_SHORTAGE_REPORTS, registry.Shortage_SHORTAGE_SLICES} {
+		value := registry.Encode(&registry.Network{Full: registry.FullNoSlice, Shortage: want})
+		event := registry.Event{Record: registry.Record{Key: key, Value: value}}
+		limits.applyNetwork(key[len(registry.NetworksPrefix):], event)
+		if got := limits.Cluster.Network("shop").Lacks; got != want {
+			t.Errorf("placement has %v, want %v", got, want)
+		}
+	}
+}

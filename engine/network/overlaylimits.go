@@ -41,8 +41,12 @@ func (ol *overlayLimits) applyNetwork(rest string, e registry.Event) {
 		if n.Full != "" {
 			ol.changed[network] = true
 		}
-	} else if rec := state.ReadEvent[registry.Network](ol.Records, e); (rec != nil || e.Deleted) && (rec.GetProblem() != n.Problem || rec.GetFull() != n.Full) {
-		n.Problem, n.Full, ol.changed[network] = rec.GetProblem(), rec.GetFull(), true
+	} else if rec := state.ReadEvent[registry.Network](ol.Records, e); rec != nil || e.Deleted {
+		if rec.GetProblem() != n.Problem || rec.GetFull() != n.Full || rec.Lacks() != n.Lacks {
+			ol.changed[network] = true
+		}
+		n.Problem = rec.GetProblem()
+		n.Full = rec.GetFull()
 		n.Lacks = rec.Lacks()
 	}
 	ol.Cluster.SetNetwork(network, n)
