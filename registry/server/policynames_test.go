@@ -47,6 +47,14 @@ func TestPolicy_AnAdminsValueGoesToNoDeployerUnasked(t *testing.T) {
 	r.expect("so the admin means that set", r.sets(r.client, "", "shop-eu-key", "2"), "0 belongs to the set shop")
 	r.applyTo("shop-eu", "eu.service", confinedBase)
 	r.expect("unless another set fits the name", r.sets(r.client, "", "shop-eu-key", "3"), refused)
+	r.put(registry.GrantKey("shop-granted"), &registry.Grant{Isolated: true})
+	r.put(registry.SecretKey("other"), &registry.Secret{Revision: 1, Set: "shop-owning"})
+	certificates := []*registry.OperatorCertificate{{Role: "deployer", IssuedUnixMs: 1, Sets: []string{"shop-team"}}}
+	r.put(registry.OperatorKey("team"), &registry.Operator{Certificates: certificates})
+	for _, name := range []string{"shop-granted-key", "shop-owning-key", "shop-team-key"} {
+		r.expect(name, r.sets(r.ci, "shop", name, "1"), "0")
+		r.expect(name+" fits a set that has no units yet", r.sets(r.client, "", name, "2"), refused)
+	}
 
 	r.expect("an admin's own", r.sets(r.client, "shop", "smtp", "1"), "0")
 	r.expect("is rotated as before", r.sets(r.client, "", "smtp", "2"), "0 belongs to the set shop")

@@ -39,12 +39,29 @@ func (o ownership) isPlainlyOf(set, name string) bool {
 	if set == "" || !owners.IsNamedAfter(name, set) || owners.IsReservedSecret(o.p.View, name) {
 		return false
 	}
-	for _, u := range o.p.StoredUnits() {
-		if len(u.GetSet()) > len(set) && owners.IsNamedAfter(name, u.GetSet()) {
+	for end := len(set) + 1; end <= len(name); end++ {
+		if longer := name[:end]; owners.IsNamedAfter(name, longer) && o.isKnownSet(longer) {
 			return false
 		}
 	}
 	return len(o.usersIn(set, name)) == len(o.users[name])
+}
+
+// isKnownSet also finds a set without units, because a set's secrets come before its first release.
+func (o ownership) isKnownSet(set string) bool {
+	view := o.p.View
+	for _, u := range o.p.StoredUnits() {
+		if u.GetSet() == set {
+			return true
+		}
+	}
+	for name := range registry.Under[string](view, registry.SecretsPrefix) {
+		if registry.Lookup[registry.Secret](view, registry.SecretKey(name)).GetSet() == set {
+			return true
+		}
+	}
+	_, hasGrant := view.Get(registry.GrantKey(set))
+	return hasGrant || owners.HasDeployers(view, set)
 }
 
 // staysClaimed says whether a secret is one that a deployer has named, after the caller has set it.
