@@ -52,7 +52,7 @@ func TestReceivers(t *testing.T) {
 		t.Errorf("a viewer finds %v", found)
 	}
 	r.put(registry.LeaderKey, &registry.Leader{Machine: string(machineA)})
-	found := attention.OfReceivers(r.ctx, admin)
+	found = attention.OfReceivers(r.ctx, admin)
 	if len(found) != receiver.CountMax-1 || !strings.Contains(found[0].What, "too old") {
 		t.Errorf("under an older leader: %v", found)
 	}
