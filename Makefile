@@ -21,7 +21,7 @@ PREFIX := /usr
 
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 
-.PHONY: help build released tagged-release deps install install-clusterd install-docker package arm64-package dist native-archive pack demo lab-down test lint test-all soak bench format golden lab-helpers lab-programs raced-programs clean
+.PHONY: help build released tagged-release deps install install-clusterd install-docker package arm64-package dist native-archive pack demo lab-down test lint test-all soak bench format golden lab-helpers lab-programs raced-programs throwaway-programs clean
 
 help: ## show this
 	@awk -F':.*## ' '/^[a-z0-9-]+:.*## /{printf "  make %-9s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -254,6 +254,15 @@ lab-helpers: $(DEPS_FOR_ROOT)
 	@$(GO) test -c -vet=off -ldflags '-s -w' -tags machine -o bin/helpers/ $(ON_MACHINES)
 	@gcc -static -o bin/helpers/resolver-glibc functional/testdata/musl/resolver.c
 	@musl-gcc -static -o bin/helpers/resolver-musl functional/testdata/musl/resolver.c
+
+# For the test of the floor: the programs with one more feature in clusterd, and the packaging of 0.4.
+throwaway-programs: build bin/released/0.4
+	@rm -rf bin/throwaway; mkdir bin/throwaway; ln $(addprefix bin/,$(filter-out clusterd,$(BINARIES))) bin/throwaway
+	@echo '{"Replace": {"cmd/clusterd/row.go": "functional/testdata/throwaway/row.go"}}' >bin/throwaway/overlay.json
+	@$(GO) build -overlay bin/throwaway/overlay.json -ldflags '$(LDFLAGS)' -o bin/throwaway/ ./cmd/clusterd
+	@git cat-file -e $(RELEASE_0.4) 2>/dev/null || git fetch -q --depth 1 origin $(RELEASE_0.4)
+	@git archive $(RELEASE_0.4) cmd/package | tar x -C bin/throwaway
+	@sed -i 's| cmd/package/| bin/throwaway/cmd/package/|' bin/throwaway/cmd/package/clusterd.yaml
 
 # What most lab tests ask for, so that plain go test can run them.
 lab-programs: build released lab-helpers bin/cosign bin/nfpm bin/pebble bin/pebble-challtestsrv bin/prometheus bin/sshd.tar bin/sudo.tar bin/fleetctl

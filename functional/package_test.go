@@ -327,8 +327,8 @@ func TestDockersLink(t *testing.T) {
 	}
 }
 
-// pack makes a package of the programs in a directory, and returns its file.
-func pack(t *testing.T, programs, version string) string {
+// pack makes a package of the programs in a directory, and returns its file. The variables are for make.
+func pack(t *testing.T, programs, version string, variables ...string) string {
 	t.Helper()
 	needs.Built(t, "../bin/nfpm", "bin/nfpm")
 	dir := t.TempDir()
@@ -337,8 +337,11 @@ func pack(t *testing.T, programs, version string) string {
 	if err := os.MkdirAll(to, 0o755); err != nil {
 		t.Fatal(err)
 	}
+	runMake := func(args ...string) {
+		runHere(t, "make", slices.Concat([]string{"-s", "-C", ".."}, args, variables)...)
+	}
 	if programs == bin {
-		runHere(t, "make", "-s", "-C", "..", "install-clusterd", "DESTDIR="+stage)
+		runMake("install-clusterd", "DESTDIR="+stage)
 	} else { // its own make install takes what is in bin/
 		files, err := os.ReadDir(builtRelease(t, programs))
 		if err != nil {
@@ -352,7 +355,8 @@ func pack(t *testing.T, programs, version string) string {
 			}
 		}
 	}
-	runHere(t, "make", "-s", "-C", "..", "pack", "PACKAGE=clusterd", "ARCH=amd64", "FORMATS=deb", "COMPRESSION=zstd:1", "PACKAGE_VERSION="+version, "STAGE="+stage, "TO="+dir)
+	runMake("pack", "PACKAGE=clusterd", "ARCH=amd64", "FORMATS=deb", "COMPRESSION=zstd:1",
+		"PACKAGE_VERSION="+version, "STAGE="+stage, "TO="+dir)
 	return filepath.Join(dir, "clusterd_"+version+"_amd64.deb")
 }
 

@@ -30,10 +30,14 @@ contents:
   - src: cmd/package/cleanup.sh
     dst: /usr/lib/clusterd/cleanup
     file_info: {mode: 0755}
+  - src: cmd/package/floor.sh
+    dst: /usr/lib/clusterd/floor
+    file_info: {mode: 0755}
   - src: LICENSE
     dst: /usr/share/doc/clusterd/copyright
     file_info: {mode: 0644}
 scripts:
+  preinstall: cmd/package/floor.sh
   postinstall: cmd/package/installed.sh
   preremove: cmd/package/remove.sh
 deb:
@@ -42,6 +46,7 @@ deb:
 overrides:
   deb:
     scripts:
+      preinstall: cmd/package/floor.sh
       postinstall: cmd/package/installed.sh
       preremove: cmd/package/remove.sh
       postremove: cmd/package/purge.sh

@@ -2,6 +2,7 @@
 # After clusterd was installed or upgraded, by a package or by make install. What didn't run
 # isn't started. What runs takes the new programs, and units run on meanwhile.
 set -e
+[ "${1:-}" != abort-upgrade ] || exit 0 # dpkg has left the programs as they were
 # policy-rc.d, where there is one, may forbid a restart (Debian Policy 9.3.3).
 may_restart() {
 	[ -x /usr/sbin/policy-rc.d ] || return 0

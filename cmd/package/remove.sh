@@ -1,6 +1,12 @@
 #!/bin/sh
-# Before clusterd is removed, not before an upgrade. Units are systemd's, and run on.
+# Before clusterd is removed or replaced. Units are systemd's, and run on.
 set -e
+if [ "$1" = upgrade ] && [ -x /usr/lib/clusterd/floor ] && ! /usr/lib/clusterd/floor replaced-by "$2"; then
+	# When this script fails, dpkg tries the other package's instead, and those up to 0.4 agree to
+	# everything. dpkg gives up if that script is missing, and then deletes its temporary directory.
+	rm -f "${DPKG_ADMINDIR:-/var/lib/dpkg}/tmp.ci/prerm"
+	exit 1
+fi
 case "$1" in remove | 0) ;; *) exit 0 ;; esac
 # The purge comes when the package's files are gone. A full disk must not prevent the removal.
 removed=/var/lib/clusterd-removed

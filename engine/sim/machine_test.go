@@ -17,6 +17,7 @@ import (
 	volumehook "github.com/clusterd/clusterd/agent/hook/volumes"
 	"github.com/clusterd/clusterd/engine"
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/feature"
 )
 
 // machine is one of the cluster's, with what lasts longer than a boot.
@@ -46,6 +47,9 @@ type machine struct {
 	lastSettings *registry.Settings // that an operator asked for
 	unfit        bool               // an operator has taken its tier away
 	lacksTier    spell              // the registry has it as unfit
+
+	release feature.Number // of its program, where there are two
+	older   spell          // the registry has it with the older one
 
 	// The rest is for TestMachinesChange.
 	moves     int  // to another address
@@ -141,6 +145,9 @@ func (m *machine) start() {
 	if m.years != nil {
 		config.Reboot, config.Stopping = l.reboot, func(context.Context) bool { return c.stopping.Load() }
 	}
+	if m.hasTwoReleases {
+		config.Machine = m.release.MarkMachine(m.record())
+	}
 	a, err := agent.New(config)
 	if err != nil {
 		panic(err)
@@ -182,6 +189,8 @@ func (m *machine) stand(ctx context.Context, c *clusterd) {
 	e, err := engine.New(engine.Config{
 		Store: l, Copy: mirror, Machine: m.id, Incarnation: m.incarnation(), Log: log, Gossip: gossip{m}, OverlayRange: netip.MustParsePrefix(overlayRange),
 		Timing: engine.Timing{KeepAlive: m.by(1500 * time.Millisecond), Grace: m.by(grace), Settle: m.by(settle), Silence: m.by(silence), AwayLimit: m.by(awayLimit), Reboot: m.by(rebootLimit)},
+
+		Release: m.release,
 	})
 	if err != nil {
 		panic(err)

@@ -93,6 +93,9 @@ func (w *world) check(c registry.Changes) {
 		}
 		w.checkPlaces(u, w.placesOf(before, u), w.placesOf(w.latest, u))
 	}
+	if w.hasTwoReleases {
+		w.checkFloor(before)
+	}
 	if w.lans != nil {
 		w.checkNetworks(before, c)
 	}
@@ -299,7 +302,7 @@ func (w *world) staysOn(u unit.Name, m *machine) string {
 	switch asked := max(time.Since(w.book.drained[m.id]), 0); {
 	case !w.book.drained[m.id].IsZero() && asked < slack, time.Since(w.book.wished[u]) < time.Minute:
 		return ""
-	case w.wasRemoved(m.id), m.leavesToReboot():
+	case w.wasRemoved(m.id), m.leavesToReboot(), m.isTooOldFor(u):
 		return ""
 	case !silent:
 		return "which is well"

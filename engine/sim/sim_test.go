@@ -10,6 +10,7 @@ import (
 	"github.com/clusterd/clusterd/engine"
 	"github.com/clusterd/clusterd/engine/sim/seeds"
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/mem"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -87,6 +88,9 @@ func (w *world) found() {
 		m := &machine{world: w, id: registry.MachineID(name), name: name, control: i < 2, pace: 0.9 + 0.2*w.dice("pace"+name).Float64()}
 		if w.lans != nil { // the search for a slice starts at a hash of the id
 			m.id += registry.MachineID(fmt.Sprint("-", w.dice("id"+name).IntN(1000)))
+		}
+		if w.hasTwoReleases {
+			m.release = pick(w.dice("release"+name), olderRelease, feature.Current, feature.Current)
 		}
 		w.machines = append(w.machines, m)
 		w.after(w.dice(name).upTo(time.Second), m.boot)

@@ -77,6 +77,8 @@ type world struct {
 	replicas    []unit.Name // one of them must be active at every moment
 	memoryBytes uint64      // of each machine; 0: not known
 
+	hasTwoReleases bool // machines report their numbers, and change them
+
 	peerFaults atomic.Pointer[peerFaults]
 
 	mu        sync.Mutex

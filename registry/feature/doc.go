@@ -7,5 +7,6 @@
 // [Number.Lacks].
 //
 // A new feature is one row of the table. If a unit's text asks for the feature, the row is all that
-// admission, placement and status need. The handler of any other request calls [Require].
+// admission, placement and status need. The handler of any other request calls [Require], or
+// floor.Raise if the feature is newer than 0.4 and control machines need it.
 package feature

@@ -69,7 +69,8 @@ func (m members) copier(s State) Candidate {
 
 func (c Candidate) mayCopy() bool {
 	isAllowed := c.Choice != registry.Choice_DEMOTED || c.KeepCopy
-	return isAllowed && c.Peer != "" && c.Copy != nil
+	isNewEnough := c.Copy != nil && !c.BelowFloor
+	return isAllowed && c.Peer != "" && isNewEnough
 }
 
 // planCopy returns the next step towards a copy on machine c, or towards none if c is empty.
@@ -154,7 +155,7 @@ func CopyObstacle(s State, machine registry.MachineID) string {
 		return "a set has --no-control-machines, and its units could run beside the cluster's keys there"
 	case c.Peer == "":
 		return "it is a worker, or has Control=no"
-	case c.Copy == nil:
+	case c.Copy == nil, c.BelowFloor:
 		return "its clusterd is too old; upgrade it first"
 	case CanHaveThree(s.Machines):
 		return "there are enough machines for three control machines, which need none; see clusterctl machine promote"

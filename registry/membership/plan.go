@@ -147,7 +147,7 @@ func survey(s State) members {
 	}
 	for _, c := range s.Machines {
 		eligible := c.Peer != "" && c.Choice != registry.Choice_DEMOTED && c.Outdated == ""
-		works := c.carries(0) && !c.Unreachable
+		works := c.carries(0) && !c.Unreachable && !c.Unconfirmed
 		if eligible && works && !m.member[c.Machine] {
 			m.able = append(m.able, c)
 		}
@@ -203,7 +203,7 @@ func (m members) mustGo(e Member) string {
 		return "its machine was removed"
 	case e.Learner && !c.Alive:
 		return "its machine died before it was a full member"
-	case e.Learner && c.Outdated != "":
+	case c.BelowFloor, e.Learner && c.Outdated != "":
 		return "its older clusterd " + c.Outdated
 	case c.Alive && c.Fault != "" && c.Lost == e.ID, e.Learner && !c.carries(e.ID):
 		return "its etcd member can't continue: " + c.Fault

@@ -19,6 +19,7 @@ type State struct {
 	Copy     *registry.Learner                       // nil: no machine is chosen to keep a copy
 	// KeysConfined says that a set relies on ordinary machines not having the cluster's keys.
 	KeysConfined bool
+	Floor        feature.Number // 0: the cluster has none
 }
 
 // Candidate is a registered machine.
@@ -36,6 +37,10 @@ type Candidate struct {
 	Copy     *registry.LearnerReport // nil: its clusterd can't keep one
 	// Unreachable says that it accepts no connections from other machines.
 	Unreachable bool
+	// BelowFloor says that it can't be a member, nor stay one. Outdated is then set, too.
+	BelowFloor bool
+	// Unconfirmed says that there is a floor, and that its record may be from before a downgrade.
+	Unconfirmed bool
 	// API, Gate and Gossip are what its record tells other machines.
 	API, Gate, Gossip string
 }
@@ -81,6 +86,7 @@ func Read(view registry.View) (State, error) {
 			s.Members = append(s.Members, Member{ID: r.EtcdId, Machine: machine, PeerURL: r.PeerUrl, Learner: !r.Promoted, Started: true})
 		}
 	}
+	s.readFloor(view)
 	s.Copy = registry.Lookup[registry.Learner](view, registry.LearnerKey)
 	for set := range registry.Under[string](view, registry.GrantsPrefix) {
 		s.KeysConfined = s.KeysConfined || registry.GrantOf(view, set).GetWorkersOnly()
@@ -159,5 +165,6 @@ func (c Candidate) Name() string { return cmp.Or(c.Hostname, string(c.Machine)) 
 // carries says whether the machine can run the member with this id; 0 is any new one. A
 // machine that has lost one member's data is fit for the next.
 func (c Candidate) carries(id uint64) bool {
-	return c.Alive && (c.Fault == "" || c.Lost != 0 && c.Lost != id)
+	isSound := c.Fault == "" || c.Lost != 0 && c.Lost != id
+	return c.Alive && isSound && !c.BelowFloor
 }

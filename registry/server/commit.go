@@ -12,6 +12,8 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/backoff"
+	"github.com/clusterd/clusterd/registry/feature"
+	"github.com/clusterd/clusterd/registry/feature/floor"
 	"github.com/clusterd/clusterd/registry/server/handler"
 )
 
@@ -25,7 +27,7 @@ const (
 )
 
 // Commit writes a transaction for a handler. It writes nothing if the cluster's own record
-// comes from newer software.
+// comes from newer software, or if this program is below the floor.
 //
 // A write without an answer may have been done, as on a slow disk, or dropped, as in an election.
 // So each transaction also writes a random receipt, and the history of that key tells which it
@@ -35,6 +37,10 @@ func (c *Control) Commit(ctx context.Context, guards []registry.Guard, ops []reg
 		if _, err := registry.Decode[registry.Cluster](rec); err != nil {
 			return 0, api.Conflict("nothing is changed in a cluster that this machine's clusterd can't read: %v", err)
 		}
+	}
+	lowest, _ := c.Copy.Get(registry.FloorKey)
+	if err := floor.Check(feature.Current, floor.Parse(lowest.Value)); err != nil {
+		return 0, err
 	}
 	if len(ops) == 0 || max(len(ops), len(guards)) >= c.Store.OpsMax() { // no need or no room for a receipt
 		return c.send(ctx, guards, ops)

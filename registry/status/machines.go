@@ -9,6 +9,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/feature"
+	"github.com/clusterd/clusterd/registry/feature/floor"
 	"github.com/clusterd/clusterd/registry/membership"
 	"github.com/clusterd/clusterd/registry/protection"
 	"github.com/clusterd/clusterd/registry/provider"
@@ -254,6 +255,10 @@ func (p *Snapshot) describeMachine(id registry.MachineID, units int) api.Machine
 		m.Gaps = p.gaps.OfMachine(id, r, func(name unit.Name, file unit.Hash) feature.Set {
 			return p.Files.About(p.View, file, name).Features
 		})
+	}
+	m.Gaps = append(m.Gaps, floor.Gaps(p.View, id, r)...)
+	if lowest := floor.Of(p.View); lowest != 0 && m.Member {
+		m.Floor = lowest.String()
 	}
 	var settings *registry.Settings
 	if rec, ok := p.View.Get(registry.SettingsKey(id)); ok {

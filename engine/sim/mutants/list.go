@@ -9,6 +9,22 @@ var mutants = []mutant{
 		seed: 53,
 	},
 	{
+		what: "an engine judges the floor only by its copy",
+		file: "engine/election.go",
+		old:  "me, lease, keepAlive, e.log, sameFloor)\n\t\tstop()",
+		new:  "me, lease, keepAlive, e.log)\n\t\tstop()",
+		seed: 38,
+		tale: floors,
+	},
+	{
+		what: "the floor rises although a control machine was downgraded meanwhile",
+		file: "registry/feature/floor/floor.go",
+		old:  "{member.Key, registry.MachineKey(id), registry.AwayKey(id)}",
+		new:  "{member.Key}",
+		seed: 6,
+		tale: floors,
+	},
+	{
 		what: "the engine decides before it has seen its own writes",
 		file: "engine/loop.go",
 		old:  "	case l.seen < l.term.await:",

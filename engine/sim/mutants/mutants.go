@@ -35,6 +35,7 @@ const (
 	losses      tale = "TestSurvivalComesTrue"
 	confirms    tale = "TestConfirmedWritesSurvive"
 	grants      tale = "TestStandbysGrantTheLease"
+	floors      tale = "TestNobodyBelowTheFloorLeads"
 	networks    tale = "TestAddressesAreGivenOnce"
 )
 

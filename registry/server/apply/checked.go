@@ -6,6 +6,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/feature/floor"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
@@ -24,6 +25,7 @@ type Checked struct {
 	Texts  []registry.Op          // store the files that were sent
 	// Claims make sure of the units' secrets and volumes. Each has the guard of its own key.
 	Claims []Claim
+	Rise   floor.Rise // must be written before any record that asks for a new feature, or with it
 
 	want *changeSet
 }
@@ -53,6 +55,7 @@ func (h Applier) Check(r *handler.Request, p *status.Snapshot, a api.Apply, dry 
 		return Checked{}, err
 	}
 	c := Checked{Units: make(map[unit.Name]*registry.Unit, len(steps)), Pushed: map[unit.Name][]string{}, Notes: want.notes, Data: want.data, Routes: want.routes, want: want, Text: func(h unit.Hash) []byte { return want.text(p.View, h) }}
+	c.Rise = want.rise
 	texts, claims := map[string][]byte{}, map[string][]byte{}
 	for _, op := range slices.Concat(want.contents(p.View, registry.OpsMin)...) {
 		texts[op.Key] = op.Value

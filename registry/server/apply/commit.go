@@ -10,6 +10,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/feature/floor"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/sets"
 	"github.com/clusterd/clusterd/registry/status"
@@ -145,7 +146,7 @@ func (h Applier) Write(r *handler.Request, a api.Apply) (_ *api.Applied, err err
 				}
 			}
 		}
-		committed, err := h.commit(ctx, want.orderedBatches(p.View, steps, h.Store.OpsMax()), results)
+		committed, err := h.commit(ctx, want.rise, want.orderedBatches(p.View, steps, h.Store.OpsMax()), results)
 		revision = max(revision, committed)
 		if err == nil {
 			for _, s := range steps {
@@ -220,6 +221,7 @@ func (h Applier) prepare(ctx context.Context, want *changeSet, p *status.Snapsho
 		}
 	}
 	if err == nil {
+		want.notes = append(want.notes, want.rise.Notes...)
 		want.noteDependents(p, steps, caller)
 		want.noteIngress(p.View, steps)
 		want.noteGuardGaps(p, steps)
@@ -250,7 +252,8 @@ func (h Applier) planRest(want *changeSet, p *status.Snapshot, caller handler.Ca
 	if err := rest.checkSets(p, steps, caller); err != nil {
 		return nil, err
 	}
-	if err := rest.checkFeatures(p.View, steps); err != nil {
+	want.rise, err = rest.checkFeatures(p.View, steps)
+	if err != nil {
 		return nil, err
 	}
 	if err := rest.checkFrontends(p, steps, caller); err != nil {
@@ -273,7 +276,9 @@ func (h Applier) planRest(want *changeSet, p *status.Snapshot, caller handler.Ca
 }
 
 // commit writes the batches one after the other and notes what is done.
-func (h Applier) commit(ctx context.Context, batches []batch, results map[unit.Name]*registry.Unit) (registry.Revision, error) {
+func (h Applier) commit(
+	ctx context.Context, rise floor.Rise, batches []batch, results map[unit.Name]*registry.Unit,
+) (registry.Revision, error) {
 	var last registry.Revision
 	written := map[string]registry.Revision{}
 	for _, b := range batches {
@@ -285,7 +290,7 @@ func (h Applier) commit(ctx context.Context, batches []batch, results map[unit.N
 			guards = append(guards, g)
 		}
 		slices.SortFunc(guards, func(x, y registry.Guard) int { return strings.Compare(x.Key, y.Key) })
-		revision, err := h.Commit(ctx, guards, b.ops)
+		revision, err := rise.Commit(ctx, h.Commit, guards, b.ops)
 		if err != nil {
 			return last, err
 		}

@@ -5,13 +5,14 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/feature"
+	"github.com/clusterd/clusterd/registry/feature/floor"
 	"github.com/clusterd/clusterd/unit"
 )
 
 // checkFeatures refuses the steps if a unit newly asks for a feature for which a control machine
 // or an ingress machine is too old. A unit that has the feature already can still be changed, and
-// a template can still get instances.
-func (c *changeSet) checkFeatures(view registry.View, steps []step) error {
+// a template can still get instances. The result is the rise of the floor that the steps need.
+func (c *changeSet) checkFeatures(view registry.View, steps []step) (floor.Rise, error) {
 	known := map[claimedFile]feature.Set{}
 	askedBy := func(name unit.Name, file unit.Hash) feature.Set {
 		key := claimedFile{name.Prefix(), file}
@@ -32,11 +33,11 @@ func (c *changeSet) checkFeatures(view registry.View, steps []step) error {
 			continue
 		}
 		if err := feature.Require(view, added); err != nil {
-			return fmt.Errorf("%s: %w", s.name, err)
+			return floor.Rise{}, fmt.Errorf("%s: %w", s.name, err)
 		}
 		checked |= added
 	}
-	return nil
+	return floor.Raise(view, checked)
 }
 
 // fileBefore returns a unit's stored file. For a new instance, that is the file of its template.

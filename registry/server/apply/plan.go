@@ -9,6 +9,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/feature/floor"
 	"github.com/clusterd/clusterd/registry/server/secrets"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
@@ -26,6 +27,7 @@ type changeSet struct {
 	notes      []string
 	data       []api.DataEffect
 	routes     []api.RouteEffect
+	rise       floor.Rise // is written with the first transaction
 	isRelease  bool
 	restarts   map[unit.Name]int   // how many instances of a template are to be restarted; see restartsSeveral
 	traced     map[unit.Name]trace // see awaitsRollback

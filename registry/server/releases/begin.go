@@ -97,7 +97,7 @@ func (h handlers) commit(ctx context.Context, p plan) error {
 				own = append(own, g)
 			}
 		}
-		if _, err := h.Commit(ctx, own, ops); err != nil {
+		if _, err := p.Rise.Commit(ctx, h.Commit, own, ops); err != nil {
 			return err
 		}
 	}

@@ -200,6 +200,10 @@ func (p *Plan) planPackages(m *Machine) (steps []step) {
 	if i := slices.IndexFunc(p.Listed, func(o api.Machine) bool { return o.Software != version }); i >= 0 {
 		p.warn(m, "it will run clusterd %s, and %s runs %s; bring all to one version: clusterctl machine upgrade --all", version, p.Listed[i].Hostname, p.Listed[i].Software)
 	}
+	isAbove := func(o api.Machine) bool { return o.Floor != "" && sshhost.CompareVersions(version, o.Floor) < 0 }
+	if i := slices.IndexFunc(p.Listed, isAbove); i >= 0 && !p.Worker {
+		p.warn(m, "it can't become a control machine: clusterd %s is below the cluster's floor, %s", version, p.Listed[i].Floor)
+	}
 	if len(m.Lacks) > 0 {
 		steps = append(steps, recommendedStep(m))
 	}

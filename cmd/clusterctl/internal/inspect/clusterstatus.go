@@ -159,6 +159,9 @@ func controlText(machines []api.Machine) string {
 		return leader + " leads; etcd is external"
 	}
 	text := fmt.Sprintf("%d of %d alive (%s); %s leads", living, members, machinecmd.MachineNames(machines, machinecmd.IsControlMachine), leader)
+	if i := slices.IndexFunc(machines, func(m api.Machine) bool { return m.Floor != "" }); i >= 0 {
+		text += "; the floor is " + machines[i].Floor
+	}
 	switch {
 	case living <= members/2:
 		text += "; too few for a quorum"

@@ -1,6 +1,7 @@
 package identity
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/x509"
@@ -9,12 +10,14 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/pki"
 )
 
@@ -38,6 +41,9 @@ type Certificates struct {
 	Log     *slog.Logger
 	// KeepsCopy says whether this machine has a copy of the registry, and so needs the keys; nil: never.
 	KeepsCopy func() bool
+
+	renewingPeer sync.Mutex     // keeps a renewal from overwriting a newer certificate
+	enforced     feature.Number // the floor under which the member's connections were made; only the present role uses it
 }
 
 // Run renews this machine's certificates in time, until ctx ends. Those that use
@@ -112,19 +118,21 @@ func (c *Certificates) renewOwn(_ context.Context, now time.Time) error {
 	return c.useCertificate(authority.CertificatePEM(), cert)
 }
 
-// RenewPeer issues the certificate of this machine's etcd member again when it is due, or
-// names an address that this machine no longer has. etcd reads it at each connection.
+// RenewPeer issues the certificate of this machine's etcd member again when it is due, names an address
+// that this machine no longer has, or is for another floor. etcd reads it at each connection.
 func (c *Certificates) RenewPeer(now time.Time) error {
+	c.renewingPeer.Lock()
+	defer c.renewingPeer.Unlock()
 	cert, err := c.Self.PKI.Certificate(pki.PeerCertificate)
 	if err != nil {
 		return err
 	}
-	if !c.due(cert, now) {
-		return nil
-	}
-	authority, err := c.Self.PKI.PeerAuthority()
+	authority, err := c.Self.PeerAuthorities().Of(c.Self.Snapshot().Floor)
 	if err != nil {
 		return err
+	}
+	if !c.due(cert, now) && bytes.Equal(cert.RawIssuer, authority.Certificate.RawSubject) {
+		return nil
 	}
 	cert.DNSNames = nil
 	renewed, err := c.issueAgain(authority, cert, pki.PeerKey, now)
@@ -243,8 +251,10 @@ func (c *Certificates) Promote(ctx context.Context) error {
 
 // FetchKeys is Promote for a machine that keeps a copy of the registry: its own certificate stays.
 func (c *Certificates) FetchKeys(ctx context.Context) error {
-	_, err := c.fetchKeys(ctx)
-	return err
+	if _, err := c.fetchKeys(ctx); err != nil {
+		return err
+	}
+	return c.PreparePeer(time.Now())
 }
 
 func (c *Certificates) fetchKeys(ctx context.Context) (got api.ControlCredentials, err error) {
@@ -268,6 +278,8 @@ func (c *Certificates) fetchKeys(ctx context.Context) (got api.ControlCredential
 	if err != nil {
 		return got, err
 	}
+	c.renewingPeer.Lock()
+	defer c.renewingPeer.Unlock()
 	return got, errors.Join(c.Self.PKI.WriteAuthority(ca), c.Self.PKI.WritePeerAuthority(peerCA),
 		c.Self.PKI.Write(pki.PeerKey, peerKey), c.Self.PKI.Write(pki.PeerCertificate, peerCert))
 }

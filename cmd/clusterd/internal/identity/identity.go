@@ -15,6 +15,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/config"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/etcd"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/pki"
 )
 
@@ -37,6 +38,9 @@ type Identity struct {
 	CopyAt    registry.MachineID `json:"copyAt,omitempty"`  // the machine that keeps a copy of the registry; on the control machine
 	Moved     bool               `json:"-"`                 // Address has changed since the last start
 	Epoch     uint64             `json:"epoch,omitempty"`   // of the registry, on control machines; 0: the first
+
+	// Floor is the cluster's; 0: it has none. cmd/package/floor.sh reads it, too.
+	Floor feature.Number `json:"floor,omitempty"`
 }
 
 // Path is the file that holds the identity.

@@ -58,8 +58,8 @@ func EtcdConfig(c config.Config, id *identity.Identity) etcd.MemberConfig {
 // to join the members now.
 func (s *Supervisor) start(ctx context.Context, own *registry.Member) (*etcd.Member, error) {
 	s.Starting()
-	if err := s.Certificates.RenewPeer(time.Now()); err != nil {
-		return nil, fmt.Errorf("certificate of this machine's etcd member: %w", err)
+	if err := s.Certificates.PreparePeer(time.Now()); err != nil {
+		return nil, fmt.Errorf("prepare this machine's etcd member: %w", err)
 	}
 	config := s.Etcd
 	config.InitialCluster, config.Dying, config.Log = own.GetInitialCluster(), s.RecordCrash, s.Log

@@ -50,6 +50,7 @@ import (
 	"github.com/clusterd/clusterd/registry/calls/session"
 	"github.com/clusterd/clusterd/registry/etcd"
 	"github.com/clusterd/clusterd/registry/feature"
+	"github.com/clusterd/clusterd/registry/feature/floor/peercert"
 	"github.com/clusterd/clusterd/registry/network/nat"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/provider"
@@ -294,6 +295,7 @@ func (d *daemon) connectMember() {
 			}
 		},
 	}
+	d.supervisor.Etcd.CAFile = d.id.PKI.File(peercert.TrustFile)
 	d.connectLearner()
 }
 

@@ -118,6 +118,7 @@ func (d *daemon) followMembers(ctx context.Context, members *registry.Copy, stor
 			d.justBooted = false
 			d.peers.LearnEpoch(members) // which a member of its etcd has, too
 			view := members.View()
+			d.keepFloor(view)
 			own = d.peers.Learn(view)
 			d.server.LearnOperators(view)
 			conn.SetEndpoints(d.peers.Gates())

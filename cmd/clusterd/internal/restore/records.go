@@ -14,6 +14,8 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/backup"
 	"github.com/clusterd/clusterd/registry/calls/repository"
+	"github.com/clusterd/clusterd/registry/feature"
+	"github.com/clusterd/clusterd/registry/feature/floor"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/secret"
 	"github.com/clusterd/clusterd/unit"
@@ -44,6 +46,14 @@ func lookup[T any, P registry.MessageOf[T]](saved backup.Cluster, key string) (m
 		m, _ = registry.Decode[T, P](saved.Records[at])
 	}
 	return m
+}
+
+// floorOf returns 0 for a backup without a floor.
+func floorOf(saved backup.Cluster) feature.Number {
+	if at, found := find(saved, registry.FloorKey); found {
+		return floor.Parse(saved.Records[at].Value)
+	}
+	return 0
 }
 
 // secretOf returns nil for a secret that can't be opened.

@@ -15,6 +15,8 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/backup"
 	"github.com/clusterd/clusterd/registry/etcd"
+	"github.com/clusterd/clusterd/registry/feature"
+	"github.com/clusterd/clusterd/registry/feature/floor"
 	"github.com/clusterd/clusterd/registry/pki"
 )
 
@@ -32,6 +34,9 @@ func recoverable(ctx context.Context, c config.Config) (*identity.Identity, erro
 		return nil, errors.New("the registry is in an external etcd; its administrators have to recover it")
 	case !etcd.Initialised(c.EtcdDir()) && !hasOnlyCopy(c), !identity.PKI(c.DataDir).Has(pki.CAKey):
 		return nil, errors.New("this machine is not a control machine, so it has no registry; run this on a control machine, or restore a backup: clusterd restore FILE")
+	}
+	if err := floor.Check(feature.Current, id.Floor); err != nil {
+		return nil, err
 	}
 	// A log that can't be read is left to etcd, which repairs some and names what is wrong with others.
 	if voter, err := etcd.IsVoter(c.EtcdDir()); err == nil && !voter {
@@ -82,6 +87,14 @@ Do it on one machine only, and not while most of the others can come back by the
 func continueAlone(ctx context.Context, etcdConfig etcd.MemberConfig, id *identity.Identity) error {
 	etcdConfig.Alone = true
 	return withMember(ctx, etcdConfig, id.KeyPrefix, func(store *etcd.Store) (err error) {
+		found, err := store.Range(ctx, registry.Single(registry.FloorKey))
+		if err != nil {
+			return err
+		}
+		id.Floor = 0 // a copy of the registry may end before the rise that its machine has seen
+		for _, rec := range found.Records {
+			id.Floor = floor.Parse(rec.Value)
+		}
 		id.Epoch, err = raiseEpoch(ctx, store, id.Machine)
 		return err
 	})

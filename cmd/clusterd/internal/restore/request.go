@@ -19,6 +19,8 @@ import (
 	"github.com/clusterd/clusterd/cmd/prompt"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/backup"
+	"github.com/clusterd/clusterd/registry/feature"
+	"github.com/clusterd/clusterd/registry/feature/floor"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/smallfile"
 	"github.com/clusterd/clusterd/registry/status/phrase"
@@ -54,6 +56,9 @@ func (r *Request) Open(ctx context.Context, keys []age.Identity) (err error) {
 		saved, err := backup.Open(file, keys...)
 		return &offsite.Stored{Cluster: saved}, err
 	})
+	if err == nil {
+		err = floor.Check(feature.Current, floorOf(r.stored.Cluster))
+	}
 	if err != nil || len(r.LeaveStopped) == 0 {
 		return err
 	}

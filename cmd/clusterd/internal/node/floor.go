@@ -1,0 +1,30 @@
+package node
+
+import (
+	"context"
+	"time"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/backoff"
+	"github.com/clusterd/clusterd/registry/feature/floor"
+)
+
+// keepFloor saves the floor on a machine without a running etcd member.
+func (d *daemon) keepFloor(view registry.View) {
+	if err := d.id.KeepFloor(floor.Of(view)); err != nil {
+		d.log.Warn("the cluster's floor is not kept yet", "error", err)
+	}
+}
+
+// followFloor keeps a control machine's saved floor up to date until ctx ends.
+func (c *controller) followFloor(ctx context.Context, copied *registry.Copy) {
+	if c.member != nil {
+		c.member.FollowFloor(ctx, c.id.KeyPrefix, c.certificates.RaiseFloor)
+		return
+	}
+	for backoff.Sleep(ctx, time.Second) {
+		if view := copied.View(); view.Revision() > 0 {
+			c.keepFloor(view)
+		}
+	}
+}

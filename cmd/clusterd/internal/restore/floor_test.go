@@ -1,0 +1,129 @@
+package restore
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"os"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/clusterd/clusterd/cmd/clusterd/internal/config"
+	"github.com/clusterd/clusterd/cmd/clusterd/internal/identity"
+	"github.com/clusterd/clusterd/cmd/clusterd/internal/member"
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/backoff"
+	"github.com/clusterd/clusterd/registry/backup"
+	"github.com/clusterd/clusterd/registry/etcd"
+	"github.com/clusterd/clusterd/registry/feature"
+	"github.com/clusterd/clusterd/registry/feature/floor/peercert"
+	"github.com/clusterd/clusterd/registry/membership"
+	"github.com/clusterd/clusterd/registry/storetest"
+)
+
+// peer is a machine with the keys of a backup.
+type peer struct {
+	*identity.Certificates
+	etcd etcd.MemberConfig
+}
+
+func restoredPeer(t *testing.T, saved backup.Cluster, digit string) peer {
+	c := config.Defaults()
+	c.DataDir = t.TempDir()
+	c.PeerPort = storetest.FreePort()
+	id := &identity.Identity{Machine: registry.MachineID(strings.Repeat(digit, 32)), Address: "127.0.0.1"}
+	must(t, Restore(t.Context(), c, id, saved))
+	self, err := identity.Open(c.DataDir, id)
+	must(t, err)
+	return peer{&identity.Certificates{Self: self}, member.EtcdConfig(c, id)}
+}
+
+// start runs the machine's member as a program of this number would.
+func (p peer) start(t *testing.T, program feature.Number) (m *etcd.Member, stop func()) {
+	p.etcd.Log = slog.New(slog.DiscardHandler)
+	if program == feature.Current {
+		must(t, p.PreparePeer(time.Now()))
+		p.etcd.CAFile = p.Self.PKI.File(peercert.TrustFile)
+	}
+	m, err := etcd.StartMember(t.Context(), p.etcd)
+	must(t, err)
+	var following sync.WaitGroup
+	if program == feature.Current {
+		following.Go(func() { m.FollowFloor(t.Context(), p.Self.KeyPrefix, p.RaiseFloor) })
+	}
+	stop = sync.OnceFunc(func() {
+		must(t, m.Stop(context.Background()))
+		following.Wait()
+	})
+	t.Cleanup(stop)
+	return m, stop
+}
+
+func waitUntil(t *testing.T, what string, holds func() bool) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	defer cancel()
+	for !holds() {
+		if !backoff.Sleep(ctx, 20*time.Millisecond) {
+			t.Fatalf("waited 30s until %s", what)
+		}
+	}
+}
+
+// Two voters have a leader only while they are connected.
+func TestFloorEndsTheOpenConnectionsOfAnOlderPeer(t *testing.T) {
+	t.Parallel()
+	saved := backupOf(t)
+	first := restoredPeer(t, saved, "a")
+	second := restoredPeer(t, saved, "b")
+	must(t, os.RemoveAll(second.etcd.Dir))
+	newer, _ := first.start(t, feature.Current)
+	waitUntil(t, "the first member is ready", newer.IsReady)
+	_, err := newer.Client().MemberAdd(t.Context(), []string{membership.PeerURL(second.etcd.Advertise)})
+	must(t, err)
+	second.etcd.InitialCluster = fmt.Sprintf("%s=https://%s,%s=https://%s",
+		first.etcd.Machine, first.etcd.Advertise, second.etcd.Machine, second.etcd.Advertise)
+	names := func(want feature.Number) {
+		t.Helper()
+		got, err := first.Self.PeerAuthorities().Ask(t.Context(), second.etcd.Machine, second.etcd.Advertise)
+		if got != want {
+			t.Errorf("the second member names %v, want %v: %v", got, want, err)
+		}
+	}
+
+	older, stop := second.start(t, 4)
+	waitUntil(t, "0.4 has joined", older.IsReady)
+	rise := []registry.Op{{Key: registry.FloorKey, Value: registry.Encode(&registry.Floor{Release: 5})}}
+	must(t, commitAll(t.Context(), etcd.NewStore(newer.Connection(), etcd.DefaultPrefix), rise))
+	waitUntil(t, "neither has a leader", func() bool {
+		return !newer.Connection().HasLeader() && !older.Connection().HasLeader()
+	})
+	names(4)
+	if _, err := first.Self.PeerAuthorities().Ask(t.Context(), "another", second.etcd.Advertise); err == nil {
+		t.Error("the answer counts for another machine, which has had that address")
+	}
+
+	stop()
+	upgraded, _ := second.start(t, feature.Current)
+	waitUntil(t, "the upgraded member has a quorum", upgraded.IsReady)
+	names(feature.Current)
+	waitUntil(t, "it has saved the floor", func() bool {
+		id, err := identity.Read(second.Self.DataDir)
+		return err == nil && id.Floor == 5
+	})
+}
+
+func TestMemberDoesNotStartBelowItsFloor(t *testing.T) {
+	t.Parallel()
+	saved := backupOf(t)
+	later := registry.Encode(&registry.Floor{Release: uint32(feature.Current) + 1})
+	saved.Records = append([]registry.Record{{Key: registry.FloorKey, Value: later}}, saved.Records...)
+	p := restoredPeer(t, saved, "a")
+	if err := p.PreparePeer(time.Now()); !strings.Contains(fmt.Sprint(err), "below the cluster's floor") {
+		t.Errorf("got %v", err)
+	}
+	must(t, p.Self.KeepFloor(0)) // an older backup was restored elsewhere
+	must(t, p.PreparePeer(time.Now()))
+}

@@ -1,0 +1,40 @@
+package membership
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/feature"
+)
+
+func TestMachineBelowTheFloorHasNoMember(t *testing.T) {
+	for lowest, isBarred := range map[uint32]bool{0: false, 5: true} {
+		machine := func(n feature.Number, peer string) []byte {
+			return registry.Encode(n.MarkMachine(&registry.Machine{EtcdPeer: peer}))
+		}
+		first := &registry.Member{EtcdId: 9, PeerUrl: PeerURL("m1:1"), Promoted: true}
+		s := stateOf(t, []registry.Op{
+			{Key: registry.ClusterKey, Value: registry.Encode(&registry.Cluster{MembersWanted: 3})},
+			{Key: registry.FloorKey, Value: registry.Encode(&registry.Floor{Release: lowest})},
+			{Key: registry.MemberKey("m1"), Value: registry.Encode(first)},
+			{Key: registry.MachineKey("m1"), Value: machine(5, "m1:1")}, {Key: registry.AliveKey("m1")},
+			{Key: registry.MachineKey("m2"), Value: machine(4, "m2:1")}, {Key: registry.AliveKey("m2")},
+		})
+		s.Machines[1].Copy = &registry.LearnerReport{}
+		if step, _ := Plan(s); step.OfCopy == isBarred || (CopyObstacle(s, "m2") != "") != isBarred {
+			t.Errorf("floor %d: with two machines, the next step is %s", lowest, step)
+		}
+		s.Machines = append(s.Machines, Candidate{Machine: "m3", Peer: "m3:1", Alive: true})
+		if step, _ := Plan(s); (step.Kind == AddLearner) == isBarred {
+			t.Errorf("floor %d: with three machines, the next step is %s", lowest, step)
+		}
+		if why := Obstacle(s, "m2", registry.Choice_PROMOTED); strings.Contains(why, "floor, 0.5") != isBarred {
+			t.Errorf("floor %d: the obstacle to its promotion is %q", lowest, why)
+		}
+		s.Members = append(s.Members, Member{ID: 10, Machine: "m2"}, Member{ID: 11, Machine: "m3"})
+		if step, _ := Plan(s); (step.String() == "remove m2") != isBarred {
+			t.Errorf("floor %d: if it votes, the next step is %s", lowest, step)
+		}
+	}
+}
