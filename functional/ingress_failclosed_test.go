@@ -79,13 +79,9 @@ func (o backOffice) reports(words string) {
 
 func (o backOffice) addsGuardsInAMixedCluster() {
 	o.keepsUnits("new guards", o.active("shop.service"), func() {
-		o.refused(1, []string{"m2 (0.3) is too old for guards"}, o.apply("v1", "m1", officeGuards)...)
-		o.m2.gets(shopURL, "v1")
-
-		// A machine can still become an ingress machine afterwards.
-		o.ctl("ingress", "enable", "--machines", "m1")
-		o.ctl(o.apply("v1", "m1", officeGuards)...)
-		o.ctl("ingress", "enable", "--machines", "m1,m2")
+		if r := o.try(o.apply("v1", "m1", officeGuards)...); r.code != 0 || !strings.Contains(r.String(), "older proxy on m2") {
+			o.Fatalf("apply doesn't warn of the older machine: %v", r)
+		}
 	})
 	o.m1.gets(adminURL("ann"), "v1")
 	o.m1.meetsStatus(shopURL+"admin", http.StatusUnauthorized)

@@ -35,6 +35,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/survival"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/network/overlay"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server"
@@ -101,9 +102,11 @@ func (m *simMachine) Client(_ registry.MachineID, address string) (*api.Client, 
 func (m *simMachine) record() *registry.Machine {
 	r := must(machine.Describe(machine.Config{Address: m.address, Software: "test", Metadata: map[string]string{"tier": "db"}}))
 	r.Hostname, r.Api, r.Addresses = m.name, m.address+":7421", []string{m.address + "/24"}
-	r.MemoryBytes, r.Cpus, r.OverlaySoftware, r.IngressSoftware = 8<<30, 4, r.Software, r.Software
-	r.Facts[registry.FactRouteOptions], r.Facts[registry.FactRouteConfirm] = "yes", "yes"
-	r.Facts[registry.FactPool], r.Facts[registry.FactLimits], r.Facts[registry.FactSystemd] = registry.PoolBtrfs, "yes", "252"
+	r.MemoryBytes = 8 << 30
+	r.Cpus = 4
+	r.Facts[registry.FactPool] = registry.PoolBtrfs
+	r.Facts[registry.FactSystemd] = "252"
+	feature.Current.MarkMachine(r)
 	if r.Api == simControl {
 		r.Gate, r.EtcdPeer = m.address+":7422", m.address+":7423"
 	}

@@ -18,6 +18,6 @@ data=${CLUSTERD_DATA_DIR:-${data:-/var/lib/clusterd}}
 [ -e "$data/pki/ca.key" ] && [ ! -e "$data/etcd.copy" ] || exit 0
 floor=$(sed -n 's/^ *"floor": *\([0-9]*\).*/\1/p' "$data/identity.json" 2>/dev/null) || exit 0
 [ "$number" -lt "${floor:-0}" ] || exit 0
-echo "clusterd: 0.$number is below the cluster's floor: control machines need 0.$floor or later. Nothing was changed." >&2
+echo "clusterd: that package is below the cluster's floor: control machines need 0.$floor or later. Nothing was changed." >&2
 echo "clusterd: to downgrade this machine, first: clusterctl machine demote $(uname -n); see clusterctl help upgrade" >&2
 exit 1

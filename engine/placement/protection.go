@@ -87,9 +87,10 @@ func (c *Cluster) keepsProtected(k *checks, u *member, m *machine) bool {
 }
 
 // overlooksFencing says that m would start u without its fence, so that u could run twice.
-// Older release: an option in Route= is an error for 0.3, whose agent then ignores all of [X-Cluster].
+// Older release: these values are errors for 0.3, whose agent then ignores all of [X-Cluster].
 func (m *machine) overlooksFencing(u *member) bool {
-	return u.class.options.Fencing >= unit.FencingLease && !m.supports(u.class.features&feature.RouteOptions)
+	unreadable := u.class.features & (feature.RouteOptions | feature.BackupTimes)
+	return u.class.options.Fencing >= unit.FencingLease && !m.supports(unreadable)
 }
 
 // ignoredOf returns what keeps a handler from coming to m, or from staying there.

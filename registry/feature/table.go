@@ -35,7 +35,8 @@ var (
 	SubPaths  = Define(Row{"subpaths of volumes", 3, Host, mountsSubPath, notPlaced})
 	Probes    = Define(Row{"reports of paths and devices", 3, Leader | Host, nil,
 		"a unit with HostPath= may wait for it, and it is the last choice for a device"})
-	_      = Define(Row{"replicated volumes", 3, Host, nil, "it has no pool, so it gets no such unit or copy"})
+	_ = Define(Row{"replicated volumes", 3, Leader | Host, nil,
+		"it gets no such unit or copy, and none starts or fails over while it leads"})
 	Pushes = Define(Row{"pushed images", 3, Control, nil, refused})
 	Images = Define(Row{"shared images", 3, Host, nil, "it pulls all images from their registries, and none ahead"})
 	_      = Define(Row{"the state of timers", 3, Leader | Host, nil, "a timer that moves can lose or repeat a run"})
@@ -64,12 +65,13 @@ var (
 		"it gets no such unit or copy, and its proxy answers 503 for such a route"})
 	DataMax = Define(Row{"DataMax=", 4, Control | Host | Standby, asksDataMax,
 		"it neither limits nor measures volumes, so it gets no new unit or copy with this limit"})
-	_         = Define(Row{"several times in Backup=", 4, Control | Host, asksSeveralBackups, notPlaced})
-	Providers = Define(Row{"AddressLink= and AddressCommand=", 4, Control | Host, asksProvider, notPlaced})
-	Workers   = Define(Row{"workers", 4, Everyone, nil, "it refuses their tokens and certificates"})
-	Backups   = Define(Row{"scheduled backups of the cluster", 4, Leader, nil, "it makes none while it leads"})
-	Mutes     = Define(Row{"muted receivers", 4, Leader, nil, refused})
-	OneOffs   = Define(Row{"compose run", 4, Leader, nil, refused})
+	BackupTimes = Define(Row{"several times in Backup=", 4, Control | Host, asksSeveralBackups, notPlaced})
+	_           = Define(Row{"BackupKeep=", 4, Leader | Host, nil, "all backups are kept"})
+	Providers   = Define(Row{"AddressLink= and AddressCommand=", 4, Control | Host, asksProvider, notPlaced})
+	Workers     = Define(Row{"workers", 4, Everyone, nil, "it refuses their tokens and certificates"})
+	Backups     = Define(Row{"scheduled backups of the cluster", 4, Leader, nil, "it makes none while it leads"})
+	Mutes       = Define(Row{"muted receivers", 4, Leader, nil, refused})
+	OneOffs     = Define(Row{"compose run", 4, Leader, nil, refused})
 
 	Operations = Define(Row{"operations on volumes", 4, Leader, nil,
 		"a move or restore does not wait for standbys, and can leave its units stopped if it fails"})

@@ -8,7 +8,7 @@ import (
 )
 
 func TestLinksOf(t *testing.T) {
-	if LinksOf(nil) != nil || LinksOf(&registry.Machine{}) != nil {
+	if len(LinksOf(nil)) > 0 || len(LinksOf(&registry.Machine{})) > 0 {
 		t.Error("an older machine has links")
 	}
 	for fact, want := range map[string]string{

@@ -12,7 +12,7 @@ import (
 )
 
 var _ = feature.Define(feature.Row{
-	Name: "Raises=", Since: feature.Current, Of: feature.Control,
+	Name: "Raises=", Since: feature.Current, Of: feature.Control | feature.Ingress,
 	AskedBy: func(u feature.Unit) bool { return len(u.File.Values("Unit", "X-Raises")) > 0 },
 })
 
@@ -61,5 +61,35 @@ func TestProgramBelowTheFloorWritesNothing(t *testing.T) {
 	_, err := r.submit("[Service]\nExecStart=/bin/true\n", api.TargetLaunched, "web.service")
 	if !strings.Contains(fmt.Sprint(err), "below the cluster's floor") {
 		t.Errorf("got %v", err)
+	}
+}
+
+func (r *rig) addOlderProxy(n feature.Number) {
+	r.put(registry.IngressKey, &registry.Ingress{MachineIds: []string{string(machineB)}})
+	r.put(registry.MachineKey(machineB), n.MarkMachine(&registry.Machine{Hostname: "m2"}))
+	r.put(registry.AliveKey(machineB), &registry.Alive{})
+}
+
+func TestNewFeatureIsRefusedBesideAnOlderProxy(t *testing.T) {
+	r := newRig(t)
+	r.addOlderProxy(4)
+	_, err := r.submit("[Unit]\nX-Raises=yes\n[Service]\nExecStart=/bin/true\n", api.TargetLaunched, "web.service")
+	if !strings.Contains(fmt.Sprint(err), "m2 (0.4) is too old for Raises=") || r.writtenAt(registry.FloorKey) != 0 {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestFloorRisesWithAChangeOfATextThatAnOlderReleaseHasStored(t *testing.T) {
+	const text = "[Unit]\nX-Raises=yes\n[Service]\nExecStart=/bin/true\n"
+	r := newRig(t)
+	r.mustApplyAll(intoSet("shop", "web.service", text))
+	r.write(registry.Op{Delete: registry.Single(registry.FloorKey)})
+	r.change(api.Change{Name: "web.service", Target: api.TargetLaunched})
+	if r.writtenAt(registry.FloorKey) != 0 {
+		t.Fatal("a start has raised the floor")
+	}
+	r.mustApplyAll(intoSet("shop", "web.service", text+"Nice=1\n"))
+	if r.writtenAt(registry.FloorKey) == 0 {
+		t.Error("a new text has not raised the floor")
 	}
 }

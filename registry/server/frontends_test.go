@@ -177,10 +177,6 @@ func TestFrontends_OptionsNeedCurrentMachines(t *testing.T) {
 
 	older.Gate = ""
 	r.put(registry.MachineKey(machineB), older)
-	r.put(registry.AliveKey(machineB), &registry.Alive{})
-	r.wantBeginning("an older proxy", exitAndError(r.client.Apply(r.ctx, guarded)), "1 web.service: clusterd on m2 (0.3) is too old for guards")
-
-	r.write(registry.Op{Delete: registry.Single(registry.AliveKey(machineB))})
 	applied, err := r.client.Apply(r.ctx, guarded)
 	if must(t, err); !strings.Contains(fmt.Sprint(applied.Notes), "m2, where the proxy may still serve its last routes") {
 		t.Errorf("the notes are %q", applied.Notes)
@@ -189,7 +185,7 @@ func TestFrontends_OptionsNeedCurrentMachines(t *testing.T) {
 		t.Errorf("the unit's machine would get %v", secrets)
 	}
 
-	r.put(registry.AliveKey(machineB), &registry.Alive{}) // a unit that has guards can still be changed
+	r.put(registry.MachineKey(machineB), olderControlMachine()) // a unit that has options can still be changed
 	r.mustApplyAll(intoSet("shop", "web.service", fronted("shop", "Route=a.example password=admins")))
 }
 

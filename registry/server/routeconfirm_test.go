@@ -26,7 +26,7 @@ func TestRouteConfirm_NeedsAReplicatedVolume(t *testing.T) {
 	const db = withPgdata + "[X-Cluster]\nCopies=2\n"
 	r.put(registry.MachineKey(machineA), olderControlMachine())
 	r.wantBeginning("an older control machine", exitAndError(r.client.Apply(r.ctx, intoSet("shop", "web.service", web))),
-		"1 web.service: clusterd on m1 (0.3) is too old for options of Route= and confirm=")
+		"1 web.service: clusterd on m1 (0.3) is too old for options of Route=")
 	r.put(registry.MachineKey(machineA), &registry.Machine{Hostname: "m1", Address: "198.51.100.1", Gate: "127.0.0.1:7422", Software: "1", IngressSoftware: "1", OverlaySoftware: "1",
 		Facts: map[string]string{registry.FactRouteOptions: "yes", registry.FactRouteConfirm: "yes"}})
 	to := func(name unit.Name, target string) api.Apply {
@@ -137,5 +137,17 @@ func TestRouteConfirm_DeployerLearnsOfAMissingStandby(t *testing.T) {
 		if got := fmt.Sprint(list.Copies, err); !strings.Contains(got, "confirmed without a standby") || strings.Contains(got, "hidden") {
 			t.Errorf("the problems of %q are %s", of, got)
 		}
+	}
+}
+
+func TestRouteConfirm_WarnsOfAnOlderProxy(t *testing.T) {
+	r := newFrontendRig(t)
+	r.addOlderProxy(3)
+	r.mustApplyAll(intoSet("shop", "db.service", withPgdata+"[X-Cluster]\nCopies=2\n"))
+	web := fronted("shop", "Route=shop.test port=80 confirm=replicated")
+	applied, err := r.client.Apply(r.ctx, intoSet("shop", "web.service", web))
+	must(t, err)
+	if !strings.Contains(fmt.Sprint(applied.Notes), "m2 (0.3) is too old for confirm=") {
+		t.Errorf("the notes are %q", applied.Notes)
 	}
 }

@@ -9,6 +9,11 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
+// onlyWarned are the features that 0.4 accepts beside an older proxy, which then closes their routes.
+// A refusal would break a command that worked, and leave open a site that is to be guarded.
+// The control machines are still checked, because these features come with feature.RouteOptions.
+var onlyWarned = feature.Guards | feature.Confirm
+
 // checkFeatures refuses the steps if a unit newly asks for a feature for which a control machine
 // or an ingress machine is too old. A unit that has the feature already can still be changed, and
 // a template can still get instances. The result is the rise of the floor that the steps need.
@@ -22,22 +27,28 @@ func (c *changeSet) checkFeatures(view registry.View, steps []step) (floor.Rise,
 		return known[key]
 	}
 	var checked feature.Set
+	// An older release may have stored such a key as an unknown one, which has raised no floor.
+	aboveFloor := max(floor.Of(view), floor.First-1).Lacks(feature.All)
 	for _, s := range steps {
 		file := fileInForce(s.record)
 		before := fileBefore(view, s.name)
 		if file == before || askedBy(s.name, file) == 0 {
 			continue
 		}
-		added := askedBy(s.name, file) &^ askedBy(s.name, before)
+		admitted := askedBy(s.name, before) &^ aboveFloor
+		added := askedBy(s.name, file) &^ admitted
 		if added&^checked == 0 {
 			continue
 		}
-		if err := feature.Require(view, added); err != nil {
+		if err := feature.Require(view, added&^onlyWarned); err != nil {
 			return floor.Rise{}, fmt.Errorf("%s: %w", s.name, err)
 		}
 		checked |= added
 	}
-	return floor.Raise(view, checked)
+	if err := feature.Require(view, checked&feature.Confirm); err != nil { // see noteGuardGaps for guards
+		c.noteOnce("an older proxy answers 503 for such routes: " + err.Error())
+	}
+	return floor.Raise(view, checked&^onlyWarned)
 }
 
 // fileBefore returns a unit's stored file. For a new instance, that is the file of its template.

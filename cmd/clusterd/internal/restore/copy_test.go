@@ -19,6 +19,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/etcd"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/storetest"
 )
 
@@ -48,7 +49,8 @@ func survivor(t *testing.T, writes int) (config.Config, *identity.Identity) {
 	must(t, commitAll(t.Context(), store, []registry.Op{
 		{Key: registry.ClusterKey, Value: registry.Encode(&registry.Cluster{Id: "test", Epoch: 1})},
 		{Key: registry.MachineKey(firstID.Machine), Value: registry.Encode(&registry.Machine{EtcdPeer: voterConfig.Advertise})},
-		{Key: registry.MachineKey(id.Machine), Value: registry.Encode(&registry.Machine{EtcdPeer: id.HostPort(c.PeerPort), Learner: &registry.LearnerReport{}})},
+		{Key: registry.MachineKey(id.Machine), Value: registry.Encode(feature.Current.MarkMachine(
+			&registry.Machine{EtcdPeer: id.HostPort(c.PeerPort), Learner: &registry.LearnerReport{}}))},
 		{Key: registry.AliveKey(firstID.Machine)}, {Key: registry.AliveKey(id.Machine)},
 	}))
 	var running sync.WaitGroup
