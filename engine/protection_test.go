@@ -102,9 +102,9 @@ func TestProtectedUnitsAvoidOlderMachines(t *testing.T) {
 		{"a text's feature", []string{both + trial}, "m2/web g1"},
 		{"waits for a machine", []string{older + trial}, ""},
 		{"and for its upgrade", []string{older + trial, "machine m1 current"}, "m1/web g1"},
-		{"runs on after a downgrade", []string{"machine m1 current\n" + trial, older}, "m1/web g1"},
+		{"runs on after a downgrade", []string{"machine m1 current\n" + trial, both}, "m1/web g1"},
 		{"as does a route", []string{"machine m1 current\n" + web + " Route=a.org", "machine m1"}, "m1/web g1"},
-		{"until another machine has it", []string{"machine m1 current\n" + trial, older, both}, "m2/web g1"},
+		{"until another machine takes it", []string{"machine m1 current\n" + web + " Route=a.org", mixed}, "m2/web g1"},
 		{"moves when it is added", []string{older + web, both, trial + " g2 was:Image=shop/web"}, "m2/web g2"},
 		{"or is taken back", []string{older + web, trial + " g2 was:Image=shop/web"}, "m1/web g3"},
 	} {

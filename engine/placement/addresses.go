@@ -94,7 +94,7 @@ func (m *machine) whyShed(u *member) string {
 	if m.Drained {
 		return "is being drained"
 	}
-	if ignored := (u.class.features & m.Ignores).Of(feature.Host); ignored != 0 {
+	if ignored := u.class.features & m.Ignores & vital; ignored != 0 {
 		return ignoring(ignored)
 	}
 	return m.whyUnreachable(u.class.fronts, floatsOf(&u.class.options))

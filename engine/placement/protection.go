@@ -43,6 +43,11 @@ func (u *Unit) OfHost() feature.Set { return u.Protected.with(u.Features) }
 
 func (m *machine) supports(s feature.Set) bool { return m.Ignores&s == 0 }
 
+// vital are the features without which a unit gets no requests, reaches the wrong set, or can't
+// restart. Such a unit leaves a downgraded machine if another takes it. All others stay.
+var vital = feature.Addresses | feature.Providers | feature.Routes | feature.RouteOptions |
+	feature.AppliedAs | feature.SubPaths
+
 func ignoring(s feature.Set) string {
 	return fmt.Sprintf("is too old for %v: it needs clusterd %v", s, s.Since())
 }

@@ -145,7 +145,6 @@ func (w *world) checkFloor(before map[string]registry.Record) {
 	}
 	hasRisen := lowest > floor.Parse(before[registry.FloorKey].Value)
 	for _, m := range w.machines {
-		m.older.set(m.reportedRelease() == olderRelease)
 		if m.reportedRelease() >= lowest {
 			continue
 		}
@@ -166,9 +165,4 @@ func (m *machine) checkGetsNoThrowaway() {
 			m.broken("%s gets %s, and has %v", m.name, u, m.reportedRelease())
 		}
 	}
-}
-
-// isTooOldFor says whether the leader may take a unit to a machine that has its feature.
-func (m *machine) isTooOldFor(u unit.Name) bool {
-	return kindOf(u) == throwawayKind && m.older.within(slack)
 }

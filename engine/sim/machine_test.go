@@ -49,7 +49,6 @@ type machine struct {
 	lacksTier    spell              // the registry has it as unfit
 
 	release feature.Number // of its program, where there are two
-	older   spell          // the registry has it with the older one
 
 	// The rest is for TestMachinesChange.
 	moves     int  // to another address

@@ -302,7 +302,7 @@ func (w *world) staysOn(u unit.Name, m *machine) string {
 	switch asked := max(time.Since(w.book.drained[m.id]), 0); {
 	case !w.book.drained[m.id].IsZero() && asked < slack, time.Since(w.book.wished[u]) < time.Minute:
 		return ""
-	case w.wasRemoved(m.id), m.leavesToReboot(), m.isTooOldFor(u):
+	case w.wasRemoved(m.id), m.leavesToReboot():
 		return ""
 	case !silent:
 		return "which is well"
