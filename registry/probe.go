@@ -12,4 +12,3 @@ const ProbesMax = 1000
 
 func ProbeKey(subject string) string { return ProbesPrefix + subject }
 func FindingsKey(m MachineID) string { return FindingsPrefix + string(m) }
-

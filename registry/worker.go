@@ -7,7 +7,6 @@ const FactWorker = "worker"
 // IsWorker reports whether the machine can never be a control machine.
 func (m *Machine) IsWorker() bool { return m.GetFacts()[FactWorker] == "yes" }
 
-
 // WorkerTokenKey holds the [Token] that admits a worker. An older clusterd does not look there,
 // and so can't mistake it for an ordinary token.
 func WorkerTokenKey(sha256hex string) string { return TokensPrefix + "workers/" + sha256hex }
