@@ -172,7 +172,7 @@ func dryRun(ctx context.Context, p *cli.Program, client *api.Client, verb string
 		return api.DryRun{}, nil
 	}
 	result, err := client.DryRunApply(ctx, request)
-	if err != nil && api.IDOf(err) == api.OlderClusterd {
+	if err != nil && api.IDOf(err) == api.OlderClusterd && lacksDryRuns(ctx, client, request) {
 		p.Note("clusterctl: note: the control machines have an older clusterd, which can't make all checks in a dry run")
 		err = verifyFiles(ctx, p, client, request, verifyTimeout)
 	}
@@ -180,6 +180,13 @@ func dryRun(ctx context.Context, p *cli.Program, client *api.Client, verb string
 		return api.DryRun{}, fmt.Errorf("%s: %w", verb, explainVersionSkew(ctx, client, err))
 	}
 	return result, nil
+}
+
+// lacksDryRuns tells a clusterd without that call from one that has refused a feature because another
+// machine is too old. Both errors have one ID, but an empty request asks for no feature.
+func lacksDryRuns(ctx context.Context, client *api.Client, request api.Apply) bool {
+	_, err := client.DryRunApply(ctx, api.Apply{Since: request.Since}) // Since chooses the call
+	return cli.IsUnknownCall(err)
 }
 
 // showDryRun is dryRun for a command that prints the notes as they are.
