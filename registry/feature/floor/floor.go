@@ -69,7 +69,15 @@ func Raise(view registry.View, asked feature.Set, hosts ...registry.MachineID) (
 	if needed == 0 {
 		return Rise{}, nil
 	}
-	guards := []registry.Guard{view.Unchanged(registry.FloorKey), view.Unchanged(registry.LeaderKey)}
+	guards := []registry.Guard{
+		view.Unchanged(registry.FloorKey), view.Unchanged(registry.LeaderKey), view.Unchanged(registry.LearnerKey),
+	}
+	// The second of two machines would lose the only copy of the registry.
+	keeper := registry.MachineID(registry.Lookup[registry.Learner](view, registry.LearnerKey).GetMachine())
+	if m := registry.Lookup[registry.Machine](view, registry.MachineKey(keeper)); m != nil && !needed.On(m) {
+		return Rise{}, api.OlderClusterd.Errorf("clusterd on %s (%v), which keeps a copy of the registry, is too old for %v; upgrade it with clusterctl machine upgrade",
+			m.Hostname, feature.OfMachine(m), needed)
+	}
 	var absent []string
 	for id, member := range registry.Under[registry.MachineID](view, registry.MembersPrefix) {
 		if !IsConfirmed(view, id) {

@@ -99,6 +99,7 @@ func TestRiseYieldsToAnOlderControlMachine(t *testing.T) {
 		"m2 stops":         func(c cluster) { c.put(registry.AwayKey("m2"), &registry.Away{}) },
 		"m2 leads as 0.4":  func(c cluster) { c.put(registry.LeaderKey, feature.Number(4).Candidate("m2", "")) },
 		"m3 is promoted":   func(c cluster) { c.must(c.enroll(c.view(), "m3")) },
+		"m3 keeps a copy":  func(c cluster) { c.put(registry.LearnerKey, &registry.Learner{Machine: "m3"}) },
 		"m4 joins": func(c cluster) {
 			c.register("m4", 4)
 			c.must(c.enroll(c.view(), "m4"))
