@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -147,15 +148,17 @@ func TestBackupSecretIsNotBlamedForItsUnit(t *testing.T) {
 	}
 }
 
-func TestAnOlderMachineGetsNoNewCopyWhoseLimitItWouldIgnore(t *testing.T) {
+var _ = feature.Define(feature.Row{Name: "a trial of standbys", Since: feature.Current, Of: feature.Standby,
+	AskedBy: func(u feature.Unit) bool { return u.Options.Priority == 74 }})
+
+func TestAnOlderMachineGetsNoNewCopyWhoseFeatureItLacks(t *testing.T) {
 	const pool = " fences volume-pool=btrfs"
 	for _, tt := range []struct{ about, key, m3, then, want string }{
-		{"without a limit, an older machine will do", "", "", "", "m2"},
+		{"for an old feature, an older machine will do", "MaxLoss=30s", "", "", "m2"},
 		{"but a newer one is preferred", "", " current", "", "m3"},
-		{"with a limit, none will", "MaxLoss=30s", "", "", ""},
-		{"until its upgrade", "MaxLoss=30s", "", "machine m2" + pool + " current", "m2"},
-		{"a copy stays after a downgrade", "MaxLoss=30s", " current", "machine m3" + pool, "m3"},
-		{"a feature of this release", "Priority=73", " previous", "", ""},
+		{"for a new feature, none will", "Priority=74", " previous", "", ""},
+		{"until its upgrade", "Priority=74", "", "machine m2" + pool + " current", "m2"},
+		{"a copy stays after a downgrade", "Priority=74", " current", "machine m3" + pool, "m3"},
 	} {
 		machines := "machine m1" + pool + " current\nmachine m2" + pool + "\nmachine m3" + pool + tt.m3
 		r := &replicated{now: start, world: newWorld(t, machines)}

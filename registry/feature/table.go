@@ -43,8 +43,8 @@ var (
 
 	DataChecks = Define(Row{"checks of restored data", 4, Leader | Host, nil,
 		"a holder serves a reverted disk, and starts a new volume empty although its name has backups"})
-	_ = Define(Row{"MaxLoss=", 4, Standby, asksMaxLoss,
-		"it forgets the age of a copy when it restarts, so it gets no new copy with this limit"})
+	_ = Define(Row{"the age of copies", 4, Leader | Standby, nil,
+		"it forgets the age of a copy at a restart, so a failover can lose more than MaxLoss="})
 	StandbyLease = Define(Row{"the lease from standbys", 4, Control | Host | Standby, nil,
 		"replicated units depend on the registry alone, and fail over after 20 s"})
 	Groups = Define(Row{"groups of volumes", 4, Control | Host | Standby, nil,
@@ -91,7 +91,7 @@ var (
 )
 
 const (
-	refused   = "the command is refused"
+	refused   = "a command that needs this of it is refused"
 	notPlaced = "it gets no new unit that needs this"
 )
 
@@ -101,7 +101,6 @@ func asksProvider(u Unit) bool       { return !u.Options.AddressProvider().IsZer
 func asksRouteOptions(u Unit) bool   { return u.Options.Routing().HasOptions() }
 func asksConfirm(u Unit) bool        { return u.Options.Routing().Confirms() }
 func asksDataMax(u Unit) bool        { return u.Options.DataMax() > 0 }
-func asksMaxLoss(u Unit) bool        { return len(u.File.Values("X-Cluster", "MaxLoss")) > 0 }
 func asksSeveralBackups(u Unit) bool { return len(u.Options.Backup().Calendars()) > 1 }
 func isOverlay(u Unit) bool          { return u.File.IsOverlay(u.Name) }
 func isRenamed(u Unit) bool          { return u.File.AppliedAs() != "" }

@@ -110,6 +110,8 @@ func (p *Snapshot) locateBackend(name unit.Name, m registry.MachineID, a *regist
 	switch {
 	case b == nil && !feature.Routes.On(p.Machine(m).Record):
 		return Backend{}, "its machine has an older clusterd, which doesn't have the ingress; upgrade it"
+	case b == nil && !(p.featuresOf(name, unit.Hash(a.GetFile())) & feature.RouteOptions).On(p.Machine(m).Record):
+		return Backend{}, "its machine has an older clusterd, which can't read the options of Route=; upgrade it"
 	case b.GetProblem() != "":
 		return Backend{}, b.GetProblem()
 	case b != nil && b.Port == 0:

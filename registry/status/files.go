@@ -178,3 +178,7 @@ func (c *Files) About(view registry.View, hash unit.Hash, name unit.Name) About 
 	c.mu.Unlock()
 	return about
 }
+
+func (p *Snapshot) featuresOf(name unit.Name, file unit.Hash) feature.Set {
+	return p.Files.About(p.View, file, name).Features
+}

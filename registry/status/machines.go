@@ -252,9 +252,7 @@ func (p *Snapshot) describeMachine(id registry.MachineID, units int) api.Machine
 		if p.gaps == nil {
 			p.gaps = protection.NewGaps(p.View)
 		}
-		m.Gaps = p.gaps.OfMachine(id, r, func(name unit.Name, file unit.Hash) feature.Set {
-			return p.Files.About(p.View, file, name).Features
-		})
+		m.Gaps = p.gaps.OfMachine(id, r, p.featuresOf)
 	}
 	m.Gaps = append(m.Gaps, floor.Gaps(p.View, id, r)...)
 	if lowest := floor.Of(p.View); lowest != 0 && m.Member {
