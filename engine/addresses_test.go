@@ -38,7 +38,7 @@ func TestOneMachineAtATimeHasAnAddress(t *testing.T) {
 		"only machines on its network take it": {
 			{given: "machine m1 at:192.0.2.1/24\nmachine m2 ingress at:198.51.100.2/24\nunit a.service launched" + address,
 				want: "put pending/a.service [address m2; no-addresses m1] no machine fits: is on no network that has 192.0.2.53 (m2); " +
-					"is too old for Address=: it needs clusterd 0.3 (m1)"},
+					"is too old for Address=: it needs an upgrade to clusterd 0.3 (m1)"},
 			{given: "machine m2 ingress at:192.0.2.2/32", want: "put assignments/m2/a.service launched g1 + delete pending/a.service"}},
 		"with Fencing=manual a new name waits for a machine that is down": {
 			{given: machines + "unit a.service launched Fencing=manual" + address + running},

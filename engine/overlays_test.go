@@ -143,7 +143,7 @@ func TestOverlayLimitsItsMembers(t *testing.T) {
 	}{
 		{"a machine is too old until it is upgraded", []step{{
 			given: "machine m1\n" + shopNetwork + db,
-			want:  "put pending/db.service [no-overlays m1] no machine fits: can't join shop.network: it is too old for overlay networks: it needs clusterd 0.3 (m1)",
+			want:  "put pending/db.service [no-overlays m1] no machine fits: can't join shop.network: it is too old for overlay networks: it needs an upgrade to clusterd 0.3 (m1)",
 		}, {
 			given: "machine m1 overlays",
 			want:  onM1 + " + delete pending/db.service",

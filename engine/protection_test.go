@@ -177,7 +177,7 @@ func TestExplainNamesAnIgnoredProtection(t *testing.T) {
 	pending := w.carryOut(x.decided(start))
 	e, _ := x.Cluster.ExplainUnit("web.service")
 	for i, ignored := range []string{"signatures and confinement and patterns of signers", "patterns of signers"} {
-		detail := "is too old for " + ignored + ": it needs clusterd 0.4"
+		detail := "is too old for " + ignored + ": it needs an upgrade to clusterd 0.4"
 		want := placement.Problem{Rule: placement.RuleProtection, Detail: detail}
 		if got := e.Machines[i].Problems; len(got) != 1 || got[0] != want || !strings.Contains(pending, want.Detail) {
 			t.Errorf("want %v; explain has %v, and the record is %s", want, got, pending)

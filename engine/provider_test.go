@@ -16,7 +16,7 @@ func TestAddressOfAProvider(t *testing.T) {
 		"only a machine with the link takes it, whatever its network": {
 			{given: "machine m1 ingress at:203.0.113.1/24\nmachine m2 ingress at:203.0.113.2/24 link:ens3" + wanted,
 				want: "put pending/a.service [address m2; no-addresses m1] no machine fits: has no link eth0 with an address of its own (m2); " +
-					"is too old for AddressLink= and AddressCommand=: it needs clusterd 0.4 (m1)"},
+					"is too old for AddressLink= and AddressCommand=: it needs an upgrade to clusterd 0.4 (m1)"},
 			{given: "machine m2" + rented, want: "put assignments/m2/a.service launched g1 + delete pending/a.service"}},
 		"a command alone needs the network and a new clusterd": {
 			{given: "machine m1 ingress at:192.0.2.1/24\nmachine m2" + rented + "\nmachine m3 ingress at:192.0.2.3/24 link:ens3" +

@@ -190,7 +190,7 @@ func TestOldMachinesGetNoRoutedUnits(t *testing.T) {
 	for _, options := range []string{"Route=a.example RoutePort=80", "UpdateOrder=start-first"} {
 		story(t, nil,
 			step{given: "machine m1\nunit web.service launched " + options,
-				want: "put pending/web.service [no-routes m1] no machine fits: is too old for the ingress and UpdateOrder=: it needs clusterd 0.3 (m1)"},
+				want: "put pending/web.service [no-routes m1] no machine fits: is too old for the ingress and UpdateOrder=: it needs an upgrade to clusterd 0.3 (m1)"},
 			step{given: "machine m2 ingress", want: "put assignments/m2/web.service launched g1 + delete pending/web.service"})
 	}
 }

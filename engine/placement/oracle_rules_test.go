@@ -270,7 +270,7 @@ func (c *oracle) joins(k *checks, u *omember, m *omachine, stays bool) bool {
 		switch has := n.Slices[m.ID]; {
 		case m.Ignores&feature.Overlays != 0:
 			rule = RuleNoOverlays
-			why = "it is too old for overlay networks: it needs clusterd 0.3"
+			why = "it is too old for overlay networks: it needs an upgrade to clusterd 0.3"
 		case stays && has && n.Refused[m.ID] == "":
 		case has:
 			why = cmp.Or(n.Problem, n.Refused[m.ID])

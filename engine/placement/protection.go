@@ -49,7 +49,7 @@ var vital = feature.Addresses | feature.Providers | feature.Routes | feature.Rou
 	feature.AppliedAs | feature.SubPaths
 
 func ignoring(s feature.Set) string {
-	return fmt.Sprintf("is too old for %v: it needs clusterd %v", s, s.Since())
+	return fmt.Sprintf("is too old for %v: it needs an upgrade to clusterd %v", s, s.Since())
 }
 
 // tooOldForCopy says why m must not get a new copy of volumes with these users; empty if it may.

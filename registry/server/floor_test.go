@@ -72,6 +72,7 @@ func (r *rig) addOlderProxy(n feature.Number) {
 
 func TestNewFeatureIsRefusedBesideAnOlderProxy(t *testing.T) {
 	r := newRig(t)
+	r.put(registry.MachineKey(machineA), feature.Current.MarkMachine(&registry.Machine{Hostname: "alpha"}))
 	r.addOlderProxy(4)
 	_, err := r.submit("[Unit]\nX-Raises=yes\n[Service]\nExecStart=/bin/true\n", api.TargetLaunched, "web.service")
 	if !strings.Contains(fmt.Sprint(err), "m2 (0.4) is too old for Raises=") || r.writtenAt(registry.FloorKey) != 0 {
@@ -82,6 +83,7 @@ func TestNewFeatureIsRefusedBesideAnOlderProxy(t *testing.T) {
 func TestFloorRisesWithAChangeOfATextThatAnOlderReleaseHasStored(t *testing.T) {
 	const text = "[Unit]\nX-Raises=yes\n[Service]\nExecStart=/bin/true\n"
 	r := newRig(t)
+	r.put(registry.MachineKey(machineA), feature.Current.MarkMachine(&registry.Machine{Hostname: "alpha"}))
 	r.mustApplyAll(intoSet("shop", "web.service", text))
 	r.write(registry.Op{Delete: registry.Single(registry.FloorKey)})
 	r.change(api.Change{Name: "web.service", Target: api.TargetLaunched})
