@@ -182,6 +182,8 @@ func TestAFencedUnitLeavesAMachineThatCannotReadItsOptions(t *testing.T) {
 		"Route=a.org allow=10.0.0.0/8\nCopies=2":      false,
 		"Route=a.org allow=10.0.0.0/8\nFencing=lease": false,
 		"Route=a.org allow=10.0.0.0/8":                true,
+		"Backup=03:00;15:00\nCopies=2":                false,
+		"Backup=03:00\nCopies=2":                      true,
 		"Route=a.org\nCopies=2":                       true,
 	} {
 		r := &replicated{now: start, world: newWorld(t, machine+" current")}

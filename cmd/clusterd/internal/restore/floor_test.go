@@ -1,18 +1,24 @@
 package restore
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"log/slog"
 	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"filippo.io/age"
+
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/config"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/identity"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/member"
+	"github.com/clusterd/clusterd/functional/needs"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/backup"
@@ -126,4 +132,36 @@ func TestMemberDoesNotStartBelowItsFloor(t *testing.T) {
 	}
 	must(t, p.Self.KeepFloor(0)) // an older backup was restored elsewhere
 	must(t, p.PreparePeer(time.Now()))
+}
+
+func TestAProgramBelowTheFloorNeitherRestoresNorRecovers(t *testing.T) {
+	needs.Root(t)
+	t.Parallel()
+	for lowest, wantRefusal := range map[feature.Number]bool{feature.Current: false, feature.Current + 1: true} {
+		check := func(verb string, err error) {
+			isRefused := strings.Contains(fmt.Sprint(err), "below the cluster's floor")
+			if isRefused != wantRefusal || err != nil && !isRefused {
+				t.Errorf("%s under the floor %v: %v", verb, lowest, err)
+			}
+		}
+		saved := storedBackup(t, "0a82093c.backup")
+		at, _ := find(saved, registry.FloorKey)
+		record := registry.Record{Key: registry.FloorKey, Value: registry.Encode(&registry.Floor{Release: uint32(lowest)})}
+		saved.Records = slices.Insert(saved.Records, at, record)
+		key, err := age.GenerateX25519Identity()
+		must(t, err)
+		var plain, sealed bytes.Buffer
+		must(t, backup.Write(&plain, saved.Keys, saved.Header, slices.Values(saved.Records)))
+		_, err = backup.Seal(&sealed, &plain, key.Recipient())
+		must(t, err)
+		request := Request{File: filepath.Join(t.TempDir(), "cluster.backup")}
+		must(t, os.WriteFile(request.File, sealed.Bytes(), 0o600))
+		check("restore", request.Open(t.Context(), []age.Identity{key}))
+
+		c := config.Defaults()
+		c.DataDir = restoredPeer(t, saved, "a").Self.DataDir
+		c.RunDir = t.TempDir()
+		_, err = recoverable(t.Context(), c)
+		check("recover", err)
+	}
 }
