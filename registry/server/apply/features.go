@@ -9,10 +9,10 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// onlyWarned are the features that 0.4 accepts beside an older proxy, which then closes their routes.
-// A refusal would break a command that worked, and leave open a site that is to be guarded.
-// The control machines are still checked, because these features come with feature.RouteOptions.
-var onlyWarned = feature.Guards | feature.Confirm
+// onlyWarned are the features that 0.4 accepts beside an older proxy or control machine, so a refusal
+// would break a command that worked. For guards and confirm=, the control machines are still checked,
+// because these come with feature.RouteOptions.
+var onlyWarned = feature.Guards | feature.Confirm | feature.DataMax | feature.BackupTimes
 
 // checkFeatures refuses the steps if a unit newly asks for a feature for which a control machine
 // or an ingress machine is too old. A unit that has the feature already can still be changed, and
@@ -47,6 +47,9 @@ func (c *changeSet) checkFeatures(view registry.View, steps []step) (floor.Rise,
 	}
 	if err := feature.Require(view, checked&feature.Confirm); err != nil { // see noteGuardGaps for guards
 		c.noteOnce("an older proxy answers 503 for such routes: " + err.Error())
+	}
+	if err := feature.Require(view, checked&(feature.DataMax|feature.BackupTimes)); err != nil {
+		c.noteOnce("while an older machine leads, such a unit can lose its limit, backups or failover: " + err.Error())
 	}
 	return floor.Raise(view, checked&^onlyWarned)
 }
