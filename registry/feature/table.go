@@ -88,6 +88,8 @@ var (
 
 	_ = Define(Row{"confirmations that wait for a successor", 5, Host, nil,
 		"just after a volume has moved away from it, it can confirm a write that only one machine has"})
+	_ = Define(Row{"backups of whole sets", 5, Control | Host, nil,
+		"it backs up each volume at its own instant, and restores and keeps backups without regard to the set"})
 )
 
 const (
