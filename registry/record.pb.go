@@ -2635,6 +2635,7 @@ type Observed struct {
 	Granted           bool                   `protobuf:"varint,41,opt,name=granted,proto3" json:"granted,omitempty"`                                                                              // it is bound to the lease of its volumes, and not to the machine's
 	ReasonKind        string                 `protobuf:"bytes,50,opt,name=reason_kind,json=reasonKind,proto3" json:"reason_kind,omitempty"`                                                       // a ReasonKind; empty from a machine before 0.5, so read it with Cause
 	ReasonSubject     string                 `protobuf:"bytes,51,opt,name=reason_subject,json=reasonSubject,proto3" json:"reason_subject,omitempty"`                                              // see Reason.Subject
+	PodUnready        string                 `protobuf:"bytes,74,opt,name=pod_unready,json=podUnready,proto3" json:"pod_unready,omitempty"`                                                       // why a running pod is to get no calls: one of its containers is not ready
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -2903,6 +2904,13 @@ func (x *Observed) GetReasonKind() string {
 func (x *Observed) GetReasonSubject() string {
 	if x != nil {
 		return x.ReasonSubject
+	}
+	return ""
+}
+
+func (x *Observed) GetPodUnready() string {
+	if x != nil {
+		return x.PodUnready
 	}
 	return ""
 }
@@ -4516,7 +4524,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\vcleared_for\x18\x01 \x01(\tR\n" +
 	"clearedFor\x12\x18\n" +
 	"\aawaited\x18\x02 \x01(\tR\aawaited\x12\x18\n" +
-	"\afailure\x18\x03 \x01(\tR\afailure\"\x88\n" +
+	"\afailure\x18\x03 \x01(\tR\afailure\"\xa9\n" +
 	"\n" +
 	"\bObserved\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
@@ -4557,7 +4565,9 @@ const file_registry_record_proto_rawDesc = "" +
 	"\agranted\x18) \x01(\bR\agranted\x12\x1f\n" +
 	"\vreason_kind\x182 \x01(\tR\n" +
 	"reasonKind\x12%\n" +
-	"\x0ereason_subject\x183 \x01(\tR\rreasonSubject\x1a9\n" +
+	"\x0ereason_subject\x183 \x01(\tR\rreasonSubject\x12\x1f\n" +
+	"\vpod_unready\x18J \x01(\tR\n" +
+	"podUnready\x1a9\n" +
 	"\vImagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a<\n" +

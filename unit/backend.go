@@ -126,6 +126,7 @@ func (f *File) Socket(n Name) (Name, bool) {
 // listener is what a service's file says of its network and its TCP ports.
 type listener struct {
 	container bool
+	name      string // of the container
 	infra     bool   // it is a pod, which has no image
 	pod       string // that the container is in
 	shares    string // none, container:NAME or ns:PATH, from --network
@@ -165,6 +166,8 @@ func (l *listener) addFlag(n Name, flag, written string) {
 	value, err := n.Expand(written)
 	open := err != nil || strings.Contains(value, "$") || n.IsTemplate() && variesByInstance(written)
 	switch flag {
+	case "name":
+		l.name = value
 	case "infra":
 		l.infra = true
 	case "pod":
@@ -250,8 +253,25 @@ func (l *listener) onlyPort(others func() []uint16) (port uint16, what, fix stri
 	case len(ports) == 1, l.defaultPort == "lowest":
 		return ports[0], "", ""
 	}
-	return 0, fmt.Sprintf("Route= needs one port, and %s names several, such as %d and %d", source, ports[0], ports[1]),
-		fmt.Sprintf("add the one on which the program serves HTTP, as in RoutePort=%d", ports[0])
+	second := ports[1]
+	example := "PORT"
+	if likely, ok := likelyHTTP(ports); ok {
+		second = max(second, likely)
+		example = strconv.Itoa(int(likely))
+	}
+	return 0, fmt.Sprintf("Route= needs one port, and %s names several, such as %d and %d", source, ports[0], second),
+		"add the one on which the program serves HTTP, as in RoutePort=" + example
+}
+
+// likelyHTTP returns the port that most often serves plain HTTP; false: none is known for that. Users
+// copy an example, so a message must not offer the port of ssh or of a database.
+func likelyHTTP(ports []uint16) (uint16, bool) {
+	for _, port := range []uint16{80, 8080, 8000, 3000, 5000, 15672, 8222, 8025, 8123, 8096, 8384, 9090, 9200, 8081} {
+		if slices.Contains(ports, port) {
+			return port, true
+		}
+	}
+	return 0, false
 }
 
 // machinePort finds where a port of the container is published. setting has named the port.

@@ -82,6 +82,8 @@ type Set struct {
 	Revision registry.Revision `json:"revision,omitempty"`
 	// ReadsCompose says that the control machine that answers, and the leader, know [X-Compose].
 	ReadsCompose bool `json:"readsCompose,omitempty"`
+	// ReadsEndpointMode says that all control machines know EndpointMode= in that section.
+	ReadsEndpointMode bool `json:"readsEndpointMode,omitempty"`
 	// HasDeployers says that a deployer may change the set, or has done so. ForDeployer says that the caller is one.
 	HasDeployers bool `json:"hasDeployers,omitempty"`
 	ForDeployer  bool `json:"forDeployer,omitempty"`

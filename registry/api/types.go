@@ -120,6 +120,8 @@ type UnitState struct {
 	OutOfMemory bool   `json:"outOfMemory,omitempty"`
 	// Withdrawn says that it is about to be stopped, and gets no new calls.
 	Withdrawn bool `json:"withdrawn,omitempty"`
+	// PodUnready says why a running pod gets no calls: one of its containers is not ready.
+	PodUnready string `json:"podUnready,omitempty"`
 	// Ingress says of a running unit with Route= that it doesn't listen yet, why the ingress can't
 	// call it, or that it finishes its requests; empty: it serves.
 	Ingress string `json:"ingress,omitempty"`

@@ -86,6 +86,11 @@ var (
 	_ = Define(Row{"overlapping updates and stop order", 4, Leader, nil,
 		"each instance settles in turn, and all units stop at once"})
 
+	EndpointMode = Define(Row{"endpoint_mode: dnsrr", 5, Control | Host, nil,
+		"the name of such a service resolves to one service address"})
+	_ = Define(Row{"callers' addresses and readiness of pods", 5, Control | Host, nil,
+		"a call by name within it has the machine's address, and a pod gets calls before its containers are ready"})
+
 	_ = Define(Row{"confirmations that wait for a successor", 5, Host, nil,
 		"just after a volume has moved away from it, it can confirm a write that only one machine has"})
 	_ = Define(Row{"backups of whole sets", 5, Control | Host, nil,

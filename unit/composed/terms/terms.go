@@ -7,7 +7,7 @@ import (
 )
 
 var (
-	routePort   = lazy.Regexp(`RoutePort=(\d+)`)
+	routePort   = lazy.Regexp(`RoutePort=(\d+|PORT)`)
 	publishPort = lazy.Regexp(`PublishPort=(\d+:\d+)`)
 )
 

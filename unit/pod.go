@@ -1,0 +1,20 @@
+package unit
+
+// PodRole is the part that a service has in a pod. The zero value stands for none.
+type PodRole struct {
+	IsPod bool
+	Name  string // of the pod that it is
+	In    string // the pod that its container joins: a name, or a .pod file
+}
+
+// PodRole reads the command of a service. f is the file as systemd gets it.
+func (f *File) PodRole(n Name) PodRole {
+	l := f.listener(n, &Options{})
+	if l.infra {
+		return PodRole{IsPod: true, Name: l.name}
+	}
+	if pod, err := n.Expand(l.pod); err == nil {
+		return PodRole{In: pod}
+	}
+	return PodRole{In: l.pod}
+}
