@@ -852,10 +852,11 @@ type ReleaseMark struct {
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Generation    uint64                 `protobuf:"varint,2,opt,name=generation,proto3" json:"generation,omitempty"` // of the unit, after that write
 	Stage         ReleaseStage           `protobuf:"varint,3,opt,name=stage,proto3,enum=clusterd.registry.ReleaseStage" json:"stage,omitempty"`
-	Watched       bool                   `protobuf:"varint,4,opt,name=watched,proto3" json:"watched,omitempty"`                               // the unit was started without a rollout, so the release judges it
-	PlacedBefore  bool                   `protobuf:"varint,5,opt,name=placed_before,json=placedBefore,proto3" json:"placed_before,omitempty"` // with STAGE_UNDONE: the unit had a machine with this version, so its set's limit admits it again
-	Work          *JobWork               `protobuf:"bytes,6,opt,name=work,proto3" json:"work,omitempty"`                                      // absent: it is no job, it has no replicated volumes, or its work is durable
-	Retries       uint32                 `protobuf:"varint,15,opt,name=retries,proto3" json:"retries,omitempty"`                              // how often this generation may exit before it counts as failed
+	Watched       bool                   `protobuf:"varint,4,opt,name=watched,proto3" json:"watched,omitempty"`                                // the unit was started without a rollout, so the release judges it
+	PlacedBefore  bool                   `protobuf:"varint,5,opt,name=placed_before,json=placedBefore,proto3" json:"placed_before,omitempty"`  // with STAGE_UNDONE: the unit had a machine with this version, so its set's limit admits it again
+	Work          *JobWork               `protobuf:"bytes,6,opt,name=work,proto3" json:"work,omitempty"`                                       // absent: it is no job, it has no replicated volumes, or its work is durable
+	Retries       uint32                 `protobuf:"varint,15,opt,name=retries,proto3" json:"retries,omitempty"`                               // how often this generation may exit before it counts as failed
+	StopSnapshot  bool                   `protobuf:"varint,16,opt,name=stop_snapshot,json=stopSnapshot,proto3" json:"stop_snapshot,omitempty"` // this generation replaces one that ran with volumes in a pool
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -937,6 +938,13 @@ func (x *ReleaseMark) GetRetries() uint32 {
 		return x.Retries
 	}
 	return 0
+}
+
+func (x *ReleaseMark) GetStopSnapshot() bool {
+	if x != nil {
+		return x.StopSnapshot
+	}
+	return false
 }
 
 // JobWork is the writes of a release's job, until they are durable.
@@ -2348,6 +2356,7 @@ type Assignment struct {
 	Pooled            []string               `protobuf:"bytes,40,rep,name=pooled,proto3" json:"pooled,omitempty"`                                                                              // its volumes that its group keeps in a dataset; it waits for the order about them
 	Fenced            bool                   `protobuf:"varint,41,opt,name=fenced,proto3" json:"fenced,omitempty"`                                                                             // it is to run as with Fencing=lease, because its volumes have a standby
 	Order             *StartOrder            `protobuf:"bytes,55,opt,name=order,proto3" json:"order,omitempty"`                                                                                // absent: it depends on no compose service
+	StopSnapshot      string                 `protobuf:"bytes,74,opt,name=stop_snapshot,json=stopSnapshot,proto3" json:"stop_snapshot,omitempty"`                                              // the ID of the release that wants a snapshot once the previous generation has stopped
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -2534,6 +2543,13 @@ func (x *Assignment) GetOrder() *StartOrder {
 		return x.Order
 	}
 	return nil
+}
+
+func (x *Assignment) GetStopSnapshot() string {
+	if x != nil {
+		return x.StopSnapshot
+	}
+	return ""
 }
 
 // StartOrder delays a unit's first start in each boot of its machine, for a bounded time.
@@ -2924,6 +2940,7 @@ type Backend struct {
 	Draining      bool                   `protobuf:"varint,4,opt,name=draining,proto3" json:"draining,omitempty"`                                                                        // its stop waits for the requests that it has under way
 	Ports         map[uint32]uint32      `protobuf:"bytes,190,rep,name=ports,proto3" json:"ports,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // for each port= of its routes, the port to call; port is that of the other routes, or else one of these
 	File          string                 `protobuf:"bytes,191,opt,name=file,proto3" json:"file,omitempty"`                                                                               // sha256 of the file that this run was started with; empty from an older clusterd
+	InGrace       bool                   `protobuf:"varint,192,opt,name=in_grace,json=inGrace,proto3" json:"in_grace,omitempty"`                                                         // it has data, does not listen yet, and still has time to: it may be migrating
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2998,6 +3015,13 @@ func (x *Backend) GetFile() string {
 		return x.File
 	}
 	return ""
+}
+
+func (x *Backend) GetInGrace() bool {
+	if x != nil {
+		return x.InGrace
+	}
+	return false
 }
 
 // Volume is kept under volumes/<machine>/<name>, written by the machine that has it. A name
@@ -4309,7 +4333,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
 	"\fSecretsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xfd\x01\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xa2\x02\n" +
 	"\vReleaseMark\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1e\n" +
 	"\n" +
@@ -4319,7 +4343,8 @@ const file_registry_record_proto_rawDesc = "" +
 	"\awatched\x18\x04 \x01(\bR\awatched\x12#\n" +
 	"\rplaced_before\x18\x05 \x01(\bR\fplacedBefore\x12.\n" +
 	"\x04work\x18\x06 \x01(\v2\x1a.clusterd.registry.JobWorkR\x04work\x12\x18\n" +
-	"\aretries\x18\x0f \x01(\rR\aretries\"x\n" +
+	"\aretries\x18\x0f \x01(\rR\aretries\x12#\n" +
+	"\rstop_snapshot\x18\x10 \x01(\bR\fstopSnapshot\"x\n" +
 	"\aJobWork\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x01 \x01(\x04R\n" +
@@ -4481,7 +4506,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x10\n" +
 	"\x03who\x18\x02 \x01(\tR\x03who\x12&\n" +
 	"\x0fremoved_unix_ms\x18\x03 \x01(\x03R\rremovedUnixMs\x12(\n" +
-	"\x10fences_within_ms\x18\x04 \x01(\x03R\x0efencesWithinMs\"\xbf\a\n" +
+	"\x10fences_within_ms\x18\x04 \x01(\x03R\x0efencesWithinMs\"\xe4\a\n" +
 	"\n" +
 	"Assignment\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
@@ -4512,7 +4537,8 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x06origin\x18\x17 \x01(\x03R\x06origin\x12\x16\n" +
 	"\x06pooled\x18( \x03(\tR\x06pooled\x12\x16\n" +
 	"\x06fenced\x18) \x01(\bR\x06fenced\x123\n" +
-	"\x05order\x187 \x01(\v2\x1d.clusterd.registry.StartOrderR\x05order\x1a9\n" +
+	"\x05order\x187 \x01(\v2\x1d.clusterd.registry.StartOrderR\x05order\x12#\n" +
+	"\rstop_snapshot\x18J \x01(\tR\fstopSnapshot\x1a9\n" +
 	"\vImagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
@@ -4573,14 +4599,15 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a<\n" +
 	"\x0eAddressesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xfa\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x96\x02\n" +
 	"\aBackend\x12\x12\n" +
 	"\x04port\x18\x01 \x01(\rR\x04port\x12\x18\n" +
 	"\anetwork\x18\x02 \x01(\tR\anetwork\x12\x18\n" +
 	"\aproblem\x18\x03 \x01(\tR\aproblem\x12\x1a\n" +
 	"\bdraining\x18\x04 \x01(\bR\bdraining\x12<\n" +
 	"\x05ports\x18\xbe\x01 \x03(\v2%.clusterd.registry.Backend.PortsEntryR\x05ports\x12\x13\n" +
-	"\x04file\x18\xbf\x01 \x01(\tR\x04file\x1a8\n" +
+	"\x04file\x18\xbf\x01 \x01(\tR\x04file\x12\x1a\n" +
+	"\bin_grace\x18\xc0\x01 \x01(\bR\ainGrace\x1a8\n" +
 	"\n" +
 	"PortsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\rR\x03key\x12\x14\n" +

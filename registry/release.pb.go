@@ -31,7 +31,7 @@ const (
 	ReleasePhase_RELEASE_REMOVING    ReleasePhase = 2 // they have proved good; the units that it lacks are destroyed
 	ReleasePhase_RELEASE_BACK        ReleasePhase = 3 // it has failed; units get back what they had, in reverse order
 	ReleasePhase_RELEASE_GOOD        ReleasePhase = 4
-	ReleasePhase_RELEASE_FAILED      ReleasePhase = 5 // a unit has failed, but going back would not help it; the rest is done
+	ReleasePhase_RELEASE_FAILED      ReleasePhase = 5 // a unit has failed, but going back would not help it, or would harm the data of the kept units
 	ReleasePhase_RELEASE_ROLLED_BACK ReleasePhase = 6
 	ReleasePhase_RELEASE_SUPERSEDED  ReleasePhase = 7 // the next release came before it had ended
 )
@@ -172,8 +172,13 @@ type Release struct {
 	JobsRun         []string               `protobuf:"bytes,18,rep,name=jobs_run,json=jobsRun,proto3" json:"jobs_run,omitempty"`                // that had succeeded when the release failed; bounded
 	DeadMachines    []string               `protobuf:"bytes,19,rep,name=dead_machines,json=deadMachines,proto3" json:"dead_machines,omitempty"` // the host names of those whose copies were not waited for; bounded
 	ComposeFile     string                 `protobuf:"bytes,20,opt,name=compose_file,json=composeFile,proto3" json:"compose_file,omitempty"`    // the name of the project's first file; empty: none, or not recorded
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// stopped_first are the units whose old versions had stopped before any job or new version ran; bounded.
+	StoppedFirst  []string     `protobuf:"bytes,30,rep,name=stopped_first,json=stoppedFirst,proto3" json:"stopped_first,omitempty"`
+	Kept          []string     `protobuf:"bytes,31,rep,name=kept,proto3" json:"kept,omitempty"`                                  // the units that did not go back with the others; bounded
+	Downgrades    []*Downgrade `protobuf:"bytes,32,rep,name=downgrades,proto3" json:"downgrades,omitempty"`                      // bounded
+	DataBackTo    uint64       `protobuf:"varint,33,opt,name=data_back_to,json=dataBackTo,proto3" json:"data_back_to,omitempty"` // the good release whose data a rollback can restore after this failure; 0: none
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Release) Reset() {
@@ -346,6 +351,103 @@ func (x *Release) GetComposeFile() string {
 	return ""
 }
 
+func (x *Release) GetStoppedFirst() []string {
+	if x != nil {
+		return x.StoppedFirst
+	}
+	return nil
+}
+
+func (x *Release) GetKept() []string {
+	if x != nil {
+		return x.Kept
+	}
+	return nil
+}
+
+func (x *Release) GetDowngrades() []*Downgrade {
+	if x != nil {
+		return x.Downgrades
+	}
+	return nil
+}
+
+func (x *Release) GetDataBackTo() uint64 {
+	if x != nil {
+		return x.DataBackTo
+	}
+	return 0
+}
+
+// Downgrade is a unit that a failed release has taken back, to data that newer code may have rewritten.
+type Downgrade struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Unit          string                 `protobuf:"bytes,1,opt,name=unit,proto3" json:"unit,omitempty"`
+	Version       uint64                 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"` // the number of its version that was taken back
+	Down          bool                   `protobuf:"varint,3,opt,name=down,proto3" json:"down,omitempty"`       // its previous version did not run when the release ended
+	Plain         bool                   `protobuf:"varint,4,opt,name=plain,proto3" json:"plain,omitempty"`     // it has data of its own, and none of that has snapshots
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Downgrade) Reset() {
+	*x = Downgrade{}
+	mi := &file_registry_release_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Downgrade) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Downgrade) ProtoMessage() {}
+
+func (x *Downgrade) ProtoReflect() protoreflect.Message {
+	mi := &file_registry_release_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Downgrade.ProtoReflect.Descriptor instead.
+func (*Downgrade) Descriptor() ([]byte, []int) {
+	return file_registry_release_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Downgrade) GetUnit() string {
+	if x != nil {
+		return x.Unit
+	}
+	return ""
+}
+
+func (x *Downgrade) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *Downgrade) GetDown() bool {
+	if x != nil {
+		return x.Down
+	}
+	return false
+}
+
+func (x *Downgrade) GetPlain() bool {
+	if x != nil {
+		return x.Plain
+	}
+	return false
+}
+
 // ReleaseFailure is the first failure of a release.
 type ReleaseFailure struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
@@ -365,7 +467,7 @@ type ReleaseFailure struct {
 
 func (x *ReleaseFailure) Reset() {
 	*x = ReleaseFailure{}
-	mi := &file_registry_release_proto_msgTypes[2]
+	mi := &file_registry_release_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -377,7 +479,7 @@ func (x *ReleaseFailure) String() string {
 func (*ReleaseFailure) ProtoMessage() {}
 
 func (x *ReleaseFailure) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_release_proto_msgTypes[2]
+	mi := &file_registry_release_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -390,7 +492,7 @@ func (x *ReleaseFailure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseFailure.ProtoReflect.Descriptor instead.
 func (*ReleaseFailure) Descriptor() ([]byte, []int) {
-	return file_registry_release_proto_rawDescGZIP(), []int{2}
+	return file_registry_release_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ReleaseFailure) GetUnit() string {
@@ -467,7 +569,7 @@ type ReleaseContent struct {
 
 func (x *ReleaseContent) Reset() {
 	*x = ReleaseContent{}
-	mi := &file_registry_release_proto_msgTypes[3]
+	mi := &file_registry_release_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -479,7 +581,7 @@ func (x *ReleaseContent) String() string {
 func (*ReleaseContent) ProtoMessage() {}
 
 func (x *ReleaseContent) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_release_proto_msgTypes[3]
+	mi := &file_registry_release_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -492,7 +594,7 @@ func (x *ReleaseContent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseContent.ProtoReflect.Descriptor instead.
 func (*ReleaseContent) Descriptor() ([]byte, []int) {
-	return file_registry_release_proto_rawDescGZIP(), []int{3}
+	return file_registry_release_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ReleaseContent) GetVersion() uint32 {
@@ -526,7 +628,7 @@ type ReleaseStep struct {
 
 func (x *ReleaseStep) Reset() {
 	*x = ReleaseStep{}
-	mi := &file_registry_release_proto_msgTypes[4]
+	mi := &file_registry_release_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -538,7 +640,7 @@ func (x *ReleaseStep) String() string {
 func (*ReleaseStep) ProtoMessage() {}
 
 func (x *ReleaseStep) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_release_proto_msgTypes[4]
+	mi := &file_registry_release_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -551,7 +653,7 @@ func (x *ReleaseStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseStep.ProtoReflect.Descriptor instead.
 func (*ReleaseStep) Descriptor() ([]byte, []int) {
-	return file_registry_release_proto_rawDescGZIP(), []int{4}
+	return file_registry_release_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ReleaseStep) GetAfter() []uint32 {
@@ -625,7 +727,7 @@ type ReleaseUnits struct {
 
 func (x *ReleaseUnits) Reset() {
 	*x = ReleaseUnits{}
-	mi := &file_registry_release_proto_msgTypes[5]
+	mi := &file_registry_release_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -637,7 +739,7 @@ func (x *ReleaseUnits) String() string {
 func (*ReleaseUnits) ProtoMessage() {}
 
 func (x *ReleaseUnits) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_release_proto_msgTypes[5]
+	mi := &file_registry_release_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -650,7 +752,7 @@ func (x *ReleaseUnits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseUnits.ProtoReflect.Descriptor instead.
 func (*ReleaseUnits) Descriptor() ([]byte, []int) {
-	return file_registry_release_proto_rawDescGZIP(), []int{5}
+	return file_registry_release_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ReleaseUnits) GetNames() []string {
@@ -710,7 +812,7 @@ type UnitState struct {
 
 func (x *UnitState) Reset() {
 	*x = UnitState{}
-	mi := &file_registry_release_proto_msgTypes[6]
+	mi := &file_registry_release_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -722,7 +824,7 @@ func (x *UnitState) String() string {
 func (*UnitState) ProtoMessage() {}
 
 func (x *UnitState) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_release_proto_msgTypes[6]
+	mi := &file_registry_release_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -735,7 +837,7 @@ func (x *UnitState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnitState.ProtoReflect.Descriptor instead.
 func (*UnitState) Descriptor() ([]byte, []int) {
-	return file_registry_release_proto_rawDescGZIP(), []int{6}
+	return file_registry_release_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *UnitState) GetVersion() *UnitVersion {
@@ -789,7 +891,7 @@ const file_registry_release_proto_rawDesc = "" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x126\n" +
 	"\breleases\x18\x02 \x03(\v2\x1a.clusterd.registry.ReleaseR\breleases\x12 \n" +
 	"\vshort_names\x18\xd2\x01 \x03(\tR\n" +
-	"shortNames\"\xc4\x05\n" +
+	"shortNames\"\xdd\x06\n" +
 	"\aRelease\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x125\n" +
@@ -811,10 +913,22 @@ const file_registry_release_proto_rawDesc = "" +
 	"\afailure\x18\x11 \x01(\v2!.clusterd.registry.ReleaseFailureR\afailure\x12\x19\n" +
 	"\bjobs_run\x18\x12 \x03(\tR\ajobsRun\x12#\n" +
 	"\rdead_machines\x18\x13 \x03(\tR\fdeadMachines\x12!\n" +
-	"\fcompose_file\x18\x14 \x01(\tR\vcomposeFile\x1a9\n" +
+	"\fcompose_file\x18\x14 \x01(\tR\vcomposeFile\x12#\n" +
+	"\rstopped_first\x18\x1e \x03(\tR\fstoppedFirst\x12\x12\n" +
+	"\x04kept\x18\x1f \x03(\tR\x04kept\x12<\n" +
+	"\n" +
+	"downgrades\x18  \x03(\v2\x1c.clusterd.registry.DowngradeR\n" +
+	"downgrades\x12 \n" +
+	"\fdata_back_to\x18! \x01(\x04R\n" +
+	"dataBackTo\x1a9\n" +
 	"\vImagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x91\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"c\n" +
+	"\tDowngrade\x12\x12\n" +
+	"\x04unit\x18\x01 \x01(\tR\x04unit\x12\x18\n" +
+	"\aversion\x18\x02 \x01(\x04R\aversion\x12\x12\n" +
+	"\x04down\x18\x03 \x01(\bR\x04down\x12\x14\n" +
+	"\x05plain\x18\x04 \x01(\bR\x05plain\"\x91\x02\n" +
 	"\x0eReleaseFailure\x12\x12\n" +
 	"\x04unit\x18\x01 \x01(\tR\x04unit\x12\x18\n" +
 	"\amachine\x18\x02 \x01(\tR\amachine\x12\x1a\n" +
@@ -877,36 +991,38 @@ func file_registry_release_proto_rawDescGZIP() []byte {
 }
 
 var file_registry_release_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_registry_release_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_registry_release_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
 var file_registry_release_proto_goTypes = []any{
 	(ReleasePhase)(0),      // 0: clusterd.registry.ReleasePhase
 	(*Set)(nil),            // 1: clusterd.registry.Set
 	(*Release)(nil),        // 2: clusterd.registry.Release
-	(*ReleaseFailure)(nil), // 3: clusterd.registry.ReleaseFailure
-	(*ReleaseContent)(nil), // 4: clusterd.registry.ReleaseContent
-	(*ReleaseStep)(nil),    // 5: clusterd.registry.ReleaseStep
-	(*ReleaseUnits)(nil),   // 6: clusterd.registry.ReleaseUnits
-	(*UnitState)(nil),      // 7: clusterd.registry.UnitState
-	nil,                    // 8: clusterd.registry.Release.ImagesEntry
-	(*UnitVersion)(nil),    // 9: clusterd.registry.UnitVersion
-	(Target)(0),            // 10: clusterd.registry.Target
+	(*Downgrade)(nil),      // 3: clusterd.registry.Downgrade
+	(*ReleaseFailure)(nil), // 4: clusterd.registry.ReleaseFailure
+	(*ReleaseContent)(nil), // 5: clusterd.registry.ReleaseContent
+	(*ReleaseStep)(nil),    // 6: clusterd.registry.ReleaseStep
+	(*ReleaseUnits)(nil),   // 7: clusterd.registry.ReleaseUnits
+	(*UnitState)(nil),      // 8: clusterd.registry.UnitState
+	nil,                    // 9: clusterd.registry.Release.ImagesEntry
+	(*UnitVersion)(nil),    // 10: clusterd.registry.UnitVersion
+	(Target)(0),            // 11: clusterd.registry.Target
 }
 var file_registry_release_proto_depIdxs = []int32{
 	2,  // 0: clusterd.registry.Set.releases:type_name -> clusterd.registry.Release
 	0,  // 1: clusterd.registry.Release.phase:type_name -> clusterd.registry.ReleasePhase
-	8,  // 2: clusterd.registry.Release.images:type_name -> clusterd.registry.Release.ImagesEntry
-	3,  // 3: clusterd.registry.Release.failure:type_name -> clusterd.registry.ReleaseFailure
-	5,  // 4: clusterd.registry.ReleaseContent.steps:type_name -> clusterd.registry.ReleaseStep
-	6,  // 5: clusterd.registry.ReleaseStep.units:type_name -> clusterd.registry.ReleaseUnits
-	7,  // 6: clusterd.registry.ReleaseUnits.want:type_name -> clusterd.registry.UnitState
-	7,  // 7: clusterd.registry.ReleaseUnits.before:type_name -> clusterd.registry.UnitState
-	9,  // 8: clusterd.registry.UnitState.version:type_name -> clusterd.registry.UnitVersion
-	10, // 9: clusterd.registry.UnitState.target:type_name -> clusterd.registry.Target
-	10, // [10:10] is the sub-list for method output_type
-	10, // [10:10] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	9,  // 2: clusterd.registry.Release.images:type_name -> clusterd.registry.Release.ImagesEntry
+	4,  // 3: clusterd.registry.Release.failure:type_name -> clusterd.registry.ReleaseFailure
+	3,  // 4: clusterd.registry.Release.downgrades:type_name -> clusterd.registry.Downgrade
+	6,  // 5: clusterd.registry.ReleaseContent.steps:type_name -> clusterd.registry.ReleaseStep
+	7,  // 6: clusterd.registry.ReleaseStep.units:type_name -> clusterd.registry.ReleaseUnits
+	8,  // 7: clusterd.registry.ReleaseUnits.want:type_name -> clusterd.registry.UnitState
+	8,  // 8: clusterd.registry.ReleaseUnits.before:type_name -> clusterd.registry.UnitState
+	10, // 9: clusterd.registry.UnitState.version:type_name -> clusterd.registry.UnitVersion
+	11, // 10: clusterd.registry.UnitState.target:type_name -> clusterd.registry.Target
+	11, // [11:11] is the sub-list for method output_type
+	11, // [11:11] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_registry_release_proto_init() }
@@ -921,7 +1037,7 @@ func file_registry_release_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_registry_release_proto_rawDesc), len(file_registry_release_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   8,
+			NumMessages:   9,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

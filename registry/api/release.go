@@ -105,7 +105,7 @@ const (
 	ReleaseInProgress  = "in progress"
 	ReleaseRollingBack = "rolling back"
 	ReleaseGood        = "good"
-	ReleaseFailed      = "failed" // a unit has failed, but going back would not have helped it
+	ReleaseFailed      = "failed" // a unit has failed, but going back would not have helped it, or some units are Kept
 	ReleaseRolledBack  = "rolled back"
 	ReleaseSuperseded  = "superseded"
 )
@@ -130,6 +130,20 @@ type Release struct {
 	// DeadMachines have copies that the release did not wait for; at most 20.
 	DeadMachines []string `json:"deadMachines,omitempty"`
 	ComposeFile  string   `json:"composeFile,omitempty"` // as in its request
+	// StoppedFirst are the units whose old versions had stopped before any job or new version ran; at most 20.
+	StoppedFirst []unit.Name `json:"stoppedFirst,omitempty"`
+	// Kept are the units that did not go back with the others, for the sake of their data; at most 20.
+	Kept       []unit.Name `json:"kept,omitempty"`
+	Downgrades []Downgrade `json:"downgrades,omitempty"` // at most 20
+	// DataBackTo is the good release whose data a rollback can restore after this one's failure; 0: none.
+	DataBackTo uint64 `json:"dataBackTo,omitempty"`
+}
+
+// Downgrade is a unit that a failed release has taken back, to data that newer code may have rewritten.
+type Downgrade struct {
+	Unit   unit.Name `json:"unit"`
+	Down   bool      `json:"down,omitempty"` // its previous version did not run when the release ended
+	Repair string    `json:"repair"`         // advice with the commands that help if it can't read the data
 }
 
 // UnderWay reports whether the release has yet to end.

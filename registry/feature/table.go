@@ -93,6 +93,8 @@ var (
 
 	_ = Define(Row{"confirmations that wait for a successor", 5, Host, nil,
 		"just after a volume has moved away from it, it can confirm a write that only one machine has"})
+	_ = Define(Row{"rollbacks that spare data", 5, Leader | Host, nil,
+		"a failed release downgrades a healthy database, no snapshot follows a stop, and a program has 90 s to listen"})
 	_ = Define(Row{"backups of whole sets", 5, Control | Host, nil,
 		"it backs up each volume at its own instant, and restores and keeps backups without regard to the set"})
 )

@@ -47,7 +47,7 @@ func (k Kind) countMax() int {
 type Snapshot struct {
 	Taken   time.Time `json:"taken"` // in whole milliseconds
 	Kind    Kind      `json:"kind"`
-	Release string    `json:"release,omitempty"` // the ID of the release that it precedes
+	Release string    `json:"release,omitempty"` // the ID of the release that it precedes, or a [StopLabel]
 }
 
 // String is the snapshot's name. Names sort by time.
@@ -106,12 +106,14 @@ func Due(all []Snapshot, now time.Time, changed func(Snapshot) bool) (Kind, bool
 // copy only counts, so that data which seldom changes keeps its snapshots. Those from the future are not
 // counted: after a clock was set back, they would displace each new one.
 func Expired(all []Snapshot, now time.Time, hasCopy bool) (expired []Snapshot) {
-	counts := map[Kind]int{}
-	for _, s := range slices.Backward(all) {
+	counts := map[series]int{}
+	for i, s := range slices.Backward(all) {
 		if s.Kind == Manual || s.Taken.After(now) {
 			continue
 		}
-		if counts[s.Kind]++; counts[s.Kind] > s.Kind.countMax() || !hasCopy && now.Sub(s.Taken) > formerHolderKeeps {
+		own := seriesOf(s, all[:i])
+		counts[own]++
+		if counts[own] > s.Kind.countMax() || !hasCopy && now.Sub(s.Taken) > formerHolderKeeps {
 			expired = append(expired, s)
 		}
 	}
