@@ -46,6 +46,7 @@ const (
 	VolumesPrefix      = "volumes/"
 	SecretsPrefix      = "secrets/"
 	LossesPrefix       = "losses/"
+	HostNamesPrefix    = "hostnames/"
 	SetsPrefix         = "sets/"
 	GrantsPrefix       = "grants/"
 	VolumeOwnersPrefix = "owners/volumes/"
@@ -97,6 +98,9 @@ func VolumeOwnerKey(name string) string { return VolumeOwnersPrefix + name }
 // DeployedKey holds an Owner from the first time that a deployer gives a text to a unit of the set.
 // It is never deleted, because histories and releases can bring such a text back.
 func DeployedKey(set string) string { return DeployedPrefix + set }
+
+// HostNameKey holds a KeptHostName.
+func HostNameKey(u unit.Name) string { return HostNamesPrefix + string(u) }
 
 // FormerKey holds a copy of the record under [RemovedKey] where every machine can read it.
 func FormerKey(m MachineID) string { return FormerPrefix + string(m) }

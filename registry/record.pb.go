@@ -616,6 +616,7 @@ type Unit struct {
 	StoppedFor           string                 `protobuf:"bytes,70,opt,name=stopped_for,json=stoppedFor,proto3" json:"stopped_for,omitempty"`                                                    // the operation that has stopped it, and will start it again; a person's stop clears it
 	OneOff               bool                   `protobuf:"varint,85,opt,name=one_off,json=oneOff,proto3" json:"one_off,omitempty"`                                                               // it is part of no release, and is destroyed when its client's lease ends
 	CheckPassed          bool                   `protobuf:"varint,93,opt,name=check_passed,json=checkPassed,proto3" json:"check_passed,omitempty"`                                                // it is a compose service, and some version of it was healthy
+	RecreateGeneration   uint64                 `protobuf:"varint,110,opt,name=recreate_generation,json=recreateGeneration,proto3" json:"recreate_generation,omitempty"`                          // the last one that asked for a container without the files of its predecessor
 	unknownFields        protoimpl.UnknownFields
 	sizeCache            protoimpl.SizeCache
 }
@@ -844,6 +845,13 @@ func (x *Unit) GetCheckPassed() bool {
 		return x.CheckPassed
 	}
 	return false
+}
+
+func (x *Unit) GetRecreateGeneration() uint64 {
+	if x != nil {
+		return x.RecreateGeneration
+	}
+	return 0
 }
 
 // ReleaseMark says which release last wrote a unit's record.
@@ -2333,32 +2341,34 @@ func (x *Removed) GetFencesWithinMs() int64 {
 
 // Assignment is kept under assignments/<machine>/<unit>.
 type Assignment struct {
-	state             protoimpl.MessageState `protogen:"open.v1"`
-	Version           uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
-	File              string                 `protobuf:"bytes,2,opt,name=file,proto3" json:"file,omitempty"`
-	Target            Target                 `protobuf:"varint,3,opt,name=target,proto3,enum=clusterd.registry.Target" json:"target,omitempty"` // LOADED, LAUNCHED or GONE
-	Generation        uint64                 `protobuf:"varint,4,opt,name=generation,proto3" json:"generation,omitempty"`
-	RestartGeneration uint64                 `protobuf:"varint,5,opt,name=restart_generation,json=restartGeneration,proto3" json:"restart_generation,omitempty"`
-	Global            bool                   `protobuf:"varint,6,opt,name=global,proto3" json:"global,omitempty"`
-	AllowUnknown      bool                   `protobuf:"varint,7,opt,name=allow_unknown,json=allowUnknown,proto3" json:"allow_unknown,omitempty"`                                              // as the unit's
-	VerifiedBy        string                 `protobuf:"bytes,8,opt,name=verified_by,json=verifiedBy,proto3" json:"verified_by,omitempty"`                                                     // as the unit's
-	Images            map[string]string      `protobuf:"bytes,9,rep,name=images,proto3" json:"images,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`     // as the unit's
-	Secrets           map[string]uint64      `protobuf:"bytes,10,rep,name=secrets,proto3" json:"secrets,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // as the unit's
-	ReloadGeneration  uint64                 `protobuf:"varint,11,opt,name=reload_generation,json=reloadGeneration,proto3" json:"reload_generation,omitempty"`                                 // the generation whose change a reload is enough for, if the unit runs; 0 none
-	LastTriggerUnixUs int64                  `protobuf:"varint,12,opt,name=last_trigger_unix_us,json=lastTriggerUnixUs,proto3" json:"last_trigger_unix_us,omitempty"`                          // of a timer, where it was before
-	Timer             *TimerState            `protobuf:"bytes,13,opt,name=timer,proto3" json:"timer,omitempty"`                                                                                // as the unit's, when the timer was started here
-	TimerMoves        bool                   `protobuf:"varint,14,opt,name=timer_moves,json=timerMoves,proto3" json:"timer_moves,omitempty"`                                                   // with GONE: the timer goes on elsewhere, so its run under way ends here
-	Lingers           bool                   `protobuf:"varint,15,opt,name=lingers,proto3" json:"lingers,omitempty"`                                                                           // the unit has moved, and goes on here until its new copy serves; only the engine acts on this
-	ForIngress        bool                   `protobuf:"varint,20,opt,name=for_ingress,json=forIngress,proto3" json:"for_ingress,omitempty"`                                                   // of an overlay network: the machine has no member, and is on it for its proxy
-	RefusedBy         string                 `protobuf:"bytes,21,opt,name=refused_by,json=refusedBy,proto3" json:"refused_by,omitempty"`                                                       // the machine on which this generation was placed first, if that refused it; only clients use this
-	Refusal           string                 `protobuf:"bytes,22,opt,name=refusal,proto3" json:"refusal,omitempty"`                                                                            // that machine's Observed.reason
-	Origin            int64                  `protobuf:"varint,23,opt,name=origin,proto3" json:"origin,omitempty"`                                                                             // of the unit, see Origin; 0: unknown
-	Pooled            []string               `protobuf:"bytes,40,rep,name=pooled,proto3" json:"pooled,omitempty"`                                                                              // its volumes that its group keeps in a dataset; it waits for the order about them
-	Fenced            bool                   `protobuf:"varint,41,opt,name=fenced,proto3" json:"fenced,omitempty"`                                                                             // it is to run as with Fencing=lease, because its volumes have a standby
-	Order             *StartOrder            `protobuf:"bytes,55,opt,name=order,proto3" json:"order,omitempty"`                                                                                // absent: it depends on no compose service
-	StopSnapshot      string                 `protobuf:"bytes,74,opt,name=stop_snapshot,json=stopSnapshot,proto3" json:"stop_snapshot,omitempty"`                                              // the ID of the release that wants a snapshot once the previous generation has stopped
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	state              protoimpl.MessageState `protogen:"open.v1"`
+	Version            uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
+	File               string                 `protobuf:"bytes,2,opt,name=file,proto3" json:"file,omitempty"`
+	Target             Target                 `protobuf:"varint,3,opt,name=target,proto3,enum=clusterd.registry.Target" json:"target,omitempty"` // LOADED, LAUNCHED or GONE
+	Generation         uint64                 `protobuf:"varint,4,opt,name=generation,proto3" json:"generation,omitempty"`
+	RestartGeneration  uint64                 `protobuf:"varint,5,opt,name=restart_generation,json=restartGeneration,proto3" json:"restart_generation,omitempty"`
+	Global             bool                   `protobuf:"varint,6,opt,name=global,proto3" json:"global,omitempty"`
+	AllowUnknown       bool                   `protobuf:"varint,7,opt,name=allow_unknown,json=allowUnknown,proto3" json:"allow_unknown,omitempty"`                                              // as the unit's
+	VerifiedBy         string                 `protobuf:"bytes,8,opt,name=verified_by,json=verifiedBy,proto3" json:"verified_by,omitempty"`                                                     // as the unit's
+	Images             map[string]string      `protobuf:"bytes,9,rep,name=images,proto3" json:"images,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`     // as the unit's
+	Secrets            map[string]uint64      `protobuf:"bytes,10,rep,name=secrets,proto3" json:"secrets,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // as the unit's
+	ReloadGeneration   uint64                 `protobuf:"varint,11,opt,name=reload_generation,json=reloadGeneration,proto3" json:"reload_generation,omitempty"`                                 // the generation whose change a reload is enough for, if the unit runs; 0 none
+	LastTriggerUnixUs  int64                  `protobuf:"varint,12,opt,name=last_trigger_unix_us,json=lastTriggerUnixUs,proto3" json:"last_trigger_unix_us,omitempty"`                          // of a timer, where it was before
+	Timer              *TimerState            `protobuf:"bytes,13,opt,name=timer,proto3" json:"timer,omitempty"`                                                                                // as the unit's, when the timer was started here
+	TimerMoves         bool                   `protobuf:"varint,14,opt,name=timer_moves,json=timerMoves,proto3" json:"timer_moves,omitempty"`                                                   // with GONE: the timer goes on elsewhere, so its run under way ends here
+	Lingers            bool                   `protobuf:"varint,15,opt,name=lingers,proto3" json:"lingers,omitempty"`                                                                           // the unit has moved, and goes on here until its new copy serves; only the engine acts on this
+	ForIngress         bool                   `protobuf:"varint,20,opt,name=for_ingress,json=forIngress,proto3" json:"for_ingress,omitempty"`                                                   // of an overlay network: the machine has no member, and is on it for its proxy
+	RefusedBy          string                 `protobuf:"bytes,21,opt,name=refused_by,json=refusedBy,proto3" json:"refused_by,omitempty"`                                                       // the machine on which this generation was placed first, if that refused it; only clients use this
+	Refusal            string                 `protobuf:"bytes,22,opt,name=refusal,proto3" json:"refusal,omitempty"`                                                                            // that machine's Observed.reason
+	Origin             int64                  `protobuf:"varint,23,opt,name=origin,proto3" json:"origin,omitempty"`                                                                             // of the unit, see Origin; 0: unknown
+	Pooled             []string               `protobuf:"bytes,40,rep,name=pooled,proto3" json:"pooled,omitempty"`                                                                              // its volumes that its group keeps in a dataset; it waits for the order about them
+	Fenced             bool                   `protobuf:"varint,41,opt,name=fenced,proto3" json:"fenced,omitempty"`                                                                             // it is to run as with Fencing=lease, because its volumes have a standby
+	Order              *StartOrder            `protobuf:"bytes,55,opt,name=order,proto3" json:"order,omitempty"`                                                                                // absent: it depends on no compose service
+	StopSnapshot       string                 `protobuf:"bytes,74,opt,name=stop_snapshot,json=stopSnapshot,proto3" json:"stop_snapshot,omitempty"`                                              // the ID of the release that wants a snapshot once the previous generation has stopped
+	RecreateGeneration uint64                 `protobuf:"varint,110,opt,name=recreate_generation,json=recreateGeneration,proto3" json:"recreate_generation,omitempty"`                          // as the unit's
+	KeptHostName       string                 `protobuf:"bytes,111,opt,name=kept_host_name,json=keptHostName,proto3" json:"kept_host_name,omitempty"`                                           // see KeptHostName; empty: the machine derives the name
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *Assignment) Reset() {
@@ -2552,6 +2562,20 @@ func (x *Assignment) GetStopSnapshot() string {
 	return ""
 }
 
+func (x *Assignment) GetRecreateGeneration() uint64 {
+	if x != nil {
+		return x.RecreateGeneration
+	}
+	return 0
+}
+
+func (x *Assignment) GetKeptHostName() string {
+	if x != nil {
+		return x.KeptHostName
+	}
+	return ""
+}
+
 // StartOrder delays a unit's first start in each boot of its machine, for a bounded time.
 type StartOrder struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2652,6 +2676,7 @@ type Observed struct {
 	ReasonKind        string                 `protobuf:"bytes,50,opt,name=reason_kind,json=reasonKind,proto3" json:"reason_kind,omitempty"`                                                       // a ReasonKind; empty from a machine before 0.5, so read it with Cause
 	ReasonSubject     string                 `protobuf:"bytes,51,opt,name=reason_subject,json=reasonSubject,proto3" json:"reason_subject,omitempty"`                                              // see Reason.Subject
 	PodUnready        string                 `protobuf:"bytes,74,opt,name=pod_unready,json=podUnready,proto3" json:"pod_unready,omitempty"`                                                       // why a running pod is to get no calls: one of its containers is not ready
+	KeptHostName      string                 `protobuf:"bytes,111,opt,name=kept_host_name,json=keptHostName,proto3" json:"kept_host_name,omitempty"`                                              // see KeptHostName; empty: its host name is derived, or it has no container
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -2927,6 +2952,13 @@ func (x *Observed) GetReasonSubject() string {
 func (x *Observed) GetPodUnready() string {
 	if x != nil {
 		return x.PodUnready
+	}
+	return ""
+}
+
+func (x *Observed) GetKeptHostName() string {
+	if x != nil {
+		return x.KeptHostName
 	}
 	return ""
 }
@@ -4259,6 +4291,60 @@ func (x *Owner) GetSet() string {
 	return ""
 }
 
+// KeptHostName is kept under hostnames/<unit>: the random host name that the unit's container had
+// when its machine was upgraded to 0.5. Like a volume, it outlives the unit.
+type KeptHostName struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Version       uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeptHostName) Reset() {
+	*x = KeptHostName{}
+	mi := &file_registry_record_proto_msgTypes[38]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeptHostName) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeptHostName) ProtoMessage() {}
+
+func (x *KeptHostName) ProtoReflect() protoreflect.Message {
+	mi := &file_registry_record_proto_msgTypes[38]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeptHostName.ProtoReflect.Descriptor instead.
+func (*KeptHostName) Descriptor() ([]byte, []int) {
+	return file_registry_record_proto_rawDescGZIP(), []int{38}
+}
+
+func (x *KeptHostName) GetVersion() uint32 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *KeptHostName) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
 var File_registry_record_proto protoreflect.FileDescriptor
 
 const file_registry_record_proto_rawDesc = "" +
@@ -4292,7 +4378,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\bsoftware\x18\x01 \x01(\tR\bsoftware\x12\x16\n" +
 	"\x06synced\x18\x02 \x01(\x04R\x06synced\x12\x12\n" +
 	"\x04lost\x18\x03 \x01(\x04R\x04lost\x12\x14\n" +
-	"\x05fault\x18\x04 \x01(\tR\x05fault\"\xb2\t\n" +
+	"\x05fault\x18\x04 \x01(\tR\x05fault\"\xe3\t\n" +
 	"\x04Unit\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
 	"\x04file\x18\x02 \x01(\tR\x04file\x121\n" +
@@ -4327,7 +4413,8 @@ const file_registry_record_proto_rawDesc = "" +
 	"\vstopped_for\x18F \x01(\tR\n" +
 	"stoppedFor\x12\x17\n" +
 	"\aone_off\x18U \x01(\bR\x06oneOff\x12!\n" +
-	"\fcheck_passed\x18] \x01(\bR\vcheckPassed\x1a9\n" +
+	"\fcheck_passed\x18] \x01(\bR\vcheckPassed\x12/\n" +
+	"\x13recreate_generation\x18n \x01(\x04R\x12recreateGeneration\x1a9\n" +
 	"\vImagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
@@ -4506,7 +4593,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x10\n" +
 	"\x03who\x18\x02 \x01(\tR\x03who\x12&\n" +
 	"\x0fremoved_unix_ms\x18\x03 \x01(\x03R\rremovedUnixMs\x12(\n" +
-	"\x10fences_within_ms\x18\x04 \x01(\x03R\x0efencesWithinMs\"\xe4\a\n" +
+	"\x10fences_within_ms\x18\x04 \x01(\x03R\x0efencesWithinMs\"\xbb\b\n" +
 	"\n" +
 	"Assignment\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
@@ -4538,7 +4625,9 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x06pooled\x18( \x03(\tR\x06pooled\x12\x16\n" +
 	"\x06fenced\x18) \x01(\bR\x06fenced\x123\n" +
 	"\x05order\x187 \x01(\v2\x1d.clusterd.registry.StartOrderR\x05order\x12#\n" +
-	"\rstop_snapshot\x18J \x01(\tR\fstopSnapshot\x1a9\n" +
+	"\rstop_snapshot\x18J \x01(\tR\fstopSnapshot\x12/\n" +
+	"\x13recreate_generation\x18n \x01(\x04R\x12recreateGeneration\x12$\n" +
+	"\x0ekept_host_name\x18o \x01(\tR\fkeptHostName\x1a9\n" +
 	"\vImagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
@@ -4550,7 +4639,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\vcleared_for\x18\x01 \x01(\tR\n" +
 	"clearedFor\x12\x18\n" +
 	"\aawaited\x18\x02 \x01(\tR\aawaited\x12\x18\n" +
-	"\afailure\x18\x03 \x01(\tR\afailure\"\xa9\n" +
+	"\afailure\x18\x03 \x01(\tR\afailure\"\xcf\n" +
 	"\n" +
 	"\bObserved\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
@@ -4593,7 +4682,8 @@ const file_registry_record_proto_rawDesc = "" +
 	"reasonKind\x12%\n" +
 	"\x0ereason_subject\x183 \x01(\tR\rreasonSubject\x12\x1f\n" +
 	"\vpod_unready\x18J \x01(\tR\n" +
-	"podUnready\x1a9\n" +
+	"podUnready\x12$\n" +
+	"\x0ekept_host_name\x18o \x01(\tR\fkeptHostName\x1a9\n" +
 	"\vImagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a<\n" +
@@ -4730,7 +4820,10 @@ const file_registry_record_proto_rawDesc = "" +
 	"\bprotocol\x18\x03 \x01(\tR\bprotocol\"3\n" +
 	"\x05Owner\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x10\n" +
-	"\x03set\x18\x02 \x01(\tR\x03set*R\n" +
+	"\x03set\x18\x02 \x01(\tR\x03set\"<\n" +
+	"\fKeptHostName\x12\x18\n" +
+	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name*R\n" +
 	"\x06Target\x12\x16\n" +
 	"\x12TARGET_UNSPECIFIED\x10\x00\x12\f\n" +
 	"\bINACTIVE\x10\x01\x12\n" +
@@ -4765,7 +4858,7 @@ func file_registry_record_proto_rawDescGZIP() []byte {
 }
 
 var file_registry_record_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_registry_record_proto_msgTypes = make([]protoimpl.MessageInfo, 52)
+var file_registry_record_proto_msgTypes = make([]protoimpl.MessageInfo, 53)
 var file_registry_record_proto_goTypes = []any{
 	(Target)(0),                 // 0: clusterd.registry.Target
 	(ReleaseStage)(0),           // 1: clusterd.registry.ReleaseStage
@@ -4809,27 +4902,28 @@ var file_registry_record_proto_goTypes = []any{
 	(*Grant)(nil),               // 39: clusterd.registry.Grant
 	(*PortRange)(nil),           // 40: clusterd.registry.PortRange
 	(*Owner)(nil),               // 41: clusterd.registry.Owner
-	nil,                         // 42: clusterd.registry.Unit.ImagesEntry
-	nil,                         // 43: clusterd.registry.Unit.SecretsEntry
-	nil,                         // 44: clusterd.registry.Rollout.OnTrialEntry
-	nil,                         // 45: clusterd.registry.UnitVersion.ImagesEntry
-	nil,                         // 46: clusterd.registry.UnitVersion.SecretsEntry
-	nil,                         // 47: clusterd.registry.Machine.MetadataEntry
-	nil,                         // 48: clusterd.registry.Machine.FactsEntry
-	nil,                         // 49: clusterd.registry.Settings.MetadataEntry
-	nil,                         // 50: clusterd.registry.Settings.AcknowledgedEntry
-	nil,                         // 51: clusterd.registry.Assignment.ImagesEntry
-	nil,                         // 52: clusterd.registry.Assignment.SecretsEntry
-	nil,                         // 53: clusterd.registry.Observed.ImagesEntry
-	nil,                         // 54: clusterd.registry.Observed.AddressesEntry
-	nil,                         // 55: clusterd.registry.Backend.PortsEntry
+	(*KeptHostName)(nil),        // 42: clusterd.registry.KeptHostName
+	nil,                         // 43: clusterd.registry.Unit.ImagesEntry
+	nil,                         // 44: clusterd.registry.Unit.SecretsEntry
+	nil,                         // 45: clusterd.registry.Rollout.OnTrialEntry
+	nil,                         // 46: clusterd.registry.UnitVersion.ImagesEntry
+	nil,                         // 47: clusterd.registry.UnitVersion.SecretsEntry
+	nil,                         // 48: clusterd.registry.Machine.MetadataEntry
+	nil,                         // 49: clusterd.registry.Machine.FactsEntry
+	nil,                         // 50: clusterd.registry.Settings.MetadataEntry
+	nil,                         // 51: clusterd.registry.Settings.AcknowledgedEntry
+	nil,                         // 52: clusterd.registry.Assignment.ImagesEntry
+	nil,                         // 53: clusterd.registry.Assignment.SecretsEntry
+	nil,                         // 54: clusterd.registry.Observed.ImagesEntry
+	nil,                         // 55: clusterd.registry.Observed.AddressesEntry
+	nil,                         // 56: clusterd.registry.Backend.PortsEntry
 }
 var file_registry_record_proto_depIdxs = []int32{
 	0,  // 0: clusterd.registry.Unit.target:type_name -> clusterd.registry.Target
 	16, // 1: clusterd.registry.Unit.history:type_name -> clusterd.registry.UnitVersion
 	15, // 2: clusterd.registry.Unit.wish:type_name -> clusterd.registry.Wish
-	42, // 3: clusterd.registry.Unit.images:type_name -> clusterd.registry.Unit.ImagesEntry
-	43, // 4: clusterd.registry.Unit.secrets:type_name -> clusterd.registry.Unit.SecretsEntry
+	43, // 3: clusterd.registry.Unit.images:type_name -> clusterd.registry.Unit.ImagesEntry
+	44, // 4: clusterd.registry.Unit.secrets:type_name -> clusterd.registry.Unit.SecretsEntry
 	13, // 5: clusterd.registry.Unit.rollout:type_name -> clusterd.registry.Rollout
 	12, // 6: clusterd.registry.Unit.timer:type_name -> clusterd.registry.TimerState
 	9,  // 7: clusterd.registry.Unit.release:type_name -> clusterd.registry.ReleaseMark
@@ -4838,27 +4932,27 @@ var file_registry_record_proto_depIdxs = []int32{
 	11, // 10: clusterd.registry.JobWork.datasets:type_name -> clusterd.registry.JobDataset
 	16, // 11: clusterd.registry.Rollout.before:type_name -> clusterd.registry.UnitVersion
 	14, // 12: clusterd.registry.Rollout.failure:type_name -> clusterd.registry.RolloutFailure
-	44, // 13: clusterd.registry.Rollout.on_trial:type_name -> clusterd.registry.Rollout.OnTrialEntry
-	45, // 14: clusterd.registry.UnitVersion.images:type_name -> clusterd.registry.UnitVersion.ImagesEntry
-	46, // 15: clusterd.registry.UnitVersion.secrets:type_name -> clusterd.registry.UnitVersion.SecretsEntry
-	47, // 16: clusterd.registry.Machine.metadata:type_name -> clusterd.registry.Machine.MetadataEntry
-	48, // 17: clusterd.registry.Machine.facts:type_name -> clusterd.registry.Machine.FactsEntry
+	45, // 13: clusterd.registry.Rollout.on_trial:type_name -> clusterd.registry.Rollout.OnTrialEntry
+	46, // 14: clusterd.registry.UnitVersion.images:type_name -> clusterd.registry.UnitVersion.ImagesEntry
+	47, // 15: clusterd.registry.UnitVersion.secrets:type_name -> clusterd.registry.UnitVersion.SecretsEntry
+	48, // 16: clusterd.registry.Machine.metadata:type_name -> clusterd.registry.Machine.MetadataEntry
+	49, // 17: clusterd.registry.Machine.facts:type_name -> clusterd.registry.Machine.FactsEntry
 	18, // 18: clusterd.registry.Machine.path_faults:type_name -> clusterd.registry.PathFault
 	7,  // 19: clusterd.registry.Machine.learner:type_name -> clusterd.registry.LearnerReport
-	49, // 20: clusterd.registry.Settings.metadata:type_name -> clusterd.registry.Settings.MetadataEntry
+	50, // 20: clusterd.registry.Settings.metadata:type_name -> clusterd.registry.Settings.MetadataEntry
 	2,  // 21: clusterd.registry.Settings.control:type_name -> clusterd.registry.Choice
-	50, // 22: clusterd.registry.Settings.acknowledged:type_name -> clusterd.registry.Settings.AcknowledgedEntry
+	51, // 22: clusterd.registry.Settings.acknowledged:type_name -> clusterd.registry.Settings.AcknowledgedEntry
 	3,  // 23: clusterd.registry.Reboot.phase:type_name -> clusterd.registry.RebootPhase
 	0,  // 24: clusterd.registry.Assignment.target:type_name -> clusterd.registry.Target
-	51, // 25: clusterd.registry.Assignment.images:type_name -> clusterd.registry.Assignment.ImagesEntry
-	52, // 26: clusterd.registry.Assignment.secrets:type_name -> clusterd.registry.Assignment.SecretsEntry
+	52, // 25: clusterd.registry.Assignment.images:type_name -> clusterd.registry.Assignment.ImagesEntry
+	53, // 26: clusterd.registry.Assignment.secrets:type_name -> clusterd.registry.Assignment.SecretsEntry
 	12, // 27: clusterd.registry.Assignment.timer:type_name -> clusterd.registry.TimerState
 	25, // 28: clusterd.registry.Assignment.order:type_name -> clusterd.registry.StartOrder
-	53, // 29: clusterd.registry.Observed.images:type_name -> clusterd.registry.Observed.ImagesEntry
+	54, // 29: clusterd.registry.Observed.images:type_name -> clusterd.registry.Observed.ImagesEntry
 	12, // 30: clusterd.registry.Observed.timer:type_name -> clusterd.registry.TimerState
-	54, // 31: clusterd.registry.Observed.addresses:type_name -> clusterd.registry.Observed.AddressesEntry
+	55, // 31: clusterd.registry.Observed.addresses:type_name -> clusterd.registry.Observed.AddressesEntry
 	27, // 32: clusterd.registry.Observed.backend:type_name -> clusterd.registry.Backend
-	55, // 33: clusterd.registry.Backend.ports:type_name -> clusterd.registry.Backend.PortsEntry
+	56, // 33: clusterd.registry.Backend.ports:type_name -> clusterd.registry.Backend.PortsEntry
 	30, // 34: clusterd.registry.Loss.volumes:type_name -> clusterd.registry.LostVolume
 	14, // 35: clusterd.registry.Secret.failure:type_name -> clusterd.registry.RolloutFailure
 	34, // 36: clusterd.registry.Pending.refusals:type_name -> clusterd.registry.Refusal
@@ -4882,7 +4976,7 @@ func file_registry_record_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_registry_record_proto_rawDesc), len(file_registry_record_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   52,
+			NumMessages:   53,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

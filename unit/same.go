@@ -21,6 +21,14 @@ func (f *File) SameOnMachine(other *File) bool {
 	return slices.Equal(a, b)
 }
 
+// HashOnMachine is equal for two files of a service that are [File.SameOnMachine], or that differ
+// only in After=.
+func (f *File) HashOnMachine() Hash {
+	ordersStart := func(line string) bool { return strings.HasPrefix(line, "After=") }
+	lines := slices.DeleteFunc(f.onMachine(optionKeys()), ordersStart)
+	return HashOf([]byte(strings.Join(lines, "\n")))
+}
+
 // overlayOnMachine are the settings of an overlay network that are worth a restart of its members;
 // nil for other files. [Network] reaches the machines through the network's records.
 func (f *File) overlayOnMachine() []string {

@@ -281,6 +281,8 @@ type Change struct {
 	Replace bool `json:"replace,omitempty"`
 	// Restart restarts the unit though nothing else changes.
 	Restart bool `json:"restart,omitempty"`
+	// Recreate, with Restart, discards the files that a compose service has written outside its volumes.
+	Recreate bool `json:"recreate,omitempty"`
 	// Existing refuses, as unknown, a unit that is not in the registry yet,
 	// though its template may be.
 	Existing bool `json:"existing,omitempty"`

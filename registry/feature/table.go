@@ -95,6 +95,8 @@ var (
 		"just after a volume has moved away from it, it can confirm a write that only one machine has"})
 	_ = Define(Row{"rollbacks that spare data", 5, Leader | Host, nil,
 		"a failed release downgrades a healthy database, no snapshot follows a stop, and a program has 90 s to listen"})
+	_ = Define(Row{"lasting host names and files of containers", 5, Leader | Host, nil,
+		"a restart or move can change a container's host name and discard its files, and crash loops don't slow down"})
 	_ = Define(Row{"backups of whole sets", 5, Control | Host, nil,
 		"it backs up each volume at its own instant, and restores and keeps backups without regard to the set"})
 )
