@@ -88,6 +88,7 @@ var optionKeys = sync.OnceValue(func() optionTable {
 		feature(addressSecretKey()),
 		feature(hostPathKey()),
 		feature(updateorder.Key()),
+		feature(quorumKey()),
 		feature(copiesKey()),
 		field("MaxLoss", option.WholeValue, option.NoRestart, "30s",
 			"With `Copies=`: a standby copy that may be further behind than this is not used without an operator. The default is 1 min.",

@@ -421,7 +421,7 @@ var exclusiveKeys = [][2]string{
 	{"MachineID", "MachineOf"}, {"MachineID", "Conflicts"}, {"MachineID", "Global"}, {"MachineID", "Replaces"}, {"MachineID", "Spread"}, {"MachineID", "Prefer"},
 	{"Global", "MachineOf"}, {"Global", "Replaces"}, {"Global", "Spread"}, {"Global", "Prefer"},
 	{"MachineOf", "Spread"}, {"Conflicts", "Replaces"}, {"Global", "MinAvailable"}, {"Global", "Fencing"},
-	{"Global", "Copies"}, {"Global", "DataMax"}, {"Global", "HostPath"},
+	{"Global", "Copies"}, {"Global", "DataMax"}, {"Global", "HostPath"}, {"Global", "Quorum"},
 }
 
 // combinations refuses settings that contradict each other.
@@ -442,6 +442,7 @@ func (r *optionReader) combinations() {
 	}
 	r.requestsWithinLimits()
 	r.mayJoin()
+	r.checkQuorum()
 }
 
 // peer refuses a MachineOf= that no machine can satisfy.

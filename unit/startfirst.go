@@ -54,6 +54,8 @@ func (f *File) WhyNotTwice(n Name, o *Options) (why, fix string) {
 		return "a job must run only once", ""
 	case o.Global:
 		return "a global unit has one copy on each machine", ""
+	case o.Quorum() != "":
+		return "a member of a quorum must run only once", ""
 	case o.Fencing != FencingNone:
 		return "Fencing=" + o.Fencing.String() + " forbids that", ""
 	case len(o.Addresses()) > 0:

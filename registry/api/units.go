@@ -66,6 +66,8 @@ type Explanation struct {
 	Waits string `json:"waits,omitempty"`
 	// Unhealthy is what the checks of its containers say where they fail.
 	Unhealthy []Ailment `json:"unhealthy,omitempty"`
+	// Quorum is the store that the unit is a member of; nil: none.
+	Quorum *Quorum `json:"quorum,omitempty"`
 }
 
 // Ailment is why a unit is unhealthy on a machine.

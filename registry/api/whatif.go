@@ -13,6 +13,8 @@ type Scenario struct {
 	Files map[unit.Hash][]byte `json:"files,omitempty"`
 	// Add are units that would run, whether the cluster has them yet or not.
 	Add []Addition `json:"add,omitempty"`
+	// Set is the set that the units of Add would belong to; empty: each keeps the set that it has.
+	Set string `json:"set,omitempty"`
 	// Remove are units that would no longer run.
 	Remove []unit.Name `json:"remove,omitempty"`
 	// Lose are machines that are lost.
@@ -51,6 +53,8 @@ type Prospect struct {
 	// Rebalanced says that Moves answer Scenario.Rebalance, in the order to make them. An older
 	// clusterd ignores that question, and leaves this false.
 	Rebalanced bool `json:"rebalanced,omitempty"`
+	// Quorums are those of the added units, as they would be.
+	Quorums []Quorum `json:"quorums,omitempty"`
 }
 
 // Move is a unit's change of place. From is empty if the unit was on no
@@ -103,6 +107,8 @@ type ForeseenUnit struct {
 	File    []byte
 	Changed bool // it runs with another file now
 	Systemd int  // the oldest systemd that supports the file; 0: any
+	// Set is the set that it would belong to.
+	Set string
 }
 
 // ForeseenMachine is a machine with the settings it would have.

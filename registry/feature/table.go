@@ -98,6 +98,8 @@ var (
 	_ = Define(Row{"lasting host names and files of containers", 5, Leader | Host, nil,
 		"a restart or move can change a container's host name and discard its files, and crash loops don't slow down"})
 	_ = Define(Row{"backups of whole sets", 5, Control | Host, nil,
+	Quorums = Define(Row{"Quorum=", 5, Control | Host, asksQuorum, notPlaced})
+	_       = Define(Row{"backups of whole sets", 5, Control | Host, nil,
 		"it backs up each volume at its own instant, and restores and keeps backups without regard to the set"})
 )
 
@@ -113,6 +115,7 @@ func asksRouteOptions(u Unit) bool   { return u.Options.Routing().HasOptions() }
 func asksConfirm(u Unit) bool        { return u.Options.Routing().Confirms() }
 func asksDataMax(u Unit) bool        { return u.Options.DataMax() > 0 }
 func asksSeveralBackups(u Unit) bool { return len(u.Options.Backup().Calendars()) > 1 }
+func asksQuorum(u Unit) bool         { return u.Options.Quorum() != "" }
 func isOverlay(u Unit) bool          { return u.File.IsOverlay(u.Name) }
 func isRenamed(u Unit) bool          { return u.File.AppliedAs() != "" }
 func mountsSubPath(u Unit) bool      { return u.File.MountsSubPath() }

@@ -31,6 +31,8 @@ type Report struct {
 	// exactly one, whether or not it has Reasons.
 	Losses []Loss   `json:"losses,omitempty"`
 	Shared []Shared `json:"shared,omitempty"`
+	// Quorums are those whose members should be further apart.
+	Quorums []api.Quorum `json:"quorums,omitempty"`
 }
 
 // Loss is what would follow if machines were lost, and no operator acted.
@@ -59,8 +61,9 @@ type Kind string
 const (
 	LastMachine  Kind = "last-machine"
 	Quorum       Kind = "quorum"
-	Brake        Kind = "brake"  // too many machines would be missing
-	Fenced       Kind = "fenced" // units stop on machines that are not lost
+	Brake        Kind = "brake"    // too many machines would be missing
+	Fenced       Kind = "fenced"   // units stop on machines that are not lost
+	Majority     Kind = "majority" // too few members of a Quorum= would serve
 	Data         Kind = "data"
 	Ingress      Kind = "ingress"
 	Pinned       Kind = "pinned"
