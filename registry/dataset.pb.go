@@ -115,6 +115,7 @@ type Dataset struct {
 	LastUnnamedBackup int64            `protobuf:"varint,131,opt,name=last_unnamed_backup,json=lastUnnamedBackup,proto3" json:"last_unnamed_backup,omitempty"`                                                       // from an older release, which doesn't say of which volumes
 	Accepted          []string         `protobuf:"bytes,132,rep,name=accepted,proto3" json:"accepted,omitempty"`                                                                                                     // new volumes that somebody has chosen over their backups, until the holder knows
 	DataMaxBytes      int64            `protobuf:"varint,80,opt,name=data_max_bytes,json=dataMaxBytes,proto3" json:"data_max_bytes,omitempty"`                                                                       // for all its volumes together; 0: no limit
+	DataFreeBytes     int64            `protobuf:"varint,81,opt,name=data_free_bytes,json=dataFreeBytes,proto3" json:"data_free_bytes,omitempty"`                                                                    // that the pools of its machines keep free; 0: their fair share
 	// Barriers are numbered; see Dataset.NextBarrier.
 	BarrierAsked  uint64   `protobuf:"varint,100,opt,name=barrier_asked,json=barrierAsked,proto3" json:"barrier_asked,omitempty"`
 	BarrierPassed uint64   `protobuf:"varint,101,opt,name=barrier_passed,json=barrierPassed,proto3" json:"barrier_passed,omitempty"`
@@ -400,6 +401,13 @@ func (x *Dataset) GetAccepted() []string {
 func (x *Dataset) GetDataMaxBytes() int64 {
 	if x != nil {
 		return x.DataMaxBytes
+	}
+	return 0
+}
+
+func (x *Dataset) GetDataFreeBytes() int64 {
+	if x != nil {
+		return x.DataFreeBytes
 	}
 	return 0
 }
@@ -1044,6 +1052,8 @@ type DatasetCopy struct {
 	LimitProblem     string            `protobuf:"bytes,81,opt,name=limit_problem,json=limitProblem,proto3" json:"limit_problem,omitempty"`                                                                                       // why that limit is not enforced
 	Pressure         string            `protobuf:"bytes,82,opt,name=pressure,proto3" json:"pressure,omitempty"`                                                                                                                   // what it takes of a pool that is short of room; only from the largest dataset
 	LeftOut          []string          `protobuf:"bytes,83,rep,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"`                                                                                                      // what snapshots, copies and backups lack, and why
+	DataFreeBytes    int64             `protobuf:"varint,84,opt,name=data_free_bytes,json=dataFreeBytes,proto3" json:"data_free_bytes,omitempty"`                                                                                 // of the order, once the pool has grown for it as far as it can
+	LacksFree        bool              `protobuf:"varint,85,opt,name=lacks_free,json=lacksFree,proto3" json:"lacks_free,omitempty"`                                                                                               // the pool's disk has too little room for data_free_bytes
 	Damage           string            `protobuf:"bytes,90,opt,name=damage,proto3" json:"damage,omitempty"`                                                                                                                       // a file of the present data that can't be read; empty: none is known
 	DamagedSnapshots []string          `protobuf:"bytes,91,rep,name=damaged_snapshots,json=damagedSnapshots,proto3" json:"damaged_snapshots,omitempty"`                                                                           // the names of those with such a file
 	MissingSnapshots map[string]string `protobuf:"bytes,92,rep,name=missing_snapshots,json=missingSnapshots,proto3" json:"missing_snapshots,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // of the holder, by standby: how many it has lacked for a minute, and why
@@ -1284,6 +1294,20 @@ func (x *DatasetCopy) GetLeftOut() []string {
 		return x.LeftOut
 	}
 	return nil
+}
+
+func (x *DatasetCopy) GetDataFreeBytes() int64 {
+	if x != nil {
+		return x.DataFreeBytes
+	}
+	return 0
+}
+
+func (x *DatasetCopy) GetLacksFree() bool {
+	if x != nil {
+		return x.LacksFree
+	}
+	return false
 }
 
 func (x *DatasetCopy) GetDamage() string {
@@ -1812,7 +1836,7 @@ var File_registry_dataset_proto protoreflect.FileDescriptor
 
 const file_registry_dataset_proto_rawDesc = "" +
 	"\n" +
-	"\x16registry/dataset.proto\x12\x11clusterd.registry\"\xaf\x12\n" +
+	"\x16registry/dataset.proto\x12\x11clusterd.registry\"\xd7\x12\n" +
 	"\aDataset\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
 	"\avolumes\x18\x02 \x03(\tR\avolumes\x12\x14\n" +
@@ -1848,7 +1872,8 @@ const file_registry_dataset_proto_rawDesc = "" +
 	"\flast_backups\x18\x82\x01 \x03(\v2+.clusterd.registry.Dataset.LastBackupsEntryR\vlastBackups\x12/\n" +
 	"\x13last_unnamed_backup\x18\x83\x01 \x01(\x03R\x11lastUnnamedBackup\x12\x1b\n" +
 	"\baccepted\x18\x84\x01 \x03(\tR\baccepted\x12$\n" +
-	"\x0edata_max_bytes\x18P \x01(\x03R\fdataMaxBytes\x12#\n" +
+	"\x0edata_max_bytes\x18P \x01(\x03R\fdataMaxBytes\x12&\n" +
+	"\x0fdata_free_bytes\x18Q \x01(\x03R\rdataFreeBytes\x12#\n" +
 	"\rbarrier_asked\x18d \x01(\x04R\fbarrierAsked\x12%\n" +
 	"\x0ebarrier_passed\x18e \x01(\x04R\rbarrierPassed\x12%\n" +
 	"\x0emissed_barrier\x18f \x03(\tR\rmissedBarrier\x12\"\n" +
@@ -1941,7 +1966,7 @@ const file_registry_dataset_proto_rawDesc = "" +
 	"\x05ready\x18\x03 \x01(\bR\x05ready\"2\n" +
 	"\x04Term\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x14\n" +
-	"\x05count\x18\x02 \x01(\x04R\x05count\"\xe6\x0f\n" +
+	"\x05count\x18\x02 \x01(\x04R\x05count\"\xad\x10\n" +
 	"\vDatasetCopy\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
 	"\avolumes\x18\x02 \x03(\tR\avolumes\x12+\n" +
@@ -1972,7 +1997,10 @@ const file_registry_dataset_proto_rawDesc = "" +
 	"\bat_limit\x18P \x01(\bR\aatLimit\x12#\n" +
 	"\rlimit_problem\x18Q \x01(\tR\flimitProblem\x12\x1a\n" +
 	"\bpressure\x18R \x01(\tR\bpressure\x12\x19\n" +
-	"\bleft_out\x18S \x03(\tR\aleftOut\x12\x16\n" +
+	"\bleft_out\x18S \x03(\tR\aleftOut\x12&\n" +
+	"\x0fdata_free_bytes\x18T \x01(\x03R\rdataFreeBytes\x12\x1d\n" +
+	"\n" +
+	"lacks_free\x18U \x01(\bR\tlacksFree\x12\x16\n" +
 	"\x06damage\x18Z \x01(\tR\x06damage\x12+\n" +
 	"\x11damaged_snapshots\x18[ \x03(\tR\x10damagedSnapshots\x12a\n" +
 	"\x11missing_snapshots\x18\\ \x03(\v24.clusterd.registry.DatasetCopy.MissingSnapshotsEntryR\x10missingSnapshots\x12#\n" +

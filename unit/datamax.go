@@ -10,13 +10,21 @@ import (
 func dataMaxKey() option.Key[int64] {
 	return option.New("DataMax", option.OneWord|option.Literal, option.RestartsAtFirst, "10G",
 		"Limits the data in the unit's named volumes, without their snapshots: see [disk space](space.md).",
-		func(_ int64, w option.Word) (int64, error) {
-			// Below this, what btrfs reserves for a few open files would use the limit up.
-			if n, ok := parseSize(w.Text); ok && n >= 16<<20 && n <= 1<<50 {
-				return int64(n), nil
-			}
-			return 0, errors.New("it is a size from 16M to 1P")
-		})
+		readDataSize)
+}
+
+func dataFreeKey() option.Key[int64] {
+	return option.New("DataFree", option.OneWord|option.Literal, option.RestartsAtFirst, "20G",
+		"Reserves this much free room for the unit's named volumes, on standbys too: see [disk space](space.md).",
+		readDataSize)
+}
+
+func readDataSize(_ int64, w option.Word) (int64, error) {
+	// Below this, what btrfs reserves for a few open files would use a limit up.
+	if n, ok := parseSize(w.Text); ok && n >= 16<<20 && n <= 1<<50 {
+		return int64(n), nil
+	}
+	return 0, errors.New("it is a size from 16M to 1P")
 }
 
 // DataMax returns the bytes that DataMax= allows; 0: there is no limit.
@@ -25,10 +33,18 @@ func (o *Options) DataMax() int64 {
 	return bytes
 }
 
-// dataMaxLine returns the line of DataMax=; 0: there is none.
-func (r *optionReader) dataMaxLine() int {
-	if _, set := r.features["DataMax"]; !set {
-		return 0
+// DataFree returns the bytes that DataFree= keeps free; 0: the volumes have their pool's fair share.
+func (o *Options) DataFree() int64 {
+	bytes, _ := OptionValue(o, dataFreeKey())
+	return bytes
+}
+
+// dataSizeLine returns DataMax= or DataFree= with its line; 0: the unit has neither key.
+func (r *optionReader) dataSizeLine() (key string, line int) {
+	for _, name := range []string{"DataMax", "DataFree"} {
+		if _, set := r.features[name]; set {
+			return name + "=", r.line(name)
+		}
 	}
-	return r.line("DataMax")
+	return "", 0
 }

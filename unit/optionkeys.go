@@ -97,6 +97,7 @@ var optionKeys = sync.OnceValue(func() optionTable {
 		feature(backupSecretKey()),
 		feature(backupKeepKey()),
 		feature(dataMaxKey()),
+		feature(dataFreeKey()),
 	}
 })
 

@@ -421,7 +421,7 @@ var exclusiveKeys = [][2]string{
 	{"MachineID", "MachineOf"}, {"MachineID", "Conflicts"}, {"MachineID", "Global"}, {"MachineID", "Replaces"}, {"MachineID", "Spread"}, {"MachineID", "Prefer"},
 	{"Global", "MachineOf"}, {"Global", "Replaces"}, {"Global", "Spread"}, {"Global", "Prefer"},
 	{"MachineOf", "Spread"}, {"Conflicts", "Replaces"}, {"Global", "MinAvailable"}, {"Global", "Fencing"},
-	{"Global", "Copies"}, {"Global", "DataMax"}, {"Global", "HostPath"}, {"Global", "Quorum"},
+	{"Global", "Copies"}, {"Global", "DataMax"}, {"Global", "DataFree"}, {"Global", "HostPath"}, {"Global", "Quorum"},
 }
 
 // combinations refuses settings that contradict each other.

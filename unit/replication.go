@@ -28,13 +28,14 @@ type Replication struct {
 	MaxLoss time.Duration
 }
 
-// Replication returns what Copies= and MaxLoss= say. Backup= and DataMax= imply Copies=1.
+// Replication returns what Copies= and MaxLoss= say. Backup=, DataMax= and DataFree= imply Copies=1.
 func (o *Options) Replication() Replication {
 	if len(o.features) == 0 {
 		return Replication{}
 	}
 	n, set := OptionValue(o, copiesKey())
-	if !set && o.Backup().Calendar == "" && o.DataMax() == 0 {
+	isImplied := o.Backup().Calendar != "" || o.DataMax() > 0 || o.DataFree() > 0
+	if !set && !isImplied {
 		return Replication{}
 	}
 	return Replication{max(n, 1), cmp.Or(o.maxLoss, MaxLossDefault)}
@@ -60,8 +61,8 @@ func (r *optionReader) replicate() {
 		}
 		key, line = "Backup=", r.backupLine()
 	}
-	if limited := r.dataMaxLine(); line == 0 {
-		key, line = "DataMax=", limited
+	if line == 0 {
+		key, line = r.dataSizeLine()
 	}
 	if line == 0 {
 		return

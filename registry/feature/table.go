@@ -90,6 +90,10 @@ var (
 		"the name of such a service resolves to one service address"})
 	_ = Define(Row{"callers' addresses and readiness of pods", 5, Control | Host, nil,
 		"a call by name within it has the machine's address, and a pod gets calls before its containers are ready"})
+	_ = Define(Row{"DataFree=", 5, Control | Host | Standby, asksDataFree,
+		"its pool keeps only 1 GiB free, so it gets no new unit or copy with this key"})
+	ImageVolumes = Define(Row{"kept VOLUME paths", 5, Host, nil,
+		"it empties an image's VOLUME at each restart, unless the unit mounts a volume there"})
 
 	_ = Define(Row{"confirmations that wait for a successor", 5, Host, nil,
 		"just after a volume has moved away from it, it can confirm a write that only one machine has"})
@@ -113,6 +117,7 @@ func asksProvider(u Unit) bool       { return !u.Options.AddressProvider().IsZer
 func asksRouteOptions(u Unit) bool   { return u.Options.Routing().HasOptions() }
 func asksConfirm(u Unit) bool        { return u.Options.Routing().Confirms() }
 func asksDataMax(u Unit) bool        { return u.Options.DataMax() > 0 }
+func asksDataFree(u Unit) bool       { return u.Options.DataFree() > 0 }
 func asksSeveralBackups(u Unit) bool { return len(u.Options.Backup().Calendars()) > 1 }
 func asksQuorum(u Unit) bool         { return u.Options.Quorum() != "" }
 func isOverlay(u Unit) bool          { return u.File.IsOverlay(u.Name) }

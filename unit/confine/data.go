@@ -14,6 +14,8 @@ const (
 	Backup Kind = "backup"
 	// DataMax is the bytes of DataMax=.
 	DataMax Kind = "data limit"
+	// DataFree is the bytes of DataFree=.
+	DataFree Kind = "reserved room"
 )
 
 // DataNeeds returns what a file with these options asks for its volumes.
@@ -29,5 +31,6 @@ func DataNeeds(f *unit.File, o *unit.Options) (needs []Need) {
 	add(Copies, "Copies", strconv.Itoa(o.Replication().Copies))
 	add(Backup, "Backup", o.Backup().Secret+" "+o.Backup().Calendar)
 	add(DataMax, "DataMax", strconv.FormatInt(o.DataMax(), 10))
+	add(DataFree, "DataFree", strconv.FormatInt(o.DataFree(), 10))
 	return needs
 }

@@ -107,7 +107,7 @@ func clusterRules() keyRules {
 	k.refuse("AddressLink", "it chooses a link of the machine", "use Route=, or ask an admin to apply the unit")
 	k.refuse("AddressCommand AddressSecret", "the command runs as root on the machine", "use Route=, or ask an admin to apply the unit")
 	k.refuse("Network", "it is for services without a container", "write Network= in [Container]")
-	k.allow("Copies MaxLoss Backup BackupSecret BackupKeep DataMax") // see DataNeeds
+	k.allow("Copies MaxLoss Backup BackupSecret BackupKeep DataMax DataFree") // see DataNeeds
 	k.refuse("HostPath", "it is a path of the machine", "keep the data in a named volume")
 	k.allow("Priority") // see checkOptions
 	return k
