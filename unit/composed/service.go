@@ -14,7 +14,11 @@ const (
 	KeyMustBeHealthy = "MustBeHealthy"
 	KeyOptional      = "Optional"
 	KeyRetries       = "Retries"
+	KeyEndpointMode  = "EndpointMode"
 )
+
+// ModeDNSRR is the value of [KeyEndpointMode] for [Service.IsDirect].
+const ModeDNSRR = "dnsrr"
 
 // RetriesMax bounds [Service.Retries].
 const RetriesMax = 90
@@ -27,6 +31,7 @@ type Service struct {
 	MustBeHealthy bool        // another service requires that
 	Optional      bool        // all that depend on it start even if it fails
 	Retries       uint32      // how often it may exit in a release that also starts other services
+	IsDirect      bool        // its names resolve to the addresses of its replicas, and not to a service address
 }
 
 // Read returns the service that a unit's file stands for. f may be nil.
@@ -42,6 +47,7 @@ func Read(name unit.Name, f *unit.File) Service {
 	s := Service{
 		Name: last(KeyService), Retries: uint32(min(retries, RetriesMax)),
 		MustBeHealthy: last(KeyMustBeHealthy) == "yes", Optional: last(KeyOptional) == "yes",
+		IsDirect: last(KeyEndpointMode) == ModeDNSRR,
 	}
 	for _, v := range f.Values(unit.ComposeSection, KeyAwaitsHealth) {
 		s.AwaitsHealth = append(s.AwaitsHealth, v.Text)

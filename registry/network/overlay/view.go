@@ -67,6 +67,11 @@ type Service struct {
 	Spare []netip.Addr `json:"spare,omitempty"`
 	// Composed are the compose services that have the name. For each, it leads to its own address.
 	Composed []unit.Name `json:"composed,omitempty"`
+	// Pods are the pods that have the name. It leads each to itself, since its containers may have to
+	// call each other to become ready.
+	Pods []unit.Name `json:"pods,omitempty"`
+	// Direct says that the name resolves to Ready and Spare. Address still works, for callers that have kept it.
+	Direct bool `json:"direct,omitempty"`
 }
 
 // Peer returns a machine's part in the network; false: it has no slice.
