@@ -16,6 +16,7 @@ import (
 	"github.com/clusterd/clusterd/engine/oneoff"
 	"github.com/clusterd/clusterd/engine/probe"
 	"github.com/clusterd/clusterd/engine/protect"
+	"github.com/clusterd/clusterd/engine/quorum"
 	"github.com/clusterd/clusterd/engine/reboot"
 	"github.com/clusterd/clusterd/engine/release"
 	"github.com/clusterd/clusterd/engine/restore"
@@ -65,7 +66,10 @@ func (x *index) newControllers(overlayRange netip.Prefix) phases {
 			network.New(s, overlayRange, restored, guests),
 		},
 		// Their hooks don't depend on each other. Package assign has the order of its questions.
-		duringPlacement: []controller.Controller{handlers, setlimit.New(s, handlers), standIns, overlays, guests, addresses, restored, dependencies, protections, stops},
+		duringPlacement: []controller.Controller{
+			handlers, setlimit.New(s, handlers), standIns, overlays, guests, addresses, restored, dependencies,
+			protections, stops, quorum.New(s, rollouts),
+		},
 		afterPlacement: []controller.Decider{
 			// A standby must fit beside the units that were just placed.
 			volumes,

@@ -73,6 +73,9 @@ func explanation(e placement.Explanation) api.Explanation {
 	for _, r := range e.Rules {
 		out.Rules = append(out.Rules, api.RuleCount{Rule: r.Rule, Machines: r.Machines})
 	}
+	for _, q := range e.Quorums {
+		out.Quorum = new(describeQuorum(q))
+	}
 	if e.Change != nil {
 		out.Change = e.Change.String()
 	}

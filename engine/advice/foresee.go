@@ -93,9 +93,11 @@ const (
 // known stays the same, except for what its file says.
 func unitAs(c *placement.Cluster, add api.ForeseenUnit, would placement.Unit) placement.Unit {
 	would.Protected = placement.Protected{Needs: c.ProtectionsOf(add.Name, add.File), Renewed: add.Changed}
+	would.Membership = membershipIn(add.Set, would)
 	if is := c.Unit(add.Name); is.Wanted {
 		is.Protected = would.Protected
 		is.Features = would.Features
+		is.Membership = would.Membership
 		is.Options, is.Needs, is.Ports, is.Requires, is.Volumes = would.Options, would.Needs, would.Ports, would.Requires, would.Volumes
 		is.Devices, is.Unbounded, is.Systemd, is.Drawn, is.Launched = would.Devices, would.Unbounded, would.Systemd, false, true
 		if add.Changed {
@@ -152,6 +154,9 @@ func prospect(o placement.Outcome) api.Prospect {
 			move.DataLeft = append(move.DataLeft, api.Directory(d))
 		}
 		p.Moves = append(p.Moves, move)
+	}
+	for _, q := range o.Quorums {
+		p.Quorums = append(p.Quorums, describeQuorum(q))
 	}
 	for _, u := range o.Pending {
 		deferred := api.WouldDefer{Unit: u.Unit, Before: u.Before, Text: u.Text, On: u.On}

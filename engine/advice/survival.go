@@ -66,6 +66,7 @@ func (s *survey) together(ctx context.Context, lost []registry.MachineID) error 
 		return func(c *placement.Cluster) {
 			if l, done := s.facts.Judge(c, lost, tooMuch); done {
 				s.Losses, s.Checked = []survival.Loss{l}, len(l.Machines)
+				s.addQuorums(c, lost...)
 				for _, m := range l.Machines {
 					s.Shared = append(s.Shared, s.facts.Shared(c, m.Machine)...)
 				}
@@ -118,6 +119,7 @@ func (s *survey) check(c *placement.Cluster, id registry.MachineID, tooMuch func
 		return false
 	}
 	s.Checked++
+	s.addQuorums(c, id)
 	s.Shared = append(s.Shared, s.facts.Shared(c, id)...)
 	if l.Stops = nil; len(l.Reasons) > 0 {
 		s.Losses = append(s.Losses, l)

@@ -27,6 +27,9 @@ func (as *Assigner) pendingOf(u *state.Unit, d placement.Decision) *registry.Pen
 	case len(d.Refusals) > 0 && d.Refusals[0].Rule == placement.RuleProtection && as.Handlers.IsFollower(u):
 		p.Text, p.Refusals = as.Cluster.Explain(d.Refusals), refusalRecords(d.Refusals)
 		return p
+	case len(d.Refusals) == 0 && as.Rollouts.Stalled(u.Name) != "":
+		p.Text = as.Rollouts.Stalled(u.Name)
+		return p
 	case !u.Wanted(as.Cluster), as.Cluster.IsOverlay(u.Name):
 		return nil
 	case len(d.On) == 1 && unheard != "":
@@ -44,6 +47,9 @@ func (as *Assigner) pendingOf(u *state.Unit, d placement.Decision) *registry.Pen
 		return p
 	case len(d.Refusals) > 0 && as.Volumes.Waits(u.Name) != "":
 		p.Text = as.Volumes.Waits(u.Name)
+		if wait := as.Cluster.QuorumWait(u.Name); wait != nil && !wait.Lasting { // so that a drain goes on waiting
+			p.Refusals = []*registry.Refusal{{Rule: placement.RuleMinAvailable, Detail: wait.Text}}
+		}
 		return p
 	case len(d.On) == 1 && as.Volumes.Moving(u.Name):
 		return nil // it leaves once a standby has caught up

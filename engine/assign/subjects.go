@@ -16,6 +16,7 @@ type Subjects struct {
 		GenerationNow(*state.Unit) uint64
 		GuardDown(*state.Unit, registry.MachineID, *state.Change)
 		NoteObstacle(placement.Decision) bool
+		Stalled(unit.Name) string
 	}
 	// StandIns keeps one copy serving while a unit restarts or moves.
 	StandIns interface {

@@ -21,6 +21,8 @@ type judgement struct {
 	c        *placement.Cluster
 	lost     []registry.MachineID
 	subjects map[cause][]string
+	// dispensable has the units that their store can do without, and the name of its quorum.
+	dispensable map[unit.Name]string
 }
 
 // cause is a reason without its subjects, which take the place of %s.
@@ -31,6 +33,7 @@ type cause struct {
 
 var (
 	fenced      = cause{survival.Fenced, "fencing would stop %s on other machines"}
+	noMajority  = cause{survival.Majority, "quorum %s would have no majority"}
 	onlyCopy    = cause{survival.Data, "no other machine has the data of %s"}
 	notInSync   = cause{survival.Data, "no standby is in sync for %s"}
 	noIngress   = cause{survival.Ingress, "no other machine serves the %s"}
@@ -41,7 +44,9 @@ var (
 	onlyImage   = cause{survival.Image, "no other machine keeps the pushed %s"}
 	leftBehind  = cause{survival.Directory, "units would start elsewhere without the files in %s"}
 
-	worstFirst = []cause{fenced, onlyCopy, notInSync, noIngress, pinned, noRoom, noFit, unconfirmed, onlyImage, leftBehind}
+	worstFirst = []cause{
+		fenced, noMajority, onlyCopy, notInSync, noIngress, pinned, noRoom, noFit, unconfirmed, onlyImage, leftBehind,
+	}
 )
 
 // Judge says what would follow if machines were lost together. It leaves c as it was. tooMuch and
@@ -176,6 +181,7 @@ func (j *judgement) judgeUnits(o placement.Outcome) {
 			j.judgeStranded(j.c.Unit(m.Unit), m.From[0], refusals[m.Unit])
 		}
 	}
+	j.judgeQuorums(moved)
 	for _, id := range j.lost {
 		for name := range j.c.Units(id) {
 			if moved[name] && !j.Frozen {
@@ -209,6 +215,9 @@ func (j *judgement) judgeOrder(moves []placement.Move) {
 	}
 	for i := 0; i < len(j.Stops); i++ {
 		for _, m := range waiting[j.Stops[i].Unit] {
+			if j.dispensable[j.Stops[i].Unit] != "" { // whose own stop is no reason
+				j.add(noFit, short(m.Unit))
+			}
 			if !added[m.Unit] {
 				added[m.Unit] = true
 				j.stop(m.Unit, m.From[0], "it comes after "+string(j.Stops[i].Unit))
@@ -238,7 +247,9 @@ func (j *judgement) judgeStranded(u placement.Unit, on registry.MachineID, refus
 		why = noRoom
 	}
 	runs, text := j.runs(u), fmt.Sprintf(why.text, subject)
-	if isSpare {
+	if quorum := j.dispensable[u.Name]; quorum != "" {
+		text += ", but quorum " + quorum + " would keep its majority"
+	} else if isSpare {
 		text += ", but other instances would go on"
 	} else if runs || why.kind == survival.Data {
 		j.add(why, subject)

@@ -38,6 +38,7 @@ type class struct {
 	features   feature.Set // as in Unit
 	ofHost     feature.Set // see Unit.OfHost
 	replicaOf  unit.Name
+	membership Membership
 }
 
 // wants are the part of a Unit that makes its class.
@@ -48,21 +49,22 @@ type wants struct {
 	ports   []unit.Port
 	source  string
 	// requires are as in Unit.
-	requires  []unit.Name
-	volumes   []string
-	devices   []string
-	set       string
-	unbounded unit.Unbounded
-	fronts    bool
-	protected Protected
-	features  feature.Set
-	replicaOf unit.Name
+	requires   []unit.Name
+	volumes    []string
+	devices    []string
+	set        string
+	unbounded  unit.Unbounded
+	fronts     bool
+	protected  Protected
+	features   feature.Set
+	replicaOf  unit.Name
+	membership Membership
 }
 
 func (u Unit) wants() wants {
 	fronts := u.Name == unit.IngressAddress && len(u.Options.Addresses()) > 0
 	return wants{u.Options, u.Systemd, u.Needs, u.Ports, u.Source, u.Requires, u.Volumes, u.Devices,
-		u.Set, u.Unbounded, fronts, u.Protected, u.Features, u.ReplicaOf}
+		u.Set, u.Unbounded, fronts, u.Protected, u.Features, u.ReplicaOf, u.Membership}
 }
 
 // key identifies a class. Line numbers and warnings are not part of it.
@@ -72,6 +74,8 @@ func (w wants) key(to []byte) []byte {
 	to = appendText(append(to, byte(o.Fencing), flag(w.unbounded.Memory), flag(w.unbounded.CPU)), w.set)
 	to = appendInt(appendInt(to, w.systemd), o.Priority)
 	to = appendText(appendText(to, o.MachineID), string(w.replicaOf))
+	to = appendText(appendText(to, w.membership.Quorum.Set), w.membership.Quorum.Name)
+	to = append(to, flag(w.membership.Joining), flag(w.membership.Former))
 	to = appendFeatures(appendFeatures(to, w.protected.Needs), w.features)
 	to = append(to, flag(w.protected.Renewed), flag(o.Replication().Copies > 1))
 	for _, list := range [][]string{o.MachineOf, o.After, o.Conflicts, o.Replaces, o.Spread} {
@@ -142,6 +146,7 @@ func (c *Cluster) classOf(w wants) *class {
 		k = &class{key: string(c.buffer), options: w.options, systemd: w.systemd, source: w.source, needs: w.needs, ports: w.ports, volumes: w.volumes}
 		k.needy = needy(w.needs)
 		k.features = w.features
+		k.membership = w.membership
 		k.ofHost = w.protected.with(w.features)
 		k.set, k.unbounded, k.fronts = w.set, w.unbounded, w.fronts
 		k.devices, k.protected, k.replicaOf = w.devices, w.protected, w.replicaOf

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/clusterd/clusterd/engine/quorum/majority"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/unit"
@@ -52,6 +53,8 @@ type Unit struct {
 	// ReplicaOf names the compose service of a unit that is no instance. Such replicas are NAME,
 	// NAME-2 and so on, and are kept apart and available as instances are.
 	ReplicaOf unit.Name
+	// Membership is its part in a store; see quorum.go.
+	Membership Membership
 	// Destroyed says that it is on its way out of the cluster: other units may inherit its data.
 	Destroyed bool
 	// Unfit is what systemds of these versions reject in it.
@@ -97,6 +100,7 @@ type Cluster struct {
 	units    names
 	families map[string]*family
 	numbered map[unit.Name][]*member // by Unit.ReplicaOf
+	quorums  map[QuorumID][]*member  // sorted by name
 	classes  map[string]*class
 	blank    *class // of units that nothing is known of yet; it always stays
 	masks    map[string]*mask
@@ -104,6 +108,7 @@ type Cluster struct {
 
 	protections func(unit.Name, []byte) feature.Set // nil: no unit needs any
 	startsFirst func(unit.Name) bool                // nil: no unit does
+	memberState func(unit.Name) majority.Member     // nil: as in a simulation
 
 	conflicts, peers, victims relation
 	replacing                 map[*member]bool                // units with Replaces=
@@ -197,6 +202,7 @@ func New() *Cluster {
 		units:     newNames(),
 		families:  map[string]*family{},
 		numbered:  map[unit.Name][]*member{},
+		quorums:   map[QuorumID][]*member{},
 		classes:   map[string]*class{},
 		masks:     map[string]*mask{},
 		taken:     map[unit.Name]map[*machine]bool{},
@@ -382,6 +388,7 @@ func (c *Cluster) reclass(u *member, k *class) {
 	c.park(u, false)
 	c.reshare(u, k)
 	c.renumber(u, k)
+	c.rejoin(u, k)
 	c.release(u.class)
 	u.class = k
 	c.needSubjects(u, true)

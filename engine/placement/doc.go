@@ -21,6 +21,8 @@
 // An overlay network ties nothing together. Its members go to machines that can have it: the
 // instances of a template apart, other units together. See overlays.go.
 //
+// The members of a store go to different machines, and leave them one at a time; see quorum.go.
+//
 // Ingress machines reserve ports 80 and 443; see ingress.go.
 //
 // Resources are what units' own limits, or their Requests=, add up to, with

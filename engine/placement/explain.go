@@ -23,6 +23,7 @@ type Explanation struct {
 	// single change that would fix that; nil when none is known.
 	Pending bool
 	Change  *Change
+	Quorums []Quorum // its store, if it is a member of one
 }
 
 // MachineReasons are all that keeps a unit off one machine.
@@ -51,6 +52,7 @@ func (c *Cluster) ExplainUnit(name unit.Name) (Explanation, bool) {
 	}
 	c.settle()
 	e := Explanation{Unit: name, Overlay: c.IsOverlay(name), On: c.PlacedOn(name)}
+	e.Quorums = c.QuorumsOf(name)
 	counts := map[string]int{}
 	c.group = c.groupOf(u)
 	for slot := range c.registered.all() {
@@ -92,6 +94,9 @@ func (c *Cluster) ExplainAs(would Unit) Explanation {
 	was := c.Unit(would.Name)
 	defer c.setCharge(would.Name, c.charges[would.Name])
 	would.Set = c.setOf(would)
+	if would.Options.Quorum() == was.Membership.Quorum.Name {
+		would.Membership = was.Membership
+	}
 	c.SetUnit(would)
 	e, _ := c.ExplainUnit(would.Name)
 	if known {

@@ -87,6 +87,7 @@ func (u *member) asUnit(overlay bool) Unit {
 	to.Overlay, to.Devices = overlay, k.devices
 	to.Protected, to.Failing, to.ReplicaOf = k.protected, u.failing, k.replicaOf
 	to.Features = k.features
+	to.Membership = k.membership
 	if u.more != nil {
 		to.Unfit, to.Running, to.MoveTo = u.more.unfit, u.more.running, u.more.moveTo
 	}

@@ -111,7 +111,7 @@ func (c *Cluster) Crowds(id registry.MachineID) (crowds []Crowd) {
 	}
 	for _, u := range m.units {
 		isService := u.isReplica() && !u.stopped && u.name.Type() == "service"
-		if isService && !u.on(m).leaving {
+		if isService && !u.on(m).leaving && !u.isInQuorum() { // see Quorum.Warning
 			here[u.replicated()] = append(here[u.replicated()], u)
 		}
 	}

@@ -443,6 +443,8 @@ func (c *Cluster) fresh(u *member) verdict {
 func (c *Cluster) reason(u *member) string {
 	o := &u.class.options
 	switch {
+	case u.isInQuorum():
+		return "it has the fewest members of quorum " + u.class.membership.Quorum.Name
 	case len(o.Prefer) > 0 && len(o.Spread) > 0:
 		return "it is the best match for Prefer= and Spread="
 	case len(o.Prefer) > 0:

@@ -151,6 +151,9 @@ func (b *balancer) next() (u *member, from, to *machine) {
 }
 
 func (b *balancer) fits(u *member, m *machine) bool {
+	if b.c.gathers(u, m) {
+		return false
+	}
 	if !b.refused[u][m] && len(b.c.problems(u, m)) == 0 {
 		return true
 	}

@@ -21,8 +21,8 @@ type Refusal struct {
 	Home     registry.MachineID   // of RuleData: the machine that has it; empty: several
 	Volume   string               // of RuleData: one that it has, or a path
 	passing  bool                 // of RuleSetLimit: an update that is under way will free some of the limit
-	// KeepsLast says that the unit stays as the last instance that serves. Rule doesn't always tell,
-	// because released clients wait only for RuleMinAvailable.
+	// KeepsLast says that the unit stays as the last instance that serves, or for its quorum. Rule
+	// doesn't always tell, because released clients wait only for RuleMinAvailable.
 	KeepsLast bool
 }
 
@@ -67,6 +67,9 @@ func (c *Cluster) refusals(u *member) []Refusal {
 	}
 	r.peers()
 	r.rivals()
+	for _, p := range c.refusedByQuorum(u) {
+		r.one(p.rule, p.detail, p.m)
+	}
 	r.neighbours()
 	r.ingressPorts()
 	for _, line := range c.shortageOf(u).lines {

@@ -25,6 +25,10 @@ func (c *Cluster) HoldVolume(name string, on []registry.MachineID) {
 func (c *Cluster) heldCopy(name string) *volume {
 	copies := c.volumes.held[name]
 	usable := func(v *volume) bool {
+		isHandOver := c.trial != nil && c.exists(copies[0]) && c.machines[copies[0].on].State != Lost
+		if isHandOver && c.GathersMembers([]string{name}, v.on) {
+			return false
+		}
 		return c.exists(v) && c.machines[v.on].State != Lost && !c.machines[v.on].Drained
 	}
 	if i := slices.IndexFunc(copies, usable); i >= 0 && c.trial != nil {

@@ -39,7 +39,7 @@ func KeepsOld(rule string) bool { return rule == RuleUnfit || rule == RuleSystem
 
 // Keeps says whether a rule keeps a unit where it is for the sake of others.
 func Keeps(rule string) bool {
-	return rule == RuleMinAvailable || rule == RuleTooFew || rule == RuleLastInstance
+	return slices.Contains([]string{RuleMinAvailable, RuleTooFew, RuleLastInstance, RuleMajority}, rule)
 }
 
 // problem is one rule that keeps one unit off one machine.
@@ -87,7 +87,7 @@ func (c *Cluster) refuseBy(k *checks, u *member, m *machine) []problem {
 		return k.found
 	}
 	_ = c.machineID(k, u, m, false) && c.meets(k, u, m) && c.machineOf(k, u, m) &&
-		c.conflicting(k, u, m) &&
+		c.conflicting(k, u, m) && c.keepsApart(k, u, m) &&
 		c.roomMade(k, u, m) && c.portsFree(k, u, m) && c.suffices(k, u, m) && c.nameTaken(k, u, m) && c.suits(k, u, m) && c.isReachable(k, u, m) && c.hasData(k, u, m) && c.hasRequired(k, u, m) &&
 		c.joinsNetworks(k, u, m) && c.hasSubjects(k, u, m) && c.protects(k, u, m)
 	return k.found

@@ -57,6 +57,9 @@ func (s *search) start(c *Cluster, u *member, not *machine) bool {
 		return false
 	}
 	s.withoutRivals()
+	for _, p := range c.refusedByQuorum(u) {
+		s.own = append(s.own, p.m.slot)
+	}
 	for _, t := range u.class.requires {
 		lacking, all := c.lackingUnit(u.name.Companion(t.to))
 		if all {

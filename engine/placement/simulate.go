@@ -31,6 +31,7 @@ type Scenario struct {
 type Outcome struct {
 	Moves   []Move    // by unit
 	Pending []Pending // by unit, the affected units that would not be where they should be
+	Quorums []Quorum  // the stores of the added units
 }
 
 // Move is a unit's change of place. From is empty for what is new, To for what
@@ -148,6 +149,7 @@ type trial struct {
 	units    map[unit.Name]*original
 	left     map[unit.Name][]Directory // by the unit's last move
 	onward   map[string]*volume        // where replicated volumes go from a standby that can't run their units
+	members  []unit.Name               // the added units that are members of stores
 }
 
 // noteLeft keeps the directories that a move leaves behind. Outside a simulation t is nil.
@@ -283,6 +285,11 @@ func (t *trial) happen(s Scenario, todo map[unit.Name]bool) {
 	set := func(u Unit, wanted bool) {
 		t.touch(c.unit(u.Name))
 		u.Wanted, u.Set = wanted, c.setOf(u)
+		if !wanted {
+			u.Membership = Membership{}
+		} else if u.Membership.Quorum.Name != "" {
+			t.members = append(t.members, u.Name)
+		}
 		if u.Overlay != c.IsOverlay(u.Name) {
 			for _, name := range c.Requiring(u.Name) {
 				todo[name] = true
@@ -335,6 +342,7 @@ func (t *trial) compare(reasons map[unit.Name]string, refused map[unit.Name][]Re
 			o.Pending = append(o.Pending, Pending{Unit: name, On: to, Refusals: said, Text: t.c.Explain(said)})
 		}
 	}
+	o.Quorums = t.c.QuorumsOf(t.members...)
 	slices.SortFunc(o.Moves, func(a, b Move) int { return cmp.Compare(a.Unit, b.Unit) })
 	slices.SortFunc(o.Pending, func(a, b Pending) int { return cmp.Compare(a.Unit, b.Unit) })
 	return o

@@ -58,13 +58,14 @@ func (c *Cluster) crowding(m *machine, units ...*member) int {
 }
 
 // drawback ranks a machine that suits some units; 0 is best. A follower that is left behind weighs
-// more than a standby, which can be replaced.
+// more than a standby, which can be replaced. Another member of their store weighs most.
 func (s *search) drawback(m *machine, leftBehind int, units ...*member) int {
 	crowding := s.c.crowding(m, units...)
 	if crowding > 0 && s.spared == nil {
 		s.spared = m
 	}
-	return 2*leftBehind + crowding
+	const memberWeight = 1 << 16
+	return memberWeight*len(s.c.membersBeside(m, units...)) + 2*leftBehind + crowding
 }
 
 // sparing completes the reason for the machine that the last search has found.
@@ -131,7 +132,8 @@ func (c *Cluster) refusesUsers(users []*member, m *machine) string {
 }
 
 // StandbyFor returns the best machine for one more copy of some volumes; empty if none fits. It
-// prefers one that differs from those with a copy in the units' Spread= keys, then one with all
+// prefers one without other members of the units' stores,
+// then one that differs from those with a copy in the units' Spread= keys, then one with all
 // features of a standby, then one that has room beside its other standbys, and then one with few
 // copies and units.
 func (c *Cluster) StandbyFor(volumes []string, have []registry.MachineID, copies map[registry.MachineID]int) registry.MachineID {
@@ -150,16 +152,16 @@ func (c *Cluster) StandbyFor(volumes []string, have []registry.MachineID, copies
 		return n
 	}
 	var best registry.MachineID
-	var bestRank [5]int
+	var bestRank [6]int
 	for slot := range c.open.all() {
 		m := c.bySlot[slot]
 		isOlder := m.Ignores.Of(feature.Standby) != 0
-		rank := [...]int{alike(m), int(flag(isOlder)), 0, copies[m.ID], m.load}
+		rank := [...]int{len(c.membersBeside(m, users...)), alike(m), int(flag(isOlder)), 0, copies[m.ID], m.load}
 		better := func() bool { return best == "" || slices.Compare(rank[:], bestRank[:]) < 0 }
 		if !better() || slices.Contains(have, m.ID) {
 			continue
 		}
-		rank[2] = c.crowding(m, users...) // the costly part
+		rank[3] = c.crowding(m, users...) // the costly part
 		if better() && c.refusesUsers(users, m) == "" && c.tooOldForCopy(volumes, users, m) == "" {
 			best, bestRank = m.ID, rank
 		}

@@ -32,6 +32,9 @@ func (rs *Controller) ConditionOf(u *state.Unit) steps.Condition {
 		}
 	}
 	switch {
+	case rolling.PhaseOf(u.Record) == rolling.Back && rs.rollouts.Stalled(u.Name) != "":
+		c.State = steps.Failing // so the failed release ends; the unit goes back when its store can spare it
+		c.Why = rs.rollouts.Stalled(u.Name)
 	case u.Finished() && u.Record.Failure != "":
 		c.State, c.Why = steps.Failed, u.Record.Failure
 	case launched && copies == 0 && len(rs.Cluster.PlacedOn(u.Name)) > 0: // in this pass; its pending record is out of date

@@ -12,6 +12,7 @@ type Rollouts interface {
 	Hold(name unit.Name, held bool)
 	StartsFirst(u *state.Unit) bool
 	HasTrustedStandIn(u *state.Unit) bool
+	Stalled(name unit.Name) string
 }
 
 // paceOf returns how early a member, and those after it, may begin.

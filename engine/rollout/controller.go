@@ -25,7 +25,7 @@ type Controller struct {
 	standIns *standIns
 
 	byFamily  map[unit.Name]*familyState       // by template, or unit
-	suspected map[registry.MachineID]time.Time // since when; see isInDoubt
+	suspected map[registry.MachineID]time.Time // since when; see IsInDoubt
 }
 
 // New returns the controller for a state that has no records yet.
@@ -60,6 +60,7 @@ type familyState struct {
 	unmanaged map[unit.Name]uint64
 	// obstacles are the units whose turn it is, and whose new version no machine takes.
 	obstacles map[unit.Name]obstacle
+	stalls    map[unit.Name]stall
 }
 
 // unitCopy is a unit on a machine.
@@ -125,6 +126,7 @@ func (ro *Controller) pause() {
 		r.due = time.Time{}
 		clear(r.seen)
 		clear(r.obstacles)
+		clear(r.stalls)
 		clear(r.may)
 	}
 }
@@ -165,6 +167,7 @@ func (ro *Controller) advance(now time.Time) (may []unit.Name, changes []state.C
 			may = append(may, c.unit)
 		}
 		clear(r.may)
+		stalls := map[unit.Name]stall{}
 		taken := 0 // how many healthy copies were taken
 		for _, g := range ro.groupsOf(r, now) {
 			g.Others.Well -= taken
@@ -180,7 +183,7 @@ func (ro *Controller) advance(now time.Time) (may []unit.Name, changes []state.C
 			case ro.secrets.blame(g, next): // its units go back once that is written
 				r.changed = true
 			case !g.Back && (next.Why != "" || next.Done):
-				changes = append(changes, ro.conclude(g, next, now)...)
+				changes = append(changes, ro.concludeWithPeers(g, next, changes, now)...)
 			case next.Done: // until something changes about one of them
 				for _, u := range g.units {
 					delete(r.units, u.Name)
@@ -190,6 +193,10 @@ func (ro *Controller) advance(now time.Time) (may []unit.Name, changes []state.C
 				state.SetMember(ro.standIns.follows, g.copies[i].unit, next.Proven)
 			}
 			for _, i := range append(next.Take, g.begun...) {
+				if ro.awaitsQuorum(g, g.copies[i], stalls) {
+					r.due = state.Earlier(r.due, now.Add(doubtRecheck))
+					continue
+				}
 				r.may[g.copies[i]] = true
 				may = append(may, g.copies[i].unit)
 				if g.Copies[i].State == rolling.Well {
@@ -197,6 +204,7 @@ func (ro *Controller) advance(now time.Time) (may []unit.Name, changes []state.C
 				}
 			}
 		}
+		may = append(may, r.noteStalls(stalls, now)...)
 		if len(r.units) == 0 {
 			delete(ro.byFamily, family)
 		}
@@ -255,7 +263,7 @@ func (ro *Controller) groupsOf(r *familyState, now time.Time) []*group {
 				c.Since = now
 			}
 			seen[at] = sample{c.State, a.Generation, restarts, c.Since}
-			if (c.State == rolling.Well || c.State == rolling.Away) && ro.isInDoubt(u, id, now) {
+			if (c.State == rolling.Well || c.State == rolling.Away) && ro.IsInDoubt(u, id, now) {
 				c.State, c.Unconfirmed = rolling.Changing, true // not in the sample: a false alarm restarts no settle time
 				r.due = state.Earlier(r.due, now.Add(doubtRecheck))
 			}

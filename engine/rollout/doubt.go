@@ -18,8 +18,8 @@ import (
 // doubtRecheck is how often a doubt is looked at again: it may end without any event.
 const doubtRecheck = 250 * time.Millisecond
 
-// isInDoubt says that a copy may have gone down with its machine, and will soon be heard of or moved.
-func (ro *Controller) isInDoubt(u *state.Unit, id registry.MachineID, now time.Time) bool {
+// IsInDoubt says that a copy may have gone down with its machine, and will soon be heard of or moved.
+func (ro *Controller) IsInDoubt(u *state.Unit, id registry.MachineID, now time.Time) bool {
 	switch m := ro.Machines.ByID[id]; {
 	case m == nil:
 		return false
@@ -57,7 +57,7 @@ func (ro *Controller) extendWatch(g *group, now time.Time) {
 			continue
 		}
 		id := g.copies[i].machine
-		wasWaitedFor := !ro.suspected[id].IsZero() // by isInDoubt, for all of its time
+		wasWaitedFor := !ro.suspected[id].IsZero() // by IsInDoubt, for all of its time
 		needsPing := !wasWaitedFor && now.Sub(end) < confirmMax && ro.Machines.Gossip.Liveness(id) != state.Unknown
 		if !needsPing || ro.Machines.Gossip.Confirm(id, end) {
 			return // this copy proves the version

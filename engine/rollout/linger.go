@@ -92,6 +92,9 @@ func (ss *standIns) mayRunTwice(name unit.Name) bool {
 		}
 	}
 	options := ss.Cluster.Unit(name).Options
+	if options.Quorum() != "" {
+		return false
+	}
 	order, _ := unit.OptionValue(&options, updateorder.Key())
 	return order != updateorder.StopFirst && options.Fencing == unit.FencingNone && len(options.Addresses()) == 0 && !ss.Files.IsJob(ss.Records.Unit(name))
 }

@@ -20,7 +20,7 @@ func isNotControl(r unit.Requirement) bool {
 }
 
 func (sl *Controller) staysOffControl(u *state.Unit) bool {
-	return len(sl.offControl) > 0 && sl.offControl[sl.memberOf(u)]
+	return len(sl.offControl) > 0 && sl.offControl[sl.Records.SetOf(u, &sl.templates)]
 }
 
 // keepOffControl adds the requirement, or takes it back: placement's copy of the options outlasts

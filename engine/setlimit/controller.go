@@ -61,7 +61,8 @@ func (sl *Controller) apply(set string, e registry.Event) {
 	}
 	for rec := range sl.Records.Range(registry.Prefix(registry.UnitsPrefix)) {
 		u := &state.Unit{Name: unit.Name(strings.TrimPrefix(rec.Key, registry.UnitsPrefix))}
-		if u.Record, _ = sl.Records.Units.Decode(rec); sl.memberOf(u) == set {
+		u.Record, _ = sl.Records.Units.Decode(rec)
+		if sl.Records.SetOf(u, &sl.templates) == set {
 			sl.Queue.Mark(u.Name)
 		}
 	}
@@ -72,20 +73,11 @@ func (sl *Controller) setOf(u *state.Unit) string {
 	if !sl.Cluster.HasLimits() || u.Record == nil {
 		return ""
 	}
-	set := sl.memberOf(u)
+	set := sl.Records.SetOf(u, &sl.templates)
 	if !sl.Cluster.IsLimited(set) {
 		return ""
 	}
 	return set
-}
-
-// memberOf returns a unit's set. An instance without one, as the engine or clusterctl scale makes
-// it, counts for the set of its template.
-func (sl *Controller) memberOf(u *state.Unit) string {
-	if template, ok := u.Name.Template(); ok && u.Record.GetSet() == "" {
-		return state.ReadUnit(sl.Records, template, &sl.templates).Unit.GetSet()
-	}
-	return u.Record.GetSet()
 }
 
 // complete adds to what placement is told of a unit what its set's limit needs.

@@ -39,6 +39,7 @@ type project struct {
 	recovery time.Duration // how long a program takes to listen
 	early    int           // starts of the application before the database had recovered
 	releases int
+	isStore  bool   // its units have Quorum=, so machines report their release
 	observe  func() // called at each step; may be nil
 }
 
@@ -90,6 +91,9 @@ func (s *systemd) runProgram(u unit.Name, r *running) {
 		case does(checked) && time.Since(since) >= s.project.recovery, does(needsInit) && s.activeRun(application) != nil:
 			r.health = "healthy"
 			return
+		case does(needsMajority) && time.Since(since) >= s.project.recovery && s.runsMajority():
+			r.health = "healthy"
+			return
 		case time.Since(since) > 6*time.Second:
 			r.health = "unhealthy"
 		default:
@@ -113,7 +117,7 @@ func (s *systemd) runProgram(u unit.Name, r *running) {
 		in(10*time.Millisecond, func() { s.becomes(u, r, "inactive") })
 	case does(crashes), does(impatient) && !s.recovered(database):
 		in(10*time.Millisecond, func() { r.exited = true; s.becomes(u, r, "activating") })
-	case does(checked), does(badCheck), does(needsInit):
+	case does(checked), does(badCheck), does(needsInit), does(needsMajority):
 		in(time.Millisecond, check)
 	}
 }

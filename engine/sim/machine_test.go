@@ -144,6 +144,9 @@ func (m *machine) start() {
 	if m.years != nil {
 		config.Reboot, config.Stopping = l.reboot, func(context.Context) bool { return c.stopping.Load() }
 	}
+	if m.project != nil && m.project.isStore {
+		feature.Current.MarkMachine(config.Machine)
+	}
 	if m.hasTwoReleases {
 		config.Machine = m.release.MarkMachine(m.record())
 	}

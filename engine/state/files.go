@@ -29,6 +29,7 @@ type Files struct {
 	AnyNetworks bool // some file has, or had, NetworkSuffix in it
 	AnyFloats   bool // the same for the word Address
 	AnyConfirms bool // the same for confirm=
+	AnyQuorum   bool // some file has had the word Quorum
 }
 
 func newFiles(grace time.Duration, records *Records, queue *Queue) *Files {
@@ -51,6 +52,8 @@ type File struct {
 	Floats     bool              // it is there, and has the word Address
 	Confirms   bool              // it is there, and has confirm= in it
 	NoHandlers bool              // it is there, and has neither OnFailure= nor OnSuccess=
+
+	MayHaveQuorum bool // it is there, and has the word Quorum
 	// Same is what the file asks for each instance of the template SameOf, once
 	// that is known, and no specifier makes it differ.
 	Same   *Demands
@@ -156,6 +159,8 @@ func (fs *Files) Apply(h unit.Hash, e registry.Event) {
 	f.Floats = !e.Deleted && unit.MayHaveAddress(e.Value)
 	f.Confirms = !e.Deleted && unit.MayConfirm(e.Value)
 	fs.AnyConfirms = fs.AnyConfirms || f.Confirms
+	f.MayHaveQuorum = !e.Deleted && bytes.Contains(e.Value, []byte("Quorum"))
+	fs.AnyQuorum = fs.AnyQuorum || f.MayHaveQuorum
 	fs.AnyFloats = fs.AnyFloats || f.Floats
 	fs.AnyNetworks = fs.AnyNetworks || f.networks
 	before := f.bundled // they are kept for as long as the text is

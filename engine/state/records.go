@@ -224,3 +224,12 @@ func Modified(e registry.Event) registry.Revision {
 	}
 	return e.Modified
 }
+
+// SetOf returns a unit's set. An instance without one, as the engine or clusterctl scale makes
+// it, counts for the set of its template.
+func (rd *Records) SetOf(u *Unit, templates *UnitDecoder) string {
+	if template, ok := u.Name.Template(); ok && u.Record.GetSet() == "" {
+		return ReadUnit(rd, template, templates).Unit.GetSet()
+	}
+	return u.Record.GetSet()
+}

@@ -17,6 +17,9 @@ import (
 func (s *Scope) Explanation(e *api.Explanation) {
 	e.With = slices.DeleteFunc(slices.Clone(e.With), s.Hides)
 	e.Change = s.Mask(e.Change)
+	if e.Quorum != nil && s.hidesMember(*e.Quorum) {
+		e.Quorum = nil
+	}
 	for _, m := range e.Machines {
 		for i := range m.Reasons {
 			m.Reasons[i].Detail = s.Mask(m.Reasons[i].Detail)
@@ -24,8 +27,13 @@ func (s *Scope) Explanation(e *api.Explanation) {
 	}
 }
 
+func (s *Scope) hidesMember(q api.Quorum) bool {
+	return slices.ContainsFunc(q.Members, func(m api.QuorumMember) bool { return s.Hides(m.Unit) })
+}
+
 // Prospect removes the hidden units from the result of a simulation.
 func (s *Scope) Prospect(p *api.Prospect) {
+	p.Quorums = slices.DeleteFunc(p.Quorums, s.hidesMember)
 	p.Moves = slices.DeleteFunc(p.Moves, func(m api.Move) bool { return s.Hides(m.Unit) })
 	for i := range p.Moves {
 		p.Moves[i].Reason = s.Mask(p.Moves[i].Reason)

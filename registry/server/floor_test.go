@@ -95,3 +95,19 @@ func TestFloorRisesWithAChangeOfATextThatAnOlderReleaseHasStored(t *testing.T) {
 		t.Error("a new text has not raised the floor")
 	}
 }
+
+func TestQuorumRaisesTheFloor(t *testing.T) {
+	const text = "[Service]\nExecStart=/bin/true\n[X-Cluster]\nQuorum=kv\n"
+	r := newRig(t)
+	for _, release := range []feature.Number{4, 5} {
+		m := &registry.Machine{Hostname: "alpha", Gate: "192.0.2.1:1"}
+		r.put(registry.MachineKey(machineA), release.MarkMachine(m))
+		r.put(registry.AliveKey(machineA), &registry.Alive{})
+		_, err := r.submit(text, api.TargetLaunched, "kv.service")
+		isRefused := strings.Contains(fmt.Sprint(err), "alpha (0.4) is too old for Quorum=")
+		hasFloor := r.writtenAt(registry.FloorKey) != 0
+		if isRefused != (release == 4) || hasFloor == isRefused {
+			t.Errorf("with %v: %v; there is a floor: %t", release, err, hasFloor)
+		}
+	}
+}

@@ -22,6 +22,7 @@ type step struct {
 	stopsFirst    bool
 	service       composed.Service
 	retries       uint32
+	quorum        string
 }
 
 // arrange puts the units of a release into steps, and orders the steps.
@@ -50,6 +51,7 @@ func arrange(members []member, text func(unit.Hash) []byte) (*registry.ReleaseCo
 		s.isJob, s.startsHealthy = g.Example().Runs().IsJob(), g.Example().Runs().StartsHealthy()
 		s.service = composed.Read(g.Example().Name, g.Example().Runs())
 		s.startsHealthy = s.startsHealthy || s.service.MustBeHealthy
+		s.quorum = quorumOf(g.Example())
 		for _, f := range g.Files {
 			s.members = append(s.members, byName[f.Name])
 		}
@@ -61,6 +63,7 @@ func arrange(members []member, text func(unit.Hash) []byte) (*registry.ReleaseCo
 			s.requires = append(s.requires, steps[other])
 		}
 	}
+	startMembersTogether(steps)
 	steps = append(steps, removals(steps, removed, texts)...)
 	jobsFirst(steps)
 	allowRetries(steps)

@@ -42,6 +42,7 @@ type About struct {
 	Global       bool
 	Overlay      bool                      // it is an overlay network
 	StartsFirst  bool                      // if it is the only instance of its template
+	InQuorum     bool                      // it has Quorum=
 	reportsReady bool                      // see unit.File.ReportsReadiness
 	fresh        bool                      // Data=fresh
 	data         map[string]datacheck.Need // its volumes and directories
@@ -161,6 +162,7 @@ func (c *Files) About(view registry.View, hash unit.Hash, name unit.Name) About 
 			about.Listening = new(runs.Listening(name, &o))
 		}
 		about.StartsFirst = runs.StartsFirst(name, &o, true)
+		about.InQuorum = o.Quorum() != ""
 		about.backedUp = o.Backup().Calendar != ""
 		about.fenced = o.Fencing >= unit.FencingLease
 		about.after = o.After

@@ -63,6 +63,9 @@ func (p *Snapshot) planUnits(scenario api.Scenario, f *api.Foreseen) error {
 		if err != nil {
 			return err
 		}
+		if scenario.Set != "" {
+			to.Set = scenario.Set
+		}
 		f.Add = append(f.Add, to)
 	}
 	return nil
@@ -97,6 +100,7 @@ func (p *Snapshot) planUnit(add api.Addition, files scenarioFiles) (api.Foreseen
 		if u.Target != registry.Target_GONE {
 			to.Changed = name == add.Unit && add.File != "" && unit.Hash(u.File) != add.File
 			has = u
+			to.Set = u.Set
 			break
 		}
 	}

@@ -78,6 +78,9 @@ func Heir(d *registry.Dataset, reports map[string]*registry.DatasetCopy, c Clust
 		return n
 	}
 	for _, id := range d.Standbys {
+		if c.Machine(id).Crowded && d.Unready[d.Holder] == "" {
+			continue // the members of a store would stay together after the drain
+		}
 		better := best == "" || rank(id) > rank(best)
 		if better && report.GetStandbyProblems()[id] == "" && refuses(id, reports, c) == "" {
 			best = id

@@ -135,5 +135,8 @@ func (k *decider) isReadier(id, other string) bool {
 	if otherDamaged := k.Reports[other].GetDamage() != ""; damaged != otherDamaged {
 		return otherDamaged
 	}
+	if k.flaw(id).why == "" && k.flaw(other).why == "" {
+		return !k.machine(id).Crowded && k.machine(other).Crowded
+	}
 	return k.flaw(id).why == "" && k.flaw(other).why != ""
 }

@@ -22,7 +22,7 @@ func BeforeReboot(s State, id string) string {
 		if refuses(standby, k.Reports, k.Cluster) != "" {
 			continue
 		}
-		if why = k.lag(standby); why == "" && moves {
+		if why = k.lag(standby); why == "" && moves && !k.machine(standby).Crowded {
 			return "is moving to its standby"
 		} else if why == "" {
 			break

@@ -56,6 +56,8 @@ func (g Goal) judgeRollout(u api.Unit, is Outcome) Outcome {
 	switch {
 	case len(at) == 0 && len(turn) == 0: // it is on no machine
 		return is
+	case len(at) == 0 && u.Pending != nil:
+		return Outcome{Waiting: strings.Join(turn, ", ") + ": " + u.Pending.Text}
 	case len(at) == 0:
 		return Outcome{Waiting: "its turn on " + strings.Join(turn, ", "), Queued: true}
 	case is.Done && is.Err == nil:

@@ -150,6 +150,9 @@ func (c *changeSet) rollout(p *status.Snapshot, change api.Change, old, next *re
 		if !change.Restart && c.awaitsRollback(p.View, change.Name, old) {
 			return true
 		}
+		if change.Restart && p.Files.About(p.View, unit.Hash(next.File), change.Name).InQuorum {
+			return true
+		}
 		return !alike || !registry.SameExtras(old, next) || c.mayMove(p.View, change.Name, old, next) ||
 			change.Restart && (c.restartsSeveral(p.View, change.Name, next) || p.Files.About(p.View, unit.Hash(next.File), change.Name).StartsFirst)
 	})

@@ -63,6 +63,9 @@ func clusterStatus(ctx context.Context, p *cli.Program, client *api.Client, full
 	if shared := survives.SharedLine(); shared != "" {
 		fmt.Fprintf(p.Stdout, "   Replicas: %s\n", shared)
 	}
+	for _, q := range survives.Quorums {
+		fmt.Fprintf(p.Stdout, "    Members: %s\n", strings.Map(phrase.Printable, q.Warning))
+	}
 	fmt.Fprint(p.Stdout, olderLines(list.Machines))
 	printMutes(ctx, p, client)
 	outages, others := attention.CutOutages(groups)

@@ -33,7 +33,7 @@ A unit starts on its new machine while it still stops on the old one.
 
 The last instance of a template that serves stays until another one does; MinAvailable=
 keeps more. A unit that no other machine can take stays until one can; the reason is
-printed. Global units stay.
+printed. Global units stay. The members of a Quorum= leave one at a time, and stay apart.
 
 When only such units are left, the command ends, unless it has a deadline. The drain itself
 stays in force until clusterctl machine restore.` + cli.MachineLong,
@@ -75,9 +75,12 @@ stays in force until clusterctl machine restore.` + cli.MachineLong,
 	return cmd
 }
 
-// noteTiedInstances warns of the templates whose instances can't leave one at a time.
+// noteTiedInstances warns of the instances, and the members of stores, that can't leave one at a time.
 func noteTiedInstances(ctx context.Context, p *cli.Program, client *api.Client, machines []api.Machine) {
 	report, _ := survival.Call.Do(ctx, client, survival.Request{Lose: idsOf(machines)}) // an older control machine can't tell
+	for _, q := range report.Quorums {
+		p.Warn(q.Warning)
+	}
 	for _, s := range report.Shared {
 		if s.Tied {
 			p.Note("clusterctl: warning: the instances of %s need the same volume or unit, so they can leave %s only together", s.Template, s.Hostname)

@@ -411,6 +411,7 @@ func (a *application) confirm(ctx context.Context, yes, dry bool) (done bool, er
 	a.noteRelease()
 	a.p.WarnEach(a.plan.LostOrderings())
 	a.p.WarnEach(a.plan.Cycles())
+	a.adviseOnQuorums(ctx)
 	a.p.NoteAll(a.provision.Notes)
 	if err := a.refuseLosses(); err != nil {
 		return true, err

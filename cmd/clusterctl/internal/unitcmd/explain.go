@@ -168,7 +168,10 @@ func explained(e api.Explanation, each bool) string {
 	if len(e.With) > 0 {
 		fmt.Fprintf(&b, "It has to be on one machine with %s\n", phrase.FirstOf(e.With, namedMost))
 	}
-	if e.Waits != "" {
+	b.WriteString(explainedQuorum(e.Quorum))
+	if e.Waits != "" && e.Quorum != nil { // a member also waits for its restart
+		fmt.Fprintf(&b, "Pending: %s\n", e.Waits)
+	} else if e.Waits != "" {
 		fmt.Fprintf(&b, "Not moved yet: %s\n", e.Waits)
 	}
 	for _, a := range e.Unhealthy {
