@@ -33,6 +33,9 @@ type quorumStore struct {
 func (w *world) liveWithAStore() {
 	r := w.dice("store")
 	s := w.foundStore(r)
+	if r.sometimes(4) {
+		s.failToAddTheKey()
+	}
 	s.deploy("")
 	s.awaitEnd(good)
 	w.run(5 * time.Second)
@@ -94,6 +97,24 @@ func (s *quorumStore) awaitEnd(want registry.ReleasePhase) {
 	if r := s.latestRelease(); r.Phase != want {
 		s.broken("%s; want %v", sets.Describe(setName, r), want)
 	}
+}
+
+// failToAddTheKey adds Quorum= in a release that fails on the last member. The others go back to
+// texts without the key.
+func (s *quorumStore) failToAddTheKey() {
+	d := directory{}
+	for _, u := range s.names {
+		d[u] = kinds["web"]
+	}
+	s.release(d, good, time.Minute)
+	s.run(5 * time.Second)
+	s.spoiled = map[unit.Name]bool{}
+	s.project.observe = s.checkMembers
+	for _, u := range s.names {
+		d[u] += "Nice=1\n[X-Cluster]\nQuorum=kv\n"
+	}
+	d[s.names[len(s.names)-1]] += "[Service]\nEnvironment=IS=broken\n"
+	s.release(d, registry.ReleasePhase_RELEASE_ROLLED_BACK, 5*time.Minute)
 }
 
 // changeAmidWork makes a release while an operator works on the machines.

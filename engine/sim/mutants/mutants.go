@@ -32,6 +32,7 @@ const (
 	badVersions tale = "TestBadVersionStaysSmall"
 	handovers   tale = "TestOneCopyAlwaysServes"
 	drains      tale = "TestDrainsKeepAnInstance"
+	quorums     tale = "TestStoreKeepsItsMajority"
 	losses      tale = "TestSurvivalComesTrue"
 	confirms    tale = "TestConfirmedWritesSurvive"
 	grants      tale = "TestStandbysGrantTheLease"

@@ -9,7 +9,6 @@ import (
 	"github.com/clusterd/clusterd/registry/api/deploy"
 	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/container"
 )
 
 // storeMin is the smallest store that keeps a majority without one member.
@@ -76,11 +75,10 @@ func candidateImage(s deploy.Step) string {
 		return ""
 	}
 	options, _ := s.Runs().Options(s.Name) // an error is reported when the text is checked
-	loaded, err := container.Load(s.Name, s.Bytes)
-	if options.Global || err != nil || len(loaded.Images) != 1 {
+	if options.Global {
 		return ""
 	}
-	return loaded.Images[0]
+	return s.Runs().MainImage(s.Name)
 }
 
 // withOwnVolume returns the services that have a volume which none of the others mounts.
