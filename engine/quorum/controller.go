@@ -98,7 +98,7 @@ func (qs *Controller) describe(u *state.Unit, to *placement.Unit) {
 	if name == "" {
 		return
 	}
-	isPrepared := u.Record.Release.GetStage() == registry.ReleaseStage_STAGE_PREPARED
+	isPrepared := u.Record.Release != nil && u.Record.Release.Stage == registry.ReleaseStage_STAGE_PREPARED
 	to.Membership = placement.Membership{
 		Quorum:  placement.QuorumID{Set: qs.Records.SetOf(u, &qs.templates), Name: name},
 		Former:  present == "",
