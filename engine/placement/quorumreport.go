@@ -139,5 +139,5 @@ func (c *Cluster) moveCommand(u *member, to *machine) string {
 	for _, copies := range site.copies {
 		volumes = append(volumes, copies[0].Name)
 	}
-	return fmt.Sprintf("clusterctl volume move %s %s", strings.Join(volumes, " "), c.name(to))
+	return fmt.Sprintf("clusterctl volume move --stop %s %s", strings.Join(volumes, " "), c.name(to))
 }
