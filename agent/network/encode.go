@@ -49,6 +49,7 @@ func (r *Record) fields(c *kvfile.Codec) {
 	kvfile.List(c, "way", &r.GatewayNames)
 	kvfile.Text(c, "set", &r.Set)
 	kvfile.Text(c, "unit", &r.Unit)
+	kvfile.Flag(c, "viagateway", &r.ViaGateway)
 }
 
 func encodeEndpoint(e Endpoint) []string {

@@ -17,6 +17,8 @@ func TestRecordsComeBack(t *testing.T) {
 		ID: "abc", Name: "web", PID: 12, Start: 1 << 63, Address: address, Hardware: "02:42:0a:56:00:02",
 		Aliases: []string{"a", "b"}, Ports: []Forward{{Address: address, Port: 8080, Protocol: "tcp", Inside: 80}, {Port: 53, Protocol: "udp", Inside: 53, IPv6: "::1"}},
 		Set: "shop", Unit: "web.service", Pending: true, Host: "webhost", File: "/var/lib/nsrun/containers/web/hosts", GatewayNames: []string{"gw"},
+		ViaGateway: true,
+
 		Endpoints: []Endpoint{{Network: "def", Name: "shop", Address: address, Gateway: address - 1, IPv6: "fd00::2", Hardware: "02:42:0a:56:00:02", Aliases: []string{"www"}}, {Address: address + 1, Overlay: true}, {Address: address + 2}},
 	}
 	named := Named{

@@ -122,7 +122,7 @@ func (r Ruleset) tunnelChains() []Chain {
 	// The chain that judges a packet also marks it, so that a reload can't come between the two.
 	out := []Rule{rule(SetMark, Unmarked, To(Tunnel))}
 	for _, n := range r.Overlays() {
-		out = append(out, rule(SetMark, Unmarked, To(n.Link)))
+		out = append(out, rule(Drop, To(n.Link), IsRedirect), rule(SetMark, Unmarked, To(n.Link)))
 	}
 	for _, n := range r.Overlays() {
 		toGateway, fromGateway := Match("ip daddr "+n.Gateway.String()), Match("ip saddr "+n.Gateway.String())
@@ -170,6 +170,9 @@ func (r Ruleset) tunnelChains() []Chain {
 // user alone would drop the segments that the kernel sends for a closed socket, which have no user.
 func (r Ruleset) tunnelPolicies() (all []Policy) {
 	for _, n := range r.Overlays() {
+		// An answer from the caller's own bridge would arrive untranslated, and the caller would reset its connection.
+		slice := n.Subnet.String()
+		all = append(all, Policy{Priority: PolicyFirst, From: slice, To: slice, Link: n.Link, Drop: true})
 		for _, block := range n.Blocks {
 			to := block.String()
 			if n.Ingress {

@@ -29,6 +29,8 @@ type Record struct {
 	Set      string // that its unit was applied as; see package scope
 	Unit     string // the service that it runs in, or whose network it holds; empty: none
 	Pending  bool   // its cable isn't connected yet: the ports are taken, and lead nowhere
+	// ViaGateway says that it has [Named.NeighbourRoutes]. Releases before 0.5 gave it none.
+	ViaGateway bool
 
 	// Endpoints are its interfaces, eth0 and so on, if it is on named networks.
 	// Address and Hardware are then those of the one that leads out.

@@ -64,7 +64,8 @@ type Ruleset struct {
 	Routers []string // links that forward packets anyway
 	Targets []Target
 	Open    []OpenPort
-	Nets    []Named // the named networks that containers are on, and the overlay networks
+	Nets    []Named  // the named networks that containers are on, and the overlay networks
+	Direct  []string // the IDs of the overlay networks that have a container without [Record.ViaGateway]
 }
 
 // Others says what becomes of packets that are neither from nor to the bridge.
@@ -96,6 +97,7 @@ type Target struct {
 // records only, and not on their order.
 func Rules(s State, others Others, live []Record) Ruleset {
 	r := Ruleset{Subnet: s.Subnet, Others: others, Routers: s.Routers, Open: openPorts(live)}
+	r.Direct = answeringDirectly(live)
 	for _, n := range s.Nets {
 		if n.Needed(live) {
 			r.Nets = append(r.Nets, n)
@@ -223,9 +225,7 @@ func (r Ruleset) guards() (rules []Rule) {
 	return append(rules, r.tunnelGuards()...)
 }
 
-// leaving makes packets leave with the machine's address. As for the last two rules
-// of each bridge: an answer must come back this way, and not by the bridge straight
-// from one container to the other.
+// leaving makes packets leave with the machine's address.
 func (r Ruleset) leaving() (rules []Rule) {
 	for _, n := range r.Bridges() {
 		out := rule(Masquerade, NotTo(n.Link), Sender(n.Subnet))
@@ -235,11 +235,8 @@ func (r Ruleset) leaving() (rules []Rule) {
 		if !n.Internal {
 			rules = append(rules, out, rule(Masquerade, To(n.Link), FromLoopback))
 		}
-		if !n.Internal || n.IsOverlay() { // service addresses are translated, too
-			rules = append(rules, rule(Masquerade, To(n.Link), Sender(n.Subnet), Published))
-		}
 	}
-	return rules
+	return append(rules, r.returning()...)
 }
 
 // Chains are those of the table.

@@ -47,11 +47,27 @@ func UpdateOverlays(d *network.Dir, c network.Config, named network.Definitions,
 	for _, n := range wanted {
 		errs = append(errs, k.adopt(d, &s, n, live))
 	}
+	for i := range live {
+		errs = append(errs, k.addNeighbourRoutes(d, &live[i], s, alive))
+	}
 	errs = append(errs, k.reconcile(d, live, dead, network.Record{}))
 	for _, r := range live {
 		errs = append(errs, k.updateCables(r, s, alive))
 	}
 	return errors.Join(errs...)
+}
+
+// addNeighbourRoutes updates a container that an earlier release has connected. Its record changes
+// last, because the rules stop translating its callers then. The lock is held.
+func (k *kernel) addNeighbourRoutes(d *network.Dir, r *network.Record, s network.State, alive Alive) error {
+	if r.ViaGateway || r.Pending || !r.IsOnOverlay() {
+		return nil
+	}
+	if err := k.updateCables(*r, s, alive); err != nil {
+		return err
+	}
+	r.ViaGateway = true
+	return d.Put(*r)
 }
 
 // adopt notes an overlay network in the state, or its new definition. The lock is held.
@@ -131,7 +147,7 @@ func (k *kernel) tuneOverlay(link netlink.Link, mtu int) error {
 
 // updateCables gives a running container the routes and the MTU that its overlay networks have in s.
 func (k *kernel) updateCables(r network.Record, s network.State, alive Alive) error {
-	if !slices.ContainsFunc(r.Endpoints, func(e network.Endpoint) bool { return e.Overlay }) {
+	if !r.IsOnOverlay() {
 		return nil
 	}
 	ns, err := netns.GetFromPid(r.PID)
@@ -198,11 +214,14 @@ func viaGateway(eth netlink.Link, n network.Named) *netlink.Route {
 	return &netlink.Route{LinkIndex: eth.Attrs().Index, Dst: ipNet(0, 0), Gw: n.Gateway.Bytes()}
 }
 
-// routeBlocks leads a container to the rest of an overlay network, wherever its default route goes.
+// routeBlocks leads a container to an overlay network through the gateway, wherever its default route goes.
 func routeBlocks(c veth, n network.Named, eth netlink.Link, inside *netlink.Handle) error {
-	all := n.Blocks
+	if !n.IsOverlay() {
+		return nil
+	}
+	all := slices.Concat(n.Blocks, n.NeighbourRoutes())
 	if c.names {
-		all = append(slices.Clone(all), network.Prefix{Base: network.NamesFar, Bits: 32})
+		all = append(all, network.Prefix{Base: network.NamesFar, Bits: 32})
 	}
 	for _, to := range all {
 		route := viaGateway(eth, n)

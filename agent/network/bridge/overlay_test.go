@@ -141,7 +141,11 @@ func checkCalls(t *testing.T, calls ...call) {
 		must(t, err)
 		if _, err = conn.WriteTo([]byte(c.name), to); c.sender != "" && err == nil {
 			must(t, conn.SetReadDeadline(time.Now().Add(10*time.Second)))
-			_, _, err = conn.ReadFrom(make([]byte, 200))
+			var from net.Addr
+			_, from, err = conn.ReadFrom(make([]byte, 200))
+			if err == nil && from.String() != c.to {
+				err = fmt.Errorf("the answer comes from %s", from)
+			}
 		}
 		if c.sender != "" && err != nil {
 			t.Errorf("%s: %v", c.name, err)
@@ -347,7 +351,8 @@ func TestServiceAddresses(t *testing.T) {
 			with := " on " + name + ", br_netfilter " + filtered
 			checkCalls(t,
 				call{name: "to itself" + with, from: caller, to: pool + "1" + echoPort, at: caller, sender: prefix + "1"},
-				call{name: "on its bridge" + with, from: caller, to: pool + "2" + echoPort, at: near, sender: prefix + "1"},
+				call{name: "on its bridge" + with, from: caller, to: pool + "2" + echoPort,
+					at: near, sender: caller.address},
 				call{name: "to another machine" + with, from: caller, to: pool + "3" + echoPort, at: far, sender: caller.address},
 				call{name: "without a service address" + with, from: caller, to: near.address + echoPort, at: near, sender: caller.address},
 			)

@@ -250,6 +250,12 @@ func match(m network.Match, o objects) []expr.Any {
 		return hasMark(network.ProxyMark)
 	case network.IsICMP:
 		return isProtocol(unix.IPPROTO_ICMP)
+	case network.IsRedirect:
+		const redirect = 5
+		return append(isProtocol(unix.IPPROTO_ICMP),
+			&expr.Payload{DestRegister: reg, Base: expr.PayloadBaseTransportHeader, Len: 1},
+			&expr.Cmp{Op: expr.CmpOpEq, Register: reg, Data: []byte{redirect}},
+		)
 	case network.ToProbePort:
 		return append(isProtocol(unix.IPPROTO_UDP),
 			&expr.Payload{DestRegister: reg, Base: expr.PayloadBaseTransportHeader, Offset: 2, Len: 2},
@@ -275,7 +281,7 @@ func isProtocol(number byte) []expr.Any {
 	return []expr.Any{&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: reg}, &expr.Cmp{Op: expr.CmpOpEq, Register: reg, Data: []byte{number}}}
 }
 
-// comparison is a condition of three words or four: iifname "eth0", ip saddr != 10.86.0.0/16.
+// comparison is a condition such as iifname "eth0", ip saddr != 10.86.0.0/16 or ip saddr & 0.0.0.1 == 0.0.0.0.
 func comparison(m network.Match) []expr.Any {
 	words, op := strings.Fields(string(m)), expr.CmpOpEq
 	if len(words) > 2 && words[len(words)-2] == "!=" {
@@ -296,7 +302,15 @@ func comparison(m network.Match) []expr.Any {
 		if p, err := network.ParsePrefix(value); err == nil && offset > 0 {
 			return within(offset, op, p.Base.Bytes(), p.Bits)
 		}
-		if a, err := network.ParseAddress(value); err == nil && offset > 0 && op == expr.CmpOpEq {
+		a, err := network.ParseAddress(value)
+		if err != nil || offset == 0 {
+			break
+		}
+		if words[2] == "&" {
+			if mask, err := network.ParseAddress(words[3]); err == nil {
+				return masked(offset, op, a.Bytes(), mask.Bytes())
+			}
+		} else if op == expr.CmpOpEq {
 			return is(offset, a)
 		}
 	}
@@ -311,10 +325,15 @@ func link(key expr.MetaKey, op expr.CmpOp, is string) []expr.Any {
 
 // within compares the first bits of the address at offset with those of base, for IPv4 or IPv6.
 func within(offset uint32, op expr.CmpOp, base []byte, bits int) []expr.Any {
+	return masked(offset, op, base, net.CIDRMask(bits, 8*len(base)))
+}
+
+// masked is within for any bits.
+func masked(offset uint32, op expr.CmpOp, base, mask []byte) []expr.Any {
 	size := uint32(len(base))
 	return []expr.Any{
 		&expr.Payload{DestRegister: reg, Base: expr.PayloadBaseNetworkHeader, Offset: offset, Len: size},
-		&expr.Bitwise{SourceRegister: reg, DestRegister: reg, Len: size, Mask: net.CIDRMask(bits, 8*len(base)), Xor: make([]byte, size)},
+		&expr.Bitwise{SourceRegister: reg, DestRegister: reg, Len: size, Mask: mask, Xor: make([]byte, size)},
 		&expr.Cmp{Op: op, Register: reg, Data: base},
 	}
 }

@@ -117,6 +117,11 @@ func newMachine(t *testing.T) *machine {
 	run(t, fmt.Sprintf("link set lo up\nlink add %[1]s address 02:00:00:00:00:01 up type bridge\naddress add 10.48.0.1/24 dev %[1]s\n", link), "ip", "-batch", "-")
 	m.plug("cable0", "10.48.0.1", client)
 	m.plug("cable1", "10.48.0.1", neighbour)
+	for _, a := range []netip.Addr{client, neighbour} {
+		for _, half := range nsrunRules().Nets[0].NeighbourRoutes() {
+			m.inside(a, func() { run(t, "", "ip", "route", "add", half.String(), "via", "10.48.0.1") })
+		}
+	}
 	m.plug(network.Tunnel, "10.48.1.1", one, two)
 	run(t, fmt.Sprintf("link set cable0 master %[1]s\nlink set cable1 master %[1]s\naddress add 10.48.1.1/24 dev %[2]s\nroute add 10.48.0.0/21 via 10.48.1.2\n",
 		link, network.Tunnel), "ip", "-batch", "-")

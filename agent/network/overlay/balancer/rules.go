@@ -123,7 +123,7 @@ func refusing(bridges []bridge) (refuse, correct []rule) {
 
 // strays keep a segment outside the window from ending its connection. Such a segment is invalid
 // and isn't translated back, so its receiver knows no connection, and answers with a reset that
-// the instance accepts. The receiver is the caller or, for a call from the same bridge, the machine.
+// the instance accepts. The receiver is the caller or, for a call to itself, the machine.
 func strays(bridges []bridge) (rules []rule) {
 	invalid, drop := inState(expr.CtStateBitINVALID), rule{&expr.Verdict{Kind: expr.VerdictDrop}}
 	for _, b := range bridges {
