@@ -144,6 +144,7 @@ type managed struct {
 	retry      time.Duration
 	restart    bool // a hook has asked for a restart, for the reason in its entry
 	routing    routing
+	pod        podState
 }
 
 // New returns an Agent over what an earlier one left in RunDir.

@@ -238,6 +238,7 @@ func (a *Agent) publish(u unit.Name, m *managed) {
 		// wait; otherwise the end would wait for its own turn.
 		done := m.want == nil || o.Generation == m.want.Generation
 		runEnded, rerouted := a.timers.report(u, m, o), a.reportRoute(u, m, o)
+		rerouted = a.reportPod(u, m, o) || rerouted
 		repeats := m.changesUnattended(u) && o.Generation == m.reported
 		m.reported = o.Generation
 		a.reporter.setThrottled(u, m.changesUnattended(u))
@@ -246,6 +247,7 @@ func (a *Agent) publish(u unit.Name, m *managed) {
 			hook.Signal(a.reporter.ended)
 		}
 	}
+	a.publishPodOf(u, m)
 }
 
 // observe looks at units that were never looked at.

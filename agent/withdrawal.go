@@ -68,14 +68,18 @@ func (a *Agent) reportRoute(u unit.Name, m *managed, o *registry.Observed) (chan
 	return moved || changedState
 }
 
-// withdrawFirst makes a Stop or Restart withdraw its unit, and those that stop with it.
+// withdrawFirst makes a Stop or Restart withdraw its unit, those that stop with it, and their pods.
 func (a *Agent) withdrawFirst(ctx context.Context, w *withdrawal, r *Request) {
 	if a.routed.Load() == 0 {
 		return // finding the dependents takes several calls to systemd
 	}
 	u, next := r.Unit, r.Dependents
 	r.Withdraw = func(along []unit.Name) error {
-		others := a.withdraw(ctx, w, func(other unit.Name) bool { return other == u || slices.Contains(along, other) })
+		stopping := append([]unit.Name{u}, along...)
+		others := a.withdraw(ctx, w, func(other unit.Name) bool {
+			answersFor := func(stops unit.Name) bool { return stops == other || a.servesInPod(stops, other) }
+			return slices.ContainsFunc(stopping, answersFor)
+		})
 		w.along = append(w.along, slices.DeleteFunc(others, func(other unit.Name) bool { return other == u })...)
 		return ctx.Err()
 	}

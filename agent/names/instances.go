@@ -88,19 +88,32 @@ func (s *Server) mayBeNamesake(ctx context.Context, q question, n *overlayNetwor
 	return shadowed || err != nil
 }
 
-// addressesFor returns where a name leads for a caller. A compose service that asks for its own
-// name gets its own address, at which it can listen, even before the cluster has heard of its start.
-func (s *Server) addressesFor(from netip.Addr, n *overlayNetwork, service views.Service) []netip.Addr {
-	if len(service.Composed) > 0 {
-		caller, own := s.attached.member(from, n.own.Slice)
-		if caller, _ = caller.StandsInFor(); own.IsValid() && slices.Contains(service.Composed, caller) {
-			return []netip.Addr{own}
-		}
+// addressesFor returns where a name leads for a caller.
+func (s *Server) addressesFor(from netip.Addr, n *overlayNetwork, service views.Service) (all []netip.Addr) {
+	own, isOwn := s.ownAddress(from, n, service)
+	if isOwn {
+		all = append(all, own)
 	}
-	if !service.Address.IsValid() {
-		return nil
+	switch {
+	case service.Direct:
+		isListed := func(a netip.Addr) bool { return isOwn && a == own }
+		return append(all, slices.DeleteFunc(instancesOf(service), isListed)...)
+	case isOwn || !service.Address.IsValid():
+		return all
 	}
 	return []netip.Addr{service.Address}
+}
+
+// ownAddress is the answer for a compose service or a pod that asks for its own name. It can listen
+// at that address, even before the cluster has heard of its start.
+func (s *Server) ownAddress(from netip.Addr, n *overlayNetwork, service views.Service) (own netip.Addr, ok bool) {
+	if len(service.Composed)+len(service.Pods) == 0 {
+		return own, false
+	}
+	caller, own := s.attached.member(from, n.own.Slice)
+	caller, _ = caller.StandsInFor()
+	hasName := slices.Contains(service.Composed, caller) || slices.Contains(service.Pods, caller)
+	return own, hasName && own.IsValid()
 }
 
 // instancesOf shuffles the addresses, since programs take the first.

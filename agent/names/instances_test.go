@@ -22,6 +22,10 @@ func project(t *testing.T, caller unit.Name) *rig {
 		{Name: "plain", Address: at("10.48.7.3"), Ready: []netip.Addr{at("10.48.1.3")}},
 		{Name: "worker", Address: at("10.48.7.4"), Ready: []netip.Addr{at("10.48.1.4")}},
 		{Name: "tasks.worker", Address: at("10.48.7.5")},
+		{Name: "app", Alias: true, Address: at("10.48.7.7"), Composed: db, Direct: true,
+			Ready: []netip.Addr{at("10.48.1.8")}, Spare: []netip.Addr{at("10.48.2.8")}},
+		{Name: "stopped", Alias: true, Address: at("10.48.7.8"), Composed: db, Direct: true},
+		{Name: "pod", Alias: true, Address: at("10.48.7.9"), Pods: []unit.Name{"shop-pod.service"}},
 		{Name: "new", Alias: true, Composed: web},
 		{Name: "example.org", Alias: true, Address: at("10.48.7.6"), Composed: web, Ready: []netip.Addr{at("10.48.1.2")}},
 	}
@@ -64,4 +68,15 @@ func TestDockersOtherNames(t *testing.T) {
 		"db.shop_front. A: NXDOMAIN", "plain.shop_front. A: NXDOMAIN",
 		"0123456789ab"+viaSearch+"A: 10.48.1.2", "0123456789ab.shop_front. A: 10.48.1.2", "0123456789ab.shop_back. A: NXDOMAIN",
 	)
+}
+
+func TestDirectNameListsInstances(t *testing.T) {
+	project(t, "plain.service").expect("app. A: 10.48.1.8, 10.48.2.8", "app.shop_front. A: 10.48.1.8, 10.48.2.8",
+		"stopped. A: NOERROR")
+	project(t, "shop-db.service").expect("app. A: 10.48.1.8, 10.48.2.8, 127.0.0.1", "stopped. A: 127.0.0.1")
+}
+
+func TestPodFindsItselfBeforeItIsReady(t *testing.T) {
+	project(t, "shop-pod.service").expect("pod. A: 127.0.0.1")
+	project(t, "plain.service").expect("pod. A: 10.48.7.9")
 }

@@ -76,7 +76,8 @@ func (ms *Machines) RunningUnclaimed(u *Unit) []registry.MachineID {
 // ServesOn says whether a unit gets calls on a machine. A routed one must also have its port.
 func (ms *Machines) ServesOn(u *Unit, id registry.MachineID) bool {
 	return ms.HoldsOn(u, id, func(a *registry.Assignment, o *registry.Observed) bool {
-		return a.Target == registry.Target_LAUNCHED && o.Serves() && !o.Withdrawn
+		isHeldBack := o.Withdrawn || o.PodUnready != ""
+		return a.Target == registry.Target_LAUNCHED && o.Serves() && !isHeldBack
 	}) && ms.ByID[id].Known.State == placement.Ready
 }
 

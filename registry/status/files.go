@@ -59,7 +59,7 @@ type About struct {
 	StopsWith    []unit.Name // see unit.File.StopsWith
 	// Networks are its [unit.File.Memberships].
 	Networks  map[unit.Network][]unit.ServiceName
-	Composed  bool // it has Networks, and is a service of a compose file
+	Naming    Naming // zero without Networks
 	Routing   unit.Routing
 	Listening *unit.Listening // nil without routes
 	Data      *forecast.Unit  // see [forecast.UnitOf]
@@ -150,7 +150,9 @@ func (c *Files) About(view registry.View, hash unit.Hash, name unit.Name) About 
 		about.staysRunning = isService(name) && !runs.IsOneshot() && !about.Overlay
 		about.ports = runs.Ports(name)
 		if MayNameNetwork(rec.Value) {
-			about.Networks, about.Composed = runs.Memberships(name), composed.Read(name, f).Exists()
+			service := composed.Read(name, f)
+			about.Networks = runs.Memberships(name)
+			about.Naming = Naming{Composed: service.Exists(), Direct: service.IsDirect, Pod: runs.PodRole(name).IsPod}
 		}
 		o, err := f.Options(name)
 		about.fresh, about.data = o.Fresh, dataIn(name, runs, &o)

@@ -16,6 +16,13 @@ import (
 // names a .network file.
 func MayNameNetwork(data []byte) bool { return bytes.Contains(data, []byte(".network")) }
 
+// Naming says how the names of a member resolve on its overlay networks.
+type Naming struct {
+	Composed bool // it is a service of a compose file
+	Direct   bool // with endpoint_mode: dnsrr
+	Pod      bool
+}
+
 // Instance is a unit's copy on one machine, as a member of an overlay network.
 type Instance struct {
 	Address netip.Addr         // where it may answer on a connection; zero: nowhere
@@ -48,7 +55,7 @@ func (p *Snapshot) Instance(network unit.Network, slice netip.Prefix, name unit.
 	}
 	about := p.Files.About(p.View, file, name)
 	in.Names = about.Networks[network]
-	if about.Composed {
+	if about.Naming.Composed {
 		in.HostName = hostName
 		if in.Up {
 			in.Rank = max(in.Rank, Unready)
@@ -82,6 +89,7 @@ func (p *Snapshot) instance(name unit.Name, m registry.MachineID, locate func(*r
 	reported := o != nil && mayRun && isOfThisBoot
 	if reported && s.Active == api.Unknown {
 		s.MachineIs, s.Reported, s.Active, s.Health, s.Withdrawn = api.StateSilent, true, o.GetActive(), o.GetHealth(), o.GetWithdrawn()
+		s.PodUnready = o.GetPodUnready()
 		file = p.fileOfCopy(name, unit.Hash(o.GetFile()), p.record(registry.AssignmentKey(m, name)))
 	}
 	var in Instance
@@ -119,6 +127,7 @@ func onceHealthy(s api.UnitState) api.UnitState {
 		s.Active = "active"
 	}
 	s.Health = ""
+	s.PodUnready = ""
 	return s
 }
 

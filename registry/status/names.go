@@ -184,7 +184,7 @@ func (p *Snapshot) notReady(s api.UnitState) string {
 	case s.Withdrawn:
 		return "it is about to be stopped"
 	case s.Active == api.Unknown && s.Assigned == api.TargetLaunched:
-		return "" // whyAvoided handles this case
+		return s.PodUnready // whyAvoided handles this case
 	case s.Active == "activating" || !s.Reported && s.Assigned == api.TargetLaunched:
 		return "it is starting"
 	case s.Active != "active" && s.Active != "reloading":
@@ -192,7 +192,7 @@ func (p *Snapshot) notReady(s api.UnitState) string {
 	case s.Health != "" && s.Health != "healthy":
 		return "it is " + s.Health
 	}
-	return ""
+	return s.PodUnready
 }
 
 // whyAvoided returns why units elsewhere are preferred to one on this machine.

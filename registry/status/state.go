@@ -70,6 +70,7 @@ func readObserved(s *api.UnitState, rec registry.Record, info *Machine) *registr
 	case !info.heard() && !s.OnGrant:
 		if s.Active, s.Sub = api.Unknown, api.Unknown; info.lives() {
 			s.Withdrawn = o.GetWithdrawn()
+			s.PodUnready = o.GetPodUnready()
 			return o
 		}
 		return nil
@@ -80,6 +81,7 @@ func readObserved(s *api.UnitState, rec registry.Record, info *Machine) *registr
 	s.Load, s.Active, s.Sub = o.GetLoad(), o.GetActive(), o.GetSub()
 	s.Hash, s.Ingress = unit.Hash(o.GetFile()), describeBackend(o)
 	s.MainPID = o.GetMainPid()
+	s.PodUnready = o.GetPodUnready()
 	s.Result, s.ExitStatus, s.Reason = o.GetResult(), o.GetExitStatus(), o.GetReason()
 	cause := o.Cause()
 	s.ReasonKind = cause.Kind

@@ -48,7 +48,10 @@ func TestContainersOfAnEarlierReleaseSeeTheirCallers(t *testing.T) {
 		r.ViaGateway = false
 		must(t, m.dir.Put(r))
 	}
-	m.do(func() error { _, err := Repair(m.dir, always); return err })
+	m.do(func() error {
+		_, err := Repair(m.dir, always)
+		return err
+	})
 	checkCalls(t, call{name: "new rules alone", from: replica, to: serviceOfPrimary, at: primary, sender: "10.48.0.1"})
 	m.define()
 	checkCalls(t, call{name: "updated", from: replica, to: serviceOfPrimary, at: primary, sender: replica.address})

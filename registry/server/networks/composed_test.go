@@ -82,3 +82,31 @@ func TestNamesOfComposeServices(t *testing.T) {
 		})
 	}
 }
+
+func TestEndpointModeAndPodsInAView(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := shopCluster(t)
+		db := member{unitCopy{"a", "shop-db.service"}, shop, composedText, "10.48.1.3"}
+		pod := member{unitCopy{"a", "front-pod.service"}, shop, "[Pod]\nNetwork=shop.network\n", "10.48.1.4"}
+		c.write(db.running()...)
+		c.write(pod.running()...)
+		f := c.join("c", shop)
+		after := func(name string, ops ...registry.Op) overlay.Service {
+			c.write(ops...)
+			views := c.received(f)
+			all := views[len(views)-1].Services
+			return all[slices.IndexFunc(all, func(s overlay.Service) bool { return s.Name == name })]
+		}
+		s := after("front-pod", pod.reported(func(o *registry.Observed) { o.PodUnready = "a container starts" }))
+		if got := fmt.Sprint(s.Ready, s.Spare, s.Pods, s.Direct); got != "[] [10.48.1.4] [front-pod.service] false" {
+			t.Errorf("a pod that is not ready: %s", got)
+		}
+		if s := after("front-pod", pod.reported(nil)); len(s.Ready) != 1 {
+			t.Errorf("a pod that is ready: %+v", s)
+		}
+		db.text += "EndpointMode=dnsrr\n"
+		if s := after("db", db.submitted()...); !s.Direct {
+			t.Errorf("with dnsrr: %+v", s)
+		}
+	})
+}

@@ -57,7 +57,7 @@ func NewDirectory(see func(registry.View) *status.Snapshot, confirm func(context
 		see: see, confirm: confirm, loop: feed.NewLoop(),
 		slices:    relation[registry.MachineID, unit.Network]{},
 		addresses: addressIndex{map[unitCopy][]unit.Network{}, relation[site, unit.Name]{}, relation[unit.Name, registry.MachineID]{}},
-		members:   memberIndex{map[unit.Name]bool{}, map[unit.Name]map[unit.Network][]unit.ServiceName{}, relation[unit.Network, unit.Name]{}, map[unit.Name]bool{}},
+		members:   newMemberIndex(),
 		keys:      keyIndex{map[registry.MachineID]claim{}, relation[string, registry.MachineID]{}},
 		machines:  machineAddresses{},
 		followed:  map[unit.Network]*network{}, stale: map[*network]bool{}, followers: map[*follower]bool{}, early: map[*follower]bool{},

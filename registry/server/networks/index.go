@@ -74,8 +74,16 @@ type memberIndex struct {
 	unread map[unit.Name]bool
 	names  map[unit.Name]map[unit.Network][]unit.ServiceName
 	units  relation[unit.Network, unit.Name]
-	// composed are the members that are services of a compose file.
-	composed map[unit.Name]bool
+	naming map[unit.Name]status.Naming
+}
+
+func newMemberIndex() memberIndex {
+	return memberIndex{
+		unread: map[unit.Name]bool{},
+		names:  map[unit.Name]map[unit.Network][]unit.ServiceName{},
+		units:  relation[unit.Network, unit.Name]{},
+		naming: map[unit.Name]status.Naming{},
+	}
 }
 
 // update records a changed unit, and reports whether read has work to do.
@@ -107,14 +115,13 @@ func (x memberIndex) read(p *status.Snapshot) (changed []unit.Network) {
 		rec, _ := p.View.Get(registry.UnitKey(name))
 		about := p.Files.About(p.View, recordedFile(rec), name)
 		before, now := x.names[name], about.Networks
-		if maps.EqualFunc(before, now, slices.Equal) && x.composed[name] == about.Composed {
+		if maps.EqualFunc(before, now, slices.Equal) && x.naming[name] == about.Naming {
 			continue
 		}
-		if delete(x.composed, name); about.Composed && len(now) > 0 {
-			x.composed[name] = true
-		}
+		delete(x.naming, name)
 		if delete(x.names, name); len(now) > 0 {
 			x.names[name] = now
+			x.naming[name] = about.Naming
 		}
 		for _, n := range slices.AppendSeq(slices.Collect(maps.Keys(before)), maps.Keys(now)) {
 			_, is := now[n]

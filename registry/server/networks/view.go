@@ -76,7 +76,12 @@ func (d *Directory) declaredNames(p *status.Snapshot, n unit.Network) map[string
 	for _, member := range slices.Sorted(maps.Keys(d.members.units[n])) {
 		for _, name := range d.members.names[member][n] {
 			s := withName(all[name.Name], name)
-			if d.members.composed[member] {
+			naming := d.members.naming[member]
+			s.Direct = s.Direct || naming.Direct
+			if naming.Pod {
+				s.Pods = append(s.Pods, member)
+			}
+			if naming.Composed {
 				s.Composed = append(s.Composed, member)
 			}
 			all[name.Name] = s

@@ -302,6 +302,9 @@ func ofCluster(u api.Unit, s api.UnitState) string {
 	if text := outOfMemory(s); text != "" {
 		line("OOM", "%s", text)
 	}
+	if s.PodUnready != "" {
+		line("Calls", "none: %s", s.PodUnready)
+	}
 	if s.Health != "" {
 		line("Health", "%s", unitRow{State: &s}.health())
 	}
