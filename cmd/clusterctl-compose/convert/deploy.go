@@ -61,7 +61,8 @@ func (s *service) shape() {
 	if s.job {
 		s.set(s.place, "Service", "Type", "oneshot")
 	}
-	s.unused("deploy", otherKeys(s.Deploy, "mode replicas labels update_config resources restart_policy placement"))
+	const known = "mode replicas labels update_config resources restart_policy placement endpoint_mode"
+	s.unused("deploy", otherKeys(s.Deploy, known))
 }
 
 func (s *service) restart() {

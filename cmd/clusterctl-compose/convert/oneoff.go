@@ -27,7 +27,7 @@ var notForOneOffs = map[string]string{
 	"Unit":              "Description StartLimitIntervalSec StartLimitBurst",
 	"Service":           "Type Restart RestartSec",
 	container.Section:   "AutoUpdate Notify",
-	unit.ComposeSection: "Service MustBeHealthy Optional Retries",
+	unit.ComposeSection: "Service MustBeHealthy Optional Retries EndpointMode",
 	cluster: `Global Instances Start After Conflicts Replaces Spread Priority Requests MinAvailable UpdateSettle UpdateOrder MayExit
 		Name Route RoutePort RouteCertificate Address AddressLink AddressCommand AddressSecret Quorum`,
 }

@@ -64,6 +64,7 @@ func Project(ctx context.Context, r compose.Request) *compose.Project {
 		s.convert()
 		s.takeOver()
 	}
+	p.endpoints()
 	p.routes()
 	p.keepTogether()
 	for _, s := range p.services {

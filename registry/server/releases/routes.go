@@ -108,6 +108,7 @@ func (h handlers) set(r *handler.Request, name string, _ api.None) (*api.Set, er
 	set := &api.Set{Name: name, Releases: []api.Release{}, Revision: guard.Modified, Stale: p.Stale}
 	set.OlderLeader = !feature.Releases.OnLeader(p.View)
 	set.ReadsCompose = feature.Compose.OnLeader(p.View)
+	set.ReadsEndpointMode = feature.Require(p.View, feature.EndpointMode) == nil
 	set.ForDeployer = r.Caller.IsDeployer()
 	set.HasDeployers = set.ForDeployer || ownership.HasDeployers(p.View, name)
 	for _, release := range record.Releases {

@@ -41,6 +41,7 @@ func readWithDeployed(ctx context.Context, client *api.Client, c *unitfile.Compo
 		return fmt.Errorf("read the project %s: %w", name, err)
 	}
 	d.Units, d.Older = map[string]bool{}, !set.ReadsCompose
+	d.LacksEndpointMode = !set.ReadsEndpointMode
 	d.HasDeployers, d.ForDeployer = set.HasDeployers, set.ForDeployer
 	for _, u := range members.Units {
 		if _, instance := u.Name.Template(); !instance && u.Target != api.TargetGone {
@@ -52,7 +53,7 @@ func readWithDeployed(ctx context.Context, client *api.Client, c *unitfile.Compo
 		name, _ := container.ServiceName(u.File)
 		delete(lost, string(name))
 	}
-	if len(lost)+len(c.Project.Errors) > 0 {
+	if len(lost)+len(c.Project.Errors) > 0 || d.LacksEndpointMode {
 		if err := c.Read(ctx); err != nil {
 			return err
 		}

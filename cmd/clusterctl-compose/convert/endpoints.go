@@ -1,0 +1,83 @@
+package convert
+
+import (
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/composed"
+)
+
+// Under docker, a service's name resolves to the addresses of its replicas. That can't be the default
+// here: those change at each move, and programs such as nginx resolve a name only once.
+
+var (
+	// discovers matches the programs that take each address of a name for one server.
+	discovers = regexp.MustCompile(`prometheus|vmagent|victoria-metrics|alloy|opentelemetry-collector|haproxy|envoy`)
+	announces = regexp.MustCompile(`(?i)announce.hostnames\W+yes`)
+	isRedis   = regexp.MustCompile(`^(redis|valkey|keydb)(-server|-stack|-stack-server)?$`)
+)
+
+// endpoints decides what the names of the services resolve to.
+func (p *project) endpoints() {
+	tracksAddresses := slices.ContainsFunc(p.services, (*service).isSentinel) && !p.announcesNames()
+	discoverer := slices.IndexFunc(p.services, func(s *service) bool { return discovers.MatchString(s.program()) })
+	for i, s := range p.services {
+		at := s.at("deploy.endpoint_mode")
+		isReplicated := s.replicas > 1 || s.global
+		switch mode := s.Deploy.EndpointMode; {
+		case mode == composed.ModeDNSRR:
+			s.resolveDirectly("")
+		case mode != "" && mode != "vip":
+			p.noEffect(at, "write vip or dnsrr")
+		case mode == "vip", s.NetworkMode != "":
+		case tracksAddresses && isRedis.MatchString(s.program()) && !s.isSentinel():
+			// Sentinel would know a former primary by two addresses, and later make it a replica of itself.
+			s.resolveDirectly("; Sentinel needs that, and deploy.endpoint_mode: vip turns it off")
+		case isReplicated && discoverer >= 0 && discoverer != i:
+			p.decide("names", "%[1]s resolves to one address for all replicas; if %[2]s is to see each, set deploy.endpoint_mode: dnsrr, or look up tasks.%[1]s",
+				s.Name, p.services[discoverer].Name)
+		}
+	}
+}
+
+func (s *service) resolveDirectly(why string) {
+	if s.p.request.Deployed.LacksEndpointMode { // such a machine would refuse the key to a deployer
+		s.p.decide("older", "a control machine is too old for endpoint_mode: dnsrr, so %s resolves to one service address; apply again after its upgrade", s.Name)
+		return
+	}
+	s.set(s.at("deploy.endpoint_mode"), unit.ComposeSection, composed.KeyEndpointMode, composed.ModeDNSRR)
+	s.p.decide("names", "%s resolves to its containers' own addresses, which change when they move%s", s.Name, why)
+}
+
+// program is the last part of the image's name, or the service's name if it only has build.
+func (s *service) program() string {
+	if s.Image == "" {
+		return s.Name
+	}
+	name, _, _ := strings.Cut(path.Base(s.Image), "@")
+	name, _, _ = strings.Cut(name, ":")
+	return name
+}
+
+// isSentinel says whether a service runs the Sentinel of Redis or Valkey.
+func (s *service) isSentinel() bool {
+	words := slices.Concat([]string{s.Name, s.program()}, s.Entrypoint, s.Command)
+	isOfRedis := s.Build != nil || isRedis.MatchString(strings.TrimSuffix(s.program(), "-sentinel"))
+	return isOfRedis && strings.Contains(strings.Join(words, " "), "sentinel")
+}
+
+// announcesNames says whether the compose file has Sentinel know its servers by name. Service
+// addresses then serve it better, since they also resolve while a server is down.
+func (p *project) announcesNames() bool {
+	var settings []string
+	for _, s := range p.services {
+		settings = slices.Concat(settings, s.Entrypoint, s.Command, s.Environment.ToMapping().Values())
+	}
+	for _, config := range p.Configs {
+		settings = append(settings, config.Content)
+	}
+	return announces.MatchString(strings.Join(settings, " "))
+}

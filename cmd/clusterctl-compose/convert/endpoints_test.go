@@ -1,0 +1,28 @@
+package convert
+
+import "testing"
+
+func TestWhatNamesResolveTo(t *testing.T) {
+	const (
+		scraper  = ", metrics: {image: 'prom/prometheus:v2'}"
+		sentinel = ", watch: {image: 'redis:7', command: redis-sentinel /s.conf}"
+		direct   = "app: {image: a, deploy: {replicas: 3, endpoint_mode: dnsrr}}"
+	)
+	for _, c := range []struct{ services, want string }{
+		{direct + scraper, "EndpointMode=dnsrr | app resolves to its containers' own | !no effect | !tasks.app"},
+		{"app: {image: a, scale: 3}" + scraper, "!EndpointMode | if metrics is to see each"},
+		{"app: {image: a, scale: 3}", "!resolves"},
+		{"app: {image: a}" + scraper, "!resolves"},
+		{"app: {image: a, deploy: {replicas: 3, endpoint_mode: vip}}" + scraper, "!resolves | !no effect"},
+		{"app: {image: a, deploy: {endpoint_mode: other}}", "write vip or dnsrr"},
+		{"db: {image: redis}, app: {image: a}" + sentinel, "EndpointMode=dnsrr | db resolves | !app resolves"},
+		{"db: {image: redis, deploy: {endpoint_mode: vip}}" + sentinel, "!EndpointMode"},
+		{"db: {image: redis}, s: {image: redis, command: --sentinel announce-hostnames yes}", "!EndpointMode"},
+		{"db: {image: redis}, sentinel: {image: sentinel-dashboard}", "!EndpointMode"},
+	} {
+		checkOutcome(t, c.services, converted(t, "services: {"+c.services+"}"), c.want)
+	}
+	r := requestFor(t, "services: {"+direct+"}")
+	r.Deployed.LacksEndpointMode = true
+	checkOutcome(t, "an older control machine", Project(t.Context(), r), "!EndpointMode | too old for endpoint_mode")
+}
