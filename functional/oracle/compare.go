@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/clusterd/clusterd/functional/oracle/probe"
 )
 
 // Verdict says how bad a difference is. A greater one is worse.
@@ -107,6 +109,11 @@ func (p *Project) terms(d Difference) (who, what []string) {
 			}
 		}
 		return who, []string{"SERVICE.NETWORK"}
+	case probe.Caller, probe.Resolves:
+		if d.Docker != "no" && d.Here != "no" {
+			return nil, nil // a plan can only explain why a call does not arrive
+		}
+		fallthrough
 	case "name", "bind":
 		who = append(who, d.Peer)
 		if d.Subject == d.Peer || d.Subject == d.Service { // each line about the service has that word

@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
+
+	"github.com/clusterd/clusterd/functional/oracle/probe"
 )
 
 // Row is a difference that no plan mentions.
@@ -41,4 +43,14 @@ var Intended = []Row{
 		isReset := d.Kind == "mode" && d.Docker == "drwxr-xr-x"
 		return isTmpfs && hasRestarted && isReset
 	}},
+	{"the default host name after an update", "changes", "stays", func(_ *Project, d Difference) bool {
+		return d.Kind == probe.SameHostName && d.Step == Update && d.Here == "true"
+	}},
+	{"a service's name, without `endpoint_mode: dnsrr`", "resolves to the address of each replica",
+		"resolves to [one address](naming.md#compose-services)", func(p *Project, d Difference) bool {
+			deploy := p.model.Services[d.Peer].Deploy
+			isDirect := deploy != nil && deploy.EndpointMode == "dnsrr"
+			arrives := d.Docker != "no" && d.Here != "no"
+			return d.Kind == probe.Resolves && arrives && !isDirect
+		}},
 }

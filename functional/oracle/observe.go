@@ -93,7 +93,7 @@ func (r *run) observe(step Step, write bool) error {
 	type asked struct {
 		process
 		question probe.Question
-		report   Report
+		member   *member
 		service  string
 		facts    []probe.Fact
 	}
@@ -109,7 +109,7 @@ func (r *run) observe(step Step, write bool) error {
 			q.Write = write
 			for _, c := range containers {
 				report[running(s.Name)] = strconv.Itoa(len(containers))
-				all = append(all, &asked{process: c, question: q, report: report, service: s.Name})
+				all = append(all, &asked{process: c, question: q, member: m, service: s.Name})
 			}
 		}
 	}
@@ -124,7 +124,10 @@ func (r *run) observe(step Step, write bool) error {
 			if f.Kind == "hostname" && f.Value == a.machine.Name {
 				f.Value = "(the machine's)"
 			}
-			a.report.add(Key{a.service, f.Topic}, f.Value)
+			if f.Kind == probe.SameHostName {
+				f.Value = strconv.FormatBool(a.member.keepsHostName(step, a.service, f.Value))
+			}
+			a.member.History[step].add(Key{a.service, f.Topic}, f.Value)
 		}
 	}
 	for _, machine := range found[machineIdentity] {

@@ -24,12 +24,30 @@ type member struct {
 	port map[string]int
 	// moved has other numbers for the published ports that an earlier member has taken.
 	moved map[string]string
+	// hostNames has the host names that containers had after each step.
+	hostNames map[hostName]bool
+}
+
+type hostName struct {
+	step          Step
+	service, name string
+}
+
+// keepsHostName says whether a container has a host name that its service had before a step.
+func (m *member) keepsHostName(step Step, service, name string) bool {
+	m.hostNames[hostName{step, service, name}] = true
+	created := Up
+	if step == Reboot {
+		created = Update
+	}
+	return m.hostNames[hostName{created, service, name}]
 }
 
 func newMembers(projects []*Project) (all []*member) {
 	next, taken := 21000, map[string]*Project{}
 	for _, p := range projects {
 		m := &member{Project: p, Result: Result{History: History{}}, port: map[string]int{}, moved: map[string]string{}}
+		m.hostNames = map[hostName]bool{}
 		for _, s := range p.services() {
 			m.port[s.Name] = next
 			next++
@@ -78,6 +96,10 @@ func (m *member) question(s types.ServiceConfig) probe.Question {
 				call("name", name)
 			}
 		}
+		if s.ExtraHosts[peer.Name] == nil {
+			call(probe.Caller, peer.Name)
+			call(probe.Resolves, peer.Name)
+		}
 		for key := range peer.Networks {
 			if peer.Name == s.Name {
 				call("qualified name", peer.Name+"."+m.model.Networks[key].Name)
@@ -92,6 +114,7 @@ func (m *member) question(s types.ServiceConfig) probe.Question {
 		for name, addresses := range s.ExtraHosts {
 			if slices.Equal(addresses, []string{"host-gateway"}) {
 				q.Calls = append(q.Calls, m.portCalls(peer, name, name)...)
+				q.Calls = append(q.Calls, m.callersOfPorts(peer, name)...)
 				if peer.NetworkMode == "host" {
 					call("name", name)
 				}
@@ -127,6 +150,19 @@ func (m *member) portCalls(s types.ServiceConfig, title, host string) (calls []p
 	return calls
 }
 
+// callersOfPorts asks whom a service sees at its published ports. On an overlay network that depends
+// on the placement, so only our own projects ask.
+func (m *member) callersOfPorts(s types.ServiceConfig, host string) []probe.Call {
+	if m.foreign {
+		return nil
+	}
+	calls := m.portCalls(s, host, host)
+	for i := range calls {
+		calls[i].Kind = probe.Caller
+	}
+	return calls
+}
+
 func settings(s types.ServiceConfig) (topics []probe.Topic) {
 	ask := func(isSet bool, kind, subject string) {
 		if isSet {
@@ -150,6 +186,9 @@ func settings(s types.ServiceConfig) (topics []probe.Topic) {
 	}
 	for name, addresses := range s.ExtraHosts {
 		ask(!slices.Contains(addresses, "host-gateway"), "extra_hosts", name)
+	}
+	for _, v := range s.Volumes {
+		ask(v.Type == types.VolumeTypeVolume, "free space", v.Target)
 	}
 	for name := range s.Sysctls {
 		ask(true, "sysctls", name)

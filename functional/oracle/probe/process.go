@@ -2,6 +2,7 @@ package probe
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -15,6 +16,9 @@ import (
 
 // anyContainerID stands for the default host name, which differs at each run.
 const anyContainerID = "(container ID)"
+
+// SameHostName is the kind of the fact with the host name itself, which the observer compares between steps.
+const SameHostName = "same hostname"
 
 var containerID = regexp.MustCompile(`^[0-9a-f]{12}$`)
 
@@ -35,6 +39,7 @@ func (a *Answer) process() {
 		}
 	}
 	hostname, _ := os.Hostname()
+	a.add(SameHostName, "", hostname)
 	a.add("hostname", "kernel", containerID.ReplaceAllString(hostname, anyContainerID))
 
 	status := read("/proc/self/status")
@@ -89,6 +94,8 @@ func setting(t Topic) string {
 		return cmp.Or(cgroup("pids.max"), cgroup("pids/pids.max"))
 	case "cpus":
 		return cpuQuota()
+	case "free space":
+		return freeSpace(t.Subject)
 	case "shm_size":
 		var fs unix.Statfs_t
 		_ = unix.Statfs("/dev/shm", &fs) // then it has no room
@@ -98,6 +105,19 @@ func setting(t Topic) string {
 		return yes(ready == 0)
 	}
 	panic("no such setting: " + t.Kind)
+}
+
+// freeSpace compares a volume with the machine's disk, which has the container's own files. Others
+// write to that disk meanwhile, so the answer is coarse.
+func freeSpace(path string) string {
+	var volume, disk unix.Statfs_t
+	if err := errors.Join(unix.Statfs(path, &volume), unix.Statfs(Layer, &disk)); err != nil {
+		return err.Error()
+	}
+	if 4*volume.Bavail*uint64(volume.Bsize) < disk.Bavail*uint64(disk.Bsize) {
+		return "under a quarter of the disk's"
+	}
+	return "at least a quarter of the disk's"
 }
 
 func ulimit(name string) string {

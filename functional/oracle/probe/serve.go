@@ -148,13 +148,14 @@ func greet(network, address string) error {
 	return nil
 }
 
+// greetCallers also tells each caller the two addresses of its connection, as we see them.
 func greetCallers(listener net.Listener, identity []byte) {
 	for {
 		conn, err := listener.Accept()
 		if err != nil {
 			return
 		}
-		_, _ = conn.Write(identity)
+		_, _ = fmt.Fprintf(conn, "%s %s %s", identity, hostOf(conn.RemoteAddr()), hostOf(conn.LocalAddr()))
 		conn.Close()
 	}
 }
