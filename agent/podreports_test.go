@@ -25,7 +25,7 @@ func TestAPodIsReadyWhenItsContainersAre(t *testing.T) {
 			must(t, err)
 			return o.GetPodUnready()
 		}
-		text := []byte("[Pod]\n")
+		text := []byte("[Pod]\n[Service]\nRestart=no\n")
 		w.commit(registry.Op{Key: registry.FileKey(unit.HashOf(text)), Value: text})
 		w.put(registry.AssignmentKey(me, pod),
 			&registry.Assignment{File: string(unit.HashOf(text)), Target: registry.Target_LAUNCHED, Generation: 1})

@@ -201,7 +201,12 @@ func TestNamesAreThoseOfTheRunningVersion(t *testing.T) {
 		} {
 			c.write(step.write...)
 			want := "[{1.web false invalid IP [10.48.1.2] [] []} {2.web false invalid IP [10.48.2.2] [] []} {web false 10.48.0.2 [10.48.1.2 10.48.2.2] [] []} " + step.want + "]"
-			if got := fmt.Sprint(c.received(f)[0].Services); got != want {
+			var services []string
+			for _, s := range c.received(f)[0].Services {
+				services = append(services,
+					fmt.Sprintf("{%s %t %v %v %v %v}", s.Name, s.Alias, s.Address, s.Ready, s.Spare, s.Composed))
+			}
+			if got := fmt.Sprint(services); got != want {
 				t.Errorf("got  %s\nwant %s", got, want)
 			}
 		}
