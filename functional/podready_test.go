@@ -28,21 +28,25 @@ func TestPodGetsCallsWhileItIsReady(t *testing.T) {
 	c.becomeActive("front-pod.service", "door.service", "caller.service")
 	answers := func(want bool, why string) {
 		t.Helper()
-		c.eventually("the name, the published name and the route agree", soon, func() (string, bool) {
+		c.eventually("both names follow the container", soon, func() (string, bool) {
 			byName, _ := c.on("m2", "nsrun", "exec", "systemd-caller", "wget", "-qO-", "http://front-pod/")
 			published, _ := c.on("m1", "curl", "-sS", "http://front-pod.cluster.internal:8080/")
-			routed, _ := c.request("GET", "https://pod.example.org/")
 			names := c.ctl("names", "front-pod")
 			agree := strings.Contains(names, why)
-			for _, page := range []string{byName, published, routed} {
+			for _, page := range []string{byName, published} {
 				agree = agree && strings.HasPrefix(page, "served") == want
 			}
-			return strings.Join([]string{byName, published, routed, names}, "\n"), agree
+			return strings.Join([]string{byName, published, names}, "\n"), agree
 		})
 	}
 	answers(false, "its container door.service is starting")
+	// The ingress holds this request until it gives up on a ready instance.
+	if page, err := c.request("GET", "https://pod.example.org/"); !strings.Contains(page, "no ready instance") {
+		t.Errorf("the route answers %q, %v", page, err)
+	}
 	c.ctl("exec", "door", "touch", "/tmp/ready")
 	answers(true, "yes")
+	c.gets("https://pod.example.org/", "served")
 	c.says("m2", "door.service", strings.TrimSpace(c.ctl("exec", "caller", "hostname", "-i"))+":")
 	c.ctl("exec", "door", "rm", "/tmp/ready")
 	answers(false, "its container door.service is unhealthy")
