@@ -32,7 +32,8 @@ backup saved in FILE. This machine must be in no cluster. Other machines that ar
 it by themselves, and become control machines as before.
 
 No unit stops. Units that run and are not in the backup continue; clusterctl adopt adds
-them to the cluster again.
+them to the cluster again. Jobs and timers may repeat their work; the plan names them,
+and shows the flag that leaves them stopped.
 
 With --repository it restores a scheduled backup, with its pushed images. If none of the
 cluster's machines answers, their units start here. See clusterctl help recovery.

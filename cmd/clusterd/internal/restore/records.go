@@ -18,6 +18,7 @@ import (
 	"github.com/clusterd/clusterd/registry/feature/floor"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/secret"
+	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -99,6 +100,31 @@ func returningOf(saved backup.Cluster) (r returning) {
 	return r
 }
 
+// stopFlag returns the flag that leaves all jobs and timers stopped; empty: there are none.
+func (r returning) stopFlag() string {
+	names := strings.Map(phrase.Printable, strings.Join(slices.Concat(r.jobs, r.timers), ","))
+	if names == "" {
+		return ""
+	}
+	return "--leave-stopped " + phrase.ShellWord(names)
+}
+
+// dependentsOfStopped returns the starting units that depend on a job or timer which no longer starts.
+// systemd starts a dependency, whatever its target in the registry.
+func dependentsOfStopped(saved backup.Cluster, before returning) []string {
+	now := returningOf(saved)
+	starting := slices.Concat(now.units, now.jobs, now.timers)
+	once := slices.Concat(before.jobs, before.timers)
+	isStopped := func(d unit.Dependency) bool {
+		needs := slices.Contains([]string{"Requires", "Requisite", "Wants", "BindsTo", "Upholds"}, d.Kind)
+		return needs && slices.Contains(once, string(d.Unit)) && !slices.Contains(starting, string(d.Unit))
+	}
+	return slices.DeleteFunc(slices.Clone(starting), func(name string) bool {
+		file := fileOf(saved, name, lookup[registry.Unit](saved, registry.UnitKey(unit.Name(name))))
+		return !slices.ContainsFunc(file.Dependencies(unit.Name(name)), isStopped)
+	})
+}
+
 // fileOf returns an empty file for one that can't be read.
 func fileOf(saved backup.Cluster, name string, u *registry.Unit) *unit.File {
 	if at, found := find(saved, registry.FileKey(unit.Hash(u.File))); found {
@@ -115,7 +141,7 @@ func leaveStopped(saved backup.Cluster, patterns []string) error {
 	edit(saved, registry.UnitsPrefix, func(name string, u *registry.Unit) {
 		matches := func(pattern string) bool {
 			whole, _ := path.Match(pattern, name) // a malformed one stays unmatched
-			return whole || pattern+".service" == name
+			return whole || pattern == name || pattern+".service" == name
 		}
 		if u.Target == registry.Target_LAUNCHED && slices.ContainsFunc(patterns, matches) {
 			u.Target, u.Rollout = registry.Target_LOADED, nil

@@ -4,9 +4,11 @@ import (
 	"bytes"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/clusterd/clusterd/cmd/clusterd/internal/offsite"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/backup"
 	"github.com/clusterd/clusterd/unit"
@@ -32,7 +34,7 @@ func savedSite() (saved backup.Cluster) {
 		"receivers/phone":          &registry.Receiver{Who: "production"},
 		"machines/a":               &registry.Machine{Api: "production", Gossip: "production"},
 		"machines/b":               &registry.Machine{Gate: "production", EtcdPeer: "production"},
-		"units/web.service":        launched(service, 0),
+		"units/web.service":        launched(service+"[Unit]\nRequires=bill.service\n", 0),
 		"units/vip.service":        launched(service+"[X-Cluster]\nAddress=192.0.2.9/24\n", 0),
 		"units/bill.service":       launched(job, 0),
 		"units/done.service":       launched(job, 1),
@@ -61,6 +63,27 @@ func TestPlanNamesWhatReturns(t *testing.T) {
 		if leaveStopped(savedSite(), []string{"web", wrong}) == nil {
 			t.Errorf("%q is accepted", wrong)
 		}
+	}
+}
+
+func TestPlanOffersToLeaveJobsAndTimersStopped(t *testing.T) {
+	saved := savedSite()
+	before := returningOf(saved)
+	offered := func() string {
+		var plan strings.Builder
+		(&Request{stored: &offsite.Stored{}}).printContents(&plan, saved)
+		_, names, _ := strings.Cut(plan.String(), "--leave-stopped ")
+		return strings.Trim(names, "'\n")
+	}
+	err := leaveStopped(saved, strings.Split(offered(), ","))
+	if got := fmt.Sprint(returningOf(saved), err); got != "{[nofile.service vip.service web.service] [] []} <nil>" {
+		t.Errorf("with the offered flag: %s", got)
+	}
+	if again := offered(); again != "" {
+		t.Errorf("it still offers %s", again)
+	}
+	if got := fmt.Sprint(dependentsOfStopped(saved, before)); got != "[web.service]" {
+		t.Errorf("the units that need the job: %s", got)
 	}
 }
 

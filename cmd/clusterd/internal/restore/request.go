@@ -39,7 +39,8 @@ type Request struct {
 	ReceiveImage func(ctx context.Context, name string, parcel io.Reader) error
 
 	stored      *offsite.Stored
-	staleSecret string // the schedule's secret, if it differs from File
+	staleSecret string   // the schedule's secret, if it differs from File
+	dependents  []string // the starting units that need a job or timer of LeaveStopped
 }
 
 // Open reads the backup's registry into memory.
@@ -62,7 +63,10 @@ func (r *Request) Open(ctx context.Context, keys []age.Identity) (err error) {
 	if err != nil || len(r.LeaveStopped) == 0 {
 		return err
 	}
-	return leaveStopped(r.stored.Cluster, r.LeaveStopped)
+	before := returningOf(r.stored.Cluster)
+	err = leaveStopped(r.stored.Cluster, r.LeaveStopped)
+	r.dependents = dependentsOfStopped(r.stored.Cluster, before)
+	return err
 }
 
 func (r *Request) openRepository(ctx context.Context, keys []age.Identity) (*offsite.Stored, error) {
@@ -110,6 +114,10 @@ func (r *Request) printContents(w io.Writer, saved backup.Cluster) {
 	printNames(w, "Units that start, even if they were stopped or destroyed since", back.units)
 	printNames(w, "Jobs that run, even if they have finished since", back.jobs)
 	printNames(w, "Timers that start, and may repeat or skip the runs since", back.timers)
+	if flag := back.stopFlag(); flag != "" {
+		fmt.Fprintf(w, "To leave these jobs and timers stopped, run clusterd restore with:\n  %s\n", flag)
+	}
+	printNames(w, "Units that need a stopped job or timer, and may start it or wait for it", r.dependents)
 	printNames(w, "Pushed images", images)
 }
 
