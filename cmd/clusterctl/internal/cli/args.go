@@ -12,18 +12,25 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 )
 
-// CheckArgs wraps one of cobra's argument checks, for no argument or for at
-// least one; their errors have no exit code and don't name the command's form.
+// CheckArgs wraps one of cobra's checks of the number of arguments; their errors have no exit code
+// and don't name the command's form.
 func CheckArgs(check cobra.PositionalArgs) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if check(cmd, args) == nil {
 			return nil
 		}
-		wrong := "no argument given"
-		if len(args) > 0 {
-			wrong = fmt.Sprintf("it takes no argument, but %q was given", args[0])
+		if len(args) == 0 {
+			return ArgsError(cmd, "no argument given")
 		}
-		return ArgsError(cmd, wrong)
+		for most := len(args) - 1; most > 0; most-- {
+			if check(cmd, args[:most]) == nil {
+				return ArgsError(cmd, fmt.Sprintf("too many arguments, beginning with %q", args[most]))
+			}
+		}
+		if check(cmd, nil) != nil {
+			return ArgsError(cmd, "too few arguments")
+		}
+		return ArgsError(cmd, fmt.Sprintf("it takes no argument, but %q was given", args[0]))
 	}
 }
 
