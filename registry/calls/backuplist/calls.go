@@ -1,6 +1,8 @@
 package backuplist
 
 import (
+	"fmt"
+	"slices"
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
@@ -32,6 +34,18 @@ type Backup struct {
 	History string    `json:"history,omitempty"` // tells apart volumes that have had the same name
 	Tags    []string  `json:"tags"`              // restic's
 	Secret  string    `json:"secret"`            // the name of the one that describes the repository
+}
+
+// OmitsTag is on a backup that lacks files of its volume.
+const OmitsTag = "omits=files"
+
+// OmissionNotes warn of a backup with [OmitsTag].
+func OmissionNotes(volume, id string, tags []string) []string {
+	if !slices.Contains(tags, OmitsTag) {
+		return nil
+	}
+	const format = "backup %.8s of %s lacks files: the volume had nested subvolumes or very long paths"
+	return []string{fmt.Sprintf(format, id, volume)}
 }
 
 // List has each volume's oldest backup first.

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
@@ -52,30 +51,18 @@ func (h handlers) planRestore(r *handler.Request, in volumeop.RestoreQuery) (*vo
 	return plan, nil
 }
 
-// listBackups reads all repositories at once, so that one which hangs costs the others no time. Each
-// holder is asked for itself, since a directory may be another repository on each machine.
 func (h handlers) listBackups(ctx context.Context, p *status.Snapshot, all []restoreplan.Application) func(restoreplan.Volume) ([]backuplist.Backup, error) {
-	type listing struct {
-		backups []backuplist.Backup
-		err     error
+	query := func(v restoreplan.Volume) replica.ListQuery {
+		return replica.ListQuery{Secret: v.Secret(), Dataset: v.Source}
 	}
-	key := func(v restoreplan.Volume) [2]string { return [2]string{v.Secret(), v.Source.Holder} }
-	lists := map[[2]string]*listing{}
-	var asking sync.WaitGroup
+	var queries []replica.ListQuery
 	for _, a := range all {
 		for _, v := range a.Volumes {
-			if l := new(listing); lists[key(v)] == nil {
-				lists[key(v)] = l
-				asking.Go(func() {
-					l.backups, l.err = h.backups.List(ctx, p, replica.ListQuery{Secret: v.Secret(), Dataset: v.Source})
-				})
-			}
+			queries = append(queries, query(v))
 		}
 	}
-	asking.Wait()
-	return func(v restoreplan.Volume) ([]backuplist.Backup, error) {
-		return lists[key(v)].backups, lists[key(v)].err
-	}
+	list := h.backups.ListAll(ctx, p, queries)
+	return func(v restoreplan.Volume) ([]backuplist.Backup, error) { return list(query(v)) }
 }
 
 // foreseeRestore makes the checks of the operation, and adds what that would do.
@@ -105,6 +92,9 @@ func foreseeRestore(p *status.Snapshot, a *volumeop.Application, q volumeop.Rest
 		}
 	}
 	a.Notes = slices.Concat(a.Notes, o.Notes, restoreplan.DiscardedNotes(p, *a, q.At))
+	if q.Set == "" && !q.All {
+		a.Notes = append(a.Notes, restoreplan.PartialNotes(p, a.Backups)...)
+	}
 	if len(a.Stops) == 0 && len(q.Volumes) == 0 {
 		a.Notes = append(a.Notes, "no unit is to run with volume "+o.Volumes()[0]+", so the restore starts none; afterwards, start or apply them")
 	}

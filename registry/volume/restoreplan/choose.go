@@ -19,7 +19,7 @@ type series struct {
 	latest  backuplist.Backup // also if it is later than was asked for
 }
 
-// Choose returns the newest backups until at, or the latest if that is zero. list returns the
+// Choose returns the newest complete backup until at, or the latest if that is zero. list returns the
 // backups in a volume's repository, the oldest first.
 func Choose(a Application, at time.Time, list func(Volume) ([]backuplist.Backup, error)) (chosen []volumeop.Backup, notes []string, err error) {
 	datasets := map[string][]series{}
@@ -48,13 +48,22 @@ func Choose(a Application, at time.Time, list func(Volume) ([]backuplist.Backup,
 	if err := cutAfter(groups, at); err != nil {
 		return nil, nil, err
 	}
+	whole := newSetBackups(groups)
+	decided, passedOver := whole.cutToComplete()
+	notes = append(notes, passedOver...)
 	for _, together := range groups {
-		notes = append(notes, cutToCommonInstant(together)...)
+		if !decided[together[0].Source.Name] {
+			notes = append(notes, cutToCommonInstant(together)...)
+		}
 		for _, s := range together {
 			b := s.last()
 			notes = append(notes, s.emptyNotes()...)
+			notes = append(notes, backuplist.OmissionNotes(s.Of, b.ID, b.Tags)...)
 			chosen = append(chosen, volumeop.Backup{Volume: s.Name, Of: s.Of, ID: b.ID, Time: b.Instant, Bytes: b.Bytes, Tags: b.Tags, LatestTags: s.latest.Tags})
 		}
+	}
+	if len(groups) > 1 {
+		notes = append(notes, whole.mixNotes()...)
 	}
 	return chosen, notes, nil
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/clusterd/clusterd/agent/volume/replica/restic"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/setbackup"
 )
 
 // historyFile has a random name that all backups of a volume carry. It is replicated with the
@@ -83,39 +84,54 @@ func (d *dataset) backUpNow(ctx context.Context, in api.BackupRequest) (api.Volu
 		return api.VolumeBackups{}, err
 	}
 	defer d.finishBackupJob(job)
-	made, err := d.backUp(ctx, job.order, in)
+	made, err := d.backUp(ctx, job.order, d.partAlone(in))
 	if err != nil {
 		err = api.Conflict("%s", oneLine(err))
 	}
 	return made, err
 }
 
+// partAlone describes a backup of the present data, without a mark.
+func (d *dataset) partAlone(in api.BackupRequest) *backupPart {
+	part := &backupPart{source: d.live(), began: time.Now()}
+	part.Invitation = setbackup.Invitation{BackupRequest: in, Requested: in.Volume != ""}
+	return part
+}
+
 // backUp makes a backup, and records the result. One that was interrupted stays due.
-func (d *dataset) backUp(ctx context.Context, o order, in api.BackupRequest) (api.VolumeBackups, error) {
-	began := time.Now()
-	volumes := slices.DeleteFunc(slices.Clone(o.Volumes), func(v string) bool { return v != in.Volume && !d.needsBackups(v) })
-	repos, unopened := d.openRepositories(ctx, o, volumes, in)
-	made, filled, err := d.sendBackups(ctx, o, repos, volumes, in)
-	err = errors.Join(unopened, err)
-	if err == nil && len(made.Backups) == 0 {
-		err = errors.New("the volume is empty")
+func (d *dataset) backUp(ctx context.Context, o order, part *backupPart) (api.VolumeBackups, error) {
+	isSkipped := func(volume string) bool { return volume != part.Volume && !d.needsBackups(volume) }
+	volumes := slices.DeleteFunc(part.covered(o.Volumes), isSkipped)
+	if len(volumes) == 0 { // they have become empty since the backup was due
+		return api.VolumeBackups{}, nil
 	}
+	repos, unopened := d.openRepositories(ctx, o, volumes, part.BackupRequest)
+	made, filled, err := d.sendBackups(ctx, o, repos, volumes, part)
+	err = errors.Join(unopened, err)
 	if isJobResult(ctx) {
-		d.noteBackup(backupResult{began: began, filled: filled, warning: made.Warning, requested: in.Volume != "", err: err})
+		d.noteBackup(backupResult{
+			began: part.began, filled: filled, warning: made.Warning, requested: part.Requested, err: err,
+		})
 	}
 	return made, err
 }
 
 // sendBackups sends volumes from one snapshot, and names those that had files. One that fails
 // doesn't hold up the others.
-func (d *dataset) sendBackups(ctx context.Context, o order, repos map[string]*restic.Repository, volumes []string, in api.BackupRequest) (made api.VolumeBackups, filled []string, err error) {
+func (d *dataset) sendBackups(
+	ctx context.Context, o order, repos map[string]*restic.Repository, volumes []string, part *backupPart,
+) (made api.VolumeBackups, filled []string, err error) {
 	if err := errors.Join(d.removeBackupLeftovers(), os.MkdirAll(d.backupPath(""), 0o700)); err != nil {
 		return made, nil, err
 	}
-	if err := d.snapshotToBackUp(d.backupPath("snapshot")); err != nil {
+	omitted, err := d.snapshotToBackUp(part.source, d.backupPath("snapshot"))
+	if err != nil {
 		return made, nil, err
 	}
-	at := time.Now()
+	at := part.Mark.Instant
+	if at.IsZero() {
+		at = time.Now()
+	}
 	readsBack := exists(d.readBackFile())
 	var warnings []string
 	written := map[*restic.Repository]bool{}
@@ -130,7 +146,8 @@ func (d *dataset) sendBackups(ctx context.Context, o order, repos map[string]*re
 		if repo == nil {
 			continue // it could not be opened
 		}
-		sent, failed := d.sendBackup(ctx, o, repo, volume, at, in)
+		content := restic.Labels{Instant: at, Together: part.Mark.Volumes, Omits: len(omitted.in(volume)) > 0}
+		sent, failed := d.sendBackup(ctx, o, repo, volume, content, part.BackupRequest)
 		if failed != nil {
 			err = errors.Join(err, failed)
 			continue
@@ -141,6 +158,9 @@ func (d *dataset) sendBackups(ctx context.Context, o order, repos map[string]*re
 		}
 		made.Backups = append(made.Backups, api.VolumeBackup{Volume: volume, ID: sent.ID, Time: at})
 		warnings = append(warnings, backupWarnings(ctx, repo, volume, sent)...)
+		if content.Omits {
+			warnings = append(warnings, "the backup of "+volume+" lacks "+strings.Join(omitted.in(volume), ", "))
+		}
 		if !sent.IsEmpty() {
 			filled = append(filled, volume)
 		}
@@ -185,7 +205,10 @@ func (o order) backupOf(volume string) order {
 	return order{Dataset: &registry.Dataset{Backup: o.Backup.For(volume)}}
 }
 
-func (d *dataset) sendBackup(ctx context.Context, o order, repo *restic.Repository, volume string, at time.Time, in api.BackupRequest) (sent restic.Snapshot, err error) {
+// sendBackup takes from content the labels that describe the snapshot, and adds those of the series.
+func (d *dataset) sendBackup(
+	ctx context.Context, o order, repo *restic.Repository, volume string, content restic.Labels, in api.BackupRequest,
+) (sent restic.Snapshot, err error) {
 	all, err := repo.Snapshots(ctx, volume)
 	if err != nil {
 		return sent, err
@@ -207,7 +230,9 @@ func (d *dataset) sendBackup(ctx context.Context, o order, repo *restic.Reposito
 			return sent, err
 		}
 	}
-	own.Instant = at
+	own.Instant = content.Instant
+	own.Together = content.Together
+	own.Omits = content.Omits
 	if exists(d.readBackFile()) {
 		return repo.BackupAndReadBack(ctx, d.backupPath("snapshot"), volume, own)
 	}

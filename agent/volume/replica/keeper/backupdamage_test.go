@@ -41,7 +41,8 @@ func TestRepositoryThatIsDamagedFailsBackupsUntilItIsRepaired(t *testing.T) {
 		o.Backup = &registry.BackupOrder{Secret: "backup"}
 		var good string
 		backUp := func() error {
-			made, _, err := d.sendBackups(r.a.ctx, o, map[string]*restic.Repository{"backup": repo}, []string{"wal"}, api.BackupRequest{})
+			repos := map[string]*restic.Repository{"backup": repo}
+			made, _, err := d.sendBackups(r.a.ctx, o, repos, []string{"wal"}, d.partAlone(api.BackupRequest{}))
 			if err == nil {
 				good = made.Backups[0].ID
 			}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/volume/replica/restic"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/setbackup"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -113,5 +114,29 @@ func (d *dataset) expiredBackups(ctx context.Context, o order, repo *restic.Repo
 		return nil, err
 	}
 	series, keep := slices.DeleteFunc(all, func(s restic.Snapshot) bool { return !own.Owns(s) }), o.Backup.Keep[volume]
-	return restic.Expired(series, unit.BackupKeep{Daily: keep.Daily, Weekly: keep.Weekly, Monthly: keep.Monthly}, time.Now()), nil
+	periods := unit.BackupKeep{Daily: keep.Daily, Weekly: keep.Weekly, Monthly: keep.Monthly}
+	return d.expiredInSet(ctx, o, series, periods)
+}
+
+// expiredInSet also applies keep to the complete backups of the volume's set, as a series of their own. So
+// the backups that follow while another volume is away don't displace them.
+func (d *dataset) expiredInSet(
+	ctx context.Context, o order, series []restic.Snapshot, keep unit.BackupKeep,
+) ([]string, error) {
+	expired := restic.Expired(series, keep, time.Now())
+	isElsewhere := func(volume string) bool { return !slices.Contains(o.Volumes, volume) }
+	concernsOthers := func(s restic.Snapshot) bool {
+		return slices.Contains(expired, s.ID) && slices.ContainsFunc(setbackup.VolumesIn(s.Tags), isElsewhere)
+	}
+	if !slices.ContainsFunc(series, concernsOthers) {
+		return expired, nil
+	}
+	complete, err := d.keeper.completeBackups(ctx, series[0].Volume())
+	if err != nil {
+		return nil, err
+	}
+	isIncomplete := func(s restic.Snapshot) bool { return !slices.Contains(complete, s.ID) }
+	spare := restic.Expired(slices.DeleteFunc(slices.Clone(series), isIncomplete), keep, time.Now())
+	isKept := func(id string) bool { return slices.Contains(complete, id) && !slices.Contains(spare, id) }
+	return slices.DeleteFunc(expired, isKept), nil
 }

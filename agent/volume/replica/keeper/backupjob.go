@@ -117,11 +117,13 @@ func (d *dataset) tendBackups(ctx context.Context) {
 	b := &d.backups
 	waitsUntil := b.waitsUntil
 	b.waitsUntil = time.Time{}
-	if b.job != nil || !d.loaded {
+	set := &d.setBackups
+	isBusy := b.job != nil || set.asking || len(set.unsent()) > 0
+	if isBusy || !d.loaded {
 		return
 	}
 	if !b.tidy {
-		if err := d.removeBackupLeftovers(); err != nil {
+		if err := errors.Join(d.removeBackupLeftovers(), d.removeSentParts()); err != nil {
 			d.keeper.log.Warn("rest of an interrupted backup or restore not removed", "dataset", d.name, "error", err)
 		}
 	}
@@ -131,6 +133,7 @@ func (d *dataset) tendBackups(ctx context.Context) {
 	d.planBackup(ctx)
 	now := time.Now()
 	due := b.state.DueUnixMs != 0 && now.UnixMilli() >= b.state.DueUnixMs || b.state.Failure != ""
+	set.actAlone = set.actAlone && due
 	if !d.order.inUse || d.mayBeDeposed() || repository.IsDrill(d.order.clusterID) {
 		return
 	}
@@ -138,11 +141,16 @@ func (d *dataset) tendBackups(ctx context.Context) {
 	if due && now.Before(b.retryAt) && d.secretTime(d.order).Equal(b.triedWith) {
 		return
 	}
-	if !due && b.expiry.dueSince.IsZero() && b.state.ExpiryFailure == "" {
+	asksAgain := set.owed && !now.Before(set.askAt)
+	mayExpire := !b.expiry.dueSince.IsZero() || b.state.ExpiryFailure != ""
+	if !due && !asksAgain && !mayExpire {
 		return
 	}
-	// Between the steps of a restore, the present data would become the next volume's latest backup.
-	if slices.ContainsFunc(d.order.Volumes, func(v string) bool { return d.keeper.store.CheckUnlocked(v) != nil }) {
+	if d.isLockedByOperation() {
+		return
+	}
+	if !due && asksAgain {
+		d.askForRound(ctx, false)
 		return
 	}
 	if !due {
@@ -150,15 +158,37 @@ func (d *dataset) tendBackups(ctx context.Context) {
 		return
 	}
 	// On a new holder, the order can be here before the unit's secrets.
-	if end := cmp.Or(waitsUntil, now.Add(backupOrderWait)); now.Before(end) && d.lacksSecret() {
+	if end := cmp.Or(waitsUntil, now.Add(backupOrderWait)); now.Before(end) && !set.actAlone && d.lacksSecret() {
 		b.waitsUntil = end
 		return
 	}
+	d.beginDueBackup(ctx)
+}
+
+// beginDueBackup leaves the backup to a round of the set, if it can. The lock is held.
+func (d *dataset) beginDueBackup(ctx context.Context) {
+	set := &d.setBackups
+	// Retries are made alone, or a wrong password would cause hourly backups of the whole set.
+	isRetry := d.backups.state.Failure != ""
+	if !isRetry && !set.actAlone {
+		if !time.Now().Before(set.askAt) {
+			d.askForRound(ctx, true)
+		}
+		return
+	}
+	set.actAlone = false
+	set.owed = set.owed || isRetry
 	ctx, job := d.beginBackupJob(ctx)
 	d.keeper.workers.Go(func() {
 		defer d.finishBackupJob(job)
-		_, _ = d.backUp(ctx, job.order, api.BackupRequest{}) // the result is in the report
+		_, _ = d.backUp(ctx, job.order, d.partAlone(api.BackupRequest{})) // the result is in the report
 	})
+}
+
+// isLockedByOperation holds backups back: between the steps of a restore, the present data would become
+// the next volume's latest backup. The lock is held.
+func (d *dataset) isLockedByOperation() bool {
+	return slices.ContainsFunc(d.order.Volumes, func(v string) bool { return d.keeper.store.CheckUnlocked(v) != nil })
 }
 
 // mayBeDeposed says that the machine has fenced itself, and that no standby still takes it for the
@@ -186,8 +216,14 @@ func (d *dataset) planBackup(ctx context.Context) {
 		b.state.LastUnixMs, b.planned = now, nil
 	}
 	switch calendars := d.order.Backup.Calendars; {
+	case !slices.ContainsFunc(d.order.Volumes, d.needsBackups):
+		// A file that came and went, as at a program's start, leaves nothing due, and nothing to retry.
+		b.state.DueUnixMs = 0
+		b.state.Failure = ""
+		b.planned = nil
+		d.setBackups.owed = false
 	case b.state.LastUnixMs == 0:
-		if b.state.DueUnixMs == 0 && slices.ContainsFunc(d.order.Volumes, d.needsBackups) {
+		if b.state.DueUnixMs == 0 {
 			b.state.DueUnixMs = time.Now().UnixMilli()
 			d.saveBackupState()
 		}
@@ -318,20 +354,30 @@ func (d *dataset) finishBackupJob(job *backupJob) {
 	job.cancel(nil)
 	err := d.removeBackupLeftovers()
 	d.mu.Lock()
-	d.backups.job, d.backups.tidy = nil, err == nil // else tendBackups tries again, and logs
+	d.backups.job = nil
+	d.backups.tidy = d.backups.tidy && err == nil // else tendBackups tries again, and logs
 	d.mu.Unlock()
 	close(job.done)
 	hook.Signal(d.wake)
 }
 
-// endBackupJob interrupts the job, if any, and waits for its end.
+var errBackupInterrupted = errors.New("the machine stops, or no longer holds the volume")
+
+// endBackupJob interrupts the job, if any, and the parts that wait for it. It returns at their end.
 func (d *dataset) endBackupJob() {
 	d.mu.Lock()
 	job := d.backups.job
+	parts := d.setBackups.unsent()
 	d.mu.Unlock()
+	for _, part := range parts {
+		part.cancel(errBackupInterrupted)
+	}
 	if job != nil {
-		job.cancel(errors.New("the machine stops, or no longer holds the volume"))
+		job.cancel(errBackupInterrupted)
 		<-job.done
+	}
+	for _, part := range parts {
+		<-part.done
 	}
 }
 
@@ -345,7 +391,7 @@ func (k *disk) removeBackupLeftovers() (err error) {
 
 // eraseBackupDir forgets this machine's backups; the repository keeps them. The lock is held.
 func (d *dataset) eraseBackupDir() error {
-	if err := d.removeBackupLeftovers(); err != nil {
+	if err := errors.Join(d.removeBackupLeftovers(), d.removeSentParts()); err != nil {
 		return err
 	}
 	d.backups = backups{job: d.backups.job}

@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/clusterd/clusterd/agent/volume/replica"
 	"github.com/clusterd/clusterd/agent/volume/replica/restic"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
@@ -44,22 +43,17 @@ func (d *dataset) openRepository(ctx context.Context, o order, volume string, re
 }
 
 func (k *keeper) reportSighting(ctx context.Context, s repository.Sighting) (repository.Answer, error) {
-	answer, err := askCluster(ctx, s)
+	answer, err := k.askCluster(ctx, s)
 	return k.settleSighting(s, answer, err)
 }
 
 // errOlderControl says that the control machine keeps no records of repositories.
 var errOlderControl = errors.New("the control machine has an older clusterd")
 
-func askCluster(ctx context.Context, s repository.Sighting) (repository.Answer, error) {
-	client, err := api.Dial("unix://"+replica.RelaySocket, nil)
-	if err != nil {
-		return repository.Answer{}, err
-	}
-	defer client.Close()
+func (k *keeper) askCluster(ctx context.Context, s repository.Sighting) (repository.Answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, 3*answerMax)
 	defer cancel()
-	answer, err := repository.SightCall.Do(ctx, client, s)
+	answer, err := repository.SightCall.Do(ctx, k.control, s)
 	if err != nil && api.IDOf(err) == api.OlderClusterd {
 		err = errOlderControl
 	}

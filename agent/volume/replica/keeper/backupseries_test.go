@@ -42,7 +42,9 @@ func TestRepositoryTakesNothingFromAFormerHolderOrADrill(t *testing.T) {
 			d.keeper.cluster = step.cluster
 			d.keeper.mu.Unlock()
 			must(r.T, d.setHistory("wal", step.history))
-			made, _, err := d.sendBackups(r.a.ctx, o, map[string]*restic.Repository{"backup": repo}, strings.Fields(step.volumes), api.BackupRequest{TakeOver: step.takeOver})
+			repos := map[string]*restic.Repository{"backup": repo}
+			part := d.partAlone(api.BackupRequest{TakeOver: step.takeOver})
+			made, _, err := d.sendBackups(r.a.ctx, o, repos, strings.Fields(step.volumes), part)
 			if refused := strings.HasSuffix(fmt.Sprint(err), "--take-over"); len(made.Backups) != step.want || refused != (step.want == 0) {
 				r.Errorf("%s: made %v, with %v", step.name, made.Backups, err)
 			}

@@ -13,12 +13,20 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/calls/backuplist"
+	"github.com/clusterd/clusterd/registry/calls/setbackup"
 	"github.com/clusterd/clusterd/registry/calls/volumeop"
 )
 
 // serveCalls answers the calls that clusterd passes on, until ctx ends. clusterd has checked the
 // caller's role.
 func (k *keeper) serveCalls(ctx context.Context, l net.Listener) {
+	server := http.Server{Handler: k.callRoutes(), ReadHeaderTimeout: answerMax}
+	k.stopping = ctx.Done()
+	defer context.AfterFunc(ctx, func() { server.Close() })()
+	_ = server.Serve(l) // it ends with ctx
+}
+
+func (k *keeper) callRoutes() http.Handler {
 	routes := http.NewServeMux()
 	handle(k, routes, calls.LocalVolumeLagCall, (*dataset).lag)
 	handle(k, routes, calls.LocalSnapshotsCall, (*dataset).listHistory)
@@ -34,13 +42,13 @@ func (k *keeper) serveCalls(ctx context.Context, l net.Listener) {
 	handle(k, routes, calls.LocalBackUpCall, (*dataset).backUpForCaller)
 	handle(k, routes, calls.LocalRestoreBackupCall, (*dataset).restoreBackupForCaller)
 	handle(k, routes, calls.LocalCheckBackupCall, (*dataset).checkForCaller)
+	handle(k, routes, setbackup.LocalOfferCall, (*dataset).offerForSet)
+	handle(k, routes, setbackup.LocalTakeCall, (*dataset).takeForSet)
+	handle(k, routes, setbackup.LocalSendCall, (*dataset).sendForSet)
 	bind(routes, backuplist.LocalCall, func(r *http.Request, in backuplist.Repository) (backuplist.List, error) {
 		return k.listBackups(r.Context(), in)
 	})
-	server := http.Server{Handler: routes, ReadHeaderTimeout: answerMax}
-	k.stopping = ctx.Done()
-	defer context.AfterFunc(ctx, func() { server.Close() })()
-	_ = server.Serve(l) // it ends with ctx
+	return routes
 }
 
 // handle binds a call about a {dataset} to its handler, which is called without the dataset's lock.

@@ -73,6 +73,7 @@ type dataset struct {
 	checking  slowCall[api.BackupChecked]
 
 	confirmations confirmations
+	setBackups    setBackups
 
 	abortReceiving func()    // on a standby, while a stream arrives
 	askedAt        time.Time // on a standby: when the holder last made a request

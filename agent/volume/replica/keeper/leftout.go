@@ -3,6 +3,8 @@ package keeper
 import (
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/clusterd/clusterd/agent/volume/replica/pool"
@@ -60,15 +62,30 @@ func (k *disk) snapshotToSend(id registry.SnapshotID, live pool.Info) error {
 	return err
 }
 
+// omissions are the paths that a backup lacks. Each begins with its volume.
+type omissions struct {
+	long, nested []string
+	unlisted     error // why nested may be incomplete
+}
+
+// in describes the omissions of one volume.
+func (o omissions) in(volume string) []string {
+	isElsewhere := func(path string) bool { return !strings.HasPrefix(path+"/", volume+"/") }
+	long := slices.DeleteFunc(slices.Clone(o.long), isElsewhere)
+	nested := slices.DeleteFunc(slices.Clone(o.nested), isElsewhere)
+	return append(describeLong(long), describeNested(nested, o.unlisted)...)
+}
+
 // snapshotToBackUp always looks for long paths, since a backup reads all directories anyway.
-func (d *dataset) snapshotToBackUp(path string) error {
-	omitted, err := d.host.SnapshotShort(d.live(), path)
+func (d *dataset) snapshotToBackUp(source, path string) (omitted omissions, err error) {
+	omitted.nested, omitted.unlisted = d.host.Nested(d.live()) // a snapshot has only empty directories for them
+	omitted.long, err = d.host.SnapshotShort(source, path)
 	if err == nil {
 		d.mu.Lock()
 		defer d.mu.Unlock()
-		d.leftOut.unsaved = omitted
+		d.leftOut.unsaved = omitted.long
 	}
-	return err
+	return omitted, err
 }
 
 // flatten puts the content of nested subvolumes into the next snapshot. The writable copy is
@@ -84,10 +101,8 @@ func (d *dataset) reportLeftOut(r *registry.DatasetCopy) {
 	}
 	l := &d.leftOut
 	if time.Since(l.nestedAt) >= leftOutEvery {
-		found, err := d.host.Nested(d.live())
-		if l.nested, l.nestedAt = describePaths("the subvolume %.200q", found), time.Now(); err != nil {
-			l.nested = append(l.nested, "any subvolumes in it, which can't be listed: "+oneLine(err))
-		}
+		l.nested = describeNested(d.host.Nested(d.live()))
+		l.nestedAt = time.Now()
 	}
 	if len(d.standbys) == 0 { // no round would notice that they are gone
 		l.long = nil
@@ -96,10 +111,22 @@ func (d *dataset) reportLeftOut(r *registry.DatasetCopy) {
 	if len(long) == 0 && d.order.Backup != nil {
 		long = l.unsaved
 	}
-	r.LeftOut = append(describePaths(fmt.Sprint("a path of over ", pool.PathBytesMax, " bytes that begins with %.100q"), long), l.nested...)
+	r.LeftOut = append(describeLong(long), l.nested...)
 	if len(l.long) > 0 && d.order.Successor != "" && d.order.Phase == registry.DatasetPhase_DATASET_SERVING {
 		r.CaughtUp, r.Problem = "", "it can't move: it has "+r.LeftOut[0]+"; shorten or delete that"
 	}
+}
+
+func describeLong(paths []string) []string {
+	return describePaths(fmt.Sprint("a path of over ", pool.PathBytesMax, " bytes that begins with %.100q"), paths)
+}
+
+func describeNested(paths []string, unlisted error) []string {
+	texts := describePaths("the subvolume %.200q", paths)
+	if unlisted != nil {
+		texts = append(texts, "any subvolumes in it, which can't be listed: "+oneLine(unlisted))
+	}
+	return texts
 }
 
 func describePaths(format string, paths []string) (texts []string) {

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"maps"
 	"net"
+	"net/http"
 	"os"
 	"path/filepath"
 	"sync"
@@ -25,6 +26,7 @@ import (
 	"github.com/clusterd/clusterd/agent/volume/replica/host"
 	"github.com/clusterd/clusterd/agent/volume/replica/restic"
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/unit/run"
@@ -75,13 +77,22 @@ func Run(ctx context.Context, log io.Writer) error {
 	if err != nil {
 		return err
 	}
-	Serve(ctx, h, sockets[0], sockets[1], slog.New(slog.NewTextHandler(log, nil)))
+	k := newKeeper(h, slog.New(slog.NewTextHandler(log, nil)))
+	k.control, err = api.Dial("unix://"+replica.RelaySocket, nil)
+	if err != nil {
+		return err
+	}
+	defer k.control.Close()
+	k.serveClusterd(ctx, sockets[0], sockets[1])
 	return nil
 }
 
-// Serve takes clusterd's orders and calls until ctx ends.
+// Serve takes clusterd's orders and calls until ctx ends. Unlike [Run], it reaches no control machine.
 func Serve(ctx context.Context, h *host.Host, orders, calls net.Listener, log *slog.Logger) {
-	k := newKeeper(h, log)
+	newKeeper(h, log).serveClusterd(ctx, orders, calls)
+}
+
+func (k *keeper) serveClusterd(ctx context.Context, orders, calls net.Listener) {
 	defer context.AfterFunc(ctx, func() { orders.Close() })()
 	defer k.workers.Wait()
 	k.workers.Go(func() { k.serveCalls(ctx, calls) })
@@ -106,6 +117,7 @@ type keeper struct {
 	ordered  chan struct{}   // orders have arrived, which the heartbeats must follow
 	stopping <-chan struct{} // closed at the service's stop; only for calls
 	started  time.Time
+	control  *api.Client // for calls about backups, which clusterd passes to a control machine
 
 	// The first orders set these.
 	machine    string
@@ -144,7 +156,8 @@ type keeper struct {
 func newKeeper(h *host.Host, log *slog.Logger) *keeper {
 	return &keeper{store: h.Store, host: h, log: log, changed: make(chan struct{}, 1), datasets: map[string]*dataset{}, reports: replica.Reports{},
 		checking: make(chan struct{}, 1), measuring: make(chan struct{}, 1), scrubbing: make(chan struct{}, 1),
-		downloading: make(chan struct{}, downloadsMax), ordered: make(chan struct{}, 1), started: time.Now()}
+		downloading: make(chan struct{}, downloadsMax), ordered: make(chan struct{}, 1), started: time.Now(),
+		control: api.Within("no control machine", http.NotFoundHandler())}
 }
 
 // talk serves one connection of clusterd.

@@ -64,7 +64,7 @@ func (s *slowCall[Out]) begin(id string, start func(*attempt[Out])) (*attempt[Ou
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if id == "" {
-		return nil, api.BadRequest("the request has no ID; make one up, and repeat the request with it until the answer says that it is done")
+		return nil, errNoRequestID()
 	}
 	if s.last != nil {
 		if s.last.id == id {
@@ -79,6 +79,10 @@ func (s *slowCall[Out]) begin(id string, start func(*attempt[Out])) (*attempt[Ou
 	s.last = &attempt[Out]{id: id, done: make(chan struct{})}
 	start(s.last)
 	return s.last, nil
+}
+
+func errNoRequestID() error {
+	return api.BadRequest("the request has no ID; make one up, and repeat the request with it until the answer says that it is done")
 }
 
 // forget lets an operation try again with the same ID.

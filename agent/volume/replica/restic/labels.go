@@ -9,6 +9,9 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/clusterd/clusterd/registry/calls/backuplist"
+	"github.com/clusterd/clusterd/registry/calls/setbackup"
 )
 
 const (
@@ -25,6 +28,8 @@ type Labels struct {
 	History, Cluster string
 	Instant          time.Time
 	Term             Term
+	Together         []string // the volumes of a [setbackup.Mark]; nil: there is none
+	Omits            bool     // the snapshot lacks files of its volume
 }
 
 // Term is the term of a dataset in which its holder has made a snapshot.
@@ -45,12 +50,19 @@ func Writer(clusterID string, epoch uint64) string {
 }
 
 func (l Labels) tags(u usage) []string {
-	return []string{
+	tags := []string{
 		historyTag + l.History, clusterTag + l.Cluster,
 		instantTag + l.Instant.UTC().Format(time.RFC3339Nano),
 		fmt.Sprint(sizeTag, u.sizeBytes), fmt.Sprint(lengthTag, u.lengthBytes),
 		fmt.Sprintf(termTag+termFormat, l.Term.Epoch, l.Term.Count, l.Term.Dataset),
 	}
+	if len(l.Together) > 0 {
+		tags = append(tags, setbackup.Tag(l.Together))
+	}
+	if l.Omits {
+		tags = append(tags, backuplist.OmitsTag)
+	}
+	return tags
 }
 
 func (s Snapshot) tag(prefix string) string {

@@ -1,6 +1,7 @@
 package volumecmd
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -20,12 +21,15 @@ const takeOverQuestion = "A take-over makes this cluster's data the latest backu
 
 func newVolumeBackup(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "backup {NAME | --all}",
-		Short: "Back up a volume now, and wait for the result",
-		Long: `Send a snapshot of a volume to its restic repository, with the other volumes of its unit. The
-unit must have Backup= in [X-Cluster], and keeps running.`,
+		Use:   "backup {NAME... | --all}",
+		Short: "Back up volumes now, and wait for the result",
+		Long: `Send a snapshot of a volume to its restic repository, with the other volumes of its unit and
+of its set. All snapshots are taken first, and count as one backup. The units must have Backup= in
+[X-Cluster], and keep running.
+
+It exits with 1 if a volume that was asked for has failed. Another of its set causes a warning.`,
 		Example: "  clusterctl volume backup ledger",
-		Args:    cli.CheckArgs(cobra.MaximumNArgs(1)),
+		Args:    cli.CheckArgs(cobra.ArbitraryArgs),
 	}
 	var request api.BackupRequest
 	cmd.Flags().BoolVar(&request.Supersede, "supersede", false, "go on although the repository's latest backup is of another volume with this name")
@@ -35,9 +39,9 @@ unit must have Backup= in [X-Cluster], and keeps running.`,
 	yes := cmd.Flags().BoolP("yes", "y", false, "don't ask before --take-over")
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
 		switch {
-		case *all == (len(args) == 1):
-			return cli.UsageError("volume backup: give either a volume's name or --all")
-		case *all && request.Supersede:
+		case *all == (len(args) > 0):
+			return cli.UsageError("volume backup: give either names of volumes or --all")
+		case len(args) != 1 && request.Supersede:
 			return cli.UsageError("volume backup: --supersede is for one volume; give its name")
 		case request.TakeOver && !*yes:
 			if err := p.Confirm(cmd.Context(), "volume backup", takeOverQuestion); err != nil {
@@ -47,17 +51,41 @@ unit must have Backup= in [X-Cluster], and keeps running.`,
 		if *all {
 			return backUpAll(cmd.Context(), p, client, request)
 		}
-		return backUp(cmd.Context(), p, client, args[0], request)
+		return backUpEach(cmd.Context(), p, client, args, request)
 	})
 	return cmd
 }
 
-func backUp(ctx context.Context, p *cli.Program, client *api.Client, volume string, request api.BackupRequest) (err error) {
+// backUpEach leaves out the volumes that were backed up with an earlier one, and goes on after a failure.
+func backUpEach(
+	ctx context.Context, p *cli.Program, client *api.Client, volumes []string, request api.BackupRequest,
+) (failed error) {
+	done := map[string]bool{}
+	for _, volume := range volumes {
+		if done[volume] {
+			continue
+		}
+		done[volume] = true
+		made, err := backUp(ctx, p, client, volume, request)
+		failed = errors.Join(failed, err)
+		if ctx.Err() != nil {
+			return cmp.Or(failed, ctx.Err())
+		}
+		for _, b := range made {
+			done[b.Volume] = true
+		}
+	}
+	return failed
+}
+
+func backUp(
+	ctx context.Context, p *cli.Program, client *api.Client, volume string, request api.BackupRequest,
+) (_ []api.VolumeBackup, err error) {
 	request.Attempt = rand.Text()
 	made := api.VolumeBackups{UnderWay: true}
 	for made.UnderWay {
 		if made, err = api.BackUpVolumeCall.At(volume).Do(ctx, client, request); err != nil {
-			return fmt.Errorf("volume backup %s: %w", volume, err)
+			return nil, fmt.Errorf("volume backup %s: %w", volume, err)
 		}
 	}
 	for _, b := range made.Backups {
@@ -66,11 +94,11 @@ func backUp(ctx context.Context, p *cli.Program, client *api.Client, volume stri
 	if made.Warning != "" {
 		p.Note("clusterctl: warning: %s", made.Warning)
 	}
-	return nil
+	return made.Backups, nil
 }
 
 // backUpAll asks once for volumes that are backed up together, and goes on after a failure.
-func backUpAll(ctx context.Context, p *cli.Program, client *api.Client, request api.BackupRequest) (failed error) {
+func backUpAll(ctx context.Context, p *cli.Program, client *api.Client, request api.BackupRequest) error {
 	list, err := client.Volumes(ctx)
 	if err != nil {
 		return fmt.Errorf("volume backup: %w", err)
@@ -79,21 +107,22 @@ func backUpAll(ctx context.Context, p *cli.Program, client *api.Client, request 
 	if err != nil {
 		return fmt.Errorf("volume backup: %w", err)
 	}
+	var volumes []string
 	asked := map[string]bool{}
 	for _, v := range list.Volumes {
 		if v.Backup == nil || v.Replication == nil || len(v.Units) == 0 {
 			continue
 		}
 		isBackedUp := slices.ContainsFunc(units.Units, func(u api.Unit) bool { return u.BackedUp && slices.Contains(v.Backup.Units, u.Name) })
-		if isBackedUp && !asked[v.Replication.Dataset] && ctx.Err() == nil {
+		if isBackedUp && !asked[v.Replication.Dataset] {
 			asked[v.Replication.Dataset] = true
-			failed = errors.Join(failed, backUp(ctx, p, client, v.Name, request))
+			volumes = append(volumes, v.Name)
 		}
 	}
 	if len(asked) == 0 {
 		return cli.Failure(api.ExitUnknown, "volume backup: no volume of a unit has Backup=; see clusterctl volume list")
 	}
-	return failed
+	return backUpEach(ctx, p, client, volumes, request)
 }
 
 func newVolumeCheck(p *cli.Program) *cobra.Command {

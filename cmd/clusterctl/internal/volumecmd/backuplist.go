@@ -62,6 +62,11 @@ if a repository can't be read.`,
 		if err := output.PrintList(p.Stdout, flags, backupColumns, list.Backups, list.Backups); err != nil {
 			return err
 		}
+		for i, b := range list.Backups {
+			if isLatest := i+1 == len(list.Backups) || list.Backups[i+1].Volume != b.Volume; isLatest {
+				p.WarnEach(backuplist.OmissionNotes(b.Volume, b.ID, b.Tags))
+			}
+		}
 		if len(list.Missing) > 0 {
 			return cli.Failure(api.ExitFailed, "volume backups: the list is incomplete: %s", strings.Join(list.Missing, "\n"))
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/journalcmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/backuplist"
 	"github.com/clusterd/clusterd/registry/calls/volumeop"
 	"github.com/clusterd/clusterd/registry/volume/history"
 )
@@ -101,6 +102,12 @@ func (w *watcher) restoreFromBackups(ctx context.Context, r volumeop.Request, at
 		return err
 	}
 	if r.Backup.ID != "" || len(r.Volumes) == 1 && at.IsZero() {
+		w.report = func(part volumeop.Part) { // there is no plan that could warn
+			printRestored(w.p, part)
+			for _, b := range part.Backups {
+				w.p.WarnEach(backuplist.OmissionNotes(b.Of, b.ID, b.Tags))
+			}
+		}
 		return w.run(ctx, r)
 	}
 	plan, err := planRestore(ctx, w.p, w.client, w.verb, volumeop.RestoreQuery{Volumes: r.Volumes, At: at})

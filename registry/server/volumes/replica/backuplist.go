@@ -14,6 +14,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/backuplist"
+	"github.com/clusterd/clusterd/registry/calls/setbackup"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/secrets"
@@ -43,7 +44,15 @@ type ListQuery struct {
 
 // Routes are the calls that list backups. keeper is this machine's service; nil: it has none.
 func (l Lister) Routes(e *handler.Env, keeper *api.Client) []handler.Route {
+	complete := func(r *handler.Request, in setbackup.Question) (*setbackup.CompleteBackups, error) {
+		p, d, err := findHeld(r, e, in.Volume)
+		if err != nil {
+			return nil, err
+		}
+		return l.completeBackups(r.Context(), p, d, in.Volume)
+	}
 	return []handler.Route{
+		handler.JSON(setbackup.CompleteCall, complete),
 		handler.JSON(backuplist.Call, func(r *handler.Request, _ api.None) (*backuplist.List, error) {
 			p, err := e.Recent(r.Context())
 			if err != nil {

@@ -31,7 +31,7 @@ func (h handlers) backUp(r *handler.Request, in api.BackupRequest) (*api.VolumeB
 	if err != nil {
 		return nil, err
 	}
-	out, err := AskHolder(r.Context(), h.Remote, p, d, calls.LocalBackUpCall, in)
+	out, err := h.backUpWithSet(r.Context(), p, d, in)
 	r.Audit.Skip = err == nil && out.UnderWay
 	return out, audited(r, err, "supersede", in.Supersede, "take-over", in.TakeOver, "new-repository", in.NewRepository)
 }

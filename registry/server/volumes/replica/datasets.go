@@ -8,6 +8,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/setbackup"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/volume/operation"
@@ -33,6 +34,10 @@ func Routes(e *handler.Env, w *handler.Writer, remote *handler.Remote, keeper *a
 		Relay(keeper, calls.LocalCheckBackupCall),
 		Relay(keeper, calls.LocalBackUpCall),
 		Relay(keeper, calls.LocalRestoreBackupCall),
+		handler.JSON(setbackup.BeginCall, h.beginSetBackup),
+		Relay(keeper, setbackup.LocalOfferCall),
+		Relay(keeper, setbackup.LocalTakeCall),
+		Relay(keeper, setbackup.LocalSendCall),
 	}
 }
 
