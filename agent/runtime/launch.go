@@ -150,7 +150,7 @@ func (l *launch) claim() error {
 		Created: time.Now().UTC(), Unit: s.Unit, Invocation: s.Invocation, Remove: s.Remove,
 		StopSignal: s.StopSignal, StopTimeout: s.StopTimeout, Network: s.Network, Networks: s.Bridge.names(), Labels: s.Labels, Expose: s.Expose,
 		Volumes: s.Volumes, Details: l.plan.details(), Health: s.Health, Security: security,
-		Aliases: s.Aliases, Hold: s.Hold, Pod: s.Pod,
+		Aliases: s.Aliases, Hold: s.Hold, Pod: s.Pod, KeptLayer: s.KeptLayer,
 	}
 	if s.with != nil {
 		rec.IDsOf = s.with.name
@@ -251,9 +251,7 @@ func (l *launch) do(step Step) error {
 		}
 		return l.sendIDs()
 	case makeOverlay:
-		fd, spent, err := overlay(step, l.dir.Path(), l.dir.Base(), l.dir.Container(s.Name), l.mapFor(step.Mapped), l.ids)
-		l.fds["root"], l.spent = fd, append(l.spent, spent...)
-		return err
+		return l.makeRoot(step)
 	case makeTree:
 		if err := l.fill(step); err != nil {
 			return err

@@ -40,6 +40,23 @@ func lastOfEach(layers []string) []string {
 	return once
 }
 
+// makeRoot makes the overlay that is the container's root.
+func (l *launch) makeRoot(step makeOverlay) error {
+	own := l.dir.Container(l.plan.Spec.Name)
+	if step.Kept {
+		own = l.plan.Spec.KeptLayer
+		replaced, err := l.dir.MakeKeptLayer(own)
+		if err != nil {
+			return err
+		}
+		l.replaced = l.replaced || replaced
+	}
+	fd, spent, err := overlay(step, l.dir.Path(), l.dir.Base(), own, l.mapFor(step.Mapped), l.ids)
+	l.fds["root"] = fd
+	l.spent = append(l.spent, spent...)
+	return err
+}
+
 // overlay makes a detached overlay of layers, bottom first, under a writable
 // layer in dir. base, the places every container needs, goes below them: without
 // it the mount points an image lacks would have to be made in the writable layer
@@ -98,6 +115,11 @@ func buildOverlay(step makeOverlay, base, dir string, from storeMount, owner uin
 	spent = append(spent, fs)
 	if err := set(fs, lower, own); err != nil {
 		return -1, spent, fmt.Errorf("make overlay: %w%s", err, fsLog(fs))
+	}
+	if step.Kept { // with an index, overlay refuses the layer once its image has been unpacked again
+		if err := unix.FsconfigSetString(fs, "index", "off"); err != nil {
+			return -1, spent, fmt.Errorf("make overlay: set index: %w%s", err, fsLog(fs))
+		}
 	}
 	if step.Volatile {
 		if err := unix.FsconfigSetFlag(fs, "volatile"); err != nil {

@@ -133,7 +133,8 @@ func (p *Plan) parentSteps(host Host) {
 	if host.Root {
 		switch {
 		case len(s.Layers) > 0:
-			add(makeOverlay{Layers: s.Layers, Mapped: p.mapped(), ByPath: host.LayersByPath, Suid: s.NewPrivileges, Volatile: s.Remove})
+			add(makeOverlay{Layers: s.Layers, Mapped: p.mapped(), ByPath: host.LayersByPath, Suid: s.NewPrivileges,
+				Volatile: s.Remove && s.KeptLayer == "", Kept: s.KeptLayer != ""})
 		case s.RootOverlay:
 			add(makeOverlay{Layers: []string{s.RootFS}, Resolved: true, Mapped: p.mapped(), ByPath: host.LayersByPath, Suid: s.NewPrivileges, Volatile: s.Remove})
 		default:

@@ -29,6 +29,7 @@ type Spec struct {
 	Layers      []string // unpacked layers, bottom first; the writable layer comes on top
 	RootFS      string   // or: a plain directory to run in, absolute, with no link on the way to it
 	RootOverlay bool     // put a writable layer over RootFS instead of writing into it
+	KeptLayer   string   // with Layers and root: where the writable layer outlives the container; empty: nowhere
 
 	Argv     []string // program and arguments; a program without a slash is looked up in Env's PATH
 	Env      []string // NAME=value

@@ -31,6 +31,7 @@ type (
 		Inside   bool // the child's step: without root only it may mount something
 		Suid     bool // setuid programs in it work
 		Volatile bool // nothing written will be needed: spare the disk, at the end, too
+		Kept     bool // the writable layer may have been mounted before
 	}
 	makeTree struct {
 		Name     string

@@ -9,6 +9,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent"
 	"github.com/clusterd/clusterd/agent/runtime/cgroup"
+	"github.com/clusterd/clusterd/agent/runtime/continuity"
 	"github.com/clusterd/clusterd/agent/runtime/oom"
 	"github.com/clusterd/clusterd/agent/systemd/tools"
 	"github.com/clusterd/clusterd/registry/backoff"
@@ -73,9 +74,9 @@ func (d *Driver) forgetKills(u unit.Name) {
 }
 
 // reported is the unit's status with its OOM kills.
-func (t *tracked) reported() agent.Status {
+func (t *tracked) reported(u unit.Name) agent.Status {
 	const oomKill = "oom-kill"
-	s := t.status
+	s := withPause(continuity.System, u, t.status)
 	s.OOMKills, s.LastOOM, s.OutOfMemory = t.kills.Kills(), t.kills.Last, t.kills.EndedRun || s.Result == oomKill
 	// With OOMPolicy=continue systemd only names the signal. Programs that read the result
 	// know oom-kill, which it gives otherwise on cgroup v2.

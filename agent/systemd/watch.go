@@ -46,7 +46,7 @@ func (d *Driver) Observe(ctx context.Context, units []unit.Name) (map[unit.Name]
 		s := d.files(u)
 		d.mu.Lock()
 		if t := d.tracked[u]; t != nil {
-			s.Status = t.reported()
+			s.Status = t.reported(u)
 		}
 		d.mu.Unlock()
 		states[u] = s
@@ -376,7 +376,7 @@ func (d *Driver) follow(ctx context.Context, b *bus, changed func(unit.Name, age
 		d.mu.Lock()
 		for u := range d.unreported {
 			if t := d.tracked[u]; t != nil {
-				news[u] = t.reported()
+				news[u] = t.reported(u)
 			}
 		}
 		clear(d.unreported)

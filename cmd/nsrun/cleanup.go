@@ -35,6 +35,9 @@ func (a *app) cleanup(args []string) error {
 			fmt.Fprintf(a.stderr, "%s: cleanup: note: %s was stopped cleanly, but will be shown as failed: systemctl reset-failed: %v\n", a.name, unit, err)
 		}
 	}
+	if err := countCrash(unit, own.Containers, code); err != nil {
+		fmt.Fprintf(a.stderr, "%s: cleanup: warning: its restarts are not slowed down: %v\n", a.name, err)
+	}
 	if code == runtime.ExitNotFound {
 		a.explainNotFound(own.Containers)
 	}

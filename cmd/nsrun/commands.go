@@ -47,6 +47,7 @@ func verbs() []verb {
 		{"cleanup", "clean up after a stopped unit", (*app).cleanup},
 		{"exec-unit", "", (*app).execUnit},
 		{"exec-confined", "", (*app).execConfined},
+		{"remove-kept", "", (*app).removeKept},
 		{"compile-profile", "", (*app).compileProfile},
 		{"refresh-secret", "", (*app).refreshSecret},
 		{"info", "show what this machine can do", (*app).info},

@@ -30,6 +30,9 @@ func (a *app) run(args []string) error {
 
 func (a *app) runParsed(o *runOptions, rest []string) (err error) {
 	o.splitEntrypoint()
+	if err := a.resumeUnit(o); err != nil {
+		return err
+	}
 	if err := a.pod(o); err != nil {
 		return err
 	}
@@ -85,6 +88,7 @@ func (a *app) start(o *runOptions, img *image.Image, command []string) (code int
 	if err := errors.Join(a.links(o), a.dir.ShareNetwork(&o.spec), a.dir.ShareMemory(&o.spec)); err != nil {
 		return 0, err
 	}
+	a.inherit(&o.spec, o.continuity)
 	for _, p := range o.networking.publish {
 		if why := o.discarded(p); why != "" {
 			fmt.Fprintf(a.stderr, "%s: run: warning: --publish=%s is discarded: %s\n", a.name, p, why)

@@ -11,12 +11,15 @@ import (
 
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/runtime"
+	"github.com/clusterd/clusterd/agent/runtime/continuity"
 	"github.com/clusterd/clusterd/unit/health"
 	docker "github.com/clusterd/clusterd/unit/run"
 )
 
 // runOptions is what the flags of run say.
 type runOptions struct {
+	continuity continuity.Settings // of the unit that nsrun runs in
+
 	spec       runtime.Spec
 	systemd    string // --systemd
 	env        []string

@@ -17,7 +17,7 @@ import (
 // it gets the socket, and may then feed the watchdog, too.
 func (o *runOptions) fromSystemd() (err error) {
 	s := &o.spec
-	s.Unit, s.Invocation = ownUnit(), os.Getenv("INVOCATION_ID")
+	s.Invocation = os.Getenv("INVOCATION_ID")
 	if s.Unit == "" {
 		s.Invocation = ""
 	}

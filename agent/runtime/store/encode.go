@@ -34,6 +34,7 @@ func (r *Record) fields(c *kvfile.Codec) {
 	kvfile.Text(c, "digest", &r.Digest)
 	kvfile.List(c, "layers", &r.Layers)
 	kvfile.Text(c, "rootfs", &r.RootFS)
+	kvfile.Text(c, "keptlayer", &r.KeptLayer)
 	kvfile.List(c, "command", &r.Command)
 	kvfile.Time(c, "created", &r.Created)
 	kvfile.Text(c, "unit", &r.Unit)

@@ -205,6 +205,9 @@ func (d *Dir) RemoveAll(name string) error {
 
 // OwnBytes is how much a container's own files take, besides its image.
 func (d *Dir) OwnBytes(name string) int64 {
+	if c, err := d.Read(name); err == nil && c.KeptLayer != "" {
+		return DiskBytes(c.KeptLayer)
+	}
 	return DiskBytes(filepath.Join(d.Container(name), "upper"))
 }
 

@@ -1,0 +1,7 @@
+// Package continuity connects one run of a unit's container with the next.
+//
+// Docker restarts the same container, while systemd runs nsrun again. So the agent leaves [Settings]
+// for each of the cluster's services: its host name, the files that it keeps, and when a crash loop
+// slows down. They are not in the drop-in, because a running unit must get them without a restart.
+// nsrun counts the unit's [Crashes] beside them. A unit outside the cluster has neither.
+package continuity
