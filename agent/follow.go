@@ -200,6 +200,8 @@ func (a *Agent) handleAssignment(e registry.Event) {
 		Images: digestList(r.Images), Origin: registry.Origin(r.Origin),
 		Pooled: strings.Join(r.Pooled, " "), Fenced: r.Fenced,
 		Held: r.Order != nil && r.Order.ClearedFor != a.Incarnation,
+
+		KeptHostName: r.KeptHostName, Recreate: r.RecreateGeneration,
 	}
 	a.timers.track(u, r)
 	if m.want == nil || !m.want.same(want) {

@@ -73,7 +73,8 @@ func (h hookAgent) Restart(ctx context.Context, u unit.Name, why string) {
 func (a *Agent) unitsHere(yield func(hook.Unit) bool) {
 	for _, u := range slices.Sorted(maps.Keys(a.units)) {
 		if src := a.units[u].source; src != nil {
-			if h, err := load(u, Desired{}, src); err == nil && !yield(h) {
+			e, _ := a.ledger.get(u)
+			if h, err := load(u, Desired{Secrets: e.Secrets}, src); err == nil && !yield(h) {
 				return
 			}
 		}

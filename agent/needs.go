@@ -193,6 +193,8 @@ func describe(u unit.Name, want Desired) hook.Unit {
 // load is describe with a file of the cluster, which is rendered if need be.
 func load(u unit.Name, want Desired, src []byte) (hook.Unit, error) {
 	h := describe(u, want)
+	h.KeptHostName = want.KeptHostName
+	h.Recreate = want.Recreate
 	h.Source, h.Digests = src, digests(want.Images)
 	l, err := container.LoadPinned(u, src, h.Digests)
 	if err == nil {

@@ -63,11 +63,16 @@ type Desired struct {
 	Fenced bool
 	// Held is as in hook.Unit. The hook notices its end by itself.
 	Held bool
+	// KeptHostName and Recreate are as in hook.Unit. They count from the next start.
+	KeptHostName string
+	Recreate     uint64
 }
 
 // same says whether two orders lead to the same steps now.
 func (d Desired) same(other Desired) bool {
 	d.Images, d.Origin, d.Held = other.Images, other.Origin, other.Held
+	d.KeptHostName = other.KeptHostName
+	d.Recreate = other.Recreate
 	return d == other
 }
 

@@ -234,6 +234,7 @@ func (a *Agent) publish(u unit.Name, m *managed) {
 		v.reason = registry.ReadReason(e.ReasonKind, "", e.Reason) // systemd has not managed to start it since then
 	}
 	if o := report(u, v, a.Incarnation); o != nil {
+		hook.Each(a.hooks, func(h hook.Annotator) { h.Annotate(u, o) })
 		// A start is waited for until its end; what happens on the way to it can
 		// wait; otherwise the end would wait for its own turn.
 		done := m.want == nil || o.Generation == m.want.Generation

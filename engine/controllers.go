@@ -8,6 +8,7 @@ import (
 	"github.com/clusterd/clusterd/engine/controller"
 	"github.com/clusterd/clusterd/engine/depends"
 	"github.com/clusterd/clusterd/engine/handler"
+	"github.com/clusterd/clusterd/engine/hostnames"
 	"github.com/clusterd/clusterd/engine/image"
 	"github.com/clusterd/clusterd/engine/ingress"
 	"github.com/clusterd/clusterd/engine/job"
@@ -46,12 +47,14 @@ func (x *index) newControllers(overlayRange netip.Prefix) phases {
 	handlers, volumes, restored := handler.New(s), volume.New(s), restore.New(s)
 	rollouts, guests := rollout.New(s, standIns), ingress.New(s, overlays)
 	dependencies, protections, stops := depends.New(s), protect.New(s, rollouts), stoporder.New(s, handlers)
+	hostNames := hostnames.New(s)
 
 	x.versions, x.overlays = rollouts, overlays
 	x.assigner = &assign.Assigner{State: s, Subjects: assign.Subjects{
 		Rollouts: rollouts, StandIns: standIns, Handlers: handlers, Overlays: overlays, Ingress: guests, Stops: stops,
 		Addresses: addresses, Volumes: volumes, Restore: restored, Refusals: x.refusals, Depends: dependencies, Protections: protections,
-		Jobs: job.New(s), Images: image.New(s), // they read only the records of the unit that is decided
+		HostNames: hostNames,
+		Jobs:      job.New(s), Images: image.New(s), // they read only the records of the unit that is decided
 	}}
 
 	return phases{
@@ -68,7 +71,7 @@ func (x *index) newControllers(overlayRange netip.Prefix) phases {
 		// Their hooks don't depend on each other. Package assign has the order of its questions.
 		duringPlacement: []controller.Controller{
 			handlers, setlimit.New(s, handlers), standIns, overlays, guests, addresses, restored, dependencies,
-			protections, stops, quorum.New(s, rollouts),
+			protections, stops, quorum.New(s, rollouts), hostNames,
 		},
 		afterPlacement: []controller.Decider{
 			// A standby must fit beside the units that were just placed.

@@ -48,6 +48,7 @@ func TestComposeHealth(t *testing.T) {
 		{"", "clusterctl exec clinic-db touch /tmp/ok", atOnce, 0, ""},
 		{"", "clusterctl is-active clinic-app", failover, 0, "active"},
 
+		{"", "clusterctl exec clinic-db rm /tmp/ok", atOnce, 0, ""},
 		{"restart waits for health, too", "compose restart db app", atOnce, 1, "db is unhealthy"},
 		{"a failed hook is reported", "compose down", atOnce, 0, `pre_stop of app failed on m2 with "exit code 3"`},
 	})

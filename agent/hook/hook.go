@@ -57,6 +57,12 @@ type Rechecker interface {
 	Recheck()
 }
 
+// Annotator is a Hook that adds to the reports of units.
+type Annotator interface {
+	// Annotate sets the hook's fields of a report. It must be quick, and must not call the agent.
+	Annotate(u unit.Name, o *registry.Observed)
+}
+
 // Sweeper is a Hook that keeps data for each unit file.
 type Sweeper interface {
 	// Sweep removes the data of files that are not in use. No step is under way meanwhile.

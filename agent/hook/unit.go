@@ -25,6 +25,10 @@ type Unit struct {
 	Fenced bool
 	// Held says that its assignment has a [registry.StartOrder] that is not cleared for this boot.
 	Held bool
+	// KeptHostName is the name in its [registry.KeptHostName]; empty: the assignment has none.
+	KeptHostName string
+	// Recreate is the last generation that asked for a new container; 0: none.
+	Recreate uint64
 	// Source is the file as it was submitted: the wanted one if the plan writes it, otherwise
 	// the one on the machine. Loaded is how systemd gets it; its File is nil if it can't be read.
 	Source []byte

@@ -22,6 +22,9 @@ func (as *Assigner) changesOf(u *state.Unit, d placement.Decision) []state.Chang
 	if c := as.Depends.NoteCheck(u); len(c.Ops) > 0 {
 		return []state.Change{c} // before a new version replaces the report
 	}
+	if c := as.HostNames.NoteKept(u); len(c.Ops) > 0 {
+		return []state.Change{c} // before the unit moves
+	}
 	var changes []state.Change
 	add := func(c state.Change) {
 		if len(c.Ops) > 0 {
@@ -108,6 +111,7 @@ func (as *Assigner) putOn(u *state.Unit, id registry.MachineID, c *state.Change)
 		AllowUnknown: u.Record.AllowUnknown, VerifiedBy: u.Record.VerifiedBy,
 		Secrets: u.Record.Secrets, Images: registry.Pinned(u.Record), Origin: int64(as.OriginOn(u, id)),
 	}
+	want.RecreateGeneration = u.Record.RecreateGeneration
 	as.Jobs.CarryTimer(u, id, want)
 	as.Volumes.Inherit(u.Name, id, want)
 	has := u.Assigned.At(id)
@@ -125,6 +129,10 @@ func (as *Assigner) putOn(u *state.Unit, id registry.MachineID, c *state.Change)
 	if order := as.Depends.OrderOn(u, id, want); order != want.Order {
 		want = proto.CloneOf(want)
 		want.Order = order
+	}
+	if kept := as.HostNames.KeptFor(u, want); kept != want.KeptHostName {
+		want = proto.CloneOf(want)
+		want.KeptHostName = kept
 	}
 	if has.Assignment != nil && proto.Equal(has.Assignment, want) {
 		return

@@ -75,6 +75,11 @@ type Subjects struct {
 		OrderOn(*state.Unit, registry.MachineID, *registry.Assignment) *registry.StartOrder
 		NoteCheck(*state.Unit) state.Change
 	}
+	// HostNames keeps the host name that a container had at the upgrade to 0.5.
+	HostNames interface {
+		NoteKept(*state.Unit) state.Change
+		KeptFor(*state.Unit, *registry.Assignment) string
+	}
 	// Stops keeps a unit running until its dependents have stopped.
 	Stops interface {
 		Holds(unit.Name) bool

@@ -76,8 +76,8 @@ func TestCompare(t *testing.T) {
 		{"a service is left out", Up, "", "db|running|||(none)", "db is left out", "named running"},
 		{"only its variable is left out", Up, "", "db|running|||(none)", "services.db.environment.A: it is left out", "UNNAMED running"},
 		{"a service starts at the boot", Reboot, "db|running|||(none)", "", "", "intended running, UNNAMED running"}, // and outlives down
-		{"the layer is lost at a crash", Crash, "db|layer|written||yes", "db|layer|written||no", "", "intended layer"},
-		{"the layer can't be written", Write, "db|layer|written||yes", "db|layer|written||no", "", "UNNAMED layer, intended layer"},
+		{"the layer is lost at a crash", Crash, "db|layer|written||yes", "db|layer|written||no", "", "UNNAMED layer"},
+		{"the layer can't be written", Write, "db|layer|written||yes", "db|layer|written||no", "", "UNNAMED layer"},
 		{"a capability of the table", Up, "db|capability|MKNOD||effective", "", "", "intended capability"},
 		{"docker resets a tmpfs", Crash, "db|mode|/t||drwxr-xr-x", "db|mode|/t||drwx------", "", "intended mode, UNNAMED mode"}, // but not at an update
 		{"but no other mount", Crash, "web|mode|/conf||drwxr-xr-x", "web|mode|/conf||drwx------", "", "UNNAMED mode"},

@@ -17,9 +17,6 @@ type Row struct {
 
 // Intended is the table that compose.md prints.
 var Intended = []Row{
-	{"files outside volumes", "stay until the container is replaced", "are lost at each restart", func(_ *Project, d Difference) bool {
-		return d.Kind == "layer" && d.Step != Write && d.Here == "no"
-	}},
 	{"a service without `restart`, or with `on-failure`, after a reboot", "stays stopped", "starts", func(_ *Project, d Difference) bool {
 		return d.Kind == "running" && d.Step == Reboot && d.Docker == ""
 	}},

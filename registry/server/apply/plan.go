@@ -226,6 +226,9 @@ func (c *changeSet) planChange(p *status.Snapshot, change api.Change, known trac
 	if change.Restart || leaving { // a destroyed unit may still wait for its turn to stop
 		next.RestartGeneration = next.Generation
 	}
+	if change.Restart && change.Recreate {
+		next.RecreateGeneration = next.Generation
+	}
 	alike := c.sameOnMachine(view, old.GetFile(), next.File)
 	// A job that has done its work isn't run again for new secrets either.
 	if staysFinished(old, change, alike && next.File != old.GetFile()) || change.NewSecrets && images == nil && registry.IsFinished(old) {

@@ -6,12 +6,12 @@ import (
 	"math"
 	"net/netip"
 	"slices"
-	"strings"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/network/overlay"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/hostname"
 )
 
 // part is what one machine contributes to the view of a network.
@@ -167,13 +167,12 @@ func viewOf(name unit.Network, r *registry.Network, parts map[registry.MachineID
 	return v
 }
 
-// hostsOf returns the instances by their default host names, which are the beginnings of their
-// containers' IDs. A machine can't take any other name by reporting it.
+// hostsOf returns the instances by their default host names.
+// A machine can't take any other name by reporting it.
 func hostsOf(instances []status.Instance) map[string]netip.Addr {
-	const digits = 12
 	hosts := map[string]netip.Addr{}
 	for _, in := range instances {
-		if len(in.HostName) == digits && strings.Trim(in.HostName, "0123456789abcdef") == "" {
+		if hostname.IsDefault(in.HostName) {
 			hosts[in.HostName] = in.Address
 		}
 	}

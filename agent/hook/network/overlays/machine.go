@@ -19,6 +19,7 @@ import (
 	"github.com/clusterd/clusterd/agent/network/overlay/probe"
 	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/hostname"
 )
 
 // OnThisMachine is the Config of a real machine, on which nsrun keeps its named networks in named.
@@ -61,7 +62,7 @@ func containersIn(dir *network.Dir) (all []Container, err error) {
 	records, err := dir.Records()
 	for _, r := range records {
 		c := Container{Name: r.Name, Unit: unit.Name(r.Unit), PID: r.PID, Start: r.Start, Addresses: map[unit.Network]netip.Addr{}}
-		if strings.HasPrefix(r.ID, r.Host) {
+		if hostname.IsDefault(r.Host) {
 			c.HostName = r.Host
 		}
 		for _, e := range r.Endpoints {

@@ -41,7 +41,7 @@ Without -d, it then prints their output until all have ended. Ctrl-C ends only t
 	flags.BoolVar(&o.noDeps, "no-deps", false, "leave the services that these depend on as they are")
 	flags.BoolVar(&o.build, "build", false, "build images even if their files are unchanged")
 	flags.StringVar(&o.pull, "pull", "policy", "always: take the images whose tags have moved; policy: as pull_policy says")
-	flags.BoolVar(&o.recreate, "force-recreate", false, "also restart the services that have not changed")
+	flags.BoolVar(&o.recreate, "force-recreate", false, "also replace the containers that have not changed")
 	flags.BoolVar(&o.removeOrphans, "remove-orphans", false, "remove the services that the files no longer have")
 	flags.BoolVar(&o.dryRun, "dry-run", false, "print the plan, and exit with 8 if it has changes")
 	flags.BoolVar(&o.noPrecheck, "no-precheck", false, "run a migration even if later services seem to lack their images or room")
@@ -121,7 +121,7 @@ func (c *command) recreate(ctx context.Context, d *deployed, units []api.Unit) e
 	if err := c.refuseLosses(ctx, d, units); err != nil {
 		return err
 	}
-	return c.change(ctx, unitcmd.NewRestart, units)
+	return c.change(ctx, unitcmd.NewRecreate, units)
 }
 
 // unchanged returns the units that a release has not touched.

@@ -52,6 +52,13 @@ func NewRestart(p *cli.Program) *cobra.Command {
 	})
 }
 
+// NewRecreate builds the restart for compose up --force-recreate, which discards the containers' own files.
+func NewRecreate(p *cli.Program) *cobra.Command {
+	return newChange(p, &cobra.Command{Use: "restart UNIT..."}, func(u api.Unit) (api.Change, string) {
+		return api.Change{Name: u.Name, Target: "launched", Restart: true, Recreate: true, Existing: true}, ""
+	})
+}
+
 // NewTryRestart builds the command try-restart.
 func NewTryRestart(p *cli.Program) *cobra.Command {
 	return newChange(p, &cobra.Command{

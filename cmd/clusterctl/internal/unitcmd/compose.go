@@ -63,7 +63,7 @@ func (a *application) printRestartNote(out io.Writer) {
 	c := &a.env.Compose
 	creates := slices.ContainsFunc(a.plan, func(s deploy.Step) bool { return s.Action == deploy.Create })
 	if creates && c.IsFound() && c.Request.OneOff == nil {
-		fmt.Fprintf(out, "%-9s %s\n", "note", "unlike under docker, files written outside volumes are lost at each restart")
+		fmt.Fprintf(out, "%-9s %s\n", "note", "files written outside volumes are lost when a service is updated or moves")
 	}
 }
 

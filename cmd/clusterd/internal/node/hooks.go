@@ -2,11 +2,13 @@ package node
 
 import (
 	"context"
+	"path/filepath"
 
 	"github.com/clusterd/clusterd/agent"
 	"github.com/clusterd/clusterd/agent/fence"
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/agent/hook/bundle"
+	"github.com/clusterd/clusterd/agent/hook/containers"
 	"github.com/clusterd/clusterd/agent/hook/depends"
 	"github.com/clusterd/clusterd/agent/hook/image/pull"
 	"github.com/clusterd/clusterd/agent/hook/network/address"
@@ -48,6 +50,11 @@ func (d *daemon) hooks(env hook.Env) hook.List {
 		locks.New(env, d.volumes),
 		depends.New(env),
 		pull.NewPrecheck(env, puller, d.trust.Verify),
+		containers.New(env, containers.Config{
+			NamesDir:    filepath.Join(d.DataDir, "host-names"),
+			Containers:  d.containers,
+			RemoveLayer: containers.RemoveWith(d.NsrunPath),
+		}),
 	}
 }
 
