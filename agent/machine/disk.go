@@ -5,12 +5,15 @@ import (
 	"math"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/agent/volume/replica/pool/lent"
 )
 
 // Disk is how full a file system is.
 type Disk struct {
 	ID                   unix.Fsid
 	UsedBytes, FreeBytes uint64
+	LentBytes            uint64 // the part of UsedBytes that the pool would give back
 }
 
 // DiskOf looks at the file system that holds a directory.
@@ -22,11 +25,18 @@ func DiskOf(dir string) (Disk, error) {
 	if fs.Files > 0 && fs.Ffree == 0 { // no inode is left, so no file can be made
 		fs.Bavail = 0
 	}
-	return Disk{ID: fs.Fsid, UsedBytes: (fs.Blocks - fs.Bfree) * uint64(fs.Bsize), FreeBytes: fs.Bavail * uint64(fs.Bsize)}, nil
+	block := uint64(fs.Bsize)
+	d := Disk{ID: fs.Fsid, UsedBytes: (fs.Blocks - fs.Bfree) * block, FreeBytes: fs.Bavail * block}
+	if d.FreeBytes > d.UsedBytes/100 { // otherwise writes are about to fail, whatever the pool may return
+		d.LentBytes = min(uint64(lent.Bytes(dir)), d.UsedBytes)
+	}
+	return d, nil
 }
 
-// Used is the share that is used, as df counts it.
-func (d Disk) Used() float64 { return float64(d.UsedBytes) / float64(max(d.UsedBytes+d.FreeBytes, 1)) }
+// Used is the share that is used, as df counts it, but without LentBytes.
+func (d Disk) Used() float64 {
+	return float64(d.UsedBytes-d.LentBytes) / float64(max(d.UsedBytes+d.FreeBytes, 1))
+}
 
 // Warning is the percentage to tell operators, in steps of five from 80 on;
 // 0 is none. The one that was told last stays until the disk is two percent below it: each

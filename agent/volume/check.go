@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/filetree"
+	"github.com/clusterd/clusterd/agent/volume/replica/pool/lent"
 	"github.com/clusterd/clusterd/registry/api"
 )
 
@@ -134,6 +135,7 @@ func (s *Store) Room(ctx context.Context, name string, attributes []string) (api
 	room := api.VolumeRoom{FreeBytes: -1, FreeFiles: -1, ArrivedBytes: arrived.DiskBytes, ArrivedFiles: arrived.Files}
 	if block := int64(disk.Frsize); disk.Blocks > 0 {
 		room.FreeBytes = max(0, int64(disk.Bavail)*block-min(int64(disk.Blocks)*block/50, reserveMax))
+		room.FreeBytes += lent.Bytes(dir)
 	}
 	if disk.Files > 0 {
 		room.FreeFiles = int64(disk.Ffree)

@@ -18,6 +18,9 @@ import (
 
 // Store is the volumes of a machine. It is the Store of the hook that reports them.
 type Store struct {
+	// PoolDisk is the machine's Pool=. It is set before the first call.
+	PoolDisk string
+
 	dir     *store.Dir
 	changed chan struct{}
 	locked  chan struct{}

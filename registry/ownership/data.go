@@ -11,7 +11,7 @@ import (
 	"github.com/clusterd/clusterd/unit/confine"
 )
 
-// judgeData allows Copies=, Backup= and DataMax= as they are granted, or as the data has them already.
+// judgeData allows Copies=, Backup=, DataMax= and DataFree= as they are granted, or as the data has them already.
 func (l *Ledger) judgeData(m Member, need confine.Need) (what, fix string) {
 	if l.running {
 		return "", ""
@@ -34,6 +34,8 @@ func judgeByGrant(set string, g *registry.Grant, need confine.Need) (what, fix s
 		if secret, _, _ := strings.Cut(need.Name, " "); !slices.Contains(g.GetBackupSecrets(), secret) {
 			return fmt.Sprintf("the set %s has no grant for backups with the secret %s", set, secret), ask + " --backup " + secret
 		}
+	case confine.DataFree:
+		return "a deployer may not add or change DataFree=: it takes disk space from other sets", "ask an operator to apply it once"
 	default:
 		return "a deployer may not add or change DataMax=: it turns on quotas, which slow the volumes of other sets", "ask an operator to apply it once"
 	}

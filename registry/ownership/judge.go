@@ -85,7 +85,7 @@ func (l *Ledger) judge(m Member, need confine.Need, held []confine.Claim) (what,
 		return l.judgeVolumes(m.Set, need.Name)
 	case confine.Unit, confine.VolumeFile, confine.NetworkFile:
 		return l.judgeUnit(m, need)
-	case confine.Copies, confine.Backup, confine.DataMax:
+	case confine.Copies, confine.Backup, confine.DataMax, confine.DataFree:
 		return l.judgeData(m, need)
 	case confine.Priority:
 		if l.running || l.hasPriority(m, need.Claim) {

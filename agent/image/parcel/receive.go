@@ -17,6 +17,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/image/unpack"
+	"github.com/clusterd/clusterd/agent/volume/replica/pool/lent"
 )
 
 const (
@@ -130,7 +131,7 @@ func (r Receiver) layer(ctx context.Context, fresh image.Fresh, in io.Reader, id
 	if err := unix.Statfs(fresh.Root(), &disk); err != nil {
 		return err
 	}
-	room := int64(disk.Bavail)*int64(disk.Bsize) - spareBytes
+	room := int64(disk.Bavail)*int64(disk.Bsize) + lent.Bytes(fresh.Root()) - spareBytes
 	if room <= size {
 		return fmt.Errorf("%w: it needs %s, and %s must stay free", unix.ENOSPC, image.FormatSize(size), image.FormatSize(spareBytes))
 	}

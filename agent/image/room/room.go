@@ -14,6 +14,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/image/archive"
+	"github.com/clusterd/clusterd/agent/volume/replica/pool/lent"
 )
 
 const (
@@ -36,6 +37,7 @@ func Excess(dir string) int64 {
 	}
 	used := int64(disk.Blocks-disk.Bfree) * int64(disk.Bsize)
 	percent := (used + int64(disk.Bavail)*int64(disk.Bsize)) / 100
+	used -= lent.Bytes(dir)
 	if used < fullPercent*percent {
 		return 0
 	}

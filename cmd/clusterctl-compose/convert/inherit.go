@@ -38,6 +38,8 @@ func strictness(l line) (rank int64, ranked bool) {
 		return int64(o.Replication().Copies), valid
 	case "MaxLoss":
 		return -int64(o.Replication().MaxLoss), valid
+	case "DataFree":
+		return o.DataFree(), valid
 	case "Fencing":
 		return int64(o.Fencing), valid
 	case "Backup":
@@ -148,10 +150,10 @@ func addLimits(a, b line) string {
 	return strings.TrimSuffix(strings.TrimRight(strconv.FormatFloat(sum, 'f', 5, 64), "0"), ".") + suffixes[power]
 }
 
-// isWrongLimit says that a DataMax= is no valid size, and so can't be added to another.
+// isWrongLimit says that a DataMax= or DataFree= is no valid size, and so can't be merged with another.
 func isWrongLimit(l line) bool {
 	_, valid := optionsOf(l)
-	return l.Key == "DataMax" && !valid
+	return (l.Key == "DataMax" || l.Key == "DataFree") && !valid
 }
 
 func isList(key string) bool {
@@ -164,7 +166,8 @@ func (s *service) checkInherited() {
 	s.checkInheritedKeep(merged)
 	for _, pair := range conflicts {
 		if i := slices.IndexFunc(pair[:], isWrongLimit); i >= 0 {
-			s.p.fail(pair[i].place, pair[i].Value+" is not a size from 16M to 1P", "write it as in DataMax: 10G")
+			fix := "write it as in " + pair[i].Key + ": 10G"
+			s.p.fail(pair[i].place, pair[i].Value+" is not a size from 16M to 1P", fix)
 			continue
 		}
 		key := pair[0].Key

@@ -185,7 +185,7 @@ func (s *service) keepsInOneOff(l *line, o *compose.OneOff, runs bool) bool {
 	case "Secret":
 		_, variable, _ := strings.Cut(l.Value, ",type=env,target=")
 		return variable == "" || !slices.ContainsFunc(s.p.out.Variables, func(v string) bool { return strings.HasPrefix(v, variable+"=") })
-	case "Copies", "MaxLoss", "Backup", "BackupSecret", "BackupKeep", "DataMax":
+	case "Copies", "MaxLoss", "Backup", "BackupSecret", "BackupKeep", "DataMax", "DataFree":
 		return !runs // the copy then joins the service's group, whose settings it must not change
 	case "MachineOf": // it would wait for ever for a unit that is stopped
 		isStopped := func(name string) bool {

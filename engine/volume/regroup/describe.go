@@ -57,6 +57,7 @@ func (d *Dataset) addUsers(g *group.Group, volumes ...string) {
 func (p *planner) applySettings(d *Dataset, g *group.Group) {
 	d.Backup, d.Wanted, d.Fencing = g.Backup(), g.Copies > 1, max(g.Fencing, unit.FencingLease)
 	if g.Copies > 0 {
+		d.DataFreeBytes = g.DataFree()
 		d.Copies, d.MaxLossMs, d.DataMaxBytes, d.Unwanted, d.Units = uint32(g.Copies), g.MaxLoss.Milliseconds(), g.DataMax(), false, nil
 		for _, m := range g.Users(d.Volumes...) {
 			if m.Asks() {
@@ -69,6 +70,7 @@ func (p *planner) applySettings(d *Dataset, g *group.Group) {
 	unasked := slices.ContainsFunc(d.Units, uses) || len(d.Units) == 0 && len(d.Users) > 0
 	if unasked && !p.isLocked("", d) { // a restore needs its volumes in the pool
 		d.Copies, d.DataMaxBytes, d.Unwanted = 1, 0, true
+		d.DataFreeBytes = 0
 	}
 	// No standby of a dataset that lists a unit would start it with its other volumes.
 	d.Units = slices.DeleteFunc(d.Units, func(name string) bool { return !uses(name) && p.Cluster.Unit(unit.Name(name)).Moved })

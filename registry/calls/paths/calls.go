@@ -4,6 +4,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/volume/edits"
+	"github.com/clusterd/clusterd/registry/volume/space"
 )
 
 // The calls about paths.
@@ -14,6 +15,9 @@ var (
 		Summary: "Which of the caller's files are newer than those in a volume"}
 	LocalCompareCall = api.Call[edits.Query, edits.Answer]{Method: "POST", Path: "/local/volumes/{volume}/compare", Allow: api.ForControl, Scope: api.EachMachine,
 		Summary: "Which of some files are newer than those in this machine's volume"}
+	LocalOutlookCall = api.Call[NewVolumes, Outlook]{Method: "POST", Path: "/local/outlook",
+		Allow: api.ForControl, Scope: api.EachMachine,
+		Summary: "This machine's room for volumes, and which of some volumes docker has here"}
 )
 
 // Subjects are absolute paths and CDI names.
@@ -24,4 +28,15 @@ type Subjects struct {
 // Found lacks the subjects that are absent.
 type Found struct {
 	Findings map[string]registry.Finding `json:"findings,omitempty"`
+}
+
+// NewVolumes are the names of volumes that a plan would create.
+type NewVolumes struct {
+	Names []string `json:"names,omitempty"`
+}
+
+// Outlook is what a plan needs to know of a machine's disks.
+type Outlook struct {
+	Room   *space.Outlook    `json:"room,omitempty"`   // nil: not known
+	Docker map[string]string `json:"docker,omitempty"` // by name, the directories of docker's volumes with files
 }

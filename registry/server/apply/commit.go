@@ -226,7 +226,7 @@ func (h Applier) prepare(ctx context.Context, want *changeSet, p *status.Snapsho
 		want.noteIngress(p.View, steps)
 		want.noteGuardGaps(p, steps)
 		want.noteAuthorityLimit(p.View, steps)
-		want.noteData(ctx, p, steps, caller, h.Foresee)
+		want.noteData(ctx, p, steps, caller, h)
 		err = want.checkConfirm(p, steps, caller)
 	}
 	if err == nil {

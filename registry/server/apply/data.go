@@ -15,7 +15,7 @@ import (
 )
 
 // noteData finds what the steps do to data, and notes the warnings.
-func (c *changeSet) noteData(ctx context.Context, p *status.Snapshot, steps []step, caller handler.Caller, foresee Foresee) {
+func (c *changeSet) noteData(ctx context.Context, p *status.Snapshot, steps []step, caller handler.Caller, h Applier) {
 	whole := p
 	files := c.dataSeenBy(caller, p)
 	p = files.p
@@ -38,7 +38,11 @@ func (c *changeSet) noteData(ctx context.Context, p *status.Snapshot, steps []st
 	inReach, absent := whole.PoolMachines(nil)
 	change.Pools, change.Absent = len(inReach), absent
 	if change.Pair != nil {
-		change.Pair.Foresee = foresee.machines(ctx, whole, c.scenario(whole.View, steps, change.After), change)
+		change.Pair.Foresee = h.Foresee.machines(ctx, whole, c.scenario(whole.View, steps, change.After), change)
+	}
+	change.Room = h.askRoom(ctx, whole)
+	if c.seesDocker(caller) {
+		change.InDocker = func(names []string) forecast.DockerVolumes { return h.askDocker(ctx, whole, names) }
 	}
 	c.data = forecast.Effects(change)
 	for _, e := range c.data {

@@ -13,6 +13,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/paths"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/unit/run"
 )
@@ -27,6 +28,7 @@ type Store interface {
 	// Take makes a volume of what fetch gets from another machine's Send.
 	Take(ctx context.Context, name string, take api.VolumeTake, format api.VolumeFormat, fetch func(context.Context, []api.VolumeFile, io.Writer) error, progress func(bytes int64)) error
 	Remove(name string) error
+	Outlook(names []string) paths.Outlook
 	Archiver
 	Locker
 }
@@ -241,4 +243,11 @@ func (h handlers) dropVolume(r *handler.Request, _ api.None) error {
 	}
 	r.Audit.Add("volume", r.PathValue("volume"))
 	return nil
+}
+
+func (h handlers) outlook(_ *handler.Request, in paths.NewVolumes) (*paths.Outlook, error) {
+	if h.store == nil {
+		return nil, handler.RunsNothing()
+	}
+	return new(h.store.Outlook(in.Names)), nil
 }

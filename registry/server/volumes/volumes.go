@@ -66,6 +66,7 @@ func Routes(whole, e *handler.Env, w *handler.Writer, remote *handler.Remote, st
 		handler.Stream(api.ExportVolumeCall, h.exportVolume),
 		handler.JSON(paths.CompareCall, h.compare),
 		handler.JSON(paths.LocalCompareCall, h.compareLocal),
+		handler.JSON(paths.LocalOutlookCall, h.outlook),
 		handler.JSON(api.PlanVolumeImportCall, h.planImport),
 		handler.Stream(api.ImportVolumeCall, h.importVolume),
 		handler.Stream(calls.LocalExportVolumeCall, h.exportLocalVolume),

@@ -27,6 +27,10 @@ type Change struct {
 	Absent        []string          // the host names of further ones that are out of reach
 	Pair          *Pair             // nil: the cluster is no such pair
 	Changed       map[unit.Name]bool
+
+	// These ask machines, so they are called only for a change that needs them. Both may be nil.
+	Room     func(volume string) (_ space.Outlook, known bool) // on the machine of a stored volume
+	InDocker func(volumes []string) DockerVolumes
 }
 
 // Stored is a volume that exists.
@@ -63,6 +67,7 @@ func Effects(c Change) (effects []api.DataEffect) {
 			compare(name, f.before.volumes[name], f.after.volumes[name])
 		}
 	}
+	f.compareRoom(names)
 	f.compareDirectories()
 	var others []api.DataEffect
 	for _, found := range f.found {
@@ -113,19 +118,21 @@ func (f *forecast) compareUse(names []string) {
 			left = append(left, name)
 		}
 	}
+	notInDocker := f.warnOfDocker(fresh)
 	unused := warning("unused", "@@ is no longer used; its", "@@ are no longer used; their", " data stays until clusterctl volume rm")
 	if len(fresh) > 0 && len(left) > 0 {
 		f.add(warning(Replaced, "@@ starts", "@@ start", " empty, and "+unused.about(left).Text), fresh...)
 		return
 	}
 	f.add(unused, left...)
-	existed := func(u Unit) bool { _, did := f.before.units[u.Name]; return did }
-	for _, name := range fresh {
-		if slices.ContainsFunc(f.after.volumes[name].users, existed) { // nobody expects data in a new unit
-			f.add(remark(Empty, "@@ starts", "@@ start", " empty"), name)
-		}
-	}
+	mayHaveData := func(name string) bool { return f.after.volumes[name].local }
+	f.add(startEmpty(), slices.DeleteFunc(notInDocker, mayHaveData)...)
 }
+
+func startEmpty() finding { return remark(Empty, "@@ starts", "@@ start", " empty") }
+
+// StartEmpty returns the effect of the kind [Empty] for these volumes.
+func StartEmpty(volumes []string) api.DataEffect { return startEmpty().about(volumes) }
 
 func (f *forecast) compareKeep(name string, was, is volume) {
 	if keepsFewer(was, is) {

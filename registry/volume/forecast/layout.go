@@ -30,6 +30,7 @@ type volume struct {
 	maxLoss   time.Duration
 	together  []string     // the volumes of its group
 	group     *group.Group // nil unless it is shared
+	local     bool         // it mounts a disk or directory of its machine
 	mounted   bool         // from its machine, although its group has a standby
 	fresh     []string     // the units with Data=fresh that mount it although it has a holder
 }
@@ -65,7 +66,7 @@ func (l layout) addGroup(g *group.Group) {
 			calendars: backup.GetCalendars(), maxLoss: g.MaxLoss, group: g}
 	}
 	for _, name := range g.Local {
-		l.volumes[name] = volume{mounted: g.Copies > 1}
+		l.volumes[name] = volume{local: true, mounted: g.Copies > 1}
 	}
 	for _, m := range g.Members {
 		for _, name := range g.VolumesOf(m.Name) {

@@ -39,7 +39,11 @@ func reductionsOf(name string, was, is volume) (all []Reduction) {
 	case keepsFewer(was, is):
 		add("BackupKeep", "delete backups of %s that are kept so far")
 	}
-	isOnlyImplied := was.copies == 1 && (was.backup != "" || was.limit > 0)
+	if is.reserved() < was.reserved() {
+		add("DataFree", "give up room that is reserved for %s")
+	}
+	hasOtherKey := was.backup != "" || was.limit > 0 || was.reserved() > 0
+	isOnlyImplied := was.copies == 1 && hasOtherKey
 	switch {
 	case isOnlyImplied:
 	case is.copies < was.copies:

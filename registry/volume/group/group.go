@@ -152,6 +152,14 @@ func (g *Group) DataMax() int64 {
 	return space.Limit(claims)
 }
 
+// DataFree is the free room in bytes that the volumes reserve; see [space.Demand].
+func (g *Group) DataFree() (bytes int64) {
+	for _, m := range g.Members {
+		bytes = max(bytes, m.Options.DataFree())
+	}
+	return bytes
+}
+
 // Partition returns the groups of units that are to be placed, in the order of their first units.
 // Global units belong to none. MachineOf= with a wildcard ties nothing, since any match will do.
 func Partition(members []Member) (groups []*Group) {

@@ -30,7 +30,7 @@ func (h *Hook) startersAndFresh(o *registry.Dataset) (starters, fresh []string) 
 
 // checkHolds says why an admitted unit must not start on its new volumes. It is loaded meanwhile, so
 // that the machine has the secret of its repository. hasWaited ends the wait for an order with the
-// unit's own Backup=, which a later version of the unit may lack.
+// unit's own Backup= or DataFree=, which a later version of the unit may lack.
 func (h *Hook) checkHolds(d demand, hasWaited bool) error {
 	if !d.starting {
 		return nil
@@ -45,11 +45,21 @@ func (h *Hook) checkHolds(d demand, hasWaited bool) error {
 		if d.backup && o.Backup == nil && !hasWaited {
 			return errors.New(registry.ReasonChecksBackups + firstVolume(o))
 		}
+		isOrderLate := o.DataFreeBytes < d.freeBytes && !hasWaited
+		if isOrderLate || !hasGrown(o, h.reports[name]) {
+			return fmt.Errorf("waits for volume %s: its room is being reserved", firstVolume(o))
+		}
 		if why := d.heldBy(o, h.reports[name]); why != nil {
 			return why
 		}
 	}
 	return nil
+}
+
+// hasGrown says that the pool has as much of an order's DataFree= as it will get.
+func hasGrown(o *registry.Dataset, report replica.Report) bool {
+	r, _ := registry.Decode[registry.DatasetCopy](registry.Record{Value: report.Record}) // admit has read it
+	return r.GetDataFreeBytes() >= o.DataFreeBytes
 }
 
 func (d demand) heldBy(o *registry.Dataset, report replica.Report) error {

@@ -87,6 +87,8 @@ type demand struct {
 	starting bool // it may have no container yet
 	backup   bool // it has Backup=
 	fresh    bool // it has Data=fresh
+
+	freeBytes int64 // its DataFree=
 }
 
 func demandOf(u hook.Unit) demand {
@@ -101,6 +103,7 @@ func demandOf(u hook.Unit) demand {
 	o, _ := u.File.Options(u.Name) // the engine has read them
 	d.copies, d.pooled = o.Replication().Copies > 0, u.Pooled
 	d.backup, d.fresh = o.Backup().Calendar != "", o.Fresh
+	d.freeBytes = o.DataFree()
 	d.volumes = append(d.volumes, u.Pooled...)
 	return d
 }

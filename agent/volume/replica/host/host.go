@@ -6,6 +6,7 @@ import (
 	"github.com/clusterd/clusterd/agent/fence"
 	"github.com/clusterd/clusterd/agent/machine"
 	"github.com/clusterd/clusterd/agent/runtime/store"
+	"github.com/clusterd/clusterd/agent/volume/replica/pool"
 )
 
 // Host is one boot of a machine.
@@ -23,6 +24,8 @@ type Host struct {
 	// Yield is called by a worker whenever it wakes, without a lock. A simulation makes workers that
 	// wake at one moment take turns, by their names.
 	Yield func(worker string)
+
+	IsDiskShared bool // see [pool.IsDiskShared]
 }
 
 // System returns this machine. Keepers listen at port; an empty address means all.
@@ -33,6 +36,7 @@ func System(dir *store.Dir, address string, port int) (*Host, error) {
 	}
 	return &Host{
 		Storage: Btrfs{}, Peers: tlsPeers{address, port}, Store: dir, Containers: dir.List, Leases: fence.LeasesIn,
-		BootID: boot, Random: func(string) uint64 { return rand.Uint64() }, Yield: func(string) {},
+		IsDiskShared: pool.IsDiskShared(),
+		BootID:       boot, Random: func(string) uint64 { return rand.Uint64() }, Yield: func(string) {},
 	}, nil
 }

@@ -4,11 +4,14 @@ import (
 	"context"
 
 	"github.com/clusterd/clusterd/agent/volume/replica/pool"
+	"github.com/clusterd/clusterd/registry/volume/space"
 )
 
 // Space is the part of [Pool] that shares its room.
 type Space interface {
 	Room() (int64, error)
+	Keep(space.Demand)
+	Free() (int64, error)
 	Reclaim(ctx context.Context) error
 	Shrink(ctx context.Context) (bool, error)
 	Limit(subvolume string, bytes int64) (usedBytes int64, err error)

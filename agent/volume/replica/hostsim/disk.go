@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/registry/volume/space"
 )
 
 // commitEvery is how often the kernel writes everything out by itself.
@@ -22,6 +24,8 @@ type Disk struct {
 	root, pool string
 	// Counting says that the kernel has not counted the data for its quotas yet.
 	Counting atomic.Bool
+	// Demand is the free room that the keeper has last asked for.
+	Demand atomic.Pointer[space.Demand]
 
 	mu          sync.Mutex
 	durable     *node

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/volume/replica/pool"
+	"github.com/clusterd/clusterd/registry/volume/space"
 )
 
 // Bulk is the text of a file that takes so many MiB.
@@ -33,6 +34,10 @@ func (s storage) Room() (bytes int64, err error) {
 	return s.freeBytes(), nil
 }
 
+// Keep only notes the demand: a simulated pool has a disk of its own.
+func (s storage) Keep(d space.Demand) { s.Demand.Store(&d) }
+
+func (s storage) Free() (int64, error)                 { return s.Room() }
 func (s storage) Reclaim(context.Context) error        { return s.SyncFS(s.pool) }
 func (s storage) Shrink(context.Context) (bool, error) { return false, nil }
 func (s storage) TidyQuotas() error                    { return nil }

@@ -67,6 +67,7 @@ type dataset struct {
 	backups   backups
 	holds     holds
 	limit     limitState
+	share     shareState
 	backingUp slowCall[api.VolumeBackups]
 	restoring slowCall[volumeop.Downloaded]
 	download  *download // the last one; nil: there was none
@@ -122,6 +123,7 @@ func (d *dataset) run(ctx context.Context) {
 		d.tendScrub(ctx)
 		d.tendBackups(ctx)
 		d.tendLimit(ctx)
+		d.tendShare()
 		if report, empty := d.report(); !d.keeper.publish(d, report, empty) {
 			return
 		}
@@ -374,6 +376,7 @@ func (d *dataset) report() (_ replica.Report, empty bool) {
 	d.reportLine(r)
 	d.reportAge(r)
 	d.reportSpace(r)
+	d.reportShare(r)
 	d.reportLeftOut(r)
 	d.reportBroken(r)
 	d.reportPromise(r)

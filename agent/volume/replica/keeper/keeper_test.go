@@ -66,6 +66,7 @@ func (s *site) add(letter, address string) *machine {
 	data := s.TempDir()
 	h, err := host.System(store.New(data, filepath.Join(data, "run")), address, s.port)
 	must(s.T, err)
+	h.IsDiskShared = true
 	m := &machine{newKeeper(h, slog.New(slog.DiscardHandler)), strings.Repeat(letter, 32), s.TempDir(), address}
 	m.pki = pki.Dir{Path: m.pkiDir}
 	cert, key, err := s.authority.NewCertificate(pki.Identity{Cluster: "test", Role: pki.Machine, Name: m.id}, nil, time.Now())

@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// tidyEvery is how often a pool gives room back, and how often one that stays short is measured.
+	// tidyEvery is how often a pool that stays short is measured.
 	tidyEvery = 10 * time.Second
 	// reclaimMax bounds the wait for deleted subvolumes: a program may keep one open.
 	reclaimMax = 30 * time.Second
@@ -54,6 +54,9 @@ func (k *keeper) tendRoom(ctx context.Context) {
 		}
 		room, err := p.Room()
 		if becameShort := room < space.LowBytes && !state.short; time.Now().Before(nextAt) && !becameShort {
+			if failed == nil { // a fast writer could fill the disk before the next turn
+				failed = k.giveBack(ctx, p)
+			}
 			continue
 		}
 		began := time.Now()
@@ -62,6 +65,7 @@ func (k *keeper) tendRoom(ctx context.Context) {
 		}
 		k.pressure.Store(new(state))
 		pause := max(tidyEvery, 4*time.Since(began))
+		p.Keep(k.demand())
 		shrunk, stuck := p.Shrink(ctx)
 		if shrunk {
 			pause = 0
@@ -73,6 +77,15 @@ func (k *keeper) tendRoom(ctx context.Context) {
 		}
 		failed, nextAt = err, time.Now().Add(pause)
 	}
+}
+
+// giveBack shrinks the pool if it has more than its share.
+func (k *keeper) giveBack(ctx context.Context, p host.Pool) error {
+	_, err := p.Shrink(ctx)
+	if err != nil {
+		k.log.Warn("room in the pool not freed", "error", err)
+	}
+	return err
 }
 
 func reclaim(ctx context.Context, p host.Pool) (roomBytes int64, err error) {

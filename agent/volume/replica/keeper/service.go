@@ -132,6 +132,7 @@ type keeper struct {
 	measuring chan struct{} // full while sizes are measured for a caller
 
 	pressure  atomic.Pointer[pressure] // nil until the pool was looked at
+	freeBytes atomic.Int64             // that programs see in the pool
 	scrubbing chan struct{}            // full during a scrub; it guards scrubbed
 	scrubbed  poolScrub
 
@@ -149,6 +150,7 @@ type keeper struct {
 	datasets  map[string]*dataset
 	reports   replica.Reports
 	cluster   string // as backups name it
+	hasOrders bool   // clusterd has read them from the registry
 	flushedAt time.Time
 	trouble   error // of the pool or the port; it concerns all datasets
 }
@@ -225,6 +227,7 @@ func (k *keeper) take(ctx context.Context, orders replica.Orders) {
 		}
 		return
 	}
+	k.hasOrders = true
 	k.cluster = restic.Writer(orders.Cluster, orders.Epoch)
 	for name := range orders.Datasets {
 		k.ensure(ctx, name)
@@ -289,7 +292,7 @@ func (k *keeper) maintain(ctx context.Context) {
 			k.opening.Lock()
 			disk := k.disk
 			k.opening.Unlock()
-			err = errors.Join(p.Reserve(0), p.CheckOn(disk))
+			err = errors.Join(k.keepRoom(p), p.CheckOn(disk))
 		}
 		if !listening {
 			if serve, failed := k.host.Peers.Listen(k.pki); failed != nil {

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/atomicfile"
+	"github.com/clusterd/clusterd/registry/volume/space"
 )
 
 // Available says whether this machine has the programs of btrfs. Whether the kernel has it too
@@ -35,8 +36,10 @@ type Pool struct {
 	sharesDisk bool   // it is a directory of the machine's own disk
 
 	mu         sync.Mutex // held while it grows
-	promisedAt time.Time  // of the last reservation
-	endShrink  func()     // interrupts Shrink, and waits for its work; nil: there is none
+	demand     space.Demand
+	isFilled   bool      // see finishGrowth
+	promisedAt time.Time // of the last reservation
+	endShrink  func()    // interrupts Shrink, and waits for its work; nil: there is none
 
 	quotas sync.Mutex // held while they change
 }

@@ -12,14 +12,12 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/atomicfile"
+	"github.com/clusterd/clusterd/registry/volume/space"
 )
 
 const (
-	// headroomBytes are kept free in a file's pool: writers must not outrun its growth, and
-	// btrfs allocates space in large chunks.
-	headroomBytes = 1 << 30
 	// stepBytes is the usual change of the file's size, and minBytes the least room that is of use.
-	stepBytes = 512 << 20
+	stepBytes = space.StepBytes
 	minBytes  = 256 << 20
 	// promiseLasts is how long reserved room may stay unused before it is given back.
 	promiseLasts = 10 * time.Minute
@@ -37,6 +35,7 @@ type room struct {
 	// Only for a pool in a file:
 	file, holes int64
 	spare       int64 // by how much the file may grow; negative: its disk lacks so much of the reserve
+	demand      space.Demand
 }
 
 func statDisk(dir string) (sizeBytes, freeBytes int64, err error) {
@@ -82,12 +81,15 @@ func (p *Pool) Room() (int64, error) {
 func (p *Pool) Reserve(bytes int64) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	r, err := p.readRoom()
+	r, err := p.readDemand()
 	if p.endShrink != nil && (bytes > 0 || r.growth(0) > 0) {
 		p.endShrink()
-		r, err = p.readRoom()
+		r, err = p.readDemand()
 	}
 	if err != nil {
+		return err
+	}
+	if err = p.finishGrowth(&r); err != nil {
 		return err
 	}
 	if left := r.free + max(r.spare, 0); left < bytes+minBytes {
@@ -106,9 +108,10 @@ func (p *Pool) Reserve(bytes int64) error {
 
 // growth is by how much the file is to grow for a reservation.
 func (r room) growth(bytes int64) int64 {
-	more := min(bytes+headroomBytes+stepBytes-r.free, r.spare) &^ (1<<20 - 1)
+	kept := r.keeps(bytes)
+	more := min(bytes+kept+stepBytes-r.free, r.spare) &^ (1<<20 - 1)
 	urgent := r.free < bytes+minBytes
-	if r.free >= bytes+headroomBytes || more < minBytes && !urgent {
+	if r.free >= bytes+kept || more < minBytes && !urgent {
 		return 0
 	}
 	return max(more, 0)
@@ -117,8 +120,9 @@ func (r room) growth(bytes int64) int64 {
 // excess is by how much the file is to shrink next. It never leads to growth.
 func (r room) excess() int64 {
 	var less int64
-	if r.free >= headroomBytes+2*stepBytes {
-		less = r.free - headroomBytes - stepBytes
+	kept := max(r.keeps(0), r.demand.FreeBytes) // a reservation that no longer fits keeps the room that it has
+	if r.free-kept >= 2*stepBytes {
+		less = r.free - kept - stepBytes
 	} else if r.spare < 0 {
 		less = min(r.free-stepBytes, minBytes/2-r.spare)
 	}
@@ -149,7 +153,15 @@ func (p *Pool) allocate(r room, moreBytes int64) error {
 	if moreBytes == 0 {
 		return nil
 	}
-	if err := errors.Join(f.Sync(), resize(p.device)); err != nil {
+	if err := f.Sync(); err != nil {
+		return err
+	}
+	return p.fillFile()
+}
+
+// fillFile makes the file system as large as its file.
+func (p *Pool) fillFile() error {
+	if err := resize(p.device); err != nil {
 		return err
 	}
 	return run("btrfs", "filesystem", "resize", "max", p.Dir)
@@ -162,7 +174,7 @@ func (p *Pool) Shrink(ctx context.Context) (bool, error) {
 	defer cancel()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	r, err := p.readRoom()
+	r, err := p.readDemand()
 	promised := time.Since(p.promisedAt) < promiseLasts && r.spare >= 0
 	mayShrink := p.device != "" && p.endShrink == nil && !promised
 	if err != nil || !mayShrink || r.excess() == 0 {

@@ -39,7 +39,15 @@ func (a *application) dataEffects() []api.DataEffect {
 	if a.checked == nil {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Clone(a.checked.Data), func(e api.DataEffect) bool {
-		return (e.Kind == forecast.Empty || e.Kind == forecast.Replaced) && slices.ContainsFunc(e.Volumes, a.provision.Seeds)
-	})
+	var effects []api.DataEffect
+	for _, e := range a.checked.Data {
+		unseeded := slices.DeleteFunc(slices.Clone(e.Volumes), a.provision.Seeds)
+		saysEmpty := e.Kind == forecast.Empty || e.Kind == forecast.Replaced
+		if !saysEmpty || len(unseeded) == len(e.Volumes) {
+			effects = append(effects, e)
+		} else if len(unseeded) > 0 {
+			effects = append(effects, forecast.StartEmpty(unseeded))
+		}
+	}
+	return effects
 }

@@ -242,6 +242,7 @@ func newDaemon(ctx context.Context, c config.Config, id *identity.Identity, log 
 	if d.volumes, err = Volumes(); err != nil {
 		return nil, err
 	}
+	d.volumes.PoolDisk = c.Pool
 	d.volumes.LockDir = filepath.Join(c.DataDir, "volume-locks")
 	containers, err := runtime.SystemDir()
 	if err != nil {

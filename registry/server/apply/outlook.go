@@ -1,0 +1,84 @@
+package apply
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/calls/paths"
+	"github.com/clusterd/clusterd/registry/server/handler"
+	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/volume/forecast"
+	"github.com/clusterd/clusterd/registry/volume/space"
+)
+
+// askRoom makes the Room of a forecast. Each machine is asked once.
+func (h Applier) askRoom(ctx context.Context, p *status.Snapshot) func(string) (space.Outlook, bool) {
+	rooms := map[registry.MachineID]*space.Outlook{}
+	return func(volume string) (space.Outlook, bool) {
+		v, err := p.FindVolume(volume, "", "")
+		if err != nil {
+			return space.Outlook{}, false
+		}
+		if _, asked := rooms[v.Machine]; !asked {
+			rooms[v.Machine] = h.askOutlook(ctx, p, v.Machine, nil).Room
+		}
+		if rooms[v.Machine] == nil {
+			return space.Outlook{}, false
+		}
+		room := *rooms[v.Machine]
+		if v.Replication == nil {
+			room.UsedBytes += int64(v.Bytes)
+		}
+		return room, true
+	}
+}
+
+// seesDocker says whether all machines are asked for docker's volumes. Only a plan comes in time for
+// an import, and those volumes are no business of a deployer or a viewer.
+func (c *changeSet) seesDocker(caller handler.Caller) bool {
+	return c.isDry() && caller.Operates() && !caller.IsDeployer()
+}
+
+// askDocker is the InDocker of a forecast.
+func (h Applier) askDocker(ctx context.Context, p *status.Snapshot, names []string) forecast.DockerVolumes {
+	ctx, cancel := context.WithTimeout(ctx, foreseeMax)
+	defer cancel()
+	var machines []host
+	for id := range registry.Under[registry.MachineID](p.View, registry.MachinesPrefix) {
+		machines = append(machines, host{id: id, machine: p.Called(id)})
+	}
+	var mu sync.Mutex
+	found := forecast.DockerVolumes{}
+	ask := func(ctx context.Context, p *status.Snapshot, m host) error {
+		answer := h.askOutlook(ctx, p, m.id, names)
+		mu.Lock()
+		defer mu.Unlock()
+		for name, dir := range answer.Docker {
+			found[name] = append(found[name], forecast.DockerVolume{Machine: m.machine, Dir: dir})
+		}
+		return ctx.Err()
+	}
+	for range askEach(ctx, p, machines, ask) {
+		break // the time is up
+	}
+	for _, volumes := range found {
+		slices.SortFunc(volumes, func(a, b forecast.DockerVolume) int { return cmp.Compare(a.Machine, b.Machine) })
+	}
+	return found
+}
+
+// askOutlook returns nothing for a machine that is away or too old. The plan then says that the room
+// is not known, or only that the volumes start empty.
+func (h Applier) askOutlook(ctx context.Context, p *status.Snapshot, m registry.MachineID, of []string) paths.Outlook {
+	client, err := h.Peer(p, m)
+	if err != nil || !p.Machine(m).Reachable() {
+		return paths.Outlook{}
+	}
+	ctx, cancel := context.WithTimeout(ctx, foreseeMax)
+	defer cancel()
+	answer, _ := paths.LocalOutlookCall.Do(ctx, client, paths.NewVolumes{Names: of})
+	return answer
+}

@@ -1,0 +1,91 @@
+package forecast
+
+import (
+	"fmt"
+
+	"github.com/clusterd/clusterd/registry/status/phrase"
+)
+
+// DockerVolumes are by name.
+type DockerVolumes map[string][]DockerVolume
+
+// DockerVolume is a volume with files that docker has on a machine of the cluster.
+type DockerVolume struct {
+	Machine string // host name
+	Dir     string
+}
+
+// warnOfDocker tells a user who moves in how to bring the data of new volumes along. It returns the
+// volumes that docker lacks.
+func (f *forecast) warnOfDocker(fresh []string) (others []string) {
+	var found DockerVolumes
+	if f.InDocker != nil && len(fresh) > 0 {
+		found = f.InDocker(fresh)
+	}
+	for _, name := range fresh {
+		if len(found[name]) == 0 || f.after.volumes[name].local {
+			others = append(others, name)
+			continue
+		}
+		var machines []string
+		for _, v := range found[name] {
+			machines = append(machines, v.Machine)
+		}
+		first := found[name][0]
+		machine := phrase.ShellWord(first.Machine)
+		pack := "tar -c --numeric-owner --xattrs -C " + phrase.ShellWord(first.Dir) + " ."
+		command := fmt.Sprintf("ssh root@%s %s | clusterctl volume import %s --machine %[1]s",
+			machine, phrase.ShellWord(pack), name)
+		text := "@@ starts empty, although docker on " + phrase.SomeOf(machines) + " has a volume of that name"
+		f.add(warning("in-docker", text, "", "; to bring its data, first stop its containers and run: "+command), name)
+	}
+	return others
+}
+
+// reserved is the DataFree= of the volume's group.
+func (v volume) reserved() int64 {
+	if v.group == nil {
+		return 0
+	}
+	return v.group.DataFree()
+}
+
+// compareRoom warns when the program of an existing volume will see less free room than before, or
+// than it reserves. Some programs then refuse their own data.
+func (f *forecast) compareRoom(names []string) {
+	for _, name := range names {
+		was := f.before.volumes[name]
+		is := f.after.volumes[name]
+		stored, exists := f.Stored[name]
+		if !exists || !is.used() || f.Room == nil {
+			continue
+		}
+		entersPool := stored.Copies == 0 && was.copies == 0 && is.copies > 0
+		if entersPool || was.reserved() != is.reserved() {
+			f.warnOfRoom(name, entersPool, was.reserved(), is.reserved())
+		}
+	}
+}
+
+func (f *forecast) warnOfRoom(name string, entersPool bool, hadBytes, reservedBytes int64) {
+	const fix = "; if the program sizes itself by free room, reserve enough with DataFree="
+	size := func(bytes int64) string { return phrase.Size(uint64(bytes)) }
+	holder := f.Stored[name].Holder
+	room, known := f.Room(name)
+	before := room.Visible(hadBytes)
+	if entersPool {
+		before = room.PlainBytes
+	}
+	switch after := room.Visible(reservedBytes); {
+	case !known && reservedBytes > hadBytes: // status reports a reservation that is not met
+	case !known:
+		f.add(warning("room", "the free room in @@ may fall: "+holder+" has not reported its room", "", fix), name)
+	case after < reservedBytes:
+		text := fmt.Sprintf("@@ can't get %s of free room: %s can spare %s",
+			size(reservedBytes), holder, size(room.TotalBytes))
+		f.add(warning("room", text, "", "; make room on that disk, or lower DataFree="), name)
+	case after < before-before/20: // two looks at one disk differ a little
+		text := fmt.Sprintf("the free room in @@ falls from %s to about %s", size(before), size(after))
+		f.add(warning("room", text, "", fix), name)
+	}
+}

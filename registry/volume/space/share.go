@@ -1,0 +1,49 @@
+package space
+
+const (
+	// HeadroomBytes are kept free in every pool in a file: writers must not outrun its growth, and
+	// btrfs allocates space in large chunks.
+	HeadroomBytes = 1 << 30
+	// StepBytes is how far such a file grows beyond its need, so that its size seldom changes.
+	StepBytes = 512 << 20
+
+	shareBytes = 8 << 30
+)
+
+// Demand is the free room that the volumes in a pool ask for. They all see the same free room, so
+// the largest DataFree= satisfies them all.
+type Demand struct {
+	Share     bool  // the pool is to have its fair share of the disk
+	FreeBytes int64 // the largest DataFree=
+}
+
+// Keeps returns the free room for which a pool in a file grows. totalBytes is the room that it would
+// have with all the spare room of its disk. A reservation beyond that counts for nothing: it would
+// fill the disk, and still not be met.
+func (d Demand) Keeps(usedBytes, totalBytes int64) int64 {
+	bytes := int64(HeadroomBytes)
+	if d.Share {
+		bytes = max(bytes, min(max(shareBytes, usedBytes/3), totalBytes/2-StepBytes))
+	}
+	if d.FreeBytes <= totalBytes {
+		bytes = max(bytes, d.FreeBytes)
+	}
+	return bytes
+}
+
+// Outlook is the room that a machine has for volumes, whether or not it has made its pool yet.
+type Outlook struct {
+	PlainBytes int64 `json:"plainBytes"` // free for a volume outside the pool
+	UsedBytes  int64 `json:"usedBytes"`  // in the pool
+	TotalBytes int64 `json:"totalBytes"` // the most that can be free in the pool
+	InFile     bool  `json:"inFile"`     // otherwise programs see all of TotalBytes
+	Share      bool  `json:"share"`      // as in Demand
+}
+
+// Visible returns the free room that a program with this DataFree= can count on in the pool.
+func (o Outlook) Visible(freeBytes int64) int64 {
+	if !o.InFile {
+		return o.TotalBytes
+	}
+	return min(Demand{o.Share, freeBytes}.Keeps(o.UsedBytes, o.TotalBytes), o.TotalBytes)
+}
