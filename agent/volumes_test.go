@@ -14,6 +14,7 @@ import (
 	"github.com/clusterd/clusterd/agent/hook/volumes"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/volume/implicit"
 )
 
 // fakeVolumes are volumes in memory, with their sizes.
@@ -44,6 +45,13 @@ func (f *fakeVolumes) Size(_ context.Context, name string) (uint64, error) {
 }
 
 func (f *fakeVolumes) Changed() <-chan struct{} { return nil }
+
+func (f *fakeVolumes) Implicit(u unit.Name) []string {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	isOther := func(name string) bool { return implicit.Unit(name) != string(u) }
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(f.sizes)), isOther)
+}
 
 func (f *fakeVolumes) change(do func()) {
 	f.mu.Lock()

@@ -74,6 +74,9 @@ func HandedOver() bool {
 	return os.Getenv("NOTIFY_SOCKET") != "" && mainOfUnit()
 }
 
+// IsAloneInUnit reports whether systemd started this process, and not beside its unit's main process.
+func IsAloneInUnit() bool { return mainOfUnit() && os.Getenv("MAINPID") == "" }
+
 // mainOfUnit reports whether systemd started this process, of a unit.
 func mainOfUnit() bool { return os.Getenv("SYSTEMD_EXEC_PID") == strconv.Itoa(os.Getpid()) }
 

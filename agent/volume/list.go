@@ -14,6 +14,7 @@ import (
 	volumehook "github.com/clusterd/clusterd/agent/hook/volumes"
 	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/volume/implicit"
 )
 
 // Store is the volumes of a machine. It is the Store of the hook that reports them.
@@ -109,6 +110,9 @@ func (s *Store) List() ([]volumehook.Volume, error) {
 			}
 			one.Units = append(one.Units, unit.Name(c.Unit))
 		}
+		if of := implicit.Unit(v.Name); of != "" { // a job's container is gone by now
+			v.Units = append(v.Units, of)
+		}
 		for _, u := range v.Units { // that had it on another machine
 			if !slices.Contains(one.Units, unit.Name(u)) {
 				one.Units = append(one.Units, unit.Name(u))
@@ -121,6 +125,9 @@ func (s *Store) List() ([]volumehook.Volume, error) {
 	}
 	return list, nil
 }
+
+// Implicit returns the volumes that this machine has made for the VOLUME paths of a unit's image.
+func (s *Store) Implicit(u unit.Name) []string { return s.dir.ImplicitVolumes(string(u)) }
 
 // users are the containers that have a volume, running or not, the newest first.
 func (s *Store) users(name string) ([]*store.Container, error) {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/exitcause"
 	"github.com/clusterd/clusterd/agent/program"
+	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/agent/systemd/tools"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/volumeop"
@@ -152,6 +153,16 @@ func (o Outside) Remove(name string) error {
 	return o.run(context.Background(), "rm", name, request{}, io.Discard)
 }
 
+// KeepImageVolumes is that of package store. It starts a service only after an upgrade.
+func (o Outside) KeepImageVolumes(ctx context.Context) error {
+	containers, err := o.dir.WithTemporaryImageVolumes(store.UnitDir)
+	if len(containers) == 0 {
+		return err
+	}
+	defer o.tell()
+	return o.run(ctx, "keep", "all", request{}, io.Discard)
+}
+
 // Serve does what an Outside asks for by its program's arguments and input.
 func (s *Store) Serve(ctx context.Context, args []string, in io.Reader, out io.Writer) error {
 	if len(args) != 2 {
@@ -188,6 +199,8 @@ func (s *Store) Serve(ctx context.Context, args []string, in io.Reader, out io.W
 		return errors.Join(err, json.NewEncoder(out).Encode(answer))
 	case "tidy":
 		return RemoveAbandoned(s.dir, s.dir.VolumeEntry(""))
+	case "keep":
+		return s.dir.KeepImageVolumes(store.UnitDir)
 	case "rm":
 		return s.Remove(name)
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/clusterd/clusterd/agent/runtime"
 	"github.com/clusterd/clusterd/agent/runtime/store"
 	docker "github.com/clusterd/clusterd/unit/run"
+	"github.com/clusterd/clusterd/unit/volume/implicit"
 )
 
 // mounts reads --volume, --tmpfs, --mount and --device.
@@ -174,9 +175,16 @@ func (o *runOptions) imageVolumes() {
 	if len(o.volumesOfImage) == 0 || !runtime.Root() {
 		return
 	}
+	unit := ownUnit()
+	isKept := runtime.IsAloneInUnit() && store.KeepsImageVolumes(store.UnitDir, unit, o.spec.Labels)
 	for _, target := range image.VolumePaths(o.volumesOfImage) {
-		if !o.covers(target) {
-			o.spec.Volumes = append(o.spec.Volumes, runtime.Volume{Target: target, OfImage: true, Fill: true})
+		if o.covers(target) {
+			continue
 		}
+		v := runtime.Volume{Target: target, OfImage: true, Fill: true}
+		if isKept {
+			v.Name = implicit.Name(unit, target)
+		}
+		o.spec.Volumes = append(o.spec.Volumes, v)
 	}
 }

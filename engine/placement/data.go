@@ -3,12 +3,14 @@ package placement
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/volume/implicit"
 )
 
 // RuleData keeps a unit off machines that haven't got the data of its volumes.
@@ -86,7 +88,7 @@ func (c *Cluster) describeSite(site dataSite) string {
 
 // directories returns where a unit's directories are, for those that exist.
 func (c *Cluster) directories(u *member) []*volume {
-	if len(u.class.volumes) == 0 || len(c.volumes.on) == 0 {
+	if !c.mayHaveData(u) || len(c.volumes.on) == 0 {
 		return nil
 	}
 	var found []*volume
@@ -95,12 +97,33 @@ func (c *Cluster) directories(u *member) []*volume {
 			found = append(found, c.copies(u, name, false)...)
 		}
 	}
+	return append(found, c.implicitVolumes(u)...)
+}
+
+func (c *Cluster) mayHaveData(u *member) bool {
+	return len(u.class.volumes) > 0 || len(c.volumes.users[u.name]) > 0
+}
+
+// implicitVolumes returns the latest copies of the volumes that machines have made for a unit's
+// image. They count as directories, unless the unit's file names them.
+func (c *Cluster) implicitVolumes(u *member) (found []*volume) {
+	used := c.volumes.users[u.name]
+	for v := range used {
+		if u.class.options.Global || !implicit.Is(v.Name) {
+			continue
+		}
+		_, isNamed := maps.Collect(u.volumes())[v.Name]
+		if !isNamed && c.latest(v.Name, maps.Keys(used)) == v {
+			found = append(found, v)
+		}
+	}
+	slices.SortFunc(found, func(a, b *volume) int { return cmp.Or(byUse(a, b), cmp.Compare(a.Name, b.Name)) })
 	return found
 }
 
 // dataMachines returns the machines that a unit prefers for its data, the best first.
 func (c *Cluster) dataMachines(u *member) []*machine {
-	if len(u.class.volumes) == 0 {
+	if !c.mayHaveData(u) {
 		return nil
 	}
 	machines := c.site(u).machines

@@ -199,7 +199,7 @@ func (p *planning) begin(u *member) {
 func (p *planning) conclude(u *member, v verdict) {
 	c := p.cluster
 	kept := (u.updating || v.holds) && c.keepVersion(u, &v)
-	if v.reason != "" && len(u.class.volumes) > 0 {
+	if v.reason != "" && c.mayHaveData(u) {
 		left := c.leftDirectories(u, v.on)
 		for _, d := range left {
 			v.reason += "; " + registry.ReasonLeavesData + d.Path + " on " + d.Hostname

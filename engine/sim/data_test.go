@@ -122,4 +122,5 @@ func (v *volumes) List() (list []volumehook.Volume, _ error) {
 }
 
 func (*volumes) Size(context.Context, string) (uint64, error) { return 1, nil }
+func (*volumes) Implicit(unit.Name) []string                  { return nil }
 func (*volumes) Changed() <-chan struct{}                     { return nil }

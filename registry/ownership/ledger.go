@@ -11,6 +11,7 @@ import (
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/confine"
 	"github.com/clusterd/clusterd/unit/ingress/route"
+	"github.com/clusterd/clusterd/unit/volume/implicit"
 )
 
 // Member is a unit as it will be after a change.
@@ -30,6 +31,7 @@ type Ledger struct {
 	holders   map[confine.Claim][]string    // the sets that use each; nil until it is needed
 	volumes   map[confine.Claim][]string    // the same for volumes alone, which is cheaper to find
 	copies    map[string]bool               // the volumes that machines have; nil until it is needed
+	implicit  []string                      // those of copies that machines have made for images, sorted
 	overlays  map[string]map[unit.Name]bool // the units of overlay networks, by set; nil until it is needed
 	warnings  map[topic][]string
 	stored    map[string][]*storedUnit     // by set; see unitsOf
@@ -139,13 +141,19 @@ func mayNameVolume(text []byte) bool {
 }
 
 // exists says whether a machine has a volume.
-func (l *Ledger) exists(volume string) bool {
+func (l *Ledger) exists(volume string) bool { return l.existing()[volume] }
+
+func (l *Ledger) existing() map[string]bool {
 	if l.copies == nil {
 		l.copies = map[string]bool{}
 		for key := range registry.Under[string](l.view, registry.VolumesPrefix) {
 			_, name, _ := strings.Cut(key, "/")
+			if implicit.Is(name) && !l.copies[name] {
+				l.implicit = append(l.implicit, name)
+			}
 			l.copies[name] = true
 		}
+		slices.Sort(l.implicit)
 	}
-	return l.copies[volume]
+	return l.copies
 }

@@ -4,7 +4,9 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit/confine"
+	"github.com/clusterd/clusterd/unit/volume/implicit"
 )
 
 // volumesOf returns the named volumes of a unit.
@@ -23,12 +25,15 @@ func volumesOf(m Member) (names []string) {
 // isFree says whether a volume becomes a set's when one of its units names it: it has no owner,
 // no machine has it, and no unit outside the set names it.
 func (l *Ledger) isFree(set, volume string) bool {
+	if implicit.Is(volume) {
+		return false
+	}
 	_, owned := l.view.Get(registry.VolumeOwnerKey(volume))
 	return !owned && !l.exists(volume) && !l.usedOutside(set, confine.Claim{Kind: confine.Volume, Name: volume})
 }
 
 func (l *Ledger) mayUseVolume(set, volume string) bool {
-	return registry.Lookup[registry.Owner](l.view, registry.VolumeOwnerKey(volume)).GetSet() == set || l.isFree(set, volume)
+	return status.VolumeOwner(l.view, volume) == set || l.isFree(set, volume) || l.willOwn(set, volume)
 }
 
 // ClaimVolumes returns the writes that give a unit's set the free volumes that the unit names,

@@ -155,7 +155,7 @@ func (s *Scope) allFiles() map[unit.Hash]bool {
 }
 
 func (s *Scope) ownsVolume(name string) bool {
-	return s.hasSet(registry.Lookup[registry.Owner](s.whole, registry.VolumeOwnerKey(name)).GetSet())
+	return s.hasSet(status.VolumeOwner(s.whole, name))
 }
 
 // show returns a record as a deployer sees it; false if it does not.

@@ -11,6 +11,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/volume/datacheck"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/volume/implicit"
 )
 
 // LossesMax is how many volumes and directories are remembered of one removed machine, the
@@ -27,11 +28,12 @@ func AnswerDataProblems(p *Snapshot, r *http.Request) (*api.DataProblems, error)
 		list.Problems = append(list.Problems, p.DataProblems()...)
 		return &list, nil
 	}
-	if needs := p.needs(of); len(needs) > 0 {
-		for _, problem := range p.dataProblems(func(name string) bool { return needs[name] != datacheck.Former }) {
-			if slices.Contains(problem.Units, of) {
-				list.Problems = append(list.Problems, problem)
-			}
+	needs := p.needs(of)
+	prefix := implicit.Prefix(string(of))
+	isNeeded := func(name string) bool { return needs[name] != datacheck.Former || strings.HasPrefix(name, prefix) }
+	for _, problem := range p.dataProblems(isNeeded) {
+		if slices.Contains(problem.Units, of) {
+			list.Problems = append(list.Problems, problem)
 		}
 	}
 	return &list, nil
@@ -51,7 +53,8 @@ func (p *Snapshot) dataProblems(wanted func(name string) bool) []api.DataProblem
 			}
 			l := datacheck.Loss{Machine: m, Volume: v}
 			for _, name := range v.Units {
-				l.Users = append(l.Users, datacheck.User{Name: unit.Name(name), Needs: p.need(unit.Name(name), v.Name)})
+				u := datacheck.User{Name: unit.Name(name), Needs: p.need(unit.Name(name), v.Name)}
+				l.Users = append(l.Users, p.implicitUser(u, v.Name, m))
 			}
 			losses = append(losses, l)
 		}
@@ -98,7 +101,8 @@ func (p *Snapshot) copies(wanted func(name string) bool) []datacheck.Copy {
 		}
 		for i, user := range users {
 			if !unit.MakesVolume(user) { // the units that require it say what they need
-				c.Users = append(c.Users, datacheck.User{Name: user, Needs: p.need(user, name), Here: i < len(named[name])})
+				u := datacheck.User{Name: user, Needs: p.need(user, name), Here: i < len(named[name])}
+				c.Users = append(c.Users, p.implicitUser(u, name, on))
 			}
 		}
 		all = append(all, c)

@@ -16,6 +16,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/volume/implicit"
 )
 
 // note records that a unit has volumes, and since when it last does; zero: it isn't known.
@@ -314,6 +315,9 @@ func (h *Hook) measureDue(ctx context.Context) time.Duration {
 		size, err := h.here.Size(ctx, name)
 		h.mu.Lock()
 		h.measure[name] = time.Now().Add(min(max(sizeShare*time.Since(began), sizeOften), sizeSeldom))
+		if size == 0 && implicit.Is(name) { // status misses it after a failover only if it is known to have data
+			h.measure[name] = time.Now().Add(sizeAfterStart)
+		}
 		switch v := h.known[name]; {
 		case v == nil:
 			delete(h.measure, name)

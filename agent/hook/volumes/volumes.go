@@ -20,6 +20,8 @@ type Store interface {
 	List() ([]Volume, error)
 	// Size is how many bytes one takes. It may take long, and disturbs nobody.
 	Size(ctx context.Context, name string) (uint64, error)
+	// Implicit returns those that nsrun has made for a unit's image; see package implicit.
+	Implicit(u unit.Name) []string
 	// Changed receives a value when a volume came or went by something other than a unit's start.
 	Changed() <-chan struct{}
 }
@@ -82,9 +84,11 @@ func (h *Hook) Notify(ctx context.Context, e hook.Event, u hook.Unit) error {
 		if names := h.volumesOf(u); len(names) > 0 {
 			h.note(u.Name, names, time.Now())
 		}
+		h.measureSoon(h.here.Implicit(u.Name))
 	case hook.Stopped:
-		h.measureSoon(h.volumesOf(u))
+		h.measureSoon(append(h.volumesOf(u), h.here.Implicit(u.Name)...))
 	case hook.Done:
+		h.measureSoon(h.here.Implicit(u.Name)) // no file names them, so they are found only after the start
 		h.syncDirectories(u)
 	case hook.Gone:
 		h.left(u.Name)

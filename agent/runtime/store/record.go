@@ -77,7 +77,7 @@ type Volume struct {
 
 	Name    string // of a volume that nsrun keeps
 	Made    bool   // that name is made up: the volume is made for this container
-	OfImage bool   // the image asked for it, and it goes with the container
+	OfImage bool   // the image asked for it; with Made, it goes with the container
 	Fill    bool   // copy what the image has at Target, while it is empty
 
 	Own  bool // everything in it is given to the container's user

@@ -11,6 +11,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/clusterd/clusterd/unit/container"
+	"github.com/clusterd/clusterd/unit/volume/implicit"
 )
 
 // ofImage is the type of a mount for an image's VOLUME. Its source is the service with that image.
@@ -29,7 +30,7 @@ func (s *service) withImageVolumes(mounts []types.ServiceVolumeConfig) []types.S
 		switch {
 		case slices.ContainsFunc(mounts, covers), s.mountsOtherwise(target):
 		case !plainPath.MatchString(target):
-			s.p.warn(s.at("image"), fmt.Sprintf("its VOLUME %q has an unusual name, and is emptied at each restart", target), "if it holds data, add it to volumes")
+			s.p.warn(s.at("image"), fmt.Sprintf("its VOLUME %q has an unusual name, so it gets no ordinary volume", target), "if it holds data, add it to volumes")
 		case !s.postpones(target):
 			mounts = append(slices.DeleteFunc(mounts, isThere), types.ServiceVolumeConfig{Type: ofImage, Source: s.Name, Target: target})
 		}
@@ -48,6 +49,15 @@ func (s *service) mountsOtherwise(target string) bool {
 // leave it so: the restart that adds the volume would itself destroy that data.
 func (s *service) postpones(target string) bool {
 	image, name := s.p.request.ImageVolumes[s.Name], s.imageVolume(target, "1")
+	if s.hasImplicit(target) { // its data is safe, so the mount is worth no restart
+		isLeft := image.Unchanged && slices.Contains(image.Unkept, target)
+		if isLeft {
+			s.postponed = true
+			what := fmt.Sprintf("its VOLUME %s is kept in %s, which would stay behind in a failover", target, name)
+			s.p.warn(s.at("image"), what, "the next change of "+s.Name+" makes that an ordinary volume")
+		}
+		return isLeft
+	}
 	if !slices.Contains(image.Unkept, target) || slices.Contains(s.p.request.Volumes, name) {
 		return false
 	}
@@ -73,6 +83,9 @@ func (s *service) postpones(target string) bool {
 // imageVolume names the volume for a VOLUME. Without replicas, that is the name of an anonymous
 // volume, so the data stays if the path is added to the file.
 func (s *service) imageVolume(target, replica string) string {
+	if s.hasImplicit(target) {
+		return s.implicitVolume(target, replica)
+	}
 	name := s.ownVolume(target)
 	if s.replicas <= 1 && s.bare {
 		replica = "1"
@@ -82,6 +95,39 @@ func (s *service) imageVolume(target, replica string) string {
 		return name
 	}
 	return name + "-" + replica
+}
+
+// hasImplicit says that a machine has made a volume for a VOLUME which an earlier plan did not know.
+// The service goes on with that volume, unless the path's data has been imported since.
+func (s *service) hasImplicit(target string) bool {
+	exists := func(volume string) bool { return slices.Contains(s.p.request.Volumes, volume) }
+	if own := s.ownVolume(target); exists(own) || exists(own+"-1") {
+		return false
+	}
+	// The kind of a service's units is chosen after its mounts, so all names of the first replica count.
+	return slices.ContainsFunc([]string{"", "-1", "@1"}, func(ending string) bool {
+		_, isOther := s.p.Services[s.Name+ending]
+		return (ending == "" || !isOther) && exists(implicit.Name(s.stem+ending, target))
+	})
+}
+
+// implicitVolume is imageVolume for such a service. It follows the first replica's existing volume,
+// so the data stays mounted if the units are renamed.
+func (s *service) implicitVolume(target, replica string) string {
+	exists := func(ending string) bool {
+		return slices.Contains(s.p.request.Volumes, implicit.Name(s.stem+ending, target))
+	}
+	isFirst := replica == "1" || s.replicas <= 1 && s.bare
+	switch {
+	case isFirst && exists(""):
+		return implicit.Name(s.stem, target)
+	case isFirst:
+		replica = "1"
+	}
+	if exists("@1") {
+		return implicit.OfReplica(s.stem+"@", replica, target)
+	}
+	return implicit.OfReplica(s.stem+"-", replica, target)
 }
 
 // mountOfImage adds the volume for a VOLUME of the service's image, or of one in volumes_from.

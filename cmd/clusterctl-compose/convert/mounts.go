@@ -15,6 +15,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/compose"
 	"github.com/clusterd/clusterd/unit/container"
 	"github.com/clusterd/clusterd/unit/run"
+	"github.com/clusterd/clusterd/unit/volume/implicit"
 )
 
 // allMounts returns the service's mounts with those of volumes_from. A volume that only binds a
@@ -210,6 +211,7 @@ func (p *project) leftBehind() {
 	}
 	left := slices.DeleteFunc(slices.Clone(p.request.Volumes), func(name string) bool {
 		isOurs := strings.HasPrefix(name, p.Name+"_") || paths.ProjectOf(name) != "" && p.hasUsed(name)
+		isOurs = isOurs || implicit.Is(name) && p.hasUsed(name)
 		return !isOurs || slices.Contains(mounted, name)
 	})
 	fresh := slices.DeleteFunc(mounted, func(name string) bool { return slices.Contains(p.request.Volumes, name) })

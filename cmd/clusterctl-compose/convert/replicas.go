@@ -9,6 +9,7 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl-compose/paths"
 	"github.com/clusterd/clusterd/cmd/clusterctl/compose"
+	"github.com/clusterd/clusterd/unit/volume/implicit"
 )
 
 // hasUnit says that the cluster has the unit with the service's stem and this ending.
@@ -57,7 +58,10 @@ func (s *service) ownVolume(target string) string {
 
 // hasBareVolume says that the service has left data when it ran alone.
 func (s *service) hasBareVolume() bool {
-	exists := func(target string) bool { return slices.Contains(s.p.request.Volumes, s.ownVolume(target)) }
+	exists := func(target string) bool {
+		has := s.p.request.Volumes
+		return slices.Contains(has, s.ownVolume(target)) || slices.Contains(has, implicit.Name(s.stem, target))
+	}
 	return slices.ContainsFunc(s.p.request.ImageVolumes[s.Name].Paths, exists) ||
 		slices.ContainsFunc(s.Volumes, func(v types.ServiceVolumeConfig) bool { return v.Source == "" && exists(v.Target) })
 }

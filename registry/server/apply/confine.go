@@ -77,6 +77,16 @@ func setOf(view registry.View, change api.Change, stray bool, caller handler.Cal
 	return template.GetSet(), nil
 }
 
+// bequeathImplicit adds the writes that record the owners of destroyed units' implicit volumes.
+func bequeathImplicit(view registry.View, steps []step) {
+	ledger := ownership.New(view, nil)
+	for i, s := range steps {
+		if s.record.GetTarget() == registry.Target_GONE {
+			steps[i].touch = append(s.touch, ledger.BequeathImplicit(s.name)...)
+		}
+	}
+}
+
 // confine refuses the steps that give a deployer's unit what it may not have. For any caller, it
 // adds the writes that record the owners of new volumes.
 func (c *changeSet) confine(view registry.View, steps []step, caller handler.Caller) error {
@@ -88,6 +98,7 @@ func (c *changeSet) confine(view registry.View, steps []step, caller handler.Cal
 	} else {
 		c.markConfined(view, steps)
 	}
+	bequeathImplicit(view, steps)
 	var ledger *ownership.Ledger
 	var refused []unit.SyntaxError
 	for i := range steps {

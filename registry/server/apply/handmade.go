@@ -16,6 +16,7 @@ import (
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/confine"
+	"github.com/clusterd/clusterd/unit/volume/implicit"
 )
 
 // The cluster doesn't know the volumes, networks and containers that somebody has made by hand. So
@@ -37,6 +38,7 @@ func (c *changeSet) newNames(view registry.View, steps []step) newNames {
 			known := slices.Contains(before, claim)
 			if claim.Kind == confine.Volume {
 				_, known = view.Get(registry.VolumeOwnerKey(claim.Name))
+				known = known || implicit.Is(claim.Name)
 			}
 			if kind := kinds[claim.Kind]; kind != "" && !known {
 				names[kind+claim.Name] = s.record.GetSet()

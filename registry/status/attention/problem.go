@@ -13,6 +13,7 @@ import (
 	"github.com/clusterd/clusterd/registry/calls/volumeop"
 	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/volume/implicit"
 )
 
 // Problem is what a person should look at, and the command to begin with.
@@ -365,6 +366,10 @@ func OfData(p api.DataProblem) Problem {
 			What: fmt.Sprintf("exists on %d machines (%s), each with its own data; it is named by %s", len(on), phrase.SomeOf(on), phrase.SomeOf(units)),
 			Next: "compare them in clusterctl volume list, and remove all but one with clusterctl volume rm " + phrase.ShellWord(p.Volume) +
 				" --machine MACHINE; or keep all: " + acknowledge}
+	case p.Kind == api.DataLeftBehind && implicit.Is(p.Volume):
+		t.What = fmt.Sprintf("runs on %s without the data of its image's VOLUME: %s stayed on %s", on[0], p.Volume, from)
+		t.Next = "send the unit back with MachineID=" + from + ", or set Data=fresh if that is a cache; then: " + acknowledge
+		return t
 	case p.Kind == api.DataLeftBehind:
 		t.What = fmt.Sprintf("started with an empty %s on %s: its data stayed on %s", p.Volume, on[0], from)
 		t.Next = "copy the data, or send the unit back with MachineID=" + from + "; then: " + acknowledge

@@ -7,6 +7,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/volume/implicit"
 )
 
 // Copy is a volume or a directory on one machine.
@@ -90,6 +91,8 @@ func Problems(copies []Copy, losses []Loss) []api.DataProblem {
 			all = append(all, leftBehind(g)...)
 		} else if p, ok := duplicate(g); ok {
 			all = append(all, p)
+		} else if implicit.Is(name) {
+			all = append(all, implicitLeftBehind(g)...)
 		}
 	}
 	slices.SortStableFunc(all, func(a, b api.DataProblem) int { return cmp.Compare(a.Volume, b.Volume) })
@@ -129,6 +132,22 @@ func leftBehind(copies []Copy) (found []api.DataProblem) {
 		}
 	}
 	return found
+}
+
+// implicitLeftBehind finds a unit that runs with one copy of an implicit volume while another has data.
+// That includes its return to a machine on which it finds older data.
+func implicitLeftBehind(copies []Copy) []api.DataProblem {
+	isInUse := func(c Copy) bool {
+		return slices.ContainsFunc(c.Users, func(u User) bool { return u.Here && u.Needs == Own })
+	}
+	here := slices.IndexFunc(copies, isInUse)
+	left := slices.IndexFunc(copies, func(c Copy) bool { return c.Bytes > 0 && !isInUse(c) })
+	if here < 0 || left < 0 || copies[here].Acknowledged {
+		return nil
+	}
+	c := copies[here]
+	return []api.DataProblem{{Kind: api.DataLeftBehind, Volume: c.Name, Units: dependents(c.Users),
+		On: []api.MachineName{c.Machine}, From: &copies[left].Machine}}
 }
 
 // predecessor returns the directory that units had before they began c empty, and those units.
@@ -188,6 +207,9 @@ func Lost(copies []Copy, m registry.MachineID) []Copy {
 			continue
 		}
 		c := g[i]
+		if implicit.Is(c.Name) && c.Bytes == 0 { // many programs never write to their image's VOLUME
+			continue
+		}
 		if i == 0 && !unit.IsDirectory(c.Name) && c.abandoned() {
 			all = append(all, c)
 			continue
@@ -195,6 +217,9 @@ func Lost(copies []Copy, m registry.MachineID) []Copy {
 		c.Users = slices.DeleteFunc(slices.Clone(c.Users), func(u User) bool {
 			// A directory that began empty does not replace this one.
 			replaces := func(newer Copy) bool {
+				if implicit.Is(c.Name) && u.Needs == Own {
+					return newer.Acknowledged
+				}
 				return newer.usedBy(u.Name) && (!unit.IsDirectory(c.Name) || newer.BeganEmpty <= c.BeganEmpty || newer.Acknowledged)
 			}
 			return u.Needs < Own || slices.ContainsFunc(g[:i], replaces)

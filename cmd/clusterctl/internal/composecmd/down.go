@@ -19,6 +19,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api/deploy"
 	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/volume/implicit"
 )
 
 func (c *command) newDown() *cobra.Command {
@@ -191,6 +192,12 @@ func (d *deployed) ownsVolume(services []string, volume string) bool {
 			return false
 		}
 		owned = owned || mounts(services, v.Key)
+	}
+	if of := implicit.Unit(volume); of != "" {
+		return slices.Contains(unitNames(d.unitsOf(services)), of) || slices.ContainsFunc(services, func(s string) bool {
+			stem, _, _ := strings.Cut(strings.TrimSuffix(of, ".service"), "@")
+			return stem == d.name+"-"+s // its unit has gone in an earlier down
+		})
 	}
 	rest, anonymous := strings.CutPrefix(volume, compose.ServiceVolumes(d.name))
 	if !anonymous {

@@ -111,7 +111,7 @@ func Warnings(ctx context.Context, c Cluster, plan deploy.Plan) (warnings []stri
 	answers := c.ask(ctx, usages)
 	for i, u := range usages {
 		for _, target := range u.uncovered(answers[u.image].Paths) {
-			warnings = append(warnings, fmt.Sprintf("%s: the image %s declares VOLUME %q, which is emptied at each restart; mount a named volume there, or a tmpfs if it holds no data", files[i], u.image, target))
+			warnings = append(warnings, fmt.Sprintf("%s: the image %s declares VOLUME %q, whose data stays behind if the unit moves (a machine before 0.5 empties it at each restart); mount a named volume there, or a tmpfs if it holds no data", files[i], u.image, target))
 		}
 	}
 	return warnings

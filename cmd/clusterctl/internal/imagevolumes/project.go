@@ -10,6 +10,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/compose"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/volume/implicit"
 )
 
 // Service is a service of a compose project, converted without its image's volumes.
@@ -104,7 +105,8 @@ func (c Cluster) deployedAs(ctx context.Context, s Service, u *api.Unit, members
 func decide(set, image string, a answer, now deployed) (v compose.ImageVolumes) {
 	v.Paths = slices.Clone(a.Paths)
 	for _, m := range now.mounts {
-		ofImage := strings.HasPrefix(m.Name, compose.ServiceVolumes(set)) && m.SubPath == ""
+		isAdded := strings.HasPrefix(m.Name, compose.ServiceVolumes(set)) || implicit.Is(m.Name)
+		ofImage := isAdded && m.SubPath == ""
 		if ofImage && (a.err != nil || image == now.image) {
 			v.Paths = append(v.Paths, m.Target)
 		}

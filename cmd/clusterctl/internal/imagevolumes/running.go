@@ -7,9 +7,11 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
+	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/volume/implicit"
 )
 
 // askRunning reads the image that a service runs. Its tag may stand for a newer one by now.
@@ -34,8 +36,15 @@ func (c Cluster) askRunning(ctx context.Context, now deployed) answer {
 func StopLosses(ctx context.Context, client *api.Client, set string, units []api.Unit) (refusals, warnings []string, err error) {
 	c := Cluster{Client: client, Set: set, IsBuilt: func(string) bool { return false }}
 	seen := map[unit.Hash]bool{}
+	list, err := client.Volumes(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
 	for _, u := range units {
-		if !deploy.Runs(u) || u.Finished || seen[u.Hash] {
+		if !deploy.Runs(u) || u.Finished || isKept(u, list.Volumes) {
+			continue
+		}
+		if seen[u.Hash] {
 			continue
 		}
 		seen[u.Hash] = true
@@ -62,6 +71,22 @@ func StopLosses(ctx context.Context, client *api.Client, set string, units []api
 		}
 	}
 	return slices.Compact(refusals), slices.Compact(warnings), nil
+}
+
+// isKept says that each machine of a unit has implicit volumes for it, which outlast a stop.
+func isKept(u api.Unit, volumes []api.Volume) bool {
+	var keepers []registry.MachineID
+	for _, v := range volumes {
+		if strings.HasPrefix(v.Name, implicit.Prefix(string(u.Name))) {
+			keepers = append(keepers, v.Machine)
+		}
+	}
+	for _, on := range u.On {
+		if !slices.Contains(keepers, on.Machine) {
+			return false
+		}
+	}
+	return len(keepers) > 0
 }
 
 // olderRefusal is for a running service whose image the control machine is too old to read.

@@ -149,6 +149,7 @@ func serveAt(ctx context.Context, c config.Config, id *identity.Identity, log *s
 		{"reboots", loop(d.watchReboots)},
 		{"past usage", loop(d.past.Run)},
 		{"disk", loop(d.supervisor.WatchDisk)},
+		{"volumes of images", loop(d.keepImageVolumes)},
 		{"interrupted imports", loop(d.removeImportLeftovers)},
 	})
 	notifySystemd(log, sd.SdNotifyReady)

@@ -213,3 +213,9 @@ func (d *daemon) removeImportLeftovers(ctx context.Context) {
 		d.log.Warn("rest of an interrupted volume import not removed", "error", err)
 	}
 }
+
+func (d *daemon) keepImageVolumes(ctx context.Context) {
+	if err := d.volumes.KeepImageVolumes(ctx); err != nil && ctx.Err() == nil {
+		d.log.Warn("an image's VOLUME will be emptied at its unit's next restart", "error", err)
+	}
+}

@@ -1,0 +1,110 @@
+package store
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/clusterd/clusterd/agent/atomicfile"
+	"github.com/clusterd/clusterd/unit/oneoff"
+	"github.com/clusterd/clusterd/unit/volume/implicit"
+)
+
+// UnitDir is where clusterd writes the files of its units.
+const UnitDir = "/run/systemd/system"
+
+// KeepsImageVolumes says whether a unit's container gets implicit volumes; see package implicit.
+// That needs a unit of the cluster that starts nsrun itself, as clusterd's drop-in shows. A stand-in
+// and a one-off container are temporary, and must not write to the data of the unit beside them.
+func KeepsImageVolumes(unitDir, unit string, labels []string) bool {
+	if unit == "" || strings.HasPrefix(unit, "cluster-standin-") || slices.Contains(labels, oneoff.Annotation) {
+		return false
+	}
+	dropIn, _ := os.ReadFile(filepath.Join(unitDir, unit+".d", "50-clusterd.conf")) // other units have none
+	return bytes.Contains(dropIn, []byte(" cleanup --unit "))
+}
+
+// ImplicitVolumes returns the names of those that a unit has here.
+func (d *Dir) ImplicitVolumes(unit string) []string {
+	names, _ := filepath.Glob(d.volume(implicit.Prefix(unit) + "*")) // the prefix has no special characters
+	for i, path := range names {
+		names[i] = filepath.Base(path)
+	}
+	return names
+}
+
+func isTemporaryOfImage(v Volume) bool { return v.Made && v.OfImage }
+
+// WithTemporaryImageVolumes returns the containers that a release before 0.5 has started without their
+// implicit volumes. Of a unit's containers, only the one that has run longest is its main process.
+func (d *Dir) WithTemporaryImageVolumes(unitDir string) (found []*Container, err error) {
+	all, err := d.List()
+	seen := map[string]bool{}
+	for _, c := range slices.Backward(all) {
+		if !c.Running() || seen[c.Unit] {
+			continue
+		}
+		seen[c.Unit] = true
+		if slices.ContainsFunc(c.Volumes, isTemporaryOfImage) && KeepsImageVolumes(unitDir, c.Unit, c.Labels) {
+			found = append(found, c)
+		}
+	}
+	return found, err
+}
+
+// KeepImageVolumes turns the temporary volumes of those containers into implicit ones. A mount
+// follows its renamed directory, so the programs run on.
+func (d *Dir) KeepImageVolumes(unitDir string) error {
+	unlock, err := d.Lock()
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	containers, err := d.WithTemporaryImageVolumes(unitDir)
+	for _, c := range containers {
+		if failed := d.keepImageVolumesOf(c); failed != nil {
+			err = errors.Join(err, fmt.Errorf("keep the VOLUME paths of %s: %w", c.Unit, failed))
+		}
+	}
+	return err
+}
+
+func (d *Dir) keepImageVolumesOf(c *Container) error {
+	for i, v := range c.Volumes {
+		if !isTemporaryOfImage(v) {
+			continue
+		}
+		name := implicit.Name(c.Unit, v.Target)
+		if err := d.renameTemporary(v.Name, name); err != nil {
+			return err
+		}
+		v.Name = name
+		v.Source = d.volume(name)
+		v.Made = false
+		c.Volumes[i] = v
+	}
+	if err := d.syncVolumeNames(); err != nil {
+		return err
+	}
+	return atomicfile.Write(filepath.Join(d.Container(c.Name), "record"), c.Record.encode(), 0o600)
+}
+
+// renameTemporary sets a volume aside that has the new name already. It is from before a downgrade.
+func (d *Dir) renameTemporary(from, to string) error {
+	if _, err := os.Lstat(d.volume(from)); errors.Is(err, fs.ErrNotExist) {
+		return nil // an interrupted call has renamed it
+	}
+	if _, pooled := d.Pooled(to); pooled {
+		return fmt.Errorf("there is a replicated volume %s already", to)
+	}
+	err := os.Rename(d.volume(to), d.volume("earlier-"+from[:6]+"-"+to))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return os.Rename(d.volume(from), d.volume(to))
+}
