@@ -24,6 +24,13 @@ services:
 -- report.service --
 [Service]
 ExecStart=/bin/sleep infinity
+-- memo.container --
+[Container]
+Image=store:1
+Exec=sleep infinity
+StopSignal=SIGKILL
+[X-Cluster]
+Prefer=hostname=m2
 -- till/compose.yaml --
 services:
   app: {image: "store:1", command: sleep infinity, stop_signal: SIGKILL, userns_mode: auto, scale: 2, x-cluster: {UpdateSettle: 1s}}
@@ -40,6 +47,11 @@ PATH=/usr/sbin:/usr/bin BUILDAH_ISOLATION=chroot exec buildah --root "${0%/*}/st
 -- functions --
 writes() { clusterctl exec $1 sh -c "echo $2 >/data/file"; }
 has() { echo $(for unit in ${@:-stacks-db stacks-web@1 stacks-web@2}; do clusterctl exec $unit cat /data/file; done); }
+on_m2() { clusterctl lab shell m2 -- "$@"; }
+# Without the drop-in, nsrun makes a temporary volume, as 0.4 did.
+as_older() {
+  on_m2 sh -ec 'cd /run/systemd/system; mv memo.service.d /run; systemctl restart memo; mv /run/memo.service.d .'
+}
 deployer() { clusterctl lab shell m1 -- sh -c "cd /root && clusterctl --endpoint https://10.77.0.11:7421 --cert ci.crt --key ci.key --ca ci-ca.crt $*"; }
 `
 
@@ -69,9 +81,22 @@ func TestApplyDestroysNothingInSilence(t *testing.T) {
 		{"unless the set is named", "clusterctl apply --dry-run --set stacks stacks/blog.yml", atOnce, 8, "removed"},
 
 		{"unit files get a warning", "clusterctl convert old -o units && clusterctl apply -y --set old units && writes old-db d", atOnce, 0, `declares VOLUME "/data"`},
-		{"a service that runs without the volume is left alone", "clusterctl apply -y old && has old-db", atOnce, 0, "next restart empties.*\nd\n$"},
-		{"and is not changed", "clusterctl apply -y --image db=store:2 old", atOnce, 5, "would empty it.*volume import.*stop db"},
-		{"until its data is saved", "clusterctl cp old-db:/data/. - | clusterctl volume import old_service.db.data --machine m1 && clusterctl apply -y old && has old-db", atOnce, 0, "1 changed.*\nd\n$"},
+		{"but the machine keeps the data", "clusterctl restart old-db && has old-db", atOnce, 0, "\nd\n$"},
+		{"", "clusterctl volume list", soon, 0, "image-volume.old-db..data"},
+		{"such a service is left alone", "clusterctl apply -y old", atOnce, 0, "would stay behind"},
+		{"and may restart", "clusterctl compose -p old restart && has old-db", atOnce, 0, "\nd\n$"},
+		{"its next change mounts the volume", "clusterctl apply -y --image db=store:2 old", atOnce, 0, "1 changed"},
+		{"", "clusterctl cat old-db && has old-db", atOnce, 0, "source=image-volume.old-db..data.*\nd\n$"},
+
+		{"a container of 0.4", "clusterctl start memo.container && as_older && writes memo f", atOnce, 0, ""},
+		{"gets its volume at the upgrade", "on_m2 systemctl restart clusterd", atOnce, 0, ""},
+		{"", "on_m2 cat /var/lib/nsrun/volumes/image-volume.memo..data/file", soon, 0, "f\n$"},
+		{"", "writes memo g", soon, 0, ""},
+		{"and keeps it", "clusterctl stop memo && clusterctl start memo && has memo", atOnce, 0, "\ng\n$"},
+		{"the unit may leave", "clusterctl move memo m1", atOnce, 0, ""},
+		{"which status tells", "clusterctl status || true", soon, 0, "image-volume.memo..data stayed on m2"},
+		{"", "clusterctl volume acknowledge image-volume.memo..data", atOnce, 0, ""},
+
 		{"a unit does not take the project's place", "clusterctl apply --dry-run --set old old/compose.yaml report.service", atOnce, 8, "1 new, 2 as before"},
 		{"", "cp report.service old; clusterctl apply --dry-run --set old old", atOnce, 2, "all services of the project old"},
 

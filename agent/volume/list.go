@@ -112,6 +112,7 @@ func (s *Store) List() ([]volumehook.Volume, error) {
 		}
 		if of := implicit.Unit(v.Name); of != "" { // a job's container is gone by now
 			v.Units = append(v.Units, of)
+			one.Superseded = len(users) == 0 && s.runsContainer(of)
 		}
 		for _, u := range v.Units { // that had it on another machine
 			if !slices.Contains(one.Units, unit.Name(u)) {
@@ -128,6 +129,11 @@ func (s *Store) List() ([]volumehook.Volume, error) {
 
 // Implicit returns the volumes that this machine has made for the VOLUME paths of a unit's image.
 func (s *Store) Implicit(u unit.Name) []string { return s.dir.ImplicitVolumes(string(u)) }
+
+func (s *Store) runsContainer(unitName string) bool {
+	all, _ := s.dir.List() // users has just read them
+	return slices.ContainsFunc(all, func(c *store.Container) bool { return c.Unit == unitName && c.Running() })
+}
 
 // users are the containers that have a volume, running or not, the newest first.
 func (s *Store) users(name string) ([]*store.Container, error) {

@@ -143,7 +143,8 @@ func (c *Cluster) leftDirectories(u *member, to []*machine) []Directory {
 	}
 	var left []Directory
 	for _, v := range c.directories(u) {
-		if v.on != to[0].ID {
+		isUnused := implicit.Is(v.Name) && (v.Bytes == 0 || u.class.options.Fresh)
+		if v.on != to[0].ID && !isUnused {
 			left = append(left, Directory{v.Name, c.name(c.machines[v.on])})
 		}
 	}

@@ -59,6 +59,22 @@ func TestStaysWithItsData(t *testing.T) {
 			want: "db.service on m1",
 		},
 		{
+			name: "it prefers the volume that a machine has made for its image",
+			given: `machine m1
+				machine m2
+				unit db.service
+				volume image-volume.db..data on m2 of db.service`,
+			want: "db.service on m2",
+		},
+		{
+			name: "but does not wait for that",
+			given: `machine m1
+				machine m2 lost
+				unit db.service
+				volume image-volume.db..data on m2 of db.service GiB 3`,
+			want: "db.service on m1",
+		},
+		{
 			name: "its machine is dead",
 			given: `machine m1 lost
 				machine m2

@@ -128,6 +128,7 @@ func TestPolicy_DataKeysNeedGrants(t *testing.T) {
 		"Backup=daily BackupSecret=shop-own":                    "5 --backup shop-own",
 		"Backup=daily [Container] Secret=backup":                "5 may not read",
 		"DataMax=1G":                                            "5 may not add or change DataMax=",
+		"DataFree=1G":                                           "5 may not add or change DataFree=",
 	} {
 		r.expect(keys, try(keys), want)
 	}

@@ -221,6 +221,9 @@ func (h *Hook) scan() {
 		for _, u := range v.Units {
 			h.known[v.Name] = withUser(h.known[v.Name], u, v.Used)
 		}
+		if v.Superseded {
+			h.known[v.Name].Units = nil
+		}
 	}
 	for _, directories := range h.named {
 		for _, name := range directories {

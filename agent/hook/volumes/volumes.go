@@ -31,6 +31,8 @@ type Volume struct {
 	Name  string
 	Units []unit.Name // whose containers have it
 	Used  time.Time   // when the latest of those was made; zero: there is none
+	// Superseded says that the unit of an implicit volume runs without it, as with a named volume at its path.
+	Superseded bool
 }
 
 const (

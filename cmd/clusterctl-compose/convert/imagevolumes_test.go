@@ -13,6 +13,7 @@ func TestImageVolumes(t *testing.T) {
 	fresh, changed := compose.ImageVolumes{Paths: data}, compose.ImageVolumes{Paths: data, Unkept: data}
 	running := compose.ImageVolumes{Paths: data, Unkept: data, Unchanged: true}
 	const kept = "shop_service.db.data"
+	made := func(ending string) string { return "image-volume.shop-db" + ending + "..data" }
 	for _, c := range []struct {
 		name, keys               string
 		image                    compose.ImageVolumes
@@ -33,6 +34,10 @@ func TestImageVolumes(t *testing.T) {
 		{"a running service is not restarted for it", "", running, "", "", "next restart empties"},
 		{"until its data is imported", "", running, kept, kept, ""},
 		{"or it changes anyway", "", changed, "", kept, "this change empties"},
+		{"a volume that its machine has made restarts nothing", "", running, made(""), "", "would stay behind"},
+		{"it is mounted at the next change", "", changed, made(""), made(""), ""},
+		{"so are those of instances", "scale: 2", changed, made(".1"), made(".%i"), ""},
+		{"a second replica leaves it to the first", "scale: 2", changed, made(""), made("") + " " + made("-2"), ""},
 		{"an image writes no options", "", compose.ImageVolumes{Paths: []string{"/a,type=bind\nUser=0"}}, "", "", "unusual name"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

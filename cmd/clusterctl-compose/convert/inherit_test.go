@@ -43,6 +43,7 @@ func TestStrictestSettingOfVolumesWins(t *testing.T) {
 		{"nor over a stricter one", "MaxLoss", "", "Copies: 2, MaxLoss: 30s", "Copies: 2", "1 [30s]"},
 		{"safest fencing", "Fencing", "", "Fencing: lease", "Fencing: manual", "1 [manual]"},
 		{"most backups", "Backup", "", "Backup: weekly", "Backup: hourly", "1 [hourly]"},
+		{"most free room", "DataFree", "", "DataFree: 9G", "DataFree: 20G", "1 [20G]"},
 		{"limits add up", "DataMax", "", "DataMax: 1G", "DataMax: 1G", "1 [2G]"},
 		{"in the smaller unit", "DataMax", "", "DataMax: 1G", "DataMax: 500M", "1 [1524M]"},
 		{"with fractions", "DataMax", "", "DataMax: 1.1G", "DataMax: 2.2G", "1 [3.3G]"},

@@ -44,3 +44,19 @@ func TestWhichStartsAreHeld(t *testing.T) {
 		}
 	}
 }
+
+func TestAStartWaitsForItsReservedRoom(t *testing.T) {
+	db := demand{unit: "db.service", volumes: []string{"base"}, starting: true, freeBytes: 9}
+	for _, row := range []struct {
+		ordered, grown int64
+		waits          bool
+	}{{0, 0, true}, {9, 0, true}, {9, 9, false}} {
+		h := New(hook.Env{Machine: "m1"}, "", "", &store.Dir{}, nil)
+		h.orders["base"] = &registry.Dataset{Holder: "m1", Volumes: db.volumes, DataFreeBytes: row.ordered}
+		record := registry.Encode(&registry.DatasetCopy{DataFreeBytes: row.grown})
+		h.reports = replica.Reports{"base": {CanHold: true, Record: record}}
+		if why := h.checkHolds(db, false); (why != nil) != row.waits {
+			t.Errorf("%+v: %v", row, why)
+		}
+	}
+}

@@ -35,11 +35,12 @@ type Pool struct {
 	device     string // the loop device; empty: the pool is not in a file
 	sharesDisk bool   // it is a directory of the machine's own disk
 
-	mu         sync.Mutex // held while it grows
-	demand     space.Demand
-	isFilled   bool      // see finishGrowth
-	promisedAt time.Time // of the last reservation
-	endShrink  func()    // interrupts Shrink, and waits for its work; nil: there is none
+	mu            sync.Mutex // held while it grows
+	demand        space.Demand
+	isFilled      bool      // see finishGrowth
+	promisedBytes int64     // see promised
+	promisedAt    time.Time // of the last reservation
+	endShrink     func()    // interrupts Shrink, and waits for its work; nil: there is none
 
 	quotas sync.Mutex // held while they change
 }

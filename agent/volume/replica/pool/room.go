@@ -97,6 +97,7 @@ func (p *Pool) Reserve(bytes int64) error {
 		return fmt.Errorf("the pool %s %w; delete data or snapshots, or make room on its disk", p.Dir, ErrFull)
 	}
 	if bytes > 0 {
+		p.promisedBytes = max(bytes, p.promised())
 		p.promisedAt = time.Now()
 	}
 	trimmed := r.holes > 0 && r.spare > 0 && p.endShrink == nil
@@ -175,8 +176,10 @@ func (p *Pool) Shrink(ctx context.Context) (bool, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	r, err := p.readDemand()
-	promised := time.Since(p.promisedAt) < promiseLasts && r.spare >= 0
-	mayShrink := p.device != "" && p.endShrink == nil && !promised
+	if r.spare >= 0 {
+		r.free -= p.promised()
+	}
+	mayShrink := p.device != "" && p.endShrink == nil
 	if err != nil || !mayShrink || r.excess() == 0 {
 		return false, err
 	}
@@ -190,6 +193,14 @@ func (p *Pool) Shrink(ctx context.Context) (bool, error) {
 		return false, nil
 	}
 	return err == nil, err
+}
+
+// promised returns the largest of the recent reservations. The lock is held.
+func (p *Pool) promised() int64 {
+	if time.Since(p.promisedAt) >= promiseLasts {
+		return 0
+	}
+	return p.promisedBytes
 }
 
 // shrinkTo cuts the file only once the file system's new size is durable.

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/functional/needs"
+	"github.com/clusterd/clusterd/registry/volume/space"
 )
 
 const mib = 1 << 20
@@ -181,6 +182,9 @@ func TestTheFilesSizeSettles(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 1))
 	for range 10_000 {
 		first := room{free: random.Int64N(6000 * mib), spare: random.Int64N(5000*mib) - 2000*mib}
+		first.spare += random.Int64N(2) * random.Int64N(30<<30)
+		first.free += random.Int64N(2) * random.Int64N(8<<30)
+		first.demand = space.Demand{Share: random.IntN(2) == 0, FreeBytes: random.Int64N(2) * random.Int64N(20<<30)}
 		r, grew, shrank := first, false, false
 		for range 5 {
 			more, less := r.growth(0), r.excess()

@@ -59,7 +59,8 @@ func (p *Pool) finishGrowth(r *room) (err error) {
 // plainDir. It changes nothing.
 func Foresee(dir, disk, plainDir string) (o space.Outlook, err error) {
 	p := &Pool{Dir: dir}
-	if _, o.PlainBytes, err = statDisk(plainDir); err != nil {
+	_, o.PlainBytes, err = statDisk(plainDir)
+	if err != nil {
 		return o, err
 	}
 	place := dir

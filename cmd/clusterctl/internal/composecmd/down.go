@@ -194,9 +194,9 @@ func (d *deployed) ownsVolume(services []string, volume string) bool {
 		owned = owned || mounts(services, v.Key)
 	}
 	if of := implicit.Unit(volume); of != "" {
-		return slices.Contains(unitNames(d.unitsOf(services)), of) || slices.ContainsFunc(services, func(s string) bool {
-			stem, _, _ := strings.Cut(strings.TrimSuffix(of, ".service"), "@")
-			return stem == d.name+"-"+s // its unit has gone in an earlier down
+		return slices.ContainsFunc(services, func(service string) bool {
+			ending, is := strings.CutPrefix(of, d.name+"-"+service)
+			return is && afterService().MatchString(ending)
 		})
 	}
 	rest, anonymous := strings.CutPrefix(volume, compose.ServiceVolumes(d.name))

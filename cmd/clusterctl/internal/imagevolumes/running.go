@@ -41,10 +41,8 @@ func StopLosses(ctx context.Context, client *api.Client, set string, units []api
 		return nil, nil, err
 	}
 	for _, u := range units {
-		if !deploy.Runs(u) || u.Finished || isKept(u, list.Volumes) {
-			continue
-		}
-		if seen[u.Hash] {
+		runs := deploy.Runs(u) && !u.Finished
+		if !runs || seen[u.Hash] || isKept(u, list.Volumes) {
 			continue
 		}
 		seen[u.Hash] = true
@@ -81,7 +79,7 @@ func isKept(u api.Unit, volumes []api.Volume) bool {
 			keepers = append(keepers, v.Machine)
 		}
 	}
-	for _, on := range u.On {
+	for _, on := range u.States {
 		if !slices.Contains(keepers, on.Machine) {
 			return false
 		}

@@ -1,0 +1,32 @@
+package keeper
+
+import (
+	"testing"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/volume/space"
+)
+
+func TestRoomIsReservedOnHolderAndStandby(t *testing.T) {
+	withRig(t, func(r *rig) {
+		r.tell()
+		r.replicate("rows")
+		want := space.Demand{Share: true, FreeBytes: 20 << 30}
+		r.tell(func(o *registry.Dataset) { o.DataFreeBytes = want.FreeBytes })
+		for _, m := range []*rigMachine{r.a, r.b} {
+			r.await(m, "it has the room", func(c *registry.DatasetCopy) bool { return c.DataFreeBytes > 0 })
+			if got := *m.Demand.Load(); got != want {
+				t.Errorf("at its report, %s has asked its pool for %+v", m.ID, got)
+			}
+		}
+		r.b.Resize(10 << 30)
+		r.await(r.b, "a lack is reported", (*registry.DatasetCopy).GetLacksFree)
+		r.b.Resize(30 << 30)
+		r.await(r.b, "and ends", func(c *registry.DatasetCopy) bool { return !c.LacksFree })
+		r.tell(func(o *registry.Dataset) {
+			o.Standbys = nil
+			o.Dropped = []string{"b"}
+		})
+		r.until("a pool without copies asks for nothing", func() bool { return *r.b.Demand.Load() == space.Demand{} })
+	})
+}

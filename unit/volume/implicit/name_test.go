@@ -1,0 +1,36 @@
+package implicit
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/clusterd/clusterd/unit/run"
+)
+
+func TestNamesStayAsTheyAreStored(t *testing.T) {
+	for got, want := range map[string]string{
+		Name("db.service", "/var/lib/data"):   "image-volume.db..var.lib.data",
+		Name("my_web@1.service", "/a/.cache"): "image-volume.my_5fweb.1..a._2ecache",
+		OfReplica("web0@", "%i", "/0"):        "image-volume.web0.%i..0",
+	} {
+		if got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
+
+func FuzzNameLeadsBackToItsUnit(f *testing.F) {
+	for _, stem := range []string{"db", "a@b", "a.b", "a@@b", "a@", `a\x2db`, "a_z", strings.Repeat("a@", 120)} {
+		f.Add(stem, "/"+stem)
+	}
+	f.Fuzz(func(t *testing.T, stem, path string) {
+		want := stem + ".service"
+		name := Name(want, path)
+		if strings.Contains(Prefix(want), "_z") {
+			want = ""
+		}
+		if !run.IsName(name+strings.Repeat("x", 16)) || Unit(name) != want {
+			t.Errorf("%q of %q is %q, whose unit is %q", path, stem, name, Unit(name))
+		}
+	})
+}
