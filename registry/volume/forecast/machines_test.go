@@ -36,7 +36,7 @@ func TestThePlanNamesDockersVolumes(t *testing.T) {
 	c := Change{After: units(t, db+"Volume=wal:/w")}
 	c.InDocker = func([]string) DockerVolumes { return DockerVolumes{"pgdata": {{"m1", "/a"}, {"m2", "/b"}}} }
 	const want = "!pgdata starts empty, although docker on m1, m2 has a volume of that name | wal starts empty"
-	if got := said(c); got != want {
+	if got := saidWith(c, true); got != want {
 		t.Errorf("got %s", got)
 	}
 }
