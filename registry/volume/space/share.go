@@ -23,7 +23,8 @@ type Demand struct {
 func (d Demand) Keeps(usedBytes, totalBytes int64) int64 {
 	bytes := int64(HeadroomBytes)
 	if d.Share {
-		bytes = max(bytes, min(max(shareBytes, usedBytes/3), totalBytes/2-StepBytes))
+		half := totalBytes/2 - 2*StepBytes // the file shrinks only once it has two steps too many
+		bytes = max(bytes, min(max(shareBytes, usedBytes/3), half))
 	}
 	if d.FreeBytes <= totalBytes {
 		bytes = max(bytes, d.FreeBytes)

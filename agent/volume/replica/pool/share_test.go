@@ -36,7 +36,7 @@ func TestAPoolTakesItsShareAndGivesItBack(t *testing.T) {
 	shell(t, disk, "fallocate -l 3G logs")
 	wantFree(t, p, "unless the registry needs it", 8<<10, 9<<10)
 	p.Keep(space.Demand{Share: true})
-	wantFree(t, p, "other room goes back", 4<<10, 4608)
+	wantFree(t, p, "other room goes back", 3584, 4608)
 }
 
 func TestTheShareIsThereAfterACopy(t *testing.T) {
