@@ -87,6 +87,7 @@ func TestApplyDestroysNothingInSilence(t *testing.T) {
 		{"and may restart", "clusterctl compose -p old restart && has old-db", atOnce, 0, "\nd\n$"},
 		{"its next change mounts the volume", "clusterctl apply -y --image db=store:2 old", atOnce, 0, "1 changed"},
 		{"", "clusterctl cat old-db && has old-db", atOnce, 0, "source=image-volume.old-db..data.*\nd\n$"},
+		{"", "clusterctl apply -y old && has old-db", atOnce, 0, "\nd\n$"},
 
 		{"a container of 0.4", "clusterctl start memo.container && as_older && writes memo f", atOnce, 0, ""},
 		{"gets its volume at the upgrade", "on_m2 systemctl restart clusterd", atOnce, 0, ""},
