@@ -31,6 +31,9 @@ Exec=sleep infinity
 StopSignal=SIGKILL
 [X-Cluster]
 Prefer=hostname=m2
+-- pair/compose.yaml --
+services:
+  app: {image: "store:1", command: sleep infinity, stop_signal: SIGKILL, scale: 2, volumes: [/data]}
 -- till/compose.yaml --
 services:
   app: {image: "store:1", command: sleep infinity, stop_signal: SIGKILL, userns_mode: auto, scale: 2, x-cluster: {UpdateSettle: 1s}}
@@ -88,6 +91,10 @@ func TestApplyDestroysNothingInSilence(t *testing.T) {
 		{"its next change mounts the volume", "clusterctl apply -y --image db=store:2 old", atOnce, 0, "1 changed"},
 		{"", "clusterctl cat old-db && has old-db", atOnce, 0, "source=image-volume.old-db..data.*\nd\n$"},
 		{"", "clusterctl apply -y old && has old-db", atOnce, 0, "\nd\n$"},
+
+		{"replicas", "clusterctl convert pair -o two && clusterctl apply -y --set pair two", atOnce, 0, ""},
+		{"", "writes pair-app@2 p && clusterctl restart pair-app@2 && has pair-app@2", atOnce, 0, "\np\n$"},
+		{"down -v", "cd pair && clusterctl compose down -v", atOnce, 0, "image-volume.pair-app.2..data removed"},
 
 		{"a container of 0.4", "clusterctl start memo.container && as_older && writes memo f", atOnce, 0, ""},
 		{"gets its volume at the upgrade", "on_m2 systemctl restart clusterd", atOnce, 0, ""},

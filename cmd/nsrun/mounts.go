@@ -178,13 +178,15 @@ func (o *runOptions) imageVolumes() {
 	unit := ownUnit()
 	isKept := runtime.IsAloneInUnit() && store.KeepsImageVolumes(store.UnitDir, unit, o.spec.Labels)
 	for _, target := range image.VolumePaths(o.volumesOfImage) {
-		if o.covers(target) {
-			continue
+		if !o.covers(target) {
+			o.spec.Volumes = append(o.spec.Volumes, runtime.Volume{Target: target, OfImage: true, Fill: true})
 		}
-		v := runtime.Volume{Target: target, OfImage: true, Fill: true}
-		if isKept {
-			v.Name = implicit.Name(unit, target)
+		// An anonymous --mount is kept too: replicas of a compose service have one where their plan did
+		// not know the image. Only --volume=PATH asks for a new volume at each start.
+		isAnonymous := func(v runtime.Volume) bool { return v.Target == target && v.Name+v.Source == "" }
+		asksForNew := slices.ContainsFunc(o.volumes, func(arg string) bool { return filepath.Clean(arg) == target })
+		if i := slices.IndexFunc(o.spec.Volumes, isAnonymous); i >= 0 && isKept && !asksForNew {
+			o.spec.Volumes[i].Name = implicit.Name(unit, target)
 		}
-		o.spec.Volumes = append(o.spec.Volumes, v)
 	}
 }

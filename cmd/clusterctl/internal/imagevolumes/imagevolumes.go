@@ -35,6 +35,7 @@ type usage struct {
 	image     string // empty: it has no container, or only its machine knows
 	neverPull bool
 	covered   []string     // the paths with a tmpfs, or a mount that lasts
+	emptied   []string     // the paths of --volume=PATH
 	mounts    []run.Volume // those in the long form
 }
 
@@ -50,6 +51,8 @@ func usageOf(name unit.Name, text []byte) (u usage) {
 	for _, arg := range f.RunFlags("volume") {
 		if parts := strings.Split(arg, ":"); len(parts) > 1 {
 			u.covered = append(u.covered, path.Clean(parts[1]))
+		} else {
+			u.emptied = append(u.emptied, path.Clean(arg))
 		}
 	}
 	for _, arg := range f.RunFlags("tmpfs") {
@@ -111,7 +114,11 @@ func Warnings(ctx context.Context, c Cluster, plan deploy.Plan) (warnings []stri
 	answers := c.ask(ctx, usages)
 	for i, u := range usages {
 		for _, target := range u.uncovered(answers[u.image].Paths) {
-			warnings = append(warnings, fmt.Sprintf("%s: the image %s declares VOLUME %q, whose data stays behind if the unit moves (a machine before 0.5 empties it at each restart); mount a named volume there, or a tmpfs if it holds no data", files[i], u.image, target))
+			fate := "whose data stays behind if the unit moves (a machine before 0.5 empties it at each restart)"
+			if slices.Contains(u.emptied, target) {
+				fate = "which is emptied at each restart"
+			}
+			warnings = append(warnings, fmt.Sprintf("%s: the image %s declares VOLUME %q, %s; mount a named volume there, or a tmpfs if it holds no data", files[i], u.image, target, fate))
 		}
 	}
 	return warnings
