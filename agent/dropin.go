@@ -37,6 +37,7 @@ func (a *Agent) dropIn(u hook.Unit, hooks []byte, placed uint64, timer *schedule
 	if lines := replacedSettings(u, text, registry.SystemdNumber(a.Machine.Facts[registry.FactSystemd])); len(lines) > 0 {
 		add(dropInNote+"["+u.Name.Section()+"]\n", strings.Join(lines, "\n")+"\n")
 	}
+	add(dropInHead, startTimeout(u))
 	add(dropInHead, string(hooks))
 	if kind := fencingWith(u); kind >= unit.FencingLease && a.Fence != nil {
 		add(dropInNote, a.Fence.DropIn(u.Name, permitOf(u).Binding, placed))
@@ -45,6 +46,18 @@ func (a *Agent) dropIn(u hook.Unit, hooks []byte, placed uint64, timer *schedule
 		add(dropInNote, timer.DropIn)
 	}
 	return text, notes
+}
+
+// startTimeout is the line that keeps systemd from ending a migration after 90 s, for a unit whose start
+// lasts until its program is ready. A limit in the unit's file wins.
+func startTimeout(u hook.Unit) string {
+	if !u.File.ReportsReadiness() || !u.MayHaveData() {
+		return ""
+	}
+	if len(u.File.Values("Service", "TimeoutStartSec"))+len(u.File.Values("Service", "TimeoutSec")) > 0 {
+		return ""
+	}
+	return fmt.Sprintf("TimeoutStartSec=%.0f\n", hook.MigrationMax.Seconds())
 }
 
 // fencingWith is a unit's own fencing, or the one that it gets for its volumes.

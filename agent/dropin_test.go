@@ -180,3 +180,22 @@ func TestPartsOfADropInKeepTheirOrder(t *testing.T) {
 		w.want(tt.src, string(got), tt.want)
 	}
 }
+
+func TestSystemdLetsAProgramWithDataStartForTenMinutes(t *testing.T) {
+	const ready = "HealthCmd=true\nNotify=healthy\n"
+	const data = "Volume=rows:/data\n"
+	for lines, want := range map[string]bool{
+		ready + data: true,
+		ready:        false,
+		data:         false, // it is active at once
+		ready + data + "[Service]\nTimeoutStartSec=20\n": false,
+	} {
+		u, err := load("db.service", Desired{}, []byte("[Container]\nImage=db\n"+lines))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := startTimeout(u); (got == "TimeoutStartSec=600\n") != want {
+			t.Errorf("%q gets %q", lines, got)
+		}
+	}
+}

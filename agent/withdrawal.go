@@ -56,6 +56,10 @@ func (a *Agent) reportRoute(u unit.Name, m *managed, o *registry.Observed) (chan
 		h := a.CheckOf(route.Container)
 		o.Health, o.HealthReason = h.Status, h.Why
 	}
+	if o.Health == "unhealthy" && route.Backend.GetInGrace() { // no check passes during a migration
+		o.Health = "starting"
+		o.HealthReason = ""
+	}
 	o.Addresses, o.Backend, o.Withdrawn = route.Addresses, route.Backend, len(m.routing.withdrawals) > 0
 	o.HostName = route.HostName
 	m.routing.reported = o

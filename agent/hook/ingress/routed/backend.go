@@ -38,6 +38,7 @@ type file struct {
 	options   *unit.Options
 	socket    unit.Name // empty: it has none
 	contained bool      // nsrun runs it, or holds its network
+	hasData   bool      // it may migrate that before it listens
 }
 
 // fileOf returns nil for a unit without Route=, or with only redirects.
@@ -48,6 +49,7 @@ func fileOf(u hook.Unit, isNsrun func(string) bool) *file {
 	}
 	f := &file{name: u.Name, hash: unit.HashOf(u.Source), text: u.File, options: &o, contained: len(o.Networks) > 0}
 	f.socket, _ = u.File.Socket(u.Name)
+	f.hasData = u.MayHaveData()
 	for _, command := range u.File.Values("Service", "ExecStart") {
 		_, verb, _ := hook.NsrunVerb(command.Text, isNsrun)
 		f.contained = f.contained || verb == "run"
@@ -66,10 +68,11 @@ func socketPorts(u hook.Unit) (ports []uint16) {
 
 // found is the result of one look at a run.
 type found struct {
-	backend   *registry.Backend
-	container string
-	patience  time.Duration // from the start, for a problem that may end by itself
-	onMachine bool          // the program listens in the machine's own network, behind its firewall
+	backend    *registry.Backend
+	container  string
+	patience   time.Duration // from the start, for a problem that may end by itself
+	onMachine  bool          // the program listens in the machine's own network, behind its firewall
+	mayMigrate bool          // the program has data, lives, and does not listen yet
 }
 
 // problem is the result for a run that can't serve.
@@ -79,6 +82,22 @@ func (f *file) problem(in Container, patience time.Duration, format string, args
 		text = terms.Reword(text)
 	}
 	return found{backend: &registry.Backend{Problem: text}, container: in.Name, patience: patience}
+}
+
+// notListening is the problem of a living program, which may only be slow. Some listen at loopback
+// alone while they prepare their data.
+func (f *file) notListening(in Container, patience time.Duration, format string, args ...any) found {
+	if f.hasData {
+		patience = hook.MigrationMax
+	}
+	setting := "a health check with a longer HealthStartPeriod= (start_period in a compose file)"
+	if composed.Read(f.name, f.text).Exists() {
+		setting = "a healthcheck with a longer start_period"
+	}
+	result := f.problem(in, patience, format, args...)
+	result.backend.Problem += fmt.Sprintf("; if it needs more than %.0f s to start, give it %s", patience.Seconds(), setting)
+	result.mayMigrate = f.hasData
+	return result
 }
 
 // find works out where a unit serves. It has no port until all listen, so that an update with one
@@ -134,11 +153,11 @@ func (c Config) findPort(f *file, in Container, option uint16, ports []uint16) f
 	}
 	switch at := c.Listeners(in.PID, inside); {
 	case len(at) == 0 && option != 0:
-		return f.problem(in, ListenMax, "nothing listens on port %d; give its route a port on which the program serves HTTP", inside)
+		return f.notListening(in, ListenMax, "nothing listens on port %d; give its route a port on which the program serves HTTP", inside)
 	case len(at) == 0:
-		return f.problem(in, ListenMax, "nothing listens on port %d; set RoutePort= to the port on which the program serves HTTP", inside)
+		return f.notListening(in, ListenMax, "nothing listens on port %d; set RoutePort= to the port on which the program serves HTTP", inside)
 	case !slices.ContainsFunc(at, reaches):
-		return f.problem(in, loopbackMax, "the program listens on port %d only at %s, which the ingress can't reach; make it listen on all addresses", inside, at[0])
+		return f.notListening(in, loopbackMax, "the program listens on port %d only at %s, which the ingress can't reach; make it listen on all addresses", inside, at[0])
 	}
 	onMachine := b.Network == "" && published < 0
 	return found{backend: &registry.Backend{Port: uint32(port), Network: string(b.Network)}, container: in.Name, onMachine: onMachine}

@@ -1,6 +1,7 @@
 package routed
 
 import (
+	"cmp"
 	"context"
 	"iter"
 	"net/netip"
@@ -20,7 +21,7 @@ const (
 	lookFirst = 20 * time.Millisecond
 	lookMax   = 5 * time.Second
 	// ListenMax is how long a program may take to listen before that is reported as a problem. It
-	// is systemd's default for a start.
+	// is systemd's default for a start. A program with data has [hook.MigrationMax].
 	ListenMax = 90 * time.Second
 	// loopbackMax is the same for one that listens only where the ingress can't reach it.
 	loopbackMax = 10 * time.Second
@@ -59,6 +60,7 @@ type Hook struct {
 type run struct {
 	*file
 	started   time.Time
+	seen      time.Time // first
 	active    time.Time // since when; zero: it is starting
 	next      time.Time // when it is looked at again; zero: it isn't
 	route     hook.Route
@@ -133,7 +135,12 @@ func (h *Hook) Expose(u unit.Name, now hook.Run) (hook.Route, bool) {
 			return hook.Route{}, false
 		}
 		r = &run{file: h.files[u], started: now.Started, route: hook.Route{Backend: &registry.Backend{}}}
+		r.seen = time.Now()
 		h.runs[u] = r
+		if now.Starting && r.hasData && r.text.ReportsReadiness() { // its health check may fail before it is active
+			r.next = r.seen
+			hook.Signal(h.wake)
+		}
 	}
 	if !now.Starting && r.active.IsZero() {
 		r.active = time.Now()
@@ -177,12 +184,16 @@ func (h *Hook) Ended(u unit.Name) {
 
 // settle takes what a look has found, and says whether that changes the report.
 func (r *run) settle(f found) (changed bool) {
-	age := time.Since(r.active)
+	age := time.Since(cmp.Or(r.active, r.seen))
 	if r.next = (time.Time{}); f.patience > 0 {
 		r.next = time.Now().Add(min(max(age/10, lookFirst), lookMax))
 		if age < f.patience {
 			f.backend.Problem = ""
+			f.backend.InGrace = f.mayMigrate
 		}
+	}
+	if r.active.IsZero() { // it gets no requests yet
+		f = found{backend: &registry.Backend{InGrace: f.backend.InGrace}}
 	}
 	changed = f.container != r.route.Container || !proto.Equal(f.backend, r.route.Backend)
 	r.route = hook.Route{Container: f.container, Backend: f.backend}

@@ -31,7 +31,8 @@ const (
 type machine struct {
 	*Hook
 	hook.Supervisor
-	started time.Time
+	started  time.Time
+	starting bool
 
 	mu      sync.Mutex
 	listens string // "PID ADDRESS:PORT ..."
@@ -75,7 +76,7 @@ func (m *machine) write(t *testing.T, name unit.Name, text string) {
 }
 
 func (m *machine) backend() string {
-	r, routed := m.Expose(web, hook.Run{Started: m.started})
+	r, routed := m.Expose(web, hook.Run{Started: m.started, Starting: m.starting})
 	switch b := r.Backend; {
 	case !routed:
 		return "none"

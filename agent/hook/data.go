@@ -1,0 +1,24 @@
+package hook
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/clusterd/clusterd/unit"
+)
+
+// MigrationMax is how long a living program with data may take to become ready. Many migrate their
+// data before they listen, and a rollback would stop that half-way.
+const MigrationMax = 10 * time.Minute
+
+// MayHaveData says whether a unit has a volume or a writable directory. A pod and its containers
+// always count: their volumes may be in each other's files.
+func (u Unit) MayHaveData() bool {
+	if u.File == nil {
+		return false
+	}
+	sharesData := func(name unit.Name) bool { return unit.MakesVolume(name) || strings.HasSuffix(name.Prefix(), "-pod") }
+	own := len(u.File.Volumes(u.Name))+len(u.File.Directories(u.Name)) > 0
+	return own || sharesData(u.Name) || slices.ContainsFunc(u.File.Required(u.Name), sharesData)
+}
