@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/clusterd/clusterd/agent/fence"
@@ -194,7 +195,29 @@ func (x *executor) stop(ctx context.Context, t *task, s Action, e entry) error {
 	x.withdrawFirst(ctx, &t.withdrawal, &r)
 	err := x.send(ctx, t.unit.Name, r)
 	_ = x.hooks.Notify(ctx, hook.Stopped, t.unit) // which can't fail
+	if err == nil && isDueForSnapshot(s, e) && x.hasStoppedCleanly(ctx, s.Unit) {
+		_ = x.hooks.Notify(ctx, hook.Replaced, t.unit) // which can't fail
+	}
 	return err
+}
+
+// isDueForSnapshot says that a stop ends the run before a release's generation. The assignment still
+// names the release when that generation itself stops, as for a move.
+func isDueForSnapshot(stop Action, e entry) bool {
+	return stop.Desired.StopSnapshot != "" && max(e.Done, e.Begun) < stop.Desired.Generation
+}
+
+// hasStoppedCleanly is false for a program that was killed or has crashed, and if that is not known.
+// Many programs end an orderly stop with an exit code other than 0.
+func (x *executor) hasStoppedCleanly(ctx context.Context, u unit.Name) bool {
+	states, err := x.Manager.Observe(ctx, []unit.Name{u})
+	is := states[u]
+	killed := is.Active == "failed" && (is.Result != "exit-code" || is.ExitStatus == 128+int32(syscall.SIGKILL))
+	if err != nil || killed || running(is.Active) {
+		x.Log.Warn("no snapshot taken: the unit has not stopped cleanly", "unit", u, "result", is.Result, "error", err)
+		return false
+	}
+	return true
 }
 
 // interrupt notes for the timers of services that their runs are cut short, or weren't after all.

@@ -187,7 +187,10 @@ func (a *Agent) observed(u unit.Name, m *managed) Observed {
 
 // describe is a unit as hooks see it, without its file.
 func describe(u unit.Name, want Desired) hook.Unit {
-	return hook.Unit{Name: u, Hash: want.File, Secrets: want.Secrets, Pooled: strings.Fields(want.Pooled), Fenced: want.Fenced, Held: want.Held}
+	return hook.Unit{
+		Name: u, Hash: want.File, Secrets: want.Secrets, Pooled: strings.Fields(want.Pooled),
+		Fenced: want.Fenced, Held: want.Held, StopSnapshot: want.StopSnapshot,
+	}
 }
 
 // load is describe with a file of the cluster, which is rendered if need be.

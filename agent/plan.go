@@ -66,6 +66,8 @@ type Desired struct {
 	// KeptHostName and Recreate are as in hook.Unit. They count from the next start.
 	KeptHostName string
 	Recreate     uint64
+	// StopSnapshot is as in its assignment.
+	StopSnapshot string
 }
 
 // same says whether two orders lead to the same steps now.
@@ -73,6 +75,7 @@ func (d Desired) same(other Desired) bool {
 	d.Images, d.Origin, d.Held = other.Images, other.Origin, other.Held
 	d.KeptHostName = other.KeptHostName
 	d.Recreate = other.Recreate
+	d.StopSnapshot = other.StopSnapshot // an older leader removes it
 	return d == other
 }
 

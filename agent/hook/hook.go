@@ -166,6 +166,7 @@ const (
 	Starting               // it is about to be started or restarted, and fencing allows that
 	Triggered              // systemd has started it for another unit, such as a timer; must not block or fail
 	Stopped                // a stop was tried; must not fail
+	Replaced               // with StopSnapshot: the previous generation has stopped cleanly; must not fail
 	Done                   // its generation is carried out; must not fail
 	Gone                   // it is stopped and its file is removed
 )

@@ -34,6 +34,7 @@ import (
 	"github.com/clusterd/clusterd/engine/advice"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/calls/survival"
 	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/network/overlay"
@@ -171,6 +172,10 @@ func (m *simMachine) control(ctx context.Context, served *server.Server) {
 func (m *simMachine) hooks(env hook.Env, onDisk *volume.Store) hook.List {
 	replicated := replica.New(env, "", "", m.disk.Store, onDisk.NoteChange)
 	replicated.Dial = func(context.Context) (net.Conn, error) { return m.cluster.dial(m.name + "/orders") }
+	replicated.TakeSnapshot = func(ctx context.Context, dataset string, in api.SnapshotRequest) error {
+		_, err := calls.LocalTakeSnapshotCall.At(dataset).Do(ctx, m.cluster.client(m.name+"/calls", nil), in)
+		return err
+	}
 	control := must(m.Client("", simControl))
 	networks := overlays.New(env, overlays.Config{
 		Follow: func(ctx context.Context, names []unit.Network) iter.Seq2[overlay.View, error] {

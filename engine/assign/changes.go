@@ -110,6 +110,7 @@ func (as *Assigner) putOn(u *state.Unit, id registry.MachineID, c *state.Change)
 		Global:       as.Cluster.IsGlobal(u.Name) || as.Handlers.IsFollower(u),
 		AllowUnknown: u.Record.AllowUnknown, VerifiedBy: u.Record.VerifiedBy,
 		Secrets: u.Record.Secrets, Images: registry.Pinned(u.Record), Origin: int64(as.OriginOn(u, id)),
+		StopSnapshot: stopSnapshotOf(u.Record),
 	}
 	want.RecreateGeneration = u.Record.RecreateGeneration
 	as.Jobs.CarryTimer(u, id, want)
@@ -162,6 +163,14 @@ func (as *Assigner) putOn(u *state.Unit, id registry.MachineID, c *state.Change)
 	if c.Event == registry.EventUpdated {
 		as.Rollouts.GuardDown(u, id, c)
 	}
+}
+
+// stopSnapshotOf returns the release that wants a snapshot before the unit's present generation; empty: none.
+func stopSnapshotOf(u *registry.Unit) string {
+	if !u.Release.GetStopSnapshot() || u.Release.Generation != u.Generation {
+		return ""
+	}
+	return u.Release.Id
 }
 
 // sameOrders says whether two assignments tell a machine to do the same.
@@ -218,6 +227,7 @@ func (as *Assigner) gone(u *state.Unit) *registry.Assignment {
 	return &registry.Assignment{
 		Version: registry.RecordVersion, File: u.Record.File, Target: registry.Target_GONE, Generation: u.Record.Generation,
 		TimerMoves: u.IsTimer() && u.Wanted(as.Cluster), Origin: int64(as.Origin(u)),
+		StopSnapshot: stopSnapshotOf(u.Record),
 	}
 }
 

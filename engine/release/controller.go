@@ -61,6 +61,8 @@ type releaseState struct {
 	stale    map[unit.Name]bool // members whose records or conditions have to be read again
 	due      time.Time          // when to decide again at the latest; zero: when something changes
 	hasJobs  bool               // whose work is tracked
+
+	hasStakes bool // see readStakes
 }
 
 var errRestored = errors.New("the cluster was restored or recovered while it was under way; apply the directory again")
@@ -173,6 +175,7 @@ func (rs *Controller) Decide(now time.Time) (changes []state.Change) {
 			continue
 		}
 		r.stale = state.Emptied(r.stale)
+		rs.readStakes(r)
 		d := steps.Next(r.Release, now)
 		if r.modified <= rs.RestoredAt { // a small backup is written in one transaction
 			r.err = errRestored
@@ -187,6 +190,10 @@ func (rs *Controller) Decide(now time.Time) (changes []state.Change) {
 				changes = append(changes, rs.write(r, w, now))
 			}
 		}
+		if len(d.StoppedFirst) > 0 {
+			changes = append(changes, r.noteStops(d.StoppedFirst))
+			r.due = now.Add(rs.Timing.Retry)
+		}
 		if d.Phase != registry.ReleasePhase_RELEASE_UNSPECIFIED {
 			changes, r.due = append(changes, rs.enter(r, d, now)), now.Add(rs.Timing.Retry)
 		}
@@ -200,6 +207,7 @@ func (rs *Controller) read(m *steps.Member, now time.Time) {
 	same := m.Record.GetGeneration() == u.Record.GetGeneration()
 	m.Record, m.Condition = u.Record, rs.ConditionOf(u)
 	m.Pace = rs.paceOf(m, u)
+	m.Stopping = rs.stoppingOf(m, u)
 	if m.State == steps.Well && m.Restarts != was.Restarts {
 		same = false // it is another run
 	}
@@ -248,6 +256,7 @@ func (rs *Controller) enter(r *releaseState, d steps.Decision, now time.Time) st
 	if d.Phase == registry.ReleasePhase_RELEASE_BACK {
 		next.JobsRun = r.jobsRun()
 	}
+	rs.noteData(r, d, next)
 	dead := map[string]bool{}
 	for name := range r.members {
 		for _, m := range rs.deadMachinesOf(rs.Records.Unit(name)) {

@@ -156,6 +156,7 @@ func (l *link) replicationHooks(env hook.Env) hook.List {
 	onDisk := l.pool.onDisk
 	h := replicated.New(env, "", "", l.pool.Store, onDisk.NoteChange)
 	h.Dial = l.dialKeeper
+	h.TakeSnapshot = l.takeSnapshot
 	return hook.List{h, locks.New(env, onDisk), volumehook.New(env, allVolumes{&l.volumes, onDisk})}
 }
 

@@ -146,5 +146,5 @@ func Describe(set string, r *registry.Release) string {
 	if f := r.Failure; f != nil {
 		text += ": " + strings.TrimPrefix(f.Unit+": "+f.Cause, ": ")
 	}
-	return text
+	return text + describeData(set, r)
 }

@@ -25,10 +25,11 @@ type retreat struct {
 	// stuck are the families whose previous version doesn't work either. Waiting for them would not
 	// help, and MinAvailable= may keep their other instances from ever having their turn.
 	stuck map[unit.Name]bool
+	kept  map[*Member]bool // see keptUnits
 }
 
 func (r *Release) retreat(now time.Time) retreat {
-	return retreat{r, now, r.stuckAt(registry.ReleaseStage_STAGE_UNDONE)}
+	return retreat{r, now, r.stuckAt(registry.ReleaseStage_STAGE_UNDONE), r.keptUnits()}
 }
 
 // stuckAt returns the families with a unit that has reached a stage, and doesn't work.
@@ -47,7 +48,11 @@ func (r *Release) stuckAt(stage registry.ReleaseStage) map[unit.Name]bool {
 // back undoes each step once those after it are undone.
 func (r retreat) back() (d Decision) {
 	held, over, awaitsRoom := r.afterRecovering(), true, false
-	d.Held = r.updating()
+	for _, m := range r.members() {
+		if r.hasRollout(m) && !r.kept[m] {
+			d.Held = append(d.Held, m.Name)
+		}
+	}
 	var room Decision // strays may hold what a stopped unit needs
 	hasRoom := r.undoAll(&room, func(m *Member) bool { return m.stray() && !m.extra })
 	for i := len(r.Steps) - 1; i >= 0; i-- {
@@ -64,7 +69,7 @@ func (r retreat) back() (d Decision) {
 		d.Writes = append(d.Writes, room.Writes...)
 	}
 	if over && r.undoAll(&d, (*Member).stray) {
-		d.Phase = registry.ReleasePhase_RELEASE_ROLLED_BACK
+		r.end(&d)
 	}
 	return d
 }
@@ -106,7 +111,7 @@ func (r retreat) undo(s *Step, d *Decision, which func(*Member) bool) (over bool
 	writes, busy := len(d.Writes), false
 	for _, m := range s.Members {
 		switch {
-		case !which(m):
+		case !which(m), r.kept[m]:
 		case r.at(m, registry.ReleaseStage_STAGE_UNDONE):
 			busy = busy || m.State == Busy && !r.stuck[rolling.FamilyOf(m.Name)]
 			// The replica before it may be the last that serves, and a run's first report may lack its health.

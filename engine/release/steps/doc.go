@@ -3,7 +3,7 @@
 // A release has steps, and a step waits for those that After= puts before it. When its turn comes,
 // its units get their new records: package rollout then replaces those that run, and new ones are
 // watched here. Removed units go last, unless a step needs what they hold. At the first failure the
-// release goes back, in reverse order.
+// release goes back, in reverse order, except for the units whose data a downgrade could harm.
 //
 // [Next] is asked again whenever something has changed. It keeps nothing in between: each record
 // that a release writes is marked, so another leader continues where the last one stopped. The

@@ -42,6 +42,7 @@ func Record(r *Release, w Write, files Files, generation uint64, now time.Time) 
 		goingBack := rolling.PhaseOf(w.Record) == rolling.Back && w.State >= Busy
 		mark.Watched = (wasDown || goingBack) && rolling.PhaseOf(next) != rolling.Forward
 		mark.Work = c.firstWork(next)
+		mark.StopSnapshot = c.wantsStopSnapshot(next)
 		if w.Step != nil {
 			mark.Retries = w.Step.GetRetries()
 		}
@@ -49,6 +50,7 @@ func Record(r *Release, w Write, files Files, generation uint64, now time.Time) 
 		return c.tracked()
 	case Stop:
 		next = c.to(withTarget(sets.StateOf(w.Record), registry.Target_INACTIVE))
+		mark.StopSnapshot = c.wantsStopSnapshot(next)
 	case Remove:
 		next = c.destroyed()
 	case Undo:

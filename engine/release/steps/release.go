@@ -30,7 +30,8 @@ type Member struct {
 	*registry.ReleaseUnits
 	Record *registry.Unit // nil: there is none
 	Condition
-	extra bool // it is an instance that was added to others
+	sets.Stake      // only known once the release goes back
+	extra      bool // it is an instance that was added to others
 }
 
 // Condition is how a unit is doing with its present record.
@@ -48,6 +49,7 @@ type Condition struct {
 	// NeverFinishes says that its record never tells of its end: it is global, or no job.
 	NeverFinishes bool
 	Pace
+	Stopping
 }
 
 // State is the worst state among a unit's copies. The order is from good to bad.
@@ -122,6 +124,12 @@ type Decision struct {
 	Phase   registry.ReleasePhase    // unspecified: it stays
 	Failure *registry.ReleaseFailure // with a new phase; nil: there is none, or it is known already
 	At      time.Time                // when to ask again at the latest; zero: when something changes
+
+	// StoppedFirst are to be added to the release's record before anything else happens.
+	StoppedFirst []string
+	// Kept and Downgrades come with the end of a release that has gone back.
+	Kept       []string
+	Downgrades []*registry.Downgrade
 }
 
 // hasCome reports whether a time has come, and asks for another look when it will have.
@@ -136,7 +144,11 @@ func (d *Decision) hasCome(at, now time.Time) bool {
 func Next(r *Release, now time.Time) Decision {
 	switch r.Phase {
 	case registry.ReleasePhase_RELEASE_FORWARD:
-		return r.forward(now)
+		d := r.forward(now)
+		if names := r.stoppedFirst(d.Phase == registry.ReleasePhase_RELEASE_BACK); len(names) > 0 {
+			return Decision{StoppedFirst: names, Held: d.Held}
+		}
+		return d
 	case registry.ReleasePhase_RELEASE_REMOVING:
 		return r.remove()
 	case registry.ReleasePhase_RELEASE_BACK:

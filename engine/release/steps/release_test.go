@@ -122,6 +122,17 @@ func (r *Release) hear(s *Step, m *Member, word string) {
 		m.Job = true
 	case "replica":
 		m.ReplicaOf, m.NewText = "r.service", !names{}.Alike(m.Before.Version.File, m.Want.Version.File)
+	case "data":
+		m.HasData = true
+	case "image":
+		m.NewImages = []string{"db:8"}
+		m.NewCode = true
+	case "pooled":
+		m.Pooled = true
+	case "stopped":
+		m.Stopped = true
+	case "overlap":
+		m.Overlap = true
 	case "untold":
 		m.Told = false
 	case "late":

@@ -106,7 +106,7 @@ func (h handlers) commit(ctx context.Context, p plan) error {
 
 // answer describes the release that has begun, and adds its units to the audit log.
 func (p plan) answer(r *handler.Request, set string, seen *scope.Scope) *api.Released {
-	out := &api.Released{Release: describe(p.Release, seen), Changes: []unit.Name{}, Notes: p.Notes}
+	out := &api.Released{Release: describe(set, p.Release, seen), Changes: []unit.Name{}, Notes: p.Notes}
 	var changes []api.Change
 	for name, u := range sets.Units(p.Content) {
 		change := api.Change{Name: name}

@@ -66,7 +66,8 @@ func (h handlers) list(r *handler.Request, _ api.None) (*api.Sets, error) {
 	for name, rec := range registry.Under[string](p.View, registry.SetsPrefix) {
 		s := named(name)
 		if record, err := registry.Decode[registry.Set](rec); err == nil && sets.Latest(record) != nil {
-			s.Revision, s.Releases = rec.Modified, []api.Release{describe(sets.Latest(record), h.mask(r))}
+			s.Revision = rec.Modified
+			s.Releases = []api.Release{describe(name, sets.Latest(record), h.mask(r))}
 		}
 	}
 	for name, u := range p.StoredUnits() {
@@ -112,7 +113,7 @@ func (h handlers) set(r *handler.Request, name string, _ api.None) (*api.Set, er
 	set.ForDeployer = r.Caller.IsDeployer()
 	set.HasDeployers = set.ForDeployer || ownership.HasDeployers(p.View, name)
 	for _, release := range record.Releases {
-		set.Releases = append(set.Releases, describe(release, h.mask(r)))
+		set.Releases = append(set.Releases, describe(name, release, h.mask(r)))
 	}
 	return set, nil
 }
@@ -202,7 +203,7 @@ func (h handlers) mask(r *handler.Request) *scope.Scope {
 }
 
 // describe returns a release in the API's types. seen may be nil.
-func describe(r *registry.Release, seen *scope.Scope) api.Release {
+func describe(set string, r *registry.Release, seen *scope.Scope) api.Release {
 	out := api.Release{
 		ID: r.Id, Number: r.Number, State: sets.Words[r.Phase], Who: r.Who, Why: r.Why, Submitted: timeOf(r.SubmittedUnixMs), Ended: timeOf(r.EndedUnixMs),
 		Digest: r.Digest, Images: r.Images, BackTo: r.BackTo, Added: int(r.Added), Changed: int(r.Changed), Removed: int(r.Removed),
@@ -221,7 +222,27 @@ func describe(r *registry.Release, seen *scope.Scope) api.Release {
 			out.JobsRun[i] = seen.Mask(job)
 		}
 	}
+	describeData(&out, set, r, seen)
 	return out
+}
+
+// describeData adds what a release means for the data of its units.
+func describeData(out *api.Release, set string, r *registry.Release, seen *scope.Scope) {
+	mask := func(text string) string { return text }
+	if seen != nil {
+		mask = seen.Mask
+	}
+	out.DataBackTo = r.DataBackTo
+	for _, name := range r.StoppedFirst {
+		out.StoppedFirst = append(out.StoppedFirst, unit.Name(mask(name)))
+	}
+	for _, name := range r.Kept {
+		out.Kept = append(out.Kept, unit.Name(mask(name)))
+	}
+	for _, d := range r.Downgrades {
+		one := api.Downgrade{Unit: unit.Name(mask(d.Unit)), Down: d.Down, Repair: mask(sets.Repair(set, r, d))}
+		out.Downgrades = append(out.Downgrades, one)
+	}
 }
 
 func timeOf(unixMs int64) time.Time {

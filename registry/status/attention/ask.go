@@ -32,14 +32,16 @@ func OfSet(ctx context.Context, client *api.Client, set string, units []api.Unit
 	volumes := slices.DeleteFunc(new(DataLookup).List(ctx, client, ""), func(p Problem) bool {
 		return !slices.ContainsFunc(units, func(u api.Unit) bool { return slices.Contains(p.Users, u.Name) })
 	})
-	all, _ := Explain(append(volumes, List(nil, units, time.Now())...), sites, time.Now())
+	ofUnits, _ := OfReleases(ctx, client, List(nil, units, time.Now()))
+	all, _ := Explain(append(volumes, ofUnits...), sites, time.Now())
 	return all
 }
 
 func complete(ctx context.Context, client *api.Client, all []Problem, stale time.Duration) (_, undecided []Problem) {
 	routes, sites := OfRoutes(ctx, client)
+	all, releases := OfReleases(ctx, client, all)
 	for _, t := range slices.Concat(routes, OfNetworks(ctx, client), OfImages(ctx, client), new(DataLookup).List(ctx, client, ""),
-		OfReleases(ctx, client, all), OfReceivers(ctx, client), OfClusterBackup(ctx, client)) {
+		releases, OfReceivers(ctx, client), OfClusterBackup(ctx, client)) {
 		if t.Bad { // lost data comes first
 			all = slices.Insert(all, 0, t)
 		} else {
@@ -186,15 +188,16 @@ func OfRoutes(ctx context.Context, client *api.Client) (all []Problem, sites []i
 const rolledBackFor = 24 * time.Hour
 
 // OfReleases asks the cluster for the sets whose latest release was rolled back. It leaves out
-// those whose failed unit has one of the known problems.
-func OfReleases(ctx context.Context, client *api.Client, known []Problem) (all []Problem) {
+// those whose failed unit has one of the known problems, which it returns with what releases say about them.
+func OfReleases(ctx context.Context, client *api.Client, known []Problem) (completed, all []Problem) {
 	list, err := api.SetsCall.Do(ctx, client, api.None{})
 	if hidesProblems(err) {
-		return []Problem{unknown("sets", err, "clusterctl list-sets")}
+		return known, []Problem{unknown("sets", err, "clusterctl list-sets")}
 	}
 	for _, set := range list.Sets {
 		r := set.Latest()
-		if r.State != api.ReleaseRolledBack || r.Failure == nil || set.Units == 0 || time.Since(r.Ended) > rolledBackFor {
+		wentBack := r.Failure != nil && (r.State == api.ReleaseRolledBack || len(r.Kept) > 0)
+		if !wentBack || set.Units == 0 || time.Since(r.Ended) > rolledBackFor {
 			continue
 		}
 		cause := r.Failure.Cause
@@ -204,10 +207,13 @@ func OfReleases(ctx context.Context, client *api.Client, known []Problem) (all [
 			}
 			cause = strings.TrimSuffix(string(failed), ".service") + ": " + cause
 		}
+		if len(r.Kept) > 0 {
+			cause += "; " + phrase.Kept(r.Kept)
+		}
 		all = append(all, Problem{About: "set " + set.Name, What: fmt.Sprintf("release %d was rolled back: %s", r.Number, cause),
 			Next: "apply it again with a fix; see clusterctl history --set " + phrase.ShellWord(set.Name), Subject: "set " + set.Name, Kind: r.ID})
 	}
-	return all
+	return afterReleases(known, list.Sets, time.Now()), all
 }
 
 // ReceiverSubject is the Subject of the problem that a receiver gets no notifications.

@@ -47,6 +47,8 @@ type Problem struct {
 	// Restores and DeadHolder are as in [api.CopyProblem].
 	Restores   bool   `json:"-"`
 	DeadHolder string `json:"-"`
+	// Member is set for a unit of a set that fails, or was rolled back.
+	Member SetMember `json:"member,omitzero"`
 }
 
 // progressMax is how long a start may take, with its pulls, before it is worth a message.
@@ -64,6 +66,7 @@ func (p Problem) IsAboutRun() bool {
 func OfUnit(u api.Unit, now time.Time) (Problem, bool) {
 	name := shortName(u.Name)
 	t := Problem{About: name, Unit: u.Name, Next: "clusterctl journal " + name, Subject: unitSubject(u.Name)}
+	rolledBack := false
 	var failed, unwell, looping, starting []string
 	var progress registry.Reason
 	restarts := uint32(0)
@@ -121,8 +124,12 @@ func OfUnit(u api.Unit, now time.Time) (Problem, bool) {
 	case u.Rollout != nil && u.Rollout.Failed != "":
 		t.What, t.Next = fmt.Sprintf("version %d was rolled back: %s", u.Rollout.Number, u.Rollout.Failed), "clusterctl history "+name
 		t.Kind = fmt.Sprint("rolled back ", u.Rollout.Number)
+		rolledBack = true
 	default:
 		return Problem{}, false
+	}
+	if u.Set != "" && (rolledBack || t.IsAboutRun()) {
+		t.Member = SetMember{Set: u.Set, Changed: u.Changed, RolledBack: rolledBack}
 	}
 	return t, true
 }

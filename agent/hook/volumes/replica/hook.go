@@ -17,6 +17,7 @@ import (
 	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/agent/volume/replica"
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -32,6 +33,8 @@ type Hook struct {
 	hook.Nop
 	// Dial connects to the service. A simulation replaces it before Run.
 	Dial func(context.Context) (net.Conn, error)
+	// TakeSnapshot calls the service. A simulation replaces it, too.
+	TakeSnapshot func(ctx context.Context, dataset string, request api.SnapshotRequest) error
 
 	env            hook.Env
 	pki            string
@@ -72,7 +75,7 @@ func New(env hook.Env, pki, fenceEnded string, dir *store.Dir, volumesChanged fu
 		Dial: dial, env: env, pki: pki, fenceEnded: fenceEnded, store: dir, volumesChanged: volumesChanged,
 		toService: make(chan struct{}, 1), toRegistry: make(chan struct{}, 1),
 		orders: map[string]*registry.Dataset{}, users: map[unit.Name]demand{}, changed: make(chan struct{}),
-		inSyncUntil: map[string]time.Time{},
+		inSyncUntil: map[string]time.Time{}, TakeSnapshot: takeSnapshot,
 	}
 }
 
@@ -123,7 +126,7 @@ func (d demand) uses(o *registry.Dataset) bool {
 
 // Needs orders the unit after the service, so that a shutdown replicates its last writes.
 func (h *Hook) Needs(u hook.Unit) hook.Needs {
-	needs := hook.Needs{StopsFirst: len(u.Pooled) > 0 && h.awaitsJoin(demandOf(u))}
+	needs := hook.Needs{StopsFirst: u.StopSnapshot != "" || len(u.Pooled) > 0 && h.awaitsJoin(demandOf(u))}
 	if u.Fenced || copiesOf(u) > 1 {
 		needs.DropIn = []byte("[Unit]\nAfter=" + replica.Unit + "\n[Service]\n")
 	}
@@ -145,6 +148,8 @@ func (h *Hook) Notify(ctx context.Context, e hook.Event, u hook.Unit) error {
 		h.leave(u.Name)
 	case hook.Done, hook.Stopped:
 		h.endStart(u.Name)
+	case hook.Replaced:
+		h.snapshotAfterStop(ctx, u)
 	}
 	return nil
 }

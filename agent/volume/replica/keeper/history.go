@@ -195,10 +195,14 @@ func (d *dataset) takeForCaller(ctx context.Context, in api.SnapshotRequest) (s 
 	case len(manual) >= history.ManualMax:
 		return s, api.Conflict("it has %d manual snapshots; delete one first: clusterctl volume snapshot %s --delete %s", len(manual), d.order.Volumes[0], manual[0])
 	}
-	if s, err = d.addToHistory(kind, in.Release); err == nil {
-		d.expireAfterCall()
+	if s, err = d.addToHistory(kind, in.Release); err != nil {
+		return s, err
 	}
-	return s, err
+	if kind == history.Release && ctx.Err() != nil { // the new version may have started meanwhile
+		return s, errors.Join(ctx.Err(), d.deleteFromHistory(s))
+	}
+	d.expireAfterCall()
+	return s, nil
 }
 
 func (d *dataset) deleteForCaller(_ context.Context, s history.Snapshot) (history.Snapshot, error) {

@@ -164,7 +164,7 @@ func (w *waiter) observeSet(set api.Set) error {
 // conclude reports a release that has ended.
 func (w *waiter) conclude(ctx context.Context, client *api.Client) error {
 	r := w.release.Release
-	if r.State == api.ReleaseRolledBack {
+	if r.State == api.ReleaseRolledBack || len(r.Kept) > 0 {
 		return errors.Join(w.releaseError(ctx, client), w.stillFailing(ctx, client))
 	}
 	units, err := cli.Lookup(ctx, client, w.openNames())
@@ -221,14 +221,18 @@ func (w *waiter) stillFailing(ctx context.Context, client *api.Client) error {
 	names := slices.Concat(w.release.Changes, w.release.Removes)
 	units, _ := cli.Lookup(ctx, client, names) // without an answer, the release's own error is all there is
 	names = slices.DeleteFunc(names, func(name unit.Name) bool {
+		if slices.Contains(w.release.Release.Kept, name) {
+			return true
+		}
 		u := units[name]
 		o := deploy.Goal{Verb: deploy.VerbStart, Name: name}.Concluded(u)
 		return u.Target != api.TargetLaunched || u.Finished || deploy.Runs(u) || o.Err == nil || o.Unsure
 	})
+	names, repairs := repairLines(w.release.Release, names)
 	if len(names) == 0 {
 		return nil
 	}
-	return fmt.Errorf("not running with the previous version either: %s; see clusterctl status %s", phrase.SomeOf(names), names[0])
+	return fmt.Errorf("not running with the previous version either: %s; see clusterctl status %s%s", phrase.SomeOf(names), names[0], repairs)
 }
 
 func waitsForDead(u api.Unit) bool { return slices.ContainsFunc(u.States, deploy.IsOnDead) }
@@ -257,6 +261,10 @@ func (w *waiter) releaseError(ctx context.Context, client *api.Client) error {
 	if f.Unplaceable && !f.Update {
 		exit = api.ExitUnplaced
 	}
+	if len(r.Kept) > 0 {
+		exit = api.ExitFailed
+		result = "; the previous version was restored, except of " + phrase.SomeOf(r.Kept)
+	}
 	text := fmt.Sprintf("%s %s: release %d failed%s: %s%s", w.verb, f.Unit, r.Number, where, f.Cause, result)
 	if !f.Unplaceable {
 		text += "; see clusterctl journal " + string(f.Unit)
@@ -273,7 +281,7 @@ func (w *waiter) releaseError(ctx context.Context, client *api.Client) error {
 	if len(r.JobsRun) > 0 {
 		text += "\nthe work of jobs that have run is not undone: " + strings.Join(r.JobsRun, ", ")
 	}
-	return cli.Failure(exit, "%s", text)
+	return cli.Failure(exit, "%s", text+dataLines(set, r))
 }
 
 // neverRan says that the previous version still ran when the new one failed, as when its image is

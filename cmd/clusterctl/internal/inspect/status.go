@@ -184,7 +184,7 @@ func (s *statusPrinter) showUnit(ctx context.Context, u api.Unit, brief bool) er
 	if !brief {
 		journalcmd.PrintLastEvents(ctx, s.Program, s.client, string(u.Name))
 	}
-	if t, ok := attention.OfUnit(u, time.Now()); ok {
+	if t, ok := attention.OfMember(ctx, s.client, u, time.Now()); ok {
 		s.PrintProblem(t)
 	}
 	if t, ok := attention.OfOldSecrets(u); ok {

@@ -114,6 +114,9 @@ func (c Change) rollbackTarget(ctx context.Context, set api.Set, present content
 	if latest := set.Latest(); latest.State == api.ReleaseInProgress && latest.BackTo != 0 { // the command is repeated
 		return c.rollbackTarget(ctx, set, present, []uint64{latest.BackTo})
 	}
+	if to, found := beforeFailedAttempts(set.Releases); found && c.Data != nil {
+		return to, nil
+	}
 	inEffect := ""
 	for _, r := range set.Releases {
 		switch {

@@ -17,6 +17,8 @@ type DataRollback struct {
 	To    uint64      // the number of the release to go back to
 	Next  string      // the ID of the release that replaced that one; empty: there is none
 	Units []unit.Name // that the set has now, or gets back
+	// StoppedFirst is that of the release Next.
+	StoppedFirst []unit.Name
 	// Release waits for the release that rolls the units back; nil: they are as in that release already.
 	Release func(context.Context, api.Released) error
 }
@@ -29,10 +31,15 @@ func (c Change) rollBackWithData(ctx context.Context, set api.Set, present conte
 	}
 	r := DataRollback{Change: c, To: to.Number, Units: slices.AppendSeq(slices.Collect(maps.Keys(present)), maps.Keys(earlier))}
 	r.Next = successor(set.Releases, to.Number)
+	if i := slices.IndexFunc(set.Releases, func(next api.Release) bool { return next.ID == r.Next }); i >= 0 {
+		r.StoppedFirst = set.Releases[i].StoppedFirst
+	}
 	if set.Latest().UnderWay() { // it could start the units during the restore
 		return api.Conflict("rollback --set %s: release %d is under way; first roll back without --data, and then: clusterctl rollback --set %[1]s %[3]d --data", c.Set, set.Latest().Number, to.Number)
 	}
-	if differences != "" {
+	// After a failed attempt, the release records the repair. Otherwise the next repair would take
+	// this attempt's snapshot again, however old.
+	if differences != "" || set.Latest().State == api.ReleaseRolledBack {
 		r.Release = c.awaitRelease
 	}
 	fmt.Fprintf(c.Stdout, "Set %s: back to release %s\n%s", c.Set, describe(to), differences)
@@ -40,8 +47,10 @@ func (c Change) rollBackWithData(ctx context.Context, set api.Set, present conte
 }
 
 // successor returns the ID of the release that replaced one. An attempt that was rolled back counts
-// only if none has lasted: the earlier release ran on after it, perhaps for months.
+// only if none has lasted: the earlier release ran on after it, perhaps for months. Of several attempts,
+// the first counts, or the one since which a unit has been down on its data.
 func successor(newestFirst []api.Release, number uint64) (id string) {
+	downSince := ""
 	for _, r := range slices.Backward(newestFirst) {
 		switch {
 		case r.Number <= number:
@@ -51,7 +60,23 @@ func successor(newestFirst []api.Release, number uint64) (id string) {
 			return r.ID
 		default:
 			id, number = cmp.Or(id, r.ID), r.Number
+			downSince = cmp.Or(downSince, r.ID)
+			if !slices.ContainsFunc(r.Downgrades, func(d api.Downgrade) bool { return d.Down }) {
+				downSince = ""
+			}
 		}
 	}
-	return id
+	return cmp.Or(downSince, id)
+}
+
+// beforeFailedAttempts returns the good release to which the latest attempts have rolled back. Its
+// units are in effect, but its data is not. A failed rollback is no such attempt: its user wants to
+// leave that release.
+func beforeFailedAttempts(newestFirst []api.Release) (api.Release, bool) {
+	for i, r := range newestFirst {
+		if r.State != api.ReleaseRolledBack || r.BackTo != 0 {
+			return r, i > 0 && r.State == api.ReleaseGood
+		}
+	}
+	return api.Release{}, false
 }

@@ -33,3 +33,22 @@ func TestDataGoesBackToTheEndOfItsRelease(t *testing.T) {
 		}
 	}
 }
+
+func TestDataGoesBackToBeforeTheAttemptThatBrokeIt(t *testing.T) {
+	down := []api.Downgrade{{Down: true}}
+	set := api.Set{Releases: []api.Release{
+		{Number: 5, ID: "again", State: api.ReleaseRolledBack, Downgrades: down},
+		{Number: 4, ID: "harmful", State: api.ReleaseRolledBack, Downgrades: down},
+		{Number: 3, ID: "harmless", State: api.ReleaseRolledBack},
+		{Number: 2, State: api.ReleaseGood},
+		{Number: 1, State: api.ReleaseGood},
+	}}
+	to, found := beforeFailedAttempts(set.Releases)
+	if next := successor(set.Releases, to.Number); !found || to.Number != 2 || next != "harmful" {
+		t.Errorf("back to release %d (%t), with the snapshot of %q", to.Number, found, next)
+	}
+	set.Releases[0].BackTo = 1
+	if to, found := beforeFailedAttempts(set.Releases); found {
+		t.Errorf("after a failed rollback to release 1, --data takes release %d", to.Number)
+	}
+}

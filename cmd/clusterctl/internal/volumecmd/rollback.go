@@ -15,6 +15,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/unitcmd"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/registry/volume/history"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -25,6 +26,7 @@ func NewRollback(p *cli.Program) *cobra.Command { return unitcmd.NewRollback(p, 
 type dataRollback struct {
 	setcmd.DataRollback
 	restores []api.VolumeRestore
+	notes    []string // about the snapshots that the plan has chosen
 }
 
 // rollBackData has the cluster stop the volumes' units, restore the volumes, and only then begin the
@@ -84,6 +86,9 @@ func (m *dataRollback) plan(ctx context.Context) error {
 		restore := &m.restores[slices.Index(snapshots, key)]
 		restore.Volumes = append(restore.Volumes, v.Name)
 	}
+	for _, note := range m.notes {
+		m.Note("clusterctl: note: %s", note)
+	}
 	if len(m.restores) == 0 {
 		return cli.Failure(api.ExitFailed, "rollback --set %s: no volume has a snapshot from the end of release %d; leave --data out, and see clusterctl help snapshots", m.Set, m.To)
 	}
@@ -95,7 +100,7 @@ func (m *dataRollback) plan(ctx context.Context) error {
 	return nil
 }
 
-// snapshotOf returns the snapshot of a volume that was taken before the next release.
+// snapshotOf returns the snapshot of a volume from the end of the release to go back to.
 func (m *dataRollback) snapshotOf(ctx context.Context, v api.Volume) (s api.VolumeSnapshot, found bool, err error) {
 	if !isReplicated(v) || m.Next == "" {
 		return s, false, nil
@@ -104,11 +109,40 @@ func (m *dataRollback) snapshotOf(ctx context.Context, v api.Volume) (s api.Volu
 	if err != nil {
 		return s, false, fmt.Errorf("rollback: %w", err)
 	}
-	if i := slices.IndexFunc(list.Snapshots, func(s api.VolumeSnapshot) bool { return s.Release == m.Next }); i >= 0 {
-		return list.Snapshots[i], true, nil
+	if s, note := m.choose(v.Name, list); s.Name != "" {
+		m.notes = append(m.notes, note)
+		return s, true, nil
 	}
 	if len(list.Missing) > 0 {
 		err = cli.Failure(api.ExitFailed, "rollback: no machine that answers has the snapshot of volume %s: %s; try again once it is back", v.Name, strings.Join(list.Missing, "; "))
 	}
 	return s, false, err
+}
+
+// choose prefers the last snapshot that followed a clean stop before any job or new version had run.
+// Otherwise it takes the one before the next release. The note says what the choice means.
+func (m *dataRollback) choose(volume string, list api.VolumeSnapshots) (chosen api.VolumeSnapshot, note string) {
+	first := func(fits func(api.VolumeSnapshot) bool) api.VolumeSnapshot {
+		if i := slices.IndexFunc(list.Snapshots, fits); i >= 0 {
+			return list.Snapshots[i]
+		}
+		return api.VolumeSnapshot{}
+	}
+	for _, name := range m.StoppedFirst {
+		label := history.StopLabel(m.Next, string(name))
+		if s := first(func(s api.VolumeSnapshot) bool { return s.Release == label }); s.Name > chosen.Name {
+			chosen = s
+			note = fmt.Sprintf("volume %s gets its state after the clean stop of %s", volume, name)
+		}
+	}
+	if chosen.Name != "" {
+		return chosen, note
+	}
+	note = fmt.Sprintf("volume %s gets its state before the next release began, without what a running program had not saved yet", volume)
+	if late := first(func(s api.VolumeSnapshot) bool { return s.StopOf() == m.Next }); late.Name != "" {
+		note += fmt.Sprintf("; a job or new version may have written to the snapshot after the stop; to take that one afterwards: clusterctl volume restore %s --at %s --stop", volume, late.Name)
+	} else if len(list.Missing) > 0 && len(m.StoppedFirst) > 0 {
+		note += "; a machine that does not answer may have a later snapshot: " + strings.Join(list.Missing, "; ")
+	}
+	return first(func(s api.VolumeSnapshot) bool { return s.Release == m.Next }), note
 }

@@ -57,3 +57,26 @@ func TestWhichVolumesARollbackRestores(t *testing.T) {
 		}
 	}
 }
+
+func TestWhichSnapshotARollbackPrefers(t *testing.T) {
+	var list api.VolumeSnapshots
+	stop := history.StopLabel
+	for i, label := range []string{"next", stop("next", "db"), stop("next", "web"), "last", stop("last", "db")} {
+		s := api.VolumeSnapshot{Name: fmt.Sprint(i), Snapshot: history.Snapshot{Release: label}}
+		list.Snapshots = append(list.Snapshots, s)
+	}
+	for _, tt := range []struct {
+		first      []unit.Name
+		want, says string
+	}{
+		{[]unit.Name{"db"}, "1", "after the clean stop of db"},
+		{[]unit.Name{"web", "db"}, "2", "after the clean stop of web"},
+		{nil, "0", "volume restore rows --at 1"},
+		{[]unit.Name{"killed"}, "0", "had not saved yet"},
+	} {
+		m := dataRollback{DataRollback: setcmd.DataRollback{Next: "next", StoppedFirst: tt.first}}
+		if got, note := m.choose("rows", list); got.Name != tt.want || !strings.Contains(note, tt.says) {
+			t.Errorf("%v have stopped first: got snapshot %s, want %s: %s", tt.first, got.Name, tt.want, note)
+		}
+	}
+}
