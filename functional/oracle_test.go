@@ -17,7 +17,9 @@ func TestComposeBehavesAsUnderDocker(t *testing.T) {
 	for _, p := range projects {
 		docker[p.Name] = readHistory(t, dockerReport(p))
 	}
-	results, err := oracle.Cluster(t.Context(), oracleBatch(t, lab.Options{Name: "oracle", Machines: 3}, projects), docker)
+	options := lab.Options{Name: "oracle", Machines: 3}
+	options.Machine.DiskBytes = 16 << 30 // a pool takes no share of the host's disk
+	results, err := oracle.Cluster(t.Context(), oracleBatch(t, options, projects), docker)
 	if err != nil {
 		t.Fatal(err)
 	}
