@@ -25,28 +25,38 @@ func (m *managed) podPart(u unit.Name) *pods.Part {
 	return m.pod.part
 }
 
-// reportPod adds a pod's readiness to its report, and says whether that has changed.
-func (a *Agent) reportPod(u unit.Name, m *managed, o *registry.Observed) (changed bool) {
+// podView is the part of the agent's state that decides the readiness of pods. Only the loop uses it.
+type podView struct {
+	units   map[unit.Name]*managed
+	health  map[unit.Name]Health
+	checkOf func(container string) Health
+	ledger  *ledger
+}
+
+func podsOf(a *Agent) podView { return podView{a.units, a.health, a.CheckOf, a.ledger} }
+
+// report adds a pod's readiness to its report, and says whether that has changed.
+func (p podView) report(u unit.Name, m *managed, o *registry.Observed) (changed bool) {
 	if part := m.podPart(u); part != nil && part.IsPod && running(o.Active) {
-		o.PodUnready = pods.Unready(a.containersOf(part))
+		o.PodUnready = pods.Unready(p.containersOf(part))
 	}
 	changed = m.pod.unready != o.PodUnready
 	m.pod.unready = o.PodUnready
 	return changed
 }
 
-func (a *Agent) containersOf(pod *pods.Part) (all []pods.Container) {
-	for u, m := range a.units {
+func (p podView) containersOf(pod *pods.Part) (all []pods.Container) {
+	for u, m := range p.units {
 		part := m.podPart(u)
 		if part == nil || !part.IsIn(pod) {
 			continue
 		}
-		c := pods.Container{Part: part, Active: m.state.Active, Health: a.health[u].Status}
-		if a.CheckOf != nil && part.Name != "" { // the watch may still have the last run's health
-			c.Health = cmp.Or(a.CheckOf(part.Name).Status, c.Health)
+		c := pods.Container{Part: part, Active: m.state.Active, Health: p.health[u].Status}
+		if p.checkOf != nil && part.Name != "" { // the watch may still have the last run's health
+			c.Health = cmp.Or(p.checkOf(part.Name).Status, c.Health)
 		}
 		if m.want != nil && m.want.Target == registry.Target_LAUNCHED {
-			e, _ := a.ledger.get(u)
+			e, _ := p.ledger.get(u)
 			c.IsLaunched = true
 			c.IsPending = e.Done != m.want.Generation || e.Again != "" || e.Reason != ""
 		}
@@ -56,25 +66,26 @@ func (a *Agent) containersOf(pod *pods.Part) (all []pods.Container) {
 	return all
 }
 
-// publishPodOf reports the pod that a container is in, and the one that it has just left.
-func (a *Agent) publishPodOf(u unit.Name, m *managed) {
+// affectedBy returns the pod that a container is in, and the one that it has just left.
+func (p podView) affectedBy(u unit.Name, m *managed) (names []unit.Name) {
 	before := m.pod.reported
 	m.pod.reported = m.podPart(u)
 	for _, part := range slices.Compact([]*pods.Part{before, m.pod.reported}) {
 		if part == nil || part.IsPod {
 			continue
 		}
-		for name, other := range a.units {
+		for name, other := range p.units {
 			if pod := other.podPart(name); pod != nil && part.IsIn(pod) {
-				a.publish(name, other)
+				names = append(names, name)
 			}
 		}
 	}
+	return names
 }
 
 // servesInPod says whether u is a running container that may answer the calls to a pod.
-func (a *Agent) servesInPod(u, pod unit.Name) bool {
-	m := a.units[u]
+func (p podView) servesInPod(u, pod unit.Name) bool {
+	m := p.units[u]
 	if m == nil || !running(m.state.Active) {
 		return false
 	}
@@ -82,6 +93,6 @@ func (a *Agent) servesInPod(u, pod unit.Name) bool {
 	if part == nil || part.IsJob {
 		return false
 	}
-	whole := a.units[pod].podPart(pod)
+	whole := p.units[pod].podPart(pod)
 	return whole != nil && part.IsIn(whole)
 }

@@ -239,7 +239,7 @@ func (a *Agent) publish(u unit.Name, m *managed) {
 		// wait; otherwise the end would wait for its own turn.
 		done := m.want == nil || o.Generation == m.want.Generation
 		runEnded, rerouted := a.timers.report(u, m, o), a.reportRoute(u, m, o)
-		rerouted = a.reportPod(u, m, o) || rerouted
+		rerouted = podsOf(a).report(u, m, o) || rerouted
 		repeats := m.changesUnattended(u) && o.Generation == m.reported
 		m.reported = o.Generation
 		a.reporter.setThrottled(u, m.changesUnattended(u))
@@ -248,7 +248,9 @@ func (a *Agent) publish(u unit.Name, m *managed) {
 			hook.Signal(a.reporter.ended)
 		}
 	}
-	a.publishPodOf(u, m)
+	for _, pod := range podsOf(a).affectedBy(u, m) {
+		a.publish(pod, a.units[pod])
+	}
 }
 
 // observe looks at units that were never looked at.

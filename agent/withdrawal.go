@@ -81,7 +81,7 @@ func (a *Agent) withdrawFirst(ctx context.Context, w *withdrawal, r *Request) {
 	r.Withdraw = func(along []unit.Name) error {
 		stopping := append([]unit.Name{u}, along...)
 		others := a.withdraw(ctx, w, func(other unit.Name) bool {
-			answersFor := func(stops unit.Name) bool { return stops == other || a.servesInPod(stops, other) }
+			answersFor := func(stops unit.Name) bool { return stops == other || podsOf(a).servesInPod(stops, other) }
 			return slices.ContainsFunc(stopping, answersFor)
 		})
 		w.along = append(w.along, slices.DeleteFunc(others, func(other unit.Name) bool { return other == u })...)
