@@ -3,8 +3,13 @@ package restic
 import (
 	"errors"
 	"os"
+	"reflect"
+	"slices"
 	"testing"
 	"time"
+
+	"github.com/clusterd/clusterd/registry/calls/backuplist"
+	"github.com/clusterd/clusterd/registry/calls/setbackup"
 )
 
 func succeeds(t *testing.T, err error) {
@@ -15,7 +20,11 @@ func succeeds(t *testing.T, err error) {
 }
 
 func TestTagsDescribeTheVolume(t *testing.T) {
-	dir, labels := t.TempDir(), Labels{"H", Writer("c", 2), time.Unix(1e9, 5).UTC(), Term{"data", 2, 7}}
+	dir := t.TempDir()
+	labels := Labels{
+		"H", Writer("c", 2), time.Unix(1e9, 5).UTC(), Term{"data", 2, 7},
+		[]string{"data", "wal"}, true,
+	}
 	describe := func(empty bool) Snapshot {
 		used, err := measure(t.Context(), dir)
 		succeeds(t, err)
@@ -29,7 +38,11 @@ func TestTagsDescribeTheVolume(t *testing.T) {
 	describe(true)
 	succeeds(t, errors.Join(os.WriteFile(dir+"/a/image", nil, 0o600), os.Truncate(dir+"/a/image", 6<<30), os.Link(dir+"/a/image", dir+"/link")))
 	s := describe(false)
-	if got := (Labels{s.History(), s.Cluster(), s.Instant(), s.term()}); got != labels || s.Volume() != "data" {
+	got := Labels{
+		s.History(), s.Cluster(), s.Instant(), s.term(),
+		setbackup.VolumesIn(s.Tags), slices.Contains(s.Tags, backuplist.OmitsTag),
+	}
+	if !reflect.DeepEqual(got, labels) || s.Volume() != "data" {
 		t.Errorf("%s are read as %v", s.Tags, got)
 	}
 	bin := t.TempDir()
