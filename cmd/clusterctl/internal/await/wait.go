@@ -386,6 +386,7 @@ func (w *waiter) finish(i int, o deploy.Outcome) {
 	}
 	w.last[g.Name] = o
 	delete(w.open, g.Name)
+	delete(w.runs, g.Name) // a release can end while the start is still being confirmed
 	w.live.Clear()
 	w.redraw.Reset(afterResult)
 	if o.Back {
