@@ -131,13 +131,14 @@ func (c *Cluster) emptiestFor(u *member, on map[*machine][]*member) (best *machi
 }
 
 func (c *Cluster) moveCommand(u *member, to *machine) string {
-	site, hasData := c.bound(u)
-	if !hasData {
-		return fmt.Sprintf("clusterctl move %s %s", u.name, c.name(to))
-	}
 	var volumes []string
-	for _, copies := range site.copies {
-		volumes = append(volumes, copies[0].Name)
+	for name := range u.volumes() { // by its file, since a machine reports a new volume late
+		if !unit.IsDirectory(name) {
+			volumes = append(volumes, name)
+		}
+	}
+	if len(volumes) == 0 || u.class.options.Fresh {
+		return fmt.Sprintf("clusterctl move %s %s", u.name, c.name(to))
 	}
 	return fmt.Sprintf("clusterctl volume move --stop %s %s", strings.Join(volumes, " "), c.name(to))
 }
