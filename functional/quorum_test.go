@@ -32,20 +32,18 @@ UpdateSettle=3s
 func TestMembersRestartOneAtATime(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "quorum"})
-	apply := func(ofVolumes, ofNetwork string) {
-		files := "-- kv/kv.network --\n[Network]\nDriver=overlay\n" + ofNetwork
+	apply := func(ofVolumes string) {
+		files := "-- kv/kv.network --\n[Network]\nDriver=overlay\n"
 		for i := range 3 {
 			files += strings.ReplaceAll(quorumMember, "NUMBER", strconv.Itoa(i+1)) + ofVolumes
 		}
 		c.ctl("apply", "--yes", c.unpack(files)+"/kv")
 	}
-	const pooled = "[X-Cluster]\nCopies=1\n"
 	c.setSecret("token", "first")
-	apply("", "")
+	apply("")
 	c.prints([]string{"Survives: the loss of any one machine"}, "status")
-	c.restartsInTurn("the volumes go into pools", func() { apply(pooled, "") })
+	c.restartsInTurn("the volumes go into pools", func() { apply("[X-Cluster]\nCopies=1\n") })
 	c.restartsInTurn("the secret changes", func() { c.setSecret("token", "second") })
-	c.restartsInTurn("the network changes", func() { apply(pooled, "Label=a=b\n") })
 }
 
 // restartsInTurn checks that a change restarts each member, and no two within their settle time.

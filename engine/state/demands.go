@@ -52,7 +52,7 @@ func (fs *Files) DemandsOf(u *Unit, h unit.Hash, before placement.Unit) (Demands
 	if f.Same != nil && u.Name.HasTemplate(f.SameOf) {
 		return *f.Same, nil
 	}
-	if fs.parsed.Hash != h {
+	if fs.parsed.Hash != h || !fs.parsed.isValidFor(u.Name) {
 		src, there := fs.records.Get(registry.FileKey(h))
 		if !there { // it was just deleted, and that event has not arrived yet
 			return Demands{}, fs.missing(h, u.Name)
@@ -82,6 +82,9 @@ type Parsed struct {
 	Runs     *unit.File // what systemd gets of it: its limits and ports count
 	Specific bool       // it has specifiers, so it may ask for something different for each instance
 	Err      error
+
+	// renderedFor is the unit for which a Quadlet file was rendered; empty for other files.
+	renderedFor unit.Name
 }
 
 // Parse parses a file, and renders it if need be. One that can't be rendered
@@ -93,8 +96,18 @@ func Parse(name unit.Name, src []byte) Parsed {
 	if loaded, err := container.Load(name, src); err == nil {
 		p.Runs = loaded.File
 	}
+	if p.Err == nil && container.Has(p.File) {
+		p.renderedFor = name
+	}
 	p.Specific = bytes.ContainsRune(src, '%') || p.Err == nil && namesInstance(p.Runs, name)
 	return p
+}
+
+// isValidFor says whether another unit with the same text can use p. A Quadlet file's rendering
+// depends on the file's name: two .volume files with one text make two volumes.
+func (p Parsed) isValidFor(name unit.Name) bool {
+	template, isInstance := p.renderedFor.Template()
+	return p.renderedFor == "" || p.renderedFor == name || isInstance && name.HasTemplate(template)
 }
 
 // namesInstance reports whether a template's file names a unit or volume that
