@@ -1043,7 +1043,7 @@ var mutants = []mutant{
 		file: "engine/quorum/majority/majority.go",
 		old:  "serving >= need || !isAbsent",
 		new:  "serving >= need-1 || !isAbsent",
-		seed: 1,
+		seed: 6,
 		tale: quorums,
 	},
 	{
@@ -1051,7 +1051,7 @@ var mutants = []mutant{
 		file: "engine/placement/quorum.go",
 		old:  "return there > 0 &&",
 		new:  "return false &&",
-		seed: 1,
+		seed: 2,
 		tale: quorums,
 	},
 	{
