@@ -21,7 +21,7 @@ PREFIX := /usr
 
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 
-.PHONY: help build released tagged-release deps install install-clusterd install-docker package arm64-package dist native-archive pack demo lab-down test lint test-all soak bench format golden lab-helpers lab-programs raced-programs throwaway-programs clean
+.PHONY: help build released tagged-release deps install install-clusterd install-docker package arm64-package dist native-archive pack demo lab-down test lint test-all soak bench format golden app-layers lab-helpers lab-programs raced-programs throwaway-programs clean
 
 help: ## show this
 	@awk -F':.*## ' '/^[a-z0-9-]+:.*## /{printf "  make %-9s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -98,6 +98,11 @@ bin/seaweedfs:
 bin/oauth2-proxy:
 	@command -v micromamba >/dev/null || { echo "make: oauth2-proxy is installed by micromamba; install that, or put oauth2-proxy into $@/bin" >&2; exit 1; }
 	micromamba create -q -y -p $(CURDIR)/$@ -c conda-forge oauth2-proxy
+
+# The layers of the applications' images that Debian has no package for.
+app-layers: $(patsubst functional/apps/images/%/conda,bin/apps/%.tar,$(wildcard functional/apps/images/*/conda))
+bin/apps/%.tar: functional/apps/images/%/conda
+	@functional/apps/images/conda.sh $@ $(file <$<)
 
 # docker and Compose, which run only in lab machines. A finished build of Compose is preferred;
 # its go.mod rules out go install. Neither build knows its version, so a file beside it has that.

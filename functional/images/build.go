@@ -22,6 +22,9 @@ import (
 //go:embed build.sh
 var script string
 
+// Path is the variable that every image has.
+const Path = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+
 // Recipe says how an image is made.
 type Recipe struct {
 	// Name is the image's repository; its tag is latest.
@@ -52,7 +55,7 @@ func (c Cache) Write(ctx context.Context, r Recipe, w io.Writer) error {
 		return fmt.Errorf("make image %s: %w", r.Name, err)
 	}
 	config := v1.ConfigFile{Architecture: runtime.GOARCH, OS: "linux", Config: r.Config, RootFS: v1.RootFS{Type: "layers"}}
-	config.Config.Env = append([]string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"}, r.Config.Env...)
+	config.Config.Env = append([]string{Path}, r.Config.Env...)
 	archive := tar.NewWriter(w)
 	var names []string
 	for _, dir := range layers {

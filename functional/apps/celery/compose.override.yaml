@@ -1,0 +1,9 @@
+services:
+  web:
+    x-cluster: {Route: app.example.test confirm=replicated}
+
+volumes:
+  db:
+    x-cluster: {Copies: 2, Backup: daily}
+  queue:
+    x-cluster: {Copies: 2, Backup: daily}

@@ -1,0 +1,8 @@
+// Package apps has real applications for the lab tests, and the means to judge them.
+//
+// Each directory is a compose project. [Image] builds the stand-ins for its images, a [Judge]
+// writes and reads through its own client, and a [Ledger] says which writes it must still have.
+// A [Comparison] sets the cluster's verdict against the client's.
+//
+// The steps that the applications go through are in package functional; see README.md.
+package apps

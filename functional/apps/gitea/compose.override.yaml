@@ -1,0 +1,7 @@
+services:
+  server:
+    x-cluster: {Route: app.example.test port=3000 confirm=replicated}
+
+volumes:
+  data:
+    x-cluster: {Copies: 2, Backup: daily}

@@ -1,0 +1,17 @@
+services:
+  server:
+    image: gitea/gitea:1.25
+    restart: always
+    environment:
+      GITEA__security__INSTALL_LOCK: "true"
+      GITEA__server__ROOT_URL: https://app.example.test/
+      GITEA__server__SSH_DOMAIN: ${ADDRESS:?}
+      GITEA__server__SSH_PORT: "222"
+    ports: ["222:22"]
+    volumes: ["data:/data"]
+    x-cluster:
+      Route: app.example.test port=3000
+      Address: ${ADDRESS:?}/24
+
+volumes:
+  data:

@@ -1,0 +1,2 @@
+packages python3-pika python3-pymongo python3-redis python3-kazoo 'libnats3*' etcd-client git openssh-client \
+	mosquitto-clients ldap-utils

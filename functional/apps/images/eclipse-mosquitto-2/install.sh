@@ -1,0 +1,2 @@
+packages mosquitto
+install -d -o mosquitto /mosquitto/config /mosquitto/data /mosquitto/log

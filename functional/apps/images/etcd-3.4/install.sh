@@ -1,0 +1,1 @@
+packages etcd-server etcd-client

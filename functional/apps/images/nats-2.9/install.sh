@@ -1,0 +1,1 @@
+packages nats-server busybox

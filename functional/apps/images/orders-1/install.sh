@@ -1,0 +1,1 @@
+packages python3-flask python3-celery python3-redis python3-psycopg2 gunicorn curl

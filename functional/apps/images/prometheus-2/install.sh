@@ -1,0 +1,2 @@
+packages prometheus busybox
+install -d -o nobody -g nogroup /prometheus

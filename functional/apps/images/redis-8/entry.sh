@@ -1,0 +1,1 @@
+../redis-7/entry.sh

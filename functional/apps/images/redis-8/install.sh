@@ -1,0 +1,2 @@
+packages gosu
+useradd --system --user-group redis

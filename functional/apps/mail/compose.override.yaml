@@ -1,0 +1,3 @@
+volumes:
+  mail:
+    x-cluster: {Copies: 2, Backup: daily}

@@ -1,0 +1,3 @@
+volumes:
+  data:
+    x-cluster: {Copies: 2, Backup: daily}

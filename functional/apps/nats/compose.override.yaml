@@ -1,0 +1,3 @@
+volumes:
+  store:
+    x-cluster: {Copies: 2, Backup: daily}

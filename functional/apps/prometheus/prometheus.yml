@@ -1,0 +1,4 @@
+scrape_configs:
+  - job_name: app
+    scrape_interval: 2s
+    dns_sd_configs: [{names: [app], type: A, port: 9100, refresh_interval: 5s}]

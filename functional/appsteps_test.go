@@ -1,0 +1,273 @@
+package functional
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/clusterd/clusterd/functional/apps"
+)
+
+var (
+	nextVersion = apps.Version{Name: "next"}
+	badVersion  = apps.Version{Name: "bad", Before: "echo this version is broken; exit 1"}
+	// A routed program without data gets 90 s to listen.
+	slowVersion = apps.Version{Name: "slow", Before: "echo migrating; sleep 100"}
+)
+
+// electionMax bounds the pause of a store whose majority runs: a lost request, and an election.
+const electionMax = 15 * time.Second
+
+func (a *appTrial) deploy() {
+	if strings.Contains(a.readFile("compose.yaml"), "Route:") {
+		a.ctl("ingress", "enable", "--machines", strings.Join(a.servers, ","), "--address", appSiteAddress+"/24")
+		a.giveJudge("ingress.crt", a.ctl("ingress", "ca"))
+	}
+	a.runs(0, "apply", "--yes", "compose.yaml")
+	a.startClients()
+	a.judge = a.startJudge()
+	a.agrees(a.judge.Setup, exitedWithZero)
+	a.agrees(a.works, exitedWithZero)
+	a.keepWriting()
+}
+
+// protect applies the directory, which adds compose.override.yaml.
+func (a *appTrial) protect() {
+	a.must(a.witness, "ufw", "allow", "22/tcp")
+	a.setSecret("backup", a.serveSFTP(a.witness))
+	defer a.keptMajority(time.Now())
+	a.succeeds("apply", "--yes", ".")
+	a.awaitStandbys()
+}
+
+// keptMajority fails if a store with a quorum has paused for longer than an election.
+func (a *appTrial) keptMajority(since time.Time) {
+	if gap := a.ledger.LongestGap(since); a.hasMajority && gap > electionMax {
+		a.Errorf("the store took no write for %v", gap)
+	}
+}
+
+func (a *appTrial) awaitStandbys() {
+	if len(a.peers) > 0 {
+		return
+	}
+	var all []listedVolume
+	a.read(&all, "volume", "list", "-o", "json")
+	for _, v := range all {
+		if len(v.Replication.Standbys) > 0 || v.Name == a.volumeName() {
+			a.inSync(v.Name)
+		}
+	}
+}
+
+func (a *appTrial) volumeName() string { return a.name + "_" + a.volume }
+
+func (a *appTrial) unitOf(service string) string { return a.name + "-" + service + ".service" }
+
+func (a *appTrial) stateOf(service string) state {
+	return a.becomeActive(a.unitOf(service))[a.unitOf(service)]
+}
+
+// crash kills all running services at once.
+func (a *appTrial) crash() {
+	var running []string
+	for _, u := range a.units(a.name + "-*") {
+		if slices.ContainsFunc(u.States, func(s state) bool { return s.Sub == "running" }) {
+			running = append(running, u.Name)
+		}
+	}
+	before := a.stateOf(a.service)
+	begun := time.Now()
+	a.runs(0, append([]string{"kill", "--signal=KILL", "--kill-whom=main"}, running...)...)
+	a.excuse(a.unsaved, begun, time.Now())
+	a.eventually(a.service+" has a new process", recoveryLimit, func() (string, bool) {
+		now := a.show(before.Hostname, a.unitOf(a.service), "MainPID")["MainPID"]
+		return now, now != "0" && now != strconv.Itoa(before.MainPID)
+	})
+}
+
+// excuse allows the loss of the last writes before a fault, which came between two times.
+func (a *appTrial) excuse(loss time.Duration, begun, ended time.Time) {
+	if loss > 0 {
+		pause(a.cluster, time.Until(ended.Add(appWriteEvery))) // an acknowledgement may be on its way
+		a.ledger.Excuse(begun.Add(-loss), ended.Add(appWriteEvery))
+	}
+}
+
+// release publishes a version of an image, and returns its reference.
+func (a *appTrial) release(reference string, version apps.Version) string {
+	first := strings.TrimSuffix(reference, "-"+nextVersion.Name)
+	image, err := version.Of(a.image(first))
+	a.check(err)
+	a.publish(first+"-"+version.Name, image)
+	return first + "-" + version.Name
+}
+
+// useVersion gives all services of the compose file a new image, and returns the former file.
+func (a *appTrial) useVersion(version apps.Version) (former string) {
+	former = a.readFile("compose.yaml")
+	a.writeFile("compose.yaml", imageLine.ReplaceAllStringFunc(former, func(line string) string {
+		return "image: " + a.release(imageLine.FindStringSubmatch(line)[1], version)
+	}))
+	return former
+}
+
+func (a *appTrial) updateTo(version apps.Version) {
+	a.useVersion(version)
+	defer a.keptMajority(time.Now())
+	a.succeeds("apply", "--yes", ".")
+	for _, service := range append([]string{a.service}, a.peers...) {
+		a.containerSays(service, version.Name, "printenv", "VERSION")
+	}
+}
+
+func (a *appTrial) containerSays(service, want string, argv ...string) {
+	a.Helper()
+	if got := a.ctl(append([]string{"exec", a.unitOf(service)}, argv...)...); !strings.Contains(got, want) {
+		a.Fatalf("%s in %s prints %q, want %q", argv, service, got, want)
+	}
+}
+
+func (a *appTrial) update()        { a.updateTo(nextVersion) }
+func (a *appTrial) slowMigration() { a.updateTo(slowVersion) }
+
+func (a *appTrial) badUpdate() {
+	const rolledBack = 9
+	good := a.useVersion(badVersion)
+	defer a.keptMajority(time.Now())
+	a.runs(rolledBack, "apply", "--yes", ".")
+	a.agrees(a.works, exitedWithZero) // "rolled back" claims that the former version works
+	a.writeFile("compose.yaml", good)
+	a.runs(0, "apply", "--yes", ".")
+	a.expectFalseAlarm("was rolled back")
+}
+
+func (a *appTrial) move() {
+	free := slices.Clone(a.servers)
+	for _, service := range append([]string{a.service}, a.peers...) {
+		taken := a.stateOf(service).Hostname
+		free = slices.DeleteFunc(free, func(m string) bool { return m == taken })
+	}
+	defer a.keptMajority(time.Now())
+	a.succeeds("volume", "move", a.volumeName(), free[0])
+	if now := a.stateOf(a.service).Hostname; now != free[0] {
+		a.Fatalf("%s runs on %s, not on %s", a.service, now, free[0])
+	}
+	a.awaitStandbys()
+}
+
+// reboot is the one of an administrator who does not ask the cluster first.
+func (a *appTrial) reboot() {
+	defer a.keptMajority(time.Now())
+	a.rebootAndWait(a.stateOf(a.service).Hostname)
+	a.awaitRejoined()
+	a.awaitStandbys()
+}
+
+// powerCut keeps the service's machine off until the application works without it.
+func (a *appTrial) powerCut() {
+	victim := a.stateOf(a.service).Hostname
+	a.claimsToSurvive(victim)
+	begun := time.Now()
+	a.cutPower(victim)
+	ended := time.Now()
+	a.eventually("the application takes writes without "+victim, recoveryLimit, func() (string, bool) {
+		_, err := a.ledger.Write(a.judge.Write)
+		return fmt.Sprint(err), err == nil
+	})
+	a.keptMajority(begun)
+	a.excuse(a.unsaved+a.admittedLoss(begun), begun, ended)
+	a.agrees(a.works, exitedWithZero)
+	a.eventually("status reports the loss of "+victim, soon, func() (string, bool) {
+		return "all is well", a.statusVerdict() != nil
+	})
+	a.powerOn(victim)
+	a.awaitRejoined()
+	a.awaitStandbys()
+}
+
+// claimsToSurvive waits until status promises what the power cut then tests. The cluster can't
+// know that a pair of servers fails over by itself.
+func (a *appTrial) claimsToSurvive(machine string) {
+	if len(a.peers) > 0 && !a.hasMajority {
+		return
+	}
+	a.eventually("status says that the loss of "+machine+" is survived", soon, func() (string, bool) {
+		status, err := a.status()
+		a.check(err)
+		seen := string(status.Survives)
+		isJudged := strings.Contains(seen, strconv.Quote(a.witness)) // its clients fit nowhere else
+		return seen, isJudged && !strings.Contains(seen, strconv.Quote(machine))
+	})
+}
+
+// admittedLoss is the loss that the event of a failover names, if it can hit the client's writes.
+func (a *appTrial) admittedLoss(since time.Time) (loss time.Duration) {
+	if a.confirmed {
+		return 0
+	}
+	events := a.ctl("events", "--lines=-1", fmt.Sprintf("--since=-%.0fs", time.Since(since).Seconds()+1))
+	for _, found := range namedLoss.FindAllStringSubmatch(events, -1) {
+		named, err := time.ParseDuration(found[1] + "s")
+		a.check(err)
+		loss = max(loss, named)
+	}
+	return loss
+}
+
+func (a *appTrial) restore() {
+	begun := time.Now()
+	a.runs(0, "volume", "backup", "--all")
+	pause(a.cluster, a.unsaved) // a key of Prometheus stands for an earlier sample
+	later, err := a.ledger.Write(a.judge.Write)
+	a.check(err)
+	a.goesBackTo(begun.Add(-a.unsaved), "restore", "--set", a.name, "--yes")
+	stored, err := a.judge.Read()
+	a.check(err)
+	if slices.Contains(stored, later) {
+		a.Fatalf("the restore has kept %s, which was written after the backup", later)
+	}
+}
+
+// goesBackTo runs a command that may discard the writes since a time.
+func (a *appTrial) goesBackTo(instant time.Time, args ...string) {
+	a.runs(0, args...)
+	a.ledger.Excuse(instant, time.Now())
+	a.agrees(a.works, exitedWithZero)
+}
+
+// restoreAfterMove restores when a new holder has made a backup unasked.
+func (a *appTrial) restoreAfterMove() {
+	begun := time.Now()
+	a.runs(0, "volume", "backup", "--all")
+	a.check(a.works())
+	a.move()
+	a.runs(0, "volume", "backup", a.volumeName())
+	a.goesBackTo(begun, "restore", "--set", a.name, "--yes")
+}
+
+// stop leaves the service stopped until the application has done without it.
+func (a *appTrial) stop() {
+	a.runs(0, "stop", a.unitOf(a.service))
+	a.eventually("the application works without "+a.service, recoveryLimit, func() (string, bool) {
+		err := a.works()
+		return fmt.Sprint(err), err == nil
+	})
+	a.succeeds("start", a.unitOf(a.service))
+}
+
+// upgradeRedis fails a release after Redis 8 has started, whose files Redis 7 can't read.
+func (a *appTrial) upgradeRedis() {
+	a.publish("redis:8", a.image("redis:8"))
+	text := strings.Replace(a.readFile("compose.yaml"), "redis:7", "redis:8", 1)
+	a.writeFile("compose.yaml", strings.Replace(text, "redis:7", a.release("redis:7", badVersion), 1))
+	a.check(a.works())
+	begun := time.Now()
+	a.runs(1, "apply", "--yes", ".")
+	a.agrees(a.works, exitedWithZero)
+	a.containerSays("worker", "redis_version:8", "redis-cli", "-h", "queue", "info", "server")
+	a.goesBackTo(begun, "rollback", "--set", a.name, "--data", "--yes")
+	a.containerSays("worker", "redis_version:7", "redis-cli", "-h", "queue", "info", "server")
+}

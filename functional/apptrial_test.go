@@ -1,0 +1,289 @@
+package functional
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+
+	"github.com/clusterd/clusterd/functional/apps"
+	"github.com/clusterd/clusterd/functional/lab"
+	"github.com/clusterd/clusterd/functional/needs"
+)
+
+var appSteps = flag.String("app-steps", "", "a regular expression for the steps of TestApp… after the first two")
+
+const (
+	appSiteAddress = "10.77.0.100"
+	appVariables   = "PASSWORD=correct-horse\nADDRESS=10.77.0.101\n"
+	appWriteEvery  = 2 * time.Second
+)
+
+// judgeProject runs the clients on the application's network. Sites are called as from outside.
+const judgeProject = `name: judge
+services:
+  client:
+    image: clients:1
+    env_file: .env
+    working_dir: /judge
+    volumes: ["/srv/judge:/judge"]
+    extra_hosts: ["app.example.test:` + appSiteAddress + `"]
+    deploy: {placement: {constraints: [node.hostname == %s]}}
+networks:
+  default: {name: %s_default, external: true}
+`
+
+// appTrial is an application in a lab of its own.
+type appTrial struct {
+	*cluster
+	application
+	// servers run the application. The witness has the clients and the backups, and never fails.
+	servers []string
+	witness string
+	// project is a copy of the application's directory.
+	project string
+	images  map[string]v1.Image // by their first references
+	judge   *apps.Judge
+	ledger  apps.Ledger
+	lost    int // acknowledged writes that no promise covered, so far
+	// expectedAlarm is a part of the problem that is an expected failure; empty: there is none.
+	expectedAlarm string
+}
+
+func (app application) goesThrough(t *testing.T, steps []appStep) {
+	takeTurn(t)
+	a := app.boot(t)
+	defer func() {
+		if t.Failed() {
+			t.Log(a.try("status"), a.try("list-units"), a.try("events", "--lines=40"))
+			t.Log(a.try("journal", "--lines=60", app.name+"-*"))
+		}
+	}()
+	chosen := regexp.MustCompile(*appSteps)
+	for i, step := range steps {
+		if i >= 2 && !chosen.MatchString(step.name) {
+			continue
+		}
+		t.Logf("step: %s", step.name)
+		begun := time.Now()
+		lostBefore := a.lost
+		step.do(a)
+		a.agrees(a.isWhole, a.statusVerdict)
+		t.Logf("%s, %s: took %.0f s, away for %.0f s, lost %d writes", app.name, step.name,
+			time.Since(begun).Seconds(), a.ledger.LongestGap(begun).Seconds(), a.lost-lostBefore)
+	}
+}
+
+func (app application) boot(t *testing.T) *appTrial {
+	needs.Program(t, "debootstrap", "debootstrap")
+	count := max(3, len(app.peers)+2) // a member needs a free machine to move to
+	if app.oneServer {
+		count = 1
+	}
+	c := ownCluster(t, servers(lab.Options{Name: app.name, Machines: count + 1}))
+	a := &appTrial{cluster: c, application: app, images: map[string]v1.Image{}}
+	machines := c.running()
+	a.servers = machines[:count]
+	a.witness = machines[count]
+	a.project = filepath.Join(t.TempDir(), app.name)
+	a.check(os.CopyFS(a.project, os.DirFS(filepath.Join("apps", app.name))))
+	a.writeFile(".env", appVariables)
+	a.ctl("machine", "cordon", a.witness)
+	for _, found := range imageLine.FindAllStringSubmatch(a.readFile("compose.yaml"), -1) {
+		a.publish(found[1], a.image(found[1]))
+	}
+	return a
+}
+
+var imageLine = regexp.MustCompile(`image: (\S+)`)
+
+func (a *appTrial) readFile(name string) string {
+	text, err := os.ReadFile(filepath.Join(a.project, name))
+	a.check(err)
+	return string(text)
+}
+
+func (a *appTrial) writeFile(name, text string) {
+	a.check(os.WriteFile(filepath.Join(a.project, name), []byte(text), 0o644))
+}
+
+func (a *appTrial) image(reference string) v1.Image {
+	if a.images[reference] == nil {
+		image, err := apps.Image(a.Context(), "apps/images", needs.Built(a, "../bin/apps", "app-layers"), reference)
+		a.check(err)
+		a.images[reference] = image
+	}
+	return a.images[reference]
+}
+
+// publish puts an image into the lab's registry. Machines pull it when they need it.
+func (a *appTrial) publish(reference string, image v1.Image) {
+	if !strings.Contains(reference, "/") {
+		reference = "library/" + reference
+	}
+	a.check(a.lab.Push(a.Context(), map[string]v1.Image{reference: image}))
+}
+
+// startClients starts their container, which needs the application's network.
+func (a *appTrial) startClients() {
+	a.publish("clients:1", a.image("clients:1"))
+	for _, file := range []string{"judging.py", a.name + "/judge.py"} {
+		text, err := os.ReadFile("apps/" + file)
+		a.check(err)
+		a.giveJudge(filepath.Base(file), string(text))
+	}
+	files := map[string]string{"compose.yaml": fmt.Sprintf(judgeProject, a.witness, a.name), ".env": appVariables}
+	a.ctl("machine", "uncordon", a.witness)
+	a.ctl("apply", "--yes", a.dir(files))
+	a.ctl("machine", "cordon", a.witness)
+}
+
+func (a *appTrial) giveJudge(name, text string) {
+	a.pipe(a.witness, []byte(text), "mkdir -p /srv/judge; cat >/srv/judge/"+name)
+}
+
+// inBackground runs a function until the test ends.
+func (a *appTrial) inBackground(run func(context.Context)) {
+	var running sync.WaitGroup
+	running.Go(func() { run(a.Context()) })
+	a.Cleanup(running.Wait)
+}
+
+func (a *appTrial) startJudge() *apps.Judge {
+	stdin, requests, err := os.Pipe()
+	a.check(err)
+	answers, stdout := io.Pipe()
+	a.inBackground(func(ctx context.Context) {
+		defer stdin.Close()
+		context.AfterFunc(ctx, func() { _ = errors.Join(requests.Close(), answers.Close()) })
+		var stderr strings.Builder
+		argv := []string{"sh", "-c", "exec nsrun exec -i $(nsrun ps -q) python3 judging.py"} // the only container
+		code, err := a.lab.Shell(ctx, a.witness, argv, stdin, stdout, &stderr)
+		if ctx.Err() == nil {
+			a.Errorf("the judge has ended: exit code %d, %v: %s", code, err, &stderr)
+		}
+		stdout.Close()
+	})
+	return apps.NewJudge(requests, answers)
+}
+
+// keepWriting has a second client write through all steps.
+func (a *appTrial) keepWriting() {
+	writer := a.startJudge()
+	a.inBackground(func(ctx context.Context) {
+		for tick := time.Tick(appWriteEvery); ctx.Err() == nil; <-tick {
+			_, _ = a.ledger.Write(writer.Write) // a failure shows as a gap in the ledger
+		}
+	})
+}
+
+// works is the client's verdict: the application takes a write, and has all promised data.
+func (a *appTrial) works() error {
+	before := time.Now()
+	if _, err := a.ledger.Write(a.judge.Write); err != nil {
+		return err
+	}
+	stored, err := a.judge.Read()
+	if err != nil {
+		return err
+	}
+	a.lost, err = a.ledger.Check(stored, before)
+	return err
+}
+
+func (a *appTrial) isWhole() error {
+	if err := a.judge.Whole(); err != nil {
+		return err
+	}
+	return a.works()
+}
+
+// appStatus is the output of status, as far as these tests look.
+type appStatus struct {
+	Problems []appProblem
+	Survives json.RawMessage
+}
+
+type appProblem struct{ About, What string }
+
+func (a *appTrial) status() (s appStatus, err error) {
+	seen := a.try("status", "-o", "json")
+	if seen.code != 0 {
+		return s, errors.New(seen.String())
+	}
+	err = json.Unmarshal([]byte(seen.stdout), &s)
+	return s, err
+}
+
+// statusVerdict is the cluster's verdict.
+func (a *appTrial) statusVerdict() error {
+	status, err := a.status()
+	if problems := slices.DeleteFunc(status.Problems, a.isExpected); len(problems) > 0 {
+		return fmt.Errorf("%v", problems)
+	}
+	return err
+}
+
+func (a *appTrial) isExpected(p appProblem) bool {
+	return a.expectedAlarm != "" && strings.Contains(p.What, a.expectedAlarm)
+}
+
+// expectFalseAlarm lets a known false alarm pass from now on. It fails once that is gone from the
+// product, so that the exception can't outlive the fault.
+func (a *appTrial) expectFalseAlarm(words string) {
+	a.expectedAlarm = words
+	status, err := a.status()
+	a.check(err)
+	if !slices.ContainsFunc(status.Problems, a.isExpected) {
+		a.Fatalf("no problem says %q any more; remove this expected failure here and in apps/README.md", words)
+	}
+	a.Logf("expected failure: the problem %q stays beside a sound application", words)
+}
+
+// exitedWithZero is the verdict of a command that has succeeded.
+func exitedWithZero() error { return nil }
+
+// agrees waits until both verdicts are good, and fails if they differ for too long before that.
+func (a *appTrial) agrees(client, cluster func() error) {
+	a.Helper()
+	var comparison apps.Comparison
+	a.eventually("the application works, and the cluster says so", recoveryLimit, func() (string, bool) {
+		sample := apps.Sample{At: time.Now(), Cluster: cluster(), Client: client()}
+		good, err := comparison.Add(sample)
+		a.check(err)
+		if !good {
+			pause(a.cluster, appWriteEvery) // clients are costly
+		}
+		return fmt.Sprintf("client: %v\ncluster: %v", sample.Client, sample.Cluster), good
+	})
+}
+
+// runs runs clusterctl in the project, expects an exit code, and returns all output.
+func (a *appTrial) runs(code int, args ...string) string {
+	a.Helper()
+	r := a.tryIn(a.project, args...)
+	a.Logf("clusterctl %s\n%s%s", strings.Join(args, " "), r.stdout, r.stderr)
+	if r.code != code {
+		a.Fatalf("got the exit code %d, want %d", r.code, code)
+	}
+	return r.stdout + r.stderr
+}
+
+// succeeds runs a command whose success claims that the application works.
+func (a *appTrial) succeeds(args ...string) {
+	a.Helper()
+	a.runs(0, args...)
+	a.agrees(a.works, exitedWithZero)
+}
