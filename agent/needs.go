@@ -160,7 +160,10 @@ func (m *managed) recorded(e entry, ours, canFence bool) Observed {
 func (a *Agent) observed(u unit.Name, m *managed) Observed {
 	e, ours := a.ledger.get(u)
 	o := m.recorded(e, ours, a.Fence != nil)
-	if m.want == nil || m.want.File != o.File || !Fresh(*m.want, o) {
+	if m.want == nil || m.want.File != o.File {
+		return o
+	}
+	if !Fresh(*m.want, o) && !m.restart {
 		return o
 	}
 	l, err := load(u, *m.want, m.source)

@@ -371,6 +371,13 @@ func (p *planner) again() {
 	case p.want.Target != registry.Target_LAUNCHED || !hasFile && !p.has.Outlived:
 	case stopped:
 		p.add(Start, p.has.Again)
+	case p.has.Restart && p.has.StopsFirst:
+		if p.has.Unfenced {
+			p.rewrite(p.has.Again)
+		} else {
+			p.add(Stop, p.has.Again).Cuts = p.cuts()
+		}
+		p.add(Start, p.has.Again)
 	case p.has.Restart:
 		p.add(Restart, p.has.Again)
 	}

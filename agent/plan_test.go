@@ -41,6 +41,11 @@ func TestPlan(t *testing.T) {
 	with := func(o Observed, change func(*Observed)) Observed { change(&o); return o }
 	failed := with(running, func(o *Observed) { o.Active = "failed" })
 	unloaded := with(running, func(o *Observed) { o.Active, o.Loaded = "", false })
+	blocking := with(running, func(o *Observed) {
+		o.Again = "why"
+		o.Restart = true
+		o.StopsFirst = true
+	})
 
 	for _, tt := range []struct {
 		name string
@@ -128,6 +133,11 @@ func TestPlan(t *testing.T) {
 			"start web.service; done web.service generation 1"},
 		{"started again, still stopping", launched("v1", 1), with(running, func(o *Observed) { o.Active, o.Again = "deactivating", "why" }),
 			"start web.service; done web.service generation 1"},
+		{"restarted for its volumes", launched("v1", 1), blocking,
+			"stop web.service; start web.service; done web.service generation 1"},
+		{"restarted for its volumes, which get a standby", launched("v1", 1),
+			with(blocking, func(o *Observed) { o.Unfenced = true }),
+			"verify web.service; stop web.service; reset-failed web.service; write web.service@v1; check web.service; start web.service; done web.service generation 1"},
 		{"started again by somebody else", launched("v1", 1), with(running, func(o *Observed) { o.Again = "why" }),
 			"done web.service generation 1"},
 		{"started again, stopped on the way to its generation", launched("v1", 2), with(unloaded, func(o *Observed) { o.Begun, o.Again = 2, "why" }),

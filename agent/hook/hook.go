@@ -211,7 +211,7 @@ type Agent interface {
 	WithdrawRefusal(ctx context.Context, u unit.Name) bool
 }
 
-// Supervisor is what a [Router] may ask of the agent, from Run.
+// Supervisor is what a hook may ask of the agent for any unit, from Run or during a step.
 type Supervisor interface {
 	// Report reports a unit again, because its [Route] has changed.
 	Report(ctx context.Context, u unit.Name)

@@ -67,10 +67,13 @@ type Report struct {
 	CanHold bool `json:"canHold,omitempty"`
 	// Starters are those of the order from which the record's holds are.
 	Starters []string `json:"starters,omitempty"`
+	// Blockers are the units whose containers must let go of a volume before the order can be carried out.
+	Blockers []string `json:"blockers,omitempty"`
 }
 
 // Equal says whether two reports say the same, however long that holds.
 func (r Report) Equal(other Report) bool {
 	sameOrder := r.Attempt == other.Attempt && slices.Equal(r.Starters, other.Starters)
-	return sameOrder && r.Serves == other.Serves && string(r.Record) == string(other.Record)
+	sameState := r.Serves == other.Serves && slices.Equal(r.Blockers, other.Blockers)
+	return sameOrder && sameState && string(r.Record) == string(other.Record)
 }

@@ -172,6 +172,9 @@ func (f *forecast) compareCopies(name string, was, is volume) {
 	}
 	if exists && had == 0 && is.copies > 0 {
 		f.add(remark("into-pool", "@@ is copied into the pool; its", "@@ are copied into the pool; their", " units wait for that at their next start"), name)
+		if len(was.users) > 1 {
+			f.add(remark("stop-together", "the services that share @@ all stop during that copy", "", ""), name)
+		}
 	}
 	if is.copies > max(f.Pools, 1) {
 		fix := "add machines that have btrfs-progs, or lower Copies="

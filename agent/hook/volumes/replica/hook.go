@@ -19,6 +19,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/oneoff"
 )
 
 // showAfter is how long a unit waits for its volumes before its status says why.
@@ -90,6 +91,7 @@ type demand struct {
 	starting bool // it may have no container yet
 	backup   bool // it has Backup=
 	fresh    bool // it has Data=fresh
+	runsOnce bool // a restart would cut its work short, or repeat it
 
 	freeBytes int64 // its DataFree=
 }
@@ -106,6 +108,7 @@ func demandOf(u hook.Unit) demand {
 	o, _ := u.File.Options(u.Name) // the engine has read them
 	d.copies, d.pooled = o.Replication().Copies > 0, u.Pooled
 	d.backup, d.fresh = o.Backup().Calendar != "", o.Fresh
+	d.runsOnce = u.File.IsJob() || slices.Contains(u.File.RunFlags("annotation"), oneoff.Annotation)
 	d.freeBytes = o.DataFree()
 	d.volumes = append(d.volumes, u.Pooled...)
 	return d
@@ -126,7 +129,8 @@ func (d demand) uses(o *registry.Dataset) bool {
 
 // Needs orders the unit after the service, so that a shutdown replicates its last writes.
 func (h *Hook) Needs(u hook.Unit) hook.Needs {
-	needs := hook.Needs{StopsFirst: u.StopSnapshot != "" || len(u.Pooled) > 0 && h.awaitsJoin(demandOf(u))}
+	entersPool := len(u.Pooled) > 0 && h.awaitsJoin(demandOf(u)) || h.isBlocker(u.Name)
+	needs := hook.Needs{StopsFirst: u.StopSnapshot != "" || entersPool}
 	if u.Fenced || copiesOf(u) > 1 {
 		needs.DropIn = []byte("[Unit]\nAfter=" + replica.Unit + "\n[Service]\n")
 	}
@@ -186,6 +190,7 @@ func (h *Hook) await(ctx context.Context, d demand) error {
 			}
 			return nil
 		}
+		h.restartBlockers(ctx, d)
 		if !time.Now().Before(showAt) && ctx.Err() == nil {
 			h.env.Agent.ShowProgress(ctx, d.unit, waitReason(why))
 			showAt, shown = time.Now().Add(showAfter), true

@@ -388,5 +388,6 @@ func (d *dataset) report() (_ replica.Report, empty bool) {
 		report.InSyncUntil = vouchesUntil()
 	}
 	report.CanHold, report.Starters = true, d.holds.starters
+	report.Blockers = d.blockers()
 	return report, d.loaded && !r.HasData() && len(r.Kept) == 0 && !r.OnlyHistory
 }

@@ -175,10 +175,34 @@ func (k *keeper) checkNoContainer(volumes ...string) error {
 
 func (k *keeper) checkContainers(volumes []string, counts func(*store.Container) bool) error {
 	all, err := k.host.Containers()
+	var inUse inUseError
 	for _, c := range all {
 		if c.Live != nil && counts(c) && slices.ContainsFunc(c.Volumes, func(v store.Volume) bool { return slices.Contains(volumes, v.Name) }) {
-			return fmt.Errorf("container %s uses it; stop that for a moment", c.Name)
+			inUse.container = cmp.Or(inUse.container, c.Name)
+			inUse.units = append(inUse.units, c.Unit)
 		}
 	}
+	if len(inUse.units) > 0 {
+		return &inUse
+	}
 	return err
+}
+
+// inUseError says that running containers have a volume.
+type inUseError struct {
+	container string   // the first of them
+	units     []string // of each; empty for a container without a unit
+}
+
+func (e *inUseError) Error() string {
+	return fmt.Sprintf("container %s uses it; stop that for a moment", e.container)
+}
+
+// blockers returns the units whose containers have kept the last order from being carried out.
+func (d *dataset) blockers() []string {
+	var inUse *inUseError
+	if errors.As(d.failed, &inUse) {
+		return inUse.units
+	}
+	return nil
 }
