@@ -2,6 +2,7 @@ package functional
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -186,6 +187,21 @@ func (a *appTrial) powerCut() {
 	a.powerOn(victim)
 	a.awaitRejoined()
 	a.awaitStandbys()
+	a.discardLeftWrites()
+}
+
+var deleteKept = regexp.MustCompile(`volume snapshot \S+ --delete kept-\S+$`)
+
+// discardLeftWrites follows the advice for the writes that a former holder never sent. They are a
+// true problem, which only a person can end.
+func (a *appTrial) discardLeftWrites() {
+	status, err := a.status()
+	a.check(err)
+	for _, p := range status.Problems {
+		if command := deleteKept.FindString(p.Next); command != "" {
+			a.runs(0, strings.Fields(command)...)
+		}
+	}
 }
 
 // claimsToSurvive waits until status promises what the power cut then tests. The cluster can't

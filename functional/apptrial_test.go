@@ -216,7 +216,7 @@ type appStatus struct {
 	Survives json.RawMessage
 }
 
-type appProblem struct{ About, What string }
+type appProblem struct{ About, What, Next string }
 
 func (a *appTrial) status() (s appStatus, err error) {
 	seen := a.try("status", "-o", "json")
