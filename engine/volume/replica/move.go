@@ -3,12 +3,13 @@ package replica
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/clusterd/clusterd/registry"
 )
 
 // move chooses a successor if an operator or a drain asks for one. The units run on until that
-// has caught up.
+// has caught up, and has their images.
 func (k *decider) move() {
 	if k.d.MoveTo == k.d.Holder {
 		k.d.MoveTo = ""
@@ -30,9 +31,19 @@ func (k *decider) move() {
 	case k.Kept && k.d.MoveTo == "":
 	case k.Cluster.Occupied(k.d.Holder) != "": // the other units would stop for a hand-over that never ends
 		k.decline(k.Cluster.Occupied(k.d.Holder))
+	case k.awaitsImages(to):
 	case k.machine(k.d.Holder).Ready && k.current(k.d.Holder).GetCaughtUp() == to:
 		k.d.Phase = registry.DatasetPhase_DATASET_HANDING_OVER
 	}
+}
+
+// pullWaitMax bounds how long a pull that hangs delays a move, and so a drain.
+const pullWaitMax = 5 * time.Minute
+
+// awaitsImages says that the successor still pulls an image, for which the stopped units would wait.
+func (k *decider) awaitsImages(successor string) bool {
+	fit := k.Fits[successor]
+	return fit.Image != "" && fit.ImageProblem == "" && !k.hasLasted(Condition{successor, "awaited pull"}, pullWaitMax)
 }
 
 // CanMove says that a move to a machine would be neither declined nor held up, as far as is known now.

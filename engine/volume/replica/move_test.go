@@ -2,6 +2,7 @@ package replica
 
 import (
 	"testing"
+	"time"
 
 	"github.com/clusterd/clusterd/registry"
 )
@@ -22,6 +23,37 @@ func TestMoveIsRepeatedOnlyToAStandbyThatIsInSync(t *testing.T) {
 	} {
 		if got := CanMove(d, "b", map[string]*registry.DatasetCopy{"a": report}, openCluster{}); got != (name == "") {
 			t.Errorf("%q: got %v", name, got)
+		}
+	}
+}
+
+// readyCluster has only machines that answer.
+type readyCluster struct{ openCluster }
+
+func (readyCluster) Machine(id string) Machine { return Machine{Name: id, Ready: true} }
+
+func TestUnitsRunUntilTheSuccessorHasTheirImages(t *testing.T) {
+	for name, tt := range map[string]struct {
+		fit       Fit
+		waited    time.Duration
+		handsOver bool
+	}{
+		"it has them":         {handsOver: true},
+		"it pulls":            {fit: Fit{Image: "db"}, waited: time.Minute},
+		"its pull has failed": {fit: Fit{Image: "db", ImageProblem: "no login"}, handsOver: true},
+		"its pull never ends": {fit: Fit{Image: "db"}, waited: time.Hour, handsOver: true},
+	} {
+		var k decider
+		k.d = &registry.Dataset{Holder: "a", Standbys: []string{"b"}, MoveTo: "b", Started: true, Term: &registry.Term{}}
+		k.Cluster = readyCluster{}
+		k.Reports = map[string]*registry.DatasetCopy{"a": {Term: k.d.Term, CaughtUp: "b"}}
+		k.Fits = map[string]Fit{"b": tt.fit}
+		k.move()
+		k.Since = k.Lasting
+		k.Now = k.Now.Add(tt.waited)
+		k.move()
+		if got := k.d.Phase == registry.DatasetPhase_DATASET_HANDING_OVER; got != tt.handsOver {
+			t.Errorf("%s: the hand-over has begun: %v", name, got)
 		}
 	}
 }
