@@ -26,6 +26,7 @@ var notTyped = map[string]string{
 	"environments": "TestEnvironments types it, and goes on with its sets",
 	"inside":       "it has only parts of units; TestEnvironments runs such units",
 	"confirm":      "it has only parts of units, and no commands",
+	"applications": "the tests of applications run its projects",
 	"quorum":       "it has only a part of a file, and no commands",
 	"recovery":     "it loses all machines; TestRecovery types it",
 	"proxy":        "its commands need an ingress machine; TestIngressProxyLifeCycle runs them",
