@@ -62,10 +62,10 @@ func (r *rig) followShop(m registry.MachineID) (until func(want string)) {
 func TestWithdrawnUnitLeavesViewsAndNames(t *testing.T) {
 	r := overlayRig(t)
 	view, name := r.followShop(machineA), follow(t, r.client, "web")
-	view("2 peers [{web false 10.48.0.2 [10.48.2.2] [] []}]")
+	view("2 peers [{web false 10.48.0.2 [10.48.2.2] [] [] [] false}]")
 	name("web [web.service beta]")
 	r.reportWeb(true)
-	view("2 peers [{web false 10.48.0.2 [] [] []}]")
+	view("2 peers [{web false 10.48.0.2 [] [] [] [] false}]")
 	name("web [web.service beta: it is about to be stopped]")
 }
 
@@ -75,7 +75,7 @@ func TestRemovedMachineLeavesViewsAndLosesItsStream(t *testing.T) {
 	a("2 peers")
 	b("2 peers")
 	r.put(registry.RemovedKey(machineB), &registry.Removed{RemovedUnixMs: time.Now().UnixMilli()})
-	a("1 peers [{web false 10.48.0.2 [] [] []}]")
+	a("1 peers [{web false 10.48.0.2 [] [] [] [] false}]")
 	b("exit 5: refused: machine " + string(machineB) + " was removed")
 }
 

@@ -533,9 +533,11 @@ func TestANewBlockThatOverlapsARouteIsLeftOut(t *testing.T) {
 			m.must(err)
 			return fmt.Sprint(s.Blocks, len(s.Peers), s.Pools, s.Running, s.Services, s.LeftOut)
 		}
-		m.want("with the route", filed(Route{lan, "a route"}), "[10.48.0.0/21 10.48.32.0/19] 2 [] [] [{db false invalid IP [] [] []}] "+
+		m.want("with the route", filed(Route{lan, "a route"}), "[10.48.0.0/21 10.48.32.0/19] 2 [] [] "+
+			"[{db false invalid IP [] [] [] [] false}] "+
 			"map[10.48.16.0/20:its addresses 10.48.16.0/20 overlap a route; set another Subnet= in shop.network]")
-		m.want("without it", filed(), "[10.48.0.0/21 10.48.16.0/20 10.48.32.0/19] 3 [10.48.16.0/24] [10.48.17.2] [{db false 10.48.16.1 [10.48.17.2] [] []}] map[]")
+		m.want("without it", filed(), "[10.48.0.0/21 10.48.16.0/20 10.48.32.0/19] 3 [10.48.16.0/24] [10.48.17.2] "+
+			"[{db false 10.48.16.1 [10.48.17.2] [] [] [] false}] map[]")
 	})
 }
 
