@@ -60,7 +60,7 @@ func (h *Hook) removeLayers(ctx context.Context, hasLeft func(unit.Name) bool) {
 // RemoveWith returns a [Config.RemoveLayer] that runs nsrun outside of clusterd's sandbox.
 func RemoveWith(nsrun string) func(context.Context, unit.Name) error {
 	return func(ctx context.Context, u unit.Name) error {
-		service := tools.Service{Prefix: "clusterd-remove-", Description: "Removal of the files of " + string(u)}
+		service := tools.Service{Prefix: "clusterd-image-", Description: "Removal of the files of " + string(u)}
 		cmd := service.Command(ctx, nsrun, "remove-kept", string(u))
 		cmd.WaitDelay = time.Second
 		if said, err := cmd.CombinedOutput(); err != nil {
