@@ -72,6 +72,7 @@ func storedVolumes(p *status.Snapshot) map[string]forecast.Stored {
 			s = forecast.Stored{Copies: r.Wanted, Standbys: append(inSync[true], inSync[false]...)}
 		}
 		s.Holder = p.Called(v.Machine)
+		s.Users = slices.Concat(stored[v.Name].Users, v.Units) // each machine lists its own
 		stored[v.Name] = s
 	}
 	return stored

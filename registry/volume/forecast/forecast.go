@@ -38,6 +38,8 @@ type Stored struct {
 	Copies   int      // that its dataset is to have; 0: it has none
 	Standbys []string // host names; the last is dropped first
 	Holder   string   // host name
+
+	Users []unit.Name // that have had it, the latest first
 }
 
 // finding is an effect without its volumes. In its texts, @@ stands for them.
@@ -66,6 +68,9 @@ func Effects(c Change) (effects []api.DataEffect) {
 		for _, name := range names {
 			compare(name, f.before.volumes[name], f.after.volumes[name])
 		}
+	}
+	for _, name := range names {
+		f.compareHostNames(name, f.before.volumes[name], f.after.volumes[name])
 	}
 	f.compareRoom(names)
 	f.compareDirectories()

@@ -14,6 +14,8 @@ import (
 func units(t *testing.T, text string) (all []Unit) {
 	t.Helper()
 	sections := map[string]string{"Volume": "Container", "Requires": "Unit", "StateDirectory": "Service", "Device": "Volume", "Type": "Volume"}
+	sections["HostName"] = "Container"
+	sections["Service"] = unit.ComposeSection
 	for one := range strings.SplitSeq(text, ";") {
 		words := strings.Fields(one)
 		if len(words) == 0 {
@@ -57,7 +59,7 @@ func stored(text string) map[string]Stored {
 		name, list, pooled := strings.Cut(word, ":")
 		if all[name] = (Stored{}); pooled {
 			machines := strings.Split(list, ",")
-			all[name] = Stored{len(machines), machines[1:], machines[0]}
+			all[name] = Stored{Copies: len(machines), Standbys: machines[1:], Holder: machines[0]}
 		}
 	}
 	return all
@@ -110,7 +112,18 @@ const db = "db Volume=pgdata:/d "
 func TestVolumesComeAndGo(t *testing.T) {
 	check(t, []row{
 		{name: "a new application", after: db + "Copies=2 Backup=daily", want: "pgdata starts empty"},
-		{name: "a renamed unit keeps its data", before: db + "Copies=2 Backup=daily", after: "pg Volume=pgdata:/d Copies=2 Backup=daily", stored: "pgdata:m1,m3"},
+		{
+			name:   "a renamed unit keeps its data, but not its host name",
+			before: db + "Copies=2 Backup=daily", after: "pg Volume=pgdata:/d Copies=2 Backup=daily",
+			stored: "pgdata:m1,m3",
+			want:   "!pg.service takes pgdata over from db.service, with another host name",
+		},
+		{name: "an explicit host name", before: db, after: "pg Volume=pgdata:/d HostName=a", stored: "pgdata"},
+		{name: "a further user", before: db, after: db + "; pg Volume=pgdata:/d", stored: "pgdata"},
+		{
+			name:   "the same replica",
+			before: "a-mq Volume=mq:/d Service=mq", after: "a-mq-1 Volume=mq:/d Service=mq", stored: "mq",
+		},
 		{
 			name:   "a renamed volume",
 			before: "web Volume=media:/m", after: "web Volume=uploads:/m", stored: "media",

@@ -7,6 +7,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry/volume/group"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/composed"
 )
 
 // Unit is a unit that is to be placed.
@@ -14,7 +15,9 @@ type Unit struct {
 	group.Member
 	Set string
 
-	directories []directory
+	directories     []directory
+	derivesHostName bool
+	service         string // its name in a compose file
 }
 
 // directory is a path of its machine that a unit writes to.
@@ -37,7 +40,8 @@ func UnitOf(name unit.Name, rendered *unit.File) *Unit {
 			state = append(state, path.Join("/var/lib", word))
 		}
 	}
-	u := &Unit{Member: member}
+	u := &Unit{Member: member, derivesHostName: derivesHostName(name, rendered)}
+	u.service = composed.Read(name, rendered).Name
 	for _, p := range paths {
 		u.directories = append(u.directories, directory{p, slices.Contains(state, p)})
 	}
