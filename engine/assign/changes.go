@@ -76,6 +76,7 @@ func (as *Assigner) changesOf(u *state.Unit, d placement.Decision) []state.Chang
 	if u.Record.GetTarget() == registry.Target_GONE && len(u.Assigned) == 0 && !u.MayExist() && as.Restore.UnheardFor(u) == "" {
 		c := state.Change{Note: "unit destroyed", Event: registry.EventDestroyed}
 		c.Delete(registry.UnitKey(u.Name), u.Modified)
+		as.bequeathImplicit(&c, u)
 		if u.Pended != 0 {
 			c.Delete(registry.PendingKey(u.Name), u.Pended)
 		}

@@ -104,6 +104,17 @@ func (c *Cluster) mayHaveData(u *member) bool {
 	return len(u.class.volumes) > 0 || len(c.volumes.users[u.name]) > 0
 }
 
+// ImplicitVolumesOf returns the names of the volumes that machines have made for a unit's image.
+func (c *Cluster) ImplicitVolumesOf(name unit.Name) (names []string) {
+	for v := range c.volumes.users[name] {
+		if strings.HasPrefix(v.Name, implicit.Prefix(string(name))) {
+			names = append(names, v.Name)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
 // implicitVolumes returns the latest copies of the volumes that machines have made for a unit's
 // image. They count as directories, unless the unit's file names them.
 func (c *Cluster) implicitVolumes(u *member) (found []*volume) {

@@ -32,6 +32,19 @@ func (l *Ledger) judgeImplicit(m Member) []unit.SyntaxError {
 	return []unit.SyntaxError{{File: string(m.Name), What: what, Fix: fix}}
 }
 
+// InheritanceNotes warn that a new unit gets the implicit volumes of a destroyed unit of its name.
+func (l *Ledger) InheritanceNotes(name unit.Name) (notes []string) {
+	if _, isStored := l.view.Get(registry.UnitKey(name)); isStored {
+		return nil
+	}
+	for _, volume := range l.implicitOf(name) {
+		const text = " may get the data that a destroyed unit of that name has left at its image's VOLUME; " +
+			"to start empty, run this before the unit is created: clusterctl volume rm "
+		notes = append(notes, string(name)+text+volume)
+	}
+	return notes
+}
+
 // willOwn says that a volume does not exist, and would be the implicit one of a unit of the set.
 func (l *Ledger) willOwn(set, volume string) bool {
 	name := unit.Name(implicit.Unit(volume))

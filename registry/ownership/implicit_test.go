@@ -17,6 +17,11 @@ func TestAnImplicitVolumeStaysInItsSet(t *testing.T) {
 		left = append(left, registry.Op{Key: rec.Key, Value: rec.Value})
 	}
 	destroyed := New(viewOf(t, left), nil)
+	for l, want := range map[*Ledger]int{running: 0, destroyed: 1} {
+		if notes := l.InheritanceNotes("db.service"); len(notes) != want {
+			t.Errorf("got the notes %q, want %d", notes, want)
+		}
+	}
 	for set, want := range map[string]bool{"shop": true, "blog": false} {
 		for when, l := range map[string]*Ledger{"unmade": unmade, "running": running, "destroyed": destroyed} {
 			if got := l.mayUseVolume(set, volume); got != want {

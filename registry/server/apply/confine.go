@@ -77,12 +77,15 @@ func setOf(view registry.View, change api.Change, stray bool, caller handler.Cal
 	return template.GetSet(), nil
 }
 
-// bequeathImplicit adds the writes that record the owners of destroyed units' implicit volumes.
-func bequeathImplicit(view registry.View, steps []step) {
+// bequeathImplicit adds the writes that record the owners of destroyed units' implicit volumes, and
+// warns of the new units that inherit some.
+func (c *changeSet) bequeathImplicit(view registry.View, steps []step) {
 	ledger := ownership.New(view, nil)
 	for i, s := range steps {
 		if s.record.GetTarget() == registry.Target_GONE {
 			steps[i].touch = append(s.touch, ledger.BequeathImplicit(s.name)...)
+		} else if s.record != nil {
+			c.noteOnce(ledger.InheritanceNotes(s.name)...)
 		}
 	}
 }
@@ -98,7 +101,7 @@ func (c *changeSet) confine(view registry.View, steps []step, caller handler.Cal
 	} else {
 		c.markConfined(view, steps)
 	}
-	bequeathImplicit(view, steps)
+	c.bequeathImplicit(view, steps)
 	var ledger *ownership.Ledger
 	var refused []unit.SyntaxError
 	for i := range steps {
