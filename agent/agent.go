@@ -54,6 +54,8 @@ type Config struct {
 	ChecksListed <-chan struct{}
 	// CheckOf reads what Checks is yet to tell of a container, by its name; nil: Checks alone counts.
 	CheckOf func(container string) Health
+	// Listens says whether a unit's container is known to accept connections from outside; nil: none is.
+	Listens func(unit.Name) bool
 	// Version asks the service manager for its version, a fact of Machine; nil leaves it.
 	Version func(ctx context.Context) (string, error)
 	// LastFinished says when a job last succeeded here; nil: one whose start got no answer runs again.
@@ -145,6 +147,7 @@ type managed struct {
 	restart    bool // a hook has asked for a restart, for the reason in its entry
 	routing    routing
 	pod        podState
+	grace      grace
 }
 
 // New returns an Agent over what an earlier one left in RunDir.

@@ -46,6 +46,7 @@ type world struct {
 	told    atomic.Int64 // how often the agent was told of changes
 	pull    pull.Puller
 	checks  func(context.Context, func(unit.Name, Health))
+	listens func(unit.Name) bool
 	listed  chan struct{} // see Config.ChecksListed
 	secrets secrets.Source
 	volumes volumes.Store
@@ -105,7 +106,7 @@ func (w *world) agent() *Agent {
 		RunDir: w.dir, Log: slog.New(slog.DiscardHandler), Stopping: func(context.Context) bool { return w.down }, Hooks: w.hooks, Checks: w.checks,
 		Version: w.manager.version, LastFinished: w.manager.lastFinished,
 		IsNsrun:      func(program string) bool { return program == "nsrun" },
-		ChecksListed: w.listed, Fence: w.fence,
+		ChecksListed: w.listed, Fence: w.fence, Listens: w.listens,
 		End: func(context.Context, ...unit.Name) ([]unit.Name, error) { return nil, nil },
 	})
 	must(w.t, err)

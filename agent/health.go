@@ -2,7 +2,9 @@ package agent
 
 import (
 	"context"
+	"time"
 
+	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -20,11 +22,16 @@ func (a *Agent) watchHealth(ctx context.Context) {
 	}
 	a.Checks(ctx, func(u unit.Name, h Health) {
 		a.post(ctx, func() {
+			was := a.health[u]
+			if h.Status == "unhealthy" {
+				graces{a}.watch(ctx, u, time.Now().Add(hook.MigrationMax))
+			}
 			a.health[u] = h
 			if h == (Health{}) {
 				delete(a.health, u)
 			}
 			if m := a.units[u]; m != nil {
+				m.grace = m.grace.after(was, h)
 				a.publish(u, m)
 			}
 		})

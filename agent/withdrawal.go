@@ -44,6 +44,7 @@ func (a *Agent) reportRoute(u unit.Name, m *managed, o *registry.Observed) (chan
 		route.Addresses, routed = was.Addresses, true
 	}
 	if !routed {
+		graces{a}.report(u, m, o, nil)
 		if was != nil {
 			hook.Each(a.hooks, func(e hook.Exposer) { e.Ended(u) })
 			a.routed.Add(-1)
@@ -56,10 +57,7 @@ func (a *Agent) reportRoute(u unit.Name, m *managed, o *registry.Observed) (chan
 		h := a.CheckOf(route.Container)
 		o.Health, o.HealthReason = h.Status, h.Why
 	}
-	if o.Health == "unhealthy" && route.Backend.GetInGrace() { // no check passes during a migration
-		o.Health = "starting"
-		o.HealthReason = ""
-	}
+	graces{a}.report(u, m, o, route.Backend)
 	o.Addresses, o.Backend, o.Withdrawn = route.Addresses, route.Backend, len(m.routing.withdrawals) > 0
 	o.HostName = route.HostName
 	m.routing.reported = o

@@ -29,7 +29,8 @@ func (fs *Files) ServiceOf(u *Unit) composed.Service {
 // are left out if it has never passed, and neither another service nor the ingress needs it to.
 func (fs *Files) Report(u *Unit, id registry.MachineID) *registry.Observed {
 	o := u.Observed.At(id).Observed
-	if o.GetHealth() != "unhealthy" || o.Backend != nil {
+	checkFails := o.GetHealth() == "unhealthy" || o.GetHealthReason() != "" // a unit with data may still be "starting"
+	if !checkFails || o.Backend != nil {
 		return o
 	}
 	u = fs.principal(u)

@@ -14,9 +14,10 @@ func (w *waiter) warnOfUnhealthy(ctx context.Context, client *api.Client) {
 		return
 	}
 	units, _ := cli.Lookup(ctx, client, w.release.Changes) // status reports them, too
+	checkFails := func(s api.UnitState) bool { return s.Health == "unhealthy" || s.HealthReason != "" }
 	for _, name := range w.release.Changes {
 		states := units[name].States
-		if i := slices.IndexFunc(states, func(s api.UnitState) bool { return s.Health == "unhealthy" }); i >= 0 {
+		if i := slices.IndexFunc(states, checkFails); i >= 0 {
 			w.p.Note("clusterctl: warning: %s runs, but its healthcheck fails: %s; until it has passed once, it guards no update", name, states[i].HealthReason)
 		}
 	}
