@@ -54,6 +54,9 @@ type Problem struct {
 // progressMax is how long a start may take, with its pulls, before it is worth a message.
 const progressMax = 5 * time.Minute
 
+// quickStartMax is how long a unit may wait for its first passed health check without being listed.
+const quickStartMax = 15 * time.Second
+
 // kindRun is the Kind of a unit that fails, is unhealthy or keeps restarting.
 const kindRun = ""
 
@@ -90,6 +93,9 @@ func OfUnit(u api.Unit, now time.Time) (Problem, bool) {
 		case s.Sub == "auto-restart", s.Restarts >= restartsMany && now.Sub(s.Since) < restartsWithin:
 			looping = append(looping, host)
 			t.What = endedWith(s)
+		case s.Health == "starting" && now.Sub(s.Since) > quickStartMax:
+			starting = append(starting, host)
+			progress = registry.Reason{Text: "its health check has not passed yet"}
 		}
 	}
 	say := func(word string, on []string) {
