@@ -73,7 +73,7 @@ func TestAppNATS(t *testing.T) {
 	application{name: "nats", service: "nats", volume: "store"}.goesThrough(t, lifeAnd())
 }
 
-// Redis acknowledges a write before its replica has it.
+// Redis delays the write to its log for up to 2 s while the disk is busy.
 func TestAppSentinel(t *testing.T) {
 	application{
 		name: "sentinel", service: "primary", volume: "primary", peers: []string{"replica"}, unsaved: 2 * time.Second,

@@ -139,7 +139,7 @@ func (a *appTrial) badUpdate() {
 	good := a.useVersion(badVersion)
 	defer a.keptMajority(time.Now())
 	a.runs(rolledBack, "apply", "--yes", ".")
-	a.agrees(a.works, exitedWithZero) // "rolled back" claims that the former version works
+	a.agrees(a.works, a.startedUnits)
 	a.writeFile("compose.yaml", good)
 	a.runs(0, "apply", "--yes", ".")
 	a.expectFalseAlarm("was rolled back")
@@ -152,7 +152,8 @@ func (a *appTrial) move() {
 		free = slices.DeleteFunc(free, func(m string) bool { return m == taken })
 	}
 	defer a.keptMajority(time.Now())
-	a.succeeds("volume", "move", a.volumeName(), free[0])
+	a.runs(0, "volume", "move", a.volumeName(), free[0])
+	a.agrees(a.works, a.startedUnits)
 	if now := a.stateOf(a.service).Hostname; now != free[0] {
 		a.Fatalf("%s runs on %s, not on %s", a.service, now, free[0])
 	}
@@ -251,7 +252,7 @@ func (a *appTrial) restore() {
 func (a *appTrial) goesBackTo(instant time.Time, args ...string) {
 	a.runs(0, args...)
 	a.ledger.Excuse(instant, time.Now())
-	a.agrees(a.works, exitedWithZero)
+	a.agrees(a.works, a.startedUnits)
 }
 
 // restoreAfterMove restores when a new holder has made a backup unasked.

@@ -216,7 +216,10 @@ type appStatus struct {
 	Survives json.RawMessage
 }
 
-type appProblem struct{ About, What, Next string }
+type appProblem struct {
+	About, What, Next string
+	Undecided         bool
+}
 
 func (a *appTrial) status() (s appStatus, err error) {
 	seen := a.try("status", "-o", "json")
@@ -254,6 +257,16 @@ func (a *appTrial) expectFalseAlarm(words string) {
 
 // exitedWithZero is the verdict of a command that has succeeded.
 func exitedWithZero() error { return nil }
+
+// startedUnits is the verdict of a command that waits only for the start of units. It claims that
+// the application works once status reports no work in progress.
+func (a *appTrial) startedUnits() error {
+	status, err := a.status()
+	if slices.ContainsFunc(status.Problems, func(p appProblem) bool { return p.Undecided }) {
+		return fmt.Errorf("%v", status.Problems)
+	}
+	return err
+}
 
 // agrees waits until both verdicts are good, and fails if they differ for too long before that.
 func (a *appTrial) agrees(client, cluster func() error) {

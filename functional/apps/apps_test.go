@@ -36,7 +36,7 @@ func TestLedger(t *testing.T) {
 		begun := time.Now()
 		for _, result := range []error{nil, errors.New("refused"), nil, nil} {
 			time.Sleep(time.Second)
-			if _, err := l.Write(func(string) error { return result }); err != result {
+			if _, err := l.Write(func(string) (bool, error) { return false, result }); err != result {
 				t.Fatalf("got %v, want %v", err, result)
 			}
 		}

@@ -57,7 +57,7 @@ func packageLayers(ctx context.Context, recipe fs.FS, name, conda string) (layer
 		files = append(files, filepath.Join(conda, name+".tar"))
 	}
 	for _, file := range files {
-		layer, err := images.PlainLayer(file)
+		layer, err := slimLayer(file)
 		if err != nil {
 			return nil, err
 		}

@@ -25,10 +25,11 @@ func (j *Judge) Setup() error {
 	return err
 }
 
-// Write stores a key. Without an error, the application has acknowledged it.
-func (j *Judge) Write(key string) error {
-	_, err := j.call("write " + key)
-	return err
+// Write stores a key. Without an error, the application has acknowledged it. A judge returns the
+// key if the application itself has said that the write is at risk.
+func (j *Judge) Write(key string) (atRisk bool, err error) {
+	keys, err := j.call("write " + key)
+	return len(keys) > 0, err
 }
 
 // Read returns all stored keys, and fails if the application's data contradicts itself.

@@ -22,17 +22,18 @@ type write struct {
 }
 
 // Write stores a new key with the function store, and records it if that succeeds.
-func (l *Ledger) Write(store func(key string) error) (key string, err error) {
+func (l *Ledger) Write(store func(key string) (atRisk bool, err error)) (key string, err error) {
 	l.mu.Lock()
 	l.tried++
 	key = fmt.Sprint("key", l.tried)
 	l.mu.Unlock()
-	if err := store(key); err != nil {
+	atRisk, err := store(key)
+	if err != nil {
 		return "", err
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.writes = append(l.writes, write{key: key, acknowledged: time.Now()})
+	l.writes = append(l.writes, write{key: key, acknowledged: time.Now(), excused: atRisk})
 	return key, nil
 }
 

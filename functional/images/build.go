@@ -109,6 +109,19 @@ func add(archive *tar.Writer, name string, from io.Reader, bytes int64) error {
 	return err
 }
 
+// Layers makes what is missing of an image, and returns the files of its layers, the lowest first.
+func (c Cache) Layers(ctx context.Context, r Recipe) ([]string, error) {
+	dirs, err := c.layers(ctx, r)
+	if err != nil {
+		return nil, fmt.Errorf("make image %s: %w", r.Name, err)
+	}
+	var files []string
+	for _, dir := range dirs {
+		files = append(files, filepath.Join(dir, "layer.tar"))
+	}
+	return files, nil
+}
+
 // layers returns the directories of an image's layers, the lowest first.
 func (c Cache) layers(ctx context.Context, r Recipe) ([]string, error) {
 	system, err := os.ReadFile("/etc/os-release")

@@ -9,7 +9,12 @@ def sentinels():
 
 
 def write(key):
-    sentinels().master_for("main").sadd("keys", key)
+    """A failover keeps only the writes that WAIT has seen on the replica."""
+    asked = sentinels()
+    primary = asked.master_for("main")
+    primary.sadd("keys", key)
+    if primary.wait(1, 1000) == 0:
+        return [key]
 
 
 def read():
