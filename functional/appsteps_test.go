@@ -214,7 +214,7 @@ func (a *appTrial) claimsToSurvive(machine string) {
 	a.eventually("status says that the loss of "+machine+" is survived", soon, func() (string, bool) {
 		status, err := a.status()
 		a.check(err)
-		seen := string(status.Survives)
+		seen := string(status.Survives.Losses)
 		isJudged := strings.Contains(seen, strconv.Quote(a.witness)) // its clients fit nowhere else
 		return seen, isJudged && !strings.Contains(seen, strconv.Quote(machine))
 	})

@@ -213,7 +213,7 @@ func (a *appTrial) isWhole() error {
 // appStatus is the output of status, as far as these tests look.
 type appStatus struct {
 	Problems []appProblem
-	Survives json.RawMessage
+	Survives struct{ Losses json.RawMessage }
 }
 
 type appProblem struct {
