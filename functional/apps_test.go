@@ -14,6 +14,9 @@ type application struct {
 	service, volume string
 	// peers are the other members of a store that replicates itself. Its volumes have no standbys.
 	peers []string
+	// leaderCheck is a script that succeeds only in the member that takes the writes. With it, the
+	// machine of that member fails.
+	leaderCheck string
 	// confirmed writes pass a route with confirm=, so a power cut may lose none.
 	confirmed bool
 	// unsaved is how long the program itself may keep an acknowledged write in memory only.
@@ -77,6 +80,7 @@ func TestAppNATS(t *testing.T) {
 func TestAppSentinel(t *testing.T) {
 	application{
 		name: "sentinel", service: "primary", volume: "primary", peers: []string{"replica"}, unsaved: 2 * time.Second,
+		leaderCheck: "redis-cli role | grep -qx master",
 	}.goesThrough(t, lifeAnd())
 }
 

@@ -160,17 +160,27 @@ func (a *appTrial) move() {
 	a.awaitStandbys()
 }
 
+// victim returns the machine that is to fail.
+func (a *appTrial) victim() string {
+	for _, peer := range a.peers {
+		if a.leaderCheck != "" && a.try("exec", a.unitOf(peer), "sh", "-c", a.leaderCheck).code == 0 {
+			return a.stateOf(peer).Hostname
+		}
+	}
+	return a.stateOf(a.service).Hostname
+}
+
 // reboot is the one of an administrator who does not ask the cluster first.
 func (a *appTrial) reboot() {
 	defer a.keptMajority(time.Now())
-	a.rebootAndWait(a.stateOf(a.service).Hostname)
+	a.rebootAndWait(a.victim())
 	a.awaitRejoined()
 	a.awaitStandbys()
 }
 
 // powerCut keeps the service's machine off until the application works without it.
 func (a *appTrial) powerCut() {
-	victim := a.stateOf(a.service).Hostname
+	victim := a.victim()
 	a.claimsToSurvive(victim)
 	begun := time.Now()
 	a.cutPower(victim)

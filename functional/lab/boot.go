@@ -114,7 +114,7 @@ func (p places) prepare(r record) error {
 	if err := p.mountDisk(r); err != nil {
 		return fmt.Errorf("give it a disk: %w", err)
 	}
-	if err := errors.Join(p.syncDisk(r), p.hideSettings(r)); err != nil {
+	if err := errors.Join(p.syncDisk(r), p.hideSettings(r), p.markSharedDisk(r)); err != nil {
 		return err
 	}
 	if r.Neighbours != "" && !exists(r.Neighbours) {

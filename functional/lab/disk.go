@@ -56,6 +56,19 @@ func (p places) syncDisk(r record) error {
 	return command("sync", "--file-system", filepath.Join(p.machineDir(r.Name), "var"))
 }
 
+// markSharedDisk keeps the pool of a machine without a disk from taking 8 GiB of the host's. systemd
+// makes the mark, since an earlier release may boot the machine, and be upgraded later.
+func (p places) markSharedDisk(r record) error {
+	file := filepath.Join(p.machineDir(r.Name), "upper/etc/tmpfiles.d/lab-shared-disk.conf")
+	if r.DiskBytes != 0 {
+		return os.RemoveAll(file)
+	}
+	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
+		return err
+	}
+	return os.WriteFile(file, []byte("f /run/shared-disk\n"), 0o644)
+}
+
 // fillName is the file that takes up all the room on a machine's disk, in its
 // /var/lib. It is there exactly while the disk is filled.
 const fillName = "clusterd-lab-fill"

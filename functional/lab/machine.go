@@ -215,11 +215,6 @@ func (s spec) mountKernel() error {
 			return fmt.Errorf("mount /%s: %w", m.to, err)
 		}
 	}
-	if s.Record.DiskBytes == 0 { // without this mark, each machine's pool would take 8 GiB of the host's disk
-		if err := os.WriteFile(s.in("run/shared-disk"), nil, 0o644); err != nil {
-			return err
-		}
-	}
 	// The host reaches the machine's clusterd through this directory. What clusterd
 	// writes often is in memory even if the host's /run isn't.
 	units := s.in("run/clusterd/units")

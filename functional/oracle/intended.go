@@ -28,6 +28,9 @@ var Intended = []Row{
 	{"the variable `container`", "unset", "`docker`", func(_ *Project, d Difference) bool {
 		return d.Kind == "variable" && d.Subject == "container" && d.Docker == ""
 	}},
+	{"the variable `CLUSTER_FENCE_TOKEN`", "unset", "set with a standby or `Fencing`", func(_ *Project, d Difference) bool {
+		return d.Kind == "variable" && d.Subject == "CLUSTER_FENCE_TOKEN" && d.Docker == ""
+	}},
 	{"the mode of a secret from a file", "the file's", "0444, or its `mode`", func(p *Project, d Difference) bool {
 		return d.Kind == "mode" && slices.ContainsFunc(p.model.Services[d.Service].Secrets, func(s types.ServiceSecretConfig) bool {
 			isOfFile := p.model.Secrets[s.Source].File != "" && fileMount("/run/secrets", s.Source, s.Target).target == d.Subject
