@@ -24,7 +24,7 @@ func readDataSize(_ int64, w option.Word) (int64, error) {
 	if n, ok := parseSize(w.Text); ok && n >= 16<<20 && n <= 1<<50 {
 		return int64(n), nil
 	}
-	return 0, errors.New("it is a size from 16M to 1P")
+	return 0, errors.New("it is a size from 16M to 1P, with one capital letter as its unit: M, G, T or P")
 }
 
 // DataMax returns the bytes that DataMax= allows; 0: there is no limit.

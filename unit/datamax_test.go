@@ -15,6 +15,8 @@ func TestDataMax(t *testing.T) {
 		{"in a volume's file", "db-volume.service", "[Service]\nExecStart=/usr/bin/nsrun volume create db\n[X-Cluster]\nDataMax=1.5G", "1536 1"},
 		{"a forgotten suffix", "db.service", data + "DataMax=500", "DataMax=500: it is a size from 16M"},
 		{"a share", "db.service", data + "DataMax=10%", "it is a size"},
+		{"the spelling of compose", "db.service", data + "DataFree=2g", "one capital letter as its unit"},
+		{"a binary unit", "db.service", data + "DataFree=2GiB", "one capital letter as its unit"},
 		{"too large to add up", "db.service", data + "DataMax=9E", "it is a size"},
 		{"global", "db.service", data + "DataMax=1G\nGlobal=yes", "Global="},
 		{"fresh data", "db.service", data + "DataMax=1G\nData=fresh", "DataMax= and Data=fresh contradict"},
