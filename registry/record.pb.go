@@ -2677,6 +2677,8 @@ type Observed struct {
 	ReasonSubject     string                 `protobuf:"bytes,51,opt,name=reason_subject,json=reasonSubject,proto3" json:"reason_subject,omitempty"`                                              // see Reason.Subject
 	PodUnready        string                 `protobuf:"bytes,74,opt,name=pod_unready,json=podUnready,proto3" json:"pod_unready,omitempty"`                                                       // why a running pod is to get no calls: one of its containers is not ready
 	KeptHostName      string                 `protobuf:"bytes,111,opt,name=kept_host_name,json=keptHostName,proto3" json:"kept_host_name,omitempty"`                                              // see KeptHostName; empty: its host name is derived, or it has no container
+	Migrating         bool                   `protobuf:"varint,112,opt,name=migrating,proto3" json:"migrating,omitempty"`                                                                         // it has data and is slow to listen, or has only just begun to: its clients may fail
+	MigratedUnixUs    int64                  `protobuf:"varint,113,opt,name=migrated_unix_us,json=migratedUnixUs,proto3" json:"migrated_unix_us,omitempty"`                                       // when migrating has ended in this run; 0: it has not
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -2961,6 +2963,20 @@ func (x *Observed) GetKeptHostName() string {
 		return x.KeptHostName
 	}
 	return ""
+}
+
+func (x *Observed) GetMigrating() bool {
+	if x != nil {
+		return x.Migrating
+	}
+	return false
+}
+
+func (x *Observed) GetMigratedUnixUs() int64 {
+	if x != nil {
+		return x.MigratedUnixUs
+	}
+	return 0
 }
 
 // Backend is where a unit with Route= serves.
@@ -4639,8 +4655,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\vcleared_for\x18\x01 \x01(\tR\n" +
 	"clearedFor\x12\x18\n" +
 	"\aawaited\x18\x02 \x01(\tR\aawaited\x12\x18\n" +
-	"\afailure\x18\x03 \x01(\tR\afailure\"\xcf\n" +
-	"\n" +
+	"\afailure\x18\x03 \x01(\tR\afailure\"\x97\v\n" +
 	"\bObserved\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
 	"\x04load\x18\x02 \x01(\tR\x04load\x12\x16\n" +
@@ -4683,7 +4698,9 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x0ereason_subject\x183 \x01(\tR\rreasonSubject\x12\x1f\n" +
 	"\vpod_unready\x18J \x01(\tR\n" +
 	"podUnready\x12$\n" +
-	"\x0ekept_host_name\x18o \x01(\tR\fkeptHostName\x1a9\n" +
+	"\x0ekept_host_name\x18o \x01(\tR\fkeptHostName\x12\x1c\n" +
+	"\tmigrating\x18p \x01(\bR\tmigrating\x12(\n" +
+	"\x10migrated_unix_us\x18q \x01(\x03R\x0emigratedUnixUs\x1a9\n" +
 	"\vImagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a<\n" +
