@@ -54,6 +54,8 @@ type Config struct {
 	ChecksListed <-chan struct{}
 	// CheckOf reads what Checks is yet to tell of a container, by its name; nil: Checks alone counts.
 	CheckOf func(container string) Health
+	// RunsInPod says whether any container runs in a unit's pod; nil: only those of units count.
+	RunsInPod func(pod unit.Name) bool
 	// Listens says whether a unit's container is known to accept connections from outside; nil: none is.
 	Listens func(unit.Name) bool
 	// Version asks the service manager for its version, a fact of Machine; nil leaves it.
@@ -115,9 +117,10 @@ type Agent struct {
 	verified  bool          // no other boot holds this machine's identity
 	frozen    string        // why nothing may be done
 
-	later     *time.Timer // the next round, when one is put off
-	roundAt   time.Time   // when later is set to; zero: it isn't
-	heldUntil time.Time   // until when units to be started wait for files of others; zero: none does
+	later     *time.Timer      // the next round, when one is put off
+	podsDue   <-chan time.Time // nil: no pod is polled
+	roundAt   time.Time        // when later is set to; zero: it isn't
+	heldUntil time.Time        // until when units to be started wait for files of others; zero: none does
 }
 
 // managed is what the loop knows of one unit. Only the loop touches it.
@@ -315,6 +318,8 @@ func (a *Agent) loop(ctx context.Context) {
 			do()
 			a.drain()
 			a.startRound(ctx)
+		case <-a.podsDue:
+			pollPods(a)
 		case <-a.later.C:
 			a.round(ctx)
 		}

@@ -112,6 +112,7 @@ func (w *world) agent() *Agent {
 	must(w.t, err)
 	if w.router != nil {
 		a.CheckOf, a.Reboot = w.router.checkOf, w.router.reboot
+		a.RunsInPod = func(unit.Name) bool { return w.router.runsInPod.Load() }
 	}
 	return a
 }

@@ -3,11 +3,16 @@ package agent
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/clusterd/clusterd/agent/pods"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
+
+// podPollEvery is for pods in which no unit's container runs. A script or a person may start one
+// there, and nothing reports that.
+const podPollEvery = 2 * time.Second
 
 // podState is what the agent remembers of a unit for package pods.
 type podState struct {
@@ -15,6 +20,7 @@ type podState struct {
 	part     *pods.Part // nil: the unit has nothing to do with pods
 	reported *pods.Part // part, at the unit's last report
 	unready  string     // of a pod, as last reported
+	isPolled bool       // see podPollEvery
 }
 
 func (m *managed) podPart(u unit.Name) *pods.Part {
@@ -31,18 +37,35 @@ type podView struct {
 	health  map[unit.Name]Health
 	checkOf func(container string) Health
 	ledger  *ledger
+	runsIn  func(pod unit.Name) bool
 }
 
-func podsOf(a *Agent) podView { return podView{a.units, a.health, a.CheckOf, a.ledger} }
+func podsOf(a *Agent) podView { return podView{a.units, a.health, a.CheckOf, a.ledger, a.RunsInPod} }
 
 // report adds a pod's readiness to its report, and says whether that has changed.
 func (p podView) report(u unit.Name, m *managed, o *registry.Observed) (changed bool) {
+	m.pod.isPolled = false
 	if part := m.podPart(u); part != nil && part.IsPod && running(o.Active) {
-		o.PodUnready = pods.Unready(p.containersOf(part))
+		containers := p.containersOf(part)
+		o.PodUnready = pods.Unready(containers)
+		m.pod.isPolled = o.PodUnready == "" && !pods.AnyRuns(containers)
+	}
+	if m.pod.isPolled && (p.runsIn == nil || !p.runsIn(u)) {
+		o.PodUnready = pods.Empty
 	}
 	changed = m.pod.unready != o.PodUnready
 	m.pod.unready = o.PodUnready
 	return changed
+}
+
+// pollPods reports the polled pods again.
+func pollPods(a *Agent) {
+	a.podsDue = nil
+	for u, m := range a.units {
+		if m.pod.isPolled {
+			a.publish(u, m)
+		}
+	}
 }
 
 func (p podView) containersOf(pod *pods.Part) (all []pods.Container) {

@@ -3,6 +3,7 @@ package agent
 import (
 	"context"
 	"testing"
+	"time"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
@@ -29,7 +30,13 @@ func TestAPodIsReadyWhenItsContainersAre(t *testing.T) {
 		w.commit(registry.Op{Key: registry.FileKey(unit.HashOf(text)), Value: text})
 		w.put(registry.AssignmentKey(me, pod),
 			&registry.Assignment{File: string(unit.HashOf(text)), Target: registry.Target_LAUNCHED, Generation: 1})
-		w.want("alone", unready(), "no unit runs a container in it")
+		w.want("alone", unready(), "no container runs in it")
+		w.router.runsInPod.Store(true)
+		time.Sleep(podPollEvery)
+		w.want("with the container of a script", unready(), "")
+		w.router.runsInPod.Store(false)
+		time.Sleep(podPollEvery)
+		w.want("after the script", unready(), "no container runs in it")
 
 		w.assignContainer(member, "Image=app:1\nPod=shop.pod", registry.Target_LAUNCHED, 1)
 		w.want("before the first check", unready(), "its container plain.service is starting")
@@ -45,7 +52,7 @@ func TestAPodIsReadyWhenItsContainersAre(t *testing.T) {
 		w.settle()
 		w.want("before its container stops", w.service(pod)+w.manager.took(), withdrawn)
 		close(w.router.followed)
-		w.want("its container has left", unready(), "no unit runs a container in it")
+		w.want("its container has left", unready(), "no container runs in it")
 		w.want("the withdrawal is over", w.service(pod), inService)
 	})
 }

@@ -240,6 +240,9 @@ func (a *Agent) publish(u unit.Name, m *managed) {
 		done := m.want == nil || o.Generation == m.want.Generation
 		runEnded, rerouted := a.timers.report(u, m, o), a.reportRoute(u, m, o)
 		rerouted = podsOf(a).report(u, m, o) || rerouted
+		if m.pod.isPolled && a.podsDue == nil {
+			a.podsDue = time.After(podPollEvery)
+		}
 		repeats := m.changesUnattended(u) && o.Generation == m.reported
 		m.reported = o.Generation
 		a.reporter.setThrottled(u, m.changesUnattended(u))

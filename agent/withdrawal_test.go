@@ -16,6 +16,7 @@ import (
 
 // fakeRouter gives every unit but plain.service an address. Its callers follow when told to.
 type fakeRouter struct {
+	runsInPod atomic.Bool
 	hook.Nop
 	env      hook.Env
 	followed chan struct{}

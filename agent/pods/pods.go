@@ -56,19 +56,24 @@ type Container struct {
 	IsPending  bool // its start is not carried out yet, or could not be
 }
 
-// Unready says why a pod with these containers gets no calls; empty: it does. Jobs don't hold it
-// back, and nor do containers that were stopped or have ended well.
+// Unready says which container keeps calls from its pod; empty: none. Jobs don't, and nor do
+// containers that were stopped or have ended well.
 func Unready(containers []Container) string {
 	for _, c := range containers {
 		if state := c.unreadyState(); state != "" {
 			return "its container " + string(c.Unit) + " is " + state
 		}
 	}
-	runs := func(c Container) bool { return c.isActive() || c.IsJob && c.Active == "activating" }
-	if !slices.ContainsFunc(containers, runs) {
-		return "no unit runs a container in it"
-	}
 	return ""
+}
+
+// Empty is why a pod gets no calls while nothing could answer them.
+const Empty = "no container runs in it"
+
+// AnyRuns says whether one of these containers runs.
+func AnyRuns(containers []Container) bool {
+	runs := func(c Container) bool { return c.isActive() || c.IsJob && c.Active == "activating" }
+	return slices.ContainsFunc(containers, runs)
 }
 
 func (c Container) isActive() bool { return c.Active == "active" || c.Active == "reloading" }

@@ -343,7 +343,8 @@ func (d *daemon) newAgent(store *etcd.Store, control bool) (*agent.Agent, error)
 		Incarnation: d.bootID, ClusterID: d.id.Cluster, RunDir: d.RunDir, Faults: d.faults,
 		IsNsrun: agent.ResolveNsrun(d.NsrunPath), Stopping: d.driver.Stopping, Version: d.driver.Version, Reboot: d.driver.Reboot,
 		Checks: checks, ChecksListed: listed, CheckOf: d.healthOf, LastFinished: systemd.LastFinished,
-		Hooks: d.hooks, Fence: fenced, End: fence.KillNow, Fenced: d.fences.Report, Listens: listensIn(d.containers),
+		RunsInPod: func(pod unit.Name) bool { return d.containers.RunsInPodOf(string(pod)) },
+		Hooks:     d.hooks, Fence: fenced, End: fence.KillNow, Fenced: d.fences.Report, Listens: listensIn(d.containers),
 		LeaseTTL: d.MachineLease, LeaseLeft: store.LeaseLeft, KeepAlive: keepAliveOf(d.MachineLease), Log: d.log,
 	})
 	if err == nil {
