@@ -95,13 +95,24 @@ func (s *Server) addressesFor(from netip.Addr, n *overlayNetwork, service views.
 		all = append(all, own)
 	}
 	switch {
-	case service.Direct:
+	case service.Direct, s.isScraped(from, n, service):
 		isListed := func(a netip.Addr) bool { return isOwn && a == own }
 		return append(all, slices.DeleteFunc(instancesOf(service), isListed)...)
 	case isOwn || !service.Address.IsValid():
 		return all
 	}
 	return []netip.Addr{service.Address}
+}
+
+// isScraped says whether a caller such as Prometheus asks for a compose service with replicas.
+func (s *Server) isScraped(from netip.Addr, n *overlayNetwork, service views.Service) bool {
+	if len(n.scrapers) == 0 || len(service.Composed) == 0 {
+		return false
+	}
+	caller, _ := s.attached.member(from, n.own.Slice)
+	caller, _ = caller.StandsInFor()
+	replicas := max(len(service.Composed), len(service.Ready)+len(service.Spare)) // a global service is one unit
+	return replicas > 1 && slices.Contains(n.scrapers, caller)
 }
 
 // ownAddress is the answer for a compose service or a pod that asks for its own name. It can listen

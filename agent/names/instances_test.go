@@ -29,6 +29,7 @@ func project(t *testing.T, caller unit.Name) *rig {
 		{Name: "new", Alias: true, Composed: web},
 		{Name: "example.org", Alias: true, Address: at("10.48.7.6"), Composed: web, Ready: []netip.Addr{at("10.48.1.2")}},
 	}
+	front.Scrapers = []unit.Name{"metrics.service"}
 	back := overlay.State{Own: views.Peer{Slice: netip.MustParsePrefix("10.48.9.0/24")}}
 	back.Name, back.Services = "shop_Back.network", []views.Service{
 		{Name: "web", Alias: true, Address: at("10.48.15.1"), Composed: web, Ready: []netip.Addr{at("10.48.9.7")}},
@@ -74,6 +75,11 @@ func TestDirectNameListsInstances(t *testing.T) {
 	project(t, "plain.service").expect("app. A: 10.48.1.8, 10.48.2.8", "app.shop_front. A: 10.48.1.8, 10.48.2.8",
 		"stopped. A: NOERROR")
 	project(t, "shop-db.service").expect("app. A: 10.48.1.8, 10.48.2.8, 127.0.0.1", "stopped. A: 127.0.0.1")
+}
+
+func TestOnlyAScraperSeesEachReplica(t *testing.T) {
+	project(t, "metrics.service").expect("web. A: 10.48.1.2, 10.48.2.2", "shop-web-2. A: 10.48.7.2", "plain. A: 10.48.7.3")
+	project(t, "plain.service").expect("web. A: 10.48.7.1")
 }
 
 func TestPodFindsItselfBeforeItIsReady(t *testing.T) {

@@ -32,13 +32,14 @@ type overlays struct {
 
 // overlayNetwork is what the DNS needs of a network. It is never changed.
 type overlayNetwork struct {
-	read   fs.FileInfo // of its file
-	name   unit.Network
-	own    views.Peer
-	blocks []netip.Prefix
-	hosts  map[string]netip.Addr
-	names  map[string]views.Service
-	at     map[netip.Addr]views.Service
+	read     fs.FileInfo // of its file
+	name     unit.Network
+	own      views.Peer
+	blocks   []netip.Prefix
+	hosts    map[string]netip.Addr
+	scrapers []unit.Name
+	names    map[string]views.Service
+	at       map[netip.Addr]views.Service
 }
 
 // all returns the networks in the order of their names.
@@ -95,7 +96,9 @@ func (o *overlays) load(name unit.Network) *overlayNetwork {
 		o.log.Warn("names of overlay networks may be out of date", "error", err)
 		return old
 	}
-	n := &overlayNetwork{info, name, s.Own, s.Blocks, s.Hosts, map[string]views.Service{}, map[netip.Addr]views.Service{}}
+	n := &overlayNetwork{
+		info, name, s.Own, s.Blocks, s.Hosts, s.Scrapers, map[string]views.Service{}, map[netip.Addr]views.Service{},
+	}
 	for _, service := range s.Services {
 		n.names[service.Name], n.at[service.Address] = service, service
 	}

@@ -153,6 +153,7 @@ func (c *Files) About(view registry.View, hash unit.Hash, name unit.Name) About 
 			service := composed.Read(name, f)
 			about.Networks = runs.Memberships(name)
 			about.Naming = Naming{Composed: service.Exists(), Direct: service.IsDirect, Pod: runs.PodRole(name).IsPod}
+			about.Naming.Scraper = service.SeesReplicas
 		}
 		o, err := f.Options(name)
 		about.fresh, about.data = o.Fresh, dataIn(name, runs, &o)

@@ -21,6 +21,7 @@ type Naming struct {
 	Composed bool // it is a service of a compose file
 	Direct   bool // with endpoint_mode: dnsrr
 	Pod      bool
+	Scraper  bool // it has SeesReplicas=
 }
 
 // Instance is a unit's copy on one machine, as a member of an overlay network.

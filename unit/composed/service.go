@@ -15,6 +15,7 @@ const (
 	KeyOptional      = "Optional"
 	KeyRetries       = "Retries"
 	KeyEndpointMode  = "EndpointMode"
+	KeySeesReplicas  = "SeesReplicas"
 )
 
 // ModeDNSRR is the value of [KeyEndpointMode] for [Service.IsDirect].
@@ -32,6 +33,7 @@ type Service struct {
 	Optional      bool        // all that depend on it start even if it fails
 	Retries       uint32      // how often it may exit in a release that also starts other services
 	IsDirect      bool        // its names resolve to the addresses of its replicas, and not to a service address
+	SeesReplicas  bool        // for it, the names of all services with replicas resolve in that way
 }
 
 // Read returns the service that a unit's file stands for. f may be nil.
@@ -47,7 +49,7 @@ func Read(name unit.Name, f *unit.File) Service {
 	s := Service{
 		Name: last(KeyService), Retries: uint32(min(retries, RetriesMax)),
 		MustBeHealthy: last(KeyMustBeHealthy) == "yes", Optional: last(KeyOptional) == "yes",
-		IsDirect: last(KeyEndpointMode) == ModeDNSRR,
+		IsDirect: last(KeyEndpointMode) == ModeDNSRR, SeesReplicas: last(KeySeesReplicas) == "yes",
 	}
 	for _, v := range f.Values(unit.ComposeSection, KeyAwaitsHealth) {
 		s.AwaitsHealth = append(s.AwaitsHealth, v.Text)

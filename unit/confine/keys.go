@@ -52,7 +52,7 @@ var rules = sync.OnceValue(func() map[string]keyRules {
 	install.allowIf("WantedBy RequiredBy", (*checker).namesUnits)
 	quadlet.allow("DefaultDependencies") // it changes nothing
 	compose := keyRules{}
-	compose.allow("EndpointMode")
+	compose.allow("EndpointMode SeesReplicas")
 	compose.allow("Service AwaitsHealth MustBeHealthy Optional Retries") // they only concern the units of After=
 	compose.allow("Reserve DefaultPort")                                 // a ceiling still counts for the limit of the set
 	return map[string]keyRules{

@@ -14,8 +14,10 @@ import (
 // here: those change at each move, and programs such as nginx resolve a name only once.
 
 var (
-	// discovers matches the programs that take each address of a name for one server.
-	discovers = regexp.MustCompile(`prometheus|vmagent|victoria-metrics|alloy|opentelemetry-collector|haproxy|envoy`)
+	// scrapes matches the programs that take each address of a name for one server, and look it up again.
+	scrapes = regexp.MustCompile(`prometheus|vmagent|victoria-metrics|alloy|opentelemetry-collector`)
+	// discovers matches the programs that do so only with some settings.
+	discovers = regexp.MustCompile(`haproxy|envoy`)
 	announces = regexp.MustCompile(`(?i)announce.hostnames\W+yes`)
 	isRedis   = regexp.MustCompile(`^(redis|valkey|keydb)(-server|-stack|-stack-server)?$`)
 )
@@ -26,7 +28,9 @@ func (p *project) endpoints() {
 	discoverer := slices.IndexFunc(p.services, func(s *service) bool { return discovers.MatchString(s.program()) })
 	for i, s := range p.services {
 		at := s.at("deploy.endpoint_mode")
-		isReplicated := s.replicas > 1 || s.global
+		if scrapes.MatchString(s.program()) {
+			s.seeReplicas()
+		}
 		switch mode := s.Deploy.EndpointMode; {
 		case mode == composed.ModeDNSRR:
 			s.resolveDirectly("")
@@ -36,10 +40,29 @@ func (p *project) endpoints() {
 		case tracksAddresses && isRedis.MatchString(s.program()) && !s.isSentinel():
 			// Sentinel would know a former primary by two addresses, and later make it a replica of itself.
 			s.resolveDirectly("; Sentinel needs that, and deploy.endpoint_mode: vip turns it off")
-		case isReplicated && discoverer >= 0 && discoverer != i:
+		case s.hasReplicas() && discoverer >= 0 && discoverer != i:
 			p.decide("names", "%[1]s resolves to one address for all replicas; if %[2]s is to see each, set deploy.endpoint_mode: dnsrr, or look up tasks.%[1]s",
 				s.Name, p.services[discoverer].Name)
 		}
+	}
+}
+
+func (s *service) hasReplicas() bool { return s.replicas > 1 || s.global }
+
+// seeReplicas gives docker's answers to this service alone, if it can reach any replicas.
+func (s *service) seeReplicas() {
+	reachesSome := slices.ContainsFunc(s.p.services, (*service).hasReplicas)
+	for key := range s.Networks {
+		n := s.p.Networks[key]
+		reachesSome = reachesSome || bool(n.External) || n.Name != s.p.Name+"_"+key // other projects can join it
+	}
+	switch {
+	case !reachesSome, s.NetworkMode != "":
+	case s.p.request.Deployed.LacksEndpointMode:
+		s.p.decide("older", "a control machine is too old to show each replica to %s; apply again after its upgrade", s.Name)
+	default:
+		s.set(s.at("image"), unit.ComposeSection, composed.KeySeesReplicas, "yes")
+		s.p.decide("names", "for %s, the name of a service with replicas resolves to each of them, as under docker", s.Name)
 	}
 }
 

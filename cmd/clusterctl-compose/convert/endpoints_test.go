@@ -10,10 +10,12 @@ func TestWhatNamesResolveTo(t *testing.T) {
 	)
 	for _, c := range []struct{ services, want string }{
 		{direct + scraper, "EndpointMode=dnsrr | app resolves to its containers' own | !no effect | !tasks.app"},
-		{"app: {image: a, scale: 3}" + scraper, "!EndpointMode | if metrics is to see each"},
+		{"app: {image: a, scale: 3}" + scraper, "!EndpointMode | SeesReplicas=yes | for metrics, the name"},
+		{"app: {image: a, scale: 3}, front: {image: haproxy}", "!SeesReplicas | if front is to see each"},
+		{"app: {image: a}" + scraper + "}\nnetworks: {default: {name: shared}", "SeesReplicas=yes"},
 		{"app: {image: a, scale: 3}", "!resolves"},
 		{"app: {image: a}" + scraper, "!resolves"},
-		{"app: {image: a, deploy: {replicas: 3, endpoint_mode: vip}}" + scraper, "!resolves | !no effect"},
+		{"app: {image: a, deploy: {replicas: 3, endpoint_mode: vip}}, b: {image: envoy}", "!resolves | !no effect"},
 		{"app: {image: a, deploy: {endpoint_mode: other}}", "write vip or dnsrr"},
 		{"db: {image: redis}, app: {image: a}" + sentinel, "EndpointMode=dnsrr | db resolves | !app resolves"},
 		{"db: {image: redis, deploy: {endpoint_mode: vip}}" + sentinel, "!EndpointMode"},

@@ -11,7 +11,7 @@ services:
     image: prom/node-exporter:1
     command: --collector.disable-defaults --collector.uname
     restart: always
-    deploy: {replicas: 3, endpoint_mode: dnsrr}
+    deploy: {replicas: 3}
 
 volumes:
   data:

@@ -36,6 +36,8 @@ type View struct {
 	RangeShared bool `json:"rangeShared,omitempty"`
 	// Hosts are the containers of compose services, by the host names that nsrun chose for them.
 	Hosts map[string]netip.Addr `json:"hosts,omitempty"`
+	// Scrapers are the members for which each compose service with replicas is [Service.Direct].
+	Scrapers []unit.Name `json:"scrapers,omitempty"`
 	// Proof shows a restored registry that the receiving machine was given its slice; see [SliceKey].
 	Proof string `json:"proof,omitempty"`
 }

@@ -108,5 +108,10 @@ func TestEndpointModeAndPodsInAView(t *testing.T) {
 		if s := after("db", db.submitted()...); !s.Direct {
 			t.Errorf("with dnsrr: %+v", s)
 		}
+		db.text += "SeesReplicas=yes\n"
+		c.write(db.submitted()...)
+		if views := c.received(f); fmt.Sprint(views[len(views)-1].Scrapers) != "[shop-db.service]" {
+			t.Errorf("with a scraper: %+v", views)
+		}
 	})
 }

@@ -45,6 +45,7 @@ type network struct {
 	parts     map[registry.MachineID]*part // nil: not read yet
 	changed   map[registry.MachineID]bool  // whose parts are out of date
 	declared  map[string]overlay.Service   // nil: out of date
+	scrapers  []unit.Name                  // valid with declared
 	encoded   []byte                       // the view, with revision 0; nil: there is none to send
 	version   int                          // of encoded
 	revision  registry.Revision            // at which encoded was last found to be right
@@ -238,10 +239,12 @@ func (d *Directory) remake(n *network) {
 	clear(n.changed)
 	if n.declared == nil {
 		n.declared = d.declaredNames(p, n.name)
+		n.scrapers = d.scrapersOf(n.name)
 	}
 	var encoded []byte
 	if r := registry.Lookup[registry.Network](p.View, registry.NetworkKey(n.name)); settled(p.View, r) {
 		v := viewOf(n.name, r, n.parts, n.declared)
+		v.Scrapers = n.scrapers
 		v.RangeShared = d.machines.anyIn(v.Range)
 		encoded, _ = json.Marshal(v) // it always has a JSON form
 		encoded = append(encoded, '\n')

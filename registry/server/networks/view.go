@@ -66,6 +66,17 @@ func (d *Directory) partOf(p *status.Snapshot, s site) *part {
 	return out
 }
 
+// scrapersOf returns the submitted members that see each replica of a service.
+func (d *Directory) scrapersOf(n unit.Network) (scrapers []unit.Name) {
+	for member := range d.members.units[n] {
+		if d.members.naming[member].Scraper {
+			scrapers = append(scrapers, member)
+		}
+	}
+	slices.Sort(scrapers)
+	return scrapers
+}
+
 // declaredNames returns the names that have a service address or belong to a submitted member,
 // without their instances.
 func (d *Directory) declaredNames(p *status.Snapshot, n unit.Network) map[string]overlay.Service {
