@@ -202,7 +202,7 @@ func (a *Agent) handleAssignment(e registry.Event) {
 		Held: r.Order != nil && r.Order.ClearedFor != a.Incarnation,
 
 		KeptHostName: r.KeptHostName, Recreate: r.RecreateGeneration,
-		StopSnapshot: r.StopSnapshot,
+		StopSnapshot: r.StopSnapshot, VolumeSeries: r.VolumeSeries,
 	}
 	a.timers.track(u, r)
 	if m.want == nil || !m.want.same(want) {

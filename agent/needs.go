@@ -201,6 +201,7 @@ func load(u unit.Name, want Desired, src []byte) (hook.Unit, error) {
 	h := describe(u, want)
 	h.KeptHostName = want.KeptHostName
 	h.Recreate = want.Recreate
+	h.VolumeSeries = want.VolumeSeries
 	h.Source, h.Digests = src, digests(want.Images)
 	l, err := container.LoadPinned(u, src, h.Digests)
 	if err == nil {

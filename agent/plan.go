@@ -63,9 +63,10 @@ type Desired struct {
 	Fenced bool
 	// Held is as in hook.Unit. The hook notices its end by itself.
 	Held bool
-	// KeptHostName and Recreate are as in hook.Unit. They count from the next start.
+	// KeptHostName, Recreate and VolumeSeries are as in hook.Unit. They count from the next start.
 	KeptHostName string
 	Recreate     uint64
+	VolumeSeries uint32
 	// StopSnapshot is as in its assignment.
 	StopSnapshot string
 }
@@ -75,6 +76,7 @@ func (d Desired) same(other Desired) bool {
 	d.Images, d.Origin, d.Held = other.Images, other.Origin, other.Held
 	d.KeptHostName = other.KeptHostName
 	d.Recreate = other.Recreate
+	d.VolumeSeries = other.VolumeSeries
 	d.StopSnapshot = other.StopSnapshot // an older leader removes it
 	return d == other
 }

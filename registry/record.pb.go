@@ -2367,6 +2367,7 @@ type Assignment struct {
 	StopSnapshot       string                 `protobuf:"bytes,74,opt,name=stop_snapshot,json=stopSnapshot,proto3" json:"stop_snapshot,omitempty"`                                              // the ID of the release that wants a snapshot once the previous generation has stopped
 	RecreateGeneration uint64                 `protobuf:"varint,110,opt,name=recreate_generation,json=recreateGeneration,proto3" json:"recreate_generation,omitempty"`                          // as the unit's
 	KeptHostName       string                 `protobuf:"bytes,111,opt,name=kept_host_name,json=keptHostName,proto3" json:"kept_host_name,omitempty"`                                           // see KeptHostName; empty: the machine derives the name
+	VolumeSeries       uint32                 `protobuf:"varint,112,opt,name=volume_series,json=volumeSeries,proto3" json:"volume_series,omitempty"`                                            // see VolumeSeries
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -2574,6 +2575,13 @@ func (x *Assignment) GetKeptHostName() string {
 		return x.KeptHostName
 	}
 	return ""
+}
+
+func (x *Assignment) GetVolumeSeries() uint32 {
+	if x != nil {
+		return x.VolumeSeries
+	}
+	return 0
 }
 
 // StartOrder delays a unit's first start in each boot of its machine, for a bounded time.
@@ -4307,6 +4315,60 @@ func (x *Owner) GetSet() string {
 	return ""
 }
 
+// VolumeSeries is kept under owners/series/<unit>: the series of the implicit volumes that a unit of
+// this name gets; absent: 0. It changes only while no such unit exists, and outlives the unit.
+type VolumeSeries struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Version       uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
+	Number        uint32                 `protobuf:"varint,2,opt,name=number,proto3" json:"number,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VolumeSeries) Reset() {
+	*x = VolumeSeries{}
+	mi := &file_registry_record_proto_msgTypes[38]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VolumeSeries) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VolumeSeries) ProtoMessage() {}
+
+func (x *VolumeSeries) ProtoReflect() protoreflect.Message {
+	mi := &file_registry_record_proto_msgTypes[38]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VolumeSeries.ProtoReflect.Descriptor instead.
+func (*VolumeSeries) Descriptor() ([]byte, []int) {
+	return file_registry_record_proto_rawDescGZIP(), []int{38}
+}
+
+func (x *VolumeSeries) GetVersion() uint32 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *VolumeSeries) GetNumber() uint32 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
 // KeptHostName is kept under hostnames/<unit>: the random host name that the unit's container had
 // when its machine was upgraded to 0.5. Like a volume, it outlives the unit.
 type KeptHostName struct {
@@ -4319,7 +4381,7 @@ type KeptHostName struct {
 
 func (x *KeptHostName) Reset() {
 	*x = KeptHostName{}
-	mi := &file_registry_record_proto_msgTypes[38]
+	mi := &file_registry_record_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4331,7 +4393,7 @@ func (x *KeptHostName) String() string {
 func (*KeptHostName) ProtoMessage() {}
 
 func (x *KeptHostName) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[38]
+	mi := &file_registry_record_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4344,7 +4406,7 @@ func (x *KeptHostName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptHostName.ProtoReflect.Descriptor instead.
 func (*KeptHostName) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{38}
+	return file_registry_record_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *KeptHostName) GetVersion() uint32 {
@@ -4609,7 +4671,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x10\n" +
 	"\x03who\x18\x02 \x01(\tR\x03who\x12&\n" +
 	"\x0fremoved_unix_ms\x18\x03 \x01(\x03R\rremovedUnixMs\x12(\n" +
-	"\x10fences_within_ms\x18\x04 \x01(\x03R\x0efencesWithinMs\"\xbb\b\n" +
+	"\x10fences_within_ms\x18\x04 \x01(\x03R\x0efencesWithinMs\"\xe0\b\n" +
 	"\n" +
 	"Assignment\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
@@ -4643,7 +4705,8 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x05order\x187 \x01(\v2\x1d.clusterd.registry.StartOrderR\x05order\x12#\n" +
 	"\rstop_snapshot\x18J \x01(\tR\fstopSnapshot\x12/\n" +
 	"\x13recreate_generation\x18n \x01(\x04R\x12recreateGeneration\x12$\n" +
-	"\x0ekept_host_name\x18o \x01(\tR\fkeptHostName\x1a9\n" +
+	"\x0ekept_host_name\x18o \x01(\tR\fkeptHostName\x12#\n" +
+	"\rvolume_series\x18p \x01(\rR\fvolumeSeries\x1a9\n" +
 	"\vImagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
@@ -4837,7 +4900,10 @@ const file_registry_record_proto_rawDesc = "" +
 	"\bprotocol\x18\x03 \x01(\tR\bprotocol\"3\n" +
 	"\x05Owner\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x10\n" +
-	"\x03set\x18\x02 \x01(\tR\x03set\"<\n" +
+	"\x03set\x18\x02 \x01(\tR\x03set\"@\n" +
+	"\fVolumeSeries\x12\x18\n" +
+	"\aversion\x18\x01 \x01(\rR\aversion\x12\x16\n" +
+	"\x06number\x18\x02 \x01(\rR\x06number\"<\n" +
 	"\fKeptHostName\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name*R\n" +
@@ -4875,7 +4941,7 @@ func file_registry_record_proto_rawDescGZIP() []byte {
 }
 
 var file_registry_record_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_registry_record_proto_msgTypes = make([]protoimpl.MessageInfo, 53)
+var file_registry_record_proto_msgTypes = make([]protoimpl.MessageInfo, 54)
 var file_registry_record_proto_goTypes = []any{
 	(Target)(0),                 // 0: clusterd.registry.Target
 	(ReleaseStage)(0),           // 1: clusterd.registry.ReleaseStage
@@ -4919,28 +4985,29 @@ var file_registry_record_proto_goTypes = []any{
 	(*Grant)(nil),               // 39: clusterd.registry.Grant
 	(*PortRange)(nil),           // 40: clusterd.registry.PortRange
 	(*Owner)(nil),               // 41: clusterd.registry.Owner
-	(*KeptHostName)(nil),        // 42: clusterd.registry.KeptHostName
-	nil,                         // 43: clusterd.registry.Unit.ImagesEntry
-	nil,                         // 44: clusterd.registry.Unit.SecretsEntry
-	nil,                         // 45: clusterd.registry.Rollout.OnTrialEntry
-	nil,                         // 46: clusterd.registry.UnitVersion.ImagesEntry
-	nil,                         // 47: clusterd.registry.UnitVersion.SecretsEntry
-	nil,                         // 48: clusterd.registry.Machine.MetadataEntry
-	nil,                         // 49: clusterd.registry.Machine.FactsEntry
-	nil,                         // 50: clusterd.registry.Settings.MetadataEntry
-	nil,                         // 51: clusterd.registry.Settings.AcknowledgedEntry
-	nil,                         // 52: clusterd.registry.Assignment.ImagesEntry
-	nil,                         // 53: clusterd.registry.Assignment.SecretsEntry
-	nil,                         // 54: clusterd.registry.Observed.ImagesEntry
-	nil,                         // 55: clusterd.registry.Observed.AddressesEntry
-	nil,                         // 56: clusterd.registry.Backend.PortsEntry
+	(*VolumeSeries)(nil),        // 42: clusterd.registry.VolumeSeries
+	(*KeptHostName)(nil),        // 43: clusterd.registry.KeptHostName
+	nil,                         // 44: clusterd.registry.Unit.ImagesEntry
+	nil,                         // 45: clusterd.registry.Unit.SecretsEntry
+	nil,                         // 46: clusterd.registry.Rollout.OnTrialEntry
+	nil,                         // 47: clusterd.registry.UnitVersion.ImagesEntry
+	nil,                         // 48: clusterd.registry.UnitVersion.SecretsEntry
+	nil,                         // 49: clusterd.registry.Machine.MetadataEntry
+	nil,                         // 50: clusterd.registry.Machine.FactsEntry
+	nil,                         // 51: clusterd.registry.Settings.MetadataEntry
+	nil,                         // 52: clusterd.registry.Settings.AcknowledgedEntry
+	nil,                         // 53: clusterd.registry.Assignment.ImagesEntry
+	nil,                         // 54: clusterd.registry.Assignment.SecretsEntry
+	nil,                         // 55: clusterd.registry.Observed.ImagesEntry
+	nil,                         // 56: clusterd.registry.Observed.AddressesEntry
+	nil,                         // 57: clusterd.registry.Backend.PortsEntry
 }
 var file_registry_record_proto_depIdxs = []int32{
 	0,  // 0: clusterd.registry.Unit.target:type_name -> clusterd.registry.Target
 	16, // 1: clusterd.registry.Unit.history:type_name -> clusterd.registry.UnitVersion
 	15, // 2: clusterd.registry.Unit.wish:type_name -> clusterd.registry.Wish
-	43, // 3: clusterd.registry.Unit.images:type_name -> clusterd.registry.Unit.ImagesEntry
-	44, // 4: clusterd.registry.Unit.secrets:type_name -> clusterd.registry.Unit.SecretsEntry
+	44, // 3: clusterd.registry.Unit.images:type_name -> clusterd.registry.Unit.ImagesEntry
+	45, // 4: clusterd.registry.Unit.secrets:type_name -> clusterd.registry.Unit.SecretsEntry
 	13, // 5: clusterd.registry.Unit.rollout:type_name -> clusterd.registry.Rollout
 	12, // 6: clusterd.registry.Unit.timer:type_name -> clusterd.registry.TimerState
 	9,  // 7: clusterd.registry.Unit.release:type_name -> clusterd.registry.ReleaseMark
@@ -4949,27 +5016,27 @@ var file_registry_record_proto_depIdxs = []int32{
 	11, // 10: clusterd.registry.JobWork.datasets:type_name -> clusterd.registry.JobDataset
 	16, // 11: clusterd.registry.Rollout.before:type_name -> clusterd.registry.UnitVersion
 	14, // 12: clusterd.registry.Rollout.failure:type_name -> clusterd.registry.RolloutFailure
-	45, // 13: clusterd.registry.Rollout.on_trial:type_name -> clusterd.registry.Rollout.OnTrialEntry
-	46, // 14: clusterd.registry.UnitVersion.images:type_name -> clusterd.registry.UnitVersion.ImagesEntry
-	47, // 15: clusterd.registry.UnitVersion.secrets:type_name -> clusterd.registry.UnitVersion.SecretsEntry
-	48, // 16: clusterd.registry.Machine.metadata:type_name -> clusterd.registry.Machine.MetadataEntry
-	49, // 17: clusterd.registry.Machine.facts:type_name -> clusterd.registry.Machine.FactsEntry
+	46, // 13: clusterd.registry.Rollout.on_trial:type_name -> clusterd.registry.Rollout.OnTrialEntry
+	47, // 14: clusterd.registry.UnitVersion.images:type_name -> clusterd.registry.UnitVersion.ImagesEntry
+	48, // 15: clusterd.registry.UnitVersion.secrets:type_name -> clusterd.registry.UnitVersion.SecretsEntry
+	49, // 16: clusterd.registry.Machine.metadata:type_name -> clusterd.registry.Machine.MetadataEntry
+	50, // 17: clusterd.registry.Machine.facts:type_name -> clusterd.registry.Machine.FactsEntry
 	18, // 18: clusterd.registry.Machine.path_faults:type_name -> clusterd.registry.PathFault
 	7,  // 19: clusterd.registry.Machine.learner:type_name -> clusterd.registry.LearnerReport
-	50, // 20: clusterd.registry.Settings.metadata:type_name -> clusterd.registry.Settings.MetadataEntry
+	51, // 20: clusterd.registry.Settings.metadata:type_name -> clusterd.registry.Settings.MetadataEntry
 	2,  // 21: clusterd.registry.Settings.control:type_name -> clusterd.registry.Choice
-	51, // 22: clusterd.registry.Settings.acknowledged:type_name -> clusterd.registry.Settings.AcknowledgedEntry
+	52, // 22: clusterd.registry.Settings.acknowledged:type_name -> clusterd.registry.Settings.AcknowledgedEntry
 	3,  // 23: clusterd.registry.Reboot.phase:type_name -> clusterd.registry.RebootPhase
 	0,  // 24: clusterd.registry.Assignment.target:type_name -> clusterd.registry.Target
-	52, // 25: clusterd.registry.Assignment.images:type_name -> clusterd.registry.Assignment.ImagesEntry
-	53, // 26: clusterd.registry.Assignment.secrets:type_name -> clusterd.registry.Assignment.SecretsEntry
+	53, // 25: clusterd.registry.Assignment.images:type_name -> clusterd.registry.Assignment.ImagesEntry
+	54, // 26: clusterd.registry.Assignment.secrets:type_name -> clusterd.registry.Assignment.SecretsEntry
 	12, // 27: clusterd.registry.Assignment.timer:type_name -> clusterd.registry.TimerState
 	25, // 28: clusterd.registry.Assignment.order:type_name -> clusterd.registry.StartOrder
-	54, // 29: clusterd.registry.Observed.images:type_name -> clusterd.registry.Observed.ImagesEntry
+	55, // 29: clusterd.registry.Observed.images:type_name -> clusterd.registry.Observed.ImagesEntry
 	12, // 30: clusterd.registry.Observed.timer:type_name -> clusterd.registry.TimerState
-	55, // 31: clusterd.registry.Observed.addresses:type_name -> clusterd.registry.Observed.AddressesEntry
+	56, // 31: clusterd.registry.Observed.addresses:type_name -> clusterd.registry.Observed.AddressesEntry
 	27, // 32: clusterd.registry.Observed.backend:type_name -> clusterd.registry.Backend
-	56, // 33: clusterd.registry.Backend.ports:type_name -> clusterd.registry.Backend.PortsEntry
+	57, // 33: clusterd.registry.Backend.ports:type_name -> clusterd.registry.Backend.PortsEntry
 	30, // 34: clusterd.registry.Loss.volumes:type_name -> clusterd.registry.LostVolume
 	14, // 35: clusterd.registry.Secret.failure:type_name -> clusterd.registry.RolloutFailure
 	34, // 36: clusterd.registry.Pending.refusals:type_name -> clusterd.registry.Refusal
@@ -4993,7 +5060,7 @@ func file_registry_record_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_registry_record_proto_rawDesc), len(file_registry_record_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   53,
+			NumMessages:   54,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

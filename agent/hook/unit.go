@@ -29,6 +29,8 @@ type Unit struct {
 	KeptHostName string
 	// Recreate is the last generation that asked for a new container; 0: none.
 	Recreate uint64
+	// VolumeSeries is the number in its [registry.VolumeSeries].
+	VolumeSeries uint32
 	// StopSnapshot is the ID of the release that wants a snapshot at the event [Replaced]; empty: none.
 	StopSnapshot string
 	// Source is the file as it was submitted: the wanted one if the plan writes it, otherwise

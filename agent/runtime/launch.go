@@ -327,7 +327,7 @@ func (l *launch) do(step Step) error {
 
 func (l *launch) fill(step makeTree) error {
 	s := l.plan.Spec
-	c := store.Content{Name: s.Name, ID: s.ID, Root: l.fds["root"], Path: step.Fill}
+	c := store.Content{Name: s.Name, ID: s.ID, Root: l.fds["root"], Path: step.Fill, Layers: s.Layers}
 	if step.Mapped {
 		c.IDs = l.ids
 	}

@@ -31,7 +31,7 @@ func (o *runOptions) mounts(dir *runtime.Dir) error {
 	if err := o.addCDIDevices(); err != nil {
 		return err
 	}
-	o.imageVolumes()
+	o.imageVolumes(dir)
 	for i, v := range s.Volumes {
 		if v.Source != "" {
 			continue
@@ -171,7 +171,7 @@ func (o *runOptions) addVolume(v docker.Volume) error {
 // imageVolumes adds what the image wants to have outside the container's layer,
 // where no flag puts something. Without root nobody could fill them from the image,
 // whose content they would hide.
-func (o *runOptions) imageVolumes() {
+func (o *runOptions) imageVolumes(dir *runtime.Dir) {
 	if len(o.volumesOfImage) == 0 || !runtime.Root() {
 		return
 	}
@@ -186,7 +186,19 @@ func (o *runOptions) imageVolumes() {
 		isAnonymous := func(v runtime.Volume) bool { return v.Target == target && v.Name+v.Source == "" }
 		asksForNew := slices.ContainsFunc(o.volumes, func(arg string) bool { return filepath.Clean(arg) == target })
 		if i := slices.IndexFunc(o.spec.Volumes, isAnonymous); i >= 0 && isKept && !asksForNew {
-			o.spec.Volumes[i].Name = implicit.Name(unit, target)
+			o.spec.Volumes[i].Name = implicit.Series(o.continuity.VolumeSeries).Name(unit, target)
+			o.renew(dir, o.spec.Volumes[i])
 		}
+	}
+}
+
+// renew lets a new image replace the files of an implicit volume, unless it has data.
+func (o *runOptions) renew(dir *runtime.Dir, v runtime.Volume) {
+	if o.explain || !v.Fill {
+		return
+	}
+	if err := dir.RenewImplicit(v.Name, o.spec.Layers); err != nil {
+		fmt.Fprintf(os.Stderr, "nsrun: warning: the VOLUME %q keeps the files of an earlier image: %v; "+
+			"to discard them, stop the unit, and run: clusterctl volume rm %s\n", v.Target, err, v.Name)
 	}
 }

@@ -114,6 +114,7 @@ func (as *Assigner) putOn(u *state.Unit, id registry.MachineID, c *state.Change)
 		StopSnapshot: stopSnapshotOf(u.Record),
 	}
 	want.RecreateGeneration = u.Record.RecreateGeneration
+	want.VolumeSeries = uint32(registry.VolumeSeriesOf(as.Records, u.Name))
 	as.Jobs.CarryTimer(u, id, want)
 	as.Volumes.Inherit(u.Name, id, want)
 	has := u.Assigned.At(id)

@@ -107,7 +107,7 @@ func (c *Cluster) mayHaveData(u *member) bool {
 // ImplicitVolumesOf returns the names of the volumes that machines have made for a unit's image.
 func (c *Cluster) ImplicitVolumesOf(name unit.Name) (names []string) {
 	for v := range c.volumes.users[name] {
-		if strings.HasPrefix(v.Name, implicit.Prefix(string(name))) {
+		if implicit.IsOf(v.Name, string(name)) {
 			names = append(names, v.Name)
 		}
 	}

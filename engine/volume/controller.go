@@ -71,6 +71,7 @@ func New(s *state.State) *Controller {
 // Attach implements [controller.Controller].
 func (ds *Controller) Attach(h *controller.Hooks) {
 	h.Watch(registry.VolumesPrefix, ds.applyVolume)
+	h.Watch(registry.VolumeSeriesPrefix, ds.applySeries)
 	h.Watch(registry.OperationsPrefix, ds.applyOperation)
 	h.Watch(registry.DatasetsPrefix, ds.apply)
 	h.Watch(registry.CopiesPrefix, ds.applyReport)

@@ -27,7 +27,9 @@ func (ds *Controller) applyVolume(rest string, e registry.Event) {
 	default:
 		to := placement.Volume{Name: strings.Clone(volume), Bytes: rec.SizeBytes, Used: rec.UsedUnixMs}
 		for _, u := range rec.Units {
-			to.Users = append(to.Users, unit.Name(u))
+			if !registry.IsSetAside(ds.Records, volume, unit.Name(u)) {
+				to.Users = append(to.Users, unit.Name(u))
+			}
 		}
 		ds.Cluster.SetVolume(registry.MachineID(strings.Clone(id)), to)
 	}

@@ -92,7 +92,7 @@ var (
 		"a call by name within it has the machine's address, and a pod gets calls before its containers are ready"})
 	_ = Define(Row{"DataFree=", 5, Control | Host | Standby, asksDataFree,
 		"its pool keeps only 1 GiB free, so it gets no new unit or copy with this key"})
-	ImageVolumes = Define(Row{"kept VOLUME paths", 5, Host, nil,
+	ImageVolumes = Define(Row{"kept VOLUME paths", 5, Everyone, nil,
 		"it empties an image's VOLUME at each restart, unless the unit mounts a volume there"})
 
 	_ = Define(Row{"confirmations that wait for a successor", 5, Host, nil,

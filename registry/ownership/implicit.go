@@ -1,48 +1,85 @@
 package ownership
 
 import (
-	"strings"
+	"maps"
+	"slices"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/feature"
+	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/volume/implicit"
 )
 
-// implicitOf returns the implicit volumes that machines have for a unit's name.
-func (l *Ledger) implicitOf(name unit.Name) (volumes []string) {
+// implicitBySeries returns the implicit volumes that machines have for a unit's name.
+func (l *Ledger) implicitBySeries(name unit.Name) map[implicit.Series][]string {
 	l.existing()
-	prefix := implicit.Prefix(string(name))
+	volumes := map[implicit.Series][]string{}
 	for _, volume := range l.implicit {
-		if strings.HasPrefix(volume, prefix) {
-			volumes = append(volumes, volume)
+		if implicit.IsOf(volume, string(name)) {
+			series := implicit.SeriesOf(volume)
+			volumes[series] = append(volumes[series], volume)
 		}
 	}
 	return volumes
 }
 
+// seriesFor chooses the implicit volumes of a unit, and returns those that exist. A new unit returns to
+// the data of its set. Only an admin's inherits that of another set, as when a set is renamed.
+func (l *Ledger) seriesFor(name unit.Name, set string, isConfined bool) (implicit.Series, []string) {
+	current := registry.VolumeSeriesOf(l.view, name)
+	volumes := l.implicitBySeries(name)
+	if len(volumes) == 0 || l.isStored(name) || feature.Require(l.view, feature.ImageVolumes) != nil {
+		return current, volumes[current]
+	}
+	isForeign := func(volume string) bool { return status.VolumeOwner(l.view, volume) != set }
+	known := append([]implicit.Series{current}, slices.Sorted(maps.Keys(volumes))...)
+	for _, series := range known {
+		if len(volumes[series]) > 0 && !slices.ContainsFunc(volumes[series], isForeign) {
+			return series, volumes[series]
+		}
+	}
+	for isConfined && len(volumes[current]) > 0 {
+		current++
+	}
+	return current, volumes[current]
+}
+
+func (l *Ledger) isStored(name unit.Name) bool {
+	_, is := l.view.Get(registry.UnitKey(name))
+	return is
+}
+
 // judgeImplicit refuses a new unit whose name would give it the data of another set's destroyed unit.
+// That happens only during an upgrade, while a machine would ignore the series.
 func (l *Ledger) judgeImplicit(m Member) []unit.SyntaxError {
-	if _, isStored := l.view.Get(registry.UnitKey(m.Name)); isStored {
+	if l.isStored(m.Name) {
 		return nil
 	}
-	what, fix := l.judgeVolumes(m.Set, l.implicitOf(m.Name)...)
+	_, volumes := l.seriesFor(m.Name, m.Set, true)
+	what, fix := l.judgeVolumes(m.Set, volumes...)
 	if what == "" {
 		return nil
 	}
 	return []unit.SyntaxError{{File: string(m.Name), What: what, Fix: fix}}
 }
 
-// InheritanceNotes warn that a new unit gets the implicit volumes of a destroyed unit of its name.
-func (l *Ledger) InheritanceNotes(name unit.Name) (notes []string) {
-	if _, isStored := l.view.Get(registry.UnitKey(name)); isStored {
-		return nil
+// Inherit returns the record that chooses a new unit's implicit volumes, and warns of those that exist.
+func (l *Ledger) Inherit(name unit.Name, set string, isConfined bool) (records []registry.Record, notes []string) {
+	if l.isStored(name) {
+		return nil, nil
 	}
-	for _, volume := range l.implicitOf(name) {
+	series, volumes := l.seriesFor(name, set, isConfined)
+	if series != registry.VolumeSeriesOf(l.view, name) {
+		value := registry.Encode(&registry.VolumeSeries{Number: uint32(series)})
+		records = append(records, registry.Record{Key: registry.VolumeSeriesKey(name), Value: value})
+	}
+	for _, volume := range volumes {
 		const text = " may get the data that a destroyed unit of that name has left at its image's VOLUME; " +
 			"to start empty, run this before the unit is created: clusterctl volume rm "
 		notes = append(notes, string(name)+text+volume)
 	}
-	return notes
+	return records, notes
 }
 
 // willOwn says that a volume does not exist, and would be the implicit one of a unit of the set.
@@ -55,7 +92,8 @@ func (l *Ledger) willOwn(set, volume string) bool {
 	if template, isInstance := name.Template(); isInstance && m.Text == nil {
 		m = l.member(template)
 	}
-	return m.Text != nil && m.Set == set
+	series, _ := l.seriesFor(name, set, true)
+	return m.Text != nil && m.Set == set && implicit.SeriesOf(volume) == series
 }
 
 // BequeathImplicit returns the records that keep the implicit volumes of a unit in its set after the
@@ -63,7 +101,7 @@ func (l *Ledger) willOwn(set, volume string) bool {
 func (l *Ledger) BequeathImplicit(name unit.Name) (records []registry.Record) {
 	const recordsMax = 16 // they must fit the unit's transaction; an admin can grant the others
 	set := registry.Lookup[registry.Unit](l.view, registry.UnitKey(name)).GetSet()
-	for _, volume := range l.implicitOf(name) {
+	for _, volume := range l.implicitBySeries(name)[registry.VolumeSeriesOf(l.view, name)] {
 		key := registry.VolumeOwnerKey(volume)
 		if registry.Lookup[registry.Owner](l.view, key).GetSet() != set && len(records) < recordsMax {
 			records = append(records, registry.Record{Key: key, Value: registry.Encode(&registry.Owner{Set: set})})

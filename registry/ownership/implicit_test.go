@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/unit/volume/implicit"
 )
 
 func TestAnImplicitVolumeStaysInItsSet(t *testing.T) {
@@ -18,7 +19,7 @@ func TestAnImplicitVolumeStaysInItsSet(t *testing.T) {
 	}
 	destroyed := New(viewOf(t, left), nil)
 	for l, want := range map[*Ledger]int{running: 0, destroyed: 1} {
-		if notes := l.InheritanceNotes("db.service"); len(notes) != want {
+		if _, notes := l.Inherit("db.service", "blog", false); len(notes) != want {
 			t.Errorf("got the notes %q, want %d", notes, want)
 		}
 	}
@@ -28,9 +29,46 @@ func TestAnImplicitVolumeStaysInItsSet(t *testing.T) {
 				t.Errorf("%s: %s may name it: %v", when, set, got)
 			}
 		}
-		refused := destroyed.Judge(Member{"db.service", set, []byte("[Container]\nImage=busybox\nUserNS=auto\n")}, nil)
-		if (len(refused) == 0) != want {
-			t.Errorf("%s takes the unit's name: %v", set, refused)
+	}
+}
+
+func TestADeployerTakesANameWithoutItsData(t *testing.T) {
+	const shops = "image-volume.db..data"
+	const blogs = "image-volume.db__1..data"
+	leftBy := func(set, volume string) []registry.Op {
+		return []registry.Op{
+			{Key: registry.VolumeKey("m1", volume), Value: registry.Encode(&registry.Volume{})},
+			{Key: registry.VolumeOwnerKey(volume), Value: registry.Encode(&registry.Owner{Set: set})},
 		}
+	}
+	text := []byte("[Container]\nImage=busybox\nUserNS=auto\n")
+	left := append(leftBy("shop", shops), leftBy("blog", blogs)...)
+	for set, want := range map[string]implicit.Series{"shop": 0, "blog": 1, "wiki": 2} {
+		before := New(viewOf(t, left), nil)
+		if refused := before.Judge(Member{"db.service", set, text}, nil); len(refused) > 0 {
+			t.Errorf("%s: %v", set, refused)
+		}
+		taken := []registry.Op{{Key: registry.UnitKey("db.service"), Value: registry.Encode(&registry.Unit{Set: set})}}
+		records, _ := before.Inherit("db.service", set, true)
+		for _, rec := range records {
+			taken = append(taken, registry.Op{Key: rec.Key, Value: rec.Value})
+		}
+		after := New(viewOf(t, append(taken, left...)), nil)
+		if got := registry.VolumeSeriesOf(after.view, "db.service"); got != want {
+			t.Errorf("%s gets the series %d, want %d", set, got, want)
+		}
+		for volume, owner := range map[string]string{shops: "shop", blogs: "blog"} {
+			if !after.mayUseVolume(owner, volume) || after.mayUseVolume(set, volume) != (set == owner) {
+				t.Errorf("while %s has the name, %s is not only %s's", set, volume, owner)
+			}
+		}
+		if records := after.BequeathImplicit("db.service"); len(records) > 0 {
+			t.Errorf("the end of %s's unit changes owners: %v", set, records)
+		}
+	}
+
+	older := registry.Op{Key: registry.MachineKey("m1"), Value: registry.Encode(&registry.Machine{Hostname: "m1"})}
+	if len(New(viewOf(t, append(left, older)), nil).Judge(Member{"db.service", "wiki", text}, nil)) == 0 {
+		t.Error("the name is given away beside a machine that would ignore the series")
 	}
 }

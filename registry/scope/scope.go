@@ -198,6 +198,9 @@ func (s *Scope) show(rec registry.Record) (registry.Record, bool) {
 	case registry.TunnelsPrefix:
 		return edited(s, rec, true, s.keepOwnNetworks)
 	case "owners/":
+		if strings.HasPrefix(rec.Key, registry.VolumeSeriesPrefix) {
+			return rec, true // no answer lists them; they say which of the own volumes are set aside
+		}
 		return rec, rec.Key == registry.VolumeOwnerKey(last) && s.ownsVolume(last)
 	case registry.ImagesPrefix:
 		image := registry.Lookup[registry.Image](s.whole, registry.ImageKey(rec.Key[strings.LastIndexByte(rec.Key, '/')+1:]))

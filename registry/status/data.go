@@ -29,8 +29,7 @@ func AnswerDataProblems(p *Snapshot, r *http.Request) (*api.DataProblems, error)
 		return &list, nil
 	}
 	needs := p.needs(of)
-	prefix := implicit.Prefix(string(of))
-	isNeeded := func(name string) bool { return needs[name] != datacheck.Former || strings.HasPrefix(name, prefix) }
+	isNeeded := func(name string) bool { return needs[name] != datacheck.Former || implicit.IsOf(name, string(of)) }
 	for _, problem := range p.dataProblems(isNeeded) {
 		if slices.Contains(problem.Units, of) {
 			list.Problems = append(list.Problems, problem)

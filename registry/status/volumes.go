@@ -9,6 +9,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/volume/implicit"
 )
 
 // Volumes lists the volumes of a name, or all, by name.
@@ -22,11 +23,14 @@ func (p *Snapshot) Volumes(name string) []api.Volume {
 			continue
 		}
 		one := api.Volume{Name: volume, Machine: registry.MachineID(id), Hostname: info.Record.GetHostname(), MachineIs: info.State, Bytes: v.GetSizeBytes(), Units: []unit.Name{}}
+		one.SetAside = registry.IsSetAside(p.View, volume, unit.Name(implicit.Unit(volume)))
 		if v.GetUsedUnixMs() > 0 {
 			one.Used = time.UnixMilli(v.GetUsedUnixMs())
 		}
 		for _, u := range v.GetUnits() {
-			one.Units = append(one.Units, unit.Name(u))
+			if !registry.IsSetAside(p.View, volume, unit.Name(u)) {
+				one.Units = append(one.Units, unit.Name(u))
+			}
 		}
 		for _, u := range one.Units {
 			if !unit.MakesVolume(u) {

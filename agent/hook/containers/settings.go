@@ -26,6 +26,7 @@ func settingsOf(u hook.Unit, machine registry.MachineID) continuity.Settings {
 	}
 	s := continuity.Settings{
 		HostName:       hostname.Derive(u.Name, service.Name, string(machine)),
+		VolumeSeries:   int(u.VolumeSeries),
 		PromptRestarts: promptRestarts(u.File, service),
 		CountsSuccess:  service.Exists(), // other units may use Restart=always to repeat a task
 	}

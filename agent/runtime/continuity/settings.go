@@ -23,6 +23,8 @@ const (
 // Settings are what the cluster asks of nsrun for one unit. The zero value asks nothing.
 type Settings struct {
 	HostName string // the default host name
+	// VolumeSeries is part of the names of its implicit volumes.
+	VolumeSeries int
 
 	// Version identifies the container whose writable layer is kept; empty: none is kept.
 	Version string
@@ -37,6 +39,7 @@ type Settings struct {
 
 func (s *Settings) fields(c *kvfile.Codec) {
 	kvfile.Text(c, "hostname", &s.HostName)
+	kvfile.Int(c, "volumeseries", &s.VolumeSeries)
 	kvfile.Text(c, "version", &s.Version)
 	kvfile.Text(c, "container", &s.Container)
 	kvfile.Int(c, "promptrestarts", &s.PromptRestarts)

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/atomicfile"
+	"github.com/clusterd/clusterd/unit/volume/implicit"
 )
 
 // fillName is where in a container's directory a volume's content is put together.
@@ -29,14 +30,16 @@ type filler struct {
 	count uint32 // how many ids it has; 0: ids are the same in and out
 
 	volumes placer
+	layers  []string
 }
 
 // Content is what a volume may begin with: a directory of its container's image.
 type Content struct {
-	Name, ID string // of the container
-	Root     int    // descriptor of its root
-	Path     string // in there
-	IDs      uint32 // first id of its range, if those of its files are mapped
+	Name, ID string   // of the container
+	Root     int      // descriptor of its root
+	Path     string   // in there
+	IDs      uint32   // first id of its range, if those of its files are mapped
+	Layers   []string // of its image
 }
 
 // Fill copies content into a volume, when that is empty, as docker does with named
@@ -52,7 +55,7 @@ func (d *Dir) Fill(volume string, c Content) error {
 }
 
 func (d *Dir) filler(c Content) filler {
-	f := filler{volumes: placer{d, c.ID}}
+	f := filler{volumes: placer{d, c.ID}, layers: c.Layers}
 	if c.IDs != 0 {
 		f.base, f.count = c.IDs, IDsPerContainer
 	}
@@ -96,6 +99,9 @@ func (f filler) fillVolume(root int, target, volume, scratch string) error {
 	// start would pay for a copy without files, and for a volume that is only this container's.
 	noFiles, err := isEmpty(scratch)
 	durable := !noFiles && !Anonymous(filepath.Base(volume))
+	if name := filepath.Base(volume); err == nil && durable && implicit.Is(name) {
+		err = f.volumes.dir.noteShipped(name, scratch, f.layers)
+	}
 	if err == nil && durable {
 		err = atomicfile.SyncFS(scratch)
 	}

@@ -31,9 +31,12 @@ func KeepsImageVolumes(unitDir, unit string, labels []string) bool {
 
 // ImplicitVolumes returns the names of those that a unit has here.
 func (d *Dir) ImplicitVolumes(unit string) []string {
-	names, _ := filepath.Glob(d.volume(implicit.Prefix(unit) + "*")) // the prefix has no special characters
-	for i, path := range names {
-		names[i] = filepath.Base(path)
+	var names []string
+	entries, _ := os.ReadDir(d.volume("")) // it does not exist before the first volume
+	for _, e := range entries {
+		if implicit.IsOf(e.Name(), unit) {
+			names = append(names, e.Name())
+		}
 	}
 	return names
 }
@@ -75,6 +78,7 @@ func (d *Dir) KeepImageVolumes(unitDir string) error {
 }
 
 func (d *Dir) keepImageVolumesOf(c *Container) error {
+	var unnoted error
 	for i, v := range c.Volumes {
 		if !isTemporaryOfImage(v) {
 			continue
@@ -87,11 +91,13 @@ func (d *Dir) keepImageVolumesOf(c *Container) error {
 		v.Source = d.volume(name)
 		v.Made = false
 		c.Volumes[i] = v
+		unnoted = errors.Join(unnoted, d.noteShippedBefore(name, c))
 	}
 	if err := d.syncVolumeNames(); err != nil {
 		return err
 	}
-	return atomicfile.Write(filepath.Join(d.Container(c.Name), "record"), c.Record.encode(), 0o600)
+	err := atomicfile.Write(filepath.Join(d.Container(c.Name), "record"), c.Record.encode(), 0o600)
+	return errors.Join(err, unnoted)
 }
 
 // renameTemporary sets a volume aside that has the new name already. It is from before a downgrade.

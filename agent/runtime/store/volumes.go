@@ -150,7 +150,7 @@ func (d *Dir) dropVolume(name string) error {
 		err = os.RemoveAll(filling(d.volume(name))) // left by a start that was killed
 	}
 	if err == nil {
-		err = os.RemoveAll(d.infoFile(name))
+		err = errors.Join(os.RemoveAll(d.infoFile(name)), os.RemoveAll(d.shippedFile(name)))
 	}
 	if err != nil {
 		return fmt.Errorf("remove volume %s: %w", name, err)

@@ -78,14 +78,17 @@ func setOf(view registry.View, change api.Change, stray bool, caller handler.Cal
 }
 
 // bequeathImplicit adds the writes that record the owners of destroyed units' implicit volumes, and
-// warns of the new units that inherit some.
-func (c *changeSet) bequeathImplicit(view registry.View, steps []step) {
+// choose those of new units.
+func (c *changeSet) bequeathImplicit(view registry.View, steps []step, caller handler.Caller) {
 	ledger := ownership.New(view, nil)
 	for i, s := range steps {
 		if s.record.GetTarget() == registry.Target_GONE {
 			steps[i].touch = append(s.touch, ledger.BequeathImplicit(s.name)...)
 		} else if s.record != nil {
-			c.noteOnce(ledger.InheritanceNotes(s.name)...)
+			isConfined := caller.IsDeployer() || s.confinedTo != ""
+			records, notes := ledger.Inherit(s.name, cmp.Or(s.confinedTo, s.record.Set), isConfined)
+			steps[i].touch = append(s.touch, records...)
+			c.noteOnce(notes...)
 		}
 	}
 }
@@ -101,7 +104,7 @@ func (c *changeSet) confine(view registry.View, steps []step, caller handler.Cal
 	} else {
 		c.markConfined(view, steps)
 	}
-	c.bequeathImplicit(view, steps)
+	c.bequeathImplicit(view, steps, caller)
 	var ledger *ownership.Ledger
 	var refused []unit.SyntaxError
 	for i := range steps {

@@ -18,19 +18,12 @@ const (
 	pathBytesMax = 68
 )
 
-// Name returns the volume for a clean, absolute path in a unit's container.
-func Name(unit, path string) string {
-	return Prefix(unit) + escape(strings.TrimPrefix(path, "/"), '/', pathBytesMax)
-}
+// Name is [Series.Name] for the first series.
+func Name(unit, path string) string { return Series(0).Name(unit, path) }
 
 // OfReplica is [Name] for the unit whose name is stem and a number. The number may be a template's %i.
 func OfReplica(stem, number, path string) string {
 	return strings.Replace(Name(stem+"0", path), "0"+separator, number+separator, 1)
-}
-
-// Prefix begins the names of all implicit volumes of a unit, and of no other unit.
-func Prefix(unit string) string {
-	return mark + escape(strings.TrimSuffix(unit, ".service"), '@', unitBytesMax) + separator
 }
 
 // Is says whether a volume has the name of an implicit one.
@@ -45,6 +38,7 @@ func Unit(volume string) string {
 		return ""
 	}
 	escaped, _, _ := strings.Cut(volume[len(mark):], separator)
+	escaped = strings.TrimSuffix(escaped, SeriesOf(volume).text())
 	quoted := `"` + strings.NewReplacer(".", "@", "_", `\x`).Replace(escaped) + `.service"`
 	unit, _ := strconv.Unquote(quoted) // it fails for the _z of a shortened name
 	return unit

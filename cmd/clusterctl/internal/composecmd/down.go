@@ -143,7 +143,7 @@ func (c *command) removeVolumes(ctx context.Context, d *deployed, services []str
 	remaining := sync.OnceValues(func() (map[string][]unit.Name, error) { return d.remainingUsers(ctx, removed) })
 	var errs []error
 	for _, v := range list.Volumes {
-		if !d.ownsVolume(services, v.Name) {
+		if v.SetAside || !d.ownsVolume(services, v.Name) {
 			if strings.HasPrefix(v.Name, d.name+"_path.") && len(d.request.Services) == 0 {
 				fmt.Fprintf(c.p.Stdout, "Volume %s stays, as its directory would; to delete its data: clusterctl volume rm %[1]s\n", v.Name)
 			}

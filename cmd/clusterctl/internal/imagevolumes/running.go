@@ -75,7 +75,7 @@ func StopLosses(ctx context.Context, client *api.Client, set string, units []api
 func isKept(u api.Unit, volumes []api.Volume) bool {
 	var keepers []registry.MachineID
 	for _, v := range volumes {
-		if strings.HasPrefix(v.Name, implicit.Prefix(string(u.Name))) {
+		if implicit.IsOf(v.Name, string(u.Name)) && !v.SetAside {
 			keepers = append(keepers, v.Machine)
 		}
 	}

@@ -38,6 +38,9 @@ func addVolumes(ctx context.Context, client *api.Client, c *unitfile.Compose) er
 	list, err := client.Volumes(ctx)
 	c.Request.Volumes, c.Request.VolumePlaces = []string{}, map[string]compose.VolumePlace{}
 	for _, v := range list.Volumes {
+		if v.SetAside { // a service of that name must not go on with it
+			continue
+		}
 		c.Request.Volumes = append(c.Request.Volumes, v.Name)
 		place := compose.VolumePlace{Machine: cmp.Or(v.Hostname, v.Machine.Short())}
 		for _, name := range v.Units {

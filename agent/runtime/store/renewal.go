@@ -1,0 +1,148 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+	"hash/fnv"
+	"io"
+	"io/fs"
+	"math"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/agent/atomicfile"
+	"github.com/clusterd/clusterd/agent/kvfile"
+)
+
+// Some images ship code or settings at a VOLUME path. An implicit volume would hide those of every
+// later image. So it is renewed with the image, as long as it has nothing but the image's files.
+// Files are never merged: those of a database fit only each other.
+
+// shipped records what an image has put into an implicit volume.
+type shipped struct {
+	layers []string
+	sum    string
+	size   int // in bytes, with one more for each entry
+}
+
+func (s *shipped) fields(c *kvfile.Codec) {
+	kvfile.List(c, "layers", &s.layers)
+	kvfile.Text(c, "sum", &s.sum)
+	kvfile.Int(c, "size", &s.size)
+}
+
+// shippedFile is next to the volume. No volume has such a name.
+func (d *Dir) shippedFile(name string) string { return d.volume(".shipped." + name) }
+
+// noteShipped records that the content of dir is what an image has for a volume.
+func (d *Dir) noteShipped(name, dir string, layers []string) error {
+	s, err := summarize(dir, math.MaxInt)
+	if err != nil {
+		return err
+	}
+	s.layers = layers
+	return atomicfile.Write(d.shippedFile(name), kvfile.Encode(s.fields), 0o600)
+}
+
+var errWritten = errors.New("a program has written to it")
+
+// RenewImplicit removes an implicit volume that has only the files of another image, so that the
+// start fills it again. The error says why the files of that image stay.
+func (d *Dir) RenewImplicit(name string, layers []string) error {
+	data, err := kvfile.ReadFile(d.shippedFile(name))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	var before shipped
+	if err == nil {
+		err = kvfile.Decode(data, before.fields)
+	}
+	if err != nil || slices.Equal(before.layers, layers) {
+		return err
+	}
+	now, err := summarize(d.VolumeDir(name), before.size)
+	if err != nil {
+		return err
+	}
+	if now.sum != before.sum {
+		return errWritten
+	}
+	return d.RemoveVolume(name)
+}
+
+// summarize hashes names and contents. Owners and modes don't count, since many entry scripts set
+// them at each start. It gives up beyond sizeMax, so it never reads a large database.
+func summarize(dir string, sizeMax int) (s shipped, err error) {
+	root, err := os.OpenRoot(dir) // a running program may swap a directory for a link
+	if err != nil {
+		return s, err
+	}
+	defer root.Close()
+	sum := fnv.New128a()
+	err = filepath.Walk(dir, func(path string, info fs.FileInfo, err error) error {
+		if err != nil {
+			return err
+		}
+		s.size++
+		if !info.IsDir() {
+			s.size += int(info.Size())
+		}
+		if s.size > sizeMax {
+			return errWritten
+		}
+		name := "." + path[len(dir):]
+		fmt.Fprintf(sum, "%q %d %d\n", name, info.Mode().Type(), s.size)
+		return copyContent(sum, root, name, info)
+	})
+	s.sum = fmt.Sprintf("%x", sum.Sum(nil))
+	return s, err
+}
+
+// copyContent writes a file's bytes, or a link's target.
+func copyContent(to io.Writer, root *os.Root, name string, info fs.FileInfo) error {
+	if info.Mode().Type() == fs.ModeSymlink {
+		target, err := root.Readlink(name)
+		fmt.Fprint(to, target)
+		return err
+	}
+	if !info.Mode().IsRegular() {
+		return nil
+	}
+	f, err := root.OpenFile(name, os.O_RDONLY|unix.O_NONBLOCK, 0)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	_, err = io.CopyN(to, f, info.Size())
+	return err
+}
+
+// noteShippedBefore is noteShipped for a volume that an older nsrun has filled. Only the times of
+// its files tell that they are the image's. The program runs on, so they are read twice.
+func (d *Dir) noteShippedBefore(name string, c *Container) error {
+	dir := d.volume(name)
+	if empty, err := isEmpty(dir); empty || err != nil || isWrittenSince(dir, c.Created) {
+		return err
+	}
+	err := d.noteShipped(name, dir, c.Layers)
+	if isWrittenSince(dir, c.Created) {
+		return os.RemoveAll(d.shippedFile(name))
+	}
+	return err
+}
+
+// isWrittenSince passes over links, whose times a fill does not copy. A new one shows in its directory.
+func isWrittenSince(dir string, since time.Time) bool {
+	since = since.Add(-time.Second) // file systems have a coarse clock
+	err := filepath.Walk(dir, func(_ string, info fs.FileInfo, err error) error {
+		if err == nil && info.Mode().Type() != fs.ModeSymlink && info.ModTime().After(since) {
+			return errWritten
+		}
+		return err
+	})
+	return err != nil
+}

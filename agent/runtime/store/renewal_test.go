@@ -1,0 +1,47 @@
+package store
+
+import (
+	"errors"
+	"os"
+	"os/exec"
+	"testing"
+	"time"
+)
+
+func TestANewImageReplacesOnlyTheFilesOfTheOldOne(t *testing.T) {
+	const name = "image-volume.web..app"
+	const ship = "mkdir lib; echo one >lib/code; ln -s lib/code link; touch -d 2020-01-01 lib/code lib ."
+	for program, want := range map[string]error{
+		"cat link":             nil,
+		"chmod -R go= .":       nil,
+		"echo two >lib/code":   errWritten,
+		"echo more >>link":     errWritten,
+		"touch lib/data":       errWritten,
+		"mkdir data":           errWritten,
+		"rm link":              errWritten,
+		"mv lib/code lib/data": errWritten,
+		"ln -sf lib/data link": errWritten,
+	} {
+		for _, isUpgrade := range []bool{false, true} {
+			d := testDir(t)
+			run := func(script string) error {
+				return exec.Command("sh", "-ec", `mkdir -p "$0"; cd "$0"; `+script, d.volume(name)).Run()
+			}
+			old := &Container{Record: Record{Layers: []string{"old"}, Created: time.Now()}}
+			err := run(ship)
+			if isUpgrade {
+				err = errors.Join(err, run(program), d.noteShippedBefore(name, old))
+			} else {
+				err = errors.Join(err, d.noteShipped(name, d.volume(name), old.Layers), run(program))
+			}
+			if err := errors.Join(err, d.RenewImplicit(name, old.Layers), run("test -d lib")); err != nil {
+				t.Fatalf("%s, with the same image: %v", program, err)
+			}
+			got := d.RenewImplicit(name, []string{"new"})
+			_, gone := os.Stat(d.volume(name))
+			if (gone != nil) != (want == nil) || !isUpgrade && !errors.Is(got, want) {
+				t.Errorf("%s, at an upgrade %t: got %v, and the volume: %v", program, isUpgrade, got, gone)
+			}
+		}
+	}
+}

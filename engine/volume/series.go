@@ -1,0 +1,18 @@
+package volume
+
+import (
+	"strings"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/unit/volume/implicit"
+)
+
+// applySeries tells placement which implicit volumes a unit's name stands for from now on.
+func (ds *Controller) applySeries(name string, _ registry.Event) {
+	for rec := range ds.Records.Range(registry.Prefix(registry.VolumesPrefix)) {
+		rest := strings.TrimPrefix(rec.Key, registry.VolumesPrefix)
+		if _, volume, _ := strings.Cut(rest, "/"); implicit.IsOf(volume, name) {
+			ds.applyVolume(rest, registry.Event{Record: rec})
+		}
+	}
+}

@@ -1,0 +1,69 @@
+package functional
+
+import (
+	"archive/tar"
+	"bytes"
+	"testing"
+	"testing/fstest"
+
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/google/go-containerregistry/pkg/v1/mutate"
+	"github.com/google/go-containerregistry/pkg/v1/static"
+	"github.com/google/go-containerregistry/pkg/v1/types"
+
+	"github.com/clusterd/clusterd/functional/lab"
+)
+
+const reusedNameFiles = `
+-- units/db.container --
+[Container]
+Image=shipped:1
+Exec=sleep infinity
+StopSignal=SIGKILL
+UserNS=auto
+[X-Cluster]
+UpdateSettle=1s
+-- functions --
+on_m1() { clusterctl lab shell m1 -- sh -ec "cd /root; $*"; }
+as() { who=$1; shift; on_m1 clusterctl --endpoint https://10.77.0.11:7421 --cert $who.crt --key $who.key --ca $who-ca.crt "$@"; }
+applies() { as $1 apply -y --set $1 --image db=shipped:$2 units; }
+has() { echo has $(clusterctl exec db ls /data); }
+`
+
+// TestImageVolumesFollowSetsAndImages has two deployers use one name in turn. The image ships a file
+// at its VOLUME.
+func TestImageVolumesFollowSetsAndImages(t *testing.T) {
+	takeTurn(t)
+	c := ownCluster(t, servers(lab.Options{Name: "reused", Machines: 1}))
+	base, err := lab.Busybox(t.Context())
+	c.check(err)
+	base, err = mutate.Config(base, v1.Config{Env: []string{"PATH=/bin"}, Volumes: map[string]struct{}{"/data": {}}})
+	c.check(err)
+	for _, tag := range []string{"1", "2"} {
+		var layer bytes.Buffer
+		archive := tar.NewWriter(&layer)
+		c.check(archive.AddFS(fstest.MapFS{"data/code" + tag: {Mode: 0o644}}))
+		c.check(archive.Close())
+		image, err := mutate.AppendLayers(base, static.NewLayer(layer.Bytes(), types.DockerUncompressedLayer))
+		c.check(err)
+		c.check(c.lab.Push(t.Context(), map[string]v1.Image{"library/shipped:" + tag: image}))
+	}
+	c.types(reusedNameFiles, []typed{
+		{"two deployers", "tar -c units | on_m1 tar -x", atOnce, 0, ""},
+		{"", "for set in shop blog; do on_m1 clusterd operator $set --role deployer --set $set; done", atOnce, 0, ""},
+		{"a new image brings its files", "applies shop 1 && applies shop 2 && has", atOnce, 0, "has code2\n$"},
+		{"unless there is data", "clusterctl exec db touch /data/orders && applies shop 1", atOnce, 0, "hides the files"},
+		{"", "clusterctl journal db; has", soon, 0, "files of an earlier image.*has code2 orders\n$"},
+
+		{"the name is free", "as shop destroy --set shop --yes && applies blog 1 && has", atOnce, 0, "has code1\n$"},
+		{"", "clusterctl exec db touch /data/posts && on_m1 sync -f /var/lib/nsrun", atOnce, 0, ""},
+		{"each sees its own", "as blog volume list | grep -o 'image-\\S*'", soon, 0, `^\s*image-volume.db__1..data\n$`},
+		{"", "as shop volume list | grep -o 'image-\\S*'", atOnce, 0, `^\s*image-volume.db..data\n$`},
+		{"", "clusterctl is-system-running", soon, 0, ""},
+		{"also after a power cut", "clusterctl lab kill m1 && clusterctl lab start m1", atOnce, 0, ""},
+		{"", "has", failover, 0, "has code1 posts\n$"},
+
+		{"a set returns to its data", "as blog destroy --set blog --yes && applies shop 2", atOnce, 0, ""},
+		{"", "as blog volume rm image-volume.db__1..data && has", atOnce, 0, "has code2 orders\n$"},
+	})
+}
