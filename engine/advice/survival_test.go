@@ -145,6 +145,8 @@ func TestWhatAClusterSurvives(t *testing.T) {
 		{"that passes the data on", three + db + "copies m2,m3 m3; cordoned m3", anyOne},
 		{"or can't", three + db + "copies m2,m3 m3; cordoned m1,m3", "m2 (no other machine fits db)"},
 		{"a standby behind", three + db + "copies m2,m3", "m2 (no standby is in sync for rows)"},
+		{"only backups", three + "launched m2 db Volume=rows Backup=daily; copies m2",
+			"m2 (no other machine has the data of rows)"},
 		{"a dead standby", three + db + "machines m4; dead m4; copies m2,m4 m4", "m2 (no standby is in sync for rows)"},
 		{"one ingress machine", three + site + "ingress m3", "m3 (no other machine serves the ingress)"},
 		{"without sites", three + "ingress m3", anyOne},

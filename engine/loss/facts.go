@@ -23,6 +23,8 @@ type Facts struct {
 	reachable, voters, engines, ingress machines
 	images                              []image
 	grantors                            map[user][]registry.MachineID
+
+	datasets map[string]status.Dataset // by volume
 }
 
 type machines map[registry.MachineID]bool
@@ -83,6 +85,7 @@ func Read(p *status.Snapshot, brake float64) *Facts {
 		f.images = append(f.images, i)
 	}
 	f.grantors = readGrantors(p)
+	f.datasets = p.Datasets()
 	f.sortCandidates()
 	return f
 }

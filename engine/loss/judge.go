@@ -233,7 +233,7 @@ func (j *judgement) judgeStranded(u placement.Unit, on registry.MachineID, refus
 	}
 	why, subject, isSpare := noFit, short(u.Name), false
 	switch volume, replicated := j.c.OnlyOn(u.Name, j.lost); {
-	case replicated:
+	case replicated && len(j.datasets[volume].GetStandbys()) > 0:
 		why, subject = notInSync, volume
 	case volume != "":
 		why, subject = onlyCopy, volume
