@@ -84,9 +84,16 @@ func edit[T any, P registry.MessageOf[T]](saved backup.Cluster, prefix string, c
 // returning are the units that a restored cluster starts unless they run.
 type returning struct{ units, jobs, timers []string }
 
+// isToStart includes a unit that an operation on volumes had stopped: the restored cluster abandons the
+// operation, and starts its units.
+func isToStart(u *registry.Unit) bool {
+	isPaused := u.Target == registry.Target_LOADED && u.StoppedFor != ""
+	return u.Target == registry.Target_LAUNCHED || isPaused
+}
+
 func returningOf(saved backup.Cluster) (r returning) {
 	for name, u := range under[registry.Unit](saved, registry.UnitsPrefix) {
-		starts := u.Target == registry.Target_LAUNCHED && !registry.IsFinished(u)
+		starts := isToStart(u) && !registry.IsFinished(u)
 		switch {
 		case !starts, u.OneOff, unit.Name(name).IsTemplate():
 		case unit.Name(name).Type() == "timer":
@@ -109,20 +116,37 @@ func (r returning) stopFlag() string {
 	return "--leave-stopped " + phrase.ShellWord(names)
 }
 
-// dependentsOfStopped returns the starting units that depend on a job or timer which no longer starts.
-// systemd starts a dependency, whatever its target in the registry.
+// dependentsOfStopped returns the starting units that need a job or timer which no longer starts, also
+// through other units.
 func dependentsOfStopped(saved backup.Cluster, before returning) []string {
 	now := returningOf(saved)
 	starting := slices.Concat(now.units, now.jobs, now.timers)
-	once := slices.Concat(before.jobs, before.timers)
-	isStopped := func(d unit.Dependency) bool {
-		needs := slices.Contains([]string{"Requires", "Requisite", "Wants", "BindsTo", "Upholds"}, d.Kind)
-		return needs && slices.Contains(once, string(d.Unit)) && !slices.Contains(starting, string(d.Unit))
+	neededBy := map[string][]string{}
+	for name, u := range under[registry.Unit](saved, registry.UnitsPrefix) {
+		for _, other := range neededUnits(unit.Name(name), fileOf(saved, name, u)) {
+			neededBy[other] = append(neededBy[other], name)
+		}
 	}
-	return slices.DeleteFunc(slices.Clone(starting), func(name string) bool {
-		file := fileOf(saved, name, lookup[registry.Unit](saved, registry.UnitKey(unit.Name(name))))
-		return !slices.ContainsFunc(file.Dependencies(unit.Name(name)), isStopped)
-	})
+	starts := func(name string) bool { return slices.Contains(starting, name) }
+	found := slices.DeleteFunc(slices.Concat(before.jobs, before.timers), starts)
+	for i := 0; i < len(found); i++ {
+		found = append(found, neededBy[found[i]]...)
+		delete(neededBy, found[i])
+	}
+	return slices.DeleteFunc(starting, func(name string) bool { return !slices.Contains(found, name) })
+}
+
+// neededUnits returns the units that systemd starts with a unit, whatever their targets in the registry,
+// and those without which it does not start, or is not placed.
+func neededUnits(name unit.Name, file *unit.File) []string {
+	options, _ := file.Options(name) // the cluster has accepted the file
+	needed := slices.Clone(options.After)
+	for _, d := range file.Dependencies(name) {
+		if slices.Contains([]string{"Requires", "Requisite", "Wants", "BindsTo", "Upholds"}, d.Kind) {
+			needed = append(needed, string(d.Unit))
+		}
+	}
+	return needed
 }
 
 // fileOf returns an empty file for one that can't be read.
@@ -143,7 +167,8 @@ func leaveStopped(saved backup.Cluster, patterns []string) error {
 			whole, _ := path.Match(pattern, name) // a malformed one stays unmatched
 			return whole || pattern == name || pattern+".service" == name
 		}
-		if u.Target == registry.Target_LAUNCHED && slices.ContainsFunc(patterns, matches) {
+		if isToStart(u) && slices.ContainsFunc(patterns, matches) {
+			u.StoppedFor = ""
 			u.Target, u.Rollout = registry.Target_LOADED, nil
 			unmatched = slices.DeleteFunc(unmatched, matches)
 		}
@@ -199,7 +224,8 @@ func asDrill(saved backup.Cluster) backup.Cluster {
 		i.AddressLink, i.AddressCommand, i.AddressSecret = "", "", ""
 	})
 	edit(saved, registry.UnitsPrefix, func(name string, u *registry.Unit) {
-		if u.Target == registry.Target_LAUNCHED && hasFloatingAddress(fileOf(saved, name, u)) {
+		if isToStart(u) && hasFloatingAddress(fileOf(saved, name, u)) {
+			u.StoppedFor = ""
 			u.Target, u.Rollout = registry.Target_LOADED, nil
 		}
 	})

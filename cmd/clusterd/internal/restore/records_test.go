@@ -109,3 +109,57 @@ func TestReinstalledMachineDoesNotCountAsLost(t *testing.T) {
 		t.Errorf("the ingress is %v, %v", settings, err)
 	}
 }
+
+// addUnit stores a unit's record with a file.
+func addUnit(saved *backup.Cluster, name unit.Name, u *registry.Unit, text string) {
+	hash := unit.HashOf([]byte(text))
+	u.File = string(hash)
+	for _, rec := range []registry.Record{
+		{Key: registry.FileKey(hash), Value: []byte(text)},
+		{Key: registry.UnitKey(name), Value: registry.Encode(u)},
+	} {
+		at, _ := find(*saved, rec.Key)
+		saved.Records = slices.Insert(saved.Records, at, rec)
+	}
+}
+
+func TestPlanNamesAllThatStartOrAwaitAStoppedJob(t *testing.T) {
+	saved := savedSite()
+	for name, text := range map[unit.Name]string{
+		"waits.service":    "[X-Cluster]\nAfter=bill.service\n",
+		"indirect.service": "[Unit]\nWants=helper.service\n",
+		"ordered.service":  "[Unit]\nAfter=bill.service\n",
+		"other.service":    "[Unit]\nWants=stopped.service other.service\n",
+	} {
+		addUnit(&saved, name, &registry.Unit{Target: registry.Target_LAUNCHED}, text)
+	}
+	addUnit(&saved, "helper.service", &registry.Unit{}, "[Unit]\nRequires=indirect.service bill.service\n")
+	before := returningOf(saved)
+	err := leaveStopped(saved, []string{"bill"})
+	const want = "[indirect.service waits.service web.service] <nil>"
+	if got := fmt.Sprint(dependentsOfStopped(saved, before), err); got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+func TestATimerThatAnOperationWouldStartCanBeLeftStopped(t *testing.T) {
+	saved := savedSite()
+	paused := &registry.Unit{Target: registry.Target_LOADED, StoppedFor: "op-1"}
+	addUnit(&saved, "paused.timer", paused, "[Timer]\nOnCalendar=hourly\n")
+	if flag := returningOf(saved).stopFlag(); !strings.Contains(flag, "paused.timer") {
+		t.Errorf("the plan offers %s", flag)
+	}
+	err := leaveStopped(saved, []string{"*.timer"})
+	if u := lookup[registry.Unit](saved, "units/paused.timer"); err != nil || u.StoppedFor != "" {
+		t.Errorf("the operation would still start it: %v, %v", u, err)
+	}
+}
+
+func TestADrillStartsNoFloatingAddressAfterAnOperation(t *testing.T) {
+	saved := savedSite()
+	paused := &registry.Unit{Target: registry.Target_LOADED, StoppedFor: "op-1"}
+	addUnit(&saved, "paused.service", paused, "[X-Cluster]\nAddress=192.0.2.8/24\n")
+	if u := lookup[registry.Unit](asDrill(saved), "units/paused.service"); u.StoppedFor != "" {
+		t.Errorf("the operation would still start it: %v", u)
+	}
+}

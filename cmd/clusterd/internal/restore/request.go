@@ -191,6 +191,9 @@ func (r *Request) printPlan(saved backup.Cluster, id *identity.Identity, alone b
 		fmt.Fprintln(r.Stdout, "All its former control machines must be off, or lost.")
 	}
 	r.printContents(r.Stdout, saved)
+	if len(r.LeaveStopped) > 0 && !alone {
+		fmt.Fprintln(r.Stdout, "--leave-stopped does not stop a unit or timer that still runs on a machine; use clusterctl stop for that.")
+	}
 }
 
 // loadImages returns the names of the images that receive has taken.
