@@ -22,6 +22,8 @@ type holds struct {
 	report   *registry.Holds    // never changed; nil: there is nothing to say
 	starters []string           // of the order from which the report is
 	lastErr  string             // why the notes were not written
+
+	wasRunning map[string]bool // by volume: a container had it when the order with Backup= arrived
 }
 
 // holdPhase is how far the question is whether a new volume needs a restore.
@@ -149,8 +151,9 @@ func (d *dataset) tendHolds(ctx context.Context, o order) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	h := &d.holds
+	h.wasRunning = d.runningVolumes(o)
 	if !d.serves || !d.mayHold(o) {
-		*h = holds{}
+		*h = holds{wasRunning: h.wasRunning}
 		return
 	}
 	if d.checkWritable() != nil {

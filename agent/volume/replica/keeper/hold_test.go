@@ -1,6 +1,7 @@
 package keeper
 
 import (
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -8,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
 )
 
 func TestNextHold(t *testing.T) {
@@ -121,4 +123,38 @@ func TestAnUncheckedVolumeStartsAndIsCheckedWithTheNextSecret(t *testing.T) {
 		r.pass(2 * roundEvery)
 		warns("it lacks RESTIC_REPOSITORY")
 	})
+}
+
+// missingRestic finds no repository, so that the lookup must ask the cluster.
+const missingRestic = `#!/bin/sh
+echo 'Fatal: unable to open config file: no such file or directory' >&2
+echo 'Is there a repository at the following location?' >&2
+exit 10
+`
+
+func TestOnlyAUnitThatWasRunningStartsDuringASlowLookup(t *testing.T) {
+	dir := t.TempDir()
+	must(t, os.WriteFile(dir+"/restic", []byte(missingRestic), 0o700))
+	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
+	for _, wasRunning := range []bool{false, true} {
+		withRig(t, func(r *rig) {
+			answer := make(chan struct{})
+			defer close(answer)
+			hangs := func(http.ResponseWriter, *http.Request) { <-answer }
+			r.a.keeper.control = api.Within("control", http.HandlerFunc(hangs))
+			must(r.T, os.MkdirAll(r.a.Store.VolumeEntry("data"), 0o700))
+			if wasRunning {
+				r.a.runContainer("data")
+			}
+			secret := r.withBackups()
+			must(r.T, os.WriteFile(secret, []byte("RESTIC_PASSWORD=horse\nRESTIC_REPOSITORY="+dir+"/none"), 0o600))
+			r.a.runContainer()
+			r.until("the lookup holds the volume", func() bool { return r.a.Store.IsHeld("data") })
+			r.pass(lookupRestartWait + 2*roundEvery)
+			warning := r.a.report("data").Holds.GetUnchecked()["data"]
+			if held := r.a.Store.IsHeld("data"); held == wasRunning || held != (warning == "") {
+				r.Errorf("was running: %v; held: %v; warning: %q", wasRunning, held, warning)
+			}
+		})
+	}
 }

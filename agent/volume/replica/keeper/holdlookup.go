@@ -2,6 +2,7 @@ package keeper
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -15,7 +16,10 @@ import (
 const (
 	// lookupMax is how long units wait for a repository that does not answer.
 	lookupMax = time.Minute
-	// lookupSecretWait is how long they wait for a secret whose own unit is not starting.
+	// lookupRestartWait takes its place for a unit that was running with the volume. That unit could
+	// have written at any time, so a long outage would protect nothing.
+	lookupRestartWait = 10 * time.Second
+	// lookupSecretWait is how long units wait for a secret whose own unit is not starting.
 	lookupSecretWait = 2 * backupOrderWait
 )
 
@@ -23,6 +27,7 @@ const (
 type lookup struct {
 	lookupResult
 	running     bool
+	began       time.Time
 	triedWith   time.Time // when the secret of the last attempt was written
 	retryAt     time.Time
 	retryAfter  time.Duration
@@ -47,7 +52,34 @@ func (d *dataset) lookupResult(o order, volume string) lookupResult {
 		l = &lookup{lookupResult: lookupResult{newSecret: true}}
 		d.holds.lookups[volume] = l
 	}
-	return l.lookupResult
+	result := l.lookupResult
+	isSlow := l.running && time.Since(l.began) >= lookupRestartWait
+	if isSlow && result.failure == "" && d.holds.wasRunning[volume] {
+		result.failure = errNoAnswerIn(lookupRestartWait).Error() // the lookup goes on, and its answer counts
+	}
+	return result
+}
+
+func errNoAnswerIn(wait time.Duration) error {
+	return fmt.Errorf("the repository did not answer in %v", wait)
+}
+
+// runningVolumes returns the next value of holds.wasRunning. It looks once for each volume, before the
+// report that has its containers stopped for the move into the pool.
+func (d *dataset) runningVolumes(o order) map[string]bool {
+	if o.GetBackup() == nil || !d.isHolder(o) {
+		return nil
+	}
+	running := map[string]bool{}
+	for _, volume := range o.Volumes {
+		was, isKnown := d.holds.wasRunning[volume]
+		if !isKnown && !exists(d.holdFile(volume)) { // the container of a held volume only waits
+			var inUse *inUseError
+			was = errors.As(d.keeper.checkNoContainer(volume), &inUse)
+		}
+		running[volume] = was
+	}
+	return running
 }
 
 // beginLookups asks each repository once for all the volumes whose lookups are due.
@@ -70,6 +102,7 @@ func (d *dataset) beginLookups(ctx context.Context, o order) {
 		repository, lookups := o.backupOf(volumes[0]), map[string]*lookup{}
 		for _, volume := range volumes {
 			l := h.lookups[volume]
+			l.began = time.Now()
 			l.running, l.triedWith, lookups[volume] = true, d.secretTime(o.backupOf(volume)), l
 		}
 		d.keeper.workers.Go(func() { d.lookUp(ctx, repository, lookups) })
@@ -117,7 +150,7 @@ func (d *dataset) latestBackups(ctx context.Context, repository order) (map[stri
 	}
 	repo.CacheDir = d.keeper.listCacheDir() // the dataset may be removed meanwhile
 	repo.Urgent = true
-	ctx, cancel := context.WithTimeoutCause(ctx, lookupMax, fmt.Errorf("the repository did not answer in %v", lookupMax))
+	ctx, cancel := context.WithTimeoutCause(ctx, lookupMax, errNoAnswerIn(lookupMax))
 	defer cancel()
 	all, err := repo.SnapshotsIfAny(ctx, restic.Opening{Machine: d.keeper.machine, Ask: d.keeper.reportSighting})
 	latest := map[string]int64{}
