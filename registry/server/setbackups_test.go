@@ -19,8 +19,9 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// setKeeper notes the marks that it is given. For the dataset "old", it has an older release.
-type setKeeper struct{ marks sync.Map }
+// setKeeper notes the marks that it is given, and the paths of calls with a take-over. For the dataset
+// "old", it has an older release.
+type setKeeper struct{ marks, takeOvers sync.Map }
 
 func (k *setKeeper) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var in struct {
@@ -28,6 +29,9 @@ func (k *setKeeper) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		backuplist.Repository
 	}
 	_ = json.NewDecoder(r.Body).Decode(&in)
+	if in.TakeOver {
+		k.takeOvers.Store(r.URL.Path, true)
+	}
 	var out any = struct{}{}
 	dataset := path.Base(path.Join(r.URL.Path, "../.."))
 	switch call := path.Base(r.URL.Path); {
@@ -118,7 +122,32 @@ func TestExpiryAndRestoreAgreeOnTheCompleteBackup(t *testing.T) {
 	}
 	r.wantRestorePlan(r.client, volumeop.RestoreQuery{Set: "blog"}, "db=db0 html=html0")
 	plan := r.wantRestorePlan(r.client, volumeop.RestoreQuery{Units: []unit.Name{"db.service"}}, "db=db1")
-	if notes := fmt.Sprint(plan.Applications[0].Notes); !strings.Contains(notes, "leaves out html of the same set") {
+	if notes := fmt.Sprint(plan.Applications[0].Notes); !strings.Contains(notes, "leaves out html, logs, old of the same set") {
 		t.Errorf("a restore of one unit: %s", notes)
+	}
+}
+
+func TestATakeOverReachesOnlyTheNamedVolume(t *testing.T) {
+	r, keeper := newSetRig(t)
+	_, err := api.BackUpVolumeCall.At("db").Do(r.ctx, r.client, api.BackupRequest{Attempt: "1", TakeOver: true})
+	var paths []any
+	for called := range keeper.takeOvers.Range {
+		paths = append(paths, called)
+	}
+	if err != nil || len(paths) != 1 || !strings.Contains(fmt.Sprint(paths), "/db/") {
+		t.Errorf("got %q, %v", paths, err)
+	}
+}
+
+func TestARestoreWithoutAPlanNamesTheRestOfTheSet(t *testing.T) {
+	r, _ := newSetRig(t)
+	for volume, want := range map[string]string{
+		"db": "[this restore leaves out html, logs, old of the same set", "wiki": "[]", "one": "[]",
+	} {
+		in := volumeop.Request{Volumes: []string{volume}, Stop: true, Backup: &api.BackupRestore{Replace: true}}
+		o, err := volumeop.BeginCall.At("op-"+volume).Do(r.ctx, r.client, in)
+		if err != nil || !strings.HasPrefix(fmt.Sprint(o.Notes), want) {
+			t.Errorf("%s: got %q, %v; want %s", volume, o.Notes, err, want)
+		}
 	}
 }

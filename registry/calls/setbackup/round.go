@@ -101,7 +101,7 @@ func (r *Round) invitation(m *Member) Invitation {
 	if r.requested && m == r.own() {
 		return Invitation{r.Request, true}
 	}
-	return Invitation{api.BackupRequest{Attempt: r.Request.Attempt, TakeOver: r.Request.TakeOver}, r.requested}
+	return Invitation{api.BackupRequest{Attempt: r.Request.Attempt}, r.requested}
 }
 
 func (r *Round) invite(ctx context.Context) {

@@ -93,7 +93,7 @@ func foreseeRestore(p *status.Snapshot, a *volumeop.Application, q volumeop.Rest
 	}
 	a.Notes = slices.Concat(a.Notes, o.Notes, restoreplan.DiscardedNotes(p, *a, q.At))
 	if q.Set == "" && !q.All {
-		a.Notes = append(a.Notes, restoreplan.PartialNotes(p, a.Backups)...)
+		a.Notes = append(a.Notes, replica.PartialNotes(p, o.Volumes())...)
 	}
 	if len(a.Stops) == 0 && len(q.Volumes) == 0 {
 		a.Notes = append(a.Notes, "no unit is to run with volume "+o.Volumes()[0]+", so the restore starts none; afterwards, start or apply them")
@@ -121,6 +121,7 @@ func draftBackup(p *status.Snapshot, o *registry.Operation, in volumeop.Request)
 		}
 	}
 	o.Replace = in.Backup.Replace
+	o.Notes = append(o.Notes, replica.PartialNotes(p, in.Volumes)...) // a plan has warned for its own volumes
 	return restoreplan.Draft(p, o, backups, in.Stop)
 }
 

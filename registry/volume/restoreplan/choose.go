@@ -23,6 +23,7 @@ type series struct {
 // backups in a volume's repository, the oldest first.
 func Choose(a Application, at time.Time, list func(Volume) ([]backuplist.Backup, error)) (chosen []volumeop.Backup, notes []string, err error) {
 	datasets := map[string][]series{}
+	var absent []Volume
 	for _, v := range a.Volumes {
 		all, err := list(v)
 		if err != nil {
@@ -34,7 +35,7 @@ func Choose(a Application, at time.Time, list func(Volume) ([]backuplist.Backup,
 		case v.Required, v.Source.LastBackups[v.Of] != 0:
 			return nil, nil, noBackup(v)
 		default:
-			notes = append(notes, fmt.Sprintf("volume %s is left out: %s has no backup, as when it has always been empty", v.Name, v.Of))
+			absent = append(absent, v)
 		}
 	}
 	if len(datasets) == 0 {
@@ -61,6 +62,9 @@ func Choose(a Application, at time.Time, list func(Volume) ([]backuplist.Backup,
 			notes = append(notes, backuplist.OmissionNotes(s.Of, b.ID, b.Tags)...)
 			chosen = append(chosen, volumeop.Backup{Volume: s.Name, Of: s.Of, ID: b.ID, Time: b.Instant, Bytes: b.Bytes, Tags: b.Tags, LatestTags: s.latest.Tags})
 		}
+	}
+	for _, v := range absent {
+		notes = append(notes, absenceNote(v, chosen))
 	}
 	if len(groups) > 1 {
 		notes = append(notes, whole.mixNotes()...)

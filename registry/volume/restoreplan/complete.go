@@ -10,7 +10,6 @@ import (
 	"github.com/clusterd/clusterd/registry/calls/backuplist"
 	"github.com/clusterd/clusterd/registry/calls/setbackup"
 	"github.com/clusterd/clusterd/registry/calls/volumeop"
-	"github.com/clusterd/clusterd/registry/status"
 )
 
 // setBackups are the backups of an application's volumes, in all its datasets.
@@ -105,20 +104,12 @@ func (all setBackups) mixNotes() []string {
 	return []string{note}
 }
 
-// PartialNotes warn of a restore that takes only some volumes of a set's backup.
-func PartialNotes(p *status.Snapshot, backups []volumeop.Backup) []string {
-	datasets := p.Datasets()
-	var left []string
-	for _, b := range backups {
-		left = append(left, setbackup.VolumesIn(b.Tags)...)
+// absenceNote explains a volume without any backup. If a mark names it, it may well have had data.
+func absenceNote(v Volume, chosen []volumeop.Backup) string {
+	namesIt := func(b volumeop.Backup) bool { return slices.Contains(setbackup.VolumesIn(b.Tags), v.Of) }
+	why := v.Of + " has no backup, as when it has always been empty"
+	if slices.ContainsFunc(chosen, namesIt) {
+		why = "the backups of its set lack " + v.Of + ", so its data may not match the others'"
 	}
-	left = slices.DeleteFunc(sortedSet(left), func(volume string) bool {
-		isRestored := slices.ContainsFunc(backups, func(b volumeop.Backup) bool { return b.Of == volume })
-		return isRestored || datasets[volume].GetBackup() == nil
-	})
-	if len(left) == 0 {
-		return nil
-	}
-	return []string{"this restore leaves out " + strings.Join(left, ", ") +
-		" of the same set; if the data must match, restore the whole set with --set"}
+	return "volume " + v.Name + " is left out: " + why
 }

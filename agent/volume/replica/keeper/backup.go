@@ -86,9 +86,14 @@ func (d *dataset) backUpNow(ctx context.Context, in api.BackupRequest) (api.Volu
 	defer d.finishBackupJob(job)
 	made, err := d.backUp(ctx, job.order, d.partAlone(in))
 	if err != nil {
-		err = api.Conflict("%s", oneLine(err))
+		return made, api.Conflict("%s", oneLine(err))
 	}
-	return made, err
+	if in.TakeOver { // until a round follows, the set's newest complete backup is the other cluster's
+		d.mu.Lock()
+		d.setBackups.owed = true
+		d.mu.Unlock()
+	}
+	return made, nil
 }
 
 // partAlone describes a backup of the present data, without a mark.

@@ -327,3 +327,12 @@ func TestExpiryKeepsTheCompleteBackupsOfASet(t *testing.T) {
 		want("it is not known", "[] find the complete backups")
 	})
 }
+
+func TestABackupOfTheSetFollowsATakeOver(t *testing.T) {
+	withSet(t, func(s *setRig) {
+		s.begin()
+		_, err := s.c.keeper.find("html").backUpNow(s.c.ctx, api.BackupRequest{Volume: "html", TakeOver: true})
+		must(s.T, err)
+		s.wantAfter(10*time.Second, "[data=0 html=0 logs=0] of 3", "[html=0] of 0")
+	})
+}

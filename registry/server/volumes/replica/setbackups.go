@@ -64,6 +64,30 @@ func withItsSet(p *status.Snapshot, own status.Dataset) []status.Dataset {
 	return slices.SortedFunc(maps.Values(found), func(a, b status.Dataset) int { return cmp.Compare(a.Name, b.Name) })
 }
 
+// PartialNotes warn of a restore that takes only some of a set's volumes with Backup=.
+func PartialNotes(p *status.Snapshot, restored []string) []string {
+	datasets := p.Datasets()
+	left := map[string]bool{}
+	for _, name := range restored {
+		own := datasets[name]
+		if own.Dataset == nil || len(setsOf(p, own)) == 0 {
+			continue
+		}
+		for _, d := range withItsSet(p, own) {
+			for _, volume := range d.Volumes {
+				if !slices.Contains(restored, volume) && !slices.Contains(d.Unused, volume) {
+					left[volume] = true
+				}
+			}
+		}
+	}
+	if len(left) == 0 {
+		return nil
+	}
+	return []string{"this restore leaves out " + strings.Join(slices.Sorted(maps.Keys(left)), ", ") +
+		" of the same set; if the data must match, restore the whole set with clusterctl restore --set SET"}
+}
+
 func (h handlers) newRound(p *status.Snapshot, datasets []status.Dataset, in api.BackupRequest) *setbackup.Round {
 	round := &setbackup.Round{Request: in}
 	for _, d := range datasets {
@@ -82,12 +106,13 @@ func (h handlers) newRound(p *status.Snapshot, datasets []status.Dataset, in api
 	return round
 }
 
-// backUpWithSet serves an operator, and so covers the whole set, whatever its schedules.
+// backUpWithSet serves an operator, and so covers the whole set, whatever its schedules. A take-over
+// is for the named volume's dataset alone; its holder then asks for a backup of the set.
 func (h handlers) backUpWithSet(
 	ctx context.Context, p *status.Snapshot, d status.Dataset, in api.BackupRequest,
 ) (*api.VolumeBackups, error) {
 	datasets := withItsSet(p, d)
-	if len(datasets) == 1 {
+	if len(datasets) == 1 || in.TakeOver {
 		return AskHolder(ctx, h.Remote, p, d, calls.LocalBackUpCall, in)
 	}
 	made, roundErr := h.newRound(p, datasets, in).Requested(ctx)
