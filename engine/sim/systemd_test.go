@@ -246,7 +246,11 @@ func (s *systemd) end(r *running, step agent.Request) {
 		end, r.cut = "failed", true // others have a handler, and exit with 0
 	}
 	s.becomes(u, r, "deactivating")
-	s.later(u, time.Second, func() { s.becomes(u, r, end) })
+	s.later(u, time.Second, func() {
+		if r.alive() { // a program that was killed meanwhile writes nothing more
+			s.becomes(u, r, end)
+		}
+	})
 }
 
 func (s *systemd) launch(ctx context.Context, step agent.Request) error {
