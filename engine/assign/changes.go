@@ -263,7 +263,7 @@ func (as *Assigner) cleanUp(u *state.Unit, id registry.MachineID, d placement.De
 		c.Guard(registry.MachineKey(id), 0)
 		c.Delete(registry.ObservedKey(id, u.Name), o.Modified)
 	case o.Observed == nil || !m.Living || !m.Registered():
-	case o.Incarnation != m.Alive.GetIncarnation() || !state.HoldsUnit(o) && !as.mayOutliveRecord(u, id, d):
+	case (o.Incarnation != m.Alive.GetIncarnation() || !state.HoldsUnit(o)) && !as.mayOutliveRecord(u, id, d):
 		c.Note = "observation of the past collected"
 		c.Delete(registry.ObservedKey(id, u.Name), o.Modified)
 	case as.unneeded(u, id, d):
@@ -276,7 +276,8 @@ func (as *Assigner) cleanUp(u *state.Unit, id registry.MachineID, d placement.De
 }
 
 // mayOutliveRecord reports whether a machine may have started a destroyed unit since its report,
-// as one does that was cut off during a pull. Once the record is deleted, nothing stops that copy.
+// as one does that was cut off during a pull, or that has booted and not reported yet. Once the record
+// is deleted, nothing stops that copy.
 func (as *Assigner) mayOutliveRecord(u *state.Unit, id registry.MachineID, d placement.Decision) bool {
 	return u.Record.GetTarget() == registry.Target_GONE && !u.Observed.At(id).Gone && as.unneeded(u, id, d)
 }

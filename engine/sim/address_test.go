@@ -15,7 +15,7 @@ import (
 //
 //test:norace it simulates many clusters
 func TestOneMachineHasAnAddress(t *testing.T) {
-	simulation((*world).liveWithAnAddress, 1200, 208370, 219561).Run(t)
+	simulation((*world).liveWithAnAddress, 1200, 208370, 219561, 73000181).Run(t)
 }
 
 const (
