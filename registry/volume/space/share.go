@@ -11,10 +11,22 @@ const (
 )
 
 // Demand is the free room that the volumes in a pool ask for. They all see the same free room, so
-// the largest DataFree= satisfies them all.
+// reservations don't add up.
 type Demand struct {
-	Share     bool  // the pool is to have its fair share of the disk
-	FreeBytes int64 // the largest DataFree=
+	Share     bool    // the pool is to have its fair share of the disk
+	FreeBytes []int64 // each DataFree=
+	// Unknown says that the volumes are not known yet, so any room that the pool has may be reserved.
+	Unknown bool
+}
+
+// Largest returns the largest reservation of at most limitBytes; 0 if there is none.
+func (d Demand) Largest(limitBytes int64) (largest int64) {
+	for _, bytes := range d.FreeBytes {
+		if bytes <= limitBytes {
+			largest = max(largest, bytes)
+		}
+	}
+	return largest
 }
 
 // Keeps returns the free room for which a pool in a file grows. totalBytes is the room that it would
@@ -26,10 +38,7 @@ func (d Demand) Keeps(usedBytes, totalBytes int64) int64 {
 		half := totalBytes/2 - 2*StepBytes // the file shrinks only once it has two steps too many
 		bytes = max(bytes, min(max(shareBytes, usedBytes/3), half))
 	}
-	if d.FreeBytes <= totalBytes {
-		bytes = max(bytes, d.FreeBytes)
-	}
-	return bytes
+	return max(bytes, d.Largest(totalBytes))
 }
 
 // Outlook is the room that a machine has for volumes, whether or not it has made its pool yet.
@@ -46,5 +55,6 @@ func (o Outlook) Visible(freeBytes int64) int64 {
 	if !o.InFile {
 		return o.TotalBytes
 	}
-	return min(Demand{o.Share, freeBytes}.Keeps(o.UsedBytes, o.TotalBytes), o.TotalBytes)
+	demand := Demand{Share: o.Share, FreeBytes: []int64{freeBytes}}
+	return min(demand.Keeps(o.UsedBytes, o.TotalBytes), o.TotalBytes)
 }

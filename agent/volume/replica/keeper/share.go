@@ -2,7 +2,6 @@ package keeper
 
 import (
 	"cmp"
-	"math"
 	"slices"
 
 	"github.com/clusterd/clusterd/agent/volume/replica/host"
@@ -16,13 +15,12 @@ func (k *keeper) demand() (all space.Demand) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if !k.hasOrders {
-		// Any room that the pool has may be reserved. It neither grows nor shrinks for this demand.
-		return space.Demand{FreeBytes: math.MaxInt64 / 2}
+		return space.Demand{Unknown: true}
 	}
 	for _, d := range k.datasets {
 		if o := d.next.Load(); k.isToHave(o.Dataset) {
 			all.Share = !k.host.IsDiskShared
-			all.FreeBytes = max(all.FreeBytes, o.DataFreeBytes)
+			all.FreeBytes = append(all.FreeBytes, o.DataFreeBytes)
 		}
 	}
 	return all

@@ -1,6 +1,7 @@
 package keeper
 
 import (
+	"reflect"
 	"testing"
 
 	"github.com/clusterd/clusterd/registry"
@@ -11,11 +12,11 @@ func TestRoomIsReservedOnHolderAndStandby(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.tell()
 		r.replicate("rows")
-		want := space.Demand{Share: true, FreeBytes: 20 << 30}
-		r.tell(func(o *registry.Dataset) { o.DataFreeBytes = want.FreeBytes })
+		want := space.Demand{Share: true, FreeBytes: []int64{20 << 30}}
+		r.tell(func(o *registry.Dataset) { o.DataFreeBytes = want.FreeBytes[0] })
 		for _, m := range []*rigMachine{r.a, r.b} {
 			r.await(m, "it has the room", func(c *registry.DatasetCopy) bool { return c.DataFreeBytes > 0 })
-			if got := *m.Demand.Load(); got != want {
+			if got := *m.Demand.Load(); !reflect.DeepEqual(got, want) {
 				t.Errorf("at its report, %s has asked its pool for %+v", m.ID, got)
 			}
 		}
@@ -27,6 +28,8 @@ func TestRoomIsReservedOnHolderAndStandby(t *testing.T) {
 			o.Standbys = nil
 			o.Dropped = []string{"b"}
 		})
-		r.until("a pool without copies asks for nothing", func() bool { return *r.b.Demand.Load() == space.Demand{} })
+		r.until("a pool without copies asks for nothing", func() bool {
+			return reflect.DeepEqual(*r.b.Demand.Load(), space.Demand{})
+		})
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -121,8 +122,8 @@ func (r room) growth(bytes int64) int64 {
 // excess is by how much the file is to shrink next. It never leads to growth.
 func (r room) excess() int64 {
 	var less int64
-	kept := max(r.keeps(0), r.demand.FreeBytes) // a reservation that no longer fits keeps the room that it has
-	if r.free-kept >= 2*stepBytes {
+	kept := max(r.keeps(0), r.demand.Largest(math.MaxInt64)) // a reservation that no longer fits keeps its room
+	if r.free-kept >= 2*stepBytes && !r.demand.Unknown {
 		less = r.free - kept - stepBytes
 	} else if r.spare < 0 {
 		less = min(r.free-stepBytes, minBytes/2-r.spare)

@@ -184,7 +184,8 @@ func TestTheFilesSizeSettles(t *testing.T) {
 		first := room{free: random.Int64N(6000 * mib), spare: random.Int64N(5000*mib) - 2000*mib}
 		first.spare += random.Int64N(2) * random.Int64N(30<<30)
 		first.free += random.Int64N(2) * random.Int64N(8<<30)
-		first.demand = space.Demand{Share: random.IntN(2) == 0, FreeBytes: random.Int64N(2) * random.Int64N(20<<30)}
+		reserved := []int64{random.Int64N(20 << 30), random.Int64N(20 << 30)}
+		first.demand = space.Demand{Share: random.IntN(2) == 0, FreeBytes: reserved[:random.IntN(3)]}
 		r, grew, shrank := first, false, false
 		for range 5 {
 			more, less := r.growth(0), r.excess()

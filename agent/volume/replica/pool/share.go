@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"path/filepath"
 
+	"github.com/clusterd/clusterd/agent/volume/replica/pool/lent"
 	"github.com/clusterd/clusterd/registry/volume/space"
 )
 
@@ -18,6 +20,10 @@ func (p *Pool) Keep(d space.Demand) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.demand = d
+	if p.device != "" && !d.Unknown {
+		// Only a full or broken pool fails here. Both are reported, and the next call tries again.
+		_ = lent.MarkReserved(p.Dir, d.Largest(math.MaxInt64))
+	}
 }
 
 // Free returns the free room that programs see.

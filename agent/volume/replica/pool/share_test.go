@@ -27,9 +27,9 @@ func TestAPoolTakesItsShareAndGivesItBack(t *testing.T) {
 	if got := lent.To(p.Dir, disk) / mib; got < 6<<10 || lent.To(p.Dir, "/") != 0 {
 		t.Errorf("its disk has lent %d MiB, and another %d bytes", got, lent.To(p.Dir, "/"))
 	}
-	p.Keep(space.Demand{Share: true, FreeBytes: 50 << 30})
+	p.Keep(space.Demand{Share: true, FreeBytes: []int64{50 << 30}})
 	wantFree(t, p, "with a reservation that can't be met", 8<<10, 9<<10)
-	p.Keep(space.Demand{Share: true, FreeBytes: 10 << 30})
+	p.Keep(space.Demand{Share: true, FreeBytes: []int64{10 << 30}})
 	wantFree(t, p, "with a reservation", 10<<10, 11<<10)
 	shell(t, disk, "fallocate -l 26G images")
 	wantFree(t, p, "reserved room stays", 10<<10, 11<<10)
@@ -37,6 +37,27 @@ func TestAPoolTakesItsShareAndGivesItBack(t *testing.T) {
 	wantFree(t, p, "unless the registry needs it", 8<<10, 9<<10)
 	p.Keep(space.Demand{Share: true})
 	wantFree(t, p, "other room goes back", 3584, 4608)
+}
+
+func TestAReservationThatIsTooLargeCancelsNoOther(t *testing.T) {
+	p, _ := newFilePool(t, "40G")
+	p.Keep(space.Demand{Share: true, FreeBytes: []int64{12 << 30, 50 << 30, 10 << 30}})
+	wantFree(t, p, "with three reservations", 12<<10, 13<<10)
+}
+
+func TestReservedRoomIsNotLent(t *testing.T) {
+	p, disk := newFilePool(t, "40G")
+	for _, demand := range []space.Demand{{FreeBytes: []int64{20 << 30}}, {Unknown: true}} {
+		p.Keep(demand)
+		wantFree(t, p, "with a reservation", 20<<10, 21<<10)
+		if got := lent.To(p.Dir, disk) / mib; got > 1024 {
+			t.Errorf("with %+v, the disk counts on getting %d MiB back", demand, got)
+		}
+	}
+	p.Keep(space.Demand{})
+	if got := lent.To(p.Dir, disk) / mib; got < 18<<10 {
+		t.Errorf("without the reservation, the disk counts on only %d MiB", got)
+	}
 }
 
 func TestTheShareIsThereAfterACopy(t *testing.T) {
@@ -49,7 +70,7 @@ func TestTheShareIsThereAfterACopy(t *testing.T) {
 func TestGrowthIsFinishedAfterACrash(t *testing.T) {
 	p, disk := newFilePool(t, "12G")
 	shell(t, disk, "fallocate -l 11G pool.img")
-	p.Keep(space.Demand{FreeBytes: 10 << 30})
+	p.Keep(space.Demand{FreeBytes: []int64{10 << 30}})
 	wantFree(t, p, "with a larger file", 10<<10, 11<<10)
 }
 

@@ -1,6 +1,14 @@
 package lent
 
-import "golang.org/x/sys/unix"
+import (
+	"os"
+	"strconv"
+
+	"golang.org/x/sys/unix"
+)
+
+// reservedAttribute, on a pool's directory, tells other processes the largest DataFree= in bytes.
+const reservedAttribute = "user.clusterd.reserved"
 
 // keptBytes is the free room that a pool may keep until its disk is all but full.
 const keptBytes = 2 << 30
@@ -16,7 +24,28 @@ func To(poolDir, dir string) int64 {
 	if !isMountedFromDisk || unix.Statfs(poolDir, &pool) != nil {
 		return 0
 	}
-	return max(int64(pool.Bavail)*int64(pool.Bsize)-keptBytes, 0)
+	return max(int64(pool.Bavail)*int64(pool.Bsize)-max(keptBytes, reservedIn(poolDir)), 0)
+}
+
+// MarkReserved notes the free room that a pool keeps for DataFree=. That room is not lent: unused
+// images must go, and the operator must be warned, before a program loses it.
+func MarkReserved(poolDir string, bytes int64) error {
+	if reservedIn(poolDir) == bytes {
+		return nil
+	}
+	err := unix.Setxattr(poolDir, reservedAttribute, strconv.AppendInt(nil, bytes, 10), 0)
+	return os.NewSyscallError("setxattr", err)
+}
+
+// reservedIn returns 0 for a pool without the mark.
+func reservedIn(poolDir string) int64 {
+	var text [20]byte
+	n, err := unix.Getxattr(poolDir, reservedAttribute, text[:])
+	if err != nil {
+		return 0
+	}
+	bytes, _ := strconv.ParseInt(string(text[:n]), 10, 64) // MarkReserved wrote it
+	return bytes
 }
 
 // deviceOf returns 0 for a path that can't be read.
