@@ -38,7 +38,7 @@ func TestAProgramFindsItsRoom(t *testing.T) {
 		{"the standby has it too", "ssh m2 'df -BG --output=avail /var/lib/nsrun/pool'", soon, 0, "21G"},
 		{"a move", "clusterctl volume move queue_store m2", atOnce, 0, ""},
 		{"", "saw", soon, 0, "saw 20 GiB"},
-		{"too much", "with 'Copies: 2, DataFree: 50G'", atOnce, 0, "can't get 50 GiB"},
+		{"too much", "with 'Copies: 2, DataFree: 50G'", atOnce, 0, "the standby m1 can spare.*: m2 can spare"},
 		{"", "clusterctl status || true", soon, 0, "lacks its 50 GiB of free room on m1"},
 		{"less", "with 'Copies: 2'", atOnce, 0, ""},
 		{"the standby's disk gets it back", "ssh m1 'df -BG --output=avail /var/lib/nsrun/pool'", failover, 0, " 9G"},

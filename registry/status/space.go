@@ -21,7 +21,8 @@ func (p *Snapshot) spaceProblems(d Dataset) (found []api.CopyProblem) {
 			add("room "+id, false, "is the largest user of the pool on "+p.Called(m)+", which is short of room: "+text,
 				"delete data or snapshots, or make room on that disk; see clusterctl volume snapshots --sizes "+d.Volumes[0])
 		}
-		if m := registry.MachineID(id); p.CopyReport(d, id).GetLacksFree() && p.Machine(m).Reachable() {
+		isListed := id != d.Holder && d.Unready[id] != "" // as a standby that is not ready
+		if m := registry.MachineID(id); p.CopyReport(d, id).GetLacksFree() && p.Machine(m).Reachable() && !isListed {
 			size := phrase.Size(uint64(p.CopyReport(d, id).DataFreeBytes))
 			add("room "+id+" reserved", false, "lacks its "+size+" of free room on "+p.Called(m),
 				"make room on that disk, or lower DataFree=")

@@ -57,6 +57,8 @@ func flawOf(id string, fit Fit, own, holder *registry.DatasetCopy) flaw {
 		return flaw{"rounds", "takes no snapshots: " + holder.StandbyProblems[id], failureNoticeAfter, ReplaceAfter, true}
 	case fit.ImageProblem != "":
 		return flaw{"image", "lacks the image " + fit.Image + ": " + fit.ImageProblem, failureNoticeAfter, ReplaceAfter, true}
+	case own.GetLacksFree() && holder != nil && !holder.LacksFree: // no other machine may have the room either
+		return flaw{"room", "lacks the free room of DataFree=", failureNoticeAfter, ReplaceAfter, true}
 	case holder.GetMissingSnapshots()[id] != "":
 		return flaw{"snapshots", holder.MissingSnapshots[id], 0, pullReplaceAfter, true}
 	case fit.Image != "":

@@ -267,3 +267,18 @@ func TestOnlyVolumesWithoutDataBeginElsewhere(t *testing.T) {
 		t.Errorf("a machine that never had a copy holds up the removal: %v", left)
 	}
 }
+
+func TestAStandbyWithoutTheReservedRoomIsReplaced(t *testing.T) {
+	s := newSite(t)
+	s.Reports["a"].LacksFree = true
+	s.Reports["b"].LacksFree = true
+	s.after(2*ReplaceAfter, "a [b]") // the value is too large, and a new copy would not help
+	s.Reports["a"].LacksFree = false
+	s.after(ReplaceAfter, "a [b c]")
+	s.says(s.Dataset.Unready["b"], "lacks the free room of DataFree=")
+	if why := refuses("b", s.Reports, s); why != "" {
+		t.Errorf("a drain or an operator can't move the volume to b, which %s", why)
+	}
+	s.syncs("c")
+	s.after(0, "a [c]")
+}

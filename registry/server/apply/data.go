@@ -41,6 +41,7 @@ func (c *changeSet) noteData(ctx context.Context, p *status.Snapshot, steps []st
 		change.Pair.Foresee = h.Foresee.machines(ctx, whole, c.scenario(whole.View, steps, change.After), change)
 	}
 	change.Room = h.askRoom(ctx, whole)
+	change.Rooms = h.askRooms(ctx, whole)
 	if c.seesDocker(caller) {
 		change.InDocker = func(names []string) forecast.DockerVolumes { return h.askDocker(ctx, whole, names) }
 	}
@@ -72,6 +73,7 @@ func storedVolumes(p *status.Snapshot) map[string]forecast.Stored {
 			s = forecast.Stored{Copies: r.Wanted, Standbys: append(inSync[true], inSync[false]...)}
 		}
 		s.Holder = p.Called(v.Machine)
+		s.Bytes = int64(v.Bytes)
 		s.Users = slices.Concat(stored[v.Name].Users, v.Units) // each machine lists its own
 		stored[v.Name] = s
 	}

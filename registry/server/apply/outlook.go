@@ -44,6 +44,34 @@ func (c *changeSet) seesDocker(caller handler.Caller) bool {
 
 // askDocker is the InDocker of a forecast.
 func (h Applier) askDocker(ctx context.Context, p *status.Snapshot, names []string) forecast.DockerVolumes {
+	found := forecast.DockerVolumes{}
+	for id, answer := range h.askOutlooks(ctx, p, names) {
+		for name, dir := range answer.Docker {
+			found[name] = append(found[name], forecast.DockerVolume{Machine: p.Called(id), Dir: dir})
+		}
+	}
+	for _, volumes := range found {
+		slices.SortFunc(volumes, func(a, b forecast.DockerVolume) int { return cmp.Compare(a.Machine, b.Machine) })
+	}
+	return found
+}
+
+// askRooms makes the Rooms of a forecast. The machines are asked once.
+func (h Applier) askRooms(ctx context.Context, p *status.Snapshot) func() map[string]space.Outlook {
+	return sync.OnceValue(func() map[string]space.Outlook {
+		rooms := map[string]space.Outlook{}
+		for id, answer := range h.askOutlooks(ctx, p, nil) {
+			if answer.Room != nil && p.Machine(id).Record.GetFacts()[registry.FactPool] == registry.PoolBtrfs {
+				rooms[p.Called(id)] = *answer.Room
+			}
+		}
+		return rooms
+	})
+}
+
+// askOutlooks is askOutlook for all machines.
+func (h Applier) askOutlooks(ctx context.Context, p *status.Snapshot, volumes []string,
+) map[registry.MachineID]paths.Outlook {
 	ctx, cancel := context.WithTimeout(ctx, foreseeMax)
 	defer cancel()
 	var machines []host
@@ -51,23 +79,18 @@ func (h Applier) askDocker(ctx context.Context, p *status.Snapshot, names []stri
 		machines = append(machines, host{id: id, machine: p.Called(id)})
 	}
 	var mu sync.Mutex
-	found := forecast.DockerVolumes{}
+	answers := map[registry.MachineID]paths.Outlook{}
 	ask := func(ctx context.Context, p *status.Snapshot, m host) error {
-		answer := h.askOutlook(ctx, p, m.id, names)
+		answer := h.askOutlook(ctx, p, m.id, volumes)
 		mu.Lock()
 		defer mu.Unlock()
-		for name, dir := range answer.Docker {
-			found[name] = append(found[name], forecast.DockerVolume{Machine: m.machine, Dir: dir})
-		}
+		answers[m.id] = answer
 		return ctx.Err()
 	}
 	for range askEach(ctx, p, machines, ask) {
 		break // the time is up
 	}
-	for _, volumes := range found {
-		slices.SortFunc(volumes, func(a, b forecast.DockerVolume) int { return cmp.Compare(a.Machine, b.Machine) })
-	}
-	return found
+	return answers
 }
 
 // askOutlook returns nothing for a machine that is away or too old. The plan then says that the room

@@ -28,8 +28,9 @@ type Change struct {
 	Pair          *Pair             // nil: the cluster is no such pair
 	Changed       map[unit.Name]bool
 
-	// These ask machines, so they are called only for a change that needs them. Both may be nil.
+	// These ask machines, so they are called only for a change that needs them. Each may be nil.
 	Room     func(volume string) (_ space.Outlook, known bool) // on the machine of a stored volume
+	Rooms    func() map[string]space.Outlook                   // of the machines with pools that answer, by host name
 	InDocker func(volumes []string) DockerVolumes
 }
 
@@ -38,6 +39,7 @@ type Stored struct {
 	Copies   int      // that its dataset is to have; 0: it has none
 	Standbys []string // host names; the last is dropped first
 	Holder   string   // host name
+	Bytes    int64    // its size; 0: not known
 
 	Users []unit.Name // that have had it, the latest first
 }

@@ -2,6 +2,8 @@ package forecast
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/clusterd/clusterd/registry/status/phrase"
 )
@@ -57,6 +59,10 @@ func (f *forecast) compareRoom(names []string) {
 		was := f.before.volumes[name]
 		is := f.after.volumes[name]
 		stored, exists := f.Stored[name]
+		asksMore := is.reserved() > was.reserved() || is.copies > was.copies
+		if asksMore && is.reserved() > 0 && f.Rooms != nil {
+			f.warnOfOtherPools(name, is)
+		}
 		if !exists || !is.used() || f.Room == nil {
 			continue
 		}
@@ -86,6 +92,41 @@ func (f *forecast) warnOfRoom(name string, entersPool bool, hadBytes, reservedBy
 		f.add(warning("room", text, "", "; make room on that disk, or lower DataFree="), name)
 	case after < before-before/20: // two looks at one disk differ a little
 		text := fmt.Sprintf("the free room in @@ falls from %s to about %s", size(before), size(after))
+		f.add(warning("room", text, "", fix), name)
+	}
+}
+
+// warnOfOtherPools names the machines that can't keep a volume's reservation: its standbys, and those
+// that may get a new copy. warnOfRoom judges the holder.
+func (f *forecast) warnOfOtherPools(name string, is volume) {
+	stored, exists := f.Stored[name]
+	standbys := stored.Standbys[:min(len(stored.Standbys), max(is.copies-1, 0))]
+	getsCopy := !exists || len(standbys) < is.copies-1
+	if len(standbys) == 0 && !getsCopy {
+		return
+	}
+	rooms := f.Rooms()
+	wanted := phrase.Size(uint64(is.reserved()))
+	var short []string
+	for _, machine := range slices.Sorted(maps.Keys(rooms)) {
+		spareBytes := rooms[machine].TotalBytes
+		isStandby := slices.Contains(standbys, machine)
+		if !isStandby {
+			spareBytes -= stored.Bytes
+		}
+		switch {
+		case spareBytes >= is.reserved(), machine == stored.Holder:
+		case isStandby:
+			text := fmt.Sprintf("@@ can't get %s of free room after a failover: the standby %s can spare %s",
+				wanted, machine, phrase.Size(uint64(spareBytes)))
+			f.add(warning("room", text, "", "; make room on that disk, or lower DataFree="), name)
+		case getsCopy:
+			short = append(short, machine)
+		}
+	}
+	if len(short) > 0 {
+		text := fmt.Sprintf("@@ can't get %s of free room if placed on %s", wanted, phrase.SomeOf(short))
+		fix := "; make room there, lower DataFree=, or choose other machines with MachineMetadata="
 		f.add(warning("room", text, "", fix), name)
 	}
 }

@@ -32,6 +32,31 @@ func TestThePlanWarnsOfLessRoom(t *testing.T) {
 	}
 }
 
+func TestThePlanNamesPoolsThatLackReservedRoom(t *testing.T) {
+	rooms := map[string]space.Outlook{"m1": {TotalBytes: 90 << 30}, "m2": {TotalBytes: 30 << 30}, "m3": {}}
+	alone := map[string]Stored{"pgdata": {Copies: 1, Holder: "m1", Bytes: 15 << 30}}
+	copied := map[string]Stored{"pgdata": {Copies: 2, Holder: "m1", Bytes: 15 << 30, Standbys: []string{"m2"}}}
+	for _, tt := range []struct {
+		name, before, after string
+		stored              map[string]Stored
+		want                string
+	}{
+		{"a new volume", "", "DataFree=20G", nil, "can't get 20 GiB of free room if placed on m3"},
+		{"no standby", "Copies=1", "DataFree=20G", alone, ""},
+		{"a new standby gets the data too", "DataFree=20G", "DataFree=20G Copies=2", alone, "if placed on m2, m3"},
+		{"a standby with room", "Copies=2", "DataFree=20G Copies=2", copied, ""},
+		{"a standby without", "Copies=2", "DataFree=40G Copies=2", copied, "the standby m2 can spare 30 GiB"},
+		{"no change", "DataFree=40G Copies=2", "DataFree=40G Copies=2", copied, ""},
+	} {
+		c := Change{Before: units(t, db+tt.before), After: units(t, db+tt.after), Stored: tt.stored, Pools: 3}
+		c.Rooms = func() map[string]space.Outlook { return rooms }
+		got := said(c)
+		if !strings.Contains(got, tt.want) || strings.Contains(got, "!") != (tt.want != "") {
+			t.Errorf("%s: got %q, want %q", tt.name, got, tt.want)
+		}
+	}
+}
+
 func TestThePlanNamesDockersVolumes(t *testing.T) {
 	c := Change{After: units(t, db+"Volume=wal:/w")}
 	c.InDocker = func([]string) DockerVolumes { return DockerVolumes{"pgdata": {{"m1", "/a"}, {"m2", "/b"}}} }
