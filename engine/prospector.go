@@ -58,7 +58,8 @@ func (p *Prospector) Unit(name unit.Name, src []byte, systemd int) (*placement.U
 	}
 	would := placement.Unit{Name: name, Wanted: true, Launched: true, Systemd: systemd}
 	a.ApplyTo(&would)
-	if class, size := would.Class(); class != p.class {
+	class, size := would.Class()
+	if class != p.class || would.Options.Quorum() != p.last.Options.Quorum() { // the name may have a specifier
 		p.last, p.class = new(would), class
 		p.Bytes += size
 	}

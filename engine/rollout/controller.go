@@ -193,7 +193,7 @@ func (ro *Controller) advance(now time.Time) (may []unit.Name, changes []state.C
 				state.SetMember(ro.standIns.follows, g.copies[i].unit, next.Proven)
 			}
 			for _, i := range append(next.Take, g.begun...) {
-				if ro.awaitsQuorum(g, g.copies[i], stalls) {
+				if ro.awaitsQuorum(g, g.copies[i], stalls, now) {
 					r.due = state.Earlier(r.due, now.Add(doubtRecheck))
 					continue
 				}

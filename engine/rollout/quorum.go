@@ -1,10 +1,12 @@
 package rollout
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
 	"github.com/clusterd/clusterd/engine/placement"
+	"github.com/clusterd/clusterd/engine/quorum/majority"
 	"github.com/clusterd/clusterd/engine/rollout/rolling"
 	"github.com/clusterd/clusterd/engine/state"
 	"github.com/clusterd/clusterd/registry"
@@ -28,7 +30,7 @@ type stall struct {
 }
 
 // awaitsQuorum says whether a copy must leave out its turn for now. It adds the reason to stalls.
-func (ro *Controller) awaitsQuorum(g *group, c unitCopy, stalls map[unit.Name]stall) bool {
+func (ro *Controller) awaitsQuorum(g *group, c unitCopy, stalls map[unit.Name]stall, now time.Time) bool {
 	members := ro.membersStoppedBy(c)
 	if len(members) == 0 {
 		return false
@@ -38,6 +40,9 @@ func (ro *Controller) awaitsQuorum(g *group, c unitCopy, stalls map[unit.Name]st
 		return true
 	}
 	wait := ro.Cluster.QuorumWait(members...)
+	if wait == nil && !g.Back && ro.mayRunUnseen(c.machine) {
+		wait = ro.waitOfUnseen(members, now)
+	}
 	if wait == nil {
 		return false
 	}
@@ -47,6 +52,41 @@ func (ro *Controller) awaitsQuorum(g *group, c unitCopy, stalls map[unit.Name]st
 	}
 	stalls[c.unit] = stall{why: wait.Text, patience: patience}
 	return true
+}
+
+// mayRunUnseen says that a machine does not answer, and that nobody has confirmed its death.
+func (ro *Controller) mayRunUnseen(id registry.MachineID) bool {
+	m := ro.Machines.ByID[id]
+	return m != nil && m.Registered() && m.Known.State != placement.Ready && m.Away.GetConfirmedBy() == ""
+}
+
+// waitOfUnseen says why members on a machine that does not answer can't get their version yet; nil if
+// they can. Behind a partition they still run, and would restart at the moment when it ends. So they
+// come last, and only if no other member could restart at that moment.
+func (ro *Controller) waitOfUnseen(members []unit.Name, now time.Time) *majority.Wait {
+	for _, member := range members {
+		for _, peer := range ro.Cluster.QuorumPeers(member) {
+			if !slices.Contains(members, peer) && ro.hasRestartAhead(ro.Records.Unit(peer), now) {
+				text := fmt.Sprintf("its machine does not answer, and at its return %s could restart together with %s; bring the machine back, or confirm that it is dead", member, peer)
+				return &majority.Wait{Text: text, Lasting: true}
+			}
+		}
+	}
+	return nil
+}
+
+// hasRestartAhead says that a unit has a version that has not settled on its machine yet.
+func (ro *Controller) hasRestartAhead(u *state.Unit, now time.Time) bool {
+	for id, a := range u.Assigned.All() {
+		if !a.Live() || ro.Machines.Entry(id).Away.GetConfirmedBy() != "" {
+			continue
+		}
+		isUntold := ro.mayRunUnseen(id) && u.Observed.At(id).GetGeneration() < a.Generation
+		if isUntold || ro.Waiting(u, id) != nil || ro.IsChanging(u, id, now) {
+			return true
+		}
+	}
+	return false
 }
 
 // membersStoppedBy returns the members of stores that stop when a copy takes its new version.

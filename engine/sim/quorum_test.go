@@ -17,7 +17,7 @@ import (
 // joined, no two share a machine, and a bad version reaches one member.
 //
 //test:norace it simulates many clusters
-func TestStoreKeepsItsMajority(t *testing.T) { simulation((*world).liveWithAStore, 30).Run(t) }
+func TestStoreKeepsItsMajority(t *testing.T) { simulation((*world).liveWithAStore, 30, 2).Run(t) }
 
 // needsMajority in a member's text says that it is healthy only beside a majority, as etcd is.
 const needsMajority = "needs-majority"
@@ -45,6 +45,8 @@ func (w *world) liveWithAStore() {
 	}
 	if len(w.names) == 3 {
 		s.changeWithoutAMember(r)
+	} else {
+		s.changeInAPartition(r)
 	}
 }
 
@@ -161,6 +163,23 @@ func (s *quorumStore) changeWithoutAMember(r dice) {
 		s.run(time.Minute)
 		m.boot()
 	}
+	s.awaitEnd(good)
+	s.run(2 * time.Minute)
+}
+
+// changeInAPartition makes a release while members run on machines that count as dead. The other
+// machines are cordoned, so that these members stay, as they would for their data.
+func (s *quorumStore) changeInAPartition(r dice) {
+	s.run(30 * time.Second)
+	for _, m := range s.machines {
+		s.settings("cordon", m, &registry.Settings{Version: registry.RecordVersion, Cordon: true})
+	}
+	for _, m := range s.machines[2:pick(r, 3, 4, 4)] {
+		m.cutOff()
+		s.after(2*time.Minute+r.upTo(3*time.Second), m.heal)
+	}
+	s.run(time.Minute + r.upTo(time.Minute))
+	s.deploy("")
 	s.awaitEnd(good)
 	s.run(2 * time.Minute)
 }
