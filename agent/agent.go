@@ -56,8 +56,8 @@ type Config struct {
 	CheckOf func(container string) Health
 	// RunsInPod says whether any container runs in a unit's pod; nil: only those of units count.
 	RunsInPod func(pod unit.Name) bool
-	// Listens says whether a unit's container is known to accept connections from outside; nil: none is.
-	Listens func(unit.Name) bool
+	// ProgramOf looks at a unit's container; nil: nothing is known of any.
+	ProgramOf func(unit.Name) Program
 	// Version asks the service manager for its version, a fact of Machine; nil leaves it.
 	Version func(ctx context.Context) (string, error)
 	// LastFinished says when a job last succeeded here; nil: one whose start got no answer runs again.

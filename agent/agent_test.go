@@ -46,7 +46,8 @@ type world struct {
 	told    atomic.Int64 // how often the agent was told of changes
 	pull    pull.Puller
 	checks  func(context.Context, func(unit.Name, Health))
-	listens func(unit.Name) bool
+	program func(unit.Name) Program
+	nsrun   string        // its path; empty: secrets are never reloaded
 	listed  chan struct{} // see Config.ChecksListed
 	secrets secrets.Source
 	volumes volumes.Store
@@ -106,7 +107,7 @@ func (w *world) agent() *Agent {
 		RunDir: w.dir, Log: slog.New(slog.DiscardHandler), Stopping: func(context.Context) bool { return w.down }, Hooks: w.hooks, Checks: w.checks,
 		Version: w.manager.version, LastFinished: w.manager.lastFinished,
 		IsNsrun:      func(program string) bool { return program == "nsrun" },
-		ChecksListed: w.listed, Fence: w.fence, Listens: w.listens,
+		ChecksListed: w.listed, Fence: w.fence, ProgramOf: w.program,
 		End: func(context.Context, ...unit.Name) ([]unit.Name, error) { return nil, nil },
 	})
 	must(w.t, err)
@@ -119,7 +120,9 @@ func (w *world) agent() *Agent {
 
 // hooks are clusterd's, in its order, without those that the test has no stand-in for.
 func (w *world) hooks(env hook.Env) hook.List {
-	list := hook.List{secrets.New(env, w.secrets, ""), bundle.New(env, filepath.Join(w.dir, "beside")), paths.New(env)}
+	list := hook.List{
+		secrets.New(env, w.secrets, w.nsrun), bundle.New(env, filepath.Join(w.dir, "beside")), paths.New(env),
+	}
 	if w.pull != nil {
 		list = append(list, pull.New(env, w.pull))
 	}

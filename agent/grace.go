@@ -18,6 +18,12 @@ import (
 // graceInterval is how soon the end of a grace period is reported.
 const graceInterval = 5 * time.Second
 
+// Program is what only a unit's container shows, and not its file.
+type Program struct {
+	Listens      bool // it is known to accept connections from outside
+	HasImageData bool // it has an implicit volume
+}
+
 // grace is the grace period of a unit's present run.
 type grace struct {
 	end        time.Time // zero: the run has none
@@ -60,10 +66,12 @@ func (gs graces) mayMigrate(u unit.Name, m *managed, backend *registry.Backend) 
 	}
 	f, err := unit.Parse(string(u), m.state.File)
 	parsed := hook.Unit{Name: u, Loaded: container.Loaded{File: f}}
-	if err != nil || !parsed.MayHaveData() {
-		return false
+	var program Program
+	if gs.agent.ProgramOf != nil {
+		program = gs.agent.ProgramOf(u)
 	}
-	return gs.agent.Listens == nil || !gs.agent.Listens(u)
+	hasData := program.HasImageData || err == nil && parsed.MayHaveData()
+	return hasData && !program.Listens
 }
 
 // watch reports the end of a grace period, which no event announces. It polls until the given time,

@@ -13,6 +13,7 @@ import (
 
 func TestAFailingCheckDoesNotEndAMigration(t *testing.T) {
 	const withData = "v1\nStateDirectory=db"
+	const withImageData = "v2"
 	const waits = "starting: refused"
 	const fails = "unhealthy: refused"
 	for _, tt := range []struct {
@@ -21,6 +22,7 @@ func TestAFailingCheckDoesNotEndAMigration(t *testing.T) {
 		want               string
 	}{
 		{"migrating", withData, "starting", false, waits},
+		{"with only its image's volume", withImageData, "starting", false, waits},
 		{"without data", "v1", "starting", false, fails},
 		{"listening", withData, "starting", true, fails},
 		{"healthy before", withData, "healthy", false, fails},
@@ -31,7 +33,9 @@ func TestAFailingCheckDoesNotEndAMigration(t *testing.T) {
 				w.checks = func(_ context.Context, changed func(unit.Name, Health)) { watchers <- changed }
 				var listens atomic.Bool
 				listens.Store(tt.listens)
-				w.listens = func(unit.Name) bool { return listens.Load() }
+				w.program = func(unit.Name) Program {
+					return Program{Listens: listens.Load(), HasImageData: tt.text == withImageData}
+				}
 				w.assign(web, tt.text, registry.Target_LAUNCHED, 1)
 				w.start()
 				defer func() { _ = w.stop() }()

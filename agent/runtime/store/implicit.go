@@ -41,6 +41,11 @@ func (d *Dir) ImplicitVolumes(unit string) []string {
 	return names
 }
 
+// HasImplicitVolume says whether a container keeps data that its unit's file does not name.
+func (c *Container) HasImplicitVolume() bool {
+	return slices.ContainsFunc(c.Volumes, func(v Volume) bool { return implicit.Is(v.Name) })
+}
+
 func isTemporaryOfImage(v Volume) bool { return v.Made && v.OfImage }
 
 // WithTemporaryImageVolumes returns the containers that a release before 0.5 has started without their

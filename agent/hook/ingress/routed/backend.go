@@ -22,6 +22,8 @@ type Container struct {
 	Overlays  []unit.Network
 	Exposed   []uint16 // TCP ports
 	Published []Published
+	// HasImageData says that it has an implicit volume.
+	HasImageData bool
 }
 
 // Published is a TCP port of a container that its machine has, too.
@@ -87,7 +89,8 @@ func (f *file) problem(in Container, patience time.Duration, format string, args
 // notListening is the problem of a living program, which may only be slow. Some listen at loopback
 // alone while they prepare their data.
 func (f *file) notListening(in Container, patience time.Duration, format string, args ...any) found {
-	if f.hasData {
+	hasData := f.hasData || in.HasImageData
+	if hasData {
 		patience = hook.MigrationMax
 	}
 	setting := "a health check with a longer HealthStartPeriod= (start_period in a compose file)"
@@ -96,7 +99,7 @@ func (f *file) notListening(in Container, patience time.Duration, format string,
 	}
 	result := f.problem(in, patience, format, args...)
 	result.backend.Problem += fmt.Sprintf("; if it needs more than %.0f s to start, give it %s", patience.Seconds(), setting)
-	result.mayMigrate = f.hasData
+	result.mayMigrate = hasData
 	return result
 }
 

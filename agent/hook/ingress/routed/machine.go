@@ -77,7 +77,7 @@ func (cs *containers) read(u unit.Name, networks *network.Dir) (Container, bool)
 	if err != nil || !stored.Running() {
 		return Container{}, false
 	}
-	c := Container{Name: stored.Name, PID: stored.Live.PID}
+	c := Container{Name: stored.Name, PID: stored.Live.PID, HasImageData: stored.HasImplicitVolume()}
 	for _, text := range stored.Expose {
 		if p, err := publish.ParseExpose(text); err == nil && p.Protocol == "tcp" {
 			c.Exposed = append(c.Exposed, p.Inside, p.InsideLast)

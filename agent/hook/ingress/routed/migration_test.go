@@ -17,6 +17,7 @@ func TestAProgramWithDataHasTenMinutesToListen(t *testing.T) {
 		starting       bool
 	}{
 		"a volume":             {lines: "Volume=rows:/data\n"},
+		"its image's volume":   {},
 		"a .volume file":       {lines: "Volume=rows.volume:/data\n"},
 		"a directory":          {lines: "Volume=/srv/rows:/data\n" + ofCompose},
 		"at loopback at first": {lines: "Volume=rows:/data\n", listens: "7 127.0.0.1:80"},
@@ -24,7 +25,8 @@ func TestAProgramWithDataHasTenMinutesToListen(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				m := newMachine(t, image+c.lines+routed, &Container{PID: 7}, c.listens, Controls{})
+				in := &Container{PID: 7, HasImageData: c.lines == ""}
+				m := newMachine(t, image+c.lines+routed, in, c.listens, Controls{})
 				m.starting = c.starting
 				run := hook.Run{Started: m.started, Starting: c.starting}
 				m.Expose(web, run)

@@ -11,6 +11,7 @@ import (
 	"github.com/clusterd/clusterd/agent/hook/containers"
 	"github.com/clusterd/clusterd/agent/hook/depends"
 	"github.com/clusterd/clusterd/agent/hook/image/pull"
+	"github.com/clusterd/clusterd/agent/hook/migration"
 	"github.com/clusterd/clusterd/agent/hook/network/address"
 	"github.com/clusterd/clusterd/agent/hook/network/joined"
 	"github.com/clusterd/clusterd/agent/hook/network/overlays"
@@ -21,6 +22,7 @@ import (
 	"github.com/clusterd/clusterd/agent/hook/volumes"
 	"github.com/clusterd/clusterd/agent/hook/volumes/locks"
 	"github.com/clusterd/clusterd/agent/hook/volumes/replica"
+	"github.com/clusterd/clusterd/agent/ingress"
 	"github.com/clusterd/clusterd/agent/ingress/relay"
 	"github.com/clusterd/clusterd/agent/network"
 	copies "github.com/clusterd/clusterd/agent/volume/replica"
@@ -49,6 +51,7 @@ func (d *daemon) hooks(env hook.Env) hook.List {
 		probe.New(env, d.probes, probe.NewFinder(probe.HostView, nil, d.log)),
 		locks.New(env, d.volumes),
 		depends.New(env),
+		migration.New(env, d.containers.List, ingress.AllListeners),
 		pull.NewPrecheck(env, puller, d.trust.Verify),
 		containers.New(env, containers.Config{
 			NamesDir:    filepath.Join(d.DataDir, "host-names"),
