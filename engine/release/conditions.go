@@ -73,7 +73,7 @@ func (rs *Controller) ofCopy(u *state.Unit, id registry.MachineID, launched bool
 		return steps.Done, ""
 	}
 	ending := rs.Files.EndingOf(u.Name, a.File)
-	judged, why := rolling.JudgeRetrying(a.Assignment, rs.Files.Report(u, id), true, ending != state.NeverEnds, rs.Files.RetriesOf(u))
+	judged, why := rs.rollouts.Judge(u, id, true, ending != state.NeverEnds)
 	switch {
 	case judged == rolling.Changing && a.Order.GetFailure() != "":
 		return steps.Failed, "its dependency " + a.Order.Awaited + " is unhealthy: " + a.Order.Failure

@@ -11,6 +11,7 @@ import (
 	"github.com/clusterd/clusterd/engine/controller"
 	"github.com/clusterd/clusterd/engine/placement"
 	"github.com/clusterd/clusterd/engine/release/steps"
+	"github.com/clusterd/clusterd/engine/rollout/rolling"
 	"github.com/clusterd/clusterd/engine/state"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/feature"
@@ -46,6 +47,7 @@ func (rs *Controller) Attach(h *controller.Hooks) {
 	h.Watch(registry.SetsPrefix, rs.apply)
 	h.DescribeUnit.Add(rs.placeNewVolume)
 	h.UnitSynced.Add(rs.note)
+	rs.rollouts.AwaitMigrations(rs.migrationBefore)
 	h.Resume.Add(rs.resume)
 	h.Pause.Add(rs.pause)
 	h.Deadline.Add(rs.deadline)
@@ -131,6 +133,7 @@ func (rs *Controller) note(u *state.Unit, _ *placement.Unit) {
 	for _, r := range rs.underWay {
 		if r.members[u.Name] != nil {
 			r.stale[u.Name] = true
+			rs.noteMigration(r, u)
 		}
 	}
 }
@@ -206,6 +209,7 @@ func (rs *Controller) read(m *steps.Member, now time.Time) {
 	u, was := rs.Records.Unit(m.Name), m.Condition
 	same := m.Record.GetGeneration() == u.Record.GetGeneration()
 	m.Record, m.Condition = u.Record, rs.ConditionOf(u)
+	m.Migrates = rs.addMigration(rolling.Migration{}, u).UnderWay
 	m.Pace = rs.paceOf(m, u)
 	m.Stopping = rs.stoppingOf(m, u)
 	if m.State == steps.Well && m.Restarts != was.Restarts {

@@ -9,6 +9,7 @@ import (
 
 // Rollouts is what releases need of the controller that replaces running copies.
 type Rollouts interface {
+	copyJudge
 	Hold(name unit.Name, held bool)
 	StartsFirst(u *state.Unit) bool
 	HasTrustedStandIn(u *state.Unit) bool

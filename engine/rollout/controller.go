@@ -331,7 +331,7 @@ func (ro *Controller) stateOf(u *state.Unit, id registry.MachineID, a state.Assi
 		c.State = rolling.Finished
 	default:
 		o, ends := ro.Files.Report(u, id), ro.Files.EndingOf(u.Name, a.File) != state.NeverEnds
-		c.State, c.Why = rolling.JudgeRetrying(a.Assignment, o, c.New && !c.Untouched, ends, ro.Files.RetriesOf(u))
+		c.State, c.Why = ro.Judge(u, id, c.New && !c.Untouched, ends)
 		c.Trusted, c.Vouched = ro.Files.IsTrusted(u, id), ro.standIns.vouchesFor(u, id, g.Settle)
 		c.Starting = !ends && o.Restarts == 0 && !state.Fails(a.Assignment, o)
 		c.Unconfirmed = o.Generation < a.Generation && o.File == a.File && o.Reason == "" && o.Serves()

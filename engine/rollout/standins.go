@@ -26,6 +26,8 @@ type standIns struct {
 	follows  map[unit.Name]bool          // their stand-ins have a version that another instance has proven
 	serving  map[unitCopy]servingRun     // of these units, and of their stand-ins
 	reserved map[unitCopy]unit.Resources // for the stand-ins of this pass, which placement doesn't know yet
+
+	migrationBefore func(*state.Unit) rolling.Migration // see [Controller.AwaitMigrations]
 }
 
 // servingRun is since when a run is seen to serve.
@@ -150,11 +152,10 @@ func (ss *standIns) spared(u *state.Unit) bool {
 
 // judge returns the state of a stand-in, and why it is Failing or Failed.
 func (ss *standIns) judge(s *state.Unit, id registry.MachineID) (rolling.State, string) {
-	a, o := s.Assigned.At(id), s.Observed.At(id)
-	if !ss.Machines.IsCurrent(id, o) {
+	if !ss.Machines.IsCurrent(id, s.Observed.At(id)) {
 		return rolling.Changing, ""
 	}
-	return rolling.JudgeRetrying(a.Assignment, ss.Files.Report(s, id), true, false, ss.Files.RetriesOf(s))
+	return ss.judgeCopy(s, id, true, false)
 }
 
 // vouchesFor says that a trusted stand-in has served a unit's newest generation for a time, and still does.

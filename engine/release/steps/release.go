@@ -32,6 +32,7 @@ type Member struct {
 	Condition
 	sets.Stake      // only known once the release goes back
 	extra      bool // it is an instance that was added to others
+	step       int  // its index in Release.Steps
 }
 
 // Condition is how a unit is doing with its present record.
@@ -44,6 +45,7 @@ type Condition struct {
 	Settle   time.Duration      // its UpdateSettle=
 	Started  bool               // a copy runs, or is restarted by systemd
 	Restarts uint32             // of all copies
+	Migrates bool               // a copy reports that its clients may fail
 	// Confirmed says that each copy has passed its health check, or its program has ended well.
 	Confirmed bool
 	// NeverFinishes says that its record never tells of its end: it is global, or no job.
@@ -83,7 +85,7 @@ func New(set string, r *registry.Release, content *registry.ReleaseContent) *Rel
 		for _, units := range s.Units {
 			for _, name := range units.Names {
 				if units.Touched {
-					m := &Member{Name: unit.Name(name), ReleaseUnits: units}
+					m := &Member{Name: unit.Name(name), ReleaseUnits: units, step: len(release.Steps)}
 					m.extra, step.Members = units.Before == nil && families[rolling.FamilyOf(m.Name)], append(step.Members, m)
 				}
 			}
@@ -91,6 +93,23 @@ func New(set string, r *registry.Release, content *registry.ReleaseContent) *Rel
 		release.Steps = append(release.Steps, step)
 	}
 	return release
+}
+
+// Earlier returns the members of other services that a member comes after, directly or not.
+func (r *Release) Earlier(m *Member) (earlier []*Member) {
+	needed := make([]bool, len(r.Steps))
+	r.addNeeded(needed, m.step, nil)
+	for i, s := range r.Steps[:m.step] {
+		if !needed[i] {
+			continue
+		}
+		for _, other := range s.Members {
+			if other.service() != m.service() {
+				earlier = append(earlier, other)
+			}
+		}
+	}
+	return earlier
 }
 
 // Action is what a write does to a unit.
