@@ -37,7 +37,6 @@ func (a *Agent) dropIn(u hook.Unit, hooks []byte, placed uint64, timer *schedule
 	if lines := replacedSettings(u, text, registry.SystemdNumber(a.Machine.Facts[registry.FactSystemd])); len(lines) > 0 {
 		add(dropInNote+"["+u.Name.Section()+"]\n", strings.Join(lines, "\n")+"\n")
 	}
-	add(dropInHead, startTimeout(u))
 	add(dropInHead, string(hooks))
 	if kind := fencingWith(u); kind >= unit.FencingLease && a.Fence != nil {
 		add(dropInNote, a.Fence.DropIn(u.Name, permitOf(u).Binding, placed))
@@ -46,6 +45,11 @@ func (a *Agent) dropIn(u hook.Unit, hooks []byte, placed uint64, timer *schedule
 		add(dropInNote, timer.DropIn)
 	}
 	return text, notes
+}
+
+// withStartTimeout puts [startTimeout] before the hooks' lines for a drop-in.
+func withStartTimeout(u hook.Unit, hooks []byte) []byte {
+	return append([]byte(startTimeout(u)), hooks...)
 }
 
 // startTimeout is the line that keeps systemd from ending a migration after 90 s, for a unit whose start

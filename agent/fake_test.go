@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -150,7 +151,7 @@ func (f *fakeManager) Do(ctx context.Context, s Request) error {
 			return err
 		}
 	}
-	if s.Verb == Start || s.Verb == Stop || s.Verb == Restart || s.Verb == Write || s.Verb == Remove {
+	if slices.Contains([]Verb{Start, Stop, Restart, Reload, Write, Remove}, s.Verb) {
 		f.log = append(f.log, s.String())
 	}
 	switch s.Verb {

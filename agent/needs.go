@@ -86,7 +86,7 @@ func (a *Agent) needs(ctx context.Context, u unit.Name, m *managed, has Observed
 		install := target.File.Install(u) // the rest of that section is inert in a cluster
 		n.Source, n.File, n.WantedBy, n.RequiredBy = target.Source, target.Text, install.WantedBy, install.RequiredBy
 		var notes []string
-		n.DropIn, notes = a.dropIn(target, hooks.DropIn, m.placed, n.Schedule)
+		n.DropIn, notes = a.dropIn(target, withStartTimeout(target, hooks.DropIn), m.placed, n.Schedule)
 		for _, note := range notes {
 			a.Log.Warn("unit changed by its drop-in", "unit", u, "note", note)
 		}
@@ -172,8 +172,14 @@ func (a *Agent) observed(u unit.Name, m *managed) Observed {
 	}
 	o.SameOwnSecrets = o.Secrets != m.want.Secrets && unit.SameOwnSecrets(l.File, u, o.Secrets.ByName(), m.want.Secrets.ByName())
 	hooks := a.hooks.Needs(l)
-	dropIn, _ := a.dropIn(l, hooks.DropIn, m.placed, a.timers.planStart(u, *m.want, l.File))
-	if hooks.Reloads && m.want.Reload == m.want.Generation && m.want.Images != "" && !bytes.Equal(l.Text, m.state.File) {
+	timer := a.timers.planStart(u, *m.want, l.File)
+	dropIn, _ := a.dropIn(l, withStartTimeout(l, hooks.DropIn), m.placed, timer)
+	reloads := hooks.Reloads && m.want.Reload == m.want.Generation
+	if reloads && o.Active == "active" && !bytes.Equal(dropIn, m.state.DropIn) {
+		// An older clusterd wrote no start timeout. That line can wait for the unit's next start.
+		dropIn, _ = a.dropIn(l, hooks.DropIn, m.placed, timer)
+	}
+	if reloads && m.want.Images != "" && !bytes.Equal(l.Text, m.state.File) {
 		// Its image was not known yet when it started. For a reload that is as good.
 		if unpinned, err := load(u, Desired{}, m.source); err == nil {
 			l = unpinned

@@ -209,3 +209,29 @@ func TestNewBackupSecretRestartsNothing(t *testing.T) {
 		w.want("steps of its own secret", give(map[string]uint64{"db": 2, "offsite": 2}), "restart web.service")
 	})
 }
+
+func TestNewSecretReloadsAUnitWithTheStartTimeoutOfAnOlderRelease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const lines = "Type=notify\nStateDirectory=db\nLoadCredential=db\nExecReload=/bin/true\n"
+		w := newWorld(t)
+		v := &vault{says: map[string]secrets.Secret{}}
+		w.secrets = v.secrets
+		w.nsrun = "nsrun"
+		give := func(n uint64) string {
+			w.start()
+			defer func() { _ = w.stop() }()
+			v.set("db", n, fmt.Sprint(n))
+			w.assignSecret(lines, registry.Target_LAUNCHED, n, map[string]uint64{"db": n}, n)
+			w.settle()
+			return w.manager.took()
+		}
+		give(1)
+		written := w.manager.units[web]
+		before, after, found := strings.Cut(string(written.DropIn), "TimeoutStartSec=600\n")
+		if !found {
+			t.Fatalf("the drop-in is %q", before)
+		}
+		written.DropIn = []byte(before + after)
+		w.want("steps", give(2), "reload web.service")
+	})
+}
