@@ -10,6 +10,8 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/agent/runtime/store"
 )
 
 // LayersByPath reports whether this kernel must be given an overlay's layers by
@@ -50,11 +52,24 @@ func (l *launch) makeRoot(step makeOverlay) error {
 			return err
 		}
 		l.replaced = l.replaced || replaced
+		l.removePIDFiles()
 	}
 	fd, spent, err := overlay(step, l.dir.Path(), l.dir.Base(), own, l.mapFor(step.Mapped), l.ids)
 	l.fds["root"] = fd
 	l.spent = append(l.spent, spent...)
 	return err
+}
+
+// removePIDFiles only warns of a failure: most programs start all the same.
+func (l *launch) removePIDFiles() {
+	s := l.plan.Spec
+	removed, err := store.RemovePIDFiles(s.KeptLayer)
+	if len(removed) > 0 {
+		fmt.Fprintf(os.Stderr, "nsrun: run %s: note: removed the PID files of its last run: %q\n", s.Name, removed)
+	}
+	if err != nil {
+		fmt.Fprintf(os.Stderr, "nsrun: run %s: warning: remove the PID files of its last run: %v\n", s.Name, err)
+	}
 }
 
 // overlay makes a detached overlay of layers, bottom first, under a writable

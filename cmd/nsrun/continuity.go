@@ -93,6 +93,9 @@ func (a *app) pauseAfterCrashes(unit string, s continuity.Settings) error {
 	defer setStatus("")
 	announce := sync.OnceFunc(func() {
 		text := fmt.Sprintf("it has ended %d times in a row; the next start is in %.0f s", crashes.Count, length.Seconds())
+		if s.Version != "" {
+			text += "; if a file of an earlier run is in its way, discard its files outside volumes: clusterctl compose up -d --force-recreate SERVICE"
+		}
 		fmt.Fprintf(a.stderr, "%s: run: note: %s\n", a.name, text)
 		setStatus(text)
 	})
