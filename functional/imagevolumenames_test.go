@@ -64,6 +64,6 @@ func TestImageVolumesFollowSetsAndImages(t *testing.T) {
 		{"", "has", failover, 0, "has code1 posts\n$"},
 
 		{"a set returns to its data", "as blog destroy --set blog --yes && applies shop 2", atOnce, 0, ""},
-		{"", "as blog volume rm image-volume.db__1..data && has", atOnce, 0, "has code2 orders\n$"},
+		{"", "as blog volume rm --yes image-volume.db__1..data && has", atOnce, 0, "has code2 orders\n$"},
 	})
 }
