@@ -28,7 +28,7 @@ func (p *project) endpoints() {
 	discoverer := slices.IndexFunc(p.services, func(s *service) bool { return discovers.MatchString(s.program()) })
 	for i, s := range p.services {
 		at := s.at("deploy.endpoint_mode")
-		if scrapes.MatchString(s.program()) {
+		if scrapes.MatchString(s.program()) && s.NetworkMode == "" {
 			s.seeReplicas()
 		}
 		switch mode := s.Deploy.EndpointMode; {
@@ -49,20 +49,19 @@ func (p *project) endpoints() {
 
 func (s *service) hasReplicas() bool { return s.replicas > 1 || s.global }
 
-// seeReplicas gives docker's answers to this service alone, if it can reach any replicas.
+// seeReplicas gives docker's answers to this service alone. Replicas may come later by compose scale,
+// or with another project.
 func (s *service) seeReplicas() {
-	reachesSome := slices.ContainsFunc(s.p.services, (*service).hasReplicas)
-	for key := range s.Networks {
-		n := s.p.Networks[key]
-		reachesSome = reachesSome || bool(n.External) || n.Name != s.p.Name+"_"+key // other projects can join it
+	isKnown := !s.p.request.Deployed.LacksEndpointMode
+	if isKnown {
+		s.set(s.at("image"), unit.ComposeSection, composed.KeySeesReplicas, "yes")
 	}
 	switch {
-	case !reachesSome, s.NetworkMode != "":
-	case s.p.request.Deployed.LacksEndpointMode:
-		s.p.decide("older", "a control machine is too old to show each replica to %s; apply again after its upgrade", s.Name)
-	default:
-		s.set(s.at("image"), unit.ComposeSection, composed.KeySeesReplicas, "yes")
+	case !slices.ContainsFunc(s.p.services, (*service).hasReplicas):
+	case isKnown:
 		s.p.decide("names", "for %s, the name of a service with replicas resolves to each of them, as under docker", s.Name)
+	default:
+		s.p.decide("older", "a control machine is too old to show each replica to %s; apply again after its upgrade", s.Name)
 	}
 }
 
