@@ -10,6 +10,9 @@ import (
 // the volumes would keep the set's deployer from using the unit's name again.
 func (as *Assigner) bequeathImplicit(c *state.Change, u *state.Unit) {
 	const volumesMax = 16 // they must fit the transaction; an admin can grant the others
+	if _, isInstance := u.Name.Template(); isInstance && u.Record.Set == "" {
+		return // as in ownership.Ledger.BequeathImplicit
+	}
 	volumes := as.Cluster.ImplicitVolumesOf(u.Name)
 	for _, volume := range volumes[:min(len(volumes), volumesMax)] {
 		key := registry.VolumeOwnerKey(volume)

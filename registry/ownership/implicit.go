@@ -1,6 +1,8 @@
 package ownership
 
 import (
+	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -11,7 +13,8 @@ import (
 	"github.com/clusterd/clusterd/unit/volume/implicit"
 )
 
-// implicitBySeries returns the implicit volumes that machines have for a unit's name.
+// implicitBySeries returns the implicit volumes of a unit's name that exist or have an owner. A set
+// stays the owner of a removed volume while one of its units names it.
 func (l *Ledger) implicitBySeries(name unit.Name) map[implicit.Series][]string {
 	l.existing()
 	volumes := map[implicit.Series][]string{}
@@ -24,22 +27,26 @@ func (l *Ledger) implicitBySeries(name unit.Name) map[implicit.Series][]string {
 	return volumes
 }
 
-// seriesFor chooses the implicit volumes of a unit, and returns those that exist. A new unit returns to
-// the data of its set. Only an admin's inherits that of another set, as when a set is renamed.
-func (l *Ledger) seriesFor(name unit.Name, set string, isConfined bool) (implicit.Series, []string) {
+// seriesFor chooses the implicit volumes of a unit, and returns those that are known. A new unit returns
+// to the data of its set, and never gets that of another. An admin's also gets data that is in no set.
+func (l *Ledger) seriesFor(name unit.Name, set string, isDeployer bool) (implicit.Series, []string) {
 	current := registry.VolumeSeriesOf(l.view, name)
 	volumes := l.implicitBySeries(name)
 	if len(volumes) == 0 || l.isStored(name) || feature.Require(l.view, feature.ImageVolumes) != nil {
 		return current, volumes[current]
 	}
-	isForeign := func(volume string) bool { return status.VolumeOwner(l.view, volume) != set }
+	isForeign := func(volume string) bool {
+		owner := status.VolumeOwner(l.view, volume)
+		return owner != set && (isDeployer || owner != "")
+	}
 	known := append([]implicit.Series{current}, slices.Sorted(maps.Keys(volumes))...)
+	slices.Reverse(known[1:]) // the newest first
 	for _, series := range known {
 		if len(volumes[series]) > 0 && !slices.ContainsFunc(volumes[series], isForeign) {
 			return series, volumes[series]
 		}
 	}
-	for isConfined && len(volumes[current]) > 0 {
+	for len(volumes[current]) > 0 {
 		current++
 	}
 	return current, volumes[current]
@@ -64,22 +71,36 @@ func (l *Ledger) judgeImplicit(m Member) []unit.SyntaxError {
 	return []unit.SyntaxError{{File: string(m.Name), What: what, Fix: fix}}
 }
 
-// Inherit returns the record that chooses a new unit's implicit volumes, and warns of those that exist.
-func (l *Ledger) Inherit(name unit.Name, set string, isConfined bool) (records []registry.Record, notes []string) {
+// Inherit returns the record that chooses a new unit's implicit volumes. The notes say which data of
+// earlier units it gets, or does not get.
+func (l *Ledger) Inherit(name unit.Name, set string, isDeployer bool) (records []registry.Record, notes []string) {
 	if l.isStored(name) {
 		return nil, nil
 	}
-	series, volumes := l.seriesFor(name, set, isConfined)
-	if series != registry.VolumeSeriesOf(l.view, name) {
-		value := registry.Encode(&registry.VolumeSeries{Number: uint32(series)})
-		records = append(records, registry.Record{Key: registry.VolumeSeriesKey(name), Value: value})
+	if template, isInstance := name.Template(); isInstance && set == "" { // as an admin's scale makes it
+		set = registry.Lookup[registry.Unit](l.view, registry.UnitKey(template)).GetSet()
 	}
+	series, volumes := l.seriesFor(name, set, isDeployer)
 	for _, volume := range volumes {
 		const text = " may get the data that a destroyed unit of that name has left at its image's VOLUME; " +
 			"to start empty, run this before the unit is created: clusterctl volume rm "
-		notes = append(notes, string(name)+text+volume)
+		if l.exists(volume) {
+			notes = append(notes, string(name)+text+volume)
+		}
 	}
-	return records, notes
+	before := registry.VolumeSeriesOf(l.view, name)
+	if series == before {
+		return nil, notes
+	}
+	for _, volume := range l.implicitBySeries(name)[before] {
+		const text = "%s starts without the data that a destroyed unit of that name has left outside its set; " +
+			"to hand that over, an admin runs this before the unit is created: clusterctl grant --set %s --volume %s"
+		if l.exists(volume) && len(volumes) == 0 {
+			notes = append(notes, fmt.Sprintf(text, name, cmp.Or(set, "SET"), volume))
+		}
+	}
+	value := registry.Encode(&registry.VolumeSeries{Number: uint32(series)})
+	return []registry.Record{{Key: registry.VolumeSeriesKey(name), Value: value}}, notes
 }
 
 // willOwn says that a volume does not exist, and would be the implicit one of a unit of the set.
@@ -101,6 +122,9 @@ func (l *Ledger) willOwn(set, volume string) bool {
 func (l *Ledger) BequeathImplicit(name unit.Name) (records []registry.Record) {
 	const recordsMax = 16 // they must fit the unit's transaction; an admin can grant the others
 	set := registry.Lookup[registry.Unit](l.view, registry.UnitKey(name)).GetSet()
+	if _, isInstance := name.Template(); isInstance && set == "" {
+		return nil // an admin's scale has made it, and its template's set keeps what it had
+	}
 	for _, volume := range l.implicitBySeries(name)[registry.VolumeSeriesOf(l.view, name)] {
 		key := registry.VolumeOwnerKey(volume)
 		if registry.Lookup[registry.Owner](l.view, key).GetSet() != set && len(records) < recordsMax {

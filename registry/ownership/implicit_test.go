@@ -72,3 +72,42 @@ func TestADeployerTakesANameWithoutItsData(t *testing.T) {
 		t.Error("the name is given away beside a machine that would ignore the series")
 	}
 }
+
+func TestWhoInheritsImplicitVolumes(t *testing.T) {
+	const volume = "image-volume.db.1..data"
+	exists := registry.Op{Key: registry.VolumeKey("m1", volume), Value: registry.Encode(&registry.Volume{})}
+	isShops := registry.Op{Key: registry.VolumeOwnerKey(volume), Value: registry.Encode(&registry.Owner{Set: "shop"})}
+	template := registry.Op{Key: registry.UnitKey("db@.service"), Value: registry.Encode(&registry.Unit{Set: "shop"})}
+	for _, c := range []struct {
+		name       string
+		left       []registry.Op
+		set        string
+		isDeployer bool
+		inherits   bool
+	}{
+		{"a deployer, while another set only names it", []registry.Op{isShops}, "blog", true, false},
+		{"an admin, while another set only names it", []registry.Op{isShops}, "", false, false},
+		{"an admin, for another set", []registry.Op{exists, isShops}, "blog", false, false},
+		{"an admin who scales the set's template", []registry.Op{exists, isShops, template}, "", false, true},
+		{"an admin, from no set", []registry.Op{exists}, "blog", false, true},
+		{"a deployer, from no set", []registry.Op{exists}, "blog", true, false},
+	} {
+		l := New(viewOf(t, c.left), nil)
+		records, notes := l.Inherit("db@1.service", c.set, c.isDeployer)
+		if (len(records) == 0) != c.inherits || (len(notes) == 1) != l.exists(volume) {
+			t.Errorf("%s: got %v, and the notes %q", c.name, records, notes)
+		}
+	}
+
+	scaled := registry.Op{Key: registry.UnitKey("db@1.service"), Value: registry.Encode(&registry.Unit{Generation: 1})}
+	l := New(viewOf(t, []registry.Op{exists, isShops, template, scaled}), nil)
+	if records := l.BequeathImplicit("db@1.service"); len(records) > 0 {
+		t.Errorf("an admin's instance takes the volume from its set: %v", records)
+	}
+
+	db := Member{"db@1.service", "shop", []byte("[Container]\nImage=busybox\n")}
+	reader := Member{"reader.service", "shop", []byte("[Container]\nImage=busybox\nVolume=" + volume + ":/data\n")}
+	if _, ops := New(viewOf(t, nil), []Member{db, reader}).ClaimVolumes(reader); len(ops) != 1 {
+		t.Errorf("a set names the volume before it exists, and gets the records %v", ops)
+	}
+}

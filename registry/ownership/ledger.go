@@ -31,7 +31,7 @@ type Ledger struct {
 	holders   map[confine.Claim][]string    // the sets that use each; nil until it is needed
 	volumes   map[confine.Claim][]string    // the same for volumes alone, which is cheaper to find
 	copies    map[string]bool               // the volumes that machines have; nil until it is needed
-	implicit  []string                      // those of copies that machines have made for images, sorted
+	implicit  []string                      // the volumes for images that exist or have an owner, sorted
 	overlays  map[string]map[unit.Name]bool // the units of overlay networks, by set; nil until it is needed
 	warnings  map[topic][]string
 	stored    map[string][]*storedUnit     // by set; see unitsOf
@@ -152,6 +152,11 @@ func (l *Ledger) existing() map[string]bool {
 				l.implicit = append(l.implicit, name)
 			}
 			l.copies[name] = true
+		}
+		for name := range registry.Under[string](l.view, registry.VolumeOwnersPrefix) {
+			if implicit.Is(name) && !l.copies[name] {
+				l.implicit = append(l.implicit, name)
+			}
 		}
 		slices.Sort(l.implicit)
 	}

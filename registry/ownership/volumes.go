@@ -44,7 +44,11 @@ func (l *Ledger) ClaimVolumes(m Member) (guards []registry.Guard, ops []registry
 		return nil, nil
 	}
 	for _, volume := range volumesOf(m) {
-		if key := registry.VolumeOwnerKey(volume); l.isFree(m.Set, volume) {
+		key := registry.VolumeOwnerKey(volume)
+		_, isOwned := l.view.Get(key)
+		// Without the record, another set's unit could later get the implicit volume that this unit mounts.
+		isOwnImplicit := !isOwned && implicit.Is(volume) && l.mayUseVolume(m.Set, volume)
+		if isOwnImplicit || l.isFree(m.Set, volume) {
 			guards = append(guards, registry.Guard{Key: key})
 			ops = append(ops, registry.Op{Key: key, Value: registry.Encode(&registry.Owner{Set: m.Set})})
 		}

@@ -85,8 +85,7 @@ func (c *changeSet) bequeathImplicit(view registry.View, steps []step, caller ha
 		if s.record.GetTarget() == registry.Target_GONE {
 			steps[i].touch = append(s.touch, ledger.BequeathImplicit(s.name)...)
 		} else if s.record != nil {
-			isConfined := caller.IsDeployer() || s.confinedTo != ""
-			records, notes := ledger.Inherit(s.name, cmp.Or(s.confinedTo, s.record.Set), isConfined)
+			records, notes := ledger.Inherit(s.name, s.record.Set, caller.IsDeployer())
 			steps[i].touch = append(s.touch, records...)
 			c.noteOnce(notes...)
 		}
