@@ -23,6 +23,13 @@ StopSignal=SIGKILL
 UserNS=auto
 [X-Cluster]
 UpdateSettle=1s
+-- worker.container --
+[Unit]
+After=db.service
+[Container]
+Image=busybox
+Exec=false
+UserNS=auto
 -- functions --
 on_m1() { clusterctl lab shell m1 -- sh -ec "cd /root; $*"; }
 as() { who=$1; shift; on_m1 clusterctl --endpoint https://10.77.0.11:7421 --cert $who.crt --key $who.key --ca $who-ca.crt "$@"; }
@@ -65,5 +72,8 @@ func TestImageVolumesFollowSetsAndImages(t *testing.T) {
 
 		{"a set returns to its data", "as blog destroy --set blog --yes && applies shop 2", atOnce, 0, ""},
 		{"", "as blog volume rm --yes image-volume.db__1..data && has", atOnce, 0, "has code2 orders\n$"},
+
+		{"a client fails", "on_m1 'cat >units/worker.container' <worker.container; applies shop 1", atOnce, 1, "worker"},
+		{"and its database is not downgraded", "clusterctl cat db", atOnce, 0, "Image=shipped:1"},
 	})
 }

@@ -70,6 +70,7 @@ func (rs *Controller) readStakes(r *releaseState) {
 		content.Steps = append(content.Steps, s.ReleaseStep)
 	}
 	for name, stake := range sets.Stakes(content, rs.Records.Text) {
+		stake.HasData = stake.HasData || len(stake.OldImages) > 0 && len(rs.Cluster.ImplicitVolumesOf(name)) > 0
 		r.members[name].Stake = stake
 	}
 }
