@@ -94,6 +94,8 @@ var (
 		"its pool keeps only 1 GiB free, so it gets no new unit or copy with this key"})
 	ImageVolumes = Define(Row{"kept VOLUME paths", 5, Everyone, nil,
 		"it empties an image's VOLUME at each restart, unless the unit mounts a volume there"})
+	Sticky = Define(Row{"sticky=yes", 5, Control | Host | Ingress, asksSticky,
+		"it gets no such unit, and its proxy answers 503 for such a route and mixes the versions of an update"})
 
 	_ = Define(Row{"confirmations that wait for a successor", 5, Host, nil,
 		"just after a volume has moved away from it, it can confirm a write that only one machine has"})
@@ -123,6 +125,10 @@ func asksQuorum(u Unit) bool         { return u.Options.Quorum() != "" }
 func isOverlay(u Unit) bool          { return u.File.IsOverlay(u.Name) }
 func isRenamed(u Unit) bool          { return u.File.AppliedAs() != "" }
 func mountsSubPath(u Unit) bool      { return u.File.MountsSubPath() }
+
+func asksSticky(u Unit) bool {
+	return slices.ContainsFunc(u.Options.Routing().Rules, func(r route.Rule) bool { return r.Sticky })
+}
 
 func asksGuards(u Unit) bool {
 	return slices.ContainsFunc(u.Options.Routing().Rules, func(r route.Rule) bool {

@@ -18,6 +18,7 @@ type Options struct {
 	Redirect           Host
 	ClusterCertificate bool // certificate=cluster
 	Confirm            bool // confirm=replicated
+	Sticky             bool // sticky=yes
 }
 
 // IsZero reports whether all options have their defaults.
@@ -28,7 +29,7 @@ func (o Options) Forwards() bool { return o.Redirect == "" }
 
 // String returns the options in a canonical form. A unit file needs its percent signs doubled.
 func (o Options) String() string {
-	var port, backend, certificate, confirm string
+	var port, backend, certificate, confirm, sticky string
 	if o.Port != 0 {
 		port = strconv.Itoa(int(o.Port))
 	}
@@ -41,8 +42,11 @@ func (o Options) String() string {
 	if o.Confirm {
 		confirm = "replicated"
 	}
+	if o.Sticky {
+		sticky = "yes"
+	}
 	return join(word("port", port), word("backend", backend), o.Guards.String(), word("redirect", string(o.Redirect)),
-		word("certificate", certificate), word("confirm", confirm))
+		word("certificate", certificate), word("confirm", confirm), word("sticky", sticky))
 }
 
 func word(name, value string) string {
@@ -73,9 +77,10 @@ func IsOption(word string) bool {
 
 // The names of the options, and a value for each.
 var (
-	optionNames    = [...]string{"port", "backend", "allow", "password", "auth", "auth-headers", "auth-signin", "redirect", "certificate", "confirm"}
+	optionNames = [...]string{"port", "backend", "allow", "password", "auth", "auth-headers", "auth-signin",
+		"redirect", "certificate", "confirm", "sticky"}
 	optionExamples = [len(optionNames)]string{"8080", "https", "192.0.2.0/24,2001:db8::/32", "admins", "https://login.example.org/verify",
-		"Remote-User,Remote-Groups", "/oauth2/start", "example.org", "cluster", "replicated"}
+		"Remote-User,Remote-Groups", "/oauth2/start", "example.org", "cluster", "replicated", "yes"}
 )
 
 // ParseOptions reads words that are all options. The error is an [*Error].
@@ -97,7 +102,7 @@ func ParseOptions(words []string) (Options, error) {
 			return Options{}, &Error{given[name], "it has no effect without auth=", "add auth= to this line, or take it out"}
 		}
 	}
-	for _, name := range []string{"port", "backend", "confirm"} {
+	for _, name := range []string{"port", "backend", "confirm", "sticky"} {
 		if given[name] != "" && o.Redirect != "" {
 			return Options{}, &Error{given[name], "it contradicts redirect=, which the ingress answers itself", "give the redirect a Route= line of its own"}
 		}
@@ -147,6 +152,9 @@ func (o *Options) set(name, value string) (err error) {
 		o.ClusterCertificate, err = true, checkChoice(value, "cluster")
 	case "confirm":
 		o.Confirm, err = true, checkChoice(value, "replicated")
+	case "sticky":
+		o.Sticky = true
+		err = checkChoice(value, "yes")
 	}
 	return err
 }
