@@ -142,7 +142,6 @@ func (a *appTrial) badUpdate() {
 	a.agrees(a.works, a.startedUnits)
 	a.writeFile("compose.yaml", good)
 	a.runs(0, "apply", "--yes", ".")
-	a.expectFalseAlarm("was rolled back")
 }
 
 func (a *appTrial) move() {

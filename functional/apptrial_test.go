@@ -58,8 +58,6 @@ type appTrial struct {
 	judge   *apps.Judge
 	ledger  apps.Ledger
 	lost    int // acknowledged writes that no promise covered, so far
-	// expectedAlarm is a part of the problem that is an expected failure; empty: there is none.
-	expectedAlarm string
 }
 
 func (app application) goesThrough(t *testing.T, steps []appStep) {
@@ -233,26 +231,10 @@ func (a *appTrial) status() (s appStatus, err error) {
 // statusVerdict is the cluster's verdict.
 func (a *appTrial) statusVerdict() error {
 	status, err := a.status()
-	if problems := slices.DeleteFunc(status.Problems, a.isExpected); len(problems) > 0 {
-		return fmt.Errorf("%v", problems)
+	if len(status.Problems) > 0 {
+		return fmt.Errorf("%v", status.Problems)
 	}
 	return err
-}
-
-func (a *appTrial) isExpected(p appProblem) bool {
-	return a.expectedAlarm != "" && strings.Contains(p.What, a.expectedAlarm)
-}
-
-// expectFalseAlarm lets a known false alarm pass from now on. It fails once that is gone from the
-// product, so that the exception can't outlive the fault.
-func (a *appTrial) expectFalseAlarm(words string) {
-	a.expectedAlarm = words
-	status, err := a.status()
-	a.check(err)
-	if !slices.ContainsFunc(status.Problems, a.isExpected) {
-		a.Fatalf("no problem says %q any more; remove this expected failure here and in apps/README.md", words)
-	}
-	a.Logf("expected failure: the problem %q stays beside a sound application", words)
 }
 
 // exitedWithZero is the verdict of a command that has succeeded.
