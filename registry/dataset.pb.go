@@ -808,6 +808,8 @@ type BackupState struct {
 	Volumes       []string               `protobuf:"bytes,112,rep,name=volumes,proto3" json:"volumes,omitempty"`                                  // that had files in the last complete one
 	Identified    bool                   `protobuf:"varint,114,opt,name=identified,proto3" json:"identified,omitempty"`                           // the cluster has a record of that one's repository, unlike in an older release
 	ExpiryFailure string                 `protobuf:"bytes,113,opt,name=expiry_failure,json=expiryFailure,proto3" json:"expiry_failure,omitempty"` // why old backups were not deleted
+	// partial has the volumes that attempts since the last complete one have saved, with when those began.
+	Partial       map[string]int64 `protobuf:"bytes,140,rep,name=partial,proto3" json:"partial,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -903,6 +905,13 @@ func (x *BackupState) GetExpiryFailure() string {
 		return x.ExpiryFailure
 	}
 	return ""
+}
+
+func (x *BackupState) GetPartial() map[string]int64 {
+	if x != nil {
+		return x.Partial
+	}
+	return nil
 }
 
 // Rescue gives a dataset whose copies are all lost a holder that fills it from backups.
@@ -1946,7 +1955,7 @@ const file_registry_dataset_proto_rawDesc = "" +
 	"\x15creator_until_unix_ms\x18\x05 \x01(\x03R\x12creatorUntilUnixMs\x1a;\n" +
 	"\rLocalIdsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x9e\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa2\x03\n" +
 	"\vBackupState\x12 \n" +
 	"\flast_unix_ms\x18\x01 \x01(\x03R\n" +
 	"lastUnixMs\x12\x1e\n" +
@@ -1959,7 +1968,11 @@ const file_registry_dataset_proto_rawDesc = "" +
 	"\n" +
 	"identified\x18r \x01(\bR\n" +
 	"identified\x12%\n" +
-	"\x0eexpiry_failure\x18q \x01(\tR\rexpiryFailure\"T\n" +
+	"\x0eexpiry_failure\x18q \x01(\tR\rexpiryFailure\x12F\n" +
+	"\apartial\x18\x8c\x01 \x03(\v2+.clusterd.registry.BackupState.PartialEntryR\apartial\x1a:\n" +
+	"\fPartialEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"T\n" +
 	"\x06Rescue\x12\x18\n" +
 	"\amachine\x18\x01 \x01(\tR\amachine\x12\x1a\n" +
 	"\bobstacle\x18\x02 \x01(\tR\bobstacle\x12\x14\n" +
@@ -2089,7 +2102,7 @@ func file_registry_dataset_proto_rawDescGZIP() []byte {
 }
 
 var file_registry_dataset_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_registry_dataset_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
+var file_registry_dataset_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
 var file_registry_dataset_proto_goTypes = []any{
 	(DatasetPhase)(0),    // 0: clusterd.registry.DatasetPhase
 	(*Dataset)(nil),      // 1: clusterd.registry.Dataset
@@ -2113,10 +2126,11 @@ var file_registry_dataset_proto_goTypes = []any{
 	nil,                  // 19: clusterd.registry.BackupOrder.ElsewhereEntry
 	nil,                  // 20: clusterd.registry.BackupOrder.KeepEntry
 	nil,                  // 21: clusterd.registry.Repository.LocalIdsEntry
-	nil,                  // 22: clusterd.registry.DatasetCopy.StandbyProblemsEntry
-	nil,                  // 23: clusterd.registry.DatasetCopy.MissingSnapshotsEntry
-	nil,                  // 24: clusterd.registry.Holds.HeldEntry
-	nil,                  // 25: clusterd.registry.Holds.UncheckedEntry
+	nil,                  // 22: clusterd.registry.BackupState.PartialEntry
+	nil,                  // 23: clusterd.registry.DatasetCopy.StandbyProblemsEntry
+	nil,                  // 24: clusterd.registry.DatasetCopy.MissingSnapshotsEntry
+	nil,                  // 25: clusterd.registry.Holds.HeldEntry
+	nil,                  // 26: clusterd.registry.Holds.UncheckedEntry
 }
 var file_registry_dataset_proto_depIdxs = []int32{
 	7,  // 0: clusterd.registry.Dataset.term:type_name -> clusterd.registry.Term
@@ -2135,26 +2149,27 @@ var file_registry_dataset_proto_depIdxs = []int32{
 	19, // 13: clusterd.registry.BackupOrder.elsewhere:type_name -> clusterd.registry.BackupOrder.ElsewhereEntry
 	20, // 14: clusterd.registry.BackupOrder.keep:type_name -> clusterd.registry.BackupOrder.KeepEntry
 	21, // 15: clusterd.registry.Repository.local_ids:type_name -> clusterd.registry.Repository.LocalIdsEntry
-	7,  // 16: clusterd.registry.DatasetCopy.term:type_name -> clusterd.registry.Term
-	7,  // 17: clusterd.registry.DatasetCopy.holder_term:type_name -> clusterd.registry.Term
-	7,  // 18: clusterd.registry.DatasetCopy.live:type_name -> clusterd.registry.Term
-	22, // 19: clusterd.registry.DatasetCopy.standby_problems:type_name -> clusterd.registry.DatasetCopy.StandbyProblemsEntry
-	5,  // 20: clusterd.registry.DatasetCopy.backup:type_name -> clusterd.registry.BackupState
-	10, // 21: clusterd.registry.DatasetCopy.holds:type_name -> clusterd.registry.Holds
-	7,  // 22: clusterd.registry.DatasetCopy.broken_term:type_name -> clusterd.registry.Term
-	23, // 23: clusterd.registry.DatasetCopy.missing_snapshots:type_name -> clusterd.registry.DatasetCopy.MissingSnapshotsEntry
-	12, // 24: clusterd.registry.DatasetCopy.confirming:type_name -> clusterd.registry.Confirming
-	9,  // 25: clusterd.registry.DatasetCopy.set_back:type_name -> clusterd.registry.SetBack
-	24, // 26: clusterd.registry.Holds.held:type_name -> clusterd.registry.Holds.HeldEntry
-	25, // 27: clusterd.registry.Holds.unchecked:type_name -> clusterd.registry.Holds.UncheckedEntry
-	7,  // 28: clusterd.registry.StandbyGrant.term:type_name -> clusterd.registry.Term
-	2,  // 29: clusterd.registry.BackupOrder.ElsewhereEntry.value:type_name -> clusterd.registry.BackupOrder
-	3,  // 30: clusterd.registry.BackupOrder.KeepEntry.value:type_name -> clusterd.registry.BackupKeep
-	31, // [31:31] is the sub-list for method output_type
-	31, // [31:31] is the sub-list for method input_type
-	31, // [31:31] is the sub-list for extension type_name
-	31, // [31:31] is the sub-list for extension extendee
-	0,  // [0:31] is the sub-list for field type_name
+	22, // 16: clusterd.registry.BackupState.partial:type_name -> clusterd.registry.BackupState.PartialEntry
+	7,  // 17: clusterd.registry.DatasetCopy.term:type_name -> clusterd.registry.Term
+	7,  // 18: clusterd.registry.DatasetCopy.holder_term:type_name -> clusterd.registry.Term
+	7,  // 19: clusterd.registry.DatasetCopy.live:type_name -> clusterd.registry.Term
+	23, // 20: clusterd.registry.DatasetCopy.standby_problems:type_name -> clusterd.registry.DatasetCopy.StandbyProblemsEntry
+	5,  // 21: clusterd.registry.DatasetCopy.backup:type_name -> clusterd.registry.BackupState
+	10, // 22: clusterd.registry.DatasetCopy.holds:type_name -> clusterd.registry.Holds
+	7,  // 23: clusterd.registry.DatasetCopy.broken_term:type_name -> clusterd.registry.Term
+	24, // 24: clusterd.registry.DatasetCopy.missing_snapshots:type_name -> clusterd.registry.DatasetCopy.MissingSnapshotsEntry
+	12, // 25: clusterd.registry.DatasetCopy.confirming:type_name -> clusterd.registry.Confirming
+	9,  // 26: clusterd.registry.DatasetCopy.set_back:type_name -> clusterd.registry.SetBack
+	25, // 27: clusterd.registry.Holds.held:type_name -> clusterd.registry.Holds.HeldEntry
+	26, // 28: clusterd.registry.Holds.unchecked:type_name -> clusterd.registry.Holds.UncheckedEntry
+	7,  // 29: clusterd.registry.StandbyGrant.term:type_name -> clusterd.registry.Term
+	2,  // 30: clusterd.registry.BackupOrder.ElsewhereEntry.value:type_name -> clusterd.registry.BackupOrder
+	3,  // 31: clusterd.registry.BackupOrder.KeepEntry.value:type_name -> clusterd.registry.BackupKeep
+	32, // [32:32] is the sub-list for method output_type
+	32, // [32:32] is the sub-list for method input_type
+	32, // [32:32] is the sub-list for extension type_name
+	32, // [32:32] is the sub-list for extension extendee
+	0,  // [0:32] is the sub-list for field type_name
 }
 
 func init() { file_registry_dataset_proto_init() }
@@ -2168,7 +2183,7 @@ func file_registry_dataset_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_registry_dataset_proto_rawDesc), len(file_registry_dataset_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   25,
+			NumMessages:   26,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1191,6 +1191,7 @@ type Rollout struct {
 	SucceededBefore bool                   `protobuf:"varint,6,opt,name=succeeded_before,json=succeededBefore,proto3" json:"succeeded_before,omitempty"`                                                   // it is a job that had done its work with the version before
 	Failure         *RolloutFailure        `protobuf:"bytes,7,opt,name=failure,proto3" json:"failure,omitempty"`                                                                                           // failed, in its parts; absent from an older clusterd
 	OnTrial         map[string]uint64      `protobuf:"bytes,8,rep,name=on_trial,json=onTrial,proto3" json:"on_trial,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // the new revisions of secrets that are taken back if this unit fails
+	Repaired        bool                   `protobuf:"varint,140,opt,name=repaired,proto3" json:"repaired,omitempty"`                                                                                      // after the rollback, somebody has applied the version that the unit went back to
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -1279,6 +1280,13 @@ func (x *Rollout) GetOnTrial() map[string]uint64 {
 		return x.OnTrial
 	}
 	return nil
+}
+
+func (x *Rollout) GetRepaired() bool {
+	if x != nil {
+		return x.Repaired
+	}
+	return false
 }
 
 // RolloutFailure is why a new version was taken back.
@@ -2648,47 +2656,48 @@ func (x *StartOrder) GetFailure() string {
 // Observed is kept under observed/<machine>/<unit>, written by the machine
 // when it changes.
 type Observed struct {
-	state             protoimpl.MessageState `protogen:"open.v1"`
-	Version           uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
-	Load              string                 `protobuf:"bytes,2,opt,name=load,proto3" json:"load,omitempty"`     // systemd's LoadState
-	Active            string                 `protobuf:"bytes,3,opt,name=active,proto3" json:"active,omitempty"` // systemd's ActiveState
-	Sub               string                 `protobuf:"bytes,4,opt,name=sub,proto3" json:"sub,omitempty"`       // systemd's SubState
-	File              string                 `protobuf:"bytes,5,opt,name=file,proto3" json:"file,omitempty"`     // sha256 of the file that is loaded
-	MainPid           uint32                 `protobuf:"varint,6,opt,name=main_pid,json=mainPid,proto3" json:"main_pid,omitempty"`
-	MainStartUnixUs   int64                  `protobuf:"varint,7,opt,name=main_start_unix_us,json=mainStartUnixUs,proto3" json:"main_start_unix_us,omitempty"` // systemd's ExecMainStartTimestamp
-	Result            string                 `protobuf:"bytes,8,opt,name=result,proto3" json:"result,omitempty"`                                               // systemd's Result, "success" when all is well
-	ExitStatus        int32                  `protobuf:"varint,9,opt,name=exit_status,json=exitStatus,proto3" json:"exit_status,omitempty"`
-	Reason            string                 `protobuf:"bytes,10,opt,name=reason,proto3" json:"reason,omitempty"` // why a step failed, in words; empty when none did; see RefusalReason
-	Incarnation       string                 `protobuf:"bytes,11,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
-	Generation        uint64                 `protobuf:"varint,12,opt,name=generation,proto3" json:"generation,omitempty"`                                                                        // the last generation whose steps were done (or failed: see reason)
-	Unclaimed         bool                   `protobuf:"varint,13,opt,name=unclaimed,proto3" json:"unclaimed,omitempty"`                                                                          // runs here without an assignment
-	SinceUnixUs       int64                  `protobuf:"varint,14,opt,name=since_unix_us,json=sinceUnixUs,proto3" json:"since_unix_us,omitempty"`                                                 // systemd's StateChangeTimestamp
-	Gone              bool                   `protobuf:"varint,15,opt,name=gone,proto3" json:"gone,omitempty"`                                                                                    // a GONE was carried out: nothing of it is left here
-	Health            string                 `protobuf:"bytes,16,opt,name=health,proto3" json:"health,omitempty"`                                                                                 // of its container, if that has a check: starting, healthy, unhealthy
-	HealthReason      string                 `protobuf:"bytes,17,opt,name=health_reason,json=healthReason,proto3" json:"health_reason,omitempty"`                                                 // what the check said that made it unhealthy
-	Restarts          uint32                 `protobuf:"varint,18,opt,name=restarts,proto3" json:"restarts,omitempty"`                                                                            // systemd's NRestarts: how often it was started again by itself
-	Images            map[string]string      `protobuf:"bytes,19,rep,name=images,proto3" json:"images,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`       // the digests that its images have here, by their names in the file
-	LastTriggerUnixUs int64                  `protobuf:"varint,20,opt,name=last_trigger_unix_us,json=lastTriggerUnixUs,proto3" json:"last_trigger_unix_us,omitempty"`                             // of a timer: systemd's LastTriggerUSec
-	NextTriggerUnixUs int64                  `protobuf:"varint,21,opt,name=next_trigger_unix_us,json=nextTriggerUnixUs,proto3" json:"next_trigger_unix_us,omitempty"`                             // of a timer: when it elapses next
-	Timer             *TimerState            `protobuf:"bytes,22,opt,name=timer,proto3" json:"timer,omitempty"`                                                                                   // absent from an older machine, and for a timer that is on each machine
-	OomKills          uint32                 `protobuf:"varint,23,opt,name=oom_kills,json=oomKills,proto3" json:"oom_kills,omitempty"`                                                            // processes that the kernel killed for lack of memory, since its file was written
-	LastOomUnixUs     int64                  `protobuf:"varint,24,opt,name=last_oom_unix_us,json=lastOomUnixUs,proto3" json:"last_oom_unix_us,omitempty"`                                         // when the latest of them was noticed
-	OutOfMemory       bool                   `protobuf:"varint,25,opt,name=out_of_memory,json=outOfMemory,proto3" json:"out_of_memory,omitempty"`                                                 // such a kill ended the last run that has ended
-	Addresses         map[string]string      `protobuf:"bytes,26,rep,name=addresses,proto3" json:"addresses,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // that it has on overlay networks, by network
-	Withdrawn         bool                   `protobuf:"varint,27,opt,name=withdrawn,proto3" json:"withdrawn,omitempty"`                                                                          // it is about to be stopped, and is to get no new calls
-	Backend           *Backend               `protobuf:"bytes,28,opt,name=backend,proto3" json:"backend,omitempty"`                                                                               // absent: it has no Route=, or doesn't run
-	Origin            int64                  `protobuf:"varint,29,opt,name=origin,proto3" json:"origin,omitempty"`                                                                                // of the unit that generation belongs to, as it was assigned
-	HostName          string                 `protobuf:"bytes,37,opt,name=host_name,json=hostName,proto3" json:"host_name,omitempty"`                                                             // that nsrun chose for its container, if that is on an overlay network
-	Fenced            bool                   `protobuf:"varint,40,opt,name=fenced,proto3" json:"fenced,omitempty"`                                                                                // Assignment.fenced is in force
-	Granted           bool                   `protobuf:"varint,41,opt,name=granted,proto3" json:"granted,omitempty"`                                                                              // it is bound to the lease of its volumes, and not to the machine's
-	ReasonKind        string                 `protobuf:"bytes,50,opt,name=reason_kind,json=reasonKind,proto3" json:"reason_kind,omitempty"`                                                       // a ReasonKind; empty from a machine before 0.5, so read it with Cause
-	ReasonSubject     string                 `protobuf:"bytes,51,opt,name=reason_subject,json=reasonSubject,proto3" json:"reason_subject,omitempty"`                                              // see Reason.Subject
-	PodUnready        string                 `protobuf:"bytes,74,opt,name=pod_unready,json=podUnready,proto3" json:"pod_unready,omitempty"`                                                       // why a running pod is to get no calls: one of its containers is not ready
-	KeptHostName      string                 `protobuf:"bytes,111,opt,name=kept_host_name,json=keptHostName,proto3" json:"kept_host_name,omitempty"`                                              // see KeptHostName; empty: its host name is derived, or it has no container
-	Migrating         bool                   `protobuf:"varint,112,opt,name=migrating,proto3" json:"migrating,omitempty"`                                                                         // it has data and is slow to listen, or has only just begun to: its clients may fail
-	MigratedUnixUs    int64                  `protobuf:"varint,113,opt,name=migrated_unix_us,json=migratedUnixUs,proto3" json:"migrated_unix_us,omitempty"`                                       // when migrating has ended in this run; 0: it has not
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	state              protoimpl.MessageState `protogen:"open.v1"`
+	Version            uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
+	Load               string                 `protobuf:"bytes,2,opt,name=load,proto3" json:"load,omitempty"`     // systemd's LoadState
+	Active             string                 `protobuf:"bytes,3,opt,name=active,proto3" json:"active,omitempty"` // systemd's ActiveState
+	Sub                string                 `protobuf:"bytes,4,opt,name=sub,proto3" json:"sub,omitempty"`       // systemd's SubState
+	File               string                 `protobuf:"bytes,5,opt,name=file,proto3" json:"file,omitempty"`     // sha256 of the file that is loaded
+	MainPid            uint32                 `protobuf:"varint,6,opt,name=main_pid,json=mainPid,proto3" json:"main_pid,omitempty"`
+	MainStartUnixUs    int64                  `protobuf:"varint,7,opt,name=main_start_unix_us,json=mainStartUnixUs,proto3" json:"main_start_unix_us,omitempty"` // systemd's ExecMainStartTimestamp
+	Result             string                 `protobuf:"bytes,8,opt,name=result,proto3" json:"result,omitempty"`                                               // systemd's Result, "success" when all is well
+	ExitStatus         int32                  `protobuf:"varint,9,opt,name=exit_status,json=exitStatus,proto3" json:"exit_status,omitempty"`
+	Reason             string                 `protobuf:"bytes,10,opt,name=reason,proto3" json:"reason,omitempty"` // why a step failed, in words; empty when none did; see RefusalReason
+	Incarnation        string                 `protobuf:"bytes,11,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
+	Generation         uint64                 `protobuf:"varint,12,opt,name=generation,proto3" json:"generation,omitempty"`                                                                        // the last generation whose steps were done (or failed: see reason)
+	Unclaimed          bool                   `protobuf:"varint,13,opt,name=unclaimed,proto3" json:"unclaimed,omitempty"`                                                                          // runs here without an assignment
+	SinceUnixUs        int64                  `protobuf:"varint,14,opt,name=since_unix_us,json=sinceUnixUs,proto3" json:"since_unix_us,omitempty"`                                                 // systemd's StateChangeTimestamp
+	Gone               bool                   `protobuf:"varint,15,opt,name=gone,proto3" json:"gone,omitempty"`                                                                                    // a GONE was carried out: nothing of it is left here
+	Health             string                 `protobuf:"bytes,16,opt,name=health,proto3" json:"health,omitempty"`                                                                                 // of its container, if that has a check: starting, healthy, unhealthy
+	HealthReason       string                 `protobuf:"bytes,17,opt,name=health_reason,json=healthReason,proto3" json:"health_reason,omitempty"`                                                 // what the check said that made it unhealthy
+	Restarts           uint32                 `protobuf:"varint,18,opt,name=restarts,proto3" json:"restarts,omitempty"`                                                                            // systemd's NRestarts: how often it was started again by itself
+	Images             map[string]string      `protobuf:"bytes,19,rep,name=images,proto3" json:"images,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`       // the digests that its images have here, by their names in the file
+	LastTriggerUnixUs  int64                  `protobuf:"varint,20,opt,name=last_trigger_unix_us,json=lastTriggerUnixUs,proto3" json:"last_trigger_unix_us,omitempty"`                             // of a timer: systemd's LastTriggerUSec
+	NextTriggerUnixUs  int64                  `protobuf:"varint,21,opt,name=next_trigger_unix_us,json=nextTriggerUnixUs,proto3" json:"next_trigger_unix_us,omitempty"`                             // of a timer: when it elapses next
+	Timer              *TimerState            `protobuf:"bytes,22,opt,name=timer,proto3" json:"timer,omitempty"`                                                                                   // absent from an older machine, and for a timer that is on each machine
+	OomKills           uint32                 `protobuf:"varint,23,opt,name=oom_kills,json=oomKills,proto3" json:"oom_kills,omitempty"`                                                            // processes that the kernel killed for lack of memory, since its file was written
+	LastOomUnixUs      int64                  `protobuf:"varint,24,opt,name=last_oom_unix_us,json=lastOomUnixUs,proto3" json:"last_oom_unix_us,omitempty"`                                         // when the latest of them was noticed
+	OutOfMemory        bool                   `protobuf:"varint,25,opt,name=out_of_memory,json=outOfMemory,proto3" json:"out_of_memory,omitempty"`                                                 // such a kill ended the last run that has ended
+	Addresses          map[string]string      `protobuf:"bytes,26,rep,name=addresses,proto3" json:"addresses,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // that it has on overlay networks, by network
+	Withdrawn          bool                   `protobuf:"varint,27,opt,name=withdrawn,proto3" json:"withdrawn,omitempty"`                                                                          // it is about to be stopped, and is to get no new calls
+	Backend            *Backend               `protobuf:"bytes,28,opt,name=backend,proto3" json:"backend,omitempty"`                                                                               // absent: it has no Route=, or doesn't run
+	Origin             int64                  `protobuf:"varint,29,opt,name=origin,proto3" json:"origin,omitempty"`                                                                                // of the unit that generation belongs to, as it was assigned
+	HostName           string                 `protobuf:"bytes,37,opt,name=host_name,json=hostName,proto3" json:"host_name,omitempty"`                                                             // that nsrun chose for its container, if that is on an overlay network
+	Fenced             bool                   `protobuf:"varint,40,opt,name=fenced,proto3" json:"fenced,omitempty"`                                                                                // Assignment.fenced is in force
+	Granted            bool                   `protobuf:"varint,41,opt,name=granted,proto3" json:"granted,omitempty"`                                                                              // it is bound to the lease of its volumes, and not to the machine's
+	ReasonKind         string                 `protobuf:"bytes,50,opt,name=reason_kind,json=reasonKind,proto3" json:"reason_kind,omitempty"`                                                       // a ReasonKind; empty from a machine before 0.5, so read it with Cause
+	ReasonSubject      string                 `protobuf:"bytes,51,opt,name=reason_subject,json=reasonSubject,proto3" json:"reason_subject,omitempty"`                                              // see Reason.Subject
+	PodUnready         string                 `protobuf:"bytes,74,opt,name=pod_unready,json=podUnready,proto3" json:"pod_unready,omitempty"`                                                       // why a running pod is to get no calls: one of its containers is not ready
+	KeptHostName       string                 `protobuf:"bytes,111,opt,name=kept_host_name,json=keptHostName,proto3" json:"kept_host_name,omitempty"`                                              // see KeptHostName; empty: its host name is derived, or it has no container
+	Migrating          bool                   `protobuf:"varint,112,opt,name=migrating,proto3" json:"migrating,omitempty"`                                                                         // it has data and is slow to listen, or has only just begun to: its clients may fail
+	MigratedUnixUs     int64                  `protobuf:"varint,113,opt,name=migrated_unix_us,json=migratedUnixUs,proto3" json:"migrated_unix_us,omitempty"`                                       // when migrating has ended in this run; 0: it has not
+	WaitingSinceUnixUs int64                  `protobuf:"varint,140,opt,name=waiting_since_unix_us,json=waitingSinceUnixUs,proto3" json:"waiting_since_unix_us,omitempty"`                         // since when reason has described a start under way; 0: it does not, or not known
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *Observed) Reset() {
@@ -2983,6 +2992,13 @@ func (x *Observed) GetMigrating() bool {
 func (x *Observed) GetMigratedUnixUs() int64 {
 	if x != nil {
 		return x.MigratedUnixUs
+	}
+	return 0
+}
+
+func (x *Observed) GetWaitingSinceUnixUs() int64 {
+	if x != nil {
+		return x.WaitingSinceUnixUs
 	}
 	return 0
 }
@@ -4532,7 +4548,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x0fcovered_unix_us\x18\x03 \x01(\x03R\rcoveredUnixUs\x12*\n" +
 	"\x11triggered_unix_us\x18\x04 \x01(\x03R\x0ftriggeredUnixUs\x12&\n" +
 	"\x0fstarted_unix_us\x18\x05 \x01(\x03R\rstartedUnixUs\x12\"\n" +
-	"\rended_unix_us\x18\x06 \x01(\x03R\vendedUnixUs\"\x98\x03\n" +
+	"\rended_unix_us\x18\x06 \x01(\x03R\vendedUnixUs\"\xb5\x03\n" +
 	"\aRollout\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x01 \x01(\x04R\n" +
@@ -4544,7 +4560,8 @@ const file_registry_record_proto_rawDesc = "" +
 	"last_lines\x18\x05 \x01(\tR\tlastLines\x12)\n" +
 	"\x10succeeded_before\x18\x06 \x01(\bR\x0fsucceededBefore\x12;\n" +
 	"\afailure\x18\a \x01(\v2!.clusterd.registry.RolloutFailureR\afailure\x12B\n" +
-	"\bon_trial\x18\b \x03(\v2'.clusterd.registry.Rollout.OnTrialEntryR\aonTrial\x1a:\n" +
+	"\bon_trial\x18\b \x03(\v2'.clusterd.registry.Rollout.OnTrialEntryR\aonTrial\x12\x1b\n" +
+	"\brepaired\x18\x8c\x01 \x01(\bR\brepaired\x1a:\n" +
 	"\fOnTrialEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x93\x01\n" +
@@ -4718,7 +4735,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\vcleared_for\x18\x01 \x01(\tR\n" +
 	"clearedFor\x12\x18\n" +
 	"\aawaited\x18\x02 \x01(\tR\aawaited\x12\x18\n" +
-	"\afailure\x18\x03 \x01(\tR\afailure\"\x97\v\n" +
+	"\afailure\x18\x03 \x01(\tR\afailure\"\xcb\v\n" +
 	"\bObserved\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
 	"\x04load\x18\x02 \x01(\tR\x04load\x12\x16\n" +
@@ -4763,7 +4780,8 @@ const file_registry_record_proto_rawDesc = "" +
 	"podUnready\x12$\n" +
 	"\x0ekept_host_name\x18o \x01(\tR\fkeptHostName\x12\x1c\n" +
 	"\tmigrating\x18p \x01(\bR\tmigrating\x12(\n" +
-	"\x10migrated_unix_us\x18q \x01(\x03R\x0emigratedUnixUs\x1a9\n" +
+	"\x10migrated_unix_us\x18q \x01(\x03R\x0emigratedUnixUs\x122\n" +
+	"\x15waiting_since_unix_us\x18\x8c\x01 \x01(\x03R\x12waitingSinceUnixUs\x1a9\n" +
 	"\vImagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a<\n" +

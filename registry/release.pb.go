@@ -169,6 +169,7 @@ type Release struct {
 	Changed         uint32                 `protobuf:"varint,15,opt,name=changed,proto3" json:"changed,omitempty"`
 	Removed         uint32                 `protobuf:"varint,16,opt,name=removed,proto3" json:"removed,omitempty"`
 	Failure         *ReleaseFailure        `protobuf:"bytes,17,opt,name=failure,proto3" json:"failure,omitempty"`
+	Repaired        bool                   `protobuf:"varint,140,opt,name=repaired,proto3" json:"repaired,omitempty"`                           // after its failure, somebody has applied files that match the set
 	JobsRun         []string               `protobuf:"bytes,18,rep,name=jobs_run,json=jobsRun,proto3" json:"jobs_run,omitempty"`                // that had succeeded when the release failed; bounded
 	DeadMachines    []string               `protobuf:"bytes,19,rep,name=dead_machines,json=deadMachines,proto3" json:"dead_machines,omitempty"` // the host names of those whose copies were not waited for; bounded
 	ComposeFile     string                 `protobuf:"bytes,20,opt,name=compose_file,json=composeFile,proto3" json:"compose_file,omitempty"`    // the name of the project's first file; empty: none, or not recorded
@@ -328,6 +329,13 @@ func (x *Release) GetFailure() *ReleaseFailure {
 		return x.Failure
 	}
 	return nil
+}
+
+func (x *Release) GetRepaired() bool {
+	if x != nil {
+		return x.Repaired
+	}
+	return false
 }
 
 func (x *Release) GetJobsRun() []string {
@@ -891,7 +899,7 @@ const file_registry_release_proto_rawDesc = "" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x126\n" +
 	"\breleases\x18\x02 \x03(\v2\x1a.clusterd.registry.ReleaseR\breleases\x12 \n" +
 	"\vshort_names\x18\xd2\x01 \x03(\tR\n" +
-	"shortNames\"\xdd\x06\n" +
+	"shortNames\"\xfa\x06\n" +
 	"\aRelease\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x125\n" +
@@ -910,7 +918,8 @@ const file_registry_release_proto_rawDesc = "" +
 	"\x05added\x18\x0e \x01(\rR\x05added\x12\x18\n" +
 	"\achanged\x18\x0f \x01(\rR\achanged\x12\x18\n" +
 	"\aremoved\x18\x10 \x01(\rR\aremoved\x12;\n" +
-	"\afailure\x18\x11 \x01(\v2!.clusterd.registry.ReleaseFailureR\afailure\x12\x19\n" +
+	"\afailure\x18\x11 \x01(\v2!.clusterd.registry.ReleaseFailureR\afailure\x12\x1b\n" +
+	"\brepaired\x18\x8c\x01 \x01(\bR\brepaired\x12\x19\n" +
 	"\bjobs_run\x18\x12 \x03(\tR\ajobsRun\x12#\n" +
 	"\rdead_machines\x18\x13 \x03(\tR\fdeadMachines\x12!\n" +
 	"\fcompose_file\x18\x14 \x01(\tR\vcomposeFile\x12#\n" +

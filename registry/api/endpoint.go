@@ -131,6 +131,9 @@ func (c *Client) ask(ctx context.Context, method, path, protocol string, in any)
 	begun, told := time.Now(), c.Starting == nil
 	for {
 		res, starting, err := c.askEach(ctx, method, path, protocol, body)
+		if isWorthRepeating(ctx, err) && backoff.Sleep(ctx, startAgain) {
+			continue
+		}
 		waited := time.Since(begun)
 		if !starting || waited > c.StartWait {
 			return res, err
@@ -350,6 +353,7 @@ func (e endpoint) send(ctx context.Context, r request) (*http.Response, error) {
 		req.Header.Set("Authorization", "Bearer "+r.token)
 	}
 	setReason(ctx, req.Header)
+	setPatience(ctx, req.Header)
 	res, err := e.http.Do(req)
 	if err != nil {
 		e.answered.Store(false)

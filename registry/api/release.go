@@ -127,6 +127,8 @@ type Release struct {
 	Removed   int               `json:"removed"`
 	Failure   *ReleaseFailure   `json:"failure,omitempty"`
 	JobsRun   []string          `json:"jobsRun,omitempty"` // that had succeeded when the release failed; at most 20
+	// Repaired says that files which match the set were applied after the failure.
+	Repaired bool `json:"repaired,omitempty"`
 	// DeadMachines have copies that the release did not wait for; at most 20.
 	DeadMachines []string `json:"deadMachines,omitempty"`
 	ComposeFile  string   `json:"composeFile,omitempty"` // as in its request

@@ -58,6 +58,8 @@ type Rollout struct {
 	Failed  string         `json:"failed,omitempty"`
 	Number  uint64         `json:"number,omitempty"` // of the version that failed
 	Failure RolloutFailure `json:"failure,omitzero"` // Failed, in its parts
+	// Repaired says that the version which the unit went back to was applied again.
+	Repaired bool `json:"repaired,omitempty"`
 }
 
 // RolloutFailure is why a new version was taken back.
@@ -98,6 +100,8 @@ type UnitState struct {
 	// ReasonSubject is the image of a pull, or the dependency. A server before 0.5 sends neither.
 	ReasonKind    registry.ReasonKind `json:"reasonKind,omitempty"`
 	ReasonSubject string              `json:"reasonSubject,omitempty"`
+	// WaitingSince is since when Reason has described a start under way; zero from a machine before 0.5.
+	WaitingSince time.Time `json:"waitingSince,omitzero"`
 	// OnGrant says that its machine has no lease, but that the standbys of a volume there still hear
 	// that machine. The state is the last one reported.
 	OnGrant bool `json:"onGrant,omitempty"`

@@ -106,6 +106,9 @@ var (
 	Quorums = Define(Row{"Quorum=", 5, Control | Host, asksQuorum, notPlaced})
 	_       = Define(Row{"backups of whole sets", 5, Control | Host, nil,
 		"it backs up each volume at its own instant, and restores and keeps backups without regard to the set"})
+
+	Acknowledgements = Define(Row{"acknowledged problems", 5, Leader, nil,
+		"while it leads, it sends messages about them, and an acknowledgement outlasts its problem"})
 )
 
 const (
