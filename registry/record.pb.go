@@ -234,6 +234,62 @@ func (RebootPhase) EnumDescriptor() ([]byte, []int) {
 	return file_registry_record_proto_rawDescGZIP(), []int{3}
 }
 
+// WatchState is what the extra checks of a watched run have shown.
+type WatchState int32
+
+const (
+	WatchState_WATCH_NONE    WatchState = 0 // the run is not watched, does not serve, has nothing to check, or is on a machine before 0.5
+	WatchState_WATCH_OPEN    WatchState = 1 // no check that began at the end of the watch has passed yet
+	WatchState_WATCH_PASSED  WatchState = 2
+	WatchState_WATCH_DOUBTED WatchState = 3 // the latest check has failed, or is overdue
+	WatchState_WATCH_FAILED  WatchState = 4 // the checks have failed for longer than the unit's settings allow
+)
+
+// Enum value maps for WatchState.
+var (
+	WatchState_name = map[int32]string{
+		0: "WATCH_NONE",
+		1: "WATCH_OPEN",
+		2: "WATCH_PASSED",
+		3: "WATCH_DOUBTED",
+		4: "WATCH_FAILED",
+	}
+	WatchState_value = map[string]int32{
+		"WATCH_NONE":    0,
+		"WATCH_OPEN":    1,
+		"WATCH_PASSED":  2,
+		"WATCH_DOUBTED": 3,
+		"WATCH_FAILED":  4,
+	}
+)
+
+func (x WatchState) Enum() *WatchState {
+	p := new(WatchState)
+	*p = x
+	return p
+}
+
+func (x WatchState) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (WatchState) Descriptor() protoreflect.EnumDescriptor {
+	return file_registry_record_proto_enumTypes[4].Descriptor()
+}
+
+func (WatchState) Type() protoreflect.EnumType {
+	return &file_registry_record_proto_enumTypes[4]
+}
+
+func (x WatchState) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use WatchState.Descriptor instead.
+func (WatchState) EnumDescriptor() ([]byte, []int) {
+	return file_registry_record_proto_rawDescGZIP(), []int{4}
+}
+
 // Cluster is kept under cluster/id. Without it nobody acts.
 type Cluster struct {
 	state              protoimpl.MessageState `protogen:"open.v1"`
@@ -617,6 +673,7 @@ type Unit struct {
 	OneOff               bool                   `protobuf:"varint,85,opt,name=one_off,json=oneOff,proto3" json:"one_off,omitempty"`                                                               // it is part of no release, and is destroyed when its client's lease ends
 	CheckPassed          bool                   `protobuf:"varint,93,opt,name=check_passed,json=checkPassed,proto3" json:"check_passed,omitempty"`                                                // it is a compose service, and some version of it was healthy
 	RecreateGeneration   uint64                 `protobuf:"varint,110,opt,name=recreate_generation,json=recreateGeneration,proto3" json:"recreate_generation,omitempty"`                          // the last one that asked for a container without the files of its predecessor
+	WatchGeneration      uint64                 `protobuf:"varint,130,opt,name=watch_generation,json=watchGeneration,proto3" json:"watch_generation,omitempty"`                                   // that of a start which a client watches, until its checks have passed
 	unknownFields        protoimpl.UnknownFields
 	sizeCache            protoimpl.SizeCache
 }
@@ -850,6 +907,13 @@ func (x *Unit) GetCheckPassed() bool {
 func (x *Unit) GetRecreateGeneration() uint64 {
 	if x != nil {
 		return x.RecreateGeneration
+	}
+	return 0
+}
+
+func (x *Unit) GetWatchGeneration() uint64 {
+	if x != nil {
+		return x.WatchGeneration
 	}
 	return 0
 }
@@ -1445,6 +1509,7 @@ type UnitVersion struct {
 	Handler         bool                   `protobuf:"varint,12,opt,name=handler,proto3" json:"handler,omitempty"`                                                                          // the engine made it, since other units name the instance as their handler
 	FirstUnixMs     int64                  `protobuf:"varint,13,opt,name=first_unix_ms,json=firstUnixMs,proto3" json:"first_unix_ms,omitempty"`                                             // of the oldest version that is kept: when the unit was first submitted; 0: with this version
 	Unsettled       bool                   `protobuf:"varint,14,opt,name=unsettled,proto3" json:"unsettled,omitempty"`                                                                      // the next version came while it was still watched
+	Settled         bool                   `protobuf:"varint,130,opt,name=settled,proto3" json:"settled,omitempty"`                                                                         // it had settled, and still served, when the next version came
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -1573,6 +1638,13 @@ func (x *UnitVersion) GetFirstUnixMs() int64 {
 func (x *UnitVersion) GetUnsettled() bool {
 	if x != nil {
 		return x.Unsettled
+	}
+	return false
+}
+
+func (x *UnitVersion) GetSettled() bool {
+	if x != nil {
+		return x.Settled
 	}
 	return false
 }
@@ -2376,6 +2448,7 @@ type Assignment struct {
 	RecreateGeneration uint64                 `protobuf:"varint,110,opt,name=recreate_generation,json=recreateGeneration,proto3" json:"recreate_generation,omitempty"`                          // as the unit's
 	KeptHostName       string                 `protobuf:"bytes,111,opt,name=kept_host_name,json=keptHostName,proto3" json:"kept_host_name,omitempty"`                                           // see KeptHostName; empty: the machine derives the name
 	VolumeSeries       uint32                 `protobuf:"varint,112,opt,name=volume_series,json=volumeSeries,proto3" json:"volume_series,omitempty"`                                            // see VolumeSeries
+	WatchMs            int64                  `protobuf:"varint,130,opt,name=watch_ms,json=watchMs,proto3" json:"watch_ms,omitempty"`                                                           // how long each run is watched once it serves, see Observed.watch; 0: it is not
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -2592,6 +2665,13 @@ func (x *Assignment) GetVolumeSeries() uint32 {
 	return 0
 }
 
+func (x *Assignment) GetWatchMs() int64 {
+	if x != nil {
+		return x.WatchMs
+	}
+	return 0
+}
+
 // StartOrder delays a unit's first start in each boot of its machine, for a bounded time.
 type StartOrder struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2696,6 +2776,8 @@ type Observed struct {
 	Migrating          bool                   `protobuf:"varint,112,opt,name=migrating,proto3" json:"migrating,omitempty"`                                                                         // it has data and is slow to listen, or has only just begun to: its clients may fail
 	MigratedUnixUs     int64                  `protobuf:"varint,113,opt,name=migrated_unix_us,json=migratedUnixUs,proto3" json:"migrated_unix_us,omitempty"`                                       // when migrating has ended in this run; 0: it has not
 	WaitingSinceUnixUs int64                  `protobuf:"varint,140,opt,name=waiting_since_unix_us,json=waitingSinceUnixUs,proto3" json:"waiting_since_unix_us,omitempty"`                         // since when reason has described a start under way; 0: it does not, or not known
+	Watch              WatchState             `protobuf:"varint,130,opt,name=watch,proto3,enum=clusterd.registry.WatchState" json:"watch,omitempty"`                                               // the result of the extra checks that Assignment.watch_ms asks for
+	WatchReason        string                 `protobuf:"bytes,131,opt,name=watch_reason,json=watchReason,proto3" json:"watch_reason,omitempty"`                                                   // why those checks fail
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -3001,6 +3083,20 @@ func (x *Observed) GetWaitingSinceUnixUs() int64 {
 		return x.WaitingSinceUnixUs
 	}
 	return 0
+}
+
+func (x *Observed) GetWatch() WatchState {
+	if x != nil {
+		return x.Watch
+	}
+	return WatchState_WATCH_NONE
+}
+
+func (x *Observed) GetWatchReason() string {
+	if x != nil {
+		return x.WatchReason
+	}
+	return ""
 }
 
 // Backend is where a unit with Route= serves.
@@ -4472,7 +4568,8 @@ const file_registry_record_proto_rawDesc = "" +
 	"\bsoftware\x18\x01 \x01(\tR\bsoftware\x12\x16\n" +
 	"\x06synced\x18\x02 \x01(\x04R\x06synced\x12\x12\n" +
 	"\x04lost\x18\x03 \x01(\x04R\x04lost\x12\x14\n" +
-	"\x05fault\x18\x04 \x01(\tR\x05fault\"\xe3\t\n" +
+	"\x05fault\x18\x04 \x01(\tR\x05fault\"\x8f\n" +
+	"\n" +
 	"\x04Unit\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
 	"\x04file\x18\x02 \x01(\tR\x04file\x121\n" +
@@ -4508,7 +4605,8 @@ const file_registry_record_proto_rawDesc = "" +
 	"stoppedFor\x12\x17\n" +
 	"\aone_off\x18U \x01(\bR\x06oneOff\x12!\n" +
 	"\fcheck_passed\x18] \x01(\bR\vcheckPassed\x12/\n" +
-	"\x13recreate_generation\x18n \x01(\x04R\x12recreateGeneration\x1a9\n" +
+	"\x13recreate_generation\x18n \x01(\x04R\x12recreateGeneration\x12*\n" +
+	"\x10watch_generation\x18\x82\x01 \x01(\x04R\x0fwatchGeneration\x1a9\n" +
 	"\vImagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
@@ -4574,7 +4672,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x04Wish\x12\x18\n" +
 	"\amachine\x18\x01 \x01(\tR\amachine\x12\x10\n" +
 	"\x03who\x18\x02 \x01(\tR\x03who\x12\x1a\n" +
-	"\bdeclined\x18\x03 \x03(\tR\bdeclined\"\xea\x04\n" +
+	"\bdeclined\x18\x03 \x03(\tR\bdeclined\"\x85\x05\n" +
 	"\vUnitVersion\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\tR\x04file\x12*\n" +
 	"\x11submitted_unix_ms\x18\x02 \x01(\x03R\x0fsubmittedUnixMs\x12\x10\n" +
@@ -4591,7 +4689,8 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x06failed\x18\v \x01(\tR\x06failed\x12\x18\n" +
 	"\ahandler\x18\f \x01(\bR\ahandler\x12\"\n" +
 	"\rfirst_unix_ms\x18\r \x01(\x03R\vfirstUnixMs\x12\x1c\n" +
-	"\tunsettled\x18\x0e \x01(\bR\tunsettled\x1a9\n" +
+	"\tunsettled\x18\x0e \x01(\bR\tunsettled\x12\x19\n" +
+	"\asettled\x18\x82\x01 \x01(\bR\asettled\x1a9\n" +
 	"\vImagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
@@ -4688,7 +4787,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x10\n" +
 	"\x03who\x18\x02 \x01(\tR\x03who\x12&\n" +
 	"\x0fremoved_unix_ms\x18\x03 \x01(\x03R\rremovedUnixMs\x12(\n" +
-	"\x10fences_within_ms\x18\x04 \x01(\x03R\x0efencesWithinMs\"\xe0\b\n" +
+	"\x10fences_within_ms\x18\x04 \x01(\x03R\x0efencesWithinMs\"\xfc\b\n" +
 	"\n" +
 	"Assignment\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
@@ -4723,7 +4822,8 @@ const file_registry_record_proto_rawDesc = "" +
 	"\rstop_snapshot\x18J \x01(\tR\fstopSnapshot\x12/\n" +
 	"\x13recreate_generation\x18n \x01(\x04R\x12recreateGeneration\x12$\n" +
 	"\x0ekept_host_name\x18o \x01(\tR\fkeptHostName\x12#\n" +
-	"\rvolume_series\x18p \x01(\rR\fvolumeSeries\x1a9\n" +
+	"\rvolume_series\x18p \x01(\rR\fvolumeSeries\x12\x1a\n" +
+	"\bwatch_ms\x18\x82\x01 \x01(\x03R\awatchMs\x1a9\n" +
 	"\vImagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
@@ -4735,7 +4835,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\vcleared_for\x18\x01 \x01(\tR\n" +
 	"clearedFor\x12\x18\n" +
 	"\aawaited\x18\x02 \x01(\tR\aawaited\x12\x18\n" +
-	"\afailure\x18\x03 \x01(\tR\afailure\"\xcb\v\n" +
+	"\afailure\x18\x03 \x01(\tR\afailure\"\xa5\f\n" +
 	"\bObserved\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
 	"\x04load\x18\x02 \x01(\tR\x04load\x12\x16\n" +
@@ -4781,7 +4881,9 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x0ekept_host_name\x18o \x01(\tR\fkeptHostName\x12\x1c\n" +
 	"\tmigrating\x18p \x01(\bR\tmigrating\x12(\n" +
 	"\x10migrated_unix_us\x18q \x01(\x03R\x0emigratedUnixUs\x122\n" +
-	"\x15waiting_since_unix_us\x18\x8c\x01 \x01(\x03R\x12waitingSinceUnixUs\x1a9\n" +
+	"\x15waiting_since_unix_us\x18\x8c\x01 \x01(\x03R\x12waitingSinceUnixUs\x124\n" +
+	"\x05watch\x18\x82\x01 \x01(\x0e2\x1d.clusterd.registry.WatchStateR\x05watch\x12\"\n" +
+	"\fwatch_reason\x18\x83\x01 \x01(\tR\vwatchReason\x1a9\n" +
 	"\vImagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a<\n" +
@@ -4944,7 +5046,16 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x0eREBOOT_WAITING\x10\x00\x12\x12\n" +
 	"\x0eREBOOT_LEAVING\x10\x01\x12\x0f\n" +
 	"\vREBOOT_DOWN\x10\x02\x12\x0f\n" +
-	"\vREBOOT_BACK\x10\x03B'Z%github.com/clusterd/clusterd/registryb\x06proto3"
+	"\vREBOOT_BACK\x10\x03*c\n" +
+	"\n" +
+	"WatchState\x12\x0e\n" +
+	"\n" +
+	"WATCH_NONE\x10\x00\x12\x0e\n" +
+	"\n" +
+	"WATCH_OPEN\x10\x01\x12\x10\n" +
+	"\fWATCH_PASSED\x10\x02\x12\x11\n" +
+	"\rWATCH_DOUBTED\x10\x03\x12\x10\n" +
+	"\fWATCH_FAILED\x10\x04B'Z%github.com/clusterd/clusterd/registryb\x06proto3"
 
 var (
 	file_registry_record_proto_rawDescOnce sync.Once
@@ -4958,113 +5069,115 @@ func file_registry_record_proto_rawDescGZIP() []byte {
 	return file_registry_record_proto_rawDescData
 }
 
-var file_registry_record_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
+var file_registry_record_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
 var file_registry_record_proto_msgTypes = make([]protoimpl.MessageInfo, 54)
 var file_registry_record_proto_goTypes = []any{
 	(Target)(0),                 // 0: clusterd.registry.Target
 	(ReleaseStage)(0),           // 1: clusterd.registry.ReleaseStage
 	(Choice)(0),                 // 2: clusterd.registry.Choice
 	(RebootPhase)(0),            // 3: clusterd.registry.RebootPhase
-	(*Cluster)(nil),             // 4: clusterd.registry.Cluster
-	(*Member)(nil),              // 5: clusterd.registry.Member
-	(*Learner)(nil),             // 6: clusterd.registry.Learner
-	(*LearnerReport)(nil),       // 7: clusterd.registry.LearnerReport
-	(*Unit)(nil),                // 8: clusterd.registry.Unit
-	(*ReleaseMark)(nil),         // 9: clusterd.registry.ReleaseMark
-	(*JobWork)(nil),             // 10: clusterd.registry.JobWork
-	(*JobDataset)(nil),          // 11: clusterd.registry.JobDataset
-	(*TimerState)(nil),          // 12: clusterd.registry.TimerState
-	(*Rollout)(nil),             // 13: clusterd.registry.Rollout
-	(*RolloutFailure)(nil),      // 14: clusterd.registry.RolloutFailure
-	(*Wish)(nil),                // 15: clusterd.registry.Wish
-	(*UnitVersion)(nil),         // 16: clusterd.registry.UnitVersion
-	(*Machine)(nil),             // 17: clusterd.registry.Machine
-	(*PathFault)(nil),           // 18: clusterd.registry.PathFault
-	(*Alive)(nil),               // 19: clusterd.registry.Alive
-	(*Settings)(nil),            // 20: clusterd.registry.Settings
-	(*Away)(nil),                // 21: clusterd.registry.Away
-	(*Reboot)(nil),              // 22: clusterd.registry.Reboot
-	(*Removed)(nil),             // 23: clusterd.registry.Removed
-	(*Assignment)(nil),          // 24: clusterd.registry.Assignment
-	(*StartOrder)(nil),          // 25: clusterd.registry.StartOrder
-	(*Observed)(nil),            // 26: clusterd.registry.Observed
-	(*Backend)(nil),             // 27: clusterd.registry.Backend
-	(*Volume)(nil),              // 28: clusterd.registry.Volume
-	(*Loss)(nil),                // 29: clusterd.registry.Loss
-	(*LostVolume)(nil),          // 30: clusterd.registry.LostVolume
-	(*Secret)(nil),              // 31: clusterd.registry.Secret
-	(*Sealed)(nil),              // 32: clusterd.registry.Sealed
-	(*Pending)(nil),             // 33: clusterd.registry.Pending
-	(*Refusal)(nil),             // 34: clusterd.registry.Refusal
-	(*Leader)(nil),              // 35: clusterd.registry.Leader
-	(*Token)(nil),               // 36: clusterd.registry.Token
-	(*Operator)(nil),            // 37: clusterd.registry.Operator
-	(*OperatorCertificate)(nil), // 38: clusterd.registry.OperatorCertificate
-	(*Grant)(nil),               // 39: clusterd.registry.Grant
-	(*PortRange)(nil),           // 40: clusterd.registry.PortRange
-	(*Owner)(nil),               // 41: clusterd.registry.Owner
-	(*VolumeSeries)(nil),        // 42: clusterd.registry.VolumeSeries
-	(*KeptHostName)(nil),        // 43: clusterd.registry.KeptHostName
-	nil,                         // 44: clusterd.registry.Unit.ImagesEntry
-	nil,                         // 45: clusterd.registry.Unit.SecretsEntry
-	nil,                         // 46: clusterd.registry.Rollout.OnTrialEntry
-	nil,                         // 47: clusterd.registry.UnitVersion.ImagesEntry
-	nil,                         // 48: clusterd.registry.UnitVersion.SecretsEntry
-	nil,                         // 49: clusterd.registry.Machine.MetadataEntry
-	nil,                         // 50: clusterd.registry.Machine.FactsEntry
-	nil,                         // 51: clusterd.registry.Settings.MetadataEntry
-	nil,                         // 52: clusterd.registry.Settings.AcknowledgedEntry
-	nil,                         // 53: clusterd.registry.Assignment.ImagesEntry
-	nil,                         // 54: clusterd.registry.Assignment.SecretsEntry
-	nil,                         // 55: clusterd.registry.Observed.ImagesEntry
-	nil,                         // 56: clusterd.registry.Observed.AddressesEntry
-	nil,                         // 57: clusterd.registry.Backend.PortsEntry
+	(WatchState)(0),             // 4: clusterd.registry.WatchState
+	(*Cluster)(nil),             // 5: clusterd.registry.Cluster
+	(*Member)(nil),              // 6: clusterd.registry.Member
+	(*Learner)(nil),             // 7: clusterd.registry.Learner
+	(*LearnerReport)(nil),       // 8: clusterd.registry.LearnerReport
+	(*Unit)(nil),                // 9: clusterd.registry.Unit
+	(*ReleaseMark)(nil),         // 10: clusterd.registry.ReleaseMark
+	(*JobWork)(nil),             // 11: clusterd.registry.JobWork
+	(*JobDataset)(nil),          // 12: clusterd.registry.JobDataset
+	(*TimerState)(nil),          // 13: clusterd.registry.TimerState
+	(*Rollout)(nil),             // 14: clusterd.registry.Rollout
+	(*RolloutFailure)(nil),      // 15: clusterd.registry.RolloutFailure
+	(*Wish)(nil),                // 16: clusterd.registry.Wish
+	(*UnitVersion)(nil),         // 17: clusterd.registry.UnitVersion
+	(*Machine)(nil),             // 18: clusterd.registry.Machine
+	(*PathFault)(nil),           // 19: clusterd.registry.PathFault
+	(*Alive)(nil),               // 20: clusterd.registry.Alive
+	(*Settings)(nil),            // 21: clusterd.registry.Settings
+	(*Away)(nil),                // 22: clusterd.registry.Away
+	(*Reboot)(nil),              // 23: clusterd.registry.Reboot
+	(*Removed)(nil),             // 24: clusterd.registry.Removed
+	(*Assignment)(nil),          // 25: clusterd.registry.Assignment
+	(*StartOrder)(nil),          // 26: clusterd.registry.StartOrder
+	(*Observed)(nil),            // 27: clusterd.registry.Observed
+	(*Backend)(nil),             // 28: clusterd.registry.Backend
+	(*Volume)(nil),              // 29: clusterd.registry.Volume
+	(*Loss)(nil),                // 30: clusterd.registry.Loss
+	(*LostVolume)(nil),          // 31: clusterd.registry.LostVolume
+	(*Secret)(nil),              // 32: clusterd.registry.Secret
+	(*Sealed)(nil),              // 33: clusterd.registry.Sealed
+	(*Pending)(nil),             // 34: clusterd.registry.Pending
+	(*Refusal)(nil),             // 35: clusterd.registry.Refusal
+	(*Leader)(nil),              // 36: clusterd.registry.Leader
+	(*Token)(nil),               // 37: clusterd.registry.Token
+	(*Operator)(nil),            // 38: clusterd.registry.Operator
+	(*OperatorCertificate)(nil), // 39: clusterd.registry.OperatorCertificate
+	(*Grant)(nil),               // 40: clusterd.registry.Grant
+	(*PortRange)(nil),           // 41: clusterd.registry.PortRange
+	(*Owner)(nil),               // 42: clusterd.registry.Owner
+	(*VolumeSeries)(nil),        // 43: clusterd.registry.VolumeSeries
+	(*KeptHostName)(nil),        // 44: clusterd.registry.KeptHostName
+	nil,                         // 45: clusterd.registry.Unit.ImagesEntry
+	nil,                         // 46: clusterd.registry.Unit.SecretsEntry
+	nil,                         // 47: clusterd.registry.Rollout.OnTrialEntry
+	nil,                         // 48: clusterd.registry.UnitVersion.ImagesEntry
+	nil,                         // 49: clusterd.registry.UnitVersion.SecretsEntry
+	nil,                         // 50: clusterd.registry.Machine.MetadataEntry
+	nil,                         // 51: clusterd.registry.Machine.FactsEntry
+	nil,                         // 52: clusterd.registry.Settings.MetadataEntry
+	nil,                         // 53: clusterd.registry.Settings.AcknowledgedEntry
+	nil,                         // 54: clusterd.registry.Assignment.ImagesEntry
+	nil,                         // 55: clusterd.registry.Assignment.SecretsEntry
+	nil,                         // 56: clusterd.registry.Observed.ImagesEntry
+	nil,                         // 57: clusterd.registry.Observed.AddressesEntry
+	nil,                         // 58: clusterd.registry.Backend.PortsEntry
 }
 var file_registry_record_proto_depIdxs = []int32{
 	0,  // 0: clusterd.registry.Unit.target:type_name -> clusterd.registry.Target
-	16, // 1: clusterd.registry.Unit.history:type_name -> clusterd.registry.UnitVersion
-	15, // 2: clusterd.registry.Unit.wish:type_name -> clusterd.registry.Wish
-	44, // 3: clusterd.registry.Unit.images:type_name -> clusterd.registry.Unit.ImagesEntry
-	45, // 4: clusterd.registry.Unit.secrets:type_name -> clusterd.registry.Unit.SecretsEntry
-	13, // 5: clusterd.registry.Unit.rollout:type_name -> clusterd.registry.Rollout
-	12, // 6: clusterd.registry.Unit.timer:type_name -> clusterd.registry.TimerState
-	9,  // 7: clusterd.registry.Unit.release:type_name -> clusterd.registry.ReleaseMark
+	17, // 1: clusterd.registry.Unit.history:type_name -> clusterd.registry.UnitVersion
+	16, // 2: clusterd.registry.Unit.wish:type_name -> clusterd.registry.Wish
+	45, // 3: clusterd.registry.Unit.images:type_name -> clusterd.registry.Unit.ImagesEntry
+	46, // 4: clusterd.registry.Unit.secrets:type_name -> clusterd.registry.Unit.SecretsEntry
+	14, // 5: clusterd.registry.Unit.rollout:type_name -> clusterd.registry.Rollout
+	13, // 6: clusterd.registry.Unit.timer:type_name -> clusterd.registry.TimerState
+	10, // 7: clusterd.registry.Unit.release:type_name -> clusterd.registry.ReleaseMark
 	1,  // 8: clusterd.registry.ReleaseMark.stage:type_name -> clusterd.registry.ReleaseStage
-	10, // 9: clusterd.registry.ReleaseMark.work:type_name -> clusterd.registry.JobWork
-	11, // 10: clusterd.registry.JobWork.datasets:type_name -> clusterd.registry.JobDataset
-	16, // 11: clusterd.registry.Rollout.before:type_name -> clusterd.registry.UnitVersion
-	14, // 12: clusterd.registry.Rollout.failure:type_name -> clusterd.registry.RolloutFailure
-	46, // 13: clusterd.registry.Rollout.on_trial:type_name -> clusterd.registry.Rollout.OnTrialEntry
-	47, // 14: clusterd.registry.UnitVersion.images:type_name -> clusterd.registry.UnitVersion.ImagesEntry
-	48, // 15: clusterd.registry.UnitVersion.secrets:type_name -> clusterd.registry.UnitVersion.SecretsEntry
-	49, // 16: clusterd.registry.Machine.metadata:type_name -> clusterd.registry.Machine.MetadataEntry
-	50, // 17: clusterd.registry.Machine.facts:type_name -> clusterd.registry.Machine.FactsEntry
-	18, // 18: clusterd.registry.Machine.path_faults:type_name -> clusterd.registry.PathFault
-	7,  // 19: clusterd.registry.Machine.learner:type_name -> clusterd.registry.LearnerReport
-	51, // 20: clusterd.registry.Settings.metadata:type_name -> clusterd.registry.Settings.MetadataEntry
+	11, // 9: clusterd.registry.ReleaseMark.work:type_name -> clusterd.registry.JobWork
+	12, // 10: clusterd.registry.JobWork.datasets:type_name -> clusterd.registry.JobDataset
+	17, // 11: clusterd.registry.Rollout.before:type_name -> clusterd.registry.UnitVersion
+	15, // 12: clusterd.registry.Rollout.failure:type_name -> clusterd.registry.RolloutFailure
+	47, // 13: clusterd.registry.Rollout.on_trial:type_name -> clusterd.registry.Rollout.OnTrialEntry
+	48, // 14: clusterd.registry.UnitVersion.images:type_name -> clusterd.registry.UnitVersion.ImagesEntry
+	49, // 15: clusterd.registry.UnitVersion.secrets:type_name -> clusterd.registry.UnitVersion.SecretsEntry
+	50, // 16: clusterd.registry.Machine.metadata:type_name -> clusterd.registry.Machine.MetadataEntry
+	51, // 17: clusterd.registry.Machine.facts:type_name -> clusterd.registry.Machine.FactsEntry
+	19, // 18: clusterd.registry.Machine.path_faults:type_name -> clusterd.registry.PathFault
+	8,  // 19: clusterd.registry.Machine.learner:type_name -> clusterd.registry.LearnerReport
+	52, // 20: clusterd.registry.Settings.metadata:type_name -> clusterd.registry.Settings.MetadataEntry
 	2,  // 21: clusterd.registry.Settings.control:type_name -> clusterd.registry.Choice
-	52, // 22: clusterd.registry.Settings.acknowledged:type_name -> clusterd.registry.Settings.AcknowledgedEntry
+	53, // 22: clusterd.registry.Settings.acknowledged:type_name -> clusterd.registry.Settings.AcknowledgedEntry
 	3,  // 23: clusterd.registry.Reboot.phase:type_name -> clusterd.registry.RebootPhase
 	0,  // 24: clusterd.registry.Assignment.target:type_name -> clusterd.registry.Target
-	53, // 25: clusterd.registry.Assignment.images:type_name -> clusterd.registry.Assignment.ImagesEntry
-	54, // 26: clusterd.registry.Assignment.secrets:type_name -> clusterd.registry.Assignment.SecretsEntry
-	12, // 27: clusterd.registry.Assignment.timer:type_name -> clusterd.registry.TimerState
-	25, // 28: clusterd.registry.Assignment.order:type_name -> clusterd.registry.StartOrder
-	55, // 29: clusterd.registry.Observed.images:type_name -> clusterd.registry.Observed.ImagesEntry
-	12, // 30: clusterd.registry.Observed.timer:type_name -> clusterd.registry.TimerState
-	56, // 31: clusterd.registry.Observed.addresses:type_name -> clusterd.registry.Observed.AddressesEntry
-	27, // 32: clusterd.registry.Observed.backend:type_name -> clusterd.registry.Backend
-	57, // 33: clusterd.registry.Backend.ports:type_name -> clusterd.registry.Backend.PortsEntry
-	30, // 34: clusterd.registry.Loss.volumes:type_name -> clusterd.registry.LostVolume
-	14, // 35: clusterd.registry.Secret.failure:type_name -> clusterd.registry.RolloutFailure
-	34, // 36: clusterd.registry.Pending.refusals:type_name -> clusterd.registry.Refusal
-	38, // 37: clusterd.registry.Operator.certificates:type_name -> clusterd.registry.OperatorCertificate
-	40, // 38: clusterd.registry.Grant.ports:type_name -> clusterd.registry.PortRange
-	39, // [39:39] is the sub-list for method output_type
-	39, // [39:39] is the sub-list for method input_type
-	39, // [39:39] is the sub-list for extension type_name
-	39, // [39:39] is the sub-list for extension extendee
-	0,  // [0:39] is the sub-list for field type_name
+	54, // 25: clusterd.registry.Assignment.images:type_name -> clusterd.registry.Assignment.ImagesEntry
+	55, // 26: clusterd.registry.Assignment.secrets:type_name -> clusterd.registry.Assignment.SecretsEntry
+	13, // 27: clusterd.registry.Assignment.timer:type_name -> clusterd.registry.TimerState
+	26, // 28: clusterd.registry.Assignment.order:type_name -> clusterd.registry.StartOrder
+	56, // 29: clusterd.registry.Observed.images:type_name -> clusterd.registry.Observed.ImagesEntry
+	13, // 30: clusterd.registry.Observed.timer:type_name -> clusterd.registry.TimerState
+	57, // 31: clusterd.registry.Observed.addresses:type_name -> clusterd.registry.Observed.AddressesEntry
+	28, // 32: clusterd.registry.Observed.backend:type_name -> clusterd.registry.Backend
+	4,  // 33: clusterd.registry.Observed.watch:type_name -> clusterd.registry.WatchState
+	58, // 34: clusterd.registry.Backend.ports:type_name -> clusterd.registry.Backend.PortsEntry
+	31, // 35: clusterd.registry.Loss.volumes:type_name -> clusterd.registry.LostVolume
+	15, // 36: clusterd.registry.Secret.failure:type_name -> clusterd.registry.RolloutFailure
+	35, // 37: clusterd.registry.Pending.refusals:type_name -> clusterd.registry.Refusal
+	39, // 38: clusterd.registry.Operator.certificates:type_name -> clusterd.registry.OperatorCertificate
+	41, // 39: clusterd.registry.Grant.ports:type_name -> clusterd.registry.PortRange
+	40, // [40:40] is the sub-list for method output_type
+	40, // [40:40] is the sub-list for method input_type
+	40, // [40:40] is the sub-list for extension type_name
+	40, // [40:40] is the sub-list for extension extendee
+	0,  // [0:40] is the sub-list for field type_name
 }
 
 func init() { file_registry_record_proto_init() }
@@ -5077,7 +5190,7 @@ func file_registry_record_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_registry_record_proto_rawDesc), len(file_registry_record_proto_rawDesc)),
-			NumEnums:      4,
+			NumEnums:      5,
 			NumMessages:   54,
 			NumExtensions: 0,
 			NumServices:   0,

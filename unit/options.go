@@ -485,3 +485,13 @@ func appendNew(list []string, s string) []string {
 	}
 	return append(list, s)
 }
+
+// SetsUpdateSettle says that a file has its own value of UpdateSettle=.
+func (f *File) SetsUpdateSettle() bool {
+	for _, section := range []string{"X-Cluster", "X-Fleet"} {
+		if v, _ := f.Last(section, "UpdateSettle"); v.Text != "" {
+			return true
+		}
+	}
+	return false
+}

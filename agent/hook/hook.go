@@ -63,6 +63,12 @@ type Annotator interface {
 	Annotate(u unit.Name, o *registry.Observed)
 }
 
+// Watcher is a Hook that checks the runs of a version which has yet to settle.
+type Watcher interface {
+	// Watch is [Annotator.Annotate] for a report that has its route. length is zero unless the run is watched.
+	Watch(u unit.Name, length time.Duration, o *registry.Observed)
+}
+
 // Sweeper is a Hook that keeps data for each unit file.
 type Sweeper interface {
 	// Sweep removes the data of files that are not in use. No step is under way meanwhile.

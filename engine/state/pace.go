@@ -40,13 +40,8 @@ func (fs *Files) paceOf(u *Unit) pace {
 }
 
 func paceIn(p Parsed) pace {
-	if p.Err != nil {
+	if p.Err != nil || p.File.SetsUpdateSettle() {
 		return paceOwn
-	}
-	for _, section := range []string{"X-Cluster", "X-Fleet"} {
-		if v, _ := p.File.Last(section, "UpdateSettle"); v.Text != "" {
-			return paceOwn
-		}
 	}
 	if p.Runs.ReportsReadiness() {
 		return paceByStart

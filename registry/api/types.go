@@ -116,6 +116,10 @@ type UnitState struct {
 	// Health is the health of its container, if that has a check: starting, healthy, unhealthy.
 	Health       string `json:"health,omitempty"`
 	HealthReason string `json:"healthReason,omitempty"` // what the check said that made it unhealthy
+	// Watch is the result of the extra checks while its version is watched: open, passed, doubted or
+	// failed. WatchReason says why they fail.
+	Watch       string `json:"watch,omitempty"`
+	WatchReason string `json:"watchReason,omitempty"`
 	// Restarts is how often it was started again by itself since its last start.
 	Restarts uint32 `json:"restarts,omitempty"`
 	// OOMKills is how many processes of this version the kernel has killed there for lack of
@@ -287,6 +291,8 @@ type Change struct {
 	Restart bool `json:"restart,omitempty"`
 	// Recreate, with Restart, discards the files that a compose service has written outside its volumes.
 	Recreate bool `json:"recreate,omitempty"`
+	// Watch has the machines check a service closely after this start; see UnitState.Watch.
+	Watch bool `json:"watch,omitempty"`
 	// Existing refuses, as unknown, a unit that is not in the registry yet,
 	// though its template may be.
 	Existing bool `json:"existing,omitempty"`
@@ -428,3 +434,11 @@ func (u *Unit) On(m registry.MachineID) *UnitState {
 	}
 	return nil
 }
+
+// The values of [UnitState.Watch].
+const (
+	WatchOpen    = "open"
+	WatchPassed  = "passed"
+	WatchDoubted = "doubted"
+	WatchFailed  = "failed"
+)

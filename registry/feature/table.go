@@ -103,6 +103,8 @@ var (
 		"a failed release downgrades a healthy database, no snapshot follows a stop, and a program has 90 s to listen"})
 	_ = Define(Row{"lasting host names and files of containers", 5, Leader | Host, nil,
 		"a restart or move can change a container's host name and discard its files, and crash loops don't slow down"})
+	_ = Define(Row{"checks during a watch", 5, Leader | Host, nil,
+		"a version settles without a new health check, and a release does not watch the services that it only adds"})
 	Quorums = Define(Row{"Quorum=", 5, Control | Host, asksQuorum, notPlaced})
 	_       = Define(Row{"backups of whole sets", 5, Control | Host, nil,
 		"it backs up each volume at its own instant, and restores and keeps backups without regard to the set"})

@@ -87,9 +87,18 @@ func readObserved(s *api.UnitState, rec registry.Record, info *Machine) *registr
 	s.ReasonKind = cause.Kind
 	s.ReasonSubject = cause.Subject
 	s.Done, s.Health, s.HealthReason = o.GetGeneration(), o.GetHealth(), o.GetHealthReason()
+	s.Watch = watchWords[o.GetWatch()]
+	s.WatchReason = o.GetWatchReason()
 	s.Restarts, s.OOMKills, s.OutOfMemory = o.GetRestarts(), o.GetOomKills(), o.GetOutOfMemory()
 	s.Since, s.LastTrigger, s.NextTrigger = fromMicros(o.GetSinceUnixUs()), fromMicros(o.GetLastTriggerUnixUs()), fromMicros(o.GetNextTriggerUnixUs())
 	return o
+}
+
+var watchWords = map[registry.WatchState]string{
+	registry.WatchState_WATCH_OPEN:    api.WatchOpen,
+	registry.WatchState_WATCH_PASSED:  api.WatchPassed,
+	registry.WatchState_WATCH_DOUBTED: api.WatchDoubted,
+	registry.WatchState_WATCH_FAILED:  api.WatchFailed,
 }
 
 // notListening describes a backend that has neither a port nor a problem.

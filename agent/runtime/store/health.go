@@ -35,6 +35,9 @@ func (h *Health) Claimed() bool { return h.Checker.PID != 0 && h.Checker.Alive()
 // file changes when there is news.
 func (d *Dir) HealthDir() string { return filepath.Join(d.run, "health") }
 
+// HealthSocket is where the process that runs the checks takes requests for extra ones.
+func (d *Dir) HealthSocket() string { return filepath.Join(d.run, "health.sock") }
+
 func (d *Dir) newsFile(name string) string    { return filepath.Join(d.HealthDir(), name) }
 func (d *Dir) resultsFile(name string) string { return filepath.Join(d.run, "results", name) }
 
