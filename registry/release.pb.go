@@ -90,10 +90,14 @@ func (ReleasePhase) EnumDescriptor() ([]byte, []int) {
 // Set is kept under sets/<name>. The API adds releases, and the leader changes the phase
 // of the newest one.
 type Set struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Version       uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
-	Releases      []*Release             `protobuf:"bytes,2,rep,name=releases,proto3" json:"releases,omitempty"`                         // newest first, bounded
-	ShortNames    []string               `protobuf:"bytes,210,rep,name=short_names,json=shortNames,proto3" json:"short_names,omitempty"` // of a set applied with --as: the DNS names that it has, had or leaves out, without its prefix; sorted, bounded
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Version    uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
+	Releases   []*Release             `protobuf:"bytes,2,rep,name=releases,proto3" json:"releases,omitempty"`                         // newest first, bounded
+	ShortNames []string               `protobuf:"bytes,210,rep,name=short_names,json=shortNames,proto3" json:"short_names,omitempty"` // of a set applied with --as: the DNS names that it has, had or leaves out, without its prefix; sorted, bounded
+	// queue has the releases that have not begun, oldest first; bounded. Those in RELEASE_FORWARD wait for their turn.
+	// The others were canceled or refused.
+	Queue         []*Release     `protobuf:"bytes,220,rep,name=queue,proto3" json:"queue,omitempty"`
+	FailedImages  []*FailedImage `protobuf:"bytes,221,rep,name=failed_images,json=failedImages,proto3" json:"failed_images,omitempty"` // newest first, bounded
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -149,6 +153,191 @@ func (x *Set) GetShortNames() []string {
 	return nil
 }
 
+func (x *Set) GetQueue() []*Release {
+	if x != nil {
+		return x.Queue
+	}
+	return nil
+}
+
+func (x *Set) GetFailedImages() []*FailedImage {
+	if x != nil {
+		return x.FailedImages
+	}
+	return nil
+}
+
+// FailedImage is a digest that a release gave to a unit, which then failed and went back.
+type FailedImage struct {
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Digest          string                 `protobuf:"bytes,1,opt,name=digest,proto3" json:"digest,omitempty"`
+	Before          string                 `protobuf:"bytes,2,opt,name=before,proto3" json:"before,omitempty"`                                             // the digest that the unit has got back
+	RequestedUnixMs int64                  `protobuf:"varint,3,opt,name=requested_unix_ms,json=requestedUnixMs,proto3" json:"requested_unix_ms,omitempty"` // of the release; a later pull asks for another try
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *FailedImage) Reset() {
+	*x = FailedImage{}
+	mi := &file_registry_release_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FailedImage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FailedImage) ProtoMessage() {}
+
+func (x *FailedImage) ProtoReflect() protoreflect.Message {
+	mi := &file_registry_release_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FailedImage.ProtoReflect.Descriptor instead.
+func (*FailedImage) Descriptor() ([]byte, []int) {
+	return file_registry_release_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *FailedImage) GetDigest() string {
+	if x != nil {
+		return x.Digest
+	}
+	return ""
+}
+
+func (x *FailedImage) GetBefore() string {
+	if x != nil {
+		return x.Before
+	}
+	return ""
+}
+
+func (x *FailedImage) GetRequestedUnixMs() int64 {
+	if x != nil {
+		return x.RequestedUnixMs
+	}
+	return 0
+}
+
+// ReleaseTurn is what a waiting release needs, besides its content, to be planned again. That content has one
+// step: the requested units are touched, the kept ones are not, and those without want may be removed.
+type ReleaseTurn struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Epoch         uint64                 `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"` // the cluster's; in a later one the release does not begin
+	Role          string                 `protobuf:"bytes,2,opt,name=role,proto3" json:"role,omitempty"`    // of its author
+	Sets          []string               `protobuf:"bytes,3,rep,name=sets,proto3" json:"sets,omitempty"`    // of an author who is a deployer
+	AllowUnknown  bool                   `protobuf:"varint,4,opt,name=allow_unknown,json=allowUnknown,proto3" json:"allow_unknown,omitempty"`
+	NeedsSnapshot bool                   `protobuf:"varint,5,opt,name=needs_snapshot,json=needsSnapshot,proto3" json:"needs_snapshot,omitempty"`
+	KeepsOthers   bool                   `protobuf:"varint,6,opt,name=keeps_others,json=keepsOthers,proto3" json:"keeps_others,omitempty"` // units that the set has got meanwhile stay
+	LeftOut       []string               `protobuf:"bytes,7,rep,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"`
+	ShownLosses   []uint64               `protobuf:"fixed64,8,rep,packed,name=shown_losses,json=shownLosses,proto3" json:"shown_losses,omitempty"` // hashes of the losses of protection that its first plan had
+	Local         bool                   `protobuf:"varint,9,opt,name=local,proto3" json:"local,omitempty"`                                        // its author had no certificate that could be revoked
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReleaseTurn) Reset() {
+	*x = ReleaseTurn{}
+	mi := &file_registry_release_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReleaseTurn) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReleaseTurn) ProtoMessage() {}
+
+func (x *ReleaseTurn) ProtoReflect() protoreflect.Message {
+	mi := &file_registry_release_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReleaseTurn.ProtoReflect.Descriptor instead.
+func (*ReleaseTurn) Descriptor() ([]byte, []int) {
+	return file_registry_release_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *ReleaseTurn) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *ReleaseTurn) GetRole() string {
+	if x != nil {
+		return x.Role
+	}
+	return ""
+}
+
+func (x *ReleaseTurn) GetSets() []string {
+	if x != nil {
+		return x.Sets
+	}
+	return nil
+}
+
+func (x *ReleaseTurn) GetAllowUnknown() bool {
+	if x != nil {
+		return x.AllowUnknown
+	}
+	return false
+}
+
+func (x *ReleaseTurn) GetNeedsSnapshot() bool {
+	if x != nil {
+		return x.NeedsSnapshot
+	}
+	return false
+}
+
+func (x *ReleaseTurn) GetKeepsOthers() bool {
+	if x != nil {
+		return x.KeepsOthers
+	}
+	return false
+}
+
+func (x *ReleaseTurn) GetLeftOut() []string {
+	if x != nil {
+		return x.LeftOut
+	}
+	return nil
+}
+
+func (x *ReleaseTurn) GetShownLosses() []uint64 {
+	if x != nil {
+		return x.ShownLosses
+	}
+	return nil
+}
+
+func (x *ReleaseTurn) GetLocal() bool {
+	if x != nil {
+		return x.Local
+	}
+	return false
+}
+
 // Release is one change of a set.
 type Release struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
@@ -175,16 +364,19 @@ type Release struct {
 	ComposeFile     string                 `protobuf:"bytes,20,opt,name=compose_file,json=composeFile,proto3" json:"compose_file,omitempty"`    // the name of the project's first file; empty: none, or not recorded
 	// stopped_first are the units whose old versions had stopped before any job or new version ran; bounded.
 	StoppedFirst  []string     `protobuf:"bytes,30,rep,name=stopped_first,json=stoppedFirst,proto3" json:"stopped_first,omitempty"`
-	Kept          []string     `protobuf:"bytes,31,rep,name=kept,proto3" json:"kept,omitempty"`                                  // the units that did not go back with the others; bounded
-	Downgrades    []*Downgrade `protobuf:"bytes,32,rep,name=downgrades,proto3" json:"downgrades,omitempty"`                      // bounded
-	DataBackTo    uint64       `protobuf:"varint,33,opt,name=data_back_to,json=dataBackTo,proto3" json:"data_back_to,omitempty"` // the good release whose data a rollback can restore after this failure; 0: none
+	Kept          []string     `protobuf:"bytes,31,rep,name=kept,proto3" json:"kept,omitempty"`                                        // the units that did not go back with the others; bounded
+	Downgrades    []*Downgrade `protobuf:"bytes,32,rep,name=downgrades,proto3" json:"downgrades,omitempty"`                            // bounded
+	DataBackTo    uint64       `protobuf:"varint,33,opt,name=data_back_to,json=dataBackTo,proto3" json:"data_back_to,omitempty"`       // the good release whose data a rollback can restore after this failure; 0: none
+	Turn          *ReleaseTurn `protobuf:"bytes,50,opt,name=turn,proto3" json:"turn,omitempty"`                                        // only while it waits
+	QueuedUnixMs  int64        `protobuf:"varint,51,opt,name=queued_unix_ms,json=queuedUnixMs,proto3" json:"queued_unix_ms,omitempty"` // 0: it has not waited; otherwise submitted_unix_ms is when its turn came
+	Notes         []string     `protobuf:"bytes,52,rep,name=notes,proto3" json:"notes,omitempty"`                                      // of the plan at its turn; bounded
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Release) Reset() {
 	*x = Release{}
-	mi := &file_registry_release_proto_msgTypes[1]
+	mi := &file_registry_release_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -196,7 +388,7 @@ func (x *Release) String() string {
 func (*Release) ProtoMessage() {}
 
 func (x *Release) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_release_proto_msgTypes[1]
+	mi := &file_registry_release_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -209,7 +401,7 @@ func (x *Release) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Release.ProtoReflect.Descriptor instead.
 func (*Release) Descriptor() ([]byte, []int) {
-	return file_registry_release_proto_rawDescGZIP(), []int{1}
+	return file_registry_release_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Release) GetId() string {
@@ -387,6 +579,27 @@ func (x *Release) GetDataBackTo() uint64 {
 	return 0
 }
 
+func (x *Release) GetTurn() *ReleaseTurn {
+	if x != nil {
+		return x.Turn
+	}
+	return nil
+}
+
+func (x *Release) GetQueuedUnixMs() int64 {
+	if x != nil {
+		return x.QueuedUnixMs
+	}
+	return 0
+}
+
+func (x *Release) GetNotes() []string {
+	if x != nil {
+		return x.Notes
+	}
+	return nil
+}
+
 // Downgrade is a unit that a failed release has taken back, to data that newer code may have rewritten.
 type Downgrade struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -400,7 +613,7 @@ type Downgrade struct {
 
 func (x *Downgrade) Reset() {
 	*x = Downgrade{}
-	mi := &file_registry_release_proto_msgTypes[2]
+	mi := &file_registry_release_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -412,7 +625,7 @@ func (x *Downgrade) String() string {
 func (*Downgrade) ProtoMessage() {}
 
 func (x *Downgrade) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_release_proto_msgTypes[2]
+	mi := &file_registry_release_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -425,7 +638,7 @@ func (x *Downgrade) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Downgrade.ProtoReflect.Descriptor instead.
 func (*Downgrade) Descriptor() ([]byte, []int) {
-	return file_registry_release_proto_rawDescGZIP(), []int{2}
+	return file_registry_release_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Downgrade) GetUnit() string {
@@ -475,7 +688,7 @@ type ReleaseFailure struct {
 
 func (x *ReleaseFailure) Reset() {
 	*x = ReleaseFailure{}
-	mi := &file_registry_release_proto_msgTypes[3]
+	mi := &file_registry_release_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -487,7 +700,7 @@ func (x *ReleaseFailure) String() string {
 func (*ReleaseFailure) ProtoMessage() {}
 
 func (x *ReleaseFailure) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_release_proto_msgTypes[3]
+	mi := &file_registry_release_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -500,7 +713,7 @@ func (x *ReleaseFailure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseFailure.ProtoReflect.Descriptor instead.
 func (*ReleaseFailure) Descriptor() ([]byte, []int) {
-	return file_registry_release_proto_rawDescGZIP(), []int{3}
+	return file_registry_release_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ReleaseFailure) GetUnit() string {
@@ -571,13 +784,14 @@ type ReleaseContent struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Version       uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
 	Steps         []*ReleaseStep         `protobuf:"bytes,2,rep,name=steps,proto3" json:"steps,omitempty"` // each after those that it waits for
+	SparedJobs    []*SparedJob           `protobuf:"bytes,10,rep,name=spared_jobs,json=sparedJobs,proto3" json:"spared_jobs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ReleaseContent) Reset() {
 	*x = ReleaseContent{}
-	mi := &file_registry_release_proto_msgTypes[4]
+	mi := &file_registry_release_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -589,7 +803,7 @@ func (x *ReleaseContent) String() string {
 func (*ReleaseContent) ProtoMessage() {}
 
 func (x *ReleaseContent) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_release_proto_msgTypes[4]
+	mi := &file_registry_release_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -602,7 +816,7 @@ func (x *ReleaseContent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseContent.ProtoReflect.Descriptor instead.
 func (*ReleaseContent) Descriptor() ([]byte, []int) {
-	return file_registry_release_proto_rawDescGZIP(), []int{4}
+	return file_registry_release_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ReleaseContent) GetVersion() uint32 {
@@ -617,6 +831,74 @@ func (x *ReleaseContent) GetSteps() []*ReleaseStep {
 		return x.Steps
 	}
 	return nil
+}
+
+func (x *ReleaseContent) GetSparedJobs() []*SparedJob {
+	if x != nil {
+		return x.SparedJobs
+	}
+	return nil
+}
+
+// SparedJob is a job of the release that a rollback has interrupted. If it runs, it may finish.
+type SparedJob struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Names         []string               `protobuf:"bytes,1,rep,name=names,proto3" json:"names,omitempty"`                           // one unit, or instances
+	Needs         []string               `protobuf:"bytes,2,rep,name=needs,proto3" json:"needs,omitempty"`                           // the units that keep their versions meanwhile
+	TimeoutMs     int64                  `protobuf:"varint,3,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"` // that the interrupted release gave it; 0: none
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SparedJob) Reset() {
+	*x = SparedJob{}
+	mi := &file_registry_release_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SparedJob) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SparedJob) ProtoMessage() {}
+
+func (x *SparedJob) ProtoReflect() protoreflect.Message {
+	mi := &file_registry_release_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SparedJob.ProtoReflect.Descriptor instead.
+func (*SparedJob) Descriptor() ([]byte, []int) {
+	return file_registry_release_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *SparedJob) GetNames() []string {
+	if x != nil {
+		return x.Names
+	}
+	return nil
+}
+
+func (x *SparedJob) GetNeeds() []string {
+	if x != nil {
+		return x.Needs
+	}
+	return nil
+}
+
+func (x *SparedJob) GetTimeoutMs() int64 {
+	if x != nil {
+		return x.TimeoutMs
+	}
+	return 0
 }
 
 // ReleaseStep is units that change together.
@@ -636,7 +918,7 @@ type ReleaseStep struct {
 
 func (x *ReleaseStep) Reset() {
 	*x = ReleaseStep{}
-	mi := &file_registry_release_proto_msgTypes[5]
+	mi := &file_registry_release_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -648,7 +930,7 @@ func (x *ReleaseStep) String() string {
 func (*ReleaseStep) ProtoMessage() {}
 
 func (x *ReleaseStep) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_release_proto_msgTypes[5]
+	mi := &file_registry_release_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -661,7 +943,7 @@ func (x *ReleaseStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseStep.ProtoReflect.Descriptor instead.
 func (*ReleaseStep) Descriptor() ([]byte, []int) {
-	return file_registry_release_proto_rawDescGZIP(), []int{5}
+	return file_registry_release_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ReleaseStep) GetAfter() []uint32 {
@@ -735,7 +1017,7 @@ type ReleaseUnits struct {
 
 func (x *ReleaseUnits) Reset() {
 	*x = ReleaseUnits{}
-	mi := &file_registry_release_proto_msgTypes[6]
+	mi := &file_registry_release_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -747,7 +1029,7 @@ func (x *ReleaseUnits) String() string {
 func (*ReleaseUnits) ProtoMessage() {}
 
 func (x *ReleaseUnits) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_release_proto_msgTypes[6]
+	mi := &file_registry_release_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -760,7 +1042,7 @@ func (x *ReleaseUnits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseUnits.ProtoReflect.Descriptor instead.
 func (*ReleaseUnits) Descriptor() ([]byte, []int) {
-	return file_registry_release_proto_rawDescGZIP(), []int{6}
+	return file_registry_release_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ReleaseUnits) GetNames() []string {
@@ -820,7 +1102,7 @@ type UnitState struct {
 
 func (x *UnitState) Reset() {
 	*x = UnitState{}
-	mi := &file_registry_release_proto_msgTypes[7]
+	mi := &file_registry_release_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -832,7 +1114,7 @@ func (x *UnitState) String() string {
 func (*UnitState) ProtoMessage() {}
 
 func (x *UnitState) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_release_proto_msgTypes[7]
+	mi := &file_registry_release_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -845,7 +1127,7 @@ func (x *UnitState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnitState.ProtoReflect.Descriptor instead.
 func (*UnitState) Descriptor() ([]byte, []int) {
-	return file_registry_release_proto_rawDescGZIP(), []int{7}
+	return file_registry_release_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *UnitState) GetVersion() *UnitVersion {
@@ -894,12 +1176,28 @@ var File_registry_release_proto protoreflect.FileDescriptor
 
 const file_registry_release_proto_rawDesc = "" +
 	"\n" +
-	"\x16registry/release.proto\x12\x11clusterd.registry\x1a\x15registry/record.proto\"y\n" +
+	"\x16registry/release.proto\x12\x11clusterd.registry\x1a\x15registry/record.proto\"\xf2\x01\n" +
 	"\x03Set\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x126\n" +
 	"\breleases\x18\x02 \x03(\v2\x1a.clusterd.registry.ReleaseR\breleases\x12 \n" +
 	"\vshort_names\x18\xd2\x01 \x03(\tR\n" +
-	"shortNames\"\xfa\x06\n" +
+	"shortNames\x121\n" +
+	"\x05queue\x18\xdc\x01 \x03(\v2\x1a.clusterd.registry.ReleaseR\x05queue\x12D\n" +
+	"\rfailed_images\x18\xdd\x01 \x03(\v2\x1e.clusterd.registry.FailedImageR\ffailedImages\"i\n" +
+	"\vFailedImage\x12\x16\n" +
+	"\x06digest\x18\x01 \x01(\tR\x06digest\x12\x16\n" +
+	"\x06before\x18\x02 \x01(\tR\x06before\x12*\n" +
+	"\x11requested_unix_ms\x18\x03 \x01(\x03R\x0frequestedUnixMs\"\x8e\x02\n" +
+	"\vReleaseTurn\x12\x14\n" +
+	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x12\n" +
+	"\x04role\x18\x02 \x01(\tR\x04role\x12\x12\n" +
+	"\x04sets\x18\x03 \x03(\tR\x04sets\x12#\n" +
+	"\rallow_unknown\x18\x04 \x01(\bR\fallowUnknown\x12%\n" +
+	"\x0eneeds_snapshot\x18\x05 \x01(\bR\rneedsSnapshot\x12!\n" +
+	"\fkeeps_others\x18\x06 \x01(\bR\vkeepsOthers\x12\x19\n" +
+	"\bleft_out\x18\a \x03(\tR\aleftOut\x12!\n" +
+	"\fshown_losses\x18\b \x03(\x06R\vshownLosses\x12\x14\n" +
+	"\x05local\x18\t \x01(\bR\x05local\"\xea\a\n" +
 	"\aRelease\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x125\n" +
@@ -929,7 +1227,10 @@ const file_registry_release_proto_rawDesc = "" +
 	"downgrades\x18  \x03(\v2\x1c.clusterd.registry.DowngradeR\n" +
 	"downgrades\x12 \n" +
 	"\fdata_back_to\x18! \x01(\x04R\n" +
-	"dataBackTo\x1a9\n" +
+	"dataBackTo\x122\n" +
+	"\x04turn\x182 \x01(\v2\x1e.clusterd.registry.ReleaseTurnR\x04turn\x12$\n" +
+	"\x0equeued_unix_ms\x183 \x01(\x03R\fqueuedUnixMs\x12\x14\n" +
+	"\x05notes\x184 \x03(\tR\x05notes\x1a9\n" +
 	"\vImagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"c\n" +
@@ -947,10 +1248,18 @@ const file_registry_release_proto_rawDesc = "" +
 	"\arollout\x18\x06 \x01(\bR\arollout\x12\x17\n" +
 	"\aunix_ms\x18\a \x01(\x03R\x06unixMs\x12/\n" +
 	"\x14loaded_since_unix_ms\x18\b \x01(\x03R\x11loadedSinceUnixMs\x12\x19\n" +
-	"\bstand_in\x18\t \x01(\bR\astandIn\"`\n" +
+	"\bstand_in\x18\t \x01(\bR\astandIn\"\x9f\x01\n" +
 	"\x0eReleaseContent\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x124\n" +
-	"\x05steps\x18\x02 \x03(\v2\x1e.clusterd.registry.ReleaseStepR\x05steps\"\x9a\x02\n" +
+	"\x05steps\x18\x02 \x03(\v2\x1e.clusterd.registry.ReleaseStepR\x05steps\x12=\n" +
+	"\vspared_jobs\x18\n" +
+	" \x03(\v2\x1c.clusterd.registry.SparedJobR\n" +
+	"sparedJobs\"V\n" +
+	"\tSparedJob\x12\x14\n" +
+	"\x05names\x18\x01 \x03(\tR\x05names\x12\x14\n" +
+	"\x05needs\x18\x02 \x03(\tR\x05needs\x12\x1d\n" +
+	"\n" +
+	"timeout_ms\x18\x03 \x01(\x03R\ttimeoutMs\"\x9a\x02\n" +
 	"\vReleaseStep\x12\x14\n" +
 	"\x05after\x18\x01 \x03(\rR\x05after\x125\n" +
 	"\x05units\x18\x02 \x03(\v2\x1f.clusterd.registry.ReleaseUnitsR\x05units\x12\x1f\n" +
@@ -1000,38 +1309,45 @@ func file_registry_release_proto_rawDescGZIP() []byte {
 }
 
 var file_registry_release_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_registry_release_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_registry_release_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_registry_release_proto_goTypes = []any{
 	(ReleasePhase)(0),      // 0: clusterd.registry.ReleasePhase
 	(*Set)(nil),            // 1: clusterd.registry.Set
-	(*Release)(nil),        // 2: clusterd.registry.Release
-	(*Downgrade)(nil),      // 3: clusterd.registry.Downgrade
-	(*ReleaseFailure)(nil), // 4: clusterd.registry.ReleaseFailure
-	(*ReleaseContent)(nil), // 5: clusterd.registry.ReleaseContent
-	(*ReleaseStep)(nil),    // 6: clusterd.registry.ReleaseStep
-	(*ReleaseUnits)(nil),   // 7: clusterd.registry.ReleaseUnits
-	(*UnitState)(nil),      // 8: clusterd.registry.UnitState
-	nil,                    // 9: clusterd.registry.Release.ImagesEntry
-	(*UnitVersion)(nil),    // 10: clusterd.registry.UnitVersion
-	(Target)(0),            // 11: clusterd.registry.Target
+	(*FailedImage)(nil),    // 2: clusterd.registry.FailedImage
+	(*ReleaseTurn)(nil),    // 3: clusterd.registry.ReleaseTurn
+	(*Release)(nil),        // 4: clusterd.registry.Release
+	(*Downgrade)(nil),      // 5: clusterd.registry.Downgrade
+	(*ReleaseFailure)(nil), // 6: clusterd.registry.ReleaseFailure
+	(*ReleaseContent)(nil), // 7: clusterd.registry.ReleaseContent
+	(*SparedJob)(nil),      // 8: clusterd.registry.SparedJob
+	(*ReleaseStep)(nil),    // 9: clusterd.registry.ReleaseStep
+	(*ReleaseUnits)(nil),   // 10: clusterd.registry.ReleaseUnits
+	(*UnitState)(nil),      // 11: clusterd.registry.UnitState
+	nil,                    // 12: clusterd.registry.Release.ImagesEntry
+	(*UnitVersion)(nil),    // 13: clusterd.registry.UnitVersion
+	(Target)(0),            // 14: clusterd.registry.Target
 }
 var file_registry_release_proto_depIdxs = []int32{
-	2,  // 0: clusterd.registry.Set.releases:type_name -> clusterd.registry.Release
-	0,  // 1: clusterd.registry.Release.phase:type_name -> clusterd.registry.ReleasePhase
-	9,  // 2: clusterd.registry.Release.images:type_name -> clusterd.registry.Release.ImagesEntry
-	4,  // 3: clusterd.registry.Release.failure:type_name -> clusterd.registry.ReleaseFailure
-	3,  // 4: clusterd.registry.Release.downgrades:type_name -> clusterd.registry.Downgrade
-	6,  // 5: clusterd.registry.ReleaseContent.steps:type_name -> clusterd.registry.ReleaseStep
-	7,  // 6: clusterd.registry.ReleaseStep.units:type_name -> clusterd.registry.ReleaseUnits
-	8,  // 7: clusterd.registry.ReleaseUnits.want:type_name -> clusterd.registry.UnitState
-	8,  // 8: clusterd.registry.ReleaseUnits.before:type_name -> clusterd.registry.UnitState
-	10, // 9: clusterd.registry.UnitState.version:type_name -> clusterd.registry.UnitVersion
-	11, // 10: clusterd.registry.UnitState.target:type_name -> clusterd.registry.Target
-	11, // [11:11] is the sub-list for method output_type
-	11, // [11:11] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	4,  // 0: clusterd.registry.Set.releases:type_name -> clusterd.registry.Release
+	4,  // 1: clusterd.registry.Set.queue:type_name -> clusterd.registry.Release
+	2,  // 2: clusterd.registry.Set.failed_images:type_name -> clusterd.registry.FailedImage
+	0,  // 3: clusterd.registry.Release.phase:type_name -> clusterd.registry.ReleasePhase
+	12, // 4: clusterd.registry.Release.images:type_name -> clusterd.registry.Release.ImagesEntry
+	6,  // 5: clusterd.registry.Release.failure:type_name -> clusterd.registry.ReleaseFailure
+	5,  // 6: clusterd.registry.Release.downgrades:type_name -> clusterd.registry.Downgrade
+	3,  // 7: clusterd.registry.Release.turn:type_name -> clusterd.registry.ReleaseTurn
+	9,  // 8: clusterd.registry.ReleaseContent.steps:type_name -> clusterd.registry.ReleaseStep
+	8,  // 9: clusterd.registry.ReleaseContent.spared_jobs:type_name -> clusterd.registry.SparedJob
+	10, // 10: clusterd.registry.ReleaseStep.units:type_name -> clusterd.registry.ReleaseUnits
+	11, // 11: clusterd.registry.ReleaseUnits.want:type_name -> clusterd.registry.UnitState
+	11, // 12: clusterd.registry.ReleaseUnits.before:type_name -> clusterd.registry.UnitState
+	13, // 13: clusterd.registry.UnitState.version:type_name -> clusterd.registry.UnitVersion
+	14, // 14: clusterd.registry.UnitState.target:type_name -> clusterd.registry.Target
+	15, // [15:15] is the sub-list for method output_type
+	15, // [15:15] is the sub-list for method input_type
+	15, // [15:15] is the sub-list for extension type_name
+	15, // [15:15] is the sub-list for extension extendee
+	0,  // [0:15] is the sub-list for field type_name
 }
 
 func init() { file_registry_release_proto_init() }
@@ -1046,7 +1362,7 @@ func file_registry_release_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_registry_release_proto_rawDesc), len(file_registry_release_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   9,
+			NumMessages:   12,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -87,6 +87,8 @@ type Set struct {
 	// HasDeployers says that a deployer may change the set, or has done so. ForDeployer says that the caller is one.
 	HasDeployers bool `json:"hasDeployers,omitempty"`
 	ForDeployer  bool `json:"forDeployer,omitempty"`
+	// TakesTurns says that a release waits for those under way. With older control machines it supersedes them.
+	TakesTurns bool `json:"takesTurns,omitempty"`
 	// OlderLeader says that the leading control machine has a clusterd that doesn't carry out releases.
 	OlderLeader bool          `json:"olderLeader,omitempty"`
 	Stale       time.Duration `json:"staleNanoseconds,omitempty"`
@@ -98,6 +100,12 @@ func (s Set) Latest() Release {
 		return Release{}
 	}
 	return s.Releases[0]
+}
+
+// Begun returns the set without the releases that are NotBegun.
+func (s Set) Begun() Set {
+	s.Releases = slices.DeleteFunc(slices.Clone(s.Releases), func(r Release) bool { return r.NotBegun })
+	return s
 }
 
 // The words of Release.State.
@@ -139,6 +147,9 @@ type Release struct {
 	Downgrades []Downgrade `json:"downgrades,omitempty"` // at most 20
 	// DataBackTo is the good release whose data a rollback can restore after this one's failure; 0: none.
 	DataBackTo uint64 `json:"dataBackTo,omitempty"`
+	// NotBegun says that it has changed no unit. If it is in progress, it waits for its turn. If it is
+	// superseded, it was canceled. If it has failed, its plan was refused when its turn came.
+	NotBegun bool `json:"notBegun,omitempty"`
 }
 
 // Downgrade is a unit that a failed release has taken back, to data that newer code may have rewritten.
@@ -152,6 +163,9 @@ type Downgrade struct {
 func (r Release) UnderWay() bool {
 	return r.State == ReleaseInProgress || r.State == ReleaseRollingBack
 }
+
+// Waits reports whether the release waits for its turn.
+func (r Release) Waits() bool { return r.NotBegun && r.UnderWay() }
 
 // ReleaseFailure is the first failure of a release.
 type ReleaseFailure struct {
@@ -195,6 +209,21 @@ type ReleaseRequest struct {
 	LeftOut []string `json:"leftOut,omitempty"`
 	// NeedsSnapshot refuses the release if a snapshot of the set's volumes fails. Otherwise that is a note.
 	NeedsSnapshot bool `json:"needsSnapshot,omitempty"`
+	// Interrupt supersedes a release under way, even during a job, and cancels those that wait. Without
+	// it the release waits for its turn; only one with BackTo begins at once, and lets running jobs finish.
+	Interrupt bool `json:"interrupt,omitempty"`
+	// Shown is the plan that the user has seen. Nil: the plan at the time of the request counts.
+	Shown *ShownPlan `json:"shown,omitempty"`
+}
+
+// ShownPlan limits what a release may remove or unprotect when it is planned again at its turn.
+type ShownPlan struct {
+	Removes []unit.Name   `json:"removes,omitempty"`
+	Data    []DataEffect  `json:"data,omitempty"`
+	Routes  []RouteEffect `json:"routes,omitempty"`
+	// KeepsOthers says that the plan is for a part of the set. The units with Keep, and those that
+	// the set has got since, stay as they are when the release begins.
+	KeepsOthers bool `json:"keepsOthers,omitempty"`
 }
 
 // ReleaseUnit is one unit of a release.
@@ -214,6 +243,8 @@ type ReleaseUnit struct {
 // ReleaseUnits are the units of a release, by name.
 type ReleaseUnits struct {
 	Units []ReleaseUnit `json:"units"`
+	// Replanned is only for a release that has waited, and then begun: the result of its second plan.
+	Replanned *Released `json:"replanned,omitempty"`
 }
 
 // Released is the answer to a ReleaseRequest.

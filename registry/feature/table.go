@@ -97,6 +97,9 @@ var (
 	Sticky = Define(Row{"sticky=yes", 5, Control | Host | Ingress, asksSticky,
 		"it gets no such unit, and its proxy answers 503 for such a route and mixes the versions of an update"})
 
+	Turns = Define(Row{"releases that take turns", 5, Control, nil,
+		"a later release supersedes the one under way, and can end its running job"})
+
 	_ = Define(Row{"confirmations that wait for a successor", 5, Host, nil,
 		"just after a volume has moved away from it, it can confirm a write that only one machine has"})
 	_ = Define(Row{"rollbacks that spare data", 5, Leader | Host, nil,

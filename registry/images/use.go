@@ -74,7 +74,7 @@ func Users(p *status.Snapshot, all []*Record) map[string][]unit.Name {
 	}
 	for set := range registry.Under[string](p.View, registry.SetsPrefix) {
 		record, _, _ := sets.Read(p.View, set) // one that can't be read has no releases to go back to
-		for _, release := range record.GetReleases() {
+		for _, release := range sets.All(record) {
 			content, _ := sets.Content(p.View, release)
 			for name, units := range sets.Units(content) {
 				for _, state := range []*registry.UnitState{units.Want, units.Before} {

@@ -79,7 +79,7 @@ func (u *Usage) count(rec registry.Record) { u.RecordBytes += uint64(len(rec.Key
 func (u *Usage) countReleases(view registry.View, set string) {
 	rec, _ := view.Get(registry.SetKey(set))
 	u.count(rec)
-	for _, r := range registry.Lookup[registry.Set](view, registry.SetKey(set)).GetReleases() {
+	for _, r := range sets.All(registry.Lookup[registry.Set](view, registry.SetKey(set))) {
 		for _, part := range r.Parts {
 			u.files[unit.Hash(part)] = uint64(len(view.File(unit.Hash(part))))
 		}

@@ -138,7 +138,7 @@ func (s *Scope) allFiles() map[unit.Hash]bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, set := range s.sets {
-		for _, r := range registry.Lookup[registry.Set](s.whole, registry.SetKey(set)).GetReleases() {
+		for _, r := range sets.All(registry.Lookup[registry.Set](s.whole, registry.SetKey(set))) {
 			for v := range sets.Versions(s.whole, r) {
 				s.texts[unit.Hash(v.File)] = true
 			}

@@ -3,6 +3,7 @@ package sets
 import (
 	"cmp"
 	"maps"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 
@@ -32,4 +33,23 @@ func addEarlierDigests(members []member, wanted []Wanted, present map[unit.Name]
 			}
 		}
 	}
+}
+
+// failedImagesMax is how many failed digests a set remembers.
+const failedImagesMax = 20
+
+// NoteFailedImages remembers the new digests of the unit for which the latest release goes back.
+func NoteFailedImages(s *registry.Set, failed *registry.ReleaseUnits) {
+	r := Latest(s)
+	wanted := failed.GetWant().GetVersion().GetImages()
+	for _, image := range slices.Sorted(maps.Keys(wanted)) {
+		before := failed.GetBefore().GetVersion().GetImages()[image]
+		if before == "" || before == wanted[image] { // nothing shows that the image is at fault
+			continue
+		}
+		requested := cmp.Or(r.QueuedUnixMs, r.SubmittedUnixMs)
+		entry := &registry.FailedImage{Digest: wanted[image], Before: before, RequestedUnixMs: requested}
+		s.FailedImages = slices.Insert(s.FailedImages, 0, entry)
+	}
+	s.FailedImages = s.FailedImages[:min(len(s.FailedImages), failedImagesMax)]
 }

@@ -24,6 +24,7 @@ type Wanted struct {
 	State  *registry.UnitState
 	Again  bool     // it is started though it is launched already: it has failed, or was stopped
 	Pushed []string // its images that were pushed, or pulled for the set
+	Keep   bool     // the request is for other units, and only names this one so that it stays
 }
 
 // Request is a new release, before it is compared with the registry.
@@ -35,6 +36,8 @@ type Request struct {
 	// Release has the ID, the author, the time and the options. Propose fills in the rest of a copy.
 	Release *registry.Release
 	Text    func(unit.Hash) []byte // the units' files, which may not be in the registry yet
+	// Interrupt supersedes even an equal release. Without it, a rollback lets running jobs finish.
+	Interrupt bool
 }
 
 // Proposal is what has to be written to begin a release.
@@ -57,7 +60,8 @@ type member struct {
 
 // Propose compares the wanted units with the registry. Units of the set that are not among them
 // are removed. A release that is under way is superseded: the new one starts from the units as they
-// are, and goes back to what they had before both.
+// are, and goes back to what they had before both. Waiting releases are canceled, unless the new one
+// is the first of them.
 func Propose(view View, r Request) (Proposal, error) {
 	record, guard, err := Read(view, r.Set)
 	if err != nil {
@@ -69,7 +73,7 @@ func Propose(view View, r Request) (Proposal, error) {
 	if UnderWay(latest) {
 		underWay, _ = Content(view, latest) // without it, the units' present states are all there is
 	}
-	if latest.GetPhase() == registry.ReleasePhase_RELEASE_FORWARD && latest.Digest == release.Digest && covers(underWay, r.Units) {
+	if len(Waiting(record)) == 0 && r.joins(latest, underWay) {
 		return Proposal{Release: latest, Content: underWay}, nil
 	}
 	present := unitsOf(view, r.Set, r.Units)
@@ -80,27 +84,46 @@ func Propose(view View, r Request) (Proposal, error) {
 		return Proposal{}, err
 	}
 	count(release, members)
+	if release.BackTo != 0 && !r.Interrupt {
+		p.Content.SparedJobs = sparedJobs(latest, underWay, r.Text)
+	}
 	if latest == nil && !release.First {
 		record.Releases, p.Files = asFound(r, present)
 	}
 	if UnderWay(latest) {
 		Supersede(latest, release.SubmittedUnixMs)
 	}
-	release.Number, release.Phase = Latest(record).GetNumber()+1, registry.ReleasePhase_RELEASE_FORWARD
+	release.Number = takeTurn(record, release)
+	release.Phase = registry.ReleasePhase_RELEASE_FORWARD
 	p.Files = append(p.Files, store(release, p.Content)...)
 	record.Releases = bounded(append([]*registry.Release{release}, record.Releases...))
+	trimQueue(record)
 	record.ShortNames = r.ShortNames
 	p.Set = []registry.Op{{Key: guard.Key, Value: registry.Encode(record)}}
 	return p, nil
 }
 
-// covers reports whether a release with the same texts starts all that is to be started.
+// joins reports whether another release does all that the request asks for, and nothing else.
+func (r Request) joins(other *registry.Release, content *registry.ReleaseContent) bool {
+	if r.Interrupt || other.GetPhase() != registry.ReleasePhase_RELEASE_FORWARD {
+		return false
+	}
+	return other.Digest == digest(r.Units) && covers(content, r.Units)
+}
+
+// covers reports whether a release with the same texts starts all that is to be started, and leaves
+// the kept units alone: their failure would not be that of the request.
 func covers(content *registry.ReleaseContent, wanted []Wanted) bool {
 	targets := map[unit.Name]registry.Target{}
+	touched := map[unit.Name]bool{}
 	for name, u := range Units(content) {
 		targets[name] = u.Want.GetTarget()
+		touched[name] = u.Touched
 	}
 	return content != nil && !slices.ContainsFunc(wanted, func(w Wanted) bool {
+		if w.Keep {
+			return touched[w.Name]
+		}
 		return w.Again || cmp.Or(w.State.Target, targets[w.Name]) != targets[w.Name]
 	})
 }

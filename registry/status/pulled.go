@@ -1,6 +1,8 @@
 package status
 
 import (
+	"cmp"
+
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/run"
@@ -19,6 +21,16 @@ func (p *Snapshot) PulledTag(set, image string) *registry.Image {
 	return p.pushed[pushedName{set: set, name: ref.String(), pulled: true}]
 }
 
+// FailedPull returns the failure of a pulled image; nil if there is none, or it was pulled again since.
+func (p *Snapshot) FailedPull(pull *registry.Image) *registry.FailedImage {
+	for _, f := range registry.Lookup[registry.Set](p.View, registry.SetKey(pull.GetSet())).GetFailedImages() {
+		if f.Digest == pull.GetDigest() && f.RequestedUnixMs >= pull.GetAddedUnixMs() {
+			return f
+		}
+	}
+	return nil
+}
+
 // LatestDigest returns the digest that the next apply gives to an image of a unit: that of the latest
 // push, or else of the set's last pull. It is empty if there is neither. u is the unit's record, if any.
 func (p *Snapshot) LatestDigest(set, image string, name unit.Name, u *registry.Unit) string {
@@ -32,8 +44,12 @@ func (p *Snapshot) LatestDigest(set, image string, name unit.Name, u *registry.U
 	if u.GetFile() == "" || u.Target == registry.Target_GONE {
 		u = p.Template(name) // a further instance runs what the others run
 	}
-	if own := registry.Pinned(u)[image]; own != "" && choseSince(u, image, pull) {
+	own := registry.Pinned(u)[image]
+	if own == pull.Digest || own != "" && choseSince(u, image, pull) {
 		return own
+	}
+	if failed := p.FailedPull(pull); failed != nil { // no unit gets it, until it is pulled again
+		return cmp.Or(own, failed.Before)
 	}
 	return pull.Digest
 }

@@ -61,3 +61,6 @@ func (g Goal) Concluded(u api.Unit) Outcome {
 	}
 	return g.Evaluate(u)
 }
+
+// StartsAgain reports whether a plan would start a launched unit again, because it has failed or was stopped.
+func StartsAgain(f File, u api.Unit) bool { return planUnit(u.Set, f, u, true, true).again }

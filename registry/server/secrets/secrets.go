@@ -74,7 +74,7 @@ func neededRevisions(p *status.Snapshot, name string) map[uint64]bool {
 	}
 	for _, rec := range registry.Under[string](p.View, registry.SetsPrefix) {
 		set, _ := registry.Decode[registry.Set](rec)
-		for _, r := range set.GetReleases() {
+		for _, r := range sets.All(set) {
 			for v := range sets.Versions(p.View, r) {
 				needed[v.Secrets[name]] = true
 			}
