@@ -2776,6 +2776,7 @@ type Observed struct {
 	Migrating          bool                   `protobuf:"varint,112,opt,name=migrating,proto3" json:"migrating,omitempty"`                                                                         // it has data and is slow to listen, or has only just begun to: its clients may fail
 	MigratedUnixUs     int64                  `protobuf:"varint,113,opt,name=migrated_unix_us,json=migratedUnixUs,proto3" json:"migrated_unix_us,omitempty"`                                       // when migrating has ended in this run; 0: it has not
 	WaitingSinceUnixUs int64                  `protobuf:"varint,140,opt,name=waiting_since_unix_us,json=waitingSinceUnixUs,proto3" json:"waiting_since_unix_us,omitempty"`                         // since when reason has described a start under way; 0: it does not, or not known
+	PreviousRunMs      int64                  `protobuf:"varint,141,opt,name=previous_run_ms,json=previousRunMs,proto3" json:"previous_run_ms,omitempty"`                                          // how long the run before the last restart lasted, at most; 0: not known
 	Watch              WatchState             `protobuf:"varint,130,opt,name=watch,proto3,enum=clusterd.registry.WatchState" json:"watch,omitempty"`                                               // the result of the extra checks that Assignment.watch_ms asks for
 	WatchReason        string                 `protobuf:"bytes,131,opt,name=watch_reason,json=watchReason,proto3" json:"watch_reason,omitempty"`                                                   // why those checks fail
 	unknownFields      protoimpl.UnknownFields
@@ -3081,6 +3082,13 @@ func (x *Observed) GetMigratedUnixUs() int64 {
 func (x *Observed) GetWaitingSinceUnixUs() int64 {
 	if x != nil {
 		return x.WaitingSinceUnixUs
+	}
+	return 0
+}
+
+func (x *Observed) GetPreviousRunMs() int64 {
+	if x != nil {
+		return x.PreviousRunMs
 	}
 	return 0
 }
@@ -4835,7 +4843,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\vcleared_for\x18\x01 \x01(\tR\n" +
 	"clearedFor\x12\x18\n" +
 	"\aawaited\x18\x02 \x01(\tR\aawaited\x12\x18\n" +
-	"\afailure\x18\x03 \x01(\tR\afailure\"\xa5\f\n" +
+	"\afailure\x18\x03 \x01(\tR\afailure\"\xce\f\n" +
 	"\bObserved\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
 	"\x04load\x18\x02 \x01(\tR\x04load\x12\x16\n" +
@@ -4881,7 +4889,8 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x0ekept_host_name\x18o \x01(\tR\fkeptHostName\x12\x1c\n" +
 	"\tmigrating\x18p \x01(\bR\tmigrating\x12(\n" +
 	"\x10migrated_unix_us\x18q \x01(\x03R\x0emigratedUnixUs\x122\n" +
-	"\x15waiting_since_unix_us\x18\x8c\x01 \x01(\x03R\x12waitingSinceUnixUs\x124\n" +
+	"\x15waiting_since_unix_us\x18\x8c\x01 \x01(\x03R\x12waitingSinceUnixUs\x12'\n" +
+	"\x0fprevious_run_ms\x18\x8d\x01 \x01(\x03R\rpreviousRunMs\x124\n" +
 	"\x05watch\x18\x82\x01 \x01(\x0e2\x1d.clusterd.registry.WatchStateR\x05watch\x12\"\n" +
 	"\fwatch_reason\x18\x83\x01 \x01(\tR\vwatchReason\x1a9\n" +
 	"\vImagesEntry\x12\x10\n" +

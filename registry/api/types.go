@@ -102,6 +102,10 @@ type UnitState struct {
 	ReasonSubject string              `json:"reasonSubject,omitempty"`
 	// WaitingSince is since when Reason has described a start under way; zero from a machine before 0.5.
 	WaitingSince time.Time `json:"waitingSince,omitzero"`
+	// MainStarted is when its main process was last started.
+	MainStarted time.Time `json:"mainStarted,omitzero"`
+	// PreviousRun is how long the run before its last restart lasted, at most; 0: not known.
+	PreviousRun time.Duration `json:"previousRunNanoseconds,omitempty"`
 	// OnGrant says that its machine has no lease, but that the standbys of a volume there still hear
 	// that machine. The state is the last one reported.
 	OnGrant bool `json:"onGrant,omitempty"`
