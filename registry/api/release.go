@@ -84,6 +84,8 @@ type Set struct {
 	ReadsCompose bool `json:"readsCompose,omitempty"`
 	// ReadsEndpointMode says that all control machines know EndpointMode= in that section.
 	ReadsEndpointMode bool `json:"readsEndpointMode,omitempty"`
+	// ReadsSticky says that all control and ingress machines know sticky= in Route=.
+	ReadsSticky bool `json:"readsSticky,omitempty"`
 	// HasDeployers says that a deployer may change the set, or has done so. ForDeployer says that the caller is one.
 	HasDeployers bool `json:"hasDeployers,omitempty"`
 	ForDeployer  bool `json:"forDeployer,omitempty"`

@@ -110,6 +110,7 @@ func (h handlers) set(r *handler.Request, name string, _ api.None) (*api.Set, er
 	set.OlderLeader = !feature.Releases.OnLeader(p.View)
 	set.ReadsCompose = feature.Compose.OnLeader(p.View)
 	set.ReadsEndpointMode = feature.Require(p.View, feature.EndpointMode) == nil
+	set.ReadsSticky = feature.Require(p.View, feature.Sticky) == nil
 	set.ForDeployer = r.Caller.IsDeployer()
 	set.HasDeployers = set.ForDeployer || ownership.HasDeployers(p.View, name)
 	for _, release := range record.Releases {
