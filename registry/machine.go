@@ -64,7 +64,7 @@ const (
 	FactPool    = "volume-pool" // the file system that it has for replicated volumes
 	// FactNoCarrier lists its own addresses, with spaces between them, whose links have no carrier.
 	FactNoCarrier = "no-carrier"
-	// FactProxyDown is "yes" while its proxy doesn't answer, if the ingress has a floating address.
+	// FactProxyDown says why an ingress machine serves no visitor. Before 0.5, it needed a floating address.
 	FactProxyDown = "proxy-down"
 	// FactSubPaths is "yes" where containers can mount subpaths of volumes.
 	FactSubPaths = "volume-subpaths"

@@ -32,6 +32,8 @@ type Status struct {
 	Guards       GuardSum `json:"guards,omitempty"`       // of its table
 	Unsaved      string   `json:"unsaved,omitempty"`      // why its disk lacks that table
 	SavedIsStale bool     `json:"savedIsStale,omitempty"` // its disk has a table with other guards
+
+	Failing []RouteFailure `json:"failing,omitempty"` // sorted by route
 }
 
 // The calls on the proxy's control socket.

@@ -78,6 +78,8 @@ type Problem struct {
 type Problems struct {
 	Problems []Problem `json:"problems"`
 	Sites    []Site    `json:"sites,omitempty"`
+	// Dead are the dead ingress machines to which DNS records may still lead visitors.
+	Dead []Machine `json:"dead,omitempty"`
 }
 
 // The calls that describe routes.

@@ -47,6 +47,8 @@ type Machine struct {
 	Serving  bool   `json:"serving"`            // its proxy was asked, and has no problem
 	Starting bool   `json:"starting,omitempty"` // its proxy was asked, and has a problem that a new one has, too
 	Problem  string `json:"problem,omitempty"`  // why its proxy doesn't serve the present routes, with the fix
+	// Down says that it serves no visitor, by its answer or else by its last report.
+	Down bool `json:"down,omitempty"`
 	// Addresses are those for DNS records: public ones, where it has any.
 	Addresses []netip.Addr `json:"addresses,omitempty"`
 }

@@ -16,6 +16,8 @@ type Site struct {
 	NoProxy bool `json:"noProxy,omitempty"`
 	// DeadProxy is one of the ingress machines, if all of them are dead.
 	DeadProxy api.MachineName `json:"deadProxy,omitzero"`
+	// Outage is set while its requests fail, whatever its units report.
+	Outage Outage `json:"outage,omitzero"`
 }
 
 // Lack is a unit that serves on no machine. Neither does another instance of its template.

@@ -1,6 +1,7 @@
 package installer
 
 import (
+	"cmp"
 	"context"
 	"os"
 	"path/filepath"
@@ -8,7 +9,9 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent/hook"
+	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/backoff"
+	"github.com/clusterd/clusterd/registry/ingress"
 )
 
 const (
@@ -19,11 +22,17 @@ const (
 	missesMax = 5
 )
 
-// health is whether the proxy answers.
+// health is whether the proxy serves.
 type health struct {
-	needed atomic.Bool // this machine may get a floating address of the ingress
-	down   atomic.Bool
+	needed atomic.Bool // this is an ingress machine
+	report atomic.Pointer[report]
 	wake   chan struct{}
+}
+
+// report is what the cluster is told about the proxy. Zero: all is well.
+type report struct {
+	fault   ingress.ProxyFault
+	failing string // the value of ingress.FactFailingRoutes
 }
 
 func (h *health) setNeeded(needed bool) {
@@ -36,16 +45,20 @@ func (h *health) setNeeded(needed bool) {
 func (i *Installer) downFile() string { return filepath.Join(i.RunDir, "proxy-down") }
 
 func (i *Installer) recallHealth() {
-	_, err := os.Stat(i.downFile())
-	i.health.down.Store(err == nil)
+	var recalled report
+	text, err := os.ReadFile(i.downFile())
+	if err == nil {
+		recalled.fault = cmp.Or(ingress.ProxyFault(text), ingress.ProxySilent) // 0.4 left the file empty
+	}
+	i.health.report.Store(&recalled)
 	i.health.needed.Store(err == nil) // until the registry is read
 }
 
-func (i *Installer) setDown(down bool) {
-	i.health.down.Store(down)
+func (i *Installer) saveFault(fault ingress.ProxyFault) {
 	var err error
-	if down {
-		err = os.WriteFile(i.downFile(), nil, 0o600)
+	if fault != "" {
+		i.Log.Warn("this ingress machine serves no visitor", "reason", fault.Explain(i.Machine.Short()))
+		err = os.WriteFile(i.downFile(), []byte(fault), 0o600)
 	} else {
 		err = os.RemoveAll(i.downFile())
 	}
@@ -54,33 +67,49 @@ func (i *Installer) setDown(down bool) {
 	}
 }
 
-// ProxyDown says that the floating addresses of the ingress should be on another machine.
-func (i *Installer) ProxyDown() bool { return i.health.down.Load() }
-
-// WatchProxy calls changed whenever [Installer.ProxyDown] has changed, until ctx ends. It asks the
-// proxy only on the machines of an ingress with a floating address.
-func (i *Installer) WatchProxy(ctx context.Context, ask func(context.Context) error, changed func()) {
-	misses := 0
-	if i.ProxyDown() {
-		misses = missesMax
+// AddFaults adds to a machine's facts why its proxy doesn't serve, or which of its routes fail.
+func (i *Installer) AddFaults(facts map[string]string) {
+	r := i.health.report.Load()
+	if r.fault != "" {
+		facts[registry.FactProxyDown] = string(r.fault)
 	}
+	if r.failing != "" {
+		facts[ingress.FactFailingRoutes] = r.failing
+	}
+}
+
+// after returns the report after a look at the proxy, and the new count of misses. A fault replaces
+// another only after missesMax further looks, so that a proxy that keeps crashing causes few writes.
+func (r report) after(proxy ingress.Proxy, misses int) (report, int) {
+	switch fault := proxy.Fault(); {
+	case fault == "":
+		return report{failing: ingress.FailuresFact(proxy.Status.Failing)}, 0
+	case fault == r.fault, misses+1 >= missesMax:
+		return report{fault: fault}, 0
+	}
+	return r, misses + 1
+}
+
+// WatchProxy calls changed whenever the result of [Installer.AddFaults] has changed, until ctx ends.
+// It inspects the proxy only on ingress machines.
+func (i *Installer) WatchProxy(ctx context.Context, inspect func(context.Context) ingress.Proxy, changed func()) {
+	misses := 0
 	for ctx.Err() == nil {
-		var err error
+		var now report
+		was := *i.health.report.Load()
 		needed, next := i.health.needed.Load(), time.Now().Add(askEach)
 		if needed {
 			asking, cancel := context.WithDeadline(ctx, next)
-			err = ask(asking)
+			now, misses = was.after(inspect(asking), misses)
 			cancel()
-		}
-		misses++
-		if err == nil {
+		} else {
 			misses = 0
 		}
-		if down := misses >= missesMax; down != i.ProxyDown() {
-			if down {
-				i.Log.Warn("the proxy does not answer; the address of the ingress avoids this machine", "error", err)
-			}
-			i.setDown(down)
+		if now.fault != was.fault {
+			i.saveFault(now.fault)
+		}
+		if now != was {
+			i.health.report.Store(&now)
 			changed()
 		}
 		if needed {

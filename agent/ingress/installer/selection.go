@@ -113,7 +113,7 @@ func (i *Installer) look(cluster, own *registry.Copy) (needsOwn bool) {
 		}
 	}
 	i.elsewhere.Store(selectsOthers(settings, i.Machine, i.Worker, metadata))
-	i.health.setNeeded(settings.Matches(i.Machine, i.Worker, metadata) && len(settings.GetAddresses()) > 0)
+	i.health.setNeeded(settings.Matches(i.Machine, i.Worker, metadata))
 	change := ingress.LastChange(view)
 	set := record.Modified > id.Modified || change.GetEpoch() == now.Epoch
 	// This program has the ingress, whatever its machine's record says so far.

@@ -91,11 +91,13 @@ func targetsOf(state ingress.State) (targets []Record, warnings []string) {
 	}
 	isPublic := func(m ingress.Machine) bool { return slices.ContainsFunc(m.Addresses, IsPublic) }
 	anyPublic := slices.ContainsFunc(state.Machines, isPublic)
-	var omitted []string
+	var omitted, down []string
 	for _, m := range state.Machines {
 		switch {
 		case m.State == api.StateDead:
 			omitted = append(omitted, m.Hostname+" (dead)")
+		case m.Down:
+			down = append(down, m.Hostname)
 		case len(m.Addresses) == 0:
 			omitted = append(omitted, m.Hostname+" (address not reported)")
 		case anyPublic && !isPublic(m):
@@ -108,6 +110,9 @@ func targetsOf(state ingress.State) (targets []Record, warnings []string) {
 	}
 	if len(omitted) > 0 {
 		warnings = []string{"the records leave out " + phrase.SomeOf(omitted) + "; see clusterctl list-machines"}
+	}
+	if len(down) > 0 {
+		warnings = append(warnings, "the records leave out "+phrase.SomeOf(down)+" (not serving); see clusterctl ingress show")
 	}
 	return targets, warnings
 }

@@ -19,13 +19,13 @@ func newDNS(p *cli.Program) *cobra.Command {
 		Use:   "dns",
 		Short: "List the DNS records that lead visitors to the ingress",
 		Long: `List the DNS records that lead visitors to the ingress: for each routed host name, the floating
-addresses, or else those of the ingress machines. Create them at your DNS provider.`,
+addresses, or else those of the ingress machines that serve. Create them at your DNS provider.`,
 		Example: "  clusterctl ingress dns\n  clusterctl ingress dns --output json",
 		Args:    cli.CheckArgs(cobra.NoArgs),
 	}
 	flags := output.AddTableFlags(cmd, recordColumns, "name", "type", "address", "machine")
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, _ []string) error {
-		state, err := ingress.ShowCall.Do(cmd.Context(), client, api.None{})
+		state, err := ingress.ShowCall.With("probe", "yes").Do(cmd.Context(), client, api.None{})
 		var list records.List
 		if err == nil {
 			list, err = recordsOf(cmd.Context(), client, state)

@@ -44,12 +44,9 @@ func (d *daemon) newInstaller() *installer.Installer {
 }
 
 func (d *daemon) watchProxy(ctx context.Context) {
-	proxy := ingress.Local().Proxy
-	defer proxy.Close()
-	d.proxy.WatchProxy(ctx, func(ctx context.Context) error {
-		_, err := calls.StatusCall.Do(ctx, proxy, api.None{})
-		return err
-	}, d.reportFaults)
+	local := ingress.Local()
+	defer local.Proxy.Close()
+	d.proxy.WatchProxy(ctx, local.Inspect, d.reportFaults)
 }
 
 func (d *daemon) reportFaults() {
@@ -69,9 +66,7 @@ func (d *daemon) faults() map[string]string {
 		facts[provider.FactLinks] = *links
 	}
 	d.assigned.AddTo(facts)
-	if d.proxy.ProxyDown() {
-		facts[registry.FactProxyDown] = "yes"
-	}
+	d.proxy.AddFaults(facts)
 	if patterns := d.trust.Kept(); patterns != "" {
 		facts[protection.FactKeptRules] = patterns
 	}

@@ -125,7 +125,7 @@ func AddressProblems(e *handler.Env, remote *handler.Remote, local ingress.Local
 		ctx, cancel := context.WithTimeout(ctx, holderWait)
 		defer cancel()
 		if a := h.ask(ctx, p, []ingress.Machine{{MachineName: holder}})[0]; ctx.Err() == nil && a.err == nil && a.Status == nil {
-			return problem(holder.Hostname + " has its address, but " + a.whyDown(holder.Hostname))
+			return problem(holder.Hostname + " has its address, but " + a.Fault().Explain(holder.Hostname))
 		}
 		return nil
 	}

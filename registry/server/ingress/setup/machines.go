@@ -19,11 +19,8 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-const (
-	// askWait is how long all machines have for their answers, and proxyWait how long one proxy has.
-	askWait   = 5 * time.Second
-	proxyWait = 2 * time.Second
-)
+// askWait is how long all machines have for their answers.
+const askWait = 5 * time.Second
 
 // describe lists the machines that a record selects, by host name.
 func describe(p *status.Snapshot, r *registry.Ingress) *ingress.State {
@@ -36,6 +33,7 @@ func describe(p *status.Snapshot, r *registry.Ingress) *ingress.State {
 		if record := p.Machine(m.ID).Record; feature.IsIngress(r, m.ID, record, m.Metadata) {
 			known, _ := netip.ParseAddr(m.Address) // one that is not valid is not chosen
 			state.Machines = append(state.Machines, ingress.Machine{MachineName: api.MachineName{Machine: m.ID, Hostname: m.Hostname}, State: m.State,
+				Down:      ingress.FaultOf(record) != "",
 				Addresses: records.AddressesOf(known.Unmap(), prefixes(record.GetAddresses()))})
 		} else if r.Matches(m.ID, record.IsWorker(), m.Metadata) {
 			older = append(older, m.Hostname)
@@ -74,6 +72,9 @@ func (h handlers) show(r *handler.Request, _ api.None) (*ingress.State, error) {
 			asked[i].Serving = asked[i].Problem == ""
 			asked[i].Starting = answer.err == nil && len(answer.Taken) == 0 && (answer.Status == nil || answer.Status.Revision == 0)
 		}
+		if answer.err == nil {
+			asked[i].Down = answer.Fault() != ""
+		}
 	}
 	if len(asked) < len(state.Machines) {
 		state.Warnings = append(state.Warnings, fmt.Sprintf("only the proxies of the first %d machines were asked", len(asked)))
@@ -91,10 +92,8 @@ func (a answer) problem(host string) string {
 	switch {
 	case a.err != nil:
 		return fmt.Sprintf("it gave no answer: %v; see clusterctl status %s", a.err, host)
-	case len(a.Taken) > 0, a.Status == nil:
-		return a.whyDown(host)
-	case a.Status.Revision == 0:
-		return "its proxy has no routes yet; if that lasts, see clusterctl doctor"
+	case a.Fault() != "":
+		return a.Fault().Explain(host)
 	case a.Status.Silent > ingress.SilenceMax:
 		return "its proxy hears no control machine, and serves the routes that it last knew; see clusterctl doctor"
 	case a.Status.Unsaved != "" && a.Status.SavedIsStale:
@@ -103,14 +102,6 @@ func (a answer) problem(host string) string {
 		return "its proxy serves, but can't save its routes (" + a.Status.Unsaved + "); free or repair its disk"
 	}
 	return ""
-}
-
-// whyDown says why no proxy has the ports.
-func (a answer) whyDown(host string) string {
-	if len(a.Taken) > 0 {
-		return fmt.Sprintf("another program listens on port %d; stop it: ss -ltnp names it", a.Taken[0])
-	}
-	return "its proxy does not answer; see clusterctl shell " + host + " journalctl -u 'clusterd-ingress*'"
 }
 
 // ask asks machines about their proxies, side by side.
@@ -145,28 +136,5 @@ func (h handlers) proxyHere(ctx context.Context) (out ingress.Proxy, err error) 
 	if h.local.Proxy == nil {
 		return out, handler.RunsNothing()
 	}
-	if proxy, exists := h.askProxy(ctx); exists {
-		return proxy, nil
-	}
-	for _, port := range []uint16{ingress.HTTPPort, ingress.HTTPSPort} {
-		if h.local.Listening(port) {
-			out.Taken = append(out.Taken, port)
-		}
-	}
-	// systemd may have opened the ports for the proxy since the first call.
-	if proxy, exists := h.askProxy(ctx); exists {
-		return proxy, nil
-	}
-	return out, nil
-}
-
-// askProxy counts a proxy that hangs as existing, since systemd holds the ports for it.
-func (h handlers) askProxy(ctx context.Context) (proxy ingress.Proxy, exists bool) {
-	ctx, cancel := context.WithTimeout(ctx, proxyWait)
-	defer cancel()
-	s, err := ingress.StatusCall.Do(ctx, h.local.Proxy, api.None{})
-	if err != nil {
-		return ingress.Proxy{}, ctx.Err() != nil
-	}
-	return ingress.Proxy{Status: &s}, true
+	return h.local.Inspect(ctx), nil
 }

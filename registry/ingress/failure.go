@@ -1,0 +1,78 @@
+package ingress
+
+import (
+	"encoding/json"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// FactFailingRoutes has the [Failures] of a machine's proxy in JSON. It is absent while no route
+// fails, and has no times or counters, so that only the beginning and the end of an outage are written.
+const FactFailingRoutes = "failing-routes"
+
+// failuresMax bounds the size of a machine's record.
+const failuresMax = 100
+
+// Cause is why the requests of a route fail.
+type Cause string
+
+// The causes.
+const (
+	CauseNoProxy     Cause = "no-proxy"    // no ingress machine serves
+	CauseNoInstance  Cause = "no-instance" // none is ready
+	CauseOldRoutes   Cause = "old-routes"  // the proxy hears no control machine, and finds no instance
+	CauseRefused     Cause = "refused"     // the instances refuse connections
+	CauseUnreachable Cause = "unreachable" // connections fail in another way
+	CauseTimeout     Cause = "timeout"     // the instances accept connections, and don't answer
+	CauseBadAnswer   Cause = "bad-answer"  // they close the connection, or don't speak the protocol
+	CauseStatus      Cause = "status"      // they answer with a server error
+	CauseAuth        Cause = "auth"        // the service of auth= does not decide
+	CauseConfirm     Cause = "confirm"     // writes are not confirmed; reads may work
+)
+
+// Failure is how the requests of a route fail at one proxy. Zero: they don't.
+type Failure struct {
+	Cause  Cause `json:"cause"`
+	Status int   `json:"status,omitempty"` // with CauseStatus
+	// Unproven says that only visitors have met it, and the proxy's own request has not.
+	Unproven bool `json:"unproven,omitempty"`
+}
+
+// RouteFailure is a route whose requests have all failed for a while.
+type RouteFailure struct {
+	Route string `json:"route"` // as in Route=
+	Failure
+}
+
+// Failures are the failing routes of one proxy.
+type Failures struct {
+	Routes  []RouteFailure `json:"routes"`
+	HasMore bool           `json:"hasMore,omitempty"` // further routes fail
+}
+
+// FailuresFact returns the value of [FactFailingRoutes]; empty: the machine has no such fact.
+func FailuresFact(routes []RouteFailure) string {
+	if len(routes) == 0 {
+		return ""
+	}
+	kept := Failures{Routes: routes[:min(len(routes), failuresMax)], HasMore: len(routes) > failuresMax}
+	text, _ := json.Marshal(kept) // it has no type that fails
+	return string(text)
+}
+
+// FailuresOf returns the failing routes that a machine has reported.
+func FailuresOf(m *registry.Machine) (all Failures, err error) {
+	if text := m.GetFacts()[FactFailingRoutes]; text != "" {
+		err = json.Unmarshal([]byte(text), &all)
+	}
+	return all, err
+}
+
+// Outage is what the proxies see of a site that fails.
+type Outage struct {
+	Failure
+	Through    string    `json:"through,omitempty"`    // names some of the ingress machines that report it
+	Everywhere bool      `json:"everywhere,omitempty"` // all that serve report it
+	Unit       unit.Name `json:"unit,omitempty"`       // one that has the route
+}
