@@ -135,8 +135,12 @@ func Refuse(r *registry.Release, cause string, nowUnixMs int64) {
 func endWaiting(r *registry.Release, phase registry.ReleasePhase, nowUnixMs int64) {
 	r.Phase = phase
 	r.EndedUnixMs = nowUnixMs
-	r.Turn, r.Parts, r.Images = nil, nil, nil
-	r.Added, r.Changed, r.Removed = 0, 0, 0
+	r.Turn = nil
+	r.Parts = nil
+	r.Images = nil
+	r.Added = 0
+	r.Changed = 0
+	r.Removed = 0
 }
 
 // trimQueue forgets the ended releases that are older than the set's history, or take the room of waiting ones.
