@@ -1510,6 +1510,7 @@ type UnitVersion struct {
 	FirstUnixMs     int64                  `protobuf:"varint,13,opt,name=first_unix_ms,json=firstUnixMs,proto3" json:"first_unix_ms,omitempty"`                                             // of the oldest version that is kept: when the unit was first submitted; 0: with this version
 	Unsettled       bool                   `protobuf:"varint,14,opt,name=unsettled,proto3" json:"unsettled,omitempty"`                                                                      // the next version came while it was still watched
 	Settled         bool                   `protobuf:"varint,130,opt,name=settled,proto3" json:"settled,omitempty"`                                                                         // it had settled, and still served, when the next version came
+	Rejected        bool                   `protobuf:"varint,140,opt,name=rejected,proto3" json:"rejected,omitempty"`                                                                       // a rollback has left it, or passed over it
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -1645,6 +1646,13 @@ func (x *UnitVersion) GetUnsettled() bool {
 func (x *UnitVersion) GetSettled() bool {
 	if x != nil {
 		return x.Settled
+	}
+	return false
+}
+
+func (x *UnitVersion) GetRejected() bool {
+	if x != nil {
+		return x.Rejected
 	}
 	return false
 }
@@ -4680,7 +4688,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x04Wish\x12\x18\n" +
 	"\amachine\x18\x01 \x01(\tR\amachine\x12\x10\n" +
 	"\x03who\x18\x02 \x01(\tR\x03who\x12\x1a\n" +
-	"\bdeclined\x18\x03 \x03(\tR\bdeclined\"\x85\x05\n" +
+	"\bdeclined\x18\x03 \x03(\tR\bdeclined\"\xa2\x05\n" +
 	"\vUnitVersion\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\tR\x04file\x12*\n" +
 	"\x11submitted_unix_ms\x18\x02 \x01(\x03R\x0fsubmittedUnixMs\x12\x10\n" +
@@ -4698,7 +4706,8 @@ const file_registry_record_proto_rawDesc = "" +
 	"\ahandler\x18\f \x01(\bR\ahandler\x12\"\n" +
 	"\rfirst_unix_ms\x18\r \x01(\x03R\vfirstUnixMs\x12\x1c\n" +
 	"\tunsettled\x18\x0e \x01(\bR\tunsettled\x12\x19\n" +
-	"\asettled\x18\x82\x01 \x01(\bR\asettled\x1a9\n" +
+	"\asettled\x18\x82\x01 \x01(\bR\asettled\x12\x1b\n" +
+	"\brejected\x18\x8c\x01 \x01(\bR\brejected\x1a9\n" +
 	"\vImagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +

@@ -87,6 +87,7 @@ func AddVersion(u *Unit, v *UnitVersion) {
 	next := proto.CloneOf(v)
 	next.Number, next.Failed, next.FirstUnixMs, next.Unsettled = 1, "", 0, false
 	next.Settled = false
+	next.Rejected = false
 	if len(kept) > 0 {
 		kept[0].Unsettled = Unsettled(u)
 		next.Number = kept[0].Number + 1

@@ -37,6 +37,8 @@ type UnitVersion struct {
 	Failed string `json:"failed,omitempty"`
 	// Unsettled says that the next version replaced it before it had proved good.
 	Unsettled bool `json:"unsettled,omitempty"`
+	// Rejected says that a rollback has left it, or passed over it.
+	Rejected bool `json:"rejected,omitempty"`
 }
 
 // ExplainRequest asks why a unit is where it is, or nowhere.

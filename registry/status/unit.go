@@ -227,6 +227,7 @@ func history(view registry.View, u *registry.Unit) []api.UnitVersion {
 		all[i] = api.UnitVersion{
 			Number: v.GetNumber(), Present: i == 0 && u.GetFile() != "", Hash: unit.Hash(v.GetFile()), Lost: !there,
 			Who: v.GetWho(), Why: v.GetWhy(), Images: v.GetImages(), Secrets: v.GetSecrets(), Failed: v.GetFailed(), Unsettled: v.GetUnsettled(),
+			Rejected: v.GetRejected(),
 		}
 		if v.GetSubmittedUnixMs() != 0 {
 			all[i].Since = time.UnixMilli(v.GetSubmittedUnixMs())

@@ -19,6 +19,15 @@ const (
 	Replaced = "replaced"
 )
 
+// Unprotects says whether an effect leaves data behind, or with less protection than before.
+func Unprotects(e api.DataEffect) bool {
+	switch e.Kind {
+	case Replaced, "unused", "fresh", "backups-end", "backups-expire", "fewer-copies", "not-replicated", "confirm-ends":
+		return true
+	}
+	return false
+}
+
 // Change is the units before and after a change, and the data that the cluster has.
 type Change struct {
 	Before, After []Unit
