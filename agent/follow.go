@@ -203,6 +203,7 @@ func (a *Agent) handleAssignment(e registry.Event) {
 
 		KeptHostName: r.KeptHostName, Recreate: r.RecreateGeneration,
 		StopSnapshot: r.StopSnapshot, VolumeSeries: r.VolumeSeries,
+		Watch: time.Duration(r.WatchMs) * time.Millisecond,
 	}
 	a.timers.track(u, r)
 	if m.want == nil || !m.want.same(want) {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent/hook"
+	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -48,4 +49,12 @@ func awaitChecks(ctx context.Context, listed <-chan struct{}) {
 	case <-listed:
 	case <-ctx.Done():
 	}
+}
+
+// watchOf is how long the run in a report is watched; zero for one of an earlier generation.
+func (m *managed) watchOf(o *registry.Observed) time.Duration {
+	if m.want == nil || m.want.Generation != o.Generation {
+		return 0
+	}
+	return m.want.Watch
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/clusterd/clusterd/agent/fence"
 	"github.com/clusterd/clusterd/agent/hook"
@@ -69,6 +70,8 @@ type Desired struct {
 	VolumeSeries uint32
 	// StopSnapshot is as in its assignment.
 	StopSnapshot string
+	// Watch is how long each run is checked closely; see [hook.Watcher].
+	Watch time.Duration
 }
 
 // same says whether two orders lead to the same steps now.
@@ -78,6 +81,7 @@ func (d Desired) same(other Desired) bool {
 	d.Recreate = other.Recreate
 	d.VolumeSeries = other.VolumeSeries
 	d.StopSnapshot = other.StopSnapshot // an older leader removes it
+	d.Watch = other.Watch
 	return d == other
 }
 

@@ -240,6 +240,7 @@ func (a *Agent) publish(u unit.Name, m *managed) {
 		done := m.want == nil || o.Generation == m.want.Generation
 		runEnded, rerouted := a.timers.report(u, m, o), a.reportRoute(u, m, o)
 		rerouted = podsOf(a).report(u, m, o) || rerouted
+		hook.Each(a.hooks, func(h hook.Watcher) { h.Watch(u, m.watchOf(o), o) })
 		if m.pod.isPolled && a.podsDue == nil {
 			a.podsDue = time.After(podPollEvery)
 		}

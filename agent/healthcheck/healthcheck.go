@@ -57,6 +57,16 @@ func Once(ctx context.Context, dir *runtime.Dir, c *runtime.Container, h *store.
 	return act, nil
 }
 
+// Try runs the check of a container that has started, and returns why it fails; empty: it passes. The
+// result is not kept, and has no effect.
+func Try(dir *runtime.Dir, c *runtime.Container) (failure string) {
+	result, err := run(dir, c, &store.Health{})
+	if err != nil {
+		return err.Error()
+	}
+	return health.State{Log: []health.Result{result}}.Why()
+}
+
 // run is one check. A check that can't be run in the container, because the program is
 // missing or there is no room for a process, is a failure like any other.
 func run(dir *runtime.Dir, c *runtime.Container, h *store.Health) (health.Result, error) {

@@ -40,6 +40,8 @@ type watched struct {
 	timer     *time.Timer
 	busy      bool
 	missed    bool // there was news while it was busy
+
+	running sync.Mutex // held during each check, extra ones too: two at once may fail each other
 }
 
 // New returns a Keeper.
@@ -50,6 +52,7 @@ func New(c Config) *Keeper {
 // Run checks until ctx ends. Checks under way then are discarded.
 func (k *Keeper) Run(ctx context.Context) {
 	pauses := backoff.Backoff{First: time.Second, Max: time.Minute, NoJitter: true}
+	go k.serveExtra(ctx)
 	for {
 		err := k.watch(ctx)
 		if ctx.Err() != nil {
@@ -172,7 +175,9 @@ func (k *Keeper) check(ctx context.Context, w *watched) {
 	before, act, err := h.Status, "", healthcheck.ErrTaken
 	if !h.Claimed() {
 		h.Checker = store.Live{}
+		w.running.Lock()
 		act, err = healthcheck.Once(ctx, k.Dir, w.container, h)
+		w.running.Unlock()
 	}
 
 	k.mu.Lock()

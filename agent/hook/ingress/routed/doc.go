@@ -2,8 +2,8 @@
 //
 // It finds where each run of such a unit serves, and reports that as Observed.backend once all its
 // ports listen: most programs are active before they do. Until then the backend has no port, and
-// the unit doesn't count as serving. A port that has listened is not looked at again; that is a
-// health check's job.
+// the unit doesn't count as serving. A port that has listened is looked at again only while the
+// version is watched; after that, it is a health check's job.
 //
 // Before the agent stops the unit, the hook waits for the requests that the proxies have sent to it.
 package routed

@@ -150,6 +150,21 @@ func (h *Hook) Expose(u unit.Name, now hook.Run) (hook.Route, bool) {
 	return r.route, true
 }
 
+// Listens looks again whether all ports of a unit's run listen. The report stays as it is.
+func (h *Hook) Listens(u unit.Name) bool {
+	h.mu.Lock()
+	r := h.runs[u]
+	if r == nil {
+		h.mu.Unlock()
+		return false
+	}
+	ports := h.sockets[r.socket]
+	h.mu.Unlock()
+	quiet := h.Config
+	quiet.ListensOnMachine = nil
+	return quiet.find(r.file, ports).backend.Port != 0
+}
+
 // MachinePorts lists the routed ports that the machine's firewall must admit.
 func (h *Hook) MachinePorts() []uint16 {
 	return h.portsOf(func(r *run) bool { return r.onMachine })

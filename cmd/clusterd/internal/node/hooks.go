@@ -6,6 +6,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent"
 	"github.com/clusterd/clusterd/agent/fence"
+	"github.com/clusterd/clusterd/agent/healthcheck/extra"
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/agent/hook/bundle"
 	"github.com/clusterd/clusterd/agent/hook/containers"
@@ -19,6 +20,7 @@ import (
 	"github.com/clusterd/clusterd/agent/hook/probe"
 	"github.com/clusterd/clusterd/agent/hook/scoped"
 	"github.com/clusterd/clusterd/agent/hook/secrets"
+	"github.com/clusterd/clusterd/agent/hook/trial"
 	"github.com/clusterd/clusterd/agent/hook/volumes"
 	"github.com/clusterd/clusterd/agent/hook/volumes/locks"
 	"github.com/clusterd/clusterd/agent/hook/volumes/replica"
@@ -29,12 +31,14 @@ import (
 	"github.com/clusterd/clusterd/agent/volume/replica/pool"
 	"github.com/clusterd/clusterd/registry/calls/repository"
 	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/unit"
 	unitbundle "github.com/clusterd/clusterd/unit/bundle"
 )
 
 // hooks give units what they need on this machine. Add new ones at the end; see package hook.
 func (d *daemon) hooks(env hook.Env) hook.List {
 	puller := pull.NewPuller(d.NsrunPath)
+	routes := d.routedHook(env)
 	return hook.List{
 		secrets.New(env, d.secretsOf, d.NsrunPath),
 		bundle.New(env, unitbundle.Dir),
@@ -46,7 +50,7 @@ func (d *daemon) hooks(env hook.Env) hook.List {
 		overlays.New(env, overlays.OnThisMachine(network.Definitions(d.containers.Path("networks")), d.newViews().follow, d.log)),
 		&joined.Hook{UnitDir: d.driver.UnitDir(), Nsrun: d.NsrunPath, RunDir: network.RunDir, HostsFile: d.containers.HostsFile},
 		address.New(d.driver.UnitDir(), d.NsrunPath, fence.EndedFile(agent.FenceDir(d.RunDir))).WithCommands(env, &d.assigned, d.reportFaults),
-		d.routedHook(env),
+		routes,
 		d.trust,
 		probe.New(env, d.probes, probe.NewFinder(probe.HostView, nil, d.log)),
 		locks.New(env, d.volumes),
@@ -58,7 +62,12 @@ func (d *daemon) hooks(env hook.Env) hook.List {
 			Containers:  d.containers,
 			RemoveLayer: containers.RemoveWith(d.NsrunPath),
 		}),
+		trial.New(env, trial.Checks{Health: d.checkHealth, Listens: routes.Listens}),
 	}
+}
+
+func (d *daemon) checkHealth(ctx context.Context, u unit.Name) (extra.Result, error) {
+	return extra.Ask(ctx, d.containers.HealthSocket(), string(u))
 }
 
 func (d *daemon) replicatedHook(env hook.Env) *replica.Hook {
