@@ -25,6 +25,7 @@ import (
 	"github.com/clusterd/clusterd/engine/setlimit"
 	"github.com/clusterd/clusterd/engine/stoporder"
 	"github.com/clusterd/clusterd/engine/volume"
+	"github.com/clusterd/clusterd/engine/watch"
 )
 
 // phases are the controllers, by when they act in a leader's pass.
@@ -48,13 +49,14 @@ func (x *index) newControllers(overlayRange netip.Prefix) phases {
 	rollouts, guests := rollout.New(s, standIns), ingress.New(s, overlays)
 	dependencies, protections, stops := depends.New(s), protect.New(s, rollouts), stoporder.New(s, handlers)
 	hostNames := hostnames.New(s)
+	releases := release.New(s, volumes, rollouts)
 
 	x.versions, x.overlays = rollouts, overlays
 	x.assigner = &assign.Assigner{State: s, Subjects: assign.Subjects{
 		Rollouts: rollouts, StandIns: standIns, Handlers: handlers, Overlays: overlays, Ingress: guests, Stops: stops,
 		Addresses: addresses, Volumes: volumes, Restore: restored, Refusals: x.refusals, Depends: dependencies, Protections: protections,
-		HostNames: hostNames,
-		Jobs:      job.New(s), Images: image.New(s), // they read only the records of the unit that is decided
+		HostNames: hostNames, Watches: watch.New(s, releases),
+		Jobs: job.New(s), Images: image.New(s), // they read only the records of the unit that is decided
 	}}
 
 	return phases{
@@ -77,7 +79,7 @@ func (x *index) newControllers(overlayRange netip.Prefix) phases {
 			// A standby must fit beside the units that were just placed.
 			volumes,
 			// A unit that was just placed must not fail its release by an outdated pending record.
-			release.New(s, volumes, rollouts),
+			releases,
 		},
 		afterSweep: []controller.Decider{
 			// A machine must not go down while one of its units is still to be decided.

@@ -32,9 +32,9 @@ func TestRelease_ConfirmedStartLetsTheNextUnitBeginAndIsStillWatched(t *testing.
 		name, sub, health string
 		want              time.Duration
 	}{
-		{"units that only run are watched in turn", "running", "", 2 * registry.DiesAtOnce},
-		{"healthy units are watched together", "running", "healthy", registry.DiesAtOnce},
-		{"so are units whose programs have succeeded", "exited", "", registry.DiesAtOnce},
+		{"units that only run begin in turn", "running", "", registry.DiesAtOnce + registry.StartWatch},
+		{"healthy units are watched together", "running", "healthy", registry.StartWatch},
+		{"programs that have succeeded need no watch", "exited", "", registry.DiesAtOnce},
 	} {
 		s, texts := newBenchSet(t), map[unit.Hash][]byte{}
 		s.sub, s.health = tt.sub, tt.health

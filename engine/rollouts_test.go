@@ -55,7 +55,8 @@ func TestReportFromBeforeTheAssignmentFailsNoVersion(t *testing.T) {
 		step{given: `machine m1
 				unit db.service launched g2 Nice=2 was:Nice=1
 				assigned m1 db.service launched g2
-				observed m1 db.service inactive g2 unclaimed`},
+				observed m1 db.service inactive g2 unclaimed`,
+			want: `put assignments/m1/db.service launched g2`}, // with the watch
 		step{after: time.Minute},
 		step{after: time.Minute, given: `observed m1 db.service active g2`},
 		step{after: 2 * time.Minute, want: `put units/db.service`},

@@ -95,7 +95,8 @@ func TestStandIn(t *testing.T) {
 			{given: `observed m1 STANDIN active g2 unclaimed`, want: standInOff},
 		}},
 		"one that an older leader has left is stopped": {begun, []step{
-			{after: 2 * s, given: "assigned m1 web.service launched g2\nobserved m1 web.service active g2"},
+			{after: 2 * s, given: "assigned m1 web.service launched g2\nobserved m1 web.service active g2",
+				want: "put assignments/m1/web.service launched g2"}, // with the watch
 			{after: 12 * s, want: "put units/web.service"},
 			{after: 12 * s, want: standInOff},
 		}},

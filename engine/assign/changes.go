@@ -25,6 +25,9 @@ func (as *Assigner) changesOf(u *state.Unit, d placement.Decision) []state.Chang
 	if c := as.HostNames.NoteKept(u); len(c.Ops) > 0 {
 		return []state.Change{c} // before the unit moves
 	}
+	if c := as.Watches.NoteEnd(u); len(c.Ops) > 0 {
+		return []state.Change{c} // its assignments follow the record
+	}
 	var changes []state.Change
 	add := func(c state.Change) {
 		if len(c.Ops) > 0 {
@@ -36,6 +39,7 @@ func (as *Assigner) changesOf(u *state.Unit, d placement.Decision) []state.Chang
 	if u.Record != nil && as.Records.Trouble[u.Name] == "" && !returns {
 		main := state.Change{Note: "unit decided", Reason: d.Reason}
 		waits := d.Unplaceable || as.Jobs.AwaitsEnd(u, d) || as.Volumes.AwaitsPredecessor(u, d) || as.Addresses.Awaits(u, d) || as.Restore.UnheardFor(u) != "" || as.Restore.StaysAsChanged(u, d) != ""
+		waits = waits || as.Rollouts.Withholds(u)
 		for _, id := range d.On {
 			if waits {
 				break
@@ -115,6 +119,7 @@ func (as *Assigner) putOn(u *state.Unit, id registry.MachineID, c *state.Change)
 	}
 	want.RecreateGeneration = u.Record.RecreateGeneration
 	want.VolumeSeries = uint32(registry.VolumeSeriesOf(as.Records, u.Name))
+	want.WatchMs = as.Watches.MillisOn(u, id)
 	as.Jobs.CarryTimer(u, id, want)
 	as.Volumes.Inherit(u.Name, id, want)
 	has := u.Assigned.At(id)

@@ -17,6 +17,12 @@ type Subjects struct {
 		GuardDown(*state.Unit, registry.MachineID, *state.Change)
 		NoteObstacle(placement.Decision) bool
 		Stalled(unit.Name) string
+		Withholds(*state.Unit) bool
+	}
+	// Watches has the runs of an unsettled version checked.
+	Watches interface {
+		MillisOn(*state.Unit, registry.MachineID) int64
+		NoteEnd(*state.Unit) state.Change
 	}
 	// StandIns keeps one copy serving while a unit restarts or moves.
 	StandIns interface {

@@ -11,7 +11,8 @@ import (
 // ConditionOf returns a unit's condition, without the time.
 func (rs *Controller) ConditionOf(u *state.Unit) steps.Condition {
 	is := rs.Cluster.Unit(u.Name)
-	c := steps.Condition{State: steps.Stranded, Told: true, Confirmed: true, Settle: is.Options.UpdateSettle}
+	c := steps.Condition{State: steps.Stranded, Told: true, Confirmed: true, Settle: rs.SettleOf(u)}
+	c.Evidence = rs.evidenceOf(u)
 	c.NeverFinishes = rs.Cluster.IsGlobal(u.Name) || u.Record != nil && !rs.Files.IsJob(u)
 	c.Started = rs.Machines.HoldsAnywhere(u, hasStarted)
 	pending := u.Pending != nil && u.Pending.Generation >= u.Record.GetGeneration()

@@ -79,6 +79,7 @@ func (rs *Controller) apply(set string, e registry.Event) {
 	latest, r := sets.Latest(record), rs.underWay[set]
 	if r != nil && (!sets.UnderWay(latest) || r.Id != latest.Id) {
 		rs.untieNewVolumes(r)
+		rs.endWatches(r)
 	}
 	if !sets.UnderWay(latest) {
 		delete(rs.underWay, set)

@@ -28,6 +28,7 @@ func (rs *Controller) paceOf(m *steps.Member, u *state.Unit) (p steps.Pace) {
 	}
 	p.ReplicaOf = rs.Cluster.Unit(m.Name).ReplicaOf
 	p.NewText = !files.Alike(m.Before.GetVersion().GetFile(), file)
+	p.Known = u.Record.File == file && registry.ComesBack(u.Record)
 	copies, trusted := 0, 0
 	for id, a := range u.Assigned.All() {
 		if !a.Live() || a.ForIngress || rs.isDead(id) {

@@ -61,6 +61,8 @@ type familyState struct {
 	// obstacles are the units whose turn it is, and whose new version no machine takes.
 	obstacles map[unit.Name]obstacle
 	stalls    map[unit.Name]stall
+	// withheld are the units that get no machine until their version has settled on another copy.
+	withheld map[unit.Name]bool
 }
 
 // unitCopy is a unit on a machine.
@@ -167,6 +169,8 @@ func (ro *Controller) advance(now time.Time) (may []unit.Name, changes []state.C
 			may = append(may, c.unit)
 		}
 		clear(r.may)
+		wereWithheld := r.withheld
+		r.withheld = map[unit.Name]bool{}
 		stalls := map[unit.Name]stall{}
 		taken := 0 // how many healthy copies were taken
 		for _, g := range ro.groupsOf(r, now) {
@@ -192,7 +196,11 @@ func (ro *Controller) advance(now time.Time) (may []unit.Name, changes []state.C
 			for _, i := range g.begun {
 				state.SetMember(ro.standIns.follows, g.copies[i].unit, next.Proven)
 			}
-			for _, i := range append(next.Take, g.begun...) {
+			r.noteWithheld(g, next)
+			if !next.Alarmed {
+				next.Take = append(next.Take, g.begun...)
+			}
+			for _, i := range next.Take {
 				if ro.awaitsQuorum(g, g.copies[i], stalls, now) {
 					r.due = state.Earlier(r.due, now.Add(doubtRecheck))
 					continue
@@ -204,6 +212,7 @@ func (ro *Controller) advance(now time.Time) (may []unit.Name, changes []state.C
 				}
 			}
 		}
+		may = append(may, r.released(wereWithheld)...)
 		may = append(may, r.noteStalls(stalls, now)...)
 		if len(r.units) == 0 {
 			delete(ro.byFamily, family)
@@ -246,6 +255,8 @@ func (ro *Controller) groupsOf(r *familyState, now time.Time) []*group {
 			g.verdict = &rolling.Step{Done: true}
 		}
 		r.judgeObstacle(g, u, now)
+		g.Known = g.Known && registry.ComesBack(u.Record)
+		g.Settle = max(g.Settle, ro.SettleOf(u))
 		g.units, g.Held = append(g.units, u), g.Held || ro.standIns.held[name]
 		copies := len(g.Copies)
 		for id, a := range u.Assigned.All() {
@@ -270,7 +281,7 @@ func (ro *Controller) groupsOf(r *familyState, now time.Time) []*group {
 			g.Copies, g.copies = append(g.Copies, c), append(g.copies, at)
 		}
 		if len(g.Copies) == copies && !u.Finished() { // it is missing, which MinAvailable= must know
-			c := rolling.Copy{Name: string(name), New: true, State: rolling.Changing}
+			c := rolling.Copy{Name: string(name), New: true, State: rolling.Changing, Unassigned: true}
 			if ro.Cluster.IsOverlay(name) { // without members, there is nothing to watch
 				c.State = rolling.Finished
 			} else if u.Pended != 0 && len(u.Assigned) == 0 {
@@ -294,7 +305,7 @@ func inOrder(a, b unit.Name) int {
 
 func (ro *Controller) newGroup(u *state.Unit, to rolling.Phase) *group {
 	is := ro.Cluster.Unit(u.Name).Options
-	return &group{Group: rolling.Group{MinAvailable: is.MinAvailable, Settle: is.UpdateSettle, Back: to == rolling.Back}}
+	return &group{Group: rolling.Group{MinAvailable: is.MinAvailable, Known: to != rolling.Back, Back: to == rolling.Back}}
 }
 
 // countOthers counts the instances of a group's template that aren't in it.
@@ -333,6 +344,10 @@ func (ro *Controller) stateOf(u *state.Unit, id registry.MachineID, a state.Assi
 		o, ends := ro.Files.Report(u, id), ro.Files.EndingOf(u.Name, a.File) != state.NeverEnds
 		c.State, c.Why = ro.Judge(u, id, c.New && !c.Untouched, ends)
 		c.Trusted, c.Vouched = ro.Files.IsTrusted(u, id), ro.standIns.vouchesFor(u, id, g.Settle)
+		if c.New && !c.Untouched && o.Generation >= a.Generation {
+			c.Watch = u.WatchOn(id)
+			c.Crashed = o.Restarts > 0 || o.Sub == "auto-restart"
+		}
 		c.Starting = !ends && o.Restarts == 0 && !state.Fails(a.Assignment, o)
 		c.Unconfirmed = o.Generation < a.Generation && o.File == a.File && o.Reason == "" && o.Serves()
 	}

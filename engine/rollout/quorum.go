@@ -160,7 +160,8 @@ func (ro *Controller) IsChanging(u *state.Unit, id registry.MachineID, now time.
 	if r := ro.byFamily[rolling.FamilyOf(u.Name)]; r != nil {
 		seen = r.seen[c]
 	}
-	hasSettled := seen.state == rolling.Well && now.Sub(seen.since) >= ro.Cluster.Unit(u.Name).Options.UpdateSettle
+	hasSettled := seen.state == rolling.Well && now.Sub(seen.since) >= ro.SettleOf(u)
+	hasSettled = hasSettled && !u.WatchOn(id).Withholds()
 	return seen.generation != a.Generation || !hasSettled && seen.state != rolling.Finished
 }
 

@@ -166,12 +166,14 @@ func (ss *standIns) vouchesFor(u *state.Unit, id registry.MachineID, settle time
 	s := ss.Records.Unit(u.Name.StandIn())
 	run, serves := ss.serving[unitCopy{s.Name, id}]
 	settled := serves && run.generation == u.Record.GetGeneration() && ss.now.Sub(run.since) >= settle
+	settled = settled && !s.WatchOn(id).Withholds()
 	return settled && s.Assigned.At(id).Live() && ss.Files.IsTrusted(s, id)
 }
 
 // asCopy returns what a rollout sees of a copy whose stand-in is trying the new version.
 func (ss *standIns) asCopy(c rolling.Copy, s *state.Unit, id registry.MachineID) rolling.Copy {
 	c.New, c.StandIn, c.Unconfirmed = true, true, false
+	c.Watch = s.WatchOn(id)
 	if c.State, c.Why = ss.judge(s, id); c.State == rolling.Well {
 		c.State = rolling.Changing // the unit itself is still to restart
 	}
@@ -182,16 +184,20 @@ func (ss *standIns) asCopy(c rolling.Copy, s *state.Unit, id registry.MachineID)
 func (ss *standIns) handover(u *state.Unit, id registry.MachineID) rolling.Handover {
 	s := ss.Records.Unit(u.Name.StandIn())
 	h := rolling.Handover{Current: ss.current(u, id) != nil, Watched: rolling.PhaseOf(u.Record) == rolling.Forward}
-	settle := ss.Cluster.Unit(u.Name).Options.UpdateSettle
+	settle := ss.SettleOf(u)
 	if rolling.PhaseOf(u.Record) == rolling.Back {
 		settle = min(settle, backSettleMax)
 	}
 	if u.Record.GetTarget() == registry.Target_LAUNCHED && u.Assigned.At(id).GetTarget() == registry.Target_LAUNCHED {
 		h.Unit = ss.standing(u, id, settle)
+		if u.WatchOn(id).Alarms() { // nobody relies on it, and a repair need not wait for it
+			h.Unit = rolling.Starting
+		}
 	}
 	switch a := s.Assigned.At(id); {
 	case a.Live():
-		if h.Current && ss.follows[u.Name] && ss.Files.IsTrusted(s, id) {
+		follows := ss.follows[u.Name] && ss.Files.IsTrusted(s, id)
+		if h.Current && (follows || registry.ComesBack(u.Record)) {
 			settle = min(settle, followerSettleMax)
 		}
 		h.StandIn = ss.standing(s, id, settle)
@@ -207,7 +213,9 @@ func (ss *standIns) handover(u *state.Unit, id registry.MachineID) rolling.Hando
 // standing says whether a copy serves, and remembers since when.
 func (ss *standIns) standing(u *state.Unit, id registry.MachineID, settle time.Duration) rolling.Standing {
 	at, o := unitCopy{u.Name, id}, u.Observed.At(id)
-	serves := func(_ *registry.Assignment, o *registry.Observed) bool { return o.Serves() && !o.Withdrawn }
+	serves := func(_ *registry.Assignment, o *registry.Observed) bool {
+		return o.Serves() && !o.Withdrawn && o.Watch != registry.WatchState_WATCH_FAILED
+	}
 	if !ss.Machines.HoldsOn(u, id, serves) {
 		delete(ss.serving, at)
 		return rolling.Starting
@@ -224,6 +232,10 @@ func (ss *standIns) standing(u *state.Unit, id registry.MachineID, settle time.D
 		standing, run.due = rolling.Proven, time.Time{}
 	}
 	ss.serving[at] = run
+	isShortened := settle.Milliseconds() < u.Assigned.At(id).WatchMs
+	if watch := u.WatchOn(id); watch.Alarms() || watch.Withholds() && !isShortened {
+		return rolling.Serving
+	}
 	return standing
 }
 
@@ -248,7 +260,7 @@ func (ss *standIns) servesUnconfirmed(u *state.Unit, id registry.MachineID) bool
 	if !ss.Machines.IsCurrent(id, o) || !ss.Files.Report(u, id).Serves() || o.Withdrawn {
 		return false
 	}
-	return o.File == a.File && a.RestartGeneration <= o.Generation
+	return o.File == a.File && a.RestartGeneration <= o.Generation && !o.Watch.Alarms()
 }
 
 // HoldBack says whether an assignment that restarts a unit which starts first has to wait. It adds
@@ -296,6 +308,7 @@ func (ss *standIns) HoldBack(u *state.Unit, id registry.MachineID, want *registr
 	c.Put(registry.AssignmentKey(id, name), &registry.Assignment{
 		Version: registry.RecordVersion, File: string(file), Target: registry.Target_LAUNCHED, Generation: want.Generation,
 		AllowUnknown: want.AllowUnknown, VerifiedBy: want.VerifiedBy, Secrets: want.Secrets, Images: want.Images,
+		WatchMs: want.WatchMs,
 	}, 0)
 	return true
 }

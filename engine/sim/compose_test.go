@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/clusterd/clusterd/agent"
@@ -41,6 +42,8 @@ type project struct {
 	releases int
 	isStore  bool   // its units have Quorum=, so machines report their release
 	observe  func() // called at each step; may be nil
+
+	extraChecks atomic.Int64
 }
 
 // program is the state of a service's program.
@@ -48,6 +51,8 @@ type program struct {
 	health   string
 	exited   bool // it waits for its restart
 	restarts uint32
+
+	hasStumbled bool
 }
 
 // service returns a unit's text, with lines of [X-Compose].
@@ -117,6 +122,8 @@ func (s *systemd) runProgram(u unit.Name, r *running) {
 		in(10*time.Millisecond, func() { s.becomes(u, r, "inactive") })
 	case does(crashes), does(impatient) && !s.recovered(database):
 		in(10*time.Millisecond, func() { r.exited = true; s.becomes(u, r, "activating") })
+	case does(webServer):
+		s.checkRegularly(r, dockerDefaults.First(), in)
 	case does(checked), does(badCheck), does(needsInit), does(needsMajority):
 		in(time.Millisecond, check)
 	}
@@ -124,11 +131,9 @@ func (s *systemd) runProgram(u unit.Name, r *running) {
 
 // lifeOf returns after how long a program dies.
 func lifeOf(u unit.Name, text string) (life time.Duration, ends bool) {
-	_, rest, _ := strings.Cut(text, dies)
-	word, _, _ := strings.Cut(rest, " ")
-	life, err := time.ParseDuration(word)
+	life, ends = timeAfter(text, dies)
 	spared := strings.Contains(text, exceptFirst) && strings.HasSuffix(string(u), "1.service")
-	return life, err == nil && !spared
+	return life, ends && !spared
 }
 
 func (s *systemd) watchChecks(ctx context.Context, changed func(unit.Name, agent.Health)) {

@@ -180,6 +180,9 @@ func (l *link) hooks(env hook.Env) (list hook.List) {
 	if l.lans != nil {
 		list = append(list, l.overlayHook(env)...)
 	}
+	if l.project != nil {
+		list = append(list, l.systemd.trialHooks(env)...)
+	}
 	return append(list, depends.New(env))
 }
 

@@ -18,11 +18,21 @@ type stack []layer
 type layer struct {
 	name      string
 	shape     shape
+	form      form
 	does      string // its program; empty: checked
 	options   string // lines of [X-Cluster]
 	retries   int
 	unchanged bool
 }
+
+// form is how a service's file is written.
+type form int
+
+const (
+	composeProgram form = iota
+	composeContainer
+	plainUnit
+)
 
 // shape is which units and copies a service has.
 type shape int
@@ -99,7 +109,14 @@ func (l layer) text(version string, after []string, i int) string {
 		after = append(slices.Clone(after), l.units()[i-1])
 	}
 	options := l.options + map[shape]string{global: "Global=yes\n", startsFirst: "UpdateOrder=start-first\n"}[l.shape]
-	return fmt.Sprintf("[Unit]\nAfter=%s\n[Service]\n%s[X-Cluster]\n%s[X-Compose]\nService=%s\nRetries=%d\n", strings.Join(after, " "), service, options, l.name, l.retries)
+	if l.form == composeContainer {
+		service = strings.Replace(service, "ExecStart=", "[Container]\nImage=site\nHealthCmd=check\nExec=", 1)
+	}
+	text := fmt.Sprintf("[Unit]\nAfter=%s\n[Service]\n%s[X-Cluster]\n%s", strings.Join(after, " "), service, options)
+	if l.form == plainUnit {
+		return text
+	}
+	return text + fmt.Sprintf("[X-Compose]\nService=%s\nRetries=%d\n", l.name, l.retries)
 }
 
 func (s stack) files(version string) directory {
@@ -128,7 +145,16 @@ func (u update) String() string {
 
 // deploy releases a new version of a stack, which has to end in a phase.
 func (w *world) deploy(s stack, want registry.ReleasePhase) update {
-	version, began := fmt.Sprintf("release-%d.", w.project.releases), time.Now()
+	return w.deployAs(fmt.Sprintf("release-%d.", w.project.releases), s, want)
+}
+
+// deployAs is deploy for a version that the stack may have had before.
+func (w *world) deployAs(version string, s stack, want registry.ReleasePhase) update {
+	began := time.Now()
+	within := 3 * time.Minute
+	if strings.Contains(s[0].does, webServer) { // three checks that hang take that long
+		within *= 2
+	}
 	u := update{fewest: map[string]int{}, first: map[string]time.Duration{}, second: map[string]time.Duration{}, all: map[string]time.Duration{}}
 	for _, l := range s {
 		u.fewest[l.name] = l.shape.copies()
@@ -138,7 +164,7 @@ func (w *world) deploy(s stack, want registry.ReleasePhase) update {
 			u.note(l, w.census(l, version), time.Since(began))
 		}
 	}
-	w.release(s.files(version), want, 3*time.Minute)
+	w.release(s.files(version), want, within)
 	u.ended = time.Since(began)
 	w.run(2 * settleTime)
 	w.project.observe = nil
@@ -172,7 +198,9 @@ func (w *world) census(l layer, version string) (c census) {
 			if isNew {
 				c.begun++
 			}
-			if r.active != "active" || strings.Contains(r.file, checked) && r.health != "healthy" {
+			hasCheck := strings.Contains(r.file, checked) || strings.Contains(r.file, webServer)
+			failsCheck := hasCheck && r.health != "healthy"
+			if r.active != "active" || failsCheck || !r.answers() {
 				continue
 			}
 			c.serving++

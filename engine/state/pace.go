@@ -23,6 +23,9 @@ func (fs *Files) IsTrusted(u *Unit, id registry.MachineID) bool {
 	if o.Observed == nil || !o.Serves() || o.Restarts > 0 {
 		return false
 	}
+	if o.Watch.Alarms() {
+		return false
+	}
 	p := fs.paceOf(fs.principal(u))
 	return p == paceByStart || p == paceByCheck && o.Health == "healthy"
 }

@@ -75,7 +75,16 @@ func (p *Snapshot) rankCopy(name unit.Name, s api.UnitState) (Rank, string) {
 	if rank == Preferred && registry.Lookup[registry.Unit](p.View, registry.UnitKey(name)).GetTarget() == registry.Target_GONE {
 		return LastResort, "it is destroyed"
 	}
+	if rank == Preferred && s.WatchReason != "" && p.hasRollout(name) {
+		return LastResort, s.WatchReason
+	}
 	return rank, why
+}
+
+// hasRollout says that copies with another version may serve in place of a unit or stand-in.
+func (p *Snapshot) hasRollout(name unit.Name) bool {
+	name, _ = name.StandsInFor()
+	return registry.Lookup[registry.Unit](p.View, registry.UnitKey(name)).GetRollout() != nil
 }
 
 // rank is the rank of a ready unit on a machine, and why it isn't Preferred.

@@ -22,6 +22,7 @@ func (p *Snapshot) standIn(name unit.Name, m registry.MachineID) *api.StandIn {
 		return nil
 	}
 	in := &api.StandIn{State: api.StandInStarting, Generation: s.Generation, Loaded: s.Hash != "", Reason: cmp.Or(s.Reason, s.HealthReason, s.Ingress)}
+	in.Reason = cmp.Or(in.Reason, s.WatchReason)
 	in.ReasonKind = cmp.Or(s.ReasonKind, registry.FailureReason(in.Reason).Kind)
 	in.ReasonSubject = s.ReasonSubject
 	switch {

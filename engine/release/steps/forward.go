@@ -39,6 +39,8 @@ type pass struct {
 	Decision
 	seen  [working + 1]bool
 	fatal bool // Failure takes the release back
+
+	watching bool // a new service has passed for the steps after it, but not for the release
 }
 
 // forward gives each step its turn, and judges those that have had it.
@@ -52,6 +54,8 @@ func (r *Release) forward(now time.Time) Decision {
 		return Decision{Phase: registry.ReleasePhase_RELEASE_BACK, Held: r.updating(), Failure: p.Failure}
 	case len(p.Writes) > 0 || p.seen[working] || p.seen[unplaced] || p.seen[settling], r.needsRemovedInstance():
 		return Decision{Writes: p.Writes, Held: p.Held, At: p.At}
+	case p.watching && p.Failure == nil:
+		return Decision{Held: p.Held, At: p.At}
 	}
 	return Decision{Phase: registry.ReleasePhase_RELEASE_REMOVING, Failure: p.Failure}
 }
@@ -187,8 +191,10 @@ func (p *pass) judge(s *Step, m *Member) progress {
 		}
 	case rolling.PhaseOf(u) == rolling.Forward, !m.Told, m.Want == nil && m.State == Busy:
 		return working
-	case !u.Release.Watched || u.Target != registry.Target_LAUNCHED:
+	case u.Target != registry.Target_LAUNCHED:
 		return passed
+	case !u.Release.Watched:
+		return p.watchSettled(s, m)
 	}
 	return p.judgeStart(s, m)
 }
@@ -212,10 +218,7 @@ func (p *pass) judgeStart(s *Step, m *Member) progress {
 			}
 			return working
 		}
-		if (p.Changed+p.Removed > 0 || m.Restarts > 0) && !p.over(m.Since, m.Settle) {
-			return settling
-		}
-		return passed
+		return p.watchStart(m)
 	}
 	return working
 }

@@ -21,6 +21,7 @@ type Pace struct {
 	Down    bool // one of its copies does not serve
 	Job     bool // it is one with the release's text
 	NewText bool // that text restarts it
+	Known   bool // it has that text, which has settled before
 	// ReplicaOf is the compose service whose replicas are separate units; empty: none.
 	ReplicaOf unit.Name
 }
@@ -97,8 +98,8 @@ func (p *pass) hold(s *Step, before reach, hasTurn bool) {
 func (p *pass) offers(m *Member, own progress, tried bool) progress {
 	crashed := m.Told && m.Restarts > 0
 	switch {
-	case own != working || !p.isUpdating(m) || crashed:
-	case m.State == Well && m.Trusted && p.over(m.Since, registry.DiesAtOnce):
+	case own != working || !p.isUpdating(m) || crashed, m.Doubted:
+	case m.State == Well && m.Trusted && p.over(m.Since, registry.DiesAtOnce), p.isBack(m):
 		return settling
 	case tried && m.State <= Busy:
 		return onTrial
@@ -114,7 +115,14 @@ func (p *pass) noteReplica(m *Member, own progress) {
 	}
 	settled := own == passed && p.at(m, registry.ReleaseStage_STAGE_TAKEN) && m.State == Well
 	proves := m.ReplicaOf != "" && m.NewText && m.Trusted
-	p.proven[m.service()] = p.proven[m.service()] || settled && proves
+	p.proven[m.service()] = p.proven[m.service()] || settled && proves || p.isBack(m)
+}
+
+// isBack says that a unit serves again with a version that has settled before.
+func (p *pass) isBack(m *Member) bool {
+	serves := m.State == Well && m.Restarts == 0 && !m.Doubted
+	isTaken := m.Known && p.at(m, registry.ReleaseStage_STAGE_TAKEN)
+	return isTaken && serves && p.over(m.Since, rolling.KnownLead)
 }
 
 // followsReplica says that an earlier step has a replica of one of this step's units.

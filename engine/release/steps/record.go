@@ -125,6 +125,9 @@ func (c change) to(state *registry.UnitState) *registry.Unit {
 		if registry.AddVersion(next, version); has != nil {
 			next.History[1].Unsettled = registry.Unsettled(old)
 		}
+		if c.State == Well && !c.Unchecked {
+			registry.MarkSettled(old, next)
+		}
 	}
 	if alike && !maps.Equal(registry.Pinned(old), registry.Pinned(next)) && next.Target == registry.Target_LAUNCHED {
 		next.RestartGeneration = next.Generation // machines only notice a change of the text

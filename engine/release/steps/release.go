@@ -50,6 +50,7 @@ type Condition struct {
 	Confirmed bool
 	// NeverFinishes says that its record never tells of its end: it is global, or no job.
 	NeverFinishes bool
+	Evidence
 	Pace
 	Stopping
 }

@@ -18,7 +18,7 @@ func Judge(a *registry.Assignment, o *registry.Observed, watched, ends bool) (St
 	case watched && o.Unclaimed && !o.Serves(): // the report is older than the assignment
 	case watched:
 		return judgeWatched(a, o, ends)
-	case o.Serves():
+	case o.Serves() && !o.Watch.Alarms():
 		return Well, ""
 	case o.Active == "inactive" && ends:
 		return Finished, ""
@@ -39,6 +39,8 @@ func judgeWatched(a *registry.Assignment, o *registry.Observed, ends bool) (Stat
 		return Failed, o.Reason
 	case o.Health == "unhealthy":
 		return Failed, unhealthy(o)
+	case o.Watch == registry.WatchState_WATCH_FAILED && o.Serves():
+		return Failed, o.WatchReason
 	case o.Restarts > 0 || o.Sub == "auto-restart":
 		return Failed, ended(o)
 	case o.Serves():

@@ -33,6 +33,9 @@ const FailingTimeout = 3 * time.Second
 // need its peers to become healthy.
 const comebackTimeout = time.Minute
 
+// KnownLead is how long a copy serves a version that has settled before, until the next copy follows.
+const KnownLead = time.Second
+
 // Copy is one of those that get the new version.
 type Copy struct {
 	Name     string // of the unit
@@ -55,6 +58,10 @@ type Copy struct {
 	State   State
 	Since   time.Time // since when that is so, as far as is known
 	Why     string    // why it is Failing or Failed
+
+	Watch      registry.WatchState // of a copy that the new version has changed, or of its stand-in
+	Crashed    bool                // it has exited with the new version, and may be restarted
+	Unassigned bool                // it has no machine, and so no version
 }
 
 func (c Copy) fine() bool { return c.State == Well || c.State == Finished }
@@ -76,6 +83,8 @@ type Group struct {
 	// Back says that the new version is the one they had before: it isn't watched,
 	// and there is none to go back to.
 	Back bool
+	// Known says that the new version has settled before: no copy waits for another to settle.
+	Known bool
 	// Held says that only the first copy may change for now.
 	Held bool
 }
@@ -89,6 +98,9 @@ type Step struct {
 	Failure *registry.RolloutFailure // Why, in its parts; nil if an older leader found it
 	// At is when to ask again at the latest; zero: when something changes.
 	At time.Time
+
+	Alarmed   bool // the version may be failing, so no copy follows its stand-in
+	Withholds bool // copies that have no machine are not to get one yet
 }
 
 // Fail returns the step that takes a version back.
@@ -118,10 +130,10 @@ func Next(g Group, now time.Time) Step {
 		if c.New && !c.Untouched && !over && (c.State == Well || c.State == Failing && !g.Back) {
 			s.askAt(until)
 		}
+		over = over && !c.Watch.Withholds()
 		n.add(c, over)
-		if proven && c.isTrusted() && !over {
-			// The first report of a run may still have the health of the run before.
-			if sure := c.Since.Add(registry.DiesAtOnce); now.Before(sure) {
+		if (proven || g.Known) && g.trusts(c) && !over {
+			if sure := c.Since.Add(g.lead()); now.Before(sure) {
 				s.askAt(sure)
 			} else {
 				n.steady++
@@ -131,8 +143,16 @@ func Next(g Group, now time.Time) Step {
 	if s.Proven = proven; proven {
 		n.proven = max(n.proven, 1) // maybe only by a stand-in
 	}
-	if s.Take = g.pick(n, s.pickDown(g, n, now)); g.Held && !g.Back {
+	s.Alarmed = g.isAlarmed(now)
+	if s.Alarmed { // all is as during the first copy's watch
+		n.proven = 0
+	}
+	s.Take = g.pick(n, s.pickDown(g, n, now))
+	if g.Held && !g.Back {
 		s.Take = g.onlyFirst(s.Take)
+	}
+	if n.proven == 0 && !g.Back {
+		s.withhold(g, now)
 	}
 	s.Done = n.old == 0 && n.fresh == 0 && n.settled > 0 || g.Back && n.old == 0 && len(g.Copies) > 0
 	return s
@@ -146,12 +166,28 @@ func (s *Step) askAt(t time.Time) {
 
 func (c Copy) isChanged() bool { return c.New && !c.Untouched }
 
-func (c Copy) isTrusted() bool { return c.isChanged() && c.Trusted && c.State == Well }
+// trusts says that a copy may be counted on before it has settled.
+func (g Group) trusts(c Copy) bool {
+	isKnown := g.Known && !c.Crashed && !c.Watch.Alarms()
+	return c.isChanged() && c.State == Well && (c.Trusted || isKnown)
+}
+
+// lead is how long such a copy has to serve first. The first report of a run may still have the health of
+// the run before.
+func (g Group) lead() time.Duration {
+	if g.Known {
+		return KnownLead
+	}
+	return registry.DiesAtOnce
+}
 
 // isProven says that a copy has settled with the new version, and still serves. If all that follow
 // it fail together, the service is left with that one.
 func (g Group) isProven(now time.Time) bool {
-	return slices.ContainsFunc(g.Copies, func(c Copy) bool { return c.isTrusted() && (c.Vouched || now.Sub(c.Since) >= g.Settle) })
+	return slices.ContainsFunc(g.Copies, func(c Copy) bool {
+		isBack := g.Known && now.Sub(c.Since) >= KnownLead
+		return g.trusts(c) && (c.Vouched || isBack || g.hasSettled(c, now))
+	})
 }
 
 // settle is how long a copy has to be well before it counts. In a rollback, that is only until its
@@ -192,6 +228,9 @@ func (n *count) add(c Copy, over bool) {
 // else a first one. The others come back with their old version, as after a move.
 func (s *Step) pickDown(g Group, n count, now time.Time) (take []int) {
 	unproven, hasFirst := n.proven == 0 && !g.Back, n.fresh > 0
+	if s.Alarmed && g.serves() { // so the first copy does not merely lack its peers
+		return nil
+	}
 	for i, c := range g.Copies {
 		isDown := !c.fine() && c.State != Away && !c.Unconfirmed
 		if c.New || !isDown {

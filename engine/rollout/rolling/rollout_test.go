@@ -91,7 +91,7 @@ func TestNext(t *testing.T) {
 		{name: "one that has it and fell silent is not waited for", copies: "new away, new well, new well", want: "done"},
 		{name: "nothing is known of a unit alone on a silent machine", copies: "new away", want: "wait"},
 		{name: "one that fits nowhere may fit with it", copies: "old unplaced", want: "take 1"},
-		{name: "and nobody waits for that", copies: "old unplaced, old well, old well", want: "take 1 2"},
+		{name: "but not before another has tried it", copies: "old unplaced, old well, old well", want: "take 2"},
 		{name: "several at once where fewer have to stay", copies: "new well, old well, old well, old well", want: "take 2 3",
 			change: func(g *Group) { g.MinAvailable = unit.Available{Count: 2} }},
 		{name: "but the first goes alone all the same", copies: "old well, old well, old well, old well", want: "take 1",

@@ -30,6 +30,7 @@ const (
 	releases    tale = "TestReleasesEndWhole"
 	overlaps    tale = "TestVersionSettlesOnce"
 	badVersions tale = "TestBadVersionStaysSmall"
+	verdicts    tale = "TestVerdictsHaveEvidence"
 	handovers   tale = "TestOneCopyAlwaysServes"
 	drains      tale = "TestDrainsKeepAnInstance"
 	quorums     tale = "TestStoreKeepsItsMajority"

@@ -346,6 +346,9 @@ func describeAt(place string, s *api.UnitState) string {
 	if s.Ingress != "" {
 		text += ", " + s.Ingress
 	}
+	if s.WatchReason != "" {
+		text += ", " + s.WatchReason
+	}
 	if s.MachineIs != "" && s.MachineIs != "alive" {
 		text += ", the machine is " + s.MachineIs
 	}

@@ -43,6 +43,8 @@ func (g Goal) judgeRollout(u api.Unit, is Outcome) Outcome {
 	for i := range u.States {
 		switch s := &u.States[i]; {
 		case s.Assigned != "launched":
+		case s.AwaitsStandIn() && s.StandIn.State == api.StandInServing && s.StandIn.Reason != "":
+			return Outcome{Waiting: g.place(s) + ": stand-in running, but " + s.StandIn.Reason}
 		case s.AwaitsStandIn():
 			return Outcome{Waiting: g.place(s) + ": stand-in " + s.StandIn.State + ", watched until it has settled"}
 		case s.Generation < r.Generation:
@@ -51,6 +53,7 @@ func (g Goal) judgeRollout(u api.Unit, is Outcome) Outcome {
 			at = append(at, describeAt(g.place(s), s))
 			healthy := s.Health == "" || s.Health == "healthy"
 			serves = serves && healthy && s.Ingress == ""
+			serves = serves && s.Watch != api.WatchDoubted
 		}
 	}
 	switch {

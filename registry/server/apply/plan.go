@@ -229,6 +229,9 @@ func (c *changeSet) planChange(p *status.Snapshot, change api.Change, known trac
 	if change.Restart && change.Recreate {
 		next.RecreateGeneration = next.Generation
 	}
+	if change.Watch {
+		next.WatchGeneration = next.Generation
+	}
 	alike := c.sameOnMachine(view, old.GetFile(), next.File)
 	// A job that has done its work isn't run again for new secrets either.
 	if staysFinished(old, change, alike && next.File != old.GetFile()) || change.NewSecrets && images == nil && registry.IsFinished(old) {
@@ -243,6 +246,9 @@ func (c *changeSet) planChange(p *status.Snapshot, change api.Change, known trac
 	}
 	if back != nil || next.File != "" && (images != nil || next.File != old.GetFile() || !maps.Equal(next.Secrets, old.GetSecrets())) {
 		c.newVersion(next, old, alike, back, images, who, now)
+		if old.GetTarget() == registry.Target_LAUNCHED && c.traceOf(view, change.Name).works() {
+			registry.MarkSettled(old, next)
+		}
 	}
 	next.Rollout = c.rollout(p, change, old, next, alike)
 	s.record, s.result = next, next

@@ -167,6 +167,12 @@ func (c *changeSet) awaitsRollback(view registry.View, name unit.Name, u *regist
 	if u.Rollout.GetFailed() == "" {
 		return false
 	}
+	oldest := c.traceOf(view, name).oldest
+	return oldest != 0 && oldest <= u.Rollout.Generation
+}
+
+// traceOf looks for all changed units at its first call.
+func (c *changeSet) traceOf(view registry.View, name unit.Name) trace {
 	if c.traced == nil {
 		names := map[unit.Name]bool{}
 		for _, change := range c.Changes {
@@ -174,8 +180,7 @@ func (c *changeSet) awaitsRollback(view registry.View, name unit.Name, u *regist
 		}
 		c.traced = traces(view, names)
 	}
-	oldest := c.traced[name].oldest
-	return oldest != 0 && oldest <= u.Rollout.Generation
+	return c.traced[name]
 }
 
 // restartsSeveral says that a restart is one of several that belong together:
@@ -230,6 +235,17 @@ type trace struct {
 	target     registry.Target // the highest that any machine has for it
 	generation uint64          // the highest that any machine was told
 	oldest     uint64          // the lowest generation that a machine is told to have; 0: none is
+	unwell     bool            // an assigned copy does not serve, has crashed, or is still watched
+}
+
+// works says that the unit runs, and that all its copies are well.
+func (t trace) works() bool {
+	return t.target == registry.Target_LAUNCHED && t.oldest != 0 && !t.unwell
+}
+
+func isWell(a *registry.Assignment, o *registry.Observed) bool {
+	serves := o != nil && o.Generation >= a.Generation && o.Serves()
+	return serves && o.Restarts == 0 && !o.Watch.Withholds()
 }
 
 // traces finds what machines have of these units.
@@ -265,6 +281,7 @@ func (t trace) with(view registry.View, m registry.MachineID, name unit.Name) tr
 		t.generation = max(t.generation, a.GetGeneration())
 		if a.GetTarget() != registry.Target_GONE {
 			t.target = max(t.target, a.GetTarget())
+			t.unwell = t.unwell || !isWell(a, registry.Lookup[registry.Observed](view, registry.ObservedKey(m, name)))
 			if t.oldest == 0 || a.Generation < t.oldest {
 				t.oldest = a.Generation
 			}

@@ -93,6 +93,12 @@ func OfUnit(u api.Unit, now time.Time) (Problem, bool) {
 		case s.Sub == "auto-restart", s.Restarts >= restartsMany && now.Sub(s.Since) < restartsWithin:
 			looping = append(looping, host)
 			t.What = endedWith(s)
+		case s.Watch == api.WatchFailed && s.WatchReason != "":
+			unwell = append(unwell, host)
+			t.What = s.WatchReason
+		case s.Watch == api.WatchDoubted:
+			starting = append(starting, host)
+			progress = registry.Reason{Text: s.WatchReason}
 		case s.Health == "starting" && now.Sub(s.Since) > quickStartMax:
 			starting = append(starting, host)
 			progress = registry.Reason{Text: "its health check has not passed yet"}

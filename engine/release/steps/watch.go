@@ -1,0 +1,48 @@
+package steps
+
+import (
+	"time"
+
+	"github.com/clusterd/clusterd/engine/rollout/rolling"
+)
+
+// Evidence is what the machines have seen of a unit lately.
+type Evidence struct {
+	Watch     time.Duration // how long the release watches each of its runs; zero: not at all
+	Runs      bool          // a copy has a program that could still fail
+	Unchecked bool          // a copy lacks a passing check from the end of its watch
+	Doubted   bool          // the latest check of a copy has failed
+	Broken    bool          // a copy does not serve, or its checks have failed for too long
+}
+
+// Replaces says that the release changes or removes a unit.
+func (r *Release) Replaces() bool { return r.Changed+r.Removed > 0 }
+
+// watchStart is for a started unit that is well. Where the release only adds units, the watch delays its
+// end, but no later step.
+func (p *pass) watchStart(m *Member) progress {
+	if p.Replaces() || m.Restarts > 0 {
+		if !p.over(m.Since, m.Settle) || m.Unchecked {
+			return settling
+		}
+		return passed
+	}
+	if m.Unchecked || m.Runs && !p.over(m.Since, m.Watch) {
+		p.watching = true
+	}
+	return passed
+}
+
+// watchSettled is for a unit whose rollout is over. It may break while later units are updated, and the
+// release is not good then. A crash from which it recovers in time may be the work of those units.
+func (p *pass) watchSettled(s *Step, m *Member) progress {
+	isBroken := m.Broken && m.State >= Failing
+	switch {
+	case m.Watch == 0:
+	case isBroken && p.over(m.Since, max(m.Settle, rolling.FailingTimeout)):
+		return p.fail(s, m, m.Why)
+	case isBroken, m.Doubted:
+		return working
+	}
+	return passed
+}
