@@ -12,8 +12,8 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// watchedFor is how long new services are watched. A release that replaces nothing is good as soon
-// as they have started, which is before most programs have read their configuration.
+// watchedFor is how long new services are watched. Older release: as the leader, it calls them good as
+// soon as they have started, which is before most programs have read their configuration.
 const watchedFor = 3 * time.Second
 
 // warnOfCrashes names the compose services that have exited although their release is good, and

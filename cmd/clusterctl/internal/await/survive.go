@@ -28,3 +28,11 @@ func survivedAt(u api.Unit, now time.Time, seenBefore bool) time.Time {
 	}
 	return now.Add(left)
 }
+
+// steadyAfter is how long a service must run after a crash, unless a health check has passed since.
+const steadyAfter = 10 * time.Second
+
+// HasJustCrashed says that a copy may only be between two crashes.
+func HasJustCrashed(s api.UnitState, now time.Time) bool {
+	return s.Restarts > 0 && now.Sub(s.Since) < steadyAfter && s.Health != "healthy"
+}

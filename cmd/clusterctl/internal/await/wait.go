@@ -96,6 +96,7 @@ type waiter struct {
 
 	backedUp map[unit.Name]bool // see noteBackedUp; true while the unit is held
 
+	watches     Watches
 	release     *Release // nil: the goals belong to none
 	sets        <-chan setUpdate
 	olderLeader bool
@@ -125,11 +126,7 @@ func newWaiter(p *cli.Program, verb string, goals []deploy.Goal, timeout time.Du
 
 // Wait returns once all goals are done, or the time is over, or ctx ends.
 func Wait(ctx context.Context, p *cli.Program, client *api.Client, verb string, goals []deploy.Goal, timeout time.Duration) error {
-	w := newWaiter(p, verb, goals, timeout)
-	if err := w.watch(ctx, client); err != nil {
-		return err
-	}
-	return w.result(ctx, client)
+	return Watches{}.Wait(ctx, p, client, verb, goals, timeout)
 }
 
 // watch follows the open goals until they are done, or until their release has ended.
@@ -303,7 +300,7 @@ func (w *waiter) observe(u api.Unit, now time.Time) {
 	if r := u.Rollout; r != nil && r.Failed != "" && r.Generation >= g.Generation && g.Back == nil {
 		g.Back = r
 	}
-	o := g.Evaluate(u)
+	o := w.watches.judge(*g, u, g.Evaluate(u), now)
 	if w.releasing() && u.Release != nil && u.Release.Syncing {
 		o = deploy.Outcome{Waiting: "its work is being copied to the standbys; see clusterctl volume list"}
 	}
@@ -321,12 +318,14 @@ func (w *waiter) observe(u api.Unit, now time.Time) {
 	delete(w.since, u.Name)
 	if o.Done && o.Err == nil && (g.Verb == deploy.VerbStart || g.Verb == deploy.VerbRestart) && deploy.ActiveState(u) == "active" {
 		earlier, seen := w.runs[u.Name]
-		sure := survivedAt(u, now, seen)
+		sure := w.watches.until(u.Name, survivedAt(u, now, seen))
 		if seen && earlier.Before(sure) {
 			sure = earlier
 		}
 		if now.Before(sure) {
 			w.runs[u.Name] = sure
+			o.Waiting = "active, watched until it has settled"
+			w.last[u.Name] = o
 			return
 		}
 	}

@@ -5,16 +5,13 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/await"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/registry/api"
 )
 
-const (
-	// steadyAfter is how long a service without a health check must run after a crash.
-	steadyAfter = 10 * time.Second
-	// crashingMax is how long a service may keep crashing, as it does until its database listens.
-	crashingMax = 90 * time.Second
-)
+// crashingMax is how long a service may keep crashing, as it does until its database listens.
+const crashingMax = 90 * time.Second
 
 // awaitHealth waits until the services stay up, and no health check is still starting. A limit of 0 is none.
 func (c *command) awaitHealth(ctx context.Context, d *deployed, services []string, began time.Time, limit time.Duration) error {
@@ -39,12 +36,11 @@ func (c *command) awaitHealth(ctx context.Context, d *deployed, services []strin
 
 // unready says why a replica is not ready, and whether waiting is of no use; empty if it is ready.
 func (r replica) unready(released, now time.Time) (why string, final bool) {
-	justRestarted := r.on.Restarts > 0 && now.Sub(r.on.Since) < steadyAfter
 	switch {
 	case r.Target == api.TargetLaunched && r.state() == "exited" && r.on.Active == "failed":
 		return fmt.Sprintf("has exited (%d)", r.exitCode()), true
 	case r.isStopped():
-	case r.state() == "restarting", justRestarted && r.on.Health != "healthy":
+	case r.state() == "restarting", await.HasJustCrashed(r.on, now):
 		return "keeps restarting", now.Sub(released) > crashingMax
 	case r.on.Health == "unhealthy":
 		return "is unhealthy: " + r.on.HealthReason, true

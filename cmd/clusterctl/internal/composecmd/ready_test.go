@@ -18,7 +18,7 @@ func TestUnready(t *testing.T) {
 		{api.UnitState{Active: "active", Since: now}, 0, "", false},
 		{api.UnitState{Active: "active", Restarts: 3, Since: now}, 0, "keeps restarting", false},
 		{api.UnitState{Active: "active", Restarts: 3, Since: now, Health: "healthy"}, 0, "", false},
-		{api.UnitState{Active: "active", Restarts: 3, Since: now.Add(-steadyAfter)}, 0, "", false},
+		{api.UnitState{Active: "active", Restarts: 3, Since: now.Add(-10 * time.Second)}, 0, "", false},
 		{api.UnitState{Active: "activating", Sub: "auto-restart"}, 2 * crashingMax, "keeps restarting", true},
 		{api.UnitState{Active: "active", Health: "starting"}, 2 * crashingMax, "is not healthy", false},
 		{api.UnitState{Active: "failed", ExitStatus: 3}, 0, "has exited (3)", true},

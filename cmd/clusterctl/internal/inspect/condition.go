@@ -154,8 +154,13 @@ var conditions = map[string]func(api.Unit) bool{
 	"placed":   func(u api.Unit) bool { return len(u.States) > 0 && u.Pending == nil || startedUnused(u) },
 	"gone":     func(u api.Unit) bool { return !u.Known && len(u.States) == 0 },
 	"healthy": func(u api.Unit) bool {
-		return startedUnused(u) || deploy.ActiveState(u) == "active" && !slices.ContainsFunc(u.States, func(s api.UnitState) bool { return s.Health != "" && s.Health != "healthy" })
+		return startedUnused(u) || deploy.ActiveState(u) == "active" && !slices.ContainsFunc(u.States, isUnwell)
 	},
+}
+
+func isUnwell(s api.UnitState) bool {
+	failsCheck := s.Health != "" && s.Health != "healthy"
+	return failsCheck || s.WatchReason != "" || await.HasJustCrashed(s, time.Now())
 }
 
 // startedUnused says that a unit is a started overlay network without a placed member. Nothing more
@@ -174,9 +179,10 @@ func NewWait(p *cli.Program) *cobra.Command {
 		Short: "Wait until units are active, healthy, gone or in another state",
 		Long: `Wait until all units are in the state that --for names: active, healthy, inactive, failed,
 placed (on a machine) or gone. A unit on several machines must be in that state on all of
-them. A unit without a health check is healthy when it is active. If a release is about
-to change a unit, the command first waits for the end of that release. A started overlay
-network without members counts as active, healthy and placed.`,
+them. A unit without a health check is healthy when it is active, and has not crashed in
+the last 10 s. If a release is about to change a unit, the command first waits for the
+end of that release. A started overlay network without members counts as active, healthy
+and placed.`,
 		Example: "  clusterctl wait --for=healthy --timeout 1m web\n  clusterctl wait --for=gone web",
 		Args:    cli.UnitArgs,
 	}
@@ -234,25 +240,29 @@ network without members counts as active, healthy and placed.`,
 // A unit that is destroyed meanwhile is an error, unless that is what is waited for.
 func awaitState(ctx context.Context, client *api.Client, open map[unit.Name]api.Unit, so func(api.Unit) bool) error {
 	seen := map[unit.Name]bool{} // a control machine may know of a new unit a moment later than another
-	return cli.Reconnecting(ctx, func() (heard bool, err error) {
-		for u, err := range client.Watch(ctx, slices.Sorted(maps.Keys(open))...) {
-			if err != nil {
-				return heard, err
+	updates, stop := await.Follow(ctx, client, slices.Sorted(maps.Keys(open)))
+	defer stop()
+	tick := time.NewTicker(time.Second) // no event says that a crash is long enough ago
+	defer tick.Stop()
+	for len(open) > 0 {
+		select {
+		case <-tick.C:
+			maps.DeleteFunc(open, func(name unit.Name, u api.Unit) bool { return seen[name] && so(u) })
+		case update, lasts := <-updates:
+			if !lasts || update.Err != nil {
+				return cmp.Or(update.Err, ctx.Err())
 			}
-			heard = true
+			u := update.Unit
 			if _, waits := open[u.Name]; waits {
 				open[u.Name] = u
 			}
 			if so(u) {
 				delete(open, u.Name)
 			} else if seen[u.Name] && conditions["gone"](u) {
-				return true, cli.Failure(api.ExitUnknown, "%s was destroyed meanwhile", u.Name)
+				return cli.Failure(api.ExitUnknown, "%s was destroyed meanwhile", u.Name)
 			}
 			seen[u.Name] = seen[u.Name] || u.Known
-			if len(open) == 0 {
-				return true, nil
-			}
 		}
-		return heard, nil
-	})
+	}
+	return nil
 }

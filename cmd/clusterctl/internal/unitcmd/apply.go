@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -215,8 +216,9 @@ type application struct {
 	diffs      map[unit.Name]string // how a changed unit's text differs
 	request    api.Apply
 	provision  provision.Plan
-	selection  *Selection // nil: the files replace the whole set
-	kept       []api.Unit // the members that it leaves as they are
+	selection  *Selection             // nil: the files replace the whole set
+	kept       []api.Unit             // the members that it leaves as they are
+	units      map[unit.Name]api.Unit // of the files, as the plan has found them
 	noPrecheck bool
 	releaser
 	pulling
@@ -266,6 +268,7 @@ func (a *application) prepare(ctx context.Context, set deploy.Set, args []string
 	if err != nil {
 		return fmt.Errorf("apply: %w", err)
 	}
+	a.units = cluster.Units
 	if err := a.planBuilds(ctx, builds, set, cluster); err != nil {
 		return err
 	}
@@ -538,6 +541,7 @@ func (a *application) send(ctx context.Context, wait *await.Flags) (err error) {
 		return a.release(ctx, wait)
 	}
 	var applied api.Applied
+	watches := a.watchStarts()
 	if len(a.request.Changes) > 0 {
 		applied, err = a.client.Apply(ctx, a.request)
 		if err != nil && api.IDOf(err) == api.OlderClusterd && a.request.Since != 0 { // Older release: it takes no condition.
@@ -551,10 +555,13 @@ func (a *application) send(ctx context.Context, wait *await.Flags) (err error) {
 	}
 	defer a.awaitGuards(ctx, wait)
 	goals := a.plan.Goals(applied)
+	if len(a.request.Changes) == 0 {
+		goals, watches = a.watchSuspects(time.Now())
+	}
 	if wait.NoBlock || len(goals) == 0 {
 		return nil
 	}
-	return await.Wait(ctx, a.p, a.client, "apply", goals, wait.Timeout)
+	return watches.Wait(ctx, a.p, a.client, "apply", goals, wait.Timeout)
 }
 
 func (a *application) awaitGuards(ctx context.Context, wait *await.Flags) {

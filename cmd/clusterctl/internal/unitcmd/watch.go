@@ -1,0 +1,96 @@
+package unitcmd
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/await"
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/composed"
+)
+
+// An apply of single files makes no release, and neither does one that changes nothing. The client then
+// watches the services itself.
+
+// crashRecent is for how long after a crash an unchanged service has to prove that it stays up.
+const crashRecent = time.Minute
+
+// watchStarts returns the watches of the services that the request starts, and asks for their checks.
+func (a *application) watchStarts() await.Watches {
+	watches := await.Watches{}
+	for _, s := range a.plan {
+		options, isService := serviceOptions(s)
+		if !isService || s.Change.Target != api.TargetLaunched || options.UpdateSettle == 0 {
+			continue
+		}
+		w := &await.Watch{Length: registry.StartWatch, IgnoresHealth: ignoresHealth(s, options)}
+		if hasFailed := a.units[s.Name].Target == api.TargetLaunched; hasFailed || s.Runs().SetsUpdateSettle() {
+			w.Length = options.UpdateSettle
+		}
+		watches[s.Name] = w
+	}
+	for i, change := range a.request.Changes {
+		a.request.Changes[i].Watch = watches[change.Name] != nil
+	}
+	return watches
+}
+
+// watchSuspects returns the goals and watches of a plan that changes nothing.
+func (a *application) watchSuspects(now time.Time) ([]deploy.Goal, await.Watches) {
+	goals, watches := a.plan.Awaited(), await.Watches{}
+	for _, s := range a.plan {
+		u := a.units[s.Name]
+		isSuspect := slices.ContainsFunc(u.States, func(c api.UnitState) bool { return hasCrashed(c, now) || isUnwell(c) })
+		if u.Target != api.TargetLaunched || !isSuspect {
+			continue
+		}
+		options, isService := serviceOptions(s)
+		if !isService || options.UpdateSettle == 0 {
+			continue
+		}
+		w := &await.Watch{Restarts: map[registry.MachineID]uint32{}, IgnoresHealth: ignoresHealth(s, options)}
+		for _, c := range u.States {
+			w.Restarts[c.Machine] = c.Restarts
+			if hasCrashed(c, now) {
+				w.Length = options.UpdateSettle
+			}
+			if c.Health == "unhealthy" && w.IgnoresHealth {
+				a.p.Note("clusterctl: warning: %s runs, but its healthcheck fails: %s", s.Name, c.HealthReason)
+			}
+		}
+		watches[s.Name] = w
+		if !slices.ContainsFunc(goals, func(g deploy.Goal) bool { return g.Name == s.Name }) {
+			goals = append(goals, deploy.Goal{Verb: deploy.VerbStart, Applied: true, Name: s.Name, Generation: u.Generation})
+		}
+	}
+	return goals, watches
+}
+
+func hasCrashed(c api.UnitState, now time.Time) bool {
+	return strings.HasPrefix(c.Sub, "auto-restart") || c.Restarts > 0 && now.Sub(c.Since) < crashRecent
+}
+
+func isUnwell(c api.UnitState) bool {
+	isUnchecked := c.Watch != "" && c.Watch != api.WatchPassed
+	return isUnchecked || c.Health == "unhealthy"
+}
+
+// serviceOptions returns false unless the step's unit has a program that is meant to keep running.
+func serviceOptions(s deploy.Step) (unit.Options, bool) {
+	if s.Text == nil || s.Name.Type() != "service" {
+		return unit.Options{}, false
+	}
+	f := s.Runs()
+	options, err := f.Options(s.Name)
+	return options, err == nil && !f.IsOneshot() && !f.IsOverlay(s.Name)
+}
+
+// ignoresHealth is for a compose service whose health nothing depends on; docker ignores that too.
+func ignoresHealth(s deploy.Step, options unit.Options) bool {
+	service := composed.Read(s.Name, s.Runs())
+	return service.Exists() && !service.MustBeHealthy && !options.Routing().Serves()
+}
