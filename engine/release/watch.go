@@ -11,7 +11,8 @@ import (
 // WatchOf is how long each run of a unit is watched for its release; zero: it is not. A unit whose rollout
 // is over stays watched until the release ends.
 func (rs *Controller) WatchOf(u *state.Unit) time.Duration {
-	r, mark := rs.underWay[u.Record.GetSet()], u.Record.GetRelease()
+	r := rs.underWay[u.Record.GetSet()]
+	mark := u.Record.GetRelease()
 	if r == nil || r.Phase != registry.ReleasePhase_RELEASE_FORWARD || mark.GetId() != r.Id {
 		return 0
 	}
@@ -53,7 +54,8 @@ func (rs *Controller) evidenceOf(u *state.Unit) (e steps.Evidence) {
 		if !a.Live() || rs.isDead(id) || !rs.Machines.IsCurrent(id, u.Observed.At(id)) {
 			continue
 		}
-		o, watch := rs.Files.Report(u, id), u.WatchOn(id)
+		o := rs.Files.Report(u, id)
+		watch := u.WatchOn(id)
 		e.Unchecked = e.Unchecked || watch.Withholds()
 		e.Doubted = e.Doubted || watch.Alarms()
 		e.Broken = e.Broken || !o.Serves() || watch == registry.WatchState_WATCH_FAILED

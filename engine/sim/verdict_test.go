@@ -78,7 +78,8 @@ func defectMeetsRestart(w *world, r dice) {
 }
 
 func newServiceBreaks(w *world, r dice) {
-	site := stack{{name: "www", shape: pick(r, single, instances, global), does: webServer + " " + pick(r, defects...) + "3s"}}
+	does := webServer + " " + pick(r, defects...) + "3s"
+	site := stack{{name: "www", shape: pick(r, single, instances, global), does: does}}
 	w.release(site.files("1"), registry.ReleasePhase_RELEASE_FAILED, 3*time.Minute)
 }
 

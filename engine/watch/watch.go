@@ -26,7 +26,8 @@ func New(s *state.State, releases Releases) *Orders { return &Orders{s, releases
 
 // MillisOn returns watch_ms for the assignment of a unit's present generation.
 func (ws *Orders) MillisOn(u *state.Unit, id registry.MachineID) int64 {
-	length, has := ws.lengthOf(u), u.Assigned.At(id)
+	length := ws.lengthOf(u)
+	has := u.Assigned.At(id)
 	isIdle := u.Observed.At(id).GetWatch() == registry.WatchState_WATCH_NONE
 	if length == 0 && isIdle && has.GetGeneration() == u.Record.Generation {
 		return has.GetWatchMs() // its machine checks nothing, so the end is not worth a write

@@ -35,7 +35,8 @@ func (r *reports) Report(_ context.Context, u unit.Name) {
 }
 
 func TestStatesFollowTheChecks(t *testing.T) {
-	const s, ever = time.Second, time.Hour
+	const s = time.Second
+	const ever = time.Hour
 	for name, test := range map[string]struct {
 		from, until time.Duration // checks that begin in this time are odd
 		takes       time.Duration
@@ -69,7 +70,8 @@ func TestStatesFollowTheChecks(t *testing.T) {
 			r.Report(ctx, "web.service")
 			r.hook.Run(ctx)
 			synctest.Wait()
-			if got, want := strings.Join(r.seen, ", "), "OPEN 0s, "+test.want; got != want {
+			want := "OPEN 0s, " + test.want
+			if got := strings.Join(r.seen, ", "); got != want {
 				t.Errorf("%s: %s, want %s", name, got, want)
 			}
 		})

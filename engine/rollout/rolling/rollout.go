@@ -132,7 +132,7 @@ func Next(g Group, now time.Time) Step {
 		}
 		over = over && !c.Watch.Withholds()
 		n.add(c, over)
-		if (proven || g.Known) && g.trusts(c) && !over {
+		if isQuick := proven || g.Known; isQuick && g.trusts(c) && !over {
 			if sure := c.Since.Add(g.lead()); now.Before(sure) {
 				s.askAt(sure)
 			} else {

@@ -41,7 +41,8 @@ func (a *application) watchStarts() await.Watches {
 
 // watchSuspects returns the goals and watches of a plan that changes nothing.
 func (a *application) watchSuspects(now time.Time) ([]deploy.Goal, await.Watches) {
-	goals, watches := a.plan.Awaited(), await.Watches{}
+	goals := a.plan.Awaited()
+	watches := await.Watches{}
 	for _, s := range a.plan {
 		u := a.units[s.Name]
 		isSuspect := slices.ContainsFunc(u.States, func(c api.UnitState) bool { return hasCrashed(c, now) || isUnwell(c) })
