@@ -278,6 +278,11 @@ func (ro *Controller) groupsOf(r *familyState, now time.Time) []*group {
 				c.State, c.Unconfirmed = rolling.Changing, true // not in the sample: a false alarm restarts no settle time
 				r.due = state.Earlier(r.due, now.Add(doubtRecheck))
 			}
+			if !g.Back && ro.isUnjudged(u, id, c) {
+				c.State = rolling.Changing
+				c.Watch = u.WatchOn(id)
+				r.due = state.Earlier(r.due, now.Add(doubtRecheck))
+			}
 			g.Copies, g.copies = append(g.Copies, c), append(g.copies, at)
 		}
 		if len(g.Copies) == copies && !u.Finished() { // it is missing, which MinAvailable= must know

@@ -38,6 +38,23 @@ func (ro *Controller) IsInDoubt(u *state.Unit, id registry.MachineID, now time.T
 	return now.Sub(ro.suspected[id]) < ro.Timing.Grace
 }
 
+// isUnjudged says that a copy runs the new version while its machine's clusterd is stopped, and had not
+// passed its checks by then. It may be failing, so it keeps its place in the update.
+func (ro *Controller) isUnjudged(u *state.Unit, id registry.MachineID, c rolling.Copy) bool {
+	if c.State != rolling.Away || !c.New || c.Untouched {
+		return false
+	}
+	m := ro.Machines.ByID[id]
+	mayReturn := m != nil && m.Away != nil && m.Known.State != placement.Lost
+	o := u.Observed.At(id)
+	isStarting := o.GetGeneration() < u.Record.Generation || o.GetHealth() == "starting"
+	hasChecks := o.GetHealth() != "" || o.GetBackend() != nil
+	// A returning clusterd reports before its machine counts as ready, and without the watch.
+	isUnchecked := u.WatchOn(id).Withholds() || isStarting && hasChecks
+	isFailing := o.GetSub() == "auto-restart" || o.GetActive() == "failed" || o.GetHealth() == "unhealthy"
+	return mayReturn && (isUnchecked || isFailing)
+}
+
 // confirmRecheck is how often the answer to a ping is looked for. confirmMax is how long: by then
 // gossip suspects a machine that has failed, so only the pings are lost.
 const confirmRecheck, confirmMax = 10 * time.Millisecond, 5 * time.Second

@@ -66,8 +66,9 @@ func TestNoGoodVersionIsRolledBack(t *testing.T) {
 
 //test:norace it simulates many clusters
 func TestVerdictsHaveEvidence(t *testing.T) {
-	settleStories(40, nil, defectMeetsRestart, newServiceBreaks, newServicesAreWatchedTogether, alarmStopsFollowers,
-		homelessInstanceWaits, knownVersionComesBack, settledUnitBreaks).Run(t)
+	settleStories(40, []uint64{35, 49, 75100074}, defectMeetsRestart, newServiceBreaks,
+		newServicesAreWatchedTogether, alarmStopsFollowers, homelessInstanceWaits, knownVersionComesBack,
+		settledUnitBreaks).Run(t)
 }
 
 func defectMeetsRestart(w *world, r dice) {

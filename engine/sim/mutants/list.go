@@ -1075,15 +1075,14 @@ var mutants = []mutant{
 		file: "engine/rollout/rolling/rollout.go",
 		old:  "s.Alarmed = g.isAlarmed(now)",
 		new:  "s.Alarmed = false",
-		seed: 3,
-		tale: verdicts,
+		test: "TestNoCopyChangesAfterASignOfFailure",
 	},
 	{
 		what: "an instance without a machine gets an unsettled version",
 		file: "engine/rollout/withheld.go",
 		old:  "r != nil && r.withheld[u.Name]",
 		new:  "r != nil && false",
-		seed: 4,
+		seed: 11,
 		tale: verdicts,
 	},
 	{

@@ -1,0 +1,28 @@
+package rolling
+
+import (
+	"testing"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/unit"
+)
+
+func TestNoCopyChangesAfterASignOfFailure(t *testing.T) {
+	for sign, show := range map[string]func(*Copy){
+		"":                   func(*Copy) {},
+		"a check has failed": func(c *Copy) { c.Watch = registry.WatchState_WATCH_DOUBTED },
+		"it has crashed":     func(c *Copy) { c.Crashed = true },
+		"it has stopped":     func(c *Copy) { c.State = Failing },
+	} {
+		g := group(t, "new well, new well 1s, old well, old well, old changing, old unplaced")
+		g.MinAvailable = unit.Available{Count: 1}
+		show(&g.Copies[1])
+		want := 0
+		if sign == "" {
+			want = 4
+		}
+		if s := Next(g, start); len(s.Take) != want || s.Why != "" {
+			t.Errorf("%q: %v, want %d copies taken", sign, s, want)
+		}
+	}
+}
