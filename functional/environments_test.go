@@ -21,6 +21,13 @@ var clientsOfDB = map[string]string{
 		"[X-Cluster]\nMachineID=m2\n", // m1 has systemd-resolved, which knows no short names
 }
 
+// deployBadCommit runs the page's recipe three times. The first may only join the timer's run.
+const deployBadCommit = `echo Entrypoint=false >>staging/web.container.d/staging.conf
+git -c user.name=ci -c user.email=ci@example.org commit -qm bad staging
+tar -c -C .git . | clusterctl shell m1 -- tar -x --no-same-owner -C /srv/shop.git
+for run in 1 2 3; do clusterctl start pull-shop.service || true; done
+echo failures: $(clusterctl history --set shop-staging | grep -c 'rolled back')`
+
 // TestEnvironments types the page on environments, with its timer that pulls a git repository. Then
 // two copies of a directory run side by side, and neither reaches the other's database.
 func TestEnvironments(t *testing.T) {
@@ -32,6 +39,9 @@ func TestEnvironments(t *testing.T) {
 		_, env := r.shell(r.dir, "clusterctl exec shop-staging-web env")
 		return env, strings.Contains(env, "LOG=trace")
 	})
+	if _, out := r.shell(r.dir, deployBadCommit); !strings.HasSuffix(out, "\nfailures: 1\n") {
+		t.Errorf("want one try of a commit that fails:\n%s", out)
+	}
 
 	dir := filepath.Join(r.dir, "clients")
 	for name, text := range clientsOfDB {
