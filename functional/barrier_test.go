@@ -34,7 +34,7 @@ func TestMigrationIsNotLostInAFailover(t *testing.T) {
 	c.ctl(apply("three", "2", "--no-block")...)
 	prints(`"syncing": true`, "list-unit-files", "-o", "json", "migrate")
 	c.cutPower(holder)
-	c.refused(1, []string{"volume rows has no snapshot", "--allow-no-snapshot"}, apply("four", "2")...)
+	c.refused(1, []string{"volume rows has no snapshot", "--allow-no-snapshot"}, apply("four", "2", "--interrupt")...)
 
 	prints("rolled back", "history", "--set", "shop")
 	prints("volume rows lost its holder", "history", "--set", "shop", "-o", "wide")

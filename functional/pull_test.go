@@ -23,7 +23,7 @@ services:
 -- many/many@.container --
 [Container]
 Image=news:1
-Exec=sleep infinity
+Exec=sh -c "! env | grep WHICH=three && exec sleep infinity"
 StopSignal=KILL
 [X-Cluster]
 Instances=1
@@ -84,5 +84,8 @@ func TestPullAndBuild(t *testing.T) {
 	c.pushWhich("library/news:1", "three")
 	c.types(pulledFiles, []typed{
 		{"pull_policy: always pulls at apply, and not at a restart", "clusterctl restart news-web && runs && POLICY=always clusterctl apply -y compose.yaml && runs", atOnce, 0, "runs two.*runs three"},
+		{"a pulled image that has failed", "clusterctl apply -y --pull many", atOnce, 9, "leave out the pulled image"},
+		{"is not tried again", "clusterctl apply -y many && runs many@1", atOnce, 0, "runs one"},
+		{"until the next pull", "clusterctl apply -y --pull many", atOnce, 9, ""},
 	})
 }

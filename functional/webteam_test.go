@@ -156,12 +156,12 @@ func (m teammate) acts() {
 		m.sees(path, text)
 	}
 	for _, action := range [][2]string{{"restart/other.service", "started again"}, {"stop/other.service", "would be stopped"}, {"start/other.service", "would be launched"},
-		{"drain/m2", "would move"}, {"restore/m2", "would"}, {"rollback-set/till?to=1", "VERSION=1"}} {
+		{"drain/m2", "would move"}, {"restore/m2", "would"},
+		{"rollback/till.service", "VERSION=1"}, {"rollback-set/till?to=2", "VERSION=2"}} {
 		m.sees("/do/"+action[0], action[1])
 		m.posts("/do/"+action[0], http.StatusOK)
 	}
 	m.sees("/apps/till/releases/3", "good")
-	m.posts("/do/rollback/till.service", http.StatusOK)
 }
 
 func (m teammate) limitsViewer() {

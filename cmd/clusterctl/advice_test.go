@@ -39,8 +39,10 @@ type adviceCase struct {
 	files []txtar.File
 }
 
-func adviceCases() (all []adviceCase) {
-	for _, path := range must(filepath.Glob("testdata/advice/*.txtar")) {
+func adviceCases() []adviceCase { return readCases("testdata/advice/*.txtar") }
+
+func readCases(pattern string) (all []adviceCase) {
+	for _, path := range must(filepath.Glob(pattern)) {
 		archive := must(txtar.ParseFile(path))
 		for paragraph := range strings.SplitSeq(strings.TrimSpace(string(archive.Comment)), "\n\n") {
 			lines := strings.Split(paragraph, "\n")

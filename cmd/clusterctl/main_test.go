@@ -166,6 +166,7 @@ func newCluster() (*cluster, error) {
 	running.Go(func() { _ = mirror.Run(ctx) })
 	running.Go(func() { served.Run(ctx) })
 	running.Go(func() { served.RunOperations(ctx) })
+	running.Go(func() { served.RunReleaseQueues(ctx) })
 	running.Go(func() { _ = served.ServeUnix(ctx, listener) })
 	c.stop = func() {
 		cancel()

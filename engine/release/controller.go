@@ -29,7 +29,7 @@ type Controller struct {
 
 	leading bool // a time in the past would wake a standby without end
 
-	kept     map[string]map[string][]unit.Hash // the files of each release, by set and ID
+	kept     map[string]map[string][]unit.Hash // the files of each release, by set and release
 	underWay map[string]*releaseState          // by set
 	held     map[string]map[unit.Name]bool     // by set, so that a hold outlasts a release that is superseded
 }
@@ -102,9 +102,11 @@ func (rs *Controller) apply(set string, e registry.Event) {
 // keepFiles counts the references of a set's releases to files.
 func (rs *Controller) keepFiles(set string, record *registry.Set) {
 	before, now := rs.kept[set], map[string][]unit.Hash{}
-	for _, r := range record.GetReleases() {
-		if now[r.Id] = before[r.Id]; now[r.Id] != nil {
-			delete(before, r.Id)
+	for _, r := range sets.All(record) {
+		key := fmt.Sprint(r.Id, r.Parts) // a waiting release gets other content at its turn
+		now[key] = before[key]
+		if now[key] != nil {
+			delete(before, key)
 			continue
 		}
 		files := map[unit.Hash]bool{}
@@ -115,7 +117,7 @@ func (rs *Controller) keepFiles(set string, record *registry.Set) {
 			files[unit.Hash(v.File)] = true
 		}
 		for h := range files {
-			now[r.Id] = append(now[r.Id], h)
+			now[key] = append(now[key], h)
 			rs.Files.Count(h, 1)
 		}
 	}
@@ -260,6 +262,9 @@ func (rs *Controller) enter(r *releaseState, d steps.Decision, now time.Time) st
 	}
 	if d.Phase == registry.ReleasePhase_RELEASE_BACK {
 		next.JobsRun = r.jobsRun()
+		if failed := r.members[unit.Name(next.Failure.GetUnit())]; failed != nil && !next.Failure.Unplaceable {
+			sets.NoteFailedImages(record, failed.ReleaseUnits)
+		}
 	}
 	rs.noteData(r, d, next)
 	dead := map[string]bool{}

@@ -122,6 +122,7 @@ func (r *rig) startOperations() {
 	ctx, cancel := context.WithCancel(r.ctx)
 	var running sync.WaitGroup
 	running.Go(func() { r.server.RunOperations(ctx) })
+	running.Go(func() { r.server.RunReleaseQueues(ctx) })
 	r.stopOperations = func() {
 		cancel()
 		running.Wait()

@@ -31,6 +31,7 @@ import (
 	"github.com/clusterd/clusterd/registry/server/networks"
 	"github.com/clusterd/clusterd/registry/server/networks/reaches"
 	"github.com/clusterd/clusterd/registry/server/ports"
+	"github.com/clusterd/clusterd/registry/server/releases"
 	"github.com/clusterd/clusterd/registry/server/snapshots"
 	"github.com/clusterd/clusterd/registry/server/usages"
 	"github.com/clusterd/clusterd/registry/server/volumes"
@@ -197,6 +198,13 @@ func (s *Server) Run(ctx context.Context) {
 func (s *Server) RunOperations(ctx context.Context) {
 	if c := s.control.Load(); c != nil {
 		s.operations(c).Run(ctx)
+	}
+}
+
+// RunReleaseQueues is like RunOperations, for the releases that wait for their turn.
+func (s *Server) RunReleaseQueues(ctx context.Context) {
+	if c := s.control.Load(); c != nil {
+		releases.Queues{Applier: c.applier(c.env, c.writer, handler.NewRemote(c.env, s.Peers))}.Run(ctx)
 	}
 }
 

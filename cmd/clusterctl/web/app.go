@@ -37,7 +37,11 @@ func rowOfRelease(set string, r api.Release) releaseRow {
 	if !known {
 		grade = overview.Idle
 	}
-	return releaseRow{r, overview.State{Word: r.State, Grade: grade}, fmt.Sprintf("%s/releases/%d", appURL(set), r.Number)}
+	is := overview.State{Word: r.State, Grade: grade}
+	if r.Waits() {
+		is.Word = "waiting"
+	}
+	return releaseRow{r, is, fmt.Sprintf("%s/releases/%d", appURL(set), r.Number)}
 }
 
 func openApp(v *visit) func() (page, error) {
@@ -72,7 +76,7 @@ func openApp(v *visit) func() (page, error) {
 		for _, r := range set.Releases {
 			p.Releases = append(p.Releases, rowOfRelease(name, r))
 		}
-		if latest := set.Latest(); latest.UnderWay() {
+		if latest := set.Begun().Latest(); latest.UnderWay() {
 			p.Reached, p.Touched = progress(latest, list.Units)
 		}
 		if len(set.Releases) > 1 {
@@ -116,7 +120,8 @@ func openRelease(v *visit) func() (page, error) {
 		}
 		p := releasePage{releaseRow: rowOfRelease(name, set.Releases[i]), Set: name}
 		// The release has changed what the last one had left, and one that was taken back left nothing.
-		if before := slices.IndexFunc(set.Releases[i+1:], func(r api.Release) bool { return r.State != api.ReleaseRolledBack }); before >= 0 {
+		leftChanges := func(r api.Release) bool { return r.State != api.ReleaseRolledBack && !r.NotBegun }
+		if before := slices.IndexFunc(set.Releases[i+1:], leftChanges); before >= 0 {
 			p.Diff = v.command("diff", "--set="+name, fmt.Sprint(set.Releases[i+1+before].Number), fmt.Sprint(p.Number))
 		}
 		if i > 0 && p.State == api.ReleaseGood {

@@ -53,6 +53,9 @@ func (r retreat) back() (d Decision) {
 			d.Held = append(d.Held, m.Name)
 		}
 	}
+	if len(r.sparedUnits(&d, r.now)) > 0 {
+		return d
+	}
 	var room Decision // strays may hold what a stopped unit needs
 	hasRoom := r.undoAll(&room, func(m *Member) bool { return m.stray() && !m.extra })
 	for i := len(r.Steps) - 1; i >= 0; i-- {

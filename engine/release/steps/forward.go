@@ -35,6 +35,7 @@ type pass struct {
 	// proven has the services of the steps so far, and whether a replica has settled with the new text.
 	proven map[unit.Name]bool
 	shaken map[unit.Name]bool // see shakenServices
+	spared map[unit.Name]bool // see sparedUnits
 
 	Decision
 	seen  [working + 1]bool
@@ -93,6 +94,7 @@ type reach struct {
 func (r *Release) look(now time.Time, idle bool) *pass {
 	p := &pass{Release: r, now: now, idle: idle, stuck: r.stuckAt(registry.ReleaseStage_STAGE_TAKEN), proven: map[unit.Name]bool{}}
 	p.shaken = r.shakenServices()
+	p.spared = r.sparedUnits(&p.Decision, now)
 	reached := make([]reach, len(r.Steps))
 	for i := range r.Steps {
 		s, before, mixed := &r.Steps[i], passed, false
@@ -144,6 +146,8 @@ func (p *pass) runsNew(m *Member) bool {
 func (p *pass) advance(s *Step, m *Member, hasTurn bool) progress {
 	action := Take
 	switch {
+	case p.spared[m.Name]:
+		return working
 	case m.Want == nil && (!s.StopsFirst || !m.exists() || p.foreign(m)):
 		return passed
 	case p.foreign(m):

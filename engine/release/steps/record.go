@@ -124,6 +124,7 @@ func (c change) to(state *registry.UnitState) *registry.Unit {
 		version.Who, version.Why, version.SubmittedUnixMs = next.Who, next.Why, next.ChangedUnixMs
 		if registry.AddVersion(next, version); has != nil {
 			next.History[1].Unsettled = registry.Unsettled(old)
+			next.History[1].Rejected = c.Action == Take && c.BackTo != 0
 		}
 		if c.State == Well && !c.Unchecked {
 			registry.MarkSettled(old, next)

@@ -16,6 +16,8 @@ type Release struct {
 	Steps []Step // each after those that it waits for
 
 	Datasets []Dataset // by name; only needed once a job has had its turn
+
+	sparedJobs []*registry.SparedJob
 }
 
 // Step is units that change together.
@@ -74,7 +76,7 @@ func (s State) String() string {
 
 // New returns a release whose members have no records or conditions yet.
 func New(set string, r *registry.Release, content *registry.ReleaseContent) *Release {
-	release := &Release{Release: r, Set: set}
+	release := &Release{Release: r, Set: set, sparedJobs: content.GetSparedJobs()}
 	families := map[unit.Name]bool{} // that had units before
 	for name, units := range sets.Units(content) {
 		if units.Before != nil && !name.IsTemplate() {

@@ -40,14 +40,21 @@ type Claim struct {
 // removes, and for other units.
 const releaseChangesMax = 3 * api.ChangesMax
 
-// Check makes every check of Write, and writes nothing. dry says that the caller won't either.
-func (h Applier) Check(r *handler.Request, p *status.Snapshot, a api.Apply, dry bool) (Checked, error) {
+// CheckMode says what becomes of the release that is checked.
+type CheckMode struct {
+	Dry   bool // nothing is written
+	Waits bool // it supersedes nothing, and is checked again at its turn
+}
+
+// Check makes every check of Write, and writes nothing.
+func (h Applier) Check(r *handler.Request, p *status.Snapshot, a api.Apply, mode CheckMode) (Checked, error) {
 	want, err := checkApply(a, releaseChangesMax)
 	if err != nil {
 		return Checked{}, err
 	}
 	want.isRelease = true
-	if dry {
+	want.waits = mode.Waits
+	if mode.Dry {
 		want.markDry(r.Caller)
 	}
 	steps, err := h.prepare(r.Context(), want, p, r.Caller)

@@ -169,15 +169,19 @@ func (h Applier) supersede(ctx context.Context, p *status.Snapshot, changes []ap
 		if seen[change.Set] {
 			continue
 		}
-		if seen[change.Set] = true; !sets.UnderWay(sets.Latest(registry.Lookup[registry.Set](p.View, registry.SetKey(change.Set)))) {
+		seen[change.Set] = true
+		if !sets.IsBusy(registry.Lookup[registry.Set](p.View, registry.SetKey(change.Set))) {
 			continue
 		}
 		if _, err := h.Update(ctx, func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
 			record, guard, err := sets.Read(p.View, change.Set)
-			if err != nil || !sets.UnderWay(sets.Latest(record)) {
+			if err != nil || !sets.IsBusy(record) {
 				return nil, nil, err
 			}
-			sets.Supersede(sets.Latest(record), p.Now.UnixMilli())
+			sets.CancelWaiting(record, p.Now.UnixMilli())
+			if latest := sets.Latest(record); sets.UnderWay(latest) {
+				sets.Supersede(latest, p.Now.UnixMilli())
+			}
 			return []registry.Guard{guard}, []registry.Op{{Key: guard.Key, Value: registry.Encode(record)}}, nil
 		}); err != nil {
 			return err

@@ -29,6 +29,7 @@ type changeSet struct {
 	routes     []api.RouteEffect
 	rise       floor.Rise // is written with the first transaction
 	isRelease  bool
+	waits      bool                // see CheckMode
 	restarts   map[unit.Name]int   // how many instances of a template are to be restarted; see restartsSeveral
 	traced     map[unit.Name]trace // see awaitsRollback
 	same       bundle.Alike        // the last question to sameOnMachine

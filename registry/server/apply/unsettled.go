@@ -29,7 +29,7 @@ func (c *changeSet) checkSettled(p *status.Snapshot, set string, steps []step) e
 		differs := wanted[s.name] != nil && fileInForce(wanted[s.name]) != fileInForce(s.result)
 		supersedes = supersedes || differs
 	}
-	if !supersedes || registry.GrantOf(p.View, set).GetMayUnprotect() {
+	if !supersedes || c.waits || registry.GrantOf(p.View, set).GetMayUnprotect() {
 		return nil
 	}
 	files := dataFiles{c, p, map[string]deploy.File{}, map[string]bool{}}

@@ -69,6 +69,11 @@ func (c *changeSet) newVersion(next, old *registry.Unit, alike bool, back *regis
 	v.SubmittedUnixMs, v.Who, v.Why = now.UnixMilli(), who, why
 	before := proto.CloneOf(old)
 	registry.AddVersion(before, v)
+	for _, left := range before.History[1:] {
+		if back != nil && left.Number > back.Number {
+			left.Rejected = true
+		}
+	}
 	next.File, next.Number, next.History, next.Images, next.Secrets = before.File, before.Number, before.History, before.Images, before.Secrets
 	next.AllowUnknown, next.VerifiedBy, next.NeedsSystemd = before.AllowUnknown, before.VerifiedBy, before.NeedsSystemd
 	next.Why = why

@@ -30,6 +30,8 @@ type plan struct {
 	sets.Proposal
 	apply.Checked
 	led bool // the cluster has a leader
+
+	needsSnapshot bool // as in its request
 }
 
 func (h handlers) dryRun(r *handler.Request, set string, in api.ReleaseRequest) (*api.DryRun, error) {
@@ -38,26 +40,32 @@ func (h handlers) dryRun(r *handler.Request, set string, in api.ReleaseRequest) 
 	return &api.DryRun{Keeps: keeps, Notes: p.Notes, Data: p.Data, Routes: p.Routes, Joins: len(p.Set) == 0}, err
 }
 
-// release stores the files, and then begins the release with one write.
+// release stores the files, and then begins or queues the release with one write.
 func (h handlers) release(r *handler.Request, set string, in api.ReleaseRequest) (*api.Released, error) {
 	r.Audit.Because(in.Why)
 	id := cmp.Or(r.Caller.Operation, rand.Text())
+	return h.carryOut(r, set, func() (plan, error) { return h.plan(r, set, id, in, false) })
+}
+
+// carryOut writes a plan, and makes it again if the registry has changed meanwhile.
+func (h handlers) carryOut(r *handler.Request, set string, makePlan func() (plan, error)) (*api.Released, error) {
 	var notes []string
 	snapshotted := false
 	for try := 1; ; try++ {
-		p, err := h.plan(r, set, id, in, false)
+		p, err := makePlan()
 		if err != nil {
 			return nil, err
 		}
-		if len(p.Set) > 0 && !snapshotted { // without a record, it joins a release under way
-			needsSnapshot := in.NeedsSnapshot && p.mayMigrate()
-			release := replica.Release{Set: set, ID: id, Volumes: p.Volumes, NeedsSnapshot: needsSnapshot}
+		if len(p.Set) > 0 && !p.waits() && !snapshotted { // without a record, it joins a release under way
+			needsSnapshot := p.needsSnapshot && p.mayMigrate()
+			release := replica.Release{Set: set, ID: p.Release.Id, Volumes: p.Volumes, NeedsSnapshot: needsSnapshot}
 			if notes, err = release.Snapshot(r, h.Remote, h.Cached()); err != nil {
 				return nil, err
 			}
 			snapshotted = true
 		}
 		p.Notes = append(p.Notes, notes...)
+		p.recordNotes(notes)
 		if err = h.commitFor(r, set, p); err == nil {
 			h.awaitNewUnits(r.Context(), p)
 			return p.answer(r, set, h.mask(r)), nil
@@ -74,6 +82,9 @@ func (h handlers) release(r *handler.Request, set string, in api.ReleaseRequest)
 // awaitNewUnits gives the engine a moment to create a release's new units, which it does first: the
 // caller's next command may name them.
 func (h handlers) awaitNewUnits(ctx context.Context, p plan) {
+	if p.waits() {
+		return
+	}
 	deadline := time.Now().Add(changeWait)
 	for name, u := range sets.Units(p.Content) {
 		if u.Before == nil && u.Want != nil && p.led && !h.Await(ctx, registry.UnitKey(name), true, time.Until(deadline)) {
@@ -104,7 +115,7 @@ func (h handlers) commit(ctx context.Context, p plan) error {
 	return nil
 }
 
-// answer describes the release that has begun, and adds its units to the audit log.
+// answer describes the release that has begun or waits, and adds its units to the audit log.
 func (p plan) answer(r *handler.Request, set string, seen *scope.Scope) *api.Released {
 	out := &api.Released{Release: describe(set, p.Release, seen), Changes: []unit.Name{}, Notes: p.Notes}
 	var changes []api.Change
@@ -150,74 +161,124 @@ func checkRequest(set string, in api.ReleaseRequest) error {
 	return nil
 }
 
+// draft is a request for a release, completed from the registry.
+type draft struct {
+	api.ReleaseRequest
+	set      string
+	snapshot *status.Snapshot
+	record   *registry.Set // nil: there is none, or it can't be read
+	release  *registry.Release
+	waits    bool // it goes into the queue
+
+	earlier map[unit.Name]*registry.UnitState // of a rollback: the states to restore
+	queued  *queued                           // nil unless it comes from the queue
+}
+
 // plan makes every check of a release, and works out its records.
-func (h handlers) plan(r *handler.Request, set, id string, in api.ReleaseRequest, dry bool) (p plan, err error) {
+func (h handlers) plan(r *handler.Request, set, id string, in api.ReleaseRequest, dry bool) (plan, error) {
 	if err := checkRequest(set, in); err != nil {
-		return p, err
+		return plan{}, err
 	}
-	snapshot, err := h.Fresh(r.Context())
+	d, err := h.newDraft(r.Context(), set)
 	if err != nil {
-		return p, fmt.Errorf("set %s: %w; nothing was changed, try again", set, err)
+		return plan{}, err
+	}
+	d.ReleaseRequest = in
+	d.release = &registry.Release{
+		Id: id, Who: r.Caller.ID.Name, Why: calls.ClipReason(in.Why), SubmittedUnixMs: h.Now().UnixMilli(),
+		Images: in.Images, ComposeFile: in.ComposeFile, BackTo: in.BackTo,
+		JobTimeoutMs: cmp.Or(in.JobTimeout, api.JobTimeout).Milliseconds(),
+	}
+	if in.BackTo != 0 {
+		d.Units, d.earlier, err = restored(d.snapshot, set, d.release)
+		if err != nil {
+			return plan{}, err
+		}
+		keepStopped(d.snapshot, r.Caller.Operation, d.Units, d.earlier)
+	} else if in.Shown != nil && in.Shown.KeepsOthers {
+		d.keepOthers(in.Shown.Removes)
+	}
+	d.waits = d.mustWait()
+	return h.planDraft(r, d, dry)
+}
+
+func (h handlers) newDraft(ctx context.Context, set string) (*draft, error) {
+	snapshot, err := h.Fresh(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("set %s: %w; nothing was changed, try again", set, err)
 	}
 	if err := feature.Require(snapshot.View, feature.Releases); err != nil {
-		return p, fmt.Errorf("set %s: %w", set, err)
+		return nil, fmt.Errorf("set %s: %w", set, err)
 	}
-	release := &registry.Release{Id: id, Who: r.Caller.ID.Name, Why: calls.ClipReason(in.Why), SubmittedUnixMs: h.Now().UnixMilli(),
-		Images: in.Images, ComposeFile: in.ComposeFile, BackTo: in.BackTo, JobTimeoutMs: cmp.Or(in.JobTimeout, api.JobTimeout).Milliseconds()}
-	var earlier map[unit.Name]*registry.UnitState
-	if in.BackTo != 0 {
-		if in.Units, earlier, err = restored(snapshot, set, release); err != nil {
-			return p, err
-		}
-		keepStopped(snapshot, r.Caller.Operation, in.Units, earlier)
-	}
-	request := applyOf(snapshot, set, in)
+	record := registry.Lookup[registry.Set](snapshot.View, registry.SetKey(set))
+	return &draft{set: set, snapshot: snapshot, record: record}, nil
+}
+
+func (h handlers) planDraft(r *handler.Request, d *draft, dry bool) (p plan, err error) {
+	snapshot := d.snapshot
+	set := d.set
+	request := applyOf(snapshot, set, d.ReleaseRequest)
 	if dry { // a short request may remove or bring back many units
 		if err := r.AwaitTurn(len(request.Changes), 0); err != nil {
 			return p, err
 		}
 	}
-	if in.BackTo == 0 && r.Caller.Operates() {
+	if d.BackTo == 0 && (r.Caller.Operates() || d.queued != nil) {
 		addStored(snapshot, &request)
 	}
-	if p.Checked, err = h.Check(r, snapshot, request, dry); err != nil {
+	p.Checked, err = h.Check(r, snapshot, request, apply.CheckMode{Dry: dry, Waits: d.waits})
+	if err != nil {
 		return p, err
 	}
 	if err := checkNetworks(snapshot, r.Caller, set, request.Changes); err != nil {
 		return p, err
 	}
-	p.Notes = append(p.Notes, undeclared(snapshot.View, in, p.Routes)...)
+	p.Notes = append(p.Notes, undeclared(snapshot.View, d.ReleaseRequest, p.Routes)...)
 	p.led = snapshot.Leader != ""
-	wanted, versions := make([]sets.Wanted, len(in.Units)), map[unit.Name]*registry.UnitVersion{}
-	for i, u := range in.Units {
-		state := sets.StateOf(p.Units[u.Name])
-		if state == nil || u.File == "" {
-			return p, api.BadRequest("%s: give the hash of its file", u.Name)
-		}
-		if state.Finished, state.Failure = false, ""; !u.Start {
-			state.Target = registry.Target_TARGET_UNSPECIFIED
-		}
-		if was := earlier[u.Name]; was != nil {
-			p.Notes = append(p.Notes, restore(snapshot, u.Name, state, was)...)
-			versions[u.Name] = state.Version
-		}
-		wanted[i] = sets.Wanted{Name: u.Name, State: state, Again: u.Start && u.Again, Pushed: p.Pushed[u.Name]}
-	}
-	if err := p.CheckRestored(snapshot.View, r.Caller, versions); err != nil {
-		return p, err
-	}
-	names, err := p.reserveNames(snapshot, r.Caller, set, in)
+	p.needsSnapshot = d.NeedsSnapshot
+	proposed := sets.Request{Set: set, Release: d.release, Text: p.Text, Interrupt: d.Interrupt}
+	proposed.Units, err = p.wanted(d, r.Caller)
 	if err != nil {
 		return p, err
 	}
-	p.Proposal, err = sets.Propose(snapshot.View, sets.Request{Set: set, ShortNames: names, Units: wanted, Release: release, Text: p.Text})
+	proposed.ShortNames, err = p.reserveNames(snapshot, r.Caller, set, d.ReleaseRequest)
+	if err != nil {
+		return p, err
+	}
+	err = p.propose(d, r.Caller, proposed, removals(request.Changes))
 	if errors.Is(err, registry.ErrUnreadable) {
 		err = unreadable(set, err)
 	}
-	if err != nil || len(p.Set) == 0 { // to join a release changes nothing
+	if err != nil || len(p.Set) == 0 || d.isLimitedToShown() { // to join a release changes nothing
 		return p, err
 	}
-	return p, checkBasis(snapshot, set, in.Basis, request.Changes)
+	return p, checkBasis(snapshot, set, d.Basis, request.Changes)
+}
+
+// wanted returns the states that the release gives to its units.
+func (p *plan) wanted(d *draft, caller handler.Caller) ([]sets.Wanted, error) {
+	wanted := make([]sets.Wanted, len(d.Units))
+	versions := map[unit.Name]*registry.UnitVersion{}
+	for i, u := range d.Units {
+		state := sets.StateOf(p.Units[u.Name])
+		if state == nil || u.File == "" {
+			return nil, api.BadRequest("%s: give the hash of its file", u.Name)
+		}
+		state.Finished = false
+		state.Failure = ""
+		if !u.Start {
+			state.Target = registry.Target_TARGET_UNSPECIFIED
+		}
+		if was := d.earlier[u.Name]; was != nil {
+			p.Notes = append(p.Notes, restore(d.snapshot, u.Name, state, was)...)
+			versions[u.Name] = state.Version
+		}
+		wanted[i] = sets.Wanted{Name: u.Name, State: state, Again: u.Start && u.Again, Pushed: p.Pushed[u.Name]}
+		if d.queued != nil {
+			d.pinAsQueued(wanted[i])
+		}
+	}
+	return wanted, p.CheckRestored(d.snapshot.View, caller, versions)
 }
 
 // applyOf returns the changes that would have the release's result at once.
@@ -273,7 +334,7 @@ func checkBasis(p *status.Snapshot, set, basis string, changes []api.Change) err
 			}
 		}
 	}
-	latest := sets.Latest(registry.Lookup[registry.Set](p.View, registry.SetKey(set)))
+	latest := sets.Newest(registry.Lookup[registry.Set](p.View, registry.SetKey(set)))
 	if api.Basis(latest.GetId(), generations) == basis {
 		return nil
 	}

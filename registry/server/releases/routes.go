@@ -67,7 +67,7 @@ func (h handlers) list(r *handler.Request, _ api.None) (*api.Sets, error) {
 		s := named(name)
 		if record, err := registry.Decode[registry.Set](rec); err == nil && sets.Latest(record) != nil {
 			s.Revision = rec.Modified
-			s.Releases = []api.Release{describe(name, sets.Latest(record), h.mask(r))}
+			s.Releases = []api.Release{describe(name, sets.Newest(record), h.mask(r))}
 		}
 	}
 	for name, u := range p.StoredUnits() {
@@ -108,12 +108,13 @@ func (h handlers) set(r *handler.Request, name string, _ api.None) (*api.Set, er
 	}
 	set := &api.Set{Name: name, Releases: []api.Release{}, Revision: guard.Modified, Stale: p.Stale}
 	set.OlderLeader = !feature.Releases.OnLeader(p.View)
+	set.TakesTurns = takesTurns(p.View)
 	set.ReadsCompose = feature.Compose.OnLeader(p.View)
 	set.ReadsEndpointMode = feature.Require(p.View, feature.EndpointMode) == nil
 	set.ReadsSticky = feature.Require(p.View, feature.Sticky) == nil
 	set.ForDeployer = r.Caller.IsDeployer()
 	set.HasDeployers = set.ForDeployer || ownership.HasDeployers(p.View, name)
-	for _, release := range record.Releases {
+	for _, release := range sets.All(record) {
 		set.Releases = append(set.Releases, describe(name, release, h.mask(r)))
 	}
 	return set, nil
@@ -167,9 +168,16 @@ func (h handlers) releaseUnits(r *handler.Request, set string, _ api.None) (*api
 		}
 		return list, nil
 	}
-	_, content, err := find(p, set, number)
+	release, content, err := find(p, set, number)
 	if err != nil {
 		return nil, err
+	}
+	if release.QueuedUnixMs != 0 && hasBegun(release) {
+		begun := plan{Proposal: sets.Proposal{Release: release, Content: content}}
+		if !r.Caller.IsDeployer() || r.Caller.ID.Name == release.Who {
+			begun.Notes = release.Notes
+		}
+		list.Replanned = begun.answer(r, set, h.mask(r))
 	}
 	for name, u := range sets.Units(content) {
 		add(name, u.Want)
@@ -186,13 +194,33 @@ func find(p *status.Snapshot, set string, number uint64) (r *registry.Release, c
 	}
 	i := slices.IndexFunc(record.Releases, func(r *registry.Release) bool { return r.Number == number })
 	if i < 0 {
-		return nil, nil, api.NotFound("set %s: it has no release %d; see clusterctl history --set %[1]s", set, number)
+		return findQueued(p, set, record, number)
 	}
 	if content, err = sets.Content(p.View, record.Releases[i]); err != nil {
 		return nil, nil, api.Conflict("set %s: %v", set, err)
 	}
 	addDigests(p, record.Releases[:i+1], content)
 	return record.Releases[i], content, nil
+}
+
+// findQueued is find for a release that has not begun.
+func findQueued(
+	p *status.Snapshot, set string, record *registry.Set, number uint64,
+) (*registry.Release, *registry.ReleaseContent, error) {
+	i := slices.IndexFunc(record.Queue, func(r *registry.Release) bool { return r.Number == number })
+	if i < 0 {
+		return nil, nil, api.NotFound("set %s: it has no release %d; see clusterctl history --set %[1]s", set, number)
+	}
+	if !sets.UnderWay(record.Queue[i]) {
+		return nil, nil, api.Conflict("set %s: release %d never began, so its units are not kept; see clusterctl history --set %[1]s", set, number)
+	}
+	content, err := sets.Content(p.View, record.Queue[i])
+	return record.Queue[i], content, err
+}
+
+// hasBegun is false for the releases in a set's queue. Those that no longer wait have no content.
+func hasBegun(r *registry.Release) bool {
+	return r.QueuedUnixMs == 0 || r.Turn == nil && len(r.Parts) > 0
 }
 
 // mask hides the units of other sets from a deployer; nil for other callers.
@@ -208,7 +236,7 @@ func describe(set string, r *registry.Release, seen *scope.Scope) api.Release {
 	out := api.Release{
 		ID: r.Id, Number: r.Number, State: sets.Words[r.Phase], Who: r.Who, Why: r.Why, Submitted: timeOf(r.SubmittedUnixMs), Ended: timeOf(r.EndedUnixMs),
 		Digest: r.Digest, Images: r.Images, BackTo: r.BackTo, Added: int(r.Added), Changed: int(r.Changed), Removed: int(r.Removed),
-		JobsRun: r.JobsRun, DeadMachines: r.DeadMachines, ComposeFile: r.ComposeFile,
+		JobsRun: r.JobsRun, DeadMachines: r.DeadMachines, ComposeFile: r.ComposeFile, NotBegun: !hasBegun(r),
 	}
 	if f := r.Failure; f != nil {
 		out.Failure = &api.ReleaseFailure{Unit: unit.Name(f.Unit), Machine: registry.MachineID(f.Machine), Hostname: f.Hostname,

@@ -34,8 +34,9 @@ func (b Rollbacks) Check(ctx context.Context, o *registry.Operation) error {
 	if err := api.CheckSetName(o.Set); err != nil {
 		return err
 	}
-	if latest := sets.Latest(registry.Lookup[registry.Set](b.Applier.Cached().View, registry.SetKey(o.Set))); sets.UnderWay(latest) {
-		return api.Conflict("set %s: release %d is under way; wait for its end", o.Set, latest.Number)
+	record := registry.Lookup[registry.Set](b.Applier.Cached().View, registry.SetKey(o.Set))
+	if sets.IsBusy(record) {
+		return api.Conflict("set %s: release %d is under way; wait for its end", o.Set, sets.Newest(record).Number)
 	}
 	if o.BackTo == 0 {
 		return nil

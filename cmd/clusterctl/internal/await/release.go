@@ -38,7 +38,17 @@ type setUpdate struct {
 // Release waits until a release has ended, and returns its failure. With --no-block it returns at once.
 func (f *Flags) Release(ctx context.Context, p *cli.Program, client *api.Client, verb string, r Release) error {
 	if f.NoBlock {
+		if r.Release.Waits() {
+			noteQueued(ctx, p, client, r)
+		}
 		return nil
+	}
+	queued := newWaiter(p, verb, nil, f.Timeout)
+	if r.Release.Waits() {
+		queued.release = &r
+		if err := queued.awaitTurn(ctx, client); err != nil {
+			return err
+		}
 	}
 	goals := slices.Clone(r.Others)
 	for _, name := range r.Changes {
@@ -51,6 +61,7 @@ func (f *Flags) Release(ctx context.Context, p *cli.Program, client *api.Client,
 		goals[i].Applied, goals[i].Typed = true, verb
 	}
 	w := newWaiter(p, verb, goals, f.Timeout)
+	w.over = queued.over // the time limit includes the wait for the turn
 	following, stop := context.WithCancel(ctx)
 	w.release, w.sets = &r, followSet(following, client, r.Set)
 	err := w.watch(ctx, client)
@@ -124,7 +135,8 @@ func awaitTurns(ctx context.Context, client *api.Client, name string, members []
 	for _, u := range members {
 		has[u.Name] = u.Hash
 	}
-	if !slices.ContainsFunc(list.Units, func(u api.ReleaseUnit) bool { return cmp.Or(has[u.Name], u.File) != u.File }) {
+	changes := func(u api.ReleaseUnit) bool { return cmp.Or(has[u.Name], u.File) != u.File }
+	if !set.Latest().Waits() && !slices.ContainsFunc(list.Units, changes) { // a waiting one is planned again
 		return nil
 	}
 	ctx, stop := context.WithCancel(ctx)
@@ -153,8 +165,13 @@ func (w *waiter) observeSet(set api.Set) error {
 	}
 	if *r, w.olderLeader = set.Releases[i], set.OlderLeader; r.State == api.ReleaseSuperseded {
 		by := "an apply without a release"
-		if i > 0 {
-			by = fmt.Sprintf("release %d, from %s", set.Releases[i-1].Number, cmp.Or(set.Releases[i-1].Who, "someone"))
+		for _, later := range set.Releases[:i] {
+			if !later.NotBegun {
+				by = fmt.Sprintf("release %d, from %s", later.Number, cmp.Or(later.Who, "someone"))
+			}
+		}
+		if r.NotBegun {
+			return cli.Failure(api.ExitFailed, "%s: release %d of %s was canceled before its turn by %s; see clusterctl history --set %[3]s", w.verb, r.Number, set.Name, by)
 		}
 		return cli.Failure(api.ExitFailed, "%s: release %d of %s was superseded by %s; see clusterctl history --set %[3]s", w.verb, r.Number, set.Name, by)
 	}

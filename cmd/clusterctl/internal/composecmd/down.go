@@ -36,6 +36,7 @@ a question. External volumes, paths such as ./data, and volumes that another uni
 	volumes := cmd.Flags().BoolP("volumes", "v", false, "also delete their named and anonymous volumes")
 	orphans := cmd.Flags().Bool("remove-orphans", false, "also remove the services that the files no longer have")
 	dry := cmd.Flags().Bool("dry-run", false, "print what would be removed")
+	interrupt := await.AddInterruptFlag(cmd)
 	lack(cmd, "rmi=", "machines remove unused images themselves; for a built one, use clusterctl image rm")
 	lackTimeout(cmd)
 	cmd.RunE = c.onDeployed(func(ctx context.Context, d *deployed) error {
@@ -44,6 +45,12 @@ a question. External volumes, paths such as ./data, and volumes that another uni
 		}
 		if err := d.checkOrigin(ctx); err != nil {
 			return err
+		}
+		if !*dry && !*interrupt {
+			var err error
+			if d, err = c.afterReleases(ctx, d); err != nil {
+				return err
+			}
 		}
 		if *volumes {
 			if err := d.followSeparateCopy(ctx); err != nil {
@@ -61,6 +68,14 @@ a question. External volumes, paths such as ./data, and volumes that another uni
 		return c.removeVolumes(ctx, d, services, *dry)
 	})
 	return cmd
+}
+
+// afterReleases waits for the project's releases, and returns the project as they have left it.
+func (c *command) afterReleases(ctx context.Context, d *deployed) (*deployed, error) {
+	if err := new(await.Flags).Releases(ctx, c.p, d.client, "compose down", d.name); err != nil {
+		return nil, err
+	}
+	return c.readDeployed(ctx, d.project)
 }
 
 // checkOrigin refuses files that only share their name with the deployed project, as up does. Under

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/await"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 )
 
@@ -20,7 +21,7 @@ func (c *command) newScale() *cobra.Command {
 also applies their other changes. The next up returns to the numbers in the file.`,
 		Example: "  clusterctl compose scale web=2",
 	}
-	o := &upOptions{detach: true}
+	o := &upOptions{detach: true, interrupt: await.AddInterruptFlag(cmd)}
 	cmd.Flags().BoolVar(&o.noDeps, "no-deps", false, "leave the services that these depend on as they are")
 	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "print the plan, and exit with 8 if it has changes")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/await"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/unitcmd"
 	"github.com/clusterd/clusterd/registry/api"
@@ -18,6 +19,7 @@ import (
 type upOptions struct {
 	detach, wait, noDeps, build, recreate, removeOrphans, dryRun, noPrecheck bool
 
+	interrupt   *bool
 	pull, why   string
 	waitSeconds uint
 	logs        logOptions
@@ -47,6 +49,7 @@ Without -d, it then prints their output until all have ended. Ctrl-C ends only t
 	flags.BoolVar(&o.noPrecheck, "no-precheck", false, "run a migration even if later services seem to lack their images or room")
 	flags.StringVarP(&o.why, "message", "m", "", "reason for the change, stored with it")
 	flags.Var(&o.scale, "scale", "run this many replicas, instead of the number in the file; can be repeated")
+	o.interrupt = await.AddInterruptFlag(cmd)
 	o.logs.addFormatFlags(cmd, "")
 	ignore(cmd, "yes,y quiet-pull quiet-build menu")
 	lack(cmd, "abort-on-container-exit abort-on-container-failure exit-code-from=", "for a service's exit code, use clusterctl compose run --rm SERVICE")
@@ -72,6 +75,9 @@ Without -d, it then prints their output until all have ended. Ctrl-C ends only t
 
 func (o *upOptions) applyFlags() []string {
 	flags := []string{fmt.Sprint("--rebuild=", o.build), fmt.Sprint("--dry-run=", o.dryRun), fmt.Sprintf("--timeout=%ds", o.waitSeconds), "--message=" + o.why}
+	if o.interrupt != nil && *o.interrupt {
+		flags = append(flags, "--interrupt")
+	}
 	if o.noPrecheck {
 		flags = append(flags, "--no-precheck")
 	}

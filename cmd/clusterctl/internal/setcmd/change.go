@@ -27,6 +27,8 @@ type Change struct {
 	// Data carries out a rollback that includes the volumes; nil: they stay as they are.
 	Data func(context.Context, DataRollback) error
 	Yes  bool // Data asks no question
+	// Interrupt ends the running jobs of a release under way.
+	Interrupt bool
 
 	shown api.DryRun // by the plan
 }
@@ -48,7 +50,7 @@ func (c Change) Rollback(ctx context.Context, numbers []uint64) error {
 	if err != nil {
 		return err
 	}
-	request := api.ReleaseRequest{BackTo: to.Number, Why: c.Why}
+	request := api.ReleaseRequest{BackTo: to.Number, Why: c.Why, Interrupt: c.Interrupt}
 	checked, err := api.DryRunReleaseCall.At(c.Set).Do(ctx, c.Client, request)
 	if err != nil {
 		return fmt.Errorf("rollback: %w", err)
@@ -102,7 +104,8 @@ func Begin(ctx context.Context, client *api.Client, set string, request api.Rele
 	return released, err
 }
 
-// rollbackTarget is the release with a number, or else the newest good one that the set has left.
+// rollbackTarget is the release with a number, or else the newest good one that the set has left,
+// and that no rollback has rejected.
 // The cluster refuses a release that has not proved good.
 func (c Change) rollbackTarget(ctx context.Context, set api.Set, present content, numbers []uint64) (api.Release, error) {
 	if len(numbers) > 0 {
@@ -111,6 +114,8 @@ func (c Change) rollbackTarget(ctx context.Context, set api.Set, present content
 		}
 		return api.Release{Number: numbers[0]}, nil
 	}
+	isBusy := set.Latest().UnderWay()
+	set = set.Begun()
 	if latest := set.Latest(); latest.State == api.ReleaseInProgress && latest.BackTo != 0 { // the command is repeated
 		return c.rollbackTarget(ctx, set, present, []uint64{latest.BackTo})
 	}
@@ -118,21 +123,51 @@ func (c Change) rollbackTarget(ctx context.Context, set api.Set, present content
 		return to, nil
 	}
 	inEffect := ""
+	var restored uint64 // by the release in effect, whose digest may differ from it
+	rejected := rejectedReleases(set.Releases)
 	for _, r := range set.Releases {
 		switch {
 		case r.State == api.ReleaseFailed && inEffect == "":
 			inEffect = r.Digest
-		case r.State != api.ReleaseGood:
-		case set.Latest().UnderWay(), inEffect != "" && r.Digest != inEffect:
+		case r.State != api.ReleaseGood, rejected[r.Number]:
+		case r.Number == restored:
+			restored = r.BackTo
+		case isBusy, inEffect != "" && r.Digest != inEffect:
 			return r, nil
 		case inEffect == "":
 			if units, err := contentOf(ctx, c.Client, c.Set, r.Number); err != nil || replacedSince(units, present) {
 				return r, err
 			}
 			inEffect = r.Digest
+			restored = r.BackTo
 		}
 	}
+	if len(rejected) > 0 {
+		return api.Release{}, cli.Failure(api.ExitFailed, "rollback --set %s: no earlier release is kept, except those that a rollback has left; to return to one, give its number; see clusterctl history --set %[1]s", set.Name)
+	}
 	return api.Release{}, cli.Failure(api.ExitFailed, "rollback --set %s: no earlier release that proved good is kept; see clusterctl history --set %[1]s", set.Name)
+}
+
+// rejectedReleases returns the numbers of the releases that a rollback has left or passed over, and of
+// earlier ones with the same units. A later release with those units is a new decision, and stands.
+func rejectedReleases(newestFirst []api.Release) map[uint64]bool {
+	rejected := map[uint64]bool{}
+	for i, rollback := range newestFirst {
+		tookEffect := rollback.State == api.ReleaseGood || rollback.State == api.ReleaseFailed
+		if rollback.BackTo == 0 || !tookEffect {
+			continue
+		}
+		left := map[string]bool{}
+		for _, r := range newestFirst[i+1:] {
+			if r.Number > rollback.BackTo && r.State != api.ReleaseRolledBack {
+				left[r.Digest] = true
+			}
+			if left[r.Digest] && r.Number != rollback.BackTo {
+				rejected[r.Number] = true
+			}
+		}
+	}
+	return rejected
 }
 
 // replacedSince reports whether a unit has got another text or image outside a release, as by
@@ -193,6 +228,11 @@ func (c Change) Destroy(ctx context.Context, ask func(names []string) error) err
 	}
 	if err := ask(output.Map(set.Units, func(u api.Unit) string { return string(u.Name) })); err != nil {
 		return err
+	}
+	if !c.Interrupt {
+		if err := c.Wait.Releases(ctx, c.Program, c.Client, "destroy", c.Set); err != nil {
+			return err
+		}
 	}
 	if set, err = api.DestroySetCall.At(c.Set).Do(api.WithReason(ctx, c.Why), c.Client, api.None{}); err != nil {
 		return fmt.Errorf("destroy: %w", err)

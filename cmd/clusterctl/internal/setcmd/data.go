@@ -39,7 +39,7 @@ func (c Change) rollBackWithData(ctx context.Context, set api.Set, present conte
 	}
 	// After a failed attempt, the release records the repair. Otherwise the next repair would take
 	// this attempt's snapshot again, however old.
-	if differences != "" || set.Latest().State == api.ReleaseRolledBack {
+	if differences != "" || set.Begun().Latest().State == api.ReleaseRolledBack {
 		r.Release = c.awaitRelease
 	}
 	fmt.Fprintf(c.Stdout, "Set %s: back to release %s\n%s", c.Set, describe(to), differences)
@@ -56,6 +56,8 @@ func successor(newestFirst []api.Release, number uint64) (id string) {
 		case r.Number <= number:
 		case r.Number > number+1: // the history no longer has it
 			return ""
+		case r.NotBegun:
+			number = r.Number
 		case r.State != api.ReleaseRolledBack:
 			return r.ID
 		default:

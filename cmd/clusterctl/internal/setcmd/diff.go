@@ -25,6 +25,7 @@ func Diff(ctx context.Context, p *cli.Program, client *api.Client, name string, 
 	if err != nil {
 		return err
 	}
+	set = set.Begun()
 	if len(numbers) == 0 {
 		i := slices.IndexFunc(set.Releases[1:], func(r api.Release) bool { return r.State == api.ReleaseGood || r.State == api.ReleaseFailed })
 		if i < 0 {

@@ -77,6 +77,11 @@ func releaseColumns(bool) []output.Column[api.Release] {
 // changes says how many units a release has changed, and which images it was given.
 func changes(r api.Release) string {
 	var parts []string
+	if r.Waits() {
+		parts = append(parts, "waits for its turn")
+	} else if r.NotBegun {
+		parts = append(parts, "never began")
+	}
 	for _, c := range []struct {
 		count int
 		word  string

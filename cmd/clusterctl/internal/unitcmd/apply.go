@@ -38,8 +38,8 @@ ones restarted, and those whose file is gone are destroyed. First the command sh
 what it would do, and asks.
 
 All changes of a set are one release: units change in the order of After=, and if one
-fails, all get back what they had. The cluster finishes a release by itself. See
-clusterctl help releases.
+fails, all get back what they had. The cluster finishes a release by itself. A later one
+waits for its turn. See clusterctl help releases.
 
 Units remember the set they belong to. Its name is that of the directory, or the one
 that --set gives. Units of another set are refused. So is a directory that shares no
@@ -80,6 +80,7 @@ systemctl cat writes them.`,
 	noPrecheck := flags.Bool("no-precheck", false, "run a migration even if later units seem to lack their images or room")
 	jobTimeout := flags.Duration("job-timeout", api.JobTimeout, "how long a job that other units come after may run")
 	noSnapshot := flags.Bool("allow-no-snapshot", false, "begin the release even if a snapshot of its volumes fails")
+	interrupt := await.AddInterruptFlag(cmd)
 	allow := unitfile.AddAllowUnknown(cmd)
 	why := cli.AddMessageFlag(cmd)
 	stdin := unitfile.AddName(cmd)
@@ -100,6 +101,7 @@ systemctl cat writes them.`,
 		a := application{p: p, client: client, env: env, selection: selection, images: env.Images, request: api.Apply{AllowUnknown: *allow, Why: *why}}
 		a.jobTimeout, a.rebuild, a.needsSnapshot = *jobTimeout, *rebuild, !*noSnapshot
 		a.pull, a.noPrecheck = *pull, *noPrecheck
+		a.interrupt = *interrupt
 		return a.run(cmd.Context(), target, applyOptions{args: args, stdin: *stdin, yes: *yes, dry: *dry, wait: wait})
 	})
 	return cmd

@@ -55,7 +55,12 @@ Each night, by a unit of the cluster, on the control machine m1:
 		if err != nil {
 			return err
 		}
-		pending := slices.ContainsFunc(rows, func(r updateRow) bool { return r.Updated == updatePending })
+		if !*dry {
+			if err := postponeReleasing(cmd.Context(), p, client, rows); err != nil {
+				return err
+			}
+		}
+		pending := slices.ContainsFunc(rows, updateRow.isDue)
 		if pending && *dry {
 			err = showDryRun(cmd.Context(), p, client, "auto-update", updateRequest(rows))
 		} else if pending {
@@ -81,6 +86,37 @@ Each night, by a unit of the cluster, on the control machine m1:
 type updateRow struct {
 	api.Update
 	Updated string `json:"updated"`
+
+	postponed bool // see postponeReleasing
+}
+
+func (r updateRow) isDue() bool { return r.Updated == updatePending && !r.postponed }
+
+// postponeReleasing leaves the units of sets with a release under way to the next run. A new image
+// would restart them amid that release, and perhaps under its migration.
+func postponeReleasing(ctx context.Context, p *cli.Program, client *api.Client, rows []updateRow) error {
+	if !slices.ContainsFunc(rows, updateRow.isDue) {
+		return nil
+	}
+	list, err := api.SetsCall.Do(ctx, client, api.None{})
+	if err != nil && !cli.IsUnknownCall(err) {
+		return fmt.Errorf("auto-update: %w", err)
+	}
+	ahead := map[string]string{}
+	for _, set := range list.Sets {
+		ahead[set.Name] = await.Ahead(set, 0)
+	}
+	units, err := cli.Lookup(ctx, client, output.Map(rows, func(r updateRow) unit.Name { return r.Unit }))
+	if err != nil {
+		return fmt.Errorf("auto-update: %w", err)
+	}
+	for i, r := range rows {
+		if release := ahead[units[r.Unit].Set]; r.isDue() && release != "" {
+			rows[i].postponed = true
+			p.Warn(fmt.Sprintf("%s keeps its image during %s; run auto-update again after that", r.Unit, release))
+		}
+	}
+	return nil
 }
 
 // What podman auto-update says of a unit.
@@ -120,7 +156,7 @@ func updatable(ctx context.Context, p *cli.Program, client *api.Client, args []s
 	}
 	rows := make([]updateRow, len(found.Updates))
 	for i, u := range found.Updates {
-		rows[i] = updateRow{u, updateFalse}
+		rows[i] = updateRow{Update: u, Updated: updateFalse}
 		switch {
 		case u.Error != "":
 			rows[i].Updated = updateFailed
@@ -140,7 +176,7 @@ func updatable(ctx context.Context, p *cli.Program, client *api.Client, args []s
 func updateRequest(rows []updateRow) api.Apply {
 	request := api.Apply{Why: "auto-update"}
 	for _, r := range rows {
-		if r.Updated != updatePending {
+		if !r.isDue() {
 			continue
 		}
 		change := api.Change{Name: r.Unit, Existing: true, File: r.Hash, Images: map[string]string{r.Image: r.Newest}}

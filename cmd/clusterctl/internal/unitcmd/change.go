@@ -194,9 +194,12 @@ func newChange(p *cli.Program, cmd *cobra.Command, change func(api.Unit) (api.Ch
 		return Apply(cmd.Context(), p, client, verb, request, names, nil, wait)
 	}))
 	if verb == "destroy" {
+		interrupt := await.AddInterruptFlag(cmd)
 		setcmd.AddFlag(p, cmd, "destroy all units of this set, and list the volumes and secrets that stay", 0, func(client *api.Client, set string, _ []uint64) error {
 			ask := func(names []string) error { return guard.Check(cmd.Context(), verb, "unit", true, names) }
-			return setcmd.Change{Program: p, Client: client, Set: set, Why: *why, DryRun: *dry, Wait: wait}.Destroy(cmd.Context(), ask)
+			change := setcmd.Change{Program: p, Client: client, Set: set, Why: *why, DryRun: *dry, Wait: wait}
+			change.Interrupt = *interrupt
+			return change.Destroy(cmd.Context(), ask)
 		})
 	}
 	return cmd

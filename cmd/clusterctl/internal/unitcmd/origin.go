@@ -28,7 +28,7 @@ func (a *application) checkOrigin(set deploy.Set, members []api.Unit, unreadComp
 	}
 	var releases []api.Release
 	if a.set != nil {
-		releases = a.set.Releases
+		releases = a.set.Begun().Releases
 	}
 	return checkSameFile(set.Name, a.composeFile(), releases, a.plan)
 }

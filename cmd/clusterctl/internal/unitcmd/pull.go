@@ -85,23 +85,39 @@ func (a *application) recordPulls(ctx context.Context, set string) error {
 	return nil
 }
 
-// noteKeptPulls says, after a failed release, that the images which it brought stay pulled. They are
-// not forgotten by themselves, since a migration may already have run with one.
-func (a *application) noteKeptPulls(ctx context.Context) {
+// noteKeptPulls says, after a failed release, which of the pulled images that it brought come again.
+// The cluster leaves out those of the unit that has failed.
+func (a *application) noteKeptPulls(ctx context.Context, wentBack bool) {
 	brought := map[string]bool{}
 	for _, s := range a.plan {
-		for _, name := range s.Images {
-			if ref, err := run.ParseImage(name); err == nil {
-				brought[ref.Familiar()] = true
-			}
-		}
+		addFamiliar(brought, s.Images)
 	}
 	if len(brought) == 0 {
 		return
 	}
+	members, err := a.client.UnitsOfSet(ctx, a.set.Name)
+	if err != nil {
+		return // the release's own error matters more
+	}
+	lacked := map[string]bool{}
+	for _, u := range members.Units {
+		addFamiliar(lacked, u.OldImages)
+	}
 	for _, name := range imagetags.Pulled(ctx, a.client, a.set.Name) {
-		if brought[name] {
+		switch {
+		case !brought[name]:
+		case wentBack && !lacked[name]:
+			a.p.Note("clusterctl: note: later releases leave out the pulled image %s, until it is pulled again", name)
+		default:
 			a.p.Note("clusterctl: note: later releases also take the pulled image %s; if it is at fault, pull a corrected one, or forget it: clusterctl image rm --set %s %[1]s", name, a.set.Name)
+		}
+	}
+}
+
+func addFamiliar(to map[string]bool, images []string) {
+	for _, name := range images {
+		if ref, err := run.ParseImage(name); err == nil {
+			to[ref.Familiar()] = true
 		}
 	}
 }

@@ -20,6 +20,7 @@ type releaser struct {
 	basis      string // of the plan, once the user has confirmed it
 	tooOld     bool
 
+	interrupt     bool
 	needsSnapshot bool
 	checked       *api.DryRun // nil: the cluster was not asked about data, or refuses the plan
 }
@@ -44,7 +45,7 @@ func (a *application) readSet(ctx context.Context, name string) error {
 	return nil
 }
 
-// hasWork says that the plan changes something, or has to take over from a release under way.
+// hasWork says that the plan changes something, or may do so after a release under way.
 func (a *application) hasWork() bool {
 	return len(a.request.Changes) > 0 || a.set != nil && a.set.Latest().UnderWay()
 }
@@ -54,9 +55,14 @@ func (a *application) noteRelease() {
 	switch {
 	case a.tooOld && a.hasWork():
 		a.p.Note("clusterctl: note: the control machines have an older clusterd: all units change at once, whatever their After=, and only a unit that fails is rolled back")
-	case a.set != nil && a.set.Latest().UnderWay():
+	case a.set == nil || !a.set.Latest().UnderWay():
+	case a.interrupt:
+		a.p.Note("clusterctl: note: this interrupts %s", await.Ahead(*a.set, 0))
+	case a.set.TakesTurns:
+		a.p.Note("clusterctl: note: unless it has the same units, this plan is made again after %s", await.Ahead(*a.set, 0))
+	default:
 		r := a.set.Latest()
-		a.p.Note("clusterctl: note: release %d of %s, from %s, is %s; unless it has the same units, this one supersedes it", r.Number, a.set.Name, r.Who, r.State)
+		a.p.Note("clusterctl: note: release %d of %s, from %s, is %s; unless it has the same units, this one supersedes it, because a control machine is older than 0.5", r.Number, a.set.Name, r.Who, r.State)
 	}
 }
 
@@ -71,7 +77,23 @@ func (a *application) pin() {
 
 func (a *application) releaseRequest() api.ReleaseRequest {
 	return api.ReleaseRequest{Units: a.releaseUnits(), Files: a.request.Files, Why: a.request.Why, AllowUnknown: a.request.AllowUnknown, LeftOut: a.env.LeftOut,
-		Images: a.images, JobTimeout: a.jobTimeout, Basis: a.basis, AssumeSecrets: a.request.AssumeSecrets, NeedsSnapshot: a.needsSnapshot}
+		Images: a.images, JobTimeout: a.jobTimeout, Basis: a.basis, AssumeSecrets: a.request.AssumeSecrets,
+		NeedsSnapshot: a.needsSnapshot, Interrupt: a.interrupt, Shown: a.shown()}
+}
+
+// shown returns the limits for a second plan, which the cluster makes if the release has to wait.
+func (a *application) shown() *api.ShownPlan {
+	shown := &api.ShownPlan{KeepsOthers: a.selection != nil}
+	for _, s := range a.plan {
+		if s.Action == deploy.Remove {
+			shown.Removes = append(shown.Removes, s.Name)
+		}
+	}
+	if a.checked != nil {
+		shown.Data = a.checked.Data
+		shown.Routes = a.checked.Routes
+	}
+	return shown
 }
 
 // joins reports whether the release that is under way is the plan's own, so that there is nothing
@@ -126,7 +148,7 @@ func (a *application) release(ctx context.Context, wait *await.Flags) error {
 	watch := a.selection != nil && a.selection.WatchStarts
 	err = wait.Release(ctx, a.p, a.client, "apply", await.Release{Released: released, Set: a.set.Name, Others: others, WatchStarts: watch})
 	if exit := cli.ExitCode(err); exit == api.ExitFailed || exit == api.ExitWentBack {
-		a.noteKeptPulls(ctx)
+		a.noteKeptPulls(ctx, exit == api.ExitWentBack)
 	}
 	return err
 }

@@ -29,7 +29,7 @@ func NewRollback(p *cli.Program, withData func(context.Context, setcmd.DataRollb
 		Short:      "Roll units back to an earlier version",
 		Long: `Roll a unit back to an earlier version, with its files, secrets and images. Without a
 number it is the previous version; clusterctl history shows the numbers.
-If you name several units, each gets its previous version.
+If you name several units, each gets its previous version. A second rollback goes further back.
 
 The command shows the differences, and stores the result as a new version. A unit that
 runs is changed as with start --replace.
@@ -69,8 +69,11 @@ Copies= go back, too, to their snapshots from the end of that release.
 		}
 		return rollBack(cmd.Context(), p, client, request, texts, wait)
 	}))
+	interrupt := await.AddInterruptFlag(cmd)
+	cmd.Flag("interrupt").Usage = "with --set: also end the running jobs of a release under way"
 	setcmd.AddFlag(p, cmd, "roll all units of this set back to an earlier release", 1, func(client *api.Client, set string, numbers []uint64) error {
 		change := setcmd.Change{Program: p, Client: client, Set: set, Why: *why, DryRun: *dry, Wait: wait, Yes: *yes}
+		change.Interrupt = *interrupt
 		if *data {
 			if cmd.Flags().Changed("no-block") {
 				return cli.UsageError("rollback: --data must wait for the units to stop; leave --no-block out")
@@ -160,6 +163,8 @@ func rollbackTarget(ctx context.Context, p *cli.Program, client *api.Client, ask
 				fmt.Fprintf(p.Stdout, "Unit %s is as in version %d already\n", a.name, to.Number)
 				continue
 			}
+		case !ok && len(asked) == 1 && slices.ContainsFunc(h.Versions, isRejected):
+			return request, nil, cli.Failure(api.ExitFailed, "rollback %s: no earlier version is kept, except those that a rollback has left; to return to one, give its number; see clusterctl history %[1]s", a.name)
 		case !ok && len(asked) == 1:
 			return request, nil, cli.Failure(api.ExitFailed, "rollback %s: no earlier version is kept; see clusterctl history %s", a.name, a.name)
 		case !ok:
@@ -183,6 +188,8 @@ func rollbackTarget(ctx context.Context, p *cli.Program, client *api.Client, ask
 	}
 	return request, texts, nil
 }
+
+func isRejected(v api.UnitVersion) bool { return v.Rejected }
 
 // describeVersion says which version it is, in the words of its author.
 func describeVersion(v api.UnitVersion) string {

@@ -138,12 +138,17 @@ func findVersion(verb string, h api.History, number uint64) (api.UnitVersion, er
 	return api.UnitVersion{}, cli.Failure(api.ExitUnknown, "%s %s: there is no version %d; %s", verb, h.Name, number, has)
 }
 
-// previousVersion is the version to go back to from the present one: the newest that differs and
-// has proved good. It is false when there is none.
+// previousVersion is the version to go back to from the present one: the newest that differs, has
+// proved good, and was not left by a rollback since. It is false when there is none.
 func previousVersion(h api.History) (api.UnitVersion, bool) {
 	present := h.Versions[0]
+	unwanted := []api.UnitVersion{present}
 	for _, v := range h.Versions[1:] {
-		if v.Failed == "" && !v.Unsettled && !sameVersion(v, present) {
+		if v.Rejected {
+			unwanted = append(unwanted, v)
+		}
+		isUnwanted := slices.ContainsFunc(unwanted, func(other api.UnitVersion) bool { return sameVersion(v, other) })
+		if v.Failed == "" && !v.Unsettled && !isUnwanted {
 			return v, true
 		}
 	}

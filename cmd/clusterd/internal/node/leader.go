@@ -31,6 +31,8 @@ func (c *controller) leaderWork(copied *registry.Copy) []duty {
 		// Moves, imports and restores. Without a leader that knows them, each is continued by the
 		// control machine that has accepted it.
 		{name: "operations on volumes", standing: loop(c.server.RunOperations)},
+		// Without a leader that knows them, every control machine tries to begin them.
+		{name: "waiting releases", standing: loop(c.server.RunReleaseQueues)},
 		{name: "notifications", inTerm: func(ctx context.Context, guard registry.Guard) error {
 			return c.notify(ctx, copied, c.store, guard)
 		}},

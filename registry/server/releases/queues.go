@@ -1,0 +1,131 @@
+package releases
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/backoff"
+	"github.com/clusterd/clusterd/registry/feature"
+	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/server/apply"
+	"github.com/clusterd/clusterd/registry/server/handler"
+	"github.com/clusterd/clusterd/registry/sets"
+	"github.com/clusterd/clusterd/registry/status"
+)
+
+const (
+	// coalesce bounds the work in a cluster that changes all the time.
+	coalesce = 100 * time.Millisecond
+	// A release is refused once the registry or a machine has not answered for patience.
+	patience   = time.Minute
+	retryPause = time.Second
+	// causeBytesMax keeps the set's record small.
+	causeBytesMax = 2 << 10
+)
+
+// Queues begins each waiting release when its turn has come. All its state is in the sets' records,
+// and each write is guarded by one of them, so any control machine can take over at any time.
+type Queues struct{ apply.Applier }
+
+// Run works until ctx ends.
+func (q Queues) Run(ctx context.Context) {
+	var drivers sync.WaitGroup
+	defer drivers.Wait()
+	var driven sync.Map // the IDs of releases
+	var seen registry.Revision
+	for backoff.Sleep(ctx, coalesce) {
+		changed := q.Copy.Changed()
+		view := q.Copy.View()
+		for set, rec := range registry.Under[string](view, registry.SetsPrefix) {
+			if rec.Modified <= seen && seen <= view.Revision() {
+				continue
+			}
+			record, _ := registry.Decode[registry.Set](rec) // one that can't be read has no queue
+			due := sets.Due(record)
+			if due == nil {
+				continue
+			}
+			if _, hasDriver := driven.LoadOrStore(due.Id, true); !hasDriver {
+				drivers.Go(func() {
+					defer driven.Delete(due.Id)
+					q.drive(ctx, set, due)
+				})
+			}
+		}
+		seen = view.Revision()
+		select {
+		case <-ctx.Done():
+		case <-changed:
+		}
+	}
+}
+
+// drive returns when a release is no longer due, or ctx ends.
+func (q Queues) drive(ctx context.Context, set string, due *registry.Release) {
+	since := time.Now()
+	for {
+		p := q.Cached()
+		if sets.Due(registry.Lookup[registry.Set](p.View, registry.SetKey(set))).GetId() != due.Id {
+			return
+		}
+		if !q.isResponsible(p) {
+			since = time.Now()
+		} else if err := q.begin(ctx, set, due, time.Since(since) < patience); err != nil && ctx.Err() == nil {
+			q.Log.Warn("waiting release not begun yet", "set", set, "release", due.Number, "error", err)
+		}
+		if !backoff.Sleep(ctx, retryPause) {
+			return
+		}
+	}
+}
+
+// isResponsible says whether this machine leads, or no leader knows the queues.
+func (q Queues) isResponsible(p *status.Snapshot) bool {
+	if _, whole := p.View.Get(registry.ClusterKey); !whole { // a restore writes it last
+		return false
+	}
+	return p.Leader == q.Machine || p.Leader == "" || !feature.Turns.OnLeader(p.View)
+}
+
+// begin begins a release with the rights of its author, or records why it is refused.
+func (q Queues) begin(ctx context.Context, set string, due *registry.Release, mayRetry bool) error {
+	author := pki.Identity{Role: pki.Role(due.Turn.GetRole()), Name: due.Who}
+	r := &handler.Request{Request: new(http.Request).WithContext(ctx)}
+	r.Caller = handler.Caller{ID: author, Sets: due.Turn.GetSets()}
+	h := handlers(q)
+	_, err := h.carryOut(r, set, func() (plan, error) { return h.replan(r, set, due.Id) })
+	mayPass := api.ExitCode(err) == api.ExitNoAnswer || registry.Unanswered(err) || errors.Is(err, registry.ErrGuard)
+	switch {
+	case err == nil:
+		q.Log.Info("waiting release begun", "set", set, "release", due.Number, "who", due.Who)
+		return nil
+	case errors.Is(err, errNotDue):
+		return nil
+	case ctx.Err() != nil, mayPass && mayRetry:
+		return err
+	}
+	return q.refuse(ctx, set, due, err.Error())
+}
+
+func (q Queues) refuse(ctx context.Context, set string, due *registry.Release, cause string) error {
+	_, err := q.Update(ctx, func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
+		record, guard, _ := sets.Read(p.View, set) // one that can't be read has no queue
+		if sets.Due(record).GetId() != due.Id {
+			return nil, nil, errNotDue
+		}
+		sets.Refuse(sets.Due(record), cause[:min(len(cause), causeBytesMax)], p.Now.UnixMilli())
+		return []registry.Guard{guard}, []registry.Op{{Key: guard.Key, Value: registry.Encode(record)}}, nil
+	})
+	if errors.Is(err, errNotDue) {
+		return nil
+	}
+	if err == nil {
+		q.Log.Warn("waiting release refused", "set", set, "release", due.Number, "who", due.Who, "reason", cause)
+	}
+	return err
+}
