@@ -13,6 +13,7 @@ import (
 	"github.com/clusterd/clusterd/registry/openapi"
 	"github.com/clusterd/clusterd/registry/receiver"
 	"github.com/clusterd/clusterd/registry/server/admission"
+	"github.com/clusterd/clusterd/registry/server/answers"
 	"github.com/clusterd/clusterd/registry/server/apply"
 	"github.com/clusterd/clusterd/registry/server/clusterbackups"
 	"github.com/clusterd/clusterd/registry/server/exec"
@@ -66,6 +67,7 @@ func (s *Server) routes(c *Control, e, seen *handler.Env, w *handler.Writer) []h
 	return slices.Concat(
 		s.ownRoutes(),
 		admission.Routes(remover, keys),
+		answers.Routes(e, w),
 		applier.Routes(),
 		replica.Routes(e, w, remote, s.Keeper),
 		replica.HistoryRoutes(e, remote, s.Keeper),

@@ -152,6 +152,7 @@ func RolloutOf(u *registry.Unit, states []api.UnitState) *api.Rollout {
 	out := &api.Rollout{Generation: r.Generation}
 	if !under { // otherwise the rollback has not begun yet
 		out.Failed, out.Number = r.Failed, r.Number
+		out.Repaired = r.Repaired
 		if f := r.Failure; f != nil {
 			out.Failure = api.RolloutFailure{Unit: unit.Name(f.Unit), Hostname: f.Hostname, Cause: f.Cause, Unplaceable: f.Unplaceable, StandIn: f.StandIn}
 		}

@@ -239,6 +239,7 @@ func describe(set string, r *registry.Release, seen *scope.Scope) api.Release {
 		JobsRun: r.JobsRun, DeadMachines: r.DeadMachines, ComposeFile: r.ComposeFile, NotBegun: !hasBegun(r),
 	}
 	if f := r.Failure; f != nil {
+		out.Repaired = r.Repaired
 		out.Failure = &api.ReleaseFailure{Unit: unit.Name(f.Unit), Machine: registry.MachineID(f.Machine), Hostname: f.Hostname,
 			Cause: f.Cause, Unplaceable: f.Unplaceable, Update: f.Rollout, At: timeOf(f.UnixMs)}
 		if seen != nil {

@@ -183,8 +183,8 @@ func OfRoutes(ctx context.Context, client *api.Client) (all []Problem, sites []i
 	return all, list.Sites
 }
 
-// rolledBackFor is how long a release that was rolled back is a problem. It needs an end, because
-// applying the previous files again makes no new release.
+// rolledBackFor is how long a release that was rolled back is a problem at most. A clusterctl
+// before 0.5 records no repair.
 const rolledBackFor = 24 * time.Hour
 
 // OfReleases asks the cluster for the sets whose latest release was rolled back. It leaves out
@@ -196,8 +196,7 @@ func OfReleases(ctx context.Context, client *api.Client, known []Problem) (compl
 	}
 	for _, set := range list.Sets {
 		r := set.Latest()
-		wentBack := r.Failure != nil && (r.State == api.ReleaseRolledBack || len(r.Kept) > 0)
-		if !wentBack || set.Units == 0 || time.Since(r.Ended) > rolledBackFor {
+		if !ReleaseAwaitsRepair(r) || set.Units == 0 || time.Since(r.Ended) > rolledBackFor {
 			continue
 		}
 		cause := r.Failure.Cause

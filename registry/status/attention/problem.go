@@ -133,7 +133,7 @@ func OfUnit(u api.Unit, now time.Time) (Problem, bool) {
 		}
 	case len(starting) > 0:
 		t = inProgress(t, progress, strings.Join(starting, ", "))
-	case u.Rollout != nil && u.Rollout.Failed != "":
+	case AwaitsRepair(u):
 		t.What, t.Next = fmt.Sprintf("version %d was rolled back: %s", u.Rollout.Number, u.Rollout.Failed), "clusterctl history "+name
 		t.Kind = fmt.Sprint("rolled back ", u.Rollout.Number)
 		rolledBack = true

@@ -17,6 +17,17 @@ type SetMember struct {
 	RolledBack bool `json:"rolledBack,omitempty"`
 }
 
+// AwaitsRepair reports whether a unit was rolled back, and nobody has applied it since.
+func AwaitsRepair(u api.Unit) bool {
+	return u.Rollout != nil && u.Rollout.Failed != "" && !u.Rollout.Repaired
+}
+
+// ReleaseAwaitsRepair is [AwaitsRepair] for the latest release of a set.
+func ReleaseAwaitsRepair(r api.Release) bool {
+	wentBack := r.State == api.ReleaseRolledBack || len(r.Kept) > 0
+	return r.Failure != nil && wentBack && !r.Repaired
+}
+
 // OfMember is [OfUnit] with what the latest release of the unit's set says about the problem.
 func OfMember(ctx context.Context, client *api.Client, u api.Unit, now time.Time) (Problem, bool) {
 	p, has := OfUnit(u, now)

@@ -23,6 +23,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/unitdir"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/registry/calls/problems"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -153,6 +154,7 @@ func (a *application) run(ctx context.Context, target deploy.Set, o applyOptions
 	if err := a.provide(ctx); err != nil {
 		return err
 	}
+	a.recordRepair(ctx)
 	return a.locate(a.sendWhileCopying(ctx, o.wait))
 }
 
@@ -222,6 +224,7 @@ type application struct {
 	kept       []api.Unit             // the members that it leaves as they are
 	units      map[unit.Name]api.Unit // of the files, as the plan has found them
 	noPrecheck bool
+	repair     problems.Repair
 	releaser
 	pulling
 	building
@@ -295,6 +298,7 @@ func (a *application) prepare(ctx context.Context, set deploy.Set, args []string
 	if err := a.fillRequest(ctx, cluster); err != nil {
 		return err
 	}
+	a.repair = a.planRepair(cluster)
 	a.foresee(ctx)
 	a.findLosses(cluster.Members)
 	a.foreseeEffects(ctx, cluster.Texts)

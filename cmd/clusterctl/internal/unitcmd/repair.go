@@ -1,0 +1,64 @@
+package unitcmd
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/registry/calls/problems"
+	"github.com/clusterd/clusterd/registry/status/attention"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// planRepair finds the rollbacks whose result the files match. The plan changes nothing there, so
+// the cluster would not learn that the failed version is no longer wanted.
+func (a *application) planRepair(cluster deploy.Cluster) (repair problems.Repair) {
+	if a.env.Compose.Request.OneOff != nil {
+		return repair
+	}
+	rolledBack := map[unit.Name]uint64{}
+	note := func(u api.Unit) {
+		if attention.AwaitsRepair(u) {
+			rolledBack[u.Name] = u.Rollout.Generation
+		}
+	}
+	for _, u := range cluster.Units {
+		note(u)
+	}
+	for _, u := range cluster.Instances {
+		note(u)
+	}
+	repair.Units = map[unit.Name]uint64{}
+	for _, s := range a.plan {
+		staysAsItIs := s.Action == deploy.Keep || s.Action == deploy.Adopt
+		if generation, found := rolledBack[s.Name]; found && staysAsItIs {
+			repair.Units[s.Name] = generation
+		}
+	}
+	if a.set == nil || a.hasWork() {
+		return repair
+	}
+	if latest := a.set.Latest(); attention.ReleaseAwaitsRepair(latest) && a.covers(latest.Failure.Unit) {
+		repair.Set = a.set.Name
+		repair.Release = latest.ID
+	}
+	return repair
+}
+
+// covers is false if the unit may belong to a service that this apply leaves out.
+func (a *application) covers(name unit.Name) bool {
+	isPartial := a.selection != nil && slices.Contains(slices.Collect(maps.Values(a.selection.Services)), false)
+	return !isPartial || slices.ContainsFunc(a.plan, func(s deploy.Step) bool { return s.Name == name })
+}
+
+// recordRepair only warns of an error: the units are as the files say in any case.
+func (a *application) recordRepair(ctx context.Context) {
+	if a.repair.Release == "" && len(a.repair.Units) == 0 {
+		return
+	}
+	if err := problems.RepairCall.Send(api.WithReason(ctx, a.request.Why), a.client, a.repair); err != nil {
+		a.p.Warn("the earlier rollback stays a problem: " + err.Error())
+	}
+}
