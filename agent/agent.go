@@ -134,6 +134,7 @@ type managed struct {
 	hash       unit.Hash // of source
 	reason     registry.Reason
 	delay      registry.Reason // the last reason that was only a wait for the cluster
+	timings    timings
 	tried      uint64
 	doneBefore uint64 // the generation that was done when its worker began
 	gone       bool

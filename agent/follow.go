@@ -209,6 +209,7 @@ func (a *Agent) handleAssignment(e registry.Event) {
 	if m.want == nil || !m.want.same(want) {
 		m.gone = false
 		m.reason = registry.Reason{}
+		m.timings.waitingSince = time.Time{}
 		m.tried = 0
 		m.worked = false
 	}

@@ -182,6 +182,9 @@ func (a *Agent) recheckTaken(ctx context.Context, u unit.Name, m *managed) {
 // failed notes why a unit's steps can't be done for now.
 func (m *managed) failed(err error) {
 	m.reason = registry.FailureReason(err.Error())
+	if errors.Is(err, hook.ErrDelayed) { // as during a move of its volumes, which is no failure
+		m.reason.Kind = registry.KindWait
+	}
 	delayed := errors.Is(err, fence.ErrNoLease) || errors.Is(err, hook.ErrDelayed)
 	if delayed { // it hasn't begun yet, and a new version isn't to blame
 		m.delay = m.reason
@@ -234,6 +237,7 @@ func (a *Agent) publish(u unit.Name, m *managed) {
 		v.reason = registry.ReadReason(e.ReasonKind, "", e.Reason) // systemd has not managed to start it since then
 	}
 	if o := report(u, v, a.Incarnation); o != nil {
+		m.timings.annotate(o, v.status, time.Now())
 		hook.Each(a.hooks, func(h hook.Annotator) { h.Annotate(u, o) })
 		// A start is waited for until its end; what happens on the way to it can
 		// wait; otherwise the end would wait for its own turn.

@@ -92,6 +92,7 @@ func settledState(value []byte) []byte {
 	}
 	o.SinceUnixUs, o.MainStartUnixUs, o.MainPid, o.LastTriggerUnixUs, o.NextTriggerUnixUs = 0, 0, 0, 0, 0
 	o.Timer = nil
+	o.PreviousRunMs = 0
 	if slices.Contains([]string{"waiting", "running"}, o.Sub) {
 		o.Sub = ""
 	}

@@ -40,6 +40,18 @@ func TestStateOf(t *testing.T) {
 	}
 }
 
+func TestJobOfATimerIsFinishedUnlessItWasStopped(t *testing.T) {
+	ran := time.Now()
+	s := api.UnitState{Assigned: api.TargetLoaded, Reported: true, Active: "inactive", Result: "success"}
+	s.MainStarted = ran
+	for want, changed := range map[string]time.Duration{"finished": -time.Hour, "stopped": time.Second} {
+		u := api.Unit{Target: api.TargetLoaded, Changed: ran.Add(changed)}
+		if got := StateOf(&u, &s, ran); got.Word != want {
+			t.Errorf("got %v, want %s", got, want)
+		}
+	}
+}
+
 func TestStatesOfMachinesDifferInWords(t *testing.T) {
 	for want, m := range map[State]api.Machine{
 		{"alive", Good}:     {State: api.StateAlive},

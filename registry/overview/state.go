@@ -50,6 +50,8 @@ func StateOf(u *api.Unit, s *api.UnitState, now time.Time) State {
 	switch {
 	case problem.Undecided:
 		return State{"starting", Busy}
+	case problem.IsStuck():
+		return State{"stuck", Warn}
 	case troubled && !problem.Bad:
 		return State{"restarting", Warn}
 	case troubled && s.Health == "unhealthy" && s.Active != "failed":
@@ -62,7 +64,7 @@ func StateOf(u *api.Unit, s *api.UnitState, now time.Time) State {
 		return State{"unknown", Warn}
 	case s.Active == "deactivating", s.Assigned == api.TargetGone:
 		return State{"stopping", Busy}
-	case s.Active == "inactive" && u.Finished:
+	case s.Active == "inactive" && (u.Finished || ranForAnother(u, s)):
 		return State{"finished", Idle}
 	case s.Assigned == api.TargetLoaded && !s.Reported, s.Active == "inactive" && s.Done >= s.Generation:
 		return State{"stopped", Idle}
@@ -74,6 +76,12 @@ func StateOf(u *api.Unit, s *api.UnitState, now time.Time) State {
 		return State{"running", Good}
 	}
 	return State{s.Active, Good}
+}
+
+// ranForAnother reports whether another unit, such as a timer, has started a loaded unit with success.
+// A stop by a person is a change of the unit, and so is later than that start.
+func ranForAnother(u *api.Unit, s *api.UnitState) bool {
+	return u.Target != api.TargetLaunched && s.Result == "success" && s.MainStarted.After(u.Changed)
 }
 
 func stateNowhere(u *api.Unit) State {

@@ -16,12 +16,18 @@ func TestFailedRestoreIsAProblem(t *testing.T) {
 		return registry.Op{Key: registry.OperationKey(o.Id), Value: registry.Encode(o)}
 	}
 	failed := ended("rows", "damaged", time.Hour)
+	withUser, _ := registry.Decode[registry.Operation](registry.Record{Value: failed.Value})
+	withUser.Users = []string{"db.service"}
+	used := registry.Op{Key: failed.Key, Value: registry.Encode(withUser)}
+	user := registry.Op{Key: registry.UnitKey("db.service"), Value: registry.Encode(&registry.Unit{})}
 	for _, row := range []struct {
 		name string
 		ops  []registry.Op
 		want int
 	}{
 		{"it failed", []registry.Op{failed}, 1},
+		{"its unit exists", []registry.Op{used, user}, 1},
+		{"its unit was destroyed", []registry.Op{used}, 0},
 		{"twice", []registry.Op{failed, ended("rows", "damaged", 0)}, 1},
 		{"another volume was restored", []registry.Op{failed, ended("wal", "", 0)}, 1},
 		{"the next attempt succeeded", []registry.Op{failed, ended("rows", "", 0)}, 0},

@@ -159,6 +159,13 @@ func (p *Snapshot) isFailedRestore(o *registry.Operation, later []*registry.Oper
 	if !isRestore || !hasFailed || p.Now.Sub(time.UnixMilli(o.EndedUnixMs)) > failedRestoreFor {
 		return false
 	}
+	exists := func(name string) bool {
+		u := registry.Lookup[registry.Unit](p.View, registry.UnitKey(unit.Name(name)))
+		return u != nil && u.Target != registry.Target_GONE
+	}
+	if users := slices.Concat(o.Stop, o.Users); len(users) > 0 && !slices.ContainsFunc(users, exists) {
+		return false // the application is gone
+	}
 	isOwn := func(volume string) bool { return slices.Contains(o.Volumes(), volume) }
 	replacesData := func(next *registry.Operation) bool {
 		return next.To == "" && slices.ContainsFunc(next.Volumes(), isOwn)

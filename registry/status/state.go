@@ -86,6 +86,9 @@ func readObserved(s *api.UnitState, rec registry.Record, info *Machine) *registr
 	cause := o.Cause()
 	s.ReasonKind = cause.Kind
 	s.ReasonSubject = cause.Subject
+	s.WaitingSince = fromMicros(o.GetWaitingSinceUnixUs())
+	s.MainStarted = fromMicros(o.GetMainStartUnixUs())
+	s.PreviousRun = time.Duration(o.GetPreviousRunMs()) * time.Millisecond
 	s.Done, s.Health, s.HealthReason = o.GetGeneration(), o.GetHealth(), o.GetHealthReason()
 	s.Watch = watchWords[o.GetWatch()]
 	s.WatchReason = o.GetWatchReason()

@@ -90,7 +90,7 @@ func OfUnit(u api.Unit, now time.Time) (Problem, bool) {
 		case s.Health == "unhealthy":
 			unwell = append(unwell, host)
 			t.What = s.HealthReason
-		case s.Sub == "auto-restart", s.Restarts >= restartsMany && now.Sub(s.Since) < restartsWithin:
+		case s.Sub == "auto-restart", s.Restarts >= restartsMany && now.Sub(s.Since) < recoveryTime(s):
 			looping = append(looping, host)
 			t.What = endedWith(s)
 		case s.Watch == api.WatchFailed && s.WatchReason != "":
@@ -101,7 +101,7 @@ func OfUnit(u api.Unit, now time.Time) (Problem, bool) {
 			progress = registry.Reason{Text: s.WatchReason}
 		case s.Health == "starting" && now.Sub(s.Since) > quickStartMax:
 			starting = append(starting, host)
-			progress = registry.Reason{Text: "its health check has not passed yet"}
+			progress = registry.Reason{Text: notHealthyYet}
 		}
 	}
 	say := func(word string, on []string) {
@@ -133,6 +133,7 @@ func OfUnit(u api.Unit, now time.Time) (Problem, bool) {
 		}
 	case len(starting) > 0:
 		t = inProgress(t, progress, strings.Join(starting, ", "))
+		t = unlessStuck(t, u, now)
 	case AwaitsRepair(u):
 		t.What, t.Next = fmt.Sprintf("version %d was rolled back: %s", u.Rollout.Number, u.Rollout.Failed), "clusterctl history "+name
 		t.Kind = fmt.Sprint("rolled back ", u.Rollout.Number)
@@ -156,7 +157,8 @@ func inProgress(t Problem, reason registry.Reason, on string) Problem {
 	}
 	t.What = "is still starting on " + on + ": " + reason.Text
 	t.Next = "wait for it; see clusterctl status " + t.About
-	t.Kind, t.Patience = "starting", progressMax
+	t.Kind = kindStarting
+	t.Patience = progressMax
 	return t
 }
 
