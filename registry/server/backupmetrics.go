@@ -40,8 +40,8 @@ func (m *backupMetrics) Collect(to chan<- prometheus.Metric) {
 			failing = 1
 		}
 		to <- prometheus.MustNewConstMetric(m.failing, prometheus.GaugeValue, failing, volume)
-		if !b.Last.IsZero() {
-			to <- prometheus.MustNewConstMetric(m.last, prometheus.GaugeValue, float64(b.Last.Unix()), volume)
+		if last := p.LastBackupOf(d, volume, b); !last.IsZero() {
+			to <- prometheus.MustNewConstMetric(m.last, prometheus.GaugeValue, float64(last.Unix()), volume)
 		}
 	}
 }

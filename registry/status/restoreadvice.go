@@ -83,6 +83,7 @@ func (p *Snapshot) hasOtherData(set string, but Dataset) bool {
 func (p *Snapshot) lastBackup(d Dataset, volume string) int64 {
 	report := p.CopyReport(d, d.Holder)
 	last := max(d.LastBackups[volume], d.LastUnnamedBackup, report.GetHolds().GetHeld()[volume])
+	last = max(last, report.GetBackup().GetPartial()[volume])
 	if named := report.GetBackup().GetVolumes(); len(named) == 0 || slices.Contains(named, volume) {
 		last = max(last, report.GetBackup().GetLastUnixMs())
 	}

@@ -2,6 +2,7 @@ package status
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 	"time"
 
@@ -29,12 +30,33 @@ func (p *Snapshot) Backups(d Dataset) (Backups, bool) {
 	for _, id := range d.Machines() {
 		all = append(all, p.CopyReport(d, id).GetBackup())
 	}
-	all = append(all, &registry.BackupState{LastUnixMs: d.LastBackup()}) // the machine that made it may be gone
+	all = append(all, &registry.BackupState{LastUnixMs: lastOfAll(d, all)}) // the machine that made it may be gone
 	b := judgeBackups(all[0], all, p.Now)
 	if b.Problem != "" && p.IsDrill() {
 		return Backups{Last: b.Last}, true
 	}
 	return b, true
+}
+
+// lastOfAll returns the recorded time of a dataset's last complete backup. The later backups of a
+// failing volume's siblings must not pass for that.
+func lastOfAll(d Dataset, reports []*registry.BackupState) int64 {
+	last := d.LastBackup()
+	isPartial := func(s *registry.BackupState) bool { return len(s.GetPartial()) > 0 }
+	if slices.ContainsFunc(reports, isPartial) {
+		for _, volume := range d.Volumes {
+			last = min(last, d.LastBackups[volume])
+		}
+	}
+	return last
+}
+
+// LastBackupOf is the time of one volume's last backup, given the state of its dataset.
+func (p *Snapshot) LastBackupOf(d Dataset, volume string, b Backups) time.Time {
+	if at := p.CopyReport(d, d.Holder).GetBackup().GetPartial()[volume]; at != 0 {
+		return time.UnixMilli(at)
+	}
+	return b.Last
 }
 
 // IsDrill says that the cluster was restored as a drill, and so makes no backups.

@@ -13,7 +13,7 @@ func NoteBackups(d *registry.Dataset, holder *registry.DatasetCopy, now time.Tim
 	state, last := holder.GetBackup(), map[string]int64{}
 	for _, volume := range d.Volumes {
 		recorded, had := d.LastBackups[volume]
-		reported := holder.GetHolds().GetHeld()[volume]
+		reported := max(holder.GetHolds().GetHeld()[volume], state.GetPartial()[volume])
 		if slices.Contains(state.GetVolumes(), volume) {
 			reported = max(reported, state.LastUnixMs)
 		}

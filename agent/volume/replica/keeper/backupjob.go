@@ -285,12 +285,19 @@ func (d *dataset) noteBackup(r backupResult) {
 	if err := r.err; err == nil {
 		d.keeper.log.Info("backup made", "dataset", d.name)
 		b.state.Volumes, b.state.Warning, b.state.Identified = r.filled, r.warning, true
+		b.state.Partial = nil
 		b.expiry.noteBackup(time.Now(), r.requested)
 		b.state.LastUnixMs, b.state.Failure, b.state.FailedUnixMs = r.began.UnixMilli(), "", 0
 		b.state.DueUnixMs, b.planned, b.retryAt, b.retryAfter = time.Now().UnixMilli(), nil, time.Time{}, 0
 	} else {
 		d.keeper.log.Warn("backup failed", "dataset", d.name, "error", err)
 		b.state.Failure, b.state.FailedUnixMs = oneLine(err), time.Now().UnixMilli()
+		if b.state.Partial == nil {
+			b.state.Partial = map[string]int64{}
+		}
+		for _, volume := range r.filled {
+			b.state.Partial[volume] = r.began.UnixMilli()
+		}
 		b.retryAfter = backoff.Double(b.retryAfter, backupRetryMin, backupRetryMax)
 		b.retryAt = time.Now().Add(b.retryAfter)
 	}
