@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -40,6 +41,7 @@ func execute(args []string, stdout, stderr io.Writer) error {
 	root.SetErr(messages)
 	root.PersistentPreRun = func(cmd *cobra.Command, _ []string) {
 		bypassEscapers(p, cmd)
+		cmd.SetContext(api.WithPatience(cmd.Context(), endOfTimeout(cmd)))
 		if cli.Has(cmd, cli.CleansUp) {
 			cli.AllowCleanup(ctx)
 		}
@@ -65,6 +67,15 @@ func execute(args []string, stdout, stderr io.Writer) error {
 		}
 	}
 	return err
+}
+
+// endOfTimeout returns when the --timeout that the user has given ends; zero without one.
+func endOfTimeout(cmd *cobra.Command) time.Time {
+	timeout, err := cmd.Flags().GetDuration("timeout")
+	if err != nil || !cmd.Flags().Changed("timeout") {
+		return time.Time{}
+	}
+	return time.Now().Add(timeout)
 }
 
 // runWith executes a command line for the web page. An exit code alone is no error there: the

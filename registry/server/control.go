@@ -99,6 +99,7 @@ type Control struct {
 	ingress   *routes.Directory
 	tally     *status.Tally // for the metrics
 	passed    apply.Passed
+	stall     stall
 	mu        sync.Mutex
 	// absences are of machines that are missing or away.
 	absences map[registry.MachineID]absence
@@ -268,7 +269,7 @@ func (c *Control) Fresh(ctx context.Context) (*status.Snapshot, error) {
 	if ctx.Value(changeKey{}) != nil {
 		return c.freshWithin(ctx, handler.WriteWait)
 	}
-	return c.freshWithin(ctx, freshWait)
+	return c.freshForReader(ctx)
 }
 
 func (c *Control) freshWithin(ctx context.Context, wait time.Duration) (*status.Snapshot, error) {
@@ -289,11 +290,11 @@ func (c *Control) freshWithin(ctx context.Context, wait time.Duration) (*status.
 
 // Recent implements handler.Registry. A copy that has never been complete can't answer at all.
 func (c *Control) Recent(ctx context.Context) (*status.Snapshot, error) {
-	p, err := c.freshWithin(ctx, freshWait)
+	p, err := c.freshForReader(ctx)
 	if err == nil {
 		return p, nil
 	}
-	if ctx.Err() != nil || c.Copy.Revision() == 0 {
+	if ctx.Err() != nil || c.Copy.Revision() == 0 || errors.Is(err, errAskAgain) {
 		return nil, fmt.Errorf("read the registry: %w", err)
 	}
 	p = c.Cached()

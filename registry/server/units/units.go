@@ -78,12 +78,10 @@ func (h handlers) explain(r *handler.Request, in api.ExplainRequest) (*api.Expla
 	if h.engine == nil {
 		return nil, api.NoAnswer("explain: this machine runs no engine")
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), explainMax)
-	defer cancel()
 	p := h.Cached()
 	if len(in.File) == 0 || r.Caller.IsDeployer() {
 		var err error
-		if p, err = h.Fresh(ctx); err != nil {
+		if p, err = h.Fresh(r.Context()); err != nil {
 			return nil, err
 		}
 	}
@@ -96,6 +94,8 @@ func (h handlers) explain(r *handler.Request, in api.ExplainRequest) (*api.Expla
 			return nil, err
 		}
 	}
+	ctx, cancel := context.WithTimeout(r.Context(), explainMax)
+	defer cancel()
 	e, err := p.Explain(in, func(src []byte, systemd int) (api.Explanation, error) {
 		return h.engine(ctx, in.Unit, src, systemd)
 	})

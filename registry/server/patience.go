@@ -1,0 +1,79 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/server/handler"
+	"github.com/clusterd/clusterd/registry/status"
+)
+
+// A read waits for freshWait, unless its client is patient; see [api.HeaderPatience]. Such a read
+// outlasts a stall of the registry. A silence of more than stallMax is an outage: reads then get
+// their old answers quickly again, because status makes a dozen of them, and is needed most then.
+// Only a client with a timeout of its own waits longer, in requests of stallMax each.
+const stallMax = handler.WriteWait
+
+// errAskAgain answers a client that has more patience than one request may take.
+var errAskAgain = &api.Problem{
+	Status: http.StatusGatewayTimeout, Exit: api.ExitNoAnswer, Err: registry.ErrNoAnswer,
+	Message: "the registry did not answer; a majority of the control machines must be up",
+}
+
+// patienceKey holds the time until which a call's client waits; zero: it has no timeout.
+type patienceKey struct{}
+
+// withPatience puts a read's patience into its context. Streams have none, since their clients
+// take a long silence for a lost connection.
+func withPatience(call *api.Spec, r *http.Request) *http.Request {
+	patience, err := time.ParseDuration(r.Header.Get(api.HeaderPatience))
+	isRead := call.Audit == "" && call.Media != api.MediaLines && call.Upgrade == ""
+	if err != nil || !isRead {
+		return r
+	}
+	var until time.Time
+	if patience > 0 {
+		until = time.Now().Add(patience)
+	}
+	return r.WithContext(context.WithValue(r.Context(), patienceKey{}, until))
+}
+
+// stall remembers since when reads get no answer from the registry.
+type stall struct {
+	mu    sync.Mutex
+	since time.Time
+}
+
+// age is called at the beginning of a read. lastAnswer is when the registry was last heard from.
+func (s *stall) age(lastAnswer time.Time) time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.since.After(lastAnswer) {
+		return time.Since(s.since)
+	}
+	s.since = time.Now()
+	return 0
+}
+
+// freshForReader waits for the registry as long as the call's client wants.
+func (c *Control) freshForReader(ctx context.Context) (*status.Snapshot, error) {
+	age := c.stall.age(time.Now().Add(-c.Copy.Age()))
+	until, isPatient := ctx.Value(patienceKey{}).(time.Time)
+	if !isPatient {
+		return c.freshWithin(ctx, freshWait)
+	}
+	wait := stallMax - age
+	if !until.IsZero() {
+		wait = time.Until(until)
+	}
+	p, err := c.freshWithin(ctx, min(max(wait, freshWait), stallMax).Round(freshAgain))
+	if wait > stallMax && errors.Is(err, registry.ErrNoAnswer) {
+		return nil, errAskAgain
+	}
+	return p, err
+}
