@@ -47,7 +47,9 @@ func (x *index) newControllers(overlayRange netip.Prefix) phases {
 	standIns, overlays, addresses := rollout.NewStandIns(s), network.NewOverlays(s), address.New(s)
 	handlers, volumes, restored := handler.New(s), volume.New(s), restore.New(s)
 	rollouts, guests := rollout.New(s, standIns), ingress.New(s, overlays)
-	dependencies, protections, stops := depends.New(s), protect.New(s, rollouts), stoporder.New(s, handlers)
+	dependencies := depends.New(s, volumes)
+	protections := protect.New(s, rollouts)
+	stops := stoporder.New(s, handlers)
 	hostNames := hostnames.New(s)
 	releases := release.New(s, volumes, rollouts)
 

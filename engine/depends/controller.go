@@ -17,6 +17,7 @@ import (
 // Controller decides when the services of compose files may start.
 type Controller struct {
 	*state.State
+	volumes Volumes
 
 	now     time.Time                        // of the leader's pass; zero: it doesn't lead
 	waiting map[unit.Name]map[unit.Name]bool // by the unit that they wait for
@@ -31,8 +32,11 @@ type boot struct {
 }
 
 // New returns the controller for a state that has no records yet.
-func New(s *state.State) *Controller {
-	return &Controller{State: s, waiting: map[unit.Name]map[unit.Name]bool{}, boots: map[registry.MachineID]boot{}, due: map[unit.Name]time.Time{}}
+func New(s *state.State, volumes Volumes) *Controller {
+	return &Controller{
+		State: s, volumes: volumes, waiting: map[unit.Name]map[unit.Name]bool{},
+		boots: map[registry.MachineID]boot{}, due: map[unit.Name]time.Time{},
+	}
 }
 
 // Attach implements [controller.Controller].
@@ -150,6 +154,9 @@ func (ds *Controller) awaits(u *state.Unit, on registry.MachineID, first *state.
 	// A failover must not take minutes for a mere order of starts. After a reboot, the other machine may follow.
 	onlyOrders, isNewHere := c == started && !ds.Files.IsJob(first), u.Assigned.At(on).GetOrder().GetClearedFor() == ""
 	if onlyOrders && isNewHere && ds.Cluster.IsDataLost(first.Name) {
+		return false, ""
+	}
+	if isNewHere && ds.cannotCome(first, map[unit.Name]bool{}) {
 		return false, ""
 	}
 	for id, a := range first.Assigned.All() {

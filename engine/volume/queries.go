@@ -69,6 +69,20 @@ func (ds *Controller) StandsBy(id registry.MachineID, name unit.Name) bool {
 	return slices.ContainsFunc(ds.of(name), func(d *datasetEntry) bool { return slices.Contains(d.rec.Standbys, string(id)) })
 }
 
+// HasLostAllCopies says that a unit needs a volume whose copies are all on lost machines.
+func (ds *Controller) HasLostAllCopies(name unit.Name) bool {
+	remains := func(id string) bool {
+		m := ds.Machines.ByID[registry.MachineID(id)]
+		return m != nil && m.Known.State != placement.Lost
+	}
+	for _, d := range ds.of(name) {
+		if !slices.ContainsFunc(d.rec.Members(), remains) {
+			return true
+		}
+	}
+	return false
+}
+
 // Waits says why a unit's data has no holder, or can't leave it yet; empty otherwise.
 func (ds *Controller) Waits(name unit.Name) string {
 	for _, d := range ds.of(name) {
