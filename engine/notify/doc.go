@@ -6,4 +6,6 @@
 //
 // A message is recorded after it is sent, and the next waits for that record. So a new leader
 // loses no message, and repeats at most one for each receiver.
+//
+// An acknowledged problem causes no message. Its acknowledgement is deleted here when it is over.
 package notify

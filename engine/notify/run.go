@@ -8,6 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/backoff"
+	"github.com/clusterd/clusterd/registry/calls/problems"
 	"github.com/clusterd/clusterd/registry/receiver/delivery"
 	"github.com/clusterd/clusterd/registry/status/attention"
 )
@@ -37,7 +38,7 @@ type Config struct {
 	Log  *slog.Logger
 }
 
-// Run notifies until ctx ends. Without a receiver it only waits for one.
+// Run notifies until ctx ends. Without a receiver or an acknowledgement it only waits for one.
 func Run(ctx context.Context, c Config) {
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -49,16 +50,17 @@ func Run(ctx context.Context, c Config) {
 		view := c.Copy.View()
 		c.updateCouriers(view, couriers)
 		pause := lookEvery
-		if len(couriers) == 0 {
+		if len(couriers) == 0 && len(problems.Read(view).ByID) == 0 {
 			seen = tracker{}
 			select {
 			case <-changed:
 				pause = time.Second
 			case <-ctx.Done():
 			}
-		} else if idle := seen.sure() && len(seen.findings) == 0 && view.Revision() == seenAt; !idle || time.Since(seen.now) >= idleLookEvery {
+		} else if idle := seen.isQuiet() && view.Revision() == seenAt; !idle || time.Since(seen.now) >= idleLookEvery {
 			begun, ok := time.Now(), false
-			if seen, ok = c.look(ctx, seen); ok {
+			seen, ok = c.look(ctx, view, seen)
+			if ok {
 				seenAt, pause = view.Revision(), min(max(pause, pausePerLook*time.Since(begun)), idleLookEvery)
 				for _, one := range couriers {
 					one.start(ctx, &running, seen)
@@ -71,17 +73,20 @@ func Run(ctx context.Context, c Config) {
 	}
 }
 
-func (c Config) look(ctx context.Context, seen tracker) (_ tracker, ok bool) {
+func (c Config) look(ctx context.Context, view registry.View, seen tracker) (_ tracker, ok bool) {
 	limited, cancel := context.WithTimeout(ctx, lookTimeMax)
 	defer cancel()
-	problems, err := c.Find(limited)
+	found, err := c.Find(limited)
 	if err != nil {
 		if ctx.Err() == nil && !seen.sureSince.IsZero() {
 			c.Log.Warn("notifications wait: the cluster's problems are not known", "error", err)
 		}
 		return seen.unsure(), false
 	}
-	return seen.after(problems, time.Now()), true
+	next := seen.after(found, time.Now())
+	next.absences = seen.absences.after(problems.Read(view), found, next.now)
+	c.endAcknowledgements(limited, view, next)
+	return next, true
 }
 
 // updateCouriers keeps one courier for each receiver. One that is dropped ends its delivery, but

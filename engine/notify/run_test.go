@@ -15,6 +15,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/backoff"
+	"github.com/clusterd/clusterd/registry/calls/problems"
 	"github.com/clusterd/clusterd/registry/mem"
 	"github.com/clusterd/clusterd/registry/receiver/delivery"
 	"github.com/clusterd/clusterd/registry/status/attention"
@@ -69,7 +70,11 @@ func (w *world) elect() {
 			Find: func(context.Context) ([]attention.Problem, error) {
 				w.mu.Lock()
 				defer w.mu.Unlock()
-				return w.problems, nil
+				found := slices.Clone(w.problems)
+				for i, p := range found {
+					found[i] = p.Marked(problems.Read(copied.View()))
+				}
+				return found, nil
 			}})
 	})
 	w.resign = func() { cancel(); running.Wait() }
@@ -130,6 +135,11 @@ func play(t *testing.T, steps string) *world {
 			w.elect()
 			continue
 		}
+		if words[0] == "acknowledge" {
+			p := w.problems[0].Marked(problems.Acknowledgements{})
+			w.put(p.ID.Key(), &registry.Acknowledgement{Subject: p.Subject, Machine: string(p.Machine), Bad: p.Bad})
+			continue
+		}
 		if words[0] == "mute" {
 			lasts, _ := time.ParseDuration(words[1])
 			w.put(registry.ReceiverKey("b"), &registry.Receiver{MutedUntilUnixMs: time.Now().Add(lasts).UnixMilli()})
@@ -164,6 +174,11 @@ func (w *world) told(name string) string {
 func TestRun(t *testing.T) {
 	for _, row := range []struct{ name, steps, a, b string }{
 		{name: "one message, and one when it is over", steps: "1h web=failed; 1h", a: "+1-0 +0-1"},
+		{name: "an acknowledged problem is none", steps: "5s m1=dead; acknowledge; 1h m1=dead; elect; 1h m1=dead"},
+		{name: "nor is it over", steps: "1m m1=dead; acknowledge; 1h m1=dead", a: "+1-0"},
+		{name: "its return is news", steps: "5s m1=dead; acknowledge; 1m m1=dead; 45s; 1m m1=dead", a: "+1-0"},
+		{name: "it outlasts a reboot", steps: "5s m1=disk85; acknowledge; 5m m1=reboot; 1h m1=disk85"},
+		{name: "it gets worse", steps: "5s m1=disk85; acknowledge; 5m m1=disk85; 5m m1=disk96", a: "+1-0"},
 		{name: "a short outage is none", steps: "8s m1=dead; 2m; 50s m1=away; 2m"},
 		{name: "an ordered reboot is none", steps: "10m m1=reboot; 1m"},
 		{name: "a reboot that fails is one", steps: "15m m1=reboot; 1m m1=rebootTooLong", a: "+1-0"},

@@ -58,6 +58,7 @@ type tracker struct {
 	findings  map[identity]finding
 	undecided map[uint64]bool      // subjects whose problem, if they had one, may not be over
 	busySince map[uint64]time.Time // when the work began that is in progress on a subject
+	absences  absences
 }
 
 // after returns the tracker after a look at the cluster.
@@ -69,7 +70,7 @@ func (t tracker) after(problems []attention.Problem, now time.Time) tracker {
 			next.busySince[id.subject] = cmp.Or(t.busySince[id.subject], now)
 			p.Undecided = now.Sub(next.busySince[id.subject]) < p.Patience
 		}
-		if p.Undecided {
+		if p.Undecided || p.Acknowledged != nil { // neither news, nor over
 			next.undecided[id.subject] = true
 			continue
 		}
@@ -91,11 +92,15 @@ func (t tracker) after(problems []attention.Problem, now time.Time) tracker {
 // unsure returns the tracker after a look that failed.
 func (t tracker) unsure() tracker {
 	t.sureSince = time.Time{}
+	t.absences = nil
 	return t
 }
 
 // sure reports whether the findings that the tracker lacks have been absent for clearTime.
 func (t tracker) sure() bool { return !t.sureSince.IsZero() && t.now.Sub(t.sureSince) >= clearTime }
+
+// isQuiet reports whether nothing is pending, so that only a change or much time can bring news.
+func (t tracker) isQuiet() bool { return t.sure() && len(t.findings) == 0 && len(t.absences) == 0 }
 
 // sorted returns the findings in a fixed order: machines first, as the likely cause of
 // the rest, then the worst.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/problems"
 	"github.com/clusterd/clusterd/registry/status/attention"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -84,9 +85,9 @@ func (c Counts) Total() (n int) {
 }
 
 // Of sums up machines and units, which are sorted by name. It counts a unit on each machine that has it.
-func Of(machines []api.Machine, units iter.Seq[api.Unit], now time.Time) Overview {
+func Of(machines []api.Machine, units iter.Seq[api.Unit], intended problems.Acknowledgements, now time.Time) Overview {
 	var o Overview
-	o.addProblems(attention.List(machines, nil, now))
+	o.addProblems(attention.List(machines, nil, now), intended)
 	byID, sets := make(map[registry.MachineID]*Machine, len(machines)), map[string]*Set{}
 	for _, m := range machines {
 		byID[m.ID] = &Machine{Machine: m, Is: StateOfMachine(m)}
@@ -109,7 +110,8 @@ func Of(machines []api.Machine, units iter.Seq[api.Unit], now time.Time) Overvie
 	var one [1]api.Unit
 	for one[0] = range units {
 		u := &one[0]
-		if o.addProblems(attention.List(nil, one[:], now)); !IsShown(u, now) {
+		o.addProblems(attention.List(nil, one[:], now), intended)
+		if !IsShown(u, now) {
 			continue
 		}
 		if len(u.States) == 0 {
@@ -132,15 +134,20 @@ func Of(machines []api.Machine, units iter.Seq[api.Unit], now time.Time) Overvie
 	return o
 }
 
-// addProblems keeps the first problems by their rank: the bad ones first.
-func (o *Overview) addProblems(more []attention.Problem) {
+// addProblems keeps the first problems by their rank: the bad ones first. An acknowledged one that is
+// left out is not counted.
+func (o *Overview) addProblems(more []attention.Problem, intended problems.Acknowledgements) {
 	for _, p := range more {
+		p = p.Marked(intended)
 		at := slices.IndexFunc(o.Problems, func(kept attention.Problem) bool { return p.Rank() < kept.Rank() })
 		if at < 0 {
 			at = len(o.Problems)
 		}
-		o.ProblemCount++
-		o.Problems = slices.Insert(o.Problems, at, p)[:min(o.ProblemCount, ProblemsMax)]
+		o.Problems = slices.Insert(o.Problems, at, p)
+		if len(o.Problems) <= ProblemsMax || o.Problems[ProblemsMax].Acknowledged == nil {
+			o.ProblemCount++
+		}
+		o.Problems = o.Problems[:min(len(o.Problems), ProblemsMax)]
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/problems"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -80,7 +81,8 @@ func TestLargeClusterListsWhatIsWrong(t *testing.T) {
 	}
 	last := &units[len(units)-1]
 	last.States[0].Active = "failed"
-	o := Of(machines, slices.Values(append(units, api.Unit{Name: "v@.service", Template: true})), time.Now())
+	all := append(units, api.Unit{Name: "v@.service", Template: true})
+	o := Of(machines, slices.Values(all), problems.Acknowledgements{}, time.Now())
 	if want := (Counts{{State{"failed", Bad}, 1}, {State{"running", Good}, len(units) - 1}}); !slices.Equal(o.Units, want) {
 		t.Errorf("units: got %v, want %v", o.Units, want)
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/problems"
 	"github.com/clusterd/clusterd/registry/calls/usage"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/network/overlay"
@@ -166,6 +167,8 @@ func (about target) bodies() []any {
 		api.ReleaseRequest{Units: []api.ReleaseUnit{{Name: name, File: hash, Start: true, Again: true}}, Files: files},
 		api.ReleaseRequest{Units: []api.ReleaseUnit{{Name: name, File: hash, Follows: true}}},
 		api.ReleaseRequest{BackTo: 1},
+		problems.Repair{Set: about["set"], Release: "1"},
+		problems.Repair{Units: map[unit.Name]uint64{name: 1}},
 		edits.Query{Files: []edits.File{{Name: "a"}}},
 		api.Exec{Argv: []string{"id"}},
 		api.ImageQuery{Image: "example.test/built:1", Set: about["set"], Offline: true},

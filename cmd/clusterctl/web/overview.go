@@ -82,13 +82,15 @@ func (p *overviewPage) showProblems(groups []attention.Group, unlisted int) {
 	p.Unlisted = unlisted + len(groups) - len(p.Groups)
 	word := attention.Verdict(groups, unlisted)
 	p.Verdict = overview.State{Word: strings.ToUpper(word[:1]) + word[1:], Grade: overview.Good}
-	if len(groups) > 0 {
+	if len(groups) > 0 && groups[0].Acknowledged == nil {
 		p.Verdict.Grade = severityOf(groups[0].Problem).Grade
 	}
 }
 
 func severityOf(p attention.Problem) overview.State {
 	switch {
+	case p.Acknowledged != nil:
+		return overview.State{Word: "Acknowledged", Grade: overview.Idle}
 	case p.Undecided:
 		return overview.State{Word: "In progress", Grade: overview.Busy}
 	case p.Bad:

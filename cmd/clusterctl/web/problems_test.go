@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/problems"
 	"github.com/clusterd/clusterd/registry/calls/survival"
 	"github.com/clusterd/clusterd/registry/overview"
 	"github.com/clusterd/clusterd/registry/status/attention"
@@ -39,6 +40,16 @@ func TestOverviewSaysWhatTheClusterSurvives(t *testing.T) {
 		Losses: []survival.Loss{{Machines: []api.MachineName{m1}, Reasons: []survival.Reason{{Text: "why"}}}},
 		Shared: []survival.Shared{{Template: "web@.service", MachineName: m1, Here: 2, Total: 2}}})
 	if !regexp.MustCompile(`not the loss of &lt;m1&gt; \(why\).*2 of 2 of web@ share &lt;m1&gt;`).MatchString(got) {
+		t.Errorf("the page:\n%s", got)
+	}
+}
+
+func TestOverviewShowsAnAcknowledgedProblemWithoutCountingIt(t *testing.T) {
+	var p overviewPage
+	intended := &problems.Acknowledgement{Who: "ann", Why: "<spare>"}
+	p.showProblems(groupsOf([]attention.Problem{{About: "m1", What: "dead", Bad: true, Acknowledged: intended}}), 0)
+	got := fmt.Sprint(newPage("", "overview.html", p).render(overview.Caller{}))
+	if !regexp.MustCompile(`(?s)state good">All is well.*dead.*acknowledged by ann.*&lt;spare&gt;`).MatchString(got) {
 		t.Errorf("the page:\n%s", got)
 	}
 }

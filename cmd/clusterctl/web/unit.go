@@ -69,6 +69,7 @@ func (v *visit) readUnit(name unit.Name) (p unitPage, err error) {
 	p.Table = v.tableOf([]api.Unit{p.Unit}, "")
 	p.Is = p.Table.Counts[0].State
 	p.Problems = append(attention.List(nil, []api.Unit{p.Unit}, time.Now()), new(attention.DataLookup).List(ctx, v.client, name)...)
+	p.Problems = attention.Mark(ctx, v.client, p.Problems)
 	if !p.Known {
 		return p, nil
 	}

@@ -111,6 +111,7 @@ func openMachine(v *visit) func() (page, error) {
 		}
 		list, err := v.client.MachineUnits(v.Context(), m.ID)
 		p := machinePage{Problems: attention.List([]api.Machine{m}, nil, time.Now()), Metadata: machinecmd.MetadataText(m.Metadata), Table: v.tableOf(shown(list.Units), m.ID)}
+		p.Problems = attention.Mark(v.Context(), v.client, p.Problems)
 		p.machineCard = machineCard{Machine: overview.Machine{Machine: m, Is: overview.StateOfMachine(m)}, Room: rooms([]registry.MachineID{m.ID})[m.ID]}
 		if p.Actions = v.links(string(m.ID), "drain"); m.Drain {
 			p.Actions = v.links(string(m.ID), "restore")

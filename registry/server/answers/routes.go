@@ -15,5 +15,8 @@ func Routes(e *handler.Env, w *handler.Writer) []handler.Route {
 	h := handlers{e, w}
 	return []handler.Route{
 		handler.Action(problems.RepairCall, h.repair),
+		handler.JSON(problems.ListCall, h.list),
+		handler.Action(problems.AcknowledgeCall, h.acknowledge),
+		handler.Action(problems.TakeBackCall, h.takeBack),
 	}
 }

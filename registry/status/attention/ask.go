@@ -34,7 +34,7 @@ func OfSet(ctx context.Context, client *api.Client, set string, units []api.Unit
 	})
 	ofUnits, _ := OfReleases(ctx, client, List(nil, units, time.Now()))
 	all, _ := Explain(append(volumes, ofUnits...), sites, time.Now())
-	return all
+	return Mark(ctx, client, all)
 }
 
 func complete(ctx context.Context, client *api.Client, all []Problem, stale time.Duration) (_, undecided []Problem) {
@@ -53,7 +53,8 @@ func complete(ctx context.Context, client *api.Client, all []Problem, stale time
 		all = slices.Insert(all, 0, Problem{About: "the registry", What: "doesn't answer, so this information may be out of date, and sites may be down: units with Copies= or Fencing=lease may have stopped", Bad: true,
 			Next: "check the control machines: clusterctl doctor; if most are permanently lost: clusterd recover --help"})
 	}
-	return Explain(all, sites, time.Now())
+	all, undecided = Explain(all, sites, time.Now())
+	return Mark(ctx, client, all), undecided
 }
 
 // adviseWithoutRegistry replaces the advice for absent machines, whose commands need a quorum.

@@ -91,9 +91,11 @@ func indexOf(known []Problem) problemIndex {
 // isReboot reports whether p is about a machine that is down for an ordered reboot.
 func (p Problem) isReboot() bool { return p.Absent && p.Undecided }
 
-// Rank sorts problems: outages, other failures, warnings, and then work in progress.
+// Rank sorts problems: outages, other failures, warnings, work in progress, and then acknowledged ones.
 func (p Problem) Rank() int {
 	switch {
+	case p.Acknowledged != nil:
+		return 4
 	case p.Undecided:
 		return 3
 	case p.Outage && p.Bad:

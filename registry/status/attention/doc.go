@@ -3,4 +3,5 @@
 //
 // [List] judges machines and units, purely. [Complete] asks the cluster for its other problems. [Explain] adds
 // what the visitors of sites notice, and links problems to their causes. [Groups] arranges them for display.
+// [Mark] says which problems an operator has acknowledged.
 package attention

@@ -18,7 +18,9 @@ type Group struct {
 
 // Groups puts each problem under its first cause, if that is in the list, and keeps at most effectsMax
 // under each. Sites that are down for the same reason become one group. The worst groups come first.
+// Acknowledged problems stand alone at the end, so their consequences still count.
 func Groups(all []Problem, effectsMax int) (groups []Group) {
+	all, acknowledged := Split(all)
 	causes := map[string]int{}
 	for i, p := range all {
 		if p.Subject != "" && (p.Machine == "" || p.Absent) {
@@ -38,7 +40,11 @@ func Groups(all []Problem, effectsMax int) (groups []Group) {
 		groups = append(groups, newGroup(all[i], effects[i], effectsMax))
 	}
 	slices.SortStableFunc(groups, func(a, b Group) int { return a.Rank() - b.Rank() })
-	return mergeSites(groups)
+	groups = mergeSites(groups)
+	for _, p := range acknowledged {
+		groups = append(groups, Group{Problem: p})
+	}
+	return groups
 }
 
 // rootOf follows the causes of a problem. One that leads into a cycle is its own root.
@@ -101,6 +107,7 @@ func CutOutages(groups []Group) (outages, others []Group) {
 
 // Verdict sums groups up. unlisted is the number of further problems.
 func Verdict(groups []Group, unlisted int) string {
+	groups = slices.DeleteFunc(slices.Clone(groups), func(g Group) bool { return g.Acknowledged != nil })
 	problems := 0
 	for _, g := range groups {
 		if !g.Undecided {

@@ -10,6 +10,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/registry/calls/problems"
 	"github.com/clusterd/clusterd/registry/calls/volumeop"
 	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/unit"
@@ -49,6 +50,11 @@ type Problem struct {
 	DeadHolder string `json:"-"`
 	// Member is set for a unit of a set that fails, or was rolled back.
 	Member SetMember `json:"member,omitzero"`
+	// ID and Acknowledged are set by [Problem.Marked]. An acknowledged problem is shown, but does not count.
+	ID           problems.ID               `json:"id,omitempty"`
+	Acknowledged *problems.Acknowledgement `json:"acknowledged,omitempty"`
+	// extent stands for What in the ID, if that text changes while the problem does not.
+	extent string
 }
 
 // progressMax is how long a start may take, with its pulls, before it is worth a message.
@@ -141,6 +147,7 @@ func OfUnit(u api.Unit, now time.Time) (Problem, bool) {
 	default:
 		return Problem{}, false
 	}
+	t.extent = extentOfUnit(u, failed, unwell, looping, starting)
 	if u.Set != "" && (rolledBack || t.IsAboutRun()) {
 		t.Member = SetMember{Set: u.Set, Changed: u.Changed, RolledBack: rolledBack}
 	}
@@ -275,6 +282,7 @@ func OfMachine(m api.Machine) (Problem, bool) {
 	case m.State == api.StateAlive && m.Why == "":
 		return Problem{}, false
 	}
+	t.extent = extentOfMachine(m)
 	return t, true
 }
 
@@ -350,6 +358,7 @@ func FaultNote(m api.Machine) string {
 func OfCopies(p api.CopyProblem) Problem {
 	t := Problem{About: "volume " + p.Volume, What: p.What, Next: p.Next, Bad: p.Bad, Subject: "copies " + p.Volume + " " + p.Kind,
 		Undecided: p.Kind == volumeop.ProblemKind, Users: p.Units, Restores: p.Restores, DeadHolder: p.DeadHolder}
+	t.extent = extentOfCopies(p)
 	if strings.Contains(p.Volume, ", ") {
 		t.About = "volume group " + p.Volume
 	}

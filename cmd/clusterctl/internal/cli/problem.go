@@ -11,6 +11,11 @@ import (
 
 // PrintProblem prints a problem, and the command that helps.
 func (p *Program) PrintProblem(t attention.Problem) {
+	if t.Acknowledged != nil {
+		what := strings.Map(phrase.Printable, t.What)
+		fmt.Fprintf(p.Stdout, "\n%s %s\n  %s\n", t.About, what, strings.Map(phrase.Printable, t.AcknowledgedText()))
+		return
+	}
 	colour := p.Colours()
 	fmt.Fprintf(p.Stdout, "\n%s %s\n  next: %s\n", colour.In(output.Bold, t.About), colour.In(ColourOf(t), strings.Map(phrase.Printable, t.What)), t.Next)
 }

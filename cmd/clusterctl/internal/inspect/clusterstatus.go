@@ -28,6 +28,8 @@ type clusterJSON struct {
 	Verdict  string              `json:"verdict"`
 	Problems []attention.Problem `json:"problems"`
 	Survives survives            `json:"survives"`
+	// Acknowledged are not among the Problems.
+	Acknowledged []attention.Problem `json:"acknowledged,omitempty"`
 }
 
 // clusterStatus shows the whole cluster on one screen.
@@ -48,13 +50,15 @@ func clusterStatus(ctx context.Context, p *cli.Program, client *api.Client, full
 	}
 	p.Warn(cmp.Or(list.Notice, units.Notice))
 	all := attention.Complete(ctx, client, attention.List(list.Machines, units.Units, time.Now()), list.Stale)
+	all, acknowledged := attention.Split(all)
 	colour := p.Colours()
 	dot, groups := output.Green, attention.Groups(all, problemsShown)
 	if len(groups) > 0 {
 		dot = cli.ColourOf(groups[0].Problem)
 	}
 	if asJSON {
-		err := output.PrintJSON(p.Stdout, clusterJSON{attention.Verdict(groups, 0), append([]attention.Problem{}, all...), survives})
+		open := append([]attention.Problem{}, all...)
+		err := output.PrintJSON(p.Stdout, clusterJSON{attention.Verdict(groups, 0), open, survives, acknowledged})
 		return cmp.Or(err, p.NoteStale(max(list.Stale, units.Stale)))
 	}
 	fmt.Fprintf(p.Stdout, "%s cluster: %s\n", colour.In(dot, "●"), attention.Verdict(groups, 0))
@@ -72,6 +76,7 @@ func clusterStatus(ctx context.Context, p *cli.Program, client *api.Client, full
 	printFirst(p, outages)
 	printFirst(p, others)
 	offerRestoreOfAll(ctx, p, client, all)
+	printFirst(p, attention.Groups(acknowledged, 0))
 	journalcmd.PrintLastEvents(ctx, p, client)
 	return p.NoteStale(max(list.Stale, units.Stale))
 }
@@ -225,7 +230,8 @@ func (s *statusPrinter) showMachine(ctx context.Context, m api.Machine) error {
 	}
 	fmt.Fprintf(s.Stdout, "      Units: %s\n", unitCounts(units.Units))
 	fmt.Fprint(s.Stdout, lackLines(m))
-	for _, g := range attention.Groups(attention.List([]api.Machine{m}, units.Units, time.Now()), len(units.Units)) {
+	found := attention.Mark(ctx, s.client, attention.List([]api.Machine{m}, units.Units, time.Now()))
+	for _, g := range attention.Groups(found, len(units.Units)) {
 		s.PrintGroup(g)
 	}
 	journalcmd.PrintLastEvents(ctx, s.Program, s.client, string(m.ID))

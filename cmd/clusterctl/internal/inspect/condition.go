@@ -116,7 +116,7 @@ func NewIsSystemRunning(p *cli.Program) *cobra.Command {
 		Use:   "is-system-running",
 		Short: "Check whether the whole cluster is healthy; exit 1 when it is not",
 		Long: `Print running if clusterctl status finds no problem. Otherwise print degraded, name the
-problems on standard error, and exit with 1.`,
+problems on standard error, and exit with 1. An acknowledged problem does not count.`,
 		Example: "  clusterctl is-system-running",
 		Args:    cli.CheckArgs(cobra.NoArgs),
 	}
@@ -130,7 +130,8 @@ problems on standard error, and exit with 1.`,
 		if err != nil {
 			return fmt.Errorf("%s: %w", cmd.Name(), err)
 		}
-		all := attention.Complete(cmd.Context(), client, attention.List(machines.Machines, units.Units, time.Now()), 0)
+		all := attention.List(machines.Machines, units.Units, time.Now())
+		all, acknowledged := attention.Split(attention.Complete(cmd.Context(), client, all, machines.Stale))
 		word, exit := "running", 0
 		if len(all) > 0 {
 			word, exit = "degraded", api.ExitFailed
@@ -139,6 +140,9 @@ problems on standard error, and exit with 1.`,
 			fmt.Fprintln(p.Stdout, word)
 			for _, t := range all {
 				p.Note("%s %s", t.About, strings.Map(phrase.Printable, t.What))
+			}
+			for _, t := range acknowledged {
+				p.Note("acknowledged: %s %s", t.About, strings.Map(phrase.Printable, t.What))
 			}
 		}
 		return cli.Exit(exit)

@@ -35,6 +35,9 @@ cluster, --full checks that for more machines.
 If a pattern matches more than 30 units, only units with a problem are shown in full,
 and the others with just their state. --full and --lines show every unit in full.
 
+--acknowledge says that a problem is intended. Give the name that the problem begins with,
+or its ID. It stays visible, and counts again when it changes or comes back.
+
 The exit code is 3 if a unit is not active, or a machine can't be reached.`
 
 // NewStatus builds the command status.
@@ -88,6 +91,7 @@ func NewStatus(p *cli.Program) *cobra.Command {
 		}
 		return cli.Exit(s.exit)
 	}
+	addAcknowledging(p, cmd)
 	return cmd
 }
 
@@ -184,13 +188,14 @@ func (s *statusPrinter) showUnit(ctx context.Context, u api.Unit, brief bool) er
 	if !brief {
 		journalcmd.PrintLastEvents(ctx, s.Program, s.client, string(u.Name))
 	}
+	var found []attention.Problem
 	if t, ok := attention.OfMember(ctx, s.client, u, time.Now()); ok {
-		s.PrintProblem(t)
+		found = append(found, t)
 	}
 	if t, ok := attention.OfOldSecrets(u); ok {
-		s.PrintProblem(t)
+		found = append(found, t)
 	}
-	for _, t := range ofData {
+	for _, t := range attention.Mark(ctx, s.client, append(found, ofData...)) {
 		s.PrintProblem(t)
 	}
 	return nil

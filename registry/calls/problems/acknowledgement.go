@@ -1,0 +1,63 @@
+package problems
+
+import (
+	"time"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+)
+
+// The calls about acknowledgements. A deployer makes none, since they silence the alarms of operators.
+var (
+	ListCall = api.Call[api.None, Acknowledgements]{
+		Method: "GET", Path: "/problems/acknowledged", Allow: api.ForViewers | api.ForDeployers,
+		Summary: "The problems that are intended; a deployer gets only their IDs",
+	}
+	AcknowledgeCall = api.Call[Acknowledgement, api.None]{
+		Method: "PUT", Path: "/problems/acknowledged/{id}", Allow: api.ForOperators, Audit: "problem acknowledged",
+		Summary: "Say that a problem is intended, until it ends or changes",
+	}
+	TakeBackCall = api.Call[api.None, api.None]{
+		Method: "DELETE", Path: "/problems/acknowledged/{id}", Allow: api.ForOperators,
+		Audit: "acknowledgement taken back", Summary: "Let a problem count again",
+	}
+)
+
+// ID identifies a problem in its present extent, in hexadecimal digits.
+type ID string
+
+// IDBytes is the length of an [ID], before it is encoded.
+const IDBytes = 6
+
+// Acknowledgement says that a problem is intended. The server sets Who, Why and At.
+type Acknowledgement struct {
+	Subject string             `json:"subject,omitempty"`
+	About   string             `json:"about,omitempty"`
+	Machine registry.MachineID `json:"machine,omitempty"`
+	Bad     bool               `json:"bad,omitempty"` // it covers a failure, and not only a warning
+	Who     string             `json:"who,omitempty"`
+	Why     string             `json:"why,omitempty"`
+	At      time.Time          `json:"at,omitzero"`
+}
+
+// Acknowledgements are all of a cluster.
+type Acknowledgements struct {
+	ByID map[ID]Acknowledgement `json:"acknowledged"`
+}
+
+// Key returns the key of a problem's acknowledgement.
+func (id ID) Key() string { return registry.AcknowledgedPrefix + string(id) }
+
+// Read returns the stored acknowledgements. One that can't be read silences nothing.
+func Read(view registry.View) Acknowledgements {
+	all := Acknowledgements{ByID: map[ID]Acknowledgement{}}
+	for id, rec := range registry.Under[ID](view, registry.AcknowledgedPrefix) {
+		if a, err := registry.Decode[registry.Acknowledgement](rec); err == nil {
+			all.ByID[id] = Acknowledgement{
+				Subject: a.Subject, About: a.About, Machine: registry.MachineID(a.Machine), Bad: a.Bad,
+				Who: a.Who, Why: a.Why, At: time.UnixMilli(a.UnixMs),
+			}
+		}
+	}
+	return all
+}
