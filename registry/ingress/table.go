@@ -64,6 +64,11 @@ type Route struct {
 	Instances []Instance `json:"instances"`
 	Redirect  route.Host `json:"redirect,omitempty"`
 
+	// Service is set while visitors keep to a version or, with Sticky, to an instance. It names their
+	// cookie, and is the same for all routes of a unit.
+	Service string `json:"service,omitempty"`
+	Sticky  bool   `json:"sticky,omitempty"`
+
 	// Needs is the first release whose proxy has the features of the route's units; 0: it is before 0.5.
 	Needs feature.Number `json:"needs,omitempty"`
 
@@ -106,6 +111,10 @@ type Instance struct {
 	Address netip.AddrPort `json:"address"`
 	Ready   bool           `json:"ready,omitempty"` // it gets new requests
 	HTTPS   bool           `json:"https,omitempty"` // backend=https
+
+	// These are set only while two versions serve the route.
+	Version  string `json:"version,omitempty"`
+	Outgoing bool   `json:"outgoing,omitempty"` // its version is being replaced
 }
 
 // Copy is a unit, or a stand-in, on a machine.

@@ -26,6 +26,7 @@ type Backend struct {
 	// Unusable says that it runs, but can't get requests until somebody acts; Why has the fix.
 	Unusable bool
 	Wanted   bool // its assignment says that it is to run
+	Version  RunningVersion
 
 	rules []route.Rule      // of the version that it runs
 	ports map[uint32]uint32 // see registry.Backend
@@ -119,8 +120,12 @@ func (p *Snapshot) locateBackend(name unit.Name, m registry.MachineID, a *regist
 	case b.GetPort() == 0 || b.GetPort() > math.MaxUint16:
 		return Backend{}, noPortYet
 	}
-	name, _ = name.StandsInFor()
-	about, known := p.routedVersion(name, a, unit.Hash(cmp.Or(b.File, o.File)))
+	name, isStandIn := name.StandsInFor()
+	u := registry.Lookup[registry.Unit](p.View, registry.UnitKey(name))
+	about, file, known := p.routedVersion(name, u, a, unit.Hash(cmp.Or(b.File, o.File)))
+	if isStandIn && a.Generation == u.GetGeneration() { // its own file is derived from the unit's
+		file = u.GetFile()
+	}
 	hasOwnPort := func(r route.Rule) bool { return r.Port != 0 }
 	if !known && (len(b.Ports) > 0 || slices.ContainsFunc(about.Routing.Rules, hasOwnPort)) {
 		return Backend{}, "it runs a version that the registry lacks, whose routes may have other ports; adopt or restart the unit"
@@ -138,13 +143,17 @@ func (p *Snapshot) locateBackend(name unit.Name, m registry.MachineID, a *regist
 	if !address.IsValid() {
 		return Backend{}, whyNot
 	}
-	return Backend{Address: netip.AddrPortFrom(address, uint16(b.Port)), rules: about.Routing.Rules, ports: b.Ports}, ""
+	return Backend{
+		Address: netip.AddrPortFrom(address, uint16(b.Port)), Version: runningVersion(u, a, o, file),
+		rules: about.Routing.Rules, ports: b.Ports,
+	}, ""
 }
 
 // routedVersion describes the newest version of a unit that differs from a running file only in what
 // needs no restart. If there is none, as after a restore, it describes the newest.
-func (p *Snapshot) routedVersion(name unit.Name, a *registry.Assignment, runs unit.Hash) (_ About, known bool) {
-	u := registry.Lookup[registry.Unit](p.View, registry.UnitKey(name))
+func (p *Snapshot) routedVersion(
+	name unit.Name, u *registry.Unit, a *registry.Assignment, runs unit.Hash,
+) (_ About, file string, known bool) {
 	describe := func(file string) About { return p.Files.About(p.View, unit.Hash(file), name) }
 	isRun := func(file string) bool { return file != "" && p.Files.alike(p.View, runs, unit.Hash(file)) }
 	before := u.GetRollout().GetBefore().GetFile()
@@ -155,13 +164,13 @@ func (p *Snapshot) routedVersion(name unit.Name, a *registry.Assignment, runs un
 	files = append(files, a.File)
 	i := slices.IndexFunc(files, isRun)
 	if i < 0 {
-		return describe(u.GetFile()), false
+		return describe(u.GetFile()), string(runs), false
 	}
 	about := describe(files[i])
 	if files[i] != before && registry.UnderWay(u) && isRun(before) { // a rollout has the routes of both versions
 		about.Routing.Rules = slices.Concat(about.Routing.Rules, describe(before).Routing.Rules)
 	}
-	return about, true
+	return about, files[i], true
 }
 
 // contradiction names the part of a report that a unit's file rules out; empty: none.

@@ -40,6 +40,7 @@ type exchange struct {
 	target *target
 	flight *flight         // the attempt under way
 	last   *instance       // that was tried
+	failed *instance       // has failed this request, which ends the affinity to it
 	ticket *barrier.Ticket // nil: the answer does not wait for a confirmation
 
 	watch    writeWatch

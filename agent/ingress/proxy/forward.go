@@ -107,6 +107,9 @@ func (x *exchange) fail(_ http.ResponseWriter, _ *http.Request, err error) {
 // RoundTrip is for ReverseProxy.
 func (x *exchange) RoundTrip(out *http.Request) (*http.Response, error) {
 	res, ctx, err := x.send(out)
+	if err == nil && x.target.affinity != nil {
+		res, ctx = x.keepAffinity(ctx, out, res)
+	}
 	if err == nil && x.ticket != nil {
 		res, err = x.holdAnswer(res)
 	}
@@ -138,6 +141,9 @@ func (x *exchange) send(out *http.Request) (*http.Response, context.Context, err
 		x.flight, x.problem = nil, err
 		if !unreached {
 			repeats++
+		}
+		if !unreached || attempts > 1 { // an idle connection that has just closed must not end a session
+			x.failed = x.last
 		}
 		switch bodyErr := x.body.err(); {
 		case out.Context().Err() != nil, bodyErr != nil && bodyErr != io.EOF, !x.body.canReplay():
@@ -179,7 +185,7 @@ func (x *exchange) begin(ctx context.Context, cancel context.CancelCauseFunc) er
 		if unconfirmable == tooManyHeld {
 			return x.refuseUnsent(tooManyHeld)
 		}
-		if i := t.leastBusy(x.last); i != nil && unconfirmable == nil {
+		if i := x.choose(t); i != nil && unconfirmable == nil {
 			if x.flight = i.begin(x, cancel); x.flight != nil {
 				x.last = i
 				if now := p.routing.Load(); now != r && x.isShutOut(now) { // enforceGuards may have missed this flight

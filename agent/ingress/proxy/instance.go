@@ -175,12 +175,16 @@ func (i *instance) probe() {
 	}
 }
 
-// leastBusy returns the ready instance with the fewest requests under way; equal ones take turns.
+// leastBusy returns the instance with the fewest requests under way; equal ones take turns.
 // It returns last only if there is no other.
-func (t *target) leastBusy(last *instance) (best *instance) {
-	start, least := t.turn.Add(1), int64(0)
-	for n := range uint64(len(t.ready)) {
-		i := t.ready[(start+n)%uint64(len(t.ready))]
+func (t *target) leastBusy(among []*instance, last *instance) (best *instance) {
+	var start uint64
+	var least int64
+	if len(among) > 1 { // or the requests of sticky visitors would use up the turns of some instances
+		start = t.turn.Add(1)
+	}
+	for n := range uint64(len(among)) {
+		i := among[(start+n)%uint64(len(among))]
 		if i.avoided.Load() {
 			continue
 		}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/clusterd/clusterd/agent/ingress/proxy/affinity"
 	"github.com/clusterd/clusterd/agent/ingress/proxy/guard"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/unit/ingress/route"
@@ -31,6 +32,7 @@ type target struct {
 	stopped    bool
 	confirm    *confirmCounters // nil: it lacks confirm=replicated
 	all, ready []*instance
+	affinity   *affinity.Plan[*instance] // nil: any instance may get any request
 	*counters
 }
 
@@ -64,6 +66,7 @@ func newRouting(table *ingress.Table, old *routing, newInstance func(instanceKey
 					t.ready = append(t.ready, r.instances[key])
 				}
 			}
+			t.affinity = affinity.New(from, t.ready)
 			r.hosts[host.Name] = append(r.hosts[host.Name], t)
 		}
 		slices.SortFunc(r.hosts[host.Name], func(a, b *target) int { return len(b.path) - len(a.path) })

@@ -171,9 +171,20 @@ func routeOf(name route.Route, units []*routed) ingress.Route {
 	}
 	r := ingress.Route{Path: name.Path, Stopped: !slices.ContainsFunc(units, (*routed).launched), Instances: []ingress.Instance{}}
 	r.BesideGuard = slices.ContainsFunc(units, func(u *routed) bool { return u.hasGuardBeside(name) })
-	for _, in := range instancesOf(name, units) {
+	instances := instancesOf(name, units)
+	isChanging := isChangingVersion(instances)
+	r.Sticky = isSticky(name, units)
+	if r.Sticky || isChanging {
+		r.Service = serviceOf(units)
+	}
+	for _, in := range instances {
+		entry := ingress.Instance{Copy: in.Copy, Address: in.Address, Ready: in.ready, HTTPS: in.HTTPS}
+		if isChanging {
+			entry.Version = in.Version.ID
+			entry.Outgoing = in.Version.Outgoing
+		}
 		if in.Address.IsValid() {
-			r.Instances = append(r.Instances, ingress.Instance{Copy: in.Copy, Address: in.Address, Ready: in.ready, HTTPS: in.HTTPS})
+			r.Instances = append(r.Instances, entry)
 		}
 	}
 	return r
