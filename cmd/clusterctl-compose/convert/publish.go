@@ -59,6 +59,8 @@ func (s *service) hold(w routes.Wish) (why, fix string) {
 	case policy == declare.Always:
 	case policy != "":
 		return "this cluster publishes only on request", askToPublish
+	case w.Sticky && !s.isDeployedSticky() && s.isDeployedWithout(w.Route): // 0.4 has withheld it
+		return "the service is deployed without it", askToPublish
 	case w.New && !w.IsGuarded() && s.isDeployedWithout(w.Route):
 		return "it would become public, and the service is deployed without it", askToPublish
 	}

@@ -134,6 +134,8 @@ func (s *service) unroutable(w routes.Wish) string {
 		return "the service is left out"
 	case w.Route.Host.IsWildcard() && !s.extends("RouteCertificate"):
 		return "a wildcard needs RouteCertificate in x-cluster"
+	case w.Sticky && s.p.request.Deployed.LacksSticky && !s.isDeployedSticky():
+		return "a control or ingress machine is too old for sticky=yes"
 	case s.job:
 		return "the service is a job"
 	case !w.Forwards():
@@ -145,6 +147,11 @@ func (s *service) unroutable(w routes.Wish) string {
 		return "the service is on no overlay network, and does not publish the port"
 	}
 	return ""
+}
+
+// isDeployedSticky keeps an older machine that comes back from taking a published site away.
+func (s *service) isDeployedSticky() bool {
+	return strings.Contains(s.p.deployed().Services[s.Name].Text, " sticky=yes")
 }
 
 // lowestPort is the one that Traefik would choose; 0 if only the image names ports.

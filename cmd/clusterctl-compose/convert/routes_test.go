@@ -122,3 +122,11 @@ func TestOlderClusterGetsNoOptions(t *testing.T) {
 		checkOutcome(t, text, Project(t.Context(), r), want)
 	}
 }
+
+func TestStickyLabelNeedsNewMachines(t *testing.T) {
+	r := requestFor(t, "services: {app: {image: a, labels: {caddy: a.example, "+
+		"caddy.reverse_proxy: '{{upstreams}}', caddy.reverse_proxy.lb_policy: cookie}}}")
+	checkOutcome(t, "all are new", Project(t.Context(), r), "Route=a.example sticky=yes")
+	r.Deployed.LacksSticky = true
+	checkOutcome(t, "one is older", Project(t.Context(), r), "!Route=a.example | too old for sticky=yes")
+}

@@ -8,6 +8,8 @@ type Deployed struct {
 	Older bool
 	// LacksEndpointMode says that a control machine does not know that key of the section.
 	LacksEndpointMode bool
+	// LacksSticky says that a control or ingress machine does not know sticky= in Route=.
+	LacksSticky bool
 	// Services and MayNotSeed are fetched only for a conversion that asks, or if Older or HasDeployers is set.
 	Services map[string]DeployedService
 	// MayNotSeed says that the caller's role can't fill a new volume.

@@ -273,6 +273,11 @@ func reverseProxy(w Wish, d *directive, args []string) Wish {
 			switch line := inner.name + " " + strings.Join(words, " "); {
 			case proxyTLS.MatchString(line):
 				w.HTTPS = true
+			case inner.name == "lb_policy" && len(words) > 0 && words[0] == "cookie":
+				w.Sticky = true
+				if len(words) > 1 {
+					w = w.without(inner.key, cookieSettings)
+				}
 			case inner.name == "header_down":
 				w = w.without(inner.key, "the directive header_down")
 			case !proxyDefault.MatchString(line):

@@ -274,3 +274,16 @@ func TestNewWishes(t *testing.T) {
 		}
 	}
 }
+
+func TestStickyLabels(t *testing.T) {
+	const cookie = plainSite + "web S.a.loadbalancer.sticky.cookie"
+	const policy = caddyWeb + "web caddy.reverse_proxy.lb_policy="
+	checkConversions(t, []conversion{
+		{"Traefik's", cookie + "=true", "a.example sticky=yes", ""},
+		{"turned off", cookie + "=false", "a.example", ""},
+		{"with a name", cookie + ".name=lb", "a.example sticky=yes", cookieSettings},
+		{"Caddy's", policy + "cookie", "a.example port=80 sticky=yes", ""},
+		{"with a secret", policy + "cookie lb hunter2", "a.example port=80 sticky=yes", cookieSettings},
+		{"by address", policy + "ip_hash", "", "this directive"},
+	})
+}

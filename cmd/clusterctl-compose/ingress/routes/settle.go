@@ -112,10 +112,13 @@ func blockSecondBackends(wishes []Wish) {
 		case w.Obstacle != "":
 		case w.Redirect != "":
 			wishes[i].Port, wishes[i].HTTPS = 0, false
+			wishes[i].Sticky = false
 		case !twice:
 			first[name] = w
 		case other.Port != w.Port, other.HTTPS != w.HTTPS:
 			wishes[i] = w.blockedUntil(w.Key, other.Key+" leads the same route to another port or protocol", "keep one of them")
+		case other.Sticky != w.Sticky:
+			wishes[i] = w.blockedUntil(w.Key, other.Key+" has the same route, and only one of them is sticky", "keep one of them")
 		}
 	}
 }

@@ -203,6 +203,8 @@ func (t traefikService) common(w Wish) Wish {
 	return w
 }
 
+const cookieSettings = "settings for the sticky cookie"
+
 // backend adds the port of a router's service.
 func (t traefikLabels) backend(w Wish, router string) Wish {
 	services, name := t.names("http.services."), ofLabels(t.values[router+"service"])
@@ -221,7 +223,13 @@ func (t traefikLabels) backend(w Wish, router string) Wish {
 	}
 	prefix := service + ".loadbalancer."
 	for _, key := range t.below(prefix) {
-		if strings.HasPrefix(key, "sticky") || key == "server.url" {
+		switch {
+		case key == "sticky", key == "sticky.cookie":
+			w.Sticky = !strings.EqualFold(t.values[prefix+key], "false")
+		case strings.HasPrefix(key, "sticky.cookie."):
+			w.Sticky = true
+			w = w.without(t.written[prefix+key], cookieSettings)
+		case strings.HasPrefix(key, "sticky"), key == "server.url":
 			w = w.blocked(t.written[prefix+key], "the ingress has no such setting")
 		}
 	}

@@ -42,6 +42,7 @@ func readWithDeployed(ctx context.Context, client *api.Client, c *unitfile.Compo
 	}
 	d.Units, d.Older = map[string]bool{}, !set.ReadsCompose
 	d.LacksEndpointMode = !set.ReadsEndpointMode
+	d.LacksSticky = !set.ReadsSticky
 	d.HasDeployers, d.ForDeployer = set.HasDeployers, set.ForDeployer
 	for _, u := range members.Units {
 		if _, instance := u.Name.Template(); !instance && u.Target != api.TargetGone {
@@ -53,7 +54,7 @@ func readWithDeployed(ctx context.Context, client *api.Client, c *unitfile.Compo
 		name, _ := container.ServiceName(u.File)
 		delete(lost, string(name))
 	}
-	if len(lost)+len(c.Project.Errors) > 0 || d.LacksEndpointMode {
+	if len(lost)+len(c.Project.Errors) > 0 || d.LacksEndpointMode || d.LacksSticky {
 		if err := c.Read(ctx); err != nil {
 			return err
 		}
