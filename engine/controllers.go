@@ -75,7 +75,7 @@ func (x *index) newControllers(overlayRange netip.Prefix) phases {
 		// Their hooks don't depend on each other. Package assign has the order of its questions.
 		duringPlacement: []controller.Controller{
 			handlers, setlimit.New(s, handlers), standIns, overlays, guests, addresses, restored, dependencies,
-			protections, stops, quorum.New(s, rollouts), hostNames,
+			protections, stops, quorum.New(s, rollouts), hostNames, address.NewRanking(s),
 		},
 		afterPlacement: []controller.Decider{
 			// A standby must fit beside the units that were just placed.

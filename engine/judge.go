@@ -129,7 +129,7 @@ func sameMachine(a, b placement.Machine) bool {
 		a.Ingress == b.Ingress && slices.Equal(a.Addresses, b.Addresses) &&
 		a.Ignores == b.Ignores && slices.Equal(a.RunsOn, b.RunsOn) && slices.Equal(a.Ended, b.Ended) &&
 		maps.Equal(a.Links, b.Links) && slices.Equal(a.Avoids, b.Avoids) &&
-		a.ProxyDown == b.ProxyDown && slices.Equal(a.NoCarrier, b.NoCarrier) &&
+		a.ProxyDown == b.ProxyDown && a.ServesWorse == b.ServesWorse && slices.Equal(a.NoCarrier, b.NoCarrier) &&
 		a.Drained == b.Drained && a.Passing == b.Passing && a.Sure == b.Sure && a.Fences == b.Fences &&
 		a.Systemd == b.Systemd && a.Memory == b.Memory && a.CPU == b.CPU && a.Tasks == b.Tasks &&
 		maps.Equal(a.Metadata, b.Metadata)

@@ -214,6 +214,11 @@ func (w *world) machine(name string, words []string) {
 			rec.Facts = map[string]string{provider.FactLinks: links, registry.FactNoCarrier: rec.Facts[registry.FactNoCarrier]}
 		case strings.HasPrefix(word, "results:"):
 			rec.Facts[provider.FactResults] = strings.TrimPrefix(word, "results:")
+		case strings.HasPrefix(word, "closed:"):
+			rec.PathFaults = []*registry.PathFault{{Kind: strings.TrimPrefix(word, "closed:")}}
+		case strings.HasPrefix(word, "fails:"):
+			route, cause, _ := strings.Cut(strings.TrimPrefix(word, "fails:"), ":")
+			rec.Facts["failing-routes"] = `{"routes":[{"route":"` + route + `","cause":"` + cause + `"}]}`
 		case word == "proxy-down":
 			rec.Facts = map[string]string{registry.FactProxyDown: "yes"}
 		case word == "proxy":

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/network/floating"
@@ -78,9 +79,45 @@ func (m *machine) whyUnreachable(fronts bool, f floats) string {
 		}
 	}
 	if fronts && m.ProxyDown {
-		return "has a proxy that does not answer"
+		return "has a proxy that does not serve"
+	}
+	if fronts {
+		return m.ServesWorse
 	}
 	return ""
+}
+
+// whyUnplugged says why the address of one of some units has no carrier on a machine; empty if all have.
+func (m *machine) whyUnplugged(units []*member) string {
+	for _, u := range units {
+		f := floatsOf(&u.class.options)
+		f.Command = "" // one that fails on all machines would move the data around for ever
+		if why := m.whyUnreachable(false, f); why != "" {
+			return why
+		}
+	}
+	return ""
+}
+
+// CandidatesForIngressAddress returns the machines that measure their ports, and could keep or take the
+// address of the ingress apart from [Machine].ServesWorse.
+func (c *Cluster) CandidatesForIngressAddress() (all []registry.MachineID) {
+	u := c.units.get(unit.IngressAddress)
+	if u == nil || !u.wanted {
+		return nil
+	}
+	c.settle()
+	for slot := range c.ingress.all() {
+		m := c.bySlot[slot]
+		unranked := machine{Machine: m.Machine}
+		unranked.ServesWorse = ""
+		isOpen := c.open.has(slot) || c.cordoned.has(slot) && u.staysOn(m)
+		fits := unranked.againstAddresses(true, floatsOf(&u.class.options)).rule == ""
+		if isOpen && fits && m.supports(feature.Paths) {
+			all = append(all, m.ID)
+		}
+	}
+	return all
 }
 
 // isReachable is the rule for a machine to go to.

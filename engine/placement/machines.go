@@ -39,7 +39,9 @@ type Machine struct {
 	Addresses []netip.Prefix
 	NoCarrier []netip.Prefix // those of its Addresses whose links have no carrier
 	Ingress   bool           // it is an ingress machine
-	ProxyDown bool           // its proxy does not answer
+	ProxyDown bool           // its proxy does not serve
+	// ServesWorse says why another machine is better for the address of the ingress; empty: none is.
+	ServesWorse string
 	// Links names the link of each of its Addresses.
 	Links    map[netip.Prefix]string
 	Avoids   []netip.Addr // the floating addresses whose AddressCommand= fails there

@@ -88,12 +88,16 @@ func (c *Cluster) RefusesCopy(volumes []string, id registry.MachineID) string {
 	return cmp.Or(c.refusesUsers(users, m), c.tooOldForCopy(volumes, users, m))
 }
 
-// Stranded says why units of some volumes can't come to their holder; empty if all are there, or can.
+// Stranded says why units of some volumes can't come to their holder, or have a dead link for
+// their address there; empty if neither holds.
 func (c *Cluster) Stranded(volumes []string, holder registry.MachineID) string {
 	c.settle()
 	m, users := c.machines[holder], c.usersOf(volumes)
-	if m == nil || !slices.ContainsFunc(users, func(u *member) bool { return !u.staysOn(m) }) {
+	if m == nil {
 		return ""
+	}
+	if !slices.ContainsFunc(users, func(u *member) bool { return !u.staysOn(m) }) {
+		return m.whyUnplugged(users)
 	}
 	return c.refusesUsers(users, m)
 }

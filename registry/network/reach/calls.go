@@ -21,6 +21,9 @@ type Report struct {
 // KindIncoming is the fault of a machine that accepts no connections from other machines.
 const KindIncoming = "incoming"
 
+// KindIngress is the fault of an ingress machine whose port 80 or 443 is closed.
+const KindIngress = "ingress"
+
 // PortsMax is the most ports in one [Callback].
 const PortsMax = 64
 

@@ -73,7 +73,7 @@ func (r results) reportPorts(out *reach.Report) {
 		needed        bool
 	}{
 		{"cluster", "other machines", r.order.Cluster, !r.alone},
-		{"ingress", "visitors of the ingress", r.order.Ingress, true},
+		{reach.KindIngress, "visitors of the ingress", r.order.Ingress, true},
 		{"routed", "the proxies of other machines", r.order.Routed, true},
 	} {
 		closed := slices.DeleteFunc(slices.Clone(group.ports), func(p firewall.Port) bool { return !slices.Contains(r.closed, p) })
