@@ -73,6 +73,8 @@ type Config struct {
 	Stopping func(ctx context.Context) bool
 	// Faults returns the facts of the machine that come and go; nil: it has none.
 	Faults func() map[string]string
+	// CutOff is told whether the registry has stopped answering heartbeats; nil: nobody is told.
+	CutOff func(bool) error
 	// Reboot reboots the machine; nil: it can't be told to.
 	Reboot func(ctx context.Context) error
 	// LeaseTTL is how long the machine counts as alive without a keep-alive; 0 is 5 s.

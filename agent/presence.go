@@ -41,6 +41,7 @@ type presence struct {
 	outdated   bool             // a change of the machine's record is still to be written
 	leaseWatch leaseWatch
 	staleness  staleness
+	contact    contact
 	fence      *fencing // nil: this machine has no fenced units
 
 	recorded *registry.Machine // the machine's record, as verify last read it
@@ -103,6 +104,7 @@ func (p *presence) run(ctx context.Context) error {
 	for pause := retryFirst; ; {
 		sent := time.Now()
 		err := p.heartbeat(ctx, &present)
+		p.noteContact(sent, err)
 		next := p.KeepAlive
 		if errors.Is(err, ErrDuplicate) {
 			if err := p.verify(ctx); err != nil && ctx.Err() == nil {

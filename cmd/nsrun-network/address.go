@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/network/holder"
+	"github.com/clusterd/clusterd/agent/network/own"
 	"github.com/clusterd/clusterd/unit/network/floating"
 )
 
@@ -40,7 +41,7 @@ func floatingAddress(verb string, args []string, stderr io.Writer) error {
 	ctx, stop := signal.NotifyContext(context.Background(), unix.SIGTERM, os.Interrupt)
 	defer stop()
 	return holder.Hold(ctx, holder.Config{
-		Address: address, Link: link, Log: stderr,
+		Address: address, Link: link, Log: stderr, CutOff: own.CutOffFile(os.Getenv(own.CutOffVariable)),
 		Ready: func() { _, _ = daemon.SdNotify(false, daemon.SdNotifyReady) }, // without it, systemd ends the start
 		Leaving: func(ctx context.Context) {
 			if err := shed.Await(ctx, address.Addr()); err != nil {

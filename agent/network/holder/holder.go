@@ -39,14 +39,18 @@ type Config struct {
 	// ends if another host claims the address, which gets the clients' packets from then on.
 	Leaving func(context.Context)
 	Log     io.Writer
+	CutOff  own.CutOffFile // empty: the machine never counts as cut off
 }
 
 type holder struct {
 	Config
 	wire    *wire
 	link    netlink.Link // that has the address, or had it last
-	running atomic.Bool  // the link has a carrier
+	running atomic.Bool  // the link has the address and a carrier
 	logged  string
+
+	deference  deference
+	hasYielded bool // the address is removed in favour of another host
 }
 
 // Hold keeps the address until ctx ends, and then removes it.
@@ -98,6 +102,11 @@ func (h *holder) keep(ctx context.Context, changed <-chan struct{}, claims <-cha
 			}
 		case <-check:
 			check = nil
+			if h.deference.yields(time.Now()) {
+				check = time.After(time.Second)
+				continue
+			}
+			h.hasYielded = false
 			if anew, err := h.ensure(); err != nil {
 				h.warn(err.Error())
 				check = time.After(time.Second)
@@ -110,6 +119,12 @@ func (h *holder) keep(ctx context.Context, changed <-chan struct{}, claims <-cha
 				continue
 			}
 			claimed()
+			h.deference.observe(time.Now(), h.CutOff.Exists(), true)
+			if h.deference.yields(time.Now()) {
+				h.yield(c.from)
+				check = time.After(rivalSilenceMax)
+				continue
+			}
 			h.warn(fmt.Sprintf("the host %s claims %s, too; unless a partition has just healed, choose a free address", c.from, h.Address.Addr()))
 			if pause > answerAfter {
 				pause = answerAfter
@@ -151,7 +166,26 @@ func (h *holder) ensure() (anew bool, err error) {
 	return anew, nil
 }
 
+// yield removes the address, so that the kernel no longer answers the neighbours that ask for it.
+func (h *holder) yield(to net.HardwareAddr) {
+	if h.hasYielded {
+		return
+	}
+	h.warn(fmt.Sprintf("%s is left to the host %s, because this machine is cut off from the cluster", h.Address.Addr(), to))
+	if err := remove(h.Address.Addr()); err != nil {
+		h.warn(err.Error())
+		return
+	}
+	h.hasYielded = true
+	h.running.Store(false)
+}
+
 func (h *holder) announce() {
+	now := time.Now()
+	h.deference.observe(now, h.CutOff.Exists(), false)
+	if h.hasYielded || h.deference.isQuiet(now) {
+		return
+	}
 	if err := h.wire.announce(h.link.Attrs()); err != nil {
 		h.warn(fmt.Sprintf("announce %s on %s: %v", h.Address.Addr(), h.link.Attrs().Name, err))
 	}

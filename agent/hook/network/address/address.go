@@ -47,7 +47,7 @@ ExecStopPost=%[1]s release %%I
 Restart=always
 TimeoutStopSec=40
 OOMScoreAdjust=-900
-Environment=GOMAXPROCS=1
+Environment=GOMAXPROCS=1 %[5]s=%[6]s
 CapabilityBoundingSet=CAP_NET_ADMIN CAP_NET_RAW
 NoNewPrivileges=yes
 RestrictAddressFamilies=AF_UNIX AF_NETLINK AF_PACKET
@@ -69,11 +69,12 @@ type Hook struct {
 
 // New makes the hook. systemd reads units in unitDir; nsrun is that program's path; and the file
 // fenced exists once fenced units must end.
-func New(unitDir, nsrun, fenced string) *Hook {
+func New(unitDir, nsrun, fenced string, cutOff own.CutOffFile) *Hook {
 	program := filepath.Join(filepath.Dir(nsrun), "nsrun-network")
 	return &Hook{
 		file: filepath.Join(unitDir, string(Template)), list: own.List, kill: killHolders, given: map[unit.Name][]claim{},
-		text: fmt.Appendf(nil, templateText, program, sockets.ControlSocket, api.PathPrefix+ingress.ShedCall.At("").Path, fenced),
+		text: fmt.Appendf(nil, templateText, program, sockets.ControlSocket, api.PathPrefix+ingress.ShedCall.At("").Path,
+			fenced, own.CutOffVariable, cutOff),
 
 		assigner: assigner{claims: map[netip.Addr]claim{}},
 	}

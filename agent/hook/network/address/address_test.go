@@ -29,7 +29,7 @@ func unitWith(t *testing.T, addresses string) hook.Unit {
 
 // onMachine is the hook on a machine that has 192.0.2.1/24, and 192.0.2.53 while held is true.
 func onMachine(t *testing.T, held *atomic.Bool) *Hook {
-	h := New(t.TempDir(), "/usr/bin/nsrun", "/run/ended")
+	h := New(t.TempDir(), "/usr/bin/nsrun", "/run/ended", "/run/cut-off")
 	link := &netlink.Device{LinkAttrs: netlink.LinkAttrs{Name: "eth0"}}
 	h.list = func() (lasting, floats []own.Address, _ error) {
 		if held.Load() {

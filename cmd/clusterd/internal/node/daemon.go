@@ -341,6 +341,7 @@ func (d *daemon) newAgent(store *etcd.Store, control bool) (*agent.Agent, error)
 	a, err := agent.New(agent.Config{
 		Store: store, Manager: d.driver, ID: d.id.Machine, Machine: record,
 		Incarnation: d.bootID, ClusterID: d.id.Cluster, RunDir: d.RunDir, Faults: d.faults,
+		CutOff:  d.cutOffFile().Set,
 		IsNsrun: agent.ResolveNsrun(d.NsrunPath), Stopping: d.driver.Stopping, Version: d.driver.Version, Reboot: d.driver.Reboot,
 		Checks: checks, ChecksListed: listed, CheckOf: d.healthOf, LastFinished: systemd.LastFinished,
 		RunsInPod: func(pod unit.Name) bool { return d.containers.RunsInPodOf(string(pod)) },

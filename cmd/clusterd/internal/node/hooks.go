@@ -49,7 +49,8 @@ func (d *daemon) hooks(env hook.Env) hook.List {
 		scoped.New(env, network.NamesFile, "/etc/resolv.conf"),
 		overlays.New(env, overlays.OnThisMachine(network.Definitions(d.containers.Path("networks")), d.newViews().follow, d.log)),
 		&joined.Hook{UnitDir: d.driver.UnitDir(), Nsrun: d.NsrunPath, RunDir: network.RunDir, HostsFile: d.containers.HostsFile},
-		address.New(d.driver.UnitDir(), d.NsrunPath, fence.EndedFile(agent.FenceDir(d.RunDir))).WithCommands(env, &d.assigned, d.reportFaults),
+		address.New(d.driver.UnitDir(), d.NsrunPath, fence.EndedFile(agent.FenceDir(d.RunDir)), d.cutOffFile()).
+			WithCommands(env, &d.assigned, d.reportFaults),
 		routes,
 		d.trust,
 		probe.New(env, d.probes, probe.NewFinder(probe.HostView, nil, d.log)),

@@ -16,6 +16,7 @@ import (
 	"github.com/clusterd/clusterd/agent/ingress/confirmrelay"
 	"github.com/clusterd/clusterd/agent/ingress/installer"
 	"github.com/clusterd/clusterd/agent/ingress/relay"
+	"github.com/clusterd/clusterd/agent/network/own"
 	"github.com/clusterd/clusterd/agent/service"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/identity"
 	"github.com/clusterd/clusterd/registry"
@@ -47,6 +48,10 @@ func (d *daemon) watchProxy(ctx context.Context) {
 	local := ingress.Local()
 	defer local.Proxy.Close()
 	d.proxy.WatchProxy(ctx, local.Inspect, d.reportFaults)
+}
+
+func (d *daemon) cutOffFile() own.CutOffFile {
+	return own.CutOffFile(filepath.Join(d.RunDir, "cut-off"))
 }
 
 func (d *daemon) reportFaults() {
