@@ -70,6 +70,7 @@ func serve(ctx context.Context, relay string, successor bool, stdout, stderr io.
 	// These go on while the last requests end.
 	defer background(access.Run)()
 	defer background(p.proxy.Follow)()
+	defer background(p.proxy.WatchRoutes)()
 	defer background(func(ctx context.Context) { tuneMemory(ctx, p.proxy.Requests) })()
 	stopCertificates := background(certificates.Run)
 	defer stopCertificates()

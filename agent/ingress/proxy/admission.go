@@ -29,6 +29,7 @@ func (x *exchange) admit(r *routing) (*target, error) {
 		return nil, refused
 	}
 	x.target = t
+	x.beginVisit(t)
 	if t.guard != nil && t.guard != x.passed {
 		pass, denied := t.guard.Admit(guard.Request{In: x.in, Host: x.host, Client: x.caller.known()}, x.p.passwords, x.ask)
 		if denied != nil {

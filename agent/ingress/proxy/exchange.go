@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/agent/ingress/proxy/barrier"
 	"github.com/clusterd/clusterd/agent/ingress/proxy/clients"
 	"github.com/clusterd/clusterd/agent/ingress/proxy/guard"
+	"github.com/clusterd/clusterd/agent/ingress/proxy/outage"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 
@@ -36,6 +37,8 @@ type exchange struct {
 	pass   *guard.Pass  // from that guard
 	// onBehalfOf is set for a request to an authentication service, which has no client of its own.
 	onBehalfOf *exchange
+	isProbe    bool             // the proxy itself has made the request
+	watches    [2]*outage.Watch // that wait for its outcome: of all requests, and of writes
 
 	target *target
 	flight *flight         // the attempt under way

@@ -114,6 +114,7 @@ func (x *exchange) RoundTrip(out *http.Request) (*http.Response, error) {
 		res, err = x.holdAnswer(res)
 	}
 	if err == nil {
+		x.endAnsweredVisit(res.StatusCode)
 		x.accept(ctx, res)
 	}
 	return res, err

@@ -98,6 +98,7 @@ func (x *exchange) refuse(r *refusal) {
 }
 
 func (x *exchange) finish() {
+	x.endRefusedVisit()
 	if x.flight != nil {
 		x.flight.end()
 	}

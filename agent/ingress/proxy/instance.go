@@ -62,15 +62,8 @@ func (i *instance) begin(x *exchange, cancel context.CancelCauseFunc) *flight {
 		return nil
 	}
 	if i.flights == nil {
-		i.flights, i.http1, i.h2c = map[*flight]struct{}{}, i.newTransport(), i.newTransport()
-		i.http1.DialContext = i.dialHTTP1
-		i.h2c.HTTP2 = &http.HTTP2Config{MaxReceiveBufferPerStream: grpcWindow}
-		i.h2c.Protocols = new(http.Protocols)
-		i.h2c.Protocols.SetUnencryptedHTTP2(!i.https)
-		if i.https {
-			i.h2c.Protocols.SetHTTP2(true)
-			i.http1.DialTLSContext, i.h2c.DialTLSContext = i.dialTLS("http/1.1"), i.dialTLS("h2")
-		}
+		i.flights = map[*flight]struct{}{}
+		i.http1, i.h2c = i.newTransports()
 	}
 	f := &flight{of: x, to: i, transport: i.http1, cancel: cancel}
 	if x.grpc {
@@ -128,6 +121,21 @@ func (i *instance) cancel(cause error, match func(*flight) bool) int {
 		}
 	}
 	return len(i.flights)
+}
+
+func (i *instance) newTransports() (http1, http2 *http.Transport) {
+	http1 = i.newTransport()
+	http1.DialContext = i.dialHTTP1
+	http2 = i.newTransport()
+	http2.HTTP2 = &http.HTTP2Config{MaxReceiveBufferPerStream: grpcWindow}
+	http2.Protocols = new(http.Protocols)
+	http2.Protocols.SetUnencryptedHTTP2(!i.https)
+	if i.https {
+		http2.Protocols.SetHTTP2(true)
+		http1.DialTLSContext = i.dialTLS("http/1.1")
+		http2.DialTLSContext = i.dialTLS("h2")
+	}
+	return http1, http2
 }
 
 func (i *instance) newTransport() *http.Transport {

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent/ingress/proxy/guard"
+	"github.com/clusterd/clusterd/agent/ingress/proxy/outage"
+	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 
 // durationBounds are the upper bounds of the histogram's buckets. They are few, because each is a
@@ -31,6 +33,16 @@ type counters struct {
 	requests  [5]atomic.Uint64 // 1xx to 5xx
 	denials   [guard.Reasons]atomic.Uint64
 	durations histogram
+
+	allRequests, writes outage.Watch
+}
+
+func newCounters(r route.Route) *counters {
+	return &counters{
+		name:        r.String(),
+		allRequests: outage.Watch{Route: r},
+		writes:      outage.Watch{Route: r, OfWrites: true},
+	}
 }
 
 type histogram struct {

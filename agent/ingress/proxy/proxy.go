@@ -13,6 +13,7 @@ import (
 	"github.com/clusterd/clusterd/agent/ingress/proxy/accesslog"
 	"github.com/clusterd/clusterd/agent/ingress/proxy/barrier"
 	"github.com/clusterd/clusterd/agent/ingress/proxy/clients"
+	"github.com/clusterd/clusterd/agent/ingress/proxy/outage"
 	"github.com/clusterd/clusterd/agent/ingress/proxy/passwords"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/ingress"
@@ -48,6 +49,7 @@ type Proxy struct {
 	passwords *passwords.Checker
 	outside   *http.Transport
 	barriers  *barrier.Set
+	outages   *outage.Monitor
 
 	routing  atomic.Pointer[routing]
 	changed  atomic.Pointer[chan struct{}] // closed when a waiting request should look again
@@ -75,6 +77,7 @@ func New(c Config) *Proxy {
 	p.clients = clients.NewSet(p.trusts)
 	p.passwords, p.outside = passwords.NewChecker(), newOutsideTransport()
 	p.barriers = barrier.NewSet(c.Confirm)
+	p.outages = outage.NewMonitor(p.probeRoute)
 	return p
 }
 

@@ -55,7 +55,7 @@ func newRouting(table *ingress.Table, old *routing, newInstance func(instanceKey
 			}
 			t.loosePath, _ = loosen(from.Path)
 			if t.counters == nil {
-				t.counters = &counters{name: route.Route{Host: host.Name, Path: from.Path}.String()}
+				t.counters = newCounters(route.Route{Host: host.Name, Path: from.Path})
 			}
 			for _, i := range from.Instances {
 				key := instanceKey{i.Copy, i.Address, i.HTTPS}

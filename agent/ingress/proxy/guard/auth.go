@@ -55,6 +55,12 @@ func (g *Guard) authenticate(r Request, ask Ask, pass *Pass) *Denial {
 	return nil
 }
 
+// ServiceDecides reports whether the authentication service admits or refuses a request.
+func (g *Guard) ServiceDecides(r Request, ask Ask) bool {
+	_, _, err := g.askService(r, ask)
+	return err == nil
+}
+
 // askService returns an error unless the service has decided.
 func (g *Guard) askService(r Request, ask Ask) (*http.Response, []byte, error) {
 	if IsAuthRequest(r.In) {

@@ -1,0 +1,126 @@
+package outage
+
+import (
+	"hash/maphash"
+	"net/http"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/clusterd/clusterd/registry/ingress"
+)
+
+// Outcome is how a request has ended.
+type Outcome int
+
+// The outcomes.
+const (
+	Rejected   Outcome = iota // by the caller's fault; it neither begins nor ends an outage
+	Served                    // the program has answered with a status below 400
+	Unanswered                // the visitor or the proxy has given up
+	Failed                    // the program has answered with a server error, or has broken off
+)
+
+// OutcomeOf judges the status of a program's answer.
+func OutcomeOf(status int) Outcome {
+	switch {
+	case status < http.StatusBadRequest:
+		return Served
+	case status < http.StatusInternalServerError:
+		return Rejected
+	case status == http.StatusNotImplemented, status == http.StatusHTTPVersionNotSupported:
+		return Rejected
+	}
+	return Failed
+}
+
+// Visit is a request with its outcome. If it has Failed, that counts without a probe in three cases:
+// its caller is trusted; the very same request has worked before; or its method and path have worked
+// before, and now fail for clientsMin callers.
+type Visit struct {
+	Request   *http.Request
+	Client    netip.Addr
+	IsTrusted bool // a guard has admitted the caller by its address or its name
+	Outcome   Outcome
+	Failure   ingress.Failure // if it has Failed
+}
+
+const clientsMin = 3
+
+// fingerprints are hashes of a request.
+type fingerprints struct {
+	target uint64 // of its method, host and path
+	exact  uint64 // of all of it; zero unless it is a GET without a body
+}
+
+// seed is random, so that nobody can make a bad request look like one that has worked.
+var seed = maphash.MakeSeed()
+
+func (v Visit) fingerprints() fingerprints {
+	in := v.Request
+	prints := fingerprints{target: maphash.Comparable(seed, [3]string{in.Method, in.Host, in.URL.Path})}
+	if in.Method != http.MethodGet || in.ContentLength != 0 {
+		return prints
+	}
+	prints.exact = maphash.Comparable(seed, [3]string{in.Proto, in.Host, in.RequestURI})
+	for name, values := range in.Header {
+		for _, value := range values {
+			prints.exact += maphash.Comparable(seed, [2]string{name, value})
+		}
+	}
+	return prints
+}
+
+// fingerprintSet has a fixed size: a new member may replace an older one. Nil is empty.
+type fingerprintSet [128]uint64
+
+func (s *fingerprintSet) add(hash uint64) {
+	if hash != 0 && !s.has(hash) {
+		slots := s.slotsOf(hash)
+		copy(slots[1:], slots)
+		slots[0] = hash
+	}
+}
+
+func (s *fingerprintSet) has(hash uint64) bool {
+	return s != nil && hash != 0 && slices.Contains(s.slotsOf(hash), hash)
+}
+
+// slotsOf has several slots, so that two frequent requests don't keep replacing each other.
+func (s *fingerprintSet) slotsOf(hash uint64) []uint64 {
+	const count = 4
+	first := hash % uint64(len(s)/count) * count
+	return s[first : first+count]
+}
+
+// streak is a run of errors that count without a probe. No probe can show their repair, so the
+// streak ends when they stop coming.
+type streak struct {
+	first, last time.Time
+	failure     ingress.Failure // the first one
+	clients     []netip.Prefix
+	isCredible  bool
+}
+
+func (s *streak) isOver() bool { return time.Since(s.last) > failingAfter }
+
+func (s *streak) add(v Visit, isCredible bool) {
+	if s.isOver() {
+		*s = streak{first: time.Now(), failure: v.Failure}
+		s.failure.Unproven = true
+	}
+	s.last = time.Now()
+	const subscriberBits = 48 // with IPv6, one caller has a whole network
+	client := netip.PrefixFrom(v.Client, min(v.Client.BitLen(), subscriberBits)).Masked()
+	if !s.isCredible && !slices.Contains(s.clients, client) {
+		s.clients = append(s.clients, client)
+	}
+	s.isCredible = s.isCredible || isCredible || len(s.clients) >= clientsMin
+}
+
+func (s *streak) verdict() ingress.Failure {
+	if !s.isCredible || s.isOver() || s.last.Sub(s.first) < failingAfter {
+		return ingress.Failure{}
+	}
+	return s.failure
+}

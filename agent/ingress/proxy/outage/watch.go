@@ -1,0 +1,144 @@
+package outage
+
+import (
+	"sync"
+	"time"
+
+	"github.com/clusterd/clusterd/registry/ingress"
+	"github.com/clusterd/clusterd/unit/ingress/route"
+)
+
+// Watch is what a proxy has seen of one route. Set the exported fields before its first use.
+type Watch struct {
+	Route route.Route
+	// OfWrites says that it has only the requests that need a confirmation. Reads that work would
+	// hide their failure.
+	OfWrites bool
+
+	mu         sync.Mutex
+	isActive   bool // a Monitor follows it
+	unanswered int  // requests
+	doubt      doubt
+	streak     streak
+	worked     *fingerprintSet // nil before the first success
+	front      frontPage
+}
+
+// doubt lasts from a request until a request or a probe succeeds. Zero: there is none.
+type doubt struct {
+	since     time.Time
+	hasFailed bool            // a request has ended without an answer, or with an error
+	hasError  bool            // the program has answered a visitor with an error
+	probed    ingress.Failure // zero before the first probe has ended
+	probedAt  time.Time       // when probed was set
+}
+
+// frontPage is what is known of the page that probes ask for. Some sound programs always fail there.
+type frontPage struct {
+	hasWorked bool
+	// mayBeBroken says that a visitor was served right after a failed probe. The next probe sets usual.
+	mayBeBroken bool
+	usual       ingress.Failure // how it fails while the route works
+}
+
+func (w *Watch) raiseDoubt() {
+	if w.doubt.since.IsZero() {
+		w.doubt.since = time.Now()
+	}
+}
+
+func (w *Watch) noteVisit(v Visit, prints fingerprints) {
+	switch v.Outcome {
+	case Served:
+		w.noteSuccess(v, prints)
+	case Unanswered:
+		w.raiseDoubt()
+		w.doubt.hasFailed = true
+	case Failed:
+		w.raiseDoubt()
+		w.doubt.hasFailed = true
+		w.doubt.hasError = true
+		isCredible := v.IsTrusted || w.worked.has(prints.exact)
+		if !w.OfWrites && (isCredible || w.worked.has(prints.target)) {
+			w.streak.add(v, isCredible)
+		}
+	case Rejected:
+		if w.unanswered == 0 && !w.doubt.hasFailed {
+			w.doubt = doubt{}
+		}
+	}
+}
+
+func (w *Watch) noteSuccess(v Visit, prints fingerprints) {
+	if prints.exact != 0 && v.Request.RequestURI == w.Route.Path {
+		w.front = frontPage{hasWorked: true}
+	}
+	dependsOnPage := isErrorAnswer(w.doubt.probed) || w.doubt.probed.Cause == ingress.CauseTimeout
+	if dependsOnPage && !w.front.hasWorked {
+		w.front.mayBeBroken = true
+	}
+	w.doubt = doubt{}
+	w.streak = streak{}
+	if w.worked == nil {
+		w.worked = new(fingerprintSet)
+	}
+	w.worked.add(prints.target)
+	w.worked.add(prints.exact)
+}
+
+func isErrorAnswer(f ingress.Failure) bool {
+	return f.Cause == ingress.CauseStatus || f.Cause == ingress.CauseBadAnswer
+}
+
+// dueProbe reports whether to probe now, and the beginning of the doubt that the probe is to settle.
+func (w *Watch) dueProbe() (since time.Time, isDue bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	since = w.doubt.since
+	return since, w.front.mayBeBroken || !since.IsZero() && time.Since(since) >= probeAfter
+}
+
+// noteProbe takes the result of a probe that was due, and returns how long the route has failed.
+func (w *Watch) noteProbe(since time.Time, result ingress.Failure) time.Duration {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	isOutdated := !since.Equal(w.doubt.since) // a visitor was served meanwhile
+	switch {
+	case result.Cause == "":
+		w.front = frontPage{hasWorked: true}
+	case isOutdated:
+	case w.front.mayBeBroken && (isErrorAnswer(result) || result.Cause == ingress.CauseTimeout):
+		w.front = frontPage{usual: result}
+	default:
+		w.front.mayBeBroken = false
+	}
+	if isOutdated || since.IsZero() {
+		return 0
+	}
+	failsOnlyProbes := isErrorAnswer(result) && !w.doubt.hasError && !w.front.hasWorked
+	if result.Cause == "" || result == w.front.usual || failsOnlyProbes {
+		w.doubt = doubt{}
+		return 0
+	}
+	w.doubt.hasFailed = true
+	// Each change of a reported cause is a write to the registry, so a cause stays for a while.
+	mayChange := time.Since(since) < failingAfter || time.Since(w.doubt.probedAt) >= failingAfter
+	if mayChange && result != w.doubt.probed {
+		w.doubt.probed = result
+		w.doubt.probedAt = time.Now()
+	}
+	return time.Since(since)
+}
+
+func (w *Watch) isIdle() bool {
+	return w.doubt.since.IsZero() && w.streak.isOver() && !w.front.mayBeBroken
+}
+
+func (w *Watch) verdict() ingress.Failure {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.doubt.probed.Cause != "" && time.Since(w.doubt.since) >= failingAfter {
+		return w.doubt.probed
+	}
+	return w.streak.verdict()
+}

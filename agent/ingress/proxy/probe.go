@@ -1,0 +1,156 @@
+package proxy
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/clusterd/clusterd/agent/ingress/proxy/guard"
+	"github.com/clusterd/clusterd/agent/ingress/proxy/outage"
+	"github.com/clusterd/clusterd/registry/ingress"
+	"github.com/clusterd/clusterd/unit/ingress/route"
+)
+
+const (
+	// probeAgent names probes in a program's log.
+	probeAgent = "clusterd-probe"
+	// probedMax is how many instances one probe asks.
+	probedMax = 3
+)
+
+// WatchRoutes finds the failing routes for [Proxy.Status], until ctx ends.
+func (p *Proxy) WatchRoutes(ctx context.Context) { p.outages.Run(ctx) }
+
+// probeRoute is an [outage.Probe].
+func (p *Proxy) probeRoute(ctx context.Context, w *outage.Watch) ingress.Failure {
+	targets := p.routing.Load().hosts[w.Route.Host]
+	found := slices.IndexFunc(targets, func(t *target) bool { return w == &t.allRequests || w == &t.writes })
+	if found < 0 {
+		return ingress.Failure{}
+	}
+	t := targets[found]
+	switch {
+	case t.stopped, t.redirect != "":
+		return ingress.Failure{}
+	case w.OfWrites:
+		return p.probeConfirmation(ctx, t)
+	}
+	in := probeRequest(ctx, w.Route)
+	if t.guard.HasAuth() {
+		x := &exchange{p: p, in: in, host: route.Host(in.Host), target: t, isProbe: true}
+		if !t.guard.ServiceDecides(guard.Request{In: in, Host: x.host}, x.ask) {
+			return ingress.Failure{Cause: ingress.CauseAuth}
+		}
+	}
+	// A stranger can cause a probe, so it must not ask for a guarded page. A wildcard has no page
+	// that is known to exist.
+	if t.isGuarded() || w.Route.Host.IsWildcard() {
+		in.Method = http.MethodOptions
+		in.URL.Path = "*"
+	}
+	failure := probeInstances(in, t.ready)
+	if lost := p.lostAt.Load(); lost != nil && time.Since(*lost) > ingress.SilenceMax {
+		switch failure.Cause {
+		case ingress.CauseNoInstance, ingress.CauseRefused, ingress.CauseUnreachable:
+			failure.Cause = ingress.CauseOldRoutes
+		}
+	}
+	return failure
+}
+
+// probeRequest asks for a route's own path, as a new visitor does.
+func probeRequest(ctx context.Context, r route.Route) *http.Request {
+	host := strings.Replace(string(r.Host), "*", probeAgent, 1)
+	in := &http.Request{
+		Method: http.MethodGet, URL: &url.URL{Scheme: "http", Host: host, Path: r.Path}, Host: host,
+		Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1,
+		Header: http.Header{"User-Agent": {probeAgent}, "Accept": {"*/*"}},
+	}
+	caller{peer: netip.IPv4Unspecified(), https: true}.setHeaders(in.Header, in)
+	return in.WithContext(ctx)
+}
+
+func (p *Proxy) probeConfirmation(ctx context.Context, t *target) ingress.Failure {
+	if t.confirm == nil {
+		return ingress.Failure{}
+	}
+	ticket := p.barriers.Open()
+	defer ticket.Close()
+	if ticket.Note(t.name) != nil || ticket.Wait(ctx, p.limits.confirm) != nil {
+		return ingress.Failure{Cause: ingress.CauseConfirm}
+	}
+	return ingress.Failure{}
+}
+
+// probeInstances asks some instances side by side, and passes if one of them does.
+func probeInstances(in *http.Request, ready []*instance) ingress.Failure {
+	if len(ready) == 0 {
+		return ingress.Failure{Cause: ingress.CauseNoInstance}
+	}
+	// Visitors get only the instances that take connections, if there are any.
+	if usable := slices.DeleteFunc(slices.Clone(ready), (*instance).isAvoided); len(usable) > 0 {
+		ready = usable
+	}
+	ctx, cancel := context.WithCancel(in.Context())
+	defer cancel()
+	results := make([]ingress.Failure, min(len(ready), probedMax))
+	first := rand.IntN(len(ready) - len(results) + 1)
+	var asking sync.WaitGroup
+	for n := range results {
+		asking.Go(func() {
+			results[n] = ready[first+n].tryRequest(in.Clone(ctx))
+			if results[n].Cause == "" {
+				cancel()
+			}
+		})
+	}
+	asking.Wait()
+	if slices.Contains(results, ingress.Failure{}) {
+		return ingress.Failure{}
+	}
+	return results[0]
+}
+
+func (i *instance) isAvoided() bool { return i.avoided.Load() }
+
+// tryRequest sends a probe. That is no flight, so no drain waits for it.
+func (i *instance) tryRequest(out *http.Request) ingress.Failure {
+	if i.https {
+		out.URL.Scheme = "https"
+	}
+	http1, http2 := i.newTransports()
+	failure := sendProbe(http1, out)
+	if failure.Cause == ingress.CauseBadAnswer && sendProbe(http2, out).Cause == "" { // it speaks only gRPC
+		return ingress.Failure{}
+	}
+	return failure
+}
+
+func sendProbe(transport *http.Transport, out *http.Request) ingress.Failure {
+	transport.DisableKeepAlives = true
+	defer transport.CloseIdleConnections()
+	res, err := transport.RoundTrip(out)
+	switch {
+	case errors.Is(err, syscall.ECONNREFUSED):
+		return ingress.Failure{Cause: ingress.CauseRefused}
+	case errors.Is(err, errDial):
+		return ingress.Failure{Cause: ingress.CauseUnreachable}
+	case errors.Is(err, context.DeadlineExceeded):
+		return ingress.Failure{Cause: ingress.CauseTimeout}
+	case err != nil:
+		return ingress.Failure{Cause: ingress.CauseBadAnswer}
+	}
+	res.Body.Close()
+	if out.Method == http.MethodGet && outage.OutcomeOf(res.StatusCode) == outage.Failed {
+		return ingress.Failure{Cause: ingress.CauseStatus, Status: res.StatusCode}
+	}
+	return ingress.Failure{}
+}

@@ -1,0 +1,51 @@
+package proxy
+
+import (
+	"net/http"
+
+	"github.com/clusterd/clusterd/agent/ingress/proxy/outage"
+	"github.com/clusterd/clusterd/registry/ingress"
+)
+
+// beginVisit tells the monitor of outages that a request has found its route.
+func (x *exchange) beginVisit(t *target) {
+	if x.watches[0] != nil || t.stopped || t.redirect != "" {
+		return
+	}
+	x.watches[0] = &t.allRequests
+	x.p.outages.Begin(&t.allRequests)
+	if t.confirm != nil && mayChangeData(x.in.Method) {
+		x.watches[1] = &t.writes
+		x.p.outages.Begin(&t.writes)
+	}
+}
+
+// endVisit tells the monitor of the outcome. Only the first call counts.
+func (x *exchange) endVisit(outcome outage.Outcome, failure ingress.Failure) {
+	v := outage.Visit{Request: x.in, Client: x.caller.client, Outcome: outcome, Failure: failure}
+	// An authentication service may admit everybody to some paths.
+	v.IsTrusted = x.pass != nil && (x.pass.User != "" || !x.passed.HasAuth())
+	for i, w := range x.watches {
+		if w != nil {
+			x.p.outages.End(w, v)
+			x.watches[i] = nil
+		}
+	}
+}
+
+// endAnsweredVisit is for a request that gets the program's answer.
+func (x *exchange) endAnsweredVisit(status int) {
+	x.endVisit(outage.OutcomeOf(status), ingress.Failure{Cause: ingress.CauseStatus, Status: status})
+}
+
+// endRefusedVisit is for a request that got the proxy's own answer.
+func (x *exchange) endRefusedVisit() {
+	switch {
+	case x.status == http.StatusBadGateway:
+		x.endVisit(outage.Failed, ingress.Failure{Cause: ingress.CauseBadAnswer})
+	case x.status == clientGone.status, outage.OutcomeOf(x.status) == outage.Failed:
+		x.endVisit(outage.Unanswered, ingress.Failure{})
+	default:
+		x.endVisit(outage.Rejected, ingress.Failure{})
+	}
+}
