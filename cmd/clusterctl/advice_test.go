@@ -308,6 +308,10 @@ func (m *simMachine) suffer(verb string, args []string) {
 		m.stopClusterd(agent.ErrHandover)
 	case "starts-clusterd":
 		m.startClusterd()
+	case "reports":
+		m.stopClusterd(agent.ErrHandover)
+		m.faults = map[string]string{args[0]: args[1]}
+		m.startClusterd()
 	case "corrupts-settings":
 		m.cluster.corrupt(registry.SettingsKey(m.id))
 	case "writes":

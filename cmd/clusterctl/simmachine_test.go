@@ -54,6 +54,7 @@ type simMachine struct {
 	booted        time.Time
 	systemd       *simSystemd // nil: the machine is off
 	shutsDown     atomic.Bool
+	faults        map[string]string // facts; they change only while clusterd is stopped
 
 	credentials *pki.Credentials
 	peers       sync.Map // clients, by address
@@ -132,6 +133,7 @@ func (m *simMachine) startClusterd() {
 		Store: c.store, Manager: m.systemd, ID: m.id, Machine: record, Incarnation: m.bootID(), ClusterID: "test", RunDir: run, UnitDir: units,
 		Log: m.log(), IsNsrun: func(program string) bool { return filepath.Base(program) == "nsrun" }, Fence: fenced, End: m.systemd.kill,
 		Hooks:    func(env hook.Env) hook.List { return m.hooks(env, onDisk) },
+		Faults:   func() map[string]string { return m.faults },
 		Stopping: func(context.Context) bool { return m.shutsDown.Load() },
 		Reboot:   func(context.Context) error { m.shutsDown.Store(true); end(nil); return nil },
 	}))

@@ -44,15 +44,16 @@ func FaultOf(m *registry.Machine) ProxyFault { return ProxyFault(m.GetFacts()[re
 
 // Explain puts the fault of a machine in words. The fix follows a semicolon.
 func (f ProxyFault) Explain(host string) string {
+	seeLog := "see clusterctl shell " + host + " journalctl -u 'clusterd-ingress*'"
 	switch f {
 	case HTTPPortTaken:
 		return "another program listens on port 80; stop it: ss -ltnp names it"
 	case HTTPSPortTaken:
 		return "another program listens on port 443; stop it: ss -ltnp names it"
 	case ProxyNoRoutes:
-		return "its proxy has no routes yet; if that lasts, see clusterctl doctor"
+		return "its proxy has no routes yet; if that lasts, " + seeLog
 	}
-	return "its proxy does not answer; see clusterctl shell " + host + " journalctl -u 'clusterd-ingress*'"
+	return "its proxy does not answer; " + seeLog
 }
 
 // Inspect asks this machine's proxy for its status, or finds out who else has its ports.

@@ -5,6 +5,7 @@
 //	/events  sends a server-sent event each 100 ms
 //	/ws      returns each message of a WebSocket
 //	/headers returns the request's headers
+//	/error   answers with status 500, as / does while /run/NAME.broken exists
 //	/page    shows what a browser gets from all of these
 //
 // It ends at once when it is told to stop, so only the ingress can keep requests from failing.
@@ -34,6 +35,10 @@ func main() {
 	}
 	answer := func(w http.ResponseWriter, r *http.Request) {
 		io.Copy(io.Discard, r.Body)
+		if _, err := os.Stat("/run/" + name + ".broken"); err == nil || r.URL.Path == "/error" {
+			log.Print("a request fails")
+			w.WriteHeader(http.StatusInternalServerError)
+		}
 		fmt.Fprintln(w, name, r.Header.Get("X-Forwarded-For"))
 	}
 	http.HandleFunc("/", answer)

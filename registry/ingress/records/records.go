@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/status/phrase"
@@ -48,6 +49,18 @@ func AddressesOf(known netip.Addr, own []netip.Prefix) (chosen []netip.Addr) {
 		}
 	}
 	return chosen
+}
+
+// OfMachine is AddressesOf for a machine's record.
+func OfMachine(m *registry.Machine) []netip.Addr {
+	var own []netip.Prefix
+	for _, text := range m.GetAddresses() {
+		if p, err := netip.ParsePrefix(text); err == nil {
+			own = append(own, p)
+		}
+	}
+	known, _ := netip.ParseAddr(m.GetAddress()) // one that is not valid is not chosen
+	return AddressesOf(known.Unmap(), own)
 }
 
 // For returns the records of the routed hosts.

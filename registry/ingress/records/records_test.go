@@ -43,6 +43,8 @@ func machinesIn(text string) (all []ingress.Machine) {
 		for word := range strings.FieldsSeq(words) {
 			if ip, err := netip.ParseAddr(word); err == nil {
 				m.Addresses = append(m.Addresses, ip)
+			} else if word == "down" {
+				m.Down = true
 			} else {
 				m.State = word
 			}
@@ -65,6 +67,8 @@ func TestFor(t *testing.T) {
 			want: "[{a.org A 203.0.113.7 } {a.org AAAA 2001:db8::7 }]"},
 		{name: "a dead machine", machines: "dead 203.0.113.1, 203.0.113.2", hosts: "a.org",
 			want: "[{a.org A 203.0.113.2 m2}]", warning: "leave out m1 (dead)"},
+		{name: "a machine that doesn't serve", machines: "down 203.0.113.1, 203.0.113.2", hosts: "a.org",
+			want: "[{a.org A 203.0.113.2 m2}]", warning: "leave out m1 (not serving)"},
 		{name: "a proxy serves while clusterd is away", machines: "away 203.0.113.1", hosts: "a.org",
 			want: "[{a.org A 203.0.113.1 m1}]"},
 		{name: "a private machine among public ones", machines: "203.0.113.1, 10.0.0.2", acme: public, hosts: "a.org",

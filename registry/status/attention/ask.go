@@ -27,8 +27,8 @@ func Complete(ctx context.Context, client *api.Client, all []Problem, stale time
 
 // OfSet returns the problems of a set's sites, units and volumes.
 func OfSet(ctx context.Context, client *api.Client, set string, units []api.Unit) []Problem {
-	_, sites := OfRoutes(ctx, client)
-	sites = slices.DeleteFunc(sites, func(s ingress.Site) bool { return s.Set != set })
+	_, found := OfRoutes(ctx, client)
+	sites := slices.DeleteFunc(found.Sites, func(s ingress.Site) bool { return s.Set != set })
 	volumes := slices.DeleteFunc(new(DataLookup).List(ctx, client, ""), func(p Problem) bool {
 		return !slices.ContainsFunc(units, func(u api.Unit) bool { return slices.Contains(p.Users, u.Name) })
 	})
@@ -38,7 +38,9 @@ func OfSet(ctx context.Context, client *api.Client, set string, units []api.Unit
 }
 
 func complete(ctx context.Context, client *api.Client, all []Problem, stale time.Duration) (_, undecided []Problem) {
-	routes, sites := OfRoutes(ctx, client)
+	routes, found := OfRoutes(ctx, client)
+	sites := found.Sites
+	nameDeadRecords(all, found.Dead)
 	all, releases := OfReleases(ctx, client, all)
 	for _, t := range slices.Concat(routes, OfNetworks(ctx, client), OfImages(ctx, client), new(DataLookup).List(ctx, client, ""),
 		releases, OfReceivers(ctx, client), OfClusterBackup(ctx, client)) {
@@ -172,16 +174,16 @@ func OfImages(ctx context.Context, client *api.Client) (all []Problem) {
 }
 
 // OfRoutes asks the cluster for the problems of its routes and their certificates, and for the sites that lack something.
-func OfRoutes(ctx context.Context, client *api.Client) (all []Problem, sites []ingress.Site) {
+func OfRoutes(ctx context.Context, client *api.Client) (all []Problem, list ingress.Problems) {
 	list, err := ingress.ProblemsCall.Do(ctx, client, api.None{})
 	if hidesProblems(err) {
-		return []Problem{unknown("routes", err, "clusterctl routes")}, nil
+		return []Problem{unknown("routes", err, "clusterctl routes")}, ingress.Problems{}
 	}
 	for _, p := range list.Problems {
 		all = append(all, Problem{About: p.About, What: p.Text, Next: cmp.Or(strings.Map(phrase.Printable, p.Fix), "clusterctl routes"), Bad: p.Unusable,
 			Subject: "route " + p.About + " " + stem(p.Text)})
 	}
-	return all, list.Sites
+	return all, list
 }
 
 // rolledBackFor is how long a release that was rolled back is a problem at most. A clusterctl

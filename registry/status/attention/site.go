@@ -30,8 +30,8 @@ func ofSite(site ingress.Site, known problemIndex, now time.Time) (Problem, bool
 		p.extent = stem(fault.What) + p.Next
 		return p, true
 	}
-	server := slices.IndexFunc(site.Lacks, func(l ingress.Lack) bool { return l.Role == ingress.RoleServer && isLaunched(l) })
-	if isStopped := site.Why != "" && server < 0; isStopped {
+	server := slices.IndexFunc(site.Lacks, isLaunchedServer)
+	if isStopped(site) {
 		p.Undecided = true
 		return p, true
 	}
@@ -43,6 +43,11 @@ func ofSite(site ingress.Site, known problemIndex, now time.Time) (Problem, bool
 		fault, isFault := faultOf(l, known, now)
 		switch {
 		case isFault && isOptional && site.Why == "":
+			if site.Outage.Cause != "" {
+				seen, _ := describeOutage(site)
+				fault.What += "; " + seen
+				return down(stateOf(site.Outage), fault)
+			}
 			return down(mayBeDown, fault)
 		case isFault:
 			return down(isDown, fault)
@@ -73,6 +78,12 @@ func proxyFault(site ingress.Site) (Problem, bool) {
 }
 
 func isLaunched(l ingress.Lack) bool { return l.Unit.Target == api.TargetLaunched }
+
+func isLaunchedServer(l ingress.Lack) bool { return l.Role == ingress.RoleServer && isLaunched(l) }
+
+func isStopped(site ingress.Site) bool {
+	return site.Why != "" && !slices.ContainsFunc(site.Lacks, isLaunchedServer)
+}
 
 // faultOf says in What why a unit doesn't serve its site; false if it is only stopped or starting. A
 // database that starts without a recent change counts.

@@ -1,6 +1,7 @@
 package attention
 
 import (
+	"net/netip"
 	"testing"
 	"time"
 
@@ -33,5 +34,14 @@ func TestOrderedRebootIsNoDeath(t *testing.T) {
 				t.Errorf("reboot failed %q: %+v", failed, p)
 			}
 		}
+	}
+}
+
+func TestDeadIngressMachineNamesItsRecords(t *testing.T) {
+	all := List([]api.Machine{{ID: "a", State: api.StateDead}, {ID: "b", State: api.StateDead}}, nil, time.Now())
+	addresses := []netip.Addr{netip.MustParseAddr("192.0.2.1")}
+	nameDeadRecords(all, []ingress.Machine{{MachineName: api.MachineName{Machine: "b"}, Addresses: addresses}})
+	if all[0].What != "dead" || all[1].What != "dead; DNS records with 192.0.2.1 lead visitors to it" {
+		t.Errorf("got %+v", all)
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/ingress"
+	"github.com/clusterd/clusterd/registry/ingress/reports"
 	"github.com/clusterd/clusterd/registry/server/handler"
 )
 
@@ -14,22 +15,32 @@ func (h handlers) problems(r *handler.Request, _ api.None) (*ingress.Problems, e
 	if err != nil {
 		return nil, err
 	}
-	all := problemsOf(list.Routes, h.Now())
-	if list.Enabled && !r.Caller.IsDeployer() {
-		all = append(all, h.addresses(r.Context(), h.Cached())...)
+	found := &ingress.Problems{Problems: problemsOf(list.Routes, h.Now())}
+	if !list.Enabled {
+		return found, nil
+	}
+	whole := h.Cached()
+	reported := reports.Read(whole)
+	if !r.Caller.IsDeployer() {
+		found.Problems = append(found.Problems, h.addresses(r.Context(), whole)...)
+		found.Problems = append(found.Problems, reported.Problems...)
 		for _, warning := range list.Warnings {
 			text, fix, _ := strings.Cut(warning, "; ")
-			all = append(all, ingress.Problem{About: "ingress", Text: text, Fix: fix})
+			found.Problems = append(found.Problems, ingress.Problem{About: "ingress", Text: text, Fix: fix})
 		}
 	}
 	if len(list.Routes) == 0 {
-		return &ingress.Problems{Problems: all}, nil
+		return found, nil
 	}
 	seen, err := h.seen.Recent(r.Context())
 	if err != nil {
 		return nil, err
 	}
-	return &ingress.Problems{Problems: all, Sites: seen.TroubledSites(list.Routes)}, nil
+	found.Sites = reported.AddOutages(seen.TroubledSites(list.Routes), list.Routes)
+	if !r.Caller.IsDeployer() {
+		found.Dead = reported.Dead
+	}
+	return found, nil
 }
 
 // problemsOf names each problem once, though routes share hosts and instances.

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/netip"
 	"slices"
 	"time"
 
@@ -31,10 +30,9 @@ func describe(p *status.Snapshot, r *registry.Ingress) *ingress.State {
 	var older, workers []string
 	for _, m := range p.AllMachines(nil) {
 		if record := p.Machine(m.ID).Record; feature.IsIngress(r, m.ID, record, m.Metadata) {
-			known, _ := netip.ParseAddr(m.Address) // one that is not valid is not chosen
 			state.Machines = append(state.Machines, ingress.Machine{MachineName: api.MachineName{Machine: m.ID, Hostname: m.Hostname}, State: m.State,
 				Down:      ingress.FaultOf(record) != "",
-				Addresses: records.AddressesOf(known.Unmap(), prefixes(record.GetAddresses()))})
+				Addresses: records.OfMachine(record)})
 		} else if r.Matches(m.ID, record.IsWorker(), m.Metadata) {
 			older = append(older, m.Hostname)
 		} else if r.Metadata != "" && r.Matches(m.ID, false, m.Metadata) {

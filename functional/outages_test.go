@@ -1,0 +1,72 @@
+package functional
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/clusterd/clusterd/functional/lab"
+)
+
+// TestStatusSeesWhatVisitorsSee breaks a site and an ingress machine, while all units stay active.
+func TestStatusSeesWhatVisitorsSee(t *testing.T) {
+	takeTurn(t)
+	c := ownCluster(t, lab.Options{Name: "outages", Machines: 2})
+	c.install("site")
+	c.ctl("machine", "set", "m1", "edge=yes")
+	c.ctl("ingress", "enable", "--machines", "edge=yes")
+	for name, machine := range map[string]string{"shop": "m1", "wiki": "m2"} {
+		text := "[Service]\nExecStart=/var/lib/site " + name + "\n" + routed(name+".example.org")
+		c.ctl("start", c.file(name+".service", text+"MachineID="+machine+"\n"))
+	}
+	const wikiURL = "https://wiki.example.org/"
+	v := c.visit(publicAddress("m1"), false)
+	v.gets(shopURL, "shop")
+	v.gets(wikiURL, "wiki")
+	says := func(code int, text string) {
+		t.Helper()
+		c.eventually("is-system-running says "+text, 30*time.Second, func() (string, bool) {
+			seen := c.try("is-system-running")
+			if strings.Contains(seen.stderr, "wiki") {
+				t.Fatalf("a stranger has raised an alarm: %s", seen)
+			}
+			return seen.String(), seen.code == code && strings.Contains(seen.String(), text)
+		})
+	}
+	says(0, "running")
+	defer v.load(wikiURL+"error", 2)()
+
+	c.must("m1", "touch", "/run/shop.broken")
+	if _, err := v.request("POST", shopURL+"orders"); err == nil {
+		t.Fatal("the broken shop takes an order")
+	}
+	says(1, "shop.example.org is down: every request through m1 fails: shop answers with status 500")
+	c.adviceShows("shop answers with status 500", "clusterctl journal shop", "a request fails")
+	c.must("m1", "rm", "/run/shop.broken")
+	says(0, "running") // without a visitor
+
+	c.must("m2", "systemd-run", "--quiet", "--unit=squatter", "/var/lib/site", "squatter", "80")
+	late := c.visit(publicAddress("m2"), false)
+	late.eventually("the port is taken", soon, func() (string, bool) {
+		body, _ := late.request("GET", "http://shop.example.org/")
+		return body, body == "squatter"
+	})
+	c.ctl("machine", "set", "m2", "edge=yes")
+	says(1, "ingress on m2 serves no visitors: another program listens on port 80")
+	if records := c.ctl("ingress", "dns"); !strings.Contains(records, v.address) || strings.Contains(records, "m2") {
+		t.Errorf("want only records for m1:\n%s", records)
+	}
+	c.must("m2", "systemctl", "stop", "squatter")
+	says(0, "running")
+	late.gets(shopURL, "shop")
+	if records := c.ctl("ingress", "dns"); !strings.Contains(records, late.address) {
+		t.Errorf("the records lack m2:\n%s", records)
+	}
+
+	c.must("m1", "nft", "table inet shut { chain in { type filter hook input priority 0; "+
+		"iifname eth0 tcp dport 8080 drop; }; }")
+	late.client.Timeout = 5 * time.Second
+	defer late.load(shopURL, 1)()
+	says(1, "shop.example.org may be down: every request through m2 fails: the proxy can't reach shop")
+	c.adviceShows("the proxy can't reach shop", "clusterctl routes --output json", v.address+":8080")
+}

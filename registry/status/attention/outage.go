@@ -1,0 +1,86 @@
+package attention
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/ingress"
+	"github.com/clusterd/clusterd/registry/status/phrase"
+)
+
+// ofVisitedSite is ofSite, corrected by what the proxies see. A unit that explains the outage
+// remains its cause, since it leads to the better advice.
+func ofVisitedSite(site ingress.Site, known problemIndex, now time.Time) (Problem, bool) {
+	p, ok := ofSite(site, known, now)
+	isExplained := ok && !p.Undecided
+	if site.Outage.Cause == "" || isStopped(site) || isExplained {
+		return p, ok
+	}
+	state := stateOf(site.Outage)
+	seen, next := describeOutage(site)
+	p.What = state + seen
+	p.Next = strings.Map(phrase.Printable, next)
+	p.Kind = state
+	p.Bad = true
+	p.Undecided = false
+	return p, true
+}
+
+// stateOf is cautious about a fault that may be one machine's own. The other machines may serve
+// the site, or only have no visitors.
+func stateOf(o ingress.Outage) string {
+	isLocal := o.Cause == ingress.CauseUnreachable || o.Cause == ingress.CauseOldRoutes
+	if o.Unproven || isLocal && !o.Everywhere {
+		return mayBeDown
+	}
+	return isDown
+}
+
+// describeOutage says what the proxies see, and the command to begin with.
+func describeOutage(site ingress.Site) (what, next string) {
+	o := site.Outage
+	name := shortName(o.Unit)
+	fails := "every request through " + o.Through + " fails"
+	journal := "clusterctl journal " + name
+	show := "clusterctl ingress show"
+	switch o.Cause {
+	case ingress.CauseNoProxy:
+		return "no ingress machine serves", show
+	case ingress.CauseConfirm:
+		return "every write through " + o.Through + " fails: its replication is not confirmed", "clusterctl volume list"
+	case ingress.CauseNoInstance:
+		return fails + ": no instance is ready", "clusterctl status " + name
+	case ingress.CauseOldRoutes:
+		return fails + ": the proxy hears no control machine, and has old routes", show
+	case ingress.CauseUnreachable:
+		return fails + ": the proxy can't reach " + name, "check the network and the firewalls; for the addresses, see clusterctl routes --output json"
+	case ingress.CauseRefused:
+		return fails + ": connections to " + name + " are refused", journal
+	case ingress.CauseTimeout:
+		return fails + ": " + name + " does not answer", journal
+	case ingress.CauseBadAnswer:
+		return fails + ": " + name + " gives no valid answer", journal
+	case ingress.CauseStatus:
+		return fmt.Sprintf("%s: %s answers with status %d", fails, name, o.Status), journal
+	case ingress.CauseAuth:
+		return fails + ": the service of auth= gives no valid answer", "check that service; see clusterctl routes"
+	}
+	return fails, journal // a cause of a later release
+}
+
+// nameDeadRecords adds to the problems of dead ingress machines which DNS records now fail.
+func nameDeadRecords(all []Problem, dead []ingress.Machine) {
+	addresses := map[registry.MachineID][]string{}
+	for _, m := range dead {
+		for _, address := range m.Addresses {
+			addresses[m.Machine] = append(addresses[m.Machine], address.String())
+		}
+	}
+	for i, p := range all {
+		if own := addresses[p.Machine]; own != nil && p.Absent && !p.Undecided {
+			all[i].What += "; DNS records with " + strings.Join(own, " or ") + " lead visitors to it"
+		}
+	}
+}
