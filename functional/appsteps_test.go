@@ -205,7 +205,7 @@ var deleteKept = regexp.MustCompile(`volume snapshot \S+ --delete kept-\S+$`)
 // discardLeftWrites follows the advice for the writes that a former holder never sent. They are a
 // true problem, which only a person can end.
 func (a *appTrial) discardLeftWrites() {
-	status, err := a.status()
+	status, err := a.listedStatus()
 	a.check(err)
 	for _, p := range status.Problems {
 		if command := deleteKept.FindString(p.Next); command != "" {
@@ -221,7 +221,7 @@ func (a *appTrial) claimsToSurvive(machine string) {
 		return
 	}
 	a.eventually("status says that the loss of "+machine+" is survived", soon, func() (string, bool) {
-		status, err := a.status()
+		status, err := a.listedStatus()
 		a.check(err)
 		seen := string(status.Survives.Losses)
 		isJudged := strings.Contains(seen, strconv.Quote(a.witness)) // its clients fit nowhere else

@@ -2,7 +2,6 @@ package functional
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
@@ -13,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -58,6 +58,8 @@ type appTrial struct {
 	judge   *apps.Judge
 	ledger  apps.Ledger
 	lost    int // acknowledged writes that no promise covered, so far
+	// lastWrite is the result of the client that writes through all steps.
+	lastWrite atomic.Pointer[error]
 }
 
 func (app application) goesThrough(t *testing.T, steps []appStep) {
@@ -69,6 +71,8 @@ func (app application) goesThrough(t *testing.T, steps []appStep) {
 			t.Log(a.try("journal", "--lines=60", app.name+"-*"))
 		}
 	}()
+	visitor := &sampledVisitor{host: "app.example.test", lastResult: func() error { return *a.lastWrite.Load() }}
+	a.lastWrite.Store(new(error))
 	chosen := regexp.MustCompile(*appSteps)
 	for i, step := range steps {
 		if i >= 2 && !chosen.MatchString(step.name) {
@@ -78,6 +82,9 @@ func (app application) goesThrough(t *testing.T, steps []appStep) {
 		begun := time.Now()
 		lostBefore := a.lost
 		step.do(a)
+		if i == 0 { // it has started the visitor
+			defer a.sampleSideBySide(visitor)()
+		}
 		a.agrees(a.isWhole, a.statusVerdict)
 		t.Logf("%s, %s: took %.0f s, away for %.0f s, lost %d writes", app.name, step.name,
 			time.Since(begun).Seconds(), a.ledger.LongestGap(begun).Seconds(), a.lost-lostBefore)
@@ -182,7 +189,8 @@ func (a *appTrial) keepWriting() {
 	writer := a.startJudge()
 	a.inBackground(func(ctx context.Context) {
 		for tick := time.Tick(appWriteEvery); ctx.Err() == nil; <-tick {
-			_, _ = a.ledger.Write(writer.Write) // a failure shows as a gap in the ledger
+			_, err := a.ledger.Write(writer.Write)
+			a.lastWrite.Store(&err)
 		}
 	})
 }
@@ -208,33 +216,10 @@ func (a *appTrial) isWhole() error {
 	return a.works()
 }
 
-// appStatus is the output of status, as far as these tests look.
-type appStatus struct {
-	Problems []appProblem
-	Survives struct{ Losses json.RawMessage }
-}
-
-type appProblem struct {
-	About, What, Next string
-	Undecided         bool
-}
-
-func (a *appTrial) status() (s appStatus, err error) {
-	seen := a.try("status", "-o", "json")
-	if seen.code != 0 {
-		return s, errors.New(seen.String())
-	}
-	err = json.Unmarshal([]byte(seen.stdout), &s)
-	return s, err
-}
-
 // statusVerdict is the cluster's verdict.
 func (a *appTrial) statusVerdict() error {
-	status, err := a.status()
-	if len(status.Problems) > 0 {
-		return fmt.Errorf("%v", status.Problems)
-	}
-	return err
+	status, err := a.listedStatus()
+	return errors.Join(err, status.Problems.Verdict())
 }
 
 // exitedWithZero is the verdict of a command that has succeeded.
@@ -243,9 +228,9 @@ func exitedWithZero() error { return nil }
 // startedUnits is the verdict of a command that waits only for the start of units. It claims that
 // the application works once status reports no work in progress.
 func (a *appTrial) startedUnits() error {
-	status, err := a.status()
-	if slices.ContainsFunc(status.Problems, func(p appProblem) bool { return p.Undecided }) {
-		return fmt.Errorf("%v", status.Problems)
+	status, err := a.listedStatus()
+	if slices.ContainsFunc(status.Problems, func(p apps.Problem) bool { return p.Undecided }) {
+		return status.Problems.Verdict()
 	}
 	return err
 }

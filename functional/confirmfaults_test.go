@@ -2,9 +2,11 @@ package functional
 
 import (
 	"cmp"
+	"errors"
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"net/url"
 	"regexp"
 	"slices"
 	"strings"
@@ -107,6 +109,7 @@ func ordersLost(t *testing.T, labName, option string, faults []confirmFault, cou
 		}
 	}()
 	stores := c.openWatchedStores(option)
+	defer c.sampleSideBySide(regularsOf(stores)...)()
 	random := rand.New(rand.NewPCG(*seed, 0))
 	var made, kept int
 	for goesOn := beginCampaign(count); goesOn(made) && lost == 0; made++ {
@@ -136,6 +139,31 @@ func (c *cluster) openWatchedStores(option string) (stores []*watchedStore) {
 	_, standby := c.inSync(stores[0].volume())
 	c.ctl("volume", "move", stores[0].volume(), standby) // so that no copy is from the middle of initdb
 	return stores
+}
+
+// regularsOf returns a visitor for each store, who orders at every machine through all rounds. It
+// has failed if its last order at one of the machines has.
+func regularsOf(stores []*watchedStore) (visitors []*sampledVisitor) {
+	const patience = 5 * time.Second
+	for _, s := range stores {
+		var crowds []*customers.Crowd
+		for _, m := range trialMachines {
+			site := s.through(m)
+			site.Timeout = patience
+			crowd := site.Start(s.Context(), customers.Load{Customers: 1, Pause: sampleEvery})
+			s.Cleanup(func() { crowd.Abort() })
+			crowds = append(crowds, crowd)
+		}
+		address, err := url.Parse(s.url)
+		s.check(err)
+		visitors = append(visitors, &sampledVisitor{host: address.Host, lastResult: func() (failed error) {
+			for _, crowd := range crowds {
+				failed = errors.Join(failed, crowd.Steady(1, time.Time{}))
+			}
+			return failed
+		}})
+	}
+	return visitors
 }
 
 // run logs one line, and returns how many confirmed orders were lost.

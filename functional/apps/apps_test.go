@@ -10,9 +10,10 @@ import (
 func TestComparison(t *testing.T) {
 	bad := errors.New("bad")
 	samples := map[rune]Sample{'+': {}, '-': {Client: bad, Cluster: bad}, 's': {Client: bad}, 'a': {Cluster: bad}}
+	samples['w'] = Sample{Cluster: Problems{{What: "lags"}}.Verdict()}
 	for story, want := range map[string]error{ // a sample every 20 s
-		"+": nil, "--------+": nil, "ss+": nil, "ss-ss+": nil, "aaaaa+": nil,
-		"sss": ErrFalseSuccess, "-aaaaaa": ErrFalseAlarm,
+		"+": nil, "--------+": nil, "ss+": nil, "ss-ss+": nil, "aawww+": nil,
+		"sss": ErrFalseSuccess, "-aaa": ErrFalseAlarm, "wwawww": ErrFalseAlarm,
 	} {
 		var c Comparison
 		for i, letter := range story {
@@ -26,6 +27,25 @@ func TestComparison(t *testing.T) {
 			if good != (letter == '+') || !errors.Is(err, wantNow) {
 				t.Errorf("%s, sample %d: got %v, %v; want the error %v", story, i, good, err, wantNow)
 			}
+		}
+	}
+}
+
+func TestWhichProblemsAreVerdictsOnAVisitor(t *testing.T) {
+	for _, row := range []struct {
+		problem               Problem
+		explains, contradicts bool
+	}{
+		{Problem{Subject: "site shop.test", Bad: true}, true, true},
+		{Problem{Subject: "site wiki.test", Bad: true}, false, false},
+		{Problem{Subject: "machine m1", Bad: true}, true, false},
+		{Problem{Subject: "copies data lag"}, false, false},
+	} {
+		all := Problems{row.problem}
+		explains := all.Beside("shop.test", errors.New("refused")).Err() != nil
+		contradicts := all.Beside("shop.test", nil).Err() != nil
+		if explains != row.explains || contradicts != row.contradicts {
+			t.Errorf("%s explains a failure: %v; contradicts a success: %v", row.problem.Subject, explains, contradicts)
 		}
 	}
 }

@@ -6,12 +6,15 @@ import (
 	"time"
 )
 
-// How long the two verdicts may differ. A problem gets longer, since a standby catches up and a
-// health check repeats only after the application is back.
 const (
-	falseSuccessMax = 30 * time.Second
-	falseAlarmMax   = 90 * time.Second
+	// disagreementMax is how long the two verdicts may differ.
+	disagreementMax = 30 * time.Second
+	// warningMax is longer, since a standby catches up only after the application is back.
+	warningMax = 90 * time.Second
 )
+
+// ErrWarning marks a verdict of the cluster that does not say that the application is broken.
+var ErrWarning = errors.New("warning")
 
 // The two ways in which the cluster can be wrong.
 var (
@@ -25,29 +28,39 @@ type Sample struct {
 	Client, Cluster error
 }
 
-// Comparison follows samples until both verdicts are good.
+// Comparison follows samples.
 type Comparison struct {
-	wrong error // ErrFalseSuccess or ErrFalseAlarm in the last sample; nil if its verdicts agree
-	since time.Time
+	Longest time.Duration // for which the verdicts have contradicted each other
+
+	falseSuccess, falseAlarm, anyProblem spell
+}
+
+// spell measures for how long a condition has held.
+type spell struct{ since time.Time }
+
+func (s *spell) add(holds bool, now time.Time) time.Duration {
+	if !holds {
+		s.since = time.Time{}
+		return 0
+	}
+	if s.since.IsZero() {
+		s.since = now
+	}
+	return now.Sub(s.since)
 }
 
 // Add reports whether both verdicts are good. It fails once they have differed for too long.
 func (c *Comparison) Add(s Sample) (good bool, err error) {
-	var wrong error
-	var limit time.Duration
+	complains := s.Client == nil && s.Cluster != nil
+	success := c.falseSuccess.add(s.Client != nil && s.Cluster == nil, s.At)
+	alarm := c.falseAlarm.add(complains && !errors.Is(s.Cluster, ErrWarning), s.At)
+	problem := c.anyProblem.add(complains, s.At)
+	c.Longest = max(c.Longest, success, alarm)
 	switch {
-	case s.Client != nil && s.Cluster == nil:
-		wrong = ErrFalseSuccess
-		limit = falseSuccessMax
-	case s.Client == nil && s.Cluster != nil:
-		wrong = ErrFalseAlarm
-		limit = falseAlarmMax
-	}
-	if wrong != c.wrong {
-		*c = Comparison{wrong, s.At}
-	}
-	if wrong != nil && s.At.Sub(c.since) > limit {
-		return false, fmt.Errorf("%w, for %v: %w", wrong, limit, errors.Join(s.Client, s.Cluster))
+	case success > disagreementMax:
+		return false, fmt.Errorf("%w, for %.0f s: %w", ErrFalseSuccess, success.Seconds(), s.Client)
+	case alarm > disagreementMax, problem > warningMax:
+		return false, fmt.Errorf("%w, for %.0f s: %w", ErrFalseAlarm, problem.Seconds(), s.Cluster)
 	}
 	return s.Client == nil && s.Cluster == nil, nil
 }

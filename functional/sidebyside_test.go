@@ -1,0 +1,73 @@
+package functional
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/clusterd/clusterd/functional/apps"
+)
+
+const sampleEvery = 2 * time.Second
+
+// listedStatus is the output of status, as far as these tests look.
+type listedStatus struct {
+	Problems apps.Problems
+	Survives struct{ Losses json.RawMessage }
+}
+
+func (c *cluster) listedStatus() (s listedStatus, err error) {
+	seen := c.try("status", "-o", "json")
+	if seen.code != 0 {
+		return s, errors.New(seen.String())
+	}
+	err = json.Unmarshal([]byte(seen.stdout), &s)
+	return s, err
+}
+
+// sampledVisitor uses an application all the time.
+type sampledVisitor struct {
+	host       string       // of its site, if it has one
+	lastResult func() error // it must not block
+	comparison apps.Comparison
+}
+
+// sampleSideBySide fails the test if status and a visitor disagree for too long. Call stop before
+// the test returns.
+func (c *cluster) sampleSideBySide(visitors ...*sampledVisitor) (stop func()) {
+	ctx, cancel := context.WithCancel(c.Context())
+	var sampling sync.WaitGroup
+	answered := 0
+	sampling.Go(func() {
+		for tick := time.Tick(sampleEvery); ctx.Err() == nil; <-tick {
+			status, err := c.listedStatus()
+			if err == nil {
+				answered++
+			}
+			for _, v := range visitors {
+				sample := apps.Sample{At: time.Now(), Client: v.lastResult()}
+				sample.Cluster = status.Problems.Beside(v.host, sample.Client).Err()
+				if err != nil { // a status that fails claims nothing
+					sample.Cluster = sample.Client
+				}
+				if _, wrong := v.comparison.Add(sample); wrong != nil {
+					c.Errorf("%s, %s: %v\nstatus: %+v", sample.At.Format(time.TimeOnly), v.host, wrong, status.Problems)
+					return
+				}
+			}
+		}
+	})
+	return func() {
+		cancel()
+		sampling.Wait()
+		if answered == 0 {
+			c.Error("status has never answered, so nothing was compared")
+		}
+		for _, v := range visitors {
+			longest := v.comparison.Longest.Seconds()
+			c.Logf("%s: in %d samples, status and a visitor disagreed for at most %.0f s", v.host, answered, longest)
+		}
+	}
+}
