@@ -39,7 +39,7 @@ func (h handlers) repairRelease(r *handler.Request, in problems.Repair) error {
 	_, err := h.writer.Update(r.Context(), func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
 		repaired = nil
 		record, guard, err := sets.Read(p.View, in.Set)
-		latest := sets.Latest(record)
+		latest := sets.Newest(record)
 		if latest.GetId() != in.Release || latest.Failure == nil || sets.UnderWay(latest) {
 			return nil, nil, err
 		}

@@ -212,7 +212,11 @@ func OfReleases(ctx context.Context, client *api.Client, known []Problem) (compl
 		if len(r.Kept) > 0 {
 			cause += "; " + phrase.Kept(r.Kept)
 		}
-		all = append(all, Problem{About: "set " + set.Name, What: fmt.Sprintf("release %d was rolled back: %s", r.Number, cause),
+		what := fmt.Sprintf("release %d was rolled back: %s", r.Number, cause)
+		if r.NotBegun {
+			what = fmt.Sprintf("release %d did not begin: %s", r.Number, strings.ReplaceAll(cause, "\n", "; "))
+		}
+		all = append(all, Problem{About: "set " + set.Name, What: what,
 			Next: "apply it again with a fix; see clusterctl history --set " + phrase.ShellWord(set.Name), Subject: "set " + set.Name, Kind: r.ID})
 	}
 	return afterReleases(known, list.Sets, time.Now()), all

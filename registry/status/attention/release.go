@@ -25,7 +25,8 @@ func AwaitsRepair(u api.Unit) bool {
 // ReleaseAwaitsRepair is [AwaitsRepair] for the latest release of a set.
 func ReleaseAwaitsRepair(r api.Release) bool {
 	wentBack := r.State == api.ReleaseRolledBack || len(r.Kept) > 0
-	return r.Failure != nil && wentBack && !r.Repaired
+	lacksEffect := wentBack || r.NotBegun
+	return r.Failure != nil && lacksEffect && !r.Repaired
 }
 
 // OfMember is [OfUnit] with what the latest release of the unit's set says about the problem.
