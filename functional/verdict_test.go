@@ -96,7 +96,7 @@ func TestVisitorsAvoidAFailingVersion(t *testing.T) {
 		{"", "sed -i 's/good 0/sickens 5/' shop/compose.yaml && clusterctl apply -y --no-block shop", atOnce, 0, ""},
 		{"status knows", "clusterctl status", failover, 0, "health check fails: exit 1"},
 		{"the old instances get all requests", "visits shop", soon, 0, "^(good\n){6}$"},
-		{"nothing is killed", "clusterctl list-units 'shop-web@*' | grep -c 'running *healthy'", atOnce, 0, `\b3\n$`},
+		{"nothing is killed", "clusterctl list-units 'shop-web@*' | grep -cw healthy", atOnce, 0, `\b3\n$`},
 		{"a rollback need not wait", "clusterctl rollback --set shop && visits shop", atOnce, 0, "(good\n){6}$"},
 	})
 }
@@ -108,6 +108,10 @@ ExecStart=/bin/sh -c "sleep 2; exit 1"
 -- loop/loop.service --
 [Service]
 ExecStart=/bin/sh -c "sleep 4; exit 1"
+Restart=always
+-- slow.service --
+[Service]
+ExecStart=/bin/sh -c "sleep 14; exit 1"
 Restart=always
 -- single.service --
 [Service]
@@ -132,6 +136,7 @@ func TestNewServicesAreWatched(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "watched", Machines: 1})
 	c.types(newServiceFiles, []typed{
+		{"", "clusterctl start slow.service", atOnce, 0, ""},
 		{"a new service exits", "clusterctl apply -y set", atOnce, 1, "early.service"},
 		{"also at the second try", "clusterctl apply -y set", atOnce, 1, "early.service"},
 		{"", "clusterctl list-sets", atOnce, 0, "failed"},
@@ -143,6 +148,8 @@ func TestNewServicesAreWatched(t *testing.T) {
 		{"start does not watch", "clusterctl start single", atOnce, 0, ""},
 		{"a check fails after its first success", "clusterctl apply -y sick.container", atOnce, 1, "/tmp/ok"},
 		{"", "clusterctl apply -y sick.container", atOnce, 1, "/tmp/ok"},
+		{"a loop that is slower than the watch", "clusterctl apply -y slow.service", atOnce, 1, "slow.service"},
+		{"also right after a crash", "clusterctl wait slow && clusterctl apply -y slow.service", atOnce, 1, "slow.service"},
 		{"a good one is checked closely", "clusterctl apply -y well.container", atOnce, 0, ""},
 		{"", "clusterctl exec well wc -l /tmp/checks", atOnce, 0, `\b[4-9] /tmp`},
 		{"and then no longer", `clusterctl list-units -o json well | grep '"watch"'`, soon, 1, ""},

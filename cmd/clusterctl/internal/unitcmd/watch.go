@@ -9,6 +9,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/registry/status/attention"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/composed"
 )
@@ -45,6 +46,7 @@ func (a *application) watchSuspects(now time.Time) ([]deploy.Goal, await.Watches
 	watches := await.Watches{}
 	for _, s := range a.plan {
 		u := a.units[s.Name]
+		a.warnOfSlowLoop(u, now)
 		isSuspect := slices.ContainsFunc(u.States, func(c api.UnitState) bool { return hasCrashed(c, now) || isUnwell(c) })
 		if u.Target != api.TargetLaunched || !isSuspect {
 			continue
@@ -57,7 +59,7 @@ func (a *application) watchSuspects(now time.Time) ([]deploy.Goal, await.Watches
 		for _, c := range u.States {
 			w.Restarts[c.Machine] = c.Restarts
 			if hasCrashed(c, now) {
-				w.Length = options.UpdateSettle
+				w.Length = max(w.Length, options.UpdateSettle, untilNextCrash(c, now))
 			}
 			if c.Health == "unhealthy" && w.IgnoresHealth {
 				a.p.Note("clusterctl: warning: %s runs, but its healthcheck fails: %s", s.Name, c.HealthReason)
@@ -73,6 +75,22 @@ func (a *application) watchSuspects(now time.Time) ([]deploy.Goal, await.Watches
 
 func hasCrashed(c api.UnitState, now time.Time) bool {
 	return strings.HasPrefix(c.Sub, "auto-restart") || c.Restarts > 0 && now.Sub(c.Since) < crashRecent
+}
+
+// untilNextCrash is how long a copy has yet to run before it has clearly outlasted its previous run.
+func untilNextCrash(c api.UnitState, now time.Time) time.Duration {
+	if c.PreviousRun > crashRecent {
+		return 0
+	}
+	return c.PreviousRun + registry.StartWatch - max(now.Sub(c.Since), 0)
+}
+
+// warnOfSlowLoop names a unit whose crashes are too far apart to wait for the next one.
+func (a *application) warnOfSlowLoop(u api.Unit, now time.Time) {
+	isSlow := slices.ContainsFunc(u.States, func(c api.UnitState) bool { return c.PreviousRun > crashRecent })
+	if p, has := attention.OfUnit(u, now); has && p.IsAboutRun() && isSlow {
+		a.p.Note("clusterctl: warning: %s %s; see %s", p.About, p.What, p.Next)
+	}
 }
 
 func isUnwell(c api.UnitState) bool {
