@@ -215,6 +215,10 @@ func (rs *Controller) read(m *steps.Member, now time.Time) {
 	m.Migrates = rs.addMigration(rolling.Migration{}, u).UnderWay
 	m.Pace = rs.paceOf(m, u)
 	m.Stopping = rs.stoppingOf(m, u)
+	m.Restarted = was.Restarted
+	if m.Restarts > was.Restarts {
+		m.Restarted = now
+	}
 	if m.State == steps.Well && m.Restarts != was.Restarts {
 		same = false // it is another run
 	}

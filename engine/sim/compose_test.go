@@ -33,6 +33,7 @@ const (
 	notifies    = "notifies"     // it has no check, but Type=notify
 	dies        = "dies-after-"  // it exits after the time that follows
 	exceptFirst = "except-first" // but not as the first replica
+	diesAgain   = "again-after-" // the time for the runs after a crash
 )
 
 // project is what the simulation knows of compose services.
@@ -111,7 +112,7 @@ func (s *systemd) runProgram(u unit.Name, r *running) {
 	if u == application && r.active == "active" && !s.recovered(database) {
 		s.project.early++
 	}
-	if life, ends := lifeOf(u, r.file); ends && r.active == "active" {
+	if life, ends := lifeOf(u, r); ends && r.active == "active" {
 		in(life+10*time.Millisecond, func() { r.exited = true; s.becomes(u, r, "activating") })
 	}
 	switch {
@@ -130,9 +131,12 @@ func (s *systemd) runProgram(u unit.Name, r *running) {
 }
 
 // lifeOf returns after how long a program dies.
-func lifeOf(u unit.Name, text string) (life time.Duration, ends bool) {
-	life, ends = timeAfter(text, dies)
-	spared := strings.Contains(text, exceptFirst) && strings.HasSuffix(string(u), "1.service")
+func lifeOf(u unit.Name, r *running) (life time.Duration, ends bool) {
+	if later, differs := timeAfter(r.file, diesAgain); differs && r.restarts > 0 {
+		return later, true
+	}
+	life, ends = timeAfter(r.file, dies)
+	spared := strings.Contains(r.file, exceptFirst) && strings.HasSuffix(string(u), "1.service")
 	return life, ends && !spared
 }
 

@@ -142,3 +142,28 @@ func settledUnitBreaks(w *world, r dice) {
 	w.deploy(app, good)
 	w.deploy(app.with(0, webServer+" "+pick(r, hangs, sickens, closes)+"20s"), rolledBack)
 }
+
+// settledUnitKeepsCrashing has a database whose first crash comes after its own watch, and all further
+// ones at once. The release may reach its end at any point of that loop.
+func settledUnitKeepsCrashing(w *world, r dice) {
+	app := stackWithSlowEnd(r)
+	w.deploy(app, good)
+	w.deploy(app.with(0, "runs "+dies+"20s "+diesAgain+"3s"), rolledBack)
+}
+
+func settledUnitCrashesOnce(w *world, r dice) {
+	app := stackWithSlowEnd(r)
+	w.deploy(app, good)
+	w.deploy(app.with(0, "runs "+dies+"20s "+diesAgain+"24h"), good)
+}
+
+// stackWithSlowEnd has releases that last for 22 to 42 s.
+func stackWithSlowEnd(r dice) stack {
+	settle := fmt.Sprintf("UpdateSettle=%.0fs\n", 12+r.upTo(20*time.Second).Seconds())
+	return stack{{name: "db", does: "runs", retries: pick(r, 0, 5)}, {name: "www", does: "runs", options: settle}}
+}
+
+//test:norace it simulates many clusters
+func TestCrashesAfterARolloutCount(t *testing.T) {
+	settleStories(16, []uint64{2, 4}, settledUnitKeepsCrashing, settledUnitCrashesOnce).Run(t)
+}

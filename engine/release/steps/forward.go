@@ -41,7 +41,7 @@ type pass struct {
 	seen  [working + 1]bool
 	fatal bool // Failure takes the release back
 
-	watching bool // a new service has passed for the steps after it, but not for the release
+	watching bool // a new or restarted service has passed for the steps after it, but not for the release
 }
 
 // forward gives each step its turn, and judges those that have had it.

@@ -48,6 +48,8 @@ type Condition struct {
 	Started  bool               // a copy runs, or is restarted by systemd
 	Restarts uint32             // of all copies
 	Migrates bool               // a copy reports that its clients may fail
+	// Restarted is when Restarts last rose, as far as is known; zero: it has not.
+	Restarted time.Time
 	// Confirmed says that each copy has passed its health check, or its program has ended well.
 	Confirmed bool
 	// NeverFinishes says that its record never tells of its end: it is global, or no job.

@@ -13,6 +13,7 @@ type Evidence struct {
 	Unchecked bool          // a copy lacks a passing check from the end of its watch
 	Doubted   bool          // the latest check of a copy has failed
 	Broken    bool          // a copy does not serve, or its checks have failed for too long
+	Crashed   bool          // a copy has exited, and was restarted or is about to be
 }
 
 // Replaces says that the release changes or removes a unit.
@@ -34,15 +35,21 @@ func (p *pass) watchStart(m *Member) progress {
 }
 
 // watchSettled is for a unit whose rollout is over. It may break while later units are updated, and the
-// release is not good then. A crash from which it recovers in time may be the work of those units.
+// release is not good then. A crash from which it recovers in time may be the work of those units, so they
+// go on, and the end of the release waits until the next run has settled.
 func (p *pass) watchSettled(s *Step, m *Member) progress {
 	isBroken := m.Broken && m.State >= Failing
+	patience := max(m.Settle, rolling.FailingTimeout)
+	keepsCrashing := m.State == Failed && m.Restarted.Sub(m.Since) > patience // a quick restart shows only in the count
 	switch {
 	case m.Watch == 0:
-	case isBroken && p.over(m.Since, max(m.Settle, rolling.FailingTimeout)):
+	case isBroken && p.over(m.Since, patience), keepsCrashing:
 		return p.fail(s, m, m.Why)
 	case isBroken, m.Doubted:
 		return working
+	case !m.Crashed, m.State == Done:
+	case m.Broken, m.Unchecked, !p.over(m.Restarted, m.Settle):
+		p.watching = true
 	}
 	return passed
 }

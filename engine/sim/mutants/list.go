@@ -1088,8 +1088,8 @@ var mutants = []mutant{
 	{
 		what: "a release does not watch what it adds",
 		file: "engine/release/steps/watch.go",
-		old:  "p.watching = true",
-		new:  "p.watching = false",
+		old:  "m.Watch) {\n\t\tp.watching = true",
+		new:  "m.Watch) {\n\t\tp.watching = false",
 		seed: 1,
 		tale: verdicts,
 	},
