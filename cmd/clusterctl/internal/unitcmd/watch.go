@@ -32,12 +32,29 @@ func (a *application) watchStarts() await.Watches {
 		if hasFailed := a.units[s.Name].Target == api.TargetLaunched; hasFailed || s.Runs().SetsUpdateSettle() {
 			w.Length = options.UpdateSettle
 		}
+		if s.Action == deploy.Start {
+			excuseEarlierCrashes(w, a.units[s.Name])
+		}
 		watches[s.Name] = w
 	}
 	for i, change := range a.request.Changes {
 		a.request.Changes[i].Watch = watches[change.Name] != nil
 	}
 	return watches
+}
+
+// excuseEarlierCrashes is for the copies that run, or wait for their restart. A start does not reset their count.
+func excuseEarlierCrashes(w *await.Watch, u api.Unit) {
+	w.Restarts = map[registry.MachineID]uint32{}
+	for _, c := range u.States {
+		switch {
+		case strings.HasPrefix(c.Sub, "auto-restart"):
+			w.Restarts[c.Machine] = c.Restarts + 1
+			w.Length = max(w.Length, untilNextCrash(c, c.Since))
+		case c.Active == "active":
+			w.Restarts[c.Machine] = c.Restarts
+		}
+	}
 }
 
 // watchSuspects returns the goals and watches of a plan that changes nothing.
@@ -47,6 +64,7 @@ func (a *application) watchSuspects(now time.Time) ([]deploy.Goal, await.Watches
 	for _, s := range a.plan {
 		u := a.units[s.Name]
 		a.warnOfSlowLoop(u, now)
+		a.warnOfClosedPort(u)
 		isSuspect := slices.ContainsFunc(u.States, func(c api.UnitState) bool { return hasCrashed(c, now) || isUnwell(c) })
 		if u.Target != api.TargetLaunched || !isSuspect {
 			continue
@@ -93,6 +111,15 @@ func (a *application) warnOfSlowLoop(u api.Unit, now time.Time) {
 	}
 }
 
+// warnOfClosedPort names a unit that runs, but not for visitors. Its report does not tell whether that will last.
+func (a *application) warnOfClosedPort(u api.Unit) {
+	isClosed := func(c api.UnitState) bool { return c.Ingress != "" && !c.Withdrawn && c.Watch == "" }
+	if i := slices.IndexFunc(u.States, isClosed); i >= 0 {
+		c := u.States[i]
+		a.p.Note("clusterctl: warning: %s runs on %s, but gets no requests: %s", u.Name, c.Hostname, c.Ingress)
+	}
+}
+
 func isUnwell(c api.UnitState) bool {
 	isUnchecked := c.Watch != "" && c.Watch != api.WatchPassed
 	return isUnchecked || c.Health == "unhealthy"
@@ -109,7 +136,11 @@ func serviceOptions(s deploy.Step) (unit.Options, bool) {
 }
 
 // ignoresHealth is for a compose service whose health nothing depends on; docker ignores that too.
+// It is also for a check that only runs by hand, whose container stays "starting".
 func ignoresHealth(s deploy.Step, options unit.Options) bool {
+	if slices.Contains(s.Runs().RunFlags("health-interval"), "disable") {
+		return true
+	}
 	service := composed.Read(s.Name, s.Runs())
 	return service.Exists() && !service.MustBeHealthy && !options.Routing().Serves()
 }

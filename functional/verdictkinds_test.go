@@ -1,0 +1,117 @@
+package functional
+
+import (
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/clusterd/clusterd/functional/lab"
+)
+
+// watchedKindFiles has a container that runs a command 3 s after its start. No regular check can make it
+// unhealthy within its watch.
+const watchedKindFiles = `
+-- template --
+[Container]
+Image=busybox
+Exec=sh -c "touch /tmp/ok; sleep 3; DOES; exec sleep infinity"
+HealthCmd=ls /tmp/ok
+HealthInterval=10s
+HealthRetries=2
+StopSignal=SIGKILL
+-- member/group.pod --
+[Pod]
+-- reloads.container --
+[Container]
+Image=busybox
+Exec=sleep infinity
+Secret=word
+ReloadCmd=true
+HealthCmd=grep good /run/secrets/word
+HealthInterval=10s
+HealthRetries=2
+StopSignal=SIGKILL
+-- everywhere.service --
+[Service]
+ExecStart=/bin/sleep infinity
+Restart=always
+[X-Cluster]
+Global=yes
+-- deaf.service --
+[Service]
+ExecStart=/bin/sleep infinity
+[X-Cluster]
+Route=deaf.example.test
+RoutePort=8080
+-- late.service --
+[Service]
+ExecStart=/bin/sh -c "test -e /run/repaired && exec sleep infinity"
+Restart=always
+RestartSec=8
+-- functions --
+write() { mkdir -p $1; { sed "s|DOES|$2|" template; printf "$3\n"; } >$1/$1.container; } # NAME DOES LINES
+deploy() { write "$@" && clusterctl apply -y --timeout 2m $1; }
+on() { clusterctl lab shell $1 -- "${@:2}"; }
+`
+
+func TestAllKindsOfContainersAreWatched(t *testing.T) {
+	takeTurn(t)
+	c := ownCluster(t, lab.Options{Name: "kinds", Machines: 2})
+	var kinds sync.WaitGroup
+	defer kinds.Wait()
+	for name, lines := range map[string]string{
+		"member":   "Pod=group.pod",
+		"global":   `[X-Cluster]\nGlobal=yes`,
+		"notifies": "Notify=healthy",
+		"killed":   "HealthOnFailure=kill",
+		"startup":  "HealthStartupCmd=true",
+	} {
+		fill := strings.NewReplacer("NAME", name, "LINES", "'"+lines+"'").Replace
+		kinds.Go(func() {
+			c.types(watchedKindFiles, []typed{
+				{name + ": a good start", fill("deploy NAME 'echo 1' LINES"), atOnce, 0, ""},
+				{name + ": a bad update", fill("deploy NAME 'rm /tmp/ok' LINES"), atOnce, 9, ""},
+				{name + ": a good update", fill("deploy NAME 'echo 2' LINES"), atOnce, 0, ""},
+			})
+		})
+	}
+	c.types(watchedKindFiles, []typed{
+		{"", "echo good | clusterctl secret set word && clusterctl apply -y reloads.container", atOnce, 0, ""},
+		{"a reload with a bad secret", "echo bad | clusterctl secret set word", atOnce, 1, "was taken back"},
+		{"", "clusterctl wait --for=healthy --timeout 1m reloads", atOnce, 0, ""},
+		{"and with a good one", "echo good too | clusterctl secret set word", atOnce, 0, ""},
+	})
+}
+
+func TestWatchesRaiseNoFalseAlarm(t *testing.T) {
+	takeTurn(t)
+	c := ownCluster(t, lab.Options{Name: "noalarm", Machines: 2})
+	var stories sync.WaitGroup
+	defer stories.Wait()
+	tell := func(rows []typed) { stories.Go(func() { c.types(watchedKindFiles, rows) }) }
+	tell([]typed{
+		{"a check that only runs by hand", "write manual true HealthInterval=disable", atOnce, 0, ""},
+		{"", "clusterctl apply -y --timeout 40s manual/manual.container", atOnce, 0, ""},
+		{"a port may still open", "clusterctl start deaf.service", atOnce, 0, ""},
+		{"", "clusterctl apply -y deaf.service", atOnce, 0, "warning: deaf.service runs on .* no requests"},
+	})
+	tell([]typed{
+		{"one copy has crashed earlier, and the other is down", "clusterctl start everywhere.service", atOnce, 0, ""},
+		{"", "on m1 systemctl kill -s KILL everywhere && on m2 systemctl stop everywhere", atOnce, 0, ""},
+		{"", "clusterctl list-units -o json everywhere", soon, 0, `"restarts": ?1`},
+		{"", "clusterctl list-units everywhere", soon, 0, "running.*dead|dead.*running"},
+		{"", "clusterctl apply -y everywhere.service", atOnce, 0, ""},
+	})
+	tell([]typed{
+		{"the cause of a crash loop is repaired", "clusterctl start --no-block late.service", atOnce, 0, ""},
+		{"", "clusterctl show -p NRestarts --value late", failover, 0, "[1-9]"},
+		{"", "on m1 touch /run/repaired && on m2 touch /run/repaired && clusterctl apply -y late.service", atOnce, 0, ""},
+	})
+	tell([]typed{
+		{"", `deploy known 'echo 1' '[X-Cluster]\nUpdateSettle=30s'`, atOnce, 0, ""},
+		{"the keeper restarts", "sed -i 's/echo 1/echo 2/' known/* && clusterctl apply -y --no-block known", atOnce, 0, ""},
+		{"", "clusterctl list-units -o json known", soon, 0, `"watch": ?"open"`},
+		{"", "for m in m1 m2; do on $m systemctl kill -s KILL nsrun-health; done; clusterctl apply -y known", atOnce, 0, ""},
+		{"a settled version gets no second trial", "clusterctl rollback --timeout 25s known", atOnce, 0, `\+.*echo 1`},
+	})
+}
