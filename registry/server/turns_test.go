@@ -153,3 +153,23 @@ func TestTurns_FailedPullIsLeftOutUntilTheNextPull(t *testing.T) {
 	r.change(api.Change{Name: "web.service", NewImages: true})
 	r.wantText("after another pull", r.pushOf("web.service"), "2")
 }
+
+func TestTurns_OneOffUnitInterruptsNothing(t *testing.T) {
+	r := busyRig(t)
+	request := releaseOf("shop-mail.service", confinedBase)
+	must(t, r.beginRelease(r.client, request))
+	run := api.Change{Name: "shop-run.service", File: request.Units[0].File, Set: "shop", OneOff: true}
+	run.Target = api.TargetLaunched
+	_, err := r.deployer("shop").Apply(r.ctx, api.Apply{Files: request.Files, Changes: []api.Change{run}})
+	must(t, err)
+	set, err := api.SetCall.At("shop").Do(r.ctx, r.client, api.None{})
+	must(t, err)
+	for _, release := range set.Releases {
+		if !release.UnderWay() {
+			t.Errorf("release %d is %s", release.Number, release.State)
+		}
+	}
+	if release, _ := r.nextTurn(); release.NotBegun {
+		t.Errorf("the waiting release is refused: %+v", release.Failure)
+	}
+}

@@ -166,7 +166,7 @@ func (h Applier) Write(r *handler.Request, a api.Apply) (_ *api.Applied, err err
 func (h Applier) supersede(ctx context.Context, p *status.Snapshot, changes []api.Change) error {
 	seen := map[string]bool{"": true}
 	for _, change := range changes {
-		if seen[change.Set] {
+		if seen[change.Set] || change.OneOff { // no release touches a one-off unit
 			continue
 		}
 		seen[change.Set] = true
