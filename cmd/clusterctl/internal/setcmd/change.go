@@ -135,7 +135,7 @@ func (c Change) rollbackTarget(ctx context.Context, set api.Set, present content
 		case isBusy, inEffect != "" && r.Digest != inEffect:
 			return r, nil
 		case inEffect == "":
-			if units, err := contentOf(ctx, c.Client, c.Set, r.Number); err != nil || replacedSince(units, present) {
+			if isLeft, err := c.replacedSince(ctx, r, present); err != nil || isLeft {
 				return r, err
 			}
 			inEffect = r.Digest
@@ -171,15 +171,32 @@ func rejectedReleases(newestFirst []api.Release) map[uint64]bool {
 }
 
 // replacedSince reports whether a unit has got another text or image outside a release, as by
-// start --replace or auto-update.
-func replacedSince(release, present content) bool {
-	for name, u := range release {
-		if now, has := present[name]; has && (now.File != u.File || len(otherImages(u, now)) > 0) {
-			return true
-		}
+// start --replace or auto-update. It is false if a unit was rolled back: that has rejected the release.
+func (c Change) replacedSince(ctx context.Context, r api.Release, present content) (isReplaced bool, _ error) {
+	units, err := contentOf(ctx, c.Client, c.Set, r.Number)
+	if err != nil {
+		return false, err
 	}
-	return false
+	for name, u := range units {
+		if now, has := present[name]; !has || isSameVersion(u, now) {
+			continue
+		}
+		h, err := c.Client.History(ctx, name)
+		if err != nil {
+			return false, fmt.Errorf("rollback: %w", err)
+		}
+		i := slices.IndexFunc(h.Versions, func(v api.UnitVersion) bool {
+			return isSameVersion(u, api.ReleaseUnit{File: v.Hash, Images: v.Images})
+		})
+		if i >= 0 && h.Versions[i].Rejected {
+			return false, nil
+		}
+		isReplaced = true
+	}
+	return isReplaced, nil
 }
+
+func isSameVersion(a, b api.ReleaseUnit) bool { return a.File == b.File && len(otherImages(a, b)) == 0 }
 
 // differences compares the set's present units with those of a release.
 func (c Change) differences(ctx context.Context, present content, to api.Release) (string, error) {
