@@ -415,6 +415,7 @@ func (a *application) source(s deploy.Step) unitfile.Source {
 func (a *application) confirm(ctx context.Context, yes, dry bool) (done bool, err error) {
 	a.print()
 	a.warnOfUnsetSecrets(ctx)
+	a.warnOfRootlessChecks()
 	a.warnOfImageVolumes(ctx)
 	a.p.WarnEach(a.plan.RequiredOneshots())
 	a.noteRelease()

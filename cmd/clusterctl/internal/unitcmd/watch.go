@@ -120,6 +120,24 @@ func (a *application) warnOfClosedPort(u api.Unit) {
 	}
 }
 
+// warnOfRootlessChecks names the changed units whose checks the cluster never sees: nsrun-health.service
+// knows only the containers of root.
+func (a *application) warnOfRootlessChecks() {
+	for _, s := range a.plan {
+		_, isInstance := s.Name.Template() // its template gets the warning
+		if s.Text == nil || s.Action == deploy.Keep || isInstance {
+			continue
+		}
+		user, _ := s.Runs().Last("Service", "User")
+		if slices.Contains([]string{"", "root", "0"}, user.Text) {
+			continue
+		}
+		if slices.ContainsFunc(s.Runs().RunFlags("health-cmd"), func(command string) bool { return command != "none" }) {
+			a.p.Note("clusterctl: warning: %s: with User= in [Service], its health is not watched after its start, so a failing version can count as good; set the container's user instead", s.Name)
+		}
+	}
+}
+
 func isUnwell(c api.UnitState) bool {
 	isUnchecked := c.Watch != "" && c.Watch != api.WatchPassed
 	return isUnchecked || c.Health == "unhealthy"
