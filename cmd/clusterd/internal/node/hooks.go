@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"path/filepath"
+	"time"
 
 	"github.com/clusterd/clusterd/agent"
 	"github.com/clusterd/clusterd/agent/fence"
@@ -67,7 +68,12 @@ func (d *daemon) hooks(env hook.Env) hook.List {
 	}
 }
 
+// extraCheckMax ends the wait for a health service that hangs. Checks have their own timeouts.
+const extraCheckMax = 10 * time.Minute
+
 func (d *daemon) checkHealth(ctx context.Context, u unit.Name) (extra.Result, error) {
+	ctx, cancel := context.WithTimeout(ctx, extraCheckMax)
+	defer cancel()
 	return extra.Ask(ctx, d.containers.HealthSocket(), string(u))
 }
 
