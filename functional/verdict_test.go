@@ -109,6 +109,11 @@ ExecStart=/bin/sh -c "sleep 2; exit 1"
 [Service]
 ExecStart=/bin/sh -c "sleep 4; exit 1"
 Restart=always
+-- mended/mended.service --
+[Service]
+ExecStart=/bin/sh -c "test -e /run/mended && exec sleep infinity"
+Restart=always
+RestartSec=20
 -- slow.service --
 [Service]
 ExecStart=/bin/sh -c "sleep 14; exit 1"
@@ -137,6 +142,7 @@ func TestNewServicesAreWatched(t *testing.T) {
 	c := ownCluster(t, lab.Options{Name: "watched", Machines: 1})
 	c.types(newServiceFiles, []typed{
 		{"", "clusterctl start slow.service", atOnce, 0, ""},
+		{"", "clusterctl apply -y mended", atOnce, 1, "mended.service"},
 		{"a new service exits", "clusterctl apply -y set", atOnce, 1, "early.service"},
 		{"also at the second try", "clusterctl apply -y set", atOnce, 1, "early.service"},
 		{"", "clusterctl list-sets", atOnce, 0, "failed"},
@@ -150,6 +156,7 @@ func TestNewServicesAreWatched(t *testing.T) {
 		{"", "clusterctl apply -y sick.container", atOnce, 1, "/tmp/ok"},
 		{"a loop that is slower than the watch", "clusterctl apply -y slow.service", atOnce, 1, "slow.service"},
 		{"also right after a crash", "clusterctl wait slow && clusterctl apply -y slow.service", atOnce, 1, "slow.service"},
+		{"a repaired one is good", "clusterctl lab shell m1 -- touch /run/mended && clusterctl apply -y mended", atOnce, 0, ""},
 		{"a good one is checked closely", "clusterctl apply -y well.container", atOnce, 0, ""},
 		{"", "clusterctl exec well wc -l /tmp/checks", atOnce, 0, `\b[4-9] /tmp`},
 		{"and then no longer", `clusterctl list-units -o json well | grep '"watch"'`, soon, 1, ""},

@@ -60,6 +60,7 @@ func (rs *Controller) evidenceOf(u *state.Unit) (e steps.Evidence) {
 		e.Doubted = e.Doubted || watch.Alarms()
 		e.Broken = e.Broken || !o.Serves() || watch == registry.WatchState_WATCH_FAILED
 		e.Crashed = e.Crashed || o.Restarts > 0 || o.Sub == "auto-restart"
+		e.Serves = e.Serves || o.Serves()
 		e.Runs = e.Runs || o.Sub != "exited"
 	}
 	e.Watch = rs.WatchOf(u)

@@ -157,6 +157,23 @@ func settledUnitCrashesOnce(w *world, r dice) {
 	w.deploy(app.with(0, "runs "+dies+"20s "+diesAgain+"24h"), good)
 }
 
+// settledUnitAwaitsSlowStart has a unit that exits for as long as a later one warms up.
+func settledUnitAwaitsSlowStart(w *world, _ dice) {
+	app := stack{{name: "front", does: "runs"}, {name: "www", does: webServer}}
+	w.deploy(app, good)
+	w.onceBegun(app[1], "release-1.", func() {
+		for at := time.Second; at < 40*time.Second; at += time.Second {
+			w.after(at, func() { w.exitAll(app[0], "release-1.") })
+		}
+	})
+	w.deploy(app.with(1, webServer+" "+warmsUp+"45s"), good)
+}
+
+//test:norace it simulates many clusters
+func TestSlowStartFailsNoSettledUnit(t *testing.T) {
+	settleStories(4, []uint64{1}, settledUnitAwaitsSlowStart).Run(t)
+}
+
 // stackWithSlowEnd has releases that last for 22 to 42 s.
 func stackWithSlowEnd(r dice) stack {
 	settle := fmt.Sprintf("UpdateSettle=%.0fs\n", 12+r.upTo(20*time.Second).Seconds())

@@ -37,6 +37,8 @@ type pass struct {
 	shaken map[unit.Name]bool // see shakenServices
 	spared map[unit.Name]bool // see sparedUnits
 
+	lastStart time.Time // see latestStart
+
 	Decision
 	seen  [working + 1]bool
 	fatal bool // Failure takes the release back
@@ -94,6 +96,7 @@ type reach struct {
 func (r *Release) look(now time.Time, idle bool) *pass {
 	p := &pass{Release: r, now: now, idle: idle, stuck: r.stuckAt(registry.ReleaseStage_STAGE_TAKEN), proven: map[unit.Name]bool{}}
 	p.shaken = r.shakenServices()
+	p.lastStart = r.latestStart(now)
 	p.spared = r.sparedUnits(&p.Decision, now)
 	reached := make([]reach, len(r.Steps))
 	for i := range r.Steps {

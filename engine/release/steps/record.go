@@ -139,6 +139,9 @@ func (c change) to(state *registry.UnitState) *registry.Unit {
 	if again && c.NeverFinishes && hasLostWork(old) {
 		next.RestartGeneration = next.Generation // it may still be active
 	}
+	if again && c.Crashed && !c.Serves {
+		next.RestartGeneration = next.Generation // after a mere start, its earlier crashes would still count
+	}
 	// A job runs again for a new text or image, or when it is asked to, but not for new secrets.
 	if state.Finished {
 		next.Finished, next.Failure = next.Generation, state.Failure

@@ -13,6 +13,7 @@ type Evidence struct {
 	Unchecked bool          // a copy lacks a passing check from the end of its watch
 	Doubted   bool          // the latest check of a copy has failed
 	Broken    bool          // a copy does not serve, or its checks have failed for too long
+	Serves    bool          // a copy does
 	Crashed   bool          // a copy has exited, and was restarted or is about to be
 }
 
@@ -34,16 +35,37 @@ func (p *pass) watchStart(m *Member) progress {
 	return passed
 }
 
+// recoveryMax is how long a unit may take to notice that another one is back. It covers docker's default
+// interval of health checks.
+const recoveryMax = 45 * time.Second
+
+// latestStart returns when a unit of the release last came up; now, if one is still starting. Any other unit
+// may need it, whatever the order says.
+func (r *Release) latestStart(now time.Time) (last time.Time) {
+	for _, m := range r.members() {
+		switch {
+		case m.Watch == 0, !m.Told, m.Crashed:
+		case m.State == Busy:
+			return now
+		case m.State == Well && m.Since.After(last):
+			last = m.Since
+		}
+	}
+	return last
+}
+
 // watchSettled is for a unit whose rollout is over. It may break while later units are updated, and the
 // release is not good then. A crash from which it recovers in time may be the work of those units, so they
 // go on, and the end of the release waits until the next run has settled.
 func (p *pass) watchSettled(s *Step, m *Member) progress {
 	isBroken := m.Broken && m.State >= Failing
 	patience := max(m.Settle, rolling.FailingTimeout)
-	keepsCrashing := m.State == Failed && m.Restarted.Sub(m.Since) > patience // a quick restart shows only in the count
+	// A quick restart shows only in the count.
+	keepsCrashing := m.State == Failed && min(m.Restarted.Sub(m.Since), m.Restarted.Sub(p.lastStart)) > patience
+	staysBroken := isBroken && p.over(m.Since, patience) && p.over(p.lastStart, recoveryMax)
 	switch {
 	case m.Watch == 0:
-	case isBroken && p.over(m.Since, patience), keepsCrashing:
+	case staysBroken, keepsCrashing:
 		return p.fail(s, m, m.Why)
 	case isBroken, m.Doubted:
 		return working
