@@ -36,6 +36,9 @@ func TestFailingRoutes(t *testing.T) {
 		"refuses.test": {instanceAt("refuses", &net.TCPAddr{IP: net.IP{127, 0, 0, 1}})}, // nothing can have port 0
 		"stopped.test": nil,
 	}
+	r.route(routes{"auth.test": {sound}, "closes.test": {sound}})
+	r.want(call(r.h1, "GET", "https://auth.test/", ""), "200 sound /")
+	r.want(call(r.h1, "GET", "https://closes.test/", ""), "200 sound /")
 	r.route(all)
 	r.want(call(r.h1, "POST", "https://fragile.test/order", ""), "500")
 	for host := range all {

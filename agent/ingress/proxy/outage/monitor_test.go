@@ -79,13 +79,13 @@ func TestVerdicts(t *testing.T) {
 	works := phase{1, "", "GET /list 200, POST /order 200", ""}
 	from := func(request, address string) (visits string) {
 		for i := range clientsMin {
-			visits += fmt.Sprintf("%s 500 %s%d,", request, address, i+1)
+			visits += fmt.Sprintf("%s %s%d,", request, address, i+1)
 		}
 		return visits
 	}
 	for name, phases := range map[string][]phase{
 		"errors count after 15 s, and end without a visitor": {
-			{14, "status", "POST /order 500", ""}, {1, "status", "", "status"},
+			{1, "", "GET / 200", ""}, {14, "status", "POST /order 500", ""}, {1, "status", "", "status"},
 			{3600, "status", "", "status"}, {10, "", "", ""}},
 		"requests hang": {{15, "timeout", "GET / hangs", "timeout"}, {14, "", "", ""}},
 		"visitors give up, and the cause changes": {
@@ -96,10 +96,23 @@ func TestVerdicts(t *testing.T) {
 		"a short outage":           {works, {13, "status", "GET /list 500", ""}, {60, "", "", ""}},
 		"a stranger causes errors": {works, {60, "", "GET /crash 500, GET /list?x 500, POST /order 500", ""}},
 		"a stranger causes hangs":  {works, {60, "", "GET /list hangs, POST /order leaves", ""}},
-		"many scanners":            {works, {60, "", from("GET /crash", "10.0.0."), ""}},
-		"one caller's IPv6":        {works, {60, "", from("POST /order", "2001:db8::"), ""}},
+		"many scanners":            {works, {60, "", from("GET /crash 500", "10.0.0."), ""}},
+		"one caller's IPv6": {
+			{1, "", from("GET /list 200", "2001:db8::"), ""}, {60, "", from("GET /list?x 500", "2001:db8::"), ""}},
+		"strangers spoil a path that works": {works, {60, "", from("POST /order 500", "10.0.0."), ""}},
+		"a regular caller's orders fail": {
+			works, works, works, {16, "", "POST /order 500", "status?"}, {16, "", "", ""}},
+		"reads make no regular caller":                  {works, works, works, {60, "", "GET /list?x 500", ""}},
+		"one request for a front page that never works": {{1, "status", "GET / 500", ""}, {600, "status", "", ""}},
+		"a scanner on a sound API without a front page": {
+			works, {60, "status", "GET / 500, GET /.env 500 10.0.0.1", ""}},
+		"an API loses its database": {works, {15, "status", "PUT /order/7 500", "status"}},
+		"rare visitors of a route that has never worked": {
+			{1, "status", "GET / 500", ""}, {120, "status", "", ""}, {1, "status", "GET / 500", "status"},
+			{590, "status", "", "status"}, {30, "status", "", ""}},
 		"orders fail behind a sound front page": {
-			works, {16, "", from("POST /order", "10.0.0."), "status?"}, {16, "", "", ""}},
+			{1, "", from("POST /order 200", "10.0.0."), ""},
+			{16, "", from("POST /order 500", "10.0.0."), "status?"}, {16, "", "", ""}},
 		"a request fails that has worked": {works, {16, "", "GET /list 500", "status?"}, works},
 		"a trusted caller gets errors":    {{16, "", "POST /order 500 trusted", "status?"}},
 		"only probes get errors":          {{60, "status", "POST /order leaves", ""}},

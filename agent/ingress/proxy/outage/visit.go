@@ -34,9 +34,13 @@ func OutcomeOf(status int) Outcome {
 	return Failed
 }
 
-// Visit is a request with its outcome. If it has Failed, that counts without a probe in three cases:
-// its caller is trusted; the very same request has worked before; or its method and path have worked
-// before, and now fail for clientsMin callers.
+// Visit is a request with its outcome. If it has Failed, that counts without a probe in four cases:
+//   - Its caller is trusted.
+//   - The very same request has worked before.
+//   - It is a write, and its method and path have worked writesMin times for this caller.
+//   - Its method and path now fail for clientsMin callers, for each of which they have worked.
+//
+// So callers that send only bad requests never count, however many they are.
 type Visit struct {
 	Request   *http.Request
 	Client    netip.Addr
@@ -45,13 +49,34 @@ type Visit struct {
 	Failure   ingress.Failure // if it has Failed
 }
 
-const clientsMin = 3
+const (
+	clientsMin = 3
+	writesMin  = 3
+)
+
+// subscriber returns the addresses that count as one caller. With IPv6, that is a whole network.
+func (v Visit) subscriber() netip.Prefix {
+	const subscriberBits = 48
+	return netip.PrefixFrom(v.Client, min(v.Client.BitLen(), subscriberBits)).Masked()
+}
+
+func (v Visit) isWrite() bool {
+	switch v.Request.Method {
+	case http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete:
+		return true
+	}
+	return false
+}
 
 // fingerprints are hashes of a request.
 type fingerprints struct {
 	target uint64 // of its method, host and path
 	exact  uint64 // of all of it; zero unless it is a GET without a body
+	caller uint64 // of its subscriber
 }
+
+// success stands for the caller's nth success at the target, from 1.
+func (f fingerprints) success(n uint64) uint64 { return f.target + f.caller + n }
 
 // seed is random, so that nobody can make a bad request look like one that has worked.
 var seed = maphash.MakeSeed()
@@ -59,6 +84,7 @@ var seed = maphash.MakeSeed()
 func (v Visit) fingerprints() fingerprints {
 	in := v.Request
 	prints := fingerprints{target: maphash.Comparable(seed, [3]string{in.Method, in.Host, in.URL.Path})}
+	prints.caller = maphash.Comparable(seed, v.subscriber())
 	if in.Method != http.MethodGet || in.ContentLength != 0 {
 		return prints
 	}
@@ -72,7 +98,7 @@ func (v Visit) fingerprints() fingerprints {
 }
 
 // fingerprintSet has a fixed size: a new member may replace an older one. Nil is empty.
-type fingerprintSet [128]uint64
+type fingerprintSet [512]uint64
 
 func (s *fingerprintSet) add(hash uint64) {
 	if hash != 0 && !s.has(hash) {
@@ -88,7 +114,7 @@ func (s *fingerprintSet) has(hash uint64) bool {
 
 // slotsOf has several slots, so that two frequent requests don't keep replacing each other.
 func (s *fingerprintSet) slotsOf(hash uint64) []uint64 {
-	const count = 4
+	const count = 8
 	first := hash % uint64(len(s)/count) * count
 	return s[first : first+count]
 }
@@ -110,8 +136,7 @@ func (s *streak) add(v Visit, isCredible bool) {
 		s.failure.Unproven = true
 	}
 	s.last = time.Now()
-	const subscriberBits = 48 // with IPv6, one caller has a whole network
-	client := netip.PrefixFrom(v.Client, min(v.Client.BitLen(), subscriberBits)).Masked()
+	client := v.subscriber()
 	if !s.isCredible && !slices.Contains(s.clients, client) {
 		s.clients = append(s.clients, client)
 	}

@@ -27,11 +27,33 @@ type Watch struct {
 // doubt lasts from a request until a request or a probe succeeds. Zero: there is none.
 type doubt struct {
 	since     time.Time
-	hasFailed bool            // a request has ended without an answer, or with an error
-	hasError  bool            // the program has answered a visitor with an error
+	hasFailed bool // a request has ended without an answer, or with an error
+	errors    errorSpan
 	probed    ingress.Failure // zero before the first probe has ended
 	probedAt  time.Time       // when probed was set
 }
+
+// errorSpan is when the program has answered visitors with errors. A front page that is not known to
+// have worked may always fail, so its error counts only together with these.
+type errorSpan struct{ first, last time.Time }
+
+const (
+	// errorSpanMin is longer than one visit, with its images and retries.
+	errorSpanMin = 10 * time.Second
+	// errorAgeMax bridges the pauses between the visitors of a quiet site.
+	errorAgeMax = 10 * time.Minute
+)
+
+func (s *errorSpan) extend() {
+	s.last = time.Now()
+	if s.first.IsZero() {
+		s.first = s.last
+	}
+}
+
+func (s *errorSpan) isLong() bool { return s.last.Sub(s.first) >= errorSpanMin }
+
+func (s *errorSpan) isRecent() bool { return time.Since(s.last) < errorAgeMax }
 
 // frontPage is what is known of the page that probes ask for. Some sound programs always fail there.
 type frontPage struct {
@@ -57,9 +79,11 @@ func (w *Watch) noteVisit(v Visit, prints fingerprints) {
 	case Failed:
 		w.raiseDoubt()
 		w.doubt.hasFailed = true
-		w.doubt.hasError = true
-		isCredible := v.IsTrusted || w.worked.has(prints.exact)
-		if !w.OfWrites && (isCredible || w.worked.has(prints.target)) {
+		if w.shouldHaveWorked(v, prints) {
+			w.doubt.errors.extend()
+		}
+		isCredible := v.IsTrusted || w.worked.has(prints.exact) || w.worked.has(prints.success(writesMin))
+		if !w.OfWrites && (isCredible || w.worked.has(prints.success(1))) {
 			w.streak.add(v, isCredible)
 		}
 	case Rejected:
@@ -67,6 +91,20 @@ func (w *Watch) noteVisit(v Visit, prints fingerprints) {
 			w.doubt = doubt{}
 		}
 	}
+}
+
+// shouldHaveWorked tells a visitor's failed request from a scanner's. On a route that has served
+// nobody yet, they look alike.
+func (w *Watch) shouldHaveWorked(v Visit, prints fingerprints) bool {
+	if w.worked == nil || w.worked.has(prints.target) {
+		return true
+	}
+	return w.worked.has(prints.caller) && v.Request.URL.Path != w.Route.Path
+}
+
+// needsVisitors reports whether the result of a probe may be usual for the front page.
+func (w *Watch) needsVisitors(probed ingress.Failure) bool {
+	return isErrorAnswer(probed) && !w.front.hasWorked
 }
 
 func (w *Watch) noteSuccess(v Visit, prints fingerprints) {
@@ -84,6 +122,12 @@ func (w *Watch) noteSuccess(v Visit, prints fingerprints) {
 	}
 	w.worked.add(prints.target)
 	w.worked.add(prints.exact)
+	w.worked.add(prints.caller)
+	n := uint64(1)
+	for v.isWrite() && n < writesMin && w.worked.has(prints.success(n)) {
+		n++
+	}
+	w.worked.add(prints.success(n))
 }
 
 func isErrorAnswer(f ingress.Failure) bool {
@@ -115,7 +159,7 @@ func (w *Watch) noteProbe(since time.Time, result ingress.Failure) time.Duration
 	if isOutdated || since.IsZero() {
 		return 0
 	}
-	failsOnlyProbes := isErrorAnswer(result) && !w.doubt.hasError && !w.front.hasWorked
+	failsOnlyProbes := w.needsVisitors(result) && !w.doubt.errors.isRecent()
 	if result.Cause == "" || result == w.front.usual || failsOnlyProbes {
 		w.doubt = doubt{}
 		return 0
@@ -137,7 +181,8 @@ func (w *Watch) isIdle() bool {
 func (w *Watch) verdict() ingress.Failure {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.doubt.probed.Cause != "" && time.Since(w.doubt.since) >= failingAfter {
+	isProof := !w.needsVisitors(w.doubt.probed) || w.doubt.errors.isLong()
+	if w.doubt.probed.Cause != "" && isProof && time.Since(w.doubt.since) >= failingAfter {
 		return w.doubt.probed
 	}
 	return w.streak.verdict()
