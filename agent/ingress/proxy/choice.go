@@ -67,6 +67,9 @@ func (x *exchange) askOtherVersion(out *http.Request) (*http.Response, context.C
 		if hasFile(x.in, res) {
 			first.end()
 			x.last = other
+			if res.Header["Set-Cookie"] != nil { // many caches know a personal answer only by its cookie
+				keepFromSharedCaches(res.Header)
+			}
 			res.Header.Del("Set-Cookie") // the visitor's session is with the first instance
 			return res, ctx
 		}

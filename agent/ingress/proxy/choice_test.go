@@ -256,3 +256,25 @@ func TestScriptIsFoundAlthoughAnInstanceOfItsVersionLeaves(t *testing.T) {
 		r.want(r.browser(0, false).get("script", "/v1.js", "__Host-version-web=v2"), "v1")
 	}
 }
+
+func TestOtherVersionsPersonalAnswerStaysOutOfCaches(t *testing.T) {
+	r := newRig(t)
+	old := r.instance("a", func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Cache-Control", "max-age=60")
+		w.Header().Set("Set-Cookie", "session=ann")
+		fmt.Fprint(w, "ann")
+	})
+	old.Version = "v1"
+	r.updating("v2", old, r.bundled("b", "v2"))
+	b := r.browser(0, true)
+	r.want(b.get("empty", "/profile")+b.header.Get("Set-Cookie"), "ann")
+	r.want(b.header.Get("Cache-Control"), "private, max-age=60")
+}
+
+func TestWithdrawnVersionGetsNoRequest(t *testing.T) {
+	r := newRig(t)
+	r.updating("v2", r.bundled("a", "v1"), withdrawn(r.bundled("b", "v2")))
+	b := r.browser(0, false)
+	r.want(b.get("document", "/", "__Host-version-web=v2"), "v1")
+	r.want(b.get("script", "/v2.js", "__Host-version-web=v2"), "404 v1")
+}
