@@ -8,9 +8,8 @@ import (
 	"github.com/clusterd/clusterd/engine/placement"
 	"github.com/clusterd/clusterd/engine/state"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/ingress"
-	"github.com/clusterd/clusterd/registry/network/reach"
+	"github.com/clusterd/clusterd/registry/ingress/records"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -25,8 +24,7 @@ type handicap struct {
 }
 
 func handicapOf(m *registry.Machine) (h handicap) {
-	isOfIngress := func(f *registry.PathFault) bool { return f.Kind == reach.KindIngress }
-	h.closedPorts = slices.ContainsFunc(m.GetPathFaults(), isOfIngress) && feature.Paths.On(m)
+	h.closedPorts = records.HasClosedPorts(m)
 	failures, _ := ingress.FailuresOf(m) // a report that can't be read moves nothing
 	for _, f := range failures.Routes {
 		if f.Cause == ingress.CauseUnreachable { // the other causes would follow the address

@@ -7,7 +7,9 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/ingress"
+	"github.com/clusterd/clusterd/registry/network/reach"
 	"github.com/clusterd/clusterd/registry/status/phrase"
 )
 
@@ -61,6 +63,12 @@ func OfMachine(m *registry.Machine) []netip.Addr {
 	}
 	known, _ := netip.ParseAddr(m.GetAddress()) // one that is not valid is not chosen
 	return AddressesOf(known.Unmap(), own)
+}
+
+// HasClosedPorts reports whether a machine has measured its port 80 or 443 as closed.
+func HasClosedPorts(m *registry.Machine) bool {
+	isOfIngress := func(f *registry.PathFault) bool { return f.Kind == reach.KindIngress }
+	return slices.ContainsFunc(m.GetPathFaults(), isOfIngress) && feature.Paths.On(m)
 }
 
 // For returns the records of the routed hosts.

@@ -74,6 +74,7 @@ func (h handlers) show(r *handler.Request, _ api.None) (*ingress.State, error) {
 			asked[i].Down = answer.Fault() != ""
 		}
 	}
+	markClosed(state, func(id registry.MachineID) *registry.Machine { return p.Machine(id).Record })
 	if len(asked) < len(state.Machines) {
 		state.Warnings = append(state.Warnings, fmt.Sprintf("only the proxies of the first %d machines were asked", len(asked)))
 	}
