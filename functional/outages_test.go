@@ -1,6 +1,7 @@
 package functional
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -33,6 +34,14 @@ func TestStatusSeesWhatVisitorsSee(t *testing.T) {
 			return seen.String(), seen.code == code && strings.Contains(seen.String(), text)
 		})
 	}
+	in := c.newInbox()
+	c.ctl("notify", "add", "phone", in.url+"phone")
+	c.ctl("web", "--no-open", "--route", "cluster.example.org")
+	c.eventually("the ingress has the web page", soon, func() (string, bool) {
+		_, err := v.request("GET", teamOrigin)
+		return fmt.Sprint(err), err == nil
+	})
+	admin := teammate{visitor: v}.logIn()
 	says(0, "running")
 	defer v.load(wikiURL+"error", 2)()
 
@@ -42,6 +51,8 @@ func TestStatusSeesWhatVisitorsSee(t *testing.T) {
 	}
 	says(1, "shop.example.org is down: every request through m1 fails: shop answers with status 500")
 	c.adviceShows("shop answers with status 500", "clusterctl journal shop", "a request fails")
+	admin.sees("/", "shop answers with status 500")
+	in.with(c, "phone", "shop answers with status 500")
 	c.must("m1", "rm", "/run/shop.broken")
 	says(0, "running") // without a visitor
 
@@ -62,6 +73,14 @@ func TestStatusSeesWhatVisitorsSee(t *testing.T) {
 	if records := c.ctl("ingress", "dns"); !strings.Contains(records, late.address) {
 		t.Errorf("the records lack m2:\n%s", records)
 	}
+
+	c.must("m2", "nft", "table inet closed { chain in { type filter hook input priority 0; "+
+		"iifname eth0 tcp dport { 80, 443 } drop; }; }")
+	c.eventually("the records leave out a machine with closed ports", 90*time.Second, func() (string, bool) {
+		records := c.ctl("ingress", "dns")
+		return records, strings.Contains(records, v.address) && !strings.Contains(records, late.address)
+	})
+	c.must("m2", "nft", "delete table inet closed")
 
 	c.must("m1", "nft", "table inet shut { chain in { type filter hook input priority 0; "+
 		"iifname eth0 tcp dport 8080 drop; }; }")
