@@ -11,6 +11,8 @@ import (
 const (
 	// interval is from the start of one check to that of the next. It leaves a margin to the promised 2 s.
 	interval = 1500 * time.Millisecond
+	// recheck takes its place after a first failure: visitors are turned away only after a second one.
+	recheck = 250 * time.Millisecond
 	// followMax is how long a run that has passed is still checked while other copies are updated. Among
 	// thousands of copies, one would always have a failed check, and the update would never go on.
 	followMax = time.Minute
@@ -30,7 +32,7 @@ type evidence struct {
 	length  time.Duration // of the watch
 	last    time.Time     // when the latest finished check began
 	slowest time.Duration // of the checks that have passed
-	overdue bool          // the check under way is
+	isLate  bool          // a check has been overdue since the last one passed
 
 	why      string    // the latest check has failed; empty: it has not
 	failures int       // in a row
@@ -49,7 +51,6 @@ func (e evidence) after(r extra.Result, began, now time.Time) evidence {
 		e.deadline = began.Add(cmp.Or(r.Patience, patienceUsual))
 	}
 	e.last = began
-	e.overdue = false
 	e.why = r.Failure
 	e.failures++
 	e.failed = e.failures >= max(r.Retries, failuresMin) && !now.Before(e.deadline)
@@ -59,6 +60,9 @@ func (e evidence) after(r extra.Result, began, now time.Time) evidence {
 // next is when the next check begins; false: there is none.
 func (e evidence) next() (time.Time, bool) {
 	at := cmp.Or(e.last, e.since).Add(interval)
+	if e.failures == 1 {
+		at = e.last.Add(recheck)
+	}
 	if e.last.Before(e.end()) && at.After(e.end()) {
 		at = e.end()
 	}
@@ -73,7 +77,8 @@ func (e evidence) overdueAfter() time.Duration {
 	return 2*e.slowest + slackMin
 }
 
-// verdict is a run's state, with the reason for an alarm.
+// verdict is a run's state, with the reason for an alarm. A single failed check has none: it halts the
+// update, but is no problem yet, and must not move visitors to the old version and back.
 type verdict struct {
 	state registry.WatchState
 	why   string
@@ -83,7 +88,9 @@ func (e evidence) verdict() verdict {
 	switch {
 	case e.failed:
 		return verdict{registry.WatchState_WATCH_FAILED, e.why}
-	case e.failures > 0 || e.overdue:
+	case e.failures == 1 && !e.isLate:
+		return verdict{state: registry.WatchState_WATCH_DOUBTED}
+	case e.failures > 0 || e.isLate:
 		return verdict{registry.WatchState_WATCH_DOUBTED, cmp.Or(e.why, "its health check has not answered yet")}
 	case e.last.Before(e.end()):
 		return verdict{state: registry.WatchState_WATCH_OPEN}

@@ -109,7 +109,7 @@ func (h *Hook) follow(ctx context.Context, r *run) {
 		}
 		began := time.Now()
 		overdue := time.AfterFunc(known.overdueAfter(), func() {
-			h.update(ctx, r, func(e *evidence) { e.overdue = e.last.Before(began) })
+			h.update(ctx, r, func(e *evidence) { e.isLate = e.isLate || e.last.Before(began) })
 		})
 		result := h.check(ctx, r.subject)
 		overdue.Stop()
@@ -120,14 +120,14 @@ func (h *Hook) follow(ctx context.Context, r *run) {
 	}
 }
 
-// update reports only a change of the state: the output of a failing check may differ each time.
+// update does not report a new text of the reason: the output of a failing check may differ each time.
 func (h *Hook) update(ctx context.Context, r *run, change func(*evidence)) {
 	h.mu.Lock()
 	was := r.evidence.verdict()
 	change(&r.evidence)
 	is := r.evidence.verdict()
 	h.mu.Unlock()
-	if is.state != was.state {
+	if is.state != was.state || was.why == "" && is.why != "" {
 		h.env.Units.Report(ctx, r.unit)
 	}
 }

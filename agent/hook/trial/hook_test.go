@@ -31,7 +31,11 @@ func (r *reports) Report(_ context.Context, u unit.Name) {
 	r.hook.Watch(u, 10*time.Second, o)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.seen = append(r.seen, fmt.Sprint(strings.TrimPrefix(o.Watch.String(), "WATCH_"), " ", time.Since(r.began)))
+	state := strings.TrimPrefix(o.Watch.String(), "WATCH_")
+	if o.Watch.Alarms() && o.WatchReason == "" {
+		state = "ONCE"
+	}
+	r.seen = append(r.seen, fmt.Sprint(state, " ", time.Since(r.began).Seconds()))
 }
 
 func TestStatesFollowTheChecks(t *testing.T) {
@@ -44,16 +48,16 @@ func TestStatesFollowTheChecks(t *testing.T) {
 		err         error
 		want        string
 	}{
-		"all pass":           {want: "PASSED 10s"},
-		"an early one fails": {from: 3 * s, until: 4 * s, failure: "exit 1", want: "DOUBTED 3s, OPEN 4.5s, PASSED 10s"},
-		"the last one fails": {from: 10 * s, until: 11 * s, failure: "exit 1", want: "DOUBTED 10s, PASSED 11.5s"},
-		"one spans the end":  {from: 9 * s, until: 11 * s, takes: 1800 * time.Millisecond, want: "PASSED 12.6s"},
-		"all are slow":       {until: ever, takes: 4 * s, want: "PASSED 17.5s"},
-		"all fail":           {until: ever, failure: "exit 1", want: "DOUBTED 1.5s, FAILED 7.5s"},
-		"none can be run":    {until: ever, err: errors.New("refused"), want: "DOUBTED 1.5s, FAILED 7.5s"},
-		"one times out":      {from: 3 * s, until: 4 * s, takes: 30 * s, failure: "slow", want: "DOUBTED 5s, PASSED 33s"},
-		"they fail later":    {from: 13 * s, until: ever, failure: "exit 1", want: "PASSED 10s, DOUBTED 13s, FAILED 19s"},
-		"or much later":      {from: 75 * s, until: ever, failure: "exit 1", want: "PASSED 10s"},
+		"all pass":          {want: "PASSED 10"},
+		"one fails":         {from: 3 * s, until: 3*s + 1, failure: "no", want: "ONCE 3, OPEN 3.25, PASSED 10"},
+		"the last fails":    {from: 10 * s, until: 10*s + 1, failure: "no", want: "ONCE 10, PASSED 10.25"},
+		"one spans the end": {from: 9 * s, until: 11 * s, takes: 1800 * time.Millisecond, want: "PASSED 12.6"},
+		"all are slow":      {until: ever, takes: 4 * s, want: "PASSED 17.5"},
+		"all fail":          {until: ever, failure: "no", want: "ONCE 1.5, DOUBTED 1.75, FAILED 7.75"},
+		"none can be run":   {until: ever, err: errors.New("refused"), want: "ONCE 1.5, DOUBTED 1.75, FAILED 7.75"},
+		"one times out":     {from: 3 * s, until: 4 * s, takes: 30 * s, failure: "slow", want: "DOUBTED 5, PASSED 33"},
+		"two fail later":    {from: 13 * s, until: 14 * s, failure: "no", want: "PASSED 10, ONCE 13, DOUBTED 13.25, PASSED 14.75"},
+		"or much later":     {from: 75 * s, until: ever, failure: "no", want: "PASSED 10"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			r := &reports{began: time.Now()}
@@ -70,7 +74,7 @@ func TestStatesFollowTheChecks(t *testing.T) {
 			r.Report(ctx, "web.service")
 			r.hook.Run(ctx)
 			synctest.Wait()
-			want := "OPEN 0s, " + test.want
+			want := "OPEN 0, " + test.want
 			if got := strings.Join(r.seen, ", "); got != want {
 				t.Errorf("%s: %s, want %s", name, got, want)
 			}

@@ -102,7 +102,7 @@ func OfUnit(u api.Unit, now time.Time) (Problem, bool) {
 		case s.Watch == api.WatchFailed && s.WatchReason != "":
 			unwell = append(unwell, host)
 			t.What = s.WatchReason
-		case s.Watch == api.WatchDoubted:
+		case s.WatchReason != "":
 			starting = append(starting, host)
 			progress = registry.Reason{Text: s.WatchReason}
 		case s.Health == "starting" && now.Sub(s.Since) > quickStartMax:

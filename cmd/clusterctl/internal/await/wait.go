@@ -324,7 +324,7 @@ func (w *waiter) observe(u api.Unit, now time.Time) {
 		}
 		if now.Before(sure) {
 			w.runs[u.Name] = sure
-			o.Waiting = "active, watched until it has settled"
+			o.Waiting = "active, and still watched"
 			w.last[u.Name] = o
 			return
 		}
