@@ -140,7 +140,7 @@ func (m *managed) recorded(e entry, ours, canFence bool) Observed {
 		File: m.hash, Ours: ours, Taken: m.state.Taken,
 		Loaded: m.state.Loaded(), Active: m.state.Active,
 		Done: e.Done, Outlived: e.Outlived, Restarted: e.Restarted, Begun: e.Begun, Again: e.Again, Secrets: e.Secrets,
-		Restart: m.restart, Killed: e.Killed,
+		Restart: m.restart, Killed: e.Killed, AwaitsRestart: m.state.Sub == "auto-restart",
 	}
 	if e.Asked != nil && !e.Asked.Restart {
 		o.Asked = e.Asked.Generation

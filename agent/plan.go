@@ -98,6 +98,8 @@ type Observed struct {
 	Loaded bool
 	// Active is systemd's ActiveState, empty when it isn't loaded.
 	Active string
+	// AwaitsRestart says that it has exited, and that the service manager will start it again.
+	AwaitsRestart bool
 	// StaleDropIn says that another drop-in would be written today, or the file
 	// rendered to another text.
 	StaleDropIn bool
@@ -449,6 +451,9 @@ func (p *planner) launched() {
 		p.add(Reload, why)
 		return
 	case restart && p.has.running() && !p.has.StaleDropIn:
+		if p.has.AwaitsRestart { // only in this state does systemd keep its count of restarts
+			p.add(ResetFailed, why)
+		}
 		if p.has.StopsFirst {
 			p.add(Stop, why).Cuts = p.cuts()
 			break
