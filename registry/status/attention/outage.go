@@ -19,7 +19,7 @@ func ofVisitedSite(site ingress.Site, known problemIndex, now time.Time) (Proble
 		return p, ok
 	}
 	state := stateOf(site.Outage)
-	seen, next := describeOutage(site)
+	seen, next := DescribeOutage(site)
 	p.What = state + seen
 	p.Next = strings.Map(phrase.Printable, next)
 	p.Kind = state
@@ -38,8 +38,8 @@ func stateOf(o ingress.Outage) string {
 	return isDown
 }
 
-// describeOutage says what the proxies see, and the command to begin with.
-func describeOutage(site ingress.Site) (what, next string) {
+// DescribeOutage says what the proxies see, and the command to begin with.
+func DescribeOutage(site ingress.Site) (what, next string) {
 	o := site.Outage
 	name := shortName(o.Unit)
 	fails := "every request through " + o.Through + " fails"

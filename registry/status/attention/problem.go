@@ -99,12 +99,9 @@ func OfUnit(u api.Unit, now time.Time) (Problem, bool) {
 		case s.Sub == "auto-restart", s.Restarts >= restartsMany && now.Sub(s.Since) < recoveryTime(s):
 			looping = append(looping, host)
 			t.What = endedWith(s)
-		case s.Watch == api.WatchFailed && s.WatchReason != "":
+		case s.WatchReason != "":
 			unwell = append(unwell, host)
 			t.What = s.WatchReason
-		case s.WatchReason != "":
-			starting = append(starting, host)
-			progress = registry.Reason{Text: s.WatchReason}
 		case s.Health == "starting" && now.Sub(s.Since) > quickStartMax:
 			starting = append(starting, host)
 			progress = registry.Reason{Text: notHealthyYet}

@@ -44,7 +44,7 @@ func ofSite(site ingress.Site, known problemIndex, now time.Time) (Problem, bool
 		switch {
 		case isFault && isOptional && site.Why == "":
 			if site.Outage.Cause != "" {
-				seen, _ := describeOutage(site)
+				seen, _ := DescribeOutage(site)
 				fault.What += "; " + seen
 				return down(stateOf(site.Outage), fault)
 			}

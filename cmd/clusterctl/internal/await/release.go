@@ -27,6 +27,8 @@ type Release struct {
 	Others []deploy.Goal // of units that the release doesn't change
 	// WatchStarts asks to wait a moment for crashes of the compose services that have just started.
 	WatchStarts bool
+	// Routed are the units whose sites have to work afterwards; see [Flags.Sites].
+	Routed []unit.Name
 }
 
 // setUpdate is a set as it is now, or why that isn't known.
@@ -222,6 +224,9 @@ func (w *waiter) conclude(ctx context.Context, client *api.Client) error {
 	}
 	if r.Failure != nil { // the unit may be between two failures
 		return w.releaseError(ctx, client)
+	}
+	if err := (&Flags{Timeout: w.timeout}).Sites(ctx, w.p, client, w.verb, w.release.Routed); err != nil {
+		return err
 	}
 	w.warnOfUnhealthy(ctx, client)
 	if w.warnOfCrashes(ctx, client) {

@@ -565,10 +565,12 @@ func (a *application) send(ctx context.Context, wait *await.Flags) (err error) {
 	if len(a.request.Changes) == 0 {
 		goals, watches = a.watchSuspects(time.Now())
 	}
-	if wait.NoBlock || len(goals) == 0 {
-		return nil
+	if !wait.NoBlock && len(goals) > 0 {
+		if err := watches.Wait(ctx, a.p, a.client, "apply", goals, wait.Timeout); err != nil {
+			return err
+		}
 	}
-	return watches.Wait(ctx, a.p, a.client, "apply", goals, wait.Timeout)
+	return wait.Sites(ctx, a.p, a.client, "apply", a.routedUnits())
 }
 
 func (a *application) awaitGuards(ctx context.Context, wait *await.Flags) {

@@ -59,7 +59,7 @@ func (a *application) noteRelease() {
 	case a.interrupt:
 		a.p.Note("clusterctl: note: this interrupts %s", await.Ahead(*a.set, 0))
 	case a.set.TakesTurns:
-		a.p.Note("clusterctl: note: unless it has the same units, this plan is made again after %s", await.Ahead(*a.set, 0))
+		a.p.Note("clusterctl: note: this plan waits for %s; it is checked again then, or joins a release with the same files", await.Ahead(*a.set, 0))
 	default:
 		r := a.set.Latest()
 		a.p.Note("clusterctl: note: release %d of %s, from %s, is %s; unless it has the same units, this one supersedes it, because a control machine is older than 0.5", r.Number, a.set.Name, r.Who, r.State)
@@ -146,7 +146,9 @@ func (a *application) release(ctx context.Context, wait *await.Flags) error {
 		return changes
 	})
 	watch := a.selection != nil && a.selection.WatchStarts
-	err = wait.Release(ctx, a.p, a.client, "apply", await.Release{Released: released, Set: a.set.Name, Others: others, WatchStarts: watch})
+	err = wait.Release(ctx, a.p, a.client, "apply", await.Release{
+		Released: released, Set: a.set.Name, Others: others, WatchStarts: watch, Routed: a.routedUnits(),
+	})
 	if exit := cli.ExitCode(err); exit == api.ExitFailed || exit == api.ExitWentBack {
 		a.noteKeptPulls(ctx, exit == api.ExitWentBack)
 	}

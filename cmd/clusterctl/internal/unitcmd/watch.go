@@ -1,6 +1,7 @@
 package unitcmd
 
 import (
+	"bytes"
 	"slices"
 	"strings"
 	"time"
@@ -161,4 +162,19 @@ func ignoresHealth(s deploy.Step, options unit.Options) bool {
 	}
 	service := composed.Read(s.Name, s.Runs())
 	return service.Exists() && !service.MustBeHealthy && !options.Routing().Serves()
+}
+
+// routedUnits returns the changed units that may have a route; all such units, if the plan changes nothing.
+// A one-off command has none: it may be the repair of a site that is down.
+func (a *application) routedUnits() (names []unit.Name) {
+	if a.selection != nil && !a.selection.WatchStarts {
+		return nil
+	}
+	for _, s := range a.plan {
+		counts := s.Action != deploy.Keep || len(a.request.Changes) == 0
+		if counts && s.Text != nil && bytes.Contains(s.Text.Bytes, []byte("Route=")) {
+			names = append(names, s.Name)
+		}
+	}
+	return names
 }

@@ -1,0 +1,59 @@
+package await
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/backoff"
+	"github.com/clusterd/clusterd/registry/ingress"
+	"github.com/clusterd/clusterd/registry/status/attention"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// A unit without a health check can settle while it fails all its visitors. The proxies know that, so the
+// command does not succeed then. Nothing is rolled back for it: a program may answer 503 while it migrates.
+
+// outageGrace is how long a proxy may take to notice a repair.
+const outageGrace = 20 * time.Second
+
+// causesInUnit are the causes of an outage for which the unit's program is to blame.
+var causesInUnit = []ingress.Cause{
+	ingress.CauseRefused, ingress.CauseTimeout, ingress.CauseBadAnswer, ingress.CauseStatus,
+}
+
+// Sites returns an error for each route of some units that is down.
+func (f *Flags) Sites(ctx context.Context, p *cli.Program, client *api.Client, verb string, units []unit.Name) error {
+	if f.NoBlock || len(units) == 0 {
+		return nil
+	}
+	end := time.Now().Add(min(outageGrace, cmp.Or(f.Timeout, outageGrace)))
+	for {
+		list, err := ingress.ProblemsCall.Do(ctx, client, api.None{})
+		if err != nil && !cli.IsUnknownCall(err) {
+			p.Warn("it is not known whether the routes work: " + err.Error())
+		}
+		down := outagesOf(list.Sites, verb, units)
+		if down == nil || time.Now().After(end) || !backoff.Sleep(ctx, time.Second) {
+			return down
+		}
+	}
+}
+
+func outagesOf(sites []ingress.Site, verb string, units []unit.Name) error {
+	var errs []error
+	for _, site := range sites {
+		o := site.Outage
+		if o.Unproven || !slices.Contains(causesInUnit, o.Cause) || !slices.Contains(units, o.Unit) {
+			continue
+		}
+		what, next := attention.DescribeOutage(site)
+		const format = "%s: the units run, but %s is down: %s; see %s\nnothing was rolled back; for that, give the unit a health check, or run clusterctl rollback"
+		errs = append(errs, cli.Failure(api.ExitFailed, format, verb, site.Name, what, next))
+	}
+	return errors.Join(errs...)
+}
