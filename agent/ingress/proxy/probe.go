@@ -21,7 +21,7 @@ import (
 
 const (
 	// probeAgent names probes in a program's log.
-	probeAgent = "clusterd-probe"
+	probeAgent = "clusterd/probe"
 	// probedMax is how many instances one probe asks.
 	probedMax = 3
 )
