@@ -132,7 +132,7 @@ func (s flooredSite) isForcedBack() {
 	s.check(s.lab.Heal())
 
 	s.awaitVoters(s.standby, s.holder, s.standby)
-	s.comesToPrint("0.4 is below the cluster's floor", "status")
+	s.comesToHaveProblem("0.4 is below the cluster's floor")
 	s.refused(1, []string{s.third, "floor, 0.5", "upgrade"}, "machine", "promote", s.third)
 	s.ctl("start", s.file("ordinary.service", sleeper(pinned(s.third))))
 	s.servesThrough("while the leader is killed", pastDeadlines, func() {

@@ -33,6 +33,13 @@ func (c *cluster) comesToPrint(want string, args ...string) {
 	})
 }
 
+// comesToHaveProblem looks at all problems. The screen of status has only the first few, and a host
+// with little free disk space adds one for each machine.
+func (c *cluster) comesToHaveProblem(want string) {
+	c.Helper()
+	c.comesToPrint(want, "status", "--output", "json")
+}
+
 // protectionAvoidsOldMachine has addRule make a rule that the last control machine of an earlier release
 // ignores. That machine doesn't lead any more, and gets no new version of a unit, even through its
 // own API. What it runs goes on, and is reported.
@@ -51,15 +58,15 @@ func (c *cluster) protectionAvoidsOldMachine(release, old, ignored string, addRu
 		_, leader, err := c.members(c.at)
 		return fmt.Sprint(leader, err), leader != "" && leader != old
 	})
-	c.comesToPrint("has guarded.service, but its clusterd is too old to enforce "+ignored, "status")
-	c.comesToPrint("is a control machine, but its clusterd is too old", "status")
+	c.comesToHaveProblem("has guarded.service, but its clusterd is too old to enforce " + ignored)
+	c.comesToHaveProblem("is a control machine, but its clusterd is too old")
 
 	why := "is too old for " + ignored
 	c.comesToPrint(why, "start", "--dry-run", file("unguarded", "1"))
 	c.with(release, old).refused(6, []string{why}, "start", file("unguarded", "1"))
 	c.comesToPrint(why, "explain", "unguarded")
 	c.ctl("start", "--replace", "--no-block", file("guarded", "2"))
-	c.comesToPrint("rolled back", "status")
+	c.comesToHaveProblem("rolled back")
 	if now := c.identity(old, "guarded.service"); now != was {
 		c.Errorf("the unit that ran there was %s, and is %s", was, now)
 	}
