@@ -26,7 +26,10 @@ services:
     command: sh -c 'test ${V:-1} != bad && exec sleep infinity'
     environment: {V: "${V:-1}"}
     depends_on: {migrate: {condition: service_completed_successfully}}
-  mail: {<<: *service, command: sleep infinity, environment: {V: "${V:-1}"}}
+  mail:
+    <<: *service
+    command: sh -c 'test ${V:-1} != nomail && exec sleep infinity'
+    environment: {V: "${V:-1}"}
 volumes: {db: {}}
 -- functions --
 in_db() { clusterctl exec shop-db -- "$@"; }
@@ -68,5 +71,23 @@ func TestDeploymentsTakeTurns(t *testing.T) {
 		{"", "up 8 --interrupt", atOnce, 0, ""},
 		{"", "log", soon, 0, "begin 7 begin 8\n$"},
 		{"", "clusterctl compose down --interrupt", atOnce, 0, ""},
+	})
+}
+
+// TestFailedReleaseLetsItsJobFinish breaks a service that has nothing to do with the running migration.
+func TestFailedReleaseLetsItsJobFinish(t *testing.T) {
+	takeTurn(t)
+	c := ownCluster(t, servers(lab.Options{Name: "ownjob", Machines: 1}))
+	c.types(turnsFiles, []typed{
+		{"a migration runs", "clusterctl compose up -d && hold && up nomail", atOnce, 0, ""},
+		{"the failed service is back", "clusterctl history shop-mail; runs", failover, 0, "\n3 .*\n1 1\n$"},
+		{"the command says why it waits", "cat nomail.out", soon, 0, "release 2 has failed.*shop-migrate.*--interrupt"},
+		{"", "in_db rm /d/hold", atOnce, 0, ""},
+		{"", "tail -n1 nomail.out; log", soon, 0, "exit 9\n.*begin nomail end nomail\n$"},
+
+		{"a rollback spares it, too", "hold && up nomail", atOnce, 0, ""},
+		{"", "cat nomail.out", failover, 0, "release 3 has failed"},
+		{"", "clusterctl rollback --set shop --timeout 3s", atOnce, 124, "lets shop-migrate.service finish"},
+		{"the flag does not", "clusterctl rollback --set shop 1 --interrupt && log", atOnce, 0, "begin nomail\n$"},
 	})
 }

@@ -265,7 +265,7 @@ func (rs *Controller) enter(r *releaseState, d steps.Decision, now time.Time) st
 		rs.locate(d.Failure)
 	}
 	if d.Phase == registry.ReleasePhase_RELEASE_BACK {
-		next.JobsRun = r.jobsRun()
+		next.JobsRun = r.jobsRun(next.Failure)
 		if failed := r.members[unit.Name(next.Failure.GetUnit())]; failed != nil && !next.Failure.Unplaceable {
 			sets.NoteFailedImages(record, failed.ReleaseUnits)
 		}
@@ -303,12 +303,14 @@ func (rs *Controller) locate(f *registry.ReleaseFailure) {
 	}
 }
 
-// jobsRun are the jobs that have succeeded in this release, sorted.
-func (r *releaseState) jobsRun() (names []string) {
+// jobsRun are the jobs that have succeeded in this release, or that may finish after its failure, sorted.
+func (r *releaseState) jobsRun(failure *registry.ReleaseFailure) (names []string) {
 	for _, name := range state.SortedKeys(r.members) {
 		m := r.members[name]
 		ran := m.Record.GetRelease().GetId() == r.Id && registry.IsFinished(m.Record) && m.Record.Failure == "" && m.Record.Rollout.GetFailed() == ""
-		if ran && !m.Want.GetFinished() && (m.Again || !m.Before.GetFinished() || m.Before.Version.File != m.Record.File) && len(names) < namedMax {
+		isNewRun := m.Again || !m.Before.GetFinished() || m.Before.Version.File != m.Record.GetFile()
+		hasSucceeded := ran && !m.Want.GetFinished() && isNewRun
+		if (hasSucceeded || r.LetsFinish(m, failure)) && len(names) < namedMax {
 			names = append(names, string(name))
 		}
 	}

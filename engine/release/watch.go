@@ -59,7 +59,8 @@ func (rs *Controller) evidenceOf(u *state.Unit) (e steps.Evidence) {
 		e.Unchecked = e.Unchecked || watch.Withholds()
 		e.Doubted = e.Doubted || watch.Alarms()
 		e.Broken = e.Broken || !o.Serves() || watch == registry.WatchState_WATCH_FAILED
-		e.Crashed = e.Crashed || o.Restarts > 0 || o.Sub == "auto-restart"
+		e.AwaitsRestart = e.AwaitsRestart || o.Sub == "auto-restart"
+		e.Crashed = e.Crashed || o.Restarts > 0 || e.AwaitsRestart
 		e.Serves = e.Serves || o.Serves()
 		e.Runs = e.Runs || o.Sub != "exited"
 	}

@@ -14,7 +14,7 @@ func sparedJobs(
 	r *registry.Release, content *registry.ReleaseContent, text func(unit.Hash) []byte,
 ) []*registry.SparedJob {
 	jobs := slices.Clone(content.GetSparedJobs()) // it may be a rollback that still waits for them
-	if r.GetPhase() != registry.ReleasePhase_RELEASE_FORWARD {
+	if !UnderWay(r) {
 		return jobs
 	}
 	for i, s := range content.GetSteps() {

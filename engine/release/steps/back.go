@@ -115,6 +115,8 @@ func (r retreat) undo(s *Step, d *Decision, which func(*Member) bool) (over bool
 	for _, m := range s.Members {
 		switch {
 		case !which(m), r.kept[m]:
+		case r.awaitsOwnJob(m, d):
+			busy = true
 		case r.at(m, registry.ReleaseStage_STAGE_UNDONE):
 			busy = busy || m.State == Busy && !r.stuck[rolling.FamilyOf(m.Name)]
 			// The replica before it may be the last that serves, and a run's first report may lack its health.

@@ -242,7 +242,7 @@ func (p *pass) judgeJob(s *Step, m *Member) progress {
 		return p.judgeUnplaced(s, m)
 	case m.State == Failed, m.State == Failing && p.over(m.Since, rolling.FailingTimeout):
 		return p.fail(s, m, m.Why)
-	case p.over(time.UnixMilli(max(m.Record.ChangedUnixMs, p.SubmittedUnixMs)), limit):
+	case p.over(p.startOfJob(m), limit):
 		return p.fail(s, m, fmt.Sprintf("it has not finished within %v (--job-timeout)", limit))
 	}
 	return working

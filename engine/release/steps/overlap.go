@@ -115,7 +115,8 @@ func (p *pass) noteReplica(m *Member, own progress) {
 	}
 	settled := own == passed && p.at(m, registry.ReleaseStage_STAGE_TAKEN) && m.State == Well
 	proves := m.ReplicaOf != "" && m.NewText && m.Trusted
-	p.proven[m.service()] = p.proven[m.service()] || settled && proves || p.isBack(m)
+	isProof := settled && proves || p.isBack(m)
+	p.proven[m.service()] = p.proven[m.service()] || isProof
 }
 
 // isBack says that a unit serves again with a version that has settled before.

@@ -1,6 +1,7 @@
 package steps
 
 import (
+	"slices"
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
@@ -38,7 +39,25 @@ func (r *Release) sparedUnits(d *Decision, now time.Time) map[unit.Name]bool {
 }
 
 // runsForEarlier says that a job which an earlier release has started is still at work.
-func (r *Release) runsForEarlier(m *Member) bool {
+func (r *Release) runsForEarlier(m *Member) bool { return m.isAtWork() && m.Record.Release.Id != r.Id }
+
+// isAtWork is for a job.
+func (m *Member) isAtWork() bool {
 	runs := m.State == Busy || m.State == Well && !m.NeverFinishes
-	return runs && sets.IsStartedByRelease(m.Record) && m.Record.Release.Id != r.Id
+	return runs && sets.IsStartedByRelease(m.Record)
+}
+
+// LetsFinish says that a failed release lets a job finish that it has started. A job that comes after
+// the failed unit, or that crashes, may never finish before the rollback.
+func (r *Release) LetsFinish(m *Member, f *registry.ReleaseFailure) bool {
+	isOwnJob := r.at(m, registry.ReleaseStage_STAGE_TAKEN) && m.Record.Release.Work != nil
+	if !isOwnJob || !m.isAtWork() || m.AwaitsRestart {
+		return false
+	}
+	hasFailed := func(other *Member) bool { return string(other.Name) == f.GetUnit() }
+	return !hasFailed(m) && !slices.ContainsFunc(r.Earlier(m), hasFailed)
+}
+
+func (r retreat) awaitsOwnJob(m *Member, d *Decision) bool {
+	return r.LetsFinish(m, r.Failure) && !d.hasCome(r.startOfJob(m).Add(r.jobTimeout()), r.now)
 }

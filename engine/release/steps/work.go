@@ -66,6 +66,11 @@ func (p *pass) judgeWork(s *Step, m *Member) (progress, bool) {
 
 func (r *Release) jobTimeout() time.Duration { return time.Duration(r.JobTimeoutMs) * time.Millisecond }
 
+// startOfJob is when the time of --job-timeout begins.
+func (r *Release) startOfJob(m *Member) time.Time {
+	return time.UnixMilli(max(m.Record.ChangedUnixMs, r.SubmittedUnixMs))
+}
+
 // nextWork follows the datasets while a job runs, and takes a barrier of each when it has succeeded.
 // It returns nil once all have passed.
 func (r *Release) nextWork(m *Member, now time.Time) *registry.JobWork {

@@ -12,6 +12,8 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/registry/status/phrase"
+	"github.com/clusterd/clusterd/unit"
 )
 
 // Ahead describes the releases of a set that have to end before the one with a number begins; with 0,
@@ -133,4 +135,22 @@ func (f *Flags) Releases(ctx context.Context, p *cli.Program, client *api.Client
 // AddInterruptFlag adds --interrupt.
 func AddInterruptFlag(cmd *cobra.Command) *bool {
 	return cmd.Flags().Bool("interrupt", false, "don't wait for the set's releases, even if that ends a running job")
+}
+
+// noteSparedJobs says once why a failed release has not ended.
+func (w *waiter) noteSparedJobs() {
+	if w.saidSpared || !w.releasing() {
+		return
+	}
+	r := w.release.Release
+	running := slices.DeleteFunc(w.openNames(), func(job unit.Name) bool {
+		return !slices.Contains(r.JobsRun, string(job))
+	})
+	if len(running) == 0 {
+		return
+	}
+	w.saidSpared = true
+	w.live.Clear()
+	w.p.Note("clusterctl: note: release %d has failed, and lets %s finish; to end a running job: clusterctl rollback --set %s --interrupt",
+		r.Number, phrase.SomeOf(running), phrase.ShellWord(w.release.Set))
 }

@@ -101,6 +101,7 @@ type waiter struct {
 	sets        <-chan setUpdate
 	olderLeader bool
 	saidServing bool
+	saidSpared  bool
 }
 
 // Update is what the watch saw: a unit, or the watch's end.
@@ -267,6 +268,7 @@ func (w *waiter) loop(ctx context.Context, client *api.Client, updates <-chan Up
 				return err
 			}
 			w.acceptUnsure(now)
+			w.noteSparedJobs()
 			w.notice()
 		case now := <-w.redraw.C:
 			w.show(now)
