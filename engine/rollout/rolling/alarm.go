@@ -10,7 +10,8 @@ import (
 func (g Group) isAlarmed(now time.Time) bool {
 	return !g.Back && slices.ContainsFunc(g.Copies, func(c Copy) bool {
 		recovers := c.Crashed && !g.hasSettled(c, now) && c.State != Finished
-		return c.isChanged() && (c.Watch.Alarms() || c.State == Failing || recovers)
+		showsFailure := c.Watch.Alarms() || c.State == Failing || recovers
+		return c.isChanged() && showsFailure
 	})
 }
 
