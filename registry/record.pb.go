@@ -2787,6 +2787,7 @@ type Observed struct {
 	PreviousRunMs      int64                  `protobuf:"varint,141,opt,name=previous_run_ms,json=previousRunMs,proto3" json:"previous_run_ms,omitempty"`                                          // how long the run before the last restart lasted, at most; 0: not known
 	Watch              WatchState             `protobuf:"varint,130,opt,name=watch,proto3,enum=clusterd.registry.WatchState" json:"watch,omitempty"`                                               // the result of the extra checks that Assignment.watch_ms asks for
 	WatchReason        string                 `protobuf:"bytes,131,opt,name=watch_reason,json=watchReason,proto3" json:"watch_reason,omitempty"`                                                   // why those checks fail
+	NotListening       bool                   `protobuf:"varint,132,opt,name=not_listening,json=notListening,proto3" json:"not_listening,omitempty"`                                               // it is slow to listen, as its previous run here did, and has no health check to say so
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -3113,6 +3114,13 @@ func (x *Observed) GetWatchReason() string {
 		return x.WatchReason
 	}
 	return ""
+}
+
+func (x *Observed) GetNotListening() bool {
+	if x != nil {
+		return x.NotListening
+	}
+	return false
 }
 
 // Backend is where a unit with Route= serves.
@@ -4852,7 +4860,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\vcleared_for\x18\x01 \x01(\tR\n" +
 	"clearedFor\x12\x18\n" +
 	"\aawaited\x18\x02 \x01(\tR\aawaited\x12\x18\n" +
-	"\afailure\x18\x03 \x01(\tR\afailure\"\xce\f\n" +
+	"\afailure\x18\x03 \x01(\tR\afailure\"\xf4\f\n" +
 	"\bObserved\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
 	"\x04load\x18\x02 \x01(\tR\x04load\x12\x16\n" +
@@ -4901,7 +4909,8 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x15waiting_since_unix_us\x18\x8c\x01 \x01(\x03R\x12waitingSinceUnixUs\x12'\n" +
 	"\x0fprevious_run_ms\x18\x8d\x01 \x01(\x03R\rpreviousRunMs\x124\n" +
 	"\x05watch\x18\x82\x01 \x01(\x0e2\x1d.clusterd.registry.WatchStateR\x05watch\x12\"\n" +
-	"\fwatch_reason\x18\x83\x01 \x01(\tR\vwatchReason\x1a9\n" +
+	"\fwatch_reason\x18\x83\x01 \x01(\tR\vwatchReason\x12$\n" +
+	"\rnot_listening\x18\x84\x01 \x01(\bR\fnotListening\x1a9\n" +
 	"\vImagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a<\n" +

@@ -124,6 +124,9 @@ type UnitState struct {
 	// failed. WatchReason says why they fail.
 	Watch       string `json:"watch,omitempty"`
 	WatchReason string `json:"watchReason,omitempty"`
+	// NotListening says that a container with data and no health check does not listen yet, as its
+	// previous run on this machine did.
+	NotListening bool `json:"notListening,omitempty"`
 	// Restarts is how often it was started again by itself since its last start.
 	Restarts uint32 `json:"restarts,omitempty"`
 	// OOMKills is how many processes of this version the kernel has killed there for lack of

@@ -92,6 +92,7 @@ func readObserved(s *api.UnitState, rec registry.Record, info *Machine) *registr
 	s.Done, s.Health, s.HealthReason = o.GetGeneration(), o.GetHealth(), o.GetHealthReason()
 	s.Watch = watchWords[o.GetWatch()]
 	s.WatchReason = o.GetWatchReason()
+	s.NotListening = o.GetNotListening()
 	s.Restarts, s.OOMKills, s.OutOfMemory = o.GetRestarts(), o.GetOomKills(), o.GetOutOfMemory()
 	s.Since, s.LastTrigger, s.NextTrigger = fromMicros(o.GetSinceUnixUs()), fromMicros(o.GetLastTriggerUnixUs()), fromMicros(o.GetNextTriggerUnixUs())
 	return o

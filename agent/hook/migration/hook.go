@@ -20,6 +20,7 @@ type Hook struct {
 	env       hook.Env
 	list      func() ([]*store.Container, error)
 	listeners Listeners
+	servers   servers
 	created   time.Time
 	inherited func() containers // listed once, for the runs that are older than the hook
 	wake      chan struct{}
@@ -31,10 +32,10 @@ type Hook struct {
 // containers are the living ones of each unit.
 type containers map[unit.Name][]*store.Container
 
-// New returns the hook for the containers that list returns.
-func New(env hook.Env, list func() ([]*store.Container, error), listeners Listeners) *Hook {
+// New returns the hook for the containers that list returns. It keeps its files in dir.
+func New(env hook.Env, dir string, list func() ([]*store.Container, error), listeners Listeners) *Hook {
 	h := &Hook{
-		env: env, list: list, listeners: listeners, created: time.Now(),
+		env: env, list: list, listeners: listeners, servers: servers(dir), created: time.Now(),
 		wake: make(chan struct{}, 1), runs: map[unit.Name]run{},
 	}
 	h.inherited = sync.OnceValue(h.containers)
@@ -51,18 +52,27 @@ func (h *Hook) Annotate(u unit.Name, o *registry.Observed) {
 	}
 	r := h.runs[u]
 	if started := time.UnixMicro(o.MainStartUnixUs); !started.Equal(r.started) {
-		r = run{started: started, over: time.Since(started) >= hook.MigrationMax}
-		if !r.over && started.Before(h.created) { // a restart of clusterd must not interrupt the report
-			r = r.after(h.prepares(h.inherited()[u], o.Health), time.Now())
+		r = run{started: started, health: o.Health, over: time.Since(started) >= hook.MigrationMax}
+		if started.Before(h.created) { // a restart of clusterd must not interrupt the report
+			r = h.afterLook(u, r, h.inherited()[u])
 		}
 		hook.Signal(h.wake)
 	}
 	r.health = o.Health
 	h.runs[u] = r
 	o.Migrating = r.slow && !r.over
+	o.NotListening = r.isNotListening()
 	if r.slow && r.over {
 		o.MigratedUnixUs = r.end.UnixMicro()
 	}
+}
+
+// Notify forgets a unit that has left the machine.
+func (h *Hook) Notify(_ context.Context, e hook.Event, u hook.Unit) error {
+	if e == hook.Gone {
+		return h.servers.remove(u.Name)
+	}
+	return nil
 }
 
 // Run looks at the runs for as long as one of them is new.
@@ -93,7 +103,7 @@ func (h *Hook) look(ctx context.Context) {
 		if time.Since(was.started).Abs() < lookInterval { // the clock may have been set back
 			continue
 		}
-		next := was.after(h.prepares(living()[u], was.health), time.Now())
+		next := h.afterLook(u, was, living()[u])
 		if next != was && h.replace(u, was, next) && next.slow {
 			h.env.Units.Report(ctx, u)
 		}
@@ -111,8 +121,25 @@ func (h *Hook) replace(u unit.Name, was, next run) bool {
 	return true
 }
 
-func (h *Hook) prepares(own []*store.Container, health string) bool {
-	return slices.ContainsFunc(own, func(c *store.Container) bool { return h.listeners.prepares(c, health) })
+// afterLook returns a run after a look at its containers. At the end of its start, it notes for the
+// next run whether this one listens.
+func (h *Hook) afterLook(u unit.Name, was run, own []*store.Container) run {
+	prepares := slices.ContainsFunc(own, func(c *store.Container) bool { return h.listeners.prepares(c, was.health) })
+	next := was.after(prepares, time.Now())
+	var err error
+	switch {
+	case !was.end.IsZero():
+	case next.end.IsZero():
+		next.hasListened = h.servers.has(u)
+	case prepares:
+		err = h.servers.remove(u)
+	case slices.ContainsFunc(own, h.listeners.servesData):
+		err = h.servers.add(u)
+	}
+	if err != nil {
+		h.env.Log.Warn("not noted whether a unit listens; its next start may be misjudged", "unit", u, "error", err)
+	}
+	return next
 }
 
 func (h *Hook) containers() containers {

@@ -22,6 +22,7 @@ type reporter struct {
 	health  string
 	last    *registry.Observed
 	seconds []int
+	refused []int // the same for saying that it does not listen
 }
 
 func (r *reporter) Report(_ context.Context, u unit.Name) {
@@ -29,6 +30,9 @@ func (r *reporter) Report(_ context.Context, u unit.Name) {
 	r.hook.Annotate(u, o)
 	if o.Migrating != r.last.GetMigrating() {
 		r.seconds = append(r.seconds, int(time.Since(r.started).Seconds()))
+	}
+	if o.NotListening != r.last.GetNotListening() {
+		r.refused = append(r.refused, int(time.Since(r.started).Seconds()))
 	}
 	r.last = o
 }
@@ -61,7 +65,7 @@ func TestASlowServerWithDataIsMigrating(t *testing.T) {
 				Volumes: []store.Volume{{ReadOnly: tt.readOnly}},
 			}}
 			list := func() ([]*store.Container, error) { return []*store.Container{c}, nil }
-			r.hook = New(hook.Env{Units: r}, list, func(int) map[uint16][]netip.Addr {
+			r.hook = New(hook.Env{Units: r}, t.TempDir(), list, func(int) map[uint16][]netip.Addr {
 				if time.Since(r.started) < tt.listensAfter {
 					return map[uint16][]netip.Addr{5432: {netip.IPv6Loopback()}}
 				}
@@ -73,6 +77,54 @@ func TestASlowServerWithDataIsMigrating(t *testing.T) {
 			r.hook.Run(ctx)
 			if !slices.Equal(r.seconds, tt.want) || (r.last.MigratedUnixUs != 0) != (tt.want != nil) {
 				t.Errorf("%s: it migrates for the seconds %v, want %v; last report: %v", name, r.seconds, tt.want, r.last)
+			}
+		})
+	}
+}
+
+// Each row is one run of the same unit, after a restart of clusterd.
+func TestOnlyAFormerServerIsExpectedToListen(t *testing.T) {
+	const db = "db.service"
+	const never = 24 * time.Hour
+	dir := t.TempDir()
+	c := &store.Container{Live: &store.Live{PID: 7}, Record: store.Record{
+		Unit: db, Network: "bridge", Expose: []string{"5432/tcp"}, Volumes: []store.Volume{{}},
+	}}
+	list := func() ([]*store.Container, error) { return []*store.Container{c}, nil }
+	for _, tt := range []struct {
+		name, health      string
+		age, listensAfter time.Duration
+		wasGone           bool
+		want              []int
+	}{
+		{name: "a worker", listensAfter: never},
+		{name: "a server from before an upgrade", age: time.Hour},
+		{name: "a slow start", listensAfter: time.Minute, want: []int{3, 60}},
+		{name: "a quick start", listensAfter: time.Second},
+		{name: "it is a worker from now on", listensAfter: never, want: []int{3, 600}},
+		{name: "and is not waited for again", listensAfter: time.Minute},
+		{name: "its check tells", health: "unhealthy", listensAfter: time.Minute},
+		{name: "another unit of that name", wasGone: true, listensAfter: time.Minute},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			r := &reporter{started: time.Now().Add(-tt.age), health: tt.health}
+			r.hook = New(hook.Env{Units: r}, dir, list, func(int) map[uint16][]netip.Addr {
+				if time.Since(r.started) < tt.listensAfter {
+					return nil
+				}
+				return map[uint16][]netip.Addr{5432: {netip.IPv6Unspecified()}}
+			})
+			ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+			defer cancel()
+			if tt.wasGone {
+				if err := r.hook.Notify(ctx, hook.Gone, hook.Unit{Name: db}); err != nil {
+					t.Fatal(err)
+				}
+			}
+			r.Report(ctx, db)
+			r.hook.Run(ctx)
+			if !slices.Equal(r.refused, tt.want) {
+				t.Errorf("%s: it is not listening for the seconds %v, want %v", tt.name, r.refused, tt.want)
 			}
 		})
 	}

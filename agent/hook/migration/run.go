@@ -19,12 +19,16 @@ const (
 
 // run is the present run of a unit.
 type run struct {
-	started time.Time
-	health  string
-	slow    bool      // a look has found it not ready
-	end     time.Time // of its clients' time to recover; zero: it is not ready yet
-	over    bool      // it needs no further look
+	started     time.Time
+	health      string
+	slow        bool      // a look has found it not ready
+	end         time.Time // of its clients' time to recover; zero: it is not ready yet
+	hasListened bool      // the previous run has; only known of a slow one
+	over        bool      // it needs no further look
 }
+
+// isNotListening says that the run's clients are refused, and that no health check tells of it.
+func (r run) isNotListening() bool { return r.hasListened && r.end.IsZero() && r.health == "" }
 
 // after returns the run after a look. Clients get as long to recover as they have waited, since
 // their pauses grow with that time.
@@ -50,12 +54,20 @@ type Listeners func(pid int) map[uint16][]netip.Addr
 // prepares says that a container has data, and is not ready. Without a health check or an exposed
 // port, nothing says that it will ever listen.
 func (l Listeners) prepares(c *store.Container, health string) bool {
-	isData := func(v store.Volume) bool { return !v.ReadOnly && !v.Made }
-	if health == "healthy" || !slices.ContainsFunc(c.Volumes, isData) {
+	if health == "healthy" || !hasData(c) {
 		return false
 	}
 	isServer := health != "" || len(exposedPorts(c)) > 0
 	return health == "starting" || isServer && !l.Listens(c)
+}
+
+// servesData says that a container listens, and that [Listeners.prepares] would notice if it did not.
+func (l Listeners) servesData(c *store.Container) bool {
+	return hasData(c) && len(exposedPorts(c)) > 0 && l.Listens(c)
+}
+
+func hasData(c *store.Container) bool {
+	return slices.ContainsFunc(c.Volumes, func(v store.Volume) bool { return !v.ReadOnly && !v.Made })
 }
 
 // Listens says whether a container is known to accept connections. Some programs listen at loopback

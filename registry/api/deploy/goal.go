@@ -335,6 +335,9 @@ func activity(s *api.UnitState) string {
 	return s.Active + " (" + s.Sub + ")"
 }
 
+// NotListening puts [api.UnitState.NotListening] in words.
+const NotListening = "it does not accept connections yet"
+
 // Describe says where a unit is and what it is doing there.
 func Describe(s *api.UnitState) string { return describeAt(Place(s, false), s) }
 
@@ -348,6 +351,9 @@ func describeAt(place string, s *api.UnitState) string {
 	}
 	if s.WatchReason != "" {
 		text += ", " + s.WatchReason
+	}
+	if s.NotListening && s.Ingress == "" {
+		text += ", " + NotListening
 	}
 	if s.MachineIs != "" && s.MachineIs != "alive" {
 		text += ", the machine is " + s.MachineIs

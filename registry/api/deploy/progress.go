@@ -53,7 +53,7 @@ func (g Goal) judgeRollout(u api.Unit, is Outcome) Outcome {
 			at = append(at, describeAt(g.place(s), s))
 			healthy := s.Health == "" || s.Health == "healthy"
 			serves = serves && healthy && s.Ingress == ""
-			serves = serves && s.Watch != api.WatchDoubted
+			serves = serves && s.Watch != api.WatchDoubted && !s.NotListening
 		}
 	}
 	switch {

@@ -57,7 +57,7 @@ func (d *daemon) hooks(env hook.Env) hook.List {
 		probe.New(env, d.probes, probe.NewFinder(probe.HostView, nil, d.log)),
 		locks.New(env, d.volumes),
 		depends.New(env),
-		migration.New(env, d.containers.List, ingress.AllListeners),
+		migration.New(env, filepath.Join(d.DataDir, "listeners"), d.containers.List, ingress.AllListeners),
 		pull.NewPrecheck(env, puller, d.trust.Verify),
 		containers.New(env, containers.Config{
 			NamesDir:    filepath.Join(d.DataDir, "host-names"),
