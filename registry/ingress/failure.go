@@ -37,6 +37,23 @@ type Failure struct {
 	Status int   `json:"status,omitempty"` // with CauseStatus
 	// Unproven says that only visitors have met it, and the proxy's own request has not.
 	Unproven bool `json:"unproven,omitempty"`
+	// Doubtful says that it is Unproven, and that one caller's bad requests would look the same.
+	Doubtful bool `json:"doubtful,omitempty"`
+}
+
+// Weight chooses between several failures of one route: the heavier one is reported.
+func (f Failure) Weight() int {
+	switch {
+	case f.Cause == "":
+		return 0
+	case f.Doubtful:
+		return 1
+	case f.Unproven:
+		return 2
+	case f.Cause == CauseConfirm:
+		return 3
+	}
+	return 4
 }
 
 // RouteFailure is a route whose requests have all failed for a while.

@@ -54,6 +54,14 @@ func (b *body) canReplay() bool { return b == nil || b.size.Load() <= replayByte
 
 func (b *body) isRead() bool { return b == nil || b.err() == io.EOF }
 
+// whole returns nil unless all of the body was read and kept. Nothing changes it after that.
+func (b *body) whole() []byte {
+	if b.err() != io.EOF || !b.canReplay() {
+		return nil
+	}
+	return b.kept
+}
+
 func (b *body) err() error {
 	if b == nil || b.result.Load() == nil {
 		return nil

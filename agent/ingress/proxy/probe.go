@@ -50,9 +50,7 @@ func (p *Proxy) probeRoute(ctx context.Context, w *outage.Watch) ingress.Failure
 			return ingress.Failure{Cause: ingress.CauseAuth}
 		}
 	}
-	// A stranger can cause a probe, so it must not ask for a guarded page. A wildcard has no page
-	// that is known to exist.
-	if t.isGuarded() || w.Route.Host.IsWildcard() {
+	if !t.probesPage() {
 		in.Method = http.MethodOptions
 		in.URL.Path = "*"
 	}
@@ -65,6 +63,10 @@ func (p *Proxy) probeRoute(ctx context.Context, w *outage.Watch) ingress.Failure
 	}
 	return failure
 }
+
+// probesPage is false for a guarded route, since a stranger can cause a probe, and for a wildcard,
+// which has no page that is known to exist.
+func (t *target) probesPage() bool { return !t.isGuarded() && !t.allRequests.Route.Host.IsWildcard() }
 
 // probeRequest asks for a route's own path, as a new visitor does.
 func probeRequest(ctx context.Context, r route.Route) *http.Request {

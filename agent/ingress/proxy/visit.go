@@ -22,9 +22,10 @@ func (x *exchange) beginVisit(t *target) {
 
 // endVisit tells the monitor of the outcome. Only the first call counts.
 func (x *exchange) endVisit(outcome outage.Outcome, failure ingress.Failure) {
-	v := outage.Visit{Request: x.in, Client: x.caller.client, Outcome: outcome, Failure: failure}
+	v := outage.Visit{Request: x.in, Body: x.body.whole(), Client: x.caller.client, Outcome: outcome, Failure: failure}
 	// An authentication service may admit everybody to some paths.
 	v.IsTrusted = x.pass != nil && (x.pass.User != "" || !x.passed.HasAuth())
+	v.ProbesPage = x.target != nil && x.target.probesPage()
 	for i, w := range x.watches {
 		if w != nil {
 			x.p.outages.End(w, v)

@@ -105,7 +105,7 @@ func (s *Summary) outageOf(r ingress.RouteState) (outage ingress.Outage) {
 			continue
 		}
 		hosts = append(hosts, seen.host)
-		if outage.Cause == "" || outage.Unproven {
+		if seen.Weight() > outage.Weight() {
 			outage.Failure = seen.Failure
 		}
 	}

@@ -3,7 +3,7 @@
 // Failed requests alone prove nothing, since a stranger can make a sound program fail or hang. So a
 // request that no success follows only raises a doubt. The [Monitor] then has the proxy send a probe,
 // which no visitor has shaped, and repeats it until it passes. That also ends an outage when no
-// visitor returns. A route that works, or has no visitors, gets no probe.
+// visitor returns. A route that works gets at most one probe, which shows whether probes can pass.
 //
 // A program may pass the probe and still fail every visitor. Server errors therefore also count
 // without a probe, if they are unlikely to be the caller's fault; see [Visit].

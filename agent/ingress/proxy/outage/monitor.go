@@ -135,23 +135,10 @@ func (m *Monitor) Failing() []ingress.RouteFailure {
 	byRoute := map[string]ingress.RouteFailure{}
 	for _, w := range watches {
 		name := w.Route.String()
-		if failure := w.verdict(); weight(failure) > weight(byRoute[name].Failure) {
+		if failure := w.verdict(); failure.Weight() > byRoute[name].Weight() {
 			byRoute[name] = ingress.RouteFailure{Route: name, Failure: failure}
 		}
 	}
 	byName := func(a, b ingress.RouteFailure) int { return strings.Compare(a.Route, b.Route) }
 	return slices.SortedFunc(maps.Values(byRoute), byName)
-}
-
-// weight chooses between the verdicts of a route's two watches.
-func weight(f ingress.Failure) int {
-	switch {
-	case f.Cause == "":
-		return 0
-	case f.Unproven:
-		return 1
-	case f.Cause == ingress.CauseConfirm:
-		return 2
-	}
-	return 3
 }

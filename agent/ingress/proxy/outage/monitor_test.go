@@ -20,13 +20,18 @@ import (
 type phase struct {
 	seconds int
 	probe   ingress.Cause
-	visits  string // such as "GET /a 500 10.0.0.1, POST /b hangs"
-	want    string // at its end; a question mark stands for Unproven
+	visits  string // such as "GET /a 500 10.0.0.1, POST /b<body hangs"
+	want    string // at its end; one question mark stands for Unproven, and two for Doubtful
 }
 
 func visit(m *Monitor, w *Watch, text string) {
 	words := append(strings.Fields(text), "192.0.2.1")
-	v := Visit{Request: httptest.NewRequest(words[0], words[1], nil), Outcome: Unanswered}
+	target, body, _ := strings.Cut(words[1], "<")
+	v := Visit{Request: httptest.NewRequest(words[0], target, strings.NewReader(body)), Outcome: Unanswered}
+	if body != "large" {
+		v.Body = []byte(body)
+	}
+	v.ProbesPage = true
 	v.IsTrusted = words[3] == "trusted"
 	v.Client, _ = netip.ParseAddr(words[3])
 	if status, err := strconv.Atoi(words[2]); err == nil {
@@ -66,6 +71,7 @@ func play(t *testing.T, phases []phase) int64 {
 			got = ""
 			for _, f := range m.Failing() {
 				got += string(f.Cause) + map[bool]string{true: "?"}[f.Unproven]
+				got += map[bool]string{true: "?"}[f.Doubtful]
 			}
 			if got != p.want && (staysSilent || second == p.seconds-1) {
 				t.Fatalf("phase %d, second %d: got %q, want %q", i, second+1, got, p.want)
@@ -102,10 +108,17 @@ func TestVerdicts(t *testing.T) {
 		"strangers spoil a path that works": {works, {60, "", from("POST /order 500", "10.0.0."), ""}},
 		"a regular caller's orders fail": {
 			works, works, works, {16, "", "POST /order 500", "status?"}, {16, "", "", ""}},
+		"a stranger turns from good writes to bad ones": {
+			{5, "", "POST /order<good 200", ""}, {60, "", "POST /order<evil 500", "status??"}, {16, "", "", ""}},
+		"large bodies are never the same": {
+			{5, "", "POST /order<large 200", ""}, {60, "", "POST /order<large 500", "status??"}},
+		"a stranger spoils an API without a front page": {
+			{1, "status", "GET /list 200", ""}, {60, "status", "GET /list?x 500", "status??"},
+			{16, "status", "GET /list 500", "status?"}},
 		"reads make no regular caller":                  {works, works, works, {60, "", "GET /list?x 500", ""}},
 		"one request for a front page that never works": {{1, "status", "GET / 500", ""}, {600, "status", "", ""}},
 		"a scanner on a sound API without a front page": {
-			works, {60, "status", "GET / 500, GET /.env 500 10.0.0.1", ""}},
+			{1, "status", "GET /list 200", ""}, {60, "status", "GET / 500, GET /.env 500 10.0.0.1", ""}},
 		"an API loses its database": {works, {15, "status", "PUT /order/7 500", "status"}},
 		"rare visitors of a route that has never worked": {
 			{1, "status", "GET / 500", ""}, {120, "status", "", ""}, {1, "status", "GET / 500", "status"},
@@ -134,4 +147,14 @@ func TestSoundRouteGetsNoProbe(t *testing.T) {
 			t.Errorf("%d probes", probes)
 		}
 	})
+}
+
+func TestRouteWithoutVisitsToItsFrontPageGetsOneProbe(t *testing.T) {
+	for _, result := range []ingress.Cause{"", ingress.CauseStatus, ingress.CauseTimeout} {
+		synctest.Test(t, func(t *testing.T) {
+			if probes := play(t, []phase{{60, result, "GET /list 200", ""}, {60, result, "", ""}}); probes != 1 {
+				t.Errorf("%d probes with the result %q", probes, result)
+			}
+		})
+	}
 }

@@ -34,19 +34,22 @@ func OutcomeOf(status int) Outcome {
 	return Failed
 }
 
-// Visit is a request with its outcome. If it has Failed, that counts without a probe in four cases:
+// Visit is a request with its outcome. If it has Failed, that counts without a probe in three cases:
 //   - Its caller is trusted.
-//   - The very same request has worked before.
-//   - It is a write, and its method and path have worked writesMin times for this caller.
+//   - The very same request has worked before: a read once, or a write writesMin times.
 //   - Its method and path now fail for clientsMin callers, for each of which they have worked.
 //
-// So callers that send only bad requests never count, however many they are.
+// So callers that send only bad requests never count, however many they are. One caller that turns
+// from writesMin good writes to failing ones makes a Doubtful failure.
 type Visit struct {
 	Request   *http.Request
+	Body      []byte // of the request, if all of it is known
 	Client    netip.Addr
 	IsTrusted bool // a guard has admitted the caller by its address or its name
 	Outcome   Outcome
 	Failure   ingress.Failure // if it has Failed
+	// ProbesPage says that the probes of its route ask for a page, at which a sound program may always fail.
+	ProbesPage bool
 }
 
 const (
@@ -71,12 +74,20 @@ func (v Visit) isWrite() bool {
 // fingerprints are hashes of a request.
 type fingerprints struct {
 	target uint64 // of its method, host and path
-	exact  uint64 // of all of it; zero unless it is a GET without a body
+	exact  uint64 // of all of it; zero if its body is not known
 	caller uint64 // of its subscriber
 }
 
-// success stands for the caller's nth success at the target, from 1.
-func (f fingerprints) success(n uint64) uint64 { return f.target + f.caller + n }
+// habit stands for all of the caller's requests for the target.
+func (f fingerprints) habit() uint64 { return f.target + f.caller }
+
+// successesMin is how often a request must work to count as one that can be repeated.
+func (v Visit) successesMin() uint64 {
+	if v.isWrite() {
+		return writesMin
+	}
+	return 1
+}
 
 // seed is random, so that nobody can make a bad request look like one that has worked.
 var seed = maphash.MakeSeed()
@@ -85,10 +96,11 @@ func (v Visit) fingerprints() fingerprints {
 	in := v.Request
 	prints := fingerprints{target: maphash.Comparable(seed, [3]string{in.Method, in.Host, in.URL.Path})}
 	prints.caller = maphash.Comparable(seed, v.subscriber())
-	if in.Method != http.MethodGet || in.ContentLength != 0 {
+	if in.ContentLength != 0 && v.Body == nil {
 		return prints
 	}
-	prints.exact = maphash.Comparable(seed, [3]string{in.Proto, in.Host, in.RequestURI})
+	prints.exact = maphash.Comparable(seed, [4]string{in.Method, in.Proto, in.Host, in.RequestURI})
+	prints.exact += maphash.Bytes(seed, v.Body)
 	for name, values := range in.Header {
 		for _, value := range values {
 			prints.exact += maphash.Comparable(seed, [2]string{name, value})
@@ -112,6 +124,20 @@ func (s *fingerprintSet) has(hash uint64) bool {
 	return s != nil && hash != 0 && slices.Contains(s.slotsOf(hash), hash)
 }
 
+// count notes one more occurrence of a hash, up to a limit. The member hash+n stands for the nth.
+func (s *fingerprintSet) count(hash, limit uint64) {
+	if hash == 0 {
+		return
+	}
+	n := uint64(1)
+	for n < limit && s.has(hash+n) {
+		n++
+	}
+	s.add(hash + n)
+}
+
+func (s *fingerprintSet) hasCounted(hash, n uint64) bool { return hash != 0 && s.has(hash+n) }
+
 // slotsOf has several slots, so that two frequent requests don't keep replacing each other.
 func (s *fingerprintSet) slotsOf(hash uint64) []uint64 {
 	const count = 8
@@ -126,11 +152,12 @@ type streak struct {
 	failure     ingress.Failure // the first one
 	clients     []netip.Prefix
 	isCredible  bool
+	hasRegular  bool // a caller whose writes have often worked
 }
 
 func (s *streak) isOver() bool { return time.Since(s.last) > failingAfter }
 
-func (s *streak) add(v Visit, isCredible bool) {
+func (s *streak) add(v Visit, isCredible, isRegular bool) {
 	if s.isOver() {
 		*s = streak{first: time.Now(), failure: v.Failure}
 		s.failure.Unproven = true
@@ -141,11 +168,22 @@ func (s *streak) add(v Visit, isCredible bool) {
 		s.clients = append(s.clients, client)
 	}
 	s.isCredible = s.isCredible || isCredible || len(s.clients) >= clientsMin
+	s.hasRegular = s.hasRegular || isRegular
 }
 
 func (s *streak) verdict() ingress.Failure {
-	if !s.isCredible || s.isOver() || s.last.Sub(s.first) < failingAfter {
-		return ingress.Failure{}
+	switch {
+	case s.isOver(), s.last.Sub(s.first) < failingAfter:
+	case s.isCredible:
+		return s.failure
+	case s.hasRegular:
+		return asDoubtful(s.failure)
 	}
-	return s.failure
+	return ingress.Failure{}
+}
+
+func asDoubtful(f ingress.Failure) ingress.Failure {
+	f.Unproven = true
+	f.Doubtful = true
+	return f
 }

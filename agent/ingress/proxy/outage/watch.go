@@ -1,6 +1,7 @@
 package outage
 
 import (
+	"net/http"
 	"sync"
 	"time"
 
@@ -58,10 +59,14 @@ func (s *errorSpan) isRecent() bool { return time.Since(s.last) < errorAgeMax }
 // frontPage is what is known of the page that probes ask for. Some sound programs always fail there.
 type frontPage struct {
 	hasWorked bool
+	// isUntried says that the route has served its first visitor, at another page. A probe follows.
+	isUntried bool
 	// mayBeBroken says that a visitor was served right after a failed probe. The next probe sets usual.
 	mayBeBroken bool
 	usual       ingress.Failure // how it fails while the route works
 }
+
+func (f frontPage) needsProbe() bool { return f.isUntried || f.mayBeBroken }
 
 func (w *Watch) raiseDoubt() {
 	if w.doubt.since.IsZero() {
@@ -82,9 +87,9 @@ func (w *Watch) noteVisit(v Visit, prints fingerprints) {
 		if w.shouldHaveWorked(v, prints) {
 			w.doubt.errors.extend()
 		}
-		isCredible := v.IsTrusted || w.worked.has(prints.exact) || w.worked.has(prints.success(writesMin))
-		if !w.OfWrites && (isCredible || w.worked.has(prints.success(1))) {
-			w.streak.add(v, isCredible)
+		isCredible := v.IsTrusted || w.worked.hasCounted(prints.exact, v.successesMin())
+		if !w.OfWrites && (isCredible || w.worked.hasCounted(prints.habit(), 1)) {
+			w.streak.add(v, isCredible, w.worked.hasCounted(prints.habit(), writesMin))
 		}
 	case Rejected:
 		if w.unanswered == 0 && !w.doubt.hasFailed {
@@ -108,7 +113,7 @@ func (w *Watch) needsVisitors(probed ingress.Failure) bool {
 }
 
 func (w *Watch) noteSuccess(v Visit, prints fingerprints) {
-	if prints.exact != 0 && v.Request.RequestURI == w.Route.Path {
+	if v.Request.Method == http.MethodGet && v.Request.RequestURI == w.Route.Path {
 		w.front = frontPage{hasWorked: true}
 	}
 	dependsOnPage := isErrorAnswer(w.doubt.probed) || w.doubt.probed.Cause == ingress.CauseTimeout
@@ -119,15 +124,12 @@ func (w *Watch) noteSuccess(v Visit, prints fingerprints) {
 	w.streak = streak{}
 	if w.worked == nil {
 		w.worked = new(fingerprintSet)
+		w.front.isUntried = v.ProbesPage && !w.OfWrites && !w.front.hasWorked
 	}
 	w.worked.add(prints.target)
-	w.worked.add(prints.exact)
 	w.worked.add(prints.caller)
-	n := uint64(1)
-	for v.isWrite() && n < writesMin && w.worked.has(prints.success(n)) {
-		n++
-	}
-	w.worked.add(prints.success(n))
+	w.worked.count(prints.exact, v.successesMin())
+	w.worked.count(prints.habit(), v.successesMin())
 }
 
 func isErrorAnswer(f ingress.Failure) bool {
@@ -139,7 +141,7 @@ func (w *Watch) dueProbe() (since time.Time, isDue bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	since = w.doubt.since
-	return since, w.front.mayBeBroken || !since.IsZero() && time.Since(since) >= probeAfter
+	return since, w.front.needsProbe() || !since.IsZero() && time.Since(since) >= probeAfter
 }
 
 // noteProbe takes the result of a probe that was due, and returns how long the route has failed.
@@ -147,6 +149,7 @@ func (w *Watch) noteProbe(since time.Time, result ingress.Failure) time.Duration
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	isOutdated := !since.Equal(w.doubt.since) // a visitor was served meanwhile
+	w.front.isUntried = false
 	switch {
 	case result.Cause == "":
 		w.front = frontPage{hasWorked: true}
@@ -175,15 +178,30 @@ func (w *Watch) noteProbe(since time.Time, result ingress.Failure) time.Duration
 }
 
 func (w *Watch) isIdle() bool {
-	return w.doubt.since.IsZero() && w.streak.isOver() && !w.front.mayBeBroken
+	return w.doubt.since.IsZero() && w.streak.isOver() && !w.front.needsProbe()
 }
 
 func (w *Watch) verdict() ingress.Failure {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	isProof := !w.needsVisitors(w.doubt.probed) || w.doubt.errors.isLong()
-	if w.doubt.probed.Cause != "" && isProof && time.Since(w.doubt.since) >= failingAfter {
-		return w.doubt.probed
+	probed := w.verdictOfProbes()
+	if visited := w.streak.verdict(); visited.Weight() > probed.Weight() {
+		return visited
 	}
-	return w.streak.verdict()
+	return probed
+}
+
+func (w *Watch) verdictOfProbes() ingress.Failure {
+	probed := w.doubt.probed
+	switch {
+	case probed.Cause == "", time.Since(w.doubt.since) < failingAfter:
+		return ingress.Failure{}
+	case !w.needsVisitors(probed):
+		return probed
+	case !w.doubt.errors.isLong():
+		return ingress.Failure{}
+	case w.worked != nil: // it has served visitors, although no probe has ever passed
+		return asDoubtful(probed)
+	}
+	return probed
 }
