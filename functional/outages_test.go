@@ -56,6 +56,32 @@ func TestStatusSeesWhatVisitorsSee(t *testing.T) {
 	c.must("m1", "rm", "/run/shop.broken")
 	says(0, "running") // without a visitor
 
+	order := func(body string) {
+		t.Helper()
+		res, err := v.client.Post(shopURL+"order", "text/plain", strings.NewReader(body))
+		if err != nil {
+			t.Fatal(err)
+		}
+		res.Body.Close()
+	}
+	for range 3 {
+		order("good")
+	}
+	c.eventually("bad orders are shown", 30*time.Second, func() (string, bool) {
+		order("evil")
+		c.ctl("is-system-running") // they raise no alarm
+		status := c.ctl("status")
+		return status, strings.Contains(status, "cluster: some requests fail")
+	})
+	c.must("m1", "touch", "/run/shop.full")
+	c.eventually("good orders that fail raise the alarm", 30*time.Second, func() (string, bool) {
+		order("good")
+		seen := c.try("is-system-running")
+		return seen.String(), seen.code == 1 && strings.Contains(seen.stderr, "shop.example.org may be down")
+	})
+	v.gets(shopURL, "shop")
+	says(0, "running")
+
 	c.must("m2", "systemd-run", "--quiet", "--unit=squatter", "/var/lib/site", "squatter", "80")
 	late := c.visit(publicAddress("m2"), false)
 	late.eventually("the port is taken", soon, func() (string, bool) {

@@ -6,6 +6,7 @@
 //	/ws      returns each message of a WebSocket
 //	/headers returns the request's headers
 //	/error   answers with status 500, as / does while /run/NAME.broken exists
+//	/order   answers with status 500 unless the body is "good", and while /run/NAME.full exists
 //	/page    shows what a browser gets from all of these
 //
 // It ends at once when it is told to stop, so only the ingress can keep requests from failing.
@@ -42,6 +43,12 @@ func main() {
 		fmt.Fprintln(w, name, r.Header.Get("X-Forwarded-For"))
 	}
 	http.HandleFunc("/", answer)
+	http.HandleFunc("/order", func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		if _, err := os.Stat("/run/" + name + ".full"); err == nil || string(body) != "good" {
+			w.WriteHeader(http.StatusInternalServerError)
+		}
+	})
 	http.HandleFunc("/slow", func(w http.ResponseWriter, r *http.Request) {
 		log.Print("slow request begins")
 		d, _ := time.ParseDuration(r.URL.RawQuery)

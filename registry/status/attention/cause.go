@@ -17,7 +17,7 @@ func Explain(known []Problem, sites []ingress.Site, now time.Time) (all, undecid
 	link(all, index, sites)
 	var outages []Problem
 	for _, site := range sites {
-		if p, ok := ofVisitedSite(site, index, now); ok && p.Undecided {
+		if p, ok := ofVisitedSite(site, index, now); ok && p.Undecided && !p.Doubtful {
 			undecided = append(undecided, p)
 		} else if ok {
 			outages = append(outages, p)

@@ -117,6 +117,8 @@ func Verdict(groups []Group, unlisted int) string {
 	switch {
 	case len(groups) == 0:
 		return "all is well"
+	case problems == 0 && slices.ContainsFunc(groups, func(g Group) bool { return g.Doubtful }):
+		return "some requests fail"
 	case problems == 0:
 		return "work is in progress"
 	case problems+unlisted == 1:

@@ -6,13 +6,22 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/api/deploy"
 )
 
-const (
-	// kindStarting is the Kind of a unit whose start is under way, or stuck.
-	kindStarting  = "starting"
-	notHealthyYet = "its health check has not passed yet"
-)
+// kindStarting is the Kind of a unit whose start is under way, or stuck.
+const kindStarting = "starting"
+
+// whyNotReady says what a new run still lacks; empty: nothing, as far as is known.
+func whyNotReady(s api.UnitState) string {
+	switch {
+	case s.Health == "starting":
+		return "its health check has not passed yet"
+	case s.NotListening:
+		return deploy.NotListening
+	}
+	return ""
+}
 
 // IsStuck reports whether it says that a unit's start takes too long.
 func (p Problem) IsStuck() bool { return p.Kind == kindStarting && !p.Undecided }
@@ -22,9 +31,9 @@ func unlessStuck(p Problem, u api.Unit, now time.Time) Problem {
 	for _, s := range u.States {
 		since := s.WaitingSince
 		why := s.Reason
-		if why == "" && s.Health == "starting" {
+		if why == "" && whyNotReady(s) != "" {
 			since = s.Since
-			why = notHealthyYet
+			why = whyNotReady(s)
 		}
 		endsByItself := s.Cause().Kind == registry.KindDependency
 		if since.IsZero() || now.Sub(since) < progressMax || endsByItself {

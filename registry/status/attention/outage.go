@@ -23,8 +23,13 @@ func ofVisitedSite(site ingress.Site, known problemIndex, now time.Time) (Proble
 	p.What = state + seen
 	p.Next = strings.Map(phrase.Printable, next)
 	p.Kind = state
-	p.Bad = true
-	p.Undecided = false
+	p.Doubtful = site.Outage.Doubtful
+	p.Undecided = p.Doubtful
+	p.Bad = !p.Doubtful
+	p.Outage = !p.Doubtful
+	if p.Doubtful {
+		p.What += "; the requests may be at fault"
+	}
 	return p, true
 }
 

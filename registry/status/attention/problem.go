@@ -35,6 +35,8 @@ type Problem struct {
 	// Undecided says that the outcome is not known yet. It is worth no message, and doesn't end an
 	// earlier problem with its Subject.
 	Undecided bool `json:"undecided,omitempty"`
+	// Doubtful says that it is Undecided because a stranger could have caused it. It is only shown.
+	Doubtful bool `json:"doubtful,omitempty"`
 	// Patience is how long it may stay Undecided before it is worth a message; zero: for ever.
 	Patience time.Duration `json:"-"`
 	// Cause is the Subject of the problem that explains it, if there is such a problem.
@@ -60,7 +62,7 @@ type Problem struct {
 // progressMax is how long a start may take, with its pulls, before it is worth a message.
 const progressMax = 5 * time.Minute
 
-// quickStartMax is how long a unit may wait for its first passed health check without being listed.
+// quickStartMax is how long a unit may run before it is ready without being listed.
 const quickStartMax = 15 * time.Second
 
 // kindRun is the Kind of a unit that fails, is unhealthy or keeps restarting.
@@ -102,9 +104,9 @@ func OfUnit(u api.Unit, now time.Time) (Problem, bool) {
 		case s.WatchReason != "":
 			unwell = append(unwell, host)
 			t.What = s.WatchReason
-		case s.Health == "starting" && now.Sub(s.Since) > quickStartMax:
+		case whyNotReady(s) != "" && now.Sub(s.Since) > quickStartMax:
 			starting = append(starting, host)
-			progress = registry.Reason{Text: notHealthyYet}
+			progress = registry.Reason{Text: whyNotReady(s)}
 		}
 	}
 	say := func(word string, on []string) {
@@ -195,7 +197,7 @@ func unitSubject(name unit.Name) string { return "unit " + string(name) }
 func Undecided(units []api.Unit) (all []Problem) {
 	for _, u := range units {
 		if slices.ContainsFunc(u.States, func(s api.UnitState) bool {
-			return s.Active == "activating" || s.Active == api.Unknown || s.Health == "starting"
+			return s.Active == "activating" || s.Active == api.Unknown || whyNotReady(s) != ""
 		}) {
 			all = append(all, Problem{Subject: unitSubject(u.Name), Undecided: true})
 		}

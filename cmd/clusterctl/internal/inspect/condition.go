@@ -116,7 +116,8 @@ func NewIsSystemRunning(p *cli.Program) *cobra.Command {
 		Use:   "is-system-running",
 		Short: "Check whether the whole cluster is healthy; exit 1 when it is not",
 		Long: `Print running if clusterctl status finds no problem. Otherwise print degraded, name the
-problems on standard error, and exit with 1. An acknowledged problem does not count.`,
+problems on standard error, and exit with 1. An acknowledged problem does not count, nor do
+errors that a stranger's bad requests could have caused.`,
 		Example: "  clusterctl is-system-running",
 		Args:    cli.CheckArgs(cobra.NoArgs),
 	}
@@ -133,7 +134,7 @@ problems on standard error, and exit with 1. An acknowledged problem does not co
 		all := attention.List(machines.Machines, units.Units, time.Now())
 		all, acknowledged := attention.Split(attention.Complete(cmd.Context(), client, all, machines.Stale))
 		word, exit := "running", 0
-		if len(all) > 0 {
+		if slices.ContainsFunc(all, func(t attention.Problem) bool { return !t.Doubtful }) {
 			word, exit = "degraded", api.ExitFailed
 		}
 		if !*quiet {
@@ -164,7 +165,8 @@ var conditions = map[string]func(api.Unit) bool{
 
 func isUnwell(s api.UnitState) bool {
 	failsCheck := s.Health != "" && s.Health != "healthy"
-	return failsCheck || s.WatchReason != "" || await.HasJustCrashed(s, time.Now())
+	isUnready := s.WatchReason != "" || s.NotListening
+	return failsCheck || isUnready || await.HasJustCrashed(s, time.Now())
 }
 
 // startedUnused says that a unit is a started overlay network without a placed member. Nothing more
