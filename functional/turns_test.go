@@ -26,10 +26,7 @@ services:
     command: sh -c 'test ${V:-1} != bad && exec sleep infinity'
     environment: {V: "${V:-1}"}
     depends_on: {migrate: {condition: service_completed_successfully}}
-  mail:
-    <<: *service
-    command: sh -c 'test ${V:-1} != nomail && exec sleep infinity'
-    environment: {V: "${V:-1}"}
+  mail: {<<: *service, command: sleep infinity, environment: {V: "${V:-1}"}}
 volumes: {db: {}}
 -- functions --
 in_db() { clusterctl exec shop-db -- "$@"; }
@@ -74,20 +71,26 @@ func TestDeploymentsTakeTurns(t *testing.T) {
 	})
 }
 
-// TestFailedReleaseLetsItsJobFinish breaks a service that has nothing to do with the running migration.
+const secondJobFile = `-- compose.override.yaml --
+services:
+  seed: {image: busybox, command: "sh -c 'sleep 3; test ${V:-1} = 1'"}
+  api: {depends_on: {seed: {condition: service_completed_successfully}}}
+`
+
+// TestFailedReleaseLetsItsJobFinish has one job fail while another one migrates.
 func TestFailedReleaseLetsItsJobFinish(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, servers(lab.Options{Name: "ownjob", Machines: 1}))
-	c.types(turnsFiles, []typed{
-		{"a migration runs", "clusterctl compose up -d && hold && up nomail", atOnce, 0, ""},
-		{"the failed service is back", "clusterctl history shop-mail; runs", failover, 0, "\n3 .*\n1 1\n$"},
-		{"the command says why it waits", "cat nomail.out", soon, 0, "release 2 has failed.*shop-migrate.*--interrupt"},
+	c.types(turnsFiles+secondJobFile, []typed{
+		{"the migration goes on", "clusterctl compose up -d && hold && up 2", atOnce, 0, ""},
+		{"", "cat 2.out", failover, 0, "release 2 has failed, and lets shop-migrate.*--interrupt"},
 		{"", "in_db rm /d/hold", atOnce, 0, ""},
-		{"", "tail -n1 nomail.out; log", soon, 0, "exit 9\n.*begin nomail end nomail\n$"},
+		{"", "cat 2.out; log", soon, 0, "not undone: shop-migrate.*exit 9\n.*begin 2 end 2\n$"},
+		{"", "runs", atOnce, 0, "1 1\n$"},
 
-		{"a rollback spares it, too", "hold && up nomail", atOnce, 0, ""},
-		{"", "cat nomail.out", failover, 0, "release 3 has failed"},
+		{"a rollback spares it, too", "hold && up 3", atOnce, 0, ""},
+		{"", "cat 3.out", failover, 0, "release 3 has failed"},
 		{"", "clusterctl rollback --set shop --timeout 3s", atOnce, 124, "lets shop-migrate.service finish"},
-		{"the flag does not", "clusterctl rollback --set shop 1 --interrupt && log", atOnce, 0, "begin nomail\n$"},
+		{"the flag does not", "clusterctl rollback --set shop --interrupt && log", atOnce, 0, "begin 3\n$"},
 	})
 }
