@@ -53,6 +53,7 @@ func (h *Hook) Annotate(u unit.Name, o *registry.Observed) {
 	r := h.runs[u]
 	if started := time.UnixMicro(o.MainStartUnixUs); !started.Equal(r.started) {
 		r = run{started: started, health: o.Health, over: time.Since(started) >= hook.MigrationMax}
+		r.hasListened = !r.over && h.servers.has(u)
 		if started.Before(h.created) { // a restart of clusterd must not interrupt the report
 			r = h.afterLook(u, r, h.inherited()[u])
 		}
@@ -83,10 +84,19 @@ func (h *Hook) Run(ctx context.Context) {
 			return
 		case <-h.wake:
 		}
-		for len(h.watched()) > 0 && backoff.Sleep(ctx, lookInterval) {
+		for len(h.watched()) > 0 && backoff.Sleep(ctx, h.pause()) {
 			h.look(ctx)
 		}
 	}
+}
+
+func (h *Hook) pause() time.Duration {
+	for _, r := range h.watched() {
+		if !r.slow {
+			return earlyInterval
+		}
+	}
+	return lookInterval
 }
 
 func (h *Hook) watched() map[unit.Name]run {
@@ -100,11 +110,14 @@ func (h *Hook) watched() map[unit.Name]run {
 func (h *Hook) look(ctx context.Context) {
 	living := sync.OnceValue(h.containers)
 	for u, was := range h.watched() {
-		if time.Since(was.started).Abs() < lookInterval { // the clock may have been set back
+		isYoung := time.Since(was.started).Abs() < lookInterval // the clock may have been set back
+		hasOpened := was.isNotListening() && slices.ContainsFunc(living()[u], h.listeners.servesData)
+		if isYoung && !hasOpened {
 			continue
 		}
 		next := h.afterLook(u, was, living()[u])
-		if next != was && h.replace(u, was, next) && next.slow {
+		isNews := next.slow || was.isNotListening()
+		if next != was && h.replace(u, was, next) && isNews {
 			h.env.Units.Report(ctx, u)
 		}
 	}
@@ -128,13 +141,11 @@ func (h *Hook) afterLook(u unit.Name, was run, own []*store.Container) run {
 	next := was.after(prepares, time.Now())
 	var err error
 	switch {
-	case !was.end.IsZero():
-	case next.end.IsZero():
-		next.hasListened = h.servers.has(u)
-	case prepares:
-		err = h.servers.remove(u)
+	case !was.end.IsZero(), next.end.IsZero():
 	case slices.ContainsFunc(own, h.listeners.servesData):
 		err = h.servers.add(u)
+	case slices.ContainsFunc(own, (*store.Container).Running):
+		err = h.servers.remove(u)
 	}
 	if err != nil {
 		h.env.Log.Warn("not noted whether a unit listens; its next start may be misjudged", "unit", u, "error", err)

@@ -99,9 +99,9 @@ func TestOnlyAFormerServerIsExpectedToListen(t *testing.T) {
 	}{
 		{name: "a worker", listensAfter: never},
 		{name: "a server from before an upgrade", age: time.Hour},
-		{name: "a slow start", listensAfter: time.Minute, want: []int{3, 60}},
-		{name: "a quick start", listensAfter: time.Second},
-		{name: "it is a worker from now on", listensAfter: never, want: []int{3, 600}},
+		{name: "a slow start", listensAfter: time.Minute, want: []int{0, 60}},
+		{name: "a quick start", listensAfter: time.Second, want: []int{0, 1}},
+		{name: "it is a worker from now on", listensAfter: never, want: []int{0, 600}},
 		{name: "and is not waited for again", listensAfter: time.Minute},
 		{name: "its check tells", health: "unhealthy", listensAfter: time.Minute},
 		{name: "another unit of that name", wasGone: true, listensAfter: time.Minute},

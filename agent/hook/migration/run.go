@@ -13,6 +13,8 @@ import (
 const (
 	// lookInterval is the time between two looks, and the age at which a run counts as slow.
 	lookInterval = 3 * time.Second
+	// earlyInterval takes its place while a run is younger, so that the first look comes within a watch.
+	earlyInterval = time.Second
 	// recoveryMax covers a client's longest pause in a crash loop, and its start.
 	recoveryMax = 2 * time.Minute
 )
@@ -23,11 +25,11 @@ type run struct {
 	health      string
 	slow        bool      // a look has found it not ready
 	end         time.Time // of its clients' time to recover; zero: it is not ready yet
-	hasListened bool      // the previous run has; only known of a slow one
+	hasListened bool      // the previous run has
 	over        bool      // it needs no further look
 }
 
-// isNotListening says that the run's clients are refused, and that no health check tells of it.
+// isNotListening says that a former server has not been seen to listen, and has no health check to tell.
 func (r run) isNotListening() bool { return r.hasListened && r.end.IsZero() && r.health == "" }
 
 // after returns the run after a look. Clients get as long to recover as they have waited, since
