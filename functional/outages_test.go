@@ -76,10 +76,12 @@ func TestStatusSeesWhatVisitorsSee(t *testing.T) {
 	c.must("m1", "touch", "/run/shop.full")
 	c.eventually("good orders that fail raise the alarm", 30*time.Second, func() (string, bool) {
 		order("good")
+		v.gets(shopURL, "shop")
 		seen := c.try("is-system-running")
-		return seen.String(), seen.code == 1 && strings.Contains(seen.stderr, "shop.example.org may be down")
+		return seen.String(), seen.code == 1 && strings.Contains(seen.stderr, "shop.example.org may be down: every write")
 	})
-	v.gets(shopURL, "shop")
+	c.must("m1", "rm", "/run/shop.full")
+	order("good")
 	says(0, "running")
 
 	c.must("m2", "systemd-run", "--quiet", "--unit=squatter", "/var/lib/site", "squatter", "80")

@@ -39,6 +39,8 @@ type Failure struct {
 	Unproven bool `json:"unproven,omitempty"`
 	// Doubtful says that it is Unproven, and that one caller's bad requests would look the same.
 	Doubtful bool `json:"doubtful,omitempty"`
+	// OnlyWrites says that it is Unproven, and that reads work.
+	OnlyWrites bool `json:"onlyWrites,omitempty"`
 }
 
 // Weight chooses between several failures of one route: the heavier one is reported.

@@ -48,13 +48,17 @@ func DescribeOutage(site ingress.Site) (what, next string) {
 	o := site.Outage
 	name := shortName(o.Unit)
 	fails := "every request through " + o.Through + " fails"
+	writesFail := "every write through " + o.Through + " fails"
+	if o.OnlyWrites {
+		fails = writesFail
+	}
 	journal := "clusterctl journal " + name
 	show := "clusterctl ingress show"
 	switch o.Cause {
 	case ingress.CauseNoProxy:
 		return "no ingress machine serves", show
 	case ingress.CauseConfirm:
-		return "every write through " + o.Through + " fails: its replication is not confirmed", "clusterctl volume list"
+		return writesFail + ": its replication is not confirmed", "clusterctl volume list"
 	case ingress.CauseNoInstance:
 		return fails + ": no instance is ready", "clusterctl status " + name
 	case ingress.CauseOldRoutes:

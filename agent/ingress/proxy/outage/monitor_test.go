@@ -72,6 +72,7 @@ func play(t *testing.T, phases []phase) int64 {
 			for _, f := range m.Failing() {
 				got += string(f.Cause) + map[bool]string{true: "?"}[f.Unproven]
 				got += map[bool]string{true: "?"}[f.Doubtful]
+				got += map[bool]string{true: " of writes"}[f.OnlyWrites]
 			}
 			if got != p.want && (staysSilent || second == p.seconds-1) {
 				t.Fatalf("phase %d, second %d: got %q, want %q", i, second+1, got, p.want)
@@ -115,6 +116,10 @@ func TestVerdicts(t *testing.T) {
 		"a stranger spoils an API without a front page": {
 			{1, "status", "GET /list 200", ""}, {60, "status", "GET /list?x 500", "status??"},
 			{16, "status", "GET /list 500", "status?"}},
+		"orders fail while pages work": {
+			works, works, works, {16, "", "POST /order 500, GET / 200", "status? of writes"}, works},
+		"some orders work":                              {works, works, works, {60, "", "POST /order 500, POST /order 200", ""}},
+		"a write that never worked":                     {{60, "", "POST /beacon 500 trusted, GET / 200", ""}},
 		"reads make no regular caller":                  {works, works, works, {60, "", "GET /list?x 500", ""}},
 		"one request for a front page that never works": {{1, "status", "GET / 500", ""}, {600, "status", "", ""}},
 		"a scanner on a sound API without a front page": {

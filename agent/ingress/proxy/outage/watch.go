@@ -2,6 +2,7 @@ package outage
 
 import (
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -16,13 +17,14 @@ type Watch struct {
 	// hide their failure.
 	OfWrites bool
 
-	mu         sync.Mutex
-	isActive   bool // a Monitor follows it
-	unanswered int  // requests
-	doubt      doubt
-	streak     streak
-	worked     *fingerprintSet // nil before the first success
-	front      frontPage
+	mu          sync.Mutex
+	isActive    bool // a Monitor follows it
+	unanswered  int  // requests
+	doubt       doubt
+	streak      streak
+	writeStreak streak          // only a write that succeeds ends it
+	worked      *fingerprintSet // nil before the first success
+	front       frontPage
 }
 
 // doubt lasts from a request until a request or a probe succeeds. Zero: there is none.
@@ -87,14 +89,27 @@ func (w *Watch) noteVisit(v Visit, prints fingerprints) {
 		if w.shouldHaveWorked(v, prints) {
 			w.doubt.errors.extend()
 		}
-		isCredible := v.IsTrusted || w.worked.hasCounted(prints.exact, v.successesMin())
-		if !w.OfWrites && (isCredible || w.worked.hasCounted(prints.habit(), 1)) {
-			w.streak.add(v, isCredible, w.worked.hasCounted(prints.habit(), writesMin))
+		if !w.OfWrites {
+			w.extendStreaks(v, prints)
 		}
 	case Rejected:
 		if w.unanswered == 0 && !w.doubt.hasFailed {
 			w.doubt = doubt{}
 		}
+	}
+}
+
+func (w *Watch) extendStreaks(v Visit, prints fingerprints) {
+	isKnown := w.worked.hasCounted(prints.exact, v.successesMin())
+	hasWorked := isKnown || w.worked.hasCounted(prints.habit(), 1)
+	isRegular := w.worked.hasCounted(prints.habit(), writesMin)
+	isCredible := isKnown || v.IsTrusted
+	if hasWorked || v.IsTrusted {
+		w.streak.add(v, isCredible, isRegular)
+	}
+	if hasWorked && v.isWrite() {
+		w.writeStreak.add(v, isCredible, isRegular)
+		w.writeStreak.failure.OnlyWrites = true
 	}
 }
 
@@ -122,6 +137,9 @@ func (w *Watch) noteSuccess(v Visit, prints fingerprints) {
 	}
 	w.doubt = doubt{}
 	w.streak = streak{}
+	if v.isWrite() {
+		w.writeStreak = streak{}
+	}
 	if w.worked == nil {
 		w.worked = new(fingerprintSet)
 		w.front.isUntried = v.ProbesPage && !w.OfWrites && !w.front.hasWorked
@@ -178,17 +196,15 @@ func (w *Watch) noteProbe(since time.Time, result ingress.Failure) time.Duration
 }
 
 func (w *Watch) isIdle() bool {
-	return w.doubt.since.IsZero() && w.streak.isOver() && !w.front.needsProbe()
+	hasNoErrors := w.streak.isOver() && w.writeStreak.isOver()
+	return w.doubt.since.IsZero() && hasNoErrors && !w.front.needsProbe()
 }
 
 func (w *Watch) verdict() ingress.Failure {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	probed := w.verdictOfProbes()
-	if visited := w.streak.verdict(); visited.Weight() > probed.Weight() {
-		return visited
-	}
-	return probed
+	all := []ingress.Failure{w.verdictOfProbes(), w.streak.verdict(), w.writeStreak.verdict()}
+	return slices.MaxFunc(all, func(a, b ingress.Failure) int { return a.Weight() - b.Weight() })
 }
 
 func (w *Watch) verdictOfProbes() ingress.Failure {
