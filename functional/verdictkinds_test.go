@@ -95,6 +95,7 @@ func TestWatchesRaiseNoFalseAlarm(t *testing.T) {
 		{"and in a release", "write byhand true HealthInterval=disable", atOnce, 0, ""},
 		{"", "clusterctl apply -y --timeout 40s byhand", atOnce, 0, ""},
 		{"", "write byhand date HealthInterval=disable && clusterctl apply -y --timeout 1m byhand", atOnce, 0, ""},
+		{"", "! clusterctl list-units -o json manual byhand | grep starting", atOnce, 0, ""},
 		{"a port may still open", "clusterctl start deaf.service", atOnce, 0, ""},
 		{"", "clusterctl apply -y deaf.service", atOnce, 0, "warning: deaf.service runs on .* no requests"},
 	})

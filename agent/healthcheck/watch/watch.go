@@ -49,6 +49,17 @@ type Report struct {
 	Why    string // what the check said that made it so, when it isn't healthy
 }
 
+// ReportOf is empty for a check that only runs by hand, until it has a result. Releases and routes
+// would wait for it forever.
+func ReportOf(dir *store.Dir, container string, h *store.Health) Report {
+	if h.Status == health.Starting {
+		if c, err := dir.Get(container); err == nil && c.Health.Interval == health.Never {
+			return Report{}
+		}
+	}
+	return Report{h.Status, h.Because}
+}
+
 // Units calls changed for each unit whose container has a check, and again when its
 // status changes; with an empty report when that container is gone. It returns when ctx
 // ends. It closes listed once it has told of the present containers, or has failed to read them.
@@ -71,7 +82,7 @@ func Units(
 			return
 		}
 		units[name] = h.Unit
-		if r := (Report{h.Status, h.Because}); told[h.Unit] != r {
+		if r := ReportOf(dir, name, h); told[h.Unit] != r {
 			told[h.Unit] = r
 			changed(h.Unit, r)
 		}

@@ -389,7 +389,8 @@ func (d *daemon) healthOf(container string) agent.Health {
 	if err != nil { // it has no check
 		return agent.Health{}
 	}
-	return agent.Health{Status: string(h.Status), Why: h.Because}
+	r := watch.ReportOf(d.containers, container, h)
+	return agent.Health{Status: string(r.Status), Why: r.Why}
 }
 
 // describe leaves out what the gate would refuse of a worker: another host name, and metadata.
