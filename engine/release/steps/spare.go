@@ -48,14 +48,15 @@ func (m *Member) isAtWork() bool {
 }
 
 // LetsFinish says that a failed release lets a job finish that it has started. A job that comes after
-// the failed unit, or that crashes, may never finish before the rollback.
+// a failed or crashed unit, or that crashes itself, may never finish before the rollback.
 func (r *Release) LetsFinish(m *Member, f *registry.ReleaseFailure) bool {
 	isOwnJob := r.at(m, registry.ReleaseStage_STAGE_TAKEN) && m.Record.Release.Work != nil
 	if !isOwnJob || !m.isAtWork() || m.AwaitsRestart {
 		return false
 	}
 	hasFailed := func(other *Member) bool { return string(other.Name) == f.GetUnit() }
-	return !hasFailed(m) && !slices.ContainsFunc(r.Earlier(m), hasFailed)
+	isDown := func(other *Member) bool { return hasFailed(other) || other.Broken && other.Crashed }
+	return !hasFailed(m) && !slices.ContainsFunc(r.Earlier(m), isDown)
 }
 
 func (r retreat) awaitsOwnJob(m *Member, d *Decision) bool {
