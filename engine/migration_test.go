@@ -21,12 +21,22 @@ type slowSet struct {
 	written  map[string]*registry.Observed
 }
 
+func newSlowSet(t *testing.T) slowSet {
+	return slowSet{
+		benchSet: newBenchSet(t), texts: map[unit.Hash][]byte{}, assigned: map[string]*registry.Assignment{},
+		adds: map[string]*registry.Observed{}, written: map[string]*registry.Observed{},
+	}
+}
+
 // apply begins a release of units, each with its After=.
 func (s slowSet) apply(version string, after map[unit.Name]string) {
-	r := sets.Request{Set: "load", Release: &registry.Release{Id: version}}
+	r := sets.Request{Set: "load", Release: &registry.Release{Id: version, JobTimeoutMs: time.Hour.Milliseconds()}}
 	r.Text = func(h unit.Hash) []byte { return s.texts[h] }
 	for name, earlier := range after {
 		text := []byte("[Unit]\nAfter=" + earlier + "\n[Service]\nExecStart=/bin/" + version + "\n")
+		if strings.HasPrefix(string(name), "job") {
+			text = append(text, "Type=oneshot\n"...)
+		}
 		h := unit.HashOf(text)
 		s.texts[h] = text
 		s.write([]registry.Op{{Key: registry.FileKey(h), Value: text}})
@@ -55,8 +65,10 @@ func (s slowSet) report() {
 }
 
 // outcome is that of the release after two more minutes.
-func (s slowSet) outcome() string {
-	for range 120 {
+func (s slowSet) outcome() string { return s.outcomeAfter(120) }
+
+func (s slowSet) outcomeAfter(seconds int) string {
+	for range seconds {
 		s.report()
 		for _, c := range s.x.decided(s.now) {
 			s.write(c.Ops)
@@ -98,10 +110,7 @@ func TestClientsWaitForAMigration(t *testing.T) {
 		{"it is no client", "", hangs, nil, "fails fails"},
 	} {
 		for _, isUpdate := range []bool{false, true} {
-			s := slowSet{
-				benchSet: newBenchSet(t), texts: map[unit.Hash][]byte{}, assigned: map[string]*registry.Assignment{},
-				adds: map[string]*registry.Observed{}, written: map[string]*registry.Observed{},
-			}
+			s := newSlowSet(t)
 			units := map[unit.Name]string{db: "", app: db, web: tt.after}
 			if isUpdate {
 				s.apply("v1", units)
@@ -116,6 +125,75 @@ func TestClientsWaitForAMigration(t *testing.T) {
 			if got += " " + s.outcome(); got != tt.want {
 				t.Errorf("%s (update: %t): got %q, want %q", tt.name, isUpdate, got, tt.want)
 			}
+		}
+	}
+}
+
+func TestSettleTimeBeginsWhenADatabaseListens(t *testing.T) {
+	const db = "db.service"
+	s := newSlowSet(t)
+	s.apply("v1", map[unit.Name]string{db: ""})
+	s.outcome()
+	s.apply("v2", map[unit.Name]string{db: ""})
+	s.adds[db] = &registry.Observed{NotListening: true}
+	got := s.outcome()
+	delete(s.adds, db)
+	got += " " + s.outcomeAfter(8)
+	got += " " + s.outcomeAfter(8)
+	if want := "waits waits good"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+// has says whether the registry has a unit at a version.
+func (s slowSet) has(name unit.Name, version string) bool {
+	u := s.x.Records.Unit(name).Record
+	return u.GetTarget() == registry.Target_LAUNCHED && strings.Contains(string(s.texts[unit.Hash(u.File)]), version)
+}
+
+func TestLateListenerDelaysOnlyTheEnd(t *testing.T) {
+	const app = "app.service"
+	const worker = "worker.service"
+	units := map[unit.Name]string{app: "", worker: app}
+	s := newSlowSet(t)
+	s.apply("v1", units)
+	s.outcome()
+	s.apply("v2", units)
+	s.adds[app] = &registry.Observed{NotListening: true}
+	if s.outcomeAfter(8); s.has(worker, "v2") {
+		t.Error("the worker has not waited for one settle time")
+	}
+	if got := s.outcome(); got != "waits" || !s.has(worker, "v2") {
+		t.Errorf("the release %s; the worker is updated: %t", got, s.has(worker, "v2"))
+	}
+	s.adds[app].MigratedUnixUs = 1
+	if got := s.outcome(); got != "good" {
+		t.Errorf("with an overdue listener, the release %s", got)
+	}
+}
+
+func TestFailedReleaseWaitsOnlyForAJobThatCanFinish(t *testing.T) {
+	const db = "db.service"
+	const job = "job.service"
+	const other = "job2.service"
+	crashes := &registry.Observed{Active: "activating", Sub: "auto-restart", Restarts: 1}
+	for name, then := range map[string]func(slowSet){
+		"its database crashes": func(s slowSet) { s.adds[db] = crashes },
+		"it crashes":           func(s slowSet) { s.adds[job] = crashes },
+		"its time is over":     func(s slowSet) { s.now = s.now.Add(time.Hour) },
+	} {
+		s := newSlowSet(t)
+		s.apply("v1", map[unit.Name]string{db: "", "web.service": db})
+		s.outcome()
+		s.apply("v2", map[unit.Name]string{db: "", job: db, other: db, "web.service": job + " " + other})
+		s.adds[job] = &registry.Observed{Active: "activating", Sub: "start"}
+		s.adds[other] = &registry.Observed{Active: "failed", Result: "exit-code"}
+		if got := s.outcome(); got != "fails" || !s.has(job, "v2") || !s.has(db, "v2") {
+			t.Fatalf("the release %s; the job runs: %t", got, s.has(job, "v2"))
+		}
+		then(s)
+		if s.outcome(); s.has(job, "v2") {
+			t.Errorf("%s, and the job is still spared", name)
 		}
 	}
 }

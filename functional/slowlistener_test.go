@@ -42,6 +42,7 @@ func TestDatabaseIsNotGoodBeforeItListens(t *testing.T) {
 		{"a power cut", "in_worker sh -c 'touch /d/hold; sync -f /d'", atOnce, 0, ""},
 		{"", "clusterctl lab kill m1 && clusterctl lab start m1", atOnce, 0, ""},
 		{"", "! query && clusterctl is-system-running 2>&1", 2 * failover, 1, starts},
+		{"nor is an apply without changes", "V=2 timeout 10 clusterctl compose up -d", atOnce, 124, "does not accept"},
 		{"", "in_worker rm /d/hold", atOnce, 0, ""},
 		{"", "query && ! clusterctl is-system-running 2>&1 | grep shop-", soon, 0, "rows"},
 	})

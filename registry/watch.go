@@ -39,3 +39,6 @@ func ComesBack(u *Unit) bool {
 	}
 	return false
 }
+
+// IsListenerOverdue says that a former server still does not listen after its time to migrate. o may be nil.
+func (o *Observed) IsListenerOverdue() bool { return o.GetNotListening() && o.MigratedUnixUs != 0 }

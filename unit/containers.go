@@ -273,11 +273,6 @@ func (f *File) RunFlags(flag string) (values []string) {
 	return values
 }
 
-// ChecksHealthByHand says that the health check of the service's container has no interval.
-func (f *File) ChecksHealthByHand() bool {
-	return slices.Contains(f.RunFlags("health-interval"), "disable")
-}
-
 // Images are those that the service's commands run or pull, as far as they are known without a machine.
 func (f *File) Images(n Name) (images []string) {
 	for _, key := range []string{"ExecStartPre", "ExecStart", "ExecStartPost"} {

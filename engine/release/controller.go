@@ -222,6 +222,9 @@ func (rs *Controller) read(m *steps.Member, now time.Time) {
 	if m.State == steps.Well && m.Restarts != was.Restarts {
 		same = false // it is another run
 	}
+	if m.State == steps.Busy && m.AwaitsListener != was.AwaitsListener {
+		same = false // it is another part of its start
+	}
 	if m.Since = was.Since; !same || m.State != was.State || m.Machine != was.Machine || was.Since.IsZero() {
 		m.Since = now
 	}

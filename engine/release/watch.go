@@ -61,6 +61,7 @@ func (rs *Controller) evidenceOf(u *state.Unit) (e steps.Evidence) {
 		e.Broken = e.Broken || !o.Serves() || watch == registry.WatchState_WATCH_FAILED
 		e.AwaitsRestart = e.AwaitsRestart || o.Sub == "auto-restart"
 		e.Crashed = e.Crashed || o.Restarts > 0 || e.AwaitsRestart
+		e.AwaitsListener = e.AwaitsListener || u.AwaitsListener(id) && o.Generation >= u.Record.GetGeneration()
 		e.Serves = e.Serves || o.Serves()
 		e.Runs = e.Runs || o.Sub != "exited"
 	}

@@ -26,26 +26,25 @@ func (fs *Files) ServiceOf(u *Unit) composed.Service {
 }
 
 // Report returns what a unit is judged by on a machine. The failures of a compose service's check
-// are left out if it has never passed, and neither another service nor the ingress needs it to. Nor is
-// a check waited for that only runs by hand.
+// are left out if it has never passed, and neither another service nor the ingress needs it to.
 func (fs *Files) Report(u *Unit, id registry.MachineID) *registry.Observed {
 	o := u.Observed.At(id).Observed
-	if o.GetBackend() != nil || !fs.ignoresHealth(u, o) {
+	if u.AwaitsListener(id) {
+		o = proto.CloneOf(o)
+		o.Health = "starting"
+		return o
+	}
+	checkFails := o.GetHealth() == "unhealthy" || o.GetHealthReason() != "" // a unit with data may still be "starting"
+	if !checkFails || o.Backend != nil {
+		return o
+	}
+	u = fs.principal(u)
+	if s := fs.ServiceOf(u); !s.Exists() || s.MustBeHealthy || u.Record.CheckPassed {
 		return o
 	}
 	o = proto.CloneOf(o)
 	o.Health, o.HealthReason = "", ""
 	return o
-}
-
-func (fs *Files) ignoresHealth(u *Unit, o *registry.Observed) bool {
-	checkFails := o.GetHealth() == "unhealthy" || o.GetHealthReason() != "" // a unit with data may still be "starting"
-	if !checkFails {
-		return o.GetHealth() == "starting" && fs.paceOf(fs.principal(u)) == paceByHand
-	}
-	u = fs.principal(u)
-	s := fs.ServiceOf(u)
-	return s.Exists() && !s.MustBeHealthy && !u.Record.CheckPassed
 }
 
 // RetriesOf is how often a unit's present generation may exit before it counts as failed.

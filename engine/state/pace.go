@@ -13,7 +13,6 @@ const (
 	paceOwn          // it sets UpdateSettle=
 	paceByCheck      // only a health check could show that a copy works
 	paceByStart      // its start ends when the program is ready
-	paceByHand       // its health check never runs by itself
 )
 
 // IsTrusted says that an update may count on a copy before it has settled: its health check or the
@@ -44,14 +43,10 @@ func (fs *Files) paceOf(u *Unit) pace {
 }
 
 func paceIn(p Parsed) pace {
-	switch {
-	case p.Err != nil:
+	if p.Err != nil || p.File.SetsUpdateSettle() {
 		return paceOwn
-	case p.Runs.ChecksHealthByHand():
-		return paceByHand
-	case p.File.SetsUpdateSettle():
-		return paceOwn
-	case p.Runs.ReportsReadiness():
+	}
+	if p.Runs.ReportsReadiness() {
 		return paceByStart
 	}
 	return paceByCheck

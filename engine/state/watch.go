@@ -32,3 +32,17 @@ func (u *Unit) WatchOn(id registry.MachineID) registry.WatchState {
 	}
 	return o.GetWatch()
 }
+
+// AwaitsListener says that a copy counts as starting until it listens, so that its settle time begins then.
+// A version that comes back is not waited for: it may need a unit that goes back after it.
+func (u *Unit) AwaitsListener(id registry.MachineID) bool {
+	o := u.Observed.At(id).Observed
+	if !o.GetNotListening() || o.IsListenerOverdue() || o.Backend != nil {
+		return false
+	}
+	mark := u.Record.GetRelease()
+	isUndone := mark.GetStage() == registry.ReleaseStage_STAGE_UNDONE && mark.Generation == u.Record.Generation
+	rollout := u.Record.GetRollout()
+	isTakenBack := rollout.GetFailed() != "" && rollout.Generation+1 == u.Record.Generation
+	return !isUndone && !isTakenBack
+}

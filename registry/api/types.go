@@ -127,6 +127,8 @@ type UnitState struct {
 	// NotListening says that a container with data and no health check does not listen yet, as its
 	// previous run on this machine did.
 	NotListening bool `json:"notListening,omitempty"`
+	// ListenerOverdue says that this has lasted for ten minutes, so nothing waits for it any more.
+	ListenerOverdue bool `json:"listenerOverdue,omitempty"`
 	// Restarts is how often it was started again by itself since its last start.
 	Restarts uint32 `json:"restarts,omitempty"`
 	// OOMKills is how many processes of this version the kernel has killed there for lack of

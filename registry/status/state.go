@@ -93,6 +93,7 @@ func readObserved(s *api.UnitState, rec registry.Record, info *Machine) *registr
 	s.Watch = watchWords[o.GetWatch()]
 	s.WatchReason = o.GetWatchReason()
 	s.NotListening = o.GetNotListening()
+	s.ListenerOverdue = o.IsListenerOverdue()
 	s.Restarts, s.OOMKills, s.OutOfMemory = o.GetRestarts(), o.GetOomKills(), o.GetOutOfMemory()
 	s.Since, s.LastTrigger, s.NextTrigger = fromMicros(o.GetSinceUnixUs()), fromMicros(o.GetLastTriggerUnixUs()), fromMicros(o.GetNextTriggerUnixUs())
 	return o

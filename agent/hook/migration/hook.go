@@ -53,7 +53,7 @@ func (h *Hook) Annotate(u unit.Name, o *registry.Observed) {
 	r := h.runs[u]
 	if started := time.UnixMicro(o.MainStartUnixUs); !started.Equal(r.started) {
 		r = run{started: started, health: o.Health, over: time.Since(started) >= hook.MigrationMax}
-		r.hasListened = !r.over && h.servers.has(u)
+		r.isClosed = !r.over && h.servers.has(u)
 		if started.Before(h.created) { // a restart of clusterd must not interrupt the report
 			r = h.afterLook(u, r, h.inherited()[u])
 		}
@@ -76,7 +76,7 @@ func (h *Hook) Notify(_ context.Context, e hook.Event, u hook.Unit) error {
 	return nil
 }
 
-// Run looks at the runs for as long as one of them is new.
+// Run looks at the runs for as long as one of them is new, or does not listen.
 func (h *Hook) Run(ctx context.Context) {
 	for {
 		select {
@@ -103,7 +103,7 @@ func (h *Hook) watched() map[unit.Name]run {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	runs := maps.Clone(h.runs)
-	maps.DeleteFunc(runs, func(_ unit.Name, r run) bool { return r.over })
+	maps.DeleteFunc(runs, func(_ unit.Name, r run) bool { return r.over && !r.isNotListening() })
 	return runs
 }
 
@@ -141,7 +141,7 @@ func (h *Hook) afterLook(u unit.Name, was run, own []*store.Container) run {
 	next := was.after(prepares, time.Now())
 	var err error
 	switch {
-	case !was.end.IsZero(), next.end.IsZero():
+	case !was.end.IsZero() && !was.isClosed, next.end.IsZero():
 	case slices.ContainsFunc(own, h.listeners.servesData):
 		err = h.servers.add(u)
 	case slices.ContainsFunc(own, (*store.Container).Running):

@@ -21,21 +21,22 @@ const (
 
 // run is the present run of a unit.
 type run struct {
-	started     time.Time
-	health      string
-	slow        bool      // a look has found it not ready
-	end         time.Time // of its clients' time to recover; zero: it is not ready yet
-	hasListened bool      // the previous run has
-	over        bool      // it needs no further look
+	started  time.Time
+	health   string
+	slow     bool      // a look has found it not ready
+	end      time.Time // of its clients' time to recover; zero: it is not ready yet
+	isClosed bool      // the previous run has listened, and this one has not yet
+	over     bool      // no release waits for it any more
 }
 
 // isNotListening says that a former server has not been seen to listen, and has no health check to tell.
-func (r run) isNotListening() bool { return r.hasListened && r.end.IsZero() && r.health == "" }
+func (r run) isNotListening() bool { return r.isClosed && r.health == "" }
 
 // after returns the run after a look. Clients get as long to recover as they have waited, since
 // their pauses grow with that time.
 func (r run) after(prepares bool, now time.Time) run {
 	age := now.Sub(r.started)
+	r.isClosed = r.isClosed && prepares
 	switch {
 	case !r.end.IsZero():
 	case prepares && age < hook.MigrationMax:

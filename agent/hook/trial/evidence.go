@@ -101,7 +101,6 @@ func (e evidence) verdict() verdict {
 // beforeListening is the verdict on a run that does not serve yet. The report has the reason already.
 func beforeListening(o *registry.Observed) verdict {
 	switch {
-	case o.Backend == nil && o.NotListening:
 	case o.Backend == nil || o.Backend.Port != 0:
 		return verdict{}
 	case o.Backend.Problem != "" && o.Health != "starting": // a health check sets its own time limit

@@ -110,6 +110,9 @@ func (r *Release) look(now time.Time, idle bool) *pass {
 			}
 		}
 		reached[i] = p.advanceStep(s, reach{before, before, mixed})
+		if p.listensLate(s) {
+			reached[i] = reach{before, before, mixed}
+		}
 	}
 	return p
 }

@@ -107,6 +107,20 @@ func (p *pass) offers(m *Member, own progress, tried bool) progress {
 	return own
 }
 
+// listensLate says that all units of a step have the new version, and that one has run for its settle time
+// without listening. It may be waiting for a later unit, so the step then delays only the end of the release.
+func (p *pass) listensLate(s *Step) (isLate bool) {
+	for _, m := range s.Members {
+		switch {
+		case !m.Told, m.State > Busy, !p.at(m, registry.ReleaseStage_STAGE_TAKEN):
+			return false
+		case m.AwaitsListener && p.over(m.Since, m.Settle):
+			isLate = true
+		}
+	}
+	return isLate
+}
+
 // noteReplica remembers a service whose further replicas may be in later steps. Instances of a
 // template are apart because their texts differ, so one proves nothing about the next.
 func (p *pass) noteReplica(m *Member, own progress) {

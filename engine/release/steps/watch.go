@@ -8,14 +8,15 @@ import (
 
 // Evidence is what the machines have seen of a unit lately.
 type Evidence struct {
-	Watch         time.Duration // how long the release watches each of its runs; zero: not at all
-	Runs          bool          // a copy has a program that could still fail
-	Unchecked     bool          // a copy lacks a passing check from the end of its watch
-	Doubted       bool          // the latest check of a copy has failed
-	Broken        bool          // a copy does not serve, or its checks have failed for too long
-	Serves        bool          // a copy does
-	Crashed       bool          // a copy has exited, and was restarted or is about to be
-	AwaitsRestart bool          // it is about to be
+	Watch          time.Duration // how long the release watches each of its runs; zero: not at all
+	Runs           bool          // a copy has a program that could still fail
+	Unchecked      bool          // a copy lacks a passing check from the end of its watch
+	Doubted        bool          // the latest check of a copy has failed
+	Broken         bool          // a copy does not serve, or its checks have failed for too long
+	Serves         bool          // a copy does
+	Crashed        bool          // a copy has exited, and was restarted or is about to be
+	AwaitsRestart  bool          // it is about to be
+	AwaitsListener bool          // a copy runs the present version, but does not listen yet
 }
 
 // Replaces says that the release changes or removes a unit.

@@ -335,8 +335,11 @@ func activity(s *api.UnitState) string {
 	return s.Active + " (" + s.Sub + ")"
 }
 
-// NotListening puts [api.UnitState.NotListening] in words.
-const NotListening = "it does not accept connections yet"
+// The words for [api.UnitState.NotListening] and [api.UnitState.ListenerOverdue].
+const (
+	NotListening    = "it does not accept connections yet"
+	ListenerOverdue = "it accepts no connections, although its previous run did; if that is intended, restart it once"
+)
 
 // Describe says where a unit is and what it is doing there.
 func Describe(s *api.UnitState) string { return describeAt(Place(s, false), s) }

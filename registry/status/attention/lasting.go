@@ -17,10 +17,21 @@ func whyNotReady(s api.UnitState) string {
 	switch {
 	case s.Health == "starting":
 		return "its health check has not passed yet"
-	case s.NotListening:
+	case s.NotListening && !s.ListenerOverdue:
 		return deploy.NotListening
 	}
 	return ""
+}
+
+// quickListenMax is shorter than quickStartMax, since the unit's clients are known to be refused.
+const quickListenMax = 5 * time.Second
+
+// startsSlowly says that a run which is not ready yet is worth a line in status.
+func startsSlowly(s api.UnitState, now time.Time) bool {
+	if s.NotListening {
+		return s.Restarts > 0 || now.Sub(s.Since) > quickListenMax
+	}
+	return s.Health == "starting" && now.Sub(s.Since) > quickStartMax
 }
 
 // IsStuck reports whether it says that a unit's start takes too long.

@@ -62,7 +62,7 @@ type Problem struct {
 // progressMax is how long a start may take, with its pulls, before it is worth a message.
 const progressMax = 5 * time.Minute
 
-// quickStartMax is how long a unit may run before it is ready without being listed.
+// quickStartMax is how long a unit may wait for its first passed health check without being listed.
 const quickStartMax = 15 * time.Second
 
 // kindRun is the Kind of a unit that fails, is unhealthy or keeps restarting.
@@ -104,7 +104,10 @@ func OfUnit(u api.Unit, now time.Time) (Problem, bool) {
 		case s.WatchReason != "":
 			unwell = append(unwell, host)
 			t.What = s.WatchReason
-		case whyNotReady(s) != "" && now.Sub(s.Since) > quickStartMax:
+		case s.ListenerOverdue:
+			unwell = append(unwell, host)
+			t.What = deploy.ListenerOverdue
+		case startsSlowly(s, now):
 			starting = append(starting, host)
 			progress = registry.Reason{Text: whyNotReady(s)}
 		}

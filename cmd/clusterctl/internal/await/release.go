@@ -228,7 +228,9 @@ func (w *waiter) conclude(ctx context.Context, client *api.Client) error {
 	if err := (&Flags{Timeout: w.timeout}).Sites(ctx, w.p, client, w.verb, w.release.Routed); err != nil {
 		return err
 	}
-	w.warnOfUnhealthy(ctx, client)
+	if err := w.checkChanged(ctx, client); err != nil {
+		return err
+	}
 	if w.warnOfCrashes(ctx, client) {
 		return nil
 	}

@@ -59,6 +59,9 @@ func (ws Watches) judge(g deploy.Goal, u api.Unit, is deploy.Outcome, now time.T
 			err := cli.Failure(api.ExitFailed, format, g.Command(), u.Name, s.Hostname, why)
 			return deploy.Outcome{Done: true, Machine: s.Machine, Err: err}
 		}
+		if s.NotListening { // its watch begins when it listens
+			w.end = time.Time{}
+		}
 		if is.Done && w.awaitsCheck(s) {
 			is = deploy.Outcome{Waiting: deploy.Describe(s) + ", watched until it has settled"}
 		}
@@ -70,6 +73,8 @@ func (w *Watch) failure(s *api.UnitState) string {
 	switch {
 	case s.Restarts > w.Restarts[s.Machine], strings.HasPrefix(s.Sub, "auto-restart"):
 		return "it has exited, and is restarted"
+	case s.ListenerOverdue:
+		return deploy.ListenerOverdue
 	case s.Watch == api.WatchFailed:
 		return cmp.Or(s.WatchReason, s.Ingress)
 	case s.Health == "unhealthy" && s.Active == "active" && !w.IgnoresHealth:
@@ -79,7 +84,7 @@ func (w *Watch) failure(s *api.UnitState) string {
 }
 
 func (w *Watch) awaitsCheck(s *api.UnitState) bool {
-	isUnchecked := s.Watch == api.WatchOpen || s.Watch == api.WatchDoubted
+	isUnchecked := s.Watch == api.WatchOpen || s.Watch == api.WatchDoubted || s.NotListening
 	return isUnchecked || s.Health == "starting" && !w.IgnoresHealth
 }
 

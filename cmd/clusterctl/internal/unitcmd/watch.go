@@ -141,7 +141,7 @@ func (a *application) warnOfRootlessChecks() {
 
 func isUnwell(c api.UnitState) bool {
 	isUnchecked := c.Watch != "" && c.Watch != api.WatchPassed
-	return isUnchecked || c.Health == "unhealthy"
+	return isUnchecked || c.NotListening || c.Health == "unhealthy"
 }
 
 // serviceOptions returns false unless the step's unit has a program that is meant to keep running.
@@ -155,9 +155,9 @@ func serviceOptions(s deploy.Step) (unit.Options, bool) {
 }
 
 // ignoresHealth is for a compose service whose health nothing depends on; docker ignores that too.
-// It is also for a check that only runs by hand, whose container stays "starting".
+// It is also for a check that only runs by hand, whose container stays "starting" on a machine before 0.5.
 func ignoresHealth(s deploy.Step, options unit.Options) bool {
-	if s.Runs().ChecksHealthByHand() {
+	if slices.Contains(s.Runs().RunFlags("health-interval"), "disable") {
 		return true
 	}
 	service := composed.Read(s.Name, s.Runs())
