@@ -136,7 +136,7 @@ type Release struct {
 	Changed   int               `json:"changed"`
 	Removed   int               `json:"removed"`
 	Failure   *ReleaseFailure   `json:"failure,omitempty"`
-	JobsRun   []string          `json:"jobsRun,omitempty"` // that had succeeded when the release failed, or could finish then; at most 20
+	JobsRun   []string          `json:"jobsRun,omitempty"` // done or still at work when the release failed; at most 20
 	// Repaired says that files which match the set were applied after the failure.
 	Repaired bool `json:"repaired,omitempty"`
 	// DeadMachines have copies that the release did not wait for; at most 20.
