@@ -293,7 +293,7 @@ func (a *appTrial) upgradeRedis() {
 	begun := time.Now()
 	a.runs(1, "apply", "--yes", ".")
 	a.agrees(a.works, exitedWithZero)
-	a.containerSays("worker", "redis_version:8", "redis-cli", "-h", "queue", "info", "server")
+	a.containerSays("queue", "redis_version:8", "redis-cli", "info", "server")
 	a.goesBackTo(begun, "rollback", "--set", a.name, "--data", "--yes")
-	a.containerSays("worker", "redis_version:7", "redis-cli", "-h", "queue", "info", "server")
+	a.containerSays("queue", "redis_version:7", "redis-cli", "info", "server")
 }
