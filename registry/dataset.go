@@ -95,3 +95,7 @@ func (d *Dataset) Puts(name string) []Op {
 	}
 	return ops
 }
+
+// WasSeenInThisBoot says that the copy can't have been reverted since its holder last saw it. It is
+// false for a dataset without confirm=, and for a release before 0.5.
+func (r *DatasetCopy) WasSeenInThisBoot() bool { return r.GetBoot() != "" && r.Boot == r.SeenBoot }

@@ -121,11 +121,17 @@ type Dataset struct {
 	BarrierPassed uint64   `protobuf:"varint,101,opt,name=barrier_passed,json=barrierPassed,proto3" json:"barrier_passed,omitempty"`
 	MissedBarrier []string `protobuf:"bytes,102,rep,name=missed_barrier,json=missedBarrier,proto3" json:"missed_barrier,omitempty"` // standbys that may lack what a barrier has confirmed
 	// Answers that wait for the standbys. The other fields end soon after confirms_for has lost its last unit.
-	ConfirmsFor []string      `protobuf:"bytes,140,rep,name=confirms_for,json=confirmsFor,proto3" json:"confirms_for,omitempty"` // the units with confirm=replicated whose application has it
-	Stretch     uint64        `protobuf:"varint,141,opt,name=stretch,proto3" json:"stretch,omitempty"`                           // rises whenever a write may have been lost; 0: the holder has not reported yet
-	StretchBoot string        `protobuf:"bytes,142,opt,name=stretch_boot,json=stretchBoot,proto3" json:"stretch_boot,omitempty"` // of the holder, in this stretch
-	Confirming  *Confirming   `protobuf:"bytes,143,opt,name=confirming,proto3" json:"confirming,omitempty"`                      // the standbys that may be promoted without an operator
-	Grant       *StandbyGrant `protobuf:"bytes,150,opt,name=grant,proto3" json:"grant,omitempty"`                                // absent: its holder has never had a lease from standbys
+	ConfirmsFor    []string    `protobuf:"bytes,140,rep,name=confirms_for,json=confirmsFor,proto3" json:"confirms_for,omitempty"`           // the units with confirm= whose application has it
+	Stretch        uint64      `protobuf:"varint,141,opt,name=stretch,proto3" json:"stretch,omitempty"`                                     // rises whenever a write may have been lost; 0: the holder has not reported yet
+	StretchBoot    string      `protobuf:"bytes,142,opt,name=stretch_boot,json=stretchBoot,proto3" json:"stretch_boot,omitempty"`           // of the holder, in this stretch
+	Confirming     *Confirming `protobuf:"bytes,143,opt,name=confirming,proto3" json:"confirming,omitempty"`                                // the standbys that may be promoted without an operator
+	ConfirmsAlways bool        `protobuf:"varint,144,opt,name=confirms_always,json=confirmsAlways,proto3" json:"confirms_always,omitempty"` // one of confirms_for has confirm=always
+	// The standbys that can show whether the holder came back from its reboot with all confirmed writes.
+	// The list is empty once the holder has been compared with one of them.
+	Witnesses   []string      `protobuf:"bytes,145,rep,name=witnesses,proto3" json:"witnesses,omitempty"`
+	LapseUnixMs int64         `protobuf:"varint,146,opt,name=lapse_unix_ms,json=lapseUnixMs,proto3" json:"lapse_unix_ms,omitempty"` // since when confirm=replicated goes on without a standby; 0: it does not
+	Lapses      uint64        `protobuf:"varint,147,opt,name=lapses,proto3" json:"lapses,omitempty"`                                // how many such periods have begun
+	Grant       *StandbyGrant `protobuf:"bytes,150,opt,name=grant,proto3" json:"grant,omitempty"`                                   // absent: its holder has never had a lease from standbys
 	// A former holder that is still lost, and those of its units that can no longer write there.
 	Deposed      string   `protobuf:"bytes,151,opt,name=deposed,proto3" json:"deposed,omitempty"`
 	DeposedUnits []string `protobuf:"bytes,152,rep,name=deposed_units,json=deposedUnits,proto3" json:"deposed_units,omitempty"`
@@ -459,6 +465,34 @@ func (x *Dataset) GetConfirming() *Confirming {
 		return x.Confirming
 	}
 	return nil
+}
+
+func (x *Dataset) GetConfirmsAlways() bool {
+	if x != nil {
+		return x.ConfirmsAlways
+	}
+	return false
+}
+
+func (x *Dataset) GetWitnesses() []string {
+	if x != nil {
+		return x.Witnesses
+	}
+	return nil
+}
+
+func (x *Dataset) GetLapseUnixMs() int64 {
+	if x != nil {
+		return x.LapseUnixMs
+	}
+	return 0
+}
+
+func (x *Dataset) GetLapses() uint64 {
+	if x != nil {
+		return x.Lapses
+	}
+	return 0
 }
 
 func (x *Dataset) GetGrant() *StandbyGrant {
@@ -1073,6 +1107,10 @@ type DatasetCopy struct {
 	BarrierPassed    uint64            `protobuf:"varint,101,opt,name=barrier_passed,json=barrierPassed,proto3" json:"barrier_passed,omitempty"`                                                                                  // by the holder, in this term; the standbys in in_sync have its writes
 	Boot             string            `protobuf:"bytes,140,opt,name=boot,proto3" json:"boot,omitempty"`                                                                                                                          // the machine's; only with confirms_for
 	Confirming       *Confirming       `protobuf:"bytes,141,opt,name=confirming,proto3" json:"confirming,omitempty"`                                                                                                              // only of the holder
+	SeenBoot         string            `protobuf:"bytes,142,opt,name=seen_boot,json=seenBoot,proto3" json:"seen_boot,omitempty"`                                                                                                  // the last boot in which this copy was the holder's, or was brought up to date by it
+	Failing          []string          `protobuf:"bytes,143,rep,name=failing,proto3" json:"failing,omitempty"`                                                                                                                    // of the holder, with confirms_for: the standbys that are silent, or fail by their own fault
+	SendProblem      string            `protobuf:"bytes,144,opt,name=send_problem,json=sendProblem,proto3" json:"send_problem,omitempty"`                                                                                         // of the holder: why rounds fail by its own fault; standby_problems repeats that
+	Pause            string            `protobuf:"bytes,145,opt,name=pause,proto3" json:"pause,omitempty"`                                                                                                                        // of the holder: why confirm=always takes no writes now
 	TakesGrants      bool              `protobuf:"varint,150,opt,name=takes_grants,json=takesGrants,proto3" json:"takes_grants,omitempty"`                                                                                        // an older service neither makes promises nor asks for them
 	GrantNumber      uint64            `protobuf:"varint,151,opt,name=grant_number,json=grantNumber,proto3" json:"grant_number,omitempty"`                                                                                        // of the holder: the StandbyGrant that its deadline follows
 	HearsHolder      bool              `protobuf:"varint,152,opt,name=hears_holder,json=hearsHolder,proto3" json:"hears_holder,omitempty"`                                                                                        // of a standby: the holder's heartbeats arrive, and say that its units run
@@ -1387,6 +1425,34 @@ func (x *DatasetCopy) GetConfirming() *Confirming {
 		return x.Confirming
 	}
 	return nil
+}
+
+func (x *DatasetCopy) GetSeenBoot() string {
+	if x != nil {
+		return x.SeenBoot
+	}
+	return ""
+}
+
+func (x *DatasetCopy) GetFailing() []string {
+	if x != nil {
+		return x.Failing
+	}
+	return nil
+}
+
+func (x *DatasetCopy) GetSendProblem() string {
+	if x != nil {
+		return x.SendProblem
+	}
+	return ""
+}
+
+func (x *DatasetCopy) GetPause() string {
+	if x != nil {
+		return x.Pause
+	}
+	return ""
 }
 
 func (x *DatasetCopy) GetTakesGrants() bool {
@@ -1845,7 +1911,7 @@ var File_registry_dataset_proto protoreflect.FileDescriptor
 
 const file_registry_dataset_proto_rawDesc = "" +
 	"\n" +
-	"\x16registry/dataset.proto\x12\x11clusterd.registry\"\xd7\x12\n" +
+	"\x16registry/dataset.proto\x12\x11clusterd.registry\"\xde\x13\n" +
 	"\aDataset\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
 	"\avolumes\x18\x02 \x03(\tR\avolumes\x12\x14\n" +
@@ -1891,7 +1957,11 @@ const file_registry_dataset_proto_rawDesc = "" +
 	"\fstretch_boot\x18\x8e\x01 \x01(\tR\vstretchBoot\x12>\n" +
 	"\n" +
 	"confirming\x18\x8f\x01 \x01(\v2\x1d.clusterd.registry.ConfirmingR\n" +
-	"confirming\x126\n" +
+	"confirming\x12(\n" +
+	"\x0fconfirms_always\x18\x90\x01 \x01(\bR\x0econfirmsAlways\x12\x1d\n" +
+	"\twitnesses\x18\x91\x01 \x03(\tR\twitnesses\x12#\n" +
+	"\rlapse_unix_ms\x18\x92\x01 \x01(\x03R\vlapseUnixMs\x12\x17\n" +
+	"\x06lapses\x18\x93\x01 \x01(\x04R\x06lapses\x126\n" +
 	"\x05grant\x18\x96\x01 \x01(\v2\x1f.clusterd.registry.StandbyGrantR\x05grant\x12\x19\n" +
 	"\adeposed\x18\x97\x01 \x01(\tR\adeposed\x12$\n" +
 	"\rdeposed_units\x18\x98\x01 \x03(\tR\fdeposedUnits\x126\n" +
@@ -1979,7 +2049,7 @@ const file_registry_dataset_proto_rawDesc = "" +
 	"\x05ready\x18\x03 \x01(\bR\x05ready\"2\n" +
 	"\x04Term\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x14\n" +
-	"\x05count\x18\x02 \x01(\x04R\x05count\"\xad\x10\n" +
+	"\x05count\x18\x02 \x01(\x04R\x05count\"\xa1\x11\n" +
 	"\vDatasetCopy\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
 	"\avolumes\x18\x02 \x03(\tR\avolumes\x12+\n" +
@@ -2027,7 +2097,11 @@ const file_registry_dataset_proto_rawDesc = "" +
 	"\x04boot\x18\x8c\x01 \x01(\tR\x04boot\x12>\n" +
 	"\n" +
 	"confirming\x18\x8d\x01 \x01(\v2\x1d.clusterd.registry.ConfirmingR\n" +
-	"confirming\x12\"\n" +
+	"confirming\x12\x1c\n" +
+	"\tseen_boot\x18\x8e\x01 \x01(\tR\bseenBoot\x12\x19\n" +
+	"\afailing\x18\x8f\x01 \x03(\tR\afailing\x12\"\n" +
+	"\fsend_problem\x18\x90\x01 \x01(\tR\vsendProblem\x12\x15\n" +
+	"\x05pause\x18\x91\x01 \x01(\tR\x05pause\x12\"\n" +
 	"\ftakes_grants\x18\x96\x01 \x01(\bR\vtakesGrants\x12\"\n" +
 	"\fgrant_number\x18\x97\x01 \x01(\x04R\vgrantNumber\x12\"\n" +
 	"\fhears_holder\x18\x98\x01 \x01(\bR\vhearsHolder\x12\x1b\n" +

@@ -41,6 +41,9 @@ func (o *Options) Replication() Replication {
 	return Replication{max(n, 1), cmp.Or(o.maxLoss, MaxLossDefault)}
 }
 
+// HasMaxLoss says that the unit sets MaxLoss= itself.
+func (o *Options) HasMaxLoss() bool { return o.maxLoss != 0 }
+
 func (r *optionReader) readMaxLoss(text string, a assignment) {
 	r.use("MaxLoss").line = a.Line
 	limit, ok := ParseSpan(text, time.Second)

@@ -14,8 +14,13 @@ import (
 // MayConfirm reports whether a unit's text may have confirm= in Route=. It parses nothing.
 func MayConfirm(text []byte) bool { return bytes.Contains(text, []byte("confirm=")) }
 
-// Confirms reports whether a route has confirm=replicated.
+// Confirms reports whether a route has confirm=replicated or confirm=always.
 func (r Routing) Confirms() bool { return slices.ContainsFunc(r.Rules, hasConfirm) }
+
+// ConfirmsAlways reports whether a route has confirm=always.
+func (r Routing) ConfirmsAlways() bool {
+	return slices.ContainsFunc(r.Rules, func(r route.Rule) bool { return r.ConfirmAlways })
+}
 
 func hasConfirm(r route.Rule) bool { return r.Confirm }
 

@@ -148,7 +148,7 @@ func (c *callers) ask(n state, stretch uint64, until time.Time) {
 	go func() {
 		ctx, cancel := context.WithDeadline(context.Background(), until)
 		defer cancel()
-		err := confirm.Ask(ctx, client, c.l.kind, stretch)
+		_, err := confirm.Ask(ctx, client, confirm.Call{Dataset: c.l.kind, Stretch: stretch})
 		c.post(&question{who: ingressID, text: call, fate: func(*question) {
 			switch {
 			case err == nil:

@@ -10,10 +10,11 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// confirmer is a unit whose newest file has confirm=replicated.
+// confirmer is a unit whose newest file has confirm=.
 type confirmer struct {
 	file    string
 	set     string
+	always  bool
 	leaving bool // it is in no group any more, but may still finish requests
 }
 
@@ -40,24 +41,31 @@ func (ds *Controller) noteConfirmer(u *state.Unit, is *placement.Unit) {
 		}
 		return
 	}
-	var c confirmer
-	if ds.hasOption(u, is) {
-		c = confirmer{file: u.Record.File, set: ds.setOf(u.Name), leaving: !is.Wanted && len(u.Assigned) > 0}
+	c := ds.readOption(u, is)
+	if c.file != "" {
+		c.set = ds.setOf(u.Name)
+		c.leaving = !is.Wanted && len(u.Assigned) > 0
 	}
 	ds.setConfirmer(u.Name, c)
 }
 
-// hasOption reads the unit's newest file, which placement doesn't have during a rollout.
-func (ds *Controller) hasOption(u *state.Unit, is *placement.Unit) bool {
+// readOption reads the unit's newest file, which placement doesn't have during a rollout.
+func (ds *Controller) readOption(u *state.Unit, is *placement.Unit) confirmer {
 	if !ds.mayConfirm(u, is) {
-		return false
+		return confirmer{}
 	}
-	if ds.confirmers[u.Name].file == u.Record.File {
-		return true
+	if known := ds.confirmers[u.Name]; known.file == u.Record.File {
+		return known
 	}
 	asks, _ := ds.Files.DemandsOf(u, unit.Hash(u.Record.File), *is) // a bad file asks nothing
-	return asks.Options.Routing().Confirms()
+	routing := asks.Options.Routing()
+	if !routing.Confirms() {
+		return confirmer{}
+	}
+	return confirmer{file: u.Record.File, always: routing.ConfirmsAlways()}
 }
+
+func (ds *Controller) confirmsAlways(name string) bool { return ds.confirmers[unit.Name(name)].always }
 
 // setConfirmer takes the zero value for a unit without the option.
 func (ds *Controller) setConfirmer(name unit.Name, c confirmer) {

@@ -253,6 +253,7 @@ func (ds *Controller) decideOne(d *datasetEntry, draft *regroup.Dataset, epoch u
 	}
 	rec.BarrierAsked = max(rec.BarrierAsked, d.barrier)
 	rec.ConfirmsFor = ds.confirmsFor(rec)
+	rec.ConfirmsAlways = slices.ContainsFunc(rec.ConfirmsFor, ds.confirmsAlways)
 	view := &datasetView{Controller: ds, volumes: ds.withGroups(rec.Volumes), now: now}
 	view.fencing = draft.Fencing
 	d.wanted = draft.Wanted

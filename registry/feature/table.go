@@ -100,8 +100,8 @@ var (
 	Turns = Define(Row{"releases that take turns", 5, Control, nil,
 		"a later release supersedes the one under way, and can end its running job"})
 
-	_ = Define(Row{"confirmations that wait for a successor", 5, Host, nil,
-		"just after a volume has moved away from it, it can confirm a write that only one machine has"})
+	_ = Define(Row{"copies that outlast bursts, moves and hung disks", 5, Leader | Host | Standby, nil,
+		"a burst or a move can leave a confirmed write on one machine, and a hung holder is not replaced"})
 	_ = Define(Row{"rollbacks that spare data", 5, Leader | Host, nil,
 		"a failed release downgrades a healthy database, no snapshot follows a stop, and a program has 90 s to listen"})
 	_ = Define(Row{"lasting host names and files of containers", 5, Leader | Host, nil,
@@ -114,6 +114,9 @@ var (
 
 	Acknowledgements = Define(Row{"acknowledged problems", 5, Leader, nil,
 		"while it leads, it sends messages about them, and an acknowledgement outlasts its problem"})
+
+	ConfirmAlways = Define(Row{"confirm=always and its options", 5, Control | Host | Standby | Ingress, asksConfirmation,
+		"it gets no such unit or copy, and its proxy answers 503 for such a route"})
 )
 
 const (
@@ -136,6 +139,11 @@ func mountsSubPath(u Unit) bool      { return u.File.MountsSubPath() }
 
 func asksSticky(u Unit) bool {
 	return slices.ContainsFunc(u.Options.Routing().Rules, func(r route.Rule) bool { return r.Sticky })
+}
+
+func asksConfirmation(u Unit) bool {
+	asks := func(r route.Rule) bool { return r.Confirmation != route.Confirmation{} }
+	return slices.ContainsFunc(u.Options.Routing().Rules, asks)
 }
 
 func asksGuards(u Unit) bool {

@@ -5,7 +5,6 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptrace"
-	"strconv"
 	"sync"
 	"time"
 
@@ -48,18 +47,20 @@ type destination struct{ dataset, holder, address string }
 func New(holders Holders, own pki.Dir) *Relay {
 	r := &Relay{holders: holders, own: own, clients: map[destination]host.Client{}}
 	r.HandleFunc(confirm.Pattern, r.forward)
+	r.HandleFunc(confirm.CheckPattern, r.forward)
 	return r
 }
 
 func (r *Relay) forward(w http.ResponseWriter, call *http.Request) {
 	to := destination{call.PathValue("name"), call.Header.Get(ingress.HolderHeader), call.Header.Get(ingress.AddressHeader)}
-	stretch, err := strconv.ParseUint(call.PathValue("stretch"), 10, 64)
+	asked, err := confirm.Read(call)
 	if err != nil || !to.isValid() {
 		http.Error(w, "the call needs a dataset, a stretch, a holder and its address", http.StatusBadRequest)
 		return
 	}
 	ctx := httptrace.WithClientTrace(call.Context(), &httptrace.ClientTrace{GotConn: watchForSilence})
-	confirm.Answer(w, confirm.Ask(ctx, r.client(to), to.dataset, stretch))
+	result, err := confirm.Ask(ctx, r.client(to), asked)
+	confirm.Answer(w, result, err)
 }
 
 // isValid also keeps the dataset's name from leading to another call of the holder.

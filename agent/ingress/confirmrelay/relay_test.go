@@ -69,7 +69,7 @@ func atM1(name string, stretch uint64) ingress.Dataset {
 
 func TestCalls(t *testing.T) {
 	r := newRig(t, func(w http.ResponseWriter, call *http.Request) {
-		confirm.Answer(w, map[string]error{"1": confirm.ErrLost, "3": errors.New("no standby")}[call.PathValue("stretch")])
+		confirm.Answer(w, confirm.Replicated, map[string]error{"1": confirm.ErrLost, "3": errors.New("no standby")}[call.PathValue("stretch")])
 	})
 	for _, tt := range []struct {
 		name string
@@ -94,7 +94,7 @@ func TestCalls(t *testing.T) {
 }
 
 func TestSilence(t *testing.T) {
-	r := newRig(t, func(w http.ResponseWriter, _ *http.Request) { confirm.Answer(w, nil) })
+	r := newRig(t, func(w http.ResponseWriter, _ *http.Request) { confirm.Answer(w, confirm.Replicated, nil) })
 	if err := r.ask(t.Context(), atM1("db", 1)); err != nil {
 		t.Fatal(err)
 	}

@@ -17,8 +17,9 @@ type Options struct {
 	Guards
 	Redirect           Host
 	ClusterCertificate bool // certificate=cluster
-	Confirm            bool // confirm=replicated
+	Confirm            bool // confirm=replicated or confirm=always
 	Sticky             bool // sticky=yes
+	Confirmation
 }
 
 // IsZero reports whether all options have their defaults.
@@ -29,7 +30,7 @@ func (o Options) Forwards() bool { return o.Redirect == "" }
 
 // String returns the options in a canonical form. A unit file needs its percent signs doubled.
 func (o Options) String() string {
-	var port, backend, certificate, confirm, sticky string
+	var port, backend, certificate, sticky string
 	if o.Port != 0 {
 		port = strconv.Itoa(int(o.Port))
 	}
@@ -39,14 +40,11 @@ func (o Options) String() string {
 	if o.ClusterCertificate {
 		certificate = "cluster"
 	}
-	if o.Confirm {
-		confirm = "replicated"
-	}
 	if o.Sticky {
 		sticky = "yes"
 	}
 	return join(word("port", port), word("backend", backend), o.Guards.String(), word("redirect", string(o.Redirect)),
-		word("certificate", certificate), word("confirm", confirm), word("sticky", sticky))
+		word("certificate", certificate), o.confirmWords(), word("sticky", sticky))
 }
 
 func word(name, value string) string {
@@ -78,9 +76,11 @@ func IsOption(word string) bool {
 // The names of the options, and a value for each.
 var (
 	optionNames = [...]string{"port", "backend", "allow", "password", "auth", "auth-headers", "auth-signin",
-		"redirect", "certificate", "confirm", "sticky"}
+		"redirect", "certificate", "confirm", "confirm-get", "confirm-with",
+		"confirm-except", "sticky"}
 	optionExamples = [len(optionNames)]string{"8080", "https", "192.0.2.0/24,2001:db8::/32", "admins", "https://login.example.org/verify",
-		"Remote-User,Remote-Groups", "/oauth2/start", "example.org", "cluster", "replicated", "yes"}
+		"Remote-User,Remote-Groups", "/oauth2/start", "example.org", "cluster", "always", "yes", "shop_orders",
+		"shop_cache,shop_thumbnails", "yes"}
 )
 
 // ParseOptions reads words that are all options. The error is an [*Error].
@@ -100,6 +100,12 @@ func ParseOptions(words []string) (Options, error) {
 	for _, name := range []string{"auth-headers", "auth-signin"} {
 		if given[name] != "" && o.Auth.URL == "" {
 			return Options{}, &Error{given[name], "it has no effect without auth=", "add auth= to this line, or take it out"}
+		}
+	}
+	for _, name := range []string{"confirm-get", "confirm-with", "confirm-except"} {
+		if given[name] != "" && !o.Confirm {
+			const fix = "add confirm=always to this line, or take it out"
+			return Options{}, &Error{given[name], "it has no effect unless answers wait", fix}
 		}
 	}
 	for _, name := range []string{"port", "backend", "confirm", "sticky"} {
@@ -151,7 +157,17 @@ func (o *Options) set(name, value string) (err error) {
 	case "certificate":
 		o.ClusterCertificate, err = true, checkChoice(value, "cluster")
 	case "confirm":
-		o.Confirm, err = true, checkChoice(value, "replicated")
+		o.Confirm = value != "no"
+		o.ConfirmNo = value == "no"
+		o.ConfirmAlways = value == "always"
+		err = checkChoice(value, "always", "replicated", "no")
+	case "confirm-get":
+		o.ConfirmGet = true
+		err = checkChoice(value, "yes")
+	case "confirm-with":
+		o.ConfirmWith, err = parseVolumes(value)
+	case "confirm-except":
+		o.ConfirmExcept, err = parseVolumes(value)
 	case "sticky":
 		o.Sticky = true
 		err = checkChoice(value, "yes")

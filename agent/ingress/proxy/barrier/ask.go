@@ -19,7 +19,8 @@ func Through(socket string) Ask {
 		return new(net.Dialer).DialContext(ctx, "unix", socket)
 	}}
 	return func(ctx context.Context, d ingress.Dataset) error {
-		return confirm.Ask(ctx, relayed{transport, d}, d.Name, d.Stretch)
+		_, err := confirm.Ask(ctx, relayed{transport, d}, confirm.Call{Dataset: d.Name, Stretch: d.Stretch})
+		return err
 	}
 }
 

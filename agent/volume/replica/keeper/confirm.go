@@ -42,10 +42,10 @@ func (k *keeper) answerConfirm(w http.ResponseWriter, r *http.Request) {
 	d := k.find(r.PathValue("name"))
 	stretch, err := strconv.ParseUint(r.PathValue("stretch"), 10, 64)
 	if d == nil || err != nil {
-		confirm.Answer(w, errNotServing)
+		confirm.Answer(w, "", errNotServing)
 		return
 	}
-	confirm.Answer(w, d.confirm(r.Context(), stretch))
+	confirm.Answer(w, "", d.confirm(r.Context(), stretch))
 }
 
 // confirm returns nil once every standby that may be promoted has all writes from before the call.

@@ -39,7 +39,8 @@ func (r *rig) ask(stretch uint64) <-chan error {
 	go func() {
 		ctx, cancel := context.WithTimeout(r.Context(), 30*time.Second)
 		defer cancel()
-		result <- confirm.Ask(ctx, client, "data", stretch)
+		_, err := confirm.Ask(ctx, client, confirm.Call{Dataset: "data", Stretch: stretch})
+		result <- err
 	}()
 	return result
 }

@@ -1,0 +1,56 @@
+package route
+
+import (
+	"errors"
+	"slices"
+	"strings"
+)
+
+// Confirmation is what a route says about confirmed writes, beyond a plain confirm=replicated.
+type Confirmation struct {
+	ConfirmAlways bool    // confirm=always
+	ConfirmNo     bool    // confirm=no: the route does not inherit confirm=always from a shorter path
+	ConfirmGet    bool    // confirm-get=yes: the answers to all methods wait
+	ConfirmWith   Volumes // confirm-with=: volumes of other sets that answers wait for, too
+	ConfirmExcept Volumes // confirm-except=: volumes that answers don't wait for
+}
+
+// Volumes is a list of volume names with commas between them. As a string, it keeps [Options] comparable.
+type Volumes string
+
+// Names returns the items of the list.
+func (v Volumes) Names() []string {
+	if v == "" {
+		return nil
+	}
+	return strings.Split(string(v), ",")
+}
+
+func parseVolumes(text string) (Volumes, error) {
+	if slices.Contains(Volumes(text).Names(), "") {
+		return "", errors.New("the list has an empty name")
+	}
+	return Volumes(text), nil
+}
+
+// ConfirmValue returns the value of confirm=; empty: the route has none.
+func (o Options) ConfirmValue() string {
+	switch {
+	case o.ConfirmAlways:
+		return "always"
+	case o.Confirm:
+		return "replicated"
+	case o.ConfirmNo:
+		return "no"
+	}
+	return ""
+}
+
+func (o Options) confirmWords() string {
+	var get string
+	if o.ConfirmGet {
+		get = "yes"
+	}
+	return join(word("confirm", o.ConfirmValue()), word("confirm-get", get),
+		word("confirm-with", string(o.ConfirmWith)), word("confirm-except", string(o.ConfirmExcept)))
+}
