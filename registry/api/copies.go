@@ -31,6 +31,14 @@ type Replication struct {
 	OnGrant bool `json:"onGrant,omitempty"`
 	// Confirms says that a route's answers wait for it, so a standby in sync has all confirmed writes.
 	Confirms bool `json:"confirms,omitempty"`
+	// ConfirmsAlways says that such a route has confirm=always, so that writes pause without a standby.
+	ConfirmsAlways bool `json:"confirmsAlways,omitempty"`
+	// Pause says why confirm=always takes no writes now, although the volume has a holder.
+	Pause string `json:"pause,omitempty"`
+	// Lapses counts the periods in which confirm=replicated has gone on without a standby.
+	Lapses uint64 `json:"lapses,omitempty"`
+	// LapseSince is the beginning of the present one; zero: there is none.
+	LapseSince time.Time `json:"lapseSince,omitzero"`
 }
 
 // Standby is a standby copy of a volume.
