@@ -101,10 +101,11 @@ type Dataset struct {
 	MoveTo     string       `protobuf:"bytes,15,opt,name=move_to,json=moveTo,proto3" json:"move_to,omitempty"`
 	AcceptLoss bool         `protobuf:"varint,16,opt,name=accept_loss,json=acceptLoss,proto3" json:"accept_loss,omitempty"`
 	Removed    bool         `protobuf:"varint,17,opt,name=removed,proto3" json:"removed,omitempty"`
-	Declined   string       `protobuf:"bytes,18,opt,name=declined,proto3" json:"declined,omitempty"` // why the last move_to was cleared without a move
-	Stayed     bool         `protobuf:"varint,70,opt,name=stayed,proto3" json:"stayed,omitempty"`    // a hand-over has failed, so its units may return to a holder that takes no others
-	Backup     *BackupOrder `protobuf:"bytes,30,opt,name=backup,proto3" json:"backup,omitempty"`     // absent: no unit asks for backups
-	Rescue     *Rescue      `protobuf:"bytes,120,opt,name=rescue,proto3" json:"rescue,omitempty"`    // absent: no restore asks for another holder
+	Declined   string       `protobuf:"bytes,18,opt,name=declined,proto3" json:"declined,omitempty"`                 // why the last move_to was cleared without a move
+	Stayed     bool         `protobuf:"varint,70,opt,name=stayed,proto3" json:"stayed,omitempty"`                    // a hand-over has failed, so its units may return to a holder that takes no others
+	ReturnTo   string       `protobuf:"bytes,71,opt,name=return_to,json=returnTo,proto3" json:"return_to,omitempty"` // the only control machine of two, which it has left for a drain or a reboot
+	Backup     *BackupOrder `protobuf:"bytes,30,opt,name=backup,proto3" json:"backup,omitempty"`                     // absent: no unit asks for backups
+	Rescue     *Rescue      `protobuf:"bytes,120,opt,name=rescue,proto3" json:"rescue,omitempty"`                    // absent: no restore asks for another holder
 	// By machine: why a standby could not take over, or why the holder is to give way.
 	Unready     map[string]string `protobuf:"bytes,50,rep,name=unready,proto3" json:"unready,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	Images      []string          `protobuf:"bytes,51,rep,name=images,proto3" json:"images,omitempty"`                              // of its units, with their digests if known; standbys pull and keep them
@@ -339,6 +340,13 @@ func (x *Dataset) GetStayed() bool {
 		return x.Stayed
 	}
 	return false
+}
+
+func (x *Dataset) GetReturnTo() string {
+	if x != nil {
+		return x.ReturnTo
+	}
+	return ""
 }
 
 func (x *Dataset) GetBackup() *BackupOrder {
@@ -1097,6 +1105,7 @@ type DatasetCopy struct {
 	LeftOut          []string          `protobuf:"bytes,83,rep,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"`                                                                                                      // what snapshots, copies and backups lack, and why
 	DataFreeBytes    int64             `protobuf:"varint,84,opt,name=data_free_bytes,json=dataFreeBytes,proto3" json:"data_free_bytes,omitempty"`                                                                                 // of the order, once the pool has grown for it as far as it can
 	LacksFree        bool              `protobuf:"varint,85,opt,name=lacks_free,json=lacksFree,proto3" json:"lacks_free,omitempty"`                                                                                               // the pool's disk has too little room for data_free_bytes
+	FlushProblem     string            `protobuf:"bytes,86,opt,name=flush_problem,json=flushProblem,proto3" json:"flush_problem,omitempty"`                                                                                       // why a snapshot can have a renamed file without its data: "cause; fix"
 	Damage           string            `protobuf:"bytes,90,opt,name=damage,proto3" json:"damage,omitempty"`                                                                                                                       // a file of the present data that can't be read; empty: none is known
 	DamagedSnapshots []string          `protobuf:"bytes,91,rep,name=damaged_snapshots,json=damagedSnapshots,proto3" json:"damaged_snapshots,omitempty"`                                                                           // the names of those with such a file
 	MissingSnapshots map[string]string `protobuf:"bytes,92,rep,name=missing_snapshots,json=missingSnapshots,proto3" json:"missing_snapshots,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // of the holder, by standby: how many it has lacked for a minute, and why
@@ -1355,6 +1364,13 @@ func (x *DatasetCopy) GetLacksFree() bool {
 		return x.LacksFree
 	}
 	return false
+}
+
+func (x *DatasetCopy) GetFlushProblem() string {
+	if x != nil {
+		return x.FlushProblem
+	}
+	return ""
 }
 
 func (x *DatasetCopy) GetDamage() string {
@@ -1911,7 +1927,7 @@ var File_registry_dataset_proto protoreflect.FileDescriptor
 
 const file_registry_dataset_proto_rawDesc = "" +
 	"\n" +
-	"\x16registry/dataset.proto\x12\x11clusterd.registry\"\xde\x13\n" +
+	"\x16registry/dataset.proto\x12\x11clusterd.registry\"\xfb\x13\n" +
 	"\aDataset\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
 	"\avolumes\x18\x02 \x03(\tR\avolumes\x12\x14\n" +
@@ -1936,7 +1952,8 @@ const file_registry_dataset_proto_rawDesc = "" +
 	"acceptLoss\x12\x18\n" +
 	"\aremoved\x18\x11 \x01(\bR\aremoved\x12\x1a\n" +
 	"\bdeclined\x18\x12 \x01(\tR\bdeclined\x12\x16\n" +
-	"\x06stayed\x18F \x01(\bR\x06stayed\x126\n" +
+	"\x06stayed\x18F \x01(\bR\x06stayed\x12\x1b\n" +
+	"\treturn_to\x18G \x01(\tR\breturnTo\x126\n" +
 	"\x06backup\x18\x1e \x01(\v2\x1e.clusterd.registry.BackupOrderR\x06backup\x121\n" +
 	"\x06rescue\x18x \x01(\v2\x19.clusterd.registry.RescueR\x06rescue\x12A\n" +
 	"\aunready\x182 \x03(\v2'.clusterd.registry.Dataset.UnreadyEntryR\aunready\x12\x16\n" +
@@ -2049,7 +2066,7 @@ const file_registry_dataset_proto_rawDesc = "" +
 	"\x05ready\x18\x03 \x01(\bR\x05ready\"2\n" +
 	"\x04Term\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x14\n" +
-	"\x05count\x18\x02 \x01(\x04R\x05count\"\xa1\x11\n" +
+	"\x05count\x18\x02 \x01(\x04R\x05count\"\xc6\x11\n" +
 	"\vDatasetCopy\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
 	"\avolumes\x18\x02 \x03(\tR\avolumes\x12+\n" +
@@ -2083,7 +2100,8 @@ const file_registry_dataset_proto_rawDesc = "" +
 	"\bleft_out\x18S \x03(\tR\aleftOut\x12&\n" +
 	"\x0fdata_free_bytes\x18T \x01(\x03R\rdataFreeBytes\x12\x1d\n" +
 	"\n" +
-	"lacks_free\x18U \x01(\bR\tlacksFree\x12\x16\n" +
+	"lacks_free\x18U \x01(\bR\tlacksFree\x12#\n" +
+	"\rflush_problem\x18V \x01(\tR\fflushProblem\x12\x16\n" +
 	"\x06damage\x18Z \x01(\tR\x06damage\x12+\n" +
 	"\x11damaged_snapshots\x18[ \x03(\tR\x10damagedSnapshots\x12a\n" +
 	"\x11missing_snapshots\x18\\ \x03(\v24.clusterd.registry.DatasetCopy.MissingSnapshotsEntryR\x10missingSnapshots\x12#\n" +

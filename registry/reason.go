@@ -10,13 +10,14 @@ const (
 	KindPull       ReasonKind = "pull"       // an image is being pulled
 	KindDependency ReasonKind = "dependency" // the unit's [StartOrder] holds it back
 	KindRestore    ReasonKind = "restore"    // a new volume has backups, and waits for a restore
+	KindRecovery   ReasonKind = "recovery"   // the cluster may have been recovered on a machine that is silent
 	KindWait       ReasonKind = "wait"       // the start waits for something else, such as a volume
 )
 
 // Reason is why a unit is not as its assignment asks. The zero value is no reason.
 type Reason struct {
 	Kind ReasonKind
-	// Subject is the image of KindPull, or the awaited unit of KindDependency.
+	// Subject is the image of KindPull, the awaited unit of KindDependency, or the machine of KindRecovery.
 	Subject string
 	// Text is for people. Releases before 0.5 read its beginning; see sentences.go.
 	Text string
