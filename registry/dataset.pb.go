@@ -75,6 +75,58 @@ func (DatasetPhase) EnumDescriptor() ([]byte, []int) {
 	return file_registry_dataset_proto_rawDescGZIP(), []int{0}
 }
 
+type StallCause int32
+
+const (
+	StallCause_STALL_UNKNOWN StallCause = 0
+	StallCause_STALL_DISK    StallCause = 1 // the pool's disk takes no write; the report's other fields are from before that
+	StallCause_STALL_ROUNDS  StallCause = 2 // confirmations fail, because the holder can't take or send snapshots
+	StallCause_STALL_SERVICE StallCause = 3 // the copy service does not come back; the other fields are from before that
+)
+
+// Enum value maps for StallCause.
+var (
+	StallCause_name = map[int32]string{
+		0: "STALL_UNKNOWN",
+		1: "STALL_DISK",
+		2: "STALL_ROUNDS",
+		3: "STALL_SERVICE",
+	}
+	StallCause_value = map[string]int32{
+		"STALL_UNKNOWN": 0,
+		"STALL_DISK":    1,
+		"STALL_ROUNDS":  2,
+		"STALL_SERVICE": 3,
+	}
+)
+
+func (x StallCause) Enum() *StallCause {
+	p := new(StallCause)
+	*p = x
+	return p
+}
+
+func (x StallCause) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (StallCause) Descriptor() protoreflect.EnumDescriptor {
+	return file_registry_dataset_proto_enumTypes[1].Descriptor()
+}
+
+func (StallCause) Type() protoreflect.EnumType {
+	return &file_registry_dataset_proto_enumTypes[1]
+}
+
+func (x StallCause) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use StallCause.Descriptor instead.
+func (StallCause) EnumDescriptor() ([]byte, []int) {
+	return file_registry_dataset_proto_rawDescGZIP(), []int{1}
+}
+
 // Dataset is the named volumes that are replicated together, at one instant. It is kept under
 // datasets/<name>. In the same transaction the leader writes it under
 // copies/<machine>/orders/<name> for each machine that it names.
@@ -136,6 +188,9 @@ type Dataset struct {
 	// A former holder that is still lost, and those of its units that can no longer write there.
 	Deposed      string   `protobuf:"bytes,151,opt,name=deposed,proto3" json:"deposed,omitempty"`
 	DeposedUnits []string `protobuf:"bytes,152,rep,name=deposed_units,json=deposedUnits,proto3" json:"deposed_units,omitempty"`
+	// By machine: the holder, if an election is to replace it while it lives, and the former holders that
+	// were replaced in that way, until they have given up their writable copies.
+	Dismissals map[string]*Dismissal `protobuf:"bytes,160,rep,name=dismissals,proto3" json:"dismissals,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The terms in which the holder has held it without a write being given up. They count only while
 	// held_until is the present term: an older leader changes the holder, and leaves them as they are.
 	HeldSince *Term  `protobuf:"bytes,60,opt,name=held_since,json=heldSince,proto3" json:"held_since,omitempty"`
@@ -520,6 +575,13 @@ func (x *Dataset) GetDeposed() string {
 func (x *Dataset) GetDeposedUnits() []string {
 	if x != nil {
 		return x.DeposedUnits
+	}
+	return nil
+}
+
+func (x *Dataset) GetDismissals() map[string]*Dismissal {
+	if x != nil {
+		return x.Dismissals
 	}
 	return nil
 }
@@ -1125,6 +1187,9 @@ type DatasetCopy struct {
 	HearsHolder      bool              `protobuf:"varint,152,opt,name=hears_holder,json=hearsHolder,proto3" json:"hears_holder,omitempty"`                                                                                        // of a standby: the holder's heartbeats arrive, and say that its units run
 	Promised         bool              `protobuf:"varint,153,opt,name=promised,proto3" json:"promised,omitempty"`                                                                                                                 // in an election: a former holder may still run on this machine's last promise
 	UnheardMs        int64             `protobuf:"varint,154,opt,name=unheard_ms,json=unheardMs,proto3" json:"unheard_ms,omitempty"`                                                                                              // how long before the election it made that promise; 0: it has made none
+	Stall            *Stall            `protobuf:"bytes,160,opt,name=stall,proto3" json:"stall,omitempty"`                                                                                                                        // absent: the machine makes progress, or is only busy or full
+	KilledIn         *Term             `protobuf:"bytes,161,opt,name=killed_in,json=killedIn,proto3" json:"killed_in,omitempty"`                                                                                                  // of the holder: the election for whose Dismissal it has killed the units
+	HolderHungMs     int64             `protobuf:"varint,162,opt,name=holder_hung_ms,json=holderHungMs,proto3" json:"holder_hung_ms,omitempty"`                                                                                   // in an election: for how long the holder's disk had hung at its last heartbeat
 	Line             string            `protobuf:"bytes,60,opt,name=line,proto3" json:"line,omitempty"`                                                                                                                           // its line of descent; only of the holder, or during an election
 	SetBack          *SetBack          `protobuf:"bytes,61,opt,name=set_back,json=setBack,proto3" json:"set_back,omitempty"`                                                                                                      // only of the holder
 	InSyncFrom       string            `protobuf:"bytes,62,opt,name=in_sync_from,json=inSyncFrom,proto3" json:"in_sync_from,omitempty"`                                                                                           // a recent snapshot that all of in_sync have had
@@ -1502,6 +1567,27 @@ func (x *DatasetCopy) GetPromised() bool {
 func (x *DatasetCopy) GetUnheardMs() int64 {
 	if x != nil {
 		return x.UnheardMs
+	}
+	return 0
+}
+
+func (x *DatasetCopy) GetStall() *Stall {
+	if x != nil {
+		return x.Stall
+	}
+	return nil
+}
+
+func (x *DatasetCopy) GetKilledIn() *Term {
+	if x != nil {
+		return x.KilledIn
+	}
+	return nil
+}
+
+func (x *DatasetCopy) GetHolderHungMs() int64 {
+	if x != nil {
+		return x.HolderHungMs
 	}
 	return 0
 }
@@ -1923,11 +2009,135 @@ func (x *StandbyGrant) GetRunsOn() bool {
 	return false
 }
 
+// Stall says that a live machine has made no progress for some seconds, by its own fault.
+type Stall struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Cause         StallCause             `protobuf:"varint,1,opt,name=cause,proto3,enum=clusterd.registry.StallCause" json:"cause,omitempty"`
+	Error         string                 `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"` // of the rounds
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Stall) Reset() {
+	*x = Stall{}
+	mi := &file_registry_dataset_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Stall) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Stall) ProtoMessage() {}
+
+func (x *Stall) ProtoReflect() protoreflect.Message {
+	mi := &file_registry_dataset_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Stall.ProtoReflect.Descriptor instead.
+func (*Stall) Descriptor() ([]byte, []int) {
+	return file_registry_dataset_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *Stall) GetCause() StallCause {
+	if x != nil {
+		return x.Cause
+	}
+	return StallCause_STALL_UNKNOWN
+}
+
+func (x *Stall) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
+// Dismissal is the replacement of a holder that has stalled.
+type Dismissal struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Term      *Term                  `protobuf:"bytes,1,opt,name=term,proto3" json:"term,omitempty"` // of the election
+	Stall     *Stall                 `protobuf:"bytes,2,opt,name=stall,proto3" json:"stall,omitempty"`
+	StalledMs int64                  `protobuf:"varint,3,opt,name=stalled_ms,json=stalledMs,proto3" json:"stalled_ms,omitempty"` // for how long at least, when the dismissal began
+	// The units that the machine must kill, and must not start. The leader names them only when
+	// nothing else keeps a standby from being promoted.
+	Units         []string `protobuf:"bytes,4,rep,name=units,proto3" json:"units,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Dismissal) Reset() {
+	*x = Dismissal{}
+	mi := &file_registry_dataset_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Dismissal) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Dismissal) ProtoMessage() {}
+
+func (x *Dismissal) ProtoReflect() protoreflect.Message {
+	mi := &file_registry_dataset_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Dismissal.ProtoReflect.Descriptor instead.
+func (*Dismissal) Descriptor() ([]byte, []int) {
+	return file_registry_dataset_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *Dismissal) GetTerm() *Term {
+	if x != nil {
+		return x.Term
+	}
+	return nil
+}
+
+func (x *Dismissal) GetStall() *Stall {
+	if x != nil {
+		return x.Stall
+	}
+	return nil
+}
+
+func (x *Dismissal) GetStalledMs() int64 {
+	if x != nil {
+		return x.StalledMs
+	}
+	return 0
+}
+
+func (x *Dismissal) GetUnits() []string {
+	if x != nil {
+		return x.Units
+	}
+	return nil
+}
+
 var File_registry_dataset_proto protoreflect.FileDescriptor
 
 const file_registry_dataset_proto_rawDesc = "" +
 	"\n" +
-	"\x16registry/dataset.proto\x12\x11clusterd.registry\"\xfb\x13\n" +
+	"\x16registry/dataset.proto\x12\x11clusterd.registry\"\xa5\x15\n" +
 	"\aDataset\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
 	"\avolumes\x18\x02 \x03(\tR\avolumes\x12\x14\n" +
@@ -1981,7 +2191,10 @@ const file_registry_dataset_proto_rawDesc = "" +
 	"\x06lapses\x18\x93\x01 \x01(\x04R\x06lapses\x126\n" +
 	"\x05grant\x18\x96\x01 \x01(\v2\x1f.clusterd.registry.StandbyGrantR\x05grant\x12\x19\n" +
 	"\adeposed\x18\x97\x01 \x01(\tR\adeposed\x12$\n" +
-	"\rdeposed_units\x18\x98\x01 \x03(\tR\fdeposedUnits\x126\n" +
+	"\rdeposed_units\x18\x98\x01 \x03(\tR\fdeposedUnits\x12K\n" +
+	"\n" +
+	"dismissals\x18\xa0\x01 \x03(\v2*.clusterd.registry.Dataset.DismissalsEntryR\n" +
+	"dismissals\x126\n" +
 	"\n" +
 	"held_since\x18< \x01(\v2\x17.clusterd.registry.TermR\theldSince\x126\n" +
 	"\n" +
@@ -2008,7 +2221,10 @@ const file_registry_dataset_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a>\n" +
 	"\x10LastBackupsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\x1a8\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\x1a[\n" +
+	"\x0fDismissalsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x122\n" +
+	"\x05value\x18\x02 \x01(\v2\x1c.clusterd.registry.DismissalR\x05value:\x028\x01\x1a8\n" +
 	"\n" +
 	"ApartEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
@@ -2066,7 +2282,7 @@ const file_registry_dataset_proto_rawDesc = "" +
 	"\x05ready\x18\x03 \x01(\bR\x05ready\"2\n" +
 	"\x04Term\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x14\n" +
-	"\x05count\x18\x02 \x01(\x04R\x05count\"\xc6\x11\n" +
+	"\x05count\x18\x02 \x01(\x04R\x05count\"\xd5\x12\n" +
 	"\vDatasetCopy\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
 	"\avolumes\x18\x02 \x03(\tR\avolumes\x12+\n" +
@@ -2125,7 +2341,10 @@ const file_registry_dataset_proto_rawDesc = "" +
 	"\fhears_holder\x18\x98\x01 \x01(\bR\vhearsHolder\x12\x1b\n" +
 	"\bpromised\x18\x99\x01 \x01(\bR\bpromised\x12\x1e\n" +
 	"\n" +
-	"unheard_ms\x18\x9a\x01 \x01(\x03R\tunheardMs\x12\x12\n" +
+	"unheard_ms\x18\x9a\x01 \x01(\x03R\tunheardMs\x12/\n" +
+	"\x05stall\x18\xa0\x01 \x01(\v2\x18.clusterd.registry.StallR\x05stall\x125\n" +
+	"\tkilled_in\x18\xa1\x01 \x01(\v2\x17.clusterd.registry.TermR\bkilledIn\x12%\n" +
+	"\x0eholder_hung_ms\x18\xa2\x01 \x01(\x03R\fholderHungMs\x12\x12\n" +
 	"\x04line\x18< \x01(\tR\x04line\x125\n" +
 	"\bset_back\x18= \x01(\v2\x1a.clusterd.registry.SetBackR\asetBack\x12 \n" +
 	"\fin_sync_from\x18> \x01(\tR\n" +
@@ -2174,12 +2393,28 @@ const file_registry_dataset_proto_rawDesc = "" +
 	"\x04open\x18\x05 \x01(\bR\x04open\x12\x18\n" +
 	"\aclosers\x18\x06 \x03(\tR\aclosers\x12\x14\n" +
 	"\x05short\x18\a \x01(\bR\x05short\x12\x17\n" +
-	"\aruns_on\x18\b \x01(\bR\x06runsOn*k\n" +
+	"\aruns_on\x18\b \x01(\bR\x06runsOn\"R\n" +
+	"\x05Stall\x123\n" +
+	"\x05cause\x18\x01 \x01(\x0e2\x1d.clusterd.registry.StallCauseR\x05cause\x12\x14\n" +
+	"\x05error\x18\x02 \x01(\tR\x05error\"\x9d\x01\n" +
+	"\tDismissal\x12+\n" +
+	"\x04term\x18\x01 \x01(\v2\x17.clusterd.registry.TermR\x04term\x12.\n" +
+	"\x05stall\x18\x02 \x01(\v2\x18.clusterd.registry.StallR\x05stall\x12\x1d\n" +
+	"\n" +
+	"stalled_ms\x18\x03 \x01(\x03R\tstalledMs\x12\x14\n" +
+	"\x05units\x18\x04 \x03(\tR\x05units*k\n" +
 	"\fDatasetPhase\x12\x13\n" +
 	"\x0fDATASET_SERVING\x10\x00\x12\x18\n" +
 	"\x14DATASET_HANDING_OVER\x10\x01\x12\x14\n" +
 	"\x10DATASET_ELECTING\x10\x02\x12\x16\n" +
-	"\x12DATASET_RECOVERING\x10\x03B'Z%github.com/clusterd/clusterd/registryb\x06proto3"
+	"\x12DATASET_RECOVERING\x10\x03*T\n" +
+	"\n" +
+	"StallCause\x12\x11\n" +
+	"\rSTALL_UNKNOWN\x10\x00\x12\x0e\n" +
+	"\n" +
+	"STALL_DISK\x10\x01\x12\x10\n" +
+	"\fSTALL_ROUNDS\x10\x02\x12\x11\n" +
+	"\rSTALL_SERVICE\x10\x03B'Z%github.com/clusterd/clusterd/registryb\x06proto3"
 
 var (
 	file_registry_dataset_proto_rawDescOnce sync.Once
@@ -2193,75 +2428,86 @@ func file_registry_dataset_proto_rawDescGZIP() []byte {
 	return file_registry_dataset_proto_rawDescData
 }
 
-var file_registry_dataset_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_registry_dataset_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
+var file_registry_dataset_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_registry_dataset_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
 var file_registry_dataset_proto_goTypes = []any{
 	(DatasetPhase)(0),    // 0: clusterd.registry.DatasetPhase
-	(*Dataset)(nil),      // 1: clusterd.registry.Dataset
-	(*BackupOrder)(nil),  // 2: clusterd.registry.BackupOrder
-	(*BackupKeep)(nil),   // 3: clusterd.registry.BackupKeep
-	(*Repository)(nil),   // 4: clusterd.registry.Repository
-	(*BackupState)(nil),  // 5: clusterd.registry.BackupState
-	(*Rescue)(nil),       // 6: clusterd.registry.Rescue
-	(*Term)(nil),         // 7: clusterd.registry.Term
-	(*DatasetCopy)(nil),  // 8: clusterd.registry.DatasetCopy
-	(*SetBack)(nil),      // 9: clusterd.registry.SetBack
-	(*Holds)(nil),        // 10: clusterd.registry.Holds
-	(*Discarded)(nil),    // 11: clusterd.registry.Discarded
-	(*Confirming)(nil),   // 12: clusterd.registry.Confirming
-	(*StandbyGrant)(nil), // 13: clusterd.registry.StandbyGrant
-	nil,                  // 14: clusterd.registry.Dataset.AddressesEntry
-	nil,                  // 15: clusterd.registry.Dataset.UnreadyEntry
-	nil,                  // 16: clusterd.registry.Dataset.LastBackupsEntry
-	nil,                  // 17: clusterd.registry.Dataset.ApartEntry
-	nil,                  // 18: clusterd.registry.Dataset.SourcesEntry
-	nil,                  // 19: clusterd.registry.BackupOrder.ElsewhereEntry
-	nil,                  // 20: clusterd.registry.BackupOrder.KeepEntry
-	nil,                  // 21: clusterd.registry.Repository.LocalIdsEntry
-	nil,                  // 22: clusterd.registry.BackupState.PartialEntry
-	nil,                  // 23: clusterd.registry.DatasetCopy.StandbyProblemsEntry
-	nil,                  // 24: clusterd.registry.DatasetCopy.MissingSnapshotsEntry
-	nil,                  // 25: clusterd.registry.Holds.HeldEntry
-	nil,                  // 26: clusterd.registry.Holds.UncheckedEntry
+	(StallCause)(0),      // 1: clusterd.registry.StallCause
+	(*Dataset)(nil),      // 2: clusterd.registry.Dataset
+	(*BackupOrder)(nil),  // 3: clusterd.registry.BackupOrder
+	(*BackupKeep)(nil),   // 4: clusterd.registry.BackupKeep
+	(*Repository)(nil),   // 5: clusterd.registry.Repository
+	(*BackupState)(nil),  // 6: clusterd.registry.BackupState
+	(*Rescue)(nil),       // 7: clusterd.registry.Rescue
+	(*Term)(nil),         // 8: clusterd.registry.Term
+	(*DatasetCopy)(nil),  // 9: clusterd.registry.DatasetCopy
+	(*SetBack)(nil),      // 10: clusterd.registry.SetBack
+	(*Holds)(nil),        // 11: clusterd.registry.Holds
+	(*Discarded)(nil),    // 12: clusterd.registry.Discarded
+	(*Confirming)(nil),   // 13: clusterd.registry.Confirming
+	(*StandbyGrant)(nil), // 14: clusterd.registry.StandbyGrant
+	(*Stall)(nil),        // 15: clusterd.registry.Stall
+	(*Dismissal)(nil),    // 16: clusterd.registry.Dismissal
+	nil,                  // 17: clusterd.registry.Dataset.AddressesEntry
+	nil,                  // 18: clusterd.registry.Dataset.UnreadyEntry
+	nil,                  // 19: clusterd.registry.Dataset.LastBackupsEntry
+	nil,                  // 20: clusterd.registry.Dataset.DismissalsEntry
+	nil,                  // 21: clusterd.registry.Dataset.ApartEntry
+	nil,                  // 22: clusterd.registry.Dataset.SourcesEntry
+	nil,                  // 23: clusterd.registry.BackupOrder.ElsewhereEntry
+	nil,                  // 24: clusterd.registry.BackupOrder.KeepEntry
+	nil,                  // 25: clusterd.registry.Repository.LocalIdsEntry
+	nil,                  // 26: clusterd.registry.BackupState.PartialEntry
+	nil,                  // 27: clusterd.registry.DatasetCopy.StandbyProblemsEntry
+	nil,                  // 28: clusterd.registry.DatasetCopy.MissingSnapshotsEntry
+	nil,                  // 29: clusterd.registry.Holds.HeldEntry
+	nil,                  // 30: clusterd.registry.Holds.UncheckedEntry
 }
 var file_registry_dataset_proto_depIdxs = []int32{
-	7,  // 0: clusterd.registry.Dataset.term:type_name -> clusterd.registry.Term
+	8,  // 0: clusterd.registry.Dataset.term:type_name -> clusterd.registry.Term
 	0,  // 1: clusterd.registry.Dataset.phase:type_name -> clusterd.registry.DatasetPhase
-	14, // 2: clusterd.registry.Dataset.addresses:type_name -> clusterd.registry.Dataset.AddressesEntry
-	2,  // 3: clusterd.registry.Dataset.backup:type_name -> clusterd.registry.BackupOrder
-	6,  // 4: clusterd.registry.Dataset.rescue:type_name -> clusterd.registry.Rescue
-	15, // 5: clusterd.registry.Dataset.unready:type_name -> clusterd.registry.Dataset.UnreadyEntry
-	16, // 6: clusterd.registry.Dataset.last_backups:type_name -> clusterd.registry.Dataset.LastBackupsEntry
-	12, // 7: clusterd.registry.Dataset.confirming:type_name -> clusterd.registry.Confirming
-	13, // 8: clusterd.registry.Dataset.grant:type_name -> clusterd.registry.StandbyGrant
-	7,  // 9: clusterd.registry.Dataset.held_since:type_name -> clusterd.registry.Term
-	7,  // 10: clusterd.registry.Dataset.held_until:type_name -> clusterd.registry.Term
-	17, // 11: clusterd.registry.Dataset.apart:type_name -> clusterd.registry.Dataset.ApartEntry
-	18, // 12: clusterd.registry.Dataset.sources:type_name -> clusterd.registry.Dataset.SourcesEntry
-	19, // 13: clusterd.registry.BackupOrder.elsewhere:type_name -> clusterd.registry.BackupOrder.ElsewhereEntry
-	20, // 14: clusterd.registry.BackupOrder.keep:type_name -> clusterd.registry.BackupOrder.KeepEntry
-	21, // 15: clusterd.registry.Repository.local_ids:type_name -> clusterd.registry.Repository.LocalIdsEntry
-	22, // 16: clusterd.registry.BackupState.partial:type_name -> clusterd.registry.BackupState.PartialEntry
-	7,  // 17: clusterd.registry.DatasetCopy.term:type_name -> clusterd.registry.Term
-	7,  // 18: clusterd.registry.DatasetCopy.holder_term:type_name -> clusterd.registry.Term
-	7,  // 19: clusterd.registry.DatasetCopy.live:type_name -> clusterd.registry.Term
-	23, // 20: clusterd.registry.DatasetCopy.standby_problems:type_name -> clusterd.registry.DatasetCopy.StandbyProblemsEntry
-	5,  // 21: clusterd.registry.DatasetCopy.backup:type_name -> clusterd.registry.BackupState
-	10, // 22: clusterd.registry.DatasetCopy.holds:type_name -> clusterd.registry.Holds
-	7,  // 23: clusterd.registry.DatasetCopy.broken_term:type_name -> clusterd.registry.Term
-	24, // 24: clusterd.registry.DatasetCopy.missing_snapshots:type_name -> clusterd.registry.DatasetCopy.MissingSnapshotsEntry
-	12, // 25: clusterd.registry.DatasetCopy.confirming:type_name -> clusterd.registry.Confirming
-	9,  // 26: clusterd.registry.DatasetCopy.set_back:type_name -> clusterd.registry.SetBack
-	25, // 27: clusterd.registry.Holds.held:type_name -> clusterd.registry.Holds.HeldEntry
-	26, // 28: clusterd.registry.Holds.unchecked:type_name -> clusterd.registry.Holds.UncheckedEntry
-	7,  // 29: clusterd.registry.StandbyGrant.term:type_name -> clusterd.registry.Term
-	2,  // 30: clusterd.registry.BackupOrder.ElsewhereEntry.value:type_name -> clusterd.registry.BackupOrder
-	3,  // 31: clusterd.registry.BackupOrder.KeepEntry.value:type_name -> clusterd.registry.BackupKeep
-	32, // [32:32] is the sub-list for method output_type
-	32, // [32:32] is the sub-list for method input_type
-	32, // [32:32] is the sub-list for extension type_name
-	32, // [32:32] is the sub-list for extension extendee
-	0,  // [0:32] is the sub-list for field type_name
+	17, // 2: clusterd.registry.Dataset.addresses:type_name -> clusterd.registry.Dataset.AddressesEntry
+	3,  // 3: clusterd.registry.Dataset.backup:type_name -> clusterd.registry.BackupOrder
+	7,  // 4: clusterd.registry.Dataset.rescue:type_name -> clusterd.registry.Rescue
+	18, // 5: clusterd.registry.Dataset.unready:type_name -> clusterd.registry.Dataset.UnreadyEntry
+	19, // 6: clusterd.registry.Dataset.last_backups:type_name -> clusterd.registry.Dataset.LastBackupsEntry
+	13, // 7: clusterd.registry.Dataset.confirming:type_name -> clusterd.registry.Confirming
+	14, // 8: clusterd.registry.Dataset.grant:type_name -> clusterd.registry.StandbyGrant
+	20, // 9: clusterd.registry.Dataset.dismissals:type_name -> clusterd.registry.Dataset.DismissalsEntry
+	8,  // 10: clusterd.registry.Dataset.held_since:type_name -> clusterd.registry.Term
+	8,  // 11: clusterd.registry.Dataset.held_until:type_name -> clusterd.registry.Term
+	21, // 12: clusterd.registry.Dataset.apart:type_name -> clusterd.registry.Dataset.ApartEntry
+	22, // 13: clusterd.registry.Dataset.sources:type_name -> clusterd.registry.Dataset.SourcesEntry
+	23, // 14: clusterd.registry.BackupOrder.elsewhere:type_name -> clusterd.registry.BackupOrder.ElsewhereEntry
+	24, // 15: clusterd.registry.BackupOrder.keep:type_name -> clusterd.registry.BackupOrder.KeepEntry
+	25, // 16: clusterd.registry.Repository.local_ids:type_name -> clusterd.registry.Repository.LocalIdsEntry
+	26, // 17: clusterd.registry.BackupState.partial:type_name -> clusterd.registry.BackupState.PartialEntry
+	8,  // 18: clusterd.registry.DatasetCopy.term:type_name -> clusterd.registry.Term
+	8,  // 19: clusterd.registry.DatasetCopy.holder_term:type_name -> clusterd.registry.Term
+	8,  // 20: clusterd.registry.DatasetCopy.live:type_name -> clusterd.registry.Term
+	27, // 21: clusterd.registry.DatasetCopy.standby_problems:type_name -> clusterd.registry.DatasetCopy.StandbyProblemsEntry
+	6,  // 22: clusterd.registry.DatasetCopy.backup:type_name -> clusterd.registry.BackupState
+	11, // 23: clusterd.registry.DatasetCopy.holds:type_name -> clusterd.registry.Holds
+	8,  // 24: clusterd.registry.DatasetCopy.broken_term:type_name -> clusterd.registry.Term
+	28, // 25: clusterd.registry.DatasetCopy.missing_snapshots:type_name -> clusterd.registry.DatasetCopy.MissingSnapshotsEntry
+	13, // 26: clusterd.registry.DatasetCopy.confirming:type_name -> clusterd.registry.Confirming
+	15, // 27: clusterd.registry.DatasetCopy.stall:type_name -> clusterd.registry.Stall
+	8,  // 28: clusterd.registry.DatasetCopy.killed_in:type_name -> clusterd.registry.Term
+	10, // 29: clusterd.registry.DatasetCopy.set_back:type_name -> clusterd.registry.SetBack
+	29, // 30: clusterd.registry.Holds.held:type_name -> clusterd.registry.Holds.HeldEntry
+	30, // 31: clusterd.registry.Holds.unchecked:type_name -> clusterd.registry.Holds.UncheckedEntry
+	8,  // 32: clusterd.registry.StandbyGrant.term:type_name -> clusterd.registry.Term
+	1,  // 33: clusterd.registry.Stall.cause:type_name -> clusterd.registry.StallCause
+	8,  // 34: clusterd.registry.Dismissal.term:type_name -> clusterd.registry.Term
+	15, // 35: clusterd.registry.Dismissal.stall:type_name -> clusterd.registry.Stall
+	16, // 36: clusterd.registry.Dataset.DismissalsEntry.value:type_name -> clusterd.registry.Dismissal
+	3,  // 37: clusterd.registry.BackupOrder.ElsewhereEntry.value:type_name -> clusterd.registry.BackupOrder
+	4,  // 38: clusterd.registry.BackupOrder.KeepEntry.value:type_name -> clusterd.registry.BackupKeep
+	39, // [39:39] is the sub-list for method output_type
+	39, // [39:39] is the sub-list for method input_type
+	39, // [39:39] is the sub-list for extension type_name
+	39, // [39:39] is the sub-list for extension extendee
+	0,  // [0:39] is the sub-list for field type_name
 }
 
 func init() { file_registry_dataset_proto_init() }
@@ -2274,8 +2520,8 @@ func file_registry_dataset_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_registry_dataset_proto_rawDesc), len(file_registry_dataset_proto_rawDesc)),
-			NumEnums:      1,
-			NumMessages:   26,
+			NumEnums:      2,
+			NumMessages:   29,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
