@@ -209,6 +209,7 @@ type Dataset struct {
 	JoinWaits     string            `protobuf:"bytes,46,opt,name=join_waits,json=joinWaits,proto3" json:"join_waits,omitempty"`                                                      // what keeps volumes apart, other than running units
 	Outside       []string          `protobuf:"bytes,47,rep,name=outside,proto3" json:"outside,omitempty"`                                                                           // the group's volumes with which units may start outside the pool, on the holder
 	Portable      []string          `protobuf:"bytes,48,rep,name=portable,proto3" json:"portable,omitempty"`                                                                         // those of them that have no data on a machine, and go where the holder is
+	JoinsNow      bool              `protobuf:"varint,72,opt,name=joins_now,json=joinsNow,proto3" json:"joins_now,omitempty"`                                                        // the holder restarts the services that have a joining volume
 	Unjoined      []string          `protobuf:"bytes,49,rep,name=unjoined,proto3" json:"unjoined,omitempty"`                                                                         // with confirm=always: the volumes that must join before a write is confirmed
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -683,6 +684,13 @@ func (x *Dataset) GetPortable() []string {
 		return x.Portable
 	}
 	return nil
+}
+
+func (x *Dataset) GetJoinsNow() bool {
+	if x != nil {
+		return x.JoinsNow
+	}
+	return false
 }
 
 func (x *Dataset) GetUnjoined() []string {
@@ -2145,7 +2153,7 @@ var File_registry_dataset_proto protoreflect.FileDescriptor
 
 const file_registry_dataset_proto_rawDesc = "" +
 	"\n" +
-	"\x16registry/dataset.proto\x12\x11clusterd.registry\"\xc1\x15\n" +
+	"\x16registry/dataset.proto\x12\x11clusterd.registry\"\xde\x15\n" +
 	"\aDataset\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
 	"\avolumes\x18\x02 \x03(\tR\avolumes\x12\x14\n" +
@@ -2220,7 +2228,8 @@ const file_registry_dataset_proto_rawDesc = "" +
 	"\n" +
 	"join_waits\x18. \x01(\tR\tjoinWaits\x12\x18\n" +
 	"\aoutside\x18/ \x03(\tR\aoutside\x12\x1a\n" +
-	"\bportable\x180 \x03(\tR\bportable\x12\x1a\n" +
+	"\bportable\x180 \x03(\tR\bportable\x12\x1b\n" +
+	"\tjoins_now\x18H \x01(\bR\bjoinsNow\x12\x1a\n" +
 	"\bunjoined\x181 \x03(\tR\bunjoined\x1a<\n" +
 	"\x0eAddressesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
