@@ -55,6 +55,7 @@ func (o order) inSyncLag() time.Duration { return max(o.maxLoss()-fenceMargin, o
 func (k *disk) markComplete(currentAt time.Time) error {
 	next := proto.CloneOf(k.state)
 	next.Newest, next.CurrentUnixMs, next.Overdue = "", currentAt.UnixMilli(), false
+	next.SeenBoot = k.host.BootID
 	return k.save(next)
 }
 

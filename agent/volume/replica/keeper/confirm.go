@@ -1,12 +1,12 @@
 package keeper
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net/http"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/clusterd/clusterd/agent/hook"
@@ -39,36 +39,58 @@ func (c *confirmations) notify() {
 }
 
 func (k *keeper) answerConfirm(w http.ResponseWriter, r *http.Request) {
-	d := k.find(r.PathValue("name"))
-	stretch, err := strconv.ParseUint(r.PathValue("stretch"), 10, 64)
-	if d == nil || err != nil {
-		confirm.Answer(w, "", errNotServing)
-		return
+	call, err := confirm.Read(r)
+	var result confirm.Result
+	switch d := k.find(call.Dataset); {
+	case d == nil || err != nil:
+		err = errNotServing
+	case call.Check:
+		err = d.checkConfirms(call.Stretch)
+	default:
+		result, err = d.confirm(r.Context(), call)
 	}
-	confirm.Answer(w, "", d.confirm(r.Context(), stretch))
+	confirm.Answer(w, result, err)
 }
 
-// confirm returns nil once every standby that may be promoted has all writes from before the call.
-func (d *dataset) confirm(ctx context.Context, stretch uint64) error {
-	onStandby, err := d.awaitStandbys(ctx, stretch)
+// checkConfirms says why the ingress should forward no write with confirm=always now.
+func (d *dataset) checkConfirms(stretch uint64) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	switch d.confirmations.Judge(protocol.Request{Stretch: stretch}) {
+	case protocol.Lost:
+		return confirm.ErrLost
+	case protocol.NotServing:
+		return errNotServing
+	}
+	return d.pause()
+}
+
+// pause is [protocol.Confirmations.Pause] with the holder's own errors. The lock is held.
+func (d *dataset) pause() error {
+	return cmp.Or(d.sendProblem(), d.confirmations.Pause(d.allProgress()))
+}
+
+// confirm returns once every standby that may be promoted has all writes from before the call.
+func (d *dataset) confirm(ctx context.Context, call confirm.Call) (confirm.Result, error) {
+	onStandby, err := d.awaitStandbys(ctx, call)
 	if err != nil || onStandby { // the round has made them durable here, and has shown that the term is open
-		return err
+		return confirm.Replicated, err
 	}
 	if err := d.flush(); err != nil {
-		return err
+		return "", err
 	}
 	if !d.hasLease() { // the caller may not know of a later holder, which then has the write
-		return errNoLease
+		return "", errNoLease
 	}
-	return nil
+	return confirm.Alone, nil
 }
 
-func (d *dataset) awaitStandbys(ctx context.Context, stretch uint64) (onStandby bool, err error) {
+func (d *dataset) awaitStandbys(ctx context.Context, call confirm.Call) (onStandby bool, err error) {
+	began := time.Now().Add(-call.Waited)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	c := &d.confirmations
-	began := time.Now()
-	request, isServed := c.Begin(stretch)
+	request, isServed := c.Begin(call.Stretch)
 	if isServed {
 		for _, id := range c.Awaited() {
 			d.wakeSender(id)
@@ -169,7 +191,7 @@ func (d *dataset) acknowledge(round protocol.Round) {
 
 // considerReturn lets answers wait again for a standby that has had a good round. The lock is held.
 func (d *dataset) considerReturn(s *standby, took time.Duration) {
-	returns := d.confirmations.ConsiderReturn(s.peer.machine, took)
+	returns := d.confirmations.ConsiderReturn(s.peer.machine, took, d.allProgress())
 	if returns {
 		hook.Signal(s.wake)
 	}
@@ -179,9 +201,20 @@ func (d *dataset) considerReturn(s *standby, took time.Duration) {
 func (d *dataset) reportConfirmations(r *registry.DatasetCopy) {
 	if len(d.order.GetConfirmsFor()) > 0 || d.order.GetConfirming() != nil {
 		r.Boot = d.host.BootID
+	} else {
+		r.SeenBoot = ""
 	}
-	if proposal := d.confirmations.Proposal(); proposal != nil {
-		r.Confirming = proposal
-		r.InSync = slices.DeleteFunc(r.InSync, func(id string) bool { return !slices.Contains(r.Confirming.Standbys, id) })
+	r.Confirming = d.confirmations.Proposal()
+	if r.Confirming == nil {
+		return
+	}
+	r.InSync = slices.DeleteFunc(r.InSync, func(id string) bool { return !slices.Contains(r.Confirming.Standbys, id) })
+	for _, id := range d.order.Standbys {
+		if d.progressOf(id).IsFailing() {
+			r.Failing = append(r.Failing, id)
+		}
+	}
+	if err := d.pause(); err != nil && d.order.ConfirmsAlways {
+		r.Pause = err.Error()
 	}
 }

@@ -205,23 +205,25 @@ func (r *rig) wantProposed(standbys ...string) {
 }
 
 func TestAnswersGoOnWithTheCopiesThatAreLeft(t *testing.T) {
+	const soon, late = 9 * time.Second, 28 * time.Second
 	for name, tt := range map[string]struct {
 		happens func(*rig)
 		left    []string
+		after   time.Duration
 	}{
-		"a standby is cut off":      {func(r *rig) { r.b.cut.Store(true) }, []string{"c"}},
-		"its pool is full":          {func(r *rig) { r.b.Resize(0) }, []string{"c"}},
-		"its pool is read-only":     {func(r *rig) { r.b.Break() }, []string{"c"}},
-		"both fail":                 {func(r *rig) { r.c.Break(); r.b.cut.Store(true) }, nil},
-		"the holder's pool is full": {func(r *rig) { r.a.Resize(0) }, nil},
+		"a standby is cut off":      {func(r *rig) { r.b.cut.Store(true) }, []string{"c"}, soon},
+		"its pool is full":          {func(r *rig) { r.b.Resize(0) }, []string{"c"}, soon},
+		"its pool is read-only":     {func(r *rig) { r.b.Break() }, []string{"c"}, soon},
+		"both fail":                 {func(r *rig) { r.c.Break(); r.b.cut.Store(true) }, nil, soon},
+		"the holder's pool is full": {func(r *rig) { r.a.Resize(0) }, nil, late},
 		"a standby is slow": {func(r *rig) {
 			r.b.Inject(func(operation, _ string) error {
 				if operation == "Received" {
-					<-time.After(15 * time.Second)
+					<-time.After(29 * time.Second)
 				}
 				return nil
 			})
-		}, []string{"c"}},
+		}, []string{"c"}, late},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withConfirms(t, func(r *rig) {
@@ -232,7 +234,7 @@ func TestAnswersGoOnWithTheCopiesThatAreLeft(t *testing.T) {
 				r.a.write("data", "order")
 				tt.happens(r)
 				result := r.ask(stretch)
-				if r.pass(9 * time.Second); len(result) > 0 {
+				if r.pass(tt.after); len(result) > 0 {
 					t.Fatalf("answered before the registry knows: %v", <-result)
 				}
 				r.wantProposed(tt.left...)

@@ -226,6 +226,9 @@ func (d *dataset) remember(o order) error {
 	if o.Term.Compare(d.state.Term) != 0 {
 		d.noteAge(o, next)
 	}
+	if o.Phase == registry.DatasetPhase_DATASET_HANDING_OVER && o.Holder == d.keeper.machine {
+		next.SeenBoot = d.host.BootID // it will be a listed standby before its first round
+	}
 	return d.save(next)
 }
 

@@ -1,6 +1,7 @@
 package keeper
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -43,8 +44,9 @@ type peer struct {
 	made    time.Time
 	client  host.Client
 
-	isFull      atomic.Bool // at its last answer
-	frees       bool        // see checkFrees
+	tookDataAt  atomic.Pointer[time.Time] // nil: no stream has begun
+	isFull      atomic.Bool               // at its last answer
+	frees       bool                      // see checkFrees
 	measureNext time.Time
 	holes       *holeSupport
 }
@@ -84,10 +86,12 @@ func (p *peer) put(ctx context.Context, query url.Values, write func(context.Con
 	defer stalled.Stop()
 	body, w := io.Pipe()
 	var writer sync.WaitGroup
+	var ownFault error
 	writer.Go(func() {
-		err := write(p.holes.mark(ctx), progressWriter{w, stalled})
-		if err != nil {
-			err = sourceError{err}
+		to := &progressWriter{Writer: w, peer: p, stalled: stalled}
+		err := write(p.holes.mark(ctx), to)
+		if err != nil && !to.isRefused && ctx.Err() == nil {
+			ownFault = sourceError{err}
 		}
 		w.CloseWithError(err)
 	})
@@ -95,7 +99,7 @@ func (p *peer) put(ctx context.Context, query url.Values, write func(context.Con
 	cancel()
 	body.Close()
 	writer.Wait()
-	return err
+	return cmp.Or(ownFault, err) // the standby only sees a stream that ends too early
 }
 
 // sourceError is a failure to produce a stream on this machine.
@@ -105,12 +109,19 @@ func (e sourceError) Unwrap() error { return e.error }
 
 type progressWriter struct {
 	io.Writer
-	stalled *time.Timer
+	peer      *peer
+	stalled   *time.Timer
+	isRefused bool // the standby or the network has ended the stream
 }
 
-func (w progressWriter) Write(b []byte) (int, error) {
+func (w *progressWriter) Write(b []byte) (int, error) {
 	w.stalled.Reset(stallMax)
-	return w.Writer.Write(b)
+	n, err := w.Writer.Write(b)
+	w.isRefused = err != nil
+	if err == nil {
+		w.peer.tookDataAt.Store(new(time.Now()))
+	}
+	return n, err
 }
 
 func (p *peer) call(ctx context.Context, method string, query url.Values, body io.Reader) (string, error) {

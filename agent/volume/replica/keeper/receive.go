@@ -12,6 +12,8 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/agent/volume/replica/confirm"
 	"github.com/clusterd/clusterd/agent/volume/replica/host"
@@ -32,6 +34,7 @@ func (k *keeper) peerServer() *http.Server {
 	routes.HandleFunc("PUT /datasets/{name}/history", k.fromHolder((*dataset).receiveHistory))
 	routes.HandleFunc("POST /heartbeat", k.answerHeartbeat)
 	routes.HandleFunc(confirm.Pattern, k.answerConfirm)
+	routes.HandleFunc(confirm.CheckPattern, k.answerConfirm)
 	return &http.Server{Handler: routes, ReadHeaderTimeout: answerMax, IdleTimeout: stallMax, ErrorLog: slog.NewLogLogger(k.log.Handler(), slog.LevelDebug)}
 }
 
@@ -77,12 +80,23 @@ func (d *dataset) answer(w http.ResponseWriter, r *http.Request) {
 	d.pruneIfFull()
 	if current := r.URL.Query().Get("current"); current != "" && current == d.newest().String() {
 		d.takenAt = d.age.sentAfter()
+		d.noteSeen()
 	} else if err := d.keeper.refusalOf(r); err != nil {
 		http.Error(w, err.Error(), http.StatusInsufficientStorage)
 		return
 	}
 	for _, id := range d.snapshots[max(len(d.snapshots)-10*standbyKeeps, 0):] {
 		fmt.Fprintln(w, id)
+	}
+}
+
+// noteSeen stores that the holder has found this copy current in the present boot. A disk that is
+// reverted later comes back with the ID of an earlier boot.
+func (d *dataset) noteSeen() {
+	next := proto.CloneOf(d.state)
+	next.SeenBoot = d.host.BootID
+	if err := d.save(next); err != nil {
+		d.keeper.log.Warn("proof of a current copy not stored", "dataset", d.name, "error", err)
 	}
 }
 

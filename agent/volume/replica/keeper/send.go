@@ -10,9 +10,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/agent/runtime/store"
-	"github.com/clusterd/clusterd/agent/volume/replica/protocol"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/feature"
 )
 
 const (
@@ -40,6 +38,8 @@ type standby struct {
 	heardAt      time.Time // zero: it has not answered under this order
 	problem      error
 	problemAt    time.Time
+	faults       faults
+	busySince    time.Time           // when the round under way began; zero: there is none
 	rounds       int                 // good ones in a row, as the successor
 	failures     int                 // of increments in a row that it could not apply
 	needsWhole   bool                // its copy is damaged
@@ -53,31 +53,6 @@ func (s *standby) hasCaughtUp() bool {
 		return false
 	}
 	return time.Since(s.currentAt) < caughtUp || s.rounds >= caughtUpRounds
-}
-
-// progressOf describes a standby to package protocol. The lock is held.
-func (d *dataset) progressOf(id string) (p protocol.Progress) {
-	if slices.Contains(feature.ActiveGrantors(d.order.Dataset), id) {
-		p.SilentFor = d.granted.silence(id)
-	}
-	s := d.standbys[id]
-	if s == nil {
-		return p
-	}
-	p.Has = s.has
-	if s.problem != nil {
-		p.Fails = true
-		p.FailsFor = time.Since(s.problemAt)
-	}
-	return p
-}
-
-func (d *dataset) allProgress() map[string]protocol.Progress {
-	all := map[string]protocol.Progress{}
-	for _, id := range d.order.Standbys {
-		all[id] = d.progressOf(id)
-	}
-	return all
 }
 
 // startSenders begins the rounds, on the holder. The lock is held.
@@ -97,6 +72,9 @@ func (d *dataset) startSenders() {
 		s := &standby{wake: make(chan struct{}, 1)}
 		if old := had[id]; old != nil && old.has.Term().Compare(d.order.Term) == 0 { // it stays in sync when others come and go
 			s.has, s.currentAt = old.has, old.currentAt
+		}
+		if old := had[id]; old != nil && old.peer.term.Compare(d.order.Term) == 0 { // its replacement does not heal it
+			s.faults = old.faults
 		}
 		s.peer, d.standbys[id] = d.keeper.newPeer(id, d.name, d.order.Term, func() string { return d.next.Load().GetAddresses()[id] }), s
 		streams.ended.Go(func() { d.sendRounds(streams.ctx, s) })
@@ -120,6 +98,7 @@ func (d *dataset) sendRounds(ctx context.Context, s *standby) {
 		}
 		pause := roundEvery - time.Since(began)
 		d.mu.Lock()
+		s.busySince = time.Time{}
 		if err == nil && pause > roundEvery*9/10 { // there was little or nothing to send
 			pause = untilRound()
 		}
@@ -128,14 +107,17 @@ func (d *dataset) sendRounds(ctx context.Context, s *standby) {
 		} else if d.confirmations.NextRound(s.peer.machine).Owed && d.confirmations.waiting > 0 {
 			pause = 0
 		}
-		if err != nil && s.heardAt.IsZero() && time.Since(s.peer.made) < answerMax { // its order is on its way
+		mayLackOrder := s.heardAt.IsZero() && s.faults == faults{} && time.Since(s.peer.made) < answerMax
+		if err != nil && mayLackOrder {
 			pause, err = 0, nil
 		}
+		s.faults.note(err)
 		news := (err == nil) != (s.problem == nil) || d.order.Successor == s.peer.machine || d.barriers.IsPending()
 		if err != nil && s.problem == nil {
 			d.keeper.log.Warn("snapshot not sent", "dataset", d.name, "machine", s.peer.machine, "error", err)
 		}
-		if err == nil || s.problem == nil || time.Since(s.problemAt) > time.Minute { // each new text is a write to the registry
+		isSameKind := err != nil && s.problem != nil && isOwnFault(err) == isOwnFault(s.problem)
+		if !isSameKind || time.Since(s.problemAt) > time.Minute { // each new text is a write to the registry
 			s.problem, s.problemAt = err, time.Now()
 		}
 		if s.rounds++; err != nil || d.order.Successor != s.peer.machine {
@@ -158,9 +140,10 @@ func (d *dataset) sendRounds(ctx context.Context, s *standby) {
 func (d *dataset) round(ctx context.Context, s *standby) error {
 	d.mu.Lock()
 	round := d.confirmations.NextRound(s.peer.machine)
+	s.busySince = time.Now()
 	d.mu.Unlock()
 	if err := d.flushIfUnchanged(round.Owed); err != nil {
-		return err
+		return sourceError{err}
 	}
 	due, idleAt := d.isDue(s)
 	if !due && !round.Owed { // a confirmation also needs to hear that the standby has not closed the term
@@ -172,7 +155,9 @@ func (d *dataset) round(ctx context.Context, s *standby) error {
 		return err
 	}
 	t, err := d.prepare(s, theirs)
-	if err == nil && t.id != t.known {
+	if err != nil {
+		err = sourceError{err}
+	} else if t.id != t.known {
 		err = d.send(ctx, s, t)
 	}
 	d.mu.Lock()
@@ -183,7 +168,10 @@ func (d *dataset) round(ctx context.Context, s *standby) error {
 	if t.id == t.known {
 		return err
 	}
-	return errors.Join(err, d.pruneSent())
+	if notPruned := d.pruneSent(); err == nil && notPruned != nil {
+		return sourceError{notPruned}
+	}
+	return err
 }
 
 // send returns nil once the standby has the snapshot on its disk.
@@ -352,6 +340,9 @@ func (d *dataset) sendLast(ctx context.Context) {
 
 // reportStandbys adds what the holder knows of the standbys. The lock is held.
 func (d *dataset) reportStandbys(r *registry.DatasetCopy) {
+	if err := d.sendProblem(); err != nil {
+		r.SendProblem = err.Error()
+	}
 	for _, id := range slices.Sorted(maps.Keys(d.standbys)) {
 		s := d.standbys[id]
 		lag := time.Since(s.currentAt) // centuries, if that is not known

@@ -10,8 +10,9 @@ import (
 const (
 	// silentPatience is how long requests wait for a standby that fails, or doesn't answer.
 	silentPatience = 3 * time.Second
-	// slowPatience is how long a request waits for any standby.
-	slowPatience = 8 * time.Second
+	// slowPatience is how long an answer waits for a standby that takes data, or for the holder's own
+	// errors to end. The rest of the ingress's 30 s is for the registry to record the shorter list.
+	slowPatience = 27 * time.Second
 	// keepsUp is the longest round after which requests begin to wait for a standby again.
 	keepsUp = slowPatience / 2
 )
@@ -29,6 +30,9 @@ type Confirmations struct {
 	covered map[string]uint64 // by standby: the latest request whose writes it has
 	// successor may have become the holder without this machine's knowledge; empty: no standby may.
 	successor string
+	always    bool     // a request needs a standby that may be promoted
+	recorded  []string // the confirming list of the last order
+	unproven  bool     // the holder has not been compared with a standby since its reboot
 }
 
 // Holder is the condition of a machine that has carried out an order.
@@ -42,6 +46,9 @@ type Holder struct {
 // that the leader has recorded for its present boot.
 func (c *Confirmations) Follow(order *registry.Dataset, h Holder, now time.Time) {
 	c.ordered = order.GetStretch()
+	c.always = order.GetConfirmsAlways()
+	c.recorded = order.GetConfirming().GetStandbys()
+	c.unproven = len(order.GetWitnesses()) > 0
 	c.successor = ""
 	if order.GetPhase() == registry.DatasetPhase_DATASET_HANDING_OVER && !h.InUse {
 		c.successor = order.Successor
@@ -80,7 +87,7 @@ func (c *Confirmations) serves(stretch uint64) bool { return stretch != 0 && c.s
 type Verdict string
 
 const (
-	Waiting    Verdict = "waiting"     // an awaited standby lacks the writes
+	Waiting    Verdict = "waiting"     // an awaited standby lacks the writes, or confirm=always has no standby
 	Replicated Verdict = "replicated"  // the writes are durable on the holder and on all awaited standbys
 	Alone      Verdict = "alone"       // no standby is awaited; the holder must flush, and then have a lease
 	Lost       Verdict = "lost"        // the stretch has ended, so the writes may be gone
@@ -95,6 +102,8 @@ func (c *Confirmations) Judge(r Request) Verdict {
 	case !c.serves(r.Stretch):
 		return NotServing
 	case len(c.lacking(r)) > 0:
+		return Waiting
+	case c.always && len(c.promotable()) == 0:
 		return Waiting
 	case len(c.Awaited()) == 0:
 		return Alone
@@ -150,11 +159,15 @@ func (c *Confirmations) Acknowledge(r Round) bool {
 // ForgetRounds is due when rounds begin anew; see [RoundsGoOn]. A standby may have dropped its copy.
 func (c *Confirmations) ForgetRounds() { c.covered = nil }
 
-// Overdue returns the standbys for which a request has waited long enough.
+// Overdue returns the standbys for which a request has waited long enough. With confirm=always there
+// is none until a listed standby has the request's writes, so the list never loses its last standby.
 func (c *Confirmations) Overdue(r Request, waited time.Duration, standbys map[string]Progress) []string {
+	hasWrites := func(id string) bool { return c.covered[id] >= r.Number }
+	if c.always && !slices.ContainsFunc(c.roster.listed, hasWrites) {
+		return nil
+	}
 	return slices.DeleteFunc(c.lacking(r), func(id string) bool {
-		s := standbys[id]
-		return max(s.FailsFor, s.SilentFor) < silentPatience && waited < slowPatience
+		return !standbys[id].IsFailing() && waited < slowPatience
 	})
 }
 
@@ -163,9 +176,11 @@ func (c *Confirmations) Excuse(standby string) bool { return c.roster.Excuse(sta
 
 // ConsiderReturn is due after each good round. If an unlisted standby keeps up, requests wait for
 // it again, and the result is true. The holder then makes a request of its own, whose round brings
-// the standby all writes that were confirmed without it.
-func (c *Confirmations) ConsiderReturn(standby string, took time.Duration) bool {
-	if c.stretch == 0 || took >= keepsUp {
+// the standby all writes that were confirmed without it. While confirm=always has no other
+// standby, a slow one is better than none.
+func (c *Confirmations) ConsiderReturn(standby string, took time.Duration, standbys map[string]Progress) bool {
+	isNeeded := c.always && len(c.working(standbys)) == 0
+	if c.stretch == 0 || took >= keepsUp && !isNeeded {
 		return false
 	}
 	returns := c.roster.Await(standby, c.asked+1)

@@ -35,9 +35,15 @@ func (h *scriptedHolder) do(t *testing.T, step string) {
 	case "excuse":
 		h.Excuse(standby)
 	case "quick":
-		h.ConsiderReturn(standby, 3*time.Second)
+		h.ConsiderReturn(standby, 13*time.Second, nil)
 	case "slow":
-		h.ConsiderReturn(standby, 4*time.Second)
+		h.ConsiderReturn(standby, 14*time.Second, nil)
+	case "always":
+		h.order.ConfirmsAlways = true
+	case "give-up":
+		for _, id := range h.Overdue(h.request, time.Minute, nil) {
+			h.Excuse(id)
+		}
 	case "record":
 		h.order.Confirming = h.Proposal()
 	case "reboot":
@@ -80,6 +86,11 @@ func TestConfirmations(t *testing.T) {
 		"a successor can't be excused":    {alone + "move; units-leave; ask; excuse b; record", "waiting []"},
 		"the successor answers":           {alone + "move; units-leave; ask; round b", "replicated []"},
 		"the move is given up":            {alone + "move; units-leave; ask; stay", "alone []"},
+		"always keeps its last standbys":  {"always; ask; give-up; record", "waiting [b c]"},
+		"always needs only one of two":    {"always; ask; round c; give-up; record", "replicated [c]"},
+		"always is never alone":           {alone + "always; ask", "waiting []"},
+		"always needs a recorded standby": {alone + "always; ask; slow b; round b", "waiting [b]"},
+		"always takes a slow standby":     {alone + "always; ask; slow b; round b; record", "replicated [b]"},
 	} {
 		h := scriptedHolder{order: order(), machine: Holder{Serves: true, Boot: boot, InUse: true}}
 		h.Follow(h.order, h.machine, start)
@@ -102,10 +113,10 @@ func TestOverdue(t *testing.T) {
 		waited time.Duration
 		want   []string
 	}{
-		"no limit is reached": {Progress{FailsFor: 2 * time.Second, SilentFor: 2 * time.Second}, 7 * time.Second, nil},
+		"no limit is reached": {Progress{FailsFor: 2 * time.Second, SilentFor: 2 * time.Second}, 26 * time.Second, nil},
 		"b fails":             {Progress{FailsFor: 3 * time.Second}, 0, []string{"b"}},
 		"b is silent":         {Progress{SilentFor: 3 * time.Second}, 0, []string{"b"}},
-		"b is slow":           {Progress{}, 8 * time.Second, []string{"b"}},
+		"b is slow":           {Progress{}, 27 * time.Second, []string{"b"}},
 	} {
 		got := slices.Compact(c.Overdue(request, tt.waited, map[string]Progress{"b": tt.b}))
 		if !slices.Equal(got, tt.want) {
@@ -173,7 +184,7 @@ func (c *cluster) advanceRound(id string) {
 	case id != c.promoted && c.random.IntN(4) > 0:
 		c.onStandby[id] = round.data
 		s.Acknowledge(round.Round)
-		s.ConsiderReturn(id, time.Duration(c.random.IntN(12))*time.Second)
+		s.ConsiderReturn(id, time.Duration(c.random.IntN(40))*time.Second, nil)
 	}
 }
 

@@ -69,6 +69,10 @@ func (o Offer) Check(term *registry.Term, newest, listed registry.SnapshotID) er
 type Progress struct {
 	Has       registry.SnapshotID // the newest snapshot that the standby has acknowledged
 	Fails     bool                // its last round has failed
-	FailsFor  time.Duration       // since that failure was noted
-	SilentFor time.Duration       // since its last promise; 0: it has made none, or is no grantor
+	FailsFor  time.Duration       // for how long its rounds have failed by its own fault
+	SilentFor time.Duration       // since it last made a promise or took data; 0: it has made none, or is no grantor
+	BusyFor   time.Duration       // since the round under way began; 0: there is none
 }
+
+// IsFailing says that waiting for the standby is unlikely to help. A slow standby is not failing.
+func (p Progress) IsFailing() bool { return max(p.FailsFor, p.SilentFor) >= silentPatience }
