@@ -28,7 +28,7 @@ func TestConfirmedWritesSurvive(t *testing.T) { simulation((*world).liveWithCall
 const ingressID = "ingress"
 
 // answerMax is how long the ingress holds an answer.
-const answerMax = 30 * time.Second
+const answerMax = confirm.WaitMax
 
 // callers is a model of the proxy. Its table may be far behind the registry.
 type callers struct {
@@ -40,6 +40,8 @@ type callers struct {
 	staleTo time.Time
 	calls   int
 	refused int
+	alone   int // answers that were confirmed without a standby
+	unsent  int // requests that were not forwarded
 }
 
 func (w *world) liveWithCallers() {
@@ -80,7 +82,11 @@ var holderAndOneStandbyApart = mishap{"holder apart with a standby", func(w *wor
 
 // addCallers is called before the cluster is founded.
 func (w *world) addCallers(l *ledger) *callers {
-	l.copies += "\nRoute=" + l.kind + ".example.org confirm=replicated\nRoutePort=80"
+	value := "replicated"
+	if l.always {
+		value = "always"
+	}
+	l.copies += "\nRoute=" + l.kind + ".example.org confirm=" + value + "\nRoutePort=80"
 	w.floats = true
 	c := &callers{world: w, l: l}
 	w.after(6*time.Second, func() {
@@ -107,13 +113,42 @@ func (c *callers) keepCalling() {
 	}
 	r := c.dice("call")
 	if stretch := c.dataset().GetStretch(); stretch != 0 && !c.table.InElection() {
-		c.after(r.upTo(pick(r, time.Millisecond, time.Second, 15*time.Second)), func() { c.write(stretch) })
+		c.forward(stretch, r.upTo(pick(r, time.Millisecond, time.Second, 15*time.Second)))
 	}
 	pause := 2 * time.Second
 	if time.Since(c.began) > copiesTroubled && !c.l.keepsCalling {
 		pause = 30 * time.Second
 	}
 	c.after(r.upTo(pause), c.keepCalling)
+}
+
+// forward lets a request write after a delay. With confirm=always, the holder is asked first.
+func (c *callers) forward(stretch uint64, delay time.Duration) {
+	write := func() { c.write(stretch) }
+	if !c.l.always {
+		c.after(delay, write)
+		return
+	}
+	check := confirm.Call{Dataset: c.l.kind, Stretch: stretch, Check: true}
+	c.call(c.table.Holder, check, time.Now().Add(time.Second), func(_ confirm.Result, err error) {
+		if err != nil {
+			c.unsent++
+			return
+		}
+		c.after(delay, write)
+	})
+}
+
+// call hands a holder's answer to the world's goroutine.
+func (c *callers) call(holder string, call confirm.Call, until time.Time, answered func(confirm.Result, error)) {
+	c.calls++
+	client, name := c.peers.Connect(pki.Dir{}, holder, nil), fmt.Sprint("call ", c.calls)
+	go func() {
+		ctx, cancel := context.WithDeadline(context.Background(), until)
+		defer cancel()
+		result, err := confirm.Ask(ctx, client, call)
+		c.post(&question{who: ingressID, text: name, fate: func(*question) { answered(result, err) }})
+	}()
 }
 
 func (c *callers) dataset() *registry.Dataset {
@@ -143,25 +178,41 @@ func (c *callers) ask(n state, stretch uint64, until time.Time) {
 		c.refuse(n, stretch, errors.New("it took too long"))
 		return
 	}
-	c.calls++
-	client, call := c.peers.Connect(pki.Dir{}, holder, nil), fmt.Sprint("call ", c.calls)
-	go func() {
-		ctx, cancel := context.WithDeadline(context.Background(), until)
-		defer cancel()
-		_, err := confirm.Ask(ctx, client, confirm.Call{Dataset: c.l.kind, Stretch: stretch})
-		c.post(&question{who: ingressID, text: call, fate: func(*question) {
-			switch {
-			case err == nil:
-				c.say("ingress: write %d is confirmed by %s", n, holder)
-				c.l.confirmed = append(c.l.confirmed, n)
-				c.checkConfirmed(c.l)
-			case errors.Is(err, confirm.ErrLost):
-				c.refuse(n, stretch, err)
-			default:
-				c.after(time.Second, func() { c.ask(n, stretch, until) })
-			}
-		}})
-	}()
+	call := confirm.Call{Dataset: c.l.kind, Stretch: stretch, Waited: answerMax - time.Until(until)}
+	c.call(holder, call, until, func(result confirm.Result, err error) {
+		switch {
+		case err == nil:
+			c.say("ingress: write %d is confirmed by %s: %s", n, holder, result)
+			c.l.confirmed = append(c.l.confirmed, n)
+			c.checkConfirmed(c.l)
+			c.checkCopies(n, result)
+		case errors.Is(err, confirm.ErrLost):
+			c.refuse(n, stretch, err)
+		default:
+			c.after(time.Second, func() { c.ask(n, stretch, until) })
+		}
+	})
+}
+
+// checkCopies looks for a confirmed write on the disks. The real proxy would also reject
+// [confirm.Alone] for confirm=always; here the holder must keep the rule by itself.
+func (c *callers) checkCopies(n state, result confirm.Result) {
+	if result == confirm.Alone {
+		c.alone++
+	}
+	if !c.l.always || c.l.writes[n].accepted {
+		return
+	}
+	copies := 0
+	for _, m := range c.machines {
+		wasReverted := m.lost.After(c.l.writes[n].at)
+		if wasReverted || m.storedWrites()[&c.l.writes[n]] {
+			copies++
+		}
+	}
+	if copies < 2 {
+		c.broken("write %d is confirmed with confirm=always, and is on %d machines", n, copies)
+	}
 }
 
 func (c *callers) refuse(n state, stretch uint64, why error) {

@@ -184,6 +184,9 @@ func describeGrant(d *registry.Dataset) string {
 	if c := d.Confirming; c != nil {
 		text += fmt.Sprint(", confirming ", c.Standbys, " in stretch ", d.Stretch)
 	}
+	if len(d.Witnesses) > 0 {
+		text += fmt.Sprint(", witnesses ", d.Witnesses)
+	}
 	return text
 }
 
@@ -218,6 +221,7 @@ func (w *world) checkPromotion(name, volume string, was, is *registry.Dataset) {
 		w.broken("the copy of %s on %s is promoted without the writes %v, though %s has a newer one", volume, heir.name, lost, w.machines[newer].name)
 	case l.writes[lost[len(lost)-1]].at.Sub(l.writes[lost[0]].at) <=
 		time.Duration(is.MaxLossMs)*time.Millisecond+2*machineLease: // until it is fenced
+	case l.always && !strings.Contains(l.copies, "MaxLoss="): // only confirmed writes count
 	case heir == former && w.Excuses(exception.RevertedStays, heir.pool.reverted.on):
 	case w.Excuses(exception.RevertedErases, former.pool.reverted.on && w.areErased(was, l, lost)):
 	default:

@@ -301,6 +301,8 @@ func (w *world) followAdvice() {
 		switch waits := all[name].Waits; {
 		case strings.Contains(waits, "clusterctl volume promote"):
 			w.promote(all[name].Volumes[0])
+		case w.dead != nil && slices.Contains(all[name].Witnesses, string(w.dead.id)):
+			w.confirmDead()
 		case w.diedWhileAway(), w.dead != nil && strings.HasSuffix(waits, "confirm-dead "+w.dead.name):
 			w.confirmDead()
 		}

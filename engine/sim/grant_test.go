@@ -91,6 +91,7 @@ var grantStories = []struct {
 		g.wantOnWithin(10*time.Second, g.standby)
 	}},
 	{"a dead standby", "cp2", func(g grantStory) {
+		g.third.block(time.Hour) // or it would get a copy at once
 		g.standby.powerOff()
 		g.wantServiceFor(40 * time.Second)
 		g.holder.powerOff()
@@ -99,6 +100,7 @@ var grantStories = []struct {
 		g.wantWaits("may lack writes that callers saw confirmed")
 	}},
 	{"the holder's service restarts without its standby", "cp2", func(g grantStory) {
+		g.third.block(time.Hour)
 		g.standby.block(25 * time.Second)
 		g.wantServiceFor(15 * time.Second)
 		g.holder.startKeeper()
@@ -108,6 +110,7 @@ var grantStories = []struct {
 		g.wantWaits("may lack writes that callers saw confirmed")
 	}},
 	{"a standby that has returned", "cp2", func(g grantStory) {
+		g.third.block(time.Hour)
 		g.standby.block(20 * time.Second)
 		g.wantServiceFor(40 * time.Second)
 		g.holder.powerOff()
@@ -242,7 +245,7 @@ func TestStandbysGrantTheLease(t *testing.T) {
 	for _, tt := range grantStories {
 		t.Run(tt.name, func(t *testing.T) {
 			for _, seed := range []uint64{1, 3}[:oneIfShort(2)] {
-				o := simulation(func(w *world) { w.tellOfGrants(tt.kind, tt.tell) }, 0).Tell(t, seed, true)
+				o := simulation(func(w *world) { w.tellOfGrants(newLedger(tt.kind, false), tt.tell) }, 0).Tell(t, seed, true)
 				if len(o.Wrong) > 0 {
 					t.Fatalf("seed %d breaks a rule: %s\n%s", seed, o.Wrong[0], o.Story)
 				}
@@ -251,8 +254,8 @@ func TestStandbysGrantTheLease(t *testing.T) {
 	}
 }
 
-func (w *world) tellOfGrants(kind string, tell func(grantStory)) {
-	l := newLedger(kind, false)
+func (w *world) tellOfGrants(l *ledger, tell func(grantStory)) {
+	kind := l.kind
 	l.keepsCalling, l.scripted = true, true
 	w.ledgers = map[string]*ledger{kind: l}
 	g := grantStory{callers: w.addCallers(l)}

@@ -30,6 +30,7 @@ type pool struct {
 
 	blocked   time.Time // until when no stream comes or goes
 	disturbed time.Time // until when the service may not have answered other machines
+	burstEnds time.Time // streams that it receives take until then
 	deaf      bool      // its requests arrive, but no answers
 	reverted  spell     // the disk was set back, and the copies have not caught up yet
 	failed    bool      // the pool is broken
@@ -39,6 +40,7 @@ type pool struct {
 type peerFaults struct {
 	trouble
 	apartUntil [3]time.Time // by machine
+	burstEnds  [3]time.Time // likewise
 	deaf       [3]bool      // likewise
 }
 
@@ -48,6 +50,7 @@ func (w *world) publishFaults() {
 	w.lossy = w.lossy || w.trouble.lose > 0
 	for i, m := range w.machines {
 		now.deaf[i] = m.pool.deaf
+		now.burstEnds[i] = m.pool.burstEnds
 		switch {
 		case m.cut && w.seed%2 == 0:
 			now.apartUntil[i] = w.began.AddDate(1, 0, 0)
@@ -79,7 +82,8 @@ func (w *world) addPools() {
 	}
 	network.StreamTime = func(from, to string) time.Duration {
 		r := w.dice(from + to)
-		return r.upTo(pick(r, 100*time.Millisecond, time.Second, time.Second, 4*time.Second))
+		burst := max(time.Until(w.peerFaults.Load().burstEnds[index[to]]), 0)
+		return burst + r.upTo(pick(r, 100*time.Millisecond, time.Second, time.Second, 4*time.Second))
 	}
 	for i, m := range w.machines {
 		index[string(m.id)] = i

@@ -14,6 +14,7 @@ import (
 // layout is how an operator has written a group's files. With only a kind and copies, that is one
 // service with one volume.
 type layout struct {
+	always bool // its route has confirm=always, and it has no MaxLoss= but one in copies
 	kind   string
 	copies string
 	extras []string // the endings of the main unit's further volumes
@@ -45,7 +46,10 @@ func isCompanion(u unit.Name) bool {
 }
 
 func (l layout) files() directory {
-	files, keys := directory{}, "MaxLoss=30s\nCopies="+l.copies+"\n"
+	files, keys := directory{}, "Copies="+l.copies+"\n"
+	if !l.always {
+		keys = "MaxLoss=30s\n" + keys
+	}
 	var volumes []string
 	for _, ending := range append([]string{""}, l.extras...) {
 		name := l.kind + ending

@@ -134,6 +134,7 @@ func (m *machine) start() {
 	}
 	if m.ledgers != nil {
 		config.Machine.Facts, config.Machine.Metadata = poolFacts(), map[string]string{tier: "db"}
+		feature.Current.MarkMachine(config.Machine)
 	}
 	if m.lans != nil {
 		config.Machine.Software, config.Machine.OverlaySoftware = "2", "2"

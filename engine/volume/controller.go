@@ -261,7 +261,7 @@ func (ds *Controller) decideOne(d *datasetEntry, draft *regroup.Dataset, epoch u
 	next := ds.judge(d, replica.State{
 		Dataset: rec, Reports: d.reports, Epoch: epoch, Wanted: draft.Wanted, Cluster: view, Kept: d.kept != "",
 		Manual: draft.Fencing == unit.FencingManual, Granted: ds.grantedUnits(rec), PartlyStopped: ds.isPartlyStopped(rec),
-		OlderControl: ds.hasOlderControl,
+		OlderControl: ds.hasOlderControl, HasMaxLoss: ds.hasMaxLoss(rec), Beside: ds.confirmedBeside(d),
 	}, now)
 	if delete(ds.due, d.name); next.Again > 0 {
 		ds.due[d.name] = now.Add(next.Again)
@@ -272,7 +272,7 @@ func (ds *Controller) decideOne(d *datasetEntry, draft *regroup.Dataset, epoch u
 	next.Event = cmp.Or(next.Event, draft.Event)
 	units := slices.Concat(rec.Units, rec.Users)
 	if c.Note = "dataset changed"; next.Event != "" && len(units) > 0 {
-		c.Note, c.Unit, c.Machine = "replicated volume changed its holder", unit.Name(units[0]), registry.MachineID(next.Dataset.Holder)
+		c.Note, c.Unit, c.Machine = "replicated volume changed", unit.Name(units[0]), registry.MachineID(next.Dataset.Holder)
 		c.Event = registry.EventVolume
 		c.Reason = "volume " + strings.Join(rec.Volumes, ", ") + ": " + next.Event
 	}

@@ -71,6 +71,9 @@ func (p *Snapshot) replication(d Dataset) *api.Replication {
 		r.Waits = cmp.Or(d.Waits, "its copies are being compared")
 	}
 	holder := p.CopyReport(d, d.Holder)
+	if holder.GetSetBack() != nil { // a person may have to choose between two branches
+		r.Waits = cmp.Or(r.Waits, d.Waits)
+	}
 	for _, id := range d.Standbys {
 		m := p.Machine(registry.MachineID(id))
 		s := api.Standby{

@@ -37,6 +37,7 @@ const (
 	losses      tale = "TestSurvivalComesTrue"
 	confirms    tale = "TestConfirmedWritesSurvive"
 	grants      tale = "TestStandbysGrantTheLease"
+	twoCopies   tale = "TestConfirmedWritesAreOnTwoMachines"
 	floors      tale = "TestNobodyBelowTheFloorLeads"
 	networks    tale = "TestAddressesAreGivenOnce"
 )

@@ -15,6 +15,7 @@ const unroutedMax = 40 * time.Second
 func (k *decider) noteConfirming() {
 	if len(k.d.ConfirmsFor) == 0 && (k.d.Confirming == nil || k.hasLasted(Condition{Kind: "unrouted"}, unroutedMax)) {
 		k.d.Stretch, k.d.StretchBoot, k.d.Confirming = 0, "", nil
+		k.d.Witnesses = nil
 		return
 	}
 	if k.d.Confirming == nil { // nothing is confirmed yet
@@ -25,9 +26,11 @@ func (k *decider) noteConfirming() {
 		return
 	}
 	if r.Boot != k.d.StretchBoot || r.Boot == "" {
+		k.callWitnesses()
 		k.beginStretch(r.Boot)
 	}
-	if r.Confirming.GetNumber() > k.d.Confirming.Number {
+	k.dismissWitnesses(r)
+	if r.Confirming.GetNumber() > k.d.Confirming.Number && !k.awaitsWitness() {
 		k.d.Confirming = &registry.Confirming{Number: r.Confirming.Number, Standbys: slices.Clone(r.Confirming.Standbys)}
 	}
 }
@@ -48,6 +51,12 @@ func (k *decider) passStretch(to string) {
 		return
 	}
 	goesOn := to == k.d.Holder && report.GetLive() != nil && k.setBack() == nil
+	if k.d.AcceptLoss && !goesOn && !k.hasProof(to) { // the listed standbys may have another branch
+		c.Standbys = nil
+	}
+	if !goesOn || k.d.Phase == registry.DatasetPhase_DATASET_RECOVERING {
+		k.d.Witnesses = nil
+	}
 	switch {
 	case k.d.Phase == registry.DatasetPhase_DATASET_HANDING_OVER:
 		k.d.StretchBoot, c.Standbys = report.GetBoot(), append(c.Standbys, k.d.Holder)
@@ -64,10 +73,4 @@ func (k *decider) trimConfirming() {
 	if c := k.d.Confirming; c != nil {
 		c.Standbys = slices.DeleteFunc(c.Standbys, func(id string) bool { return !slices.Contains(k.d.Standbys, id) })
 	}
-}
-
-// lacksConfirmed says that the newest copy in an election may lack a write that a caller saw
-// confirmed. It has them all if a standby on the list has answered.
-func (k *decider) lacksConfirmed() bool {
-	return k.d.Confirming != nil && !slices.ContainsFunc(k.d.Confirming.Standbys, k.offersWholeCopy)
 }

@@ -63,8 +63,8 @@ func (k *decider) elect() {
 		k.Event = "goes on with the older copy on " + k.machine(best).Name
 	case k.Reports[best].Live == nil, best != k.d.Holder && k.d.Phase == registry.DatasetPhase_DATASET_ELECTING:
 		k.Event = fmt.Sprintf("the copy on %s takes over from %s; %s", k.machine(best).Name, k.machine(k.d.Holder).Name, k.describeLoss(best))
-		if k.d.Confirming != nil && !k.lacksConfirmed() && k.d.Phase == registry.DatasetPhase_DATASET_ELECTING {
-			k.Event += ", but none that the ingress has confirmed"
+		if k.d.Phase == registry.DatasetPhase_DATASET_ELECTING {
+			k.Event += k.describeConfirmed(best)
 		}
 	case best == k.d.Holder:
 		origin, heldSince = k.d.Origin, lineage.HeldSince(k.d)
@@ -196,10 +196,12 @@ func (k *decider) obstacle(best, absent string) string {
 		return k.grantObstacle()
 	case !k.d.AcceptLoss && k.missedBarrier(best):
 		return fmt.Sprintf("the copy on %s may lack the work of a release's job, or a restore; wait for %s, or accept that, and repeat the work: %s", k.machine(best).Name, holder.Name, promote)
+	case k.confirmedObstacle(best, absent) != "":
+		return k.confirmedObstacle(best, absent)
 	case k.setBack() != nil && absent == "" && !k.Reports[best].Partial: // there is no better copy to wait for
 		return ""
-	case !k.d.AcceptLoss && k.lacksConfirmed():
-		return fmt.Sprintf("the copy on %s may lack writes that callers saw confirmed; wait for %s, or accept that %s: %s", k.machine(best).Name, holder.Name, k.describeLoss(best), promote)
+	case k.ignoresMaxLoss(): // the copy has its proof
+		return ""
 	case k.d.AcceptLoss || k.withinLimit(best):
 		return ""
 	}

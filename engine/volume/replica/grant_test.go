@@ -189,7 +189,7 @@ func TestStretchEndsWhenAWriteMayBeLost(t *testing.T) {
 			s.dies()
 			s.after(0, "a [b] electing")
 			s.votes("b", 9, 3000)
-			s.after(0, "b [a]")
+			s.after(0, "b [a c]")
 		}, true, "b1 []"},
 		"an election that the holder wins": {func(s *site) {
 			s.dies()
@@ -225,7 +225,7 @@ func TestStandbyThatWasExcusedNeedsAnOperator(t *testing.T) {
 	s.after(time.Hour, "a [b] electing")
 	s.wantWaits("may lack writes that callers saw confirmed")
 	s.Dataset.AcceptLoss = true
-	if s.after(0, "b [a]"); strings.Contains(s.events, "none that the ingress has confirmed") {
+	if s.after(0, "b [a c]"); strings.Contains(s.events, "none that the ingress has confirmed") {
 		t.Errorf("the event is %q", s.events)
 	}
 }

@@ -14,8 +14,10 @@ func BeforeReboot(s State, id string) string {
 	switch {
 	case !k.concernsReboot(id), k.Reports[id].GetBroken() != "": // a pool's repair needs the reboot
 		return ""
-	case k.unsettled() != "", id != k.d.Holder:
+	case k.unsettled() != "":
 		return k.unsettled()
+	case id != k.d.Holder:
+		return k.awaitsRelief(id)
 	}
 	why, moves := "", k.Wanted && len(k.d.Anchors()) == 0
 	for _, standby := range k.d.Standbys {
@@ -29,6 +31,16 @@ func BeforeReboot(s State, id string) string {
 		}
 	}
 	return why
+}
+
+// awaitsRelief holds the last standby of confirm=always back while another machine can take its place.
+func (k *decider) awaitsRelief(id string) string {
+	others := slices.DeleteFunc(without(k.d.Standbys, id), k.isGone)
+	isNeeded := k.d.ConfirmsAlways && k.inSync(id) && !slices.ContainsFunc(others, k.inSync)
+	if !isNeeded || len(others) == 0 && k.nextStandby() == "" {
+		return ""
+	}
+	return "is getting another standby, so that its writes don't pause"
 }
 
 // AfterReboot says what the dataset still lacks of a machine that is back; empty: nothing.
@@ -68,7 +80,8 @@ func (k *decider) unsettled() string {
 func (k *decider) lag(id string) string {
 	report, name := k.current(k.d.Holder), k.machine(id).Name
 	problem := report.GetStandbyProblems()[id]
-	if problem == "" && k.inSync(id) {
+	mayBePromoted := !k.d.ConfirmsAlways || k.Reports[id].WasSeenInThisBoot()
+	if problem == "" && k.inSync(id) && mayBePromoted {
 		return ""
 	}
 	if problem = cmp.Or(problem, report.GetProblem()); problem != "" {

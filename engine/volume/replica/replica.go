@@ -66,6 +66,10 @@ type State struct {
 	PartlyStopped bool
 	// OlderControl says that a machine which knows no grants may become the leader.
 	OlderControl bool
+	// HasMaxLoss says that a unit sets MaxLoss= itself.
+	HasMaxLoss bool
+	// Beside are the volumes of other datasets that confirm for the same routes; only in an election.
+	Beside []string
 
 	Fits         map[string]Fit // by member
 	HasPlainData bool           // the holder has reported one of the volumes, which may be outside its pool
@@ -117,6 +121,8 @@ func Decide(s State) Decision {
 		k.yield()
 	case k.d.Phase == registry.DatasetPhase_DATASET_HANDING_OVER:
 		k.handOver()
+	case k.awaitsWitness():
+		k.declineWithoutWitness()
 	default:
 		k.noteUnready()
 		k.move()
@@ -124,6 +130,7 @@ func Decide(s State) Decision {
 	}
 	k.tellLine()
 	k.trimConfirming()
+	k.noteLapse()
 	k.keepGrant()
 	return k.Decision
 }

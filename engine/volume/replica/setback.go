@@ -13,13 +13,47 @@ func (k *decider) setBack() *registry.SetBack { return k.current(k.d.Holder).Get
 
 // yield takes the dataset from a holder that was set back. If that has served for longer than
 // MaxLoss= since, its new writes can't be given up, and the standby keeps its own ones aside.
+// Only a person sets confirmed writes aside.
 func (k *decider) yield() {
-	switch back := k.setBack(); {
-	case back.ServedMs > k.d.MaxLossMs:
-		k.Event = fmt.Sprintf("stays on %s, whose disk was set back: it has served for longer than MaxLoss=%v since; the writes that it lacks are kept on %s",
-			k.machine(k.d.Holder).Name, k.maxLoss(), k.machine(back.Standby).Name)
-		k.begin(registry.DatasetPhase_DATASET_SERVING)
-		k.d.HeldSince = nil
+	back := k.setBack()
+	holder, standby := k.machine(k.d.Holder).Name, k.machine(back.Standby).Name
+	hasServedLong := back.ServedMs > k.d.MaxLossMs && !k.ignoresMaxLoss()
+	mayHaveConfirmed := back.ServedMs > 0 && !slices.Contains(k.d.Confirming.GetStandbys(), back.Standby)
+	needsPerson := k.d.Confirming != nil && (hasServedLong || mayHaveConfirmed)
+	switch {
+	case k.State.Dataset.AcceptLoss:
+		k.giveWay(back)
+		k.d.AcceptLoss = true
+		k.d.Waits = "the copy on " + standby + " is taking over"
+	case needsPerson && k.d.MoveTo == k.d.Holder:
+		k.keepBranch("an operator has chosen its data, although the other copy may have confirmed writes")
+	case needsPerson:
+		k.decline("its copies have parted; see clusterctl status")
+		k.d.Waits = fmt.Sprintf("the disk of %[1]s was set back, and it has served since; both copies may have confirmed "+
+			"writes, and the one that you don't choose is kept aside; to go on with %[1]s: clusterctl volume move %[3]s %[1]s; "+
+			"to go on with %[2]s: clusterctl volume promote %[3]s", holder, standby, k.d.Volumes[0])
+	case hasServedLong:
+		k.keepBranch(fmt.Sprintf("it has served for longer than MaxLoss=%v since", k.maxLoss()))
+	default:
+		k.giveWay(back)
+	}
+}
+
+// keepBranch begins a term in which the holder need not have the writes that it has lost.
+func (k *decider) keepBranch(why string) {
+	standby := k.setBack().Standby
+	k.Event = fmt.Sprintf("stays on %s, whose disk was set back: %s; the writes that it lacks are kept on %s",
+		k.machine(k.d.Holder).Name, why, k.machine(standby).Name)
+	if c := k.d.Confirming; c != nil {
+		c.Standbys = without(c.Standbys, standby)
+	}
+	k.begin(registry.DatasetPhase_DATASET_SERVING)
+	k.d.HeldSince = nil
+	k.d.Witnesses = nil
+}
+
+func (k *decider) giveWay(back *registry.SetBack) {
+	switch {
 	case back.InUse && slices.Contains(k.d.Standbys, back.Standby): // an election would not stop its units
 		k.d.Phase, k.d.Successor = registry.DatasetPhase_DATASET_HANDING_OVER, back.Standby
 	default:

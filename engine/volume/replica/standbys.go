@@ -3,7 +3,11 @@ package replica
 import (
 	"fmt"
 	"slices"
+	"time"
 )
+
+// goneAfter lets the copy service of a live standby restart before a whole new copy begins.
+const goneAfter = 3 * time.Second
 
 // keepCopies adds and drops standbys.
 func (k *decider) keepCopies() {
@@ -22,9 +26,15 @@ func (k *decider) keepCopies() {
 func (k *decider) addStandbys(wanted int) {
 	// Units that can't run on the holder don't wait for a standby to recover.
 	urgent := k.d.Unready[k.d.Holder] != "" && k.Fits[k.d.Holder].Misfit != "" && k.d.Successor == ""
+	lostLast := k.hasLostLastStandby()
 	var counted, flawed, shared int
 	for _, id := range k.d.Standbys {
 		switch m, f := k.Cluster.Machine(id), k.flaw(id); {
+		case lostLast && m.Ready && !m.Leaving:
+			shared++
+		case lostLast && !m.Drained && m.Silent < ReplaceAfter:
+			k.decideAgainIn(ReplaceAfter - m.Silent)
+			flawed++
 		case !m.Ready:
 			k.decideAgainIn(ReplaceAfter - m.Silent)
 			if m.Silent < ReplaceAfter && !urgent {
@@ -41,7 +51,7 @@ func (k *decider) addStandbys(wanted int) {
 	}
 	// One more machine shows whether a flaw is shared. Trying all would fill their pools.
 	for ; counted < wanted && counted+shared <= wanted; counted++ {
-		id := k.Cluster.Standby(slices.DeleteFunc(k.d.Machines(), k.keepsOnlySnapshots))
+		id := k.nextStandby()
 		if id == "" {
 			break
 		}
@@ -52,17 +62,45 @@ func (k *decider) addStandbys(wanted int) {
 	}
 }
 
+// nextStandby returns the machine for one more copy; empty: none fits.
+func (k *decider) nextStandby() string {
+	return k.Cluster.Standby(slices.DeleteFunc(k.d.Machines(), k.keepsOnlySnapshots))
+}
+
+// hasLostLastStandby says that answers wait for the dataset, and that no standby can serve them. A
+// new copy then begins at once, and is dropped if an old standby catches up first.
+func (k *decider) hasLostLastStandby() bool {
+	remains := func(id string) bool {
+		if k.pausesWrites(id) || k.machine(id).Lost {
+			return false
+		}
+		return !k.isGone(id) || !k.hasLasted(Condition{id, "gone"}, goneAfter)
+	}
+	return len(k.d.ConfirmsFor) > 0 && !slices.ContainsFunc(k.d.Standbys, remains)
+}
+
+// isGone says that a standby takes no snapshots, and that the holder is not to blame.
+func (k *decider) isGone(id string) bool {
+	return k.machine(id).Lost || k.isBroken(id) || slices.Contains(k.current(k.d.Holder).GetFailing(), id)
+}
+
+// pausesWrites says that a standby is about to go down, for which confirm=always needs another.
+func (k *decider) pausesWrites(id string) bool { return k.d.ConfirmsAlways && k.machine(id).Leaving }
+
 // dropStandbys drops those that others have replaced. A drained one gives way to any whole copy that
 // is in sync, and the rest only to ready ones.
 func (k *decider) dropStandbys(wanted int) {
 	whole := slices.DeleteFunc(slices.Clone(k.d.Standbys), func(id string) bool {
 		intact := k.Reports[id].HasData() && k.Reports[id].GetDamage() == "" // the holder is late to learn of a lost disk
-		return !intact || !k.inSync(id) || k.machine(id).Drained
+		return !intact || !k.inSync(id) || k.machine(id).Drained || k.isGone(id) || k.pausesWrites(id)
 	})
 	ready := slices.DeleteFunc(slices.Clone(whole), func(id string) bool { return k.flaw(id).why != "" })
 	for _, id := range slices.Clone(k.d.Standbys) {
 		if wanted == 0 && k.Reports[k.d.Holder].GetUnverified() && k.Reports[id].HasData() {
 			continue // it may be the only undamaged copy
+		}
+		if slices.Contains(k.d.Witnesses, id) {
+			continue
 		}
 		replaced := len(ready) >= wanted && !slices.Contains(ready[:wanted], id)
 		if replaced || len(whole) >= wanted && k.machine(id).Drained {

@@ -112,7 +112,8 @@ than MaxLoss= allows. If the former holder returns, the writes that only it has 
 as a snapshot.
 
 It also takes a volume from a holder that only its standbys still hear. That holder's units are
-stopped first.
+stopped first. The same goes for a holder whose disk was reverted,
+if clusterctl status asks you to choose.
 
 If no copy is left, or a new volume holds its units because its name has backups, they start without
 the data. To get it back instead, use clusterctl restore.`,
@@ -220,7 +221,7 @@ func (m *volumeMove) handOver(ctx context.Context, all []api.Volume) error {
 			return err
 		case !isReplicated(v):
 			return cli.UsageError("%s: %s is a plain directory, and another volume is replicated; move them one after the other", verb, name)
-		case v.Machine == m.to.ID && v.Replication.MovingTo == "":
+		case v.Machine == m.to.ID && v.Replication.MovingTo == "" && v.Replication.Waits == "":
 		case !slices.ContainsFunc(moving, func(other api.Volume) bool { return other.Replication.Dataset == v.Replication.Dataset }):
 			moving = append(moving, v)
 		}

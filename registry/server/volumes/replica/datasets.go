@@ -103,7 +103,7 @@ func (h handlers) promote(r *handler.Request, _ api.None) error {
 	return audited(r, Change(r.Context(), h.Writer, r.PathValue("volume"), func(p *status.Snapshot, d status.Dataset) error {
 		holder := p.Called(registry.MachineID(d.Holder))
 		switch {
-		case d.InElection(), d.RunsOnGrant():
+		case d.InElection(), d.RunsOnGrant(), p.CopyReport(d, d.Holder).GetSetBack() != nil:
 			d.AcceptLoss = true
 			return nil
 		case p.OnlyBackupIsLeft(d):

@@ -1,0 +1,46 @@
+package replica
+
+import (
+	"slices"
+
+	"github.com/clusterd/clusterd/registry"
+)
+
+// A holder can come back from a reboot with a reverted disk, and only a standby from before the
+// reboot can tell. Such a witness is therefore not dropped until the two were compared, and with
+// confirm=always no other standby takes its place.
+
+// callWitnesses is due when the holder reports another boot.
+func (k *decider) callWitnesses() {
+	if k.d.StretchBoot == "" || len(k.d.Witnesses) > 0 {
+		return
+	}
+	k.d.Witnesses = slices.Clone(k.d.Confirming.Standbys)
+	if len(k.d.Witnesses) == 0 && !k.d.ConfirmsAlways { // they have the writes from before the lapse
+		isEmpty := func(id string) bool { return !k.Reports[id].GetComplete() }
+		k.d.Witnesses = slices.DeleteFunc(slices.Clone(k.d.Standbys), isEmpty)
+	}
+}
+
+// dismissWitnesses takes the holder's report. Each round begins with a comparison of the copies.
+func (k *decider) dismissWitnesses(holder *registry.DatasetCopy) {
+	if slices.ContainsFunc(k.d.Witnesses, func(id string) bool { return slices.Contains(holder.InSync, id) }) {
+		k.d.Witnesses = nil
+	}
+	k.d.Witnesses = slices.DeleteFunc(k.d.Witnesses, func(id string) bool {
+		isGivenUp := k.machine(id).Confirmed || k.machine(id).Drained && k.isGone(id)
+		return isGivenUp || !slices.Contains(k.d.Standbys, id)
+	})
+}
+
+// awaitsWitness says that the dataset's machines and its confirming list must stay as they are.
+func (k *decider) awaitsWitness() bool { return k.d.ConfirmsAlways && len(k.d.Witnesses) > 0 }
+
+// declineWithoutWitness lets a move wait only for a comparison that is about to happen.
+func (k *decider) declineWithoutWitness() {
+	k.noteUnready()
+	k.d.Successor = ""
+	if !slices.ContainsFunc(k.d.Witnesses, func(id string) bool { return !k.isGone(id) }) {
+		k.decline(k.machine(k.d.Holder).Name + " was not compared with a standby since its reboot; see clusterctl status")
+	}
+}
