@@ -30,8 +30,8 @@ func (l *Lab) cut(machines []string, oneWay bool) error {
 	})
 }
 
-// Heal ends all that Partition, Slow, Fill and Pause did to the named machines;
-// without names, to all. A machine that is off stays off.
+// Heal ends all that Partition, Slow, Throttle, Fill, Pause, FreezeVar and FreezePool did to the named
+// machines; without names, to all. A machine that is off stays off.
 func (l *Lab) Heal(machines ...string) error {
 	return l.change(machines, func(r *record, named bool) error {
 		if !named && len(machines) > 0 {
@@ -43,7 +43,10 @@ func (l *Lab) Heal(machines ...string) error {
 				return err
 			}
 		}
-		return errors.Join(l.setDelay(r, r.cableDelay()), l.removeFill(r.Name))
+		if err := l.thawDisks(r.Name); err != nil {
+			return err
+		}
+		return errors.Join(l.setDelay(r, r.cableDelay()), l.setRate(r, 0), l.removeFill(r.Name))
 	})
 }
 
@@ -81,6 +84,12 @@ func (p places) faults(r record) []string {
 	}
 	if added := r.Delay - r.cableDelay(); added > 0 {
 		all = append(all, fmt.Sprintf("slow by %v", added))
+	}
+	if r.Megabits > 0 {
+		all = append(all, fmt.Sprintf("limited to %d Mbit/s", r.Megabits))
+	}
+	if p.hasFrozenDisk(r.Name) {
+		all = append(all, "disk hangs")
 	}
 	if exists(p.fill(r.Name)) {
 		all = append(all, "disk full")

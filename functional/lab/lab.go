@@ -368,10 +368,12 @@ func (l *Lab) sweep(r record) error {
 		return err
 	}
 	err = errors.Join(
+		l.thawDisks(r.Name),
 		l.onLink(r.Name, netlink.LinkDel),
 		removeCgroup(hs, l.machineCgroup(r.Name), killLimit),
 		emptyDir(l.machineRun(r.Name)))
 	r.PID, r.StartTime, r.Paused = 0, 0, false
+	r.Megabits = 0
 	return errors.Join(err, l.writeRecord(r))
 }
 
@@ -448,6 +450,9 @@ func (p places) removeAll() error {
 func (p places) removeLeftovers() error {
 	hs, err := hierarchies()
 	if err != nil {
+		return err
+	}
+	if err := p.thawDisks("*"); err != nil {
 		return err
 	}
 	if err := removeCgroup(hs, p.cgroup, killLimit); err != nil {

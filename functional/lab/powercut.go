@@ -66,6 +66,9 @@ func (l *Lab) cutPower(r record, mode shutdownMode) error {
 }
 
 func (l *Lab) turnOff(r record) error {
+	if err := l.thawDisks(r.Name); err != nil {
+		return err
+	}
 	if err := l.killAndWait(r); err != nil {
 		return err
 	}

@@ -85,6 +85,8 @@ type record struct {
 	Paused bool `json:"paused,omitempty"`
 	// Delay is how long a packet takes on its cable.
 	Delay time.Duration `json:"delay,omitempty"`
+	// Megabits is the rate of its cable, in Mbit/s; 0: unlimited.
+	Megabits int `json:"megabits,omitempty"`
 	// Neighbours is the directory with the programs of its profile.
 	Neighbours string `json:"neighbours,omitempty"`
 	Kind

@@ -32,6 +32,11 @@ func (l *Lab) Snapshot(machine string) error {
 	return nil
 }
 
+// DeleteSnapshot frees the room that a machine's snapshot takes on the host.
+func (l *Lab) DeleteSnapshot(machine string) error {
+	return l.withMachine(machine, func(record) error { return os.RemoveAll(l.snapshot(machine)) })
+}
+
 // Restore cuts a machine's power, sets its disk back to its snapshot, and boots it.
 func (l *Lab) Restore(ctx context.Context, machine string) error {
 	r, err := l.readRecord(machine)
