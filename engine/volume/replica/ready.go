@@ -53,6 +53,9 @@ func flawOf(id string, fit Fit, own, holder *registry.DatasetCopy) flaw {
 		return flaw{kind: "cordoned", why: "is cordoned", noticeAfter: strandedAfter, replaceAfter: ReplaceAfter}
 	case fit.Misfit != "":
 		return flaw{kind: "misfit", why: fit.Misfit, noticeAfter: strandedAfter, replaceAfter: misfitReplaceAfter}
+	case holder.GetSendProblem() != "": // a whole copy for another machine needs no damaged parent
+		why := "gets no snapshots from its holder: " + holder.SendProblem
+		return flaw{"rounds", why, failureNoticeAfter, ReplaceAfter, true}
 	case holder.GetStandbyProblems()[id] != "":
 		return flaw{"rounds", "takes no snapshots: " + holder.StandbyProblems[id], failureNoticeAfter, ReplaceAfter, true}
 	case fit.ImageProblem != "":
