@@ -78,6 +78,8 @@ func (k *decider) describeConfirmed(best string) string {
 		return "; " + strings.Join(k.Beside, ", ") + " did not go back to the same instant, which can lose confirmed work"
 	case isOlder(best), isOlder(k.d.Holder):
 		return "; a standby was in sync, but an older clusterd gives no proof for the confirmed writes"
+	case k.Reports[k.d.Holder].GetFlushProblem() != "":
+		return "; a standby was in sync, but a renamed file without fsync may be empty"
 	case !k.hasProof(best):
 		return "; confirmed writes are kept only if no disk was reverted at a reboot"
 	}

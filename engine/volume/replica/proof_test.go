@@ -1,0 +1,58 @@
+package replica
+
+import (
+	"testing"
+	"time"
+
+	"github.com/clusterd/clusterd/registry/feature"
+)
+
+// newProvenSite is a confirming site of this release, whose holder has seen b in its present boot.
+func newProvenSite(t *testing.T) *site {
+	s := newConfirmingSite(t)
+	feature.MarkReport(s.Reports["a"])
+	feature.MarkReport(s.Reports["b"])
+	s.Reports["b"].SeenBoot = "b1"
+	return s
+}
+
+func TestEventSaysWhatIsKnownOfConfirmedWrites(t *testing.T) {
+	for words, change := range map[string]func(*site){
+		"none that the ingress has confirmed": func(*site) {},
+		"only if no disk was reverted":        func(s *site) { s.Reports["b"].Boot = "b2" },
+		"keys did not go back":                func(s *site) { s.Beside = []string{"keys"} },
+		"an older clusterd":                   func(s *site) { s.Reports["a"].Release = 0 },
+		"a renamed file":                      func(s *site) { s.Reports["a"].FlushProblem = "cause; fix" },
+	} {
+		s := newProvenSite(t)
+		change(s)
+		s.dies()
+		s.after(0, "a [b] electing")
+		s.votes("b", 9, 3000)
+		s.after(0, "b [a c]")
+		s.says(s.events, words)
+	}
+}
+
+func TestNewCopyGoesIfTheOldStandbyCatchesUpFirst(t *testing.T) {
+	s := newProvenSite(t)
+	s.Reports["a"].Failing = []string{"b"}
+	s.after(time.Second, "a [b]")
+	s.after(time.Hour, "a [b c]")
+	s.Reports["a"].Failing = nil
+	s.after(0, "a [b]")
+}
+
+func TestLastStandbyOfAlwaysRebootsAfterItsRelief(t *testing.T) {
+	s := newProvenSite(t)
+	s.machines["b"] = Machine{Ready: true, Leaving: true}
+	s.after(0, "a [b]")
+	s.says(BeforeReboot(s.State, "b"), "")
+	s.Dataset.ConfirmsAlways = true
+	s.says(BeforeReboot(s.State, "b"), "another standby")
+	s.after(0, "a [b c]")
+	s.says(BeforeReboot(s.State, "b"), "another standby")
+	s.syncs("c")
+	s.after(0, "a [c]")
+	s.says(BeforeReboot(s.State, "b"), "")
+}
