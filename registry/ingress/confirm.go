@@ -29,12 +29,34 @@ var ConfirmCall = api.Call[api.None, Confirmation]{Method: "GET", Path: "/routes
 // Viewers see it, so no password goes into it.
 type GuardSum string
 
-// GuardSum covers guards and confirm=replicated. t may be nil.
+// GuardSum covers guards and confirm=. t may be nil.
 func (t *Table) GuardSum() GuardSum {
 	if t == nil {
 		return ""
 	}
-	return t.sumOfGuards() + t.sumOfConfirms()
+	return t.sumOfGuards() + t.sumOfConfirms() + t.sumOfAlways()
+}
+
+// WithoutAlways is the sum that a proxy reports which knows only confirm=replicated.
+func (s GuardSum) WithoutAlways() GuardSum {
+	older, _, _ := strings.Cut(string(s), "/")
+	return GuardSum(older)
+}
+
+// sumOfAlways covers confirm=always and confirm-get=.
+func (t *Table) sumOfAlways() GuardSum {
+	var lines []byte
+	for _, h := range t.Hosts {
+		for _, r := range h.Routes {
+			if r.ConfirmAlways || r.ConfirmGet {
+				lines = fmt.Appendln(lines, h.Name, r.Path, r.ConfirmAlways, r.ConfirmGet)
+			}
+		}
+	}
+	if lines == nil {
+		return ""
+	}
+	return GuardSum(fmt.Sprintf("/%x", sha256.Sum256(lines)))
 }
 
 // WithoutConfirm is the sum that a proxy reports which doesn't know confirm=.

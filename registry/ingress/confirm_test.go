@@ -79,3 +79,16 @@ func TestGuardSumCoversConfirmedWrites(t *testing.T) {
 		t.Error("a new holder changes the sum")
 	}
 }
+
+func TestGuardSumCoversAlways(t *testing.T) {
+	sum := func(always, get bool) GuardSum {
+		r := Route{Path: "/", Confirm: true, ConfirmAlways: always, ConfirmGet: get}
+		return (&Table{Hosts: []Host{{Name: "x.test", Routes: []Route{r}}}}).GuardSum()
+	}
+	if sum(true, false) == sum(false, false) || sum(true, true) == sum(true, false) {
+		t.Error("a proxy can miss confirm=always or confirm-get= unnoticed")
+	}
+	if sum(true, true).WithoutAlways() != sum(false, false) || sum(true, true).WithoutConfirm() != "" {
+		t.Error("an older proxy can't report its part")
+	}
+}

@@ -37,10 +37,33 @@ type RouteState struct {
 	Ports    []uint16   `json:"ports,omitempty"` // on which its units serve it, as far as they are known
 	HTTPS    bool       `json:"https,omitempty"` // backend=https
 	Redirect route.Host `json:"redirect,omitempty"`
-	Confirm  bool       `json:"confirm,omitempty"` // confirm=replicated
+	Confirm  bool       `json:"confirm,omitempty"` // answers wait for the standbys
 	Guards   string     `json:"guards,omitempty"`  // those in force, as in Route=; empty: it is public
 	// Warnings say where the guards in force are not those of its files, or lack their service; a fix follows a semicolon.
 	Warnings []string `json:"warnings,omitempty"`
+
+	// These are the options in force, which may come from another route.
+	ConfirmAlways bool `json:"confirmAlways,omitempty"`
+	ConfirmGet    bool `json:"confirmGet,omitempty"`
+	// Datasets are those that its answers wait for, as in [api.Replication]. A deployer gets none.
+	Datasets []string `json:"datasets,omitempty"`
+	// Pause says why confirm=always takes no writes now.
+	Pause string `json:"pause,omitempty"`
+}
+
+// Confirmation says in one word which answers wait, such as no, replicated or always+get.
+func (r RouteState) Confirmation() string {
+	if !r.Confirm {
+		return "no"
+	}
+	word := "replicated"
+	if r.ConfirmAlways {
+		word = "always"
+	}
+	if r.ConfirmGet {
+		word += "+get"
+	}
+	return word
 }
 
 // Destination says in one word where the requests go, such as 8080, https:8443 or redirect:example.org.

@@ -76,6 +76,10 @@ type Route struct {
 	// not ready, requests that may change something are not forwarded.
 	Confirm  bool      `json:"confirm,omitempty"`
 	Datasets []Dataset `json:"datasets,omitempty"`
+	// These refine Confirm. Needs keeps a route that has any of them from older proxies.
+	ConfirmAlways bool `json:"confirmAlways,omitempty"` // only a confirmation that includes a standby counts
+	ConfirmGet    bool `json:"confirmGet,omitempty"`    // the answers to all methods wait
+	Uniting       bool `json:"uniting,omitempty"`       // writes wait until its application has one dataset
 
 	// A caller must pass each guard that is set.
 	Allow     []netip.Prefix `json:"allow,omitempty"`     // see [route.Guards]

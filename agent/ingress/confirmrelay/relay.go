@@ -39,8 +39,8 @@ type Relay struct {
 	clients map[destination]host.Client
 }
 
-// destination has a client of its own. The proxy makes one call at a time for a dataset, so each
-// keeps one connection open.
+// destination has a client of its own. The proxy makes one call and one check at a time for a
+// dataset, so each keeps at most two connections open.
 type destination struct{ dataset, holder, address string }
 
 // New returns a relay that calls with the certificate in own.

@@ -25,7 +25,7 @@ import (
 // rig is a relay on a socket, and one holder, which is m1 at its-address.
 type rig struct {
 	holder *httptest.Server
-	ask    barrier.Ask
+	call   barrier.Ask
 	dials  atomic.Int64
 	conn   atomic.Pointer[net.TCPConn] // the last one to the holder
 }
@@ -48,6 +48,7 @@ func (r *rig) Connect(_ pki.Dir, machine string, address func() string) host.Cli
 func newRig(t *testing.T, holder http.HandlerFunc) *rig {
 	calls := http.NewServeMux()
 	calls.Handle(confirm.Pattern, holder)
+	calls.Handle(confirm.CheckPattern, holder)
 	calls.HandleFunc("/", func(_ http.ResponseWriter, r *http.Request) { t.Errorf("the holder got %s", r.URL) })
 	r := &rig{holder: httptest.NewTLSServer(calls)}
 	t.Cleanup(r.holder.Close)
@@ -59,8 +60,13 @@ func newRig(t *testing.T, holder http.HandlerFunc) *rig {
 	server := &http.Server{Handler: New(r, pki.Dir{})}
 	go server.Serve(l)
 	t.Cleanup(func() { server.Close() })
-	r.ask = barrier.Through(socket)
+	r.call = barrier.Through(socket)
 	return r
+}
+
+func (r *rig) ask(ctx context.Context, d ingress.Dataset) error {
+	_, err := r.call(ctx, d, confirm.Call{Dataset: d.Name, Stretch: d.Stretch})
+	return err
 }
 
 func atM1(name string, stretch uint64) ingress.Dataset {
@@ -128,6 +134,22 @@ func TestLinkPKI(t *testing.T) {
 		err := LinkPKI(link, pki.Dir{Path: dir})
 		if got, _ := os.Readlink(link); err != nil || got != dir {
 			t.Errorf("it leads to %q, %v; want %s", got, err, dir)
+		}
+	}
+}
+
+func TestCallsAndResultsPassUnchanged(t *testing.T) {
+	arrived := make(chan *http.Request, 1)
+	r := newRig(t, func(w http.ResponseWriter, call *http.Request) {
+		arrived <- call
+		confirm.Answer(w, confirm.Alone, nil)
+	})
+	for _, sent := range []confirm.Call{{Dataset: "db", Stretch: 1, Waited: 7e9}, {Dataset: "db", Stretch: 1, Check: true}} {
+		if result, err := r.call(t.Context(), atM1("db", 1), sent); err != nil || result != confirm.Alone {
+			t.Fatalf("%+v: got %q, %v", sent, result, err)
+		}
+		if got, _ := confirm.Read(<-arrived); got != sent {
+			t.Errorf("%+v arrives as %+v", sent, got)
 		}
 	}
 }

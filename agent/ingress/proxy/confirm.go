@@ -19,21 +19,36 @@ var (
 	notConfirmed = &refusal{http.StatusGatewayTimeout, "the service's data was not replicated; the request may or may not have taken effect"}
 )
 
-// confirmCounters are those of a route with confirm=replicated. They last from table to table.
+// retryAfterSeconds is for the callers of requests that were not forwarded.
+const retryAfterSeconds = "5"
+
+// confirmCounters are those of a route with confirm=. They last from table to table.
 type confirmCounters struct {
 	held                         atomic.Int64
 	waits                        histogram
 	lost, timeout, full, unready atomic.Uint64
+	alone                        atomic.Uint64
 }
 
 func mayChangeData(method string) bool {
 	return method != http.MethodGet && method != http.MethodHead && method != http.MethodOptions
 }
 
+// confirms reports whether the answers to a method wait.
+func (t *target) confirms(method string) bool {
+	return t.confirm != nil && (t.confirmGet || mayChangeData(method))
+}
+
+// isWritingRead reports whether the route says that a request may change data although its method is safe.
+func (x *exchange) isWritingRead() bool { return x.ticket != nil && !mayChangeData(x.in.Method) }
+
+// mayRepeat reports whether a request may be sent again after an instance may have seen it.
+func (x *exchange) mayRepeat(method string) bool { return isIdempotent(method) && !x.isWritingRead() }
+
 // noteDatasets is due before each attempt. It returns why the request must not be forwarded now:
-// tooManyHeld, or a reason that a later table may remove.
+// tooManyHeld, or a reason that a later table or check may remove.
 func (x *exchange) noteDatasets(t *target) error {
-	waits := t.confirm != nil && mayChangeData(x.in.Method) && x.onBehalfOf == nil
+	waits := t.confirms(x.in.Method) && x.onBehalfOf == nil
 	if !waits {
 		if x.ticket != nil { // the route has changed since the last attempt
 			x.ticket.Close()
@@ -56,12 +71,18 @@ func exceeds(ofAll, ofRoute, limit int64) bool { return ofAll > limit && ofRoute
 // refuseUnsent returns the answer for an error of noteDatasets.
 func (x *exchange) refuseUnsent(why error) *refusal {
 	x.problem = why
+	refused := cannotStore
 	if why == tooManyHeld {
+		refused = tooManyHeld
 		x.target.confirm.full.Add(1)
-		return tooManyHeld
+	} else {
+		x.target.confirm.unready.Add(1)
 	}
-	x.target.confirm.unready.Add(1)
-	return cannotStore
+	if x.wasForwarded { // a 503 would deny that
+		return notConfirmed
+	}
+	x.Header().Set("Retry-After", retryAfterSeconds)
+	return refused
 }
 
 func (x *exchange) holdAnswer(res *http.Response) (*http.Response, error) {
@@ -79,8 +100,12 @@ func (x *exchange) awaitConfirmation() error {
 		x.problem = tooManyHeld
 		return notConfirmed
 	}
+	isCounted := x.ticket.WasAlone() // a long answer waits twice
 	err := x.ticket.Wait(x.in.Context(), x.p.limits.confirm)
 	c.waits.add(time.Since(begun))
+	if err == nil && !isCounted && x.ticket.WasAlone() {
+		c.alone.Add(1)
+	}
 	switch {
 	case errors.Is(err, confirm.ErrLost):
 		c.lost.Add(1)
@@ -95,7 +120,7 @@ func (x *exchange) awaitConfirmation() error {
 
 func writeConfirmMetrics(w io.Writer, targets []*target, family func(name, kind, help string) string, label func(*target) string) {
 	targets = slices.DeleteFunc(slices.Clone(targets), func(t *target) bool { return t.confirm == nil })
-	name := family("held_answers", "gauge", "Answers that wait for the standbys, on routes with confirm=replicated.")
+	name := family("held_answers", "gauge", "Answers that wait for the standbys, on routes with confirm=.")
 	for _, t := range targets {
 		fmt.Fprintf(w, "%s{%s} %d\n", name, label(t), t.confirm.held.Load())
 	}
@@ -103,7 +128,11 @@ func writeConfirmMetrics(w io.Writer, targets []*target, family func(name, kind,
 	for _, t := range targets {
 		t.confirm.waits.write(w, name, label(t))
 	}
-	name = family("confirmation_failures_total", "counter", "Requests that have failed because of confirm=replicated, by reason.")
+	name = family("confirmed_alone_total", "counter", "Answers that confirm=replicated has sent without a standby.")
+	for _, t := range targets {
+		fmt.Fprintf(w, "%s{%s} %d\n", name, label(t), t.confirm.alone.Load())
+	}
+	name = family("confirmation_failures_total", "counter", "Requests that have failed because of confirm=, by reason.")
 	for _, t := range targets {
 		write := func(reason string, count *atomic.Uint64) {
 			fmt.Fprintf(w, "%s{reason=%q,%s} %d\n", name, reason, label(t), count.Load())

@@ -22,17 +22,28 @@ import (
 type fakeHolder struct {
 	calls   atomic.Int64
 	answers chan error
+
+	failsChecks, isAlone atomic.Bool
 }
 
 func newFakeHolder() *fakeHolder { return &fakeHolder{answers: make(chan error, 16)} }
 
-func (h *fakeHolder) ask(ctx context.Context, _ ingress.Dataset) error {
+func (h *fakeHolder) ask(ctx context.Context, _ ingress.Dataset, call confirm.Call) (confirm.Result, error) {
+	if call.Check && h.failsChecks.Load() {
+		return "", errors.New("its standby is silent")
+	}
+	if call.Check {
+		return "", nil
+	}
 	h.calls.Add(1)
 	select {
 	case err := <-h.answers:
-		return err
+		if h.isAlone.Load() {
+			return confirm.Alone, err
+		}
+		return confirm.Replicated, err
 	case <-ctx.Done():
-		return ctx.Err()
+		return "", ctx.Err()
 	}
 }
 

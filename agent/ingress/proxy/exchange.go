@@ -46,6 +46,8 @@ type exchange struct {
 	failed *instance       // has failed this request, which ends the affinity to it
 	ticket *barrier.Ticket // nil: the answer does not wait for a confirmation
 
+	wasForwarded bool // an attempt that has failed may have reached its instance
+
 	watch    writeWatch
 	status   int
 	length   int64 // of the instance's answer; not positive if unknown

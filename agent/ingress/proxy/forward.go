@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/clusterd/clusterd/agent/ingress/proxy/barrier"
 	"github.com/clusterd/clusterd/agent/ingress/proxy/guard"
 	"github.com/clusterd/clusterd/registry/backoff"
 )
@@ -142,6 +143,7 @@ func (x *exchange) send(out *http.Request) (*http.Response, context.Context, err
 		x.flight, x.problem = nil, err
 		if !unreached {
 			repeats++
+			x.wasForwarded = true
 		}
 		if !unreached || attempts > 1 { // an idle connection that has just closed must not end a session
 			x.failed = x.last
@@ -149,7 +151,7 @@ func (x *exchange) send(out *http.Request) (*http.Response, context.Context, err
 		switch bodyErr := x.body.err(); {
 		case out.Context().Err() != nil, bodyErr != nil && bodyErr != io.EOF, !x.body.canReplay():
 			return nil, nil, err
-		case !unreached && (!isIdempotent(out.Method) || repeats > repeatsMax):
+		case !unreached && (!x.mayRepeat(out.Method) || repeats > repeatsMax):
 			return nil, nil, err
 		case unreached && time.Since(x.begun) > x.p.limits.wait:
 			return nil, nil, noInstance
@@ -186,7 +188,11 @@ func (x *exchange) begin(ctx context.Context, cancel context.CancelCauseFunc) er
 		if unconfirmable == tooManyHeld {
 			return x.refuseUnsent(tooManyHeld)
 		}
-		if i := x.choose(t); i != nil && unconfirmable == nil {
+		var i *instance
+		if unconfirmable == nil { // a choice uses up a turn
+			i = x.choose(t)
+		}
+		if i != nil {
 			if x.flight = i.begin(x, cancel); x.flight != nil {
 				x.last = i
 				if now := p.routing.Load(); now != r && x.isShutOut(now) { // enforceGuards may have missed this flight
@@ -200,11 +206,14 @@ func (x *exchange) begin(ctx context.Context, cancel context.CancelCauseFunc) er
 		} else if t.stopped {
 			return routeStopped
 		}
+		if errors.Is(unconfirmable, barrier.ErrLongPause) {
+			return x.refuseUnsent(unconfirmable)
+		}
 		if deadline == nil {
 			deadline = time.After(p.limits.wait - time.Since(x.begun))
 		}
-		refused := p.await(ctx, t, changed, deadline)
-		if refused == noInstance && unconfirmable != nil {
+		refused := x.await(ctx, t, changed, deadline)
+		if (refused == noInstance || refused == tooManyWait) && unconfirmable != nil {
 			return x.refuseUnsent(unconfirmable)
 		}
 		if refused != nil {
@@ -213,7 +222,8 @@ func (x *exchange) begin(ctx context.Context, cancel context.CancelCauseFunc) er
 	}
 }
 
-func (p *Proxy) await(ctx context.Context, t *target, changed <-chan struct{}, deadline <-chan time.Time) *refusal {
+func (x *exchange) await(ctx context.Context, t *target, changed <-chan struct{}, deadline <-chan time.Time) *refusal {
+	p := x.p
 	ofRoute, ofAll := t.waiting.Add(1), p.waiting.Add(1)
 	defer t.waiting.Add(-1)
 	defer p.waiting.Add(-1)
@@ -223,6 +233,8 @@ func (p *Proxy) await(ctx context.Context, t *target, changed <-chan struct{}, d
 	t.starvedAt.CompareAndSwap(nil, new(time.Now()))
 	select {
 	case <-changed:
+		return nil
+	case <-x.ticket.Changed():
 		return nil
 	case <-deadline:
 		return noInstance
@@ -236,7 +248,7 @@ func (p *Proxy) await(ctx context.Context, t *target, changed <-chan struct{}, d
 func (x *exchange) attempt(ctx context.Context, template *http.Request) (res *http.Response, unreached bool, err error) {
 	var used *link
 	var offset uint64
-	if !x.grpc && !isIdempotent(template.Method) { // tracing is slow, and only these requests need it
+	if !x.grpc && !x.mayRepeat(template.Method) { // tracing is slow, and only these requests need it
 		ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(got httptrace.GotConnInfo) {
 			used = linkOf(got.Conn)
 			offset = used.written.Load()
@@ -252,6 +264,8 @@ func (x *exchange) attempt(ctx context.Context, template *http.Request) (res *ht
 		out.Header = x.guardedHeader(out.Header)
 	}
 	switch {
+	case x.body == nil && x.isWritingRead():
+		out.Body = io.NopCloser(strings.NewReader("")) // the transport itself repeats a GET that has no Body
 	case x.body == nil:
 	case x.grpc: // the transport itself repeats calls that the instance has refused
 		out.Body = x.body.piped(ctx, &x.p.buffers)
@@ -265,7 +279,7 @@ func (x *exchange) attempt(ctx context.Context, template *http.Request) (res *ht
 	if errors.Is(err, errHandshake) { // waiting would not help
 		return nil, false, err
 	}
-	traced := !x.grpc && !isIdempotent(template.Method)
+	traced := !x.grpc && !x.mayRepeat(template.Method)
 	return nil, errors.Is(err, errDial) || traced && (used == nil || used.abandon(offset)), err
 }
 

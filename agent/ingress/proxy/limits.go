@@ -3,7 +3,7 @@ package proxy
 import (
 	"time"
 
-	"github.com/clusterd/clusterd/agent/ingress/proxy/barrier"
+	"github.com/clusterd/clusterd/agent/volume/replica/confirm"
 	"github.com/clusterd/clusterd/registry/ingress"
 )
 
@@ -62,6 +62,6 @@ func defaultLimits() limits {
 		instanceIdle: instanceIdleMax, grace: streamGrace, starved: 10 * time.Second,
 		drain: ingress.DrainMax, shed: ingress.ShedMax, refollow: 250 * time.Millisecond,
 		routeWaiting: routeWaitingMax, waiting: waitingMax, pause: pauseTimeMax, paused: pausedMax,
-		confirm: barrier.WaitMax, readAhead: readAheadTimeMax, held: heldMax,
+		confirm: confirm.WaitMax, readAhead: readAheadTimeMax, held: heldMax,
 	}
 }

@@ -65,8 +65,10 @@ func (p *Proxy) probeRoute(ctx context.Context, w *outage.Watch) ingress.Failure
 }
 
 // probesPage is false for a guarded route, since a stranger can cause a probe, and for a wildcard,
-// which has no page that is known to exist.
-func (t *target) probesPage() bool { return !t.isGuarded() && !t.allRequests.Route.Host.IsWildcard() }
+// which has no page that is known to exist. With confirm-get=, asking for the page may change data.
+func (t *target) probesPage() bool {
+	return !t.isGuarded() && !t.confirmGet && !t.allRequests.Route.Host.IsWildcard()
+}
 
 // probeRequest asks for a route's own path, as a new visitor does.
 func probeRequest(ctx context.Context, r route.Route) *http.Request {
@@ -86,7 +88,7 @@ func (p *Proxy) probeConfirmation(ctx context.Context, t *target) ingress.Failur
 	}
 	ticket := p.barriers.Open()
 	defer ticket.Close()
-	if ticket.Note(t.name) != nil || ticket.Wait(ctx, p.limits.confirm) != nil {
+	if ticket.AwaitNote(ctx, t.name) != nil || ticket.Wait(ctx, p.limits.confirm) != nil {
 		return ingress.Failure{Cause: ingress.CauseConfirm}
 	}
 	return ingress.Failure{}

@@ -30,7 +30,8 @@ type target struct {
 	reserved   guard.Headers // removed from its requests
 	redirect   route.Host
 	stopped    bool
-	confirm    *confirmCounters // nil: it lacks confirm=replicated
+	confirm    *confirmCounters // nil: it lacks confirm=
+	confirmGet bool             // all methods may change data
 	all, ready []*instance
 	affinity   *affinity.Plan[*instance] // nil: any instance may get any request
 	*counters
@@ -52,6 +53,7 @@ func newRouting(table *ingress.Table, old *routing, newInstance func(instanceKey
 			}
 			if from.Confirm {
 				t.confirm = cmp.Or(before[from.Path].confirm, &confirmCounters{})
+				t.confirmGet = from.ConfirmGet
 			}
 			t.loosePath, _ = loosen(from.Path)
 			if t.counters == nil {

@@ -14,7 +14,7 @@ func (x *exchange) beginVisit(t *target) {
 	}
 	x.watches[0] = &t.allRequests
 	x.p.outages.Begin(&t.allRequests)
-	if t.confirm != nil && mayChangeData(x.in.Method) {
+	if t.confirms(x.in.Method) {
 		x.watches[1] = &t.writes
 		x.p.outages.Begin(&t.writes)
 	}

@@ -11,16 +11,15 @@ import (
 )
 
 // Ask makes one call to a dataset's holder, as [confirm.Ask] does.
-type Ask func(context.Context, ingress.Dataset) error
+type Ask func(context.Context, ingress.Dataset, confirm.Call) (confirm.Result, error)
 
 // Through asks by way of the socket of clusterd-confirm.service.
 func Through(socket string) Ask {
 	transport := &http.Transport{MaxIdleConnsPerHost: 256, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "unix", socket)
 	}}
-	return func(ctx context.Context, d ingress.Dataset) error {
-		_, err := confirm.Ask(ctx, relayed{transport, d}, confirm.Call{Dataset: d.Name, Stretch: d.Stretch})
-		return err
+	return func(ctx context.Context, d ingress.Dataset, call confirm.Call) (confirm.Result, error) {
+		return confirm.Ask(ctx, relayed{transport, d}, call)
 	}
 }
 

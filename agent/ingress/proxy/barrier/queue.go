@@ -22,6 +22,8 @@ const (
 	gatherMax  = 100 * time.Millisecond
 )
 
+var errAlone = errors.New("no standby has the write")
+
 type queueKey struct {
 	dataset string
 	stretch uint64
@@ -78,19 +80,31 @@ func (q *queue) follow() {
 }
 
 // delay says why its tickets are still waiting.
-func (q *queue) delay() error {
+func (q *queue) delay() error { return describeDelay(q.to, q.lastErr) }
+
+func describeDelay(d ingress.Dataset, lastErr error) error {
 	switch {
-	case !q.to.IsReady():
-		return notReady(q.to)
-	case q.lastErr != nil:
-		return fmt.Errorf("volume %s at %s: %w", q.to.Name, q.to.Address, q.lastErr)
+	case !d.IsReady():
+		return notReady(d)
+	case lastErr != nil:
+		return fmt.Errorf("volume %s at %s: %w", d.Name, d.Address, lastErr)
 	}
-	return fmt.Errorf("volume %s at %s: its holder has not answered", q.to.Name, q.to.Address)
+	return fmt.Errorf("volume %s at %s: its holder has not answered", d.Name, d.Address)
+}
+
+// longestWait tells the holder how much time is left for a slow standby.
+func (q *queue) longestWait(now time.Time) (longest time.Duration) {
+	q.set.mu.Lock()
+	defer q.set.mu.Unlock()
+	for t := range q.tickets {
+		longest = max(longest, now.Sub(t.waitBegan))
+	}
+	return longest
 }
 
 func (q *queue) run() {
 	for more := true; more; {
-		ctx, cancel := context.WithTimeout(context.Background(), WaitMax)
+		ctx, cancel := context.WithTimeout(context.Background(), confirm.WaitMax)
 		var to ingress.Dataset
 		if to, more = q.begin(cancel); more {
 			pause := q.call(ctx, to)
@@ -122,22 +136,39 @@ func (q *queue) call(ctx context.Context, to ingress.Dataset) time.Duration {
 		return retryPause
 	}
 	began := time.Now()
-	err := q.set.ask(ctx, to)
+	result, err := q.set.ask(ctx, to, confirm.Call{Dataset: to.Name, Stretch: to.Stretch, Waited: q.longestWait(began)})
 	q.set.mu.Lock()
 	defer q.set.mu.Unlock()
 	isLost := errors.Is(err, confirm.ErrLost)
-	if q.lastErr = err; err != nil && !isLost {
+	lacksStandby := err == nil && result != confirm.Replicated // an older holder does not say
+	q.lastErr = err
+	if lacksStandby && q.set.checks[to] != nil {
+		q.lastErr = errAlone
+	}
+	if c := q.set.checks[to]; c != nil {
+		c.record(q.lastErr)
+	}
+	if err != nil && !isLost {
 		return retryPause
 	}
 	before := len(q.tickets)
+	mustRepeat := false
 	for t, joinedAfter := range q.tickets {
+		if lacksStandby && t.always {
+			mustRepeat = true
+			continue
+		}
 		if isLost {
 			t.fail(to.Name)
 		}
 		if isLost || joinedAfter < q.begun {
+			t.wasAlone = t.wasAlone || result == confirm.Alone
 			delete(q.tickets, t)
 			t.signal()
 		}
+	}
+	if mustRepeat {
+		return retryPause
 	}
 	if before-len(q.tickets) < gatherFrom {
 		return 0

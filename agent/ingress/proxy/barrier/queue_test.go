@@ -7,15 +7,16 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/clusterd/clusterd/agent/volume/replica/confirm"
 	"github.com/clusterd/clusterd/registry/ingress"
 )
 
 // meanWait has clients write one request after the other, against a holder whose rounds take a fixed time.
 func meanWait(t *testing.T, clients int, round, between time.Duration) time.Duration {
 	const requests = 50
-	w := &world{set: NewSet(func(context.Context, ingress.Dataset) error {
+	w := &world{set: NewSet(func(context.Context, ingress.Dataset, confirm.Call) (confirm.Result, error) {
 		<-time.After(round)
-		return nil
+		return confirm.Replicated, nil
 	})}
 	w.update(1, ingress.Route{Confirm: true}, []string{"db@m1/1"})
 	var all sync.WaitGroup
@@ -28,7 +29,7 @@ func meanWait(t *testing.T, clients int, round, between time.Duration) time.Dura
 				err := ticket.Note("s.test")
 				<-time.After(between + time.Duration(client)*time.Microsecond)
 				began := time.Now()
-				if err != nil || ticket.Wait(t.Context(), WaitMax) != nil {
+				if err != nil || ticket.Wait(t.Context(), confirm.WaitMax) != nil {
 					t.Error("not confirmed")
 				}
 				waits[client] += time.Since(began)

@@ -1,6 +1,7 @@
 package barrier
 
 import (
+	"maps"
 	"sync"
 
 	"github.com/clusterd/clusterd/registry/ingress"
@@ -11,24 +12,32 @@ import (
 type Set struct {
 	ask Ask
 
-	mu       sync.Mutex // also guards all tickets and queues
+	mu       sync.Mutex // also guards all tickets, queues and checks
 	epoch    uint64
-	routes   map[string][]ingress.Dataset // those with confirm=, by name
+	routes   map[string]confirmingRoute // by name
 	datasets map[string]ingress.Dataset
 	tickets  map[*Ticket]bool
 	queues   map[queueKey]*queue
+	checks   map[ingress.Dataset]*check
 }
 
 // NewSet returns one without routes.
 func NewSet(ask Ask) *Set {
-	return &Set{ask: ask, tickets: map[*Ticket]bool{}, queues: map[queueKey]*queue{}}
+	return &Set{
+		ask:     ask,
+		tickets: map[*Ticket]bool{},
+		queues:  map[queueKey]*queue{},
+		checks:  map[ingress.Dataset]*check{},
+	}
 }
 
 // Update follows a new table.
 func (s *Set) Update(table *ingress.Table) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	routes, datasets, optedOut := map[string][]ingress.Dataset{}, map[string]ingress.Dataset{}, map[string]bool{}
+	routes := map[string]confirmingRoute{}
+	datasets := map[string]ingress.Dataset{}
+	mayRelax := map[string]bool{}
 	for _, h := range table.Hosts {
 		for _, r := range h.Routes {
 			if !r.Confirm && len(s.routes) == 0 {
@@ -36,10 +45,11 @@ func (s *Set) Update(table *ingress.Table) {
 			}
 			name := route.Route{Host: h.Name, Path: r.Path}.String()
 			if r.Confirm {
-				routes[name] = r.Datasets
-			} else if _, had := s.routes[name]; had {
+				routes[name] = newConfirmingRoute(r, s.routes[name])
+			}
+			if _, had := s.routes[name]; had {
 				// A restore, or a control machine that can't read the unit, is nobody's decision.
-				optedOut[name] = table.Epoch == s.epoch && r.Refused == ""
+				mayRelax[name] = table.Epoch == s.epoch && r.Refused == ""
 			}
 			for _, d := range r.Datasets {
 				datasets[d.Name] = d
@@ -47,8 +57,9 @@ func (s *Set) Update(table *ingress.Table) {
 		}
 	}
 	s.epoch, s.routes, s.datasets = table.Epoch, routes, datasets
+	maps.DeleteFunc(s.checks, func(d ingress.Dataset, _ *check) bool { return datasets[d.Name] != d })
 	for t := range s.tickets {
-		t.follow(optedOut[t.route])
+		t.follow(mayRelax[t.route])
 	}
 	for _, q := range s.queues {
 		q.follow()

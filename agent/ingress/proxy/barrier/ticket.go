@@ -11,9 +11,6 @@ import (
 	"github.com/clusterd/clusterd/registry/ingress"
 )
 
-// WaitMax is how long an answer should wait for one confirmation.
-const WaitMax = 30 * time.Second
-
 // ErrTimeout says that a holder has not confirmed in time. The write may or may not be durable.
 var ErrTimeout = errors.New("no confirmation came in time")
 
@@ -26,6 +23,11 @@ type Ticket struct {
 	noted    []note
 	lost     error // why no confirmation can come any more
 	released bool  // its route has given up the option
+
+	always    bool      // only a confirmation that includes a standby counts
+	check     *check    // the last one that it has waited for
+	waitBegan time.Time // of the present Wait
+	wasAlone  bool
 }
 
 // note is a dataset of a ticket.
@@ -51,25 +53,71 @@ func (t *Ticket) Close() {
 	t.set.mu.Lock()
 	defer t.set.mu.Unlock()
 	delete(t.set.tickets, t)
+	t.leaveCheck()
+}
+
+func (t *Ticket) leaveCheck() {
+	if t.check != nil {
+		delete(t.check.waiting, t)
+		t.check = nil
+	}
+}
+
+// Changed signals that [Ticket.Note] may have another result now. The ticket may be nil.
+func (t *Ticket) Changed() <-chan struct{} {
+	if t == nil {
+		return nil
+	}
+	return t.wake
+}
+
+// WasAlone reports whether a holder has confirmed the request's writes without a standby.
+func (t *Ticket) WasAlone() bool {
+	t.set.mu.Lock()
+	defer t.set.mu.Unlock()
+	return t.wasAlone
 }
 
 // Note is due right before each attempt to forward the request. After an error, which says why no
-// write could be confirmed now, the request must not be forwarded.
+// write could be confirmed now, the request must not be forwarded. Unless the error is
+// [ErrLongPause], the request should wait for [Ticket.Changed].
 func (t *Ticket) Note(route string) error {
 	t.set.mu.Lock()
 	defer t.set.mu.Unlock()
 	t.route, t.noted, t.lost, t.released = route, t.noted[:0], nil, false
-	datasets := t.set.routes[route]
-	if len(datasets) == 0 {
-		return errors.New("the route's application has no replicated volume")
+	t.leaveCheck()
+	r, confirms := t.set.routes[route]
+	if !confirms {
+		return errNoDataset
 	}
-	for _, d := range datasets {
-		if !d.IsReady() {
-			return notReady(d)
+	if err := r.refusal(); err != nil {
+		return err
+	}
+	t.always = r.always
+	for _, d := range r.datasets {
+		if r.always {
+			if err := t.set.checkOf(d).admit(t); err != nil {
+				return err
+			}
 		}
 		t.noted = append(t.noted, note{Dataset: d})
 	}
 	return nil
+}
+
+// AwaitNote repeats [Ticket.Note] until it succeeds, the pause is long, or ctx ends.
+func (t *Ticket) AwaitNote(ctx context.Context, route string) error {
+	for {
+		err := t.Note(route)
+		if err == nil || errors.Is(err, ErrLongPause) {
+			return err
+		}
+		select {
+		case <-t.wake:
+		case <-ctx.Done():
+			return err
+		}
+	}
 }
 
 func notReady(d ingress.Dataset) error {
@@ -80,8 +128,12 @@ func notReady(d ingress.Dataset) error {
 }
 
 // follow takes the set's new table. A dataset that has left the table is still asked at its last holder.
-func (t *Ticket) follow(optedOut bool) {
-	for _, d := range t.set.routes[t.route] {
+// mayRelax says that a weaker option in that table is the owner's decision.
+func (t *Ticket) follow(mayRelax bool) {
+	r, confirms := t.set.routes[t.route]
+	optedOut := mayRelax && !confirms
+	t.always = r.always || t.always && !mayRelax
+	for _, d := range r.datasets {
 		if !slices.ContainsFunc(t.noted, func(n note) bool { return n.Name == d.Name }) {
 			t.noted = append(t.noted, note{Dataset: d})
 		}
@@ -117,6 +169,7 @@ func (t *Ticket) signal() {
 // Wait returns nil when all that was written before the call is durable. Its error is
 // [confirm.ErrLost], [ErrTimeout] or that of ctx.
 func (t *Ticket) Wait(ctx context.Context, limit time.Duration) error {
+	t.waitBegan = time.Now() // no queue has the ticket yet
 	defer t.leaveQueues()
 	deadline := time.NewTimer(limit)
 	defer deadline.Stop()

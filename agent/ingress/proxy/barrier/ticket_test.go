@@ -35,7 +35,7 @@ func (w *world) log(event string) {
 	w.events = append(w.events, event)
 }
 
-func (w *world) ask(ctx context.Context, d ingress.Dataset) error {
+func (w *world) ask(ctx context.Context, d ingress.Dataset, _ confirm.Call) (confirm.Result, error) {
 	answer := make(chan error, 1)
 	w.mu.Lock()
 	w.calls[d.Name] = answer
@@ -43,12 +43,12 @@ func (w *world) ask(ctx context.Context, d ingress.Dataset) error {
 	w.log(fmt.Sprintf("ask %s@%s/%d", d.Name, d.Holder, d.Stretch))
 	select {
 	case err := <-answer:
-		return err
+		return "", err
 	case <-ctx.Done():
 		if ctx.Err() == context.Canceled {
 			w.log("cancel " + d.Name)
 		}
-		return ctx.Err()
+		return "", ctx.Err()
 	}
 }
 
@@ -80,7 +80,7 @@ func (w *world) wait(name string) {
 	w.leave[name] = cancel
 	t := w.tickets[name]
 	go func() {
-		switch err := t.Wait(ctx, WaitMax); {
+		switch err := t.Wait(ctx, confirm.WaitMax); {
 		case err == nil:
 			w.log(name + " confirmed")
 		case errors.Is(err, confirm.ErrLost):

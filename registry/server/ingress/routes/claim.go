@@ -59,7 +59,8 @@ func (r *routing) add(p *status.Snapshot, name unit.Name, hash string, v version
 	file := p.RoutingIn(name, hash)
 	if len(file.Rules) > 0 {
 		// Guards and confirm= are kept from older proxies by their own fields, for each route.
-		asked := p.Files.About(p.View, unit.Hash(hash), name).Features &^ (feature.Guards | feature.Confirm)
+		perRoute := feature.Guards | feature.Confirm | feature.ConfirmAlways
+		asked := p.Files.About(p.View, unit.Hash(hash), name).Features &^ perRoute
 		r.needs = max(r.needs, asked.Of(feature.Ingress).Since())
 	}
 	if len(r.claims) == 0 {

@@ -9,7 +9,6 @@ import (
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 
 // datasets has the datasets that confirm answers. Only their records count: a holder whose
@@ -21,7 +20,9 @@ type datasets struct {
 
 type dataset struct {
 	ingress.Dataset
-	units []string // confirms_for
+	units      []string // confirms_for
+	always     bool
+	awaitsJoin bool // volumes of its application are still outside it
 }
 
 func newDatasets() datasets {
@@ -34,9 +35,12 @@ func (x *index) readDataset(p *status.Snapshot, name string) {
 	if d := registry.Lookup[registry.Dataset](p.View, registry.DatasetKey(name)); len(d.GetConfirmsFor()) > 0 {
 		now.Dataset = ingress.Dataset{Name: name, Holder: registry.MachineID(d.Holder), Address: d.Addresses[d.Holder], Stretch: d.Stretch, Electing: d.InElection()}
 		now.units = d.ConfirmsFor
+		now.always = d.ConfirmsAlways
+		now.awaitsJoin = len(d.Unjoined) > 0
 	}
 	before := x.datasets.byName[name]
-	if now.Dataset == before.Dataset && slices.Equal(now.units, before.units) {
+	hasSameRules := now.always == before.always && now.awaitsJoin == before.awaitsJoin
+	if now.Dataset == before.Dataset && hasSameRules && slices.Equal(now.units, before.units) {
 		return
 	}
 	x.datasets.remove(before)
@@ -80,23 +84,34 @@ func (ds datasets) of(units []*routed) (all []ingress.Dataset) {
 	return all
 }
 
-// confirms reports whether the answers of a route wait. The newest version of each unit decides. A
-// route that only the previous version has keeps the option while the unit still has datasets.
-func confirms(name route.Route, units []*routed) bool {
-	isNewestWithOption := func(c claim) bool { return c.version == newest && c.Confirm }
-	return slices.ContainsFunc(units, func(u *routed) bool {
-		return claimsOn(name, u)[0].Confirm && slices.ContainsFunc(u.claims, isNewestWithOption)
-	})
+func (ds datasets) confirmsAlways(d ingress.Dataset) bool { return ds.byName[d.Name].always }
+
+// areApart reports whether a unit's application still has several datasets that confirm=always makes
+// one. A route can have several for good, if its units belong to different applications.
+func (ds datasets) areApart(u *routed) bool {
+	asksAlways := slices.ContainsFunc(u.claims, func(c claim) bool { return c.version == newest && c.ConfirmAlways })
+	count := 0
+	for _, name := range ds.byUnit[u.name] {
+		if ds.byName[name].awaitsJoin {
+			return true
+		}
+		if asksAlways || ds.byName[name].always {
+			count++
+		}
+	}
+	return count > 1
 }
 
 // addConfirm copies the option from the host's entry.
 func addConfirm(r *ingress.RouteState, h *host, path string) {
 	entry := h.entry.Routes[slices.IndexFunc(h.entry.Routes, func(r ingress.Route) bool { return r.Path == path })]
 	r.Confirm = entry.Confirm
+	r.ConfirmAlways = entry.ConfirmAlways
+	r.ConfirmGet = entry.ConfirmGet
 	lacksData := entry.Confirm && len(entry.Datasets) == 0
 	if lacksData && r.Ready > 0 {
 		r.Warnings = append(r.Warnings, "it refuses requests that may change something, because its application has no replicated volume; "+
-			"start the unit that has Copies=2, or take confirm=replicated out")
+			"start the unit that has Copies=2, or take confirm= out")
 	}
 }
 
@@ -105,7 +120,11 @@ func confirmWarnings(p *status.Snapshot, routes []ingress.RouteState) []string {
 	if !slices.ContainsFunc(routes, func(r ingress.RouteState) bool { return r.Confirm }) {
 		return nil
 	}
-	if err := feature.Require(p.View, feature.Confirm); err != nil {
+	needed := feature.Confirm
+	if slices.ContainsFunc(routes, func(r ingress.RouteState) bool { return r.ConfirmAlways || r.ConfirmGet }) {
+		needed |= feature.ConfirmAlways
+	}
+	if err := feature.Require(p.View, needed); err != nil {
 		return []string{err.Error()}
 	}
 	return nil

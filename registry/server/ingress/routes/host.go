@@ -39,6 +39,7 @@ func (h *host) remake(p *status.Snapshot, read func(secret string) passwords, kn
 		h.entry.Certificate = ingress.Secret{Name: name, Revision: registry.CurrentRevision(registry.Lookup[registry.Secret](p.View, registry.SecretKey(name)))}
 	}
 	paths := byPath(h.name, units)
+	confirming := newConfirmRules(h.name, paths)
 	for _, path := range slices.Sorted(maps.Keys(paths)) {
 		name := route.Route{Host: h.name, Path: path}
 		r, claims := routeOf(name, paths[path]), claimsOn(name, paths[path]...)
@@ -46,8 +47,8 @@ func (h *host) remake(p *status.Snapshot, read func(secret string) passwords, kn
 			h.passwords = append(h.passwords, secret)
 			return read(secret)
 		})
-		if r.Redirect == "" && confirms(name, paths[path]) {
-			r.Confirm, r.Datasets = true, known.of(paths[path])
+		if r.Redirect == "" {
+			confirming.fill(&r, known)
 		}
 		for _, u := range paths[path] {
 			r.Needs = max(r.Needs, u.needs)

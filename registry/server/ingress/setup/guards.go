@@ -55,6 +55,8 @@ func Unconfirmed(e *handler.Env, remote *handler.Remote, local ingress.Local) fu
 			hearsOfRoutes := a.Status != nil && a.Status.Silent == 0
 			if hearsOfRoutes && !feature.Confirm.On(p.Machine(id).Record) { // its proxy refuses such routes
 				wanted = guards.WithoutConfirm()
+			} else if hearsOfRoutes && !feature.ConfirmAlways.On(p.Machine(id).Record) {
+				wanted = guards.WithoutAlways()
 			}
 			if !a.confirms(wanted) && !a.confirms(guards) {
 				hosts, mayFollow = append(hosts, p.Called(id)), mayFollow || p.Machine(id).Reachable()
