@@ -42,6 +42,10 @@ func (p *Snapshot) spaceProblems(d Dataset) (found []api.CopyProblem) {
 		add("limit", true, "is at the limit of "+phrase.Size(uint64(d.DataMaxBytes))+", beyond which the writes of "+phrase.FirstOf(d.writers(), phrase.NamesMax)+" fail",
 			"delete files in it, or raise DataMax=")
 	}
+	if cause, fix, _ := strings.Cut(report.GetFlushProblem(), "; "); cause != "" {
+		add("flush", false, "can have an empty file in its copies and backups after a rename without fsync on "+p.Called(holder)+": "+cause,
+			"on that machine: "+fix)
+	}
 	if left := report.GetLeftOut(); len(left) > 0 {
 		add("left out", false, "has data that its copies and backups lack: "+strings.Join(left, "; "), "move that data to an ordinary directory with a short path")
 	}

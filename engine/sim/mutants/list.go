@@ -887,6 +887,13 @@ var mutants = []mutant{
 		test: "TestHolderStartsFromTheOrigin",
 	},
 	{
+		what: "a snapshot has a renamed file without its data",
+		file: "agent/volume/replica/keeper/flush.go",
+		old:  "f.failed = p.FlushOnCommit()",
+		new:  "f.failed = nil",
+		test: "TestRenamedFileSurvivesAFailover",
+	},
+	{
 		what: "a holder hands over while its units write",
 		file: "agent/volume/replica/protocol/copy.go",
 		old:  "final != registry.SnapshotID{} && ",

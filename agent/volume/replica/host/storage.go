@@ -34,6 +34,7 @@ type Storage interface {
 type Pool interface {
 	Space
 	Reserve(bytes int64) error
+	FlushOnCommit() error
 	CheckOn(disk string) error
 	CheckWritable() error
 }

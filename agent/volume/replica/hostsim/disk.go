@@ -39,6 +39,9 @@ type Disk struct {
 	limits      map[string]int64 // by the ID of a subvolume
 	damaged     map[*node]bool
 	buffer      [8192]byte
+
+	flushesOnCommit bool   // the pool has that mount option
+	renamed         string // see Replace
 }
 
 // mounted is a subvolume in the directory.
@@ -214,6 +217,8 @@ func (d *Disk) placeEntries(dir string, n *node) error {
 // reset makes the directory equal to a tree.
 func (d *Disk) reset(tree *node) {
 	clear(d.subvolumes)
+	d.flushesOnCommit = false
+	d.renamed = ""
 	must(os.RemoveAll(d.root))
 	must(d.place(d.root, tree))
 	d.transaction++

@@ -112,7 +112,7 @@ func (s storage) snapshot(operation, from, to string, readOnly bool) error {
 		if readOnly && source.flushed.received {
 			made.id, made.received = source.flushed.id, true
 		}
-		return s.place(to, source.flushed.as(made))
+		return s.place(to, s.committed(from, source.flushed).as(made))
 	})
 }
 

@@ -68,6 +68,7 @@ type dataset struct {
 	holds     holds
 	limit     limitState
 	share     shareState
+	flushing  flushState
 	backingUp slowCall[api.VolumeBackups]
 	restoring slowCall[volumeop.Downloaded]
 	download  *download // the last one; nil: there was none
@@ -213,6 +214,7 @@ func (d *dataset) carryOut(o order) error {
 	case protocol.CloseTerm:
 		return d.remember(o)
 	case protocol.Hold:
+		d.flushing.ensure(p)
 		err = d.hold(o, p)
 		d.serves = err == nil || errors.Is(err, errStaysPlain) // but it is neither replicated nor moved
 		return err
@@ -380,6 +382,7 @@ func (d *dataset) report() (_ replica.Report, empty bool) {
 	d.reportAge(r)
 	d.reportSpace(r)
 	d.reportShare(r)
+	d.reportFlush(r)
 	d.reportLeftOut(r)
 	d.reportBroken(r)
 	d.reportPromise(r)

@@ -10,7 +10,7 @@ import (
 )
 
 // mount is a line of mountinfo.
-type mount struct{ device, root, point, source string }
+type mount struct{ device, root, point, source, options string }
 
 // mountOf returns the mount that has a directory, the directory's path in its file system, and all mounts.
 func mountOf(dir string) (own mount, path string, all []mount, err error) {
@@ -22,6 +22,7 @@ func mountOf(dir string) (own mount, path string, all []mount, err error) {
 	for line := range strings.Lines(string(text)) {
 		f := strings.Split(line, " ")
 		m := mount{device: f[2], root: unescape(f[3]), point: unescape(f[4]), source: f[len(f)-2]}
+		m.options = strings.TrimSpace(f[len(f)-1])
 		if rest, ok := below(m.point, dir); ok && len(m.point) >= len(own.point) {
 			own, path = m, filepath.Join(m.root, rest)
 		}

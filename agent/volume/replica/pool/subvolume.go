@@ -27,8 +27,8 @@ func Create(path string) error {
 	return SyncFS(path) // unlike a snapshot, it is not committed at once by all kernels
 }
 
-// Snapshot makes a read-only copy of a subvolume, as it is at one instant. It has the buffered
-// writes, too, and is durable.
+// Snapshot makes a read-only copy of a subvolume. It has the buffered writes from before the call,
+// too, and is durable. For writes during the call, see [Pool.FlushOnCommit].
 func Snapshot(from, to string) error {
 	const readOnly = 2
 	return snapshot(from, to, readOnly)
