@@ -268,6 +268,8 @@ func (w *world) file(options []string) unit.Hash {
 			section = "[Container]\n"
 		case "Driver", "Subnet", "Label":
 			section = "[Network]\n"
+		case "Always": // further options follow after +
+			option = "Route=" + strings.ReplaceAll(strings.TrimPrefix(option, "Always="), "+", " ") + " port=80 confirm=always"
 		case "Confirm":
 			option = "Route=" + strings.TrimPrefix(option, "Confirm=") + " port=80 confirm=replicated"
 		case "Volume":

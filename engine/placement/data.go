@@ -43,7 +43,7 @@ func (c *Cluster) site(u *member) dataSite {
 		}
 	}
 	if len(site.copies) == 0 {
-		return site
+		return c.unitedSite(u)
 	}
 	for _, v := range site.copies[0] {
 		if !slices.ContainsFunc(site.copies[1:], func(copies []*volume) bool { return copyOn(copies, v.on) == nil }) {

@@ -38,6 +38,7 @@ type volumes struct {
 	back     map[string]registry.MachineID          // by name; see AdmitBack
 	restores map[string]string                      // by name; see OfferRestore
 	standbys map[registry.MachineID]map[string]bool // see SetStandby
+	united   map[string][]string                    // by name; see SetUnited
 }
 
 func newVolumes() volumes {
@@ -45,7 +46,7 @@ func newVolumes() volumes {
 		standbys: map[registry.MachineID]map[string]bool{},
 		on:       map[string]map[registry.MachineID]*volume{}, users: map[unit.Name]map[*volume]bool{},
 		abandoned: map[string]map[*volume]bool{}, sharers: map[string]map[*member]bool{}, held: map[string][]*volume{},
-		back: map[string]registry.MachineID{}, restores: map[string]string{},
+		back: map[string]registry.MachineID{}, restores: map[string]string{}, united: map[string][]string{},
 	}
 }
 
@@ -287,7 +288,7 @@ func (c *Cluster) coFounders(u *member, to []*member) []*member {
 		}
 		to = slices.AppendSeq(to, maps.Keys(sharers))
 	}
-	return to
+	return c.unitedFounders(u, to)
 }
 
 // scattered says whether sharers are on several machines. One that is only now getting the volume

@@ -12,9 +12,9 @@ import (
 
 // confirmer is a unit whose newest file has confirm=.
 type confirmer struct {
+	group.Application
 	file    string
-	set     string
-	always  bool
+	inForce bool // it runs, or is about to: a unit that was only submitted moves no data
 	leaving bool // it is in no group any more, but may still finish requests
 }
 
@@ -33,9 +33,10 @@ func (ds *Controller) noteConfirmer(u *state.Unit, is *placement.Unit) {
 		return
 	}
 	if u.Name.IsTemplate() { // the instances that scale has added are in its set
+		ds.markInstances(u.Name)
 		for name, c := range ds.confirmers {
 			if name.HasTemplate(u.Name) {
-				c.set = ds.setOf(name)
+				c.Set = ds.setOf(name)
 				ds.setConfirmer(name, c)
 			}
 		}
@@ -43,8 +44,10 @@ func (ds *Controller) noteConfirmer(u *state.Unit, is *placement.Unit) {
 	}
 	c := ds.readOption(u, is)
 	if c.file != "" {
-		c.set = ds.setOf(u.Name)
+		c.Set = ds.setOf(u.Name)
 		c.leaving = !is.Wanted && len(u.Assigned) > 0
+		isPrepared := u.Record.Release != nil && u.Record.Release.Stage == registry.ReleaseStage_STAGE_PREPARED
+		c.inForce = is.Wanted || c.leaving || isPrepared
 	}
 	ds.setConfirmer(u.Name, c)
 }
@@ -62,16 +65,18 @@ func (ds *Controller) readOption(u *state.Unit, is *placement.Unit) confirmer {
 	if !routing.Confirms() {
 		return confirmer{}
 	}
-	return confirmer{file: u.Record.File, always: routing.ConfirmsAlways()}
+	return confirmer{file: u.Record.File, Application: group.ApplicationOf(u.Name, "", routing)}
 }
 
-func (ds *Controller) confirmsAlways(name string) bool { return ds.confirmers[unit.Name(name)].always }
+func (ds *Controller) confirmsAlways(name string) bool { return ds.confirmers[unit.Name(name)].Always }
 
 // setConfirmer takes the zero value for a unit without the option.
 func (ds *Controller) setConfirmer(name unit.Name, c confirmer) {
 	if ds.confirmers[name] == c {
 		return
 	}
+	ds.countUniter(c, 1)
+	ds.countUniter(ds.confirmers[name], -1)
 	if delete(ds.confirmers, name); c != (confirmer{}) {
 		ds.confirmers[name] = c
 	}
@@ -101,25 +106,28 @@ func (ds *Controller) confirmsFor(rec *registry.Dataset) (names []string) {
 	if len(ds.confirmers) == 0 || !isReplicated {
 		return nil
 	}
-	usages := map[*group.Group]group.Usage{}
-	for _, volume := range rec.Volumes {
-		g := ds.groups.byVolume[volume]
-		if _, known := usages[g]; g != nil && !known {
-			usages[g] = g.UsageOf(rec.Volumes, ds.setOf)
-		}
-	}
+	setOf := ds.cachedSetOf()
+	needed := map[group.Application]bool{}
 	isStopping := slices.ContainsFunc(rec.Units, ds.isLeaving)
 	for name, c := range ds.confirmers {
-		uses := (c.leaving || isStopping) && slices.Contains(rec.ConfirmsFor, string(name))
-		for _, usage := range usages {
-			uses = uses || usage.Includes(group.Application{Unit: name, Set: c.set})
+		if _, known := needed[c.Key()]; !known {
+			needed[c.Key()] = ds.needsAny(c.Application, rec.Volumes, setOf)
 		}
-		if uses {
+		stays := (c.leaving || isStopping) && slices.Contains(rec.ConfirmsFor, string(name))
+		if stays || needed[c.Key()] {
 			names = append(names, string(name))
 		}
 	}
 	slices.Sort(names)
 	return names
+}
+
+// needsAny says whether an application's answers wait for one of a dataset's volumes.
+func (ds *Controller) needsAny(a group.Application, volumes []string, setOf group.SetOf) bool {
+	return slices.ContainsFunc(volumes, func(volume string) bool {
+		g := ds.groups.byVolume[volume]
+		return g != nil && slices.Contains(a.Needs(g, setOf), volume)
+	})
 }
 
 // isLeaving says that a unit is in no group any more, but may still write.

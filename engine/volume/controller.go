@@ -29,6 +29,7 @@ type Controller struct {
 	copies     map[registry.MachineID]int // how many each machine is to have
 	groups     groups
 	confirmers map[unit.Name]confirmer
+	uniters    map[group.Application]int // by their keys: how many of the confirmers have confirm=always in force
 	dirty      map[string]bool
 	due        map[string]time.Time
 	moves      map[string]*registry.Operation // that have spare copies, by ID
@@ -65,6 +66,7 @@ func New(s *state.State) *Controller {
 		dirty:  map[string]bool{}, due: map[string]time.Time{},
 		moves: map[string]*registry.Operation{}, locked: map[string][]string{},
 		discarded: map[string]discarded{}, confirmers: map[unit.Name]confirmer{},
+		uniters: map[group.Application]int{},
 	}
 }
 
@@ -79,6 +81,7 @@ func (ds *Controller) Attach(h *controller.Hooks) {
 	h.NeedsSync.Add(func(_ *state.Unit, is *placement.Unit) bool { return is.Options.Replication().Copies > 0 })
 	h.NeedsSync.Add(ds.mayConfirm)
 	h.UnitLoaded.Add(ds.noteLoaded)
+	h.DescribeUnit.Add(ds.describeUnited)
 	h.UnitSynced.Add(ds.note)
 	h.UnitSynced.Add(ds.noteConfirmer)
 	h.AfterSync.Add(ds.findGroups)

@@ -37,7 +37,9 @@ func (ds *Controller) enrol(epoch uint64) []*regroup.Dataset {
 	s.Groups = slices.SortedFunc(maps.Keys(c.found), func(a, b *group.Group) int { return slices.Compare(a.Volumes, b.Volumes) })
 	for _, name := range slices.Sorted(maps.Keys(c.names)) {
 		d := ds.byName[name]
-		s.Datasets = append(s.Datasets, &regroup.Dataset{Dataset: proto.CloneOf(d.rec), Name: name, Reports: d.reports})
+		draft := &regroup.Dataset{Dataset: proto.CloneOf(d.rec), Name: name, Reports: d.reports}
+		draft.Bytes = ds.Cluster.VolumeBytes(registry.MachineID(d.rec.GetHolder()), d.rec.GetVolumes())
+		s.Datasets = append(s.Datasets, draft)
 	}
 	return regroup.Plan(s)
 }
@@ -123,6 +125,14 @@ func (v groupView) OldControl() string {
 func (v groupView) CanMove(d *regroup.Dataset, to string) bool {
 	view := &datasetView{Controller: v.Controller, volumes: v.withGroups(d.Volumes)}
 	return replica.CanMove(d.Dataset, to, d.Reports, view)
+}
+
+func (v groupView) Refuses(d *regroup.Dataset, id string) string {
+	return v.Cluster.RefusesUnion(v.withGroups(d.Volumes), registry.MachineID(id))
+}
+
+func (v groupView) BestMachine(d *regroup.Dataset) string {
+	return string(v.Cluster.StandbyFor(v.withGroups(d.Volumes), nil, v.copies))
 }
 
 func (v groupView) Unit(name unit.Name) regroup.Unit {

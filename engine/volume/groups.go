@@ -54,6 +54,7 @@ func (ds *Controller) findGroups() {
 	}
 	seen, before := map[unit.Name]bool{}, map[unit.Name]*group.Group{}
 	var found []*group.Group
+	applications := uniting{ds, ds.cachedSetOf(), map[group.Application]bool{}}
 	for i := 0; i < len(ds.groups.stale); i++ { // dissolve adds more
 		name := ds.groups.stale[i]
 		ds.dissolve(name, before)
@@ -63,15 +64,18 @@ func (ds *Controller) findGroups() {
 			members = append(members, ds.member(member))
 		}
 		if len(members) > 0 {
-			found = append(found, group.Of(members))
+			g := group.Of(members)
+			found = append(found, g)
+			applications.markPartners(g)
 		}
 	}
 	ds.groups.stale = nil
-	for _, g := range found {
+	for _, g := range applications.unite(found) {
 		if g.Copies == 0 && len(ds.having(g.Volumes)) == 0 {
 			continue
 		}
 		ds.groups.dirty[g] = true
+		ds.Cluster.SetUnited(g.Volumes, len(g.Parts()) > 1)
 		for _, volume := range g.Volumes {
 			ds.groups.byVolume[volume] = g
 		}
@@ -80,10 +84,12 @@ func (ds *Controller) findGroups() {
 			if was := before[m.Name]; was == nil || was.Copies != g.Copies || was.Fencing != g.Fencing {
 				ds.Queue.Mark(m.Name)
 			}
+			ds.redescribe(m.Name, before[m.Name], g)
 			delete(before, m.Name)
 		}
 	}
-	for name := range before {
+	for name, was := range before {
+		ds.redescribe(name, was, nil)
 		ds.Queue.Mark(name)
 	}
 }
@@ -95,6 +101,7 @@ func (ds *Controller) dissolve(name unit.Name, before map[unit.Name]*group.Group
 		return
 	}
 	delete(ds.groups.dirty, g)
+	ds.Cluster.SetUnited(g.Volumes, false)
 	for _, m := range g.Members {
 		delete(ds.groups.byUnit, m.Name)
 		before[m.Name], ds.groups.stale = g, append(ds.groups.stale, m.Name)
@@ -168,7 +175,8 @@ func (ds *Controller) Inherit(name unit.Name, id registry.MachineID, a *registry
 	founds := func(m group.Member) bool {
 		return m.Asks() && !ds.Cluster.Unit(m.Name).Updating && slices.Contains(ds.Cluster.PlacedOn(m.Name), id)
 	}
-	getsOrder := slices.ContainsFunc(datasets, holds) || len(datasets) == 0 && slices.ContainsFunc(g.Members, founds)
+	mayBegin := len(datasets) == 0 || len(g.Parts()) > 1 && len(ds.having(g.VolumesOf(name))) == 0
+	getsOrder := slices.ContainsFunc(datasets, holds) || mayBegin && slices.ContainsFunc(g.Members, founds)
 	for _, volume := range g.VolumesOf(name) {
 		// A unit stays assigned to a former holder while it can't run on the next, and must wait there.
 		if d := ds.byVolume[volume]; getsOrder || d != nil && d.rec.Copies > 1 {

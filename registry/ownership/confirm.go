@@ -2,48 +2,139 @@ package ownership
 
 import (
 	"fmt"
+	"path"
 	"slices"
 
+	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 
-// dropsConfirm returns a rule that will forward a request without the confirm=replicated that it has
-// now. As with guards, a unit may go on relying on another one that keeps the option.
-func (s *setRoutes) dropsConfirm(request route.Route) (unitRule, bool) {
-	was, is := s.before.match(request), s.after.match(request)
-	confirms := func(r unitRule) bool { return r.Confirm }
-	if !slices.ContainsFunc(was, confirms) {
-		return unitRule{}, false
-	}
-	for _, r := range is {
-		wasSo := func(old unitRule) bool { return old.unit == r.unit && !old.Confirm }
-		reliesOnAnother := slices.ContainsFunc(is, confirms) && slices.ContainsFunc(was, wasSo)
-		if r.Forwards() && !r.Confirm && !reliesOnAnother {
-			return r, true
+// confirming is match with the confirm= that each rule inherits from a shorter path.
+func (t routeTable) confirming(request route.Route) []unitRule {
+	paths := t.pathsOf(request.Host)
+	var above []route.Rule
+	for at := request.Path; at != "/"; {
+		at = path.Dir(at)
+		for _, r := range paths[at] {
+			above = append(above, r.Rule)
 		}
 	}
-	return unitRule{}, false
+	rules := slices.Clone(t.match(request))
+	for i, r := range rules {
+		rules[i].Rule = r.WithInherited(above)
+	}
+	return rules
+}
+
+// lostOption returns an option of confirmed writes that one rule has and the next lacks; empty if there
+// is none. Package forecast judges confirm-except=, whose effect depends on the volumes.
+func lostOption(was, is unitRule) string {
+	switch {
+	case was.Confirm && !is.Confirm, was.ConfirmAlways && !is.ConfirmAlways:
+		return "confirm=" + was.ConfirmValue()
+	case was.ConfirmGet && !is.ConfirmGet:
+		return "confirm-get=yes"
+	}
+	for _, volume := range was.ConfirmWith.Names() {
+		if !slices.Contains(is.ConfirmWith.Names(), volume) {
+			return "confirm-with=" + volume
+		}
+	}
+	return ""
+}
+
+// confirmDrop is a rule that will forward a request without an option that the request has now.
+type confirmDrop struct {
+	unitRule
+	option string // empty: there is no such rule
+	isKept bool   // by another unit with the route
+}
+
+// dropsConfirm lets a unit go on relying on another one that keeps the option, as with guards.
+func (s *setRoutes) dropsConfirm(request route.Route) confirmDrop {
+	was := s.before.confirming(request)
+	is := s.after.confirming(request)
+	for _, old := range was {
+		isKept := slices.ContainsFunc(is, func(r unitRule) bool { return lostOption(old, r) == "" })
+		for _, r := range is {
+			wasSo := func(own unitRule) bool { return own.unit == r.unit && lostOption(own, r) == "" }
+			reliesOnAnother := isKept && slices.ContainsFunc(was, wasSo)
+			if option := lostOption(old, r); option != "" && r.Forwards() && !reliesOnAnother {
+				return confirmDrop{r, option, isKept}
+			}
+		}
+	}
+	return confirmDrop{}
 }
 
 // keepsConfirm refuses a deployer's change that lets a failover lose the writes of a request.
 func (s *setRoutes) keepsConfirm(set string, request route.Route) []unit.SyntaxError {
-	r, drops := s.dropsConfirm(request)
-	if !drops || s.grant.GetMayUnprotect() {
+	drop := s.dropsConfirm(request)
+	if drop.option == "" || s.grant.GetMayUnprotect() {
 		return nil
 	}
-	return []unit.SyntaxError{{File: string(r.unit), Line: r.line, What: fmt.Sprintf("it serves %s without confirm=replicated, which protects its writes now", request),
-		Fix: fmt.Sprintf("keep that option, or ask an operator to make this change, or an admin to run: clusterctl grant --set %s --may-unprotect", set)}}
+	what := fmt.Sprintf("it serves %s without %s, which protects its writes now", request, drop.option)
+	fix := UnprotectFix("keep that option", set)
+	return []unit.SyntaxError{{File: string(drop.unit), Line: drop.line, What: what, Fix: fix}}
 }
 
-// LoseConfirm returns the hosts and paths of a set whose answers no longer wait after the change.
-func (l *Ledger) LoseConfirm(set string) (routes []string) {
+// UnprotectFix completes the advice for a deployer whose change takes a protection away.
+func UnprotectFix(keep, set string) string {
+	return fmt.Sprintf("%s, or ask an operator to make this change, or an admin to run: clusterctl grant --set %s --may-unprotect", keep, set)
+}
+
+// ConfirmLoss is an option of confirmed writes that some hosts and paths lose.
+type ConfirmLoss struct {
+	Option    string
+	StillWait bool // they keep a confirm=
+	Routes    []string
+}
+
+// LoseConfirm returns what the routes of a set lose by the change.
+func (l *Ledger) LoseConfirm(set string) (losses []ConfirmLoss) {
 	s := l.routesOf(set)
 	for _, request := range s.requests() {
-		_, drops := s.dropsConfirm(request)
-		if drops && !slices.ContainsFunc(s.after.match(request), func(r unitRule) bool { return r.Confirm }) {
-			routes = append(routes, request.String())
+		drop := s.dropsConfirm(request)
+		if drop.option == "" || drop.isKept {
+			continue
+		}
+		isAlike := func(loss ConfirmLoss) bool { return loss.Option == drop.option && loss.StillWait == drop.Confirm }
+		if !slices.ContainsFunc(losses, isAlike) {
+			losses = append(losses, ConfirmLoss{Option: drop.option, StillWait: drop.Confirm})
+		}
+		loss := &losses[slices.IndexFunc(losses, isAlike)]
+		loss.Routes = append(loss.Routes, request.String())
+	}
+	return losses
+}
+
+// judgeConfirmWith refuses a deployer's confirm-with= for a volume outside its set, whether or not that
+// exists. The option slows the volume's units, and with confirm=always it moves and restarts them.
+func (l *Ledger) judgeConfirmWith(m Member, rules []unit.AtLine[route.Rule]) (refused []unit.SyntaxError) {
+	for _, r := range rules {
+		for _, volume := range r.Value.ConfirmWith.Names() {
+			if l.mayConfirmWith(m.Set, volume, confirmsAlways(rules)) {
+				continue
+			}
+			refused = append(refused, unit.SyntaxError{File: string(m.Name), Line: r.Line,
+				What: fmt.Sprintf("the set %s has no grant for confirm-with=%s", m.Set, volume),
+				Fix:  fmt.Sprintf("ask an admin to run: clusterctl grant --set %s --route-option confirm-with=%s", m.Set, volume)})
 		}
 	}
-	return routes
+	return refused
+}
+
+// mayConfirmWith also allows what an operator has applied, but not with a stricter value.
+func (l *Ledger) mayConfirmWith(set, volume string, always bool) bool {
+	names := func(r unit.AtLine[route.Rule]) bool { return slices.Contains(r.Value.ConfirmWith.Names(), volume) }
+	hasAlready := func(u *storedUnit) bool {
+		return slices.ContainsFunc(u.front.Rules, names) && (!always || confirmsAlways(u.front.Rules))
+	}
+	isGranted := slices.Contains(l.routesOf(set).grant.GetRouteOptions(), "confirm-with="+volume)
+	return isGranted || status.VolumeOwner(l.view, volume) == set || slices.ContainsFunc(l.unitsOf(set), hasAlready)
+}
+
+func confirmsAlways(rules []unit.AtLine[route.Rule]) bool {
+	return slices.ContainsFunc(rules, func(r unit.AtLine[route.Rule]) bool { return r.Value.ConfirmAlways })
 }

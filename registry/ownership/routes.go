@@ -19,7 +19,7 @@ func (l *Ledger) judgeRoutes(m Member, rules []unit.AtLine[route.Rule]) (refused
 			refused = append(refused, unit.SyntaxError{File: string(m.Name), Line: r.Line, What: what, Fix: fix})
 		}
 	}
-	return slices.Compact(refused)
+	return slices.Compact(append(refused, l.judgeConfirmWith(m, rules)...))
 }
 
 func (l *Ledger) judgeRoute(set string, r route.Rule) (what, fix string) {

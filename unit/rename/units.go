@@ -119,10 +119,36 @@ var routePassword = lazy.Regexp(`(\s["']?password=["']?)([^\s"']+)`)
 // route renames the secret of password=. Host names stay, also those in redirect= and auth=,
 // because the world knows them.
 func (r *renamer) route() string {
-	return routePassword().ReplaceAllStringFunc(r.fixed(r.Value), func(option string) string {
+	return routePassword().ReplaceAllStringFunc(r.routeVolumes(), func(option string) string {
 		parts := routePassword().FindStringSubmatch(option)
 		return parts[1] + r.secretName(parts[2])
 	})
+}
+
+// routeVolumeList matches the options of a route that list volumes.
+var routeVolumeList = lazy.Regexp(`(\s["']?confirm-(?:except|with)=["']?)([^\s"']+)`)
+
+// routeVolumes renames the directory's own volumes in those lists. Others belong to other sets.
+func (r *renamer) routeVolumes() string {
+	return routeVolumeList().ReplaceAllStringFunc(r.fixed(r.Value), func(option string) string {
+		parts := routeVolumeList().FindStringSubmatch(option)
+		names := strings.Split(parts[2], ",")
+		for i, name := range names {
+			if name != "*" && (r.makes(aVolume, name) || r.makesVolumeLike(name)) {
+				names[i] = scope.Object(r.set, name)
+			}
+		}
+		return parts[1] + strings.Join(names, ",")
+	})
+}
+
+func (r *renamer) makesVolumeLike(pattern string) bool {
+	for o := range r.made {
+		if matches, _ := path.Match(pattern, o.name); matches && o.kind == aVolume {
+			return true
+		}
+	}
+	return false
 }
 
 // systemdSetting renames a setting of one of systemd's own sections.

@@ -104,7 +104,7 @@ func (s *service) applyExtension() {
 			l.Value = s.p.unitsOf(l.Value)
 		}
 		if l.Key == "Route" {
-			l.Value = s.p.withProjectPassword(l.Value)
+			l.Value = s.p.withProjectVolumes(s.p.withProjectPassword(l.Value))
 		}
 		if pathKeys[l.Key] == "" && l.Value != "" {
 			s.lines = append(s.lines, l)

@@ -17,7 +17,8 @@ func (p *planner) describe(d *Dataset) {
 	}
 	d.Users, d.Joining, d.JoinWaits = nil, nil, ""
 	slices.SortStableFunc(d.groups, func(a, b *group.Group) int {
-		return cmp.Or(compareBool(hasProgram(b), hasProgram(a)), cmp.Compare(b.Copies, a.Copies))
+		return cmp.Or(compareBool(hasProgram(b), hasProgram(a)), compareBool(b.IsUnited(), a.IsUnited()),
+			cmp.Compare(b.Copies, a.Copies))
 	})
 	var members []group.Member
 	for _, g := range d.groups {

@@ -14,6 +14,7 @@ type Dataset struct {
 	*registry.Dataset // nil: there is none, or it is to be deleted
 	Name              string
 	Reports           map[string]*registry.DatasetCopy // by machine
+	Bytes             uint64                           // of its volumes; 0: not known
 
 	// Plan sets these.
 	With    *Dataset     // that must be written in the same transaction
@@ -21,7 +22,8 @@ type Dataset struct {
 	Wanted  bool         // a unit that asks for a standby is to run
 	Fencing unit.Fencing // that must be certain before another machine takes over
 
-	groups []*group.Group // that use it; the first one keeps it in a split
+	groups   []*group.Group // that use it; the first one keeps it in a split
+	isTarget bool           // volumes were joining it before this step
 }
 
 // Machine is what Plan needs to know of a machine.
@@ -50,6 +52,10 @@ type Cluster interface {
 	OldControl() string
 	// CanMove says that nothing is known to keep a dataset from moving to a machine now.
 	CanMove(d *Dataset, to string) bool
+	// Refuses says why the units of a dataset's groups can't all run on a machine; empty: they can.
+	Refuses(d *Dataset, id string) string
+	// BestMachine returns a machine on which they can; empty: there is none.
+	BestMachine(d *Dataset) string
 }
 
 // State is some groups with all their datasets, and all groups and sources of these in turn.
@@ -79,6 +85,7 @@ func Plan(s State) []*Dataset {
 	p.oldControl = sync.OnceValue(s.Cluster.OldControl)
 	for _, d := range s.Datasets {
 		p.byName[d.Name] = d
+		d.isTarget = len(d.GetJoining())+len(d.GetSources()) > 0
 		for _, volume := range d.GetVolumes() {
 			p.byVolume[volume] = d
 		}
@@ -92,7 +99,7 @@ func Plan(s State) []*Dataset {
 			d.groups = append(d.groups, g)
 		}
 	}
-	p.each(p.describe)
+	p.each(p.describe, p.findUnjoined)
 	for _, g := range s.Groups {
 		p.unite(g)
 		p.keepTogether(g)

@@ -28,6 +28,9 @@ func (s *scene) OldControl() string           { s.asked++; return s.control }
 
 func (s *scene) CanMove(_ *Dataset, to string) bool { return !slices.Contains(s.refusing, to) }
 
+func (s *scene) Refuses(*Dataset, string) string { return "" }
+func (s *scene) BestMachine(*Dataset) string     { return "" }
+
 func newScene(t *testing.T, plain ...string) *scene {
 	f, err := unit.Parse("db.service", []byte("[Container]\nImage=app\nVolume=base:/d\n[X-Cluster]\nCopies=2\n"))
 	if err != nil {

@@ -18,6 +18,9 @@ func byClaim(a, b *Dataset) int {
 func (p *planner) owned(g *group.Group) []*Dataset {
 	owned := slices.DeleteFunc(p.datasetsOf(g), func(d *Dataset) bool { return d.groups[0] != g || d.Removed })
 	slices.SortFunc(owned, byClaim)
+	if g.IsUnited() {
+		slices.SortStableFunc(owned, byPause)
+	}
 	return owned
 }
 
@@ -158,7 +161,7 @@ func (p *planner) keepTogether(g *group.Group) {
 			continue
 		}
 		canMove := p.settled(d) && p.Cluster.Machine(d.Holder).Ready
-		movesNow := canMove && (stopping && d.Declined == "" || !stopping && !p.isBusy(d))
+		movesNow := canMove && (stopping && d.Declined == "" || !stopping && !p.staysForProgram(g, d))
 		if movesNow {
 			d.MoveTo = to
 			d.Declined = ""
@@ -182,7 +185,7 @@ func (p *planner) destination(g *group.Group, owned []*Dataset) (to string, stop
 		case d.vanished():
 		case !p.settled(d):
 			return "", false
-		case p.isBusy(d):
+		case p.staysForProgram(g, d):
 			fixed = append(fixed, d.Holder)
 		case d.Declined != "":
 			declined = append(declined, d.Holder)
@@ -200,6 +203,8 @@ func (p *planner) destination(g *group.Group, owned []*Dataset) (to string, stop
 		return "", false // placement asks for an operator
 	} else if len(fixed) == 1 {
 		candidates = fixed
+	} else if g.IsUnited() {
+		candidates = []string{p.meetingPlace(owned, candidates)}
 	}
 	for _, id := range candidates {
 		if m := p.Cluster.Machine(id); m.Ready && !m.Leaving && !p.declinesAgain(owned, id) {

@@ -71,6 +71,7 @@ func storedVolumes(p *status.Snapshot) map[string]forecast.Stored {
 				inSync[standby.InSync] = append(inSync[standby.InSync], p.Called(standby.Machine))
 			}
 			s = forecast.Stored{Copies: r.Wanted, Standbys: append(inSync[true], inSync[false]...)}
+			s.InSync = len(inSync[true]) > 0
 		}
 		s.Holder = p.Called(v.Machine)
 		s.Bytes = int64(v.Bytes)

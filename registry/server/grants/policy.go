@@ -14,6 +14,7 @@ import (
 	"github.com/clusterd/clusterd/registry/quota"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/ingress/route"
+	"github.com/clusterd/clusterd/unit/run"
 )
 
 const (
@@ -146,8 +147,14 @@ func (pl *plan) addLists(asked grant.Policy) error {
 		}
 	}
 	for _, option := range asked.RouteOptions {
+		if volume, isVolume := strings.CutPrefix(option, "confirm-with="); isVolume && run.IsName(volume) {
+			if err := pl.addItem("route-option", &pl.record.RouteOptions, option); err != nil {
+				return err
+			}
+			continue
+		}
 		if !strings.HasPrefix(option, "password=") && !strings.HasPrefix(option, "auth=") {
-			return api.BadRequest("--route-option %q needs no grant; give password=SECRET or auth=URL", option)
+			return api.BadRequest("--route-option %q needs no grant; give password=SECRET, auth=URL, or confirm-with= with one volume", option)
 		}
 		o, err := route.ParseOptions([]string{option})
 		if err != nil {

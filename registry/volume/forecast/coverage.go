@@ -1,74 +1,165 @@
 package forecast
 
 import (
-	"fmt"
+	"cmp"
 	"slices"
+	"strings"
 
-	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/registry/volume/group"
 	"github.com/clusterd/clusterd/unit"
 )
 
-// Coverage is the named volumes of an application, as confirm=replicated sees them. Its lists are sorted.
-type Coverage struct {
-	Replicated []string // answers wait for these
-	Others     []string
+// survey is the groups of all units, before or after a change.
+type survey struct {
+	units  map[unit.Name]Unit
+	sorted []Unit
+	routed []Unit // those with confirm=
+	groups []*group.Group
+
+	coverages map[group.Application]*coverage // by their keys
 }
 
-// Coverages returns a function that finds an application's volumes among the units that are to be placed.
-func Coverages(units []Unit) func(group.Application) Coverage {
-	sets := map[unit.Name]string{}
+func surveyOf(units []Unit) survey {
+	s := survey{units: map[unit.Name]Unit{}, coverages: map[group.Application]*coverage{}}
+	s.sorted = slices.SortedFunc(slices.Values(units), func(a, b Unit) int { return cmp.Compare(a.Name, b.Name) })
 	var members []group.Member
-	for _, u := range units {
-		sets[u.Name], members = u.Set, append(members, u.Member)
-	}
-	groups := group.Partition(members)
-	return func(a group.Application) (c Coverage) {
-		isOwn := func(m group.Member) bool { return m.Name == a.Unit || a.Set != "" && sets[m.Name] == a.Set }
-		own := slices.DeleteFunc(slices.Clone(members), func(m group.Member) bool { return !isOwn(m) })
-		for _, g := range groups {
-			if !slices.ContainsFunc(g.Members, isOwn) {
-				continue
-			}
-			if a.Set == "" {
-				own = g.Members
-			}
-			if g.Copies >= 2 && g.UsageOf(g.Volumes, func(name unit.Name) string { return sets[name] }).Includes(a) {
-				c.Replicated = append(c.Replicated, g.Volumes...)
-			}
+	var applications []group.Application
+	for _, u := range s.sorted {
+		s.units[u.Name] = u
+		members = append(members, u.Member)
+		if u.Confirms() {
+			s.routed = append(s.routed, u)
+			applications = append(applications, u.application().Key())
 		}
-		slices.Sort(c.Replicated)
-		c.Others = slices.DeleteFunc(volumesOf(own), func(volume string) bool { return slices.Contains(c.Replicated, volume) })
+	}
+	s.groups = group.Unite(group.Partition(members), slices.Compact(applications), s.setOf)
+	return s
+}
+
+func (s survey) setOf(name unit.Name) string { return s.units[name].Set }
+
+// Confirms reports whether one of the unit's routes has confirm=always or confirm=replicated.
+func (u Unit) Confirms() bool { return u.Options.Routing().Confirms() }
+
+func (u Unit) application() group.Application {
+	return group.ApplicationOf(u.Name, u.Set, u.Options.Routing())
+}
+
+// coverage is the named volumes in and around an application. Its lists of volumes are sorted.
+type coverage struct {
+	group.Application
+	own      []Unit
+	networks []unit.Network // of those
+	groups   []*group.Group // that answers wait for; with confirm=always, one at most
+
+	needed     []string // answers wait for these
+	replicated []string // those, and the others of their datasets
+	// The rest are neither covered nor exempt.
+	plain   []string // its own, without a standby
+	foreign []string // the replicated ones of other applications on its networks
+
+	stores []string // exempt by Quorum=
+	known  []string // all for which confirm-except= has a meaning
+}
+
+func (s survey) coverageOf(a group.Application) *coverage {
+	if c := s.coverages[a.Key()]; c != nil {
 		return c
 	}
-}
-
-func volumesOf(members []group.Member) (names []string) {
-	for _, m := range members {
-		for _, written := range m.Volumes {
-			name, _ := m.Name.Expand(written) // unit.File.Volumes has tried that
-			names = append(names, name)
+	c := &coverage{Application: a, own: s.unitsOf(a)}
+	s.coverages[a.Key()] = c
+	for _, u := range c.own {
+		c.networks = append(c.networks, u.Networks...)
+		c.plain = slices.Concat(c.plain, u.volumeNames(), u.Kept)
+		if a.Always && u.Options.Quorum() != "" {
+			c.stores = slices.Concat(c.stores, u.volumeNames(), u.Kept)
 		}
 	}
-	slices.Sort(names)
-	return slices.Compact(names)
+	c.networks = sortedSet(c.networks)
+	for _, g := range s.groups {
+		s.addGroup(c, g)
+	}
+	c.needed = sortedSet(c.needed)
+	c.replicated = sortedSet(c.replicated)
+	c.known = sortedSet(slices.Concat(c.plain, c.foreign, c.replicated))
+	c.stores = without(within(c.known, c.stores), c.replicated)
+	settled := slices.Concat(c.replicated, c.stores)
+	c.plain = slices.DeleteFunc(without(sortedSet(c.plain), settled), a.Exempts)
+	c.foreign = slices.DeleteFunc(without(sortedSet(c.foreign), settled), a.Exempts)
+	return c
 }
 
-// Uncovered is the line of a plan that names c.Others, for a unit with the option.
-func (c Coverage) Uncovered(routed unit.Name) api.DataEffect {
-	return remark("unconfirmed", "@@ has no standby", "@@ have no standby",
-		fmt.Sprintf(", and confirm=replicated of %s covers only volumes with Copies=2", family(routed))).about(c.Others)
+func (s survey) addGroup(c *coverage, g *group.Group) {
+	if needed := c.Needs(g, s.setOf); g.Copies > 1 && len(needed) > 0 {
+		c.groups = append(c.groups, g)
+		c.needed = append(c.needed, needed...)
+		c.replicated = append(c.replicated, g.Volumes...)
+	}
+	isInReach := func(m group.Member) bool { return len(within(s.units[m.Name].Networks, c.networks)) > 0 }
+	for _, part := range g.Parts() {
+		for _, m := range c.Own(part, s.setOf) { // a .volume file may be in another set
+			c.plain = append(c.plain, part.VolumesOf(m.Name)...)
+		}
+		if g.Copies > 1 && slices.ContainsFunc(part.Members, isInReach) {
+			c.foreign = append(c.foreign, part.Volumes...)
+		}
+	}
+	for _, volume := range g.Volumes {
+		if c.Always && g.IsOfStore(volume) {
+			c.stores = append(c.stores, volume)
+		}
+	}
 }
 
-// NotInSync is the warning for a unit that gets the option while some volumes have no current standby.
-func NotInSync(routed unit.Name, volumes []string) api.DataEffect {
-	return warning("not-in-sync", "@@ has", "@@ have",
-		fmt.Sprintf(" no standby in sync; until that changes, the answers of %s are confirmed on one copy", family(routed))).about(volumes)
+// unitsOf returns the units of an application, with the global ones, which are in no group.
+func (s survey) unitsOf(a group.Application) (own []Unit) {
+	isTied := map[unit.Name]bool{a.Unit: true}
+	for _, g := range s.groups {
+		for _, part := range g.Parts() {
+			for _, m := range a.Own(part, s.setOf) {
+				isTied[m.Name] = true
+			}
+		}
+	}
+	for _, u := range s.sorted {
+		if isTied[u.Name] || a.Set != "" && u.Set == a.Set {
+			own = append(own, u)
+		}
+	}
+	return own
 }
 
-// ConfirmEnds is the warning for routes that lose the option.
-func ConfirmEnds(routes []string) api.DataEffect {
-	return api.DataEffect{Kind: "confirm-ends", Volumes: []string{}, Warning: true,
-		Text: "answers of " + phrase.SomeOf(routes) + " no longer wait for a standby: without confirm=replicated, a failover may lose their writes"}
+func (u Unit) volumeNames() (names []string) {
+	for _, written := range u.Volumes {
+		name, _ := u.Name.Expand(written) // unit.File.Volumes has tried that
+		names = append(names, name)
+	}
+	return names
 }
+
+// patternsFor returns volumes as confirm-except= should name them: those of instances with a
+// wildcard, so that the list still holds after a scale.
+func (c *coverage) patternsFor(volumes []string) []string {
+	patterns := slices.Clone(volumes)
+	anyInstance := strings.NewReplacer("%i", "*", "%I", "*")
+	for _, u := range c.own {
+		for n, name := range u.volumeNames() {
+			pattern, _ := u.Name.Expand(anyInstance.Replace(u.Volumes[n]))
+			isTooWide := len(matching(pattern, without(c.known, volumes))) > 0
+			if i := slices.Index(volumes, name); i >= 0 && !isTooWide {
+				patterns[i] = pattern
+			}
+		}
+	}
+	return sortedSet(patterns)
+}
+
+func sortedSet[T cmp.Ordered](list []T) []T {
+	return slices.Compact(slices.Sorted(slices.Values(list)))
+}
+
+func without[T comparable](list, some []T) []T {
+	return slices.DeleteFunc(slices.Clone(list), func(item T) bool { return slices.Contains(some, item) })
+}
+
+func within[T comparable](list, some []T) []T { return without(list, without(list, some)) }

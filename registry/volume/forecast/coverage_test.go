@@ -19,8 +19,8 @@ func TestCoverages(t *testing.T) {
 		{"no set, and its own group", "/db Volume=pg:/d Copies=2; /web MachineOf=db.service", "", "{[pg] []}"},
 		{"no set, and no tie", "/db Volume=pg:/d Copies=2; /web Volume=up:/u", "", "{[] [up]}"},
 	} {
-		got := Coverages(units(t, tt.units))(group.Application{Unit: "web.service", Set: tt.set})
-		if fmt.Sprint(got) != tt.want {
+		c := surveyOf(units(t, tt.units)).coverageOf(group.Application{Unit: "web.service", Set: tt.set})
+		if got := fmt.Sprintf("{%v %v}", c.replicated, c.plain); got != tt.want {
 			t.Errorf("%s: got %v, want %s", tt.name, got, tt.want)
 		}
 	}

@@ -22,7 +22,7 @@ const (
 // Unprotects says whether an effect leaves data behind, or with less protection than before.
 func Unprotects(e api.DataEffect) bool {
 	switch e.Kind {
-	case Replaced, "unused", "fresh", "backups-end", "backups-expire", "fewer-copies", "not-replicated", "confirm-ends":
+	case Replaced, "unused", "fresh", "backups-end", "backups-expire", "fewer-copies", "not-replicated", confirmEnds:
 		return true
 	}
 	return false
@@ -49,6 +49,8 @@ type Stored struct {
 	Standbys []string // host names; the last is dropped first
 	Holder   string   // host name
 	Bytes    int64    // its size; 0: not known
+	Dataset  string   // empty: it has none
+	InSync   bool     // one of its standbys is
 
 	Users []unit.Name // that have had it, the latest first
 }

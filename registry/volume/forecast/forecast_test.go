@@ -14,6 +14,7 @@ import (
 func units(t *testing.T, text string) (all []Unit) {
 	t.Helper()
 	sections := map[string]string{"Volume": "Container", "Requires": "Unit", "StateDirectory": "Service", "Device": "Volume", "Type": "Volume"}
+	sections["PublishPort"] = "Container"
 	sections["HostName"] = "Container"
 	sections["Service"] = unit.ComposeSection
 	for one := range strings.SplitSeq(text, ";") {
@@ -35,7 +36,7 @@ func units(t *testing.T, text string) (all []Unit) {
 			if !known {
 				section = "X-Cluster"
 			}
-			file += "[" + section + "]\n" + word + "\n"
+			file += "[" + section + "]\n" + strings.ReplaceAll(word, "+", " ") + "\n"
 		}
 		loaded, err := container.Load(name, []byte(file))
 		if err != nil {

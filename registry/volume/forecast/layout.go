@@ -42,12 +42,9 @@ type stray struct {
 }
 
 func layoutOf(units []Unit) layout {
-	l := layout{units: map[unit.Name]Unit{}, volumes: map[string]volume{}, strays: map[stray]bool{}}
-	var members []group.Member
-	for _, u := range units {
-		l.units[u.Name], members = u, append(members, u.Member)
-	}
-	for _, g := range group.Partition(members) {
+	s := surveyOf(units)
+	l := layout{units: s.units, volumes: map[string]volume{}, strays: map[stray]bool{}}
+	for _, g := range s.groups {
 		l.addGroup(g)
 	}
 	for _, u := range units {

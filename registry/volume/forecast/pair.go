@@ -17,11 +17,15 @@ type Pair struct {
 	Foresee func(unit.Name) string
 }
 
-// Machine is one of a Pair.
+// Machine is a machine that can keep copies.
 type Machine struct {
 	Name     string
 	Metadata map[string]string
 	IsClosed bool // it takes no new units
+
+	// Only [JudgeConfirm] needs these.
+	IsOld       bool   // it does not know confirm=always
+	MemoryBytes uint64 // 0: not known
 }
 
 // NeedsRegistry says whether the units of a volume stop without the registry, so that a standby can take over.

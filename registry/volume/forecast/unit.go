@@ -14,7 +14,12 @@ import (
 type Unit struct {
 	group.Member
 	Set string
+	// The caller of [JudgeConfirm] fills these in.
+	Networks []unit.Network
+	Kept     []string // the volumes with data that machines have made for its image's VOLUME
 
+	ports           []unit.Port
+	memory          unit.Resource
 	directories     []directory
 	derivesHostName bool
 	service         string // its name in a compose file
@@ -26,12 +31,13 @@ type directory struct {
 	state bool   // it is from StateDirectory=
 }
 
-// UnitOf reads a unit from its file as systemd gets it. It returns nil if the unit has no data, and
-// is tied to no other.
+// UnitOf reads a unit from its file as systemd gets it. It returns nil if the unit has no data, is
+// tied to no other, and has no route with confirm=.
 func UnitOf(name unit.Name, rendered *unit.File) *Unit {
 	member, err := group.MemberOf(name, rendered)
 	paths := rendered.Directories(name)
-	if err != nil || len(paths)+len(member.Volumes)+len(member.Tied()) == 0 && !isPinned(member) {
+	isLoose := len(paths)+len(member.Volumes)+len(member.Tied()) == 0 && !isPinned(member)
+	if err != nil || isLoose && !member.Options.Routing().Confirms() {
 		return nil
 	}
 	var state []string
@@ -42,6 +48,9 @@ func UnitOf(name unit.Name, rendered *unit.File) *Unit {
 	}
 	u := &Unit{Member: member, derivesHostName: derivesHostName(name, rendered)}
 	u.service = composed.Read(name, rendered).Name
+	u.ports = rendered.Ports(name)
+	needs, _ := rendered.Resources(name) // the check of the file reports an error
+	u.memory = needs.Memory
 	for _, p := range paths {
 		u.directories = append(u.directories, directory{p, slices.Contains(state, p)})
 	}

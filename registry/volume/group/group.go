@@ -21,7 +21,8 @@ type Group struct {
 	// Fencing is the strictest of the units that use Volumes; with a standby, at least by lease.
 	Fencing unit.Fencing
 
-	uses map[unit.Name][]string
+	uses  map[unit.Name][]string
+	parts []*Group // see Unite
 }
 
 // Of returns the group of units that are known to belong together.

@@ -33,6 +33,7 @@ type Confirmations struct {
 	always    bool     // a request needs a standby that may be promoted
 	recorded  []string // the confirming list of the last order
 	unproven  bool     // the holder has not been compared with a standby since its reboot
+	unjoined  bool     // a volume of the application is outside the dataset, so no round has all writes
 }
 
 // Holder is the condition of a machine that has carried out an order.
@@ -49,6 +50,7 @@ func (c *Confirmations) Follow(order *registry.Dataset, h Holder, now time.Time)
 	c.always = order.GetConfirmsAlways()
 	c.recorded = order.GetConfirming().GetStandbys()
 	c.unproven = len(order.GetWitnesses()) > 0
+	c.unjoined = len(order.GetUnjoined()) > 0
 	c.successor = ""
 	if order.GetPhase() == registry.DatasetPhase_DATASET_HANDING_OVER && !h.InUse {
 		c.successor = order.Successor
@@ -100,6 +102,8 @@ func (c *Confirmations) Judge(r Request) Verdict {
 	case c.ordered > r.Stretch:
 		return Lost
 	case !c.serves(r.Stretch):
+		return NotServing
+	case c.unjoined: // the caller asks again, and so gets a round from after the join
 		return NotServing
 	case len(c.lacking(r)) > 0:
 		return Waiting

@@ -23,7 +23,7 @@ func addPolicyFlags(cmd *cobra.Command, p *grant.Policy) {
 	flags.BoolVar(&p.MayUnprotect, "may-unprotect", false, "let its deployers end or reduce copies, backups and guards")
 	flags.StringArrayVar(&p.RunImages, "run-image", nil, "allow the images that match this `pattern`, as in 'registry.example/shop/*'; may be repeated")
 	flags.StringArrayVar(&p.BackupSecrets, "backup", nil, "allow Backup= to the repository in this `secret`, which deployers can't read; may be repeated")
-	flags.StringArrayVar(&p.RouteOptions, "route-option", nil, "allow this `option` in Route=: password=SECRET or auth=URL; may be repeated")
+	flags.StringArrayVar(&p.RouteOptions, "route-option", nil, "allow this `option` in Route=: password=SECRET, auth=URL or confirm-with=VOLUME; may be repeated")
 	flags.StringArrayVar(&p.Guards, "guard", nil, "require the guards of this `route`, as in 'example.org/admin password=admins'; may be repeated")
 	if cmd.Name() == "remove" {
 		for _, name := range []string{"isolate", "no-control-machines", "may-unprotect", "run-image", "backup", "route-option", "guard"} {

@@ -6,39 +6,47 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/unitfile"
 	"github.com/clusterd/clusterd/registry/volume/forecast"
-	"github.com/clusterd/clusterd/registry/volume/group"
 	"github.com/clusterd/clusterd/unit"
 )
 
-// verifyConfirm finds confirm=replicated among files without a replicated volume. That is an error
+// verifyConfirm finds a confirm= that does not fit the volumes of the files. That is an error
 // if they are a whole application, and else a warning: the cluster may have the rest.
 func verifyConfirm(files []unitfile.Source, results []*verified, isWhole bool) {
 	if !slices.ContainsFunc(files, func(d unitfile.Source) bool { return unit.MayConfirm(d.Text) }) {
 		return
 	}
-	app := group.Application{Set: "these files"}
-	var withData []forecast.Unit
-	var routed []int
+	change := forecast.ConfirmChange{OnlyFiles: true, Changed: map[unit.Name]bool{}}
+	change.Hides = func(string) bool { return false }
+	resultOf := map[unit.Name]*verified{}
 	for i, d := range files {
 		if !results[i].OK {
 			return // it may be the one with the volume
 		}
 		rendered := planFile(d).Runs()
-		if u := forecast.UnitOf(d.Name, rendered); u != nil {
-			u.Set = app.Set
-			withData = append(withData, *u)
+		for _, name := range sampleInstances(d.Name, rendered) {
+			if u := forecast.UnitOf(name, rendered); u != nil && resultOf[name] == nil {
+				u.Set = "these files"
+				change.After = append(change.After, *u)
+				change.Changed[name] = true
+				resultOf[name] = results[i]
+			}
 		}
-		if options, err := rendered.Options(d.Name); err == nil && options.Routing().Confirms() {
-			routed = append(routed, i)
-		}
 	}
-	if len(forecast.Coverages(withData)(app).Replicated) > 0 {
-		return
+	for _, r := range forecast.JudgeConfirm(change).Refusals {
+		result := resultOf[r.Unit]
+		result.add(finding{Warning: !isWhole, Text: result.File + ": " + r.Text})
 	}
-	for _, i := range routed {
-		results[i].add(finding{Warning: !isWhole, Text: results[i].File +
-			": confirm=replicated needs a replicated volume, and none of these files has one; give the unit with the data Copies=2, or take confirm= out"})
+}
+
+// sampleInstances returns the unit itself, or enough instances of a template to show what keeps them apart.
+func sampleInstances(name unit.Name, rendered *unit.File) []unit.Name {
+	if !name.IsTemplate() {
+		return []unit.Name{name}
 	}
+	if options, _ := rendered.Options(name); options.Instances > 1 { // the file has been verified
+		return []unit.Name{name.InstanceOf("1"), name.InstanceOf("2")}
+	}
+	return []unit.Name{name.InstanceOf("1")}
 }
 
 func areDirectories(paths []string) bool {

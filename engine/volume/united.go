@@ -1,0 +1,106 @@
+package volume
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/clusterd/clusterd/engine/placement"
+	"github.com/clusterd/clusterd/engine/state"
+	"github.com/clusterd/clusterd/registry/feature"
+	"github.com/clusterd/clusterd/registry/volume/group"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// countUniter follows the applications whose volumes are to be one dataset; see [group.Unite].
+func (ds *Controller) countUniter(c confirmer, by int) {
+	if !c.Always || !c.inForce {
+		return
+	}
+	key := c.Key()
+	before := ds.uniters[key]
+	ds.uniters[key] += by
+	if ds.uniters[key] == 0 {
+		delete(ds.uniters, key)
+	}
+	if before == 0 || ds.uniters[key] == 0 {
+		ds.markGroupsOf(key, ds.cachedSetOf())
+	}
+}
+
+// markGroupsOf has the groups that an application unites found again.
+func (ds *Controller) markGroupsOf(a group.Application, setOf group.SetOf) {
+	for volume, g := range ds.groups.byVolume {
+		if volume == g.Volumes[0] && a.Unites(g, setOf) {
+			ds.groups.stale = append(ds.groups.stale, g.Members[0].Name)
+		}
+	}
+	for _, volume := range a.With.Names() { // a group without copies is not among those
+		ds.groups.stale = append(ds.groups.stale, ds.Cluster.VolumeUsers(volume)...)
+	}
+}
+
+// markInstances has the groups of a template's instances found again, since they are in its set.
+func (ds *Controller) markInstances(template unit.Name) {
+	if len(ds.uniters) == 0 {
+		return
+	}
+	for name := range ds.groups.byUnit {
+		if name.HasTemplate(template) {
+			ds.groups.stale = append(ds.groups.stale, name)
+		}
+	}
+}
+
+// cachedSetOf is setOf for one decision. It decodes each unit's record once.
+func (ds *Controller) cachedSetOf() group.SetOf {
+	sets := map[unit.Name]string{}
+	return func(name unit.Name) string {
+		if _, known := sets[name]; !known {
+			sets[name] = ds.setOf(name)
+		}
+		return sets[name]
+	}
+}
+
+// uniting collects the applications that one call of findGroups concerns.
+type uniting struct {
+	*Controller
+	sets      group.SetOf
+	concerned map[group.Application]bool
+}
+
+// markPartners has the groups found again with which a new one is to be united.
+func (u uniting) markPartners(g *group.Group) {
+	for a := range u.uniters {
+		if !u.concerned[a] && a.Unites(g, u.sets) {
+			u.concerned[a] = true
+			u.markGroupsOf(a, u.sets)
+		}
+	}
+}
+
+func (u uniting) unite(found []*group.Group) []*group.Group {
+	return group.Unite(found, slices.Collect(maps.Keys(u.concerned)), u.sets)
+}
+
+// describeUnited keeps the units with an application's data, and so its copies, off machines that
+// don't know confirm=always. Their own files need not have the option.
+func (ds *Controller) describeUnited(_ *state.Unit, to *placement.Unit) {
+	to.Protected.Needs &^= feature.ConfirmAlways
+	if ds.groups.byUnit[to.Name].IsUnited() {
+		to.Protected.Needs |= feature.ConfirmAlways
+	}
+}
+
+// redescribe tells placement that a unit's united group has changed. A mark alone would not: the unit
+// may have been synced in this pass already.
+func (ds *Controller) redescribe(name unit.Name, was, is *group.Group) {
+	isSame := was.IsUnited() == is.IsUnited() && (!is.IsUnited() || slices.Equal(was.Volumes, is.Volumes))
+	if isSame || !ds.Cluster.Wanted(name) {
+		return
+	}
+	to := ds.Cluster.Unit(name)
+	ds.describeUnited(nil, &to)
+	ds.Cluster.SetUnit(to)
+	ds.Queue.Mark(name)
+}
