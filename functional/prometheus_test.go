@@ -175,6 +175,9 @@ func TestPrometheusWatchesAsAViewer(t *testing.T) {
 			if strings.HasPrefix(s, "clusterd_volume_backup_") {
 				continue // nor backups; TestVolumeComesBackFromItsBackup checks the name
 			}
+			if strings.HasPrefix(s, "clusterd_volume_confirm_") {
+				continue // nor confirmed writes; see TestWritesPauseWithoutAStandby
+			}
 			if strings.HasPrefix(s, "clusterd_unit_state") {
 				continue // it exists when a unit has failed, below
 			}

@@ -29,6 +29,7 @@ var remoteAdvice = map[string][]string{
 	"engine/volume/replica":                {"obstacle"},
 	"registry/ingress":                     {"Explain"},
 	"registry/server/ingress/routes":       {"dropAdvice", "readPasswords"},
+	"registry/status":                      {"pauseForWitness"},
 	"registry/server/ingress/certificates": {"fromAuthority", "fromSecret", "warnOfExpiry"},
 }
 

@@ -25,6 +25,7 @@ type Facts struct {
 	grantors                            map[user][]registry.MachineID
 
 	datasets map[string]status.Dataset // by volume
+	strict   []status.Dataset          // those with confirm=always
 }
 
 type machines map[registry.MachineID]bool
@@ -86,6 +87,7 @@ func Read(p *status.Snapshot, brake float64) *Facts {
 	}
 	f.grantors = readGrantors(p)
 	f.datasets = p.Datasets()
+	f.strict = confirmingAlways(f.datasets)
 	f.sortCandidates()
 	return f
 }

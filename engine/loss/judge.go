@@ -41,11 +41,13 @@ var (
 	noRoom      = cause{survival.NoPlace, "no other machine has room for %s"}
 	noFit       = cause{survival.NoPlace, "no other machine fits %s"}
 	unconfirmed = cause{survival.Confirmation, "%s would wait for an operator to confirm the loss"}
+	noStandby   = cause{survival.NoStandby, "writes to %s would pause, with no machine for a standby"}
 	onlyImage   = cause{survival.Image, "no other machine keeps the pushed %s"}
 	leftBehind  = cause{survival.Directory, "units would start elsewhere without the files in %s"}
 
 	worstFirst = []cause{
-		fenced, noMajority, onlyCopy, notInSync, noIngress, pinned, noRoom, noFit, unconfirmed, onlyImage, leftBehind,
+		fenced, noMajority, onlyCopy, notInSync, noIngress, pinned, noRoom, noFit, unconfirmed,
+		noStandby, onlyImage, leftBehind,
 	}
 )
 
@@ -59,6 +61,7 @@ func (f *Facts) Judge(c *placement.Cluster, lost []registry.MachineID, tooMuch f
 		return survival.Loss{}, false
 	}
 	j.judgeUnits(outcome)
+	j.judgePauses()
 	if !j.Frozen {
 		j.judgeOrder(outcome.Moves)
 	}

@@ -60,3 +60,14 @@ func TestNoticeIsReadOnlyIfItLacksItsField(t *testing.T) {
 		t.Error("the notice is mistaken for one about a volume named group")
 	}
 }
+
+func TestLapseAndPauseAreToldLikeFailures(t *testing.T) {
+	for _, kind := range []string{"none confirms", "paused"} {
+		problems := []attention.Problem{attention.OfCopies(api.CopyProblem{Volume: "a", Kind: kind, Bad: true})}
+		now := time.Unix(1e9, 0)
+		seen := tracker{}.after(problems, now).after(problems, now.Add(quietTime))
+		if _, due := decide(seen, "ops", nil); !due {
+			t.Errorf("%s: no message after %v", kind, quietTime)
+		}
+	}
+}

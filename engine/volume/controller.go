@@ -129,7 +129,7 @@ func (ds *Controller) hold(d *datasetEntry) {
 		on = append(on, registry.MachineID(d.rec.Successor))
 	default:
 		on = append(on, registry.MachineID(d.rec.GetHolder()))
-		for _, id := range d.reports[d.rec.GetHolder()].GetInSync() {
+		for _, id := range ds.successors(d) {
 			on = append(on, registry.MachineID(id))
 		}
 	}

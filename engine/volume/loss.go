@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -13,6 +14,12 @@ func (ds *Controller) hasMaxLoss(rec *registry.Dataset) bool {
 		options := ds.Cluster.Unit(unit.Name(name)).Options
 		return options.HasMaxLoss()
 	})
+}
+
+// successors returns the standbys that a simulation may promote.
+func (ds *Controller) successors(d *datasetEntry) []string {
+	reportOf := func(id string) *registry.DatasetCopy { return d.reports[id] }
+	return status.Successors(d.rec, reportOf, func() bool { return ds.hasMaxLoss(d.rec) })
 }
 
 // confirmedBeside returns the volumes that the same answers wait for, and that a dataset's election

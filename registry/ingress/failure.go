@@ -94,4 +94,6 @@ type Outage struct {
 	Through    string    `json:"through,omitempty"`    // names some of the ingress machines that report it
 	Everywhere bool      `json:"everywhere,omitempty"` // all that serve report it
 	Unit       unit.Name `json:"unit,omitempty"`       // one that has the route
+	// Pause explains CauseConfirm, as in [RouteState].
+	Pause string `json:"pause,omitempty"`
 }

@@ -47,8 +47,10 @@ type RouteState struct {
 	ConfirmGet    bool `json:"confirmGet,omitempty"`
 	// Datasets are those that its answers wait for, as in [api.Replication]. A deployer gets none.
 	Datasets []string `json:"datasets,omitempty"`
-	// Pause says why confirm=always takes no writes now.
+	// Pause says why confirm=always takes no writes now; a fix follows a semicolon.
 	Pause string `json:"pause,omitempty"`
+	// PauseLasts says that it won't end before a machine returns or a person acts.
+	PauseLasts bool `json:"pauseLasts,omitempty"`
 }
 
 // Confirmation says in one word which answers wait, such as no, replicated or always+get.

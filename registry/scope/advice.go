@@ -55,6 +55,8 @@ func (s *Scope) ConfirmProblems(p *status.Snapshot) (found []api.CopyProblem) {
 		}
 		for _, problem := range whole.ConfirmProblems(all[volume]) {
 			problem.Volume, problem.Next = strings.Join(owned, ", "), "for an operator: "+problem.Next
+			problem.What = s.Mask(problem.What)
+			problem.Next = s.Mask(problem.Next)
 			problem.Units = slices.DeleteFunc(problem.Units, func(name unit.Name) bool { return !s.Owns(name) })
 			found = append(found, problem)
 		}

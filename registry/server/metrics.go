@@ -39,7 +39,10 @@ func newMetrics(s *Server) (*metrics, error) {
 		func(c *binding) float64 { return float64(c.Copy.Revision()) })
 	age := ofControl("clusterd_copy_age_seconds", "How long ago the registry last confirmed this machine's copy; 0 without one.",
 		func(c *binding) float64 { return c.Copy.Age().Seconds() })
-	for _, c := range []prometheus.Collector{m.requests, m.problems, control, revision, age, newClusterMetrics(s), newBackupMetrics(s)} {
+	collectors := []prometheus.Collector{
+		m.requests, m.problems, control, revision, age, newClusterMetrics(s), newBackupMetrics(s), newConfirmMetrics(s),
+	}
+	for _, c := range collectors {
 		if err := s.Metrics.Register(c); err != nil {
 			return nil, err
 		}

@@ -21,27 +21,44 @@ func (d Dataset) lacksConfirmed(standby string) bool {
 	return len(d.ConfirmsFor) > 0 && d.Confirming != nil && !slices.Contains(d.Confirming.Standbys, standby)
 }
 
-// ConfirmProblems says that the answers of confirm=replicated wait for fewer standbys than Copies= asks for.
+// ConfirmProblems says that the answers of confirm= wait for fewer standbys than Copies= asks for, or that
+// writes pause.
 func (p *Snapshot) ConfirmProblems(d Dataset) []api.CopyProblem {
 	if len(d.ConfirmsFor) == 0 || d.InElection() || d.Removed {
 		return nil
 	}
+	if paused := p.pauseProblems(d); paused != nil {
+		return paused
+	}
 	copies := 1 + len(slices.DeleteFunc(slices.Clone(d.Standbys), d.lacksConfirmed))
-	if copies >= int(d.Copies) {
+	if copies >= int(d.Copies) || copies == 1 && d.ConfirmsAlways {
 		return nil
 	}
-	found := api.CopyProblem{Volume: strings.Join(d.Volumes, ", "), Units: d.UnitNames(), Kind: "fewer confirm",
+	found := api.CopyProblem{Volume: strings.Join(d.Volumes, ", "), Units: d.unitsWithRouted(), Kind: "fewer confirm",
 		What: fmt.Sprintf("has its answers confirmed with only %d of %d copies", copies, d.Copies),
 		Next: p.regainStandby(d)}
-	for _, routed := range d.ConfirmsFor {
-		if !slices.Contains(d.Units, routed) {
-			found.Units = append(found.Units, unit.Name(routed))
-		}
-	}
 	if copies == 1 {
+		found.Bad = d.LapseUnixMs != 0
 		found.Kind, found.What = "none confirms", "has its answers confirmed without a standby: they would be lost with its machine"
 	}
 	return []api.CopyProblem{found}
+}
+
+// unitsWithRouted adds the units whose answers wait to those that ask for copies.
+func (d Dataset) unitsWithRouted() []unit.Name {
+	names := d.UnitNames()
+	for _, routed := range d.ConfirmsFor {
+		if !slices.Contains(d.Units, routed) {
+			names = append(names, unit.Name(routed))
+		}
+	}
+	return names
+}
+
+// mayGetStandby says that another machine is in reach, and that the engine has not ruled it out.
+func (p *Snapshot) mayGetStandby(d Dataset) bool {
+	spare, _ := p.PoolMachines(d.Machines())
+	return len(spare) > 0 && d.Waits == ""
 }
 
 // regainStandby says what makes answers wait for all copies again.
@@ -56,13 +73,13 @@ func (p *Snapshot) regainStandby(d Dataset) string {
 			lost = append(lost, p.Called(m))
 		}
 	}
-	spare, _ := p.PoolMachines(d.Machines())
-	isReplaceable := len(spare) > 0 && d.Waits == ""
 	switch {
-	case !isReplaceable:
+	case !p.mayGetStandby(d):
 		return p.findStandby(d)
 	case len(lost) == 0:
 		return "wait until another machine has a copy"
+	case len(lost) == len(d.Standbys): // the last one is replaced at once
+		return "bring " + phrase.SomeOf(lost) + " back, or wait until another machine that fits has a copy"
 	}
 	return fmt.Sprintf("bring %s back, or wait: after %.0f minutes, another machine that fits gets a copy", phrase.SomeOf(lost), StandbyReplaceAfter.Minutes())
 }
@@ -73,6 +90,9 @@ func (p *Snapshot) catchUp(d Dataset, standby string) string {
 		if p.CopyReport(d, id).GetPressure() != "" {
 			return "make room in the pool on " + p.Called(registry.MachineID(id))
 		}
+	}
+	if p.CopyReport(d, d.Holder).GetSendProblem() != "" {
+		return p.repairSender(d)
 	}
 	on, own := p.Called(registry.MachineID(standby)), p.CopyReport(d, standby)
 	if own.GetBroken()+own.GetProblem()+p.CopyReport(d, d.Holder).GetStandbyProblems()[standby] != "" {
@@ -90,7 +110,7 @@ func (p *Snapshot) findStandby(d Dataset) string {
 	if _, absent := p.PoolMachines([]string{d.Holder}); len(absent) > 0 {
 		return "bring " + phrase.SomeOf(absent) + " back, or " + next
 	}
-	if len(d.ConfirmsFor) > 0 && d.Copies <= 2 { // confirm=replicated needs two
+	if len(d.ConfirmsFor) > 0 && d.Copies <= 2 { // confirm= needs two
 		return next
 	}
 	return next + ", or lower Copies="

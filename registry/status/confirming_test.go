@@ -20,7 +20,12 @@ func TestAdviceForUnconfirmedCopiesFitsTheCause(t *testing.T) {
 		change             func(*dataset)
 		want, never        string
 	}{
-		{"a spare machine", "m1 m3", "", nil, "bring m2 back, or wait: after 5 minutes", "add a machine"},
+		{"a spare machine", "m1 m3", "", nil, "bring m2 back, or wait until another machine", "minutes"},
+		{"another standby is left", "m1 m3 m4", "", func(d *dataset) {
+			d.Copies = 3
+			d.Standbys = []string{"m2", "m3"}
+			d.Confirming.Standbys = []string{"m3"}
+		}, "bring m2 back, or wait: after 5 minutes", "add a machine"},
 		{"no spare machine", "m1", "", nil, "bring m2 back, or add a machine", "minutes"},
 		{"a full standby", "m1 m2", "m2", nil, "make room in the pool on m2", "bring"},
 		{"a full holder", "m1 m2", "m1", nil, "make room in the pool on m1", "bring"},

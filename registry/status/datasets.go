@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
@@ -66,7 +67,12 @@ func (d Dataset) UnitNames() []unit.Name {
 func (p *Snapshot) replication(d Dataset) *api.Replication {
 	r := &api.Replication{Dataset: d.Name, Volumes: d.Volumes, Wanted: int(d.Copies), Standbys: []api.Standby{},
 		MovingTo: registry.MachineID(cmp.Or(d.MoveTo, d.Successor)), Declined: d.Declined,
-		OnGrant: d.RunsOnGrant(), Confirms: len(d.ConfirmsFor) > 0}
+		OnGrant: d.RunsOnGrant(), Confirms: len(d.ConfirmsFor) > 0,
+		ConfirmsAlways: d.ConfirmsAlways, Pause: p.PauseOf(d).Why, Lapses: d.Lapses}
+	if d.LapseUnixMs != 0 {
+		r.LapseSince = time.UnixMilli(d.LapseUnixMs)
+	}
+	successors := p.successors(d)
 	if d.InElection() || d.Removed {
 		r.Waits = cmp.Or(d.Waits, "its copies are being compared")
 	}
@@ -78,7 +84,7 @@ func (p *Snapshot) replication(d Dataset) *api.Replication {
 		m := p.Machine(registry.MachineID(id))
 		s := api.Standby{
 			MachineName: api.MachineName{Machine: registry.MachineID(id), Hostname: m.Record.GetHostname()},
-			InSync:      m.Reachable() && slices.Contains(holder.GetInSync(), id) && !d.lacksConfirmed(id),
+			InSync:      m.Reachable() && slices.Contains(successors, id) && !d.lacksConfirmed(id),
 			Problem:     cmp.Or(p.CopyReport(d, id).GetProblem(), holder.GetStandbyProblems()[id]),
 			Unready:     d.Unready[id],
 		}
@@ -134,6 +140,10 @@ func (p *Snapshot) problemsOf(d Dataset) (found []api.CopyProblem) {
 	case d.InElection():
 		why, next, _ := strings.Cut(r.Waits, "; ")
 		add("holder", true, "has no holder: "+why, p.confirmedAtStake(d)+cmp.Or(next, "wait for its machines; see clusterctl volume list"))
+	case p.hasTwoBranches(d):
+		why, choice, _ := strings.Cut(d.Waits, "; ")
+		add("branches", true, "needs a choice between two copies: "+why, choice)
+		return found
 	case d.Waits != "" && d.Removed:
 		add("removal", false, "is not gone yet: "+d.Waits, p.finishRemoval(d))
 	case d.Waits != "":

@@ -32,14 +32,22 @@ func (p *Snapshot) memberProblems(d Dataset, standbys []api.Standby) (found []ap
 	if why := d.Unready[d.Holder]; why != "" && report.GetDamage() == "" {
 		add("stranded", true, "is on "+holder+", which "+why, "it moves as soon as a machine that fits has a copy: "+list)
 	}
+	isSenderAtFault := report.GetSendProblem() != ""
+	if isSenderAtFault && report.Problem == "" {
+		add("sender", false, "is not replicated, because "+holder+" can't send its snapshots: "+report.SendProblem, p.repairSender(d))
+	}
 	for _, s := range standbys {
 		id, on := string(s.Machine), p.Called(s.Machine)
 		switch {
 		case p.CopyReport(d, id).GetBroken() != "":
+		case isSenderAtFault && p.takesRounds(d, id) && p.CopyReport(d, id).GetProblem() == "":
 		case s.Problem != "":
 			add("standby "+id, false, fmt.Sprintf("is not replicated to %s: %s", on, s.Problem), list)
 		case s.Unready != "":
 			add("standby "+id, false, "has a standby that is not ready: "+on+" "+s.Unready, "put that right, or wait until a machine that fits has replaced it: "+list)
+		case d.ConfirmsAlways && !d.lacksConfirmed(id) && !p.CopyReport(d, id).WasSeenInThisBoot():
+			add("standby "+id, false, "has a standby that would not take over by itself: "+on+" was not compared with "+holder+" since its reboot",
+				"wait for the next round; if this lasts, see journalctl -u clusterd-copies on "+on)
 		case !s.InSync:
 			add("standby "+id, false, "has no current copy on "+on+": it is catching up, or can't keep up with the writes", list)
 		}

@@ -75,7 +75,8 @@ func atM1(name string, stretch uint64) ingress.Dataset {
 
 func TestCalls(t *testing.T) {
 	r := newRig(t, func(w http.ResponseWriter, call *http.Request) {
-		confirm.Answer(w, confirm.Replicated, map[string]error{"1": confirm.ErrLost, "3": errors.New("no standby")}[call.PathValue("stretch")])
+		byStretch := map[string]error{"1": confirm.ErrLost, "3": errors.New("no standby")}
+		confirm.Answer(w, confirm.Replicated, byStretch[call.PathValue("stretch")])
 	})
 	for _, tt := range []struct {
 		name string
@@ -144,7 +145,9 @@ func TestCallsAndResultsPassUnchanged(t *testing.T) {
 		arrived <- call
 		confirm.Answer(w, confirm.Alone, nil)
 	})
-	for _, sent := range []confirm.Call{{Dataset: "db", Stretch: 1, Waited: 7e9}, {Dataset: "db", Stretch: 1, Check: true}} {
+	for _, sent := range []confirm.Call{
+		{Dataset: "db", Stretch: 1, Waited: 7e9}, {Dataset: "db", Stretch: 1, Check: true},
+	} {
 		if result, err := r.call(t.Context(), atM1("db", 1), sent); err != nil || result != confirm.Alone {
 			t.Fatalf("%+v: got %q, %v", sent, result, err)
 		}

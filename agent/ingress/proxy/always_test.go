@@ -92,7 +92,8 @@ func TestConfirmGet_IsNotRepeated(t *testing.T) {
 
 func TestConfirm_ARepeatThatIsRefusedMayHaveTakenEffect(t *testing.T) {
 	r := newRig(t, waitsBriefly)
-	arrived, crash := make(chan string, 1), make(chan bool)
+	arrived := make(chan string, 1)
+	crash := make(chan bool)
 	a := r.instance("a", func(http.ResponseWriter, *http.Request) {
 		arrived <- ""
 		<-crash

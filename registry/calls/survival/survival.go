@@ -45,7 +45,14 @@ type Loss struct {
 	// Stops are the units that would not run again by themselves, sorted.
 	Stops []Stop `json:"stops,omitempty"`
 	// Recovery is how to go on without a quorum.
-	Recovery string `json:"recovery,omitempty"`
+	Recovery string  `json:"recovery,omitempty"`
+	Pauses   []Pause `json:"pauses,omitempty"`
+}
+
+// Pause is a dataset with confirm=always that would take no writes, because no machine could be its standby.
+type Pause struct {
+	Dataset string   `json:"dataset"`
+	Volumes []string `json:"volumes"`
 }
 
 // Reason is why a loss is not survived.
@@ -69,6 +76,7 @@ const (
 	Pinned       Kind = "pinned"
 	NoPlace      Kind = "no-place"
 	Confirmation Kind = "confirmation"
+	NoStandby    Kind = "no-standby" // see Pause
 	Image        Kind = "image"
 	Directory    Kind = "directory"
 )

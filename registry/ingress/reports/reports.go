@@ -82,7 +82,7 @@ func (s *Summary) AddOutages(sites []ingress.Site, routes []ingress.RouteState) 
 		index[site.Name] = i
 	}
 	for _, r := range routes {
-		outage := s.outageOf(r)
+		outage := withPause(s.outageOf(r), r)
 		i, isListed := index[r.Name]
 		switch {
 		case outage.Cause == "", r.Unserved:
@@ -93,6 +93,18 @@ func (s *Summary) AddOutages(sites []ingress.Site, routes []ingress.RouteState) 
 		}
 	}
 	return sites
+}
+
+// withPause explains failing writes. A pause that lasts is an outage even before a visitor has met it.
+func withPause(outage ingress.Outage, r ingress.RouteState) ingress.Outage {
+	paused := ingress.Failure{Cause: ingress.CauseConfirm}
+	if r.PauseLasts && outage.Weight() < paused.Weight() {
+		outage = ingress.Outage{Failure: paused, Through: "the ingress", Everywhere: true}
+	}
+	if outage.Cause == ingress.CauseConfirm {
+		outage.Pause = r.Pause
+	}
+	return outage
 }
 
 func (s *Summary) outageOf(r ingress.RouteState) (outage ingress.Outage) {

@@ -92,3 +92,20 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, volume: pgdata}
             exp_annotations: {summary: "The backup of volume pgdata has failed, or is overdue", next: clusterctl volume problems}
+
+  - name: a lapse between two scrapes alerts, and so does a pause that outlasts a request
+    interval: 1m
+    input_series:
+      - {series: 'clusterd_volume_confirm_lapses_total{volume="pages",instance="m1"}', values: 0x4 1x5}
+      - {series: 'clusterd_volume_confirm_paused{volume="orders",instance="m1"}', values: 0x2 1x7}
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: WritesConfirmedWithoutStandby
+        exp_alerts:
+          - exp_labels: {severity: critical, volume: pages}
+            exp_annotations: {summary: Writes to volume pages were confirmed without a standby, next: clusterctl events}
+      - eval_time: 5m
+        alertname: WritesPaused
+        exp_alerts:
+          - exp_labels: {severity: critical, volume: orders}
+            exp_annotations: {summary: The ingress refuses writes to volume orders, next: clusterctl volume problems}

@@ -140,3 +140,18 @@ groups:
         annotations:
           summary: The backup of volume {{ $labels.volume }} has failed, or is overdue
           next: clusterctl volume problems
+
+      - alert: WritesConfirmedWithoutStandby
+        expr: max by (volume) (clusterd_volume_confirm_alone) == 1 or max by (volume) (increase(clusterd_volume_confirm_lapses_total[5m])) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: Writes to volume {{ $labels.volume }} were confirmed without a standby
+          next: clusterctl events
+
+      - alert: WritesPaused
+        expr: max by (volume) (clusterd_volume_confirm_paused) == 1
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: The ingress refuses writes to volume {{ $labels.volume }}
+          next: clusterctl volume problems

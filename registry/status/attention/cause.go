@@ -79,7 +79,7 @@ func indexOf(known []Problem) problemIndex {
 		}
 		for _, name := range p.Users {
 			_, found := index.volumeFaults[name]
-			if isBetter := !found || p.Restores; p.Bad && isBetter {
+			if isBetter := !found || p.Restores; p.Bad && !p.usersRun && isBetter {
 				index.volumeFaults[name] = p
 			}
 		}

@@ -26,3 +26,11 @@ func TestAdviceWithoutRegistryNeedsNoQuorum(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 }
+
+func TestAPauseExplainsNoFailedUnit(t *testing.T) {
+	failed := Problem{Unit: "db.service", Subject: unitSubject("db.service"), Bad: true}
+	paused := OfCopies(api.CopyProblem{Volume: "db", Kind: "paused", Bad: true, Units: []unit.Name{"db.service"}})
+	if all, _ := Explain([]Problem{failed, paused}, nil, time.Now()); all[0].Cause != "" {
+		t.Errorf("the unit's failure is put down to %q", all[0].Cause)
+	}
+}

@@ -33,9 +33,15 @@ func ofVisitedSite(site ingress.Site, known problemIndex, now time.Time) (Proble
 	return p, true
 }
 
+// takesNoWrites is the state of a site whose reads go on.
+const takesNoWrites = "takes no writes: "
+
 // stateOf is cautious about a fault that may be one machine's own. The other machines may serve
 // the site, or only have no visitors.
 func stateOf(o ingress.Outage) string {
+	if o.Pause != "" {
+		return takesNoWrites
+	}
 	isLocal := o.Cause == ingress.CauseUnreachable || o.Cause == ingress.CauseOldRoutes
 	if o.Unproven || isLocal && !o.Everywhere {
 		return mayBeDown
@@ -46,6 +52,10 @@ func stateOf(o ingress.Outage) string {
 // DescribeOutage says what the proxies see, and the command to begin with.
 func DescribeOutage(site ingress.Site) (what, next string) {
 	o := site.Outage
+	if o.Pause != "" {
+		what, next, _ = strings.Cut(strings.Map(phrase.Printable, o.Pause), "; ")
+		return what, next
+	}
 	name := shortName(o.Unit)
 	fails := "every request through " + o.Through + " fails"
 	writesFail := "every write through " + o.Through + " fails"

@@ -47,6 +47,8 @@ type Problem struct {
 	Outage bool `json:"-"`
 	// Users are the units of the volume that it is about.
 	Users []unit.Name `json:"-"`
+	// usersRun says that the problem does not keep Users from running, even if it is Bad.
+	usersRun bool
 	// Restores and DeadHolder are as in [api.CopyProblem].
 	Restores   bool   `json:"-"`
 	DeadHolder string `json:"-"`
@@ -364,7 +366,8 @@ func OfCopies(p api.CopyProblem) Problem {
 	if strings.Contains(p.Volume, ", ") {
 		t.About = "volume group " + p.Volume
 	}
-	if p.Kind == "fewer confirm" || p.Kind == "none confirms" { // two states of one problem
+	if p.Kind == "fewer confirm" || p.Kind == "none confirms" || p.Kind == "paused" { // states of one problem
+		t.usersRun = true
 		t.Subject, t.Kind = "copies "+p.Volume+" confirm", p.Kind
 	}
 	// Only its own machine explains the problem of one copy.

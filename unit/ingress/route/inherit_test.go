@@ -8,7 +8,8 @@ import (
 
 // Each row has the options in force for its last line.
 func TestInheritance(t *testing.T) {
-	const always, withGet = "confirm=always", "confirm=always confirm-get=yes"
+	const always = "confirm=always"
+	const withGet = "confirm=always confirm-get=yes"
 	for lines, want := range map[string]string{
 		"a.org confirm=always | a.org/x/y":                              always,
 		"a.org/x confirm=always confirm-get=yes | a.org/x/y":            withGet,

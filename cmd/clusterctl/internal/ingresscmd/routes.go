@@ -27,7 +27,8 @@ READY counts the instances that get new requests, and all instances. Notes on st
 why an instance gets none, why a route is not served, and why a certificate is missing or not
 renewed. A deployer sees the routes of its own sets.
 
-PORT and GUARDS are shown on a terminal, or with --fields. --full adds the values of the guards.`,
+PORT and GUARDS are shown on a terminal, or with --fields. --full adds the values of the guards.
+Likewise, CONFIRM has the confirm= in force, which may be inherited; +get stands for confirm-get=yes.`,
 		Example: "  clusterctl routes\n  clusterctl routes --output json",
 		Args:    cli.CheckArgs(cobra.NoArgs),
 	}
@@ -39,6 +40,9 @@ PORT and GUARDS are shown on a terminal, or with --fields. --full adds the value
 		}
 		if output.IsTerminal(p.Stdout) && !cmd.Flags().Changed("fields") {
 			flags.Fields = slices.Insert(slices.Clone(flags.Fields), 2, "port", "guards")
+			if slices.ContainsFunc(list.Routes, func(r ingress.RouteState) bool { return r.Confirm }) {
+				flags.Fields = slices.Insert(flags.Fields, 4, "confirm")
+			}
 		}
 		if err := output.PrintList(p.Stdout, flags, routeColumns, list.Routes, list.Routes); err != nil {
 			return err
@@ -86,6 +90,7 @@ func routeColumns(full bool) []output.Column[ingress.RouteState] {
 			}
 			return cmp.Or(kindsOf(r.Guards), "public")
 		}},
+		{Name: "confirm", Cell: ingress.RouteState.Confirmation},
 	}
 }
 
@@ -117,6 +122,9 @@ func routeNotes(routes []ingress.RouteState) (notes []string) {
 	for _, r := range routes {
 		if r.Problem != "" {
 			add(r.Name + ": " + r.Problem)
+		}
+		if r.Pause != "" {
+			add(r.Name + ": takes no writes: " + r.Pause)
 		}
 		for _, warning := range r.Warnings {
 			add(r.Name + ": " + warning)

@@ -222,6 +222,7 @@ func orPreview(p *cli.Program, dry *bool, scenario func([]api.Machine) api.Scena
 		if cmd.Name() == "drain" {
 			noteTiedInstances(cmd.Context(), p, client, machines)
 			whatif.NoteDrainedHolders(cmd.Context(), p, client, machines)
+			whatif.NotePauses(cmd.Context(), p, client, machines...)
 		}
 		return nil
 	})

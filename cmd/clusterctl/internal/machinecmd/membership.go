@@ -199,6 +199,7 @@ func (r *removal) preview(cmd *cobra.Command, client *api.Client, _ []string, ma
 		}
 	}
 	whatif.Print(r.Program, prospect, all.Machines, "No unit would move")
+	whatif.NotePauses(ctx, r.Program, client, machines...)
 	return nil
 }
 
@@ -214,6 +215,7 @@ func (r *removal) remove(ctx context.Context, client *api.Client, m api.Machine)
 			return err
 		}
 	}
+	whatif.NotePauses(ctx, r.Program, client, m)
 	if err := r.agreeToLose(ctx, m, lostDataAndImages(ctx, client, prospect, m)); err != nil {
 		return err
 	}

@@ -172,6 +172,9 @@ func planReboots(ctx context.Context, p *cli.Program, client *api.Client, machin
 			fmt.Fprintf(p.Stdout, "   %s\n", line)
 		}
 		planCopies(ctx, p, client, aloneIn(volumes.Volumes, m), m)
+		if slices.ContainsFunc(volumes.Volumes, whatif.ConfirmsAlways) {
+			whatif.NotePauses(ctx, p, client, m)
+		}
 	}
 	noteTiedInstances(ctx, p, client, machines)
 	return nil
@@ -185,7 +188,9 @@ func planCopies(ctx context.Context, p *cli.Program, client *api.Client, alone [
 	other := alone[0].Machine // a pair has no third
 	for i, v := range alone {
 		text := "volume " + v.Name + " has no standby meanwhile"
-		if v.Replication.Confirms {
+		if v.Replication.ConfirmsAlways {
+			text = "volume " + v.Name + " needs another standby meanwhile, or its writes pause"
+		} else if v.Replication.Confirms {
 			text += ", and answers are confirmed without one"
 		}
 		fmt.Fprintf(p.Stdout, "   %s\n", text)

@@ -78,6 +78,18 @@ func describeStandbys(v api.Volume) string {
 	}), ", ")
 }
 
+// noteConfirmation says below a list that confirm= has paused or lapsed.
+func noteConfirmation(p *cli.Program, v api.Volume) {
+	switch r := v.Replication; {
+	case r == nil:
+	case r.Pause != "":
+		p.Note("clusterctl: note: writes to %s are paused: %s; see clusterctl volume problems", v.Name, r.Pause)
+	case !r.LapseSince.IsZero():
+		p.Note("clusterctl: note: since %s, writes to %s are confirmed without a standby; see clusterctl volume problems",
+			output.LocalTime(r.LapseSince, time.DateTime), v.Name)
+	}
+}
+
 var errNotReplicated = errors.New("is no longer replicated")
 
 // awaitVolume polls a replicated volume until done says so, or returns an error.

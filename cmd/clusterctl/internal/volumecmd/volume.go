@@ -97,6 +97,7 @@ func newVolumeList(p *cli.Program) *cobra.Command {
 			if isReplicated(v) && v.Replication.OnGrant {
 				p.Note("clusterctl: note: %s is still served by %s, which only its standbys hear; see clusterctl volume problems", v.Name, v.Called())
 			}
+			noteConfirmation(p, v)
 			if whole, partial := v.PartialOf(); partial {
 				p.Note("clusterctl: note: %s on %s is left from an interrupted move; to continue: clusterctl volume move %s %[2]s; to discard it: clusterctl volume rm %[1]s --machine %[2]s", v.Name, v.Called(), whole)
 			}

@@ -61,6 +61,7 @@ func Sites(routes []ingress.RouteState, entry ingress.State, loss survival.Loss,
 			return i.Ready && !stops[i.Unit] && !slices.Contains(lost, i.Machine)
 		})
 		moves := slices.ContainsFunc(prospect.Moves, func(m api.Move) bool { return len(m.To) > 0 && slices.Contains(r.Units, m.Unit) })
+		pauses := func(p survival.Pause) bool { return slices.Contains(r.Datasets, p.Dataset) }
 		switch {
 		case r.Ready == 0:
 		case noEntry:
@@ -71,6 +72,8 @@ func Sites(routes []ingress.RouteState, entry ingress.State, loss survival.Loss,
 			sites = append(sites, Site{r.Name, true, "would go dark: no machine would take the floating address"})
 		case !survives && !moves:
 			sites = append(sites, Site{r.Name, true, "would go dark: its units would find no place"})
+		case slices.ContainsFunc(loss.Pauses, pauses):
+			sites = append(sites, Site{r.Name, false, "would take no writes: no machine would be left for a standby"})
 		case !survives:
 			sites = append(sites, Site{r.Name, false, "would be away until its units have moved"})
 		case slices.Contains(lost, entry.Holder.Machine):

@@ -103,11 +103,19 @@ func (ds datasets) areApart(u *routed) bool {
 }
 
 // addConfirm copies the option from the host's entry.
-func addConfirm(r *ingress.RouteState, h *host, path string) {
+func addConfirm(p *status.Snapshot, r *ingress.RouteState, h *host, path string) {
 	entry := h.entry.Routes[slices.IndexFunc(h.entry.Routes, func(r ingress.Route) bool { return r.Path == path })]
 	r.Confirm = entry.Confirm
 	r.ConfirmAlways = entry.ConfirmAlways
 	r.ConfirmGet = entry.ConfirmGet
+	for _, d := range entry.Datasets {
+		r.Datasets = append(r.Datasets, d.Name)
+		record := registry.Lookup[registry.Dataset](p.View, registry.DatasetKey(d.Name))
+		if pause := p.PauseOf(status.Dataset{Dataset: record, Name: d.Name}); pause.Why != "" && r.Ready > 0 {
+			r.Pause = pause.Why + "; " + pause.Next
+			r.PauseLasts = pause.Lasts
+		}
+	}
 	lacksData := entry.Confirm && len(entry.Datasets) == 0
 	if lacksData && r.Ready > 0 {
 		r.Warnings = append(r.Warnings, "it refuses requests that may change something, because its application has no replicated volume; "+

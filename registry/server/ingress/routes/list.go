@@ -91,6 +91,8 @@ func addCertificates(routes []ingress.RouteState, table *ingress.Table, describe
 
 func mask(r *ingress.RouteState, mask func(string) string) {
 	r.Problem, r.Certificate.Problem = mask(r.Problem), mask(r.Certificate.Problem)
+	r.Pause = mask(r.Pause)
+	r.Datasets = nil
 	for i := range r.Warnings {
 		r.Warnings[i] = mask(r.Warnings[i])
 	}
@@ -127,7 +129,7 @@ func (x *index) describe(p *status.Snapshot, sees func(set string) bool) []ingre
 					refuse(&r, takenBy(h, sees))
 				} else {
 					x.addGuards(&r, h, path)
-					addConfirm(&r, h, path)
+					addConfirm(p, &r, h, path)
 				}
 				all = append(all, r)
 			}

@@ -1,0 +1,138 @@
+package status
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/status/phrase"
+)
+
+// Pause says why a dataset with confirm=always takes no writes although it has a holder. Zero: it takes them.
+type Pause struct {
+	Why, Next string
+	// Lasts says that it won't end before a machine returns or a person acts. Other pauses may be
+	// over before a request has failed.
+	Lasts bool
+	// hasOwnProblem says that another problem of the volume describes the cause.
+	hasOwnProblem bool
+}
+
+// PauseOf goes by the holder's report, not by the standbys' leases: a standby needs no clusterd to confirm.
+func (p *Snapshot) PauseOf(d Dataset) Pause {
+	if !d.GetConfirmsAlways() || !p.isServed(d) {
+		return Pause{}
+	}
+	holder := p.Called(registry.MachineID(d.Holder))
+	report := p.CopyReport(d, d.Holder)
+	journal := "journalctl -u clusterd-copies on " + holder
+	mayAnswer := func(id string) bool { return p.takesRounds(d, id) }
+	switch {
+	case p.hasTwoBranches(d):
+		_, choice, _ := strings.Cut(d.Waits, "; ")
+		return Pause{Why: "the disk of " + holder + " was set back", Next: choice, Lasts: true, hasOwnProblem: true}
+	case report.GetStall() != nil:
+		return Pause{Why: report.Stall.Describe(holder), Next: journal, hasOwnProblem: true}
+	case report.GetSendProblem() != "":
+		return Pause{Why: holder + " can't send its snapshots", Next: p.repairSender(d)}
+	case len(d.Unjoined) > 0:
+		next := cmp.Or(d.JoinWaits, "wait until they are merged")
+		return Pause{Why: "the application's volumes are not replicated together yet", Next: next}
+	case report.GetPause() == "" && len(d.Confirming.GetStandbys()) > 0:
+		return Pause{}
+	case len(d.Witnesses) > 0 && !slices.ContainsFunc(d.Witnesses, mayAnswer):
+		return p.pauseForWitness(d)
+	}
+	return p.pauseForStandby(d)
+}
+
+// isServed says that the holder's last report describes a dataset in use.
+func (p *Snapshot) isServed(d Dataset) bool {
+	hasHolder := !d.InElection() && (d.RunsOnGrant() || !p.IsLost(registry.MachineID(d.Holder)))
+	return d.Started && !d.Removed && hasHolder
+}
+
+// hasTwoBranches says that a person must choose between a holder that was set back and its standby.
+func (p *Snapshot) hasTwoBranches(d Dataset) bool {
+	isOpen := d.Phase == registry.DatasetPhase_DATASET_SERVING && d.Waits != "" && !d.Removed
+	return isOpen && p.CopyReport(d, d.Holder).GetSetBack() != nil
+}
+
+func (p *Snapshot) isInReach(id string) bool { return p.Machine(registry.MachineID(id)).Reachable() }
+
+func (p *Snapshot) takesRounds(d Dataset, standby string) bool {
+	return p.isInReach(standby) && !slices.Contains(p.CopyReport(d, d.Holder).GetFailing(), standby)
+}
+
+func (p *Snapshot) someCalled(ids []string) string {
+	var names []string
+	for _, id := range ids {
+		names = append(names, p.Called(registry.MachineID(id)))
+	}
+	return phrase.SomeOf(names)
+}
+
+func (p *Snapshot) pauseForWitness(d Dataset) Pause {
+	holder := p.Called(registry.MachineID(d.Holder))
+	why := holder + " has rebooted, and only " + p.someCalled(d.Witnesses) + " can show that it still has all confirmed writes"
+	if i := slices.IndexFunc(d.Witnesses, p.isInReach); i >= 0 {
+		return Pause{Why: why, Next: p.repairStandby(d, d.Witnesses[i])}
+	}
+	first := p.Called(registry.MachineID(d.Witnesses[0]))
+	next := "bring " + first + " back; or, if the disk of " + holder + " was not reverted: clusterctl machine confirm-dead " + first
+	return Pause{Why: why, Next: next, Lasts: true}
+}
+
+func (p *Snapshot) pauseForStandby(d Dataset) Pause {
+	working := slices.DeleteFunc(slices.Clone(d.Standbys), func(id string) bool { return !p.takesRounds(d, id) })
+	listed := slices.DeleteFunc(slices.Clone(working), d.lacksConfirmed)
+	inReach := slices.IndexFunc(d.Standbys, p.isInReach)
+	switch {
+	case len(listed) > 0:
+		return Pause{Why: "the copy on " + p.someCalled(listed) + " is still receiving earlier writes", Next: p.catchUp(d, listed[0])}
+	case len(working) > 0:
+		return Pause{Why: "the copy on " + p.someCalled(working) + " is not complete yet", Next: p.catchUp(d, working[0])}
+	case inReach >= 0:
+		id := d.Standbys[inReach]
+		return Pause{Why: "its standby on " + p.Called(registry.MachineID(id)) + " takes no data", Next: p.repairStandby(d, id)}
+	}
+	pause := Pause{Why: "it has no standby", Next: "wait until another machine has a copy"}
+	if len(d.Standbys) > 0 {
+		pause.Why = "its standby on " + p.someCalled(d.Standbys) + " is out of reach"
+		pause.Next = "bring " + p.someCalled(d.Standbys) + " back, or wait until another machine that fits has a copy"
+	}
+	if !p.mayGetStandby(d) {
+		pause.Next = p.findStandby(d)
+		pause.Lasts = true
+	}
+	return pause
+}
+
+// repairStandby is for a standby that fails although its machine counts as alive.
+func (p *Snapshot) repairStandby(d Dataset, id string) string {
+	on := p.Called(registry.MachineID(id))
+	if p.CopyReport(d, id).GetPressure() != "" {
+		return "make room in the pool on " + on
+	}
+	return "check that " + on + " runs, and that " + p.Called(registry.MachineID(d.Holder)) + " reaches it; see journalctl -u clusterd-copies on " + on
+}
+
+// repairSender is for a holder whose rounds fail by its own fault.
+func (p *Snapshot) repairSender(d Dataset) string {
+	on := p.Called(registry.MachineID(d.Holder))
+	if p.CopyReport(d, d.Holder).GetPressure() != "" {
+		return "make room in the pool on " + on
+	}
+	return "journalctl -u clusterd-copies on " + on
+}
+
+func (p *Snapshot) pauseProblems(d Dataset) []api.CopyProblem {
+	pause := p.PauseOf(d)
+	if pause.Why == "" || pause.hasOwnProblem {
+		return nil
+	}
+	return []api.CopyProblem{{Volume: strings.Join(d.Volumes, ", "), Units: d.unitsWithRouted(), Kind: "paused", Bad: true,
+		What: "pauses the writes of confirm=always: " + pause.Why, Next: pause.Next}}
+}

@@ -1,0 +1,44 @@
+package status
+
+import (
+	"slices"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// Successors returns the standbys whose copies would be promoted without an operator, if the holder
+// died now. hasMaxLoss says whether a unit sets MaxLoss= itself.
+func Successors(d *registry.Dataset, reportOf func(id string) *registry.DatasetCopy, hasMaxLoss func() bool) []string {
+	holder := reportOf(d.GetHolder())
+	if !d.GetConfirmsAlways() {
+		return holder.GetInSync()
+	}
+	var found []string
+	for _, id := range d.Confirming.GetStandbys() {
+		own := reportOf(id)
+		if !own.WasSeenInThisBoot() || own.Broken != "" {
+			continue
+		}
+		if slices.Contains(holder.GetInSync(), id) || own.Complete && !hasMaxLoss() {
+			found = append(found, id)
+		}
+	}
+	return found
+}
+
+func (p *Snapshot) successors(d Dataset) []string {
+	reportOf := func(id string) *registry.DatasetCopy { return p.CopyReport(d, id) }
+	return Successors(d.Dataset, reportOf, func() bool { return slices.ContainsFunc(d.UnitNames(), p.setsMaxLoss) })
+}
+
+// setsMaxLoss parses the unit's file, which is needed only while a standby is far behind.
+func (p *Snapshot) setsMaxLoss(name unit.Name) bool {
+	hash := unit.Hash(registry.Lookup[registry.Unit](p.View, registry.UnitKey(name)).GetFile())
+	f, err := unit.Parse(string(name), p.View.File(hash))
+	if err != nil {
+		return false
+	}
+	options, _ := f.Options(name) // a file with wrong ones was refused
+	return options.HasMaxLoss()
+}
