@@ -43,33 +43,37 @@ func (l *Lab) Thaw(machine string) error {
 	return l.withMachine(machine, func(record) error { return l.thawDisks(machine) })
 }
 
-// freezeDisk freezes the file system of which clone returns a detached mount.
 func (l *Lab) freezeDisk(machine, name string, clone func(record) (int, error)) error {
 	err := l.withMachine(machine, func(r record) error {
 		if !r.running() {
 			return fmt.Errorf("%w: it is off", ErrState)
 		}
-		if l.hasFrozenDisk(machine) { // freezing the pool would wait for /var
-			return fmt.Errorf("%w: one is frozen already", ErrState)
-		}
-		tree, err := clone(r)
-		if err != nil {
-			return err
-		}
-		defer unix.Close(tree)
-		at := filepath.Join(l.machineDir(machine), name)
-		if err := os.Mkdir(at, 0o700); err != nil {
-			return err
-		}
-		if err := unix.MoveMount(tree, "", unix.AT_FDCWD, at, unix.MOVE_MOUNT_F_EMPTY_PATH); err != nil {
-			return errors.Join(err, os.Remove(at))
-		}
-		return ioctlAt(at, freezeRequest)
+		return l.freezeMount(r, name, clone)
 	})
 	if err != nil {
 		return fmt.Errorf("freeze a disk of machine %s: %w", machine, err)
 	}
 	return nil
+}
+
+// freezeMount freezes the file system of which clone returns a detached mount.
+func (l *Lab) freezeMount(r record, name string, clone func(record) (int, error)) error {
+	if l.hasFrozenDisk(r.Name) { // freezing the pool would wait for /var
+		return fmt.Errorf("%w: one is frozen already", ErrState)
+	}
+	tree, err := clone(r)
+	if err != nil {
+		return err
+	}
+	defer unix.Close(tree)
+	at := filepath.Join(l.machineDir(r.Name), name)
+	if err := os.Mkdir(at, 0o700); err != nil {
+		return err
+	}
+	if err := unix.MoveMount(tree, "", unix.AT_FDCWD, at, unix.MOVE_MOUNT_F_EMPTY_PATH); err != nil {
+		return errors.Join(err, os.Remove(at))
+	}
+	return ioctlAt(at, freezeRequest)
 }
 
 func cloneMount(dir string) (int, error) {

@@ -7,9 +7,11 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"golang.org/x/sys/unix"
 )
 
-// lasting are the directories that hold all that a machine has on its disk.
+// lasting are the directories that hold all that a machine has on its disk. var comes first.
 var lasting = []string{"var", "home", "srv", "roothome", "upper"}
 
 func (p places) snapshot(machine string) string {
@@ -20,8 +22,8 @@ func (p places) snapshot(machine string) string {
 // stands still meanwhile, so the copy is of one instant.
 func (l *Lab) Snapshot(machine string) error {
 	fresh := l.snapshot(machine) + ".new"
-	err := l.whileStill(machine, func(record) error {
-		if err := errors.Join(os.RemoveAll(fresh), copyDisk(l.machineDir(machine), fresh)); err != nil {
+	err := l.whileStill(machine, func(r record) error {
+		if err := errors.Join(os.RemoveAll(fresh), l.saveDisk(r, fresh)); err != nil {
 			return err
 		}
 		return errors.Join(os.RemoveAll(l.snapshot(machine)), os.Rename(fresh, l.snapshot(machine)))
@@ -30,6 +32,39 @@ func (l *Lab) Snapshot(machine string) error {
 		return fmt.Errorf("snapshot machine %s: %w", machine, err)
 	}
 	return nil
+}
+
+// saveDisk copies a disk of the machine's own as one sparse file. A copy of its files would read the
+// gigabytes that the pool has only reserved, while the kernel still writes to that pool.
+func (l *Lab) saveDisk(r record, to string) error {
+	if !exists(l.disk(r.Name)) {
+		return copyDisk(l.machineDir(r.Name), to, lasting)
+	}
+	if err := errors.Join(l.mountDisk(r), copyDisk(l.machineDir(r.Name), to, lasting[1:])); err != nil {
+		return err
+	}
+	if err := l.freezeMount(r, frozenVar, l.cloneVar); err != nil {
+		return err
+	}
+	err := command("cp", "--sparse=always", l.disk(r.Name), filepath.Join(to, "disk"))
+	return errors.Join(err, l.thawDisks(r.Name))
+}
+
+// revertDisk gives a machine that is off the disk of its snapshot.
+func (l *Lab) revertDisk(r record) error {
+	from := l.snapshot(r.Name)
+	saved := filepath.Join(from, "disk")
+	if !exists(saved) {
+		return copyDisk(from, l.machineDir(r.Name), lasting)
+	}
+	if err := unix.Unmount(l.Dir(r.Name), unix.MNT_DETACH); err != nil && !errors.Is(err, unix.EINVAL) {
+		return fmt.Errorf("unmount %s: %w", l.Dir(r.Name), err)
+	}
+	// The former file system may still write to its file.
+	if err := command("cp", "--sparse=always", "--remove-destination", saved, l.disk(r.Name)); err != nil {
+		return err
+	}
+	return errors.Join(l.mountDisk(r), copyDisk(from, l.machineDir(r.Name), lasting[1:]))
 }
 
 // DeleteSnapshot frees the room that a machine's snapshot takes on the host.
@@ -51,7 +86,7 @@ func (l *Lab) Restore(ctx context.Context, machine string) error {
 			return err
 		}
 	}
-	if err := l.whileStill(machine, func(record) error { return copyDisk(l.snapshot(machine), l.machineDir(machine)) }); err != nil {
+	if err := l.whileStill(machine, l.revertDisk); err != nil {
 		return fmt.Errorf("restore machine %s: %w", machine, err)
 	}
 	return l.Start(ctx, machine)
@@ -70,7 +105,7 @@ func (l *Lab) Clone(ctx context.Context, machine string) (string, error) {
 			return err
 		}
 		clone.MachineID, clone.Neighbours = r.MachineID, r.Neighbours
-		if err := copyDisk(l.machineDir(machine), l.machineDir(clone.Name)); err != nil {
+		if err := copyDisk(l.machineDir(machine), l.machineDir(clone.Name), lasting); err != nil {
 			return err
 		}
 		if err := l.setDelay(&clone, clone.cableDelay()); err != nil {
@@ -105,10 +140,10 @@ func (l *Lab) whileStill(machine string, do func(record) error) (err error) {
 	return do(r)
 }
 
-// copyDisk makes the lasting directories of one place those of another. They are emptied and
+// copyDisk makes some directories of one place those of another. They are emptied and
 // not replaced, since a disk of the machine's own may be mounted on one.
-func copyDisk(from, to string) error {
-	for _, dir := range lasting {
+func copyDisk(from, to string, dirs []string) error {
+	for _, dir := range dirs {
 		target := filepath.Join(to, dir)
 		if err := emptyDir(target); err != nil {
 			return err

@@ -41,7 +41,8 @@ func (p places) setRate(r *record, megabits int) error {
 
 func limitLink(link netlink.Link, megabits int) error {
 	const burstBytes = 128 << 10 // TCP's bundles of 64 KiB pass whole
-	root := netlink.QdiscAttrs{LinkIndex: link.Attrs().Index, Handle: netlink.MakeHandle(1, 0), Parent: netlink.HANDLE_ROOT}
+	root := netlink.QdiscAttrs{LinkIndex: link.Attrs().Index, Parent: netlink.HANDLE_ROOT}
+	root.Handle = netlink.MakeHandle(1, 0)
 	bucket := &netlink.Tbf{QdiscAttrs: root}
 	if megabits == 0 {
 		return netlink.QdiscDel(bucket)
