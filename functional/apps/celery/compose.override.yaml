@@ -1,6 +1,6 @@
 services:
   web:
-    x-cluster: {Route: app.example.test confirm=replicated}
+    x-cluster: {Route: app.example.test confirm=always}
 
 volumes:
   db:

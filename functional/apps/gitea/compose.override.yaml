@@ -1,6 +1,6 @@
 services:
   server:
-    x-cluster: {Route: app.example.test port=3000 confirm=replicated}
+    x-cluster: {Route: app.example.test port=3000 confirm=always}
 
 volumes:
   data:

@@ -40,14 +40,8 @@ def check_cron():
 def read():
     check_cron()
     site = http.client.HTTPSConnection(HOST, context=trust())
-    lacking = []
     for item in call("getMediaLibrary", {"number": 10000}):
         key = item["title"].removesuffix(".txt")
         site.request("GET", urllib.parse.urlsplit(item["link"]).path)
-        if site.getresponse().read() == key.encode():
-            lacking = []
-            yield key
-        else:
-            lacking.append(key)
-        # Two volumes have two snapshots, between which one upload can fall. That one counts as lost.
-        assert len(lacking) < 2, f"the library lists {lacking}, but has no such files"
+        assert site.getresponse().read() == key.encode(), f"the library lists {key}, but has no such file"
+        yield key

@@ -19,7 +19,7 @@ services:
       update_config:
         monitor: 1s
     x-cluster:
-      Route: shop.example.org confirm=replicated
+      Route: shop.example.org confirm=always
 
   migrate:
     image: shop:${SHOP_VERSION:-1}
@@ -46,4 +46,4 @@ services:
 volumes:
   data:
     x-cluster:
-      Copies: 2
+      Copies: ${SHOP_COPIES:-2}
