@@ -33,15 +33,19 @@ func BenchmarkConfirmedFailover(b *testing.B) {
 	for _, row := range []struct {
 		name             string
 		partition, leads bool
+		copies           int
 		outageMax        float64
 	}{
-		{"power-cut-follower", false, false, 12},
-		{"power-cut-leader", false, true, 15},
-		{"partition-follower", true, false, 12},
-		{"partition-leader", true, true, 15},
+		{"power-cut-follower", false, false, 2, 15},
+		{"power-cut-leader", false, true, 2, 18},
+		{"power-cut-follower-3-copies", false, false, 3, 10},
+		{"power-cut-leader-3-copies", false, true, 3, 13},
+		{"partition-follower", true, false, 2, 15},
+		{"partition-leader", true, true, 2, 18},
 	} {
 		b.Run(row.name, func(b *testing.B) {
-			cut := ownCluster(b, servers(lab.Options{Name: "confirmcut"})).shopFailsOver(row.partition, row.leads)
+			c := ownCluster(b, servers(lab.Options{Name: "confirmcut"}))
+			cut := c.shopFailsOver(row.copies, row.partition, row.leads)
 			b.ReportMetric(cut.Outage.Seconds(), "away-s")
 			b.ReportMetric(float64(cut.Lost), "lost")
 			if cut.Lost > 0 {
@@ -53,16 +57,18 @@ func BenchmarkConfirmedFailover(b *testing.B) {
 }
 
 // shopFailsOver hits the engine's leader, or a machine that leads neither the engine nor etcd.
-func (c *cluster) shopFailsOver(partition, leads bool) demoshop.PowerCut {
+func (c *cluster) shopFailsOver(copies int, partition, leads bool) demoshop.PowerCut {
+	c.Setenv("SHOP_COPIES", strconv.Itoa(copies))
 	shop := c.openShop(1)
 	victim, etcdLeader := c.engineLeader(), c.etcdLeader(c.running()...)
 	if leaders := []string{victim, etcdLeader}; !leads {
 		victim = slices.DeleteFunc(c.running(), func(m string) bool { return slices.Contains(leaders, m) })[0]
 	}
-	if holder, _ := c.inSync(demoshop.Volume); holder != victim {
+	if holder, _ := c.allInSync(demoshop.Volume, copies); holder != victim {
 		c.ctl("volume", "move", demoshop.Volume, victim)
 	}
-	_, standby := c.inSync(demoshop.Volume)
+	_, standbys := c.allInSync(demoshop.Volume, copies)
+	standby := standbys[0]
 	fault, ingress := shop.CutPower, victim
 	if partition {
 		fault, ingress = shop.Partition, thirdMachine(victim, standby)
@@ -81,16 +87,37 @@ func (c *cluster) shopFailsOver(partition, leads bool) demoshop.PowerCut {
 }
 
 // confirmedPostgres boots a cluster with PostgreSQL behind a route that confirms.
-func confirmedPostgres(b *testing.B) (s orderStore, holder, standby string) {
+func confirmedPostgres(b *testing.B, value string) (s orderStore, holder, standby string) {
 	c := ownCluster(b, servers(lab.Options{Name: "confirmbench"}))
 	c.pushStore(c.imageOf(databasesImage))
 	c.ctl("ingress", "enable")
-	s = c.openStore("postgres", "confirm=replicated")
+	s = c.openStore("postgres", "confirm="+value, 2)
 	holder, standby = c.inSync(s.volume())
 	for _, m := range c.running() {
 		s.stored(m, "")
 	}
 	return s, holder, standby
+}
+
+// BenchmarkConfirmedBurst measures for how long a burst of writes into the volume pauses the orders.
+func BenchmarkConfirmedBurst(b *testing.B) {
+	for _, written := range bursts {
+		b.Run(strings.ReplaceAll(written.name, " ", "-"), func(b *testing.B) {
+			s, holder, standby := confirmedPostgres(b, always)
+			crowd := s.admit(thirdMachine(holder, standby), demoshop.Load())
+			s.awaitOrders(8, crowd)
+			begun := time.Now()
+			s.writeBurst(holder, written)
+			s.awaitOrders(1, crowd)
+			took := time.Since(begun)
+			orders := crowd.Stop()
+			reportFigures(b, map[string]float64{
+				"pause-s":      customers.LongestPause(orders).Seconds(),
+				"replicated-s": took.Seconds(),
+				"failed":       float64(len(customers.Failed(orders))),
+			})
+		})
+	}
 }
 
 // under returns the orders that customers were answered while work ran. None may fail.
@@ -123,7 +150,7 @@ func (s orderStore) bareRoundsOf(holder, standby string) *bareRounds {
 // BenchmarkConfirmedAnswers compares answers with bare rounds. Those run at the shop's load, on a
 // route that doesn't wait. An answer's wait is its time beyond that of such a route.
 func BenchmarkConfirmedAnswers(b *testing.B) {
-	s, holder, standby := confirmedPostgres(b)
+	s, holder, standby := confirmedPostgres(b, always)
 	ingress, plain := thirdMachine(holder, standby), s
 	plain.url += "unconfirmed"
 	bare := s.bareRoundsOf(holder, standby)
@@ -167,7 +194,7 @@ func reportFigures(b *testing.B, figures map[string]float64) {
 func BenchmarkConfirmedStandbyDeath(b *testing.B) {
 	for _, role := range []string{"follower", "leader"} {
 		b.Run(role, func(b *testing.B) {
-			s, holder, standby := confirmedPostgres(b)
+			s, holder, standby := confirmedPostgres(b, "replicated")
 			hasRole := func() bool { return (s.etcdLeader(s.running()...) == standby) == (role == "leader") }
 			moveTo := func(next string) {
 				s.ctl("volume", "move", s.volume(), next)
@@ -244,7 +271,7 @@ func (c *cluster) pgbench(name, label string, args ...string) float64 {
 // pause. One customer always waits for the next round while another's is under way.
 func BenchmarkConfirmedPgbench(b *testing.B) {
 	const name = "postgres-store"
-	s, holder, _ := confirmedPostgres(b)
+	s, holder, _ := confirmedPostgres(b, always)
 	s.ctl("exec", name, "pgbench", "-iq", "-s", "10")
 	var ordinary, busy []float64
 	var orders []customers.Order

@@ -149,5 +149,8 @@ func (s *grantedSite) clusterdIsStopped() {
 
 func (s *grantedSite) standbyDies() {
 	s.servesThrough("when the standby died", 0, func() { s.cutPower(s.standby) })
-	s.alerts("has its answers confirmed without a standby")
+	s.eventually("the third machine is the standby", soon, func() (string, bool) {
+		_, standby := s.inSync("site_data")
+		return standby, standby == s.third
+	})
 }

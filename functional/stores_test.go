@@ -19,7 +19,7 @@ import (
 
 // storeScript runs testdata/store on the kind of storage that its argument names.
 const storeScript = `case $1 in
-files) exec /store files /data ;;
+files | rename) exec /store $1 /data ;;
 sqlite)
 	sqlite3 /data/db 'PRAGMA journal_mode=WAL'
 	exec /store sql 1 sqlite3 -bail /data/db
@@ -49,10 +49,32 @@ services:
     environment: {PGHOST: /tmp, PGUSER: postgres}
     healthcheck: {test: "busybox nc 127.0.0.1 8080 </dev/null", interval: 1s, start_period: 2m}
     volumes: ["data:/data"]
-    x-cluster: {Route: [KIND.example.test OPTION, KIND.example.test/unconfirmed], RoutePort: 8080}
+    x-cluster: {Route: [KIND.example.test OPTION, KIND.example.test/unconfirmed confirm=no], RoutePort: 8080}
 volumes:
   data:
-    x-cluster: {Copies: 2}
+    x-cluster: {Copies: COPIES}
+`
+
+// keysProject has idempotency keys and orders in two volumes of two units.
+const keysProject = `name: keys
+services:
+  web:
+    image: store
+    restart: always
+    command: /store keys /data db
+    depends_on: [db]
+    volumes: ["keys:/data"]
+    x-cluster: {Route: keys.example.test OPTION, RoutePort: 8080}
+  db:
+    image: store
+    restart: always
+    command: /store synced /data
+    volumes: ["data:/data"]
+volumes:
+  keys:
+    x-cluster: {Copies: COPIES}
+  data:
+    x-cluster: {Copies: COPIES}
 `
 
 // pushStore pushes the image "store": a base with testdata/store and storeScript.
@@ -85,10 +107,14 @@ func (c *cluster) orderStore(name string) orderStore {
 	return orderStore{cluster: c, name: name, url: "https://" + name + ".example.test/", rootPEM: c.ctl("ingress", "ca")}
 }
 
-// openStore starts a storeProject of the kind postgres, sqlite or files, with an option for its route.
-func (c *cluster) openStore(kind, option string) orderStore {
+// openStore starts a store of the kind postgres, sqlite, files, rename or keys, with an option for its route.
+func (c *cluster) openStore(kind, option string, copies int) orderStore {
 	c.Helper()
-	project := strings.NewReplacer("KIND", kind, "OPTION", option).Replace(storeProject)
+	project := storeProject
+	if kind == "keys" {
+		project = keysProject
+	}
+	project = strings.NewReplacer("KIND", kind, "OPTION", option, "COPIES", fmt.Sprint(copies)).Replace(project)
 	c.ctl("apply", "--yes", c.dir(map[string]string{"compose.yaml": project}))
 	return c.orderStore(kind)
 }
@@ -110,6 +136,64 @@ func (s orderStore) stored(machine, from string) (ids []string) {
 		return fmt.Sprint(err), err == nil
 	})
 	return ids
+}
+
+// burst is a number of files that a store writes at once, beside its orders.
+type burst struct {
+	name             string
+	files, sizeBytes int
+	megabits         int // the rate of the holder's link meanwhile; 0: unlimited
+}
+
+var bursts = []burst{
+	{"300 MB at 100 Mbit", 1, 300e6, 100},
+	{"1 GiB", 1, 1 << 30, 0},
+	{"40000 files", 40_000, 500, 0},
+}
+
+// beginBurst first deletes the files of the last burst.
+func (s orderStore) beginBurst(holder string, b burst) {
+	s.Helper()
+	s.check(s.lab.Throttle(holder, b.megabits))
+	s.awaitPage(holder, fmt.Sprintf("burst?files=%d&bytes=%d", b.files, b.sizeBytes), "begun")
+}
+
+// writeBurst returns when the program has written the files. The standby may still lack them.
+func (s orderStore) writeBurst(holder string, b burst) {
+	s.Helper()
+	s.beginBurst(holder, b)
+	s.awaitPage(holder, "burst", "done")
+}
+
+func (s orderStore) awaitPage(machine, path, want string) {
+	s.Helper()
+	s.eventually(s.url+path+" says "+want, recoveryLimit, func() (string, bool) {
+		page, err := s.through(machine).Get(s.Context(), path)
+		return fmt.Sprint(page, err), page == want
+	})
+}
+
+// allInSync waits until a volume has exactly so many copies, all in sync.
+func (c *cluster) allInSync(volume string, copies int) (holder string, standbys []string) {
+	c.Helper()
+	c.eventually(fmt.Sprint(volume, " has ", copies, " copies in sync"), recoveryLimit, func() (string, bool) {
+		var all []listedVolume
+		c.read(&all, "volume", "list", "-o", "json")
+		standbys = nil
+		for _, v := range all {
+			if v.Name != volume || v.Replication.Waits != "" || len(v.Replication.Standbys) != copies-1 {
+				continue
+			}
+			holder = v.Hostname
+			for _, standby := range v.Replication.Standbys {
+				if standby.InSync {
+					standbys = append(standbys, standby.Hostname)
+				}
+			}
+		}
+		return fmt.Sprintf("%+v", all), len(standbys) == copies-1
+	})
+	return holder, standbys
 }
 
 // admit lets customers place orders through a machine, at most until the test ends.

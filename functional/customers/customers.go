@@ -26,6 +26,20 @@ type Order struct {
 	Err            error // nil: it was confirmed
 }
 
+// StatusError is a complete answer with another status than 200.
+type StatusError struct {
+	Status           int
+	RetryAfter, Text string
+}
+
+func (e StatusError) Error() string { return fmt.Sprintf("status %d: %s", e.Status, e.Text) }
+
+// Refusal returns the answer that made an order fail. It is zero if there was none.
+func (o Order) Refusal() (refusal StatusError) {
+	errors.As(o.Err, &refusal)
+	return refusal
+}
+
 // Site is where orders go. All fields are required.
 type Site struct {
 	Lab     *lab.Lab
@@ -58,23 +72,29 @@ func call(ctx context.Context, client *http.Client, method, url, body string) (s
 	defer response.Body.Close()
 	answer, err := io.ReadAll(response.Body)
 	if err == nil && response.StatusCode != http.StatusOK {
-		err = fmt.Errorf("status %d: %s", response.StatusCode, strings.TrimSpace(string(answer)))
+		err = StatusError{response.StatusCode, response.Header.Get("Retry-After"), strings.TrimSpace(string(answer))}
 	}
 	return string(answer), err
 }
 
 // Stored returns the site's IDs. It may leave out those that sort before from.
 func (s Site) Stored(ctx context.Context, from string) ([]string, error) {
+	listed, err := s.Get(ctx, "?from="+from)
+	return strings.Fields(listed), err
+}
+
+// Get returns the page at the site's URL with a suffix.
+func (s Site) Get(ctx context.Context, suffix string) (string, error) {
 	client := s.client(1)
 	defer client.CloseIdleConnections()
-	listed, err := call(ctx, client, http.MethodGet, s.URL+"?from="+from, "")
-	return strings.Fields(listed), err
+	return call(ctx, client, http.MethodGet, s.URL+suffix, "")
 }
 
 // Load says how many customers there are, and how long each pauses after an answer.
 type Load struct {
 	Customers int
 	Pause     time.Duration
+	Retries   bool // a failed order is sent again with its ID; each attempt is an [Order]
 }
 
 // Crowd is customers who place orders until they are stopped.
@@ -95,23 +115,31 @@ func (s Site) Start(ctx context.Context, load Load) *Crowd {
 	c := &Crowd{client: s.client(load.Customers), leave: leave, abort: abort}
 	for range load.Customers {
 		c.group.Go(func() {
+			var last Order
 			for open.Err() == nil {
-				c.place(ctx, s.URL)
-				time.Sleep(load.Pause)
+				id := fmt.Sprint(time.Now().UnixMilli(), "-", rand.Text()[:10])
+				if load.Retries && last.Err != nil {
+					id = last.ID
+				}
+				last = c.place(ctx, s.URL, id)
+				select {
+				case <-open.Done():
+				case <-time.After(load.Pause):
+				}
 			}
 		})
 	}
 	return c
 }
 
-func (c *Crowd) place(ctx context.Context, url string) {
-	o := Order{Sent: time.Now()}
-	o.ID = fmt.Sprint(o.Sent.UnixMilli(), "-", rand.Text()[:10])
+func (c *Crowd) place(ctx context.Context, url, id string) Order {
+	o := Order{ID: id, Sent: time.Now()}
 	o.Answer, o.Err = call(ctx, c.client, http.MethodPost, url, o.ID)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	o.Answered = time.Now()
 	c.orders = append(c.orders, o)
+	return o
 }
 
 // Stop waits for the orders under way, and returns all, in the order of their answers. It may be called again.

@@ -1,6 +1,9 @@
 // Command store takes the orders of package customers on port 8080.
 //
 //	store files DIR          writes each order to a file, without fsync
+//	store synced DIR         does so with fsync
+//	store rename DIR         adds it to a file that it replaces by rename, without fsync
+//	store keys DIR HOST      passes it to the store at HOST, unless DIR has its idempotency key
 //	store sql N COMMAND...   inserts it through one of N sessions of psql or sqlite3
 //	store relay HOST         resolves HOST anew for each request, and passes it to the store there
 package main
@@ -21,6 +24,7 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+	"time"
 )
 
 type store interface {
@@ -33,6 +37,13 @@ func main() {
 	switch os.Args[1] {
 	case "files":
 		server.Handler = handler(directory(os.Args[2]))
+	case "synced":
+		server.Handler = handler(syncedDirectory{directory(os.Args[2])})
+	case "rename":
+		server.Handler = handler(openRenamedLists(os.Args[2]))
+	case "keys":
+		client := &http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
+		server.Handler = handler(keyedStore{dir: os.Args[2], url: "http://" + os.Args[3] + server.Addr, client: client})
 	case "sql":
 		count, err := strconv.Atoi(os.Args[2])
 		check(err)
@@ -62,7 +73,12 @@ func check(err error) {
 }
 
 func handler(s store) http.HandlerFunc {
+	var bursts burster
 	return func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/burst" {
+			bursts.ServeHTTP(w, r)
+			return
+		}
 		var ids []string
 		body, err := io.ReadAll(r.Body)
 		if r.Method == http.MethodGet {
@@ -91,7 +107,7 @@ func (d directory) add(id string) error {
 func (d directory) list(from string) (ids []string, err error) {
 	entries, err := os.ReadDir(string(d))
 	for _, e := range entries {
-		if e.Name() < from {
+		if e.Name() < from || e.IsDir() {
 			continue
 		}
 		text, err := os.ReadFile(filepath.Join(string(d), e.Name()))

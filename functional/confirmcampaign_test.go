@@ -1,0 +1,226 @@
+package functional
+
+import (
+	"cmp"
+	"errors"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"net/url"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/clusterd/clusterd/functional/customers"
+	"github.com/clusterd/clusterd/functional/lab"
+)
+
+// The flags of TestNoConfirmedWriteIsLost.
+var (
+	confirmFaults   = flag.Int("confirm-faults", 0, "how many random faults to make; with -for, at most so many")
+	confirmKinds    = flag.String("confirm-kinds", "", "a regular expression for faults, such as 'pause of the holder'")
+	confirmValue    = flag.String("confirm", always, "the value of confirm= under faults: always or replicated")
+	confirmStores   = flag.String("confirm-stores", "", "the stores under faults, with their copies, as in "+allStores)
+	confirmMachines = flag.Int("confirm-machines", 0, "3 or 4; 0: as many as the faults need")
+)
+
+const (
+	always    = "always"
+	allStores = "postgres=2,sqlite=3,files=2,keys=2,rename=3"
+	// holderFaults are the plain faults of a holder.
+	holderFaults = "^(power cut|partition|one-way partition|pause|drain) of the holder$"
+)
+
+// TestNoConfirmedWriteIsLost hits stores with random faults, on machines that lose cached writes. Each
+// must take orders again without an operator, and have all that it has confirmed. No event may say
+// anything false. Without flags, it leaves the costly faults to the tests below.
+//
+//test:promise confirmed writes
+//test:campaign faults of each role
+//test:data confirmed orders
+func TestNoConfirmedWriteIsLost(t *testing.T) {
+	c := confirmCampaign{name: "confirm", value: *confirmValue, kinds: *confirmKinds, count: *confirmFaults}
+	c.stores = cmp.Or(*confirmStores, allStores)
+	c.machines = *confirmMachines
+	if *confirmFaults == 0 && *campaignFor == 0 && *confirmKinds == "" {
+		c.kinds = holderFaults
+		c.stores = cmp.Or(*confirmStores, "postgres=2,keys=2,rename=3")
+	}
+	c.run(t)
+}
+
+func TestConfirmedWritesOutlastBursts(t *testing.T) {
+	confirmCampaign{name: "bursts", value: always, kinds: "^burst", stores: "files=2"}.run(t)
+}
+
+func TestConfirmedWritesOutlastCutsInBursts(t *testing.T) {
+	confirmCampaign{name: "burstcuts", value: always, kinds: "^power cut (in|on) ", stores: "sqlite=2"}.run(t)
+}
+
+func TestConfirmedWritesOutlastHungHolders(t *testing.T) {
+	confirmCampaign{name: "hungholder", value: always, kinds: "^hung .* holder", stores: "keys=2"}.run(t)
+}
+
+func TestConfirmedWritesOutlastBadStandbys(t *testing.T) {
+	confirmCampaign{name: "badstandby", value: always, kinds: "^(hung|full) .* standby", stores: "rename=2"}.run(t)
+}
+
+func TestConfirmedWritesOutlastRevertedDisks(t *testing.T) {
+	confirmCampaign{name: "reverts", value: always, kinds: "revert", stores: "files=2"}.run(t)
+}
+
+func TestConfirmedWritesOutlastTwoDeaths(t *testing.T) {
+	confirmCampaign{name: "twodeaths", value: always, kinds: "^two deaths", stores: "keys=2,files=3"}.run(t)
+}
+
+// TestWritesAreLostWithoutConfirmation is the control of TestNoConfirmedWriteIsLost.
+func TestWritesAreLostWithoutConfirmation(t *testing.T) {
+	control := confirmCampaign{name: "control", kinds: holderFaults, stores: "postgres=2,keys=2,rename=3", count: 25}
+	if control.run(t) == 0 {
+		t.Error("nothing was lost without the option, so these faults prove nothing")
+	}
+}
+
+// confirmCampaign is a row of faults in one lab.
+type confirmCampaign struct {
+	name     string
+	value    string // of confirm=; empty: the routes lack the option
+	kinds    string // a regular expression for the faults
+	stores   string // like allStores
+	count    int    // 0: each fault once, or until -for is over
+	machines int    // 0: as many as the faults need
+}
+
+// choose returns the campaign's faults, and the size of its lab.
+func (p confirmCampaign) choose() (faults []confirmFault, machines int) {
+	kinds := regexp.MustCompile(p.kinds)
+	machines = max(p.machines, 3)
+	for _, f := range allConfirmFaults() {
+		lacksOption := f.needsAlways && p.value != always
+		lacksWorker := f.needsWorker && p.machines == 3
+		if !kinds.MatchString(f.String()) || lacksOption || lacksWorker {
+			continue
+		}
+		faults = append(faults, f)
+		if f.needsWorker {
+			machines = 4
+		}
+	}
+	return faults, machines
+}
+
+// shuffled has each fault as often as its weight says. Each comes once before any comes again.
+func shuffled(faults []confirmFault, random *rand.Rand) (row []confirmFault) {
+	left := slices.Clone(faults)
+	for pass := 1; len(left) > 0; pass++ {
+		random.Shuffle(len(left), func(i, j int) { left[i], left[j] = left[j], left[i] })
+		row = append(row, left...)
+		left = slices.DeleteFunc(left, func(f confirmFault) bool { return f.weight <= pass })
+	}
+	return row
+}
+
+// run returns how many confirmed orders were lost. A loss ends it while its traces are fresh.
+func (p confirmCampaign) run(t *testing.T) (lost int) {
+	faults, machines := p.choose()
+	if len(faults) == 0 {
+		t.Fatalf("-confirm-kinds %s matches no fault", p.kinds)
+	}
+	takeTurn(t)
+	c := ownCluster(t, servers(lab.Options{Name: fmt.Sprint(p.name, "-", *seed), Machines: machines}))
+	stores := p.openStores(c)
+	defer c.sampleSideBySide(regularsOf(stores)...)()
+	begun := time.Now()
+	made := 0
+	defer func() { // also after a round that never ends
+		if t.Failed() {
+			t.Log(c.try("status"), c.try("events"))
+		}
+		c.check(c.lab.Heal()) // a hung disk would hold up the collection of evidence
+		t.Logf("%d faults in %v: %s, %d lost", made, time.Since(begun).Round(time.Second), totalsOf(stores), lost)
+	}()
+	random := rand.New(rand.NewPCG(*seed, 0))
+	goesOn := beginCampaign(cmp.Or(p.count, len(faults)))
+	isComplete := func() bool { return !goesOn(made) || p.count > 0 && made == p.count }
+	for row := []confirmFault(nil); !isComplete() && lost == 0; made++ {
+		if made == len(row) {
+			row = append(row, shuffled(faults, random)...)
+		}
+		r := &confirmRound{cluster: c, stores: stores, random: random, fault: row[made]}
+		r.endsEarly = made >= len(faults) && random.IntN(2) == 0
+		lost += r.run(made + 1)
+	}
+	for _, s := range stores {
+		lost += len(s.findLost(s.kept, s.stored("m1", "")))
+	}
+	return lost
+}
+
+func totalsOf(stores []*watchedStore) string {
+	var events, refused, kept int
+	for _, s := range stores {
+		events += s.eventCount
+		refused += s.refusedCount
+		kept += len(s.kept)
+	}
+	return fmt.Sprintf("%d events and %d refusals checked, %d confirmed orders kept", events, refused, kept)
+}
+
+func (p confirmCampaign) openStores(c *cluster) (stores []*watchedStore) {
+	base, err := lab.Busybox(c.Context())
+	c.check(err)
+	if strings.Contains(p.stores, "postgres") || strings.Contains(p.stores, "sqlite") {
+		base = c.imageOf(databasesImage)
+	}
+	c.pushStore(base)
+	c.ctl("ingress", "enable", "--machines", strings.Join(c.running(), ","))
+	option := ""
+	if p.value != "" {
+		option = "confirm=" + p.value
+	}
+	for store := range strings.SplitSeq(p.stores, ",") {
+		kind, number, _ := strings.Cut(store, "=")
+		copies, err := strconv.Atoi(number)
+		if err != nil || !strings.Contains(","+allStores, ","+kind+"=") {
+			c.Fatalf("-confirm-stores has %q; write it as in %s", store, allStores)
+		}
+		if kind == "keys" && p.value == "replicated" { // its volumes can part, as the plan says
+			continue
+		}
+		s := &watchedStore{orderStore: c.openStore(kind, option, copies), value: p.value, copies: copies}
+		s.settle()
+		if kind == "postgres" { // so that no copy is from the middle of initdb
+			s.moveTo(s.standbys[0])
+		}
+		stores = append(stores, s)
+	}
+	return stores
+}
+
+// regularsOf returns a visitor for each store, who orders at every machine through all rounds. It
+// has failed if its last order at one of the machines has.
+func regularsOf(stores []*watchedStore) (visitors []*sampledVisitor) {
+	const patience = 5 * time.Second
+	for _, s := range stores {
+		var crowds []*customers.Crowd
+		for _, m := range s.running() {
+			site := s.through(m)
+			site.Timeout = patience
+			crowd := site.Start(s.Context(), customers.Load{Customers: 1, Pause: sampleEvery})
+			s.Cleanup(func() { crowd.Abort() })
+			crowds = append(crowds, crowd)
+		}
+		address, err := url.Parse(s.url)
+		s.check(err)
+		visitors = append(visitors, &sampledVisitor{host: address.Host, lastResult: func() (failed error) {
+			for _, crowd := range crowds {
+				failed = errors.Join(failed, crowd.Steady(1, time.Time{}))
+			}
+			return failed
+		}})
+	}
+	return visitors
+}
