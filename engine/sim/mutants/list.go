@@ -1132,6 +1132,13 @@ var mutants = []mutant{
 		test: "TestPausesAndLapsesNameTheirCause",
 	},
 	{
+		what: "a dead standby passes checks once it is no grantor",
+		file: "agent/volume/replica/keeper/progress.go",
+		old:  " || s != nil && s.isSilent",
+		new:  "",
+		test: "TestSilentStandbyFailsChecksUntilItAnswers",
+	},
+	{
 		what: "an answer shares a call that began before it",
 		file: "agent/ingress/proxy/barrier/queue.go",
 		old:  "joinedAfter < q.begun",

@@ -38,18 +38,20 @@ func isOwnFault(err error) bool {
 	return is
 }
 
-// progressOf describes a standby to package protocol. The lock is held.
+// progressOf describes a standby to package protocol, and remembers its silence. The lock is held.
 func (d *dataset) progressOf(id string) (p protocol.Progress) {
-	if slices.Contains(feature.ActiveGrantors(d.order.Dataset), id) {
+	s := d.standbys[id]
+	// The leader takes a dead standby off the grantors. That ends its heartbeats, but not its silence.
+	if slices.Contains(feature.ActiveGrantors(d.order.Dataset), id) || s != nil && s.isSilent {
 		p.SilentFor = d.granted.silence(id)
 	}
-	s := d.standbys[id]
 	if s == nil {
 		return p
 	}
 	if at := s.peer.tookDataAt.Load(); at != nil { // a burst can fill the link, and delay the heartbeats
 		p.SilentFor = min(p.SilentFor, time.Since(*at))
 	}
+	s.isSilent = protocol.Progress{SilentFor: p.SilentFor}.IsFailing()
 	p.Has = s.has
 	p.Fails = s.problem != nil
 	p.FailsFor = s.faults.lasted(s.heardAt)

@@ -39,6 +39,7 @@ type standby struct {
 	problem      error
 	problemAt    time.Time
 	faults       faults
+	isSilent     bool                // it has missed heartbeats, and has answered no round since
 	busySince    time.Time           // when the round under way began; zero: there is none
 	rounds       int                 // good ones in a row, as the successor
 	failures     int                 // of increments in a row that it could not apply
@@ -75,6 +76,7 @@ func (d *dataset) startSenders() {
 		}
 		if old := had[id]; old != nil && old.peer.term.Compare(d.order.Term) == 0 { // its replacement does not heal it
 			s.faults = old.faults
+			s.isSilent = old.isSilent
 		}
 		s.peer, d.standbys[id] = d.keeper.newPeer(id, d.name, d.order.Term, func() string { return d.next.Load().GetAddresses()[id] }), s
 		streams.ended.Go(func() { d.sendRounds(streams.ctx, s) })
@@ -277,6 +279,7 @@ func (d *dataset) prepare(s *standby, theirs theirCopy) (t transfer, err error) 
 			t.known = id
 		}
 	}
+	s.isSilent = false
 	if s.heardAt = time.Now(); s.has != t.known {
 		s.has, s.currentAt = t.known, time.Time{}
 	}
