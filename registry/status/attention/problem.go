@@ -141,6 +141,8 @@ func OfUnit(u api.Unit, now time.Time) (Problem, bool) {
 		if restarts > 1 {
 			t.What += fmt.Sprintf(" (%d times so far)", restarts)
 		}
+	case progress.Kind == registry.KindRecovery:
+		t = awaitsSecondMachine(t, progress, strings.Join(starting, ", "))
 	case len(starting) > 0:
 		t = inProgress(t, progress, strings.Join(starting, ", "))
 		t = unlessStuck(t, u, now)
@@ -170,6 +172,16 @@ func inProgress(t Problem, reason registry.Reason, on string) Problem {
 	t.Next = "wait for it; see clusterctl status " + t.About
 	t.Kind = kindStarting
 	t.Patience = progressMax
+	return t
+}
+
+// awaitsSecondMachine completes the problem of a unit that the first of two machines holds back.
+func awaitsSecondMachine(t Problem, reason registry.Reason, on string) Problem {
+	second := phrase.ShellWord(reason.Subject)
+	t.What = "not started on " + on + ": " + reason.Text
+	t.Next = "bring " + second + " back; or if it is off and was not recovered: clusterctl machine confirm-dead " + second
+	t.Kind = "recovery"
+	t.Bad = true
 	return t
 }
 

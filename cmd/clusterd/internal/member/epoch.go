@@ -103,7 +103,7 @@ const copyMeetMax = 10 * time.Second
 
 // AwaitCopy waits until gossip hears the machine that keeps a copy of the registry: the cluster may
 // have been recovered there, and after a boot the network may be late. The wait is bounded, since
-// that machine's death must stop nothing.
+// an operator needs the API to say that the machine is dead. Units with data wait for longer.
 func (p *Peers) AwaitCopy(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, copyMeetMax)
 	defer cancel()
@@ -115,6 +115,14 @@ func (p *Peers) AwaitCopy(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// OrdinaryBoot returns the boot of a machine that gossip hears, unless that serves a registry.
+func (p *Peers) OrdinaryBoot(m registry.MachineID) string {
+	if _, isControl := p.Gossip.Controls()[m]; isControl || p.Gossip.State(m) != gossip.Alive {
+		return ""
+	}
+	return p.Gossip.Boot(m)
 }
 
 // LearnEpoch keeps the epoch of a registry, and returns it; 0 if the registry was not read yet.

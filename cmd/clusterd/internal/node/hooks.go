@@ -19,6 +19,7 @@ import (
 	"github.com/clusterd/clusterd/agent/hook/network/overlays"
 	"github.com/clusterd/clusterd/agent/hook/paths"
 	"github.com/clusterd/clusterd/agent/hook/probe"
+	"github.com/clusterd/clusterd/agent/hook/recovery"
 	"github.com/clusterd/clusterd/agent/hook/scoped"
 	"github.com/clusterd/clusterd/agent/hook/secrets"
 	"github.com/clusterd/clusterd/agent/hook/trial"
@@ -65,6 +66,7 @@ func (d *daemon) hooks(env hook.Env) hook.List {
 			RemoveLayer: containers.RemoveWith(d.NsrunPath),
 		}),
 		trial.New(env, trial.Checks{Health: d.checkHealth, Listens: routes.Listens}),
+		recovery.New(env, recovery.Config{OrdinaryBoot: d.peers.OrdinaryBoot, OldLeaseMax: time.Minute + d.MachineLease}),
 	}
 }
 

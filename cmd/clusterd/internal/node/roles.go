@@ -9,6 +9,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent"
 	"github.com/clusterd/clusterd/agent/doctor"
+	"github.com/clusterd/clusterd/agent/hook/recovery"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/member"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/etcd"
@@ -19,7 +20,10 @@ func (d *daemon) roles(ctx context.Context) error {
 	if len(d.EtcdEndpoints) > 0 {
 		return d.outside(ctx)
 	}
-	if d.justBooted && d.id.HasMember(d.Config) {
+	if d.justBooted && d.id.HasMember(d.Config) && d.id.Snapshot().CopyAt != "" {
+		if err := recovery.Mark(d.RunDir); err != nil {
+			return fmt.Errorf("hold back units with data: %w", err)
+		}
 		d.peers.AwaitCopy(ctx)
 	}
 	var running *etcd.Member
@@ -45,6 +49,7 @@ func (d *daemon) roles(ctx context.Context) error {
 				running, err = d.ordinary(ctx)
 			}
 		default:
+			recovery.Unmark(d.RunDir) // it has no registry that could be outdated
 			running, err = d.ordinary(ctx)
 		}
 		if errors.Is(err, registry.ErrRestored) {
