@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -69,11 +70,15 @@ type Report struct {
 	Starters []string `json:"starters,omitempty"`
 	// Blockers are the units whose containers must let go of a volume before the order can be carried out.
 	Blockers []string `json:"blockers,omitempty"`
+	// JoinBlockers are the units whose containers had each joining volume at the last attempt; only with
+	// joins_now. A container without a unit has an empty name.
+	JoinBlockers map[string][]unit.Name `json:"joinBlockers,omitempty"`
 }
 
 // Equal says whether two reports say the same, however long that holds.
 func (r Report) Equal(other Report) bool {
 	sameOrder := r.Attempt == other.Attempt && slices.Equal(r.Starters, other.Starters)
 	sameState := r.Serves == other.Serves && slices.Equal(r.Blockers, other.Blockers)
-	return sameOrder && sameState && string(r.Record) == string(other.Record)
+	sameJoins := maps.EqualFunc(r.JoinBlockers, other.JoinBlockers, slices.Equal)
+	return sameOrder && sameJoins && sameState && string(r.Record) == string(other.Record)
 }

@@ -15,6 +15,10 @@ func (p *planner) describe(d *Dataset) {
 			p.forming[volume] = d
 		}
 	}
+	wasApart := d.Apart
+	hadCopies := d.Copies
+	// Older release: 0.3 knew no groups, and its records list neither.
+	isUpgraded := d.Started && len(d.Users)+len(d.Unused) == 0
 	d.Users, d.Joining, d.JoinWaits = nil, nil, ""
 	slices.SortStableFunc(d.groups, func(a, b *group.Group) int {
 		return cmp.Or(compareBool(hasProgram(b), hasProgram(a)), compareBool(b.IsUnited(), a.IsUnited()),
@@ -34,11 +38,32 @@ func (p *planner) describe(d *Dataset) {
 	}
 	d.Portable = all.Portable
 	p.findApart(d, all)
+	hasChanged := d.Copies > hadCopies || hasNewKey(d.Apart, wasApart)
+	d.noteUrgency(hasChanged && !isUpgraded)
+	if p.restored(d) { // a restored registry stops no unit
+		d.JoinsNow = false
+	}
 	// Units wait for the rest: a new volume is about to be added, and a replicated one has its own order.
 	d.Outside = union(d.Anchors(), slices.Concat(all.Local, all.Portable)...)
 	if all.Copies == 0 || p.Cluster.Machine(d.Holder).Old {
 		d.Outside = union(d.Outside, without(p.unpooled(all.Volumes), d.Erased...)...)
 	}
+}
+
+// noteUrgency has services restarted for a join that a failover needs. That takes a change of the
+// group's units: an upgrade of clusterd restarts nothing.
+func (d *Dataset) noteUrgency(hasChanged bool) {
+	isAsked := d.JoinsNow || hasChanged || d.ConfirmsAlways
+	d.JoinsNow = isAsked && d.Copies > 1 && len(d.Apart) > 0
+}
+
+func hasNewKey(now, before map[string]string) bool {
+	for key := range now {
+		if _, had := before[key]; !had {
+			return true
+		}
+	}
+	return false
 }
 
 // hasProgram is false for .volume files whose containers are not loaded: these may tie them again.

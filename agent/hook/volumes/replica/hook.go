@@ -44,6 +44,7 @@ type Hook struct {
 	volumesChanged func()
 	toService      chan struct{}
 	toRegistry     chan struct{}
+	toJoin         chan struct{}
 	forgotten      atomic.Bool // the registry may have lost the reports
 	noSocket       atomic.Bool // the service's socket was missing at the last attempt
 
@@ -62,6 +63,8 @@ type Hook struct {
 	changed chan struct{}        // closed when orders or reports change
 
 	inSyncUntil map[string]time.Time // of the last reports; it outlasts the connection
+
+	joinRestarts map[unit.Name]joinRestart
 }
 
 var (
@@ -77,6 +80,7 @@ func New(env hook.Env, pki, fenceEnded string, dir *store.Dir, volumesChanged fu
 		toService: make(chan struct{}, 1), toRegistry: make(chan struct{}, 1),
 		orders: map[string]*registry.Dataset{}, users: map[unit.Name]demand{}, changed: make(chan struct{}),
 		inSyncUntil: map[string]time.Time{}, TakeSnapshot: takeSnapshot,
+		toJoin: make(chan struct{}, 1), joinRestarts: map[unit.Name]joinRestart{},
 	}
 }
 
@@ -92,6 +96,7 @@ type demand struct {
 	backup   bool // it has Backup=
 	fresh    bool // it has Data=fresh
 	runsOnce bool // a restart would cut its work short, or repeat it
+	inQuorum bool // only the leader knows when its store can spare it
 
 	freeBytes int64 // its DataFree=
 }
@@ -109,6 +114,7 @@ func demandOf(u hook.Unit) demand {
 	d.copies, d.pooled = o.Replication().Copies > 0, u.Pooled
 	d.backup, d.fresh = o.Backup().Calendar != "", o.Fresh
 	d.runsOnce = u.File.IsJob() || slices.Contains(u.File.RunFlags("annotation"), oneoff.Annotation)
+	d.inQuorum = o.Quorum() != ""
 	d.freeBytes = o.DataFree()
 	d.volumes = append(d.volumes, u.Pooled...)
 	return d
@@ -231,7 +237,7 @@ func (h *Hook) admit(d demand) (changed <-chan struct{}, why error) {
 		if why := h.checkServes(name, o); why != "" {
 			return h.changed, fmt.Errorf("waits for volume %s: %s", firstVolume(o), why)
 		}
-		if h.isJoining(d, name, o) {
+		if h.isJoining(d, name, o) || h.awaitsSharers(d, name) {
 			return h.changed, errors.New("waits for its volumes to be brought together in the pool")
 		}
 		ordered = append(ordered, o.Volumes...)
@@ -244,6 +250,7 @@ func (h *Hook) admit(d demand) (changed <-chan struct{}, why error) {
 			return h.changed, fmt.Errorf("waits for the leader to say which machine holds volume %s", name)
 		}
 	}
+	h.endJoinRestart(d)
 	h.users[d.unit] = d
 	hook.Signal(h.toService)
 	return h.changed, nil

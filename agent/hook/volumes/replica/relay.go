@@ -29,6 +29,7 @@ func (h *Hook) Run(ctx context.Context) {
 	var parts sync.WaitGroup
 	defer parts.Wait()
 	parts.Go(func() { h.followOrders(ctx) })
+	parts.Go(func() { h.restartForJoins(ctx) })
 	parts.Go(func() { h.writeReports(ctx) })
 	for {
 		if _, needed := h.currentOrders(); needed {
@@ -72,6 +73,7 @@ func (h *Hook) followUntilRestore(ctx context.Context) error {
 			}
 			if !slices.Equal(joining, h.orders[name].GetJoining()) {
 				h.nextAttempt()
+				h.forgetJoinRestarts(name, joining, h.orders[name])
 			}
 		}
 		if last {
@@ -193,6 +195,9 @@ func (h *Hook) takeReports(reports replica.Reports) {
 	}
 	onlyRenewed := false
 	for name, r := range reports {
+		if len(r.JoinBlockers) > 0 {
+			hook.Signal(h.toJoin)
+		}
 		h.inSyncUntil[name] = r.InSyncUntil
 		onlyRenewed = onlyRenewed || !r.InSyncUntil.Equal(h.reports[name].InSyncUntil)
 	}

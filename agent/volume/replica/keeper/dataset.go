@@ -395,5 +395,6 @@ func (d *dataset) report() (_ replica.Report, empty bool) {
 	}
 	report.CanHold, report.Starters = true, d.holds.starters
 	report.Blockers = d.blockers()
+	report.JoinBlockers = d.joins.blockers
 	return report, d.loaded && !r.HasData() && len(r.Kept) == 0 && !r.OnlyHistory
 }

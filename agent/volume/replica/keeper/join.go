@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/unit"
 )
 
 // joinState is what a dataset has done about volumes that join or leave it. Package
@@ -24,6 +25,8 @@ type joinState struct {
 	refused   error     // why staging failed; it is tried again at the next start of a unit
 	failed    error     // why the rest failed; it is tried again in the next round
 	retryAt   time.Time // for volumes that a container had; zero: there are none
+
+	blockers map[string][]unit.Name // see replica.Report.JoinBlockers
 }
 
 // stageEvery is for the volumes of a timer's job, whose starts are not announced. It is prime, so as
@@ -49,6 +52,7 @@ func (d *dataset) regroup(o order) {
 	j := &d.joins
 	j.staged = nil
 	j.unlisted = nil
+	j.blockers = nil
 	j.retryAt = time.Time{}
 	if !d.loaded {
 		return
@@ -70,6 +74,25 @@ func (d *dataset) regroup(o order) {
 			j.retryAt = time.Now().Add(stageEvery)
 		}
 	}
+	if o.GetJoinsNow() && j.refused == nil && !j.retryAt.IsZero() { // a restart would not help a copy that fails
+		j.blockers = d.usersOf(joining)
+		j.retryAt = time.Now().Add(roundEvery)
+	}
+}
+
+// usersOf returns the units of the running containers, by volume.
+func (d *dataset) usersOf(volumes []string) map[string][]unit.Name {
+	users := map[string][]unit.Name{}
+	for _, volume := range volumes {
+		var inUse *inUseError
+		if !errors.As(d.keeper.checkNoContainer(volume), &inUse) {
+			continue
+		}
+		for _, name := range inUse.units {
+			users[volume] = append(users[volume], unit.Name(name))
+		}
+	}
+	return users
 }
 
 func (k *disk) hasCopyOf(volume string) bool {
