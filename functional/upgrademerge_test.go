@@ -45,8 +45,8 @@ func TestUpgradeMergesDatasets(t *testing.T) {
 	old.ctl("restart", "ledger")
 	l.runsWith("m2", "old", "mixed")
 	l.must("m2", "sh", "-c", "systemctl show -p BindsTo ledger.service | grep cluster-lease")
-	l.eventually("one dataset is left, and no problem", copyFailover, func() (string, bool) {
-		seen := l.must("m1", "ls", "/var/lib/nsrun/pool") + " " + l.must("m2", "ls", "/var/lib/nsrun/pool") + " " + l.try("volume", "problems").stdout
+	l.eventually("one dataset is left", copyFailover, func() (string, bool) {
+		seen := l.must("m1", "ls", "/var/lib/nsrun/pool") + " " + l.must("m2", "ls", "/var/lib/nsrun/pool")
 		return seen, strings.Join(strings.Fields(seen), " ") == "rows rows"
 	})
 
@@ -57,6 +57,10 @@ func TestUpgradeMergesDatasets(t *testing.T) {
 	}
 	l.ctl("volume", "move", "rows", "wal", "m1")
 	l.runsWith("m1", "old", "mixed")
+	l.eventually("no problem is left on the control machine", copyFailover, func() (string, bool) {
+		seen := l.try("volume", "problems").stdout
+		return seen, strings.TrimSpace(seen) == ""
+	})
 	l.ctl("volume", "export", "notes", l.dir(nil)+"/notes.tar")
 	l.ctl("rollback", "ledger")
 	l.ctl("volume", "restore", "wal", "--at", snapshot, "--stop")

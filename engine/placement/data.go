@@ -172,7 +172,9 @@ func (c *Cluster) startsEmpty(u *member) bool {
 // bound is site for a unit that can't do without its data; false if it may go anywhere.
 func (c *Cluster) bound(u *member) (dataSite, bool) {
 	site := c.site(u)
-	return site, len(site.copies) > 0 && !c.startsEmpty(u)
+	// A replicated .volume file starts only on its holder, whatever the units ask that require it.
+	isHeld := len(site.copies) > 0 && unit.MakesVolume(u.name) && c.volumes.held[site.copies[0][0].Name] != nil
+	return site, isHeld || len(site.copies) > 0 && !c.startsEmpty(u)
 }
 
 // IsDataLost says that a unit needs a volume that is not replicated, and only on lost machines.

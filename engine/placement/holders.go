@@ -9,20 +9,27 @@ import (
 // holderLadder puts the only control machine first for a unit with a standby, if only one other
 // machine can have a copy. On that one the unit would be fenced when its standby dies.
 func (c *Cluster) holderLadder(u *member) [][]*set {
+	if !c.isPair() || !c.hasStandby(u) {
+		return nil
+	}
 	control, pools := c.metadata[registry.MetadataControl], c.metadata[registry.FactPool]
-	if control == nil || pools == nil {
-		return nil
-	}
-	isPair := control.has.n == 1 && pools.has.n == 2
-	if !isPair || !c.hasStandby(u) {
-		return nil
-	}
 	first, others := &set{}, c.registered.clone()
 	for slot := range control.has.all() {
 		first.set(slot, pools.has.has(slot))
 	}
 	others.minus(first)
 	return [][]*set{{first, &others}}
+}
+
+func (c *Cluster) isPair() bool {
+	control, pools := c.metadata[registry.MetadataControl], c.metadata[registry.FactPool]
+	return control != nil && pools != nil && control.has.n == 1 && pools.has.n == 2
+}
+
+// LeadsPair says that a machine is the only control machine, and that two machines can have copies.
+func (c *Cluster) LeadsPair(id registry.MachineID) bool {
+	m := c.machines[id]
+	return m != nil && m.registered && c.isPair() && c.metadata[registry.MetadataControl].has.has(m.slot)
 }
 
 // hasStandby says whether a unit, or the group in which it is being placed, asks for a standby.

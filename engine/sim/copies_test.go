@@ -333,7 +333,7 @@ func (w *world) restartToJoin() {
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		d := all[name]
 		isPlain := func(volume string) bool { return slices.Contains(d.Outside, volume) }
-		if d.JoinWaits != "" || !slices.ContainsFunc(d.Joining, isPlain) {
+		if d.JoinsNow || d.JoinWaits != "" || !slices.ContainsFunc(d.Joining, isPlain) {
 			continue
 		}
 		running := slices.DeleteFunc(slices.Clone(w.namesOutsideSet()), func(u unit.Name) bool {

@@ -400,7 +400,8 @@ func (s *systemd) endsFor(u unit.Name, r *running, step agent.Request) {
 	if _, drained := s.book.drained[s.machine.id]; r.outlives && !drained && s.book.wished[u].IsZero() {
 		s.broken("%s stops %s, which ran when the registry was restored: %s", s.machine.name, u, step.Reason)
 	}
-	if r.noted && to.Target == registry.Target_LAUNCHED && to.Restart <= r.generation && string(unit.HashOf([]byte(r.file))) == string(to.File) {
+	isUnchanged := to.Restart <= r.generation && unit.HashOf([]byte(r.file)) == to.File
+	if r.noted && to.Target == registry.Target_LAUNCHED && isUnchanged && !s.isAskedToJoin(r) {
 		s.broken("%s stops %s, which is to run there: %s", s.machine.name, u, step.Reason)
 	}
 }

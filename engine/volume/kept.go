@@ -16,7 +16,8 @@ func (ds *Controller) judgeKept(d *datasetEntry, view *datasetView) {
 	was := d.kept
 	d.kept = ""
 	hasStandby := d.rec.GetPhase() == registry.DatasetPhase_DATASET_SERVING && len(d.rec.GetStandbys()) > 0
-	if hasStandby && d.rec.MoveTo == "" && view.Machine(d.rec.Holder).Leaving {
+	returns := d.rec.GetReturnTo() != "" && d.rec.Successor != ""
+	if hasStandby && d.rec.MoveTo == "" && (returns || view.Machine(d.rec.Holder).Leaving) {
 		d.kept = cmp.Or(view.Occupied(d.rec.Holder), ds.Cluster.KeepsVolumes(view.volumes, ds.stopping))
 	}
 	if d.kept != was {

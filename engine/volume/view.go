@@ -30,6 +30,7 @@ func (v *datasetView) Machine(id string) replica.Machine {
 		Unattended: m.Away != nil && !m.Away.Shutdown && m.Away.ConfirmedBy == "",
 	}
 	is.Lost, is.Confirmed = m.Known.State == placement.Lost, m.Away.GetConfirmedBy() != ""
+	is.LeadsPair = v.Cluster.LeadsPair(m.ID)
 	is.Crowded = v.Cluster.GathersMembers(v.volumes, m.ID)
 	is.GrantedFor = state.GrantEnds(m).Sub(v.now)
 	// A confirmation hides whether the machine had stopped only its clusterd, and not its units.
@@ -55,7 +56,7 @@ func (v *datasetView) Occupied(holder string) string {
 			}
 		}
 	}
-	return ""
+	return v.whyUnitStays(id)
 }
 
 func (v *datasetView) Standby(members []string) string {

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
@@ -99,6 +100,7 @@ func (p *Snapshot) replication(d Dataset) *api.Replication {
 // CopyProblems are the replicated volumes that need attention.
 func (p *Snapshot) CopyProblems() (found []api.CopyProblem) {
 	all := p.Datasets()
+	findPair := sync.OnceValue(p.Pair)
 	for _, volume := range slices.Sorted(maps.Keys(all)) {
 		if d := all[volume]; volume == d.Volumes[0] {
 			found = append(found, p.problemsOf(d)...)
@@ -107,6 +109,7 @@ func (p *Snapshot) CopyProblems() (found []api.CopyProblem) {
 			found = append(found, p.groupProblems(d)...)
 			found = append(found, p.restoreOrBackupProblems(d)...)
 			found = append(found, p.spaceProblems(d)...)
+			found = append(found, p.pairProblems(d, findPair)...)
 			found = append(found, p.historyProblems(d)...)
 		}
 	}

@@ -21,6 +21,7 @@ const (
 	data        tale = "TestUnitsKeepTheirData"
 	copies      tale = "TestOneWriterAndTheNewestCopy"
 	groups      tale = "TestGroupsStayWhole"
+	joins       tale = "TestJoinedVolumeFailsOver"
 	disks       tale = "TestVolumesOutliveTheirDisks"
 	operations  tale = "TestOperationsAreFinishedOrUndone"
 	reverts     tale = "TestRevertedHolderLooksFirst"

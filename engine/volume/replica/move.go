@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -11,18 +12,20 @@ import (
 // move chooses a successor if an operator or a drain asks for one. The units run on until that
 // has caught up, and has their images.
 func (k *decider) move() {
+	back := k.wayBack()
 	if k.d.MoveTo == k.d.Holder {
 		k.d.MoveTo = ""
 	}
 	k.declineIfAnchored()
+	k.declineIfStalled()
 	if k.d.MoveTo != "" {
 		if why := refuses(k.d.MoveTo, k.Reports, k.Cluster); why != "" {
 			k.decline(k.machine(k.d.MoveTo).Name + " " + why)
 		}
 	}
 	k.d.Successor = k.d.MoveTo
-	if k.d.Successor == "" && (k.Wanted || k.machine(k.d.Holder).Drained) {
-		k.d.Successor = Heir(k.d, k.Reports, k.Cluster)
+	if k.d.Successor == "" && !k.pausesMoves() && (k.Wanted || k.machine(k.d.Holder).Drained) {
+		k.d.Successor = cmp.Or(Heir(k.d, k.Reports, k.Cluster), back)
 	}
 	switch to := k.d.Successor; {
 	case to == "" || !k.d.Started:
@@ -111,6 +114,7 @@ func (k *decider) handOver() {
 	switch {
 	case to.Ready && report.GetHandedOver() != "" && damage == "":
 		k.Event = fmt.Sprintf("moved from %s to %s; no write was lost", from.Name, to.Name)
+		k.noteWayBack()
 		k.d.MoveTo, k.d.Stayed = "", false
 		k.promote(k.d.Successor, report.HandedOver)
 	case k.d.MoveTo == k.d.Holder:
@@ -122,6 +126,8 @@ func (k *decider) handOver() {
 		k.Event = fmt.Sprintf("stays on %s: the move to %s failed: %s", from.Name, to.Name, problem)
 		k.decline(to.Name + ": " + problem)
 		k.stay()
+	default:
+		k.undoIfStalled()
 	}
 }
 
@@ -129,4 +135,5 @@ func (k *decider) handOver() {
 func (k *decider) stay() {
 	k.begin(registry.DatasetPhase_DATASET_SERVING)
 	k.d.Stayed = true
+	k.d.ReturnTo = "" // each attempt stops the units
 }

@@ -23,6 +23,7 @@ type Machine struct {
 	Removed   bool
 	Lost      bool
 	Confirmed bool // an operator says that it is dead
+	LeadsPair bool // it is the only control machine, and only one other machine can have a copy
 	// Crowded says that the dataset's units would meet more members of their store there than they do now.
 	Crowded bool
 	// Fenced says that it is lost, and that its own lease has surely ended the dataset's units there.

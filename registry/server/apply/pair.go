@@ -66,35 +66,3 @@ func (c *changeSet) scenario(view registry.View, steps []step, needed []forecast
 	}
 	return out
 }
-
-// pairOf returns the cluster's [forecast.Pair]; nil if it has none.
-func pairOf(p *status.Snapshot) *forecast.Pair {
-	voters := map[registry.MachineID]bool{}
-	for id, rec := range registry.Under[registry.MachineID](p.View, registry.MembersPrefix) {
-		if member, _ := registry.Decode[registry.Member](rec); member.GetPromoted() {
-			voters[id] = member.EtcdId != 0 // with an external etcd, any one control machine is enough
-		}
-	}
-	if len(voters) > 2 {
-		return nil
-	}
-	var needed, others []forecast.Machine
-	for id := range registry.Under[registry.MachineID](p.View, registry.MachinesPrefix) {
-		record, settings := p.Machine(id).Record, registry.Lookup[registry.Settings](p.View, registry.SettingsKey(id))
-		if record.GetFacts()[registry.FactPool] != registry.PoolBtrfs {
-			continue
-		}
-		isEmbedded, isControl := voters[id]
-		m := forecast.Machine{Name: p.Called(id), Metadata: registry.WithControl(registry.Selectable(record, settings), isControl), IsClosed: settings.GetCordon() || settings.GetDrain()}
-		if isEmbedded || isControl && len(voters) == 1 {
-			needed = append(needed, m)
-		} else {
-			others = append(others, m)
-		}
-	}
-	both := append(needed, others...)
-	if len(both) != 2 || len(needed) == 0 {
-		return nil
-	}
-	return &forecast.Pair{Control: both[0], Other: both[1], BothVote: len(needed) == 2}
-}

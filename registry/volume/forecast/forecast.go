@@ -189,7 +189,11 @@ func (f *forecast) compareCopies(name string, was, is volume) {
 		f.add(remark("more-copies", "@@ gets", "@@ get", fmt.Sprintf(" %d copies", is.copies)), name)
 	}
 	if exists && had == 0 && is.copies > 0 {
-		f.add(remark("into-pool", "@@ is copied into the pool; its", "@@ are copied into the pool; their", " units wait for that at their next start"), name)
+		effect := " units wait for that at their next start"
+		if is.copies > 1 {
+			effect = " units wait for that, and running services restart"
+		}
+		f.add(remark("into-pool", "@@ is copied into the pool; its", "@@ are copied into the pool; their", effect), name)
 		if len(was.users) > 1 {
 			f.add(remark("stop-together", "the services that share @@ all stop during that copy", "", ""), name)
 		}
@@ -207,7 +211,7 @@ func (f *forecast) compareCopies(name string, was, is volume) {
 func (f *forecast) compareFresh(name string, was, is volume) {
 	for _, u := range slices.Sorted(slices.Values(is.fresh)) {
 		if !slices.Contains(was.fresh, u) {
-			f.add(warning("fresh", "Data=fresh of "+u+" contradicts the Copies=, Backup= or DataMax= of @@", "", ": the unit does not follow the data; take Data=fresh out, or give the unit a volume of its own"), name)
+			f.add(warning("fresh", "Data=fresh of "+u+" contradicts the Copies=, Backup= or DataMax= of @@", "", ": the data has one holder; take Data=fresh out, or give the unit a volume of its own"), name)
 		}
 	}
 }

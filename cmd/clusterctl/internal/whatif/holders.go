@@ -32,7 +32,7 @@ func NoteDrainedHolders(ctx context.Context, p *cli.Program, client *api.Client,
 	isClosed := other.Cordon || other.Drain || isDrained(other)
 	if isPair && isDrained(control) && !isClosed {
 		list, _ := client.Volumes(ctx)
-		noteHolders(ctx, p, client, list.Volumes, control, "after machine restore, ")
+		noteHolders(ctx, p, client, list.Volumes, control, "if it has not moved back after machine restore, ")
 	}
 }
 
