@@ -89,6 +89,9 @@ func mergeSites(groups []Group) (merged []Group) {
 			if why, ok := strings.CutPrefix(g.What, isDown); ok {
 				merged[i].What = "are down: " + why
 			}
+			if why, ok := strings.CutPrefix(g.What, takesNoWrites); ok {
+				merged[i].What = "take no writes: " + why
+			}
 			merged[i].What = strings.Replace(merged[i].What, "has its data", "has their data", 1)
 		}
 	}

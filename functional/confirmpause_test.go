@@ -1,0 +1,96 @@
+package functional
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/clusterd/clusterd/functional/lab"
+)
+
+const pausingStore = `name: till
+services:
+  store:
+    image: store
+    restart: always
+    command: /store files /data
+    volumes: ["data:/data"]
+    x-cluster:
+      RoutePort: 8080
+      Route:
+        - till.example.test confirm=always
+        - till.example.test/admin
+        - till.example.test/paid confirm=always confirm-get=yes
+        - till.example.test/search confirm=no
+volumes:
+  data:
+    x-cluster: {Copies: 2}
+`
+
+// TestWritesPauseWithoutAStandby turns off the second of two machines under confirm=always.
+func TestWritesPauseWithoutAStandby(t *testing.T) {
+	takeTurn(t)
+	c := ownCluster(t, servers(lab.Options{Name: "pause", Machines: 2})).with("", "m1")
+	busybox, err := lab.Busybox(c.Context())
+	c.check(err)
+	c.pushStore(busybox)
+	c.ctl("ingress", "enable")
+	c.ctl("apply", "--yes", c.dir(map[string]string{"compose.yaml": pausingStore}))
+	store := c.orderStore("till")
+	store.stored("m1", "")
+	v := c.visit(publicAddress("m1"), false)
+	answers := func(status int, method, path, order string) {
+		t.Helper()
+		request, err := http.NewRequest(method, store.url+path, strings.NewReader(order))
+		c.check(err)
+		answer, err := v.client.Do(request)
+		c.check(err)
+		answer.Body.Close()
+		if retry := answer.Header.Get("Retry-After"); answer.StatusCode != status || (retry != "") != (status == 503) {
+			t.Fatalf("%s /%s: %s, Retry-After %q; want %d\n%s", method, path, answer.Status, retry, status, c.try("status"))
+		}
+	}
+	says := func(command, words string) {
+		t.Helper()
+		c.eventually(command+" says: "+words, soon, func() (string, bool) {
+			said := c.try(strings.Fields(command)...).String()
+			return said, strings.Contains(strings.Join(strings.Fields(said), " "), words)
+		})
+	}
+	answers(200, "POST", "", "before")
+	answers(200, "GET", "paid", "")
+	c.inSync(store.volume())
+	in := c.newInbox()
+	c.ctl("notify", "add", "phone", in.url+"phone")
+	says("routes --fields name,confirm", "till.example.test/admin always till.example.test/paid always+get")
+	says("simulate --lose m2", "Site till.example.test/admin would take no writes")
+	for _, verb := range []string{"reboot", "drain", "remove --force"} {
+		says("machine "+verb+" --dry-run m2", "without m2, writes to volume till_data pause")
+	}
+
+	c.cutPower("m2")
+	says("status", "pauses the writes of confirm=always: its standby on m2")
+	answers(503, "POST", "", "refused")
+	waited := time.Now()
+	answers(503, "POST", "admin", "inherited")
+	answers(503, "GET", "paid", "")
+	if took := time.Since(waited); took > 10*time.Second {
+		t.Errorf("in a long pause, two refusals took %v", took)
+	}
+	answers(200, "GET", "", "")
+	answers(200, "POST", "search", "exempt")
+	says("status", "till.example.test/paid take no writes: its standby on m2 is out of reach")
+	in.with(c, "phone", "its standby on m2")
+	if c.metrics("m1")[`clusterd_volume_confirm_paused{volume="till_data"}`] != 1 {
+		t.Error("no metric shows the pause")
+	}
+
+	c.powerOn("m2")
+	says("status", "all is well")
+	answers(200, "POST", "admin", "after")
+	if got := slices.Sorted(slices.Values(store.stored("m1", ""))); strings.Join(got, " ") != "after before exempt" {
+		t.Errorf("the store has the orders %q", got)
+	}
+}
