@@ -495,6 +495,20 @@ var mutants = []mutant{
 		seed: 28, tale: operations,
 	},
 	{
+		what: "the volumes of an application with confirm=always stay apart",
+		file: "engine/volume/united.go",
+		old:  "if !c.Always || !c.inForce {",
+		new:  "if true {",
+		seed: 3, tale: oneInstant,
+	},
+	{
+		what: "a write is confirmed before all volumes have joined",
+		file: "agent/volume/replica/protocol/confirmations.go",
+		old:  "case c.unjoined:",
+		new:  "case false:",
+		seed: 1, tale: oneInstant,
+	},
+	{
 		what: "a writer without Copies= is not fenced",
 		file: "engine/volume/groups.go",
 		old:  "a.Fenced = hasStandby &&",

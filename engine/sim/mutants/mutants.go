@@ -20,6 +20,7 @@ const (
 	changes     tale = "TestMachinesChange"
 	data        tale = "TestUnitsKeepTheirData"
 	copies      tale = "TestOneWriterAndTheNewestCopy"
+	oneInstant  tale = "TestKeysAndOrdersGoBackToOneInstant"
 	groups      tale = "TestGroupsStayWhole"
 	joins       tale = "TestJoinedVolumeFailsOver"
 	disks       tale = "TestVolumesOutliveTheirDisks"
