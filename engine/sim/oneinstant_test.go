@@ -45,6 +45,7 @@ func (w *world) liveWithKeysAndOrders() {
 		s.start(keysUnit, false)
 		s.start(ordersUnit, false)
 		w.run(30 * time.Second)
+		s.ordersHolder().block(15 * time.Second) // so that requests come before the join
 		s.start(keysUnit, true)
 	case 2: // the second service is added
 		s.start(keysUnit, true)
@@ -71,7 +72,7 @@ func (s keyedShop) start(u unit.Name, withOption bool) {
 
 // awaitConfirmation wants a new write confirmed without an operator, and only once the volumes are together.
 func (s keyedShop) awaitConfirmation() {
-	began := time.Now().Add(time.Second)
+	began := time.Now()
 	for s.l.confirmedSince(began) == 0 || s.activeRun(ordersUnit) == nil {
 		if time.Since(began) > time.Minute {
 			s.broken("no write is confirmed: %s", describe(s.datasetNow(keysVolume)))
@@ -82,6 +83,10 @@ func (s keyedShop) awaitConfirmation() {
 	if keys := s.datasetNow(keysVolume); len(keys.Unjoined) > 0 {
 		s.broken("a write is confirmed before %v has joined", keys.Unjoined)
 	}
+}
+
+func (s keyedShop) ordersHolder() *machine {
+	return s.machineOf(registry.MachineID(s.datasetNow(ordersVolume).Holder))
 }
 
 // store has a unit write wherever it runs.
@@ -98,7 +103,7 @@ func (s keyedShop) store(u unit.Name, volume string) state {
 func (s keyedShop) loseOrdersHolder() {
 	order := s.store(ordersUnit, ordersVolume)
 	key := s.store(keysUnit, keysVolume)
-	s.machineOf(registry.MachineID(s.datasetNow(ordersVolume).Holder)).powerOff()
+	s.ordersHolder().powerOff()
 	s.run(45 * time.Second)
 	has := func(volume string, n state) bool { return len(s.l.lacks(s.l.current[volume], n)) == 0 }
 	if has(keysVolume, key) && !has(ordersVolume, order) {

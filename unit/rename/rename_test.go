@@ -57,6 +57,7 @@ func TestSettings(t *testing.T) {
 			{"Route=%p.org port=80 password=%p-users", "web.org port=80 password=s-web-users"},
 			{`Route=a.org "password=a" auth=/x?password=b`, `a.org "password=s-a" auth=/x?password=b`},
 			{`Route=a.org/password=a password="a" redirect=%p.org`, `a.org/password=a password="s-a" redirect=web.org`},
+			{"Route=a.org confirm-except=systemd-d*,far", "a.org confirm-except=systemd-s-d*,far"},
 			{"RouteCertificate=%p-tls", "s-web-tls"},
 			{"AddressSecret=token", "s-token"},
 			{"Route=shop.example/api %p.example %i.example", "shop.example/api web.example %i.example"},

@@ -71,7 +71,8 @@ func (c *changeSet) checkConfirm(p *status.Snapshot, steps []step, caller handle
 
 // noteEnds warns of the routes that are still served after the steps, but without one of their options.
 func (x confirmCheck) noteEnds(steps []step) {
-	view, sets := x.p.View, map[string]bool{}
+	view := x.p.View
+	sets := map[string]bool{}
 	for _, s := range steps {
 		if old := registry.Lookup[registry.Unit](x.p.View, registry.UnitKey(s.name)); s.record != nil && x.mayConfirm(old) {
 			sets[old.Set] = true

@@ -98,8 +98,9 @@ func (j *confirmJudge) predecessor(of route.Route) (former Unit, found bool) {
 	for _, u := range j.before.routed {
 		for _, r := range u.Options.Routing().Rules {
 			serves := r.Host.Includes(of.Host) && (r.Path == "/" || strings.HasPrefix(of.Path+"/", r.Path+"/"))
-			isCloser := len(r.Path) > longest || len(r.Path) == longest && u.Name == j.routed.Name
-			if r.Confirm && u.Set == j.routed.Set && serves && isCloser {
+			isCloser := len(r.Path) > longest || len(r.Path) == longest && family(u.Name) == family(j.routed.Name)
+			hasConfirmed := r.Confirm && u.Set == j.routed.Set && serves
+			if hasConfirmed && isCloser {
 				former = u
 				longest = len(r.Path)
 			}
@@ -214,7 +215,8 @@ func matching(pattern string, volumes []string) []string {
 
 // exemption returns the first route that does not exempt all of some volumes, and the word that it needs.
 func (j *confirmJudge) exemption(volumes []string) (route.Rule, string) {
-	rules := slices.DeleteFunc(slices.Clone(j.routed.Options.Routing().Rules), func(r route.Rule) bool { return !r.Confirm })
+	rules := slices.Clone(j.routed.Options.Routing().Rules)
+	rules = slices.DeleteFunc(rules, func(r route.Rule) bool { return !r.Confirm })
 	for _, r := range rules {
 		lacking := slices.DeleteFunc(slices.Clone(volumes), func(v string) bool { return group.Matches(r.ConfirmExcept, v) })
 		if len(lacking) == 0 {

@@ -13,7 +13,7 @@ import (
 type survey struct {
 	units  map[unit.Name]Unit
 	sorted []Unit
-	routed []Unit // those with confirm=
+	routed []Unit // those with confirm=; one stands for the instances that are alike
 	groups []*group.Group
 
 	coverages map[group.Application]*coverage // by their keys
@@ -27,13 +27,23 @@ func surveyOf(units []Unit) survey {
 	for _, u := range s.sorted {
 		s.units[u.Name] = u
 		members = append(members, u.Member)
-		if u.Confirms() {
+		if u.Confirms() && !s.repeatsLast(u) {
 			s.routed = append(s.routed, u)
 			applications = append(applications, u.application().Key())
 		}
 	}
 	s.groups = group.Unite(group.Partition(members), slices.Compact(applications), s.setOf)
 	return s
+}
+
+// repeatsLast says that a unit is an instance with the same routes as the last routed unit.
+func (s survey) repeatsLast(u Unit) bool {
+	if len(s.routed) == 0 {
+		return false
+	}
+	last := s.routed[len(s.routed)-1]
+	isAlike := family(last.Name) == family(u.Name) && last.application().Key() == u.application().Key()
+	return isAlike && slices.Equal(last.Options.Routing().Routes, u.Options.Routing().Routes)
 }
 
 func (s survey) setOf(name unit.Name) string { return s.units[name].Set }
