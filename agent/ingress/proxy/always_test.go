@@ -39,6 +39,16 @@ func TestAlways_APauseRefusesWritesUnsent(t *testing.T) {
 	r.want(receive(r, r.start("GET", "/", "")), "200 a /")
 }
 
+func TestAlways_ALongFailoverAsksForARetry(t *testing.T) {
+	r := newRig(t, waitsBriefly)
+	r.confirmingAlways(r.named("a"))
+	r.route(routes{"shop.test": {}})
+	res, err := r.h2.Post("https://shop.test/", "", nil)
+	r.check(err)
+	r.wantRefusal(describe(res, nil), noInstance)
+	r.want(res.Header.Get("Retry-After"), "5")
+}
+
 func TestAlways_AShortPauseFailsNothing(t *testing.T) {
 	r := newRig(t)
 	r.confirmingAlways(r.named("a"))

@@ -71,18 +71,25 @@ func exceeds(ofAll, ofRoute, limit int64) bool { return ofAll > limit && ofRoute
 // refuseUnsent returns the answer for an error of noteDatasets.
 func (x *exchange) refuseUnsent(why error) *refusal {
 	x.problem = why
-	refused := cannotStore
 	if why == tooManyHeld {
-		refused = tooManyHeld
 		x.target.confirm.full.Add(1)
-	} else {
-		x.target.confirm.unready.Add(1)
+		return tooManyHeld
 	}
-	if x.wasForwarded { // a 503 would deny that
+	x.target.confirm.unready.Add(1)
+	return cannotStore
+}
+
+// refusalOfWrite makes each 503 for a request that needs a confirmation mean "not forwarded; try again".
+func (x *exchange) refusalOfWrite(r *refusal) *refusal {
+	mayConfirm := x.target == nil || x.target.confirms(x.in.Method)
+	switch {
+	case r.status != http.StatusServiceUnavailable || !mayConfirm:
+	case x.wasForwarded:
 		return notConfirmed
+	default:
+		x.Header().Set("Retry-After", retryAfterSeconds)
 	}
-	x.Header().Set("Retry-After", retryAfterSeconds)
-	return refused
+	return r
 }
 
 func (x *exchange) holdAnswer(res *http.Response) (*http.Response, error) {
