@@ -25,7 +25,8 @@ func (w *world) liveWithStrictCallers() {
 	l.buffers = r.sometimes(2)
 	defer w.addCallers(l).end()
 	burst := mishap{"burst", func(w *world, _ *machine) { w.burst(w.dice("burst").upTo(50 * time.Second)) }}
-	ofPools := slices.DeleteFunc(slices.Clone(diskMishaps), func(m mishap) bool { return !strings.Contains(m.text, "pool") })
+	sparesPools := func(m mishap) bool { return !strings.Contains(m.text, "pool") }
+	ofPools := slices.DeleteFunc(slices.Clone(diskMishaps), sparesPools)
 	more := []mishap{burst, pick(r, ofPools...), standbyThenHolder, holderReboot, holderAndOneStandbyApart}
 	w.liveWithLedgers(false, more, l)
 	w.checkConfirmed(l)
@@ -53,7 +54,9 @@ func (g grantStory) wantConfirmsWithin(most time.Duration) {
 // wantPause wants all requests to be refused before they are forwarded.
 func (g grantStory) wantPause() {
 	g.run(time.Minute) // the requests under way end
-	confirmed, refused, unsent := len(g.l.confirmed), g.refused, g.unsent
+	confirmed := len(g.l.confirmed)
+	refused := g.refused
+	unsent := g.unsent
 	g.run(20 * time.Second)
 	if len(g.l.confirmed) > confirmed || g.refused > refused || g.unsent == unsent {
 		g.broken("requests are forwarded, though none can be confirmed")
@@ -85,7 +88,8 @@ func (g grantStory) revertHolderUnseen() []state {
 }
 
 func (g grantStory) forgetConfirmed() (confirmed []state) {
-	confirmed, g.l.confirmed = g.l.confirmed, nil
+	confirmed = g.l.confirmed
+	g.l.confirmed = nil
 	return confirmed
 }
 

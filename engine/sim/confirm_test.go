@@ -142,7 +142,8 @@ func (c *callers) forward(stretch uint64, delay time.Duration) {
 // call hands a holder's answer to the world's goroutine.
 func (c *callers) call(holder string, call confirm.Call, until time.Time, answered func(confirm.Result, error)) {
 	c.calls++
-	client, name := c.peers.Connect(pki.Dir{}, holder, nil), fmt.Sprint("call ", c.calls)
+	client := c.peers.Connect(pki.Dir{}, holder, nil)
+	name := fmt.Sprint("call ", c.calls)
 	go func() {
 		ctx, cancel := context.WithDeadline(context.Background(), until)
 		defer cancel()

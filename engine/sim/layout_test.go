@@ -46,7 +46,8 @@ func isCompanion(u unit.Name) bool {
 }
 
 func (l layout) files() directory {
-	files, keys := directory{}, "Copies="+l.copies+"\n"
+	files := directory{}
+	keys := "Copies=" + l.copies + "\n"
 	if !l.always {
 		keys = "MaxLoss=30s\n" + keys
 	}

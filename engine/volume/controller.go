@@ -275,7 +275,9 @@ func (ds *Controller) decideOne(d *datasetEntry, draft *regroup.Dataset, epoch u
 	next.Event = cmp.Or(next.Event, draft.Event)
 	units := slices.Concat(rec.Units, rec.Users)
 	if c.Note = "dataset changed"; next.Event != "" && len(units) > 0 {
-		c.Note, c.Unit, c.Machine = "replicated volume changed", unit.Name(units[0]), registry.MachineID(next.Dataset.Holder)
+		c.Note = "replicated volume changed"
+		c.Unit = unit.Name(units[0])
+		c.Machine = registry.MachineID(next.Dataset.Holder)
 		c.Event = registry.EventVolume
 		c.Reason = "volume " + strings.Join(rec.Volumes, ", ") + ": " + next.Event
 	}

@@ -17,7 +17,7 @@ func (k *decider) noteLapse() {
 	listed := k.d.Confirming.GetStandbys()
 	isAlone := len(k.d.ConfirmsFor) > 0 && !k.d.ConfirmsAlways && len(listed) == 0
 	switch wasAlone := k.d.LapseUnixMs != 0; {
-	case isAlone && !wasAlone && k.d.Stretch != 0 && !k.awaitsFirstCopy():
+	case isAlone && !wasAlone && !k.isStartingUp():
 		k.d.LapseUnixMs = k.Now.UnixMilli()
 		k.d.Lapses++
 		k.Event = "answers are confirmed without a standby, and would be lost with " + k.machine(k.d.Holder).Name
@@ -31,7 +31,11 @@ func (k *decider) noteLapse() {
 	}
 }
 
-func (k *decider) awaitsFirstCopy() bool {
+// isStartingUp says that the holder confirms nothing yet, or that its first copy is under way.
+func (k *decider) isStartingUp() bool {
+	if k.d.Stretch == 0 {
+		return true
+	}
 	hadStandby := len(k.State.Dataset.Confirming.GetStandbys()) > 0 || k.d.Origin != "" || k.d.Lapses > 0
 	return !hadStandby && !k.hasLasted(Condition{Kind: "first copy"}, firstCopyMax)
 }

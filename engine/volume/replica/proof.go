@@ -18,7 +18,8 @@ func (k *decider) vouchers(best string) []string {
 
 // hasOtherBranch says that a machine has answered with writes that the best copy surely lacks.
 func (k *decider) hasOtherBranch(id, best string) bool {
-	own, chosen := lineOf(k.current(id)), lineOf(k.current(best))
+	own := lineOf(k.current(id))
+	chosen := lineOf(k.current(best))
 	return own.Marked() && chosen.Marked() && !chosen.Contains(own)
 }
 

@@ -16,7 +16,8 @@ func (k *decider) setBack() *registry.SetBack { return k.current(k.d.Holder).Get
 // Only a person sets confirmed writes aside.
 func (k *decider) yield() {
 	back := k.setBack()
-	holder, standby := k.machine(k.d.Holder).Name, k.machine(back.Standby).Name
+	holder := k.machine(k.d.Holder).Name
+	standby := k.machine(back.Standby).Name
 	hasServedLong := back.ServedMs > k.d.MaxLossMs && !k.ignoresMaxLoss()
 	mayHaveConfirmed := back.ServedMs > 0 && !slices.Contains(k.d.Confirming.GetStandbys(), back.Standby)
 	needsPerson := k.d.Confirming != nil && (hasServedLong || mayHaveConfirmed)

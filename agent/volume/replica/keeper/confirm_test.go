@@ -205,16 +205,20 @@ func (r *rig) wantProposed(standbys ...string) {
 }
 
 func TestAnswersGoOnWithTheCopiesThatAreLeft(t *testing.T) {
-	const soon, late = 9 * time.Second, 28 * time.Second
+	const soon = 9 * time.Second
+	const late = 28 * time.Second
 	for name, tt := range map[string]struct {
 		happens func(*rig)
 		left    []string
 		after   time.Duration
 	}{
-		"a standby is cut off":      {func(r *rig) { r.b.cut.Store(true) }, []string{"c"}, soon},
-		"its pool is full":          {func(r *rig) { r.b.Resize(0) }, []string{"c"}, soon},
-		"its pool is read-only":     {func(r *rig) { r.b.Break() }, []string{"c"}, soon},
-		"both fail":                 {func(r *rig) { r.c.Break(); r.b.cut.Store(true) }, nil, soon},
+		"a standby is cut off":  {func(r *rig) { r.b.cut.Store(true) }, []string{"c"}, soon},
+		"its pool is full":      {func(r *rig) { r.b.Resize(0) }, []string{"c"}, soon},
+		"its pool is read-only": {func(r *rig) { r.b.Break() }, []string{"c"}, soon},
+		"both fail": {func(r *rig) {
+			r.c.Break()
+			r.b.cut.Store(true)
+		}, nil, soon},
 		"the holder's pool is full": {func(r *rig) { r.a.Resize(0) }, nil, late},
 		"a standby is slow": {func(r *rig) {
 			r.b.Inject(func(operation, _ string) error {
