@@ -93,6 +93,7 @@ func (x *exchange) refuse(r *refusal) {
 		x.problem = r
 	}
 	if x.status == 0 { // else the connection has changed its protocol
+		r = x.refusalOfWrite(r)
 		http.Error(x, r.text, r.status)
 	}
 }
