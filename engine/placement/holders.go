@@ -12,7 +12,8 @@ func (c *Cluster) holderLadder(u *member) [][]*set {
 	if !c.isPair() || !c.hasStandby(u) {
 		return nil
 	}
-	control, pools := c.metadata[registry.MetadataControl], c.metadata[registry.FactPool]
+	control := c.metadata[registry.MetadataControl]
+	pools := c.metadata[registry.FactPool]
 	first, others := &set{}, c.registered.clone()
 	for slot := range control.has.all() {
 		first.set(slot, pools.has.has(slot))
@@ -22,7 +23,8 @@ func (c *Cluster) holderLadder(u *member) [][]*set {
 }
 
 func (c *Cluster) isPair() bool {
-	control, pools := c.metadata[registry.MetadataControl], c.metadata[registry.FactPool]
+	control := c.metadata[registry.MetadataControl]
+	pools := c.metadata[registry.FactPool]
 	return control != nil && pools != nil && control.has.n == 1 && pools.has.n == 2
 }
 

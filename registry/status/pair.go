@@ -22,7 +22,8 @@ func (p *Snapshot) Pair() *forecast.Pair {
 	}
 	var needed, others []forecast.Machine
 	for id := range registry.Under[registry.MachineID](p.View, registry.MachinesPrefix) {
-		record, settings := p.Machine(id).Record, registry.Lookup[registry.Settings](p.View, registry.SettingsKey(id))
+		record := p.Machine(id).Record
+		settings := registry.Lookup[registry.Settings](p.View, registry.SettingsKey(id))
 		if record.GetFacts()[registry.FactPool] != registry.PoolBtrfs {
 			continue
 		}

@@ -62,7 +62,8 @@ func New(env hook.Env, config Config) *Hook {
 
 // Notify holds back a unit's file, too, since a timer could start the unit.
 func (h *Hook) Notify(ctx context.Context, e hook.Event, u hook.Unit) error {
-	if h.released == nil || e != hook.Writing && e != hook.Starting || !u.MayHaveData() {
+	mayStart := e == hook.Writing || e == hook.Starting
+	if h.released == nil || !mayStart || !u.MayHaveData() {
 		return nil
 	}
 	var shown registry.Reason

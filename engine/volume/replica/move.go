@@ -24,7 +24,8 @@ func (k *decider) move() {
 		}
 	}
 	k.d.Successor = k.d.MoveTo
-	if k.d.Successor == "" && !k.pausesMoves() && (k.Wanted || k.machine(k.d.Holder).Drained) {
+	mayChoose := k.d.Successor == "" && !k.pausesMoves()
+	if mayChoose && (k.Wanted || k.machine(k.d.Holder).Drained) {
 		k.d.Successor = cmp.Or(Heir(k.d, k.Reports, k.Cluster), back)
 	}
 	switch to := k.d.Successor; {
