@@ -67,6 +67,8 @@ type Config struct {
 	Fence *fence.Switch
 	// End kills units at once, whatever systemd does meanwhile. It is for Fence.
 	End fence.Kill
+	// Halt is End that also keeps the units from restarting, and removes their floating addresses.
+	Halt func(context.Context, []unit.Name) error
 	// Fenced is told of each fence when it is over, and must not block; nil: nobody is.
 	Fenced func(fences.Fence)
 	// Stopping says whether the whole machine is going down; nil means no.
@@ -194,7 +196,7 @@ func New(c Config) (*Agent, error) {
 	a.records = newHookStore(c.Store)
 	if c.Hooks != nil {
 		a.hooks = c.Hooks(hook.Env{
-			Agent: hookAgent{a}, Units: hookAgent{a}, Epoch: a.epoch.Load, Boot: c.Incarnation,
+			Agent: hookAgent{a}, Units: hookAgent{a}, Epoch: a.epoch.Load, Boot: c.Incarnation, Evict: a.evict,
 			Store: a.records, Reader: c.Store, Machine: c.ID, RunDir: c.RunDir, IsNsrun: c.IsNsrun, Log: c.Log,
 		})
 	}

@@ -65,6 +65,8 @@ type Switch struct {
 	ending  bool                 // what is overdue is being killed
 	term    registry.LeaseID     // the lease that permissions are given under; 0: none is held
 	runs    map[unit.Name]bool   // for each unit that may start here: whether it ran when it was last seen
+
+	evictions int // calls of Evict
 }
 
 // New makes the switch of a machine whose lease lasts that long, and whose units keep running for
@@ -216,6 +218,7 @@ var ErrNoLease = errors.New("this machine has no lease from the cluster at the m
 func (s *Switch) Allow(u unit.Name, p Permit, starts bool, sure func() error) error {
 	s.mu.Lock()
 	term := s.term
+	evictions := s.evictions
 	s.mu.Unlock()
 	if term == 0 {
 		return ErrNoLease
@@ -226,6 +229,9 @@ func (s *Switch) Allow(u unit.Name, p Permit, starts bool, sure func() error) er
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.term != term || s.ending {
+		return ErrNoLease
+	}
+	if s.evictions != evictions {
 		return ErrNoLease
 	}
 	if err := s.note(u, starts || s.runs[u]); err != nil {

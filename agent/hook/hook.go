@@ -187,6 +187,9 @@ func (r *Refusal) Error() string { return r.Reason }
 type Env struct {
 	Agent Agent
 	Units Supervisor
+	// Evict kills units whose data is about to go to another machine. When it returns nil, they run no
+	// instruction any more. It waits for no disk.
+	Evict func(ctx context.Context, units []unit.Name) error
 	// Epoch is the cluster's, or 0 while the agent ignores the registry or has not read it yet.
 	// [Reporter.ReportAgain] follows when there is a new one.
 	Epoch   func() uint64

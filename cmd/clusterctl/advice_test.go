@@ -326,6 +326,8 @@ func (m *simMachine) suffer(verb string, args []string) {
 		m.disk.Damage(file())
 	case "breaks-pool":
 		m.disk.Break()
+	case "freezes-pool":
+		m.disk.SetDelay(hostsim.Frozen)
 	case "fills-pool":
 		m.disk.Resize(0)
 	case "replaces-disk":

@@ -132,7 +132,11 @@ func (m *simMachine) startClusterd() {
 	a := must(agent.New(agent.Config{
 		Store: c.store, Manager: m.systemd, ID: m.id, Machine: record, Incarnation: m.bootID(), ClusterID: "test", RunDir: run, UnitDir: units,
 		Log: m.log(), IsNsrun: func(program string) bool { return filepath.Base(program) == "nsrun" }, Fence: fenced, End: m.systemd.kill,
-		Hooks:    func(env hook.Env) hook.List { return m.hooks(env, onDisk) },
+		Hooks: func(env hook.Env) hook.List { return m.hooks(env, onDisk) },
+		Halt: func(ctx context.Context, units []unit.Name) error {
+			_, err := m.systemd.kill(ctx, units...)
+			return err
+		},
 		Faults:   func() map[string]string { return m.faults },
 		Stopping: func(context.Context) bool { return m.shutsDown.Load() },
 		Reboot:   func(context.Context) error { m.shutsDown.Store(true); end(nil); return nil },

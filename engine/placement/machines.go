@@ -33,7 +33,7 @@ type Machine struct {
 	Ignores  feature.Set  // because its clusterd is too old
 	Fences   bool         // it ends units with Fencing=lease by itself
 	// Units with replicated volumes have leases of their own. Of a Lost one, these may run on
-	// whatever Sure says, and these have ended.
+	// whatever Sure says, and these have ended. A live one can have Ended units, too, if its disk hangs.
 	RunsOn, Ended []unit.Name
 	// Addresses are its own, each with the prefix length of its network.
 	Addresses []netip.Prefix

@@ -203,7 +203,9 @@ func (w *world) checkPromotion(name, volume string, was, is *registry.Dataset) {
 		return
 	}
 	lost := l.lacks(has, l.current[volume])
-	newer := slices.IndexFunc(w.machines, func(m *machine) bool { return m.there() && m.hasNewer(name, volume, has) })
+	newer := slices.IndexFunc(w.machines, func(m *machine) bool {
+		return m.there() && m.hasNewer(name, volume, has) && !w.Excuses(exception.StalledCopy, m.isStalled(name))
+	})
 	regained := l.lacks(l.current[volume], has)
 	if l.current[volume] = has; was.AcceptLoss {
 		l.acceptLoss(volume)

@@ -34,6 +34,9 @@ type pool struct {
 	deaf      bool      // its requests arrive, but no answers
 	reverted  spell     // the disk was set back, and the copies have not caught up yet
 	failed    bool      // the pool is broken
+
+	hangEnds   time.Time // of the disk's last hang
+	failsSends bool
 }
 
 // peerFaults is what the keepers' goroutines read of the world.

@@ -179,7 +179,7 @@ func (w *world) keepWriting() {
 // nsrun syncs them at the end.
 func (s *systemd) writes(u unit.Name, r *running, ends bool) {
 	l, m := s.ledgers[kindOf(u)], s.machine
-	if len(r.mounts) == 0 || m.pool.failed || r.frozen {
+	if len(r.mounts) == 0 || m.pool.failed || r.frozen || m.hasHungDisk() {
 		return
 	}
 	for _, v := range r.mounts {

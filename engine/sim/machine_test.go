@@ -126,6 +126,7 @@ func (m *machine) start() {
 		KeepAlive: m.by(1500 * time.Millisecond), LeaseTTL: machineLease, Fence: m.newSwitch(), End: m.systemd.killNow,
 	}
 	config.Hooks = l.hooks
+	config.Halt = m.systemd.halt
 	if m.project != nil {
 		config.Checks = m.systemd.watchChecks
 	}

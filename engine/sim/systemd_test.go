@@ -190,6 +190,7 @@ func (s *systemd) Do(ctx context.Context, step agent.Request) error {
 	case agent.Write:
 		return s.tell(ctx, step.String(), func() { s.files[u] = [2][]byte{step.File, step.DropIn} })
 	case agent.Remove:
+		s.awaitDisk(ctx)
 		return s.tell(ctx, step.String(), func() { delete(s.files, u) })
 	case agent.Gone, agent.ResetFailed:
 		return s.tell(ctx, step.String(), func() {

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"slices"
 	"time"
 
 	"github.com/clusterd/clusterd/engine/placement"
@@ -50,6 +51,9 @@ func GrantEnds(m *Machine) time.Time {
 // MayRun says that a machine may still run a unit of this kind that it should no longer have.
 func (ms *Machines) MayRun(id registry.MachineID, name unit.Name, kind unit.Fencing) bool {
 	m := ms.Entry(id)
+	if m.Known.State != placement.Lost && slices.Contains(m.Known.Ended, name) {
+		return false
+	}
 	return m.Known.ID != "" && (m.Known.State != placement.Lost || m.Known.MayOutlive(name, kind))
 }
 

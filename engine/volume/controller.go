@@ -87,6 +87,7 @@ func (ds *Controller) Attach(h *controller.Hooks) {
 	h.AfterSync.Add(ds.findGroups)
 	h.UnitAssigned.Add(ds.noteAssigned)
 	h.DescribeMachine.Add(ds.describeLost)
+	h.DescribeMachine.Add(ds.describeDismissed)
 	h.MachineChanged.Add(ds.wake)
 	h.Pause.Add(ds.pause)
 	h.Deadline.Add(ds.deadline)
@@ -141,6 +142,7 @@ func (ds *Controller) hold(d *datasetEntry) {
 
 // index adds a dataset's record to the indexes, or takes it out, and marks its units.
 func (ds *Controller) index(d *datasetEntry, by int) {
+	ds.markDismissed(d.rec)
 	for _, volume := range d.rec.GetPortable() {
 		ds.Cluster.HoldVolume(volume, nil)
 	}

@@ -59,6 +59,27 @@ func (ds *Controller) describeLost(m *state.Machine, to *placement.Machine) {
 	slices.Sort(to.Ended)
 }
 
+// describeDismissed tells placement of the units that a former holder has killed. It may be unable to
+// report them as gone.
+func (ds *Controller) describeDismissed(m *state.Machine, to *placement.Machine) {
+	if ds.copies[m.ID] == 0 {
+		return
+	}
+	for _, d := range ds.byName {
+		to.Ended = appendUnits(to.Ended, d.rec.KilledOn(string(m.ID)))
+	}
+	slices.Sort(to.Ended)
+}
+
+// markDismissed has a record's dismissed machines described again.
+func (ds *Controller) markDismissed(rec *registry.Dataset) {
+	for id := range rec.GetDismissals() {
+		if m := ds.Machines.ByID[registry.MachineID(id)]; m != nil {
+			ds.Machines.Unsettled[m.ID] = true
+		}
+	}
+}
+
 func appendUnits(to []unit.Name, names []string) []unit.Name {
 	for _, name := range names {
 		to = append(to, unit.Name(name))

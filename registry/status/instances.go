@@ -87,7 +87,7 @@ func (p *Snapshot) instance(name unit.Name, m registry.MachineID, locate func(*r
 	leaseless := s.Assigned == api.TargetLaunched && !s.OnGrant && p.lacksOnlyLease(m)
 	mayRun := info.lives() || leaseless || s.OnGrant
 	isOfThisBoot := info.Incarnation == "" || info.Incarnation == o.GetIncarnation()
-	reported := o != nil && mayRun && isOfThisBoot
+	reported := o != nil && mayRun && isOfThisBoot && !p.isKilled(name, s)
 	if reported && s.Active == api.Unknown {
 		s.MachineIs, s.Reported, s.Active, s.Health, s.Withdrawn = api.StateSilent, true, o.GetActive(), o.GetHealth(), o.GetWithdrawn()
 		s.PodUnready = o.GetPodUnready()

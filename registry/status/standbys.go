@@ -18,6 +18,7 @@ func (p *Snapshot) memberProblems(d Dataset, standbys []api.Standby) (found []ap
 			add("pool "+id, id == d.Holder, "can't use the pool on "+on+": "+why, "repair or replace that disk, and reboot "+on+"; see clusterctl help copies")
 		}
 	}
+	found = append(found, p.stallProblems(d)...)
 	holder, report := p.Called(registry.MachineID(d.Holder)), p.CopyReport(d, d.Holder)
 	if report.GetBroken() != "" { // no standby is to blame
 		return found
@@ -25,7 +26,7 @@ func (p *Snapshot) memberProblems(d Dataset, standbys []api.Standby) (found []ap
 	if report.GetProblem() != "" {
 		add("service", false, "on "+holder+": "+report.Problem, "journalctl -u clusterd-copies on "+holder)
 	}
-	if d.InElection() || d.Removed {
+	if d.InElection() || d.Removed || p.isStalled(d, d.Holder) {
 		return found
 	}
 	const list = "clusterctl volume list"
@@ -39,7 +40,7 @@ func (p *Snapshot) memberProblems(d Dataset, standbys []api.Standby) (found []ap
 	for _, s := range standbys {
 		id, on := string(s.Machine), p.Called(s.Machine)
 		switch {
-		case p.CopyReport(d, id).GetBroken() != "":
+		case p.CopyReport(d, id).GetBroken() != "", p.isStalled(d, id):
 		case isSenderAtFault && p.takesRounds(d, id) && p.CopyReport(d, id).GetProblem() == "":
 		case s.Problem != "":
 			add("standby "+id, false, fmt.Sprintf("is not replicated to %s: %s", on, s.Problem), list)

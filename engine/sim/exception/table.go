@@ -61,6 +61,8 @@ var (
 	BrokenHeir = declare("broken-heir", "when the pool is repaired")
 	// BrokenWriter: a second machine has a volume mounted, in a pool that takes no writes.
 	BrokenWriter = declare("broken-writer", "when the pool is repaired")
+	// StalledCopy: an election passes over a newer copy, whose disk hangs or whose service fails.
+	StalledCopy = declare("stalled-copy", "when the fault has ended, and the registry knows that")
 	// RestoreUnderWay: a copy is promoted with the content of an unfinished restore.
 	RestoreUnderWay = declare("restore-under-way", "when the restore is finished or undone")
 	// UnmergedVolumes: a unit starts on volumes of different instants, which began in different datasets.

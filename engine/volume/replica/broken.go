@@ -14,6 +14,10 @@ func (k *decider) machine(id string) Machine {
 	if k.isBroken(id) {
 		m.Ready, m.Fenced = false, k.Reports[id].BrokenTerm.Compare(k.d.Term) == 0
 	}
+	if k.isDismissed(id) { // see awaitsKill
+		m.Ready = false
+		m.Fenced = true
+	}
 	return m
 }
 

@@ -52,6 +52,9 @@ func (k *decider) elect() {
 	if k.d.Waits = k.obstacle(best, absent); k.d.Waits != "" {
 		return
 	}
+	if k.awaitsKill() {
+		return
+	}
 	if best == "" { // there never was data, or an operator has given it up
 		k.Decision.Dataset = nil
 		return
@@ -69,6 +72,9 @@ func (k *decider) elect() {
 	case best == k.d.Holder:
 		origin, heldSince = k.d.Origin, lineage.HeldSince(k.d)
 	}
+	if best != k.d.Holder && k.Event != "" {
+		k.Event += k.describeStall(best)
+	}
 	if k.Event != "" && k.setBack() != nil {
 		k.Event += "; the disk of " + k.machine(k.d.Holder).Name + " was set back"
 	}
@@ -84,6 +90,9 @@ func (k *decider) elect() {
 // isDispensable says that an election has waited long enough for a standby that had stopped taking
 // snapshots, and is behind one that has answered. With a full or hung disk, it never reports.
 func (k *decider) isDispensable(id string) bool {
+	if k.isPassedOver(id) {
+		return true
+	}
 	last := k.Reports[k.d.Holder]
 	wasBehind := last.GetStandbyProblems()[id] != "" && !slices.Contains(last.GetInSync(), id)
 	return wasBehind && slices.ContainsFunc(last.GetInSync(), k.offersWholeCopy) && k.hasLasted(Condition{id, "unreported"}, brokenAfter)

@@ -58,6 +58,7 @@ func (k *decider) withinLimit(best string) bool {
 		return !r.Overdue && k.wasInSync(r)
 	}
 	_, silent := k.quietMs()
+	silent += k.hungMs(best)
 	return r.BehindMs-silent <= k.d.MaxLossMs && k.wasInSync(r) // or the holder's service has hung
 }
 

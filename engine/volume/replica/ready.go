@@ -25,6 +25,8 @@ const (
 	strandedAfter = 5 * time.Second
 	// A short job is not worth a whole new copy.
 	misfitReplaceAfter = time.Minute
+	// A backup of the whole machine may freeze its disk for a while.
+	hungReplaceAfter = time.Minute
 	// Each release has standbys pull.
 	pullNoticeAfter = time.Minute
 	// A pull or a round may fail once.
@@ -47,6 +49,8 @@ func flawOf(id string, fit Fit, own, holder *registry.DatasetCopy) flaw {
 	switch {
 	case own.GetBroken() != "":
 		return flaw{kind: "broken", why: "has a broken pool: " + own.Broken, replaceAfter: brokenAfter}
+	case own.HasHungDisk():
+		return flaw{kind: "hung", why: "has a disk that takes no writes", replaceAfter: hungReplaceAfter}
 	case own.GetDamage() != "": // meanwhile it may get a new copy
 		return flaw{kind: "damaged", why: "has a damaged copy: " + own.Damage, replaceAfter: ReplaceAfter}
 	case fit.Cordoned:

@@ -100,6 +100,7 @@ func Decide(s State) Decision {
 	k.noteBarrier()
 	k.noteConfirming()
 	k.noteGrant()
+	k.noteDismissals()
 	k.d.Started = k.d.Started || k.Reports[k.d.Holder].HasData()
 	switch holder := k.machine(k.d.Holder); {
 	case k.d.Removed:
@@ -111,6 +112,8 @@ func Decide(s State) Decision {
 		k.rescue()
 	case k.d.Phase == registry.DatasetPhase_DATASET_ELECTING && k.firstHolder() != "":
 		k.beginElsewhere()
+	case k.isToDismiss():
+		k.dismiss()
 	case k.d.InElection():
 		k.elect()
 	case k.isBroken(k.d.Holder):

@@ -62,9 +62,10 @@ type Hook struct {
 	attempt int64                // see announceStart
 	changed chan struct{}        // closed when orders or reports change
 
-	inSyncUntil map[string]time.Time // of the last reports; it outlasts the connection
-
 	joinRestarts map[unit.Name]joinRestart
+	inSyncUntil  map[string]time.Time      // of the last reports; it outlasts the connection
+	killedIn     map[string]*registry.Term // by dataset; see killUnits
+	outage       outage
 }
 
 var (
@@ -79,8 +80,8 @@ func New(env hook.Env, pki, fenceEnded string, dir *store.Dir, volumesChanged fu
 		Dial: dial, env: env, pki: pki, fenceEnded: fenceEnded, store: dir, volumesChanged: volumesChanged,
 		toService: make(chan struct{}, 1), toRegistry: make(chan struct{}, 1),
 		orders: map[string]*registry.Dataset{}, users: map[unit.Name]demand{}, changed: make(chan struct{}),
-		inSyncUntil: map[string]time.Time{}, TakeSnapshot: takeSnapshot,
 		toJoin: make(chan struct{}, 1), joinRestarts: map[unit.Name]joinRestart{},
+		inSyncUntil: map[string]time.Time{}, TakeSnapshot: takeSnapshot, killedIn: map[string]*registry.Term{},
 	}
 }
 
@@ -316,6 +317,9 @@ func (h *Hook) Evicted(ctx context.Context, u unit.Name, pooled []string) (bool,
 	for _, rec := range found.Records {
 		o, err := registry.Decode[registry.Dataset](rec)
 		if err == nil && d.uses(o) && h.isDeposed(o) {
+			return true, nil
+		}
+		if err == nil && slices.Contains(h.toKill(o), u) {
 			return true, nil
 		}
 	}

@@ -40,6 +40,10 @@ func withoutInSync(report []byte) []byte {
 	if err != nil || r.Broken != "" {
 		return report
 	}
-	r.InSync, r.CaughtUp, r.HearsHolder = nil, "", false
+	if !r.HasHungDisk() { // a standby falls no further behind a disk that takes no write
+		r.InSync = nil
+	}
+	r.CaughtUp = ""
+	r.HearsHolder = false
 	return registry.Encode(r)
 }

@@ -31,10 +31,12 @@ func (h *Hook) Run(ctx context.Context) {
 	parts.Go(func() { h.followOrders(ctx) })
 	parts.Go(func() { h.restartForJoins(ctx) })
 	parts.Go(func() { h.writeReports(ctx) })
+	parts.Go(func() { h.followDismissals(ctx) })
 	for {
 		if _, needed := h.currentOrders(); needed {
 			if err := h.talk(ctx); ctx.Err() == nil {
 				h.env.Log.Debug("no connection to "+replica.Unit, "error", err)
+				h.noteLostService()
 			}
 			hook.Signal(h.toService)
 			backoff.Sleep(ctx, retryAfter)
@@ -192,6 +194,7 @@ func (h *Hook) takeReports(reports replica.Reports) {
 	defer h.mu.Unlock()
 	if reports != nil {
 		clear(h.inSyncUntil)
+		h.outage = outage{}
 	}
 	onlyRenewed := false
 	for name, r := range reports {
@@ -237,11 +240,12 @@ func (h *Hook) writeReports(ctx context.Context) {
 		}
 		h.mu.Lock()
 		reports := h.reports
+		isDown := h.noSocket.Load() || h.outage.isStall()
 		h.mu.Unlock()
 		if h.forgotten.Swap(false) {
 			written = nil
 		}
-		if hasNews := reports != nil || h.noSocket.Load() || len(lapsed) > 0; !hasNews || h.env.Epoch() == 0 {
+		if hasNews := reports != nil || isDown || len(lapsed) > 0; !hasNews || h.env.Epoch() == 0 {
 			continue
 		}
 		var err error
@@ -275,6 +279,7 @@ func (h *Hook) write(ctx context.Context, reports replica.Reports, has map[strin
 	for _, name := range slices.Sorted(maps.Keys(reports)) {
 		key := prefix + name
 		wanted[key] = overLast(reports[name].Record, has[key])
+		wanted[key] = h.withKill(name, wanted[key])
 		if slices.Contains(lapsed, name) {
 			wanted[key] = withoutInSync(wanted[key])
 		}

@@ -28,6 +28,12 @@ type Host struct {
 	IsDiskShared bool // see [pool.IsDiskShared]
 }
 
+// The workers that go on while the disk hangs, as they call themselves in [Host.Yield].
+const (
+	Heartbeats = "heartbeats"
+	DiskWatch  = "disk watch"
+)
+
 // System returns this machine. Keepers listen at port; an empty address means all.
 func System(dir *store.Dir, address string, port int) (*Host, error) {
 	boot, err := machine.BootID("")

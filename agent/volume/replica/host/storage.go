@@ -12,6 +12,7 @@ import (
 type Storage interface {
 	Contents
 	Open(dir, disk string) (Pool, error)
+	NewProbe(dir string) Probe
 
 	Create(path string) error
 	Snapshot(from, to string) error
@@ -39,8 +40,17 @@ type Pool interface {
 	CheckWritable() error
 }
 
+// Probe has the methods of [pool.Probe].
+type Probe interface {
+	AwaitThaw()
+	Flush()
+	Completed() (requests uint64, known bool)
+}
+
 // Btrfs is the real [Storage].
 type Btrfs struct{}
+
+func (Btrfs) NewProbe(dir string) Probe { return pool.NewProbe(dir) }
 
 func (Btrfs) Open(dir, disk string) (Pool, error) {
 	p, err := pool.Open(dir, disk)

@@ -31,6 +31,7 @@ type Machine struct {
 	running atomic.Pointer[process]
 	fault   atomic.Pointer[Fault]
 	thawsAt atomic.Int64
+	delayState
 }
 
 // Fault is called before each operation of [host.Storage], with the method's name, and with
@@ -137,6 +138,7 @@ func (m *Machine) whileOff(change func()) {
 	m.end(func(*node) {
 		change()
 		m.boots++
+		m.SetDelay(NoDelay)
 		m.unmounted = m.broken
 		m.reset(m.durable)
 	})
@@ -173,6 +175,9 @@ func (p *process) random(dataset string) uint64 {
 }
 
 func (p *process) yield(worker string) {
+	if worker != host.Heartbeats && worker != host.DiskWatch {
+		p.awaitDisk()
+	}
 	sleep(p.alive, p.frozenFor()+p.network.upTo(time.Millisecond, p.ID, worker))
 	if rest := p.frozenFor(); rest > 0 { // the freeze began during that sleep
 		sleep(p.alive, rest+p.network.upTo(time.Millisecond, p.ID, worker))

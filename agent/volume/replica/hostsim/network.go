@@ -178,7 +178,8 @@ func (p *process) handle(r *http.Request, b *body) <-chan *http.Response {
 		defer close(answer)
 		ctx, cancel := context.WithCancel(serving)
 		defer cancel()
-		if p.frozenFor() > 0 {
+		needsDisk := r.URL.Path != "/heartbeat"
+		if p.frozenFor() > 0 || needsDisk && !p.has(NoDelay) {
 			p.yield(r.RemoteAddr + r.URL.Path)
 		}
 		w := recorder{httptest.NewRecorder(), cancel}

@@ -46,14 +46,19 @@ func (k *keeper) answerConfirm(w http.ResponseWriter, r *http.Request) {
 		err = errNotServing
 	case call.Check:
 		err = d.checkConfirms(call.Stretch)
+		d.stall.noteCall(err)
 	default:
 		result, err = d.confirm(r.Context(), call)
+		d.stall.noteCall(err)
 	}
 	confirm.Answer(w, result, err)
 }
 
 // checkConfirms says why the ingress should forward no write with confirm=always now.
 func (d *dataset) checkConfirms(stretch uint64) error {
+	if d.keeper.diskWatch.hungFor() > 0 { // the lock may wait for the disk
+		return errDiskHangs
+	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	switch d.confirmations.Judge(protocol.Request{Stretch: stretch}) {
@@ -154,6 +159,9 @@ func (d *dataset) checkOwnDisk() error {
 }
 
 func (d *dataset) flush() error {
+	if d.keeper.diskWatch.hungFor() > 0 { // a frozen file system has nothing to flush
+		return errDiskHangs
+	}
 	if err := d.host.SyncFS(d.dir); err != nil {
 		return fmt.Errorf("make its writes durable: %w", err)
 	}

@@ -53,6 +53,7 @@ type dataset struct {
 	history historyState
 	promise promise // on a standby
 	granted granted // on the holder
+	stall   stallState
 
 	mu sync.Mutex
 	disk
@@ -385,6 +386,7 @@ func (d *dataset) report() (_ replica.Report, empty bool) {
 	d.reportFlush(r)
 	d.reportLeftOut(r)
 	d.reportBroken(r)
+	d.reportStall(r)
 	d.reportPromise(r)
 	if d.isHolder(d.order) {
 		r.GrantNumber = d.granted.publishedNumber()

@@ -16,6 +16,7 @@ import (
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/agent/volume/replica/host"
 	"github.com/clusterd/clusterd/agent/volume/replica/protocol"
+	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -25,13 +26,16 @@ const (
 	heartbeatWait = 1500 * time.Millisecond
 	// restartMax is how long a dataset may have no running container before its units count as not running.
 	restartMax = 10 * time.Second
+	// hungHeader says in an answer for how long the standby's disk has hung.
+	hungHeader = "Clusterd-Hung"
 )
 
 // beat is one dataset in a heartbeat.
 type beat struct {
 	Dataset string `json:"dataset"`
 	Term    string `json:"term"`
-	Idle    bool   `json:"idle,omitempty"` // its units don't run
+	Idle    bool   `json:"idle,omitempty"`   // its units don't run
+	HungMs  int64  `json:"hungMs,omitempty"` // for how long the holder's disk has hung
 }
 
 // heartbeats asks the grantors of all datasets that this machine holds for their promises, with one
@@ -48,6 +52,7 @@ type heartbeats struct {
 type link struct {
 	client  host.Client
 	address atomic.Pointer[string]
+	hungFor time.Duration // its disk, at its last answer
 }
 
 // held is a dataset that this machine holds.
@@ -69,7 +74,7 @@ func (k *keeper) sendHeartbeats(ctx context.Context) {
 	h := heartbeats{keeper: k, links: map[string]*link{}, published: []fence.Grant{{}}}
 	defer h.closeLinks(nil)
 	for {
-		k.host.Yield("heartbeats")
+		k.host.Yield(host.Heartbeats)
 		var next <-chan time.Time
 		if h.round(ctx) {
 			now := time.Now()
@@ -100,7 +105,7 @@ func (h *heartbeats) round(ctx context.Context) bool {
 	for i, id := range machines {
 		for _, b := range beats[id] {
 			if slices.Contains(answers[i], b.Dataset) {
-				h.held[b.Dataset].notePromise(id, sent)
+				h.held[b.Dataset].notePromise(id, sent, h.links[id].hungFor)
 			}
 		}
 	}
@@ -132,13 +137,16 @@ func (h *heartbeats) beats() map[string][]beat {
 	inUse := sync.OnceValue(h.volumesInUse)
 	// While the registry acknowledges the machine, the leader doesn't ask whether units run.
 	inTouch := len(h.held) == 0 || h.keeper.leases.Holds("")
+	hungFor := h.keeper.diskWatch.hungFor()
 	for _, name := range slices.Sorted(maps.Keys(h.held)) {
 		d := h.held[name]
-		if inTouch || d.unitsRun(inUse()) {
+		if inTouch || hungFor > 0 || d.unitsRun(inUse()) { // the list of containers may be on the hung disk
 			d.ranAt = time.Now()
 		}
+		b := beat{Dataset: name, Term: protocol.TermText(d.order.Term), HungMs: hungFor.Milliseconds()}
+		b.Idle = time.Since(d.ranAt) > restartMax || hungFor >= registry.StallMax
 		for _, id := range protocol.GrantorsToAsk(d.order.Dataset) {
-			beats[id] = append(beats[id], beat{name, protocol.TermText(d.order.Term), time.Since(d.ranAt) > restartMax})
+			beats[id] = append(beats[id], b)
 			h.connect(id, d.order.Addresses[id])
 		}
 	}
@@ -198,10 +206,12 @@ func (l *link) ask(ctx context.Context, beats []beat) (promised []string) {
 	if err != nil || res.StatusCode != http.StatusOK || json.Unmarshal(answer, &promised) != nil {
 		return nil
 	}
+	l.hungFor, _ = time.ParseDuration(res.Header.Get(hungHeader)) // a sound standby sends none
 	return promised
 }
 
-func (d *held) notePromise(grantor string, sent fence.Moment) {
+// notePromise counts a standby as silent since its disk began to hang. Its promise needs no disk, and holds.
+func (d *held) notePromise(grantor string, sent fence.Moment, hungFor time.Duration) {
 	d.promises.Note(grantor, time.Duration(sent))
 	g := &d.granted
 	g.mu.Lock()
@@ -209,7 +219,7 @@ func (d *held) notePromise(grantor string, sent fence.Moment) {
 	if g.heardAt == nil {
 		g.heardAt = map[string]time.Time{}
 	}
-	g.heardAt[grantor] = time.Now()
+	g.heardAt[grantor] = time.Now().Add(-hungFor)
 }
 
 func (d *held) grantFor(u unit.Name) fence.Grant {

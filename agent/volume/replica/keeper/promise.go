@@ -28,6 +28,9 @@ type promise struct {
 	mu    sync.Mutex
 	state protocol.Promise
 	timer *time.Timer // wakes the dataset when time alone changes its report
+
+	holderHungMs int64  // of the last heartbeat that got a promise
+	hungIn       string // the term of that heartbeat
 }
 
 // answerHeartbeat returns the datasets for which this machine promises not to be promoted.
@@ -43,6 +46,9 @@ func (k *keeper) answerHeartbeat(w http.ResponseWriter, r *http.Request) {
 			promised = append(promised, b.Dataset)
 		}
 	}
+	if hungFor := k.diskWatch.hungFor(); hungFor > 0 {
+		w.Header().Set(hungHeader, hungFor.String())
+	}
 	_ = json.NewEncoder(w).Encode(promised) // an error means that the caller is gone
 }
 
@@ -54,6 +60,10 @@ func (d *dataset) makePromise(caller string, b beat) bool {
 	defer p.mu.Unlock()
 	heartbeat := protocol.Heartbeat{Sender: protocol.Sender{Machine: caller, Term: b.Term}, Idle: b.Idle}
 	promised := p.state.Renew(d.next.Load().Dataset, d.keeper.machine, heartbeat, time.Now())
+	if promised {
+		p.holderHungMs = b.HungMs
+		p.hungIn = b.Term
+	}
 	if promised && !b.Idle {
 		p.timer.Reset(protocol.HearsFor)
 	}
@@ -96,6 +106,7 @@ func (d *dataset) reportPromise(r *registry.DatasetCopy) {
 		r.HearsHolder = d.promise.hearsUnits() && getsRounds
 		return
 	}
+	r.HolderHungMs = d.promise.holderHungMsIn(r.HolderTerm)
 	bindsFor := d.lastPromise(d.order).BindsFor(time.Now())
 	r.Promised = bindsFor > 0
 	if !r.Promised {
@@ -116,4 +127,14 @@ func (p *promise) hearsUnits() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.state.HearsUnits(time.Now())
+}
+
+// holderHungMsIn returns for how long the disk of a term's holder had hung at its last heartbeat.
+func (p *promise) holderHungMsIn(term *registry.Term) int64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if term == nil || p.hungIn != protocol.TermText(term) {
+		return 0
+	}
+	return p.holderHungMs
 }

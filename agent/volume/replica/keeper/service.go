@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -34,7 +35,7 @@ import (
 
 // Service declares clusterd-copies.service. It has no mount namespace of its own, because it
 // mounts the pool for the whole machine. At a shutdown it stops after the units whose volumes it
-// replicates, and before the network.
+// replicates, and before the network. The watchdog kills, since a stopped process takes no other signal.
 func Service() service.Service {
 	const head = "[Unit]\nDescription=Copies of replicated volumes on this machine\n"
 	return service.Service{Name: "clusterd-copies", Run: Run, Trigger: service.Socket, TriggerUnit: head + `
@@ -51,6 +52,8 @@ ExecStart=` + service.RunCommand + `
 Restart=on-failure
 RestartPreventExitStatus=2
 RestartSec=1
+WatchdogSec=15
+WatchdogSignal=KILL
 KillMode=mixed
 TimeoutStopSec=20
 OOMScoreAdjust=-900
@@ -83,6 +86,7 @@ func Run(ctx context.Context, log io.Writer) error {
 		return err
 	}
 	defer k.control.Close()
+	k.workers.Go(func() { k.feedWatchdog(ctx) })
 	k.serveClusterd(ctx, sockets[0], sockets[1])
 	return nil
 }
@@ -127,6 +131,7 @@ type keeper struct {
 	secrets    string
 
 	heartbeats sync.Once // without orders for the datasets, they would end all grants
+	diskWatch  diskWatch
 
 	checking  chan struct{} // full while a backup is checked
 	measuring chan struct{} // full while sizes are measured for a caller
@@ -194,6 +199,9 @@ func (k *keeper) talk(ctx context.Context, conn net.Conn) {
 func (k *keeper) allReports() (replica.Reports, bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
+	if k.diskWatch.hungFor() > 0 {
+		return k.hungReports(), true
+	}
 	return maps.Clone(k.reports), len(k.reports) == len(k.datasets) && len(k.datasets) > 0 || len(k.datasets) == 0 && k.machine != "" && k.trouble == nil
 }
 
@@ -213,12 +221,15 @@ func (k *keeper) take(ctx context.Context, orders replica.Orders) {
 		k.workers.Go(func() { k.tendRoom(ctx) })
 	}
 	found, _ := os.ReadDir(k.store.PoolDir()) // the pool's trouble is reported
+	// The lock must not wait for the disk.
+	found = slices.DeleteFunc(found, func(e os.DirEntry) bool {
+		_, err := os.Stat(k.store.Path("pool", e.Name(), stateFile))
+		return err != nil
+	})
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for _, e := range found {
-		if _, err := os.Stat(k.store.Path("pool", e.Name(), stateFile)); err == nil {
-			k.ensure(ctx, e.Name())
-		}
+		k.ensure(ctx, e.Name())
 	}
 	defer hook.Signal(k.changed)
 	if orders.Unread {
@@ -286,9 +297,11 @@ func (k *keeper) openPool() (host.Pool, error) {
 // maintain keeps room in the pool, and the port open.
 func (k *keeper) maintain(ctx context.Context) {
 	listening := false
+	startWatch := sync.OnceFunc(func() { k.workers.Go(func() { k.watchDisk(ctx) }) })
 	for more := true; more; more = backoff.Sleep(ctx, time.Second) {
 		p, err := k.openPool()
 		if err == nil {
+			startWatch()
 			k.opening.Lock()
 			disk := k.disk
 			k.opening.Unlock()

@@ -346,6 +346,7 @@ func (d *daemon) newAgent(store *etcd.Store, control bool) (*agent.Agent, error)
 		Checks: checks, ChecksListed: listed, CheckOf: d.healthOf, LastFinished: systemd.LastFinished,
 		RunsInPod: func(pod unit.Name) bool { return d.containers.RunsInPodOf(string(pod)) },
 		Hooks:     d.hooks, Fence: fenced, End: fence.KillNow, Fenced: d.fences.Report, ProgramOf: programIn(d.containers),
+		Halt:     halt,
 		LeaseTTL: d.MachineLease, LeaseLeft: store.LeaseLeft, KeepAlive: keepAliveOf(d.MachineLease), Log: d.log,
 	})
 	if err == nil {

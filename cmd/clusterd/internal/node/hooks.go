@@ -100,3 +100,11 @@ func (d *daemon) canHavePool() bool {
 	}
 	return err == nil
 }
+
+// halt is [agent.Config.Halt].
+func halt(ctx context.Context, units []unit.Name) error {
+	if err := fence.Halt(ctx, units); err != nil {
+		return err
+	}
+	return address.Release(ctx, units)
+}

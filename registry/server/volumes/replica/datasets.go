@@ -106,6 +106,9 @@ func (h handlers) promote(r *handler.Request, _ api.None) error {
 		case d.InElection(), d.RunsOnGrant(), p.CopyReport(d, d.Holder).GetSetBack() != nil:
 			d.AcceptLoss = true
 			return nil
+		case p.StallOf(d, d.Holder) != nil && len(d.Standbys) > 0:
+			d.AcceptLoss = true
+			return nil
 		case p.OnlyBackupIsLeft(d):
 			return api.Conflict("volume %s has no standby copy; bring %s back, or restore its backup: %s", r.PathValue("volume"), holder, p.RestoreCommand(d))
 		case slices.Contains(p.HeldVolumes(d), r.PathValue("volume")):

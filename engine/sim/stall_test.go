@@ -1,0 +1,250 @@
+package sim
+
+import (
+	"context"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/clusterd/clusterd/agent/volume/replica/hostsim"
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/backoff"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// TestHungDisksLoseNothing is TestConfirmedWritesSurvive with disks that hang for a while.
+//
+//test:norace it simulates many clusters
+//test:data confirmed writes
+func TestHungDisksLoseNothing(t *testing.T) { simulation((*world).liveWithHungDisks, 60).Run(t) }
+
+func (w *world) liveWithHungDisks() {
+	r := w.dice("callers")
+	l := newLedger(pick(r, "cp2", "cp2", "cp3"), false)
+	l.always = r.sometimes(2)
+	defer w.addCallers(l).end()
+	hang := mishap{"hung disk", func(w *world, m *machine) {
+		r := w.dice("hang")
+		m.delayDisk(pick(r, hostsim.Frozen, hostsim.Dead), 20*time.Second+r.upTo(30*time.Second))
+	}}
+	ofHolder := mishap{"holder's hung disk", func(w *world, _ *machine) { w.strikeHolder(hang) }}
+	w.liveWithLedgers(false, []mishap{hang, ofHolder}, l)
+	w.checkConfirmed(l)
+}
+
+func (m *machine) delayDisk(how hostsim.Delay, lasts time.Duration) {
+	if !m.on {
+		return
+	}
+	m.say("%s: the disk keeps all waiting for %v", m.name, lasts.Round(time.Second))
+	m.pool.SetDelay(how)
+	if m.pool.Hangs() {
+		m.pool.hangEnds = time.Now().Add(lasts)
+	}
+	m.pool.disturb(lasts)
+	m.after(lasts, func() { m.pool.SetDelay(hostsim.NoDelay) })
+}
+
+func (m *machine) hasHungDisk() bool { return m.pool != nil && m.pool.Hangs() }
+
+// isStalled goes by the fault, and after its end by a report that is not withdrawn yet.
+func (m *machine) isStalled(dataset string) bool {
+	report, _ := registry.Decode[registry.DatasetCopy](m.latest[registry.CopyReportsOf(m.id)+dataset]) // or none
+	hasHung := !m.pool.hangEnds.IsZero() && report.HasHungDisk()
+	return m.pool.failsSends || m.pool.Killed() || hasHung || time.Since(m.pool.hangEnds) < lateMax+slack
+}
+
+// halt is [agent.Config.Halt]. It waits for systemd, like the real one.
+func (s *systemd) halt(ctx context.Context, units []unit.Name) error {
+	if err := s.tell(ctx, "halt "+join(units), func() {}); err != nil {
+		return err
+	}
+	_, err := s.killNow(ctx, units...)
+	return err
+}
+
+// awaitDisk keeps a unit from leaving a machine whose disk hangs.
+func (s *systemd) awaitDisk(ctx context.Context) {
+	for s.machine.hasHungDisk() && backoff.Sleep(ctx, time.Second) {
+	}
+}
+
+func (m *machine) failSends() {
+	m.pool.failsSends = true
+	m.pool.Inject(func(operation, _ string) error { return map[string]error{"Send": syscall.EIO}[operation] })
+}
+
+// wantHolderFor wants no election, and the unit's first run to go on.
+func (g grantStory) wantHolderFor(d time.Duration) {
+	term := g.datasetNow(g.l.kind).Term
+	g.run(d)
+	g.wantSameRun("though it is not to be replaced")
+	if now := g.datasetNow(g.l.kind); now.Term.Compare(term) != 0 {
+		g.broken("a term has begun: %s", describe(now))
+	}
+}
+
+// wantTakeover also wants the former holder to hold the volume again once it is sound.
+func (g grantStory) wantTakeover() {
+	g.wantHolderFor(29 * time.Second)
+	g.wantOnWithin(15*time.Second, g.standby, g.third)
+	if !g.idle {
+		g.wantConfirmsWithin(35 * time.Second)
+	}
+	g.holder.pool.SetDelay(hostsim.NoDelay)
+	g.holder.pool.Inject(nil)
+	g.run(20 * time.Second)
+	g.moveVolume(g.l.kind, g.holder)
+	g.wantOnWithin(time.Minute, g.holder)
+	if d := g.datasetNow(g.l.kind); len(d.Dismissals) > 0 {
+		g.broken("a dismissal is left: %v", d.Dismissals)
+	}
+}
+
+// dropRoute leaves a plain Copies=.
+func (g grantStory) dropRoute() {
+	g.idle = true
+	g.l.copies, _, _ = strings.Cut(g.l.copies, "\nRoute=")
+	g.submit(g.l.main())
+	g.run(time.Minute)
+	g.forgetConfirmed()
+}
+
+const hungEvent = "had taken no writes for"
+
+var stallStories = []struct {
+	name, kind, keys string
+	always           bool
+	event            string
+	tell             func(grantStory)
+}{
+	{name: "a frozen holder", kind: "cp2", always: true, event: hungEvent, tell: func(g grantStory) {
+		g.holder.delayDisk(hostsim.Frozen, time.Hour)
+		g.wantTakeover()
+	}},
+	{name: "a dead disk", kind: "cp3", keys: "\nMaxLoss=20s", event: vouchingEvent, tell: func(g grantStory) {
+		g.holder.delayDisk(hostsim.Dead, time.Hour)
+		g.wantTakeover()
+	}},
+	{name: "without a route", kind: "cp2", keys: "\nMaxLoss=20s", event: hungEvent, tell: func(g grantStory) {
+		g.dropRoute()
+		g.run0 = g.holder.systemd.runs[g.l.main()]
+		g.holder.delayDisk(hostsim.Frozen, time.Hour)
+		g.wantTakeover()
+	}},
+	{name: "a power cut in the hang", kind: "cp2", keys: "\nMaxLoss=20s", event: hungEvent, tell: func(g grantStory) {
+		g.holder.delayDisk(hostsim.Frozen, time.Hour)
+		g.run(28 * time.Second)
+		g.holder.powerOff()
+		g.wantOnWithin(20*time.Second, g.standby)
+	}},
+	{name: "a hang without the registry", kind: "cp2", keys: "\nMaxLoss=20s", event: hungEvent, tell: func(g grantStory) {
+		g.holder.delayDisk(hostsim.Frozen, time.Hour)
+		g.holder.cutOff()
+		g.wantOnWithin(50*time.Second, g.standby)
+	}},
+	{name: "the kill takes long", kind: "cp2", tell: func(g grantStory) {
+		g.holder.delayDisk(hostsim.Frozen, time.Hour)
+		g.holder.systemd.busy = time.Now().Add(time.Minute)
+		g.run(55 * time.Second)
+		g.wantWaits("that it has killed the units")
+		g.wantOnWithin(15*time.Second, g.standby)
+	}},
+	{name: "a thaw before the kill is done", kind: "cp2", tell: func(g grantStory) {
+		g.holder.delayDisk(hostsim.Frozen, 50*time.Second)
+		g.holder.systemd.busy = time.Now().Add(time.Minute)
+		g.run(70 * time.Second)
+		g.wantOnWithin(0, g.holder)
+		g.wantConfirmsWithin(20 * time.Second)
+	}},
+	{name: "a short freeze", kind: "cp2", tell: func(g grantStory) {
+		g.holder.delayDisk(hostsim.Frozen, 25*time.Second)
+		g.wantHolderFor(time.Minute)
+	}},
+	{name: "a busy holder", kind: "cp2", always: true, tell: func(g grantStory) {
+		g.holder.delayDisk(hostsim.Busy, time.Hour)
+		g.wantHolderFor(time.Minute)
+	}},
+	{name: "a full holder", kind: "cp2", always: true, tell: func(g grantStory) {
+		g.write(g.dataset().Stretch)
+		g.holder.pool.Resize(0)
+		g.wantHolderFor(time.Minute)
+	}},
+	{name: "manual fencing", kind: "cp2", keys: "\nFencing=manual", tell: func(g grantStory) {
+		g.holder.delayDisk(hostsim.Frozen, time.Hour)
+		g.wantHolderFor(time.Minute)
+		g.wish("volume promote", "cp2", func(d *registry.Dataset) bool {
+			d.AcceptLoss = true
+			return true
+		})
+		g.wantOnWithin(10*time.Second, g.standby)
+	}},
+	{name: "no standby may be promoted", kind: "cp2", tell: func(g grantStory) {
+		g.third.block(time.Hour)
+		g.standby.block(time.Hour)
+		g.run(20 * time.Second)
+		g.holder.delayDisk(hostsim.Frozen, time.Hour)
+		g.wantHolderFor(time.Minute)
+	}},
+	{name: "the standby turns out unfit", kind: "cp2", keys: "\nMaxLoss=20s", always: true, tell: func(g grantStory) {
+		g.holder.failSends()
+		g.run(time.Minute)
+		g.holder.pool.Inject(nil)
+		g.wantConfirmsWithin(30 * time.Second)
+		g.wantSameRun("though no standby could take over")
+	}},
+	{name: "sends fail", kind: "cp2", always: true, event: "can't send its snapshots", tell: func(g grantStory) {
+		g.holder.failSends()
+		g.wantTakeover()
+	}},
+	{name: "sends fail, and nobody waits", kind: "cp2", always: true, tell: func(g grantStory) {
+		g.idle = true
+		g.run(time.Minute)
+		g.holder.failSends()
+		g.holder.systemd.writes(g.l.main(), g.run0, false)
+		g.wantHolderFor(time.Minute)
+	}},
+	{name: "the service stays down", kind: "cp2", always: true, event: "stays down", tell: func(g grantStory) {
+		g.holder.pool.Crash()
+		g.wantHolderFor(29 * time.Second)
+		g.wantOnWithin(10*time.Second, g.standby)
+	}},
+	{name: "the same without a route", kind: "cp2", tell: func(g grantStory) {
+		g.dropRoute()
+		g.run0 = g.holder.systemd.runs[g.l.main()]
+		g.holder.pool.Crash()
+		g.wantHolderFor(time.Minute)
+	}},
+	{name: "a hung standby", kind: "cp3", always: true, tell: func(g grantStory) {
+		g.standby.delayDisk(hostsim.Frozen, time.Hour)
+		g.wantConfirmsWithin(20 * time.Second)
+		g.wantHolderFor(time.Minute)
+	}},
+	{name: "an election without it", kind: "cp3", always: true, tell: func(g grantStory) {
+		g.standby.delayDisk(hostsim.Dead, time.Hour)
+		g.holder.powerOff()
+		g.wantOnWithin(20*time.Second, g.third)
+	}},
+}
+
+//test:norace it simulates clusters
+//test:data the holder's lease
+func TestHolderIsReplacedOnlyForItsOwnFault(t *testing.T) {
+	for _, tt := range stallStories {
+		t.Run(tt.name, func(t *testing.T) {
+			for _, seed := range []uint64{1, 3}[:oneIfShort(2)] {
+				l := newLedger(tt.kind, false)
+				l.always = tt.always
+				l.copies += tt.keys
+				o := simulation(func(w *world) { w.tellOfGrants(l, tt.tell) }, 0).Tell(t, seed, true)
+				if !strings.Contains(o.Story, tt.event) {
+					o.Wrong = append(o.Wrong, "the story lacks: "+tt.event)
+				}
+				if len(o.Wrong) > 0 {
+					t.Fatalf("seed %d breaks a rule: %s\n%s", seed, o.Wrong[0], o.Story)
+				}
+			}
+		})
+	}
+}

@@ -1,0 +1,158 @@
+package replica
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/clusterd/clusterd/registry"
+)
+
+// A live holder that has stalled for 30 s is dismissed, in three steps:
+//
+//  1. An election closes its term, and compares the other copies. Its units run on.
+//  2. When nothing else keeps a standby from being promoted, the record names the units to kill.
+//  3. The holder reports that it has killed them, and the standby is promoted.
+//
+// So a holder whose standbys turn out to be unfit has stopped nothing.
+
+// stallOf is what a live machine reports; nil: it makes progress, or its pool is broken.
+func (k *decider) stallOf(id string) *registry.Stall {
+	if !k.Cluster.Machine(id).Ready || k.isBroken(id) {
+		return nil
+	}
+	stall := k.Reports[id].GetStall()
+	if failsRounds(stall) && k.current(id) == nil {
+		return nil
+	}
+	return stall
+}
+
+func failsRounds(s *registry.Stall) bool { return s.GetCause() == registry.StallCause_STALL_ROUNDS }
+
+// isDismissed says that the present election leaves out a live holder.
+func (k *decider) isDismissed(id string) bool {
+	return id == k.d.Holder && k.d.DismissalOf(id) != nil && k.Cluster.Machine(id).Ready
+}
+
+// noteDismissals deletes those that have ended.
+func (k *decider) noteDismissals() {
+	maps.DeleteFunc(k.d.Dismissals, func(id string, _ *registry.Dismissal) bool {
+		switch {
+		case k.d.DismissalOf(id) == nil, !slices.Contains(k.d.Machines(), id):
+			return true
+		case id == k.d.Holder:
+			return k.mayGoOn()
+		}
+		return k.current(id) != nil && k.current(id).Live == nil // no container has the volumes any more
+	})
+	for _, d := range k.d.Dismissals { // a unit without the volumes may start there again
+		d.Units = slices.DeleteFunc(d.Units, func(name string) bool { return !slices.Contains(k.d.Users, name) })
+	}
+}
+
+// mayGoOn says that a dismissed holder is to take part in the election after all. A disk or a service
+// has recovered if the holder reports the election's term. Rounds rest in an election, so their
+// holder goes on only if no standby takes over.
+func (k *decider) mayGoOn() bool {
+	if k.current(k.d.Holder) == nil || k.stallOf(k.d.Holder) != nil {
+		return false
+	}
+	if !failsRounds(k.d.DismissalOf(k.d.Holder).Stall) {
+		return true
+	}
+	return k.hasLasted(Condition{k.d.Holder, "dismissed"}, brokenAfter)
+}
+
+// isToDismiss says that the holder has stalled for long enough, and that an election may replace it.
+func (k *decider) isToDismiss() bool {
+	stall := k.stallOf(k.d.Holder)
+	if stall == nil || k.isDismissed(k.d.Holder) || k.d.Phase == registry.DatasetPhase_DATASET_RECOVERING {
+		return false
+	}
+	isDue := k.hasLasted(k.stalled(), registry.StallMax-registry.StallReportAfter)
+	switch {
+	case len(k.d.Standbys) == 0:
+		return false
+	case k.State.Dataset.AcceptLoss:
+		return true
+	case stall.Cause == registry.StallCause_STALL_SERVICE && len(k.d.ConfirmsFor) == 0:
+		return false // its units serve, and no answer needs the service
+	case k.Manual, !k.Wanted:
+		return false
+	}
+	return isDue && slices.ContainsFunc(k.d.Standbys, k.mayTakeOver)
+}
+
+func (k *decider) stalled() Condition { return Condition{k.d.Holder, "stalled"} }
+
+// mayTakeOver judges a standby by what is known before an election.
+func (k *decider) mayTakeOver(id string) bool {
+	current := k.Reports[k.d.Holder].GetInSync()
+	if k.d.Confirming != nil {
+		current = k.d.Confirming.Standbys
+	}
+	return slices.Contains(current, id) && k.offersWholeCopy(id) && refuses(id, k.Reports, k.Cluster) == ""
+}
+
+// dismiss is the first step. An election may be under way, if the holder was lost for a while.
+func (k *decider) dismiss() {
+	stall := k.stallOf(k.d.Holder)
+	lasted := k.age(k.stalled()) + registry.StallReportAfter
+	if !k.d.InElection() {
+		k.begin(registry.DatasetPhase_DATASET_ELECTING)
+	}
+	k.d.AcceptLoss = k.State.Dataset.AcceptLoss
+	if k.d.Dismissals == nil {
+		k.d.Dismissals = map[string]*registry.Dismissal{}
+	}
+	k.d.Dismissals[k.d.Holder] = &registry.Dismissal{Term: k.d.Term, Stall: stall, StalledMs: lasted.Milliseconds()}
+}
+
+// awaitsKill is the second step. It returns false once the best copy may be promoted.
+func (k *decider) awaitsKill() bool {
+	d := k.d.DismissalOf(k.d.Holder)
+	hasKilled := k.Reports[k.d.Holder].GetKilledIn().Compare(k.d.Term) == 0
+	switch {
+	case d == nil, len(k.d.Users) == 0:
+		return false
+	case !hasKilled && !k.isDismissed(k.d.Holder): // it is lost by now, and its lease has ended the units
+		d.Units = nil
+		return false
+	case len(d.Units) == 0:
+		d.Units = slices.Clone(k.d.Users)
+	}
+	if hasKilled {
+		return false
+	}
+	k.d.Waits = k.machine(k.d.Holder).Name + " has not reported yet that it has killed the units"
+	return true
+}
+
+// isPassedOver says that an election need not wait for a stalled standby, which can't store its term.
+func (k *decider) isPassedOver(id string) bool {
+	hasAnswered := func(other string) bool { return k.machine(other).Ready && k.current(other).HasData() }
+	return k.stallOf(id) != nil && slices.ContainsFunc(k.d.Members(), hasAnswered)
+}
+
+// hungMs is for how long the holder's disk had taken no write when the holder was last heard.
+func (k *decider) hungMs(best string) int64 {
+	hung := k.Reports[best].GetHolderHungMs()
+	if d := k.d.DismissalOf(k.d.Holder); d.GetStall().GetCause() == registry.StallCause_STALL_DISK {
+		return max(hung, d.StalledMs)
+	}
+	return hung
+}
+
+// describeStall ends a failover's event with its cause, if that is a stall.
+func (k *decider) describeStall(best string) string {
+	holder := k.machine(k.d.Holder).Name
+	if hung := time.Duration(k.hungMs(best)) * time.Millisecond; hung > 0 {
+		return fmt.Sprintf("; the disk of %s had taken no writes for %d s", holder, hung/time.Second)
+	}
+	if d := k.d.DismissalOf(k.d.Holder); d != nil {
+		return "; " + d.Stall.Describe(holder)
+	}
+	return ""
+}

@@ -1,0 +1,70 @@
+package status
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// StallOf says why a machine in reach makes no progress with its copy; nil: nothing is known of that.
+func (p *Snapshot) StallOf(d Dataset, machine string) *registry.Stall {
+	if !p.Machine(registry.MachineID(machine)).Reachable() {
+		return nil
+	}
+	return p.CopyReport(d, machine).GetStall()
+}
+
+// stallProblems names the machines that have stalled.
+func (p *Snapshot) stallProblems(d Dataset) (found []api.CopyProblem) {
+	for _, id := range d.Machines() {
+		stall, on := p.StallOf(d, id), p.Called(registry.MachineID(id))
+		if !p.isStalled(d, id) {
+			continue
+		}
+		problem := api.CopyProblem{Volume: strings.Join(d.Volumes, ", "), Units: d.UnitNames(), Kind: "stall " + id}
+		problem.What = "has a stalled copy: " + stall.Describe(on)
+		problem.Next = "journalctl -u clusterd-copies on " + on
+		if stall.Cause == registry.StallCause_STALL_DISK {
+			problem.Next = "thaw or repair that disk; see journalctl -k on " + on
+		}
+		if id == d.Holder {
+			problem.What = "has a stalled holder: " + stall.Describe(on)
+			problem.Bad = true
+		}
+		if id == d.Holder && len(d.Standbys) > 0 && !d.InElection() {
+			const promote = "; if no standby has taken over after %.0f s, you can give up the writes that it lacks: " +
+				"clusterctl volume promote %s"
+			problem.Next += fmt.Sprintf(promote, registry.StallMax.Seconds(), d.Volumes[0])
+		}
+		found = append(found, problem)
+	}
+	return found
+}
+
+// isStalled leaves out a copy service that is down, unless that fails answers. The report's problem says more.
+func (p *Snapshot) isStalled(d Dataset, machine string) bool {
+	stall := p.StallOf(d, machine)
+	if stall.GetCause() == registry.StallCause_STALL_SERVICE {
+		return machine == d.Holder && len(d.ConfirmsFor) > 0
+	}
+	return stall != nil
+}
+
+// isKilled says that a dismissed holder has killed a unit that is leaving it. Its sockets stay open
+// while the disk hangs, so only the callers' machines can end their connections.
+func (p *Snapshot) isKilled(name unit.Name, s api.UnitState) bool {
+	if s.Assigned != api.TargetGone {
+		return false
+	}
+	for _, rec := range registry.Under[string](p.View, registry.CopyOrdersOf(s.Machine)) {
+		d, err := registry.Decode[registry.Dataset](rec)
+		if err == nil && slices.Contains(d.KilledOn(string(s.Machine)), string(name)) {
+			return true
+		}
+	}
+	return false
+}
