@@ -40,6 +40,7 @@ const (
 	confirms    tale = "TestConfirmedWritesSurvive"
 	grants      tale = "TestStandbysGrantTheLease"
 	twoCopies   tale = "TestConfirmedWritesAreOnTwoMachines"
+	stalls      tale = "TestHolderIsReplacedOnlyForItsOwnFault"
 	floors      tale = "TestNobodyBelowTheFloorLeads"
 	networks    tale = "TestAddressesAreGivenOnce"
 )
