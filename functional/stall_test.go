@@ -42,6 +42,27 @@ func TestHolderOutlastsOtherHangs(t *testing.T) {
 	}
 }
 
+// TestAddressLeavesAHungHolder has a plain Copies=2, and a process that hangs in a write.
+func TestAddressLeavesAHungHolder(t *testing.T) {
+	takeTurn(t)
+	l := ledger{ownCluster(t, servers(lab.Options{Name: "hung-address", Machines: 2}))}
+	defer func() { l.check(l.lab.Heal()) }()
+	l.awaitNetworkOf(floating4 + "/24")
+	writer := strings.Replace(ledgerUnit, "exec sleep infinity", "while sleep 1; do date >/wal/time; done", 1)
+	l.ctl("start", l.file("rows.volume", "[Volume]\nVolumeName=rows\n"),
+		l.file("ledger.container", writer+"Copies=2\nMaxLoss=20s\nAddress="+floating4+"/24\n"))
+	holder, standby := l.inSync("rows")
+	l.check(l.lab.FreezePool(holder))
+	l.eventually("only "+standby+" has the address", copyFailover, func() (string, bool) {
+		has := l.withAddress(floating4, "m1", "m2")
+		return has + "\n" + l.try("status").String(), has == standby
+	})
+	l.check(l.lab.Thaw(holder))
+	if _, back := l.inSync("rows"); back != holder {
+		t.Errorf("the standby is %s, want the former holder %s", back, holder)
+	}
+}
+
 func openStallingSite(t *testing.T, name string) *grantedSite {
 	takeTurn(t)
 	s := openGrantedSite(ownCluster(t, servers(lab.Options{Name: name})))

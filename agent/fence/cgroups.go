@@ -114,8 +114,13 @@ func needStop(ctx context.Context, units, ran []unit.Name) (toStop []unit.Name, 
 }
 
 func queueStop(ctx context.Context, units []unit.Name) bool {
-	const notLoaded = 5
 	_, err := systemctl(ctx, "stop", units)
+	return isQueued(err)
+}
+
+// isQueued judges the result of systemctl stop.
+func isQueued(err error) bool {
+	const notLoaded = 5
 	exit, exited := errors.AsType[*exec.ExitError](err)
 	return err == nil || exited && exit.ExitCode() == notLoaded
 }
@@ -123,6 +128,10 @@ func queueStop(ctx context.Context, units []unit.Name) bool {
 func systemctl(ctx context.Context, verb string, units []unit.Name) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, systemctlMax)
 	defer cancel()
+	return runSystemctl(ctx, verb, units)
+}
+
+func runSystemctl(ctx context.Context, verb string, units []unit.Name) (string, error) {
 	args := []string{verb, "--no-block", "--"}
 	for _, u := range units {
 		args = append(args, string(u))

@@ -3,6 +3,8 @@ package fence
 import (
 	"context"
 	"errors"
+	"fmt"
+	"time"
 
 	"github.com/clusterd/clusterd/unit"
 )
@@ -19,12 +21,19 @@ func (s *Switch) Evict(units []unit.Name) (err error) {
 	return err
 }
 
+// haltMax is how long Halt waits for a busy systemd. Unlike the freezer, it has no other deadline to keep.
+const haltMax = 10 * time.Second
+
 // Halt kills units, and keeps systemd from restarting them. It does not wait for their processes: one
 // that hangs in the kernel finishes that system call at most.
 func Halt(ctx context.Context, units []unit.Name) error {
-	stopped, err := cgroups{}.End(ctx, units)
-	if err == nil && !stopped {
-		return errors.New("systemd has not answered in time")
+	_, err := KillNow(ctx, units...)
+	ctx, cancel := context.WithTimeout(ctx, haltMax)
+	defer cancel()
+	_, refused := runSystemctl(ctx, "stop", units)
+	if !isQueued(refused) {
+		return errors.Join(err, fmt.Errorf("systemctl stop: %w", refused))
 	}
-	return err
+	_, again := KillNow(ctx, units...) // systemd may have restarted a unit in between
+	return errors.Join(err, again)
 }
