@@ -49,6 +49,10 @@ func TestUpgradeMergesDatasets(t *testing.T) {
 		seen := l.must("m1", "ls", "/var/lib/nsrun/pool") + " " + l.must("m2", "ls", "/var/lib/nsrun/pool")
 		return seen, strings.Join(strings.Fields(seen), " ") == "rows rows"
 	})
+	l.eventually("the only problem is that m2 holds it", copyFailover, func() (string, bool) {
+		seen := l.try("volume", "problems").stdout
+		return seen, strings.Count(seen, "next:") == 1 && strings.Contains(seen, "stops when either machine is down")
+	})
 
 	// An unused volume is not backed up, but can be exported, moves along, and comes back.
 	l.ctl("start", "--replace", unit(""))
@@ -57,10 +61,6 @@ func TestUpgradeMergesDatasets(t *testing.T) {
 	}
 	l.ctl("volume", "move", "rows", "wal", "m1")
 	l.runsWith("m1", "old", "mixed")
-	l.eventually("no problem is left on the control machine", copyFailover, func() (string, bool) {
-		seen := l.try("volume", "problems").stdout
-		return seen, strings.TrimSpace(seen) == ""
-	})
 	l.ctl("volume", "export", "notes", l.dir(nil)+"/notes.tar")
 	l.ctl("rollback", "ledger")
 	l.ctl("volume", "restore", "wal", "--at", snapshot, "--stop")
