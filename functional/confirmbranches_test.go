@@ -1,0 +1,85 @@
+package functional
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/clusterd/clusterd/functional/customers"
+	"github.com/clusterd/clusterd/functional/lab"
+)
+
+// TestPersonChoosesBetweenConfirmedBranches reverts the holder of two stores with confirm=replicated
+// while their standby is off. It then follows each of the two commands that status offers.
+func TestPersonChoosesBetweenConfirmedBranches(t *testing.T) {
+	takeTurn(t)
+	c := ownCluster(t, servers(lab.Options{Name: "branches", Machines: 4}))
+	stores := confirmCampaign{value: "replicated", stores: "files=2,rename=2"}.openStores(c)
+	var holder, standby string
+	for _, m := range c.machines() {
+		if !m.Member { // etcd keeps its majority
+			holder = m.Hostname
+		} else if m.Hostname != "m1" {
+			standby = m.Hostname
+		}
+	}
+	arrange := func() {
+		for _, s := range stores {
+			s.settle()
+			if s.holder != holder || s.standbys[0] != standby {
+				s.moveTo(standby)
+				s.moveTo(holder)
+			}
+		}
+	}
+	order := func() (byStore [][]customers.Order) {
+		for _, s := range stores {
+			crowd := s.admit("m1", customers.Load{Customers: 1, Pause: 100 * time.Millisecond})
+			c.awaitOrders(3, crowd)
+			byStore = append(byStore, crowd.Stop())
+		}
+		return byStore
+	}
+	arrange()
+	c.check(c.lab.Snapshot(holder))
+	c.awaitRejoined()
+	arrange()
+	earlier := order()
+
+	c.cutPower(holder)
+	c.cutPower(standby)
+	c.check(c.lab.Restore(c.Context(), holder))
+	later := order()
+	c.powerOn(standby)
+
+	for i, choice := range []struct {
+		command        string
+		kept, setAside []customers.Order
+	}{
+		{"volume move files_data " + holder, later[0], earlier[0]},
+		{"volume promote rename_data", earlier[1], later[1]},
+	} {
+		c.eventually("status offers "+choice.command, recoveryLimit, func() (string, bool) {
+			said := c.try("status", "--output", "json").String()
+			return said, strings.Contains(said, "clusterctl "+choice.command)
+		})
+		words := strings.Fields(choice.command)
+		if slices.Contains(words, "promote") {
+			words = append(words, "--yes")
+		}
+		c.ctl(words...)
+		stored := stores[i].stored("m1", "")
+		if len(customers.Lost(choice.kept, stored)) > 0 || len(customers.Lost(choice.setAside, stored)) == 0 {
+			t.Errorf("after %s, the store has %q", choice.command, stored)
+		}
+	}
+	order()
+	events := c.try("events", "--lines=-1").String()
+	for _, want := range []string{"files_data: .* an operator has chosen", "rename_data: .* confirmed writes may be among"} {
+		if !regexp.MustCompile(want).MatchString(events) {
+			t.Errorf("no event matches %q:\n%s", want, events)
+		}
+	}
+}
