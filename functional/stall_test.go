@@ -101,7 +101,7 @@ func (s *grantedSite) replacesHolder(fault string, freeze func(machine string) e
 	begun := time.Now()
 	s.alerts("has a stalled holder: the disk of " + hung)
 	s.Logf("status names %s after %v", fault, time.Since(begun))
-	s.awaitOrders(3, crowds...)
+	s.awaitOrders(3, crowds...) // this includes the customers whose calls were stuck in the old database
 	s.Logf("orders are taken again after %v", time.Since(begun))
 	if events := s.try("events").stdout; !strings.Contains(events, "the disk of "+hung+" had taken no writes") {
 		s.Error("no event names the cause")

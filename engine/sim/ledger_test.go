@@ -179,7 +179,8 @@ func (w *world) keepWriting() {
 // nsrun syncs them at the end.
 func (s *systemd) writes(u unit.Name, r *running, ends bool) {
 	l, m := s.ledgers[kindOf(u)], s.machine
-	if len(r.mounts) == 0 || m.pool.failed || r.frozen || m.hasHungDisk() {
+	isStuck := r.frozen || m.hasHungDisk()
+	if len(r.mounts) == 0 || m.pool.failed || isStuck {
 		return
 	}
 	for _, v := range r.mounts {

@@ -35,6 +35,8 @@ type Instance struct {
 	Unclaimed bool
 	// Up says that it is ready, or lacks only the end of its start or a passed health check.
 	Up bool
+	// Killed says that a stalled holder has killed it, and may be unable to close its connections.
+	Killed bool
 	// HostName is the one that nsrun chose for a compose service; empty for other units.
 	HostName string
 }
@@ -87,13 +89,14 @@ func (p *Snapshot) instance(name unit.Name, m registry.MachineID, locate func(*r
 	leaseless := s.Assigned == api.TargetLaunched && !s.OnGrant && p.lacksOnlyLease(m)
 	mayRun := info.lives() || leaseless || s.OnGrant
 	isOfThisBoot := info.Incarnation == "" || info.Incarnation == o.GetIncarnation()
-	reported := o != nil && mayRun && isOfThisBoot && !p.isKilled(name, s)
+	killed := p.isKilled(name, s)
+	reported := o != nil && mayRun && isOfThisBoot && !killed
 	if reported && s.Active == api.Unknown {
 		s.MachineIs, s.Reported, s.Active, s.Health, s.Withdrawn = api.StateSilent, true, o.GetActive(), o.GetHealth(), o.GetWithdrawn()
 		s.PodUnready = o.GetPodUnready()
 		file = p.fileOfCopy(name, unit.Hash(o.GetFile()), p.record(registry.AssignmentKey(m, name)))
 	}
-	var in Instance
+	in := Instance{Killed: killed}
 	var whyNot string
 	if reported && mayAnswer(o) {
 		in.Address, whyNot = locate(o)

@@ -21,7 +21,8 @@ func (p *Snapshot) StallOf(d Dataset, machine string) *registry.Stall {
 // stallProblems names the machines that have stalled.
 func (p *Snapshot) stallProblems(d Dataset) (found []api.CopyProblem) {
 	for _, id := range d.Machines() {
-		stall, on := p.StallOf(d, id), p.Called(registry.MachineID(id))
+		stall := p.StallOf(d, id)
+		on := p.Called(registry.MachineID(id))
 		if !p.isStalled(d, id) {
 			continue
 		}

@@ -59,8 +59,12 @@ func (d *Directory) partOf(p *status.Snapshot, s site) *part {
 	}
 	out := &part{peer: peer, liveness: p.Liveness(s.machine), proof: d.SliceKey.Proof(s.network, s.machine, peer.Slice.String())}
 	for name := range d.addresses.units[s] {
-		if in, ok := p.Instance(s.network, peer.Slice, name, s.machine); ok && in.Address.IsValid() {
+		in, ok := p.Instance(s.network, peer.Slice, name, s.machine)
+		if ok && in.Address.IsValid() {
 			out.instances = append(out.instances, in)
+		}
+		if in.Killed { // callers would give a machine with a lease 30 s to close the connections itself
+			out.peer.AliveSince = 0
 		}
 	}
 	return out

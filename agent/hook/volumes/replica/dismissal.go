@@ -29,7 +29,8 @@ func (h *Hook) toKill(o *registry.Dataset) (units []unit.Name) {
 func (h *Hook) followDismissals(ctx context.Context) {
 	for {
 		h.mu.Lock()
-		orders, changed := maps.Clone(h.orders), h.changed
+		orders := maps.Clone(h.orders)
+		changed := h.changed
 		maps.DeleteFunc(h.killedIn, func(name string, term *registry.Term) bool {
 			return term.Compare(orders[name].GetTerm()) != 0
 		})

@@ -3,6 +3,7 @@ package pool
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -79,9 +80,9 @@ func (p Probe) Completed() (requests uint64, known bool) {
 
 // completedIn reads https://docs.kernel.org/block/stat.html.
 func completedIn(stat string) (requests uint64) {
-	const reads, writes, discards, flushes = 0, 4, 11, 15
+	columns := []int{0, 4, 11, 15} // reads, writes, discards and flushes
 	for i, field := range strings.Fields(stat) {
-		if i == reads || i == writes || i == discards || i == flushes {
+		if slices.Contains(columns, i) {
 			count, _ := strconv.ParseUint(field, 10, 64) // the kernel prints only numbers
 			requests += count
 		}
