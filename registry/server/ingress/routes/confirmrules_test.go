@@ -44,6 +44,7 @@ func TestTableHasTheConfirmationInForce(t *testing.T) {
 				"/ replicated db; /x no"},
 			{"another route makes the dataset strict", heldBy("db", "b", 1, strict), "/ always db; /x no"},
 			{"a dataset that stays apart", heldBy("up", "c", 1), "/ always db up; /x no"},
+			{"strict datasets that no route unites", heldBy("up", "c", 2, strict), "/ always db up; /x no"},
 			{"always is inherited", web.with("Route=s.test confirm=always confirm-get=yes").submitted(),
 				"/ always+get db up uniting; /x always+get db up uniting"},
 			{"two applications", heldBy("up", "c", 1, strict, ofAdmin), "/ always+get db; /x always+get db up"},

@@ -87,19 +87,13 @@ func (ds datasets) of(units []*routed) (all []ingress.Dataset) {
 func (ds datasets) confirmsAlways(d ingress.Dataset) bool { return ds.byName[d.Name].always }
 
 // areApart reports whether a unit's application still has several datasets that confirm=always makes
-// one. A route can have several for good, if its units belong to different applications.
+// one. A route can have several for good, if its units belong to different applications, or
+// have confirm=replicated.
 func (ds datasets) areApart(u *routed) bool {
 	asksAlways := slices.ContainsFunc(u.claims, func(c claim) bool { return c.version == newest && c.ConfirmAlways })
-	count := 0
-	for _, name := range ds.byUnit[u.name] {
-		if ds.byName[name].awaitsJoin {
-			return true
-		}
-		if asksAlways || ds.byName[name].always {
-			count++
-		}
-	}
-	return count > 1
+	awaitsJoin := func(name string) bool { return ds.byName[name].awaitsJoin }
+	names := ds.byUnit[u.name]
+	return asksAlways && len(names) > 1 || slices.ContainsFunc(names, awaitsJoin)
 }
 
 // addConfirm copies the option from the host's entry.
