@@ -158,6 +158,19 @@ var twoCopiesStories = []struct {
 		g.standby.boot()
 		g.wantOnWithin(30*time.Second, g.third)
 	}},
+	{name: "a lapse ends with its holder", kind: "cp2", event: "may be among them", tell: func(g grantStory) {
+		g.third.block(30 * time.Second)
+		g.standby.block(30 * time.Second)
+		g.run(20 * time.Second)
+		g.holder.powerOff()
+		g.run(30 * time.Second)
+		g.promote("cp2")
+		g.forgetConfirmed()
+		g.run(30 * time.Second)
+		if g.datasetNow("cp2").Lapses != 2 {
+			g.broken("the end of the new holder's lapse vouches for the writes of the lost holder's")
+		}
+	}},
 	{name: "a full standby, too", kind: "cp2", always: true, never: lapseEvent, tell: func(g grantStory) {
 		g.standby.pool.Resize(0)
 		g.wantConfirmsWithin(30 * time.Second)

@@ -216,6 +216,38 @@ var stallStories = []struct {
 		g.holder.pool.Crash()
 		g.wantHolderFor(time.Minute)
 	}},
+	{name: "a cordoned standby", kind: "cp2", always: true, event: hungEvent, tell: func(g grantStory) {
+		g.settings("cordon", g.standby, &registry.Settings{Version: registry.RecordVersion, Cordon: true})
+		g.holder.delayDisk(hostsim.Frozen, time.Hour)
+		g.wantOnWithin(time.Minute, g.third)
+		g.wantConfirmsWithin(20 * time.Second)
+	}},
+	{name: "no other machine can run the unit", kind: "cp2", always: true, tell: func(g grantStory) {
+		g.settings("cordon", g.standby, &registry.Settings{Version: registry.RecordVersion, Cordon: true})
+		g.settings("cordon", g.third, &registry.Settings{Version: registry.RecordVersion, Cordon: true})
+		g.holder.delayDisk(hostsim.Frozen, time.Hour)
+		g.wantHolderFor(time.Minute)
+	}},
+	{name: "shared storage hangs", kind: "cp2", always: true, tell: func(g grantStory) {
+		g.standby.delayDisk(hostsim.Dead, 60*time.Second)
+		g.holder.delayDisk(hostsim.Dead, 65*time.Second)
+		g.wantHolderFor(80 * time.Second)
+		g.wantConfirmsWithin(20 * time.Second)
+	}},
+	{name: "a successor hangs", kind: "cp2", always: true, event: "stays on", tell: func(g grantStory) {
+		g.moveVolume("cp2", g.standby)
+		for i := 0; i < 1000 && g.datasetNow("cp2").Phase != registry.DatasetPhase_DATASET_HANDING_OVER; i++ {
+			g.run(10 * time.Millisecond)
+		}
+		g.standby.delayDisk(hostsim.Frozen, time.Hour)
+		g.run(5 * time.Second)
+		g.wantOnWithin(20*time.Second, g.holder)
+		g.wantConfirmsWithin(20 * time.Second)
+		g.standby.pool.SetDelay(hostsim.NoDelay)
+		g.run(20 * time.Second)
+		g.moveVolume("cp2", g.standby)
+		g.wantOnWithin(time.Minute, g.standby)
+	}},
 	{name: "a hung standby", kind: "cp3", always: true, tell: func(g grantStory) {
 		g.standby.delayDisk(hostsim.Frozen, time.Hour)
 		g.wantConfirmsWithin(20 * time.Second)

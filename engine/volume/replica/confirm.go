@@ -54,6 +54,9 @@ func (k *decider) passStretch(to string) {
 	if k.d.AcceptLoss && !goesOn && !k.hasProof(to) { // the listed standbys may have another branch
 		c.Standbys = nil
 	}
+	if !goesOn && k.d.InElection() { // no later standby has the writes of the former holder's lapse
+		k.d.LapseUnixMs = 0
+	}
 	if !goesOn || k.d.Phase == registry.DatasetPhase_DATASET_RECOVERING {
 		k.d.Witnesses = nil
 	}

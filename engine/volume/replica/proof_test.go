@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/feature"
 )
 
@@ -41,6 +42,15 @@ func TestNewCopyGoesIfTheOldStandbyCatchesUpFirst(t *testing.T) {
 	s.after(time.Hour, "a [b c]")
 	s.Reports["a"].Failing = nil
 	s.after(0, "a [b]")
+}
+
+func TestBrokenPoolsDontEndTheSearchForAStandby(t *testing.T) {
+	s := newProvenSite(t)
+	s.breaks("b")
+	s.after(time.Minute, "a [b c]")
+	s.Reports["c"] = &registry.DatasetCopy{}
+	s.breaks("c")
+	s.after(time.Minute, "a [b c d]")
 }
 
 func TestLastStandbyOfAlwaysRebootsAfterItsRelief(t *testing.T) {

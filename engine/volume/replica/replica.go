@@ -101,6 +101,7 @@ func Decide(s State) Decision {
 	k.noteConfirming()
 	k.noteGrant()
 	k.noteDismissals()
+	k.dismissHungSuccessor()
 	k.d.Started = k.d.Started || k.Reports[k.d.Holder].HasData()
 	switch holder := k.machine(k.d.Holder); {
 	case k.d.Removed:

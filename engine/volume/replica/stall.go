@@ -17,6 +17,9 @@ import (
 //
 // So a holder whose standbys turn out to be unfit has stopped nothing.
 
+// recoveryGap is how much later than its standby a holder may recover from a hang of their shared storage.
+const recoveryGap = 10 * time.Second
+
 // stallOf is what a live machine reports; nil: it makes progress, or its pool is broken.
 func (k *decider) stallOf(id string) *registry.Stall {
 	if !k.Cluster.Machine(id).Ready || k.isBroken(id) {
@@ -82,7 +85,9 @@ func (k *decider) isToDismiss() bool {
 	case k.Manual, !k.Wanted:
 		return false
 	}
-	return isDue && slices.ContainsFunc(k.d.Standbys, k.mayTakeOver)
+	hasHeir := slices.ContainsFunc(k.d.Standbys, k.mayTakeOver)
+	isReplaceable := hasHeir && k.hasLasted(Condition{k.d.Holder, "replaceable"}, recoveryGap)
+	return isDue && isReplaceable
 }
 
 func (k *decider) stalled() Condition { return Condition{k.d.Holder, "stalled"} }
@@ -93,7 +98,18 @@ func (k *decider) mayTakeOver(id string) bool {
 	if k.d.Confirming != nil {
 		current = k.d.Confirming.Standbys
 	}
-	return slices.Contains(current, id) && k.offersWholeCopy(id) && refuses(id, k.Reports, k.Cluster) == ""
+	isSound := flawOf(id, Fit{}, k.Reports[id], nil).why == ""
+	return slices.Contains(current, id) && k.offersWholeCopy(id) && isSound && k.canRunAfter(id)
+}
+
+// canRunAfter says that the units would run again after a standby's promotion. A standby that is
+// cordoned, or does not fit, passes the dataset on to another machine.
+func (k *decider) canRunAfter(promoted string) bool {
+	fits := func(id string) bool { return refuses(id, k.Reports, k.Cluster) == "" }
+	if failsRounds(k.stallOf(k.d.Holder)) { // such a holder looks sound as a standby, and would get the dataset back
+		return fits(promoted)
+	}
+	return slices.ContainsFunc(k.d.Standbys, fits) || k.nextStandby() != ""
 }
 
 // dismiss is the first step. An election may be under way, if the holder was lost for a while.
@@ -104,10 +120,29 @@ func (k *decider) dismiss() {
 		k.begin(registry.DatasetPhase_DATASET_ELECTING)
 	}
 	k.d.AcceptLoss = k.State.Dataset.AcceptLoss
+	k.addDismissal(k.d.Holder, &registry.Dismissal{Term: k.d.Term, Stall: stall, StalledMs: lasted.Milliseconds()})
+}
+
+func (k *decider) addDismissal(id string, d *registry.Dismissal) {
 	if k.d.Dismissals == nil {
 		k.d.Dismissals = map[string]*registry.Dismissal{}
 	}
-	k.d.Dismissals[k.d.Holder] = &registry.Dismissal{Term: k.d.Term, Stall: stall, StalledMs: lasted.Milliseconds()}
+	k.d.Dismissals[id] = d
+}
+
+// dismissHungSuccessor lets the units return to the holder after a failed hand-over. The successor
+// may be unable to report them as gone. It need not kill them, since they start only on a holder.
+func (k *decider) dismissHungSuccessor() {
+	if !k.d.Stayed || k.d.Phase != registry.DatasetPhase_DATASET_SERVING {
+		return
+	}
+	for _, id := range without(k.d.Machines(), k.d.Holder) {
+		r := k.Reports[id]
+		hasMissedTerm := r.HasHungDisk() && k.current(id) == nil
+		if hasMissedTerm && r.Live == nil && k.d.Dismissals[id] == nil {
+			k.addDismissal(id, &registry.Dismissal{Term: k.d.Term, Stall: r.Stall, Units: slices.Clone(k.d.Users)})
+		}
+	}
 }
 
 // awaitsKill is the second step. It returns false once the best copy may be promoted.

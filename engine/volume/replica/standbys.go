@@ -29,8 +29,12 @@ func (k *decider) addStandbys(wanted int) {
 	lostLast := k.hasLostLastStandby()
 	var counted, flawed, shared int
 	for _, id := range k.d.Standbys {
-		switch m, f := k.Cluster.Machine(id), k.flaw(id); {
-		case lostLast && m.Ready && !m.Leaving:
+		f := k.flaw(id)
+		m := k.Cluster.Machine(id)
+		stays := m.Ready && !m.Leaving
+		mayBeShared := f.why == "" || f.shared
+		switch {
+		case lostLast && stays && mayBeShared:
 			shared++
 		case lostLast && !m.Drained && m.Silent < ReplaceAfter:
 			k.decideAgainIn(ReplaceAfter - m.Silent)
