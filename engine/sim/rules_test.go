@@ -401,7 +401,8 @@ func (s *systemd) endsFor(u unit.Name, r *running, step agent.Request) {
 		s.broken("%s stops %s, which ran when the registry was restored: %s", s.machine.name, u, step.Reason)
 	}
 	isUnchanged := to.Restart <= r.generation && unit.HashOf([]byte(r.file)) == to.File
-	if r.noted && to.Target == registry.Target_LAUNCHED && isUnchanged && !s.isAskedToJoin(r) {
+	isToRunOn := r.noted && to.Target == registry.Target_LAUNCHED && isUnchanged
+	if isToRunOn && !s.isAskedToJoin(r) {
 		s.broken("%s stops %s, which is to run there: %s", s.machine.name, u, step.Reason)
 	}
 }

@@ -34,7 +34,10 @@ func (c *changeSet) noteData(ctx context.Context, p *status.Snapshot, steps []st
 			old.Target = s.result.GetTarget() // an unloaded unit still has the data of its old text
 		}
 	}
-	change := forecast.Change{Before: files.placed(before), After: files.placed(after), Stored: storedVolumes(p), Changed: changed, Pair: whole.Pair()}
+	change := forecast.Change{
+		Before: files.placed(before), After: files.placed(after),
+		Stored: storedVolumes(p), Changed: changed, Pair: whole.Pair(),
+	}
 	inReach, absent := whole.PoolMachines(nil)
 	change.Pools, change.Absent = len(inReach), absent
 	if change.Pair != nil {

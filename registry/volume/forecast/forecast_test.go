@@ -258,7 +258,8 @@ func TestBackupsAndLimits(t *testing.T) {
 }
 
 func TestFreshUnitWithAVolumeThatHasAHolder(t *testing.T) {
-	const web, want = "web Volume=media.volume:/m ", "!Data=fresh of web.service contradicts the Copies=, Backup= or DataMax= of systemd-media: the data has one holder"
+	const web = "web Volume=media.volume:/m "
+	const want = "!Data=fresh of web.service contradicts the Copies=, Backup= or DataMax= of systemd-media: the data has one holder"
 	check(t, []row{
 		{name: "through its file", after: web + "Data=fresh; media-volume Copies=2", want: want},
 		{name: "with backups", after: web + "Data=fresh; media-volume Backup=daily", want: want},
