@@ -25,14 +25,18 @@ func TestPersonChoosesBetweenConfirmedBranches(t *testing.T) {
 			standby = m.Hostname
 		}
 	}
-	arrange := func() {
-		for _, s := range stores {
-			s.settle()
-			if s.holder != holder || s.standbys[0] != standby {
-				s.moveTo(standby)
-				s.moveTo(holder)
-			}
+	for _, m := range c.running() {
+		if m != holder && m != standby {
+			c.ctl("machine", "drain", m)
 		}
+	}
+	for _, s := range stores {
+		s.settle()
+		s.moveTo(holder)
+		c.eventually(standby+" stands by", recoveryLimit, func() (string, bool) {
+			s.settle()
+			return s.standbys[0], s.standbys[0] == standby
+		})
 	}
 	order := func() (byStore [][]customers.Order) {
 		for _, s := range stores {
@@ -42,10 +46,13 @@ func TestPersonChoosesBetweenConfirmedBranches(t *testing.T) {
 		}
 		return byStore
 	}
-	arrange()
+	c.cutPower(standby) // or it would take over while the holder's disk is copied
 	c.check(c.lab.Snapshot(holder))
-	c.awaitRejoined()
-	arrange()
+	order()
+	c.powerOn(standby)
+	for _, s := range stores {
+		s.settle()
+	}
 	earlier := order()
 
 	c.cutPower(holder)
@@ -77,7 +84,10 @@ func TestPersonChoosesBetweenConfirmedBranches(t *testing.T) {
 	}
 	order()
 	events := c.try("events", "--lines=-1").String()
-	for _, want := range []string{"files_data: .* an operator has chosen", "rename_data: .* confirmed writes may be among"} {
+	for _, want := range []string{
+		"answers are confirmed without a standby", "no longer confirmed without a standby",
+		"files_data: .* an operator has chosen", "rename_data: .* confirmed writes may be among",
+	} {
 		if !regexp.MustCompile(want).MatchString(events) {
 			t.Errorf("no event matches %q:\n%s", want, events)
 		}
