@@ -23,6 +23,17 @@ func TestHungHolderIsReplaced(t *testing.T) {
 	s.replacesHolder("a frozen /var", s.lab.FreezeVar)
 }
 
+// TestHungFollowerIsReplaced freezes /var where the member of etcd only follows. That member goes on
+// renewing its machine's lease, but can't report the stall.
+func TestHungFollowerIsReplaced(t *testing.T) {
+	s := openStallingSite(t, "hungfollower")
+	if s.engineLeader() == s.holder {
+		s.ctl("volume", "move", "site_data", s.standby)
+		s.findRoles()
+	}
+	s.replacesHolder("a frozen /var", s.lab.FreezeVar)
+}
+
 // TestHolderOutlastsOtherHangs stops its copy service, and then freezes the standby's pool. No order may fail.
 func TestHolderOutlastsOtherHangs(t *testing.T) {
 	s := openStallingSite(t, "outlast")

@@ -33,6 +33,7 @@ type Connection struct {
 	HasLeader func() bool
 
 	toGates bool              // false: the other side is etcd itself; see Store.Watch
+	stall   *stallWatch       // nil: the other side is not in this process
 	lines   *lines            // nil: gRPC connects by itself
 	alive   chan *aliveStream // those that are open and not in use
 	opsMax  int               // of a transaction

@@ -55,6 +55,9 @@ type aliveStream struct {
 // spins without a connection nor hangs on a dead one. A stream from before that has
 // broken since is not a reason to fail.
 func (c *Connection) KeepAlive(ctx context.Context, r *etcdserverpb.LeaseKeepAliveRequest) (*etcdserverpb.LeaseKeepAliveResponse, error) {
+	if c.stall.isStalled() {
+		return nil, rpctypes.ErrGRPCNoLeader
+	}
 	ctx, cancel := context.WithTimeout(ctx, keepAliveTry)
 	defer cancel()
 	select {

@@ -134,7 +134,9 @@ func StartMember(ctx context.Context, c MemberConfig) (*Member, error) {
 		return nil, fmt.Errorf("start etcd member at %s: %w", c.Listen, err)
 	}
 	m := &Member{etcd: running, listen: peerAddress(membership.PeerURL(c.Listen)), log: c.Log}
-	m.conn = inProcess(running.Server)
+	stall := &stallWatch{read: m.readWithLeader, applied: running.Server.AppliedIndex}
+	m.conn = inProcess(running.Server, stall)
+	go stall.run(m.conn.Client.Ctx())
 	go m.electSoleVoter()
 	go limitSilence(m.Done(), m.isPeer)
 	go func() {
@@ -229,13 +231,14 @@ func (f filterCore) Check(e zapcore.Entry, ce *zapcore.CheckedEntry) *zapcore.Ch
 }
 
 // inProcess connects to a server by function calls.
-func inProcess(server *etcdserver.EtcdServer) *Connection {
+func inProcess(server *etcdserver.EtcdServer, stall *stallWatch) *Connection {
 	return &Connection{
 		Client:    v3client.New(server),
 		KV:        adapter.KvServerToKvClient(v3rpc.NewQuotaKVServer(server)),
 		Watch:     adapter.WatchServerToWatchClient(v3rpc.NewWatchServer(server)),
 		Lease:     adapter.LeaseServerToLeaseClient(v3rpc.NewQuotaLeaseServer(server)),
-		HasLeader: func() bool { return server.Lead() != 0 },
+		HasLeader: func() bool { return server.Lead() != 0 && !stall.isStalled() },
+		stall:     stall,
 		alive:     make(chan *aliveStream, keepAliveKept),
 		opsMax:    int(server.Cfg.MaxTxnOps),
 		where:     "the etcd member on this machine",
