@@ -196,7 +196,8 @@ func New(c Config) (*Agent, error) {
 	a.records = newHookStore(c.Store)
 	if c.Hooks != nil {
 		a.hooks = c.Hooks(hook.Env{
-			Agent: hookAgent{a}, Units: hookAgent{a}, Epoch: a.epoch.Load, Boot: c.Incarnation, Evict: a.evict,
+			Agent: hookAgent{a}, Units: hookAgent{a}, Epoch: a.epoch.Load, Boot: c.Incarnation,
+			Evict: hookAgent{a}.evict,
 			Store: a.records, Reader: c.Store, Machine: c.ID, RunDir: c.RunDir, IsNsrun: c.IsNsrun, Log: c.Log,
 		})
 	}

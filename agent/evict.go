@@ -9,7 +9,8 @@ import (
 )
 
 // evict is [hook.Env.Evict]. The units are planned again, so they start once their hooks admit them.
-func (a *Agent) evict(ctx context.Context, units []unit.Name) error {
+func (h hookAgent) evict(ctx context.Context, units []unit.Name) error {
+	a := h.a
 	if a.Fence == nil || a.Halt == nil {
 		return errors.New("this machine can't kill units")
 	}
