@@ -73,13 +73,12 @@ func (p *Snapshot) regainStandby(d Dataset) string {
 			lost = append(lost, p.Called(m))
 		}
 	}
+	hasLostLast := len(lost) > 0 && len(lost) == len(d.Standbys) // a machine that fits would have replaced it at once
 	switch {
-	case !p.mayGetStandby(d):
+	case hasLostLast, !p.mayGetStandby(d):
 		return p.findStandby(d)
 	case len(lost) == 0:
 		return "wait until another machine has a copy"
-	case len(lost) == len(d.Standbys): // the last one is replaced at once
-		return "bring " + phrase.SomeOf(lost) + " back, or wait until another machine that fits has a copy"
 	}
 	return fmt.Sprintf("bring %s back, or wait: after %.0f minutes, another machine that fits gets a copy", phrase.SomeOf(lost), StandbyReplaceAfter.Minutes())
 }
@@ -104,6 +103,9 @@ func (p *Snapshot) catchUp(d Dataset, standby string) string {
 // findStandby says what to do when no machine in reach can take a copy.
 func (p *Snapshot) findStandby(d Dataset) string {
 	next := "add a machine that has btrfs-progs and fits its units"
+	if spare, _ := p.PoolMachines(d.Machines()); len(spare) > 0 && len(d.ConfirmsFor) > 0 {
+		next = "make " + phrase.SomeOf(spare) + " fit, as by ending a cordon, or " + next
+	}
 	if older := p.tooOldForCopy(d); len(older) > 0 {
 		next = "upgrade clusterd on " + phrase.SomeOf(older) + ", or " + next
 	}

@@ -20,7 +20,7 @@ func TestAdviceForUnconfirmedCopiesFitsTheCause(t *testing.T) {
 		change             func(*dataset)
 		want, never        string
 	}{
-		{"a spare machine", "m1 m3", "", nil, "bring m2 back, or wait until another machine", "minutes"},
+		{"a spare machine", "m1 m3", "", nil, "bring m2 back, or make m3 fit", "minutes"},
 		{"another standby is left", "m1 m3 m4", "", func(d *dataset) {
 			d.Copies = 3
 			d.Standbys = []string{"m2", "m3"}

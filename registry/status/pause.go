@@ -101,9 +101,8 @@ func (p *Snapshot) pauseForStandby(d Dataset) Pause {
 	pause := Pause{Why: "it has no standby", Next: "wait until another machine has a copy"}
 	if len(d.Standbys) > 0 {
 		pause.Why = "its standby on " + p.someCalled(d.Standbys) + " is out of reach"
-		pause.Next = "bring " + p.someCalled(d.Standbys) + " back, or wait until another machine that fits has a copy"
 	}
-	if !p.mayGetStandby(d) {
+	if len(d.Standbys) > 0 || !p.mayGetStandby(d) { // a machine that fits would have replaced them at once
 		pause.Next = p.findStandby(d)
 		pause.Lasts = true
 	}

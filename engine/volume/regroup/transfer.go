@@ -28,7 +28,11 @@ func (p *planner) commitStaged(d *Dataset) {
 			joined = append(joined, volume)
 		}
 	}
-	if len(joined) > 0 {
+	switch {
+	case len(joined) == 0:
+	case len(joined) == len(d.Volumes):
+		d.Event = "is now replicated apart from other volumes"
+	default:
 		d.Event = strings.Join(joined, ", ") + " joined"
 	}
 }

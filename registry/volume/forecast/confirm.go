@@ -224,7 +224,7 @@ func (j *confirmJudge) exemption(volumes []string) (route.Rule, string) {
 		}
 		word := "confirm-except=" + strings.Join(append(r.ConfirmExcept.Names(), j.is.patternsFor(lacking)...), ",")
 		if len(rules) > 1 {
-			word += " in each Route= with confirm="
+			word += " in each Route= with confirm=always or confirm=replicated"
 		}
 		return r, word
 	}
