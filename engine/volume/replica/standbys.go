@@ -96,7 +96,8 @@ func (k *decider) pausesWrites(id string) bool { return k.d.ConfirmsAlways && k.
 func (k *decider) dropStandbys(wanted int) {
 	whole := slices.DeleteFunc(slices.Clone(k.d.Standbys), func(id string) bool {
 		intact := k.Reports[id].HasData() && k.Reports[id].GetDamage() == "" // the holder is late to learn of a lost disk
-		return !intact || !k.inSync(id) || k.machine(id).Drained || k.isGone(id) || k.pausesWrites(id)
+		isGoing := k.machine(id).Drained || k.isGone(id) || k.pausesWrites(id)
+		return !intact || !k.inSync(id) || isGoing
 	})
 	ready := slices.DeleteFunc(slices.Clone(whole), func(id string) bool { return k.flaw(id).why != "" })
 	for _, id := range slices.Clone(k.d.Standbys) {

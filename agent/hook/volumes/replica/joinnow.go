@@ -68,7 +68,8 @@ func (h *Hook) planJoinRestarts() (services []unit.Name) {
 func (h *Hook) servicesInTheWay(dataset string, volumes []string) (services []unit.Name) {
 	mustRunOn := func(u unit.Name) bool {
 		user, isOurs := h.users[u]
-		return !isOurs || user.runsOnce || user.inQuorum || h.joinRestarts[u].done
+		mustRunOn := user.runsOnce || user.inQuorum
+		return !isOurs || mustRunOn || h.joinRestarts[u].done
 	}
 	for _, volume := range volumes {
 		if users := h.reports[dataset].JoinBlockers[volume]; !slices.ContainsFunc(users, mustRunOn) {
@@ -106,6 +107,7 @@ func (h *Hook) forgetJoinRestarts(dataset string, before []string, o *registry.D
 	hasEnded := len(o.GetJoining()) == 0
 	hasGrown := slices.ContainsFunc(o.GetJoining(), isNew)
 	maps.DeleteFunc(h.joinRestarts, func(_ unit.Name, r joinRestart) bool {
-		return r.dataset == dataset && (hasEnded || hasGrown && r.done)
+		isOutdated := hasEnded || hasGrown && r.done
+		return r.dataset == dataset && isOutdated
 	})
 }
