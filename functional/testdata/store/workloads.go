@@ -114,7 +114,10 @@ func (l *renamedLists) save(path, added string) error {
 	return os.Rename(path+".new", path)
 }
 
+// list excludes renames, since a listing of a directory can miss a file that is replaced meanwhile.
 func (l *renamedLists) list(string) (ids []string, err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	paths, err := filepath.Glob(filepath.Join(l.dir, "*.list"))
 	for _, path := range paths {
 		text, err := os.ReadFile(path)
