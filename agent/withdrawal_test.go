@@ -25,7 +25,12 @@ type fakeRouter struct {
 }
 
 func (r *fakeRouter) Route(u unit.Name) (hook.Route, bool) {
-	return hook.Route{Addresses: map[string]string{"shop.network": "10.48.1.2"}, Container: string(u)}, u != "plain.service"
+	route := hook.Route{Addresses: map[string]string{"shop.network": "10.48.1.2"}, Container: string(u)}
+	if network, isFront := strings.CutSuffix(string(u), "-front.service"); isFront {
+		route.Addresses = map[string]string{network + ".network": "10.48.1.2"}
+		route.Backend = &registry.Backend{Port: 80}
+	}
+	return route, u != "plain.service"
 }
 
 func (r *fakeRouter) AwaitWithdrawn(ctx context.Context, _ unit.Name) []string {
@@ -114,6 +119,33 @@ func TestOnlyUnitsThatGetCallsWaitAndNotForLong(t *testing.T) {
 		time.Sleep(withdrawMax) // the bubble's clock
 		w.want("without an answer", w.manager.took(), "stop web.service")
 	})
+}
+
+func TestALeavingUnitServesTheLastRequestsOfItsFrontEnd(t *testing.T) {
+	for _, tt := range []struct {
+		name   string
+		front  unit.Name
+		target registry.Target
+		want   string
+	}{
+		{"they leave together", "shop-front.service", registry.Target_GONE, inService},
+		{"the front end stays", "shop-front.service", registry.Target_LAUNCHED, withdrawn},
+		{"it is on another network", "blog-front.service", registry.Target_GONE, withdrawn},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			withRouter(t, func(t *testing.T, w *world) {
+				w.assign(tt.front, "f", registry.Target_LAUNCHED, 1)
+				w.settle()
+				w.assign(tt.front, "f", tt.target, 2)
+				w.assign(web, "v1", registry.Target_GONE, 2)
+				w.settle()
+				w.want("while the front end has callers", w.service(web), tt.want)
+				close(w.router.followed)
+				w.settle()
+				w.want("afterwards", w.service(web), "")
+			})
+		})
+	}
 }
 
 func TestDependentsAreWithdrawnWithTheirUnit(t *testing.T) {
