@@ -55,6 +55,9 @@ func TestAlwaysUnitesARunningApplication(t *testing.T) {
 	began := time.Now()
 	strict := strings.Replace(apartStore, "confirm=replicated", "confirm=always", 1)
 	t.Log(c.ctl("apply", "--yes", c.dir(map[string]string{"compose.yaml": strict})))
+	if routes := c.try("routes"); strings.Contains(routes.String(), "takes no writes") {
+		t.Errorf("apply has returned during the pause: %v", routes)
+	}
 	c.awaitOrders(3, crowd)
 	t.Logf("orders are confirmed %v after the apply began\n%s", time.Since(began), c.ctl("events"))
 	keys, orders := holders()

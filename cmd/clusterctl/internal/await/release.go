@@ -29,6 +29,8 @@ type Release struct {
 	WatchStarts bool
 	// Routed are the units whose sites have to work afterwards; see [Flags.Sites].
 	Routed []unit.Name
+	// Confirming are the units whose routes have to take writes afterwards; see [Flags.Writes].
+	Confirming []unit.Name
 }
 
 // setUpdate is a set as it is now, or why that isn't known.
@@ -231,7 +233,8 @@ func (w *waiter) conclude(ctx context.Context, client *api.Client) error {
 	if err := w.checkChanged(ctx, client); err != nil {
 		return err
 	}
-	if w.warnOfCrashes(ctx, client) {
+	takesWrites := (&Flags{Timeout: w.timeout}).Writes(ctx, w.p, client, w.release.Confirming)
+	if w.warnOfCrashes(ctx, client) || !takesWrites {
 		return nil
 	}
 	if w.noticed != "" || w.live.Terminal() {

@@ -570,6 +570,7 @@ func (a *application) send(ctx context.Context, wait *await.Flags) (err error) {
 			return err
 		}
 	}
+	wait.Writes(ctx, a.p, a.client, a.confirmingUnits())
 	return wait.Sites(ctx, a.p, a.client, "apply", a.routedUnits())
 }
 

@@ -148,6 +148,7 @@ func (a *application) release(ctx context.Context, wait *await.Flags) error {
 	watch := a.selection != nil && a.selection.WatchStarts
 	err = wait.Release(ctx, a.p, a.client, "apply", await.Release{
 		Released: released, Set: a.set.Name, Others: others, WatchStarts: watch, Routed: a.routedUnits(),
+		Confirming: a.confirmingUnits(),
 	})
 	if exit := cli.ExitCode(err); exit == api.ExitFailed || exit == api.ExitWentBack {
 		a.noteKeptPulls(ctx, exit == api.ExitWentBack)

@@ -178,3 +178,17 @@ func (a *application) routedUnits() (names []unit.Name) {
 	}
 	return names
 }
+
+// confirmingUnits returns the units that may have confirm=always. The unchanged ones count too, since
+// another unit's new volume pauses their writes.
+func (a *application) confirmingUnits() (names []unit.Name) {
+	if a.selection != nil && !a.selection.WatchStarts {
+		return nil
+	}
+	for _, s := range a.plan {
+		if s.Text != nil && bytes.Contains(s.Text.Bytes, []byte("confirm=always")) {
+			names = append(names, s.Name)
+		}
+	}
+	return names
+}
