@@ -51,7 +51,7 @@ func decide(t tracker, name string, notices []*registry.Notice) (n news, due boo
 		if ripe.IsZero() || f.ripe().Before(ripe) {
 			ripe = f.ripe()
 		}
-		due = due || known[f.subject].GetOwed()
+		due = due || f.Urgent || known[f.subject].GetOwed()
 	}
 	for _, notice := range notices {
 		isAbsent := t.sure() && !troubled[notice.Subject] && !t.undecided[notice.Subject]

@@ -61,11 +61,15 @@ func TestNoticeIsReadOnlyIfItLacksItsField(t *testing.T) {
 	}
 }
 
-func TestLapseAndPauseAreToldLikeFailures(t *testing.T) {
+func TestALapseIsToldAtOnceAndAPauseLikeAFailure(t *testing.T) {
 	for _, kind := range []string{"none confirms", "paused"} {
 		problems := []attention.Problem{attention.OfCopies(api.CopyProblem{Volume: "a", Kind: kind, Bad: true})}
 		now := time.Unix(1e9, 0)
-		seen := tracker{}.after(problems, now).after(problems, now.Add(quietTime))
+		seen := tracker{}.after(problems, now)
+		if _, due := decide(seen, "ops", nil); due != (kind == "none confirms") {
+			t.Errorf("%s: a message is due at once: %t", kind, due)
+		}
+		seen = seen.after(problems, now.Add(quietTime))
 		if _, due := decide(seen, "ops", nil); !due {
 			t.Errorf("%s: no message after %v", kind, quietTime)
 		}

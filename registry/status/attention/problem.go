@@ -39,6 +39,8 @@ type Problem struct {
 	Doubtful bool `json:"doubtful,omitempty"`
 	// Patience is how long it may stay Undecided before it is worth a message; zero: for ever.
 	Patience time.Duration `json:"-"`
+	// Urgent says that its message waits for no further findings.
+	Urgent bool `json:"-"`
 	// Cause is the Subject of the problem that explains it, if there is such a problem.
 	Cause string `json:"cause,omitempty"`
 	// Absent says that its Machine doesn't answer. No other problem of a machine is a Cause.
@@ -380,6 +382,7 @@ func OfCopies(p api.CopyProblem) Problem {
 	}
 	if p.Kind == "fewer confirm" || p.Kind == "none confirms" || p.Kind == "paused" { // states of one problem
 		t.usersRun = true
+		t.Urgent = p.Bad && p.Kind == "none confirms" // a lapse
 		t.Subject, t.Kind = "copies "+p.Volume+" confirm", p.Kind
 	}
 	// Only its own machine explains the problem of one copy.
