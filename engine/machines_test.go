@@ -5,6 +5,7 @@ import (
 	"io"
 	"log/slog"
 	"net/netip"
+	"strings"
 	"testing"
 	"time"
 
@@ -65,6 +66,27 @@ func TestBrakeIsASetting(t *testing.T) {
 		}
 		if x.Machines.JudgeBrake(start); x.Machines.Braked != test.want {
 			t.Errorf("brake %v, %d of 4 missing: %v", test.brake, test.missing, x.Machines.Braked)
+		}
+	}
+}
+
+// doubting is gossip that suspects all machines, as after a pause of its own machine.
+type doubting struct{ silent }
+
+func (doubting) Liveness(registry.MachineID) Liveness { return Suspect }
+
+func TestDoubtBrakesWithoutAnEvent(t *testing.T) {
+	var log strings.Builder
+	x := newIndex(slog.New(slog.NewTextHandler(&log, nil)), Timing{}.WithDefaults(), doubting{}, netip.Prefix{})
+	for _, id := range []registry.MachineID{"m1", "m2", "m3"} {
+		x.apply(record(registry.MachineKey(id), &registry.Machine{Hostname: string(id)}), start)
+		x.apply(record(registry.AliveKey(id), &registry.Alive{Incarnation: "boot1"}), start)
+	}
+	for want, id := range []registry.MachineID{"m1", "m2"} {
+		x.apply(registry.Event{Record: registry.Record{Key: registry.AliveKey(id)}, Deleted: true}, start)
+		x.Machines.JudgeBrake(start)
+		if got := strings.Count(log.String(), "too many machines are missing"); got != want || !x.Machines.Braked {
+			t.Errorf("without %s: %d events, want %d; braked: %t", id, got, want, x.Machines.Braked)
 		}
 	}
 }

@@ -23,6 +23,8 @@ type Machines struct {
 	ByID      map[registry.MachineID]*Machine
 	Unsettled map[registry.MachineID]bool // to be judged again: changed, or waiting for a time
 	Braked    bool                        // too many are missing for units to move
+
+	wasCertain bool // that held at the last judgement even without the doubted machines
 }
 
 func newMachines(log *slog.Logger, timing Timing, gossip Gossip, cluster *placement.Cluster, files *Files) *Machines {
@@ -198,6 +200,15 @@ func (ms *Machines) JudgeBrake(now time.Time) {
 		}
 	}
 	on := missing > 0 && float64(missing+doubted) > ms.timing.Brake*float64(registered)
+	// Doubt ends within seconds, and an engine that was cut off or paused doubts sound machines. So it makes no event.
+	isCertain := float64(missing) > ms.timing.Brake*float64(registered)
+	if isCertain && !ms.wasCertain {
+		const event = "too many machines are missing: units stay where they are until machines return, " +
+			"or an operator confirms that they are dead"
+		ms.log.Warn(event, "missing", missing, "doubted", doubted, "registered", registered,
+			registry.EventKey, registry.EventMachine)
+	}
+	ms.wasCertain = isCertain
 	if on != ms.Braked {
 		ms.Braked = on
 		for id, m := range ms.ByID {
@@ -206,8 +217,7 @@ func (ms *Machines) JudgeBrake(now time.Time) {
 			}
 		}
 		if on {
-			ms.log.Warn("too many machines are missing: units stay where they are until machines return, or an operator confirms that they are dead",
-				"missing", missing, "doubted", doubted, "registered", registered, registry.EventKey, registry.EventMachine)
+			ms.log.Info("units stay where they are", "missing", missing, "doubted", doubted, "registered", registered)
 		} else {
 			ms.log.Info("enough machines are back: units may move again", "missing", missing, "registered", registered)
 		}
