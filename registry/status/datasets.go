@@ -81,12 +81,16 @@ func (p *Snapshot) replication(d Dataset) *api.Replication {
 	if holder.GetSetBack() != nil { // a person may have to choose between two branches
 		r.Waits = cmp.Or(r.Waits, d.Waits)
 	}
+	complaints := holder.GetStandbyProblems()
+	if p.IsLost(registry.MachineID(d.Holder)) { // it can't withdraw them, and its own failure may have caused them
+		complaints = nil
+	}
 	for _, id := range d.Standbys {
 		m := p.Machine(registry.MachineID(id))
 		s := api.Standby{
 			MachineName: api.MachineName{Machine: registry.MachineID(id), Hostname: m.Record.GetHostname()},
 			InSync:      m.Reachable() && slices.Contains(successors, id) && !d.lacksConfirmed(id),
-			Problem:     cmp.Or(p.CopyReport(d, id).GetProblem(), holder.GetStandbyProblems()[id]),
+			Problem:     cmp.Or(p.CopyReport(d, id).GetProblem(), complaints[id]),
 			Unready:     d.Unready[id],
 		}
 		if !m.Reachable() {

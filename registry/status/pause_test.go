@@ -80,6 +80,10 @@ func TestPausesAndLapsesNameTheirCause(t *testing.T) {
 			s.holder.SendProblem = "btrfs fails"
 			s.holder.StandbyProblems = map[string]string{"m2": "btrfs fails"}
 		}, "m1 can't send its snapshots: btrfs fails", "m2"},
+		{"a dead holder's complaint", func(s strictPair) {
+			s.states["m1"] = "dead"
+			s.holder.StandbyProblems = map[string]string{"m2": "it does not answer"}
+		}, "lasts false", "does not answer"},
 		{"no witness", func(s strictPair) {
 			s.loseStandby()
 			s.Witnesses = s.Standbys
