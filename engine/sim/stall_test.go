@@ -198,6 +198,12 @@ var stallStories = []struct {
 		g.holder.failSends()
 		g.wantTakeover()
 	}},
+	{name: "sends hang", kind: "cp2", always: true, event: "can't send its snapshots", tell: func(g grantStory) {
+		g.holder.pool.failsSends = true
+		g.holder.pool.SendsHang.Store(true)
+		g.wantHolderFor(2 * time.Minute)
+		g.wantOnWithin(time.Minute, g.standby)
+	}},
 	{name: "sends fail, and nobody waits", kind: "cp2", always: true, tell: func(g grantStory) {
 		g.idle = true
 		g.run(time.Minute)

@@ -18,6 +18,9 @@ var errKilled = errors.New("the process was killed")
 
 // Machine runs one process at a time. One goroutine starts and ends them.
 type Machine struct {
+	// SendsHang makes each Send block until it is cancelled, although the disk works.
+	SendsHang atomic.Bool
+
 	*Disk
 	ID    string
 	Store *store.Dir

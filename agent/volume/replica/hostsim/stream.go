@@ -40,6 +40,9 @@ func parseLine(line string) (fields [3]string) {
 func checksum(stream []byte) []byte { return fmt.Appendf(nil, "%08x\n", crc32.ChecksumIEEE(stream)) }
 
 func (s storage) Send(ctx context.Context, snapshot, parent string, w io.Writer, sources ...string) error {
+	if s.SendsHang.Load() {
+		<-ctx.Done()
+	}
 	var stream []byte
 	err := s.do("Send", snapshot, func() error {
 		tree, err := s.findReadOnly(snapshot)

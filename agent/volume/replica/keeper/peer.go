@@ -34,6 +34,8 @@ var (
 	errOtherOrder = errors.New("it does not know this machine as the holder")
 	errOlderPeer  = errors.New("its clusterd is older, and does not know the request")
 	errNotApplied = errors.New("it did not take the snapshot")
+	errStalled    = fmt.Errorf("the stream has stalled: %w", context.Canceled)
+	errSendHangs  = fmt.Errorf("btrfs send has produced no data for %.0f minutes", stallMax.Minutes())
 )
 
 // peer is the holder's connection to a standby, for one dataset and term.
@@ -81,22 +83,26 @@ func (p *peer) send(ctx context.Context, t transfer, write func(context.Context,
 }
 
 func (p *peer) put(ctx context.Context, query url.Values, write func(context.Context, io.Writer) error) error {
-	ctx, cancel := context.WithCancel(ctx)
-	stalled := time.AfterFunc(stallMax, cancel)
+	ctx, cancel := context.WithCancelCause(ctx)
+	stalled := time.AfterFunc(stallMax, func() { cancel(errStalled) })
 	defer stalled.Stop()
 	body, w := io.Pipe()
 	var writer sync.WaitGroup
 	var ownFault error
 	writer.Go(func() {
-		to := &progressWriter{Writer: w, peer: p, stalled: stalled}
+		to := &progressWriter{Writer: w, peer: p, stalled: stalled, idleSince: time.Now()}
 		err := write(p.holes.mark(ctx), to)
-		if err != nil && !to.isRefused && ctx.Err() == nil {
+		switch {
+		case err == nil, to.isRefused:
+		case ctx.Err() == nil:
 			ownFault = sourceError{err}
+		case errors.Is(context.Cause(ctx), errStalled) && time.Since(to.idleSince) > stallMax/2:
+			ownFault = sourceError{errSendHangs}
 		}
 		w.CloseWithError(err)
 	})
 	_, err := p.call(ctx, http.MethodPut, query, body)
-	cancel()
+	cancel(nil)
 	body.Close()
 	writer.Wait()
 	return cmp.Or(ownFault, err) // the standby only sees a stream that ends too early
@@ -111,13 +117,15 @@ type progressWriter struct {
 	io.Writer
 	peer      *peer
 	stalled   *time.Timer
-	isRefused bool // the standby or the network has ended the stream
+	isRefused bool      // the standby or the network has ended the stream
+	idleSince time.Time // when the standby took the last data that there was
 }
 
 func (w *progressWriter) Write(b []byte) (int, error) {
 	w.stalled.Reset(stallMax)
 	n, err := w.Writer.Write(b)
 	w.isRefused = err != nil
+	w.idleSince = time.Now()
 	if err == nil {
 		w.peer.tookDataAt.Store(new(time.Now()))
 	}
