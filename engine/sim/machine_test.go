@@ -93,6 +93,7 @@ func (m *machine) boot() {
 	m.dir = m.newDir()
 	m.disk.Store(&fence.Memory{})
 	m.say("%s boots", m.name)
+	m.markIfFirstOfPair()
 	if m.ledgers != nil {
 		m.startKeeper()
 	}
@@ -184,6 +185,9 @@ func (l *link) hooks(env hook.Env) (list hook.List) {
 	}
 	if l.project != nil {
 		list = append(list, l.systemd.trialHooks(env)...)
+	}
+	if l.isPair {
+		list = append(hook.List{recoveryHook(env)}, list...)
 	}
 	return append(list, depends.New(env))
 }

@@ -83,9 +83,14 @@ func (w *world) found() {
 	w.write(func() {}, func() []registry.Op {
 		return []registry.Op{{Key: registry.ClusterKey, Value: registry.Encode(&registry.Cluster{Id: "c1", Epoch: 1})}}
 	})
-	for i := range 3 {
+	count := 3
+	if w.isPair {
+		count = 2
+	}
+	for i := range count {
 		name := fmt.Sprint("m", i+1)
-		m := &machine{world: w, id: registry.MachineID(name), name: name, control: i < 2, pace: 0.9 + 0.2*w.dice("pace"+name).Float64()}
+		m := &machine{world: w, id: registry.MachineID(name), name: name, control: i < count-1}
+		m.pace = 0.9 + 0.2*w.dice("pace"+name).Float64()
 		if w.lans != nil { // the search for a slice starts at a hash of the id
 			m.id += registry.MachineID(fmt.Sprint("-", w.dice("id"+name).IntN(1000)))
 		}

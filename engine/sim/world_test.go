@@ -77,6 +77,7 @@ type world struct {
 	replicas    []unit.Name // one of them must be active at every moment
 	memoryBytes uint64      // of each machine; 0: not known
 
+	isPair         bool // there are two machines, of which the first is the only control machine
 	hasTwoReleases bool // machines report their numbers, and change them
 
 	peerFaults atomic.Pointer[peerFaults]

@@ -41,6 +41,7 @@ const (
 	grants      tale = "TestStandbysGrantTheLease"
 	twoCopies   tale = "TestConfirmedWritesAreOnTwoMachines"
 	stalls      tale = "TestHolderIsReplacedOnlyForItsOwnFault"
+	pairs       tale = "TestTwoMachinesKeepTheVolumeOnTheFirst"
 	floors      tale = "TestNobodyBelowTheFloorLeads"
 	networks    tale = "TestAddressesAreGivenOnce"
 )
