@@ -78,7 +78,7 @@ func (a *Agent) withdrawFirst(ctx context.Context, w *withdrawal, r *Request) {
 	u, next := r.Unit, r.Dependents
 	r.Withdraw = func(along []unit.Name) error {
 		if r.Desired.Target == registry.Target_GONE {
-			a.withdraw(ctx, w, func(other unit.Name) bool { return a.isLeavingFrontEnd(other, u) })
+			a.withdraw(ctx, w, func(other unit.Name) bool { return isLeavingFrontEnd(a.units[other], a.units[u]) })
 		}
 		stopping := append([]unit.Name{u}, along...)
 		others := a.withdraw(ctx, w, func(other unit.Name) bool {
@@ -99,16 +99,14 @@ func (a *Agent) withdrawFirst(ctx context.Context, w *withdrawal, r *Request) {
 
 // isLeavingFrontEnd says that a unit is leaving the machine, and that its last requests from the ingress
 // may need another unit. The units of a replicated group all leave at once, a database among them.
-func (a *Agent) isLeavingFrontEnd(front, of unit.Name) bool {
-	m := a.units[front]
-	isLeaving := m.want != nil && m.want.Target == registry.Target_GONE
-	isExposed := m.routing.reported.GetBackend() != nil
-	called := a.units[of]
-	if front == of || called == nil {
+func isLeavingFrontEnd(front, called *managed) bool {
+	isLeaving := front.want != nil && front.want.Target == registry.Target_GONE
+	isExposed := front.routing.reported.GetBackend() != nil
+	if front == called || called == nil {
 		return false
 	}
 	for network := range called.routing.reported.GetAddresses() {
-		if m.routing.reported.GetAddresses()[network] != "" {
+		if front.routing.reported.GetAddresses()[network] != "" {
 			return isLeaving && isExposed
 		}
 	}
