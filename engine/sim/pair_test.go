@@ -54,6 +54,7 @@ func (g grantStory) bootFirstAlone() {
 }
 
 //test:norace it simulates clusters
+//test:data the holder's lease
 func TestTwoMachinesKeepTheVolumeOnTheFirst(t *testing.T) {
 	for name, tell := range pairStories {
 		t.Run(name, func(t *testing.T) {
