@@ -35,7 +35,7 @@ var (
 	errOlderPeer  = errors.New("its clusterd is older, and does not know the request")
 	errNotApplied = errors.New("it did not take the snapshot")
 	errStalled    = fmt.Errorf("the stream has stalled: %w", context.Canceled)
-	errSendHangs  = fmt.Errorf("btrfs send has produced no data for %.0f minutes", stallMax.Minutes())
+	errSendHangs  = fmt.Errorf("reading the snapshot has produced no data for %.0f minutes", stallMax.Minutes())
 )
 
 // peer is the holder's connection to a standby, for one dataset and term.
