@@ -34,10 +34,7 @@ func TestAlwaysUnitesARunningApplication(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, servers(lab.Options{Name: "unite"}))
 	c.at = "m1"
-	busybox, err := lab.Busybox(c.Context())
-	c.check(err)
-	c.pushStore(busybox)
-	c.ctl("ingress", "enable")
+	c.prepareStores()
 	c.ctl("apply", "--yes", c.dir(map[string]string{"compose.yaml": apartStore}))
 	holders := func() (keys, orders string) {
 		keys, _ = c.inSync("site_keys")
@@ -49,7 +46,7 @@ func TestAlwaysUnitesARunningApplication(t *testing.T) {
 	}
 	site := c.orderStore("site")
 	site.stored("m1", "")
-	crowd := site.admit("m1", customers.Load{Customers: 2, Pause: 100 * time.Millisecond})
+	crowd := site.admit("m1", fewCustomers)
 	c.awaitOrders(3, crowd)
 
 	began := time.Now()
