@@ -93,7 +93,7 @@ func Raise(view registry.View, asked feature.Set, hosts ...registry.MachineID) (
 			needed, strings.Join(absent, ", "))
 	}
 	record := &registry.Floor{Release: uint32(needed.Since()), Features: needed.String()}
-	note := fmt.Sprintf("%v raises the cluster's floor: control machines can't be downgraded below %v afterwards",
+	note := fmt.Sprintf("using %v raises the cluster's floor: control machines can't be downgraded below %v afterwards",
 		needed, needed.Since())
 	return Rise{
 		Guards: guards,
