@@ -40,8 +40,8 @@ func BenchmarkConfirmedFailover(b *testing.B) {
 		{"power-cut-leader", false, true, 2, 18},
 		{"power-cut-follower-3-copies", false, false, 3, 10},
 		{"power-cut-leader-3-copies", false, true, 3, 13},
-		{"partition-follower", true, false, 2, 15},
-		{"partition-leader", true, true, 2, 18},
+		{"partition-follower", true, false, 2, 12},
+		{"partition-leader", true, true, 2, 15},
 	} {
 		b.Run(row.name, func(b *testing.B) {
 			c := ownCluster(b, servers(lab.Options{Name: "confirmcut"}))
