@@ -197,18 +197,18 @@ func (a *appTrial) powerCut() {
 	a.powerOn(victim)
 	a.awaitRejoined()
 	a.awaitStandbys()
-	a.discardLeftWrites()
+	a.formerHolder = victim
 }
 
 var deleteKept = regexp.MustCompile(`volume snapshot \S+ --delete kept-\S+$`)
 
 // discardLeftWrites follows the advice for the writes that a former holder never sent. They are a
-// true problem, which only a person can end.
-func (a *appTrial) discardLeftWrites() {
-	status, err := a.listedStatus()
-	a.check(err)
-	for _, p := range status.Problems {
-		if command := deleteKept.FindString(p.Next); command != "" {
+// true problem, which only a person can end. It can appear after the standbys are complete, because
+// a confirming application has not waited for that machine.
+func (a *appTrial) discardLeftWrites(problems []apps.Problem) {
+	for _, p := range problems {
+		isExpected := strings.HasPrefix(p.What, "has writes on "+a.formerHolder+" ")
+		if command := deleteKept.FindString(p.Next); command != "" && isExpected {
 			a.runs(0, strings.Fields(command)...)
 		}
 	}

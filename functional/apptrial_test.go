@@ -60,6 +60,8 @@ type appTrial struct {
 	lost    int // acknowledged writes that no promise covered, so far
 	// lastWrite is the result of the client that writes through all steps.
 	lastWrite atomic.Pointer[error]
+
+	formerHolder string // the machine that is back from the power cut
 }
 
 func (app application) goesThrough(t *testing.T, steps []appStep) {
@@ -219,6 +221,7 @@ func (a *appTrial) isWhole() error {
 // statusVerdict is the cluster's verdict.
 func (a *appTrial) statusVerdict() error {
 	status, err := a.listedStatus()
+	a.discardLeftWrites(status.Problems)
 	return errors.Join(err, status.Problems.Verdict())
 }
 

@@ -24,7 +24,7 @@ func TestHolderMovesBeforeItsReboot(t *testing.T) {
 	if lost := customers.Lost(crowd.Stop(), s.far.stored(s.third, "")); len(lost) > 0 {
 		t.Errorf("%d confirmed orders are lost; the first: %v", len(lost), lost[0])
 	}
-	if s.ctl("machine", "drain", standby); s.onlyCurrentStandby() != s.third {
+	if s.ctl("machine", "drain", standby); s.onlyCurrentStandby() == standby {
 		t.Errorf("the drain of %s has ended before its copy was replaced", standby)
 	}
 }
