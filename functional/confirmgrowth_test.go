@@ -1,6 +1,8 @@
 package functional
 
 import (
+	"errors"
+	"fmt"
 	"net/http"
 	"strings"
 	"testing"
@@ -44,10 +46,14 @@ func TestAlwaysWaitsForASecondMachine(t *testing.T) {
 	site := c.orderStore("files")
 	site.stored("m1", "")
 	crowd := site.admit("m1", fewCustomers)
-	time.Sleep(time.Second)
-	orders := crowd.Stop()
-	if len(orders) == 0 || orders[0].Refusal().Status != http.StatusServiceUnavailable {
-		t.Errorf("orders on one machine: %v; want 503", orders)
+	c.eventually("an order is refused", time.Minute, func() (string, bool) {
+		err := crowd.Steady(1, time.Time{})
+		return fmt.Sprint(err), errors.As(err, &customers.StatusError{})
+	})
+	for _, order := range crowd.Stop() {
+		if order.Refusal().Status != http.StatusServiceUnavailable {
+			t.Errorf("on one machine: %v; want 503", order)
+		}
 	}
 	if stored := site.stored("m1", ""); len(stored) > 0 {
 		t.Errorf("orders were forwarded: %v", stored)
