@@ -60,14 +60,23 @@ type Row struct {
 	Without string
 }
 
-// Set is a set of features, with one bit for each row of the table.
+// Set is a set of features, with one bit for each row from [Define].
 type Set uint64
 
 // All contains every feature.
 const All = ^Set(0)
 
-// rows is complete once the program's variables are initialized.
-var rows []Row
+// Both lists are complete once the program's variables are initialized.
+var (
+	table []*Row // all rows
+	rows  []*Row // the rows that have a bit in a Set
+)
+
+// describe adds a row that only status shows. No decision depends on it, so it takes no bit.
+func describe(r Row) *Row {
+	table = append(table, &r)
+	return &r
+}
 
 // Define adds a row to the table. Only table.go and tests call it, to initialize a package variable.
 func Define(r Row) Set {
@@ -78,7 +87,7 @@ func Define(r Row) Set {
 	if r.AskedBy != nil && r.Since >= firstReported {
 		r.Of |= Control // an older leader would place the unit anywhere
 	}
-	rows = append(rows, r)
+	rows = append(rows, describe(r))
 	return bit
 }
 
@@ -87,7 +96,7 @@ func (s Set) Rows() iter.Seq2[Set, *Row] {
 	return func(yield func(Set, *Row) bool) {
 		for i := 0; i < len(rows) && s>>i != 0; i++ {
 			bit := Set(1) << i
-			if s&bit != 0 && !yield(bit, &rows[i]) {
+			if s&bit != 0 && !yield(bit, rows[i]) {
 				return
 			}
 		}

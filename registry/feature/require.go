@@ -131,16 +131,18 @@ func Require(view View, s Set, hosts ...registry.MachineID) error {
 
 // LacksOf describes the features that a machine lacks in the roles that it has or may get.
 func LacksOf(view View, id registry.MachineID, m *registry.Machine) (all []api.Lack) {
-	lacks := OfMachine(m).Lacks(All)
-	if lacks == 0 {
+	number := OfMachine(m)
+	if number >= Current {
 		return nil
 	}
 	roles := RolesOf(view, id, m) | Host | Standby
 	if roles&Control != 0 {
 		roles |= Leader
 	}
-	for _, r := range lacks.Of(roles).Rows() {
-		all = append(all, api.Lack{Feature: r.Name, Needs: r.Since.String(), Effect: r.Without})
+	for _, r := range table {
+		if r.Since > number && r.Of&roles != 0 {
+			all = append(all, api.Lack{Feature: r.Name, Needs: r.Since.String(), Effect: r.Without})
+		}
 	}
 	return all
 }

@@ -116,7 +116,7 @@ func TestNoRowIsSilent(t *testing.T) {
 			named[l.Feature] = l.Effect != ""
 		}
 	}
-	for _, r := range All.Rows() {
+	for _, r := range table {
 		if !named[r.Name] {
 			t.Errorf("status does not say what happens without %s", r.Name)
 		}

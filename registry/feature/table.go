@@ -6,9 +6,9 @@ import (
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 
-// The table of features. A row without a name is used only through its AskedBy, or only by status.
+// The table of features. A defined row without a name is used only through its AskedBy.
 var (
-	_ = Define(Row{"Fencing=lease", 2, Host, nil,
+	_ = describe(Row{"Fencing=lease", 2, Host, nil,
 		"its units and timers keep running when it is cut off"})
 	Updates = Define(Row{"rolling updates", 2, Leader, nil,
 		"all copies of a unit change at once, without a rollback"})
@@ -24,7 +24,7 @@ var (
 		"it gets no new unit of a deployer, and refuses a deployer's certificate"})
 	Limits        = Define(Row{"limits of sets", 3, Leader, nil, "it ignores them while it leads"})
 	Notifications = Define(Row{"notifications", 3, Leader, nil, "it sends no messages or pings while it leads"})
-	_             = Define(Row{"recorded keys", 3, Everyone, nil,
+	_             = describe(Row{"recorded keys", 3, Everyone, nil,
 		"its certificate from before a rejoin can still be renewed, and it renews no expired certificate"})
 	Releases = Define(Row{"releases", 3, Leader, nil,
 		"apply changes all units at once, a release in progress pauses, and a failing secret stays current"})
@@ -35,15 +35,15 @@ var (
 	SubPaths  = Define(Row{"subpaths of volumes", 3, Host, mountsSubPath, notPlaced})
 	Probes    = Define(Row{"reports of paths and devices", 3, Leader | Host, nil,
 		"a unit with HostPath= may wait for it, and it is the last choice for a device"})
-	_ = Define(Row{"replicated volumes", 3, Leader | Host, nil,
+	_ = describe(Row{"replicated volumes", 3, Leader | Host, nil,
 		"it gets no such unit or copy, and none starts or fails over while it leads"})
 	Pushes = Define(Row{"pushed images", 3, Control, nil, refused})
 	Images = Define(Row{"shared images", 3, Host, nil, "it pulls all images from their registries, and none ahead"})
-	_      = Define(Row{"the state of timers", 3, Leader | Host, nil, "a timer that moves can lose or repeat a run"})
+	_      = describe(Row{"the state of timers", 3, Leader | Host, nil, "a timer that moves can lose or repeat a run"})
 
 	DataChecks = Define(Row{"checks of restored data", 4, Leader | Host, nil,
 		"a holder serves a reverted disk, and starts a new volume empty although its name has backups"})
-	_ = Define(Row{"the age of copies", 4, Leader | Standby, nil,
+	_ = describe(Row{"the age of copies", 4, Leader | Standby, nil,
 		"it forgets the age of a copy at a restart, so a failover can lose more than MaxLoss="})
 	StandbyLease = Define(Row{"the lease from standbys", 4, Control | Host | Standby, nil,
 		"replicated units depend on the registry alone, and fail over after 20 s"})
@@ -66,7 +66,7 @@ var (
 	DataMax = Define(Row{"DataMax=", 4, Control | Host | Standby, asksDataMax,
 		"it neither limits nor measures volumes, so it gets no new unit or copy with this limit"})
 	BackupTimes = Define(Row{"several times in Backup=", 4, Control | Host, asksSeveralBackups, notPlaced})
-	_           = Define(Row{"BackupKeep=", 4, Leader | Host, nil, "all backups are kept"})
+	_           = describe(Row{"BackupKeep=", 4, Leader | Host, nil, "all backups are kept"})
 	Providers   = Define(Row{"AddressLink= and AddressCommand=", 4, Control | Host, asksProvider, notPlaced})
 	Workers     = Define(Row{"workers", 4, Everyone, nil, "it refuses their tokens and certificates"})
 	Backups     = Define(Row{"scheduled backups of the cluster", 4, Leader, nil, "it makes none while it leads"})
@@ -75,20 +75,20 @@ var (
 
 	Operations = Define(Row{"operations on volumes", 4, Leader, nil,
 		"a move or restore does not wait for standbys, and can leave its units stopped if it fails"})
-	_ = Define(Row{"ready standbys", 4, Standby, nil,
+	_ = describe(Row{"ready standbys", 4, Standby, nil,
 		"as a standby it pulls no images and keeps no snapshots, and its pool is not scrubbed"})
 	Recovery = Define(Row{"copies of the registry and journals", 4, Everyone, nil,
 		"it keeps none, and nor does it remember guards and slices of networks for a restore"})
 	Paths   = Define(Row{"measured paths", 4, Everyone, nil, "status does not show its closed ports"})
 	Compose = Define(Row{"compose's order, health and names", 4, Leader | Host, nil,
 		"a service waits for no other after a move, lacks its further names, and gets no bound volume filled"})
-	_ = Define(Row{"private sites", 4, Control, nil, "it signs no certificate beside ACME, and ignores --domains"})
-	_ = Define(Row{"overlapping updates and stop order", 4, Leader, nil,
+	_ = describe(Row{"private sites", 4, Control, nil, "it signs no certificate beside ACME, and ignores --domains"})
+	_ = describe(Row{"overlapping updates and stop order", 4, Leader, nil,
 		"each instance settles in turn, and all units stop at once"})
 
 	EndpointMode = Define(Row{"endpoint_mode: dnsrr", 5, Control | Host, nil,
 		"the name of such a service resolves to one service address"})
-	_ = Define(Row{"callers' addresses and readiness of pods", 5, Control | Host, nil,
+	_ = describe(Row{"callers' addresses and readiness of pods", 5, Control | Host, nil,
 		"a call by name within it has the machine's address, and a pod gets calls before its containers are ready"})
 	_ = Define(Row{"DataFree=", 5, Control | Host | Standby, asksDataFree,
 		"its pool keeps only 1 GiB free, so it gets no new unit or copy with this key"})
@@ -100,16 +100,16 @@ var (
 	Turns = Define(Row{"releases that take turns", 5, Control, nil,
 		"a later release supersedes the one under way, and can end its running job"})
 
-	_ = Define(Row{"copies that outlast bursts, moves and hung disks", 5, Leader | Host | Standby, nil,
+	_ = describe(Row{"copies that outlast bursts, moves and hung disks", 5, Leader | Host | Standby, nil,
 		"a burst or a move can leave a confirmed write on one machine, and a hung holder is not replaced"})
-	_ = Define(Row{"rollbacks that spare data", 5, Leader | Host, nil,
+	_ = describe(Row{"rollbacks that spare data", 5, Leader | Host, nil,
 		"a failed release downgrades a healthy database, no snapshot follows a stop, and a program has 90 s to listen"})
-	_ = Define(Row{"lasting host names and files of containers", 5, Leader | Host, nil,
+	_ = describe(Row{"lasting host names and files of containers", 5, Leader | Host, nil,
 		"a restart or move can change a container's host name and discard its files, and crash loops don't slow down"})
-	_ = Define(Row{"checks during a watch", 5, Leader | Host, nil,
+	_ = describe(Row{"checks during a watch", 5, Leader | Host, nil,
 		"a version settles without a new health check, and a release does not watch the services that it only adds"})
 	Quorums = Define(Row{"Quorum=", 5, Control | Host, asksQuorum, notPlaced})
-	_       = Define(Row{"backups of whole sets", 5, Control | Host, nil,
+	_       = describe(Row{"backups of whole sets", 5, Control | Host, nil,
 		"it backs up each volume at its own instant, and restores and keeps backups without regard to the set"})
 
 	Acknowledgements = Define(Row{"acknowledged problems", 5, Leader, nil,
