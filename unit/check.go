@@ -243,6 +243,10 @@ func (c *checker) unknownKey(a assignment, elsewhere []string) {
 		c.unknown(a.Line, fmt.Sprintf("%s= belongs in [%s], which a .%s doesn't have", a.key, strings.Join(elsewhere, "], ["), c.name.Type()), "take it out")
 		return
 	}
+	if advice := foreignKeyAdvice(a.key); advice != "" && !c.file.fromQuadlet() {
+		c.unknown(a.Line, what, advice)
+		return
+	}
 	if word := correctionOf(a.key); word != "" {
 		if _, _, ok := lookUp(a.section, word); ok {
 			c.unknown(a.Line, what, "write "+word+"=")
@@ -262,7 +266,8 @@ func (c *checker) unknownKey(a assignment, elsewhere []string) {
 		return
 	}
 	if c.file.fromQuadlet() { // such a file runs as it is with podman, and the key is no known mistake
-		c.warn(a.Line, what+", and systemd ignores it", "take it out, or begin its name with X-")
+		fix := cmp.Or(foreignKeyAdvice(a.key), "take it out, or begin its name with X-")
+		c.warn(a.Line, what+", and systemd ignores it", fix)
 		return
 	}
 	c.unknown(a.Line, what, "take it out, or begin its name with X- to have systemd skip it")

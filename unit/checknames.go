@@ -63,6 +63,9 @@ func (c *checker) unitName(s setting, name string) (what, fix string) {
 	switch {
 	case strings.ContainsAny(name, `"'`):
 		return excerpt(name) + " has quotes, which systemd treats as part of the name", "write it without them"
+	case s.key == "Conflicts" && strings.ContainsAny(name, "*?["):
+		return excerpt(name) + " is a pattern, which systemd does not expand",
+			"to keep units on different machines, move it to [" + clusterSection + "]"
 	case quadlet:
 		return excerpt(name) + " is a Quadlet file, not a unit", "name the unit that it makes: " + excerpt(made)
 	case len(typ) == len(name) || !slices.Contains(types, typ) && !slices.Contains(fileless, typ):

@@ -191,6 +191,14 @@ func (t optionTable) find(name string) *optionKey {
 	return nil
 }
 
+// advice says what to write instead of an unknown key.
+func (t optionTable) advice(unknown string) string {
+	if advice := foreignKeyAdvice(unknown); advice != "" {
+		return advice
+	}
+	return "use " + t.suggest(unknown)
+}
+
 // suggest names the key that an unknown one may have been meant to be, or else all of them.
 func (t optionTable) suggest(unknown string) string {
 	names := make([]string, len(t))

@@ -200,7 +200,7 @@ func (r *optionReader) assign(a assignment) {
 	switch key := r.keys.find(canonical(a.key)); {
 	case key == nil:
 		if len(r.warnings) < errorsMax {
-			r.lenient(a.Line, fmt.Sprintf("[%s] has no setting %s=", a.section, excerpt(a.key)), "use "+r.keys.suggest(a.key))
+			r.lenient(a.Line, fmt.Sprintf("[%s] has no setting %s=", a.section, excerpt(a.key)), r.keys.advice(a.key))
 		}
 	case a.Text == "":
 		*r.use(key.Name) = keyUse{key: key.Name}
