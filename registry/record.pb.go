@@ -2686,6 +2686,8 @@ type StartOrder struct {
 	ClearedFor    string                 `protobuf:"bytes,1,opt,name=cleared_for,json=clearedFor,proto3" json:"cleared_for,omitempty"` // the incarnation in which it need not wait
 	Awaited       string                 `protobuf:"bytes,2,opt,name=awaited,proto3" json:"awaited,omitempty"`                         // the unit that it waits for; empty: none so far
 	Failure       string                 `protobuf:"bytes,3,opt,name=failure,proto3" json:"failure,omitempty"`                         // why that unit is unhealthy; empty: it isn't
+	StoppingOn    string                 `protobuf:"bytes,4,opt,name=stopping_on,json=stoppingOn,proto3" json:"stopping_on,omitempty"` // in a planned move: the name of the machine on which the awaited unit still stops
+	StopMaxMs     int64                  `protobuf:"varint,5,opt,name=stop_max_ms,json=stopMaxMs,proto3" json:"stop_max_ms,omitempty"` // with stopping_on: how long that stop may take
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2739,6 +2741,20 @@ func (x *StartOrder) GetFailure() string {
 		return x.Failure
 	}
 	return ""
+}
+
+func (x *StartOrder) GetStoppingOn() string {
+	if x != nil {
+		return x.StoppingOn
+	}
+	return ""
+}
+
+func (x *StartOrder) GetStopMaxMs() int64 {
+	if x != nil {
+		return x.StopMaxMs
+	}
+	return 0
 }
 
 // Observed is kept under observed/<machine>/<unit>, written by the machine
@@ -4854,13 +4870,16 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
 	"\fSecretsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"a\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xa2\x01\n" +
 	"\n" +
 	"StartOrder\x12\x1f\n" +
 	"\vcleared_for\x18\x01 \x01(\tR\n" +
 	"clearedFor\x12\x18\n" +
 	"\aawaited\x18\x02 \x01(\tR\aawaited\x12\x18\n" +
-	"\afailure\x18\x03 \x01(\tR\afailure\"\xf4\f\n" +
+	"\afailure\x18\x03 \x01(\tR\afailure\x12\x1f\n" +
+	"\vstopping_on\x18\x04 \x01(\tR\n" +
+	"stoppingOn\x12\x1e\n" +
+	"\vstop_max_ms\x18\x05 \x01(\x03R\tstopMaxMs\"\xf4\f\n" +
 	"\bObserved\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
 	"\x04load\x18\x02 \x01(\tR\x04load\x12\x16\n" +
