@@ -112,6 +112,9 @@ var (
 	_       = describe(Row{"backups of whole sets", 5, Control | Host, nil,
 		"it backs up each volume at its own instant, and restores and keeps backups without regard to the set"})
 
+	_ = describe(Row{"moves that stop first", 5, Leader, nil,
+		"while it leads, a moved unit starts before its old copy has stopped"})
+
 	Acknowledgements = Define(Row{"acknowledged problems", 5, Leader, nil,
 		"while it leads, it sends messages about them, and an acknowledgement outlasts its problem"})
 
