@@ -49,7 +49,7 @@ func (x *index) newControllers(overlayRange netip.Prefix) phases {
 	rollouts, guests := rollout.New(s, standIns), ingress.New(s, overlays)
 	dependencies := depends.New(s, volumes)
 	protections := protect.New(s, rollouts)
-	stops := stoporder.New(s, handlers)
+	stops := stoporder.New(s, handlers, standIns)
 	hostNames := hostnames.New(s)
 	releases := release.New(s, volumes, rollouts)
 

@@ -499,7 +499,8 @@ func TestReplaces(t *testing.T) {
 		step{given: `observed m1 old.service inactive gone
 				observed m1 new.service active
 				observed m2 old.service active`,
-			want: `delete assignments/m1/old.service + delete observed/m1/old.service`},
+			want: `put assignments/m2/old.service launched g1
+				delete assignments/m1/old.service + delete observed/m1/old.service`},
 		step{given: ``, want: ``},
 	)
 }

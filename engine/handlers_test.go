@@ -40,7 +40,8 @@ func TestHandlers(t *testing.T) {
 				put assignments/m3/notify.service loaded g1`,
 		}, {
 			given: "observed m1 a.service inactive gone",
-			want:  "delete assignments/m1/a.service + delete observed/m1/a.service",
+			want: `put assignments/m3/a.service launched g1
+				delete assignments/m1/a.service + delete observed/m1/a.service`,
 		}, {
 			want: "put assignments/m1/notify.service gone g1",
 		}}},

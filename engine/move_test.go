@@ -17,6 +17,7 @@ func TestMove(t *testing.T) {
 			step{given: "unit a.service launched wish:m3", want: `
 				put assignments/m3/a.service launched g1 + put assignments/m1/a.service gone g1 + put units/a.service`},
 			step{given: "observed m3 a.service active\nobserved m1 a.service inactive gone", want: `
+				put assignments/m3/a.service launched g1
 				delete assignments/m1/a.service + delete observed/m1/a.service`},
 			// Nothing pulls it back, nor to m3 once more after it had to leave there.
 			step{given: "machine m3 drained", want: `put assignments/m1/a.service launched g1 + put assignments/m3/a.service gone g1`},
@@ -67,10 +68,13 @@ func TestMinAvailable_DrainsOneAfterTheOther(t *testing.T) {
 			put assignments/m2/web@1.service launched g1 + put assignments/m1/web@1.service gone g1
 			put pending/web@2.service [min-available m1] it should leave m1, but pin:kept-for-now MinAvailable=2 2 3 web@.service
 			put pending/web@3.service [min-available m1] it should leave m1, but pin:kept-for-now-2 MinAvailable=2 2 3 web@.service`},
-		step{given: "observed m2 web@1.service activating\nobserved m1 web@1.service inactive gone", want: `delete assignments/m1/web@1.service + delete observed/m1/web@1.service`},
+		step{given: "observed m2 web@1.service activating\nobserved m1 web@1.service inactive gone", want: `
+			put assignments/m2/web@1.service launched g1
+			delete assignments/m1/web@1.service + delete observed/m1/web@1.service`},
 		step{given: "observed m2 web@1.service active", want: `
 			put assignments/m2/web@2.service launched g1 + put assignments/m1/web@2.service gone g1 + delete pending/web@2.service`},
 		step{given: "observed m2 web@2.service active", want: `
+			put assignments/m2/web@2.service launched g1
 			put assignments/m2/web@3.service launched g1 + put assignments/m1/web@3.service gone g1 + delete pending/web@3.service`})
 }
 

@@ -72,7 +72,8 @@ func TestOverlayFollowsItsMembers(t *testing.T) {
 				put assignments/m3/web@1.service launched g1 + put assignments/m1/web@1.service gone g1`,
 		}, {}, {
 			given: "observed m1 web@1.service inactive gone",
-			want:  "delete assignments/m1/web@1.service + delete observed/m1/web@1.service",
+			want: `put assignments/m3/web@1.service launched g1
+				delete assignments/m1/web@1.service + delete observed/m1/web@1.service`,
 		}, {
 			want: "put assignments/m1/shop-network.service gone g1",
 		}}},

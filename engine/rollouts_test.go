@@ -141,7 +141,9 @@ func TestRollout(t *testing.T) {
 			step{given: strings.ReplaceAll(websOnThree, "machine m3", "machine m3\nmachine m4 disk=ssd\nmachine m5 disk=ssd\nmachine m6 disk=ssd")},
 			step{given: strings.ReplaceAll(another, "Nice=2", "MachineMetadata=disk=ssd"), want: `put assignments/m4/web@1.service launched g2 + put assignments/m1/web@1.service gone g2`},
 			step{after: time.Second, given: `observed m4 web@1.service active g2
-				observed m1 web@1.service inactive gone g2`, want: `delete assignments/m1/web@1.service + delete observed/m1/web@1.service`},
+				observed m1 web@1.service inactive gone g2`, want: `
+				put assignments/m4/web@1.service launched g2
+				delete assignments/m1/web@1.service + delete observed/m1/web@1.service`},
 			step{after: 10 * time.Second},
 			step{after: 11 * time.Second, want: `put assignments/m5/web@2.service launched g2 + put assignments/m2/web@2.service gone g2`},
 		)

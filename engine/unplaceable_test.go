@@ -177,7 +177,8 @@ func TestInstancesMoveInTurn(t *testing.T) {
 		step{given: strings.NewReplacer("Nice=1", "Priority=1", "machine m1", "machine m1 disk=ssd", "m1 web@1.service active g1", "m1 web@1.service active g1 restarts=2").Replace(websOnThree)},
 		step{given: strings.NewReplacer("Nice=2", "MachineMetadata=disk=ssd", "Nice=1", "Priority=1").Replace(another), want: `put assignments/m1/web@1.service launched g2`},
 		step{given: `observed m1 web@1.service active g2 old restarts=2`, want: `put assignments/m1/web@2.service launched g2 + put assignments/m2/web@2.service gone g2`},
-		step{after: time.Second, given: `observed m1 web@2.service active g2`},
+		step{after: time.Second, given: `observed m1 web@2.service active g2`,
+			want: `put assignments/m1/web@2.service launched g2`},
 		step{after: 11 * time.Second, want: `put assignments/m1/web@3.service launched g2 + put assignments/m3/web@3.service gone g2`},
 	)
 }

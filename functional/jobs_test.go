@@ -205,7 +205,9 @@ func (c *cluster) timersContinue() {
 	c.jobsEnd("m3", "ops-daily", "ops-once", "ops-pulled")
 	c.startYearlyTimer("ops-first", 6*time.Second, func() {}) // as a rule, it is due while its machine is dead
 	c.ctl("machine", "restore", "m2")
-	c.ctl("machine", "drain", "m3")
+	if r := c.try("machine", "drain", "m3"); r.code != 0 || !strings.Contains(r.stderr, "job of ops-cut.timer") {
+		c.Errorf("the drain does not succeed with a warning of the running job: %v", r)
+	}
 	underWay("m2")
 	c.ctl("machine", "restore", "m1")
 	if err := c.lab.Kill("m2"); err != nil {

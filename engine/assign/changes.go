@@ -134,7 +134,7 @@ func (as *Assigner) putOn(u *state.Unit, id registry.MachineID, c *state.Change)
 		want = proto.CloneOf(want)
 		want.ForIngress = guest
 	}
-	if order := as.Depends.OrderOn(u, id, want); order != want.Order {
+	if order := as.startOrderOn(u, id, want); order != want.Order {
 		want = proto.CloneOf(want)
 		want.Order = order
 	}
@@ -170,6 +170,14 @@ func (as *Assigner) putOn(u *state.Unit, id registry.MachineID, c *state.Change)
 	if c.Event == registry.EventUpdated {
 		as.Rollouts.GuardDown(u, id, c)
 	}
+}
+
+// startOrderOn returns what a unit's start waits for: first its old copy, then its dependencies.
+func (as *Assigner) startOrderOn(u *state.Unit, id registry.MachineID, want *registry.Assignment) *registry.StartOrder {
+	if order := as.Stops.OrderOn(u, id, want); order != nil {
+		return order
+	}
+	return as.Depends.OrderOn(u, id, want)
 }
 
 // stopSnapshotOf returns the release that wants a snapshot before the unit's present generation; empty: none.

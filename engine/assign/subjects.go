@@ -86,8 +86,9 @@ type Subjects struct {
 		NoteKept(*state.Unit) state.Change
 		KeptFor(*state.Unit, *registry.Assignment) string
 	}
-	// Stops keeps a unit running until its dependents have stopped.
+	// Stops keeps a unit running until its dependents have stopped, and a new copy waiting for the old one.
 	Stops interface {
+		OrderOn(*state.Unit, registry.MachineID, *registry.Assignment) *registry.StartOrder
 		Holds(unit.Name) bool
 	}
 	// Protections keeps a new version from a machine that would ignore them.

@@ -75,6 +75,7 @@ type world struct {
 	history []registry.Changes
 
 	replicas    []unit.Name // one of them must be active at every moment
+	singles     []unit.Name // none of them may run on two machines
 	memoryBytes uint64      // of each machine; 0: not known
 
 	isPair         bool // there are two machines, of which the first is the only control machine
@@ -176,6 +177,7 @@ func (w *world) run(d time.Duration) {
 		synctest.Wait()
 		w.takeUp()
 		w.checkReplicas()
+		w.checkSingles()
 		if w.project != nil && w.project.observe != nil {
 			w.project.observe()
 		}

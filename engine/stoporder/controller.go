@@ -20,13 +20,14 @@ type Handlers interface {
 type Controller struct {
 	*state.State
 	handlers Handlers
+	standIns StandIns
 	files    files
 
 	links      map[unit.Name][]link            // by the unit whose file has them
 	dependents map[unit.Name]map[unit.Name]int // by dependency: how many links say so
 	limits     map[unit.Name]time.Time         // until when a unit whose turn has come is waited for
 	held       map[unit.Name]time.Time         // when a unit is to be decided again; zero: it is marked
-	waiting    state.UnitSets                  // the held units, by the unit that they wait for
+	waiting    state.UnitSets                  // the held and the moved units, by the unit that they wait for
 
 	now     time.Time               // of the leader's pass
 	awaited map[unit.Name]unit.Name // the answers of awaitedBy in this pass
@@ -34,9 +35,9 @@ type Controller struct {
 }
 
 // New returns the controller for a state that has no records yet.
-func New(s *state.State, handlers Handlers) *Controller {
+func New(s *state.State, handlers Handlers, standIns StandIns) *Controller {
 	return &Controller{
-		State: s, handlers: handlers, files: files{records: s.Records},
+		State: s, handlers: handlers, standIns: standIns, files: files{records: s.Records},
 		links: map[unit.Name][]link{}, dependents: map[unit.Name]map[unit.Name]int{}, limits: map[unit.Name]time.Time{},
 		held: map[unit.Name]time.Time{}, waiting: state.UnitSets{}, awaited: map[unit.Name]unit.Name{}, path: map[unit.Name]bool{},
 	}

@@ -6,4 +6,6 @@
 // and each wait has a time limit.
 //
 // Nothing is stored: the next leader finds the same order in the records, and starts the limits again.
+//
+// In a planned move, [Controller.OrderOn] also puts the old copy's stop before the new copy's start.
 package stoporder

@@ -2,6 +2,7 @@ package depends
 
 import (
 	"context"
+	"time"
 
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/registry"
@@ -22,15 +23,18 @@ func New(env hook.Env) *Hook { return &Hook{env: env} }
 // Needs implements [hook.Hook].
 func (h *Hook) Needs(u hook.Unit) (n hook.Needs) {
 	if u.Held {
-		n.Steps = []hook.Step{{Name: "await the dependencies of " + string(u.Name), When: hook.BeforeStart, Reason: "it has depends_on"}}
+		n.Steps = []hook.Step{{Name: "await the dependencies of " + string(u.Name), When: hook.BeforeStart, Reason: "it has a start order"}}
 	}
 	return n
 }
 
 // Do implements [hook.Hook]. It fails only if ctx ends.
 func (h *Hook) Do(ctx context.Context, _ hook.Step, u hook.Unit) error {
-	waiting, stop := context.WithTimeout(ctx, WaitMax)
+	waiting, stop := context.WithCancel(ctx)
 	defer stop()
+	began := time.Now()
+	limit := time.AfterFunc(WaitMax, stop)
+	defer limit.Stop()
 	var order *registry.StartOrder
 	cleared := false
 	read := func(rec registry.Record) {
@@ -42,6 +46,10 @@ func (h *Hook) Do(ctx context.Context, _ hook.Step, u hook.Unit) error {
 		if order == nil || order.ClearedFor == h.env.Boot { // an older leader removes it
 			cleared = true
 			stop()
+		} else if order.StoppingOn != "" {
+			stopMax := max(WaitMax, time.Duration(order.StopMaxMs)*time.Millisecond)
+			limit.Reset(time.Until(began.Add(stopMax)))
+			h.env.Agent.ShowProgress(ctx, u.Name, oldCopyReason(order))
 		} else if order.Awaited != "" {
 			h.env.Agent.ShowProgress(ctx, u.Name, registry.DependencyReason(order.Awaited))
 		}
@@ -64,8 +72,21 @@ func (h *Hook) Do(ctx context.Context, _ hook.Step, u hook.Unit) error {
 	}, h.env.Log)
 	<-waiting.Done() // an error that ends the watch also ends the agent
 	if !cleared && ctx.Err() == nil {
-		h.env.Log.Warn("unit starts without its dependency", "unit", u.Name, "dependency", order.GetAwaited(), "waited", WaitMax)
+		h.warnOfLimit(u, order, time.Since(began).Round(time.Second))
 	}
 	h.env.Agent.ShowProgress(ctx, u.Name, registry.Reason{})
 	return ctx.Err()
+}
+
+func (h *Hook) warnOfLimit(u hook.Unit, order *registry.StartOrder, waited time.Duration) {
+	if machine := order.GetStoppingOn(); machine != "" {
+		h.env.Log.Warn("unit starts although its old copy has not stopped", "unit", u.Name, "on", machine, "waited", waited)
+		return
+	}
+	h.env.Log.Warn("unit starts without its dependency", "unit", u.Name, "dependency", order.GetAwaited(), "waited", waited)
+}
+
+func oldCopyReason(order *registry.StartOrder) registry.Reason {
+	text := registry.Waiting + "the stop of " + order.Awaited + " on " + order.StoppingOn
+	return registry.Reason{Kind: registry.KindWait, Text: text}
 }

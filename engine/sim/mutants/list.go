@@ -39,6 +39,14 @@ var mutants = []mutant{
 		seed: 14,
 	},
 	{
+		what: "a moved unit starts while its old copy stops",
+		file: "engine/stoporder/move.go",
+		old:  "return !o.GetGone() || o.Generation < a.Generation",
+		new:  "return o.Observed == nil",
+		seed: 1,
+		tale: stopsFirst,
+	},
+	{
 		what: "what did not commit is forgotten",
 		file: "engine/term.go",
 		old:  "		t.undone[name] = true\n",

@@ -34,6 +34,7 @@ const (
 	badVersions tale = "TestBadVersionStaysSmall"
 	verdicts    tale = "TestVerdictsHaveEvidence"
 	handovers   tale = "TestOneCopyAlwaysServes"
+	stopsFirst  tale = "TestPlannedMovesStopFirst"
 	drains      tale = "TestDrainsKeepAnInstance"
 	quorums     tale = "TestStoreKeepsItsMajority"
 	losses      tale = "TestSurvivalComesTrue"

@@ -29,7 +29,7 @@ func newMachineDrain(p *cli.Program) *cobra.Command {
 		Use:   "drain MACHINE...",
 		Short: "Move all units off machines, and keep new units away",
 		Long: `Move all units off machines, keep new units away, and wait until they run elsewhere.
-A unit starts on its new machine while it still stops on the old one.
+A unit starts on its new machine once it has stopped on the old one, unless it starts first.
 
 The last instance of a template that serves stays until another one does; MinAvailable=
 keeps more. A unit that no other machine can take stays until one can; the reason is
@@ -52,7 +52,7 @@ stays in force until clusterctl machine restore.` + cli.MachineLong,
 		noteTiedInstances(cmd.Context(), p, client, machines)
 		whatif.NoteDrainedHolders(cmd.Context(), p, client, machines)
 		whatif.NotePauses(cmd.Context(), p, client, machines...)
-		before, err := unitsToMove(cmd.Context(), client, machines)
+		before, err := unitsToMove(cmd.Context(), p, client, machines)
 		if err != nil {
 			return err
 		}
@@ -91,7 +91,9 @@ func noteTiedInstances(ctx context.Context, p *cli.Program, client *api.Client, 
 
 // unitsToMove lists the units that a drain is going to move. Once it has begun, a unit may be
 // off its machine before the next list, and long before it runs on the new one.
-func unitsToMove(ctx context.Context, client *api.Client, machines []api.Machine) (map[unit.Name]bool, error) {
+func unitsToMove(
+	ctx context.Context, p *cli.Program, client *api.Client, machines []api.Machine,
+) (map[unit.Name]bool, error) {
 	names := map[unit.Name]bool{}
 	for _, m := range machines {
 		list, err := client.MachineUnits(ctx, m.ID)
@@ -101,10 +103,18 @@ func unitsToMove(ctx context.Context, client *api.Client, machines []api.Machine
 		for _, u := range list.Units {
 			if !drainIgnores(u, m.ID) && !staysInDrain(u) {
 				names[u.Name] = true
+				noteRunningJob(p, u, m)
 			}
 		}
 	}
 	return names, nil
+}
+
+// noteRunningJob warns if the move of a timer interrupts its job.
+func noteRunningJob(p *cli.Program, u api.Unit, m api.Machine) {
+	if u.Name.Type() == "timer" && u.On(m.ID).Sub == "running" {
+		p.Note("clusterctl: warning: the job of %s is running; it is stopped, and runs again on its next machine", u.Name)
+	}
 }
 
 // drainIgnores says whether a drain neither waits for a unit of the machine nor names it.
