@@ -166,9 +166,19 @@ func (c *cluster) keepsPodmansUnits(machine string) {
 // removePackages removes and purges them on m3, while units run as they did.
 func (c *cluster) removePackages(now string, names []string, was string) {
 	c.must("m3", "systemd-run", "--quiet", "--unit=stays", "--service-type=notify", "--property=NotifyAccess=exec", "nsrun", "run", "--name=stays", "busybox", "sleep", "100000")
-	if said := c.must("m3", "dpkg", "--remove", "nsrun-docker", "clusterd"); !strings.Contains(said, "go on until somebody stops them") {
+	c.ctl("start", c.file("pinned.service", sleeper("")+"\n[X-Cluster]\nMachineID=m3\n"))
+	states := c.becomeActive(append(names, "pinned.service")...)
+	said := c.must("m3", "sh", "-c", "dpkg --remove nsrun-docker clusterd 2>&1")
+	if !strings.Contains(said, "go on until somebody stops them") || !strings.Contains(said, "will run twice") {
 		c.Errorf("removed, and said only\n%s", said)
 	}
+	for name, s := range states {
+		runsTwice := s.Hostname == "m3" && name != "pinned.service"
+		if strings.Contains(said, name) != runsTwice {
+			c.Errorf("%s would run twice: %t, but the removal said\n%s", name, runsTwice, said)
+		}
+	}
+	c.must("m3", "systemctl", "stop", "pinned.service")
 	c.must("m3", "getent", "ahosts", "localhost")
 	if rules := c.must("m3", "ip", "rule"); strings.Contains(rules, "blackhole") {
 		c.Errorf("the routing policy outlasts the package:\n%s", rules)

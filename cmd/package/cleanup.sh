@@ -3,6 +3,7 @@
 # unit files, mounts, links, routes and firewall rules. It does nothing while units still run.
 #
 #   cleanup [--data]    --data also deletes images, volumes and the files of units
+#   cleanup --movable   only lists the running units that the cluster may start elsewhere, too
 #
 # The removal of the package copies it here, with nsrun-network. At its end it deletes both.
 set -e
@@ -24,6 +25,19 @@ running() {
 	done
 	for unit in $(cluster_units); do
 		case $(systemctl show --value --property=MainPID -- "$unit") in "" | 0) ;; *) printf '%s\n' "$unit" ;; esac
+	done
+}
+
+# A global or pinned unit starts nowhere else, and a fenced one only after it has ended here.
+# A timer starts no jobs without clusterd.
+movable() {
+	stays='(Global *= *(yes|true|on|1)|(X-Condition)?MachineID *=.+|Fencing *= *manual|BindsTo=cluster-lease.*)'
+	for unit in $(cluster_units | sort); do
+		case $(systemctl show --value --property=SubState -- "$unit") in
+		running | listening | start* | reload* | auto-restart*) ;;
+		*) continue ;;
+		esac
+		systemctl cat -- "$unit" 2>/dev/null | grep -qixE " *$stays *" || printf '%s\n' "$unit"
 	done
 }
 
@@ -62,6 +76,7 @@ delete() {
 }
 
 option=$*
+if [ "$option" = --movable ]; then movable; exit; fi
 case $option in "" | --data) ;; *) echo "usage: $0 [--data]" >&2; exit 2 ;; esac
 if [ -d $units ] && systemctl --quiet is-active clusterd.service; then fail "clusterd.service still runs; stop it"; fi
 still=$(running | paste -sd' ')

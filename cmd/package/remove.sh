@@ -35,6 +35,11 @@ for file in /usr/lib/firewalld/zones/clusterd.xml /usr/lib/firewalld/services/cl
 	fi
 done
 [ -d /run/systemd/system ] || exit 0
+twice=$(/usr/lib/clusterd/cleanup --movable | paste -sd' ')
+if [ -n "$twice" ]; then
+	printf '%s\n' "clusterd: warning: this machine was not drained, so these units will run twice, unless data or a rule keeps them here: $twice" \
+		"clusterd: to prevent that, stop them here with systemctl stop, and run on another machine: clusterctl machine drain $(uname -n)" >&2
+fi
 # A clusterd that can't list its services is at least stopped itself.
 services=$(/usr/bin/clusterd service list 2>/dev/null) || services="clusterd.service clusterd.service disable"
 shipped=
