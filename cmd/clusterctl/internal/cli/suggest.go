@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// foreignCommands maps commands of systemctl, kubectl, docker and nomad to what to use here. UNIT and
-// MACHINE stand for the words after the command. If a command here does exactly the same,
+// foreignCommands maps commands of systemctl, fleetctl, kubectl, docker and nomad to what to use here.
+// UNIT and MACHINE stand for the words after the command. If a command here does exactly the same,
 // its SuggestFor has the other's name.
 var foreignCommands = map[string]string{
 	// systemctl
@@ -38,7 +38,11 @@ var foreignCommands = map[string]string{
 	"set-environment":   "variables are in the unit's file, in Environment=: clusterctl edit UNIT",
 	"show-environment":  "variables are in the unit's file, in Environment=: clusterctl cat UNIT",
 	"unset-environment": "variables are in the unit's file, in Environment=: clusterctl edit UNIT",
+	// fleetctl
+	"ssh": "for a shell in a unit: clusterctl exec -it UNIT sh; on a machine: clusterctl shell MACHINE",
 	// kubectl
+	"pods":          "see clusterctl list-units",
+	"replace":       "use clusterctl apply DIRECTORY, or clusterctl start --replace FILE",
 	"create":        "a unit is a file: clusterctl start FILE, or clusterctl run IMAGE",
 	"expose":        "ports are in the unit's file, in PublishPort=, and so are public names, in Route=; see clusterctl names and clusterctl routes",
 	"label":         "see clusterctl machine set --help",
@@ -54,6 +58,8 @@ var foreignCommands = map[string]string{
 	"nodes":         "see clusterctl list-machines",
 	"api-resources": "there are units, machines, secrets and volumes: clusterctl --help",
 	// docker
+	"deploy":      "use clusterctl apply DIRECTORY, for unit files or a compose file",
+	"update":      "use clusterctl apply DIRECTORY, or clusterctl start --replace FILE",
 	"push":        "see clusterctl image push --help",
 	"build":       "use clusterctl compose build; clusterctl apply builds the images of .build files",
 	"images":      "each machine has its own images: clusterctl shell MACHINE -- nsrun images",
@@ -248,6 +254,8 @@ func (p *Program) FlagError(cmd *cobra.Command, err error) error {
 		if cmd.Flags().Lookup("signal") != nil {
 			err, fix = fmt.Errorf("-%s is not a flag", unknown.GetSpecifiedShortnames()), "write a signal as --signal "+unknown.GetSpecifiedShortnames()
 		}
+	case errors.As(err, &unknown) && foreignFlagAdvice(cmd, unknown.GetSpecifiedName()) != "":
+		fix = foreignFlagAdvice(cmd, unknown.GetSpecifiedName())
 	case errors.As(err, &unknown) && unknown.GetSpecifiedShortnames() == "":
 		if similar := similarFlags(cmd, unknown.GetSpecifiedName()); len(similar) > 0 {
 			fix = "did you mean --" + strings.Join(similar, " or --") + "?"
@@ -266,5 +274,8 @@ func similarFlags(cmd *cobra.Command, name string) []string {
 	}
 	cmd.LocalFlags().VisitAll(add)
 	cmd.InheritedFlags().VisitAll(add)
-	return names.SuggestionsFor(name)
+	// Two edits turn any short word into another one.
+	return slices.DeleteFunc(names.SuggestionsFor(name), func(flag string) bool {
+		return len(name) <= 3 && !strings.HasPrefix(flag, name) && !Mistyped(name, flag)
+	})
 }

@@ -79,7 +79,9 @@ func printUnits(p *cli.Program, cmd *cobra.Command, args []string, table *output
 			return fmt.Errorf("list-units: %w", err)
 		}
 	}
-	if len(rows) == 0 && output.IsTerminal(p.Stdout) {
+	isForScript := cmd.Flags().Changed("no-legend") || cmd.Flags().Changed("output")
+	isExplained := len(rows) > 0 || !isForScript && noteNotStarted(p, list.Units, only)
+	if !isExplained && output.IsTerminal(p.Stdout) {
 		if err := noteNone(cmd.Context(), p, args); err != nil {
 			return err
 		}
@@ -98,6 +100,20 @@ func printUnits(p *cli.Program, cmd *cobra.Command, args []string, table *output
 		shown.Colour = func(row int) string { return rows[row].colour() }
 	}
 	return cli.PrintList(p, &shown, unitColumns, rows, unitsOf(rows), list.Stale)
+}
+
+// noteNotStarted explains an empty list that --all would fill, and says whether it did.
+func noteNotStarted(p *cli.Program, units []api.Unit, only unitFilter) bool {
+	hidden := slices.DeleteFunc(unitRows(units, true), func(r unitRow) bool { return !only.takes(r) })
+	switch len(hidden) {
+	case 0:
+		return false
+	case 1:
+		p.Note("1 unit is not started; clusterctl list-units --all shows it")
+	default:
+		p.Note("%d units are not started; clusterctl list-units --all shows them", len(hidden))
+	}
+	return true
 }
 
 // noteNone says why a list may be empty.

@@ -107,7 +107,7 @@ func oneTarget(cmd *cobra.Command, client *api.Client, arg, machine string) (Tar
 func NewShell(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:        "shell MACHINE [COMMAND...]",
-		SuggestFor: []string{"ssh", "login"},
+		SuggestFor: []string{"login"},
 		Short:      "Open a root shell on a machine, or run a command there",
 		Long: `Open a root shell on a machine, or run a command there; the exit code is the command's. It
 goes through the cluster, so the machine needs no ssh.`,
