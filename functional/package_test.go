@@ -191,7 +191,7 @@ func (c *cluster) removePackages(now string, names []string, was string) {
 	if said := c.must("m3", "dpkg", "--install", "/root/"+filepath.Base(now)); !strings.Contains(said, "clusterd is off") {
 		c.Errorf("installed again, and said only\n%s", said)
 	}
-	said := c.must("m3", "sh", "-c", "echo yes | DEBIAN_FRONTEND=teletype script -qec 'dpkg --purge clusterd' /dev/null")
+	said = c.must("m3", "sh", "-c", "echo yes | DEBIAN_FRONTEND=teletype script -qec 'dpkg --purge clusterd' /dev/null")
 	if _, code := c.on("m3", "test", "-e", "/var/lib/clusterd"); code == 0 || !strings.Contains(said, "[yes/no]") {
 		c.Errorf("want a question at the purge, and no data after a yes:\n%s", said)
 	}
