@@ -145,5 +145,6 @@ func (c command) addTo(p *cli.Program, root *cobra.Command) *cobra.Command {
 		cli.AcceptIgnoredFlag(cmd, "plain", "")
 	}
 	root.AddCommand(cli.With(c.traits, cmd))
+	addScriptFlags(cmd)
 	return cmd
 }

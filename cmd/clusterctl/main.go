@@ -41,22 +41,29 @@ func execute(args []string, stdout, stderr io.Writer) error {
 	root.SetErr(messages)
 	root.PersistentPreRun = func(cmd *cobra.Command, _ []string) {
 		bypassEscapers(p, cmd)
+		if cli.HasReport(cmd) && cli.WantsJSON(cmd) {
+			p.BeginReport()
+		}
 		cmd.SetContext(api.WithPatience(cmd.Context(), endOfTimeout(cmd)))
 		if cli.Has(cmd, cli.CleansUp) {
 			cli.AllowCleanup(ctx)
 		}
 	}
-	err := root.ExecuteContext(ctx)
+	cmd, err := root.ExecuteContextC(ctx)
 	if _, unknown := errors.AsType[*pflag.NotExistError](err); unknown && root.TraverseChildren { // cobra skips FlagError for a flag before the verb
 		err = cli.UsageError("compose: %v; see clusterctl compose --help", err)
 	}
-	var exit cli.ExitStatus
-	var problem *api.Problem
+	_, isBare := errors.AsType[cli.ExitStatus](err)
+	_, isProblem := errors.AsType[*api.Problem](err)
+	isInterrupted := err != nil && !isBare && !isProblem && ctx.Err() != nil
+	if isInterrupted {
+		err = cli.Failure(api.ExitCanceled, "interrupted")
+	}
+	err = p.EndReport(cmd, err)
 	switch {
-	case err == nil, errors.As(err, &exit):
-	case ctx.Err() != nil && !errors.As(err, &problem):
+	case err == nil, isBare:
+	case isInterrupted:
 		fmt.Fprintln(messages, "clusterctl: interrupted")
-		return &api.Problem{Exit: api.ExitCanceled}
 	default:
 		who := "clusterctl"
 		if p.Debug || output.IsTerminal(stderr) { // scripts expect the lines without this

@@ -96,6 +96,7 @@ func ErrorPrefix(cmd *cobra.Command) string {
 // it has no such command.
 func AsGroup(cmd *cobra.Command) *cobra.Command {
 	cmd.SuggestionsMinimumDistance = 2
+	annotate(cmd, groupKey, "true")
 	cmd.Args = cobra.ArbitraryArgs
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) == 0 {
@@ -105,6 +106,9 @@ func AsGroup(cmd *cobra.Command) *cobra.Command {
 	}
 	return cmd
 }
+
+// IsGroup reports whether a command only holds others.
+func IsGroup(cmd *cobra.Command) bool { return !cmd.Runnable() || cmd.Annotations[groupKey] != "" }
 
 // AcceptIgnoredFlag accepts a systemctl flag that asks for what clusterctl always does anyway.
 func AcceptIgnoredFlag(cmd *cobra.Command, name, short string) {
@@ -135,7 +139,17 @@ const (
 	CleansUp
 )
 
-const traitsKey = "traits"
+const (
+	traitsKey = "traits"
+	groupKey  = "group"
+)
+
+func annotate(cmd *cobra.Command, key, value string) {
+	if cmd.Annotations == nil {
+		cmd.Annotations = map[string]string{}
+	}
+	cmd.Annotations[key] = value
+}
 
 // With gives traits to a command that is otherwise complete, and returns it.
 func With(traits Traits, cmd *cobra.Command) *cobra.Command {
@@ -156,7 +170,7 @@ func With(traits Traits, cmd *cobra.Command) *cobra.Command {
 			return run(cmd, args)
 		}
 	}
-	cmd.Annotations = map[string]string{traitsKey: strconv.Itoa(int(traits))}
+	annotate(cmd, traitsKey, strconv.Itoa(int(traits)))
 	return cmd
 }
 

@@ -29,6 +29,7 @@ type Program struct {
 	closeSaved     func()                    // ends the engine that answers for --snapshot
 	Quiet, Debug   bool
 	Project        ProjectFlags // of clusterctl compose
+	Report         *Report      // nil without --output json
 }
 
 // NewWithClient returns a program that has no environment, and uses a client that it must not close.
@@ -81,6 +82,7 @@ func (p *Program) NoteStale(stale time.Duration) error {
 // Warn passes on what the control machine wants operators to know.
 func (p *Program) Warn(notice string) {
 	if notice != "" {
+		p.Report.Add("warnings", notice)
 		p.Note("clusterctl: warning: %s", notice)
 	}
 }
