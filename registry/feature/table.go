@@ -115,6 +115,8 @@ var (
 	_ = describe(Row{"moves that stop first", 5, Leader, nil,
 		"while it leads, a moved unit starts before its old copy has stopped"})
 
+	Strict = Define(Row{"strict clusters", 5, Control, nil, refused})
+
 	Acknowledgements = Define(Row{"acknowledged problems", 5, Leader, nil,
 		"while it leads, it sends messages about them, and an acknowledgement outlasts its problem"})
 

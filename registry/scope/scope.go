@@ -166,7 +166,8 @@ func (s *Scope) show(rec registry.Record) (registry.Record, bool) {
 	case registry.LeaderKey + "/", registry.MachinesPrefix, registry.AlivePrefix, registry.SettingsPrefix:
 		return rec, true // the states of units depend on those of their machines
 	case registry.ClusterPrefix:
-		return rec, rec.Key == registry.ClusterKey // the settings of the ingress are for operators
+		// The settings of the ingress are for operators.
+		return rec, rec.Key == registry.ClusterKey || rec.Key == registry.StrictKey
 	case registry.CertificatesPrefix:
 		return rec, false // the list of routes describes those of the own hosts
 	case registry.FilesPrefix:
