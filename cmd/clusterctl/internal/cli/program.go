@@ -82,7 +82,7 @@ func (p *Program) NoteStale(stale time.Duration) error {
 // Warn passes on what the control machine wants operators to know.
 func (p *Program) Warn(notice string) {
 	if notice != "" {
-		p.Report.Add("warnings", notice)
+		p.Report.warn(notice)
 		p.Note("clusterctl: warning: %s", notice)
 	}
 }

@@ -48,7 +48,7 @@ func WantsJSON(cmd *cobra.Command) bool {
 // BeginReport reserves standard output for the report. The text for people goes to standard error
 // instead, where a plan still precedes its question.
 func (p *Program) BeginReport() {
-	p.Report = &Report{out: p.Stdout, fields: map[string]any{}}
+	p.Report = &Report{out: p.Stdout}
 	p.Stdout = p.Stderr
 }
 
