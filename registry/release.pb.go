@@ -370,6 +370,7 @@ type Release struct {
 	Turn          *ReleaseTurn `protobuf:"bytes,50,opt,name=turn,proto3" json:"turn,omitempty"`                                        // only while it waits
 	QueuedUnixMs  int64        `protobuf:"varint,51,opt,name=queued_unix_ms,json=queuedUnixMs,proto3" json:"queued_unix_ms,omitempty"` // 0: it has not waited; otherwise submitted_unix_ms is when its turn came
 	Notes         []string     `protobuf:"bytes,52,rep,name=notes,proto3" json:"notes,omitempty"`                                      // of the plan at its turn; bounded
+	Origin        *SetOrigin   `protobuf:"bytes,785,opt,name=origin,proto3" json:"origin,omitempty"`                                   // absent: not recorded, so that of an earlier release counts
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -600,6 +601,82 @@ func (x *Release) GetNotes() []string {
 	return nil
 }
 
+func (x *Release) GetOrigin() *SetOrigin {
+	if x != nil {
+		return x.Origin
+	}
+	return nil
+}
+
+// SetOrigin is the place in a git repository that a set's files came from. Each field may be empty.
+type SetOrigin struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Remote        string                 `protobuf:"bytes,1,opt,name=remote,proto3" json:"remote,omitempty"` // host and path, without credentials
+	Path          string                 `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`     // of the directory, within the repository
+	Commit        string                 `protobuf:"bytes,3,opt,name=commit,proto3" json:"commit,omitempty"` // that was checked out
+	Root          string                 `protobuf:"bytes,4,opt,name=root,proto3" json:"root,omitempty"`     // the first commit of its history
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetOrigin) Reset() {
+	*x = SetOrigin{}
+	mi := &file_registry_release_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetOrigin) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetOrigin) ProtoMessage() {}
+
+func (x *SetOrigin) ProtoReflect() protoreflect.Message {
+	mi := &file_registry_release_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetOrigin.ProtoReflect.Descriptor instead.
+func (*SetOrigin) Descriptor() ([]byte, []int) {
+	return file_registry_release_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *SetOrigin) GetRemote() string {
+	if x != nil {
+		return x.Remote
+	}
+	return ""
+}
+
+func (x *SetOrigin) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *SetOrigin) GetCommit() string {
+	if x != nil {
+		return x.Commit
+	}
+	return ""
+}
+
+func (x *SetOrigin) GetRoot() string {
+	if x != nil {
+		return x.Root
+	}
+	return ""
+}
+
 // Downgrade is a unit that a failed release has taken back, to data that newer code may have rewritten.
 type Downgrade struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -613,7 +690,7 @@ type Downgrade struct {
 
 func (x *Downgrade) Reset() {
 	*x = Downgrade{}
-	mi := &file_registry_release_proto_msgTypes[4]
+	mi := &file_registry_release_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -625,7 +702,7 @@ func (x *Downgrade) String() string {
 func (*Downgrade) ProtoMessage() {}
 
 func (x *Downgrade) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_release_proto_msgTypes[4]
+	mi := &file_registry_release_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -638,7 +715,7 @@ func (x *Downgrade) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Downgrade.ProtoReflect.Descriptor instead.
 func (*Downgrade) Descriptor() ([]byte, []int) {
-	return file_registry_release_proto_rawDescGZIP(), []int{4}
+	return file_registry_release_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Downgrade) GetUnit() string {
@@ -688,7 +765,7 @@ type ReleaseFailure struct {
 
 func (x *ReleaseFailure) Reset() {
 	*x = ReleaseFailure{}
-	mi := &file_registry_release_proto_msgTypes[5]
+	mi := &file_registry_release_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -700,7 +777,7 @@ func (x *ReleaseFailure) String() string {
 func (*ReleaseFailure) ProtoMessage() {}
 
 func (x *ReleaseFailure) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_release_proto_msgTypes[5]
+	mi := &file_registry_release_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -713,7 +790,7 @@ func (x *ReleaseFailure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseFailure.ProtoReflect.Descriptor instead.
 func (*ReleaseFailure) Descriptor() ([]byte, []int) {
-	return file_registry_release_proto_rawDescGZIP(), []int{5}
+	return file_registry_release_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ReleaseFailure) GetUnit() string {
@@ -791,7 +868,7 @@ type ReleaseContent struct {
 
 func (x *ReleaseContent) Reset() {
 	*x = ReleaseContent{}
-	mi := &file_registry_release_proto_msgTypes[6]
+	mi := &file_registry_release_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -803,7 +880,7 @@ func (x *ReleaseContent) String() string {
 func (*ReleaseContent) ProtoMessage() {}
 
 func (x *ReleaseContent) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_release_proto_msgTypes[6]
+	mi := &file_registry_release_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -816,7 +893,7 @@ func (x *ReleaseContent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseContent.ProtoReflect.Descriptor instead.
 func (*ReleaseContent) Descriptor() ([]byte, []int) {
-	return file_registry_release_proto_rawDescGZIP(), []int{6}
+	return file_registry_release_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ReleaseContent) GetVersion() uint32 {
@@ -852,7 +929,7 @@ type SparedJob struct {
 
 func (x *SparedJob) Reset() {
 	*x = SparedJob{}
-	mi := &file_registry_release_proto_msgTypes[7]
+	mi := &file_registry_release_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -864,7 +941,7 @@ func (x *SparedJob) String() string {
 func (*SparedJob) ProtoMessage() {}
 
 func (x *SparedJob) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_release_proto_msgTypes[7]
+	mi := &file_registry_release_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -877,7 +954,7 @@ func (x *SparedJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SparedJob.ProtoReflect.Descriptor instead.
 func (*SparedJob) Descriptor() ([]byte, []int) {
-	return file_registry_release_proto_rawDescGZIP(), []int{7}
+	return file_registry_release_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *SparedJob) GetNames() []string {
@@ -918,7 +995,7 @@ type ReleaseStep struct {
 
 func (x *ReleaseStep) Reset() {
 	*x = ReleaseStep{}
-	mi := &file_registry_release_proto_msgTypes[8]
+	mi := &file_registry_release_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -930,7 +1007,7 @@ func (x *ReleaseStep) String() string {
 func (*ReleaseStep) ProtoMessage() {}
 
 func (x *ReleaseStep) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_release_proto_msgTypes[8]
+	mi := &file_registry_release_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -943,7 +1020,7 @@ func (x *ReleaseStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseStep.ProtoReflect.Descriptor instead.
 func (*ReleaseStep) Descriptor() ([]byte, []int) {
-	return file_registry_release_proto_rawDescGZIP(), []int{8}
+	return file_registry_release_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ReleaseStep) GetAfter() []uint32 {
@@ -1017,7 +1094,7 @@ type ReleaseUnits struct {
 
 func (x *ReleaseUnits) Reset() {
 	*x = ReleaseUnits{}
-	mi := &file_registry_release_proto_msgTypes[9]
+	mi := &file_registry_release_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1029,7 +1106,7 @@ func (x *ReleaseUnits) String() string {
 func (*ReleaseUnits) ProtoMessage() {}
 
 func (x *ReleaseUnits) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_release_proto_msgTypes[9]
+	mi := &file_registry_release_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1042,7 +1119,7 @@ func (x *ReleaseUnits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseUnits.ProtoReflect.Descriptor instead.
 func (*ReleaseUnits) Descriptor() ([]byte, []int) {
-	return file_registry_release_proto_rawDescGZIP(), []int{9}
+	return file_registry_release_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ReleaseUnits) GetNames() []string {
@@ -1102,7 +1179,7 @@ type UnitState struct {
 
 func (x *UnitState) Reset() {
 	*x = UnitState{}
-	mi := &file_registry_release_proto_msgTypes[10]
+	mi := &file_registry_release_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1114,7 +1191,7 @@ func (x *UnitState) String() string {
 func (*UnitState) ProtoMessage() {}
 
 func (x *UnitState) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_release_proto_msgTypes[10]
+	mi := &file_registry_release_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1127,7 +1204,7 @@ func (x *UnitState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnitState.ProtoReflect.Descriptor instead.
 func (*UnitState) Descriptor() ([]byte, []int) {
-	return file_registry_release_proto_rawDescGZIP(), []int{10}
+	return file_registry_release_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *UnitState) GetVersion() *UnitVersion {
@@ -1197,7 +1274,7 @@ const file_registry_release_proto_rawDesc = "" +
 	"\fkeeps_others\x18\x06 \x01(\bR\vkeepsOthers\x12\x19\n" +
 	"\bleft_out\x18\a \x03(\tR\aleftOut\x12!\n" +
 	"\fshown_losses\x18\b \x03(\x06R\vshownLosses\x12\x14\n" +
-	"\x05local\x18\t \x01(\bR\x05local\"\xea\a\n" +
+	"\x05local\x18\t \x01(\bR\x05local\"\xa1\b\n" +
 	"\aRelease\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x125\n" +
@@ -1230,10 +1307,16 @@ const file_registry_release_proto_rawDesc = "" +
 	"dataBackTo\x122\n" +
 	"\x04turn\x182 \x01(\v2\x1e.clusterd.registry.ReleaseTurnR\x04turn\x12$\n" +
 	"\x0equeued_unix_ms\x183 \x01(\x03R\fqueuedUnixMs\x12\x14\n" +
-	"\x05notes\x184 \x03(\tR\x05notes\x1a9\n" +
+	"\x05notes\x184 \x03(\tR\x05notes\x125\n" +
+	"\x06origin\x18\x91\x06 \x01(\v2\x1c.clusterd.registry.SetOriginR\x06origin\x1a9\n" +
 	"\vImagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"c\n" +
+	"\tSetOrigin\x12\x16\n" +
+	"\x06remote\x18\x01 \x01(\tR\x06remote\x12\x12\n" +
+	"\x04path\x18\x02 \x01(\tR\x04path\x12\x16\n" +
+	"\x06commit\x18\x03 \x01(\tR\x06commit\x12\x12\n" +
+	"\x04root\x18\x04 \x01(\tR\x04root\"c\n" +
 	"\tDowngrade\x12\x12\n" +
 	"\x04unit\x18\x01 \x01(\tR\x04unit\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12\x12\n" +
@@ -1309,45 +1392,47 @@ func file_registry_release_proto_rawDescGZIP() []byte {
 }
 
 var file_registry_release_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_registry_release_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_registry_release_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_registry_release_proto_goTypes = []any{
 	(ReleasePhase)(0),      // 0: clusterd.registry.ReleasePhase
 	(*Set)(nil),            // 1: clusterd.registry.Set
 	(*FailedImage)(nil),    // 2: clusterd.registry.FailedImage
 	(*ReleaseTurn)(nil),    // 3: clusterd.registry.ReleaseTurn
 	(*Release)(nil),        // 4: clusterd.registry.Release
-	(*Downgrade)(nil),      // 5: clusterd.registry.Downgrade
-	(*ReleaseFailure)(nil), // 6: clusterd.registry.ReleaseFailure
-	(*ReleaseContent)(nil), // 7: clusterd.registry.ReleaseContent
-	(*SparedJob)(nil),      // 8: clusterd.registry.SparedJob
-	(*ReleaseStep)(nil),    // 9: clusterd.registry.ReleaseStep
-	(*ReleaseUnits)(nil),   // 10: clusterd.registry.ReleaseUnits
-	(*UnitState)(nil),      // 11: clusterd.registry.UnitState
-	nil,                    // 12: clusterd.registry.Release.ImagesEntry
-	(*UnitVersion)(nil),    // 13: clusterd.registry.UnitVersion
-	(Target)(0),            // 14: clusterd.registry.Target
+	(*SetOrigin)(nil),      // 5: clusterd.registry.SetOrigin
+	(*Downgrade)(nil),      // 6: clusterd.registry.Downgrade
+	(*ReleaseFailure)(nil), // 7: clusterd.registry.ReleaseFailure
+	(*ReleaseContent)(nil), // 8: clusterd.registry.ReleaseContent
+	(*SparedJob)(nil),      // 9: clusterd.registry.SparedJob
+	(*ReleaseStep)(nil),    // 10: clusterd.registry.ReleaseStep
+	(*ReleaseUnits)(nil),   // 11: clusterd.registry.ReleaseUnits
+	(*UnitState)(nil),      // 12: clusterd.registry.UnitState
+	nil,                    // 13: clusterd.registry.Release.ImagesEntry
+	(*UnitVersion)(nil),    // 14: clusterd.registry.UnitVersion
+	(Target)(0),            // 15: clusterd.registry.Target
 }
 var file_registry_release_proto_depIdxs = []int32{
 	4,  // 0: clusterd.registry.Set.releases:type_name -> clusterd.registry.Release
 	4,  // 1: clusterd.registry.Set.queue:type_name -> clusterd.registry.Release
 	2,  // 2: clusterd.registry.Set.failed_images:type_name -> clusterd.registry.FailedImage
 	0,  // 3: clusterd.registry.Release.phase:type_name -> clusterd.registry.ReleasePhase
-	12, // 4: clusterd.registry.Release.images:type_name -> clusterd.registry.Release.ImagesEntry
-	6,  // 5: clusterd.registry.Release.failure:type_name -> clusterd.registry.ReleaseFailure
-	5,  // 6: clusterd.registry.Release.downgrades:type_name -> clusterd.registry.Downgrade
+	13, // 4: clusterd.registry.Release.images:type_name -> clusterd.registry.Release.ImagesEntry
+	7,  // 5: clusterd.registry.Release.failure:type_name -> clusterd.registry.ReleaseFailure
+	6,  // 6: clusterd.registry.Release.downgrades:type_name -> clusterd.registry.Downgrade
 	3,  // 7: clusterd.registry.Release.turn:type_name -> clusterd.registry.ReleaseTurn
-	9,  // 8: clusterd.registry.ReleaseContent.steps:type_name -> clusterd.registry.ReleaseStep
-	8,  // 9: clusterd.registry.ReleaseContent.spared_jobs:type_name -> clusterd.registry.SparedJob
-	10, // 10: clusterd.registry.ReleaseStep.units:type_name -> clusterd.registry.ReleaseUnits
-	11, // 11: clusterd.registry.ReleaseUnits.want:type_name -> clusterd.registry.UnitState
-	11, // 12: clusterd.registry.ReleaseUnits.before:type_name -> clusterd.registry.UnitState
-	13, // 13: clusterd.registry.UnitState.version:type_name -> clusterd.registry.UnitVersion
-	14, // 14: clusterd.registry.UnitState.target:type_name -> clusterd.registry.Target
-	15, // [15:15] is the sub-list for method output_type
-	15, // [15:15] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	5,  // 8: clusterd.registry.Release.origin:type_name -> clusterd.registry.SetOrigin
+	10, // 9: clusterd.registry.ReleaseContent.steps:type_name -> clusterd.registry.ReleaseStep
+	9,  // 10: clusterd.registry.ReleaseContent.spared_jobs:type_name -> clusterd.registry.SparedJob
+	11, // 11: clusterd.registry.ReleaseStep.units:type_name -> clusterd.registry.ReleaseUnits
+	12, // 12: clusterd.registry.ReleaseUnits.want:type_name -> clusterd.registry.UnitState
+	12, // 13: clusterd.registry.ReleaseUnits.before:type_name -> clusterd.registry.UnitState
+	14, // 14: clusterd.registry.UnitState.version:type_name -> clusterd.registry.UnitVersion
+	15, // 15: clusterd.registry.UnitState.target:type_name -> clusterd.registry.Target
+	16, // [16:16] is the sub-list for method output_type
+	16, // [16:16] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_registry_release_proto_init() }
@@ -1362,7 +1447,7 @@ func file_registry_release_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_registry_release_proto_rawDesc), len(file_registry_release_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   12,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

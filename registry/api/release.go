@@ -152,7 +152,26 @@ type Release struct {
 	// NotBegun says that it has changed no unit. If it is in progress, it waits for its turn. If it is
 	// superseded, it was canceled. If it has failed, its plan was refused when its turn came.
 	NotBegun bool `json:"notBegun,omitempty"`
+	// Origin is as in its request.
+	Origin *SetOrigin `json:"origin,omitempty"`
 }
+
+// SetOrigin is the place in a git repository that a set's files came from. The zero value says that
+// they came from no repository.
+type SetOrigin struct {
+	// Remote is the host and path of the repository's remote, such as git.example/acme/shop, or
+	// only a path, which begins with a slash. It has no credentials.
+	Remote string `json:"remote,omitempty"`
+	Path   string `json:"path,omitempty"`   // of the directory, within the repository; "." for its top
+	Commit string `json:"commit,omitempty"` // that was checked out
+	Root   string `json:"root,omitempty"`   // the first commit of its history; a shallow clone has none
+}
+
+// SetOriginSizeMax is how many bytes the fields of a SetOrigin may have together.
+const SetOriginSizeMax = 2 << 10
+
+// Size is the number of bytes in the fields.
+func (o SetOrigin) Size() int { return len(o.Remote) + len(o.Path) + len(o.Commit) + len(o.Root) }
 
 // Downgrade is a unit that a failed release has taken back, to data that newer code may have rewritten.
 type Downgrade struct {
@@ -216,6 +235,8 @@ type ReleaseRequest struct {
 	Interrupt bool `json:"interrupt,omitempty"`
 	// Shown is the plan that the user has seen. Nil: the plan at the time of the request counts.
 	Shown *ShownPlan `json:"shown,omitempty"`
+	// Origin records where the files came from, for clients to compare. Nil leaves the set's origin as it is.
+	Origin *SetOrigin `json:"origin,omitempty"`
 }
 
 // ShownPlan limits what a release may remove or unprotect when it is planned again at its turn.

@@ -99,6 +99,8 @@ var (
 
 	Turns = Define(Row{"releases that take turns", 5, Control, nil,
 		"a later release supersedes the one under way, and can end its running job"})
+	_ = describe(Row{"origins of sets", 5, Control, nil,
+		"it records and reports none, so apply only warns before it replaces the set of another repository"})
 
 	_ = describe(Row{"copies that outlast bursts, moves and hung disks", 5, Leader | Host | Standby, nil,
 		"a burst or a move can leave a confirmed write on one machine, and a hung holder is not replaced"})

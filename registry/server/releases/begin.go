@@ -155,6 +155,8 @@ func checkRequest(set string, in api.ReleaseRequest) error {
 		return api.BadRequest("set %s: the time limit for jobs is %s; give at most %d days", set, in.JobTimeout, api.JobTimeoutDaysMax)
 	case len(in.ComposeFile) > fileNameMax:
 		return api.BadRequest("set %s: the name of the compose file has more than %d bytes; give it without its directory", set, fileNameMax)
+	case in.Origin != nil && in.Origin.Size() > api.SetOriginSizeMax:
+		return api.BadRequest("set %s: its origin has more than %d KiB; leave it out", set, api.SetOriginSizeMax>>10)
 	case calls.ImagesSize(in.Images) > api.ReleaseImagesSizeMax:
 		return api.BadRequest("set %s: the replaced images have more than %d KiB together; write them into the unit files", set, api.ReleaseImagesSizeMax>>10)
 	}
@@ -186,7 +188,7 @@ func (h handlers) plan(r *handler.Request, set, id string, in api.ReleaseRequest
 	d.ReleaseRequest = in
 	d.release = &registry.Release{
 		Id: id, Who: r.Caller.ID.Name, Why: calls.ClipReason(in.Why), SubmittedUnixMs: h.Now().UnixMilli(),
-		Images: in.Images, ComposeFile: in.ComposeFile, BackTo: in.BackTo,
+		Images: in.Images, ComposeFile: in.ComposeFile, BackTo: in.BackTo, Origin: storedOrigin(in.Origin),
 		JobTimeoutMs: cmp.Or(in.JobTimeout, api.JobTimeout).Milliseconds(),
 	}
 	if in.BackTo != 0 {

@@ -26,6 +26,7 @@ func restored(p *status.Snapshot, set string, release *registry.Release) ([]api.
 		return nil, nil, api.Conflict("set %s: release %d has not proved good: it is %s; see clusterctl history --set %[1]s", set, earlier.Number, sets.Words[earlier.Phase])
 	}
 	release.ComposeFile = earlier.ComposeFile
+	release.Origin = earlier.Origin
 	release.Images, release.Why = earlier.Images, strings.TrimSuffix(fmt.Sprintf("back to release %d: %s", earlier.Number, release.Why), ": ")
 	shareDigests(p, set, content)
 	var units []api.ReleaseUnit

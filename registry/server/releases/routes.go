@@ -237,6 +237,7 @@ func describe(set string, r *registry.Release, seen *scope.Scope) api.Release {
 		ID: r.Id, Number: r.Number, State: sets.Words[r.Phase], Who: r.Who, Why: r.Why, Submitted: timeOf(r.SubmittedUnixMs), Ended: timeOf(r.EndedUnixMs),
 		Digest: r.Digest, Images: r.Images, BackTo: r.BackTo, Added: int(r.Added), Changed: int(r.Changed), Removed: int(r.Removed),
 		JobsRun: r.JobsRun, DeadMachines: r.DeadMachines, ComposeFile: r.ComposeFile, NotBegun: !hasBegun(r),
+		Origin: describeOrigin(r.Origin),
 	}
 	if f := r.Failure; f != nil {
 		out.Repaired = r.Repaired
