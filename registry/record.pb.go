@@ -2365,6 +2365,7 @@ type Removed struct {
 	Who            string                 `protobuf:"bytes,2,opt,name=who,proto3" json:"who,omitempty"` // who removed it
 	RemovedUnixMs  int64                  `protobuf:"varint,3,opt,name=removed_unix_ms,json=removedUnixMs,proto3" json:"removed_unix_ms,omitempty"`
 	FencesWithinMs int64                  `protobuf:"varint,4,opt,name=fences_within_ms,json=fencesWithinMs,proto3" json:"fences_within_ms,omitempty"` // Fencing.Within from the machine's deleted record; 0: unknown
+	Hostname       string                 `protobuf:"bytes,798,opt,name=hostname,proto3" json:"hostname,omitempty"`                                    // that the machine had; empty: an older clusterd has removed it
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -2425,6 +2426,13 @@ func (x *Removed) GetFencesWithinMs() int64 {
 		return x.FencesWithinMs
 	}
 	return 0
+}
+
+func (x *Removed) GetHostname() string {
+	if x != nil {
+		return x.Hostname
+	}
+	return ""
 }
 
 // Assignment is kept under assignments/<machine>/<unit>.
@@ -4823,12 +4831,13 @@ const file_registry_record_proto_rawDesc = "" +
 	"\awithout\x18\b \x03(\tR\awithout\x12\x16\n" +
 	"\x06guests\x18\t \x03(\tR\x06guests\x12\x1b\n" +
 	"\tby_itself\x18\n" +
-	" \x01(\bR\bbyItself\"\x87\x01\n" +
+	" \x01(\bR\bbyItself\"\xa4\x01\n" +
 	"\aRemoved\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x10\n" +
 	"\x03who\x18\x02 \x01(\tR\x03who\x12&\n" +
 	"\x0fremoved_unix_ms\x18\x03 \x01(\x03R\rremovedUnixMs\x12(\n" +
-	"\x10fences_within_ms\x18\x04 \x01(\x03R\x0efencesWithinMs\"\xfc\b\n" +
+	"\x10fences_within_ms\x18\x04 \x01(\x03R\x0efencesWithinMs\x12\x1b\n" +
+	"\bhostname\x18\x9e\x06 \x01(\tR\bhostname\"\xfc\b\n" +
 	"\n" +
 	"Assignment\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +

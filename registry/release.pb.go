@@ -96,8 +96,10 @@ type Set struct {
 	ShortNames []string               `protobuf:"bytes,210,rep,name=short_names,json=shortNames,proto3" json:"short_names,omitempty"` // of a set applied with --as: the DNS names that it has, had or leaves out, without its prefix; sorted, bounded
 	// queue has the releases that have not begun, oldest first; bounded. Those in RELEASE_FORWARD wait for their turn.
 	// The others were canceled or refused.
-	Queue         []*Release     `protobuf:"bytes,220,rep,name=queue,proto3" json:"queue,omitempty"`
-	FailedImages  []*FailedImage `protobuf:"bytes,221,rep,name=failed_images,json=failedImages,proto3" json:"failed_images,omitempty"` // newest first, bounded
+	Queue        []*Release     `protobuf:"bytes,220,rep,name=queue,proto3" json:"queue,omitempty"`
+	FailedImages []*FailedImage `protobuf:"bytes,221,rep,name=failed_images,json=failedImages,proto3" json:"failed_images,omitempty"` // newest first, bounded
+	// closed_names says that no short name leads from this set to another: it was first applied with --as in a strict cluster.
+	ClosedNames   bool `protobuf:"varint,799,opt,name=closed_names,json=closedNames,proto3" json:"closed_names,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -165,6 +167,13 @@ func (x *Set) GetFailedImages() []*FailedImage {
 		return x.FailedImages
 	}
 	return nil
+}
+
+func (x *Set) GetClosedNames() bool {
+	if x != nil {
+		return x.ClosedNames
+	}
+	return false
 }
 
 // FailedImage is a digest that a release gave to a unit, which then failed and went back.
@@ -1253,14 +1262,15 @@ var File_registry_release_proto protoreflect.FileDescriptor
 
 const file_registry_release_proto_rawDesc = "" +
 	"\n" +
-	"\x16registry/release.proto\x12\x11clusterd.registry\x1a\x15registry/record.proto\"\xf2\x01\n" +
+	"\x16registry/release.proto\x12\x11clusterd.registry\x1a\x15registry/record.proto\"\x96\x02\n" +
 	"\x03Set\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x126\n" +
 	"\breleases\x18\x02 \x03(\v2\x1a.clusterd.registry.ReleaseR\breleases\x12 \n" +
 	"\vshort_names\x18\xd2\x01 \x03(\tR\n" +
 	"shortNames\x121\n" +
 	"\x05queue\x18\xdc\x01 \x03(\v2\x1a.clusterd.registry.ReleaseR\x05queue\x12D\n" +
-	"\rfailed_images\x18\xdd\x01 \x03(\v2\x1e.clusterd.registry.FailedImageR\ffailedImages\"i\n" +
+	"\rfailed_images\x18\xdd\x01 \x03(\v2\x1e.clusterd.registry.FailedImageR\ffailedImages\x12\"\n" +
+	"\fclosed_names\x18\x9f\x06 \x01(\bR\vclosedNames\"i\n" +
 	"\vFailedImage\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\tR\x06digest\x12\x16\n" +
 	"\x06before\x18\x02 \x01(\tR\x06before\x12*\n" +

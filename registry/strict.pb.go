@@ -25,10 +25,13 @@ const (
 
 // Strict is kept under cluster/strict, and exists only while the cluster is strict.
 type Strict struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Version       uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
-	SinceUnixMs   int64                  `protobuf:"varint,2,opt,name=since_unix_ms,json=sinceUnixMs,proto3" json:"since_unix_ms,omitempty"`
-	Who           string                 `protobuf:"bytes,3,opt,name=who,proto3" json:"who,omitempty"` // the admin who switched it on
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Version     uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
+	SinceUnixMs int64                  `protobuf:"varint,2,opt,name=since_unix_ms,json=sinceUnixMs,proto3" json:"since_unix_ms,omitempty"`
+	Who         string                 `protobuf:"bytes,3,opt,name=who,proto3" json:"who,omitempty"` // the admin who switched it on
+	// earlier_allows are digests of the routes that had allow= at the switch, each with its networks; sorted.
+	// These routes go on admitting containers that their networks don't name.
+	EarlierAllows []uint64 `protobuf:"fixed64,800,rep,packed,name=earlier_allows,json=earlierAllows,proto3" json:"earlier_allows,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -84,15 +87,23 @@ func (x *Strict) GetWho() string {
 	return ""
 }
 
+func (x *Strict) GetEarlierAllows() []uint64 {
+	if x != nil {
+		return x.EarlierAllows
+	}
+	return nil
+}
+
 var File_registry_strict_proto protoreflect.FileDescriptor
 
 const file_registry_strict_proto_rawDesc = "" +
 	"\n" +
-	"\x15registry/strict.proto\x12\x11clusterd.registry\"X\n" +
+	"\x15registry/strict.proto\x12\x11clusterd.registry\"\x80\x01\n" +
 	"\x06Strict\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\"\n" +
 	"\rsince_unix_ms\x18\x02 \x01(\x03R\vsinceUnixMs\x12\x10\n" +
-	"\x03who\x18\x03 \x01(\tR\x03whoB'Z%github.com/clusterd/clusterd/registryb\x06proto3"
+	"\x03who\x18\x03 \x01(\tR\x03who\x12&\n" +
+	"\x0eearlier_allows\x18\xa0\x06 \x03(\x06R\rearlierAllowsB'Z%github.com/clusterd/clusterd/registryb\x06proto3"
 
 var (
 	file_registry_strict_proto_rawDescOnce sync.Once

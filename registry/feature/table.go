@@ -118,6 +118,8 @@ var (
 		"while it leads, a moved unit starts before its old copy has stopped"})
 
 	Strict = Define(Row{"strict clusters", 5, Control, nil, refused})
+	_      = describe(Row{"containers that allow= must name", 5, Ingress, nil,
+		"in a strict cluster, its proxy still admits containers by any network that has their address"})
 
 	Acknowledgements = Define(Row{"acknowledged problems", 5, Leader, nil,
 		"while it leads, it sends messages about them, and an acknowledgement outlasts its problem"})
