@@ -77,8 +77,8 @@ func (Finding) EnumDescriptor() ([]byte, []int) {
 }
 
 // Probe is kept under cluster/probes/<subject>, written by the leader while some unit needs the
-// subject: an absolute path, or a name of the Container Device Interface. It asks every machine
-// whether it has that.
+// subject: an absolute path, a name of the Container Device Interface, or the name of a program in
+// systemd's search path. It asks every machine whether it has that.
 type Probe struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Version       uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`

@@ -3157,6 +3157,8 @@ type Backend struct {
 	Ports         map[uint32]uint32      `protobuf:"bytes,190,rep,name=ports,proto3" json:"ports,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // for each port= of its routes, the port to call; port is that of the other routes, or else one of these
 	File          string                 `protobuf:"bytes,191,opt,name=file,proto3" json:"file,omitempty"`                                                                               // sha256 of the file that this run was started with; empty from an older clusterd
 	InGrace       bool                   `protobuf:"varint,192,opt,name=in_grace,json=inGrace,proto3" json:"in_grace,omitempty"`                                                         // it has data, does not listen yet, and still has time to: it may be migrating
+	Wakes         bool                   `protobuf:"varint,780,opt,name=wakes,proto3" json:"wakes,omitempty"`                                                                            // its socket unit listens on the ports, so it takes requests also while it does not run
+	Relayed       bool                   `protobuf:"varint,781,opt,name=relayed,proto3" json:"relayed,omitempty"`                                                                        // its machine takes encrypted calls for the ports; see package agent/ingress/backends
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3236,6 +3238,20 @@ func (x *Backend) GetFile() string {
 func (x *Backend) GetInGrace() bool {
 	if x != nil {
 		return x.InGrace
+	}
+	return false
+}
+
+func (x *Backend) GetWakes() bool {
+	if x != nil {
+		return x.Wakes
+	}
+	return false
+}
+
+func (x *Backend) GetRelayed() bool {
+	if x != nil {
+		return x.Relayed
 	}
 	return false
 }
@@ -4944,7 +4960,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a<\n" +
 	"\x0eAddressesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x96\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xc8\x02\n" +
 	"\aBackend\x12\x12\n" +
 	"\x04port\x18\x01 \x01(\rR\x04port\x12\x18\n" +
 	"\anetwork\x18\x02 \x01(\tR\anetwork\x12\x18\n" +
@@ -4952,7 +4968,9 @@ const file_registry_record_proto_rawDesc = "" +
 	"\bdraining\x18\x04 \x01(\bR\bdraining\x12<\n" +
 	"\x05ports\x18\xbe\x01 \x03(\v2%.clusterd.registry.Backend.PortsEntryR\x05ports\x12\x13\n" +
 	"\x04file\x18\xbf\x01 \x01(\tR\x04file\x12\x1a\n" +
-	"\bin_grace\x18\xc0\x01 \x01(\bR\ainGrace\x1a8\n" +
+	"\bin_grace\x18\xc0\x01 \x01(\bR\ainGrace\x12\x15\n" +
+	"\x05wakes\x18\x8c\x06 \x01(\bR\x05wakes\x12\x19\n" +
+	"\arelayed\x18\x8d\x06 \x01(\bR\arelayed\x1a8\n" +
 	"\n" +
 	"PortsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\rR\x03key\x12\x14\n" +
