@@ -60,6 +60,19 @@ func (p *Plan) Print(w io.Writer) {
 	}
 }
 
+// Each calls visit for each thing that the plan provides, with its kind and a verb.
+func (p *Plan) Each(visit func(kind, name, action string)) {
+	for _, n := range p.networks {
+		visit("network", string(n.Unit), "create")
+	}
+	for _, s := range p.seeds {
+		visit("volume", s.Volume, "create")
+	}
+	for _, s := range p.secrets {
+		visit("secret", s.Name, "set")
+	}
+}
+
 // Do carries out the plan, and reports each filled volume to w. It changes no unit of the set.
 // Secrets come last, so that a seed that fails leaves their values as they were.
 func (p *Plan) Do(ctx context.Context, why string, w io.Writer) error {

@@ -39,6 +39,7 @@ type Goal struct {
 	Back       *api.Rollout       // the change was taken back; nil: it wasn't
 	Release    string             // the ID of the release that makes the change; see Admit
 	Restores   bool               // that release is a rollback, which runs no jobs
+	Replaces   unit.Hash          // the text that the change replaces; empty: none, or not known
 
 	submitted bool // the release doesn't start the unit
 }
@@ -57,6 +58,13 @@ type Outcome struct {
 
 	// Settling says that all its copies serve the new version, which is still watched.
 	Settling bool
+	// Unchecked says that a settling copy has neither passed a health check nor reported that it is ready.
+	Unchecked bool
+
+	// Cause is Err without the command, the unit, the machine and the advice. Hostname is that of Machine.
+	Cause, Hostname string
+	// Undone says that the unit has its previous text again, although no failed rollout was seen.
+	Undone bool
 }
 
 // Evaluate says how far the goal is, given the unit as it is now. It is called
@@ -89,7 +97,28 @@ func (g Goal) Evaluate(u api.Unit) Outcome {
 	case VerbStop:
 		return g.judgeStop(u)
 	}
-	return g.judgeRollout(u, g.judgeRaise(u))
+	o := g.judgeRollout(u, g.judgeRaise(u))
+	if o.Done && o.Err == nil && g.isUndone(u) {
+		return g.undone(u)
+	}
+	return o
+}
+
+// isUndone reports whether a later change has brought the replaced text back. That is how a manual
+// rollback looks, and also an automatic one that yet another change has followed.
+func (g Goal) isUndone(u api.Unit) bool {
+	return g.Back == nil && g.Replaces != "" && u.Hash == g.Replaces && u.Generation > g.Generation
+}
+
+func (g Goal) undone(u api.Unit) Outcome {
+	exit := api.ExitFailed
+	if g.Applied {
+		exit = api.ExitWentBack
+	}
+	o := g.failed(exit, "the previous version was restored meanwhile; see clusterctl history %s", u.Name)
+	o.Cause = "the previous version was restored meanwhile"
+	o.Undone = true
+	return o
 }
 
 // superseded says whether a later change asks for something else.
@@ -107,7 +136,8 @@ func (g Goal) superseded(u api.Unit) bool {
 }
 
 func (g Goal) failed(exit int, format string, args ...any) Outcome {
-	return Outcome{Done: true, Err: problem(exit, "%s %s: %s", g.Command(), g.Name, fmt.Sprintf(format, args...))}
+	cause := fmt.Sprintf(format, args...)
+	return Outcome{Done: true, Cause: cause, Err: problem(exit, "%s %s: %s", g.Command(), g.Name, cause)}
 }
 
 func (g Goal) judgeDestroy(u api.Unit) Outcome {
@@ -260,7 +290,7 @@ func (g Goal) judgePending(u api.Unit) Outcome {
 	}
 	return Outcome{
 		Done: true, Err: problem(api.ExitUnplaced, "%s", strings.Join(lines, "\n")),
-		Waiting: "a machine to be chosen",
+		Waiting: "a machine to be chosen", Cause: "not placed: " + cmp.Or(u.Pending.Text, "no reason given"),
 	}
 }
 
@@ -312,6 +342,8 @@ func Refusal(s *api.UnitState) string {
 func (g Goal) failedOn(s *api.UnitState, why string) Outcome {
 	o := g.failed(api.ExitFailed, "on %s: %s; see clusterctl journal %s", g.place(s), why, g.Name)
 	o.Machine = s.Machine
+	o.Hostname = s.Hostname
+	o.Cause = why
 	if s.Active == "failed" {
 		o.At = s.Since
 	}

@@ -40,6 +40,7 @@ func (g Goal) judgeRollout(u api.Unit, is Outcome) Outcome {
 	}
 	var turn, at []string
 	serves := true
+	unchecked := false
 	for i := range u.States {
 		switch s := &u.States[i]; {
 		case s.Assigned != "launched":
@@ -54,6 +55,8 @@ func (g Goal) judgeRollout(u api.Unit, is Outcome) Outcome {
 			healthy := s.Health == "" || s.Health == "healthy"
 			serves = serves && healthy && s.Ingress == ""
 			serves = serves && s.Watch != api.WatchDoubted && !s.NotListening
+			serves = serves && s.Active == "active"
+			unchecked = unchecked || s.Health != "healthy" && !s.Ready
 		}
 	}
 	switch {
@@ -64,7 +67,8 @@ func (g Goal) judgeRollout(u api.Unit, is Outcome) Outcome {
 	case len(at) == 0:
 		return Outcome{Waiting: "its turn on " + strings.Join(turn, ", "), Queued: true}
 	case is.Done && is.Err == nil:
-		return Outcome{Waiting: strings.Join(at, "; ") + ", watched until it has settled", Settling: serves && len(turn) == 0}
+		waiting := strings.Join(at, "; ") + ", watched until it has settled"
+		return Outcome{Waiting: waiting, Settling: serves && len(turn) == 0, Unchecked: unchecked}
 	}
 	return Outcome{Waiting: strings.Join(at, "; ")} // the engine decides whether it is good
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/unitreport"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
 	"github.com/clusterd/clusterd/registry/status/phrase"
@@ -25,6 +26,8 @@ type Release struct {
 	api.Released
 	Set    string
 	Others []deploy.Goal // of units that the release doesn't change
+	// Replaced has the previous texts of the units that get another one; see [deploy.Goal].
+	Replaced map[unit.Name]unit.Hash
 	// WatchStarts asks to wait a moment for crashes of the compose services that have just started.
 	WatchStarts bool
 	// Routed are the units whose sites have to work afterwards; see [Flags.Sites].
@@ -41,15 +44,23 @@ type setUpdate struct {
 
 // Release waits until a release has ended, and returns its failure. With --no-block it returns at once.
 func (f *Flags) Release(ctx context.Context, p *cli.Program, client *api.Client, verb string, r Release) error {
+	unitreport.RecordChanges(p)
+	err := f.release(ctx, p, client, verb, &r)
+	unitreport.ConcludeRelease(p, r.Release, !f.NoBlock, err)
+	return err
+}
+
+// release is [Flags.Release], and keeps the state of the release in r up to date.
+func (f *Flags) release(ctx context.Context, p *cli.Program, client *api.Client, verb string, r *Release) error {
 	if f.NoBlock {
 		if r.Release.Waits() {
-			noteQueued(ctx, p, client, r)
+			noteQueued(ctx, p, client, *r)
 		}
 		return nil
 	}
 	queued := newWaiter(p, verb, nil, f.Timeout)
 	if r.Release.Waits() {
-		queued.release = &r
+		queued.release = r
 		if err := queued.awaitTurn(ctx, client); err != nil {
 			return err
 		}
@@ -63,11 +74,13 @@ func (f *Flags) Release(ctx context.Context, p *cli.Program, client *api.Client,
 	}
 	for i := range goals {
 		goals[i].Applied, goals[i].Typed = true, verb
+		goals[i].Replaces = r.Replaced[goals[i].Name]
 	}
 	w := newWaiter(p, verb, goals, f.Timeout)
 	w.over = queued.over // the time limit includes the wait for the turn
 	following, stop := context.WithCancel(ctx)
-	w.release, w.sets = &r, followSet(following, client, r.Set)
+	w.release = r
+	w.sets = followSet(following, client, r.Set)
 	err := w.watch(ctx, client)
 	stop()
 	for range w.sets { // until the goroutine is gone

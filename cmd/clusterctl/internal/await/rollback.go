@@ -13,6 +13,7 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/unitreport"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
@@ -86,15 +87,18 @@ func (w *waiter) rollbackErrors(ctx context.Context, client *api.Client) []error
 		slices.Sort(others)
 		where, machine, until, ran := "", registry.MachineID(""), time.Time{}, true
 		var changed time.Time
+		failure := unitreport.Failure{Unit: f.Unit, Machine: on, Reason: cause}
 		for _, s := range w.tried[f.Unit] {
 			if on == "" || s.Hostname == on {
 				where, machine, until = " on "+output.MachineOf(&s.UnitState), s.Machine, s.Since
 				changed = s.changed
+				failure.Machine = s.Hostname
 				ran = s.notRun == "" || s.notRun != cause
 			}
 		}
 		if f.Unplaceable {
 			where, ran = "", false
+			failure.Machine = ""
 		}
 		text := fmt.Sprintf("%s %s: version %d failed%s: %s; the previous version was restored", first.Command(), failed, first.Back.Number, where, cause)
 		if len(others) > 0 {
@@ -116,7 +120,8 @@ func (w *waiter) rollbackErrors(ctx context.Context, client *api.Client) []error
 		} else if f.Unplaceable {
 			exit = api.ExitUnplaced
 		}
-		errs = append(append(errs, cli.Failure(exit, "%s", text)), back.errs...)
+		errs = append(errs, &unitreport.UnitError{Failure: failure, RolledBack: true, Err: cli.Failure(exit, "%s", text)})
+		errs = append(errs, back.errs...)
 	}
 	return errs
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/unitreport"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
 	"github.com/clusterd/clusterd/registry/status/phrase"
@@ -100,6 +101,7 @@ type waiter struct {
 	release     *Release // nil: the goals belong to none
 	sets        <-chan setUpdate
 	olderLeader bool
+	servesSince time.Time // since when all units have only had to settle; zero: that is not so
 	saidServing bool
 	saidSpared  bool
 }
@@ -252,7 +254,7 @@ func (w *waiter) loop(ctx context.Context, client *api.Client, updates <-chan Up
 				return fmt.Errorf("%s: wait for the result: %w", w.verb, u.Err)
 			}
 			w.observe(u.Unit, time.Now())
-			w.noteServing()
+			w.noteServing(time.Now())
 		case u := <-w.sets:
 			if ctx.Err() != nil {
 				return w.interrupted()
@@ -268,6 +270,7 @@ func (w *waiter) loop(ctx context.Context, client *api.Client, updates <-chan Up
 				return err
 			}
 			w.acceptUnsure(now)
+			w.noteServing(now)
 			w.noteSparedJobs()
 			w.notice()
 		case now := <-w.redraw.C:
@@ -399,13 +402,22 @@ func (w *waiter) finish(i int, o deploy.Outcome) {
 		b.goals, b.errs = append(b.goals, g), append(b.errs, o.Err)
 		return
 	}
-	w.errs[i] = o.Err
+	w.errs[i] = unitError(g.Name, o)
 	if refused := w.refused[g.Name]; o.Err == nil && len(refused) > 0 {
 		w.p.Note("clusterctl: note: %s is not where it was placed first: %s", g.Name, strings.Join(refused[:min(len(refused), phrase.NamesMax)], ", "))
 	}
 	if o.Err == nil && o.Line != "" {
 		fmt.Fprintln(w.p.Stdout, o.Line)
 	}
+}
+
+// unitError returns the error of an outcome, with its facts for the report.
+func unitError(name unit.Name, o deploy.Outcome) error {
+	if o.Err == nil {
+		return nil
+	}
+	failure := unitreport.Failure{Unit: name, Machine: o.Hostname, Reason: cmp.Or(o.Cause, o.Err.Error())}
+	return &unitreport.UnitError{Failure: failure, RolledBack: o.Undone, Err: o.Err}
 }
 
 // openNames are the units of the open goals, in their order.

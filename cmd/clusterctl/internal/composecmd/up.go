@@ -13,6 +13,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/await"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/unitcmd"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/unitreport"
 	"github.com/clusterd/clusterd/registry/api"
 )
 
@@ -113,7 +114,9 @@ func (c *command) bringUp(ctx context.Context, pr *project, o *upOptions) error 
 	case err != nil:
 		return err
 	case o.wait:
-		return c.awaitHealth(ctx, now, services, began, time.Duration(o.waitSeconds)*time.Second)
+		err = c.awaitHealth(ctx, now, services, began, time.Duration(o.waitSeconds)*time.Second)
+		unitreport.Fail(c.p, err)
+		return err
 	case o.detach:
 		return nil
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/imagetags"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/unitreport"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
 )
@@ -60,15 +61,22 @@ func (c Change) Rollback(ctx context.Context, numbers []uint64) error {
 		return fmt.Errorf("rollback: %w", err)
 	}
 	c.shown, text = checked, DataLines(checked.Data)+RouteLines(checked.Routes)+text
+	if err := c.reportRollback(ctx, present, to); err != nil {
+		return fmt.Errorf("rollback: %w", err)
+	}
 	if c.Data != nil {
 		return c.rollBackWithData(ctx, set, present, to, text)
 	}
 	if text == "" && !set.Latest().UnderWay() {
 		fmt.Fprintf(c.Stdout, "Set %s is as in release %d already\n", c.Set, to.Number)
+		if !c.DryRun {
+			unitreport.ConcludeUnchanged(c.Program)
+		}
 		return nil
 	}
 	_, _ = io.WriteString(c.Stdout, fmt.Sprintf("Set %s: back to release %s\n%s", c.Set, describe(to), text)) // a closed pipe ends the program
 	if c.DryRun {
+		unitreport.RecordChanges(c.Program)
 		return cli.ExitStatus(api.ExitChanges)
 	}
 	return c.release(ctx, request)
@@ -236,7 +244,9 @@ func (c Change) Destroy(ctx context.Context, ask func(names []string) error) err
 	if err != nil {
 		return callError("destroy", err)
 	}
+	c.reportDestruction(set)
 	if c.DryRun {
+		unitreport.RecordChanges(c.Program)
 		for _, u := range set.Units {
 			fmt.Fprintf(c.Stdout, "Unit %s would be destroyed\n", u.Name)
 		}
@@ -255,9 +265,13 @@ func (c Change) Destroy(ctx context.Context, ask func(names []string) error) err
 		return fmt.Errorf("destroy: %w", err)
 	}
 	defer c.printRemains(set)
-	return c.Wait.Wait(ctx, c.Program, c.Client, "destroy", output.Map(set.Units, func(u api.Unit) deploy.Goal {
+	c.reportDestruction(set) // a release may have changed the set meanwhile
+	unitreport.RecordChanges(c.Program)
+	err = c.Wait.Wait(ctx, c.Program, c.Client, "destroy", output.Map(set.Units, func(u api.Unit) deploy.Goal {
 		return deploy.Goal{Verb: deploy.VerbDestroy, Name: u.Name, Generation: u.Generation}
 	})...)
+	unitreport.Conclude(c.Program, !c.Wait.NoBlock, err)
+	return err
 }
 
 func (c Change) printRemains(set api.DestroyedSet) {

@@ -19,6 +19,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/setcmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/unitfile"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/unitreport"
 	"github.com/clusterd/clusterd/cmd/clusterctl/provision"
 	"github.com/clusterd/clusterd/cmd/clusterctl/unitdir"
 	"github.com/clusterd/clusterd/registry/api"
@@ -131,6 +132,7 @@ func (a *application) run(ctx context.Context, target deploy.Set, o applyOptions
 	if err := a.prepare(ctx, target, o.args, o.stdin); err != nil {
 		return err
 	}
+	a.reportPlan(target.Name)
 	if err := a.checkKeeping(ctx); err != nil {
 		return err
 	}
@@ -154,6 +156,7 @@ func (a *application) run(ctx context.Context, target deploy.Set, o applyOptions
 	if err := a.provide(ctx); err != nil {
 		return err
 	}
+	a.recordPrepared()
 	a.recordRepair(ctx)
 	return a.locate(a.sendWhileCopying(ctx, o.wait))
 }
@@ -448,6 +451,8 @@ func (a *application) confirm(ctx context.Context, yes, dry bool) (done bool, er
 	}
 	if dry {
 		a.noteUnplanned(api.Applied{Notes: result.Notes})
+		a.recordPrepared()
+		unitreport.RecordChanges(a.p)
 		return true, cli.ExitStatus(api.ExitChanges)
 	}
 	a.pin()
@@ -543,39 +548,36 @@ func (a *application) noteUnplanned(applied api.Applied) {
 }
 
 // send sends the changes and waits until the cluster is as the files say.
-func (a *application) send(ctx context.Context, wait *await.Flags) (err error) {
+func (a *application) send(ctx context.Context, wait *await.Flags) error {
 	if a.set != nil && a.hasWork() {
 		return a.release(ctx, wait)
 	}
-	var applied api.Applied
-	watches := a.watchStarts()
-	if len(a.request.Changes) > 0 {
-		applied, err = a.client.Apply(ctx, a.request)
-		if err != nil && api.IDOf(err) == api.OlderClusterd && a.request.Since != 0 { // Older release: it takes no condition.
-			a.request.Since = 0
-			applied, err = a.client.Apply(ctx, a.request)
-		}
-		if err != nil {
-			return fmt.Errorf("apply: %w", explainVersionSkew(ctx, a.client, ExplainCutOff(ctx, a.client, a.request, err)))
+	u := a.update(wait)
+	u.watches = a.watchStarts()
+	var suspects []deploy.Goal
+	if len(a.request.Changes) == 0 {
+		suspects, u.watches = a.watchSuspects(time.Now())
+	}
+	u.accepted = func(applied api.Applied) []deploy.Goal {
+		if len(a.request.Changes) == 0 {
+			return suspects
 		}
 		a.noteUnplanned(applied)
+		return a.plan.Goals(applied)
 	}
-	defer a.awaitGuards(ctx, wait)
-	goals := a.plan.Goals(applied)
-	if len(a.request.Changes) == 0 {
-		goals, watches = a.watchSuspects(time.Now())
-	}
-	if !wait.NoBlock && len(goals) > 0 {
-		if err := watches.Wait(ctx, a.p, a.client, "apply", goals, wait.Timeout); err != nil {
-			return err
-		}
-	}
-	wait.Writes(ctx, a.p, a.client, a.confirmingUnits())
-	return wait.Sites(ctx, a.p, a.client, "apply", a.routedUnits())
+	return u.send(ctx, a.request)
 }
 
-func (a *application) awaitGuards(ctx context.Context, wait *await.Flags) {
-	if slices.ContainsFunc(a.plan, func(s deploy.Step) bool { return s.Text != nil && await.MayHaveGuard(s.Text.Bytes) }) {
-		wait.Guards(ctx, a.p, a.client)
+// update returns the update that carries out the plan.
+func (a *application) update(wait *await.Flags) update {
+	u := update{p: a.p, client: a.client, verb: "apply", wait: wait, replaced: map[unit.Name]unit.Hash{}}
+	u.routed = a.routedUnits()
+	u.confirming = a.confirmingUnits()
+	for _, s := range a.plan {
+		u.mayHaveGuard = u.mayHaveGuard || s.Text != nil && await.MayHaveGuard(s.Text.Bytes)
+		if s.Change.Replace {
+			u.replaced[s.Name] = s.Before
+		}
 	}
+	return u
 }

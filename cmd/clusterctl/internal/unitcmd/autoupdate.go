@@ -64,7 +64,7 @@ Each night, by a unit of the cluster, on the control machine m1:
 		if pending && *dry {
 			err = showDryRun(cmd.Context(), p, client, "auto-update", updateRequest(rows))
 		} else if pending {
-			err = update(cmd.Context(), p, client, rows, wait)
+			err = updateImages(cmd.Context(), p, client, rows, wait)
 		}
 		for _, r := range rows {
 			if r.Error != "" {
@@ -188,8 +188,8 @@ func updateRequest(rows []updateRow) api.Apply {
 	return request
 }
 
-// update gives units their new images, and says in the rows how that went.
-func update(ctx context.Context, p *cli.Program, client *api.Client, rows []updateRow, wait *await.Flags) error {
+// updateImages gives units their new images, and says in the rows how that went.
+func updateImages(ctx context.Context, p *cli.Program, client *api.Client, rows []updateRow, wait *await.Flags) error {
 	applied, err := client.Apply(ctx, updateRequest(rows))
 	if err != nil {
 		return fmt.Errorf("auto-update: %w", err)

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"net"
 	"path/filepath"
 	"slices"
@@ -19,6 +18,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/remote"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/setcmd"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/unitreport"
 	"github.com/clusterd/clusterd/cmd/release"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
@@ -180,6 +180,7 @@ func newChange(p *cli.Program, cmd *cobra.Command, change func(api.Unit) (api.Ch
 			}
 			if nothing != "" {
 				fmt.Fprintf(p.Stdout, nothing+"\n", u.Name)
+				unitreport.PlanOf(p).Unchanged++
 				continue
 			}
 			request.Changes = append(request.Changes, c)
@@ -219,44 +220,54 @@ func isNamed(args []string, name unit.Name) bool {
 // files.
 func Apply(ctx context.Context, p *cli.Program, client *api.Client, verb string, request api.Apply, names []unit.Name, files map[unit.Name]string, wait *await.Flags) error {
 	if len(request.Changes) == 0 {
+		unitreport.ConcludeUnchanged(p)
 		return nil
 	}
-	applied, err := client.Apply(ctx, request)
+	u, err := newUpdate(ctx, p, client, verb, request, wait)
 	if err != nil {
-		return fmt.Errorf("%s: %w", verb, explainVersionSkew(ctx, client, ExplainCutOff(ctx, client, request, err)))
+		return err
 	}
-	noteApplied(p, applied, files)
-	if slices.ContainsFunc(slices.Collect(maps.Values(request.Files)), await.MayHaveGuard) {
-		defer wait.Guards(ctx, p, client)
-	}
-	if verb == "start" {
-		noteOutdated(p, applied.Units, false)
-	}
-	for _, c := range request.Changes {
-		if c.Name.IsTemplate() && c.File != "" && c.Replace {
-			noteInstances(ctx, p, client, verb, c, files[c.Name])
+	u.accepted = func(applied api.Applied) []deploy.Goal {
+		noteApplied(p, applied, files)
+		if verb == "start" {
+			noteOutdated(p, applied.Units, false)
 		}
+		for _, c := range request.Changes {
+			if c.Name.IsTemplate() && c.File != "" && c.Replace {
+				noteInstances(ctx, p, client, verb, c, files[c.Name])
+			}
+		}
+		return u.goalsOf(request.Changes, names, applied)
 	}
-	var goals []deploy.Goal
+	return u.send(ctx, request)
+}
+
+// goalsOf returns the goals for [Apply], and prints the units that are not waited for.
+func (u update) goalsOf(changes []api.Change, names []unit.Name, applied api.Applied) (goals []deploy.Goal) {
 	for i, name := range names {
-		if name == "" {
-			fmt.Fprintf(p.Stdout, "Unit %s submitted\n", request.Changes[i].Name)
-			continue
-		}
-		g := deploy.Goal{Verb: deploy.Verb(verb), Name: name}
-		target := "inactive"
+		g := deploy.Goal{Verb: deploy.Verb(u.verb), Name: changes[i].Name}
+		target := api.TargetInactive
+		isUpdated := false
 		if i < len(applied.Units) {
-			g.Generation = applied.Units[i].Generation
-			target = cmp.Or(applied.Units[i].Target, target)
+			after := applied.Units[i]
+			g.Generation = after.Generation
+			target = cmp.Or(after.Target, target)
+			isUpdated = u.replaced[g.Name] != "" && after.Rollout != nil
 		}
-		if goals = append(goals, g); wait == nil {
-			fmt.Fprintf(p.Stdout, "Unit %s %s\n", name, target)
+		switch {
+		case u.wait != nil && isUpdated: // whatever the verb promises, the new version may be rolled back
+			g.Verb = deploy.VerbStart
+			g.Typed = u.verb
+			goals = append(goals, g)
+		case name == "":
+			fmt.Fprintf(u.p.Stdout, "Unit %s submitted\n", g.Name)
+		case u.wait == nil:
+			fmt.Fprintf(u.p.Stdout, "Unit %s %s\n", name, target)
+		default:
+			goals = append(goals, g)
 		}
 	}
-	if wait == nil {
-		return nil
-	}
-	return wait.Wait(ctx, p, client, verb, goals...)
+	return goals
 }
 
 // noteApplied prints the notes about units' texts.

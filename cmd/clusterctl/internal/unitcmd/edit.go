@@ -14,6 +14,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/await"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/unitfile"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/unitreport"
 	"github.com/clusterd/clusterd/cmd/escape"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
@@ -56,6 +57,7 @@ you apply, change it there, too.`,
 		if bytes.Equal(text, edited) {
 			os.RemoveAll(filepath.Dir(file))
 			fmt.Fprintf(p.Stdout, "Unit %s unchanged\n", u.Name)
+			unitreport.ConcludeUnchanged(p)
 			return nil
 		}
 		edited = bundle.Append(edited, files) // which stay as they are

@@ -12,12 +12,12 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/setcmd"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/unitreport"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/whatif"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/bundle"
 )
 
 // NewPlan builds the command plan.
@@ -56,31 +56,25 @@ func addPlan(cmd *cobra.Command) *bool {
 func plan(ctx context.Context, p *cli.Program, client *api.Client, verb string, request api.Apply) error {
 	names := changedNames(request.Changes)
 	if len(names) == 0 {
+		unitreport.RecordChanges(p) // of an empty plan
 		return nil
 	}
 	if err := showDryRun(ctx, p, client, verb, request); err != nil {
 		return err
 	}
-	found, err := cli.Lookup(ctx, client, names)
+	changes, err := readChanges(ctx, client, verb, request, true)
 	if err != nil {
-		return fmt.Errorf("%s: %w", verb, err)
+		return err
 	}
+	reportChanges(p, changes)
+	unitreport.RecordChanges(p)
 	var scenario api.Scenario
 	var newest registry.Revision
-	for _, c := range request.Changes {
-		u := found[c.Name]
+	for _, c := range changes {
+		u := c.before
 		newest = max(newest, u.Revision)
-		differs, restarts := "", deploy.Runs(u)
-		if c.File != "" && u.Hash != "" && u.Hash != c.File {
-			text, err := client.File(ctx, u.Hash)
-			if err != nil {
-				return fmt.Errorf("%s %s: %w", verb, c.Name, err)
-			}
-			differs = output.UnitDiff(ctx, client, text, request.Files[c.File], request.Files)
-			restarts = restarts && !bundle.SameOnMachine(text, request.Files[c.File])
-		}
-		fmt.Fprint(p.Stdout, planned(u, c, differs, restarts))
-		switch to := targetAfter(c, u); {
+		fmt.Fprint(p.Stdout, planned(u, c.Change, c.diff, c.restarts()))
+		switch to := c.targetAfter(); {
 		case to == "loaded" || to == "launched":
 			scenario.Add = append(scenario.Add, api.Addition{Unit: c.Name, File: c.File})
 		case deploy.Wanted(u):
@@ -102,6 +96,7 @@ func plan(ctx context.Context, p *cli.Program, client *api.Client, verb string, 
 	if err != nil {
 		return fmt.Errorf("%s: %w", verb, err)
 	}
+	unitreport.PlanOf(p).AddProspect(prospect)
 	whatif.Print(p, prospect, list.Machines, "No unit would move")
 	return whatif.Error(prospect, names...)
 }
@@ -192,6 +187,9 @@ func lacksDryRuns(ctx context.Context, client *api.Client, request api.Apply) bo
 // showDryRun is dryRun for a command that prints the notes as they are.
 func showDryRun(ctx context.Context, p *cli.Program, client *api.Client, verb string, request api.Apply) error {
 	result, err := dryRun(ctx, p, client, verb, request)
+	if err == nil {
+		unitreport.PlanOf(p).AddEffects(result)
+	}
 	fmt.Fprint(p.Stdout, setcmd.DataLines(result.Data), setcmd.RouteLines(result.Routes))
 	noteApplied(p, api.Applied{Notes: setcmd.OtherNotes(result.Notes, result)}, nil)
 	return err

@@ -3,12 +3,10 @@ package unitcmd
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/await"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/setcmd"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
 )
@@ -128,29 +126,17 @@ func (a *application) check(ctx context.Context) (api.DryRun, error) {
 // release begins the set's next release, and waits for its end.
 func (a *application) release(ctx context.Context, wait *await.Flags) error {
 	request := a.releaseRequest()
-	for _, part := range request.Split() {
-		if err := api.StoreFilesCall.At(a.set.Name).Send(ctx, a.client, part); err != nil {
-			return fmt.Errorf("apply: %w; nothing was changed", err)
-		}
-	}
 	request.ComposeFile = a.composeFile() // Older release: it ignores this.
-	released, err := setcmd.Begin(ctx, a.client, a.set.Name, request)
-	if err != nil {
-		return fmt.Errorf("apply: %w", explainVersionSkew(ctx, a.client, err))
+	hasBegun := false
+	u := a.update(wait)
+	u.accepted = func(applied api.Applied) []deploy.Goal {
+		hasBegun = true
+		a.noteUnplanned(applied)
+		return a.plan.Awaited()
 	}
-	a.noteUnplanned(api.Applied{Notes: released.Notes})
-	defer a.awaitGuards(ctx, wait)
-	slices.Sort(released.Changes)
-	others := slices.DeleteFunc(a.plan.Awaited(), func(g deploy.Goal) bool {
-		_, changes := slices.BinarySearch(released.Changes, g.Name)
-		return changes
-	})
 	watch := a.selection != nil && a.selection.WatchStarts
-	err = wait.Release(ctx, a.p, a.client, "apply", await.Release{
-		Released: released, Set: a.set.Name, Others: others, WatchStarts: watch, Routed: a.routedUnits(),
-		Confirming: a.confirmingUnits(),
-	})
-	if exit := cli.ExitCode(err); exit == api.ExitFailed || exit == api.ExitWentBack {
+	err := u.release(ctx, request, await.Release{Set: a.set.Name, WatchStarts: watch})
+	if exit := cli.ExitCode(err); hasBegun && (exit == api.ExitFailed || exit == api.ExitWentBack) {
 		a.noteKeptPulls(ctx, exit == api.ExitWentBack)
 	}
 	return err

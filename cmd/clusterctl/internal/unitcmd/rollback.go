@@ -15,6 +15,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/setcmd"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/unitreport"
 	"github.com/clusterd/clusterd/cmd/clusterctl/unitdir"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
@@ -60,12 +61,13 @@ Copies= go back, too, to their snapshots from the end of that release.
 			return err
 		}
 		request, texts, err := rollbackTarget(cmd.Context(), p, client, asked)
-		if err != nil || len(request.Changes) == 0 {
+		if err != nil {
 			return err
 		}
+		unitreport.PlanOf(p).Unchanged += len(asked) - len(request.Changes)
 		request.Why = *why
 		if *dry {
-			return cmp.Or(showDryRun(cmd.Context(), p, client, "rollback", request), error(cli.ExitStatus(api.ExitChanges)))
+			return planRollback(cmd.Context(), p, client, request)
 		}
 		return rollBack(cmd.Context(), p, client, request, texts, wait)
 	}))
@@ -206,15 +208,35 @@ func describeVersion(v api.UnitVersion) string {
 	return text
 }
 
+// planRollback ends a dry run, whose differences are printed already.
+func planRollback(ctx context.Context, p *cli.Program, client *api.Client, request api.Apply) error {
+	if len(request.Changes) == 0 {
+		return nil
+	}
+	if err := showDryRun(ctx, p, client, "rollback", request); err != nil {
+		return err
+	}
+	return cmp.Or(reportDryRun(ctx, p, client, "rollback", request), error(cli.ExitStatus(api.ExitChanges)))
+}
+
 // rollBack carries the changes out, and waits for units that run.
 func rollBack(ctx context.Context, p *cli.Program, client *api.Client, request api.Apply, texts []unit.Name, wait *await.Flags) error {
-	applied, err := client.Apply(ctx, request)
-	if err != nil {
-		return fmt.Errorf("rollback: %w", err)
+	if len(request.Changes) == 0 {
+		unitreport.ConcludeUnchanged(p)
+		return nil
 	}
+	u, err := newUpdate(ctx, p, client, "rollback", request, wait)
+	if err != nil {
+		return err
+	}
+	u.mayHaveGuard = true // the request has no texts to look at
+	u.accepted = func(applied api.Applied) []deploy.Goal { return rollbackGoals(p, applied, texts) }
+	return u.send(ctx, request)
+}
+
+// rollbackGoals prints the answer to a rollback, and returns what to wait for.
+func rollbackGoals(p *cli.Program, applied api.Applied, texts []unit.Name) (goals []deploy.Goal) {
 	noteApplied(p, applied, nil)
-	defer wait.Guards(ctx, p, client)
-	var goals []deploy.Goal
 	for _, u := range applied.Units {
 		if u.Set != "" && slices.Contains(texts, u.Name) {
 			p.Note("clusterctl: note: %s belongs to the set %s: the next clusterctl apply of that directory undoes this rollback; change the file there, too", u.Name, u.Set)
@@ -228,5 +250,5 @@ func rollBack(ctx context.Context, p *cli.Program, client *api.Client, request a
 			fmt.Fprintf(p.Stdout, "Unit %s %s\n", u.Name, u.Target)
 		}
 	}
-	return wait.Wait(ctx, p, client, "rollback", goals...)
+	return goals
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/await"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/unitreport"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/whatif"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
@@ -48,12 +49,19 @@ should run.`,
 			return err
 		}
 		if len(args) == 1 {
+			p.Report.Set(scaleResult{Instances: s.running()})
 			fmt.Fprintln(p.Stdout, s.running())
 			return nil
 		}
 		return scale(cmd.Context(), p, client, s, to, *why, *dry, wait)
 	})
 	return cmd
+}
+
+// scaleResult is the report of scale without a number.
+type scaleResult struct {
+	cli.Facts
+	Instances int `json:"instances"`
 }
 
 func scaleArgs(args []string) (template unit.Name, to int, err error) {
@@ -144,8 +152,12 @@ func (s *scaling) changes(to int) (start, destroy []unit.Name) {
 func scale(ctx context.Context, p *cli.Program, client *api.Client, s *scaling, to int, why string, dry bool, wait *await.Flags) error {
 	start, destroy := s.changes(to)
 	s.note(p, to)
+	unitreport.PlanOf(p).Unchanged += to - len(start)
 	if len(start)+len(destroy) == 0 {
 		fmt.Fprintf(p.Stdout, "Unit %s has %s already\n", s.template.Name, output.Plural(to, "instance", "instances"))
+		if !dry {
+			unitreport.ConcludeUnchanged(p)
+		}
 		return nil
 	}
 	request := api.Apply{Why: why}
@@ -161,20 +173,27 @@ func scale(ctx context.Context, p *cli.Program, client *api.Client, s *scaling, 
 	if dry {
 		return planScale(ctx, p, client, "scale "+string(s.template.Name), request, start, destroy)
 	}
-	applied, err := client.Apply(ctx, request)
+	u, err := newUpdate(ctx, p, client, "scale", request, wait)
 	if err != nil {
-		return fmt.Errorf("scale %s: %w", s.template.Name, err)
+		return err
 	}
-	noteApplied(p, applied, nil)
-	for i := range goals {
-		goals[i].Generation = applied.Units[i].Generation
+	u.subject = string(s.template.Name)
+	u.accepted = func(applied api.Applied) []deploy.Goal {
+		noteApplied(p, applied, nil)
+		for i := range goals {
+			goals[i].Generation = applied.Units[i].Generation
+		}
+		return goals
 	}
-	return wait.Wait(ctx, p, client, "scale", goals...)
+	return u.send(ctx, request)
 }
 
 // planScale says what scaling would do, and which new instances would find no machine.
 func planScale(ctx context.Context, p *cli.Program, client *api.Client, verb string, request api.Apply, start, destroy []unit.Name) error {
 	if err := showDryRun(ctx, p, client, verb, request); err != nil {
+		return err
+	}
+	if err := reportDryRun(ctx, p, client, verb, request); err != nil {
 		return err
 	}
 	scenario := api.Scenario{Remove: destroy}
@@ -193,6 +212,7 @@ func planScale(ctx context.Context, p *cli.Program, client *api.Client, verb str
 		p.Note("clusterctl: note: it is not known whether the instances would find machines: %v", err)
 		return nil
 	}
+	unitreport.PlanOf(p).AddProspect(prospect)
 	whatif.Print(p, api.Prospect{Pending: prospect.Pending}, nil, "")
 	return whatif.Error(prospect, start...)
 }

@@ -172,7 +172,7 @@ func (a *application) routedUnits() (names []unit.Name) {
 	}
 	for _, s := range a.plan {
 		counts := s.Action != deploy.Keep || len(a.request.Changes) == 0
-		if counts && s.Text != nil && bytes.Contains(s.Text.Bytes, []byte("Route=")) {
+		if counts && s.Text != nil && mayHaveRoute(s.Text.Bytes) {
 			names = append(names, s.Name)
 		}
 	}
@@ -186,9 +186,13 @@ func (a *application) confirmingUnits() (names []unit.Name) {
 		return nil
 	}
 	for _, s := range a.plan {
-		if s.Text != nil && bytes.Contains(s.Text.Bytes, []byte("confirm=always")) {
+		if s.Text != nil && mayConfirmAlways(s.Text.Bytes) {
 			names = append(names, s.Name)
 		}
 	}
 	return names
 }
+
+func mayHaveRoute(text []byte) bool { return bytes.Contains(text, []byte("Route=")) }
+
+func mayConfirmAlways(text []byte) bool { return bytes.Contains(text, []byte("confirm=always")) }
