@@ -91,7 +91,12 @@ func (s *staleProxy) hasAFullDisk() {
 }
 
 func (s *staleProxy) isCutOff() {
+	s.ctl("machine", "strict", "on")
 	s.check(s.lab.Partition("m2"))
+	if r := s.try(s.guard("strict")...); r.code != 10 {
+		s.Errorf("a strict cluster should exit with 10: %v", r)
+	}
+	s.ctl("machine", "strict", "off", "--yes")
 	s.names(true, s.guard("cut")...)
 	s.names(true, "start", s.file("old.target", "[X-Cluster]\nMachineMetadata=hostname=m1\nRoute=old.example.org redirect=shop.example.org allow=none\n"))
 	s.names(true, "secret", "set", "admins", s.file("admins", "bob"+officeHash))

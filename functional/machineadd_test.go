@@ -94,7 +94,8 @@ func TestMachineAddOverTheYears(t *testing.T) {
 	f.must("m3", "test", "!", "-e", "/usr/bin/clusterd")
 
 	// One machine, on a terminal, and then two more.
-	f.answers(`printf 'wrong\nhorse\ny\n' | script -qec 'clusterctl machine add first.last@m1' /dev/null`, 0, "without a password", "Create a new cluster?")
+	f.answers(`printf 'wrong\nhorse\ny\nn\n' | script -qec 'clusterctl machine add first.last@m1' /dev/null`, 0,
+		"without a password", "Create a new cluster?", "machine strict on")
 	f.answers("ssh first.last@m1 sudo -n clusterctl version", 1, "password is required")
 	f.must("m3", "sh", "-ec", busyApt)
 	f.answers(machineAdd+"--keep-firewall inner", 1, "m1 gets no answer from", "provider's firewall")

@@ -43,10 +43,7 @@ func TestTutorial(t *testing.T) {
 // follow types a command on a terminal, compares what it prints with the page, and returns that.
 func (f *fresh) follow(s shown) (printed string) {
 	f.Helper()
-	answer := ""
-	if strings.Contains(strings.Join(s.shows, "\n"), "[y/N]") {
-		answer = "y\n"
-	}
+	answer := strings.Repeat("y\n", strings.Count(strings.Join(s.shows, "\n"), "[y/N]"))
 	begun := time.Now()
 	f.eventually("laptop$ "+s.command, 2*time.Minute, func() (string, bool) {
 		r := f.feeds([]byte(answer), fmt.Sprintf("TERM=dumb NO_COLOR=1 PAGER=cat script -qec %q /dev/null", s.command))

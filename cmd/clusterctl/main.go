@@ -50,6 +50,9 @@ func execute(args []string, stdout, stderr io.Writer) error {
 		}
 	}
 	cmd, err := root.ExecuteContextC(ctx)
+	if err == nil {
+		err = p.LateFailure
+	}
 	if _, unknown := errors.AsType[*pflag.NotExistError](err); unknown && root.TraverseChildren { // cobra skips FlagError for a flag before the verb
 		err = cli.UsageError("compose: %v; see clusterctl compose --help", err)
 	}

@@ -27,7 +27,7 @@ machine can make them.
   viewer    reads everything but secrets, and changes nothing
   operator  also changes units, with secrets and volumes, and cordons and drains machines
   admin     also decides which machines and people belong to the cluster, and takes backups;
-            this is the default role
+            this is the default role, but a strict cluster has none
   deployer  runs confined containers in the sets that --set names, and sees no other units;
             for CI, see clusterctl help deployers
 
@@ -48,6 +48,9 @@ A unit may run any program as any user. So an operator has root access to the ma
 		id, err := identity.Read(c.DataDir)
 		if err != nil {
 			return fmt.Errorf("operator: %w", err)
+		}
+		if !cmd.Flags().Changed("role") && identity.IsStrict(cmd.Context(), c.Socket()) {
+			return usageError{fmt.Errorf("operator %s: a strict cluster has no default role; add --role viewer, operator, admin or deployer", want.Name)}
 		}
 		want.Cluster = id.Cluster
 		now := want.NotBefore(cmd.Context(), c.Socket(), time.Now())

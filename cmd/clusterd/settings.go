@@ -60,7 +60,7 @@ func settings() []setting {
 		text("RunDir", "directory for the socket and for state that lasts until the next boot", func(c *config.Config) *string { return &c.RunDir }, absolute),
 		text("SocketGroup", "group whose members may use clusterctl on this machine, and so have root access to all machines (default: root's)", func(c *config.Config) *string { return &c.SocketGroup }, group),
 		yesNo("Peers", "whether this machine takes images of image registries from other machines, and gives them to others", func(c *config.Config) *bool { return &c.SharesImages }),
-		yesNoOrUnset("MachinesRead", "on control machines: whether root on every machine has read-only access with clusterctl (default: yes, unless the cluster was created with no)", func(c *config.Config) *string { return &c.MachinesRead }),
+		yesNoOrUnset("MachinesRead", "on control machines: whether root on every machine has read-only access with clusterctl (default: yes, unless the cluster is strict or was created with no)", func(c *config.Config) *string { return &c.MachinesRead }),
 		yesNo("SocketPublic", "whether all users of this machine have read-only access with clusterctl", func(c *config.Config) *bool { return &c.SocketPublic }),
 		{
 			key: "Metadata", help: "key=value pairs that units can require, such as region=eu disk=ssd",

@@ -25,7 +25,7 @@ var topics = []string{
 	"networks", "naming", "routing", "https", "guards", "floating", "inside", "proxy",
 	"data", "copies", "confirm", "snapshots", "backups", "recovery", "volume-operations", "space", "timers", "fencing",
 	"adding", "by-hand", "machines", "systems", "firewalls", "rented", "packages", "upgrade", "failures", "troubleshooting", "logging", "browser", "monitoring", "notifications",
-	"command-line", "access", "web-team", "deployers", "confinement", "grants", "certificates", "security", "registry",
+	"command-line", "strict", "access", "web-team", "deployers", "confinement", "grants", "certificates", "security", "registry",
 	"api", "limits", "figures", "architecture", "code",
 }
 

@@ -71,7 +71,7 @@ func Open(ctx context.Context, config Config) (*Shop, error) {
 	if err := s.show(ctx, nil, "apply", "--yes", config.File); err != nil {
 		return nil, err
 	}
-	root, err := s.output(ctx, "ingress", "ca")
+	root, err := s.output(ctx, "ingress", "ca", "--domains", "example.org")
 	if err != nil {
 		return nil, err
 	}

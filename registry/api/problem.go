@@ -25,6 +25,10 @@ const (
 	ExitCanceled = 130 // interrupted
 )
 
+// ExitUnconfirmed says that a change is made, but that an ingress machine may still serve routes without
+// their guards or confirm=. Only a strict cluster gives it; others warn.
+const ExitUnconfirmed = 10
+
 // Problem is an error that carries clusterctl's exit code and, if it travels
 // over HTTP, the status. Exit is never 0.
 type Problem struct {
@@ -156,6 +160,8 @@ func Kinds() []Kind {
 		{"no-answer", ExitNoAnswer, "the registry or a machine did not answer", "try again, which is safe; most control machines must be up: clusterctl status", http.StatusServiceUnavailable},
 		{NotReached, ExitNoAnswer, "the endpoint does not answer", "check that machine: systemctl status clusterd; or name another endpoint with --endpoint", http.StatusServiceUnavailable},
 		{"went-back", ExitWentBack, "a new version failed, and the previous version runs again", "see why: clusterctl history UNIT, clusterctl journal UNIT", http.StatusConflict},
+		{"unconfirmed", ExitUnconfirmed, "the change is made, but an ingress machine may serve routes without their guards or confirm=",
+			"see which one: clusterctl ingress show", http.StatusServiceUnavailable},
 		{"timeout", ExitTimeout, "the expected state was not reached in time; it may still be reached", "check the unit: clusterctl status UNIT; or give a longer --timeout", http.StatusServiceUnavailable},
 		{"interrupted", ExitCanceled, "you interrupted the command; the cluster continues the operation", "check the unit: clusterctl status UNIT", http.StatusServiceUnavailable},
 	}

@@ -9,6 +9,7 @@ import (
 // Rights are the keys that a machine may use, relative to the cluster's prefix.
 type Rights struct {
 	Read   []registry.Range // get and watch
+	Lookup []registry.Range // get and watch single keys, but list none
 	Write  []registry.Range // put without a lease, and delete
 	Leased []registry.Range // put under a lease of the machine's own, and delete
 }
@@ -24,7 +25,6 @@ func MachineRights(m registry.MachineID) Rights {
 			registry.Prefix(registry.VolumesOf(m)),
 			registry.Prefix(registry.CopiesOf(m)),
 			registry.Prefix(registry.ImagesOf(m)),
-			registry.Prefix(registry.FilesPrefix),
 			registry.Prefix(registry.NetworksPrefix), // to see that a network which it has refused has other blocks
 			registry.Prefix(registry.SettingsPrefix + string(m) + "/"),
 			registry.Prefix(registry.ClusterPrefix),
@@ -32,6 +32,8 @@ func MachineRights(m registry.MachineID) Rights {
 			registry.Single(registry.AliveKey(m)),
 			registry.Single(registry.TunnelKey(m)),
 		},
+		// A machine learns the hashes of its own units' files, and so can't read those of other units.
+		Lookup: []registry.Range{registry.Prefix(registry.FilesPrefix)},
 		Write: []registry.Range{
 			registry.Prefix(registry.ObservedOf(m)),
 			registry.Prefix(registry.VolumesOf(m)),
@@ -49,7 +51,7 @@ func MachineRights(m registry.MachineID) Rights {
 }
 
 // absolute are rights in etcd's own keys.
-type absolute struct{ read, write, leased []registry.Range }
+type absolute struct{ read, lookup, write, leased []registry.Range }
 
 func (r Rights) under(prefix string) absolute {
 	all := func(ranges []registry.Range) []registry.Range {
@@ -59,7 +61,7 @@ func (r Rights) under(prefix string) absolute {
 		}
 		return out
 	}
-	return absolute{all(r.Read), all(r.Write), all(r.Leased)}
+	return absolute{all(r.Read), all(r.Lookup), all(r.Write), all(r.Leased)}
 }
 
 func under(prefix string, r registry.Range) registry.Range {
@@ -88,7 +90,9 @@ func covers(ranges []registry.Range, key, end []byte) bool {
 	return false
 }
 
-func (a absolute) mayRead(key, end []byte) bool { return covers(a.read, key, end) }
+func (a absolute) mayRead(key, end []byte) bool {
+	return covers(a.read, key, end) || len(end) == 0 && covers(a.lookup, key, nil)
+}
 
 func (a absolute) mayDelete(key, end []byte) bool {
 	return covers(a.write, key, end) || covers(a.leased, key, end)

@@ -159,8 +159,9 @@ func (c *Control) machinesRead() bool {
 	if !c.MachinesReadUnset {
 		return c.MachinesRead
 	}
-	cluster := registry.Lookup[registry.Cluster](c.Copy.View(), registry.ClusterKey)
-	return cluster != nil && !cluster.GetMachinesReadDenied()
+	view := c.Copy.View()
+	cluster := registry.Lookup[registry.Cluster](view, registry.ClusterKey)
+	return cluster != nil && !cluster.GetMachinesReadDenied() && !registry.IsStrict(view)
 }
 
 // watchMissing notes when machines lose their lease, until ctx ends: nothing in

@@ -43,6 +43,7 @@ import (
 	"github.com/clusterd/clusterd/registry/server/secrets"
 	"github.com/clusterd/clusterd/registry/server/sessions"
 	"github.com/clusterd/clusterd/registry/server/snapshots"
+	"github.com/clusterd/clusterd/registry/server/strictness"
 	"github.com/clusterd/clusterd/registry/server/units"
 	"github.com/clusterd/clusterd/registry/server/usages"
 	"github.com/clusterd/clusterd/registry/server/volumes"
@@ -103,6 +104,7 @@ func (s *Server) routes(c *Control, e, seen *handler.Env, w *handler.Writer) []h
 		secrets.Routes(e, seen, w, c.Authority, applier.Write),
 		sessions.Handlers{Env: e, Writer: w}.Routes(),
 		snapshots.Handlers{Env: seen, Remote: remote, Find: s.Find, Keys: keys, Version: s.Version, AwayLimit: c.AwayLimit, Foresee: c.Foresee, Survival: c.Survival}.Routes(),
+		strictness.Routes(e, w),
 		trust.Routes(e, w, remote, s.TryTrust),
 		units.Routes(seen, w, remote, c.Explain, s.Newest, journal.NewTail(seen, remote, s.Journal)),
 		usages.Routes(seen, remote, s.Past),

@@ -1,6 +1,7 @@
 package strict
 
 import (
+	"context"
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
@@ -39,3 +40,12 @@ var (
 	SetCall = api.Call[Switch, Plan]{Method: "PUT", Path: "/strict", Allow: api.ForAdmins, Audit: "strictness set",
 		Summary: "Make the cluster strict, or end that"}
 )
+
+// Is reports whether a client's cluster is strict. A cluster with an older control machine is not.
+func Is(ctx context.Context, client *api.Client) (bool, error) {
+	state, err := GetCall.Do(ctx, client, api.None{})
+	if err != nil && api.IDOf(err) == api.OlderClusterd {
+		return false, nil
+	}
+	return state.Strict, err
+}

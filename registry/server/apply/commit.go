@@ -256,6 +256,9 @@ func (h Applier) planRest(want *changeSet, p *status.Snapshot, caller handler.Ca
 	if err := rest.checkSets(p, steps, caller); err != nil {
 		return nil, err
 	}
+	if err := rest.checkStrictPorts(p.View, steps); err != nil {
+		return nil, err
+	}
 	want.rise, err = rest.checkFeatures(p.View, steps)
 	if err != nil {
 		return nil, err

@@ -52,7 +52,15 @@ func (h Handlers) snapshot(r *handler.Request) error {
 	if err != nil {
 		return err
 	}
-	if err := snapshot.Write(r.Content(), h.header(p.View), p.View.Range(registry.Everything())); err != nil {
+	withheld := r.Caller.Withheld(p.View)
+	shown := func(yield func(registry.Record) bool) {
+		for rec := range p.View.Range(registry.Everything()) {
+			if !withheld[rec.Key] && !yield(rec) {
+				return
+			}
+		}
+	}
+	if err := snapshot.Write(r.Content(), h.header(p.View), shown); err != nil {
 		h.Log.Debug("snapshot not sent", "error", err)
 	}
 	return nil

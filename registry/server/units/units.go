@@ -56,15 +56,20 @@ func Routes(e *handler.Env, w *handler.Writer, remote *handler.Remote, engine Ex
 func (h handlers) getFile(r *handler.Request) error {
 	hash := unit.Hash(r.PathValue("hash"))
 	// A file never changes, so an old copy's is as good as a new one's.
-	rec, ok := h.Cached().View.Get(registry.FileKey(hash))
+	view := h.Cached().View
+	rec, ok := view.Get(registry.FileKey(hash))
 	if !ok {
 		p, err := h.Fresh(r.Context())
 		if err != nil {
 			return err
 		}
-		if rec, ok = p.View.Get(registry.FileKey(hash)); !ok {
+		view = p.View
+		if rec, ok = view.Get(registry.FileKey(hash)); !ok {
 			return api.NotFound("file %s: not in the registry", hash.Short())
 		}
+	}
+	if r.Caller.Withheld(view)[rec.Key] {
+		return api.Refused("file %s: it is bundled with a unit, and a strict cluster shows such files only to operators and to the set's deployers", hash.Short())
 	}
 	_, _ = r.Content().Write(rec.Value) // an error means that the client is gone
 	return nil

@@ -33,7 +33,7 @@ const (
 	holdNone      holdPhase = ""
 	holdChecking  holdPhase = "checking"   // units wait while the repository is asked
 	holdWaiting   holdPhase = "waiting"    // units wait for a choice
-	holdLockedOut holdPhase = "locked-out" // units wait for the right password, or for a choice
+	holdLockedOut holdPhase = "locked-out" // units wait for a secret that opens the repository, or for a choice
 	holdUnchecked holdPhase = "unchecked"  // units may start, and the repository is asked again
 	holdSettled   holdPhase = "settled"    // there is no backup, or somebody has chosen
 )
@@ -55,6 +55,7 @@ type holdFacts struct {
 	accepted    bool  // somebody has chosen it as it is
 	isNew       bool  // no unit has written to it, and it was not restored
 	ordered     bool  // it is to have backups
+	strict      bool  // the cluster is strict, and no container was running with the volume
 	knownUnixMs int64 // its latest backup, by the cluster's record
 	lookup      lookupResult
 }
@@ -62,6 +63,8 @@ type holdFacts struct {
 // nextHold does no I/O. A hold outlasts Backup=, which goes with its unit when a release is rolled back.
 func nextHold(was holdNote, f holdFacts) holdNote {
 	latest := max(was.BackupUnixMs, f.knownUnixMs, f.lookup.latestUnixMs)
+	// A volume that was released before the cluster became strict stays so, since its units may run.
+	needsAnswer := was.Phase == holdLockedOut || f.strict && was.Phase != holdUnchecked
 	switch {
 	case f.accepted, was.Phase == holdSettled:
 		return holdNote{Phase: holdSettled}
@@ -71,7 +74,7 @@ func nextHold(was holdNote, f holdFacts) holdNote {
 		return holdNote{Phase: holdWaiting, BackupUnixMs: latest}
 	case !f.ordered:
 		return holdNote{}
-	case f.lookup.wrongPassword, was.Phase == holdLockedOut && f.lookup.failure != "":
+	case f.lookup.wrongPassword, needsAnswer && f.lookup.failure != "":
 		return holdNote{Phase: holdLockedOut, Failure: f.lookup.failure}
 	case f.lookup.failure != "":
 		return holdNote{Phase: holdUnchecked, Failure: f.lookup.failure}
@@ -179,6 +182,7 @@ func (d *dataset) tendHold(o order, volume string) (err error) {
 		accepted:    slices.Contains(slices.Concat(o.Accepted, o.fresh, o.Portable), volume),
 		isNew:       d.isNew(volume),
 		ordered:     o.Backup != nil && !slices.Contains(o.Unused, volume),
+		strict:      o.strict && !d.holds.wasRunning[volume],
 		knownUnixMs: d.knownBackup(o, volume),
 		lookup:      d.lookupResult(o, volume),
 	}

@@ -18,6 +18,7 @@ func TestNextHold(t *testing.T) {
 	checking, settled := holdNote{Phase: holdChecking}, holdNote{Phase: holdSettled}
 	lockedOut := holdNote{Phase: holdLockedOut, Failure: "down"}
 	asked := func(r lookupResult) facts { return facts{isNew: true, ordered: true, lookup: r} }
+	strictly := func(r lookupResult) facts { return facts{isNew: true, ordered: true, strict: true, lookup: r} }
 	for _, row := range []struct {
 		name  string
 		was   holdNote
@@ -37,6 +38,9 @@ func TestNextHold(t *testing.T) {
 		{"that outlasts a reboot", lockedOut, asked(lookupResult{}), lockedOut},
 		{"and a later outage", lockedOut, asked(lookupResult{failure: "down"}), lockedOut},
 		{"until the secret changes", lockedOut, asked(lookupResult{newSecret: true}), checking},
+		{"in a strict cluster, no answer holds it", checking, strictly(lookupResult{failure: "down"}), lockedOut},
+		{"until there is one", lockedOut, strictly(lookupResult{answered: true}), settled},
+		{"the switch holds nothing that may have started", unchecked, strictly(lookupResult{failure: "down"}), unchecked},
 		{"a rollback is no choice", waiting, facts{isNew: true}, waiting},
 		{"without Backup=, nobody could answer", checking, facts{isNew: true}, holdNote{}},
 		{"a choice ends the hold", waiting, facts{isNew: true, accepted: true, knownUnixMs: 7}, settled},

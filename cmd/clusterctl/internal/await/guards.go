@@ -8,6 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/strict"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/status/phrase"
 )
@@ -23,6 +24,7 @@ func MayHaveGuard(text []byte) bool {
 }
 
 // Guards waits until the ingress machines have the present guards, and warns of those that don't.
+// In a strict cluster, the command then exits with [api.ExitUnconfirmed], unless it fails otherwise.
 // Given secrets, it does so only if a route uses one. Nil flags wait, too.
 func (w *Flags) Guards(ctx context.Context, p *cli.Program, client *api.Client, secrets ...string) {
 	if w != nil && w.NoBlock {
@@ -31,11 +33,17 @@ func (w *Flags) Guards(ctx context.Context, p *cli.Program, client *api.Client, 
 	bounded, cancel := context.WithTimeout(ctx, 3*ingress.ConfirmMax)
 	defer cancel()
 	answer, err := ingress.ConfirmCall.With("secret", secrets...).Do(bounded, client, api.None{})
+	var doubt string
 	switch {
 	case len(answer.Missing) > 0:
-		p.Warn("the routes are not confirmed by " + phrase.SomeOf(answer.Missing) + ", where they may be as open as before, or answer without waiting for a standby; see clusterctl ingress show")
-	case err == nil, ctx.Err() != nil:
-	case api.IDOf(err) != api.OlderClusterd: // Older release: it has no guards.
-		p.Warn(fmt.Sprintf("it is not known whether all guards of routes are in force: %v", err))
+		doubt = "the routes are not confirmed by " + phrase.SomeOf(answer.Missing) + ", where they may be as open as before, or answer without waiting for a standby; see clusterctl ingress show"
+	case err == nil, ctx.Err() != nil, api.IDOf(err) == api.OlderClusterd: // Older release: it has no guards.
+		return
+	default:
+		doubt = fmt.Sprintf("it is not known whether all guards of routes are in force: %v", err)
+	}
+	p.Warn(doubt)
+	if isStrict, _ := strict.Is(ctx, client); isStrict { // without an answer, the warning stands alone
+		p.LateFailure = cli.ExitStatus(api.ExitUnconfirmed)
 	}
 }

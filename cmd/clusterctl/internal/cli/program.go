@@ -28,6 +28,7 @@ type Program struct {
 	tunnels        map[string]*sshmux.Tunnel // by endpoint; all clients share them
 	closeSaved     func()                    // ends the engine that answers for --snapshot
 	Quiet, Debug   bool
+	LateFailure    error        // the result of a command that returns nil, if a deferred check has set it
 	Project        ProjectFlags // of clusterctl compose
 	Report         *Report      // nil without --output json
 }

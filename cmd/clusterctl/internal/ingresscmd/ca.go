@@ -1,6 +1,7 @@
 package ingresscmd
 
 import (
+	"context"
 	"fmt"
 	"strings"
 
@@ -8,6 +9,7 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/strict"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
@@ -24,7 +26,8 @@ that admits machines and people.
 
 A client that trusts the root accepts the cluster's certificates for any host name. With --domains,
 an admin makes a new root that is valid only for those domains and the names below them. Give it
-to clients in place of the old root, which keeps working.`,
+to clients in place of the old root, which keeps working. A strict cluster prints a root for all
+names only with an empty --domains=.`,
 		Example: "  clusterctl ingress ca >ingress-ca.pem",
 		Args:    cli.CheckArgs(cobra.NoArgs),
 	}
@@ -34,6 +37,9 @@ to clients in place of the old root, which keeps working.`,
 		authority := before
 		if err == nil && cmd.Flags().Changed("domains") {
 			authority, err = ingress.LimitAuthorityCall.Do(cmd.Context(), client, ingress.Domains{Domains: *domains})
+		}
+		if err == nil && !cmd.Flags().Changed("domains") {
+			err = checkLimited(cmd.Context(), client, authority)
 		}
 		if err != nil {
 			return fmt.Errorf("ingress ca: %w", err)
@@ -48,6 +54,18 @@ to clients in place of the old root, which keeps working.`,
 		return nil
 	})
 	return cmd
+}
+
+// checkLimited keeps a strict cluster's root from clients until an admin has limited it to domains.
+func checkLimited(ctx context.Context, client *api.Client, authority ingress.Authority) error {
+	if len(authority.Domains) > 0 {
+		return nil
+	}
+	isStrict, err := strict.Is(ctx, client)
+	if err != nil || !isStrict {
+		return err
+	}
+	return api.Refused("the root is valid for any host name, and the cluster is strict; an admin limits it with --domains example.org, or prints it as it is with --domains=")
 }
 
 func newRetry(p *cli.Program) *cobra.Command {

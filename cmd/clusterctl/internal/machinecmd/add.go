@@ -97,6 +97,11 @@ func (a *addition) run(ctx context.Context, args []string) error {
 	case err != nil:
 		return fmt.Errorf("%w\nmachine add: not finished; run the command again to continue", err)
 	}
+	if plan.Creates() {
+		if err := a.offerStrict(ctx, cluster.client); err != nil {
+			return fmt.Errorf("%w\nmachine add: the cluster is created, but not strict; repeat: clusterctl machine strict on", err)
+		}
+	}
 	return a.report(ctx)
 }
 

@@ -83,6 +83,7 @@ func (c *controller) run(ctx context.Context) error {
 	c.engine.Store(eng)
 	defer c.engine.Store(nil)
 	c.probes.Follow(copied)
+	c.cluster.Store(copied)
 	waitServing := start(serving, c.stop, []task{
 		{"copy of the registry", copied.Run},
 		{"ingress", loop(c.proxy.Follow(copied, c.store))},

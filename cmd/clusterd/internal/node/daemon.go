@@ -84,6 +84,7 @@ type daemon struct {
 	proxy        *installer.Installer
 	trust        *trust.Hook
 	probes       *probe.Source
+	cluster      atomic.Pointer[registry.Copy] // the present role's copy, which includes cluster/
 	log          *slog.Logger
 	engine       atomic.Pointer[engine.Engine] // while this is a control machine
 	metrics      engine.Meter                  // of all engines that ran here

@@ -87,6 +87,7 @@ func (d *daemon) ordinary(ctx context.Context) (*etcd.Member, error) {
 	var started *etcd.Member
 	members := registry.NewCopy(store, []registry.Range{registry.Prefix(registry.ClusterPrefix)}, d.log)
 	d.probes.Follow(members)
+	d.cluster.Store(members)
 	wait := start(ctx, cancel, []task{
 		{"list of control machines", members.Run},
 		{"ingress", loop(d.proxy.Follow(members, store))},
