@@ -97,6 +97,6 @@ if [ "$option" = --data ]; then
 	if [ -d $pool ] && [ "$(stat -f -c %T $pool)" = btrfs ]; then # rm can't delete read-only snapshots
 		find $pool -depth -type d -inum 256 -exec btrfs --quiet subvolume delete {} +
 	fi
-	delete /var/lib/nsrun /var/lib/clusterd-files
+	delete /var/lib/nsrun /var/lib/clusterd-files /var/lib/clusterd-programs
 fi
 delete $here

@@ -9,7 +9,7 @@ case "$1" in remove | purge) [ ! -e /usr/share/debconf/confmodule ] || . /usr/sh
 [ "$1" = purge ] || exit 0
 rm -f /etc/sudoers.d/zz-clusterd-* /etc/clusterd/machine-add.pending # of clusterctl machine add
 own="/var/lib/clusterd /var/lib/clusterd-ingress /var/lib/private/clusterd-ingress" # the last has certificates with their keys
-of_units="/var/lib/clusterd-files /var/lib/nsrun"
+of_units="/var/lib/clusterd-files /var/lib/clusterd-programs /var/lib/nsrun"
 found=
 for dir in $own $of_units; do [ ! -e "$dir" ] || found="$found $dir"; done
 answer=false

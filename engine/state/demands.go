@@ -10,6 +10,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/bundle"
 	"github.com/clusterd/clusterd/unit/container"
 )
 
@@ -131,6 +132,7 @@ func (p Parsed) Demands(name unit.Name) (Demands, error) {
 	if err != nil {
 		return Demands{}, err
 	}
+	options = bundle.WithArchitecture(options, p.File.Bytes())
 	needs, err := p.Runs.Resources(name)
 	if err != nil {
 		return Demands{}, err

@@ -8,6 +8,7 @@ import (
 	"github.com/clusterd/clusterd/engine/volume/replica"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/bundle"
 	"github.com/clusterd/clusterd/unit/container"
 	"github.com/clusterd/clusterd/unit/lazy"
 	"github.com/clusterd/clusterd/unit/run"
@@ -112,7 +113,7 @@ func imagesOf(name unit.Name, text []byte) (images fileImages, ok bool) {
 	if err != nil || text == nil {
 		return images, false
 	}
-	images.pulled = slices.Clone(loaded.Images)
+	images.pulled = slices.Concat(loaded.Images, bundle.ProgramImages(text))
 	others := slices.DeleteFunc(loaded.File.Images(name), func(image string) bool { return slices.Contains(loaded.Images, image) })
 	if neverPulls().Match(loaded.Text) {
 		images.local = others

@@ -89,6 +89,7 @@ func oursIn(dir string) (paths []string) {
 
 func installedDirs() []string {
 	dirs := []string{"/etc/clusterd", "/etc/nsrun", "/var/lib/clusterd", "/var/lib/clusterd-files", "/var/lib/nsrun"}
+	dirs = append(dirs, "/var/lib/clusterd-programs")
 	if home, err := os.UserHomeDir(); err == nil {
 		dirs = append(dirs, home+"/.local/share/nsrun")
 	}

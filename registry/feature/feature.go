@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/bundle"
 	"github.com/clusterd/clusterd/unit/container"
 )
 
@@ -173,5 +174,6 @@ func read(name unit.Name, text []byte) (unit.Options, Set) {
 	if err != nil {
 		return unit.Options{}, 0
 	}
+	options = bundle.WithArchitecture(options, text)
 	return options, AskedBy(Unit{name, loaded.File, &options})
 }

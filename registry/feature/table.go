@@ -3,6 +3,7 @@ package feature
 import (
 	"slices"
 
+	"github.com/clusterd/clusterd/unit/bundle"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 
@@ -114,6 +115,8 @@ var (
 	_       = describe(Row{"backups of whole sets", 5, Control | Host, nil,
 		"it backs up each volume at its own instant, and restores and keeps backups without regard to the set"})
 
+	Programs = Define(Row{"programs that travel with units", 5, Control | Host, hasPrograms, notPlaced})
+
 	_ = describe(Row{"moves that stop first", 5, Leader, nil,
 		"while it leads, a moved unit starts before its old copy has stopped"})
 
@@ -145,6 +148,8 @@ func asksQuorum(u Unit) bool         { return u.Options.Quorum() != "" }
 func isOverlay(u Unit) bool          { return u.File.IsOverlay(u.Name) }
 func isRenamed(u Unit) bool          { return u.File.AppliedAs() != "" }
 func mountsSubPath(u Unit) bool      { return u.File.MountsSubPath() }
+
+func hasPrograms(u Unit) bool { return len(bundle.Programs(u.File.Bytes())) > 0 }
 
 func asksSticky(u Unit) bool {
 	return slices.ContainsFunc(u.Options.Routing().Rules, func(r route.Rule) bool { return r.Sticky })

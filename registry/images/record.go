@@ -102,11 +102,12 @@ func IsSame(a, b run.Image) bool {
 	return SameRepository(a, b) && a.Tag == b.Tag
 }
 
-// CanKeep says whether a machine could be given a pushed image for some processors now.
+// CanKeep says whether a machine could be given a pushed image for some processors now. The
+// architecture is empty for a script, which any machine can keep.
 func CanKeep(p *status.Snapshot, m registry.MachineID, architecture string) bool {
 	info := p.Machine(m)
 	facts := info.Record.GetFacts()
-	fits := feature.Images.On(info.Record) && facts[registry.FactArch] == architecture
+	fits := feature.Images.On(info.Record) && (architecture == "" || facts[registry.FactArch] == architecture)
 	return info.Reachable() && fits && !IsDrained(p, m)
 }
 

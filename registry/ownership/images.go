@@ -9,6 +9,7 @@ import (
 	"github.com/clusterd/clusterd/registry/protection"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/bundle"
 	"github.com/clusterd/clusterd/unit/container"
 	"github.com/clusterd/clusterd/unit/run"
 )
@@ -58,6 +59,8 @@ func (l *Ledger) judgeImage(m Member, image usedImage, sets []string) []unit.Syn
 	isGranted := func(pattern string) bool { return run.ImagePattern(pattern).Matches(image.ref) }
 	g, records := registry.GrantOf(l.view, m.Set), l.imagesWith(image.digest)
 	switch {
+	case slices.ContainsFunc(records, func(i *registry.Image) bool { return bundle.IsProgramImage(i.Name) }):
+		return problem("is the program of another unit", "push an image for this set")
 	case slices.ContainsFunc(records, func(i *registry.Image) bool { return i.IsPushed() && isVisible(i) }):
 		return nil
 	case protection.MayBeID(image.written) && !image.mayBeBuilt:

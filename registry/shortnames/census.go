@@ -10,6 +10,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/bundle"
 	"github.com/clusterd/clusterd/unit/container"
 	"github.com/clusterd/clusterd/unit/run"
 	"github.com/clusterd/clusterd/unit/scope"
@@ -85,6 +86,9 @@ func programOf(name unit.Name, text []byte) string {
 	}
 	command, _ := loaded.File.Last("Service", "ExecStart")
 	executable, _, _ := strings.Cut(command.Text, " ")
+	for _, f := range bundle.Programs(text) { // its directory differs in each version
+		executable = strings.Replace(executable, f.Root(), ".", 1)
+	}
 	return executable
 }
 

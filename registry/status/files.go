@@ -136,6 +136,7 @@ func (c *Files) About(view registry.View, hash unit.Hash, name unit.Name) About 
 			}
 		}
 		about.Images = slices.Compact(slices.Sorted(slices.Values(slices.Concat(about.pinnable, runs.Images(name)))))
+		about.Images = append(about.Images, bundle.ProgramImages(rec.Value)...)
 		about.StopsWith, about.reportsReady = runs.StopsWith(name), runs.ReportsReadiness()
 		about.BackupSecret = runs.OnlyForBackup(name)
 		about.activates, _ = f.Activated(name)

@@ -275,7 +275,9 @@ func changedText(old, text []byte) []string {
 	}
 	differs := map[string]bool{}
 	for _, f := range slices.Concat(had, has) {
-		differs[f.Path] = f.Hash != "" && (!slices.Contains(had, f) || !slices.Contains(has, f))
+		hasContent := f.Hash != "" || f.IsProgram()
+		isInOne := !slices.Contains(had, f) || !slices.Contains(has, f)
+		differs[f.Path] = differs[f.Path] || hasContent && isInOne
 	}
 	for _, path := range slices.Sorted(maps.Keys(differs)) {
 		if differs[path] {

@@ -2,6 +2,7 @@ package bundle
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"io/fs"
 	"path"
@@ -31,7 +32,15 @@ func DirOf(text unit.Hash) string { return path.Join(Dir, string(text)) }
 type File struct {
 	Path string      // from the unit file's directory: a/b, or . for the directory itself
 	Mode fs.FileMode // permissions only
-	Hash unit.Hash   // of its content; empty for a directory
+	Hash unit.Hash   // of its content; empty for a directory, and for a program
+	// Image has the content of a program or a working directory, and Arch is the architecture that it
+	// needs, or [AnyArch]. Both are empty for other files.
+	Image, Arch string
+}
+
+// Compare is the order of files in a text. A path may be there twice: as a file, and as a program.
+func Compare(a, b File) int {
+	return cmp.Or(strings.Compare(a.Path, b.Path), strings.Compare(a.Image, b.Image))
 }
 
 // header comes before the lines of files, after a line end of its own: so it doesn't
@@ -41,7 +50,7 @@ const header = "\n# These files come along, kept by clusterd:\n"
 // prefix begins the line of a file, and none stands for the hash of a directory.
 const prefix, none = "#  ", "-"
 
-// Append returns the text with its files, which are in the order of their paths.
+// Append returns the text with its files, which are in the order of [Compare].
 // Without files it is the text.
 func Append(text []byte, files []File) []byte {
 	if len(files) == 0 {
@@ -62,6 +71,9 @@ func (f File) line() string {
 	if odd := func(c rune) bool { return c <= ' ' || c >= 0x7f || c == '"' || c == '\\' }; strings.ContainsFunc(name, odd) {
 		name = strconv.QuoteToASCII(name)
 	}
+	if f.IsProgram() {
+		return fmt.Sprintf("%s%s %s %s\n", prefix, f.Image, f.Arch, name)
+	}
 	return fmt.Sprintf("%s%04o %s %s\n", prefix, f.Mode, hash, name)
 }
 
@@ -76,13 +88,14 @@ func Cut(text []byte) (own []byte, files []File) {
 	if at < 0 {
 		return text, nil
 	}
-	before := ""
+	var before File
 	for line := range strings.Lines(string(text[at+len(header):])) {
 		f, ok := parse(line)
-		if !ok || f.Path <= before {
+		if !ok || Compare(f, before) <= 0 {
 			return text, nil
 		}
-		before, files = f.Path, append(files, f)
+		before = f
+		files = append(files, f)
 	}
 	return text[:at:at], files
 }
@@ -94,14 +107,20 @@ func parse(text string) (File, bool) {
 	if strings.HasPrefix(name, `"`) {
 		name, _ = strconv.Unquote(name)
 	}
+	isValidName := fs.ValidPath(name) && !strings.Contains(name, "\x00")
+	if IsProgramImage(mode) {
+		f := File{Path: name, Image: mode, Arch: hash}
+		return f, isValidName && isProgramLine(f.Image, f.Arch) && f.line() == text
+	}
 	bits, err := strconv.ParseUint(mode, 8, 9)
 	if hash == none {
 		hash = ""
 	}
 	f := File{Path: name, Mode: fs.FileMode(bits), Hash: unit.Hash(hash)}
-	isHash := hash == "" || len(hash) == 64 && strings.Trim(hash, "0123456789abcdef") == ""
-	return f, err == nil && isHash && fs.ValidPath(name) && !strings.Contains(name, "\x00") && f.line() == text
+	return f, err == nil && (hash == "" || isHash(hash)) && isValidName && f.line() == text
 }
+
+func isHash(s string) bool { return len(s) == 64 && strings.Trim(s, "0123456789abcdef") == "" }
 
 // Stored are the hashes under which the contents of a text's files are stored, each
 // once.

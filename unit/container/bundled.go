@@ -34,7 +34,12 @@ const (
 	DockerEnvironment             // nsrun reads variables from it
 	SystemdEnvironment            // systemd does
 	SeccompProfile                // nsrun reads it as JSON
+	Executed                      // systemd runs it
+	WorkingDirectory              // the service runs in it
 )
+
+// IsProgram says whether files of this use travel as images, and not in the registry.
+func (u Use) IsProgram() bool { return u == Executed || u == WorkingDirectory }
 
 // useOf is the use of the files that a key of a Quadlet file names.
 func useOf(key string) Use {

@@ -40,8 +40,14 @@ type pathRewriter struct {
 	f     *unit.File
 	came  []bundle.File
 	named []BundledFile
-	dots  []int // offsets of the dots that stand for a directory on the machine
+	dots  []dot // in the order of the text
 	wrong []unit.SyntaxError
+}
+
+// dot is the beginning of a path, which stands for a directory on the machine.
+type dot struct {
+	offset int
+	dir    string
 }
 
 func place(name unit.Name, f *unit.File) *pathRewriter {
@@ -57,6 +63,8 @@ func place(name unit.Name, f *unit.File) *pathRewriter {
 		value := l.value()
 		if at := pathIn(l.key(), value); at >= 0 {
 			p.rewrite(l, value, at)
+		} else if l.section == "Service" {
+			p.placeProgram(l)
 		}
 	}
 	return p
@@ -73,7 +81,7 @@ func (p *pathRewriter) rewrite(l line, value string, at int) {
 	}
 	raw := p.f.Bytes()[l.start:]
 	start := bytes.IndexByte(raw, '=') + 1
-	dot := bytes.Index(raw[start:], []byte(value))
+	valueAt := bytes.Index(raw[start:], []byte(value))
 	switch {
 	case what != "":
 		fail(what, fix)
@@ -81,7 +89,7 @@ func (p *pathRewriter) rewrite(l line, value string, at int) {
 		fail("names files next to the unit file by a pattern", "name each in a line of its own")
 	case !fs.ValidPath(clean):
 		fail("is not in the directory of the unit file", "put it there, or write the absolute path on the machine")
-	case expanded != "./"+clean || l.first != l.last || dot < 0:
+	case expanded != "./"+clean || l.first != l.last || valueAt < 0:
 		fail("is not written plainly", "write ./"+clean+", on one line")
 	default:
 		optional := strings.HasPrefix(value, "-")
@@ -90,14 +98,14 @@ func (p *pathRewriter) rewrite(l line, value string, at int) {
 			named.Use = SystemdEnvironment
 		}
 		p.named = append(p.named, named)
-		i := slices.IndexFunc(p.came, func(f bundle.File) bool { return f.Path == clean })
+		i := slices.IndexFunc(p.came, func(f bundle.File) bool { return f.Path == clean && !f.IsProgram() })
 		switch {
 		case i < 0 && !optional:
 			fail("was not bundled with the unit file", "submit it with clusterctl from a directory that has both, or write the absolute path on the machine")
 		case i >= 0 && p.came[i].Hash == "" && l.key() == "EnvironmentFile":
 			fail("is a directory", "name a file")
 		default:
-			p.dots = append(p.dots, l.start+start+dot+at)
+			p.dots = append(p.dots, dot{l.start + start + valueAt + at, bundle.DirOf(p.f.Hash())})
 		}
 	}
 }
@@ -111,22 +119,29 @@ func (p *pathRewriter) text() []byte {
 	}
 	var out []byte
 	from := 0
-	for _, at := range p.dots {
-		out = append(append(out, src[from:at]...), bundle.DirOf(p.f.Hash())...)
-		from = at + len(".")
+	for _, d := range p.dots {
+		out = append(append(out, src[from:d.offset]...), d.dir...)
+		from = d.offset + len(".")
 	}
 	return append(out, src[from:]...)
 }
 
 // plainSource is the user's file that text was made from.
-func plainSource(text []byte) ([]byte, bool) {
+func plainSource(placed []byte) ([]byte, bool) {
+	text := withoutProgramRoots(placed)
 	at := bytes.Index(text, []byte(bundle.Dir+"/"))
-	if at < 0 {
+	if at < 0 && len(text) < len(placed) {
+		return text, true
+	} else if at < 0 {
 		return nil, false
 	}
 	hash, _, _ := bytes.Cut(text[at+len(bundle.Dir+"/"):], []byte("/"))
 	src := bytes.ReplaceAll(text, []byte(bundle.DirOf(unit.Hash(hash))), []byte("."))
-	return src, string(unit.HashOf(src)) == string(hash)
+	isSource := string(unit.HashOf(src)) == string(hash)
+	if !isSource && len(text) < len(placed) { // the user has written that directory
+		return text, true
+	}
+	return src, isSource
 }
 
 // PlacesFiles says whether systemd gets a plain unit's text with places for what came

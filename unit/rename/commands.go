@@ -92,6 +92,9 @@ func (r *renamer) commands() string {
 			}
 		default:
 			r.checkOpaque(words)
+			if len(words) > 0 && strings.HasPrefix(strings.TrimLeft(words[0], "@-:+!|"), "./") {
+				words[0] = r.fixed(words[0]) // the program is next to the unit file
+			}
 			for i := range words {
 				words[i] = r.paths(words[i])
 			}

@@ -176,6 +176,11 @@ func (r *renamer) systemdSetting() string {
 	case "EnvironmentFile":
 		file := strings.TrimPrefix(r.Value, "-")
 		return r.Value[:len(r.Value)-len(file)] + r.beside(file)
+	case "WorkingDirectory":
+		if strings.HasPrefix(strings.TrimPrefix(r.Value, "-"), "./") {
+			return r.fixed(r.Value)
+		}
+		return r.paths(r.Value)
 	case "BindPaths", "BindReadOnlyPaths":
 		return eachField(r.Value, r.bind)
 	case "ImportCredential":

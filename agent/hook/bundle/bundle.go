@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/registry"
@@ -53,6 +54,7 @@ func (h *Hook) Sweep(inUse func(unit.Hash) bool) {
 // install fetches the files that a unit file lists and writes them below dir, unless they are there.
 func install(ctx context.Context, store registry.Records, dir string, text []byte) error {
 	_, files := bundle.Cut(text)
+	files = slices.DeleteFunc(files, bundle.File.IsProgram)
 	if len(files) == 0 {
 		return nil
 	}

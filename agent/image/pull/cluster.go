@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/image/neighbour"
 	"github.com/clusterd/clusterd/agent/image/parcel"
+	"github.com/clusterd/clusterd/unit/bundle"
 )
 
 // askCluster announces a pull to clusterd. The caller closes the result.
@@ -48,6 +49,7 @@ func explainLogin(err error, ref image.Reference, login string) error {
 func (p *Puller) pullWithHelp(ctx context.Context, name string, ref image.Reference) (*image.Image, bool, error) {
 	help, exact := p.askCluster(ctx, ref), ref
 	defer help.Close()
+	help.Pushed = help.Pushed || ref.Registry == bundle.ProgramRegistry // no image registry has a program
 	fetch := func(others bool) error {
 		return help.Fetch(ctx, parcel.Receiver{Store: p.cfg.Store, Watch: p.cfg.Watch, Admit: p.cfg.Admit}, exact, others, p.cfg.Progress)
 	}

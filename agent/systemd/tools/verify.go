@@ -20,6 +20,7 @@ import (
 	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/bundle"
 	"github.com/clusterd/clusterd/unit/container"
 )
 
@@ -203,6 +204,9 @@ func verdict(printed string, files []verifiedFile, allowUnknown, alone bool) (sa
 			told = true
 			if alone && elsewhere(what) || strings.Contains(what, "unknown escape sequence") {
 				break // unit.File's Check reports bad escapes, without repeating a whole script
+			}
+			if strings.HasPrefix(what, "Command "+bundle.ProgramsDir+"/") {
+				break // the program arrives with the unit
 			}
 			if at == 1 && beginsWithMarkedComment(f.runs.Text) {
 				break

@@ -207,6 +207,10 @@ func (l layered) Open(name string) (fs.File, error) { return l.top(name).Open(na
 // Stat doesn't open the file, which may be a pipe.
 func (l layered) Stat(name string) (fs.FileInfo, error) { return fs.Stat(l.top(name), name) }
 
+// Lstat and ReadLink implement fs.ReadLinkFS.
+func (l layered) Lstat(name string) (fs.FileInfo, error) { return fs.Lstat(l.top(name), name) }
+func (l layered) ReadLink(name string) (string, error)   { return fs.ReadLink(l.top(name), name) }
+
 // ReadDir merges the directories of that name.
 func (l layered) ReadDir(name string) ([]fs.DirEntry, error) {
 	byName := map[string]fs.DirEntry{}

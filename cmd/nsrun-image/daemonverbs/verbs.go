@@ -7,10 +7,13 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/image/parcel"
+	"github.com/clusterd/clusterd/agent/image/program"
 	"github.com/clusterd/clusterd/agent/image/room"
+	"github.com/clusterd/clusterd/unit/bundle"
 )
 
 // Verbs is what the verbs work with.
@@ -29,6 +32,8 @@ type Verbs struct {
 //	keep [HOLDER=REF…]       hold these images for the cluster, and no others
 //	remove REF…              remove those of these images that nothing needs
 //	make-room                remove unused images from a filling disk, and print their names
+//	install-program REF      make the tree of a program whose image is here
+//	remove-programs ID…      remove these trees, and the images of older programs
 func (v Verbs) Run(ctx context.Context, args []string) error {
 	switch verb := strings.Join(args[:min(len(args), 1)], ""); {
 	case verb == "keep":
@@ -39,15 +44,20 @@ func (v Verbs) Run(ctx context.Context, args []string) error {
 		removed, err := room.Make(ctx, v.Store)
 		fmt.Fprintln(v.Stdout, strings.Join(removed.Untagged, "\n"))
 		return err
-	case len(args) < 2 || verb != "receive" && verb != "send":
+	case verb == "remove-programs":
+		return program.Remove(ctx, v.Store, bundle.ProgramsDir, args[1:], time.Now())
+	case len(args) < 2 || !slices.Contains([]string{"receive", "send", "install-program"}, verb):
 		return fmt.Errorf("%q is not understood; is nsrun-image as new as clusterd?", args)
 	}
 	ref, err := image.ParseReference(args[1])
 	if ref.Tag = ""; err != nil {
 		return err
 	}
-	if args[0] == "send" {
+	switch args[0] {
+	case "send":
 		return v.send(ctx, ref, args[2:])
+	case "install-program":
+		return program.Install(ctx, v.Store, bundle.ProgramsDir, ref)
 	}
 	if err := errors.Join(v.Policy.Check(ref), v.Policy.CheckArchive()); err != nil {
 		return err

@@ -19,6 +19,7 @@ import (
 	"github.com/clusterd/clusterd/registry/quota"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/unit/bundle"
 	"github.com/clusterd/clusterd/unit/run"
 )
 
@@ -54,6 +55,8 @@ func readPush(caller handler.Caller, in api.ImagePush) (*registry.Image, run.Ima
 	switch {
 	case err != nil:
 		return nil, ref, err
+	case ref.Registry == bundle.ProgramRegistry && caller.IsDeployer():
+		return nil, ref, api.Refused("refused to %s: a deployer's units run in containers; put the program into an image", caller)
 	case ref.Digest != "":
 		return nil, ref, api.BadRequest("image %s: a pushed image's name has no digest; write NAME:TAG", in.Name)
 	case run.CheckDigest(in.Digest) != nil:
@@ -90,6 +93,9 @@ func (h handlers) planPush(r *handler.Request, in api.ImagePush) (*api.ImagePush
 	if len(fit) == 0 {
 		return nil, api.Conflict("it is made for %s, and no machine with such processors is alive, undrained and has a clusterd that keeps images; build it for the machines' architecture, or see clusterctl list-machines", in.Architecture)
 	}
+	if ref.Registry == bundle.ProgramRegistry {
+		fit = usersFirst(fit, images.MachinesWith(p, ref))
+	}
 	ctx, cancel := context.WithTimeout(r.Context(), lackingWait)
 	defer cancel()
 	asked := fit[:min(len(fit), receiversAsked)]
@@ -117,6 +123,20 @@ func (h handlers) planPush(r *handler.Request, in api.ImagePush) (*api.ImagePush
 		return nil, handler.MachineError(p, asked[0], failures[0])
 	}
 	return plan, nil
+}
+
+// usersFirst moves the machines that run an earlier version of a program to the front. An update that
+// is uploaded to such a machine need not travel a second time before it starts.
+func usersFirst(fit, users []registry.MachineID) []registry.MachineID {
+	var first, others []registry.MachineID
+	for _, m := range fit {
+		if slices.Contains(users, m) {
+			first = append(first, m)
+		} else {
+			others = append(others, m)
+		}
+	}
+	return append(first, others...)
 }
 
 // push writes the record only once a machine has the whole image.

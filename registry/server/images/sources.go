@@ -13,6 +13,7 @@ import (
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/secrets"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/unit/bundle"
 	"github.com/clusterd/clusterd/unit/run"
 )
 
@@ -69,8 +70,10 @@ func (h handlers) sources(r *handler.Request, in api.ImageName) (*api.ImageSourc
 		out.Login, err = secrets.Login(p, h.authority, ref.Registry)
 	}
 	architecture := p.Machine(asker).Record.GetFacts()[registry.FactArch]
+	isProgram := ref.Registry == bundle.ProgramRegistry // its image is the same for all processors
 	shares := func(m registry.MachineID) bool {
-		return p.Machine(m).Reachable() && sharesFor(p, m, need) && p.Machine(m).Record.Facts[registry.FactArch] == architecture
+		fits := isProgram || p.Machine(m).Record.GetFacts()[registry.FactArch] == architecture
+		return p.Machine(m).Reachable() && sharesFor(p, m, need) && fits
 	}
 	if err != nil || need == images.NoNeed || !sharesFor(p, asker, need) {
 		return out, err

@@ -16,15 +16,17 @@ import (
 
 // AwaitCopies waits until wanted.Copies machines keep an image, and names them.
 func AwaitCopies(ctx context.Context, p *cli.Program, client *api.Client, wanted api.Image, timeout time.Duration) error {
-	keepers, err := awaitKeepers(ctx, p, client, wanted, timeout)
+	keepers, err := AwaitKeepers(ctx, p, client, wanted, timeout)
 	if err == nil {
 		fmt.Fprintf(p.Stdout, "Image %s is kept on %s\n", wanted.Name, few(keepers))
 	}
 	return err
 }
 
-// awaitKeepers returns once wanted.Copies machines keep an image, or too many have failed for that.
-func awaitKeepers(ctx context.Context, p *cli.Program, client *api.Client, wanted api.Image, timeout time.Duration) ([]string, error) {
+// AwaitKeepers returns once wanted.Copies machines keep an image, or too many have failed for that.
+func AwaitKeepers(
+	ctx context.Context, p *cli.Program, client *api.Client, wanted api.Image, timeout time.Duration,
+) ([]string, error) {
 	began, live, noticed := time.Now(), p.Live(), ""
 	defer live.Clear()
 	for pause := 50 * time.Millisecond; ; pause = min(pause*5/4, 2*time.Second) {

@@ -173,7 +173,7 @@ func (p Push) archive(ctx context.Context, a *archive.Archive) (pushed []api.Ima
 	}
 	for _, first := range pushed { // the cluster knows of no copy until the receiver reports its own
 		first.Copies = 1
-		if _, err := awaitKeepers(ctx, p.Program, p.Client, first, p.Timeout); err != nil {
+		if _, err := AwaitKeepers(ctx, p.Program, p.Client, first, p.Timeout); err != nil {
 			return nil, err
 		}
 	}
@@ -198,11 +198,34 @@ func Architecture(ctx context.Context, client *api.Client) (string, error) {
 }
 
 func (p Push) send(ctx context.Context, e archive.Exported, name image.Reference, architecture string) (api.Image, error) {
+	t, err := p.Transfer(ctx, e, name, architecture, name.Familiar())
+	if err != nil {
+		return api.Image{}, err
+	}
+	fmt.Fprintf(p.Stdout, "Image %s pushed as %.19s: %d of %d layers sent, %s\n",
+		t.Image.Name, t.Image.Digest, t.Layers, len(e.Layers), phrase.Size(t.Bytes))
+	if t.Image.Copies < p.Copies {
+		p.Note("clusterctl: note: only %d of %d copies can be kept, for lack of machines", t.Image.Copies, p.Copies)
+	}
+	return t.Image, nil
+}
+
+// Transferred is an image that one machine has, and what was sent for that.
+type Transferred struct {
+	Image  api.Image
+	Layers int
+	Bytes  uint64
+}
+
+// Transfer sends the layers of an image that the cluster lacks. It shows only its progress, under label.
+func (p Push) Transfer(
+	ctx context.Context, e archive.Exported, name image.Reference, architecture, label string,
+) (Transferred, error) {
 	request := api.ImagePush{Name: name.Familiar(), Set: p.Set, Digest: e.Description.Digest.String(), Architecture: architecture, Copies: p.Copies, Keep: p.Keep, Build: p.Build,
 		Layers: output.Map(e.Layers, func(l parcel.Layer) string { return l.DiffID.String() })}
 	plan, err := api.PlanImagePushCall.Do(ctx, p.Client, request)
 	if err != nil {
-		return api.Image{}, err
+		return Transferred{}, err
 	}
 	var layers []parcel.Layer
 	for i, l := range e.Layers {
@@ -211,7 +234,7 @@ func (p Push) send(ctx context.Context, e archive.Exported, name image.Reference
 		}
 	}
 	request.Machine, request.Layers = plan.Machine, nil
-	hide := p.showUpload(request.Name, layers)
+	hide := p.showUpload(label, layers)
 	from, to := io.Pipe()
 	sent, written := counter{to, new(atomic.Uint64)}, make(chan struct{})
 	go func() {
@@ -222,13 +245,12 @@ func (p Push) send(ctx context.Context, e archive.Exported, name image.Reference
 	from.Close()
 	hide()
 	if <-written; err != nil {
-		return api.Image{}, err
+		return Transferred{}, err
 	}
-	fmt.Fprintf(p.Stdout, "Image %s pushed as %.19s: %d of %d layers sent, %s\n", request.Name, request.Digest, len(layers), len(e.Layers), phrase.Size(sent.bytes.Load()))
-	if plan.Copies < p.Copies {
-		p.Note("clusterctl: note: only %d of %d copies can be kept, for lack of machines", plan.Copies, p.Copies)
+	pushed := api.Image{
+		Name: request.Name, Set: plan.Set, Digest: request.Digest, Origin: api.ImagePushed, Copies: plan.Copies,
 	}
-	return api.Image{Name: request.Name, Set: plan.Set, Digest: request.Digest, Origin: api.ImagePushed, Copies: plan.Copies}, nil
+	return Transferred{pushed, len(layers), sent.bytes.Load()}, nil
 }
 
 // showUpload makes layers count their bytes, and shows the sum until stop is called.

@@ -53,6 +53,9 @@ func UnitDiff(ctx context.Context, client *api.Client, old, text []byte, brought
 	text, has := bundle.Cut(text)
 	var out strings.Builder
 	out.WriteString(Diff(string(old), string(text)))
+	out.WriteString(ProgramDiff(had, has))
+	had = slices.DeleteFunc(had, bundle.File.IsProgram)
+	has = slices.DeleteFunc(has, bundle.File.IsProgram)
 	before := ByPath(had)
 	for _, f := range has {
 		was, known := before[f.Path]
@@ -87,15 +90,46 @@ func UnitDiff(ctx context.Context, client *api.Client, old, text []byte, brought
 	return out.String()
 }
 
+// ProgramDiff says which of the programs among the files of two versions differ.
+func ProgramDiff(had, has []bundle.File) string {
+	find := func(files []bundle.File, path string) int {
+		return slices.IndexFunc(files, func(f bundle.File) bool { return f.IsProgram() && f.Path == path })
+	}
+	describe := func(f bundle.File) string {
+		if f.Arch == bundle.AnyArch {
+			return f.ID()[:12]
+		}
+		return f.ID()[:12] + " for " + f.Arch
+	}
+	var out strings.Builder
+	for _, f := range has {
+		switch at := find(had, f.Path); {
+		case !f.IsProgram():
+		case at < 0:
+			fmt.Fprintf(&out, "./%s is new (%s)\n", f.Path, describe(f))
+		case had[at] != f:
+			fmt.Fprintf(&out, "./%s differs (%s, was %s)\n", f.Path, describe(f), describe(had[at]))
+		}
+	}
+	for _, f := range had {
+		if f.IsProgram() && find(has, f.Path) < 0 {
+			fmt.Fprintf(&out, "./%s is gone\n", f.Path)
+		}
+	}
+	return out.String()
+}
+
 // shownMax is how many bytes a file that comes with a unit may have for its lines to be
 // compared.
 const shownMax = 16 << 10
 
-// ByPath indexes the files that come with a unit.
+// ByPath indexes the files that come with a unit, except programs.
 func ByPath(files []bundle.File) map[string]bundle.File {
 	all := map[string]bundle.File{}
 	for _, f := range files {
-		all[f.Path] = f
+		if !f.IsProgram() {
+			all[f.Path] = f
+		}
 	}
 	return all
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/await"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/program"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/setcmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/unitfile"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/unitreport"
@@ -136,9 +137,17 @@ func (a *application) run(ctx context.Context, target deploy.Set, o applyOptions
 	if err := a.checkKeeping(ctx); err != nil {
 		return err
 	}
+	upload, err := program.Plan(ctx, a.p, a.client, a.programs, o.dry)
+	if err != nil {
+		return fmt.Errorf("apply: %w", err)
+	}
 	if done, err := a.confirm(ctx, o.yes, o.dry); done || err != nil {
 		return a.locate(err)
 	}
+	if err := upload.Send(ctx); err != nil {
+		return fmt.Errorf("apply: %w", err)
+	}
+	defer upload.AwaitCopies(ctx)
 	if err := a.build(ctx); err != nil {
 		return err
 	}
@@ -226,6 +235,7 @@ type application struct {
 	selection  *Selection             // nil: the files replace the whole set
 	kept       []api.Unit             // the members that it leaves as they are
 	units      map[unit.Name]api.Unit // of the files, as the plan has found them
+	programs   []*program.Program     // that travel with the files
 	noPrecheck bool
 	repair     problems.Repair
 	releaser
@@ -264,6 +274,7 @@ func (a *application) prepare(ctx context.Context, set deploy.Set, args []string
 		return cli.Failure(api.ExitUsage, "%v", err)
 	}
 	unitfile.WarnOfFiles(a.p, sources)
+	a.programs = unitfile.ProgramsOf(sources)
 	a.sources = map[*deploy.Text]unitfile.Source{}
 	for _, d := range sources {
 		f := planFile(d)

@@ -13,6 +13,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/await"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/program"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/unitfile"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
@@ -102,10 +103,23 @@ func newDeploy(p *cli.Program, cmd *cobra.Command, target string) *cobra.Command
 		if err != nil {
 			return err
 		}
-		request, names, files, err := deployRequest(cmd.Context(), p, client, cmd.Name(), target, args, deployFlags{*replace, *allow, *stdin})
+		flags := deployFlags{*replace, *allow, *stdin}
+		sources, err := deployments(cmd.Context(), p, client, cmd.Name(), target, args, flags)
 		if err != nil {
 			return err
 		}
+		request, names, files, err := deployRequest(cmd.Context(), p, client, cmd.Name(), target, sources, flags)
+		if err != nil {
+			return err
+		}
+		upload, err := program.Plan(cmd.Context(), p, client, unitfile.ProgramsOf(sources), *dry)
+		if err == nil {
+			err = upload.Send(cmd.Context())
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w", cmd.Name(), err)
+		}
+		defer upload.AwaitCopies(cmd.Context())
 		request.Why = *why
 		if *dry {
 			return plan(cmd.Context(), p, client, cmd.Name(), request)
@@ -115,15 +129,14 @@ func newDeploy(p *cli.Program, cmd *cobra.Command, target string) *cobra.Command
 	return cmd
 }
 
-// deployRequest turns arguments into one request for all units, or an error that
+// deployRequest turns the units of the arguments into one request for all units, or an error that
 // names all that is wrong with them. The names are those of its changes, empty for a
 // unit that is submitted only. The files are the paths of those it sends.
-func deployRequest(ctx context.Context, p *cli.Program, client *api.Client, verb, target string, args []string, flags deployFlags) (request api.Apply, names []unit.Name, files map[unit.Name]string, err error) {
+func deployRequest(
+	ctx context.Context, p *cli.Program, client *api.Client, verb, target string,
+	deployments []unitfile.Source, flags deployFlags,
+) (request api.Apply, names []unit.Name, files map[unit.Name]string, err error) {
 	request = api.Apply{Files: map[unit.Hash][]byte{}, AllowUnknown: flags.allowUnknown}
-	deployments, err := deployments(ctx, p, client, verb, target, args, flags)
-	if err != nil {
-		return request, nil, nil, err
-	}
 	unitfile.WarnOfFiles(p, deployments)
 	var asked []unit.Name
 	for _, d := range deployments {

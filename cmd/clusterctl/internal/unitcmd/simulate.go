@@ -167,7 +167,11 @@ func simulate(ctx context.Context, p *cli.Program, w whatIf) error {
 		return err
 	}
 	if len(w.add) > 0 {
-		request, _, _, err := deployRequest(ctx, p, client, "simulate", "launched", w.add, deployFlags{replace: true})
+		sources, err := deployments(ctx, p, client, "simulate", "launched", w.add, deployFlags{replace: true})
+		if err != nil {
+			return err
+		}
+		request, _, _, err := deployRequest(ctx, p, client, "simulate", "launched", sources, deployFlags{replace: true})
 		if err != nil {
 			return err
 		}

@@ -338,6 +338,7 @@ func compareVersions(ctx context.Context, client *api.Client, old, new versionOf
 			return "", err
 		}
 		out.WriteString(output.Unified(old.label(), a, new.label(), b))
+		out.WriteString(output.ProgramDiff(had, has))
 		if err := compareFiles(ctx, client, &out, old, had, new, has); err != nil {
 			return "", err
 		}

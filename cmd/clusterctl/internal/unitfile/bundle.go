@@ -44,6 +44,9 @@ func (d *Source) withFiles() error {
 	defer done()
 	c := &collection{root: root, files: map[string]bundle.File{}, contents: map[unit.Hash][]byte{}}
 	for _, n := range named {
+		if n.Use.IsProgram() {
+			continue
+		}
 		if _, err := fs.Stat(c.root, n.Path); n.Optional && errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
@@ -55,7 +58,8 @@ func (d *Source) withFiles() error {
 		}
 		d.checkBundled(c, n)
 	}
-	files := slices.SortedFunc(maps.Values(c.files), func(a, b bundle.File) int { return strings.Compare(a.Path, b.Path) })
+	files := slices.AppendSeq(d.packPrograms(root, named), maps.Values(c.files))
+	slices.SortFunc(files, bundle.Compare)
 	d.Text, d.Contents = bundle.Append(d.Text, files), c.contents
 	if len(d.Text) > unit.FileMax {
 		return fmt.Errorf("with the names of its files it has %d bytes; a unit file has at most %d", len(d.Text), unit.FileMax)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/compose"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/program"
 	"github.com/clusterd/clusterd/cmd/clusterctl/unitdir"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
@@ -44,6 +45,8 @@ type Source struct {
 	// InDirectory says that the user named the file's directory: units that another
 	// unit starts are then not started.
 	InDirectory bool
+
+	programs []*program.Program // that travel with Text
 
 	layers unitdir.Layers // that its file is in
 	made   *made          // nil unless it comes from a compose file

@@ -19,6 +19,7 @@ import (
 	"github.com/clusterd/clusterd/agent/hook/network/overlays"
 	"github.com/clusterd/clusterd/agent/hook/paths"
 	"github.com/clusterd/clusterd/agent/hook/probe"
+	"github.com/clusterd/clusterd/agent/hook/program"
 	"github.com/clusterd/clusterd/agent/hook/recovery"
 	"github.com/clusterd/clusterd/agent/hook/scoped"
 	"github.com/clusterd/clusterd/agent/hook/secrets"
@@ -26,6 +27,7 @@ import (
 	"github.com/clusterd/clusterd/agent/hook/volumes"
 	"github.com/clusterd/clusterd/agent/hook/volumes/locks"
 	"github.com/clusterd/clusterd/agent/hook/volumes/replica"
+	"github.com/clusterd/clusterd/agent/image/peers"
 	"github.com/clusterd/clusterd/agent/ingress"
 	"github.com/clusterd/clusterd/agent/ingress/relay"
 	"github.com/clusterd/clusterd/agent/network"
@@ -68,6 +70,7 @@ func (d *daemon) hooks(env hook.Env) hook.List {
 		}),
 		trial.New(env, trial.Checks{Health: d.checkHealth, Listens: routes.Listens}),
 		recovery.New(env, recovery.Config{OrdinaryBoot: d.peers.OrdinaryBoot, OldLeaseMax: time.Minute + d.MachineLease}),
+		program.New(env, program.Config{Dir: unitbundle.ProgramsDir, Pull: puller, Tool: peers.NewTool(d.NsrunPath)}),
 	}
 }
 

@@ -24,6 +24,7 @@ import (
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/smallfile"
 	"github.com/clusterd/clusterd/registry/status/phrase"
+	"github.com/clusterd/clusterd/unit/bundle"
 )
 
 // Request is what a user asks of clusterd restore. Call Open, and then Check or Run.
@@ -201,7 +202,7 @@ func (r *Request) loadImages(ctx context.Context, receive func(offsite.Image, io
 	for n, i := range r.stored.Images {
 		fmt.Fprintf(r.Stderr, "Restoring image %d of %d\n", n+1, len(r.stored.Images))
 		err := errors.New("it is made for " + i.Architecture)
-		if i.Architecture == runtime.GOARCH {
+		if i.Architecture == runtime.GOARCH || bundle.IsProgramImage(i.Name) { // any machine can store a program
 			err = r.stored.ReadImage(ctx, i, func(parcel io.Reader) error { return receive(i, parcel) })
 		}
 		switch {
