@@ -15,6 +15,7 @@ import (
 
 	"github.com/vishvananda/netlink"
 
+	links "github.com/clusterd/clusterd/agent/network"
 	"github.com/clusterd/clusterd/agent/network/announced"
 	"github.com/clusterd/clusterd/agent/network/dump"
 	ours "github.com/clusterd/clusterd/agent/network/own"
@@ -42,7 +43,7 @@ func Has(ip netip.Addr) bool {
 }
 
 func chooseFrom(has []located, root string, c Choice) (address, network string, err error) {
-	has = slices.DeleteFunc(slices.Clone(has), func(a located) bool { return ours.ForOverlays(a.on) })
+	has = slices.DeleteFunc(slices.Clone(has), func(a located) bool { return links.ForOverlays(a.on) })
 	address = choose(has, c)
 	switch {
 	case address == "" && c.Asked != "":
@@ -174,7 +175,7 @@ func first(has []located, root string) (string, error) {
 		return a, nil
 	}
 	if len(some) > 1 {
-		maps.DeleteFunc(some, func(on, _ string) bool { return ours.ForContainers(on) })
+		maps.DeleteFunc(some, func(on, _ string) bool { return links.ForContainers(on) })
 	}
 	if len(some) == 1 {
 		for _, a := range some {

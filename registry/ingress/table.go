@@ -28,6 +28,9 @@ type Table struct {
 	TrustedProxies []netip.Prefix `json:"trustedProxies,omitempty"`
 	GuardEpoch     uint64         `json:"guardEpoch,omitempty"` // that its guards are from; an older control machine sends none
 	Hosts          []Host         `json:"hosts"`
+
+	// Machines are the addresses of all machines, for Route.NamedOnly. Only a strict cluster sends them.
+	Machines []netip.Addr `json:"machines,omitempty"`
 }
 
 // OlderThan reports whether t is to be skipped by a machine that has held. Tables of the same
@@ -85,6 +88,8 @@ type Route struct {
 	Allow     []netip.Prefix `json:"allow,omitempty"`     // see [route.Guards]
 	Passwords string         `json:"passwords,omitempty"` // in htpasswd format
 	Auth      route.Auth     `json:"auth,omitzero"`
+	// NamedOnly says that Allow admits the cluster's containers and machines only if it names them; see package inside.
+	NamedOnly bool `json:"namedOnly,omitempty"`
 	// Refused says why nobody is served. It is for operators, not for callers.
 	Refused string `json:"refused,omitempty"`
 	// BesideGuard says that its program also has a guarded route, which another spelling of a path

@@ -31,7 +31,8 @@ func (x *exchange) admit(r *routing) (*target, error) {
 	x.target = t
 	x.beginVisit(t)
 	if t.guard != nil && t.guard != x.passed {
-		pass, denied := t.guard.Admit(guard.Request{In: x.in, Host: x.host, Client: x.caller.known()}, x.p.passwords, x.ask)
+		request := guard.Request{In: x.in, Host: x.host, Client: x.caller.known(), Origin: x.caller.origin}
+		pass, denied := t.guard.Admit(request, x.p.passwords, x.ask)
 		if denied != nil {
 			return nil, denied
 		}
@@ -83,7 +84,7 @@ func (x *exchange) isShutOut(r *routing) bool {
 	if refused != nil {
 		return refused == ambiguousPath
 	}
-	return !t.guard.Honors(x.caller.known(), x.pass)
+	return !t.guard.Honors(x.caller.known(), x.caller.origin, x.pass)
 }
 
 // enforceGuards ends the requests and streams that r forbids.

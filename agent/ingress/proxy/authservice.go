@@ -58,7 +58,8 @@ func (x *exchange) serviceRoute(r *routing) (*target, error) {
 		return nil, err
 	}
 	t, refused := match(r.routesOf(service.Host), x.in.URL)
-	if refused != nil || !x.onBehalfOf.isProbe && !t.guard.Honors(x.onBehalfOf.caller.known(), nil) {
+	visitor := x.onBehalfOf.caller
+	if refused != nil || !x.onBehalfOf.isProbe && !t.guard.Honors(visitor.known(), visitor.origin, nil) {
 		return nil, fmt.Errorf("its route %s refuses the request", service)
 	}
 	x.target = t

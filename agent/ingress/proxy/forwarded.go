@@ -8,6 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/ingress/proxy/clients"
 	"github.com/clusterd/clusterd/agent/ingress/proxy/guard"
+	"github.com/clusterd/clusterd/registry/ingress"
 )
 
 // caller is where a request came from.
@@ -18,6 +19,9 @@ type caller struct {
 	unknown bool       // client is a proxy that could not name its caller
 	https   bool
 	hops    []string // before the peer, the client's end first
+
+	table *ingress.Table // with conn, for origin
+	conn  *clients.Conn
 }
 
 func (p *Proxy) trusts(addr netip.Addr) bool { return p.routing.Load().trusts(addr) }
@@ -31,7 +35,7 @@ func (c caller) known() netip.Addr {
 }
 
 func (r *routing) callerOf(in *http.Request, conn *clients.Conn) caller {
-	c := caller{peer: conn.Peer, client: conn.Peer, https: in.TLS != nil}
+	c := caller{peer: conn.Peer, client: conn.Peer, https: in.TLS != nil, table: r.table, conn: conn}
 	// A balancer that speaks the PROXY protocol passes headers on unread. They are the source's.
 	source, relayed := conn.Source()
 	if relayed {

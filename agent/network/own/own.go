@@ -8,8 +8,6 @@ import (
 	"math"
 	"net"
 	"net/netip"
-	"slices"
-	"strings"
 
 	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netlink/nl"
@@ -56,17 +54,6 @@ func PrefixOf(a netlink.Addr) netip.Prefix {
 	return netip.PrefixFrom(ip.Unmap(), bits)
 }
 
-// ForContainers says whether an interface is, by its name, a bridge that leads to no other machine.
-func ForContainers(name string) bool {
-	return ForOverlays(name) || slices.ContainsFunc([]string{"nsr", "docker", "podman"}, func(p string) bool { return strings.HasPrefix(name, p) })
-}
-
-// ForOverlays says whether an interface belongs to overlay networks. Its address is never the
-// machine's, even if it is in the network that Address= names.
-func ForOverlays(name string) bool {
-	return name == network.Tunnel || strings.HasPrefix(name, network.OverlayLinkPrefix)
-}
-
 // Address is an address on a link.
 type Address struct {
 	Prefix netip.Prefix
@@ -107,7 +94,8 @@ func List() (own, floats []Address, err error) {
 		switch link := links[a.LinkIndex]; {
 		case IsFloating(a):
 			floats = append(floats, Address{p, link})
-		case link.Attrs().Flags&(net.FlagUp|net.FlagLoopback|net.FlagPointToPoint) == net.FlagUp && !ForContainers(link.Attrs().Name):
+		case link.Attrs().Flags&(net.FlagUp|net.FlagLoopback|net.FlagPointToPoint) == net.FlagUp &&
+			!network.ForContainers(link.Attrs().Name):
 			own = append(own, Address{p, link})
 		}
 	}

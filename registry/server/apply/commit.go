@@ -266,6 +266,7 @@ func (h Applier) planRest(want *changeSet, p *status.Snapshot, caller handler.Ca
 	if err := rest.checkFrontends(p, steps, caller); err != nil {
 		return nil, err
 	}
+	rest.noteUnnamed(p, steps)
 	want.notes = rest.notes
 	removed := map[unit.Name]bool{}
 	for _, s := range steps {

@@ -27,6 +27,8 @@ type Conn struct {
 	fromProxy bool      // Peer was a trusted proxy when it connected
 	preamble  *preamble // set by the first Read, if fromProxy
 
+	containerNetworks func() ([]netip.Prefix, error)
+
 	mu                sync.Mutex
 	requests, streams int
 	isActive          bool      // the server has a request
@@ -47,6 +49,8 @@ func newConn(conn *net.TCPConn, set *Set) *Conn {
 	return &Conn{
 		TCPConn: conn, Peer: peer, fromProxy: set.isProxy(peer), local: addressOf(conn.LocalAddr()), set: set, closed: make(chan struct{}),
 		quietAt: time.Now().Add(2 * quietTime), // it has a handshake to make, and clients don't retry on a new connection
+
+		containerNetworks: sync.OnceValues(readContainerNetworks),
 	}
 }
 

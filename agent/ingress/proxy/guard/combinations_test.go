@@ -104,7 +104,8 @@ func TestStreamOutlastsAChangeOnlyWithWhatItHasProved(t *testing.T) {
 			pass, _, _ := visitor.visit(old)
 			proved := proofs{visitor.address, before.password, before.session}
 			for _, after := range allProofs() {
-				if got := New(after.route(), old).Honors(visitor.client(), pass); got != (after.verdictOn(proved) == "passes") {
+				got := New(after.route(), old).Honors(visitor.client(), nil, pass)
+				if got != (after.verdictOn(proved) == "passes") {
 					t.Errorf("%q, when %q becomes %q: it goes on: %t", visitor, before, after, got)
 				}
 			}
@@ -144,7 +145,7 @@ func TestGuardThatCannotDecideEndsEveryPass(t *testing.T) {
 		if _, got, _ := visitor.visit(g); got != "503 unavailable" {
 			t.Errorf("%s: a new request: %s", name, got)
 		}
-		if g.Honors(visitor.client(), pass) || old.Includes(g) {
+		if g.Honors(visitor.client(), nil, pass) || old.Includes(g) {
 			t.Errorf("%s: the earlier guard stands in for it", name)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/agent/ingress/proxy/passwords"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/ingress/htpasswd"
+	"github.com/clusterd/clusterd/registry/ingress/inside"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 
@@ -27,6 +28,8 @@ type rules struct {
 	auth     route.Auth
 	refused  string
 	reserved Headers
+	// namedOnly says that allow admits containers and machines only if it names them.
+	namedOnly bool
 }
 
 // New returns the guard of a route. That is old, if old has the same rules.
@@ -38,7 +41,7 @@ func New(r ingress.Route, old *Guard) *Guard {
 		}
 		r.Refused = "this release doesn't know the guard " + r.Guards
 	}
-	g := &Guard{rules: rules{r.Allow, r.Passwords, r.Auth, r.Refused, reservedBy(r)}}
+	g := &Guard{rules: rules{r.Allow, r.Passwords, r.Auth, r.Refused, reservedBy(r), r.NamedOnly}}
 	if g.Equal(old) {
 		return old
 	}
@@ -59,7 +62,8 @@ func (g *Guard) Includes(other *Guard) bool {
 	if g == nil || other == nil {
 		return other == nil
 	}
-	hasAllow := len(other.allow) == 0 || slices.Equal(g.allow, other.allow)
+	isAsNarrow := slices.Equal(g.allow, other.allow) && (g.namedOnly || !other.namedOnly)
+	hasAllow := len(other.allow) == 0 || isAsNarrow
 	hasPassword := other.htpasswd == "" || g.htpasswd == other.htpasswd
 	hasAuth := !other.HasAuth() || g.auth == other.auth
 	hasAll := hasAllow && hasPassword && hasAuth
@@ -77,7 +81,11 @@ type Request struct {
 	In     *http.Request
 	Host   route.Host
 	Client netip.Addr // unmapped and without a zone; zero if it is unknown
+	Origin FindOrigin
 }
+
+// FindOrigin says where in the cluster a client is. It is called only for a route with NamedOnly.
+type FindOrigin func() (inside.Origin, error)
 
 // Pass is what a request has proved.
 type Pass struct {
@@ -101,6 +109,9 @@ func (g *Guard) Admit(r Request, checker *passwords.Checker, ask Ask) (*Pass, *D
 		}
 		return nil, denied
 	}
+	if denied := g.checkOrigin(r.Client, r.Origin); denied != nil {
+		return nil, denied
+	}
 	pass := &Pass{}
 	if g.htpasswd != "" {
 		if denied := g.checkPassword(r, checker, pass); denied != nil {
@@ -115,12 +126,12 @@ func (g *Guard) Admit(r Request, checker *passwords.Checker, ask Ask) (*Pass, *D
 	return pass, nil
 }
 
-// Honors reports, without I/O, whether a pass from another guard satisfies g. The pass may be nil.
-func (g *Guard) Honors(client netip.Addr, pass *Pass) bool {
+// Honors reports, without a request, whether a pass from another guard satisfies g. The pass may be nil.
+func (g *Guard) Honors(client netip.Addr, origin FindOrigin, pass *Pass) bool {
 	switch {
 	case g == nil:
 		return true
-	case g.refused != "", !g.allows(client):
+	case g.refused != "", !g.allows(client), g.checkOrigin(client, origin) != nil:
 		return false
 	case pass == nil:
 		return !g.NeedsCredentials()
@@ -135,6 +146,23 @@ func (g *Guard) Honors(client netip.Addr, pass *Pass) bool {
 
 func (g *Guard) allows(client netip.Addr) bool {
 	return len(g.allow) == 0 || slices.ContainsFunc(g.allow, func(p netip.Prefix) bool { return p.Contains(client) })
+}
+
+// checkOrigin refuses a container or a machine of the cluster that allow= has only by a wider network.
+func (g *Guard) checkOrigin(client netip.Addr, find FindOrigin) *Denial {
+	if !g.namedOnly {
+		return nil
+	}
+	origin, err := find()
+	if err != nil {
+		return unavailable(err.Error())
+	}
+	if inside.Admits(g.allow, client, origin) {
+		return nil
+	}
+	denied := deny(ByAddress, http.StatusForbidden, "this address is not allowed")
+	denied.detail = fmt.Sprintf("the caller is inside this strict cluster; to admit it, add %s to allow=", origin.Network)
+	return denied
 }
 
 func (g *Guard) checkPassword(r Request, checker *passwords.Checker, pass *Pass) *Denial {

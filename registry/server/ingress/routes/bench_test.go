@@ -83,7 +83,7 @@ func BenchmarkFirstTable(b *testing.B) {
 	p, err := c.snapshot(b.Context())
 	c.must(err)
 	for b.Loop() {
-		(*edition)(nil).next(p.View, newIndex(p, openSecret).update(p)).line(0)
+		(*edition)(nil).next(p.View, newIndex(p, openSecret).update(p), true).line(0)
 	}
 }
 

@@ -3,6 +3,7 @@ package routes
 import (
 	"context"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/clusterd/clusterd/registry"
@@ -137,11 +138,16 @@ func (d *Directory) catchUp(confirmed bool) *status.Snapshot {
 			d.index.markMachine(m)
 		}
 	}
-	if changed := d.index.update(p); settings || len(changed) > 0 || d.edition == nil {
-		d.publish(d.edition.next(view, changed))
+	isSwitched := slices.Contains(keys, registry.StrictKey)
+	newMachines := isSwitched || d.index.naming.IsStrict && slices.ContainsFunc(keys, isMachineKey)
+	newSettings := settings || newMachines
+	if changed := d.index.update(p); newSettings || len(changed) > 0 || d.edition == nil {
+		d.publish(d.edition.next(view, changed, newMachines))
 	}
 	return p
 }
+
+func isMachineKey(key string) bool { return strings.HasPrefix(key, registry.MachinesPrefix) }
 
 func (d *Directory) drifted() bool {
 	d.mu.Lock()

@@ -331,7 +331,7 @@ func TestChangesAddUpToTheTableOfANewIndex(t *testing.T) {
 				if told := c.told(f); told != "nothing" {
 					last = told
 				}
-				if want := summary(&(*edition)(nil).next(p.View, newIndex(p, openSecret).update(p)).table); last != want {
+				if want := summary(&(*edition)(nil).next(p.View, newIndex(p, openSecret).update(p), true).table); last != want {
 					t.Fatalf("seed %d, step %d: told %q, want %q", seed, step, last, cmp.Or(want, "no routes"))
 				}
 			}

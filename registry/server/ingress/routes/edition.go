@@ -10,6 +10,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/ingress"
+	"github.com/clusterd/clusterd/registry/ingress/inside"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 
@@ -39,12 +40,22 @@ func settingsIn(view registry.View) ingress.Table {
 }
 
 // next returns the edition of a view in which some hosts have changed; e itself if nothing has.
-// e may be nil.
-func (e *edition) next(view registry.View, changed []*host) *edition {
+// e may be nil. newMachines says that the addresses of machines may have changed.
+func (e *edition) next(view registry.View, changed []*host, newMachines bool) *edition {
 	n := &edition{table: settingsIn(view)}
+	switch {
+	case !registry.IsStrict(view):
+	case e == nil || newMachines:
+		n.table.Machines = inside.MachineAddresses(view)
+	default:
+		n.table.Machines = e.table.Machines
+	}
 	n.table.Revision, n.table.Hosts = int64(view.Revision()), []ingress.Host{}
 	if e != nil {
-		if len(changed) == 0 && e.table.Epoch == n.table.Epoch && e.table.ACME == n.table.ACME && slices.Equal(e.table.TrustedProxies, n.table.TrustedProxies) {
+		sameProxies := slices.Equal(e.table.TrustedProxies, n.table.TrustedProxies)
+		sameCallers := sameProxies && slices.Equal(e.table.Machines, n.table.Machines)
+		sameSettings := e.table.Epoch == n.table.Epoch && e.table.ACME == n.table.ACME && sameCallers
+		if len(changed) == 0 && sameSettings {
 			return e
 		}
 		n.table.Hosts, n.encoded = slices.Clone(e.table.Hosts), slices.Clone(e.encoded)

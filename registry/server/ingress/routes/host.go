@@ -10,6 +10,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/ingress"
+	"github.com/clusterd/clusterd/registry/ingress/inside"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/ingress/route"
@@ -29,7 +30,9 @@ type host struct {
 }
 
 // remake makes the host's entry anew, and reports whether it has changed.
-func (h *host) remake(p *status.Snapshot, read func(secret string) passwords, known datasets) bool {
+func (h *host) remake(
+	p *status.Snapshot, read func(secret string) passwords, known datasets, naming inside.Naming,
+) bool {
 	units := h.claimants()
 	h.owner = ownerOf(p, h.name, units)
 	units = inSet(units, h.owner)
@@ -47,6 +50,7 @@ func (h *host) remake(p *status.Snapshot, read func(secret string) passwords, kn
 			h.passwords = append(h.passwords, secret)
 			return read(secret)
 		})
+		r.NamedOnly = slices.ContainsFunc(claims, func(c claim) bool { return naming.Binds(c.Rule) })
 		if r.Redirect == "" {
 			confirming.fill(&r, known)
 		}

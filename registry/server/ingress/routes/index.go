@@ -7,6 +7,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/ingress"
+	"github.com/clusterd/clusterd/registry/ingress/inside"
 	"github.com/clusterd/clusterd/registry/ownership"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
@@ -21,6 +22,7 @@ type index struct {
 	lost     map[route.Route]ingress.PathGuards // see [registry.KeptGuards]
 	datasets datasets
 	open     OpenSecret
+	naming   inside.Naming
 
 	// What is out of date until update has run.
 	newUnits    map[unit.Name]bool // their assignments were not looked up yet
@@ -46,7 +48,7 @@ type machine struct {
 // newIndex reads all units.
 func newIndex(p *status.Snapshot, open OpenSecret) *index {
 	x := &index{
-		open: open, datasets: newDatasets(),
+		open: open, datasets: newDatasets(), naming: inside.NamingOf(p.View),
 		units: map[unit.Name]*routed{}, hosts: map[route.Host]*host{}, machines: map[registry.MachineID]*machine{},
 		newUnits: map[unit.Name]bool{}, staleCopies: map[ingress.Copy]bool{}, staleHosts: map[route.Host]bool{},
 	}
@@ -83,6 +85,12 @@ func (x *index) note(p *status.Snapshot, key string) registry.MachineID {
 		x.markMachine(m)
 	case registry.ClusterPrefix:
 		x.markMachine(registry.MachineID(strings.TrimPrefix(key, registry.MembersPrefix)))
+		if key == registry.StrictKey {
+			x.naming = inside.NamingOf(p.View)
+			for name := range x.hosts {
+				x.staleHosts[name] = true
+			}
+		}
 		if key == registry.KeptGuardsKey {
 			x.readLost(p)
 			for name := range x.units {
@@ -252,7 +260,7 @@ func (x *index) update(p *status.Snapshot) (changed []*host) {
 	read := passwordsIn(p, x.open)
 	for name := range x.staleHosts {
 		h := x.hosts[name]
-		if h.remake(p, read, x.datasets) {
+		if h.remake(p, read, x.datasets, x.naming) {
 			changed = append(changed, h)
 		}
 		if len(h.units)+len(h.lost) == 0 {

@@ -43,8 +43,8 @@ func trustedContainers(p *status.Snapshot, proxies []netip.Prefix) (warnings []s
 			sources[netip.PrefixFrom(a, a.BitLen())] = "the address of " + m.Hostname
 		}
 	}
-	sources[netip.MustParsePrefix("10.86.0.0/15")] = "the default range of bridges"
-	sources[netip.MustParsePrefix("10.48.0.0/12")] = "the default range of overlay networks"
+	sources[inside.BridgeRange] = "the default range of bridges"
+	sources[inside.OverlayRange] = "the default range of overlay networks"
 	for _, proxy := range proxies {
 		var covered []string
 		for source, what := range sources {
