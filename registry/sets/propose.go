@@ -33,6 +33,8 @@ type Request struct {
 	Units []Wanted
 	// ShortNames replace those in the set's record.
 	ShortNames []string
+	// ClosedNames replaces that of the set's record, too.
+	ClosedNames bool
 	// Release has the ID, the author, the time and the options. Propose fills in the rest of a copy.
 	Release *registry.Release
 	Text    func(unit.Hash) []byte // the units' files, which may not be in the registry yet
@@ -99,6 +101,7 @@ func Propose(view View, r Request) (Proposal, error) {
 	record.Releases = bounded(append([]*registry.Release{release}, record.Releases...))
 	trimQueue(record)
 	record.ShortNames = r.ShortNames
+	record.ClosedNames = r.ClosedNames
 	p.Set = []registry.Op{{Key: guard.Key, Value: registry.Encode(record)}}
 	return p, nil
 }

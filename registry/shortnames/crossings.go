@@ -68,17 +68,30 @@ func (c Change) notesOnCopy(set string, own []string, seesAll bool) (notes []str
 		notes = append(notes, fmt.Sprintf("in the set %s, names that only its original has will have no address: %s; "+
 			"to share such a unit, give it a Name= that begins with its set's name and a dash, and call that", set, list(names)))
 	}
-	if names := without(c.after.namesOf(set, similar), sorted(slices.Concat(own, closed, before.namesOf(set, similar)))); len(names) > 0 {
-		notes = append(notes, fmt.Sprintf("the set %s lacks names that a similar set has, so they lead there: %s; "+
-			"if that is production, add these units, and leave them out with an overlay or a profile", set, list(names)))
-	}
-	if names := without(c.after.calledElsewhere(set), sorted(slices.Concat(own, closed, before.calledElsewhere(set)))); len(names) > 0 {
-		notes = append(notes, fmt.Sprintf("the set %s seems to call names that it lacks, so they lead outside it: %s; "+
-			"if that is production, add these units to the set", set, list(names)))
+	if !c.isClosed(set) {
+		notes = append(notes, c.notesOnOpenNames(set, slices.Concat(own, closed), before, list)...)
+	} else if names := without(c.after.Outside(set, own), before.Outside(set, own)); len(names) > 0 {
+		notes = append(notes, closedNote(set, list(names)))
 	}
 	if names := without(c.after.withUnknownPorts(set), before.withUnknownPorts(set)); len(names) > 0 {
 		notes = append(notes, fmt.Sprintf("in the set %s, these names can lead to a machine on whose network another set's unit of the same name listens: %s; "+
 			"use an overlay network, or keep them apart with Conflicts=*-%s.service in [X-Cluster]", set, some(names), names[0]))
+	}
+	return notes
+}
+
+// notesOnOpenNames warns of the names that begin to lead out of a copy. kept are those that don't.
+func (c Change) notesOnOpenNames(set string, kept []string, before Census, list func([]string) string) []string {
+	var notes []string
+	known := sorted(slices.Concat(kept, before.namesOf(set, similar)))
+	if names := without(c.after.namesOf(set, similar), known); len(names) > 0 {
+		notes = append(notes, fmt.Sprintf("the set %s lacks names that a similar set has, so they lead there: %s; "+
+			"if that is production, add these units, and leave them out with an overlay or a profile", set, list(names)))
+	}
+	known = sorted(slices.Concat(kept, before.calledElsewhere(set)))
+	if names := without(c.after.calledElsewhere(set), known); len(names) > 0 {
+		notes = append(notes, fmt.Sprintf("the set %s seems to call names that it lacks, so they lead outside it: %s; "+
+			"if that is production, add these units to the set", set, list(names)))
 	}
 	return notes
 }

@@ -2,7 +2,6 @@ package shortnames
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 )
@@ -47,8 +46,7 @@ func (c Change) notesOnOlderCopy(set string) []string {
 		return nil
 	}
 	units := c.after[set]
-	isCopy := slices.ContainsFunc(slices.Collect(maps.Values(units)), func(m member) bool { return AppliedAs(m.text) == set })
-	if !isCopy || c.after.kinship(set, c.set) != original {
+	if !c.after.isCopy(set) || c.after.kinship(set, c.set) != original {
 		return nil
 	}
 	open := slices.DeleteFunc(c.after.OfOriginals(set), func(name string) bool {

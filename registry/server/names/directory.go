@@ -80,6 +80,7 @@ func (d *Directory) Update(news registry.Changes, view registry.View) {
 		case registry.UnitsPrefix:
 			before := d.namesOf(unit.Name(rest))
 			d.index(unit.Name(rest), e, view)
+			d.noteShortNames(unit.Name(rest), before, view)
 			d.noteMember(unit.Name(rest), slices.Compact(append(before, d.namesOf(unit.Name(rest))...)), view)
 			d.unitChanged(unit.Name(rest), view)
 		case registry.AssignmentsPrefix, registry.ObservedPrefix:

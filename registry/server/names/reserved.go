@@ -21,6 +21,9 @@ type reserved struct {
 	destroyed map[string]bool     // the sets that have no record any more, but still have units
 	states    map[string]setState
 	stale     bool // a release has begun or ended since updateReserved
+
+	hasClosed bool     // some copy is closed
+	short     []string // see shortNames; only while hasClosed
 }
 
 func newReserved() reserved {
@@ -42,6 +45,7 @@ type setState struct {
 	names   []string
 	release uint64
 	phase   registry.ReleasePhase
+	closed  bool
 }
 
 // setChanged is given a set's changed record. The names outlast it while the set's units stop.
@@ -60,7 +64,8 @@ func (d *Directory) setChanged(set string, e registry.Event) {
 		return
 	}
 	latest := sets.Latest(record)
-	before, now := r.states[set], setState{record.GetShortNames(), latest.GetNumber(), latest.GetPhase()}
+	before := r.states[set]
+	now := setState{record.GetShortNames(), latest.GetNumber(), latest.GetPhase(), record.GetClosedNames()}
 	r.states[set] = now
 	hasAdvanced := before.release != now.release || before.phase != now.phase
 	r.stale = r.stale || hasAdvanced || !slices.Equal(before.names, now.names)
@@ -73,12 +78,21 @@ func (d *Directory) updateReserved(view registry.View) {
 	}
 	d.reserved.stale = false
 	census := sync.OnceValue(func() shortnames.Census { return shortnames.TakeCensus(view) })
+	d.reserved.hasClosed = false
+	d.reserved.short = nil
 	for set, state := range d.reserved.states {
 		names := state.names
 		if len(names) > 0 {
 			names = slices.Concat(names, census().OfOriginals(set))
-			slices.Sort(names)
 		}
+		if state.closed {
+			if !d.reserved.hasClosed {
+				d.reserved.hasClosed = true
+				d.reserved.short = d.shortNames(view)
+			}
+			names = slices.Concat(names, d.reserved.short, census().SharedAliases(set))
+		}
+		slices.Sort(names)
 		d.reserve(set, slices.Compact(names))
 	}
 }

@@ -243,7 +243,7 @@ func (h handlers) planDraft(r *handler.Request, d *draft, dry bool) (p plan, err
 	if err != nil {
 		return p, err
 	}
-	proposed.ShortNames, err = p.reserveNames(snapshot, r.Caller, set, d.ReleaseRequest)
+	proposed.ShortNames, proposed.ClosedNames, err = p.reserveNames(snapshot, r.Caller, set, d.ReleaseRequest)
 	if err != nil {
 		return p, err
 	}

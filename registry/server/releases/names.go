@@ -11,7 +11,9 @@ import (
 )
 
 // reserveNames returns the short names for the set's record, and notes where they won't lead.
-func (p *plan) reserveNames(snapshot *status.Snapshot, caller handler.Caller, set string, in api.ReleaseRequest) ([]string, error) {
+func (p *plan) reserveNames(
+	snapshot *status.Snapshot, caller handler.Caller, set string, in api.ReleaseRequest,
+) (_ []string, closed bool, _ error) {
 	release := shortnames.Release{Set: set, Units: make(map[unit.Name][]byte, len(in.Units)), LeftOut: in.LeftOut}
 	for _, u := range in.Units {
 		release.Units[u.Name] = p.Text(u.File)
@@ -21,14 +23,14 @@ func (p *plan) reserveNames(snapshot *status.Snapshot, caller handler.Caller, se
 	if in.BackTo == 0 { // the files of an earlier release can't be corrected
 		staysOpen, err := change.CheckCallers()
 		if err != nil {
-			return nil, err
+			return nil, false, err
 		}
 		if staysOpen != "" {
 			p.Notes = append(p.Notes, staysOpen)
-			return nil, nil
+			return nil, false, nil
 		}
 	}
 	namesakes := shortnames.Namesakes(snapshot, release, len(names) > 0, !caller.IsDeployer())
 	p.Notes = slices.Concat(p.Notes, notes, namesakes, change.Notes(!caller.IsDeployer()))
-	return change.Names(), nil
+	return change.Names(), change.Closes(), nil
 }
