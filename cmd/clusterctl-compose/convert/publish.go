@@ -59,12 +59,35 @@ func (s *service) hold(w routes.Wish) (why, fix string) {
 	case policy == declare.Always:
 	case policy != "":
 		return "this cluster publishes only on request", askToPublish
+	case s.p.declared().Strict && !s.isPublished(w):
+		return "a strict cluster publishes new routes only on request", askToPublish
 	case w.Sticky && !s.isDeployedSticky() && s.isDeployedWithout(w.Route): // 0.4 has withheld it
 		return "the service is deployed without it", askToPublish
 	case w.New && !w.IsGuarded() && s.isDeployedWithout(w.Route):
 		return "it would become public, and the service is deployed without it", askToPublish
 	}
 	return "", ""
+}
+
+// isPublished says whether a service has a route already. A new guard on a host of the project counts,
+// too: to hold it back would take the host's other routes with it.
+func (s *service) isPublished(w routes.Wish) bool {
+	for name, deployed := range s.p.deployed().Services {
+		for text := range strings.Lines(deployed.Text) {
+			value, isRoute := strings.CutPrefix(text, "Route=")
+			if !isRoute {
+				continue
+			}
+			rules, _ := route.ParseLine(strings.Fields(strings.ReplaceAll(value, "%%", "%"))) // the cluster has accepted it
+			for _, r := range rules {
+				isSame := name == s.Name && r.Route == w.Route
+				if isSame || w.IsGuarded() && r.Host == w.Route.Host {
+					return true
+				}
+			}
+		}
+	}
+	return false
 }
 
 func (s *service) isDeployedWithout(r route.Route) bool {

@@ -130,3 +130,29 @@ func TestStickyLabelNeedsNewMachines(t *testing.T) {
 	r.Deployed.LacksSticky = true
 	checkOutcome(t, "one is older", Project(t.Context(), r), "!Route=a.example | too old for sticky=yes")
 }
+
+func TestPublishingInAStrictCluster(t *testing.T) {
+	const has = "\nRoute=a.example"
+	const lacks = "!\nRoute | a strict cluster publishes new routes only on request"
+	guarded := behind("ipallowlist.sourcerange=::1")
+	for _, tt := range []struct{ name, policy, deployed, text, want string }{
+		{"a new service", "", "", labelled(), lacks},
+		{"with a guard", "", "", guarded, lacks},
+		{"labels that were just added", "", "[Unit]\n", labelled(), lacks},
+		{"another host", "", "Route=b.example\n", labelled(), lacks},
+		{"requested", "", "", labelled() + "    x-cluster: {Publish: true}\n", has},
+		{"declared", declare.Always, "", labelled(), has},
+		{"published so far", "", "Route=a.example\n", labelled(), has},
+		{"a guard on a published host", "", "Route=a.example/shop\n", guarded, has + " allow="},
+	} {
+		r := requestFor(t, tt.text)
+		r.Declared = &declare.List{Declarations: []declare.Declaration{{Kind: declare.Publish, Meaning: tt.policy}}}
+		r.Declared.Strict = true
+		p := Project(t.Context(), r)
+		if p.AsksDeployed && tt.deployed != "" {
+			r.Deployed.Services = map[string]compose.DeployedService{"web": {Text: tt.deployed}}
+			p = Project(t.Context(), r)
+		}
+		checkOutcome(t, tt.name, p, tt.want)
+	}
+}
