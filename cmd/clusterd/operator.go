@@ -61,6 +61,9 @@ A unit may run any program as any user. So an operator has root access to the ma
 		if err := identity.RegisterOperator(cmd.Context(), c.Socket(), cert); err != nil {
 			fmt.Fprintf(stderr, "clusterd: note: clusterctl operator list shows it once it is used: %v\n", err)
 		}
+		for _, note := range identity.DescribeSets(cmd.Context(), c.Socket(), want.Sets) {
+			fmt.Fprintf(stderr, "clusterd: note: %s\n", note)
+		}
 		if !cmd.Flags().Changed("role") {
 			fmt.Fprintf(stderr, "clusterd: note: %[1]s is an admin, the default: %[1]s may do everything, also take backups with all keys and secrets. "+
 				"For fewer rights: clusterctl operator revoke %[1]s, and make another certificate with --role viewer or --role operator\n", want.Name)

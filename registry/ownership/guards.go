@@ -176,6 +176,8 @@ func (l *Ledger) JudgeGuards(set string) (refused []unit.SyntaxError) {
 		return []unit.SyntaxError{{File: string(all[guardedMax].unit), Line: all[guardedMax].line,
 			What: fmt.Sprintf("the set %s would have more than %d guarded routes, the limit for a deployer", set, guardedMax), Fix: "guard a common path or a wildcard"}}
 	}
+	refused = l.judgeNamed(set)
+	keepsRoutes := l.keepsRoutes(set)
 	for _, request := range s.requests() {
 		was, is := s.before.match(request), s.after.match(request)
 		for _, r := range is {
@@ -189,6 +191,9 @@ func (l *Ledger) JudgeGuards(set string) (refused []unit.SyntaxError) {
 			refused = append(refused, l.keepsGuards(set, request, old)...)
 		}
 		refused = append(refused, s.keepsConfirm(set, request)...)
+		if keepsRoutes {
+			refused = append(refused, s.keepsRoute(set, request)...)
+		}
 	}
 	return slices.Compact(refused)
 }

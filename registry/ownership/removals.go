@@ -108,6 +108,9 @@ func (l *Ledger) judgeDroppedKeys(m Member, needs []confine.Need) (found []unit.
 // Unrequired returns a note for each new guard that a deployer could get rid of, by removing its
 // route and adding it again.
 func (l *Ledger) Unrequired(set string) (notes []string) {
+	if l.keepsRoutes(set) {
+		return nil
+	}
 	s := l.routesOf(set)
 	for _, r := range s.after.guarded() {
 		isOld := slices.ContainsFunc(s.before.match(r.Route), func(old unitRule) bool { return enforces(old.Guards, r.Guards) })

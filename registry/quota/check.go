@@ -109,15 +109,26 @@ func (u *Upload) Read(to []byte) (int, error) {
 	return n, err
 }
 
-// Warnings names the limits that a set with deployers lacks.
-func Warnings(view registry.View, set string) []string {
-	g, flags := registry.GrantOf(view, set), ""
+// The limits that a warning suggests, and that a strict cluster gives to a new set with deployers.
+const (
+	DefaultRecordBytes = 64 << 20
+	DefaultImageBytes  = 20 << 30
+)
+
+// LackingFlags returns the flags of clusterctl grant for the limits that a grant lacks, each after a blank.
+func LackingFlags(g *registry.Grant) (flags string) {
 	if g.GetRecordBytes() == 0 {
-		flags += " --records 64M"
+		flags += fmt.Sprintf(" --records %dM", DefaultRecordBytes>>20)
 	}
 	if g.GetImageBytes() == 0 {
-		flags += " --images 20G"
+		flags += fmt.Sprintf(" --images %dG", DefaultImageBytes>>30)
 	}
+	return flags
+}
+
+// Warnings names the limits that a set with deployers lacks.
+func Warnings(view registry.View, set string) []string {
+	flags := LackingFlags(registry.GrantOf(view, set))
 	if flags == "" {
 		return nil
 	}

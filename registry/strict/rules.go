@@ -30,6 +30,12 @@ func table() []rule {
 		{"viewers", "viewers get no bundled files, and the audit log has no arguments of exec", viewerFindings},
 		{"machines-read", "root on a machine that is no control machine can't read the cluster", readerFindings},
 		{"authority", "clusterctl ingress ca prints the root only once it is limited to domains", nil},
+		{"deployers", "a set is isolated and limited when it gets its first deployer", deployerFindings},
+		{"groups", "a deployer needs a grant to add a volume to a group with copies or backups", groupFindings},
+		{"short-names", "a new set with --as reaches no other set by a short name", shortNameFindings},
+		{"labels", "the labels of a compose file publish a new route only on request", labelFindings},
+		{"allow", "a new or changed allow= admits containers and machines only if it names them", allowFindings},
+		{"host-names", "no worker gets the host name of a removed machine", hostNameFindings},
 	}
 }
 

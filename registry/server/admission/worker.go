@@ -1,6 +1,7 @@
 package admission
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"strings"
@@ -55,7 +56,22 @@ func mayJoinAsWorker(p *status.Snapshot, request api.JoinRequest) error {
 			return api.Refused(taken, "address", other.GetAddress(), m)
 		}
 	}
-	return checkPins(p.View, request)
+	return cmp.Or(checkRemovedNames(p.View, request.Hostname), checkPins(p.View, request))
+}
+
+// checkRemovedNames refuses the host name of a removed machine in a strict cluster. Units may still name
+// it, and would bring their secrets to the worker.
+func checkRemovedNames(view registry.View, hostname string) error {
+	if !registry.IsStrict(view) {
+		return nil
+	}
+	for _, mark := range status.RemovedMachines(view) {
+		if strings.EqualFold(mark.GetHostname(), hostname) {
+			return api.Refused("join: %s is the host name of a removed machine, which a strict cluster gives to no worker; "+
+				"set another host name with hostnamectl, or join with an ordinary token", hostname)
+		}
+	}
+	return nil
 }
 
 // checkPins refuses a worker that would match MachineID= with another machine's id, whole or shortened.

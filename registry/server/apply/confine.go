@@ -164,6 +164,10 @@ func mayDeploy(view registry.View, m ownership.Member, caller handler.Caller) er
 	if !caller.Sees(m.Set) {
 		return api.Refused("%s: a deployer's unit must belong to one of its sets; run clusterctl apply", m.Name)
 	}
+	// The defaults are written when the certificate is listed, which may have failed a moment ago.
+	if !registry.GrantOf(view, m.Set).GetIsolated() && ownership.AwaitsDefaults(view, m.Set) {
+		return api.Conflict("%s: your certificate is not listed yet, so the set %s lacks its limits; try again in a minute", m.Name, m.Set)
+	}
 	// Older release: as the leader it creates instances of any template, and nobody checks them.
 	if err := feature.Require(view, feature.Confinement); err != nil {
 		return fmt.Errorf("%s: %w", m.Name, err)

@@ -41,6 +41,9 @@ func (c *changeSet) checkSets(p *status.Snapshot, steps []step, caller handler.C
 		if err := quota.CheckUnits(p.View, set, changed, func(h unit.Hash) []byte { return c.text(p.View, h) }); err != nil {
 			return err
 		}
+		if err := c.checkAdditions(p, set, steps); err != nil {
+			return err
+		}
 		if c.isRelease {
 			c.noteOnce(quota.Warnings(p.View, set)...)
 			c.noteOnce(ownership.ControlWarnings(p.View, set)...)

@@ -103,6 +103,7 @@ func (m Mark) encode(machine *registry.Machine) []byte {
 		Who:            m.Who,
 		RemovedUnixMs:  m.At.UnixMilli(),
 		FencesWithinMs: promise.Within.Milliseconds(),
+		Hostname:       machine.GetHostname(),
 	})
 }
 

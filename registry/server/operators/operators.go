@@ -9,6 +9,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/ownership"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
@@ -86,7 +87,8 @@ func planCertificate(view registry.View, who handler.Caller, madeBy string) ([]r
 	})
 	slices.SortStableFunc(record.Certificates, func(a, b *registry.OperatorCertificate) int { return int(b.IssuedUnixMs - a.IssuedUnixMs) })
 	record.Certificates = record.Certificates[:min(len(record.Certificates), certificatesMax)]
-	return []registry.Guard{guard}, []registry.Op{{Key: guard.Key, Value: registry.Encode(record)}}, nil
+	guards, ops, err := ownership.Defaults(view, pki.SetsOf(who.Cert))
+	return append(guards, guard), append(ops, registry.Op{Key: guard.Key, Value: registry.Encode(record)}), err
 }
 
 // Record is a person's record, to be changed, with the guard of that change.

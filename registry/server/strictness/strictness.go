@@ -77,7 +77,7 @@ func planSwitch(p *status.Snapshot, wanted bool, who string) (calls.Plan, transa
 	if err != nil {
 		return plan, transaction{}, err
 	}
-	record := &registry.Strict{SinceUnixMs: p.Now.UnixMilli(), Who: who}
+	record := &registry.Strict{SinceUnixMs: p.Now.UnixMilli(), Who: who, EarlierAllows: strict.EarlierAllows(p)}
 	change.guards = append(change.guards, rise.Guards...)
 	change.ops = append(rise.Ops, registry.Op{Key: registry.StrictKey, Value: registry.Encode(record)})
 	plan.Rules = strict.Rules(p)

@@ -1,0 +1,39 @@
+package identity
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/grant"
+	"github.com/clusterd/clusterd/registry/calls/strict"
+)
+
+// DescribeSets says how a strict cluster restricts the sets of a new deployer, and where it can't.
+func DescribeSets(ctx context.Context, socket string, sets []string) (notes []string) {
+	if len(sets) == 0 {
+		return nil
+	}
+	var list grant.List
+	// RegisterOperator has reported a cluster that doesn't answer, and an older one is not strict.
+	_ = askLocal(ctx, socket, func(ctx context.Context, client *api.Client) error {
+		state, err := strict.GetCall.Do(ctx, client, api.None{})
+		if err == nil && state.Strict {
+			list, err = grant.ListCall.Do(ctx, client, api.None{})
+		}
+		return err
+	})
+	for _, g := range list.Grants {
+		if !g.Isolated || !slices.Contains(sets, g.Set) {
+			continue
+		}
+		notes = append(notes, fmt.Sprintf("the set %s is isolated, so it runs only images that are pushed for it or granted with --run-image; "+
+			"see clusterctl grant list --set %[1]s --output wide", g.Set))
+		if !g.NoControlMachines {
+			notes = append(notes, fmt.Sprintf("the set %s may run on control machines, which have the cluster's keys; "+
+				"with a worker in the cluster, prevent that: clusterctl grant --set %[1]s --no-control-machines", g.Set))
+		}
+	}
+	return notes
+}

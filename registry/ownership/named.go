@@ -1,0 +1,51 @@
+package ownership
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/clusterd/clusterd/registry/ingress/inside"
+	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/ingress/route"
+)
+
+// judgeNamed refuses a deployer's allow= that begins to name containers or machines. In a strict cluster
+// that weakens the guard, although the networks are within those that the route has, or must have.
+func (l *Ledger) judgeNamed(set string) (refused []unit.SyntaxError) {
+	naming := inside.NamingOf(l.view)
+	s := l.routesOf(set)
+	if !naming.IsStrict || len(s.after.guarded()) == 0 {
+		return nil
+	}
+	machines := inside.MachineAddresses(l.view)
+	for _, request := range s.requests() {
+		for _, r := range s.after.match(request) {
+			for _, bound := range s.boundsOf(request, r, naming) {
+				if named, found := inside.NewlyNamed(bound.Allow, r.Allow, machines); found {
+					refused = append(refused, unit.SyntaxError{File: string(r.unit), Line: r.line,
+						What: fmt.Sprintf("allow=%s lets the cluster's containers call %s, which a strict cluster refuses them now", named, request),
+						Fix:  "leave that network out, or ask an operator to make this change"})
+				}
+			}
+		}
+	}
+	return refused
+}
+
+// boundsOf returns the guards that a rule may not weaken for a request; none if its allow= stays as it is.
+func (s *setRoutes) boundsOf(request route.Route, next unitRule, naming inside.Naming) (bounds []route.Guards) {
+	for _, old := range s.before.match(request) {
+		if old.unit == next.unit && slices.Equal(old.Allow, next.Allow) {
+			return nil
+		}
+		if naming.Binds(old.Rule) && !s.grant.GetMayUnprotect() {
+			bounds = append(bounds, s.notRuledByGrant(request, old.Guards))
+		}
+	}
+	for _, required := range s.required {
+		if Covers(required.Route, request) {
+			bounds = append(bounds, required.Guards)
+		}
+	}
+	return bounds
+}
