@@ -243,7 +243,7 @@ func (c *checker) unknownKey(a assignment, elsewhere []string) {
 		c.unknown(a.Line, fmt.Sprintf("%s= belongs in [%s], which a .%s doesn't have", a.key, strings.Join(elsewhere, "], ["), c.name.Type()), "take it out")
 		return
 	}
-	if advice := foreignKeyAdvice(a.key); advice != "" && !c.file.fromQuadlet() {
+	if advice := suggest.ForeignKey(a.key); advice != "" && !c.file.fromQuadlet() {
 		c.unknown(a.Line, what, advice)
 		return
 	}
@@ -266,7 +266,7 @@ func (c *checker) unknownKey(a assignment, elsewhere []string) {
 		return
 	}
 	if c.file.fromQuadlet() { // such a file runs as it is with podman, and the key is no known mistake
-		fix := cmp.Or(foreignKeyAdvice(a.key), "take it out, or begin its name with X-")
+		fix := cmp.Or(suggest.ForeignKey(a.key), "take it out, or begin its name with X-")
 		c.warn(a.Line, what+", and systemd ignores it", fix)
 		return
 	}

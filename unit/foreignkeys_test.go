@@ -12,6 +12,8 @@ func TestAdviceKnowsOtherProgramsKeys(t *testing.T) {
 		"Replicas=3":                      "use Instances= in [X-Cluster]",
 		"[X-Cluster]\nnodeSelector=a=b":   "use MachineMetadata=",
 		"[X-Cluster]\nupdate_config=x":    "use UpdateOrder=",
+		"[X-Cluster]\nRestart=always":     "use Restart= in [Service]",
+		"[X-Cluster]\ndepends_on=db":      "use After=",
 		"Volume=data:/data":               "use StateDirectory=",
 		"[X-Cluster]\nReplace=a.service":  "use Replaces=",
 		"[Unit]\nConflicts=web@*.service": "move it to [X-Cluster]",

@@ -193,7 +193,7 @@ func (t optionTable) find(name string) *optionKey {
 
 // advice says what to write instead of an unknown key.
 func (t optionTable) advice(unknown string) string {
-	if advice := foreignKeyAdvice(unknown); advice != "" {
+	if advice := suggest.ForeignKey(unknown); advice != "" {
 		return advice
 	}
 	return "use " + t.suggest(unknown)

@@ -191,6 +191,8 @@ func didYouMean(section, name string, known map[string]key) string {
 	switch {
 	case known[own].do != nil:
 		return "did you mean " + own + "=?"
+	case other == "" && !strings.EqualFold(best, name) && suggest.ForeignKey(name) != "":
+		return suggest.ForeignKey(name)
 	case strings.EqualFold(best, name), best != "" && other == "":
 		return "did you mean " + best + "=?"
 	case other != "":

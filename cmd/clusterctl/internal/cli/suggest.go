@@ -39,7 +39,8 @@ var foreignCommands = map[string]string{
 	"show-environment":  "variables are in the unit's file, in Environment=: clusterctl cat UNIT",
 	"unset-environment": "variables are in the unit's file, in Environment=: clusterctl edit UNIT",
 	// fleetctl
-	"ssh": "for a shell in a unit: clusterctl exec -it UNIT sh; on a machine: clusterctl shell MACHINE",
+	"ssh":        "for a shell in a unit: clusterctl exec -it UNIT sh; on a machine: clusterctl shell HOST",
+	"fd-forward": "it is not needed: use --endpoint ssh://USER@HOST",
 	// kubectl
 	"pods":          "see clusterctl list-units",
 	"replace":       "use clusterctl apply DIRECTORY, or clusterctl start --replace FILE",

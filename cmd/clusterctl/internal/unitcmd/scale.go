@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -65,6 +66,10 @@ type scaleResult struct {
 }
 
 func scaleArgs(args []string) (template unit.Name, to int, err error) {
+	if name, number, isDockers := strings.Cut(args[0], "="); isDockers {
+		const format = "scale %s: for a template, write clusterctl scale %s@ %s; for a compose service, clusterctl compose scale %[1]s"
+		return "", 0, cli.UsageError(format, args[0], strings.TrimSuffix(name, "@"), number)
+	}
 	template, err = cli.ParseName(args[0])
 	switch {
 	case err != nil:

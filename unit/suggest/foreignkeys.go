@@ -1,11 +1,11 @@
-package unit
+package suggest
 
 import "strings"
 
-// foreignKeyAdvice says what to write for a key of compose, docker, Kubernetes or Nomad; it is empty
+// ForeignKey says what to write for a key of compose, docker, Kubernetes or Nomad; it is empty
 // for any other key. It comes before the search for a similar key, which would answer Replicas= with
 // Replaces=.
-func foreignKeyAdvice(key string) string {
+func ForeignKey(key string) string {
 	word := strings.NewReplacer("_", "", "-", "").Replace(strings.ToLower(key))
 	switch word {
 	case "replicas", "replica", "replicacount", "count", "scale":
@@ -36,7 +36,11 @@ func foreignKeyAdvice(key string) string {
 		return "use StateDirectory= in [Service], or Volume= in [Container]"
 	case "livenessprobe", "readinessprobe", "healthcheck":
 		return "use HealthCmd= in [Container], or WatchdogSec= in [Service]"
-	case "restartpolicy":
+	case "dependson":
+		return "use After= in [Unit], or in [X-Cluster] for a unit on another machine"
+	case "ports", "containerport":
+		return "use PublishPort= in [Container], or Route= in [X-Cluster]"
+	case "restart", "restartpolicy":
 		return "use Restart= in [Service]"
 	case "schedule", "cron", "cronjob":
 		return "use OnCalendar= in a .timer file"
