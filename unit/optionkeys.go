@@ -67,7 +67,7 @@ var optionKeys = sync.OnceValue(func() optionTable {
 			"`clusterctl apply` submits the unit, but does not start it.",
 			each((*optionReader).start), func(r *optionReader) { r.Submitted = false }),
 		field("Instances", option.OneWord, option.NoRestart, "3",
-			"`clusterctl apply` runs this many instances of the template.",
+			"`clusterctl apply` and `clusterctl start DIRECTORY` run this many instances of the template.",
 			each((*optionReader).instances), func(r *optionReader) { r.Instances = 0 }),
 		field("Data", option.OneWord, option.NoRestart, "fresh",
 			"The unit may start on another machine with empty volumes and directories, and shares no volume with other units. Use it for caches.",

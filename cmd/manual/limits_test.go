@@ -112,6 +112,7 @@ var limitSources = map[string][]string{
 	"volumes and secrets in one `grant`":               {"registry/calls/grant.NamesMax"},
 	"the name after `--as`":                            {"unit/scope.NameMax"},
 	"a set's name":                                     {"registry/api.SetNameMax"},
+	"a set's origin":                                   {"registry/api.SetOriginSizeMax"},
 	"`--job-timeout`":                                  {"registry/api.JobTimeoutDaysMax"},
 	"all `--image` values of one `apply`":              {"registry/api.ReleaseImagesSizeMax"},
 	"names and digests of a unit's images":             {"registry/api.UnitImagesSizeMax"},

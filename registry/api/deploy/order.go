@@ -7,7 +7,6 @@ import (
 
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/suggest"
 )
 
 // Group is units that change together: one unit, or a template's instances that have one text.
@@ -108,33 +107,6 @@ func graph(files []File) ([]Group, [][]edge) {
 		}
 	}
 	return groups, edges
-}
-
-// LostOrderings warns of each After= in a changed file that probably means a unit of the plan, but
-// names none: a misspelled name, or a template. The unit would not wait for it.
-func (p Plan) LostOrderings() (warnings []string) {
-	names, warned := map[unit.Name]bool{}, map[*Text]bool{}
-	for _, s := range p {
-		names[s.Name] = true
-	}
-	for _, s := range p {
-		if s.Change.File == "" || warned[s.Text] {
-			continue
-		}
-		warned[s.Text] = true
-		for _, d := range s.parsed.Dependencies(s.Name) {
-			template, _ := d.Unit.Template()
-			if d.Kind != "After" || names[d.Unit] || d.Unit.Type() != "service" {
-				continue
-			}
-			if instance, _ := d.Unit.Instance(); names[template] && instance == s.Name.Prefix() {
-				warnings = append(warnings, fmt.Sprintf("%s: After=%s means %s, which doesn't exist; name each instance to wait for", s.Position(d.Line), template, d.Unit))
-			} else if i := slices.IndexFunc(p, func(other Step) bool { return template == "" && suggest.IsTypo(string(d.Unit), string(other.Name)) }); i >= 0 {
-				warnings = append(warnings, fmt.Sprintf("%s: After=%s is not among the files, so it is not waited for; did you mean %s?", s.Position(d.Line), d.Unit, p[i].Name))
-			}
-		}
-	}
-	return warnings
 }
 
 // group returns the groups in the order of their first files, and each unit's group.

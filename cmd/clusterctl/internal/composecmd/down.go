@@ -43,6 +43,7 @@ a question. External volumes, paths such as ./data, and volumes that another uni
 		if *volumes && len(d.Files) == 0 {
 			return cli.UsageError("compose down: only the compose file says which volumes are external, so -v needs it; go to the project's directory, or add -f FILE")
 		}
+		c.warnOfOtherOrigin(ctx, d)
 		if err := d.checkOrigin(ctx); err != nil {
 			return err
 		}

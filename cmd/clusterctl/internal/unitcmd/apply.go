@@ -45,9 +45,9 @@ fails, all get back what they had. The cluster finishes a release by itself. A l
 waits for its turn. See clusterctl help releases.
 
 Units remember the set they belong to. Its name is that of the directory, or the one
-that --set gives. Units of another set are refused. So is a directory that shares no
-unit with the set of its name, unless --set names it. Single unit files destroy
-nothing, unless --set is given.
+that --set gives. Units of another set are refused. Unless --set names the set, so is a
+directory that shares no unit with it, and a removal from another git repository or
+path than the set came from. Single unit files destroy nothing, unless --set is given.
 
 With --as, the directory runs as a separate copy, such as staging: its units, volumes,
 networks and secrets get that name as a prefix. Further directories are overlays, which
@@ -105,6 +105,7 @@ systemctl cat writes them.`,
 		a.jobTimeout, a.rebuild, a.needsSnapshot = *jobTimeout, *rebuild, !*noSnapshot
 		a.pull, a.noPrecheck = *pull, *noPrecheck
 		a.interrupt = *interrupt
+		a.isSetNamed = *set != ""
 		return a.run(cmd.Context(), target, applyOptions{args: args, stdin: *stdin, yes: *yes, dry: *dry, wait: wait})
 	})
 	return cmd
@@ -134,6 +135,9 @@ func (a *application) run(ctx context.Context, target deploy.Set, o applyOptions
 		return err
 	}
 	a.reportPlan(target.Name)
+	if err := a.checkTakeover(ctx, target, o.args); err != nil {
+		return err
+	}
 	if err := a.checkKeeping(ctx); err != nil {
 		return err
 	}
@@ -236,6 +240,8 @@ type application struct {
 	kept       []api.Unit             // the members that it leaves as they are
 	units      map[unit.Name]api.Unit // of the files, as the plan has found them
 	programs   []*program.Program     // that travel with the files
+	members    []api.Unit             // of the set, before the plan
+	surplus    []deploy.Surplus
 	noPrecheck bool
 	repair     problems.Repair
 	releaser
@@ -288,6 +294,9 @@ func (a *application) prepare(ctx context.Context, set deploy.Set, args []string
 		return fmt.Errorf("apply: %w", err)
 	}
 	a.units = cluster.Units
+	isGone := func(u api.Unit) bool { return u.Target == api.TargetGone }
+	a.members = slices.DeleteFunc(slices.Clone(cluster.Members), isGone)
+	a.surplus = cluster.Surplus(set)
 	if err := a.planBuilds(ctx, builds, set, cluster); err != nil {
 		return err
 	}
@@ -428,12 +437,14 @@ func (a *application) source(s deploy.Step) unitfile.Source {
 // do, or the user doesn't want it done.
 func (a *application) confirm(ctx context.Context, yes, dry bool) (done bool, err error) {
 	a.print()
+	a.warnOfRemovals()
+	a.warnOfSurplus()
 	a.warnOfUnsetSecrets(ctx)
 	a.warnOfRootlessChecks()
 	a.warnOfImageVolumes(ctx)
 	a.p.WarnEach(a.plan.RequiredOneshots())
 	a.noteRelease()
-	a.p.WarnEach(a.plan.LostOrderings())
+	a.warnOfIneffective(ctx)
 	a.p.WarnEach(a.plan.Cycles())
 	a.adviseOnQuorums(ctx)
 	a.p.NoteAll(a.provision.Notes)

@@ -30,6 +30,9 @@ func (a *application) reportPlan(set string) {
 	if a.checked != nil {
 		plan.Routes = a.checked.Routes
 	}
+	for _, s := range a.surplus {
+		plan.Surplus = append(plan.Surplus, s.Instances...)
+	}
 	for _, b := range a.due {
 		plan.Prepares = append(plan.Prepares, cli.Change{Kind: "image", Name: b.Tag, Action: "build"})
 	}

@@ -45,7 +45,7 @@ func NewRestart(p *cli.Program) *cobra.Command {
 	return newChange(p, &cobra.Command{
 		Use:     "restart UNIT...",
 		Short:   "Stop and start units on their machines",
-		Long:    "Stop and start units on their machines. An instance takes the newest text of its\ntemplate, unless it has one of its own. A pattern restarts only units that are launched. A\nunit that you name is launched in any case.",
+		Long:    "Stop and start units on their machines. An instance takes the newest text of its\ntemplate, unless it has one of its own. A pattern restarts only units that are launched. A\nunit that you name is launched in any case. A local file is not deployed: use start --replace.",
 		Example: "  clusterctl restart busybox\n  clusterctl restart 'web@*'",
 	}, func(u api.Unit) (api.Change, string) {
 		return api.Change{Name: u.Name, Target: "launched", Restart: true, Existing: true}, ""
@@ -170,6 +170,9 @@ func newChange(p *cli.Program, cmd *cobra.Command, change func(api.Unit) (api.Ch
 		units, err := cli.ResolveUnits(cmd.Context(), client, verb, args)
 		if err != nil {
 			return err
+		}
+		if verb == "restart" {
+			warnOfEditedFiles(cmd.Context(), p, client, args, units)
 		}
 		request := api.Apply{Why: *why}
 		var names []unit.Name

@@ -30,7 +30,8 @@ func (a *application) readProject(ctx context.Context) (deploy.Set, error) {
 		return deploy.Set{}, err
 	}
 	c.Project.Warnings = append(c.Project.Warnings, provision.EditWarnings(ctx, a.client, c.Project.Needs.Sent)...)
-	return deploy.Set{Name: c.Project.Name, Renamed: a.env.As != "", Named: a.env.As == "" && c.Request.Name != ""}, c.Report(a.p)
+	isNamed := a.isSetNamed || a.env.As == "" && c.Request.Name != ""
+	return deploy.Set{Name: c.Project.Name, Renamed: a.env.As != "", Named: isNamed}, c.Report(a.p)
 }
 
 // addVolumes tells a conversion which volumes the cluster has.

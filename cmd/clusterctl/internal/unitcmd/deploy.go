@@ -67,7 +67,7 @@ in the cluster, then for a local template.
 Files may be podman's Quadlet files: web.container makes web.service, and pgdata.volume
 makes pgdata-volume.service. For a directory, all its unit files are used. A unit that a
 timer, socket, path, OnFailure= or OnSuccess= among them starts is not started directly,
-and templates are only submitted.
+and of a template, the instances that Instances= asks for are started.
 With -, files come from standard input, as with submit.`,
 		Example: `  clusterctl start ./busybox.service
   clusterctl start ./shop
@@ -138,6 +138,11 @@ func deployRequest(
 ) (request api.Apply, names []unit.Name, files map[unit.Name]string, err error) {
 	request = api.Apply{Files: map[unit.Hash][]byte{}, AllowUnknown: flags.allowUnknown}
 	unitfile.WarnOfFiles(p, deployments)
+	if target != "" {
+		if deployments, err = withInstances(p, verb, deployments); err != nil {
+			return request, nil, nil, err
+		}
+	}
 	var asked []unit.Name
 	for _, d := range deployments {
 		names = append(names, d.Name)
@@ -151,6 +156,7 @@ func deployRequest(
 		return request, nil, nil, fmt.Errorf("%s: %w", verb, err)
 	}
 	var errs []error
+	var sent []deploy.File
 	files = map[unit.Name]string{}
 	byOthers := deploy.StartedByOthers(output.Map(deployments, func(d unitfile.Source) deploy.File { return deploy.NewFile(d.Name, d.File, d.Text) }))
 	for i, d := range deployments {
@@ -163,6 +169,9 @@ func deployRequest(
 			d.Send(request.Files)
 			files[d.Name] = d.File
 		}
+		if change.File != "" && !d.Implied {
+			sent = append(sent, planFile(d))
+		}
 		change.Target = target
 		if target != "" && (d.InDirectory && byOthers[d.Name] || d.Name.IsTemplate()) {
 			change.Target, names[i] = "", ""
@@ -173,6 +182,7 @@ func deployRequest(
 		}
 		request.Changes = append(request.Changes, change)
 	}
+	warnOfIneffective(ctx, p, client, sent, namesOf(deployments))
 	return request, names, files, cli.JoinDistinct(errs)
 }
 
@@ -241,6 +251,10 @@ func change(ctx context.Context, p *cli.Program, client *api.Client, verb string
 		source = found[template] // the local file is a template's, and the registry may have its own
 	}
 	fromTemplate := !inRegistry && source.Known && source.Target != "gone"
+	hasText := inRegistry || fromTemplate
+	if d.Implied && !flags.replace && hasText {
+		return change, nil // a local file that differs is reported once, for the template
+	}
 	if d.Text == nil {
 		if !inRegistry && !fromTemplate {
 			if info, err := os.Stat(d.Arg); err == nil && info.IsDir() {

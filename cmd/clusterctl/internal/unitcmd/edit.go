@@ -17,6 +17,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/unitreport"
 	"github.com/clusterd/clusterd/cmd/escape"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/api/deploy"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/bundle"
 )
@@ -109,6 +110,7 @@ func replaceText(ctx context.Context, p *cli.Program, client *api.Client, u api.
 	hash := unit.HashOf(text)
 	request.Files = map[unit.Hash][]byte{hash: text}
 	request.Changes = []api.Change{{Name: u.Name, File: hash, Replace: true, Existing: true}}
+	warnOfIneffective(ctx, p, client, []deploy.File{deploy.NewFile(u.Name, string(u.Name), text)}, []unit.Name{u.Name})
 	verb, name := "submit", unit.Name("")
 	switch u.Target {
 	case api.TargetLaunched:

@@ -17,6 +17,8 @@ type releaser struct {
 	jobTimeout time.Duration
 	basis      string // of the plan, once the user has confirmed it
 	tooOld     bool
+	origin     *api.SetOrigin // that the release records
+	isSetNamed bool           // by --set
 
 	interrupt     bool
 	needsSnapshot bool
@@ -76,7 +78,7 @@ func (a *application) pin() {
 func (a *application) releaseRequest() api.ReleaseRequest {
 	return api.ReleaseRequest{Units: a.releaseUnits(), Files: a.request.Files, Why: a.request.Why, AllowUnknown: a.request.AllowUnknown, LeftOut: a.env.LeftOut,
 		Images: a.images, JobTimeout: a.jobTimeout, Basis: a.basis, AssumeSecrets: a.request.AssumeSecrets,
-		NeedsSnapshot: a.needsSnapshot, Interrupt: a.interrupt, Shown: a.shown()}
+		NeedsSnapshot: a.needsSnapshot, Interrupt: a.interrupt, Shown: a.shown(), Origin: a.origin}
 }
 
 // shown returns the limits for a second plan, which the cluster makes if the release has to wait.

@@ -113,6 +113,7 @@ With -, files come from standard input, as with submit.`,
 			}
 		}
 		verifyOrder(files, results)
+		verifyEffects(cmd.Context(), p, *offline, files, results)
 		verifyConfirm(files, results, env.Compose.IsFound() || areDirectories(args))
 		if *offline && *set != "" {
 			verifyConfinedAlone(files, results)

@@ -56,7 +56,7 @@ func ListDirectories(p *cli.Program, verb string, args []string, member func(uni
 	if len(given) == 0 {
 		return nil, listing, cli.UsageError("%s: none of these is a unit file: %s", verb, strings.Join(passed, ", "))
 	}
-	listing, err = unitdir.List(paths, verb == "apply" || verb == "verify", member) // only these read Instances=
+	listing, err = unitdir.List(paths, verb != "submit", member) // which ignores Instances=
 	listing.UnreadCompose = warnOfUnread(p, unitdir.Unread(passed, paths))
 	noteSkipped(p, listing)
 	if i := slices.IndexFunc(paths, IsCompose); err != nil && i >= 0 && verb != "apply" && verb != "verify" {

@@ -45,6 +45,8 @@ type Source struct {
 	// InDirectory says that the user named the file's directory: units that another
 	// unit starts are then not started.
 	InDirectory bool
+	// Implied says that it is an instance that only Instances= in its template asks for.
+	Implied bool
 
 	programs []*program.Program // that travel with Text
 

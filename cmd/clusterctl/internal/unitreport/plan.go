@@ -21,6 +21,8 @@ type Plan struct {
 	BackTo    uint64 `json:"backTo,omitempty"` // the release that a rollback of the set restores
 	Units     []Step `json:"units"`
 	Unchanged int    `json:"unchanged"` // how many of the command's units need no step
+	// Surplus are the instances that keep running although they are beyond Instances=.
+	Surplus []unit.Name `json:"surplus,omitempty"`
 	// Prepares is the work that comes before the units, such as builds and new secrets.
 	Prepares []cli.Change `json:"prepares,omitempty"`
 	// Data and Routes are known in a dry run, and in the plan of a set.

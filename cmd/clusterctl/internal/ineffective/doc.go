@@ -1,0 +1,7 @@
+// Package ineffective finds the lines of unit files that are valid, but most likely don't do what
+// their author meant: a misspelled unit or metadata key, or shell syntax in a command.
+//
+// systemd and the engine accept such lines, and so does clusterctl, since a unit or key may still be
+// to come. [Find] returns warnings, for all commands that read unit files. It is pure: [Ask] gets
+// what it needs to know from the cluster, and asks nothing if the files answer all questions.
+package ineffective
