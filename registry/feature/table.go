@@ -117,6 +117,8 @@ var (
 
 	Programs = Define(Row{"programs that travel with units", 5, Control | Host, hasPrograms, notPlaced})
 
+	_ = describe(Row{"dry runs of moves, secrets and volumes", 5, Control, nil, refused})
+
 	_ = describe(Row{"moves that stop first", 5, Leader, nil,
 		"while it leads, a moved unit starts before its old copy has stopped"})
 

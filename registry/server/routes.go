@@ -107,6 +107,7 @@ func (s *Server) routes(c *Control, e, seen *handler.Env, w *handler.Writer) []h
 		strictness.Routes(e, w),
 		trust.Routes(e, w, remote, s.TryTrust),
 		units.Routes(seen, w, remote, c.Explain, s.Newest, journal.NewTail(seen, remote, s.Journal)),
+		units.MoveDryRun{Env: seen, Foresee: c.ForeseeMove, Explain: c.Explain}.Routes(),
 		usages.Routes(seen, remote, s.Past),
 		volumes.Routes(e, seen, w, remote, s.Volumes, c.ForeseeMove, releases.Rollbacks{Applier: applier}, replica.Lister{Remote: remote, Authority: c.Authority}),
 		operations.Routes(seen, w),

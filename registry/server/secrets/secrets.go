@@ -10,6 +10,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/dryrun"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/secret"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -37,6 +38,7 @@ func Routes(e, seen *handler.Env, w *handler.Writer, authority *pki.Authority, w
 		handler.Status(seen, api.SecretsCall, status.AnswerSecrets),
 		handler.JSON(api.SetSecretCall, h.setSecret),
 		handler.JSON(api.SetSecretsCall, h.setSecrets),
+		handler.JSON(dryrun.SetSecretsCall, h.dryRunSetSecrets),
 		handler.JSON(api.StoreSecretsCall, h.storeSecrets),
 		handler.JSON(api.DryRunStoreSecretsCall, h.dryRunStoreSecrets),
 		handler.Action(api.RemoveSecretCall, h.removeSecret),

@@ -35,10 +35,7 @@ func (h handlers) setSecrets(r *handler.Request, given api.SecretValues) (*api.S
 	if err != nil {
 		return nil, err
 	}
-	var names []string
-	for _, v := range given.Secrets {
-		names = append(names, v.Name)
-	}
+	names := namesOf(given)
 	all := strings.Join(names, ", ")
 	var t transaction
 	if _, err := h.Update(r.Context(), func(p *status.Snapshot) (_ []registry.Guard, _ []registry.Op, err error) {
@@ -59,6 +56,13 @@ func (h handlers) setSecrets(r *handler.Request, given api.SecretValues) (*api.S
 		return nil, fmt.Errorf("secret %s is set, but not all units that use it have it yet; run the same command again to finish: %w", all, err)
 	}
 	return &t.answer, nil
+}
+
+func namesOf(given api.SecretValues) (names []string) {
+	for _, v := range given.Secrets {
+		names = append(names, v.Name)
+	}
+	return names
 }
 
 // checkValues refuses what is wrong regardless of what the registry holds.

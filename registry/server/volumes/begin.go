@@ -36,8 +36,8 @@ func (h handlers) begin(r *handler.Request, in volumeop.Request) (*volumeop.Oper
 	if err := checkOperationID(id); err != nil {
 		return nil, err
 	}
-	if in.Import != nil && !api.ImportVolumeCall.Allow.Has(r.Caller.ID.Role) {
-		return nil, api.Refused("import: refused to %s; it needs the role admin", r.Caller)
+	if err := checkImporter(r.Caller, in); err != nil {
+		return nil, err
 	}
 	r.Audit.Because(in.Why)
 	in.Volumes = slices.Compact(slices.Sorted(slices.Values(in.Volumes)))
@@ -49,13 +49,7 @@ func (h handlers) begin(r *handler.Request, in volumeop.Request) (*volumeop.Oper
 			}
 		}
 		o := &registry.Operation{Id: id, AcceptedBy: string(h.Machine), Who: r.Caller.ID.Name, Why: calls.ClipReason(r.Audit.Why), TimeoutMs: in.Timeout.Milliseconds()}
-		if err := h.draft(r.Context(), p, o, in); err != nil {
-			return operation.Step{}, err
-		}
-		if err := checkSiblings(p, o); err != nil && len(in.Backups) == 0 { // a plan has named what stays
-			return operation.Step{}, err
-		}
-		return operation.Begin(p, o)
+		return h.firstStep(r.Context(), p, o, in)
 	})
 	if err != nil {
 		return nil, err
@@ -67,6 +61,26 @@ func (h handlers) begin(r *handler.Request, in volumeop.Request) (*volumeop.Oper
 	}
 	r.Audit.Add("operation", id, "volume", out.Parts[0].Volumes[0], "what", out.Title)
 	return out, nil
+}
+
+func checkImporter(caller handler.Caller, in volumeop.Request) error {
+	if in.Import != nil && !api.ImportVolumeCall.Allow.Has(caller.ID.Role) {
+		return api.Refused("import: refused to %s; it needs the role admin", caller)
+	}
+	return nil
+}
+
+// firstStep drafts an operation in o, and returns the writes that begin it.
+func (h handlers) firstStep(
+	ctx context.Context, p *status.Snapshot, o *registry.Operation, in volumeop.Request,
+) (operation.Step, error) {
+	if err := h.draft(ctx, p, o, in); err != nil {
+		return operation.Step{}, err
+	}
+	if err := checkSiblings(p, o); err != nil && len(in.Backups) == 0 { // a plan has named what stays
+		return operation.Step{}, err
+	}
+	return operation.Begin(p, o)
 }
 
 func isSameMove(p *status.Snapshot, o *registry.Operation, in volumeop.Request) bool {

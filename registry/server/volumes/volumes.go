@@ -15,6 +15,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/dryrun"
 	"github.com/clusterd/clusterd/registry/calls/paths"
 	"github.com/clusterd/clusterd/registry/calls/volumeop"
 	"github.com/clusterd/clusterd/registry/ownership"
@@ -49,6 +50,7 @@ func Routes(whole, e *handler.Env, w *handler.Writer, remote *handler.Remote, st
 		handler.Status(e, api.DataProblemsCall, answerDataProblems(e)),
 		handler.JSON(api.AcknowledgeDataCall, h.acknowledgeData),
 		handler.Action(api.RemoveVolumeCall, h.removeVolume),
+		handler.Action(dryrun.RemoveVolumeCall, h.dryRunRemoval),
 		handler.Stream(api.PlanVolumeMoveCall, h.planVolumeMove),
 		handler.Stream(api.MoveVolumeCall, h.moveVolume),
 		handler.Action(calls.LocalRemoveVolumeCall, h.dropVolume),
@@ -60,6 +62,7 @@ func Routes(whole, e *handler.Env, w *handler.Writer, remote *handler.Remote, st
 		handler.Stream(calls.LocalTakeVolumeCall, h.receiveVolume),
 		handler.JSON(volumeop.PlanRestoreCall, h.planRestore),
 		handler.JSON(volumeop.BeginCall, h.begin),
+		handler.JSON(dryrun.OperationCall, h.dryRunOperation),
 		handler.Stream(volumeop.FeedCall, h.feed),
 		handler.Action(volumeop.LocalLockCall, h.lockVolumes),
 		handler.JSON(volumeop.LocalDiscardCall, h.discardCopy),
@@ -115,11 +118,9 @@ func (h handlers) acknowledge(ctx context.Context, problem api.DataProblem) erro
 	return nil
 }
 
-func (h handlers) removeVolume(r *handler.Request, _ api.None) error {
-	p, err := h.Fresh(r.Context())
-	if err != nil {
-		return err
-	}
+// findRemovable returns the volume that a request names, unless its removal is refused. A replicated
+// volume has further checks when its dataset is changed.
+func (h handlers) findRemovable(r *handler.Request, p *status.Snapshot) (api.Volume, error) {
 	v, err := p.FindVolume(r.PathValue("volume"), r.URL.Query().Get("machine"), "")
 	if err == nil && r.Caller.IsDeployer() {
 		err = h.checkRemovalByDeployer(r, v)
@@ -127,17 +128,31 @@ func (h handlers) removeVolume(r *handler.Request, _ api.None) error {
 	if err == nil {
 		err = operation.CheckVolumeFree(p, v.Name, "")
 	}
-	if err == nil && v.Replication != nil {
-		return h.removeDataset(r, v)
+	if err != nil || v.Replication != nil {
+		return v, err
 	}
-	if err == nil {
-		err = p.Reachable(v)
+	if err := p.Reachable(v); err != nil {
+		return v, err
 	}
-	if err == nil {
-		err = volumemove.CheckIdle(p, v)
-	}
+	return v, volumemove.CheckIdle(p, v)
+}
+
+// namedVolumes are all volumes of a request for removal.
+func namedVolumes(r *handler.Request, v api.Volume) []string {
+	return slices.Sorted(slices.Values(append(r.URL.Query()["with"], v.Name)))
+}
+
+func (h handlers) removeVolume(r *handler.Request, _ api.None) error {
+	p, err := h.Fresh(r.Context())
 	if err != nil {
 		return err
+	}
+	v, err := h.findRemovable(r, p)
+	if err != nil {
+		return err
+	}
+	if v.Replication != nil {
+		return h.removeDataset(r, v)
 	}
 	if err := h.removeFrom(r.Context(), p, v); err != nil {
 		return err
@@ -149,7 +164,7 @@ func (h handlers) removeVolume(r *handler.Request, _ api.None) error {
 // removeDataset has all copies of a replicated volume deleted. Those on absent machines go when
 // these return.
 func (h handlers) removeDataset(r *handler.Request, v api.Volume) error {
-	named := slices.Sorted(slices.Values(append(r.URL.Query()["with"], v.Name)))
+	named := namedVolumes(r, v)
 	whole := false
 	err := replica.Change(r.Context(), h.Writer, v.Name, func(p *status.Snapshot, d status.Dataset) error {
 		err := p.RemoveFrom(d, named)

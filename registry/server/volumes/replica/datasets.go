@@ -64,6 +64,15 @@ func Find(p *status.Snapshot, volume string) (status.Dataset, error) {
 	return d, api.Conflict("volume %s is a plain directory; give its unit Copies= in [X-Cluster]", volume)
 }
 
+// FindToChange is [Find], and refuses a dataset that is being removed.
+func FindToChange(p *status.Snapshot, volume string) (status.Dataset, error) {
+	d, err := Find(p, volume)
+	if err == nil && d.Removed {
+		err = api.Conflict("volume %s is being removed", volume)
+	}
+	return d, err
+}
+
 // AskHolder makes a call about a {dataset} on the machine that holds it.
 func AskHolder[In, Out any](ctx context.Context, remote *handler.Remote, p *status.Snapshot, d status.Dataset, call api.Call[In, Out], in In) (*Out, error) {
 	holder := registry.MachineID(d.Holder)
@@ -84,10 +93,7 @@ func AskHolder[In, Out any](ctx context.Context, remote *handler.Remote, p *stat
 // Change writes a wish into the record of a volume's dataset, and into its machines' orders.
 func Change(ctx context.Context, w *handler.Writer, volume string, change func(*status.Snapshot, status.Dataset) error) error {
 	_, err := w.Update(ctx, func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
-		d, err := Find(p, volume)
-		if err == nil && d.Removed {
-			err = api.Conflict("volume %s is being removed", volume)
-		}
+		d, err := FindToChange(p, volume)
 		if err == nil {
 			err = change(p, d)
 		}

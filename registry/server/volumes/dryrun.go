@@ -1,0 +1,46 @@
+package volumes
+
+import (
+	"slices"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/registry/server/handler"
+	"github.com/clusterd/clusterd/registry/server/volumes/replica"
+)
+
+func (h handlers) dryRunRemoval(r *handler.Request, _ api.None) error {
+	p, err := h.Fresh(r.Context())
+	if err != nil {
+		return err
+	}
+	v, err := h.findRemovable(r, p)
+	if err != nil || v.Replication == nil {
+		return err
+	}
+	d, err := replica.FindToChange(p, v.Name)
+	if err != nil {
+		return err
+	}
+	return p.RemoveFrom(d, namedVolumes(r, v)) // it changes only d, which is decoded for this call
+}
+
+func (h handlers) dryRunOperation(r *handler.Request, in volumeop.Request) (*volumeop.Operation, error) {
+	if err := checkImporter(r.Caller, in); err != nil {
+		return nil, err
+	}
+	p, err := h.Fresh(r.Context())
+	if err != nil {
+		return nil, err
+	}
+	in.Volumes = slices.Compact(slices.Sorted(slices.Values(in.Volumes)))
+	o := &registry.Operation{AcceptedBy: string(h.Machine), Who: r.Caller.ID.Name}
+	if _, err := h.firstStep(r.Context(), p, o, in); err != nil {
+		return nil, err
+	}
+	if in.Backup != nil && !in.Backup.Replace {
+		o.Notes = append(o.Notes, "without --replace, the restore fails if a volume has data; only the real restore checks that")
+	}
+	return new(p.DescribeOperation(o)), nil
+}
