@@ -4,7 +4,7 @@ GO ?= go
 VERSION := $(shell sh cmd/release/version.sh)
 LDFLAGS := -s -w -X github.com/clusterd/clusterd/cmd/release.linked=$(VERSION)
 PACKAGES := systemd dbus libpam-systemd curl busybox-static git crun nftables iproute2 btrfs-progs e2fsprogs restic buildah ca-certificates gcc libc6-dev $(MORE_PACKAGES)
-TEST_PACKAGES := fish openssh-client xz-utils zsh
+TEST_PACKAGES := fish jq openssh-client xz-utils zsh
 DEPS_FOR_ROOT := $(if $(filter 0,$(shell id -u)),deps)
 BINARIES := clusterd clusterd-ingress clusterd-notify clusterd-tunnel clusterctl clusterctl-compose nsrun nsrun-device nsrun-image nsrun-network nsrun-output
 

@@ -38,6 +38,7 @@ var notTyped = map[string]string{
 	"upgrade":      "it needs packages of two releases; TestPackages types it",
 	"adding":       "it needs fresh servers and a laptop; TestThreeCommands and TestMachineAdd… follow it",
 	"rented":       "it needs machines behind NAT; TestRentedServer… follow it",
+	"scripts":      "it has only scripts; TestScriptsOfTheManual runs them",
 
 	"first-cluster": "it begins with fresh servers and a laptop; TestTutorial types it",
 }

@@ -112,6 +112,8 @@ func (o *operator) do(verb, rest string) {
 	case "#", "from":
 	case "clusterctl", "!":
 		o.enter(verb + " " + rest)
+	case "dry":
+		o.compareDryRun(rest)
 	case "problem":
 		o.problem = rest
 		o.Log(o.awaitStatus("the problem", patience, func(status string) bool {

@@ -17,6 +17,8 @@ func whyNoJSON(path string) string {
 		return "its result is files, byte for byte"
 	case "port-forward":
 		return "it serves until it is interrupted"
+	case "compose logs":
+		return "it prints a stream, of which journal --output json has the entries"
 	}
 	return ""
 }

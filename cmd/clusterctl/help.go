@@ -74,6 +74,18 @@ func completeHelp(help *cobra.Command, args []string, begun string) ([]string, c
 	return all, cobra.ShellCompDirectiveNoFileComp
 }
 
+type errorsResult struct {
+	cli.Facts
+	Kinds []errorKind `json:"kinds"`
+}
+
+type errorKind struct {
+	ID    api.ID `json:"id"`
+	Exit  int    `json:"exit"`
+	Means string `json:"means"`
+	Next  string `json:"next"`
+}
+
 func newErrors(p *cli.Program) *cobra.Command {
 	return &cobra.Command{
 		Use:   "errors [ID...]",
@@ -88,8 +100,11 @@ ID in brackets; answers of the API have it as error.id. IDs stay as they are.`,
 					return cli.Failure(api.ExitUnknown, "errors: no error has the ID %s; see clusterctl errors", arg)
 				}
 			}
+			result := &errorsResult{}
+			p.Answer(result)
 			for _, k := range kinds {
 				if len(args) == 0 || slices.Contains(args, string(k.ID)) {
+					result.Kinds = append(result.Kinds, errorKind{ID: k.ID, Exit: k.Exit, Means: k.Means, Next: k.Do})
 					fmt.Fprintf(p.Stdout, "%s, exit code %d: %s\n  next: %s\n", k.ID, k.Exit, k.Means, k.Do)
 				}
 			}

@@ -23,20 +23,23 @@ func main() { os.Exit(Run(os.Args[1:], os.Stdout, os.Stderr)) }
 
 // Run executes one command line and returns the exit code.
 func Run(args []string, stdout, stderr io.Writer) int {
-	return cli.ExitCode(execute(args, stdout, stderr))
+	return cli.ExitCode(execute(&cli.Program{Args: args, Stdout: stdout, Stderr: stderr, Getenv: os.Getenv}))
 }
 
-// execute executes one command line, prints its error, and returns that error.
-func execute(args []string, stdout, stderr io.Writer) error {
+// execute executes a program's command line, prints its error, and returns that error.
+func execute(p *cli.Program) error {
+	stdout := p.Stdout
+	stderr := p.Stderr
 	results, messages := escape.To(stdout), escape.To(stderr)
 	ctx, stop := cli.Interruptible(messages)
 	defer stop()
 	defer results.Flush()
 	defer messages.Flush()
-	p := &cli.Program{Args: args, Stdout: results, Stderr: messages, Getenv: os.Getenv}
+	p.Stdout = results
+	p.Stderr = messages
 	defer p.Close()
 	root := newRoot(p)
-	root.SetArgs(args)
+	root.SetArgs(p.Args)
 	root.SetOut(stdout)
 	root.SetErr(messages)
 	root.PersistentPreRun = func(cmd *cobra.Command, _ []string) {

@@ -40,7 +40,7 @@ func TestMain(m *testing.M) {
 // mainWithErrorID is main, and also writes the ID of the error that it printed to the file
 // $ERROR_ID: clusterctl itself shows the ID only on a terminal.
 func mainWithErrorID() {
-	err := execute(os.Args[1:], os.Stdout, os.Stderr)
+	err := executeAndCheckReport(os.Args[1:])
 	if _, silent := errors.AsType[cli.ExitStatus](err); err != nil && !silent {
 		_ = os.WriteFile(os.Getenv("ERROR_ID"), []byte(api.IDOf(err)), 0o600) // errorID notices a missing file
 	}
@@ -99,6 +99,8 @@ func scriptParams(dir string) testscript.Params {
 			"overlay":   overlayRecord,
 			"run":       runInstances,
 			"declare":   declare,
+			"json":      checkJSON,
+			"control":   makeControl,
 		},
 	}
 }

@@ -60,6 +60,11 @@ func newRoot(p *cli.Program) *cobra.Command {
 	return root
 }
 
+type versionResult struct {
+	cli.Facts
+	Version string `json:"version"`
+}
+
 func newVersion(p *cli.Program) *cobra.Command {
 	return &cobra.Command{
 		Use:     "version",
@@ -67,6 +72,7 @@ func newVersion(p *cli.Program) *cobra.Command {
 		Example: "  clusterctl version",
 		Args:    cli.CheckArgs(cobra.NoArgs),
 		RunE: func(*cobra.Command, []string) error {
+			p.Answer(versionResult{Version: release.Version()})
 			_, err := fmt.Fprintf(p.Stdout, "clusterctl %s\n", release.Version())
 			return err
 		},

@@ -30,7 +30,7 @@ func TestOtherProgramsVerbs(t *testing.T) {
 		{"--tunnel=m1 list-units", `use --endpoint ssh://`},
 		{"--tunnel m1 list-units", `use --endpoint ssh://`},
 		{"cat --block-attempts=3 web", `see clusterctl cat --help`},
-		{"cat --yes web", `see clusterctl cat --help`}, // and not --key
+		{"cat --new web", `see clusterctl cat --help`}, // and not --key
 		{"scale --replicas=3 web@", `the number is an argument`},
 		{"list-units --namespace shop", `grouped in sets`},
 		{"strat web", `did you mean start?`},

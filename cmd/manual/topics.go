@@ -25,7 +25,8 @@ var topics = []string{
 	"networks", "naming", "routing", "https", "guards", "floating", "inside", "proxy",
 	"data", "copies", "confirm", "snapshots", "backups", "recovery", "volume-operations", "space", "timers", "fencing",
 	"adding", "by-hand", "machines", "systems", "firewalls", "rented", "packages", "upgrade", "failures", "troubleshooting", "logging", "browser", "monitoring", "notifications",
-	"command-line", "strict", "access", "web-team", "deployers", "confinement", "grants", "certificates", "security", "registry",
+	"command-line", "scripts", "strict",
+	"access", "web-team", "deployers", "confinement", "grants", "certificates", "security", "registry",
 	"api", "limits", "figures", "architecture", "code",
 }
 

@@ -108,6 +108,7 @@ cluster's keys.`,
 			if err != nil {
 				return fmt.Errorf("operator revoke %s: %w", name, err)
 			}
+			p.Report.Changed(cli.Change{Kind: "operator", Name: name, Action: "revoke"})
 			fmt.Fprintf(p.Stdout, "Operator %s revoked\n", name)
 			if done.Ended == 0 {
 				p.Note("clusterctl: note: no valid certificate of %s is known; if there is one, it is refused from now on; see clusterctl operator list", name)
@@ -142,6 +143,8 @@ func NewToken(p *cli.Program) *cobra.Command {
 		if err != nil {
 			return fmt.Errorf("token create: %w", err)
 		}
+		p.Report.Changed(cli.Change{Kind: "token", Action: "create"})
+		p.Answer(tokenResult{TokenReply: reply, Worker: *forWorker})
 		fmt.Fprintln(p.Stdout, reply.Token)
 		p.Note("valid for one machine until %s; on that machine, run: clusterd join TOKEN", reply.Expires.Local().Format(time.DateTime))
 		if *forWorker {
@@ -151,4 +154,10 @@ func NewToken(p *cli.Program) *cobra.Command {
 	})
 	cmd.AddCommand(cli.With(cli.TakesReason, create))
 	return cmd
+}
+
+type tokenResult struct {
+	cli.Facts
+	api.TokenReply
+	Worker bool `json:"worker"`
 }

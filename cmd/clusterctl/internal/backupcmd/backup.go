@@ -3,6 +3,7 @@ package backupcmd
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -60,7 +61,7 @@ repository. Each --schedule replaces all earlier settings. See clusterctl help r
 		case *check && len(*keys) > 0:
 			return cli.UsageError("backup: --to-key is for taking a backup; with --check, name the private key: --key FILE")
 		case *check:
-			return checkBackup(args[0], p.Connection.Key, *phrase)
+			return checkBackup(cmd.Context(), p, args[0], p.Connection.Key, *phrase)
 		}
 		recipients, err := recipients(cmd.Context(), p, *keys, *phrase)
 		if err != nil {
@@ -82,6 +83,7 @@ repository. Each --schedule replaces all earlier settings. See clusterctl help r
 		if replaces {
 			p.Note("clusterctl: note: %s already existed, and is overwritten", name)
 		}
+		p.Report.Set(fileResult{Cluster: c.ID, File: args[0], Records: len(c.Records)})
 		p.Note("Cluster %s saved in %s, with %d records; to restore it: clusterd restore", c.ID, args[0], len(c.Records))
 		return nil
 	}
@@ -90,7 +92,7 @@ repository. Each --schedule replaces all earlier settings. See clusterctl help r
 
 // checkBackup replaces this process with clusterd, which has etcd's server in it. So signals
 // reach the program that has to delete the scratch directory.
-func checkBackup(file, key, phraseFile string) error {
+func checkBackup(ctx context.Context, p *cli.Program, file, key, phraseFile string) error {
 	if runtime.GOOS != "linux" {
 		return cli.LinuxOnly("backup --check")
 	}
@@ -108,8 +110,30 @@ func checkBackup(file, key, phraseFile string) error {
 	if file == "-" {
 		file = "/dev/stdin"
 	}
-	err = syscall.Exec(clusterd, []string{"clusterd", "restore", "--check", "--key=" + key, "--passphrase-file=" + phraseFile, "--", file}, os.Environ())
+	argv := []string{"clusterd", "restore", "--check", "--key=" + key, "--passphrase-file=" + phraseFile, "--", file}
+	if p.PrintsReport() {
+		return checkInChild(ctx, p, clusterd, argv[1:], file)
+	}
+	err = syscall.Exec(clusterd, argv, os.Environ())
 	return fmt.Errorf("backup --check: run %s: %w", clusterd, err)
+}
+
+// checkInChild keeps this process, which has a report to print after clusterd's check.
+func checkInChild(ctx context.Context, p *cli.Program, clusterd string, args []string, file string) error {
+	check := exec.CommandContext(ctx, clusterd, args...)
+	check.Stdin = os.Stdin
+	check.Stdout = p.Stderr
+	check.Stderr = p.Stderr
+	check.Cancel = func() error { return check.Process.Signal(syscall.SIGTERM) } // so that it cleans up
+	err := check.Run()
+	p.Report.Set(checkResult{File: file, Restorable: err == nil})
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.Exited() {
+		return cli.ExitStatus(exit.ExitCode())
+	}
+	if err != nil {
+		return fmt.Errorf("backup --check: run %s: %w", clusterd, err)
+	}
+	return nil
 }
 
 // recipients are those that can open the file.
@@ -222,6 +246,7 @@ It can't restore a cluster: use clusterctl backup for that.`,
 			if err != nil {
 				return fmt.Errorf("snapshot %s: %w", args[0], err)
 			}
+			p.Report.Set(fileResult{Cluster: c.ID, File: args[0], Records: len(c.Records)})
 			out := p.Stdout
 			if cli.IsSpecialFile(args[0]) {
 				out = p.Stderr // the file may be standard output

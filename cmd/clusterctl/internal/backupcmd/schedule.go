@@ -51,7 +51,7 @@ func (s *scheduleFlags) mode(cmd *cobra.Command) (flag string, takes []string) {
 	case cmd.Flags().Changed("schedule"):
 		return "--schedule", []string{"schedule", "to-key", "secret", "keep", "no-block"}
 	case s.takeOver:
-		return "--take-over", []string{"take-over", "no-block", "yes"}
+		return "--take-over", []string{"take-over", "no-block"}
 	case s.now:
 		return "--now", []string{"now", "new-repository", "no-block"}
 	case s.status:
@@ -62,7 +62,7 @@ func (s *scheduleFlags) mode(cmd *cobra.Command) (flag string, takes []string) {
 
 func (s *scheduleFlags) checkArgs(cmd *cobra.Command, args []string) error {
 	mode, takes := s.mode(cmd)
-	for name := range strings.FieldsSeq("to-key passphrase-file check secret keep status now take-over new-repository no-block yes") {
+	for name := range strings.FieldsSeq("to-key passphrase-file check secret keep status now take-over new-repository no-block") {
 		if cmd.Flags().Changed(name) && !slices.Contains(takes, name) {
 			return cli.UsageError("backup: --%s can't be combined with %s; see clusterctl backup --help", name, cmp.Or(mode, "a file"))
 		}
@@ -102,6 +102,7 @@ func (s *scheduleFlags) send(ctx context.Context, p *cli.Program) error {
 		return showSchedule(ctx, p, client)
 	case s.settings.Calendar == "off":
 		if err = clusterbackup.EndCall.Send(ctx, client, api.None{}); err == nil {
+			p.Report.Changed(cli.Change{Kind: "backup-schedule", Action: "remove"})
 			fmt.Fprintln(p.Stdout, "No more backups of the cluster are made; those in the repository stay")
 		}
 		return err
@@ -112,11 +113,16 @@ func (s *scheduleFlags) send(ctx context.Context, p *cli.Program) error {
 		}
 	default:
 		if err = clusterbackup.SetCall.Send(ctx, client, s.settings); err == nil {
+			p.Report.Changed(cli.Change{Kind: "backup-schedule", Action: "set"})
 			fmt.Fprintf(p.Stdout, "Backups of the cluster scheduled: %s\n", s.settings.Calendar)
 		}
 	}
-	if err != nil || s.noBlock {
+	if err != nil {
 		return err
+	}
+	p.Report.Changed(cli.Change{Kind: "cluster", Action: "back-up"})
+	if s.noBlock {
+		return nil
 	}
 	return awaitBackup(ctx, p, client)
 }
@@ -135,6 +141,7 @@ func awaitBackup(ctx context.Context, p *cli.Program, client *api.Client) error 
 			return problemError(state.Problem)
 		default:
 			warnIfLocal(p, state.Last)
+			p.Report.Set(scheduleResult{Schedule: state})
 			_, err := fmt.Fprintf(p.Stdout, "Cluster backed up as %s\n", describeBackup(state.Last))
 			return err
 		}
@@ -168,6 +175,7 @@ func showSchedule(ctx context.Context, p *cli.Program, client *api.Client) error
 	if s == nil {
 		return api.NotFound("the cluster has no schedule of backups; set one: clusterctl backup --schedule daily --to-key KEY")
 	}
+	p.Answer(scheduleResult{Schedule: state})
 	fmt.Fprintf(p.Stdout, "Schedule: %s\nSecret:   %s\nKeep:     %s\n", s.Calendar, s.Secret, cmp.Or(s.Keep, "all"))
 	for _, key := range s.Keys {
 		fmt.Fprintf(p.Stdout, "Key:      %s\n", key)

@@ -53,6 +53,7 @@ func SaveBelow(ctx context.Context, p *cli.Program, parent string, to []age.Reci
 	if err != nil {
 		return err
 	}
+	p.Report.Set(fileResult{Cluster: c.ID, File: filepath.Join(dir, "cluster.backup"), Records: len(c.Records)})
 	fmt.Fprintf(p.Stdout, "Cluster %s saved in %s\n%s  to restore it, on a machine: clusterd restore --key %s cluster.backup\n", c.ID, phrase.ShellWord(dir), note, key)
 	return nil
 }

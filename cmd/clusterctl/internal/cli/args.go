@@ -179,3 +179,8 @@ func Has(cmd *cobra.Command, trait Traits) bool {
 	traits, _ := strconv.Atoi(cmd.Annotations[traitsKey])
 	return Traits(traits)&trait != 0 || cmd.HasParent() && Has(cmd.Parent(), trait)
 }
+
+// AddDryRun adds --dry-run to a command whose dry run exits with 0 if the real one would be accepted.
+func AddDryRun(cmd *cobra.Command) *bool {
+	return cmd.Flags().Bool("dry-run", false, "make the checks and print the plan, but change nothing")
+}

@@ -38,12 +38,24 @@ func NewWithClient(client *api.Client, args []string, out io.Writer) *Program {
 	return &Program{Args: args, Stdout: out, Stderr: out, Getenv: func(string) string { return "" }, client: client}
 }
 
-// Note tells the user something that is not a result.
+// warningPrefix begins the line of a warning.
+const warningPrefix = "clusterctl: warning: "
+
+// Note tells the user something that is not a result. A warning also goes into the report.
 func (p *Program) Note(format string, args ...any) {
-	if p.Quiet {
-		return
+	text := p.Project.AddToHints(fmt.Sprintf(format, args...))
+	if warning, isWarning := strings.CutPrefix(text, warningPrefix); isWarning {
+		p.Report.warn(warning)
 	}
-	fmt.Fprintln(p.Stderr, p.Project.AddToHints(fmt.Sprintf(format, args...)))
+	if !p.Quiet {
+		fmt.Fprintln(p.Stderr, text)
+	}
+}
+
+// WarnAlways prints a warning that --quiet does not hide.
+func (p *Program) WarnAlways(text string) {
+	p.Report.warn(text)
+	fmt.Fprintln(p.Stderr, warningPrefix+text)
 }
 
 // Colours says whether standard output gets colours.
@@ -83,7 +95,6 @@ func (p *Program) NoteStale(stale time.Duration) error {
 // Warn passes on what the control machine wants operators to know.
 func (p *Program) Warn(notice string) {
 	if notice != "" {
-		p.Report.warn(notice)
 		p.Note("clusterctl: warning: %s", notice)
 	}
 }
@@ -158,4 +169,12 @@ func IsUnknownCall(err error) bool {
 // LinuxOnly is the error of a command that can't work on this computer's system.
 func LinuxOnly(command string) error {
 	return Failure(api.ExitUsage, "%s: this command works only on Linux; run it on a Linux machine", command)
+}
+
+// DryRunError explains the error of a dry run that the control machine is too old for.
+func DryRunError(err error) error {
+	if IsUnknownCall(err) {
+		return api.OlderClusterd.Errorf("the control machine has an older clusterd, which has no dry run of this command; nothing was changed; upgrade the control machines")
+	}
+	return err
 }

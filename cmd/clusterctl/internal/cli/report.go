@@ -69,6 +69,9 @@ func (r *Report) Set(result Result) {
 	r.results = append(r.results, result)
 }
 
+// Unchanged says that a command had nothing to do, so that an empty report is its whole result.
+func (r *Report) Unchanged() { r.Set(Facts{}) }
+
 // warn appends to the list "warnings".
 func (r *Report) warn(text string) {
 	if r == nil {

@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"errors"
+	"io"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -55,10 +56,11 @@ func (p *Program) BeginReport() {
 // EndReport prints the report, if there is one, of a command that has ended with err. It returns err,
 // or else the error of printing.
 func (p *Program) EndReport(cmd *cobra.Command, err error) error {
-	if p.Report == nil && err != nil && HasReport(cmd) && asksForJSON(p.Args) {
+	hasFailedEarly := err != nil && !p.PrintsReport()
+	if hasFailedEarly && HasReport(cmd) && asksForJSON(p.Args) {
 		p.BeginReport() // the command line was refused before the command began
 	}
-	if p.Report == nil {
+	if !p.PrintsReport() {
 		return err
 	}
 	isDryRun, _ := cmd.Flags().GetBool("dry-run") // false without the flag
@@ -80,4 +82,24 @@ func asksForJSON(args []string) bool {
 		previous = arg
 	}
 	return false
+}
+
+// PrintsReport reports whether standard output is reserved for the report.
+func (p *Program) PrintsReport() bool { return p.Report != nil && p.Report.out != nil }
+
+// Answer adds a result that has all that the command's further text says. If the report is printed,
+// that text is dropped: on standard error it would be noise, and a token would end up in a log.
+func (p *Program) Answer(result Result) {
+	p.Report.Set(result)
+	if p.PrintsReport() {
+		p.Stdout = io.Discard
+	}
+}
+
+// CheckDataFile refuses to write a command's data to the standard output that the report needs.
+func (p *Program) CheckDataFile(name string) error {
+	if p.PrintsReport() && (name == "-" || isStdout(name)) {
+		return UsageError("standard output can't take both the data and --output json; name a file")
+	}
+	return nil
 }

@@ -14,6 +14,9 @@ import (
 // WriteFile writes a file; an existing file is replaced only by a complete one. A pipe
 // or a device is written to once all the data is there.
 func (p *Program) WriteFile(ctx context.Context, name string, fill func(*os.File) error) (err error) {
+	if err := p.CheckDataFile(name); err != nil {
+		return err
+	}
 	if target, err := filepath.EvalSymlinks(name); err == nil {
 		name = target
 	}

@@ -122,6 +122,7 @@ func (c *command) destroy(ctx context.Context, d *deployed, services []string, d
 		case err != nil:
 		case dry:
 			for _, u := range units {
+				c.p.Report.Changed(cli.Change{Kind: "unit", Name: string(u.Name), Action: "destroy"})
 				fmt.Fprintf(c.p.Stdout, "Unit %s would be destroyed\n", u.Name)
 			}
 		case !whole:
@@ -144,6 +145,9 @@ func (c *command) destroySet(ctx context.Context, d *deployed) error {
 	if err != nil {
 		return fmt.Errorf("%s%w", d.prefix, err)
 	}
+	for _, u := range set.Units {
+		c.p.Report.Changed(cli.Change{Kind: "unit", Name: string(u.Name), Action: "destroy"})
+	}
 	return new(await.Flags).Wait(ctx, c.p, d.client, "destroy", output.Map(set.Units, func(u api.Unit) deploy.Goal {
 		return deploy.Goal{Verb: deploy.VerbDestroy, Name: u.Name, Generation: u.Generation}
 	})...)
@@ -157,10 +161,13 @@ func (c *command) removeVolumes(ctx context.Context, d *deployed, services []str
 	}
 	removed := unitNames(d.unitsOf(services))
 	remaining := sync.OnceValues(func() (map[string][]unit.Name, error) { return d.remainingUsers(ctx, removed) })
+	result := &keptResult{KeptVolumes: []string{}}
+	c.p.Report.Set(result)
 	var errs []error
 	for _, v := range list.Volumes {
 		if v.SetAside || !d.ownsVolume(services, v.Name) {
 			if strings.HasPrefix(v.Name, d.name+"_path.") && len(d.request.Services) == 0 {
+				result.KeptVolumes = append(result.KeptVolumes, v.Name)
 				fmt.Fprintf(c.p.Stdout, "Volume %s stays, as its directory would; to delete its data: clusterctl volume rm %[1]s\n", v.Name)
 			}
 			continue
@@ -174,15 +181,20 @@ func (c *command) removeVolumes(ctx context.Context, d *deployed, services []str
 		switch doubt := d.otherOwner(v.Name, list.Volumes); {
 		case err != nil:
 		case len(users) > 0:
+			result.KeptVolumes = append(result.KeptVolumes, v.Name)
 			fmt.Fprintf(c.p.Stdout, "Volume %s stays, since %s has used it too\n", v.Name, phrase.Join(users, ", "))
 		case len(mounting[v.Name]) > 0:
+			result.KeptVolumes = append(result.KeptVolumes, v.Name)
 			fmt.Fprintf(c.p.Stdout, "Volume %s stays, since %s mounts it too\n", v.Name, mounting[v.Name][0])
 		case doubt != "":
+			result.KeptVolumes = append(result.KeptVolumes, v.Name)
 			fmt.Fprintf(c.p.Stdout, "Volume %s stays, since %s; to delete its data: clusterctl volume rm %[1]s\n", v.Name, doubt)
 		case dry:
+			c.p.Report.Changed(cli.Change{Kind: "volume", Name: v.Name, Action: "remove", Machine: v.Called()})
 			fmt.Fprintf(c.p.Stdout, "Volume %s would be removed from %s\n", v.Name, v.Called())
 		default:
 			if err = d.client.RemoveVolume(ctx, v.Name, v.Machine); err == nil {
+				c.p.Report.Changed(cli.Change{Kind: "volume", Name: v.Name, Action: "remove", Machine: v.Called()})
 				fmt.Fprintf(c.p.Stdout, "Volume %s removed from %s\n", v.Name, v.Called())
 			}
 		}

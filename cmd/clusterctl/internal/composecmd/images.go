@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/imagecmd/builder"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/imagetags"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/unitcmd"
@@ -45,6 +46,13 @@ No service changes until the next up, in which the machines download the images.
 			line := "skipped: it is built, pushed, or named by its digest"
 			if t.Digest != "" {
 				line, t.Err = fmt.Sprintf("pulled as %.19s", t.Digest), t.Record(cmd.Context(), client, set.Name)
+			}
+			if t.Digest != "" && t.Err == nil {
+				c.p.Report.Changed(cli.Change{
+					Kind: "image", Name: t.Name, Action: "pull", Details: pullDetails{Digest: t.Digest},
+				})
+			} else {
+				c.p.Report.Unchanged()
 			}
 			switch {
 			case t.Err != nil && *tolerant:

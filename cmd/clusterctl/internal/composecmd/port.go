@@ -44,6 +44,7 @@ func (c *command) newPort() *cobra.Command {
 		all, err := d.publishers(cmd.Context(), running[0], file)
 		for _, p := range all {
 			if p.TargetPort == int(inside) && strings.EqualFold(p.Protocol, *protocol) {
+				c.p.Answer(portResult{Address: p.URL, Port: p.PublishedPort})
 				_, err := fmt.Fprintln(c.p.Stdout, p.outside())
 				return err
 			}

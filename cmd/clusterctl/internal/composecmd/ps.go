@@ -70,6 +70,7 @@ func (c *command) newPs() *cobra.Command {
 		if err != nil {
 			return err
 		}
+		c.p.Answer(psResult{Replicas: cli.List(rows)})
 		return printRows(c.p.Stdout, *format, rows)
 	})
 	return cmd

@@ -132,7 +132,11 @@ these settings as a context. One control machine is enough: clusterctl learns th
 				return err
 			}
 			c.Name, c.Cluster = args[0], server.Cluster
-			return p.AddContext(c)
+			if err := p.AddContext(c); err != nil {
+				return err
+			}
+			p.Report.Changed(cli.Change{Kind: "context", Name: c.Name, Action: "create"})
+			return nil
 		},
 	}
 }
@@ -149,6 +153,7 @@ func newUse(p *cli.Program) *cobra.Command {
 			if err := p.Contexts().Use(args[0]); err != nil {
 				return cli.ContextError("choose context", err)
 			}
+			p.Report.Changed(cli.Change{Kind: "context", Name: args[0], Action: "use"})
 			if inUse, _ := p.ContextName(); inUse != args[0] {
 				p.Warn("the environment overrides this choice; unset CLUSTERCTL_CONTEXT, CLUSTERCTL_ENDPOINT, CLUSTERCTL_CONFIG and CLUSTERD_LAB")
 			}
@@ -170,11 +175,14 @@ func newRemove(p *cli.Program) *cobra.Command {
 				return cli.UsageError("remove context: default stands for your own configuration file, which clusterctl never changes; see clusterctl help access")
 			}
 			current, _ := p.Contexts().Current()
-			err := p.Contexts().Remove(args[0])
-			if err == nil && current == args[0] {
+			if err := p.Contexts().Remove(args[0]); err != nil {
+				return cli.ContextError("remove context", err)
+			}
+			p.Report.Changed(cli.Change{Kind: "context", Name: args[0], Action: "remove"})
+			if current == args[0] {
 				p.Note("commands now use the default; to choose another context: clusterctl context use NAME")
 			}
-			return cli.ContextError("remove context", err)
+			return nil
 		},
 	}
 }
@@ -193,7 +201,11 @@ func newForget(p *cli.Program) *cobra.Command {
 			if !found {
 				return cli.UsageError("forget machines: no cluster is chosen; clusterctl context lists them")
 			}
-			return cli.ContextError("forget machines", p.Contexts().Forget(c))
+			if err := p.Contexts().Forget(c); err != nil {
+				return cli.ContextError("forget machines", err)
+			}
+			p.Report.Changed(cli.Change{Kind: "context", Name: c.Name, Action: "forget"})
+			return nil
 		},
 	}
 }

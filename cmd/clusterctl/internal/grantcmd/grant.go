@@ -151,6 +151,10 @@ func describe(g grant.Grant) (parts []string) {
 
 // printResult says all that the set has now.
 func printResult(p *cli.Program, done grant.Result) {
+	p.Report.Set(grantResult{Grant: done.Grant})
+	if done.Changed {
+		p.Report.Changed(cli.Change{Kind: "grant", Name: done.Grant.Set, Action: "change"})
+	}
 	verb := "now has"
 	if !done.Changed {
 		verb = "already has"
@@ -201,4 +205,10 @@ func newList(p *cli.Program) *cobra.Command {
 		return cli.PrintList(p, flags, columns, rows, rows, list.Stale)
 	})
 	return cmd
+}
+
+// grantResult is all that a set has after the command.
+type grantResult struct {
+	cli.Facts
+	Grant grant.Grant `json:"grant"`
 }

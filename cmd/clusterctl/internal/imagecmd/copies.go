@@ -18,6 +18,7 @@ import (
 func AwaitCopies(ctx context.Context, p *cli.Program, client *api.Client, wanted api.Image, timeout time.Duration) error {
 	keepers, err := AwaitKeepers(ctx, p, client, wanted, timeout)
 	if err == nil {
+		reportImage(p, "keep", wanted, keepers)
 		fmt.Fprintf(p.Stdout, "Image %s is kept on %s\n", wanted.Name, few(keepers))
 	}
 	return err

@@ -111,6 +111,7 @@ func newRemove(p *cli.Program) *cobra.Command {
 				return fmt.Errorf("image rm %s: %w", name, err)
 			}
 			for _, i := range removed.Images {
+				reportImage(p, "remove", i, nil)
 				fmt.Fprintf(p.Stdout, "Image %s removed\n", strings.TrimSpace(fmt.Sprintf("%s %.19s", i.Name, i.Digest)))
 			}
 		}

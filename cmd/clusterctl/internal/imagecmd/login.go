@@ -56,6 +56,7 @@ from standard input. It is not tried here; clusterctl image pull does that.`,
 		if _, err := client.SetSecret(cmd.Context(), name, api.SecretText{Text: []byte(*user + ":" + password)}); err != nil {
 			return fmt.Errorf("image login %s: %w", args[0], err)
 		}
+		p.Report.Changed(cli.Change{Kind: "secret", Name: name, Action: "set"})
 		fmt.Fprintf(p.Stdout, "Login for %s stored as the secret %s\n", args[0], name)
 		return nil
 	})
@@ -76,6 +77,7 @@ func newLogout(p *cli.Program) *cobra.Command {
 			if err := api.RemoveSecretCall.At(name).Send(cmd.Context(), client, api.None{}); err != nil {
 				return fmt.Errorf("image logout %s: %w", args[0], err)
 			}
+			p.Report.Changed(cli.Change{Kind: "secret", Name: name, Action: "remove"})
 			fmt.Fprintf(p.Stdout, "Login for %s removed\n", args[0])
 			return nil
 		}),

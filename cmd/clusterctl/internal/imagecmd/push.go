@@ -202,6 +202,7 @@ func (p Push) send(ctx context.Context, e archive.Exported, name image.Reference
 	if err != nil {
 		return api.Image{}, err
 	}
+	reportImage(p.Program, "push", t.Image, nil)
 	fmt.Fprintf(p.Stdout, "Image %s pushed as %.19s: %d of %d layers sent, %s\n",
 		t.Image.Name, t.Image.Digest, t.Layers, len(e.Layers), phrase.Size(t.Bytes))
 	if t.Image.Copies < p.Copies {

@@ -54,6 +54,9 @@ Only admins may change rules. Without PATTERN, the rules are listed.`,
 	change := addChangeFlags(p, cmd, "image trust")
 	table := output.AddTableFlags(cmd, ruleColumns, "pattern", "signer", "identity", "issuer")
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) (err error) {
+		if len(args) > 0 && cli.WantsJSON(cmd) { // without a pattern, the JSON is the list
+			p.BeginReport()
+		}
 		complete := signer.Keyless() && signer.Issuer != "" && *root != ""
 		keyless := signer.Identity + signer.IdentityPattern + signer.Issuer + *root
 		switch {
@@ -141,6 +144,7 @@ func (t trustChanger) run(ctx context.Context, client *api.Client, change api.Tr
 	if err != nil {
 		return fmt.Errorf("%s: %w", t.verb, err)
 	}
+	t.p.Report.Set(trustResult{Rule: result})
 	for _, u := range result.Refused {
 		fmt.Fprintln(t.p.Stdout, output.PrintableLines(fmt.Sprintf("%s on %s would fail its next start: %s", u.Unit, u.Machine, u.Why)))
 	}
@@ -158,6 +162,7 @@ func (t trustChanger) run(ctx context.Context, client *api.Client, change api.Tr
 	}
 	switch {
 	case *t.dryRun:
+		t.reportChange(result)
 		return nil
 	case !result.Changed:
 		fmt.Fprintf(t.p.Stdout, "%s has this signer already.\n", result.Pattern)
@@ -171,6 +176,7 @@ func (t trustChanger) run(ctx context.Context, client *api.Client, change api.Tr
 	if result, err = api.ChangeTrustCall.Do(ctx, client, change); err != nil {
 		return fmt.Errorf("%s: %w", t.verb, err)
 	}
+	t.reportChange(result)
 	switch result.Signers {
 	case 0:
 		fmt.Fprintf(t.p.Stdout, "%s no longer requires a signature.\n", result.Pattern)
@@ -180,4 +186,10 @@ func (t trustChanger) run(ctx context.Context, client *api.Client, change api.Tr
 		fmt.Fprintf(t.p.Stdout, "%s requires a signature by one of %d signers.\n", result.Pattern, result.Signers)
 	}
 	return nil
+}
+
+func (t trustChanger) reportChange(result api.TrustResult) {
+	if result.Changed {
+		t.p.Report.Changed(cli.Change{Kind: "image-rule", Name: string(result.Pattern), Action: "change"})
+	}
 }

@@ -44,11 +44,13 @@ names only with an empty --domains=.`,
 		if err != nil {
 			return fmt.Errorf("ingress ca: %w", err)
 		}
+		p.Answer(authorityResult{Authority: authority})
 		fmt.Fprint(p.Stdout, authority.PEM)
 		if len(authority.Domains) > 0 {
 			p.Note("this root is limited to %s", strings.Join(authority.Domains, ","))
 		}
 		if authority.PEM != before.PEM {
+			p.Report.Changed(cli.Change{Kind: "ingress-authority", Action: "create"})
 			p.Note("on clients that have an earlier root, replace it with this one")
 		}
 		return nil
@@ -90,6 +92,7 @@ server's rate limits. clusterctl routes shows the result.`,
 				return fmt.Errorf("ingress retry: %w", err)
 			}
 			for _, host := range retried.Hosts {
+				p.Report.Changed(cli.Change{Kind: "certificate", Name: string(host), Action: "order"})
 				fmt.Fprintf(p.Stdout, "Ordering the certificate of %s again\n", host)
 			}
 			if len(retried.Hosts) == 0 {

@@ -40,8 +40,10 @@ A project gets the change with its next apply. Only admins may do this. See clus
 			if err != nil {
 				return fmt.Errorf("ingress declare %s: %w", d.Subject(), err)
 			}
+			p.Report.Set(declarationResult{Declaration: d, Previous: previous.Meaning})
 			fmt.Fprintf(p.Stdout, "Declared %s: %s\n", d.Subject(), d.Meaning)
 			if previous.Meaning != d.Meaning {
+				p.Report.Changed(cli.Change{Kind: "declaration", Name: d.Subject(), Action: "set"})
 				describeChange(p, d, previous.Meaning)
 			}
 			warnOfSecret(cmd.Context(), p, client, d)
@@ -106,9 +108,12 @@ func newUndeclare(p *cli.Program) *cobra.Command {
 			previous, err := declare.ChangeCall.Do(cmd.Context(), client, d)
 			if err != nil {
 				return fmt.Errorf("ingress undeclare %s: %w", d.Subject(), err)
-			} else if previous.Meaning == "" {
+			}
+			p.Report.Set(declarationResult{Declaration: d, Previous: previous.Meaning})
+			if previous.Meaning == "" {
 				return cli.Failure(api.ExitFailed, "ingress undeclare %s: it is not declared; see clusterctl ingress declarations", d.Subject())
 			}
+			p.Report.Changed(cli.Change{Kind: "declaration", Name: d.Subject(), Action: "remove"})
 			fmt.Fprintf(p.Stdout, "Removed %s: %s\n", d.Subject(), previous.Meaning)
 			p.Note(appliesLater)
 			if d.Kind == declare.EntryPoint && previous.Meaning != declare.Harmless {

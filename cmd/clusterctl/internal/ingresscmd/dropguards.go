@@ -26,6 +26,7 @@ After this command, a route has only the guards of its units' files, and may be 
 				return fmt.Errorf("ingress drop-guards: %w", err)
 			}
 			for _, name := range dropped.Routes {
+				p.Report.Changed(cli.Change{Kind: "route", Name: name, Action: "drop-guards"})
 				fmt.Fprintf(p.Stdout, "Route %s now has only the guards of its units\n", name)
 			}
 			if n := len(args) - len(dropped.Routes); n > 0 {

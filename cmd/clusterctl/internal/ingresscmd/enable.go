@@ -77,6 +77,8 @@ one, such as --address=, clears it.`,
 		if err != nil {
 			return fmt.Errorf("ingress enable: %w", err)
 		}
+		p.Report.Changed(cli.Change{Kind: "ingress", Action: "enable"})
+		p.Report.Set(stateResult{Ingress: state})
 		fmt.Fprintln(p.Stdout, "Ingress enabled on", hostsOf(state))
 		fmt.Fprintln(p.Stdout, "These machines will hold all certificates, and join all networks that have routes.")
 		printSettings(p.Stdout, state.Settings)

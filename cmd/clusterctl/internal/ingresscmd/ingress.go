@@ -35,33 +35,6 @@ It serves the units that have Route= in [X-Cluster], and clusterctl routes lists
 	return cmd
 }
 
-func newDisable(p *cli.Program) *cobra.Command {
-	return &cobra.Command{
-		Use:   "disable",
-		Short: "Stop serving all routes",
-		Long: `Stop serving all routes, free ports 80 and 443 and the floating addresses, and forget the settings.
-Units keep running. The registry keeps the certificates for the next enable. Only admins may do this.`,
-		Example: "  clusterctl ingress disable",
-		Args:    cli.CheckArgs(cobra.NoArgs),
-		RunE: p.WithClient(func(cmd *cobra.Command, client *api.Client, _ []string) error {
-			was, err := ingress.ShowCall.Do(cmd.Context(), client, api.None{})
-			if err == nil {
-				err = ingress.DisableCall.Send(cmd.Context(), client, api.None{})
-			}
-			if err != nil {
-				return fmt.Errorf("ingress disable: %w", err)
-			}
-			fmt.Fprintln(p.Stdout, "Ingress disabled")
-			if was.Enabled {
-				p.Note("clusterctl: note: the next enable does not have these settings, unless you give them again:")
-				fmt.Fprintln(p.Stderr, "Machines:", hostsOf(was))
-				printSettings(p.Stderr, was.Settings)
-			}
-			return nil
-		}),
-	}
-}
-
 func newShow(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "show",

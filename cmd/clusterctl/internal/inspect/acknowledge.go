@@ -28,8 +28,14 @@ func addAcknowledging(p *cli.Program, cmd *cobra.Command) {
 			return show(cmd, names)
 		case *gives == *takesBack, len(names) == 0:
 			return cli.UsageError("status: give either --acknowledge or --unacknowledge, and the name of a problem")
-		case slices.ContainsFunc([]string{"machine", "lines", "full", "output"}, flags.Changed):
+		case slices.ContainsFunc([]string{"machine", "lines", "full"}, flags.Changed):
 			return cli.UsageError("status: an acknowledgement shows no status; give only names and --message")
+		}
+		if err := checkFormat(cmd); err != nil {
+			return err
+		}
+		if cli.WantsJSON(cmd) {
+			p.BeginReport()
 		}
 		client, err := p.Client()
 		if err != nil {
@@ -61,6 +67,7 @@ func acknowledge(ctx context.Context, p *cli.Program, client *api.Client, names 
 		if err := problems.AcknowledgeCall.At(string(t.ID)).Send(ctx, client, a); err != nil {
 			return err
 		}
+		p.Report.Changed(cli.Change{Kind: "problem", Name: string(t.ID), Action: "acknowledge"})
 		fmt.Fprintln(p.Stdout, "Acknowledged:", problemLine(t))
 	}
 	return nil
@@ -80,6 +87,7 @@ func unacknowledge(ctx context.Context, p *cli.Program, client *api.Client, name
 		if err := problems.TakeBackCall.At(string(t.ID)).Send(ctx, client, api.None{}); err != nil {
 			return err
 		}
+		p.Report.Changed(cli.Change{Kind: "problem", Name: string(t.ID), Action: "unacknowledge"})
 		fmt.Fprintln(p.Stdout, "Counts again:", problemLine(t))
 	}
 	return nil

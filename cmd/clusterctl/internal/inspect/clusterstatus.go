@@ -231,6 +231,9 @@ func (s *statusPrinter) showMachine(ctx context.Context, m api.Machine) error {
 	fmt.Fprintf(s.Stdout, "      Units: %s\n", unitCounts(units.Units))
 	fmt.Fprint(s.Stdout, lackLines(m))
 	found := attention.Mark(ctx, s.client, attention.List([]api.Machine{m}, units.Units, time.Now()))
+	s.result.Machines = append(s.result.Machines, m)
+	s.result.Units = append(s.result.Units, units.Units...)
+	s.result.Problems = append(s.result.Problems, found...)
 	for _, g := range attention.Groups(found, len(units.Units)) {
 		s.PrintGroup(g)
 	}

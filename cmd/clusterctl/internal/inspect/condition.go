@@ -28,6 +28,8 @@ func newIs(p *cli.Program, cmd *cobra.Command, no int, answer func(api.Unit) (wo
 	cmd.Args = cli.UnitArgs
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
 		exit, there := no, false
+		result := &answersResult{Units: []unitAnswer{}}
+		p.Answer(result)
 		for _, arg := range args {
 			globs, err := cli.NameGlobs([]string{arg})
 			if err != nil {
@@ -48,6 +50,7 @@ func newIs(p *cli.Program, cmd *cobra.Command, no int, answer func(api.Unit) (wo
 				if u.Name == "" {
 					word, yes = "unknown", false
 				}
+				result.Units = append(result.Units, unitAnswer{Unit: cmp.Or(string(u.Name), arg), State: word})
 				there = there || u.Name != ""
 				if yes {
 					exit = 0
@@ -137,6 +140,7 @@ errors that a stranger's bad requests could have caused.`,
 		if slices.ContainsFunc(all, func(t attention.Problem) bool { return !t.Doubtful }) {
 			word, exit = "degraded", api.ExitFailed
 		}
+		p.Answer(systemResult{State: word, Problems: cli.List(all), Acknowledged: cli.List(acknowledged)})
 		if !*quiet {
 			fmt.Fprintln(p.Stdout, word)
 			for _, t := range all {
@@ -209,6 +213,7 @@ and placed.`,
 		}
 		units, err := cli.ResolveUnits(cmd.Context(), client, "wait", args)
 		if word == "gone" && api.ExitCode(err) == api.ExitUnknown {
+			p.Report.Set(waitResult{Waiting: []unitAnswer{}})
 			return nil
 		}
 		if err != nil {
@@ -227,6 +232,7 @@ and placed.`,
 		if err = await.Turns(ctx, client, units); err == nil {
 			err = awaitState(ctx, client, open, so)
 		}
+		reportWaiting(p, open)
 		if cmd.Context().Err() == nil && errors.Is(err, context.DeadlineExceeded) {
 			var left []string
 			for _, name := range slices.Sorted(maps.Keys(open)) {

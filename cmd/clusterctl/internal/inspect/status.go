@@ -54,14 +54,14 @@ func NewStatus(p *cli.Program) *cobra.Command {
 	cmd.Flags().StringVar(&machine, "machine", "", "units only on this machine: its id, an id prefix, or its host name")
 	cmd.Flags().IntVarP(&lines, "lines", "n", 10, "how many of a unit's last log lines to show")
 	full := cmd.Flags().BoolP("full", "l", false, "don't truncate lines, even on a terminal, and show every unit in full")
-	format := cmd.Flags().StringP("output", "o", "text", "text, or json for the whole cluster")
+	cmd.Flags().StringP("output", "o", "text", "text or json")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		asJSON := *format == "json"
-		if !asJSON && *format != "text" {
-			return cli.UsageError("status: --output=%s is unknown; use text or json", *format)
+		if err := checkFormat(cmd); err != nil {
+			return err
 		}
+		asJSON := cli.WantsJSON(cmd)
 		if asJSON && (len(args) > 0 || machine != "") {
-			return cli.UsageError("status: --output=json is for the whole cluster; use it with list-units or list-machines instead")
+			p.BeginReport()
 		}
 		if lines < 0 {
 			return cli.UsageError("status: --lines=%d: write 0 or more", lines)
@@ -80,6 +80,8 @@ func NewStatus(p *cli.Program) *cobra.Command {
 			args = []string{string(id)}
 		}
 		s := &statusPrinter{Program: p, client: client, machine: id, lines: lines, full: *full, chosen: cmd.Flags().Changed("lines")}
+		s.result = statusResult{Units: []api.Unit{}, Machines: []api.Machine{}, Problems: []attention.Problem{}}
+		p.Answer(&s.result)
 		var failed []error
 		for _, arg := range args {
 			if err := s.show(cmd.Context(), arg); err != nil {
@@ -95,6 +97,13 @@ func NewStatus(p *cli.Program) *cobra.Command {
 	return cmd
 }
 
+func checkFormat(cmd *cobra.Command) error {
+	if format := cmd.Flags().Lookup("output").Value.String(); format != "text" && format != "json" {
+		return cli.UsageError("status: --output=%s is unknown; use text or json", format)
+	}
+	return nil
+}
+
 // statusPrinter shows one unit or machine after the other.
 type statusPrinter struct {
 	*cli.Program
@@ -106,6 +115,7 @@ type statusPrinter struct {
 	exit    int                // the first that isn't 0
 	shown   map[string]bool
 	data    attention.DataLookup
+	result  statusResult
 }
 
 // show shows what an argument means. What is not a unit may be a machine.
@@ -125,6 +135,7 @@ func (s *statusPrinter) show(ctx context.Context, arg string) error {
 		if !s.next(string(u.Name)) {
 			continue
 		}
+		s.result.Units = append(s.result.Units, u)
 		if err := s.showUnit(ctx, u, brief[i]); err != nil {
 			return fmt.Errorf("status %s: %w", u.Name, err)
 		}
@@ -196,6 +207,7 @@ func (s *statusPrinter) showUnit(ctx context.Context, u api.Unit, brief bool) er
 		found = append(found, t)
 	}
 	for _, t := range attention.Mark(ctx, s.client, append(found, ofData...)) {
+		s.result.Problems = append(s.result.Problems, t)
 		s.PrintProblem(t)
 	}
 	return nil

@@ -87,6 +87,7 @@ original's machine id and keys, and a name and an address of its own.`,
 		RunE: l.withLab(func(cmd *cobra.Command, opened *lab.Lab, args []string) error {
 			name, err := opened.Clone(cmd.Context(), args[0])
 			if err == nil {
+				l.Report.Changed(cli.Change{Kind: "machine", Name: name, Action: "add"})
 				fmt.Fprintln(l.Stdout, name)
 			}
 			return err

@@ -59,7 +59,10 @@ func (l *labProgram) withLab(run func(*cobra.Command, *lab.Lab, []string) error)
 		if err != nil {
 			return err
 		}
-		return labError(run(cmd, opened, args))
+		if err := run(cmd, opened, args); err != nil {
+			return labError(err)
+		}
+		return l.reportMachines()
 	}
 }
 
@@ -122,7 +125,10 @@ is up. They are not installed on this host.`,
 				}
 				return cli.ExitStatus(api.ExitFailed)
 			}
-			return labError(err)
+			if err != nil {
+				return labError(err)
+			}
+			return l.reportMachines()
 		},
 	}
 	cmd.Flags().IntVar(&o.Machines, "machines", 3, "how many machines to boot")
@@ -179,6 +185,7 @@ func (l *labProgram) add() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			l.Report.Changed(cli.Change{Kind: "machine", Name: machine, Action: "add"})
 			_, err = fmt.Fprintln(l.Stdout, machine)
 			return err
 		}),
@@ -236,7 +243,24 @@ func (l *labProgram) forEach(machines []string, f func(*lab.Lab, string) error) 
 			return labError(err)
 		}
 	}
-	return nil
+	return l.reportMachines()
+}
+
+// machinesResult has all of the lab's machines after a command, as lab status lists them.
+type machinesResult struct {
+	cli.Facts
+	Machines []lab.Machine `json:"machines"`
+}
+
+func (l *labProgram) reportMachines() error {
+	if l.Report == nil {
+		return nil
+	}
+	machines, err := l.machines()
+	if err == nil {
+		l.Report.Set(machinesResult{Machines: machines})
+	}
+	return err
 }
 
 func (l *labProgram) shell() *cobra.Command {
@@ -284,7 +308,7 @@ func (l *labProgram) status() *cobra.Command {
 			return json.NewEncoder(l.Stdout).Encode(machines)
 		},
 	}
-	cmd.Flags().StringVar(&output, "output", "", "json for scripts")
+	cmd.Flags().StringVarP(&output, "output", "o", "", "json for scripts")
 	return cmd
 }
 
@@ -324,6 +348,9 @@ func (l *labProgram) down() *cobra.Command {
 		Args:    cli.CheckArgs(cobra.NoArgs),
 		RunE: func(*cobra.Command, []string) error {
 			found, err := lab.Down(l.labName())
+			if err == nil && found {
+				l.Report.Changed(cli.Change{Kind: "lab", Name: cmp.Or(l.labName(), lab.DefaultName), Action: "remove"})
+			}
 			if err == nil && !found {
 				l.Note("there is no lab to take down")
 			}

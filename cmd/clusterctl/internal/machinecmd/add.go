@@ -88,8 +88,12 @@ func (a *addition) run(ctx context.Context, args []string) error {
 	if err != nil {
 		return cli.Failure(api.ExitRefused, "%v\nmachine add: nothing is changed", err)
 	}
-	if err := a.agree(ctx, plan); err != nil || a.dryRun {
+	if err := a.agree(ctx, plan); err != nil {
 		return err
+	}
+	reportAdditions(a.Program, plan)
+	if a.dryRun {
+		return nil
 	}
 	switch err := plan.Apply(ctx, cluster, progress); {
 	case ctx.Err() != nil:
@@ -129,6 +133,7 @@ func (a *addition) parse(args []string) (targets []sshhost.Target, err error) {
 
 // agree shows the plan, and asks if it changes a machine.
 func (a *addition) agree(ctx context.Context, plan *enroll.Plan) error {
+	a.Report.Set(additionResult{Machines: plan.Summaries()})
 	fmt.Fprint(a.Stdout, plan)
 	a.WarnEach(plan.Warnings)
 	switch {

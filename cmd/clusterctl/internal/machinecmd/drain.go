@@ -59,6 +59,7 @@ stays in force until clusterctl machine restore.` + cli.MachineLong,
 		if err := beginDrain(cmd.Context(), client, machines); err != nil {
 			return err
 		}
+		reportMachines(p, "drain", machines...)
 		if *noBlock {
 			for _, m := range machines {
 				fmt.Fprintf(p.Stdout, "Triggered machine %s drain\n", output.MachineName(m))
@@ -148,6 +149,7 @@ If a machine's settings are damaged, they are rewritten from the readable part.`
 		if err := endDrain(cmd.Context(), client, machines); err != nil {
 			return err
 		}
+		reportMachines(p, "restore", machines...)
 		for _, m := range machines {
 			fmt.Fprintf(p.Stdout, "Machine %s restored\n", output.MachineName(m))
 			if m.Damaged {
@@ -187,6 +189,7 @@ const stuckAfter = 3 * time.Second
 // runDrain waits until the machines have no units any more.
 func runDrain(ctx context.Context, p *cli.Program, client *api.Client, machines []api.Machine, before map[unit.Name]bool, deadline time.Duration) error {
 	d := &drain{p: p, from: map[registry.MachineID]api.Machine{}, live: p.Live(), before: before, moved: map[unit.Name]bool{}}
+	defer d.report()
 	for _, m := range machines {
 		d.from[m.ID] = m
 		d.names = append(d.names, output.MachineName(m))
@@ -373,6 +376,7 @@ func (d *drain) observe(u api.Unit) {
 		return
 	}
 	d.moved[u.Name] = true
+	d.p.Report.Changed(cli.Change{Kind: "unit", Name: string(u.Name), Action: "move", Machine: l.To})
 	text := fmt.Sprintf("Unit %s moved to %s", u.Name, l.To)
 	if l.To == "" {
 		text = fmt.Sprintf("Unit %s is on no machine any more", u.Name)

@@ -72,6 +72,7 @@ A machine that comes back is used as before.` + cli.MachineLong,
 		if err := client.ConfirmDead(ctx, m.ID); err != nil {
 			return err
 		}
+		reportMachines(p, "confirm-dead", m)
 		fmt.Fprintf(p.Stdout, "Machine %s confirmed dead\n", output.MachineName(m))
 		noteMovingUnits(p, had.Units, m)
 		return nil
@@ -99,6 +100,7 @@ func newMachineSettings(p *cli.Program, cmd *cobra.Command, change api.SettingsC
 		if err := client.SetMachine(ctx, m.ID, change); err != nil {
 			return err
 		}
+		reportMachines(p, cmd.Name(), m)
 		fmt.Fprintf(p.Stdout, "Machine %s %s\n", output.MachineName(m), done)
 		if m.Drain && change.Drain == nil {
 			p.Note("clusterctl: note: %s is still being drained; to end that: clusterctl machine restore %s", output.MachineName(m), output.MachineName(m))
@@ -219,6 +221,7 @@ func orPreview(p *cli.Program, dry *bool, scenario func([]api.Machine) api.Scena
 		if err != nil {
 			return fmt.Errorf("%s: %w", verb, err)
 		}
+		reportMachines(p, cmd.Name(), machines...)
 		whatif.Print(p, prospect, list.Machines, "No unit would move")
 		if cmd.Name() == "drain" {
 			noteTiedInstances(cmd.Context(), p, client, machines)

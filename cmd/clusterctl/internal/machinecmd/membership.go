@@ -66,8 +66,12 @@ func newRoleChange(p *cli.Program, cmd *cobra.Command, control bool) *cobra.Comm
 				return keepcopy.DemoteCall.At(string(id)).Send(ctx, client, api.None{})
 			}
 		}
-		if err := choose(ctx, m.ID); err != nil || *noBlock {
+		if err := choose(ctx, m.ID); err != nil {
 			return err
+		}
+		reportMachines(p, cmd.Name(), m)
+		if *noBlock {
+			return nil
 		}
 		change := roleChange{before: before.Machines, machine: m, control: control}
 		after, err := awaitControl(ctx, client, func(now []api.Machine) bool { return change.isOver(now, time.Now()) })
@@ -170,6 +174,7 @@ while it is alive: leave clusterd running there until it is removed, since etcd 
 type removal struct {
 	*cli.Program
 	force, yes bool
+	lost       []api.DataProblem // with the machines that are removed so far
 }
 
 // plan returns what would come of removing machines, or the error that refuses it.
@@ -198,6 +203,8 @@ func (r *removal) preview(cmd *cobra.Command, client *api.Client, _ []string, ma
 			fmt.Fprintf(r.Stdout, "The data on %s would be lost, and its units would start elsewhere without it: %s\n", output.MachineName(m), lost)
 		}
 	}
+	reportMachines(r.Program, "remove", machines...)
+	r.Report.Set(lossResult{Lost: cli.List(prospect.Lost)})
 	whatif.Print(r.Program, prospect, all.Machines, "No unit would move")
 	whatif.NotePauses(ctx, r.Program, client, machines...)
 	return nil
@@ -223,6 +230,9 @@ func (r *removal) remove(ctx context.Context, client *api.Client, m api.Machine)
 	if err != nil {
 		return err
 	}
+	reportMachines(r.Program, "remove", m)
+	r.lost = append(r.lost, prospect.Lost...)
+	r.Report.Set(lossResult{Lost: cli.List(r.lost)})
 	fmt.Fprintf(r.Stdout, "Machine %s removed\n", output.MachineName(m))
 	noteMovingUnits(r.Program, had.Units, m)
 	if !deploy.OutOfReach(m.State) {

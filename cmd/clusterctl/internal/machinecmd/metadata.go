@@ -35,6 +35,7 @@ func newMachineShow(p *cli.Program) *cobra.Command {
 		if err != nil {
 			return err
 		}
+		p.Answer(machinesResult{Machines: machines})
 		for i, m := range machines {
 			if i > 0 {
 				fmt.Fprintln(p.Stdout)
@@ -183,6 +184,7 @@ func newMetadata(p *cli.Program, cmd *cobra.Command, change func(words []string)
 			to := to
 			if whole {
 				if to = resetAll(m); len(to.Reset) == 0 {
+					p.Report.Unchanged()
 					fmt.Fprintf(p.Stdout, "Machine %s has only its own metadata already\n", output.MachineName(m))
 					return nil
 				}
@@ -195,6 +197,10 @@ func newMetadata(p *cli.Program, cmd *cobra.Command, change func(words []string)
 			if err := client.SetMachine(ctx, m.ID, to); err != nil {
 				return err
 			}
+			p.Report.Changed(cli.Change{
+				Kind: "machine", Name: output.MachineName(m), Action: cmd.Name(),
+				Details: settingsDetails{SettingsChange: to},
+			})
 			fmt.Fprintf(p.Stdout, "Machine %s %s\n", output.MachineName(m), describeChange(m, to))
 			return nil
 		}))(cmd, args[:1])

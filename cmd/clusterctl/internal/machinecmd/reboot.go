@@ -58,8 +58,12 @@ The cluster continues even if clusterctl ends; --cancel stops it.` + cli.Machine
 		if err := client.DryRunReboot(cmd.Context(), request); err != nil && api.IDOf(err) != api.OlderClusterd {
 			return fmt.Errorf("machine %w", err)
 		}
-		if err := planReboots(cmd.Context(), p, client, machines); err != nil || *dry {
+		if err := planReboots(cmd.Context(), p, client, machines); err != nil {
 			return err
+		}
+		if *dry {
+			reportMachines(p, "reboot", machines...)
+			return nil
 		}
 		if !*yes {
 			if err := p.Confirm(cmd.Context(), "machine reboot", "Do that?"); err != nil {
@@ -69,6 +73,7 @@ The cluster continues even if clusterctl ends; --cancel stops it.` + cli.Machine
 		if err := client.Reboot(cmd.Context(), request); err != nil {
 			return fmt.Errorf("machine %w", err)
 		}
+		reportMachines(p, "reboot", machines...)
 		if *noBlock {
 			p.Note("%s to reboot; to see the progress: clusterctl list-machines", output.Plural(len(machines), "machine is", "machines are"))
 			return nil
@@ -100,8 +105,12 @@ func planCancel(ctx context.Context, p *cli.Program, client *api.Client) error {
 	if err != nil {
 		return fmt.Errorf("machine reboot: %w", err)
 	}
+	result := &cancelPlan{Canceled: []string{}}
+	p.Report.Set(result)
+	p.Report.Changed(cli.Change{Kind: "reboots", Action: "cancel"})
 	for _, m := range list.Machines {
 		if r := m.Reboot; r != nil && (r.Phase == api.RebootWaiting || r.Phase == api.RebootLeaving || r.Failed != "") {
+			result.Canceled = append(result.Canceled, output.MachineName(m))
 			fmt.Fprintf(p.Stdout, "The reboot of %s would be cancelled\n", output.MachineName(m))
 		}
 	}
@@ -113,6 +122,7 @@ func cancelReboots(ctx context.Context, p *cli.Program, client *api.Client) erro
 	if err := client.CancelReboots(ctx); err != nil {
 		return fmt.Errorf("machine reboot: %w", err)
 	}
+	p.Report.Changed(cli.Change{Kind: "reboots", Action: "cancel"})
 	fmt.Fprintln(p.Stdout, "No more machines are rebooted")
 	return nil
 }
@@ -140,6 +150,7 @@ func toReboot(ctx context.Context, p *cli.Program, client *api.Client, w rebootS
 			}
 		}
 		if len(machines) == 0 {
+			p.Report.Unchanged()
 			fmt.Fprintln(p.Stdout, "No machine needs a reboot")
 		}
 	}
@@ -161,11 +172,14 @@ func planReboots(ctx context.Context, p *cli.Program, client *api.Client, machin
 	names := output.NamesByID(list.Machines)
 	volumes, _ := client.Volumes(ctx) // the oldest control machines know of none
 	arrived := map[registry.MachineID]int{}
+	plan := &rebootPlan{}
+	p.Report.Set(plan)
 	for i, m := range machines {
 		prospect, err := client.Simulate(ctx, drained([]api.Machine{m}))
 		if err != nil {
 			return fmt.Errorf("machine reboot: %w", err)
 		}
+		plan.Reboots = append(plan.Reboots, plannedReboot{output.MachineName(m), whatif.PlacementOf(prospect, names)})
 		moves, stops := rebootOf(m.ID, prospect, names, arrived)
 		fmt.Fprintf(p.Stdout, "%d. %s: %s\n", i+1, output.MachineName(m), moves)
 		for _, line := range stops {
@@ -265,6 +279,7 @@ type reboots struct {
 func followReboots(ctx context.Context, p *cli.Program, client *api.Client, machines []api.Machine) error {
 	r := &reboots{p: p, live: p.Live(), open: machines, since: time.Now()}
 	defer r.live.Clear()
+	defer func() { p.Report.Set(rebootResult{Rebooted: cli.List(r.done), Failed: r.failed}) }()
 	answered := time.Now()
 	for len(r.open) > 0 {
 		if !backoff.Sleep(ctx, rebootPoll) {

@@ -57,10 +57,19 @@ func mute(cmd *cobra.Command, p *cli.Program, client *api.Client, args []string,
 	}
 	for _, name := range muted.Names {
 		if muted.Until.IsZero() {
+			p.Report.Changed(cli.Change{Kind: "receiver", Name: name, Action: "unmute"})
 			fmt.Fprintf(p.Stdout, "Unmuted %s\n", name)
 		} else {
+			p.Report.Changed(cli.Change{
+				Kind: "receiver", Name: name, Action: "mute", Details: muteDetails{Until: muted.Until},
+			})
 			fmt.Fprintf(p.Stdout, "Muted %s until %s\n", name, output.LocalTime(muted.Until, time.DateTime))
 		}
 	}
 	return nil
+}
+
+type muteDetails struct {
+	cli.Facts
+	Until time.Time `json:"until"`
 }

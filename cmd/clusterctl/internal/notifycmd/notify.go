@@ -81,9 +81,12 @@ minute, so that an outside monitor can tell you when the requests stop.`,
 			return fmt.Errorf("notify add %s: %w", name, err)
 		}
 		verb := "Added"
+		action := "create"
 		if added.Replaced {
 			verb = "Replaced"
+			action = "change"
 		}
+		p.Report.Changed(cli.Change{Kind: "receiver", Name: name, Action: action})
 		fmt.Fprintf(p.Stdout, "%s receiver %s (%s); try it: clusterctl notify test %[2]s\n", verb, name, added.Kind)
 		return nil
 	})
@@ -120,11 +123,14 @@ func newTest(p *cli.Program) *cobra.Command {
 				return api.NotFound("notify test: there is no receiver; add one: clusterctl notify add NAME URL")
 			}
 		}
+		result := &testResult{Sent: []string{}}
+		p.Report.Set(result)
 		var errs []error
 		for _, name := range names {
 			if err := receiver.TestCall.At(name).Send(cmd.Context(), client, api.None{}); err != nil {
 				errs = append(errs, fmt.Errorf("notify test: %w", err))
 			} else {
+				result.Sent = append(result.Sent, name)
 				fmt.Fprintf(p.Stdout, "Sent a test to %s\n", name)
 			}
 		}
@@ -146,6 +152,7 @@ func newRemove(p *cli.Program) *cobra.Command {
 		if err := receiver.RemoveCall.At(args[0]).Send(cmd.Context(), client, api.None{}); err != nil {
 			return fmt.Errorf("notify rm: %w", err)
 		}
+		p.Report.Changed(cli.Change{Kind: "receiver", Name: args[0], Action: "remove"})
 		fmt.Fprintf(p.Stdout, "Removed receiver %s\n", args[0])
 		return nil
 	})
@@ -195,4 +202,10 @@ func newList(p *cli.Program) *cobra.Command {
 		return cli.PrintList(p, flags, columns, list.Receivers, list.Receivers, list.Stale)
 	})
 	return cmd
+}
+
+// testResult names the receivers that have accepted the test message.
+type testResult struct {
+	cli.Facts
+	Sent []string `json:"sent"`
 }

@@ -109,6 +109,7 @@ func SendOrder(ctx context.Context, p *cli.Program, client *api.Client, all []Ta
 			text = fmt.Sprintf("it has no ExecReload=; clusterctl restart %s starts it again", t.Name)
 		}
 		if exit == 0 {
+			p.Report.Changed(cli.Change{Kind: "unit", Name: string(t.Name), Action: o.Verb, Machine: t.hostname})
 			fmt.Fprintf(p.Stdout, "Unit %s %s\n", t, done)
 		} else {
 			p.Note("clusterctl: %s %s: %s", o.Verb, t, text)
@@ -240,6 +241,8 @@ func newQuery(p *cli.Program, cmd *cobra.Command, o *api.Order, form func(line s
 
 // printAnswers prints what systemctl says of each target, with form applied to each line.
 func printAnswers(ctx context.Context, p *cli.Program, client *api.Client, all []Target, o api.Order, form func(string) string) (err error) {
+	result := &queryResult{Units: []queryAnswer{}}
+	p.Answer(result)
 	var texts map[Target]string
 	if o.Verb == "show" {
 		texts = showTogether(ctx, client, all, o)
@@ -251,6 +254,7 @@ func printAnswers(ctx context.Context, p *cli.Program, client *api.Client, all [
 				return fmt.Errorf("%s %s: %w", o.Verb, t, err)
 			}
 		}
+		result.Units = append(result.Units, answerOf(t, o.Verb, text))
 		var out strings.Builder
 		if i > 0 {
 			out.WriteString("\n")

@@ -144,6 +144,7 @@ func newSecretInspect(p *cli.Program) *cobra.Command {
 			}
 			found = append(found, list.Secrets[i])
 		}
+		p.Answer(inspected{Secrets: found})
 		return output.PrintJSON(p.Stdout, found)
 	}
 	return cmd
@@ -163,9 +164,15 @@ func newSecretRemove(p *cli.Program) *cobra.Command {
 					errs = append(errs, fmt.Errorf("secret rm: %w", err))
 					continue
 				}
+				p.Report.Changed(cli.Change{Kind: "secret", Name: name, Action: "remove"})
 				fmt.Fprintf(p.Stdout, "Secret %s removed\n", name)
 			}
 			return errors.Join(errs...)
 		}),
 	}
+}
+
+type inspected struct {
+	cli.Facts
+	Secrets []api.Secret `json:"secrets"`
 }

@@ -42,6 +42,7 @@ Secrets that are given as NAME=FILE change in one step, and are restored togethe
 	}
 	wait, why := await.AddFlags(cmd), cli.AddMessageFlag(cmd)
 	set := cmd.Flags().String("set", "", "the set that owns a new secret, and whose deployers may use and change it")
+	dry := cli.AddDryRun(cmd)
 	cmd.RunE = wait.Checked("secret set", func(cmd *cobra.Command, args []string) error {
 		sources, err := sourcesOf(cmd, args)
 		if err != nil {
@@ -64,6 +65,9 @@ Secrets that are given as NAME=FILE change in one step, and are restored togethe
 		client, err := p.Client()
 		if err != nil {
 			return err
+		}
+		if *dry {
+			return planSecrets(cmd.Context(), p, client, values)
 		}
 		result, err := send(cmd.Context(), client, values)
 		if err != nil {
@@ -117,9 +121,10 @@ func send(ctx context.Context, client *api.Client, values api.SecretValues) (api
 
 // secretSet reports the result of setting secrets, and waits for the units that restart.
 func secretSet(ctx context.Context, p *cli.Program, client *api.Client, set api.SecretsSet, wait *await.Flags) error {
+	reportSecrets(p, set)
 	var goals []deploy.Goal
 	for _, u := range set.Units {
-		if u.Target == "launched" && !u.Finished { // a finished job doesn't run again for a secret
+		if restartsForSecret(u) {
 			goals = append(goals, deploy.Goal{Verb: deploy.VerbRestart, Name: u.Name, Generation: u.Generation})
 		}
 	}

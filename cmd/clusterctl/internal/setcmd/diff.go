@@ -18,6 +18,14 @@ import (
 // content is the units of a release, or those that a set has now.
 type content map[unit.Name]api.ReleaseUnit
 
+type diffResult struct {
+	cli.Facts
+	Set  string `json:"set"`
+	From uint64 `json:"from"`
+	To   uint64 `json:"to"`
+	Diff string `json:"diff"` // empty: the releases are the same
+}
+
 // Diff prints how two releases differ. With fewer numbers, the newer one is the latest release,
 // and the older one is the release that was in effect before it.
 func Diff(ctx context.Context, p *cli.Program, client *api.Client, name string, numbers []uint64) error {
@@ -44,6 +52,7 @@ func Diff(ctx context.Context, p *cli.Program, client *api.Client, name string, 
 	if err != nil {
 		return fmt.Errorf("diff: %w", err)
 	}
+	p.Answer(diffResult{Set: name, From: numbers[0], To: numbers[1], Diff: text})
 	if text == "" {
 		p.Note("releases %d and %d of %s are the same", numbers[0], numbers[1], name)
 		return nil

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
 	"github.com/clusterd/clusterd/unit"
@@ -40,6 +41,7 @@ lists them, and changes nothing.`,
 		}
 		found := strays(list.Units)
 		if len(args) == 0 {
+			reportStrays(p, found)
 			for _, s := range found {
 				fmt.Fprintf(p.Stdout, "%s\t%s\t%s\n", s.unit, deploy.Place(s.state, false), s.why)
 			}
@@ -100,6 +102,9 @@ func adopt(ctx context.Context, p *cli.Program, client *api.Client, found []stra
 	}
 	noteApplied(p, applied, nil)
 	for _, s := range found {
+		p.Report.Changed(cli.Change{
+			Kind: "unit", Name: string(s.unit), Action: "adopt", Machine: output.MachineOf(s.state),
+		})
 		fmt.Fprintf(p.Stdout, "Unit %s taken up as %s has it\n", s.unit, deploy.Place(s.state, false))
 	}
 	return nil

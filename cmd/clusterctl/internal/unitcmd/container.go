@@ -75,10 +75,12 @@ Flags before the image are docker's. What follows the image belongs to the comma
 		if err != nil {
 			return err
 		}
+		p.Report.Set(runResult{Unit: n, Text: text})
 		fmt.Fprint(p.Stdout, text)
 		hash := unit.HashOf([]byte(text))
 		request := api.Apply{Why: *why, AllowUnknown: *allow, Files: map[unit.Hash][]byte{hash: []byte(text)}, Changes: []api.Change{{Name: n, File: hash, Replace: *replace, Target: "launched"}}}
 		if *dry {
+			p.Report.Changed(cli.Change{Kind: "unit", Name: string(n), Action: "start"})
 			p.NoteAll(notes) // else they come back from the API
 			return dryRunContainer(cmd.Context(), p, request, runCheckTimeout)
 		}

@@ -112,6 +112,8 @@ func saveUnits(ctx context.Context, p *cli.Program, path string, units []fleetv1
 	if err != nil {
 		return fmt.Errorf("import: --save %s: %w", path, err)
 	}
+	names := output.Map(units, func(u fleetv1.Unit) string { return string(u.Name) })
+	p.Report.Set(savedResult{File: path, Units: names})
 	fmt.Fprintf(out, "%s written to %s; to import them: clusterctl import %[2]s\n", output.Plural(len(units), "unit", "units"), path)
 	return nil
 }
@@ -120,6 +122,7 @@ func saveUnits(ctx context.Context, p *cli.Program, path string, units []fleetv1
 // has reached its target.
 func importUnits(ctx context.Context, p *cli.Program, client *api.Client, request api.Apply, wait *await.Flags) error {
 	if len(request.Changes) == 0 {
+		p.Report.Unchanged()
 		fmt.Fprintln(p.Stdout, "The fleet has no units")
 		return nil
 	}
@@ -130,6 +133,7 @@ func importUnits(ctx context.Context, p *cli.Program, client *api.Client, reques
 	noteApplied(p, applied, nil)
 	var goals []deploy.Goal
 	for i, change := range request.Changes {
+		p.Report.Changed(cli.Change{Kind: "unit", Name: string(change.Name), Action: "import"})
 		g := deploy.Goal{Verb: deploy.VerbLoad, Name: change.Name, Generation: applied.Units[i].Generation}
 		switch {
 		case change.Target == api.TargetInactive:

@@ -14,6 +14,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/registry/calls/dryrun"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -31,6 +32,7 @@ The unit may move again later. To tie it to a machine, write MachineID= into its
 		Args:    cli.ArgsBetween(2, 2, takes("it takes a unit and a machine")),
 	}
 	wait := await.AddFlags(cmd)
+	dry := cli.AddDryRun(cmd)
 	cmd.RunE = wait.Checked("move", func(cmd *cobra.Command, args []string) error {
 		name, err := cli.ParseName(args[0])
 		if err != nil {
@@ -49,10 +51,14 @@ The unit may move again later. To tie it to a machine, write MachineID= into its
 			return fmt.Errorf("move: %w", err)
 		}
 		if s := before.On(to.ID); s != nil && before.Wish == nil && (s.Assigned == "loaded" || s.Assigned == "launched") && !before.Global && !before.Overlay {
+			p.Report.Unchanged()
 			fmt.Fprintf(p.Stdout, "Unit %s is on %s already\n", name, deploy.Place(s, false))
 			return nil
 		}
-		return moveUnit(cmd.Context(), p, client, name, to.ID, wait)
+		if *dry {
+			return planMove(cmd.Context(), p, client, name, to)
+		}
+		return moveUnit(cmd.Context(), p, client, name, api.MachineName{Machine: to.ID, Hostname: to.Hostname}, wait)
 	})
 	return cmd
 }
@@ -63,12 +69,40 @@ func takes(wanted string) func(int) string {
 }
 
 // moveUnit asks for a unit to move, and waits until it has.
-func moveUnit(ctx context.Context, p *cli.Program, client *api.Client, name unit.Name, to registry.MachineID, wait *await.Flags) error {
-	asked, err := client.Move(ctx, name, to)
+func moveUnit(
+	ctx context.Context, p *cli.Program, client *api.Client, name unit.Name, to api.MachineName, wait *await.Flags,
+) error {
+	asked, err := client.Move(ctx, name, to.Machine)
 	if err != nil {
 		return err
 	}
-	return wait.Wait(ctx, p, client, "move", deploy.Goal{Verb: deploy.VerbMove, Name: name, Generation: asked.Generation, To: to, Revision: asked.Revision})
+	goal := deploy.Goal{
+		Verb: deploy.VerbMove, Name: name, Generation: asked.Generation, To: to.Machine, Revision: asked.Revision,
+	}
+	err = wait.Wait(ctx, p, client, "move", goal)
+	if isDeclined := cli.ExitCode(err) == api.ExitUnplaced; !isDeclined {
+		reportMove(p, name, output.HostOf(to))
+	}
+	return err
+}
+
+func reportMove(p *cli.Program, name unit.Name, to string) {
+	p.Report.Changed(cli.Change{Kind: "unit", Name: string(name), Action: "move", Machine: to})
+}
+
+// planMove is the dry run of move. It also names the units that would follow.
+func planMove(ctx context.Context, p *cli.Program, client *api.Client, name unit.Name, to api.Machine) error {
+	prospect, err := dryrun.MoveCall.At(string(name)).Do(ctx, client, api.MoveRequest{Machine: string(to.ID)})
+	if err != nil {
+		return cli.DryRunError(err)
+	}
+	list, err := client.MachinesUncounted(ctx)
+	if err != nil {
+		return fmt.Errorf("move: %w", err)
+	}
+	reportMove(p, name, output.MachineName(to))
+	whatif.Print(p, prospect, list.Machines, "No unit would move")
+	return nil
 }
 
 // NewRebalance builds the command rebalance.
@@ -94,6 +128,7 @@ data.`,
 		if err != nil {
 			return fmt.Errorf("rebalance: %w", err)
 		}
+		whatif.Report(p, api.Prospect{Moves: steps}, names)
 		if len(steps) == 0 {
 			fmt.Fprintln(p.Stdout, "No unit would move: all machines have about the same number of units, or their units must stay")
 			return nil
@@ -105,6 +140,9 @@ data.`,
 			fmt.Fprintf(p.Stdout, "Unit %s would move from %s to %s%s\n", s.Unit, names[s.From[0]], names[s.To[0]], s.Reason)
 		}
 		if *dry {
+			for _, s := range steps {
+				reportMove(p, s.Unit, names[s.To[0]])
+			}
 			return nil
 		}
 		if !*yes {
@@ -114,7 +152,8 @@ data.`,
 		}
 		var errs []error
 		for _, s := range steps { // a unit that can't move doesn't block the others
-			err := moveUnit(cmd.Context(), p, client, s.Unit, s.To[0], &await.Flags{Timeout: *timeout})
+			to := api.MachineName{Machine: s.To[0], Hostname: names[s.To[0]]}
+			err := moveUnit(cmd.Context(), p, client, s.Unit, to, &await.Flags{Timeout: *timeout})
 			if errs = append(errs, err); cmd.Context().Err() != nil {
 				break
 			}

@@ -273,6 +273,7 @@ With --set, the arguments are the numbers of up to two releases, in the same way
 			if err != nil {
 				return fmt.Errorf("diff: %w", err)
 			}
+			p.Answer(diffResult{From: old.label(), To: new.label(), Diff: text})
 			if text == "" {
 				p.Note("%s and %s are the same", old.label(), new.label())
 			}

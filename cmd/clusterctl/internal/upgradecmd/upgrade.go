@@ -43,6 +43,7 @@ func (u *upgrade) run(ctx context.Context, p plan) error {
 		return unchanged(err)
 	}
 	u.show(p, h)
+	u.reportPlan(p)
 	if len(p.steps) == 0 || u.dryRun {
 		return nil
 	}
@@ -59,6 +60,7 @@ func (u *upgrade) run(ctx context.Context, p plan) error {
 			return failure(err, "%s: stopped at %s: %v\nUpgraded: %s. Not begun: %s. To go on, run the command again; to go back, see clusterctl help upgrade",
 				verb, s.name(), err, names(p.steps[:i]), names(p.steps[i+1:]))
 		}
+		u.reportUpgrade(s)
 		fmt.Fprintf(u.Stdout, "Machine %s upgraded to %s\n", s.name(), s.to.Version)
 	}
 	return nil

@@ -121,6 +121,10 @@ func (m *applicationRestore) run(ctx context.Context, args []string) error {
 		return err
 	}
 	possible, refused := m.show(plan)
+	m.p.Report.Set(restorePlanResult{Applications: cli.List(plan.Applications)})
+	if m.dryRun {
+		reportRestores(m.p, possible)
+	}
 	if m.dryRun || len(possible) == 0 {
 		return cmp.Or[error](refused, cli.ExitStatus(api.ExitChanges))
 	}

@@ -89,6 +89,9 @@ func backUp(
 		}
 	}
 	for _, b := range made.Backups {
+		p.Report.Changed(cli.Change{
+			Kind: "volume", Name: b.Volume, Action: "back-up", Details: backupDetails{ID: b.ID, Time: b.Time},
+		})
 		fmt.Fprintf(p.Stdout, "Volume %s backed up as %.8s\n", b.Volume, b.ID)
 	}
 	if made.Warning != "" {
@@ -147,6 +150,7 @@ not healthy in time.`,
 				return fmt.Errorf("volume check %s: %w", args[0], err)
 			}
 		}
+		p.Report.Set(checkResult{Check: result})
 		for _, b := range result.Backups {
 			fmt.Fprintf(p.Stdout, "Volume %s: backup %.8s of %s\n", b.Volume, b.ID, output.LocalTime(b.Time, time.DateTime))
 		}

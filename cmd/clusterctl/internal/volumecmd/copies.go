@@ -207,13 +207,16 @@ func awaitPromotion(ctx context.Context, p *cli.Program, client *api.Client, was
 	})
 	switch {
 	case api.ExitCode(err) == api.ExitUnknown, errors.Is(err, errNotReplicated): // no copy was left, so its record has gone
+		p.Report.Changed(cli.Change{Kind: "volume", Name: was.Name, Action: "abandon"})
 		fmt.Fprintf(p.Stdout, "Volume %s is given up, and its units get a new one\n", was.Name)
 	case err != nil:
 		return err
 	case isHeld(was):
+		p.Report.Changed(cli.Change{Kind: "volume", Name: was.Name, Action: "start-empty", Machine: now.Called()})
 		fmt.Fprintf(p.Stdout, "Volume %s starts without its backup on %s\n", was.Name, now.Called())
 		p.Note("clusterctl: note: %s gets no backups until you let it supersede the earlier ones; once it has data, clusterctl status names the command", was.Name)
 	default:
+		p.Report.Changed(cli.Change{Kind: "volume", Name: was.Name, Action: "promote", Machine: now.Called()})
 		fmt.Fprintf(p.Stdout, "Volume %s is held by %s\n", was.Name, now.Called())
 	}
 	return nil
@@ -246,6 +249,7 @@ func (m *volumeMove) handOver(ctx context.Context, all []api.Volume) error {
 		return m.watchHandOver(ctx, moving)
 	}
 	for _, v := range moving {
+		reportPart(m.p, "move", volumeop.Part{Volumes: v.Replication.Volumes, Machine: v.Called()}, output.MachineName(m.to))
 		fmt.Fprintf(m.p.Stdout, "Would move volume %s from %s to %s\n", strings.Join(v.Replication.Volumes, ", "), v.Called(), output.MachineName(m.to))
 	}
 	return nil
@@ -254,6 +258,7 @@ func (m *volumeMove) handOver(ctx context.Context, all []api.Volume) error {
 // watchHandOver waits for the units only after all datasets have moved: a unit may need several.
 func (m *volumeMove) watchHandOver(ctx context.Context, moving []api.Volume) error {
 	w := watcher{p: m.p, client: m.client, verb: "volume move", wait: m.wait, report: func(part volumeop.Part) {
+		reportPart(m.p, "move", part, output.MachineName(m.to))
 		fmt.Fprintf(m.p.Stdout, "Volume %s moved to %s\n", strings.Join(part.Volumes, ", "), output.MachineName(m.to))
 	}}
 	request, run := volumeop.Request{Move: &m.request.VolumeMove}, w.run
@@ -304,6 +309,7 @@ func (m *volumeMove) awaitUnits(ctx context.Context, volume string, names []unit
 		if err != nil {
 			return err
 		}
+		m.p.Report.Changed(cli.Change{Kind: "unit", Name: string(name), Action: "move", Machine: to})
 		fmt.Fprintf(m.p.Stdout, "Unit %s launched on %s\n", name, to)
 	}
 	return nil

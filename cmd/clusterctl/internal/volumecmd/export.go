@@ -32,6 +32,9 @@ the export may be inconsistent, so stop a database first. This needs the role ad
 	snapshot := cmd.Flags().String("snapshot", "", "export the volume as it is in this snapshot, of any kind")
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
 		ctx, file := cmd.Context(), archiveArg(args)
+		if err := p.CheckDataFile(file); err != nil {
+			return fmt.Errorf("volume export %s: %w", args[0], err)
+		}
 		m, err := machineID(ctx, client, "volume export", *machine)
 		if err != nil {
 			return err
@@ -56,6 +59,7 @@ the export may be inconsistent, so stop a database first. This needs the role ad
 		if err != nil {
 			return fmt.Errorf("volume export %s: %w", v.Name, err)
 		}
+		p.Report.Set(exportResult{Volume: v.Name, File: file, Bytes: to.bytes})
 		if file != "-" {
 			p.Note("Volume %s on %s exported to %s, %s", v.Name, v.Called(), file, phrase.Size(to.bytes))
 		}
@@ -77,6 +81,7 @@ func exportSnapshot(ctx context.Context, p *cli.Program, client *api.Client, arg
 	if err != nil {
 		return fmt.Errorf("volume export %s: %w", volume, err)
 	}
+	p.Report.Set(exportResult{Volume: volume, File: file, Bytes: to.bytes})
 	if file != "-" {
 		p.Note("Snapshot %s of %s exported to %s, %s", snapshot, volume, file, phrase.Size(to.bytes))
 	}

@@ -38,6 +38,7 @@ machine. This needs the role admin.`,
 	flags.BoolVar(&m.request.Stop, "stop", false, "stop the units that use the volume, and start them again afterwards")
 	flags.BoolVar(&m.request.DropAttributes, "drop-attributes", false, "leave out the ACLs and extended attributes that the machine's disk can't store")
 	flags.DurationVar(&m.wait.Timeout, "timeout", defaultTimeout, "how long units may take to stop, and to start again")
+	flags.BoolVar(&m.dryRun, "dry-run", false, "make the checks and print the plan, but change nothing; the archive is not read")
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
 		m.client, m.name = client, args[0]
 		archive, err := openArchive(archiveArg(args))
@@ -71,6 +72,7 @@ type volumeImport struct {
 	wait    *await.Flags
 	request api.VolumeImport
 	name    string // of the volume
+	dryRun  bool
 }
 
 func (m *volumeImport) run(ctx context.Context, archive io.Reader) (err error) {
@@ -86,7 +88,9 @@ func (m *volumeImport) run(ctx context.Context, archive io.Reader) (err error) {
 		done = "created and imported"
 	}
 	w := watcher{p: m.p, client: m.client, verb: "volume import " + m.name, wait: m.wait, archive: archive, report: func(part volumeop.Part) {
+		reportPart(m.p, "import", part, "")
 		fmt.Fprintf(m.p.Stdout, "Volume %s %s on %s\n", m.name, done, part.Machine)
 	}}
+	w.dryRun = m.dryRun
 	return w.run(ctx, volumeop.Request{Volumes: []string{m.name}, Stop: m.request.Stop, Import: &m.request})
 }

@@ -84,6 +84,7 @@ func (m *volumeMove) run(ctx context.Context, names []string, machine string) er
 		if m.request.Keep {
 			kept = "; the old copy stays on " + part.Machine
 		}
+		reportPart(m.p, "move", part, output.MachineName(m.to))
 		fmt.Fprintf(m.p.Stdout, "Volume %s moved to %s, %s copied%s\n", part.Volumes[0], output.MachineName(m.to), phrase.Size(uint64(part.Bytes)), kept)
 	}}
 	return w.run(ctx, volumeop.Request{Volumes: names, Stop: m.request.Stop, Move: &m.request.VolumeMove})
@@ -94,6 +95,7 @@ func (m *volumeMove) printPlan(ctx context.Context) error {
 	list, _ := volumeop.ListCall.Do(ctx, m.client, api.None{}) // without the list, the plan's error is the answer
 	for _, o := range list.Operations {
 		if o.Fulfils(m.names, m.request.VolumeMove) {
+			m.p.Report.Set(operationResult{Operation: o.ID})
 			m.p.Warn("the " + o.Title + " is under way already; the command would wait for its end")
 			return nil
 		}
@@ -104,14 +106,17 @@ func (m *volumeMove) printPlan(ctx context.Context) error {
 		return fmt.Errorf("volume move: %w", err)
 	}
 	for _, note := range plan.Notes {
-		fmt.Fprintf(m.p.Stderr, "clusterctl: warning: %s\n", note)
+		m.p.WarnAlways(note)
 	}
 	for _, name := range plan.Stop {
 		fmt.Fprintf(m.p.Stdout, "Would stop %s\n", name)
 	}
 	for _, v := range plan.Volumes {
+		part := volumeop.Part{Volumes: []string{v.Name}, Machine: v.Called(), Bytes: int64(v.Bytes)}
+		reportPart(m.p, "move", part, output.MachineName(m.to))
 		fmt.Fprintf(m.p.Stdout, "Would move volume %s from %s to %s, %s\n", v.Name, v.Called(), output.MachineName(m.to), phrase.Size(v.Bytes))
 	}
+	reportStops(m.p, plan.Stop)
 	for _, name := range plan.Stop {
 		fmt.Fprintf(m.p.Stdout, "Would start %s again\n", name)
 	}

@@ -96,6 +96,8 @@ func (w *watcher) cancel(ctx context.Context, volume string, in volumeop.Cancell
 	if err := volumeop.CancelCall.At(w.now.ID).Send(ctx, w.client, in); err != nil {
 		return fmt.Errorf("%s: %w", w.verb, err)
 	}
+	w.p.Report.Set(operationResult{Operation: w.now.ID})
+	w.p.Report.Changed(cli.Change{Kind: "operation", Name: w.now.ID, Action: "cancel"})
 	if fmt.Fprintf(w.p.Stdout, "Canceled the %s\n", w.now.Title); w.wait.NoBlock {
 		return nil
 	}

@@ -43,8 +43,10 @@ clusterctl restore.`,
 	fromBackup := flags.Bool("from-backup", false, "take the data from the volume's restic repository")
 	flags.StringVar(&backup.ID, "backup-id", "", "with --from-backup: restic's ID of the backup (default: the latest)")
 	flags.BoolVar(&backup.Replace, "replace", false, "with --from-backup: replace the content of a volume that is not empty")
+	dry := cli.AddDryRun(cmd)
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) (err error) {
 		w := watcher{p: p, client: client, verb: "volume restore", wait: m.wait, report: func(part volumeop.Part) { printRestored(p, part) }}
+		w.dryRun = *dry
 		switch {
 		case backup.ID != "" && *at != "":
 			return cli.UsageError("volume restore: give --at or --backup-id, not both")
@@ -125,6 +127,7 @@ func (w *watcher) restoreFromBackups(ctx context.Context, r volumeop.Request, at
 }
 
 func printRestored(p *cli.Program, part volumeop.Part) {
+	reportPart(p, "restore", part, "")
 	if len(part.Backups) == 0 {
 		fmt.Fprintf(p.Stdout, "Volume %s restored from %s\nThe state before is kept as %s\n", strings.Join(part.Volumes, ", "), part.Source, part.Kept)
 	}

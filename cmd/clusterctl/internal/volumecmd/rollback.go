@@ -37,6 +37,9 @@ func rollBackData(ctx context.Context, r setcmd.DataRollback) error {
 		return err
 	}
 	if m.DryRun {
+		for _, restore := range m.restores {
+			reportPart(m.Program, "restore", volumeop.Part{Volumes: restore.Volumes, Source: restore.Snapshot}, "")
+		}
 		return cli.ExitStatus(api.ExitChanges)
 	}
 	names := strings.Join(output.Map(m.restores, func(r api.VolumeRestore) string { return strings.Join(r.Volumes, ", ") }), ", ")

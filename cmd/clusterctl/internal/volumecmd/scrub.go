@@ -30,6 +30,7 @@ It exits with 1 if a copy is damaged, or could not be checked.`,
 				return fmt.Errorf("volume scrub %s: %w", args[0], err)
 			}
 		}
+		p.Report.Set(scrubResult{Copies: cli.List(result.Copies)})
 		for _, c := range result.Copies {
 			text, intact := describeScrub(c)
 			fmt.Fprintf(p.Stdout, "Volume %s on %s %s\n", args[0], output.HostOf(c.MachineName), text)

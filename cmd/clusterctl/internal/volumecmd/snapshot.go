@@ -28,11 +28,13 @@ that are replicated together with it, is sent to the standbys, and stays until y
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
 		const verb = "volume snapshot"
 		call, done := api.SnapshotVolumeCall.At(args[0]), "taken on"
+		action := "create"
 		if cmd.Flags().Changed("delete") {
 			if err := checkSnapshotName(verb, args[0], *unwanted); err != nil {
 				return err
 			}
 			call, done = api.DeleteVolumeSnapshotCall.At(args[0]).At(*unwanted), "deleted from"
+			action = "remove"
 		}
 		all, err := currentVolumes(cmd.Context(), client, verb, args)
 		if err != nil {
@@ -45,6 +47,8 @@ that are replicated together with it, is sent to the standbys, and stays until y
 		if copies := copiesOf(all, args[0]); len(copies) > 0 && isReplicated(copies[0]) {
 			args = copies[0].Replication.Volumes
 		}
+		p.Report.Set(snapshotResult{Snapshot: s})
+		p.Report.Changed(cli.Change{Kind: "snapshot", Name: s.Name, Action: action})
 		fmt.Fprintf(p.Stdout, "Snapshot %s of %s %s %s\n", s.Name, strings.Join(args, ", "), done, cmp.Or(hostsOf(s), output.HostOf(s.MachineName)))
 		return nil
 	})

@@ -184,6 +184,7 @@ func newVolumeRemove(p *cli.Program) *cobra.Command {
 	}
 	machine := cmd.Flags().String("machine", "", "the machine to remove it from, if several have it")
 	yes := cmd.Flags().BoolP("yes", "y", false, "don't ask")
+	dry := cli.AddDryRun(cmd)
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
 		ctx := cmd.Context()
 		if *machine != "" {
@@ -209,7 +210,10 @@ func newVolumeRemove(p *cli.Program) *cobra.Command {
 		}
 		names := strings.Join(args, ", ")
 		if older, ok := olderCopy(all, v); ok {
-			fmt.Fprintf(p.Stderr, "clusterctl: warning: %s has the newest copy of %s; without it, units that follow this volume would start on the older copy on %s\n", on, v.Name, older.Called())
+			p.WarnAlways(fmt.Sprintf("%s has the newest copy of %s; without it, units that follow this volume would start on the older copy on %s", on, v.Name, older.Called()))
+		}
+		if *dry {
+			return planRemoval(ctx, p, client, args, v, on)
 		}
 		if !*yes {
 			what := names + " on " + on
@@ -226,6 +230,7 @@ func newVolumeRemove(p *cli.Program) *cobra.Command {
 		if err := client.RemoveVolumes(ctx, args, v.Machine); err != nil {
 			return fmt.Errorf("volume rm: %w", err)
 		}
+		reportRemoval(p, args, v)
 		fmt.Fprintf(p.Stdout, "Volume %s removed from %s\n", names, on)
 		return nil
 	})
@@ -254,11 +259,10 @@ A problem stays until it is solved or acknowledged.`,
 			if len(list.Problems)+len(list.Copies) == 0 {
 				p.Note("No problems with volumes or directories")
 			}
-			for _, problem := range list.Problems {
-				p.PrintProblem(attention.OfData(problem))
-			}
-			for _, problem := range list.Copies {
-				p.PrintProblem(attention.OfCopies(problem))
+			all := append(output.Map(list.Problems, attention.OfData), output.Map(list.Copies, attention.OfCopies)...)
+			p.Answer(problemsResult{Problems: cli.List(all)})
+			for _, problem := range all {
+				p.PrintProblem(problem)
 			}
 			return nil
 		}),
@@ -283,6 +287,7 @@ No data is changed, and no unit is started or stopped.`,
 			}
 			for _, problem := range done.Problems {
 				t := attention.OfData(problem)
+				p.Report.Changed(cli.Change{Kind: "volume", Name: problem.Volume, Action: "acknowledge"})
 				fmt.Fprintf(p.Stdout, "Acknowledged: %s %s\n", t.About, t.What)
 			}
 			return nil

@@ -36,6 +36,7 @@ type watcher struct {
 	client *api.Client
 	verb   string
 	wait   *await.Flags
+	dryRun bool // run only prints the plan
 
 	archive  io.Reader                                 // of an import
 	report   func(volumeop.Part)                       // prints the result for a part
@@ -49,6 +50,9 @@ type watcher struct {
 
 // run begins an operation, and returns its result.
 func (w *watcher) run(ctx context.Context, request volumeop.Request) error {
+	if w.dryRun {
+		return w.plan(ctx, request)
+	}
 	switch err := w.begin(ctx, request); {
 	case cli.IsUnknownCall(err):
 		return w.withoutOperation(ctx, request)
@@ -63,6 +67,7 @@ func (w *watcher) begin(ctx context.Context, request volumeop.Request) (err erro
 	w.now, err = volumeop.BeginCall.At(registry.OperationIDPrefix+strings.ToLower(rand.Text()[:10])).Do(ctx, w.client, request)
 	switch {
 	case err == nil:
+		w.p.Report.Set(operationResult{Operation: w.now.ID})
 		return nil
 	case ctx.Err() != nil, api.ExitCode(err) == api.ExitNoAnswer:
 		return fmt.Errorf("%s: %w; to see whether it has begun: clusterctl volume operations", w.verb, err)
@@ -124,6 +129,7 @@ func (w *watcher) awaitStop(ctx context.Context) error {
 	}
 	err := w.until(ctx, func(o volumeop.Operation) bool { return o.Phase != volumeop.Prepare && o.Phase != volumeop.Stop })
 	if err == nil && w.now.Failure == "" {
+		reportStops(w.p, w.now.Stops)
 		fmt.Fprint(w.p.Stdout, stopped.String())
 	}
 	return err
@@ -193,7 +199,7 @@ func (w *watcher) note(lasts bool) {
 	for _, text := range w.now.Notes {
 		if !slices.Contains(w.noted, text) {
 			w.noted = append(w.noted, text)
-			fmt.Fprintf(w.p.Stderr, "clusterctl: warning: %s\n", text)
+			w.p.WarnAlways(text)
 		}
 	}
 	text := w.now.Waits

@@ -88,6 +88,7 @@ func publish(ctx context.Context, p *cli.Program, client *api.Client, name strin
 	if err := runAside(ctx, p, client, run, "apply", "--yes", "--set="+session.Set, dir); err != nil {
 		return err
 	}
+	p.Report.Changed(cli.Change{Kind: "web-page", Name: string(host), Action: "publish"})
 	p.Note("The page is published at https://%s/. Each person logs in with clusterctl web.", host)
 	return nil
 }
@@ -103,6 +104,7 @@ func unpublish(ctx context.Context, p *cli.Program, client *api.Client, run web.
 	if err := runAside(ctx, p, client, run, "destroy", "--yes", "--set="+session.Set); err != nil {
 		return err
 	}
+	p.Report.Changed(cli.Change{Kind: "web-page", Action: "unpublish"})
 	p.Note("The page is no longer published, and its sessions have ended.")
 	return nil
 }

@@ -72,6 +72,9 @@ See clusterctl help browser, and clusterctl help web-team.`,
 }
 
 func serveLocally(ctx context.Context, p *cli.Program, client *api.Client, port uint16, open bool, run web.Run) error {
+	if p.PrintsReport() {
+		return cli.UsageError("a page that is served on this computer has no JSON, since the command does not end; leave out --output")
+	}
 	if _, err := overview.CallerCall.Do(ctx, client, api.None{}); err != nil {
 		return err
 	}
@@ -88,6 +91,7 @@ func serveLocally(ctx context.Context, p *cli.Program, client *api.Client, port 
 
 // showLink prints a link, and opens it where there is a desktop.
 func showLink(p *cli.Program, link string, open bool) {
+	p.Answer(linkResult{Link: link})
 	fmt.Fprintln(p.Stdout, link)
 	program := p.Getenv("BROWSER")
 	switch {
@@ -120,4 +124,9 @@ func serve(ctx context.Context, listener net.Listener, c web.Config) error {
 		return err
 	}
 	return nil
+}
+
+type linkResult struct {
+	cli.Facts
+	Link string `json:"link"` // it logs in once
 }

@@ -15,6 +15,7 @@ import (
 
 // Print prints what would become of units, or otherwise if nothing would.
 func Print(p *cli.Program, prospect api.Prospect, machines []api.Machine, otherwise string) {
+	Report(p, prospect, output.NamesByID(machines))
 	lines := prospectLines(prospect, machines)
 	for _, line := range lines {
 		fmt.Fprintln(p.Stdout, line)

@@ -1,0 +1,56 @@
+package secretcmd
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/dryrun"
+)
+
+// setResult has each secret that was given, whether it changes or not.
+type setResult struct {
+	cli.Facts
+	Secrets []api.SecretResult `json:"secrets"`
+}
+
+// restartsForSecret is false for a finished job, which doesn't run again for a secret.
+func restartsForSecret(u api.Unit) bool { return u.Target == api.TargetLaunched && !u.Finished }
+
+func reportSecrets(p *cli.Program, set api.SecretsSet) {
+	p.Report.Set(setResult{Secrets: set.Secrets})
+	for _, s := range set.Secrets {
+		if s.Changed {
+			p.Report.Changed(cli.Change{Kind: "secret", Name: s.Name, Action: "set"})
+		}
+	}
+	for _, u := range set.Units {
+		if restartsForSecret(u) {
+			p.Report.Changed(cli.Change{Kind: "unit", Name: string(u.Name), Action: "restart"})
+		}
+	}
+}
+
+// planSecrets is the dry run of secret set.
+func planSecrets(ctx context.Context, p *cli.Program, client *api.Client, values api.SecretValues) error {
+	set, err := dryrun.SetSecretsCall.Do(ctx, client, values)
+	if err != nil {
+		return fmt.Errorf("secret set: %w", cli.DryRunError(err))
+	}
+	reportSecrets(p, set)
+	for _, s := range set.Secrets {
+		if s.Changed {
+			fmt.Fprintf(p.Stdout, "Secret %s would be set, revision %d\n", s.Name, s.Revision)
+		} else {
+			fmt.Fprintf(p.Stdout, "Secret %s has this value already\n", s.Name)
+		}
+	}
+	for _, u := range set.Units {
+		if restartsForSecret(u) {
+			fmt.Fprintf(p.Stdout, "Unit %s would be restarted\n", u.Name)
+		}
+	}
+	p.NoteAll(set.Notes)
+	return nil
+}
