@@ -1,0 +1,74 @@
+package functional
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/clusterd/clusterd/functional/lab"
+	"github.com/clusterd/clusterd/functional/needs"
+)
+
+// TestScriptsOfTheManual runs the deployment script of the page "scripts" through each outcome, and
+// its clean-up script twice.
+func TestScriptsOfTheManual(t *testing.T) {
+	needs.Program(t, "jq", "jq")
+	takeTurn(t)
+	c := ownCluster(t, lab.Options{Name: "scripts", Machines: 1})
+	dir := t.TempDir()
+	writeScriptsOfPage(t, dir, "scripts")
+	const (
+		good   = "[Service]\nExecStart=sleep infinity\n[X-Cluster]\nUpdateSettle=2s\n"
+		deploy = "sh deploy.sh shop"
+	)
+	run := func(unitFile, line string, wantCode int, wantOutput string) {
+		t.Helper()
+		writeFileBelow(t, dir, "shop/web.service", unitFile)
+		code, out := c.shell(dir, line+" 2>messages")
+		if code != wantCode || !regexp.MustCompile(wantOutput).MatchString(out) {
+			_, messages := c.shell(dir, "cat messages")
+			t.Errorf("%s: exit code %d and %q, want %d and %q; its messages:\n%s", line, code, out, wantCode, wantOutput, messages)
+		}
+	}
+	run(good, deploy, 0, `^deployed: release 1\n$`)
+	run(good, deploy, 0, `^unchanged\n$`)
+	run("ExecStart=sleep infinity\n", deploy, 2, `^invalid input: .*web.service:1`)
+	run(good, deploy+" --set blog", 5, `^refused: .*shop`)
+	run(good+"MachineMetadata=region=mars\n", deploy, 6, `^not placeable: web.service\n$`)
+	run(good, deploy, 0, `^unchanged\n$`) // none of the three has changed anything
+	run(strings.Replace(good, "sleep infinity", "false", 1), deploy, 9, `^rolled back: web.service\n$`)
+	run(good, "clusterctl wait web --timeout 1m && "+deploy, 0, `^unchanged\n$`)
+	run(strings.Replace(good, "=2s", "=10min", 1)+"[Service]\nNice=1\n", "TIMEOUT=10s "+deploy, 124, `^timeout: release \d+ goes on\n$`)
+
+	run(good, "echo x | clusterctl secret set shop-key", 0, ``)
+	run(good, "tar -c shop | clusterctl volume import shop-data --machine m1", 0, ``)
+	for range 2 {
+		run(good, "sh cleanup.sh shop shop-key shop-data", 0, ``)
+		run(good, `for list in list-unit-files "secret list" "volume list"; do clusterctl $list -o name; done`, 0, `^$`)
+	}
+
+	c.must("m1", "systemctl", "stop", "clusterd")
+	run(good, deploy, 7, `^cluster unreachable`)
+	run(good, "sh cleanup.sh shop shop-key shop-data", 1, `^$`)
+}
+
+// writeScriptsOfPage writes a page's blocks of shell code to the files that their first lines name.
+func writeScriptsOfPage(t *testing.T, dir, page string) {
+	text, err := os.ReadFile(pagesDir + page + ".md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, block := range regexp.MustCompile("(?s)```sh\n# (\\S+)\n(.*?)```").FindAllStringSubmatch(string(text), -1) {
+		writeFileBelow(t, dir, block[1], block[2])
+	}
+}
+
+func writeFileBelow(t *testing.T, dir, name, text string) {
+	path := filepath.Join(dir, name)
+	if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(text), 0o644)); err != nil {
+		t.Fatal(err)
+	}
+}
