@@ -163,7 +163,7 @@ func (a *Agent) observed(u unit.Name, m *managed) Observed {
 	if m.want == nil || m.want.File != o.File {
 		return o
 	}
-	if !Fresh(*m.want, o) && !m.restart {
+	if !Fresh(*m.want, o) && !m.restart && !hasStateVolume(m.want.Pooled) {
 		return o
 	}
 	l, err := load(u, *m.want, m.source)
@@ -186,12 +186,24 @@ func (a *Agent) observed(u unit.Name, m *managed) Observed {
 		}
 	}
 	o.StopsFirst = hooks.StopsFirst
+	o.Unfenced = o.Unfenced || !bytes.Contains(m.state.DropIn, hooks.Essential)
 	o.Reloads, o.StaleDropIn = hooks.Reloads, !bytes.Equal(dropIn, m.state.DropIn) || !bytes.Equal(l.Text, m.state.File)
 	if m.want.Target == registry.Target_LOADED && m.want.Images != "" && !bytes.Equal(l.Text, m.state.File) {
 		unpinned, err := load(u, Desired{}, m.source) // a unit that has found these digests itself stays as it is
 		o.OtherImages = err != nil || !bytes.Equal(unpinned.Text, m.state.File) || !maps.Equal(e.Images, l.Digests)
 	}
 	return o
+}
+
+// hasStateVolume says that one of a unit's pooled volumes stands for a StateDirectory=. Another unit's
+// Copies= can bring that about, without a new generation of this one.
+func hasStateVolume(pooled string) bool {
+	for volume := range strings.FieldsSeq(pooled) {
+		if _, isState := unit.StateDirectoryOf(volume); isState {
+			return true
+		}
+	}
+	return false
 }
 
 // describe is a unit as hooks see it, without its file.

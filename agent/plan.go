@@ -103,7 +103,8 @@ type Observed struct {
 	// StaleDropIn says that another drop-in would be written today, or the file
 	// rendered to another text.
 	StaleDropIn bool
-	// Unfenced says that it is to be fenced for its volumes, and that its drop-in is from before.
+	// Unfenced says that it is to be fenced for its volumes, or to have them mounted, and that its
+	// drop-in is from before.
 	Unfenced bool
 	// Granted says that its drop-in binds it to the lease of its volumes.
 	Granted bool

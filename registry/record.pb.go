@@ -2465,6 +2465,7 @@ type Assignment struct {
 	KeptHostName       string                 `protobuf:"bytes,111,opt,name=kept_host_name,json=keptHostName,proto3" json:"kept_host_name,omitempty"`                                           // see KeptHostName; empty: the machine derives the name
 	VolumeSeries       uint32                 `protobuf:"varint,112,opt,name=volume_series,json=volumeSeries,proto3" json:"volume_series,omitempty"`                                            // see VolumeSeries
 	WatchMs            int64                  `protobuf:"varint,130,opt,name=watch_ms,json=watchMs,proto3" json:"watch_ms,omitempty"`                                                           // how long each run is watched once it serves, see Observed.watch; 0: it is not
+	Carry              *Carry                 `protobuf:"bytes,775,opt,name=carry,proto3" json:"carry,omitempty"`                                                                               // absent: no directory follows the unit here
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -2688,6 +2689,67 @@ func (x *Assignment) GetWatchMs() int64 {
 	return 0
 }
 
+func (x *Assignment) GetCarry() *Carry {
+	if x != nil {
+		return x.Carry
+	}
+	return nil
+}
+
+// Carry names the directories of StateDirectory= that a planned move takes along. The unit's file is
+// written only once they have arrived.
+type Carry struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Machine       string                 `protobuf:"bytes,1,opt,name=machine,proto3" json:"machine,omitempty"`                                                                      // that has them
+	Used          map[string]int64       `protobuf:"bytes,2,rep,name=used,proto3" json:"used,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // by path: used_unix_ms of the record there, which tells one move from the next
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Carry) Reset() {
+	*x = Carry{}
+	mi := &file_registry_record_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Carry) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Carry) ProtoMessage() {}
+
+func (x *Carry) ProtoReflect() protoreflect.Message {
+	mi := &file_registry_record_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Carry.ProtoReflect.Descriptor instead.
+func (*Carry) Descriptor() ([]byte, []int) {
+	return file_registry_record_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *Carry) GetMachine() string {
+	if x != nil {
+		return x.Machine
+	}
+	return ""
+}
+
+func (x *Carry) GetUsed() map[string]int64 {
+	if x != nil {
+		return x.Used
+	}
+	return nil
+}
+
 // StartOrder delays a unit's first start in each boot of its machine, for a bounded time.
 type StartOrder struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2702,7 +2764,7 @@ type StartOrder struct {
 
 func (x *StartOrder) Reset() {
 	*x = StartOrder{}
-	mi := &file_registry_record_proto_msgTypes[21]
+	mi := &file_registry_record_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2714,7 +2776,7 @@ func (x *StartOrder) String() string {
 func (*StartOrder) ProtoMessage() {}
 
 func (x *StartOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[21]
+	mi := &file_registry_record_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2727,7 +2789,7 @@ func (x *StartOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartOrder.ProtoReflect.Descriptor instead.
 func (*StartOrder) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{21}
+	return file_registry_record_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *StartOrder) GetClearedFor() string {
@@ -2818,7 +2880,7 @@ type Observed struct {
 
 func (x *Observed) Reset() {
 	*x = Observed{}
-	mi := &file_registry_record_proto_msgTypes[22]
+	mi := &file_registry_record_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2830,7 +2892,7 @@ func (x *Observed) String() string {
 func (*Observed) ProtoMessage() {}
 
 func (x *Observed) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[22]
+	mi := &file_registry_record_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2843,7 +2905,7 @@ func (x *Observed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Observed.ProtoReflect.Descriptor instead.
 func (*Observed) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{22}
+	return file_registry_record_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Observed) GetVersion() uint32 {
@@ -3165,7 +3227,7 @@ type Backend struct {
 
 func (x *Backend) Reset() {
 	*x = Backend{}
-	mi := &file_registry_record_proto_msgTypes[23]
+	mi := &file_registry_record_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3177,7 +3239,7 @@ func (x *Backend) String() string {
 func (*Backend) ProtoMessage() {}
 
 func (x *Backend) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[23]
+	mi := &file_registry_record_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3190,7 +3252,7 @@ func (x *Backend) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Backend.ProtoReflect.Descriptor instead.
 func (*Backend) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{23}
+	return file_registry_record_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Backend) GetPort() uint32 {
@@ -3271,7 +3333,7 @@ type Volume struct {
 
 func (x *Volume) Reset() {
 	*x = Volume{}
-	mi := &file_registry_record_proto_msgTypes[24]
+	mi := &file_registry_record_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3283,7 +3345,7 @@ func (x *Volume) String() string {
 func (*Volume) ProtoMessage() {}
 
 func (x *Volume) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[24]
+	mi := &file_registry_record_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3296,7 +3358,7 @@ func (x *Volume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Volume.ProtoReflect.Descriptor instead.
 func (*Volume) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{24}
+	return file_registry_record_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Volume) GetVersion() uint32 {
@@ -3346,7 +3408,7 @@ type Loss struct {
 
 func (x *Loss) Reset() {
 	*x = Loss{}
-	mi := &file_registry_record_proto_msgTypes[25]
+	mi := &file_registry_record_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3358,7 +3420,7 @@ func (x *Loss) String() string {
 func (*Loss) ProtoMessage() {}
 
 func (x *Loss) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[25]
+	mi := &file_registry_record_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3371,7 +3433,7 @@ func (x *Loss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Loss.ProtoReflect.Descriptor instead.
 func (*Loss) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{25}
+	return file_registry_record_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Loss) GetVersion() uint32 {
@@ -3403,7 +3465,7 @@ type LostVolume struct {
 
 func (x *LostVolume) Reset() {
 	*x = LostVolume{}
-	mi := &file_registry_record_proto_msgTypes[26]
+	mi := &file_registry_record_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3415,7 +3477,7 @@ func (x *LostVolume) String() string {
 func (*LostVolume) ProtoMessage() {}
 
 func (x *LostVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[26]
+	mi := &file_registry_record_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3428,7 +3490,7 @@ func (x *LostVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LostVolume.ProtoReflect.Descriptor instead.
 func (*LostVolume) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{26}
+	return file_registry_record_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *LostVolume) GetName() string {
@@ -3494,7 +3556,7 @@ type Secret struct {
 
 func (x *Secret) Reset() {
 	*x = Secret{}
-	mi := &file_registry_record_proto_msgTypes[27]
+	mi := &file_registry_record_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3506,7 +3568,7 @@ func (x *Secret) String() string {
 func (*Secret) ProtoMessage() {}
 
 func (x *Secret) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[27]
+	mi := &file_registry_record_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3519,7 +3581,7 @@ func (x *Secret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Secret.ProtoReflect.Descriptor instead.
 func (*Secret) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{27}
+	return file_registry_record_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Secret) GetVersion() uint32 {
@@ -3610,7 +3672,7 @@ type Sealed struct {
 
 func (x *Sealed) Reset() {
 	*x = Sealed{}
-	mi := &file_registry_record_proto_msgTypes[28]
+	mi := &file_registry_record_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3622,7 +3684,7 @@ func (x *Sealed) String() string {
 func (*Sealed) ProtoMessage() {}
 
 func (x *Sealed) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[28]
+	mi := &file_registry_record_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3635,7 +3697,7 @@ func (x *Sealed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sealed.ProtoReflect.Descriptor instead.
 func (*Sealed) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{28}
+	return file_registry_record_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Sealed) GetVersion() uint32 {
@@ -3667,7 +3729,7 @@ type Pending struct {
 
 func (x *Pending) Reset() {
 	*x = Pending{}
-	mi := &file_registry_record_proto_msgTypes[29]
+	mi := &file_registry_record_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3679,7 +3741,7 @@ func (x *Pending) String() string {
 func (*Pending) ProtoMessage() {}
 
 func (x *Pending) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[29]
+	mi := &file_registry_record_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3692,7 +3754,7 @@ func (x *Pending) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pending.ProtoReflect.Descriptor instead.
 func (*Pending) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{29}
+	return file_registry_record_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Pending) GetVersion() uint32 {
@@ -3750,7 +3812,7 @@ type Refusal struct {
 
 func (x *Refusal) Reset() {
 	*x = Refusal{}
-	mi := &file_registry_record_proto_msgTypes[30]
+	mi := &file_registry_record_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3762,7 +3824,7 @@ func (x *Refusal) String() string {
 func (*Refusal) ProtoMessage() {}
 
 func (x *Refusal) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[30]
+	mi := &file_registry_record_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3775,7 +3837,7 @@ func (x *Refusal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Refusal.ProtoReflect.Descriptor instead.
 func (*Refusal) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{30}
+	return file_registry_record_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Refusal) GetRule() string {
@@ -3831,7 +3893,7 @@ type Leader struct {
 
 func (x *Leader) Reset() {
 	*x = Leader{}
-	mi := &file_registry_record_proto_msgTypes[31]
+	mi := &file_registry_record_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3843,7 +3905,7 @@ func (x *Leader) String() string {
 func (*Leader) ProtoMessage() {}
 
 func (x *Leader) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[31]
+	mi := &file_registry_record_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3856,7 +3918,7 @@ func (x *Leader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Leader.ProtoReflect.Descriptor instead.
 func (*Leader) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{31}
+	return file_registry_record_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Leader) GetVersion() uint32 {
@@ -3985,7 +4047,7 @@ type Token struct {
 
 func (x *Token) Reset() {
 	*x = Token{}
-	mi := &file_registry_record_proto_msgTypes[32]
+	mi := &file_registry_record_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3997,7 +4059,7 @@ func (x *Token) String() string {
 func (*Token) ProtoMessage() {}
 
 func (x *Token) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[32]
+	mi := &file_registry_record_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4010,7 +4072,7 @@ func (x *Token) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Token.ProtoReflect.Descriptor instead.
 func (*Token) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{32}
+	return file_registry_record_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Token) GetVersion() uint32 {
@@ -4057,7 +4119,7 @@ type Operator struct {
 
 func (x *Operator) Reset() {
 	*x = Operator{}
-	mi := &file_registry_record_proto_msgTypes[33]
+	mi := &file_registry_record_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4069,7 +4131,7 @@ func (x *Operator) String() string {
 func (*Operator) ProtoMessage() {}
 
 func (x *Operator) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[33]
+	mi := &file_registry_record_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4082,7 +4144,7 @@ func (x *Operator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Operator.ProtoReflect.Descriptor instead.
 func (*Operator) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{33}
+	return file_registry_record_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Operator) GetVersion() uint32 {
@@ -4134,7 +4196,7 @@ type OperatorCertificate struct {
 
 func (x *OperatorCertificate) Reset() {
 	*x = OperatorCertificate{}
-	mi := &file_registry_record_proto_msgTypes[34]
+	mi := &file_registry_record_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4146,7 +4208,7 @@ func (x *OperatorCertificate) String() string {
 func (*OperatorCertificate) ProtoMessage() {}
 
 func (x *OperatorCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[34]
+	mi := &file_registry_record_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4159,7 +4221,7 @@ func (x *OperatorCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorCertificate.ProtoReflect.Descriptor instead.
 func (*OperatorCertificate) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{34}
+	return file_registry_record_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *OperatorCertificate) GetSerial() string {
@@ -4230,7 +4292,7 @@ type Grant struct {
 
 func (x *Grant) Reset() {
 	*x = Grant{}
-	mi := &file_registry_record_proto_msgTypes[35]
+	mi := &file_registry_record_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4242,7 +4304,7 @@ func (x *Grant) String() string {
 func (*Grant) ProtoMessage() {}
 
 func (x *Grant) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[35]
+	mi := &file_registry_record_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4255,7 +4317,7 @@ func (x *Grant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Grant.ProtoReflect.Descriptor instead.
 func (*Grant) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{35}
+	return file_registry_record_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Grant) GetVersion() uint32 {
@@ -4389,7 +4451,7 @@ type PortRange struct {
 
 func (x *PortRange) Reset() {
 	*x = PortRange{}
-	mi := &file_registry_record_proto_msgTypes[36]
+	mi := &file_registry_record_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4401,7 +4463,7 @@ func (x *PortRange) String() string {
 func (*PortRange) ProtoMessage() {}
 
 func (x *PortRange) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[36]
+	mi := &file_registry_record_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4414,7 +4476,7 @@ func (x *PortRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PortRange.ProtoReflect.Descriptor instead.
 func (*PortRange) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{36}
+	return file_registry_record_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *PortRange) GetFirst() uint32 {
@@ -4449,7 +4511,7 @@ type Owner struct {
 
 func (x *Owner) Reset() {
 	*x = Owner{}
-	mi := &file_registry_record_proto_msgTypes[37]
+	mi := &file_registry_record_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4461,7 +4523,7 @@ func (x *Owner) String() string {
 func (*Owner) ProtoMessage() {}
 
 func (x *Owner) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[37]
+	mi := &file_registry_record_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4474,7 +4536,7 @@ func (x *Owner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Owner.ProtoReflect.Descriptor instead.
 func (*Owner) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{37}
+	return file_registry_record_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Owner) GetVersion() uint32 {
@@ -4503,7 +4565,7 @@ type VolumeSeries struct {
 
 func (x *VolumeSeries) Reset() {
 	*x = VolumeSeries{}
-	mi := &file_registry_record_proto_msgTypes[38]
+	mi := &file_registry_record_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4515,7 +4577,7 @@ func (x *VolumeSeries) String() string {
 func (*VolumeSeries) ProtoMessage() {}
 
 func (x *VolumeSeries) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[38]
+	mi := &file_registry_record_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4528,7 +4590,7 @@ func (x *VolumeSeries) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeSeries.ProtoReflect.Descriptor instead.
 func (*VolumeSeries) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{38}
+	return file_registry_record_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *VolumeSeries) GetVersion() uint32 {
@@ -4557,7 +4619,7 @@ type KeptHostName struct {
 
 func (x *KeptHostName) Reset() {
 	*x = KeptHostName{}
-	mi := &file_registry_record_proto_msgTypes[39]
+	mi := &file_registry_record_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4569,7 +4631,7 @@ func (x *KeptHostName) String() string {
 func (*KeptHostName) ProtoMessage() {}
 
 func (x *KeptHostName) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_record_proto_msgTypes[39]
+	mi := &file_registry_record_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4582,7 +4644,7 @@ func (x *KeptHostName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptHostName.ProtoReflect.Descriptor instead.
 func (*KeptHostName) Descriptor() ([]byte, []int) {
-	return file_registry_record_proto_rawDescGZIP(), []int{39}
+	return file_registry_record_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *KeptHostName) GetVersion() uint32 {
@@ -4853,7 +4915,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x03who\x18\x02 \x01(\tR\x03who\x12&\n" +
 	"\x0fremoved_unix_ms\x18\x03 \x01(\x03R\rremovedUnixMs\x12(\n" +
 	"\x10fences_within_ms\x18\x04 \x01(\x03R\x0efencesWithinMs\x12\x1b\n" +
-	"\bhostname\x18\x9e\x06 \x01(\tR\bhostname\"\xfc\b\n" +
+	"\bhostname\x18\x9e\x06 \x01(\tR\bhostname\"\xad\t\n" +
 	"\n" +
 	"Assignment\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
@@ -4889,13 +4951,20 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x13recreate_generation\x18n \x01(\x04R\x12recreateGeneration\x12$\n" +
 	"\x0ekept_host_name\x18o \x01(\tR\fkeptHostName\x12#\n" +
 	"\rvolume_series\x18p \x01(\rR\fvolumeSeries\x12\x1a\n" +
-	"\bwatch_ms\x18\x82\x01 \x01(\x03R\awatchMs\x1a9\n" +
+	"\bwatch_ms\x18\x82\x01 \x01(\x03R\awatchMs\x12/\n" +
+	"\x05carry\x18\x87\x06 \x01(\v2\x18.clusterd.registry.CarryR\x05carry\x1a9\n" +
 	"\vImagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
 	"\fSecretsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xa2\x01\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x92\x01\n" +
+	"\x05Carry\x12\x18\n" +
+	"\amachine\x18\x01 \x01(\tR\amachine\x126\n" +
+	"\x04used\x18\x02 \x03(\v2\".clusterd.registry.Carry.UsedEntryR\x04used\x1a7\n" +
+	"\tUsedEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xa2\x01\n" +
 	"\n" +
 	"StartOrder\x12\x1f\n" +
 	"\vcleared_for\x18\x01 \x01(\tR\n" +
@@ -5143,7 +5212,7 @@ func file_registry_record_proto_rawDescGZIP() []byte {
 }
 
 var file_registry_record_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_registry_record_proto_msgTypes = make([]protoimpl.MessageInfo, 54)
+var file_registry_record_proto_msgTypes = make([]protoimpl.MessageInfo, 56)
 var file_registry_record_proto_goTypes = []any{
 	(Target)(0),                 // 0: clusterd.registry.Target
 	(ReleaseStage)(0),           // 1: clusterd.registry.ReleaseStage
@@ -5171,46 +5240,48 @@ var file_registry_record_proto_goTypes = []any{
 	(*Reboot)(nil),              // 23: clusterd.registry.Reboot
 	(*Removed)(nil),             // 24: clusterd.registry.Removed
 	(*Assignment)(nil),          // 25: clusterd.registry.Assignment
-	(*StartOrder)(nil),          // 26: clusterd.registry.StartOrder
-	(*Observed)(nil),            // 27: clusterd.registry.Observed
-	(*Backend)(nil),             // 28: clusterd.registry.Backend
-	(*Volume)(nil),              // 29: clusterd.registry.Volume
-	(*Loss)(nil),                // 30: clusterd.registry.Loss
-	(*LostVolume)(nil),          // 31: clusterd.registry.LostVolume
-	(*Secret)(nil),              // 32: clusterd.registry.Secret
-	(*Sealed)(nil),              // 33: clusterd.registry.Sealed
-	(*Pending)(nil),             // 34: clusterd.registry.Pending
-	(*Refusal)(nil),             // 35: clusterd.registry.Refusal
-	(*Leader)(nil),              // 36: clusterd.registry.Leader
-	(*Token)(nil),               // 37: clusterd.registry.Token
-	(*Operator)(nil),            // 38: clusterd.registry.Operator
-	(*OperatorCertificate)(nil), // 39: clusterd.registry.OperatorCertificate
-	(*Grant)(nil),               // 40: clusterd.registry.Grant
-	(*PortRange)(nil),           // 41: clusterd.registry.PortRange
-	(*Owner)(nil),               // 42: clusterd.registry.Owner
-	(*VolumeSeries)(nil),        // 43: clusterd.registry.VolumeSeries
-	(*KeptHostName)(nil),        // 44: clusterd.registry.KeptHostName
-	nil,                         // 45: clusterd.registry.Unit.ImagesEntry
-	nil,                         // 46: clusterd.registry.Unit.SecretsEntry
-	nil,                         // 47: clusterd.registry.Rollout.OnTrialEntry
-	nil,                         // 48: clusterd.registry.UnitVersion.ImagesEntry
-	nil,                         // 49: clusterd.registry.UnitVersion.SecretsEntry
-	nil,                         // 50: clusterd.registry.Machine.MetadataEntry
-	nil,                         // 51: clusterd.registry.Machine.FactsEntry
-	nil,                         // 52: clusterd.registry.Settings.MetadataEntry
-	nil,                         // 53: clusterd.registry.Settings.AcknowledgedEntry
-	nil,                         // 54: clusterd.registry.Assignment.ImagesEntry
-	nil,                         // 55: clusterd.registry.Assignment.SecretsEntry
-	nil,                         // 56: clusterd.registry.Observed.ImagesEntry
-	nil,                         // 57: clusterd.registry.Observed.AddressesEntry
-	nil,                         // 58: clusterd.registry.Backend.PortsEntry
+	(*Carry)(nil),               // 26: clusterd.registry.Carry
+	(*StartOrder)(nil),          // 27: clusterd.registry.StartOrder
+	(*Observed)(nil),            // 28: clusterd.registry.Observed
+	(*Backend)(nil),             // 29: clusterd.registry.Backend
+	(*Volume)(nil),              // 30: clusterd.registry.Volume
+	(*Loss)(nil),                // 31: clusterd.registry.Loss
+	(*LostVolume)(nil),          // 32: clusterd.registry.LostVolume
+	(*Secret)(nil),              // 33: clusterd.registry.Secret
+	(*Sealed)(nil),              // 34: clusterd.registry.Sealed
+	(*Pending)(nil),             // 35: clusterd.registry.Pending
+	(*Refusal)(nil),             // 36: clusterd.registry.Refusal
+	(*Leader)(nil),              // 37: clusterd.registry.Leader
+	(*Token)(nil),               // 38: clusterd.registry.Token
+	(*Operator)(nil),            // 39: clusterd.registry.Operator
+	(*OperatorCertificate)(nil), // 40: clusterd.registry.OperatorCertificate
+	(*Grant)(nil),               // 41: clusterd.registry.Grant
+	(*PortRange)(nil),           // 42: clusterd.registry.PortRange
+	(*Owner)(nil),               // 43: clusterd.registry.Owner
+	(*VolumeSeries)(nil),        // 44: clusterd.registry.VolumeSeries
+	(*KeptHostName)(nil),        // 45: clusterd.registry.KeptHostName
+	nil,                         // 46: clusterd.registry.Unit.ImagesEntry
+	nil,                         // 47: clusterd.registry.Unit.SecretsEntry
+	nil,                         // 48: clusterd.registry.Rollout.OnTrialEntry
+	nil,                         // 49: clusterd.registry.UnitVersion.ImagesEntry
+	nil,                         // 50: clusterd.registry.UnitVersion.SecretsEntry
+	nil,                         // 51: clusterd.registry.Machine.MetadataEntry
+	nil,                         // 52: clusterd.registry.Machine.FactsEntry
+	nil,                         // 53: clusterd.registry.Settings.MetadataEntry
+	nil,                         // 54: clusterd.registry.Settings.AcknowledgedEntry
+	nil,                         // 55: clusterd.registry.Assignment.ImagesEntry
+	nil,                         // 56: clusterd.registry.Assignment.SecretsEntry
+	nil,                         // 57: clusterd.registry.Carry.UsedEntry
+	nil,                         // 58: clusterd.registry.Observed.ImagesEntry
+	nil,                         // 59: clusterd.registry.Observed.AddressesEntry
+	nil,                         // 60: clusterd.registry.Backend.PortsEntry
 }
 var file_registry_record_proto_depIdxs = []int32{
 	0,  // 0: clusterd.registry.Unit.target:type_name -> clusterd.registry.Target
 	17, // 1: clusterd.registry.Unit.history:type_name -> clusterd.registry.UnitVersion
 	16, // 2: clusterd.registry.Unit.wish:type_name -> clusterd.registry.Wish
-	45, // 3: clusterd.registry.Unit.images:type_name -> clusterd.registry.Unit.ImagesEntry
-	46, // 4: clusterd.registry.Unit.secrets:type_name -> clusterd.registry.Unit.SecretsEntry
+	46, // 3: clusterd.registry.Unit.images:type_name -> clusterd.registry.Unit.ImagesEntry
+	47, // 4: clusterd.registry.Unit.secrets:type_name -> clusterd.registry.Unit.SecretsEntry
 	14, // 5: clusterd.registry.Unit.rollout:type_name -> clusterd.registry.Rollout
 	13, // 6: clusterd.registry.Unit.timer:type_name -> clusterd.registry.TimerState
 	10, // 7: clusterd.registry.Unit.release:type_name -> clusterd.registry.ReleaseMark
@@ -5219,38 +5290,40 @@ var file_registry_record_proto_depIdxs = []int32{
 	12, // 10: clusterd.registry.JobWork.datasets:type_name -> clusterd.registry.JobDataset
 	17, // 11: clusterd.registry.Rollout.before:type_name -> clusterd.registry.UnitVersion
 	15, // 12: clusterd.registry.Rollout.failure:type_name -> clusterd.registry.RolloutFailure
-	47, // 13: clusterd.registry.Rollout.on_trial:type_name -> clusterd.registry.Rollout.OnTrialEntry
-	48, // 14: clusterd.registry.UnitVersion.images:type_name -> clusterd.registry.UnitVersion.ImagesEntry
-	49, // 15: clusterd.registry.UnitVersion.secrets:type_name -> clusterd.registry.UnitVersion.SecretsEntry
-	50, // 16: clusterd.registry.Machine.metadata:type_name -> clusterd.registry.Machine.MetadataEntry
-	51, // 17: clusterd.registry.Machine.facts:type_name -> clusterd.registry.Machine.FactsEntry
+	48, // 13: clusterd.registry.Rollout.on_trial:type_name -> clusterd.registry.Rollout.OnTrialEntry
+	49, // 14: clusterd.registry.UnitVersion.images:type_name -> clusterd.registry.UnitVersion.ImagesEntry
+	50, // 15: clusterd.registry.UnitVersion.secrets:type_name -> clusterd.registry.UnitVersion.SecretsEntry
+	51, // 16: clusterd.registry.Machine.metadata:type_name -> clusterd.registry.Machine.MetadataEntry
+	52, // 17: clusterd.registry.Machine.facts:type_name -> clusterd.registry.Machine.FactsEntry
 	19, // 18: clusterd.registry.Machine.path_faults:type_name -> clusterd.registry.PathFault
 	8,  // 19: clusterd.registry.Machine.learner:type_name -> clusterd.registry.LearnerReport
-	52, // 20: clusterd.registry.Settings.metadata:type_name -> clusterd.registry.Settings.MetadataEntry
+	53, // 20: clusterd.registry.Settings.metadata:type_name -> clusterd.registry.Settings.MetadataEntry
 	2,  // 21: clusterd.registry.Settings.control:type_name -> clusterd.registry.Choice
-	53, // 22: clusterd.registry.Settings.acknowledged:type_name -> clusterd.registry.Settings.AcknowledgedEntry
+	54, // 22: clusterd.registry.Settings.acknowledged:type_name -> clusterd.registry.Settings.AcknowledgedEntry
 	3,  // 23: clusterd.registry.Reboot.phase:type_name -> clusterd.registry.RebootPhase
 	0,  // 24: clusterd.registry.Assignment.target:type_name -> clusterd.registry.Target
-	54, // 25: clusterd.registry.Assignment.images:type_name -> clusterd.registry.Assignment.ImagesEntry
-	55, // 26: clusterd.registry.Assignment.secrets:type_name -> clusterd.registry.Assignment.SecretsEntry
+	55, // 25: clusterd.registry.Assignment.images:type_name -> clusterd.registry.Assignment.ImagesEntry
+	56, // 26: clusterd.registry.Assignment.secrets:type_name -> clusterd.registry.Assignment.SecretsEntry
 	13, // 27: clusterd.registry.Assignment.timer:type_name -> clusterd.registry.TimerState
-	26, // 28: clusterd.registry.Assignment.order:type_name -> clusterd.registry.StartOrder
-	56, // 29: clusterd.registry.Observed.images:type_name -> clusterd.registry.Observed.ImagesEntry
-	13, // 30: clusterd.registry.Observed.timer:type_name -> clusterd.registry.TimerState
-	57, // 31: clusterd.registry.Observed.addresses:type_name -> clusterd.registry.Observed.AddressesEntry
-	28, // 32: clusterd.registry.Observed.backend:type_name -> clusterd.registry.Backend
-	4,  // 33: clusterd.registry.Observed.watch:type_name -> clusterd.registry.WatchState
-	58, // 34: clusterd.registry.Backend.ports:type_name -> clusterd.registry.Backend.PortsEntry
-	31, // 35: clusterd.registry.Loss.volumes:type_name -> clusterd.registry.LostVolume
-	15, // 36: clusterd.registry.Secret.failure:type_name -> clusterd.registry.RolloutFailure
-	35, // 37: clusterd.registry.Pending.refusals:type_name -> clusterd.registry.Refusal
-	39, // 38: clusterd.registry.Operator.certificates:type_name -> clusterd.registry.OperatorCertificate
-	41, // 39: clusterd.registry.Grant.ports:type_name -> clusterd.registry.PortRange
-	40, // [40:40] is the sub-list for method output_type
-	40, // [40:40] is the sub-list for method input_type
-	40, // [40:40] is the sub-list for extension type_name
-	40, // [40:40] is the sub-list for extension extendee
-	0,  // [0:40] is the sub-list for field type_name
+	27, // 28: clusterd.registry.Assignment.order:type_name -> clusterd.registry.StartOrder
+	26, // 29: clusterd.registry.Assignment.carry:type_name -> clusterd.registry.Carry
+	57, // 30: clusterd.registry.Carry.used:type_name -> clusterd.registry.Carry.UsedEntry
+	58, // 31: clusterd.registry.Observed.images:type_name -> clusterd.registry.Observed.ImagesEntry
+	13, // 32: clusterd.registry.Observed.timer:type_name -> clusterd.registry.TimerState
+	59, // 33: clusterd.registry.Observed.addresses:type_name -> clusterd.registry.Observed.AddressesEntry
+	29, // 34: clusterd.registry.Observed.backend:type_name -> clusterd.registry.Backend
+	4,  // 35: clusterd.registry.Observed.watch:type_name -> clusterd.registry.WatchState
+	60, // 36: clusterd.registry.Backend.ports:type_name -> clusterd.registry.Backend.PortsEntry
+	32, // 37: clusterd.registry.Loss.volumes:type_name -> clusterd.registry.LostVolume
+	15, // 38: clusterd.registry.Secret.failure:type_name -> clusterd.registry.RolloutFailure
+	36, // 39: clusterd.registry.Pending.refusals:type_name -> clusterd.registry.Refusal
+	40, // 40: clusterd.registry.Operator.certificates:type_name -> clusterd.registry.OperatorCertificate
+	42, // 41: clusterd.registry.Grant.ports:type_name -> clusterd.registry.PortRange
+	42, // [42:42] is the sub-list for method output_type
+	42, // [42:42] is the sub-list for method input_type
+	42, // [42:42] is the sub-list for extension type_name
+	42, // [42:42] is the sub-list for extension extendee
+	0,  // [0:42] is the sub-list for field type_name
 }
 
 func init() { file_registry_record_proto_init() }
@@ -5264,7 +5337,7 @@ func file_registry_record_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_registry_record_proto_rawDesc), len(file_registry_record_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   54,
+			NumMessages:   56,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -9,6 +9,7 @@ const (
 	RuleUnfit     = "unfit"      // the machine's systemd would refuse or ignore something in the file; the detail says what
 	RuleMissing   = "missing"    // the machine hasn't got a unit that this one requires; the detail is its name
 	RuleNoPath    = "no-path"    // the machine hasn't got a file or directory that the unit's container binds; the detail is its path
+	RuleNoData    = "no-data"    // the machine can't take a directory that is to follow the unit; the detail says why
 )
 
 // ReasonFound is the Reason by which a machine that refused a unit by RuleNoPath
@@ -27,7 +28,7 @@ func RefusalReason(rule, detail string) string { return rule + "(" + detail + ")
 
 // CutRefusal takes a RefusalReason apart; false for any other reason.
 func CutRefusal(reason string) (rule, detail string, ok bool) {
-	for _, rule := range []string{RuleNameTaken, RuleUnfit, RuleMissing, RuleNoPath} {
+	for _, rule := range []string{RuleNameTaken, RuleUnfit, RuleMissing, RuleNoPath, RuleNoData} {
 		if detail, ok := strings.CutPrefix(reason, rule+"("); ok {
 			return rule, strings.TrimSuffix(detail, ")"), true
 		}

@@ -81,14 +81,18 @@ func (r *optionReader) replicate() {
 	if r.file.isQuadlet() { // its volumes become known when it is rendered
 		return
 	}
+	if r.file.asksStateVolumes(r.unit) {
+		r.checkStateVolumes(key, line)
+		return
+	}
 	volumes := r.file.Volumes(r.unit)
 	for _, name := range volumes {
 		if !r.Global && !r.SharesVolume(r.unit, name) {
 			r.fail(line, key+" needs a volume for each instance, but all instances name "+name, "write it as "+name+"-%i")
 		}
 	}
-	if len(volumes) == 0 && !r.requiresVolume() {
-		r.fail(line, key+" is for named volumes, and this unit has none", "keep its data in one, as in Volume=data:/var/lib/data; a directory of the machine is not copied")
+	if len(volumes) == 0 && !r.file.requiresVolume() {
+		r.fail(line, key+" is for named volumes, and this unit has none", "keep its data in one, as in Volume=data:/var/lib/data, or in a StateDirectory=; another directory of the machine is not copied")
 	}
 }
 
@@ -106,8 +110,8 @@ func (r *optionReader) failOver(line int) {
 }
 
 // requiresVolume says whether the unit uses the volume of a .volume file.
-func (r *optionReader) requiresVolume() bool {
-	for _, v := range r.file.Values("Unit", "Requires") {
+func (f *File) requiresVolume() bool {
+	for _, v := range f.Values("Unit", "Requires") {
 		for name := range strings.FieldsSeq(v.Text) {
 			if MakesVolume(Name(name)) {
 				return true

@@ -10,9 +10,17 @@ import (
 
 // Volumes are the names of the volumes whose data the unit needs, as far as its file
 // says: those of --volume and --mount in a command that is nsrun, docker or podman, and
-// the one that a .volume file makes. Specifiers are still in them: a million instances of a
-// template have the same. See [Name.Expand].
+// the one that a .volume file makes; or else [File.OwnStateVolumes]. Specifiers are still in them:
+// a million instances of a template have the same. See [Name.Expand].
 func (f *File) Volumes(n Name) []string {
+	if names := f.commandVolumes(n); len(names) > 0 {
+		return names
+	}
+	return f.OwnStateVolumes(n)
+}
+
+// commandVolumes are the volumes that the unit's commands name.
+func (f *File) commandVolumes(n Name) []string {
 	if n.Type() != "service" {
 		return nil
 	}
@@ -112,7 +120,8 @@ var transient = []string{"/dev", "/etc", "/lib/modules", "/proc", "/run", "/sys"
 
 // Directories are the absolute paths of its machine in which a unit may keep data, as far as
 // its file says: writable bind mounts of its containers, StateDirectory=, ReadWritePaths=,
-// BindPaths=, and the arguments of mkdir. As with [File.Volumes], specifiers are still in them.
+// BindPaths=, and the arguments of mkdir, unless they are in a volume. As with [File.Volumes],
+// specifiers are still in them.
 func (f *File) Directories(n Name) []string {
 	if n.Type() != "service" {
 		return nil
@@ -136,6 +145,10 @@ func (f *File) Directories(n Name) []string {
 		if full, err := n.Expand(p); err == nil && !strings.Contains(full, "$") && HoldsData(full) {
 			kept = append(kept, p)
 		}
+	}
+	for _, volume := range f.OwnStateVolumes(n) {
+		dir, _ := StateDirectoryOf(volume)
+		kept = slices.DeleteFunc(kept, func(p string) bool { return isWithin(p, dir) })
 	}
 	slices.Sort(kept)
 	return slices.Compact(kept)

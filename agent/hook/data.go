@@ -12,6 +12,15 @@ import (
 // data before they listen, and a rollback would stop that half-way.
 const MigrationMax = 10 * time.Minute
 
+// Expand returns names from the unit's file, such as those of [unit.File.Volumes], without specifiers.
+func (u Unit) Expand(written []string) (names []string) {
+	for _, text := range written {
+		name, _ := u.Name.Expand(text) // the file has tried that
+		names = append(names, name)
+	}
+	return names
+}
+
 // MayHaveData says whether a unit has a volume or a writable directory. A pod and its containers
 // always count: their volumes may be in each other's files.
 func (u Unit) MayHaveData() bool {

@@ -131,6 +131,9 @@ type Needs struct {
 	Steps []Step
 	// DropIn has whole lines for the [Service] section of the unit's drop-in.
 	DropIn []byte
+	// Essential is the part of DropIn without which the unit must not start. A drop-in that lacks it
+	// is written again as soon as the unit is stopped. Only one hook may set it.
+	Essential []byte
 	// Reloads says that a reload gives the running unit the current values of its secrets.
 	Reloads bool
 	// StopsFirst says that a restart must be a stop and a start: the hook has work to do in between.
@@ -237,6 +240,7 @@ func (l List) Needs(u Unit) (all Needs) {
 		n := h.Needs(u)
 		all.add(i, n.Steps)
 		all.DropIn = append(all.DropIn, n.DropIn...)
+		all.Essential = append(all.Essential, n.Essential...)
 		all.StopsFirst = all.StopsFirst || n.StopsFirst
 		all.Reloads = all.Reloads || n.Reloads
 	}

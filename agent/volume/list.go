@@ -13,6 +13,7 @@ import (
 
 	volumehook "github.com/clusterd/clusterd/agent/hook/volumes"
 	"github.com/clusterd/clusterd/agent/runtime/store"
+	"github.com/clusterd/clusterd/agent/volume/statedir"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/volume/implicit"
 )
@@ -21,6 +22,8 @@ import (
 type Store struct {
 	// PoolDisk is the machine's Pool=. It is set before the first call.
 	PoolDisk string
+	// StateDirs is set before the first call, too.
+	StateDirs statedir.Dirs
 
 	dir     *store.Dir
 	changed chan struct{}
@@ -102,7 +105,7 @@ func (s *Store) List() ([]volumehook.Volume, error) {
 			return nil, err
 		}
 		for _, c := range users { // the newest first
-			if c.Unit == "" {
+			if c.Unit == "" || statedir.IsMounter(c) {
 				continue
 			}
 			if len(one.Units) == 0 {
@@ -137,7 +140,7 @@ func (s *Store) runsContainer(unitName string) bool {
 
 // users are the containers that have a volume, running or not, the newest first.
 func (s *Store) users(name string) ([]*store.Container, error) {
-	all, err := s.dir.List()
+	all, err := s.StateDirs.WithContainers(s.dir)
 	if err != nil {
 		return nil, err
 	}

@@ -110,6 +110,9 @@ func (s *Store) idle(name string, since time.Time) error {
 }
 
 func errInUse(volume, container string) error {
+	if strings.HasSuffix(container, ".service") { // it has a StateDirectory=, and no container
+		return fmt.Errorf("volume %s: %s is using it; stop that unit first", volume, container)
+	}
 	return fmt.Errorf("volume %s: container %s is using it; stop that container first", volume, container)
 }
 

@@ -11,6 +11,8 @@ import (
 // class is shared by units that ask for the same things. A million instances of
 // a few templates have a few classes.
 type class struct {
+	index *volumes // of its cluster; see member.counts
+
 	key     string
 	refs    int
 	options unit.Options
@@ -145,6 +147,7 @@ func (c *Cluster) classOf(w wants) *class {
 	if k == nil {
 		k = &class{key: string(c.buffer), options: w.options, systemd: w.systemd, source: w.source, needs: w.needs, ports: w.ports, volumes: w.volumes}
 		k.needy = needy(w.needs)
+		k.index = &c.volumes
 		k.features = w.features
 		k.membership = w.membership
 		k.ofHost = w.protected.with(w.features)

@@ -47,8 +47,13 @@ func (c *Cluster) DataGroup(name unit.Name, seen map[unit.Name]bool) (names []un
 
 // VolumeOn returns the machines that have the current data of a plain volume.
 func (c *Cluster) VolumeOn(name string) (machines []string) {
-	for _, v := range c.current(name) {
-		machines = append(machines, string(v.on))
+	for _, place := range withStateDirectory(name) {
+		for _, v := range c.current(place) {
+			machines = append(machines, string(v.on))
+		}
+		if len(machines) > 0 {
+			break
+		}
 	}
 	return machines
 }

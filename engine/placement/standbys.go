@@ -175,7 +175,8 @@ func (c *Cluster) StandbyFor(volumes []string, have []registry.MachineID, copies
 
 // HasAnyVolume says whether a machine has reported one of some volumes.
 func (c *Cluster) HasAnyVolume(id registry.MachineID, volumes []string) bool {
-	return slices.ContainsFunc(volumes, func(name string) bool { return c.volumes.on[name][id] != nil })
+	isThere := func(name string) bool { return c.volumes.on[name][id] != nil }
+	return slices.ContainsFunc(withStateDirectory(volumes...), isThere)
 }
 
 // UnitsFollowing returns the wanted units that would have to follow some volumes, sorted.

@@ -122,13 +122,13 @@ func (c *Cluster) reshare(u *member, to *class) {
 		return
 	}
 	var had []string
-	for name, shared := range u.volumes() {
+	for name, shared := range u.listed(true) {
 		if had = append(had, name); shared {
 			drop(c.volumes.sharers, name, u)
 		}
 	}
 	next := member{name: u.name, class: to}
-	for name, shared := range next.volumes() {
+	for name, shared := range next.listed(true) {
 		if shared {
 			put(c.volumes.sharers, name, u, u.class != c.blank && !slices.Contains(had, name))
 		}
@@ -136,13 +136,19 @@ func (c *Cluster) reshare(u *member, to *class) {
 }
 
 // volumes yields the names of a unit's volumes and directories, and whether it shares each.
-func (u *member) volumes() iter.Seq2[string, bool] {
+func (u *member) volumes() iter.Seq2[string, bool] { return u.listed(false) }
+
+// listed is volumes. With all, it also yields the names that don't count now; see member.counts.
+func (u *member) listed(all bool) iter.Seq2[string, bool] {
 	return func(yield func(string, bool) bool) {
 		if u.class.options.Global { // each machine has its own
 			return
 		}
 		for _, written := range u.class.volumes {
 			name, _ := u.name.Expand(written) // it was tried before
+			if !all && !u.counts(written, name) {
+				continue
+			}
 			if !yield(name, u.class.options.SharesVolume(u.name, written)) {
 				return
 			}
@@ -189,7 +195,7 @@ func (c *Cluster) VolumeUsers(name string) []unit.Name {
 //   - the holder's, if the volume is replicated;
 //   - else the one that the unit used last, if it has used any;
 //   - else, if it shares the name, the one that others use. There are several if those keep one on
-//     each machine, or if there are duplicates;
+//     each machine, or if there are duplicates. Before there is any, it is a StateDirectory=;
 //   - else one that a destroyed unit left.
 func (c *Cluster) copies(u *member, name string, shared bool) []*volume {
 	if v := c.heldCopy(name); v != nil {
@@ -199,7 +205,10 @@ func (c *Cluster) copies(u *member, name string, shared bool) []*volume {
 		return []*volume{own}
 	}
 	if shared && !c.startsEmpty(u) {
-		return c.current(name)
+		if found := c.current(name); len(found) > 0 {
+			return found
+		}
+		return c.stateDirectory(u, name)
 	}
 	if left := c.inherited(u, name); left != nil {
 		return []*volume{left}

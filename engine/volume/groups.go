@@ -116,7 +116,7 @@ func (ds *Controller) dissolve(name unit.Name, before map[unit.Name]*group.Group
 
 func (ds *Controller) member(name unit.Name) group.Member {
 	is := ds.Cluster.Unit(name)
-	m := group.Member{Name: name, Options: is.Options, Requires: is.Requires, Volumes: is.Volumes}
+	m := group.Member{Name: name, Options: is.Options, Requires: is.Requires, Volumes: ds.Cluster.DataOf(name)}
 	if unit.MakesVolume(name) {
 		m.Mount = group.MountOf(name, state.Parse(name, ds.Records.Text(state.Sources(is.Source).Current())).Runs)
 	}

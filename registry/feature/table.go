@@ -126,6 +126,9 @@ var (
 	_      = describe(Row{"containers that allow= must name", 5, Ingress, nil,
 		"in a strict cluster, its proxy still admits containers by any network that has their address"})
 
+	StateVolumes = Define(Row{"StateDirectory= as a volume", 5, Control | Host | Standby, asksStateVolumes,
+		"it gets no such unit or copy"})
+
 	Acknowledgements = Define(Row{"acknowledged problems", 5, Leader, nil,
 		"while it leads, it sends messages about them, and an acknowledgement outlasts its problem"})
 
@@ -147,6 +150,7 @@ func asksDataMax(u Unit) bool        { return u.Options.DataMax() > 0 }
 func asksDataFree(u Unit) bool       { return u.Options.DataFree() > 0 }
 func asksSeveralBackups(u Unit) bool { return len(u.Options.Backup().Calendars()) > 1 }
 func asksQuorum(u Unit) bool         { return u.Options.Quorum() != "" }
+func asksStateVolumes(u Unit) bool   { return len(u.File.OwnStateVolumes(u.Name)) > 0 }
 func isOverlay(u Unit) bool          { return u.File.IsOverlay(u.Name) }
 func isRenamed(u Unit) bool          { return u.File.AppliedAs() != "" }
 func mountsSubPath(u Unit) bool      { return u.File.MountsSubPath() }

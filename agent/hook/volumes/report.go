@@ -231,7 +231,9 @@ func (h *Hook) scan() {
 		}
 	}
 	for name := range h.known {
-		if unit.IsDirectory(name) && !here[name] {
+		if unit.IsDirectory(name) && here[unit.StateVolume(name)] { // the volume has its data now
+			here[name] = false
+		} else if unit.IsDirectory(name) && !here[name] {
 			here[name] = !h.finder.IsEmpty(name)
 		} else if err != nil {
 			continue

@@ -141,7 +141,7 @@ func (h *Hook) volumesOf(of hook.Unit) []string {
 	}
 	names := f.Volumes(u)
 	if len(names) > 0 && !runsNsrun(f, h.env.IsNsrun) {
-		names = nil
+		names = f.OwnStateVolumes(u)
 	}
 	o, err := f.Options(u)
 	if err == nil && !o.Global && !o.Fresh {
@@ -149,6 +149,9 @@ func (h *Hook) volumesOf(of hook.Unit) []string {
 	}
 	for i, name := range names {
 		names[i], _ = u.Expand(name) // it was tried before
+		if volume := unit.StateVolume(names[i]); h.standsForDirectory(volume) {
+			names[i] = volume
+		}
 	}
 	for _, path := range o.DataPaths(u) {
 		if !slices.Contains(names, path) {
@@ -167,4 +170,10 @@ func runsNsrun(f *unit.File, isNsrun func(string) bool) bool {
 		}
 	}
 	return false
+}
+
+// standsForDirectory says that this machine has a volume in the place of a StateDirectory=.
+func (h *Hook) standsForDirectory(volume string) bool {
+	_, isState := unit.StateDirectoryOf(volume)
+	return isState && len(h.unknown([]string{volume})) == 0
 }

@@ -72,6 +72,8 @@ type forecast struct {
 
 // Effects returns what a change does to data, the warnings first.
 func Effects(c Change) (effects []api.DataEffect) {
+	c.Before = withStateVolumes(c.Before, c.Stored)
+	c.After = withStateVolumes(c.After, c.Stored)
 	f := forecast{Change: c, before: layoutOf(c.Before), after: layoutOf(c.After), volumes: map[finding][]string{}}
 	names := slices.AppendSeq(slices.Collect(maps.Keys(f.before.volumes)), maps.Keys(f.after.volumes))
 	slices.Sort(names)
@@ -131,7 +133,9 @@ func (f *forecast) compareUse(names []string) {
 		_, stored := f.Stored[name]
 		switch was, is := f.before.volumes[name].used(), f.after.volumes[name].used(); {
 		case is && !was && !stored:
-			fresh = append(fresh, name)
+			if !f.takesOverDirectory(name) {
+				fresh = append(fresh, name)
+			}
 		case was && !is && stored:
 			left = append(left, name)
 		}

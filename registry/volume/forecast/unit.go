@@ -21,6 +21,7 @@ type Unit struct {
 	ports           []unit.Port
 	memory          unit.Resource
 	directories     []directory
+	possible        []string // see unit.File.PossibleVolumes
 	derivesHostName bool
 	service         string // its name in a compose file
 }
@@ -48,6 +49,7 @@ func UnitOf(name unit.Name, rendered *unit.File) *Unit {
 	}
 	u := &Unit{Member: member, derivesHostName: derivesHostName(name, rendered)}
 	u.service = composed.Read(name, rendered).Name
+	u.possible = rendered.PossibleVolumes(name)
 	u.ports = rendered.Ports(name)
 	needs, _ := rendered.Resources(name) // the check of the file reports an error
 	u.memory = needs.Memory

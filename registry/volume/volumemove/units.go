@@ -132,7 +132,7 @@ func candidates(p *status.Snapshot, volumes []api.Volume) map[unit.Name]*candida
 		if f := files.load(p, u); f != nil {
 			options, _ := f.Options(u.Name) // a file with wrong ones was refused
 			c.job, c.fresh, c.stopsWith, requires[c] = f.IsJob(), options.Fresh, f.StopsWith(u.Name), f.Required(u.Name)
-			for _, name := range f.Volumes(u.Name) {
+			for _, name := range append(f.Volumes(u.Name), existing(p, u.Name, f.PossibleVolumes(u.Name))...) {
 				full, _ := u.Name.Expand(name) // Volumes has tried that
 				c.volumes = append(c.volumes, full)
 			}
@@ -299,3 +299,11 @@ func unplaceable(format string, args ...any) error {
 func list[S ~string](names []S) string { return strings.ReplaceAll(words(names), " ", ", ") }
 
 func words[S ~string](names []S) string { return strings.Trim(fmt.Sprint(names), "[]") }
+
+// existing returns those of a unit's volumes that some machine has.
+func existing(p *status.Snapshot, u unit.Name, volumes []string) []string {
+	return slices.DeleteFunc(volumes, func(written string) bool {
+		name, _ := u.Expand(written) // the file has tried that
+		return len(p.Volumes(name)) == 0
+	})
+}

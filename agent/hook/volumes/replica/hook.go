@@ -115,6 +115,9 @@ func demandOf(u hook.Unit) demand {
 	}
 	o, _ := u.File.Options(u.Name) // the engine has read them
 	d.copies, d.pooled = o.Replication().Copies > 0, u.Pooled
+	if !d.copies { // otherwise it would wait for an order about them
+		d.volumes = append(d.volumes, u.Expand(u.File.PossibleVolumes(u.Name))...)
+	}
 	d.backup, d.fresh = o.Backup().Calendar != "", o.Fresh
 	d.runsOnce = u.File.IsJob() || slices.Contains(u.File.RunFlags("annotation"), oneoff.Annotation)
 	d.inQuorum = o.Quorum() != ""

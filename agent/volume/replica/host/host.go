@@ -7,6 +7,7 @@ import (
 	"github.com/clusterd/clusterd/agent/machine"
 	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/agent/volume/replica/pool"
+	"github.com/clusterd/clusterd/agent/volume/statedir"
 )
 
 // Host is one boot of a machine.
@@ -16,6 +17,7 @@ type Host struct {
 
 	Store      *store.Dir
 	Containers func() ([]*store.Container, error)
+	StateDirs  statedir.Dirs
 	BootID     string
 	// Leases returns those of the fence whose files are in a directory.
 	Leases func(dir string) fence.Leases
@@ -40,8 +42,10 @@ func System(dir *store.Dir, address string, port int) (*Host, error) {
 	if err != nil {
 		return nil, err
 	}
+	dirs := statedir.System()
 	return &Host{
-		Storage: Btrfs{}, Peers: tlsPeers{address, port}, Store: dir, Containers: dir.List, Leases: fence.LeasesIn,
+		Storage: Btrfs{}, Peers: tlsPeers{address, port}, Store: dir, Leases: fence.LeasesIn, StateDirs: dirs,
+		Containers:   func() ([]*store.Container, error) { return dirs.WithContainers(dir) },
 		IsDiskShared: pool.IsDiskShared(),
 		BootID:       boot, Random: func(string) uint64 { return rand.Uint64() }, Yield: func(string) {},
 	}, nil

@@ -110,6 +110,9 @@ func (d *dataset) stage(volume string) error {
 		return err
 	}
 	defer d.liftLimit()()
+	if err := d.bringInState(volume, p); err != nil || d.linked(volume) {
+		return err
+	}
 	entry, dir := d.keeper.store.VolumeEntry(volume), filepath.Join(d.live(), volume)
 	_, err = os.Stat(entry)
 	switch missing := errors.Is(err, fs.ErrNotExist); {

@@ -69,6 +69,9 @@ func (d *dataset) adopt(volume string, p host.Pool) error {
 	if err := d.fetch(volume); err != nil {
 		return err
 	}
+	if err := d.bringInState(volume, p); err != nil {
+		return err
+	}
 	outside := !d.linked(volume) && exists(entry) && d.order.Sources[volume] == ""
 	if outside && !exists(dir) {
 		if err := d.bringIn(volume, p); err != nil {
@@ -89,6 +92,7 @@ func (d *dataset) adopt(volume string, p host.Pool) error {
 	if info, err := os.Lstat(dir); err == nil && !info.IsDir() { // a link from another machine could lead anywhere
 		return fmt.Errorf("%s is not a directory", dir)
 	}
+	d.removeCopiedState(volume)
 	return errors.Join(os.MkdirAll(dir, 0o755), os.RemoveAll(former))
 }
 
@@ -195,6 +199,9 @@ type inUseError struct {
 }
 
 func (e *inUseError) Error() string {
+	if e.container == e.units[0] { // it has a StateDirectory=, and no container
+		return e.container + " uses it; stop that for a moment"
+	}
 	return fmt.Sprintf("container %s uses it; stop that for a moment", e.container)
 }
 

@@ -38,6 +38,7 @@ import (
 	"github.com/clusterd/clusterd/agent/systemd"
 	"github.com/clusterd/clusterd/agent/volume"
 	"github.com/clusterd/clusterd/agent/volume/replica"
+	"github.com/clusterd/clusterd/agent/volume/statedir"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/config"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/identity"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/learner"
@@ -480,7 +481,9 @@ func Volumes() (volume.Outside, error) {
 		return volume.Outside{}, err
 	}
 	self, err := os.Executable()
-	return volume.Outside{Store: volume.New(dir.Dir), Program: []string{self, "volume"}}, err
+	volumes := volume.New(dir.Dir)
+	volumes.StateDirs = statedir.System()
+	return volume.Outside{Store: volumes, Program: []string{self, "volume"}}, err
 }
 
 // Run runs this machine's part in the cluster until ctx ends.

@@ -27,12 +27,14 @@ import (
 	"github.com/clusterd/clusterd/agent/hook/volumes"
 	"github.com/clusterd/clusterd/agent/hook/volumes/locks"
 	"github.com/clusterd/clusterd/agent/hook/volumes/replica"
+	"github.com/clusterd/clusterd/agent/hook/volumes/statemount"
 	"github.com/clusterd/clusterd/agent/image/peers"
 	"github.com/clusterd/clusterd/agent/ingress"
 	"github.com/clusterd/clusterd/agent/ingress/relay"
 	"github.com/clusterd/clusterd/agent/network"
 	copies "github.com/clusterd/clusterd/agent/volume/replica"
 	"github.com/clusterd/clusterd/agent/volume/replica/pool"
+	"github.com/clusterd/clusterd/agent/volume/statedir"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/calls/repository"
 	"github.com/clusterd/clusterd/registry/pki"
@@ -71,6 +73,10 @@ func (d *daemon) hooks(env hook.Env) hook.List {
 		trial.New(env, trial.Checks{Health: d.checkHealth, Listens: routes.Listens}),
 		recovery.New(env, recovery.Config{OrdinaryBoot: d.peers.OrdinaryBoot, OldLeaseMax: time.Minute + d.MachineLease}),
 		program.New(env, program.Config{Dir: unitbundle.ProgramsDir, Pull: puller, Tool: peers.NewTool(d.NsrunPath)}),
+		statemount.New(env, statemount.Config{
+			Dirs: statedir.System(), Volumes: d.containers,
+			UnitDir: d.driver.UnitDir(), DropIn: agent.DropInName, Nsrun: d.NsrunPath,
+		}),
 	}
 }
 

@@ -1,0 +1,128 @@
+package unit
+
+import (
+	"path"
+	"slices"
+	"strings"
+
+	docker "github.com/clusterd/clusterd/unit/run"
+)
+
+// A directory of StateDirectory= has a volume's name, which follows from its path: /var/lib/shop/eu
+// is state.shop..eu. The volume exists only once a unit has asked for copies or backups of it. From
+// then on, every unit with that directory uses the volume, whatever its own file asks.
+
+const (
+	stateRoot         = "/var/lib/"
+	stateVolumePrefix = "state."
+)
+
+// StateVolume is the name of the volume for a directory of StateDirectory=. Specifiers stay in it.
+func StateVolume(dir string) string {
+	return stateVolumePrefix + strings.ReplaceAll(strings.TrimPrefix(dir, stateRoot), "/", "..")
+}
+
+// StateDirectoryOf undoes [StateVolume]. It returns false for the name of another volume.
+func StateDirectoryOf(volume string) (dir string, ok bool) {
+	name, ok := strings.CutPrefix(volume, stateVolumePrefix)
+	if !ok {
+		return "", false
+	}
+	dir = stateRoot + strings.ReplaceAll(name, "..", "/")
+	top, _, _ := strings.Cut(name, "..")
+	return dir, dir == path.Clean(dir) && top != "private"
+}
+
+// hasStateVolume says whether a directory, without specifiers, can be named as a volume.
+func hasStateVolume(dir string) bool {
+	volume := StateVolume(dir)
+	back, ok := StateDirectoryOf(volume)
+	return ok && back == dir && docker.IsName(volume) && !strings.HasSuffix(volume, ".volume")
+}
+
+// stateDirectories are the absolute paths of StateDirectory=, except those inside another.
+func (f *File) stateDirectories(n Name) []string {
+	if n.Type() != "service" {
+		return nil
+	}
+	var all []string
+	for _, name := range f.pathList("StateDirectory") {
+		all = append(all, path.Clean(stateRoot+name))
+	}
+	slices.Sort(all)
+	var outer []string
+	for _, dir := range all {
+		if !slices.ContainsFunc(outer, func(above string) bool { return isWithin(dir, above) }) {
+			outer = append(outer, dir)
+		}
+	}
+	return outer
+}
+
+func isWithin(p, tree string) bool { return strings.HasPrefix(p+"/", tree+"/") }
+
+// stateVolumes are the volumes for the unit's directories, as far as those can be named so.
+func (f *File) stateVolumes(n Name) (volumes []string) {
+	for _, dir := range f.stateDirectories(n) {
+		if full, err := n.Expand(dir); err == nil && hasStateVolume(full) {
+			volumes = append(volumes, StateVolume(dir))
+		}
+	}
+	return volumes
+}
+
+// asksStateVolumes says that the unit's Copies=, or a key that implies it, is about StateDirectory=.
+// For a unit with named volumes it is about those alone, as it has always been.
+func (f *File) asksStateVolumes(n Name) bool {
+	isSet := func(key string) bool {
+		v, said := f.Last(clusterSection, key)
+		return said && v.Text != ""
+	}
+	if !isSet("Copies") && !isSet("Backup") && !isSet("DataMax") && !isSet("DataFree") {
+		return false
+	}
+	return len(f.stateDirectories(n)) > 0 && len(f.commandVolumes(n)) == 0 && !f.requiresVolume()
+}
+
+// OwnStateVolumes are those of [File.Volumes] that stand for StateDirectory=.
+func (f *File) OwnStateVolumes(n Name) []string {
+	if !f.asksStateVolumes(n) {
+		return nil
+	}
+	return f.stateVolumes(n)
+}
+
+// PossibleVolumes are the volumes that the unit uses in place of its StateDirectory= if they exist,
+// although it does not ask for them: another unit does, or an earlier version did. Specifiers are
+// still in them. A directory of which each machine has its own has none.
+func (f *File) PossibleVolumes(n Name) []string {
+	volumes := f.stateVolumes(n)
+	if len(volumes) == 0 || f.asksStateVolumes(n) {
+		return nil
+	}
+	o, _ := f.Options(n) // a unit with wrong options doesn't run
+	return slices.DeleteFunc(volumes, func(volume string) bool { return !o.SharesVolume(n, volume) })
+}
+
+// HasDynamicUser says that systemd keeps the unit's StateDirectory= below /var/lib/private.
+func (f *File) HasDynamicUser() bool {
+	v, _ := f.Last("Service", "DynamicUser")
+	return slices.Contains([]string{"1", "yes", "y", "true", "t", "on"}, strings.ToLower(v.Text))
+}
+
+// checkStateVolumes refuses the directories that can't be replicated. key and line are of Copies=,
+// or of the key that implies it.
+func (r *optionReader) checkStateVolumes(key string, line int) {
+	for _, dir := range r.file.stateDirectories(r.unit) {
+		name := strings.TrimPrefix(dir, stateRoot)
+		full, err := r.unit.Expand(dir)
+		switch {
+		case err != nil || !hasStateVolume(full):
+			r.fail(line, key+" makes a volume of StateDirectory="+name+", and no volume can have that name",
+				"use only letters, digits, _, - and single dots in the directory and the instance")
+		case !r.Global && !r.SharesVolume(r.unit, StateVolume(dir)):
+			r.fail(line, key+" needs a directory for each instance, but all instances have StateDirectory="+name,
+				"write it as "+name+"/%i")
+		}
+	}
+}
