@@ -210,7 +210,8 @@ func hasStateVolume(pooled string) bool {
 func describe(u unit.Name, want Desired) hook.Unit {
 	return hook.Unit{
 		Name: u, Hash: want.File, Secrets: want.Secrets, Pooled: strings.Fields(want.Pooled),
-		Fenced: want.Fenced, Held: want.Held, StopSnapshot: want.StopSnapshot,
+		Carries: want.Carries,
+		Fenced:  want.Fenced, Held: want.Held, StopSnapshot: want.StopSnapshot,
 	}
 }
 

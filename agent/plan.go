@@ -64,6 +64,8 @@ type Desired struct {
 	Fenced bool
 	// Held is as in hook.Unit. The hook notices its end by itself.
 	Held bool
+	// Carries is as in hook.Unit. The hook notices its end by itself, too.
+	Carries bool
 	// KeptHostName, Recreate and VolumeSeries are as in hook.Unit. They count from the next start.
 	KeptHostName string
 	Recreate     uint64
@@ -77,6 +79,7 @@ type Desired struct {
 // same says whether two orders lead to the same steps now.
 func (d Desired) same(other Desired) bool {
 	d.Images, d.Origin, d.Held = other.Images, other.Origin, other.Held
+	d.Carries = other.Carries
 	d.KeptHostName = other.KeptHostName
 	d.Recreate = other.Recreate
 	d.VolumeSeries = other.VolumeSeries

@@ -66,6 +66,8 @@ func (rf *refusals) note(m *state.Machine, u *state.Unit, o state.Observation) {
 		}
 	case rule == registry.RuleNameTaken, rule == registry.RuleNoPath, rule == registry.RuleUnfit && rf.Files.PlacesFiles(u):
 		state.SetInner(rf.byMachine, u.Name, m.ID, refusal{rule, detail, o.Generation})
+	case rule == registry.RuleNoData:
+		state.SetInner(rf.byMachine, u.Name, m.ID, refusal{rule, detail, o.Generation})
 	case rule == registry.RuleUnfit:
 		state.SetInner(rf.unfit, u.Name, m.Record.GetFacts()[registry.FactSystemd], refusal{rule, detail, o.Generation})
 	case rf.byMachine[u.Name][m.ID].detail != "" && a.Live() &&

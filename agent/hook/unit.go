@@ -25,6 +25,8 @@ type Unit struct {
 	Fenced bool
 	// Held says that its assignment has a [registry.StartOrder] that is not cleared for this boot.
 	Held bool
+	// Carries says that its assignment has a [registry.Carry].
+	Carries bool
 	// KeptHostName is the name in its [registry.KeptHostName]; empty: the assignment has none.
 	KeptHostName string
 	// Recreate is the last generation that asked for a new container; 0: none.

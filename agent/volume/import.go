@@ -14,6 +14,7 @@ import (
 	"io/fs"
 	"maps"
 	"os"
+	"os/exec"
 	"path"
 	"path/filepath"
 	"strings"
@@ -112,6 +113,11 @@ func (o Outside) Import(ctx context.Context, name string, in api.VolumeImport, a
 	}
 	defer o.tell()
 	cmd, said := o.command(ctx, "import", name)
+	return exitError(runFed(cmd, first, archive), said)
+}
+
+// runFed runs the program with a request and an archive as its input.
+func runFed(cmd *exec.Cmd, first []byte, archive io.Reader) error {
 	to, err := cmd.StdinPipe() // with cmd.Stdin, Run would wait for the archive's next byte
 	if err != nil {
 		return err
@@ -120,7 +126,7 @@ func (o Outside) Import(ctx context.Context, name string, in api.VolumeImport, a
 		_, _ = io.Copy(to, io.MultiReader(bytes.NewReader(first), archive)) // the program refuses an incomplete archive
 		to.Close()
 	}()
-	return exitError(cmd.Run(), said)
+	return cmd.Run()
 }
 
 // explainImport says what to do about an archive that could not be unpacked.

@@ -13,10 +13,12 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent/exitcause"
+	"github.com/clusterd/clusterd/agent/hook/volumes/carry"
 	"github.com/clusterd/clusterd/agent/program"
 	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/agent/systemd/tools"
 	"github.com/clusterd/clusterd/registry/api"
+	calls "github.com/clusterd/clusterd/registry/calls/carry"
 	"github.com/clusterd/clusterd/registry/calls/volumeop"
 )
 
@@ -52,6 +54,9 @@ type request struct {
 
 	Dataset  string `json:"dataset,omitempty"`
 	Snapshot string `json:"snapshot,omitempty"`
+
+	Step     calls.Step     `json:"step,omitempty"`
+	Delivery carry.Delivery `json:"delivery,omitzero"`
 }
 
 // run runs the program to its end.
@@ -192,6 +197,11 @@ func (s *Store) Serve(ctx context.Context, args []string, in io.Reader, out io.W
 		return s.CheckImport(ctx, name, r.Import)
 	case "import":
 		return s.Import(ctx, name, r.Import, io.MultiReader(input.Buffered(), in))
+	case "give":
+		return s.giveDirectory(ctx, name, r.Step, out)
+	case "receive":
+		receipt, err := s.receiveDirectory(ctx, r.Delivery, io.MultiReader(input.Buffered(), in))
+		return errors.Join(err, json.NewEncoder(out).Encode(receipt))
 	case "link":
 		return s.linkLocks(r.LockDir)
 	case "discard":

@@ -68,7 +68,7 @@ func (s sketch) place(id registry.MachineID, name unit.Name, target registry.Tar
 			text += "[X-Compose]\n" + o + "\n"
 		case "Requires":
 			text += "[Unit]\n" + o + "\n"
-		case "MemoryMax":
+		case "MemoryMax", "StateDirectory":
 			text += "[Service]\n" + o + "\n"
 		default:
 			text += "[X-Cluster]\n" + o + "\n"
@@ -141,6 +141,13 @@ func TestWhatAClusterSurvives(t *testing.T) {
 		{"of a stopped unit", three + "loaded m2 db Volume=rows; volume m2 rows", "m2 (no other machine has the data of rows)"},
 		{"that may be lost", three + "launched m2 db Volume=rows Data=fresh; volume m2 rows", anyOne},
 		{"a directory", three + "launched m2 db Volume=/srv/db; volume m2 /srv/db", "m2 (units would start elsewhere without the files in /srv/db)"},
+		{"a state directory", three + "launched m2 db StateDirectory=db; volume m2 /var/lib/db",
+			"m2 (units would start elsewhere without the files in /var/lib/db)"},
+		{"that is fresh", three + "launched m2 db StateDirectory=db Data=fresh", anyOne},
+		{"that is not in the pool yet", three + "launched m2 db StateDirectory=db Copies=2; volume m2 /var/lib/db",
+			"m2 (no other machine has the data of /var/lib/db)"},
+		{"that was replicated once", three + "launched m2 db StateDirectory=db; volume m2 state.db",
+			"m2 (no other machine has the data of state.db)"},
 		{"a standby in sync", three + db + "copies m2,m3 m3", anyOne},
 		{"that passes the data on", three + db + "copies m2,m3 m3; cordoned m3", anyOne},
 		{"or can't", three + db + "copies m2,m3 m3; cordoned m1,m3", "m2 (no other machine fits db)"},

@@ -61,6 +61,9 @@ func (c *Cluster) tooOldForCopy(volumes []string, users []*member, m *machine) s
 			ignored |= (u.class.features & m.Ignores).Of(feature.Standby)
 		}
 	}
+	if len(withStateDirectory(volumes...)) > len(volumes) { // its units may no longer ask for it
+		ignored |= feature.StateVolumes & m.Ignores
+	}
 	hasCopy := func(volume string) bool { return c.volumes.standbys[m.ID][volume] }
 	if ignored == 0 || slices.ContainsFunc(volumes, hasCopy) {
 		return ""

@@ -238,6 +238,9 @@ func (rb *Controller) stateOf(m *state.Machine) sequence.Machine {
 // stillStarting names a unit that has left with its volume, and does not work yet. If it never does,
 // the machine's copy is its way back.
 func (rb *Controller) stillStarting(m *state.Machine) string {
+	if dir := rb.Cluster.AwaitedDirectory(m.ID); dir != "" {
+		return dir + " has not reached its unit's new machine yet"
+	}
 	for _, name := range m.Reboot.Record.Guests {
 		if u := rb.Records.Unit(unit.Name(name)); u != nil && rb.volumes.StandsBy(m.ID, u.Name) && !rb.isWell(u, m.ID) {
 			return name + " is not healthy on its volume's new holder yet"

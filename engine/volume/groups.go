@@ -162,6 +162,7 @@ func (ds *Controller) of(name unit.Name) []*datasetEntry {
 
 // Inherit adds to an assignment what the unit gets from its group, and its own file does not say.
 func (ds *Controller) Inherit(name unit.Name, id registry.MachineID, a *registry.Assignment) {
+	a.Carry = ds.carryTo(name, id, a)
 	datasets := ds.of(name)
 	g := ds.groups.byUnit[name]
 	if g == nil || len(g.VolumesOf(name)) == 0 {

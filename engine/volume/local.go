@@ -76,3 +76,16 @@ func (ds *Controller) GuardUnmadeVolumes(u *state.Unit, id registry.MachineID, c
 		}
 	}
 }
+
+// carryTo returns the directories that follow a unit to a machine. They are named only when the unit
+// arrives: later, the machine's own directories have what it has written since.
+func (ds *Controller) carryTo(name unit.Name, id registry.MachineID, want *registry.Assignment) *registry.Carry {
+	order := ds.Cluster.Carry(name, id)
+	if order == nil || want.Global {
+		return nil
+	}
+	if has := ds.Records.Unit(name).Assigned.At(id); has.Live() {
+		return has.Carry
+	}
+	return order
+}

@@ -128,6 +128,8 @@ var (
 
 	StateVolumes = Define(Row{"StateDirectory= as a volume", 5, Control | Host | Standby, asksStateVolumes,
 		"it gets no such unit or copy"})
+	Carry = Define(Row{"moves with StateDirectory=", 5, Leader | Host, nil,
+		"a unit that moves from or to it leaves that directory behind"})
 
 	Acknowledgements = Define(Row{"acknowledged problems", 5, Leader, nil,
 		"while it leads, it sends messages about them, and an acknowledgement outlasts its problem"})

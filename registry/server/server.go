@@ -35,6 +35,7 @@ import (
 	"github.com/clusterd/clusterd/registry/server/snapshots"
 	"github.com/clusterd/clusterd/registry/server/usages"
 	"github.com/clusterd/clusterd/registry/server/volumes"
+	"github.com/clusterd/clusterd/registry/server/volumes/carry"
 )
 
 // Config is what a Server needs on every machine.
@@ -58,6 +59,8 @@ type Config struct {
 	Past usages.Recorder
 	// Volumes are this machine's; nil: it has none.
 	Volumes volumes.Store
+	// Directories are its state directories; nil: it has none.
+	Directories carry.Store
 	// Images are this machine's; nil: it has none.
 	Images images.Store
 	// Newest looks up new images for this machine's units; nil: it has none.

@@ -124,14 +124,8 @@ func (d Dirs) prepare(m Mount) (place string, kept []string, err error) {
 	if !isState {
 		return "", nil, fmt.Errorf("%s is not the volume of a StateDirectory=", m.Volume)
 	}
-	place = p.public
-	if m.Private {
-		place = p.private
-		if err := os.MkdirAll(d.privateDir(), 0o700); err != nil {
-			return "", nil, err
-		}
-	}
-	if err := errors.Join(p.unlink(), os.MkdirAll(filepath.Dir(place), 0o755)); err != nil {
+	place = d.point(m)
+	if err := errors.Join(p.unlink(), d.makeParent(m)); err != nil {
 		return "", nil, err
 	}
 	for _, path := range []string{p.public, p.private} {
@@ -147,4 +141,14 @@ func (d Dirs) prepare(m Mount) (place string, kept []string, err error) {
 		}
 	}
 	return place, kept, nil
+}
+
+// makeParent makes the directories above a place as systemd does.
+func (d Dirs) makeParent(m Mount) error {
+	if m.Private {
+		if err := os.MkdirAll(d.privateDir(), 0o700); err != nil {
+			return err
+		}
+	}
+	return os.MkdirAll(filepath.Dir(d.point(m)), 0o755)
 }

@@ -2,7 +2,9 @@ package statedir
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -13,19 +15,84 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// usersDir has a file for each unit with a StateDirectory=, with the names of their volumes.
+// usersDir has a file for each unit that writes below /var/lib. Each line is a path, or the name of the
+// volume that stands for a StateDirectory=.
 func (d Dirs) usersDir() string { return filepath.Join(d.Root, "run/clusterd/state-users") }
 
-// NoteUser records that a unit writes to these volumes, or to the directories that they stand for.
-func (d Dirs) NoteUser(u unit.Name, volumes []string) error {
+// NoteUser records that a unit writes to these paths, and to these volumes or the directories that
+// they stand for.
+func (d Dirs) NoteUser(u unit.Name, places []string) error {
 	file := filepath.Join(d.usersDir(), string(u))
-	if len(volumes) == 0 {
+	if len(places) == 0 {
 		return os.RemoveAll(file)
 	}
 	if err := os.MkdirAll(d.usersDir(), 0o700); err != nil {
 		return err
 	}
-	return atomicfile.Write(file, []byte(strings.Join(volumes, "\n")), 0o600)
+	return atomicfile.Write(file, []byte(strings.Join(places, "\n")), 0o600)
+}
+
+// notes returns what NoteUser has recorded.
+func (d Dirs) notes() (map[unit.Name][]string, error) {
+	if d.Root == "" {
+		return nil, nil
+	}
+	entries, err := os.ReadDir(d.usersDir())
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	notes := map[unit.Name][]string{}
+	for _, e := range entries {
+		text, _ := os.ReadFile(filepath.Join(d.usersDir(), e.Name())) // the unit may just have left
+		notes[unit.Name(e.Name())] = strings.FieldsFunc(string(text), func(c rune) bool { return c == '\n' })
+	}
+	return notes, err
+}
+
+// CheckLeft returns an error while a unit with this StateDirectory= is on the machine, running or not.
+func (d Dirs) CheckLeft(volume string) error {
+	notes, err := d.notes()
+	for _, u := range slices.Sorted(maps.Keys(notes)) {
+		if slices.Contains(notes[u], volume) {
+			return fmt.Errorf("%s has not left yet", u)
+		}
+	}
+	return err
+}
+
+// IsNamed says that a unit of the machine writes to a volume's directory, or to one inside or above it.
+func (d Dirs) IsNamed(volume string) (bool, error) {
+	notes, err := d.notes()
+	overlaps := func(place string) bool { return isWithin(place, volume) || isWithin(volume, place) }
+	for _, places := range notes {
+		if slices.ContainsFunc(places, overlaps) {
+			return true, nil
+		}
+	}
+	return false, err
+}
+
+// ActiveWithin returns an active unit that writes to a volume's directory, or to one inside; empty if
+// none is known.
+func (d Dirs) ActiveWithin(volume string) unit.Name {
+	notes, _ := d.notes() // the earlier data is kept in any case
+	for _, u := range slices.Sorted(maps.Keys(notes)) {
+		if slices.ContainsFunc(notes[u], func(place string) bool { return isWithin(place, volume) }) && d.isActive(u) {
+			return u
+		}
+	}
+	return ""
+}
+
+// isWithin takes paths, and names of volumes for the paths that they stand for.
+func isWithin(inner, outer string) bool {
+	pathOf := func(place string) string {
+		if dir, isState := unit.StateDirectoryOf(place); isState {
+			return dir + "/"
+		}
+		return strings.Replace(place+"/", "/var/lib/private/", "/var/lib/", 1)
+	}
+	return strings.HasPrefix(pathOf(inner), pathOf(outer))
 }
 
 // isActive says that a unit is starting, running or stopping. systemd keeps this link for that time,
@@ -38,21 +105,13 @@ func (d Dirs) isActive(u unit.Name) bool {
 // Users returns the active units that have a StateDirectory=, each in the shape of a running container
 // with those volumes. A mounter counts, too, while it has none of its units.
 func (d Dirs) Users() ([]*store.Container, error) {
-	if d.Root == "" {
-		return nil, nil
-	}
-	entries, err := os.ReadDir(d.usersDir())
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
+	notes, err := d.notes()
 	var users []*store.Container
 	var known, used []string
-	for _, e := range entries {
-		u := unit.Name(e.Name())
-		text, _ := os.ReadFile(filepath.Join(d.usersDir(), e.Name())) // the unit may just have left
-		volumes := strings.Fields(string(text))
+	for _, u := range slices.Sorted(maps.Keys(notes)) {
+		volumes := slices.DeleteFunc(notes[u], unit.IsDirectory)
 		known = append(known, volumes...)
-		if d.isActive(u) {
+		if len(volumes) > 0 && d.isActive(u) {
 			users = append(users, asContainer(u, volumes))
 			used = append(used, volumes...)
 		}

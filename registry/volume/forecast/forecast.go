@@ -299,6 +299,10 @@ func (f *forecast) compareDirectories() {
 		if hasStandby := f.after.strays[s]; hasStandby {
 			fix = "; only named volumes are replicated"
 		}
+		if s.state && f.after.follows(s) {
+			f.add(f.after.leftInFailover(s), s.path)
+			continue
+		}
 		one, several := "the directory @@ does", "the directories @@ do"
 		if s.state {
 			one, several, fix = "StateDirectory= does", "", ": @@ would stay behind"+fix

@@ -288,12 +288,23 @@ func TestDirectories(t *testing.T) {
 		{
 			name:  "StateDirectory=",
 			after: "db StateDirectory=db",
-			want:  "!StateDirectory= does not follow db.service to another machine: /var/lib/db would stay behind",
+			want:  "!StateDirectory= does not follow db.service in a failover: /var/lib/db would stay behind",
 		},
 		{
 			name:  "once for all instances",
 			after: "w@1 Volume=/srv/%i:/a Volume=/srv/b:/b; w@2 Volume=/srv/%i:/a Volume=/srv/b:/b",
 			want:  "!the directories /srv/%i, /srv/b do not follow w@.service to another machine",
+		},
+		{
+			name:  "shared with a unit that need not move with it",
+			after: "db StateDirectory=db; dump StateDirectory=db Data=fresh; web StateDirectory=db MachineID=m1",
+			want:  "!StateDirectory= does not follow db.service to another machine: /var/lib/db would stay behind",
+		},
+		{
+			name:   "it becomes a volume",
+			before: "db StateDirectory=db",
+			after:  "db StateDirectory=db Copies=1",
+			want:   "state.db gets the data of /var/lib/db",
 		},
 		{name: "a bind mount", after: "db Volume=/srv/a:/a", want: stays},
 		{name: "a read-only one", after: "db Volume=/srv/a:/a:ro"},

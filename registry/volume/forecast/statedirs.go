@@ -2,8 +2,11 @@ package forecast
 
 import (
 	"slices"
+	"strings"
 
+	"github.com/clusterd/clusterd/registry/volume/group"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/updateorder"
 )
 
 // withStateVolumes gives units the volumes that take the place of their StateDirectory=, although they
@@ -46,4 +49,31 @@ func (f *forecast) takesOverDirectory(volume string) bool {
 	}
 	f.add(remark("into-pool", "@@ gets the data of "+path, "", "; its units are stopped during that copy"), volume)
 	return true
+}
+
+// follows says that a planned move takes a StateDirectory= along, as far as the files tell. It does not if
+// the unit starts first, or shares the directory with a unit that need not move with it.
+func (l layout) follows(s stray) bool {
+	var users []group.Member
+	for _, u := range l.units {
+		if !slices.Contains(u.possible, unit.StateVolume(s.path)) {
+			continue
+		}
+		if order, isSet := unit.OptionValue(&u.Options, updateorder.Key()); isSet && order == updateorder.StartFirst {
+			return false
+		}
+		if !strings.Contains(s.path, "%") || len(users) == 0 {
+			users = append(users, u.Member)
+		}
+	}
+	return len(group.Partition(users)) == 1
+}
+
+// leftInFailover is the finding for a directory that follows its unit only in a planned move.
+func (l layout) leftInFailover(s stray) finding {
+	fix := "; to replicate it, set Copies=2; if an empty directory will do, Data=fresh"
+	if hasStandby := l.strays[s]; hasStandby {
+		fix = "; only named volumes are replicated with the others"
+	}
+	return warning("directory", "StateDirectory= does", "", " not follow "+s.unit+" in a failover: @@ would stay behind"+fix)
 }

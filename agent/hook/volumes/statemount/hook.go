@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/clusterd/clusterd/agent/atomicfile"
@@ -118,7 +119,12 @@ func (h *Hook) Notify(ctx context.Context, e hook.Event, u hook.Unit) error {
 
 func (h *Hook) noteUser(u hook.Unit) error {
 	own, possible := volumesOf(u)
-	if err := h.Dirs.NoteUser(u.Name, append(own, possible...)); err != nil {
+	var paths []string
+	if u.File != nil {
+		isElsewhere := func(path string) bool { return !strings.HasPrefix(path, "/var/lib") }
+		paths = slices.DeleteFunc(u.Expand(u.File.Directories(u.Name)), isElsewhere)
+	}
+	if err := h.Dirs.NoteUser(u.Name, slices.Concat(own, possible, paths)); err != nil {
 		return fmt.Errorf("record the StateDirectory= of %s: %w", u.Name, err)
 	}
 	return nil

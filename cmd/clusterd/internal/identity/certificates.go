@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync"
@@ -183,6 +184,15 @@ func (c *Certificates) controlAPIs() ([]string, error) {
 		return []string{c.Self.HostPort(c.APIPort)}, nil
 	}
 	return nil, fmt.Errorf("%w: no control machine is known yet", registry.ErrNoAnswer)
+}
+
+// DialAnyControl returns a client of one control machine, chosen at random. The caller closes it.
+func (c *Certificates) DialAnyControl() (*api.Client, error) {
+	apis, err := c.controlAPIs()
+	if err != nil {
+		return nil, err
+	}
+	return api.Dial("https://"+apis[rand.IntN(len(apis))], c.Self.Credentials.ClientTLS(pki.Control))
 }
 
 // CallControl makes one call to the API of whichever control machine answers.

@@ -266,6 +266,7 @@ func newDaemon(ctx context.Context, c config.Config, id *identity.Identity, log 
 	own.MustRegister(meter)
 	d.server, err = server.New(server.Config{
 		Version: release.Version(), Cluster: id.Cluster, Machine: id.Machine, JournalCopies: journalcopy.NewStore(c.JournalsDir()),
+		Directories: d.volumes,
 		Credentials: d.id.Credentials, Local: d.driver.Tools(), Journal: d.driver.Tools(), Executor: d.driver.Tools(), Ports: d.publishedPorts, Volumes: d.volumes, Newest: pull.NewAsker(d.NsrunPath), Peers: peers,
 		Forward: server.Forward{
 			Endpoints: d.peers.APIs, Advice: d.learner.Advice,

@@ -51,6 +51,7 @@ func (d *daemon) hooks(env hook.Env) hook.List {
 		bundle.New(env, unitbundle.Dir),
 		paths.New(env),
 		pull.New(env, puller),
+		d.carryHook(env),      // before volumes reports its directories
 		d.replicatedHook(env), // before volumes reports them
 		volumes.New(env, d.volumes),
 		scoped.New(env, network.NamesFile, "/etc/resolv.conf"),

@@ -1,0 +1,268 @@
+package carry
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/clusterd/clusterd/agent/atomicfile"
+	"github.com/clusterd/clusterd/agent/hook"
+	"github.com/clusterd/clusterd/agent/volume/statedir"
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/backoff"
+	"github.com/clusterd/clusterd/registry/calls/carry"
+	"github.com/clusterd/clusterd/unit"
+)
+
+const (
+	retryFirst = 200 * time.Millisecond
+	retryMax   = 5 * time.Second
+	// silenceMax ends an attempt that gets no data, as from a machine that has lost its power.
+	silenceMax = time.Minute
+	// discardMax is how long the former machine is asked to delete its copy.
+	discardMax = 30 * time.Minute
+)
+
+// Delivery is a directory that is about to arrive.
+type Delivery struct {
+	statedir.Mount
+	Bytes int64
+}
+
+// Receipt says what has become of a Delivery.
+type Receipt struct {
+	Refusal  string   // why this machine can't take it; empty: it can
+	IsShared bool     // a mount or link with files is in its place, and is taken to be the same directory
+	Kept     []string // the new names of earlier data in its place
+}
+
+// Config is what the hook needs of its machine.
+type Config struct {
+	NotesDir string // durable
+	// Ask makes [carry.Call], and copies the answer to w.
+	Ask func(ctx context.Context, in carry.Request, w io.Writer) error
+	// Receive unpacks a tar archive. An error is worth another attempt.
+	Receive func(ctx context.Context, in Delivery, archive io.Reader) (Receipt, error)
+}
+
+// Hook is made by New. It must come before the hook that reports directories.
+type Hook struct {
+	hook.Nop
+	env hook.Env
+	Config
+	arrived chan carry.Request // whose former copies are to be deleted
+
+	mu    sync.Mutex
+	turns map[string]chan struct{} // by directory; full while one of its units fetches it
+}
+
+// New returns the hook.
+func New(env hook.Env, c Config) *Hook {
+	return &Hook{env: env, Config: c, arrived: make(chan carry.Request), turns: map[string]chan struct{}{}}
+}
+
+// Notify holds a unit's file back until its directories are here.
+func (h *Hook) Notify(ctx context.Context, e hook.Event, u hook.Unit) error {
+	if e != hook.Writing || !u.Carries || u.File == nil {
+		return nil
+	}
+	defer h.env.Agent.ShowProgress(ctx, u.Name, registry.Reason{})
+	pauses := backoff.Backoff{First: retryFirst, Max: retryMax}
+	for {
+		err := h.fetchAll(ctx, u)
+		if _, isRefused := errors.AsType[*hook.Refusal](err); err == nil || isRefused {
+			return err
+		}
+		h.showWait(ctx, u.Name, err.Error())
+		if !pauses.Wait(ctx) {
+			return fmt.Errorf("%w: %w", err, ctx.Err())
+		}
+	}
+}
+
+func (h *Hook) showWait(ctx context.Context, u unit.Name, what string) {
+	h.env.Agent.ShowProgress(ctx, u, registry.Reason{Kind: registry.KindWait, Text: registry.Waiting + what})
+}
+
+func (h *Hook) fetchAll(ctx context.Context, u hook.Unit) error {
+	reading, cancel := context.WithTimeout(ctx, hook.AnswerMax)
+	defer cancel()
+	found, err := h.env.Store.Range(reading, registry.Single(registry.AssignmentKey(h.env.Machine, u.Name)))
+	if err == nil && len(found.Records) == 0 {
+		err = registry.ErrNotFound
+	}
+	var a *registry.Assignment
+	if err == nil {
+		a, err = registry.Decode[registry.Assignment](found.Records[0])
+	}
+	if err == nil && a.Target == registry.Target_GONE {
+		err = errors.New("the unit is no longer to run here")
+	}
+	if err != nil {
+		return fmt.Errorf("its assignment: %w", err)
+	}
+	for _, dir := range slices.Sorted(maps.Keys(a.Carry.GetUsed())) {
+		in := carry.Request{Unit: u.Name, Directory: dir, From: registry.MachineID(a.Carry.Machine), Used: a.Carry.Used[dir]}
+		if err := h.fetch(ctx, in, u.File.HasDynamicUser()); err != nil {
+			return fmt.Errorf("%s from its former machine: %w", dir, err)
+		}
+	}
+	return nil
+}
+
+// takeTurn lets one of the units that share a directory go on.
+func (h *Hook) takeTurn(ctx context.Context, dir string) (done func(), err error) {
+	h.mu.Lock()
+	if h.turns[dir] == nil {
+		h.turns[dir] = make(chan struct{}, 1)
+	}
+	turn := h.turns[dir]
+	h.mu.Unlock()
+	select {
+	case turn <- struct{}{}:
+		return func() { <-turn }, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+func (h *Hook) fetch(ctx context.Context, in carry.Request, private bool) error {
+	volume := unit.StateVolume(in.Directory)
+	done, err := h.takeTurn(ctx, in.Directory)
+	if err != nil {
+		return err
+	}
+	defer done()
+	file, note := filepath.Join(h.NotesDir, volume), fmt.Sprintln(in.From, in.Used)
+	if has, _ := os.ReadFile(file); string(has) == note { // without a note, nothing has arrived
+		return nil
+	}
+	survey, err := h.measure(ctx, in)
+	if err != nil {
+		return err
+	}
+	var receipt Receipt
+	if survey.Exists {
+		h.showWait(ctx, in.Unit, "the copy of "+in.Directory+" from its former machine")
+		receipt, err = h.transfer(ctx, in, Delivery{statedir.Mount{Volume: volume, Private: private}, survey.Bytes})
+	}
+	if receipt.Refusal != "" {
+		why := "can't take " + in.Directory + " from the unit's former machine: " + receipt.Refusal
+		return &hook.Refusal{Reason: registry.RefusalReason(registry.RuleNoData, why)}
+	}
+	if err == nil {
+		err = h.writeNote(file, note)
+	}
+	if err == nil && survey.Exists && !receipt.IsShared {
+		h.env.Log.Info("directory taken along", "unit", in.Unit, "directory", in.Directory, "from", in.From)
+		h.noteArrival(ctx, in, receipt)
+	}
+	return err
+}
+
+func (h *Hook) writeNote(file, note string) error {
+	if err := os.MkdirAll(h.NotesDir, 0o700); err != nil {
+		return err
+	}
+	return errors.Join(atomicfile.Update(file, []byte(note)), atomicfile.SyncDir(filepath.Dir(h.NotesDir)))
+}
+
+func (h *Hook) measure(ctx context.Context, in carry.Request) (survey carry.Survey, err error) {
+	ctx, cancel := context.WithTimeout(ctx, 10*silenceMax) // it looks at each file
+	defer cancel()
+	var answer bytes.Buffer
+	in.Step = carry.Measure
+	if err = h.Ask(ctx, in, &answer); err == nil {
+		err = json.Unmarshal(answer.Bytes(), &survey)
+	}
+	return survey, err
+}
+
+func (h *Hook) transfer(ctx context.Context, in carry.Request, d Delivery) (Receipt, error) {
+	sending, cancel := context.WithCancel(ctx)
+	defer cancel()
+	silence := time.AfterFunc(silenceMax, cancel)
+	defer silence.Stop()
+	from, to := io.Pipe()
+	sent := make(chan error, 1)
+	in.Step = carry.Send
+	go func() {
+		err := h.Ask(sending, in, watchedWriter{to, silence})
+		sent <- err
+		to.CloseWithError(err)
+	}()
+	receipt, err := h.Receive(ctx, d, from)
+	select {
+	case cause := <-sent:
+		if err != nil && cause != nil {
+			err = cause
+		}
+	default:
+		cancel()
+		from.Close()
+		<-sent
+	}
+	return receipt, err
+}
+
+// watchedWriter puts off a timer for as long as data comes.
+type watchedWriter struct {
+	to      io.Writer
+	silence *time.Timer
+}
+
+func (w watchedWriter) Write(p []byte) (int, error) {
+	w.silence.Stop() // a slow disk is not the sender's silence
+	defer w.silence.Reset(silenceMax)
+	return w.to.Write(p)
+}
+
+func (h *Hook) noteArrival(ctx context.Context, in carry.Request, receipt Receipt) {
+	for _, path := range receipt.Kept {
+		h.env.Log.Warn("earlier data set aside", "unit", in.Unit, "directory", in.Directory, "path", path)
+	}
+	select {
+	case h.arrived <- in:
+	case <-ctx.Done(): // the former machine keeps its copy
+	}
+}
+
+// Run has former machines delete their copies.
+func (h *Hook) Run(ctx context.Context) {
+	var discards sync.WaitGroup
+	defer discards.Wait()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case in := <-h.arrived:
+			discards.Go(func() { h.discard(ctx, in) })
+		}
+	}
+}
+
+func (h *Hook) discard(ctx context.Context, in carry.Request) {
+	ctx, cancel := context.WithTimeout(ctx, discardMax)
+	defer cancel()
+	in.Step = carry.Discard
+	var err error
+	for pauses := (backoff.Backoff{First: retryFirst, Max: retryMax}); pauses.Wait(ctx); {
+		err = h.Ask(ctx, in, io.Discard)
+		if code := api.ExitCode(err); err == nil || code == api.ExitUnknown || code == api.ExitRefused {
+			break
+		}
+	}
+	if err != nil && api.ExitCode(err) != api.ExitUnknown {
+		h.env.Log.Warn("former copy of a directory not deleted", "directory", in.Directory, "on", in.From, "error", err)
+	}
+}

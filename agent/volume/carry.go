@@ -1,0 +1,97 @@
+package volume
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+
+	"github.com/clusterd/clusterd/agent/hook/volumes/carry"
+	"github.com/clusterd/clusterd/agent/runtime/store"
+	calls "github.com/clusterd/clusterd/registry/calls/carry"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// giveDirectory carries out a step on the machine that a unit has left.
+func (s *Store) giveDirectory(ctx context.Context, volume string, step calls.Step, w io.Writer) error {
+	if step == calls.Discard {
+		return s.discardDirectory(volume)
+	}
+	if err := s.StateDirs.CheckLeft(volume); err != nil {
+		return err
+	}
+	dir, err := s.StateDirs.Resolve(volume)
+	switch {
+	case err != nil:
+		return err
+	case step == calls.Measure:
+		return json.NewEncoder(w).Encode(calls.Survey{Exists: dir != "", Bytes: store.DiskBytes(dir)})
+	case step == calls.Send:
+		return exportDir(ctx, dir, w)
+	}
+	return fmt.Errorf("the step %q is not known", step)
+}
+
+// discardDirectory leaves a directory that is a link or has a mount, or that another unit names.
+func (s *Store) discardDirectory(volume string) error {
+	dir, notOnlyDirectory := s.StateDirs.Find(volume)
+	if dir == "" || notOnlyDirectory != nil {
+		return nil
+	}
+	if isNamed, err := s.StateDirs.IsNamed(volume); isNamed || err != nil {
+		return err
+	}
+	return s.StateDirs.Remove(volume, dir)
+}
+
+// receiveDirectory puts a directory in place on a unit's new machine. An error is worth another attempt.
+func (s *Store) receiveDirectory(ctx context.Context, in carry.Delivery, archive io.Reader) (carry.Receipt, error) {
+	if _, notOnlyDirectory := s.StateDirs.Find(in.Volume); notOnlyDirectory != nil {
+		dir, _ := s.StateDirs.Resolve(in.Volume) // a link that leads nowhere is refused below
+		if entries, _ := os.ReadDir(dir); len(entries) > 0 {
+			return carry.Receipt{IsShared: true}, nil
+		}
+		return carry.Receipt{Refusal: notOnlyDirectory.Error()}, nil
+	}
+	if user := s.StateDirs.ActiveWithin(in.Volume); user != "" {
+		return carry.Receipt{Refusal: string(user) + " uses that directory there"}, nil
+	}
+	kept, err := s.StateDirs.Install(in.Mount, in.Bytes, func(dir string) error {
+		return extract(ctx, dir, archive, false)
+	})
+	isCut := errors.Is(err, errIncomplete) || errors.Is(err, io.ErrUnexpectedEOF) || ctx.Err() != nil
+	if err != nil && !isCut {
+		return carry.Receipt{Refusal: err.Error()}, nil
+	}
+	return carry.Receipt{Kept: kept}, err
+}
+
+// GiveDirectory carries out a step on the machine that a unit has left.
+func (o Outside) GiveDirectory(ctx context.Context, in calls.Request, w io.Writer) error {
+	volume := unit.StateVolume(in.Directory)
+	if dir, _ := unit.StateDirectoryOf(volume); dir != in.Directory || !store.ValidName(volume) {
+		return fmt.Errorf("%q is no StateDirectory=", in.Directory)
+	}
+	defer o.tell()
+	return o.run(ctx, "give", volume, request{Step: in.Step}, w)
+}
+
+// ReceiveDirectory puts a directory in place. If it ends early, a read of archive may still be in progress.
+func (o Outside) ReceiveDirectory(ctx context.Context, in carry.Delivery, archive io.Reader) (carry.Receipt, error) {
+	var receipt carry.Receipt
+	first, err := json.Marshal(request{Delivery: in})
+	if err != nil {
+		return receipt, err
+	}
+	cmd, said := o.command(ctx, "receive", in.Volume)
+	var answer bytes.Buffer
+	cmd.Stdout = &answer
+	if err := exitError(runFed(cmd, first, archive), said); err != nil {
+		return receipt, err
+	}
+	err = json.Unmarshal(answer.Bytes(), &receipt)
+	return receipt, err
+}

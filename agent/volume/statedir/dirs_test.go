@@ -1,0 +1,101 @@
+package statedir
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/clusterd/clusterd/agent/runtime/store"
+)
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func (d Dirs) write(t *testing.T, file, text string) {
+	t.Helper()
+	file = filepath.Join(d.Root, file)
+	must(t, errors.Join(os.MkdirAll(filepath.Dir(file), 0o755), os.WriteFile(file, []byte(text), 0o600)))
+}
+
+func TestInstallKeepsEarlierData(t *testing.T) {
+	d := Dirs{Root: t.TempDir()}
+	d.write(t, "var/lib/private/shop/row", "earlier")
+	must(t, os.Symlink("private/shop", filepath.Join(d.Root, "var/lib/shop")))
+	has := func(want string) {
+		t.Helper()
+		dir, err := d.Find("state.shop")
+		must(t, err)
+		if got, _ := os.ReadFile(filepath.Join(dir, "row")); string(got) != want {
+			t.Fatalf("%s has %q, want %q", dir, got, want)
+		}
+	}
+	m := Mount{Volume: "state.shop"}
+	fill := func(dir string) error { return os.WriteFile(filepath.Join(dir, "row"), []byte("new"), 0o600) }
+	if _, err := d.Install(m, 0, func(dir string) error { return errors.Join(fill(dir), os.ErrClosed) }); err == nil {
+		t.Error("half a copy is installed")
+	}
+	if _, err := d.Install(m, 1<<60, fill); err == nil {
+		t.Error("more is installed than the disk has")
+	}
+	has("earlier")
+	kept, err := d.Install(m, 0, fill)
+	must(t, err)
+	has("new")
+	if got, _ := os.ReadFile(filepath.Join(strings.Join(kept, ""), "row")); string(got) != "earlier" {
+		t.Errorf("%v has %q", kept, got)
+	}
+}
+
+func TestAttachMakesNoVolume(t *testing.T) {
+	d := Dirs{Root: t.TempDir()}
+	volumes := store.New(filepath.Join(d.Root, "var/lib/nsrun"), filepath.Join(d.Root, "run/nsrun"))
+	refuses := func(when string) {
+		t.Helper()
+		if _, err := d.Attach(volumes, Mount{Volume: "state.shop"}); err == nil || !strings.Contains(err.Error(), "not hold") {
+			t.Errorf("%s: %v", when, err)
+		}
+	}
+	must(t, os.MkdirAll(filepath.Join(d.Root, "var/lib/shop"), 0o700)) // as a power cut leaves it
+	refuses("without the disk of the volumes")
+	must(t, volumes.MakeVolumesDir())
+	must(t, os.Symlink(volumes.PoolDir()+"/shop/live/state.shop", volumes.VolumeEntry("state.shop")))
+	refuses("on a standby, or before the pool is mounted")
+}
+
+func TestWhoUsesADirectory(t *testing.T) {
+	d := Dirs{Root: t.TempDir()}
+	must(t, d.NoteUser("shop.service", []string{"state.shop", "/var/lib/shop"}))
+	must(t, d.NoteUser("reader.service", []string{"/var/lib/shop/images"}))
+	users := func(want string) {
+		t.Helper()
+		all, err := d.Users()
+		var names []string
+		for _, c := range all {
+			names = append(names, c.Unit)
+		}
+		if got := strings.Join(names, " "); got != want || err != nil {
+			t.Errorf("the users are %q, %v; want %q", got, err, want)
+		}
+	}
+	users("")
+	d.write(t, "run/systemd/units/invocation:cluster-state@state.shop:private.service", "")
+	users("cluster-state@state.shop:private.service")
+	d.write(t, "run/systemd/units/invocation:shop.service", "")
+	users("shop.service")
+	if d.CheckLeft("state.shop") == nil {
+		t.Error("the directory may be sent while its unit is here")
+	}
+	must(t, d.NoteUser("shop.service", nil))
+	must(t, d.CheckLeft("state.shop"))
+	for volume, want := range map[string]bool{"state.shop": true, "state.shop..images..a": true, "state.shop2": false} {
+		if got, _ := d.IsNamed(volume); got != want {
+			t.Errorf("%s is named: %v", volume, got)
+		}
+	}
+}

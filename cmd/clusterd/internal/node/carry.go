@@ -1,0 +1,28 @@
+package node
+
+import (
+	"context"
+	"io"
+	"path/filepath"
+
+	"github.com/clusterd/clusterd/agent/hook"
+	"github.com/clusterd/clusterd/agent/hook/volumes/carry"
+	calls "github.com/clusterd/clusterd/registry/calls/carry"
+)
+
+func (d *daemon) carryHook(env hook.Env) *carry.Hook {
+	return carry.New(env, carry.Config{
+		NotesDir: filepath.Join(d.DataDir, "carried"), Ask: d.askCarry, Receive: d.volumes.ReceiveDirectory,
+	})
+}
+
+// askCarry takes a control machine at random, so that an older one, which lacks the call, only costs an attempt.
+func (d *daemon) askCarry(ctx context.Context, in calls.Request, w io.Writer) error {
+	client, err := d.certificates.DialAnyControl()
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	_, err = calls.Call.Copy(ctx, client, in, w)
+	return err
+}

@@ -1,0 +1,126 @@
+package placement
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/feature"
+	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/updateorder"
+)
+
+// A StateDirectory= follows its unit whenever the machine that has it is not lost. Placement only says
+// so; the new machine fetches it before the unit's file is written.
+
+// Carry returns the directories that a unit is to fetch on a machine; nil if there are none.
+func (c *Cluster) Carry(name unit.Name, to registry.MachineID) *registry.Carry {
+	u, m := c.units.get(name), c.machines[to]
+	if u == nil || m == nil {
+		return nil
+	}
+	var order *registry.Carry
+	for _, v := range c.carried(u, m) {
+		if order == nil {
+			order = &registry.Carry{Machine: string(v.on), Used: map[string]int64{}}
+		}
+		order.Used[v.Name] = v.Used
+	}
+	return order
+}
+
+// carried returns the directories that follow a unit to a machine. All are on one other machine.
+func (c *Cluster) carried(u *member, to *machine) (found []*volume) {
+	if len(c.volumes.users[u.name]) == 0 || !to.supports(feature.Carry) {
+		return nil
+	}
+	for _, written := range u.class.volumes {
+		name, _ := u.name.Expand(written) // it was tried before
+		if !u.class.isPossible(written) || u.counts(written, name) {
+			continue
+		}
+		dir, _ := unit.StateDirectoryOf(name)
+		v := c.lastDirectory(u, dir, to)
+		if v != nil && c.canFollow(v, u, to) && (len(found) == 0 || v.on == found[0].on) {
+			found = append(found, v)
+		}
+	}
+	return found
+}
+
+// lastDirectory returns the copy of a directory that a unit has used last. A record has only the time of
+// its last user. If that is another unit, the machine that u is leaving decides.
+func (c *Cluster) lastDirectory(u *member, dir string, to *machine) *volume {
+	used := c.volumes.users[u.name]
+	latest := c.latest(dir, maps.Keys(used))
+	if latest == nil || latest.Users[0] == u.name {
+		return latest
+	}
+	for s := range u.spots() {
+		if v := c.volumes.on[dir][s.m.ID]; s.m != to && used[v] && c.exists(v) {
+			return v
+		}
+	}
+	return latest
+}
+
+func (c *Cluster) canFollow(v *volume, u *member, to *machine) bool {
+	from := c.machines[v.on]
+	if from == to || from.State == Lost || !from.supports(feature.Carry) {
+		return false
+	}
+	// The old copy of a unit that starts first goes on writing until the new one serves.
+	order, isSet := unit.OptionValue(&u.class.options, updateorder.Key())
+	// The operator moves a path of HostPath=.
+	covers := func(hostPath string) bool { return strings.HasPrefix(v.Name+"/", hostPath+"/") }
+	if isSet && order == updateorder.StartFirst || slices.ContainsFunc(u.class.options.HostPaths(), covers) {
+		return false
+	}
+	return !c.hasOtherUser(v, u) && !c.hasOtherUser(c.volumes.on[v.Name][to.ID], u)
+}
+
+// hasOtherUser says that a directory has the data of a unit which does not move with u.
+func (c *Cluster) hasOtherUser(v *volume, u *member) bool {
+	if v == nil {
+		return false
+	}
+	for _, name := range v.Users {
+		other := c.units.get(name)
+		if other == nil || other == u || !other.owns || c.movesWith(other, u) {
+			continue
+		}
+		_, namesIt := maps.Collect(other.volumes())[v.Name]
+		if namesIt && c.latest(v.Name, maps.Keys(c.volumes.users[name])) == v {
+			return true
+		}
+	}
+	return false
+}
+
+func (c *Cluster) movesWith(a, b *member) bool {
+	follows := func(a, b *member) bool { return slices.Contains(a.class.options.MachineOf, string(b.name)) }
+	return follows(a, b) || follows(b, a) || slices.Contains(c.groupOf(a), b)
+}
+
+// AwaitedDirectory returns a directory of a machine that a unit has yet to fetch; empty if there is none.
+func (c *Cluster) AwaitedDirectory(id registry.MachineID) string {
+	var awaited []string
+	for name, copies := range c.volumes.on {
+		v := copies[id]
+		if v == nil || !unit.IsDirectory(name) {
+			continue
+		}
+		for _, user := range v.Users {
+			for _, to := range c.PlacedOn(user) {
+				if slices.Contains(c.carried(c.units.get(user), c.machines[to]), v) {
+					awaited = append(awaited, name)
+				}
+			}
+		}
+	}
+	if len(awaited) == 0 {
+		return ""
+	}
+	return slices.Min(awaited)
+}

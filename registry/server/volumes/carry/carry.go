@@ -1,0 +1,103 @@
+// Package carry passes a unit's StateDirectory= from its former machine to its new one.
+//
+// A machine gets only what the leader has named in its assignment. Package registry/calls/carry
+// describes the steps.
+package carry
+
+import (
+	"context"
+	"encoding/json"
+	"io"
+	"slices"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/carry"
+	"github.com/clusterd/clusterd/registry/server/handler"
+	"github.com/clusterd/clusterd/registry/status"
+)
+
+// Store has this machine's directories.
+type Store interface {
+	// GiveDirectory carries out a step, and writes its answer to w.
+	GiveDirectory(ctx context.Context, in carry.Request, w io.Writer) error
+}
+
+type handlers struct {
+	*handler.Env
+	*handler.Remote
+	store Store
+}
+
+// Routes are the calls of both machines. The store is nil on a machine without volumes.
+func Routes(e *handler.Env, remote *handler.Remote, store Store) []handler.Route {
+	h := handlers{e, remote, store}
+	return []handler.Route{handler.Stream(carry.Call, h.relay), handler.Stream(carry.LocalCall, h.give)}
+}
+
+func (h handlers) relay(r *handler.Request, in carry.Request) error {
+	caller := registry.MachineID(r.Caller.ID.Name)
+	p, err := h.Fresh(r.Context())
+	if err != nil {
+		return err
+	}
+	if _, isRemoved := p.View.Get(registry.RemovedKey(caller)); isRemoved {
+		return handler.RemovedError(caller)
+	}
+	if err := check(p.View, caller, in); err != nil {
+		return err
+	}
+	if in.Step == carry.Measure && isGone(p, in.From) { // it is a failover now
+		return r.Stream(func(_ context.Context, out io.Writer) (int, error) {
+			return 0, json.NewEncoder(out).Encode(carry.Survey{})
+		})
+	}
+	client, err := h.Peer(p, in.From)
+	if err != nil {
+		return err
+	}
+	return r.Stream(func(ctx context.Context, out io.Writer) (int, error) {
+		_, err := carry.LocalCall.Copy(ctx, client, in, out)
+		return 0, handler.MachineError(p, in.From, err)
+	})
+}
+
+func isGone(p *status.Snapshot, m registry.MachineID) bool {
+	info := p.Machine(m)
+	return info.Record == nil || info.State == api.StateDead
+}
+
+// check says why a machine may not ask for a step.
+func check(v registry.View, caller registry.MachineID, in carry.Request) error {
+	a := registry.Lookup[registry.Assignment](v, registry.AssignmentKey(caller, in.Unit))
+	if a == nil || a.Target == registry.Target_GONE || in.From == caller {
+		return api.Refused("fetch %s: %s has not moved to machine %s", in.Directory, in.Unit, caller.Short())
+	}
+	if in.Step != carry.Discard {
+		_, isNamed := a.Carry.GetUsed()[in.Directory]
+		if !isNamed || a.Carry.Machine != string(in.From) {
+			return api.Refused("fetch %s: it is not to follow %s from machine %s", in.Directory, in.Unit, in.From.Short())
+		}
+		return nil
+	}
+	// The assignment names the directory only until the new machine has reported it. Before that report,
+	// the cluster would lose track of the data.
+	former := registry.Lookup[registry.Volume](v, registry.VolumeKey(in.From, in.Directory))
+	own := registry.Lookup[registry.Volume](v, registry.VolumeKey(caller, in.Directory))
+	if !slices.Contains(former.GetUnits(), string(in.Unit)) || former.UsedUnixMs != in.Used {
+		return api.NotFound("discard %s: machine %s no longer has the copy that was sent", in.Directory, in.From.Short())
+	}
+	if !slices.Contains(own.GetUnits(), string(in.Unit)) {
+		return api.Conflict("discard %s: machine %s has not reported its copy yet", in.Directory, caller.Short())
+	}
+	return nil
+}
+
+func (h handlers) give(r *handler.Request, in carry.Request) error {
+	if h.store == nil {
+		return api.NotFound("this machine keeps no data of units")
+	}
+	return r.Stream(func(ctx context.Context, out io.Writer) (int, error) {
+		return 0, h.store.GiveDirectory(ctx, in, out)
+	})
+}
