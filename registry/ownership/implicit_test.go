@@ -111,3 +111,12 @@ func TestWhoInheritsImplicitVolumes(t *testing.T) {
 		t.Errorf("a set names the volume before it exists, and gets the records %v", ops)
 	}
 }
+
+func TestNoSetTakesTheVolumeOfAStateDirectory(t *testing.T) {
+	l := New(viewOf(t, nil), nil)
+	for volume, want := range map[string]bool{"state.clusterd": false, "state.shop..eu": false, "state-data": true} {
+		if got := l.mayUseVolume("state", volume); got != want {
+			t.Errorf("a deployer may name %s: %v", volume, got)
+		}
+	}
+}

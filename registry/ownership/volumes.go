@@ -5,6 +5,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/confine"
 	"github.com/clusterd/clusterd/unit/volume/implicit"
 )
@@ -25,7 +26,8 @@ func volumesOf(m Member) (names []string) {
 // isFree says whether a volume becomes a set's when one of its units names it: it has no owner,
 // no machine has it, and no unit outside the set names it.
 func (l *Ledger) isFree(set, volume string) bool {
-	if implicit.Is(volume) {
+	_, isOfMachine := unit.StateDirectoryOf(volume) // it would get the data of that directory in /var/lib
+	if implicit.Is(volume) || isOfMachine {
 		return false
 	}
 	_, owned := l.view.Get(registry.VolumeOwnerKey(volume))
