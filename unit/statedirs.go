@@ -78,7 +78,7 @@ func (f *File) asksStateVolumes(n Name) bool {
 		v, said := f.Last(clusterSection, key)
 		return said && v.Text != ""
 	}
-	if !isSet("Copies") && !isSet("Backup") && !isSet("DataMax") && !isSet("DataFree") {
+	if !slices.ContainsFunc([]string{"Copies", "Backup", "DataMax", "DataFree"}, isSet) {
 		return false
 	}
 	return len(f.stateDirectories(n)) > 0 && len(f.commandVolumes(n)) == 0 && !f.requiresVolume()

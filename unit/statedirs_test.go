@@ -47,7 +47,7 @@ func TestStateDirectoriesAsVolumes(t *testing.T) {
 }
 
 func TestNameOfStateVolumeLeadsToNoOtherDirectory(t *testing.T) {
-	for _, name := range []string{"shop", "state.", "state...", "state.a....b", "state.a..", "state.private..a", "state.."} {
+	for name := range strings.FieldsSeq("shop state. state.. state... state.a....b state.a.. state.private..a") {
 		if dir, ok := unit.StateDirectoryOf(name); ok {
 			t.Errorf("%s stands for %s", name, dir)
 		}

@@ -12,7 +12,8 @@ func (a *app) mountState(verb string, args []string) error {
 	if len(args) != 1 {
 		return usageError{errors.New("write one volume")}
 	}
-	m, dirs := statedir.ParseMount(args[0]), statedir.System()
+	m := statedir.ParseMount(args[0])
+	dirs := statedir.System()
 	if verb == "detach" {
 		return dirs.Detach(a.dir.Dir, m)
 	}

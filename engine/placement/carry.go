@@ -16,7 +16,8 @@ import (
 
 // Carry returns the directories that a unit is to fetch on a machine; nil if there are none.
 func (c *Cluster) Carry(name unit.Name, to registry.MachineID) *registry.Carry {
-	u, m := c.units.get(name), c.machines[to]
+	u := c.units.get(name)
+	m := c.machines[to]
 	if u == nil || m == nil {
 		return nil
 	}
@@ -42,7 +43,8 @@ func (c *Cluster) carried(u *member, to *machine) (found []*volume) {
 		}
 		dir, _ := unit.StateDirectoryOf(name)
 		v := c.lastDirectory(u, dir, to)
-		if v != nil && c.canFollow(v, u, to) && (len(found) == 0 || v.on == found[0].on) {
+		follows := v != nil && c.canFollow(v, u, to)
+		if follows && (len(found) == 0 || v.on == found[0].on) {
 			found = append(found, v)
 		}
 	}
@@ -87,7 +89,8 @@ func (c *Cluster) hasOtherUser(v *volume, u *member) bool {
 	}
 	for _, name := range v.Users {
 		other := c.units.get(name)
-		if other == nil || other == u || !other.owns || c.movesWith(other, u) {
+		isGone := other == nil || !other.owns
+		if isGone || other == u || c.movesWith(other, u) {
 			continue
 		}
 		_, namesIt := maps.Collect(other.volumes())[v.Name]

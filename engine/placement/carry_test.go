@@ -42,7 +42,8 @@ func TestStateDirectoryAsAVolume(t *testing.T) {
 
 func TestWhichDirectoriesFollow(t *testing.T) {
 	const drained = "machine m1\nmachine m2 drained\n"
-	const follows, stays = "[/var/lib/db] []", "[] [{/var/lib/db m2}]"
+	const follows = "[/var/lib/db] []"
+	const stays = "[] [{/var/lib/db m2}]"
 	for _, row := range []struct {
 		name, given, want string
 		isOld             bool

@@ -149,7 +149,7 @@ func (h *Hook) volumesOf(of hook.Unit) []string {
 	}
 	for i, name := range names {
 		names[i], _ = u.Expand(name) // it was tried before
-		if volume := unit.StateVolume(names[i]); h.standsForDirectory(volume) {
+		if volume := unit.StateVolume(names[i]); unit.IsDirectory(names[i]) && h.standsForDirectory(volume) {
 			names[i] = volume
 		}
 	}

@@ -57,7 +57,8 @@ func TestAttachMakesNoVolume(t *testing.T) {
 	volumes := store.New(filepath.Join(d.Root, "var/lib/nsrun"), filepath.Join(d.Root, "run/nsrun"))
 	refuses := func(when string) {
 		t.Helper()
-		if _, err := d.Attach(volumes, Mount{Volume: "state.shop"}); err == nil || !strings.Contains(err.Error(), "not hold") {
+		_, err := d.Attach(volumes, Mount{Volume: "state.shop"})
+		if err == nil || !strings.Contains(err.Error(), "not hold") {
 			t.Errorf("%s: %v", when, err)
 		}
 	}

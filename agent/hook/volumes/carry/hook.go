@@ -143,7 +143,8 @@ func (h *Hook) fetch(ctx context.Context, in carry.Request, private bool) error 
 		return err
 	}
 	defer done()
-	file, note := filepath.Join(h.NotesDir, volume), fmt.Sprintln(in.From, in.Used)
+	file := filepath.Join(h.NotesDir, volume)
+	note := fmt.Sprintln(in.From, in.Used)
 	if has, _ := os.ReadFile(file); string(has) == note { // without a note, nothing has arrived
 		return nil
 	}

@@ -22,7 +22,8 @@ func (d *dataset) stateStampFile(volume string) string {
 // bringInState copies a volume's directory, if it has one, and makes the name lead into the dataset.
 // It does nothing for a volume that exists on this machine.
 func (d *dataset) bringInState(volume string, p host.Pool) error {
-	entry, coming := d.keeper.store.VolumeEntry(volume), d.coming(volume)
+	entry := d.keeper.store.VolumeEntry(volume)
+	coming := d.coming(volume)
 	if _, err := os.Lstat(entry); err == nil || exists(filepath.Join(d.live(), volume)) {
 		return nil
 	}

@@ -13,7 +13,8 @@ import (
 )
 
 func TestMachineGetsOnlyWhatFollowsItsUnit(t *testing.T) {
-	const shop, blog = "/var/lib/shop", "/var/lib/blog"
+	const shop = "/var/lib/shop"
+	const blog = "/var/lib/blog"
 	var records []registry.Record
 	put := func(key string, value []byte) {
 		records = append(records, registry.Record{Key: key, Value: value, Created: 1, Modified: 1})
