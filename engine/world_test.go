@@ -276,6 +276,9 @@ func (w *world) file(options []string) unit.Hash {
 			section, option = "[Service]\n", "ExecStartPre=nsrun volume create "+strings.TrimPrefix(option, "Volume=")
 		case "Image":
 			section, option = "[Service]\n", "ExecStartPre=nsrun run "+strings.TrimPrefix(option, "Image=")
+		case "Program":
+			section = "[Service]\n"
+			option = "ExecStart=\nExecStart=" + strings.TrimPrefix(option, "Program=")
 		case "Device":
 			section, option = "[Service]\n", "ExecStartPre=nsrun run --device "+strings.TrimPrefix(option, "Device=")+" busybox"
 		case "Type", "RemainAfterExit", "Restart", "Nice", "MemoryMax":

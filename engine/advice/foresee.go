@@ -97,6 +97,7 @@ func unitAs(c *placement.Cluster, add api.ForeseenUnit, would placement.Unit) pl
 	if is := c.Unit(add.Name); is.Wanted {
 		is.Protected = would.Protected
 		is.Features = would.Features
+		is.Executable = would.Executable
 		is.Membership = would.Membership
 		is.Options, is.Needs, is.Ports, is.Requires, is.Volumes = would.Options, would.Needs, would.Ports, would.Requires, would.Volumes
 		is.Devices, is.Unbounded, is.Systemd, is.Drawn, is.Launched = would.Devices, would.Unbounded, would.Systemd, false, true

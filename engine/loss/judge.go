@@ -39,6 +39,7 @@ var (
 	noIngress   = cause{survival.Ingress, "no other machine serves the %s"}
 	pinned      = cause{survival.Pinned, "MachineID= pins %s"}
 	noRoom      = cause{survival.NoPlace, "no other machine has room for %s"}
+	noProgram   = cause{survival.NoPlace, "no other machine has the program of %s"}
 	noFit       = cause{survival.NoPlace, "no other machine fits %s"}
 	unconfirmed = cause{survival.Confirmation, "%s would wait for an operator to confirm the loss"}
 	noStandby   = cause{survival.NoStandby, "writes to %s would pause, with no machine for a standby"}
@@ -46,7 +47,7 @@ var (
 	leftBehind  = cause{survival.Directory, "units would start elsewhere without the files in %s"}
 
 	worstFirst = []cause{
-		fenced, noMajority, onlyCopy, notInSync, noIngress, pinned, noRoom, noFit, unconfirmed,
+		fenced, noMajority, onlyCopy, notInSync, noIngress, pinned, noRoom, noProgram, noFit, unconfirmed,
 		noStandby, onlyImage, leftBehind,
 	}
 )
@@ -248,6 +249,8 @@ func (j *judgement) judgeStranded(u placement.Unit, on registry.MachineID, refus
 		isSpare = !has(placement.RuleData) && j.c.RunsBeyond(u.Name, append(slices.Clip(j.lost), on))
 	case has(placement.RuleResources):
 		why = noRoom
+	case isOnlyRule(refusals, placement.RuleProgram):
+		why = noProgram
 	}
 	runs, text := j.runs(u), fmt.Sprintf(why.text, subject)
 	if quorum := j.dispensable[u.Name]; quorum != "" {
@@ -260,6 +263,13 @@ func (j *judgement) judgeStranded(u placement.Unit, on registry.MachineID, refus
 	if runs {
 		j.stop(u.Name, on, text)
 	}
+}
+
+// isOnlyRule says whether one rule refuses all machines that are ready.
+func isOnlyRule(refusals []placement.Refusal, rule string) bool {
+	is := func(r placement.Refusal) bool { return r.Rule == rule }
+	isOther := func(r placement.Refusal) bool { return r.Rule != rule && r.Rule != placement.RuleState }
+	return slices.ContainsFunc(refusals, is) && !slices.ContainsFunc(refusals, isOther)
 }
 
 // Shared returns the replicas that share a machine. With one machine, that is no news.

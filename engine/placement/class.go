@@ -6,6 +6,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/executable"
 )
 
 // class is shared by units that ask for the same things. A million instances of
@@ -41,6 +42,7 @@ type class struct {
 	ofHost     feature.Set // see Unit.OfHost
 	replicaOf  unit.Name
 	membership Membership
+	executable executable.Need
 }
 
 // wants are the part of a Unit that makes its class.
@@ -61,12 +63,13 @@ type wants struct {
 	features   feature.Set
 	replicaOf  unit.Name
 	membership Membership
+	executable executable.Need
 }
 
 func (u Unit) wants() wants {
 	fronts := u.Name == unit.IngressAddress && len(u.Options.Addresses()) > 0
 	return wants{u.Options, u.Systemd, u.Needs, u.Ports, u.Source, u.Requires, u.Volumes, u.Devices,
-		u.Set, u.Unbounded, fronts, u.Protected, u.Features, u.ReplicaOf, u.Membership}
+		u.Set, u.Unbounded, fronts, u.Protected, u.Features, u.ReplicaOf, u.Membership, u.Executable}
 }
 
 // key identifies a class. Line numbers and warnings are not part of it.
@@ -95,6 +98,7 @@ func (w wants) key(to []byte) []byte {
 	}
 	to = appendAddresses(appendTexts(to, w.volumes), floatsOf(o))
 	to = append(appendTexts(appendTexts(to, w.devices), o.HostPaths()), flag(len(o.HostPaths()) > 0 && o.Replication().Copies > 0))
+	to = append(appendText(to, w.executable.Path), flag(w.executable.InState))
 	for _, p := range w.ports {
 		to = appendText(appendText(to, p.Protocol), p.Address)
 		to = appendInt(appendInt(to, int(p.Number)), int(p.Last))
@@ -150,6 +154,7 @@ func (c *Cluster) classOf(w wants) *class {
 		k.index = &c.volumes
 		k.features = w.features
 		k.membership = w.membership
+		k.executable = w.executable
 		k.ofHost = w.protected.with(w.features)
 		k.set, k.unbounded, k.fronts = w.set, w.unbounded, w.fronts
 		k.devices, k.protected, k.replicaOf = w.devices, w.protected, w.replicaOf

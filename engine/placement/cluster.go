@@ -9,6 +9,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/executable"
 )
 
 // Unit is what placement knows of a unit.
@@ -50,6 +51,8 @@ type Unit struct {
 	Volumes []string
 	// Devices are those that it needs, as from unit.File.Devices.
 	Devices []string
+	// Executable is the program that its machine must have.
+	Executable executable.Need
 	// ReplicaOf names the compose service of a unit that is no instance. Such replicas are NAME,
 	// NAME-2 and so on, and are kept apart and available as instances are.
 	ReplicaOf unit.Name

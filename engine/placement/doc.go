@@ -12,7 +12,8 @@
 // first; no unit is evicted because of it.
 //
 // A unit goes where its named volumes are; see data.go. It goes where machines have reported its
-// HostPath= and its devices; see probes.go and hosts.go.
+// HostPath= and its devices; see probes.go and hosts.go. If only some machines have its program,
+// it goes there; see executables.go.
 //
 // Units that need each other on their machine, for example by Requires=, are a
 // group: one machine is chosen for all, and they leave it together. One that runs

@@ -211,8 +211,13 @@ func (c *Cluster) pathFounders(u *member, to []*member) []*member {
 	return to
 }
 
-// hasSubjects says whether m has the paths and devices of u.
+// hasSubjects says whether m has the paths, devices and program of u.
 func (c *Cluster) hasSubjects(k *checks, u *member, m *machine) bool {
+	return c.hasPaths(k, u, m) && c.hasExecutable(k, u, m)
+}
+
+// hasPaths says whether m has the paths and devices of u.
+func (c *Cluster) hasPaths(k *checks, u *member, m *machine) bool {
 	for _, subject := range u.class.subjects {
 		if h := c.hostsOf(u, subject); !h.admit(m) {
 			if p := c.lackOn(h, m); !k.add(p.rule, p.detail) {
@@ -226,12 +231,16 @@ func (c *Cluster) hasSubjects(k *checks, u *member, m *machine) bool {
 // keepsSubjects is hasSubjects for a machine that u is on. It counts only before a start that the
 // engine orders: a device that flickers stops no unit.
 func (c *Cluster) keepsSubjects(k *checks, u *member, m *machine) bool {
-	return !(u.changed || u.stopped && u.launched && !u.reached) || c.hasSubjects(k, u, m)
+	starts := u.changed || u.stopped && u.launched && !u.reached
+	return !starts || c.hasPaths(k, u, m) && c.keepsExecutable(k, u, m)
 }
 
 // toSubjects limits the search to machines with the unit's paths and devices. It returns false if
 // there are none.
 func (s *search) toSubjects(u *member) bool {
+	if on := s.c.executableOn(u); on != nil {
+		s.within(on)
+	}
 	for _, subject := range u.class.subjects {
 		if h := s.c.hostsOf(u, subject); h.on != nil {
 			if s.within(h.on); h.on.n == 0 {

@@ -88,6 +88,7 @@ func (u *member) asUnit(overlay bool) Unit {
 	to.Protected, to.Failing, to.ReplicaOf = k.protected, u.failing, k.replicaOf
 	to.Features = k.features
 	to.Membership = k.membership
+	to.Executable = k.executable
 	if u.more != nil {
 		to.Unfit, to.Running, to.MoveTo = u.more.unfit, u.more.running, u.more.moveTo
 	}

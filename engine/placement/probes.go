@@ -14,7 +14,8 @@ import (
 // reported about them. A subject is an absolute path, or a CDI name. See hosts.go for the rules.
 type probes struct {
 	needed   map[string]*subjectUsers
-	inside   map[string]map[string]bool // the needed paths, by each directory that they are in
+	inside   map[string]map[string]bool  // the needed paths, by each directory that they are in
+	executed map[string]map[*member]bool // the units that need each program; see executables.go
 	asked    map[string]*probe
 	findings map[registry.MachineID]*registry.Findings
 	version  int // of findings
@@ -24,7 +25,10 @@ type probes struct {
 }
 
 func newProbes() probes {
-	return probes{needed: map[string]*subjectUsers{}, inside: map[string]map[string]bool{}, asked: map[string]*probe{}, findings: map[registry.MachineID]*registry.Findings{}}
+	return probes{
+		needed: map[string]*subjectUsers{}, inside: map[string]map[string]bool{}, executed: map[string]map[*member]bool{},
+		asked: map[string]*probe{}, findings: map[registry.MachineID]*registry.Findings{},
+	}
 }
 
 // subjectUsers are the units that need a subject.
@@ -73,11 +77,18 @@ func (c *Cluster) SetFindings(id registry.MachineID, f *registry.Findings) {
 // Subjects yields the paths and devices that units need, in no order.
 func (c *Cluster) Subjects() iter.Seq[string] { return maps.Keys(c.probes.needed) }
 
-// NeedsSubject says whether some unit needs a path or device.
-func (c *Cluster) NeedsSubject(subject string) bool { return c.probes.needed[subject] != nil }
+// NeedsSubject says whether some unit needs a path, device or program.
+func (c *Cluster) NeedsSubject(subject string) bool {
+	return c.probes.needed[subject] != nil || c.probes.executed[subject] != nil
+}
 
-// SubjectUsers returns the wanted units that need a path or device, in no order.
+// SubjectUsers returns the wanted units that need a path, device or program, in no order.
 func (c *Cluster) SubjectUsers(subject string) (names []unit.Name) {
+	for u := range c.probes.executed[subject] {
+		if u.wanted {
+			names = append(names, u.name)
+		}
+	}
 	if users := c.probes.needed[subject]; users != nil {
 		for u := range users.all {
 			if u.wanted {
@@ -88,10 +99,10 @@ func (c *Cluster) SubjectUsers(subject string) (names []unit.Name) {
 	return names
 }
 
-// WaitingForSubjects returns the parked units that need some path or device, in no order.
+// WaitingForSubjects returns the parked units that need some path, device or program, in no order.
 func (c *Cluster) WaitingForSubjects() (names []unit.Name) {
 	for k, waiting := range c.parked {
-		if len(k.subjects) > 0 {
+		if len(k.subjects) > 0 || k.executable.Path != "" {
 			for u := range waiting {
 				names = append(names, u.name)
 			}
@@ -130,6 +141,8 @@ func (c *Cluster) probed(subject string) *probe {
 			finding = p.given[c.bySlot[slot].ID]
 		}
 		switch {
+		case !c.bySlot[slot].canLookFor(subject):
+			p.presentOrOld.add(slot)
 		case f.GetAnswered() < int64(p.created):
 			p.unknown.add(slot)
 		case finding == registry.Finding_FINDING_PRESENT:
@@ -140,7 +153,7 @@ func (c *Cluster) probed(subject string) *probe {
 			p.unknown.add(slot)
 		}
 	}
-	p.presentOrOld = p.present.clone()
+	p.presentOrOld.union(&p.present)
 	p.presentOrOld.union(old)
 	return p
 }
@@ -174,6 +187,7 @@ func subjectsOf(k *class) []string {
 
 // needSubjects adds a unit to the users of its class's subjects, or takes it out.
 func (c *Cluster) needSubjects(u *member, in bool) {
+	c.needExecutable(u, in)
 	for _, subject := range u.class.subjects {
 		users := c.probes.needed[subject]
 		if users == nil {

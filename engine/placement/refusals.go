@@ -84,6 +84,7 @@ func (c *Cluster) refusals(u *member) []Refusal {
 	r.addresses()
 	r.data()
 	r.subjects()
+	r.executable()
 	r.networks()
 	if why := c.awaits(u); why != "" && len(c.group) == 0 {
 		return []Refusal{c.later(why)}

@@ -12,13 +12,14 @@ import (
 	"github.com/clusterd/clusterd/engine/state"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/executable"
 )
 
 // AnswerWait is how long the units of a new probe wait for all machines that are ready to answer.
 // Without it they would be reported as unplaceable for a moment, or go to the fastest machine.
 const AnswerWait = 5 * time.Second
 
-// Controller asks all machines for the paths and devices that units need, and tells placement
+// Controller asks all machines for the paths, devices and programs that units need, and tells placement
 // the answers.
 type Controller struct {
 	*state.State
@@ -104,20 +105,36 @@ func (ps *Controller) ask(now time.Time) (changes []state.Change) {
 			ps.Cluster.SetProbe(subject, 0)
 		}
 	}
-	var missing []string
+	var paths, programs []string
 	for subject := range ps.Cluster.Subjects() {
 		if ps.written[subject] == 0 {
-			missing = append(missing, subject)
+			paths = append(paths, subject)
 		}
 	}
+	written := 0 // for programs, which have a limit of their own so that they crowd out no device
+	for subject := range ps.Cluster.Executables() {
+		switch {
+		case !ps.Cluster.IsOnlyExecuted(subject):
+		case ps.written[subject] == 0:
+			programs = append(programs, subject)
+		default:
+			written++
+		}
+	}
+	changes = ps.askFor(paths, registry.ProbesMax-len(ps.written)+written, now)
+	return append(changes, ps.askFor(programs, executable.ProbedMax-written, now)...)
+}
+
+// askFor writes the probes for as many subjects as there is room for.
+func (ps *Controller) askFor(missing []string, room int, now time.Time) (changes []state.Change) {
 	// Those that may be on their way already come first, or they would exceed the limit.
 	slices.SortFunc(missing, func(a, b string) int {
 		return cmp.Or(cmp.Compare(ps.lacking[b], ps.lacking[a]), cmp.Compare(a, b))
 	})
 	for i, subject := range missing {
 		revision := placement.ProbeOverLimit
-		if len(ps.written)+i < registry.ProbesMax {
-			c := state.Change{Note: "machines asked for a path or device", Reason: subject}
+		if i < room {
+			c := state.Change{Note: "machines asked for a path, device or program", Reason: subject}
 			c.Put(registry.ProbeKey(subject), &registry.Probe{}, 0)
 			changes, revision = append(changes, c), placement.ProbeUnwritten
 		}

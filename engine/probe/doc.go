@@ -1,2 +1,2 @@
-// Package probe is the controller that asks machines for the paths and devices that units need.
+// Package probe is the controller that asks machines for the paths, devices and programs that units need.
 package probe

@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/bundle"
 	"github.com/clusterd/clusterd/unit/container"
+	"github.com/clusterd/clusterd/unit/executable"
 )
 
 // Demands is what a unit's file asks of machines.
@@ -20,12 +21,13 @@ type Demands struct {
 	Needs   unit.Resources
 	ports   []unit.Port
 	// Requires are the units that it requires on its machine.
-	Requires  []unit.Name
-	volumes   []string // and directories, whose data it needs
-	devices   []string
-	Unbounded unit.Unbounded
-	replicaOf unit.Name
-	features  feature.Set
+	Requires   []unit.Name
+	volumes    []string // and directories, whose data it needs
+	devices    []string
+	Unbounded  unit.Unbounded
+	replicaOf  unit.Name
+	features   feature.Set
+	executable executable.Need
 }
 
 // ApplyTo adds to what placement knows of a unit what its file asks.
@@ -33,11 +35,15 @@ func (a Demands) ApplyTo(to *placement.Unit) {
 	to.Options, to.Needs, to.Ports, to.Requires, to.Volumes = a.Options, a.Needs, a.ports, a.Requires, a.volumes
 	to.Devices, to.Unbounded, to.ReplicaOf = a.devices, a.Unbounded, a.replicaOf
 	to.Features = a.features
+	to.Executable = a.executable
 }
 
 // DemandsIn is what placement has of a unit's file.
 func DemandsIn(u placement.Unit) Demands {
-	return Demands{u.Options, u.Needs, u.Ports, u.Requires, u.Volumes, u.Devices, u.Unbounded, u.ReplicaOf, u.Features}
+	return Demands{
+		u.Options, u.Needs, u.Ports, u.Requires, u.Volumes, u.Devices, u.Unbounded, u.ReplicaOf, u.Features,
+		u.Executable,
+	}
 }
 
 // DemandsOf reads what a unit's file asks. If before, which placement already has,
@@ -148,6 +154,8 @@ func (p Parsed) Demands(name unit.Name) (Demands, error) {
 		Unbounded: p.Runs.Unbounded(name, needs),
 		replicaOf: replicaOf(name, p.Runs),
 		features:  feature.AskedBy(feature.Unit{Name: name, File: p.Runs, Options: &options}),
+
+		executable: executable.Of(p.Runs, name, &options),
 	}, nil
 }
 

@@ -131,6 +131,11 @@ var (
 	Carry = Define(Row{"moves with StateDirectory=", 5, Leader | Host, nil,
 		"a unit that moves from or to it leaves that directory behind"})
 
+	Executables = Define(Row{"placement by the program", 5, Leader | Host, nil,
+		"a unit can go to a machine that lacks its program"})
+	_ = describe(Row{"encrypted and woken backends", 5, Control | Host | Ingress, nil,
+		"the ingress calls plain services and published ports unencrypted, and wakes no socket-activated service"})
+
 	Acknowledgements = Define(Row{"acknowledged problems", 5, Leader, nil,
 		"while it leads, it sends messages about them, and an acknowledgement outlasts its problem"})
 

@@ -1,4 +1,4 @@
-// Package probe is the hook that tells the cluster which paths and devices this machine has.
+// Package probe is the hook that tells the cluster which paths, devices and programs this machine has.
 //
 // The leader writes a registry.Probe for each one that some unit needs. While there are any, the
 // hook looks for them every few seconds, and writes the machine's registry.Findings when they

@@ -17,6 +17,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/executable"
 )
 
 // hangAfter is how long a file system may take to answer.
@@ -69,6 +70,8 @@ func (f *Finder) Find(subjects []string) map[string]registry.Finding {
 		searches[i] = f.begin(subject, func() registry.Finding {
 			if filepath.IsAbs(subject) {
 				return f.atPath(f.Outside(subject), unit.HoldsData(subject))
+			} else if executable.IsName(subject) {
+				return f.inSearchPath(subject)
 			} else if slices.Contains(devices(), subject) {
 				return registry.Finding_FINDING_PRESENT
 			}
@@ -82,6 +85,16 @@ func (f *Finder) Find(subjects []string) map[string]registry.Finding {
 		}
 	}
 	return found
+}
+
+// inSearchPath looks for a program where systemd would.
+func (f *Finder) inSearchPath(name string) registry.Finding {
+	for _, dir := range executable.SearchPath() {
+		if finding := f.atPath(filepath.Join(dir, name), false); finding != registry.Finding_FINDING_ABSENT {
+			return finding
+		}
+	}
+	return registry.Finding_FINDING_ABSENT
 }
 
 // IsEmpty says whether a path for data is known to be missing, or an empty directory.

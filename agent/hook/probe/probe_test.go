@@ -56,6 +56,13 @@ func TestFindsDevicesOutsideTheSandbox(t *testing.T) {
 	}
 }
 
+func TestFindsProgramsByName(t *testing.T) {
+	got := fmt.Sprint(NewFinder("", nil, quiet).Find([]string{"sh", "no-such-program"}))
+	if want := "map[sh:FINDING_PRESENT]"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
 func TestAnswersProbes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store, source, finder := mem.New(mem.Options{}), NewSource(), NewFinder("", nil, quiet)

@@ -15,6 +15,7 @@ import (
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
+	"github.com/clusterd/clusterd/unit/executable"
 )
 
 // Finder says what this machine has of some paths and devices.
@@ -32,7 +33,7 @@ func (h Handlers) findLocal(_ *handler.Request, in paths.Subjects) (*paths.Found
 	return &paths.Found{Findings: h.Find(in.Subjects)}, nil
 }
 
-// newSubjects returns the paths and devices of some units for which the leader asks no machine yet.
+// newSubjects returns the paths, devices and programs of some units for which the leader asks no machine yet.
 // The first instance of a template stands for the others.
 func newSubjects(view registry.View, adds []api.ForeseenUnit) []string {
 	subjects, read := map[string]bool{}, map[unit.Hash]bool{}
@@ -46,7 +47,11 @@ func newSubjects(view registry.View, adds []api.ForeseenUnit) []string {
 			continue // the engine reports that, and bad options too
 		}
 		o, _ := loaded.File.Options(add.Name)
-		for _, subject := range slices.Concat(o.HostPaths(), loaded.File.Devices(add.Name)) {
+		needed := slices.Concat(o.HostPaths(), loaded.File.Devices(add.Name))
+		if program := executable.Of(loaded.File, add.Name, &o).Path; program != "" {
+			needed = append(needed, program)
+		}
+		for _, subject := range needed {
 			if _, asked := view.Get(registry.ProbeKey(subject)); !asked && len(subjects) < registry.ProbesMax {
 				subjects[subject] = true
 			}
