@@ -160,6 +160,7 @@ func (m *managed) recorded(e entry, ours, canFence bool) Observed {
 func (a *Agent) observed(u unit.Name, m *managed) Observed {
 	e, ours := a.ledger.get(u)
 	o := m.recorded(e, ours, a.Fence != nil)
+	o.Wakes = wakers{a}.wakes(u)
 	if m.want == nil || m.want.File != o.File {
 		return o
 	}

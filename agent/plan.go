@@ -113,6 +113,8 @@ type Observed struct {
 	Granted bool
 	// StopsFirst is as in hook.Needs.
 	StopsFirst bool
+	// Wakes says that a request of the ingress can start it at any moment, through its socket.
+	Wakes bool
 	// OtherImages says that its file doesn't have the digests that its images are to have.
 	OtherImages bool
 	// Done and Restarted are the last generations that were carried out, Begun
@@ -430,6 +432,9 @@ func (p *planner) loaded() {
 		p.add(Stop, reason)
 	}
 	p.add(Check, "the loaded unit must match its file")
+	if p.has.Wakes && p.has.File != "" && p.has.File != p.want.File {
+		p.add(Stop, "a request may have started its old file meanwhile")
+	}
 }
 
 func (p *planner) launched() {

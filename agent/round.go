@@ -256,6 +256,7 @@ func (a *Agent) publish(u unit.Name, m *managed) {
 			hook.Signal(a.reporter.ended)
 		}
 	}
+	wakers{a}.publishWoken(u)
 	for _, pod := range podsOf(a).affectedBy(u, m) {
 		a.publish(pod, a.units[pod])
 	}

@@ -33,9 +33,13 @@ type routing struct {
 // reportRoute adds a unit's route to its report, and says whether that changes anything for callers.
 func (a *Agent) reportRoute(u unit.Name, m *managed, o *registry.Observed) (changed bool) {
 	was := m.routing.reported
-	route, routed := hook.Route{}, running(m.state.Active) && running(o.Active)
+	runs := running(m.state.Active) && running(o.Active)
+	wakes := o.Active != "" && wakers{a}.wakes(u)
+	routed := runs || wakes
+	var route hook.Route
 	if routed {
-		route, routed = a.hooks.Route(u, hook.Run{Started: m.state.MainStart, Starting: o.Active == "activating"})
+		run := hook.Run{Started: m.state.MainStart, Starting: o.Active == "activating", Wakes: wakes, Asleep: !runs}
+		route, routed = a.hooks.Route(u, run)
 	}
 	// A stop goes on after the program's exit, until its closed sockets have sent their data. Without
 	// the addresses in the report, callers' machines would reset these connections.
@@ -82,7 +86,9 @@ func (a *Agent) withdrawFirst(ctx context.Context, w *withdrawal, r *Request) {
 		}
 		stopping := append([]unit.Name{u}, along...)
 		others := a.withdraw(ctx, w, func(other unit.Name) bool {
-			answersFor := func(stops unit.Name) bool { return stops == other || podsOf(a).servesInPod(stops, other) }
+			answersFor := func(stops unit.Name) bool {
+				return stops == other || stops == wakers{a}.wakerOf(other) || podsOf(a).servesInPod(stops, other)
+			}
 			return slices.ContainsFunc(stopping, answersFor)
 		})
 		w.along = append(w.along, slices.DeleteFunc(others, func(other unit.Name) bool { return other == u })...)

@@ -31,7 +31,9 @@ func TestPlacementByTheProgram(t *testing.T) {
 		{"a program that is being replaced stops nothing", []string{app, onM3, runs, "has m3\nhas m1 /opt/run"}, "m3/app"},
 		{"an update stays if its program is nowhere", []string{app, onM3, runs + updated, nobody}, "m3/app"},
 		{"or only where it can't go", []string{"machine m2 probes cordoned\n" + app, onM3, runs + updated, "has m1\nhas m3\nhas m2 /opt/next"}, "m3/app"},
-		{"a stopped unit starts where its program is now", []string{"unit app.service loaded Program=/opt/run", nobody, onM3, "unit app.service launched g2 Program=/opt/run"}, "m3/app"},
+		{"a stopped unit starts where its program is now", []string{
+			"unit app.service loaded Program=/opt/run", nobody, onM3, "unit app.service launched g2 Program=/opt/run",
+		}, "m3/app"},
 		{"a follower may install it", []string{app + "unit z.service launched MachineOf=app.service", onM3}, "m1/app | m1/z"},
 		{"a machine that can't look may have it", []string{"machine m1\n" + app, "has m2\nhas m3 /opt/run"}, "m1/app"},
 		{"the shell asks nothing", []string{"unit app.service launched Program=/bin/sh"}, "m1/app"},

@@ -63,7 +63,6 @@ func (e edge) metrics() string {
 func (e edge) serves() {
 	e.deploy("")
 	e.gets(webURL, "web")
-	e.followsStatus(closedPath{"m1", "the proxies of other machines can't reach 8080/tcp", "ufw "}) // the wiki is no container
 	e.gets(wikiURL, "wiki")
 	e.gets("https://host.example.org/", "host")
 	if got := e.metrics(); !strings.Contains(got, `clusterd_ingress_ready_instances{route="wiki.example.org`) {

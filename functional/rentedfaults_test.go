@@ -114,7 +114,7 @@ RoutePort=80
 		c.visitorGetsLarge(publicAddress(m), "plain.example.org")
 		c.script(m, "curl -sSf -m 30 -o /dev/null http://plain.cluster.internal:8082")
 	}
-	c.comesToSay("m1", "doctor", "outside of the encrypted tunnel: 8082/tcp", "which NAT translates: 8083/tcp")
+	c.comesToSay("m1", "doctor", "which NAT translates: 8083/tcp")
 
 	for _, m := range c.running() {
 		c.providerDrops(m, "output", "ip protocol icmp")

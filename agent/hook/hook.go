@@ -112,10 +112,19 @@ type Exposer interface {
 	Drain(ctx context.Context, u unit.Name)
 }
 
+// Waker is an [Exposer] that knows which socket units start routed services. Such a service has a
+// route while its socket is active. Both methods must be quick, and return nothing for other units.
+type Waker interface {
+	SocketOf(service unit.Name) unit.Name
+	ServiceOf(socket unit.Name) unit.Name
+}
+
 // Run is one run of a unit.
 type Run struct {
 	Started  time.Time // its main process
 	Starting bool      // it is not active yet
+	Wakes    bool      // its socket unit listens; see [Waker]
+	Asleep   bool      // it does not run, and has a route only for that reason
 }
 
 // Route is how calls reach the present run of a unit.

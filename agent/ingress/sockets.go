@@ -9,7 +9,9 @@ const (
 	RelaySocket    = "api.sock"
 	// ConfirmSocket is in RelayDir, too. systemd holds it for clusterd-confirm.service.
 	ConfirmSocket = "confirm.sock"
-	// PKILink leads that service to the machine's certificate. The proxy can't see it.
+	// BackendsSocket is the same for clusterd-to-backends.service.
+	BackendsSocket = "backends.sock"
+	// PKILink leads these services to the machine's certificate. The proxy can't see it.
 	PKILink = "/run/clusterd/ingress/pki"
 	// ControlSocket is held by systemd, and only root may connect.
 	ControlSocket = "/run/clusterd-ingress.sock"

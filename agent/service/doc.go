@@ -13,7 +13,7 @@
 //     ExecStart=[RunCommand] in its unit.
 //  2. Add that function to catalog.All.
 //
-// clusterd then installs the service when it starts, and systemd runs it as a process of
+// clusterd then installs the service when it starts, unless it is OnDemand, and systemd runs it as a process of
 // its own. After a downgrade clusterd doesn't know the service, and exits with code 2. Its
 // units must then retire, as those of package keeper do.
 //

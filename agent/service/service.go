@@ -23,6 +23,8 @@ type Service struct {
 	// KeepOnRemoval leaves the service running when the package is removed, for containers
 	// that outlive the package. Otherwise it is stopped.
 	KeepOnRemoval bool
+	// OnDemand says that clusterd installs a service with Run when it is needed, not when clusterd starts.
+	OnDemand bool
 
 	// Run is the process of a service that clusterd hosts. It returns when ctx ends.
 	// Nil: the unit starts another program, and that program calls Ensure.

@@ -65,7 +65,8 @@ func serve(ctx context.Context, relay string, successor bool, stdout, stderr io.
 	certificates := certs.New(certs.Config{Dir: filepath.Join(stateDir, "certificates"), Client: client, Log: p.log})
 	access := accesslog.New(stdout)
 	p.proxy = proxy.New(proxy.Config{StateDir: stateDir, RunDir: p.runDir, Relay: client, Certificates: certificates, Access: access, Log: p.log,
-		Confirm: barrier.Through(filepath.Join(filepath.Dir(relay), ingress.ConfirmSocket))})
+		Backends: filepath.Join(filepath.Dir(relay), ingress.BackendsSocket),
+		Confirm:  barrier.Through(filepath.Join(filepath.Dir(relay), ingress.ConfirmSocket))})
 
 	// These go on while the last requests end.
 	defer background(access.Run)()

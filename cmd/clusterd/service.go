@@ -86,7 +86,7 @@ func backupJobCommand(stdout io.Writer) *cobra.Command {
 // daemon runs without them, too.
 func ensureServices(stderr io.Writer) {
 	for _, s := range catalog.All() {
-		if s.Run == nil || os.Getenv("NOTIFY_SOCKET") == "" {
+		if s.Run == nil || s.OnDemand || os.Getenv("NOTIFY_SOCKET") == "" {
 			continue
 		}
 		if err := s.Ensure(service.Options{}); err != nil {

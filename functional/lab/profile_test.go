@@ -53,7 +53,7 @@ func TestProfiles(t *testing.T) {
 		t.Run(string(profile), func(t *testing.T) {
 			l := bootWith(t, Options{Name: "t-profile", Machines: 1, Machine: Kind{Profile: profile, DiskBytes: 1 << 30}})
 			checkPowerCut(t, l, "m1", l.Kill)
-			script(t, l, "m1", has+"; systemctl --failed; systemctl is-system-running; busybox httpd -p 7427; busybox httpd -p 7428")
+			script(t, l, "m1", has+"; systemctl --failed; systemctl is-system-running; busybox httpd -p 7427; busybox httpd -p 7429")
 			const address = "10.77.0.99"
 			if err := l.SetAddress("m1", address); err != nil {
 				t.Fatal(err)
@@ -64,7 +64,7 @@ func TestProfiles(t *testing.T) {
 			if profile == Docker && !accepts(t, l, address+":"+DockerPort, bootLimit) {
 				t.Error("docker's container doesn't answer")
 			}
-			if profile != Docker && accepts(t, l, address+":7428", time.Second) {
+			if profile != Docker && accepts(t, l, address+":7429", time.Second) {
 				t.Error("the firewall admits a port that nobody opened")
 			}
 		})

@@ -133,7 +133,7 @@ var (
 
 	Executables = Define(Row{"placement by the program", 5, Leader | Host, nil,
 		"a unit can go to a machine that lacks its program"})
-	_ = describe(Row{"encrypted and woken backends", 5, Control | Host | Ingress, nil,
+	Backends = Define(Row{"encrypted and woken backends", 5, Control | Host | Ingress, nil,
 		"the ingress calls plain services and published ports unencrypted, and wakes no socket-activated service"})
 
 	Acknowledgements = Define(Row{"acknowledged problems", 5, Leader, nil,

@@ -3,6 +3,7 @@ package ingress
 import (
 	"time"
 
+	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
@@ -34,6 +35,8 @@ type Status struct {
 	SavedIsStale bool     `json:"savedIsStale,omitempty"` // its disk has a table with other guards
 
 	Failing []RouteFailure `json:"failing,omitempty"` // sorted by route
+
+	Unencrypted []registry.MachineID `json:"unencrypted,omitempty"` // see [FactUnencrypted]
 }
 
 // The calls on the proxy's control socket.

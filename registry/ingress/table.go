@@ -16,6 +16,9 @@ const (
 	HTTPSPort = 443
 )
 
+// BackendsPort is the TCP port at which a machine takes encrypted calls for its routed units.
+const BackendsPort = 7428
+
 // TableFile has the last table, in the state directory of a proxy.
 const TableFile = "table.json"
 
@@ -120,6 +123,8 @@ type Instance struct {
 	Address netip.AddrPort `json:"address"`
 	Ready   bool           `json:"ready,omitempty"` // it gets new requests
 	HTTPS   bool           `json:"https,omitempty"` // backend=https
+	// Relayed says that its machine takes encrypted calls for it. An older proxy calls it directly.
+	Relayed bool `json:"relayed,omitempty"`
 
 	// These are set only while two versions serve the route.
 	Version  string `json:"version,omitempty"`

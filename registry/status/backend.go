@@ -27,6 +27,8 @@ type Backend struct {
 	Unusable bool
 	Wanted   bool // its assignment says that it is to run
 	Version  RunningVersion
+	// OnMachine says that Address is its machine's, and Relayed that this takes encrypted calls for it.
+	OnMachine, Relayed bool
 
 	rules []route.Rule      // of the version that it runs
 	ports map[uint32]uint32 // see registry.Backend
@@ -99,6 +101,20 @@ func (p *Snapshot) Backend(name unit.Name, m registry.MachineID) (Backend, bool)
 	return b, ok
 }
 
+// WakerOf returns the launched socket unit that starts a service; empty: there is none. It looks at
+// the socket that the service's file names, and at the one with the service's name.
+func (p *Snapshot) WakerOf(service unit.Name, file unit.Hash) unit.Name {
+	namesake := unit.Name(strings.TrimSuffix(string(service), "service") + "socket")
+	for _, socket := range []unit.Name{p.Files.About(p.View, file, service).socket, namesake} {
+		u := registry.Lookup[registry.Unit](p.View, registry.UnitKey(socket))
+		isLaunched := u != nil && u.Target == registry.Target_LAUNCHED
+		if isLaunched && p.Files.About(p.View, unit.Hash(u.File), socket).activates == service {
+			return socket
+		}
+	}
+	return ""
+}
+
 const (
 	noPortYet     = "it has reported no port; it gets one when it starts with Route="
 	noListenerYet = "it is " + notListening
@@ -146,6 +162,7 @@ func (p *Snapshot) locateBackend(name unit.Name, m registry.MachineID, a *regist
 	return Backend{
 		Address: netip.AddrPortFrom(address, uint16(b.Port)), Version: runningVersion(u, a, o, file),
 		rules: about.Routing.Rules, ports: b.Ports,
+		OnMachine: b.Network == "", Relayed: b.Network == "" && b.Relayed,
 	}, ""
 }
 

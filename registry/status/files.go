@@ -34,6 +34,7 @@ type fileOf struct {
 
 type About struct {
 	activates    unit.Name   // what a timer, socket or path starts
+	socket       unit.Name   // see unit.File.Socket; only with Route=
 	makers       []unit.Name // the units of the .volume files whose volumes it uses
 	dependencies []unit.Name // the services that it needs, or starts after
 	after        []string    // see unit.Options
@@ -164,6 +165,7 @@ func (c *Files) About(view registry.View, hash unit.Hash, name unit.Name) About 
 		}
 		if len(about.Routing.Routes) > 0 {
 			about.Listening = new(runs.Listening(name, &o))
+			about.socket, _ = runs.Socket(name)
 		}
 		about.StartsFirst = runs.StartsFirst(name, &o, true)
 		about.InQuorum = o.Quorum() != ""

@@ -84,6 +84,10 @@ func addressIn(slice netip.Prefix, network unit.Network, o *registry.Observed) (
 func (p *Snapshot) instance(name unit.Name, m registry.MachineID, locate func(*registry.Observed) (address netip.Addr, whyNot string)) (Instance, unit.Hash, bool) {
 	s, file, ok := p.copyOn(name, m)
 	o, info := registry.Lookup[registry.Observed](p.View, registry.ObservedKey(m, name)), p.Machine(m)
+	wakes := o.GetBackend().GetWakes() && !o.GetGone()
+	if wakes && s.Assigned == api.TargetLoaded { // it is its socket that is launched
+		s.Assigned = api.TargetLaunched
+	}
 	// After an outage, machines come back one by one. Until the leader gives up a unit, it is
 	// not lost merely because its machine has no lease yet.
 	leaseless := s.Assigned == api.TargetLaunched && !s.OnGrant && p.lacksOnlyLease(m)
@@ -96,9 +100,12 @@ func (p *Snapshot) instance(name unit.Name, m registry.MachineID, locate func(*r
 		s.PodUnready = o.GetPodUnready()
 		file = p.fileOfCopy(name, unit.Hash(o.GetFile()), p.record(registry.AssignmentKey(m, name)))
 	}
+	if wakes && reported {
+		s.Active = "active"
+	}
 	in := Instance{Killed: killed}
 	var whyNot string
-	if reported && mayAnswer(o) {
+	if reported && (wakes || mayAnswer(o)) {
 		in.Address, whyNot = locate(o)
 	}
 	if !ok {

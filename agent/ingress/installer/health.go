@@ -31,8 +31,9 @@ type health struct {
 
 // report is what the cluster is told about the proxy. Zero: all is well.
 type report struct {
-	fault   ingress.ProxyFault
-	failing string // the value of ingress.FactFailingRoutes
+	fault       ingress.ProxyFault
+	failing     string // the value of ingress.FactFailingRoutes
+	unencrypted string // that of ingress.FactUnencrypted
 }
 
 func (h *health) setNeeded(needed bool) {
@@ -76,6 +77,9 @@ func (i *Installer) AddFaults(facts map[string]string) {
 	if r.failing != "" {
 		facts[ingress.FactFailingRoutes] = r.failing
 	}
+	if r.unencrypted != "" {
+		facts[ingress.FactUnencrypted] = r.unencrypted
+	}
 }
 
 // after returns the report after a look at the proxy, and the new count of misses. A fault replaces
@@ -83,7 +87,8 @@ func (i *Installer) AddFaults(facts map[string]string) {
 func (r report) after(proxy ingress.Proxy, misses int) (report, int) {
 	switch fault := proxy.Fault(); {
 	case fault == "":
-		return report{failing: ingress.FailuresFact(proxy.Status.Failing)}, 0
+		s := proxy.Status
+		return report{failing: ingress.FailuresFact(s.Failing), unencrypted: ingress.UnencryptedFact(s.Unencrypted)}, 0
 	case fault == r.fault, misses+1 >= missesMax:
 		return report{fault: fault}, 0
 	}

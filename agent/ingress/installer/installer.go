@@ -26,7 +26,7 @@ const (
 	retryMax   = 10 * time.Second
 )
 
-// Config is what an Installer works with. All fields are required.
+// Config is what an Installer works with. All fields but the last are required.
 type Config struct {
 	Cluster string
 	Machine registry.MachineID
@@ -39,6 +39,8 @@ type Config struct {
 	Relay   func(context.Context) error                      // serves the proxy's calls until the context ends
 	Restore func(context.Context, ingress.SavedChange) error // makes ingress.RestoreCall
 	Log     *slog.Logger
+	// SetCallers gets the settings of an enabled ingress; nil: nobody needs them.
+	SetCallers func(*registry.Ingress) error
 }
 
 // Installer keeps a machine's proxy as the cluster wants it. Make it with New.

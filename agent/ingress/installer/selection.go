@@ -106,6 +106,11 @@ func (i *Installer) look(cluster, own *registry.Copy) (needsOwn bool) {
 	if err != nil {
 		return false
 	}
+	if enabled && i.SetCallers != nil {
+		if err := i.SetCallers(settings); err != nil {
+			i.Log.Warn("list of ingress machines not saved; this machine's units may refuse new ones", "error", err)
+		}
+	}
 	var metadata map[string]string
 	if needsOwn = settings.GetMetadata() != ""; needsOwn {
 		if metadata, found = i.metadata(own); !found {

@@ -79,6 +79,7 @@ func (p *Proxy) Status() ingress.Status {
 	if table := p.routing.Load().table; table != nil {
 		s.Revision, s.Guards = table.Revision, table.GuardSum()
 	}
+	s.Unencrypted = p.blockedMachines()
 	file := p.saved.Load()
 	s.Unsaved, s.SavedIsStale = file.problem, file.lacks(s.Guards)
 	if lost := p.lostAt.Load(); lost != nil {

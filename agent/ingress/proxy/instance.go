@@ -34,6 +34,8 @@ type instance struct {
 	hostPort string
 	busy     atomic.Int64 // flights that are not streams
 	avoided  atomic.Bool  // since a dial failed, until one succeeds
+	relayed  bool         // as in the table; only updates touch it
+	encrypts atomic.Bool  // it is relayed, and on another machine
 
 	mu         sync.Mutex
 	ready      bool
@@ -150,10 +152,9 @@ func (i *instance) newTransport() *http.Transport {
 }
 
 func (i *instance) dial(ctx context.Context, _, _ string) (net.Conn, error) {
-	dialer := net.Dialer{Timeout: i.p.limits.dial}
-	conn, err := dialer.DialTCP(ctx, "tcp", netip.AddrPort{}, i.address)
+	conn, err := i.connect(ctx)
 	if err == nil {
-		return newLink(conn), nil
+		return conn, nil
 	}
 	if ctx.Err() == nil && i.avoided.CompareAndSwap(false, true) {
 		go i.probe()

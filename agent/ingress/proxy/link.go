@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/clusterd/clusterd/agent/ingress/backends/channel"
 	"golang.org/x/sys/unix"
 )
 
@@ -17,12 +18,14 @@ import (
 // FIN is here came after the instance's close, and were never read. A reset proves nothing.
 type link struct {
 	net.Conn
-	tcp       *net.TCPConn
-	handshake uint64       // what the kernel counts as acknowledged before any data
-	inUse     sync.RWMutex // shared by calls of Read and Write
-	written   atomic.Uint64
-	finAt     atomic.Pointer[uint64] // the acknowledged bytes when the instance had closed
-	wasReset  atomic.Bool
+	tcp halfCloser
+	// acknowledged counts the bytes that the instance's machine has acknowledged.
+	acknowledged func() (bytes uint64, ok bool)
+	handshake    uint64       // what the kernel counts as acknowledged before any data
+	inUse        sync.RWMutex // shared by calls of Read and Write
+	written      atomic.Uint64
+	finAt        atomic.Pointer[uint64] // the acknowledged bytes when the instance had closed
+	wasReset     atomic.Bool
 
 	// readsFirst holds a write's error back until the link is closed, which a transport does when it
 	// has read all. An instance may answer an upload early and close, and the error would hide the
@@ -32,8 +35,18 @@ type link struct {
 	closing    sync.Once
 }
 
+type halfCloser interface {
+	net.Conn
+	CloseWrite() error
+}
+
+func newEncryptedLink(conn *channel.Conn) *link {
+	return &link{Conn: conn, tcp: conn, acknowledged: conn.Acknowledged, closed: make(chan struct{})}
+}
+
 func newLink(conn *net.TCPConn) *link {
 	l := &link{Conn: conn, tcp: conn, closed: make(chan struct{})}
+	l.acknowledged = func() (uint64, bool) { return acknowledgedOn(conn) }
 	l.handshake, _ = l.acknowledged()
 	return l
 }
@@ -81,8 +94,8 @@ func (l *link) note(err error) {
 	}
 }
 
-func (l *link) acknowledged() (bytes uint64, ok bool) {
-	if raw, err := l.tcp.SyscallConn(); err == nil {
+func acknowledgedOn(conn *net.TCPConn) (bytes uint64, ok bool) {
+	if raw, err := conn.SyscallConn(); err == nil {
 		raw.Control(func(fd uintptr) {
 			if info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
 				bytes, ok = info.Bytes_acked, info.Bytes_acked > 0

@@ -3,6 +3,7 @@ package proxy
 import (
 	"log/slog"
 	"net/http"
+	"net/netip"
 	"os"
 	"reflect"
 	"sync"
@@ -15,6 +16,7 @@ import (
 	"github.com/clusterd/clusterd/agent/ingress/proxy/clients"
 	"github.com/clusterd/clusterd/agent/ingress/proxy/outage"
 	"github.com/clusterd/clusterd/agent/ingress/proxy/passwords"
+	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/unit/ingress/route"
@@ -25,6 +27,7 @@ type Config struct {
 	StateDir     string      // keeps the last table
 	RunDir       string      // keeps it until a reboot, if StateDir fails
 	Relay        *api.Client // for the table
+	Backends     string      // the socket for encrypted calls to other machines
 	Confirm      barrier.Ask
 	Certificates Certificates
 	Access       *accesslog.Log
@@ -51,6 +54,9 @@ type Proxy struct {
 	barriers  *barrier.Set
 	outages   *outage.Monitor
 
+	encryption encryption
+	isOwn      func(netip.AddrPort) bool // tests replace it
+
 	routing  atomic.Pointer[routing]
 	changed  atomic.Pointer[chan struct{}] // closed when a waiting request should look again
 	waiting  atomic.Int64
@@ -70,6 +76,9 @@ type Proxy struct {
 func New(c Config) *Proxy {
 	p := &Proxy{Config: c, limits: defaultLimits(), asked: make(chan struct{}), unsaved: make(chan struct{}, 1)}
 	p.disk = disk{atomicfile.WriteSync, atomicfile.Remove, os.Chmod}
+	p.encryption.reached = map[registry.MachineID]bool{}
+	p.encryption.blocked = map[registry.MachineID]bool{}
+	p.isOwn = isOwnAddress
 	p.saved.Store(&saved{})
 	p.routing.Store(&routing{})
 	p.changed.Store(new(make(chan struct{})))

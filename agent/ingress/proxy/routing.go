@@ -64,6 +64,7 @@ func newRouting(table *ingress.Table, old *routing, newInstance func(instanceKey
 				if r.instances[key] = cmp.Or(r.instances[key], old.instances[key]); r.instances[key] == nil {
 					r.instances[key] = newInstance(key)
 				}
+				r.instances[key].setRelayed(i.Relayed)
 				if t.all = append(t.all, r.instances[key]); i.Ready {
 					t.ready = append(t.ready, r.instances[key])
 				}

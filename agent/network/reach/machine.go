@@ -23,6 +23,7 @@ import (
 	"github.com/clusterd/clusterd/agent/network/reach/trial"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	calls "github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/network/overlay"
 	"github.com/clusterd/clusterd/registry/network/reach"
 )
@@ -68,6 +69,9 @@ func (m *Machine) order() trial.Order {
 		return p.Protocol == "tcp" && !slices.ContainsFunc(listeners[p.Number], serves)
 	}
 	o.Cluster, o.Ingress = slices.DeleteFunc(o.Cluster, unused), slices.DeleteFunc(o.Ingress, unused)
+	if len(m.Plain()) > 0 {
+		o.Backends = slices.DeleteFunc([]firewall.Port{{Number: calls.BackendsPort, Protocol: "tcp"}}, unused)
+	}
 	routed := m.Routed()
 	for _, port := range routed[:min(len(routed), routedMax)] {
 		o.Routed = append(o.Routed, firewall.Port{Number: port, Protocol: "tcp"})

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"github.com/clusterd/clusterd/agent/ingress/backends"
 	"github.com/clusterd/clusterd/agent/ingress/confirmrelay"
 	"github.com/clusterd/clusterd/agent/network/overlay/keeper"
 	"github.com/clusterd/clusterd/agent/service"
@@ -14,6 +15,8 @@ func All() []service.Service {
 		keeper.Service(),
 		replica.Service(),
 		confirmrelay.Service(),
+		backends.SenderService(),
+		backends.ReceiverService(),
 	}
 	return append(hosted, service.Builtin()...)
 }

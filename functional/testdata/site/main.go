@@ -1,9 +1,11 @@
-// Command site is a web application for tests of the ingress: site NAME [PORT].
+// Command site is a web application for tests of the ingress: site NAME [PORT]. It takes the
+// socket of a socket unit, if it gets one.
 //
 //	/        answers with NAME and the caller's address, as the proxy has told it
 //	/slow?D  does so after the duration D
 //	/events  sends a server-sent event each 100 ms
 //	/ws      returns each message of a WebSocket
+//	/echo?T  answers with T
 //	/headers returns the request's headers
 //	/error   answers with status 500, as / does while /run/NAME.broken exists
 //	/order   answers with status 500 unless the body is "good", and while /run/NAME.full exists
@@ -16,6 +18,7 @@ import (
 	"fmt"
 	"io"
 	"log"
+	"net"
 	"net/http"
 	"os"
 	"time"
@@ -67,8 +70,16 @@ func main() {
 		for text := ""; websocket.Message.Receive(c, &text) == nil && websocket.Message.Send(c, text) == nil; {
 		}
 	}))
+	http.HandleFunc("/echo", func(w http.ResponseWriter, r *http.Request) { io.WriteString(w, r.URL.RawQuery) })
 	http.HandleFunc("/headers", func(w http.ResponseWriter, r *http.Request) { r.Header.Write(w) })
 	http.HandleFunc("/page", func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, page) })
 	http.HandleFunc("/saw", func(_ http.ResponseWriter, r *http.Request) { log.Print("the browser saw ", r.URL.RawQuery) })
-	log.Fatal(http.ListenAndServe(":"+port, nil))
+	if os.Getenv("LISTEN_FDS") == "" {
+		log.Fatal(http.ListenAndServe(":"+port, nil))
+	}
+	listener, err := net.FileListener(os.NewFile(3, "socket"))
+	if err != nil {
+		log.Fatal(err)
+	}
+	log.Fatal(http.Serve(listener, nil))
 }

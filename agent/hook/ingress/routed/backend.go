@@ -125,7 +125,7 @@ func (c Config) find(f *file, ports []uint16) found {
 			b.Ports[uint32(option)] = one.backend.Port
 		}
 	}
-	if onMachine && c.ListensOnMachine != nil {
+	if b.Network == "" && c.ListensOnMachine != nil {
 		c.ListensOnMachine()
 	}
 	return found{backend: b, container: in.Name, onMachine: onMachine}

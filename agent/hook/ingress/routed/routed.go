@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -27,7 +28,7 @@ const (
 	loopbackMax = 10 * time.Second
 )
 
-// Config is what the hook needs of its surroundings; see [OnThisMachine]. All fields but the last are required.
+// Config is what the hook needs of its surroundings; see [OnThisMachine]. The last two fields are optional.
 type Config struct {
 	Address netip.Addr // the machine's
 	// BehindNAT says that only this machine's own calls arrive at Address, and others at a private one.
@@ -37,8 +38,9 @@ type Config struct {
 	// Listeners returns the addresses at which a TCP port listens, in the network namespace of a
 	// process; pid 0 stands for the machine's.
 	Listeners func(pid int, port uint16) []netip.Addr
-	// ListensOnMachine is called when [Hook.MachinePorts] gains a port. It must not block.
+	// ListensOnMachine is called when [Hook.PlainPorts] gains a port. It must not block.
 	ListensOnMachine func()
+	Receiver         Receiver
 }
 
 // Hook reports the backends of units, and drains them. Make it with New.
@@ -49,10 +51,13 @@ type Hook struct {
 	controls Controls
 	wake     chan struct{}
 
+	hasReceiver atomic.Bool // it is installed
+
 	mu      sync.Mutex
-	files   map[unit.Name]*file    // the latest of the units with Route=
-	sockets map[unit.Name][]uint16 // the TCP ports of socket units
-	runs    map[unit.Name]*run     // the latest of the units that had Route= at their start
+	files   map[unit.Name]*file     // the latest of the units with Route=
+	sockets map[unit.Name][]uint16  // the TCP ports of socket units
+	starts  map[unit.Name]unit.Name // the service of each socket unit
+	runs    map[unit.Name]*run      // the latest of the units that had Route= at their start
 }
 
 // run is what is known of one run of a unit. It keeps its file, because the next one may be
@@ -70,6 +75,7 @@ type run struct {
 var (
 	_ hook.Exposer  = (*Hook)(nil)
 	_ hook.Reporter = (*Hook)(nil)
+	_ hook.Waker    = (*Hook)(nil)
 )
 
 // New returns the hook.
@@ -77,6 +83,7 @@ func New(env hook.Env, c Config, controls Controls) *Hook {
 	return &Hook{
 		Config: c, env: env, controls: controls, wake: make(chan struct{}, 1),
 		files: map[unit.Name]*file{}, sockets: map[unit.Name][]uint16{}, runs: map[unit.Name]*run{},
+		starts: map[unit.Name]unit.Name{},
 	}
 }
 
@@ -101,8 +108,12 @@ func (h *Hook) Notify(_ context.Context, e hook.Event, u hook.Unit) error {
 	case hook.Gone:
 		h.mu.Lock()
 		defer h.mu.Unlock()
+		if h.files[u.Name] != nil { // its run may have ended while no clusterd ran
+			h.setRelayedPorts(u.Name, nil)
+		}
 		delete(h.files, u.Name)
 		delete(h.sockets, u.Name)
+		delete(h.starts, u.Name)
 	}
 	return nil
 }
@@ -112,6 +123,7 @@ func (h *Hook) note(u hook.Unit) {
 		return
 	}
 	f := fileOf(u, h.env.IsNsrun)
+	h.installReceiver(f)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.files[u.Name] = f; f == nil {
@@ -119,6 +131,7 @@ func (h *Hook) note(u hook.Unit) {
 	}
 	if u.Name.Type() == "socket" {
 		h.sockets[u.Name] = socketPorts(u)
+		h.starts[u.Name], _ = u.File.Activated(u.Name)
 	}
 }
 
@@ -127,11 +140,11 @@ func (h *Hook) note(u hook.Unit) {
 func (h *Hook) Expose(u unit.Name, now hook.Run) (hook.Route, bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	now.Starting = now.Starting && !now.Wakes // the socket keeps the connections meanwhile
 	r := h.runs[u]
-	// A unit may be reported as starting with the main process of its last run.
-	if r == nil || !r.started.Equal(now.Started) || now.Starting && !r.active.IsZero() {
+	if r == nil || r.isOver(now, h.files[u]) {
 		if h.files[u] == nil {
-			delete(h.runs, u)
+			h.forgetRun(u)
 			return hook.Route{}, false
 		}
 		r = &run{file: h.files[u], started: now.Started, route: hook.Route{Backend: &registry.Backend{}}}
@@ -144,10 +157,22 @@ func (h *Hook) Expose(u unit.Name, now hook.Run) (hook.Route, bool) {
 	}
 	if !now.Starting && r.active.IsZero() {
 		r.active = time.Now()
-		r.settle(h.find(r.file, h.sockets[r.socket]))
+		r.settle(h.relay(u, h.find(r.file, h.sockets[r.socket])))
 		hook.Signal(h.wake)
 	}
-	return r.route, true
+	route := r.route
+	if now.Wakes && route.Backend.Port != 0 {
+		route.Backend = proto.CloneOf(route.Backend)
+		route.Backend.Wakes = true
+	}
+	return route, true
+}
+
+// isOver says whether a unit is in another run by now. It may be reported as starting with the main
+// process of its last run. While it is asleep, the next request starts its latest file.
+func (r *run) isOver(now hook.Run, latest *file) bool {
+	startsAgain := now.Starting && !r.active.IsZero()
+	return !r.started.Equal(now.Started) || startsAgain || now.Asleep && r.file != latest
 }
 
 // Listens looks again whether all ports of a unit's run listen. The report stays as it is.
@@ -180,10 +205,7 @@ func (h *Hook) portsOf(counts func(*run) bool) (ports []uint16) {
 	defer h.mu.Unlock()
 	for _, r := range h.runs {
 		if counts(r) {
-			ports = append(ports, uint16(r.route.Backend.Port))
-			for _, port := range r.route.Backend.Ports {
-				ports = append(ports, uint16(port))
-			}
+			ports = append(ports, portsOf(r.route.Backend)...)
 		}
 	}
 	slices.Sort(ports)
@@ -194,6 +216,13 @@ func (h *Hook) portsOf(counts func(*run) bool) (ports []uint16) {
 func (h *Hook) Ended(u unit.Name) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	h.forgetRun(u)
+}
+
+func (h *Hook) forgetRun(u unit.Name) {
+	if h.runs[u] != nil {
+		h.setRelayedPorts(u, nil)
+	}
 	delete(h.runs, u)
 }
 
@@ -265,5 +294,8 @@ func (h *Hook) lookAgain(r *run) (changed bool) {
 	f := h.find(r.file, ports)
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	if h.runs[r.name] == r {
+		f = h.relay(r.name, f)
+	}
 	return r.settle(f)
 }

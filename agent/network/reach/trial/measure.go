@@ -31,6 +31,7 @@ func measure(ctx context.Context, o Order, witness Witness) results {
 		witness = nil
 		o.Address = o.ArrivesAt()           // the visitor passes no NAT
 		o.Routed, r.order.Routed = nil, nil // the only proxy is on this side of the firewall
+		o.Backends = nil
 	}
 	if r.alone && len(r.input)+len(r.forward) > 0 { // only a firewall of this machine could stop the visitor
 		v, err := newVisitor()
@@ -46,7 +47,8 @@ func measure(ctx context.Context, o Order, witness Witness) results {
 	var trying sync.WaitGroup
 	trying.Go(func() { r.paths = tryContainers(ctx, state, live, o.Peer) })
 	if witness != nil {
-		r.closed, r.lostOnTheWay, err = closedPorts(o.Address, o.ArrivesAt(), slices.Concat(o.Cluster, o.Ingress, o.Routed), witness)
+		ports := slices.Concat(o.Cluster, o.Ingress, o.Routed, o.Backends)
+		r.closed, r.lostOnTheWay, err = closedPorts(o.Address, o.ArrivesAt(), ports, witness)
 		r.portsTried = err == nil
 		if explained := o.LosesLarge || r.hasWrongAddress(); !explained {
 			r.skip("this machine's ports", err)

@@ -66,7 +66,19 @@ func (r results) report() reach.Report {
 	return out
 }
 
+// encrypts says whether the proxies of other machines reach the port for encrypted calls.
+func (r results) encrypts() bool {
+	return len(r.order.Backends) > 0 && !slices.Contains(r.closed, r.order.Backends[0])
+}
+
 func (r results) reportPorts(out *reach.Report) {
+	routed := r.order.Routed
+	if backends := r.order.Backends; r.encrypts() {
+		routed = backends // the units' own ports need not be open
+	} else if len(backends) > 0 && !r.alone {
+		out.Warnings = append(out.Warnings, api.PathFault{Kind: "backends", Fix: r.fixFor(backends),
+			What: "the proxies of other machines get no answer at " + portList(backends) + ", so they can't encrypt their calls"})
+	}
 	for _, group := range []struct {
 		kind, callers string
 		ports         []firewall.Port
@@ -74,7 +86,7 @@ func (r results) reportPorts(out *reach.Report) {
 	}{
 		{"cluster", "other machines", r.order.Cluster, !r.alone},
 		{reach.KindIngress, "visitors of the ingress", r.order.Ingress, true},
-		{"routed", "the proxies of other machines", r.order.Routed, true},
+		{"routed", "the proxies of other machines", routed, true},
 	} {
 		closed := slices.DeleteFunc(slices.Clone(group.ports), func(p firewall.Port) bool { return !slices.Contains(r.closed, p) })
 		f := api.PathFault{Kind: group.kind, What: group.callers + " can't reach " + portList(closed), Fix: r.fixFor(closed)}

@@ -31,6 +31,7 @@ type Order struct {
 	Routed           []firewall.Port // of units that listen on the machine itself
 	Peer             netip.AddrPort  // a TCP port of another machine; zero: the cluster has no other
 	Plain            []firewall.Port // at which the proxies of other machines call units, outside of the tunnel
+	Backends         []firewall.Port // at which they make these calls encrypted, if it is open
 
 	// The rest is what the calls to Peer have shown.
 	SeenAs     netip.Addr // their source after NAT; zero: Address, or that of an interface

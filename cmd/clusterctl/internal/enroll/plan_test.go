@@ -78,7 +78,7 @@ func TestThePlanShowsEveryChange(t *testing.T) {
 	const want = `a: a, Debian, amd64
   install clusterd 0.4.1
   install btrfs-progs, restic from the system's repositories
-  open in ufw: 7421/tcp 7422/tcp 7423/tcp 7424/tcp 7424/udp 7425/udp 7427/tcp 80/tcp 443/tcp
+  open in ufw: 7421/tcp 7422/tcp 7423/tcp 7424/tcp 7424/udp 7425/udp 7427/tcp 7428/tcp 80/tcp 443/tcp
   create the cluster at 192.0.2.1, with MachinesRead=no and Members=5
   start clusterd, also at each boot
 b: b, Debian, amd64

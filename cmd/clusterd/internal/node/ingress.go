@@ -13,6 +13,7 @@ import (
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/agent/hook/ingress/routed"
 	"github.com/clusterd/clusterd/agent/ingress"
+	"github.com/clusterd/clusterd/agent/ingress/backends"
 	"github.com/clusterd/clusterd/agent/ingress/confirmrelay"
 	"github.com/clusterd/clusterd/agent/ingress/installer"
 	"github.com/clusterd/clusterd/agent/ingress/relay"
@@ -33,6 +34,7 @@ func (d *daemon) newInstaller() *installer.Installer {
 	return installer.New(installer.Config{
 		Cluster: d.id.Cluster, Machine: d.id.Machine, Worker: d.id.IsWorker(), File: filepath.Join(d.DataDir, ingress.SelectedFile), Log: d.log,
 		RunDir: d.RunDir, State: ingress.StateDir, Install: d.installProxy, Remove: service.Ingress().Remove,
+		SetCallers: d.setCallers,
 		Restore: func(ctx context.Context, saved calls.SavedChange) error {
 			_, err := identity.CallControl(ctx, d.certificates, callOf(calls.RestoreCall), saved)
 			return err
@@ -81,15 +83,36 @@ func (d *daemon) faults() map[string]string {
 func (d *daemon) installProxy() error {
 	self, err := os.Executable()
 	if err == nil {
-		err = relay.MakeDir(ingress.RelayDir)
-	}
-	if err == nil {
-		err = confirmrelay.LinkPKI(ingress.PKILink, identity.PKI(d.DataDir))
+		err = d.prepareIngressDir()
 	}
 	if err != nil {
 		return err
 	}
 	return service.Ingress().Ensure(service.Options{Program: filepath.Join(filepath.Dir(self), service.IngressProgram)})
+}
+
+func (d *daemon) prepareIngressDir() error {
+	if err := relay.MakeDir(ingress.RelayDir); err != nil {
+		return err
+	}
+	return confirmrelay.LinkPKI(ingress.PKILink, identity.PKI(d.DataDir))
+}
+
+// hostsServices says whether systemd has started clusterd: as in ensureServices, another starts no services.
+func hostsServices() bool { return os.Getenv("NOTIFY_SOCKET") != "" }
+
+func (d *daemon) setCallers(settings *registry.Ingress) error {
+	if !hostsServices() {
+		return nil
+	}
+	return backends.SystemDirectory.SetCallers(settings)
+}
+
+func (d *daemon) installReceiver() error {
+	if err := d.prepareIngressDir(); err != nil {
+		return err
+	}
+	return backends.ReceiverService().Ensure(service.Options{})
 }
 
 // controlEndpoints lists the control machines' APIs. A control machine begins with itself, and
@@ -114,6 +137,9 @@ func (d *daemon) routedHook(env hook.Env) *routed.Hook {
 	config := routed.OnThisMachine(address, d.containers, d.log)
 	config.BehindNAT = d.id.Private != ""
 	config.ListensOnMachine = d.hintPaths
+	if hostsServices() {
+		config.Receiver = routed.Receiver{Install: d.installReceiver, SetPorts: backends.SystemDirectory.SetPorts}
+	}
 	h := routed.New(env, config, routed.Controls{
 		Endpoints: func() []string {
 			if d.proxy.Disabled() {

@@ -168,7 +168,7 @@ func instancesOf(name route.Route, units []*routed) (all []instance) {
 	return all
 }
 
-func (u *routed) launched() bool { return u.target == registry.Target_LAUNCHED }
+func (u *routed) launched() bool { return u.target == registry.Target_LAUNCHED || u.wakes }
 
 func routeOf(name route.Route, units []*routed) ingress.Route {
 	if to := redirectOf(name, units); to != "" {
@@ -184,6 +184,7 @@ func routeOf(name route.Route, units []*routed) ingress.Route {
 	}
 	for _, in := range instances {
 		entry := ingress.Instance{Copy: in.Copy, Address: in.Address, Ready: in.ready, HTTPS: in.HTTPS}
+		entry.Relayed = in.Relayed
 		if isChanging {
 			entry.Version = in.Version.ID
 			entry.Outgoing = in.Version.Outgoing

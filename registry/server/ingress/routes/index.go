@@ -35,6 +35,7 @@ type routed struct {
 	name   unit.Name
 	set    string
 	target registry.Target
+	wakes  bool // it is only loaded, but a launched socket unit starts it
 	routing
 	copies map[ingress.Copy]status.Backend // with those of its stand-in
 }
@@ -71,6 +72,7 @@ func (x *index) note(p *status.Snapshot, key string) registry.MachineID {
 	case registry.UnitsPrefix:
 		x.readUnit(p, unit.Name(rest), registry.Lookup[registry.Unit](p.View, key))
 		x.readInstances(p, unit.Name(rest))
+		x.readWoken(p, unit.Name(rest))
 	case registry.AssignmentsPrefix, registry.ObservedPrefix:
 		x.markCopy(name, m)
 	case registry.MachinesPrefix, registry.AlivePrefix, registry.SettingsPrefix:
@@ -153,6 +155,7 @@ func (x *index) readUnit(p *status.Snapshot, name unit.Name, record *registry.Un
 		x.units[name], x.newUnits[name] = u, true
 	}
 	u.set, u.target, u.routing = ownership.SetOf(p.View, name, record.GetSet()), record.GetTarget(), routing
+	u.wakes = u.target == registry.Target_LOADED && p.WakerOf(name, unit.Hash(record.GetFile())) != ""
 	x.markHosts(u)
 	for _, r := range u.claims {
 		x.ensureHost(r.Host).units[name] = u
@@ -175,6 +178,18 @@ func (x *index) readInstances(p *status.Snapshot, template unit.Name) {
 	}
 	for name := range x.units {
 		if of, _ := name.Template(); of == template {
+			x.readUnit(p, name, registry.Lookup[registry.Unit](p.View, registry.UnitKey(name)))
+		}
+	}
+}
+
+// readWoken reads the services again that a socket unit may start.
+func (x *index) readWoken(p *status.Snapshot, socket unit.Name) {
+	if !strings.HasSuffix(string(socket), ".socket") {
+		return
+	}
+	for name, u := range x.units {
+		if u.target == registry.Target_LOADED {
 			x.readUnit(p, name, registry.Lookup[registry.Unit](p.View, registry.UnitKey(name)))
 		}
 	}
@@ -235,6 +250,7 @@ func (x *index) judgeCopy(p *status.Snapshot, u *routed, c ingress.Copy) {
 		return
 	}
 	now, _ := p.Backend(c.Unit, c.Machine) // one that is gone stays as a zero value: its machine may come back
+	now.Wanted = now.Wanted || u.wakes && now.Address.IsValid()
 	if had && now.Equal(before) {
 		return
 	}

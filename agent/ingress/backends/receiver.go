@@ -1,0 +1,140 @@
+package backends
+
+import (
+	"crypto/tls"
+	"encoding/binary"
+	"fmt"
+	"io"
+	"net"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/agent/ingress/backends/channel"
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/pki"
+)
+
+// lingerMax is how long one direction of a connection may be silent after the other has ended. A
+// close looks like a half-close, so a program that hangs would keep the connection for ever.
+const lingerMax = time.Minute
+
+// Receiver connects the [Sender] of ingress machines to the routed ports of this machine.
+type Receiver struct {
+	PKI       pki.Dir
+	Directory Directory
+}
+
+// Carry serves one connection of a sender, and closes it.
+func (r Receiver) Carry(conn net.Conn) {
+	defer conn.Close()
+	own, err := r.PKI.Machine()
+	if err != nil || conn.SetDeadline(time.Now().Add(channel.OpenMax)) != nil {
+		return // the sender reports a failed handshake
+	}
+	secure := tls.Server(conn, own.ServerTLS(pki.Machine, pki.Control))
+	to, err := channel.ReadDestination(secure)
+	if err != nil {
+		return // as after a measurement of the port
+	}
+	program, err := r.connect(own, secure, to.Address.Port())
+	if err != nil {
+		refuse(secure, channel.Failed, err)
+		return
+	}
+	defer program.Close()
+	if channel.Send(secure, channel.Open, nil) == nil && conn.SetDeadline(time.Time{}) == nil {
+		join(secure, program)
+	}
+}
+
+// connect calls a port at the address at which a direct call would have arrived.
+func (r Receiver) connect(own *pki.Credentials, secure *tls.Conn, port uint16) (*net.TCPConn, error) {
+	caller, err := identify(r.PKI, own, secure)
+	if err != nil {
+		return nil, err
+	}
+	isWorker := pki.IsWorker(secure.ConnectionState().PeerCertificates[0])
+	if err := r.Directory.checkCaller(registry.MachineID(caller.Name), isWorker); err != nil {
+		return nil, err
+	}
+	if !r.Directory.isRouted(port) {
+		return nil, fmt.Errorf("port %d of the unit's machine has no route", port)
+	}
+	address := *secure.LocalAddr().(*net.TCPAddr)
+	address.Port = int(port)
+	conn, err := net.DialTimeout("tcp", address.String(), connectMax)
+	if err != nil {
+		return nil, err
+	}
+	return conn.(*net.TCPConn), nil
+}
+
+// join passes bytes on in both directions, until both have ended.
+func join(sender *tls.Conn, program *net.TCPConn) {
+	opening, _ := tcpInfo(program)
+	requests := &lingering{conn: sender}
+	answers := &lingering{conn: program}
+	received := make(chan struct{})
+	go func() {
+		defer close(received)
+		// A program may answer an upload early, and close. The rest is still read, because a close
+		// with unread bytes would reset the connection, and destroy the answer.
+		_, _ = io.Copy(struct{ io.Writer }{program}, requests)
+		_, _ = io.Copy(io.Discard, requests)
+		_ = program.CloseWrite()
+		answers.limit()
+	}()
+	if err := channel.SendAll(sender, answers); err != nil {
+		refuse(sender, channel.Failed, err)
+		program.Close()
+	} else {
+		_ = channel.Send(sender, channel.End, acknowledged(program, opening.Bytes_acked))
+		_ = program.SetWriteDeadline(time.Now().Add(lingerMax))
+	}
+	requests.limit()
+	<-received
+}
+
+// acknowledged is the payload of [channel.End]. A FIN acknowledges all that its sender has received,
+// but a reset proves nothing. Only the state CLOSE_WAIT shows that there was a FIN and no reset.
+func acknowledged(program *net.TCPConn, atOpening uint64) []byte {
+	info, ok := tcpInfo(program)
+	if !ok || info.State != unix.BPF_TCP_CLOSE_WAIT || atOpening == 0 {
+		return nil
+	}
+	return binary.BigEndian.AppendUint64(nil, info.Bytes_acked-atOpening)
+}
+
+func tcpInfo(conn *net.TCPConn) (info unix.TCPInfo, ok bool) {
+	raw, err := conn.SyscallConn()
+	if err != nil {
+		return info, false
+	}
+	_ = raw.Control(func(fd uintptr) { // it fails for a closed connection, which has no information
+		if got, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
+			info = *got
+			ok = true
+		}
+	})
+	return info, ok
+}
+
+// lingering reads from a connection, and after limit waits at most lingerMax for each read.
+type lingering struct {
+	conn      net.Conn
+	isLimited atomic.Bool
+}
+
+func (l *lingering) Read(p []byte) (int, error) {
+	if l.isLimited.Load() {
+		l.limit()
+	}
+	return l.conn.Read(p)
+}
+
+func (l *lingering) limit() {
+	l.isLimited.Store(true)
+	_ = l.conn.SetReadDeadline(time.Now().Add(lingerMax)) // a closed connection ends the read, too
+}
