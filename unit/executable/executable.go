@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/bundle"
 )
 
 // ProbedMax is how many programs a cluster asks its machines for. Together with pathBytesMax, it
@@ -40,6 +41,9 @@ func Of(f *unit.File, n unit.Name, o *unit.Options) Need {
 		return Need{}
 	}
 	isAbove := func(dir string) bool { return strings.HasPrefix(program, dir+"/") }
+	if isAbove(bundle.ProgramsDir) { // it travels with the unit
+		return Need{}
+	}
 	if isAbove("/run") || slices.ContainsFunc(o.HostPaths(), isAbove) { // HostPath= has its own rules
 		return Need{}
 	}

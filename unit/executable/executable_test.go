@@ -25,6 +25,7 @@ func TestOf(t *testing.T) {
 		{"the shell by name", "ExecStart=sh -c true", ""},
 		{"a container", "ExecStart=/usr/local/bin/nsrun run busybox", ""},
 		{"one that travels", "ExecStart=./shop", ""},
+		{"the same as systemd gets it", "ExecStart=/var/lib/clusterd-programs/0123/shop", ""},
 		{"one that may be missing", "ExecStart=-/opt/app/run", ""},
 		{"installed before the start", "ExecStartPre=/usr/bin/install /srv/run /opt/app/run;" + run, ""},
 		{"perhaps installed", "ExecStartPre=-/opt/fetch;" + run, ""},
