@@ -65,7 +65,11 @@ func architectureIn(head []byte) (string, error) {
 
 // elfArchitecture reads the header that elf(5) describes. Package debug/elf would link a DWARF reader.
 func elfArchitecture(head []byte) (string, error) {
-	const classAt, orderAt, machineAt = 4, 5, 18
+	const (
+		classAt   = 4
+		orderAt   = 5
+		machineAt = 18
+	)
 	if len(head) < machineAt+2 {
 		return "", errors.New("is cut off; build it again")
 	}

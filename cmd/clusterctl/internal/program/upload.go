@@ -63,7 +63,9 @@ func Plan(ctx context.Context, p *cli.Program, client *api.Client, programs []*P
 // isKeptAs says whether an image is the program, and can be relied on. One that no unit has may expire
 // before the change arrives; pushing it again renews it, and sends no layer.
 func (p *Program) isKeptAs(i api.Image) bool {
-	return i.Name == p.name().Familiar() && i.Digest == p.digest() && i.Expires.IsZero() && i.Reachable() > 0
+	isSame := i.Name == p.name().Familiar() && i.Digest == p.digest()
+	keeps := func(m api.ImagePlace) bool { return m.Keeps && m.Has && m.Problem == "" } // others may have pruned it
+	return isSame && i.Expires.IsZero() && slices.ContainsFunc(i.Machines, keeps)
 }
 
 func (p *Program) digest() string { return "sha256:" + p.ID() }
