@@ -38,6 +38,7 @@ func TestWhichImagesADeployerMayRun(t *testing.T) {
 	r.hasPush("", "docker.io/library/common:1", "4")
 	r.hasPush("staging", "docker.io/library/tested:1", "5")
 	r.hasPush("hidden", "docker.io/library/secret:1", "6")
+	r.hasPush("", "program.invalid/payroll:1", "7")
 	ci := r.deployer("shop", "staging")
 	for i, tt := range []struct {
 		about, image, lines, pin string
@@ -51,6 +52,8 @@ func TestWhichImagesADeployerMayRun(t *testing.T) {
 		{"a granted image", "r.example/shop/web:1", "", "", "ok", "ok"},
 		{"with a digest", "r.example/shop/web:1", "", "9", "ok", "ok"},
 		{"another's push by digest", "secret@" + digestOfDigit("6"), "", "", "exit 5", "exit 5"},
+		{"a unit's program", "program.invalid/payroll:1", "", "", "exit 5", "exit 5"},
+		{"a unit's program by digest", "program.invalid/payroll@" + digestOfDigit("7"), "", "", "exit 5", "exit 5"},
 		{"under a granted name", "r.example/shop/web@" + digestOfDigit("6"), "", "", "exit 5", "exit 5"},
 		{"as the digest of its own name", "own:1", "", "6", "exit 5", "exit 5"},
 		{"as a second digest", "own@" + digestOfDigit("1"), "", "6", "exit 5", "exit 5"},
