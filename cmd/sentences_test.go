@@ -32,7 +32,7 @@ var textReaders = map[string][]string{
 	},
 	"a library has no typed error for it": {
 		"agent/gossip/delegates.go", "agent/ingress/certs/issuer.go", "agent/ingress/proxy/server.go",
-		"cmd/clusterctl-compose/model/*.go", "cmd/clusterctl/internal/unitfile/bundle.go", "cmd/clusterd-notify/failure.go",
+		"cmd/clusterctl-compose/model/*.go", "cmd/clusterctl/unitdir/layers.go", "cmd/clusterd-notify/failure.go",
 	},
 	"the result only changes the wording of a message": {
 		"cmd/clusterctl/internal/cli/projectflags.go", "cmd/clusterctl/internal/journalcmd/events.go",

@@ -189,6 +189,11 @@ func (ls Layers) Files(file string) (_ fs.FS, done func(), err error) {
 	return all, done, nil
 }
 
+// LeadsOutside says whether an error of [Layers.Files] is about a link that leads out of the directory.
+func LeadsOutside(err error) bool {
+	return strings.Contains(err.Error(), "path escapes") // package os does not export that error
+}
+
 // layered is several file systems as one, the top layer's first.
 type layered []fs.FS
 

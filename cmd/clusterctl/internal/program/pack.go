@@ -92,7 +92,7 @@ func explain(name string, err error) error {
 	case errors.Is(err, fs.ErrNotExist):
 		return suggest.Fix(fmt.Sprintf("./%s doesn't exist, but is to travel with the unit", name),
 			"put it next to the unit file, or write the absolute path on the machine")
-	case strings.Contains(err.Error(), "escapes"): // package os does not export that error
+	case unitdir.LeadsOutside(err):
 		return suggest.Fix(fmt.Sprintf("./%s is a link that leads out of the directory of the unit file", name),
 			"put the file itself there")
 	}

@@ -136,7 +136,7 @@ func (c *collection) add(name string) error {
 
 func (c *collection) unreadable(name string, err error) error {
 	err = cli.FileError(err)
-	if strings.Contains(err.Error(), "escapes") { // package os does not export that error
+	if unitdir.LeadsOutside(err) {
 		return suggest.Fix(fmt.Sprintf("./%s is a link that leads out of the directory of the unit file", name), "put the file itself there")
 	}
 	return suggest.Fix(fmt.Sprintf("./%s can't be read: %v", name, err), "it is to be bundled with the unit")
