@@ -164,6 +164,7 @@ type Operation struct {
 	Replace        bool                   `protobuf:"varint,20,opt,name=replace,proto3" json:"replace,omitempty"`
 	Set            string                 `protobuf:"bytes,21,opt,name=set,proto3" json:"set,omitempty"`                                                                                // of a rollback
 	BackTo         uint64                 `protobuf:"varint,22,opt,name=back_to,json=backTo,proto3" json:"back_to,omitempty"`                                                           // 0: its units are as in that release already
+	Unprotect      bool                   `protobuf:"varint,793,opt,name=unprotect,proto3" json:"unprotect,omitempty"`                                                                  // the rollback also takes the present protections back
 	Locks          map[string]bool        `protobuf:"bytes,23,rep,name=locks,proto3" json:"locks,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // the machines that are to lock the volumes; true once one has
 	Checked        bool                   `protobuf:"varint,24,opt,name=checked,proto3" json:"checked,omitempty"`                                                                       // the target of a move can take the volumes
 	Switched       bool                   `protobuf:"varint,25,opt,name=switched,proto3" json:"switched,omitempty"`                                                                     // units use the target's copies; or the rollback's release has begun
@@ -369,6 +370,13 @@ func (x *Operation) GetBackTo() uint64 {
 		return x.BackTo
 	}
 	return 0
+}
+
+func (x *Operation) GetUnprotect() bool {
+	if x != nil {
+		return x.Unprotect
+	}
+	return false
 }
 
 func (x *Operation) GetLocks() map[string]bool {
@@ -825,7 +833,7 @@ var File_registry_operation_proto protoreflect.FileDescriptor
 
 const file_registry_operation_proto_rawDesc = "" +
 	"\n" +
-	"\x18registry/operation.proto\x12\x11clusterd.registry\"\x92\n" +
+	"\x18registry/operation.proto\x12\x11clusterd.registry\"\xb1\n" +
 	"\n" +
 	"\tOperation\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x0e\n" +
@@ -852,7 +860,8 @@ const file_registry_operation_proto_rawDesc = "" +
 	"\x0fdrop_attributes\x18\x13 \x01(\bR\x0edropAttributes\x12\x18\n" +
 	"\areplace\x18\x14 \x01(\bR\areplace\x12\x10\n" +
 	"\x03set\x18\x15 \x01(\tR\x03set\x12\x17\n" +
-	"\aback_to\x18\x16 \x01(\x04R\x06backTo\x12=\n" +
+	"\aback_to\x18\x16 \x01(\x04R\x06backTo\x12\x1d\n" +
+	"\tunprotect\x18\x99\x06 \x01(\bR\tunprotect\x12=\n" +
 	"\x05locks\x18\x17 \x03(\v2'.clusterd.registry.Operation.LocksEntryR\x05locks\x12\x18\n" +
 	"\achecked\x18\x18 \x01(\bR\achecked\x12\x1a\n" +
 	"\bswitched\x18\x19 \x01(\bR\bswitched\x124\n" +

@@ -27,6 +27,12 @@ type DryRun struct {
 	Data []DataEffect `json:"data,omitempty"`
 	// Routes are the ways in which the changes would open routes to more callers.
 	Routes []RouteEffect `json:"routes,omitempty"`
+	// Ports are the published ports that would become public.
+	Ports []PublicPort `json:"ports,omitempty"`
+	// Unprotects is nil unless the changes would end protections. A dry run needs no consent.
+	Unprotects *Unprotection `json:"unprotects,omitempty"`
+	// Kept are the units of a rollback that would keep their present protections.
+	Kept []KeptProtection `json:"kept,omitempty"`
 }
 
 // RouteEffect says that a route becomes public, or that its guard can be bypassed.
@@ -78,6 +84,12 @@ func (c *Client) DryRunApply(ctx context.Context, a Apply) (DryRun, error) {
 		}
 		all.Notes, all.Data = append(all.Notes, result.Notes...), append(all.Data, result.Data...)
 		all.Routes = append(all.Routes, result.Routes...)
+		all.Ports = append(all.Ports, result.Ports...)
+		all.Kept = append(all.Kept, result.Kept...)
+		if found := result.Unprotects; found != nil {
+			all.Unprotects = cmp.Or(all.Unprotects, &Unprotection{Strict: found.Strict})
+			all.Unprotects.Losses = append(all.Unprotects.Losses, found.Losses...)
+		}
 	}
 	return all, nil
 }

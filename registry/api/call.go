@@ -238,7 +238,7 @@ func (c *Client) lines(ctx context.Context, s Spec, in any, verb string, out any
 
 // decode makes a call and reads its answer into out.
 func (c *Client) decode(ctx context.Context, s Spec, in, out any) error {
-	res, err := c.ask(ctx, s.Method, s.Path, "", in)
+	res, err := c.askWithConsent(ctx, s, in)
 	if err != nil {
 		return err
 	}

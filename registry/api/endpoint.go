@@ -353,6 +353,7 @@ func (e endpoint) send(ctx context.Context, r request) (*http.Response, error) {
 		req.Header.Set("Authorization", "Bearer "+r.token)
 	}
 	setReason(ctx, req.Header)
+	setConsent(ctx, req.Header)
 	setPatience(ctx, req.Header)
 	res, err := e.http.Do(req)
 	if err != nil {
@@ -447,6 +448,7 @@ func readProblem(name string, res *http.Response) error {
 			Message: fmt.Sprintf("%s answered %s, which clusterd never does; is it clusterd's endpoint?", name, res.Status)}
 	}
 	p := &Problem{ID: e.Error.ID, Status: res.StatusCode, Exit: cmp.Or(e.Error.Exit, ExitFailed), Message: e.Error.Message}
+	p.Unprotects = e.Error.Unprotects
 	p.explainNoSuchPath()
 	if p.Status == http.StatusMisdirectedRequest && p.Exit == ExitNoAnswer {
 		p.Err = errStarting

@@ -37,6 +37,8 @@ type Problem struct {
 	Exit    int
 	Message string
 	Err     error // the cause, for errors.Is; nil in a Problem read from an answer
+
+	Unprotects *Unprotection // only with the ID of that name
 }
 
 func (p *Problem) Error() string { return p.Message }
@@ -72,7 +74,7 @@ func ProblemOf(err error) *Problem {
 		if p.Message == err.Error() {
 			return p
 		}
-		return &Problem{ID: p.ID, Status: p.Status, Exit: p.Exit, Message: err.Error(), Err: err}
+		return &Problem{ID: p.ID, Status: p.Status, Exit: p.Exit, Message: err.Error(), Err: err, Unprotects: p.Unprotects}
 	}
 	out := &Problem{Status: http.StatusInternalServerError, Exit: ExitCode(err), Message: err.Error(), Err: err}
 	switch {
@@ -114,7 +116,7 @@ func NoAnswer(format string, args ...any) error {
 
 // Body is the problem as it is sent.
 func (p *Problem) Body() ErrorBody {
-	return ErrorBody{ID: IDOf(p), Status: p.Status, Exit: p.Exit, Message: p.Message}
+	return ErrorBody{ID: IDOf(p), Status: p.Status, Exit: p.Exit, Message: p.Message, Unprotects: p.Unprotects}
 }
 
 // ID names a kind of error, for people to look up and for programs to tell apart. It never
@@ -130,6 +132,7 @@ const (
 	NoSuchUnit     ID = "no-such-unit"
 	NoSuchMachine  ID = "no-such-machine"
 	NotReached     ID = "not-reached"
+	Unprotects     ID = "unprotects"
 )
 
 // Kind is what there is to know of an ID.
@@ -156,6 +159,7 @@ func Kinds() []Kind {
 		{NoSuchMachine, ExitUnknown, "the cluster has no machine of that id or host name", "see the list: clusterctl list-machines", http.StatusNotFound},
 		{"not-active", ExitInactive, "the unit is not active, or on no machine", "see where it is, and why: clusterctl status UNIT", http.StatusConflict},
 		{"refused", ExitRefused, "you may not do this, or a rule of the cluster forbids it", "use a certificate of the role that the message names", http.StatusForbidden},
+		{Unprotects, ExitRefused, "the change would end a protection, and the cluster is strict", "keep the protection, or add --unprotect", http.StatusForbidden},
 		{"no-machine-fits", ExitUnplaced, "no machine can take the unit", "see the reasons: clusterctl explain UNIT", http.StatusConflict},
 		{"no-answer", ExitNoAnswer, "the registry or a machine did not answer", "try again, which is safe; most control machines must be up: clusterctl status", http.StatusServiceUnavailable},
 		{NotReached, ExitNoAnswer, "the endpoint does not answer", "check that machine: systemctl status clusterd; or name another endpoint with --endpoint", http.StatusServiceUnavailable},

@@ -233,6 +233,8 @@ type ReleaseRequest struct {
 	// Interrupt supersedes a release under way, even during a job, and cancels those that wait. Without
 	// it the release waits for its turn; only one with BackTo begins at once, and lets running jobs finish.
 	Interrupt bool `json:"interrupt,omitempty"`
+	// DroppedGuards are those of a compose file's labels. They are losses if their routes become public.
+	DroppedGuards []DroppedGuard `json:"droppedGuards,omitempty"`
 	// Shown is the plan that the user has seen. Nil: the plan at the time of the request counts.
 	Shown *ShownPlan `json:"shown,omitempty"`
 	// Origin records where the files came from, for clients to compare. Nil leaves the set's origin as it is.
@@ -288,6 +290,8 @@ type DestroyedSet struct {
 	Units   []Unit   `json:"units"`             // each with the generation that a client waits for
 	Volumes []string `json:"volumes,omitempty"` // that its units used, and that stay; also directories of machines
 	Secrets []string `json:"secrets,omitempty"` // that its units used or that it owns, and that stay
+
+	Unprotects *Unprotection `json:"unprotects,omitempty"` // only in a dry run; as in DryRun
 }
 
 // Basis identifies the state of a set: its latest release, and the generations of its units and of

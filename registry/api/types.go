@@ -384,6 +384,8 @@ type ErrorBody struct {
 	Exit    int    `json:"exit"`
 	Message string `json:"message"`
 	ID      ID     `json:"id,omitempty"` // the kind of error, as clusterctl errors lists them
+
+	Unprotects *Unprotection `json:"unprotects,omitempty"` // only with the ID of that name
 }
 
 // JournalOptions are those of journalctl(1) that the API passes on.

@@ -136,6 +136,9 @@ var (
 	Backends = Define(Row{"encrypted and woken backends", 5, Control | Host | Ingress, nil,
 		"the ingress calls plain services and published ports unencrypted, and wakes no socket-activated service"})
 
+	_ = describe(Row{"consent to the end of a protection", 5, Control, nil,
+		"through it, clusterctl asks no such question, and a rollback takes the present protections back"})
+
 	Acknowledgements = Define(Row{"acknowledged problems", 5, Leader, nil,
 		"while it leads, it sends messages about them, and an acknowledgement outlasts its problem"})
 

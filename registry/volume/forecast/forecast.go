@@ -178,13 +178,13 @@ func (f *forecast) compareCopies(name string, was, is volume) {
 	if is.mounted && !was.mounted {
 		f.add(warning("not-replicated", "@@ is not replicated: it mounts", "@@ are not replicated: they mount", " a disk or directory of one machine"), name)
 	}
-	if !is.shared || was.shared && was.copies == is.copies { // a volume without units keeps its copies
+	if keepsItsCopies(was, is) {
 		return
 	}
 	stored, exists := f.Stored[name]
 	had, kept := cmp.Or(stored.Copies, was.copies), max(is.copies, 1)
 	switch {
-	case kept < had:
+	case dropsCopies(was, is, stored):
 		f.add(fewerCopies(kept, stored.Standbys), name)
 	case is.copies <= max(had, 1):
 	case is.because != "":

@@ -12,6 +12,8 @@ type Reduction struct {
 	Key  string // that has to stay, without its =
 	// OfLimit says that it concerns what the volume may take from others, and not its own safety.
 	OfLimit bool
+	// EndsBackups says that no backups at all are made any more.
+	EndsBackups bool
 }
 
 // Reductions compares volumes and not units, so a key may move from one unit to another.
@@ -32,6 +34,7 @@ func reductionsOf(name string, was, is volume) (all []Reduction) {
 	case was.backup == "":
 	case is.backup == "":
 		add("Backup", "end the backups of %s")
+		all[0].EndsBackups = true
 	case is.backup != was.backup:
 		add("BackupSecret", "send the backups of %s to another repository")
 	case slices.ContainsFunc(was.calendars, isDropped):

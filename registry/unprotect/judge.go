@@ -1,0 +1,161 @@
+package unprotect
+
+import (
+	"bytes"
+	"fmt"
+
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/ingress/exposure"
+	"github.com/clusterd/clusterd/registry/volume/forecast"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// The kinds of losses.
+const (
+	Guard   = "guard"
+	Standby = "standby"
+	Backups = "backups"
+	Confirm = "confirm"
+	Data    = "data"
+	Secret  = "secret"
+)
+
+// lossesMax bounds the size of a refusal. One further loss counts the others.
+const lossesMax = 100
+
+// Intent is what a request says about the units that it takes away.
+type Intent int
+
+// The intents. A user who names the units to destroy knows that their data is left without a unit.
+// One who unloads them also knows that their backups pause.
+const (
+	Updates Intent = iota
+	Destroys
+	Unloads
+)
+
+// Change is what a request would do. A caller fills in the parts that its request can touch.
+type Change struct {
+	Intent  Intent
+	Volumes forecast.Change
+	// RoutedBefore and RoutedAfter have all units of the hosts that the change concerns.
+	RoutedBefore, RoutedAfter []exposure.Unit
+	DroppedGuards             []api.DroppedGuard // beyond those that Texts show
+	Unconfirmed               []Unconfirmed
+	Texts                     []Text
+	Values                    []Value
+	Deleted                   []api.Volume
+}
+
+// Unconfirmed is a route whose answers no longer wait for all that they have waited for.
+type Unconfirmed struct {
+	Route  string
+	Option string // that it loses, such as "confirm=always"; empty: it only covers fewer volumes
+}
+
+// Text is a unit that gets another file. A new unit has no Before.
+type Text struct {
+	Name          unit.Name
+	Before, After []byte
+}
+
+// Value is a secret that gets another value.
+type Value struct {
+	Secret        string
+	Before, After []byte
+}
+
+// Judge returns the protections that a change ends. Equal changes give equal lists.
+func Judge(c Change) []api.Loss {
+	found := losses{seen: map[string]bool{}}
+	found.judgeGuards(c)
+	for _, u := range c.Unconfirmed {
+		if u.Option == "" {
+			found.add(Confirm, u.Route, "takes volumes from the confirm= of %s", u.Route)
+		} else {
+			found.add(Confirm, u.Route, "ends %s of %s", u.Option, u.Route)
+		}
+	}
+	for _, fate := range forecast.Fates(c.Volumes) {
+		found.judgeVolume(fate, c.Intent)
+	}
+	for _, v := range c.Deleted {
+		if v.Replication != nil && v.Replication.Wanted > 1 {
+			found.add(Standby, v.Name, "deletes %s with its standby", v.Name)
+		} else if v.Backup != nil {
+			found.add(Data, v.Name, "deletes %s, whose backups may lack its last writes", v.Name)
+		}
+	}
+	for _, text := range c.Texts {
+		found.judgeSecrets(text)
+	}
+	for _, v := range c.Values {
+		if isBlank(v.After) && !isBlank(v.Before) {
+			found.add(Secret, v.Secret, "empties the secret %s: its new value has only white space", v.Secret)
+		}
+	}
+	if more := len(found.list) - lossesMax; more > 0 {
+		last := api.Loss{Kind: found.list[lossesMax].Kind, Text: fmt.Sprintf("ends %d more protections", more)}
+		return append(found.list[:lossesMax], last)
+	}
+	return found.list
+}
+
+func isBlank(value []byte) bool { return len(bytes.TrimSpace(value)) == 0 }
+
+// losses lists each loss once.
+type losses struct {
+	list []api.Loss
+	seen map[string]bool
+}
+
+func (l *losses) add(kind, subject, format string, args ...any) {
+	text := fmt.Sprintf(format, args...)
+	if !l.seen[text] {
+		l.seen[text] = true
+		l.list = append(l.list, api.Loss{Kind: kind, Subject: subject, Text: text})
+	}
+}
+
+func (l *losses) judgeVolume(fate forecast.Fate, intent Intent) {
+	if intent == Unloads && !fate.IsUsed {
+		return
+	}
+	if fate.DropsCopies {
+		l.add(Standby, fate.Volume, "ends a standby of %s", fate.Volume)
+	}
+	for _, r := range fate.Reductions {
+		switch {
+		case r.EndsBackups:
+			l.add(Backups, fate.Volume, "ends the backups of %s", fate.Volume)
+		case r.Key == "BackupKeep":
+			l.add(Backups, fate.Volume, "deletes backups of %s that are kept so far", fate.Volume)
+		}
+	}
+	if fate.IsAbandoned && intent == Updates {
+		l.add(Data, fate.Volume, "abandons the data of %s", fate.Volume)
+	}
+}
+
+func (l *losses) judgeGuards(c Change) {
+	public := exposure.NewlyPublic(c.RoutedBefore, c.RoutedAfter)
+	for _, ended := range exposure.EndedGuards(c.RoutedBefore, c.RoutedAfter) {
+		name := ended.Route.String()
+		l.add(Guard, name, "ends the guard %s of %s", ended.Guards, name)
+		delete(public, name)
+	}
+	if len(public) == 0 {
+		return
+	}
+	addDropped := func(all []api.DroppedGuard) {
+		for _, d := range all {
+			if public[d.Route] {
+				l.add(Guard, d.Route, "publishes %s without its inherited guard %s", d.Route, d.Guard)
+			}
+		}
+	}
+	addDropped(c.DroppedGuards)
+	for _, text := range c.Texts {
+		addDropped(droppedGuards(text))
+	}
+}

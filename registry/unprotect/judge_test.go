@@ -1,0 +1,176 @@
+package unprotect
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/registry/ingress/exposure"
+	"github.com/clusterd/clusterd/registry/volume/forecast"
+	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/bundle"
+)
+
+const web unit.Name = "web.service"
+
+// app returns a container. Its lines have bars between them, and those after "||" are for [X-Cluster].
+func app(lines string) []byte {
+	if lines == "gone" {
+		return nil
+	}
+	lines = strings.Replace(lines, "||", "|[X-Cluster]|", 1)
+	return []byte("[Container]\nImage=app\n" + strings.ReplaceAll(lines, "|", "\n") + "\n")
+}
+
+// changeOf describes one unit that gets another text, in a cluster that has the volume db.
+func changeOf(t *testing.T, before, after []byte) Change {
+	t.Helper()
+	read := func(text []byte) (data []forecast.Unit, routed []exposure.Unit) {
+		if text == nil {
+			return nil, nil
+		}
+		f := deploy.NewFile(web, "", text).Runs()
+		if _, err := f.Options(web); err != nil {
+			t.Fatalf("%v in\n%s", err, text)
+		}
+		if u := forecast.UnitOf(web, f); u != nil {
+			data = append(data, *u)
+		}
+		return data, []exposure.Unit{exposure.UnitOf(web, f)}
+	}
+	var c Change
+	c.Volumes.Stored = map[string]forecast.Stored{"db": {}}
+	c.Volumes.Before, c.RoutedBefore = read(before)
+	c.Volumes.After, c.RoutedAfter = read(after)
+	if after != nil {
+		c.Texts = []Text{{web, before, after}}
+	}
+	return c
+}
+
+func judged(c Change) string {
+	var all []string
+	for _, loss := range Judge(c) {
+		all = append(all, loss.Kind+": "+loss.Text)
+	}
+	return strings.Join(all, "; ")
+}
+
+func TestJudgeTexts(t *testing.T) {
+	const db = "Volume=db:/d||"
+	const secret = "Secret=pw,type=env,target=PW"
+	const staging = "||Route=a.example/admin password=staff|Route=|Route=b.example"
+	for _, tt := range []struct{ name, before, after, want string }{
+		{"a new public site", "gone", "||Route=a.example", ""},
+		{"a new guard", "||Route=a.example", "||Route=a.example password=staff", ""},
+		{"a guard goes", "||Route=a.example password=staff", "||Route=a.example",
+			"guard: ends the guard password=staff of a.example"},
+		{"one of two guards goes", "||Route=a.example password=staff allow=none", "||Route=a.example password=staff",
+			"guard: ends the guard allow=none of a.example"},
+		{"a guard gets another value", "||Route=a.example password=staff", "||Route=a.example password=all", ""},
+		{"allow= admits everybody", "||Route=a.example allow=none", "||Route=a.example allow=0.0.0.0/0",
+			"guard: ends the guard allow=none of a.example"},
+		{"a guarded site goes", "||Route=a.example password=staff", "gone", ""},
+		{"a guarded site only redirects", "||Route=a.example allow=none", "||Route=a.example redirect=b.example", ""},
+		{"an open route takes over", "||Route=a.example|Route=a.example/x allow=none", "||Route=a.example",
+			"guard: ends the guard allow=none of a.example/x"},
+		{"a hole in a guard", "||Route=a.example allow=none", "||Route=a.example allow=none|Route=a.example/x",
+			"guard: ends the guard allow=none of a.example/x"},
+		{"an overlay drops a guard", "gone", staging,
+			"guard: publishes b.example without its inherited guard password=staff"},
+		{"it has done so before", staging, "Exec=new" + staging, ""},
+		{"an overlay repeats it", "gone", staging + "|Route=b.example/admin password=testers", ""},
+
+		{"a standby goes", db + "Copies=2", db, "standby: ends a standby of db"},
+		{"one of two goes", db + "Copies=3", db + "Copies=2", "standby: ends a standby of db"},
+		{"a standby comes", db + "Copies=2", db + "Copies=3", ""},
+		{"a volume had none", db + "Copies=1", db, ""},
+		{"backups end", db + "Backup=daily", db, "backups: ends the backups of db"},
+		{"backups get other times", db + "Backup=daily", db + "Backup=hourly", ""},
+		{"backups expire", db + "Backup=daily", db + "Backup=daily|BackupKeep=daily=1",
+			"backups: deletes backups of db that are kept so far"},
+		{"a volume is renamed", db, "Volume=other:/d", "data: abandons the data of db"},
+		{"one that has no data yet", "Volume=other:/d", db, ""},
+
+		{"a variable becomes empty", secret, "Environment=PW=", "secret: empties PW, which has the secret pw now"},
+		{"it is unset", secret, "Annotation=io.clusterd.unsetenv=A,PW", "secret: empties PW, which has the secret pw now"},
+		{"it gets a plain value", secret, "Environment=PW=x", ""},
+		{"it gets another secret", secret, "Secret=other,type=env,target=PW", ""},
+		{"the program no longer needs it", secret, "", ""},
+	} {
+		if got := judged(changeOf(t, app(tt.before), app(tt.after))); got != tt.want {
+			t.Errorf("%s: got %q, want %q", tt.name, got, tt.want)
+		}
+	}
+}
+
+func TestJudgeSecretFile(t *testing.T) {
+	for content, want := range map[string]string{"": "secret: empties /run/pw, which has the secret pw now", "x": ""} {
+		file := bundle.File{Path: "pw", Mode: 0o444, Hash: unit.HashOf([]byte(content))}
+		after := bundle.Append(app("Volume=./pw:/run/pw:ro"), []bundle.File{file})
+		if got := judged(changeOf(t, app("Secret=pw,target=/run/pw"), after)); got != want {
+			t.Errorf("with the content %q: got %q, want %q", content, got, want)
+		}
+	}
+}
+
+func TestJudgeRemovals(t *testing.T) {
+	for intent, want := range map[Intent]string{
+		Updates:  "backups: ends the backups of db; data: abandons the data of db",
+		Destroys: "backups: ends the backups of db",
+		Unloads:  "",
+	} {
+		c := changeOf(t, app("Volume=db:/d||Copies=2|Backup=daily"), nil)
+		c.Intent = intent
+		if got := judged(c); got != want {
+			t.Errorf("intent %d: got %q, want %q", intent, got, want)
+		}
+	}
+}
+
+func TestJudgeUnusedVolumeWithStandby(t *testing.T) {
+	c := changeOf(t, nil, app("Volume=db:/d"))
+	c.Volumes.Stored["db"] = forecast.Stored{Copies: 2}
+	const want = "standby: ends a standby of db"
+	if got := judged(c); got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestJudgeBoundsItsList(t *testing.T) {
+	var c Change
+	for i := range lossesMax + 7 {
+		c.Values = append(c.Values, Value{fmt.Sprint("s", i), []byte("x"), []byte("\n")})
+	}
+	if got := Judge(c); len(got) != lossesMax+1 || got[lossesMax].Text != "ends 7 more protections" {
+		t.Errorf("got %d losses, and the last is %+v", len(got), got[len(got)-1])
+	}
+}
+
+func TestCheck(t *testing.T) {
+	losses := []api.Loss{{Text: "ends a standby of db"}}
+	agreed := api.Unprotection{Losses: losses}.Digest()
+	other := api.Unprotection{}.Digest()
+	for _, tt := range []struct {
+		header                   string
+		passes, passesWhenStrict bool
+	}{
+		{"", true, false},
+		{"yes", true, true},
+		{"no", true, false},
+		{"ask", false, false},
+		{"yes, ask", false, false},
+		{"ask," + agreed, true, true},
+		{"ask," + other, false, false},
+	} {
+		for isStrict, want := range map[bool]bool{false: tt.passes, true: tt.passesWhenStrict} {
+			err := Check(http.Header{api.HeaderUnprotect: {tt.header}}, &api.Unprotection{Losses: losses, Strict: isStrict})
+			if (err == nil) != want || err != nil && api.IDOf(err) != api.Unprotects {
+				t.Errorf("header %q, strict %t: got %v", tt.header, isStrict, err)
+			}
+		}
+	}
+}
