@@ -33,6 +33,9 @@ func addScriptFlags(cmd *cobra.Command) {
 		return
 	}
 	cli.AcceptIgnoredFlag(cmd, "yes", "y")
+	if mayUnprotect(pathOf(cmd)) {
+		cli.AddUnprotectFlag(cmd)
+	}
 	if whyNoJSON(pathOf(cmd)) == "" {
 		cli.AddReportFlag(cmd)
 	}

@@ -48,6 +48,7 @@ func execute(p *cli.Program) error {
 			p.BeginReport()
 		}
 		cmd.SetContext(api.WithPatience(cmd.Context(), endOfTimeout(cmd)))
+		p.BeginConsent(cmd)
 		if cli.Has(cmd, cli.CleansUp) {
 			cli.AllowCleanup(ctx)
 		}

@@ -21,7 +21,8 @@ var pages embed.FS
 var topics = []string{
 	"first-cluster", "concepts", "moving", "compose", "compose-commands", "compose-storage", "compose-health", "compose-jobs", "labels", "units", "quadlet", "keys",
 	"containers", "flags", "container-units", "images", "own-images", "signatures", "mounts", "bridges", "health", "isolation",
-	"programs", "directories", "releases", "environments", "updates", "quorum", "applications",
+	"programs", "directories", "releases", "environments", "updates", "protection", "quorum",
+	"applications",
 	"networks", "naming", "routing", "https", "guards", "floating", "inside", "proxy",
 	"data", "copies", "confirm", "snapshots", "backups", "recovery", "volume-operations", "space", "timers", "fencing",
 	"adding", "by-hand", "machines", "systems", "firewalls", "rented", "packages", "upgrade", "failures", "troubleshooting", "logging", "browser", "monitoring", "notifications",

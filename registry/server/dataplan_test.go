@@ -57,7 +57,7 @@ func TestPlanSaysWhatHappensToData(t *testing.T) {
 	}{
 		{"another change", releaseOf("db.service", withPgdata+"Exec=true\n"+keys), ""},
 		{"the keys go", releaseOf("db.service", withPgdata), dropped},
-		{"a rollback", api.ReleaseRequest{BackTo: 1}, dropped},
+		{"a rollback keeps them", api.ReleaseRequest{BackTo: 1}, ""},
 		{"the unit goes", releaseOf("web.service", confinedBase), "pgdata is no longer used | backups of pgdata end"},
 		{"another set's name", releaseOf("db.service", confinedBase+"Volume=data:/d\n"), "pgdata is no longer used | backups of pgdata end | data is also used by the set blog"},
 	} {

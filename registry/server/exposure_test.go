@@ -54,6 +54,7 @@ func TestPortsOfASharedNetworkAreNotSwappedWithTheirProgram(t *testing.T) {
 // Each row meets what the rows above it have left.
 func TestChangesSayWhichRoutesTheyOpen(t *testing.T) {
 	r := newExposureRig(t)
+	r.ctx = api.WithConsent(r.ctx, api.Consent{Given: true}) // so that a rollback keeps nothing
 	one := func(name, lines string) api.Apply { return intoSet("shop", name, fronted("shop", lines)) }
 	change := func(c api.Change) api.Apply { return api.Apply{Changes: []api.Change{c}} }
 	const office = " allow=192.0.2.0/24"

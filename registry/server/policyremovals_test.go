@@ -67,6 +67,7 @@ func TestPolicy_NoGuardIsWeakenedByDefault(t *testing.T) {
 
 func TestPolicy_NoCommandDropsAGuard(t *testing.T) {
 	r := guardedRig(t)
+	r.ctx = api.WithConsent(r.ctx, api.Consent{Given: true}) // so that a rollback keeps nothing
 	open, guarded := shopRoutes("a.s.example"), shopRoutes("a.s.example"+fromOffice)
 	r.mustApplyAll(shopRuns("shop-web.service", open), shopRuns("shop-web.service", guarded))
 	release := releaseOf("shop-web.service", open)

@@ -109,6 +109,7 @@ func TestPolicy_RequiredGuards(t *testing.T) {
 
 func TestPolicy_AnOperatorsGuardStays(t *testing.T) {
 	r := guardedRig(t)
+	r.ctx = api.WithConsent(r.ctx, api.Consent{Given: true}) // so that a rollback keeps nothing
 	const rest, open = "; a.s.example/public; b.s.example auth=https://sso.example/v", "5 which an admin requires"
 	r.mustApplyAll(shopRuns("shop-web.service", shopRoutes("a.s.example")), shopRuns("shop-web.service", shopRoutes("a.s.example password=admins"+rest)))
 	r.expectRoutes(map[string]string{

@@ -51,6 +51,7 @@ func (p *project) routes() {
 		}
 	}
 	p.warnOfOpenRoutes(wishes)
+	p.noteDroppedGuards(wishes)
 }
 
 // otherNames are those by which a proxy could call the service.

@@ -5,6 +5,7 @@ import (
 	"io/fs"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/provision"
+	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/declare"
 )
 
@@ -74,6 +75,8 @@ type Project struct {
 	Variables []string `json:",omitempty"`
 	// Outline answers a Query.
 	Outline *Outline `json:",omitempty"`
+	// DroppedGuards are the guards of labels that a Route in x-cluster replaces by none.
+	DroppedGuards []api.DroppedGuard `json:",omitempty"`
 	// Plan says what becomes of paths, labels and variables.
 	Plan []Decision
 	// Warnings and Errors begin with their place. With errors, the units must not be used.

@@ -44,6 +44,9 @@ const releaseChangesMax = 3 * api.ChangesMax
 type CheckMode struct {
 	Dry   bool // nothing is written
 	Waits bool // it supersedes nothing, and is checked again at its turn
+	Keeps bool // it is a rollback that keeps the present protections
+
+	DroppedGuards []api.DroppedGuard // as in its request
 }
 
 // Check makes every check of Write, and writes nothing.
@@ -54,6 +57,8 @@ func (h Applier) Check(r *handler.Request, p *status.Snapshot, a api.Apply, mode
 	}
 	want.isRelease = true
 	want.waits = mode.Waits
+	want.protections.keeps = mode.Keeps
+	want.protections.facts.DroppedGuards = mode.DroppedGuards
 	if mode.Dry {
 		want.markDry(r.Caller)
 	}
@@ -85,6 +90,22 @@ func (h Applier) Check(r *handler.Request, p *status.Snapshot, a api.Apply, mode
 		c.Claims = append(c.Claims, Claim{p.View.Unchanged(key), registry.Op{Key: key, Value: claims[key]}})
 	}
 	return c, nil
+}
+
+// Unprotects returns the protections that the changes end; nil if there are none. Check refuses none.
+func (c Checked) Unprotects() *api.Unprotection { return c.want.protections.ended }
+
+// KeepsProtections reports whether a rollback gives a unit another text than its earlier one.
+func (c Checked) KeepsProtections(name unit.Name) bool {
+	_, keeps := c.want.protections.kept[name]
+	return keeps
+}
+
+// DryRun returns the findings for a plan.
+func (c Checked) DryRun() *api.DryRun {
+	answer := c.want.answerOfDryRun()
+	answer.Notes = c.Notes // the caller may have added some
+	return answer
 }
 
 // CheckRestored refuses a deployer's rollback if it may not give the units the digests and the

@@ -1,9 +1,11 @@
 package apply
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"github.com/clusterd/clusterd/registry/unprotect"
 	"github.com/clusterd/clusterd/unit/bundle"
 	"slices"
 	"strings"
@@ -112,6 +114,7 @@ func (h Applier) Write(r *handler.Request, a api.Apply) (_ *api.Applied, err err
 	if err != nil {
 		return nil, err
 	}
+	want.protections.keeps = !unprotect.IsGiven(r.Header)
 	results := map[unit.Name]*registry.Unit{}
 	defer func() {
 		if err != nil { // some units may have changed anyway
@@ -127,6 +130,7 @@ func (h Applier) Write(r *handler.Request, a api.Apply) (_ *api.Applied, err err
 		var steps []step
 		if try == 0 {
 			steps, err = h.prepare(ctx, want, p, r.Caller)
+			err = cmp.Or(err, unprotect.Check(r.Header, want.protections.ended))
 		} else {
 			steps, err = h.planRest(want, p, r.Caller, results)
 		}
@@ -196,6 +200,7 @@ func (h Applier) prepare(ctx context.Context, want *changeSet, p *status.Snapsho
 	if err := want.admit(p.View, caller); err != nil {
 		return nil, err
 	}
+	want.keepProtections(p.View)
 	if err := want.checkOperations(p, caller); err != nil {
 		return nil, err
 	}
@@ -235,6 +240,9 @@ func (h Applier) prepare(ctx context.Context, want *changeSet, p *status.Snapsho
 	}
 	if err == nil {
 		err = want.checkExposure(p, steps, caller)
+	}
+	if err == nil {
+		want.findLosses(p, steps, caller)
 	}
 	return steps, err
 }

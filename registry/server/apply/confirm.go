@@ -14,6 +14,7 @@ import (
 	"github.com/clusterd/clusterd/registry/ownership"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/unprotect"
 	"github.com/clusterd/clusterd/registry/volume/forecast"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/volume/implicit"
@@ -51,6 +52,7 @@ func (c *changeSet) checkConfirm(p *status.Snapshot, steps []step, caller handle
 		if caller.IsDeployer() && !registry.GrantOf(p.View, r.Set).GetMayUnprotect() {
 			return api.Refused("%s; %s", x.describe(r, steps), ownership.UnprotectFix("keep it covered", r.Set))
 		}
+		x.noteUnconfirmed(r.Route.String(), "")
 	}
 	var lines []string
 	for _, r := range verdict.Refusals[:min(len(verdict.Refusals), refusalsMax)] {
@@ -88,8 +90,16 @@ func (x confirmCheck) noteEnds(steps []step) {
 	for _, set := range slices.Sorted(maps.Keys(sets)) {
 		for _, loss := range ledger.LoseConfirm(set) {
 			x.warn(forecast.ConfirmEnds(loss.Routes, loss.Option, loss.StillWait))
+			for _, route := range loss.Routes {
+				x.noteUnconfirmed(route, loss.Option)
+			}
 		}
 	}
+}
+
+func (x confirmCheck) noteUnconfirmed(route, option string) {
+	facts := &x.want.protections.facts
+	facts.Unconfirmed = append(facts.Unconfirmed, unprotect.Unconfirmed{Route: route, Option: option})
 }
 
 func (x confirmCheck) warn(e api.DataEffect) {
@@ -137,7 +147,8 @@ func (x confirmCheck) changeOf(steps []step) forecast.ConfirmChange {
 	for _, s := range steps {
 		after[s.name] = s.result
 		change.Changed[s.name] = s.record != nil
-		change.RolledBack[s.name] = returnsToEarlier(before[s.name], s.result)
+		_, keeps := x.want.protections.kept[s.name]
+		change.RolledBack[s.name] = keeps || returnsToEarlier(before[s.name], s.result)
 	}
 	if !slices.ContainsFunc(slices.Collect(maps.Values(after)), x.mayConfirm) {
 		return change

@@ -22,17 +22,10 @@ func (c *changeSet) noteData(ctx context.Context, p *status.Snapshot, steps []st
 	if !slices.ContainsFunc(steps, files.concernsData) {
 		return
 	}
-	before := map[unit.Name]*registry.Unit{}
-	for name, rec := range registry.Under[unit.Name](p.View, registry.UnitsPrefix) {
-		before[name], _ = registry.Decode[registry.Unit](rec) // one that can't be read isn't placed
-	}
-	after, changed := maps.Clone(before), map[unit.Name]bool{}
+	before, after := recordsAround(p.View, steps)
+	changed := map[unit.Name]bool{}
 	for _, s := range steps {
 		changed[s.name] = s.record != nil
-		old := before[s.name]
-		if after[s.name] = s.result; old.GetTarget() == registry.Target_INACTIVE && old.File != s.result.GetFile() {
-			old.Target = s.result.GetTarget() // an unloaded unit still has the data of its old text
-		}
 	}
 	change := forecast.Change{
 		Before: files.placed(before), After: files.placed(after),
@@ -54,6 +47,23 @@ func (c *changeSet) noteData(ctx context.Context, p *status.Snapshot, steps []st
 			c.notes = append(c.notes, e.Text)
 		}
 	}
+}
+
+// recordsAround returns all units before and after the steps.
+func recordsAround(view registry.View, steps []step) (before, after unitRecords) {
+	before = unitRecords{}
+	for name, rec := range registry.Under[unit.Name](view, registry.UnitsPrefix) {
+		before[name], _ = registry.Decode[registry.Unit](rec) // one that can't be read isn't placed
+	}
+	after = maps.Clone(before)
+	for _, s := range steps {
+		after[s.name] = s.result
+		old := before[s.name]
+		if old.GetTarget() == registry.Target_INACTIVE && old.File != s.result.GetFile() {
+			old.Target = s.result.GetTarget() // an unloaded unit still has the data of its old text
+		}
+	}
+	return before, after
 }
 
 // dataSeenBy keeps the volumes of other sets from a deployer.

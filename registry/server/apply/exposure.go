@@ -40,6 +40,8 @@ func (c *changeSet) checkExposure(p *status.Snapshot, steps []step, caller handl
 			after.add(name, u)
 		}
 	}
+	c.protections.facts.RoutedBefore = before.units
+	c.protections.facts.RoutedAfter = after.units
 	proxies := registry.Lookup[registry.Ingress](p.View, registry.IngressKey).GetTrustedProxies()
 	setting := exposure.Setting{TrustsProxies: len(proxies) > 0, HidesUnits: caller.IsDeployer()}
 	c.routes = append(exposure.Effects(before.units, after.units), exposure.Reliances(before.units, after.units, setting)...)

@@ -36,6 +36,8 @@ type changeSet struct {
 
 	references int // see refer
 
+	protections protections
+
 	files        map[unit.Hash]*unit.File  // each is parsed once
 	lines        lineCount                 // of these
 	perInstance  map[unit.Hash]bool        // see groupOf

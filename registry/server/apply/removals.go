@@ -77,7 +77,7 @@ type unitRecords map[unit.Name]*registry.Unit
 // lasting leaves out one-off units, which the engine destroys without asking.
 func (all unitRecords) lasting() unitRecords {
 	kept := maps.Clone(all)
-	maps.DeleteFunc(kept, func(_ unit.Name, u *registry.Unit) bool { return u.OneOff })
+	maps.DeleteFunc(kept, func(_ unit.Name, u *registry.Unit) bool { return u.GetOneOff() })
 	return kept
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/unprotect"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -74,6 +75,7 @@ func (h Applier) dryRun(r *handler.Request, a api.Apply) (*api.DryRun, error) {
 		return nil, err
 	}
 	want.markDry(r.Caller)
+	want.protections.keeps = !unprotect.IsGiven(r.Header)
 	p, err := h.Fresh(r.Context())
 	if err != nil {
 		return nil, &commitError{0, len(a.Changes), err}
@@ -81,7 +83,7 @@ func (h Applier) dryRun(r *handler.Request, a api.Apply) (*api.DryRun, error) {
 	if _, err := h.prepare(r.Context(), want, p, r.Caller); err != nil {
 		return nil, err
 	}
-	return &api.DryRun{Notes: want.notes, Data: want.data, Routes: want.routes}, nil
+	return want.answerOfDryRun(), nil
 }
 
 // unitsAudited is how many units of one call get an entry each. The others share entries,

@@ -35,7 +35,9 @@ func (c *changeSet) backTo(view registry.View, change *api.Change, old *registry
 	if _, there := view.Get(registry.FileKey(change.File)); !there {
 		return nil, api.Conflict("%s: the text of version %d is no longer in the registry: an older clusterd deleted it; submit it from your own copy", change.Name, change.Version)
 	}
-	return kept[i], nil
+	back := c.withKept(change.Name, kept[i], old)
+	change.File = unit.Hash(back.GetFile())
+	return back, nil
 }
 
 func keptNumbers(kept []*registry.UnitVersion) string {

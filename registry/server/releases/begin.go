@@ -21,6 +21,7 @@ import (
 	"github.com/clusterd/clusterd/registry/server/volumes/replica"
 	"github.com/clusterd/clusterd/registry/sets"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/unprotect"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/bundle"
 )
@@ -36,8 +37,13 @@ type plan struct {
 
 func (h handlers) dryRun(r *handler.Request, set string, in api.ReleaseRequest) (*api.DryRun, error) {
 	p, err := h.plan(r, set, rand.Text(), in, true)
-	keeps := slices.ContainsFunc(in.Units, func(u api.ReleaseUnit) bool { return u.Keep })
-	return &api.DryRun{Keeps: keeps, Notes: p.Notes, Data: p.Data, Routes: p.Routes, Joins: len(p.Set) == 0}, err
+	if err != nil {
+		return nil, err
+	}
+	answer := p.DryRun()
+	answer.Keeps = slices.ContainsFunc(in.Units, func(u api.ReleaseUnit) bool { return u.Keep })
+	answer.Joins = len(p.Set) == 0
+	return answer, nil
 }
 
 // release stores the files, and then begins or queues the release with one write.
@@ -228,7 +234,9 @@ func (h handlers) planDraft(r *handler.Request, d *draft, dry bool) (p plan, err
 	if d.BackTo == 0 && (r.Caller.Operates() || d.queued != nil) {
 		addStored(snapshot, &request)
 	}
-	p.Checked, err = h.Check(r, snapshot, request, apply.CheckMode{Dry: dry, Waits: d.waits})
+	mode := apply.CheckMode{Dry: dry, Waits: d.waits, DroppedGuards: d.DroppedGuards}
+	mode.Keeps = d.BackTo != 0 && !unprotect.IsGiven(r.Header)
+	p.Checked, err = h.Check(r, snapshot, request, mode)
 	if err != nil {
 		return p, err
 	}
@@ -251,10 +259,16 @@ func (h handlers) planDraft(r *handler.Request, d *draft, dry bool) (p plan, err
 	if errors.Is(err, registry.ErrUnreadable) {
 		err = unreadable(set, err)
 	}
-	if err != nil || len(p.Set) == 0 || d.isLimitedToShown() { // to join a release changes nothing
+	if err != nil || len(p.Set) == 0 { // to join a release changes nothing
 		return p, err
 	}
-	return p, checkBasis(snapshot, set, d.Basis, request.Changes)
+	if !d.isLimitedToShown() {
+		err = checkBasis(snapshot, set, d.Basis, request.Changes)
+	}
+	if err != nil || dry {
+		return p, err
+	}
+	return p, d.checkConsent(r, p.Unprotects())
 }
 
 // wanted returns the states that the release gives to its units.
@@ -272,7 +286,7 @@ func (p *plan) wanted(d *draft, caller handler.Caller) ([]sets.Wanted, error) {
 			state.Target = registry.Target_TARGET_UNSPECIFIED
 		}
 		if was := d.earlier[u.Name]; was != nil {
-			p.Notes = append(p.Notes, restore(d.snapshot, u.Name, state, was)...)
+			p.restore(d.snapshot, u.Name, state, was)
 			versions[u.Name] = state.Version
 		}
 		wanted[i] = sets.Wanted{Name: u.Name, State: state, Again: u.Start && u.Again, Pushed: p.Pushed[u.Name]}

@@ -14,6 +14,7 @@ import (
 	"github.com/clusterd/clusterd/registry/server/apply"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/unprotect"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -35,7 +36,33 @@ func (h handlers) dryRunDestroy(r *handler.Request, set string, _ api.None) (*ap
 	}
 	out := leftBehind(p, set, names)
 	out.Units = p.UnitsNamed(names)
-	return out, nil
+	out.Unprotects, err = h.lossesOfDestruction(r, names)
+	return out, err
+}
+
+func (h handlers) lossesOfDestruction(r *handler.Request, names []unit.Name) (*api.Unprotection, error) {
+	whole, err := h.Recent(r.Context())
+	if err != nil {
+		return nil, err
+	}
+	return h.LossesOf(whole, r.Caller, destruction(names))
+}
+
+// checkDestroyAndConsent is checkDestroy for a destruction that goes on. Its parts need no consent of their own.
+func (h handlers) checkDestroyAndConsent(r *handler.Request, set string) error {
+	_, names, err := h.checkDestroy(r, set)
+	if err != nil {
+		return err
+	}
+	losses, err := h.lossesOfDestruction(r, names)
+	if err != nil {
+		return err
+	}
+	if err := unprotect.Check(r.Header, losses); err != nil {
+		return err
+	}
+	r.Header.Set(api.HeaderUnprotect, api.UnprotectYes)
+	return nil
 }
 
 // checkDestroy returns the units that would be destroyed, and the snapshot that has them.
@@ -70,7 +97,7 @@ func checkDetached(whole *status.Snapshot, caller handler.Caller, set string) er
 
 // destroy deletes the set's record first: that ends a release under way, which might add units.
 func (h handlers) destroy(r *handler.Request, set string, _ api.None) (*api.DestroyedSet, error) {
-	if _, _, err := h.checkDestroy(r, set); err != nil {
+	if err := h.checkDestroyAndConsent(r, set); err != nil {
 		return nil, err
 	}
 	if _, err := h.Commit(r.Context(), nil, []registry.Op{{Delete: registry.Single(registry.SetKey(set))}}); err != nil {

@@ -68,7 +68,8 @@ func (p *plan) enqueue(d *draft, caller handler.Caller, r sets.Request, removes 
 		removes = slices.DeleteFunc(removes, func(name unit.Name) bool { return !shown[name] })
 		turn.KeepsOthers = d.Shown.KeepsOthers
 	}
-	turn.ShownLosses = slices.Sorted(maps.Keys(losses))
+	turn.ShownLosses = slices.AppendSeq(agreedLosses(p.Unprotects()), maps.Keys(losses))
+	slices.Sort(turn.ShownLosses)
 	isKept := d.keptUnits()
 	for i, u := range d.Units {
 		r.Units[i].Keep = isKept(u)

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
@@ -131,6 +133,20 @@ func shareDigests(p *status.Snapshot, set string, content *registry.ReleaseConte
 func isJob(p *status.Snapshot, state *registry.UnitState) bool {
 	text := p.View.File(unit.Hash(state.Version.File))
 	return strings.Contains(string(text), "oneshot") && deploy.NewFile("job@1.service", "", text).Runs().IsJob()
+}
+
+// restore is the function of that name for a checked state, which may have kept its present protections.
+func (p *plan) restore(snapshot *status.Snapshot, name unit.Name, state, earlier *registry.UnitState) {
+	file := state.Version.File
+	keeps := p.KeepsProtections(name)
+	if _, isStored := snapshot.View.Get(registry.FileKey(unit.Hash(file))); keeps && isStored {
+		earlier = proto.CloneOf(earlier) // instances share it
+		earlier.Version.File = file
+	}
+	p.Notes = append(p.Notes, restore(snapshot, name, state, earlier)...)
+	if keeps {
+		state.Version.File = file
+	}
 }
 
 // restore gives a state the version that the unit had earlier. Where a secret no longer has that

@@ -15,6 +15,7 @@ import (
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/sets"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/unprotect"
 	"github.com/clusterd/clusterd/registry/volume/operation"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -26,10 +27,15 @@ type Rollbacks struct{ Applier apply.Applier }
 // requestOf stands for the operator who has begun an operation; no lower role can.
 func requestOf(ctx context.Context, o *registry.Operation) (*handler.Request, api.ReleaseRequest) {
 	caller := handler.Caller{ID: pki.Identity{Role: pki.Operator, Name: o.Who}, Operation: o.Id}
-	return &handler.Request{Request: new(http.Request).WithContext(ctx), Caller: caller}, api.ReleaseRequest{BackTo: o.BackTo, Why: o.Why}
+	r := &handler.Request{Request: new(http.Request).WithContext(ctx), Caller: caller}
+	if o.Unprotect {
+		r.Header = unprotect.Given()
+	}
+	return r, api.ReleaseRequest{BackTo: o.BackTo, Why: o.Why}
 }
 
-// Check makes the release's checks before anything is stopped.
+// Check makes the release's checks before anything is stopped. If the release only ends protections, the
+// error is an [unprotect.Refusal], which the request for the operation may waive.
 func (b Rollbacks) Check(ctx context.Context, o *registry.Operation) error {
 	if err := api.CheckSetName(o.Set); err != nil {
 		return err
@@ -42,8 +48,11 @@ func (b Rollbacks) Check(ctx context.Context, o *registry.Operation) error {
 		return nil
 	}
 	r, in := requestOf(ctx, o)
-	_, err := handlers{b.Applier}.plan(r, o.Set, o.Id, in, true)
-	return err
+	p, err := handlers{b.Applier}.plan(r, o.Set, o.Id, in, true)
+	if err != nil {
+		return err
+	}
+	return unprotect.Refusal(p.Unprotects())
 }
 
 // Begin updates the operation's record in the transaction that begins the release.

@@ -15,6 +15,7 @@ import (
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/ingress/certificates"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/unprotect"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -40,7 +41,7 @@ func (h handlers) setSecrets(r *handler.Request, given api.SecretValues) (*api.S
 	var t transaction
 	if _, err := h.Update(r.Context(), func(p *status.Snapshot) (_ []registry.Guard, _ []registry.Op, err error) {
 		t, err = planValues(p, box, r.Caller, given, nil)
-		return t.guards, t.ops, err
+		return t.guards, t.ops, cmp.Or(err, t.checkConsent(r, p.View))
 	}); err != nil {
 		return nil, fmt.Errorf("set secret %s: %w", all, err)
 	}
@@ -99,6 +100,11 @@ type transaction struct {
 	guards []registry.Guard
 	ops    []registry.Op
 	answer api.SecretsSet // without its units
+	values []unprotect.Value
+}
+
+func (t transaction) checkConsent(r *handler.Request, view registry.View) error {
+	return unprotect.Check(r.Header, unprotect.In(view, unprotect.Change{Values: t.values}))
 }
 
 // planValues says what has to be written to give secrets these values; nothing for those that
@@ -125,7 +131,9 @@ func planValues(p *status.Snapshot, box *secret.Box, caller handler.Caller, give
 		}
 		t.answer.Notes = slices.Concat(t.answer.Notes, warnings, own.notes(v.Name, owner), repositoryNotes(v.Name, v.Text))
 		current := registry.CurrentRevision(old)
-		if present, err := openSecret(p.View, box, v.Name, current); err == nil && bytes.Equal(present, v.Text) {
+		present, err := openSecret(p.View, box, v.Name, current)
+		t.values = append(t.values, unprotect.Value{Secret: v.Name, Before: present, After: v.Text})
+		if err == nil && bytes.Equal(present, v.Text) {
 			t.answer.Secrets = append(t.answer.Secrets, api.SecretResult{Name: v.Name, Revision: current})
 			continue
 		}

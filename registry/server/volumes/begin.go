@@ -14,6 +14,7 @@ import (
 	"github.com/clusterd/clusterd/registry/server/volumes/operations"
 	"github.com/clusterd/clusterd/registry/server/volumes/replica"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/unprotect"
 	"github.com/clusterd/clusterd/registry/volume/operation"
 	"github.com/clusterd/clusterd/registry/volume/volumemove"
 	"github.com/clusterd/clusterd/unit"
@@ -49,7 +50,7 @@ func (h handlers) begin(r *handler.Request, in volumeop.Request) (*volumeop.Oper
 			}
 		}
 		o := &registry.Operation{Id: id, AcceptedBy: string(h.Machine), Who: r.Caller.ID.Name, Why: calls.ClipReason(r.Audit.Why), TimeoutMs: in.Timeout.Milliseconds()}
-		return h.firstStep(r.Context(), p, o, in)
+		return h.firstStep(r, p, o, in)
 	})
 	if err != nil {
 		return nil, err
@@ -72,9 +73,10 @@ func checkImporter(caller handler.Caller, in volumeop.Request) error {
 
 // firstStep drafts an operation in o, and returns the writes that begin it.
 func (h handlers) firstStep(
-	ctx context.Context, p *status.Snapshot, o *registry.Operation, in volumeop.Request,
+	r *handler.Request, p *status.Snapshot, o *registry.Operation, in volumeop.Request,
 ) (operation.Step, error) {
-	if err := h.draft(ctx, p, o, in); err != nil {
+	o.Unprotect = in.BackTo != 0 && unprotect.IsGiven(r.Header)
+	if err := unprotect.Waive(r.Header, h.draft(r.Context(), p, o, in)); err != nil {
 		return operation.Step{}, err
 	}
 	if err := checkSiblings(p, o); err != nil && len(in.Backups) == 0 { // a plan has named what stays
@@ -162,7 +164,7 @@ func (h handlers) draftRestore(ctx context.Context, p *status.Snapshot, o *regis
 	if o.Set == "" && o.BackTo == 0 {
 		return nil
 	}
-	return h.rollbacks.Check(ctx, o)
+	return h.rollbacks.Check(ctx, o) // it comes last, since the caller may waive its error
 }
 
 func draftHandOver(p *status.Snapshot, o *registry.Operation, in volumeop.Request) error {

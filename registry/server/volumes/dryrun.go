@@ -36,7 +36,7 @@ func (h handlers) dryRunOperation(r *handler.Request, in volumeop.Request) (*vol
 	}
 	in.Volumes = slices.Compact(slices.Sorted(slices.Values(in.Volumes)))
 	o := &registry.Operation{AcceptedBy: string(h.Machine), Who: r.Caller.ID.Name}
-	if _, err := h.firstStep(r.Context(), p, o, in); err != nil {
+	if _, err := h.firstStep(r, p, o, in); err != nil {
 		return nil, err
 	}
 	if in.Backup != nil && !in.Backup.Replace {

@@ -22,6 +22,7 @@ import (
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/volumes/replica"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/unprotect"
 	"github.com/clusterd/clusterd/registry/volume/operation"
 	"github.com/clusterd/clusterd/registry/volume/volumemove"
 )
@@ -149,6 +150,10 @@ func (h handlers) removeVolume(r *handler.Request, _ api.None) error {
 	}
 	v, err := h.findRemovable(r, p)
 	if err != nil {
+		return err
+	}
+	losses := unprotect.In(p.View, unprotect.Change{Deleted: []api.Volume{v}})
+	if err := unprotect.Check(r.Header, losses); err != nil {
 		return err
 	}
 	if v.Replication != nil {

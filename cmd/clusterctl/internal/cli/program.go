@@ -31,11 +31,15 @@ type Program struct {
 	LateFailure    error        // the result of a command that returns nil, if a deferred check has set it
 	Project        ProjectFlags // of clusterctl compose
 	Report         *Report      // nil without --output json
+
+	consent    consent
+	isEmbedded bool // standard input belongs to another command
 }
 
 // NewWithClient returns a program that has no environment, and uses a client that it must not close.
 func NewWithClient(client *api.Client, args []string, out io.Writer) *Program {
-	return &Program{Args: args, Stdout: out, Stderr: out, Getenv: func(string) string { return "" }, client: client}
+	noVariables := func(string) string { return "" }
+	return &Program{Args: args, Stdout: out, Stderr: out, Getenv: noVariables, client: client, isEmbedded: true}
 }
 
 // warningPrefix begins the line of a warning.

@@ -29,8 +29,11 @@ func (c *command) newDown() *cobra.Command {
 		Long: `Stop and remove services, and those that depend on them. With the last service, the rest of the
 project's set goes. Secrets stay.
 
-With -v, their named and anonymous volumes are deleted, with all copies and snapshots, and without
-a question. External volumes, paths such as ./data, and volumes that another unit has used stay.`,
+With -v, their named and anonymous volumes are deleted, with all copies and snapshots. A volume
+with Backup= gets a last backup first. External volumes, paths such as ./data, and volumes that
+another unit has used stay.
+
+The command asks only if it would end backups, a standby or a guard; see clusterctl help protection.`,
 		Example: "  clusterctl compose down\n  clusterctl compose down -v --dry-run",
 	}
 	volumes := cmd.Flags().BoolP("volumes", "v", false, "also delete their named and anonymous volumes")
@@ -63,6 +66,9 @@ a question. External volumes, paths such as ./data, and volumes that another uni
 			services = append(services, d.orphans()...)
 		}
 		c.warnOfOrphans(d)
+		if err := c.protect(ctx, d, services, *volumes, *dry); err != nil {
+			return err
+		}
 		if err := c.destroy(ctx, d, services, *dry); err != nil || !*volumes {
 			return err
 		}
@@ -155,20 +161,42 @@ func (c *command) destroySet(ctx context.Context, d *deployed) error {
 
 // removeVolumes deletes the volumes of services that were just removed. One that fails does not keep the others.
 func (c *command) removeVolumes(ctx context.Context, d *deployed, services []string, dry bool) error {
+	result := &keptResult{KeptVolumes: []string{}}
+	c.p.Report.Set(result)
+	stays := func(line, volume string, details ...any) {
+		result.KeptVolumes = append(result.KeptVolumes, volume)
+		fmt.Fprintf(c.p.Stdout, line, append([]any{volume}, details...)...)
+	}
+	return d.eachOwnVolume(ctx, services, stays, func(v api.Volume) error {
+		done := "would be removed"
+		if !dry {
+			if err := d.client.RemoveVolume(ctx, v.Name, v.Machine); err != nil {
+				return err
+			}
+			done = "removed"
+		}
+		c.p.Report.Changed(cli.Change{Kind: "volume", Name: v.Name, Action: "remove", Machine: v.Called()})
+		fmt.Fprintf(c.p.Stdout, "Volume %s %s from %s\n", v.Name, done, v.Called())
+		return nil
+	})
+}
+
+// eachOwnVolume calls do for each volume that goes with the services, and stays with a line for each other one.
+func (d *deployed) eachOwnVolume(
+	ctx context.Context, services []string,
+	stays func(line, volume string, details ...any), do func(api.Volume) error,
+) error {
 	list, err := d.client.Volumes(ctx)
 	if err != nil {
 		return fmt.Errorf("%s%w", d.prefix, err)
 	}
 	removed := unitNames(d.unitsOf(services))
 	remaining := sync.OnceValues(func() (map[string][]unit.Name, error) { return d.remainingUsers(ctx, removed) })
-	result := &keptResult{KeptVolumes: []string{}}
-	c.p.Report.Set(result)
 	var errs []error
 	for _, v := range list.Volumes {
 		if v.SetAside || !d.ownsVolume(services, v.Name) {
 			if strings.HasPrefix(v.Name, d.name+"_path.") && len(d.request.Services) == 0 {
-				result.KeptVolumes = append(result.KeptVolumes, v.Name)
-				fmt.Fprintf(c.p.Stdout, "Volume %s stays, as its directory would; to delete its data: clusterctl volume rm %[1]s\n", v.Name)
+				stays("Volume %s stays, as its directory would; to delete its data: clusterctl volume rm %[1]s\n", v.Name)
 			}
 			continue
 		}
@@ -181,22 +209,13 @@ func (c *command) removeVolumes(ctx context.Context, d *deployed, services []str
 		switch doubt := d.otherOwner(v.Name, list.Volumes); {
 		case err != nil:
 		case len(users) > 0:
-			result.KeptVolumes = append(result.KeptVolumes, v.Name)
-			fmt.Fprintf(c.p.Stdout, "Volume %s stays, since %s has used it too\n", v.Name, phrase.Join(users, ", "))
+			stays("Volume %s stays, since %s has used it too\n", v.Name, phrase.Join(users, ", "))
 		case len(mounting[v.Name]) > 0:
-			result.KeptVolumes = append(result.KeptVolumes, v.Name)
-			fmt.Fprintf(c.p.Stdout, "Volume %s stays, since %s mounts it too\n", v.Name, mounting[v.Name][0])
+			stays("Volume %s stays, since %s mounts it too\n", v.Name, mounting[v.Name][0])
 		case doubt != "":
-			result.KeptVolumes = append(result.KeptVolumes, v.Name)
-			fmt.Fprintf(c.p.Stdout, "Volume %s stays, since %s; to delete its data: clusterctl volume rm %[1]s\n", v.Name, doubt)
-		case dry:
-			c.p.Report.Changed(cli.Change{Kind: "volume", Name: v.Name, Action: "remove", Machine: v.Called()})
-			fmt.Fprintf(c.p.Stdout, "Volume %s would be removed from %s\n", v.Name, v.Called())
+			stays("Volume %s stays, since %s; to delete its data: clusterctl volume rm %[1]s\n", v.Name, doubt)
 		default:
-			if err = d.client.RemoveVolume(ctx, v.Name, v.Machine); err == nil {
-				c.p.Report.Changed(cli.Change{Kind: "volume", Name: v.Name, Action: "remove", Machine: v.Called()})
-				fmt.Fprintf(c.p.Stdout, "Volume %s removed from %s\n", v.Name, v.Called())
-			}
+			err = do(v)
 		}
 		if err != nil {
 			errs = append(errs, fmt.Errorf("%s%w", d.prefix, err))

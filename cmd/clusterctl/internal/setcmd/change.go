@@ -56,11 +56,15 @@ func (c Change) Rollback(ctx context.Context, numbers []uint64) error {
 	if err != nil {
 		return fmt.Errorf("rollback: %w", err)
 	}
-	text, err := c.differences(ctx, present, to)
+	text, err := c.differences(ctx, present, to, checked.Kept)
 	if err != nil {
 		return fmt.Errorf("rollback: %w", err)
 	}
 	c.shown, text = checked, DataLines(checked.Data)+RouteLines(checked.Routes)+text
+	protections := c.ProtectionLines(checked)
+	if text != "" {
+		text += protections
+	}
 	if err := c.reportRollback(ctx, present, to); err != nil {
 		return fmt.Errorf("rollback: %w", err)
 	}
@@ -68,7 +72,7 @@ func (c Change) Rollback(ctx context.Context, numbers []uint64) error {
 		return c.rollBackWithData(ctx, set, present, to, text)
 	}
 	if text == "" && !set.Latest().UnderWay() {
-		fmt.Fprintf(c.Stdout, "Set %s is as in release %d already\n", c.Set, to.Number)
+		fmt.Fprintf(c.Stdout, "Set %s is as in release %d already%s\n%s", c.Set, to.Number, exceptFor(checked.Kept), protections)
 		if !c.DryRun {
 			unitreport.ConcludeUnchanged(c.Program)
 		}
@@ -207,12 +211,14 @@ func (c Change) replacedSince(ctx context.Context, r api.Release, present conten
 func isSameVersion(a, b api.ReleaseUnit) bool { return a.File == b.File && len(otherImages(a, b)) == 0 }
 
 // differences compares the set's present units with those of a release.
-func (c Change) differences(ctx context.Context, present content, to api.Release) (string, error) {
+func (c Change) differences(
+	ctx context.Context, present content, to api.Release, kept []api.KeptProtection,
+) (string, error) {
 	earlier, err := contentOf(ctx, c.Client, c.Set, to.Number)
 	if err != nil {
 		return "", err
 	}
-	text, err := compare(ctx, c.Client, present, earlier)
+	text, err := compare(ctx, c.Client, present, earlier, earlier.keep(kept))
 	var targets []string
 	for name, u := range earlier {
 		if now, has := present[name]; has && u.Start != now.Start {
@@ -250,8 +256,12 @@ func (c Change) Destroy(ctx context.Context, ask func(names []string) error) err
 		for _, u := range set.Units {
 			fmt.Fprintf(c.Stdout, "Unit %s would be destroyed\n", u.Name)
 		}
+		fmt.Fprint(c.Stdout, c.ProtectionLines(api.DryRun{Unprotects: set.Unprotects}))
 		c.printRemains(set)
 		return nil
+	}
+	if err := c.AgreeTo(ctx, set.Unprotects); err != nil {
+		return fmt.Errorf("destroy: %w", err)
 	}
 	if err := ask(output.Map(set.Units, func(u api.Unit) string { return string(u.Name) })); err != nil {
 		return err

@@ -48,7 +48,7 @@ func Diff(ctx context.Context, p *cli.Program, client *api.Client, name string, 
 			return fmt.Errorf("diff: %w", err)
 		}
 	}
-	text, err := compare(ctx, client, sides[0], sides[1])
+	text, err := compare(ctx, client, sides[0], sides[1], nil)
 	if err != nil {
 		return fmt.Errorf("diff: %w", err)
 	}
@@ -71,8 +71,8 @@ func contentOf(ctx context.Context, client *api.Client, set string, number uint6
 }
 
 // compare lists the units that differ, as apply's plan does. Instances that change in the same way
-// show the difference once.
-func compare(ctx context.Context, client *api.Client, old, next content) (string, error) {
+// show the difference once. unstored has the texts that the cluster does not have yet.
+func compare(ctx context.Context, client *api.Client, old, next content, unstored texts) (string, error) {
 	var out strings.Builder
 	all := maps.Clone(old)
 	maps.Copy(all, next)
@@ -97,7 +97,7 @@ func compare(ctx context.Context, client *api.Client, old, next content) (string
 		fmt.Fprintf(&out, "%-9s %s\n", deploy.Replace, name)
 		if key := fmt.Sprint(a.File, b.File, a.Secrets, b.Secrets, otherImages(a, b)); !shown[key] {
 			shown[key] = true
-			text, err := compareUnit(ctx, client, a, b)
+			text, err := compareUnit(ctx, client, a, b, unstored)
 			if err != nil {
 				return "", fmt.Errorf("%s: %w", name, err)
 			}
@@ -109,11 +109,14 @@ func compare(ctx context.Context, client *api.Client, old, next content) (string
 	return out.String(), nil
 }
 
-func compareUnit(ctx context.Context, client *api.Client, a, b api.ReleaseUnit) (text string, err error) {
+func compareUnit(
+	ctx context.Context, client *api.Client, a, b api.ReleaseUnit, unstored texts,
+) (text string, err error) {
 	if a.File != b.File {
 		var texts [2][]byte
 		for i, h := range []unit.Hash{a.File, b.File} {
-			if texts[i], err = client.File(ctx, h); err != nil {
+			texts[i], err = unstored.read(ctx, client, h)
+			if err != nil {
 				return "", err
 			}
 		}

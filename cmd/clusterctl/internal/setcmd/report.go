@@ -21,6 +21,7 @@ func (c Change) reportRollback(ctx context.Context, present content, to api.Rele
 	if err != nil {
 		return err
 	}
+	unstored := earlier.keep(c.shown.Kept)
 	plan := unitreport.PlanOf(c.Program)
 	plan.Set = c.Set
 	plan.BackTo = to.Number
@@ -37,7 +38,7 @@ func (c Change) reportRollback(ctx context.Context, present content, to api.Rele
 		pair := [2]unit.Hash{present[name].File, earlier[name].File}
 		if step.Action == unitreport.Change && !shown[pair] {
 			shown[pair] = true
-			step.Diff, err = compareUnit(ctx, c.Client, present[name], earlier[name])
+			step.Diff, err = compareUnit(ctx, c.Client, present[name], earlier[name], unstored)
 		}
 		if err != nil {
 			return err

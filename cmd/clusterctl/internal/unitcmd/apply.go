@@ -454,6 +454,9 @@ func (a *application) confirm(ctx context.Context, yes, dry bool) (done bool, er
 	if err := a.precheck(ctx); err != nil {
 		return true, err
 	}
+	if err := a.agreeToLosses(ctx, yes, dry); err != nil {
+		return true, err
+	}
 	switch {
 	case a.provision.HasWork() && yes && !dry: // what is provided would outlast a refusal
 		_, err := a.check(ctx)
@@ -495,7 +498,7 @@ func (a *application) print() {
 	a.provision.Print(out)
 	fmt.Fprint(out, setcmd.DataLines(a.dataEffects()))
 	if a.checked != nil {
-		fmt.Fprint(out, setcmd.RouteLines(a.checked.Routes))
+		fmt.Fprint(out, setcmd.RouteLines(a.checked.Routes), a.p.ProtectionLines(*a.checked))
 	}
 	counts := map[deploy.Action]int{}
 	for _, s := range a.plan {

@@ -2,10 +2,15 @@ package unitcmd
 
 import (
 	"context"
+	"fmt"
+	"os"
 	"slices"
 
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/registry/ingress/exposure"
+	"github.com/clusterd/clusterd/registry/unprotect"
 	"github.com/clusterd/clusterd/registry/volume/forecast"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -25,6 +30,9 @@ func (a *application) foreseeEffects(ctx context.Context, texts map[unit.Hash][]
 		if unit.MayHaveFrontend(s.Bytes) || unit.MayHaveFrontend(texts[s.Before]) {
 			return true
 		}
+		if unprotect.MayHaveSecret(texts[s.Before]) || exposure.MayPublish(s.Bytes) {
+			return true
+		}
 		return forecast.UnitOf(s.Name, s.Runs()) != nil || forecast.UnitOf(s.Name, deploy.NewFile(s.Name, "", texts[s.Before]).Runs()) != nil
 	}
 	if !a.tooOld && slices.ContainsFunc(a.plan, mayHaveEffects) {
@@ -32,6 +40,26 @@ func (a *application) foreseeEffects(ctx context.Context, texts map[unit.Hash][]
 			a.checked = &result
 		}
 	}
+}
+
+// agreeToLosses settles the end of protections before a build or a secret has changed anything. Without
+// a terminal and --yes, the plan is refused anyway.
+func (a *application) agreeToLosses(ctx context.Context, yes, dry bool) error {
+	mayGoOn := !dry && (yes || output.IsTerminal(os.Stdin))
+	if !mayGoOn || a.checked == nil || a.checked.Joins {
+		return nil
+	}
+	if err := a.p.AgreeTo(ctx, a.checked.Unprotects); err != nil {
+		return fmt.Errorf("apply: %w", err)
+	}
+	return nil
+}
+
+func (a *application) droppedGuards() []api.DroppedGuard {
+	if a.env.Compose.Project == nil {
+		return nil
+	}
+	return a.env.Compose.Project.DroppedGuards
 }
 
 // dataEffects are those that the cluster has foreseen. It doesn't know that a seed fills a new volume.

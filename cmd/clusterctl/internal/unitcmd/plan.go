@@ -190,7 +190,8 @@ func showDryRun(ctx context.Context, p *cli.Program, client *api.Client, verb st
 	if err == nil {
 		unitreport.PlanOf(p).AddEffects(result)
 	}
-	fmt.Fprint(p.Stdout, setcmd.DataLines(result.Data), setcmd.RouteLines(result.Routes))
+	result.Kept = nil // a rollback has shown that with its differences
+	fmt.Fprint(p.Stdout, setcmd.DataLines(result.Data), setcmd.RouteLines(result.Routes), p.ProtectionLines(result))
 	noteApplied(p, api.Applied{Notes: setcmd.OtherNotes(result.Notes, result)}, nil)
 	return err
 }

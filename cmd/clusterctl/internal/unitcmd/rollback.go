@@ -33,7 +33,8 @@ number it is the previous version; clusterctl history shows the numbers.
 If you name several units, each gets its previous version. A second rollback goes further back.
 
 The command shows the differences, and stores the result as a new version. A unit that
-runs is changed as with start --replace.
+runs is changed as with start --replace. It keeps its present guards, confirm=, Copies= and
+Backup=, unless you give --unprotect.
 
 With --set, the whole set goes back to a release that proved good: the one whose number
 you give, or the previous one. Jobs are neither run nor undone. With --data, volumes that have
@@ -60,16 +61,17 @@ Copies= go back, too, to their snapshots from the end of that release.
 		if err != nil {
 			return err
 		}
-		request, texts, err := rollbackTarget(cmd.Context(), p, client, asked)
+		kept := newKeptTexts(client)
+		request, texts, err := rollbackTarget(cmd.Context(), p, client, asked, kept)
 		if err != nil {
 			return err
 		}
 		unitreport.PlanOf(p).Unchanged += len(asked) - len(request.Changes)
 		request.Why = *why
 		if *dry {
-			return planRollback(cmd.Context(), p, client, request)
+			return planRollback(cmd.Context(), p, client, request, kept)
 		}
-		return rollBack(cmd.Context(), p, client, request, texts, wait)
+		return rollBack(cmd.Context(), p, client, request, kept, texts, wait)
 	}))
 	interrupt := await.AddInterruptFlag(cmd)
 	cmd.Flag("interrupt").Usage = "with --set: also end the running jobs of a release under way"
@@ -147,7 +149,9 @@ func severalToRollBack(ctx context.Context, client *api.Client, args []string) (
 // rollbackTarget shows what comes back, and returns the changes that do it. Units with nothing
 // to go back to are reported; when one was named alone, that is an error. texts are the
 // units that get a different text, and not only a different image or secret.
-func rollbackTarget(ctx context.Context, p *cli.Program, client *api.Client, asked []versioned) (request api.Apply, texts []unit.Name, err error) {
+func rollbackTarget(
+	ctx context.Context, p *cli.Program, client *api.Client, asked []versioned, kept keptTexts,
+) (request api.Apply, texts []unit.Name, err error) {
 	shown := map[string]bool{} // instances of a template have the same to show
 	for _, a := range asked {
 		h, err := history(ctx, client, "rollback", a.name)
@@ -155,7 +159,7 @@ func rollbackTarget(ctx context.Context, p *cli.Program, client *api.Client, ask
 			return request, nil, err
 		}
 		present := h.Versions[0]
-		to, ok := previousVersion(h)
+		to, ok := kept.previous(ctx, a.name, h)
 		switch {
 		case a.number != 0:
 			if to, err = findVersion("rollback", h, a.number); err != nil {
@@ -173,20 +177,17 @@ func rollbackTarget(ctx context.Context, p *cli.Program, client *api.Client, ask
 			p.Note("clusterctl: note: %s stays as it is: no earlier version is kept", a.name)
 			continue
 		}
-		text, err := compareVersions(ctx, client, versionOf{a.name, present}, versionOf{a.name, to})
+		changes, err := kept.showRollback(ctx, p, versionOf{a.name, present}, versionOf{a.name, to}, shown)
 		if err != nil {
-			return request, nil, fmt.Errorf("rollback: %w", err)
+			return request, nil, err
 		}
-		fmt.Fprintf(p.Stdout, "Unit %s: back to version %s\n", a.name, describeVersion(to))
-		if key := fmt.Sprint(present.Hash, to.Hash, to.Images, to.Secrets); !shown[key] && text != "" {
-			shown[key] = true
-			fmt.Fprintln(p.Stdout, output.Indented(text))
+		if !changes {
+			continue
 		}
 		if to.Hash != present.Hash {
 			texts = append(texts, a.name)
 		}
-		// An older control machine knows only the text, and brings that back.
-		request.Changes = append(request.Changes, api.Change{Name: a.name, Existing: true, Version: to.Number, File: to.Hash, Replace: true})
+		request.Changes = append(request.Changes, backTo(versionOf{a.name, to}))
 	}
 	return request, texts, nil
 }
@@ -209,23 +210,27 @@ func describeVersion(v api.UnitVersion) string {
 }
 
 // planRollback ends a dry run, whose differences are printed already.
-func planRollback(ctx context.Context, p *cli.Program, client *api.Client, request api.Apply) error {
+func planRollback(ctx context.Context, p *cli.Program, client *api.Client, request api.Apply, kept keptTexts) error {
 	if len(request.Changes) == 0 {
 		return nil
 	}
 	if err := showDryRun(ctx, p, client, "rollback", request); err != nil {
 		return err
 	}
-	return cmp.Or(reportDryRun(ctx, p, client, "rollback", request), error(cli.ExitStatus(api.ExitChanges)))
+	err := reportDryRun(ctx, p, client, "rollback", kept.inEffect(request))
+	return cmp.Or(err, error(cli.ExitStatus(api.ExitChanges)))
 }
 
 // rollBack carries the changes out, and waits for units that run.
-func rollBack(ctx context.Context, p *cli.Program, client *api.Client, request api.Apply, texts []unit.Name, wait *await.Flags) error {
+func rollBack(
+	ctx context.Context, p *cli.Program, client *api.Client,
+	request api.Apply, kept keptTexts, texts []unit.Name, wait *await.Flags,
+) error {
 	if len(request.Changes) == 0 {
 		unitreport.ConcludeUnchanged(p)
 		return nil
 	}
-	u, err := newUpdate(ctx, p, client, "rollback", request, wait)
+	u, err := newUpdate(ctx, p, client, "rollback", kept.inEffect(request), wait)
 	if err != nil {
 		return err
 	}

@@ -56,6 +56,11 @@ It exits with 1 if a volume that was asked for has failed. Another of its set ca
 	return cmd
 }
 
+// BackUp backs up volumes as volume backup does.
+func BackUp(ctx context.Context, p *cli.Program, client *api.Client, volumes []string) error {
+	return backUpEach(ctx, p, client, volumes, api.BackupRequest{})
+}
+
 // backUpEach leaves out the volumes that were backed up with an earlier one, and goes on after a failure.
 func backUpEach(
 	ctx context.Context, p *cli.Program, client *api.Client, volumes []string, request api.BackupRequest,

@@ -226,6 +226,7 @@ func newVolumeRemove(p *cli.Program) *cobra.Command {
 			if err := p.Confirm(ctx, "volume rm", "Remove "+what+", permanently?"); err != nil {
 				return err
 			}
+			p.GiveConsent()
 		}
 		if err := client.RemoveVolumes(ctx, args, v.Machine); err != nil {
 			return fmt.Errorf("volume rm: %w", err)

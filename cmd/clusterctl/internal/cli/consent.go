@@ -1,0 +1,120 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
+	"github.com/clusterd/clusterd/cmd/prompt"
+	"github.com/clusterd/clusterd/registry/api"
+)
+
+// consent is what the user of one command has allowed it to unprotect.
+type consent struct {
+	given, yes bool     // by --unprotect and --yes
+	agreed     []string // the texts of the losses that need no further word
+	report     protectionReport
+}
+
+// protectionReport has the fields of a [Report] about protections.
+type protectionReport struct {
+	Facts
+	Unprotects  []api.Loss       `json:"unprotects,omitempty"`
+	PublicPorts []api.PublicPort `json:"publicPorts,omitempty"`
+	Keeps       []keptReport     `json:"keeps,omitempty"`
+}
+
+type keptReport struct {
+	Unit  string   `json:"unit"`
+	Keeps []string `json:"keeps"`
+}
+
+// AddUnprotectFlag adds --unprotect to a command whose changes can end a protection.
+func AddUnprotectFlag(cmd *cobra.Command) {
+	cmd.Flags().Bool("unprotect", false, "allow the change to end a protection; see clusterctl help protection")
+}
+
+// BeginConsent makes each call of a command pass [Program.AgreeTo] if the cluster finds losses in it.
+// So no command needs a check of its own.
+func (p *Program) BeginConsent(cmd *cobra.Command) {
+	p.consent.given, _ = cmd.Flags().GetBool("unprotect") // false without the flag
+	p.consent.yes, _ = cmd.Flags().GetBool("yes")
+	review := func(ctx context.Context, u api.Unprotection) error { return p.AgreeTo(ctx, &u) }
+	cmd.SetContext(api.WithConsent(cmd.Context(), api.Consent{Given: p.consent.given, Review: review}))
+}
+
+// AgreeTo returns nil if the command may go on with these losses. u may be nil. It asks on a terminal,
+// and otherwise warns, or refuses for a strict cluster. It mentions no loss twice, so a command that has
+// a plan calls it before its first step. The caller puts its verb before the error.
+func (p *Program) AgreeTo(ctx context.Context, u *api.Unprotection) error {
+	if u == nil {
+		return nil
+	}
+	c := &p.consent
+	p.reportLosses(u.Losses)
+	texts := output.Map(u.Losses, func(loss api.Loss) string { return loss.Text })
+	texts = slices.DeleteFunc(texts, func(text string) bool { return slices.Contains(c.agreed, text) })
+	if len(texts) == 0 {
+		return nil
+	}
+	mayAsk := !c.yes && !p.isEmbedded && output.IsTerminal(os.Stdin)
+	switch {
+	case c.given, !mayAsk && !u.Strict:
+		for _, text := range texts {
+			p.Warn("this " + text)
+		}
+	case mayAsk:
+		question := "This " + strings.Join(texts, ",\nand ") + ".\nUnprotect?"
+		if isAgreed, err := prompt.Confirm(ctx, p.Stderr, question); !isAgreed {
+			return cmp.Or(err, Failure(api.ExitFailed, "the protections stay"))
+		}
+	default:
+		return api.Unprotects.Errorf("this %s; the cluster is strict, so that needs --unprotect; see clusterctl help protection",
+			strings.Join(texts, ", and "))
+	}
+	c.agreed = append(c.agreed, texts...)
+	return nil
+}
+
+// GiveConsent allows all losses, after a question of the command's own that has named them.
+func (p *Program) GiveConsent() { p.consent.given = true }
+
+func (p *Program) reportLosses(losses []api.Loss) {
+	r := &p.consent.report
+	r.Unprotects = Unique(append(r.Unprotects, losses...), func(loss api.Loss) string { return loss.Text })
+	p.Report.Set(r)
+}
+
+// ProtectionLines returns the lines of a plan about ports and protections, and adds their facts to the report.
+func (p *Program) ProtectionLines(plan api.DryRun) string {
+	var text strings.Builder
+	r := &p.consent.report
+	for _, port := range plan.Ports {
+		fmt.Fprintf(&text, "%-9s %s\n", "port", port.Text)
+	}
+	r.PublicPorts = Unique(append(r.PublicPorts, plan.Ports...), func(port api.PublicPort) string { return port.Text })
+	for _, kept := range plan.Kept {
+		fmt.Fprintf(&text, "%-9s %s keeps %s\n", "protect", kept.Unit, strings.Join(kept.Keeps, "; "))
+		r.Keeps = append(r.Keeps, keptReport{string(kept.Unit), kept.Keeps})
+	}
+	if u := plan.Unprotects; u != nil {
+		p.reportLosses(u.Losses)
+		var needs string
+		if u.Strict && !p.consent.given {
+			needs = " (needs --unprotect)"
+		}
+		for _, loss := range u.Losses {
+			fmt.Fprintf(&text, "%-9s %s%s\n", "unprotect", loss.Text, needs)
+		}
+	}
+	if text.Len() > 0 {
+		p.Report.Set(r)
+	}
+	return text.String()
+}

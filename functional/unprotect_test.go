@@ -1,0 +1,68 @@
+package functional
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/clusterd/clusterd/functional/lab"
+)
+
+const ledgerProject = `-- ledger/compose.yaml --
+services:
+  db:
+    image: busybox
+    network_mode: none
+    init: true
+    command: sh -c 'trap "echo closed >/data/state; exit" TERM; echo ${VERSION:-1} >/data/state; sleep infinity & wait'
+    volumes: ["data:/data"]
+    x-cluster: {Copies: "${COPIES:-1}", Backup: yearly, UpdateSettle: 1s}
+volumes:
+  data:
+-- ledger/second.env --
+COPIES=2
+VERSION=2
+`
+
+// TestStandbyOutlastsAccidentsAndDownMakesALastBackup: in a strict cluster, neither a missing env file nor
+// a rollback deletes the standby. The backup of down -v has what the program wrote when it stopped.
+func TestStandbyOutlastsAccidentsAndDownMakesALastBackup(t *testing.T) {
+	takeTurn(t)
+	b := backedUp{ownCluster(t, lab.Options{Name: "unprotect", Machines: 2})}
+	b.useRepository(b.serveSFTP("m1"))
+	b.ctl("machine", "strict", "on", "--yes")
+	dir := b.unpack(ledgerProject) + "/ledger"
+	compose := func(args ...string) []string {
+		return append([]string{"compose", "-f", dir + "/compose.yaml"}, args...)
+	}
+	bothHave := func(state string) {
+		t.Helper()
+		for _, machine := range []string{"m1", "m2"} {
+			b.eventually(machine+" has the state "+state, 3*time.Minute, func() (string, bool) {
+				out, _ := b.on(machine, "sh", "-c", "find /var/lib/nsrun/pool -name state -exec cat {} +")
+				return out, strings.Contains("\n"+out, "\n"+state+"\n")
+			})
+		}
+	}
+	b.ctl(compose("up", "-d")...)
+	b.ctl(compose("--env-file", dir+"/second.env", "up", "-d")...)
+	bothHave("2")
+
+	b.refused(5, []string{"ends a standby of ledger_data", "--unprotect"}, compose("up", "-d")...)
+	b.ctl("rollback", "--set", "ledger")
+	if got := strings.TrimSpace(b.ctl("exec", "ledger-db", "cat", "/data/state")); got != "1" {
+		t.Errorf("version %s runs after the rollback", got)
+	}
+	b.ctl("exec", "ledger-db", "sh", "-c", "echo after-rollback >/data/state")
+	bothHave("after-rollback")
+
+	b.refused(5, []string{"ends the backups of ledger_data", "with its standby"}, compose("down", "-v")...)
+	b.active("ledger-db.service")
+	b.ctl(compose("down", "-v", "--unprotect")...)
+	if list := b.ctl("volume", "list"); strings.Contains(list, "ledger_data") {
+		t.Errorf("the volume is left:\n%s", list)
+	}
+	if got := b.restic("restic dump --tag ledger_data latest /ledger_data/state"); strings.TrimSpace(got) != "closed" {
+		t.Errorf("the last backup has the state %q", got)
+	}
+}

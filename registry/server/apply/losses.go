@@ -1,0 +1,127 @@
+package apply
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/registry/ingress/exposure"
+	"github.com/clusterd/clusterd/registry/server/handler"
+	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/unprotect"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// protections is what a change does to the protections of its units.
+type protections struct {
+	facts unprotect.Change // the checks of routes and of confirm= add theirs
+	ended *api.Unprotection
+	ports []api.PublicPort
+	// keeps says that each change with another file is a rollback that keeps the present protections.
+	keeps bool
+	kept  map[unit.Name]api.KeptProtection
+}
+
+// LossesOf returns the protections that the changes would end, without their other checks.
+func (h Applier) LossesOf(p *status.Snapshot, caller handler.Caller, changes []api.Change) (*api.Unprotection, error) {
+	if len(changes) == 0 {
+		return nil, nil
+	}
+	want, err := checkApply(api.Apply{Changes: changes}, len(changes))
+	if err != nil {
+		return nil, err
+	}
+	steps, err := want.plan(p.View, caller.ID.Name, h.Now())
+	if err == nil {
+		err = want.checkConfirm(p, steps, caller)
+	}
+	if err == nil {
+		err = want.checkExposure(p, steps, caller)
+	}
+	if err != nil {
+		return nil, err
+	}
+	want.findLosses(p, steps, caller)
+	return want.protections.ended, nil
+}
+
+// findLosses comes after checkConfirm and checkExposure.
+func (c *changeSet) findLosses(p *status.Snapshot, steps []step, caller handler.Caller) {
+	facts := c.protections.facts
+	facts.Intent = c.intentOf(p.View, steps)
+	facts.Texts = c.newTexts(p.View, steps)
+	files := c.dataSeenBy(caller, p)
+	mayEndSome := func(s step) bool { return files.concernsData(s) || files.leavesWithData(s) }
+	if slices.ContainsFunc(steps, mayEndSome) {
+		before, after := recordsAround(files.p.View, steps)
+		facts.Volumes.Before = files.placed(before.lasting())
+		facts.Volumes.After = files.placed(after.lasting())
+		facts.Volumes.Stored = storedVolumes(files.p)
+	}
+	c.protections.ended = unprotect.In(p.View, facts)
+	if c.isDry() {
+		c.protections.ports = openedPorts(facts.Texts)
+	}
+}
+
+func (c *changeSet) intentOf(view registry.View, steps []step) unprotect.Intent {
+	switch {
+	case c.isRelease, slices.ContainsFunc(steps, func(s step) bool { return s.bringsNew(view) }):
+		return unprotect.Updates
+	case slices.ContainsFunc(steps, func(s step) bool { return s.record.GetTarget() == registry.Target_GONE }):
+		return unprotect.Destroys
+	}
+	return unprotect.Unloads
+}
+
+// leavesWithData says whether a step unloads or destroys a unit with data.
+func (fs dataFiles) leavesWithData(s step) bool {
+	if s.record == nil || isPlaced(s.record) {
+		return false
+	}
+	old := registry.Lookup[registry.Unit](fs.p.View, registry.UnitKey(s.name))
+	return isPlaced(old) && fs.read(s.name, old).Data != nil
+}
+
+// newTexts returns the units that get another file. One instance stands for those that change like it.
+func (c *changeSet) newTexts(view registry.View, steps []step) (texts []unprotect.Text) {
+	type kind struct {
+		prefix        string
+		before, after unit.Hash
+	}
+	seen := map[kind]bool{}
+	for _, s := range steps {
+		if fileInForce(s.record) == "" || s.name.IsTemplate() {
+			continue
+		}
+		old := registry.Lookup[registry.Unit](view, registry.UnitKey(s.name))
+		k := kind{s.name.Prefix(), fileInForce(old), fileInForce(s.record)}
+		if k.before != k.after && !seen[k] {
+			seen[k] = true
+			texts = append(texts, unprotect.Text{Name: s.name, Before: c.text(view, k.before), After: c.text(view, k.after)})
+		}
+	}
+	return texts
+}
+
+// openedPorts returns the ports that the units publish to all networks, and have not published so before.
+func openedPorts(texts []unprotect.Text) (opened []api.PublicPort) {
+	publicPorts := func(name unit.Name, text []byte) []string {
+		if !exposure.MayPublish(text) {
+			return nil
+		}
+		return exposure.PublicPorts(name, deploy.NewFile(name, "", text).Runs())
+	}
+	for _, t := range texts {
+		known := publicPorts(t.Name, t.Before)
+		for _, port := range publicPorts(t.Name, t.After) {
+			if !slices.Contains(known, port) {
+				text := fmt.Sprintf("%s of %s becomes public, whatever the machine's firewall says", port, t.Name)
+				opened = append(opened, api.PublicPort{Unit: t.Name, Port: port, Text: text})
+			}
+		}
+	}
+	return opened
+}
