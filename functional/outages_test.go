@@ -111,7 +111,7 @@ func TestStatusSeesWhatVisitorsSee(t *testing.T) {
 	c.must("m2", "nft", "delete table inet closed")
 
 	c.must("m1", "nft", "table inet shut { chain in { type filter hook input priority 0; "+
-		"iifname eth0 tcp dport 8080 drop; }; }")
+		"iifname eth0 tcp dport { 7428, 8080 } drop; }; }")
 	late.client.Timeout = 5 * time.Second
 	defer late.load(shopURL, 1)()
 	says(1, "shop.example.org may be down: every request through m2 fails: the proxy can't reach shop")
