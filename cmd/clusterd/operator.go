@@ -3,7 +3,6 @@ package main
 import (
 	"fmt"
 	"io"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -68,17 +67,7 @@ A unit may run any program as any user. So an operator has root access to the ma
 			fmt.Fprintf(stderr, "clusterd: note: %[1]s is an admin, the default: %[1]s may do everything, also take backups with all keys and secrets. "+
 				"For fewer rights: clusterctl operator revoke %[1]s, and make another certificate with --role viewer or --role operator\n", want.Name)
 		}
-		apis := id.APIs
-		if len(apis) == 0 { // before clusterd has run here
-			apis = []string{id.HostPort(c.APIPort)}
-		}
-		_, err = fmt.Fprintf(stdout, `%[1]s.crt, %[1]s.key and %[1]s-ca.crt written. Keep the key secret. Where they are used, in ~/.config/clusterctl/config:
-  [Cluster]
-  Endpoint=https://%[2]s
-  Cert=/root/%[1]s.crt
-  Key=/root/%[1]s.key
-  CA=/root/%[1]s-ca.crt
-`, want.Name, strings.Join(apis, ",https://"))
+		_, err = io.WriteString(stdout, want.Instructions(id, c.APIPort))
 		return err
 	})
 	return cmd

@@ -120,3 +120,18 @@ func IsStrict(ctx context.Context, socket string) (isStrict bool) {
 	})
 	return isStrict
 }
+
+// Instructions says how to use the files that [WriteOperator] has written on the machine id.
+func (o Operator) Instructions(id *Identity, apiPort int) string {
+	apis := id.APIs
+	if len(apis) == 0 { // before clusterd has run here
+		apis = []string{id.HostPort(apiPort)}
+	}
+	return fmt.Sprintf(`%[1]s.crt, %[1]s.key and %[1]s-ca.crt written. Keep the key secret. Where they are used, in ~/.config/clusterctl/config:
+  [Cluster]
+  Endpoint=https://%[2]s
+  Cert=/root/%[1]s.crt
+  Key=/root/%[1]s.key
+  CA=/root/%[1]s-ca.crt
+`, o.Name, strings.Join(apis, ",https://"))
+}
