@@ -36,12 +36,27 @@ func TestScriptsOfTheManual(t *testing.T) {
 	run(good, deploy, 0, `^deployed: release 1\n$`)
 	run(good, deploy, 0, `^unchanged\n$`)
 	run("ExecStart=sleep infinity\n", deploy, 2, `^invalid input: .*web.service:1`)
-	run(good, deploy+" --set blog", 5, `^refused: .*shop`)
+	run(good, deploy+" --set blog", 1, `^failed: .*belongs to the set shop`)
 	run(good+"MachineMetadata=region=mars\n", deploy, 6, `^not placeable: web.service\n$`)
-	run(good, deploy, 0, `^unchanged\n$`) // none of the three has changed anything
+	run(good, deploy, 0, `^unchanged\n$`) // none of these has changed anything
 	run(strings.Replace(good, "sleep infinity", "false", 1), deploy, 9, `^rolled back: web.service\n$`)
-	run(good, "clusterctl wait web --timeout 1m && "+deploy, 0, `^unchanged\n$`)
-	run(strings.Replace(good, "=2s", "=10min", 1)+"[Service]\nNice=1\n", "TIMEOUT=10s "+deploy, 124, `^timeout: release \d+ goes on\n$`)
+	c.ctl("wait", "web", "--timeout", "1m")
+	run(good, deploy, 0, `^unchanged\n$`)
+
+	// A viewer passes the dry run, and is refused the change.
+	c.must("m1", "sh", "-c", "cd /root && clusterd operator vera --role viewer")
+	writeFileBelow(t, dir, "shop/web.service", good+"[Service]\nNice=2\n")
+	if code, out := c.shell(dir, "tar -c shop deploy.sh | clusterctl lab shell m1 -- tar -x -C /root"); code != 0 {
+		t.Fatal(out)
+	}
+	const asViewer = " --endpoint https://10.77.0.11:7421 --cert vera.crt --key vera.key --ca vera-ca.crt"
+	out, code := c.on("m1", "sh", "-c", "cd /root && "+deploy+asViewer+" 2>/dev/null")
+	if code != 5 || !strings.HasPrefix(out, "refused: ") {
+		t.Errorf("as a viewer: exit code %d and %q, want 5 and a refusal", code, out)
+	}
+
+	slow := strings.Replace(good, "=2s", "=30s", 1) + "[Service]\nNice=1\n"
+	run(slow, "TIMEOUT=5s "+deploy, 124, `^timeout: release \d+ goes on\n$`)
 
 	run(good, "echo x | clusterctl secret set shop-key", 0, ``)
 	run(good, "tar -c shop | clusterctl volume import shop-data --machine m1", 0, ``)
