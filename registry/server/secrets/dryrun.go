@@ -24,6 +24,9 @@ func (h handlers) dryRunSetSecrets(r *handler.Request, given api.SecretValues) (
 		return nil, err
 	}
 	t, err := planValues(p, box, r.Caller, given, nil)
+	if err == nil {
+		err = t.checkConsent(r, p.View)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("set secret %s: %w", strings.Join(namesOf(given), ", "), err)
 	}

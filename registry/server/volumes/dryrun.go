@@ -16,6 +16,9 @@ func (h handlers) dryRunRemoval(r *handler.Request, _ api.None) error {
 		return err
 	}
 	v, err := h.findRemovable(r, p)
+	if err == nil {
+		err = checkConsentToRemove(r, p, v)
+	}
 	if err != nil || v.Replication == nil {
 		return err
 	}

@@ -138,6 +138,10 @@ func (h handlers) findRemovable(r *handler.Request, p *status.Snapshot) (api.Vol
 	return v, volumemove.CheckIdle(p, v)
 }
 
+func checkConsentToRemove(r *handler.Request, p *status.Snapshot, v api.Volume) error {
+	return unprotect.Check(r.Header, unprotect.In(p.View, unprotect.Change{Deleted: []api.Volume{v}}))
+}
+
 // namedVolumes are all volumes of a request for removal.
 func namedVolumes(r *handler.Request, v api.Volume) []string {
 	return slices.Sorted(slices.Values(append(r.URL.Query()["with"], v.Name)))
@@ -152,8 +156,7 @@ func (h handlers) removeVolume(r *handler.Request, _ api.None) error {
 	if err != nil {
 		return err
 	}
-	losses := unprotect.In(p.View, unprotect.Change{Deleted: []api.Volume{v}})
-	if err := unprotect.Check(r.Header, losses); err != nil {
+	if err := checkConsentToRemove(r, p, v); err != nil {
 		return err
 	}
 	if v.Replication != nil {

@@ -45,6 +45,9 @@ func AddUnprotectFlag(cmd *cobra.Command) {
 func (p *Program) BeginConsent(cmd *cobra.Command) {
 	p.consent.given, _ = cmd.Flags().GetBool("unprotect") // false without the flag
 	p.consent.yes, _ = cmd.Flags().GetBool("yes")
+	if isDryRun, _ := cmd.Flags().GetBool("dry-run"); isDryRun {
+		p.consent.yes = true // a dry run asks no question
+	}
 	review := func(ctx context.Context, u api.Unprotection) error { return p.AgreeTo(ctx, &u) }
 	cmd.SetContext(api.WithConsent(cmd.Context(), api.Consent{Given: p.consent.given, Review: review}))
 }
