@@ -12,6 +12,8 @@ type application struct {
 	name string
 	// service is the one that is moved, and whose machine fails. It has the volume.
 	service, volume string
+	// unit is the only unit file of an application without compose files. volume is then a whole name.
+	unit string
 	// peers are the other members of a store that replicates itself. Its volumes have no standbys.
 	peers []string
 	// leaderCheck is a script that succeeds only in the member that takes the writes. With it, the

@@ -1,6 +1,7 @@
 package functional
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -23,8 +24,7 @@ const electionMax = 15 * time.Second
 
 func (a *appTrial) deploy() {
 	if strings.Contains(a.readFile("compose.yaml"), "Route:") {
-		a.ctl("ingress", "enable", "--machines", strings.Join(a.servers, ","), "--address", appSiteAddress+"/24")
-		a.giveJudge("ingress.crt", a.ctl("ingress", "ca"))
+		a.enableIngress()
 	}
 	a.runs(0, "apply", "--yes", "compose.yaml")
 	a.startClients()
@@ -32,6 +32,11 @@ func (a *appTrial) deploy() {
 	a.agrees(a.judge.Setup, exitedWithZero)
 	a.agrees(a.works, exitedWithZero)
 	a.keepWriting()
+}
+
+func (a *appTrial) enableIngress() {
+	a.ctl("ingress", "enable", "--machines", strings.Join(a.servers, ","), "--address", appSiteAddress+"/24")
+	a.giveJudge("ingress.crt", a.ctl("ingress", "ca"))
 }
 
 // protect applies the directory, which adds compose.override.yaml.
@@ -58,14 +63,21 @@ func (a *appTrial) awaitStandbys() {
 	a.read(&all, "volume", "list", "-o", "json")
 	for _, v := range all {
 		if len(v.Replication.Standbys) > 0 || v.Name == a.volumeName() {
-			a.inSync(v.Name)
+			a.hasCopies(v.Name)
 		}
 	}
 }
 
-func (a *appTrial) volumeName() string { return a.name + "_" + a.volume }
+func (a *appTrial) volumeName() string {
+	if a.unit != "" {
+		return a.volume
+	}
+	return a.name + "_" + a.volume
+}
 
-func (a *appTrial) unitOf(service string) string { return a.name + "-" + service + ".service" }
+func (a *appTrial) unitOf(service string) string {
+	return cmp.Or(a.unit, a.name+"-"+service+".service")
+}
 
 func (a *appTrial) stateOf(service string) state {
 	return a.becomeActive(a.unitOf(service))[a.unitOf(service)]
@@ -74,7 +86,7 @@ func (a *appTrial) stateOf(service string) state {
 // crash kills all running services at once.
 func (a *appTrial) crash() {
 	var running []string
-	for _, u := range a.units(a.name + "-*") {
+	for _, u := range a.units(a.allUnits()) {
 		if slices.ContainsFunc(u.States, func(s state) bool { return s.Sub == "running" }) {
 			running = append(running, u.Name)
 		}
@@ -225,6 +237,10 @@ func (a *appTrial) claimsToSurvive(machine string) {
 		a.check(err)
 		seen := string(status.Survives.Losses)
 		isJudged := strings.Contains(seen, strconv.Quote(a.witness)) // its clients fit nowhere else
+		if a.unit != "" {                                            // the clients are no unit
+			seen = a.try("status").stdout
+			return seen, strings.Contains(seen, "the loss of any one machine")
+		}
 		return seen, isJudged && !strings.Contains(seen, strconv.Quote(machine))
 	})
 }

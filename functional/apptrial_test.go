@@ -1,6 +1,7 @@
 package functional
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -70,7 +71,7 @@ func (app application) goesThrough(t *testing.T, steps []appStep) {
 	defer func() {
 		if t.Failed() {
 			t.Log(a.try("status"), a.try("list-units"), a.try("events", "--lines=40"))
-			t.Log(a.try("journal", "--lines=60", app.name+"-*"))
+			t.Log(a.try("journal", "--lines=60", app.allUnits()))
 		}
 	}()
 	visitor := &sampledVisitor{host: "app.example.test", lastResult: func() error { return *a.lastWrite.Load() }}
@@ -94,7 +95,9 @@ func (app application) goesThrough(t *testing.T, steps []appStep) {
 }
 
 func (app application) boot(t *testing.T) *appTrial {
-	needs.Program(t, "debootstrap", "debootstrap")
+	if app.unit == "" {
+		needs.Program(t, "debootstrap", "debootstrap")
+	}
 	count := max(3, len(app.peers)+2) // a member needs a free machine to move to
 	if app.oneServer {
 		count = 1
@@ -106,13 +109,19 @@ func (app application) boot(t *testing.T) *appTrial {
 	a.witness = machines[count]
 	a.project = filepath.Join(t.TempDir(), app.name)
 	a.check(os.CopyFS(a.project, os.DirFS(filepath.Join("apps", app.name))))
-	a.writeFile(".env", appVariables)
 	a.ctl("machine", "cordon", a.witness)
+	if app.unit != "" {
+		return a
+	}
+	a.writeFile(".env", appVariables)
 	for _, found := range imageLine.FindAllStringSubmatch(a.readFile("compose.yaml"), -1) {
 		a.publish(found[1], a.image(found[1]))
 	}
 	return a
 }
+
+// allUnits is a pattern for the units of the application.
+func (app application) allUnits() string { return cmp.Or(app.unit, app.name+"-*") }
 
 var imageLine = regexp.MustCompile(`image: (\S+)`)
 
@@ -146,15 +155,20 @@ func (a *appTrial) publish(reference string, image v1.Image) {
 // startClients starts their container, which needs the application's network.
 func (a *appTrial) startClients() {
 	a.publish("clients:1", a.image("clients:1"))
-	for _, file := range []string{"judging.py", a.name + "/judge.py"} {
-		text, err := os.ReadFile("apps/" + file)
-		a.check(err)
-		a.giveJudge(filepath.Base(file), string(text))
-	}
+	a.giveJudgeFiles(a.name)
 	files := map[string]string{"compose.yaml": fmt.Sprintf(judgeProject, a.witness, a.name), ".env": appVariables}
 	a.ctl("machine", "uncordon", a.witness)
 	a.ctl("apply", "--yes", a.dir(files))
 	a.ctl("machine", "cordon", a.witness)
+}
+
+// giveJudgeFiles brings the judge of an application's directory to the witness.
+func (a *appTrial) giveJudgeFiles(dir string) {
+	for _, file := range []string{"judging.py", dir + "/judge.py"} {
+		text, err := os.ReadFile("apps/" + file)
+		a.check(err)
+		a.giveJudge(filepath.Base(file), string(text))
+	}
 }
 
 func (a *appTrial) giveJudge(name, text string) {
@@ -177,6 +191,9 @@ func (a *appTrial) startJudge() *apps.Judge {
 		context.AfterFunc(ctx, func() { _ = errors.Join(requests.Close(), answers.Close()) })
 		var stderr strings.Builder
 		argv := []string{"sh", "-c", "exec nsrun exec -i $(nsrun ps -q) python3 judging.py"} // the only container
+		if a.unit != "" {
+			argv[2] = "cd /srv/judge; " + strings.ReplaceAll(appVariables, "\n", " ") + "exec python3 judging.py"
+		}
 		code, err := a.lab.Shell(ctx, a.witness, argv, stdin, stdout, &stderr)
 		if ctx.Err() == nil {
 			a.Errorf("the judge has ended: exit code %d, %v: %s", code, err, &stderr)
