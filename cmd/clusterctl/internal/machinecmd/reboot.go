@@ -179,7 +179,7 @@ func planReboots(ctx context.Context, p *cli.Program, client *api.Client, machin
 		if err != nil {
 			return fmt.Errorf("machine reboot: %w", err)
 		}
-		plan.Reboots = append(plan.Reboots, plannedReboot{output.MachineName(m), whatif.PlacementOf(prospect, names)})
+		plan.Sequence = append(plan.Sequence, plannedReboot{output.MachineName(m), whatif.PlacementOf(prospect, names)})
 		moves, stops := rebootOf(m.ID, prospect, names, arrived)
 		fmt.Fprintf(p.Stdout, "%d. %s: %s\n", i+1, output.MachineName(m), moves)
 		for _, line := range stops {

@@ -34,7 +34,7 @@ type additionResult struct {
 // rebootPlan has the reboots in their order.
 type rebootPlan struct {
 	cli.Facts
-	Reboots []plannedReboot `json:"reboots"`
+	Sequence []plannedReboot `json:"reboots"`
 }
 
 type plannedReboot struct {
