@@ -174,3 +174,25 @@ func TestCheck(t *testing.T) {
 		}
 	}
 }
+
+// A unit goes on using the volume of its StateDirectory= after it has lost Copies=.
+func TestJudgeStateVolume(t *testing.T) {
+	service := func(dir, keys string) []byte {
+		return []byte("[Service]\nExecStart=/bin/shop\nStateDirectory=" + dir + "\n[X-Cluster]\n" + keys + "\n")
+	}
+	for _, tt := range []struct {
+		before, after []byte
+		want          string
+	}{
+		{service("shop", "Copies=2"), service("shop", ""), "standby: ends a standby of state.shop"},
+		{service("shop", "Backup=daily"), service("shop", ""), "backups: ends the backups of state.shop"},
+		{service("shop", ""), service("other", ""), "data: abandons the data of state.shop"},
+		{service("shop", ""), service("shop", "Copies=2"), ""},
+	} {
+		c := changeOf(t, tt.before, tt.after)
+		c.Volumes.Stored["state.shop"] = forecast.Stored{}
+		if got := judged(c); got != tt.want {
+			t.Errorf("from\n%sto\n%sgot %q, want %q", tt.before, tt.after, got, tt.want)
+		}
+	}
+}

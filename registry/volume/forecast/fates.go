@@ -17,8 +17,8 @@ type Fate struct {
 
 // Fates returns the fate of each volume that units name before or after a change, sorted by name.
 func Fates(c Change) (fates []Fate) {
-	before := layoutOf(c.Before).volumes
-	after := layoutOf(c.After).volumes
+	before := layoutOf(withStateVolumes(c.Before, c.Stored)).volumes
+	after := layoutOf(withStateVolumes(c.After, c.Stored)).volumes
 	names := slices.AppendSeq(slices.Collect(maps.Keys(before)), maps.Keys(after))
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
