@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 
 	"github.com/clusterd/clusterd/agent/hook/volumes/carry"
 	"github.com/clusterd/clusterd/agent/runtime/store"
@@ -47,11 +48,14 @@ func (s *Store) discardDirectory(volume string) error {
 	return s.StateDirs.Remove(volume, dir)
 }
 
+// isData is false for the entry that a new ext4 file system has.
+func isData(e os.DirEntry) bool { return e.Name() != "lost+found" }
+
 // receiveDirectory puts a directory in place on a unit's new machine. An error is worth another attempt.
 func (s *Store) receiveDirectory(ctx context.Context, in carry.Delivery, archive io.Reader) (carry.Receipt, error) {
 	if _, notOnlyDirectory := s.StateDirs.Find(in.Volume); notOnlyDirectory != nil {
 		dir, _ := s.StateDirs.Resolve(in.Volume) // a link that leads nowhere is refused below
-		if entries, _ := os.ReadDir(dir); len(entries) > 0 {
+		if entries, _ := os.ReadDir(dir); slices.ContainsFunc(entries, isData) {
 			return carry.Receipt{IsShared: true}, nil
 		}
 		return carry.Receipt{Refusal: notOnlyDirectory.Error()}, nil
