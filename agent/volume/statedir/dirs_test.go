@@ -100,3 +100,21 @@ func TestWhoUsesADirectory(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlySharersLetADirectoryBecomeAVolume(t *testing.T) {
+	d := Dirs{Root: t.TempDir()}
+	must(t, d.NoteUser("shop.service", []string{"state.shop"}))
+	for places, loses := range map[string]bool{
+		"state.shop /var/lib/shop /var/lib/shop/images": false,
+		"state.shop2 /var/lib/shop2":                    false,
+		"/var/lib":                                      false,
+		"state.shop..images /var/lib/shop/images":       true,
+		"/var/lib/shop":                                 true,
+		"/var/lib/private/shop/images":                  true,
+	} {
+		must(t, d.NoteUser("other.service", strings.Fields(places)))
+		if err := d.CheckOnlySharers("state.shop"); (err != nil) != loses {
+			t.Errorf("beside a unit with %s: %v", places, err)
+		}
+	}
+}

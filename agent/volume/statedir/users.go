@@ -60,6 +60,21 @@ func (d Dirs) CheckLeft(volume string) error {
 	return err
 }
 
+// CheckOnlySharers returns an error if a unit of the machine writes into a volume's directory, and would
+// not get the volume. It would lose its open files, and find the others only while a sharer runs.
+func (d Dirs) CheckOnlySharers(volume string) error {
+	notes, err := d.notes()
+	isInside := func(place string) bool { return isWithin(place, volume) }
+	for _, u := range slices.Sorted(maps.Keys(notes)) {
+		if slices.ContainsFunc(notes[u], isInside) && !slices.Contains(notes[u], volume) {
+			dir, _ := unit.StateDirectoryOf(volume)
+			const format = "%s also writes in %s, and would lose its files; give it the same StateDirectory=, or another place"
+			return fmt.Errorf(format, u, dir)
+		}
+	}
+	return err
+}
+
 // IsNamed says that a unit of the machine writes to a volume's directory, or to one inside or above it.
 func (d Dirs) IsNamed(volume string) (bool, error) {
 	notes, err := d.notes()

@@ -37,6 +37,7 @@ func (d *dataset) bringInState(volume string, p host.Pool) error {
 	if d.next.Load().GetUnwanted() {
 		return errStaysPlain
 	}
+	err = cmp.Or(err, d.host.StateDirs.CheckOnlySharers(volume))
 	if err := cmp.Or(err, d.keeper.checkNoContainer(volume), os.RemoveAll(coming)); err != nil {
 		return err
 	}
