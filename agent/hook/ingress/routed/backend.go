@@ -41,6 +41,8 @@ type file struct {
 	socket    unit.Name // empty: it has none
 	contained bool      // nsrun runs it, or holds its network
 	hasData   bool      // it may migrate that before it listens
+
+	machinePorts []uint16 // see declaredMachinePorts
 }
 
 // fileOf returns nil for a unit without Route=, or with only redirects.
@@ -52,6 +54,7 @@ func fileOf(u hook.Unit, isNsrun func(string) bool) *file {
 	f := &file{name: u.Name, hash: unit.HashOf(u.Source), text: u.File, options: &o, contained: len(o.Networks) > 0}
 	f.socket, _ = u.File.Socket(u.Name)
 	f.hasData = u.MayHaveData()
+	f.machinePorts = f.declaredMachinePorts()
 	for _, command := range u.File.Values("Service", "ExecStart") {
 		_, verb, _ := hook.NsrunVerb(command.Text, isNsrun)
 		f.contained = f.contained || verb == "run"

@@ -157,7 +157,7 @@ func (h *Hook) Expose(u unit.Name, now hook.Run) (hook.Route, bool) {
 	}
 	if !now.Starting && r.active.IsZero() {
 		r.active = time.Now()
-		r.settle(h.relay(u, h.find(r.file, h.sockets[r.socket])))
+		r.settle(h.relay(u, h.judgeRivals(r, h.find(r.file, h.sockets[r.socket]))))
 		hook.Signal(h.wake)
 	}
 	route := r.route
@@ -295,7 +295,7 @@ func (h *Hook) lookAgain(r *run) (changed bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.runs[r.name] == r {
-		f = h.relay(r.name, f)
+		f = h.relay(r.name, h.judgeRivals(r, f))
 	}
 	return r.settle(f)
 }
