@@ -36,10 +36,10 @@ func (s *Store) giveDirectory(ctx context.Context, volume string, step calls.Ste
 	return fmt.Errorf("the step %q is not known", step)
 }
 
-// discardDirectory leaves a directory that is a link or has a mount, or that another unit names.
+// discardDirectory leaves a directory that is a link or has a mount, or that another unit or program uses.
 func (s *Store) discardDirectory(volume string) error {
 	dir, notOnlyDirectory := s.StateDirs.Find(volume)
-	if dir == "" || notOnlyDirectory != nil {
+	if dir == "" || notOnlyDirectory != nil || s.StateDirs.ProcessWithin(volume) != 0 {
 		return nil
 	}
 	if isNamed, err := s.StateDirs.IsNamed(volume); isNamed || err != nil {
@@ -62,6 +62,9 @@ func (s *Store) receiveDirectory(ctx context.Context, in carry.Delivery, archive
 	}
 	if user := s.StateDirs.ActiveWithin(in.Volume); user != "" {
 		return carry.Receipt{Refusal: string(user) + " uses that directory there"}, nil
+	}
+	if pid := s.StateDirs.ProcessWithin(in.Volume); pid != 0 {
+		return carry.Receipt{Refusal: fmt.Sprintf("the process %d uses that directory there", pid)}, nil
 	}
 	kept, err := s.StateDirs.Install(in.Mount, in.Bytes, func(dir string) error {
 		return extract(ctx, dir, archive, false)
