@@ -196,3 +196,23 @@ func TestJudgeStateVolume(t *testing.T) {
 		}
 	}
 }
+
+func TestJudgeStateDirectory(t *testing.T) {
+	service := func(dir, keys string) []byte {
+		return []byte("[Service]\nExecStart=/bin/shop\nStateDirectory=" + dir + "\n[X-Cluster]\n" + keys + "\n")
+	}
+	for _, tt := range []struct {
+		before, after []byte
+		want          string
+	}{
+		{service("shop", ""), service("other", ""), "data: abandons the data of /var/lib/shop"},
+		{service("shop/eu", ""), service("shop", ""), ""},
+		{service("shop", ""), service("shop", "Copies=2"), ""},
+		{service("shop", ""), service("shop", "Data=fresh"), ""},
+		{service("shop", "Data=fresh"), service("other", "Data=fresh"), ""},
+	} {
+		if got := judged(changeOf(t, tt.before, tt.after)); got != tt.want {
+			t.Errorf("from\n%sto\n%sgot %q, want %q", tt.before, tt.after, got, tt.want)
+		}
+	}
+}

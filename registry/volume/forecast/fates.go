@@ -4,6 +4,9 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
+
+	"github.com/clusterd/clusterd/unit"
 )
 
 // Fate is what a change does to the safety of one volume.
@@ -16,6 +19,7 @@ type Fate struct {
 }
 
 // Fates returns the fate of each volume that units name before or after a change, sorted by name.
+// The state directories that the change abandons follow.
 func Fates(c Change) (fates []Fate) {
 	before := layoutOf(withStateVolumes(c.Before, c.Stored)).volumes
 	after := layoutOf(withStateVolumes(c.After, c.Stored)).volumes
@@ -33,7 +37,40 @@ func Fates(c Change) (fates []Fate) {
 			Reductions:  reductionsOf(name, was, is),
 		})
 	}
+	return append(fates, abandonedDirectories(c)...)
+}
+
+// abandonedDirectories returns the fate of each StateDirectory= that is no volume, and loses its last unit.
+func abandonedDirectories(c Change) (fates []Fate) {
+	var kept []string
+	for _, u := range c.After {
+		for _, d := range u.directories {
+			path, _ := u.Name.Expand(d.path) // unit.File.Directories has tried that
+			kept = append(kept, path)
+		}
+		kept = append(kept, stateDirectoriesOf(u, u.Volumes)...)
+	}
+	for _, u := range c.Before {
+		for _, path := range stateDirectoriesOf(u, u.possible) {
+			_, isVolume := c.Stored[unit.StateVolume(path)]
+			covers := func(dir string) bool { return strings.HasPrefix(path+"/", dir+"/") }
+			if !isVolume && !slices.ContainsFunc(kept, covers) {
+				fates = append(fates, Fate{Volume: path, IsAbandoned: true})
+			}
+		}
+	}
 	return fates
+}
+
+// stateDirectoriesOf returns the paths that some of a unit's volumes stand for.
+func stateDirectoriesOf(u Unit, volumes []string) (paths []string) {
+	for _, written := range volumes {
+		name, _ := u.Name.Expand(written) // unit.File.Volumes has tried that
+		if path, isState := unit.StateDirectoryOf(name); isState {
+			paths = append(paths, path)
+		}
+	}
+	return paths
 }
 
 // keepsItsCopies is also true of a volume that no unit names any more.
