@@ -48,7 +48,6 @@ func openPlainShop(c *cluster) *plainShop {
 	files := c.dir(map[string]string{"shop.service": shopUnit})
 	c.check(os.WriteFile(filepath.Join(files, "shop"), program, 0o755))
 	c.ctl("secret", "set", "backup", c.file("backup.env", "RESTIC_REPOSITORY=/var/backups/repo\nRESTIC_PASSWORD=horse\n"))
-	c.allow("8080/tcp")
 	c.ctl("ingress", "enable")
 	c.ctl("apply", "--yes", "--set", "shop", files)
 	return &plainShop{orderStore: c.orderStore("shop"), files: files}
@@ -79,8 +78,12 @@ func (s *plainShop) hasAllOrders(after string) {
 func (s *plainShop) hasLeft(machine string) {
 	s.Helper()
 	s.eventually("the shop runs on another machine than "+machine, recoveryLimit, func() (string, bool) {
-		on := s.becomeActive("shop.service")["shop.service"].Hostname
-		return on, on != machine
+		all := s.units("shop.service")
+		if len(all) != 1 || len(all[0].States) != 1 {
+			return summary(all), false
+		}
+		now := all[0].States[0]
+		return summary(all), now.Active == "active" && now.Hostname != machine
 	})
 }
 

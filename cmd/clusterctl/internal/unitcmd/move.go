@@ -23,9 +23,9 @@ func NewMove(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "move UNIT MACHINE",
 		Short: "Move a unit to a machine, once",
-		Long: `Move a unit to a machine, and wait until it runs there. It starts there while it still
-stops on the old machine. If the machine can't take the unit, nothing changes and the
-reasons are printed.
+		Long: `Move a unit to a machine, and wait until it runs there. It stops on the old machine
+first, unless it has UpdateOrder=start-first. If the machine can't take the unit, nothing
+changes and the reasons are printed.
 
 The unit may move again later. To tie it to a machine, write MachineID= into its file.`,
 		Example: "  clusterctl move web@3 m2",
