@@ -137,6 +137,7 @@ clusterd example prints one with all settings.`,
 	root.Flags().BoolVar(&o.check, "check-config", false, "print the effective settings and their sources, and exit")
 	root.AddCommand(initCommand(&o, stdout), joinCommand(&o, stdout), operatorCommand(&o, stdout, stderr), restoreCommand(&o, stdout, stderr), recoverCommand(&o, stdout), findCommand(&o, stdout), namesCommand(&o, stderr), versionCommand(stdout), volumeCommand(stdout),
 		serviceCommand(stdout, stderr), pathsCommand(stdout), announceCommand(), freezeCommand(stderr), backupJobCommand(stdout), exampleCommand(stdout), firewallFilesCommand(), manual.Command())
+	root.AddCommand(mountStateCommand(stderr))
 	return root
 }
 

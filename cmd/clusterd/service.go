@@ -57,6 +57,14 @@ func announceCommand() *cobra.Command {
 	}
 }
 
+// mountStateCommand is the process of the services that put volumes in the place of state directories.
+func mountStateCommand(stderr io.Writer) *cobra.Command {
+	return &cobra.Command{
+		Use: node.MountStateVerb + " VERB VOLUME", Short: "attach or detach a state directory", Hidden: true,
+		RunE: func(_ *cobra.Command, args []string) error { return node.ServeMountState(args, stderr) },
+	}
+}
+
 // freezeCommand is the process of the service to which units with replicated volumes are bound.
 func freezeCommand(stderr io.Writer) *cobra.Command {
 	return &cobra.Command{

@@ -43,8 +43,6 @@ func (a *app) volume(args []string) error {
 			}
 			return err
 		})
-	case "attach", "detach":
-		return a.mountState(verb, args)
 	case "inspect":
 		return a.inspectVolumes(args)
 	case "prune":

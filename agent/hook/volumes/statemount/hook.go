@@ -32,8 +32,8 @@ CollectMode=inactive-or-failed
 Type=oneshot
 RemainAfterExit=yes
 Slice=system.slice
-ExecStart=%[1]s volume attach %%i
-ExecStop=%[1]s volume detach %%i
+ExecStart=%[1]s ` + Verb + ` attach %%i
+ExecStop=%[1]s ` + Verb + ` detach %%i
 `
 
 const (
@@ -48,7 +48,6 @@ type Config struct {
 	Volumes *store.Dir
 	UnitDir string // where the agent writes unit files
 	DropIn  string // the name of its drop-ins
-	Nsrun   string
 }
 
 // Hook is made by New. It must come after the hook that waits for replicated volumes.
@@ -135,7 +134,11 @@ func (h *Hook) writeMounter(u hook.Unit) error {
 		return nil
 	}
 	file := filepath.Join(h.UnitDir, string(statedir.Mounter))
-	text := fmt.Appendf(nil, mounterText, h.Nsrun)
+	program, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	text := fmt.Appendf(nil, mounterText, program)
 	if has, _ := os.ReadFile(file); bytes.Equal(has, text) { // one that can't be read is written again
 		return nil
 	}

@@ -76,7 +76,7 @@ func (d *daemon) hooks(env hook.Env) hook.List {
 		program.New(env, program.Config{Dir: unitbundle.ProgramsDir, Pull: puller, Tool: peers.NewTool(d.NsrunPath)}),
 		statemount.New(env, statemount.Config{
 			Dirs: statedir.System(), Volumes: d.containers,
-			UnitDir: d.driver.UnitDir(), DropIn: agent.DropInName, Nsrun: d.NsrunPath,
+			UnitDir: d.driver.UnitDir(), DropIn: agent.DropInName,
 		}),
 	}
 }
