@@ -141,8 +141,9 @@ func isClusterLabel(label string) bool {
 }
 
 // ownName matches the names that clusterd gives to its services. A test compares it with the source.
-var ownName = lazy.Regexp(`^clusterd-(announce|backup|check|cluster|confirm|copies|exec|guard|image|ingress|join|` +
-	`lab|names|notify|overlay|paths|ports|provider|pull|resolved|stop|try|tunnel|verify|volume|web|wg|worker)\b`)
+var ownName = lazy.Regexp(`^clusterd-(announce|backends|backup|check|cluster|confirm|copies|exec|guard|image|` +
+	`ingress|join|lab|names|notify|overlay|paths|ports|provider|pull|resolved|stop|to|try|` +
+	`tunnel|verify|volume|web|wg|worker)\b`)
 
 // checkOwnPrefix warns of a name that clusterd does not use yet.
 func (c *checker) checkOwnPrefix(line int, name string) {

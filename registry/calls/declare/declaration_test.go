@@ -56,7 +56,7 @@ func FuzzCanonical(f *testing.F) {
 		if again, err := d.Canonical(); err != nil || again != d {
 			t.Fatalf("%q is read back as %q, %v", d, again, err)
 		}
-		if got := (List{[]Declaration{d}}).Meaning(d.Kind, name); (got == "") != (meaning == "") {
+		if got := (List{Declarations: []Declaration{d}}).Meaning(d.Kind, name); (got == "") != (meaning == "") {
 			t.Fatalf("%q means %q", d, got)
 		}
 	})

@@ -140,7 +140,7 @@ func TestRemovedMachineIsCutOff(t *testing.T) {
 	store := etcd.NewStore(conn, d.id.KeyPrefix)
 	now, err := store.Range(t.Context(), registry.Single(registry.ClusterKey))
 	must(t, err)
-	files := store.Watch(t.Context(), registry.Prefix(registry.FilesPrefix), now.Revision)
+	files := store.Watch(t.Context(), registry.Single(registry.FilesPrefix+"before"), now.Revision)
 	write := func(key string) {
 		t.Helper()
 		_, err := control.store.Commit(t.Context(), nil, []registry.Op{{Key: key}})
