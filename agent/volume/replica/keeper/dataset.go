@@ -117,6 +117,7 @@ func (d *dataset) run(ctx context.Context) {
 		}
 		d.host.Yield(d.name)
 		o := *d.next.Load()
+		d.noteRunningVolumes(o)
 		d.follow(ctx, o)
 		d.tendHolds(ctx, o)
 		d.tendBarrier()

@@ -23,7 +23,7 @@ type holds struct {
 	starters []string           // of the order from which the report is
 	lastErr  string             // why the notes were not written
 
-	wasRunning map[string]bool // by volume: a container had it when the order with Backup= arrived
+	wasRunning map[string]bool // by volume: a unit had it when the order with Backup= arrived
 }
 
 // holdPhase is how far the question is whether a new volume needs a restore.
@@ -55,7 +55,7 @@ type holdFacts struct {
 	accepted    bool  // somebody has chosen it as it is
 	isNew       bool  // no unit has written to it, and it was not restored
 	ordered     bool  // it is to have backups
-	strict      bool  // the cluster is strict, and no container was running with the volume
+	strict      bool  // the cluster is strict, and no unit was running with the volume
 	knownUnixMs int64 // its latest backup, by the cluster's record
 	lookup      lookupResult
 }
@@ -154,7 +154,6 @@ func (d *dataset) tendHolds(ctx context.Context, o order) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	h := &d.holds
-	h.wasRunning = d.runningVolumes(o)
 	if !d.serves || !d.mayHold(o) {
 		*h = holds{wasRunning: h.wasRunning}
 		return

@@ -55,8 +55,12 @@ func TestNextHold(t *testing.T) {
 
 // withBackups orders backups whose secret is missing. The cluster knows a backup of each named volume.
 func (r *rig) withBackups(known ...string) (secretFile string) {
-	dir := r.TempDir()
 	r.a.inUse = true
+	return r.orderBackups(known...)
+}
+
+func (r *rig) orderBackups(known ...string) (secretFile string) {
+	dir := r.TempDir()
 	r.tell(func(o *registry.Dataset) {
 		o.Backup, o.LastBackups = &registry.BackupOrder{Unit: dir, Secret: "backup", Calendars: []string{"daily"}}, map[string]int64{}
 		for _, volume := range known {
@@ -140,24 +144,29 @@ func TestOnlyAUnitThatWasRunningStartsDuringASlowLookup(t *testing.T) {
 	dir := t.TempDir()
 	must(t, os.WriteFile(dir+"/restic", []byte(missingRestic), 0o700))
 	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
-	for _, wasRunning := range []bool{false, true} {
+	for _, c := range []struct{ hasContainer, hasUnit bool }{
+		{false, false}, // the volume is left from earlier
+		{true, true},
+		{false, true}, // the update has stopped the container before the order arrives
+	} {
 		withRig(t, func(r *rig) {
 			answer := make(chan struct{})
 			defer close(answer)
 			hangs := func(http.ResponseWriter, *http.Request) { <-answer }
 			r.a.keeper.control = api.Within("control", http.HandlerFunc(hangs))
 			must(r.T, os.MkdirAll(r.a.Store.VolumeEntry("data"), 0o700))
-			if wasRunning {
+			if c.hasContainer {
 				r.a.runContainer("data")
 			}
-			secret := r.withBackups()
+			r.a.inUse = c.hasUnit
+			secret := r.orderBackups()
 			must(r.T, os.WriteFile(secret, []byte("RESTIC_PASSWORD=horse\nRESTIC_REPOSITORY="+dir+"/none"), 0o600))
 			r.a.runContainer()
 			r.until("the lookup holds the volume", func() bool { return r.a.Store.IsHeld("data") })
 			r.pass(lookupRestartWait + 2*roundEvery)
 			warning := r.a.report("data").Holds.GetUnchecked()["data"]
-			if held := r.a.Store.IsHeld("data"); held == wasRunning || held != (warning == "") {
-				r.Errorf("was running: %v; held: %v; warning: %q", wasRunning, held, warning)
+			if held := r.a.Store.IsHeld("data"); held == c.hasUnit || held != (warning == "") {
+				r.Errorf("%+v: held: %v; warning: %q", c, held, warning)
 			}
 		})
 	}

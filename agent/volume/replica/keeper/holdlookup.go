@@ -11,6 +11,7 @@ import (
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/agent/volume/replica/restic"
 	"github.com/clusterd/clusterd/registry/backoff"
+	"github.com/clusterd/clusterd/unit"
 )
 
 const (
@@ -64,22 +65,34 @@ func errNoAnswerIn(wait time.Duration) error {
 	return fmt.Errorf("the repository did not answer in %v", wait)
 }
 
-// runningVolumes returns the next value of holds.wasRunning. It looks once for each volume, before the
-// report that has its containers stopped for the move into the pool.
-func (d *dataset) runningVolumes(o order) map[string]bool {
+// noteRunningVolumes sets holds.wasRunning. It looks once for each volume, before the order is followed.
+func (d *dataset) noteRunningVolumes(o order) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	known := d.holds.wasRunning
+	d.holds.wasRunning = nil
 	if o.GetBackup() == nil || !d.isHolder(o) {
-		return nil
+		return
 	}
-	running := map[string]bool{}
+	d.holds.wasRunning = map[string]bool{}
 	for _, volume := range o.Volumes {
-		was, isKnown := d.holds.wasRunning[volume]
+		was, isKnown := known[volume]
 		if !isKnown && !exists(d.holdFile(volume)) { // the container of a held volume only waits
-			var inUse *inUseError
-			was = errors.As(d.keeper.checkNoContainer(volume), &inUse)
+			was = d.isRunningWith(o, volume)
 		}
-		running[volume] = was
+		d.holds.wasRunning[volume] = was
 	}
-	return running
+}
+
+// isRunningWith also counts a unit that is between two runs: the update that brings Backup= may stop
+// its container before the order arrives. A new unit becomes a user only after the order is followed.
+func (d *dataset) isRunningWith(o order, volume string) bool {
+	writes := func(u unit.Name) bool { return !unit.MakesVolume(u) }
+	if o.inUse && slices.ContainsFunc(o.users, writes) && exists(d.keeper.store.VolumeEntry(volume)) {
+		return true
+	}
+	var inUse *inUseError
+	return errors.As(d.keeper.checkNoContainer(volume), &inUse)
 }
 
 // beginLookups asks each repository once for all the volumes whose lookups are due.
