@@ -151,6 +151,7 @@ func prospect(o placement.Outcome) api.Prospect {
 	p := api.Prospect{Moves: slices.Grow([]api.Move(nil), len(o.Moves))}
 	for _, m := range o.Moves {
 		move := api.Move{Unit: m.Unit, From: m.From, To: m.To, Reason: m.Reason, Standby: m.Standby}
+		move.SharedPort = m.SharedPort
 		for _, d := range m.DataLeft {
 			move.DataLeft = append(move.DataLeft, api.Directory(d))
 		}

@@ -7,6 +7,7 @@ import (
 	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/executable"
+	"github.com/clusterd/clusterd/unit/routeports"
 )
 
 // class is shared by units that ask for the same things. A million instances of
@@ -43,6 +44,7 @@ type class struct {
 	replicaOf  unit.Name
 	membership Membership
 	executable executable.Need
+	routePorts routeports.Claim
 }
 
 // wants are the part of a Unit that makes its class.
@@ -64,12 +66,13 @@ type wants struct {
 	replicaOf  unit.Name
 	membership Membership
 	executable executable.Need
+	routePorts routeports.Claim
 }
 
 func (u Unit) wants() wants {
 	fronts := u.Name == unit.IngressAddress && len(u.Options.Addresses()) > 0
 	return wants{u.Options, u.Systemd, u.Needs, u.Ports, u.Source, u.Requires, u.Volumes, u.Devices,
-		u.Set, u.Unbounded, fronts, u.Protected, u.Features, u.ReplicaOf, u.Membership, u.Executable}
+		u.Set, u.Unbounded, fronts, u.Protected, u.Features, u.ReplicaOf, u.Membership, u.Executable, u.RoutePorts}
 }
 
 // key identifies a class. Line numbers and warnings are not part of it.
@@ -99,7 +102,8 @@ func (w wants) key(to []byte) []byte {
 	to = appendAddresses(appendTexts(to, w.volumes), floatsOf(o))
 	to = append(appendTexts(appendTexts(to, w.devices), o.HostPaths()), flag(len(o.HostPaths()) > 0 && o.Replication().Copies > 0))
 	to = append(appendText(to, w.executable.Path), flag(w.executable.InState))
-	for _, p := range w.ports {
+	to = append(appendInt(to, len(w.routePorts.Ports)), flag(w.routePorts.IsExclusive))
+	for _, p := range slices.Concat(w.routePorts.Ports, w.ports) {
 		to = appendText(appendText(to, p.Protocol), p.Address)
 		to = appendInt(appendInt(to, int(p.Number)), int(p.Last))
 	}
@@ -155,6 +159,7 @@ func (c *Cluster) classOf(w wants) *class {
 		k.features = w.features
 		k.membership = w.membership
 		k.executable = w.executable
+		k.routePorts = w.routePorts
 		k.ofHost = w.protected.with(w.features)
 		k.set, k.unbounded, k.fronts = w.set, w.unbounded, w.fronts
 		k.devices, k.protected, k.replicaOf = w.devices, w.protected, w.replicaOf

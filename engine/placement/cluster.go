@@ -10,6 +10,7 @@ import (
 	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/executable"
+	"github.com/clusterd/clusterd/unit/routeports"
 )
 
 // Unit is what placement knows of a unit.
@@ -24,6 +25,8 @@ type Unit struct {
 	// the ports that nothing else on its machine may have.
 	Needs unit.Resources
 	Ports []unit.Port
+	// RoutePorts are the ports of its machine to which its routes lead.
+	RoutePorts routeports.Claim
 	// Set is the set whose limit it counts against, and Unbounded says of which resources it
 	// may use more than Needs.
 	Set       string

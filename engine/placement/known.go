@@ -89,6 +89,7 @@ func (u *member) asUnit(overlay bool) Unit {
 	to.Features = k.features
 	to.Membership = k.membership
 	to.Executable = k.executable
+	to.RoutePorts = k.routePorts
 	if u.more != nil {
 		to.Unfit, to.Running, to.MoveTo = u.more.unfit, u.more.running, u.more.moveTo
 	}

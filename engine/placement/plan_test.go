@@ -121,6 +121,10 @@ func addUnit(t testing.TB, c *Cluster, since registry.Revision, name string, wor
 		case "port":
 			n := uint16(number(t, arg))
 			u.Ports = append(u.Ports, unit.Port{Protocol: "tcp", Number: n, Last: n})
+		case "routed", "listens":
+			n := uint16(number(t, arg))
+			u.RoutePorts.Ports = append(u.RoutePorts.Ports, unit.Port{Protocol: "tcp", Number: n, Last: n})
+			u.RoutePorts.IsExclusive = words[0] == "listens"
 		case "least":
 			u.Options.MinAvailable.Count = int(number(t, arg))
 		case "wish":

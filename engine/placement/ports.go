@@ -21,7 +21,7 @@ func simplePort(p unit.Port) (portKey, bool) {
 
 // occupy notes a unit's ports on a machine, or takes that back.
 func (c *Cluster) occupy(u *member, m *machine, by int) {
-	if len(u.class.ports) == 0 {
+	if !u.class.hasPorts() {
 		return
 	}
 	if by > 0 {
@@ -56,7 +56,7 @@ func (c *Cluster) countPorts(u *member, m *machine, by int) {
 // wants, by name, each with the port.
 func (c *Cluster) portsTaken(u *member, m *machine) []portTaken {
 	var found []portTaken
-	if len(u.class.ports) == 0 {
+	if !u.class.hasPorts() {
 		return nil
 	}
 	for _, other := range m.listening {
@@ -89,5 +89,5 @@ func portClash(a, b *member) (unit.Port, bool) {
 			}
 		}
 	}
-	return unit.Port{}, false
+	return routeClash(a, b)
 }

@@ -221,7 +221,7 @@ func (r *refusals) rivals() {
 // On many machines it is said of all of them at once, without the units.
 func (r *refusals) neighbours() {
 	c, u := r.c, r.u
-	if c.victims.empty() && len(u.class.ports) == 0 {
+	if c.victims.empty() && !u.class.hasPorts() {
 		return
 	}
 	var all [2][]problemOn

@@ -273,7 +273,7 @@ func (s *search) free(slot int32) bool {
 		return false
 	}
 	k, m := s.u.class, s.c.bySlot[slot]
-	return (len(k.ports) == 0 || len(s.c.portsTaken(s.u, m)) == 0) && len(s.c.lacks(s.u, m, amounts{})) == 0
+	return (!k.hasPorts() || len(s.c.portsTaken(s.u, m)) == 0) && len(s.c.lacks(s.u, m, amounts{})) == 0
 }
 
 // eachAt visits those at one level that suit.

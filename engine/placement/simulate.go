@@ -42,6 +42,8 @@ type Move struct {
 	Reason   string
 	DataLeft []Directory // that stay behind
 	Standby  []string    // its volumes whose standby copies take over from a lost machine
+	// SharedPort says which port another unit may have on its new machine; empty: none.
+	SharedPort string
 }
 
 // Pending is a unit that would not be where it should be.
@@ -336,7 +338,10 @@ func (t *trial) compare(reasons map[unit.Name]string, refused map[unit.Name][]Re
 	for name, was := range t.units {
 		to := t.c.PlacedOn(name)
 		if from := was.placedOn(); !slices.Equal(from, to) {
-			o.Moves = append(o.Moves, Move{Unit: name, From: from, To: to, Reason: reasons[name], DataLeft: t.left[name], Standby: t.c.takenOver(name)})
+			o.Moves = append(o.Moves, Move{
+				Unit: name, From: from, To: to, Reason: reasons[name], DataLeft: t.left[name],
+				Standby: t.c.takenOver(name), SharedPort: t.c.sharedPort(name),
+			})
 		}
 		if said := refused[name]; len(said) > 0 || t.c.Unit(name).Wanted && len(to) == 0 {
 			o.Pending = append(o.Pending, Pending{Unit: name, On: to, Refusals: said, Text: t.c.Explain(said)})

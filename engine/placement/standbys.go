@@ -35,7 +35,7 @@ func (c *Cluster) crowding(m *machine, units ...*member) int {
 	mayExclude := !c.conflicts.empty() || !c.victims.empty()
 	for _, u := range units {
 		wanted.add(u.class.need(m))
-		mayExclude = mayExclude || len(u.class.ports) > 0
+		mayExclude = mayExclude || u.class.hasPorts()
 	}
 	if !mayExclude && wanted == (amounts{}) {
 		return 0
@@ -58,14 +58,22 @@ func (c *Cluster) crowding(m *machine, units ...*member) int {
 }
 
 // drawback ranks a machine that suits some units; 0 is best. A follower that is left behind weighs
-// more than a standby, which can be replaced. Another member of their store weighs most.
+// more than a standby, which can be replaced. Another member of their store weighs more, and
+// a unit that may have their port most.
 func (s *search) drawback(m *machine, leftBehind int, units ...*member) int {
 	crowding := s.c.crowding(m, units...)
 	if crowding > 0 && s.spared == nil {
 		s.spared = m
 	}
-	const memberWeight = 1 << 16
-	return memberWeight*len(s.c.membersBeside(m, units...)) + 2*leftBehind + crowding
+	const (
+		memberWeight = 1 << 16
+		rivalWeight  = 1 << 24
+	)
+	weight := memberWeight*len(s.c.membersBeside(m, units...)) + 2*leftBehind + crowding
+	if _, hasRival := rivalOn(m, units...); hasRival {
+		weight += rivalWeight
+	}
+	return weight
 }
 
 // sparing completes the reason for the machine that the last search has found.

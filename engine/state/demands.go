@@ -13,6 +13,7 @@ import (
 	"github.com/clusterd/clusterd/unit/bundle"
 	"github.com/clusterd/clusterd/unit/container"
 	"github.com/clusterd/clusterd/unit/executable"
+	"github.com/clusterd/clusterd/unit/routeports"
 )
 
 // Demands is what a unit's file asks of machines.
@@ -28,6 +29,7 @@ type Demands struct {
 	replicaOf  unit.Name
 	features   feature.Set
 	executable executable.Need
+	routePorts routeports.Claim
 }
 
 // ApplyTo adds to what placement knows of a unit what its file asks.
@@ -36,13 +38,14 @@ func (a Demands) ApplyTo(to *placement.Unit) {
 	to.Devices, to.Unbounded, to.ReplicaOf = a.devices, a.Unbounded, a.replicaOf
 	to.Features = a.features
 	to.Executable = a.executable
+	to.RoutePorts = a.routePorts
 }
 
 // DemandsIn is what placement has of a unit's file.
 func DemandsIn(u placement.Unit) Demands {
 	return Demands{
 		u.Options, u.Needs, u.Ports, u.Requires, u.Volumes, u.Devices, u.Unbounded, u.ReplicaOf, u.Features,
-		u.Executable,
+		u.Executable, u.RoutePorts,
 	}
 }
 
@@ -156,6 +159,7 @@ func (p Parsed) Demands(name unit.Name) (Demands, error) {
 		features:  feature.AskedBy(feature.Unit{Name: name, File: p.Runs, Options: &options}),
 
 		executable: executable.Of(p.Runs, name, &options),
+		routePorts: routeports.Of(p.Runs, name, &options),
 	}, nil
 }
 

@@ -68,6 +68,8 @@ type Move struct {
 	DataLeft []Directory `json:"dataLeft,omitempty"`
 	// Standby are its volumes whose standby copies take over, without the writes that they lack.
 	Standby []string `json:"standby,omitempty"`
+	// SharedPort says that another unit uses a port of its new machine that it needs, too.
+	SharedPort string `json:"sharedPort,omitempty"`
 }
 
 // Directory is a directory of a machine that a unit writes to.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/routeports"
 )
 
 // claims are the things that two running units can't both have.
@@ -47,6 +48,11 @@ func (t texts) claims(name unit.Name, state *registry.UnitState) claims {
 		}
 	}
 	options, _ := runs.Options(name)
+	if routed := routeports.Of(runs, name, &options); routed.IsExclusive {
+		for _, p := range routed.Ports {
+			c.ports[p] = true
+		}
+	}
 	for _, address := range options.Addresses() {
 		c.names["address "+address.Addr().String()] = true
 	}

@@ -1,6 +1,7 @@
 package sets
 
 import (
+	"cmp"
 	"fmt"
 	"iter"
 	"maps"
@@ -21,7 +22,7 @@ const (
 )
 
 // cluster is a registry with the set shop. Its units are written as "web 2 after:db -p:80:80; db 1":
-// a name, a version, and any of job, after:UNIT, requires:UNIT, name:NAME, nsrun's FLAG:VALUE, and
+// a name, a version, and any of job, after:UNIT, requires:UNIT, name:NAME, listens:PORT, nsrun's FLAG:VALUE, and
 // the states done, failed, stopped, again and keep, which asks for no target.
 type cluster struct {
 	t       testing.TB
@@ -60,7 +61,7 @@ func (c *cluster) read(units string) (all []Wanted) {
 			continue
 		}
 		w := Wanted{Name: unit.Name(words[0] + ".service"), State: &registry.UnitState{Target: registry.Target_LAUNCHED, Set: "shop"}}
-		var order, service, flags, options string
+		var order, service, flags, options, program string
 		for _, word := range words[2:] {
 			switch key, value, _ := strings.Cut(word, ":"); key {
 			case "job":
@@ -73,6 +74,9 @@ func (c *cluster) read(units string) (all []Wanted) {
 				options = "[X-Cluster]\nName=" + value + "\n"
 			case "address":
 				options = "[X-Cluster]\nAddress=" + value + "\n"
+			case "listens": // a plain service with replicated state
+				program = "/usr/bin/shop\nStateDirectory=" + words[0]
+				options = "[X-Cluster]\nCopies=2\nRoute=shop.example.org port=" + value + "\n"
 			case "done":
 				w.State.Finished = true
 			case "failed":
@@ -87,7 +91,8 @@ func (c *cluster) read(units string) (all []Wanted) {
 				flags += key + " " + value + " "
 			}
 		}
-		text := fmt.Appendf(nil, "#%s\n[Unit]\n%s[Service]\n%sExecStart=/usr/bin/nsrun run %simage\n%s", words[1], order, service, flags, options)
+		program = cmp.Or(program, "/usr/bin/nsrun run "+flags+"image")
+		text := fmt.Appendf(nil, "#%s\n[Unit]\n%s[Service]\n%sExecStart=%s\n%s", words[1], order, service, program, options)
 		c.records[registry.FileKey(unit.HashOf(text))] = text
 		w.State.Version, all = &registry.UnitVersion{File: string(unit.HashOf(text))}, append(all, w)
 	}
@@ -192,6 +197,7 @@ func TestSteps(t *testing.T) {
 		{"a port is given up first", "a 1 -p:80:80", "b 1 -p:80:81", "a 1> stops; b >1 after a"},
 		{"also one on a single address", "a 1 -p:10.0.0.1:80:80", "b 1 -p:80:80", "a 1> stops; b >1 after a"},
 		{"and a floating address", "a 1 address:192.0.2.5/24", "b 1 address:192.0.2.5/24", "a 1> stops; b >1 after a"},
+		{"and one that a route leads to", "a 1 listens:80", "b 1 listens:80", "a 1> stops; b >1 after a"},
 		{"another port is not", "a 1 -p:80:80", "b 1 -p:81:80", "b >1; a 1>"},
 		{"a volume", "a 1 -v:data:/d", "b 1 -v:data:/e", "a 1> stops; b >1 after a"},
 		{"that of a .volume file", "d-volume 1 -v:data:/d; a 1 requires:d-volume", "d-volume 1 -v:data:/d; b 1 requires:d-volume", "d-volume; a 1> stops; b >1 after a"},

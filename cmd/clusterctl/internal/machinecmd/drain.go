@@ -48,7 +48,7 @@ stays in force until clusterctl machine restore.` + cli.MachineLong,
 		if err := guard.Machines(cmd.Context(), "drain", args, machines); err != nil {
 			return err
 		}
-		noteDataLeft(cmd.Context(), p, client, drained(machines))
+		noteDrawbacks(cmd.Context(), p, client, drained(machines))
 		noteTiedInstances(cmd.Context(), p, client, machines)
 		whatif.NoteDrainedHolders(cmd.Context(), p, client, machines)
 		whatif.NotePauses(cmd.Context(), p, client, machines...)

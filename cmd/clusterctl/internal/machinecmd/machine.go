@@ -232,12 +232,12 @@ func orPreview(p *cli.Program, dry *bool, scenario func([]api.Machine) api.Scena
 	})
 }
 
-// noteDataLeft warns of the units that move away from their directories in a scenario.
-func noteDataLeft(ctx context.Context, p *cli.Program, client *api.Client, s api.Scenario) {
+// noteDrawbacks warns of the units that move away from their directories, or to a used port, in a scenario.
+func noteDrawbacks(ctx context.Context, p *cli.Program, client *api.Client, s api.Scenario) {
 	prospect, _ := client.Simulate(ctx, s) // status shows them afterwards in any case
 	for _, m := range prospect.Moves {
-		if left := whatif.DataLeft(m); left != "" {
-			p.Note("clusterctl: warning: %s moves%s", m.Unit, left)
+		if drawbacks := whatif.Drawbacks(m); drawbacks != "" {
+			p.Note("clusterctl: warning: %s moves%s", m.Unit, drawbacks)
 		}
 	}
 }

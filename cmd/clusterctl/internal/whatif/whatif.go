@@ -51,7 +51,7 @@ func prospectLines(prospect api.Prospect, machines []api.Machine) []string {
 		case len(m.To) == 0:
 			nowhere[string(m.Unit)] = words(m.From)
 		case len(m.From) == 0:
-			lines = append(lines, fmt.Sprintf("Unit %s would be placed on %s%s", m.Unit, words(m.To), DataLeft(m)))
+			lines = append(lines, fmt.Sprintf("Unit %s would be placed on %s%s", m.Unit, words(m.To), Drawbacks(m)))
 		case len(m.From) > 1 || len(m.To) > 1:
 			if off := without(m.From, m.To); len(off) > 0 {
 				lines = append(lines, fmt.Sprintf("Unit %s would leave %s", m.Unit, words(off)))
@@ -60,7 +60,7 @@ func prospectLines(prospect api.Prospect, machines []api.Machine) []string {
 				lines = append(lines, fmt.Sprintf("Unit %s would come to %s", m.Unit, words(on)))
 			}
 		default:
-			lines = append(lines, fmt.Sprintf("Unit %s would move from %s to %s%s", m.Unit, words(m.From), words(m.To), DataLeft(m)+standby(m, prospect.Lags, prospect.Confirmed)))
+			lines = append(lines, fmt.Sprintf("Unit %s would move from %s to %s%s", m.Unit, words(m.From), words(m.To), Drawbacks(m)+standby(m, prospect.Lags, prospect.Confirmed)))
 		}
 	}
 	for _, u := range prospect.Pending {
@@ -89,11 +89,15 @@ func without(all, some []registry.MachineID) []registry.MachineID {
 	return slices.DeleteFunc(slices.Clone(all), func(m registry.MachineID) bool { return slices.Contains(some, m) })
 }
 
-// DataLeft continues a sentence about a move with the directories that stay behind; empty if none does.
-func DataLeft(m api.Move) string {
+// Drawbacks continues a sentence about a move with the directories that stay behind, and with a port
+// that may be in use; empty if there are none.
+func Drawbacks(m api.Move) string {
 	text := ""
 	for _, d := range m.DataLeft {
 		text += fmt.Sprintf("; %s%s on %s", registry.ReasonLeavesData, d.Path, d.Hostname)
+	}
+	if m.SharedPort != "" {
+		text += "; " + m.SharedPort + ", and only one program can listen there"
 	}
 	return text
 }
