@@ -39,6 +39,7 @@ var notTyped = map[string]string{
 	"adding":       "it needs fresh servers and a laptop; TestThreeCommands and TestMachineAdd… follow it",
 	"rented":       "it needs machines behind NAT; TestRentedServer… follow it",
 	"scripts":      "it has only scripts; TestScriptsOfTheManual runs them",
+	"protection":   "it has only rules; TestStandbyOutlastsAccidentsAndDownMakesALastBackup tries them",
 
 	"first-cluster": "it begins with fresh servers and a laptop; TestTutorial types it",
 }

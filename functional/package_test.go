@@ -167,10 +167,15 @@ func (c *cluster) keepsPodmansUnits(machine string) {
 func (c *cluster) removePackages(now string, names []string, was string) {
 	c.must("m3", "systemd-run", "--quiet", "--unit=stays", "--service-type=notify", "--property=NotifyAccess=exec", "nsrun", "run", "--name=stays", "busybox", "sleep", "100000")
 	c.ctl("start", c.file("pinned.service", sleeper("")+"\n[X-Cluster]\nMachineID=m3\n"))
-	states := c.becomeActive(append(names, "pinned.service")...)
+	const global = "hello-then.service"
+	single := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return name == global })
+	states := c.becomeActive(append(single, "pinned.service")...)
 	said := c.must("m3", "sh", "-c", "dpkg --remove nsrun-docker clusterd 2>&1")
 	if !strings.Contains(said, "go on until somebody stops them") || !strings.Contains(said, "will run twice") {
 		c.Errorf("removed, and said only\n%s", said)
+	}
+	if strings.Contains(said, global) {
+		c.Errorf("a global unit never runs twice on a machine, but the removal said\n%s", said)
 	}
 	for name, s := range states {
 		runsTwice := s.Hostname == "m3" && name != "pinned.service"
