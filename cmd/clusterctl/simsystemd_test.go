@@ -190,8 +190,11 @@ func (j *simJournal) Write(line []byte) (int, error) {
 
 func (j *simJournal) Entries(_ context.Context, r api.JournalRequest, w io.Writer) error {
 	j.mu.Lock()
-	entries := j.entries
+	entries := slices.Clone(j.entries)
 	j.mu.Unlock()
+	if r.Reverse {
+		slices.Reverse(entries)
+	}
 	for _, entry := range entries {
 		if slices.ContainsFunc(r.Fields, func(fields []string) bool { return hasFields(entry, fields) }) {
 			if err := json.NewEncoder(w).Encode(entry); err != nil {
