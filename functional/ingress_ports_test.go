@@ -84,8 +84,11 @@ func (p twoPorts) staysPublic(change func()) {
 func TestRoutesWithTheirOwnPorts(t *testing.T) {
 	p := newTwoPorts(t, "ports")
 	plan := p.deploy(9000, 9001)
-	if strings.Count(plan, "becomes public") != len(twoPortSites) || strings.Count(plan, "can be bypassed") != 2 {
+	if strings.Count(plan, ".org becomes public") != len(twoPortSites) || strings.Count(plan, "can be bypassed") != 2 {
 		t.Errorf("want the public routes, and the ways to published and plain:\n%s", plan)
+	}
+	if strings.Count(plan, "of published.service becomes public") != 2 {
+		t.Errorf("want both published ports:\n%s", plan)
 	}
 	p.servesAll()
 	p.staysPublic(func() {
