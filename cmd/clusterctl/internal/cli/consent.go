@@ -56,6 +56,20 @@ func (p *Program) BeginConsent(cmd *cobra.Command) {
 // and otherwise warns, or refuses for a strict cluster. It mentions no loss twice, so a command that has
 // a plan calls it before its first step. The caller puts its verb before the error.
 func (p *Program) AgreeTo(ctx context.Context, u *api.Unprotection) error {
+	return p.agreeTo(ctx, u, false)
+}
+
+// AgreeToUnforeseen is [Program.AgreeTo] for losses that arise while the command runs. The user did not
+// know them when typing --unprotect, so a terminal gets the question despite that flag.
+func (p *Program) AgreeToUnforeseen(ctx context.Context, u *api.Unprotection) error {
+	return p.agreeTo(ctx, u, true)
+}
+
+func (p *Program) mayAsk() bool {
+	return !p.consent.yes && !p.isEmbedded && output.IsTerminal(os.Stdin)
+}
+
+func (p *Program) agreeTo(ctx context.Context, u *api.Unprotection, isUnforeseen bool) error {
 	if u == nil {
 		return nil
 	}
@@ -66,9 +80,10 @@ func (p *Program) AgreeTo(ctx context.Context, u *api.Unprotection) error {
 	if len(texts) == 0 {
 		return nil
 	}
-	mayAsk := !c.yes && !p.isEmbedded && output.IsTerminal(os.Stdin)
+	mayAsk := p.mayAsk()
+	isCovered := c.given && !(mayAsk && isUnforeseen)
 	switch {
-	case c.given, !mayAsk && !u.Strict:
+	case isCovered, !mayAsk && !u.Strict:
 		for _, text := range texts {
 			p.Warn("this " + text)
 		}

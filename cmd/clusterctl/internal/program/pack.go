@@ -29,7 +29,7 @@ type Program struct {
 	Size Size
 	// LeftOut are the files of version control and of editors in the directory.
 	LeftOut []string
-	// Private are the files that other users may not read here, but may on the machines.
+	// Private are the files and directories that other users may not read here, but may on the machines.
 	Private []string
 
 	source  Source
@@ -108,6 +108,7 @@ func (p *Program) add(root fs.FS, name string, info fs.FileInfo) error {
 	if err := p.count(name, info); err != nil {
 		return err
 	}
+	p.notePrivate(name, info)
 	switch mode := info.Mode(); {
 	case mode.IsDir():
 		return p.addDirectory(root, name)
@@ -120,9 +121,6 @@ func (p *Program) add(root fs.FS, name string, info fs.FileInfo) error {
 	h.Size = info.Size()
 	if isExecutable(info) {
 		h.Mode = 0o555
-	}
-	if info.Mode()&0o004 == 0 {
-		p.Private = append(p.Private, "./"+name)
 	}
 	p.entries = append(p.entries, entry{h, info})
 	return nil

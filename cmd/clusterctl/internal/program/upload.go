@@ -40,6 +40,9 @@ func Plan(ctx context.Context, p *cli.Program, client *api.Client, programs []*P
 	if err != nil {
 		return u, err
 	}
+	if err := checkPrivate(ctx, p, client, programs, has.Images); err != nil {
+		return u, err
+	}
 	for _, program := range programs {
 		isDue := slices.ContainsFunc(u.due, func(other *Program) bool { return other.Image == program.Image })
 		if isDue || slices.ContainsFunc(has.Images, program.isKeptAs) {

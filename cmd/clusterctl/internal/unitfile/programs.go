@@ -70,9 +70,7 @@ func (d *Source) packProgram(root fs.FS, n container.BundledFile, named []contai
 	}
 	p.Arch = arch
 	d.programs = append(d.programs, p)
-	if n.Use == container.WorkingDirectory {
-		d.warnOfDirectory(n, p)
-	}
+	d.warnOfProgram(n, p)
 	return nil
 }
 
@@ -107,13 +105,12 @@ func hintAtDirectory(root fs.FS, n container.BundledFile, named []container.Bund
 	return err
 }
 
-func (d *Source) warnOfDirectory(n container.BundledFile, p *program.Program) {
+func (d *Source) warnOfProgram(n container.BundledFile, p *program.Program) {
 	warn := func(what, fix string) { d.warn(d.locate(unit.SyntaxError{Line: n.Line, What: what, Fix: fix})) }
 	if len(p.LeftOut) > 0 {
 		warn("left out, as files of version control or of an editor: "+phrase.SomeOf(p.LeftOut), "rename one that the service needs")
 	}
 	if len(p.Private) > 0 {
-		warn("every user of the unit's machines will be able to read "+phrase.SomeOf(p.Private),
-			"move confidential data to a secret, and allow the rest with chmod o+r")
+		warn(program.Exposure(p.Private))
 	}
 }
