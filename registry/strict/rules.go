@@ -23,6 +23,8 @@ type rule struct {
 func table() []rule {
 	return []rule{
 		{"unprotect", "a plan that ends a protection or abandons data needs --unprotect", nil},
+		{"private-files", "a program with files that others can't read is not uploaded", nil},
+		{"origins", "files from another repository or path replace a set's units only with --set", nil},
 		{"ports", "a newly published port needs an address, such as 127.0.0.1, or 0.0.0.0 for everybody", portFindings},
 		{"backups", "a new volume with Backup= waits until its repository can be read", nil},
 		{"guards", "a command exits with 10 if an ingress machine has not confirmed the guards of routes", nil},

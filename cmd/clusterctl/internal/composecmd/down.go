@@ -33,7 +33,8 @@ With -v, their named and anonymous volumes are deleted, with all copies and snap
 with Backup= gets a last backup first. External volumes, paths such as ./data, and volumes that
 another unit has used stay.
 
-The command asks only if it would end backups, a standby or a guard; see clusterctl help protection.`,
+The command asks only if it would end backups, a standby or a guard, or if the project came from
+another git repository; see clusterctl help protection.`,
 		Example: "  clusterctl compose down\n  clusterctl compose down -v --dry-run",
 	}
 	volumes := cmd.Flags().BoolP("volumes", "v", false, "also delete their named and anonymous volumes")
@@ -46,8 +47,10 @@ The command asks only if it would end backups, a standby or a guard; see cluster
 		if *volumes && len(d.Files) == 0 {
 			return cli.UsageError("compose down: only the compose file says which volumes are external, so -v needs it; go to the project's directory, or add -f FILE")
 		}
-		c.warnOfOtherOrigin(ctx, d)
 		if err := d.checkOrigin(ctx); err != nil {
+			return err
+		}
+		if err := c.checkRepository(ctx, d); err != nil {
 			return err
 		}
 		if !*dry && !*interrupt {

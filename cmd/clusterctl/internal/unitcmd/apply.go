@@ -47,7 +47,8 @@ waits for its turn. See clusterctl help releases.
 Units remember the set they belong to. Its name is that of the directory, or the one
 that --set gives. Units of another set are refused. Unless --set names the set, so is a
 directory that shares no unit with it, and a removal from another git repository or
-path than the set came from. Single unit files destroy nothing, unless --set is given.
+path than the set came from; a strict cluster also refuses a changed unit from there.
+Single unit files destroy nothing, unless --set is given.
 
 With --as, the directory runs as a separate copy, such as staging: its units, volumes,
 networks and secrets get that name as a prefix. Further directories are overlays, which

@@ -50,7 +50,7 @@ func (a *application) agreeToLosses(ctx context.Context, yes, dry bool) error {
 		return nil
 	}
 	if err := a.p.AgreeTo(ctx, a.checked.Unprotects); err != nil {
-		return fmt.Errorf("apply: %w", err)
+		return fmt.Errorf("apply: %w", a.adviseOnSet(err))
 	}
 	return nil
 }

@@ -20,6 +20,8 @@ type releaser struct {
 	origin     *api.SetOrigin // that the release records
 	isSetNamed bool           // by --set
 
+	otherSetFlag string // that chooses another set, if the origin can't show whether this one is meant
+
 	interrupt     bool
 	needsSnapshot bool
 	checked       *api.DryRun // nil: the cluster was not asked about data, or refuses the plan

@@ -16,10 +16,10 @@ import (
 )
 
 // A set is named after its directory, so shop/deploy and blog/deploy mean the same set, and the plan
-// for one of them removes the units of the other. The set's origin tells them apart.
+// for one of them removes or replaces the units of the other. The set's origin tells them apart.
 
-// checkTakeover refuses a plan that removes units of a set from another origin, and chooses the origin
-// that the release records. A set keeps its origin until the user names the set.
+// checkTakeover stops a plan that removes or replaces units of a set from another origin, and chooses the
+// origin that the release records. A set keeps its origin until the user names the set.
 func (a *application) checkTakeover(ctx context.Context, set deploy.Set, args []string) error {
 	if a.set == nil || !a.hasWork() {
 		return nil
@@ -29,6 +29,7 @@ func (a *application) checkTakeover(ctx context.Context, set deploy.Set, args []
 		here = setorigin.Find(ctx, dir)
 	}
 	recorded := setorigin.Recorded(*a.set)
+	other, same := a.setAdvice(set)
 	isEmpty := len(a.members) == 0 // its units were destroyed one by one
 	switch {
 	case set.Named || isEmpty:
@@ -36,18 +37,42 @@ func (a *application) checkTakeover(ctx context.Context, set deploy.Set, args []
 		return nil
 	case !here.Differs(ctx, recorded):
 		a.origin = new(here.Completed(recorded))
+		if here.Origin.Path == "" || recorded.Path == "" {
+			a.otherSetFlag = other
+		}
 		return nil
 	}
 	a.origin = &recorded
 	difference := fmt.Sprintf("the set %s came from %s, but these files come from %s",
 		set.Name, setorigin.Describe(recorded), setorigin.Describe(here.Origin))
-	other, same := a.setAdvice(set)
-	if removed := a.removedUnits(); len(removed) > 0 {
-		const format = "apply: %s, and would remove %s; nothing was changed; give them a set of their own: %s; to replace that set: %s"
-		return cli.Failure(api.ExitRefused, format, difference, phrase.SomeOf(removed), other, same)
+	fix := fmt.Sprintf("give them a set of their own: %s; to replace that set: %s", other, same)
+	if removed := a.unitsWith(deploy.Remove); len(removed) > 0 {
+		const format = "apply: %s, and would remove %s; nothing was changed; %s"
+		return cli.Failure(api.ExitRefused, format, difference, phrase.SomeOf(removed), fix)
+	}
+	replaced := a.unitsWith(deploy.Replace)
+	if len(replaced) > 0 {
+		difference += ", and would replace " + phrase.SomeOf(replaced)
 	}
 	a.p.Warn(fmt.Sprintf("%s; if they are another application, use %s; if the set has moved, use %s", difference, other, same))
+	if len(replaced) == 0 {
+		return nil
+	}
+	hazard := cli.Hazard{What: difference, Fix: fix, Question: "The set may be another application. Replace it?"}
+	if err := a.p.CheckHazard(ctx, a.client, hazard); err != nil {
+		return fmt.Errorf("apply: %w", err)
+	}
 	return nil
+}
+
+// adviseOnSet adds to a refusal for lost protections that the files may be meant for another set. Its own
+// advice, --unprotect, would then destroy the other application.
+func (a *application) adviseOnSet(err error) error {
+	if a.otherSetFlag == "" || api.IDOf(err) != api.Unprotects {
+		return err
+	}
+	const format = "%s; but if these files are another application, give them a set of their own: %s"
+	return api.Unprotects.Errorf(format, err, a.otherSetFlag)
 }
 
 // setAdvice returns the flags that choose another set, and those that name this one.
@@ -79,9 +104,9 @@ func (a *application) originDirectory(args []string) string {
 	return filepath.Dir(args[0])
 }
 
-func (a *application) removedUnits() (names []unit.Name) {
+func (a *application) unitsWith(action deploy.Action) (names []unit.Name) {
 	for _, s := range a.plan {
-		if s.Action == deploy.Remove {
+		if s.Action == action {
 			names = append(names, s.Name)
 		}
 	}
@@ -91,7 +116,7 @@ func (a *application) removedUnits() (names []unit.Name) {
 // warnOfRemovals warns if the plan removes at least half of the set. A template and its instances
 // count once, so fewer instances are no reason.
 func (a *application) warnOfRemovals() {
-	removed := a.removedUnits()
+	removed := a.unitsWith(deploy.Remove)
 	goes := make(map[unit.Name]bool, len(removed))
 	for _, name := range removed {
 		goes[name] = true
