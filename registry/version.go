@@ -3,6 +3,7 @@ package registry
 import (
 	"cmp"
 	"maps"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -93,12 +94,30 @@ func AddVersion(u *Unit, v *UnitVersion) {
 		next.Number = kept[0].Number + 1
 	}
 	kept = append([]*UnitVersion{next}, kept...)
+	kept = spareUndone(kept)
 	if len(kept) > VersionsMax {
 		kept[VersionsMax-1].FirstUnixMs = firstUnixMs(kept)
 	}
 	u.History = kept[:min(len(kept), VersionsMax)]
 	u.File, u.Number, u.Images, u.Secrets = next.File, next.Number, next.Images, next.Secrets
 	u.AllowUnknown, u.VerifiedBy, u.NeedsSystemd = next.AllowUnknown, next.VerifiedBy, next.NeedsSystemd
+}
+
+// spareUndone makes room in a history whose oldest version was undone by an automatic rollback, if the
+// text has not been changed since. The ingress keeps that version's guards, so new images and secrets must
+// not push it out. The oldest of these repetitions of the present text goes in its place.
+func spareUndone(kept []*UnitVersion) []*UnitVersion {
+	isOtherText := func(v *UnitVersion) bool { return v.File != kept[0].File }
+	if len(kept) <= VersionsMax || !isOtherText(kept[len(kept)-1]) {
+		return kept
+	}
+	const repeatsMin = 3 // the present version, the one to go back to, and one to spare
+	repeats := slices.IndexFunc(kept, isOtherText)
+	wasChosen := func(v *UnitVersion) bool { return isOtherText(v) && v.Failed == "" && !v.Unsettled }
+	if repeats < repeatsMin || kept[repeats].Failed == "" || slices.ContainsFunc(kept, wasChosen) {
+		return kept
+	}
+	return slices.Delete(kept, repeats-1, repeats)
 }
 
 // FirstSubmitted returns since when a unit has had its name; zero if that is not known. The time

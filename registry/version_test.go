@@ -69,6 +69,35 @@ func TestAddVersion(t *testing.T) {
 	}
 }
 
+// New images and secrets must not push out the failed version, whose guards the ingress keeps.
+func TestAddVersionKeepsWhatARollbackHasUndone(t *testing.T) {
+	for _, test := range []struct{ name, before, want string }{
+		{"a failed text stays", "a F a", "aaaaaaaaaF"},
+		{"with the text that it superseded", "a U F a", "aaaaaaaaFU"},
+		{"and a failed text before it", "a F a F a", "aaaaaaaFaF"},
+		{"a text that was changed on purpose ends that", "b F b a", "aaaaaaaaaa"},
+		{"a text that was only unsettled goes", "a U a", "aaaaaaaaaa"},
+	} {
+		u := &Unit{}
+		for i, file := range strings.Fields(test.before + strings.Repeat(" a", 2*VersionsMax)) {
+			AddVersion(u, &UnitVersion{File: file, SubmittedUnixMs: int64(i + 1)})
+			if i > 0 && u.History[1].File == "F" {
+				u.History[1].Failed = "it exited"
+			}
+			if i > 0 && u.History[1].File == "U" {
+				u.History[1].Unsettled = true
+			}
+		}
+		var got string
+		for _, v := range u.History {
+			got += v.File
+		}
+		if first := FirstSubmitted(u).UnixMilli(); got != test.want || first != 1 {
+			t.Errorf("%s: got %s since %d, want %s since 1", test.name, got, first, test.want)
+		}
+	}
+}
+
 // TestNextEpoch: epochs rise from one restore to the next, also from the same backup.
 func TestNextEpoch(t *testing.T) {
 	now := time.Date(2026, 12, 1, 0, 0, 0, 0, time.UTC)
