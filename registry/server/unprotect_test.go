@@ -120,3 +120,25 @@ func TestWaitingReleaseEndsOnlyTheAgreedProtections(t *testing.T) {
 		}
 	}
 }
+
+func TestPlanReportsTheEndOfAGuardThatARollbackHasKept(t *testing.T) {
+	for kept, want := range map[string]string{
+		"a.s.example" + fromOffice:                       "ends the guard allow=192.0.2.0/24 of a.s.example",
+		"a.s.example; a.s.example/admin password=admins": "ends the guard password=admins of a.s.example/admin",
+	} {
+		r := guardedRig(t)
+		r.mustApplyAll(webRoutes("a.s.example"), webRoutes(kept), webRoutes("a.s.example"))
+		r.editRecord("shop-web.service", func(u *registry.Unit) { u.History[1].Failed = "it exited" })
+		r.put(registry.StrictKey, &registry.Strict{})
+		err := errOf(r.client.Apply(r.ctx, webRoutes("a.s.example port=81")))
+		if api.IDOf(err) != api.Unprotects || !strings.Contains(err.Error(), want) {
+			t.Errorf("the next text: got %v, want %q", err, want)
+		}
+		err = errOf(r.client.Apply(r.ctx, shopRuns("shop-door.service", shopRoutes("a.s.example/admin/x"))))
+		if api.IDOf(err) != api.Unprotects {
+			t.Errorf("another unit's route below %q: got %v", kept, err)
+		}
+		pin := api.Change{Name: "shop-web.service", Images: map[string]string{"busybox": pushedDigest(1)}}
+		r.mustApplyAll(onlyChange(pin), webRoutes(kept+" port=81"))
+	}
+}

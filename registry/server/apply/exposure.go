@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 
 // checkExposure notes the routes that the steps open, and refuses what would open one for a moment.
@@ -110,7 +111,11 @@ type routedUnits struct {
 func (rs *routedUnits) add(name unit.Name, record *registry.Unit) {
 	file := fileInForce(record)
 	key := claimedFile{name.Prefix(), file}
-	if _, standIn := name.StandsInFor(); standIn || name.IsTemplate() || rs.done[key] {
+	if _, standIn := name.StandsInFor(); standIn || name.IsTemplate() {
+		return
+	}
+	kept := rs.p.KeptRules(name, record)
+	if rs.done[key] && len(kept) == 0 {
 		return
 	}
 	text := rs.want.text(rs.p.View, file)
@@ -125,7 +130,18 @@ func (rs *routedUnits) add(name unit.Name, record *registry.Unit) {
 		}
 	}
 	if len(u.Rules) > 0 {
+		u.Rules = withKeptRules(u.Rules, kept)
 		rs.units = append(rs.units, u)
 	}
 	rs.done[key] = len(u.Rules) == 0 || !perInstance().Match(descriptionLine().ReplaceAll(text, nil))
+}
+
+// withKeptRules returns a unit's rules as the ingress has them: with the guards that it has kept through an
+// automatic rollback. The unit's next text ends these, unless it has them too.
+func withKeptRules(rules []route.Rule, kept []status.KeptRule) []route.Rule {
+	for _, k := range kept {
+		isReplaced := func(r route.Rule) bool { return r.Route == k.Route }
+		rules = append(slices.DeleteFunc(slices.Clone(rules), isReplaced), k.Rule)
+	}
+	return rules
 }
