@@ -22,8 +22,8 @@ type kept struct {
 }
 
 // Keep returns the text for a rollback: the earlier one, with the guards, confirm=, Copies= and Backup=
-// of the present one. keeps names what was added; without any, the text is the earlier one. If the
-// two differ in nothing else, it is the present one.
+// of the present one, and no lower DataMax=. keeps names what was added; without any, the text is the
+// earlier one. If the two differ in nothing else, it is the present one.
 //
 // A protection that would make the earlier text invalid is left out, and so remains a loss for [Judge].
 func Keep(name unit.Name, present, earlier []byte) (text []byte, keeps []string) {
@@ -40,7 +40,8 @@ func Keep(name unit.Name, present, earlier []byte) (text []byte, keeps []string)
 	old := settingsOf(then)
 	text = earlier
 	section := keptHeader
-	for _, k := range []kept{keepCopies(now, old), keepBackups(now, old), keepRoutes(now, old)} {
+	limit := keepLimit(now, old, limitOf(name, today), limitOf(name, then))
+	for _, k := range []kept{keepCopies(now, old), keepBackups(now, old), limit, keepRoutes(now, old)} {
 		if len(k.lines) == 0 {
 			continue
 		}
@@ -130,6 +131,26 @@ func keepBackups(now, old settings) (k kept) {
 		k.names = []string{"the backups that BackupKeep=" + old.last("BackupKeep") + " would delete"}
 	}
 	return k
+}
+
+// keepLimit never lowers DataMax=: the data may have outgrown the earlier limit, and all writes would fail.
+// A higher limit harms no data, so it returns. The limits are in bytes; 0 is none.
+func keepLimit(now, old settings, present, earlier int64) (k kept) {
+	switch {
+	case earlier == 0, present != 0 && present <= earlier:
+		return k
+	case present == 0:
+		k.names = []string{"its data without DataMax=" + old.last("DataMax")}
+	default:
+		k.names = []string{"DataMax=" + now.last("DataMax")}
+	}
+	k.take(now, old, "DataMax")
+	return k
+}
+
+func limitOf(name unit.Name, f *unit.File) int64 {
+	options, _ := f.Options(name) // they were checked
+	return options.DataMax()
 }
 
 // keepsFewer compares two values of BackupKeep=. An empty one keeps all backups.
