@@ -34,6 +34,8 @@ func overlayRecord(ts *testscript.TestScript, _ bool, args []string) {
 		put(registry.IngressKey, &registry.Ingress{})
 	case "strict":
 		put(registry.StrictKey, &registry.Strict{})
+	case "dataset":
+		put(registry.DatasetKey(args[1]), &registry.Dataset{})
 	case "machine":
 		put(registry.MachineKey(machines[args[1]]), &registry.Machine{})
 	case "member":

@@ -88,7 +88,7 @@ func (c *command) backUpLast(ctx context.Context, d *deployed, services, volumes
 	}
 	c.p.Warn(fmt.Sprintf("the last backup has failed: %v", err))
 	loss := api.Loss{Kind: unprotect.Data, Subject: volumes[0], Text: "deletes data without a last backup"}
-	if err := c.p.AgreeTo(ctx, &api.Unprotection{Losses: []api.Loss{loss}, Strict: isStrict}); err != nil {
+	if err := c.p.AgreeToUnforeseen(ctx, &api.Unprotection{Losses: []api.Loss{loss}, Strict: isStrict}); err != nil {
 		return fmt.Errorf("%s%w; the services are stopped, and keep their volumes", d.prefix, err)
 	}
 	return nil
