@@ -27,7 +27,7 @@ func TestAdviceForBackups(t *testing.T) {
 
 	beside("mv /var/backups/repo/keys/* /root/")
 	fails()
-	c.adviceShows("has no backup since", "clusterctl volume backup rows", "password")
+	c.adviceShows("has not been backed up since", "clusterctl volume backup rows", "password")
 	beside("mv /root/[0-9a-f]* /var/backups/repo/keys/")
 	c.ctl("volume", "backup", "rows")
 

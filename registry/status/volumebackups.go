@@ -80,7 +80,8 @@ func judgeBackups(holder *registry.BackupState, all []*registry.BackupState, now
 	}
 	has := "is not being backed up" // the repository may have backups that the cluster doesn't know
 	if last != 0 {
-		b.Last, has = time.UnixMilli(last), "has no backup since "+backupTime(last)
+		b.Last = time.UnixMilli(last)
+		has = "has not been backed up since " + backupTime(last)
 	}
 	switch {
 	case state == nil:

@@ -10,7 +10,7 @@ import (
 func TestJudgeBackups(t *testing.T) {
 	type state = registry.BackupState
 	const hour = 3600_000
-	const since = "has no backup since 1970-01-01 01:00 UTC: "
+	const since = "has not been backed up since 1970-01-01 01:00 UTC: "
 	failed := &state{LastUnixMs: hour, DueUnixMs: 2 * hour, Failure: "wrong password", FailedUnixMs: 3 * hour}
 	for _, row := range []struct {
 		name           string
