@@ -18,7 +18,7 @@ func SenderService() service.Service {
 	sender := Sender{PKI: pki.Dir{Path: ingress.PKILink}, Port: calls.BackendsPort}
 	socket := filepath.Join(ingress.RelayDir, ingress.BackendsSocket)
 	return declare("clusterd-to-backends", "Encrypted calls of the ingress to other machines",
-		socket+"\nSocketMode=0666\nDirectoryMode=0700\nRemoveOnStop=yes", sender)
+		socket, service.ProxySocket, sender)
 }
 
 // ReceiverService declares clusterd-backends.service. A machine opens its port only once it has a
@@ -26,48 +26,21 @@ func SenderService() service.Service {
 func ReceiverService() service.Service {
 	receiver := Receiver{PKI: pki.Dir{Path: ingress.PKILink}, Directory: SystemDirectory}
 	s := declare("clusterd-backends", "Encrypted calls of the ingress to units of this machine",
-		strconv.Itoa(calls.BackendsPort)+"\nBindIPv6Only=both", receiver)
+		strconv.Itoa(calls.BackendsPort), "BindIPv6Only=both\n", receiver)
 	s.OnDemand = true
 	return s
 }
 
-// declare makes a service that, like the proxy, outlasts the units at a shutdown, and ends no
-// connection at an upgrade. After a downgrade clusterd doesn't know it, and its units retire.
-func declare(name, description, listen string, c carrier) service.Service {
-	head := "[Unit]\nDescription=" + description + "\n" +
-		"DefaultDependencies=no\nIgnoreOnIsolate=yes\nStartLimitIntervalSec=0\n"
-	run := func(ctx context.Context, log io.Writer) error { return serve(ctx, name, c, log) }
-	return service.Service{Name: name, Run: run, Upgrade: service.Reload, Trigger: service.Socket, TriggerUnit: head + `
-[Socket]
-ListenStream=` + listen + `
-Backlog=65535
-TriggerLimitIntervalSec=0
-`, Unit: head + `CollectMode=inactive-or-failed
-
-[Service]
-ExecStart=` + service.RunCommand + `
-ExecReload=sh -c 'kill -HUP $$MAINPID'
-ExecStopPost=-+sh -c '[ "$$SERVICE_RESULT" != exit-code ] || @PROGRAM@ service list | grep -q ^%n || { rm -f /run/systemd/system/%N.known; systemctl --no-block stop %N.socket %n; }'
-NotifyAccess=main
-Restart=on-failure
-RestartSec=100ms
-TimeoutStopSec=5
-OOMScoreAdjust=-500
-` + service.CarrierWeight + `
-LimitNOFILE=524288
-CapabilityBoundingSet=CAP_DAC_READ_SEARCH
-NoNewPrivileges=yes
-RestrictAddressFamilies=AF_UNIX AF_INET AF_INET6 AF_NETLINK
-RestrictNamespaces=yes
-RestrictRealtime=yes
-RestrictSUIDSGID=yes
-LockPersonality=yes
-MemoryDenyWriteExecute=yes
-SystemCallArchitectures=native
-SystemCallFilter=@system-service
-SystemCallErrorNumber=EPERM
-PrivateDevices=yes
-ProtectSystem=strict
-ProtectHome=read-only
-`}
+// declare makes a relay that ends no connection at an upgrade.
+func declare(name, description, listen, socketLines string, c carrier) service.Service {
+	s := service.Relay{
+		Name:         name,
+		Description:  description,
+		Listen:       listen,
+		SocketLines:  socketLines + "Backlog=65535\n",
+		ServiceLines: "ExecReload=sh -c 'kill -HUP $$MAINPID'\nNotifyAccess=main\nLimitNOFILE=524288\n",
+		Run:          func(ctx context.Context, log io.Writer) error { return serve(ctx, name, c, log) },
+	}.Service()
+	s.Upgrade = service.Reload
+	return s
 }

@@ -21,44 +21,15 @@ import (
 
 // Service declares clusterd-confirm.service. Every machine has its socket, so that none lacks it
 // when it becomes an ingress machine. Only root and the proxy can reach the socket's directory.
-//
-// Like the proxy, it outlasts the units at a shutdown. After a downgrade clusterd doesn't know it,
-// and its units retire.
 func Service() service.Service {
-	const head = "[Unit]\nDescription=Confirmations of writes for the ingress\nDefaultDependencies=no\nIgnoreOnIsolate=yes\nStartLimitIntervalSec=0\n"
-	return service.Service{Name: "clusterd-confirm", Run: Run, Trigger: service.Socket, TriggerUnit: head + `
-[Socket]
-ListenStream=` + filepath.Join(ingress.RelayDir, ingress.ConfirmSocket) + `
-SocketMode=0666
-DirectoryMode=0700
-RemoveOnStop=yes
-TriggerLimitIntervalSec=0
-`, Unit: head + `CollectMode=inactive-or-failed
-
-[Service]
-ExecStart=` + service.RunCommand + `
-ExecStopPost=-+sh -c '[ "$$SERVICE_RESULT" != exit-code ] || @PROGRAM@ service list | grep -q ^%n || { rm -f /run/systemd/system/%N.known; systemctl --no-block stop %N.socket %n; }'
-Restart=on-failure
-RestartSec=100ms
-TimeoutStopSec=5
-OOMScoreAdjust=-500
-` + service.CarrierWeight + `
-LimitNOFILE=65536
-CapabilityBoundingSet=CAP_DAC_READ_SEARCH
-NoNewPrivileges=yes
-RestrictAddressFamilies=AF_UNIX AF_INET AF_INET6 AF_NETLINK
-RestrictNamespaces=yes
-RestrictRealtime=yes
-RestrictSUIDSGID=yes
-LockPersonality=yes
-MemoryDenyWriteExecute=yes
-SystemCallArchitectures=native
-SystemCallFilter=@system-service
-SystemCallErrorNumber=EPERM
-PrivateDevices=yes
-ProtectSystem=strict
-ProtectHome=read-only
-`}
+	return service.Relay{
+		Name:         "clusterd-confirm",
+		Description:  "Confirmations of writes for the ingress",
+		Listen:       filepath.Join(ingress.RelayDir, ingress.ConfirmSocket),
+		SocketLines:  service.ProxySocket,
+		ServiceLines: "LimitNOFILE=65536\n",
+		Run:          Run,
+	}.Service()
 }
 
 // Run is the service's process.
