@@ -27,7 +27,7 @@ func TestSimulate(t *testing.T) {
 	r.reconfigure()
 	change := api.SettingsChange{Drain: &yes, Cordon: &no, Metadata: map[string]string{"gpu": "1"}, Reset: []string{"rack"}}
 	p, err := r.client.Simulate(r.ctx, api.Scenario{Lose: []registry.MachineID{machineB}, Settings: map[registry.MachineID]api.SettingsChange{machineA: change}})
-	if got := fmt.Sprint(p, err); got != "{[{a.service ["+string(machineA)+"] []  [] []}] [{a.service false no machine fits false []}] [] [] map[] [] false []} <nil>" {
+	if got := fmt.Sprint(p, err); got != "{[{a.service ["+string(machineA)+"] []  [] [] }] [{a.service false no machine fits false []}] [] [] map[] [] false []} <nil>" {
 		t.Errorf("prospect: %s", got)
 	}
 	if got := fmt.Sprint(seen); got != fmt.Sprintf("{[%s] [{%s false true map[disk:ssd gpu:1 hostname:alpha]}] [] [] [] false map[]}", machineB, machineA) {
