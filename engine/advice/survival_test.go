@@ -148,6 +148,8 @@ func TestWhatAClusterSurvives(t *testing.T) {
 			"m2 (no other machine has the data of /var/lib/db)"},
 		{"that was replicated once", three + "launched m2 db StateDirectory=db; volume m2 state.db",
 			"m2 (no other machine has the data of state.db)"},
+		{"beside a replicated volume", three + "launched m2 db Volume=rows StateDirectory=db Copies=2; " +
+			"volume m2 /var/lib/db; copies m2,m3 m3", "m2 (units would start elsewhere without the files in /var/lib/db)"},
 		{"a standby in sync", three + db + "copies m2,m3 m3", anyOne},
 		{"that passes the data on", three + db + "copies m2,m3 m3; cordoned m3", anyOne},
 		{"or can't", three + db + "copies m2,m3 m3; cordoned m1,m3", "m2 (no other machine fits db)"},

@@ -88,6 +88,8 @@ func Effects(c Change) (effects []api.DataEffect) {
 		f.compareHostNames(name, f.before.volumes[name], f.after.volumes[name])
 	}
 	f.compareRoom(names)
+	f.warnOfUncovered()
+	f.warnOfOverlaps()
 	f.compareDirectories()
 	var others []api.DataEffect
 	for _, found := range f.found {

@@ -321,3 +321,43 @@ func TestDirectories(t *testing.T) {
 		{name: "a global unit doesn't move", after: "db StateDirectory=db Global=true"},
 	})
 }
+
+func TestStateDirectoryBesideNamedVolumes(t *testing.T) {
+	const both = db + "StateDirectory=db "
+	const uncovered = "!Copies= and Backup= of db.service cover only its named volumes: " +
+		"/var/lib/db of StateDirectory= is neither replicated nor backed up"
+	check(t, []row{
+		{name: "with a standby", after: both + "Copies=2", want: uncovered},
+		{name: "with backups alone", after: both + "Backup=daily", want: uncovered},
+		{name: "a unit gets both", before: "db StateDirectory=db", after: both + "Copies=2", want: uncovered},
+		{name: "without either", after: both},
+		{name: "the directory is a volume already", after: both + "Copies=1", stored: "state.db:m1"},
+	})
+}
+
+func TestNestedStateDirectories(t *testing.T) {
+	const shop = "shop StateDirectory=shop/eu Copies=2; "
+	const inside = "!b.service writes in /var/lib/shop/eu/b, inside the volume state.shop..eu, which it does not share"
+	const around = "!b.service writes in /var/lib/shop, around the volume state.shop..eu, which it does not share"
+	const pinned = " MachineID=m1"
+	check(t, []row{
+		{
+			name:  "of one unit",
+			after: "db StateDirectory=odd+odd/sub",
+			want:  "!StateDirectory= does not follow db.service in a failover: /var/lib/odd would stay behind",
+		},
+		{
+			name:  "with a link",
+			after: "db StateDirectory=odd:link",
+			want:  "!StateDirectory= does not follow db.service in a failover: /var/lib/odd would stay behind",
+		},
+		{name: "of a sharer", before: shop, after: shop + "b StateDirectory=shop/eu+shop/eu/b"},
+		{name: "inside a volume", before: shop, after: shop + "b StateDirectory=shop/eu/b" + pinned, want: inside},
+		{name: "a fresh one", before: shop, after: shop + "b StateDirectory=shop/eu/b Data=fresh", want: inside},
+		{name: "a bind mount", before: shop, after: shop + "b Volume=/var/lib/shop/eu/b:/b" + pinned, want: inside},
+		{name: "around a volume", before: shop, after: shop + "b StateDirectory=shop" + pinned, want: around},
+		{name: "the volume comes later", before: "b StateDirectory=shop", after: shop + "b StateDirectory=shop", want: around},
+		{name: "two volumes", before: shop, after: shop + "b StateDirectory=shop/eu/b Copies=2", want: inside},
+		{name: "side by side", before: shop, after: shop + "b StateDirectory=shop/europe" + pinned},
+	})
+}

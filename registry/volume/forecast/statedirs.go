@@ -1,6 +1,7 @@
 package forecast
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
@@ -29,7 +30,8 @@ func withStateVolumes(units []Unit, stored map[string]Stored) []Unit {
 			}
 			path, _ := unit.StateDirectoryOf(written)
 			u.Volumes = append(slices.Clip(u.Volumes), written)
-			u.directories = slices.DeleteFunc(slices.Clone(u.directories), func(d directory) bool { return d.path == path })
+			isInVolume := func(d directory) bool { return strings.HasPrefix(d.path+"/", path+"/") }
+			u.directories = slices.DeleteFunc(slices.Clone(u.directories), isInVolume)
 		}
 	}
 	return units
@@ -76,4 +78,44 @@ func (l layout) leftInFailover(s stray) finding {
 		fix = "; only named volumes are replicated with the others"
 	}
 	return warning("directory", "StateDirectory= does", "", " not follow "+s.unit+" in a failover: @@ would stay behind"+fix)
+}
+
+// isUncovered says that a directory is of StateDirectory=, and no volume, although its unit asks for copies
+// or backups. That is so if the unit has named volumes: released units have relied on it.
+func (u Unit) isUncovered(d directory) bool {
+	asks := u.Options.Replication().Copies > 1 || u.Options.Backup().Calendar != ""
+	return d.state && asks
+}
+
+// uncovered returns the paths of those directories, by unit or template.
+func (l layout) uncovered() map[string][]string {
+	paths := map[string][]string{}
+	for _, u := range l.units {
+		name := family(u.Name)
+		for _, d := range u.outerDirectories() {
+			if u.isUncovered(d) && !slices.Contains(paths[name], d.path) {
+				paths[name] = append(paths[name], d.path)
+			}
+		}
+	}
+	return paths
+}
+
+func (f *forecast) warnOfUncovered() {
+	before := f.before.uncovered()
+	after := f.after.uncovered()
+	for _, name := range slices.Sorted(maps.Keys(after)) {
+		isKnown := func(path string) bool { return slices.Contains(before[name], path) }
+		covers := "Copies= and Backup= of " + name + " cover only its named volumes: @@ of StateDirectory="
+		const rest = " neither replicated nor backed up; keep those files in a named volume"
+		f.add(warning("directory", covers+" is", covers+" are", rest), slices.DeleteFunc(after[name], isKnown)...)
+	}
+}
+
+// outerDirectories leaves out the directories that are inside the unit's StateDirectory=, and so share its fate.
+func (u Unit) outerDirectories() []directory {
+	return slices.DeleteFunc(slices.Clone(u.directories), func(inner directory) bool {
+		isAround := func(outer directory) bool { return outer.state && strings.HasPrefix(inner.path, outer.path+"/") }
+		return slices.ContainsFunc(u.directories, isAround)
+	})
 }

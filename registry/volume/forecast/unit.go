@@ -44,7 +44,8 @@ func UnitOf(name unit.Name, rendered *unit.File) *Unit {
 	var state []string
 	for _, v := range rendered.Values("Service", "StateDirectory") {
 		for word := range strings.FieldsSeq(v.Text) {
-			state = append(state, path.Join("/var/lib", word))
+			name, _, _ := strings.Cut(strings.Trim(word, `"'`), ":") // a link may follow
+			state = append(state, path.Join("/var/lib", name))
 		}
 	}
 	u := &Unit{Member: member, derivesHostName: derivesHostName(name, rendered)}
@@ -80,7 +81,10 @@ func (u Unit) leftBehind(g *group.Group) []directory {
 	if u.Options.Fresh || staysWithVolume || slices.ContainsFunc(g.Members, isPinned) {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Clone(u.directories), func(d directory) bool {
+	return slices.DeleteFunc(u.outerDirectories(), func(d directory) bool {
+		if u.isUncovered(d) { // it has a warning of its own
+			return true
+		}
 		full, _ := u.Name.Expand(d.path) // unit.File.Directories has tried that
 		covers := func(hostPath string) bool { return strings.HasPrefix(full+"/", hostPath+"/") }
 		return !failsOver && slices.ContainsFunc(u.Options.HostPaths(), covers)
