@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/clusterd/clusterd/agent/hook/volumes/carry"
 	"github.com/clusterd/clusterd/agent/runtime/store"
@@ -17,9 +18,9 @@ import (
 )
 
 // giveDirectory carries out a step on the machine that a unit has left.
-func (s *Store) giveDirectory(ctx context.Context, volume string, step calls.Step, w io.Writer) error {
-	if step == calls.Discard {
-		return s.discardDirectory(volume)
+func (s *Store) giveDirectory(ctx context.Context, volume string, r request, w io.Writer) error {
+	if r.Step == calls.Discard {
+		return s.discardDirectory(volume, w)
 	}
 	if err := s.StateDirs.CheckLeft(volume); err != nil {
 		return err
@@ -28,21 +29,42 @@ func (s *Store) giveDirectory(ctx context.Context, volume string, step calls.Ste
 	switch {
 	case err != nil:
 		return err
-	case step == calls.Measure:
-		return json.NewEncoder(w).Encode(calls.Survey{Exists: dir != "", Bytes: store.DiskBytes(dir)})
-	case step == calls.Send:
+	case r.Step == calls.Measure:
+		return json.NewEncoder(w).Encode(s.surveyDirectory(dir, r.Within))
+	case r.Step == calls.Send:
 		return exportDir(ctx, dir, w)
 	}
-	return fmt.Errorf("the step %q is not known", step)
+	return fmt.Errorf("the step %q is not known", r.Step)
 }
 
-// discardDirectory leaves a directory that is a link or has a mount, or that another unit or program uses.
-func (s *Store) discardDirectory(volume string) error {
-	dir, notOnlyDirectory := s.StateDirs.Find(volume)
-	if dir == "" || notOnlyDirectory != nil || s.StateDirs.ProcessWithin(volume) != 0 {
+// surveyDirectory finds nothing to fetch in a directory that has been sent as a part of another. A directory
+// is no such part if a link leads to it, as with DynamicUser=.
+func (s *Store) surveyDirectory(dir, within string) calls.Survey {
+	outer, _ := s.StateDirs.Resolve(unit.StateVolume(within)) // without it, dir is sent by itself
+	isSent := outer != "" && strings.HasPrefix(dir, outer+"/")
+	if dir == "" || isSent {
+		return calls.Survey{}
+	}
+	return calls.Survey{Exists: true, Bytes: store.DiskBytes(dir), IsPrivate: s.StateDirs.IsPrivate(dir)}
+}
+
+// discardDirectory deletes a directory that only the departed unit has had. Otherwise it writes the reason to w.
+func (s *Store) discardDirectory(volume string, w io.Writer) error {
+	dir, why := s.StateDirs.Find(volume)
+	if dir == "" && why == nil {
 		return nil
 	}
-	if isNamed, err := s.StateDirs.IsNamed(volume); isNamed || err != nil {
+	isNamed, err := s.StateDirs.IsNamed(volume)
+	switch {
+	case err != nil:
+		return err
+	case isNamed:
+		why = errors.New("another unit names it")
+	case why == nil:
+		why = s.StateDirs.CheckOwn(volume)
+	}
+	if why != nil {
+		_, err := io.WriteString(w, why.Error())
 		return err
 	}
 	return s.StateDirs.Remove(volume, dir)
@@ -83,7 +105,7 @@ func (o Outside) GiveDirectory(ctx context.Context, in calls.Request, w io.Write
 		return fmt.Errorf("%q is no StateDirectory=", in.Directory)
 	}
 	defer o.tell()
-	return o.run(ctx, "give", volume, request{Step: in.Step}, w)
+	return o.run(ctx, "give", volume, request{Step: in.Step, Within: in.Within}, w)
 }
 
 // ReceiveDirectory puts a directory in place. If it ends early, a read of archive may still be in progress.

@@ -56,6 +56,7 @@ type request struct {
 	Snapshot string `json:"snapshot,omitempty"`
 
 	Step     calls.Step     `json:"step,omitempty"`
+	Within   string         `json:"within,omitempty"`
 	Delivery carry.Delivery `json:"delivery,omitzero"`
 }
 
@@ -198,7 +199,7 @@ func (s *Store) Serve(ctx context.Context, args []string, in io.Reader, out io.W
 	case "import":
 		return s.Import(ctx, name, r.Import, io.MultiReader(input.Buffered(), in))
 	case "give":
-		return s.giveDirectory(ctx, name, r.Step, out)
+		return s.giveDirectory(ctx, name, r, out)
 	case "receive":
 		receipt, err := s.receiveDirectory(ctx, r.Delivery, io.MultiReader(input.Buffered(), in))
 		return errors.Join(err, json.NewEncoder(out).Encode(receipt))

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"golang.org/x/sys/unix"
 
@@ -25,6 +26,9 @@ func (d Dirs) Resolve(volume string) (string, error) {
 	}
 	return "", nil
 }
+
+// IsPrivate says that a result of [Dirs.Resolve] is in the place for units with DynamicUser=.
+func (d Dirs) IsPrivate(dir string) bool { return strings.HasPrefix(dir, d.privateDir()+"/") }
 
 // reserveMaxBytes is the most that a new directory leaves free on its disk, as a volume does.
 const reserveMaxBytes = 256 << 20
@@ -58,6 +62,7 @@ func (d Dirs) Install(m Mount, bytes int64, fill func(dir string) error) (kept [
 	if err != nil {
 		return kept, err
 	}
+	_ = d.claimInstalled(m.Volume)        // without a claim, the directory only outlasts the unit's stay
 	return kept, atomicfile.SyncFS(place) // the other machine is about to delete its copy
 }
 

@@ -92,6 +92,7 @@ func (d Dirs) Remove(volume, dir string) error {
 		return err
 	}
 	p, _ := d.placesOf(volume)
+	_ = os.Remove(d.claimFile(volume)) // it holds for no other directory
 	return errors.Join(p.unlink(), os.RemoveAll(trash))
 }
 

@@ -118,3 +118,28 @@ func TestOnlySharersLetADirectoryBecomeAVolume(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyADirectoryThatWasMadeForAUnitIsItsOwn(t *testing.T) {
+	d := Dirs{Root: t.TempDir()}
+	isOwn := func(when, volume string, want bool) {
+		t.Helper()
+		if err := d.CheckOwn(volume); (err == nil) != want {
+			t.Errorf("%s, %s: %v", when, volume, err)
+		}
+	}
+	d.write(t, "var/lib/earlier/row", "")
+	must(t, d.NoteUser("shop.service", []string{"state.earlier", "state.made", "state.unused", "/var/lib/made"}))
+	must(t, d.UpdateClaims("shop.service", false))
+	d.write(t, "var/lib/made/row", "")
+	isOwn("while the unit runs", "state.made", true)
+	must(t, d.UpdateClaims("shop.service", true))
+	isOwn("after it has left", "state.made", true)
+	isOwn("after it has left", "state.earlier", false)
+
+	must(t, os.Rename(filepath.Join(d.Root, "var/lib/made"), filepath.Join(d.Root, "var/lib/aside")))
+	d.write(t, "var/lib/made/row", "")
+	d.write(t, "var/lib/unused/row", "")
+	must(t, d.UpdateClaims("shop.service", false))
+	isOwn("after somebody else has made it", "state.made", false)
+	isOwn("after somebody else has made it", "state.unused", false)
+}

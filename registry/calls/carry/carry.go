@@ -25,6 +25,8 @@ type Request struct {
 	Directory string             `json:"directory"`
 	From      registry.MachineID `json:"from"`
 	Used      int64              `json:"used"` // as in registry.Carry
+	// Within is a directory around this one that the new machine has fetched already.
+	Within string `json:"within,omitempty"`
 }
 
 // Step says what the former machine is to do.
@@ -34,12 +36,14 @@ type Step string
 const (
 	Measure Step = "measure" // answers with a Survey
 	Send    Step = "send"    // answers with a tar archive
-	Discard Step = "discard" // deletes the directory, unless the machine has another use for it
+	Discard Step = "discard" // deletes the directory, or answers with the reason why it stays
 )
 
 // Survey is what the former machine has.
 type Survey struct {
-	// Exists is false if there is nothing to fetch: the machine has no such directory, or is dead.
-	Exists bool  `json:"exists"`
-	Bytes  int64 `json:"bytes"`
+	// Exists is false if there is nothing to fetch: the machine has no such directory, has sent it
+	// as a part of Request.Within, or is dead.
+	Exists    bool  `json:"exists"`
+	Bytes     int64 `json:"bytes"`
+	IsPrivate bool  `json:"private,omitempty"` // its unit has had DynamicUser=
 }

@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -111,9 +112,13 @@ func (h *Hook) fetchAll(ctx context.Context, u hook.Unit) error {
 	if err != nil {
 		return fmt.Errorf("its assignment: %w", err)
 	}
-	for _, dir := range slices.Sorted(maps.Keys(a.Carry.GetUsed())) {
+	dirs := slices.Sorted(maps.Keys(a.Carry.GetUsed())) // an outer one comes first
+	for _, dir := range dirs {
 		in := carry.Request{Unit: u.Name, Directory: dir, From: registry.MachineID(a.Carry.Machine), Used: a.Carry.Used[dir]}
-		if err := h.fetch(ctx, in, u.File.HasDynamicUser()); err != nil {
+		if i := slices.IndexFunc(dirs, func(outer string) bool { return strings.HasPrefix(dir, outer+"/") }); i >= 0 {
+			in.Within = dirs[i]
+		}
+		if err := h.fetch(ctx, in, u); err != nil {
 			return fmt.Errorf("%s from its former machine: %w", dir, err)
 		}
 	}
@@ -136,7 +141,7 @@ func (h *Hook) takeTurn(ctx context.Context, dir string) (done func(), err error
 	}
 }
 
-func (h *Hook) fetch(ctx context.Context, in carry.Request, private bool) error {
+func (h *Hook) fetch(ctx context.Context, in carry.Request, u hook.Unit) error {
 	volume := unit.StateVolume(in.Directory)
 	done, err := h.takeTurn(ctx, in.Directory)
 	if err != nil {
@@ -155,7 +160,11 @@ func (h *Hook) fetch(ctx context.Context, in carry.Request, private bool) error 
 	var receipt Receipt
 	if survey.Exists {
 		h.showWait(ctx, in.Unit, "the copy of "+in.Directory+" from its former machine")
-		receipt, err = h.transfer(ctx, in, Delivery{statedir.Mount{Volume: volume, Private: private}, survey.Bytes})
+		place := statedir.Mount{Volume: volume, Private: survey.IsPrivate} // if it is that of a tied unit
+		if slices.Contains(u.Expand(u.File.PossibleVolumes(u.Name)), volume) {
+			place.Private = u.File.HasDynamicUser()
+		}
+		receipt, err = h.transfer(ctx, in, Delivery{place, survey.Bytes})
 	}
 	if receipt.Refusal != "" {
 		why := "can't take " + in.Directory + " from the unit's former machine: " + receipt.Refusal
@@ -257,11 +266,16 @@ func (h *Hook) discard(ctx context.Context, in carry.Request) {
 	defer cancel()
 	in.Step = carry.Discard
 	var err error
+	var whyKept strings.Builder
 	for pauses := (backoff.Backoff{First: retryFirst, Max: retryMax}); pauses.Wait(ctx); {
-		err = h.Ask(ctx, in, io.Discard)
+		whyKept.Reset()
+		err = h.Ask(ctx, in, &whyKept)
 		if code := api.ExitCode(err); err == nil || code == api.ExitUnknown || code == api.ExitRefused {
 			break
 		}
+	}
+	if why := whyKept.String(); why != "" {
+		h.env.Log.Info("former copy of a directory kept", "directory", in.Directory, "on", in.From, "reason", why)
 	}
 	if err != nil && api.ExitCode(err) != api.ExitUnknown {
 		h.env.Log.Warn("former copy of a directory not deleted", "directory", in.Directory, "on", in.From, "error", err)

@@ -105,15 +105,26 @@ func (h *Hook) Notify(ctx context.Context, e hook.Event, u hook.Unit) error {
 		if err := h.noteUser(u); err != nil {
 			return err
 		}
+		h.updateClaims(u, false)
 		return h.writeMounter(u)
 	case hook.Starting:
 		return h.checkDropIn(u)
 	case hook.Stopped:
 		h.awaitDetach(ctx)
+	case hook.Done:
+		h.updateClaims(u, false)
 	case hook.Gone:
+		h.updateClaims(u, true)
 		return h.Dirs.NoteUser(u.Name, nil)
 	}
 	return nil
+}
+
+// updateClaims holds no unit up: without a claim, a directory only outlasts its unit's stay.
+func (h *Hook) updateClaims(u hook.Unit, isLeaving bool) {
+	if err := h.Dirs.UpdateClaims(u.Name, isLeaving); err != nil {
+		h.env.Log.Warn("a state directory is not recorded as its unit's own", "unit", u.Name, "error", err)
+	}
 }
 
 func (h *Hook) noteUser(u hook.Unit) error {

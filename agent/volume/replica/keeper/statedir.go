@@ -12,7 +12,8 @@ import (
 
 // A new volume that stands for a StateDirectory= begins with the data of that directory. As for a
 // plain volume, the link is the step that counts: before it the copy is begun again, and after it the
-// copy is whole. The directory is deleted only when the copy has its name, and if it is unchanged.
+// copy is whole. The directory is deleted only when the copy has its name, and if it is unchanged
+// and the cluster's own.
 
 // stateStampFile has the changeStamp of a directory that was copied into the pool.
 func (d *dataset) stateStampFile(volume string) string {
@@ -74,7 +75,7 @@ func (d *dataset) removeCopiedState(volume string) {
 		return
 	}
 	dirs := d.host.StateDirs
-	if from, failed := dirs.Find(volume); from != "" && failed == nil {
+	if from, failed := dirs.Find(volume); from != "" && failed == nil && dirs.CheckOwn(volume) == nil {
 		if now, failed := changeStamp(from); failed == nil && strconv.FormatInt(now, 10) == string(copied) {
 			err = dirs.Remove(volume, from)
 		}

@@ -44,7 +44,7 @@ func (h handlers) relay(r *handler.Request, in carry.Request) error {
 	if _, isRemoved := p.View.Get(registry.RemovedKey(caller)); isRemoved {
 		return handler.RemovedError(caller)
 	}
-	if err := check(p.View, caller, in); err != nil {
+	if err := check(p, caller, in); err != nil {
 		return err
 	}
 	if in.Step == carry.Measure && isGone(p, in.From) { // it is a failover now
@@ -68,7 +68,8 @@ func isGone(p *status.Snapshot, m registry.MachineID) bool {
 }
 
 // check says why a machine may not ask for a step.
-func check(v registry.View, caller registry.MachineID, in carry.Request) error {
+func check(p *status.Snapshot, caller registry.MachineID, in carry.Request) error {
+	v := p.View
 	a := registry.Lookup[registry.Assignment](v, registry.AssignmentKey(caller, in.Unit))
 	if a == nil || a.Target == registry.Target_GONE || in.From == caller {
 		return api.Refused("fetch %s: %s has not moved to machine %s", in.Directory, in.Unit, caller.Short())
@@ -78,19 +79,17 @@ func check(v registry.View, caller registry.MachineID, in carry.Request) error {
 		if !isNamed || a.Carry.Machine != string(in.From) {
 			return api.Refused("fetch %s: it is not to follow %s from machine %s", in.Directory, in.Unit, in.From.Short())
 		}
-		return nil
+		if isGone(p, in.From) {
+			return nil
+		}
+		return checkLeft(p, in)
 	}
-	// The assignment names the directory only until the new machine has reported it. Before that report,
-	// the cluster would lose track of the data.
+	// The assignment names the directory only until the new machine has reported it.
 	former := registry.Lookup[registry.Volume](v, registry.VolumeKey(in.From, in.Directory))
-	own := registry.Lookup[registry.Volume](v, registry.VolumeKey(caller, in.Directory))
-	if !slices.Contains(former.GetUnits(), string(in.Unit)) || former.UsedUnixMs != in.Used {
+	if former == nil || former.UsedUnixMs != in.Used || !slices.Contains(usersWithin(v, in), string(in.Unit)) {
 		return api.NotFound("discard %s: machine %s no longer has the copy that was sent", in.Directory, in.From.Short())
 	}
-	if !slices.Contains(own.GetUnits(), string(in.Unit)) {
-		return api.Conflict("discard %s: machine %s has not reported its copy yet", in.Directory, caller.Short())
-	}
-	return nil
+	return checkArrived(v, caller, in)
 }
 
 func (h handlers) give(r *handler.Request, in carry.Request) error {
