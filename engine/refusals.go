@@ -123,6 +123,10 @@ func (rf *refusals) sync(u *state.Unit, before, after placement.Unit) {
 			delete(rf.byMachine[u.Name], id)
 			t.detail = ""
 		}
+		refusesDirectory := t.rule == registry.RuleNoData && t.detail != ""
+		if refusesDirectory != rf.Cluster.RefusesDirectory(id, u.Name) { // the tied units go only where this one can
+			rf.Queue.Mark(rf.Cluster.Tied(u.Name)...)
+		}
 		rf.Cluster.SetRefused(id, u.Name, t.rule, t.detail)
 	}
 	if len(rf.byMachine[u.Name]) == 0 {

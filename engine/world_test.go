@@ -281,7 +281,7 @@ func (w *world) file(options []string) unit.Hash {
 			option = "ExecStart=\nExecStart=" + strings.TrimPrefix(option, "Program=")
 		case "Device":
 			section, option = "[Service]\n", "ExecStartPre=nsrun run --device "+strings.TrimPrefix(option, "Device=")+" busybox"
-		case "Type", "RemainAfterExit", "Restart", "Nice", "MemoryMax":
+		case "Type", "RemainAfterExit", "Restart", "Nice", "MemoryMax", "StateDirectory":
 			section = "[Service]\n"
 		}
 		if i := strings.LastIndex(text, "["); !strings.HasPrefix(text[i:], section) {

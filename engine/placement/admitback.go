@@ -14,13 +14,14 @@ func (c *Cluster) AdmitBack(volume string, id registry.MachineID, admit bool) {
 	}
 }
 
-// admitsBack says whether a machine takes a unit back: for its own volumes, those of its group, or
-// because it follows a unit there.
+// admitsBack says whether a machine takes a unit back: for its own volumes, those of its group, a
+// directory that was refused elsewhere, or because it follows a unit there.
 func (c *Cluster) admitsBack(u *member, m *machine) bool {
-	if len(c.volumes.back) == 0 {
+	if len(c.volumes.back)+len(c.taken) == 0 {
 		return false
 	}
-	away, belongs := false, false
+	away := false
+	belongs := slices.Contains(c.waysBack(u), m)
 	for _, one := range append([]*member{u}, c.group...) {
 		s := one.on(m)
 		away = away || s == nil || s.leaving

@@ -31,8 +31,43 @@ func (c *Cluster) Carry(name unit.Name, to registry.MachineID) *registry.Carry {
 	return order
 }
 
-// carried returns the directories that follow a unit to a machine. All are on one other machine.
-func (c *Cluster) carried(u *member, to *machine) (found []*volume) {
+// carried returns the directories that a unit fetches on a machine. All are on one other machine.
+//
+// A unit that writes inside the directory of a tied unit fetches that one, too. If it started first, the
+// outer directory could not be put in place any more.
+func (c *Cluster) carried(u *member, to *machine) []*volume {
+	found := c.ownCarried(u, to)
+	var paths []string
+	for name := range u.volumes() {
+		if strings.HasPrefix(name, "/var/lib/") {
+			paths = append(paths, name)
+		}
+	}
+	if len(paths) == 0 || u.startsBeforeStop() {
+		return found
+	}
+	for _, other := range c.reachable(u, c.tiedTo)[1:] {
+		for _, v := range c.ownCarried(other, to) {
+			isAround := slices.ContainsFunc(paths, func(path string) bool { return isWithin(path, v.Name) })
+			isFromThere := len(found) == 0 || v.on == found[0].on
+			if isAround && isFromThere && !slices.Contains(found, v) {
+				found = append(found, v)
+			}
+		}
+	}
+	return found
+}
+
+func isWithin(path, tree string) bool { return strings.HasPrefix(path+"/", tree+"/") }
+
+// startsBeforeStop says that a unit's old copy goes on writing until the new one serves.
+func (u *member) startsBeforeStop() bool {
+	order, isSet := unit.OptionValue(&u.class.options, updateorder.Key())
+	return isSet && order == updateorder.StartFirst
+}
+
+// ownCarried returns those of a unit's own directories that follow it to a machine.
+func (c *Cluster) ownCarried(u *member, to *machine) (found []*volume) {
 	if len(c.volumes.users[u.name]) == 0 || !to.supports(feature.Carry) {
 		return nil
 	}
@@ -72,11 +107,9 @@ func (c *Cluster) canFollow(v *volume, u *member, to *machine) bool {
 	if from == to || from.State == Lost || !from.supports(feature.Carry) {
 		return false
 	}
-	// The old copy of a unit that starts first goes on writing until the new one serves.
-	order, isSet := unit.OptionValue(&u.class.options, updateorder.Key())
 	// The operator moves a path of HostPath=.
-	covers := func(hostPath string) bool { return strings.HasPrefix(v.Name+"/", hostPath+"/") }
-	if isSet && order == updateorder.StartFirst || slices.ContainsFunc(u.class.options.HostPaths(), covers) {
+	covers := func(hostPath string) bool { return isWithin(v.Name, hostPath) }
+	if u.startsBeforeStop() || slices.ContainsFunc(u.class.options.HostPaths(), covers) {
 		return false
 	}
 	return !c.hasOtherUser(v, u) && !c.hasOtherUser(c.volumes.on[v.Name][to.ID], u)

@@ -69,3 +69,14 @@ func TestWhichDirectoriesFollow(t *testing.T) {
 		}
 	}
 }
+
+func TestInnerDirectoryGoesWithTheOuter(t *testing.T) {
+	const db = "unit db.service on m2 up has state.db has /var/lib/db has /var/lib/db/sub\n" +
+		"volume /var/lib/db/sub on m2 of db.service\n"
+	for _, data := range []string{stateOfDB, "volume state.db on m1 of db.service\n"} {
+		c := cluster(t, "machine m1\nmachine m2 drained\n"+db+data)
+		if left := c.leftDirectories(c.units.get("db.service"), []*machine{c.machines["m1"]}); len(left) > 0 {
+			t.Errorf("with %s%v stays behind", data, left)
+		}
+	}
+}

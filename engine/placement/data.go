@@ -156,7 +156,7 @@ func (c *Cluster) leftDirectories(u *member, to []*machine) []Directory {
 	carried := c.carried(u, to[0])
 	for _, v := range c.directories(u) {
 		isUnused := implicit.Is(v.Name) && (v.Bytes == 0 || u.class.options.Fresh)
-		follows := slices.ContainsFunc(carried, func(other *volume) bool { return other.Name == v.Name })
+		follows := slices.ContainsFunc(carried, func(other *volume) bool { return isWithin(v.Name, other.Name) })
 		if v.on != to[0].ID && !isUnused && !follows {
 			left = append(left, Directory{v.Name, c.name(c.machines[v.on])})
 		}

@@ -359,7 +359,7 @@ func (c *Cluster) hold(u *member, m *machine) int {
 		return strands
 	case len(c.expel(u, m)) > 0:
 		return misfits
-	case m.whyShed(u) != "":
+	case c.whyLeave(u, m) != "":
 		return drains
 	}
 	return stays
@@ -376,7 +376,7 @@ func (c *Cluster) keepOrMove(u *member, here []*machine) verdict {
 	keeps := false
 	switch {
 	case hold == drains:
-		reason = c.name(m) + " " + m.whyShed(u)
+		reason = c.name(m) + " " + c.whyLeave(u, m)
 	case hold == misfits && m.registered:
 		p := c.expel(u, m)[0]
 		reason, keeps = p.about(c.name(m)), KeepsOld(p.rule)
@@ -384,6 +384,9 @@ func (c *Cluster) keepOrMove(u *member, here []*machine) verdict {
 	to, refused := c.choose(u, m)
 	if to == nil {
 		to, _ = c.takeOver(u, m)
+	}
+	if to == nil {
+		to = c.wayBack(u)
 	}
 	if to != nil && hold == drains {
 		if why := cmp.Or(c.mustStay(u), c.keptAsLast(m, u)); why != nil {
@@ -434,6 +437,9 @@ func (c *Cluster) fresh(u *member) verdict {
 	}
 	to, refused := c.choose(u, nil)
 	if to == nil {
+		if home := c.wayBack(u); home != nil {
+			return verdict{on: c.just(home), reason: reasonData}
+		}
 		return verdict{refusals: refused}
 	}
 	return verdict{on: c.just(to), reason: c.reason(u) + c.search.sparing(to)}

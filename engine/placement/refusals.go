@@ -78,6 +78,10 @@ func (c *Cluster) refusals(u *member) []Refusal {
 	for m := range c.taken[u.name] {
 		r.one(m.taken[u.name].rule, m.taken[u.name].ownWords(), m)
 	}
+	for _, m := range c.refusingFollowers(u) {
+		p, _ := c.refusalOfFollower(u, m)
+		r.one(p.rule, p.detail, m)
+	}
 	r.systemd()
 	r.fencing()
 	r.protections()

@@ -89,7 +89,7 @@ func (c *Cluster) refuseBy(k *checks, u *member, m *machine) []problem {
 	_ = c.machineID(k, u, m, false) && c.meets(k, u, m) && c.machineOf(k, u, m) &&
 		c.conflicting(k, u, m) && c.keepsApart(k, u, m) &&
 		c.roomMade(k, u, m) && c.portsFree(k, u, m) && c.suffices(k, u, m) && c.nameTaken(k, u, m) && c.suits(k, u, m) && c.isReachable(k, u, m) && c.hasData(k, u, m) && c.hasRequired(k, u, m) &&
-		c.joinsNetworks(k, u, m) && c.hasSubjects(k, u, m) && c.protects(k, u, m)
+		c.joinsNetworks(k, u, m) && c.hasSubjects(k, u, m) && c.protects(k, u, m) && c.takesFollowers(k, u, m)
 	return k.found
 }
 

@@ -73,6 +73,9 @@ func (s *search) start(c *Cluster, u *member, not *machine) bool {
 		for m := range c.taken[u.name] {
 			s.own = append(s.own, m.slot)
 		}
+		for _, m := range c.refusingFollowers(u) {
+			s.own = append(s.own, m.slot)
+		}
 	}
 	return true
 }

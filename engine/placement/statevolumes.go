@@ -23,7 +23,14 @@ func (u *member) counts(written, name string) bool {
 	if !unit.IsDirectory(written) {
 		return !k.isPossible(written) || k.index.hasStateVolume(name)
 	}
-	return !slices.Contains(k.volumes, unit.StateVolume(written)) || !k.index.hasStateVolume(unit.StateVolume(name))
+	return !slices.ContainsFunc(k.volumes, func(volume string) bool {
+		dir, isState := unit.StateDirectoryOf(volume)
+		if !isState || !isWithin(written, dir) {
+			return false
+		}
+		full, _ := u.name.Expand(volume) // it was tried before
+		return k.index.hasStateVolume(full)
+	})
 }
 
 func (vs *volumes) hasStateVolume(name string) bool {

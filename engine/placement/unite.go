@@ -62,6 +62,9 @@ func (c *Cluster) unite() []verdict {
 	if to, victim := c.takeOverAll(!fresh); to != nil {
 		return c.holdBack(c.gather(to, "it takes the place of "+string(victim.name)))
 	}
+	if to := c.groupsWayBack(); to != nil {
+		return c.holdBack(c.gather(to, reasonData))
+	}
 	return c.wait(nil)
 }
 
@@ -196,8 +199,11 @@ func (c *Cluster) firstAgainst(m *machine, over bool) (*member, *problem) {
 	free := m.left(gone)
 	for i, u := range c.group {
 		var found []problem
-		switch s := u.on(m); {
-		case s != nil && !s.leaving && m.State == Ready && m.registered && m.whyShed(u) == "":
+		s := u.on(m)
+		isPlaced := s != nil && !s.leaving
+		mayStay := isPlaced && c.whyLeave(u, m) == ""
+		switch {
+		case mayStay && m.State == Ready && m.registered:
 			found = c.expel(u, m)
 		case u.runsOn(m) && m.State == Ready && m.registered:
 			found = c.expel(u, m)
@@ -328,7 +334,7 @@ func (c *Cluster) leaves(u *member, m *machine) string {
 	case strands:
 		return c.name(m) + " " + m.Why
 	case drains:
-		return c.name(m) + " " + m.whyShed(u)
+		return c.name(m) + " " + c.whyLeave(u, m)
 	case misfits:
 		if m.registered {
 			return c.expel(u, m)[0].about(c.name(m))
