@@ -13,7 +13,13 @@ func TestStateDirectoryFollowsPlannedMoves(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "statemoves", Machines: 2})
 	const onM2 = "Prefer=hostname=m2\n"
+	c.must("m2", "sh", "-c", "mkdir /var/lib/earlier; echo 5 >/var/lib/earlier/row")
+	const stopped = "[Service]\nExecStart=/bin/true\nStateDirectory=packaged\n"
+	c.pipe("m2", []byte(stopped), "cat >/etc/systemd/system/own.service")
 	c.ctl("apply", "--yes", "--set", "diaries", c.dir(map[string]string{
+		"guest.service":   diary("StateDirectory=earlier packaged", onM2),
+		"par.service":     diary("StateDirectory=par", onM2),
+		"kid.service":     diary("StateDirectory=par/kid", "MachineOf=par.service"),
 		"dynamic.service": diary("DynamicUser=yes\nStateDirectory=dynamic apart/deep", onM2),
 		"named@.service":  diary("User=nobody\nStateDirectory=named/%i\nStateDirectoryMode=0700", onM2+"Instances=1"),
 		"tied.service":    diary("DynamicUser=yes\nUser=dynamic\nStateDirectory=dynamic", "MachineOf=dynamic.service"),
@@ -22,12 +28,16 @@ func TestStateDirectoryFollowsPlannedMoves(t *testing.T) {
 	c.seenBy("dynamic.service", "cd /var/lib; echo 1 >dynamic/row; echo 2 >apart/deep/row")
 	c.seenBy("named@1.service", "cd /var/lib/named/1; umask 077; echo 3 >row; head -c 20000000 /dev/urandom >large")
 	c.seenBy("fresh.service", "echo 4 >/var/lib/fresh/row")
+	c.seenBy("guest.service", "echo 6 >/var/lib/packaged/row")
+	c.seenBy("kid.service", "cd /var/lib/par; echo 7 >row; echo 8 >kid/row; head -c 20000000 /dev/urandom >large")
 	check := func(machine string) {
 		t.Helper()
 		c.wantSeenBy("dynamic.service", "cd /var/lib; touch dynamic/row; cat dynamic/row apart/deep/row", "1 2")
 		c.wantSeenBy("tied.service", "cat /var/lib/dynamic/row", "1")
 		c.wantSeenBy("named@1.service", "cd $STATE_DIRECTORY; cat row; stat -c '%U %a' . row", "3 nobody 700 nobody 600")
-		for name, on := range c.machineOf("dynamic.service", "tied.service", "named@1.service") {
+		c.wantSeenBy("kid.service", "cd /var/lib/par; cat row kid/row; ls", "7 8 kid large log row")
+		c.becomeActive("par.service")
+		for name, on := range c.machineOf("dynamic.service", "tied.service", "named@1.service", "par.service") {
 			if on != machine {
 				t.Fatalf("%s is on %s, want %s", name, on, machine)
 			}
@@ -47,15 +57,10 @@ func TestStateDirectoryFollowsPlannedMoves(t *testing.T) {
 	check("m1")
 	c.wantSeenBy("fresh.service", "ls /var/lib/fresh", "log")
 	leavesNothing("m2")
+	c.keepsOwnDirectories()
 	c.ctl("machine", "restore", "m2")
 
-	c.must("m2", "mount", "-t", "tmpfs", "-o", "size=4m", "none", "/var/lib/named")
-	if r := c.try("machine", "drain", "m1"); r.code == 0 || !strings.Contains(r.stderr, "can't take /var/lib/named/1") {
-		t.Fatalf("drain to a machine without room: %v", r)
-	}
-	c.ctl("machine", "restore", "m1")
-	c.wantSeenBy("named@1.service", "cat $STATE_DIRECTORY/row", "3")
-	c.must("m2", "umount", "/var/lib/named")
+	c.drainsWithoutRoom()
 	c.ctl("restart", "named@1") // a change of the unit ends the refusal
 	c.ctl("move", "named@1", "m2")
 	check("m2")
@@ -66,4 +71,31 @@ func TestStateDirectoryFollowsPlannedMoves(t *testing.T) {
 	if problems := c.ctl("volume", "problems"); problems != "" {
 		t.Errorf("volume problems:\n%s", problems)
 	}
+}
+
+// keepsOwnDirectories checks that m2 still has the directories which are not only those of guest.service.
+func (c *cluster) keepsOwnDirectories() {
+	const readGuest = "cd /var/lib; cat earlier/row packaged/row"
+	c.wantSeenBy("guest.service", readGuest, "5 6")
+	c.eventually("m1 logs that m2 keeps two directories", soon, func() (string, bool) {
+		log := c.journal("m1", "clusterd.service")
+		return log, strings.Contains(log, "own.service names it") && strings.Contains(log, "not known to have been made")
+	})
+	if kept := c.must("m2", "sh", "-c", readGuest); strings.Join(strings.Fields(kept), " ") != "5 6" {
+		c.Errorf("the directories that m2 has for itself have %q", kept)
+	}
+}
+
+// drainsWithoutRoom checks that named@1.service goes on running on m1 while m2 can't take its directory.
+func (c *cluster) drainsWithoutRoom() {
+	c.must("m2", "mount", "-t", "tmpfs", "-o", "size=4m", "none", "/var/lib/named")
+	r := c.try("machine", "drain", "m1")
+	c.Log(r)
+	_, why, _ := strings.Cut(r.stderr, "named@1.service can't leave")
+	if r.code != 6 || !strings.Contains(why, "can't take /var/lib/named/1") || strings.Contains(r.stdout, "named@1") {
+		c.Fatalf("drain to a machine without room: %v", r)
+	}
+	c.wantSeenBy("named@1.service", "cat $STATE_DIRECTORY/row", "3") // on the drained machine
+	c.ctl("machine", "restore", "m1")
+	c.must("m2", "umount", "/var/lib/named")
 }

@@ -208,3 +208,22 @@ func TestDeployerRunsProgramsOnlyInConfinedContainers(t *testing.T) {
 		}
 	}
 }
+
+// A state directory is a path of the machine, and with Copies= a volume that begins with that path's data.
+func TestDeployerGetsNoStateDirectory(t *testing.T) {
+	r := twoSets(t)
+	ci := r.deployer("shop")
+	for text, want := range map[string]string{
+		ownText + "[Service]\nStateDirectory=zebra\n":                                   "StateDirectory=",
+		"[Service]\nExecStart=/bin/true\nStateDirectory=zebra\n[X-Cluster]\nCopies=1\n": "shop-state.service",
+		ownText + "Volume=state.zebra:/data\n":                                          "state.zebra",
+	} {
+		hash := unit.HashOf([]byte(text))
+		change := api.Change{Name: "shop-state.service", File: hash, Set: "shop", Target: api.TargetLaunched}
+		files := map[unit.Hash][]byte{hash: []byte(text)}
+		_, err := ci.Apply(r.ctx, api.Apply{Files: files, Changes: []api.Change{change}})
+		if api.ExitCode(err) != api.ExitRefused || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: %v", text, err)
+		}
+	}
+}

@@ -253,3 +253,18 @@ func FuzzAs(f *testing.F) {
 		})
 	})
 }
+
+func TestCopyHasStateVolumesOfItsOwn(t *testing.T) {
+	const text = "[Service]\nExecStart=/bin/true\nStateDirectory=app %N/eu\n[X-Cluster]\nCopies=2\n"
+	files, problems := As("s", []File{{Name: "web.service", Text: []byte(text)}})
+	if len(problems) > 0 {
+		t.Fatal(problems)
+	}
+	l, err := container.Load(files[0].Name, files[0].Text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := fmt.Sprint(l.File.Volumes(files[0].Name)); got != "[state.s-app state.s-web..eu]" {
+		t.Errorf("the volumes are %s", got)
+	}
+}
