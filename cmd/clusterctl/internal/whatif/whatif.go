@@ -60,7 +60,9 @@ func prospectLines(prospect api.Prospect, machines []api.Machine) []string {
 				lines = append(lines, fmt.Sprintf("Unit %s would come to %s", m.Unit, words(on)))
 			}
 		default:
-			lines = append(lines, fmt.Sprintf("Unit %s would move from %s to %s%s", m.Unit, words(m.From), words(m.To), Drawbacks(m)+standby(m, prospect.Lags, prospect.Confirmed)))
+			remarks := Drawbacks(m) + standby(m, prospect.Lags, prospect.Confirmed)
+			line := fmt.Sprintf("Unit %s would move from %s to %s%s", m.Unit, words(m.From), words(m.To), remarks)
+			lines = append(lines, line)
 		}
 	}
 	for _, u := range prospect.Pending {
