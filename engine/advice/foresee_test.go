@@ -20,9 +20,15 @@ func TestScenarioOfMachines(t *testing.T) {
 		want string
 	}{
 		{"nothing changes", placement.Machine{Metadata: map[string]string{"rack": "7"}}, api.ForeseenMachine{Metadata: map[string]string{"rack": "7"}}, "[] []"},
-		{"another value", placement.Machine{Metadata: map[string]string{"rack": "7"}}, api.ForeseenMachine{Metadata: map[string]string{"rack": "8"}}, "[{a.service [m1] [m2] m1 lacks rack=7 [] [] }] []"},
-		{"no value", placement.Machine{Metadata: map[string]string{"rack": "7"}}, api.ForeseenMachine{}, "[{a.service [m1] [m2] m1 lacks rack=7 [] [] }] []"},
-		{"a drain", placement.Machine{Metadata: map[string]string{"rack": "7"}}, api.ForeseenMachine{Drain: true, Metadata: map[string]string{"rack": "7"}}, "[{a.service [m1] [m2] m1 is being drained [] [] }] []"},
+		{"another value", placement.Machine{Metadata: map[string]string{"rack": "7"}},
+			api.ForeseenMachine{Metadata: map[string]string{"rack": "8"}},
+			"[{a.service [m1] [m2] m1 lacks rack=7 [] [] }] []"},
+		{"no value", placement.Machine{Metadata: map[string]string{"rack": "7"}},
+			api.ForeseenMachine{},
+			"[{a.service [m1] [m2] m1 lacks rack=7 [] [] }] []"},
+		{"a drain", placement.Machine{Metadata: map[string]string{"rack": "7"}},
+			api.ForeseenMachine{Drain: true, Metadata: map[string]string{"rack": "7"}},
+			"[{a.service [m1] [m2] m1 is being drained [] [] }] []"},
 		{"the end of a drain", placement.Machine{Drained: true, Metadata: map[string]string{"rack": "7"}}, api.ForeseenMachine{Metadata: map[string]string{"rack": "7"}}, "[] []"},
 	} {
 		c := placement.New()
