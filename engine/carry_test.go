@@ -118,7 +118,10 @@ func TestUnitStaysWithADirectoryThatNoMachineTakes(t *testing.T) {
 				if got := c.rest(); got != want {
 					t.Fatalf("got %q, want %q", got, want)
 				}
-				why := fmt.Sprintf("%s", c.records(registry.Prefix("pending/")))
+				why := ""
+				for _, pending := range c.records(registry.Prefix("pending/")) {
+					why += string(pending.Value)
+				}
 				if strings.Contains(why, "is full") == (third == "free") {
 					t.Errorf("the units wait for %q", why)
 				}
