@@ -107,7 +107,7 @@ func fleetClient() []typed {
 		{"from outside, with a certificate", "clusterctl lab shell m1 -- sh -c 'cd /root && rm -f ada* && clusterd operator ada && clusterctl --endpoint https://10.77.0.12:7421 --cert ada.crt --key ada.key --ca ada-ca.crt list-machines'", atOnce, 0, "MACHINE.*10.77.0.12"},
 		{"ssh MACHINE, ssh UNIT", "clusterctl shell m3 hostname", atOnce, 0, "m3"},
 		{"", "clusterctl start fleet-hello.service && clusterctl exec fleet-hello id -u", atOnce, 0, "launched.*0\n"},
-		{"", "clusterctl ssh m1", atOnce, 2, "did you mean shell"},
+		{"", "clusterctl ssh m1", atOnce, 2, "on a machine: clusterctl shell"},
 		{"--debug: each request", "clusterctl --debug list-units", atOnce, 0, "GET unix://.*/units answered"},
 		{"waiting or not", "clusterctl restart --no-block fleet-hello && clusterctl restart --timeout 20s fleet-hello", soon, 0, "Triggered.*launched"},
 		{"a name without a suffix is a service", "clusterctl cat fleet-hello", atOnce, 0, "Description=Hello"},
