@@ -1,6 +1,7 @@
 package functional
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -106,6 +107,19 @@ func TestStateDirectoryAndProgramBesideTheFourthRelease(t *testing.T) {
 	takeTurn(t)
 	builtRelease(t, fourthRelease)
 	c := ownCluster(t, lab.Options{Name: "statemixed", Machines: 4, Bin: fourthRelease})
+	var controls []string // beside m1; the cluster chooses them
+	old := ""
+	c.eventually("there are three control machines", soon, func() (string, bool) {
+		controls = nil
+		for _, m := range c.machines() {
+			if !m.Member {
+				old = m.Hostname
+			} else if m.Hostname != "m1" {
+				controls = append(controls, m.Hostname)
+			}
+		}
+		return fmt.Sprint(controls), len(controls) == 2
+	})
 	c.upgrade("m1")
 	says := func(r result, code int, texts ...string) {
 		t.Helper()
@@ -120,9 +134,10 @@ func TestStateDirectoryAndProgramBesideTheFourthRelease(t *testing.T) {
 	d.write("program.service", "[Service]\nExecStart=./run\nStateDirectory=program\n[X-Cluster]\nUpdateSettle=1\n", 0o644)
 	d.write("diary.service", diary("StateDirectory=diary", "Prefer=hostname=m1"), 0o644)
 	says(c.try("apply", "--yes", "--set", "mixed", d.path), 1, "programs that travel", "upgrade")
-	c.upgrade("m2")
-	c.upgrade("m3")
-	c.ctl("machine", "cordon", "m2", "m3")
+	for _, m := range controls {
+		c.upgrade(m)
+		c.ctl("machine", "cordon", m)
+	}
 	says(c.try("apply", "--yes", "--set", "mixed", d.path), 0)
 	c.seenBy("diary.service", "echo 1 >/var/lib/diary/row")
 	pid := c.seenBy("program.service", "echo 2 >/var/lib/program/row; systemctl show -P MainPID program")
@@ -131,10 +146,10 @@ func TestStateDirectoryAndProgramBesideTheFourthRelease(t *testing.T) {
 	c.wantSeenBy("program.service", "cat /var/lib/program/row; systemctl show -P MainPID program", "2 "+pid)
 	c.seenBy("diary.service", "echo 3 >/var/lib/diary/other")
 	c.ctl("machine", "restore", "m1")
-	says(c.try("machine", "drain", "m4"), 0, "/var/lib/diary")
+	says(c.try("machine", "drain", old), 0, "/var/lib/diary")
 	c.wantSeenBy("diary.service", "cat /var/lib/diary/row", "1")
-	c.must("m4", "test", "-s", "/var/lib/diary/other")
-	c.ctl("machine", "restore", "m4")
+	c.must(old, "test", "-s", "/var/lib/diary/other")
+	c.ctl("machine", "restore", old)
 
 	d.write("diary.service", diary("StateDirectory=diary", "Prefer=hostname=m1\nCopies=1"), 0o644)
 	says(c.try("apply", "--yes", "--set", "mixed", d.path), 0, "state.diary gets the data")
