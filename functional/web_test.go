@@ -249,7 +249,7 @@ func (t *tab) limitsViewer() {
 	if viewer.sees("body", "vera · viewer", "Journal"); viewer.text(".actions") != "" {
 		t.Errorf("a viewer is offered %s", viewer.text(".actions"))
 	}
-	for _, path := range []string{"/do/stop/till.service", "/do/rollback-set/till", "/do/drain/m2"} {
+	for _, path := range []string{"/do/stop/till.service", "/do/rollback-set/till?to=2", "/do/drain/m2"} {
 		if status := viewer.posts(path); status != 403 {
 			t.Errorf("%s: a viewer gets the status %d", path, status)
 		}
