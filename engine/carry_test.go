@@ -130,6 +130,57 @@ func TestUnitStaysWithADirectoryThatNoMachineTakes(t *testing.T) {
 	}
 }
 
+func TestRefusalOfADirectoryEndsWithItsMove(t *testing.T) {
+	const a = "a.service StateDirectory=a"
+	for _, units := range [][]string{
+		{a},
+		{a + " MachineOf=b.service", "b.service"},
+		{a, "b.service StateDirectory=b Requires=a.service"},
+	} {
+		for name, steps := range map[string][]string{
+			"a failover":          {"dies m1\nconfirmed m1"},
+			"a removal":           {"dies m1\nremoved m1"},
+			"another drain":       {"restore m1", "drain m1"},
+			"a drain of the next": {"machine m3 current", "drain m3"},
+		} {
+			t.Run(fmt.Sprint(units, name), func(t *testing.T) {
+				c := newCarrying(t, twoCurrent, units...)
+				c.full = "m2/a.service"
+				c.say("drain m1")
+				got := c.rest()
+				if strings.Contains(got, "m2/") {
+					t.Fatalf("the units are on %q, although m2 is full", got)
+				}
+				want := strings.ReplaceAll(got, "m1/", "m2/")
+				c.full = ""
+				for _, step := range steps {
+					c.say(step)
+					got = c.rest()
+				}
+				if got != want {
+					t.Errorf("got %q, want %q", got, want)
+				}
+			})
+		}
+	}
+}
+
+func TestRefusedMoveIsNotRepeated(t *testing.T) {
+	const a = "a.service StateDirectory=a"
+	for moved, units := range map[string][]string{
+		"a.service launched StateDirectory=a": {a},
+		"b.service launched":                  {a + " MachineOf=b.service", "b.service"},
+	} {
+		c := newCarrying(t, twoCurrent, units...)
+		c.full = "m2/a.service"
+		want := c.rest()
+		c.say("unit " + moved + " wish:m2")
+		if got := c.rest(); got != want {
+			t.Errorf("%q: got %q, want %q", units, got, want)
+		}
+	}
+}
+
 func TestTiedUnitsFetchTheOuterDirectory(t *testing.T) {
 	const par = "par.service StateDirectory=par"
 	const kid = "kid.service StateDirectory=par/kid"

@@ -129,9 +129,23 @@ func (rf *refusals) sync(u *state.Unit, before, after placement.Unit) {
 		}
 		rf.Cluster.SetRefused(id, u.Name, t.rule, t.detail)
 	}
+	if len(rf.byMachine[u.Name]) > 0 && rf.Cluster.CarryIsOver(u.Name) {
+		rf.forgetDirectory(u.Name)
+	}
 	if len(rf.byMachine[u.Name]) == 0 {
 		delete(rf.byMachine, u.Name)
 	}
+}
+
+// forgetDirectory opens the machines that have refused a unit's directory for its next move or failover.
+func (rf *refusals) forgetDirectory(name unit.Name) {
+	for id, r := range rf.byMachine[name] {
+		if r.rule == registry.RuleNoData {
+			delete(rf.byMachine[name], id)
+			rf.Cluster.SetRefused(id, name, r.rule, "")
+		}
+	}
+	rf.Queue.Mark(rf.Cluster.Tied(name)...)
 }
 
 // forgetMachine forgets what a machine refused before it was rebooted.

@@ -63,7 +63,6 @@ func TestStateDirectoryFollowsPlannedMoves(t *testing.T) {
 	c.ctl("machine", "restore", "m2")
 
 	c.drainsWithoutRoom()
-	c.ctl("restart", "named@1") // a change of the unit ends the refusal
 	c.ctl("move", "named@1", "m2")
 	check("m2")
 	leavesNothing("m1")
@@ -99,6 +98,12 @@ func (c *cluster) drainsWithoutRoom() {
 	}
 	c.wantSeenBy("named@1.service", "cat $STATE_DIRECTORY/row", "3") // on the drained machine
 	c.ctl("machine", "restore", "m1")
+	r = c.try("move", "named@1", "m2")
+	c.Log(r)
+	if r.code == 0 || !strings.Contains(r.stderr, "can't take /var/lib/named/1") {
+		c.Fatalf("move to a machine without room: %v", r)
+	}
+	c.wantSeenBy("named@1.service", "cat $STATE_DIRECTORY/row", "3")
 	c.must("m2", "umount", "/var/lib/named")
 }
 

@@ -10,7 +10,8 @@ import (
 
 // A machine finds out only during a move that it can't take a unit's directory, and then refuses the unit.
 // The unit tries the other machines, with the units that are tied to it. If none is left, all return to the
-// machine that has the directory, even if that is drained. They stay there while the refusals last.
+// machine that has the directory, even if that is drained. The refusals last as long as the reason
+// for the move, or the units would try the same machines over and over.
 
 // refusalOfFollower returns why a machine has refused the directory of a unit that follows u, directly or
 // through others. u would leave that follower without a machine.
@@ -101,6 +102,31 @@ func (c *Cluster) groupsWayBack() *machine {
 func (c *Cluster) RefusesDirectory(id registry.MachineID, name unit.Name) bool {
 	m := c.machines[id]
 	return m != nil && m.taken[name].rule == registry.RuleNoData
+}
+
+// CarryIsOver says that the move in which machines have refused a unit's directory has ended: the
+// directory is lost, or the unit and those tied to it have their directories where they can stay.
+func (c *Cluster) CarryIsOver(name unit.Name) bool {
+	u := c.units.get(name)
+	if u == nil || len(c.refusingDirectory(u)) == 0 {
+		return false
+	}
+	c.settle()
+	canBeFetched := func(v *volume) bool { return c.machines[v.on].State != Lost }
+	if !slices.ContainsFunc(c.directories(u), canBeFetched) {
+		return true
+	}
+	return !slices.ContainsFunc(c.reachable(u, c.tiedTo), c.isUnderWay)
+}
+
+// isUnderWay says that a unit is to leave its machine, or has yet to get a machine or a directory.
+func (c *Cluster) isUnderWay(u *member) bool {
+	placed := u.placed(nil)
+	isAskedToMove := u.more != nil && u.more.moveTo != ""
+	if len(placed) != 1 || isAskedToMove {
+		return true
+	}
+	return c.hold(u, placed[0]) != stays || len(c.carried(u, placed[0])) > 0
 }
 
 // Tied returns the units that have to be on one machine with a unit, directly or through others.
