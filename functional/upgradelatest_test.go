@@ -54,7 +54,13 @@ func (g guestbook) upgradeUnderLoad(release string) (requests int) {
 	names := []string{"book-front.service", "book-store.service"}
 	g.becomeActive(names...)
 	was, certificate := g.runs(names), g.served(ingressAddress, guestbookHost)
-	stop := g.visit(ingressAddress, false).load(guestbookURL+"?visitor", 10)
+	visitors := g.visit(ingressAddress, false)
+	if release == thirdRelease {
+		// When its proxy hands over, it resets an idle connection even if a request has just arrived
+		// there. The old process does that alone, so no later release can prevent it.
+		visitors = visitors.withoutKeepAlive()
+	}
+	stop := visitors.load(guestbookURL+"?visitor", 10)
 	defer stop()
 	for _, machine := range g.running() {
 		if release == thirdRelease && machine == "m3" { // the last one
