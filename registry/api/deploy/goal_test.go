@@ -139,6 +139,12 @@ func TestJudgeMove(t *testing.T) {
 	kept := wishing(at(7, on(apitest.M1, "launched", "active")), apitest.M2)
 	kept.Pending = &api.Pending{Text: "it should leave m1, but MinAvailable=2 keeps it for now: 2 of 3 of web@.service are active",
 		Blocker: "MinAvailable=2 keeps it for now: 2 of 3 of web@.service are active", Refusals: []api.Refusal{{Rule: registry.RuleMinAvailable}}}
+	const noRoom = "no-data(lacks the room)"
+	refusing := on(apitest.M2, "gone", "inactive")
+	refusing.Reason = noRoom
+	returned := on(apitest.M1, "launched", "active")
+	returned.FirstRefusal = &api.MachineRefusal{Machine: apitest.M2, Address: refusing.Address, Reason: noRoom}
+	const refused = "exit 1: move web.service: 22222222.../10.0.0.2 has refused it: lacks the room; see clusterctl status web.service"
 	gone := at(7)
 	gone.Target, gone.Who = "gone", "ann"
 	for _, tt := range []struct {
@@ -157,6 +163,8 @@ func TestJudgeMove(t *testing.T) {
 			"waiting for 11111111.../10.0.0.1: deactivating; 22222222.../10.0.0.2: active"},
 		{"there", at(8, on(apitest.M2, "launched", "active")), "done: pin:moved web.service 22222222.../10.0.0.2"},
 		{"it fails there", at(8, on(apitest.M2, "launched", "failed")), "exit 1: pin:failed web.service 22222222.../10.0.0.2 failed"},
+		{"the machine refuses it", at(8, refusing), refused},
+		{"it is back after a refusal", at(8, returned), refused},
 		{"someone changed it", at(8, on(apitest.M1, "launched", "active")), "exit 1: pin:went-elsewhere web.service 11111111.../10.0.0.1"},
 		{"destroyed", gone, "exit 1: pin:destroyed-meanwhile web.service ann"},
 	} {

@@ -107,8 +107,7 @@ func (g Goal) judgeMove(u api.Unit) Outcome {
 	}
 	s := u.On(g.To)
 	if s == nil || s.Assigned == "gone" || s.Unclaimed {
-		where := g.describeAll(u.States)
-		return g.failed(api.ExitFailed, "it went elsewhere meanwhile: %s", cmp.Or(where, "it is on no machine"))
+		return g.wentElsewhere(u)
 	}
 	as := Goal{Verb: VerbStart, Name: g.Name, Generation: s.Generation}
 	if u.Target == "loaded" {
@@ -124,6 +123,20 @@ func (g Goal) judgeMove(u api.Unit) Outcome {
 		return Outcome{Waiting: g.describeAll(u.States)}
 	}
 	return Outcome{Done: true, Line: fmt.Sprintf("Unit %s moved to %s", g.Name, Place(s, false))}
+}
+
+// wentElsewhere is the outcome of a move whose machine no longer has the unit.
+func (g Goal) wentElsewhere(u api.Unit) Outcome {
+	for _, s := range u.States {
+		if r := s.FirstRefusal; r != nil && r.Machine == g.To && s.Machine != g.To {
+			s = api.UnitState{Machine: r.Machine, Address: r.Address, Reason: r.Reason}
+		}
+		if why := Refusal(&s); why != "" && s.Machine == g.To {
+			return g.failed(api.ExitFailed, "%s has refused it: %s; see clusterctl status %s", Place(&s, false), why, g.Name)
+		}
+	}
+	where := g.describeAll(u.States)
+	return g.failed(api.ExitFailed, "it went elsewhere meanwhile: %s", cmp.Or(where, "it is on no machine"))
 }
 
 // Leaving is the progress of a unit that should leave its machine.
