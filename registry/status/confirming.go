@@ -104,7 +104,7 @@ func (p *Snapshot) catchUp(d Dataset, standby string) string {
 func (p *Snapshot) findStandby(d Dataset) string {
 	next := "add a machine that has btrfs-progs and fits its units"
 	if spare, _ := p.PoolMachines(d.Machines()); len(spare) > 0 && len(d.ConfirmsFor) > 0 {
-		next = "make " + phrase.SomeOf(spare) + " fit, as by ending a cordon, or " + next
+		next = "make " + phrase.SomeOf(spare) + " fit, as by ending a cordon or freeing a port that its units need, or " + next
 	}
 	if older := p.tooOldForCopy(d); len(older) > 0 {
 		next = "upgrade clusterd on " + phrase.SomeOf(older) + ", or " + next
@@ -112,7 +112,7 @@ func (p *Snapshot) findStandby(d Dataset) string {
 	if _, absent := p.PoolMachines([]string{d.Holder}); len(absent) > 0 {
 		return "bring " + phrase.SomeOf(absent) + " back, or " + next
 	}
-	if len(d.ConfirmsFor) > 0 && d.Copies <= 2 { // confirm= needs two
+	if len(d.ConfirmsFor) > 0 && (d.Copies <= 2 || len(d.Standbys) == 0) { // confirm= needs two
 		return next
 	}
 	return next + ", or lower Copies="

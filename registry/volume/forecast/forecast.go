@@ -86,6 +86,7 @@ func Effects(c Change) (effects []api.DataEffect) {
 	}
 	for _, name := range names {
 		f.compareHostNames(name, f.before.volumes[name], f.after.volumes[name])
+		f.warnOfPorts(name, f.before.volumes[name], f.after.volumes[name])
 	}
 	f.compareRoom(names)
 	f.warnOfUncovered()

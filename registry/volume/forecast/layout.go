@@ -13,6 +13,7 @@ import (
 // layout is the data of all units, before or after a change.
 type layout struct {
 	units   map[unit.Name]Unit
+	groups  []*group.Group
 	volumes map[string]volume
 	strays  map[stray]bool // true: its unit has a standby
 }
@@ -43,7 +44,7 @@ type stray struct {
 
 func layoutOf(units []Unit) layout {
 	s := surveyOf(units)
-	l := layout{units: s.units, volumes: map[string]volume{}, strays: map[stray]bool{}}
+	l := layout{units: s.units, groups: s.groups, volumes: map[string]volume{}, strays: map[stray]bool{}}
 	for _, g := range s.groups {
 		l.addGroup(g)
 	}

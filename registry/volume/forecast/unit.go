@@ -8,6 +8,7 @@ import (
 	"github.com/clusterd/clusterd/registry/volume/group"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/composed"
+	"github.com/clusterd/clusterd/unit/routeports"
 )
 
 // Unit is a unit that is to be placed.
@@ -52,6 +53,9 @@ func UnitOf(name unit.Name, rendered *unit.File) *Unit {
 	u.service = composed.Read(name, rendered).Name
 	u.possible = rendered.PossibleVolumes(name)
 	u.ports = rendered.Ports(name)
+	if routed := routeports.Of(rendered, name, &member.Options); routed.IsExclusive {
+		u.ports = append(u.ports, routed.Ports...)
+	}
 	needs, _ := rendered.Resources(name) // the check of the file reports an error
 	u.memory = needs.Memory
 	for _, p := range paths {
