@@ -38,6 +38,8 @@ const (
 type Change struct {
 	Intent  Intent
 	Volumes forecast.Change
+	// Unloaded is Volumes with the unloaded units that change. Only the volumes that exist count there.
+	Unloaded forecast.Change
 	// RoutedBefore and RoutedAfter have all units of the hosts that the change concerns.
 	RoutedBefore, RoutedAfter []exposure.Unit
 	DroppedGuards             []api.DroppedGuard // beyond those that Texts show
@@ -78,6 +80,11 @@ func Judge(c Change) []api.Loss {
 	}
 	for _, fate := range forecast.Fates(c.Volumes) {
 		found.judgeVolume(fate, c.Intent)
+	}
+	for _, fate := range forecast.Fates(c.Unloaded) {
+		if _, exists := c.Unloaded.Stored[fate.Volume]; exists {
+			found.judgeVolume(fate, c.Intent)
+		}
 	}
 	for _, v := range c.Deleted {
 		if v.Replication != nil && v.Replication.Wanted > 1 {

@@ -11,6 +11,7 @@ import (
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/unprotect"
+	"github.com/clusterd/clusterd/registry/volume/forecast"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -60,10 +61,41 @@ func (c *changeSet) findLosses(p *status.Snapshot, steps []step, caller handler.
 		facts.Volumes.After = files.placed(after.lasting())
 		facts.Volumes.Stored = storedVolumes(files.p)
 	}
+	facts.Unloaded = files.changeOfUnloaded(steps)
 	c.protections.ended = unprotect.In(p.View, facts)
 	if c.isDry() {
 		c.protections.ports = openedPorts(facts.Texts)
 	}
+}
+
+// changeOfUnloaded compares the volumes as if the unloaded units that the steps rewrite or destroy were
+// loaded. Their next start can't be judged instead, because it has no earlier text to compare with.
+func (fs dataFiles) changeOfUnloaded(steps []step) forecast.Change {
+	var names []unit.Name
+	for _, s := range steps {
+		if s.record == nil || isPlaced(s.record) {
+			continue
+		}
+		old := registry.Lookup[registry.Unit](fs.p.View, registry.UnitKey(s.name))
+		losesText := old.GetTarget() == registry.Target_INACTIVE && fileInForce(old) != fileInForce(s.record)
+		if losesText && fs.read(s.name, old).Data != nil {
+			names = append(names, s.name)
+		}
+	}
+	if len(names) == 0 {
+		return forecast.Change{}
+	}
+	before, after := recordsAround(fs.p.View, steps)
+	placed := func(all unitRecords) []forecast.Unit {
+		all = all.lasting()
+		for _, name := range names {
+			if u := all[name]; fileInForce(u) != "" {
+				all[name] = &registry.Unit{File: u.File, Set: u.Set, Target: registry.Target_LOADED}
+			}
+		}
+		return fs.placed(all)
+	}
+	return forecast.Change{Before: placed(before), After: placed(after), Stored: storedVolumes(fs.p)}
 }
 
 func (c *changeSet) intentOf(view registry.View, steps []step) unprotect.Intent {
