@@ -72,7 +72,7 @@ func TestStrictClustersPublishOnlyWhatIsAsked(t *testing.T) {
 		{"an update keeps its port", "old.service", publishing("b", "8080:80"), 0},
 		{"but gets no further one", "old.service", publishing("b", "8080:80", "8081:81"), api.ExitRefused},
 		{"it is closed", "old.service", publishing("c"), 0},
-		{"and rolled back", "old.service", publishing("b", "8080:80"), 0},
+		{"an old file does not open it again", "old.service", publishing("b", "8080:80"), api.ExitRefused},
 	} {
 		hash := unit.HashOf([]byte(row.text))
 		_, err := r.client.Apply(r.ctx, api.Apply{

@@ -42,9 +42,10 @@ const releaseChangesMax = 3 * api.ChangesMax
 
 // CheckMode says what becomes of the release that is checked.
 type CheckMode struct {
-	Dry   bool // nothing is written
-	Waits bool // it supersedes nothing, and is checked again at its turn
-	Keeps bool // it is a rollback that keeps the present protections
+	Dry      bool // nothing is written
+	Waits    bool // it supersedes nothing, and is checked again at its turn
+	Restores bool // it is a rollback
+	Keeps    bool // it is a rollback that keeps the present protections
 
 	DroppedGuards []api.DroppedGuard // as in its request
 }
@@ -57,6 +58,7 @@ func (h Applier) Check(r *handler.Request, p *status.Snapshot, a api.Apply, mode
 	}
 	want.isRelease = true
 	want.waits = mode.Waits
+	want.restoresRelease = mode.Restores
 	want.protections.keeps = mode.Keeps
 	want.protections.facts.DroppedGuards = mode.DroppedGuards
 	if mode.Dry {

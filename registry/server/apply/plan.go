@@ -36,7 +36,8 @@ type changeSet struct {
 
 	references int // see refer
 
-	protections protections
+	protections     protections
+	restoresRelease bool // it is the rollback of a set
 
 	files        map[unit.Hash]*unit.File  // each is parsed once
 	lines        lineCount                 // of these

@@ -10,10 +10,14 @@ import (
 )
 
 // checkStrictPorts refuses, in a strict cluster, a port that is newly published without an address.
-// A port that the unit has now, or had in a kept version, is not new: updates and rollbacks go on working.
+// A port that the unit has now, or gets back by a rollback, is not new.
 func (c *changeSet) checkStrictPorts(view registry.View, steps []step) error {
-	if !registry.IsStrict(view) {
+	if !registry.IsStrict(view) || c.restoresRelease {
 		return nil
+	}
+	rollsBack := map[unit.Name]bool{}
+	for _, change := range c.Changes {
+		rollsBack[change.Name] = change.Version != 0
 	}
 	known := map[claimedFile][]string{}
 	portsOf := func(name unit.Name, file unit.Hash) []string {
@@ -26,7 +30,7 @@ func (c *changeSet) checkStrictPorts(view registry.View, steps []step) error {
 	for _, s := range steps {
 		file := fileInForce(s.record)
 		before := fileBefore(view, s.name)
-		if file == before || hadFile(view, s.name, file) {
+		if file == before || rollsBack[s.name] || isFileOfTemplate(view, s.name, file) {
 			continue
 		}
 		for _, port := range portsOf(s.name, file) {
@@ -38,14 +42,10 @@ func (c *changeSet) checkStrictPorts(view registry.View, steps []step) error {
 	return nil
 }
 
-// hadFile reports whether a file is that of a kept version of a unit, or of its template.
-func hadFile(view registry.View, name unit.Name, file unit.Hash) bool {
-	isIt := func(v *registry.UnitVersion) bool { return unit.Hash(v.GetFile()) == file }
-	if slices.ContainsFunc(registry.Lookup[registry.Unit](view, registry.UnitKey(name)).GetHistory(), isIt) {
-		return true
-	}
+// isFileOfTemplate reports whether an instance takes the text that its template has already, as in a restart.
+func isFileOfTemplate(view registry.View, name unit.Name, file unit.Hash) bool {
 	template, isInstance := name.Template()
-	return isInstance && template != name && hadFile(view, template, file)
+	return isInstance && file == fileBefore(view, template)
 }
 
 func unaddressedPortError(name unit.Name, port string) error {

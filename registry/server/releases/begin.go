@@ -235,7 +235,8 @@ func (h handlers) planDraft(r *handler.Request, d *draft, dry bool) (p plan, err
 		addStored(snapshot, &request)
 	}
 	mode := apply.CheckMode{Dry: dry, Waits: d.waits, DroppedGuards: d.DroppedGuards}
-	mode.Keeps = d.BackTo != 0 && !unprotect.IsGiven(r.Header)
+	mode.Restores = d.BackTo != 0
+	mode.Keeps = mode.Restores && !unprotect.IsGiven(r.Header)
 	p.Checked, err = h.Check(r, snapshot, request, mode)
 	if err != nil {
 		return p, err
