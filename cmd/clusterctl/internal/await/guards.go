@@ -23,6 +23,20 @@ func MayHaveGuard(text []byte) bool {
 	return has("Route") && slices.ContainsFunc([]string{"allow=", "password=", "auth=", "confirm="}, has)
 }
 
+// BeforeGuards comes before a change that [Flags.Guards] follows. It notes whether the cluster is strict,
+// since a cluster that fails after the change can't say so. Its only error is that of no answer.
+func (w *Flags) BeforeGuards(ctx context.Context, p *cli.Program, client *api.Client) error {
+	if w != nil && w.NoBlock {
+		return nil
+	}
+	isStrict, err := strict.Is(ctx, client)
+	if api.ExitCode(err) == api.ExitNoAnswer {
+		return err
+	}
+	p.WasStrict = isStrict
+	return nil
+}
+
 // Guards waits until the ingress machines have the present guards, and warns of those that don't.
 // In a strict cluster, the command then exits with [api.ExitUnconfirmed], unless it fails otherwise.
 // Given secrets, it does so only if a route uses one. Nil flags wait, too.
@@ -43,7 +57,11 @@ func (w *Flags) Guards(ctx context.Context, p *cli.Program, client *api.Client, 
 		doubt = fmt.Sprintf("it is not known whether all guards of routes are in force: %v", err)
 	}
 	p.Warn(doubt)
-	if isStrict, _ := strict.Is(ctx, client); isStrict { // without an answer, the warning stands alone
+	isStrict := p.WasStrict
+	if !isStrict {
+		isStrict, _ = strict.Is(ctx, client) // it may have become so meanwhile
+	}
+	if isStrict {
 		p.LateFailure = cli.ExitStatus(api.ExitUnconfirmed)
 	}
 }

@@ -69,6 +69,9 @@ Secrets that are given as NAME=FILE change in one step, and are restored togethe
 		if *dry {
 			return planSecrets(cmd.Context(), p, client, values)
 		}
+		if err := wait.BeforeGuards(cmd.Context(), p, client); err != nil {
+			return fmt.Errorf("secret set: %w", err)
+		}
 		result, err := send(cmd.Context(), client, values)
 		if err != nil {
 			return fmt.Errorf("secret set: %w", err)

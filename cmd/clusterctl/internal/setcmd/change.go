@@ -68,6 +68,9 @@ func (c Change) Rollback(ctx context.Context, numbers []uint64) error {
 	if err := c.reportRollback(ctx, present, to); err != nil {
 		return fmt.Errorf("rollback: %w", err)
 	}
+	if err := c.Wait.BeforeGuards(ctx, c.Program, c.Client); err != nil {
+		return fmt.Errorf("rollback: %w", err)
+	}
 	if c.Data != nil {
 		return c.rollBackWithData(ctx, set, present, to, text)
 	}

@@ -42,6 +42,9 @@ type update struct {
 
 // send carries out a request, which may have no changes.
 func (u update) send(ctx context.Context, request api.Apply) error {
+	if err := u.beforeGuards(ctx); err != nil {
+		return err
+	}
 	var applied api.Applied
 	if len(request.Changes) > 0 {
 		var err error
@@ -112,6 +115,9 @@ func (u update) noteNotAwaited(applied api.Applied) bool {
 
 // release carries out the next release of the set that r names.
 func (u update) release(ctx context.Context, request api.ReleaseRequest, r await.Release) error {
+	if err := u.beforeGuards(ctx); err != nil {
+		return err
+	}
 	for _, part := range request.Split() {
 		if err := api.StoreFilesCall.At(r.Set).Send(ctx, u.client, part); err != nil {
 			return fmt.Errorf("%s: %w; nothing was changed", u.verb, err)
@@ -132,6 +138,16 @@ func (u update) release(ctx context.Context, request api.ReleaseRequest, r await
 	r.Routed = u.routed
 	r.Confirming = u.confirming
 	return u.wait.Release(ctx, u.p, u.client, u.verb, r)
+}
+
+func (u update) beforeGuards(ctx context.Context) error {
+	if !u.mayHaveGuard {
+		return nil
+	}
+	if err := u.wait.BeforeGuards(ctx, u.p, u.client); err != nil {
+		return fmt.Errorf("%s: %w", u.verb, err)
+	}
+	return nil
 }
 
 func (u update) awaitGuards(ctx context.Context) {
