@@ -68,7 +68,7 @@ func (u *member) startsBeforeStop() bool {
 
 // ownCarried returns those of a unit's own directories that follow it to a machine.
 func (c *Cluster) ownCarried(u *member, to *machine) (found []*volume) {
-	if len(c.volumes.users[u.name]) == 0 || !to.supports(feature.Carry) {
+	if len(c.volumes.users[u.name])+len(c.predecessorsOf(u)) == 0 || !to.supports(feature.Carry) {
 		return nil
 	}
 	for _, written := range u.class.volumes {
@@ -86,9 +86,12 @@ func (c *Cluster) ownCarried(u *member, to *machine) (found []*volume) {
 	return found
 }
 
-// lastDirectory returns the copy of a directory that a unit has used last. A record has only the time of
-// its last user. If that is another unit, the machine that u is leaving decides.
+// lastDirectory returns the copy of a directory that a unit or its predecessor has used last. A record has
+// only the time of its last user. If that is another unit, the machine that u is leaving decides.
 func (c *Cluster) lastDirectory(u *member, dir string, to *machine) *volume {
+	if v := c.takenOverDirectory(u, dir); v != nil && c.isOnlySuccessor(u, dir) {
+		return v
+	}
 	used := c.volumes.users[u.name]
 	latest := c.latest(dir, maps.Keys(used))
 	if latest == nil || latest.Users[0] == u.name {
@@ -122,7 +125,7 @@ func (c *Cluster) hasOtherUser(v *volume, u *member) bool {
 	}
 	for _, name := range v.Users {
 		other := c.units.get(name)
-		isGone := other == nil || !other.owns
+		isGone := other == nil || !other.owns || c.hasYielded(other, u)
 		if isGone || other == u || c.movesWith(other, u) {
 			continue
 		}

@@ -68,6 +68,9 @@ func (c *Cluster) stateDirectory(u *member, volumeName string) []*volume {
 	if !isState {
 		return nil
 	}
+	if v := c.takenOverDirectory(u, dir); v != nil {
+		return []*volume{v}
+	}
 	for _, user := range append([]*member{u}, slices.SortedFunc(maps.Keys(c.volumes.sharers[volumeName]), byName)...) {
 		if own := c.latest(dir, maps.Keys(c.volumes.users[user.name])); own != nil {
 			return []*volume{own}

@@ -39,6 +39,8 @@ type volumes struct {
 	restores map[string]string                      // by name; see OfferRestore
 	standbys map[registry.MachineID]map[string]bool // see SetStandby
 	united   map[string][]string                    // by name; see SetUnited
+
+	successions map[string]Succession // by set
 }
 
 func newVolumes() volumes {
@@ -47,6 +49,7 @@ func newVolumes() volumes {
 		on:       map[string]map[registry.MachineID]*volume{}, users: map[unit.Name]map[*volume]bool{},
 		abandoned: map[string]map[*volume]bool{}, sharers: map[string]map[*member]bool{}, held: map[string][]*volume{},
 		back: map[string]registry.MachineID{}, restores: map[string]string{}, united: map[string][]string{},
+		successions: map[string]Succession{},
 	}
 }
 
@@ -193,12 +196,16 @@ func (c *Cluster) VolumeUsers(name string) []unit.Name {
 // copies returns the volumes of a name that hold a unit's data, the best first. Usually
 // there is one at most:
 //   - the holder's, if the volume is replicated;
+//   - else the directory that it takes over in a release;
 //   - else the one that the unit used last, if it has used any;
 //   - else, if it shares the name, the one that others use. There are several if those keep one on
 //     each machine, or if there are duplicates. Before there is any, it is a StateDirectory=;
 //   - else one that a destroyed unit left.
 func (c *Cluster) copies(u *member, name string, shared bool) []*volume {
 	if v := c.heldCopy(name); v != nil {
+		return []*volume{v}
+	}
+	if v := c.takenOverDirectory(u, name); v != nil {
 		return []*volume{v}
 	}
 	if own := c.latest(name, maps.Keys(c.volumes.users[u.name])); own != nil {

@@ -84,6 +84,7 @@ func (rs *Controller) apply(set string, e registry.Event) {
 	if !sets.UnderWay(latest) {
 		delete(rs.underWay, set)
 		rs.hold(set, nil)
+		rs.Cluster.SetSuccession(set, placement.Succession{})
 		return
 	}
 	if r == nil || r.Id != latest.Id {
@@ -97,6 +98,7 @@ func (rs *Controller) apply(set string, e registry.Event) {
 		rs.underWay[set] = r
 	}
 	r.Release.Release, r.record, r.modified, r.due = latest, record, e.Modified, atOnce
+	rs.Cluster.SetSuccession(set, r.succession())
 }
 
 // keepFiles counts the references of a set's releases to files.
