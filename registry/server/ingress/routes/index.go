@@ -35,9 +35,14 @@ type routed struct {
 	name   unit.Name
 	set    string
 	target registry.Target
-	wakes  bool // it is only loaded, but a launched socket unit starts it
+	wakes  bool // it is not launched, but a launched socket unit starts it
 	routing
 	copies map[ingress.Copy]status.Backend // with those of its stand-in
+}
+
+// mayWake is also true for a service that is only submitted, as by apply: its socket has it loaded.
+func (u *routed) mayWake() bool {
+	return u.target == registry.Target_LOADED || u.target == registry.Target_INACTIVE
 }
 
 // machine has copies, which were judged when it had this liveness.
@@ -155,7 +160,7 @@ func (x *index) readUnit(p *status.Snapshot, name unit.Name, record *registry.Un
 		x.units[name], x.newUnits[name] = u, true
 	}
 	u.set, u.target, u.routing = ownership.SetOf(p.View, name, record.GetSet()), record.GetTarget(), routing
-	u.wakes = u.target == registry.Target_LOADED && p.WakerOf(name, unit.Hash(record.GetFile())) != ""
+	u.wakes = u.mayWake() && p.WakerOf(name, unit.Hash(record.GetFile())) != ""
 	x.markHosts(u)
 	for _, r := range u.claims {
 		x.ensureHost(r.Host).units[name] = u
@@ -189,7 +194,7 @@ func (x *index) readWoken(p *status.Snapshot, socket unit.Name) {
 		return
 	}
 	for name, u := range x.units {
-		if u.target == registry.Target_LOADED {
+		if u.mayWake() {
 			x.readUnit(p, name, registry.Lookup[registry.Unit](p.View, registry.UnitKey(name)))
 		}
 	}
