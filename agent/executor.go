@@ -111,6 +111,8 @@ func (x *executor) do(ctx context.Context, t *task, s Action) error {
 		} else {
 			x.fencing.unbind(u)
 		}
+	case Reopen:
+		return x.reopen(ctx, s)
 	case RunHook:
 		return x.hooks.Do(ctx, s.Hook, t.unit)
 	case Done:

@@ -161,6 +161,7 @@ func (a *Agent) observed(u unit.Name, m *managed) Observed {
 	e, ours := a.ledger.get(u)
 	o := m.recorded(e, ours, a.Fence != nil)
 	o.Wakes = wakers{a}.wakes(u)
+	o.Socket = wakers{a}.launchedSocket(u)
 	if m.want == nil || m.want.File != o.File {
 		return o
 	}

@@ -115,6 +115,8 @@ type Observed struct {
 	StopsFirst bool
 	// Wakes says that a request of the ingress can start it at any moment, through its socket.
 	Wakes bool
+	// Socket is that socket unit, even if it has failed; empty unless it is launched.
+	Socket unit.Name
 	// OtherImages says that its file doesn't have the digests that its images are to have.
 	OtherImages bool
 	// Done and Restarted are the last generations that were carried out, Begun
@@ -167,6 +169,7 @@ const (
 	Start       Verb = "start"        // and wait for the result
 	Restart     Verb = "restart"      // and wait for the result
 	Reload      Verb = "reload"       // and wait for the result; a unit that can't is restarted
+	Reopen      Verb = "reopen"       // a socket, if the failures of its service have closed it
 	Remove      Verb = "remove"       // unit file and drop-in
 	Done        Verb = "done"         // the generation is carried out
 	Gone        Verb = "gone"         // nothing of the unit is left
@@ -432,8 +435,23 @@ func (p *planner) loaded() {
 		p.add(Stop, reason)
 	}
 	p.add(Check, "the loaded unit must match its file")
-	if p.has.Wakes && p.has.File != "" && p.has.File != p.want.File {
+	if p.has.File != "" && p.has.File != p.want.File {
+		p.stopWoken()
+		p.reopenSocket()
+	}
+}
+
+// stopWoken follows the rewrite of a service that may have been asleep, and so was not withdrawn.
+func (p *planner) stopWoken() {
+	if p.has.Wakes {
 		p.add(Stop, "a request may have started its old file meanwhile")
+	}
+}
+
+// reopenSocket lets a rollback or a repair bring a socket-activated service back.
+func (p *planner) reopenSocket() {
+	if p.has.Socket != "" {
+		p.add(Reopen, "its service gets another try").Unit = p.has.Socket
 	}
 }
 
@@ -456,6 +474,9 @@ func (p *planner) launched() {
 		p.rewrite("it is new here")
 	case p.has.File != p.want.File:
 		p.rewrite("its file changed")
+		if !p.has.toStop() {
+			p.stopWoken()
+		}
 	case restart && p.onlySecrets() && p.has.Active == "active" && p.has.Reloads && !p.has.StaleDropIn:
 		p.add(Reload, why)
 		return
@@ -485,6 +506,7 @@ func (p *planner) launched() {
 	case p.has.Active == "failed":
 		p.add(ResetFailed, reason)
 	}
+	p.reopenSocket()
 	p.add(Start, reason)
 }
 

@@ -1,7 +1,10 @@
 package agent
 
 import (
+	"context"
+
 	"github.com/clusterd/clusterd/agent/hook"
+	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -30,4 +33,28 @@ func (a wakers) publishWoken(socket unit.Name) {
 			a.publish(service, a.units[service])
 		}
 	})
+}
+
+// launchedSocket returns the socket unit that is to listen for a routed service; empty: there is none.
+func (a wakers) launchedSocket(service unit.Name) unit.Name {
+	name := a.wakerOf(service)
+	socket := a.units[name]
+	if socket == nil || socket.want == nil || socket.want.Target != registry.Target_LAUNCHED {
+		return ""
+	}
+	return name
+}
+
+// reopen starts a socket that systemd has closed because its service kept failing. Requests can bring
+// that about at any moment, so the plan can't know.
+func (x *executor) reopen(ctx context.Context, s Action) error {
+	states, err := x.Manager.Observe(ctx, []unit.Name{s.Unit})
+	is := states[s.Unit]
+	hasHitLimit := is.Result == "service-start-limit-hit" || is.Result == "trigger-limit-hit"
+	if err != nil || is.Active != "failed" || !hasHitLimit {
+		return err
+	}
+	s.Verb = Start
+	x.Log.Info("step", "unit", s.Unit, "machine", x.ID, "step", s.String(), "reason", s.Reason)
+	return x.Manager.Do(ctx, Request{Action: s})
 }

@@ -232,6 +232,7 @@ func (h Applier) prepare(ctx context.Context, want *changeSet, p *status.Snapsho
 	if err == nil {
 		want.notes = append(want.notes, want.rise.Notes...)
 		want.noteDependents(p, steps, caller)
+		want.noteUntried(p, steps)
 		want.noteIngress(p.View, steps)
 		want.noteGuardGaps(p, steps)
 		want.noteAuthorityLimit(p.View, steps)
