@@ -25,6 +25,7 @@ func Reductions(before, after []Unit) (all []Reduction) {
 	return all
 }
 
+// reductionsOf lists every reduction of a volume, since some callers act on only a few of the keys.
 func reductionsOf(name string, was, is volume) (all []Reduction) {
 	add := func(key, format string) {
 		all = append(all, Reduction{What: fmt.Sprintf(format, name), Key: key, OfLimit: key == "DataMax"})
@@ -35,23 +36,27 @@ func reductionsOf(name string, was, is volume) (all []Reduction) {
 	case is.backup == "":
 		add("Backup", "end the backups of %s")
 		all[0].EndsBackups = true
-	case is.backup != was.backup:
-		add("BackupSecret", "send the backups of %s to another repository")
-	case slices.ContainsFunc(was.calendars, isDropped):
-		add("Backup", "drop times at which %s is backed up")
-	case keepsFewer(was, is):
-		add("BackupKeep", "delete backups of %s that are kept so far")
+	default:
+		if is.backup != was.backup {
+			add("BackupSecret", "send the backups of %s to another repository")
+		}
+		if slices.ContainsFunc(was.calendars, isDropped) {
+			add("Backup", "drop times at which %s is backed up")
+		}
+		if keepsFewer(was, is) {
+			add("BackupKeep", "delete backups of %s that are kept so far")
+		}
 	}
 	if is.reserved() < was.reserved() {
 		add("DataFree", "give up room that is reserved for %s")
 	}
 	hasOtherKey := was.backup != "" || was.limit > 0 || was.reserved() > 0
 	isOnlyImplied := was.copies == 1 && hasOtherKey
-	switch {
-	case isOnlyImplied:
-	case is.copies < was.copies:
+	if is.copies < was.copies && !isOnlyImplied {
 		add("Copies", "ask for fewer copies of %s")
-	case was.copies > 1 && is.maxLoss > was.maxLoss:
+	}
+	keepsStandby := was.copies > 1 && is.copies > 1
+	if keepsStandby && is.maxLoss > was.maxLoss {
 		add("MaxLoss", "let a failover lose more writes to %s")
 	}
 	mayGrow := is.limit == 0 || is.limit > was.limit

@@ -68,3 +68,18 @@ func TestReductionsFollowTheGroup(t *testing.T) {
 		}
 	}
 }
+
+func TestNoReductionHidesAnother(t *testing.T) {
+	const db = "db Volume=pg:/d "
+	for _, tt := range []struct{ before, after, want string }{
+		{"Backup=daily", "Backup=weekly BackupKeep=daily=1", "Backup BackupKeep"},
+		{"Backup=daily", "Backup=daily BackupSecret=other BackupKeep=daily=1", "BackupKeep BackupSecret"},
+		{"Backup=daily", "Backup=weekly BackupSecret=other", "Backup BackupSecret"},
+		{"Copies=3", "Copies=2 MaxLoss=1h", "Copies MaxLoss"},
+		{"Copies=2 MaxLoss=20s", "Copies=1", "Copies"},
+	} {
+		if got := reduced(units(t, db+tt.before), units(t, db+tt.after)); got != tt.want {
+			t.Errorf("from %s to %s: it reduces %q, want %q", tt.before, tt.after, got, tt.want)
+		}
+	}
+}
