@@ -27,23 +27,6 @@ func (t routeTable) confirming(request route.Route) []unitRule {
 	return rules
 }
 
-// lostOption returns an option of confirmed writes that one rule has and the next lacks; empty if there
-// is none. Package forecast judges confirm-except=, whose effect depends on the volumes.
-func lostOption(was, is unitRule) string {
-	switch {
-	case was.Confirm && !is.Confirm, was.ConfirmAlways && !is.ConfirmAlways:
-		return "confirm=" + was.ConfirmValue()
-	case was.ConfirmGet && !is.ConfirmGet:
-		return "confirm-get=yes"
-	}
-	for _, volume := range was.ConfirmWith.Names() {
-		if !slices.Contains(is.ConfirmWith.Names(), volume) {
-			return "confirm-with=" + volume
-		}
-	}
-	return ""
-}
-
 // confirmDrop is a rule that will forward a request without an option that the request has now.
 type confirmDrop struct {
 	unitRule
@@ -56,11 +39,11 @@ func (s *setRoutes) dropsConfirm(request route.Route) confirmDrop {
 	was := s.before.confirming(request)
 	is := s.after.confirming(request)
 	for _, old := range was {
-		isKept := slices.ContainsFunc(is, func(r unitRule) bool { return lostOption(old, r) == "" })
+		isKept := slices.ContainsFunc(is, func(r unitRule) bool { return route.LostConfirm(old.Rule, r.Rule) == "" })
 		for _, r := range is {
-			wasSo := func(own unitRule) bool { return own.unit == r.unit && lostOption(own, r) == "" }
+			wasSo := func(own unitRule) bool { return own.unit == r.unit && route.LostConfirm(own.Rule, r.Rule) == "" }
 			reliesOnAnother := isKept && slices.ContainsFunc(was, wasSo)
-			if option := lostOption(old, r); option != "" && r.Forwards() && !reliesOnAnother {
+			if option := route.LostConfirm(old.Rule, r.Rule); option != "" && r.Forwards() && !reliesOnAnother {
 				return confirmDrop{r, option, isKept}
 			}
 		}

@@ -3,6 +3,7 @@ package unprotect
 import (
 	"bytes"
 	"fmt"
+	"slices"
 
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/ingress/exposure"
@@ -78,6 +79,7 @@ func Judge(c Change) []api.Loss {
 			found.add(Confirm, u.Route, "ends %s of %s", u.Option, u.Route)
 		}
 	}
+	found.judgeRenames(c)
 	for _, fate := range forecast.Fates(c.Volumes) {
 		found.judgeVolume(fate, c.Intent)
 	}
@@ -164,5 +166,25 @@ func (l *losses) judgeGuards(c Change) {
 	addDropped(c.DroppedGuards)
 	for _, text := range c.Texts {
 		addDropped(droppedGuards(text))
+	}
+}
+
+// judgeRenames comes after the other checks of routes, and leaves out the routes that they have named.
+func (l *losses) judgeRenames(c Change) {
+	earlier := l.list
+	for _, r := range exposure.Renames(c.RoutedBefore, c.RoutedAfter) {
+		from := r.From.Route.String()
+		to := r.To[0].Route.String()
+		isNamed := func(kind string) bool {
+			return slices.ContainsFunc(earlier, func(loss api.Loss) bool {
+				return loss.Kind == kind && (loss.Subject == from || loss.Subject == to)
+			})
+		}
+		if guards := r.LostGuards(); !guards.IsZero() && !isNamed(Guard) {
+			l.add(Guard, to, "replaces %s by %s without its guard %s", from, to, guards)
+		}
+		if option := r.LostConfirm(); option != "" && !isNamed(Confirm) {
+			l.add(Confirm, to, "replaces %s by %s without its %s", from, to, option)
+		}
 	}
 }

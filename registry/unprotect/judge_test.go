@@ -107,6 +107,38 @@ func TestJudgeTexts(t *testing.T) {
 	}
 }
 
+func TestJudgeRenamedRoutes(t *testing.T) {
+	const site = "a.test|a.test/admin allow=none"
+	routed := func(routes string) []byte { return app("||Route=" + strings.ReplaceAll(routes, "|", "|Route=")) }
+	for _, tt := range []struct{ name, before, after, want string }{
+		{"another host", "a.test allow=none", "b.test", "guard: replaces a.test by b.test without its guard allow=none"},
+		{"another path", "a.test/x allow=none", "a.test/y",
+			"guard: replaces a.test/x by a.test/y without its guard allow=none"},
+		{"another port, too", "a.test port=80 allow=none", "b.test port=81",
+			"guard: replaces a.test by b.test without its guard allow=none"},
+		{"the old host redirects", "a.test allow=none", "a.test redirect=b.test|b.test",
+			"guard: replaces a.test by b.test without its guard allow=none"},
+		{"a guarded path is forgotten", site, "b.test", "guard: replaces a.test/admin by b.test without its guard allow=none"},
+		{"only another path has the guard", "a.test allow=none", "b.test|b.test/x allow=none",
+			"guard: replaces a.test by b.test without its guard allow=none"},
+		{"a shorter path is one loss", "a.test/x allow=none", "a.test", "guard: ends the guard allow=none of a.test/x"},
+		{"the guard moves along", site, "b.test|b.test/admin allow=none", ""},
+		{"an open path moves along", "a.test allow=none|a.test/hook", "b.test allow=none|b.test/hook", ""},
+		{"only the open path moves", "a.test allow=none|a.test/hook", "b.test/hook", ""},
+		{"two hosts move", "a.test allow=none|b.test", "c.test|d.test allow=none", ""},
+		{"a guarded host goes", "a.test allow=none|b.test", "b.test", ""},
+		{"an open port gets an alias", "a.test port=81 allow=none|b.test port=80", "b.test c.test port=80", ""},
+
+		{"confirm= goes", "a.test confirm=always", "b.test", "confirm: replaces a.test by b.test without its confirm=always"},
+		{"it moves along", "a.test confirm=always", "b.test confirm=always", ""},
+		{"it is inherited", "a.test a.test/x confirm=always", "a.test confirm=always|a.test/y", ""},
+	} {
+		if got := judged(changeOf(t, routed(tt.before), routed(tt.after))); got != tt.want {
+			t.Errorf("%s: got %q, want %q", tt.name, got, tt.want)
+		}
+	}
+}
+
 func TestJudgeSecretFile(t *testing.T) {
 	for content, want := range map[string]string{"": "secret: empties /run/pw, which has the secret pw now", "x": ""} {
 		file := bundle.File{Path: "pw", Mode: 0o444, Hash: unit.HashOf([]byte(content))}

@@ -54,3 +54,20 @@ func (o Options) confirmWords() string {
 	return join(word("confirm", o.ConfirmValue()), word("confirm-get", get),
 		word("confirm-with", string(o.ConfirmWith)), word("confirm-except", string(o.ConfirmExcept)))
 }
+
+// LostConfirm returns an option of confirmed writes that one rule has and the next lacks; empty if there
+// is none. Package forecast judges confirm-except=, whose effect depends on the volumes.
+func LostConfirm(was, is Rule) string {
+	switch {
+	case was.Confirm && !is.Confirm, was.ConfirmAlways && !is.ConfirmAlways:
+		return "confirm=" + was.ConfirmValue()
+	case was.ConfirmGet && !is.ConfirmGet:
+		return "confirm-get=yes"
+	}
+	for _, volume := range was.ConfirmWith.Names() {
+		if !slices.Contains(is.ConfirmWith.Names(), volume) {
+			return "confirm-with=" + volume
+		}
+	}
+	return ""
+}
