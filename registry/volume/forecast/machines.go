@@ -8,6 +8,9 @@ import (
 	"github.com/clusterd/clusterd/registry/status/phrase"
 )
 
+// OnlyInDocker is the kind of effect that replaces [Empty] if docker has a volume of the same name.
+const OnlyInDocker = "in-docker"
+
 // DockerVolumes are by name.
 type DockerVolumes map[string][]DockerVolume
 
@@ -39,7 +42,7 @@ func (f *forecast) warnOfDocker(fresh []string) (others []string) {
 		command := fmt.Sprintf("ssh root@%s %s | clusterctl volume import %s --machine %[1]s",
 			machine, phrase.ShellWord(pack), name)
 		text := "@@ starts empty, although docker on " + phrase.SomeOf(machines) + " has a volume of that name"
-		f.add(warning("in-docker", text, "", "; to bring its data, first stop its containers and run: "+command), name)
+		f.add(warning(OnlyInDocker, text, "", "; to bring its data, first stop its containers and run: "+command), name)
 	}
 	return others
 }

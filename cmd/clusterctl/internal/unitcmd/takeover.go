@@ -30,9 +30,12 @@ func (a *application) checkTakeover(ctx context.Context, set deploy.Set, args []
 	}
 	recorded := setorigin.Recorded(*a.set)
 	other, same := a.setAdvice(set)
-	isEmpty := len(a.members) == 0 // its units were destroyed one by one
+	isEmpty := len(a.members) == 0 // it is new, or its units were destroyed one by one
 	switch {
-	case set.Named || isEmpty:
+	case isEmpty:
+		a.origin = &here.Origin
+		return a.checkRenamedSet(ctx, set, here)
+	case set.Named:
 		a.origin = &here.Origin
 		return nil
 	case !here.Differs(ctx, recorded):
