@@ -4,7 +4,7 @@ package main
 // the calls of all commands; without the flag, a script could not pass in a strict one.
 func mayUnprotect(path string) bool {
 	switch path {
-	case "apply", "submit", "load", "start", "edit", "adopt", "import", "rollback", "scale", "unload", "destroy":
+	case "apply", "submit", "load", "start", "run", "edit", "adopt", "import", "rollback", "scale", "unload", "destroy":
 		return true
 	case "restart", "try-restart", "reload-or-restart": // an instance takes its template's newest text
 		return true
