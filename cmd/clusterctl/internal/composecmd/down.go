@@ -15,6 +15,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/unitcmd"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/unitreport"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
 	"github.com/clusterd/clusterd/registry/status/phrase"
@@ -72,10 +73,14 @@ another git repository; see clusterctl help protection.`,
 		if err := c.protect(ctx, d, services, *volumes, *dry); err != nil {
 			return err
 		}
-		if err := c.destroy(ctx, d, services, *dry); err != nil || !*volumes {
-			return err
+		err := c.destroy(ctx, d, services, *dry)
+		if err == nil && *volumes {
+			err = c.removeVolumes(ctx, d, services, *dry)
 		}
-		return c.removeVolumes(ctx, d, services, *dry)
+		if !*dry { // an earlier stage may have recorded a good outcome
+			unitreport.Fail(c.p, err)
+		}
+		return err
 	})
 	return cmd
 }
@@ -118,6 +123,7 @@ func (c *command) destroy(ctx context.Context, d *deployed, services []string, d
 		c.p.Note("clusterctl: note: the project still has %s; to remove all: clusterctl compose -p %s --profile '*' down --remove-orphans", strings.Join(staying, ", "), d.name)
 	}
 	whole := len(staying) == 0 && len(d.units) > 0 && len(d.request.Services) == 0
+	unitreport.PlanOf(c.p).Set = d.name
 	stages := d.stages(services)
 	if whole {
 		stages[0] = append(stages[0], "")
@@ -130,8 +136,8 @@ func (c *command) destroy(ctx context.Context, d *deployed, services []string, d
 		switch units := d.unitsOf(stage); {
 		case err != nil:
 		case dry:
+			c.reportDestroyed(units)
 			for _, u := range units {
-				c.p.Report.Changed(cli.Change{Kind: "unit", Name: string(u.Name), Action: "destroy"})
 				fmt.Fprintf(c.p.Stdout, "Unit %s would be destroyed\n", u.Name)
 			}
 		case !whole:
@@ -145,7 +151,19 @@ func (c *command) destroy(ctx context.Context, d *deployed, services []string, d
 			return err
 		}
 	}
+	if !dry && len(unitreport.PlanOf(c.p).Units) == 0 {
+		unitreport.ConcludeUnchanged(c.p)
+	}
 	return nil
+}
+
+// reportDestroyed adds units to the plan and the changes of the report.
+func (c *command) reportDestroyed(units []api.Unit) {
+	plan := unitreport.PlanOf(c.p)
+	for _, u := range units {
+		plan.Units = append(plan.Units, unitreport.Step{Unit: u.Name, Action: unitreport.Destroy})
+	}
+	unitreport.RecordChanges(c.p)
 }
 
 // destroySet is destroy --set without its list of the volumes that stay, which -v would contradict.
@@ -154,12 +172,12 @@ func (c *command) destroySet(ctx context.Context, d *deployed) error {
 	if err != nil {
 		return fmt.Errorf("%s%w", d.prefix, err)
 	}
-	for _, u := range set.Units {
-		c.p.Report.Changed(cli.Change{Kind: "unit", Name: string(u.Name), Action: "destroy"})
-	}
-	return new(await.Flags).Wait(ctx, c.p, d.client, "destroy", output.Map(set.Units, func(u api.Unit) deploy.Goal {
+	c.reportDestroyed(set.Units)
+	err = new(await.Flags).Wait(ctx, c.p, d.client, "destroy", output.Map(set.Units, func(u api.Unit) deploy.Goal {
 		return deploy.Goal{Verb: deploy.VerbDestroy, Name: u.Name, Generation: u.Generation}
 	})...)
+	unitreport.Conclude(c.p, true, err)
+	return err
 }
 
 // removeVolumes deletes the volumes of services that were just removed. One that fails does not keep the others.
