@@ -18,7 +18,7 @@ import (
 // A call that fails leaves its part unknown. The command's own calls report a cluster that does not
 // answer, and a deployer may not list the machines.
 func Ask(ctx context.Context, client *api.Client, files []deploy.File, given []unit.Name) Known {
-	known := Known{Units: slices.Clone(given)}
+	known := Known{Units: slices.Clone(given), Paths: existingArguments(files)}
 	if client == nil {
 		return known
 	}

@@ -3,5 +3,5 @@
 //
 // systemd and the engine accept such lines, and so does clusterctl, since a unit or key may still be
 // to come. [Find] returns warnings, for all commands that read unit files. It is pure: [Ask] gets
-// what it needs to know from the cluster, and asks nothing if the files answer all questions.
+// what it needs to know from the disk and the cluster, and makes no call if the files answer all questions.
 package ineffective

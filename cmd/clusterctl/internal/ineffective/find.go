@@ -18,6 +18,8 @@ type Known struct {
 	// HasCluster says that the cluster has answered, so that a unit which is not among Units does not exist.
 	HasCluster bool
 	Keys       []string // of the machines' metadata; nil: not known
+	// Paths are the files on this computer that arguments of commands name.
+	Paths map[string]bool
 }
 
 // file is a unit file that is being checked.
@@ -44,7 +46,8 @@ func Find(given deploy.File, known Known) []string {
 	if !ok {
 		return nil
 	}
-	return slices.Concat(f.lostDependencies(known), f.lostConflicts(known), f.unknownKeys(known), f.shellSyntax())
+	return slices.Concat(f.lostDependencies(known), f.lostConflicts(known), f.unknownKeys(known),
+		f.shellSyntax(), f.localArguments(known))
 }
 
 // machineUnits are the units of machines that files often name.
