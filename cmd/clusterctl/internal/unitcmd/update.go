@@ -92,6 +92,7 @@ func (u update) await(ctx context.Context, goals []deploy.Goal, applied api.Appl
 	err := u.wait.Sites(ctx, u.p, u.client, u.verb, u.routed)
 	if err != nil && u.warnsOfSites {
 		u.p.Warn(err.Error())
+		unitreport.Fail(u.p, err)
 		return true, nil
 	}
 	return true, err
