@@ -32,6 +32,8 @@ func overlayRecord(ts *testscript.TestScript, _ bool, args []string) {
 		put(registry.TunnelKey(machines[args[1]]), &registry.Tunnel{})
 	case "ingress":
 		put(registry.IngressKey, &registry.Ingress{})
+	case "schedule":
+		put(registry.BackupScheduleKey, &registry.BackupSchedule{})
 	case "strict":
 		put(registry.StrictKey, &registry.Strict{})
 	case "dataset":

@@ -8,7 +8,7 @@ func mayUnprotect(path string) bool {
 		return true
 	case "restart", "try-restart", "reload-or-restart": // an instance takes its template's newest text
 		return true
-	case "compose up", "compose down", "compose scale", "compose run", "secret set", "volume rm":
+	case "compose up", "compose down", "compose scale", "compose run", "secret set", "volume rm", "backup":
 		return true
 	}
 	return false

@@ -48,6 +48,7 @@ type Change struct {
 	Texts                     []Text
 	Values                    []Value
 	Deleted                   []api.Volume
+	EndsClusterBackups        bool
 }
 
 // Unconfirmed is a route whose answers no longer wait for all that they have waited for.
@@ -94,6 +95,9 @@ func Judge(c Change) []api.Loss {
 		} else if v.Backup != nil {
 			found.add(Data, v.Name, "deletes %s, whose backups may lack its last writes", v.Name)
 		}
+	}
+	if c.EndsClusterBackups {
+		found.add(Backups, "cluster", "ends the backups of the cluster")
 	}
 	for _, text := range c.Texts {
 		found.judgeSecrets(text)

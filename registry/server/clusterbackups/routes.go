@@ -14,6 +14,7 @@ import (
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/secrets"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/unprotect"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -165,6 +166,16 @@ func (h handlers) request(r *handler.Request, change func(*registry.BackupSchedu
 }
 
 func (h handlers) end(r *handler.Request, _ api.None) error {
-	_, err := h.Commit(r.Context(), nil, []registry.Op{{Delete: registry.Single(registry.BackupScheduleKey)}, {Delete: registry.Single(registry.BackupResultKey)}})
+	_, err := h.Update(r.Context(), func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
+		_, isScheduled := p.View.Get(registry.BackupScheduleKey)
+		losses := unprotect.In(p.View, unprotect.Change{EndsClusterBackups: isScheduled})
+		if err := unprotect.Check(r.Header, losses); err != nil {
+			return nil, nil, err
+		}
+		return nil, []registry.Op{
+			{Delete: registry.Single(registry.BackupScheduleKey)},
+			{Delete: registry.Single(registry.BackupResultKey)},
+		}, nil
+	})
 	return err
 }

@@ -39,7 +39,7 @@ func addScheduleFlags(cmd *cobra.Command) *scheduleFlags {
 	flags.BoolVar(&s.takeOver, "take-over", false, "after clusterd restore: continue the scheduled backups of the lost cluster")
 	flags.BoolVar(&s.newRepository, "new-repository", false, "with --now: create or accept a repository in place of the one that has the earlier backups")
 	flags.BoolVar(&s.noBlock, "no-block", false, "don't wait for the backup")
-	flags.BoolVarP(&s.yes, "yes", "y", false, "don't ask before --take-over")
+	flags.BoolVarP(&s.yes, "yes", "y", false, "don't ask before --take-over or --schedule off")
 	return s
 }
 
