@@ -43,6 +43,9 @@ func (c *checker) program(a assignment, words []word) {
 	case strings.HasPrefix(path, "%"):
 	case strings.ContainsFunc(path, func(c rune) bool { return c < ' ' || c == 0x7f || strings.ContainsRune(`"'\`, c) }):
 		is(fmt.Sprintf("%q: a program's path has no quotes, backslashes or control characters", excerpt(path)), "call it by a link that has none")
+	case strings.HasPrefix(path, "../") && a.section == "Service":
+		is(excerpt(path)+" is not an absolute path",
+			"begin it with a /, or put the program next to the unit file: ./NAME travels with a plain service")
 	case strings.Contains(path, "/") && path[0] != '/':
 		is(excerpt(path)+" is not an absolute path", "begin it with a /, or give the program's name alone")
 	case strings.HasSuffix(path, "/"):
