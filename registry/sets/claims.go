@@ -65,7 +65,12 @@ func (t texts) claims(name unit.Name, state *registry.UnitState) claims {
 // claimData adds a unit's volumes and directories, with those that it gets from .volume files and
 // from its pod.
 func (t texts) claimData(c claims, name unit.Name, runs *unit.File, seen map[unit.Name]bool) {
-	for _, written := range append(runs.Volumes(name), runs.Directories(name)...) {
+	places := append(runs.Volumes(name), runs.Directories(name)...)
+	for _, volume := range runs.OwnStateVolumes(name) { // a unit without Copies= has that data as a directory
+		dir, _ := unit.StateDirectoryOf(volume)
+		places = append(places, dir)
+	}
+	for _, written := range places {
 		if full, err := name.Expand(written); err == nil {
 			c.names[full] = true
 		}

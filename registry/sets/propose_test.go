@@ -77,6 +77,10 @@ func (c *cluster) read(units string) (all []Wanted) {
 			case "listens": // a plain service with replicated state
 				program = "/usr/bin/shop\nStateDirectory=" + words[0]
 				options = "[X-Cluster]\nCopies=2\nRoute=shop.example.org port=" + value + "\n"
+			case "state":
+				program = "/usr/bin/shop\nStateDirectory=" + value
+			case "copies":
+				options = "[X-Cluster]\nCopies=2\n"
 			case "done":
 				w.State.Finished = true
 			case "failed":
@@ -211,6 +215,8 @@ func TestSteps(t *testing.T) {
 		{"a pod's directory", "p-pod 1 -v:/srv/x:/d; a 1 requires:p-pod", "p-pod 1 -v:/srv/x:/d; b 1 requires:p-pod", "p-pod; a 1> stops; b >1 after a"},
 		{"a pod's .volume file", "p-pod 1 requires:d-volume; a 1 requires:p-pod", "p-pod 1 requires:d-volume; b 1 requires:p-pod", "p-pod; a 1> stops; b >1 after a"},
 		{"pods without data, which require each other", "p-pod 1 requires:q-pod; q-pod 1 requires:p-pod; a 1 requires:p-pod", "p-pod 1 requires:q-pod; q-pod 1 requires:p-pod; b 1 requires:p-pod", "p-pod; q-pod; b >1; a 1>"},
+		{"a state directory that gets copies", "a 1 state:d", "b 1 state:d copies", "a 1> stops; b >1 after a"},
+		{"or loses them", "a 1 state:d copies", "b 1 state:d", "a 1> stops; b >1 after a"},
 		{"a directory below", "a 1 -v:/srv/x/y:/d", "b 1 -v:/srv/x:/d", "a 1> stops; b >1 after a"},
 		{"a directory above", "a 1 -v:/srv/x:/d", "b 1 -v:/srv/x/y:/d", "a 1> stops; b >1 after a"},
 		{"not a directory beside", "a 1 -v:/srv/x:/d", "b 1 -v:/srv/xy:/d", "b >1; a 1>"},
