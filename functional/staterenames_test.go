@@ -25,6 +25,9 @@ func TestRenamedUnitKeepsItsStateDirectory(t *testing.T) {
 		if on := c.machineOf(service)[service]; on != machine || got != strings.Join(rows, " ") {
 			t.Fatalf("%s is on %s with %q, want %s and %q", name, on, got, machine, rows)
 		}
+		if problems := c.ctl("volume", "problems"); problems != "" {
+			t.Errorf("after %q:\n%s", rows, problems)
+		}
 	}
 	c.ctl(apply("a", diary(state, "Prefer=hostname=m1"))...)
 	writes("a", "m1")

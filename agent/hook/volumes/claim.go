@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/clusterd/clusterd/agent/hook"
@@ -101,7 +102,9 @@ func (h *Hook) reportStart(ctx context.Context, u unit.Name, names []string) err
 		return nil
 	}
 	h.noteDirectories(u, names)
-	if !slices.ContainsFunc(names, func(name string) bool { return !unit.IsDirectory(name) }) {
+	// A move right after the start must know where a StateDirectory= is, or it fetches an old copy or none.
+	isUrgent := func(name string) bool { return !unit.IsDirectory(name) || strings.HasPrefix(name, "/var/lib/") }
+	if !slices.ContainsFunc(names, isUrgent) {
 		h.note(u, names, time.Now())
 		return nil
 	}
@@ -133,13 +136,37 @@ func (h *Hook) noteDirectories(u unit.Name, names []string) {
 		if !unit.IsDirectory(name) {
 			continue
 		}
-		empty, now := h.finder.IsEmpty(name), time.Now()
+		empty := h.isEmpty(name)
+		now := time.Now()
 		h.note(u, []string{name}, now)
 		h.mu.Lock()
 		if v := h.known[name]; empty && v != nil {
 			v.BeganEmptyUnixMs = now.UnixMilli()
 		}
 		h.mu.Unlock()
+	}
+}
+
+// isEmpty also looks where systemd keeps the state of a dynamic user. A directory that has just
+// arrived there gets its link only at the unit's start.
+func (h *Hook) isEmpty(dir string) bool {
+	name, mayBeState := strings.CutPrefix(dir, "/var/lib/")
+	return h.finder.IsEmpty(dir) && (!mayBeState || h.finder.IsEmpty("/var/lib/private/"+name))
+}
+
+// noteArrival forgets that a unit's state directories began empty in an earlier stay on this machine.
+// The directories that have come with the unit have replaced those.
+func (h *Hook) noteArrival(u hook.Unit) {
+	if !u.Carries || u.File == nil {
+		return
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, volume := range u.Expand(u.File.PossibleVolumes(u.Name)) {
+		dir, _ := unit.StateDirectoryOf(volume)
+		if v := h.known[dir]; v != nil {
+			v.BeganEmptyUnixMs = 0
+		}
 	}
 }
 

@@ -234,7 +234,7 @@ func (h *Hook) scan() {
 		if unit.IsDirectory(name) && here[unit.StateVolume(name)] { // the volume has its data now
 			here[name] = false
 		} else if unit.IsDirectory(name) && !here[name] {
-			here[name] = !h.finder.IsEmpty(name)
+			here[name] = !h.isEmpty(name)
 		} else if err != nil {
 			continue
 		}

@@ -79,6 +79,7 @@ func New(env hook.Env, here Store) *Hook {
 func (h *Hook) Notify(ctx context.Context, e hook.Event, u hook.Unit) error {
 	switch e {
 	case hook.Writing:
+		h.noteArrival(u)
 		h.noteDirectories(u.Name, h.volumesOf(u))
 	case hook.Starting:
 		return h.reportStart(ctx, u.Name, h.volumesOf(u))

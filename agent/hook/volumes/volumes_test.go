@@ -80,6 +80,14 @@ func TestNewVolumeIsReportedBeforeTheStart(t *testing.T) {
 	}
 }
 
+func TestStateDirectoryIsReportedBeforeTheStart(t *testing.T) {
+	store := mem.New(mem.Options{})
+	err := hookWith(t, store, registry.Target_LAUNCHED).reportStart(t.Context(), "db.service", []string{"/var/lib/db"})
+	if v := volumeRecord(t, store, "/var/lib/db"); err != nil || v.GetUsedUnixMs() == 0 {
+		t.Errorf("got %v, and the record %v", err, v)
+	}
+}
+
 // oneVolume is a machine with the volume pgdata.
 type oneVolume struct{ Store }
 
