@@ -422,7 +422,11 @@ func OfData(p api.DataProblem) Problem {
 		return t
 	case p.Kind == api.DataLeftBehind:
 		t.What = fmt.Sprintf("started with an empty %s on %s: its data stayed on %s", p.Volume, on[0], from)
-		t.Next = "copy the data, or send the unit back with MachineID=" + from + "; then: " + acknowledge
+		t.Next = "copy the data, or send the unit back with MachineID=" + from
+		if strings.HasPrefix(p.Volume, "/var/lib/") {
+			t.Next += " (for a StateDirectory=, also Data=fresh during that move, or the new files go along)"
+		}
+		t.Next += "; then: " + acknowledge
 		return t
 	case len(on) == 0:
 		t.What = "will start empty"

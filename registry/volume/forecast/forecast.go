@@ -90,6 +90,7 @@ func Effects(c Change) (effects []api.DataEffect) {
 	}
 	f.compareRoom(names)
 	f.warnOfUncovered()
+	f.warnOfUnreported()
 	f.warnOfOverlaps()
 	f.compareDirectories()
 	var others []api.DataEffect

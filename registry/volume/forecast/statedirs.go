@@ -112,6 +112,20 @@ func (f *forecast) warnOfUncovered() {
 	}
 }
 
+// warnOfUnreported is for a unit that drops Data=fresh. That restarts nothing, so its machine keeps the
+// old text, and reports no directory that a move could take along.
+func (f *forecast) warnOfUnreported() {
+	for _, name := range slices.Sorted(maps.Keys(f.after.units)) {
+		if !f.before.units[name].Options.Fresh {
+			continue
+		}
+		u := f.after.units[name]
+		text := "a move takes @@ along only after the next restart of " + string(name)
+		fix := "; unless this change restarts it, run: clusterctl restart " + string(name)
+		f.add(warning("directory", text, "", fix), stateDirectoriesOf(u, u.possible)...)
+	}
+}
+
 // outerDirectories leaves out the directories that are inside the unit's StateDirectory=, and so share its fate.
 func (u Unit) outerDirectories() []directory {
 	return slices.DeleteFunc(slices.Clone(u.directories), func(inner directory) bool {
