@@ -56,7 +56,7 @@ func Clients(m *testing.M) int {
 // replaceEnvironment removes the variables of our programs, except those with a prefix in kept,
 // and moves the user's configuration and state to dir.
 func replaceEnvironment(dir string, kept ...string) error {
-	prefixes := []string{"CLUSTERCTL", "CLUSTERD", "COMPOSE", "FLEETCTL", "NSRUN"}
+	prefixes := []string{"CLUSTERCTL", "CLUSTERD", "COMPOSE", "FLEETCTL", "NSRUN", "SUDO"}
 	var errs []error
 	for _, entry := range os.Environ() {
 		name, _, _ := strings.Cut(entry, "=")

@@ -58,6 +58,7 @@ func DialWith(endpoints string, o Options) (*Client, error) {
 			return nil, err
 		}
 		e.cluster, e.server = o.Cluster, new(atomic.Pointer[Version])
+		e.person = o.Person
 		c.endpoints = append(c.endpoints, e)
 	}
 	if len(c.endpoints) == 0 {

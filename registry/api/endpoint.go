@@ -54,6 +54,7 @@ type endpoint struct {
 	wait    time.Duration
 	server  *atomic.Pointer[Version] // its answer to the last probe
 	cluster string                   // see Options.Cluster
+	person  string                   // see Options.Person
 	tunnel  Tunnel                   // nil: it has none
 }
 
@@ -351,6 +352,9 @@ func (e endpoint) send(ctx context.Context, r request) (*http.Response, error) {
 	}
 	if r.token != "" {
 		req.Header.Set("Authorization", "Bearer "+r.token)
+	}
+	if e.person != "" {
+		req.Header.Set(HeaderPerson, url.QueryEscape(e.person))
 	}
 	setReason(ctx, req.Header)
 	setConsent(ctx, req.Header)

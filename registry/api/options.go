@@ -15,6 +15,9 @@ type Options struct {
 	// Cluster is the ID of the cluster that is meant. Endpoints of other clusters are skipped.
 	// Empty: any.
 	Cluster string
+	// Person says who uses a machine's root account, such as ada@laptop. The history of changes then has
+	// this name. Other accounts and certificates ignore it.
+	Person string
 	// Tunnel returns what carries the connections of an ssh endpoint; nil: each is a login.
 	Tunnel func(endpoint string, command SSHCommand) Tunnel
 	// Answered is called when an endpoint has served or refused a call. It may be nil.
@@ -34,6 +37,9 @@ const tunnelWait = 10 * time.Second
 
 // HeaderCluster has the ID of the cluster that a call is meant for. Other clusters refuse the call.
 const HeaderCluster = "Clusterd-Cluster"
+
+// HeaderPerson has [Options.Person], escaped as in a query.
+const HeaderPerson = "Clusterd-Person"
 
 // OtherClusterError says that an endpoint belongs to another cluster than [Options.Cluster].
 type OtherClusterError struct{ Endpoint, Has, Want string }

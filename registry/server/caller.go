@@ -6,12 +6,17 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
+	"net/url"
 	"os"
 	"os/user"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"syscall"
+	"unicode"
+	"unicode/utf8"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -58,6 +63,23 @@ func callerOf(ctx context.Context) handler.Caller {
 		return c.caller()
 	}
 	return handler.Caller{Err: errors.New("the caller is unknown")}
+}
+
+// withPerson takes root's word for who is typing, since colleagues share that account. Root could write
+// any record anyway. All other callers have a name that the kernel or a certificate has proven.
+func withPerson(c handler.Caller, header http.Header) handler.Caller {
+	const bytesMax = 128
+	if isRoot := c.Local && c.UID == 0 && c.Err == nil; !isRoot {
+		return c
+	}
+	person, _ := url.QueryUnescape(header.Get(api.HeaderPerson)) // a malformed one is empty
+	isHidden := func(r rune) bool { return !unicode.IsPrint(r) || unicode.IsSpace(r) }
+	isWord := utf8.ValidString(person) && !strings.ContainsFunc(person, isHidden)
+	// The @ keeps it apart from accounts, and from the name of the engine's own changes.
+	if isWord && strings.Contains(person, "@") && len(person) <= bytesMax {
+		c.Person = person
+	}
+	return c
 }
 
 // tlsCaller reads the caller from the certificate, which the handshake asked

@@ -59,7 +59,8 @@ func (s *Server) dispatch(routes []int, path string, w http.ResponseWriter, r *h
 			continue
 		}
 		s.metrics.requests.WithLabelValues(r.Method, path).Inc() // only these, so that strangers can't invent more
-		s.admit(i, &handler.Request{Request: r, Writer: w, Media: s.table[i].Media, Caller: callerOf(r.Context())})
+		caller := withPerson(callerOf(r.Context()), r.Header)
+		s.admit(i, &handler.Request{Request: r, Writer: w, Media: s.table[i].Media, Caller: caller})
 		return
 	}
 	w.Header().Set("Allow", strings.Join(allowed, ", "))
@@ -198,6 +199,9 @@ func (s *Server) writeAudit(message string, r *handler.Request) {
 	by := []any{"who", who.ID.Name, "role", who.ID.Role, "from", who.From}
 	if who.Local {
 		by = append(by, "uid", who.UID)
+	}
+	if who.Person != "" {
+		by = append(by, "person", who.Person)
 	}
 	if behalf != "" && !who.Local {
 		by = append(by, "for", behalf)

@@ -35,7 +35,7 @@ func (h handlers) acknowledge(r *handler.Request, in problems.Acknowledgement) e
 	}
 	value := registry.Encode(&registry.Acknowledgement{
 		Subject: in.Subject, About: in.About, Machine: string(in.Machine), Bad: in.Bad,
-		Who: r.Caller.ID.Name, Why: r.Audit.Why, UnixMs: h.Now().UnixMilli(),
+		Who: r.Caller.Author(), Why: r.Audit.Why, UnixMs: h.Now().UnixMilli(),
 	})
 	if len(value) > recordBytesMax {
 		return api.BadRequest("an acknowledgement may have %d bytes; shorten its texts", recordBytesMax)

@@ -255,7 +255,7 @@ func (h Applier) planRest(want *changeSet, p *status.Snapshot, caller handler.Ca
 	if err := rest.admit(p.View, caller); err != nil { // again, since p is newer at each try
 		return nil, err
 	}
-	steps, err := rest.plan(p.View, caller.ID.Name, h.Now())
+	steps, err := rest.plan(p.View, caller.Author(), h.Now())
 	if want.notes = rest.notes; err != nil {
 		return nil, err
 	}

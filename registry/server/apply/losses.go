@@ -34,7 +34,7 @@ func (h Applier) LossesOf(p *status.Snapshot, caller handler.Caller, changes []a
 	if err != nil {
 		return nil, err
 	}
-	steps, err := want.plan(p.View, caller.ID.Name, h.Now())
+	steps, err := want.plan(p.View, caller.Author(), h.Now())
 	if err == nil {
 		err = want.checkConfirm(p, steps, caller)
 	}

@@ -113,7 +113,11 @@ func (h handlers) set(r *handler.Request, in clusterbackup.Settings) error {
 		return err
 	}
 	err := h.request(r, func(s *registry.BackupSchedule) error {
-		s.Calendar, s.Secret, s.Keep, s.Recipients, s.Who = in.Calendar, in.Secret, strings.TrimSpace(in.Keep), in.Keys, r.Caller.ID.Name
+		s.Calendar = in.Calendar
+		s.Secret = in.Secret
+		s.Keep = strings.TrimSpace(in.Keep)
+		s.Recipients = in.Keys
+		s.Who = r.Caller.Author()
 		return nil
 	})
 	if err == nil {

@@ -42,7 +42,11 @@ type Caller struct {
 	Err   error             // why a certificate of ours gives no role; id is then empty
 
 	Operation string // the operation on volumes that acts for the caller; empty: none
+	Person    string // who says that they use root's account; nothing has verified it, so it gives no right
 }
+
+// Author is the name that the history of a change shows.
+func (c Caller) Author() string { return cmp.Or(c.Person, c.ID.Name) }
 
 func (c Caller) String() string {
 	switch {

@@ -29,7 +29,8 @@ func (h handlers) pullAhead(r *handler.Request, in api.ImagePull) (*api.Image, e
 	if err != nil {
 		return nil, err
 	}
-	record := &registry.Image{Version: registry.RecordVersion, Name: ref.String(), Digest: ref.Digest, Set: in.Set, Who: r.Caller.ID.Name, KeepMs: in.Keep.Milliseconds()}
+	record := &registry.Image{Version: registry.RecordVersion, Name: ref.String(), Digest: ref.Digest, Set: in.Set,
+		Who: r.Caller.Author(), KeepMs: in.Keep.Milliseconds()}
 	if pushed := p.Pushed(in.Set, in.Name); pushed != nil {
 		record.Digest, record.Architecture = pushed.Digest, pushed.Architecture
 	}

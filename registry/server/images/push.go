@@ -70,7 +70,7 @@ func readPush(caller handler.Caller, in api.ImagePush) (*registry.Image, run.Ima
 	}
 	set, err := setOf(caller, in.Set)
 	record := &registry.Image{Version: registry.RecordVersion, Name: ref.String(), Digest: in.Digest, Set: set, Copies: uint32(in.Copies),
-		Architecture: in.Architecture, Build: in.Build, Who: caller.ID.Name, KeepMs: in.Keep.Milliseconds()}
+		Architecture: in.Architecture, Build: in.Build, Who: caller.Author(), KeepMs: in.Keep.Milliseconds()}
 	ref.Digest = in.Digest
 	return record, ref, err
 }

@@ -82,7 +82,7 @@ func (h handlers) recordTag(r *handler.Request, in api.ImageTag) error {
 	}
 	r.Audit.Add("image", ref.Familiar(), "set", in.Set, "digest", in.Digest)
 	return h.add(r.Context(), r.Caller, &registry.Image{Version: registry.RecordVersion, Name: ref.String(), Digest: in.Digest, Set: in.Set,
-		Who: r.Caller.ID.Name, KeepMs: api.ImageTagKeep.Milliseconds()})
+		Who: r.Caller.Author(), KeepMs: api.ImageTagKeep.Milliseconds()})
 }
 
 func readTag(caller handler.Caller, in api.ImageTag) (run.Image, error) {

@@ -121,7 +121,7 @@ func planSettings(p *status.Snapshot, m registry.MachineID, edit func(*registry.
 
 func (h handlers) confirmDead(r *handler.Request, _ api.None) error {
 	return h.change(r, func(p *status.Snapshot, m registry.MachineID) ([]registry.Guard, []registry.Op, error) {
-		return planConfirm(p, m, r.Caller.ID.Name)
+		return planConfirm(p, m, r.Caller.Author())
 	})
 }
 

@@ -18,7 +18,7 @@ func (h handlers) orderReboots(r *handler.Request, request api.RebootRequest) er
 	if len(request.Machines) == 0 {
 		return api.BadRequest("reboot: no machine is named")
 	}
-	order := registry.Reboot{Who: r.Caller.ID.Name, OrderedUnixMs: h.Now().UnixMilli()}
+	order := registry.Reboot{Who: r.Caller.Author(), OrderedUnixMs: h.Now().UnixMilli()}
 	for part := range slices.Chunk(request.Machines, rebootsMax) {
 		if _, err := h.Update(r.Context(), func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
 			return planReboots(p, part, &order)

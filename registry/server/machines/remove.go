@@ -25,7 +25,7 @@ type Remover struct {
 
 func (h handlers) removeMachine(r *handler.Request, _ api.None) (*api.Removal, error) {
 	force := r.URL.Query().Get("force") == "true"
-	gone, err := h.Remove(r.Context(), r.PathValue("machine"), force, r.Caller.ID.Name, nil)
+	gone, err := h.Remove(r.Context(), r.PathValue("machine"), force, r.Caller.Author(), nil)
 	if err != nil {
 		return nil, err
 	}

@@ -69,7 +69,7 @@ func (h handlers) add(r *handler.Request, a receiver.Addition) (*receiver.Added,
 	if err != nil {
 		return nil, err
 	}
-	record.Who = r.Caller.ID.Name
+	record.Who = r.Caller.Author()
 	key, added := registry.ReceiverKey(name), &receiver.Added{Kind: record.Kind}
 	_, err = h.writer.Update(r.Context(), func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
 		others := 0
@@ -133,7 +133,7 @@ func (h handlers) test(r *handler.Request, _ api.None) error {
 	r.Audit.Add("receiver", name)
 	from := p.Called(h.Machine)
 	m := delivery.Message{Title: "clusterd: test message", Cluster: h.Cluster,
-		Text: fmt.Sprintf("The receiver %s works. %s sent this test from %s.", name, r.Caller.ID.Name, from)}
+		Text: fmt.Sprintf("The receiver %s works. %s sent this test from %s.", name, r.Caller.Author(), from)}
 	if err := h.sender.Send(r.Context(), name, record, m); err != nil {
 		return api.Conflict("send from %s to %s: %v", from, name, err)
 	}

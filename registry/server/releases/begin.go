@@ -193,7 +193,7 @@ func (h handlers) plan(r *handler.Request, set, id string, in api.ReleaseRequest
 	}
 	d.ReleaseRequest = in
 	d.release = &registry.Release{
-		Id: id, Who: r.Caller.ID.Name, Why: calls.ClipReason(in.Why), SubmittedUnixMs: h.Now().UnixMilli(),
+		Id: id, Who: r.Caller.Author(), Why: calls.ClipReason(in.Why), SubmittedUnixMs: h.Now().UnixMilli(),
 		Images: in.Images, ComposeFile: in.ComposeFile, BackTo: in.BackTo, Origin: storedOrigin(in.Origin),
 		JobTimeoutMs: cmp.Or(in.JobTimeout, api.JobTimeout).Milliseconds(),
 	}

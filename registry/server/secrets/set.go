@@ -146,7 +146,9 @@ func planValues(p *status.Snapshot, box *secret.Box, caller handler.Caller, give
 			return t, err
 		}
 		next, unneeded := nextRecord(p, box, v.Name, old, (registry.OpsMin-1)/len(given.Secrets)-2)
-		next.Who, next.Set, next.Claimed = caller.ID.Name, owner, own.staysClaimed(old)
+		next.Who = caller.Author()
+		next.Set = owner
+		next.Claimed = own.staysClaimed(old)
 		for _, revision := range unneeded {
 			t.ops = append(t.ops, registry.Op{Delete: registry.Single(registry.SealedKey(v.Name, revision))})
 		}

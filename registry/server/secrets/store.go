@@ -91,6 +91,6 @@ func revisionsInUse(p *status.Snapshot, box *secret.Box, values []api.SecretValu
 func backTo(old *registry.Secret, revision uint64, caller handler.Caller) *registry.Secret {
 	next := proto.CloneOf(old)
 	next.Previous, next.Failure = revision, nil
-	next.TakenBack = fmt.Sprintf("%s applied the value of revision %d again", caller.ID.Name, revision)
+	next.TakenBack = fmt.Sprintf("%s applied the value of revision %d again", caller.Author(), revision)
 	return next
 }

@@ -40,7 +40,7 @@ func (h handlers) set(r *handler.Request, asked calls.Switch) (*calls.Plan, erro
 	var change transaction
 	var plan calls.Plan
 	_, err := h.Update(r.Context(), func(p *status.Snapshot) (_ []registry.Guard, _ []registry.Op, err error) {
-		plan, change, err = planSwitch(p, asked.Strict, r.Caller.ID.Name)
+		plan, change, err = planSwitch(p, asked.Strict, r.Caller.Author())
 		if err != nil || asked.DryRun {
 			return nil, nil, err
 		}

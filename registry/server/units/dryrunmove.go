@@ -34,7 +34,7 @@ func (d MoveDryRun) answer(r *handler.Request, request api.MoveRequest) (*api.Pr
 	if err != nil {
 		return nil, err
 	}
-	if _, _, err := planMove(p, name, request.Machine, r.Caller.ID.Name); err != nil {
+	if _, _, err := planMove(p, name, request.Machine, r.Caller.Author()); err != nil {
 		return nil, err
 	}
 	if d.Foresee == nil || d.Explain == nil {

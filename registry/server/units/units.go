@@ -111,7 +111,8 @@ func (h handlers) explain(r *handler.Request, in api.ExplainRequest) (*api.Expla
 }
 
 func (h handlers) moveUnit(r *handler.Request, request api.MoveRequest) (*api.Unit, error) {
-	name, who := unit.Name(r.PathValue("unit")), r.Caller.ID.Name
+	name := unit.Name(r.PathValue("unit"))
+	who := r.Caller.Author()
 	var moved api.Unit
 	at, err := h.Update(r.Context(), func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
 		guards, ops, err := planMove(p, name, request.Machine, who)

@@ -49,7 +49,8 @@ func (h handlers) begin(r *handler.Request, in volumeop.Request) (*volumeop.Oper
 				return operation.Step{}, nil
 			}
 		}
-		o := &registry.Operation{Id: id, AcceptedBy: string(h.Machine), Who: r.Caller.ID.Name, Why: calls.ClipReason(r.Audit.Why), TimeoutMs: in.Timeout.Milliseconds()}
+		o := &registry.Operation{Id: id, AcceptedBy: string(h.Machine), Who: r.Caller.Author(),
+			Why: calls.ClipReason(r.Audit.Why), TimeoutMs: in.Timeout.Milliseconds()}
 		return h.firstStep(r, p, o, in)
 	})
 	if err != nil {

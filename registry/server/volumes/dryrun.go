@@ -38,7 +38,7 @@ func (h handlers) dryRunOperation(r *handler.Request, in volumeop.Request) (*vol
 		return nil, err
 	}
 	in.Volumes = slices.Compact(slices.Sorted(slices.Values(in.Volumes)))
-	o := &registry.Operation{AcceptedBy: string(h.Machine), Who: r.Caller.ID.Name}
+	o := &registry.Operation{AcceptedBy: string(h.Machine), Who: r.Caller.Author()}
 	if _, err := h.firstStep(r, p, o, in); err != nil {
 		return nil, err
 	}

@@ -142,6 +142,7 @@ func (p *Program) dial() (*api.Client, error) {
 }
 
 func (p *Program) connect(endpoints []string, o api.Options, pins map[string]string) (*api.Client, error) {
+	o.Person = p.person()
 	o.Tunnel = p.tunnelsOfClient(len(endpoints) > 1, pins)
 	client, err := api.DialWith(strings.Join(withSecondTries(endpoints), ","), o)
 	if err != nil {
@@ -153,6 +154,17 @@ func (p *Program) connect(endpoints []string, o api.Options, pins map[string]str
 		client.Asked = p.noteRequest
 	}
 	return client, nil
+}
+
+// person is the user of this computer, also under sudo; empty for root, which would say nothing new.
+func (p *Program) person() string {
+	user := cmp.Or(p.Getenv("SUDO_USER"), p.Getenv("USER"), p.Getenv("LOGNAME"), "root")
+	host, err := os.Hostname()
+	if user == "root" || err != nil {
+		return ""
+	}
+	host, _, _ = strings.Cut(host, ".")
+	return strings.ReplaceAll(user, " ", "_") + "@" + host
 }
 
 // noteRequest prints a request to the cluster, even if other notes are turned off.

@@ -92,6 +92,7 @@ type event struct {
 	From     string    `json:"from,omitempty"` // the machine that a moved unit left
 	Reason   string    `json:"reason,omitempty"`
 	Who      string    `json:"who,omitempty"`
+	Person   string    `json:"person,omitempty"` // who says that they used the account Who
 	Why      string    `json:"why,omitempty"`
 	What     string    `json:"what,omitempty"` // of a change: what was asked for
 
@@ -102,7 +103,9 @@ type event struct {
 }
 
 // eventFields are those of journal entries that make an event.
-var eventFields = []string{"EVENT", "UNIT", "MACHINE", "HOSTNAME", "LEAVES", "REASON", "STATE", "CONDITION", "WHO", "WHY"}
+var eventFields = []string{
+	"EVENT", "UNIT", "MACHINE", "HOSTNAME", "LEAVES", "REASON", "STATE", "CONDITION", "WHO", "PERSON", "WHY",
+}
 
 const eventField = "CLUSTERD_" // begins the names of all fields of ours
 
@@ -124,6 +127,7 @@ func eventOf(e api.JournalEntry) event {
 		From: of("LEAVES"), Reason: cmp.Or(of("REASON"), of("STATE")), Who: of("WHO"), Why: of("WHY"),
 		condition: cmp.Or(of("CONDITION"), api.ConditionOf(of("STATE")))}
 	out.source, out.sourceName = string(e.Machine), fields.text("_HOSTNAME")
+	out.Person = of("PERSON")
 	message := fields.text("MESSAGE")
 	at := len(message)
 	if first := changeDetails().FindStringIndex(message); first != nil {
@@ -138,7 +142,7 @@ func eventOf(e api.JournalEntry) event {
 	}
 	for _, d := range changeDetails().FindAllStringSubmatch(message[at:], -1) {
 		switch d[1] {
-		case "unit", "who", "role", "from", "uid", "for", "why", "event":
+		case "unit", "who", "person", "role", "from", "uid", "for", "why", "event":
 		case "file":
 			out.What += ", new text"
 		case "target":
@@ -342,6 +346,9 @@ func (a *eventQuery) sentence(e event) (subject, text string) {
 			text = strings.ReplaceAll(text, e.Machine, e.Hostname)
 		}
 		text += "; by " + e.Who
+		if e.Person != "" {
+			text += " (" + e.Person + ")"
+		}
 		if e.Why != "" {
 			text += ": " + e.Why
 		}

@@ -88,7 +88,7 @@ func (h handlers) cancel(r *handler.Request, in volumeop.Cancellation) error {
 		if err != nil {
 			return operation.Step{}, err
 		}
-		return operation.Cancel(p, o, r.Caller.ID.Name, in.Force)
+		return operation.Cancel(p, o, r.Caller.Author(), in.Force)
 	})
 	if err == nil {
 		r.Audit.Add("operation", id, "force", in.Force)
