@@ -226,6 +226,7 @@ func (r *removal) remove(ctx context.Context, client *api.Client, m api.Machine)
 	if err := r.agreeToLose(ctx, m, lostDataAndImages(ctx, client, prospect, m)); err != nil {
 		return err
 	}
+	notes := leftoversOf(ctx, client, m)
 	gone, err := client.RemoveMachine(ctx, m.ID, r.force)
 	if err != nil {
 		return err
@@ -241,6 +242,7 @@ func (r *removal) remove(ctx context.Context, client *api.Client, m api.Machine)
 	if gone.Leaving {
 		r.Note("clusterctl: note: etcd may still need %s for a moment: turn it off when systemctl status clusterd there says that it should join again", output.MachineName(m))
 	}
+	r.NoteAll(notes)
 	return nil
 }
 
