@@ -2,6 +2,7 @@ package functional
 
 import (
 	"bytes"
+	"net"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -139,11 +140,16 @@ func nativeArchive(t testing.TB, version string, more ...string) string {
 
 // serveACME runs Pebble outside the machines, and returns the flags that name it for ingress enable.
 // For Pebble, all names lead to target. ann gets the root of its certificates as acme-sites.pem.
-func (f *fresh) serveACME(target string) (flags string) {
+func (f *fresh) serveACME(target string) (flags string) { return f.serveACMEAt("10.77.0.1", target) }
+
+func (f *fresh) serveACMEAt(address, target string) (flags string) {
 	f.Helper()
-	server := pebble.Start(f, pebble.Options{Bin: bin, Wrap: []string{"nsenter", "--net=" + f.lab.Netns()}, Address: "10.77.0.1",
-		Ports: [3]int{14000, 8053, 8055}, RootsPort: 15000, Target: target, HTTPPort: 80, TLSPort: 443, Lifetime: 90 * 24 * time.Hour})
+	server := pebble.Start(f, pebble.Options{Bin: bin, Wrap: []string{"nsenter", "--net=" + f.lab.Netns()},
+		Address: address,
+		Ports:   [3]int{14000, 8053, 8055}, RootsPort: 15000,
+		Target: target, HTTPPort: 80, TLSPort: 443, Lifetime: 90 * 24 * time.Hour})
 	f.give("acme-server.pem", server.RootFile)
-	f.types("curl -sSf --retry 5 --retry-connrefused --cacert acme-server.pem -o acme-sites.pem https://10.77.0.1:15000/roots/0")
+	f.types("curl -sSf --retry 5 --retry-connrefused --cacert acme-server.pem -o acme-sites.pem " +
+		"https://" + net.JoinHostPort(address, "15000") + "/roots/0")
 	return "--acme " + server.Directory + " --acme-root /home/ann/acme-server.pem"
 }

@@ -98,7 +98,8 @@ func TestMachineAddOverTheYears(t *testing.T) {
 		"without a password", "Create a new cluster?", "machine strict on")
 	f.answers("ssh first.last@m1 sudo -n clusterctl version", 1, "password is required")
 	f.must("m3", "sh", "-ec", busyApt)
-	f.answers(machineAdd+"--keep-firewall inner", 1, "m1 gets no answer from", "provider's firewall")
+	f.answers(machineAdd+"--keep-firewall inner", 1, "m1 gets no answer from", "provider's firewall",
+		"waiting for dpkg (PID ")
 	f.must("m3", "test", "-x", "/usr/bin/restic", "-a", "-e", "/root/configured")
 	f.answers(machineAdd+"admin@m2 inner", 0, "open in firewalld")
 	f.answers("clusterctl list-machines | grep -c 'alive.*\\(leader\\|control\\)'", 0, "3")

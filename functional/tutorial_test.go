@@ -16,17 +16,24 @@ import (
 //test:promise the tutorial
 func TestTutorial(t *testing.T) {
 	takeTurn(t)
-	f := freshServers(t, lab.Options{Name: "tutorial", Machines: 3, Machine: lab.Kind{Routed: true}})
-	f.must(f.laptop, "sh", "-c", "rm /usr/bin/clusterctl*")
+	f := freshServers(t, lab.Options{Name: "tutorial", Machines: 4, Machine: lab.Kind{Routed: true}})
+	f.typeTutorial(t, "10.77.0.", "--acme letsencrypt", f.serveACME("10.77.0.11"))
+}
+
+// typeTutorial takes the beginning of the servers' addresses, and pairs of texts to replace in the page.
+func (f *fresh) typeTutorial(t *testing.T, network string, replaced ...string) {
+	f.must(f.laptop, "sh", "-c", "rm -f /usr/bin/clusterctl*")
 	f.give("clusterctl_0.5.0_linux_amd64.tar", nativeArchive(t, "0.5.0"))
 	f.serveSFTP(f.laptop)
-	inLab := strings.NewReplacer(
-		"--acme letsencrypt", f.serveACME("10.77.0.11"),
-		"s3:s3.example.org/backups", "sftp:backups:/var/backups/repo",
-		"m1.example.org", "m1", "m2.example.org", "m2", "m3.example.org", "m3",
-		".tar.gz", ".tar")
+	inLab := strings.NewReplacer(append(replaced,
+		"s3:s3.example.org/backups", "sftp:backups:/var/backups/repo", "203.0.113.", network,
+		"m1.example.org", "m1", "m2.example.org", "m2", "m3.example.org", "m3", "m4.example.org", "m4",
+		".tar.gz", ".tar")...)
 	for _, s := range newReader(t, f.lab).steps("first-cluster") {
 		s.command = inLab.Replace(s.command)
+		for i, line := range s.shows {
+			s.shows[i] = inLab.Replace(line)
+		}
 		switch {
 		case s.file != "":
 			f.write(s.file, inLab.Replace(s.text))
@@ -48,7 +55,7 @@ func (f *fresh) follow(s shown) (printed string) {
 	f.eventually("laptop$ "+s.command, 2*time.Minute, func() (string, bool) {
 		r := f.feeds([]byte(answer), fmt.Sprintf("TERM=dumb NO_COLOR=1 PAGER=cat script -qec %q /dev/null", s.command))
 		printed = r.stdout
-		missing := lacking(strings.ReplaceAll(printed, "10.77.0.", "203.0.113."), s, nil)
+		missing := lacking(printed, s, nil)
 		seen, ok := fmt.Sprintf("want %q: %v", missing, r), r.code == 0 && missing == ""
 		if !ok && !looks.MatchString(s.command) {
 			f.Errorf("laptop$ %s: %s", s.command, seen)
@@ -66,6 +73,8 @@ func (f *fresh) createRecords(printed string) {
 	for line := range strings.Lines(printed) {
 		if words := strings.Fields(line); len(words) > 2 && words[1] == "A" {
 			addresses = append(addresses, words[2])
+		} else if len(words) > 2 && words[1] == "AAAA" {
+			addresses = append(addresses, "["+words[2]+"]")
 		}
 	}
 	if len(addresses) > 0 {

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -13,15 +14,17 @@ import (
 	"golang.org/x/term"
 
 	"github.com/clusterd/clusterd/agent/image/peers"
+	"github.com/clusterd/clusterd/cmd/clusterd/internal/config"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/restore"
 	"github.com/clusterd/clusterd/cmd/prompt"
+	"github.com/clusterd/clusterd/cmd/siterestore"
 	"github.com/clusterd/clusterd/registry/backup"
 	"github.com/clusterd/clusterd/registry/smallfile"
 )
 
 func restoreCommand(o *options, stdout, stderr io.Writer) *cobra.Command {
 	key, r := backupKey{stderr: stderr}, restore.Request{Stdout: stdout, Stderr: stderr}
-	var yes, check bool
+	var yes, check, forClient bool
 	cmd := &cobra.Command{
 		Use:   "restore FILE",
 		Short: "restore a lost cluster on this machine, from a backup",
@@ -54,6 +57,8 @@ works on any machine, without root, and changes nothing.`,
 	cmd.Flags().BoolVar(&r.AllowMissingImages, "allow-missing-images", false, "with --repository: go on if a pushed image can't be restored")
 	cmd.Flags().BoolVar(&r.Drill, "drill", false, "restore a separate copy of the cluster, which leaves the real one alone")
 	cmd.Flags().StringSliceVar(&r.LeaveStopped, "leave-stopped", nil, "units that are not to start; patterns such as '*.timer' are allowed")
+	cmd.Flags().BoolVar(&forClient, siterestore.Flag, false, "answer a request of clusterctl machine add --restore")
+	cmd.Flags().Lookup(siterestore.Flag).Hidden = true
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		ctx := cmd.Context()
 		if r.File = args[0]; check {
@@ -70,11 +75,14 @@ works on any machine, without root, and changes nothing.`,
 		if err != nil {
 			return usageError{err}
 		}
-		if err := key.open(ctx, &r); err != nil {
-			return fmt.Errorf("restore %s: %w", r.File, err)
-		}
 		r.ReceiveImage = func(ctx context.Context, name string, parcel io.Reader) error {
 			return peers.NewTool(c.NsrunPath)(ctx, parcel, nil, "for-clusterd", "receive", name)
+		}
+		if forClient {
+			return answerClient(ctx, &r, c.Config, stdout)
+		}
+		if err := key.open(ctx, &r); err != nil {
+			return fmt.Errorf("restore %s: %w", r.File, err)
 		}
 		if err := r.Run(ctx, c.Config, func() error { return agreed(ctx, stdout, yes) }); err != nil {
 			return fmt.Errorf("restore: %w", err)
@@ -83,6 +91,18 @@ works on any machine, without root, and changes nothing.`,
 		return nil
 	}
 	return cmd
+}
+
+func answerClient(ctx context.Context, r *restore.Request, c config.Config, stdout io.Writer) error {
+	var asked siterestore.Request
+	if err := json.NewDecoder(os.Stdin).Decode(&asked); err != nil {
+		return fmt.Errorf("read the client's request: %w", err)
+	}
+	found, err := r.Answer(ctx, c, asked)
+	if err != nil {
+		return err
+	}
+	return json.NewEncoder(stdout).Encode(found)
 }
 
 func recoverCommand(o *options, stdout io.Writer) *cobra.Command {

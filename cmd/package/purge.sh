@@ -7,7 +7,7 @@ set -e
 case "$1" in remove | purge) [ ! -e /usr/share/debconf/confmodule ] || . /usr/share/debconf/confmodule ;; esac
 [ ! -d /run/systemd/system ] || systemctl daemon-reload
 [ "$1" = purge ] || exit 0
-rm -f /etc/sudoers.d/zz-clusterd-* /etc/clusterd/machine-add.pending # of clusterctl machine add
+rm -f /etc/sudoers.d/zz-clusterd-* /etc/clusterd/machine-add.* # of clusterctl machine add
 own="/var/lib/clusterd /var/lib/clusterd-ingress /var/lib/private/clusterd-ingress" # the last has certificates with their keys
 of_units="/var/lib/clusterd-files /var/lib/clusterd-programs /var/lib/nsrun"
 found=

@@ -16,7 +16,7 @@ elif [ "$1" = 0 ]; then # rpm has no purge
 	echo "clusterd: to remove its mounts, links and firewall rules, too: $removed/cleanup"
 fi
 # clusterctl machine add has written these, and rpm has no purge that would delete them.
-[ "$1" != 0 ] || rm -f /etc/sudoers.d/zz-clusterd-* /etc/clusterd/machine-add.pending
+[ "$1" != 0 ] || rm -f /etc/sudoers.d/zz-clusterd-* /etc/clusterd/machine-add.*
 # firewalld refuses its whole configuration if that names a service or a zone that is missing.
 for file in /usr/lib/firewalld/zones/clusterd.xml /usr/lib/firewalld/services/clusterd*.xml; do
 	kept=/etc/firewalld/${file#/usr/lib/firewalld/}

@@ -61,7 +61,12 @@ func Start(t testing.TB, o Options) *Server {
 	}
 	s.write("config.json", fmt.Appendf(nil, `{"pebble": {"listenAddress": %q, "httpPort": %d, "tlsPort": %d, "certificate": "root.pem", "privateKey": "key.pem",
 		"managementListenAddress": %q, "keyAlgorithm": "ecdsa", "profiles": {"default": {"validityPeriod": %d}}}}`, at(0), o.HTTPPort, o.TLSPort, roots, int(o.Lifetime.Seconds())))
-	s.run(o, "pebble-challtestsrv", "-dnsserver", at(1), "-management", at(2), "-defaultIPv4", o.Target, "-defaultIPv6=", "-http01=", "-https01=", "-tlsalpn01=", "-doh=")
+	target := "-defaultIPv4=" + o.Target
+	if strings.Contains(o.Target, ":") {
+		target = "-defaultIPv6=" + o.Target
+	}
+	s.run(o, "pebble-challtestsrv", "-dnsserver", at(1), "-management", at(2), "-defaultIPv4=", "-defaultIPv6=", target,
+		"-http01=", "-https01=", "-tlsalpn01=", "-doh=")
 	s.process = s.run(o, "pebble", "-config", "config.json", "-dnsserver", at(1))
 	for end := time.Now().Add(time.Minute); s.Count("ACME directory available") == 0 || s.Count("Starting challenge servers") == 0; <-time.After(20 * time.Millisecond) {
 		if time.Now().After(end) {

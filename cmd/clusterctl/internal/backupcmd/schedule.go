@@ -127,6 +127,22 @@ func (s *scheduleFlags) send(ctx context.Context, p *cli.Program) error {
 	return awaitBackup(ctx, p, client)
 }
 
+// TakeOver continues the scheduled backups of a lost cluster, if it had any.
+func TakeOver(ctx context.Context, p *cli.Program, client *api.Client) error {
+	state, err := clusterbackup.ShowCall.Do(ctx, client, api.None{})
+	if err != nil || state.Settings == nil {
+		return err
+	}
+	err = clusterbackup.RunCall.Send(ctx, client, clusterbackup.Run{TakeOver: true})
+	if err == nil {
+		err = awaitBackup(ctx, p, client)
+	}
+	if err != nil {
+		return fmt.Errorf("continue the cluster's backups: %w", err)
+	}
+	return nil
+}
+
 func awaitBackup(ctx context.Context, p *cli.Program, client *api.Client) error {
 	p.Note("Waiting for the backup; it goes on without this command")
 	for {

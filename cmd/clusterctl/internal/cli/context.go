@@ -90,8 +90,10 @@ func (p *Program) DialLogin(l logins.Login) (*api.Client, error) {
 }
 
 // SaveContext records the logins of a cluster's machines, in the context that the cluster has or in
-// a new one. [Program.Client] uses that context from then on.
-func (p *Program) SaveContext(name, cluster string, machines map[registry.MachineID]logins.Login) error {
+// a new one. [Program.Client] uses that context from then on, and first tries the machines of control.
+func (p *Program) SaveContext(
+	name, cluster string, machines map[registry.MachineID]logins.Login, control []registry.MachineID,
+) error {
 	c := contexts.Context{Name: name, Cluster: cluster, Logins: machines}
 	if has := p.contextOf(cluster); has != "" {
 		c.Name = has
@@ -103,9 +105,27 @@ func (p *Program) SaveContext(name, cluster string, machines map[registry.Machin
 	}
 	if err == nil {
 		p.Connection = connection{context: c.Name}
+		p.knownControl = control
 		p.client, err = p.dial()
 	}
 	return err
+}
+
+// Answers reports whether the user has a context for a cluster, and the cluster answers through it.
+func (p *Program) Answers(ctx context.Context, cluster string) bool {
+	name := p.contextOf(cluster)
+	if name == "" {
+		return false
+	}
+	p.Note("checking whether context %s still answers", name)
+	// A program of its own keeps failed logins from counting for later calls.
+	asker := Program{Getenv: p.Getenv, Stderr: p.Stderr, Quiet: true, Connection: connection{context: name}}
+	defer asker.Close()
+	client, err := asker.Client()
+	if err == nil {
+		_, err = client.MachinesUncounted(ctx)
+	}
+	return err == nil
 }
 
 // contextOf returns the name of a cluster's context, preferably the one in use; empty if it has none.
@@ -140,9 +160,9 @@ func (p *Program) AddContext(c contexts.Context) error {
 	return nil
 }
 
-// Logins returns how each machine is reached with ssh: by the user's own login, the one that the
-// cluster has recorded, or one like the user's others. Machines without any are left out.
-func (p *Program) Logins(ctx context.Context) (map[registry.MachineID]logins.Login, error) {
+// Logins returns how each machine may be reached with ssh, the best first: by the user's own login,
+// the one that the cluster has recorded, or one like the user's others.
+func (p *Program) Logins(ctx context.Context) (map[registry.MachineID][]logins.Login, error) {
 	client, err := p.Client()
 	if err != nil {
 		return nil, err

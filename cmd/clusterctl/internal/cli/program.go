@@ -14,6 +14,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/sshmux"
 	"github.com/clusterd/clusterd/cmd/escape"
+	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 )
 
@@ -33,8 +34,9 @@ type Program struct {
 	Project        ProjectFlags // of clusterctl compose
 	Report         *Report      // nil without --output json
 
-	consent    consent
-	isEmbedded bool // standard input belongs to another command
+	knownControl []registry.MachineID // seen as control machines by this command, whatever is remembered
+	consent      consent
+	isEmbedded   bool // standard input belongs to another command
 }
 
 // NewWithClient returns a program that has no environment, and uses a client that it must not close.

@@ -35,7 +35,7 @@ type tracker struct {
 func (p *Program) newTracker(c contexts.Context, isStored bool) *tracker {
 	t := &tracker{p: p, context: c, isStored: isStored, memory: contexts.Memory{Reached: map[string]registry.MachineID{}}}
 	if isStored {
-		t.memory = p.Contexts().Recall(c)
+		t.memory = p.Contexts().Recall(c).Prefer(p.knownControl)
 	}
 	return t
 }
@@ -125,14 +125,13 @@ func (t *tracker) learn(client *api.Client) {
 	t.save()
 }
 
-func (t *tracker) loginsOf(machines []logins.Machine) map[registry.MachineID]logins.Login {
+func (t *tracker) loginsOf(machines []logins.Machine) map[registry.MachineID][]logins.Login {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	all, memory := map[registry.MachineID]logins.Login{}, t.context.Learn(t.memory, machines)
+	all := map[registry.MachineID][]logins.Login{}
+	memory := t.context.Learn(t.memory, machines)
 	for _, m := range machines {
-		if ways := t.context.LoginsOf(m, memory); len(ways) > 0 {
-			all[m.ID] = ways[0]
-		}
+		all[m.ID] = t.context.LoginsOf(m, memory)
 	}
 	return all
 }

@@ -26,6 +26,23 @@ func (m Memory) isLastControl() bool {
 	return slices.ContainsFunc(m.Machines, func(k logins.Machine) bool { return k.ID == m.Reached[m.Last] && k.Role == logins.Control })
 }
 
+// Prefer returns the memory with these machines as the first control machines. After a restore, all
+// remembered ones are lost, and none could name them.
+func (m Memory) Prefer(control []registry.MachineID) Memory {
+	if len(control) == 0 {
+		return m
+	}
+	var first []logins.Machine
+	for _, id := range control {
+		first = append(first, logins.Machine{ID: id, Role: logins.Control})
+	}
+	isFirst := func(k logins.Machine) bool { return slices.Contains(control, k.ID) }
+	m.Machines = append(first, slices.DeleteFunc(slices.Clone(m.Machines), isFirst)...)
+	m.Last = ""
+	m.IsDetour = false
+	return m
+}
+
 // Order returns the endpoints to try: the one that answered last, the control machines, the
 // machines that may replace them, and then second guesses.
 func (c Context) Order(m Memory) []string {

@@ -109,6 +109,12 @@ func (r Request) preferredAddress(m *Machine, asked string) (address, error) {
 	shared := m.find(func(a sshhost.Address) bool {
 		return slices.ContainsFunc(r.Listed, func(o api.Machine) bool { return a.Contains(addressOf(o)) })
 	})
+	// Some private networks and VPNs give each machine a /32, so only the route shows that they are shared.
+	// Behind NAT that leads into the members' private network, the route's source is not reachable.
+	isBehindPrivateNAT := len(all) > 0 && all[0].local == m.toMember && isTranslated(all[0].public)
+	if isTranslated(m.toMember) && !isBehindPrivateNAT {
+		shared = append(shared, address{m.toMember, m.toMember})
+	}
 	preferredIsShared := len(all) > 0 && slices.Contains(shared, all[0])
 	if !preferredIsShared {
 		all = append(shared, all...)

@@ -43,6 +43,11 @@ func (p *Plan) Apply(ctx context.Context, cluster Cluster, progress Progress) er
 	if err := phase(p.changes, func(c *change) []step { return c.prepare }); err != nil {
 		return err
 	}
+	if p.Restore != nil {
+		if err := p.readBackup(ctx, progress); err != nil {
+			return err
+		}
+	}
 	if err := phase(p.entering(), func(c *change) []step { return []step{p.reachStep(c, cluster), p.beginStep(c)} }); err != nil {
 		return err
 	}
@@ -128,6 +133,11 @@ func runSteps(ctx context.Context, progress Progress, m *Machine, steps []step) 
 	defer progress.Step(m, "")
 	for _, s := range steps {
 		progress.Step(m, s.text)
+		if s.installs {
+			if holder := sshhost.PackageLockHolder(ctx, m.Shell); holder != "" {
+				progress.Step(m, s.text+"; waiting for "+holder+", which has the package manager's lock")
+			}
+		}
 		err := s.run(ctx)
 		if _, ran := errors.AsType[*sshhost.ScriptError](err); ran && s.optional != "" {
 			progress.Warn(fmt.Sprintf("%s: %s: %v; %s", m.Target, s.text, err, s.optional))

@@ -17,6 +17,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/exitcause"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/sshhost"
+	"github.com/clusterd/clusterd/cmd/siterestore"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 )
@@ -34,6 +35,8 @@ type world struct {
 	closed   string          // an address that gets no packets
 	warnings []string
 	upAt     time.Time // of the networks
+	restores bool
+	finished int // restores that have got to their volumes
 
 	// fuse counts down before and after each effect. At 0, the command is interrupted.
 	fuse      int
@@ -63,19 +66,33 @@ func (w *world) add(names string) error {
 	w.interrupt = cancel
 	r := Request{Cluster: w.context, Packages: sshhost.Packages{{Path: "doc.go", Version: "0.4.1", Arch: "amd64", Format: "deb"}}}
 	r.Listed, _ = w.Machines(ctx)
+	if w.restores {
+		r.Packages[0].Version = "0.5.0"
+		agree := func(context.Context, siterestore.Backup) error { return nil }
+		r = Request{Packages: r.Packages, Restore: &Restore{Agree: agree}}
+	}
 	for name := range strings.SplitSeq(names, "") {
 		m := fresh(name)
 		m.Shell, m.Login.SudoPassword = w.servers[name], true
 		r.Machines = append(r.Machines, m)
 	}
-	if err := Inspect(ctx, r.Machines, w); err != nil {
+	if err := Inspect(ctx, r, w); err != nil {
 		return err
 	}
 	p, err := NewPlan(r)
 	if err != nil {
 		return err
 	}
-	return p.Apply(ctx, w, w)
+	err = p.Apply(ctx, w, w)
+	backup, isOpen := p.Restored()
+	if err != nil || !isOpen {
+		return err
+	}
+	if !backup.HasSurvivors {
+		w.t.Error("the survivors are forgotten, so their volumes would be replaced")
+	}
+	w.finished++
+	return p.EndRestore(ctx)
 }
 
 func (w *world) effect(ctx context.Context, do func()) error {
@@ -110,6 +127,18 @@ func (s *server) interpret(script, stdin string) (string, error) {
 		return "", &sshhost.ScriptError{Stderr: "broken"}
 	case is("boot_id"), script == inspectScript:
 		return s.describe(), nil
+	case is("/proc/locks"):
+	case is(siterestore.Command):
+		if is(restoreFile) {
+			s.created++
+			s.cluster = "saved"
+			s.has["control"] = ""
+			s.has["restoring"] = strings.Split(script, "'")[1]
+		}
+		// As clusterd does, it looks for survivors only before the restore.
+		return fmt.Sprintf(`{"cluster": "saved", "hasSurvivors": %t}`, s.cluster == ""), nil
+	case is("rm -f " + restoreFile):
+		delete(s.has, "restoring")
 	case is("sha256sum"):
 		s.has["upload"] = ""
 	case is("--install"):
@@ -240,6 +269,29 @@ func TestInterruptedAtEveryStep(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestARestoreIsInterruptedAtEveryStep(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for point := 1; ; point++ {
+			w := newWorld(t)
+			w.restores = true
+			w.fuse = point
+			err := w.add("ab")
+			isDone := w.fuse > 0
+			w.fuse = 0
+			w.finishes("cba", fmt.Sprint("point ", point))
+			if w.context != "saved" || w.finished == 0 {
+				t.Fatalf("point %d: the cluster is %s, and its volumes were restored %d times", point, w.context, w.finished)
+			}
+			if isDone && (err != nil || w.finished != 1) {
+				t.Fatalf("without an interruption: %v; the volumes were restored %d times", err, w.finished)
+			}
+			if isDone {
+				return
+			}
+		}
+	})
 }
 
 func TestInterruptedAgainAndAgain(t *testing.T) {

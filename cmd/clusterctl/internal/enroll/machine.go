@@ -8,8 +8,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/clusterd/clusterd/agent/network/firewall"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/sshhost"
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/pki"
 )
 
@@ -32,6 +34,11 @@ type Machine struct {
 	announced     string   // AnnounceAddress=, likewise
 	dataDir       string   // DataDir=, likewise
 	unsavedRules  []string // of firewalld
+
+	restoring       string            // the content of restoreFile
+	filters         []firewall.Filter // other than ufw and firewalld
+	enforcesSELinux bool
+	toMember        netip.Addr // the source address of its route to a member's private address; zero: none
 }
 
 // pendingFile exists from before a machine enters a cluster until the cluster has seen it alive.
@@ -43,6 +50,9 @@ echo "time $(date +%s)"
 [ "$(systemctl show --value -p LoadState clusterd.service)" = not-found ] && echo uninstalled
 [ -e ` + sudoersFile + ` ] && echo granted
 [ -e ` + pendingFile + ` ] && echo "pending $(cat ` + pendingFile + `)"
+[ -e ` + restoreFile + ` ] && echo "restoring $(cat ` + restoreFile + `)"
+[ "$(cat /sys/fs/selinux/enforce)" = 1 ] && echo selinux
+read -r member && ip route get "$member" | sed -n 's/.* src \([^ ]*\).*/source \1/p'
 sed -n 's/^\s*\(Address\|AnnounceAddress\|DataDir\)\s*=\s*/\1 /p' /etc/clusterd/clusterd.conf /etc/clusterd/clusterd.conf.d/*.conf; echo
 if systemctl -q is-active firewalld.service; then
 	rules() {
@@ -51,24 +61,30 @@ if systemctl -q is-active firewalld.service; then
 			$1 == "rule" && / accept/ { $1 = $1; print $0 " in the zone " zone }'
 	}
 	rules | grep -vxF -e "$(rules --permanent)" | sed 's/^/unsaved /'
-fi
-true`
+fi` + filtersScript + `true`
 
 // Inspect fills in the rest of each machine's fields, and changes nothing there.
-func Inspect(ctx context.Context, machines []*Machine, progress Progress) error {
+func Inspect(ctx context.Context, r Request, progress Progress) error {
 	var all []*change
-	for _, m := range machines {
+	for _, m := range r.Machines {
 		all = append(all, &change{Machine: m})
 	}
-	return runPhase(ctx, progress, all, func(c *change) []step { return []step{{text: "inspect", run: c.inspect}} })
+	return runPhase(ctx, progress, all, func(c *change) []step {
+		return []step{{text: "inspect", run: func(ctx context.Context) error { return c.inspect(ctx, r.Listed) }}}
+	})
 }
 
-func (m *Machine) inspect(ctx context.Context) (err error) {
+func (m *Machine) inspect(ctx context.Context, members []api.Machine) (err error) {
 	if m.Facts, err = sshhost.Probe(ctx, m.Shell); err != nil {
 		return err
 	}
+	var member []byte
+	isPrivate := func(o api.Machine) bool { return o.State == api.StateAlive && isTranslated(addressOf(o)) }
+	if i := slices.IndexFunc(members, isPrivate); i >= 0 {
+		member = []byte(addressOf(members[i]).String() + "\n")
+	}
 	before := time.Now()
-	out, err := m.Shell.Run(ctx, inspectScript, nil)
+	out, err := m.Shell.Run(ctx, inspectScript, member)
 	if err != nil {
 		return err
 	}
@@ -93,6 +109,14 @@ func (m *Machine) inspect(ctx context.Context) (err error) {
 			m.announced = value
 		case "DataDir":
 			m.dataDir = value
+		case "restoring":
+			m.restoring = value
+		case "selinux":
+			m.enforcesSELinux = true
+		case "source":
+			m.toMember, _ = netip.ParseAddr(value)
+		case "filter":
+			m.filters = append(m.filters, parseFilter(value))
 		case "unsaved":
 			m.unsavedRules = append(m.unsavedRules, value)
 		}
@@ -100,9 +124,9 @@ func (m *Machine) inspect(ctx context.Context) (err error) {
 	return nil
 }
 
-// CanRestart reports whether a cluster that doesn't answer may do so once these machines are
-// started: all are its members, and a control machine among them is stopped.
-func CanRestart(cluster string, machines []*Machine) bool {
+// CanReconnect reports whether a cluster that doesn't answer may do so through these machines: all are
+// its members, and one is a control machine. That one may be stopped, or have restored the cluster.
+func CanReconnect(cluster string, machines []*Machine) bool {
 	hasOthers := slices.ContainsFunc(machines, func(m *Machine) bool { return m.Cluster != cluster })
-	return !hasOthers && slices.ContainsFunc(machines, func(m *Machine) bool { return m.control && !m.Active })
+	return !hasOthers && slices.ContainsFunc(machines, func(m *Machine) bool { return m.control })
 }

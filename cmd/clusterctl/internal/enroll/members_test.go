@@ -116,7 +116,7 @@ func TestAMemberWithoutThePackageGetsItAgain(t *testing.T) {
 	}
 }
 
-func TestCanRestart(t *testing.T) {
+func TestCanReconnect(t *testing.T) {
 	for _, c := range []struct {
 		name    string
 		arrange func(*scene)
@@ -124,7 +124,8 @@ func TestCanRestart(t *testing.T) {
 	}{
 		{"the control machine is stopped", func(*scene) {}, true},
 		{"both are stopped", func(s *scene) { s.b.Active = false }, true},
-		{"only the other is stopped", func(s *scene) { s.a.Active, s.b.Active = true, false }, false},
+		{"the control machine has restored the cluster", func(s *scene) { s.a.Active = true }, true},
+		{"no control machine is named", func(s *scene) { s.a.control = false }, false},
 		{"a new machine is named", func(s *scene) { s.b.Cluster = "" }, false},
 		{"both were reinstalled", func(s *scene) { s.Machines = newScene().Machines }, false},
 		{"both are in another cluster", func(s *scene) { s.a.Cluster, s.b.Cluster = "c2", "c2" }, false},
@@ -133,7 +134,7 @@ func TestCanRestart(t *testing.T) {
 		member(s.a, "c1", "0.4.1")
 		member(s.b, "c1", "0.4.1")
 		s.a.control, s.a.Active = true, false
-		if c.arrange(s); CanRestart("c1", s.Machines) != c.want {
+		if c.arrange(s); CanReconnect("c1", s.Machines) != c.want {
 			t.Errorf("%s: want %v", c.name, c.want)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/network/firewall"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/sshhost"
+	"github.com/clusterd/clusterd/cmd/siterestore"
 	"github.com/clusterd/clusterd/registry/api"
 )
 
@@ -23,6 +24,7 @@ type Request struct {
 	Members      int                       // control machines of a new cluster; 0: clusterd's default
 	Worker       bool
 	KeepFirewall bool
+	Restore      *Restore // nil: a new cluster is empty
 }
 
 // Plan is the changes that make all machines of a request members of one cluster.
@@ -34,6 +36,7 @@ type Plan struct {
 	founder  *Machine // nil: the cluster exists
 	changes  []*change
 	refusals []error
+	backup   siterestore.Backup // once Apply has read it
 }
 
 // change is the plan for one machine.
@@ -50,12 +53,13 @@ func NewPlan(r Request) (*Plan, error) {
 	if p.chooseCluster(); len(p.refusals) > 0 {
 		return nil, errors.Join(p.refusals...)
 	}
-	if p.founder == nil && r.Members != 0 {
+	if !p.Creates() && r.Members != 0 {
 		p.Warnings = append(p.Warnings, "--members is ignored, since the cluster exists already")
 	}
 	for _, m := range r.Machines {
 		c := p.planMachine(m)
 		p.checkDistinct(c)
+		p.checkRestore(m)
 		p.changes = append(p.changes, c)
 	}
 	for _, c := range p.entering() {
@@ -93,7 +97,7 @@ func (p *Plan) chooseCluster() {
 	}
 	m := members[0]
 	switch {
-	case len(fresh) > 0 && !m.isFounder():
+	case len(fresh) > 0 && !m.isFounder() && p.Restore == nil:
 		p.refuse(m, "it belongs to cluster %s, which is not this client's; leave it out to create a new cluster, or first run the command with %s alone", m.Cluster, m.Target)
 	case !slices.ContainsFunc(members, func(m *Machine) bool { return m.control }):
 		p.refuse(m, "it is not a control machine of its cluster, %s; name a control machine, too", m.Cluster)
@@ -191,10 +195,14 @@ func (p *Plan) planPackages(m *Machine) (steps []step) {
 	case err == nil && sshhost.CompareVersions(pkg.Version, version) > 0:
 		version = pkg.Version
 		steps = append(steps, installStep(m, pkg))
+		if m.NeedsSignature {
+			p.warn(m, "%s", sshhost.SignatureAdvice(pkg))
+		}
 	case err == nil && pkg.Version != version:
 		p.warn(m, "it keeps clusterd %s, which is newer than the package, %s", version, pkg.Version)
 	}
-	if sshhost.CompareVersions(version, versionMin) < 0 {
+	cantRestore := p.Restore != nil && sshhost.CompareVersions(version, siterestore.VersionMin) < 0
+	if sshhost.CompareVersions(version, versionMin) < 0 || cantRestore {
 		p.refuse(m, "clusterd %s is too old for this command; name a newer package with --package", version)
 	}
 	if i := slices.IndexFunc(p.Listed, func(o api.Machine) bool { return o.Software != version }); i >= 0 {
@@ -214,6 +222,7 @@ func (p *Plan) planFirewall(c *change) (steps []step) {
 	if p.KeepFirewall {
 		return nil
 	}
+	p.warnOfFilters(c.Machine)
 	for _, program := range c.Firewalls {
 		steps = append(steps, firewallStep(c, program))
 		if c.hasOtherWebServer() {
@@ -223,12 +232,13 @@ func (p *Plan) planFirewall(c *change) (steps []step) {
 	return steps
 }
 
-// Creates reports whether the plan creates a cluster.
-func (p *Plan) Creates() bool { return p.founder != nil }
+// Creates reports whether the plan creates an empty cluster.
+func (p *Plan) Creates() bool { return p.founder != nil && p.Restore == nil }
 
 // ChangesMachines is false if all that is left is to write the client's configuration.
 func (p *Plan) ChangesMachines() bool {
-	return slices.ContainsFunc(p.changes, func(c *change) bool { return len(c.prepare)+len(p.membership(c, nil)) > 0 })
+	hasSteps := func(c *change) bool { return len(c.prepare)+len(p.membership(c, nil)) > 0 }
+	return slices.ContainsFunc(p.changes, hasSteps) || p.isRestoring()
 }
 
 // String lists each machine with its changes.
@@ -250,6 +260,9 @@ func (p *Plan) String() string {
 	}
 	if len(joining) > 0 && !p.Worker {
 		fmt.Fprintf(&b, "%s may get the cluster's keys and a copy of its registry, with all secrets; --worker prevents that\n", strings.Join(joining, ", "))
+	}
+	if p.isRestoring() && p.founder == nil {
+		b.WriteString("An interrupted restore is finished: volumes that have no data get their backups\n")
 	}
 	return b.String()
 }

@@ -28,7 +28,7 @@ func withShell(t *testing.T, name string) (*change, *shelltest.Server) {
 func inspected(t *testing.T, s *shelltest.Server) *Machine {
 	t.Helper()
 	m := &Machine{Shell: s}
-	if err := m.inspect(t.Context()); err != nil {
+	if err := m.inspect(t.Context(), nil); err != nil {
 		t.Fatal(err)
 	}
 	return m

@@ -18,6 +18,7 @@ type step struct {
 	text     string // for the plan and the progress
 	run      func(context.Context) error
 	optional string // what its failure means, if that is only a warning
+	installs bool   // it needs the package manager's lock
 }
 
 func scriptStep(m *Machine, text, script string) step {
@@ -32,13 +33,15 @@ func installStep(m *Machine, pkg sshhost.Package) step {
 	if m.Installed != "" {
 		text += " in place of " + m.Installed
 	}
-	return step{text: text, run: func(ctx context.Context) error { return sshhost.Install(ctx, m.Shell, pkg) }}
+	install := func(ctx context.Context) error { return sshhost.Install(ctx, m.Shell, pkg) }
+	return step{text: text, run: install, installs: true}
 }
 
 func recommendedStep(m *Machine) step {
 	return step{
 		text:     "install " + strings.Join(m.Lacks, ", ") + " from the system's repositories",
 		run:      func(ctx context.Context) error { return sshhost.InstallRecommended(ctx, m.Shell, m.Facts) },
+		installs: true,
 		optional: "Copies= needs btrfs-progs, Backup= needs restic, and downloads need ca-certificates; see clusterctl help systems",
 	}
 }
@@ -109,7 +112,13 @@ func (p *Plan) beginStep(c *change) step {
 			note = fmt.Sprintf("%s %s", m.MachineID, m.Target)
 		}
 	}
-	return scriptStep(c.Machine, "record the plan", fmt.Sprintf("mkdir -p /etc/clusterd; echo %s >%s.new; sync %[2]s.new; mv %[2]s.new %[2]s; sync /etc/clusterd", sshhost.Quote(note), pendingFile))
+	return scriptStep(c.Machine, "record the plan", noteScript(pendingFile, note))
+}
+
+// noteScript writes a file in /etc/clusterd that survives a power cut.
+func noteScript(file, note string) string {
+	const script = "mkdir -p /etc/clusterd; echo %s >%s.new; sync %[2]s.new; mv %[2]s.new %[2]s; sync /etc/clusterd"
+	return fmt.Sprintf(script, sshhost.Quote(note), file)
 }
 
 // startScript restarts, since the clusterd of a removed machine may still run.
@@ -120,6 +129,8 @@ systemctl restart clusterd.service || { journalctl -q -n 4 -o cat -u clusterd.se
 func (p *Plan) membership(c *change, cluster Cluster) []step {
 	start := scriptStep(c.Machine, "start clusterd, also at each boot", startScript)
 	switch {
+	case c.Machine == p.founder && p.Restore != nil:
+		return []step{p.restoreStep(c), start}
 	case c.Machine == p.founder:
 		return []step{p.initStep(c), start}
 	case c.enters:

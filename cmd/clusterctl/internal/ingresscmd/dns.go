@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -70,11 +72,40 @@ func adviseRecords(ctx context.Context, p *cli.Program, client *api.Client, stat
 	if len(list.Records) > 0 {
 		fmt.Fprintln(p.Stderr, "Create these DNS records; clusterctl ingress dns lists them again:")
 	}
-	for _, r := range list.Records[:min(len(list.Records), shownMax)] {
-		fmt.Fprintf(p.Stderr, "  %s  %-4s  %s\n", r.Name, r.Type, r.Address)
-	}
+	printRecords(p.Stderr, list.Records[:min(len(list.Records), shownMax)])
 	if more := len(list.Records) - shownMax; more > 0 {
 		fmt.Fprintf(p.Stderr, "  and %d more\n", more)
 	}
 	p.WarnEach(list.Warnings)
+}
+
+type recordsResult struct {
+	cli.Facts
+	Records []records.Record `json:"records"`
+}
+
+// PrintRecords prints the records of a cluster that has moved; nothing if it has no ingress.
+func PrintRecords(ctx context.Context, p *cli.Program, client *api.Client) error {
+	state, err := ingress.ShowCall.With("probe", "yes").Do(ctx, client, api.None{})
+	state.Machines = slices.DeleteFunc(state.Machines, func(m ingress.Machine) bool { return m.State != api.StateAlive })
+	var list records.List
+	if err == nil && state.Enabled {
+		list, err = recordsOf(ctx, client, state)
+	}
+	if err != nil {
+		return fmt.Errorf("list the DNS records: %w", err)
+	}
+	p.Report.Set(recordsResult{Records: cli.List(list.Records)})
+	if len(list.Records) > 0 {
+		fmt.Fprintln(p.Stdout, "Change your DNS records to these, and delete the names' other A and AAAA records:")
+	}
+	printRecords(p.Stdout, list.Records)
+	p.WarnEach(list.Warnings)
+	return nil
+}
+
+func printRecords(w io.Writer, all []records.Record) {
+	for _, r := range all {
+		fmt.Fprintf(w, "  %s  %-4s  %s\n", r.Name, r.Type, r.Address)
+	}
 }

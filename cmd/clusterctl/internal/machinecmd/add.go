@@ -1,6 +1,7 @@
 package machinecmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/enroll"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/newsite"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/sshhost"
 	"github.com/clusterd/clusterd/registry/api"
@@ -24,6 +26,7 @@ type addition struct {
 	request             enroll.Request
 	packages, addresses []string
 	yes, dryRun         bool
+	restore             *newsite.Flags
 }
 
 func newMachineAdd(p *cli.Program) *cobra.Command {
@@ -33,11 +36,11 @@ func newMachineAdd(p *cli.Program) *cobra.Command {
 		Short: "Install clusterd over ssh, and create or join a cluster",
 		Long: `Install clusterd over ssh, as root or with sudo, and add the machines to the cluster. If this
 client has none, or --context has a new name, they become a new cluster; if they are one already,
-the client is connected to it.
+the client is connected to it. With --restore, they become a lost cluster again, with its data.
 
 All machines are checked first, and the changes are shown. After an interruption, run the command
 again. See clusterctl help adding.`,
-		Example:           "  clusterctl machine add root@m1 root@m2 root@m3",
+		Example:           "  clusterctl machine add root@m1 root@m2 root@m3\n  clusterctl machine add --restore backup.env --key backup.key root@m4",
 		Args:              cli.ArgsAtLeast(1, "no machine given"),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE:              func(cmd *cobra.Command, args []string) error { return a.run(cmd.Context(), args) },
@@ -50,13 +53,17 @@ again. See clusterctl help adding.`,
 	flags.IntVar(&a.request.Members, "members", 0, "number of control machines of a new cluster: 1, 3 or 5 (default 3)")
 	flags.BoolVar(&a.request.Worker, "worker", false, "add machines that never become control machines")
 	flags.BoolVar(&a.request.KeepFirewall, "keep-firewall", false, "open no ports in ufw or firewalld")
+	a.restore = newsite.AddFlags(flags)
 	return cmd
 }
 
 func (a *addition) run(ctx context.Context, args []string) error {
 	targets, err := a.parse(args)
+	if err == nil {
+		err = a.readRestore(ctx)
+	}
 	if err != nil {
-		return cli.UsageError("machine add: %v", err)
+		return cmp.Or(ctx.Err(), cli.UsageError("machine add: %v", err))
 	}
 	cluster := &addedCluster{p: a.Program}
 	unanswered := cluster.describe(ctx, &a.request)
@@ -78,10 +85,10 @@ func (a *addition) run(ctx context.Context, args []string) error {
 		a.request.Machines = append(a.request.Machines, &enroll.Machine{Target: t, Shell: shell, Login: shell.Login, Dialed: t.Resolve(ctx)})
 	}
 	progress := &addProgress{p: a.Program, live: a.Live(), machines: a.request.Machines, steps: map[*enroll.Machine]string{}}
-	if err := enroll.Inspect(ctx, a.request.Machines, progress); err != nil {
+	if err := enroll.Inspect(ctx, a.request, progress); err != nil {
 		return fmt.Errorf("%w\nmachine add: nothing is changed", err)
 	}
-	if mayBeStopped && !enroll.CanRestart(cluster.id, a.request.Machines) {
+	if mayBeStopped && !enroll.CanReconnect(cluster.id, a.request.Machines) {
 		return fmt.Errorf("machine add: %w", unanswered)
 	}
 	plan, err := enroll.NewPlan(a.request)
@@ -95,9 +102,21 @@ func (a *addition) run(ctx context.Context, args []string) error {
 	if a.dryRun {
 		return nil
 	}
-	switch err := plan.Apply(ctx, cluster, progress); {
+	return a.apply(ctx, plan, cluster, progress)
+}
+
+func (a *addition) apply(ctx context.Context, plan *enroll.Plan, cluster *addedCluster, progress *addProgress) error {
+	err := plan.Apply(ctx, cluster, progress)
+	if err == nil && plan.Restore != nil {
+		err = a.finishRestore(ctx, plan, cluster.client)
+	}
+	switch {
 	case ctx.Err() != nil:
 		return cli.Failure(api.ExitCanceled, "machine add: interrupted; run the command again to finish")
+	case errors.Is(err, errNotRestored):
+		return err
+	case errors.Is(err, enroll.ErrOtherCluster):
+		return cli.Failure(api.ExitRefused, "%v\nmachine add: nothing is restored", err)
 	case err != nil:
 		return fmt.Errorf("%w\nmachine add: not finished; run the command again to continue", err)
 	}
@@ -106,7 +125,14 @@ func (a *addition) run(ctx context.Context, args []string) error {
 			return fmt.Errorf("%w\nmachine add: the cluster is created, but not strict; repeat: clusterctl machine strict on", err)
 		}
 	}
-	return a.report(ctx)
+	if err := plan.TryContainers(ctx, cluster, progress); err != nil {
+		return fmt.Errorf("%w\nmachine add: the machines are members, but not all can run containers; see clusterctl doctor", err)
+	}
+	err = a.report(ctx)
+	if plan.Restore != nil {
+		return cmp.Or(newsite.Site{Program: a.Program, API: cluster.client}.Judge(ctx), err)
+	}
+	return err
 }
 
 // parse checks all that needs no machine.
@@ -136,6 +162,9 @@ func (a *addition) agree(ctx context.Context, plan *enroll.Plan) error {
 	a.Report.Set(additionResult{Machines: plan.Summaries()})
 	fmt.Fprint(a.Stdout, plan)
 	a.WarnEach(plan.Warnings)
+	if plan.Creates() && a.restore.KeyFile() != "" {
+		a.Warn("the new cluster is empty, and --key is not used; to restore a lost one, add --restore FILE")
+	}
 	switch {
 	case a.yes, a.dryRun, !plan.ChangesMachines():
 		return nil

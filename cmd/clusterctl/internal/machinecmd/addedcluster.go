@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -28,11 +30,15 @@ type addedCluster struct {
 }
 
 // describe puts the client's cluster into a request. A cluster that doesn't answer is an error,
-// and never a reason to create another.
+// and never a reason to create another. A restore takes its cluster from the backup.
 func (c *addedCluster) describe(ctx context.Context, r *enroll.Request) error {
 	current, found, err := c.p.Context()
 	if c.name = current.Name; err != nil || !found {
 		return err
+	}
+	if r.Restore != nil {
+		c.name = "" // SaveContext finds the context, if it is of the backup's cluster
+		return nil
 	}
 	name, _ := c.p.ContextName() // Context has checked it
 	c.id, c.byOtherMeans = current.Cluster, name == contexts.Default
@@ -46,7 +52,7 @@ func (c *addedCluster) describe(ctx context.Context, r *enroll.Request) error {
 	}
 	if err != nil {
 		c.client, r.Cluster, r.Listed = nil, "", nil
-		return fmt.Errorf("%w\nto create another cluster instead, add --context with a new name", err)
+		return fmt.Errorf("%w\nif all its servers are lost, add --restore backup.env --key backup.key; to create another cluster, add --context with a new name", err)
 	}
 	return nil
 }
@@ -74,7 +80,11 @@ func (c *addedCluster) Connect(ctx context.Context, id string, members []*enroll
 	if contexts.CheckName(name) != nil {
 		name = id
 	}
-	if err := c.p.SaveContext(cmp.Or(c.name, name), id, all); err != nil {
+	var control []registry.MachineID
+	if c.client == nil { // the first call has only control machines
+		control = slices.Sorted(maps.Keys(all))
+	}
+	if err := c.p.SaveContext(cmp.Or(c.name, name), id, all, control); err != nil {
 		return err
 	}
 	if c.client, err = c.p.Client(); err == nil {

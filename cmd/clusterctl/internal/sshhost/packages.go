@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -149,10 +150,48 @@ func InstallUploaded(ctx context.Context, r Runner, p Package) error {
 func InstallNoting(ctx context.Context, r Runner, p Package) (notes []string, _ error) {
 	install := "repair; patiently dpkg --force-confold --install "
 	if p.Format == "rpm" {
-		install = "patiently rpm --upgrade --replacepkgs --oldpackage "
+		install = rpmFunction + "install_rpm "
 	}
 	log, err := r.Run(ctx, Locked(packageFunctions+"trap 'rm -rf "+uploadDir+"' EXIT\n"+install+p.uploaded()+"\nprintf %s \"$log\""), nil)
+	if script, failed := errors.AsType[*ScriptError](err); failed && p.Format == "rpm" && script.Code == exitUnsigned {
+		err = fmt.Errorf("%w; %s", err, SignatureAdvice(p))
+	}
 	return regexp.MustCompile(`(?m)^(clusterd|nsrun-network): .*`).FindAllString(log, -1), err
+}
+
+// rpmFunction installs a package. It ends with exitUnsigned if only the signature is in the way.
+const (
+	rpmFunction = `install_rpm() {
+	set -- rpm --upgrade --replacepkgs --oldpackage "$1"
+	patiently "$@" && return
+	! "$@" --test >/dev/null 2>&1 && "$@" --test --nosignature >/dev/null 2>&1 && exit 90
+	exit 1
+}
+`
+	exitUnsigned = 90
+)
+
+// SignatureAdvice is for a machine whose rpm refuses unsigned packages. That is its administrator's
+// policy, so no command bypasses it.
+func SignatureAdvice(p Package) string {
+	return "its rpm demands a signature, and our packages have none; either sign " + p.Path +
+		" with your own key (rpmsign --addsign), and run rpm --import KEY there; or copy it there, run rpm --upgrade --nosignature " +
+		filepath.Base(p.Path) + ", and repeat this command"
+}
+
+// lockHolderScript reads /proc/locks, whose last fields are a PID, a file's device and inode, and a range.
+const lockHolderScript = `set +e
+for file in /var/lib/dpkg/lock-frontend /var/lib/dpkg/lock /var/lib/apt/lists/lock /var/lib/rpm/.rpm.lock; do
+	inode=$(stat -L -c %i $file) || continue
+	for pid in $(awk -v end=":$inode\$" '$6 ~ end { print $5 }' /proc/locks); do
+		name=$(cat /proc/$pid/comm) && echo "$name (PID $pid)" && exit
+	done
+done`
+
+// PackageLockHolder names the process that an installation would wait for; empty: none is known.
+func PackageLockHolder(ctx context.Context, r Runner) string {
+	holder, _ := r.Run(ctx, lockHolderScript, nil) // the installation reports a lost connection
+	return holder
 }
 
 // InstallRecommended installs what a machine lacks, from its system's own repositories. A package

@@ -24,6 +24,8 @@ type Facts struct {
 	Format    string // of packages: deb or rpm; empty: neither apt nor dnf
 	FreeBytes int64  // the least of the file systems that an installation writes to
 
+	NeedsSignature bool // rpm refuses unsigned packages
+
 	Installed string             // the package's version; empty: not installed completely
 	Cluster   string             // the id of its cluster; empty: none
 	JoinedAs  registry.MachineID // differs from MachineID on a clone of a member
@@ -62,6 +64,7 @@ func parseFacts(out string) Facts {
 		Installed: v.Get("installed"), Cluster: v.Get("cluster"), JoinedAs: registry.MachineID(v.Get("machine")), Active: v.Get("service") == "active",
 		Lacks: v["lacks"], Firewalls: v["firewall"], Uplink: v.Get("uplink"), Listeners: map[string]string{},
 	}
+	f.NeedsSignature = v.Get("verifies") == "all" || v.Get("verifies") == "signature"
 	for i, kib := range v["free"] {
 		if free := int64(leadingNumber(kib)) << 10; i == 0 || free < f.FreeBytes {
 			f.FreeBytes = free

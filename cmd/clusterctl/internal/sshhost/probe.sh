@@ -14,6 +14,7 @@ else
 	echo "arch $(uname -m)"
 	if has rpm && has dnf; then
 		echo "format rpm"
+		echo "verifies $(rpm --eval '%{?_pkgverify_level}')"
 		rpm -q --qf 'installed %{VERSION}\n' clusterd
 	fi
 fi

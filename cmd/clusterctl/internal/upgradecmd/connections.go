@@ -17,8 +17,9 @@ import (
 // connections are the logins of an upgrade. They stay open, so that nobody is asked for a password halfway.
 type connections struct {
 	*cli.Program
-	known, given, worked map[registry.MachineID]logins.Login
-	shells               []*sshhost.Shell
+	known         map[registry.MachineID][]logins.Login
+	given, worked map[registry.MachineID]logins.Login
+	shells        []*sshhost.Shell
 }
 
 func newConnections(ctx context.Context, p *cli.Program, all []api.Machine, flags []string) (*connections, error) {
@@ -66,15 +67,30 @@ func parseLogins(all []api.Machine, flags []string) (map[registry.MachineID]logi
 func (c *connections) open(ctx context.Context, chosen []api.Machine) (machines []machine) {
 	for _, listed := range chosen {
 		m := machine{Machine: listed}
-		login := cmp.Or(c.given[m.ID], c.known[m.ID])
-		if login.Host == "" {
-			m.unreached = fmt.Errorf("no ssh login is known for it; add --ssh %s=USER@HOST, or --ssh root@ for all machines", m.name())
-		} else if err := c.inspect(ctx, &m, login); err != nil {
-			m.unreached = fmt.Errorf("%s: %w; for another login, add --ssh %s=USER@HOST", m.target, err, m.name())
-		}
+		m.unreached = c.reach(ctx, &m)
 		machines = append(machines, m)
 	}
 	return machines
+}
+
+// reach tries each known login: the recorded one may be an alias in a colleague's configuration of ssh.
+func (c *connections) reach(ctx context.Context, m *machine) error {
+	ways := c.known[m.ID]
+	if given, isGiven := c.given[m.ID]; isGiven {
+		ways = []logins.Login{given}
+	}
+	if len(ways) == 0 {
+		return fmt.Errorf("no ssh login is known for it; add --ssh %s=USER@HOST, or --ssh root@ for all machines", m.name())
+	}
+	var first error
+	for _, login := range ways {
+		err := c.inspect(ctx, m, login)
+		if err == nil {
+			return nil
+		}
+		first = cmp.Or(first, fmt.Errorf("%s: %w; for another login, add --ssh %s=USER@HOST", m.target, err, m.name()))
+	}
+	return first
 }
 
 func (c *connections) inspect(ctx context.Context, m *machine, login logins.Login) error {

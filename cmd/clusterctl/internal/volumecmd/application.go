@@ -29,6 +29,7 @@ type applicationRestore struct {
 	at          string
 	why         *string
 	yes, dryRun bool
+	takesOver   bool // the caller continues the backups
 }
 
 // NewRestore builds the command restore.
@@ -204,7 +205,8 @@ func (m *applicationRestore) restore(ctx context.Context, all []volumeop.Applica
 		failed = errors.Join(failed, w.watch(ctx))
 	}
 	isDone := func(w *watcher) bool { return w.now.Launched && w.now.Failure == "" }
-	if slices.ContainsFunc(begun, isDone) && slices.ContainsFunc(all, func(a volumeop.Application) bool { return a.Foreign }) {
+	isForeign := slices.ContainsFunc(all, func(a volumeop.Application) bool { return a.Foreign })
+	if slices.ContainsFunc(begun, isDone) && isForeign && !m.takesOver {
 		m.p.Note("The backups are from another cluster, or from before clusterd restore. Unless this is a drill, continue them: clusterctl volume backup --all --take-over")
 	}
 	return failed

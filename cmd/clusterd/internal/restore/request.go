@@ -39,9 +39,11 @@ type Request struct {
 	// ReceiveImage stores a pushed image on this machine. Only Run needs it.
 	ReceiveImage func(ctx context.Context, name string, parcel io.Reader) error
 
-	stored      *offsite.Stored
-	staleSecret string   // the schedule's secret, if it differs from File
-	dependents  []string // the starting units that need a job or timer of LeaveStopped
+	repositoryText []byte // nil: it is in File
+	alone          bool   // the backup's machines count as lost; Run sets it before it asks
+	stored         *offsite.Stored
+	staleSecret    string   // the schedule's secret, if it differs from File
+	dependents     []string // the starting units that need a job or timer of LeaveStopped
 }
 
 // Open reads the backup's registry into memory.
@@ -70,8 +72,11 @@ func (r *Request) Open(ctx context.Context, keys []age.Identity) (err error) {
 	return err
 }
 
-func (r *Request) openRepository(ctx context.Context, keys []age.Identity) (*offsite.Stored, error) {
-	text, err := smallfile.Read(r.File)
+func (r *Request) openRepository(ctx context.Context, keys []age.Identity) (_ *offsite.Stored, err error) {
+	text := r.repositoryText
+	if text == nil {
+		text, err = smallfile.Read(r.File)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -116,7 +121,7 @@ func (r *Request) printContents(w io.Writer, saved backup.Cluster) {
 	printNames(w, "Jobs that run, even if they have finished since", back.jobs)
 	printNames(w, "Timers that start, and may repeat or skip the runs since", back.timers)
 	if flag := back.stopFlag(); flag != "" {
-		fmt.Fprintf(w, "To leave these jobs and timers stopped, run clusterd restore with:\n  %s\n", flag)
+		fmt.Fprintf(w, "To leave these jobs and timers stopped, repeat the command with:\n  %s\n", flag)
 	}
 	printNames(w, "Units that need a stopped job or timer, and may start it or wait for it", r.dependents)
 	printNames(w, "Pushed images", images)
@@ -138,6 +143,7 @@ func (r *Request) Run(ctx context.Context, c config.Config, confirm func() error
 	if err != nil {
 		return err
 	}
+	r.alone = alone
 	saved := r.stored.Cluster
 	if r.Drill {
 		saved = asDrill(saved)
@@ -171,7 +177,7 @@ func (r *Request) isAlone(ctx context.Context, own registry.MachineID) (bool, er
 	}
 	alive, err := survivors(ctx, r.stored.Cluster, own)
 	if controls := alive[pki.Control]; len(controls) > 0 {
-		return false, fmt.Errorf("the cluster still has a control machine (%s); to try the backup beside it, add --drill; if it has lost its quorum, run clusterd recover there; to replace it, stop its clusterd", phrase.SomeOf(controls))
+		return false, fmt.Errorf("the cluster still has a control machine (%s); to try the backup beside it, use clusterd restore --drill; if it has lost its quorum, run clusterd recover there; to replace it, stop its clusterd", phrase.SomeOf(controls))
 	}
 	return len(alive) == 0, err
 }
@@ -220,7 +226,7 @@ func (r *Request) loadImages(ctx context.Context, receive func(offsite.Image, io
 }
 
 func (r *Request) printNextSteps(saved backup.Cluster, alone bool) {
-	step := func(label, text string) { fmt.Fprintf(r.Stdout, "  %-21s %s\n", label+":", text) }
+	step := r.printStep
 	fmt.Fprintf(r.Stdout, "cluster %s is restored here\n", saved.ID)
 	step("start it", "systemctl enable --now clusterd")
 	if r.staleSecret != "" {
@@ -229,22 +235,32 @@ func (r *Request) printNextSteps(saved backup.Cluster, alone bool) {
 	if alone {
 		step("its volumes", "clusterctl restore --all")
 		step("its lost machines", "clusterctl machine remove NAME")
-		if i := lookup[registry.Ingress](saved, registry.IngressKey); i.GetMetadata() != "" || len(i.GetAddresses()) > 0 {
-			step("its ingress", "has metadata or addresses of the old site; check clusterctl ingress show")
-		}
 	} else {
 		step("its other machines", "find this one by themselves, if they are up; nothing is to be done there")
 		step("units not in backup", "clusterctl list-units shows them as unclaimed; clusterctl adopt keeps them")
-	}
-	if _, enabled := find(saved, registry.IngressKey); enabled {
-		step("guards added since", "are lost if no ingress machine survives; apply your files before visitors reach this machine")
-		step("its root for HTTPS", "has the domains of the backup; check clusterctl ingress ca before you give it to new clients")
 	}
 	if _, scheduled := find(saved, registry.BackupScheduleKey); scheduled {
 		step("its backups", "are paused; unless this is a drill: clusterctl backup --take-over")
 	}
 	if alone && !r.Drill {
 		step("its volumes' backups", "once they are restored: clusterctl volume backup --all --take-over")
+	}
+	r.printCautions(saved)
+}
+
+func (r *Request) printStep(label, text string) {
+	fmt.Fprintf(r.Stdout, "  %-21s %s\n", label+":", text)
+}
+
+// printCautions is about changes since the backup, which the restored cluster can't know.
+func (r *Request) printCautions(saved backup.Cluster) {
+	step := r.printStep
+	if i := lookup[registry.Ingress](saved, registry.IngressKey); i.GetMetadata() != "" || len(i.GetAddresses()) > 0 {
+		step("its ingress", "has metadata or addresses of the old site; check clusterctl ingress show")
+	}
+	if _, enabled := find(saved, registry.IngressKey); enabled {
+		step("guards added since", "are lost if no ingress machine survives; apply your files before visitors reach this machine")
+		step("its root for HTTPS", "has the domains of the backup; check clusterctl ingress ca before you give it to new clients")
 	}
 	step("destroyed since", "these units start again, and so may stopped ones; destroy or stop them again")
 	step("signature rules since", "are kept only by machines that had them; check clusterctl image trust")
