@@ -128,6 +128,10 @@ TOOL_pebble-challtestsrv := github.com/letsencrypt/pebble/v2/cmd/pebble-challtes
 bin/gotestsum bin/nfpm bin/pebble bin/pebble-challtestsrv:
 	@GOARCH= GOBIN='$(CURDIR)/bin' $(GO) install -ldflags '-s -w' $(TOOL_$(@F))
 
+# Debian 12 has the oldest restic that is supported. Finished builds of the newest one come late.
+bin/restic-newest:
+	@GOARCH= GOBIN='$(CURDIR)/$@' $(GO) install -ldflags '-s -w' github.com/restic/restic/cmd/restic@v0.19.1
+
 # Compiling cosign takes longer than compiling clusterd, so a finished build is preferred.
 bin/cosign:
 	@mkdir -p bin; new=$$(mktemp -d "$$PWD/bin/new.XXXXXX"); trap 'rm -rf $$new' EXIT; \

@@ -4,7 +4,7 @@
 // Each backup is one restic snapshot of one volume, with the host "clusterd" and the volume's name
 // as a tag and as its top directory. [Next] asks systemd for the time of the next one.
 // A writer first calls [Repository.Open]. [Labels] say whose series a snapshot is in, and [Expired]
-// which ones BackupKeep= deletes.
+// which ones BackupKeep= deletes. Each run ends at an error that restic would retry in vain.
 //
 // What is backed up, and when, is left to package keeper.
 package restic

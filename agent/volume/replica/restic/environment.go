@@ -28,11 +28,14 @@ const sftpForm = `^sftp:((\w[\w.-]*@)?\w[\w.-]*:|//(\w[\w.-]*@)?(\w[\w.-]*|\[[0-
 // quotes; nothing is expanded. Errors repeat no part of the text, which is secret.
 func Parse(text []byte) (*Repository, error) {
 	values := map[string]string{}
-	for i, line := range strings.Split(string(text), "\n") {
+	for i, line := range strings.Split(strings.TrimPrefix(string(text), "\ufeff"), "\n") {
 		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
 			continue
 		}
 		name, value, assigns := strings.Cut(strings.TrimPrefix(line, "export "), "=")
+		if name == "AWS_REGION" { // as providers' instructions have it; restic reads only the older name
+			name = "AWS_DEFAULT_REGION"
+		}
 		if !assigns || !slices.Contains(variables(), name) || strings.ContainsRune(value, 0) {
 			return nil, fmt.Errorf("line %d sets none of %s", i+1, strings.Join(variables(), ", "))
 		}

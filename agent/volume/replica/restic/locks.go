@@ -1,10 +1,8 @@
 package restic
 
 import (
-	"bytes"
 	"context"
 	"errors"
-	"regexp"
 	"time"
 
 	"github.com/clusterd/clusterd/registry/backoff"
@@ -50,28 +48,4 @@ func (r *Repository) despitePrune(ctx context.Context, in invocation, reset func
 			return err
 		}
 	}
-}
-
-// messages collects restic's standard error.
-type messages struct {
-	text     bytes.Buffer
-	seen     int               // how much of text was searched
-	vanished func(file string) // may be nil
-}
-
-func (m *messages) Write(p []byte) (int, error) {
-	m.text.Write(p)
-	for line := range bytes.Lines(m.text.Bytes()[m.seen:]) {
-		if m.vanished == nil || !bytes.HasSuffix(line, []byte("\n")) {
-			break
-		}
-		m.seen += len(line)
-		if !saysMissing(string(line)) {
-			continue
-		}
-		if file := regexp.MustCompile(`<((data|index|snapshot)/[0-9a-f]+)>`).FindSubmatch(line); file != nil {
-			m.vanished(string(file[1]))
-		}
-	}
-	return len(p), nil
 }

@@ -186,9 +186,10 @@ func (r *Repository) execute(ctx context.Context, in invocation) error {
 	if err != nil {
 		return errors.New("restic is not installed; install the package restic on this machine")
 	}
+	caller := ctx
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	var said messages
+	said := messages{giveUp: func(last retry) { cancel(r.failureAt(in.args[0], last)) }}
 	if in.endsAtVanished {
 		said.vanished = func(file string) {
 			cancel(fmt.Errorf("restic %s: %w: %s; see restic check", in.args[0], errVanished, file))
@@ -217,6 +218,8 @@ func (r *Repository) execute(ctx context.Context, in invocation) error {
 		in.started(cmd.Process.Pid)
 	}
 	switch err := cmd.Wait(); {
+	case caller.Err() != nil && said.last.reason != "":
+		return fmt.Errorf("%w; the last error: %s", context.Cause(caller), r.cause(said.last.reason))
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
 	case err != nil:

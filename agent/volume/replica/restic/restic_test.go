@@ -13,6 +13,8 @@ func TestParse(t *testing.T) {
 	const password = "\nRESTIC_PASSWORD=hunter2\n"
 	for _, row := range []struct{ name, text, want string }{
 		{"a directory, as a shell would read it", "# ours\r\nexport RESTIC_REPOSITORY='/mnt/a b'\r" + password, "RESTIC_REPOSITORY:/mnt/a b]"},
+		{"a byte order mark", "\ufeffRESTIC_REPOSITORY=/mnt" + password, "RESTIC_REPOSITORY:/mnt]"},
+		{"the region's other name", "AWS_REGION=eu\nRESTIC_REPOSITORY=/mnt" + password, "AWS_DEFAULT_REGION:eu "},
 		{"SFTP", "RESTIC_REPOSITORY=sftp:ada@host:/srv" + password, "sftp:ada@host:/srv]"},
 		{"SFTP with a port", "RESTIC_REPOSITORY=sftp://ada@[::1]:2222//srv" + password, "2222//srv]"},
 		{"S3 needs keys", "RESTIC_REPOSITORY=s3:host/bucket" + password, "it lacks AWS_ACCESS_KEY_ID="},
