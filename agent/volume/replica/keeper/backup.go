@@ -110,10 +110,18 @@ func (d *dataset) backUp(ctx context.Context, o order, part *backupPart) (api.Vo
 	if len(volumes) == 0 { // they have become empty since the backup was due
 		return api.VolumeBackups{}, nil
 	}
-	repos, unopened := d.openRepositories(ctx, o, volumes, part.BackupRequest)
-	made, filled, err := d.sendBackups(ctx, o, repos, volumes, part)
-	err = errors.Join(unopened, err)
-	if isJobResult(ctx) {
+	run := d.withCurrentSecrets
+	if part.NewRepository || part.TakeOver || part.Supersede { // that consent was for the earlier repository
+		run = d.untilSecretChanges
+	}
+	var made api.VolumeBackups
+	var filled []string
+	err := run(ctx, o, func(ctx context.Context) (err error) {
+		repos, unopened := d.openRepositories(ctx, o, volumes, part.BackupRequest)
+		made, filled, err = d.sendBackups(ctx, o, repos, volumes, part)
+		return errors.Join(unopened, err)
+	})
+	if isJobResult(ctx) && !errors.Is(err, errSecretChanged) {
 		d.noteBackup(backupResult{
 			began: part.began, filled: filled, warning: made.Warning, requested: part.Requested, err: err,
 		})

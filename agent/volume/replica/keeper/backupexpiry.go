@@ -61,6 +61,9 @@ func (d *dataset) tendExpiry(ctx context.Context) {
 	if len(d.order.Backup.Keep) == 0 {
 		b.expiry, b.state.ExpiryFailure = expiry{}, ""
 	}
+	if !d.newestSecretTime().Equal(b.triedWith) {
+		b.expiry.retryAt = time.Time{}
+	}
 	if b.expiry.dueSince.IsZero() || time.Now().Before(b.expiry.retryAt) {
 		return
 	}
@@ -69,7 +72,11 @@ func (d *dataset) tendExpiry(ctx context.Context) {
 	unfinished := b.expiry.unfinished
 	d.keeper.workers.Go(func() {
 		defer d.finishBackupJob(job)
-		err := d.expireBackups(ctx, job.order, unfinished)
+		err := d.withCurrentSecrets(ctx, job.order, func(ctx context.Context) error {
+			err := d.expireBackups(ctx, job.order, unfinished)
+			unfinished = true // for a second attempt
+			return err
+		})
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		failure := b.expiry.noteAttempt(time.Now(), err, time.Duration(d.random()%uint64(backupRetryMin)))

@@ -138,7 +138,7 @@ func (d *dataset) tendBackups(ctx context.Context) {
 		return
 	}
 	// The secret arrives with the unit, and a new one may be the remedy.
-	if due && now.Before(b.retryAt) && d.secretTime(d.order).Equal(b.triedWith) {
+	if due && now.Before(b.retryAt) && d.newestSecretTime().Equal(b.triedWith) {
 		return
 	}
 	asksAgain := set.owed && !now.Before(set.askAt)
@@ -175,6 +175,9 @@ func (d *dataset) beginDueBackup(ctx context.Context) {
 			d.askForRound(ctx, true)
 		}
 		return
+	}
+	if isRetry {
+		d.forgetOutdatedFailure()
 	}
 	set.actAlone = false
 	set.owed = set.owed || isRetry
@@ -319,7 +322,7 @@ func (d *dataset) saveBackupState() {
 func (d *dataset) beginBackupJob(ctx context.Context) (context.Context, *backupJob) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	limit := time.AfterFunc(backupJobMax, func() { cancel(errBackupTooLong) })
-	d.backups.triedWith = d.secretTime(d.order)
+	d.backups.triedWith = d.newestSecretTime()
 	d.backups.job = &backupJob{order: d.order, done: make(chan struct{}), cancel: func(cause error) {
 		limit.Stop()
 		cancel(cause)

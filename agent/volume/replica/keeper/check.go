@@ -44,7 +44,11 @@ func (d *dataset) checkForCaller(ctx context.Context, in api.BackupCheck) (api.B
 			return api.BackupChecked{}, err
 		}
 		defer d.finishBackupJob(job)
-		checked, err := d.checkBackup(ctx, job.order, in)
+		var checked api.BackupChecked
+		err = d.withCurrentSecrets(ctx, job.order, func(ctx context.Context) (err error) {
+			checked, err = d.checkBackup(ctx, job.order, in)
+			return err
+		})
 		if err != nil {
 			return checked, api.Conflict("%s", oneLine(err))
 		}

@@ -138,7 +138,11 @@ func (d *dataset) awaitsSecret(o order, volume string, l *lookup) bool {
 }
 
 func (d *dataset) lookUp(ctx context.Context, repository order, lookups map[string]*lookup) {
-	latest, err := d.latestBackups(ctx, repository)
+	var latest map[string]int64
+	err := d.withCurrentSecrets(ctx, repository, func(ctx context.Context) (err error) {
+		latest, err = d.latestBackups(ctx, repository)
+		return err
+	})
 	if ctx.Err() != nil { // the service stops, which says nothing of the repository
 		return
 	}

@@ -41,6 +41,10 @@ type Scheduler struct {
 // inputs are the records after whose change a failed backup is tried again at once.
 type inputs struct{ schedule, secret registry.Guard }
 
+func inputsIn(view registry.View, schedule *registry.BackupSchedule) inputs {
+	return inputs{view.Unchanged(registry.BackupScheduleKey), view.Unchanged(registry.SecretKey(schedule.Secret))}
+}
+
 // Run works until ctx ends.
 func (s Scheduler) Run(ctx context.Context) {
 	var tried inputs
@@ -53,7 +57,7 @@ func (s Scheduler) Run(ctx context.Context) {
 		isComplete := view.Revision() > 0
 		schedule := registry.Lookup[registry.BackupSchedule](view, registry.BackupScheduleKey)
 		if isComplete && schedule != nil && !schedule.Paused {
-			if now := (inputs{view.Unchanged(registry.BackupScheduleKey), view.Unchanged(registry.SecretKey(schedule.Secret))}); now != tried {
+			if now := inputsIn(view, schedule); now != tried {
 				tried, retryAt, pause = now, time.Time{}, 0
 			}
 			result := cmp.Or(registry.Lookup[registry.BackupResult](view, registry.BackupResultKey), &registry.BackupResult{})
@@ -84,7 +88,7 @@ func untilDue(schedule *registry.BackupSchedule, result *registry.BackupResult, 
 	return time.UnixMilli(result.DueUnixMs).Sub(now)
 }
 
-// attempt makes a backup and records the result. A change of the schedule interrupts it.
+// attempt makes a backup and records the result. A change of the schedule or its secret interrupts it.
 func (s Scheduler) attempt(ctx context.Context, view registry.View, schedule *registry.BackupSchedule, result *registry.BackupResult) (succeeded bool) {
 	var watching sync.WaitGroup
 	defer watching.Wait()
@@ -93,7 +97,7 @@ func (s Scheduler) attempt(ctx context.Context, view registry.View, schedule *re
 	unchanged := view.Unchanged(registry.BackupScheduleKey)
 	watching.Go(func() {
 		defer interrupt()
-		for backoff.Sleep(ctx, lookEvery) && s.Copy.View().Unchanged(unchanged.Key) == unchanged {
+		for backoff.Sleep(ctx, lookEvery) && inputsIn(s.Copy.View(), schedule) == inputsIn(view, schedule) {
 		}
 	})
 	schedule.NewRepository = schedule.NewRepository && result.Request != schedule.Request

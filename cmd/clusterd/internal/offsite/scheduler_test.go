@@ -121,6 +121,16 @@ func TestHangingBackupIsEnded(t *testing.T) {
 	})
 }
 
+func TestCorrectedSecretEndsAHangingBackup(t *testing.T) {
+	onLeader(t, "hangs", func(l *leader) {
+		l.after(time.Minute, 1)
+		l.put(registry.SecretKey("backup"), []byte("right"))
+		if got := l.after(2*time.Second, 1); got.GetSnapshot() != "made" {
+			l.Errorf("got %v", got)
+		}
+	})
+}
+
 // A restarted clusterd may be elected while its copy has the schedule, but not yet the units.
 func TestNoBackupOfAnIncompleteCopy(t *testing.T) {
 	onLeader(t, "right", func(l *leader) {
