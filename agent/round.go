@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/clusterd/clusterd/agent/exitcause"
 	"github.com/clusterd/clusterd/agent/fence"
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/registry"
@@ -355,13 +356,19 @@ func (a *Agent) finish(ctx context.Context, m *managed, t *task, err error) {
 		delete(a.dirty, u)
 		a.publish(u, m)
 		if unfit := (*Unfit)(nil); !errors.As(err, &unfit) { // systemd's verdict won't change by itself
+			if exitcause.Of(err) == exitcause.RateLimited {
+				m.retry = unitRetryMax
+			}
 			a.retryLater(ctx, u, m)
 		}
 	}
 }
 
+// unitRetryMax is the longest pause before a unit's steps are tried again.
+const unitRetryMax = 6 * retryMax
+
 // retryLater marks a unit after a pause that grows.
 func (a *Agent) retryLater(ctx context.Context, u unit.Name, m *managed) {
-	m.retry = backoff.Double(m.retry, retryFirst, 6*retryMax)
+	m.retry = backoff.Double(m.retry, retryFirst, unitRetryMax)
 	time.AfterFunc(m.retry, func() { a.post(ctx, func() { a.dirty[u] = true }) })
 }

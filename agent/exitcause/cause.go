@@ -23,6 +23,7 @@ const (
 	SignaturesUnreachable Cause = 82 // the same, but the image's registry could not be asked
 	Truncated             Cause = 83 // the archive of a volume has ended early
 	AlreadyJoined         Cause = 84 // the machine belongs to a cluster
+	RateLimited           Cause = 85 // an image registry has had too many requests
 )
 
 type markedError struct {

@@ -189,6 +189,10 @@ type ImageQuery struct {
 // ImageVolumes are the paths that an image declares with VOLUME: absolute, clean and sorted.
 type ImageVolumes struct {
 	Paths []string `json:"paths,omitempty"`
-	// Digest is that of the image, if its image registry was asked.
+	// Digest is that of the image, if its image registry was asked by a machine that can pull it.
 	Digest string `json:"digest,omitempty"`
+	// Architectures are those that the image is made for; empty: not known.
+	Architectures []string `json:"architectures,omitempty"`
+	// MachineArchitectures are those of the cluster's machines, which a deployer can't list.
+	MachineArchitectures []string `json:"machineArchitectures,omitempty"`
 }

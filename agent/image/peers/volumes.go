@@ -19,7 +19,11 @@ func (x *Exchange) Volumes(ctx context.Context, in calls.LocalImageQuery) (found
 		if err != nil {
 			return found, api.NotFound("%v", err)
 		}
-		return api.ImageVolumes{Paths: image.VolumePaths(img.Config.Volumes)}, nil
+		found.Paths = image.VolumePaths(img.Config.Volumes)
+		if _, top, err := x.Store.Document(img.Digest); err == nil { // an archive may have come without its index
+			found.Architectures = top.Architectures(img.Platform)
+		}
+		return found, nil
 	}
 	var out bytes.Buffer
 	if err := x.Tool(ctx, strings.NewReader(in.Login), &out, forDaemon, "volumes", in.Image); err != nil {

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/image"
+	"github.com/clusterd/clusterd/agent/image/logins"
 	"github.com/clusterd/clusterd/agent/image/neighbour"
 	"github.com/clusterd/clusterd/agent/image/parcel"
 	"github.com/clusterd/clusterd/unit/bundle"
@@ -22,14 +23,28 @@ func (p *Puller) askCluster(ctx context.Context, ref image.Reference) *neighbour
 	}
 	help := neighbour.Begin(ctx, p.cfg.Socket, ref.String())
 	p.logins.Store(ref.Registry, help.Login)
+	p.inCluster.Store(help.Pull != "" || help.Login != "")
 	return help
+}
+
+// isRegistryItself says that a source is no mirror, and so gets the cluster's login.
+func isRegistryItself(src image.Source, ref image.Reference) bool {
+	return logins.Scope(src.Host) == ref.Registry
+}
+
+// explain advises the cluster's login where that would be used. The reader may have no nsrun.
+func (p *Puller) explain(err error, ref image.Reference, src image.Source) error {
+	if p.inCluster.Load() && isRegistryItself(src, ref) {
+		return printable{explainIn(err, ref, src, p.cfg.Registries, "clusterctl image login "+ref.Registry)}
+	}
+	return explain(err, ref, src, p.cfg.Registries)
 }
 
 // clusterLogins are the cluster's logins, by registry. No other host gets one, such as a mirror.
 type clusterLogins struct{ of *Puller }
 
 func (l clusterLogins) Resolve(target authn.Resource) (authn.Authenticator, error) {
-	login, _ := l.of.logins.Load(loginScope(target.RegistryStr()))
+	login, _ := l.of.logins.Load(logins.Scope(target.RegistryStr()))
 	if user, password, has := strings.Cut(fmt.Sprint(login), ":"); has {
 		return &authn.Basic{Username: user, Password: password}, nil
 	}
@@ -41,7 +56,7 @@ func explainLogin(err error, ref image.Reference, login string) error {
 	if login == "" || !errors.Is(err, ErrUnauthorized) {
 		return err
 	}
-	return fmt.Errorf("%w; or correct the cluster's login, which is used unless the machine has its own: clusterctl image login %s", err, ref.Registry)
+	return fmt.Errorf("%w; the cluster's present login for %s may be wrong or expired, unless the machine has its own", err, ref.Registry)
 }
 
 // pullWithHelp takes an image from neighbours, then from its mirrors and registry, and last from

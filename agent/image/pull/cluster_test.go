@@ -20,7 +20,7 @@ func TestRefusalNamesTheClustersLogin(t *testing.T) {
 		w.WriteHeader(http.StatusUnauthorized)
 		return true
 	}
-	for _, help := range []neighbour.Help{{}, {Login: "ci:wrong"}, {Login: "ci:wrong", Neighbours: true}} {
+	for _, help := range []neighbour.Help{{}, {Pull: "1"}, {Login: "ci:wrong"}, {Login: "ci:wrong", Neighbours: true}} {
 		p := f.puller(image.Platform{})
 		p.cfg.Socket = filepath.Join(t.TempDir(), "s")
 		l, err := net.Listen("unix", p.cfg.Socket)
@@ -28,7 +28,11 @@ func TestRefusalNamesTheClustersLogin(t *testing.T) {
 		go http.Serve(l, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _ = json.NewEncoder(w).Encode(help) }))
 		_, _, err = p.Pull(t.Context(), f.host()+"/app:1")
 		l.Close()
-		if !errors.Is(err, ErrUnauthorized) || strings.Contains(err.Error(), "clusterctl image login "+f.host()) != (help.Login != "") {
+		want := "log in: clusterctl image login "
+		if help == (neighbour.Help{}) {
+			want = "log in: nsrun login "
+		}
+		if !errors.Is(err, ErrUnauthorized) || !strings.Contains(err.Error(), want+f.host()) {
 			t.Errorf("with %+v: %v", help, err)
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
 	"golang.org/x/sys/unix"
 
+	"github.com/clusterd/clusterd/agent/exitcause"
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/image/unpack"
 )
@@ -28,10 +29,10 @@ var (
 
 // explain says what an error means to somebody who wants an image, and what would help.
 func explain(err error, ref image.Reference, src image.Source, registries *image.Registries) error {
-	return printable{explainIn(err, ref, src, registries)}
+	return printable{explainIn(err, ref, src, registries, "nsrun login "+src.Host)}
 }
 
-func explainIn(err error, ref image.Reference, src image.Source, registries *image.Registries) error {
+func explainIn(err error, ref image.Reference, src image.Source, registries *image.Registries, logIn string) error {
 	section := fmt.Sprintf("[Registry %s] of %s", src.Host, registries.File())
 	var answer *transport.Error
 	var unverified *tls.CertificateVerificationError
@@ -44,7 +45,7 @@ func explainIn(err error, ref image.Reference, src image.Source, registries *ima
 	case errors.Is(err, errNoBlob):
 		return fmt.Errorf("%s: %w; nothing was kept: push the image again", src, err)
 	case errors.As(err, &answer):
-		return explainAnswer(err, answer, src)
+		return explainAnswer(err, answer, src, logIn)
 	case errors.As(err, &unverified):
 		var authority x509.UnknownAuthorityError
 		if errors.As(err, &authority) {
@@ -65,18 +66,18 @@ func explainIn(err error, ref image.Reference, src image.Source, registries *ima
 	return fmt.Errorf("%s: %w", src, inner(err))
 }
 
-func explainAnswer(err error, answer *transport.Error, src image.Source) error {
+func explainAnswer(err error, answer *transport.Error, src image.Source, logIn string) error {
 	switch answer.StatusCode {
 	case http.StatusNotFound:
 		return fmt.Errorf("%s: %w; check the name and the tag", src, ErrNoSuchImage)
 	case http.StatusUnauthorized, http.StatusForbidden:
-		return fmt.Errorf("%s: %w, or there is no such image; log in: nsrun login %s", src, ErrUnauthorized, src.Host)
+		return fmt.Errorf("%s: %w, or there is no such image; log in: %s", src, ErrUnauthorized, logIn)
 	case http.StatusTooManyRequests:
 		wait := "wait"
 		if asked := retryAfter(err); asked > 0 {
 			wait += " " + asked.Round(time.Second).String()
 		}
-		return fmt.Errorf("%s: rate limit reached; %s, or log in: nsrun login %s", src.Host, wait, src.Host)
+		return exitcause.RateLimited.Mark(fmt.Errorf("%s: rate limit reached; %s, or log in: %s", src.Host, wait, logIn))
 	}
 	return fmt.Errorf("%s: %w", src, err)
 }

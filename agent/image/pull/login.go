@@ -1,9 +1,14 @@
 package pull
 
 import (
+	"cmp"
 	"context"
+	"encoding/base64"
+	"errors"
 	"fmt"
 	"net/http"
+	"slices"
+	"strings"
 
 	"github.com/google/go-containerregistry/pkg/authn"
 	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
@@ -38,12 +43,39 @@ func CheckLogin(ctx context.Context, host, user, password string, registries *im
 		})
 	}()
 	if refused(err) {
-		return fmt.Errorf("%s: %w: it refused the password of %s", host, ErrUnauthorized, user)
+		return printable{fmt.Errorf("%s: %w: it refused the password of %s%s",
+			host, ErrUnauthorized, user, reasonIn(err, user, password))}
+	}
+	if err != nil && ctx.Err() != nil {
+		return fmt.Errorf("%s: %w", host, whyEnded(ctx, err))
 	}
 	if err != nil {
 		return explain(err, image.Reference{Registry: host}, src, registries)
 	}
 	return nil
+}
+
+// reasonIn returns a registry's own words for a refusal, after a colon, and without the password.
+func reasonIn(refusal error, user, password string) string {
+	answer, _ := errors.AsType[*transport.Error](refusal)
+	withoutURL := *answer
+	withoutURL.Request = nil
+	encoded := base64.StdEncoding.EncodeToString([]byte(user + ":" + password))
+	reason := strings.NewReplacer(encoded, "***", cmp.Or(password, encoded), "***").Replace(withoutURL.Error())
+	reason = strings.TrimPrefix(reason, "unexpected status code ")
+	return fmt.Sprintf(": %.300s", strings.Join(strings.Fields(reason), " "))
+}
+
+// CheckClusterLogin is [CheckLogin] for the cluster's login, USER:PASSWORD. It sends that only where
+// a pull would.
+func CheckClusterLogin(ctx context.Context, host, login string, registries *image.Registries) error {
+	ref := image.Reference{Registry: host}
+	if !slices.ContainsFunc(registries.Sources(ref), func(s image.Source) bool { return isRegistryItself(s, ref) }) {
+		return fmt.Errorf("%s gives %s another location, which does not get the cluster's login; use nsrun login there",
+			registries.File(), host)
+	}
+	user, password, _ := strings.Cut(login, ":")
+	return CheckLogin(ctx, host, user, password, registries)
 }
 
 // singleKeychain is a keychain with one key.

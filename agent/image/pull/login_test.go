@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/name"
 
 	"github.com/clusterd/clusterd/agent/image"
+	"github.com/clusterd/clusterd/agent/image/logins"
 )
 
 func TestLogin(t *testing.T) {
@@ -33,7 +34,7 @@ func TestLogin(t *testing.T) {
 	if err := CheckLogin(t.Context(), f.host(), "me", "secret", registries); err != nil {
 		t.Errorf("right password: %v", err)
 	}
-	want := f.host() + ": not allowed: it refused the password of me"
+	want := f.host() + ": not allowed: it refused the password of me: 401 Unauthorized"
 	if err := CheckLogin(t.Context(), f.host(), "me", "wrong", registries); !errors.Is(err, ErrUnauthorized) || err.Error() != want {
 		t.Errorf("wrong password: got %v, want %s", err, want)
 	}
@@ -77,7 +78,7 @@ func userFor(t *testing.T, repository string) string {
 	t.Helper()
 	repo, err := name.NewRepository(repository)
 	must(t, err)
-	login, err := authn.Resolve(t.Context(), logins{}, repo)
+	login, err := authn.Resolve(t.Context(), logins.Keychain{}, repo)
 	if err != nil {
 		t.Fatalf("%s: %v", repository, err)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/authn"
 
 	"github.com/clusterd/clusterd/agent/image"
+	"github.com/clusterd/clusterd/agent/image/logins"
 	"github.com/clusterd/clusterd/agent/image/processor"
 	"github.com/clusterd/clusterd/agent/image/unpack"
 )
@@ -46,6 +47,7 @@ type Puller struct {
 
 	unpacking atomic.Int32 // layers
 	logins    sync.Map     // the cluster's, by registry
+	inCluster atomic.Bool  // clusterd takes part
 
 	mu sync.Mutex // guards Progress
 }
@@ -56,7 +58,7 @@ func New(cfg Config) *Puller {
 		cfg.Registries = &image.Registries{}
 	}
 	if cfg.Keychain == nil {
-		cfg.Keychain = logins{}
+		cfg.Keychain = logins.Keychain{}
 	}
 	if cfg.Policy == nil {
 		cfg.Policy = &image.Policy{}
@@ -119,7 +121,7 @@ func (p *Puller) pullFromRegistries(ctx context.Context, ref string, r image.Ref
 			failed = []error{err}
 			break
 		}
-		failed = append(failed, explain(err, r, src, p.cfg.Registries))
+		failed = append(failed, p.explain(err, r, src))
 	}
 	err = errors.Join(failed...)
 	if !interrupted(err) {
@@ -158,7 +160,7 @@ func (p *Puller) pullFrom(ctx context.Context, session *image.Session, ref image
 		}
 	}
 	p.logf("%s: fetching from %s", ref.Familiar(), src)
-	chosen, err := p.find(ctx, session.PutBlob, from, want)
+	chosen, err := p.find(ctx, session.PutBlob, from, want, p.cfg.Platform)
 	if err != nil {
 		return false, err
 	}
@@ -198,9 +200,11 @@ type chosen struct {
 	doc    *image.Document
 }
 
-// find fetches the document want, and if that is an index the manifest in it for our platform.
+// find fetches the document want, and if that is an index the manifest in it for a platform.
 // It passes each to keep.
-func (p *Puller) find(ctx context.Context, keep func([]byte) (image.Digest, error), from *repository, want image.Digest) (chosen, error) {
+func (p *Puller) find(
+	ctx context.Context, keep func([]byte) (image.Digest, error), from *repository, want image.Digest, on image.Platform,
+) (chosen, error) {
 	data, doc, err := from.document(ctx, want)
 	if err != nil {
 		return chosen{}, err
@@ -212,9 +216,8 @@ func (p *Puller) find(ctx context.Context, keep func([]byte) (image.Digest, erro
 	if !doc.IsIndex() {
 		return chosen{top: top, digest: top, doc: doc}, nil
 	}
-	desc, err := image.ChooseAsking(doc.Manifests, p.cfg.Platform, processor.Level(), func(d image.Descriptor) (image.Platform, error) {
-		return from.platform(ctx, d)
-	})
+	platformOf := func(d image.Descriptor) (image.Platform, error) { return from.platform(ctx, d) }
+	desc, err := image.ChooseAsking(doc.Manifests, on, processor.Level(), platformOf)
 	if err != nil {
 		return chosen{}, err
 	}
@@ -257,9 +260,9 @@ func (p *Puller) newest(ctx context.Context, verb, ref string, r image.Reference
 			}
 		}
 		if ctx.Err() != nil {
-			return "", fmt.Errorf("%s %s: %w", verb, ref, context.Cause(ctx))
+			return "", fmt.Errorf("%s %s: %w", verb, ref, whyEnded(ctx, err))
 		}
-		failed = append(failed, explain(err, r, src, p.cfg.Registries))
+		failed = append(failed, p.explain(err, r, src))
 	}
 	return "", fmt.Errorf("%s %s: %w", verb, ref, errors.Join(failed...))
 }

@@ -27,7 +27,8 @@ var errStalled = errors.New("no progress")
 type repository struct {
 	client *http.Client
 	stall  time.Duration
-	base   url.URL // …/v2/<repository>
+	base   url.URL      // …/v2/<repository>
+	kept   *image.Store // has documents that need not be fetched; may be nil
 }
 
 func connect(ctx context.Context, src image.Source, h *hosts, keychain authn.Keychain) (*repository, error) {
@@ -117,6 +118,11 @@ func acceptDocuments(req *http.Request) {
 
 // document fetches an index or a manifest by its digest.
 func (r *repository) document(ctx context.Context, want image.Digest) ([]byte, *image.Document, error) {
+	if r.kept != nil {
+		if data, doc, err := r.kept.Document(want); err == nil {
+			return data, doc, nil
+		}
+	}
 	got, err := r.documentBytes(ctx, want.String())
 	if err != nil {
 		return nil, nil, err

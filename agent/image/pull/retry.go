@@ -3,6 +3,7 @@ package pull
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"strconv"
@@ -25,13 +26,22 @@ func withRetries(ctx context.Context, ask func() error) error {
 	var pauses backoff.Backoff
 	for failed := 1; ; failed++ {
 		err := ask()
-		if err == nil || failed == attemptsMax || !isRetryable(err) {
+		if err == nil || failed >= attemptsAfter(err) || !isRetryable(err) {
 			return err
 		}
 		if err := backOff(ctx, &pauses, err); err != nil {
 			return err
 		}
 	}
+}
+
+// attemptsAfter is lower for a rate limit without Retry-After, which may last for hours.
+func attemptsAfter(err error) int {
+	answer, ok := errors.AsType[*transport.Error](err)
+	if ok && answer.StatusCode == http.StatusTooManyRequests && retryAfter(err) == 0 {
+		return 2
+	}
+	return attemptsMax
 }
 
 // isRetryable says whether a registry that gave this error, or hung up, may answer in a
@@ -96,5 +106,16 @@ func retryAfter(err error) time.Duration {
 // backOff waits for the next pause, and for as long as the registry asked for in err.
 func backOff(ctx context.Context, pauses *backoff.Backoff, err error) error {
 	backoff.Sleep(ctx, retryAfter(err)+pauses.Next())
+	if ctx.Err() != nil {
+		return fmt.Errorf("%w; the last error: %v", context.Cause(ctx), err)
+	}
+	return nil
+}
+
+// whyEnded returns the cause of ctx's end, with the registry's last error if err has that.
+func whyEnded(ctx context.Context, err error) error {
+	if errors.Is(err, context.Cause(ctx)) {
+		return printable{inner(err)}
+	}
 	return context.Cause(ctx)
 }

@@ -23,7 +23,8 @@ func TestRetryAfterIsWaitedFor(t *testing.T) {
 		{"seconds", status(429, "Retry-After", "7"), attemptsMax, 7 * time.Second},
 		{"a date by the registry's clock", status(503, "Retry-After", later, "Date", noon), attemptsMax, 20 * time.Second},
 		{"a date that has passed", status(503, "Retry-After", noon, "Date", later), attemptsMax, 0},
-		{"nonsense", status(429, "Retry-After", "-3"), attemptsMax, 0},
+		{"nonsense", status(429, "Retry-After", "-3"), 2, 0},
+		{"a rate limit without an end", status(429), 2, 0},
 		{"too long", status(429, "Retry-After", "61"), 1, 0},
 		{"beyond all numbers", status(429, "Retry-After", strings.Repeat("9", 30)), 1, 0},
 	} {

@@ -24,7 +24,7 @@ func (p *Puller) Signatures(ctx context.Context, ref image.Reference, digests []
 				found, err = from.signatures(ctx, digests)
 			}
 			if err != nil {
-				err = explain(err, ref, src, p.cfg.Registries)
+				err = p.explain(err, ref, src)
 			}
 			if !yield(found, err) || ctx.Err() != nil {
 				return

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
@@ -34,6 +35,10 @@ func (h handlers) lookUp(r *handler.Request, in api.ImageTag) (*api.ImageTag, er
 		return nil, err
 	}
 	found, err := h.askVolumes(r.Context(), p, h.Machine, calls.LocalImageQuery{Image: ref.String(), Login: login})
+	if err == nil && found.Digest == "" && len(found.Architectures) > 0 {
+		err = api.Conflict("%s has no variant for the machines that were asked; it is made for %s",
+			in.Name, strings.Join(found.Architectures, ", "))
+	}
 	if err == nil {
 		in.Digest = found.Digest
 	} else if in.Digest = h.lookUpElsewhere(r.Context(), p, ref); in.Digest == "" {

@@ -83,5 +83,6 @@ func (h handlers) askVolumes(ctx context.Context, p *status.Snapshot, m registry
 		return nil, err
 	}
 	found, err := calls.LocalImageVolumesCall.Do(ctx, client, query)
+	found.MachineArchitectures = images.Architectures(p.View)
 	return &found, err
 }

@@ -1,4 +1,4 @@
-package pull
+package logins
 
 import (
 	"errors"
@@ -17,21 +17,21 @@ import (
 	"github.com/google/go-containerregistry/pkg/authn"
 )
 
-// logins are those of docker and of podman. A login may be for a part of a registry, such as
+// Keychain has the logins of docker and of podman. A login may be for a part of a registry, such as
 // quay.io/team: of all that fit an image the one with the longest name is used, whichever
 // file it is in, and docker's wins a tie.
 //
 // The libraries for these files take any login of the same host where there is none
 // for the host itself, and podman's only where docker's file isn't there.
-type logins struct{}
+type Keychain struct{}
 
 // Resolve returns the login for target, which may be anonymous.
-func (logins) Resolve(target authn.Resource) (authn.Authenticator, error) {
+func (Keychain) Resolve(target authn.Resource) (authn.Authenticator, error) {
 	files, err := loginFiles()
 	if err != nil {
 		return nil, err
 	}
-	for scope := loginScope(target.String()); scope != ""; scope = scope[:max(0, strings.LastIndexByte(scope, '/'))] {
+	for scope := Scope(target.String()); scope != ""; scope = scope[:max(0, strings.LastIndexByte(scope, '/'))] {
 		for _, f := range files {
 			login, err := f.login(scope)
 			if err != nil {
@@ -45,9 +45,9 @@ func (logins) Resolve(target authn.Resource) (authn.Authenticator, error) {
 	return authn.Anonymous, nil
 }
 
-// loginScope is what a name in a file of logins is for: a host, or HOST/PART. URLs, as docker
+// Scope is what a name in a file of logins is for: a host, or HOST/PART. URLs, as docker
 // wrote them once and still does for its own registry, are for the whole host.
-func loginScope(name string) string {
+func Scope(name string) string {
 	rest, isURL := strings.CutPrefix(name, "https://")
 	if !isURL {
 		rest, isURL = strings.CutPrefix(name, "http://")
@@ -102,7 +102,7 @@ func nameFor[V any](names map[string]V, scope string) (string, bool) {
 		return scope, true
 	}
 	for _, name := range slices.Sorted(maps.Keys(names)) {
-		if loginScope(name) == scope {
+		if Scope(name) == scope {
 			return name, true
 		}
 	}
