@@ -28,7 +28,12 @@ type Cluster struct {
 	Set    string
 	// IsBuilt says that apply builds an image. Its name means something else to an image registry.
 	IsBuilt func(image string) bool
+	// Answers spare the cluster a second question for one plan; nil: each is asked.
+	Answers Answers
 }
+
+// Answers are valid until an image is built or pulled.
+type Answers map[api.ImageQuery]*answer
 
 // usage is what a unit's text says of its container.
 type usage struct {
@@ -85,11 +90,19 @@ func (c Cluster) ask(ctx context.Context, usages []usage) map[string]*answer {
 		if answers[u.image] != nil {
 			continue
 		}
+		query := api.ImageQuery{Image: u.image, Set: c.Set, Offline: u.neverPull || c.IsBuilt(u.image)}
+		if known := c.Answers[query]; known != nil {
+			answers[u.image] = known
+			continue
+		}
 		a := &answer{}
 		answers[u.image] = a
+		if c.Answers != nil {
+			c.Answers[query] = a
+		}
 		turns <- struct{}{}
 		asking.Go(func() {
-			a.ImageVolumes, a.err = api.ImageVolumesCall.Do(ctx, c.Client, api.ImageQuery{Image: u.image, Set: c.Set, Offline: u.neverPull || c.IsBuilt(u.image)})
+			a.ImageVolumes, a.err = api.ImageVolumesCall.Do(ctx, c.Client, query)
 			<-turns
 		})
 	}
@@ -97,18 +110,23 @@ func (c Cluster) ask(ctx context.Context, usages []usage) map[string]*answer {
 	return answers
 }
 
-// Warnings names the VOLUME paths without a mount in the new and changed units of a plan. It says
-// nothing of an image that can't be found: its pull will.
-func Warnings(ctx context.Context, c Cluster, plan deploy.Plan) (warnings []string) {
-	var files []string
-	var usages []usage
+// changedTexts returns one step for each text that a plan brings, and that text's usage.
+func changedTexts(plan deploy.Plan) (steps []deploy.Step, usages []usage) {
 	seen := map[unit.Hash]bool{}
 	for _, s := range plan {
 		if changes := s.Action == deploy.Create || s.Action == deploy.Replace; changes && !seen[s.Hash] {
 			seen[s.Hash] = true
-			files, usages = append(files, s.Path), append(usages, usageOf(s.Name, s.Bytes))
+			steps = append(steps, s)
+			usages = append(usages, usageOf(s.Name, s.Bytes))
 		}
 	}
+	return steps, usages
+}
+
+// Warnings names the VOLUME paths without a mount in the new and changed units of a plan. It says
+// nothing of an image that can't be found: its pull will.
+func Warnings(ctx context.Context, c Cluster, plan deploy.Plan) (warnings []string) {
+	steps, usages := changedTexts(plan)
 	ctx, cancel := context.WithTimeout(ctx, warningsWait)
 	defer cancel()
 	answers := c.ask(ctx, usages)
@@ -119,7 +137,7 @@ func Warnings(ctx context.Context, c Cluster, plan deploy.Plan) (warnings []stri
 			if slices.Contains(u.emptied, target) {
 				fate = "which is emptied at each restart"
 			}
-			warnings = append(warnings, fmt.Sprintf("%s: the image %s declares VOLUME %q, %s; mount a named volume there, or a tmpfs if it holds no data", files[i], u.image, target, fate))
+			warnings = append(warnings, fmt.Sprintf("%s: the image %s declares VOLUME %q, %s; mount a named volume there, or a tmpfs if it holds no data", steps[i].Path, u.image, target, fate))
 		}
 	}
 	return warnings

@@ -452,6 +452,9 @@ func (a *application) confirm(ctx context.Context, yes, dry bool) (done bool, er
 	if err := a.refuseLosses(); err != nil {
 		return true, err
 	}
+	if err := a.checkArchitectures(ctx); err != nil {
+		return true, err
+	}
 	if err := a.precheck(ctx); err != nil {
 		return true, err
 	}

@@ -26,7 +26,11 @@ type declaring struct {
 }
 
 func (a *application) askImagesOf(set string, builds []*builder.Build) {
-	a.imageCluster = imagevolumes.Cluster{Client: a.client, Set: set, IsBuilt: func(image string) bool {
+	answers := a.imageCluster.Answers
+	if answers == nil {
+		answers = imagevolumes.Answers{}
+	}
+	a.imageCluster = imagevolumes.Cluster{Client: a.client, Set: set, Answers: answers, IsBuilt: func(image string) bool {
 		return slices.ContainsFunc(builds, func(b *builder.Build) bool { return b.Makes(image) })
 	}}
 }
@@ -84,6 +88,7 @@ func (a *application) reviewBuilds(ctx context.Context) (outdated bool, err erro
 	if len(a.due)+len(a.pulled) == 0 {
 		return false, nil
 	}
+	clear(a.imageCluster.Answers)
 	if !a.env.Compose.IsFound() {
 		a.warnOfImageVolumes(ctx)
 		return false, nil
