@@ -55,6 +55,8 @@ type SecretSet struct {
 	// client waits for.
 	Units []Unit   `json:"units"`
 	Notes []string `json:"notes,omitempty"`
+	// Repositories names the given secrets that describe a repository for backups.
+	Repositories []string `json:"repositories,omitempty"`
 }
 
 // Limits of SecretValues, which are written in one transaction.
@@ -84,6 +86,8 @@ type SecretsSet struct {
 	Secrets []SecretResult `json:"secrets"` // in the request's order
 	Units   []Unit         `json:"units"`   // as those of SecretSet
 	Notes   []string       `json:"notes,omitempty"`
+	// Repositories names the given secrets that describe a repository for backups.
+	Repositories []string `json:"repositories,omitempty"`
 }
 
 // SecretResult is a secret after it was set.

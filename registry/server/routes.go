@@ -16,6 +16,7 @@ import (
 	"github.com/clusterd/clusterd/registry/server/answers"
 	"github.com/clusterd/clusterd/registry/server/apply"
 	"github.com/clusterd/clusterd/registry/server/clusterbackups"
+	"github.com/clusterd/clusterd/registry/server/credentials"
 	"github.com/clusterd/clusterd/registry/server/exec"
 	"github.com/clusterd/clusterd/registry/server/fences"
 	"github.com/clusterd/clusterd/registry/server/fleet"
@@ -78,6 +79,7 @@ func (s *Server) routes(c *Control, e, seen *handler.Env, w *handler.Writer) []h
 		certs.Routes(),
 		routes.OnlyIngress(e, certs.ProxyRoutes()...),
 		clusterbackups.Routes(seen, w, c.Authority),
+		credentials.Handlers{Env: e, Remote: remote, Authority: c.Authority, Keeper: s.Keeper, Logins: s.Images}.Routes(),
 		declarations.Routes(e, w),
 		exec.Routes(seen, remote, s.Executor),
 		fences.Routes(e),

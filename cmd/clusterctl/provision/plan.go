@@ -11,6 +11,9 @@ import (
 
 // Plan is the part of a set's Needs that the cluster lacks. The zero Plan has nothing to do.
 type Plan struct {
+	// Repositories are the secrets for backups that Do has stored.
+	Repositories []string
+
 	Notes []string // about what is left out
 
 	client   *api.Client

@@ -51,9 +51,11 @@ func (p *Plan) planSecrets(ctx context.Context, secrets []Secret, cluster deploy
 
 func (p *Plan) storeSecrets(ctx context.Context, why string) error {
 	for _, batch := range batches(p.secrets) {
-		if _, err := api.StoreSecretsCall.Do(ctx, p.client, api.SecretValues{Secrets: batch, Set: p.set, Why: why}); err != nil {
+		stored, err := api.StoreSecretsCall.Do(ctx, p.client, api.SecretValues{Secrets: batch, Set: p.set, Why: why})
+		if err != nil {
 			return fmt.Errorf("store the secrets of the set %s: %w", p.set, err)
 		}
+		p.Repositories = append(p.Repositories, stored.Repositories...)
 	}
 	return nil
 }

@@ -8,6 +8,9 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 )
 
+// ListMax is how long a machine works on a [LocalCall]. Its caller waits longer, to get restic's last error.
+const ListMax = 23 * time.Second
+
 var (
 	// Call's parameters are optional. It is not for viewers,
 	// because it sends a secret to a machine.

@@ -23,6 +23,7 @@ type Store interface {
 	Give(ctx context.Context, to registry.MachineID, in api.ImageLayers, begin func() io.Writer) error
 	Lacking(layers []string) ([]string, error)
 	Volumes(ctx context.Context, in calls.LocalImageQuery) (api.ImageVolumes, error)
+	TryLogin(ctx context.Context, host, login string) error
 	Receive(ctx context.Context, image string, parcel io.Reader) error
 }
 

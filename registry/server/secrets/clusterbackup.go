@@ -23,6 +23,7 @@ func ForClusterBackup(view registry.View, authority *pki.Authority, name string)
 	return openSecret(view, box, name, registry.CurrentRevision(record))
 }
 
-func isForClusterBackup(view registry.View, name string) bool {
+// IsForClusterBackup says that the schedule of the cluster's backups names a secret.
+func IsForClusterBackup(view registry.View, name string) bool {
 	return registry.Lookup[registry.BackupSchedule](view, registry.BackupScheduleKey).GetSecret() == name
 }

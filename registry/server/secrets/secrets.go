@@ -128,7 +128,7 @@ func (h handlers) removeSecret(r *handler.Request, _ api.None) error {
 		if !seesAll(p, r.Caller, users...) {
 			return nil, nil, sharedError(p, r.Caller, name, users)
 		}
-		if isForClusterBackup(p.View, name) {
+		if IsForClusterBackup(p.View, name) {
 			return nil, nil, api.Refused("secret %s: the backups of the cluster use it; end them first: clusterctl backup --schedule off", name)
 		}
 		if len(users) > 0 {

@@ -24,7 +24,10 @@ func (h handlers) setSecret(r *handler.Request, given api.SecretText) (*api.Secr
 	if err != nil {
 		return nil, err
 	}
-	return &api.SecretSet{Revision: set.Secrets[0].Revision, Changed: set.Secrets[0].Changed, Units: set.Units, Notes: set.Notes}, nil
+	return &api.SecretSet{
+		Revision: set.Secrets[0].Revision, Changed: set.Secrets[0].Changed,
+		Units: set.Units, Notes: set.Notes, Repositories: set.Repositories,
+	}, nil
 }
 
 func (h handlers) setSecrets(r *handler.Request, given api.SecretValues) (*api.SecretsSet, error) {
@@ -130,6 +133,9 @@ func planValues(p *status.Snapshot, box *secret.Box, caller handler.Caller, give
 			return t, err
 		}
 		t.answer.Notes = slices.Concat(t.answer.Notes, warnings, own.notes(v.Name, owner), repositoryNotes(v.Name, v.Text))
+		if own.isRepository(v, owner) {
+			t.answer.Repositories = append(t.answer.Repositories, v.Name)
+		}
 		current := registry.CurrentRevision(old)
 		present, err := openSecret(p.View, box, v.Name, current)
 		t.values = append(t.values, unprotect.Value{Secret: v.Name, Before: present, After: v.Text})

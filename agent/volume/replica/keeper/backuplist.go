@@ -2,10 +2,13 @@ package keeper
 
 import (
 	"context"
+	"fmt"
+	"net/http"
 
 	"github.com/clusterd/clusterd/agent/volume/replica/restic"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/backuplist"
+	"github.com/clusterd/clusterd/registry/calls/credential"
 )
 
 // listBackups runs in this service, because clusterd's sandbox has another view of directories. It
@@ -16,6 +19,9 @@ func (k *keeper) listBackups(ctx context.Context, in backuplist.Repository) (lis
 		return list, api.Conflict("%v", err)
 	}
 	repo.CacheDir, repo.Urgent = k.listCacheDir(), true
+	silence := fmt.Errorf("%w; check its address, and try again", errNoAnswerIn(backuplist.ListMax))
+	ctx, cancel := context.WithTimeoutCause(ctx, backuplist.ListMax, silence)
+	defer cancel()
 	all, err := repo.Snapshots(ctx, "")
 	if err != nil {
 		return list, api.Conflict("%s", oneLine(err))
@@ -27,6 +33,16 @@ func (k *keeper) listBackups(ctx context.Context, in backuplist.Repository) (lis
 		})
 	}
 	return list, nil
+}
+
+// tryRepository runs in this service for the same reason.
+func tryRepository(r *http.Request, in backuplist.Repository) (credential.Result, error) {
+	repo, err := restic.Parse(in.Secret)
+	if err == nil {
+		repo.Urgent = true
+		err = repo.Try(r.Context(), credential.ServiceWait)
+	}
+	return credential.ResultOf(err), nil
 }
 
 // listCacheDir is restic's cache for lists of backups. It is outside the pool.

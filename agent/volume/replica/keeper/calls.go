@@ -13,6 +13,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/calls/backuplist"
+	"github.com/clusterd/clusterd/registry/calls/credential"
 	"github.com/clusterd/clusterd/registry/calls/setbackup"
 	"github.com/clusterd/clusterd/registry/calls/volumeop"
 )
@@ -48,6 +49,7 @@ func (k *keeper) callRoutes() http.Handler {
 	bind(routes, backuplist.LocalCall, func(r *http.Request, in backuplist.Repository) (backuplist.List, error) {
 		return k.listBackups(r.Context(), in)
 	})
+	bind(routes, credential.LocalRepositoryCall, tryRepository)
 	return routes
 }
 

@@ -67,7 +67,7 @@ var foreignCommands = map[string]string{
 	"rmi":         "each machine removes its own images: clusterctl shell MACHINE -- nsrun rmi",
 	"port":        "use clusterctl compose port SERVICE PORT, or clusterctl names UNIT",
 	"rename":      "a unit is named after its file: submit it under the new name, and destroy the old one",
-	"login":       "logins are kept on the machines: nsrun login there",
+	"login":       "for an image registry, use clusterctl image login",
 	"service":     "services are units: clusterctl --help",
 	"stack":       "a stack is a compose project: clusterctl compose -f FILE -p NAME up -d",
 	"up":          "use clusterctl compose up; for unit files, clusterctl apply DIRECTORY",

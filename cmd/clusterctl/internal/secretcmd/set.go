@@ -30,7 +30,8 @@ func newSecretSet(p *cli.Program) *cobra.Command {
 byte; on a terminal you are asked for it. Units that use the secret are restarted if
 the text is new. If one of them fails, the previous text is restored for all.
 
-Secrets that are given as NAME=FILE change in one step, and are restored together.` + secretLong,
+Secrets that are given as NAME=FILE change in one step, and are restored together.
+A machine tries the secret of a backup repository; a failure is a warning.` + secretLong,
 		Example: `  clusterctl secret set db-password
   clusterctl secret set tls.key ./tls.key
   clusterctl secret set tls.cert=cert.pem tls.key=key.pem
@@ -119,7 +120,8 @@ func send(ctx context.Context, client *api.Client, values api.SecretValues) (api
 	}
 	one := values.Secrets[0]
 	set, err := client.SetSecret(ctx, one.Name, api.SecretText{Text: one.Text, Why: values.Why})
-	return api.SecretsSet{Secrets: []api.SecretResult{{Name: one.Name, Revision: set.Revision, Changed: set.Changed}}, Units: set.Units, Notes: set.Notes}, err
+	results := []api.SecretResult{{Name: one.Name, Revision: set.Revision, Changed: set.Changed}}
+	return api.SecretsSet{Secrets: results, Units: set.Units, Notes: set.Notes, Repositories: set.Repositories}, err
 }
 
 // secretSet reports the result of setting secrets, and waits for the units that restart.
@@ -147,9 +149,13 @@ func secretSet(ctx context.Context, p *cli.Program, client *api.Client, set api.
 	for _, note := range set.Notes {
 		p.Note("clusterctl: note: %s", note)
 	}
+	repositoriesWork := len(set.Repositories) > 0 && p.TryRepositories(ctx, client, set.Repositories)
 	defer wait.Guards(ctx, p, client, output.Map(set.Secrets, func(s api.SecretResult) string { return s.Name })...)
 	if len(goals) == 0 || wait.NoBlock {
 		return nil
+	}
+	if repositoriesWork {
+		awaitNewLookups(ctx, client, set.Units)
 	}
 	err := await.Wait(ctx, p, client, "secret set", goals, wait.Timeout)
 	if exit := cli.ExitCode(err); exit == api.ExitFailed || exit == api.ExitUnplaced {

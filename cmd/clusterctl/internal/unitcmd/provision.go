@@ -41,6 +41,7 @@ func (a *application) provide(ctx context.Context) error {
 	if err := a.provision.Do(ctx, a.request.Why, a.p.Stdout); err != nil {
 		return fmt.Errorf("apply: %w; no unit of the set was changed", err)
 	}
+	a.p.TryRepositories(ctx, a.client, a.provision.Repositories)
 	return nil
 }
 

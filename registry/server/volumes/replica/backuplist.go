@@ -24,7 +24,7 @@ import (
 const (
 	// repositoryWait is below the time for which clients wait for an answer. restic's cache lets a second
 	// attempt go on where the first one ended.
-	repositoryWait = 25 * time.Second
+	repositoryWait = backuplist.ListMax + 2*time.Second
 	// defaultSecret is that of a unit without BackupSecret=.
 	defaultSecret = "backup"
 )

@@ -1,0 +1,13 @@
+package peers
+
+import (
+	"context"
+	"strings"
+
+	"github.com/clusterd/clusterd/registry/calls/credential"
+)
+
+// TryLogin returns why an image registry does not accept a login, USER:PASSWORD, from this machine.
+func (x *Exchange) TryLogin(ctx context.Context, host, login string) error {
+	return x.Tool(ctx, strings.NewReader(login), nil, forDaemon, "try-login", host, credential.ServiceWait.String())
+}

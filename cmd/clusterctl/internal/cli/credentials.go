@@ -1,0 +1,46 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/credential"
+	"github.com/clusterd/clusterd/registry/status/phrase"
+)
+
+// TryRepositories has machines try the stored secrets of backup repositories, and warns of failures.
+func (p *Program) TryRepositories(ctx context.Context, client *api.Client, secrets []string) (allWork bool) {
+	found := make([][]string, len(secrets))
+	var trying sync.WaitGroup
+	for i, name := range secrets {
+		trying.Go(func() { found[i] = tryCredential(ctx, client, credential.RepositoryCall, "the secret", name) })
+	}
+	trying.Wait()
+	warnings := slices.Concat(found...)
+	p.WarnEach(warnings)
+	return len(warnings) == 0
+}
+
+// TryLogin has a machine try the stored login for an image registry, and warns of a failure.
+func (p *Program) TryLogin(ctx context.Context, client *api.Client, host string) {
+	p.WarnEach(tryCredential(ctx, client, credential.LoginCall, "the login for", host))
+}
+
+func tryCredential(
+	ctx context.Context, client *api.Client, call api.Call[credential.Name, credential.Findings], kind, name string,
+) (warnings []string) {
+	found, err := call.Do(ctx, client, credential.Name{Name: name})
+	if IsUnknownCall(err) {
+		found.Warnings = []string{"was not tried: the control machine has an older clusterd"}
+	} else if err != nil {
+		found.Warnings = []string{"could not be tried: " + err.Error()}
+	}
+	for _, w := range found.Warnings {
+		warnings = append(warnings, fmt.Sprintf("%s %s is stored, but %s", kind, name, strings.Map(phrase.Printable, w)))
+	}
+	return warnings
+}
