@@ -14,6 +14,7 @@ func TestRepositoryOnS3(t *testing.T) {
 	takeTurn(t)
 	b := backedUp{ownCluster(t, lab.Options{Name: "s3", Machines: 2})}
 	b.bring("m1", "weed", needs.Built(t, "../bin/seaweedfs/bin/weed", "bin/seaweedfs"))
+	b.installNewestRestic("m2")
 	const users = `{"identities": [{"name": "lab", "credentials": [{"accessKey": "LABKEY", "secretKey": "LABSECRET"}], "actions": ["Admin", "Read", "Write", "List"]}]}`
 	b.pipe("m1", []byte(users), `cat >/root/s3.json; chmod +x /root/weed; mkdir /var/s3
 		systemd-run --unit=s3 /root/weed server -dir=/var/s3 -ip=10.77.0.11 -master.telemetry=false -master.volumeSizeLimitMB=64 -volume.max=50 -s3 -s3.config=/root/s3.json`)
@@ -35,7 +36,10 @@ func TestRepositoryOnS3(t *testing.T) {
 	b.missesRepository()
 
 	// A wrong key is no reason for a new repository.
-	b.useRepository(strings.Replace(secret, "LABSECRET", "WRONG", 1))
+	wrong := b.try("secret", "set", "backup", b.file("backup.env", strings.Replace(secret, "LABSECRET", "WRONG", 1)))
+	if wrong.code != 0 || !strings.Contains(wrong.stderr, "signature") {
+		t.Errorf("want a warning with the server's reason: %s", wrong)
+	}
 	b.eventually("the wrong key is reported", time.Minute, func() (string, bool) {
 		r := b.try("volume", "backup", "posts")
 		return r.String(), strings.Contains(r.stderr, "restic cat") && !strings.Contains(r.stderr, "--new-repository")
@@ -50,6 +54,9 @@ func TestRepositoryOnS3(t *testing.T) {
 		r := b.try("volume", "backup", "posts")
 		return r.String(), strings.Contains(r.stderr, "--new-repository")
 	})
+	// The newest restic leaves that to the user. With the oldest one, it is repaired.
+	b.refused(1, []string{"delete the files in its directory keys"}, "volume", "backup", "posts", "--new-repository")
+	b.must("m2", "mv", "/usr/bin/restic~", "/usr/bin/restic")
 	b.ctl("volume", "backup", "posts", "--new-repository")
 	b.restores()
 }
