@@ -38,11 +38,35 @@ func openMail(u *url.URL) sendFunc {
 	if to := s.Config.ToAddresses; len(to) != 1 || to[0] == "" || len(u.Query()["to"]) > 1 {
 		return nil
 	}
-	s.Config.FixEmailTags()
+	from, isSender := parseMailbox(s.Config.FromAddress)
+	to, isRecipient := parseMailbox(s.Config.ToAddresses[0])
+	if !isSender || !isRecipient {
+		return nil
+	}
+	s.Config.FromName = cmp.Or(s.Config.FromName, from.Name)
+	s.Config.FromAddress = from.Address
+	s.Config.ToAddresses[0] = to.Address
 	if !strings.Contains(strings.ToLower(u.RawQuery), "clienthost=") {
 		s.Config.ClientHost = "auto"
 	}
 	return mailer{s.Config}.send
+}
+
+// parseMailbox reads ADDRESS or NAME <ADDRESS>. An address may lack its domain, which a local relay
+// adds. A blank inside it was a plus sign before the URL was decoded.
+func parseMailbox(text string) (_ mail.Address, valid bool) {
+	name := ""
+	address := strings.TrimSpace(text)
+	if i := strings.LastIndex(address, "<"); i >= 0 && strings.HasSuffix(address, ">") {
+		name = strings.TrimSpace(address[:i])
+		text = strings.TrimSpace(address[i+1 : len(address)-1])
+	}
+	if unquoted, err := mail.ParseAddress(name + " <any@clusterd.invalid>"); err == nil {
+		name = unquoted.Name
+	}
+	address = strings.ReplaceAll(text, " ", "+")
+	valid = address != "" && !strings.ContainsAny(address, "<>\r\n") && !strings.Contains(name, ">")
+	return mail.Address{Name: name, Address: address}, valid
 }
 
 func (c mailer) send(m delivery.Message) error {

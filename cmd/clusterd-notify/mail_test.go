@@ -80,3 +80,22 @@ func TestMailOptions(t *testing.T) {
 		}
 	}
 }
+
+func TestMailAddressesWithNames(t *testing.T) {
+	for options, want := range map[string]string{
+		"&from=Ops%20%3Ca@x.test%3E":            "MAIL FROM:<a@x.test>\n",
+		"&from=Our+Ops+%3Ca+1@x.test%3E":        `From: "Our Ops" <a+1@x.test>`,
+		"&from=%22Ops,+EU%22+%3Ca@x.test%3E":    `From: "Ops, EU" <a@x.test>`,
+		"&from=Ops%3Ca@x.test%3E&fromname=Mine": `From: "Mine" <a@x.test>`,
+		"&to=Bob+%3Cb+2@x.test%3E":              "RCPT TO:<b+2@x.test>\n",
+		"&to=root":                              "RCPT TO:<root>\n",
+		"&to=+4912@sms.test":                    "RCPT TO:<+4912@sms.test>\n",
+		"&from=Ops+%3Ca@x.test":                 "",
+		"&to=%3Cb@x.test%3E+%3Cc@x.test%3E":     "",
+	} {
+		result, heard := mailOver(t, "", options, "235 ok", "221 bye")
+		if !strings.Contains(heard, want) || (result.Failure == "") != (want != "") {
+			t.Errorf("%s: %v; want %q in:\n%s", options, result, want, heard)
+		}
+	}
+}

@@ -147,7 +147,12 @@ func mailOver(t *testing.T, encryption, options, auth, quit string) (delivery.Re
 			}
 		}
 	}()
-	url := "smtp://me@x.test:a%2Fb@" + listener.Addr().String() + "/?from=a+1@x.test&to=b+2@x.test" + options
+	for key, address := range map[string]string{"&from=": "a+1@x.test", "&to=": "b+2@x.test"} {
+		if !strings.Contains(options, key) {
+			options += key + address
+		}
+	}
+	url := "smtp://me@x.test:a%2Fb@" + listener.Addr().String() + "/?" + options[1:]
 	result := deliver(delivery.Request{URL: url, Message: message()}, new(http.Transport))
 	listener.Close()
 	return result, <-heard
