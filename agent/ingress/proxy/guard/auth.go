@@ -73,6 +73,7 @@ func (g *Guard) askService(r Request, ask Ask) (*http.Response, []byte, error) {
 		return nil, nil, err
 	}
 	out.Header = g.describe(r)
+	out.Header.Del(unreadURLHeader(out.URL))
 	res, err := ask(out)
 	if err != nil {
 		return nil, nil, cmp.Or(ctx.Err(), err)
@@ -134,6 +135,21 @@ func (g *Guard) describe(r Request) http.Header {
 	h.Set("X-Original-Url", r.url())
 	h.Add("Via", authVia)
 	return h
+}
+
+// unreadURLHeader names the one of the two headers with the request's URL that a service is known not to
+// need. Authelia accepts only 4 KiB of headers by default. An unknown service gets both: without the one
+// that it reads, it might apply the policy of another path.
+// https://www.authelia.com/reference/guides/proxy-authorization/
+func unreadURLHeader(service *url.URL) string {
+	isAt := func(path string) bool { return strings.HasSuffix(service.Path, path) }
+	switch {
+	case isAt("/api/authz/forward-auth"), isAt("/api/verify") && service.Query().Has("rd"):
+		return "X-Original-Url"
+	case isAt("/api/authz/auth-request"):
+		return "X-Forwarded-Uri"
+	}
+	return ""
 }
 
 // authority is the routed name, with the port of a router or balancer in front.
