@@ -87,7 +87,7 @@ func serve(ctx context.Context, relay string, successor bool, stdout, stderr io.
 	var accepting sync.WaitGroup
 	failed := make(chan error, 3)
 	accepting.Go(func() { failed <- p.proxy.Serve(p.http, nil) })
-	accepting.Go(func() { failed <- p.proxy.Serve(p.https, tlsConfig(certificates)) })
+	accepting.Go(func() { failed <- p.proxy.Serve(p.https, tlsConfig(certificates, p.proxy.IsTrustedHandshake)) })
 	accepting.Go(func() { failed <- control.Serve(p.control) })
 	err = p.await(ctx, failed)
 	p.handingOver.Lock() // for good

@@ -13,12 +13,12 @@ import (
 	"github.com/clusterd/clusterd/agent/ingress/certs"
 )
 
-func tlsConfig(certificates *certs.Manager) *tls.Config {
+func tlsConfig(certificates *certs.Manager, isTrusted func(*tls.ClientHelloInfo) bool) *tls.Config {
 	nameless := sync.OnceValues(selfSigned)
 	return &tls.Config{
 		NextProtos: []string{"h2", "http/1.1", certs.ALPN},
 		GetCertificate: func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
-			if hello.ServerName == "" {
+			if hello.ServerName == "" || isTrusted(hello) && certificates.NeedsTemporary(hello) {
 				return nameless()
 			}
 			return certificates.GetCertificate(hello)
@@ -27,7 +27,8 @@ func tlsConfig(certificates *certs.Manager) *tls.Config {
 }
 
 // selfSigned makes a certificate for a balancer's check, which names no host and verifies nothing.
-// The certificate of a route would tell every scanner that route's name.
+// The certificate of a route would tell every scanner that route's name. A CDN gets it, too, during
+// the first order for a host.
 func selfSigned() (*tls.Certificate, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {

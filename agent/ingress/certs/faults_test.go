@@ -147,3 +147,22 @@ func TestRenewalsByTheOwnAuthorityArePaced(t *testing.T) {
 		}
 	}
 }
+
+func TestRefusalNamesBothChallengesAndTheDeadRecord(t *testing.T) {
+	r := newRig(t)
+	for name, address := range map[string]string{"called": "127.0.0.23", "other": "127.0.0.2"} {
+		dead := &registry.Machine{Hostname: name, Address: address, Software: "v1", IngressSoftware: "v1"}
+		r.put(registry.MachineKey(registry.MachineID(name)), dead)
+	}
+	_, settings := r.pebbleFor("127.0.0.23", month)
+	p := r.proxy(t.TempDir())
+	r.route(settings, shop)
+	r.eventually("the order has failed", func() bool { return p.Problems()[shop] != "" })
+	problem := p.Problems()[shop]
+	record := "called is dead, so remove the DNS record " + string(shop) + " A 127.0.0.23;"
+	for _, want := range []string{"HTTP-01: ", "TLS-ALPN-01: ", "DNS record", record} {
+		if strings.Count(problem, want) != 1 {
+			t.Errorf("want %q once in: %s", want, problem)
+		}
+	}
+}

@@ -80,6 +80,21 @@ func (m *Manager) GetCertificate(hello *tls.ClientHelloInfo) (*tls.Certificate, 
 	return certificate, nil
 }
 
+// NeedsTemporary reports whether a host has an HTTP-01 challenge and no certificate. A CDN that forces
+// HTTPS can deliver that challenge only if its handshake gets some certificate.
+func (m *Manager) NeedsTemporary(hello *tls.ClientHelloInfo) bool {
+	name := hostNamed(hello.ServerName)
+	m.mu.RLock()
+	certificate, _ := m.certificateOf(name)
+	m.mu.RUnlock()
+	if certificate != nil || slices.Contains(hello.SupportedProtos, ALPN) {
+		return false
+	}
+	isHTTP := func(c ingress.Challenge) bool { return c.Type == acme.ChallengeTypeHTTP01 }
+	_, isOpen := m.challenge(hello.Context(), name, isHTTP)
+	return isOpen
+}
+
 // certificateOf returns a name's own certificate, or else its wildcard's. It returns false if one is on its way.
 func (m *Manager) certificateOf(name route.Host) (_ *tls.Certificate, settled bool) {
 	settled = true

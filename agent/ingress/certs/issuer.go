@@ -24,8 +24,9 @@ import (
 // issuer is certmagic, set up for one ACME server. This file is the only one that configures it.
 // certmagic fills every empty setting with a default, and these name public authorities.
 type issuer struct {
-	settings ingress.ACME
-	acme     *certmagic.ACMEIssuer
+	settings   ingress.ACME
+	acme       *certmagic.ACMEIssuer
+	challenges *challengeLog
 }
 
 // newIssuer returns nil if the settings name no server.
@@ -33,8 +34,9 @@ func newIssuer(m *Manager, settings ingress.ACME) *issuer {
 	if settings.Directory == "" {
 		return nil
 	}
+	challenges := &challengeLog{failed: map[route.Host][]string{}}
 	template := certmagic.ACMEIssuer{
-		CA: settings.Directory, Agreed: true, Logger: zap.NewNop(),
+		CA: settings.Directory, Agreed: true, Logger: challenges.logger(),
 		// certmagic asks on the terminal if the address is empty, but trims it afterwards.
 		Email: cmp.Or(settings.Email, " "),
 		// certmagic tries to listen for challenges, and leaves them to us when it finds the ports served.
@@ -45,7 +47,8 @@ func newIssuer(m *Manager, settings ingress.ACME) *issuer {
 		template.TrustedRoots = x509.NewCertPool()
 		template.TrustedRoots.AppendCertsFromPEM([]byte(settings.Roots))
 	}
-	i := &issuer{settings, certmagic.NewACMEIssuer(&certmagic.Config{Storage: &sharedStorage{m: m}, Logger: zap.NewNop()}, template)}
+	i := &issuer{settings: settings, challenges: challenges}
+	i.acme = certmagic.NewACMEIssuer(&certmagic.Config{Storage: &sharedStorage{m: m}, Logger: zap.NewNop()}, template)
 	i.acme.TestCA = ""
 	return i
 }
@@ -73,8 +76,9 @@ func (i *issuer) obtain(ctx context.Context, name route.Host, replaces *x509.Cer
 			return i.obtain(ctx, name, nil)
 		}
 	}
+	challenges := i.challenges.remove(name)
 	if err != nil {
-		return failureOf(err, i.settings.Directory, time.Now())
+		return failureOf(err, challenges, i.settings.Directory, time.Now())
 	}
 	return ingress.Outcome{Directory: i.settings.Directory, PEM: fmt.Sprintf("%s\n%s", files[keys.SiteCert(server, host)], files[keys.SitePrivateKey(server, host)])}
 }
@@ -88,8 +92,8 @@ func mayBeAboutReplacing(err error) bool {
 	return answered && !challenged && problem.Type != acme.ProblemTypeRateLimited
 }
 
-// failureOf words an order's error for an operator.
-func failureOf(err error, directory string, now time.Time) ingress.Outcome {
+// failureOf words an order's error for an operator. challenges has the errors of those that failed.
+func failureOf(err error, challenges, directory string, now time.Time) ingress.Outcome {
 	o := ingress.Outcome{Directory: directory}
 	problem, answered := errors.AsType[acme.Problem](err)
 	if !answered {
@@ -106,7 +110,13 @@ func failureOf(err error, directory string, now time.Time) ingress.Outcome {
 		}
 		return o
 	}
-	o.Problem = "the ACME server refused: " + cmp.Or(problem.Detail, problem.Type)
+	reason := cmp.Or(problem.Detail, problem.Type)
+	if _, isOfChallenge := problem.Resource.(acme.Authorization); isOfChallenge {
+		reason = cmp.Or(challenges, reason)
+	} else if challenges != "" {
+		reason += ", after " + challenges
+	}
+	o.Problem = "the ACME server refused: " + reason
 	// An overloaded server may call that a rate limit, with status 503.
 	o.Refused = problem.Status < http.StatusInternalServerError && problem.Type != acme.ProblemTypeServerInternal && problem.Type != acme.ProblemTypeBadNonce
 	if !o.Refused {
@@ -124,7 +134,7 @@ func failureOf(err error, directory string, now time.Time) ingress.Outcome {
 	case acme.ProblemTypeRejectedIdentifier:
 		o.Problem += "; for a private name, add certificate=cluster to its Route="
 	case acme.ProblemTypeConnection, acme.ProblemTypeDNS, acme.ProblemTypeUnauthorized, acme.ProblemTypeTLS, acme.ProblemTypeIncorrectResponse:
-		o.Problem += "; all addresses of the name must lead to port 80 or 443 of an ingress machine"
+		o.Problem += "; all addresses of the name must lead to port 80 or 443 of an ingress machine; behind a CDN, see clusterctl help cdn"
 	}
 	return o
 }

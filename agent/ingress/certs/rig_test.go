@@ -176,10 +176,15 @@ func away(p *proxy)    { p.away.Store(true) }
 
 // pebble starts an ACME server whose names all lead to the rig's ports.
 func (r *rig) pebble(lifetime time.Duration) (*pebble.Server, ingress.ACME) {
+	return r.pebbleFor("127.0.0.1", lifetime)
+}
+
+// pebbleFor starts one whose names lead to the same ports of an address.
+func (r *rig) pebbleFor(target string, lifetime time.Duration) (*pebble.Server, ingress.ACME) {
 	// An address of its own, since another test may take a port that was free a moment ago.
 	port := portOf(r.plain.Listener)
 	o := pebble.Options{Bin: "../../../bin", Address: fmt.Sprintf("127.%d.%d.1", port>>8, port&0xff), Ports: [3]int{14000, 8053, 8055},
-		Target: "127.0.0.1", HTTPPort: port, TLSPort: portOf(r.safe.Listener), Lifetime: lifetime}
+		Target: target, HTTPPort: port, TLSPort: portOf(r.safe.Listener), Lifetime: lifetime}
 	server := pebble.Start(r, o)
 	root, err := os.ReadFile(server.RootFile)
 	r.must(err)

@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"crypto/tls"
 	"net/http"
 	"net/netip"
 	"slices"
@@ -25,6 +26,12 @@ type caller struct {
 }
 
 func (p *Proxy) trusts(addr netip.Addr) bool { return p.routing.Load().trusts(addr) }
+
+// IsTrustedHandshake reports whether a trusted proxy makes a TLS handshake itself, and does not only
+// pass on that of a visitor.
+func (p *Proxy) IsTrustedHandshake(hello *tls.ClientHelloInfo) bool {
+	return p.routing.Load().callerOf(&http.Request{}, clients.Of(hello.Context())).trusted
+}
 
 // known returns the client for guards, which must not take a proxy for its caller.
 func (c caller) known() netip.Addr {

@@ -70,7 +70,7 @@ func (x *exchange) dispatch(r *routing) *refusal {
 	switch {
 	case !strings.HasPrefix(in.URL.Path, "/"), in.Method == http.MethodConnect:
 		return notAPath
-	case in.TLS == nil && x.p.Certificates.HandleChallenge(x, in):
+	case x.p.Certificates.HandleChallenge(x, in): // also over TLS, to which a CDN may have redirected it
 	case r.table == nil:
 		return noTable
 	case x.host == "" && !guard.IsAuthRequest(in): // a balancer's check

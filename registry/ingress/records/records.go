@@ -71,6 +71,14 @@ func HasClosedPorts(m *registry.Machine) bool {
 	return slices.ContainsFunc(m.GetPathFaults(), isOfIngress) && feature.Paths.On(m)
 }
 
+// TypeOf returns the type of the record for an address.
+func TypeOf(address netip.Addr) string {
+	if address.Is6() {
+		return "AAAA"
+	}
+	return "A"
+}
+
 // For returns the records of the routed hosts.
 func For(state ingress.State, hosts []string) List {
 	targets, warnings := targetsOf(state)
@@ -80,10 +88,8 @@ func For(state ingress.State, hosts []string) List {
 	}
 	for _, host := range slices.Compact(slices.Sorted(slices.Values(hosts))) {
 		for _, r := range targets {
-			r.Name, r.Type = host, "A"
-			if r.Address.Is6() {
-				r.Type = "AAAA"
-			}
+			r.Name = host
+			r.Type = TypeOf(r.Address)
 			list.Records = append(list.Records, r)
 		}
 	}

@@ -34,6 +34,13 @@ func (h Handlers) change(ctx context.Context, host unitroute.Host, edit func(r *
 // outcome may be repeated: it writes nothing the second time.
 func (h Handlers) outcome(r *handler.Request, o ingress.Outcome) error {
 	host := unitroute.Host(r.PathValue("host"))
+	if o.Refused {
+		p, err := h.Fresh(r.Context())
+		if err != nil {
+			return err
+		}
+		o.Problem = withDeadRecords(p, host, o.Problem)
+	}
 	return h.change(r.Context(), host, func(reader *Reader, key string, c *registry.HostCertificate) (bool, error) {
 		if o.Directory != reader.table.ACME.Directory {
 			return false, api.BadRequest("certificate for %s: the ingress has another ACME server now", host)

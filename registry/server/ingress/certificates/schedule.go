@@ -17,7 +17,7 @@ const (
 	rateLimitMax = 7 * 24 * time.Hour
 	// skewMax is how far the clocks of control machines may differ.
 	skewMax    = time.Hour
-	problemMax = 600
+	problemMax = 1000
 )
 
 // dueUnixMs returns when a record's next step is due. It disregards times that only a clock can
