@@ -95,7 +95,7 @@ var (
 		"its pool keeps only 1 GiB free, so it gets no new unit or copy with this key"})
 	ImageVolumes = Define(Row{"kept VOLUME paths", 5, Everyone, nil,
 		"it empties an image's VOLUME at each restart, unless the unit mounts a volume there"})
-	Sticky = Define(Row{"sticky=yes", 5, Control | Host | Ingress, asksSticky,
+	Sticky = Define(Row{"sticky=yes and preflight=", 5, Control | Host | Ingress, asksSticky,
 		"it gets no such unit, and its proxy answers 503 for such a route and mixes the versions of an update"})
 
 	Turns = Define(Row{"releases that take turns", 5, Control, nil,
@@ -168,7 +168,8 @@ func mountsSubPath(u Unit) bool      { return u.File.MountsSubPath() }
 func hasPrograms(u Unit) bool { return len(bundle.Programs(u.File.Bytes())) > 0 }
 
 func asksSticky(u Unit) bool {
-	return slices.ContainsFunc(u.Options.Routing().Rules, func(r route.Rule) bool { return r.Sticky })
+	asks := func(r route.Rule) bool { return r.Sticky || r.Preflight != "" }
+	return slices.ContainsFunc(u.Options.Routing().Rules, asks)
 }
 
 func asksConfirmation(u Unit) bool {

@@ -91,6 +91,8 @@ type Route struct {
 	Allow     []netip.Prefix `json:"allow,omitempty"`     // see [route.Guards]
 	Passwords string         `json:"passwords,omitempty"` // in htpasswd format
 	Auth      route.Auth     `json:"auth,omitzero"`
+	// Preflight are the origins whose CORS preflights the proxy answers, without Passwords and Auth.
+	Preflight route.Origins `json:"preflight,omitempty"`
 	// NamedOnly says that Allow admits the cluster's containers and machines only if it names them; see package inside.
 	NamedOnly bool `json:"namedOnly,omitempty"`
 	// Refused says why nobody is served. It is for operators, not for callers.

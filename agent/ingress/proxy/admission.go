@@ -32,6 +32,9 @@ func (x *exchange) admit(r *routing) (*target, error) {
 	x.beginVisit(t)
 	if t.guard != nil && t.guard != x.passed {
 		request := guard.Request{In: x.in, Host: x.host, Client: x.caller.known(), Origin: x.caller.origin}
+		if isPreflight(x.in, t.preflight) && t.guard.CheckAddress(request) == nil {
+			return nil, errPreflight
+		}
 		pass, denied := t.guard.Admit(request, x.p.passwords, x.ask)
 		if denied != nil {
 			return nil, denied
@@ -156,6 +159,7 @@ func (t *target) amongGuards(targets []*target, u *url.URL) (*target, *refusal) 
 		case other.guard.Includes(found.guard):
 			found = new(*t)
 			found.guard = other.guard
+			found.preflight = other.preflight
 		default:
 			return nil, ambiguousPath
 		}

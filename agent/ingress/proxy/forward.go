@@ -83,6 +83,10 @@ func moveWebSocketHeaders(to, from http.Header) {
 }
 
 func (x *exchange) fail(_ http.ResponseWriter, _ *http.Request, err error) {
+	if errors.Is(err, errPreflight) {
+		x.answerPreflight()
+		return
+	}
 	if to, ok := errors.AsType[redirection](err); ok {
 		x.redirect(to)
 		return

@@ -29,6 +29,7 @@ type target struct {
 	guard      *guard.Guard
 	reserved   guard.Headers // removed from its requests
 	redirect   route.Host
+	preflight  route.Origins
 	stopped    bool
 	confirm    *confirmCounters // nil: it lacks confirm=
 	confirmGet bool             // all methods may change data
@@ -49,6 +50,7 @@ func newRouting(table *ingress.Table, old *routing, newInstance func(instanceKey
 			t := &target{path: from.Path, stopped: from.Stopped, redirect: from.Redirect, counters: before[from.Path].counters}
 			t.guard = guard.New(from, before[from.Path].guard)
 			if t.isGuarded() {
+				t.preflight = from.Preflight
 				t.foldedPath, _ = guard.Fold(from.Path)
 			}
 			if from.Confirm {

@@ -145,6 +145,9 @@ func Options(meaning string) (route.Options, error) {
 	if o.Confirm {
 		return route.Options{}, errors.New("confirm= can't be declared; write it in the service's Route in x-cluster")
 	}
+	if o.Preflight != "" {
+		return route.Options{}, errors.New("preflight= can't be declared; write it in the service's Route in x-cluster")
+	}
 	if o.Sticky {
 		return route.Options{}, errors.New("sticky= can't be declared; write it in the service's Route in x-cluster")
 	}

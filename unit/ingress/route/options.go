@@ -20,6 +20,7 @@ type Options struct {
 	Confirm            bool // confirm=replicated or confirm=always
 	Sticky             bool // sticky=yes
 	Confirmation
+	Preflight Origins // whose CORS preflights the ingress answers
 }
 
 // IsZero reports whether all options have their defaults.
@@ -44,7 +45,8 @@ func (o Options) String() string {
 		sticky = "yes"
 	}
 	return join(word("port", port), word("backend", backend), o.Guards.String(), word("redirect", string(o.Redirect)),
-		word("certificate", certificate), o.confirmWords(), word("sticky", sticky))
+		word("certificate", certificate), o.confirmWords(), word("sticky", sticky),
+		word("preflight", string(o.Preflight)))
 }
 
 func word(name, value string) string {
@@ -77,10 +79,10 @@ func IsOption(word string) bool {
 var (
 	optionNames = [...]string{"port", "backend", "allow", "password", "auth", "auth-headers", "auth-signin",
 		"redirect", "certificate", "confirm", "confirm-get", "confirm-with",
-		"confirm-except", "sticky"}
+		"confirm-except", "sticky", "preflight"}
 	optionExamples = [len(optionNames)]string{"8080", "https", "192.0.2.0/24,2001:db8::/32", "admins", "https://login.example.org/verify",
 		"Remote-User,Remote-Groups", "/oauth2/start", "example.org", "cluster", "always", "yes", "shop_orders",
-		"shop_cache,shop_thumbnails", "yes"}
+		"shop_cache,shop_thumbnails", "yes", "https://app.example.org,http://localhost:5173"}
 )
 
 // ParseOptions reads words that are all options. The error is an [*Error].
@@ -102,13 +104,17 @@ func ParseOptions(words []string) (Options, error) {
 			return Options{}, &Error{given[name], "it has no effect without auth=", "add auth= to this line, or take it out"}
 		}
 	}
+	if o.Preflight != "" && o.Password == "" && o.Auth.URL == "" {
+		const what = "it has no effect without password= or auth="
+		return Options{}, &Error{given["preflight"], what, "take it out: the program gets these requests"}
+	}
 	for _, name := range []string{"confirm-get", "confirm-with", "confirm-except"} {
 		if given[name] != "" && !o.Confirm {
 			const fix = "add confirm=always to this line, or take it out"
 			return Options{}, &Error{given[name], "it has no effect unless answers wait", fix}
 		}
 	}
-	for _, name := range []string{"port", "backend", "confirm", "sticky"} {
+	for _, name := range []string{"port", "backend", "confirm", "sticky", "preflight"} {
 		if given[name] != "" && o.Redirect != "" {
 			return Options{}, &Error{given[name], "it contradicts redirect=, which the ingress answers itself", "give the redirect a Route= line of its own"}
 		}
@@ -168,6 +174,8 @@ func (o *Options) set(name, value string) (err error) {
 		o.ConfirmWith, err = parseVolumes(value)
 	case "confirm-except":
 		o.ConfirmExcept, err = parseVolumes(value)
+	case "preflight":
+		o.Preflight, err = parseOrigins(value)
 	case "sticky":
 		o.Sticky = true
 		err = checkChoice(value, "yes")

@@ -99,17 +99,7 @@ type Pass struct {
 
 // Admit judges a request. ask sends a request to the authentication service.
 func (g *Guard) Admit(r Request, checker *passwords.Checker, ask Ask) (*Pass, *Denial) {
-	switch {
-	case g.refused != "":
-		return nil, unavailable(g.refused)
-	case !g.allows(r.Client):
-		denied := deny(ByAddress, http.StatusForbidden, "this address is not allowed")
-		if !r.Client.IsValid() {
-			denied.detail = "a trusted proxy did not name its caller; it must send X-Forwarded-For or the PROXY protocol"
-		}
-		return nil, denied
-	}
-	if denied := g.checkOrigin(r.Client, r.Origin); denied != nil {
+	if denied := g.CheckAddress(r); denied != nil {
 		return nil, denied
 	}
 	pass := &Pass{}
@@ -124,6 +114,21 @@ func (g *Guard) Admit(r Request, checker *passwords.Checker, ask Ask) (*Pass, *D
 		}
 	}
 	return pass, nil
+}
+
+// CheckAddress is the part of Admit that needs no credentials.
+func (g *Guard) CheckAddress(r Request) *Denial {
+	switch {
+	case g.refused != "":
+		return unavailable(g.refused)
+	case !g.allows(r.Client):
+		denied := deny(ByAddress, http.StatusForbidden, "this address is not allowed")
+		if !r.Client.IsValid() {
+			denied.detail = "a trusted proxy did not name its caller; it must send X-Forwarded-For or the PROXY protocol"
+		}
+		return denied
+	}
+	return g.checkOrigin(r.Client, r.Origin)
 }
 
 // Honors reports, without a request, whether a pass from another guard satisfies g. The pass may be nil.

@@ -84,6 +84,18 @@ func guard(r *ingress.Route, claims []claim, read func(secret string) passwords)
 	}
 }
 
+// preflightOf returns the preflight= on which all units of a route agree.
+func preflightOf(name route.Route, units []*routed) (origins route.Origins) {
+	for i, u := range units {
+		own := claimsOn(name, u)[0].Preflight
+		if i > 0 && own != origins {
+			return ""
+		}
+		origins = own
+	}
+	return origins
+}
+
 const sameGuardsFix = "; let their update end, or give them the same guards"
 
 func requirePassword(r *ingress.Route, secrets []passwords) {

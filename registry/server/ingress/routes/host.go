@@ -178,6 +178,7 @@ func routeOf(name route.Route, units []*routed) ingress.Route {
 	r.BesideGuard = slices.ContainsFunc(units, func(u *routed) bool { return u.hasGuardBeside(name) })
 	instances := instancesOf(name, units)
 	isChanging := isChangingVersion(instances)
+	r.Preflight = preflightOf(name, units)
 	r.Sticky = isSticky(name, units)
 	if r.Sticky || isChanging {
 		r.Service = serviceOf(units)
