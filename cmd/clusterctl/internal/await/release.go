@@ -171,6 +171,7 @@ func (w *waiter) releasing() bool { return w.release != nil && w.release.Release
 
 // observeSet takes the release's present state from its set.
 func (w *waiter) observeSet(set api.Set) error {
+	w.canRollBack = slices.ContainsFunc(set.Releases, func(r api.Release) bool { return r.State == api.ReleaseGood })
 	r := &w.release.Release
 	i := slices.IndexFunc(set.Releases, func(other api.Release) bool { return other.ID == r.ID })
 	if i < 0 {

@@ -100,6 +100,18 @@ func TestWhoGetsLiveLines(t *testing.T) {
 	}
 }
 
+func TestInterruptSaysHowToCancelARelease(t *testing.T) {
+	for earlier, want := range map[string]bool{api.ReleaseGood: true, api.ReleaseFailed: false} {
+		w := waiterOfShop(programOn(screentest.New(t, 80, 24)), "web.service")
+		if err := w.observeSet(api.Set{Releases: []api.Release{w.release.Release, {Number: 1, State: earlier}}}); err != nil {
+			t.Fatal(err)
+		}
+		if said := w.interrupted().Error(); strings.HasSuffix(said, "clusterctl rollback --set shop") != want {
+			t.Errorf("after a %s release: %s", earlier, said)
+		}
+	}
+}
+
 // An older cluster has no releases.
 func TestInterruptOfAWaitWithoutARelease(t *testing.T) {
 	screen := screentest.New(t, 80, 24)

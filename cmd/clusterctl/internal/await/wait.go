@@ -104,6 +104,7 @@ type waiter struct {
 	servesSince time.Time // since when all units have only had to settle; zero: that is not so
 	saidServing bool
 	saidSpared  bool
+	canRollBack bool // the set has a good release
 }
 
 // Update is what the watch saw: a unit, or the watch's end.
@@ -467,5 +468,14 @@ func (w *waiter) timedOut() error {
 }
 
 func (w *waiter) interrupted() error {
-	return cli.Failure(api.ExitCanceled, "%s: interrupted; the cluster continues with %s", w.verb, w.waiting())
+	return cli.Failure(api.ExitCanceled, "%s: interrupted; the cluster continues with %s%s",
+		w.verb, w.waiting(), w.cancelAdvice())
+}
+
+// cancelAdvice is empty if there is no release that a rollback would cancel.
+func (w *waiter) cancelAdvice() string {
+	if !w.canRollBack || w.release.Release.State != api.ReleaseInProgress || w.release.Release.BackTo != 0 {
+		return ""
+	}
+	return "; to cancel the release: clusterctl rollback --set " + phrase.ShellWord(w.release.Set)
 }
