@@ -109,9 +109,7 @@ func (s *service) mountBeside(at compose.Place, name string, v types.ServiceVolu
 		v.ReadOnly, v.Bind = true, nil
 		s.bind(at, "./"+bundledAs(name), v)
 	default: // a directory of the host is filled from the image only if a named volume binds it
-		if user, _, _ := strings.Cut(s.User, ":"); d.Missing && !v.ReadOnly && !slices.Contains([]string{"", "0", "root"}, user) && !slices.Contains(s.p.request.Volumes, d.Volume) {
-			s.p.warn(at, paths.Shown(name)+" does not exist, so it will belong to root, and the user "+user+" can't write to it", "before the first apply, create it here with that owner")
-		}
+		s.checkSeedOwner(at, name, v)
 		v.Volume = &types.ServiceVolumeVolume{NoCopy: !s.isFilled(v), Subpath: d.Sub}
 		s.volume(at, d.Volume, v)
 	}
