@@ -154,6 +154,7 @@ install-clusterd:
 	@ln -sf nsrun '$(DESTDIR)$(PREFIX)/bin/nsrun-full' # units that earlier releases wrote may name it
 	@for unit in cmd/clusterd/clusterd*.{service,socket}; do \
 	  sed 's|=/usr/bin/clusterd|=$(PREFIX)/bin/clusterd|' $$unit | install -m 644 /dev/stdin '$(UNITS)/'$${unit##*/}; done
+	@install -D -m 644 -t '$(DESTDIR)$(PREFIX)/share/clusterd' cmd/clusterctl-compose/x-cluster.schema.json
 	@$(NATIVE)/clusterd firewall-files '$(DESTDIR)/'
 	@for program in clusterd clusterctl; do $(NATIVE)/$$program pages '$(DESTDIR)$(PREFIX)/share'; done
 	@[ '$(PREFIX)' = /usr ] || [ -e '$(DESTDIR)/usr/bin/nsrun' ] || { install -d '$(DESTDIR)/usr/bin'; ln -s '$(PREFIX)/bin/nsrun' '$(DESTDIR)/usr/bin/nsrun'; }

@@ -55,6 +55,7 @@ archive() {
   for client in "${clients[@]}"; do install "$3/$client" "$top"; done
   install -m 644 LICENSE "$top"
   "$NATIVE/clusterctl" pages "$top/share"
+  install -D -m 644 -t "$top/share/clusterd" cmd/clusterctl-compose/x-cluster.schema.json
   cp -rl "$work/packages" "$top"
   tar -c -f "$work/result/$name.tar" -C "$work" --format=gnu --sort=name --mtime="@$SOURCE_DATE_EPOCH" \
     --owner=0 --group=0 --numeric-owner --mode=u=rwX,go=rX "$name"

@@ -91,6 +91,7 @@ func unpack(t *testing.T, archive string) string {
 	expect(t, dir, "ls -AF", "LICENSE THIRD-PARTY-LICENSES clusterctl* clusterctl-compose* packages/ share/")
 	expect(t, dir, `find . -printf '%U:%G:%y:%m\n' | sort -u`, "0:0:d:755 0:0:f:644 0:0:f:755")
 	shell(t, filepath.Dir(archive), `for package in *.deb *.rpm; do cmp "$package" "$1/packages/$package"; done`, dir)
+	shell(t, dir, "test -s share/clusterd/x-cluster.schema.json")
 	checkLicenses(t, dir, "THIRD-PARTY-LICENSES", "clusterctl*")
 	return dir
 }
@@ -105,6 +106,7 @@ func unpackServer(t *testing.T, dir, arch string) string {
 	for _, root := range []string{deb, rpm} {
 		expect(t, root, `find . -type f -printf '%U:%G:%m\n' | sort -u`, "0:0:644 0:0:755")
 	}
+	shell(t, deb, "test -s usr/share/clusterd/x-cluster.schema.json")
 	checkLicenses(t, deb, "usr/share/doc/clusterd/THIRD-PARTY-LICENSES", "usr/bin")
 	return deb
 }

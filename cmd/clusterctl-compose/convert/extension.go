@@ -13,6 +13,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl-compose/paths"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
+	unitoption "github.com/clusterd/clusterd/unit/option"
 	"github.com/clusterd/clusterd/unit/scope"
 	"github.com/clusterd/clusterd/unit/suggest"
 )
@@ -21,6 +22,19 @@ const extension = "x-cluster"
 
 // pathKeys are the keys of x-cluster that [X-Cluster] does not have.
 var pathKeys = map[string]paths.Kind{"Volumes": paths.Volume, "Files": paths.Files}
+
+// serviceKeys are the keys of x-cluster that a volume may not have.
+var serviceKeys = []string{"Instances", "Global", "Quorum", scheduleKey, publishKey}
+
+// extensionKeys describes the keys of x-cluster. The schema for editors is made from them.
+func extensionKeys() []unitoption.Spec {
+	return append([]unitoption.Spec{
+		{Name: "Volumes", Example: "./data", Help: "Paths beside the compose file that become volumes."},
+		{Name: "Files", Example: "./conf", Help: "Paths beside the compose file that travel with the units, read-only."},
+		{Name: scheduleKey, Example: "daily", Help: "Runs the service as a job at these times, in systemd's syntax."},
+		{Name: publishKey, Example: "true", Help: "Whether the routes in the service's labels are published."},
+	}, unit.OptionKeys()...)
+}
 
 // extensionOf returns the lines of the x-cluster below a key, whose values are scalars or lists of them.
 func (p *project) extensionOf(extensions types.Extensions, key ...string) (lines []line) {
@@ -33,8 +47,8 @@ func (p *project) extensionOf(extensions types.Extensions, key ...string) (lines
 			p.noEffect(p.At(slices.Concat(key[:len(key)-1], []string{other})...), "did you mean "+extension+"?")
 		}
 	}
-	names := append(slices.Collect(maps.Keys(pathKeys)), scheduleKey, publishKey)
-	for _, spec := range unit.OptionKeys() {
+	var names []string
+	for _, spec := range extensionKeys() {
 		names = append(names, spec.Name)
 	}
 	for _, written := range slices.Sorted(maps.Keys(given)) {

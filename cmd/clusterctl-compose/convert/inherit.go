@@ -23,7 +23,7 @@ func (s *service) inherit(volume string) {
 	s.mountOrder = append(s.mountOrder, volume)
 	s.inherited[volume] = s.p.extensionOf(s.p.Volumes[volume].Extensions, "volumes", volume)
 	for _, l := range s.inherited[volume] {
-		if slices.Contains([]string{"Instances", "Global", "Quorum", scheduleKey, publishKey}, l.Key) {
+		if slices.Contains(serviceKeys, l.Key) {
 			s.p.fail(l.place, "it is not for a volume", "write it in the service")
 		}
 	}

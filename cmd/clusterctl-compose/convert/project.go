@@ -47,12 +47,14 @@ func Project(ctx context.Context, r compose.Request) *compose.Project {
 	p.topLevel()
 	p.swarm = p.swarmSign()
 	p.decideOlder()
+	extended := p.KeysWith(extension)
 	p.leaveOut()
 	p.out.LeftOut = p.leftOutNames()
 	p.demands, p.disputed = demandsOf(p.Services), p.disputedVariables()
 	for _, name := range m.ServiceNames() {
 		p.services = append(p.services, p.newService(m.Services[name]))
 	}
+	p.reportUnread(extended)
 	p.indexNames()
 	p.decidePaths()
 	for _, s := range p.services {
@@ -90,9 +92,6 @@ func (p *project) topLevel() {
 	}
 	if len(p.Jobs) > 0 {
 		p.fail(p.At("jobs"), "jobs are not supported", "write a service with deploy.mode: replicated-job, or a timer unit")
-	}
-	if _, given := p.Extensions[extension]; given {
-		p.noEffect(p.At(extension), "write it in a service or a volume")
 	}
 	for _, profile := range p.request.Profiles {
 		if all := p.AllServices(); profile != "*" && !slices.Contains(all.GetProfiles(), profile) {

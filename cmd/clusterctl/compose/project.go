@@ -77,6 +77,8 @@ type Project struct {
 	Outline *Outline `json:",omitempty"`
 	// DroppedGuards are the guards of labels that a Route in x-cluster replaces by none.
 	DroppedGuards []api.DroppedGuard `json:",omitempty"`
+	// Unread are the places of each x-cluster that has no effect. Warnings has them, too.
+	Unread []Place `json:",omitempty"`
 	// Plan says what becomes of paths, labels and variables.
 	Plan []Decision
 	// Warnings and Errors begin with their place. With errors, the units must not be used.

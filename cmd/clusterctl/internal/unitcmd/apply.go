@@ -139,6 +139,9 @@ func (a *application) run(ctx context.Context, target deploy.Set, o applyOptions
 	if err := a.checkTakeover(ctx, target, o.args); err != nil {
 		return err
 	}
+	if err := a.checkUnread(ctx); err != nil {
+		return err
+	}
 	if err := a.checkKeeping(ctx); err != nil {
 		return err
 	}
