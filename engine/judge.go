@@ -126,7 +126,7 @@ func (x *index) judgeMachine(m *state.Machine, now time.Time) {
 
 func sameMachine(a, b placement.Machine) bool {
 	return a.Hostname == b.Hostname && a.State == b.State && a.Why == b.Why && a.Cordoned == b.Cordoned &&
-		a.Ingress == b.Ingress && slices.Equal(a.Addresses, b.Addresses) &&
+		a.Ingress == b.Ingress && a.ProxyPorts == b.ProxyPorts && slices.Equal(a.Addresses, b.Addresses) &&
 		a.Ignores == b.Ignores && slices.Equal(a.RunsOn, b.RunsOn) && slices.Equal(a.Ended, b.Ended) &&
 		maps.Equal(a.Links, b.Links) && slices.Equal(a.Avoids, b.Avoids) &&
 		a.ProxyDown == b.ProxyDown && a.ServesWorse == b.ServesWorse && slices.Equal(a.NoCarrier, b.NoCarrier) &&

@@ -20,6 +20,29 @@ func (i *Ingress) Matches(id MachineID, worker bool, metadata map[string]string)
 	return err == nil && !slices.ContainsFunc(required, func(r unit.Requirement) bool { return !r.Matches(metadata) })
 }
 
+// IngressPorts are the ports for HTTP and HTTPS of a proxy that listens on 127.0.0.1, behind another web
+// server. Zero: it has ports 80 and 443 of all addresses. Visitors call 80 and 443 in both cases.
+type IngressPorts [2]uint16
+
+// IsLocal reports whether the proxy stands behind another web server.
+func (p IngressPorts) IsLocal() bool { return p != IngressPorts{} }
+
+// Numbers returns the ports that the proxy has.
+func (p IngressPorts) Numbers() [2]uint16 {
+	if p.IsLocal() {
+		return p
+	}
+	return [2]uint16{80, 443}
+}
+
+// Ports returns where the proxies listen.
+func (i *Ingress) Ports() IngressPorts {
+	if ports := i.GetLocalPorts(); len(ports) == 2 {
+		return IngressPorts{uint16(ports[0]), uint16(ports[1])}
+	}
+	return IngressPorts{}
+}
+
 // KeptGuardsKey is the key of the [KeptGuards].
 const KeptGuardsKey = "cluster/kept-guards"
 

@@ -38,6 +38,7 @@ type Ingress struct {
 	AddressLink    string                 `protobuf:"bytes,290,opt,name=address_link,json=addressLink,proto3" json:"address_link,omitempty"`          // as in AddressLink=
 	AddressCommand string                 `protobuf:"bytes,291,opt,name=address_command,json=addressCommand,proto3" json:"address_command,omitempty"` // as in AddressCommand=
 	AddressSecret  string                 `protobuf:"bytes,292,opt,name=address_secret,json=addressSecret,proto3" json:"address_secret,omitempty"`    // as in AddressSecret=: a name
+	LocalPorts     []uint32               `protobuf:"varint,780,rep,packed,name=local_ports,json=localPorts,proto3" json:"local_ports,omitempty"`     // for HTTP and HTTPS on 127.0.0.1; empty: 80 and 443 of all addresses
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -154,6 +155,13 @@ func (x *Ingress) GetAddressSecret() string {
 		return x.AddressSecret
 	}
 	return ""
+}
+
+func (x *Ingress) GetLocalPorts() []uint32 {
+	if x != nil {
+		return x.LocalPorts
+	}
+	return nil
 }
 
 // Reached is kept under reached/<machine>, written by control machines while the ingress is enabled.
@@ -300,7 +308,7 @@ var File_registry_ingress_proto protoreflect.FileDescriptor
 
 const file_registry_ingress_proto_rawDesc = "" +
 	"\n" +
-	"\x16registry/ingress.proto\x12\x11clusterd.registry\"\xaa\x03\n" +
+	"\x16registry/ingress.proto\x12\x11clusterd.registry\"\xcc\x03\n" +
 	"\aIngress\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x1f\n" +
 	"\vmachine_ids\x18\x02 \x03(\tR\n" +
@@ -316,7 +324,9 @@ const file_registry_ingress_proto_rawDesc = "" +
 	"\taddresses\x18\b \x03(\tR\taddresses\x12\"\n" +
 	"\faddress_link\x18\xa2\x02 \x01(\tR\vaddressLink\x12(\n" +
 	"\x0faddress_command\x18\xa3\x02 \x01(\tR\x0eaddressCommand\x12&\n" +
-	"\x0eaddress_secret\x18\xa4\x02 \x01(\tR\raddressSecret\"s\n" +
+	"\x0eaddress_secret\x18\xa4\x02 \x01(\tR\raddressSecret\x12 \n" +
+	"\vlocal_ports\x18\x8c\x06 \x03(\rR\n" +
+	"localPorts\"s\n" +
 	"\aReached\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x1a\n" +
 	"\bendpoint\x18\x02 \x01(\tR\bendpoint\x12\x18\n" +

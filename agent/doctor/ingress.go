@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"time"
 
 	local "github.com/clusterd/clusterd/agent/ingress"
@@ -37,7 +38,8 @@ func proxy(ctx context.Context) []Finding {
 		return nil // only root may ask
 	default:
 		f.Is, f.Fix = "the proxy does not answer", "see journalctl -u 'clusterd-ingress*'"
-		for _, port := range []uint16{ingress.HTTPSPort, ingress.HTTPPort} {
+		ports := here.Ports().Numbers()
+		for _, port := range slices.Backward(ports[:]) {
 			if !exists(local.ControlSocket) && here.Listening(port) { // otherwise systemd holds it for the proxy
 				f.Is, f.Fix = fmt.Sprintf("another program listens on port %d", port), "stop it: ss -ltnp names it"
 			}

@@ -12,6 +12,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/clusterd/clusterd/agent/service"
+	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/ingress"
 )
@@ -19,7 +21,11 @@ import (
 // Local is this machine's part in the ingress, for its API. It connects to nothing yet.
 func Local() ingress.Local {
 	proxy, _ := api.Dial("unix://"+ControlSocket, nil) // the endpoint is well-formed
-	return ingress.Local{Proxy: proxy, Listening: func(port uint16) bool { return len(Listeners(0, port)) > 0 }}
+	return ingress.Local{
+		Proxy:     proxy,
+		Listening: func(port uint16) bool { return len(Listeners(0, port)) > 0 },
+		Ports:     func() registry.IngressPorts { return service.IngressLocalPorts() },
+	}
 }
 
 // Listeners returns the addresses at which a TCP port listens in the network namespace of a

@@ -20,9 +20,7 @@ func Ingress() Service {
 	return Service{Name: IngressProgram, Upgrade: Reload, Trigger: Socket, TriggerUnit: head + `Wants=clusterd-ingress.service
 
 [Socket]
-ListenStream=80
-ListenStream=443
-ListenStream=/run/clusterd-ingress.sock
+` + publicListeners + `ListenStream=/run/clusterd-ingress.sock
 BindIPv6Only=both
 Backlog=65535
 SocketMode=0600

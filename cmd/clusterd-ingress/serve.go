@@ -62,7 +62,8 @@ func serve(ctx context.Context, relay string, successor bool, stdout, stderr io.
 	if err != nil {
 		return err
 	}
-	certificates := certs.New(certs.Config{Dir: filepath.Join(stateDir, "certificates"), Client: client, Log: p.log})
+	certificates := certs.New(certs.Config{Dir: filepath.Join(stateDir, "certificates"), Client: client, Log: p.log,
+		HTTPPort: portOf(p.http), HTTPSPort: portOf(p.https)})
 	access := accesslog.New(stdout)
 	p.proxy = proxy.New(proxy.Config{StateDir: stateDir, RunDir: p.runDir, Relay: client, Certificates: certificates, Access: access, Log: p.log,
 		Backends: filepath.Join(filepath.Dir(relay), ingress.BackendsSocket),

@@ -56,3 +56,5 @@ func (s *sockets) close() {
 		s.files[i].Close()
 	}
 }
+
+func portOf(l net.Listener) int { return l.Addr().(*net.TCPAddr).Port }

@@ -67,6 +67,7 @@ func (in *Controller) apply(rest string, e registry.Event) {
 
 // describe tells placement whether a machine is an ingress machine.
 func (in *Controller) describe(m *state.Machine, to *placement.Machine) {
+	to.ProxyPorts = in.rec.Ports()
 	switch {
 	case in.rec == nil:
 	case m.Record == nil || m.Unreadable:

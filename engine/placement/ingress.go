@@ -15,8 +15,8 @@ const RuleIngress = "ingress"
 const RuleNoRoutes = "no-routes"
 
 // ingressPort returns the first port of the ingress that is among some; false: there is none.
-func ingressPort(ports []unit.Port) (unit.Port, bool) {
-	for _, number := range [...]uint16{80, 443} {
+func ingressPort(proxy registry.IngressPorts, ports []unit.Port) (unit.Port, bool) {
+	for _, number := range proxy.Numbers() {
 		reserved := unit.Port{Protocol: "tcp", Number: number, Last: number}
 		for _, p := range ports {
 			if p.Clashes(reserved) {
@@ -36,7 +36,7 @@ func (c *Cluster) sparesIngress(k *checks, u *member, m *machine) bool {
 	if !m.Ingress {
 		return true
 	}
-	p, needs := ingressPort(u.class.ports)
+	p, needs := ingressPort(m.ProxyPorts, u.class.ports)
 	return !needs || u.keepsPortsOn(m) || k.add(RuleIngress, reservation(p))
 }
 
@@ -52,7 +52,7 @@ func (u *member) keepsPortsOn(m *machine) bool {
 
 // ingressPorts names the machines that reserve one of the unit's ports.
 func (r *refusals) ingressPorts() {
-	p, needs := ingressPort(r.u.class.ports)
+	p, needs := ingressPort(r.c.proxyPorts, r.u.class.ports)
 	if !needs {
 		return
 	}

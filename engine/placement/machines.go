@@ -52,6 +52,8 @@ type Machine struct {
 	Memory   uint64       // bytes; 0: not known, and then not counted
 	CPU      uint64       // thousandths; the same
 	Tasks    uint64       // the same
+
+	ProxyPorts registry.IngressPorts // the same for all ingress machines
 }
 
 // machine is a machine with what is on it. One that has units but isn't
@@ -96,6 +98,8 @@ type table struct {
 	// masks take them in when they are next asked. A new epoch makes them all again.
 	changed []int32
 	epoch   int
+
+	proxyPorts registry.IngressPorts // of the ingress machines
 }
 
 // attribute is what machines have for one key of their metadata.
@@ -193,6 +197,9 @@ func (t *table) note(m *machine, in bool) {
 	t.passing.set(m.slot, in && m.Passing)
 	t.overlaying.set(m.slot, in && m.supports(feature.Overlays))
 	t.ingress.set(m.slot, in && m.Ingress)
+	if in && m.Ingress {
+		t.proxyPorts = m.ProxyPorts
+	}
 	if m.State != Ready {
 		s := t.unready[m.Why]
 		s.set(m.slot, in)

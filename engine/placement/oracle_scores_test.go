@@ -77,7 +77,7 @@ func (c *oracle) ports(k *checks, u *omember, m *omachine) bool {
 }
 
 func (c *oracle) reserved(k *checks, u *omember, m *omachine) bool {
-	p, needs := ingressPort(u.Ports)
+	p, needs := ingressPort(m.ProxyPorts, u.Ports)
 	return !m.Ingress || !needs || k.add(RuleIngress, reservation(p))
 }
 

@@ -124,7 +124,7 @@ func (s *search) withoutRivals() {
 	if k.needy && k.shortage.version == c.room {
 		s.without(&k.shortage.all)
 	}
-	if _, reserved := ingressPort(k.ports); reserved {
+	if _, reserved := ingressPort(c.proxyPorts, k.ports); reserved {
 		s.without(&c.ingress)
 	}
 	for _, p := range k.ports {

@@ -95,7 +95,7 @@ var (
 		"its pool keeps only 1 GiB free, so it gets no new unit or copy with this key"})
 	ImageVolumes = Define(Row{"kept VOLUME paths", 5, Everyone, nil,
 		"it empties an image's VOLUME at each restart, unless the unit mounts a volume there"})
-	Sticky = Define(Row{"sticky=yes and preflight=", 5, Control | Host | Ingress, asksSticky,
+	Sticky = Define(Row{"sticky=, preflight= and --local-ports", 5, Control | Host | Ingress, asksSticky,
 		"it gets no such unit, and its proxy answers 503 for such a route and mixes the versions of an update"})
 
 	Turns = Define(Row{"releases that take turns", 5, Control, nil,

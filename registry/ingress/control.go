@@ -10,8 +10,9 @@ import (
 
 // Local is what a machine's API needs for the calls about its own part in the ingress.
 type Local struct {
-	Proxy     *api.Client            // on the proxy's control socket; nil: the machine runs no units
-	Listening func(port uint16) bool // whether something listens on a TCP port
+	Proxy     *api.Client                  // on the proxy's control socket; nil: the machine runs no units
+	Listening func(port uint16) bool       // whether something listens on a TCP port
+	Ports     func() registry.IngressPorts // with which the proxy is installed
 }
 
 // DrainMax is how long a stop waits for the requests that an instance has under way.

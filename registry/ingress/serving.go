@@ -2,6 +2,8 @@ package ingress
 
 import (
 	"context"
+	"fmt"
+	"slices"
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
@@ -17,20 +19,19 @@ type ProxyFault string
 
 // The faults. Readers take one that they don't know for ProxySilent.
 const (
-	ProxySilent    ProxyFault = "yes" // the only value before 0.5
-	ProxyNoRoutes  ProxyFault = "no-routes"
-	HTTPPortTaken  ProxyFault = "port-80-taken"
-	HTTPSPortTaken ProxyFault = "port-443-taken"
+	ProxySilent   ProxyFault = "yes" // the only value before 0.5
+	ProxyNoRoutes ProxyFault = "no-routes"
 )
+
+// portTaken is the format of the fault of a proxy whose port another program has.
+const portTaken = "port-%d-taken"
 
 // Fault decides whether an ingress machine serves. Status, DNS records and floating addresses all
 // follow this rule.
 func (p Proxy) Fault() ProxyFault {
 	switch {
-	case len(p.Taken) > 0 && p.Taken[0] == HTTPPort:
-		return HTTPPortTaken
 	case len(p.Taken) > 0:
-		return HTTPSPortTaken
+		return ProxyFault(fmt.Sprintf(portTaken, p.Taken[0]))
 	case p.Status == nil:
 		return ProxySilent
 	case p.Status.Revision == 0:
@@ -45,33 +46,40 @@ func FaultOf(m *registry.Machine) ProxyFault { return ProxyFault(m.GetFacts()[re
 // Explain puts the fault of a machine in words. The fix follows a semicolon.
 func (f ProxyFault) Explain(host string) string {
 	seeLog := "see clusterctl shell " + host + " journalctl -u 'clusterd-ingress*'"
-	switch f {
-	case HTTPPortTaken:
-		return "another program listens on port 80; stop it: ss -ltnp names it"
-	case HTTPSPortTaken:
-		return "another program listens on port 443; stop it: ss -ltnp names it"
-	case ProxyNoRoutes:
+	var port uint16
+	if _, err := fmt.Sscanf(string(f), portTaken, &port); err == nil {
+		return fmt.Sprintf("another program listens on port %d; stop it: ss -ltnp names it", port)
+	}
+	if f == ProxyNoRoutes {
 		return "its proxy has no routes yet; if that lasts, " + seeLog
 	}
 	return "its proxy does not answer; " + seeLog
 }
 
 // Inspect asks this machine's proxy for its status, or finds out who else has its ports.
-func (l Local) Inspect(ctx context.Context) Proxy {
-	if proxy, exists := l.ask(ctx); exists {
+func (l Local) Inspect(ctx context.Context) Proxy { return l.InspectFor(ctx, l.Ports()) }
+
+// InspectFor is Inspect for the ports that the proxy is to have.
+func (l Local) InspectFor(ctx context.Context, wanted registry.IngressPorts) Proxy {
+	installed := l.Ports()
+	if proxy, exists := l.ask(ctx); exists && installed == wanted {
 		return proxy
 	}
 	var taken []uint16
-	for _, port := range []uint16{HTTPPort, HTTPSPort} {
+	for _, port := range wanted.Numbers() {
 		if l.Listening(port) {
 			taken = append(taken, port)
 		}
 	}
 	// systemd may have opened the ports for the proxy since the first call.
-	if proxy, exists := l.ask(ctx); exists {
-		return proxy
+	proxy, exists := l.ask(ctx)
+	if !exists {
+		return Proxy{Taken: taken}
 	}
-	return Proxy{Taken: taken}
+	own := l.Ports().Numbers()
+	proxy.Taken = slices.DeleteFunc(taken, func(port uint16) bool { return slices.Contains(own[:], port) })
+	proxy.Moving = installed != wanted
+	return proxy
 }
 
 // ask counts a proxy that hangs as existing, since systemd holds the ports for it.

@@ -25,6 +25,8 @@ type Settings struct {
 	ResolveInside []string `json:"resolveInside,omitzero"`
 	// Provider says how Addresses reach the machines. nil keeps the present one, too.
 	Provider *floating.Provider `json:"provider,omitempty"`
+	// LocalPorts are the two ports of [registry.IngressPorts], or none. nil keeps the present ones, too.
+	LocalPorts []uint16 `json:"localPorts,omitzero"`
 }
 
 // State is the answer of [ShowCall] and [EnableCall].
@@ -57,6 +59,7 @@ type Machine struct {
 type Proxy struct {
 	Status *Status  `json:"status,omitempty"` // nil: no proxy answers
 	Taken  []uint16 `json:"taken,omitempty"`  // the ports of the ingress that another program listens on
+	Moving bool     `json:"moving,omitempty"` // it still has other ports than those in the call
 }
 
 // The calls that enable the ingress, and describe it.
@@ -70,6 +73,7 @@ var (
 	// ShowCall asks the proxies only with probe=yes.
 	ShowCall = api.Call[api.None, State]{Method: "GET", Path: "/ingress", Query: "probe", Allow: api.ForViewers,
 		Summary: "The settings and the machines of the ingress"}
-	LocalProxyCall = api.Call[api.None, Proxy]{Method: "GET", Path: "/local/ingress", Allow: api.ForViewers | api.ForControl, Scope: api.EachMachine,
+	LocalProxyCall = api.Call[api.None, Proxy]{Method: "GET", Path: "/local/ingress", Query: "ports",
+		Allow: api.ForViewers | api.ForControl, Scope: api.EachMachine,
 		Summary: "This machine's proxy, or what has its ports"}
 )

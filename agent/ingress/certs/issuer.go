@@ -40,8 +40,9 @@ func newIssuer(m *Manager, settings ingress.ACME) *issuer {
 		// certmagic asks on the terminal if the address is empty, but trims it afterwards.
 		Email: cmp.Or(settings.Email, " "),
 		// certmagic tries to listen for challenges, and leaves them to us when it finds the ports served.
-		ListenHost:  "127.0.0.1",
-		AltHTTPPort: cmp.Or(m.config.httpPort, ingress.HTTPPort), AltTLSALPNPort: cmp.Or(m.config.httpsPort, ingress.HTTPSPort),
+		ListenHost:     "127.0.0.1",
+		AltHTTPPort:    cmp.Or(m.config.HTTPPort, ingress.HTTPPort),
+		AltTLSALPNPort: cmp.Or(m.config.HTTPSPort, ingress.HTTPSPort),
 	}
 	if settings.Roots != "" {
 		template.TrustedRoots = x509.NewCertPool()

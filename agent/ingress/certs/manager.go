@@ -22,7 +22,7 @@ type Config struct {
 	Log    *slog.Logger // nil: the default logger
 
 	// The ports on which this process answers challenges; zero: those of the ingress.
-	httpPort, httpsPort int
+	HTTPPort, HTTPSPort int
 	recheck             time.Duration // zero: recheckTime
 }
 

@@ -66,7 +66,7 @@ func (r *rig) must(err error) {
 }
 
 func (r *rig) Cached() *status.Snapshot {
-	return &status.Snapshot{View: r.copy.View(), Now: time.Now().Add(time.Duration(r.ahead.Load()))}
+	return status.New(r.copy.View(), nil, status.Health{}, time.Now().Add(time.Duration(r.ahead.Load())))
 }
 
 func (r *rig) Fresh(ctx context.Context) (*status.Snapshot, error) {
@@ -162,7 +162,7 @@ func (r *rig) proxy(dir string, prepare ...func(*proxy)) *proxy {
 	r.put(registry.MachineKey(id), &registry.Machine{Software: "v1", IngressSoftware: "v1"})
 	r.put(registry.AliveKey(id), &registry.Alive{})
 	p.Manager = New(Config{Dir: dir, Client: r.relay(string(id), p), Log: slog.New(slog.NewTextHandler(r.Output(), &slog.HandlerOptions{Level: slog.LevelWarn})),
-		httpPort: portOf(r.plain.Listener), httpsPort: portOf(r.safe.Listener)})
+		HTTPPort: portOf(r.plain.Listener), HTTPSPort: portOf(r.safe.Listener)})
 	for _, f := range prepare {
 		f(p)
 	}

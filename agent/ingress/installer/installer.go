@@ -34,7 +34,7 @@ type Config struct {
 	File    string                                           // exists while the machine has the proxy, and outlasts a reboot
 	RunDir  string                                           // outlasts a restart of clusterd, but no reboot
 	State   string                                           // the proxy's state directory
-	Install func() error                                     // starts the proxy's units; it may be called again
+	Install func(registry.IngressPorts) error                // starts the proxy's units; it may be called again
 	Remove  func() error                                     // stops and removes them, with the proxy's state
 	Relay   func(context.Context) error                      // serves the proxy's calls until the context ends
 	Restore func(context.Context, ingress.SavedChange) error // makes ingress.RestoreCall
@@ -165,6 +165,7 @@ func (i *Installer) reconcile(ctx context.Context, wanted selection, isStray boo
 		if err := atomicfile.WriteSync(filepath.Dir(i.File), i.File, data); err != nil {
 			return fmt.Errorf("install the proxy: %w", err)
 		}
+		i.running = i.running && wanted.Ports == i.saved.Ports
 		i.saved, i.present = wanted, true
 	}
 	if i.endRelay == nil {
@@ -173,7 +174,7 @@ func (i *Installer) reconcile(ctx context.Context, wanted selection, isStray boo
 	if i.running {
 		return nil
 	}
-	if err := i.Install(); err != nil {
+	if err := i.Install(wanted.Ports); err != nil {
 		return fmt.Errorf("install the proxy: %w", err)
 	}
 	i.running = true

@@ -47,8 +47,13 @@ func (m *machine) boot(connected bool) {
 	log := slog.New(slog.NewTextHandler(&m.log, nil))
 	i := New(Config{
 		Cluster: m.cluster, Machine: "m1", File: m.file, State: m.file + ".state", Log: log,
-		Install: func() error { return m.do("install") },
-		Remove:  func() error { return m.do("remove") },
+		Install: func(ports registry.IngressPorts) error {
+			if ports.IsLocal() {
+				return m.do("local")
+			}
+			return m.do("install")
+		},
+		Remove: func() error { return m.do("remove") },
 		Restore: func(ctx context.Context, saved ingress.SavedChange) error {
 			if err := m.do("hand-back"); err != nil {
 				return err
@@ -86,6 +91,8 @@ func (m *machine) step(name string) {
 	switch name {
 	case "enable":
 		m.put(registry.IngressKey, &registry.Ingress{})
+	case "local":
+		m.put(registry.IngressKey, &registry.Ingress{LocalPorts: []uint32{7080, 7443}})
 	case "sealed":
 		m.put(registry.IngressChangeKey, &registry.IngressChange{Epoch: 5, Sealed: []byte("settings")})
 	case "disabled-since":
@@ -147,6 +154,8 @@ func TestInstaller(t *testing.T) {
 		{"enable elsewhere enable", "install remove install", 0},
 		{"enable boot-alone", "install install", 0},
 		{"enable boot-alone disable boot", "install install install remove", 0},
+		{"enable local local enable", "install local install", 0},
+		{"enable local boot-alone", "install local local", 0},
 		{"on-edges edge core", "install remove", 0},
 		{"edge enable on-edges unregistered core", "install", 0},
 		{"enable wiped disable", "install", 0},

@@ -15,6 +15,8 @@ type selection struct {
 	Epoch    uint64            `json:"epoch"`
 	Revision registry.Revision `json:"revision"`
 	Change   savedChange       `json:"change,omitempty"` // the latest that the machine has seen
+
+	Ports registry.IngressPorts `json:"ports,omitzero"`
 }
 
 // sighting is what one look at the registry shows.
@@ -27,8 +29,9 @@ type sighting struct {
 
 // after returns the selection that follows a sighting. lost says that a restore has lost it.
 func (held selection) after(s sighting) (next selection, lost bool) {
+	isSame := s.selected && s.at.Ports == held.Ports
 	switch {
-	case s.at.Epoch < held.Epoch, s.at.Epoch == held.Epoch && (s.selected || s.at.Revision < held.Revision):
+	case s.at.Epoch < held.Epoch, s.at.Epoch == held.Epoch && (isSame || s.at.Revision < held.Revision):
 		return held, false
 	case s.selected:
 		return s.at, false
@@ -121,8 +124,9 @@ func (i *Installer) look(cluster, own *registry.Copy) (needsOwn bool) {
 	i.health.setNeeded(settings.Matches(i.Machine, i.Worker, metadata))
 	change := ingress.LastChange(view)
 	set := record.Modified > id.Modified || change.GetEpoch() == now.Epoch
+	at := selection{Cluster: now.ID, Epoch: now.Epoch, Revision: view.Revision(), Ports: settings.Ports()}
 	// This program has the ingress, whatever its machine's record says so far.
-	i.sight(sighting{selection{Cluster: now.ID, Epoch: now.Epoch, Revision: view.Revision()}, settings.Matches(i.Machine, i.Worker, metadata), set, change})
+	i.sight(sighting{at, settings.Matches(i.Machine, i.Worker, metadata), set, change})
 	return needsOwn
 }
 

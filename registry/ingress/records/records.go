@@ -99,7 +99,7 @@ func For(state ingress.State, hosts []string) List {
 			private = append(private, r.Address.String())
 		}
 	}
-	if len(state.Settings.TrustedProxies) > 0 {
+	if len(state.Settings.TrustedProxies) > 0 && len(state.Settings.LocalPorts) == 0 {
 		list.Warnings = append(list.Warnings, "if visitors come through the trusted proxy, point the records at it, and give it these addresses")
 	} else if len(private) > 0 && IsPublicAuthority(state.Settings.ACME.Directory) {
 		list.Warnings = append(list.Warnings, "a public ACME server can't reach the private address "+phrase.SomeOf(private)+

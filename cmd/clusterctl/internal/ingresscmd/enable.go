@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -31,7 +32,7 @@ func directoryOf(name string) string {
 
 // enableFlags are the settings as they were typed.
 type enableFlags struct {
-	resolveInside                   []string
+	resolveInside, localPorts       []string
 	machines, acme, email, acmeRoot string
 	addresses, trustedProxies       []string
 	provider                        floating.Provider
@@ -66,6 +67,7 @@ one, such as --address=, clears it.`,
 	flags.StringVar(&typed.provider.Command, "address-command", "", "program on the machines that tells the hosting provider where an address is; it runs as root")
 	flags.StringVar(&typed.provider.Secret, "address-secret", "", "name of the secret that this program gets, such as the provider's token")
 	flags.StringSliceVar(&typed.trustedProxies, "trusted-proxy", nil, "address or network of a proxy in front, whose forwarding headers count; may be repeated")
+	flags.StringSliceVar(&typed.localPorts, "local-ports", nil, "HTTP and HTTPS ports on 127.0.0.1, such as 7080,7443, for a web server in front that keeps ports 80 and 443")
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, _ []string) error {
 		state, err := ingress.ShowCall.Do(cmd.Context(), client, api.None{})
 		if err == nil {
@@ -88,6 +90,9 @@ one, such as --address=, clears it.`,
 		}
 		if !typed.provider.IsZero() && state.Settings.Provider == nil {
 			return api.OlderClusterd.Errorf("ingress enable: the control machine has an older clusterd, which ignored the link and the command of the address; upgrade it")
+		}
+		if len(typed.localPorts) > 0 && len(state.Settings.LocalPorts) == 0 {
+			return api.OlderClusterd.Errorf("ingress enable: the control machine has an older clusterd, which ignored --local-ports; upgrade it")
 		}
 		adviseRecords(cmd.Context(), p, client, state)
 		if warnings, started := awaitStart(cmd.Context(), client); !started {
@@ -160,6 +165,12 @@ func (f enableFlags) applyTo(s *ingress.Settings, given *pflag.FlagSet) (err err
 			return err
 		}
 	}
+	if given.Changed("local-ports") {
+		s.LocalPorts, err = parsePorts(f.localPorts)
+		if err != nil {
+			return err
+		}
+	}
 	s.Provider = f.changedProvider(s.Provider, given)
 	if given.Changed("trusted-proxy") {
 		s.TrustedProxies, err = parseAll("trusted-proxy", f.trustedProxies, parseNetwork)
@@ -180,6 +191,19 @@ func (f enableFlags) changedProvider(was *floating.Provider, given *pflag.FlagSe
 		next.Secret, changed = f.provider.Secret, next
 	}
 	return changed
+}
+
+// parsePorts never returns nil, which would keep the present ports.
+func parsePorts(texts []string) ([]uint16, error) {
+	ports := []uint16{}
+	for _, text := range texts {
+		port, err := strconv.ParseUint(text, 10, 16)
+		if err != nil {
+			return ports, cli.UsageError("--local-ports: %q is not a port; write two, as in 7080,7443", text)
+		}
+		ports = append(ports, uint16(port))
+	}
+	return ports, nil
 }
 
 func readRoots(path string) (string, error) {

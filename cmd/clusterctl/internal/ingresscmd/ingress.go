@@ -97,6 +97,7 @@ func machineColumns(bool) []output.Column[ingress.Machine] {
 
 func printSettings(w io.Writer, s ingress.Settings) {
 	list := func(all []netip.Prefix) string { return strings.Join(output.Map(all, netip.Prefix.String), ", ") }
+	local := func(port uint16) string { return fmt.Sprint("127.0.0.1:", port) }
 	provider := cmp.Or(s.Provider, &floating.Provider{})
 	for _, line := range [][2]string{
 		{"Certificates", cmp.Or(s.ACME.Directory, "the cluster's own authority; clusterctl ingress ca prints its root")},
@@ -107,6 +108,7 @@ func printSettings(w io.Writer, s ingress.Settings) {
 		{"Address link", provider.Link},
 		{"Address command", provider.Command},
 		{"Address secret", provider.Secret},
+		{"Local ports", strings.Join(output.Map(s.LocalPorts, local), ", ")},
 		{"Trusted proxies", list(s.TrustedProxies)},
 	} {
 		if line[1] != "" {

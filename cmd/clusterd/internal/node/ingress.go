@@ -80,7 +80,7 @@ func (d *daemon) faults() map[string]string {
 	return facts
 }
 
-func (d *daemon) installProxy() error {
+func (d *daemon) installProxy(ports registry.IngressPorts) error {
 	self, err := os.Executable()
 	if err == nil {
 		err = d.prepareIngressDir()
@@ -88,7 +88,8 @@ func (d *daemon) installProxy() error {
 	if err != nil {
 		return err
 	}
-	return service.Ingress().Ensure(service.Options{Program: filepath.Join(filepath.Dir(self), service.IngressProgram)})
+	program := filepath.Join(filepath.Dir(self), service.IngressProgram)
+	return service.EnsureIngress(service.Options{Program: program}, ports)
 }
 
 func (d *daemon) prepareIngressDir() error {

@@ -40,10 +40,7 @@ func Routes(e *handler.Env, w *handler.Writer, remote *handler.Remote, apply App
 		handler.Action(ingress.DisableCall, h.disable),
 		handler.Action(ingress.RestoreCall, h.restore),
 		handler.JSON(ingress.ShowCall, h.show),
-		handler.JSON(ingress.LocalProxyCall, func(r *handler.Request, _ api.None) (*ingress.Proxy, error) {
-			proxy, err := h.proxyHere(r.Context())
-			return &proxy, err
-		}),
+		handler.JSON(ingress.LocalProxyCall, h.localProxy),
 	}
 }
 
@@ -67,10 +64,10 @@ func (h handlers) enable(r *handler.Request, s ingress.Settings) (*ingress.State
 	if unable := unableToHold(p, state); len(unable) == len(state.Machines) {
 		return nil, api.BadRequest("no ingress machine can have the floating address: %s; upgrade them, or name a link that ip address shows there", some(unable))
 	}
-	if err := checkHolder(before, state); err != nil {
+	if err := cmp.Or(checkHolder(before, state), requireLocalPorts(p, state)); err != nil {
 		return nil, err
 	}
-	unasked, err := h.checkPorts(r.Context(), p, state.Machines)
+	unasked, err := h.checkPorts(r.Context(), p, state.Machines, next.Ports())
 	if err != nil {
 		return nil, err
 	}
@@ -102,11 +99,13 @@ func (h handlers) disable(r *handler.Request, _ api.None) error {
 
 // checkPorts refuses the machines on which a unit or a program has a port of the ingress. It
 // returns a warning for those that could not be asked.
-func (h handlers) checkPorts(ctx context.Context, p *status.Snapshot, machines []ingress.Machine) (warnings []string, err error) {
+func (h handlers) checkPorts(
+	ctx context.Context, p *status.Snapshot, machines []ingress.Machine, ports registry.IngressPorts,
+) (warnings []string, err error) {
 	var taken, unasked []string
-	for i, answer := range h.ask(ctx, p, machines) {
+	for i, answer := range h.askFor(ctx, p, machines, ports) {
 		m := machines[i]
-		if name, port, has := unitWithPort(p, m.Machine); has {
+		if name, port, has := unitWithPort(p, m.Machine, ports); has {
 			taken = append(taken, fmt.Sprintf("%s has port %d on %s", name, port, m.Hostname))
 		} else if len(answer.Taken) > 0 {
 			taken = append(taken, fmt.Sprintf("a program listens on port %d of %s", answer.Taken[0], m.Hostname))
@@ -115,7 +114,8 @@ func (h handlers) checkPorts(ctx context.Context, p *status.Snapshot, machines [
 		}
 	}
 	if len(taken) > 0 {
-		return nil, api.Conflict("%s; free ports %d and %d there, or choose other machines with --machines", some(taken), ingress.HTTPPort, ingress.HTTPSPort)
+		return nil, api.Conflict("%s; free ports %d and %d there, or choose other machines with --machines, or other ports with --local-ports",
+			some(taken), ports.Numbers()[0], ports.Numbers()[1])
 	}
 	if len(unasked) > 0 {
 		warnings = []string{"the ports were not checked on machines that gave no answer: " + some(unasked) + "; see clusterctl ingress show when they are back"}
@@ -124,11 +124,11 @@ func (h handlers) checkPorts(ctx context.Context, p *status.Snapshot, machines [
 }
 
 // unitWithPort finds a unit on a machine that has a port of the ingress.
-func unitWithPort(p *status.Snapshot, m registry.MachineID) (unit.Name, uint16, bool) {
+func unitWithPort(p *status.Snapshot, m registry.MachineID, wanted registry.IngressPorts) (unit.Name, uint16, bool) {
 	for _, name := range p.On(m) {
 		file := registry.Lookup[registry.Assignment](p.View, registry.AssignmentKey(m, name)).GetFile()
 		ports := p.Files.About(p.View, unit.Hash(file), name).Ports()
-		for _, port := range []uint16{ingress.HTTPPort, ingress.HTTPSPort} {
+		for _, port := range wanted.Numbers() {
 			if slices.ContainsFunc(ports, unit.Port{Protocol: "tcp", Number: port, Last: port}.Clashes) {
 				return name, port, true
 			}

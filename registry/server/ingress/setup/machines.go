@@ -25,6 +25,7 @@ const askWait = 5 * time.Second
 func describe(p *status.Snapshot, r *registry.Ingress) *ingress.State {
 	state := &ingress.State{Enabled: r != nil, Settings: settingsOf(r), Machines: []ingress.Machine{}, Holder: holderOf(p, r), Stale: p.Stale}
 	if r == nil {
+		state.Warnings = append(state.Warnings, untrustedFront(state.Settings)...)
 		return state
 	}
 	var older, workers []string
@@ -68,7 +69,8 @@ func (h handlers) show(r *handler.Request, _ api.None) (*ingress.State, error) {
 		if p.Machine(asked[i].Machine).Reachable() { // otherwise its state says all
 			asked[i].Problem = answer.problem(asked[i].Hostname)
 			asked[i].Serving = asked[i].Problem == ""
-			asked[i].Starting = answer.err == nil && len(answer.Taken) == 0 && (answer.Status == nil || answer.Status.Revision == 0)
+			isNew := answer.Status == nil || answer.Status.Revision == 0 || answer.Moving
+			asked[i].Starting = answer.err == nil && len(answer.Taken) == 0 && isNew
 		}
 		if answer.err == nil {
 			asked[i].Down = answer.Fault() != ""
@@ -93,6 +95,8 @@ func (a answer) problem(host string) string {
 		return fmt.Sprintf("it gave no answer: %v; see clusterctl status %s", a.err, host)
 	case a.Fault() != "":
 		return a.Fault().Explain(host)
+	case a.Moving:
+		return "its proxy still has its earlier ports; if that lasts, see clusterctl doctor"
 	case a.Status.Silent > ingress.SilenceMax:
 		return "its proxy hears no control machine, and serves the routes that it last knew; see clusterctl doctor"
 	case a.Status.Unsaved != "" && a.Status.SavedIsStale:
@@ -105,6 +109,17 @@ func (a answer) problem(host string) string {
 
 // ask asks machines about their proxies, side by side.
 func (h handlers) ask(ctx context.Context, p *status.Snapshot, machines []ingress.Machine) []answer {
+	return h.askFor(ctx, p, machines, recordOf(p).Ports())
+}
+
+// askFor is ask for the ports that the proxies are to have.
+func (h handlers) askFor(
+	ctx context.Context, p *status.Snapshot, machines []ingress.Machine, ports registry.IngressPorts,
+) []answer {
+	call := ingress.LocalProxyCall
+	if ports.IsLocal() {
+		call = call.With("ports", fmt.Sprintf(portsQuery, ports[0], ports[1]))
+	}
 	ctx, cancel := context.WithTimeout(ctx, askWait)
 	defer cancel()
 	answers := make([]answer, len(machines))
@@ -118,9 +133,9 @@ func (h handlers) ask(ctx context.Context, p *status.Snapshot, machines []ingres
 		asking.Go(func() error {
 			switch a := &answers[i]; {
 			case m.Machine == h.Machine:
-				a.Proxy, a.err = h.proxyHere(ctx)
+				a.Proxy, a.err = h.proxyHere(ctx, ports)
 			case err == nil:
-				a.Proxy, a.err = ingress.LocalProxyCall.Do(ctx, client, api.None{})
+				a.Proxy, a.err = call.Do(ctx, client, api.None{})
 			default:
 				a.err = err
 			}
@@ -131,9 +146,9 @@ func (h handlers) ask(ctx context.Context, p *status.Snapshot, machines []ingres
 	return answers
 }
 
-func (h handlers) proxyHere(ctx context.Context) (out ingress.Proxy, err error) {
+func (h handlers) proxyHere(ctx context.Context, ports registry.IngressPorts) (out ingress.Proxy, err error) {
 	if h.local.Proxy == nil {
 		return out, handler.RunsNothing()
 	}
-	return h.local.Inspect(ctx), nil
+	return h.local.InspectFor(ctx, ports), nil
 }

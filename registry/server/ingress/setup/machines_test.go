@@ -9,6 +9,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/ingress"
 )
@@ -35,7 +36,9 @@ func TestProxyHere(t *testing.T) {
 				}
 				return true
 			}
-			got, err := handlers{local: ingress.Local{Proxy: client, Listening: listening}}.proxyHere(t.Context())
+			ports := func() registry.IngressPorts { return registry.IngressPorts{} }
+			local := ingress.Local{Proxy: client, Listening: listening, Ports: ports}
+			got, err := handlers{local: local}.proxyHere(t.Context(), ports())
 			if err != nil || (got.Status != nil) != c.starts || !slices.Equal(got.Taken, c.taken) {
 				t.Errorf("got %+v, %v; want the taken ports %v", got, err, c.taken)
 			}

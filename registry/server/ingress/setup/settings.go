@@ -56,6 +56,9 @@ func setRecord(r *registry.Ingress, p *status.Snapshot, s ingress.Settings) erro
 		}
 		r.Addresses = appendNew(r.Addresses, address.String())
 	}
+	if err := setLocalPorts(r, s.LocalPorts); err != nil {
+		return err
+	}
 	if err := setProvider(r, p, s.Provider); err != nil {
 		return err
 	}
@@ -113,6 +116,7 @@ func settingsOf(r *registry.Ingress) ingress.Settings {
 		Machines: r.GetMachineIds(), Metadata: r.GetMetadata(), ResolveInside: r.GetResolveInside(),
 		ACME:           ingress.ACME{Directory: r.GetAcmeDirectory(), Email: r.GetAcmeEmail(), Roots: r.GetAcmeRoots()},
 		TrustedProxies: prefixes(r.GetTrustedProxies()), Addresses: prefixes(r.GetAddresses()), Provider: providerOf(r),
+		LocalPorts: localPortsOf(r),
 	}
 }
 
