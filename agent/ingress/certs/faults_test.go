@@ -159,7 +159,7 @@ func TestRefusalNamesBothChallengesAndTheDeadRecord(t *testing.T) {
 	r.route(settings, shop)
 	r.eventually("the order has failed", func() bool { return p.Problems()[shop] != "" })
 	problem := p.Problems()[shop]
-	record := "called is dead, so remove the DNS record " + string(shop) + " A 127.0.0.23;"
+	record := "called is silent, so remove the DNS record " + string(shop) + " A 127.0.0.23;"
 	for _, want := range []string{"HTTP-01: ", "TLS-ALPN-01: ", "DNS record", record} {
 		if strings.Count(problem, want) != 1 {
 			t.Errorf("want %q once in: %s", want, problem)

@@ -135,7 +135,7 @@ func failureOf(err error, challenges, directory string, now time.Time) ingress.O
 	case acme.ProblemTypeRejectedIdentifier:
 		o.Problem += "; for a private name, add certificate=cluster to its Route="
 	case acme.ProblemTypeConnection, acme.ProblemTypeDNS, acme.ProblemTypeUnauthorized, acme.ProblemTypeTLS, acme.ProblemTypeIncorrectResponse:
-		o.Problem += "; all addresses of the name must lead to port 80 or 443 of an ingress machine; behind a CDN, see clusterctl help cdn"
+		o.Problem += "; all addresses of the name must lead to port 80 or 443 of an ingress machine, or to a CDN that is named with --trusted-proxy"
 	}
 	return o
 }
