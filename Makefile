@@ -142,6 +142,7 @@ bin/cosign:
 # comes only where there is none.
 install: UNITS = $(DESTDIR)$(PREFIX)/lib/systemd/system
 install: $(if $(wildcard $(BIN)/clusterd),,build) install-clusterd install-docker ## install what was built, or build it first: programs, units for systemd, manual pages, completions; restart our services (root; DESTDIR=, PREFIX=)
+	@install -D -m 644 -t '$(DESTDIR)/etc/needrestart/conf.d' cmd/package/needrestart/clusterd.conf
 	@[ -n '$(DESTDIR)' ] || PREFIX='$(PREFIX)' cmd/package/installed.sh
 
 # Units name nsrun as /usr/bin/nsrun, so that any machine can run them.

@@ -27,6 +27,10 @@ contents:
     type: config|noreplace
     expand: true
     file_info: {mode: 0644}
+  - src: cmd/package/needrestart/clusterd.conf
+    dst: /etc/needrestart/conf.d/clusterd.conf
+    type: config|noreplace # it outlasts a removal by dpkg, as the units do
+    file_info: {mode: 0644}
   - src: cmd/package/cleanup.sh
     dst: /usr/lib/clusterd/cleanup
     file_info: {mode: 0755}
