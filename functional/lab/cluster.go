@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent/service"
+	"github.com/clusterd/clusterd/cmd/package/needrestart"
 )
 
 // clusterUnit is clusterd's own unit, as the machines have it.
@@ -65,6 +66,9 @@ func (p places) installClusterd(bin, config string) error {
 		return err
 	}
 	if err := os.Symlink("../"+clusterUnit, filepath.Join(wants, clusterUnit)); err != nil {
+		return err
+	}
+	if err := putFile(filepath.Join(p.layer(), needrestart.Path), needrestart.Config, 0o644); err != nil {
 		return err
 	}
 	if config == "" {

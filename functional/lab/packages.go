@@ -1,10 +1,13 @@
 package lab
 
 import (
+	"bytes"
+	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -12,6 +15,30 @@ import (
 
 // packageCache keeps unpacked packages from one lab to the next.
 const packageCache = "/var/cache/clusterd-lab"
+
+// Unpack gives a running machine the files of Debian packages, and of the dependencies that its
+// system lacks. No script of a package runs, and the host gets nothing but a cache.
+func (l *Lab) Unpack(ctx context.Context, machine string, packages ...string) error {
+	r, err := l.readRecord(machine)
+	if err != nil {
+		return err
+	}
+	layer, err := packageLayer(r.Root, packages)
+	if err != nil {
+		return err
+	}
+	archive, err := exec.CommandContext(ctx, "tar", "-c", "-C", layer, ".").Output()
+	if err != nil {
+		return fmt.Errorf("read %s: %w", layer, err)
+	}
+	var said bytes.Buffer
+	extract := []string{"tar", "-x", "-C", "/", "--keep-directory-symlink", "--skip-old-files"}
+	code, err := l.shell(ctx, r, extract, bytes.NewReader(archive), &said, &said)
+	if err == nil && code != 0 {
+		return fmt.Errorf("unpack %s on %s: exit code %d: %s", packages[0], machine, code, &said)
+	}
+	return err
+}
 
 // packageLayer returns a directory with the files of Debian packages, and of the dependencies
 // that the system in root lacks. Nothing is installed, and no script of a package runs.

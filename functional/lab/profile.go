@@ -17,7 +17,7 @@ type Profile string
 
 // The profiles.
 const (
-	// UFW has ufw, which denies by default, systemd-resolved and systemd-networkd.
+	// UFW has ufw, which denies by default, systemd-resolved, systemd-networkd and needrestart.
 	UFW Profile = "ufw"
 	// Nftables has nftables.service, with input and forward chains that drop by default.
 	Nftables Profile = "nftables"
@@ -53,7 +53,7 @@ func profiles() map[Profile]neighbours {
 	services := firewall.Services()
 	return map[Profile]neighbours{
 		UFW: {
-			packages:    []string{"ufw", "systemd-resolved"},
+			packages:    []string{"ufw", "systemd-resolved", "needrestart"},
 			argument:    firewall.UFWCommand(services...),
 			linkFile:    "run/systemd/network/10-eth0.network",
 			linkText:    "[Match]\nName=eth0\n[Network]\nAddress=%s\nIPv6AcceptRA=no\nIPv6DuplicateAddressDetection=0\n",

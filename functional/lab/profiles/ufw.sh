@@ -7,3 +7,6 @@ sed -i 's/^ENABLED=.*/ENABLED=yes/' /etc/ufw/ufw.conf
 printf '[Resolve]\nFallbackDNS=\n' >/etc/systemd/resolved.conf # the default names public servers
 ln -sf ../run/systemd/resolve/stub-resolv.conf /etc/resolv.conf
 systemctl --quiet enable --now ufw systemd-networkd systemd-resolved
+
+# As on Ubuntu, needrestart does not ask.
+echo '$nrconf{restart} = "a";' >/etc/needrestart/conf.d/automatic.conf

@@ -88,7 +88,7 @@ func (l *labProgram) up() *cobra.Command {
 		Short: "Boot a lab",
 		Long: `Boot a lab. With --profile, its machines are ordinary servers:
 
-  ufw        ufw that denies by default, systemd-resolved and systemd-networkd
+  ufw        ufw that denies by default, systemd-resolved, systemd-networkd and needrestart
   nftables   nftables.service with input and forward chains that drop by default
   firewalld  firewalld, NetworkManager, and a disk with XFS (8G without --disk)
   docker     dockerd, with a container that publishes port ` + lab.DockerPort + `
