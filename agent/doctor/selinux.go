@@ -46,8 +46,8 @@ func labelled(enforcing bool, labels map[string]string) []Finding {
 	wrong := Doubt
 	if enforcing {
 		wrong = Bad
-		found[0] = Finding{About: "SELinux", Grade: Doubt, Is: "enforcing: clusterd has no policy of its own, and containers get no labels, also with :z and :Z",
-			Fix: "if a unit is denied something, see: ausearch -m avc -ts recent"}
+		found[0] = Finding{About: "SELinux", Grade: Doubt, Is: "enforcing, which is untested: clusterd has no policy of its own, and containers get no labels, also with :z and :Z",
+			Fix: "to see all denials, also those that the policy hides: semodule -DB, repeat what failed, ausearch -m avc,user_avc -ts recent, and then semodule -B"}
 	}
 	for _, path := range slices.Sorted(maps.Keys(labels)) {
 		kind := "none"

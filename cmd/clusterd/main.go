@@ -17,6 +17,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/exitcause"
 	"github.com/clusterd/clusterd/agent/image"
+	"github.com/clusterd/clusterd/agent/systemd/relay"
 	"github.com/clusterd/clusterd/agent/systemd/verbatim"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/config"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/identity"
@@ -34,6 +35,7 @@ func (e usageError) Unwrap() error { return e.error }
 
 func main() {
 	runtime.MemProfileRate = 0 // nothing reads the profile; etcd only links the package that could
+	relay.Main()
 	os.Exit(run(os.Args[1:], os.Stdout, os.Stderr))
 }
 

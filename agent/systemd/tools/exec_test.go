@@ -17,12 +17,20 @@ import (
 	"github.com/clusterd/clusterd/registry/calls"
 )
 
-// runsSomethingElse stands for systemd-run. Its program ends at once, and leaves another one
+// startsService stands for systemd-run.
+const startsService = `#!/bin/sh
+exec >/dev/null 2>&1
+while [ "$1" != -- ]; do
+	case $1 in --property=TTYPath=*) exec >"${1#*TTYPath=}" ;; esac
+	shift
+done
+shift
+"$@" &
+`
+
+// runsSomethingElse stands for nsrun. It ends at once, and leaves another program
 // running with its output open.
 const runsSomethingElse = `#!/bin/sh
-for arg; do
-	case $arg in --property=TTYPath=*) exec >"${arg#*TTYPath=}" ;; esac
-done
 seq 10000
 sleep 60 &
 echo $! >"$(dirname "$0")/left"
@@ -35,8 +43,11 @@ func TestASlowClientGetsAllOutput(t *testing.T) {
 	for name, e := range map[string]api.Exec{"pipe": {Argv: []string{"x"}}, "terminal": {Argv: []string{"x"}, TTY: true}} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
-			if err := os.WriteFile(filepath.Join(dir, "systemd-run"), []byte(runsSomethingElse), 0o755); err != nil {
-				t.Fatal(err)
+			fakes := map[string]string{"systemd-run": startsService, "nsrun": runsSomethingElse, "systemctl": "#!/bin/sh"}
+			for name, script := range fakes {
+				if err := os.WriteFile(filepath.Join(dir, name), []byte(script), 0o755); err != nil {
+					t.Fatal(err)
+				}
 			}
 			t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
 			ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
@@ -46,7 +57,7 @@ func TestASlowClientGetsAllOutput(t *testing.T) {
 			go func() {
 				defer there.Close()
 				s := calls.NewSession(there, nil)
-				exit, err := New(Config{Log: slog.New(slog.DiscardHandler)}).Exec(ctx, "web.service", e, s)
+				exit, err := New(Config{Nsrun: "nsrun", Log: slog.New(slog.DiscardHandler)}).Exec(ctx, "web.service", e, s)
 				_ = s.SendJSON(api.FrameEnd, api.ExecEnd{Exit: exit})
 				ran <- err
 			}()

@@ -6,11 +6,12 @@ import (
 	"crypto/rand"
 	"io"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/clusterd/clusterd/agent/systemd/verbatim"
+	"github.com/clusterd/clusterd/agent/systemd/relay"
 	"github.com/clusterd/clusterd/registry/backoff"
 )
 
@@ -27,18 +28,18 @@ type Service struct {
 }
 
 // Command returns a command that runs argv, byte for byte, in a new service, and ends with its exit
-// code. The service is stopped when ctx ends.
+// code. The service is stopped when ctx ends. The calling program must begin with [relay.Main].
 func (s Service) Command(ctx context.Context, argv ...string) *exec.Cmd {
 	name := s.Prefix + strings.ToLower(rand.Text()[:12]) + ".service"
-	flags := []string{"--quiet", "--collect", "--wait", "--service-type=exec", "--unit=" + name,
-		"--description=" + strings.ReplaceAll(s.Description, "%", "%%")}
-	if !s.NoPipe {
-		flags = append(flags, "--pipe")
+	literal := strings.NewReplacer("%", "%%").Replace
+	flags := []string{"--description=" + literal(s.Description)}
+	if s.NoPipe {
+		flags = append(flags, "--property=SyslogIdentifier="+literal(filepath.Base(argv[0])))
 	}
-	cmd := exec.CommandContext(ctx, "systemd-run", slices.Concat(flags, s.Flags, []string{"--"}, verbatim.Command(argv...))...)
-	cmd.Env = Env()
+	cmd := relay.Job{Unit: name, Pipe: !s.NoPipe, Flags: slices.Concat(flags, s.Flags), Argv: argv}.Command(ctx, Env())
+	kill := cmd.Cancel
 	cmd.Cancel = func() error {
-		err := cmd.Process.Kill() // first, or it could start the service after the stop
+		err := kill() // first, or it could start the service after the stop
 		stopService(name, cmp.Or(s.StopWait, time.Second))
 		return err
 	}

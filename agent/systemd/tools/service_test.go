@@ -16,10 +16,16 @@ import (
 	"github.com/clusterd/clusterd/agent/hook/image/pull"
 	"github.com/clusterd/clusterd/agent/hook/image/trust"
 	"github.com/clusterd/clusterd/agent/image/peers"
+	"github.com/clusterd/clusterd/agent/systemd/relay"
 	"github.com/clusterd/clusterd/agent/systemd/tools"
 	"github.com/clusterd/clusterd/agent/volume"
 	"github.com/clusterd/clusterd/registry/api"
 )
+
+func TestMain(m *testing.M) {
+	relay.Main()
+	m.Run()
+}
 
 // fakeSystemd replaces systemd-run by a program that runs until it is killed, and systemctl by a
 // script. It returns a function that waits for the arguments of the next call of either.
@@ -122,7 +128,13 @@ func TestASlowStopOutlivesTheCommand(t *testing.T) {
 }
 
 func TestSystemdExpandsNothingOfAService(t *testing.T) {
-	got := tools.Service{Description: "100%n"}.Command(t.Context(), "echo", "$HOME").String()
+	nextCall := fakeSystemd(t, "")
+	ctx, cancel := context.WithCancel(t.Context())
+	ended := make(chan error)
+	go func() { ended <- tools.Service{Description: "100%n"}.Command(ctx, "echo", "$HOME").Run() }()
+	got := nextCall()
+	cancel()
+	<-ended
 	if !strings.Contains(got, "--description=100%%n ") || strings.Contains(got, "$HOME") {
 		t.Error(got)
 	}

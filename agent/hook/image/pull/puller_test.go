@@ -168,7 +168,7 @@ func TestPullArgs(t *testing.T) {
 	}
 	for env, want := range map[string]string{"": " -- /usr/bin/nsrun pull app:1", f.Name(): " --property=EnvironmentFile=" + f.Name() + " -- /usr/bin/nsrun pull app:1"} {
 		got := strings.Join(pullCommand(t.Context(), "/usr/bin/nsrun", "app:1", env).Args, " ")
-		if !strings.HasSuffix(got, "Pull of image app:1 --pipe --uid=0 --setenv="+exitcause.Request+want) {
+		if !strings.HasSuffix(got, "Pull of image app:1 --uid=0 --setenv="+exitcause.Request+want) {
 			t.Errorf("systemd-run %s", got)
 		}
 	}
