@@ -306,8 +306,8 @@ func (c *cluster) whileTyping(machine string, do func()) {
 	c.must(machine, append([]string{"clusterctl", "destroy"}, submitted...)...) // it fails if one is unknown
 }
 
-// TestInstallElsewhere: units call the programs where PREFIX= put them. A place that units
-// can't name is refused.
+// TestInstallElsewhere: units call the programs where PREFIX= put them, and a lab boots from there.
+// A place that units can't name is refused.
 func TestInstallElsewhere(t *testing.T) {
 	takeTurn(t)
 	install := func(prefix string) (dir, said string, err error) {
@@ -322,6 +322,8 @@ func TestInstallElsewhere(t *testing.T) {
 	if text, err := os.ReadFile(filepath.Join(dir, "opt/clusterd/lib/systemd/system/clusterd.service")); !strings.Contains(string(text), "ExecStart=/opt/clusterd/bin/clusterd\n") {
 		t.Errorf("the unit calls another program, %v:\n%s", err, text)
 	}
+	c := ownCluster(t, lab.Options{Name: "prefix", Machines: 1, Bin: filepath.Join(dir, "opt/clusterd/bin")})
+	c.must("m1", "systemctl", "start", "clusterd-names.service")
 	for _, prefix := range []string{"", "opt", "/my programs"} {
 		dir, said, err := install(prefix)
 		if _, made := os.Stat(dir); err == nil || made == nil || !strings.Contains(said, "write it as PREFIX=/usr/local") {

@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -23,16 +24,19 @@ const clusterUnit = "clusterd.service"
 // formLimit bounds how long a cluster may take to form or a machine to join.
 const formLimit = 2 * time.Minute
 
-// findUnits returns the directory where an installation, or a source tree with its
-// bin directory, has clusterd's units.
+// findUnits returns the directory where an installation below any prefix, an unpacked package, or
+// a source tree with its bin directory, has clusterd's units.
 func findUnits(bin string) (string, error) {
-	places := []string{bin, filepath.Join(bin, "../cmd/clusterd"), "/usr/lib/systemd/system"}
+	places := []string{
+		bin, filepath.Join(bin, "../cmd/clusterd"), filepath.Join(bin, "../lib/systemd/system"),
+		"/usr/lib/systemd/system",
+	}
 	for _, dir := range places {
 		if _, err := os.Stat(filepath.Join(dir, clusterUnit)); !errors.Is(err, fs.ErrNotExist) {
 			return dir, err
 		}
 	}
-	return "", fmt.Errorf("find %s: it is in none of %s", clusterUnit, strings.Join(places, ", "))
+	return "", fmt.Errorf("find %s: it is in none of %s; install the package clusterd, or unpack it and name its usr/bin with --bin", clusterUnit, strings.Join(places, ", "))
 }
 
 // installClusterd puts clusterd's units and configuration into the layer. The
@@ -57,6 +61,8 @@ func (p places) installClusterd(bin, config string) error {
 		if err != nil {
 			return err
 		}
+		// Machines have the programs in /usr/bin, whatever their prefix is here.
+		text = regexp.MustCompile(`=/\S*/bin/clusterd\b`).ReplaceAll(text, []byte("=/usr/bin/clusterd"))
 		if err := putFile(filepath.Join(p.layer(), "etc/systemd/system", name), string(text), 0o644); err != nil {
 			return err
 		}
