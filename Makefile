@@ -200,7 +200,7 @@ pack: export EXAMPLE := $(STAGE).conf
 pack: bin/nfpm
 	@$(NATIVE)/clusterd example >'$(EXAMPLE)'
 	@for format in $(FORMATS); do \
-	  said=$$(sed '$(if $(COMPRESSION),s/^deb:$$/&\n  compression: "$(COMPRESSION)"/)' cmd/package/$(PACKAGE).yaml | bin/nfpm package -f - -p $$format -t '$(TO)/' 2>&1) || { echo "$$said" >&2; exit 1; }; done
+	  said=$$(sed '$(if $(COMPRESSION),s/^\(deb$(if $(filter-out none,$(COMPRESSION)),\|rpm)\):$$/&\n  compression: "$(COMPRESSION)"/)' cmd/package/$(PACKAGE).yaml | bin/nfpm package -f - -p $$format -t '$(TO)/' 2>&1) || { echo "$$said" >&2; exit 1; }; done
 
 demo: PACKAGES += debootstrap
 demo: deps ## boot three machines here, run a unit and a shop on them, release, cut the power (root)

@@ -377,13 +377,13 @@ func pack(t *testing.T, programs, version string, variables ...string) string {
 	return filepath.Join(dir, "clusterd_"+version+"_amd64.deb")
 }
 
-// packDocker makes the package nsrun-docker, and returns its file.
+// packDocker makes the package nsrun-docker, and returns the deb. The rpm is beside it.
 func packDocker(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
 	stage := filepath.Join(dir, "stage")
 	runHere(t, "make", "-s", "-C", "..", "install-docker", "DESTDIR="+stage)
-	runHere(t, "make", "-s", "-C", "..", "pack", "PACKAGE=nsrun-docker", "ARCH=all", "FORMATS=deb",
+	runHere(t, "make", "-s", "-C", "..", "pack", "PACKAGE=nsrun-docker", "ARCH=all", "FORMATS=deb rpm",
 		"PACKAGE_VERSION=0.5.0", "STAGE="+stage, "TO="+dir)
 	return filepath.Join(dir, "nsrun-docker_0.5.0_all.deb")
 }

@@ -18,6 +18,9 @@ umask: 0o022
 rpm:
   buildhost: localhost # the same in every build
 contents:
+  # rpm removes only the directories that a package names.
+  - {dst: /usr/lib/clusterd, type: dir, packager: rpm}
+  - {dst: /usr/share/doc/clusterd, type: dir, packager: rpm}
   - src: ${STAGE}
     dst: /
     type: tree
@@ -44,6 +47,7 @@ scripts:
   preinstall: cmd/package/floor.sh
   postinstall: cmd/package/installed.sh
   preremove: cmd/package/remove.sh
+  postremove: cmd/package/reload.sh
 deb:
   scripts:
     templates: cmd/package/purge.templates

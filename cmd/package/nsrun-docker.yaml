@@ -16,6 +16,9 @@ umask: 0o022
 rpm:
   buildhost: localhost # the same in every build
 contents:
+  # rpm removes only the directories that a package names.
+  - {dst: /usr/lib/nsrun, type: dir, packager: rpm}
+  - {dst: /usr/share/doc/nsrun-docker, type: dir, packager: rpm}
   - src: ${STAGE}/usr/lib/systemd/system/docker.*
     dst: /usr/lib/systemd/system/
     expand: true
