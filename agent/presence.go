@@ -31,6 +31,7 @@ type presence struct {
 	learner   atomic.Pointer[registry.LearnerReport]
 	condition atomic.Pointer[Condition]
 	addresses atomic.Pointer[[]string]
+	routes    atomic.Pointer[[]string]
 	paths     atomic.Pointer[[]*registry.PathFault]
 
 	registered func()           // called when the registry did not know the machine, and does now
@@ -230,6 +231,12 @@ func (a *Agent) SetAddresses(addresses []string) {
 	a.presence.update()
 }
 
+// SetRoutes changes the routes in the machine's record.
+func (a *Agent) SetRoutes(routes []string) {
+	a.presence.routes.Store(&routes)
+	a.presence.update()
+}
+
 // SetPathFaults changes the closed network paths in the machine's record.
 func (a *Agent) SetPathFaults(faults []*registry.PathFault) {
 	a.presence.paths.Store(&faults)
@@ -286,6 +293,9 @@ func (p *presence) register(ctx context.Context) error {
 	}
 	if changed := p.addresses.Load(); changed != nil {
 		p.Machine.Addresses = *changed
+	}
+	if changed := p.routes.Load(); changed != nil {
+		p.Machine.Routes = *changed
 	}
 	if faults := p.paths.Load(); faults != nil {
 		p.Machine.PathFaults = *faults

@@ -23,6 +23,9 @@ func publicAddress(machine string) string { return "10.77.0.1" + machine[1:] }
 func TestShopOnRentedServers(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, rented(lab.Options{Name: "rented"}))
+	for i, m := range c.running() { // a provider's network, where the shop's first choice of addresses lies
+		c.must(m, "ip", "address", "add", fmt.Sprintf("10.48.0.%d/16", 5+i), "dev", "eth0")
+	}
 	shop := c.openShopAt(publicAddress("m3"), 1)
 	c.startLargeAnswers()
 	c.largeAnswersArrive()

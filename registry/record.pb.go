@@ -1690,6 +1690,7 @@ type Machine struct {
 	PathFaults        []*PathFault           `protobuf:"bytes,28,rep,name=path_faults,json=pathFaults,proto3" json:"path_faults,omitempty"`
 	PathSoftware      string                 `protobuf:"bytes,29,opt,name=path_software,json=pathSoftware,proto3" json:"path_software,omitempty"` // as overlay_software, for path_faults
 	Learner           *LearnerReport         `protobuf:"bytes,310,opt,name=learner,proto3" json:"learner,omitempty"`                              // absent: its clusterd can't keep a copy of the registry
+	Routes            []string               `protobuf:"bytes,780,rep,name=routes,proto3" json:"routes,omitempty"`                                // the private IPv4 networks that it has routes to, apart from overlay networks
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -1930,6 +1931,13 @@ func (x *Machine) GetPathSoftware() string {
 func (x *Machine) GetLearner() *LearnerReport {
 	if x != nil {
 		return x.Learner
+	}
+	return nil
+}
+
+func (x *Machine) GetRoutes() []string {
+	if x != nil {
+		return x.Routes
 	}
 	return nil
 }
@@ -4823,7 +4831,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
 	"\fSecretsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xbc\t\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xd5\t\n" +
 	"\aMachine\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x1a\n" +
 	"\bhostname\x18\x02 \x01(\tR\bhostname\x12\x18\n" +
@@ -4861,7 +4869,8 @@ const file_registry_record_proto_rawDesc = "" +
 	"\vpath_faults\x18\x1c \x03(\v2\x1c.clusterd.registry.PathFaultR\n" +
 	"pathFaults\x12#\n" +
 	"\rpath_software\x18\x1d \x01(\tR\fpathSoftware\x12;\n" +
-	"\alearner\x18\xb6\x02 \x01(\v2 .clusterd.registry.LearnerReportR\alearner\x1a;\n" +
+	"\alearner\x18\xb6\x02 \x01(\v2 .clusterd.registry.LearnerReportR\alearner\x12\x17\n" +
+	"\x06routes\x18\x8c\x06 \x03(\tR\x06routes\x1a;\n" +
 	"\rMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a8\n" +

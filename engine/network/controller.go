@@ -14,6 +14,7 @@ import (
 	"github.com/clusterd/clusterd/engine/placement"
 	"github.com/clusterd/clusterd/engine/state"
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/network/routed"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -41,6 +42,8 @@ type Controller struct {
 	slicesOf  map[registry.MachineID]map[unit.Network]bool // the networks in which a machine has a slice
 	given     subnet.Space                                 // blocks that are recorded, or are being written
 	addresses *subnet.Space                                // of machines; nil until a network needs them
+	routes    subnet.Space                                 // of machines; kept together with addresses
+	fallbacks []netip.Prefix                               // none if another range was configured
 
 	settled map[unit.Network]*settledNames // only while this engine leads
 	renamed map[unit.Network]bool          // some of their settled names were opened again
@@ -79,6 +82,9 @@ func New(s *state.State, from netip.Prefix, restore Restore, ingress Ingress) *C
 		settled: map[unit.Network]*settledNames{}, renamed: map[unit.Network]bool{}, dirty: map[unit.Network]bool{}, tight: map[unit.Network]bool{},
 		stale: map[unit.Network]bool{}, adopting: map[unit.Network]bool{}, keptFor: map[unit.Network]registry.MachineID{},
 		late: map[registry.MachineID]bool{}, unrecorded: map[unit.Network]bool{},
+	}
+	if ns.from == subnet.DefaultRange() {
+		ns.fallbacks = subnet.FallbackRanges()
 	}
 	ns.members = newMembers(s.Records, s.Files, ns.dirty, ns.noteName)
 	return ns
@@ -180,6 +186,9 @@ func (ns *Controller) noteMachine(m *state.Machine, _ registry.Event, _ time.Tim
 		ns.tunnels.doubted[m.ID] = true
 	}
 	ns.markMachine(m.ID)
+	if ns.addresses != nil && ns.routes.Set(string(m.ID), routed.Of(m.Record)...) {
+		ns.resume() // any network may overlap a new route, or have room to avoid an old one
+	}
 	if ns.addresses != nil && ns.addresses.Set(string(m.ID), addressOf(m)...) {
 		ns.moved = true
 		for _, address := range addressOf(m) {
@@ -265,11 +274,12 @@ func (ns *Controller) others() subnet.Cluster {
 		ns.addresses = &subnet.Space{}
 		for id, m := range ns.Machines.ByID {
 			ns.addresses.Set(string(id), addressOf(m)...)
+			ns.routes.Set(string(id), routed.Of(m.Record)...)
 		}
 	}
 	return subnet.Cluster{
 		Range: ns.from, Given: &ns.given, Held: ns.heldBlocks(), Machines: ns.addresses, Hostname: ns.hostname,
-		Restored: ns.restored(), Awaited: ns.awaitedText(),
+		Restored: ns.restored(), Awaited: ns.awaitedText(), Routes: ns.routes, Fallbacks: ns.fallbacks,
 	}
 }
 

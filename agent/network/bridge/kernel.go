@@ -79,7 +79,8 @@ func (k *kernel) routes(but ...string) (all []route, mtu int, err error) {
 func (k *kernel) taken(but ...string) (taken []network.Prefix, mtu int, err error) {
 	routes, mtu, err := k.routes(but...)
 	for _, r := range routes {
-		if !r.unreachable || k.hasTunnel() {
+		isDefault := r.Bits <= 1 // a VPN replaces the default route with its two halves
+		if !isDefault && (!r.unreachable || k.hasTunnel()) {
 			taken = append(taken, r.Prefix)
 		}
 	}

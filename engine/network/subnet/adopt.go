@@ -119,8 +119,8 @@ func (c Cluster) choose(has Network, all map[registry.MachineID]Claim) (Network,
 	for _, id := range sortedKeys(all) {
 		if h := all[id]; h.Slice.IsValid() {
 			has = Network{PieceBits: h.Slice.Bits()}
-			if has.PieceBits == rangePieceBits && contains(c.Range, h.Blocks[0]) {
-				has.Range = c.Range
+			if has.PieceBits == rangePieceBits {
+				has.Range = c.rangeOf(h.Blocks[0])
 			}
 			return has, matching(Network{PieceBits: has.PieceBits, Blocks: h.Blocks})
 		}

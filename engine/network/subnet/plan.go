@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/network/routed"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -18,6 +19,9 @@ type Cluster struct {
 	Given    *Space // the blocks in networks' records, by network
 	Held     *Space // the blocks that machines hold from before a restore and that are not adopted yet, by network
 	Machines *Space // machines' own addresses, by machine
+	Routes   Space  // where machines have routes to, by machine
+	// Fallbacks are the ranges for new networks when routes leave no room in Range.
+	Fallbacks []netip.Prefix
 	// Hostname is what texts call a machine.
 	Hostname func(registry.MachineID) string
 	// Restored says that the registry may lack blocks that are in use.
@@ -68,7 +72,7 @@ func (c Cluster) Plan(has Network, want Demand) Network {
 		return d.Network
 	}
 	if why := c.outdated(d, want); why != "" && d.inUse(want) {
-		fix := "to change them, unload all its members, then start them again"
+		fix := "to change them, " + routed.Renumber
 		if _, err := c.layOut(want); err != nil && want.Overlay.Subnet != "" {
 			why, fix = "Subnet= can't be used", err.Error()
 		}
@@ -132,10 +136,11 @@ func (c Cluster) outdated(d *draft, want Demand) string {
 	case len(d.Blocks) == 0:
 		return "it has no addresses"
 	case want.Overlay.Subnet == "":
-		if d.PieceBits != rangePieceBits || slices.ContainsFunc(d.Blocks, func(b netip.Prefix) bool { return !contains(c.Range, b) }) {
+		from := c.rangeOf(d.Blocks...)
+		if d.PieceBits != rangePieceBits || !from.IsValid() {
 			return fmt.Sprintf("the range %s is not in effect yet", c.Range)
 		}
-		d.Range = c.Range
+		d.Range = from
 	case len(d.Blocks) > 1 || d.Blocks[0] != subnet || d.PieceBits != pieceBitsOf(subnet):
 		return fmt.Sprintf("Subnet=%s is not in effect yet", want.Overlay.Subnet)
 	default:
@@ -146,7 +151,7 @@ func (c Cluster) outdated(d *draft, want Demand) string {
 			return fmt.Sprintf("%s contains %s, the address of %s", b, address.Addr(), c.Hostname(registry.MachineID(id)))
 		}
 	}
-	return ""
+	return c.avoidableRoute(d, want.Name)
 }
 
 // layOut starts a network with its first block and pool.
@@ -154,7 +159,7 @@ func (c Cluster) layOut(want Demand) (*draft, error) {
 	if c.Awaited != "" {
 		return nil, errors.New(c.Awaited)
 	}
-	d := newDraft(rangePieceBits, c.Range)
+	d := newDraft(rangePieceBits, cmp.Or(c.rangeBesideRoutes(want.Name), c.Range))
 	if want.Overlay.Subnet != "" {
 		block, err := c.checkSubnet(want)
 		if err != nil {
@@ -189,12 +194,12 @@ func (c Cluster) checkSubnet(want Demand) (netip.Prefix, error) {
 	return p, nil
 }
 
-// nextBlock returns a free block of the range; zero: there is none. A network that grows takes a
+// freeBlock returns a free block of the range; zero: there is none. A network that grows takes a
 // smaller block if the range has none of twice its largest.
-func (c Cluster) nextBlock(d *draft, name unit.Network) netip.Prefix {
+func (c Cluster) freeBlock(d *draft, name unit.Network, avoid *Space) netip.Prefix {
 	var own Space
 	own.Set(string(name), d.Blocks...)
-	spaces := []*Space{c.Given, c.Held, c.Machines, &own}
+	spaces := []*Space{c.Given, c.Held, c.Machines, &own, avoid}
 	if !isBlock(d.Range) || slices.ContainsFunc(spaces, func(s *Space) bool { return s.covers(d.Range) }) {
 		return netip.Prefix{}
 	}

@@ -32,7 +32,7 @@ type View struct {
 	Unclaimed []netip.Addr `json:"unclaimed,omitempty"`
 	// Routed are the ports of those of Running that have Route=. Only the ingress's proxies use them.
 	Routed []netip.AddrPort `json:"routed,omitempty"`
-	// RangeShared says that a machine of the cluster has its own address in Range.
+	// RangeShared says that a machine of the cluster has its own address in Range, or a route to more than Range.
 	RangeShared bool `json:"rangeShared,omitempty"`
 	// Hosts are the containers of compose services, by the host names that nsrun chose for them.
 	Hosts map[string]netip.Addr `json:"hosts,omitempty"`

@@ -32,6 +32,7 @@ type Directory struct {
 	members   memberIndex
 	keys      keyIndex
 	machines  machineAddresses
+	routes    machineRoutes
 	followed  map[unit.Network]*network
 	stale     map[*network]bool
 	followers map[*follower]bool
@@ -61,6 +62,7 @@ func NewDirectory(see func(registry.View) *status.Snapshot, confirm func(context
 		members:   newMemberIndex(),
 		keys:      keyIndex{map[registry.MachineID]claim{}, relation[string, registry.MachineID]{}},
 		machines:  machineAddresses{},
+		routes:    machineRoutes{},
 		followed:  map[unit.Network]*network{}, stale: map[*network]bool{}, followers: map[*follower]bool{}, early: map[*follower]bool{},
 	}
 }
@@ -112,6 +114,9 @@ func (d *Directory) note(e registry.Event) {
 		}
 	case registry.MachinesPrefix:
 		if d.machineChanged(machine); d.machines.update(machine, e) {
+			d.markAllStale()
+		}
+		if d.routes.update(machine, e) {
 			d.markAllStale()
 		}
 	case registry.AlivePrefix, registry.SettingsPrefix:
@@ -245,7 +250,7 @@ func (d *Directory) remake(n *network) {
 	if r := registry.Lookup[registry.Network](p.View, registry.NetworkKey(n.name)); settled(p.View, r) {
 		v := viewOf(n.name, r, n.parts, n.declared)
 		v.Scrapers = n.scrapers
-		v.RangeShared = d.machines.anyIn(v.Range)
+		v.RangeShared = d.machines.anyIn(v.Range) || d.routes.anyWiderThan(v.Range)
 		encoded, _ = json.Marshal(v) // it always has a JSON form
 		encoded = append(encoded, '\n')
 	}

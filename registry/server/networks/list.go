@@ -112,6 +112,9 @@ func (d *Directory) describe(p *status.Snapshot, n unit.Network, members map[uni
 	case slices.ContainsFunc(instances, func(in status.Instance) bool { return len(in.Routed) > 0 }):
 		out.Notes = missingIngress(p, n, peers)
 	}
+	if note := r.GetNote(); note != "" {
+		out.Notes = append(out.Notes, note)
+	}
 	return out
 }
 

@@ -562,7 +562,7 @@ func TestWhichRoutesConflict(t *testing.T) {
 		_, to, _ := net.ParseCIDR(tt.to)
 		routes := foreignRoutes([]netlink.Route{{Dst: to, LinkIndex: tt.link, Table: tt.table, Type: tt.kind}}, links)
 		if tt.want != "" {
-			tt.want = "its addresses 10.48.0.0/21 overlap " + tt.want + "; set Subnet= in shop.network, or another OverlayRange= on the control machines"
+			tt.want = "its addresses 10.48.0.0/21 overlap " + tt.want + "; " + renumber
 		}
 		if got := conflict(shop, view(1, 1, slice1).Blocks, true, routes); got != tt.want {
 			t.Errorf("%+v: got %q", tt, got)

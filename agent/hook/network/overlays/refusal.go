@@ -12,11 +12,15 @@ import (
 	"github.com/clusterd/clusterd/agent/network/overlay"
 	"github.com/clusterd/clusterd/registry"
 	views "github.com/clusterd/clusterd/registry/network/overlay"
+	"github.com/clusterd/clusterd/registry/network/routed"
 	"github.com/clusterd/clusterd/unit"
 )
 
 // recheckEach is how often a machine looks whether a network that it has refused fits now.
 const recheckEach = 5 * time.Second
+
+// renumber is the fix for a network whose addresses the cluster has chosen.
+const renumber = "to change them, " + routed.Renumber + "; if they stay, set a free OverlayRange= on the control machines"
 
 // Route is a range of addresses that this machine uses for something other than overlay networks.
 type Route struct {
@@ -28,7 +32,7 @@ type Route struct {
 func conflict(n unit.Network, blocks []netip.Prefix, fromRange bool, routes []Route) string {
 	fix := "set another Subnet= in " + string(n)
 	if fromRange {
-		fix = "set Subnet= in " + string(n) + ", or another OverlayRange= on the control machines"
+		fix = renumber
 	}
 	for _, block := range blocks {
 		for _, r := range routes {

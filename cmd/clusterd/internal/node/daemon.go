@@ -94,6 +94,7 @@ type daemon struct {
 	addresses    atomic.Pointer[[]string]      // the machine's own, as last seen
 	routed       atomic.Pointer[routed.Hook]
 	monitor      atomic.Pointer[reach.Monitor]
+	ownRoutes    atomic.Pointer[[]string]
 	pathFaults   atomic.Pointer[[]*registry.PathFault]
 	noCarrier    atomic.Pointer[[]string] // those of them whose links are dead
 	links        atomic.Pointer[string]   // the fact that names their links
@@ -148,6 +149,7 @@ func serveAt(ctx context.Context, c config.Config, id *identity.Identity, log *s
 		{"address changes", loop(func(ctx context.Context) { d.watchAddress(ctx, stop) })},
 		{"announced address", loop(d.keepAnnounced)},
 		{"own addresses", loop(d.watchOwnAddresses)},
+		{"own routes", loop(d.watchOwnRoutes)},
 		{"reboots", loop(d.watchReboots)},
 		{"past usage", loop(d.past.Run)},
 		{"disk", loop(d.supervisor.WatchDisk)},
@@ -358,6 +360,7 @@ func (d *daemon) newAgent(store *etcd.Store, control bool) (*agent.Agent, error)
 		d.supervisor.ReportCondition()
 		d.reportCopy()
 		d.reportPathFaults()
+		d.reportOwnRoutes()
 		d.hintPaths() // each role has its own ports
 		if now := d.addresses.Load(); now != nil && !slices.Equal(*now, addresses) {
 			a.SetAddresses(*now)
@@ -424,6 +427,7 @@ func (d *daemon) record(control bool) (*registry.Machine, error) {
 	if record.Addresses, record.Facts[provider.FactLinks], err = machine.Addresses(); err != nil {
 		d.log.Warn("addresses of this machine are reported later", "error", err)
 	}
+	record.Routes, _ = machine.Routes() // watchOwnRoutes reports the same error
 	if d.id.Private != "" {
 		if record.Facts[nat.Fact], err = announced.Inside(d.id.Private); err != nil {
 			return nil, err
