@@ -30,8 +30,7 @@ type presence struct {
 	reboot    atomic.Pointer[RebootWish]
 	learner   atomic.Pointer[registry.LearnerReport]
 	condition atomic.Pointer[Condition]
-	addresses atomic.Pointer[[]string]
-	routes    atomic.Pointer[[]string]
+	network   atomic.Pointer[OwnNetwork]
 	paths     atomic.Pointer[[]*registry.PathFault]
 
 	registered func()           // called when the registry did not know the machine, and does now
@@ -225,16 +224,24 @@ func (a *Agent) SetMetadata(metadata map[string]string) {
 	a.presence.update()
 }
 
-// SetAddresses changes the machine's own addresses in its record.
-func (a *Agent) SetAddresses(addresses []string) {
-	a.presence.addresses.Store(&addresses)
+// OwnNetwork is the machine's addresses and routes, as last seen. A nil one leaves its record as it is.
+type OwnNetwork struct {
+	Addresses, Routes atomic.Pointer[[]string]
+}
+
+// SetNetwork has the machine's record follow n. Call it again after each change of n.
+func (a *Agent) SetNetwork(n *OwnNetwork) {
+	a.presence.network.Store(n)
 	a.presence.update()
 }
 
-// SetRoutes changes the routes in the machine's record.
-func (a *Agent) SetRoutes(routes []string) {
-	a.presence.routes.Store(&routes)
-	a.presence.update()
+func (n *OwnNetwork) copyTo(record *registry.Machine) {
+	if addresses := n.Addresses.Load(); addresses != nil {
+		record.Addresses = *addresses
+	}
+	if routes := n.Routes.Load(); routes != nil {
+		record.Routes = *routes
+	}
 }
 
 // SetPathFaults changes the closed network paths in the machine's record.
@@ -291,11 +298,8 @@ func (p *presence) register(ctx context.Context) error {
 	if changed := p.metadata.Load(); changed != nil {
 		p.Machine.Metadata = *changed
 	}
-	if changed := p.addresses.Load(); changed != nil {
-		p.Machine.Addresses = *changed
-	}
-	if changed := p.routes.Load(); changed != nil {
-		p.Machine.Routes = *changed
+	if n := p.network.Load(); n != nil {
+		n.copyTo(p.Machine)
 	}
 	if faults := p.paths.Load(); faults != nil {
 		p.Machine.PathFaults = *faults

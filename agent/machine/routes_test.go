@@ -12,7 +12,13 @@ import (
 )
 
 func TestWhichRoutesAreReported(t *testing.T) {
-	const none, eth, tunnel, bridge, deleted = 0, 1, 2, 3, 4
+	const (
+		none = iota
+		eth
+		tunnel
+		bridge
+		deleted
+	)
 	route := func(to string, link, kind int) netlink.Route {
 		_, dst, _ := net.ParseCIDR(to)
 		return netlink.Route{Dst: dst, LinkIndex: link, Type: kind}

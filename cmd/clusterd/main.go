@@ -18,7 +18,6 @@ import (
 	"github.com/clusterd/clusterd/agent/exitcause"
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/systemd/relay"
-	"github.com/clusterd/clusterd/agent/systemd/verbatim"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/config"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/identity"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/node"
@@ -40,10 +39,6 @@ func main() {
 }
 
 func run(args []string, stdout, stderr io.Writer) int {
-	if verbatim.IsEncoded(args) {
-		fmt.Fprintf(stderr, "clusterd: %v\n", verbatim.Exec(args))
-		return api.ExitFailed
-	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
 	cmd := rootCommand(stdout, stderr)

@@ -13,6 +13,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/agent/systemd/verbatim"
 )
 
 // The first arguments of the two processes. They are flags, so a program that doesn't call Main refuses them.
@@ -63,8 +65,8 @@ func (j Job) Command(ctx context.Context, env []string) *exec.Cmd {
 	return cmd
 }
 
-// Main runs the client or the supervisor and exits, if the program's arguments ask for one of them.
-// A program that uses [Job.Command] calls it first.
+// Main runs the client, the supervisor or a command of package verbatim, and exits, if the program's
+// arguments ask for one of them. A program that uses [Job.Command] calls it first.
 func Main() {
 	const headLength = 4
 	var exit int
@@ -72,6 +74,8 @@ func Main() {
 	args := os.Args[1:]
 	end := slices.Index(args, "--")
 	switch {
+	case verbatim.IsEncoded(args):
+		err = fmt.Errorf("clusterd: %w", verbatim.Exec(args))
 	case len(args) == 2 && args[0] == supervisorFlag:
 		exit, err = supervise(args[1])
 	case end >= headLength && args[0] == clientFlag:

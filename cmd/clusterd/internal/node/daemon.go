@@ -91,10 +91,9 @@ type daemon struct {
 	metrics      engine.Meter                  // of all engines that ran here
 	reloaded     atomic.Pointer[config.Config] // the settings in force from the files, for those that can change
 	agent        atomic.Pointer[agent.Agent]   // of the machine's present role
-	addresses    atomic.Pointer[[]string]      // the machine's own, as last seen
+	network      agent.OwnNetwork              // the machine's own, as last seen
 	routed       atomic.Pointer[routed.Hook]
 	monitor      atomic.Pointer[reach.Monitor]
-	ownRoutes    atomic.Pointer[[]string]
 	pathFaults   atomic.Pointer[[]*registry.PathFault]
 	noCarrier    atomic.Pointer[[]string] // those of them whose links are dead
 	links        atomic.Pointer[string]   // the fact that names their links
@@ -335,7 +334,6 @@ func (d *daemon) newAgent(store *etcd.Store, control bool) (*agent.Agent, error)
 	if err != nil {
 		return nil, err
 	}
-	addresses := record.Addresses
 	// Units outlive clusterd for as long as the engine waits for it, and no longer.
 	fenced, err := fence.New(agent.FenceDir(d.RunDir), d.driver.UnitDir(), d.MachineLease, d.AwayLimit)
 	if err != nil {
@@ -360,11 +358,8 @@ func (d *daemon) newAgent(store *etcd.Store, control bool) (*agent.Agent, error)
 		d.supervisor.ReportCondition()
 		d.reportCopy()
 		d.reportPathFaults()
-		d.reportOwnRoutes()
+		d.reportNetwork()
 		d.hintPaths() // each role has its own ports
-		if now := d.addresses.Load(); now != nil && !slices.Equal(*now, addresses) {
-			a.SetAddresses(*now)
-		}
 	}
 	return a, err
 }

@@ -112,10 +112,8 @@ func (d *daemon) watchOwnAddresses(ctx context.Context) {
 	err := machine.WatchAddresses(ctx, func(addresses, noCarrier []string, links string) {
 		d.links.Store(&links)
 		d.noCarrier.Store(&noCarrier)
-		d.addresses.Store(&addresses)
-		if a := d.agent.Load(); a != nil {
-			a.SetAddresses(addresses)
-		}
+		d.network.Addresses.Store(&addresses)
+		d.reportNetwork()
 	})
 	if err != nil {
 		d.log.Warn("new addresses of this machine are not reported until clusterd restarts", "error", err)

@@ -14,17 +14,16 @@ func (d *daemon) watchOwnRoutes(ctx context.Context) {
 			d.log.Warn(warning, "error", err)
 			return
 		}
-		d.ownRoutes.Store(&routes)
-		d.reportOwnRoutes()
+		d.network.Routes.Store(&routes)
+		d.reportNetwork()
 	})
 	if err != nil {
 		d.log.Warn(warning, "error", err)
 	}
 }
 
-func (d *daemon) reportOwnRoutes() {
-	a := d.agent.Load()
-	if routes := d.ownRoutes.Load(); a != nil && routes != nil {
-		a.SetRoutes(*routes)
+func (d *daemon) reportNetwork() {
+	if a := d.agent.Load(); a != nil {
+		a.SetNetwork(&d.network)
 	}
 }
