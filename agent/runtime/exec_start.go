@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/kvfile"
+	"github.com/clusterd/clusterd/agent/runtime/apparmor"
 	"github.com/clusterd/clusterd/agent/runtime/cgroup"
 	"github.com/clusterd/clusterd/agent/runtime/rawcall"
 	"github.com/clusterd/clusterd/agent/runtime/seccomp"
@@ -51,6 +52,9 @@ func (d *Dir) Hold(name string) (*Target, error) {
 		return nil, fmt.Errorf("%s: %w", c.Name, ErrStopped)
 	}
 	t := &Target{Joined: Joined{Record: c.Record}, live: c.Live, root: -1}
+	if apparmor.IsOurs(t.AppArmor) && apparmor.IsMissing(t.AppArmor) {
+		t.AppArmor = "" // aa-teardown or aa-remove-unknown has taken it from the container, too
+	}
 	if t.pidfd, err = c.Live.Open(); err == nil {
 		err = t.inspect()
 	}
@@ -217,7 +221,7 @@ func (t *Target) start(p *ExecPlan) (*process, error) {
 		case makeOutlets:
 			joined.channels, _, err = openChannels(step.Outlets, false, nil)
 		case cloneCarrier:
-			err = t.cloneCarrier(p, step.Cgroup, joined, m)
+			err = apparmor.StartFor(t.AppArmor, func() error { return t.cloneCarrier(p, step.Cgroup, joined, m) })
 		}
 		if err != nil {
 			joined.close()

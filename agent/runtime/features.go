@@ -47,6 +47,7 @@ func (d *Dir) Features() []Feature {
 		feature("system call filters (seccomp)", filters(), "nothing: no container starts"),
 		feature("user namespaces", clones(unix.CLONE_NEWUSER) == nil, orElse(usersRefused("/proc/sys"), "--userns=host, for root only")),
 	}
+	list = append(list, appArmorFeatures(h)...)
 	return append(append(list, d.storeFeatures(h)...), machineFeatures()...)
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/clusterd/clusterd/agent/runtime/apparmor"
 	"github.com/clusterd/clusterd/agent/runtime/rawcall"
 )
 
@@ -129,10 +130,12 @@ func (l *launch) runHook(h Hook) error {
 		}
 		steps = append(steps, hideMemory{}, ownKeys{}, forkInto{})
 	}
+	profile := ""
 	switch h.Stage {
 	case StartContainer:
-		if p.Spec.AppArmor != "" {
-			steps = append(steps, enterAppArmor{p.Spec.AppArmor})
+		profile = p.Spec.AppArmor
+		if profile != "" {
+			steps = append(steps, enterAppArmor{profile})
 		}
 		// No descriptor of the machine's may be left for the image's links to lead to.
 		steps = append(steps, closeAll{})
@@ -140,7 +143,9 @@ func (l *launch) runHook(h Hook) error {
 	case Poststart:
 		state.Status = "running"
 	}
-	err := h.run(state, inputs{target: l.pidfd, message: l.message, filter: l.filter}, steps...)
+	err := apparmor.StartFor(profile, func() error {
+		return h.run(state, inputs{target: l.pidfd, message: l.message, filter: l.filter}, steps...)
+	})
 	if err != nil && h.Stage == Poststart {
 		if p.HandOver { // systemd may kill us as soon as the container has ended
 			fmt.Fprintf(os.Stderr, "nsrun: run %s: ending the container: %v\n", p.Spec.Name, err)

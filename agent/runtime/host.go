@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/kvfile"
+	"github.com/clusterd/clusterd/agent/runtime/apparmor"
 	"github.com/clusterd/clusterd/agent/runtime/cgroup"
 	"github.com/clusterd/clusterd/agent/runtime/store"
 )
@@ -33,6 +34,7 @@ func Root() bool { return os.Geteuid() == 0 && wholeIDs() }
 func InspectHost(masked ...string) Host {
 	h := Host{Root: Root(), UID: os.Geteuid(), GID: os.Getegid(), HandOver: HandedOver(), LayersByPath: LayersByPath()}
 	h.Outlets = inspectOutlets(h.Root, h.HandOver)
+	h.AppArmor = apparmor.IsUnconfined()
 	var throttles []string
 	if unix.Access("/sys/devices/system/cpu/cpu0/thermal_throttle", unix.F_OK) == nil { // not on virtual machines
 		throttles, _ = filepath.Glob("/sys/devices/system/cpu/cpu*/thermal_throttle")

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/kvfile"
+	"github.com/clusterd/clusterd/agent/runtime/apparmor"
 	"github.com/clusterd/clusterd/agent/runtime/rawcall"
 	"github.com/clusterd/clusterd/agent/runtime/seccomp"
 	"github.com/clusterd/clusterd/agent/runtime/store"
@@ -55,6 +56,9 @@ func (d *Dir) Run(p *Plan) (code int, err error) {
 	runtime.LockOSThread()
 	unix.Umask(0o022) // the child's, too; a unit's UMask= must not lock the container's users out
 	l := &launch{dir: d, plan: p, message: &gateMessage{}, pidfd: -1, gate: -1, notify: -1, userns: -1, reader: -1, fds: map[string]int{}}
+	if err := p.loadAppArmor(); err != nil {
+		return ExitFailed, err
+	}
 	if err := l.claim(); err != nil {
 		return ExitFailed, err
 	}
@@ -229,11 +233,12 @@ func (l *launch) do(step Step) error {
 	s := l.plan.Spec
 	switch step := step.(type) {
 	case cloneChild:
+		clone := func() error { return apparmor.StartFor(s.AppArmor, func() error { return l.cloneChild(step) }) }
 		return l.inPod(func() error {
 			if step.Join != "" {
-				return l.inNetwork(func() error { return l.cloneChild(step) })
+				return l.inNetwork(clone)
 			}
-			return l.cloneChild(step)
+			return clone()
 		})
 	case makeOutlets:
 		return l.makeOutlets(step)

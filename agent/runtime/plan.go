@@ -29,6 +29,7 @@ type Host struct {
 	LayersByPath  bool   // see the function of that name
 	CloseOneByOne bool   // there is no call that does it at once
 	UsersRefused  string // which setting may keep an ordinary user from what is done in a user namespace
+	AppArmor      bool   // it is active, and does not confine this process
 }
 
 // Step is one thing to do, in the parent or in the child.
@@ -49,6 +50,8 @@ type Plan struct {
 	Parent     []Step // up to the gate
 	Child      []Step // up to the gate, and after it
 	After      []Step // the parent's, once the gate is open
+
+	isProfileOptional bool // the user has not named Spec.AppArmor
 }
 
 // Make decides how to carry out spec on a host. It does no I/O. The error says
@@ -90,6 +93,7 @@ func Make(spec Spec, host Host) (*Plan, error) {
 	if p.UserNS {
 		p.Namespaces = append(p.Namespaces, "user")
 	}
+	p.chooseAppArmor(host)
 	p.parentSteps(host)
 	p.childSteps(host)
 	return p, nil

@@ -84,7 +84,7 @@ func seccompOpt(s *runtime.Spec, value string) (err error) {
 // appArmorOpt accepts a profile if AppArmor is active: enabled is where the kernel says so.
 func appArmorOpt(s *runtime.Spec, value, enabled string) error {
 	if value == "unconfined" {
-		s.AppArmor = ""
+		s.AppArmor = value
 		return nil
 	}
 	if on, err := os.ReadFile(enabled); err != nil || !strings.HasPrefix(string(on), "Y") {

@@ -15,9 +15,9 @@ func TestAppArmorOption(t *testing.T) {
 	on := filepath.Join(t.TempDir(), "enabled")
 	for _, row := range []struct{ text, value, want, err string }{
 		{"Y\n", "docker-default", "docker-default", ""},
-		{"Y\n", "unconfined", "", ""},
+		{"Y\n", "unconfined", "unconfined", ""},
 		{"N\n", "docker-default", "", "no-apparmor AppArmor"},
-		{"N\n", "unconfined", "", ""},
+		{"N\n", "unconfined", "unconfined", ""},
 	} {
 		must(t, os.WriteFile(on, []byte(row.text), 0o644))
 		var s runtime.Spec

@@ -85,6 +85,9 @@ still=$(running | paste -sd' ')
 if [ -d $units ]; then # in a chroot, the network is somebody else's
 	remove_units
 	$here/nsrun-network purge --run /run/nsrun || fail "the network is not as it was; reboot"
+	for profile in $(grep -soE '^nsrun-(default|permissive|starter) ' /sys/kernel/security/apparmor/profiles); do
+		printf %s "$profile" >/sys/kernel/security/apparmor/.remove || fail "the AppArmor profile $profile is still loaded; reboot"
+	done
 fi
 if mountpoint -q $pool && [ ! -e $pool.img ]; then
 	echo "clusterd: kept: the replicated volumes on $(findmnt --noheadings --output SOURCE $pool)" >&2

@@ -122,7 +122,7 @@ func TestServedKeys(t *testing.T) {
 		{keys: "Annotation=a=b", want: "--annotation=a=b"},
 		{keys: "AutoUpdate=registry", want: "--label=io.containers.autoupdate=registry"},
 		{keys: "AutoUpdate=daily", err: "pin:not-supported-7 AutoUpdate=daily"},
-		{keys: "AppArmor=unconfined\nRetry=3\nRetryDelay=5s", want: ""},
+		{keys: "AppArmor=unconfined\nRetry=3\nRetryDelay=5s", want: "--security-opt=apparmor=unconfined"},
 		{keys: "AppArmor=mine", want: "--security-opt=apparmor=mine"},
 		{keys: "AppArmor=a b", err: "pin:b-names-no-profile"},
 		{keys: "NoNewPrivileges=on", want: "--security-opt=no-new-privileges"},

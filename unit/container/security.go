@@ -100,7 +100,6 @@ func (r *renderer) seccompProfile(key string, v unit.Value) {
 
 func (r *renderer) appArmor(key string, v unit.Value) {
 	switch text := bare(v.Text); {
-	case text == "unconfined": // that is the default
 	case text == "" || strings.ContainsFunc(text, func(c rune) bool { return c <= ' ' || c == 0x7f }):
 		r.fail(v.Line, key+"="+clip(text)+" names no profile", "write the name of a profile that the machine has loaded, or unconfined")
 	default:
