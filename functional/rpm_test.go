@@ -101,3 +101,21 @@ func TestRPM(t *testing.T) {
 		t.Errorf("the removal and the cleanup leave:\n%s", left)
 	}
 }
+
+// The server has rpm in place of apt. It lacks no package, so dnf only has to exist.
+func TestMachineAddWhereRPMDemandsASignature(t *testing.T) {
+	takeTurn(t)
+	f := freshServers(t, lab.Options{Name: "addrpm", Machines: 1})
+	f.addRPM("m1")
+	f.script("m1", "rm /usr/bin/apt-get; ln -s false /usr/bin/dnf; echo '%_pkgverify_level all' >/etc/rpm/macros.verify")
+	file := packRPM(t, bin, "0.5.0")
+	name := filepath.Base(file)
+	f.give(name, file)
+	add := machineAdd + "--package " + name + " root@m1"
+	byHand := "rpm --upgrade --nosignature " + name
+	f.answers(add+" --dry-run", 0, "warning: root@m1: its rpm demands a signature", "rpmsign", byHand)
+	f.answers(add, 1, "no signature; its rpm demands a signature")
+	f.must("m1", "test", "!", "-e", "/usr/bin/clusterd")
+	f.types("scp " + name + " root@m1: && ssh root@m1 " + byHand)
+	f.answers(add, 0, "Machine m1 is in the cluster")
+}

@@ -68,7 +68,7 @@ func (p *Plan) checkSystem(m *Machine) {
 	}
 	for _, port := range firewall.Ingress().Ports {
 		if program := m.otherListener(port); program != "" {
-			p.warn(m, "%s uses port %s; stop it before the ingress runs there", program, port)
+			p.warn(m, "%s uses port %s; stop it before the ingress runs there, or put the ingress behind it: clusterctl help cdn", program, port)
 		}
 	}
 }

@@ -85,6 +85,11 @@ func (r *Request) openRepository(ctx context.Context, keys []age.Identity) (_ *o
 		return nil, err
 	}
 	repo.Urgent = true
+	if r.repositoryText != nil { // a client sees no output meanwhile, and can't stop restic's retries
+		if err := repo.Try(ctx, time.Minute); err != nil {
+			return nil, err
+		}
+	}
 	stored, err := offsite.Find(ctx, repo, r.BackupID, keys)
 	if err != nil {
 		return nil, err
