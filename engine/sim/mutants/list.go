@@ -365,8 +365,8 @@ var mutants = []mutant{
 	{
 		what: "a network is given the block of another one",
 		file: "engine/network/subnet/plan.go",
-		old:  "[]*Space{c.Given, c.Held, c.Machines, &own}",
-		new:  "[]*Space{c.Held, c.Machines, &own}",
+		old:  "[]*Space{c.Given, c.Held, c.Machines, &own, avoid}",
+		new:  "[]*Space{c.Held, c.Machines, &own, avoid}",
 		seed: 6, tale: networks,
 	},
 	{
