@@ -80,7 +80,12 @@ Address=10.77.0.200/24
 	}
 
 	restarted := c.script("m1", "rm "+needrestart.Path+"; needrestart 2>&1 | grep 'systemctl restart .* .*'")
-	for _, name := range []string{"site.service", "plain.service", "own-container.service", "nsrun-address@"} {
+	atRisk := []string{"plain.service", "own-container.service", "nsrun-address@"}
+	version := c.script("m1", "needrestart -b | sed -n 's/^NEEDRESTART-VER: //p'")
+	if _, code := c.on("m1", "dpkg", "--compare-versions", version, "ge", "3.9"); code != 0 {
+		atRisk = append(atRisk, "site.service") // its init counts as a deleted program
+	}
+	for _, name := range atRisk {
 		if !strings.Contains(restarted, name) {
 			t.Errorf("%s is left alone without our file, too, so this test proves nothing", name)
 		}
