@@ -3,27 +3,24 @@ package main
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 
-	"filippo.io/age"
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
 	"github.com/clusterd/clusterd/agent/image/peers"
-	"github.com/clusterd/clusterd/cmd/clusterd/internal/config"
+	"github.com/clusterd/clusterd/cmd/backupkey"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/restore"
 	"github.com/clusterd/clusterd/cmd/prompt"
 	"github.com/clusterd/clusterd/cmd/siterestore"
-	"github.com/clusterd/clusterd/registry/backup"
-	"github.com/clusterd/clusterd/registry/smallfile"
 )
 
 func restoreCommand(o *options, stdout, stderr io.Writer) *cobra.Command {
-	key, r := backupKey{stderr: stderr}, restore.Request{Stdout: stdout, Stderr: stderr}
+	key := backupkey.Source{Stderr: stderr}
+	r := restore.Request{Stdout: stdout, Stderr: stderr}
 	var yes, check, forClient bool
 	cmd := &cobra.Command{
 		Use:   "restore FILE",
@@ -48,8 +45,8 @@ works on any machine, without root, and changes nothing.`,
   clusterd restore --key backup.key --repository backup.env`,
 		Args: usage(cobra.ExactArgs(1)),
 	}
-	cmd.Flags().StringVar(&key.keyFile, "key", "", "the private key that decrypts the backup: an age key file, or an ssh key")
-	cmd.Flags().StringVar(&key.phraseFile, "passphrase-file", "", "a file whose first line is the passphrase of the key, or else of the backup (default: prompt for it)")
+	cmd.Flags().StringVar(&key.KeyFile, "key", "", "the private key that decrypts the backup: an age key file, or an ssh key")
+	cmd.Flags().StringVar(&key.PassphraseFile, "passphrase-file", "", "a file whose first line is the passphrase of the key, or else of the backup (default: prompt for it)")
 	cmd.Flags().BoolVar(&check, "check", false, "only check that the backup can be restored, in a scratch directory")
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "don't ask")
 	cmd.Flags().BoolVar(&r.Repository, "repository", false, "FILE has the address and the password of a restic repository, as the secret backup does")
@@ -62,7 +59,7 @@ works on any machine, without root, and changes nothing.`,
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		ctx := cmd.Context()
 		if r.File = args[0]; check {
-			err := key.open(ctx, &r)
+			err := openBackup(ctx, key, &r)
 			if err == nil {
 				err = r.Check(ctx)
 			}
@@ -79,9 +76,9 @@ works on any machine, without root, and changes nothing.`,
 			return peers.NewTool(c.NsrunPath)(ctx, parcel, nil, "for-clusterd", "receive", name)
 		}
 		if forClient {
-			return answerClient(ctx, &r, c.Config, stdout)
+			return r.Serve(ctx, c.Config, os.Stdin, stdout)
 		}
-		if err := key.open(ctx, &r); err != nil {
+		if err := openBackup(ctx, key, &r); err != nil {
 			return fmt.Errorf("restore %s: %w", r.File, err)
 		}
 		if err := r.Run(ctx, c.Config, func() error { return agreed(ctx, stdout, yes) }); err != nil {
@@ -91,18 +88,6 @@ works on any machine, without root, and changes nothing.`,
 		return nil
 	}
 	return cmd
-}
-
-func answerClient(ctx context.Context, r *restore.Request, c config.Config, stdout io.Writer) error {
-	var asked siterestore.Request
-	if err := json.NewDecoder(os.Stdin).Decode(&asked); err != nil {
-		return fmt.Errorf("read the client's request: %w", err)
-	}
-	found, err := r.Answer(ctx, c, asked)
-	if err != nil {
-		return err
-	}
-	return json.NewEncoder(stdout).Encode(found)
 }
 
 func recoverCommand(o *options, stdout io.Writer) *cobra.Command {
@@ -145,65 +130,17 @@ func agreed(ctx context.Context, stdout io.Writer, yes bool) error {
 	return errors.New("nothing is changed")
 }
 
-// backupKey is what the user names to open a backup.
-type backupKey struct {
-	keyFile    string    // a private key; empty: the backup has a passphrase
-	phraseFile string    // the passphrase of the key, or else of the backup; empty: it is asked for
-	stderr     io.Writer // where it is asked for
-}
-
-// open reads a backup into memory.
-func (k backupKey) open(ctx context.Context, r *restore.Request) error {
+// openBackup reads a backup into memory.
+func openBackup(ctx context.Context, k backupkey.Source, r *restore.Request) error {
 	switch {
 	case !r.Repository && (r.BackupID != "" || r.AllowMissingImages):
 		return usageError{errors.New("--backup-id and --allow-missing-images are for a repository; add --repository")}
-	case r.Repository && k.keyFile == "":
+	case r.Repository && k.KeyFile == "":
 		return usageError{errors.New("a scheduled backup is encrypted for a key; name the private one: --key FILE")}
 	}
-	identities, err := k.identities(ctx)
+	key, err := k.Read(ctx)
 	if err != nil {
 		return cmp.Or(ctx.Err(), error(usageError{err}))
 	}
-	return r.Open(ctx, identities)
-}
-
-func (k backupKey) identities(ctx context.Context) ([]age.Identity, error) {
-	if k.keyFile == "" {
-		phrase, err := k.passphrase(ctx, "Passphrase of the backup (for a key, use --key): ", "give the backup's key or passphrase: --key FILE, or --passphrase-file FILE")
-		if err != nil {
-			return nil, err
-		}
-		one, err := age.NewScryptIdentity(phrase)
-		return []age.Identity{one}, err
-	}
-	text, err := prompt.Interruptible(ctx, func() ([]byte, error) { return smallfile.Read(k.keyFile) })
-	if err != nil {
-		return nil, fmt.Errorf("--key: %w", err)
-	}
-	all, err := backup.ParseKey(text, func() (string, error) {
-		return k.passphrase(ctx, "Passphrase of "+k.keyFile+": ", "the key has a passphrase, and there is no terminal to ask for it; add --passphrase-file FILE")
-	})
-	if err != nil {
-		return nil, fmt.Errorf("--key=%s: %w", k.keyFile, err)
-	}
-	return all, nil
-}
-
-// passphrase reads the file, or asks the question. missing is the error if neither is possible.
-func (k backupKey) passphrase(ctx context.Context, question, missing string) (string, error) {
-	if k.phraseFile != "" {
-		phrase, err := prompt.FirstLine(ctx, k.phraseFile)
-		if err != nil {
-			return "", fmt.Errorf("--passphrase-file: %w", err)
-		}
-		return phrase, nil
-	}
-	if !term.IsTerminal(int(os.Stdin.Fd())) {
-		return "", errors.New(missing)
-	}
-	typed, err := prompt.Hidden(ctx, k.stderr, question)
-	if err == nil && len(typed) == 0 {
-		err = errors.New("nothing was typed")
-	}
-	return string(typed), err
+	return r.Open(ctx, key.Identities)
 }

@@ -5,22 +5,21 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 
 	"github.com/spf13/pflag"
 
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
+	"github.com/clusterd/clusterd/cmd/backupkey"
 	"github.com/clusterd/clusterd/cmd/prompt"
 	"github.com/clusterd/clusterd/cmd/siterestore"
-	"github.com/clusterd/clusterd/registry/backup"
 	"github.com/clusterd/clusterd/registry/smallfile"
 )
 
 // Flags are --restore, and the flags that depend on it.
 type Flags struct {
-	set                     *pflag.FlagSet
-	repositoryFile, keyFile string
-	request                 siterestore.Request
+	set            *pflag.FlagSet
+	repositoryFile string
+	key            backupkey.Source
+	request        siterestore.Request
 }
 
 // AddFlags adds the flags to a command's.
@@ -28,7 +27,8 @@ func AddFlags(set *pflag.FlagSet) *Flags {
 	f := &Flags{set: set}
 	r := &f.request
 	set.StringVar(&f.repositoryFile, "restore", "", "restore a lost cluster and its data, from the repository that this `file` describes")
-	set.StringVar(&f.keyFile, "key", "", "with --restore: the `file` with the private key of the cluster's backups; otherwise that of --cert")
+	set.StringVar(&f.key.KeyFile, "key", "", "with --restore: the `file` with the private key of the cluster's backups; otherwise that of --cert")
+	set.StringVar(&f.key.PassphraseFile, "passphrase-file", "", "with --restore: a `file` with the key's passphrase (default: prompt for it)")
 	set.StringVar(&r.BackupID, "backup-id", "", "with --restore: the cluster's backup (default: the latest)")
 	set.StringSliceVar(&r.LeaveStopped, "leave-stopped", nil, "with --restore: units that are not to start, such as '*.timer'")
 	set.BoolVar(&r.AllowMissingImages, "allow-missing-images", false, "with --restore: go on if a pushed image can't be restored")
@@ -40,7 +40,7 @@ func (f *Flags) Read(ctx context.Context, stderr io.Writer) (_ *siterestore.Requ
 	if !f.set.Changed("restore") {
 		return nil, f.checkUnused()
 	}
-	if f.keyFile == "" {
+	if f.key.KeyFile == "" {
 		return nil, errors.New("the cluster's backup is encrypted for a key; name the private one: --key FILE")
 	}
 	r := f.request
@@ -48,26 +48,15 @@ func (f *Flags) Read(ctx context.Context, stderr io.Writer) (_ *siterestore.Requ
 	if err != nil {
 		return nil, fmt.Errorf("--restore: %w", err)
 	}
-	r.Key, err = readFile(ctx, f.keyFile)
-	if err != nil {
-		return nil, fmt.Errorf("--key: %w", err)
-	}
-	_, err = backup.ParseKey(r.Key, func() (string, error) {
-		if !output.IsTerminal(os.Stdin) {
-			return "", errors.New("it has a passphrase, and there is no terminal to ask for it; use a terminal, or a copy of the key without one")
-		}
-		typed, err := prompt.Hidden(ctx, stderr, "Passphrase of "+f.keyFile+": ")
-		r.Passphrase = string(typed)
-		return r.Passphrase, err
-	})
-	if err != nil {
-		return nil, fmt.Errorf("--key=%s: %w", f.keyFile, err)
-	}
-	return &r, nil
+	f.key.Stderr = stderr
+	key, err := f.key.Read(ctx)
+	r.Key = key.Text
+	r.Passphrase = key.Passphrase
+	return &r, err
 }
 
 func (f *Flags) checkUnused() error {
-	for _, name := range []string{"backup-id", "leave-stopped", "allow-missing-images"} {
+	for _, name := range []string{"passphrase-file", "backup-id", "leave-stopped", "allow-missing-images"} {
 		if f.set.Changed(name) {
 			return fmt.Errorf("--%s is for a restore; add --restore FILE", name)
 		}
@@ -76,7 +65,7 @@ func (f *Flags) checkUnused() error {
 }
 
 // KeyFile is the value of --key. Without --restore, that flag has the meaning that it has for all commands.
-func (f *Flags) KeyFile() string { return f.keyFile }
+func (f *Flags) KeyFile() string { return f.key.KeyFile }
 
 func readFile(ctx context.Context, name string) ([]byte, error) {
 	text, err := prompt.Interruptible(ctx, func() ([]byte, error) { return smallfile.Read(name) })

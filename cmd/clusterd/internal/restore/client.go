@@ -2,7 +2,9 @@ package restore
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"strings"
 
@@ -12,8 +14,20 @@ import (
 	"github.com/clusterd/clusterd/registry/backup"
 )
 
-// Answer serves clusterctl machine add --restore, in place of Open and Run.
-func (r *Request) Answer(ctx context.Context, c config.Config, asked siterestore.Request) (siterestore.Backup, error) {
+// Serve answers one request of clusterctl machine add --restore, in place of Open and Run.
+func (r *Request) Serve(ctx context.Context, c config.Config, in io.Reader, out io.Writer) error {
+	var asked siterestore.Request
+	if err := json.NewDecoder(in).Decode(&asked); err != nil {
+		return fmt.Errorf("read the client's request: %w", err)
+	}
+	found, err := r.answer(ctx, c, asked)
+	if err != nil {
+		return err
+	}
+	return json.NewEncoder(out).Encode(found)
+}
+
+func (r *Request) answer(ctx context.Context, c config.Config, asked siterestore.Request) (siterestore.Backup, error) {
 	if err := r.openFor(ctx, asked); err != nil {
 		return siterestore.Backup{}, err
 	}
