@@ -25,7 +25,6 @@ const askWait = 5 * time.Second
 func describe(p *status.Snapshot, r *registry.Ingress) *ingress.State {
 	state := &ingress.State{Enabled: r != nil, Settings: settingsOf(r), Machines: []ingress.Machine{}, Holder: holderOf(p, r), Stale: p.Stale}
 	if r == nil {
-		state.Warnings = append(state.Warnings, untrustedFront(state.Settings)...)
 		return state
 	}
 	var older, workers []string
@@ -51,6 +50,7 @@ func describe(p *status.Snapshot, r *registry.Ingress) *ingress.State {
 		state.Warnings = append(state.Warnings, "workers are ingress machines only if --machines names them, and not by their metadata: "+some(workers))
 	}
 	state.Warnings = append(state.Warnings, trustedContainers(p, state.Settings.TrustedProxies)...)
+	state.Warnings = append(state.Warnings, untrustedFront(state.Settings)...)
 	return state
 }
 
