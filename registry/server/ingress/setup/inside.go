@@ -43,6 +43,12 @@ func trustedContainers(p *status.Snapshot, proxies []netip.Prefix) (warnings []s
 			sources[netip.PrefixFrom(a, a.BitLen())] = "the address of " + m.Hostname
 		}
 	}
+	for _, name := range p.Networks() { // beside a machine's routes, they leave the default range
+		text := registry.Lookup[registry.Network](p.View, registry.NetworkKey(name)).GetRange()
+		if from, err := netip.ParsePrefix(text); err == nil {
+			sources[from] = "the range " + text + " of overlay networks"
+		}
+	}
 	sources[inside.BridgeRange] = "the default range of bridges"
 	sources[inside.OverlayRange] = "the default range of overlay networks"
 	for _, proxy := range proxies {

@@ -36,3 +36,15 @@ func TestLocalPortsWarnOfAnUntrustedWebServer(t *testing.T) {
 		t.Errorf("with 127.0.0.1: got %q", got)
 	}
 }
+
+func TestTrustedProxyWarnsOfNetworksOutsideTheDefaultRange(t *testing.T) {
+	r := &registry.Ingress{TrustedProxies: []string{"172.16.0.0/12"}}
+	if got := warningsOf(t, r); got != "" {
+		t.Errorf("without a network: got %q", got)
+	}
+	network := &registry.Network{Range: "172.24.0.0/14", Blocks: []string{"172.25.8.0/21"}}
+	record := registry.Op{Key: registry.NetworkKey("shop.network"), Value: registry.Encode(network)}
+	if got := warningsOf(t, r, record); !strings.Contains(got, "172.24.0.0/14") {
+		t.Errorf("with one: got %q", got)
+	}
+}
