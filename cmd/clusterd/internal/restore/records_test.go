@@ -163,3 +163,14 @@ func TestADrillStartsNoFloatingAddressAfterAnOperation(t *testing.T) {
 		t.Errorf("the operation would still start it: %v", u)
 	}
 }
+
+func TestCautionsNameTheWebServerInFrontOfTheIngress(t *testing.T) {
+	saved := savedSite()
+	edit(saved, registry.IngressKey, func(_ string, i *registry.Ingress) { i.LocalPorts = []uint32{7080, 7443} })
+	var printed strings.Builder
+	r := Request{Stdout: &printed}
+	r.printCautions(saved)
+	if !strings.Contains(printed.String(), "127.0.0.1:7080") {
+		t.Errorf("got:\n%s", &printed)
+	}
+}

@@ -263,6 +263,10 @@ func (r *Request) printCautions(saved backup.Cluster) {
 	if i := lookup[registry.Ingress](saved, registry.IngressKey); i.GetMetadata() != "" || len(i.GetAddresses()) > 0 {
 		step("its ingress", "has metadata or addresses of the old site; check clusterctl ingress show")
 	}
+	if ports := lookup[registry.Ingress](saved, registry.IngressKey).Ports(); ports.IsLocal() {
+		const text = "listens only on 127.0.0.1:%d; set up the web server in front again, or run: clusterctl ingress enable --local-ports="
+		step("its ingress", fmt.Sprintf(text, ports[0]))
+	}
 	if _, enabled := find(saved, registry.IngressKey); enabled {
 		step("guards added since", "are lost if no ingress machine survives; apply your files before visitors reach this machine")
 		step("its root for HTTPS", "has the domains of the backup; check clusterctl ingress ca before you give it to new clients")
