@@ -28,18 +28,23 @@ func (r *Request) Serve(ctx context.Context, c config.Config, in io.Reader, out 
 }
 
 func (r *Request) answer(ctx context.Context, c config.Config, asked siterestore.Request) (siterestore.Backup, error) {
+	_, err := identity.Read(c.DataDir)
+	isRepeated := err == nil && asked.Agreed == nil
+	if isRepeated {
+		asked.LeaveStopped = nil // the latest backup may be the restored cluster's, which has them stopped
+	}
 	if err := r.openFor(ctx, asked); err != nil {
 		return siterestore.Backup{}, err
 	}
 	saved := r.stored.Cluster
 	found := siterestore.Backup{ID: r.stored.ID, Cluster: saved.ID, StaleSecret: r.staleSecret}
-	if _, err := identity.Read(c.DataDir); err == nil && asked.Agreed == nil {
+	if isRepeated {
 		return found, nil // the client compares the clusters, and finishes an interrupted restore
 	}
 	var plan strings.Builder
 	r.Stdout = &plan
 	errNotAgreed := errors.New("not agreed yet")
-	err := r.Run(ctx, c, func() error {
+	err = r.Run(ctx, c, func() error {
 		plan.WriteString("The cluster knows no change since the backup:\n")
 		r.printCautions(saved)
 		NoteQuota(&plan, c, saved)
