@@ -130,3 +130,27 @@ func TestRestoreFromTheLaptopOnAReinstalledServer(t *testing.T) {
 	f.seesPage("shop", "m2", "new shop")
 	f.answers("clusterctl --context new status", 0, "all is well")
 }
+
+// The volume of the site uploads has always been empty, so no repetition could restore it. The second
+// command reads the restored cluster's own backup, in which the timer is stopped.
+func TestRestoreFromTheLaptopEndsWithoutABackup(t *testing.T) {
+	takeTurn(t)
+	f := twoSites(t, lab.Options{Name: "restoreends", Machines: 2, Machine: lab.Kind{Routed: true}})
+	f.write("uploads/compose.yaml", fmt.Sprintf(backedUpSite, "uploads"))
+	f.write("mail/mail.timer", "[Timer]\nOnCalendar=yearly\n")
+	f.write("mail/mail.service", "[Service]\nType=oneshot\nExecStart=/bin/true\n")
+	f.types("clusterctl apply --yes --timeout 3m uploads/compose.yaml && clusterctl apply --yes mail")
+	f.types("clusterctl backup --now")
+	f.ctl("lab", "kill", "m1")
+
+	const restore = restoreSite + "--leave-stopped mail.timer root@m2"
+	f.answers(restore, 1, "uploads has never been backed up", "is restored, but has problems with")
+	f.seesPage("shop", "m2", "old shop")
+	f.answers("clusterctl machine remove --yes m1 && clusterctl volume promote --yes uploads_pages", 0)
+	f.eventually("uploads starts with an empty volume", 2*soon, func() (string, bool) {
+		r := f.tries("clusterctl is-active uploads-web")
+		return r.String(), r.code == 0
+	})
+	f.types("clusterctl volume acknowledge uploads_pages")
+	f.answers(restore, 0, "nothing is restored")
+}

@@ -104,6 +104,29 @@ func TestRestorePlan(t *testing.T) {
 	r.wantRestorePlan(r.client, query{Set: "trial", From: "shop"}, "trial-rows=aa [trial-db.service]", "wal is left out: set shop uses it, too")
 }
 
+func TestRestorePlanOfWhatHasNoBackups(t *testing.T) {
+	r := newRestoreRig(t, "running")
+	r.wantRestorePlan(r.client, volumeop.RestoreQuery{Set: "trial", MayBeEmpty: true}, "exit 0", "trial-rows is left out")
+	for _, c := range []struct {
+		name, secret string
+		recorded     map[string]int64
+		want         bool
+	}{
+		{"it has always been empty", "right", nil, true},
+		{"the repository has lost its backups", "right", map[string]int64{"posts": 1}, false},
+		{"the repository can't be read", "wrong", nil, false},
+	} {
+		r.put(registry.DatasetKey("posts"), &registry.Dataset{
+			Volumes: []string{"posts"}, Users: []string{"blog.service"}, Holder: string(machineB),
+			Backup: &registry.BackupOrder{Secret: c.secret}, LastBackups: c.recorded,
+		})
+		plan := r.wantRestorePlan(r.client, volumeop.RestoreQuery{Units: []unit.Name{"blog.service"}})
+		if got := plan.Applications[0]; got.Failure == "" || got.NeverBackedUp != c.want {
+			t.Errorf("%s: got %+v", c.name, got)
+		}
+	}
+}
+
 func TestRestoreGivesUpOnlyADeadHolder(t *testing.T) {
 	r, shop := newRestoreRig(t, "running"), volumeop.RestoreQuery{Set: "shop"}
 	r.machine(machineC, "gamma", "127.0.0.1:1")

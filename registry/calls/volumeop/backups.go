@@ -27,6 +27,9 @@ type RestoreQuery struct {
 	All     bool        `json:"all,omitempty"`
 	From    string      `json:"from,omitempty"` // the set whose backups Set is to get
 	At      time.Time   `json:"at,omitzero"`    // no later backup is taken; zero: the latest
+
+	// MayBeEmpty asks for a plan without applications, in place of the error that there is nothing to restore.
+	MayBeEmpty bool `json:"mayBeEmpty,omitempty"`
 }
 
 // RestorePlan is the answer to PlanRestoreCall.
@@ -45,6 +48,8 @@ type Application struct {
 	Foreign bool   `json:"foreign,omitempty"`
 	Failure string `json:"failure,omitempty"` // why it can't be restored
 	Exit    int    `json:"exit,omitempty"`
+	// NeverBackedUp is a Failure that lasts: neither the repositories nor the cluster know of any backup.
+	NeverBackedUp bool `json:"neverBackedUp,omitempty"`
 }
 
 // Backup is the backup from which a volume is restored.

@@ -44,6 +44,7 @@ func (h handlers) planRestore(r *handler.Request, in volumeop.RestoreQuery) (*vo
 		}
 		if err != nil {
 			out = volumeop.Application{Name: a.Name, Backups: []volumeop.Backup{}, Failure: err.Error(), Exit: api.ExitCode(err)}
+			out.NeverBackedUp = restoreplan.WasNeverBackedUp(a, list)
 		}
 		plan.Applications = append(plan.Applications, out)
 	}

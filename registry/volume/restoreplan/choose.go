@@ -72,6 +72,16 @@ func Choose(a Application, at time.Time, list func(Volume) ([]backuplist.Backup,
 	return chosen, notes, nil
 }
 
+// WasNeverBackedUp reports whether an application's repositories answer, and neither they nor the
+// cluster know a backup of it. A volume that has always been empty gets none.
+func WasNeverBackedUp(a Application, list func(Volume) ([]backuplist.Backup, error)) bool {
+	return !slices.ContainsFunc(a.Volumes, func(v Volume) bool {
+		all, err := list(v)
+		isOwn := func(b backuplist.Backup) bool { return b.Volume == v.Of }
+		return err != nil || v.Source.LastBackup() != 0 || slices.ContainsFunc(all, isOwn)
+	})
+}
+
 func (s series) last() backuplist.Backup { return s.backups[len(s.backups)-1] }
 
 // emptyNotes warn of a backup that was made after all files were deleted.

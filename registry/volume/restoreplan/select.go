@@ -37,7 +37,7 @@ type selector struct {
 	notes    []string
 }
 
-// Select returns at least one application, and notes about the volumes that it leaves out.
+// Select returns at least one application, unless q.MayBeEmpty, and notes about the volumes that it leaves out.
 func Select(p *status.Snapshot, q volumeop.RestoreQuery) (all []Application, notes []string, err error) {
 	s := &selector{p: p, datasets: p.Datasets(), named: map[unit.Name][]string{}, sets: map[unit.Name]string{}}
 	for name, u := range p.StoredUnits() {
@@ -63,7 +63,8 @@ func Select(p *status.Snapshot, q volumeop.RestoreQuery) (all []Application, not
 			all[0].Volumes[i].Required = true
 		}
 	}
-	if all = slices.DeleteFunc(all, func(a Application) bool { return len(a.Volumes) == 0 }); len(all) == 0 {
+	all = slices.DeleteFunc(all, func(a Application) bool { return len(a.Volumes) == 0 })
+	if len(all) == 0 && !q.MayBeEmpty {
 		return nil, nil, api.Conflict("%s; see clusterctl help backups", strings.Join(append([]string{"there is no volume to restore"}, s.notes...), "; "))
 	}
 	return all, s.notes, nil

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/await"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
@@ -23,6 +24,10 @@ func RestoreMissing(ctx context.Context, p *cli.Program, client *api.Client) err
 	}
 	var wanted []volumeop.Application
 	for _, a := range plan.Applications {
+		if a.NeverBackedUp {
+			p.Warn(strings.TrimPrefix(a.Name, "--") + " has never been backed up, so none of its volumes is restored")
+			continue
+		}
 		a.Backups = slices.DeleteFunc(a.Backups, func(b volumeop.Backup) bool { return !isMissing(b) })
 		if len(a.Backups) > 0 || a.Failure != "" {
 			wanted = append(wanted, a)
@@ -41,14 +46,19 @@ func TakeOverRestored(ctx context.Context, p *cli.Program, client *api.Client) e
 		return err
 	}
 	var volumes []string
+	var unplanned error
 	for _, a := range plan.Applications {
+		if a.Failure != "" && !a.NeverBackedUp {
+			name := strings.TrimPrefix(a.Name, "--")
+			unplanned = errors.Join(unplanned, cli.Failure(a.Exit, "continue the backups of %s: %s", name, a.Failure))
+		}
 		for _, b := range a.Backups {
 			if a.Foreign && !isMissing(b) {
 				volumes = append(volumes, b.Volume)
 			}
 		}
 	}
-	return backUpEach(ctx, p, client, volumes, api.BackupRequest{TakeOver: true})
+	return errors.Join(backUpEach(ctx, p, client, volumes, api.BackupRequest{TakeOver: true}), unplanned)
 }
 
 // planAll returns the plan of restore --all, which is empty if no volume has backups.
@@ -56,14 +66,14 @@ func planAll(
 	ctx context.Context, p *cli.Program, client *api.Client,
 ) (plan volumeop.RestorePlan, isMissing func(volumeop.Backup) bool, _ error) {
 	data, err := client.DataProblems(ctx, "")
-	if err != nil || len(data.Backups) == 0 {
+	if err != nil {
 		return plan, nil, err
 	}
 	isMissing = func(b volumeop.Backup) bool {
 		isHeld := func(s api.BackupStatus) bool { return s.Volume == b.Volume && s.Held }
 		return b.LostOn != "" || slices.ContainsFunc(data.Backups, isHeld)
 	}
-	plan, err = planRestore(ctx, p, client, "restore", volumeop.RestoreQuery{All: true})
+	plan, err = planRestore(ctx, p, client, "restore", volumeop.RestoreQuery{All: true, MayBeEmpty: true})
 	return plan, isMissing, err
 }
 

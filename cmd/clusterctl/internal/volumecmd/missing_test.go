@@ -1,0 +1,42 @@
+package volumecmd
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/volumeop"
+)
+
+// planning returns a control machine that has this plan for restore --all.
+func planning(t *testing.T, a volumeop.Application) *control {
+	c := newControl(t)
+	answer(c, volumeop.ListCall, func(string, api.None) volumeop.List { return volumeop.List{} })
+	answer(c, api.DataProblemsCall, func(string, api.None) api.DataProblems {
+		return api.DataProblems{Backups: []api.BackupStatus{{Volume: "rows"}}}
+	})
+	answer(c, volumeop.PlanRestoreCall, func(string, volumeop.RestoreQuery) volumeop.RestorePlan {
+		return volumeop.RestorePlan{Applications: []volumeop.Application{a}}
+	})
+	return c
+}
+
+func TestBackupsThatCannotBeListedAreNotTakenOverInSilence(t *testing.T) {
+	c := planning(t, volumeop.Application{Name: "--set shop", Failure: "no answer", Exit: api.ExitFailed})
+	err := TakeOverRestored(t.Context(), c.program, c.client)
+	if err == nil || !strings.Contains(err.Error(), "shop: no answer") {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestAnApplicationWithoutAnyBackupDoesNotKeepARestoreOpen(t *testing.T) {
+	c := planning(t, volumeop.Application{
+		Name: "--set uploads", Failure: "no backup", Exit: api.ExitFailed, NeverBackedUp: true,
+	})
+	err := RestoreMissing(t.Context(), c.program, c.client)
+	err = errors.Join(err, TakeOverRestored(t.Context(), c.program, c.client))
+	if err != nil || !strings.Contains(c.printed.String(), "set uploads has never been backed up") {
+		t.Errorf("got %v, and it prints:\n%s", err, &c.printed)
+	}
+}
