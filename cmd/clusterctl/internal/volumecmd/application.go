@@ -29,7 +29,9 @@ type applicationRestore struct {
 	at          string
 	why         *string
 	yes, dryRun bool
-	takesOver   bool // the caller continues the backups
+
+	// isForNewSite says that only missing data is restored, and that the caller continues the backups.
+	isForNewSite bool
 }
 
 // NewRestore builds the command restore.
@@ -196,7 +198,8 @@ func (m *applicationRestore) restore(ctx context.Context, all []volumeop.Applica
 				fmt.Fprintf(m.p.Stdout, "The state before is kept; to go back: clusterctl volume restore %s --at %s --stop\n", strings.Join(part.Volumes, " "), part.Kept)
 			}
 		}
-		err := w.begin(ctx, volumeop.Request{Stop: true, Backup: &api.BackupRestore{Replace: true}, Backups: a.Backups, Why: *m.why})
+		how := &api.BackupRestore{Replace: m.mayReplace(a)}
+		err := w.begin(ctx, volumeop.Request{Stop: true, Backup: how, Backups: a.Backups, Why: *m.why})
 		if failed = errors.Join(failed, err); err == nil {
 			begun = append(begun, w)
 		}
@@ -206,8 +209,13 @@ func (m *applicationRestore) restore(ctx context.Context, all []volumeop.Applica
 	}
 	isDone := func(w *watcher) bool { return w.now.Launched && w.now.Failure == "" }
 	isForeign := slices.ContainsFunc(all, func(a volumeop.Application) bool { return a.Foreign })
-	if slices.ContainsFunc(begun, isDone) && isForeign && !m.takesOver {
+	if slices.ContainsFunc(begun, isDone) && isForeign && !m.isForNewSite {
 		m.p.Note("The backups are from another cluster, or from before clusterd restore. Unless this is a drill, continue them: clusterctl volume backup --all --take-over")
 	}
 	return failed
+}
+
+// mayReplace is false if only a report says that the volumes are empty. Their holder then checks that itself.
+func (m *applicationRestore) mayReplace(a volumeop.Application) bool {
+	return !m.isForNewSite || slices.ContainsFunc(a.Backups, func(b volumeop.Backup) bool { return b.LostOn != "" })
 }

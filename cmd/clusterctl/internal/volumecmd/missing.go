@@ -6,18 +6,17 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/await"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/calls/volumeop"
 )
 
 // RestoreMissing is restore --all for the volumes whose data no machine has. It may be repeated.
 func RestoreMissing(ctx context.Context, p *cli.Program, client *api.Client) error {
-	if err := awaitOperations(ctx, p, client); err != nil {
-		return err
-	}
 	plan, isMissing, err := planAll(ctx, p, client)
 	if err != nil {
 		return err
@@ -34,7 +33,8 @@ func RestoreMissing(ctx context.Context, p *cli.Program, client *api.Client) err
 		}
 	}
 	why := "machine add --restore"
-	m := &applicationRestore{p: p, client: client, why: &why, wait: await.Flags{Timeout: defaultTimeout}, takesOver: true}
+	m := &applicationRestore{p: p, client: client, why: &why, wait: await.Flags{Timeout: defaultTimeout}}
+	m.isForNewSite = true
 	possible, refused := m.show(volumeop.RestorePlan{Applications: wanted})
 	return errors.Join(m.restore(ctx, possible), refused)
 }
@@ -65,31 +65,68 @@ func TakeOverRestored(ctx context.Context, p *cli.Program, client *api.Client) e
 func planAll(
 	ctx context.Context, p *cli.Program, client *api.Client,
 ) (plan volumeop.RestorePlan, isMissing func(volumeop.Backup) bool, _ error) {
-	data, err := client.DataProblems(ctx, "")
+	restored, err := awaitOperations(ctx, p, client)
 	if err != nil {
 		return plan, nil, err
 	}
-	isMissing = func(b volumeop.Backup) bool {
-		isHeld := func(s api.BackupStatus) bool { return s.Volume == b.Volume && s.Held }
-		return b.LostOn != "" || slices.ContainsFunc(data.Backups, isHeld)
+	held, err := heldVolumes(ctx, client, restored)
+	if err != nil {
+		return plan, nil, err
 	}
+	isMissing = func(b volumeop.Backup) bool { return b.LostOn != "" || slices.Contains(held, b.Volume) }
 	plan, err = planRestore(ctx, p, client, "restore", volumeop.RestoreQuery{All: true, MayBeEmpty: true})
 	return plan, isMissing, err
 }
 
-// awaitOperations waits for the restores that an interrupted command has begun. One that fails leaves
-// its volumes missing, and so is repeated.
-func awaitOperations(ctx context.Context, p *cli.Program, client *api.Client) error {
+// awaitOperations waits for the restores that an interrupted command has begun, and returns the volumes
+// of all that have succeeded. One that fails leaves its volumes missing, and so is repeated.
+func awaitOperations(ctx context.Context, p *cli.Program, client *api.Client) (restored []string, _ error) {
 	list, err := volumeop.ListCall.Do(ctx, client, api.None{})
 	if err != nil {
-		return fmt.Errorf("restore: %w", err)
+		return nil, fmt.Errorf("restore: %w", err)
 	}
-	for _, o := range slices.DeleteFunc(list.Operations, volumeop.Operation.Ended) {
-		p.Note("Waiting for the %s", o.Title)
+	for _, o := range list.Operations {
 		w := watcher{p: p, client: client, verb: "restore", now: o}
-		if err := w.until(ctx, volumeop.Operation.Ended); err != nil {
-			return err
+		if !o.Ended() {
+			p.Note("Waiting for the %s", o.Title)
+			if err := w.until(ctx, volumeop.Operation.Ended); err != nil {
+				return nil, err
+			}
+		}
+		for _, part := range w.now.Parts {
+			if w.now.Phase == volumeop.Done && len(part.Backups) > 0 {
+				restored = append(restored, part.Volumes...)
+			}
 		}
 	}
-	return nil
+	return restored, nil
+}
+
+// heldVolumes returns the empty volumes whose units wait for a restore. A holder reports the end of a
+// hold only after the restore has ended, so it gets some time for the restored ones. That time is limited,
+// because a restore may be from before the site was lost.
+func heldVolumes(ctx context.Context, client *api.Client, restored []string) ([]string, error) {
+	const reportMax = 20 * time.Second
+	const askEvery = 250 * time.Millisecond
+	deadline := time.Now().Add(reportMax)
+	for {
+		data, err := client.DataProblems(ctx, "")
+		if err != nil {
+			return nil, err
+		}
+		var held []string
+		for _, s := range data.Backups {
+			if s.Held {
+				held = append(held, s.Volume)
+			}
+		}
+		mayBeStale := slices.ContainsFunc(held, func(volume string) bool { return slices.Contains(restored, volume) })
+		if !mayBeStale || time.Now().After(deadline) {
+			return held, nil
+		}
+		backoff.Sleep(ctx, askEvery)
+		if ctx.Err() != nil {
+			return nil, ctx.Err()
+		}
+	}
 }
