@@ -154,3 +154,14 @@ func TestRestoreFromTheLaptopEndsWithoutABackup(t *testing.T) {
 	f.types("clusterctl volume acknowledge uploads_pages")
 	f.answers(restore, 0, "nothing is restored")
 }
+
+// The lost machine's ID is in the restored registry, and that machine had the volumes.
+func TestRestoreFromTheLaptopJoinsAReinstalledServer(t *testing.T) {
+	takeTurn(t)
+	f := twoSites(t, lab.Options{Name: "restorejoin", Machines: 2, Machine: lab.Kind{Routed: true}})
+	f.reinstall("m1")
+	f.answers(restoreSite+"root@m2 root@m1", 0, "Volume shop_pages restored", "Volume blog_pages restored")
+	f.seesPage("shop", "m1", "old shop")
+	f.seesPage("blog", "m2", "old blog")
+	f.answers("clusterctl volume backup --all && clusterctl status", 0, "2 alive")
+}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/sshhost"
 	"github.com/clusterd/clusterd/cmd/siterestore"
+	"github.com/clusterd/clusterd/registry/api"
 )
 
 // Restore makes the first machine restore a cluster's registry, instead of creating an empty one.
@@ -29,6 +30,9 @@ const (
 
 // ErrOtherCluster means that the machines are in another cluster than the backup's.
 var ErrOtherCluster = errors.New("the backup is of another cluster")
+
+// ErrNotRestored ends a command that a repetition would not finish.
+var ErrNotRestored = errors.New("the packages are installed, but nothing is restored")
 
 // restorer is the machine that reads the backup.
 func (p *Plan) restorer() *change {
@@ -62,10 +66,12 @@ func (p *Plan) readBackup(ctx context.Context, progress Progress) error {
 		p.backup, err = askClusterd(ctx, c, "", p.Restore.Request)
 		return err
 	}}
-	if err := runSteps(ctx, progress, c.Machine, []step{read}); err != nil {
+	switch err := runSteps(ctx, progress, c.Machine, []step{read}); {
+	case err != nil && p.founder != nil:
+		return fmt.Errorf("%w\nmachine add: %w", err, ErrNotRestored)
+	case err != nil:
 		return err
-	}
-	if p.founder != nil {
+	case p.founder != nil:
 		return p.Restore.Agree(ctx, p.backup)
 	}
 	if p.backup.Cluster != p.cluster {
@@ -88,6 +94,19 @@ func (p *Plan) restoreStep(c *change) step {
 		_, err := askClusterd(ctx, c, noteScript(restoreFile, kind)+"\n", request)
 		return err
 	}}
+}
+
+// replacementFlags lets a reinstalled server join the restored cluster, which still lists its machine ID.
+// The cluster refuses that if the listed machine is alive.
+func (p *Plan) replacementFlags(ctx context.Context, c *change, cluster Cluster) (string, error) {
+	if !p.isRestoring() {
+		return "", nil
+	}
+	listed, err := cluster.Machines(ctx)
+	if slices.ContainsFunc(listed, func(m api.Machine) bool { return m.ID == c.MachineID }) {
+		return " --replace --yes", nil
+	}
+	return "", err
 }
 
 func askClusterd(

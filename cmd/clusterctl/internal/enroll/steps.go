@@ -178,7 +178,11 @@ func (p *Plan) joinStep(c *change, cluster Cluster) step {
 		if err != nil {
 			return err
 		}
-		_, err = c.Shell.Run(ctx, sshhost.Locked(exitcause.Request+" clusterd join -"+c.address.flags()), []byte(token))
+		flags, err := p.replacementFlags(ctx, c, cluster)
+		if err != nil {
+			return err
+		}
+		_, err = c.Shell.Run(ctx, sshhost.Locked(exitcause.Request+" clusterd join -"+c.address.flags()+flags), []byte(token))
 		if script, failed := errors.AsType[*sshhost.ScriptError](err); failed {
 			err = exitcause.Read(script.Code, err)
 		}

@@ -113,7 +113,7 @@ func (a *addition) apply(ctx context.Context, plan *enroll.Plan, cluster *addedC
 	switch {
 	case ctx.Err() != nil:
 		return cli.Failure(api.ExitCanceled, "machine add: interrupted; run the command again to finish")
-	case errors.Is(err, errNotRestored):
+	case errors.Is(err, enroll.ErrNotRestored):
 		return err
 	case errors.Is(err, enroll.ErrOtherCluster):
 		return cli.Failure(api.ExitRefused, "%v\nmachine add: nothing is restored", err)

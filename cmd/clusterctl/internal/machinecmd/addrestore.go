@@ -2,7 +2,6 @@ package machinecmd
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -15,9 +14,6 @@ import (
 	"github.com/clusterd/clusterd/cmd/siterestore"
 	"github.com/clusterd/clusterd/registry/api"
 )
-
-// errNotRestored ends a command that a repetition would not finish.
-var errNotRestored = errors.New("the packages are installed, but nothing is restored")
 
 // readRestore puts the files of --restore into the request.
 func (a *addition) readRestore(ctx context.Context) error {
@@ -36,14 +32,14 @@ func (a *addition) readRestore(ctx context.Context) error {
 func (a *addition) agreeToRestore(ctx context.Context, b siterestore.Backup) error {
 	if a.stillAnswers(ctx, b.Cluster) {
 		running := cli.Failure(api.ExitRefused, "machine add: cluster %s still answers this client; to add the machine to it, leave out --restore; for its data or a drill, see clusterctl help recovery", b.Cluster)
-		return fmt.Errorf("%w\nmachine add: %w", running, errNotRestored)
+		return fmt.Errorf("%w\nmachine add: %w", running, enroll.ErrNotRestored)
 	}
 	fmt.Fprint(a.Stdout, newsite.Describe(b))
 	if a.yes {
 		return nil
 	}
 	if err := a.Confirm(ctx, "machine add", "Restore this cluster?"); err != nil {
-		return fmt.Errorf("machine add: %w", errNotRestored)
+		return fmt.Errorf("machine add: %w", enroll.ErrNotRestored)
 	}
 	return nil
 }

@@ -27,11 +27,11 @@ func Describe(b siterestore.Backup) string {
 	if b.StaleSecret != "" {
 		text += "The secret " + b.StaleSecret + " had another address or password, and gets the content of your file.\n"
 	}
+	text += "A new machine replaces a lost one with its host name or ID; volumes there that have no backups start empty.\n"
 	if b.HasSurvivors {
 		return text + "Some of its machines still answer, and rejoin. They may have newer data, so no volume is restored.\n"
 	}
 	return text + "The volumes get their latest backups.\n" +
-		"A new machine replaces a lost one with its host name; volumes there that have no backups start empty.\n" +
 		"This cluster then continues the backups. If the old one still runs, its backups are refused from then on.\n"
 }
 
