@@ -96,6 +96,9 @@ func (c *cluster) movesBehindWebServer() {
 	c.ctl("ingress", "enable", "--acme=", "--local-ports", "7080,7443", "--trusted-proxy", "127.0.0.1")
 	answers("the wiki", "-u", "ann:test", "-H", "X-Forwarded-Proto: https", "-H", "Host: "+frontedHost, "127.0.0.1:7080")
 	answers("curl: (7)", frontedHost+":7080")
+	if said := c.must("m1", "clusterctl", "doctor"); !strings.Contains(said, "no program listens on port 443") {
+		c.Errorf("without a web server, doctor says:\n%s", said)
+	}
 	var front []string
 	for public, local := range map[string]string{"80": "7080", "443": "7443"} {
 		name := "front" + public

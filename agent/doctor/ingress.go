@@ -18,6 +18,9 @@ import (
 // proxyAnswerMax is how long the proxy may take to say how it is.
 const proxyAnswerMax = 3 * time.Second
 
+// httpsPort is the port that visitors call.
+const httpsPort = 443
+
 // proxy checks the ingress, on a machine where clusterd has installed it.
 func proxy(ctx context.Context) []Finding {
 	if !exists(filepath.Join(service.UnitDir, service.Ingress().ServiceName())) {
@@ -32,6 +35,10 @@ func proxy(ctx context.Context) []Finding {
 	switch {
 	case err == nil && s.Silent > ingress.SilenceMax:
 		f.Grade, f.Is, f.Fix = Doubt, "the proxy hears no control machine, and serves the routes that it last knew", "see systemctl status clusterd"
+	case err == nil && here.Ports().IsLocal() && !here.Listening(httpsPort):
+		f.Grade = Doubt // rules of a firewall may lead the port elsewhere
+		f.Is = "the proxy stands behind a web server, but no program listens on port 443"
+		f.Fix = "start that web server, or give the proxy the ports: clusterctl ingress enable --local-ports="
 	case err == nil:
 		f.Grade, f.Is = Good, "the proxy serves the present routes"
 	case api.ExitCode(err) == api.ExitRefused:
