@@ -44,7 +44,7 @@ func (p *project) extensionOf(extensions types.Extensions, key ...string) (lines
 	}
 	for _, other := range slices.Sorted(maps.Keys(extensions)) {
 		if other != extension && suggest.Word(other, slices.Values([]string{extension})) != "" {
-			p.noEffect(p.At(slices.Concat(key[:len(key)-1], []string{other})...), "did you mean "+extension+"?")
+			p.noteUnread(p.At(slices.Concat(key[:len(key)-1], []string{other})...), "did you mean "+extension+"?")
 		}
 	}
 	var names []string

@@ -11,17 +11,20 @@ import (
 // reportUnread warns of each x-cluster that gives no unit its keys. Its author may count on a backup or a
 // guard. keys are all that had one before services were left out.
 func (p *project) reportUnread(keys [][]string) {
-	report := func(at compose.Place, fix string) {
-		p.noEffect(at, fix)
-		p.out.Unread = append(p.out.Unread, at)
-	}
 	for _, at := range p.UnusedAtTop(extension) {
-		report(at, "write it in a service or a volume")
+		p.noteUnread(at, "write it in a service or a volume")
 	}
 	for _, key := range keys {
 		if fix := p.fixForUnread(key); fix != "" {
-			report(p.At(slices.Concat(key, []string{extension})...), fix)
+			p.noteUnread(p.At(slices.Concat(key, []string{extension})...), fix)
 		}
+	}
+}
+
+func (p *project) noteUnread(at compose.Place, fix string) {
+	p.noEffect(at, fix)
+	if !slices.Contains(p.out.Unread, at) { // each service that mounts a volume reads its keys
+		p.out.Unread = append(p.out.Unread, at)
 	}
 }
 

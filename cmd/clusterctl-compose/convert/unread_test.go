@@ -48,3 +48,14 @@ func TestUnreadExtensionsAreNamed(t *testing.T) {
 		}
 	}
 }
+
+func TestMisspeltExtensionIsUnread(t *testing.T) {
+	for _, text := range []string{
+		"    x-Cluster: {UpdateSettle: 5}",
+		"    volumes: ['data:/d']\n  db: {image: a, volumes: ['data:/d']}\nvolumes: {data: {x-clusterd: {Backup: daily}}}",
+	} {
+		if p := converted(t, web+text); len(p.Unread) != 1 {
+			t.Errorf("%s: got %v:\n%s", text, p.Unread, messages(p))
+		}
+	}
+}

@@ -18,7 +18,7 @@ func (a *application) checkUnread(ctx context.Context) error {
 	}
 	hazard := cli.Hazard{
 		What:     "nothing reads " + phrase.SomeOf(output.Map(c.Project.Unread, compose.Place.String)),
-		Fix:      "move it as the warning says, or remove it",
+		Fix:      "correct it as the warning says, or remove it",
 		Question: "An x-cluster has no effect. Go on without it?",
 	}
 	if err := a.p.CheckHazard(ctx, a.client, hazard); err != nil {
