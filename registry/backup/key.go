@@ -38,7 +38,11 @@ func ParseKey(text []byte, passphrase func() (string, error)) ([]age.Identity, e
 		}
 		return []age.Identity{one}, nil
 	}
-	return age.ParseIdentities(bytes.NewReader(text))
+	keys, err := age.ParseIdentities(bytes.NewReader(text))
+	if err != nil {
+		return nil, fmt.Errorf("it is no private key of ssh or age: %w", err)
+	}
+	return keys, nil
 }
 
 func parseSSH(text []byte, passphrase func() (string, error)) (age.Identity, error) {

@@ -25,7 +25,7 @@ func (r *Repository) Try(ctx context.Context, wait time.Duration) error {
 	case !IsAbsent(err):
 		return err
 	case strings.Contains(err.Error(), "bucket does not exist"):
-		return fmt.Errorf("%w; unless its name is mistyped, the first backup tries to create it", err)
+		return fmt.Errorf("%w; check its name, unless it is new: the first backup tries to create it", err)
 	}
 	return nil
 }
