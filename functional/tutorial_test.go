@@ -22,14 +22,23 @@ func TestTutorial(t *testing.T) {
 
 // typeTutorial takes the beginning of the servers' addresses, and pairs of texts to replace in the page.
 func (f *fresh) typeTutorial(t *testing.T, network string, replaced ...string) {
+	f.prepareTutorial(t)
+	f.typeSteps(newReader(t, f.lab).steps("first-cluster"), network, replaced...)
+}
+
+// prepareTutorial provides what the page expects its reader to have: the archive and a place for backups.
+func (f *fresh) prepareTutorial(t *testing.T) {
 	f.must(f.laptop, "sh", "-c", "rm -f /usr/bin/clusterctl*")
 	f.give("clusterctl_0.5.0_linux_amd64.tar", nativeArchive(t, "0.5.0"))
 	f.serveSFTP(f.laptop)
+}
+
+func (f *fresh) typeSteps(steps []shown, network string, replaced ...string) {
 	inLab := strings.NewReplacer(append(replaced,
 		"s3:s3.example.org/backups", "sftp:backups:/var/backups/repo", "203.0.113.", network,
 		"m1.example.org", "m1", "m2.example.org", "m2", "m3.example.org", "m3", "m4.example.org", "m4",
 		".tar.gz", ".tar")...)
-	for _, s := range newReader(t, f.lab).steps("first-cluster") {
+	for _, s := range steps {
 		s.command = inLab.Replace(s.command)
 		for i, line := range s.shows {
 			s.shows[i] = inLab.Replace(line)

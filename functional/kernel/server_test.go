@@ -83,7 +83,7 @@ func TestServerAfterPowerCut(t *testing.T) {
 	run(t, server, `clusterctl stop site-web site-client
 		echo clusterd clusterd/purge boolean true | debconf-set-selections
 		DEBIAN_FRONTEND=noninteractive dpkg --purge clusterd`)
-	if left, _ := try(t, server, "{ ip link; ip route; nft list ruleset; losetup; findmnt; ls /run /var/lib; } 2>&1 | grep -e clusterd -e nsrun -e nso- -e ^unreachable"); left != "" {
+	if left, _ := try(t, server, "{ ip link; ip route; nft list ruleset; losetup; findmnt; ls /run /var/lib; aa-status; } 2>&1 | grep -e clusterd -e nsrun -e nso- -e ^unreachable"); left != "" {
 		t.Errorf("the purge left:\n%s", left)
 	}
 	// The other tests need the programs, and decide themselves which modules are loaded.
@@ -112,6 +112,7 @@ func checkSite(t *testing.T) {
 	await(t, server, "clusterctl exec site-client timeout 10 wget -qO- http://web:8080/", page)
 	await(t, server, "resolvectl query site-web.cluster.internal", "link: clusterd0")
 	await(t, server, "clusterctl exec site-web stat -f -c %t /data", "9123683e") // btrfs
+	await(t, server, "clusterctl exec site-web cat /proc/1/attr/current", "nsrun-default (enforce)")
 	await(t, server, "clusterctl status", "all is well")
 }
 

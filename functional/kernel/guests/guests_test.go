@@ -29,6 +29,14 @@ func TestKernelOfDebian13(t *testing.T) {
 	onAMD64(t, needs.Built(t, bin+"/guests/trixie", "bin/guests/trixie"))
 }
 
+// TestKernelWireGuardUnderFaults runs TestOverlayNetwork, with all its faults, on three lab machines
+// in the guest. On a host without WireGuard, that test sees only clusterd-tunnel.
+func TestKernelWireGuardUnderFaults(t *testing.T) {
+	needs.Program(t, "qemu-system-x86_64", "qemu-system-x86")
+	needs.Built(t, bin+"/helpers/caller", "lab-helpers")
+	boot(t, "overlay", needs.Built(t, bin+"/guests/bookworm", "bin/guests/bookworm"))
+}
+
 func TestKernelOfARM64(t *testing.T) {
 	needs.Program(t, "qemu-system-aarch64", "qemu-system-arm")
 	needs.Program(t, "cpio", "cpio")
