@@ -9,7 +9,7 @@ import (
 // directory is not in /tmp, which may be full or forbid programs.
 const containerScript = `root=$(mktemp -d /var/cache/clusterd-trial.XXXXXX); trap 'rm -rf "$root"' EXIT
 chmod 755 "$root"; cp /usr/bin/nsrun "$root"
-timeout 60 /usr/bin/nsrun run --rm --network none --rootfs "$root:O" /nsrun version`
+timeout --verbose 60 /usr/bin/nsrun run --rm --network none --rootfs "$root:O" /nsrun version`
 
 // TryContainers runs a container on each machine, after Apply. The cluster starts it in a service, as it
 // does with pulls and exec: a login shell has other rights.
