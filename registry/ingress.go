@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/clusterd/clusterd/unit"
@@ -48,6 +49,11 @@ const KeptGuardsKey = "cluster/kept-guards"
 
 // IngressChangeKey is the key of the [IngressChange].
 const IngressChangeKey = "cluster/last-ingress-change"
+
+// SealName is the name under which the change's settings are sealed. It ties them to their cluster and epoch.
+func (c *IngressChange) SealName(cluster string) string {
+	return fmt.Sprintf("%s/%s/%d", IngressChangeKey, cluster, c.Epoch)
+}
 
 // After reports whether c is a later change than other. nil is the earliest.
 func (c *IngressChange) After(other *IngressChange) bool {

@@ -59,6 +59,9 @@ const (
 	IngressKey         = "cluster/ingress"
 	CertificatesPrefix = "certificates/"
 	OrderLocksPrefix   = "certificates/locks/"
+	SiteAuthorityKey   = "certificates/authority"
+	ACMEAccountPrefix  = "certificates/account/"
+	SiteHostsPrefix    = "certificates/hosts/"
 )
 
 func MemberKey(m MachineID) string   { return MembersPrefix + string(m) }

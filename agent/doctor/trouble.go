@@ -12,6 +12,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/atomicfile"
 	"github.com/clusterd/clusterd/agent/service"
+	"github.com/clusterd/clusterd/registry/pki"
 )
 
 const troubleFile = "trouble.json"
@@ -35,6 +36,12 @@ func SaveTrouble(runDir, status string, f Finding) error {
 // MemberDown is the finding for an etcd member that doesn't run.
 func MemberDown(why string) Finding {
 	return Finding{About: "etcd", Grade: Bad, Is: "this machine's member is down: " + why, Fix: "see clusterctl help registry"}
+}
+
+// LockedOut is the finding for a machine that has missed a rotation of the cluster's keys.
+func LockedOut(worker bool) Finding {
+	const is = "the control machines have other keys of this cluster than this machine, so it is locked out"
+	return Finding{About: "cluster", Grade: Bad, Is: is, Fix: pki.RejoinAdvice(worker)}
 }
 
 // Clone is the finding for a machine that has the identity of another.

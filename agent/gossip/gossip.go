@@ -45,6 +45,8 @@ type Config struct {
 	Announce netip.Addr
 	// Key has 32 bytes and is required.
 	Key []byte
+	// OtherKey is accepted, too, during a rotation of the keys; else empty.
+	OtherKey []byte
 	// Boot is the id of this machine's boot, for the others to know.
 	Boot string
 	// Moved says that the others may know this machine by another address.
@@ -63,6 +65,7 @@ type Config struct {
 type Gossip struct {
 	config Config
 	list   *memberlist.Memberlist
+	keys   *memberlist.Keyring
 	dials  *transport
 	queue  *memberlist.TransmitLimitedQueue
 	wake   chan struct{}
@@ -114,8 +117,12 @@ func New(c Config) (*Gossip, error) {
 	}
 	g := &Gossip{config: c, wake: make(chan struct{}, 1), states: map[registry.MachineID]*heard{}, peers: map[string]bool{}, others: map[registry.MachineID]Control{}, boots: map[registry.MachineID]string{}, addresses: map[registry.MachineID]string{}}
 	g.queue = &memberlist.TransmitLimitedQueue{NumNodes: g.known, RetransmitMult: 3}
+	g.keys = new(memberlist.Keyring)
+	err := g.UseKeys(c.Key, c.OtherKey)
+	if err != nil {
+		return nil, err
+	}
 	m := g.memberlistConfig()
-	var err error
 	if g.dials, err = listen(c.BindAddr, c.Port, m.Logger); err != nil {
 		return nil, fmt.Errorf("start gossip at %s: %w; is the port free?", net.JoinHostPort(c.BindAddr, strconv.Itoa(c.Port)), err)
 	}
@@ -137,7 +144,7 @@ func (g *Gossip) memberlistConfig() *memberlist.Config {
 		m.AdvertiseAddr = g.config.Announce.String()
 	}
 	m.UDPBufferSize = datagramMax
-	m.SecretKey = g.config.Key
+	m.Keyring = g.keys
 	m.ProbeInterval, m.ProbeTimeout, m.GossipInterval = probeEvery, probeTimeout, gossipEvery
 	m.EnableCompression = false // anybody with the key could send a decompression bomb
 	m.DeadNodeReclaimTime = time.Second

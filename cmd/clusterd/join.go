@@ -59,8 +59,8 @@ data directory as etcd.removed.
 
 A machine with a new disk takes its old place with --replace.
 
-On a machine whose certificate has expired, because it was off for months, join renews
-the certificate. The machine keeps its identity, units and volumes.`,
+On a machine that was off until its certificate expired, or while the cluster's keys were replaced,
+join renews the certificate. The machine keeps its identity, units and volumes.`,
 		Example: "  clusterd join TOKEN && systemctl enable --now clusterd",
 		Args:    usage(cobra.ExactArgs(1)),
 	}
@@ -73,15 +73,11 @@ the certificate. The machine keeps its identity, units and volumes.`,
 		}
 		if id := identity.OutOfTime(c.DataDir, token, time.Now()); id != nil {
 			joined, err := identity.RenewWithToken(cmd.Context(), c.DataDir, id, token)
-			if err != nil {
-				return fmt.Errorf("join: %w", withoutVerb(err))
-			}
-			done := "joined cluster %s again as %s, with a new certificate\n"
-			if joined.Renewed {
-				done = "certificate renewed; this machine stays in cluster %s as %s, with its units and volumes\n"
-			}
-			fmt.Fprintf(stdout, done+"  if clusterd is off: systemctl enable --now clusterd\n", id.Cluster, id.Machine.Short())
-			return nil
+			return reportRenewal(stdout, id, joined, err)
+		}
+		if id := identity.LockedOut(cmd.Context(), c.DataDir, token); id != nil {
+			joined, err := identity.Rejoin(cmd.Context(), c.Config, id, token)
+			return reportRenewal(stdout, id, joined, err)
 		}
 		ask := func() error {
 			fmt.Fprintf(stdout, "If an unresponsive machine has this machine's id, or else the name %s, it will be removed from the cluster.\n"+
@@ -105,6 +101,19 @@ the certificate. The machine keeps its identity, units and volumes.`,
 		return nil
 	})
 	return cmd
+}
+
+// reportRenewal prints the outcome of a join by which a machine keeps its identity.
+func reportRenewal(stdout io.Writer, id *identity.Identity, joined api.Joined, err error) error {
+	if err != nil {
+		return fmt.Errorf("join: %w", withoutVerb(err))
+	}
+	done := "joined cluster %s again as %s, with a new certificate\n"
+	if joined.Renewed {
+		done = "certificate renewed; this machine stays in cluster %s as %s, with its units and volumes\n"
+	}
+	fmt.Fprintf(stdout, done+"  if clusterd is off: systemctl enable --now clusterd\n", id.Cluster, id.Machine.Short())
+	return nil
 }
 
 // withoutVerb drops the verb that a control machine's answer begins with.

@@ -392,7 +392,9 @@ func (e endpoint) explain(err error) error {
 	case errors.As(err, &unverified):
 		out = &Problem{Status: http.StatusForbidden, Exit: ExitRefused,
 			Message: fmt.Sprintf("connect to %s: %v", e.name, unverified.Err)}
-		if errors.Is(err, pki.ErrForeign) {
+		if errors.Is(err, pki.ErrReplaced) {
+			out.Message += "; have a new certificate made on a control machine: clusterd operator NAME"
+		} else if errors.Is(err, pki.ErrForeign) {
 			out.Message += "; use the CA of the cluster that is meant"
 		}
 	case errors.As(err, &alert), isRemoteAlert(err):

@@ -144,6 +144,8 @@ var (
 
 	ConfirmAlways = Define(Row{"confirm=always and its options", 5, Control | Host | Standby | Ingress, asksConfirmation,
 		"it gets no such unit or copy, and its proxy answers 503 for such a route"})
+
+	Rotation = Define(Row{"rotation of the keys", 5, Control | Host, nil, refused})
 )
 
 const (

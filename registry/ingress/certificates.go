@@ -143,6 +143,10 @@ var (
 	// LimitAuthorityCall removes the limit if no domain is named.
 	LimitAuthorityCall = api.Call[Domains, Authority]{Method: "PUT", Path: "/ingress/authority/domains", Allow: api.ForAdmins, Audit: "domains of the ingress's authority changed",
 		Summary: "Make a new root of the cluster's own authority, limited to some domains"}
+	// ReplaceAuthorityCall does nothing unless the root's key follows from keys that were replaced.
+	ReplaceAuthorityCall = api.Call[api.None, Authority]{Method: "POST", Path: "/ingress/authority/replace",
+		Allow: api.ForAdmins, Audit: "ingress's authority replaced",
+		Summary: "Give the cluster's own authority a new key, after the cluster's keys were replaced"}
 	// RetryCall is for all hosts if none is named. It returns those whose last order had failed.
 	RetryCall = api.Call[HostNames, HostNames]{Method: "POST", Path: "/ingress/retry", Allow: api.ForOperators, Audit: "certificate orders retried",
 		Summary: "Repeat failed certificate orders now"}

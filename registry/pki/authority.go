@@ -32,6 +32,8 @@ const (
 type Authority struct {
 	Certificate *x509.Certificate
 	key         *ecdsa.PrivateKey
+	// Other is the second authority during a rotation, whose sealed texts are still or already read; else nil.
+	Other *Authority
 }
 
 // NewAuthority makes an authority with a new key, for the cluster and for what
@@ -340,6 +342,22 @@ func ParseCertificate(certPEM []byte) (*x509.Certificate, error) {
 		return nil, fmt.Errorf("read certificate: %w", err)
 	}
 	return cert, nil
+}
+
+// ParseCertificates reads all certificates of a PEM text, which must begin with one.
+func ParseCertificates(text []byte) ([]*x509.Certificate, error) {
+	first, err := ParseCertificate(text)
+	if err != nil {
+		return nil, err
+	}
+	all := []*x509.Certificate{first}
+	for _, rest := pem.Decode(text); ; _, rest = pem.Decode(rest) {
+		next, err := ParseCertificate(rest)
+		if err != nil {
+			return all, nil
+		}
+		all = append(all, next)
+	}
 }
 
 // EncodeKey writes a private key as PEM.

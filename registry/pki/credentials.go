@@ -17,17 +17,20 @@ import (
 type Credentials struct {
 	now     func() time.Time
 	current atomic.Pointer[held]
+	// isOutdated is the result of IsOutdated.
+	isOutdated atomic.Bool
 }
 
 type held struct {
 	chain     tls.Certificate
-	authority *x509.Certificate
+	authority *x509.Certificate   // the certificate's issuer
+	trusted   []*x509.Certificate // a second one only during a rotation
 	roots     *x509.CertPool
 	identity  Identity
 }
 
-// NewCredentials makes credentials from PEM texts. The certificate must be the
-// authority's and carry an identity.
+// NewCredentials makes credentials from PEM texts. The certificate must carry an identity, and be from
+// one of the authorities, which are all trusted.
 func NewCredentials(authorityPEM, certPEM, keyPEM []byte) (*Credentials, error) {
 	c := &Credentials{now: time.Now}
 	if err := c.Replace(authorityPEM, certPEM, keyPEM); err != nil {
@@ -38,7 +41,7 @@ func NewCredentials(authorityPEM, certPEM, keyPEM []byte) (*Credentials, error) 
 
 // Replace exchanges all three; on an error the old ones stay.
 func (c *Credentials) Replace(authorityPEM, certPEM, keyPEM []byte) error {
-	authority, err := ParseCertificate(authorityPEM)
+	trusted, err := ParseCertificates(authorityPEM)
 	if err != nil {
 		return fmt.Errorf("authority: %w", err)
 	}
@@ -55,15 +58,18 @@ func (c *Credentials) Replace(authorityPEM, certPEM, keyPEM []byte) error {
 	if err != nil {
 		return err
 	}
-	if err := chain.Leaf.CheckSignatureFrom(authority); err != nil {
-		return fmt.Errorf("certificate of %s: not issued by the authority it came with: %w", id, err)
+	authority := issuerOf(chain.Leaf, trusted)
+	if authority == nil {
+		return fmt.Errorf("certificate of %s: not issued by the authority it came with: %w", id, chain.Leaf.CheckSignatureFrom(trusted[0]))
 	}
 	// The authority goes along, so that a machine that wants to join, and knows
 	// only its hash, can check the chain.
 	chain.Certificate = [][]byte{chain.Leaf.Raw, authority.Raw}
 	roots := x509.NewCertPool()
-	roots.AddCert(authority)
-	c.current.Store(&held{chain: chain, authority: authority, roots: roots, identity: id})
+	for _, cert := range trusted {
+		roots.AddCert(cert)
+	}
+	c.current.Store(&held{chain: chain, authority: authority, trusted: trusted, roots: roots, identity: id})
 	return nil
 }
 
@@ -73,7 +79,7 @@ func (c *Credentials) Identity() Identity { return c.current.Load().identity }
 // Certificate is the certificate itself.
 func (c *Credentials) Certificate() *x509.Certificate { return c.current.Load().chain.Leaf }
 
-// Authority is the certificate of the authority that is trusted.
+// Authority is the certificate of the authority that has issued them.
 func (c *Credentials) Authority() *x509.Certificate { return c.current.Load().authority }
 
 // ErrForeign says that a certificate isn't of this cluster.
@@ -90,8 +96,11 @@ func (c *Credentials) Verify(peer *x509.Certificate) (Identity, error) {
 		KeyUsages:   []x509.ExtKeyUsage{x509.ExtKeyUsageAny},
 	})
 	if err != nil {
-		if outOfTime(err) && peer.CheckSignatureFrom(h.authority) == nil {
+		if outOfTime(err) && issuerOf(peer, h.trusted) != nil {
 			return Identity{}, validity(peer, c.now())
+		}
+		if NamesCluster(peer, h.identity.Cluster) {
+			return Identity{}, ErrReplaced
 		}
 		return Identity{}, fmt.Errorf("%w: %w", ErrForeign, err)
 	}
@@ -160,7 +169,11 @@ func (c *Credentials) ClientTLS(roles ...Role) *tls.Config {
 		// takes the place of the standard one and is not left out on resumption.
 		InsecureSkipVerify: true,
 		VerifyConnection: func(state tls.ConnectionState) error {
-			return c.verifyRole(state, roles)
+			err := c.verifyRole(state, roles)
+			if wantsControl := !slices.Contains(roles, Machine); wantsControl {
+				c.isOutdated.Store(errors.Is(err, ErrReplaced))
+			}
+			return err
 		},
 	}
 }

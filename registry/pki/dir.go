@@ -119,10 +119,22 @@ func (d Dir) Remove(name string) error {
 }
 
 // Authority reads the cluster's authority with its key.
-func (d Dir) Authority() (*Authority, error) { return d.authority(CACertificate, CAKey) }
+func (d Dir) Authority() (*Authority, error) {
+	a, err := d.authority(CACertificate, CAKey)
+	if err == nil {
+		a.Other, _, err = d.otherAuthorities()
+	}
+	return a, err
+}
 
 // PeerAuthority reads the authority of etcd's members with its key.
-func (d Dir) PeerAuthority() (*Authority, error) { return d.authority(PeerCACertificate, PeerCAKey) }
+func (d Dir) PeerAuthority() (*Authority, error) {
+	a, err := d.authority(PeerCACertificate, PeerCAKey)
+	if err == nil {
+		_, a.Other, err = d.otherAuthorities()
+	}
+	return a, err
+}
 
 func (d Dir) authority(certName, keyName string) (*Authority, error) {
 	cert, err := d.Read(certName)
@@ -161,7 +173,28 @@ func (d Dir) writeAuthority(a *Authority, certName, keyName string) error {
 
 // Machine reads this machine's own credentials.
 func (d Dir) Machine() (*Credentials, error) {
-	return ReadCredentials(d.File(CACertificate), d.File(MachineCertificate), d.File(MachineKey))
+	if !d.Has(RingFile) {
+		return ReadCredentials(d.File(CACertificate), d.File(MachineCertificate), d.File(MachineKey))
+	}
+	c := &Credentials{now: time.Now}
+	if err := d.Reload(c); err != nil {
+		return nil, err
+	}
+	return c, nil
+}
+
+// Reload replaces credentials with this machine's files.
+func (d Dir) Reload(c *Credentials) error {
+	trust, noTrust := d.TrustPEM()
+	cert, noCert := d.Read(MachineCertificate)
+	key, noKey := d.Read(MachineKey)
+	if err := cmp.Or(noTrust, noCert, noKey); err != nil {
+		return err
+	}
+	if err := c.Replace(trust, cert, key); err != nil {
+		return fmt.Errorf("read credentials in %s: %w", d.Path, err)
+	}
+	return nil
 }
 
 // ReadCredentials reads credentials from files anywhere.

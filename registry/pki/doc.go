@@ -7,6 +7,8 @@
 // role, so that machines may change their addresses. The peer authority issues
 // certificates for etcd's members only and is trusted by nothing else.
 //
+// While the keys are replaced, a machine holds two generations of them in a [Ring].
+//
 // The package listens nowhere and asks nobody; registry/api hands out
 // certificates and spends tokens.
 package pki

@@ -26,7 +26,10 @@ const Purpose = "clusterd secrets, AES-256-GCM, 1"
 var ErrUnreadable = errors.New("it can't be decrypted with this cluster's key")
 
 // Box seals and opens. It is safe for concurrent use.
-type Box struct{ aead cipher.AEAD }
+type Box struct {
+	aead  cipher.AEAD
+	other *Box // only opens; nil except during a rotation of the keys
+}
 
 // BoxOf returns the box of the cluster that has this authority.
 func BoxOf(cluster *pki.Authority) (*Box, error) {
@@ -34,7 +37,11 @@ func BoxOf(cluster *pki.Authority) (*Box, error) {
 	if err != nil {
 		return nil, err
 	}
-	return NewBox(key)
+	box, err := NewBox(key)
+	if err == nil && cluster.Other != nil {
+		box.other, err = BoxOf(cluster.Other)
+	}
+	return box, err
 }
 
 // NewBox returns the box of a key of KeySize bytes.
@@ -50,7 +57,7 @@ func NewBox(key []byte) (*Box, error) {
 	if err != nil {
 		return nil, fmt.Errorf("seal secrets: %w", err)
 	}
-	return &Box{aead}, nil
+	return &Box{aead: aead}, nil
 }
 
 // Seal returns the text as it may be stored for a revision of a secret. It differs each
@@ -62,10 +69,25 @@ func (b *Box) Seal(name string, revision uint64, text []byte) []byte {
 // Open returns what was sealed, or ErrUnreadable.
 func (b *Box) Open(name string, revision uint64, sealed []byte) ([]byte, error) {
 	text, err := b.aead.Open(nil, nil, sealed, about(name, revision))
+	if err != nil && b.other != nil {
+		return b.other.Open(name, revision, sealed)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("secret %s, revision %d: %w", name, revision, ErrUnreadable)
 	}
 	return text, nil
+}
+
+// Reseal seals a text anew if it was sealed with the other key of a rotation. Otherwise it returns nil.
+func (b *Box) Reseal(name string, revision uint64, sealed []byte) []byte {
+	if b.other == nil {
+		return nil
+	}
+	text, err := b.other.Open(name, revision, sealed)
+	if err != nil {
+		return nil
+	}
+	return b.Seal(name, revision, text)
 }
 
 // about binds a sealed text to its place. No name has a slash.

@@ -110,6 +110,9 @@ func (s *Server) admit(i int, r *handler.Request) {
 // serveRoute answers a call that the caller may make, or passes it on.
 func (s *Server) serveRoute(i int, r *handler.Request) error {
 	call, who := &s.table[i], r.Caller
+	if call.Scope != api.EachMachine {
+		defer s.handover.enter(r.Context(), &call.Spec)()
+	}
 	c, fault := s.control.Load(), ""
 	if c == nil && s.MemberFault != nil && who.ID.Role != api.Stranger {
 		fault = s.MemberFault()

@@ -41,6 +41,7 @@ import (
 	"github.com/clusterd/clusterd/registry/server/receivers"
 	"github.com/clusterd/clusterd/registry/server/releases"
 	"github.com/clusterd/clusterd/registry/server/repositories"
+	"github.com/clusterd/clusterd/registry/server/rotations"
 	"github.com/clusterd/clusterd/registry/server/secrets"
 	"github.com/clusterd/clusterd/registry/server/sessions"
 	"github.com/clusterd/clusterd/registry/server/snapshots"
@@ -65,6 +66,7 @@ func (s *Server) routes(c *Control, e, seen *handler.Env, w *handler.Writer) []h
 	applier.Foresee = c.Foresee // for the warnings of plans, which operations have nobody to show
 	remover := machines.Remover{Env: seen, Writer: w, Credentials: s.Credentials, Wait: cmp.Or(c.leave, machines.LeaveWait)}
 	keys := admission.Keys{Authority: c.Authority, PeerAuthority: c.PeerAuthority, GossipKey: c.GossipKey, KeyPrefix: c.KeyPrefix}
+	keys.Dir = s.Keep
 	watcher := cmp.Or[registry.Watcher](c.ClientWatcher, c.Store)
 	certs := certificates.Handlers{Env: e, Writer: w, Watcher: watcher, Authority: c.Authority, Table: c.ingress.Table}
 	return slices.Concat(
@@ -102,6 +104,7 @@ func (s *Server) routes(c *Control, e, seen *handler.Env, w *handler.Writer) []h
 		receivers.Routes(seen, w, receiver.Sender{Authority: c.Authority, Deliver: c.Deliver}),
 		releases.Routes(applier),
 		repositories.Routes(e, w),
+		rotations.Handlers{Env: e, Writer: w, Authority: c.Authority}.Routes(),
 		routes.Routes(e, seen, w, c.ingress, c.certificatesOf, setup.AddressProblems(e, remote, s.Ingress), setup.GuardGaps(e, remote, s.Ingress)),
 		routes.ConfirmRoutes(c.ingress, setup.Unconfirmed(e, remote, s.Ingress)),
 		secrets.Routes(e, seen, w, c.Authority, applier.Write),

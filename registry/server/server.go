@@ -32,6 +32,7 @@ import (
 	"github.com/clusterd/clusterd/registry/server/networks/reaches"
 	"github.com/clusterd/clusterd/registry/server/ports"
 	"github.com/clusterd/clusterd/registry/server/releases"
+	"github.com/clusterd/clusterd/registry/server/rotations"
 	"github.com/clusterd/clusterd/registry/server/snapshots"
 	"github.com/clusterd/clusterd/registry/server/usages"
 	"github.com/clusterd/clusterd/registry/server/volumes"
@@ -90,8 +91,8 @@ type Config struct {
 	// Gather is served among the metrics as well, such as those of etcd and of
 	// this process; nil: there are none.
 	Gather prometheus.Gatherer
-	// Keep is where this machine keeps whose certificates were revoked; without a Path it
-	// forgets that when it ends.
+	// Keep has this machine's keys. It also keeps whose certificates were revoked; without a Path, the
+	// machine forgets that when it ends.
 	Keep pki.Dir
 	Log  *slog.Logger
 	// Now is the clock; nil is time.Now.
@@ -116,9 +117,11 @@ type Server struct {
 	control atomic.Pointer[binding]
 	// ordinary says that this machine is not a control machine, though its certificate may
 	// still be that of one.
-	ordinary atomic.Bool
-	rights   rights
-	wake     chan struct{} // tells Run of SetControl
+	ordinary    atomic.Bool
+	rights      rights
+	handover    handover
+	connections connections
+	wake        chan struct{} // tells Run of SetControl
 	// Operators have a queue of their own, so that nobody else can hold up their dry runs.
 	operators, others *handler.Queue
 }
@@ -211,6 +214,13 @@ func (s *Server) RunReleaseQueues(ctx context.Context) {
 	}
 }
 
+// LeadRotations takes the steps that replace the cluster's keys, while this machine leads.
+func (s *Server) LeadRotations(ctx context.Context, leader registry.Guard) {
+	if c := s.control.Load(); c != nil {
+		rotations.Handlers{Env: c.env, Writer: c.writer, Authority: c.Authority}.Lead(ctx, leader)
+	}
+}
+
 // ServeUnix answers on a unix socket until ctx ends; the kernel tells who
 // calls. It closes the listener.
 func (s *Server) ServeUnix(ctx context.Context, l *net.UnixListener) error {
@@ -287,6 +297,7 @@ func (s *Server) serve(ctx context.Context, l net.Listener, h http.Handler, conn
 		IdleTimeout:       2 * time.Minute,
 		ErrorLog:          slog.NewLogLogger(s.Log.Handler(), slog.LevelDebug),
 		ConnContext:       connContext,
+		ConnState:         s.connections.note,
 		BaseContext:       func(net.Listener) context.Context { return handler.BaseContext(streams) },
 	}
 	served := make(chan error, 1)

@@ -14,9 +14,11 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/backup"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/rekey"
 	"github.com/clusterd/clusterd/registry/calls/worker"
 	"github.com/clusterd/clusterd/registry/network/nat"
 	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/rotation"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/machines"
 	"github.com/clusterd/clusterd/registry/status"
@@ -26,7 +28,8 @@ import (
 type Keys struct {
 	Authority, PeerAuthority *pki.Authority
 	GossipKey                []byte
-	KeyPrefix                string // of the cluster's records in etcd
+	KeyPrefix                string  // of the cluster's records in etcd
+	Dir                      pki.Dir // has both generations of keys during a rotation
 }
 
 // PEM returns the keys as a backup holds them.
@@ -52,6 +55,7 @@ func Routes(remover machines.Remover, keys Keys) []handler.Route {
 		handler.JSON(calls.JoinCall, h.join),
 		handler.JSON(api.RenewCall, h.renew),
 		handler.JSON(calls.ControlCredentialsCall, h.controlCredentials),
+		handler.JSON(rekey.FetchCall, h.fetchKeySet),
 	}
 }
 
@@ -221,8 +225,11 @@ func (h handlers) join(r *handler.Request, request api.JoinRequest) (*api.Joined
 	reply.Certificate = pki.EncodeCertificate(cert)
 	// Last of all, so that a token is only spent on a machine that gets its answer.
 	m := request.Machine
-	if err := h.spendToken(r.Context(), token, []registry.Guard{{Key: registry.MachineKey(m)}, {Key: registry.MemberKey(m)}},
-		registry.Op{Delete: registry.Single(registry.RemovedKey(m))}, registry.Op{Delete: registry.Single(registry.FormerKey(m))}); err != nil {
+	guards := []registry.Guard{{Key: registry.MachineKey(m)}, {Key: registry.MemberKey(m)}}
+	ops := append(rotation.Admit(p.View, m, cert),
+		registry.Op{Delete: registry.Single(registry.RemovedKey(m))},
+		registry.Op{Delete: registry.Single(registry.FormerKey(m))})
+	if err := h.spendToken(r.Context(), token, guards, ops...); err != nil {
 		return nil, err
 	}
 	if mark, removed := p.View.Get(registry.RemovedKey(request.Machine)); removed {

@@ -72,6 +72,9 @@ func (h handlers) reissue(ctx context.Context, who handler.Caller, role pki.Role
 	if err != nil {
 		return nil, err
 	}
+	if err := h.checkKeyOnRecord(p.View, who); err != nil {
+		return nil, err
+	}
 	hosts := slices.Concat(who.Cert.DNSNames, addressesOf(p.View, who))
 	id := who.ID
 	id.Role = role
@@ -132,8 +135,8 @@ func (h handlers) isChosen(ctx context.Context, m registry.MachineID) (bool, err
 // A machine whose certificate is not valid now can't call /renew. It calls /join instead, and
 // sends that certificate along: with its key, it still proves who the machine is.
 
-// verifyFormerCertificate returns whom the certificate in a join request names, if the cluster issued it
-// to the request's machine, for the key that the caller has shown to hold.
+// verifyFormerCertificate returns whom the certificate in a join request names, if it is of the request's
+// machine, and for the key that the caller has shown to hold. Without a token, the cluster must have issued it.
 func (h handlers) verifyFormerCertificate(request api.JoinRequest, key *ecdsa.PublicKey) (handler.Caller, error) {
 	cert, err := pki.ParseCertificate(request.Certificate)
 	if err != nil {
@@ -141,7 +144,8 @@ func (h handlers) verifyFormerCertificate(request api.JoinRequest, key *ecdsa.Pu
 	}
 	id, err := pki.IdentityOf(cert)
 	ofMachine := err == nil && id.Cluster == h.Cluster && id.Name == string(request.Machine) && (id.Role == pki.Machine || id.Role == pki.Control)
-	if !ofMachine || !key.Equal(cert.PublicKey) || cert.CheckSignatureFrom(h.Authority.Certificate) != nil {
+	isVouchedFor := request.Secret != "" || cert.CheckSignatureFrom(h.Authority.Certificate) == nil
+	if !ofMachine || !key.Equal(cert.PublicKey) || !isVouchedFor {
 		return handler.Caller{}, api.Refused("join: the certificate to renew is not one that this cluster issued to machine %s for this key", request.Machine)
 	}
 	return handler.Caller{ID: id, Cert: cert}, nil
@@ -169,6 +173,11 @@ func (h handlers) renewByJoin(ctx context.Context, request api.JoinRequest, key 
 	case request.Secret != "":
 		if token, err = h.findToken(ctx, request.Secret, h.Now()); err != nil {
 			return nil, err
+		}
+		if who.Cert.CheckSignatureFrom(h.Authority.Certificate) != nil {
+			if who, err = h.callerOnRecord(record, who); err != nil {
+				return nil, err
+			}
 		}
 		if admitsWorker(token) && !who.ID.Worker {
 			return nil, api.Refused("join: this machine is not a worker, so a worker token does not renew its certificate; make an ordinary token: clusterctl token create")

@@ -8,6 +8,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/rotation"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 )
@@ -135,6 +136,7 @@ func PlanRemoval(
 		}}
 	guards, ops := p.PlanLoss(m)
 	plan.Guards, plan.Ops = append(plan.Guards, guards...), append(plan.Ops, ops...)
+	plan.Ops = append(plan.Ops, rotation.Expose(p, m)...)
 	if p.Leader == m {
 		plan.Ops = append(plan.Ops, registry.Op{Delete: registry.Single(registry.LeaderKey)})
 	}

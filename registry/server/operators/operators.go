@@ -83,7 +83,8 @@ func planCertificate(view registry.View, who handler.Caller, madeBy string) ([]r
 	}
 	record.Certificates = append(record.Certificates, &registry.OperatorCertificate{
 		Serial: SerialOf(who), Role: string(who.ID.Role), MadeBy: madeBy, Sets: pki.SetsOf(who.Cert),
-		IssuedUnixMs: pki.IssuedAt(who.Cert).UnixMilli(), ExpiresUnixMs: who.Cert.NotAfter.UnixMilli(),
+		AuthorityKeyId: pki.IssuerID(who.Cert),
+		IssuedUnixMs:   pki.IssuedAt(who.Cert).UnixMilli(), ExpiresUnixMs: who.Cert.NotAfter.UnixMilli(),
 	})
 	slices.SortStableFunc(record.Certificates, func(a, b *registry.OperatorCertificate) int { return int(b.IssuedUnixMs - a.IssuedUnixMs) })
 	record.Certificates = record.Certificates[:min(len(record.Certificates), certificatesMax)]

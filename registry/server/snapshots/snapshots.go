@@ -9,6 +9,7 @@ import (
 	"github.com/clusterd/clusterd/registry/backup"
 	"github.com/clusterd/clusterd/registry/calls/paths"
 	"github.com/clusterd/clusterd/registry/calls/survival"
+	"github.com/clusterd/clusterd/registry/rotation"
 	"github.com/clusterd/clusterd/registry/server/admission"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/machines"
@@ -150,8 +151,12 @@ func (h Handlers) backup(r *handler.Request) error {
 	if err != nil {
 		return err
 	}
+	records, err := rotation.ForBackup(p.View, h.Cluster, h.Keys.Authority)
+	if err != nil {
+		return err
+	}
 	r.Audit.Add("revision", p.View.Revision())
-	if err := backup.Write(r.Content(), keys, h.header(p.View), p.View.Range(registry.Everything())); err != nil {
+	if err := backup.Write(r.Content(), keys, h.header(p.View), records); err != nil {
 		h.Log.Warn("backup not sent", "error", err)
 	}
 	return nil

@@ -77,6 +77,15 @@ func (p *Program) Client() (client *api.Client, err error) {
 	return p.client, err
 }
 
+// Redial replaces the client with one that has read the credentials again.
+func (p *Program) Redial() (*api.Client, error) {
+	if p.client != nil {
+		p.client.Close()
+		p.client = nil
+	}
+	return p.Client()
+}
+
 // WithClient makes a command's RunE of a function that needs a client.
 func (p *Program) WithClient(run func(*cobra.Command, *api.Client, []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {

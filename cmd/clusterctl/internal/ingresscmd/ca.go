@@ -27,18 +27,28 @@ that admits machines and people.
 A client that trusts the root accepts the cluster's certificates for any host name. With --domains,
 an admin makes a new root that is valid only for those domains and the names below them. Give it
 to clients in place of the old root, which keeps working. A strict cluster prints a root for all
-names only with an empty --domains=.`,
+names only with an empty --domains=.
+
+The root's key follows from the cluster's keys, and stays when those are replaced. With --replace,
+an admin then gives it a new key. Clients that have only the old root reject the sites at once.`,
 		Example: "  clusterctl ingress ca >ingress-ca.pem",
 		Args:    cli.CheckArgs(cobra.NoArgs),
 	}
 	domains := cmd.Flags().StringSlice("domains", nil, "make a new root for only these domains, such as internal,example.org; empty: for all")
+	replace := cmd.Flags().Bool("replace", false, "give the root a new key, after clusterctl machine rotate-keys")
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, _ []string) error {
 		before, err := ingress.AuthorityCall.Do(cmd.Context(), client, api.None{})
 		authority := before
+		if err == nil && *replace {
+			authority, err = ingress.ReplaceAuthorityCall.Do(cmd.Context(), client, api.None{})
+		}
+		if err == nil && *replace && authority.PEM == before.PEM {
+			p.Note("the root stays: its key follows from the cluster's present keys; to replace those: clusterctl machine rotate-keys")
+		}
 		if err == nil && cmd.Flags().Changed("domains") {
 			authority, err = ingress.LimitAuthorityCall.Do(cmd.Context(), client, ingress.Domains{Domains: *domains})
 		}
-		if err == nil && !cmd.Flags().Changed("domains") {
+		if err == nil && !cmd.Flags().Changed("domains") && !*replace {
 			err = checkLimited(cmd.Context(), client, authority)
 		}
 		if err != nil {

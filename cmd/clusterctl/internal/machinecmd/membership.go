@@ -236,6 +236,7 @@ func (r *removal) remove(ctx context.Context, client *api.Client, m api.Machine)
 	r.Report.Set(lossResult{Lost: cli.List(r.lost)})
 	fmt.Fprintf(r.Stdout, "Machine %s removed\n", output.MachineName(m))
 	noteMovingUnits(r.Program, had.Units, m)
+	noteExposedKeys(ctx, r.Program, client)
 	if !deploy.OutOfReach(m.State) {
 		r.Note("clusterctl: note: %s was %s: its units keep running until it is turned off, or joins again", output.MachineName(m), m.State)
 	}

@@ -1,7 +1,6 @@
 package identity
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"crypto/x509"
@@ -43,8 +42,8 @@ type Certificates struct {
 	// KeepsCopy says whether this machine has a copy of the registry, and so needs the keys; nil: never.
 	KeepsCopy func() bool
 
-	renewingPeer sync.Mutex     // keeps a renewal from overwriting a newer certificate
-	enforced     feature.Number // the floor under which the member's connections were made; only the present role uses it
+	writing  sync.Mutex     // keeps a renewal from overwriting a newer certificate, or other keys
+	enforced feature.Number // the floor under which the member's connections were made; only the present role uses it
 }
 
 // Run renews this machine's certificates in time, until ctx ends. Those that use
@@ -53,7 +52,7 @@ type Certificates struct {
 func (c *Certificates) Run(ctx context.Context, startOver func()) {
 	var tried time.Time
 	for pause := time.Duration(0); ; {
-		if !pki.ValidAt(c.Self.Credentials.Certificate(), time.Now()) {
+		if own := c.Self.Credentials; !pki.ValidAt(own.Certificate(), time.Now()) || own.IsOutdated() {
 			if c.JoinedAgain() {
 				c.Log.Info("this machine has a new certificate: clusterd restarts")
 				startOver()
@@ -122,8 +121,8 @@ func (c *Certificates) renewOwn(_ context.Context, now time.Time) error {
 // RenewPeer issues the certificate of this machine's etcd member again when it is due, names an address
 // that this machine no longer has, or is for another floor. etcd reads it at each connection.
 func (c *Certificates) RenewPeer(now time.Time) error {
-	c.renewingPeer.Lock()
-	defer c.renewingPeer.Unlock()
+	c.writing.Lock()
+	defer c.writing.Unlock()
 	cert, err := c.Self.PKI.Certificate(pki.PeerCertificate)
 	if err != nil {
 		return err
@@ -132,7 +131,7 @@ func (c *Certificates) RenewPeer(now time.Time) error {
 	if err != nil {
 		return err
 	}
-	if !c.due(cert, now) && bytes.Equal(cert.RawIssuer, authority.Certificate.RawSubject) {
+	if !c.due(cert, now) && cert.CheckSignatureFrom(authority.Certificate) == nil {
 		return nil
 	}
 	cert.DNSNames = nil
@@ -161,7 +160,7 @@ func (c *Certificates) issueAgain(authority *pki.Authority, old *x509.Certificat
 
 // askForRenewal gets this machine's certificate again from a control machine.
 func (c *Certificates) askForRenewal(ctx context.Context, _ time.Time) error {
-	csr, err := c.signingRequest()
+	csr, err := c.SigningRequest()
 	if err != nil {
 		return err
 	}
@@ -175,8 +174,8 @@ func (c *Certificates) askForRenewal(ctx context.Context, _ time.Time) error {
 // controlAnswerMax is how long a control machine's API may take to answer.
 const controlAnswerMax = 10 * time.Second
 
-// controlAPIs are the host:port of control machines' APIs, at least one.
-func (c *Certificates) controlAPIs() ([]string, error) {
+// ControlAPIs are the host:port of control machines' APIs, at least one.
+func (c *Certificates) ControlAPIs() ([]string, error) {
 	if apis := c.APIs(); len(apis) > 0 {
 		return apis, nil
 	}
@@ -188,7 +187,7 @@ func (c *Certificates) controlAPIs() ([]string, error) {
 
 // DialAnyControl returns a client of one control machine, chosen at random. The caller closes it.
 func (c *Certificates) DialAnyControl() (*api.Client, error) {
-	apis, err := c.controlAPIs()
+	apis, err := c.ControlAPIs()
 	if err != nil {
 		return nil, err
 	}
@@ -197,7 +196,7 @@ func (c *Certificates) DialAnyControl() (*api.Client, error) {
 
 // CallControl makes one call to the API of whichever control machine answers.
 func CallControl[In, Out any](ctx context.Context, c *Certificates, call func(*api.Client, context.Context, In) (Out, error), in In) (out Out, err error) {
-	apis, err := c.controlAPIs()
+	apis, err := c.ControlAPIs()
 	if err != nil {
 		return out, err
 	}
@@ -211,8 +210,8 @@ func CallControl[In, Out any](ctx context.Context, c *Certificates, call func(*a
 	return call(client, ctx, in)
 }
 
-// signingRequest asks for a certificate for this machine's key.
-func (c *Certificates) signingRequest() ([]byte, error) {
+// SigningRequest asks for a certificate for this machine's key.
+func (c *Certificates) SigningRequest() ([]byte, error) {
 	key, err := c.Self.PKI.Key(pki.MachineKey)
 	if err != nil {
 		return nil, err
@@ -239,14 +238,15 @@ func (c *Certificates) useCertificate(ca, cert []byte) error {
 
 // install writes a certificate for this machine's key, and uses it from the next connection on.
 func (c *Certificates) install(ca, cert []byte) error {
-	keyPEM, err := c.Self.PKI.Read(pki.MachineKey)
-	if err != nil {
+	c.writing.Lock()
+	defer c.writing.Unlock()
+	if err := c.checkActive(ca); err != nil {
 		return err
 	}
 	if err := c.Self.PKI.Write(pki.MachineCertificate, cert); err != nil {
 		return err
 	}
-	return c.Self.Credentials.Replace(ca, cert, keyPEM)
+	return c.Self.PKI.Reload(c.Self.Credentials)
 }
 
 // Promote asks a control machine for the authorities' keys and
@@ -268,7 +268,7 @@ func (c *Certificates) FetchKeys(ctx context.Context) error {
 }
 
 func (c *Certificates) fetchKeys(ctx context.Context) (got api.ControlCredentials, err error) {
-	csr, err := c.signingRequest()
+	csr, err := c.SigningRequest()
 	if err != nil {
 		return got, err
 	}
@@ -288,8 +288,11 @@ func (c *Certificates) fetchKeys(ctx context.Context) (got api.ControlCredential
 	if err != nil {
 		return got, err
 	}
-	c.renewingPeer.Lock()
-	defer c.renewingPeer.Unlock()
+	c.writing.Lock()
+	defer c.writing.Unlock()
+	if err := c.checkActive(got.CA); err != nil {
+		return got, err
+	}
 	return got, errors.Join(c.Self.PKI.WriteAuthority(ca), c.Self.PKI.WritePeerAuthority(peerCA),
 		c.Self.PKI.Write(pki.PeerKey, peerKey), c.Self.PKI.Write(pki.PeerCertificate, peerCert))
 }
@@ -345,7 +348,7 @@ func (c *Certificates) renewOutOfTime(ctx context.Context, now time.Time) error 
 	if end := c.Self.Credentials.Certificate().NotAfter; now.After(end) {
 		return fmt.Errorf("it expired on %s; if the clock is right, %s", end.UTC().Format(time.DateOnly), pki.RenewWithToken(c.Self.IsWorker()))
 	}
-	apis, err := c.controlAPIs()
+	apis, err := c.ControlAPIs()
 	if err != nil {
 		return err
 	}
@@ -369,6 +372,11 @@ func (c *Certificates) AwaitJoin(ctx context.Context) {
 // DropControlKeys deletes what only a control machine needs: with it anybody could make
 // certificates for the cluster.
 func (c *Certificates) DropControlKeys() {
+	c.writing.Lock()
+	defer c.writing.Unlock()
+	if err := c.Self.PKI.DropOtherKeys(); err != nil {
+		c.Log.Warn("keys of a rotation not deleted", "error", err)
+	}
 	for _, key := range []string{pki.CAKey, pki.PeerCAKey, pki.PeerKey} {
 		if err := c.Self.PKI.Remove(key); err != nil {
 			c.Log.Warn("key of the former cluster not deleted", "error", err)
@@ -379,6 +387,8 @@ func (c *Certificates) DropControlKeys() {
 // JoinedAgain says whether this machine has a different certificate from the one
 // that is refused. It may have got it before clusterd began to stay out.
 func (c *Certificates) JoinedAgain() bool {
+	c.writing.Lock() // or a rotation would look like a join
+	defer c.writing.Unlock()
 	now, err := c.Self.PKI.Machine()
 	if err != nil || now.Certificate().Equal(c.Self.Credentials.Certificate()) {
 		return false

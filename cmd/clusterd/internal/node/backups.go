@@ -18,9 +18,8 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/backup"
 	"github.com/clusterd/clusterd/registry/calls/repository"
-	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/rotation"
 	"github.com/clusterd/clusterd/registry/server"
-	"github.com/clusterd/clusterd/registry/server/admission"
 	"github.com/clusterd/clusterd/registry/server/secrets"
 	"github.com/clusterd/clusterd/registry/snapshot"
 )
@@ -50,18 +49,16 @@ func (c *controller) backupScheduler(copied *registry.Copy, store registry.Recor
 }
 
 func (c *controller) writeBackup(w io.Writer, view registry.View) error {
-	authority, noAuthority := c.id.PKI.Authority()
-	peerAuthority, noPeerAuthority := c.id.PKI.PeerAuthority()
-	gossipKey, noGossipKey := c.id.PKI.Read(pki.GossipKey)
-	if err := errors.Join(noAuthority, noPeerAuthority, noGossipKey); err != nil {
+	records, err := rotation.ForBackup(view, c.id.Cluster, c.held.Authority)
+	if err != nil {
 		return err
 	}
-	keys, err := admission.Keys{Authority: authority, PeerAuthority: peerAuthority, GossipKey: gossipKey, KeyPrefix: c.id.KeyPrefix}.PEM()
+	keys, err := c.held.PEM()
 	if err != nil {
 		return err
 	}
 	header := snapshot.Header{ID: c.id.Cluster, Taken: time.Now(), Revision: view.Revision(), Version: release.Version(), AwayLimit: c.AwayLimit}
-	return backup.Write(w, keys, header, view.Range(registry.Everything()))
+	return backup.Write(w, keys, header, records)
 }
 
 // runBackup runs a job in a service, where restic can write to a directory and its memory is not the daemon's.

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/clusterd/clusterd/agent/doctor"
 	"github.com/clusterd/clusterd/agent/gossip"
 	"github.com/clusterd/clusterd/engine"
 	"github.com/clusterd/clusterd/engine/advice"
@@ -22,6 +23,7 @@ import (
 	"github.com/clusterd/clusterd/registry/network/overlay"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server"
+	"github.com/clusterd/clusterd/registry/server/admission"
 	"github.com/clusterd/clusterd/registry/server/ingress/reached"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
@@ -35,8 +37,9 @@ type controller struct {
 	member     *etcd.Member // nil with an outside etcd
 	stop       context.CancelCauseFunc
 	keeper     *etcd.Keeper
-	removed    atomic.Bool // this machine was removed from the cluster, but its etcd member not yet
-	outsideErr error       // why an outside etcd doesn't serve this machine
+	removed    atomic.Bool    // this machine was removed from the cluster, but its etcd member not yet
+	held       admission.Keys // as they were when the role began
+	outsideErr error          // why an outside etcd doesn't serve this machine
 }
 
 func (d *daemon) newController(conn *etcd.Connection, m *etcd.Member, stop context.CancelCauseFunc) *controller {
@@ -83,6 +86,7 @@ func (c *controller) run(ctx context.Context) error {
 	c.engine.Store(eng)
 	defer c.engine.Store(nil)
 	c.probes.Follow(copied)
+	c.follower.Watch(copied)
 	c.cluster.Store(copied)
 	waitServing := start(serving, c.stop, []task{
 		{"copy of the registry", copied.Run},
@@ -100,6 +104,7 @@ func (c *controller) run(ctx context.Context) error {
 	own := gossip.Control{Gate: c.id.HostPort(c.GatePort), API: c.id.HostPort(c.APIPort), Gossip: c.id.HostPort(c.GossipPort)}
 	waitLeaderWork := start(ctx, c.stop, standingTasks(c.leaderWork(copied)))
 	waitWork := start(ctx, c.stop, []task{
+		{"keys", loop(func(ctx context.Context) { c.confirmKeys(ctx, copied) })},
 		{"status", loop(func(ctx context.Context) { c.reportStatus(ctx, eng) })},
 		{"other machines", loop(func(ctx context.Context) { c.peers.Follow(ctx, copied) })},
 		{"etcd member", loop(func(ctx context.Context) {
@@ -147,6 +152,7 @@ func (c *controller) serveState(copied *registry.Copy) error {
 	if err != nil {
 		return err
 	}
+	c.held = admission.Keys{Authority: authority, PeerAuthority: peerAuthority, GossipKey: key, KeyPrefix: c.id.KeyPrefix}
 	return c.server.SetControl(&server.Control{
 		Store: c.store, Copy: copied, Authority: authority, PeerAuthority: peerAuthority, GossipKey: key,
 		KeyPrefix: c.id.KeyPrefix, MachinesRead: c.MachinesRead == "yes", MachinesReadUnset: c.MachinesRead == "", Deliver: deliverer(),
@@ -341,6 +347,10 @@ func (d *daemon) ordinaryStatus(read bool) string {
 	status := "machine of cluster " + d.id.Cluster
 	if !read {
 		status = "machine; looking for the cluster's gates"
+	}
+	if d.id.Credentials.IsOutdated() {
+		lockedOut := doctor.LockedOut(d.id.IsWorker())
+		return lockedOut.Is + "; " + lockedOut.Fix
 	}
 	if why := d.supervisor.Fault().Reason; why != "" {
 		status += "; " + registry.StatusMemberDown + why

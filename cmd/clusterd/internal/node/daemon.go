@@ -41,6 +41,7 @@ import (
 	"github.com/clusterd/clusterd/agent/volume/statedir"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/config"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/identity"
+	"github.com/clusterd/clusterd/cmd/clusterd/internal/keyring"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/learner"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/member"
 	"github.com/clusterd/clusterd/cmd/release"
@@ -68,6 +69,8 @@ type daemon struct {
 	config.Config
 	id           *identity.Store
 	certificates *identity.Certificates
+	follower     *keyring.Follower
+	keys         roleKeys
 	peers        *member.Peers
 	supervisor   *member.Supervisor
 	learner      *learner.Keeper
@@ -167,6 +170,7 @@ func serveAt(ctx context.Context, c config.Config, id *identity.Identity, log *s
 			{"network paths", loop(d.watchPaths)},
 			{"health of the proxy", loop(d.watchProxy)},
 			{"own address", loop(func(context.Context) { d.publishAddress(ctx) })},
+			{"rotation of the keys", loop(d.follower.Run)},
 			{"certificates", loop(func(ctx context.Context) { d.certificates.Run(ctx, func() { stop(nil) }) })},
 		})
 		err = d.roles(ctx)
@@ -217,6 +221,9 @@ func newDaemon(ctx context.Context, c config.Config, id *identity.Identity, log 
 		return nil, err
 	}
 	if err := checkPorts(c, id); err != nil {
+		return nil, err
+	}
+	if err := identity.PKI(c.DataDir).FinishRing(); err != nil {
 		return nil, err
 	}
 	if d.id, err = identity.Open(c.DataDir, id); err != nil {
@@ -291,6 +298,7 @@ func newDaemon(ctx context.Context, c config.Config, id *identity.Identity, log 
 func (d *daemon) connectMember() {
 	d.peers = &member.Peers{Self: d.id, Gossip: d.gossip, GatePort: d.GatePort, Log: d.log}
 	d.certificates = &identity.Certificates{Self: d.id, APIs: d.peers.APIs, APIPort: d.APIPort, Log: d.log}
+	d.follower = d.newFollower()
 	d.supervisor = &member.Supervisor{
 		Etcd: member.EtcdConfig(d.Config, d.id.Identity), DataDir: d.DataDir, RunDir: d.RunDir,
 		Peers: d.peers, Certificates: d.certificates, Log: d.log,
@@ -306,12 +314,13 @@ func (d *daemon) connectMember() {
 }
 
 func (d *daemon) newGossip() (*gossip.Gossip, error) {
-	key, err := d.id.PKI.Read(pki.GossipKey)
+	ring, err := d.id.PKI.Ring()
 	if err != nil {
 		return nil, err
 	}
 	g, err := gossip.New(gossip.Config{
-		Name: d.id.Machine, Cluster: d.id.Cluster, BindAddr: d.id.ListenAddress(), Announce: d.id.Translated(), Port: d.GossipPort, Key: key, Boot: d.bootID, Moved: d.id.Moved,
+		Name: d.id.Machine, Cluster: d.id.Cluster, BindAddr: d.id.ListenAddress(), Announce: d.id.Translated(), Port: d.GossipPort,
+		Key: ring.Active.GossipKey, OtherKey: ring.Other.GossipKey, Boot: d.bootID, Moved: d.id.Moved,
 		Silence: d.silence(),
 		Changed: func(registry.MachineID) {
 			d.hintPaths()

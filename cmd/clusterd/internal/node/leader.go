@@ -44,6 +44,10 @@ func (c *controller) leaderWork(copied *registry.Copy) []duty {
 			keepers.Run(ctx, copied, c.store, guard, c.log)
 			return nil
 		}},
+		{name: "rotation of the keys", inTerm: func(ctx context.Context, guard registry.Guard) error {
+			c.server.LeadRotations(ctx, guard)
+			return nil
+		}},
 		{name: "membership of etcd", inTerm: c.maintainMembership},
 	}
 }

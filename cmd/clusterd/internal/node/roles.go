@@ -17,6 +17,24 @@ import (
 
 // roles runs this machine's role, and the next one when that changes.
 func (d *daemon) roles(ctx context.Context) error {
+	for {
+		keyed, cancel := d.loadKeys(ctx)
+		err := d.rolesWithKeys(keyed)
+		cancel(nil)
+		hasOtherKeys := errors.Is(context.Cause(keyed), errOtherKeys)
+		if !hasOtherKeys || err != nil && !errors.Is(err, errOtherKeys) {
+			return err
+		}
+		if ctx.Err() != nil { // told to stop meanwhile: it has to be in the cluster to tell the others
+			var end context.CancelFunc
+			ctx, end = context.WithCancel(context.WithoutCancel(ctx))
+			defer time.AfterFunc(leaveMax, end).Stop()
+		}
+	}
+}
+
+// rolesWithKeys is roles for as long as this machine's etcd needs no other keys.
+func (d *daemon) rolesWithKeys(ctx context.Context) error {
 	if len(d.EtcdEndpoints) > 0 {
 		return d.outside(ctx)
 	}
@@ -87,9 +105,11 @@ func (d *daemon) ordinary(ctx context.Context) (*etcd.Member, error) {
 	var started *etcd.Member
 	members := registry.NewCopy(store, []registry.Range{registry.Prefix(registry.ClusterPrefix)}, d.log)
 	d.probes.Follow(members)
+	d.follower.Watch(members)
 	d.cluster.Store(members)
 	wait := start(ctx, cancel, []task{
 		{"list of control machines", members.Run},
+		{"keys", loop(func(ctx context.Context) { d.confirmKeys(ctx, members) })},
 		{"ingress", loop(d.proxy.Follow(members, store))},
 		{"kept images", loop(d.images.Follow(members, store))},
 		{"rules for signatures", loop(d.trust.Follow(members, nil))},
@@ -139,10 +159,15 @@ func (d *daemon) followMembers(ctx context.Context, members *registry.Copy, stor
 			again = 2 * time.Second
 		case d.supervisor.Fault().IsSet():
 			again = time.Second
+		case !read:
+			again = 2 * time.Second // to say soon that it has missed a rotation
 		}
 		if status := d.ordinaryStatus(read); status != shown {
 			if why := d.supervisor.Fault().Reason; why != "" {
 				d.saveTrouble(status, doctor.MemberDown(why))
+			}
+			if d.id.Credentials.IsOutdated() {
+				d.saveTrouble(status, doctor.LockedOut(d.id.IsWorker()))
 			}
 			notifySystemd(d.log, "STATUS="+status)
 			shown = status

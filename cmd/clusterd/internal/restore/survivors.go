@@ -3,6 +3,8 @@ package restore
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
+	"errors"
 	"sync"
 	"time"
 
@@ -42,11 +44,17 @@ func survivors(ctx context.Context, saved backup.Cluster, own registry.MachineID
 			limited, cancel := context.WithTimeout(ctx, answerMax)
 			defer cancel()
 			conn, err := dialer.DialContext(limited, "tcp", m.Api)
-			if err != nil {
+			var shown []*x509.Certificate
+			switch refused, _ := errors.AsType[*tls.CertificateVerificationError](err); {
+			case err == nil:
+				defer conn.Close()
+				shown = conn.(*tls.Conn).ConnectionState().PeerCertificates
+			case errors.Is(err, pki.ErrReplaced): // the keys were replaced after the backup
+				shown = refused.UnverifiedCertificates
+			default:
 				return ctx.Err()
 			}
-			defer conn.Close()
-			peer, err := pki.IdentityOf(conn.(*tls.Conn).ConnectionState().PeerCertificates[0])
+			peer, err := pki.IdentityOf(shown[0])
 			mu.Lock()
 			defer mu.Unlock()
 			found[peer.Role] = append(found[peer.Role], m.Hostname)

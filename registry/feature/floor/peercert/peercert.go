@@ -29,8 +29,15 @@ type Authorities struct {
 // Of returns the authority that issues the certificates under a floor, which may be 0.
 func (a Authorities) Of(n feature.Number) (*pki.Authority, error) {
 	peer, err := a.Dir.PeerAuthority()
-	if err != nil || n <= unnamed {
-		return peer, err
+	if err != nil {
+		return nil, err
+	}
+	return a.derive(peer, n)
+}
+
+func (a Authorities) derive(peer *pki.Authority, n feature.Number) (*pki.Authority, error) {
+	if n <= unnamed {
+		return peer, nil
 	}
 	// All releases must derive the same key and name, so this text never changes.
 	purpose := fmt.Sprintf("peer release %d", n)
@@ -39,13 +46,20 @@ func (a Authorities) Of(n feature.Number) (*pki.Authority, error) {
 }
 
 // trusted returns the certificates of the authorities from unnamed up to this program's number.
+// During a rotation of the keys, those of the other generation follow, with the same names.
 func (a Authorities) trusted() (all []*x509.Certificate, _ error) {
-	for n := unnamed; n <= feature.Current; n++ {
-		authority, err := a.Of(n)
-		if err != nil {
-			return nil, err
+	peer, err := a.Dir.PeerAuthority()
+	if err != nil {
+		return nil, err
+	}
+	for ; peer != nil; peer = peer.Other {
+		for n := unnamed; n <= feature.Current; n++ {
+			authority, err := a.derive(peer, n)
+			if err != nil {
+				return nil, err
+			}
+			all = append(all, authority.Certificate)
 		}
-		all = append(all, authority.Certificate)
 	}
 	return all, nil
 }
@@ -94,7 +108,7 @@ func (a Authorities) Ask(ctx context.Context, id registry.MachineID, address str
 	}
 	defer conn.Close()
 	named := unnamed
-	for i, cert := range trusted {
+	for i, cert := range trusted[:feature.Current-unnamed+1] {
 		if slices.ContainsFunc(listed, func(name []byte) bool { return bytes.Equal(name, cert.RawSubject) }) {
 			named = unnamed + feature.Number(i)
 		}

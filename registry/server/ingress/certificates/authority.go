@@ -32,7 +32,7 @@ func (h Handlers) ownAuthority(ctx context.Context) (*pki.Authority, error) {
 		if _, key := pem.Decode(text); text != nil {
 			return pki.ParseAuthority(text, key)
 		}
-		made, err := h.Authority.DeriveAuthority(h.Cluster, "ingress", p.Now)
+		made, err := h.Authority.DeriveAuthority(h.Cluster, rootPurpose, p.Now)
 		if err != nil {
 			return nil, err
 		}

@@ -13,10 +13,10 @@ import (
 )
 
 const (
-	authorityKey  = registry.CertificatesPrefix + "authority"
+	authorityKey  = registry.SiteAuthorityKey
 	limitKey      = registry.CertificatesPrefix + "limit"
-	accountPrefix = registry.CertificatesPrefix + "account/"
-	hostsPrefix   = registry.CertificatesPrefix + "hosts/"
+	accountPrefix = registry.ACMEAccountPrefix
+	hostsPrefix   = registry.SiteHostsPrefix
 	locksPrefix   = registry.OrderLocksPrefix
 )
 

@@ -35,6 +35,7 @@ func (h Handlers) Routes() []handler.Route {
 	return []handler.Route{
 		handler.JSON(ingress.AuthorityCall, h.showAuthority),
 		handler.JSON(ingress.LimitAuthorityCall, h.limitAuthority),
+		handler.JSON(ingress.ReplaceAuthorityCall, h.replaceAuthority),
 		handler.JSON(ingress.RetryCall, h.retry),
 	}
 }

@@ -2,7 +2,6 @@ package setup
 
 import (
 	"cmp"
-	"fmt"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
@@ -13,11 +12,6 @@ import (
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 )
-
-// sealName ties sealed settings to their cluster and epoch.
-func (h handlers) sealName(c *registry.IngressChange) string {
-	return fmt.Sprintf("%s/%s/%d", registry.IngressChangeKey, h.Cluster, c.Epoch)
-}
 
 // write enables the ingress, or disables it if settings is nil.
 func (h handlers) write(r *handler.Request, settings *registry.Ingress) error {
@@ -30,7 +24,7 @@ func (h handlers) write(r *handler.Request, settings *registry.Ingress) error {
 				return nil, nil, err
 			}
 			op = registry.Op{Key: registry.IngressKey, Value: registry.Encode(settings)}
-			change.Sealed = box.Seal(h.sealName(change), uint64(change.Revision), op.Value)
+			change.Sealed = box.Seal(change.SealName(h.Cluster), uint64(change.Revision), op.Value)
 		}
 		return []registry.Guard{p.View.Unchanged(registry.IngressChangeKey)}, []registry.Op{op, {Key: registry.IngressChangeKey, Value: registry.Encode(change)}}, nil
 	})
@@ -71,7 +65,7 @@ func (h handlers) unseal(saved ingress.SavedChange) (*registry.IngressChange, *r
 	if err != nil {
 		return nil, nil, err
 	}
-	text, err := box.Open(h.sealName(change), uint64(change.Revision), change.Sealed)
+	text, err := box.Open(change.SealName(h.Cluster), uint64(change.Revision), change.Sealed)
 	if err != nil {
 		return nil, nil, err
 	}

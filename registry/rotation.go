@@ -1,0 +1,17 @@
+package registry
+
+// The keys of the records in rotation.proto. All machines watch RotationKey, and none of the others.
+const (
+	RotationKey       = "cluster/rotation"
+	KeyReportsPrefix  = "keys/reports/"
+	CallerReportKey   = KeyReportsPrefix + "caller"
+	RotatedKey        = "keys/rotated"
+	UndoneRotationKey = "keys/undone"
+	ExposuresPrefix   = "keys/exposed/"
+)
+
+// KeyReportKey holds a machine's [KeyReport].
+func KeyReportKey(m MachineID) string { return KeyReportsPrefix + string(m) }
+
+// ExposureKey holds an [Exposure].
+func ExposureKey(m MachineID) string { return ExposuresPrefix + string(m) }

@@ -1,0 +1,70 @@
+package rotations
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/backoff"
+	"github.com/clusterd/clusterd/registry/rotation"
+)
+
+// lookEach is the pause between two looks at a waiting rotation. Each look reads the reports of all machines.
+const lookEach = 500 * time.Millisecond
+
+// Lead takes the steps of rotations until ctx ends. The guard fails once another machine leads.
+func (h Handlers) Lead(ctx context.Context, leader registry.Guard) {
+	logged := ""
+	for ctx.Err() == nil {
+		changed := h.Copy.Changed()
+		if _, isUnderWay := h.Copy.Get(registry.RotationKey); !isUnderWay {
+			select {
+			case <-ctx.Done():
+			case <-changed:
+			}
+			continue
+		}
+		hasStepped, err := h.step(ctx, leader)
+		isNews := err != nil && !isRace(err) && err.Error() != logged
+		if isNews && ctx.Err() == nil {
+			logged = err.Error()
+			h.Log.Warn("the rotation of the keys does not go on yet", "error", err)
+		}
+		if !hasStepped {
+			backoff.Sleep(ctx, lookEach)
+		}
+	}
+}
+
+func (h Handlers) step(ctx context.Context, leader registry.Guard) (hasStepped bool, _ error) {
+	p, err := h.fresh(ctx)
+	if err != nil {
+		return false, err
+	}
+	current := rotation.Current(p.View)
+	if current == nil {
+		return false, nil
+	}
+	step, err := rotation.Next(p, current, h.Cluster, h.Authority)
+	if err != nil || len(step.Ops) == 0 {
+		return false, err
+	}
+	if _, err := h.Commit(ctx, append(step.Guards, leader), step.Ops); err != nil {
+		return false, err
+	}
+	if step.Event != "" {
+		h.Log.Info(step.Event, "who", current.Who, registry.EventKey, registry.EventChange)
+	}
+	return true, nil
+}
+
+func isRace(err error) bool { return errors.Is(err, registry.ErrGuard) }
+
+func explainRace(err error) error {
+	if isRace(err) {
+		return api.Conflict("another rotation has begun, or a control machine has changed just now; run the command again")
+	}
+	return err
+}

@@ -1,0 +1,193 @@
+package rotations
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rekey"
+	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/rotation"
+	"github.com/clusterd/clusterd/registry/server/handler"
+	"github.com/clusterd/clusterd/registry/server/ingress/certificates"
+	"github.com/clusterd/clusterd/registry/status"
+)
+
+// Handlers answer the calls, and lead a rotation.
+type Handlers struct {
+	*handler.Env
+	*handler.Writer
+	Authority *pki.Authority // as this machine had it when its role began; may be nil
+}
+
+// Routes are the calls about rotations.
+func (h Handlers) Routes() []handler.Route {
+	return []handler.Route{
+		handler.JSON(rekey.StateCall, h.state),
+		handler.JSON(rekey.BeginCall, h.begin),
+		handler.JSON(rekey.UndoCall, h.undo),
+		handler.JSON(rekey.ProblemsCall, h.problems),
+		handler.JSON(rekey.ReportCall, h.report),
+	}
+}
+
+// fresh is the cluster as it is now, on a machine that has the keys.
+func (h Handlers) fresh(ctx context.Context) (*status.Snapshot, error) {
+	if h.Authority == nil {
+		return nil, api.Conflict("this machine doesn't have the cluster's CA key; ask another control machine")
+	}
+	return h.Fresh(ctx)
+}
+
+func (h Handlers) state(r *handler.Request, _ api.None) (*rekey.State, error) {
+	p, err := h.fresh(r.Context())
+	if err != nil {
+		return nil, err
+	}
+	if current := rotation.Current(p.View); current != nil {
+		progress := &rekey.Progress{Rotation: rekey.ID(current.BegunUnixMs), Phase: rotation.PhaseWords(current)}
+		if awaited := rotation.Awaits(p, current); len(awaited) > 0 {
+			progress.Awaited = rotation.Describe(awaited)
+		}
+		return &rekey.State{Progress: progress}, nil
+	}
+	undone := registry.Lookup[registry.UndoneRotation](p.View, registry.UndoneRotationKey)
+	state := &rekey.State{Undone: rekey.ID(undone.GetBegunUnixMs()), UndoneWhy: undone.GetWhy()}
+	if last := registry.Lookup[registry.Rotated](p.View, registry.RotatedKey); last != nil {
+		state.Rotated = time.UnixMilli(last.EndedUnixMs)
+		state.Effects = rotation.Left(p)
+		state.Effects.IngressRoot = certificates.IsRootExposed(p.View, h.Cluster, h.Authority)
+	}
+	return state, nil
+}
+
+func (h Handlers) problems(r *handler.Request, _ api.None) (*rekey.Problems, error) {
+	if r.Caller.IsDeployer() {
+		return &rekey.Problems{Problems: []rekey.Problem{}}, nil
+	}
+	p, err := h.Recent(r.Context())
+	if err != nil {
+		return nil, err
+	}
+	all := rotation.Problems(p)
+	if certificates.IsRootExposed(p.View, h.Cluster, h.Authority) {
+		all = append(all, rekey.Problem{Kind: rekey.KindRoot, About: "root of the ingress",
+			What: "is exposed: its key follows from the cluster's old keys, and clients that trust it can be deceived",
+			Next: "clusterctl ingress ca --replace, and give the new root to the clients"})
+	}
+	return &rekey.Problems{Problems: all}, nil
+}
+
+func (h Handlers) begin(r *handler.Request, asked rekey.Begin) (*rekey.Begun, error) {
+	ctx, who := r.Context(), r.Caller
+	p, err := h.fresh(ctx)
+	if err != nil {
+		return nil, err
+	}
+	begun := &rekey.Begun{Effects: rotation.Foresee(p), RenewsCaller: who.Cert != nil}
+	if current := rotation.Current(p.View); current != nil {
+		r.Audit.Skip = true
+		return begun, h.join(r, p, current, begun, asked.DryRun)
+	}
+	var caller *registry.KeyReport
+	if begun.RenewsCaller {
+		caller = &registry.KeyReport{KeySha256: pki.KeyPin(who.Cert), Name: who.ID.Name}
+		begun.Effects.People = slices.DeleteFunc(begun.Effects.People, func(name string) bool { return name == who.ID.Name })
+	}
+	rise, err := rotation.MayBegin(p)
+	if err != nil {
+		return nil, err
+	}
+	begun.Notes = rise.Notes
+	if asked.DryRun {
+		r.Audit.Skip = true
+		return begun, nil
+	}
+	record := &registry.Rotation{
+		BegunUnixMs: p.Now.UnixMilli(), Who: who.Author(), From: pki.Pin(h.Authority.Certificate), Source: string(h.Machine),
+	}
+	begun.Rotation = rekey.ID(record.BegunUnixMs)
+	step := rotation.Begin(record, caller)
+	for batch := range registry.Batches(rotation.PinKeys(p)) {
+		if _, err := h.Commit(ctx, step.Guards, batch); err != nil {
+			return nil, explainRace(err)
+		}
+	}
+	_, err = rise.Commit(ctx, h.Commit, step.Guards, step.Ops)
+	return begun, explainRace(err)
+}
+
+// join lets a caller take part in the rotation that is under way. Only the certificate that has begun it
+// gets a successor. A caller on the machine itself needs none, and ends the wait for that person.
+func (h Handlers) join(r *handler.Request, p *status.Snapshot, current *registry.Rotation, begun *rekey.Begun, isDry bool) error {
+	begun.Rotation = rekey.ID(current.BegunUnixMs)
+	begun.IsJoined = true
+	if begun.RenewsCaller {
+		_, err := rotation.ReportKeyOf(p.View, r.Caller.ID, r.Caller.Cert)
+		begun.RenewsCaller = err == nil
+		return nil
+	}
+	awaited := rotation.Awaits(p, current)
+	if isDry || len(awaited) == 0 || !awaited[0].IsPerson {
+		return nil
+	}
+	begun.Notes = append(begun.Notes, "the rotation no longer waits for "+awaited[0].Name+", who needs a new certificate")
+	_, err := h.Commit(r.Context(), nil, []registry.Op{{Delete: registry.Single(registry.CallerReportKey)}})
+	return err
+}
+
+func (h Handlers) undo(r *handler.Request, _ api.None) (*rekey.Begun, error) {
+	begun := &rekey.Begun{IsJoined: true}
+	_, err := h.Update(r.Context(), func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
+		current := rotation.Current(p.View)
+		if current == nil {
+			return nil, nil, api.Conflict("no rotation is under way, and one that has ended can't be undone")
+		}
+		_, notCaller := rotation.ReportKeyOf(p.View, r.Caller.ID, r.Caller.Cert)
+		begun.Rotation = rekey.ID(current.BegunUnixMs)
+		begun.RenewsCaller = notCaller == nil
+		step, err := rotation.Undo(p, current, r.Caller.Author()+" called it off")
+		if !begun.RenewsCaller { // the person who has begun it may be gone
+			step.Ops = append(step.Ops, registry.Op{Delete: registry.Single(registry.CallerReportKey)})
+		}
+		return step.Guards, step.Ops, err
+	})
+	return begun, err
+}
+
+func (h Handlers) report(r *handler.Request, in rekey.Report) (*rekey.Order, error) {
+	for try := 1; ; try++ {
+		order, err := h.noteReport(r, in)
+		if !isRace(err) || !handler.MayRetry(r.Context(), try) {
+			return order, err
+		}
+	}
+}
+
+// noteReport records a report if it is news, and returns the order that follows from it.
+func (h Handlers) noteReport(r *handler.Request, in rekey.Report) (*rekey.Order, error) {
+	p, err := h.fresh(r.Context())
+	if err != nil {
+		return nil, err
+	}
+	current := rotation.Current(p.View)
+	if current == nil {
+		return &rekey.Order{Active: pki.Pin(h.Authority.Certificate)}, nil
+	}
+	key, err := rotation.ReportKeyOf(p.View, r.Caller.ID, r.Caller.Cert)
+	if err != nil {
+		return nil, err
+	}
+	var m registry.MachineID
+	if r.Caller.IsMachine() {
+		m = registry.MachineID(r.Caller.ID.Name)
+	}
+	if step := rotation.Note(p.View, current, key, m, in); len(step.Ops) > 0 {
+		if _, err := h.Commit(r.Context(), step.Guards, step.Ops); err != nil {
+			return nil, err
+		}
+	}
+	return new(rotation.OrderFor(p, current, m)), nil
+}
