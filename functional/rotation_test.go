@@ -1,0 +1,305 @@
+package functional
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/clusterd/clusterd/functional/lab"
+)
+
+const confirmedTillFiles = `
+-- till/compose.yaml --
+services:
+  web:
+    image: busybox
+    stop_signal: SIGKILL
+    restart: always
+    command: httpd -f -p 8080 -h /www
+    healthcheck: {test: "nc 127.0.0.1 8080 </dev/null", interval: 1s}
+    volumes: ["data:/data"]
+    configs: [{source: order, target: /www/cgi-bin/order, mode: 0755}]
+    secrets: [price]
+    x-cluster: {Route: till.example.test confirm=always, RoutePort: 8080}
+configs:
+  order: {file: order}
+secrets:
+  price: {external: true}
+volumes:
+  data:
+    x-cluster: {Copies: 2}
+-- till/order --
+#!/bin/sh
+cat /run/secrets/price >>/data/orders && sync /data/orders && printf 'Content-Type: text/plain\r\n\r\ntill ok\n'
+`
+
+const tillURL = "https://till.example.test/cgi-bin/order"
+
+// openTill runs a site with a secret, confirmed writes and a certificate from the cluster's own authority.
+func (c *cluster) openTill(address string) visitor {
+	c.Helper()
+	c.setSecret("price", "42\n")
+	c.ctl("ingress", "enable")
+	c.in(c.unpack(confirmedTillFiles), "apply", "-y", "till")
+	c.inSync("till_data")
+	v := c.visit(address, false)
+	v.gets(tillURL, "till")
+	return v
+}
+
+// goesUnnoticed does something while customers order, and while a script changes and reads the cluster.
+func (v visitor) goesUnnoticed(what string, do func()) {
+	v.Helper()
+	stopOrders := v.load(tillURL, 2)
+	stopScript := v.keepsCalling()
+	v.keepsUnits(what, v.active("till-web.service"), do)
+	if requests, failures := stopOrders(); requests == 0 || len(failures) > 0 {
+		v.Errorf("%s: %d of %d orders failed:\n%s", what, len(failures), requests, strings.Join(failures, "\n"))
+	}
+	if failures := stopScript(); len(failures) > 0 {
+		v.Errorf("%s: commands failed:\n%s", what, strings.Join(failures, "\n"))
+	}
+}
+
+// keepsCalling sets a secret and lists the machines, again and again.
+func (c *cluster) keepsCalling() (stop func() (failures []string)) {
+	ctx, cancel := context.WithCancel(c.Context())
+	value := c.file("value", "changes")
+	ended := make(chan []string, 1)
+	go func() {
+		var failures []string
+		for round := 0; ctx.Err() == nil; round++ {
+			for _, command := range [][]string{{"secret", "set", fmt.Sprint("busy", round%3), value}, {"list-machines"}} {
+				if r := c.try(command...); r.code != 0 {
+					failures = append(failures, time.Now().Format("15:04:05 ")+r.String())
+				}
+			}
+			time.Sleep(300 * time.Millisecond)
+		}
+		ended <- failures
+	}()
+	return func() []string {
+		cancel()
+		return <-ended
+	}
+}
+
+// opensSecrets restarts the site, which then gets its secret from the cluster again.
+func (v visitor) opensSecrets() {
+	v.Helper()
+	v.ctl("restart", "till-web.service")
+	v.gets(tillURL, "till")
+	if prices := v.ctl("exec", "till-web", "sort", "-u", "/data/orders"); prices != "42\n" {
+		v.Errorf("the orders have the prices %q", prices)
+	}
+}
+
+// portsOpenTo returns the ports of a control machine that answer the keys in a directory of that machine.
+func (c *cluster) portsOpenTo(machine, dir string) (open []string) {
+	c.Helper()
+	for _, port := range []struct{ number, owner, protocol, path string }{
+		{"7421", "machine", "--http1.1", "/clusterd/v1/version"},
+		{"7422", "machine", "--http2", "/"},
+		{"7423", "peer", "--no-alpn", "/version"},
+	} {
+		url := "https://" + labAddress(machine) + ":" + port.number + port.path
+		files := dir + "/" + port.owner
+		status, _ := c.on(machine, "curl", "-sk", "-m", "20", "-o", "/dev/null", "-w", "%{http_code}",
+			port.protocol, "--cert", files+".crt", "--key", files+".key", url)
+		if status != "000" && status != "403" {
+			open = append(open, port.number)
+		}
+	}
+	return open
+}
+
+// keysState is the API's answer about the rotation that is under way.
+func (c *cluster) keysState(machine string) string {
+	seen, _ := c.on(machine, "curl", "-s", "--unix-socket", "/run/clusterd/clusterd.sock", "http://clusterd/clusterd/v1/keys")
+	return seen
+}
+
+func labAddress(machine string) string { return "10.77.0.1" + strings.TrimPrefix(machine, "m") }
+
+// hasProblems waits until status has all of some words, and none of others.
+func (c *cluster) hasProblems(want []string, gone ...string) {
+	c.Helper()
+	c.eventually(fmt.Sprintf("status says %q, and not %q", want, gone), 2*time.Minute, func() (string, bool) {
+		seen := c.try("status").String()
+		isRight := true
+		for _, words := range want {
+			isRight = isRight && strings.Contains(seen, words)
+		}
+		for _, words := range gone {
+			isRight = isRight && !strings.Contains(seen, words)
+		}
+		return seen, isRight
+	})
+}
+
+// joinsAgain gives a machine that is locked out the cluster's present keys.
+func (c *cluster) joinsAgain(machine string) {
+	c.Helper()
+	token := strings.TrimSpace(c.ctl("token", "create"))
+	if said := c.must(machine, "clusterd", "join", token); !strings.Contains(said, "with its units and volumes") {
+		c.Errorf("join: %s", said)
+	}
+	c.must(machine, "systemctl", "start", "clusterd")
+	c.awaitState(machine, "alive")
+}
+
+// TestKeysAreReplaced has three control machines, and an ordinary one that is off during a rotation.
+func TestKeysAreReplaced(t *testing.T) {
+	takeTurn(t)
+	c := ownCluster(t, servers(lab.Options{Name: "rotation", Machines: 4}))
+	controls, ordinary := c.roles()
+	at := controls[0]
+	off := ordinary[0]
+	c.at = at
+	c.ctl("machine", "cordon", off)
+	v := c.openTill(labAddress(at))
+	c.must(at, "sh", "-ec", "cd /root; cp -a /var/lib/clusterd/pki old; clusterd operator ada --role admin; clusterd operator bob --role viewer")
+	as := func(person, command string) (string, int) {
+		return c.on(at, "sh", "-c", fmt.Sprintf("cd /root; clusterctl --endpoint https://%s:7421 --cert %[2]s.crt --key %[2]s.key --ca %[2]s-ca.crt %s",
+			labAddress(at), person, command))
+	}
+	if open := c.portsOpenTo(at, "/root/old"); len(open) != 3 {
+		t.Fatalf("before the rotation, the keys open only the ports %v", open)
+	}
+	unused := strings.TrimSpace(c.ctl("token", "create"))
+	c.cutPower(off)
+	c.awaitState(off, "dead")
+
+	v.goesUnnoticed("a rotation", func() {
+		said, code := as("ada", "machine rotate-keys --yes")
+		for _, name := range []string{"\n  " + off + "\n", "\n  bob\n", "\n  price\n", "\n  till.example.test\n", "ingress ca --replace"} {
+			if code != 0 || !strings.Contains(said, name) || strings.Contains(said, "\n  ada\n") {
+				t.Fatalf("exit code %d, want %q in:\n%s", code, name, said)
+			}
+		}
+	})
+	if open := c.portsOpenTo(at, "/root/old"); len(open) > 0 {
+		t.Errorf("the old keys still open the ports %v", open)
+	}
+	for _, m := range controls {
+		for _, file := range []string{"ca.key", "peer-ca.key", "gossip.key"} {
+			old := c.must(at, "base64", "-w0", "/root/old/"+file)
+			if all := c.must(m, "sh", "-c", "for f in /var/lib/clusterd/pki/*; do base64 -w0 $f; cat $f; done"); strings.Contains(all, old) {
+				t.Errorf("%s still has the old %s", m, file)
+			}
+		}
+	}
+	if said, code := as("ada", "list-machines"); code != 0 {
+		t.Errorf("the caller is locked out: %s", said)
+	}
+	if said, code := as("bob", "list-machines"); code != 5 || !strings.Contains(said, "clusterd operator") {
+		t.Errorf("a certificate of the old authority: exit code %d, %s", code, said)
+	}
+	v.opensSecrets()
+
+	c.hasProblems([]string{"was off when", "certificate of bob", "root of the ingress"}, "certificate of ada", "machine remove")
+	c.must(at, "sh", "-ec", "cd /root; rm bob*; clusterd operator bob --role viewer")
+	c.check(c.lab.Start(t.Context(), off))
+	c.eventually(off+" names its cure", time.Minute, func() (string, bool) {
+		seen := c.show(off, "clusterd", "StatusText")["StatusText"]
+		return seen, strings.Contains(seen, "clusterd join TOKEN")
+	})
+	if said, code := c.on(off, "clusterd", "join", unused); code == 0 {
+		t.Errorf("a token from before the rotation is taken: %s", said)
+	}
+	c.joinsAgain(off)
+	c.visitTrusting(c.ctl("ingress", "ca", "--replace"), labAddress(at), false).gets(tillURL, "till")
+	c.hasProblems([]string{"all is well"})
+
+	c.keysLeaveWith(controls[1:], at)
+}
+
+// keysLeaveWith removes one of some control machines, and cuts the leader's power during the rotation.
+func (c *cluster) keysLeaveWith(others []string, at string) {
+	c.cutPower(others[0])
+	c.awaitState(others[0], "dead")
+	if said := c.try("machine", "remove", "--yes", others[0]).String(); !strings.Contains(said, "clusterctl machine rotate-keys") {
+		c.Errorf("the removal advises no rotation: %s", said)
+	}
+	c.hasProblems([]string{"on the disk of " + others[0]})
+	c.eventually("three control machines again", 2*time.Minute, func() (string, bool) {
+		voters, _, err := c.members(at)
+		return fmt.Sprint(voters, err), len(voters) == 3
+	})
+	interrupted := make(chan result, 1)
+	go func() { interrupted <- c.try("machine", "rotate-keys", "--yes") }()
+	c.eventually("the second phase", 2*time.Minute, func() (string, bool) {
+		seen := c.keysState(at)
+		return seen, strings.Contains(seen, "phase 2")
+	})
+	_, leader, err := c.members(at)
+	c.check(err)
+	c.cutPower(leader)
+	c.check(c.lab.Start(c.Context(), leader))
+	c.Log(<-interrupted)
+	c.hasProblems(nil, "on the disk of", "being replaced", "doesn't answer", "not known")
+	c.visit(labAddress(at), false).opensSecrets()
+}
+
+// TestKeysAreReplacedOnTwoMachines has one control machine, and one with a copy of the registry.
+func TestKeysAreReplacedOnTwoMachines(t *testing.T) {
+	takeTurn(t)
+	c := ownCluster(t, servers(lab.Options{Name: "rotation2", Machines: 2}))
+	const first = "m1"
+	const second = "m2"
+	c.at = first
+	v := c.openTill(labAddress(second))
+	awaitCopy := func() {
+		c.must(second, "touch", "/run/asked")
+		c.setSecret("news", time.Now().String())
+		c.eventually(second+" has the present keys, and an up-to-date copy of the registry", 2*time.Minute, func() (string, bool) {
+			keys, _ := c.on(second, "cat", "/var/lib/clusterd/pki/ca.key")
+			stamp, _ := c.on(second, "sh", "-c", "find /var/lib/clusterd/etcd.copy -maxdepth 1 -type f -newer /run/asked")
+			return stamp, keys == c.must(first, "cat", "/var/lib/clusterd/pki/ca.key") && strings.HasPrefix(stamp, "/var")
+		})
+	}
+	awaitCopy()
+	c.must(first, "sh", "-ec", "cd /root; echo horse >phrase; clusterctl backup --passphrase-file phrase earlier; cp -a /var/lib/clusterd/pki old")
+
+	// A person who has begun a rotation and gone away keeps it in its first phase.
+	c.must(first, "sh", "-ec", "cd /root; clusterd operator ada --role admin; curl -sfk --cert ada.crt --key ada.key -d {} https://"+
+		labAddress(first)+":7421/clusterd/v1/keys/rotation")
+	v.goesUnnoticed("an undone rotation", func() {
+		c.eventually("both machines have the new keys", time.Minute, func() (string, bool) {
+			seen := c.keysState(first)
+			return seen, strings.Contains(seen, `"awaited":"the clusterctl of ada"`)
+		})
+		c.ctl("machine", "rotate-keys", "--undo")
+	})
+	if open := c.portsOpenTo(first, "/root/old"); len(open) != 3 {
+		t.Errorf("after an undo, the keys open only the ports %v", open)
+	}
+
+	v.goesUnnoticed("a rotation", func() { c.ctl("machine", "rotate-keys", "--yes") })
+	if open := c.portsOpenTo(first, "/root/old"); len(open) > 0 {
+		t.Errorf("the old keys still open the ports %v", open)
+	}
+	awaitCopy()
+	v.opensSecrets()
+	orders := c.countOrders()
+
+	c.must(first, "sh", "-ec", `systemctl stop clusterd; rm -rf /var/lib/clusterd
+clusterd restore --yes --passphrase-file /root/phrase /root/earlier; systemctl start clusterd`)
+	c.awaitState(first, "alive")
+	c.must(second, "systemctl", "stop", "clusterd")
+	c.joinsAgain(second)
+	v.gets(tillURL, "till")
+	if now := c.countOrders(); now <= orders {
+		t.Errorf("after the restore of an earlier backup there are %d orders, and there were %d", now, orders)
+	}
+}
+
+func (c *cluster) countOrders() int {
+	c.Helper()
+	n, err := strconv.Atoi(strings.TrimSpace(c.ctl("exec", "till-web", "sh", "-c", "wc -l </data/orders")))
+	c.check(err)
+	return n
+}
