@@ -96,15 +96,17 @@ func lasts(from, to, now time.Time, control, worker bool) Finding {
 	return f
 }
 
-// authorityLasts judges the cluster's authority, which nothing renews.
+// authorityLasts judges the cluster's authority, which only a rotation of the keys renews.
 func authorityLasts(from, to, now time.Time) Finding {
 	const anew = "set this machine's clock if it is wrong; otherwise move the units to a new cluster: clusterctl help certificates"
+	const inTime = "set this machine's clock if it is wrong; otherwise replace the cluster's keys: clusterctl machine rotate-keys"
 	f := Finding{About: "authority", Grade: Good, Is: "valid until " + to.UTC().Format(time.DateOnly)}
 	switch {
 	case now.Before(from) || now.After(to):
 		f.Grade, f.Is, f.Fix = Bad, "valid only from "+from.UTC().Format(time.DateOnly)+" to "+to.UTC().Format(time.DateOnly), anew
 	case to.Sub(now) < pki.Validity:
-		f.Grade, f.Fix = Doubt, anew
+		f.Grade = Doubt
+		f.Fix = inTime
 	}
 	return f
 }

@@ -27,7 +27,7 @@ var topics = []string{
 	"data", "copies", "confirm", "snapshots", "backups", "recovery", "volume-operations", "space", "timers", "fencing",
 	"adding", "by-hand", "machines", "systems", "firewalls", "rented", "packages", "upgrade", "failures", "troubleshooting", "logging", "browser", "monitoring", "notifications",
 	"command-line", "scripts", "strict",
-	"access", "web-team", "deployers", "confinement", "grants", "certificates", "security", "registry",
+	"access", "web-team", "deployers", "confinement", "grants", "certificates", "rotation", "security", "registry",
 	"api", "limits", "figures", "architecture", "code",
 }
 
