@@ -62,14 +62,14 @@ func (c *Certificates) checkActive(caPEM []byte) error {
 }
 
 // LockedOut returns this machine's identity if the token is of its cluster, but of other keys than the
-// machine has. Otherwise it returns nil.
+// machine uses. Otherwise it returns nil.
 func LockedOut(ctx context.Context, dataDir string, token pki.Token) *Identity {
 	id, err := Read(dataDir)
 	if err != nil || isCopy(dataDir) {
 		return nil
 	}
 	ring, err := PKI(dataDir).Ring()
-	if _, isHeld := ring.Set(token.Pin); err != nil || isHeld || !isOfCluster(ctx, token, id.Cluster) {
+	if err != nil || ring.Active.Pin() == token.Pin || !isOfCluster(ctx, token, id.Cluster) {
 		return nil
 	}
 	return id
