@@ -163,7 +163,7 @@ func (a *Agent) dropIfUnused(u unit.Name, m *managed) bool {
 	}
 	delete(a.units, u)
 	a.Manager.Forget(u)
-	a.timers.schedules.Forget(u)
+	a.timers.forget(u)
 	a.reporter.set(u, nil, false)
 	return true
 }

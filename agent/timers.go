@@ -3,6 +3,7 @@ package agent
 import (
 	"context"
 	"fmt"
+	"maps"
 	"path/filepath"
 	"time"
 
@@ -35,6 +36,14 @@ func (t *timers) track(u unit.Name, r *registry.Assignment) {
 		t.schedules.Forget(u)
 	default:
 		t.schedules.Track(u, r.Timer, r.LastTriggerUnixUs)
+	}
+}
+
+// forget drops a unit that has left this machine.
+func (t *timers) forget(u unit.Name) {
+	t.schedules.Forget(u)
+	if u.Type() == "timer" {
+		maps.DeleteFunc(t.byService, func(_, timer unit.Name) bool { return timer == u })
 	}
 }
 

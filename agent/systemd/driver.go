@@ -169,6 +169,7 @@ func (d *Driver) Do(ctx context.Context, s agent.Request) error {
 		return d.changeLinks(ctx, b, s.Unit, links, func(had []link) error { return d.write(s.Action, had, links) })
 	case agent.Remove:
 		d.forgetKills(s.Unit)
+		d.forgetStamp(s.Action)
 		return d.changeLinks(ctx, b, s.Unit, nil, func(had []link) error { return d.remove(s.Unit, had) })
 	case agent.Stop:
 		return d.stop(ctx, b, s)

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent"
+	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -62,12 +63,39 @@ func applyNext(s *agent.Status, properties map[string]dbus.Variant) {
 // stamp sets the time that systemd takes, as it starts a timer with Persistent=yes, for when
 // that last elapsed.
 func stamp(u unit.Name, last time.Time) error {
-	path := filepath.Join(stampDir, "stamp-"+string(u))
+	path := stampPath(u)
 	err := errors.Join(os.MkdirAll(stampDir, 0o755), os.WriteFile(path, nil, 0o644), os.Chtimes(path, last, last))
 	if err != nil {
 		return fmt.Errorf("keep the last run of %s: %w", u, err)
 	}
 	return nil
+}
+
+func stampPath(u unit.Name) string { return filepath.Join(stampDir, "stamp-"+string(u)) }
+
+// forgetStamp deletes the stamp of a timer that leaves this machine. It must come before the timer's file goes.
+func (d *Driver) forgetStamp(s agent.Action) {
+	if s.Unit.Type() != "timer" || s.Desired.Target != registry.Target_GONE {
+		return
+	}
+	text, _ := os.ReadFile(d.path(s.Unit)) // without it, the stamp is of no use
+	if needsStamp(s.Unit, text) {
+		return
+	}
+	if err := os.Remove(stampPath(s.Unit)); err != nil && !errors.Is(err, os.ErrNotExist) {
+		d.log.Warn("timer's stamp stays", "unit", s.Unit, "error", err)
+	}
+}
+
+// needsStamp says whether a timer that returns would miss its stamp. The cluster knows the last run of
+// all but global timers. Those of a set that was applied with --as rarely return.
+func needsStamp(u unit.Name, text []byte) bool {
+	f, err := unit.Parse(string(u), text)
+	if err != nil {
+		return false
+	}
+	options, _ := f.Options(u) // the cluster has checked them
+	return options.Global && f.AppliedAs() == ""
 }
 
 // noteInterruption tells a stop that wants to know whether it is about to cut a run short. It

@@ -91,6 +91,9 @@ type Set struct {
 	ForDeployer  bool `json:"forDeployer,omitempty"`
 	// TakesTurns says that a release waits for those under way. With older control machines it supersedes them.
 	TakesTurns bool `json:"takesTurns,omitempty"`
+	// Lifetime and Purge are nil for a set that has none.
+	Lifetime *SetLifetime `json:"lifetime,omitempty"`
+	Purge    *SetPurge    `json:"purge,omitempty"`
 	// OlderLeader says that the leading control machine has a clusterd that doesn't carry out releases.
 	OlderLeader bool          `json:"olderLeader,omitempty"`
 	Stale       time.Duration `json:"staleNanoseconds,omitempty"`

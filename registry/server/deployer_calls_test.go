@@ -16,6 +16,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/problems"
+	"github.com/clusterd/clusterd/registry/calls/setpurge"
 	"github.com/clusterd/clusterd/registry/calls/usage"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/network/overlay"
@@ -169,6 +170,8 @@ func (about target) bodies() []any {
 		api.ReleaseRequest{BackTo: 1},
 		problems.Repair{Set: about["set"], Release: "1"},
 		problems.Repair{Units: map[unit.Name]uint64{name: 1}},
+		setpurge.LifetimeChange{Length: time.Hour},
+		setpurge.LifetimeChange{Remove: true},
 		edits.Query{Files: []edits.File{{Name: "a"}}},
 		api.Exec{Argv: []string{"id"}},
 		api.ImageQuery{Image: "example.test/built:1", Set: about["set"], Offline: true},

@@ -123,6 +123,7 @@ func (r *rig) startOperations() {
 	var running sync.WaitGroup
 	running.Go(func() { r.server.RunOperations(ctx) })
 	running.Go(func() { r.server.RunReleaseQueues(ctx) })
+	running.Go(func() { r.server.RunPurges(ctx) })
 	r.stopOperations = func() {
 		cancel()
 		running.Wait()

@@ -38,6 +38,7 @@ import (
 	"github.com/clusterd/clusterd/registry/server/operators"
 	"github.com/clusterd/clusterd/registry/server/overviews"
 	"github.com/clusterd/clusterd/registry/server/ports"
+	"github.com/clusterd/clusterd/registry/server/purges"
 	"github.com/clusterd/clusterd/registry/server/receivers"
 	"github.com/clusterd/clusterd/registry/server/releases"
 	"github.com/clusterd/clusterd/registry/server/repositories"
@@ -98,6 +99,7 @@ func (s *Server) routes(c *Control, e, seen *handler.Env, w *handler.Writer) []h
 		operators.Routes(e, w, s.Credentials, s.learnRevoked),
 		overviews.Routes(seen),
 		ports.Routes(seen, remote, s.Ports),
+		purges.Purger{Applier: applier, Authority: c.Authority}.Routes(),
 		reaches.Routes(s.Paths, s.MachineAt),
 		receivers.Routes(seen, w, receiver.Sender{Authority: c.Authority, Deliver: c.Deliver}),
 		releases.Routes(applier),

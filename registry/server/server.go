@@ -31,6 +31,7 @@ import (
 	"github.com/clusterd/clusterd/registry/server/networks"
 	"github.com/clusterd/clusterd/registry/server/networks/reaches"
 	"github.com/clusterd/clusterd/registry/server/ports"
+	"github.com/clusterd/clusterd/registry/server/purges"
 	"github.com/clusterd/clusterd/registry/server/releases"
 	"github.com/clusterd/clusterd/registry/server/snapshots"
 	"github.com/clusterd/clusterd/registry/server/usages"
@@ -208,6 +209,14 @@ func (s *Server) RunOperations(ctx context.Context) {
 func (s *Server) RunReleaseQueues(ctx context.Context) {
 	if c := s.control.Load(); c != nil {
 		releases.Queues{Applier: c.applier(c.env, c.writer, handler.NewRemote(c.env, s.Peers))}.Run(ctx)
+	}
+}
+
+// RunPurges is like RunOperations, for the purges and lifetimes of sets.
+func (s *Server) RunPurges(ctx context.Context) {
+	if c := s.control.Load(); c != nil {
+		applier := c.applier(c.env, c.writer, handler.NewRemote(c.env, s.Peers))
+		purges.Purger{Applier: applier, Authority: c.Authority}.Run(ctx)
 	}
 }
 

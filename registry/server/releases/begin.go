@@ -218,6 +218,9 @@ func (h handlers) newDraft(ctx context.Context, set string) (*draft, error) {
 	if err := feature.Require(snapshot.View, feature.Releases); err != nil {
 		return nil, fmt.Errorf("set %s: %w", set, err)
 	}
+	if err := CheckNoPurge(snapshot.View, set); err != nil {
+		return nil, err
+	}
 	record := registry.Lookup[registry.Set](snapshot.View, registry.SetKey(set))
 	return &draft{set: set, snapshot: snapshot, record: record}, nil
 }

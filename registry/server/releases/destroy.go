@@ -45,7 +45,7 @@ func (h handlers) lossesOfDestruction(r *handler.Request, names []unit.Name) (*a
 	if err != nil {
 		return nil, err
 	}
-	return h.LossesOf(whole, r.Caller, destruction(names))
+	return h.LossesOf(whole, r.Caller, Destruction(names))
 }
 
 // checkDestroyAndConsent is checkDestroy for a destruction that goes on. Its parts need no consent of their own.
@@ -79,8 +79,18 @@ func (h handlers) checkDestroy(r *handler.Request, set string) (*status.Snapshot
 	if err != nil {
 		return nil, nil, err
 	}
-	return p, names, cmp.Or(checkDetached(whole, r.Caller, set), checkNetworks(whole, r.Caller, set, destruction(names)),
-		apply.CheckDestruction(whole, r.Caller, names))
+	return p, names, checkDestruction(whole, r.Caller, set, names)
+}
+
+func checkDestruction(whole *status.Snapshot, caller handler.Caller, set string, names []unit.Name) error {
+	return cmp.Or(checkDetached(whole, caller, set), checkNetworks(whole, caller, set, Destruction(names)),
+		apply.CheckDestruction(whole, caller, names))
+}
+
+// Destructible returns a set's units, sorted, unless the caller may not destroy them.
+func Destructible(whole *status.Snapshot, caller handler.Caller, set string) ([]unit.Name, error) {
+	names := withInstances(whole, set)
+	return names, checkDestruction(whole, caller, set, names)
 }
 
 // checkDetached refuses a deployer's destruction of a set if it would leave instances running.
@@ -100,7 +110,7 @@ func (h handlers) destroy(r *handler.Request, set string, _ api.None) (*api.Dest
 	if err := h.checkDestroyAndConsent(r, set); err != nil {
 		return nil, err
 	}
-	if _, err := h.Commit(r.Context(), nil, []registry.Op{{Delete: registry.Single(registry.SetKey(set))}}); err != nil {
+	if err := h.deleteRecord(r.Context(), set); err != nil {
 		return nil, fmt.Errorf("destroy set %s: %w", set, err)
 	}
 	p, err := h.seenBy(r).Fresh(r.Context())
@@ -113,7 +123,7 @@ func (h handlers) destroy(r *handler.Request, set string, _ api.None) (*api.Dest
 		r.Audit.Add("set", set)
 	}
 	for some := range slices.Chunk(names, api.ChangesMax) {
-		applied, err := h.Apply(r, api.Apply{Why: calls.ReasonOf(r.Header), Changes: destruction(some)})
+		applied, err := h.Apply(r, api.Apply{Why: calls.ReasonOf(r.Header), Changes: Destruction(some)})
 		if err != nil {
 			return nil, err
 		}
@@ -122,7 +132,8 @@ func (h handlers) destroy(r *handler.Request, set string, _ api.None) (*api.Dest
 	return out, nil
 }
 
-func destruction(names []unit.Name) (changes []api.Change) {
+// Destruction returns the changes that destroy units.
+func Destruction(names []unit.Name) (changes []api.Change) {
 	for _, name := range names {
 		changes = append(changes, api.Change{Name: name, Target: api.TargetGone})
 	}

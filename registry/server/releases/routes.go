@@ -27,18 +27,18 @@ func Routes(a apply.Applier) []handler.Route {
 	h := handlers{a}
 	return []handler.Route{
 		handler.JSON(api.SetsCall, h.list),
-		handler.JSON(api.SetCall, inSet(h.set)),
-		handler.JSON(api.ReleaseUnitsCall, inSet(h.releaseUnits)),
-		handler.JSON(api.ReleaseCall, inSet(h.release)),
-		handler.JSON(api.DryRunReleaseCall, inSet(h.dryRun)),
+		handler.JSON(api.SetCall, InSet(h.set)),
+		handler.JSON(api.ReleaseUnitsCall, InSet(h.releaseUnits)),
+		handler.JSON(api.ReleaseCall, InSet(h.release)),
+		handler.JSON(api.DryRunReleaseCall, InSet(h.dryRun)),
 		handler.Action(api.StoreFilesCall, h.storeFiles),
-		handler.JSON(api.DestroySetCall, inSet(h.destroy)),
-		handler.JSON(api.DryRunDestroySetCall, inSet(h.dryRunDestroy)),
+		handler.JSON(api.DestroySetCall, InSet(h.destroy)),
+		handler.JSON(api.DryRunDestroySetCall, InSet(h.dryRunDestroy)),
 	}
 }
 
-// inSet hands the set in a call's path to a handler, if the caller has rights there.
-func inSet[In, Out any](handle func(*handler.Request, string, In) (*Out, error)) func(*handler.Request, In) (*Out, error) {
+// InSet hands the set in a call's path to a handler, if the caller has rights there.
+func InSet[In, Out any](handle func(*handler.Request, string, In) (*Out, error)) func(*handler.Request, In) (*Out, error) {
 	return func(r *handler.Request, in In) (*Out, error) {
 		set := r.PathValue("set")
 		if err := api.CheckSetName(set); err != nil {
@@ -78,6 +78,11 @@ func (h handlers) list(r *handler.Request, _ api.None) (*api.Sets, error) {
 			all[u.Set].OldSecrets++
 		}
 	}
+	for _, prefix := range []string{registry.LifetimesPrefix, registry.PurgesPrefix} {
+		for name := range registry.Under[string](p.View, prefix) {
+			h.describeEnd(r, p.View, named(name))
+		}
+	}
 	list := &api.Sets{Sets: []api.Set{}, Stale: p.Stale}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		if r.Caller.Sees(name) {
@@ -112,6 +117,7 @@ func (h handlers) set(r *handler.Request, name string, _ api.None) (*api.Set, er
 	set.ReadsCompose = feature.Compose.OnLeader(p.View)
 	set.ReadsEndpointMode = feature.Require(p.View, feature.EndpointMode) == nil
 	set.ReadsSticky = feature.Require(p.View, feature.Sticky) == nil
+	h.describeEnd(r, p.View, set)
 	set.ForDeployer = r.Caller.IsDeployer()
 	set.HasDeployers = set.ForDeployer || ownership.HasDeployers(p.View, name)
 	for _, release := range sets.All(record) {

@@ -198,6 +198,7 @@ func OfReleases(ctx context.Context, client *api.Client, known []Problem) (compl
 		return known, []Problem{unknown("sets", err, "clusterctl list-sets")}
 	}
 	for _, set := range list.Sets {
+		all = append(all, ofEnd(set, time.Now())...)
 		r := set.Latest()
 		if !ReleaseAwaitsRepair(r) || set.Units == 0 || time.Since(r.Ended) > rolledBackFor {
 			continue

@@ -277,6 +277,7 @@ func (c Change) Destroy(ctx context.Context, ask func(names []string) error) err
 	if set, err = api.DestroySetCall.At(c.Set).Do(api.WithReason(ctx, c.Why), c.Client, api.None{}); err != nil {
 		return fmt.Errorf("destroy: %w", err)
 	}
+	defer c.noteLifetime(ctx)
 	defer c.printRemains(set)
 	c.reportDestruction(set) // a release may have changed the set meanwhile
 	unitreport.RecordChanges(c.Program)

@@ -31,6 +31,10 @@ func NewListSets(p *cli.Program) *cobra.Command {
 		if err != nil {
 			return callError("list-sets", err)
 		}
+		hasEnd := func(s api.Set) bool { return lifetimeCell(s) != "" }
+		if output.IsTerminal(p.Stdout) && !cmd.Flags().Changed("fields") && slices.ContainsFunc(list.Sets, hasEnd) {
+			table.Fields = slices.Insert(table.Fields, len(table.Fields)-1, "lifetime")
+		}
 		return cli.PrintList(p, table, setColumns, list.Sets, list.Sets, list.Stale)
 	})
 	return cmd
@@ -54,7 +58,7 @@ func setColumns(full bool) []output.Column[api.Set] {
 			return c.Cell(s.Latest())
 		}})
 	}
-	return columns
+	return append(columns, output.Column[api.Set]{Name: "lifetime", Cell: lifetimeCell})
 }
 
 func releaseColumns(bool) []output.Column[api.Release] {

@@ -52,7 +52,8 @@ Single unit files destroy nothing, unless --set is given.
 
 With --as, the directory runs as a separate copy, such as staging: its units, volumes,
 networks and secrets get that name as a prefix. Further directories are overlays, which
-are read on top of the first. See clusterctl help environments.
+are read on top of the first. With --lifetime, the cluster purges a new copy with its data
+when it has not been applied for that long. See clusterctl help environments.
 
 A unit that a timer, socket or path among the files starts is not started directly, and
 neither is one in OnFailure= or OnSuccess= of a file, unless it has WantedBy=. Templates
@@ -72,7 +73,8 @@ systemctl cat writes them.`,
   clusterctl apply compose.yaml
   clusterctl apply --dry-run ./shop     exits 8 when there would be changes
   clusterctl apply --yes -m "release 7" ./shop
-  clusterctl apply --as shop-staging --image web=registry.example/shop:1.4.2 ./shop ./staging`,
+  clusterctl apply --as shop-staging --image web=registry.example/shop:1.4.2 ./shop ./staging
+  clusterctl apply --as pr-42 --lifetime 72h ./shop`,
 	}
 	flags := cmd.Flags()
 	set := flags.String("set", "", "name of the set (default: the directory's name)")
@@ -84,6 +86,7 @@ systemctl cat writes them.`,
 	noPrecheck := flags.Bool("no-precheck", false, "run a migration even if later units seem to lack their images or room")
 	jobTimeout := flags.Duration("job-timeout", api.JobTimeout, "how long a job that other units come after may run")
 	noSnapshot := flags.Bool("allow-no-snapshot", false, "begin the release even if a snapshot of its volumes fails")
+	lifetime := flags.String("lifetime", "", "with --as: purge the set this long after its last apply, such as 72h or 7d; none: never")
 	interrupt := await.AddInterruptFlag(cmd)
 	allow := unitfile.AddAllowUnknown(cmd)
 	why := cli.AddMessageFlag(cmd)
@@ -98,6 +101,10 @@ systemctl cat writes them.`,
 		if err != nil {
 			return err
 		}
+		asked, err := parseLifetime(cmd, *lifetime, env.As)
+		if err != nil {
+			return err
+		}
 		client, err := p.Client()
 		if err != nil {
 			return err
@@ -106,6 +113,7 @@ systemctl cat writes them.`,
 		a.jobTimeout, a.rebuild, a.needsSnapshot = *jobTimeout, *rebuild, !*noSnapshot
 		a.pull, a.noPrecheck = *pull, *noPrecheck
 		a.interrupt = *interrupt
+		a.lifetime.asked = asked
 		a.isSetNamed = *set != ""
 		return a.run(cmd.Context(), target, applyOptions{args: args, stdin: *stdin, yes: *yes, dry: *dry, wait: wait})
 	})
@@ -132,6 +140,9 @@ func (a *application) run(ctx context.Context, target deploy.Set, o applyOptions
 	if err := a.readSet(ctx, target.Name); err != nil {
 		return err
 	}
+	if err := a.planLifetime(ctx); err != nil {
+		return err
+	}
 	if err := a.prepare(ctx, target, o.args, o.stdin); err != nil {
 		return err
 	}
@@ -151,6 +162,9 @@ func (a *application) run(ctx context.Context, target deploy.Set, o applyOptions
 	}
 	if done, err := a.confirm(ctx, o.yes, o.dry); done || err != nil {
 		return a.locate(err)
+	}
+	if err := a.sendLifetime(ctx); err != nil {
+		return err
 	}
 	if err := upload.Send(ctx); err != nil {
 		return fmt.Errorf("apply: %w", err)
@@ -248,6 +262,7 @@ type application struct {
 	surplus    []deploy.Surplus
 	noPrecheck bool
 	repair     problems.Repair
+	lifetime   lifetimePlan
 	releaser
 	pulling
 	building
@@ -468,7 +483,7 @@ func (a *application) confirm(ctx context.Context, yes, dry bool) (done bool, er
 	case a.provision.HasWork() && yes && !dry: // what is provided would outlast a refusal
 		_, err := a.check(ctx)
 		return err != nil, err
-	case !a.hasWork() && !a.provision.HasWork():
+	case !a.hasWork() && !a.provision.HasWork() && !(dry && a.lifetime.differs):
 		return dry, nil // the result of an earlier start may still be to come
 	case yes && !dry:
 		return false, nil
@@ -502,6 +517,7 @@ func (a *application) print() {
 	for _, t := range a.pulled {
 		fmt.Fprintf(out, "%-9s %s (%.19s)\n", "pull", t.Name, t.Digest)
 	}
+	a.lifetime.print(out)
 	a.provision.Print(out)
 	fmt.Fprint(out, setcmd.DataLines(a.dataEffects()))
 	if a.checked != nil {

@@ -33,6 +33,9 @@ func (a *application) reportPlan(set string) {
 	for _, s := range a.surplus {
 		plan.Surplus = append(plan.Surplus, s.Instances...)
 	}
+	if a.lifetime.action != "" {
+		plan.Prepares = append(plan.Prepares, cli.Change{Kind: "lifetime", Name: set, Action: a.lifetime.action})
+	}
 	for _, b := range a.due {
 		plan.Prepares = append(plan.Prepares, cli.Change{Kind: "image", Name: b.Tag, Action: "build"})
 	}

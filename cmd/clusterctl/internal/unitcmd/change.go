@@ -143,12 +143,15 @@ func NewDestroy(p *cli.Program) *cobra.Command {
 		Use:        "destroy UNIT...",
 		SuggestFor: []string{"rm", "delete"},
 		Short:      "Stop units and remove them from the cluster",
-		Long:       "Stop units and remove them from the cluster, and wait until they are gone. This also removes units\nthat a machine has and the cluster doesn't know.",
-		Example:    "  clusterctl destroy busybox 'web@*'\n  clusterctl destroy --set shop",
+		Long:       "Stop units and remove them from the cluster, and wait until they are gone. This also removes units\nthat a machine has and the cluster doesn't know.\n\n" + purgeHelp,
+		Example:    "  clusterctl destroy busybox 'web@*'\n  clusterctl destroy --set shop\n  clusterctl destroy --set pr-42 --purge",
 	}, func(u api.Unit) (api.Change, string) {
 		return api.Change{Name: u.Name, Target: "gone"}, ""
 	})
 }
+
+const purgeHelp = `With --set and --purge, the set's data goes too, after a question. What other sets use stays,
+and so do backups. The cluster finishes a purge by itself. See clusterctl help environments.`
 
 // newChange completes the command of a verb for units the cluster knows. The
 // change of a unit is empty when there is nothing to do, which is then said.
@@ -199,10 +202,22 @@ func newChange(p *cli.Program, cmd *cobra.Command, change func(api.Unit) (api.Ch
 	}))
 	if verb == "destroy" {
 		interrupt := await.AddInterruptFlag(cmd)
+		purge := cmd.Flags().Bool("purge", false, "with --set: also delete its volumes, secrets, images and certificates")
+		unitArgs := cmd.Args
+		cmd.Args = func(cmd *cobra.Command, args []string) error {
+			if *purge {
+				return cli.UsageError("destroy: --purge removes a whole set; name it with --set NAME")
+			}
+			return unitArgs(cmd, args)
+		}
 		setcmd.AddFlag(p, cmd, "destroy all units of this set, and list the volumes and secrets that stay", 0, func(client *api.Client, set string, _ []uint64) error {
 			ask := func(names []string) error { return guard.Check(cmd.Context(), verb, "unit", true, names) }
 			change := setcmd.Change{Program: p, Client: client, Set: set, Why: *why, DryRun: *dry, Wait: wait}
 			change.Interrupt = *interrupt
+			if *purge {
+				change.Yes = *guard.Yes
+				return change.Purge(cmd.Context())
+			}
 			return change.Destroy(cmd.Context(), ask)
 		})
 	}

@@ -1,0 +1,52 @@
+package releases
+
+import (
+	"context"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/server/handler"
+	"github.com/clusterd/clusterd/registry/sets/purge"
+	"github.com/clusterd/clusterd/registry/status"
+)
+
+// CheckNoPurge refuses to change a set that is being purged: its new units would get the data that is about to go.
+func CheckNoPurge(view registry.View, set string) error {
+	if _, isPurged := view.Get(registry.PurgeKey(set)); isPurged {
+		return api.Conflict("set %s: it is being purged; choose another name, or wait for that: clusterctl destroy --set %[1]s --purge", set)
+	}
+	return nil
+}
+
+// describeEnd adds its lifetime and its purge to a set.
+func (h handlers) describeEnd(r *handler.Request, view registry.View, set *api.Set) {
+	purge.Describe(view, set, func(text string) string {
+		if text == "" || !r.Caller.IsDeployer() {
+			return text
+		}
+		return h.mask(r).Mask(text)
+	})
+}
+
+// deleteRecord deletes a set's record. A lifetime goes on for what the set leaves behind, so it gets their names.
+func (h handlers) deleteRecord(ctx context.Context, set string) error {
+	_, err := h.Update(ctx, func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
+		ops := []registry.Op{{Delete: registry.Single(registry.SetKey(set))}}
+		key := registry.LifetimeKey(set)
+		l := registry.Lookup[registry.Lifetime](p.View, key)
+		guards := []registry.Guard{p.View.Unchanged(key)}
+		if l == nil {
+			return guards, ops, nil
+		}
+		if purge.WhyVoid(p, set, l) != "" {
+			return guards, append(ops, registry.Op{Delete: registry.Single(key)}), nil
+		}
+		if rec, exists := p.View.Get(registry.SetKey(set)); exists {
+			l.SetCreated = int64(rec.Created)
+		}
+		l.RenewedUnixMs = purge.TermOf(p.View, set, l).FromUnixMs
+		l.Former, _ = purge.Survey(p, set, withInstances(p, set), l.Former)
+		return guards, append(ops, registry.Op{Key: key, Value: registry.Encode(l)}), nil
+	})
+	return err
+}

@@ -1,0 +1,11 @@
+// Package purge decides what goes with a set that is removed wholly, and when its lifetime ends.
+//
+// A name alone never makes something a set's: "shop-staging-orders" begins with "shop-", too. [Survey]
+// therefore asks for two things: the set's name, and evidence, which is a unit's text or an owner's
+// record. [Judge.Divide] then takes out what others use. It runs before each step of a purge, because
+// a purge can wait for a machine for months.
+//
+// A [Countdown] keeps a clock that jumps from shortening a lifetime.
+//
+// The package is pure. Package registry/server/releases has the calls, and the leader's loop.
+package purge
