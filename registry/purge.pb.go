@@ -32,13 +32,14 @@ type Lifetime struct {
 	RenewedUnixMs int64                  `protobuf:"varint,4,opt,name=renewed_unix_ms,json=renewedUnixMs,proto3" json:"renewed_unix_ms,omitempty"` // a later release of the set renews it, too
 	// set_created is the revision that has created the set's record, so that a later set of the same name
 	// is not taken for it; 0: the first release is still to come.
-	SetCreated    int64        `protobuf:"varint,5,opt,name=set_created,json=setCreated,proto3" json:"set_created,omitempty"`
-	Who           string       `protobuf:"bytes,6,opt,name=who,proto3" json:"who,omitempty"`
-	ByDeployer    bool         `protobuf:"varint,7,opt,name=by_deployer,json=byDeployer,proto3" json:"by_deployer,omitempty"` // the purge has only a deployer's rights
-	Former        *SetContents `protobuf:"bytes,8,opt,name=former,proto3" json:"former,omitempty"`                            // what the set had when it was destroyed without a purge
-	Obstacle      string       `protobuf:"bytes,9,opt,name=obstacle,proto3" json:"obstacle,omitempty"`                        // why the purge could not begin
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	SetCreated      int64        `protobuf:"varint,5,opt,name=set_created,json=setCreated,proto3" json:"set_created,omitempty"`
+	Who             string       `protobuf:"bytes,6,opt,name=who,proto3" json:"who,omitempty"`
+	ByDeployer      bool         `protobuf:"varint,7,opt,name=by_deployer,json=byDeployer,proto3" json:"by_deployer,omitempty"`                   // the purge has only a deployer's rights
+	Former          *SetContents `protobuf:"bytes,8,opt,name=former,proto3" json:"former,omitempty"`                                              // what the set had when it was destroyed without a purge
+	Obstacle        string       `protobuf:"bytes,9,opt,name=obstacle,proto3" json:"obstacle,omitempty"`                                          // why the purge could not begin
+	AnnouncedUnixMs int64        `protobuf:"varint,10,opt,name=announced_unix_ms,json=announcedUnixMs,proto3" json:"announced_unix_ms,omitempty"` // when an event has last announced its end
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Lifetime) Reset() {
@@ -132,6 +133,13 @@ func (x *Lifetime) GetObstacle() string {
 		return x.Obstacle
 	}
 	return ""
+}
+
+func (x *Lifetime) GetAnnouncedUnixMs() int64 {
+	if x != nil {
+		return x.AnnouncedUnixMs
+	}
+	return 0
 }
 
 // Purge is kept under purges/<set>, from the deletion of the set's record until all its contents are gone.
@@ -324,7 +332,7 @@ var File_registry_purge_proto protoreflect.FileDescriptor
 
 const file_registry_purge_proto_rawDesc = "" +
 	"\n" +
-	"\x14registry/purge.proto\x12\x11clusterd.registry\"\xa7\x02\n" +
+	"\x14registry/purge.proto\x12\x11clusterd.registry\"\xd3\x02\n" +
 	"\bLifetime\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x1b\n" +
@@ -336,7 +344,9 @@ const file_registry_purge_proto_rawDesc = "" +
 	"\vby_deployer\x18\a \x01(\bR\n" +
 	"byDeployer\x126\n" +
 	"\x06former\x18\b \x01(\v2\x1e.clusterd.registry.SetContentsR\x06former\x12\x1a\n" +
-	"\bobstacle\x18\t \x01(\tR\bobstacle\"\xa1\x02\n" +
+	"\bobstacle\x18\t \x01(\tR\bobstacle\x12*\n" +
+	"\x11announced_unix_ms\x18\n" +
+	" \x01(\x03R\x0fannouncedUnixMs\"\xa1\x02\n" +
 	"\x05Purge\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x10\n" +

@@ -169,6 +169,7 @@ func newCluster() (*cluster, error) {
 	running.Go(func() { served.Run(ctx) })
 	running.Go(func() { served.RunOperations(ctx) })
 	running.Go(func() { served.RunReleaseQueues(ctx) })
+	running.Go(func() { served.RunPurges(ctx) })
 	running.Go(func() { _ = served.ServeUnix(ctx, listener) })
 	c.stop = func() {
 		cancel()

@@ -80,6 +80,7 @@ func planLifetime(
 		l = &registry.Lifetime{}
 	}
 	l.RenewedUnixMs = p.Now.UnixMilli()
+	l.AnnouncedUnixMs = 0
 	l.Obstacle = ""
 	if in.Length != 0 {
 		rec, _ := p.View.Get(registry.SetKey(set)) // without it, the first release is still to come

@@ -1,6 +1,7 @@
 package purges
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -21,17 +22,16 @@ import (
 const (
 	// coalesce bounds the work in a cluster that changes all the time.
 	coalesce = 200 * time.Millisecond
-	// pauseMax is the longest time between two attempts.
+	// pauseMax is the longest time between two attempts, and between two looks at the clock, which may be set.
 	pauseMax = 10 * time.Second
 )
 
-// Run continues purges and ends lifetimes while this machine leads, until ctx ends. The other control
-// machines run it too, so that their countdowns are under way when they take over.
+// Run continues purges and ends lifetimes while this machine leads, until ctx ends.
 func (h Purger) Run(ctx context.Context) {
 	var drivers sync.WaitGroup
 	defer drivers.Wait()
 	var driven sync.Map // the names of sets
-	w := watcher{Purger: h, started: time.Now()}
+	w := watcher{Purger: h}
 	for backoff.Sleep(ctx, coalesce) {
 		changed := h.Copy.Changed()
 		view := h.Copy.View()
@@ -73,112 +73,103 @@ func request(ctx context.Context, who string) *handler.Request {
 	return r
 }
 
-// watcher counts the lifetimes down.
+// watcher follows the lifetimes.
 type watcher struct {
 	Purger
-	started time.Time
-	watched map[string]*watched // by set
+	watched map[string]watched // by set
 }
 
+// watched keeps a pass from reading all units for each lifetime.
 type watched struct {
-	purge.Countdown
-	isAnnounced bool
-	checked     registry.Revision // of the set's record, when the lifetime was last found to be valid for it
-	retry       time.Time         // no attempt to end it is made before
+	checked registry.Revision // of the set's record, when the lifetime was last found to be valid for it
+	retry   time.Time         // no step is tried before
 }
 
 // pass looks at each lifetime, and returns the time until the next pass is due; 0: none is.
 func (w *watcher) pass(ctx context.Context, view registry.View) (wait time.Duration) {
 	before := w.watched
-	w.watched = map[string]*watched{}
+	w.watched = map[string]watched{}
 	for set, rec := range registry.Under[string](view, registry.LifetimesPrefix) {
 		l, err := registry.Decode[registry.Lifetime](rec)
-		if err != nil || l.Epoch != purge.EpochOf(view) {
+		if err != nil || l.Epoch != purge.EpochOf(view) || !w.leads(view) {
 			continue
 		}
 		one := before[set]
-		if term := purge.TermOf(view, set, l); one == nil || one.Term != term {
-			one = &watched{Countdown: purge.Count(term, w.Now(), time.Since(w.started))}
+		record, guard, _ := sets.Read(view, set) // one that can't be read has no release under way
+		_, left := purge.TermOf(view, set, l).Next(w.Now())
+		isDue := left <= 0 && !sets.IsBusy(record)
+		if (isDue || one.checked != guard.Modified) && time.Now().After(one.retry) {
+			one = w.look(ctx, set, guard.Modified)
 		}
 		w.watched[set] = one
-		if !w.leads(view) {
-			continue
-		}
-		if next := w.look(ctx, view, set, one); next > 0 && (wait == 0 || next < wait) {
-			wait = next
+		if wait = cmp.Or(wait, pauseMax); left > 0 {
+			wait = min(wait, left)
 		}
 	}
 	return wait
 }
 
-// look does what is due for one lifetime, and returns the time until its next step.
-func (w *watcher) look(ctx context.Context, view registry.View, set string, one *watched) time.Duration {
-	if pause := time.Until(one.retry); pause > 0 {
-		return pause
+// look takes a lifetime's next step, if one is due.
+func (w *watcher) look(ctx context.Context, set string, record registry.Revision) watched {
+	var step lifetimeStep
+	hasWritten, err := w.update(request(ctx, ""), func(p *status.Snapshot) (transaction, error) {
+		step = w.planStep(p, set)
+		return step.transaction, nil
+	})
+	if hasWritten && step.news != "" {
+		w.event(set, step.news)
 	}
-	record, guard, _ := sets.Read(view, set) // one that can't be read has no release under way
-	left := one.Left(w.Now(), time.Since(w.started))
-	isCounting := !sets.IsBusy(record) // the end of a release renews the lifetime
-	if isCounting && !one.isAnnounced && left <= one.Notice() {
-		one.isAnnounced = true
-		w.event(set, fmt.Sprintf("will be purged with its data in %s, at the end of its lifetime; the next apply renews that",
-			phrase.Age(left)))
+	if err != nil && ctx.Err() == nil {
+		w.Log.Warn("lifetime not checked", "set", set, "error", err)
 	}
-	isOver := isCounting && left <= 0
-	if isOver || one.checked != guard.Modified {
-		err := w.settle(ctx, set, one.Term, isOver)
-		if err != nil && ctx.Err() == nil {
-			w.Log.Warn("lifetime not checked", "set", set, "error", err)
-		}
-		if err != nil || isOver {
-			one.retry = time.Now().Add(pauseMax)
-			return pauseMax
-		}
-		one.checked = guard.Modified
+	if err != nil || step.isRefused {
+		return watched{retry: time.Now().Add(pauseMax)}
 	}
-	if isCounting && !one.isAnnounced {
-		return left - one.Notice()
-	}
-	return left
+	return watched{checked: record}
 }
 
-// settle drops a lifetime that is void, binds a new one to its set, or begins the purge if the term is over.
-func (w *watcher) settle(ctx context.Context, set string, term purge.Term, isOver bool) error {
+type lifetimeStep struct {
+	transaction
+	news      string // for an event
+	isRefused bool
+}
+
+// planStep drops a lifetime that is void, binds a new one to its set, announces its end, or begins the purge.
+func (h Purger) planStep(p *status.Snapshot, set string) (step lifetimeStep) {
 	key := registry.LifetimeKey(set)
-	var news string
-	hasWritten, err := w.update(request(ctx, ""), func(p *status.Snapshot) (transaction, error) {
-		news = ""
-		l := registry.Lookup[registry.Lifetime](p.View, key)
-		if l == nil || l.Epoch != purge.EpochOf(p.View) {
-			return transaction{}, nil
-		}
-		if why := purge.WhyVoid(p, set, l); why != "" {
-			news = "has no lifetime any more: " + why
-			return about(p.View, set, deletion(key)), nil
-		}
-		rec, exists := p.View.Get(registry.SetKey(set))
-		switch {
-		case exists && l.SetCreated == 0:
-			l.SetCreated = int64(rec.Created)
-		case !isOver || purge.TermOf(p.View, set, l) != term:
-			return transaction{}, nil
-		default:
-			out, err := w.propose(p, authorOf(set, l), set)
-			if err == nil {
-				news = "has reached the end of its lifetime, which " + l.Who + " gave it, and is being purged"
-				return out.transaction, nil
-			}
-			if l.Obstacle == clip(err.Error()) {
-				return transaction{}, nil
-			}
-			l.Obstacle = clip(err.Error())
-		}
-		return about(p.View, set, registry.Op{Key: key, Value: registry.Encode(l)}), nil
-	})
-	if hasWritten && news != "" {
-		w.event(set, news)
+	l := registry.Lookup[registry.Lifetime](p.View, key)
+	if l == nil || l.Epoch != purge.EpochOf(p.View) {
+		return step
 	}
-	return err
+	if why := purge.WhyVoid(p, set, l); why != "" {
+		return lifetimeStep{transaction: about(p.View, set, deletion(key)), news: "has no lifetime any more: " + why}
+	}
+	rec, exists := p.View.Get(registry.SetKey(set))
+	term := purge.TermOf(p.View, set, l)
+	switch next, left := term.Next(p.Now); {
+	case exists && l.SetCreated == 0:
+		l.SetCreated = int64(rec.Created)
+	case left > 0, sets.IsBusy(registry.Lookup[registry.Set](p.View, rec.Key)): // the release's end renews it
+		return step
+	case next == purge.Announce:
+		l.AnnouncedUnixMs = p.Now.UnixMilli()
+		l.Obstacle = ""
+		step.news = fmt.Sprintf("will be purged with its data in %s, at the end of its lifetime; the next apply renews that",
+			phrase.Age(term.End(p.Now).Sub(p.Now)))
+	default:
+		out, err := h.propose(p, authorOf(set, l), set)
+		if err == nil {
+			news := "has reached the end of its lifetime, which " + l.Who + " gave it, and is being purged"
+			return lifetimeStep{transaction: out.transaction, news: news}
+		}
+		step.isRefused = true
+		if l.Obstacle == clip(err.Error()) {
+			return step
+		}
+		l.Obstacle = clip(err.Error())
+	}
+	step.transaction = about(p.View, set, registry.Op{Key: key, Value: registry.Encode(l)})
+	return step
 }
 
 func authorOf(set string, l *registry.Lifetime) handler.Caller {

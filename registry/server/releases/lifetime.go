@@ -19,8 +19,8 @@ func CheckNoPurge(view registry.View, set string) error {
 }
 
 // describeEnd adds its lifetime and its purge to a set.
-func (h handlers) describeEnd(r *handler.Request, view registry.View, set *api.Set) {
-	purge.Describe(view, set, func(text string) string {
+func (h handlers) describeEnd(r *handler.Request, p *status.Snapshot, set *api.Set) {
+	purge.Describe(p, set, func(text string) string {
 		if text == "" || !r.Caller.IsDeployer() {
 			return text
 		}
@@ -44,7 +44,7 @@ func (h handlers) deleteRecord(ctx context.Context, set string) error {
 		if rec, exists := p.View.Get(registry.SetKey(set)); exists {
 			l.SetCreated = int64(rec.Created)
 		}
-		l.RenewedUnixMs = purge.TermOf(p.View, set, l).FromUnixMs
+		l.RenewedUnixMs = purge.TermOf(p.View, set, l).From.UnixMilli()
 		l.Former, _ = purge.Survey(p, set, withInstances(p, set), l.Former)
 		return guards, append(ops, registry.Op{Key: key, Value: registry.Encode(l)}), nil
 	})

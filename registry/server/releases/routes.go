@@ -80,7 +80,7 @@ func (h handlers) list(r *handler.Request, _ api.None) (*api.Sets, error) {
 	}
 	for _, prefix := range []string{registry.LifetimesPrefix, registry.PurgesPrefix} {
 		for name := range registry.Under[string](p.View, prefix) {
-			h.describeEnd(r, p.View, named(name))
+			h.describeEnd(r, p, named(name))
 		}
 	}
 	list := &api.Sets{Sets: []api.Set{}, Stale: p.Stale}
@@ -117,7 +117,7 @@ func (h handlers) set(r *handler.Request, name string, _ api.None) (*api.Set, er
 	set.ReadsCompose = feature.Compose.OnLeader(p.View)
 	set.ReadsEndpointMode = feature.Require(p.View, feature.EndpointMode) == nil
 	set.ReadsSticky = feature.Require(p.View, feature.Sticky) == nil
-	h.describeEnd(r, p.View, set)
+	h.describeEnd(r, p, set)
 	set.ForDeployer = r.Caller.IsDeployer()
 	set.HasDeployers = set.ForDeployer || ownership.HasDeployers(p.View, name)
 	for _, release := range sets.All(record) {

@@ -5,7 +5,7 @@
 // record. [Judge.Divide] then takes out what others use. It runs before each step of a purge, because
 // a purge can wait for a machine for months.
 //
-// A [Countdown] keeps a clock that jumps from shortening a lifetime.
+// A lifetime ends in two steps, so that no jump of a clock ends one without notice; see [Term].
 //
 // The package is pure. Package registry/server/releases has the calls, and the leader's loop.
 package purge

@@ -17,8 +17,6 @@ const (
 	firstReleaseWait = time.Hour
 	// An end is announced a quarter of the lifetime ahead, but at most noticeMax.
 	noticeMax = 24 * time.Hour
-	// graceMax bounds the wait after an end that has passed unseen. A wrong clock is corrected sooner.
-	graceMax = 10 * time.Minute
 )
 
 // EpochOf returns the cluster's epoch, which each restore raises.
@@ -28,45 +26,61 @@ func EpochOf(view registry.View) uint64 {
 
 // Term is the present stretch of a lifetime, from its last renewal.
 type Term struct {
-	FromUnixMs int64
-	Length     time.Duration
+	From      time.Time
+	Length    time.Duration
+	Announced time.Time // possibly of an earlier term
 }
 
 // TermOf returns the term of a set's lifetime. Releases renew it, whichever client has asked for them.
 func TermOf(view registry.View, set string, l *registry.Lifetime) Term {
-	t := Term{l.RenewedUnixMs, time.Duration(l.LengthMs) * time.Millisecond}
+	from := l.RenewedUnixMs
 	record := registry.Lookup[registry.Set](view, registry.SetKey(set))
 	for _, r := range sets.All(record) {
-		t.FromUnixMs = max(t.FromUnixMs, r.SubmittedUnixMs, r.EndedUnixMs)
+		from = max(from, r.SubmittedUnixMs, r.EndedUnixMs)
 	}
+	t := Term{time.UnixMilli(from), time.Duration(l.LengthMs) * time.Millisecond, time.UnixMilli(l.AnnouncedUnixMs)}
 	if record == nil && l.SetCreated == 0 {
 		t.Length = max(t.Length, firstReleaseWait)
 	}
 	return t
 }
 
-// End is when the term is over by the calendar.
-func (t Term) End() time.Time { return time.UnixMilli(t.FromUnixMs).Add(t.Length) }
+func (t Term) notice() time.Duration { return min(t.Length/4, noticeMax) }
 
-// Notice is how long before its end a term is announced.
-func (t Term) Notice() time.Duration { return min(t.Length/4, noticeMax) }
+func (t Term) noticeBegins() time.Time { return t.From.Add(t.Length - t.notice()) }
 
-// Countdown measures a term by two clocks, and ends when both agree: the calendar, and the time
-// that has passed in this process. So a calendar that jumps forward shortens no lifetime.
-type Countdown struct {
-	Term
-	uptime time.Duration // of the process, at the end
+// isAnnounced does not count an announcement from the future: the clock was wrong then.
+func (t Term) isAnnounced(now time.Time) bool {
+	return !t.Announced.Before(t.noticeBegins()) && !t.Announced.After(now)
 }
 
-// Count begins the countdown of a term that the process sees for the first time.
-func Count(t Term, now time.Time, uptime time.Duration) Countdown {
-	grace := min(t.Notice(), graceMax)
-	return Countdown{t, uptime + min(max(t.End().Sub(now), grace), t.Length)}
+// End is the earliest time of the purge. A whole notice always follows the announcement. So a clock that
+// jumps, or a cluster that was off, leaves as much time to react as an ordinary end does.
+func (t Term) End(now time.Time) time.Time {
+	switch {
+	case t.isAnnounced(now):
+		return t.Announced.Add(t.notice())
+	case now.After(t.noticeBegins()):
+		return now.Add(t.notice())
+	}
+	return t.From.Add(t.Length)
 }
 
-// Left is the time until the end; not above 0 afterwards.
-func (c Countdown) Left(now time.Time, uptime time.Duration) time.Duration {
-	return max(c.End().Sub(now), c.uptime-uptime)
+// Step is what the leader does about a lifetime.
+type Step int
+
+// The steps, in their order.
+const (
+	Announce Step = iota
+	Expire
+)
+
+// Next returns a term's next step, and the time until then; not above 0 if it is due.
+func (t Term) Next(now time.Time) (Step, time.Duration) {
+	if t.isAnnounced(now) {
+		return Expire, t.End(now).Sub(now)
+	}
+	return Announce, t.noticeBegins().Sub(now)
 }
 
 // WhyVoid says why a lifetime must never end its set; empty if it may.
@@ -107,14 +121,15 @@ func CheckNew(p *status.Snapshot, set string, byDeployer bool) error {
 }
 
 // Describe adds its lifetime and its purge to a set.
-func Describe(view registry.View, s *api.Set, mask func(string) string) {
+func Describe(p *status.Snapshot, s *api.Set, mask func(string) string) {
+	view := p.View
 	if l := registry.Lookup[registry.Lifetime](view, registry.LifetimeKey(s.Name)); l != nil {
 		s.Lifetime = &api.SetLifetime{
 			Length: time.Duration(l.LengthMs) * time.Millisecond, Who: l.Who,
 			Suspended: l.Epoch != EpochOf(view), Obstacle: mask(l.Obstacle),
 		}
 		if !s.Lifetime.Suspended {
-			s.Lifetime.Ends = TermOf(view, s.Name, l).End()
+			s.Lifetime.Ends = TermOf(view, s.Name, l).End(p.Now)
 		}
 	}
 	if record := registry.Lookup[registry.Purge](view, registry.PurgeKey(s.Name)); record != nil {

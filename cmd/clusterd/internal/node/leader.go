@@ -33,7 +33,6 @@ func (c *controller) leaderWork(copied *registry.Copy) []duty {
 		{name: "operations on volumes", standing: loop(c.server.RunOperations)},
 		// Without a leader that knows them, every control machine tries to begin them.
 		{name: "waiting releases", standing: loop(c.server.RunReleaseQueues)},
-		// Every control machine counts the lifetimes down, and only the leader acts.
 		{name: "purges and lifetimes of sets", standing: loop(c.server.RunPurges)},
 		{name: "notifications", inTerm: func(ctx context.Context, guard registry.Guard) error {
 			return c.notify(ctx, copied, c.store, guard)

@@ -1,0 +1,139 @@
+package functional
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/clusterd/clusterd/functional/lab"
+)
+
+const previewCompose = `services:
+  web:
+    image: preview:1
+    command: httpd -f -p 8080 -h /data
+    stop_signal: SIGKILL
+    env_file: .env
+    volumes: ["data:/data"]
+    x-cluster: {Route: pr-a.example.test, RoutePort: 8080, UpdateSettle: 0, Copies: 2}
+volumes:
+  data:
+`
+
+const previewOnM2 = "[X-Cluster]\nMachineID=m2\nUpdateSettle=0\n"
+
+var previewUnits = map[string]string{
+	"db.container": "[Container]\nImage=busybox\nVolume=rows:/data\nSecret=key\nStopSignal=KILL\n" +
+		"Exec=sh -c 'echo row >>/data/rows; sleep infinity'\n" + previewOnM2,
+	"notes.service": "[Service]\nStateDirectory=notes\nExecStart=sh -c 'echo note >/var/lib/notes/note; exec sleep infinity'\n" +
+		previewOnM2,
+	"tidy.timer":   "[Timer]\nOnCalendar=yearly\nPersistent=yes\n",
+	"tidy.service": "[Service]\nType=oneshot\nExecStart=true\n",
+}
+
+// tracesOfPreviews lists the files on the machines that have a preview's name, or the content of its image.
+func (c *cluster) tracesOfPreviews() string {
+	const find = `{ find /var /run /etc /sys/fs/cgroup \( -path '*pr-[abc][-_.]*' -o -name which \) -print -prune;
+		grep -ho 'pr-[abc][-_.][a-z]*' /proc/self/mountinfo; } 2>/dev/null | grep -v '/journal' | sed "s/^/$(hostname): /"; true`
+	return c.must("m1", "sh", "-c", find) + c.must("m2", "sh", "-c", find)
+}
+
+// TestPreviews ends three previews beside production: by a purge, by a lifetime, and by a purge while a
+// machine is off. Afterwards no key and no file has their names.
+func TestPreviews(t *testing.T) {
+	takeTurn(t)
+	c := ownCluster(t, servers(lab.Options{Name: "previews", Machines: 2, Config: "[Clusterd]\nMachineLease=8s\n"}))
+	units := c.dir(previewUnits)
+	for _, name := range []string{"key", "pr-b-key", "pr-c-key"} {
+		c.ctl("secret", "set", name, c.file("value", "value"))
+	}
+	c.ctl("ingress", "enable", "--machines", "m1")
+	c.ctl("apply", "--yes", "--set", "shop", units)
+	production := c.identity("m2", "db.service")
+
+	c.ctl("image", "push", "--set", "pr-a", c.archiveWith("preview:1", "preview"))
+	project := c.dir(map[string]string{"compose.yaml": previewCompose, ".env": "PASSWORD=secret\n"})
+	c.ctl("apply", "--yes", "--as", "pr-a", "--lifetime", "3d", project)
+	c.ctl("volume", "snapshot", "pr-a_data")
+	c.ctl("apply", "--yes", "--as", "pr-c", units)
+	for _, trace := range []string{"stamp-pr-c-tidy.timer", "/var/lib/pr-c-notes", "pr-c-rows", "pr-a_data", "/which"} {
+		if found := c.tracesOfPreviews(); !strings.Contains(found, trace) {
+			t.Errorf("the search does not find %s:\n%s", trace, found)
+		}
+	}
+	said := c.ctl("destroy", "--set", "pr-a", "--purge", "--yes", "--timeout", "2m")
+	t.Log(said)
+	for _, want := range []string{"volume pr-a_data", "secret pr-a-", "image preview:1", "certificate pr-a.example.test", "is purged\n"} {
+		if !strings.Contains(said, want) {
+			t.Errorf("the purge does not say %q", want)
+		}
+	}
+
+	c.ctl("apply", "--yes", "--as", "pr-b", "--lifetime", "12s", units)
+	c.awaitEndOfSet("pr-b")
+	events := c.ctl("events", "-n", "300")
+	for _, want := range []string{"set pr-b will be purged", "set pr-b has reached the end", "set pr-b is purged"} {
+		if !strings.Contains(events, want) {
+			t.Errorf("no event says %q:\n%s", want, events)
+		}
+	}
+	if now := c.identity("m2", "db.service"); now != production {
+		t.Errorf("production was %s, and is %s", production, now)
+	}
+
+	if err := c.lab.Kill("m2"); err != nil {
+		t.Fatal(err)
+	}
+	if said := c.ctl("destroy", "--set", "pr-c", "--purge", "--yes", "--timeout", "3m"); !strings.Contains(said, "not purged yet: m2 is") {
+		t.Errorf("while m2 is off, the purge says:\n%s", said)
+	}
+	c.refused(1, []string{"being purged"}, "apply", "--yes", "--as", "pr-c", units)
+	if r := c.try("status"); !strings.Contains(r.stdout, "its purge waits for a machine") {
+		t.Errorf("status: %v", r)
+	}
+	c.must("m1", "systemctl", "restart", "clusterd")
+	c.powerOn("m2")
+	c.awaitEndOfSet("pr-c")
+	c.eventually("no file of a preview is left", 2*time.Minute, func() (string, bool) {
+		found := c.tracesOfPreviews()
+		return found, found == ""
+	})
+	c.becomeActive("db")
+	if got := c.ctl("exec", "db", "cat", "/data/rows", "/run/secrets/key"); !strings.HasPrefix(got, "row\n") {
+		t.Errorf("production has %q", got)
+	}
+	c.hasNoKeyOfPreviews()
+}
+
+func (c *cluster) awaitEndOfSet(set string) {
+	c.Helper()
+	c.eventually(set+" is gone", 3*time.Minute, func() (string, bool) {
+		r := c.try("list-sets", "--output", "json")
+		return r.String(), r.code == 0 && !strings.Contains(r.stdout, `"`+set+`"`)
+	})
+}
+
+// hasNoKeyOfPreviews stops the cluster. Unit files go a minute after their last user, so their content is not searched.
+func (c *cluster) hasNoKeyOfPreviews() {
+	c.must("m1", "systemctl", "stop", "clusterd")
+	c.openRegistry(func(ctx context.Context, kv clientv3.KV) {
+		all, err := kv.Get(ctx, keys, clientv3.WithPrefix())
+		if err != nil || len(all.Kvs) == 0 {
+			c.Fatalf("read the registry: %v, %v", all, err)
+		}
+		for _, rec := range all.Kvs {
+			key := strings.TrimPrefix(string(rec.Key), keys)
+			names := func(set string) bool {
+				return strings.Contains(key, set) || !strings.HasPrefix(key, "files/") && strings.Contains(string(rec.Value), set)
+			}
+			isOfImage := strings.HasPrefix(key, "images/records/") || strings.Contains(key, "/orders/")
+			if isOfImage || slices.ContainsFunc([]string{"pr-a", "pr-b", "pr-c"}, names) {
+				c.Errorf("the key %s is left: %q", key, rec.Value)
+			}
+		}
+	})
+}

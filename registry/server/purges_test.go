@@ -1,0 +1,329 @@
+package server
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/setpurge"
+	"github.com/clusterd/clusterd/registry/feature"
+	"github.com/clusterd/clusterd/registry/sets"
+	"github.com/clusterd/clusterd/unit"
+)
+
+const (
+	previewUnit = unit.Name("pr-web.service")
+	asPreview   = "[X-Cluster]\nAppliedAs=pr\n"
+	plainText   = "[Service]\nExecStart=/bin/web\n"
+)
+
+// leadingRig has a leader of this release, but no engine.
+func leadingRig(t *testing.T) *rig {
+	t.Parallel()
+	r := newRig(t)
+	record := registry.Lookup[registry.Machine](r.freshView(), registry.MachineKey(machineA))
+	r.put(registry.MachineKey(machineA), feature.Current.MarkMachine(record))
+	r.put(registry.LeaderKey, feature.Current.Candidate(machineA, "boot"))
+	return r
+}
+
+func (r *rig) freshView() registry.View {
+	r.t.Helper()
+	must(r.t, r.copy.Fresh(r.ctx))
+	return r.copy.View()
+}
+
+func (r *rig) holds(key string) bool {
+	_, is := r.freshView().Get(key)
+	return is
+}
+
+func (r *rig) awaitPurgeState(what string, holds func() bool) {
+	r.t.Helper()
+	for deadline := time.Now().Add(30 * time.Second); !holds(); time.Sleep(20 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			r.t.Fatalf("waited in vain until %s:\n%s", what, r.log)
+		}
+	}
+}
+
+func (r *rig) awaitLogged(text string) {
+	r.t.Helper()
+	r.awaitPurgeState("the log has "+text, func() bool { return strings.Contains(r.log.String(), text) })
+}
+
+// released gives the set pr a unit and a release, as the engine leaves them.
+func (r *rig) released(text string) {
+	r.t.Helper()
+	r.stored("pr", previewUnit, text)
+	release := &registry.Release{Number: 1, Phase: registry.ReleasePhase_RELEASE_GOOD, EndedUnixMs: r.clock.now().UnixMilli()}
+	r.put(registry.SetKey("pr"), &registry.Set{Releases: []*registry.Release{release}})
+}
+
+func (r *rig) stored(set string, name unit.Name, text string) {
+	r.t.Helper()
+	hash := unit.HashOf([]byte(text))
+	record := &registry.Unit{Set: set, File: string(hash), Target: registry.Target_INACTIVE, Generation: 1}
+	r.write(registry.Op{Key: registry.FileKey(hash), Value: []byte(text)},
+		registry.Op{Key: registry.UnitKey(name), Value: registry.Encode(record)})
+}
+
+func (r *rig) drop(key string) { r.write(registry.Op{Delete: registry.Single(key)}) }
+
+func (r *rig) giveLifetime(c *api.Client, length time.Duration) error {
+	return setpurge.LifetimeCall.At("pr").Send(r.ctx, c, setpurge.LifetimeChange{Length: length})
+}
+
+// later moves the clock, and wakes the leader.
+func (r *rig) later(d time.Duration) {
+	r.clock.move(d)
+	r.alive(machineA)
+}
+
+func (r *rig) lifetimeOfPreview() *api.SetLifetime {
+	r.t.Helper()
+	set, err := api.SetCall.At("pr").Do(r.ctx, r.client, api.None{})
+	must(r.t, err)
+	return set.Lifetime
+}
+
+func (r *rig) purgePlan(c *api.Client) string {
+	r.t.Helper()
+	plan, err := setpurge.DryRunCall.At("pr").Do(r.ctx, c, api.None{})
+	must(r.t, err)
+	var text strings.Builder
+	for _, item := range plan.Deletes {
+		fmt.Fprintln(&text, "delete", item)
+	}
+	for _, item := range plan.Keeps {
+		why, _, _ := strings.Cut(item.Why, ";")
+		why, _, _ = strings.Cut(why, ",")
+		fmt.Fprintf(&text, "keep %s: %s\n", item, why)
+	}
+	return text.String()
+}
+
+func TestPurge_KeepsWhatIsNotTheSetsAlone(t *testing.T) {
+	r := leadingRig(t)
+	r.released("[Container]\nImage=busybox\nSecret=pr-key\nSecret=pr-shared\nSecret=mail\nSecret=pr-restic\n" +
+		"Volume=pr-data:/a\nVolume=pr-shared:/b\nVolume=orders:/c\nVolume=pr-visited:/d\nVolume=pr-copied:/e\n" + asPreview)
+	r.stored("pr-2", "pr-2-web.service", "[Container]\nImage=busybox\nSecret=pr-shared\nVolume=pr-shared:/b\nVolume=pr-2-data:/a\n")
+	for volume, user := range map[string]string{
+		"pr-data": "pr-web", "pr-shared": "pr-web", "orders": "pr-web", "pr-visited": "report",
+		"pr-2-data": "pr-2-web", "pr-3-data": "pr-3-web", "pr-copied": "pr-web",
+	} {
+		r.put(registry.VolumeKey(machineA, volume), &registry.Volume{Units: []string{user + ".service"}})
+	}
+	r.put(registry.DatasetKey("pr-copied"), &registry.Dataset{Holder: string(machineA), Volumes: []string{"pr-copied"}})
+	for _, name := range []string{"pr-key", "pr-shared", "mail", "pr-3-key"} {
+		r.setSecret(name, "value")
+	}
+	r.setSecret("pr-restic", "RESTIC_REPOSITORY=/srv/backups\nRESTIC_PASSWORD=x\n")
+	for i, set := range []string{"pr", "pr-2", ""} {
+		r.put(registry.ImageKey("image"+set), &registry.Image{Name: "example.test/app:1", Digest: pushedDigest(i), Set: set, Copies: 1})
+	}
+	image := fmt.Sprintf("delete image example.test/app:1@%.19s\n", pushedDigest(0))
+	want := "delete unit pr-web.service\ndelete volume pr-copied\ndelete volume pr-data\ndelete secret pr-key\n" + image +
+		`keep volume orders: it is not named after the set
+keep volume pr-3-data: no unit of the set names it
+keep secret mail: it is not named after the set
+keep secret pr-3-key: no unit of the set names it
+keep volume pr-shared: a unit outside the set uses it
+keep volume pr-visited: a unit outside the set has used it
+keep secret pr-restic: backups can't be read without it
+keep secret pr-shared: a unit outside the set uses it
+`
+	if got := r.purgePlan(r.client); got != want {
+		t.Errorf("an admin's plan:\n%s\nwant\n%s", got, want)
+	}
+
+	r.put(registry.VolumeOwnerKey("pr-data"), &registry.Owner{Set: "pr"})
+	r.put(registry.VolumeOwnerKey("pr-copied"), &registry.Owner{Set: "pr"})
+	want = "delete unit pr-web.service\ndelete volume pr-data\n" + image + "keep volume pr-copied: only an operator can delete it\n"
+	if got := r.purgePlan(r.deployer("pr")); got != want {
+		t.Errorf("a deployer's plan:\n%s\nwant\n%s", got, want)
+	}
+	if _, err := setpurge.BeginCall.At("pr").Do(r.ctx, r.deployer("pr-2"), api.None{}); api.ExitCode(err) != api.ExitRefused {
+		t.Errorf("another set's deployer: %v", err)
+	}
+	if _, err := setpurge.BeginCall.At("pr").With("shown", "x").Do(r.ctx, r.client, api.None{}); err == nil || !r.holds(registry.SetKey("pr")) {
+		t.Errorf("after the confirmation of another plan: %v", err)
+	}
+}
+
+// waitingPurge has deleted all but a volume on machine B, which is off.
+func waitingPurge(t *testing.T) *rig {
+	r := leadingRig(t)
+	r.machine(machineB, "beta", "")
+	r.released("[Container]\nImage=busybox\nSecret=pr-key\nVolume=pr-data:/a\n" + asPreview)
+	r.setSecret("pr-key", "value")
+	r.put(registry.VolumeKey(machineB, "pr-data"), &registry.Volume{Units: []string{string(previewUnit)}})
+	r.put(registry.VolumeOwnerKey("pr-data"), &registry.Owner{Set: "pr"})
+	r.put(registry.DeployedKey("pr"), &registry.Owner{Set: "pr"})
+	_, err := setpurge.BeginCall.At("pr").Do(r.ctx, r.client, api.None{})
+	must(t, err)
+	r.awaitPurgeState("the unit is destroyed", func() bool { return r.unit(previewUnit).Target == registry.Target_GONE })
+	r.stopOperations() // another leader goes on
+	r.drop(registry.UnitKey(previewUnit))
+	r.startOperations()
+	r.awaitPurgeState("only the machine is waited for", func() bool {
+		return registry.Lookup[registry.Purge](r.freshView(), registry.PurgeKey("pr")).GetAbsentMachine() == string(machineB)
+	})
+	if r.holds(registry.SecretKey("pr-key")) || r.holds(registry.SealedKey("pr-key", 1)) {
+		t.Error("the secret waits for the machine, too")
+	}
+	return r
+}
+
+func TestPurge_EndsWithTheLastCopy(t *testing.T) {
+	r := waitingPurge(t)
+	_, err := api.ReleaseCall.At("pr").Do(r.ctx, r.client, releaseOf(previewUnit, plainText))
+	if err == nil || !strings.Contains(err.Error(), "being purged") {
+		t.Errorf("a release during the purge: %v", err)
+	}
+	r.drop(registry.VolumeKey(machineB, "pr-data"))
+	r.awaitLogged(`"set pr is purged"`)
+	for rec := range r.freshView().Range(registry.Everything()) {
+		if strings.Contains(rec.Key, "/pr") {
+			t.Errorf("%s is left", rec.Key)
+		}
+	}
+}
+
+func TestPurge_SparesWhatHasComeSince(t *testing.T) {
+	for news, change := range map[string]func(*rig){
+		"leaves its volume pr-data": func(r *rig) {
+			r.stored("shop", "web.service", "[Container]\nImage=busybox\nVolume=pr-data:/a\n")
+		},
+		"it has been applied again": func(r *rig) { r.released(plainText + asPreview) }, // through an older clusterd
+		"the cluster was restored":  func(r *rig) { r.put(registry.ClusterKey, &registry.Cluster{Id: testCluster, Epoch: 9}) },
+	} {
+		t.Run(news, func(t *testing.T) {
+			r := waitingPurge(t)
+			change(r)
+			r.awaitLogged(news)
+			r.awaitPurgeState("the purge has ended", func() bool { return !r.holds(registry.PurgeKey("pr")) })
+			if !r.holds(registry.VolumeOwnerKey("pr-data")) {
+				t.Error("the volume has lost its owner")
+			}
+		})
+	}
+}
+
+func TestLifetime_OnlyForNewSets(t *testing.T) {
+	for name, prepare := range map[string]func(*rig){
+		"the set exists":         func(r *rig) { r.released(plainText + asPreview) },
+		"it has units":           func(r *rig) { r.stored("pr", previewUnit, plainText+asPreview) },
+		"an older machine leads": func(r *rig) { r.put(registry.LeaderKey, feature.Number(4).Candidate(machineA, "boot")) },
+		"a destroyed one has left data": func(r *rig) {
+			r.put(registry.VolumeKey(machineA, "pr-data"), &registry.Volume{Units: []string{string(previewUnit)}})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := leadingRig(t)
+			prepare(r)
+			if err := r.giveLifetime(r.client, time.Hour); err == nil || r.holds(registry.LifetimeKey("pr")) {
+				t.Errorf("got %v; want a refusal", err)
+			}
+		})
+	}
+}
+
+// livingPreview is a set with a lifetime of 72 h.
+func livingPreview(t *testing.T) *rig {
+	r := leadingRig(t)
+	r.put(registry.VolumeKey(machineA, "pr-imported"), &registry.Volume{}) // no unit has had it, so it is no obstacle
+	must(t, r.giveLifetime(r.client, 72*time.Hour))
+	r.released("[Service]\nLoadCredential=pr-key\nExecStart=/bin/web\n" + asPreview)
+	r.awaitPurgeState("the lifetime is bound to the set", func() bool {
+		return registry.Lookup[registry.Lifetime](r.freshView(), registry.LifetimeKey("pr")).GetSetCreated() != 0
+	})
+	return r
+}
+
+const lifetimeAnnounced = "set pr will be purged with its data in 18 h"
+
+func TestLifetime_AJumpOfTheClockOnlyBeginsTheNotice(t *testing.T) {
+	r := livingPreview(t)
+	r.later(1000 * time.Hour)
+	r.awaitLogged(lifetimeAnnounced)
+	if left := r.lifetimeOfPreview().Ends.Sub(r.clock.now()); left < 17*time.Hour || left > 18*time.Hour {
+		t.Errorf("after the jump %v are left, want 18 h", left)
+	}
+	r.later(-1000 * time.Hour)
+	if left := r.lifetimeOfPreview().Ends.Sub(r.clock.now()); left < 71*time.Hour || left > 72*time.Hour {
+		t.Errorf("with the clock corrected %v are left, want 72 h", left)
+	}
+	r.later(50 * time.Hour)
+	must(t, r.giveLifetime(r.client, 0))
+	if left := r.lifetimeOfPreview().Ends.Sub(r.clock.now()); left < 71*time.Hour {
+		t.Errorf("after a renewal %v are left, want 72 h", left)
+	}
+	r.later(55 * time.Hour)
+	r.awaitPurgeState("the second announcement", func() bool { return strings.Count(r.log.String(), lifetimeAnnounced) == 2 })
+	r.later(18 * time.Hour)
+	r.awaitLogged("set pr has reached the end of its lifetime")
+	r.awaitPurgeState("the unit is destroyed", func() bool { return r.unit(previewUnit).Target == registry.Target_GONE })
+}
+
+func TestLifetime_IsVoidForAnotherSet(t *testing.T) {
+	for why, change := range map[string]func(*rig){
+		"db.service was not applied with --as": func(r *rig) {
+			r.stored("pr", "db.service", plainText)
+			r.later(1000 * time.Hour)
+		},
+		"it was destroyed, and has been applied again": func(r *rig) {
+			r.drop(registry.SetKey("pr"))
+			r.released(plainText + asPreview)
+		},
+	} {
+		t.Run(why, func(t *testing.T) {
+			r := livingPreview(t)
+			change(r)
+			r.awaitLogged("set pr has no lifetime any more: " + why)
+			if l := r.lifetimeOfPreview(); l != nil || r.holds(registry.PurgeKey("pr")) {
+				t.Errorf("the lifetime is %+v", l)
+			}
+		})
+	}
+}
+
+func TestLifetime_IsSuspendedByARestore(t *testing.T) {
+	r := livingPreview(t)
+	r.later(60 * time.Hour)
+	r.awaitLogged(lifetimeAnnounced)
+	r.put(registry.ClusterKey, &registry.Cluster{Id: testCluster, Epoch: 9})
+	r.freshView()
+	r.later(1000 * time.Hour)
+	must(t, r.giveLifetime(r.client, 0))
+	// The leader has looked at all lifetimes once it has announced the end of a later one.
+	must(t, setpurge.LifetimeCall.At("qa").Send(r.ctx, r.client, setpurge.LifetimeChange{Length: time.Hour}))
+	r.later(time.Hour)
+	r.awaitLogged("set qa will be purged")
+	record := registry.Lookup[registry.Set](r.freshView(), registry.SetKey("pr"))
+	if l := r.lifetimeOfPreview(); l == nil || !l.Suspended || sets.Latest(record) == nil {
+		t.Fatalf("the lifetime is %+v, and the set %v", l, record)
+	}
+	must(t, r.giveLifetime(r.client, time.Hour))
+	if l := r.lifetimeOfPreview(); l.Suspended {
+		t.Errorf("with a new length it is %+v", l)
+	}
+}
+
+func TestLifetime_TakesWhatADestroyedSetHasLeft(t *testing.T) {
+	r := livingPreview(t)
+	r.setSecret("pr-key", "value")
+	_, err := api.DestroySetCall.At("pr").Do(r.ctx, r.client, api.None{})
+	must(t, err)
+	r.drop(registry.UnitKey(previewUnit))
+	r.later(60 * time.Hour)
+	r.awaitLogged(lifetimeAnnounced)
+	r.later(18 * time.Hour)
+	r.awaitLogged("set pr is purged; kept: volume pr-imported")
+	if r.holds(registry.SecretKey("pr-key")) {
+		t.Error("the secret is left")
+	}
+}
