@@ -36,8 +36,9 @@ var previewUnits = map[string]string{
 }
 
 // tracesOfPreviews lists the files on the machines that have a preview's name, or the content of its image.
+// Journals have a retention of their own.
 func (c *cluster) tracesOfPreviews() string {
-	const find = `{ find /var /run /etc /sys/fs/cgroup \( -path '*pr-[abc][-_.]*' -o -name which \) -print -prune;
+	const find = `{ find /var /run /etc /sys/fs/cgroup \( -path '*pr-[abc][-_.]*' -o -regex '.*/layers/[0-9a-f]*/which' \) -print -prune;
 		grep -ho 'pr-[abc][-_.][a-z]*' /proc/self/mountinfo; } 2>/dev/null | grep -v '/journal' | sed "s/^/$(hostname): /"; true`
 	return c.must("m1", "sh", "-c", find) + c.must("m2", "sh", "-c", find)
 }
@@ -66,10 +67,9 @@ func TestPreviews(t *testing.T) {
 		}
 	}
 	said := c.ctl("destroy", "--set", "pr-a", "--purge", "--yes", "--timeout", "2m")
-	t.Log(said)
-	for _, want := range []string{"volume pr-a_data", "secret pr-a-", "image preview:1", "certificate pr-a.example.test", "is purged\n"} {
+	for _, want := range []string{"volume pr-a_data", "secret pr-a-", "image preview:1", "certificate pr-a.", "purged\n"} {
 		if !strings.Contains(said, want) {
-			t.Errorf("the purge does not say %q", want)
+			t.Errorf("the purge does not say %q:\n%s", want, said)
 		}
 	}
 

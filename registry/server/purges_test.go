@@ -59,7 +59,8 @@ func (r *rig) awaitLogged(text string) {
 func (r *rig) released(text string) {
 	r.t.Helper()
 	r.stored("pr", previewUnit, text)
-	release := &registry.Release{Number: 1, Phase: registry.ReleasePhase_RELEASE_GOOD, EndedUnixMs: r.clock.now().UnixMilli()}
+	release := &registry.Release{Number: 1, Phase: registry.ReleasePhase_RELEASE_GOOD}
+	release.EndedUnixMs = r.clock.now().UnixMilli()
 	r.put(registry.SetKey("pr"), &registry.Set{Releases: []*registry.Release{release}})
 }
 
@@ -110,7 +111,8 @@ func TestPurge_KeepsWhatIsNotTheSetsAlone(t *testing.T) {
 	r := leadingRig(t)
 	r.released("[Container]\nImage=busybox\nSecret=pr-key\nSecret=pr-shared\nSecret=mail\nSecret=pr-restic\n" +
 		"Volume=pr-data:/a\nVolume=pr-shared:/b\nVolume=orders:/c\nVolume=pr-visited:/d\nVolume=pr-copied:/e\n" + asPreview)
-	r.stored("pr-2", "pr-2-web.service", "[Container]\nImage=busybox\nSecret=pr-shared\nVolume=pr-shared:/b\nVolume=pr-2-data:/a\n")
+	r.stored("pr-2", "pr-2-web.service",
+		"[Container]\nImage=busybox\nSecret=pr-shared\nVolume=pr-shared:/b\nVolume=pr-2-data:/a\n")
 	for volume, user := range map[string]string{
 		"pr-data": "pr-web", "pr-shared": "pr-web", "orders": "pr-web", "pr-visited": "report",
 		"pr-2-data": "pr-2-web", "pr-3-data": "pr-3-web", "pr-copied": "pr-web",
@@ -123,7 +125,8 @@ func TestPurge_KeepsWhatIsNotTheSetsAlone(t *testing.T) {
 	}
 	r.setSecret("pr-restic", "RESTIC_REPOSITORY=/srv/backups\nRESTIC_PASSWORD=x\n")
 	for i, set := range []string{"pr", "pr-2", ""} {
-		r.put(registry.ImageKey("image"+set), &registry.Image{Name: "example.test/app:1", Digest: pushedDigest(i), Set: set, Copies: 1})
+		image := &registry.Image{Name: "example.test/app:1", Digest: pushedDigest(i), Set: set, Copies: 1}
+		r.put(registry.ImageKey("image"+set), image)
 	}
 	image := fmt.Sprintf("delete image example.test/app:1@%.19s\n", pushedDigest(0))
 	want := "delete unit pr-web.service\ndelete volume pr-copied\ndelete volume pr-data\ndelete secret pr-key\n" + image +
@@ -146,10 +149,12 @@ keep secret pr-shared: a unit outside the set uses it
 	if got := r.purgePlan(r.deployer("pr")); got != want {
 		t.Errorf("a deployer's plan:\n%s\nwant\n%s", got, want)
 	}
-	if _, err := setpurge.BeginCall.At("pr").Do(r.ctx, r.deployer("pr-2"), api.None{}); api.ExitCode(err) != api.ExitRefused {
+	_, err := setpurge.BeginCall.At("pr").Do(r.ctx, r.deployer("pr-2"), api.None{})
+	if api.ExitCode(err) != api.ExitRefused {
 		t.Errorf("another set's deployer: %v", err)
 	}
-	if _, err := setpurge.BeginCall.At("pr").With("shown", "x").Do(r.ctx, r.client, api.None{}); err == nil || !r.holds(registry.SetKey("pr")) {
+	_, err = setpurge.BeginCall.At("pr").With("shown", "x").Do(r.ctx, r.client, api.None{})
+	if err == nil || !r.holds(registry.SetKey("pr")) {
 		t.Errorf("after the confirmation of another plan: %v", err)
 	}
 }
@@ -163,11 +168,11 @@ func waitingPurge(t *testing.T) *rig {
 	r.put(registry.VolumeKey(machineB, "pr-data"), &registry.Volume{Units: []string{string(previewUnit)}})
 	r.put(registry.VolumeOwnerKey("pr-data"), &registry.Owner{Set: "pr"})
 	r.put(registry.DeployedKey("pr"), &registry.Owner{Set: "pr"})
+	r.assign(machineB, previewUnit, registry.Target_GONE)
 	_, err := setpurge.BeginCall.At("pr").Do(r.ctx, r.client, api.None{})
 	must(t, err)
 	r.awaitPurgeState("the unit is destroyed", func() bool { return r.unit(previewUnit).Target == registry.Target_GONE })
 	r.stopOperations() // another leader goes on
-	r.drop(registry.UnitKey(previewUnit))
 	r.startOperations()
 	r.awaitPurgeState("only the machine is waited for", func() bool {
 		return registry.Lookup[registry.Purge](r.freshView(), registry.PurgeKey("pr")).GetAbsentMachine() == string(machineB)
@@ -175,6 +180,8 @@ func waitingPurge(t *testing.T) *rig {
 	if r.holds(registry.SecretKey("pr-key")) || r.holds(registry.SealedKey("pr-key", 1)) {
 		t.Error("the secret waits for the machine, too")
 	}
+	r.drop(registry.UnitKey(previewUnit))
+	r.drop(registry.AssignmentKey(machineB, previewUnit))
 	return r
 }
 
@@ -275,7 +282,7 @@ func TestLifetime_IsVoidForAnotherSet(t *testing.T) {
 			r.stored("pr", "db.service", plainText)
 			r.later(1000 * time.Hour)
 		},
-		"it was destroyed, and has been applied again": func(r *rig) {
+		"it was destroyed": func(r *rig) {
 			r.drop(registry.SetKey("pr"))
 			r.released(plainText + asPreview)
 		},

@@ -165,12 +165,7 @@ func (a *attempt) deleteAll(ctx context.Context) {
 		a.did("destroy its units", err)
 	}
 	for _, name := range leaving {
-		u, _ := a.judge.Unit(name) // Members has found its record
-		isStopping := len(u.States) == 0
-		for _, state := range u.States {
-			isStopping = a.reaches(state.Machine) || isStopping
-		}
-		if isStopping {
+		if a.isStopping(name) {
 			a.waitFor("its units are stopping")
 		}
 	}
@@ -194,6 +189,21 @@ func (a *attempt) deleteAll(ctx context.Context) {
 		a.did("delete its images and certificates", a.deleteKeys(ctx, keys))
 	}
 	a.deleteVolumes(ctx)
+}
+
+// isStopping is false for a destroyed unit that is only left on machines which are off.
+func (a *attempt) isStopping(name unit.Name) bool {
+	isAssigned := false
+	for _, m := range a.judge.MachinesWithUnits() {
+		if _, has := a.judge.View.Get(registry.AssignmentKey(m, name)); !has {
+			continue
+		}
+		isAssigned = true
+		if a.reaches(m) {
+			return true
+		}
+	}
+	return !isAssigned // the engine is about to delete its record
 }
 
 func (a *attempt) deleteKeys(ctx context.Context, keys []string) error {

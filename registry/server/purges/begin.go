@@ -106,7 +106,8 @@ func (h Purger) propose(p *status.Snapshot, caller handler.Caller, set string) (
 	out.UnderWay = record != nil
 	out.Keeps = []setpurge.Item{}
 	if !out.UnderWay {
-		if out.units, err = releases.Destructible(p, caller, set); err != nil {
+		out.units, err = releases.Destructible(p, caller, set)
+		if err != nil {
 			return out, err
 		}
 		record = &registry.Purge{

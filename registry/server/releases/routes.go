@@ -38,7 +38,9 @@ func Routes(a apply.Applier) []handler.Route {
 }
 
 // InSet hands the set in a call's path to a handler, if the caller has rights there.
-func InSet[In, Out any](handle func(*handler.Request, string, In) (*Out, error)) func(*handler.Request, In) (*Out, error) {
+func InSet[In, Out any](
+	handle func(*handler.Request, string, In) (*Out, error),
+) func(*handler.Request, In) (*Out, error) {
 	return func(r *handler.Request, in In) (*Out, error) {
 		set := r.PathValue("set")
 		if err := api.CheckSetName(set); err != nil {

@@ -1,7 +1,6 @@
 package purge
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 
@@ -245,8 +244,8 @@ func (j Judge) Traces(doomed *registry.SetContents) (keys []string) {
 		}
 	}
 	// The mark warns of what a deployer has left, so it stays with that.
-	ownsData := slices.ContainsFunc(remaining, func(volume string) bool { return status.VolumeOwner(j.View, volume) == j.Set })
-	if !cmp.Or(ownsData, j.ownsSecret(), len(j.OfSet(j.Set)) > 0) {
+	isOwned := func(volume string) bool { return status.VolumeOwner(j.View, volume) == j.Set }
+	if !slices.ContainsFunc(remaining, isOwned) && !j.ownsSecret() && len(j.OfSet(j.Set)) == 0 {
 		keys = append(keys, registry.DeployedKey(j.Set))
 	}
 	return slices.DeleteFunc(keys, func(key string) bool {

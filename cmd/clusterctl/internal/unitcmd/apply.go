@@ -479,11 +479,12 @@ func (a *application) confirm(ctx context.Context, yes, dry bool) (done bool, er
 	if err := a.agreeToLosses(ctx, yes, dry); err != nil {
 		return true, err
 	}
+	showsLifetime := dry && a.lifetime.differs
 	switch {
 	case a.provision.HasWork() && yes && !dry: // what is provided would outlast a refusal
 		_, err := a.check(ctx)
 		return err != nil, err
-	case !a.hasWork() && !a.provision.HasWork() && !(dry && a.lifetime.differs):
+	case !a.hasWork() && !a.provision.HasWork() && !showsLifetime:
 		return dry, nil // the result of an earlier start may still be to come
 	case yes && !dry:
 		return false, nil
