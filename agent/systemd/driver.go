@@ -148,6 +148,7 @@ func (d *Driver) Do(ctx context.Context, s agent.Request) error {
 	case agent.Gone:
 		d.Forget(s.Unit)
 		d.forgetLinks(s.Unit)
+		d.forgetMarkedStamp(s.Unit)
 		return nil
 	case agent.Done:
 		return nil

@@ -64,7 +64,7 @@ func applyNext(s *agent.Status, properties map[string]dbus.Variant) {
 // that last elapsed.
 func stamp(u unit.Name, last time.Time) error {
 	path := stampPath(u)
-	err := errors.Join(os.MkdirAll(stampDir, 0o755), os.WriteFile(path, nil, 0o644), os.Chtimes(path, last, last))
+	err := errors.Join(os.MkdirAll(stampDir, 0o755), markStamp(path), os.Chtimes(path, last, last))
 	if err != nil {
 		return fmt.Errorf("keep the last run of %s: %w", u, err)
 	}
@@ -73,17 +73,48 @@ func stamp(u unit.Name, last time.Time) error {
 
 func stampPath(u unit.Name) string { return filepath.Join(stampDir, "stamp-"+string(u)) }
 
+// stampMark is the content of a stamp that only repeats what the cluster knows. systemd reads only a stamp's time.
+const stampMark = "clusterd\n"
+
+func isMarked(path string) bool {
+	text, _ := os.ReadFile(path) // a stamp that is missing has no mark
+	return string(text) == stampMark
+}
+
+// markStamp syncs, because a stamp that has lost its mark in a power cut would stay for ever.
+func markStamp(path string) error {
+	if isMarked(path) {
+		return nil
+	}
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o644)
+	if err != nil {
+		return err
+	}
+	_, err = f.WriteString(stampMark)
+	return errors.Join(err, f.Sync(), f.Close())
+}
+
+// forgetMarkedStamp is for a timer that has left while the machine was off. Its file has gone with /run.
+func (d *Driver) forgetMarkedStamp(u unit.Name) {
+	if u.Type() == "timer" && isMarked(stampPath(u)) && d.taken(u) == "" {
+		d.removeStamp(u)
+	}
+}
+
+func (d *Driver) removeStamp(u unit.Name) {
+	if err := os.Remove(stampPath(u)); err != nil && !errors.Is(err, os.ErrNotExist) {
+		d.log.Warn("timer's stamp stays", "unit", u, "error", err)
+	}
+}
+
 // forgetStamp deletes the stamp of a timer that leaves this machine. It must come before the timer's file goes.
 func (d *Driver) forgetStamp(s agent.Action) {
 	if s.Unit.Type() != "timer" || s.Desired.Target != registry.Target_GONE {
 		return
 	}
 	text, _ := os.ReadFile(d.path(s.Unit)) // without it, the stamp is of no use
-	if needsStamp(s.Unit, text) {
-		return
-	}
-	if err := os.Remove(stampPath(s.Unit)); err != nil && !errors.Is(err, os.ErrNotExist) {
-		d.log.Warn("timer's stamp stays", "unit", s.Unit, "error", err)
+	if !needsStamp(s.Unit, text) {
+		d.removeStamp(s.Unit)
 	}
 }
 
