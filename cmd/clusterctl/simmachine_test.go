@@ -174,6 +174,7 @@ func (m *simMachine) control(ctx context.Context, served *server.Server) {
 	m.running.Go(func() { _ = e.Run(ctx) })
 	m.running.Go(func() { served.RunOperations(ctx) })
 	m.running.Go(func() { served.RunReleaseQueues(ctx) })
+	m.running.Go(func() { served.RunPurges(ctx) })
 }
 
 func (m *simMachine) hooks(env hook.Env, onDisk *volume.Store) hook.List {
