@@ -31,6 +31,7 @@ import (
 	"github.com/clusterd/clusterd/registry/server/networks"
 	"github.com/clusterd/clusterd/registry/server/networks/reaches"
 	"github.com/clusterd/clusterd/registry/server/ports"
+	"github.com/clusterd/clusterd/registry/server/purges"
 	"github.com/clusterd/clusterd/registry/server/releases"
 	"github.com/clusterd/clusterd/registry/server/rotations"
 	"github.com/clusterd/clusterd/registry/server/snapshots"
@@ -218,6 +219,14 @@ func (s *Server) RunReleaseQueues(ctx context.Context) {
 func (s *Server) LeadRotations(ctx context.Context, leader registry.Guard) {
 	if c := s.control.Load(); c != nil {
 		rotations.Handlers{Env: c.env, Writer: c.writer, Authority: c.Authority}.Lead(ctx, leader)
+	}
+}
+
+// RunPurges is like RunOperations, for the purges and lifetimes of sets.
+func (s *Server) RunPurges(ctx context.Context) {
+	if c := s.control.Load(); c != nil {
+		applier := c.applier(c.env, c.writer, handler.NewRemote(c.env, s.Peers))
+		purges.Purger{Applier: applier, Authority: c.Authority}.Run(ctx)
 	}
 }
 
