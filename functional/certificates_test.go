@@ -18,6 +18,15 @@ const pkiDir = "/var/lib/clusterd/pki/"
 // that m1 holds. Lab machines share the host's clock, so that can't be set instead.
 func (c *cluster) shiftCertificate(machine, name, authority string, by time.Duration) {
 	c.Helper()
+	c.signAgain(machine, name, authority, func(cert *x509.Certificate) {
+		cert.NotBefore = cert.NotBefore.Add(by)
+		cert.NotAfter = cert.NotAfter.Add(by)
+	})
+}
+
+// signAgain changes a certificate in a machine's directory of credentials.
+func (c *cluster) signAgain(machine, name, authority string, change func(*x509.Certificate)) {
+	c.Helper()
 	pair := func(machine, name string) tls.Certificate {
 		both := []byte(c.must(machine, "cat", pkiDir+name+".crt", pkiDir+name+".key"))
 		pair, err := tls.X509KeyPair(both, both)
@@ -27,7 +36,7 @@ func (c *cluster) shiftCertificate(machine, name, authority string, by time.Dura
 		return pair
 	}
 	cert, issuer := pair(machine, name).Leaf, pair("m1", authority)
-	cert.NotBefore, cert.NotAfter = cert.NotBefore.Add(by), cert.NotAfter.Add(by)
+	change(cert)
 	der, err := x509.CreateCertificate(rand.Reader, cert, issuer.Leaf, cert.PublicKey, issuer.PrivateKey)
 	if err != nil {
 		c.Fatal(err)

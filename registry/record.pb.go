@@ -4117,7 +4117,7 @@ func (x *Token) GetReplaced() string {
 type Operator struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Version       uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
-	Certificates  []*OperatorCertificate `protobuf:"bytes,2,rep,name=certificates,proto3" json:"certificates,omitempty"`                           // newest first, bounded; those made by older software once they were used
+	Certificates  []*OperatorCertificate `protobuf:"bytes,2,rep,name=certificates,proto3" json:"certificates,omitempty"`                           // newest first, with all valid ones; those made by older software once they were used
 	RevokedUnixMs int64                  `protobuf:"varint,3,opt,name=revoked_unix_ms,json=revokedUnixMs,proto3" json:"revoked_unix_ms,omitempty"` // certificates issued until then are refused; 0: none was revoked
 	RevokedBy     string                 `protobuf:"bytes,4,opt,name=revoked_by,json=revokedBy,proto3" json:"revoked_by,omitempty"`
 	RevokedWhy    string                 `protobuf:"bytes,5,opt,name=revoked_why,json=revokedWhy,proto3" json:"revoked_why,omitempty"`
@@ -4196,8 +4196,11 @@ type OperatorCertificate struct {
 	Role          string                 `protobuf:"bytes,2,opt,name=role,proto3" json:"role,omitempty"`     // viewer, operator, admin or deployer
 	IssuedUnixMs  int64                  `protobuf:"varint,3,opt,name=issued_unix_ms,json=issuedUnixMs,proto3" json:"issued_unix_ms,omitempty"`
 	ExpiresUnixMs int64                  `protobuf:"varint,4,opt,name=expires_unix_ms,json=expiresUnixMs,proto3" json:"expires_unix_ms,omitempty"`
-	MadeBy        string                 `protobuf:"bytes,5,opt,name=made_by,json=madeBy,proto3" json:"made_by,omitempty"` // empty: not known
-	Sets          []string               `protobuf:"bytes,6,rep,name=sets,proto3" json:"sets,omitempty"`                   // of a deployer
+	MadeBy        string                 `protobuf:"bytes,5,opt,name=made_by,json=madeBy,proto3" json:"made_by,omitempty"`                         // empty: not known
+	Sets          []string               `protobuf:"bytes,6,rep,name=sets,proto3" json:"sets,omitempty"`                                           // of a deployer
+	RevokedUnixMs int64                  `protobuf:"varint,7,opt,name=revoked_unix_ms,json=revokedUnixMs,proto3" json:"revoked_unix_ms,omitempty"` // when it was revoked alone; 0: it was not
+	RevokedBy     string                 `protobuf:"bytes,8,opt,name=revoked_by,json=revokedBy,proto3" json:"revoked_by,omitempty"`
+	RevokedWhy    string                 `protobuf:"bytes,9,opt,name=revoked_why,json=revokedWhy,proto3" json:"revoked_why,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4272,6 +4275,27 @@ func (x *OperatorCertificate) GetSets() []string {
 		return x.Sets
 	}
 	return nil
+}
+
+func (x *OperatorCertificate) GetRevokedUnixMs() int64 {
+	if x != nil {
+		return x.RevokedUnixMs
+	}
+	return 0
+}
+
+func (x *OperatorCertificate) GetRevokedBy() string {
+	if x != nil {
+		return x.RevokedBy
+	}
+	return ""
+}
+
+func (x *OperatorCertificate) GetRevokedWhy() string {
+	if x != nil {
+		return x.RevokedWhy
+	}
+	return ""
 }
 
 // Grant is kept under grants/<set>: what an admin allows a set, and its limits.
@@ -5137,14 +5161,19 @@ const file_registry_record_proto_rawDesc = "" +
 	"\n" +
 	"revoked_by\x18\x04 \x01(\tR\trevokedBy\x12\x1f\n" +
 	"\vrevoked_why\x18\x05 \x01(\tR\n" +
-	"revokedWhy\"\xbc\x01\n" +
+	"revokedWhy\"\xa4\x02\n" +
 	"\x13OperatorCertificate\x12\x16\n" +
 	"\x06serial\x18\x01 \x01(\tR\x06serial\x12\x12\n" +
 	"\x04role\x18\x02 \x01(\tR\x04role\x12$\n" +
 	"\x0eissued_unix_ms\x18\x03 \x01(\x03R\fissuedUnixMs\x12&\n" +
 	"\x0fexpires_unix_ms\x18\x04 \x01(\x03R\rexpiresUnixMs\x12\x17\n" +
 	"\amade_by\x18\x05 \x01(\tR\x06madeBy\x12\x12\n" +
-	"\x04sets\x18\x06 \x03(\tR\x04sets\"\xaf\x04\n" +
+	"\x04sets\x18\x06 \x03(\tR\x04sets\x12&\n" +
+	"\x0frevoked_unix_ms\x18\a \x01(\x03R\rrevokedUnixMs\x12\x1d\n" +
+	"\n" +
+	"revoked_by\x18\b \x01(\tR\trevokedBy\x12\x1f\n" +
+	"\vrevoked_why\x18\t \x01(\tR\n" +
+	"revokedWhy\"\xaf\x04\n" +
 	"\x05Grant\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x122\n" +
 	"\x05ports\x18\x02 \x03(\v2\x1c.clusterd.registry.PortRangeR\x05ports\x12!\n" +

@@ -36,6 +36,7 @@ type Login struct {
 	RightsEndUnixMs int64                  `protobuf:"varint,8,opt,name=rights_end_unix_ms,json=rightsEndUnixMs,proto3" json:"rights_end_unix_ms,omitempty"` // when that certificate expires; 0: there is none
 	Host            string                 `protobuf:"bytes,9,opt,name=host,proto3" json:"host,omitempty"`                                                   // of the page
 	PageCreated     int64                  `protobuf:"varint,10,opt,name=page_created,json=pageCreated,proto3" json:"page_created,omitempty"`                // the revision at which the page's unit was created
+	Serial          string                 `protobuf:"bytes,11,opt,name=serial,proto3" json:"serial,omitempty"`                                              // of the person's certificate; empty without one, and from an older clusterd
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -133,11 +134,18 @@ func (x *Login) GetPageCreated() int64 {
 	return 0
 }
 
+func (x *Login) GetSerial() string {
+	if x != nil {
+		return x.Serial
+	}
+	return ""
+}
+
 var File_registry_session_proto protoreflect.FileDescriptor
 
 const file_registry_session_proto_rawDesc = "" +
 	"\n" +
-	"\x16registry/session.proto\x12\x11clusterd.registry\"\x95\x02\n" +
+	"\x16registry/session.proto\x12\x11clusterd.registry\"\xad\x02\n" +
 	"\x05Login\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12&\n" +
 	"\x0fexpires_unix_ms\x18\x02 \x01(\x03R\rexpiresUnixMs\x12\x12\n" +
@@ -148,7 +156,8 @@ const file_registry_session_proto_rawDesc = "" +
 	"\x12rights_end_unix_ms\x18\b \x01(\x03R\x0frightsEndUnixMs\x12\x12\n" +
 	"\x04host\x18\t \x01(\tR\x04host\x12!\n" +
 	"\fpage_created\x18\n" +
-	" \x01(\x03R\vpageCreatedJ\x04\b\x03\x10\x04B'Z%github.com/clusterd/clusterd/registryb\x06proto3"
+	" \x01(\x03R\vpageCreated\x12\x16\n" +
+	"\x06serial\x18\v \x01(\tR\x06serialJ\x04\b\x03\x10\x04B'Z%github.com/clusterd/clusterd/registryb\x06proto3"
 
 var (
 	file_registry_session_proto_rawDescOnce sync.Once

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"io"
 	"time"
@@ -23,10 +25,13 @@ clusterctl works from any computer, until the certificate expires (--days) or un
 clusterctl operator revoke NAME. The journal names NAME for each change. Only a control
 machine can make them.
 
+To renew a certificate, run the command again: a known name keeps its role and its sets, unless
+you give others. Files of a certificate that ends soon, has ended or was revoked are replaced.
+
   viewer    reads everything but secrets, and changes nothing
   operator  also changes units, with secrets and volumes, and cordons and drains machines
   admin     also decides which machines and people belong to the cluster, and takes backups;
-            this is the default role, but a strict cluster has none
+            this is the default for a new name, but a strict cluster has none
   deployer  runs confined containers in the sets that --set names, and sees no other units;
             for CI, see clusterctl help deployers
 
@@ -36,39 +41,68 @@ A unit may run any program as any user. So an operator has root access to the ma
   clusterd operator ci --role deployer --set shop --set shop-staging`,
 		Args: usage(cobra.ExactArgs(1)),
 	}
-	cmd.Flags().StringVar(&role, "role", string(pki.Admin), "what NAME may do: viewer, operator, admin or deployer")
+	cmd.Flags().StringVar(&role, "role", "", "what NAME may do: viewer, operator, admin or deployer (default: its present role, or else admin)")
 	cmd.Flags().StringSliceVar(&want.Sets, "set", nil, "a set in which a deployer has rights; may be repeated")
 	cmd.Flags().IntVar(&days, "days", int(pki.Validity/(24*time.Hour)), "how many days the certificate is valid")
 	cmd.RunE = o.configured(func(cmd *cobra.Command, c *sourced, args []string) error {
-		want.Name, want.Role, want.Lifetime = args[0], pki.Role(role), time.Duration(days)*24*time.Hour
-		if err := want.Check(); err != nil {
+		want.Name = args[0]
+		want.Role = pki.Role(role)
+		want.Lifetime = time.Duration(days) * 24 * time.Hour
+		if cmd.Flags().Changed("role") && role == "" {
+			return usageError{errors.New("operator: --role is empty; use viewer, operator, admin or deployer")}
+		}
+		if err := want.CheckGiven(); err != nil {
 			return usageError{fmt.Errorf("operator: %w", err)}
 		}
-		id, err := identity.Read(c.DataDir)
-		if err != nil {
-			return fmt.Errorf("operator: %w", err)
-		}
-		if !cmd.Flags().Changed("role") && identity.IsStrict(cmd.Context(), c.Socket()) {
-			return usageError{fmt.Errorf("operator %s: a strict cluster has no default role; add --role viewer, operator, admin or deployer", want.Name)}
-		}
-		want.Cluster = id.Cluster
-		now := want.NotBefore(cmd.Context(), c.Socket(), time.Now())
-		cert, err := identity.WriteOperator(identity.PKI(c.DataDir), pki.Dir{Path: "."}, want, now)
-		if err != nil {
-			return fmt.Errorf("operator: %w", err)
-		}
-		if err := identity.RegisterOperator(cmd.Context(), c.Socket(), cert); err != nil {
-			fmt.Fprintf(stderr, "clusterd: note: clusterctl operator list shows it once it is used: %v\n", err)
-		}
-		for _, note := range identity.DescribeSets(cmd.Context(), c.Socket(), want.Sets) {
-			fmt.Fprintf(stderr, "clusterd: note: %s\n", note)
-		}
-		if !cmd.Flags().Changed("role") {
-			fmt.Fprintf(stderr, "clusterd: note: %[1]s is an admin, the default: %[1]s may do everything, also take backups with all keys and secrets. "+
-				"For fewer rights: clusterctl operator revoke %[1]s, and make another certificate with --role viewer or --role operator\n", want.Name)
-		}
-		_, err = io.WriteString(stdout, want.Instructions(id, c.APIPort))
-		return err
+		return makeOperator(cmd.Context(), c, want, stdout, stderr)
 	})
 	return cmd
+}
+
+// makeOperator issues a certificate. The role and the sets of want are empty unless the user has given them.
+func makeOperator(ctx context.Context, c *sourced, want identity.Operator, stdout, stderr io.Writer) error {
+	id, err := identity.Read(c.DataDir)
+	if err != nil {
+		return fmt.Errorf("operator: %w", err)
+	}
+	authority := identity.PKI(c.DataDir)
+	if !authority.Has(pki.CAKey) {
+		return fmt.Errorf("operator: %w", identity.ErrNotControl)
+	}
+	here := pki.Dir{Path: "."}
+	want.Cluster = id.Cluster
+	history := identity.AskHistory(ctx, c.Socket(), here, want)
+	if id.IsNewCluster(c.EtcdDir()) {
+		history.Err = nil
+	}
+	hasRole := want.Role != ""
+	want, isKept, err := history.Complete(want)
+	if err != nil {
+		return usageError{fmt.Errorf("operator %s: %w", want.Name, err)}
+	}
+	if err := want.Check(); err != nil {
+		return usageError{fmt.Errorf("operator: %w", err)}
+	}
+	isDefault := !hasRole && !isKept
+	if isDefault && identity.IsStrict(ctx, c.Socket()) {
+		return usageError{fmt.Errorf("operator %s: a strict cluster has no default role; add --role viewer, operator, admin or deployer", want.Name)}
+	}
+	now := history.NotBefore(time.Now())
+	want.Replaces = history.MayReplace(authority, now)
+	cert, err := identity.WriteOperator(authority, here, want, now)
+	if err != nil {
+		return fmt.Errorf("operator: %w", err)
+	}
+	if err := identity.RegisterOperator(ctx, c.Socket(), cert); err != nil {
+		fmt.Fprintf(stderr, "clusterd: note: clusterctl operator list shows it once it is used: %v\n", err)
+	}
+	for _, note := range append(history.Notes(want, isKept, now), identity.DescribeSets(ctx, c.Socket(), want.Sets)...) {
+		fmt.Fprintf(stderr, "clusterd: note: %s\n", note)
+	}
+	if isDefault {
+		fmt.Fprintf(stderr, "clusterd: note: %[1]s is an admin, the default: %[1]s may do everything, also take backups with all keys and secrets. "+
+			"For fewer rights: clusterctl operator revoke %[1]s, and make another certificate with --role viewer or --role operator\n", want.Name)
+	}
+	_, err = io.WriteString(stdout, want.Instructions(id, c.APIPort))
+	return err
 }

@@ -139,6 +139,10 @@ var (
 	_ = describe(Row{"consent to the end of a protection", 5, Control, nil,
 		"through it, clusterctl asks no such question, and a rollback takes the present protections back"})
 
+	SingleRevocations = Define(Row{"the revocation of one certificate", 5, Control | Everyone, nil, refused})
+	_                 = describe(Row{"reports of its certificate's end", 5, Everyone, nil,
+		"once its certificate has expired, status only calls it dead"})
+
 	Acknowledgements = Define(Row{"acknowledged problems", 5, Leader, nil,
 		"while it leads, it sends messages about them, and an acknowledgement outlasts its problem"})
 

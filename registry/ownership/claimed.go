@@ -15,7 +15,7 @@ func HasDeployers(view registry.View, set string) bool {
 	for rec := range view.Range(registry.Prefix(registry.OperatorsPrefix)) {
 		person, _ := registry.Decode[registry.Operator](rec) // one that can't be read admits nobody
 		for _, c := range person.GetCertificates() {
-			if c.IssuedUnixMs > person.RevokedUnixMs && slices.Contains(c.Sets, set) {
+			if !person.IsRevoked(c) && slices.Contains(c.Sets, set) {
 				return true
 			}
 		}

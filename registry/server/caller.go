@@ -15,6 +15,7 @@ import (
 	"strings"
 	"sync"
 	"syscall"
+	"time"
 	"unicode"
 	"unicode/utf8"
 	"unsafe"
@@ -99,7 +100,7 @@ func tlsCaller(credentials *pki.Credentials, conn net.Conn) handler.Caller {
 	case errors.Is(err, pki.ErrForeign):
 		return handler.Caller{ID: pki.Identity{Role: api.Stranger}, From: from, Cert: certs[0]}
 	case err != nil:
-		return handler.Caller{Err: err, From: from, Cert: certs[0]}
+		return handler.Caller{Err: withRemedy(err, certs[0], time.Now()), From: from, Cert: certs[0]}
 	}
 	return handler.Caller{ID: id, From: from, Cert: certs[0], Sets: pki.SetsOf(certs[0])}
 }

@@ -79,14 +79,13 @@ func (s *Server) forward(r *handler.Request, reads bool) error {
 	credentials, err := pki.ReadCredentials(s.Forward.CA, s.Forward.Certificate, s.Forward.Key)
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && reads && s.Credentials != nil:
-		return s.forwardWith(s.Credentials, r, forWhom,
-			s.wantsOperator("control machines allow no read access from here without an operator's certificate (MachinesRead=no, or an older clusterd)"))
+		return s.forwardWith(s.Credentials, r, forWhom, s.whyNoReadAccess())
 	case errors.Is(err, fs.ErrNotExist):
 		return s.wantsOperator("this is not a control machine: without an operator's certificate access is read-only")
 	case err != nil:
 		return &api.Problem{Status: http.StatusMisdirectedRequest, Exit: api.ExitRefused, Err: err, Message: err.Error()}
 	}
-	return s.forwardWith(credentials, r, forWhom, nil)
+	return s.forwardWith(credentials, r, forWhom, s.expiredOperator(credentials.Certificate()))
 }
 
 // wantsOperator refuses a call that an operator's certificate here would let pass. A client

@@ -162,7 +162,7 @@ func (m expiryMetrics) certificates() map[string]*x509.Certificate {
 func lastExpiryUnixMs(record *registry.Operator) int64 {
 	var last int64
 	for _, cert := range record.GetCertificates() {
-		if cert.GetIssuedUnixMs() > record.GetRevokedUnixMs() {
+		if !record.IsRevoked(cert) {
 			last = max(last, cert.GetExpiresUnixMs())
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/backoff"
+	"github.com/clusterd/clusterd/registry/expiry"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/operators"
@@ -37,6 +38,7 @@ const (
 type rights struct {
 	mu      sync.Mutex
 	revoked pki.Revoked
+	serials pki.Revoked // revoked alone, by operators.SerialKey
 	removed pki.Revoked // by machine id, see registry.FormerKey
 	calls   map[*openCall]bool
 	noted   map[string]time.Time // when listing a certificate was last tried, by serial
@@ -52,6 +54,9 @@ func (s *Server) loadRevoked() error {
 	maps.Copy(s.rights.revoked, kept)
 	if err == nil {
 		s.rights.removed, err = s.Keep.ReadRevoked(pki.RemovedMachines, s.Cluster)
+	}
+	if err == nil {
+		s.rights.serials, err = s.Keep.ReadRevoked(revokedSerialsFile, s.Cluster)
 	}
 	return err
 }
@@ -88,7 +93,7 @@ func (s *Server) trackCall(r *http.Request, who handler.Caller, asViewer bool) (
 	defer g.mu.Unlock()
 	left := who.Cert.NotAfter.Sub(s.Now())
 	switch {
-	case personal && g.revoked.Has(who.ID.Name, who.Cert):
+	case personal && g.refuses(who):
 		return r, nil, revokedError(who)
 	case personal && left <= 0:
 		return r, nil, expiredError(who)
@@ -123,8 +128,11 @@ func revokedError(who handler.Caller) error {
 }
 
 func expiredError(who handler.Caller) error {
-	return api.Refused("refused: the certificate of %s expired on %s; have another one made on a control machine: clusterd operator %s",
-		who.ID.Name, who.Cert.NotAfter.UTC().Format(time.DateTime), who.ID.Name)
+	after := who.Cert.NotAfter.Add(time.Second) // a timer may end the call at the very moment
+	if p, isPerson := expiry.OfCertificate(who.Cert); isPerson {
+		return api.Refused("refused: %s", p.Message(after))
+	}
+	return api.Refused("refused: %s", expiry.Machine{Expires: who.Cert.NotAfter, IsWorker: who.ID.Worker}.OwnMessage(after))
 }
 
 // LearnOperators reads whose certificates were revoked from the registry, or from a
@@ -132,17 +140,21 @@ func expiredError(who handler.Caller) error {
 // revocation, whatever happens to the registry. It also learns which machines were removed.
 func (s *Server) LearnOperators(view registry.View) {
 	known := pki.Revoked{}
+	serials := pki.Revoked{}
 	for rec := range view.Range(registry.Prefix(registry.OperatorsPrefix)) {
 		record, err := registry.Decode[registry.Operator](rec)
 		if err != nil {
 			s.Log.Error("an operator's record can't be read", "error", err)
 			continue
 		}
+		name := strings.TrimPrefix(rec.Key, registry.OperatorsPrefix)
 		if at := record.GetRevokedUnixMs(); at != 0 {
-			known[strings.TrimPrefix(rec.Key, registry.OperatorsPrefix)] = time.UnixMilli(at)
+			known[name] = time.UnixMilli(at)
 		}
+		maps.Copy(serials, operators.RevokedAlone(name, record))
 	}
 	s.learnRevoked(known)
+	s.learnSerials(serials)
 	s.learnRemoved(view)
 }
 
@@ -159,11 +171,7 @@ func (s *Server) learnRevoked(known pki.Revoked) {
 	if !news {
 		return
 	}
-	for call := range g.calls {
-		if call.expiry != nil && g.revoked.Has(call.who.ID.Name, call.who.Cert) {
-			call.cutOff(revokedError(call.who))
-		}
-	}
+	g.cutOffRevoked()
 	if s.Keep.Path == "" {
 		return
 	}
@@ -182,7 +190,8 @@ func (s *Server) followOperators(ctx context.Context, c *binding) {
 		s.LearnOperators(view)
 		var again <-chan time.Time
 		if view.Revision() > 0 {
-			if restored, copied := s.restoreRevocations(ctx, c, view), s.copyRemovals(ctx, c, view); !restored || !copied {
+			restored := s.restoreRevocations(ctx, c, view) && s.restoreSerials(ctx, c, view)
+			if copied := s.copyRemovals(ctx, c, view); !restored || !copied {
 				again = time.After(rightsAgain)
 			}
 		}
@@ -209,7 +218,7 @@ func (s *Server) restoreRevocations(ctx context.Context, c *binding, view regist
 			if !lacksRevocation(p.View, name, until) {
 				return nil, nil, errViewLags
 			}
-			_, guards, ops, err := operators.PlanRevocation(p.View, name, "", "known to a machine from before the registry was restored", until)
+			_, guards, ops, err := operators.PlanRevocation(p.View, name, "", operators.RestoredWhy, until)
 			return guards, ops, err
 		})
 		if errors.Is(err, errViewLags) {

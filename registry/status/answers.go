@@ -162,8 +162,16 @@ func operatorsOf(name string, record *registry.Operator, now time.Time) []api.Op
 		o := person
 		o.Role, o.Serial, o.MadeBy, o.Sets = cert.GetRole(), cert.GetSerial(), cert.GetMadeBy(), cert.GetSets()
 		o.Issued, o.Expires = time.UnixMilli(cert.GetIssuedUnixMs()), time.UnixMilli(cert.GetExpiresUnixMs())
+		if cert.GetIssuedUnixMs() == 0 { // only its revocation has outlasted a restore
+			o.Issued = time.Time{}
+		}
+		if at := cert.GetRevokedUnixMs(); at > record.GetRevokedUnixMs() {
+			o.Revoked = time.UnixMilli(at)
+			o.RevokedBy = cert.GetRevokedBy()
+			o.RevokedWhy = cert.GetRevokedWhy()
+		}
 		switch {
-		case cert.GetIssuedUnixMs() <= record.GetRevokedUnixMs():
+		case record.IsRevoked(cert):
 			o.State = api.OperatorRevoked
 		case now.After(o.Expires):
 			o.State = api.OperatorExpired

@@ -122,8 +122,10 @@ func (p *Snapshot) describeVerdict(m registry.MachineID, v Verdict, away *regist
 	case Confirmed:
 		return api.StateDead, away.GetConfirmedBy() + " confirmed it"
 	}
-	return api.StateDead, "it has no lease"
+	return api.StateDead, noLease
 }
+
+const noLease = "it has no lease"
 
 // drained says whether units are to leave a machine that is away: an operator said so, or
 // it is to be rebooted.
@@ -227,7 +229,7 @@ func (p *Snapshot) describeMachine(id registry.MachineID, units int) api.Machine
 	r := info.Record
 	m := api.Machine{
 		ID: id, Hostname: r.GetHostname(), Address: r.GetAddress(), API: r.GetApi(), Gate: r.GetGate(),
-		State: info.State, Why: info.why, Leader: p.Leader == id,
+		State: info.State, Why: p.withCertificate(info.why, r), Leader: p.Leader == id,
 		Reboot: p.rebootOf(id), RebootNeeded: r.GetRebootNeeded(), Boot: p.bootOf(id),
 		Facts: r.GetFacts(), Memory: r.GetMemoryBytes(), CPUs: r.GetCpus(), Software: r.GetSoftware(), Units: units,
 	}
@@ -255,6 +257,7 @@ func (p *Snapshot) describeMachine(id registry.MachineID, units int) api.Machine
 		m.Gaps = p.gaps.OfMachine(id, r, p.featuresOf)
 	}
 	m.Gaps = append(m.Gaps, floor.Gaps(p.View, id, r)...)
+	m.Gaps = append(m.Gaps, p.revocationGaps(r)...)
 	if lowest := floor.Of(p.View); lowest != 0 && m.Member {
 		m.Floor = lowest.String()
 	}

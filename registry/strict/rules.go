@@ -66,8 +66,7 @@ func viewerFindings(p *status.Snapshot) (findings []string) {
 	for name, rec := range registry.Under[string](p.View, registry.OperatorsPrefix) {
 		person, _ := registry.Decode[registry.Operator](rec) // status names a record that can't be read
 		for _, cert := range person.GetCertificates() {
-			isValid := cert.IssuedUnixMs > person.RevokedUnixMs && cert.ExpiresUnixMs > p.Now.UnixMilli()
-			if isValid && pki.Role(cert.Role) == pki.Viewer {
+			if person.IsValid(cert, p.Now) && pki.Role(cert.Role) == pki.Viewer {
 				findings = append(findings, name+" is a viewer, and loses access to bundled files")
 				break
 			}

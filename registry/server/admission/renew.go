@@ -11,6 +11,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/handler"
+	"github.com/clusterd/clusterd/registry/server/operators"
 )
 
 func (h handlers) renew(r *handler.Request, request api.RenewRequest) (*api.Renewed, error) {
@@ -82,6 +83,11 @@ func (h handlers) reissue(ctx context.Context, who handler.Caller, role pki.Role
 	cert, err := h.Authority.IssueUntil(key, id, hosts, h.Now(), end)
 	if err != nil {
 		return nil, err
+	}
+	if id.Role.IsPerson() { // only a listed certificate can be revoked alone, or announce its end
+		if err := operators.List(ctx, h.Writer, handler.Caller{ID: id, Cert: cert}, id.Name); err != nil {
+			return nil, err
+		}
 	}
 	return pki.EncodeCertificate(cert), nil
 }

@@ -2,37 +2,47 @@ package operators
 
 import (
 	"context"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/access"
 	"github.com/clusterd/clusterd/registry/ownership"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 )
 
-// certificatesMax is how many certificates of one person are listed.
-const certificatesMax = 20
+// Of one person, the newest certificatesMax certificates are listed, and valid ones up to validMax.
+const (
+	certificatesMax = 20
+	validMax        = 1000
+)
+
+// Listeners are told of a revocation before the caller is.
+type Listeners struct {
+	Names   func(pki.Revoked)
+	Serials func(pki.Revoked) // by [SerialKey]
+}
 
 type handlers struct {
 	*handler.Env
 	*handler.Writer
 	credentials *pki.Credentials
-	revoked     func(pki.Revoked)
+	revoked     Listeners
 }
 
 // Routes are the calls about people's certificates, which are checked with this machine's
-// credentials. revoked is told of a revocation before the caller is.
-func Routes(e *handler.Env, w *handler.Writer, credentials *pki.Credentials, revoked func(pki.Revoked)) []handler.Route {
+// credentials.
+func Routes(e *handler.Env, w *handler.Writer, credentials *pki.Credentials, revoked Listeners) []handler.Route {
 	h := handlers{e, w, credentials, revoked}
 	return []handler.Route{
 		handler.Status(e, api.OperatorsCall, status.AnswerOperators),
 		handler.Action(api.NoteOperatorCall, h.noteOperator),
 		handler.JSON(api.RevokeOperatorCall, h.revokeOperator),
+		handler.JSON(access.RevokeCall, h.revokeCertificate),
 	}
 }
 
@@ -63,7 +73,7 @@ func (h handlers) noteOperator(r *handler.Request, made api.OperatorMade) error 
 // List writes down that a person has a certificate.
 func List(ctx context.Context, w *handler.Writer, who handler.Caller, madeBy string) error {
 	_, err := w.Update(ctx, func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
-		return planCertificate(p.View, who, madeBy)
+		return planCertificate(p.View, who, madeBy, p.Now)
 	})
 	return err
 }
@@ -73,10 +83,12 @@ func SerialOf(who handler.Caller) string { return who.Cert.SerialNumber.Text(16)
 
 // IsListed says whether a person's certificate is in the list.
 func IsListed(record *registry.Operator, who handler.Caller) bool {
-	return slices.ContainsFunc(record.GetCertificates(), func(c *registry.OperatorCertificate) bool { return c.GetSerial() == SerialOf(who) })
+	return Certificate(record, SerialOf(who)) != nil
 }
 
-func planCertificate(view registry.View, who handler.Caller, madeBy string) ([]registry.Guard, []registry.Op, error) {
+func planCertificate(
+	view registry.View, who handler.Caller, madeBy string, now time.Time,
+) ([]registry.Guard, []registry.Op, error) {
 	record, guard, err := Record(view, who.ID.Name)
 	if err != nil || IsListed(record, who) {
 		return nil, nil, err
@@ -85,8 +97,7 @@ func planCertificate(view registry.View, who handler.Caller, madeBy string) ([]r
 		Serial: SerialOf(who), Role: string(who.ID.Role), MadeBy: madeBy, Sets: pki.SetsOf(who.Cert),
 		IssuedUnixMs: pki.IssuedAt(who.Cert).UnixMilli(), ExpiresUnixMs: who.Cert.NotAfter.UnixMilli(),
 	})
-	slices.SortStableFunc(record.Certificates, func(a, b *registry.OperatorCertificate) int { return int(b.IssuedUnixMs - a.IssuedUnixMs) })
-	record.Certificates = record.Certificates[:min(len(record.Certificates), certificatesMax)]
+	prune(record, now)
 	guards, ops, err := ownership.Defaults(view, pki.SetsOf(who.Cert))
 	return append(guards, guard), append(ops, registry.Op{Key: guard.Key, Value: registry.Encode(record)}), err
 }
@@ -116,7 +127,7 @@ func (h handlers) revokeOperator(r *handler.Request, _ api.None) (*api.Revocatio
 		return nil, err
 	}
 	r.Audit.Add("operator", name)
-	h.revoked(pki.Revoked{name: done.until})
+	h.revoked.Names(pki.Revoked{name: done.until})
 	return &api.Revocation{Ended: done.ended}, nil
 }
 
@@ -136,7 +147,7 @@ func PlanRevocation(view registry.View, name, who, why string, now time.Time) (d
 	done.until = now
 	for _, cert := range record.GetCertificates() {
 		issued := time.UnixMilli(cert.GetIssuedUnixMs())
-		if cert.GetIssuedUnixMs() > record.GetRevokedUnixMs() && now.Before(time.UnixMilli(cert.GetExpiresUnixMs())) {
+		if record.IsValid(cert, now) {
 			done.ended++
 		}
 		if issued.After(done.until) { // by a machine whose clock is ahead
@@ -145,10 +156,15 @@ func PlanRevocation(view registry.View, name, who, why string, now time.Time) (d
 	}
 	record.RevokedUnixMs, record.RevokedBy, record.RevokedWhy = done.until.UnixMilli(), who, why
 	ops = []registry.Op{{Key: guard.Key, Value: registry.Encode(record)}}
+	return done, []registry.Guard{guard}, append(ops, endTokens(view, name)...), nil
+}
+
+// endTokens deletes the join tokens that a person has made, with whichever certificate.
+func endTokens(view registry.View, name string) (ops []registry.Op) {
 	for rec := range view.Range(registry.Prefix(registry.TokensPrefix)) {
 		if token, err := registry.Decode[registry.Token](rec); err == nil && token.GetWho() == name {
 			ops = append(ops, registry.Op{Delete: registry.Single(rec.Key)})
 		}
 	}
-	return done, []registry.Guard{guard}, ops, nil
+	return ops
 }

@@ -1,6 +1,7 @@
 package sessions
 
 import (
+	"slices"
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
@@ -48,7 +49,7 @@ func judge(p *status.Snapshot, key, missing string) (*registry.Login, error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case login.GetIssuedUnixMs() <= person.GetRevokedUnixMs():
+	case login.GetIssuedUnixMs() <= person.GetRevokedUnixMs(), isRevokedAlone(login, person):
 		return nil, api.Refused("the access of %s was revoked", login.GetName())
 	case !p.Now.Before(time.UnixMilli(login.GetExpiresUnixMs())): // a change of etcd's leader prolongs leases
 		return nil, api.Refused("%s", missing)
@@ -56,4 +57,13 @@ func judge(p *status.Snapshot, key, missing string) (*registry.Login, error) {
 		return nil, api.Refused("the page that you logged in to is no longer published")
 	}
 	return login, nil
+}
+
+// isRevokedAlone says whether the certificate with which a login was made was revoked by its serial number.
+func isRevokedAlone(login *registry.Login, person *registry.Operator) bool {
+	return slices.ContainsFunc(person.GetCertificates(), func(c *registry.OperatorCertificate) bool {
+		// Older release: its logins name only the times of the certificate.
+		hasTimes := c.IssuedUnixMs == login.IssuedUnixMs && c.ExpiresUnixMs == login.RightsEndUnixMs
+		return c.RevokedUnixMs != 0 && (c.Serial == login.Serial || login.Serial == "" && hasTimes)
+	})
 }

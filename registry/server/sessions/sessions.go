@@ -14,6 +14,7 @@ import (
 	"github.com/clusterd/clusterd/registry/calls/session"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/handler"
+	"github.com/clusterd/clusterd/registry/server/operators"
 	"github.com/clusterd/clusterd/registry/status"
 )
 
@@ -67,6 +68,7 @@ func (h Handlers) link(r *handler.Request, _ api.None) (*session.Link, error) {
 	}
 	if who.Cert != nil {
 		login.IssuedUnixMs, login.RightsEndUnixMs = pki.IssuedAt(who.Cert).UnixMilli(), who.Cert.NotAfter.UnixMilli()
+		login.Serial = operators.SerialOf(who)
 	}
 	code, err := h.keep(r.Context(), registry.WebLinksPrefix, login, session.LinkMinutes*time.Minute, "")
 	if err != nil {

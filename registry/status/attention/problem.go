@@ -301,7 +301,7 @@ func OfMachine(m api.Machine) (Problem, bool) {
 		return Problem{}, false
 	}
 	t.extent = extentOfMachine(m)
-	return t, true
+	return withCertificate(t, m, time.Now()), true
 }
 
 // OfPaths returns the network paths that a machine has found closed.

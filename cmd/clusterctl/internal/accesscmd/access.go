@@ -75,7 +75,8 @@ func newOperatorList(p *cli.Program) *cobra.Command {
 		Aliases: []string{"ls"},
 		Short:   "List the certificates of people, with their roles",
 		Long: `List the certificates of people, with their roles, including expired ones. A certificate made by an
-older clusterd, without roles, is listed once it is used.`,
+older clusterd, without roles, is listed once it is used. SERIAL is shown on a terminal, and with
+--output wide. Notes name the sudo rules of machine add, and this computer's backups of upgrades.`,
 		Example: "  clusterctl operator list",
 		Args:    cli.CheckArgs(cobra.NoArgs),
 	}
@@ -85,7 +86,16 @@ older clusterd, without roles, is listed once it is used.`,
 		if err != nil {
 			return fmt.Errorf("operator list: %w", err)
 		}
-		return cli.PrintList(p, flags, operatorColumns, list.Operators, list.Operators, list.Stale)
+		shown := flags
+		rows := list.Operators
+		if output.IsTerminal(p.Stdout) {
+			shown, rows = withSerials(cmd, *flags, rows)
+		}
+		if err := cli.PrintList(p, shown, operatorColumns, rows, list.Operators, list.Stale); err != nil {
+			return err
+		}
+		noteOtherWays(cmd.Context(), p, client)
+		return nil
 	})
 	return cmd
 }
@@ -98,11 +108,18 @@ func newOperatorRevoke(p *cli.Program) *cobra.Command {
 		Long: `Revoke the access of people immediately, also on open connections: every certificate made for these
 names until now is refused by all machines. A new one may be made for the same name later.
 Join tokens that these people made become invalid, too. An admin who has taken a backup has the
-cluster's keys.`,
-		Example: `  clusterctl operator revoke ada -m "laptop lost"`,
-		Args:    cli.ArgsAtLeast(1, "no name given"),
+cluster's keys.
+
+With --serial, only that certificate is refused, and the person's others stay valid.`,
+		Example: `  clusterctl operator revoke ada -m "laptop lost"
+  clusterctl operator revoke ci --serial 5f3a9c01 -m renewed`,
+		Args: cli.ArgsAtLeast(1, "no name given"),
 	}
+	serial := cmd.Flags().String("serial", "", "revoke only the certificate with this serial number, or this prefix of it")
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
+		if cmd.Flags().Changed("serial") {
+			return revokeSerial(cmd.Context(), p, client, args, *serial)
+		}
 		for _, name := range args {
 			done, err := client.RevokeOperator(cmd.Context(), name)
 			if err != nil {

@@ -97,6 +97,7 @@ func (p *Program) Close() {
 	if p.client != nil {
 		if p.tracker != nil {
 			p.tracker.learn(p.client)
+			p.tracker.deleteEndedBackups(p.client)
 		}
 		p.client.Close()
 	}
@@ -126,6 +127,9 @@ func (p *Program) dial() (*api.Client, error) {
 			return nil, Failure(api.ExitUsage, "connect: %v", err)
 		}
 		config = credentials.ClientTLS()
+		if p.tracker == nil { // once in a command
+			p.warnOfExpiry(credentials.Certificate(), c.Endpoints)
+		}
 	}
 	t := p.newTracker(c, isStored)
 	order := c.Order(t.memory)

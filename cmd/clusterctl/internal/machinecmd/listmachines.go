@@ -125,6 +125,7 @@ func NewListMachines(p *cli.Program) *cobra.Command {
 		if output.IsTerminal(p.Stdout) && !cmd.Flags().Changed("fields") { // scripts expect STATE, which may be long, in the fourth column
 			shown.Fields = []string{"machine", "ip", "metadata", "role", "state"}
 		}
+		defer noteExpired(p, machines...)
 		return cli.PrintList(p, &shown, machineColumns, machines, machines, list.Stale)
 	}
 	return cmd

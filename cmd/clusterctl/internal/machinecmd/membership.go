@@ -207,6 +207,7 @@ func (r *removal) preview(cmd *cobra.Command, client *api.Client, _ []string, ma
 	r.Report.Set(lossResult{Lost: cli.List(prospect.Lost)})
 	whatif.Print(r.Program, prospect, all.Machines, "No unit would move")
 	whatif.NotePauses(ctx, r.Program, client, machines...)
+	noteExpired(r.Program, machines...)
 	return nil
 }
 
@@ -223,6 +224,7 @@ func (r *removal) remove(ctx context.Context, client *api.Client, m api.Machine)
 		}
 	}
 	whatif.NotePauses(ctx, r.Program, client, m)
+	noteExpired(r.Program, m)
 	if err := r.agreeToLose(ctx, m, lostDataAndImages(ctx, client, prospect, m)); err != nil {
 		return err
 	}

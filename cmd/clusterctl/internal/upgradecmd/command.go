@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"path/filepath"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/backupcmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/keptbackup"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/sshhost"
 	"github.com/clusterd/clusterd/registry/api"
 )
@@ -71,7 +71,8 @@ func (o options) execute(ctx context.Context, p *cli.Program, args []string) err
 	if len(packages) == 0 {
 		return cli.UsageError("%s: this clusterctl has no packages beside it; run the one of the new archive, or name a package with --package", verb)
 	}
-	if o.backupDir = cmp.Or(o.backupDir, defaultBackupDir(p.Getenv)); o.backupDir == "" {
+	o.backupDir = cmp.Or(o.backupDir, keptbackup.DefaultDir(p.Getenv))
+	if o.backupDir == "" {
 		return cli.UsageError("%s: HOME is not set; name a directory for the backup with --backup-dir", verb)
 	}
 	recipients, err := backupcmd.Recipients(ctx, p, o.keys)
@@ -122,15 +123,4 @@ func choose(ctx context.Context, client *api.Client, args []string) (all, chosen
 		err = cmp.Or(err, cli.CheckIDPrefix(verb, arg, chosen...))
 	}
 	return list.Machines, chosen, err
-}
-
-// defaultBackupDir is empty for a user without a home.
-func defaultBackupDir(getenv func(string) string) string {
-	if state := getenv("XDG_STATE_HOME"); filepath.IsAbs(state) {
-		return filepath.Join(state, "clusterctl/backups")
-	}
-	if home := getenv("HOME"); home != "" {
-		return filepath.Join(home, ".local/state/clusterctl/backups")
-	}
-	return ""
 }

@@ -1,6 +1,7 @@
 package identity
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,12 +18,16 @@ import (
 // daysMax is the largest value of --days. Everybody forgets about rights that last longer.
 const daysMax = 3650
 
+// ErrNotControl says that this machine lacks the key with which certificates are made.
+var ErrNotControl = errors.New("this is not a control machine, or not yet; run the command on a control machine, see clusterctl list-machines")
+
 // Operator is whom a certificate is for, and what it gives.
 type Operator struct {
 	Cluster, Name string
 	Role          pki.Role
 	Sets          []string // of a deployer
 	Lifetime      time.Duration
+	Replaces      bool // its files take the place of those of an earlier certificate
 }
 
 // Check refuses what can't be in a certificate, and names that are not good file names.
@@ -47,6 +52,17 @@ func (o Operator) Check() error {
 	return nil
 }
 
+// CheckGiven is [Operator.Check] before [History.Complete], when the role or the sets may be missing.
+func (o Operator) CheckGiven() error {
+	switch {
+	case len(o.Sets) > 0:
+		o.Role = cmp.Or(o.Role, pki.Deployer)
+	case o.Role == "" || o.Role == pki.Deployer:
+		o.Role = pki.Viewer
+	}
+	return o.Check()
+}
+
 func (o Operator) newCertificate(ca *pki.Authority, now time.Time) (cert, key []byte, err error) {
 	if o.Role == pki.Deployer {
 		return ca.NewDeployerCertificate(o.Cluster, o.Name, o.Sets, now, now.Add(o.Lifetime))
@@ -59,14 +75,14 @@ func (o Operator) newCertificate(ca *pki.Authority, now time.Time) (cert, key []
 func WriteOperator(from, to pki.Dir, o Operator, now time.Time) ([]byte, error) {
 	ca, err := from.Authority()
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, errors.New("this is not a control machine, or not yet; run the command on a control machine, see clusterctl list-machines")
+		return nil, ErrNotControl
 	}
 	if err != nil {
 		return nil, err
 	}
 	for _, file := range []string{o.Name + ".crt", o.Name + ".key", o.Name + "-ca.crt"} {
-		if to.Has(file) {
-			return nil, fmt.Errorf("%s: %w; take another name, or remove it first", file, os.ErrExist)
+		if to.Has(file) && !o.Replaces {
+			return nil, fmt.Errorf("%s: %w; run the command in another directory, or remove the file first", file, os.ErrExist)
 		}
 	}
 	cert, key, err := o.newCertificate(ca, now)
@@ -87,21 +103,6 @@ func askLocal(ctx context.Context, socket string, do func(context.Context, *api.
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	return do(ctx, client)
-}
-
-// NotBefore is when o's certificate is to be issued: now, but after all of o's that were
-// revoked, by whatever clock. socket is that of this machine's clusterd.
-func (o Operator) NotBefore(ctx context.Context, socket string, now time.Time) time.Time {
-	_ = askLocal(ctx, socket, func(ctx context.Context, client *api.Client) error { // without an answer nothing can be revoked either
-		known, err := client.Operators(ctx)
-		for _, k := range known.Operators {
-			if next := k.Revoked.Truncate(time.Second).Add(time.Second); k.Name == o.Name && next.After(now) {
-				now = next
-			}
-		}
-		return err
-	})
-	return now
 }
 
 // RegisterOperator adds a new certificate to the cluster's list of operators.

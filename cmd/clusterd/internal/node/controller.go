@@ -342,6 +342,9 @@ func (d *daemon) ordinaryStatus(read bool) string {
 	if !read {
 		status = "machine; looking for the cluster's gates"
 	}
+	if own := d.ownExpiry(); own.IsExpired(time.Now()) {
+		status = own.OwnMessage(time.Now())
+	}
 	if why := d.supervisor.Fault().Reason; why != "" {
 		status += "; " + registry.StatusMemberDown + why
 	}

@@ -72,6 +72,7 @@ func (d *daemon) faults() map[string]string {
 	if links := d.links.Load(); links != nil {
 		facts[provider.FactLinks] = *links
 	}
+	d.addExpiry(facts)
 	d.assigned.AddTo(facts)
 	d.proxy.AddFaults(facts)
 	if patterns := d.trust.Kept(); patterns != "" {

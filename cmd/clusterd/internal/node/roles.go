@@ -116,6 +116,7 @@ func (d *daemon) ordinary(ctx context.Context) (*etcd.Member, error) {
 // followMembers keeps the list of control machines. It returns this machine's etcd member once a
 // new one has started, and nil when the old one is to be resumed or ctx ends.
 func (d *daemon) followMembers(ctx context.Context, members *registry.Copy, store registry.Store, conn *etcd.Connection) *etcd.Member {
+	reportedExpiry := ""
 	for shown := ""; ; {
 		changed := members.Changed()
 		var own *registry.Member
@@ -140,6 +141,7 @@ func (d *daemon) followMembers(ctx context.Context, members *registry.Copy, stor
 		case d.supervisor.Fault().IsSet():
 			again = time.Second
 		}
+		reportedExpiry = d.reportExpiry(reportedExpiry)
 		if status := d.ordinaryStatus(read); status != shown {
 			if why := d.supervisor.Fault().Reason; why != "" {
 				d.saveTrouble(status, doctor.MemberDown(why))

@@ -1,0 +1,108 @@
+package operators
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/access"
+	"github.com/clusterd/clusterd/registry/server/handler"
+	"github.com/clusterd/clusterd/registry/status"
+)
+
+const (
+	// clusterctl machine add writes one file for each user, and spells a dot in the name as %.
+	sudoersDir    = "/etc/sudoers.d"
+	sudoersPrefix = "zz-clusterd-"
+
+	// sudoWait is how long all machines together may take to answer, and sudoAtOnce how many are asked at once.
+	sudoWait   = 3 * time.Second
+	sudoAtOnce = 32
+)
+
+// SudoRoutes are the calls that list the sudo rules of clusterctl machine add. The machines are asked
+// each time, since the rules are files that root may delete.
+func SudoRoutes(e *handler.Env, remote *handler.Remote) []handler.Route {
+	return []handler.Route{
+		handler.JSON(access.LocalSudoRulesCall, func(*handler.Request, api.None) (*access.SudoRules, error) {
+			found, err := sudoRulesIn(sudoersDir)
+			return &found, err
+		}),
+		handler.JSON(access.SudoRulesCall, func(r *handler.Request, _ api.None) (*access.SudoRules, error) {
+			return askSudoRules(r.Context(), e, remote), nil
+		}),
+	}
+}
+
+func sudoRulesIn(dir string) (access.SudoRules, error) {
+	found := access.SudoRules{Rules: []access.SudoRule{}}
+	files, err := os.ReadDir(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return found, nil
+	}
+	for _, file := range files {
+		user, isOurs := strings.CutPrefix(file.Name(), sudoersPrefix)
+		if isOurs && !strings.Contains(user, ".") { // sudo skips a name with a dot
+			rule := access.SudoRule{User: strings.ReplaceAll(user, "%", "."), File: filepath.Join(dir, file.Name())}
+			found.Rules = append(found.Rules, rule)
+		}
+	}
+	return found, err
+}
+
+// askSudoRules asks all machines but workers, which get no rule.
+func askSudoRules(ctx context.Context, e *handler.Env, remote *handler.Remote) *access.SudoRules {
+	ctx, cancel := context.WithTimeout(ctx, sudoWait)
+	defer cancel()
+	p := e.Cached()
+	var machines []registry.MachineID
+	for m := range registry.Under[registry.MachineID](p.View, registry.MachinesPrefix) {
+		if !p.Machine(m).Record.IsWorker() {
+			machines = append(machines, m)
+		}
+	}
+	answers := make([]access.SudoRules, len(machines))
+	errs := make([]error, len(machines))
+	turns := make(chan struct{}, sudoAtOnce)
+	var asking sync.WaitGroup
+	for i, m := range machines {
+		turns <- struct{}{}
+		asking.Go(func() {
+			defer func() { <-turns }()
+			if m == e.Machine {
+				answers[i], errs[i] = sudoRulesIn(sudoersDir)
+			} else {
+				answers[i], errs[i] = sudoRulesOf(ctx, remote, p, m)
+			}
+		})
+	}
+	asking.Wait()
+	all := &access.SudoRules{Rules: []access.SudoRule{}}
+	for i, m := range machines {
+		if errs[i] != nil {
+			all.Unknown = append(all.Unknown, p.Called(m))
+		}
+		for _, rule := range answers[i].Rules {
+			rule.Machine = p.Called(m)
+			all.Rules = append(all.Rules, rule)
+		}
+	}
+	return all
+}
+
+func sudoRulesOf(
+	ctx context.Context, remote *handler.Remote, p *status.Snapshot, m registry.MachineID,
+) (access.SudoRules, error) {
+	client, err := remote.Peer(p, m)
+	if err != nil {
+		return access.SudoRules{}, err
+	}
+	return access.LocalSudoRulesCall.Do(ctx, client, api.None{})
+}
