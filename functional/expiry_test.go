@@ -72,6 +72,12 @@ func (c *cluster) deployersCertificateEnds() {
 	c.shiftCertificate("m1", "ci", "ca", -20*day)
 	said, code = onM1("cp " + pkiDir + "ci.crt old.crt; as old list-units")
 	c.mentions("an expired one", fmt.Sprint("exit ", code, ": ", said), "exit 5", "expired on", cure)
+
+	onM1("clusterd operator bob --role viewer --run-dir /nowhere; cp bob.crt bob.key " + pkiDir)
+	c.shiftCertificate("m1", "bob", "ca", -350*day)
+	said, _ = onM1("cp " + pkiDir + "bob.crt .; as bob list-units; script -qec 'clusterctl operator list' /dev/null")
+	c.mentions("the list on a terminal", said, "SERIAL")
+	c.adviceEnds("certificate of bob", "clusterctl operator revoke bob")
 }
 
 func (c *cluster) otherWaysAreListed() {
@@ -92,14 +98,19 @@ func (c *cluster) otherWaysAreListed() {
 }
 
 func (c *cluster) machinesCertificateEnds() {
-	// m2 reports a certificate of 90 seconds, and is stopped before it would renew that, after 60.
-	c.must("m2", "systemctl", "stop", "clusterd")
-	c.signAgain("m2", "machine", "ca", func(cert *x509.Certificate) {
-		cert.NotBefore = time.Now()
-		cert.NotAfter = cert.NotBefore.Add(90 * time.Second)
-	})
-	c.must("m2", "systemctl", "start", "clusterd")
-	c.awaitStatus("its certificate expires", true)
+	reportsCertificateOf := func(lifetime time.Duration) {
+		c.must("m2", "systemctl", "stop", "clusterd")
+		c.signAgain("m2", "machine", "ca", func(cert *x509.Certificate) {
+			cert.NotBefore = time.Now()
+			cert.NotAfter = cert.NotBefore.Add(lifetime)
+		})
+		c.must("m2", "systemctl", "start", "clusterd")
+		c.awaitStatus("its certificate expires", true)
+	}
+	reportsCertificateOf(time.Minute)
+	c.awaitStatus("its certificate", false) // it has renewed it, and says so
+
+	reportsCertificateOf(90 * time.Second) // it is stopped before it would renew that, after 60
 	c.must("m2", "systemctl", "stop", "clusterd")
 	c.mentions("status while it is off", c.awaitStatus("start it before", true), "m2")
 

@@ -132,7 +132,8 @@ func expiredError(who handler.Caller) error {
 	if p, isPerson := expiry.OfCertificate(who.Cert); isPerson {
 		return api.Refused("refused: %s", p.Message(after))
 	}
-	return api.Refused("refused: %s", expiry.Machine{Expires: who.Cert.NotAfter, IsWorker: who.ID.Worker}.OwnMessage(after))
+	machine := expiry.Machine{Expires: who.Cert.NotAfter, IsWorker: who.ID.Worker}
+	return api.Refused("refused: %s", machine.OwnMessage(after))
 }
 
 // LearnOperators reads whose certificates were revoked from the registry, or from a

@@ -129,19 +129,21 @@ func TestEndOfADeployersCertificate(t *testing.T) {
 	const cure = "clusterd operator ci --role deployer --set blog,shop"
 	until := func(left time.Duration) *api.Client {
 		end := time.Now().Add(left)
-		cert, key, err := r.authority.NewDeployerCertificate(testCluster, "ci", []string{"shop", "blog"}, end.Add(-pki.Validity), end)
+		sets := []string{"shop", "blog"}
+		cert, key, err := r.authority.NewDeployerCertificate(testCluster, "ci", sets, end.Add(-pki.Validity), end)
 		must(t, err)
 		credentials, err := pki.NewCredentials(r.authority.CertificatePEM(), cert, key)
 		must(t, err)
 		return r.dial("https://"+r.tcp, credentials.ClientTLS())
 	}
-	if _, err := until(-time.Hour).Units(r.ctx); api.ExitCode(err) != api.ExitRefused || !strings.Contains(err.Error(), cure) {
+	_, err := until(-time.Hour).Units(r.ctx)
+	if api.ExitCode(err) != api.ExitRefused || !strings.Contains(err.Error(), cure) {
 		t.Errorf("an expired one: %v", err)
 	}
 	if own := attention.OfPeople(r.ctx, until(time.Hour)); len(own) > 0 {
 		t.Errorf("a deployer sees %+v", own)
 	}
-	_, err := until(time.Hour).Units(r.ctx) // which lists it
+	_, err = until(time.Hour).Units(r.ctx) // which lists it
 	must(t, err)
 	if found := attention.OfPeople(r.ctx, r.client); len(found) != 1 || !strings.Contains(found[0].Next, cure) {
 		t.Errorf("an hour before its end: %+v", found)

@@ -12,7 +12,8 @@ import (
 )
 
 func TestFindSerial(t *testing.T) {
-	record := &registry.Operator{Certificates: []*registry.OperatorCertificate{{Serial: "abcd01"}, {Serial: "abcd02"}, {Serial: "f00dd"}}}
+	all := []*registry.OperatorCertificate{{Serial: "abcd01"}, {Serial: "abcd02"}, {Serial: "f00dd"}}
+	record := &registry.Operator{Certificates: all}
 	for text, want := range map[string]string{
 		"abcd01": "abcd01", "f00d": "f00dd", "0F:00:DD": "f00dd",
 		"abcd": "2", "f00": "2", "": "2", "ada!": "2", "1234": "4",
