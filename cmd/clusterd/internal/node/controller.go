@@ -352,6 +352,9 @@ func (d *daemon) ordinaryStatus(read bool) string {
 		lockedOut := doctor.LockedOut(d.id.IsWorker())
 		return lockedOut.Is + "; " + lockedOut.Fix
 	}
+	if own := d.ownExpiry(); own.IsExpired(time.Now()) {
+		status = own.OwnMessage(time.Now())
+	}
 	if why := d.supervisor.Fault().Reason; why != "" {
 		status += "; " + registry.StatusMemberDown + why
 	}
