@@ -201,7 +201,7 @@ func TestKeysAreReplaced(t *testing.T) {
 	v.opensSecrets()
 
 	c.hasProblems([]string{"was off when", "certificate of bob", "root of the ingress"}, "certificate of ada", "machine remove")
-	c.must(at, "sh", "-ec", "cd /root; rm bob*; clusterd operator bob --role viewer")
+	c.must(at, "sh", "-ec", "cd /root; clusterd operator bob")
 	c.check(c.lab.Start(t.Context(), off))
 	c.eventually(off+" names its cure", time.Minute, func() (string, bool) {
 		seen := c.show(off, "clusterd", "StatusText")["StatusText"]

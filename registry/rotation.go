@@ -15,3 +15,9 @@ func KeyReportKey(m MachineID) string { return KeyReportsPrefix + string(m) }
 
 // ExposureKey holds an [Exposure].
 func ExposureKey(m MachineID) string { return ExposuresPrefix + string(m) }
+
+// HasEnded reports whether a person's certificate is from an authority that was replaced. r is nil if the
+// keys were never replaced.
+func (r *Rotated) HasEnded(c *OperatorCertificate) bool {
+	return r != nil && c.GetAuthorityKeyId() != r.AuthorityKeyId
+}

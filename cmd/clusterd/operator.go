@@ -76,10 +76,7 @@ func makeOperator(ctx context.Context, c *sourced, want identity.Operator, stdou
 		history.Err = nil
 	}
 	hasRole := want.Role != ""
-	want, isKept, err := history.Complete(want)
-	if err != nil {
-		return usageError{fmt.Errorf("operator %s: %w", want.Name, err)}
-	}
+	want, isKept := history.Complete(want)
 	if err := want.Check(); err != nil {
 		return usageError{fmt.Errorf("operator: %w", err)}
 	}
@@ -99,7 +96,13 @@ func makeOperator(ctx context.Context, c *sourced, want identity.Operator, stdou
 	for _, note := range append(history.Notes(want, isKept, now), identity.DescribeSets(ctx, c.Socket(), want.Sets)...) {
 		fmt.Fprintf(stderr, "clusterd: note: %s\n", note)
 	}
-	if isDefault {
+	if isDefault && history.Err != nil {
+		fmt.Fprintf(stderr, "clusterd: warning: whether %s has had another role is not known: %v\n", want.Name, history.Err)
+	}
+	if isDefault && want.Role != pki.Admin {
+		fmt.Fprintf(stderr, "clusterd: note: %s was revoked, and so is only a viewer; for more rights, give --role\n", want.Name)
+	}
+	if isDefault && want.Role == pki.Admin {
 		fmt.Fprintf(stderr, "clusterd: note: %[1]s is an admin, the default: %[1]s may do everything, also take backups with all keys and secrets. "+
 			"For fewer rights: clusterctl operator revoke %[1]s, and make another certificate with --role viewer or --role operator\n", want.Name)
 	}

@@ -24,10 +24,10 @@ func TestOperatorSaysThatAdminIsTheDefault(t *testing.T) {
 
 	id.APIs = []string{"127.0.0.1:7421"} // it has run, and doesn't answer now
 	must(t, identity.Write(data, id))
-	for args, want := range map[string]int{"ci": 2, "eve --role admin": 0} {
+	for args, warns := range map[string]bool{"ci": true, "eve --role admin": false} {
 		var out strings.Builder
 		argv := append([]string{"operator", "--data-dir", data, "--run-dir", data}, strings.Fields(args)...)
-		if code := run(argv, &out, &out); code != want {
+		if code := run(argv, &out, &out); code != 0 || strings.Contains(out.String(), "warning:") != warns {
 			t.Errorf("operator %s without the registry: exit %d: %s", args, code, &out)
 		}
 	}

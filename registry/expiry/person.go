@@ -61,6 +61,11 @@ func (p Person) Flags() string {
 // while the registry is down. Older release: without --role, it makes an admin.
 func (p Person) RenewCommand() string { return "clusterd operator " + p.Name + " " + p.Flags() }
 
+// Advice tells an admin what to do about a certificate that ends.
+func (p Person) Advice() string {
+	return "on a control machine: " + p.RenewCommand() + "; or if it is no longer needed: clusterctl operator revoke " + p.Name
+}
+
 // Message tells the certificate's user of its end, and what to do.
 func (p Person) Message(now time.Time) string {
 	return "the certificate of " + p.Name + " " + p.End(now) +
@@ -85,7 +90,8 @@ func Ending(list []api.Operator, now time.Time) (ending []Person) {
 		if o.Issued.After(newest[o.Name]) {
 			newest[o.Name] = o.Issued
 		}
-		if o.State == api.OperatorRevoked {
+		hasEndedEarly := o.State == api.OperatorExpired && o.Expires.After(now) // a rotation has its own problem
+		if o.State == api.OperatorRevoked || hasEndedEarly {
 			continue
 		}
 		known, isKnown := longest[o.Name]

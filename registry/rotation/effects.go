@@ -1,12 +1,12 @@
 package rotation
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/clusterd/clusterd/registry/expiry"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/rekey"
@@ -23,12 +23,11 @@ func Foresee(p *status.Snapshot) rekey.Effects {
 			effects.Machines = append(effects.Machines, p.Called(m))
 		}
 	}
-	for name, certificates := range unrevoked(p) {
-		if slices.ContainsFunc(certificates, isCurrent(p.View)) {
-			effects.People = append(effects.People, name)
+	for _, person := range people(p) {
+		if person.hasAccess {
+			effects.People = append(effects.People, person.Name)
 		}
 	}
-	slices.Sort(effects.People)
 	_, effects.IngressRoot = p.View.Get(registry.SiteAuthorityKey)
 	return effects
 }
@@ -39,7 +38,9 @@ func Left(p *status.Snapshot) rekey.Effects {
 	for _, m := range missed(p) {
 		effects.Machines = append(effects.Machines, p.Called(m))
 	}
-	effects.People = append(effects.People, lockedOut(p)...)
+	for _, person := range lockedOut(p) {
+		effects.People = append(effects.People, person.Name)
+	}
 	return effects
 }
 
@@ -73,41 +74,35 @@ func missed(p *status.Snapshot) (all []registry.MachineID) {
 	return all
 }
 
-// unrevoked returns each person's certificates that have neither expired nor been revoked.
-func unrevoked(p *status.Snapshot) map[string][]*registry.OperatorCertificate {
-	all := map[string][]*registry.OperatorCertificate{}
+// person is somebody with a certificate that has neither expired nor been revoked.
+type person struct {
+	expiry.Person      // with the rights of the newest one
+	hasAccess     bool // one of them is from the present authority
+}
+
+// people are sorted by name.
+func people(p *status.Snapshot) (all []person) {
+	last := lastRotated(p.View)
 	for name, rec := range registry.Under[string](p.View, registry.OperatorsPrefix) {
-		person, _ := registry.Decode[registry.Operator](rec) // nil has no certificates
-		for _, c := range person.GetCertificates() {
-			if c.ExpiresUnixMs > p.Now.UnixMilli() && c.IssuedUnixMs > person.RevokedUnixMs {
-				all[name] = append(all[name], c)
-			}
+		record, _ := registry.Decode[registry.Operator](rec) // nil has no certificates
+		isOver := func(c *registry.OperatorCertificate) bool { return !record.IsValid(c, p.Now) }
+		valid := slices.DeleteFunc(slices.Clone(record.GetCertificates()), isOver)
+		if len(valid) == 0 {
+			continue
 		}
+		newest := expiry.Person{Name: name, Role: pki.Role(valid[0].Role), Sets: valid[0].Sets}
+		current := slices.DeleteFunc(valid, last.HasEnded)
+		all = append(all, person{newest, len(current) > 0})
 	}
 	return all
 }
 
-// isCurrent returns a test of whether a person's certificate is from the present authority.
-func isCurrent(view registry.View) func(*registry.OperatorCertificate) bool {
-	last := lastRotated(view)
-	return func(c *registry.OperatorCertificate) bool {
-		return last == nil || c.AuthorityKeyId == last.AuthorityKeyId
-	}
-}
-
-// lockedOut returns the people whose certificates would be valid but for a rotation; sorted.
-func lockedOut(p *status.Snapshot) (names []string) {
+// lockedOut returns the people whose certificates would be valid but for a rotation.
+func lockedOut(p *status.Snapshot) []person {
 	if lastRotated(p.View) == nil {
 		return nil
 	}
-	current := isCurrent(p.View)
-	for name, certificates := range unrevoked(p) {
-		if !slices.ContainsFunc(certificates, current) {
-			names = append(names, name)
-		}
-	}
-	slices.Sort(names)
-	return names
+	return slices.DeleteFunc(people(p), func(who person) bool { return who.hasAccess })
 }
 
 // stallTime is how long a phase may take before that is a problem.
@@ -138,10 +133,10 @@ func Problems(p *status.Snapshot) []rekey.Problem {
 			What: "was off when the cluster's keys were replaced, and is locked out",
 			Next: pki.RejoinAdvice(p.Machine(m).Record.IsWorker())})
 	}
-	for _, name := range lockedOut(p) {
-		all = append(all, rekey.Problem{Kind: rekey.KindPerson, About: "certificate of " + name,
+	for _, who := range lockedOut(p) {
+		all = append(all, rekey.Problem{Kind: rekey.KindPerson, About: "certificate of " + who.Name,
 			What: "has ended with the cluster's old keys",
-			Next: fmt.Sprintf("on a control machine: clusterd operator %s; or clusterctl operator revoke %[1]s", name)})
+			Next: who.Advice()})
 	}
 	return all
 }

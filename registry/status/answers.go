@@ -138,18 +138,20 @@ func AnswerVolumes(p *Snapshot, _ *http.Request) (*api.Volumes, error) {
 // AnswerOperators answers api.OperatorsCall.
 func AnswerOperators(p *Snapshot, _ *http.Request) (*api.Operators, error) {
 	list := api.Operators{Operators: []api.Operator{}, Stale: p.Stale}
+	rotated := registry.Lookup[registry.Rotated](p.View, registry.RotatedKey)
 	for rec := range p.View.Range(registry.Prefix(registry.OperatorsPrefix)) {
 		record, err := registry.Decode[registry.Operator](rec)
 		if err != nil {
 			return nil, err
 		}
-		list.Operators = append(list.Operators, operatorsOf(strings.TrimPrefix(rec.Key, registry.OperatorsPrefix), record, p.Now)...)
+		name := strings.TrimPrefix(rec.Key, registry.OperatorsPrefix)
+		list.Operators = append(list.Operators, operatorsOf(name, record, rotated, p.Now)...)
 	}
 	return &list, nil
 }
 
 // operatorsOf turns a person's record into its entries in the list.
-func operatorsOf(name string, record *registry.Operator, now time.Time) []api.Operator {
+func operatorsOf(name string, record *registry.Operator, rotated *registry.Rotated, now time.Time) []api.Operator {
 	person := api.Operator{Name: name, State: api.OperatorRevoked, RevokedBy: record.GetRevokedBy(), RevokedWhy: record.GetRevokedWhy()}
 	if at := record.GetRevokedUnixMs(); at != 0 {
 		person.Revoked = time.UnixMilli(at)
@@ -173,7 +175,7 @@ func operatorsOf(name string, record *registry.Operator, now time.Time) []api.Op
 		switch {
 		case record.IsRevoked(cert):
 			o.State = api.OperatorRevoked
-		case now.After(o.Expires):
+		case now.After(o.Expires), rotated.HasEnded(cert):
 			o.State = api.OperatorExpired
 		default:
 			o.State = api.OperatorValid

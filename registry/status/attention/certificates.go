@@ -29,7 +29,7 @@ func OfPeople(ctx context.Context, client *api.Client) []Problem {
 func ofPeople(list []api.Operator, now time.Time) (all []Problem) {
 	for _, p := range expiry.Ending(list, now) {
 		t := Problem{About: "certificate of " + p.Name, What: p.End(now), Subject: "certificate of " + p.Name}
-		t.Next = "on a control machine: " + p.RenewCommand() + "; or if it is no longer needed: clusterctl operator revoke " + p.Name
+		t.Next = p.Advice()
 		t.Kind = kindExpiring
 		if p.IsExpired(now) {
 			t.Kind = kindExpired

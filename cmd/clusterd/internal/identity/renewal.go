@@ -71,29 +71,24 @@ func (h History) Last() (api.Operator, bool) {
 }
 
 // Complete fills in the role and the sets that the command line has left out, and says whether they are
-// those of an earlier certificate. Only a name that is known to be new becomes an admin by default.
-func (h History) Complete(o Operator) (_ Operator, isKept bool, _ error) {
-	const addRole = "add --role viewer, operator, admin or deployer"
+// those of an earlier certificate. A name of which nothing is known becomes an admin.
+func (h History) Complete(o Operator) (_ Operator, isKept bool) {
 	last, hasLast := h.Last()
-	if o.Role == "" {
-		isFormerAdmin := last.State == api.OperatorRevoked && pki.Role(last.Role) == pki.Admin
-		switch {
-		case isFormerAdmin, !hasLast && len(h.Listed) > 0:
-			return o, false, fmt.Errorf("the name was revoked, so it does not become an admin by default; %s", addRole)
-		case !hasLast && h.Err != nil:
-			return o, false, fmt.Errorf("the role that this name may have is not known: %v; %s", h.Err, addRole)
-		case !hasLast:
-			o.Role = pki.Admin
-			return o, false, nil
-		}
+	switch {
+	case o.Role != "":
+	case hasLast:
 		o.Role = pki.Role(last.Role)
 		isKept = true
+	case len(h.Listed) > 0: // it was revoked before any of its certificates was listed
+		o.Role = pki.Viewer
+	default:
+		o.Role = pki.Admin
 	}
 	if o.Role == pki.Deployer && len(o.Sets) == 0 && len(last.Sets) > 0 {
 		o.Sets = last.Sets
 		isKept = true
 	}
-	return o, isKept, nil
+	return o, isKept
 }
 
 // MayReplace says whether the local certificate needs a successor: it ends soon, has ended, was revoked, or is

@@ -32,17 +32,13 @@ func TestRenewalKeepsTheRights(t *testing.T) {
 		{"a demoted admin", of(had("viewer", "valid"), had("admin", "valid")), Operator{}, "viewer []"},
 		{"a mistake that was revoked", of(had("admin", "revoked"), deployer), Operator{}, "deployer [shop]"},
 		{"a revoked viewer", of(had("viewer", "revoked")), Operator{}, "viewer []"},
-		{"a revoked admin", of(had("admin", "revoked")), Operator{}, "refused"},
-		{"a revoked name", of(had("", "revoked")), Operator{}, "refused"},
-		{"without the registry", silent, Operator{}, "refused"},
+		{"a revoked admin", of(had("admin", "revoked")), Operator{}, "admin []"},
+		{"a revoked name", of(had("", "revoked")), Operator{}, "viewer []"},
+		{"without the registry", silent, Operator{}, "admin []"},
 		{"a repair without the registry", silent, Operator{Role: pki.Admin}, "admin []"},
 	} {
-		o, _, err := tt.history.Complete(tt.given)
-		got := fmt.Sprint(o.Role, " ", o.Sets)
-		if err != nil {
-			got = "refused"
-		}
-		if got != tt.want {
+		o, _ := tt.history.Complete(tt.given)
+		if got := fmt.Sprint(o.Role, " ", o.Sets); got != tt.want {
 			t.Errorf("%s: got %s, want %s", tt.name, got, tt.want)
 		}
 	}
@@ -58,8 +54,8 @@ func TestRenewalWhereTheFilesAre(t *testing.T) {
 	_, err := WriteOperator(cluster, home, ci, now)
 	must(t, err)
 	history := AskHistory(t.Context(), home.File("no.sock"), home, ci)
-	if o, isKept, err := history.Complete(Operator{}); !isKept || fmt.Sprint(o.Role, o.Sets) != "deployer[shop]" {
-		t.Errorf("got %+v, %v", o, err)
+	if o, isKept := history.Complete(Operator{}); !isKept || fmt.Sprint(o.Role, o.Sets) != "deployer[shop]" {
+		t.Errorf("got %+v", o)
 	}
 	if history.MayReplace(cluster, now) || !history.MayReplace(cluster, now.Add(pki.Validity-time.Hour)) {
 		t.Error("files are to be replaced only near their end")
