@@ -274,6 +274,8 @@ type Condition struct {
 	MemberFault string
 	MemberLost  uint64
 	DiskPercent uint32
+	DiskInodes  bool
+	DiskUsers   string
 	WasControl  bool
 }
 
@@ -313,6 +315,8 @@ func (p *presence) register(ctx context.Context) error {
 	if c := p.condition.Load(); c != nil {
 		p.Machine.MemberFault, p.Machine.MemberLost, p.Machine.DiskPercent = c.MemberFault, c.MemberLost, c.DiskPercent
 		p.Machine.WasControl = c.WasControl
+		p.Machine.DiskInodes = c.DiskInodes
+		p.Machine.DiskUsers = c.DiskUsers
 	}
 	p.hasRead.Store(true)
 	known, _, err := readOwn[registry.Machine](ctx, p.Store, registry.MachineKey(p.ID))

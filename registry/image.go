@@ -15,6 +15,10 @@ const (
 	ImagesInUseKey      = "cluster/images/used"
 )
 
+// GivenUpImagesPrefix has the records of the pushed images that were given up for lack of room, for as
+// long as a kept version or release names them.
+const GivenUpImagesPrefix = "images/given-up/"
+
 // FactImages says that a machine exchanges images with others; units can't ask for it.
 const FactImages = "images"
 

@@ -25,21 +25,23 @@ const (
 
 // Image is kept under images/records/<id>. It is a pushed image, or one that is pulled ahead of a release.
 type Image struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Version       uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
-	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`      // in normal form
-	Digest        string                 `protobuf:"bytes,3,opt,name=digest,proto3" json:"digest,omitempty"`  // empty: pulled ahead by its tag
-	Set           string                 `protobuf:"bytes,4,opt,name=set,proto3" json:"set,omitempty"`        // empty: units of all sets can name it
-	Copies        uint32                 `protobuf:"varint,5,opt,name=copies,proto3" json:"copies,omitempty"` // 0: pulled ahead
-	AheadOn       []string               `protobuf:"bytes,6,rep,name=ahead_on,json=aheadOn,proto3" json:"ahead_on,omitempty"`
-	Architecture  string                 `protobuf:"bytes,7,opt,name=architecture,proto3" json:"architecture,omitempty"`
-	Number        uint64                 `protobuf:"varint,8,opt,name=number,proto3" json:"number,omitempty"` // the highest among the records of a name and set is what the name stands for
-	AddedUnixMs   int64                  `protobuf:"varint,9,opt,name=added_unix_ms,json=addedUnixMs,proto3" json:"added_unix_ms,omitempty"`
-	Who           string                 `protobuf:"bytes,10,opt,name=who,proto3" json:"who,omitempty"`
-	KeepMs        int64                  `protobuf:"varint,11,opt,name=keep_ms,json=keepMs,proto3" json:"keep_ms,omitempty"`                     // how long it stays while it is unused
-	UnusedUnixMs  int64                  `protobuf:"varint,12,opt,name=unused_unix_ms,json=unusedUnixMs,proto3" json:"unused_unix_ms,omitempty"` // since when; 0: a unit or a release names it
-	Build         string                 `protobuf:"bytes,13,opt,name=build,proto3" json:"build,omitempty"`                                      // the hash of what apply built it from; empty: it was pushed by hand
-	SentBytes     uint64                 `protobuf:"varint,220,opt,name=sent_bytes,json=sentBytes,proto3" json:"sent_bytes,omitempty"`           // of its push; its size until a machine has reported one
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	Version      uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
+	Name         string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`      // in normal form
+	Digest       string                 `protobuf:"bytes,3,opt,name=digest,proto3" json:"digest,omitempty"`  // empty: pulled ahead by its tag
+	Set          string                 `protobuf:"bytes,4,opt,name=set,proto3" json:"set,omitempty"`        // empty: units of all sets can name it
+	Copies       uint32                 `protobuf:"varint,5,opt,name=copies,proto3" json:"copies,omitempty"` // 0: pulled ahead
+	AheadOn      []string               `protobuf:"bytes,6,rep,name=ahead_on,json=aheadOn,proto3" json:"ahead_on,omitempty"`
+	Architecture string                 `protobuf:"bytes,7,opt,name=architecture,proto3" json:"architecture,omitempty"`
+	Number       uint64                 `protobuf:"varint,8,opt,name=number,proto3" json:"number,omitempty"` // the highest among the records of a name and set is what the name stands for
+	AddedUnixMs  int64                  `protobuf:"varint,9,opt,name=added_unix_ms,json=addedUnixMs,proto3" json:"added_unix_ms,omitempty"`
+	Who          string                 `protobuf:"bytes,10,opt,name=who,proto3" json:"who,omitempty"`
+	KeepMs       int64                  `protobuf:"varint,11,opt,name=keep_ms,json=keepMs,proto3" json:"keep_ms,omitempty"`                     // how long it stays while it is unused
+	UnusedUnixMs int64                  `protobuf:"varint,12,opt,name=unused_unix_ms,json=unusedUnixMs,proto3" json:"unused_unix_ms,omitempty"` // since when; 0: a unit or a release names it
+	Build        string                 `protobuf:"bytes,13,opt,name=build,proto3" json:"build,omitempty"`                                      // the hash of what apply built it from; empty: it was pushed by hand
+	SentBytes    uint64                 `protobuf:"varint,220,opt,name=sent_bytes,json=sentBytes,proto3" json:"sent_bytes,omitempty"`           // of its push; its size until a machine has reported one
+	// deployer_sets are those of the deployer who pushed it. Its copies displace only their rollback targets.
+	DeployerSets  []string `protobuf:"bytes,791,rep,name=deployer_sets,json=deployerSets,proto3" json:"deployer_sets,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -170,6 +172,13 @@ func (x *Image) GetSentBytes() uint64 {
 		return x.SentBytes
 	}
 	return 0
+}
+
+func (x *Image) GetDeployerSets() []string {
+	if x != nil {
+		return x.DeployerSets
+	}
+	return nil
 }
 
 // ImageOrder is kept under images/machines/<machine>/orders/<id>. It tells the machine to get an image, and to keep it.
@@ -322,7 +331,7 @@ var File_registry_image_proto protoreflect.FileDescriptor
 
 const file_registry_image_proto_rawDesc = "" +
 	"\n" +
-	"\x14registry/image.proto\x12\x11clusterd.registry\"\xf9\x02\n" +
+	"\x14registry/image.proto\x12\x11clusterd.registry\"\x9f\x03\n" +
 	"\x05Image\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
@@ -339,7 +348,8 @@ const file_registry_image_proto_rawDesc = "" +
 	"\x0eunused_unix_ms\x18\f \x01(\x03R\funusedUnixMs\x12\x14\n" +
 	"\x05build\x18\r \x01(\tR\x05build\x12\x1e\n" +
 	"\n" +
-	"sent_bytes\x18\xdc\x01 \x01(\x04R\tsentBytes\"\x7f\n" +
+	"sent_bytes\x18\xdc\x01 \x01(\x04R\tsentBytes\x12$\n" +
+	"\rdeployer_sets\x18\x97\x06 \x03(\tR\fdeployerSets\"\x7f\n" +
 	"\n" +
 	"ImageOrder\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x14\n" +

@@ -1691,6 +1691,8 @@ type Machine struct {
 	PathSoftware      string                 `protobuf:"bytes,29,opt,name=path_software,json=pathSoftware,proto3" json:"path_software,omitempty"` // as overlay_software, for path_faults
 	Learner           *LearnerReport         `protobuf:"bytes,310,opt,name=learner,proto3" json:"learner,omitempty"`                              // absent: its clusterd can't keep a copy of the registry
 	Routes            []string               `protobuf:"bytes,780,rep,name=routes,proto3" json:"routes,omitempty"`                                // the private IPv4 networks that it has routes to, apart from overlay networks
+	DiskInodes        bool                   `protobuf:"varint,791,opt,name=disk_inodes,json=diskInodes,proto3" json:"disk_inodes,omitempty"`     // disk_percent is that of the inodes, which are scarcer than the bytes
+	DiskUsers         string                 `protobuf:"bytes,792,opt,name=disk_users,json=diskUsers,proto3" json:"disk_users,omitempty"`         // the largest users of that disk, in words; empty: not measured
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -1940,6 +1942,20 @@ func (x *Machine) GetRoutes() []string {
 		return x.Routes
 	}
 	return nil
+}
+
+func (x *Machine) GetDiskInodes() bool {
+	if x != nil {
+		return x.DiskInodes
+	}
+	return false
+}
+
+func (x *Machine) GetDiskUsers() string {
+	if x != nil {
+		return x.DiskUsers
+	}
+	return ""
 }
 
 // PathFault is a network path of a machine on which packets were lost.
@@ -4831,7 +4847,8 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
 	"\fSecretsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xd5\t\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x97\n" +
+	"\n" +
 	"\aMachine\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x1a\n" +
 	"\bhostname\x18\x02 \x01(\tR\bhostname\x12\x18\n" +
@@ -4870,7 +4887,11 @@ const file_registry_record_proto_rawDesc = "" +
 	"pathFaults\x12#\n" +
 	"\rpath_software\x18\x1d \x01(\tR\fpathSoftware\x12;\n" +
 	"\alearner\x18\xb6\x02 \x01(\v2 .clusterd.registry.LearnerReportR\alearner\x12\x17\n" +
-	"\x06routes\x18\x8c\x06 \x03(\tR\x06routes\x1a;\n" +
+	"\x06routes\x18\x8c\x06 \x03(\tR\x06routes\x12 \n" +
+	"\vdisk_inodes\x18\x97\x06 \x01(\bR\n" +
+	"diskInodes\x12\x1e\n" +
+	"\n" +
+	"disk_users\x18\x98\x06 \x01(\tR\tdiskUsers\x1a;\n" +
 	"\rMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a8\n" +

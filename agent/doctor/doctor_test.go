@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/clusterd/clusterd/agent/machine"
 	"github.com/clusterd/clusterd/agent/runtime"
 )
 
@@ -44,6 +45,8 @@ func TestJudgements(t *testing.T) {
 		{"a systemd that doesn't read ours", readsUnits([]string{"/etc/systemd/system"}), Bad, "doesn't read"},
 		{"room enough", room("/var", 0.79), Good, "/var: 79% used"},
 		{"a disk that fills", room("/var", 0.8), Doubt, "80%"},
+		{"one that lacks inodes", roomOf("/var", machine.Disk{UsedBytes: 39, FreeBytes: 61, UsedInodes: 93, FreeInodes: 7}),
+			Doubt, "93% used (inodes)"},
 		{"a full one", room("/var", 0.999), Bad, "100%"},
 		{"a new certificate", lasts(now.Add(-day), now.Add(364*day), now, false, false), Good, "2027-04-30"},
 		{"one that wasn't renewed", lasts(now.Add(-300*day), now.Add(65*day), now, false, false), Doubt, "2026-07-05"},

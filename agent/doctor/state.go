@@ -34,10 +34,19 @@ func disks(context.Context) []Finding {
 			continue
 		}
 		seen[disk.ID] = true
-		found = append(found, room(dir, disk.Used()))
+		found = append(found, roomOf(dir, disk))
 	}
 	found = append(found, poolSupport()...)
 	return append(found, partialCopies(store.New("/var/lib/nsrun", "/run/nsrun"))...)
+}
+
+// roomOf judges a disk by the scarcer of its bytes and its inodes.
+func roomOf(dir string, disk machine.Disk) Finding {
+	f := room(dir, disk.Used())
+	if disk.LacksInodes() {
+		f.Is += " (inodes)"
+	}
+	return f
 }
 
 func room(dir string, used float64) Finding {

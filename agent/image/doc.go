@@ -23,6 +23,7 @@
 // (user.overlay.opaque when the store belongs to an ordinary user).
 //
 // [Store.Collect] removes by age and size; a name whose image a container holds stays.
+// [Store.Evict] removes chosen images while others are being pulled.
 //
 // [ParseReference] gives names docker's normal form, busybox being
 // docker.io/library/busybox:latest. /etc/nsrun/registries.conf, read by

@@ -32,6 +32,12 @@ func (s *Store) Hold(ctx context.Context, holder string, img *Image) error {
 		return fmt.Errorf("hold image %s: %w", img.Ref, err)
 	}
 	defer lock.release()
+	if err := errors.Join(lock.claim(img.ConfigID), lock.claim(img.DiffIDs...)); err != nil {
+		return fmt.Errorf("hold image %s: %w", img.Ref, err)
+	}
+	if _, err := os.Lstat(s.blueprintPath(img.ConfigID)); errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("hold image %s: %w: its configuration was removed", img.Ref, ErrDamaged)
+	}
 	for _, id := range img.DiffIDs {
 		if info, err := os.Lstat(s.LayerDir(id)); err != nil || !info.IsDir() {
 			return fmt.Errorf("hold image %s: %w: layer %s was removed", img.Ref, ErrDamaged, id)

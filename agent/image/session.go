@@ -15,8 +15,7 @@ import (
 	"github.com/clusterd/clusterd/agent/atomicfile"
 )
 
-// Session adds to a store. While it is open nothing is removed from the store,
-// so that what it finds there is still there when it is done.
+// Session adds to a store. While it is open, what it has found there stays.
 type Session struct {
 	store *Store
 	lock  *fileLock
@@ -25,8 +24,23 @@ type Session struct {
 	made []string // what this session added, below the store's directory: see Undo
 }
 
-// Begin opens a session, waiting while a removal is under way. The caller closes it.
+// Begin opens a session during which nothing is removed, waiting while a removal is under way. The
+// caller closes it.
 func (s *Store) Begin(ctx context.Context) (*Session, error) {
+	x, err := s.BeginClaiming(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if err := x.lock.lockBytes(unix.F_RDLCK, readersByte, 1, true); err != nil {
+		x.Close()
+		return nil, fmt.Errorf("open images: %w", err)
+	}
+	return x, nil
+}
+
+// BeginClaiming is Begin for a session that may take long, or need room. [Store.Evict] goes on beside
+// it, and spares only what it has claimed; see [Session.Claim].
+func (s *Store) BeginClaiming(ctx context.Context) (*Session, error) {
 	for _, sub := range []string{"", "blobs/sha256", "blueprints", "layers", "refs", "leases", "tmp", "locks"} {
 		if err := os.MkdirAll(filepath.Join(s.dir, sub), 0o700); err != nil {
 			return nil, fmt.Errorf("open images: %w", err)
@@ -57,6 +71,9 @@ func (s *Store) lockPath() string { return filepath.Join(s.dir, "lock") }
 // PutBlob keeps data under its digest.
 func (x *Session) PutBlob(data []byte) (Digest, error) {
 	d := DigestOf(data)
+	if err := x.Claim(d); err != nil {
+		return "", err
+	}
 	if _, err := x.store.Blob(d); err == nil {
 		return d, nil
 	}
@@ -88,6 +105,9 @@ func (f Fresh) Frame() string { return filepath.Join(f.dir, "frame") }
 // error nothing is left of it.
 func (x *Session) Layer(ctx context.Context, diffID Digest, fill func(Fresh) error) (made bool, err error) {
 	s := x.store
+	if err := x.Claim(diffID); err != nil {
+		return false, err
+	}
 	if s.HasLayer(diffID) {
 		return false, nil
 	}
@@ -163,6 +183,9 @@ func (x *Session) TagPulled(ref Reference, digest, manifest, config Digest) erro
 }
 
 func (x *Session) tag(ref Reference, rec record, pulled bool) error {
+	if err := x.Claim(nameKey(ref), rec.Digest, rec.Manifest, rec.Config); err != nil {
+		return err
+	}
 	if err := x.putBlueprint(rec.Config); err != nil {
 		return fmt.Errorf("keep image %s: %w", ref.Familiar(), err)
 	}

@@ -111,6 +111,9 @@ func (x *Session) mergeSignatures(d Digest, before, after []Signature) (left int
 	if _, err := ParseDigest(string(d)); err != nil {
 		return 0, err
 	}
+	if err := x.Claim(d); err != nil {
+		return 0, err
+	}
 	lock, err := waitLock(context.Background(), filepath.Join(x.store.dir, "locks", "signatures"), unix.LOCK_EX)
 	if err != nil {
 		return 0, err

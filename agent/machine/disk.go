@@ -14,6 +14,8 @@ type Disk struct {
 	ID                   unix.Fsid
 	UsedBytes, FreeBytes uint64
 	LentBytes            uint64 // the part of UsedBytes that the pool would give back
+
+	UsedInodes, FreeInodes uint64 // both 0: the file system has no such limit
 }
 
 // DiskOf looks at the file system that holds a directory.
@@ -27,14 +29,28 @@ func DiskOf(dir string) (Disk, error) {
 	}
 	block := uint64(fs.Bsize)
 	d := Disk{ID: fs.Fsid, UsedBytes: (fs.Blocks - fs.Bfree) * block, FreeBytes: fs.Bavail * block}
+	if fs.Files > 0 {
+		d.UsedInodes = fs.Files - min(fs.Ffree, fs.Files)
+		d.FreeInodes = fs.Ffree
+	}
 	if d.FreeBytes > d.UsedBytes/100 { // otherwise writes are about to fail, whatever the pool may return
 		d.LentBytes = min(uint64(lent.Bytes(dir)), d.UsedBytes)
 	}
 	return d, nil
 }
 
-// Used is the share that is used, as df counts it, but without LentBytes.
-func (d Disk) Used() float64 {
+// Used is the share that is used of its bytes or of its inodes, whichever is more.
+func (d Disk) Used() float64 { return max(d.usedOfBytes(), d.usedOfInodes()) }
+
+// LacksInodes says that Used is the share of the inodes.
+func (d Disk) LacksInodes() bool { return d.UsedInodes > 0 && d.usedOfInodes() >= d.usedOfBytes() }
+
+func (d Disk) usedOfInodes() float64 {
+	return float64(d.UsedInodes) / float64(max(d.UsedInodes+d.FreeInodes, 1))
+}
+
+// usedOfBytes counts as df does, but without LentBytes.
+func (d Disk) usedOfBytes() float64 {
 	return float64(d.UsedBytes-d.LentBytes) / float64(max(d.UsedBytes+d.FreeBytes, 1))
 }
 

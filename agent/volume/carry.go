@@ -88,8 +88,9 @@ func (s *Store) receiveDirectory(ctx context.Context, in carry.Delivery, archive
 	if pid := s.StateDirs.ProcessWithin(in.Volume); pid != 0 {
 		return carry.Receipt{Refusal: fmt.Sprintf("the process %d uses that directory there", pid)}, nil
 	}
-	kept, err := s.StateDirs.Install(in.Mount, in.Bytes, func(dir string) error {
-		return extract(ctx, dir, archive, false)
+	givesWay := s.Disks.Kept(ctx, s.StateDirs.Parent(in.Mount)).Bytes // while the directory arrives
+	kept, err := s.StateDirs.Install(in.Mount, in.Bytes-givesWay, func(dir string) error {
+		return s.extract(ctx, dir, archive, false)
 	})
 	isCut := errors.Is(err, errIncomplete) || errors.Is(err, io.ErrUnexpectedEOF) || ctx.Err() != nil
 	if err != nil && !isCut {

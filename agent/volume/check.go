@@ -133,12 +133,13 @@ func (s *Store) Room(ctx context.Context, name string, attributes []string) (api
 		return api.VolumeRoom{}, fmt.Errorf("look at the disk of %s: %w", dir, err)
 	}
 	room := api.VolumeRoom{FreeBytes: -1, FreeFiles: -1, ArrivedBytes: arrived.DiskBytes, ArrivedFiles: arrived.Files}
+	kept := s.Disks.Kept(ctx, dir) // it gives way while the copy arrives
 	if block := int64(disk.Frsize); disk.Blocks > 0 {
-		room.FreeBytes = max(0, int64(disk.Bavail)*block-min(int64(disk.Blocks)*block/50, reserveMax))
+		room.FreeBytes = max(0, int64(disk.Bavail)*block+kept.Bytes-min(int64(disk.Blocks)*block/50, reserveMax))
 		room.FreeBytes += lent.Bytes(dir)
 	}
 	if disk.Files > 0 {
-		room.FreeFiles = int64(disk.Ffree)
+		room.FreeFiles = int64(disk.Ffree) + kept.Inodes
 	}
 	for _, kind := range attributes {
 		if _, err := unix.Getxattr(dir, kind, nil); errors.Is(err, unix.ENOTSUP) {

@@ -66,6 +66,7 @@ func (s *Store) Import(ctx context.Context, name string, in api.VolumeImport, ar
 	}
 	defer s.tell()
 	dir := s.dir.VolumeDir(name)
+	s.Disks.TakeLast(ctx, dir)
 	staging, err := s.newStaging(filepath.Dir(dir))
 	if err != nil {
 		return fmt.Errorf("create a directory for the import: %w", err)
@@ -74,7 +75,7 @@ func (s *Store) Import(ctx context.Context, name string, in api.VolumeImport, ar
 	defer store.RemoveTree(staging.Name()) // RemoveAbandoned removes what stays
 	staged := filepath.Join(staging.Name(), "data")
 	if err = makeLike(staged, dir); err == nil {
-		err = extract(ctx, staged, archive, in.DropAttributes)
+		err = s.extract(ctx, staged, archive, in.DropAttributes)
 	}
 	if err != nil {
 		return explainImport(err)
@@ -242,7 +243,7 @@ func (s *Store) swap(name, staged string, replace bool) error {
 }
 
 // extract unpacks a whole archive into dir, and writes it to the disk.
-func extract(ctx context.Context, dir string, archive io.Reader, dropAttributes bool) (err error) {
+func (s *Store) extract(ctx context.Context, dir string, archive io.Reader, dropAttributes bool) (err error) {
 	buffered := bufio.NewReaderSize(contextReader{ctx, archive}, 1<<18)
 	archive = buffered
 	if magic, _ := buffered.Peek(3); string(magic) == "\x1f\x8b\x08" { // input that ends here is refused below
@@ -252,6 +253,7 @@ func extract(ctx context.Context, dir string, archive io.Reader, dropAttributes 
 	}
 	// In the first format, the unpacker turns blocks of zeros into holes.
 	u := &unpacker{copier: newCopier(api.VolumeFormat1), dropAttributes: dropAttributes, progress: func(int64) {}, sums: map[string][]byte{}}
+	u.room = s.Disks.Meter(ctx, dir)
 	if u.root, err = os.OpenRoot(dir); err != nil {
 		return err
 	}

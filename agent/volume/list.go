@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/clusterd/clusterd/agent/diskroom"
 	volumehook "github.com/clusterd/clusterd/agent/hook/volumes"
 	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/agent/volume/statedir"
@@ -24,6 +25,8 @@ type Store struct {
 	PoolDisk string
 	// StateDirs is set before the first call, too.
 	StateDirs statedir.Dirs
+	// Disks gives room to what arrives. It is set before the first call, too.
+	Disks diskroom.Client
 
 	dir     *store.Dir
 	changed chan struct{}

@@ -32,6 +32,7 @@ func (s *Store) Take(ctx context.Context, name string, take api.VolumeTake, form
 		return err
 	}
 	defer s.receive(name)()
+	s.Disks.TakeLast(ctx, s.dir.PartialDir(name))
 	lock, err := s.lockPartial(ctx, name)
 	if err != nil {
 		return fmt.Errorf("receive volume %s: %w", name, err)
@@ -39,6 +40,7 @@ func (s *Store) Take(ctx context.Context, name string, take api.VolumeTake, form
 	defer lock.Close()
 	dir := s.dir.PartialDir(name)
 	u := &unpacker{copier: newCopier(format), dropAttributes: take.DropAttributes, progress: progress, seen: map[string]bool{}, sums: map[string][]byte{}}
+	u.room = s.Disks.Meter(ctx, dir)
 	if err = u.receive(ctx, dir, fetch); err == nil {
 		err = s.dir.AdoptVolume(name, dir, take.Units, take.Origin, began)
 	}

@@ -21,6 +21,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/atomicfile"
+	"github.com/clusterd/clusterd/agent/diskroom"
 	"github.com/clusterd/clusterd/agent/filetree"
 	"github.com/clusterd/clusterd/registry/api"
 )
@@ -30,6 +31,7 @@ type unpacker struct {
 	copier
 	dropAttributes bool
 	progress       func(int64)
+	room           *diskroom.Meter
 
 	root *os.Root
 	seen map[string]bool
@@ -110,6 +112,9 @@ func (u *unpacker) compare(from io.Reader) error {
 func (u *unpacker) make(ctx context.Context, h *tar.Header, content io.Reader) error {
 	e, err := u.locate(h.Name)
 	if err != nil {
+		return err
+	}
+	if err := u.room.Create(); err != nil {
 		return err
 	}
 	same, kept := h.PAXRecords[sameRecord] != "", h.PAXRecords[keptRecord] != ""
@@ -198,7 +203,7 @@ func (u *unpacker) file(ctx context.Context, e filetree.Entry, h *tar.Header, co
 		if u.format < api.VolumeFormat2 { // its sender fills the holes of a file that has many
 			to = &sparseWriter{f, d.at}
 		}
-		if err := u.copy(ctx, io.MultiWriter(to, counter(u.progress)), content, d, u.last); err != nil {
+		if err := u.copy(ctx, io.MultiWriter(metered{u.room}, to, counter(u.progress)), content, d, u.last); err != nil {
 			return err
 		}
 	}
@@ -208,6 +213,11 @@ func (u *unpacker) file(ctx context.Context, e filetree.Entry, h *tar.Header, co
 	u.sums[e.Name] = u.last.sum()
 	return f.Truncate(size) // it may end with a hole
 }
+
+// metered is a writer that takes the room for what the next writer gets.
+type metered struct{ room *diskroom.Meter }
+
+func (m metered) Write(p []byte) (int, error) { return len(p), m.room.Write(int64(len(p))) }
 
 // counter is a writer that says how much came.
 type counter func(int64)

@@ -3,12 +3,13 @@ package main
 import (
 	"context"
 
+	"github.com/clusterd/clusterd/agent/diskroom"
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/cmd/nsrun-image/daemonverbs"
 )
 
 func (t *tool) forDaemon(ctx context.Context, args []string) (err error) {
-	v := daemonverbs.Verbs{Stdin: t.stdin, Stdout: t.stdout}
+	v := daemonverbs.Verbs{Stdin: t.stdin, Stdout: t.stdout, Room: t.room("")}
 	if len(args) == 2 && args[0] == "volumes" {
 		return t.printVolumes(ctx, v, args[1])
 	}
@@ -33,4 +34,12 @@ func (t *tool) printVolumes(ctx context.Context, v daemonverbs.Verbs, name strin
 	ctx, cancel := withAskLimit(ctx)
 	defer cancel()
 	return v.Inspect(ctx, cfg, name)
+}
+
+// room returns whom to ask for an image's room. clusterd looks after the machine's own store only.
+func (t *tool) room(name string) diskroom.Client {
+	if t.root != image.Dir {
+		return diskroom.Client{}
+	}
+	return diskroom.Client{Socket: diskroom.Socket, Image: name}
 }

@@ -208,6 +208,10 @@ type Machine struct {
 	MemberFault string `json:"memberFault,omitempty"`
 	DiskPercent uint32 `json:"diskPercent,omitempty"`
 	Choice      string `json:"choice,omitempty"` // Promoted, Demoted, Unwilling or Worker; empty: the cluster chooses its role
+	// DiskInodes says that DiskPercent counts inodes, which are scarcer there than bytes. DiskUsers
+	// names the largest users of that disk, for people.
+	DiskInodes bool   `json:"diskInodes,omitempty"`
+	DiskUsers  string `json:"diskUsers,omitempty"`
 	// RegistryCopy says that this ordinary machine keeps a copy of the registry, so that clusterd
 	// recover works there. RegistryCopyFault says why one that should keep a copy doesn't.
 	RegistryCopy      bool   `json:"registryCopy,omitempty"`

@@ -30,7 +30,6 @@ var (
 	LocalOfferVolumeCall       = api.LocalOfferVolumeCall
 	LocalOrderCall             = api.LocalOrderCall
 	LocalReadVolumeCall        = api.LocalReadVolumeCall
-	LocalReceiveImageCall      = api.LocalReceiveImageCall
 	LocalRemoveVolumeCall      = api.LocalRemoveVolumeCall
 	LocalRestoreBackupCall     = api.LocalRestoreBackupCall
 	LocalRestoreCall           = api.LocalRestoreCall

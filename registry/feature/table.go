@@ -115,6 +115,9 @@ var (
 	_       = describe(Row{"backups of whole sets", 5, Control | Host, nil,
 		"it backs up each volume at its own instant, and restores and keeps backups without regard to the set"})
 
+	GivingUp = Define(Row{"rollback targets that give way", 5, Control, nil,
+		"old releases keep their pushed images on a full disk, and pulled images don't expire"})
+
 	Programs = Define(Row{"programs that travel with units", 5, Control | Host, hasPrograms, notPlaced})
 
 	_ = describe(Row{"dry runs of moves, secrets and volumes", 5, Control, nil, refused})

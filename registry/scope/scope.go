@@ -163,8 +163,14 @@ func (s *Scope) show(rec registry.Record) (registry.Record, bool) {
 	kind, rest, _ := strings.Cut(rec.Key, "/")
 	_, last, _ := strings.Cut(rest, "/") // after the machine
 	switch kind + "/" {
-	case registry.LeaderKey + "/", registry.MachinesPrefix, registry.AlivePrefix, registry.SettingsPrefix:
+	case registry.LeaderKey + "/", registry.AlivePrefix, registry.SettingsPrefix:
 		return rec, true // the states of units depend on those of their machines
+	case registry.MachinesPrefix:
+		if m, err := registry.Decode[registry.Machine](rec); err == nil && m.DiskUsers != "" {
+			m.DiskUsers = "" // it names the volumes of other sets
+			rec.Value = registry.Encode(m)
+		}
+		return rec, true
 	case registry.ClusterPrefix:
 		// The settings of the ingress are for operators.
 		return rec, rec.Key == registry.ClusterKey || rec.Key == registry.StrictKey

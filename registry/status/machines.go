@@ -13,6 +13,7 @@ import (
 	"github.com/clusterd/clusterd/registry/membership"
 	"github.com/clusterd/clusterd/registry/protection"
 	"github.com/clusterd/clusterd/registry/provider"
+	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -246,6 +247,10 @@ func (p *Snapshot) describeMachine(id registry.MachineID, units int) api.Machine
 	}
 	if info.Reachable() {
 		m.DiskPercent = r.GetDiskPercent()
+		if m.DiskPercent != 0 {
+			m.DiskInodes = r.DiskInodes
+			m.DiskUsers = strings.Map(phrase.Printable, r.DiskUsers)
+		}
 		m.RegistryCopy = membership.KeepsCopy(p.View, id)
 		m.RegistryCopyFault = membership.CopyReport(r).GetFault()
 		m.PathFaults = pathFaults(r)

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/clusterd/clusterd/agent/diskroom"
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/image/processor"
 	"github.com/clusterd/clusterd/agent/image/unpack"
@@ -24,6 +25,7 @@ type Config struct {
 	Policy       *image.Policy  // nil: everything is allowed
 	Platform     image.Platform // zero: this machine's
 	Limits       unpack.Limits
+	Room         diskroom.Client
 	LayersAtOnce int                // 0: 2; a disk gains nothing from more
 	Progress     io.Writer          // gets a line for anything unusual; nil: silence
 	Watch        func(image.Status) // told how far each layer is, from several goroutines at once; nil: nobody
@@ -65,7 +67,7 @@ func (l *Loader) LoadFile(ctx context.Context, in *os.File) (loaded []Loaded, er
 		in.Close()
 		return nil, err
 	}
-	session, err := l.cfg.Store.Begin(ctx)
+	session, err := l.cfg.Store.BeginClaiming(ctx)
 	if err != nil {
 		in.Close()
 		return nil, err
@@ -98,7 +100,7 @@ func (l *Loader) LoadPlace(ctx context.Context, place image.Place) (loaded *Load
 	if err := l.cfg.Policy.CheckArchive(); err != nil {
 		return nil, fmt.Errorf("%s: %w", place, err)
 	}
-	session, err := l.cfg.Store.Begin(ctx)
+	session, err := l.cfg.Store.BeginClaiming(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -307,6 +309,7 @@ func (l *Loader) layer(ctx context.Context, from files, want layer, fresh image.
 		return fmt.Errorf("%w: %s has %d bytes, should have %d", image.ErrMismatch, want.Blob, size, want.BlobBytes)
 	}
 	watched := &watched{Reader: in, watch: l.cfg.Watch, status: image.Status{Layer: want.DiffID, Phase: image.Downloading, Total: size}}
+	want.Room = l.cfg.Room.Meter(ctx, fresh.Root())
 	report, err := unpack.Into(ctx, fresh, watched, want.Want, l.cfg.Limits)
 	if err != nil {
 		return err

@@ -15,22 +15,20 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"golang.org/x/sys/unix"
 
+	"github.com/clusterd/clusterd/agent/diskroom"
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/image/unpack"
-	"github.com/clusterd/clusterd/agent/volume/replica/pool/lent"
 )
 
 const (
 	// DescriptionBytesMax has room for three documents and their signatures.
 	DescriptionBytesMax = 6 * image.DocumentBytesMax
-	// spareBytes stay free on the disk, for the units that are running.
-	spareBytes    = 256 << 20
-	layerBytesMax = 1 << 40
 )
 
 // Receiver stores parcels.
 type Receiver struct {
 	Store *image.Store
+	Room  diskroom.Client
 	// Pushed says that this machine must be able to pass the image on.
 	Pushed bool
 	Watch  func(image.Status) // nil: nobody
@@ -75,11 +73,15 @@ func (r Receiver) Receive(ctx context.Context, ref image.Reference, from io.Read
 	}
 	defer in.plain.Close()
 	d, c := in.description, in.contents
-	session, err := r.Store.Begin(ctx)
+	session, err := r.Store.BeginClaiming(ctx)
 	if err != nil {
 		return err
 	}
 	defer session.Close()
+	if err := session.Claim(c.DiffIDs...); err != nil { // the parcel lacks those that are here
+		return err
+	}
+	r.Room.TakeLast(ctx, r.Store.Dir())
 	if ref.Tag != "" {
 		ref.Digest = ""
 	}
@@ -127,16 +129,9 @@ func (r Receiver) layers(ctx context.Context, session *image.Session, in *tar.Re
 }
 
 func (r Receiver) layer(ctx context.Context, fresh image.Fresh, in io.Reader, id image.Digest, size int64) error {
-	var disk unix.Statfs_t
-	if err := unix.Statfs(fresh.Root(), &disk); err != nil {
-		return err
-	}
-	room := int64(disk.Bavail)*int64(disk.Bsize) + lent.Bytes(fresh.Root()) - spareBytes
-	if room <= size {
-		return fmt.Errorf("%w: it needs %s, and %s must stay free", unix.ENOSPC, image.FormatSize(size), image.FormatSize(spareBytes))
-	}
 	in = &watched{in, r, image.Status{Layer: id, Phase: image.Downloading, Total: size}}
-	if _, err := unpack.Into(ctx, fresh, in, unpack.Want{BlobBytes: size, DiffID: id}, unpack.Limits{BytesMax: min(room, layerBytesMax)}); err != nil || !r.Pushed {
+	want := unpack.Want{BlobBytes: size, DiffID: id, Room: r.Room.MeterWithFloor(ctx, fresh.Root())}
+	if _, err := unpack.Into(ctx, fresh, in, want, unpack.Limits{}); err != nil || !r.Pushed {
 		return err
 	}
 	sum := sha256.New()

@@ -5,11 +5,12 @@ import (
 	"io"
 	"log/slog"
 	"sync"
-	"time"
 
 	"github.com/clusterd/clusterd/agent/image"
+	"github.com/clusterd/clusterd/agent/image/reclaim"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls"
 )
 
 // Config is what an Exchange works with. All fields are required.
@@ -18,9 +19,11 @@ type Config struct {
 	Cluster string // its ID
 	Store   *image.Store
 	Log     *slog.Logger
-	// Sources and CheckNeed ask a control machine.
+	// Sources, CheckNeed, Rank and GiveUp ask a control machine.
 	Sources   func(context.Context, api.ImageName) (api.ImageSources, error)
 	CheckNeed func(context.Context, api.ImageNeed) error
+	Rank      func(context.Context, calls.RoomQuery) (calls.ImageRanking, error)
+	GiveUp    func(context.Context, calls.RoomQuery) error
 	// Peer returns a client for another machine, which the caller does not close.
 	Peer func(m registry.MachineID, hostPort string) (*api.Client, error)
 	// Tool runs nsrun-image outside clusterd's sandbox. stdin and stdout may be nil.
@@ -35,13 +38,17 @@ type Exchange struct {
 	Config
 	slots chan struct{} // one for each parcel that is being given
 
-	mu     sync.Mutex
-	pulls  map[string]*pull // those under way here, by ID
-	roomAt time.Time        // when room was last made
-	ended  chan struct{}    // closed when one of them ends
+	reclaimer *reclaim.Reclaimer
+
+	mu    sync.Mutex
+	pulls map[string]*pull // those under way here, by ID
+	ended chan struct{}    // closed when one of them ends
 }
 
 // New starts nothing.
 func New(c Config) *Exchange {
-	return &Exchange{Config: c, slots: make(chan struct{}, api.ImageTakersMax), pulls: map[string]*pull{}, ended: make(chan struct{})}
+	x := &Exchange{Config: c, pulls: map[string]*pull{}, ended: make(chan struct{})}
+	x.slots = make(chan struct{}, api.ImageTakersMax)
+	x.reclaimer = reclaim.New(reclaim.Config{Store: c.Store, Log: c.Log, Rank: c.Rank, GiveUp: c.GiveUp, Evict: x.evict})
+	return x
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/clusterd/clusterd/agent/image/parcel"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls"
 )
 
 // holdMax is how long an answer waits for a pull's end, or for a free slot.
@@ -114,13 +115,12 @@ func (x *Exchange) lacking(ids []image.Digest) []string {
 }
 
 // Receive stores a pushed image.
-func (x *Exchange) Receive(ctx context.Context, name string, from io.Reader) error {
-	ref, err := parseExact(name)
+func (x *Exchange) Receive(ctx context.Context, in calls.ImageDelivery, from io.Reader) error {
+	ref, err := parseExact(in.Image)
 	if err != nil {
 		return err
 	}
-	x.makeRoom(ctx)
-	if err := x.Tool(ctx, from, nil, forDaemon, "receive", ref.String()); err != nil {
+	if err := x.Tool(ctx, from, nil, append([]string{forDaemon, "receive", ref.String()}, in.Sets...)...); err != nil {
 		return api.Conflict("%v", err)
 	}
 	return nil

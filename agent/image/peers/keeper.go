@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	// checkEvery is how often kept images are looked for, and the disk is looked at.
+	// checkEvery is how often kept images are looked for, and the disk is tended.
 	checkEvery = time.Minute
 	// A failed pull is tried again after retryMin, and then at doubling intervals up to checkEvery.
 	retryMin = 2 * time.Second
@@ -65,12 +65,17 @@ func (x *Exchange) Follow(cluster *registry.Copy, store registry.Store) func(con
 		}
 	})
 	return func(ctx context.Context) {
+		var tending sync.WaitGroup
+		defer tending.Wait()
+		tending.Go(func() { // beside the keeper, for which it may wait
+			for backoff.Sleep(ctx, checkEvery) {
+				x.reclaimer.Tend(ctx)
+			}
+		})
 		for {
 			select {
 			case <-ctx.Done():
 				return
-			case <-time.After(checkEvery):
-				x.makeRoom(ctx)
 			case <-used:
 				k := &keeper{Exchange: x, store: store, jobs: map[string]*job{}, done: make(chan result)}
 				k.own = registry.NewCopy(store, []registry.Range{registry.Prefix(registry.ImagesOf(x.Machine))}, x.Log)
@@ -104,7 +109,6 @@ func (k *keeper) run(ctx context.Context) {
 		case r := <-k.done:
 			r.job.finish(r.err)
 		case <-check.C:
-			k.makeRoom(ctx)
 		case <-changed:
 		case <-again:
 		}
@@ -297,24 +301,4 @@ func (k *keeper) report(ctx context.Context, view registry.View, reports map[str
 		}
 	}
 	return nil
-}
-
-// makeRoom starts no process while the disk has room, and few on a disk that stays full.
-func (x *Exchange) makeRoom(ctx context.Context) {
-	x.mu.Lock()
-	due := time.Since(x.roomAt) > checkEvery/2 && room.Excess(x.Store.Dir()) > 0
-	if due {
-		x.roomAt = time.Now()
-	}
-	if x.mu.Unlock(); !due {
-		return
-	}
-	var removed strings.Builder
-	err := x.Tool(ctx, nil, &removed, forDaemon, "make-room")
-	for ref := range strings.FieldsSeq(removed.String()) {
-		x.Log.Info("unused image removed from a filling disk", "image", ref)
-	}
-	if err != nil && ctx.Err() == nil {
-		x.Log.Warn("unused images not removed", "error", err)
-	}
 }

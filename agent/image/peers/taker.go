@@ -16,6 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/clusterd/clusterd/agent/diskroom"
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/image/neighbour"
 	"github.com/clusterd/clusterd/agent/image/parcel"
@@ -48,7 +49,7 @@ type pull struct {
 	progress progress     // during its turn; guarded by Exchange.mu
 }
 
-// Serve answers this machine's pulls until ctx ends.
+// Serve answers this machine's pulls, and all who need room, until ctx ends.
 func (x *Exchange) Serve(ctx context.Context, l net.Listener) error {
 	routes := http.NewServeMux()
 	for path, handle := range map[string]func(context.Context, http.ResponseWriter, neighbour.Request, image.Reference){
@@ -66,6 +67,7 @@ func (x *Exchange) Serve(ctx context.Context, l net.Listener) error {
 			handle(r.Context(), w, in, ref)
 		})
 	}
+	routes.HandleFunc("POST "+diskroom.Path, x.takeRoom)
 	server := http.Server{Handler: routes, ReadHeaderTimeout: answerMax}
 	defer context.AfterFunc(ctx, func() { server.Close() })()
 	if err := server.Serve(l); !errors.Is(err, http.ErrServerClosed) {
@@ -94,7 +96,6 @@ func (x *Exchange) followPull(ctx context.Context, w http.ResponseWriter, _ neig
 	if p.sources = sources; err != nil {
 		p.failures = []string{"no control machine names sources: " + err.Error()}
 	}
-	x.makeRoom(asking)
 	_ = json.NewEncoder(w).Encode(neighbour.Help{Pull: id, Pushed: sources.Pushed, Neighbours: len(sources.Machines) > 0, Login: sources.Login})
 	_ = http.NewResponseController(w).Flush() // if the pull is gone, ctx ends
 	<-ctx.Done()

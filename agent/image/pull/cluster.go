@@ -66,7 +66,8 @@ func (p *Puller) pullWithHelp(ctx context.Context, name string, ref image.Refere
 	defer help.Close()
 	help.Pushed = help.Pushed || ref.Registry == bundle.ProgramRegistry // no image registry has a program
 	fetch := func(others bool) error {
-		return help.Fetch(ctx, parcel.Receiver{Store: p.cfg.Store, Watch: p.cfg.Watch, Admit: p.cfg.Admit}, exact, others, p.cfg.Progress)
+		to := parcel.Receiver{Store: p.cfg.Store, Room: p.cfg.Room, Watch: p.cfg.Watch, Admit: p.cfg.Admit}
+		return help.Fetch(ctx, to, exact, others, p.cfg.Progress)
 	}
 	fetched := func() (*image.Image, bool, error) {
 		img, err := p.cfg.Store.Get(ref)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/google/go-containerregistry/pkg/authn"
 
+	"github.com/clusterd/clusterd/agent/diskroom"
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/image/logins"
 	"github.com/clusterd/clusterd/agent/image/processor"
@@ -25,7 +26,8 @@ type Config struct {
 	Keychain     authn.Keychain    // nil: docker's and podman's files of logins
 	Policy       *image.Policy     // nil: everything is allowed
 	Socket       string            // at which clusterd helps; empty: there is none
-	Platform     image.Platform    // zero: this machine's
+	Room         diskroom.Client
+	Platform     image.Platform // zero: this machine's
 	Limits       unpack.Limits
 	LayersAtOnce int // 0: 4
 	// Stall ends a transfer that brings less than 4 KiB in that time; it is begun
@@ -102,7 +104,7 @@ func (p *Puller) Pull(ctx context.Context, ref string) (img *image.Image, fresh 
 
 // pullFromRegistries asks the mirrors and the registry of r, which the user wrote as ref.
 func (p *Puller) pullFromRegistries(ctx context.Context, ref string, r image.Reference) (img *image.Image, fresh bool, err error) {
-	session, err := p.cfg.Store.Begin(ctx)
+	session, err := p.cfg.Store.BeginClaiming(ctx)
 	if err != nil {
 		return nil, false, fmt.Errorf("pull %s: %w", ref, err)
 	}
@@ -160,6 +162,7 @@ func (p *Puller) pullFrom(ctx context.Context, session *image.Session, ref image
 		}
 	}
 	p.logf("%s: fetching from %s", ref.Familiar(), src)
+	p.cfg.Room.TakeLast(ctx, p.cfg.Store.Dir())
 	chosen, err := p.find(ctx, session.PutBlob, from, want, p.cfg.Platform)
 	if err != nil {
 		return false, err

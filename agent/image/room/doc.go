@@ -1,6 +1,5 @@
-// Package room decides which images stay on a machine of a cluster.
+// Package room holds and removes the images on a machine of a cluster.
 //
 // An image stays while a container has it, while the cluster holds it ([Hold]), or while a unit
-// file of the machine names it. Others go when the disk fills ([Make]), unless they were loaded or
-// tagged here: those could not be pulled again.
+// file of the machine names it. Package agent/image/reclaim chooses which of the others go ([Evict]).
 package room

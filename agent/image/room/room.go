@@ -4,77 +4,32 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"iter"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/image/archive"
-	"github.com/clusterd/clusterd/agent/volume/replica/pool/lent"
+	"github.com/clusterd/clusterd/unit/run"
 )
 
 const (
-	// Images are removed from a disk that is fullPercent full, until it is roomyPercent full. The
-	// cluster reports a disk at 80 %.
-	fullPercent, roomyPercent = 78, 72
-	// justUsed is how long an image is safe after its pull: its unit may be about to start.
-	justUsed = 10 * time.Minute
-	// removeWait is how long a removal waits for pulls to end.
+	// removeWait is how long a removal waits for the programs that read images.
 	removeWait = 10 * time.Second
 	// HolderPrefix begins the names under which the cluster holds images.
 	HolderPrefix = "cluster-"
 )
 
-// Excess returns how many bytes should be freed on the disk of dir; 0: it has room.
-func Excess(dir string) int64 {
-	var disk unix.Statfs_t
-	if unix.Statfs(dir, &disk) != nil {
-		return 0
-	}
-	used := int64(disk.Blocks-disk.Bfree) * int64(disk.Bsize)
-	percent := (used + int64(disk.Bavail)*int64(disk.Bsize)) / 100
-	used -= lent.Bytes(dir)
-	if used < fullPercent*percent {
-		return 0
-	}
-	return used - roomyPercent*percent
+// CanReturn says that an image was pulled or received, and not loaded or tagged on this machine.
+func CanReturn(store *image.Store, img *image.Image) bool {
+	return store.Pulled(img.Ref) != "" && !strings.HasPrefix(img.Ref, archive.Untagged+"@")
 }
 
-// Make removes images that nothing needs until the disk has room, the longest unused first.
-func Make(ctx context.Context, store *image.Store) (image.Removed, error) {
-	excess := Excess(store.Dir())
-	if excess == 0 {
-		return image.Removed{}, nil
-	}
-	return free(ctx, store, excess, unitFiles(), time.Now())
-}
-
-func free(ctx context.Context, store *image.Store, excess int64, units [][]byte, now time.Time) (image.Removed, error) {
-	all, err := store.List()
-	if err != nil {
-		return image.Removed{}, err
-	}
-	var total int64
-	counted := map[image.Digest]bool{}
-	for _, img := range all {
-		for _, id := range img.DiffIDs {
-			if !counted[id] {
-				total, counted[id] = total+store.LayerBytes(id), true
-			}
-		}
-	}
-	return store.Collect(ctx, image.Collection{All: true, NoWait: true, KeepMax: max(total-excess, 0), Accept: func(img *image.Image, used time.Time) bool {
-		canReturn := store.Pulled(img.Ref) != "" && !strings.HasPrefix(img.Ref, archive.Untagged+"@")
-		return canReturn && now.Sub(used) > justUsed && !isNamed(img, units)
-	}})
-}
-
-// unitFiles returns the texts of the machine's own services, and of the cluster's.
-func unitFiles() (texts [][]byte) {
+// UnitFiles returns the texts of the machine's own services, and of the cluster's.
+func UnitFiles() (texts [][]byte) {
 	for _, dir := range []string{"/run/systemd/system", "/etc/systemd/system"} {
 		paths, _ := filepath.Glob(dir + "/*.service") // the pattern is good
 		for _, path := range paths {
@@ -86,16 +41,30 @@ func unitFiles() (texts [][]byte) {
 	return texts
 }
 
-// isNamed errs on the side of keeping: the name may stand anywhere in a file.
-func isNamed(img *image.Image, units [][]byte) bool {
+// IsNamed errs on the side of keeping: the name may stand anywhere in a file.
+func IsNamed(img *image.Image, units [][]byte) bool {
 	ref, _ := image.ParseReference(img.Ref) // it is the store's
 	name := ref.Repository[strings.LastIndexByte(ref.Repository, '/')+1:]
 	if ref.Tag != "latest" {
 		name += ":" + ref.Tag
 	}
 	return slices.ContainsFunc(units, func(text []byte) bool {
-		return bytes.Contains(text, []byte(img.Digest)) || ref.Tag != "" && bytes.Contains(text, []byte(name))
+		return bytes.Contains(text, []byte(img.Digest)) || ref.Tag != "" && hasName(text, name)
 	})
+}
+
+// hasName does not take app:15 for app:1.
+func hasName(text []byte, name string) bool {
+	for {
+		_, rest, found := bytes.Cut(text, []byte(name))
+		if !found {
+			return false
+		}
+		if len(rest) == 0 || !run.IsTag("x"+string(rest[:1])) {
+			return true
+		}
+		text = rest
+	}
 }
 
 // Hold holds images for the cluster, by holder, and releases all that it held before.
@@ -120,9 +89,40 @@ func Hold(ctx context.Context, store *image.Store, held map[string]string) error
 func Remove(ctx context.Context, store *image.Store, refs []string) error {
 	ctx, cancel := context.WithTimeout(ctx, removeWait)
 	defer cancel()
-	units := unitFiles()
-	_, err := store.Collect(ctx, image.Collection{All: true, Accept: func(img *image.Image, _ time.Time) bool {
-		return slices.Contains(refs, img.Ref) && !isNamed(img, units)
-	}})
+	units := UnitFiles()
+	_, err := store.Evict(ctx, func(img *image.Image) bool {
+		return slices.Contains(refs, img.Ref) && !IsNamed(img, units)
+	})
 	return err
+}
+
+// Evict is Remove for images that were last used until some time. It also removes the stale caches.
+func Evict(ctx context.Context, store *image.Store, refs []string, usedUntil time.Time) (image.Removed, error) {
+	ctx, cancel := context.WithTimeout(ctx, removeWait)
+	defer cancel()
+	for path := range Caches(store, time.Now()) {
+		_ = os.Remove(path) // its program may have been quicker
+	}
+	units := UnitFiles()
+	return store.Evict(ctx, func(img *image.Image) bool {
+		return slices.Contains(refs, img.Ref) && !img.Pulled.After(usedUntil) && !IsNamed(img, units)
+	})
+}
+
+// Caches yields the files that only save a download, with their sizes: those of interrupted pulls,
+// and restic's lists of backups. It leaves out recent ones, which a program may be using.
+func Caches(store *image.Store, now time.Time) iter.Seq2[string, int64] {
+	const staleAfter = 10 * time.Minute
+	return func(yield func(string, int64) bool) {
+		for _, pattern := range []string{"partial/*", "../backup-list-cache/*/*/*/*"} {
+			paths, _ := filepath.Glob(filepath.Join(store.Dir(), pattern)) // the patterns are good
+			for _, path := range paths {
+				info, err := os.Lstat(path)
+				isStale := err == nil && info.Mode().IsRegular() && now.Sub(info.ModTime()) > staleAfter
+				if isStale && !yield(path, info.Size()) {
+					return
+				}
+			}
+		}
+	}
 }

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -33,25 +32,37 @@ func add(t *testing.T, store *image.Store, name string, pulled bool) {
 	must(t, map[bool]func(image.Reference, image.Digest, image.Digest, image.Digest) error{true: session.TagPulled, false: session.Tag}[pulled](ref, config, config, config))
 }
 
-func TestOnlyImagesThatCanReturnAreRemoved(t *testing.T) {
+func TestEvictSparesWhatHasComeIntoUse(t *testing.T) {
 	store, err := image.Open(t.TempDir())
 	must(t, err)
-	for _, name := range []string{"old:1", "old:2", "job:1", "kept:1", "loaded:1"} {
-		add(t, store, name, name != "loaded:1")
+	var refs []string
+	for _, name := range []string{"evicted-old:1", "evicted-kept:1"} {
+		add(t, store, name, true)
+		refs = append(refs, "docker.io/library/"+name)
 	}
-	must(t, Hold(t.Context(), store, map[string]string{HolderPrefix + "a": "kept:1"}))
-	units, later := [][]byte{[]byte("ExecStart=nsrun run job:1")}, time.Now().Add(time.Hour)
-	removes := func(why string, excess int64, now time.Time, want ...string) {
+	must(t, Hold(t.Context(), store, map[string]string{HolderPrefix + "a": "evicted-kept:1"}))
+	removes := func(why string, usedUntil time.Time, want ...string) {
 		t.Helper()
-		removed, err := free(t.Context(), store, excess, units, now)
+		removed, err := Evict(t.Context(), store, refs, usedUntil)
 		must(t, err)
-		if got := strings.Fields(strings.ReplaceAll(strings.Join(removed.Untagged, " "), "docker.io/library/", "")); !slices.Equal(got, want) {
-			t.Errorf("%s: it has removed %v, want %v", why, got, want)
+		if !slices.Equal(removed.Untagged, want) {
+			t.Errorf("%s: it has removed %v, want %v", why, removed.Untagged, want)
 		}
 	}
-	removes("all were just pulled", 1000, time.Now())
-	removes("one is enough", 50, later, "old:1")
-	removes("the disk stays full", 1000, later, "old:2")
+	removes("both were used since", time.Now().Add(-time.Hour))
+	removes("one is held", time.Now().Add(time.Hour), refs[0])
 	must(t, Hold(t.Context(), store, nil))
-	removes("the cluster has let go", 1000, later, "kept:1")
+	removes("the cluster has let go", time.Now().Add(time.Hour), refs[1])
+}
+
+func TestAUnitFileNamesAnImage(t *testing.T) {
+	img := &image.Image{Ref: "docker.io/library/job:1", Digest: image.DigestOf(nil)}
+	for text, want := range map[string]bool{
+		"run job:1": true, "run job:1 job:15": true, "run job:15 job:1\n": true, "run job@" + string(img.Digest): true,
+		"run job:15": false, "run job:1.2": false,
+	} {
+		if got := IsNamed(img, [][]byte{[]byte(text)}); got != want {
+			t.Errorf("%q: %v", text, got)
+		}
+	}
 }

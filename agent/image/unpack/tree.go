@@ -13,6 +13,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/agent/diskroom"
 )
 
 const (
@@ -33,6 +35,8 @@ const earlyBytesMin = 1 << 20
 
 // tree writes a layer below one directory handle.
 type tree struct {
+	room *diskroom.Meter
+
 	root    int // the layer's directory
 	guard   *guard
 	framer  *framer
@@ -79,7 +83,7 @@ func (t *tree) count() error {
 	if t.report.Entries++; t.report.Entries > t.guard.limits.EntriesMax {
 		return fmt.Errorf("%w: more than %d entries", ErrBomb, t.guard.limits.EntriesMax)
 	}
-	return nil
+	return t.room.Create()
 }
 
 // add makes one entry of the archive.
@@ -279,6 +283,9 @@ func (t *tree) copy(fd int, body io.Reader) (uint32, error) {
 	for {
 		n, err := body.Read(t.buf)
 		data := t.buf[:n]
+		if full := t.room.Write(int64(n)); full != nil {
+			return 0, full
+		}
 		sum = crc32.Update(sum, castagnoli(), data)
 		t.report.Bytes += int64(n)
 		if bytesOver := t.report.Bytes - t.guard.out; bytesOver > 0 {

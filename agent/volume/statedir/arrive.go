@@ -33,13 +33,16 @@ func (d Dirs) IsPrivate(dir string) bool { return strings.HasPrefix(dir, d.priva
 // reserveMaxBytes is the most that a new directory leaves free on its disk, as a volume does.
 const reserveMaxBytes = 256 << 20
 
+// Parent is the directory in which [Dirs.Install] makes a mount's directory.
+func (d Dirs) Parent(m Mount) string { return filepath.Dir(d.point(m)) }
+
 // Install has fill make a directory of about this size, and then puts it in its place in one step. It
 // returns the new names of the earlier data that was in the way.
 func (d Dirs) Install(m Mount, bytes int64, fill func(dir string) error) (kept []string, err error) {
 	if err := d.makeParent(m); err != nil {
 		return nil, err
 	}
-	parent := filepath.Dir(d.point(m))
+	parent := d.Parent(m)
 	staging := filepath.Join(parent, ".arriving."+m.Volume)
 	if err := os.RemoveAll(staging); err != nil {
 		return nil, err

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/clusterd/clusterd/agent/diskroom"
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/image/parcel"
 	"github.com/clusterd/clusterd/agent/image/program"
@@ -20,6 +21,7 @@ import (
 type Verbs struct {
 	Store  *image.Store
 	Policy *image.Policy
+	Room   diskroom.Client
 	Admit  func(context.Context, *image.Image) error
 	Stdin  io.Reader
 	Stdout io.Writer
@@ -27,11 +29,11 @@ type Verbs struct {
 
 // Run carries out one of these:
 //
-//	receive REF              store the pushed image of the parcel on standard input
+//	receive REF [SET…]       store the pushed image of the parcel on standard input; the sets are a deployer's
 //	send REF [DIFFID…]       write a parcel with these layers
 //	keep [HOLDER=REF…]       hold these images for the cluster, and no others
 //	remove REF…              remove those of these images that nothing needs
-//	make-room                remove unused images from a filling disk, and print their names
+//	evict TIME [REF…]        remove caches, and those of these images that were not used after TIME
 //	install-program REF      make the tree of a program whose image is here
 //	remove-programs ID…      remove these trees, and the images of older programs
 func (v Verbs) Run(ctx context.Context, args []string) error {
@@ -40,10 +42,8 @@ func (v Verbs) Run(ctx context.Context, args []string) error {
 		return v.keep(ctx, args[1:])
 	case verb == "remove":
 		return room.Remove(ctx, v.Store, args[1:])
-	case verb == "make-room":
-		removed, err := room.Make(ctx, v.Store)
-		fmt.Fprintln(v.Stdout, strings.Join(removed.Untagged, "\n"))
-		return err
+	case verb == "evict" && len(args) > 1:
+		return v.evict(ctx, args[1], args[2:])
 	case verb == "remove-programs":
 		return program.Remove(ctx, v.Store, bundle.ProgramsDir, args[1:], time.Now())
 	case len(args) < 2 || !slices.Contains([]string{"receive", "send", "install-program"}, verb):
@@ -62,17 +62,36 @@ func (v Verbs) Run(ctx context.Context, args []string) error {
 	if err := errors.Join(v.Policy.Check(ref), v.Policy.CheckArchive()); err != nil {
 		return err
 	}
-	return parcel.Receiver{Store: v.Store, Pushed: true, Admit: v.Admit}.Receive(ctx, ref, v.Stdin)
+	v.Room.Image = ref.String()
+	v.Room.Sets = args[2:]
+	return parcel.Receiver{Store: v.Store, Room: v.Room, Pushed: true, Admit: v.Admit}.Receive(ctx, ref, v.Stdin)
+}
+
+// evict prints the names of the images that it has removed.
+func (v Verbs) evict(ctx context.Context, usedUntil string, refs []string) error {
+	until, err := time.Parse(time.RFC3339Nano, usedUntil)
+	if err != nil {
+		return err
+	}
+	removed, err := room.Evict(ctx, v.Store, refs, until)
+	fmt.Fprintln(v.Stdout, strings.Join(removed.Untagged, "\n"))
+	return err
 }
 
 func (v Verbs) send(ctx context.Context, ref image.Reference, wanted []string) error {
-	session, err := v.Store.Begin(ctx) // nothing is removed meanwhile
+	session, err := v.Store.BeginClaiming(ctx)
 	if err != nil {
 		return err
 	}
 	defer session.Close()
 	img, err := v.Store.Get(ref)
 	if err != nil {
+		return err
+	}
+	if err := session.Claim(append(img.Signable(), img.ConfigID)...); err != nil {
+		return err
+	}
+	if err := session.Claim(img.DiffIDs...); err != nil { // what was removed before this fails below
 		return err
 	}
 	d, err := parcel.Describe(v.Store, img, ref.Digest)

@@ -48,7 +48,9 @@ func Run(ctx context.Context, copied *registry.Copy, store registry.Records, lea
 			}
 			if now.After(searchAt) {
 				s.Users = images.Users(s.Snapshot, images.Records(s.View))
+				unmarked := PlanGivenUp(s.Snapshot)
 				searchAt = time.Now().Add(max(usersEvery, costShare*time.Since(now)))
+				commit(ctx, store, leads, unmarked, log)
 			}
 			began := time.Now()
 			changes := Plan(s)

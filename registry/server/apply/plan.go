@@ -254,6 +254,9 @@ func (c *changeSet) planChange(p *status.Snapshot, change api.Change, known trac
 			registry.MarkSettled(old, next)
 		}
 	}
+	if err := c.checkGivenUp(p, old, next, back != nil, &s); err != nil {
+		return s, err
+	}
 	next.Rollout = c.rollout(p, change, old, next, alike)
 	s.record, s.result = next, next
 	return s, c.checkSecrets(view, change, old, next)

@@ -31,6 +31,9 @@ func (h handlers) pullAhead(r *handler.Request, in api.ImagePull) (*api.Image, e
 	}
 	record := &registry.Image{Version: registry.RecordVersion, Name: ref.String(), Digest: ref.Digest, Set: in.Set,
 		Who: r.Caller.Author(), KeepMs: in.Keep.Milliseconds()}
+	if r.Caller.IsDeployer() {
+		record.DeployerSets = r.Caller.Sets
+	}
 	if pushed := p.Pushed(in.Set, in.Name); pushed != nil {
 		record.Digest, record.Architecture = pushed.Digest, pushed.Architecture
 	}
@@ -115,6 +118,8 @@ func (h handlers) remove(r *handler.Request, in api.ImageRemoval) (*api.Images, 
 			case record.Set != set && r.Caller.Sees(record.Set):
 				otherSet = record.Set
 			case record.Set != set:
+			case used && images.IsOldTarget(p, record):
+				return nil, nil, api.Conflict("only old versions have %.19s; it is removed by itself once none has, or when a machine needs its room", record.Digest)
 			case used && len(names) > 0 && r.Caller.Sees(registry.Lookup[registry.Unit](p.View, registry.UnitKey(names[0])).GetSet()):
 				return nil, nil, api.Conflict("%s has %.19s, in its present or a kept version; destroy that unit first", names[0], record.Digest)
 			case used:

@@ -43,8 +43,8 @@ func LocalRoutes(store Store) []handler.Route {
 			found, err := store.Volumes(r.Context(), in)
 			return &found, err
 		}),
-		handler.Stream(calls.LocalReceiveImageCall, func(r *handler.Request, in api.ImageName) error {
-			return r.ReceiveArchive(func(ctx context.Context, parcel io.Reader) error { return store.Receive(ctx, in.Image, parcel) })
+		handler.Stream(calls.LocalReceiveImageCall, func(r *handler.Request, in calls.ImageDelivery) error {
+			return r.ReceiveArchive(func(ctx context.Context, parcel io.Reader) error { return store.Receive(ctx, in, parcel) })
 		}),
 	}
 	for i := range routes {

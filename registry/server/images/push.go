@@ -71,6 +71,9 @@ func readPush(caller handler.Caller, in api.ImagePush) (*registry.Image, run.Ima
 	set, err := setOf(caller, in.Set)
 	record := &registry.Image{Version: registry.RecordVersion, Name: ref.String(), Digest: in.Digest, Set: set, Copies: uint32(in.Copies),
 		Architecture: in.Architecture, Build: in.Build, Who: caller.Author(), KeepMs: in.Keep.Milliseconds()}
+	if caller.IsDeployer() {
+		record.DeployerSets = caller.Sets
+	}
 	ref.Digest = in.Digest
 	return record, ref, err
 }
@@ -166,7 +169,8 @@ func (h handlers) push(r *handler.Request, in api.ImagePush) error {
 			}
 		}()
 		upload := &quota.Upload{From: parcel, Room: roomFor(p, r.Caller, record)}
-		if err := api.SendArchive(sending, client, calls.LocalReceiveImageCall, api.ImageName{Image: ref.String()}, upload); err != nil {
+		delivery := calls.ImageDelivery{Image: ref.String(), Sets: record.DeployerSets}
+		if err := api.SendArchive(sending, client, calls.LocalReceiveImageCall, delivery, upload); err != nil {
 			if refused := upload.Room.Check(upload.Sent.Load()); refused != nil {
 				return refused
 			}

@@ -24,7 +24,7 @@ type Store interface {
 	Lacking(layers []string) ([]string, error)
 	Volumes(ctx context.Context, in calls.LocalImageQuery) (api.ImageVolumes, error)
 	TryLogin(ctx context.Context, host, login string) error
-	Receive(ctx context.Context, image string, parcel io.Reader) error
+	Receive(ctx context.Context, in calls.ImageDelivery, parcel io.Reader) error
 }
 
 type handlers struct {
@@ -54,6 +54,8 @@ func Routes(e, seen *handler.Env, w *handler.Writer, remote *handler.Remote, aut
 		handler.Action(api.RecordTagCall, h.recordTag),
 		handler.JSON(calls.ImageSourcesCall, h.sources),
 		handler.Action(calls.ImageNeedCall, h.checkNeed),
+		handler.JSON(calls.RankImagesCall, h.rank),
+		handler.Action(calls.GiveUpImagesCall, h.giveUp),
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/registry/images"
 	"github.com/clusterd/clusterd/registry/sets"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
@@ -40,6 +41,10 @@ func restored(p *status.Snapshot, set string, release *registry.Release) ([]api.
 		has, follows := sets.StateOf(registry.Lookup[registry.Unit](p.View, registry.UnitKey(name))), u.Want.Set != set
 		if follows && (has == nil || has.Set != u.Want.Set) {
 			continue
+		}
+		if gone := images.FindGivenUp(p, name, set, u.Want.Version); gone != "" {
+			return nil, nil, api.Conflict("set %s: release %d has the image %s, which was given up for lack of room; "+
+				"push it again, or go back to a later release; see clusterctl history --set %[1]s", set, earlier.Number, gone)
 		}
 		states[name] = u.Want
 		units = append(units, api.ReleaseUnit{Name: name, File: unit.Hash(u.Want.Version.File), Start: u.Want.Target == registry.Target_LAUNCHED, Follows: follows})

@@ -289,6 +289,9 @@ func OfMachine(m api.Machine) (Problem, bool) {
 		t.Kind = "unwilling"
 	case m.DiskPercent != 0:
 		t.What, t.Next = FaultNote(m), "free disk space there; "+phrase.FreeImages
+		if m.DiskUsers != "" {
+			t.What += "; its largest users: " + m.DiskUsers
+		}
 		if t.Kind = "disk"; m.DiskPercent >= diskNearlyFull {
 			t.Kind = "disk nearly full"
 		}
@@ -366,6 +369,8 @@ func FaultNote(m api.Machine) string {
 	switch {
 	case m.MemberFault != "":
 		return "etcd: " + m.MemberFault
+	case m.DiskPercent != 0 && m.DiskInodes:
+		return fmt.Sprintf("disk %d%% full (inodes)", m.DiskPercent)
 	case m.DiskPercent != 0:
 		return fmt.Sprintf("disk %d%% full", m.DiskPercent)
 	}

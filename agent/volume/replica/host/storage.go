@@ -5,6 +5,7 @@ import (
 	"io"
 
 	"github.com/clusterd/clusterd/agent/atomicfile"
+	"github.com/clusterd/clusterd/agent/diskroom"
 	"github.com/clusterd/clusterd/agent/volume/replica/pool"
 )
 
@@ -48,12 +49,14 @@ type Probe interface {
 }
 
 // Btrfs is the real [Storage].
-type Btrfs struct{}
+type Btrfs struct {
+	Disks diskroom.Client // gives the pool room on the machine's disk
+}
 
 func (Btrfs) NewProbe(dir string) Probe { return pool.NewProbe(dir) }
 
-func (Btrfs) Open(dir, disk string) (Pool, error) {
-	p, err := pool.Open(dir, disk)
+func (b Btrfs) Open(dir, disk string) (Pool, error) {
+	p, err := pool.OpenTaking(dir, disk, b.Disks)
 	if err != nil {
 		return nil, err
 	}

@@ -26,6 +26,8 @@ type Disk struct {
 	Counting atomic.Bool
 	// Demand is the free room that the keeper has last asked for.
 	Demand atomic.Pointer[space.Demand]
+	// ImageBytes is the room that the machine merely keeps, and that the pool can take.
+	ImageBytes atomic.Int64
 
 	mu          sync.Mutex
 	durable     *node

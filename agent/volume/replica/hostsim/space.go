@@ -34,6 +34,13 @@ func (s storage) Room() (bytes int64, err error) {
 	return s.freeBytes(), nil
 }
 
+// Take adds the room of all the machine's images to the pool.
+func (s storage) Take(context.Context, int64, bool) {
+	s.Disk.mu.Lock()
+	defer s.Disk.mu.Unlock()
+	s.sizeBytes += s.ImageBytes.Swap(0)
+}
+
 // Keep only notes the demand: a simulated pool has a disk of its own.
 func (s storage) Keep(d space.Demand) { s.Demand.Store(&d) }
 

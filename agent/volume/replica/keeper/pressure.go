@@ -121,8 +121,17 @@ func (k *keeper) relieve(ctx context.Context, p host.Pool, state *pressure, room
 		usages[i], failed = datasets[name].measure(ctx)
 		frees[i], err = usages[i].frees, errors.Join(err, failed)
 	}
+	isAny := func(n int) bool { return n > 0 }
+	p.Take(ctx, space.LowBytes-roomBytes, slices.ContainsFunc(space.Thin(frees, space.LowBytes-roomBytes), isAny))
+	if taken, failed := p.Room(); failed == nil && taken > roomBytes { // images give way before snapshots
+		roomBytes = taken
+	}
+	if roomBytes >= space.LowBytes {
+		state.short = false
+		return err
+	}
 	counts := space.Thin(frees, space.LowBytes-roomBytes)
-	thins := slices.ContainsFunc(counts, func(n int) bool { return n > 0 })
+	thins := slices.ContainsFunc(counts, isAny)
 	state.nameLargest(names, usages, thins)
 	for i, name := range names {
 		if thins {

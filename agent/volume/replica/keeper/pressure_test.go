@@ -72,6 +72,20 @@ func TestTheLargestUsersSnapshotsGoFirst(t *testing.T) {
 	})
 }
 
+func TestImagesGiveWayBeforeSnapshots(t *testing.T) {
+	withRig(t, func(r *rig) {
+		r.replicate("one")
+		buried := r.a.bury("data", 900)
+		r.pass(10 * time.Second)
+		r.a.ImageBytes.Store(1 << 30)
+		r.a.Resize(1000 << 20)
+		r.pass(time.Minute)
+		if !r.a.holdsSnapshot("data", buried) || r.a.report("data").Pressure != "" {
+			t.Errorf("the pool is short of room: %q", r.a.report("data").Pressure)
+		}
+	})
+}
+
 func TestAStandbyDoesNotFetchWhatItHasThinned(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.replicate("one")

@@ -18,6 +18,7 @@ import (
 
 	"github.com/coreos/go-systemd/v22/activation"
 
+	"github.com/clusterd/clusterd/agent/diskroom"
 	"github.com/clusterd/clusterd/agent/fence"
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/agent/runtime"
@@ -80,6 +81,7 @@ func Run(ctx context.Context, log io.Writer) error {
 	if err != nil {
 		return err
 	}
+	h.Storage = host.Btrfs{Disks: diskroom.Client{Socket: diskroom.Socket}}
 	k := newKeeper(h, slog.New(slog.NewTextHandler(log, nil)))
 	k.control, err = api.Dial("unix://"+replica.RelaySocket, nil)
 	if err != nil {

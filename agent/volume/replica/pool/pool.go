@@ -1,6 +1,7 @@
 package pool
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -13,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/atomicfile"
+	"github.com/clusterd/clusterd/agent/diskroom"
 	"github.com/clusterd/clusterd/registry/volume/space"
 )
 
@@ -32,6 +34,8 @@ type Pool struct {
 	Dir  string
 	disk string // Pool= when it was opened
 
+	disks diskroom.Client // gets room on the machine's disk
+
 	device     string // the loop device; empty: the pool is not in a file
 	sharesDisk bool   // it is a directory of the machine's own disk
 
@@ -40,6 +44,7 @@ type Pool struct {
 	isFilled      bool      // see finishGrowth
 	promisedBytes int64     // see promised
 	promisedAt    time.Time // of the last reservation
+	takenAt       time.Time // see takeFor
 	endShrink     func()    // interrupts Shrink, and waits for its work; nil: there is none
 
 	quotas sync.Mutex // held while they change
@@ -49,8 +54,11 @@ func (p *Pool) image() string { return p.Dir + ".img" }
 
 // Open mounts the pool at dir, and makes it if there is none. disk is a block device or a directory
 // on btrfs; empty: the pool is in dir itself, or in a file beside it.
-func Open(dir, disk string) (*Pool, error) {
-	p := &Pool{Dir: dir, disk: disk}
+func Open(dir, disk string) (*Pool, error) { return OpenTaking(dir, disk, diskroom.Client{}) }
+
+// OpenTaking is Open for a pool that takes the room which it lacks from what the machine merely keeps.
+func OpenTaking(dir, disk string, disks diskroom.Client) (*Pool, error) {
+	p := &Pool{Dir: dir, disk: disk, disks: disks}
 	err := p.open()
 	if err == nil {
 		err = p.locate()
@@ -100,6 +108,10 @@ func (p *Pool) format() error {
 	defer f.Close()
 	defer os.Remove(f.Name()) // the next attempt reuses what stays
 	spare, err := p.spareBytes()
+	if err == nil && spare < minBytes {
+		p.take(context.Background(), 2*minBytes-spare, false) // a pool of minBytes would be full at once
+		spare, err = p.spareBytes()
+	}
 	if err != nil {
 		return err
 	} else if spare < minBytes {

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/atomicfile"
+	"github.com/clusterd/clusterd/agent/diskroom"
 	"github.com/clusterd/clusterd/registry/volume/space"
 )
 
@@ -26,9 +27,6 @@ const (
 
 // ErrFull says that a pool lacks room, and is otherwise in order.
 var ErrFull = errors.New("is full")
-
-// diskReserveBytes stay free on the machine's own disk, for the registry, images and logs.
-func diskReserveBytes(sizeBytes int64) int64 { return min(max(sizeBytes/20, 512<<20), 2<<30) }
 
 // room is in bytes.
 type room struct {
@@ -47,12 +45,12 @@ func statDisk(dir string) (sizeBytes, freeBytes int64, err error) {
 
 func (p *Pool) spareBytes() (int64, error) {
 	size, free, err := statDisk(filepath.Dir(p.Dir))
-	return free - diskReserveBytes(size), err
+	return free - diskroom.ReserveBytes(size), err
 }
 
 func (p *Pool) readRoom() (r room, err error) {
 	if r.size, r.free, err = statDisk(p.Dir); p.sharesDisk {
-		r.free -= diskReserveBytes(r.size)
+		r.free -= diskroom.ReserveBytes(r.size)
 	}
 	if err != nil || p.device == "" {
 		return r, err
@@ -80,6 +78,7 @@ func (p *Pool) Room() (int64, error) {
 // Reserve grows the pool until it has room for so many bytes, and some more. If it would be nearly
 // full with them, the error is [ErrFull], and nothing is allocated.
 func (p *Pool) Reserve(bytes int64) error {
+	p.takeFor(bytes)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	r, err := p.readDemand()

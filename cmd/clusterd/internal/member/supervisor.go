@@ -21,7 +21,6 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/config"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/identity"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/etcd"
 	"github.com/clusterd/clusterd/registry/membership"
 	"github.com/clusterd/clusterd/registry/pki"
@@ -40,7 +39,7 @@ type Supervisor struct {
 
 	mu          sync.Mutex
 	fault       membership.Fault
-	diskPercent uint32 // as last reported
+	diskWarning diskWarning
 }
 
 // EtcdConfig says how this machine's etcd member runs.
@@ -215,7 +214,10 @@ func (s *Supervisor) event(state string) []any {
 func (s *Supervisor) ReportCondition() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.Report(agent.Condition{MemberFault: s.fault.Reason, MemberLost: s.fault.Lost, DiskPercent: s.diskPercent, WasControl: etcd.WasPutAside(s.Etcd.Dir)})
+	s.Report(agent.Condition{
+		MemberFault: s.fault.Reason, MemberLost: s.fault.Lost, WasControl: etcd.WasPutAside(s.Etcd.Dir),
+		DiskPercent: s.diskWarning.percent, DiskInodes: s.diskWarning.inodes, DiskUsers: s.diskWarning.users,
+	})
 }
 
 const (
@@ -238,27 +240,6 @@ func (s *Supervisor) disk() (machine.Disk, error) {
 		return disk, nil
 	}
 	return machine.DiskOf(s.DataDir)
-}
-
-// diskEach is how often this machine's disk is looked at.
-const diskEach = 5 * time.Second
-
-// WatchDisk tells the cluster when this machine's disk fills up.
-func (s *Supervisor) WatchDisk(ctx context.Context) {
-	for reported := uint32(0); ; {
-		if disk, err := s.disk(); err == nil && disk.Warning(reported) != reported {
-			if reported = disk.Warning(reported); reported != 0 {
-				s.Log.Warn("the disk is almost full; free some space", "directory", s.DataDir, "percent", reported)
-			}
-			s.mu.Lock()
-			s.diskPercent = reported
-			s.mu.Unlock()
-			s.ReportCondition()
-		}
-		if !backoff.Sleep(ctx, diskEach) {
-			return
-		}
-	}
 }
 
 // The etcd member runs in clusterd's process, and ends it when it can't go on. Its last

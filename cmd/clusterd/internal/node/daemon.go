@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent"
+	"github.com/clusterd/clusterd/agent/diskroom"
 	"github.com/clusterd/clusterd/agent/fence"
 	"github.com/clusterd/clusterd/agent/gossip"
 	"github.com/clusterd/clusterd/agent/healthcheck/watch"
@@ -483,6 +484,7 @@ func Volumes() (volume.Outside, error) {
 	self, err := os.Executable()
 	volumes := volume.New(dir.Dir)
 	volumes.StateDirs = statedir.System()
+	volumes.Disks = diskroom.Client{Socket: diskroom.Socket}
 	return volume.Outside{Store: volumes, Program: []string{self, "volume"}}, err
 }
 

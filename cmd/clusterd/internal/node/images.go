@@ -18,6 +18,13 @@ func (d *daemon) newExchange(machines handler.Peers) (*peers.Exchange, error) {
 		Sources: func(ctx context.Context, in api.ImageName) (api.ImageSources, error) {
 			return identity.CallControl(ctx, d.certificates, callOf(calls.ImageSourcesCall), in)
 		},
+		Rank: func(ctx context.Context, in calls.RoomQuery) (calls.ImageRanking, error) {
+			return identity.CallControl(ctx, d.certificates, callOf(calls.RankImagesCall), in)
+		},
+		GiveUp: func(ctx context.Context, in calls.RoomQuery) error {
+			_, err := identity.CallControl(ctx, d.certificates, callOf(calls.GiveUpImagesCall), in)
+			return err
+		},
 		CheckNeed: func(ctx context.Context, in api.ImageNeed) error {
 			_, err := identity.CallControl(ctx, d.certificates, callOf(calls.ImageNeedCall), in)
 			return err

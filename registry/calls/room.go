@@ -1,0 +1,44 @@
+package calls
+
+import "github.com/clusterd/clusterd/registry/api"
+
+// The calls by which a machine that lacks room learns which of its images may go.
+var (
+	RankImagesCall = api.Call[RoomQuery, ImageRanking]{Method: "POST", Path: "/images/rank",
+		Allow: api.ForMachines, Scope: api.ControlOnly,
+		Summary: "Which of the caller's images must stay, and in which order the cluster would give up others"}
+	GiveUpImagesCall = api.Call[RoomQuery, api.None]{Method: "POST", Path: "/images/give-up",
+		Allow: api.ForMachines, Scope: api.ControlOnly,
+		Summary: "Give up old images that the caller keeps for the cluster, because it lacks room"}
+)
+
+// LocalReceiveImageCall is the released call of that name, with a further field in its request.
+var LocalReceiveImageCall = api.Call[ImageDelivery, api.None]{Method: "POST", Path: "/local/images/receive",
+	Allow: api.ForControl, Scope: api.EachMachine, Upgrade: api.ExecProtocol,
+	Summary: "Store a pushed image on this machine; its parcel is sent as the session's input"}
+
+// ImageDelivery is a push that reaches a machine.
+type ImageDelivery struct {
+	Image string   `json:"image"`
+	Sets  []string `json:"sets,omitempty"` // of the deployer who pushes; none: it is an operator
+}
+
+// RoomQuery is about some images of the calling machine, which are named with their digests.
+type RoomQuery struct {
+	Images []string `json:"images"`
+	For    string   `json:"for,omitempty"`  // the image that needs the room, if it is one
+	Sets   []string `json:"sets,omitempty"` // as in ImageDelivery
+}
+
+// ImageRanking answers a RoomQuery. The cluster has no use for the images that it leaves out.
+type ImageRanking struct {
+	Stay   []string     `json:"stay,omitempty"`
+	Spares []SpareImage `json:"spares,omitempty"` // the first is to go first
+}
+
+// SpareImage is an image that a machine keeps for the cluster, and that the cluster would give up.
+type SpareImage struct {
+	Image    string   `json:"image"`
+	Records  []string `json:"records"`            // the IDs of the machine's orders for it
+	IsTarget bool     `json:"isTarget,omitempty"` // a rollback can reach it; otherwise it is unused
+}
