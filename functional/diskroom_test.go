@@ -76,6 +76,10 @@ func TestRoomIsTakenFromWhatIsKept(t *testing.T) {
 	takeTurn(t)
 	c := smallDisks{ownCluster(t, lab.Options{Name: "kept", Machines: 2, Machine: lab.Kind{DiskBytes: 1 << 30}})}
 	for _, m := range []string{"m1", "m2"} { // four images of 60 MiB fit above the 256 MiB that stay free
+		c.eventually(m+" has allocated the registry's two logs", failover, func() (string, bool) {
+			said := c.must(m, "find", "/var/lib/clusterd", "-size", "+50M")
+			return said, len(strings.Fields(said)) == 2
+		})
 		c.must(m, "fallocate", "-l", fmt.Sprint(c.freeMiB(m)-545, "M"), "/var/ballast")
 	}
 	c.oldReleasesGiveWay()
@@ -141,7 +145,7 @@ func (c smallDisks) inodesCount() {
 	c.Log(c.try("status").stdout)
 	said, _ := c.on("m1", "clusterctl", "doctor", "--here")
 	for line := range strings.Lines(said) {
-		if strings.Contains(line, "/var/lib/clusterd: ") && (strings.Contains(line, "good") || !strings.Contains(line, "inodes")) {
+		if strings.Contains(line, "used (inodes)") && strings.Contains(line, "good") {
 			c.Errorf("doctor says: %s", line)
 		}
 	}

@@ -100,7 +100,8 @@ func (d Disk) Reserve() Amount {
 // Last is the room below which the writes of running units are about to fail. It is less than what
 // a push must leave, so that no push leads to it.
 func (d Disk) Last() Amount {
-	const bytesMax, inodesMax = 128 << 20, 10_000
+	const bytesMax = 128 << 20
+	const inodesMax = 10_000
 	return Amount{min(d.Size.Bytes/8, bytesMax), min(d.Size.Inodes/200, inodesMax)}
 }
 

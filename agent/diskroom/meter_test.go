@@ -39,7 +39,8 @@ func TestAMeterTakesRoomAheadOfItsWriter(t *testing.T) {
 		{"no bytes are kept", Amount{280 * mib, 60000}, Amount{}, 15000, 1, "256 MiB must stay free"},
 		{"no inodes are kept", Amount{600 * mib, 900}, Amount{}, 15000, 1, "more files than the disk has inodes"},
 	} {
-		m, free := Client{}.MeterWithFloor(t.Context(), ""), row.free
+		m := Client{}.MeterWithFloor(t.Context(), "")
+		free := row.free
 		asked := onDisk(m, &free, row.kept)
 		var err error
 		for i := 0; i < row.files && err == nil; i++ {

@@ -225,13 +225,16 @@ type Inventory struct {
 
 // Inventory writes nothing.
 func (s *Store) Inventory() (found Inventory, err error) {
-	if found.Images, err = s.List(); err != nil {
+	found.Images, err = s.List()
+	if err != nil {
 		return found, err
 	}
-	if found.Holders, err = s.holdersByConfig(); err != nil {
+	found.Holders, err = s.holdersByConfig()
+	if err != nil {
 		return found, err
 	}
-	if found.Loose, err = s.layerKeys(); err != nil {
+	found.Loose, err = s.layerKeys()
+	if err != nil {
 		return found, err
 	}
 	for config := range found.Holders {

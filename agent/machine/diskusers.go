@@ -99,7 +99,8 @@ func (u *DiskUser) add(ctx context.Context, top string) error {
 // Largest names the users that have most of what is scarce on the disk, the largest first.
 func (d Disk) Largest(users []DiskUser) string {
 	const namedMax = 3
-	taken, whole := func(u DiskUser) uint64 { return u.Bytes }, d.UsedBytes
+	taken := func(u DiskUser) uint64 { return u.Bytes }
+	whole := d.UsedBytes
 	describe := phrase.Size
 	if d.LacksInodes() {
 		taken = func(u DiskUser) uint64 { return u.Inodes }

@@ -42,7 +42,8 @@ func TestTheLargestUsersAreNamedByWhatIsScarce(t *testing.T) {
 		t.Errorf("by bytes: %q, %v", got, err)
 	}
 	d.FreeBytes = 1 << 30
-	if got, want := d.Largest(users), "images (100 files), other files (18 files), volume db (2 files)"; got != want {
+	const want = "images (100 files), other files (18 files), volume db (2 files)"
+	if got := d.Largest(users); got != want {
 		t.Errorf("by inodes: %q, want %q", got, want)
 	}
 }

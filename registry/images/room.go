@@ -240,7 +240,7 @@ func (r *Record) awaitsUse(mentions []Mention, now time.Time) bool {
 }
 
 // setsOf returns the only sets whose images give way to an asker. That holds for a deployer's push,
-// and for each further copy of its image.
+// and for each further copy of its image, unless another set needs the same image.
 func (r *Room) setsOf(asker Asker) (own []string, isLimited bool) {
 	if len(asker.Sets) > 0 {
 		return asker.Sets, true
@@ -253,7 +253,8 @@ func (r *Room) setsOf(asker Asker) (own []string, isLimited bool) {
 			own = append(own, record.DeployerSets...)
 		}
 	}
-	return own, len(own) > 0
+	isOthers := func(m Mention) bool { return m.stays && !slices.Contains(own, m.Set) }
+	return own, len(own) > 0 && !slices.ContainsFunc(r.mentionsOf(asker.Image), isOthers)
 }
 
 func (v Verdict) belongsTo(own []string) bool {

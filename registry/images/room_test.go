@@ -77,7 +77,8 @@ func (s *shop) release(phases map[int]registry.ReleasePhase) {
 	for n := 5; n > 0; n-- {
 		v := &registry.UnitVersion{File: s.unit.File, Images: map[string]string{"app:1": refOf(n).Digest}}
 		units := &registry.ReleaseUnits{Names: []string{"job.service"}, Want: &registry.UnitState{Version: v}}
-		content := registry.Encode(&registry.ReleaseContent{Steps: []*registry.ReleaseStep{{Units: []*registry.ReleaseUnits{units}}}})
+		step := &registry.ReleaseStep{Units: []*registry.ReleaseUnits{units}}
+		content := registry.Encode(&registry.ReleaseContent{Steps: []*registry.ReleaseStep{step}})
 		if phase, isKept := phases[n]; isKept {
 			s.commit(nil, registry.Op{Key: registry.FileKey(unit.HashOf(content)), Value: content})
 			parts := []string{string(unit.HashOf(content))}
@@ -100,12 +101,15 @@ func (s *shop) spares(asker Asker) string {
 	numbers := slices.DeleteFunc([]int{7, 6, 5, 4, 3, 2, 1}, func(n int) bool {
 		return len(room.Judge(refOf(n), asker).Records) == 0
 	})
-	slices.SortFunc(numbers, func(a, b int) int { return room.Judge(refOf(a), asker).Compare(room.Judge(refOf(b), asker)) })
+	slices.SortFunc(numbers, func(a, b int) int {
+		return room.Judge(refOf(a), asker).Compare(room.Judge(refOf(b), asker))
+	})
 	return strings.Trim(fmt.Sprint(numbers), "[]")
 }
 
 func TestWhichImagesTheClusterGivesUp(t *testing.T) {
-	const good, failed = registry.ReleasePhase_RELEASE_GOOD, registry.ReleasePhase_RELEASE_ROLLED_BACK
+	const good = registry.ReleasePhase_RELEASE_GOOD
+	const failed = registry.ReleasePhase_RELEASE_ROLLED_BACK
 	for _, row := range []struct {
 		name  string
 		given func(*shop)
@@ -118,7 +122,8 @@ func TestWhichImagesTheClusterGivesUp(t *testing.T) {
 			s.release(map[int]registry.ReleasePhase{5: good, 4: failed, 3: failed, 2: good, 1: good})
 		}, Asker{}, "1 3"},
 		{"a version that a machine still has stays", func(s *shop) {
-			s.put(registry.AssignmentsOf("m2")+"web.service", &registry.Assignment{File: s.unit.File, Images: s.unit.History[4].Images})
+			old := &registry.Assignment{File: s.unit.File, Images: s.unit.History[4].Images}
+			s.put(registry.AssignmentsOf("m2")+"web.service", old)
 		}, Asker{}, "2 3"},
 		{"a standby's image stays", func(s *shop) {
 			s.put(registry.StandbyImagesOf("m1")+"standby-1", &registry.ImageOrder{Image: refOf(2).String()})
@@ -133,6 +138,7 @@ func TestWhichImagesTheClusterGivesUp(t *testing.T) {
 		{"a deployer displaces its own", func(*shop) {}, Asker{Sets: []string{"blog", "shop"}}, "1 2 3"},
 		{"and no other's", func(*shop) {}, Asker{Sets: []string{"blog"}}, ""},
 		{"nor does a copy of its image", func(s *shop) { s.push(6, 100*hourMs-1, []string{"blog"}) }, Asker{Image: refOf(6)}, ""},
+		{"unless another set needs that, too", func(s *shop) { s.push(5, 5, []string{"blog"}) }, Asker{Image: refOf(5)}, "1 2 3"},
 		{"a copy of an old image displaces only older ones", func(*shop) {}, Asker{Image: refOf(2)}, "1"},
 	} {
 		s := newShop(t)

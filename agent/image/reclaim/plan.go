@@ -94,14 +94,23 @@ func choose(s stock, disk diskroom.Disk, need diskroom.Need) choice {
 	if len(unused.images) > 0 || unused.frees != (diskroom.Amount{}) {
 		return unused
 	}
-	// A way back is not given up for a reserve that it could not restore.
-	if reach.Bytes < wanted.Bytes && !need.SavesData {
-		wanted.Bytes = need.Least.Bytes
-	}
-	if reach.Inodes < wanted.Inodes && !need.SavesData {
-		wanted.Inodes = need.Least.Inodes
+	if !need.SavesData {
+		wanted.Bytes = goal(reach.Bytes, wanted.Bytes, disk.Last().Bytes, need.Least.Bytes)
+		wanted.Inodes = goal(reach.Inodes, wanted.Inodes, disk.Last().Inodes, need.Least.Inodes)
 	}
 	return s.first(wanted.Minus(available))
+}
+
+// goal returns the free room for which rollback targets go: none is given up for a reserve that all of
+// them could not restore. last is the smaller reserve of the running units.
+func goal(reach, wanted, last, least int64) int64 {
+	switch {
+	case reach >= wanted:
+		return wanted
+	case reach >= last:
+		return max(last, least)
+	}
+	return least
 }
 
 // first returns the first candidates that free an amount, or else all. It passes over a rollback
@@ -141,7 +150,8 @@ func (s stock) first(lack diskroom.Amount) choice {
 // roomyAmount returns what should be free on a filling disk, or zero while it has room. Images are
 // removed from 78 % of its bytes or inodes, until 72 %. The cluster reports a disk at 80 %.
 func roomyAmount(disk diskroom.Disk) (free diskroom.Amount) {
-	const fullPercent, roomyPercent = 78, 72
+	const fullPercent = 78
+	const roomyPercent = 72
 	available := disk.Available()
 	if available.Bytes <= disk.Size.Bytes/100*(100-fullPercent) {
 		free.Bytes = disk.Size.Bytes/100*(100-roomyPercent) - disk.LentBytes

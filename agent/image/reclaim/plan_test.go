@@ -65,6 +65,14 @@ func TestWhatGivesWay(t *testing.T) {
 	}
 }
 
+func TestALargeVolumeLeavesRunningUnitsTheirRoom(t *testing.T) {
+	disk := diskroom.Disk{Size: diskroom.Amount{Bytes: 1000}, Free: diskroom.Amount{Bytes: 50}}
+	need := diskroom.Need{Least: diskroom.Amount{Bytes: 10}, Wanted: diskroom.Amount{Bytes: 900}}
+	if chosen := choose(stockOf("v1:a v2:b"), disk, need); len(chosen.images) != 1 {
+		t.Errorf("it has chosen %v", chosen.images)
+	}
+}
+
 func TestADiskFillsByTheScarcerOfBytesAndInodes(t *testing.T) {
 	type amount = diskroom.Amount
 	for _, row := range []struct {

@@ -18,8 +18,10 @@ import (
 
 const (
 	// justPulled is how long a need waits for an image that has just come: its container, or the
-	// cluster's record of it, may be about to appear. justUsed is the same for Tend, which is in no hurry.
-	justPulled, justUsed = 5 * time.Second, 10 * time.Minute
+	// cluster's record of it, may be about to appear.
+	justPulled = 5 * time.Second
+	// justUsed is the same for Tend, which is in no hurry.
+	justUsed = 10 * time.Minute
 	// expireAfter is how long a pulled image stays unused, unless policy.conf has MaxAge=.
 	expireAfter = 14 * 24 * time.Hour
 	expireEvery = time.Hour

@@ -29,7 +29,8 @@ func (r *Reclaimer) survey(ctx context.Context, need diskroom.Need) (s stock, un
 	for _, bytes := range room.Caches(r.Store, time.Now()) {
 		s.caches = s.caches.Plus(diskroom.Amount{Bytes: bytes, Inodes: 1})
 	}
-	units, inUse := r.unitFiles(), map[string]bool{}
+	units := r.unitFiles()
+	inUse := map[string]bool{}
 	query := calls.RoomQuery{For: need.Image, Sets: need.Sets}
 	for _, img := range found.Images {
 		c := candidate{ref: img.Ref, name: nameOf(img), layers: img.DiffIDs, used: img.Pulled}
@@ -59,7 +60,8 @@ func (r *Reclaimer) survey(ctx context.Context, need diskroom.Need) (s stock, un
 // ranked orders a stock of all images, and leaves out those that stay. Until then, the records of a
 // candidate are those for which it is held.
 func (s stock) ranked(ranking calls.ImageRanking, inUse map[string]bool) stock {
-	spares, place := map[string]calls.SpareImage{}, map[string]int{}
+	spares := map[string]calls.SpareImage{}
+	place := map[string]int{}
 	for i, spare := range ranking.Spares {
 		spares[spare.Image] = spare
 		place[spare.Image] = i + 1

@@ -42,7 +42,8 @@ func (h handlers) rank(r *handler.Request, in calls.RoomQuery) (*calls.ImageRank
 		return nil, err
 	}
 	canGiveUp := feature.Require(p.View, feature.GivingUp) == nil
-	room, ranking := images.RoomOf(p, callerOf(r)), &calls.ImageRanking{}
+	room := images.RoomOf(p, callerOf(r))
+	ranking := &calls.ImageRanking{}
 	verdicts := map[string]images.Verdict{}
 	for i, name := range in.Images {
 		switch v := room.Judge(refs[i], asker); {
@@ -117,7 +118,8 @@ func (h handlers) logGivenUp(machine string, v images.Verdict) {
 	slices.SortStableFunc(newestFirst, func(a, b images.Mention) int { return cmp.Compare(b.Release, a.Release) })
 	told := map[[2]string]bool{}
 	for _, m := range newestFirst {
-		about, target := [2]string{"set", m.Set}, fmt.Sprintf("release %d of %s", m.Release, m.Set)
+		about := [2]string{"set", m.Set}
+		target := fmt.Sprintf("release %d of %s", m.Release, m.Set)
 		if m.Set == "" {
 			about = [2]string{"unit", string(m.Unit)}
 		}

@@ -14,7 +14,8 @@ const (
 	// diskEach is how often this machine's disk is looked at.
 	diskEach = 5 * time.Second
 	// usersEach is how often the users of a disk that stays full are measured, and usersMax for how long.
-	usersEach, usersMax = time.Hour, 2 * time.Minute
+	usersEach = time.Hour
+	usersMax  = 2 * time.Minute
 )
 
 // diskWarning is what the cluster is told of this machine's disk.
@@ -35,8 +36,9 @@ func (s *Supervisor) WatchDisk(ctx context.Context) {
 		disk, err := s.fullestDisk()
 		next := diskWarning{percent: disk.Warning(told.percent)}
 		next.inodes = next.percent != 0 && disk.LacksInodes()
-		isNews := err == nil && next.percent != told.percent
-		if isNews || err == nil && next.percent != 0 && time.Since(measuredAt) >= usersEach {
+		isNews := next.percent != told.percent
+		isStale := next.percent != 0 && time.Since(measuredAt) >= usersEach
+		if err == nil && (isNews || isStale) {
 			stopMeasuring()
 			measuring.Wait()
 			told = next
