@@ -25,6 +25,8 @@ type stock struct {
 	candidates []candidate // the first is to go first; rollback targets are last
 	// layers has the sizes of those that nothing but candidates uses, or nothing at all.
 	layers map[image.Digest]diskroom.Amount
+	// leaving are the holders of images that the cluster no longer wants here, as after image rm.
+	leaving []string
 }
 
 // without returns the stock in which some candidates must stay.

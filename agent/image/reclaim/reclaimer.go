@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"path/filepath"
 	"slices"
 	"sync"
 	"time"
@@ -83,7 +84,9 @@ func (r *Reclaimer) takeImages(ctx context.Context, need diskroom.Need) (answer 
 	}
 	tried := map[string]bool{} // an image that is still here afterwards has come into use
 	isSwept := false
+	hasWaited := false
 	for range roundsMax {
+		r.awaitRemovals(ctx)
 		disk, err := r.measure(need.Dir)
 		isMet := !need.DryRun && disk.Free.Covers(need.Wanted.Max(need.Least))
 		if err != nil || isMet || !disk.Is(images) {
@@ -95,6 +98,11 @@ func (r *Reclaimer) takeImages(ctx context.Context, need diskroom.Need) (answer 
 		}
 		if unranked != nil {
 			answer.Problem = "old releases can't give way: " + unranked.Error()
+		}
+		if len(s.leaving) > 0 && !hasWaited { // their room is about to come back
+			r.awaitRelease(ctx, s.leaving)
+			hasWaited = true
+			continue
 		}
 		if need.DryRun {
 			answer.Kept = s.total()
@@ -184,6 +192,18 @@ func (r *Reclaimer) awaitRelease(ctx context.Context, holders []string) {
 	for backoff.Sleep(ctx, lookEvery) {
 		left, err := r.Store.Holders()
 		if err != nil || !slices.ContainsFunc(left, func(holder string) bool { return slices.Contains(holders, holder) }) {
+			return
+		}
+	}
+}
+
+// awaitRemovals waits while another process deletes layers: their room is neither kept nor free yet.
+func (r *Reclaimer) awaitRemovals(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, releaseWait)
+	defer cancel()
+	for {
+		gone, _ := filepath.Glob(filepath.Join(r.Store.Dir(), "tmp", "gone-*")) // the pattern is good
+		if len(gone) == 0 || !backoff.Sleep(ctx, lookEvery) {
 			return
 		}
 	}

@@ -148,7 +148,7 @@ func TestRoomIsTakenInOrder(t *testing.T) {
 	r.add("loaded:1", 20*day, "")
 	r.add("unused:1", time.Hour, "")
 	r.add("unused:2", 2*time.Hour, "")
-	r.stay = []string{"app:3"}
+	r.stay = []string{"app:3", "standby:1"}
 	r.targets = []string{"app:1", "app:2"}
 	const staying = "app:3 app:4 job:1 loaded:1 standby:1"
 
@@ -168,6 +168,20 @@ func TestRoomIsTakenInOrder(t *testing.T) {
 	r.otherBytes = 82 * imageBytes
 	r.Tend(r.Context())
 	r.has("for running units", staying)
+}
+
+func TestANeedWaitsForAnImageThatWasJustRemoved(t *testing.T) {
+	r := newRig(t)
+	r.add("removed:1", day, "cluster-removed-1")
+	keeper := time.AfterFunc(300*time.Millisecond, func() {
+		_ = room.Hold(t.Context(), r.Store, nil) // a failure shows below
+		_ = room.Remove(t.Context(), r.Store, []string{"docker.io/library/rig-removed:1"})
+	})
+	defer keeper.Stop()
+	if r.take(1).OutOfReach {
+		t.Error("its room is out of reach")
+	}
+	r.has("afterwards", "")
 }
 
 func TestWithoutTheClusterTheReleaseBeforeIsGuessed(t *testing.T) {

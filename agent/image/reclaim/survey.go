@@ -54,7 +54,30 @@ func (r *Reclaimer) survey(ctx context.Context, need diskroom.Need) (s stock, un
 			ranking = guessRanking(s.candidates, inUse)
 		}
 	}
-	return s.ranked(ranking, inUse), unranked, nil
+	leaving := leavingHolders(s.candidates, ranking, inUse)
+	s = s.ranked(ranking, inUse)
+	if unranked == nil {
+		s.leaving = leaving
+	}
+	return s, unranked, nil
+}
+
+// leavingHolders returns the cluster's holders for which none of their images gives a reason.
+func leavingHolders(all []candidate, ranking calls.ImageRanking, inUse map[string]bool) (holders []string) {
+	hasReason := map[string]bool{}
+	for _, c := range all {
+		isSpare := slices.ContainsFunc(ranking.Spares, func(s calls.SpareImage) bool { return s.Image == c.name })
+		isWanted := isSpare || inUse[c.ref] || slices.Contains(ranking.Stay, c.name)
+		for _, id := range c.records {
+			hasReason[id] = hasReason[id] || isWanted
+		}
+	}
+	for id, has := range hasReason {
+		if !has {
+			holders = append(holders, room.HolderPrefix+id)
+		}
+	}
+	return holders
 }
 
 // ranked orders a stock of all images, and leaves out those that stay. Until then, the records of a
