@@ -83,6 +83,12 @@ func TestRoomIsTakenFromWhatIsKept(t *testing.T) {
 		c.must(m, "fallocate", "-l", fmt.Sprint(c.freeMiB(m)-545, "M"), "/var/ballast")
 	}
 	c.oldReleasesGiveWay()
+}
+
+// TestUnusedImagesGiveWay fills the inodes of a disk of 1 GiB with pulled releases, and its bytes with a volume.
+func TestUnusedImagesGiveWay(t *testing.T) {
+	takeTurn(t)
+	c := smallDisks{ownCluster(t, lab.Options{Name: "unused", Machines: 2, Machine: lab.Kind{DiskBytes: 1 << 30}})}
 	c.inodesCount()
 	c.dataOutranksImages()
 }
@@ -126,7 +132,6 @@ func (c smallDisks) oldReleasesGiveWay() {
 	c.ctl("image", "push", first)
 	c.ctl("rollback", "--set", "shop", "1", "--yes")
 	c.runs("shop", "big1")
-	c.ctl("destroy", "--set", "shop", "--yes")
 }
 
 func (c smallDisks) inodesCount() {
@@ -144,6 +149,7 @@ func (c smallDisks) inodesCount() {
 	})
 	c.Log(c.try("status").stdout)
 	said, _ := c.on("m1", "clusterctl", "doctor", "--here")
+	c.Log(said)
 	for line := range strings.Lines(said) {
 		if strings.Contains(line, "used (inodes)") && strings.Contains(line, "good") {
 			c.Errorf("doctor says: %s", line)
@@ -177,8 +183,8 @@ func (c smallDisks) dataOutranksImages() {
 		c.Fatal(said)
 	}
 	c.check(c.lab.Push(c.Context(), map[string]v1.Image{"library/unused:1": c.randomImage(nil, 1, 100<<20)}))
-	c.must("m2", "nsrun", "pull", "-q", "unused:1")
 	for _, m := range []string{"m1", "m2"} {
+		c.must(m, "nsrun", "pull", "-q", "unused:1")
 		if free := c.freeMiB(m); free >= dataMiB {
 			c.must(m, "fallocate", "-l", fmt.Sprint(free-dataMiB+20, "M"), "/var/ballast2")
 		}
