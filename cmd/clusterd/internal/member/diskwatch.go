@@ -31,18 +31,21 @@ func (s *Supervisor) WatchDisk(ctx context.Context) {
 	defer measuring.Wait()
 	stopMeasuring := func() {}
 	var told diskWarning
-	var measuredAt time.Time
+	var dueAt time.Time // for the next count of the users
 	for {
 		disk, err := s.fullestDisk()
 		next := diskWarning{percent: disk.Warning(told.percent)}
 		next.inodes = next.percent != 0 && disk.LacksInodes()
 		isNews := next.percent != told.percent
-		isStale := next.percent != 0 && time.Since(measuredAt) >= usersEach
+		isStale := next.percent != 0 && time.Now().After(dueAt)
 		if err == nil && (isNews || isStale) {
 			stopMeasuring()
 			measuring.Wait()
 			told = next
-			measuredAt = time.Now()
+			dueAt = time.Now().Add(usersEach)
+			if isNews { // the writer that has filled the disk is still at work, and spoils this count
+				dueAt = time.Now().Add(time.Minute)
+			}
 			s.warnOfDisk(next, isNews)
 			if next.percent != 0 { // the warning does not wait for that
 				limited, cancel := context.WithTimeout(ctx, usersMax)
