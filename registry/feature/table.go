@@ -118,6 +118,9 @@ var (
 	Purges = Define(Row{"purges and lifetimes of sets", 5, Control, nil,
 		"they are refused, and while it leads, no purge goes on and no lifetime ends"})
 
+	GivingUp = Define(Row{"rollback targets that give way", 5, Control, nil,
+		"old releases keep their pushed images on a full disk, and pulled images don't expire"})
+
 	Programs = Define(Row{"programs that travel with units", 5, Control | Host, hasPrograms, notPlaced})
 
 	_ = describe(Row{"dry runs of moves, secrets and volumes", 5, Control, nil, refused})
