@@ -6,5 +6,9 @@
 // A [Store] has the copies that this machine keeps for others, in files of a bounded size.
 // Nothing is written to the registry.
 //
+// An [Archive] has this machine's own events and audit log, in the same form, for a retention of
+// their own. It gets them from clusterd's log and not from the journal, which the output of units
+// can turn over at any time. It answers requests for events in the journal's place, also the Sender's.
+//
 // Package registry/server/journal chooses the keepers, and reads the copies of lost machines.
 package journalcopy

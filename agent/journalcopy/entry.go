@@ -16,7 +16,8 @@ func copiedFields() []string {
 	return strings.Fields(`MESSAGE PRIORITY SYSLOG_IDENTIFIER _COMM _PID _UID _HOSTNAME _MACHINE_ID
 		_SYSTEMD_UNIT UNIT OBJECT_SYSTEMD_UNIT COREDUMP_UNIT _SYSTEMD_INVOCATION_ID INVOCATION_ID
 		CLUSTERD_EVENT CLUSTERD_UNIT CLUSTERD_SET CLUSTERD_MACHINE CLUSTERD_HOSTNAME CLUSTERD_LEAVES CLUSTERD_REASON
-		CLUSTERD_STATE CLUSTERD_CONDITION CLUSTERD_WHO CLUSTERD_WHY CLUSTERD_ROLE CLUSTERD_FROM`)
+		CLUSTERD_STATE CLUSTERD_CONDITION CLUSTERD_WHO CLUSTERD_WHY CLUSTERD_ROLE CLUSTERD_FROM
+		CLUSTERD_PERSON CLUSTERD_CURSOR`)
 }
 
 // streamsOf returns the streams that an entry belongs to. Any program can write fields without a
@@ -56,14 +57,23 @@ func streamsOf(entry []byte) (streams []journals.Stream) {
 
 const cutMark = " [cut]"
 
-// shortened returns an entry whose longest fields are cut until it fits into a copy.
+// shortened returns an entry as a copy has it. An event gets its cursor in the [Archive], so that
+// a keeper which gets it from there and from the journal has it once.
 func shortened(entry []byte) string {
-	if len(entry) <= journals.EntryBytesMax {
+	if own := fieldIn(entry, cursorField); own != "" && fieldIn(entry, "_SYSTEMD_UNIT") == string(journals.Daemon) {
+		entry = bytes.Replace(entry, []byte(`"__CURSOR":"`+cursorOf(entry)), []byte(`"__CURSOR":"`+own), 1)
+	}
+	return cutTo(entry, journals.EntryBytesMax)
+}
+
+// cutTo returns an entry whose longest fields are cut until it has at most bytesMax.
+func cutTo(entry []byte, bytesMax int) string {
+	if len(entry) <= bytesMax {
 		return string(entry)
 	}
 	var fields map[string]json.RawMessage
 	_ = json.Unmarshal(entry, &fields) // it was read before
-	for limit := journals.EntryBytesMax * 3 / 4; len(entry) > journals.EntryBytesMax && limit > 0; limit /= 2 {
+	for limit := bytesMax * 3 / 4; len(entry) > bytesMax && limit > 0; limit /= 2 {
 		for key, value := range fields {
 			if len(value) <= limit || strings.HasPrefix(key, "_") { // those are journald's, and short
 				continue
@@ -88,9 +98,12 @@ func textOf(value json.RawMessage) (text string) {
 	return text
 }
 
-// cursorOf finds an entry's cursor without parsing it. Inside a value, these quotes would be escaped.
-func cursorOf(entry []byte) string {
-	_, rest, _ := bytes.Cut(entry, []byte(`"__CURSOR":"`))
-	cursor, _, _ := bytes.Cut(rest, []byte(`"`))
-	return string(cursor)
+func cursorOf(entry []byte) string { return fieldIn(entry, "__CURSOR") }
+
+// fieldIn finds a field without parsing the entry, if its value needs no escapes. Inside a value,
+// these quotes would be escaped.
+func fieldIn(entry []byte, key string) string {
+	_, rest, _ := bytes.Cut(entry, []byte(`"`+key+`":"`))
+	value, _, _ := bytes.Cut(rest, []byte(`"`))
+	return string(value)
 }

@@ -135,14 +135,26 @@ func backwards(group []journals.Stream, since time.Time) api.JournalRequest {
 		}
 		return r
 	}
-	var kinds []string
+	if !since.IsZero() {
+		r.Since = journals.Time(since.Add(-journalDelayMax))
+	}
+	r.Control = true // an [Archive] answers that
+	r.Units = []string{string(journals.Daemon)}
+	r.Fields = [][]string{eventMatches(group[0])}
+	return r
+}
+
+// journalDelayMax is how much later than in the [Archive] an event may be dated in the journal.
+const journalDelayMax = time.Second
+
+// eventMatches are the fields of which each entry of a stream of events has one.
+func eventMatches(stream journals.Stream) (kinds []string) {
 	for _, kind := range registry.Events() {
-		if (kind == registry.EventChange) == (group[0] == journals.Audit) {
+		if (kind == registry.EventChange) == (stream == journals.Audit) {
 			kinds = append(kinds, "CLUSTERD_EVENT="+kind)
 		}
 	}
-	r.Units, r.Fields = []string{string(journals.Daemon)}, [][]string{kinds}
-	return r
+	return kinds
 }
 
 // Stamp returns a text that changes when this machine's journal does. journald writes through a

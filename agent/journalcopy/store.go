@@ -206,6 +206,12 @@ func (s *Store) add(c *machineCopy, stream journals.Stream, lines []string) erro
 	if err != nil {
 		return err
 	}
+	return s.rewrite(f, kept)
+}
+
+// rewrite replaces a file's entries with kept, which has the newest first.
+func (s *Store) rewrite(f *streamFile, kept [][]byte) error {
+	path := s.path(f.of.Machine, string(f.stream))
 	slices.Reverse(kept)
 	// A unit's name may be too long for a suffix.
 	text, temporary := bytes.Join(kept, []byte("\n")), filepath.Join(s.dir, "trimmed")

@@ -135,6 +135,11 @@ func settings() []setting {
 		text("Domain", "domain below which units are found by name, see clusterd names", func(c *config.Config) *string { return &c.Domain }, domain),
 		overlayRangeSetting(),
 		text("KeyPrefix", "prefix of the cluster's records in etcd, fixed once the cluster exists; clusters that share an etcd need different prefixes", func(c *config.Config) *string { return &c.KeyPrefix }, keyPrefix),
+		duration("EventsKeep", "how long this machine keeps its events and its audit log, such as 90d or 3y", time.Hour,
+			func(c *config.Config) *time.Duration { return &c.EventsKeep }),
+		number("EventsMiB", "MiB that this machine's events and audit log may take, 3 to 30000",
+			func(c *config.Config) *int { return &c.EventsMiB },
+			func(n int) bool { return n >= 3 && n <= 30000 }, "a number from 3 to 30000"),
 		{
 			key: "LogLevel", help: "debug, info, warn or error",
 			set: func(c *config.Config, v string) error {

@@ -139,6 +139,10 @@ var (
 	_ = describe(Row{"consent to the end of a protection", 5, Control, nil,
 		"through it, clusterctl asks no such question, and a rollback takes the present protections back"})
 
+	_            = describe(Row{"the retention of events", 5, Control, nil, "its events and audit log end with its journal"})
+	Verification = Define(Row{"verified backups", 5, Leader | Host, nil,
+		"it reads no backups to find damage, and none are read while it leads"})
+
 	Acknowledgements = Define(Row{"acknowledged problems", 5, Leader, nil,
 		"while it leads, it sends messages about them, and an acknowledgement outlasts its problem"})
 

@@ -143,8 +143,8 @@ func (k keeper) read(m registry.MachineID, r api.JournalRequest, w io.Writer) er
 
 // copyMatcher is matcher for entries that journalctl has not selected before.
 func copyMatcher(r api.JournalRequest) (func(api.JournalEntry) bool, error) {
-	since, sinceOK := absoluteTime(r.Since)
-	if _, untilOK := absoluteTime(r.Until); !sinceOK || !untilOK {
+	since, sinceOK := journals.ParseTime(r.Since)
+	if _, untilOK := journals.ParseTime(r.Until); !sinceOK || !untilOK {
 		return nil, api.Conflict("a copy takes times only as @SECONDS")
 	}
 	if r.Boot != "" {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"math"
 	"regexp"
 	"slices"
 	"strconv"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/journals"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -91,9 +91,9 @@ func matcher(r api.JournalRequest) (func(api.JournalEntry) bool, error) {
 	}
 	var after time.Time
 	for _, cursor := range r.After { // there is only this machine's cursor
-		after = timeOfCursor(cursor)
+		after = journals.TimeOfCursor(cursor)
 	}
-	until, _ := absoluteTime(r.Until)
+	until, _ := journals.ParseTime(r.Until)
 	return func(e api.JournalEntry) bool {
 		if !e.Time.After(after) || !until.IsZero() && e.Time.After(until) {
 			return false
@@ -121,26 +121,6 @@ func matchesFields(alternatives [][]string, has func(key, value string) bool) bo
 		}
 		return true
 	})
-}
-
-// absoluteTime reads a time as clusterctl sends it, @SECONDS. An empty text is the zero time.
-func absoluteTime(text string) (_ time.Time, ok bool) {
-	seconds, err := strconv.ParseFloat(strings.TrimPrefix(text, "@"), 64)
-	if err != nil {
-		return time.Time{}, text == ""
-	}
-	return time.UnixMicro(int64(math.Round(seconds * 1e6))), true
-}
-
-// timeOfCursor is when the entry of a journal's cursor was written.
-func timeOfCursor(cursor string) time.Time {
-	for part := range strings.SplitSeq(cursor, ";") {
-		if hex, ok := strings.CutPrefix(part, "t="); ok {
-			us, _ := strconv.ParseInt(hex, 16, 64)
-			return time.UnixMicro(us)
-		}
-	}
-	return time.Time{}
 }
 
 // priorities reads a priority, or a range of them, as journalctl does. Each has one digit.

@@ -373,7 +373,7 @@ func (q *journalQuery) on(m registry.MachineID, units []string) api.JournalReque
 	}
 	var newest time.Time
 	for _, cursor := range q.After {
-		if t := timeOfCursor(cursor); t.After(newest) {
+		if t := journals.TimeOfCursor(cursor); t.After(newest) {
 			newest = t
 		}
 	}

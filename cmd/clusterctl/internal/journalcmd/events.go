@@ -19,6 +19,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/journals"
 	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/unit/lazy"
 )
@@ -27,8 +28,8 @@ const eventsHelp = `Print what happened to units and machines, by whom and why: 
 units placed, moved, started, failed or restarted, new versions kept or rolled back,
 machines dead and alive again.
 
-This comes from the journals of the control machines, and goes back as far as they do.
-For a lost machine it comes from a copy; see clusterctl help logging.`
+The control machines keep events for a year by default, apart from their journals.
+A lost machine's last events come from a copy; see clusterctl help logging.`
 
 // NewEvents builds the command events.
 func NewEvents(p *cli.Program) *cobra.Command {
@@ -74,7 +75,7 @@ func NewEvents(p *cli.Program) *cobra.Command {
 				return err
 			})
 			if err == nil && !some && output.IsTerminal(p.Stdout) {
-				p.Note("the control machines' journals contain no such event")
+				p.Note("the control machines have no such event")
 			}
 			return err
 		})
@@ -98,6 +99,7 @@ type event struct {
 
 	unset     []string // the parts of What that name an option which was not given
 	condition string   // of a machine; see registry.ConditionKey
+	gap       string   // it is no event, but says which ones are missing; see journals.GapField
 	// source and sourceName are the id and host name of the machine that logged it.
 	source, sourceName string
 }
@@ -128,6 +130,7 @@ func eventOf(e api.JournalEntry) event {
 		condition: cmp.Or(of("CONDITION"), api.ConditionOf(of("STATE")))}
 	out.source, out.sourceName = string(e.Machine), fields.text("_HOSTNAME")
 	out.Person = of("PERSON")
+	out.gap = fields.text(journals.GapField)
 	message := fields.text("MESSAGE")
 	at := len(message)
 	if first := changeDetails().FindStringIndex(message); first != nil {
@@ -185,6 +188,10 @@ func readEvents(ctx context.Context, p *cli.Program, client *api.Client, ask api
 	states := map[string]string{}
 	return readEntries(ctx, p, client, ask, func(e api.JournalEntry) error {
 		got := eventOf(e)
+		if got.gap != "" {
+			p.Note("clusterctl: note: machine %s: %s", got.sourceName, got.gap)
+			return nil
+		}
 		if got.Event == "" {
 			return nil
 		}

@@ -64,6 +64,8 @@ type Config struct {
 	Domain          string            // below which units are found by name
 	OverlayRange    netip.Prefix      // where overlay networks get their addresses from; zero: the default
 	Pool            string            // a disk, or a directory on btrfs, for replicated volumes; empty: the default
+	EventsKeep      time.Duration     // how long events and the audit log are kept
+	EventsMiB       int               // how large they may get
 	KeyPrefix       string            // the prefix of the cluster's records in etcd
 }
 
@@ -77,6 +79,7 @@ func Defaults() Config {
 		OperatorCert: "/etc/clusterd/operator.crt", OperatorKey: "/etc/clusterd/operator.key",
 		NsrunPath: "/usr/bin/nsrun", BrakeFraction: 0.5, Domain: "cluster.internal", KeyPrefix: etcd.DefaultPrefix,
 		EtcdQuotaMiB: etcd.DefaultQuotaBytes >> 20, EtcdElection: etcd.DefaultElection,
+		EventsKeep: 366 * 24 * time.Hour, EventsMiB: 300,
 	}
 }
 
@@ -141,6 +144,9 @@ func (c Config) EtcdDir() string { return filepath.Join(c.DataDir, "etcd") }
 
 // JournalsDir holds the last lines that this machine keeps for others.
 func (c Config) JournalsDir() string { return filepath.Join(c.DataDir, "journals") }
+
+// EventsDir holds this machine's events and audit log.
+func (c Config) EventsDir() string { return filepath.Join(c.DataDir, "events") }
 
 // EtcdAccess reads the files that the configuration names for an outside etcd.
 func (c Config) EtcdAccess(now time.Time) (etcd.Access, error) {

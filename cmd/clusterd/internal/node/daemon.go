@@ -77,6 +77,7 @@ type daemon struct {
 	driver       *systemd.Driver
 	past         *past.Recorder
 	fences       *fence.Reporter
+	events       *journalcopy.Archive
 	volumes      volume.Outside
 	images       *peers.Exchange
 	containers   *store.Dir
@@ -110,6 +111,7 @@ func serveAt(ctx context.Context, c config.Config, id *identity.Identity, log *s
 	if err != nil {
 		return err
 	}
+	defer runArchive(d.events)()
 	local, err := listenLocal(c)
 	if err != nil {
 		return err
@@ -223,6 +225,7 @@ func newDaemon(ctx context.Context, c config.Config, id *identity.Identity, log 
 		return nil, err
 	}
 	d.driver = systemd.New(systemd.Config{Nsrun: d.NsrunPath, Log: log})
+	d.events = d.openArchive()
 	d.past = past.New(past.Config{Read: d.driver.Tools().Readings, Added: d.driver.Added(), Foreign: d.driver.Tools().HasOwn, Log: log})
 	if d.bootID, err = d.incarnation(ctx); err != nil {
 		return nil, err
@@ -266,9 +269,10 @@ func newDaemon(ctx context.Context, c config.Config, id *identity.Identity, log 
 	own := prometheus.NewRegistry()
 	own.MustRegister(meter)
 	d.server, err = server.New(server.Config{
-		Version: release.Version(), Cluster: id.Cluster, Machine: id.Machine, JournalCopies: journalcopy.NewStore(c.JournalsDir()),
+		Version: release.Version(), Cluster: id.Cluster, Machine: id.Machine, JournalCopies: d.events.Copies,
 		Directories: d.volumes,
-		Credentials: d.id.Credentials, Local: d.driver.Tools(), Journal: d.driver.Tools(), Executor: d.driver.Tools(), Ports: d.publishedPorts, Volumes: d.volumes, Newest: pull.NewAsker(d.NsrunPath), Peers: peers,
+		Credentials: d.id.Credentials, Local: d.driver.Tools(), Journal: d.events, Executor: d.driver.Tools(),
+		Ports: d.publishedPorts, Volumes: d.volumes, Newest: pull.NewAsker(d.NsrunPath), Peers: peers,
 		Forward: server.Forward{
 			Endpoints: d.peers.APIs, Advice: d.learner.Advice,
 			CA: d.id.PKI.File(pki.CACertificate), Certificate: c.OperatorCert, Key: c.OperatorKey,

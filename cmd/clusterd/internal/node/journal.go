@@ -19,7 +19,7 @@ import (
 func (d *daemon) copyJournal(ctx context.Context) {
 	tools := d.driver.Tools()
 	sender := journalcopy.Sender{Config: journalcopy.Config{
-		Hostname: identity.Hostname(), Journal: tools.Entries, Stamp: journalcopy.Stamp, Log: d.log,
+		Hostname: identity.Hostname(), Journal: d.events.Entries, Stamp: journalcopy.Stamp, Log: d.log,
 		Units:   func() []unit.Name { return slices.Collect(maps.Keys(tools.Restarts())) },
 		Control: func() bool { return d.engine.Load() != nil },
 		Alone:   func() bool { return len(d.gossip.Members()) < 2 },

@@ -6,8 +6,11 @@ import (
 	"log/slog"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/coreos/go-systemd/v22/journal"
+
+	"github.com/clusterd/clusterd/agent/journalcopy"
 )
 
 // NewLog writes to the journal with every attribute as a field of its own when
@@ -34,10 +37,14 @@ type journalHandler struct {
 
 type journalText struct {
 	sync.Mutex
-	b *strings.Builder
+	b      *strings.Builder
+	events atomic.Pointer[journalcopy.Archive] // nil: they only go to the journal
 }
 
-func (h *journalHandler) Enabled(_ context.Context, l slog.Level) bool { return l >= h.level.Level() }
+// Enabled lets events through at any LogLevel=, since the audit log must not depend on it.
+func (h *journalHandler) Enabled(_ context.Context, l slog.Level) bool {
+	return l >= h.level.Level() || l >= slog.LevelInfo && h.shared.events.Load() != nil
+}
 
 func (h *journalHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
 	clone := *h
@@ -69,6 +76,12 @@ func (h *journalHandler) Handle(ctx context.Context, r slog.Record) error {
 		return err
 	}
 	message := strings.TrimSpace(r.Message + " " + strings.TrimSpace(h.shared.b.String()))
+	if events := h.shared.events.Load(); events != nil {
+		events.Add(message, int(priority(r.Level)), fields)
+	}
+	if r.Level < h.level.Level() {
+		return nil
+	}
 	return journal.Send(message, priority(r.Level), fields)
 }
 
