@@ -47,6 +47,7 @@ import (
 	"github.com/clusterd/clusterd/registry/server/strictness"
 	"github.com/clusterd/clusterd/registry/server/units"
 	"github.com/clusterd/clusterd/registry/server/usages"
+	"github.com/clusterd/clusterd/registry/server/verifications"
 	"github.com/clusterd/clusterd/registry/server/volumes"
 	"github.com/clusterd/clusterd/registry/server/volumes/carry"
 	"github.com/clusterd/clusterd/registry/server/volumes/operations"
@@ -112,6 +113,7 @@ func (s *Server) routes(c *Control, e, seen *handler.Env, w *handler.Writer) []h
 		units.Routes(seen, w, remote, c.Explain, s.Newest, journal.NewTail(seen, remote, s.Journal)),
 		units.MoveDryRun{Env: seen, Foresee: c.ForeseeMove, Explain: c.Explain}.Routes(),
 		usages.Routes(seen, remote, s.Past),
+		verifications.Routes(e, w, s.Keeper),
 		carry.Routes(e, remote, s.Directories),
 		volumes.Routes(e, seen, w, remote, s.Volumes, c.ForeseeMove, releases.Rollbacks{Applier: applier}, replica.Lister{Remote: remote, Authority: c.Authority}),
 		operations.Routes(seen, w),

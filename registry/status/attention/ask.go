@@ -43,7 +43,7 @@ func complete(ctx context.Context, client *api.Client, all []Problem, stale time
 	nameDeadRecords(all, found.Dead)
 	all, releases := OfReleases(ctx, client, all)
 	for _, t := range slices.Concat(routes, OfNetworks(ctx, client), OfImages(ctx, client), new(DataLookup).List(ctx, client, ""),
-		releases, OfReceivers(ctx, client), OfClusterBackup(ctx, client)) {
+		releases, OfReceivers(ctx, client), OfClusterBackup(ctx, client), OfRepositories(ctx, client)) {
 		if t.Bad { // lost data comes first
 			all = slices.Insert(all, 0, t)
 		} else {

@@ -15,6 +15,7 @@ import (
 	"github.com/clusterd/clusterd/registry/calls/backuplist"
 	"github.com/clusterd/clusterd/registry/calls/credential"
 	"github.com/clusterd/clusterd/registry/calls/setbackup"
+	"github.com/clusterd/clusterd/registry/calls/verification"
 	"github.com/clusterd/clusterd/registry/calls/volumeop"
 )
 
@@ -49,6 +50,7 @@ func (k *keeper) callRoutes() http.Handler {
 	bind(routes, backuplist.LocalCall, func(r *http.Request, in backuplist.Repository) (backuplist.List, error) {
 		return k.listBackups(r.Context(), in)
 	})
+	bind(routes, verification.LocalCall, k.verifyForCaller)
 	bind(routes, credential.LocalRepositoryCall, tryRepository)
 	return routes
 }

@@ -29,6 +29,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/backoff"
+	"github.com/clusterd/clusterd/registry/calls/verification"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/unit/run"
 )
@@ -140,6 +141,8 @@ type keeper struct {
 	freeBytes atomic.Int64             // that programs see in the pool
 	scrubbing chan struct{}            // full during a scrub; it guards scrubbed
 	scrubbed  poolScrub
+
+	verifying slowCall[verification.Result]
 
 	downloading   chan struct{} // has a value for each download that runs restic
 	promisedBytes atomic.Int64  // that these have yet to write

@@ -102,7 +102,7 @@ func (r *Repository) create(ctx context.Context, o Opening, s repository.Sightin
 
 // identify returns the repository's ID; empty: the location answers, and has none.
 func (r *Repository) identify(ctx context.Context) (string, error) {
-	out, err := r.run(ctx, "/", "cat", "config", "--no-lock")
+	id, err := r.readID(ctx)
 	if key := damagedKey(err); key != "" {
 		if err := r.removeStrayKey(ctx, key); err != nil {
 			return "", err
@@ -111,7 +111,13 @@ func (r *Repository) identify(ctx context.Context) (string, error) {
 	}
 	if IsAbsent(err) {
 		return "", nil
-	} else if err != nil {
+	}
+	return id, err
+}
+
+func (r *Repository) readID(ctx context.Context) (string, error) {
+	out, err := r.run(ctx, "/", "cat", "config", "--no-lock")
+	if err != nil {
 		return "", err
 	}
 	var config struct{ ID string }

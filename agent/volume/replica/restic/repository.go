@@ -91,7 +91,12 @@ func sortSnapshots(all []Snapshot) {
 // Backup sends dir/volume, and returns the new snapshot. Files that are as in the snapshot
 // parent, which may be empty, are not read.
 func (r *Repository) Backup(ctx context.Context, dir, volume string, labels Labels, parent string) (Snapshot, error) {
-	return r.backup(ctx, dir, volume, labels, parent)
+	sent, err := r.backup(ctx, dir, volume, labels, parent)
+	if failed, exited := errors.AsType[*failure](err); exited && failed.code == exitIncomplete && parent != "" {
+		// After a repair, restic stores again what the parent has lost, and calls that an error.
+		return r.backup(ctx, dir, volume, labels, parent)
+	}
+	return sent, err
 }
 
 func (r *Repository) backup(ctx context.Context, dir, volume string, labels Labels, parent string, flags ...string) (Snapshot, error) {
@@ -228,7 +233,7 @@ func (r *Repository) execute(ctx context.Context, in invocation) error {
 		return &failure{
 			code: cmd.ProcessState.ExitCode(), text: "restic " + in.args[0] + ": " + cmp.Or(r.cause(text), err.Error()),
 			missing: missing, absent: missing && saysMissing(text), locked: strings.Contains(text, "repository is already locked"),
-			damaged: saysDamaged(text),
+			damaged: saysDamaged(text), said: text,
 		}
 	}
 	return nil
@@ -291,6 +296,7 @@ type failure struct {
 	absent  bool
 	locked  bool
 	damaged bool
+	said    string // all of restic's messages; they may have keys
 }
 
 func (f *failure) Error() string { return f.text }

@@ -35,6 +35,8 @@ func TestNewestRestic(t *testing.T) {
 	t.Run("locked", TestRepositoryThatIsLockedIsWaitedFor)
 	t.Run("namesake", TestRepositoryIsNotPrunedUnderANamesake)
 	t.Run("damaged", TestRepositoryWithADamagedDirectoryFailsTheReadBack)
+	t.Run("verified", TestVerifyFindsDamage)
+	t.Run("repaired", TestBackupAfterARepairStoresMissingDataAgain)
 	t.Run("interrupted", interruptedRunHasTheLastError)
 }
 

@@ -26,6 +26,7 @@ const takeOverQuestion = "After a take-over, clusterd restore uses this cluster'
 type scheduleFlags struct {
 	settings                       clusterbackup.Settings
 	status, now, takeOver, noBlock bool
+	verify                         bool
 	newRepository, yes             bool
 }
 
@@ -38,7 +39,8 @@ func addScheduleFlags(cmd *cobra.Command) *scheduleFlags {
 	flags.BoolVar(&s.now, "now", false, "make the scheduled backup now")
 	flags.BoolVar(&s.takeOver, "take-over", false, "after clusterd restore: continue the scheduled backups of the lost cluster")
 	flags.BoolVar(&s.newRepository, "new-repository", false, "with --now: create or accept a repository in place of the one that has the earlier backups")
-	flags.BoolVar(&s.noBlock, "no-block", false, "don't wait for the backup")
+	flags.BoolVar(&s.verify, "verify", false, "read the repositories of the cluster and its volumes now, to find damage")
+	flags.BoolVar(&s.noBlock, "no-block", false, "don't wait for the result")
 	flags.BoolVarP(&s.yes, "yes", "y", false, "don't ask before --take-over or --schedule off")
 	return s
 }
@@ -54,6 +56,8 @@ func (s *scheduleFlags) mode(cmd *cobra.Command) (flag string, takes []string) {
 		return "--take-over", []string{"take-over", "no-block"}
 	case s.now:
 		return "--now", []string{"now", "new-repository", "no-block"}
+	case s.verify:
+		return "--verify", []string{"verify", "no-block"}
 	case s.status:
 		return "--status", []string{"status"}
 	}
@@ -62,7 +66,7 @@ func (s *scheduleFlags) mode(cmd *cobra.Command) (flag string, takes []string) {
 
 func (s *scheduleFlags) checkArgs(cmd *cobra.Command, args []string) error {
 	mode, takes := s.mode(cmd)
-	for name := range strings.FieldsSeq("to-key passphrase-file check secret keep status now take-over new-repository no-block") {
+	for name := range strings.FieldsSeq("to-key passphrase-file check secret keep status now take-over new-repository no-block verify") {
 		if cmd.Flags().Changed(name) && !slices.Contains(takes, name) {
 			return cli.UsageError("backup: --%s can't be combined with %s; see clusterctl backup --help", name, cmp.Or(mode, "a file"))
 		}
@@ -98,6 +102,8 @@ func (s *scheduleFlags) send(ctx context.Context, p *cli.Program) error {
 	client, err := p.Client()
 	switch {
 	case err != nil:
+	case s.verify:
+		return verify(ctx, p, client, !s.noBlock)
 	case s.status:
 		return showSchedule(ctx, p, client)
 	case s.settings.Calendar == "off":

@@ -15,6 +15,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/registry/calls/verification"
 	"github.com/clusterd/clusterd/registry/receiver"
 	"github.com/clusterd/clusterd/registry/status/attention"
 	"github.com/clusterd/clusterd/registry/status/phrase"
@@ -30,6 +31,8 @@ type clusterJSON struct {
 	Survives survives            `json:"survives"`
 	// Acknowledged are not among the Problems.
 	Acknowledged []attention.Problem `json:"acknowledged,omitempty"`
+	// Repositories are those that backups go to.
+	Repositories []verification.Repository `json:"repositories,omitempty"`
 }
 
 // clusterStatus shows the whole cluster on one screen.
@@ -51,6 +54,7 @@ func clusterStatus(ctx context.Context, p *cli.Program, client *api.Client, full
 	p.Warn(cmp.Or(list.Notice, units.Notice))
 	all := attention.Complete(ctx, client, attention.List(list.Machines, units.Units, time.Now()), list.Stale)
 	all, acknowledged := attention.Split(all)
+	repositories := askRepositories(ctx, client)
 	colour := p.Colours()
 	dot, groups := output.Green, attention.Groups(all, problemsShown)
 	if len(groups) > 0 {
@@ -58,7 +62,8 @@ func clusterStatus(ctx context.Context, p *cli.Program, client *api.Client, full
 	}
 	if asJSON {
 		open := append([]attention.Problem{}, all...)
-		err := output.PrintJSON(p.Stdout, clusterJSON{attention.Verdict(groups, 0), open, survives, acknowledged})
+		document := clusterJSON{attention.Verdict(groups, 0), open, survives, acknowledged, repositories}
+		err := output.PrintJSON(p.Stdout, document)
 		return cmp.Or(err, p.NoteStale(max(list.Stale, units.Stale)))
 	}
 	fmt.Fprintf(p.Stdout, "%s cluster: %s\n", colour.In(dot, "●"), attention.Verdict(groups, 0))
@@ -70,6 +75,7 @@ func clusterStatus(ctx context.Context, p *cli.Program, client *api.Client, full
 	for _, q := range survives.Quorums {
 		fmt.Fprintf(p.Stdout, "    Members: %s\n", strings.Map(phrase.Printable, q.Warning))
 	}
+	fmt.Fprint(p.Stdout, verifiedLines(repositories, time.Now()))
 	fmt.Fprint(p.Stdout, olderLines(list.Machines))
 	printMutes(ctx, p, client)
 	outages, others := attention.CutOutages(groups)

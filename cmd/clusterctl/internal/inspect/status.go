@@ -196,6 +196,7 @@ func (s *statusPrinter) showUnit(ctx context.Context, u api.Unit, brief bool) er
 	s.exit = cmp.Or(s.exit, exit)
 	ofData := s.data.List(ctx, s.client, u.Name)
 	output.PrintBackups(s.Stdout, s.data.Backups(u.Name), time.Now())
+	ofData = append(ofData, s.printVerified(ctx, s.data.Backups(u.Name))...)
 	if !brief {
 		journalcmd.PrintLastEvents(ctx, s.Program, s.client, string(u.Name))
 	}

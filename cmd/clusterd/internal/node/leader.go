@@ -40,6 +40,10 @@ func (c *controller) leaderWork(copied *registry.Copy) []duty {
 			c.backupScheduler(copied, c.store, guard).Run(ctx)
 			return nil
 		}},
+		{name: "verification of backups", inTerm: func(ctx context.Context, guard registry.Guard) error {
+			c.backupVerifier(copied, guard).Run(ctx)
+			return nil
+		}},
 		{name: "keepers of pushed images", inTerm: func(ctx context.Context, guard registry.Guard) error {
 			keepers.Run(ctx, copied, c.store, guard, c.log)
 			return nil

@@ -1,0 +1,91 @@
+package verifications
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/verification"
+	"github.com/clusterd/clusterd/registry/feature"
+	"github.com/clusterd/clusterd/registry/server/handler"
+	"github.com/clusterd/clusterd/registry/status"
+)
+
+// Routes are the calls about verification. keeper is this machine's service for volumes; nil: it has none.
+func Routes(e *handler.Env, w *handler.Writer, keeper *api.Client) []handler.Route {
+	list := func(r *handler.Request, _ api.None) (*verification.List, error) {
+		if r.Caller.IsDeployer() { // a repository has the volumes of all sets
+			return &verification.List{Repositories: []verification.Repository{}}, nil
+		}
+		p, err := e.Recent(r.Context())
+		if err != nil {
+			return nil, err
+		}
+		return &verification.List{Repositories: describe(p)}, nil
+	}
+	request := func(r *handler.Request, _ api.None) error {
+		_, err := w.Update(r.Context(), requestAll)
+		return err
+	}
+	readHere := func(r *handler.Request, in verification.Order) (*verification.Result, error) {
+		if keeper == nil {
+			return nil, handler.RunsNothing()
+		}
+		result, err := verification.LocalCall.Do(r.Context(), keeper, in)
+		return &result, err
+	}
+	return []handler.Route{
+		handler.JSON(verification.ListCall, list),
+		handler.Action(verification.RequestCall, request),
+		handler.JSON(verification.LocalCall, readHere),
+	}
+}
+
+func describe(p *status.Snapshot) []verification.Repository {
+	all := []verification.Repository{}
+	if p.IsDrill() {
+		return all
+	}
+	schedule := registry.Lookup[registry.BackupSchedule](p.View, registry.BackupScheduleKey)
+	var datasets map[string]status.Dataset
+	for id, record := range verification.InUse(p.View) {
+		if datasets == nil {
+			datasets = p.Datasets()
+		}
+		r := record.State(p.Now)
+		r.ID = id
+		r.Cluster = slices.Contains(r.Secrets, schedule.GetSecret())
+		if record.Machine != "" {
+			r.Hostname = p.Called(registry.MachineID(record.Machine))
+		}
+		for volume, d := range datasets {
+			reaches := cmp.Or(record.Machine, d.Holder) == d.Holder
+			if reaches && !d.Removed && slices.Contains(r.Secrets, d.Backup.For(volume).GetSecret()) {
+				r.Volumes = append(r.Volumes, volume)
+			}
+		}
+		slices.Sort(r.Volumes)
+		all = append(all, r)
+	}
+	slices.SortStableFunc(all, func(a, b verification.Repository) int { return cmp.Compare(a.Name(), b.Name()) })
+	return all
+}
+
+func requestAll(p *status.Snapshot) (guards []registry.Guard, ops []registry.Op, err error) {
+	if p.IsDrill() {
+		return nil, nil, api.Conflict("this cluster is a drill, which verifies no backups; run this on the real cluster")
+	}
+	if !feature.Verification.OnLeader(p.View) {
+		return nil, nil, api.Conflict("the leader has an older clusterd, which verifies no backups; upgrade it")
+	}
+	for id, r := range verification.InUse(p.View) {
+		r.Request()
+		guards = append(guards, p.View.Unchanged(verification.Prefix+id))
+		ops = append(ops, registry.Op{Key: verification.Prefix + id, Value: registry.Encode(r)})
+	}
+	if len(ops) == 0 {
+		return nil, nil, api.NotFound("no backup has gone to a repository yet; see clusterctl help backups")
+	}
+	return guards, ops, nil
+}

@@ -1,0 +1,62 @@
+package attention
+
+import (
+	"context"
+	"strings"
+
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/verification"
+	"github.com/clusterd/clusterd/registry/status/phrase"
+)
+
+const verifyNow = "clusterctl backup --verify"
+
+// OfRepositories asks the cluster for the backup repositories that are damaged, or were not read in time.
+func OfRepositories(ctx context.Context, client *api.Client) (all []Problem) {
+	list, err := verification.ListCall.Do(ctx, client, api.None{})
+	if hidesProblems(err) {
+		return []Problem{unknown("backup repositories", err, "clusterctl status")}
+	}
+	for _, r := range list.Repositories {
+		if p, has := OfRepository(r); has {
+			all = append(all, p)
+		}
+	}
+	return all
+}
+
+// OfRepository says what is wrong with a backup repository; false when nothing is. An attempt without
+// a result is no problem while there is time to repeat it, and ends none.
+func OfRepository(r verification.Repository) (Problem, bool) {
+	p := Problem{About: r.Name(), Subject: "repository " + r.ID}
+	switch {
+	case r.Damage != "":
+		p.Kind = "damaged"
+		p.Bad = true
+		p.What = "is damaged, so backups of " + usersOf(r) + " may not restore: " + r.Damage
+		p.Next = "repair it with the steps in clusterctl help backups; then: " + verifyNow
+	case r.Overdue:
+		p.Kind = "overdue"
+		p.What = "was not read in time, so it is not known whether its backups are sound"
+		p.Next = verifyNow
+		if r.Failure != "" {
+			p.What += ": " + r.Failure
+			p.Next = "correct that; then: " + p.Next
+		}
+	default:
+		return Problem{}, false
+	}
+	p.What = strings.Map(phrase.Printable, p.What)
+	p.extent = p.Kind
+	return p, true
+}
+
+func usersOf(r verification.Repository) string {
+	switch {
+	case len(r.Volumes) == 0:
+		return "the cluster"
+	case r.Cluster:
+		return "the cluster and of " + phrase.SomeOf(r.Volumes)
+	}
+	return phrase.SomeOf(r.Volumes)
+}
