@@ -149,6 +149,10 @@ var (
 	_                 = describe(Row{"reports of its certificate's end", 5, Everyone, nil,
 		"once its certificate has expired, status only calls it dead"})
 
+	_            = describe(Row{"the retention of events", 5, Control, nil, "its events and audit log end with its journal"})
+	Verification = Define(Row{"verified backups", 5, Leader | Host, nil,
+		"it reads no backups to find damage, and none are read while it leads"})
+
 	Acknowledgements = Define(Row{"acknowledged problems", 5, Leader, nil,
 		"while it leads, it sends messages about them, and an acknowledgement outlasts its problem"})
 

@@ -43,8 +43,7 @@ func complete(ctx context.Context, client *api.Client, all []Problem, stale time
 	nameDeadRecords(all, found.Dead)
 	all, releases := OfReleases(ctx, client, all)
 	for _, t := range slices.Concat(routes, OfNetworks(ctx, client), OfImages(ctx, client), new(DataLookup).List(ctx, client, ""),
-		releases, OfReceivers(ctx, client), OfClusterBackup(ctx, client),
-		OfPeople(ctx, client), OfKeys(ctx, client, all)) {
+		releases, OfReceivers(ctx, client), OfClusterBackup(ctx, client), ofUpkeep(ctx, client, all, stale)) {
 		if t.Bad { // lost data comes first
 			all = slices.Insert(all, 0, t)
 		} else {
@@ -58,6 +57,15 @@ func complete(ctx context.Context, client *api.Client, all []Problem, stale time
 	}
 	all, undecided = Explain(all, sites, time.Now())
 	return Mark(ctx, client, all), undecided
+}
+
+// ofUpkeep returns the problems that build up over weeks. They can wait while the registry does not answer,
+// when each call takes seconds.
+func ofUpkeep(ctx context.Context, client *api.Client, known []Problem, stale time.Duration) []Problem {
+	if stale > 0 {
+		return nil
+	}
+	return slices.Concat(OfRepositories(ctx, client), OfPeople(ctx, client), OfKeys(ctx, client, known))
 }
 
 // adviseWithoutRegistry replaces the advice for absent machines, whose commands need a quorum.
