@@ -4207,18 +4207,19 @@ func (x *Operator) GetRevokedWhy() string {
 }
 
 type OperatorCertificate struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Serial        string                 `protobuf:"bytes,1,opt,name=serial,proto3" json:"serial,omitempty"` // in hex
-	Role          string                 `protobuf:"bytes,2,opt,name=role,proto3" json:"role,omitempty"`     // viewer, operator, admin or deployer
-	IssuedUnixMs  int64                  `protobuf:"varint,3,opt,name=issued_unix_ms,json=issuedUnixMs,proto3" json:"issued_unix_ms,omitempty"`
-	ExpiresUnixMs int64                  `protobuf:"varint,4,opt,name=expires_unix_ms,json=expiresUnixMs,proto3" json:"expires_unix_ms,omitempty"`
-	MadeBy        string                 `protobuf:"bytes,5,opt,name=made_by,json=madeBy,proto3" json:"made_by,omitempty"`                         // empty: not known
-	Sets          []string               `protobuf:"bytes,6,rep,name=sets,proto3" json:"sets,omitempty"`                                           // of a deployer
-	RevokedUnixMs int64                  `protobuf:"varint,7,opt,name=revoked_unix_ms,json=revokedUnixMs,proto3" json:"revoked_unix_ms,omitempty"` // when it was revoked alone; 0: it was not
-	RevokedBy     string                 `protobuf:"bytes,8,opt,name=revoked_by,json=revokedBy,proto3" json:"revoked_by,omitempty"`
-	RevokedWhy    string                 `protobuf:"bytes,9,opt,name=revoked_why,json=revokedWhy,proto3" json:"revoked_why,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Serial         string                 `protobuf:"bytes,1,opt,name=serial,proto3" json:"serial,omitempty"` // in hex
+	Role           string                 `protobuf:"bytes,2,opt,name=role,proto3" json:"role,omitempty"`     // viewer, operator, admin or deployer
+	IssuedUnixMs   int64                  `protobuf:"varint,3,opt,name=issued_unix_ms,json=issuedUnixMs,proto3" json:"issued_unix_ms,omitempty"`
+	ExpiresUnixMs  int64                  `protobuf:"varint,4,opt,name=expires_unix_ms,json=expiresUnixMs,proto3" json:"expires_unix_ms,omitempty"`
+	MadeBy         string                 `protobuf:"bytes,5,opt,name=made_by,json=madeBy,proto3" json:"made_by,omitempty"`                             // empty: not known
+	Sets           []string               `protobuf:"bytes,6,rep,name=sets,proto3" json:"sets,omitempty"`                                               // of a deployer
+	AuthorityKeyId string                 `protobuf:"bytes,820,opt,name=authority_key_id,json=authorityKeyId,proto3" json:"authority_key_id,omitempty"` // of its issuer, in hex; empty: listed by a release that can't replace the keys
+	RevokedUnixMs  int64                  `protobuf:"varint,7,opt,name=revoked_unix_ms,json=revokedUnixMs,proto3" json:"revoked_unix_ms,omitempty"`     // when it was revoked alone; 0: it was not
+	RevokedBy      string                 `protobuf:"bytes,8,opt,name=revoked_by,json=revokedBy,proto3" json:"revoked_by,omitempty"`
+	RevokedWhy     string                 `protobuf:"bytes,9,opt,name=revoked_why,json=revokedWhy,proto3" json:"revoked_why,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *OperatorCertificate) Reset() {
@@ -4291,6 +4292,13 @@ func (x *OperatorCertificate) GetSets() []string {
 		return x.Sets
 	}
 	return nil
+}
+
+func (x *OperatorCertificate) GetAuthorityKeyId() string {
+	if x != nil {
+		return x.AuthorityKeyId
+	}
+	return ""
 }
 
 func (x *OperatorCertificate) GetRevokedUnixMs() int64 {
@@ -5182,14 +5190,15 @@ const file_registry_record_proto_rawDesc = "" +
 	"\n" +
 	"revoked_by\x18\x04 \x01(\tR\trevokedBy\x12\x1f\n" +
 	"\vrevoked_why\x18\x05 \x01(\tR\n" +
-	"revokedWhy\"\xa4\x02\n" +
+	"revokedWhy\"\xcf\x02\n" +
 	"\x13OperatorCertificate\x12\x16\n" +
 	"\x06serial\x18\x01 \x01(\tR\x06serial\x12\x12\n" +
 	"\x04role\x18\x02 \x01(\tR\x04role\x12$\n" +
 	"\x0eissued_unix_ms\x18\x03 \x01(\x03R\fissuedUnixMs\x12&\n" +
 	"\x0fexpires_unix_ms\x18\x04 \x01(\x03R\rexpiresUnixMs\x12\x17\n" +
 	"\amade_by\x18\x05 \x01(\tR\x06madeBy\x12\x12\n" +
-	"\x04sets\x18\x06 \x03(\tR\x04sets\x12&\n" +
+	"\x04sets\x18\x06 \x03(\tR\x04sets\x12)\n" +
+	"\x10authority_key_id\x18\xb4\x06 \x01(\tR\x0eauthorityKeyId\x12&\n" +
 	"\x0frevoked_unix_ms\x18\a \x01(\x03R\rrevokedUnixMs\x12\x1d\n" +
 	"\n" +
 	"revoked_by\x18\b \x01(\tR\trevokedBy\x12\x1f\n" +

@@ -6,10 +6,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/clusterd/clusterd/registry/expiry"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/rekey"
+	"github.com/clusterd/clusterd/registry/expiry"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/status/phrase"
