@@ -118,7 +118,8 @@ func (c *cluster) portsOpenTo(machine, dir string) (open []string) {
 
 // keysState is the API's answer about the rotation that is under way.
 func (c *cluster) keysState(machine string) string {
-	seen, _ := c.on(machine, "curl", "-s", "--unix-socket", "/run/clusterd/clusterd.sock", "http://clusterd/clusterd/v1/keys")
+	const url = "http://clusterd/clusterd/v1/keys"
+	seen, _ := c.on(machine, "curl", "-s", "--unix-socket", "/run/clusterd/clusterd.sock", url)
 	return seen
 }
 

@@ -137,7 +137,8 @@ func (d Dir) WriteRing(r Ring) error {
 	}
 	// Until the plain files are complete, their certificate may be from the authority that goes.
 	trust := slices.Concat(r.TrustPEM(), was.Active.CA)
-	if err := d.writeRingFile(ringFile{Incoming: &r.Active, Other: r.Other, Trust: trust, MadeFor: r.MadeFor}); err != nil {
+	kept := ringFile{Incoming: &r.Active, Other: r.Other, Trust: trust, MadeFor: r.MadeFor}
+	if err := d.writeRingFile(kept); err != nil {
 		return err
 	}
 	return d.FinishRing()

@@ -100,7 +100,8 @@ func TestDemotionDeletesBothGenerations(t *testing.T) {
 		t.Fatal(err)
 	}
 	ring, err := dir.Ring()
-	if err != nil || ring.Other.HasKeys() || len(ring.Other.PeerCAKey) > 0 || ring.Other.Pin() != next.Pin() {
+	hasKeys := ring.Other.HasKeys() || len(ring.Other.PeerCAKey) > 0
+	if err != nil || hasKeys || ring.Other.Pin() != next.Pin() {
 		t.Errorf("the other set is %+v: %v", ring.Holding(), err)
 	}
 }

@@ -129,7 +129,8 @@ func (w *world) hasProblems(when, want string) {
 
 func (w *world) remove(m registry.MachineID) {
 	ops := append(Expose(w.snapshot(), m),
-		registry.Op{Delete: registry.Single(registry.MachineKey(m))}, registry.Op{Delete: registry.Single(registry.MemberKey(m))})
+		registry.Op{Delete: registry.Single(registry.MachineKey(m))},
+		registry.Op{Delete: registry.Single(registry.MemberKey(m))})
 	w.commit(Step{Ops: ops})
 	delete(w.holdings, m)
 }
@@ -202,7 +203,8 @@ func TestRotationIsUndoneWhenTheNewKeysAreLost(t *testing.T) {
 func TestTokensEndAndReceiptsStay(t *testing.T) {
 	w := newWorld(t, 1, 1)
 	stay := []string{registry.CanceledPrefix + "x", registry.ReceiptKey}
-	all := append([]string{registry.WorkerTokenKey("0"), registry.WebLinksPrefix + "0", registry.WebSessionsPrefix + "0"}, stay...)
+	all := []string{registry.WorkerTokenKey("0"), registry.WebLinksPrefix + "0", registry.WebSessionsPrefix + "0"}
+	all = append(all, stay...)
 	for _, digits := range []string{"00", "ca0", "caf", "cb", "ff"} {
 		all = append(all, registry.TokenKey(digits))
 	}

@@ -134,7 +134,8 @@ func (w *world) sealAllKinds() {
 			func(b []byte) registry.Message { return &registry.Sealed{Text: b} },
 			func(v registry.View, key string) []byte { return registry.Lookup[registry.Sealed](v, key).GetText() }}
 	}
-	host, receiver := registry.SiteHostsPrefix+"shop.example.org/cluster", registry.ReceiverKey("chat")
+	host := registry.SiteHostsPrefix + "shop.example.org/cluster"
+	receiver := registry.ReceiverKey("chat")
 	account := registry.ACMEAccountPrefix + "key"
 	w.put(registry.SecretKey("password"), &registry.Secret{Revision: 2})
 	w.sealedTexts = []sealedText{
@@ -184,7 +185,8 @@ func (w *world) begin() {
 	_, err := MayBegin(p)
 	w.check(err)
 	w.commit(Step{Ops: PinKeys(p)})
-	w.commit(Begin(&registry.Rotation{BegunUnixMs: w.now.UnixMilli(), From: pki.Pin(w.old.Certificate), Source: "m1"}, nil))
+	r := &registry.Rotation{BegunUnixMs: w.now.UnixMilli(), From: pki.Pin(w.old.Certificate), Source: "m1"}
+	w.commit(Begin(r, nil))
 }
 
 // report is one report of a machine. It returns the order.

@@ -25,7 +25,8 @@ type keyOwner struct {
 // owner returns a caller with a new key, and a certificate from an authority.
 func (r *rig) owner(authority *pki.Authority, role pki.Role, name string) keyOwner {
 	r.t.Helper()
-	cert, keyPEM, err := authority.NewCertificate(pki.Identity{Cluster: testCluster, Role: role, Name: name}, nil, time.Now())
+	id := pki.Identity{Cluster: testCluster, Role: role, Name: name}
+	cert, keyPEM, err := authority.NewCertificate(id, nil, time.Now())
 	must(r.t, err)
 	pair, err := tls.X509KeyPair(cert, keyPEM)
 	must(r.t, err)
@@ -42,11 +43,13 @@ func TestNewKeysGoOnlyToKeysOnRecord(t *testing.T) {
 	must(t, err)
 	nextKey, err := next.KeyPEM()
 	must(t, err)
-	set := pki.KeySet{CA: next.CertificatePEM(), CAKey: nextKey, PeerCA: next.CertificatePEM(), PeerCAKey: nextKey, GossipKey: pki.NewGossipKey()}
+	set := pki.KeySet{CA: next.CertificatePEM(), CAKey: nextKey, PeerCA: next.CertificatePEM(), PeerCAKey: nextKey}
+	set.GossipKey = pki.NewGossipKey()
 	r.server.Keep = pki.Dir{Path: t.TempDir()}
 	must(t, r.server.Keep.WriteRing(pki.Ring{Active: pki.KeySet{CA: r.authority.CertificatePEM()}, Other: set}))
 	r.reconfigure()
-	control, ordinary := r.owner(r.authority, pki.Control, string(machineB)), r.owner(r.authority, pki.Machine, string(machineC))
+	control := r.owner(r.authority, pki.Control, string(machineB))
+	ordinary := r.owner(r.authority, pki.Machine, string(machineC))
 	ada := r.owner(r.authority, pki.Admin, "ada")
 	r.put(registry.MemberKey(machineB), &registry.Member{})
 	r.machine(machineB, "beta", "")
@@ -69,7 +72,8 @@ func TestNewKeysGoOnlyToKeysOnRecord(t *testing.T) {
 		t.Errorf("outside a rotation, a control machine gets %s", got)
 	}
 	r.put(registry.RotationKey, &registry.Rotation{BegunUnixMs: 1, Phase: registry.RotationPhase_TRUST_BOTH})
-	forged, mallory := r.owner(r.authority, pki.Control, string(machineB)), r.owner(r.authority, pki.Admin, "ada")
+	forged := r.owner(r.authority, pki.Control, string(machineB))
+	mallory := r.owner(r.authority, pki.Admin, "ada")
 	for _, c := range []struct {
 		name string
 		who  keyOwner
@@ -119,10 +123,12 @@ func TestMachineThatMissedARotationNeedsItsKeyAndAToken(t *testing.T) {
 			record.Facts = map[string]string{registry.FactWorker: "yes"}
 		}
 		r.put(registry.MachineKey(machineB), record)
-		request := api.JoinRequest{Machine: machineB, Hostname: "beta", Address: "127.0.0.2", CSR: who.csr, Certificate: who.cert}
+		request := api.JoinRequest{Machine: machineB, Hostname: "beta", Address: "127.0.0.2", CSR: who.csr}
+		request.Certificate = who.cert
 		if c.hasToken {
 			request.Secret = pki.NewSecret()
-			r.put(registry.TokenKey(pki.SecretHash(request.Secret)), &registry.Token{ExpiresUnixMs: time.Now().Add(time.Hour).UnixMilli()})
+			token := &registry.Token{ExpiresUnixMs: time.Now().Add(time.Hour).UnixMilli()}
+			r.put(registry.TokenKey(pki.SecretHash(request.Secret)), token)
 		}
 		got := "refused"
 		if joined, err := calls.Join(who.Client, r.ctx, request); err == nil {

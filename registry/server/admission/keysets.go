@@ -24,7 +24,8 @@ func (h handlers) fetchKeySet(r *handler.Request, asked rekey.Fetch) (*pki.KeySe
 	if !found || !held.HasKeys() {
 		return nil, api.NoAnswer("fetch keys: this control machine does not have them yet")
 	}
-	if h.Authority, _, err = held.Authorities(); err != nil {
+	h.Authority, _, err = held.Authorities()
+	if err != nil {
 		return nil, err
 	}
 	given := pki.KeySet{CA: held.CA}

@@ -81,7 +81,8 @@ func (h Handlers) problems(r *handler.Request, _ api.None) (*rekey.Problems, err
 }
 
 func (h Handlers) begin(r *handler.Request, asked rekey.Begin) (*rekey.Begun, error) {
-	ctx, who := r.Context(), r.Caller
+	ctx := r.Context()
+	who := r.Caller
 	p, err := h.fresh(ctx)
 	if err != nil {
 		return nil, err
@@ -121,7 +122,9 @@ func (h Handlers) begin(r *handler.Request, asked rekey.Begin) (*rekey.Begun, er
 
 // join lets a caller take part in the rotation that is under way. Only the certificate that has begun it
 // gets a successor. A caller on the machine itself needs none, and ends the wait for that person.
-func (h Handlers) join(r *handler.Request, p *status.Snapshot, current *registry.Rotation, begun *rekey.Begun, isDry bool) error {
+func (h Handlers) join(
+	r *handler.Request, p *status.Snapshot, current *registry.Rotation, begun *rekey.Begun, isDry bool,
+) error {
 	begun.Rotation = rekey.ID(current.BegunUnixMs)
 	begun.IsJoined = true
 	if begun.RenewsCaller {

@@ -1,6 +1,7 @@
 package machinecmd
 
 import (
+	"errors"
 	"context"
 	"fmt"
 	"os"
@@ -40,7 +41,7 @@ func openOwnFiles(p *cli.Program) (*ownFiles, error) {
 
 func checkReplaceable(name string) error {
 	if cli.IsSpecialFile(name) {
-		return fmt.Errorf("it is no regular file")
+		return errors.New("it is no regular file")
 	}
 	target, err := filepath.EvalSymlinks(name)
 	if err != nil {
@@ -68,7 +69,8 @@ func (o *ownFiles) ring() (ring pki.Ring, _ error) {
 	if err != nil {
 		return ring, err
 	}
-	ring.Active = pki.KeySet{CA: pki.EncodeCertificate(own.Authority()), Certificate: pki.EncodeCertificate(own.Certificate())}
+	ring.Active.CA = pki.EncodeCertificate(own.Authority())
+	ring.Active.Certificate = pki.EncodeCertificate(own.Certificate())
 	for _, authority := range trusted {
 		if !authority.Equal(own.Authority()) {
 			ring.Other.CA = pki.EncodeCertificate(authority)
@@ -89,14 +91,16 @@ func (o *ownFiles) follow(ctx context.Context, client *api.Client) (hasChanged b
 	}
 	next := pki.Ring{Active: ring.Active}
 	if order.Active != ring.Active.Pin() {
-		if next.Active, err = o.fetch(ctx, client, order.Active); err != nil {
+		next.Active, err = o.fetch(ctx, client, order.Active)
+		if err != nil {
 			return false, err
 		}
 	}
 	var isHeld bool
 	next.Other, isHeld = ring.Set(order.Other)
 	if !isHeld && order.Other != "" {
-		if next.Other, err = o.fetch(ctx, client, order.Other); err != nil {
+		next.Other, err = o.fetch(ctx, client, order.Other)
+		if err != nil {
 			return false, err
 		}
 	}

@@ -118,6 +118,6 @@ func Rejoin(ctx context.Context, c config.Config, id *Identity, token pki.Token)
 	if err := errors.Join(Write(c.DataDir, id), dir.Remove(pki.PeerKey)); err != nil {
 		return joined, err
 	}
-	// Last, because a clusterd that runs starts over then.
-	return joined, dir.WriteRing(pki.Ring{Active: pki.KeySet{CA: joined.CA, GossipKey: joined.GossipKey, Certificate: joined.Certificate}})
+	present := pki.KeySet{CA: joined.CA, GossipKey: joined.GossipKey, Certificate: joined.Certificate}
+	return joined, dir.WriteRing(pki.Ring{Active: present}) // last, because a clusterd that runs starts over then
 }

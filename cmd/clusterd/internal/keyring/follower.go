@@ -132,7 +132,8 @@ func (f *Follower) make(ctx context.Context, ring pki.Ring, rotation rekey.ID) (
 		return errors.New("the control machine has not recorded the new keys")
 	}
 	ring.MadeFor = int64(rotation)
-	if ring.Other, err = f.Certificates.Self.NewKeySet(time.Now()); err != nil {
+	ring.Other, err = f.Certificates.Self.NewKeySet(time.Now())
+	if err != nil {
 		return err
 	}
 	return cmp.Or(ctx.Err(), f.Certificates.SetRing(ring))
@@ -140,7 +141,8 @@ func (f *Follower) make(ctx context.Context, ring pki.Ring, rotation rekey.ID) (
 
 // gather returns the ring that is ordered, with the sets that this machine has and those that it fetches.
 func (f *Follower) gather(ctx context.Context, ring pki.Ring, order rekey.Order) (next pki.Ring, err error) {
-	if next.Active, err = f.set(ctx, ring, order, order.Active); err != nil {
+	next.Active, err = f.set(ctx, ring, order, order.Active)
+	if err != nil {
 		return next, err
 	}
 	if order.Other != "" {
@@ -185,7 +187,9 @@ func roleIn(set pki.KeySet) pki.Role {
 
 // ask makes a call to one control machine after the other: not all may have the new keys yet. A machine
 // that was off while the others dropped the old keys is only admitted with its unused certificate.
-func ask[In, Out any](ctx context.Context, f *Follower, ring pki.Ring, call api.Call[In, Out], in In) (out Out, _ error) {
+func ask[In, Out any](
+	ctx context.Context, f *Follower, ring pki.Ring, call api.Call[In, Out], in In,
+) (out Out, _ error) {
 	self := f.Certificates.Self
 	apis, err := f.Certificates.ControlAPIs()
 	if err != nil {

@@ -324,8 +324,9 @@ func (d *daemon) newGossip() (*gossip.Gossip, error) {
 		return nil, err
 	}
 	g, err := gossip.New(gossip.Config{
-		Name: d.id.Machine, Cluster: d.id.Cluster, BindAddr: d.id.ListenAddress(), Announce: d.id.Translated(), Port: d.GossipPort,
-		Key: ring.Active.GossipKey, OtherKey: ring.Other.GossipKey, Boot: d.bootID, Moved: d.id.Moved,
+		Name: d.id.Machine, Cluster: d.id.Cluster, BindAddr: d.id.ListenAddress(), Announce: d.id.Translated(),
+		Port: d.GossipPort, Key: ring.Active.GossipKey, OtherKey: ring.Other.GossipKey,
+		Boot: d.bootID, Moved: d.id.Moved,
 		Silence: d.silence(),
 		Changed: func(registry.MachineID) {
 			d.hintPaths()
