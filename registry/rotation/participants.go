@@ -117,6 +117,14 @@ func hasReported(view registry.View, r *registry.Rotation, m registry.MachineID,
 	return isMet(r, report) && (report.HasKeys || !needsKeys)
 }
 
+// predatesUndo reports whether a report is from before machines were ordered back to the old keys. Such a
+// report looks like that order's result, although its machine may have begun to seal with the new keys.
+func predatesUndo(view registry.View, r *registry.Rotation, key string) bool {
+	report, _ := view.Get(key)
+	order, _ := view.Get(registry.RotationKey)
+	return r.Undone != "" && r.Phase == registry.RotationPhase_USE_NEW && report.Modified < order.Modified
+}
+
 func isMet(r *registry.Rotation, report *registry.KeyReport) bool {
 	return r.To != "" && ordered(r).IsMet(pki.Holding{Active: report.GetActive(), Other: report.GetOther()})
 }
@@ -163,10 +171,12 @@ func Awaits(p *status.Snapshot, r *registry.Rotation) (all []Awaited) {
 	}
 	etcd := etcdMachines(p.View)
 	for m := range registry.Under[registry.MachineID](p.View, registry.MachinesPrefix) {
-		if hasReported(p.View, r, m, slices.Contains(etcd, m)) {
+		info := p.Machine(m)
+		isInDoubt := info.Reachable() && predatesUndo(p.View, r, registry.KeyReportKey(m))
+		if hasReported(p.View, r, m, slices.Contains(etcd, m)) && !isInDoubt {
 			continue
 		}
-		switch info := p.Machine(m); {
+		switch {
 		case info.Reachable():
 			all = append(all, Awaited{Name: p.Called(m)})
 		case needed[m] != "":
@@ -192,7 +202,8 @@ func Note(view registry.View, r *registry.Rotation, key string, m registry.Machi
 		step.Ops = append(step.Ops, registry.Op{Key: registry.RotationKey, Value: registry.Encode(r)})
 	}
 	report := registry.Lookup[registry.KeyReport](view, key)
-	if in.InForce != (pki.Holding{Active: report.Active, Other: report.Other, HasKeys: report.HasKeys}) {
+	recorded := pki.Holding{Active: report.Active, Other: report.Other, HasKeys: report.HasKeys}
+	if in.InForce != recorded || predatesUndo(view, r, key) {
 		report.Active = in.InForce.Active
 		report.Other = in.InForce.Other
 		report.HasKeys = in.InForce.HasKeys

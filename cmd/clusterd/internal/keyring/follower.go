@@ -98,7 +98,7 @@ func (f *Follower) follow(ctx context.Context) (time.Duration, error) {
 	if err != nil {
 		return 0, err
 	}
-	report := rekey.Report{InForce: f.InForce(ring.Holding()), Made: ring.Other.Pin(), MadeFor: rekey.ID(ring.MadeFor)}
+	report := rekey.Report{InForce: f.certain(ring), Made: ring.Other.Pin(), MadeFor: rekey.ID(ring.MadeFor)}
 	order, err := ask(ctx, f, ring, rekey.ReportCall, report)
 	switch {
 	case err != nil:
@@ -124,6 +124,16 @@ func (f *Follower) follow(ctx context.Context) (time.Duration, error) {
 		return pollPause, nil // until the role has restarted, or has changed
 	}
 	return 0, nil
+}
+
+// certain returns the keys that are in force. It names no active ones while those are about to change:
+// an undo would take the machine for one that has never used the new keys.
+func (f *Follower) certain(ring pki.Ring) pki.Holding {
+	held := f.InForce(ring.Holding())
+	if held.Active != ring.Active.Pin() {
+		held.Active = ""
+	}
+	return held
 }
 
 // make makes the new keys, which this machine hands out before it accepts them itself.
