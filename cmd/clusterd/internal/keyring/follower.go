@@ -130,10 +130,18 @@ func (f *Follower) follow(ctx context.Context) (time.Duration, error) {
 // an undo would take the machine for one that has never used the new keys.
 func (f *Follower) certain(ring pki.Ring) pki.Holding {
 	held := f.InForce(ring.Holding())
-	if held.Active != ring.Active.Pin() {
+	if held.Active != ring.Active.Pin() || !isLoaded(f.Certificates.Self.Credentials, ring) {
 		held.Active = ""
 	}
 	return held
+}
+
+// isLoaded reports whether connections are made with a ring. A write that has failed half way, as on a
+// full disk, leaves the ring on the disk and the credentials as they were.
+func isLoaded(own *pki.Credentials, ring pki.Ring) bool {
+	other, err := pki.ParseCertificate(ring.Other.Certificate)
+	trustsOther := err != nil || own.Trusts(other) // the zero set has no certificate
+	return trustsOther && pki.Pin(own.Authority()) == ring.Active.Pin()
 }
 
 // make makes the new keys, which this machine hands out before it accepts them itself.
