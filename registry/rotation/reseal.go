@@ -1,7 +1,9 @@
 package rotation
 
 import (
+	"cmp"
 	"iter"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -100,7 +102,7 @@ func ForBackup(view registry.View, cluster string, authority *pki.Authority) (it
 		return nil, err
 	}
 	return func(yield func(registry.Record) bool) {
-		for rec := range view.Range(registry.Everything()) {
+		for rec := range withOutcome(view, authority) {
 			if rec.Key == registry.RotationKey || strings.HasPrefix(rec.Key, registry.KeyReportsPrefix) {
 				continue
 			}
@@ -112,4 +114,29 @@ func ForBackup(view registry.View, cluster string, authority *pki.Authority) (it
 			}
 		}
 	}, nil
+}
+
+// withOutcome yields all records. If authority is the rotation's new one, [registry.Rotated] names it, as
+// at the rotation's end: that record tells whose certificates count.
+func withOutcome(view registry.View, authority *pki.Authority) iter.Seq[registry.Record] {
+	r := Current(view)
+	all := view.Range(registry.Everything())
+	made := r.To
+	if r.Undone != "" {
+		made = r.From
+	}
+	if pki.Pin(authority.Certificate) != made {
+		return all
+	}
+	done := cmp.Or(lastRotated(view), &registry.Rotated{})
+	done.EndedUnixMs = r.PhaseUnixMs
+	done.Who = r.Who
+	done.AuthorityKeyId = authority.ID()
+	outcome, _ := view.Get(registry.RotationKey) // for its revisions
+	outcome.Key = registry.RotatedKey
+	outcome.Value = registry.Encode(done)
+	isReplaced := func(rec registry.Record) bool { return rec.Key == outcome.Key }
+	records := append(slices.DeleteFunc(slices.Collect(all), isReplaced), outcome)
+	slices.SortFunc(records, func(a, b registry.Record) int { return strings.Compare(a.Key, b.Key) })
+	return slices.Values(records)
 }
