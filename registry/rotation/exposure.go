@@ -25,6 +25,21 @@ func Expose(p *status.Snapshot, m registry.MachineID) []registry.Op {
 	return []registry.Op{{Key: registry.ExposureKey(m), Value: registry.Encode(mark)}}
 }
 
+// Entrust returns the step that must precede handing the present private keys to a machine. It is empty
+// unless the last rotation has noted that the machine never got them.
+func Entrust(view registry.View, m registry.MachineID) Step {
+	last := lastRotated(view)
+	at := slices.Index(last.GetFormer(), string(m))
+	if at < 0 {
+		return Step{}
+	}
+	last.Former = slices.Delete(last.Former, at, at+1)
+	return Step{
+		Guards: []registry.Guard{view.Unchanged(registry.RotatedKey)},
+		Ops:    []registry.Op{{Key: registry.RotatedKey, Value: registry.Encode(last)}},
+	}
+}
+
 // endExposures deletes the marks of the machines that lack the rotation's new keys.
 func endExposures(view registry.View, r *registry.Rotation) []registry.Op {
 	var ops []registry.Op

@@ -1,6 +1,8 @@
 package admission
 
 import (
+	"context"
+
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/rekey"
@@ -67,6 +69,18 @@ func (h handlers) checkKeyOnRecord(view registry.View, who handler.Caller) error
 		return nil
 	}
 	_, err := rotation.ReportKeyOf(view, who.ID, who.Cert)
+	return err
+}
+
+// noteEntrusted makes sure that the machine's removal will advise a rotation. The machine asks again after an error.
+func (h handlers) noteEntrusted(ctx context.Context, m registry.MachineID) error {
+	p, err := h.Fresh(ctx)
+	if err != nil {
+		return err
+	}
+	if step := rotation.Entrust(p.View, m); len(step.Ops) > 0 {
+		_, err = h.Commit(ctx, step.Guards, step.Ops)
+	}
 	return err
 }
 

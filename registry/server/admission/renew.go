@@ -121,6 +121,9 @@ func (h handlers) controlCredentials(r *handler.Request, request api.ControlRequ
 	if err != nil {
 		return nil, err
 	}
+	if err := h.noteEntrusted(r.Context(), registry.MachineID(who.ID.Name)); err != nil {
+		return nil, err
+	}
 	h.Log.Info("control credentials handed out", "machine", who.ID.Name)
 	return &api.ControlCredentials{CA: keys.CA, CAKey: keys.CAKey, PeerCA: keys.PeerCA, PeerCAKey: keys.PeerCAKey, Certificate: cert}, nil
 }
