@@ -98,7 +98,7 @@ func (f *Follower) follow(ctx context.Context) (time.Duration, error) {
 	if err != nil {
 		return 0, err
 	}
-	report := rekey.Report{InForce: f.InForce(ring.Holding()), Made: ring.Other.Pin(), MadeFor: rekey.ID(ring.MadeFor)}
+	report := rekey.Report{InForce: f.certain(ring), Made: ring.Other.Pin(), MadeFor: rekey.ID(ring.MadeFor)}
 	order, err := ask(ctx, f, ring, rekey.ReportCall, report)
 	switch {
 	case err != nil:
@@ -124,6 +124,24 @@ func (f *Follower) follow(ctx context.Context) (time.Duration, error) {
 		return pollPause, nil // until the role has restarted, or has changed
 	}
 	return 0, nil
+}
+
+// certain returns the keys that are in force. It names no active ones while those are about to change:
+// an undo would take the machine for one that has never used the new keys.
+func (f *Follower) certain(ring pki.Ring) pki.Holding {
+	held := f.InForce(ring.Holding())
+	if held.Active != ring.Active.Pin() || !isLoaded(f.Certificates.Self.Credentials, ring) {
+		held.Active = ""
+	}
+	return held
+}
+
+// isLoaded reports whether connections are made with a ring. A write that has failed half way, as on a
+// full disk, leaves the ring on the disk and the credentials as they were.
+func isLoaded(own *pki.Credentials, ring pki.Ring) bool {
+	other, err := pki.ParseCertificate(ring.Other.Certificate)
+	trustsOther := err != nil || own.Trusts(other) // the zero set has no certificate
+	return trustsOther && pki.Pin(own.Authority()) == ring.Active.Pin()
 }
 
 // make makes the new keys, which this machine hands out before it accepts them itself.
