@@ -111,9 +111,8 @@ const stallTime = 2 * time.Minute
 // Problems returns the problems with the cluster's keys, apart from the ingress's root.
 func Problems(p *status.Snapshot) []rekey.Problem {
 	all := []rekey.Problem{}
-	r := Current(p.View)
-	if r != nil && p.Now.Sub(time.UnixMilli(r.PhaseUnixMs)) > stallTime {
-		all = append(all, stalled(p, r)...)
+	if r := Current(p.View); r != nil {
+		all = append(all, progress(p, r))
 	}
 	if undone := registry.Lookup[registry.UndoneRotation](p.View, registry.UndoneRotationKey); undone.GetByItself() {
 		all = append(all, rekey.Problem{Kind: rekey.KindUndone, About: "keys", Next: rotateCommand,
@@ -150,21 +149,27 @@ func nameOr(hostname string, m registry.MachineID) string {
 	return hostname
 }
 
-func stalled(p *status.Snapshot, r *registry.Rotation) []rekey.Problem {
+// progress describes a rotation that is under way.
+func progress(p *status.Snapshot, r *registry.Rotation) rekey.Problem {
+	problem := rekey.Problem{Kind: rekey.KindUnderWay, About: "keys", Next: "to follow it: " + rotateCommand}
+	problem.What = "are being replaced, " + PhaseWords(r)
 	awaited := Awaits(p, r)
 	if len(awaited) == 0 {
-		return nil
+		return problem
 	}
-	problem := rekey.Problem{Kind: rekey.KindStalled, About: "keys",
-		What: "are being replaced, which waits for " + Describe(awaited)}
+	problem.What += "; that waits for " + Describe(awaited)
+	isStalled := p.Now.Sub(time.UnixMilli(r.PhaseUnixMs)) > stallTime
+	if isStalled {
+		problem.Kind = rekey.KindStalled
+	}
 	isAbsent := func(a Awaited) bool { return a.Absence != "" }
 	switch {
-	case slices.ContainsFunc(awaited, isAbsent):
-		problem.Next = "bring the machine back, or if it is permanently gone: clusterctl machine remove"
 	case awaited[0].IsPerson:
 		problem.Next = "with that certificate, or as root on a control machine: " + rotateCommand
-	default:
+	case isStalled && slices.ContainsFunc(awaited, isAbsent):
+		problem.Next = "bring the machine back, or if it is permanently gone: clusterctl machine remove"
+	case isStalled:
 		problem.Next = "on " + awaited[0].Name + ": journalctl -u clusterd"
 	}
-	return []rekey.Problem{problem}
+	return problem
 }

@@ -175,6 +175,7 @@ func TestRotationWaitsForAHolder(t *testing.T) {
 	if w.run(30) || Current(w.snapshot().View).Phase != registry.RotationPhase_TRUST_BOTH {
 		t.Fatal("the rotation goes on without the holder")
 	}
+	w.hasProblems("at first", "under-way keys")
 	w.now = w.now.Add(Patience / 2)
 	w.hasProblems("after half an hour", "stalled keys")
 	w.now = w.now.Add(Patience)

@@ -122,6 +122,11 @@ func (s *Server) forwardWith(credentials *pki.Credentials, r *handler.Request, w
 				s.fail(w, r, err)
 				return
 			}
+			if errors.Is(err, pki.ErrReplaced) { // this machine's CA file is outdated, whoever calls
+				advice := pki.RejoinAdvice(s.Credentials != nil && s.Credentials.Identity().Worker)
+				s.fail(w, r, misdirected(api.ExitRefused, "this machine lacks the cluster's present keys; %s", advice))
+				return
+			}
 			s.fail(w, r, s.Forward.advise(api.Unreached("the control machines ("+strings.Join(endpoints, ", ")+")", err)))
 		},
 	}

@@ -93,12 +93,13 @@ type Kind string
 
 // The kinds of problems.
 const (
-	KindExposed Kind = "exposed" // a removed machine has the present keys
-	KindStalled Kind = "stalled"
-	KindUndone  Kind = "undone"
-	KindMissed  Kind = "missed" // a machine lacks the present keys
-	KindPerson  Kind = "person" // a person has no certificate from the present authority
-	KindRoot    Kind = "root"   // of the ingress
+	KindExposed  Kind = "exposed"   // a removed machine has the present keys
+	KindUnderWay Kind = "under-way" // no fault, unless it lasts
+	KindStalled  Kind = "stalled"
+	KindUndone   Kind = "undone"
+	KindMissed   Kind = "missed" // a machine lacks the present keys
+	KindPerson   Kind = "person" // a person has no certificate from the present authority
+	KindRoot     Kind = "root"   // of the ingress
 )
 
 // Report says which keys a machine or a person holds.

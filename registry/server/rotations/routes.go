@@ -75,7 +75,7 @@ func (h Handlers) problems(r *handler.Request, _ api.None) (*rekey.Problems, err
 	if certificates.IsRootExposed(p.View, h.Cluster, h.Authority) {
 		all = append(all, rekey.Problem{Kind: rekey.KindRoot, About: "root of the ingress",
 			What: "is exposed: its key follows from the cluster's old keys, and clients that trust it can be deceived",
-			Next: "clusterctl ingress ca --replace, and give the new root to the clients"})
+			Next: "clusterctl ingress ca --replace; clients reject the sites from then on, until you give them the new root"})
 	}
 	return &rekey.Problems{Problems: all}, nil
 }

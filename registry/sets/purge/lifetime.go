@@ -105,8 +105,8 @@ func WhyVoid(p *status.Snapshot, set string, l *registry.Lifetime) string {
 // a lifetime may be production.
 func CheckNew(p *status.Snapshot, set string, byDeployer bool) error {
 	if _, exists := p.View.Get(registry.SetKey(set)); exists || len(p.OfSet(set)) > 0 {
-		return api.Refused("set %s: it exists without a lifetime, and only a new set can get one; leave --lifetime out, "+
-			"choose another name, or first remove the set: clusterctl destroy --set %[1]s --purge", set)
+		return api.Refused("set %s: it exists without a lifetime, and only a new set can get one; "+
+			"leave --lifetime out, or choose another name", set)
 	}
 	stored := Stored(p)
 	for _, volume := range slices.Sorted(maps.Keys(stored)) {

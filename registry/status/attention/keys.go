@@ -22,7 +22,8 @@ func OfKeys(ctx context.Context, client *api.Client, known []Problem) (all []Pro
 			known[i].Next = p.Next
 			continue
 		}
-		all = append(all, Problem{About: p.About, What: p.What, Next: p.Next, Subject: string(p.Kind) + " " + p.About})
+		all = append(all, Problem{About: p.About, What: p.What, Next: p.Next, Subject: string(p.Kind) + " " + p.About,
+			Undecided: p.Kind == rekey.KindUnderWay})
 	}
 	return all
 }

@@ -130,7 +130,10 @@ const silenceMax = 2 * time.Minute
 
 // await follows a rotation to its end, and keeps the caller's own certificate in step with it.
 func (r *rotator) await(ctx context.Context, begun rekey.Begun) (rekey.State, error) {
-	const goesOn = "the cluster continues the rotation; to follow it: clusterctl machine rotate-keys"
+	goesOn := "the cluster continues the rotation; clusterctl status shows it until it has ended"
+	if r.own != nil {
+		goesOn = "the rotation may be waiting for this command to replace your certificate; if clusterctl status still shows it, run the command again"
+	}
 	shown := progressPrinter{Program: r.Program}
 	answered := time.Now()
 	for {
@@ -226,6 +229,9 @@ func (r *rotator) printOutcome(left rekey.Effects) {
 
 func (r *rotator) printReadable(e rekey.Effects) {
 	r.printList("The old keys could read these secrets; if a disk may have been read, change their values", e.Secrets)
+	if len(e.Secrets) > 0 {
+		fmt.Fprintln(r.Stdout, "Change a password where it is checked first; for a repository of backups: restic key passwd")
+	}
 	r.printList("The old keys could read the URLs of these receivers", e.Receivers)
 	r.printList("The old keys could read the private keys of these sites", e.Sites)
 }

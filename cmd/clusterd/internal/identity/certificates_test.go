@@ -159,7 +159,7 @@ func TestControlMachineHealsItsCertificates(t *testing.T) {
 func TestFirstMachineAsksItself(t *testing.T) {
 	c := newRenewer(t, time.Now())
 	c.APIPort = 7421
-	if apis, err := c.controlAPIs(); err != nil || strings.Join(apis, " ") != "127.0.0.1:7421" {
+	if apis, err := c.ControlAPIs(); err != nil || strings.Join(apis, " ") != "127.0.0.1:7421" {
 		t.Errorf("got %v, %v", apis, err)
 	}
 }

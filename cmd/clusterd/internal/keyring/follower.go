@@ -31,7 +31,9 @@ type Follower struct {
 	InForce func(onDisk pki.Holding) pki.Holding
 	// Use puts the keys on the disk into force, or begins to: Wake says when that is done.
 	Use func(context.Context, pki.Ring) error
-	Log *slog.Logger
+	// NeedsOther reports whether data on this machine is still sealed with the ring's other keys; nil: never.
+	NeedsOther func() bool
+	Log        *slog.Logger
 
 	isUnderWay atomic.Bool
 	wake       chan struct{}
@@ -107,7 +109,7 @@ func (f *Follower) follow(ctx context.Context) (time.Duration, error) {
 		return 0, f.make(ctx, ring, order.Rotation)
 	case order.IsMet(report.InForce) && report.InForce == ring.Holding() && fits(ring, ring.Other):
 		return pollPause, nil
-	case order.Wait:
+	case order.Wait, order.Other == "" && f.NeedsOther != nil && f.NeedsOther():
 		return turnPause, nil
 	}
 	next, err := f.gather(ctx, ring, order)

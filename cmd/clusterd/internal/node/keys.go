@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/clusterd/clusterd/cmd/clusterd/internal/learner"
 	"github.com/clusterd/clusterd/agent"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/keyring"
 	"github.com/clusterd/clusterd/registry"
@@ -27,8 +28,21 @@ type roleKeys struct {
 
 func (d *daemon) newFollower() *keyring.Follower {
 	f := &keyring.Follower{Certificates: d.certificates, InForce: d.keysInForce, Use: d.useKeys, Log: d.log}
+	f.NeedsOther = d.isCopyBehindRotation
 	f.Prepare()
 	return f
+}
+
+// isCopyBehindRotation reports whether this machine's copy of the registry lacks the rotation's present phase.
+// Its secrets may then still be sealed with the old key, which a recovery from the copy would need.
+func (d *daemon) isCopyBehindRotation() bool {
+	stamp := learner.ReadStamp(d.CopyDir())
+	cluster := d.cluster.Load()
+	if stamp.Complete.IsZero() || cluster == nil {
+		return false
+	}
+	phase, _ := cluster.Get(registry.RotationKey)
+	return stamp.Revision < phase.Modified
 }
 
 // loadKeys notes the keys with which the next role begins, and returns its context.
