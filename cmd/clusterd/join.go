@@ -71,13 +71,12 @@ join renews the certificate. The machine keeps its identity, units and volumes.`
 		if err != nil {
 			return usageError{fmt.Errorf("join: %w", err)}
 		}
-		if id := identity.OutOfTime(c.DataDir, token, time.Now()); id != nil {
-			joined, err := identity.RenewWithToken(cmd.Context(), c.DataDir, id, token)
-			return reportRenewal(stdout, id, joined, err)
-		}
-		if id := identity.LockedOut(cmd.Context(), c.DataDir, token); id != nil {
-			joined, err := identity.Rejoin(cmd.Context(), c.Config, id, token)
-			return reportRenewal(stdout, id, joined, err)
+		switch done, err := identity.JoinAgain(cmd.Context(), c.Config, token); {
+		case err != nil:
+			return fmt.Errorf("join: %w", withoutVerb(err))
+		case done != "":
+			fmt.Fprintf(stdout, "%s\n  if clusterd is off: systemctl enable --now clusterd\n", done)
+			return nil
 		}
 		ask := func() error {
 			fmt.Fprintf(stdout, "If an unresponsive machine has this machine's id, or else the name %s, it will be removed from the cluster.\n"+
@@ -101,19 +100,6 @@ join renews the certificate. The machine keeps its identity, units and volumes.`
 		return nil
 	})
 	return cmd
-}
-
-// reportRenewal prints the outcome of a join by which a machine keeps its identity.
-func reportRenewal(stdout io.Writer, id *identity.Identity, joined api.Joined, err error) error {
-	if err != nil {
-		return fmt.Errorf("join: %w", withoutVerb(err))
-	}
-	done := "joined cluster %s again as %s, with a new certificate\n"
-	if joined.Renewed {
-		done = "certificate renewed; this machine stays in cluster %s as %s, with its units and volumes\n"
-	}
-	fmt.Fprintf(stdout, done+"  if clusterd is off: systemctl enable --now clusterd\n", id.Cluster, id.Machine.Short())
-	return nil
 }
 
 // withoutVerb drops the verb that a control machine's answer begins with.

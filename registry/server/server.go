@@ -215,10 +215,10 @@ func (s *Server) RunReleaseQueues(ctx context.Context) {
 	}
 }
 
-// LeadRotations takes the steps that replace the cluster's keys, while this machine leads.
-func (s *Server) LeadRotations(ctx context.Context, leader registry.Guard) {
+// RunRotations is like RunOperations, for the steps that replace the cluster's keys.
+func (s *Server) RunRotations(ctx context.Context) {
 	if c := s.control.Load(); c != nil {
-		rotations.Handlers{Env: c.env, Writer: c.writer, Authority: c.Authority}.Lead(ctx, leader)
+		rotations.Handlers{Env: c.env, Writer: c.writer, Authority: c.Authority}.Run(ctx)
 	}
 }
 

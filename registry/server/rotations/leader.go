@@ -14,8 +14,8 @@ import (
 // lookEach is the pause between two looks at a waiting rotation. Each look reads the reports of all machines.
 const lookEach = 500 * time.Millisecond
 
-// Lead takes the steps of rotations until ctx ends. The guard fails once another machine leads.
-func (h Handlers) Lead(ctx context.Context, leader registry.Guard) {
+// Run takes the steps of rotations whenever this machine leads, until ctx ends.
+func (h Handlers) Run(ctx context.Context) {
 	logged := ""
 	for ctx.Err() == nil {
 		changed := h.Copy.Changed()
@@ -26,7 +26,7 @@ func (h Handlers) Lead(ctx context.Context, leader registry.Guard) {
 			}
 			continue
 		}
-		hasStepped, err := h.step(ctx, leader)
+		hasStepped, err := h.step(ctx)
 		isNews := err != nil && !isRace(err) && err.Error() != logged
 		if isNews && ctx.Err() == nil {
 			logged = err.Error()
@@ -38,20 +38,20 @@ func (h Handlers) Lead(ctx context.Context, leader registry.Guard) {
 	}
 }
 
-func (h Handlers) step(ctx context.Context, leader registry.Guard) (hasStepped bool, _ error) {
+func (h Handlers) step(ctx context.Context) (hasStepped bool, _ error) {
 	p, err := h.fresh(ctx)
 	if err != nil {
 		return false, err
 	}
 	current := rotation.Current(p.View)
-	if current == nil {
+	if current == nil || p.Leader != h.Machine {
 		return false, nil
 	}
 	step, err := rotation.Next(p, current, h.Cluster, h.Authority)
 	if err != nil || len(step.Ops) == 0 {
 		return false, err
 	}
-	if _, err := h.Commit(ctx, append(step.Guards, leader), step.Ops); err != nil {
+	if _, err := h.Commit(ctx, append(step.Guards, p.View.Unchanged(registry.LeaderKey)), step.Ops); err != nil {
 		return false, err
 	}
 	if step.Event != "" {

@@ -61,9 +61,29 @@ func (c *Certificates) checkActive(caPEM []byte) error {
 	return nil
 }
 
-// LockedOut returns this machine's identity if the token is of its cluster, but of other keys than the
+// JoinAgain spends a token on a machine that belongs to the token's cluster, but whose certificate is out of
+// date or from other keys. It says what was done; nothing, if this machine is no such one.
+func JoinAgain(ctx context.Context, c config.Config, token pki.Token) (done string, err error) {
+	var joined api.Joined
+	id := OutOfTime(c.DataDir, token, time.Now())
+	if id != nil {
+		joined, err = RenewWithToken(ctx, c.DataDir, id, token)
+	} else if id = lockedOut(ctx, c.DataDir, token); id != nil {
+		joined, err = rejoin(ctx, c, id, token)
+	}
+	if id == nil || err != nil {
+		return "", err
+	}
+	if joined.Renewed {
+		return fmt.Sprintf("certificate renewed; this machine stays in cluster %s as %s, with its units and volumes",
+			id.Cluster, id.Machine.Short()), nil
+	}
+	return fmt.Sprintf("joined cluster %s again as %s, with a new certificate", id.Cluster, id.Machine.Short()), nil
+}
+
+// lockedOut returns this machine's identity if the token is of its cluster, but of other keys than the
 // machine uses. Otherwise it returns nil.
-func LockedOut(ctx context.Context, dataDir string, token pki.Token) *Identity {
+func lockedOut(ctx context.Context, dataDir string, token pki.Token) *Identity {
 	id, err := Read(dataDir)
 	if err != nil || isCopy(dataDir) {
 		return nil
@@ -92,9 +112,9 @@ func isOfCluster(ctx context.Context, token pki.Token, cluster string) bool {
 	return false
 }
 
-// Rejoin gives a machine that [LockedOut] has found the cluster's present keys. Its identity, units and
+// rejoin gives a machine that lockedOut has found the cluster's present keys. Its identity, units and
 // volumes stay. If it was a control machine, it is an ordinary one afterwards.
-func Rejoin(ctx context.Context, c config.Config, id *Identity, token pki.Token) (api.Joined, error) {
+func rejoin(ctx context.Context, c config.Config, id *Identity, token pki.Token) (api.Joined, error) {
 	dir := PKI(c.DataDir)
 	if dir.Has(pki.CAKey) && c.CheckNotRunning() != nil {
 		return api.Joined{}, errors.New("clusterd runs here with a registry and keys that are no longer the cluster's; stop it first, which stops no unit: systemctl stop clusterd")

@@ -6,9 +6,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/clusterd/clusterd/cmd/clusterd/internal/learner"
 	"github.com/clusterd/clusterd/agent"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/keyring"
+	"github.com/clusterd/clusterd/cmd/clusterd/internal/learner"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/pki"

@@ -34,6 +34,7 @@ func (c *controller) leaderWork(copied *registry.Copy) []duty {
 		// Without a leader that knows them, every control machine tries to begin them.
 		{name: "waiting releases", standing: loop(c.server.RunReleaseQueues)},
 		{name: "purges and lifetimes of sets", standing: loop(c.server.RunPurges)},
+		{name: "rotation of the keys", standing: loop(c.server.RunRotations)},
 		{name: "notifications", inTerm: func(ctx context.Context, guard registry.Guard) error {
 			return c.notify(ctx, copied, c.store, guard)
 		}},
@@ -47,10 +48,6 @@ func (c *controller) leaderWork(copied *registry.Copy) []duty {
 		}},
 		{name: "keepers of pushed images", inTerm: func(ctx context.Context, guard registry.Guard) error {
 			keepers.Run(ctx, copied, c.store, guard, c.log)
-			return nil
-		}},
-		{name: "rotation of the keys", inTerm: func(ctx context.Context, guard registry.Guard) error {
-			c.server.LeadRotations(ctx, guard)
 			return nil
 		}},
 		{name: "membership of etcd", inTerm: c.maintainMembership},
