@@ -13,7 +13,7 @@ import (
 func OfKeys(ctx context.Context, client *api.Client, known []Problem) (all []Problem) {
 	list, err := rekey.ProblemsCall.Do(ctx, client, api.None{})
 	if hidesProblems(err) {
-		return []Problem{unknown("keys", err, "clusterctl machine rotate-keys --dry-run")}
+		return []Problem{unknown("keys", err, "clusterctl status")}
 	}
 	for _, p := range list.Problems {
 		isSameMachine := func(other Problem) bool { return other.Absent && other.Machine == p.Machine }
