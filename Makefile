@@ -21,7 +21,7 @@ PREFIX := /usr
 
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 
-.PHONY: help build released tagged-release deps install install-clusterd install-docker package arm64-package dist native-archive pack demo lab-down test lint test-all soak bench format golden app-layers lab-helpers lab-programs raced-programs throwaway-programs clean
+.PHONY: help build released tagged-release deps install install-clusterd install-docker package arm64-package dist native-archive pack demo lab-down test lint test-all soak bench format golden app-layers lab-helpers lab-programs raced-programs shifted-programs throwaway-programs clean
 
 help: ## show this
 	@awk -F':.*## ' '/^[a-z0-9-]+:.*## /{printf "  make %-9s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -274,6 +274,12 @@ throwaway-programs: build bin/released/0.4
 	@git cat-file -e $(RELEASE_0.4) 2>/dev/null || git fetch -q --depth 1 origin $(RELEASE_0.4)
 	@git archive $(RELEASE_0.4) cmd/package | tar x -C bin/throwaway
 	@sed -i 's| cmd/package/| bin/throwaway/cmd/package/|' bin/throwaway/cmd/package/clusterd.yaml
+
+# For the test of three years: the programs with a date that functional/calendar sets.
+shifted-programs:
+	@GO='$(GO)' functional/calendar/link.sh bin/shifted -ldflags '$(LDFLAGS)' $(addprefix ./cmd/,$(BINARIES))
+	@ln -sf nsrun bin/shifted/nsrun-full
+	@cp cmd/clusterd/clusterd*.{service,socket} bin/shifted
 
 # What most lab tests ask for, so that plain go test can run them.
 lab-programs: build released lab-helpers bin/cosign bin/nfpm bin/pebble bin/pebble-challtestsrv bin/prometheus bin/sshd.tar bin/sudo.tar bin/fleetctl

@@ -40,13 +40,15 @@ func (o Order) Refusal() (refusal StatusError) {
 	return refusal
 }
 
-// Site is where orders go. All fields are required.
+// Site is where orders go. All fields but Now are required.
 type Site struct {
 	Lab     *lab.Lab
 	Address string // of an ingress, which is called from beside the machines
 	URL     string
 	RootPEM string        // the only certificate authority that is trusted
 	Timeout time.Duration // for one request
+	// Now is the date at which certificates must be valid; nil: the host's.
+	Now func() time.Time
 }
 
 func (s Site) client(connections int) *http.Client {
@@ -54,7 +56,7 @@ func (s Site) client(connections int) *http.Client {
 	roots.AppendCertsFromPEM([]byte(s.RootPEM)) // without one, each request fails
 	return &http.Client{Timeout: s.Timeout, Transport: &http.Transport{
 		DialContext:         func(ctx context.Context, _, _ string) (net.Conn, error) { return s.Lab.Dial(ctx, s.Address+":443") },
-		TLSClientConfig:     &tls.Config{RootCAs: roots},
+		TLSClientConfig:     &tls.Config{RootCAs: roots, Time: s.Now},
 		MaxIdleConnsPerHost: connections,
 	}}
 }

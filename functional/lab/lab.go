@@ -56,6 +56,8 @@ type Options struct {
 	Keep bool
 	// Config is every machine's clusterd.conf; empty is none.
 	Config string
+	// Files are more files that every machine has, by their paths outside /var. See [Lab.SharedFile].
+	Files map[string]string
 	// Machine is what all of them are like.
 	Machine Kind
 	// Profiles are given to the machines in turn; none: that of Machine.
@@ -158,6 +160,11 @@ func (l *Lab) lay(ctx context.Context, o Options) error {
 	}
 	if err := l.buildLayer(o.Bin, o.Link); err != nil {
 		return err
+	}
+	for path, text := range o.Files {
+		if err := putFile(l.SharedFile(path), text, 0o644); err != nil {
+			return err
+		}
 	}
 	if !o.Bare {
 		if err := l.installClusterd(o.Bin, o.Config); err != nil {
@@ -287,6 +294,9 @@ func (l *Lab) Socket(machine string) string {
 
 // Dir is where the host finds a machine's /var.
 func (l *Lab) Dir(machine string) string { return filepath.Join(l.machineDir(machine), "var") }
+
+// SharedFile is where the host finds one of [Options.Files]. Machines see what is written there in place.
+func (l *Lab) SharedFile(path string) string { return filepath.Join(l.layer(), path) }
 
 // Netns is the path of the lab's network namespace, from which every machine
 // can be reached.

@@ -22,7 +22,8 @@ import (
 const (
 	authorityLife = 10 * 365 * 24 * time.Hour
 	serverLife    = 365 * 24 * time.Hour
-	clockSkew     = time.Hour
+	// clockSkew lets machines pull whose calendar is years behind.
+	clockSkew = 5 * 365 * 24 * time.Hour
 )
 
 // certify returns a new certificate for names and, as PEM, that of the
