@@ -1691,6 +1691,8 @@ type Machine struct {
 	PathSoftware      string                 `protobuf:"bytes,29,opt,name=path_software,json=pathSoftware,proto3" json:"path_software,omitempty"` // as overlay_software, for path_faults
 	Learner           *LearnerReport         `protobuf:"bytes,310,opt,name=learner,proto3" json:"learner,omitempty"`                              // absent: its clusterd can't keep a copy of the registry
 	Routes            []string               `protobuf:"bytes,780,rep,name=routes,proto3" json:"routes,omitempty"`                                // the private IPv4 networks that it has routes to, apart from overlay networks
+	DiskInodes        bool                   `protobuf:"varint,791,opt,name=disk_inodes,json=diskInodes,proto3" json:"disk_inodes,omitempty"`     // disk_percent is that of the inodes, which are scarcer than the bytes
+	DiskUsers         string                 `protobuf:"bytes,792,opt,name=disk_users,json=diskUsers,proto3" json:"disk_users,omitempty"`         // the largest users of that disk, in words; empty: not measured
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -1940,6 +1942,20 @@ func (x *Machine) GetRoutes() []string {
 		return x.Routes
 	}
 	return nil
+}
+
+func (x *Machine) GetDiskInodes() bool {
+	if x != nil {
+		return x.DiskInodes
+	}
+	return false
+}
+
+func (x *Machine) GetDiskUsers() string {
+	if x != nil {
+		return x.DiskUsers
+	}
+	return ""
 }
 
 // PathFault is a network path of a machine on which packets were lost.
@@ -4117,7 +4133,7 @@ func (x *Token) GetReplaced() string {
 type Operator struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Version       uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
-	Certificates  []*OperatorCertificate `protobuf:"bytes,2,rep,name=certificates,proto3" json:"certificates,omitempty"`                           // newest first, bounded; those made by older software once they were used
+	Certificates  []*OperatorCertificate `protobuf:"bytes,2,rep,name=certificates,proto3" json:"certificates,omitempty"`                           // newest first, with all valid ones; those made by older software once they were used
 	RevokedUnixMs int64                  `protobuf:"varint,3,opt,name=revoked_unix_ms,json=revokedUnixMs,proto3" json:"revoked_unix_ms,omitempty"` // certificates issued until then are refused; 0: none was revoked
 	RevokedBy     string                 `protobuf:"bytes,4,opt,name=revoked_by,json=revokedBy,proto3" json:"revoked_by,omitempty"`
 	RevokedWhy    string                 `protobuf:"bytes,5,opt,name=revoked_why,json=revokedWhy,proto3" json:"revoked_why,omitempty"`
@@ -4191,15 +4207,19 @@ func (x *Operator) GetRevokedWhy() string {
 }
 
 type OperatorCertificate struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Serial        string                 `protobuf:"bytes,1,opt,name=serial,proto3" json:"serial,omitempty"` // in hex
-	Role          string                 `protobuf:"bytes,2,opt,name=role,proto3" json:"role,omitempty"`     // viewer, operator, admin or deployer
-	IssuedUnixMs  int64                  `protobuf:"varint,3,opt,name=issued_unix_ms,json=issuedUnixMs,proto3" json:"issued_unix_ms,omitempty"`
-	ExpiresUnixMs int64                  `protobuf:"varint,4,opt,name=expires_unix_ms,json=expiresUnixMs,proto3" json:"expires_unix_ms,omitempty"`
-	MadeBy        string                 `protobuf:"bytes,5,opt,name=made_by,json=madeBy,proto3" json:"made_by,omitempty"` // empty: not known
-	Sets          []string               `protobuf:"bytes,6,rep,name=sets,proto3" json:"sets,omitempty"`                   // of a deployer
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Serial         string                 `protobuf:"bytes,1,opt,name=serial,proto3" json:"serial,omitempty"` // in hex
+	Role           string                 `protobuf:"bytes,2,opt,name=role,proto3" json:"role,omitempty"`     // viewer, operator, admin or deployer
+	IssuedUnixMs   int64                  `protobuf:"varint,3,opt,name=issued_unix_ms,json=issuedUnixMs,proto3" json:"issued_unix_ms,omitempty"`
+	ExpiresUnixMs  int64                  `protobuf:"varint,4,opt,name=expires_unix_ms,json=expiresUnixMs,proto3" json:"expires_unix_ms,omitempty"`
+	MadeBy         string                 `protobuf:"bytes,5,opt,name=made_by,json=madeBy,proto3" json:"made_by,omitempty"`                             // empty: not known
+	Sets           []string               `protobuf:"bytes,6,rep,name=sets,proto3" json:"sets,omitempty"`                                               // of a deployer
+	AuthorityKeyId string                 `protobuf:"bytes,820,opt,name=authority_key_id,json=authorityKeyId,proto3" json:"authority_key_id,omitempty"` // of its issuer, in hex; empty: listed by a release that can't replace the keys
+	RevokedUnixMs  int64                  `protobuf:"varint,7,opt,name=revoked_unix_ms,json=revokedUnixMs,proto3" json:"revoked_unix_ms,omitempty"`     // when it was revoked alone; 0: it was not
+	RevokedBy      string                 `protobuf:"bytes,8,opt,name=revoked_by,json=revokedBy,proto3" json:"revoked_by,omitempty"`
+	RevokedWhy     string                 `protobuf:"bytes,9,opt,name=revoked_why,json=revokedWhy,proto3" json:"revoked_why,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *OperatorCertificate) Reset() {
@@ -4272,6 +4292,34 @@ func (x *OperatorCertificate) GetSets() []string {
 		return x.Sets
 	}
 	return nil
+}
+
+func (x *OperatorCertificate) GetAuthorityKeyId() string {
+	if x != nil {
+		return x.AuthorityKeyId
+	}
+	return ""
+}
+
+func (x *OperatorCertificate) GetRevokedUnixMs() int64 {
+	if x != nil {
+		return x.RevokedUnixMs
+	}
+	return 0
+}
+
+func (x *OperatorCertificate) GetRevokedBy() string {
+	if x != nil {
+		return x.RevokedBy
+	}
+	return ""
+}
+
+func (x *OperatorCertificate) GetRevokedWhy() string {
+	if x != nil {
+		return x.RevokedWhy
+	}
+	return ""
 }
 
 // Grant is kept under grants/<set>: what an admin allows a set, and its limits.
@@ -4831,7 +4879,8 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
 	"\fSecretsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xd5\t\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x97\n" +
+	"\n" +
 	"\aMachine\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x1a\n" +
 	"\bhostname\x18\x02 \x01(\tR\bhostname\x12\x18\n" +
@@ -4870,7 +4919,11 @@ const file_registry_record_proto_rawDesc = "" +
 	"pathFaults\x12#\n" +
 	"\rpath_software\x18\x1d \x01(\tR\fpathSoftware\x12;\n" +
 	"\alearner\x18\xb6\x02 \x01(\v2 .clusterd.registry.LearnerReportR\alearner\x12\x17\n" +
-	"\x06routes\x18\x8c\x06 \x03(\tR\x06routes\x1a;\n" +
+	"\x06routes\x18\x8c\x06 \x03(\tR\x06routes\x12 \n" +
+	"\vdisk_inodes\x18\x97\x06 \x01(\bR\n" +
+	"diskInodes\x12\x1e\n" +
+	"\n" +
+	"disk_users\x18\x98\x06 \x01(\tR\tdiskUsers\x1a;\n" +
 	"\rMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a8\n" +
@@ -5137,14 +5190,20 @@ const file_registry_record_proto_rawDesc = "" +
 	"\n" +
 	"revoked_by\x18\x04 \x01(\tR\trevokedBy\x12\x1f\n" +
 	"\vrevoked_why\x18\x05 \x01(\tR\n" +
-	"revokedWhy\"\xbc\x01\n" +
+	"revokedWhy\"\xcf\x02\n" +
 	"\x13OperatorCertificate\x12\x16\n" +
 	"\x06serial\x18\x01 \x01(\tR\x06serial\x12\x12\n" +
 	"\x04role\x18\x02 \x01(\tR\x04role\x12$\n" +
 	"\x0eissued_unix_ms\x18\x03 \x01(\x03R\fissuedUnixMs\x12&\n" +
 	"\x0fexpires_unix_ms\x18\x04 \x01(\x03R\rexpiresUnixMs\x12\x17\n" +
 	"\amade_by\x18\x05 \x01(\tR\x06madeBy\x12\x12\n" +
-	"\x04sets\x18\x06 \x03(\tR\x04sets\"\xaf\x04\n" +
+	"\x04sets\x18\x06 \x03(\tR\x04sets\x12)\n" +
+	"\x10authority_key_id\x18\xb4\x06 \x01(\tR\x0eauthorityKeyId\x12&\n" +
+	"\x0frevoked_unix_ms\x18\a \x01(\x03R\rrevokedUnixMs\x12\x1d\n" +
+	"\n" +
+	"revoked_by\x18\b \x01(\tR\trevokedBy\x12\x1f\n" +
+	"\vrevoked_why\x18\t \x01(\tR\n" +
+	"revokedWhy\"\xaf\x04\n" +
 	"\x05Grant\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x122\n" +
 	"\x05ports\x18\x02 \x03(\v2\x1c.clusterd.registry.PortRangeR\x05ports\x12!\n" +

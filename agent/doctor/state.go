@@ -34,10 +34,19 @@ func disks(context.Context) []Finding {
 			continue
 		}
 		seen[disk.ID] = true
-		found = append(found, room(dir, disk.Used()))
+		found = append(found, roomOf(dir, disk))
 	}
 	found = append(found, poolSupport()...)
 	return append(found, partialCopies(store.New("/var/lib/nsrun", "/run/nsrun"))...)
+}
+
+// roomOf judges a disk by the scarcer of its bytes and its inodes.
+func roomOf(dir string, disk machine.Disk) Finding {
+	f := room(dir, disk.Used())
+	if disk.LacksInodes() {
+		f.Is += " (inodes)"
+	}
+	return f
 }
 
 func room(dir string, used float64) Finding {
@@ -96,15 +105,17 @@ func lasts(from, to, now time.Time, control, worker bool) Finding {
 	return f
 }
 
-// authorityLasts judges the cluster's authority, which nothing renews.
+// authorityLasts judges the cluster's authority, which only a rotation of the keys renews.
 func authorityLasts(from, to, now time.Time) Finding {
 	const anew = "set this machine's clock if it is wrong; otherwise move the units to a new cluster: clusterctl help certificates"
+	const inTime = "set this machine's clock if it is wrong; otherwise replace the cluster's keys: clusterctl machine rotate-keys"
 	f := Finding{About: "authority", Grade: Good, Is: "valid until " + to.UTC().Format(time.DateOnly)}
 	switch {
 	case now.Before(from) || now.After(to):
 		f.Grade, f.Is, f.Fix = Bad, "valid only from "+from.UTC().Format(time.DateOnly)+" to "+to.UTC().Format(time.DateOnly), anew
 	case to.Sub(now) < pki.Validity:
-		f.Grade, f.Fix = Doubt, anew
+		f.Grade = Doubt
+		f.Fix = inTime
 	}
 	return f
 }

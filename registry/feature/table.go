@@ -115,6 +115,12 @@ var (
 	_       = describe(Row{"backups of whole sets", 5, Control | Host, nil,
 		"it backs up each volume at its own instant, and restores and keeps backups without regard to the set"})
 
+	Purges = Define(Row{"purges and lifetimes of sets", 5, Control, nil,
+		"they are refused, and while it leads, no purge goes on and no lifetime ends"})
+
+	GivingUp = Define(Row{"rollback targets that give way", 5, Control, nil,
+		"old releases keep their pushed images on a full disk, and pulled images don't expire"})
+
 	Programs = Define(Row{"programs that travel with units", 5, Control | Host, hasPrograms, notPlaced})
 
 	_ = describe(Row{"dry runs of moves, secrets and volumes", 5, Control, nil, refused})
@@ -139,11 +145,21 @@ var (
 	_ = describe(Row{"consent to the end of a protection", 5, Control, nil,
 		"through it, clusterctl asks no such question, and a rollback takes the present protections back"})
 
+	SingleRevocations = Define(Row{"the revocation of one certificate", 5, Control | Everyone, nil, refused})
+	_                 = describe(Row{"reports of its certificate's end", 5, Everyone, nil,
+		"once its certificate has expired, status only calls it dead"})
+
+	_            = describe(Row{"the retention of events", 5, Control, nil, "its events and audit log end with its journal"})
+	Verification = Define(Row{"verified backups", 5, Leader | Host, nil,
+		"it reads no backups to find damage, and none are read while it leads"})
+
 	Acknowledgements = Define(Row{"acknowledged problems", 5, Leader, nil,
 		"while it leads, it sends messages about them, and an acknowledgement outlasts its problem"})
 
 	ConfirmAlways = Define(Row{"confirm=always and its options", 5, Control | Host | Standby | Ingress, asksConfirmation,
 		"it gets no such unit or copy, and its proxy answers 503 for such a route"})
+
+	Rotation = Define(Row{"rotation of the keys", 5, Control | Host, nil, refused})
 )
 
 const (

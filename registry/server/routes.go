@@ -38,15 +38,18 @@ import (
 	"github.com/clusterd/clusterd/registry/server/operators"
 	"github.com/clusterd/clusterd/registry/server/overviews"
 	"github.com/clusterd/clusterd/registry/server/ports"
+	"github.com/clusterd/clusterd/registry/server/purges"
 	"github.com/clusterd/clusterd/registry/server/receivers"
 	"github.com/clusterd/clusterd/registry/server/releases"
 	"github.com/clusterd/clusterd/registry/server/repositories"
+	"github.com/clusterd/clusterd/registry/server/rotations"
 	"github.com/clusterd/clusterd/registry/server/secrets"
 	"github.com/clusterd/clusterd/registry/server/sessions"
 	"github.com/clusterd/clusterd/registry/server/snapshots"
 	"github.com/clusterd/clusterd/registry/server/strictness"
 	"github.com/clusterd/clusterd/registry/server/units"
 	"github.com/clusterd/clusterd/registry/server/usages"
+	"github.com/clusterd/clusterd/registry/server/verifications"
 	"github.com/clusterd/clusterd/registry/server/volumes"
 	"github.com/clusterd/clusterd/registry/server/volumes/carry"
 	"github.com/clusterd/clusterd/registry/server/volumes/operations"
@@ -65,6 +68,7 @@ func (s *Server) routes(c *Control, e, seen *handler.Env, w *handler.Writer) []h
 	applier.Foresee = c.Foresee // for the warnings of plans, which operations have nobody to show
 	remover := machines.Remover{Env: seen, Writer: w, Credentials: s.Credentials, Wait: cmp.Or(c.leave, machines.LeaveWait)}
 	keys := admission.Keys{Authority: c.Authority, PeerAuthority: c.PeerAuthority, GossipKey: c.GossipKey, KeyPrefix: c.KeyPrefix}
+	keys.Dir = s.Keep
 	watcher := cmp.Or[registry.Watcher](c.ClientWatcher, c.Store)
 	certs := certificates.Handlers{Env: e, Writer: w, Watcher: watcher, Authority: c.Authority, Table: c.ingress.Table}
 	return slices.Concat(
@@ -95,13 +99,16 @@ func (s *Server) routes(c *Control, e, seen *handler.Env, w *handler.Writer) []h
 		names.Routes(e, c.directory, c.machinesRead),
 		networks.Routes(seen, remote, c.networks, s.Probe),
 		oneoffs.Routes(w),
-		operators.Routes(e, w, s.Credentials, s.learnRevoked),
+		operators.Routes(e, w, s.Credentials, operators.Listeners{Names: s.learnRevoked, Serials: s.learnSerials}),
+		operators.SudoRoutes(e, remote),
 		overviews.Routes(seen),
 		ports.Routes(seen, remote, s.Ports),
+		purges.Purger{Applier: applier, Authority: c.Authority}.Routes(),
 		reaches.Routes(s.Paths, s.MachineAt),
 		receivers.Routes(seen, w, receiver.Sender{Authority: c.Authority, Deliver: c.Deliver}),
 		releases.Routes(applier),
 		repositories.Routes(e, w),
+		rotations.Handlers{Env: e, Writer: w, Authority: c.Authority}.Routes(),
 		routes.Routes(e, seen, w, c.ingress, c.certificatesOf, setup.AddressProblems(e, remote, s.Ingress), setup.GuardGaps(e, remote, s.Ingress)),
 		routes.ConfirmRoutes(c.ingress, setup.Unconfirmed(e, remote, s.Ingress)),
 		secrets.Routes(e, seen, w, c.Authority, applier.Write),
@@ -112,6 +119,7 @@ func (s *Server) routes(c *Control, e, seen *handler.Env, w *handler.Writer) []h
 		units.Routes(seen, w, remote, c.Explain, s.Newest, journal.NewTail(seen, remote, s.Journal)),
 		units.MoveDryRun{Env: seen, Foresee: c.ForeseeMove, Explain: c.Explain}.Routes(),
 		usages.Routes(seen, remote, s.Past),
+		verifications.Routes(e, w, s.Keeper),
 		carry.Routes(e, remote, s.Directories),
 		volumes.Routes(e, seen, w, remote, s.Volumes, c.ForeseeMove, releases.Rollbacks{Applier: applier}, replica.Lister{Remote: remote, Authority: c.Authority}),
 		operations.Routes(seen, w),

@@ -18,6 +18,7 @@ import (
 
 	"github.com/coreos/go-systemd/v22/activation"
 
+	"github.com/clusterd/clusterd/agent/diskroom"
 	"github.com/clusterd/clusterd/agent/fence"
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/agent/runtime"
@@ -29,6 +30,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/backoff"
+	"github.com/clusterd/clusterd/registry/calls/verification"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/unit/run"
 )
@@ -80,6 +82,7 @@ func Run(ctx context.Context, log io.Writer) error {
 	if err != nil {
 		return err
 	}
+	h.Storage = host.Btrfs{Disks: diskroom.Client{Socket: diskroom.Socket}}
 	k := newKeeper(h, slog.New(slog.NewTextHandler(log, nil)))
 	k.control, err = api.Dial("unix://"+replica.RelaySocket, nil)
 	if err != nil {
@@ -140,6 +143,8 @@ type keeper struct {
 	freeBytes atomic.Int64             // that programs see in the pool
 	scrubbing chan struct{}            // full during a scrub; it guards scrubbed
 	scrubbed  poolScrub
+
+	verifying slowCall[verification.Result]
 
 	downloading   chan struct{} // has a value for each download that runs restic
 	promisedBytes atomic.Int64  // that these have yet to write

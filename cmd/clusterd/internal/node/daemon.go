@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent"
+	"github.com/clusterd/clusterd/agent/diskroom"
 	"github.com/clusterd/clusterd/agent/fence"
 	"github.com/clusterd/clusterd/agent/gossip"
 	"github.com/clusterd/clusterd/agent/healthcheck/watch"
@@ -41,6 +42,7 @@ import (
 	"github.com/clusterd/clusterd/agent/volume/statedir"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/config"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/identity"
+	"github.com/clusterd/clusterd/cmd/clusterd/internal/keyring"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/learner"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/member"
 	"github.com/clusterd/clusterd/cmd/release"
@@ -68,6 +70,8 @@ type daemon struct {
 	config.Config
 	id           *identity.Store
 	certificates *identity.Certificates
+	follower     *keyring.Follower
+	keys         roleKeys
 	peers        *member.Peers
 	supervisor   *member.Supervisor
 	learner      *learner.Keeper
@@ -77,6 +81,7 @@ type daemon struct {
 	driver       *systemd.Driver
 	past         *past.Recorder
 	fences       *fence.Reporter
+	events       *journalcopy.Archive
 	volumes      volume.Outside
 	images       *peers.Exchange
 	containers   *store.Dir
@@ -110,6 +115,7 @@ func serveAt(ctx context.Context, c config.Config, id *identity.Identity, log *s
 	if err != nil {
 		return err
 	}
+	defer runArchive(d.events)()
 	local, err := listenLocal(c)
 	if err != nil {
 		return err
@@ -167,6 +173,7 @@ func serveAt(ctx context.Context, c config.Config, id *identity.Identity, log *s
 			{"network paths", loop(d.watchPaths)},
 			{"health of the proxy", loop(d.watchProxy)},
 			{"own address", loop(func(context.Context) { d.publishAddress(ctx) })},
+			{"rotation of the keys", loop(d.follower.Run)},
 			{"certificates", loop(func(ctx context.Context) { d.certificates.Run(ctx, func() { stop(nil) }) })},
 		})
 		err = d.roles(ctx)
@@ -219,10 +226,14 @@ func newDaemon(ctx context.Context, c config.Config, id *identity.Identity, log 
 	if err := checkPorts(c, id); err != nil {
 		return nil, err
 	}
+	if err := identity.PKI(c.DataDir).FinishRing(); err != nil {
+		return nil, err
+	}
 	if d.id, err = identity.Open(c.DataDir, id); err != nil {
 		return nil, err
 	}
 	d.driver = systemd.New(systemd.Config{Nsrun: d.NsrunPath, Log: log})
+	d.events = d.openArchive()
 	d.past = past.New(past.Config{Read: d.driver.Tools().Readings, Added: d.driver.Added(), Foreign: d.driver.Tools().HasOwn, Log: log})
 	if d.bootID, err = d.incarnation(ctx); err != nil {
 		return nil, err
@@ -266,9 +277,10 @@ func newDaemon(ctx context.Context, c config.Config, id *identity.Identity, log 
 	own := prometheus.NewRegistry()
 	own.MustRegister(meter)
 	d.server, err = server.New(server.Config{
-		Version: release.Version(), Cluster: id.Cluster, Machine: id.Machine, JournalCopies: journalcopy.NewStore(c.JournalsDir()),
+		Version: release.Version(), Cluster: id.Cluster, Machine: id.Machine, JournalCopies: d.events.Copies,
 		Directories: d.volumes,
-		Credentials: d.id.Credentials, Local: d.driver.Tools(), Journal: d.driver.Tools(), Executor: d.driver.Tools(), Ports: d.publishedPorts, Volumes: d.volumes, Newest: pull.NewAsker(d.NsrunPath), Peers: peers,
+		Credentials: d.id.Credentials, Local: d.driver.Tools(), Journal: d.events, Executor: d.driver.Tools(),
+		Ports: d.publishedPorts, Volumes: d.volumes, Newest: pull.NewAsker(d.NsrunPath), Peers: peers,
 		Forward: server.Forward{
 			Endpoints: d.peers.APIs, Advice: d.learner.Advice,
 			CA: d.id.PKI.File(pki.CACertificate), Certificate: c.OperatorCert, Key: c.OperatorKey,
@@ -291,6 +303,7 @@ func newDaemon(ctx context.Context, c config.Config, id *identity.Identity, log 
 func (d *daemon) connectMember() {
 	d.peers = &member.Peers{Self: d.id, Gossip: d.gossip, GatePort: d.GatePort, Log: d.log}
 	d.certificates = &identity.Certificates{Self: d.id, APIs: d.peers.APIs, APIPort: d.APIPort, Log: d.log}
+	d.follower = d.newFollower()
 	d.supervisor = &member.Supervisor{
 		Etcd: member.EtcdConfig(d.Config, d.id.Identity), DataDir: d.DataDir, RunDir: d.RunDir,
 		Peers: d.peers, Certificates: d.certificates, Log: d.log,
@@ -306,12 +319,14 @@ func (d *daemon) connectMember() {
 }
 
 func (d *daemon) newGossip() (*gossip.Gossip, error) {
-	key, err := d.id.PKI.Read(pki.GossipKey)
+	ring, err := d.id.PKI.Ring()
 	if err != nil {
 		return nil, err
 	}
 	g, err := gossip.New(gossip.Config{
-		Name: d.id.Machine, Cluster: d.id.Cluster, BindAddr: d.id.ListenAddress(), Announce: d.id.Translated(), Port: d.GossipPort, Key: key, Boot: d.bootID, Moved: d.id.Moved,
+		Name: d.id.Machine, Cluster: d.id.Cluster, BindAddr: d.id.ListenAddress(), Announce: d.id.Translated(),
+		Port: d.GossipPort, Key: ring.Active.GossipKey, OtherKey: ring.Other.GossipKey,
+		Boot: d.bootID, Moved: d.id.Moved,
 		Silence: d.silence(),
 		Changed: func(registry.MachineID) {
 			d.hintPaths()
@@ -483,6 +498,7 @@ func Volumes() (volume.Outside, error) {
 	self, err := os.Executable()
 	volumes := volume.New(dir.Dir)
 	volumes.StateDirs = statedir.System()
+	volumes.Disks = diskroom.Client{Socket: diskroom.Socket}
 	return volume.Outside{Store: volumes, Program: []string{self, "volume"}}, err
 }
 

@@ -33,6 +33,7 @@ func (c *controller) leaderWork(copied *registry.Copy) []duty {
 		{name: "operations on volumes", standing: loop(c.server.RunOperations)},
 		// Without a leader that knows them, every control machine tries to begin them.
 		{name: "waiting releases", standing: loop(c.server.RunReleaseQueues)},
+		{name: "purges and lifetimes of sets", standing: loop(c.server.RunPurges)},
 		{name: "notifications", inTerm: func(ctx context.Context, guard registry.Guard) error {
 			return c.notify(ctx, copied, c.store, guard)
 		}},
@@ -40,8 +41,16 @@ func (c *controller) leaderWork(copied *registry.Copy) []duty {
 			c.backupScheduler(copied, c.store, guard).Run(ctx)
 			return nil
 		}},
+		{name: "verification of backups", inTerm: func(ctx context.Context, guard registry.Guard) error {
+			c.backupVerifier(copied, guard).Run(ctx)
+			return nil
+		}},
 		{name: "keepers of pushed images", inTerm: func(ctx context.Context, guard registry.Guard) error {
 			keepers.Run(ctx, copied, c.store, guard, c.log)
+			return nil
+		}},
+		{name: "rotation of the keys", inTerm: func(ctx context.Context, guard registry.Guard) error {
+			c.server.LeadRotations(ctx, guard)
 			return nil
 		}},
 		{name: "membership of etcd", inTerm: c.maintainMembership},
