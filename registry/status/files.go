@@ -2,6 +2,7 @@ package status
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 
@@ -25,6 +26,8 @@ type Files struct {
 	// instances of a template share one.
 	last     *unit.File
 	lastHash unit.Hash
+	// swept is how many entries the last sweep has left.
+	swept int
 }
 
 type fileOf struct {
@@ -181,10 +184,37 @@ func (c *Files) About(view registry.View, hash unit.Hash, name unit.Name) About 
 	c.mu.Lock()
 	if len(c.known) >= fileCacheMax {
 		clear(c.known)
+		c.swept = 0
 	}
 	c.known[key] = about
 	c.mu.Unlock()
+	c.sweep(view)
 	return about
+}
+
+// sweep forgets the files that have left the registry, whenever the cache has doubled. Each release
+// brings new files, so the cache would otherwise grow for years.
+func (c *Files) sweep(view registry.View) {
+	const leastEntries = 64
+	c.mu.Lock()
+	if len(c.known) < max(leastEntries, 2*c.swept) {
+		c.mu.Unlock()
+		return
+	}
+	keys := slices.Collect(maps.Keys(c.known))
+	c.swept = len(keys)
+	c.mu.Unlock()
+	// A view's filter may ask this cache, so the lock is not held.
+	gone := slices.DeleteFunc(keys, func(key fileOf) bool {
+		_, isStored := view.Get(registry.FileKey(key.hash))
+		return isStored
+	})
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, key := range gone {
+		delete(c.known, key)
+	}
+	c.swept = len(c.known)
 }
 
 func (p *Snapshot) featuresOf(name unit.Name, file unit.Hash) feature.Set {
