@@ -26,7 +26,7 @@ const (
 	Promise Mark = "promise"
 	// Systemd is a lab test that depends on systemd's version, so it runs on a newer system, too.
 	Systemd Mark = "systemd"
-	// Heavy is a lab test that needs an emulator or a second whole build.
+	// Heavy is a lab test that needs an emulator or a second whole build, or takes as long.
 	Heavy Mark = "heavy"
 	// Campaign tests take the flags -seed and -for, with which make soak gets many faults of them.
 	Campaign Mark = "campaign"

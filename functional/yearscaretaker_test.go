@@ -1,0 +1,64 @@
+package functional
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/clusterd/clusterd/functional/apps"
+)
+
+// takeCare does what status asks for, until it has no problem but those that the test is causing.
+// Any other problem must end by itself.
+func (y *years) takeCare() {
+	y.Helper()
+	y.eventually("on "+y.today()+", status needs nobody", 3*time.Minute, func() (string, bool) {
+		status, err := y.listedStatus()
+		if err != nil {
+			return err.Error(), false
+		}
+		for _, p := range status.Problems {
+			if y.follow(p) {
+				return fmt.Sprintf("%+v", p), false
+			}
+		}
+		open := slices.DeleteFunc(status.Problems, func(p apps.Problem) bool { return y.expected[p.About] })
+		return fmt.Sprintf("%+v", open), len(open) == 0
+	})
+}
+
+// follow knows the chores that only a person can do, by the commands that status names.
+func (y *years) follow(p apps.Problem) (hasActed bool) {
+	advice := p.What + " " + p.Next
+	var chore string
+	switch {
+	case strings.Contains(advice, "clusterd operator ci"):
+		chore = "renew ci"
+		y.renewDeployer()
+	case strings.Contains(advice, "token create") && slices.Contains(y.running(), p.About):
+		chore = "rejoin " + p.About
+		y.must(p.About, "clusterd", "join", strings.TrimSpace(y.ctl("token", "create")))
+		y.awaitState(p.About, "alive")
+	case strings.Contains(advice, "ingress ca --replace"):
+		chore = "replace the root"
+		y.site.rootPEM = y.ctl("ingress", "ca", "--replace")
+		y.site.hasAllOrders()
+	default:
+		return false
+	}
+	y.Logf("%s: %s, because status says: %s: %s; %s", y.today(), chore, p.About, p.What, p.Next)
+	y.chores[chore]++
+	return true
+}
+
+// renewDeployer names no role, and must not get an admin for that.
+func (y *years) renewDeployer() {
+	y.must("m1", "sh", "-c", "cd /var/tmp && rm ci.crt ci.key ci-ca.crt && clusterd operator ci")
+	for flag, name := range map[string]string{"--cert": "ci.crt", "--key": "ci.key", "--ca": "ci-ca.crt"} {
+		file := y.site.deployer[slices.Index(y.site.deployer, flag)+1]
+		y.check(os.WriteFile(file, []byte(y.must("m1", "cat", "/var/tmp/"+name)+"\n"), 0o600))
+	}
+	y.refused(5, []string{"deployer"}, y.site.asDeployer("list-machines")...)
+}
