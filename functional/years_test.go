@@ -275,8 +275,10 @@ func (y *years) rotateKeysThroughPowerCut() {
 	y.awaitOrders(3, crowd)
 	y.powerOn(leader)
 	y.awaitRejoined()
-	y.Logf("the first rotate-keys: %v", <-interrupted)
-	y.ctl("machine", "rotate-keys", "--yes")
+	if first := <-interrupted; first.code != 0 { // it outlasts the cut if it was calling another machine
+		y.Logf("the first rotate-keys: %v", first)
+		y.ctl("machine", "rotate-keys", "--yes")
+	}
 	if y.authority() == before {
 		y.Error("m1 has the same authority as before the rotation")
 	}

@@ -9,16 +9,32 @@ import (
 )
 
 // yearsReasons are all the differences that a cluster may have between its 18th and its 36th month.
+// Each limit is below the 250 that one leaked thing for each release would add.
 var yearsReasons = []census.Reason{
-	{Kinds: "goroutine ", GrowthMax: 40, Why: "idle connections stay open for a while, with about three goroutines at each end"},
-	{Kinds: "descriptor ", GrowthMax: 12, Why: "idle connections stay open for a while"},
-	{Kinds: "file /var/log/journal/", GrowthMax: 8, Why: "journald rotates its files within its limit"},
-	{Kinds: "file /var/lib/clusterd/etcd/member/(wal|snap)/", GrowthMax: 15, Why: "etcd keeps five logs and five snapshots"},
-	{Kinds: "file /var/lib/clusterd/journals/[*]/(pr-|crash)", GrowthMax: 100,
-		Why: "copies of journals outlast their units, within 512 MiB; a preview has up to four"},
-	{Kinds: "key certificates/hosts/pr-", GrowthMax: 25, Why: "a sweep removes expired ones each hour, and none passes"},
-	{Kinds: "file /var/lib/nsrun/images/(blobs|blueprints|layers|refs/docker.io/library/site)/", GrowthMax: 250,
+	{Kinds: "goroutine ", GrowthMax: 40, Why: "idle connections stay open for a while"},
+	{Kinds: "descriptor ", GrowthMax: 20, Why: "idle connections, and the services of a third pool"},
+
+	{Kinds: "file /var/log/journal/|file /run/systemd/journal/rotated", GrowthMax: 8,
+		Why: "journald rotates its files within its limit"},
+	{Kinds: "file /var/lib/clusterd/etcd/member/(wal|snap)/", GrowthMax: 15,
+		Why: "etcd keeps five logs and five snapshots"},
+	{Kinds: "file /var/lib/clusterd/events/", GrowthMax: 30,
+		Why: "a year of events has more files if more machines have written some"},
+	{Kinds: "file /var/lib/clusterd/journals/[*]/pr-", GrowthMax: 150,
+		Why: "copies of previews' journals outlast them, within 512 MiB"},
+	{Kinds: "file /var/lib/nsrun/images/(blobs|blueprints|layers|locks|refs/docker.io/library/site)/", GrowthMax: 200,
 		Why: "pulled images stay until their room is needed, or their files are old"},
+
+	// What follows grows with the machines that a unit has been on, and there are four.
+	{Kinds: "file /var/lib/clusterd/journals/", GrowthMax: 8, Why: "another machine has kept copies of a journal"},
+	{Kinds: "file /var/lib/nsrun/images/(leases/[*]|refs/docker.io/library/(site|preview))$", GrowthMax: 3,
+		Why: "another machine has had these images"},
+	{Kinds: "file /var/lib/nsrun/(kept$|kept/site-|containers/systemd-site-)", GrowthMax: 3,
+		Why: "a machine that lost its power keeps the directories of containers that have moved"},
+	{Kinds: "(file|mount) /var/lib/nsrun/pool([.]img)?$|file /run/clusterd/(copies|fence/[.]?grants)|" +
+		"file /run/systemd/(journal/streams/|.*clusterd-(copies|confirm))", GrowthMax: 2,
+		Why: "the failover has given a third machine a pool, and its services"},
+	{Kinds: "file /run/clusterd/trouble.json", GrowthMax: 1, Why: "m4 wrote it while it was locked out"},
 }
 
 // census waits until the last preview's lifetime has ended, and until the counts stand still.

@@ -17,8 +17,8 @@ var listings = map[string]string{
 		-regex '/var/lib/nsrun/(images/layers|volumes|containers|pool/[^/]+/(history|snapshots))/[^/]+' -prune -print -o \
 		-regex '/var/lib/nsrun/pool/[^/]+/live' -prune -print -o -print |
 		sed -E 's/(systemd-private-.*[.]service)-[[:alnum:]]{6}/\1/'`,
-	"rule": `nft list ruleset | awk '$1 == "table" {table = $3; print table; next}
-		/^\t(chain|set|map) / {chain = $2} NF && $1 != "}" {print table, chain}'`,
+	"rule": `nft list ruleset | awk '$1 == "table" {table = $3; block = ""}
+		/^\t[a-z].* [{]$/ {block = $(NF-1)} NF && $1 != "}" {print table, block}'`,
 	"mount": `findmnt --list --noheadings --output TARGET`,
 	"link":  `ls /sys/class/net`,
 	"unit":  `systemctl list-units --all --plain --no-legend --type service,timer,socket | cut -d' ' -f1`,
