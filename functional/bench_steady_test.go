@@ -66,7 +66,8 @@ func (i *steadyInterval) costSince(before steadyInterval) roundCost {
 // release every 30 s and a confirmed write every 2 s. It compares the last of eight intervals with
 // the fourth. etcd keeps ten minutes of history, so a run of less than an hour shows no plateau.
 func BenchmarkSteadyUse(b *testing.B) {
-	const intervals, releasePause = 8, 30 * time.Second
+	const intervals = 8
+	const releasePause = 30 * time.Second
 	c := ownCluster(b, lab.Options{Name: "steady", Machines: 2, Machine: lab.Kind{DiskBytes: 16 << 30}}).with("", "m1")
 	c.ctl("ingress", "enable")
 	site := openAgingSite(c, nil, "confirm=replicated", time.Now)

@@ -21,7 +21,8 @@ func TestFilesForgetsDeletedFiles(t *testing.T) {
 	for release := range 500 {
 		description := fmt.Sprint("release ", release)
 		web, webRecord := stored(description)
-		if about := files.About(snapshotOf(t, dbRecord, webRecord).View, web, "web.service"); about.description != description {
+		about := files.About(snapshotOf(t, dbRecord, webRecord).View, web, "web.service")
+		if about.description != description {
 			t.Fatalf("%s is described as %q", description, about.description)
 		}
 	}
