@@ -24,6 +24,9 @@ var yearsReasons = []census.Reason{
 		Why: "copies of previews' journals outlast them, within 512 MiB"},
 	{Kinds: "file /var/lib/nsrun/images/(blobs|blueprints|layers|locks|refs/docker.io/library/site)/", GrowthMax: 200,
 		Why: "pulled images stay until their room is needed, or their files are old"},
+	{Kinds: "file /var/lib/nsrun/images/leases/cluster-", GrowthMax: 4,
+		Why: "two machines keep each pushed image, and more or fewer of the kept releases have one"},
+	{Kinds: "key files/", GrowthMax: 12, Why: "an unused unit file is deleted after a grace time"},
 
 	// What follows grows with the machines that a unit has been on, and there are four.
 	{Kinds: "file /var/lib/clusterd/journals/", GrowthMax: 8, Why: "another machine has kept copies of a journal"},
@@ -34,6 +37,9 @@ var yearsReasons = []census.Reason{
 	{Kinds: "(file|mount) /var/lib/nsrun/pool([.]img)?$|file /run/clusterd/(copies|fence/[.]?grants)|" +
 		"file /run/systemd/(journal/streams/|.*clusterd-(copies|confirm))", GrowthMax: 2,
 		Why: "the failover has given a third machine a pool, and its services"},
+	{Kinds: "file /run/(clusterd/applied-as|nsrun/(ids|live|output.sock|network/[*]/live))$|" +
+		"(file /run/systemd/.*|unit )nsrun-output", GrowthMax: 3,
+		Why: "a machine has these once it has run a container since its boot"},
 	{Kinds: "file /run/clusterd/trouble.json", GrowthMax: 1, Why: "m4 wrote it while it was locked out"},
 }
 
