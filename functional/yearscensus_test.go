@@ -24,8 +24,10 @@ var yearsReasons = []census.Reason{
 		Why: "copies of previews' journals outlast them, within 512 MiB"},
 	{Kinds: "file /var/lib/nsrun/images/(blobs|blueprints|layers|locks|refs/docker.io/library/site)/", GrowthMax: 200,
 		Why: "pulled images stay until their room is needed, or their files are old"},
-	{Kinds: "file /var/lib/nsrun/images/leases/cluster-", GrowthMax: 4,
+	{Kinds: "key images/(records|machines)/|file /var/lib/nsrun/images/leases/cluster-", GrowthMax: 4,
 		Why: "two machines keep each pushed image, and more or fewer of the kept releases have one"},
+	{Kinds: "file /var/lib/nsrun/images/refs/docker.io/library/preview/", GrowthMax: 25,
+		Why: "a purge removes a preview's image from its keepers, but not from a machine that has only fetched it"},
 	{Kinds: "key files/", GrowthMax: 12, Why: "an unused unit file is deleted after a grace time"},
 
 	// What follows grows with the machines that a unit has been on, and there are four.
