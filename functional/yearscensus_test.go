@@ -1,0 +1,77 @@
+package functional
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/clusterd/clusterd/functional/census"
+)
+
+// yearsReasons are all the differences that a cluster may have between its 18th and its 36th month.
+// Each limit is below the 250 that one leaked thing for each release would add.
+var yearsReasons = []census.Reason{
+	{Kinds: "goroutine ", GrowthMax: 40, Why: "idle connections stay open for a while"},
+	{Kinds: "descriptor ", GrowthMax: 20, Why: "idle connections, and the services of a third pool"},
+
+	{Kinds: "file /var/log/journal/|file /run/systemd/journal/rotated", GrowthMax: 8,
+		Why: "journald rotates its files within its limit"},
+	{Kinds: "file /var/lib/clusterd/etcd/member/(wal|snap)/", GrowthMax: 15,
+		Why: "etcd keeps five logs and five snapshots"},
+	{Kinds: "file /var/lib/clusterd/events/", GrowthMax: 30,
+		Why: "a year of events has more files if more machines have written some"},
+	{Kinds: "file /var/lib/clusterd/journals/[*]/pr-", GrowthMax: 150,
+		Why: "copies of previews' journals outlast them, within 512 MiB"},
+	{Kinds: "file /var/lib/nsrun/images/(blobs|blueprints|layers|locks|refs/docker.io/library/site)/", GrowthMax: 200,
+		Why: "pulled images stay until their room is needed, or their files are old"},
+	{Kinds: "key images/(records|machines)/|file /var/lib/nsrun/images/leases/cluster-", GrowthMax: 4,
+		Why: "two machines keep each pushed image, and more or fewer of the kept releases have one"},
+	{Kinds: "file /var/lib/nsrun/images/refs/docker.io/library/preview/", GrowthMax: 25,
+		Why: "a purge removes a preview's image from its keepers, but not from a machine that has only fetched it"},
+	{Kinds: "key files/", GrowthMax: 12, Why: "an unused unit file is deleted after a grace time"},
+
+	// What follows grows with the machines that a unit has been on, and there are four.
+	{Kinds: "file /var/lib/clusterd/journals/", GrowthMax: 8, Why: "another machine has kept copies of a journal"},
+	{Kinds: "file /var/lib/nsrun/images/(leases/[*]|refs/docker.io/library/(site|preview))$", GrowthMax: 3,
+		Why: "another machine has had these images"},
+	{Kinds: "file /var/lib/nsrun/(kept$|kept/site-|containers/systemd-site-)", GrowthMax: 3,
+		Why: "a machine that lost its power keeps the directories of containers that have moved"},
+	{Kinds: "(file|mount) /var/lib/nsrun/pool([.]img)?$|file /run/clusterd/(copies|fence/[.]?grants)|" +
+		"file /run/systemd/(journal/streams/|.*clusterd-(copies|confirm))", GrowthMax: 2,
+		Why: "the failover has given a third machine a pool, and its services"},
+	{Kinds: "file /run/(clusterd/applied-as|nsrun/(ids|live|output.sock|network/[*]/live))$|" +
+		"(file /run/systemd/.*|unit )nsrun-output", GrowthMax: 3,
+		Why: "a machine has these once it has run a container since its boot"},
+	{Kinds: "file /run/clusterd/trouble.json", GrowthMax: 1, Why: "m4 wrote it while it was locked out"},
+}
+
+// census waits until the last preview's lifetime has ended, and until the counts stand still.
+func (y *years) census() (counted census.Census) {
+	y.check(y.calendar.Advance(cycleTime / 4))
+	y.eventually("no preview is left", 3*time.Minute, func() (string, bool) {
+		sets := y.ctl("list-sets")
+		return sets, !strings.Contains(sets, "pr-")
+	})
+	y.takeCare()
+	counted = census.Census{}
+	y.eventually("the census stands still", 3*time.Minute, func() (string, bool) {
+		pause(y.cluster, 10*time.Second)
+		next, err := census.Take(y.Context(), y.lab, "m1")
+		y.check(err)
+		_, changes := census.Compare(counted, next, yearsReasons)
+		counted = next
+		return fmt.Sprint(changes), len(changes) == 0
+	})
+	y.Logf("census on %s: %v", y.today(), counted.Totals())
+	return counted
+}
+
+func (y *years) compare(half, whole census.Census) {
+	explained, unexplained := census.Compare(half, whole, yearsReasons)
+	for _, difference := range explained {
+		y.Log(difference)
+	}
+	for _, difference := range unexplained {
+		y.Errorf("no listed reason covers %v", difference)
+	}
+}
