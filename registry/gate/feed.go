@@ -26,6 +26,10 @@ const (
 	historyMax      = 20_000   // events kept for clients that come back
 	historyBytesMax = 16 << 20 // of them
 	feedPause       = 100 * time.Millisecond
+
+	// historyTime is how long events are kept at least, within those limits. A small cluster would
+	// need hours to reach them, and its control machines' memory would grow all the while.
+	historyTime = 5 * time.Minute
 )
 
 // feed follows all of the cluster's keys once, and hands each event to the
@@ -49,6 +53,13 @@ type feed struct {
 	cuts     int                          // how often some of it was forgotten
 	watchers map[string][]*watcher        // by home
 	asked    []*viewer                    // the viewers that asked for progress
+	aging    moment                       // what came before it is forgotten historyTime later
+}
+
+// moment is a time, and the revision that came next.
+type moment struct {
+	at       time.Time
+	revision int64
 }
 
 func newFeed(backend *etcd.Connection, all registry.Range, log *slog.Logger) *feed {
@@ -266,21 +277,37 @@ func (f *feed) tell(news *etcdserverpb.WatchResponse) {
 	f.trim()
 }
 
-// trim forgets the older half of the events, whole revisions of them, once there
-// are too many.
+// trim forgets old events, and the older half of the others once there are too many.
 func (f *feed) trim() {
-	for len(f.history) > historyMax || f.kept > historyBytesMax {
-		n := (len(f.history) + 1) / 2
-		f.first = f.history[n-1].Kv.ModRevision + 1
-		for n < len(f.history) && f.history[n].Kv.ModRevision < f.first {
-			n++
-		}
-		for _, e := range f.history[:n] {
-			f.kept -= size(e)
-		}
-		f.history = slices.Clone(f.history[n:])
-		f.cuts++
+	if now := time.Now(); now.Sub(f.aging.at) >= historyTime {
+		f.forgetBefore(f.aging.revision)
+		f.aging = moment{at: now, revision: f.header.Revision + 1}
 	}
+	for len(f.history) > historyMax || f.kept > historyBytesMax {
+		middle := f.history[(len(f.history)-1)/2]
+		f.forgetBefore(middle.Kv.ModRevision + 1)
+	}
+}
+
+func (f *feed) forgetBefore(revision int64) {
+	if revision <= f.first {
+		return
+	}
+	n := firstFrom(f.history, revision)
+	for _, e := range f.history[:n] {
+		f.kept -= size(e)
+	}
+	f.first = revision
+	f.history = slices.Clone(f.history[n:])
+	f.cuts++
+}
+
+// firstFrom returns the index of the first event with that revision or a later one.
+func firstFrom(history []*mvccpb.Event, revision int64) int {
+	i, _ := slices.BinarySearchFunc(history, revision, func(e *mvccpb.Event, revision int64) int {
+		return cmp.Compare(e.Kv.ModRevision, revision)
+	})
+	return i
 }
 
 // skip goes on after a revision up to which etcd has lost its history, as can
@@ -308,9 +335,8 @@ func (w *watcher) missed(history []*mvccpb.Event) []*mvccpb.Event {
 	if w.start == 0 {
 		return nil
 	}
-	begin, _ := slices.BinarySearchFunc(history, w.start, func(e *mvccpb.Event, start int64) int { return cmp.Compare(e.Kv.ModRevision, start) })
 	var all []*mvccpb.Event
-	for _, e := range history[begin:] {
+	for _, e := range history[firstFrom(history, w.start):] {
 		if w.wants(e) {
 			all = append(all, e)
 		}

@@ -4,6 +4,8 @@ import (
 	"math/rand/v2"
 	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
@@ -112,6 +114,26 @@ func TestFeed_Remembers(t *testing.T) {
 			t.Fatalf("%d events of %d bytes are kept, want at most %d", len(f.history), f.kept, historyBytesMax)
 		}
 	}
+}
+
+// TestFeed_ForgetsOldEvents: with a change every second, the history stops growing long before it is full.
+func TestFeed_ForgetsOldEvents(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const least = int(historyTime / time.Second)
+		f := newFeed(nil, registry.Range{}, nil)
+		must(t, f.open(t.Context(), &etcdserverpb.ResponseHeader{}))
+		for told := 1; told <= 10*least; told++ {
+			change := &mvccpb.KeyValue{Key: []byte("a/x"), ModRevision: int64(told)}
+			f.tell(&etcdserverpb.WatchResponse{Events: []*mvccpb.Event{{Kv: change}}})
+			if n := len(f.history); n < min(told, least) || n > 2*least {
+				t.Fatalf("%d of %d events are kept, want between %d and %d", n, told, least, 2*least)
+			}
+			if oldest := f.history[0].Kv.ModRevision; oldest != f.first {
+				t.Fatalf("a watch may begin at %d, and the history begins at %d", f.first, oldest)
+			}
+			time.Sleep(time.Second)
+		}
+	})
 }
 
 // TestFeed_BeginsWhileHistoryIsCut has watches begin while the registry is restored
