@@ -318,7 +318,7 @@ func (m *simMachine) suffer(verb string, args []string) {
 		m.cluster.corrupt(registry.SettingsKey(m.id))
 	case "writes":
 		must(m.disk.Store.Volume(args[0]))
-		err = m.disk.Write(file(), args[1], true)
+		err = m.disk.Write(file(), strings.Join(args[1:], " "), true)
 		m.disk.Sync()
 	case "has":
 		if got := string(must(os.ReadFile(file()))); got != args[1] {

@@ -8,6 +8,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/status/phrase"
+	"github.com/clusterd/clusterd/registry/volume/space"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -18,8 +19,13 @@ func (p *Snapshot) spaceProblems(d Dataset) (found []api.CopyProblem) {
 	}
 	for _, id := range d.Machines() {
 		if m, text := registry.MachineID(id), p.CopyReport(d, id).GetPressure(); text != "" && p.Machine(m).Reachable() {
-			add("room "+id, false, "is the largest user of the pool on "+p.Called(m)+", which is short of room: "+text,
-				"delete data or snapshots, or make room on that disk; see clusterctl volume snapshots --sizes "+d.Volumes[0])
+			role := "is the largest user of"
+			next := "delete data or snapshots, or make room on that disk; see clusterctl volume snapshots --sizes " + d.Volumes[0]
+			if text == space.OtherFiles {
+				role = "is in"
+				next = "make room on that disk, or enlarge it; see clusterctl help space"
+			}
+			add("room "+id, false, role+" the pool on "+p.Called(m)+", which is short of room: "+text, next)
 		}
 		isListed := id != d.Holder && d.Unready[id] != "" // as a standby that is not ready
 		if m := registry.MachineID(id); p.CopyReport(d, id).GetLacksFree() && p.Machine(m).Reachable() && !isListed {

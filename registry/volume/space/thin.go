@@ -12,6 +12,9 @@ const (
 	LowBytes = 512 << 20
 	// WorthBytes is the least for which a dataset loses any.
 	WorthBytes = 16 << 20
+	// OtherFiles is reported for a pool that is short of room, though its datasets together take
+	// less than WorthBytes.
+	OtherFiles = "its volumes are small, so other files have taken the room"
 )
 
 // Expendable returns those of the sorted snapshots that may be deleted for room, in that order: the

@@ -32,6 +32,7 @@ type pressure struct {
 	short        bool
 	largest      string // the dataset
 	largestTakes string
+	isSmall      bool // all datasets together take so little that deleting their data would not help
 	namedAt      time.Time
 	thinned      []string // the paths of the snapshots that were deleted
 	thinnedBytes int64
@@ -133,6 +134,7 @@ func (k *keeper) relieve(ctx context.Context, p host.Pool, state *pressure, room
 	counts := space.Thin(frees, space.LowBytes-roomBytes)
 	thins := slices.ContainsFunc(counts, isAny)
 	state.nameLargest(names, usages, thins)
+	state.isSmall = err == nil && totalBytes(usages) < space.WorthBytes
 	for i, name := range names {
 		if thins {
 			err = errors.Join(err, datasets[name].thin(state, usages[i], counts[i]))
@@ -146,6 +148,13 @@ func (k *keeper) relieve(ctx context.Context, p host.Pool, state *pressure, room
 	roomBytes, failed := reclaim(ctx, p)
 	state.short = roomBytes < space.LowBytes
 	return errors.Join(err, failed)
+}
+
+func totalBytes(usages []usage) (total int64) {
+	for _, u := range usages {
+		total += u.DataBytes + u.SnapshotBytes
+	}
+	return total
 }
 
 // nameLargest seldom changes only the figures: each new text is a write to the registry.
@@ -220,6 +229,8 @@ func (d *dataset) reportSpace(r *registry.DatasetCopy) {
 	if p := d.keeper.pressure.Load(); p != nil && p.largest == d.name {
 		if r.Pressure = p.largestTakes; len(p.thinned) > 0 {
 			r.Pressure += fmt.Sprintf("; automatic snapshots deleted there: %d", len(p.thinned))
+		} else if p.isSmall {
+			r.Pressure = space.OtherFiles
 		}
 	}
 }
