@@ -202,6 +202,9 @@ func TestKeysAreReplaced(t *testing.T) {
 	v.opensSecrets()
 
 	c.hasProblems([]string{"was off when", "certificate of bob", "root of the ingress"}, "certificate of ada", "machine remove")
+	if listed := c.ctl("operator", "list"); !strings.Contains(listed, "the cluster's keys were replaced") {
+		t.Errorf("the list does not say why bob's certificate has ended:\n%s", listed)
+	}
 	c.must(at, "sh", "-ec", "cd /root; clusterd operator bob")
 	c.check(c.lab.Start(t.Context(), off))
 	c.eventually(off+" names its cure", time.Minute, func() (string, bool) {

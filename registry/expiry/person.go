@@ -80,6 +80,11 @@ func endText(end, now time.Time) string {
 	return "expires on " + day
 }
 
+// HasEndedEarly says that a rotation of the keys has ended a certificate before its date.
+func HasEndedEarly(o api.Operator, now time.Time) bool {
+	return o.State == api.OperatorExpired && o.Expires.After(now)
+}
+
 // Ending returns the people who are about to lose their access, or have lost it, each by the
 // certificate that lasts longest. It keeps the order of the list.
 func Ending(list []api.Operator, now time.Time) (ending []Person) {
@@ -90,8 +95,7 @@ func Ending(list []api.Operator, now time.Time) (ending []Person) {
 		if o.Issued.After(newest[o.Name]) {
 			newest[o.Name] = o.Issued
 		}
-		hasEndedEarly := o.State == api.OperatorExpired && o.Expires.After(now) // a rotation has its own problem
-		if o.State == api.OperatorRevoked || hasEndedEarly {
+		if o.State == api.OperatorRevoked || HasEndedEarly(o, now) { // a rotation has its own problem
 			continue
 		}
 		known, isKnown := longest[o.Name]

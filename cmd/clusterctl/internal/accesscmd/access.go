@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/worker"
+	"github.com/clusterd/clusterd/registry/expiry"
 )
 
 const operatorLong = `
@@ -52,6 +53,9 @@ func operatorColumns(full bool) []output.Column[api.Operator] {
 		{Name: "expires", Cell: func(o api.Operator) string { return day(o.Expires) }},
 		{Name: "made-by", Cell: func(o api.Operator) string { return o.MadeBy }},
 		{Name: "why", Cell: func(o api.Operator) string {
+			if expiry.HasEndedEarly(o, time.Now()) {
+				return "the cluster's keys were replaced"
+			}
 			if o.State != api.OperatorRevoked {
 				return ""
 			}
