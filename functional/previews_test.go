@@ -45,6 +45,8 @@ func (c *cluster) tracesOfPreviews() string {
 
 // TestPreviews ends three previews beside production: by a purge, by a lifetime, and by a purge while a
 // machine is off. Afterwards no key and no file has their names.
+//
+//test:heavy it waits ten minutes for a sweep
 func TestPreviews(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, servers(lab.Options{Name: "previews", Machines: 2, Config: "[Clusterd]\nMachineLease=8s\n"}))
@@ -108,6 +110,39 @@ func TestPreviews(t *testing.T) {
 		t.Errorf("production has %q", got)
 	}
 	c.hasNoKeyOfPreviews()
+}
+
+// TestPurgeRemovesFetchedImages runs previews on all of three machines, of which two keep each image. One
+// preview has the image of production.
+func TestPurgeRemovesFetchedImages(t *testing.T) {
+	takeTurn(t)
+	c := ownCluster(t, lab.Options{Name: "fetched", Machines: 3})
+	machines := []string{"m1", "m2", "m3"}
+	deploy := func(set, image string) {
+		c.ctl("image", "push", "--set", set, c.archiveWith(image+":1", image))
+		units := map[string]string{}
+		for _, m := range machines {
+			units[m+".container"] = "[Container]\nImage=" + image + ":1\nExec=sleep infinity\nStopSignal=KILL\n" +
+				"[X-Cluster]\nUpdateSettle=0\nMachineID=" + m + "\n"
+		}
+		c.ctl("apply", "--yes", "--as", set, c.dir(units))
+	}
+	haveImages := func(want string) {
+		for _, m := range machines {
+			c.eventually(m+" has the images "+want, soon, func() (string, bool) {
+				found := c.must(m, "sh", "-c", "grep -h . /var/lib/nsrun/images/layers/*/which | sort | xargs")
+				return found, found == want
+			})
+		}
+	}
+	deploy("live", "shop")
+	deploy("pr-a", "preview")
+	deploy("pr-b", "shop")
+	haveImages("preview shop")
+	c.ctl("stop", "live-m1", "live-m2", "live-m3")
+	c.ctl("destroy", "--set", "pr-a", "--purge", "--yes")
+	c.ctl("destroy", "--set", "pr-b", "--purge", "--yes")
+	haveImages("shop")
 }
 
 func (c *cluster) awaitEndOfSet(set string) {

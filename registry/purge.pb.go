@@ -154,6 +154,7 @@ type Purge struct {
 	Kept          []string               `protobuf:"bytes,7,rep,name=kept,proto3" json:"kept,omitempty"`                                        // what stays, such as "volume orders"; bounded
 	Obstacle      string                 `protobuf:"bytes,8,opt,name=obstacle,proto3" json:"obstacle,omitempty"`                                // why the last attempt has not finished it
 	AbsentMachine string                 `protobuf:"bytes,9,opt,name=absent_machine,json=absentMachine,proto3" json:"absent_machine,omitempty"` // the ID of a machine whose return is all that it waits for
+	Fetchers      []string               `protobuf:"bytes,10,rep,name=fetchers,proto3" json:"fetchers,omitempty"`                               // the IDs of machines that may have fetched its images; bounded
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -251,6 +252,13 @@ func (x *Purge) GetAbsentMachine() string {
 	return ""
 }
 
+func (x *Purge) GetFetchers() []string {
+	if x != nil {
+		return x.Fetchers
+	}
+	return nil
+}
+
 // SetContents names what a set has. The lists are sorted.
 type SetContents struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -346,7 +354,7 @@ const file_registry_purge_proto_rawDesc = "" +
 	"\x06former\x18\b \x01(\v2\x1e.clusterd.registry.SetContentsR\x06former\x12\x1a\n" +
 	"\bobstacle\x18\t \x01(\tR\bobstacle\x12*\n" +
 	"\x11announced_unix_ms\x18\n" +
-	" \x01(\x03R\x0fannouncedUnixMs\"\xa1\x02\n" +
+	" \x01(\x03R\x0fannouncedUnixMs\"\xbd\x02\n" +
 	"\x05Purge\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x10\n" +
@@ -357,7 +365,9 @@ const file_registry_purge_proto_rawDesc = "" +
 	"\bcontents\x18\x06 \x01(\v2\x1e.clusterd.registry.SetContentsR\bcontents\x12\x12\n" +
 	"\x04kept\x18\a \x03(\tR\x04kept\x12\x1a\n" +
 	"\bobstacle\x18\b \x01(\tR\bobstacle\x12%\n" +
-	"\x0eabsent_machine\x18\t \x01(\tR\rabsentMachine\"\xd5\x02\n" +
+	"\x0eabsent_machine\x18\t \x01(\tR\rabsentMachine\x12\x1a\n" +
+	"\bfetchers\x18\n" +
+	" \x03(\tR\bfetchers\"\xd5\x02\n" +
 	"\vSetContents\x12\x14\n" +
 	"\x05units\x18\x01 \x03(\tR\x05units\x12\x18\n" +
 	"\avolumes\x18\x02 \x03(\tR\avolumes\x12E\n" +

@@ -12,3 +12,13 @@ type LocalImageQuery struct {
 	Offline bool   `json:"offline,omitempty"`
 	Login   string `json:"login,omitempty"` // as in api.ImageSources
 }
+
+// LocalDiscardImagesCall is a part of the purge of a set.
+var LocalDiscardImagesCall = api.Call[ImageNames, api.None]{Method: "POST", Path: "/local/images/discard",
+	Allow: api.ForControl, Scope: api.EachMachine,
+	Summary: "Remove those of some images that nothing on this machine needs"}
+
+// ImageNames are whole names with digests, and without tags.
+type ImageNames struct {
+	Images []string `json:"images"`
+}

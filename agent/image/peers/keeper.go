@@ -258,7 +258,7 @@ func (k *keeper) hold(ctx context.Context, held map[string]string) error {
 		return err
 	}
 	if k.held = held; len(k.remove) > 0 {
-		if err := k.Tool(ctx, nil, nil, append([]string{forDaemon, "remove"}, k.remove...)...); err != nil {
+		if err := k.Discard(ctx, k.remove); err != nil {
 			k.Log.Warn("unused images stay until the disk fills", "error", err)
 		}
 	}

@@ -22,6 +22,11 @@ func (x *Exchange) takeRoom(w http.ResponseWriter, r *http.Request) {
 	_ = json.NewEncoder(w).Encode(x.reclaimer.Take(r.Context(), need)) // the asker may be gone
 }
 
+// Discard removes those of some images that nothing here needs. They are named with their digests.
+func (x *Exchange) Discard(ctx context.Context, images []string) error {
+	return x.Tool(ctx, nil, nil, append([]string{forDaemon, "remove"}, images...)...)
+}
+
 func (x *Exchange) evict(ctx context.Context, refs []string, usedUntil time.Time) ([]string, error) {
 	var removed strings.Builder
 	args := append([]string{forDaemon, "evict", usedUntil.UTC().Format(time.RFC3339Nano)}, refs...)

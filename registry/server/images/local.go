@@ -43,6 +43,9 @@ func LocalRoutes(store Store) []handler.Route {
 			found, err := store.Volumes(r.Context(), in)
 			return &found, err
 		}),
+		handler.Action(calls.LocalDiscardImagesCall, func(r *handler.Request, in calls.ImageNames) error {
+			return store.Discard(r.Context(), in.Images)
+		}),
 		handler.Stream(calls.LocalReceiveImageCall, func(r *handler.Request, in calls.ImageDelivery) error {
 			return r.ReceiveArchive(func(ctx context.Context, parcel io.Reader) error { return store.Receive(ctx, in, parcel) })
 		}),

@@ -25,6 +25,7 @@ type Store interface {
 	Volumes(ctx context.Context, in calls.LocalImageQuery) (api.ImageVolumes, error)
 	TryLogin(ctx context.Context, host, login string) error
 	Receive(ctx context.Context, in calls.ImageDelivery, parcel io.Reader) error
+	Discard(ctx context.Context, images []string) error
 }
 
 type handlers struct {

@@ -179,16 +179,16 @@ func (a *attempt) deleteAll(ctx context.Context) {
 		a.did("delete the secret "+name, a.commit(ctx, []string{key}, deletion(key), values))
 	}
 	var keys []string
-	for id := range contents.Images {
-		keys = append(keys, registry.ImageKey(id))
-	}
 	for _, host := range contents.Hosts {
 		keys = append(keys, certificates.KeysOf(a.judge.View, route.Host(host))...)
 	}
 	if len(keys) > 0 {
-		a.did("delete its images and certificates", a.deleteKeys(ctx, keys))
+		a.did("delete its certificates", a.deleteKeys(ctx, keys))
 	}
 	a.deleteVolumes(ctx)
+	if a.obstacle == "" && !a.isBehind { // until then, standbys hold the images
+		a.deleteImages(ctx)
+	}
 }
 
 // isStopping is false for a destroyed unit that is only left on machines which are off.

@@ -135,6 +135,7 @@ func (h Purger) propose(p *status.Snapshot, caller handler.Caller, set string) (
 		return out, api.NotFound("set %s: there is none; see clusterctl list-sets", set)
 	}
 	record.Contents = doomed
+	record.Fetchers = j.Fetchers()
 	for _, item := range out.Keeps[:min(len(out.Keeps), keptMax)] {
 		record.Kept = append(record.Kept, item.String())
 	}
