@@ -24,9 +24,15 @@ func (y *years) takeCare() {
 				return fmt.Sprintf("%+v", p), false
 			}
 		}
-		open := slices.DeleteFunc(status.Problems, func(p apps.Problem) bool { return y.expected[p.About] })
+		open := slices.DeleteFunc(status.Problems, y.isExpected)
 		return fmt.Sprintf("%+v", open), len(open) == 0
 	})
+}
+
+// isExpected includes the previews that have their data on the machine that is off, and their purges.
+func (y *years) isExpected(p apps.Problem) bool {
+	waitsForMachine := y.expected[ordinaryMachine] && strings.Contains(p.What, ordinaryMachine)
+	return y.expected[p.About] || waitsForMachine && strings.Contains(p.About+p.What, "pr-")
 }
 
 // follow knows the chores that only a person can do, by the commands that status names.

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/clusterd/clusterd/functional/calendar"
 	"github.com/clusterd/clusterd/functional/census"
 )
 
@@ -26,8 +27,6 @@ var yearsReasons = []census.Reason{
 		Why: "pulled images stay until their room is needed, or their files are old"},
 	{Kinds: "key images/(records|machines)/|file /var/lib/nsrun/images/leases/cluster-", GrowthMax: 4,
 		Why: "two machines keep each pushed image, and more or fewer of the kept releases have one"},
-	{Kinds: "file /var/lib/nsrun/images/refs/docker.io/library/preview/", GrowthMax: 25,
-		Why: "a purge removes a preview's image from its keepers, but not from a machine that has only fetched it"},
 	{Kinds: "key files/", GrowthMax: 12, Why: "an unused unit file is deleted after a grace time"},
 
 	// What follows grows with the machines that a unit has been on, and there are four.
@@ -47,11 +46,7 @@ var yearsReasons = []census.Reason{
 
 // census waits until the last preview's lifetime has ended, and until the counts stand still.
 func (y *years) census() (counted census.Census) {
-	y.check(y.calendar.Advance(cycleTime / 4))
-	y.eventually("no preview is left", 3*time.Minute, func() (string, bool) {
-		sets := y.ctl("list-sets")
-		return sets, !strings.Contains(sets, "pr-")
-	})
+	y.outlivePreviews()
 	y.takeCare()
 	counted = census.Census{}
 	y.eventually("the census stands still", 3*time.Minute, func() (string, bool) {
@@ -64,6 +59,23 @@ func (y *years) census() (counted census.Census) {
 	})
 	y.Logf("census on %s: %v", y.today(), counted.Totals())
 	return counted
+}
+
+// outlivePreviews takes two steps: after a jump of the date, the notice of a lifetime's end only begins.
+func (y *years) outlivePreviews() {
+	y.check(y.calendar.Advance(4 * calendar.Day))
+	if isForgotten := y.previews%2 == 0; isForgotten {
+		notice := fmt.Sprintf("set pr-%d will be purged", y.previews)
+		y.eventually("an event says: "+notice, 3*time.Minute, func() (string, bool) {
+			events := y.ctl("events")
+			return events, strings.Contains(events, notice)
+		})
+	}
+	y.check(y.calendar.Advance(calendar.Day))
+	y.eventually("no preview is left", 3*time.Minute, func() (string, bool) {
+		sets := y.ctl("list-sets")
+		return sets, !strings.Contains(sets, "pr-")
+	})
 }
 
 func (y *years) compare(half, whole census.Census) {
