@@ -126,6 +126,7 @@ func (s *Server) serveRoute(i int, r *handler.Request) error {
 	case c != nil:
 		s.noteFirstUse(r.Context(), c, who)
 		r.Request = withPatience(&call.Spec, r.Request)
+		r.BindToRole(c.role)
 		return s.audited(s.routeFor(c, i, who), r)
 	case s.Credentials != nil && s.Credentials.Identity().Role == pki.Control && !s.ordinary.Load():
 		return misdirected(api.ExitNoAnswer, "this control machine has no registry yet; is it still starting? systemctl status clusterd")

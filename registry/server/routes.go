@@ -2,6 +2,7 @@ package server
 
 import (
 	"cmp"
+	"context"
 	"maps"
 	"net/http"
 	"slices"
@@ -162,13 +163,16 @@ type binding struct {
 	writer  *handler.Writer
 	routes  []handler.Route
 	backups replica.Lister
+	role    context.Context // ends when the server gets another Control, or none
+	endRole context.CancelFunc
 }
 
 func (s *Server) bind(c *Control) *binding {
 	e := &handler.Env{Cluster: s.Cluster, Machine: s.Machine, Local: s.Local, Now: s.Now, Log: s.Log,
 		Heartbeat: cmp.Or(c.beat, api.WatchBeat), Registry: c, Copy: c.Copy, Notice: c.Notice}
 	w := handler.NewWriter(e, c.Store, c.Commit)
-	return &binding{c, e, w, s.routes(c, e, e, w), replica.Lister{Remote: handler.NewRemote(e, s.Peers), Authority: c.Authority}}
+	backups := replica.Lister{Remote: handler.NewRemote(e, s.Peers), Authority: c.Authority}
+	return &binding{Control: c, env: e, writer: w, routes: s.routes(c, e, e, w), backups: backups}
 }
 
 // routeFor returns route i with the handler that answers a caller.

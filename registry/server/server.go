@@ -167,8 +167,11 @@ func (s *Server) SetControl(c *Control) error {
 			return err
 		}
 		bound = s.bind(c)
+		bound.role, bound.endRole = context.WithCancel(context.Background())
 	}
-	s.control.Store(bound)
+	if former := s.control.Swap(bound); former != nil {
+		former.endRole()
+	}
 	select {
 	case s.wake <- struct{}{}:
 	default:
@@ -268,6 +271,7 @@ func (s *Server) ServeNames(ctx context.Context, l *net.UnixListener) error {
 		defer request.EndTurn()
 		var err error
 		if c := s.control.Load(); c != nil {
+			request.BindToRole(c.role)
 			err = c.routes[i].Handle(request)
 		} else {
 			err = s.forwardWith(s.Credentials, request, "programs on machine "+string(s.Machine), nil)

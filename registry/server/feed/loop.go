@@ -7,6 +7,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/backoff"
+	"github.com/clusterd/clusterd/registry/server/handler"
 )
 
 const (
@@ -67,7 +68,7 @@ func (l *Loop) Run(ctx context.Context, s Source) {
 	for {
 		select {
 		case <-ctx.Done():
-			s.Dismiss(api.NoAnswer("this machine no longer serves as a control machine"))
+			s.Dismiss(handler.RoleEnded())
 			return
 		case <-l.work:
 			s.Round()

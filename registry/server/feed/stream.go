@@ -14,7 +14,7 @@ type News func() (pieces [][]byte, err error)
 
 // Serve answers a call with [Stream].
 func Serve(r *handler.Request, beat time.Duration, wake Signal, news News) {
-	ctx, cancel := r.StreamContext()
+	ctx, cancel := r.FollowContext()
 	defer cancel()
 	out := r.Open()
 	err := Stream(ctx, out, beat, wake, news, nil)

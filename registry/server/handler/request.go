@@ -196,7 +196,8 @@ func (r *Request) StreamContext() (context.Context, context.CancelFunc) {
 	return ctx, func() { unhook(); cancel() }
 }
 
-// LostRights says why a call's caller has lost all rights meanwhile; nil if it has not.
+// LostRights says why a call's caller has lost all rights meanwhile, or a follower its control machine;
+// nil if neither has.
 func LostRights(ctx context.Context) error {
 	if p, ok := errors.AsType[*api.Problem](context.Cause(ctx)); ok {
 		return p

@@ -88,7 +88,11 @@ func (h handlers) readJournals(r *handler.Request, request api.JournalRequest) e
 	if r.EndTurn(); err != nil {
 		return err
 	}
-	ctx, cancel := r.StreamContext()
+	streamContext := r.StreamContext
+	if q.Follow {
+		streamContext = r.FollowContext
+	}
+	ctx, cancel := streamContext()
 	defer cancel()
 	if q.out = r.Open(); r.Caller.IsDeployer() && request.After == nil {
 		q.noteUnloaded(p)

@@ -111,7 +111,7 @@ func (h handlers) bindNearby(r *handler.Request, names []string) {
 // stream sends f's names and then their changes. There is no feed.Loop, which dismisses followers
 // when the registry does not answer: names must still resolve then.
 func (h handlers) stream(r *handler.Request, f *follower) error {
-	return r.Stream(func(ctx context.Context, out io.Writer) (int, error) {
+	return r.Follow(func(ctx context.Context, out io.Writer) error {
 		var sent time.Time
 		news := func() ([][]byte, error) {
 			backoff.Sleep(ctx, time.Until(sent.Add(updateInterval)))
@@ -123,6 +123,6 @@ func (h handlers) stream(r *handler.Request, f *follower) error {
 		}
 		f.wake.Raise()
 		err := feed.Stream(ctx, out, api.WatchBeat, f.wake, news, func() { h.directory.checkMachines(h.Cached) })
-		return 0, cmp.Or(err, handler.LostRights(ctx))
+		return cmp.Or(err, handler.LostRights(ctx))
 	})
 }

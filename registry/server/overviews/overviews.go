@@ -47,7 +47,7 @@ func Routes(e *handler.Env) []handler.Route {
 			return &o, nil
 		}),
 		handler.Raw(overview.ChangesCall, func(r *handler.Request) error {
-			return r.Stream(func(ctx context.Context, out io.Writer) (int, error) { return 0, sendChanges(ctx, e, out) })
+			return r.Follow(func(ctx context.Context, out io.Writer) error { return sendChanges(ctx, e, out) })
 		}),
 	}
 }

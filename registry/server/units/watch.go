@@ -30,7 +30,7 @@ func (h handlers) watch(r *handler.Request, request api.WatchRequest) error {
 	if _, err := h.Recent(r.Context()); err != nil {
 		return err
 	}
-	ctx, cancel := r.StreamContext()
+	ctx, cancel := r.FollowContext()
 	defer cancel()
 	out := r.Open()
 	beat := time.NewTicker(h.Heartbeat)

@@ -135,8 +135,8 @@ func (h Handlers) changes(r *handler.Request) error {
 	if err != nil {
 		return err
 	}
-	return r.Stream(func(ctx context.Context, out io.Writer) (int, error) {
-		return 0, cmp.Or(h.streamChanges(ctx, p, out), handler.CutShort(ctx))
+	return r.Follow(func(ctx context.Context, out io.Writer) error {
+		return cmp.Or(h.streamChanges(ctx, p, out), handler.CutShort(ctx))
 	})
 }
 
