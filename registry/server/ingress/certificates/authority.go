@@ -72,13 +72,15 @@ func (h Handlers) sign(r *handler.Request, names ingress.HostNames) error {
 	if err := checkBatch(names); err != nil {
 		return err
 	}
-	own, err := h.ownAuthority(r.Context())
-	if err != nil {
-		return err
-	}
 	slices.Sort(names.Hosts)
 	hosts := slices.Compact(names.Hosts)
 	return h.update(r.Context(), func(reader *Reader) (guards []registry.Guard, ops []registry.Op, _ error) {
+		own, err := h.ownAuthority(r.Context())
+		if err != nil {
+			return nil, nil, err
+		}
+		// A replacement of the root renews only the certificates that were stored before it.
+		guards = append(guards, reader.view.Unchanged(authorityKey))
 		for _, host := range hosts {
 			if !reader.due(host, ingress.StepSign) {
 				continue
