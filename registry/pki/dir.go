@@ -10,6 +10,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/clusterd/clusterd/registry/smallfile"
@@ -94,6 +96,26 @@ func (d Dir) Write(name string, data []byte) (err error) {
 		return err
 	}
 	return d.sync()
+}
+
+// removeTemporaries deletes what interrupted writes have left. Such a copy of a key would outlast a
+// demotion and a rotation.
+func (d Dir) removeTemporaries() error {
+	entries, err := os.ReadDir(d.Path)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("read credentials: %w", err)
+	}
+	for _, entry := range entries {
+		name := entry.Name()
+		_, notRandom := strconv.ParseUint(strings.TrimPrefix(filepath.Ext(name), "."), 10, 32)
+		if !strings.HasPrefix(name, ".") || notRandom != nil {
+			continue
+		}
+		if err := d.Remove(name); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // sync makes a rename last through a power cut.

@@ -129,7 +129,7 @@ func (d Dir) Ring() (Ring, error) {
 	return ring, nil
 }
 
-// WriteRing replaces this machine's keys. After a power cut, [Dir.FinishRing] completes it.
+// WriteRing replaces this machine's keys. After a power cut, [Dir.Recover] completes it.
 func (d Dir) WriteRing(r Ring) error {
 	was, err := d.Ring()
 	if err != nil {
@@ -141,11 +141,19 @@ func (d Dir) WriteRing(r Ring) error {
 	if err := d.writeRingFile(kept); err != nil {
 		return err
 	}
-	return d.FinishRing()
+	return d.finishRing()
 }
 
-// FinishRing completes a [Dir.WriteRing] that was interrupted, if there was one.
-func (d Dir) FinishRing() error {
+// Recover cleans up after a crash or a power cut. Nothing else may be writing to the directory.
+func (d Dir) Recover() error {
+	if err := d.removeTemporaries(); err != nil {
+		return err
+	}
+	return d.finishRing()
+}
+
+// finishRing completes a [Dir.WriteRing] that was interrupted, if there was one.
+func (d Dir) finishRing() error {
 	kept, err := d.readRingFile()
 	if err != nil || kept.Incoming == nil {
 		return err

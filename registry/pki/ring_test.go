@@ -3,6 +3,8 @@ package pki
 import (
 	"errors"
 	"maps"
+	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 	"time"
@@ -61,7 +63,7 @@ func TestRingOutlastsAPowerCutBetweenAnyTwoFiles(t *testing.T) {
 				t.Errorf("files %06b: one generation is not trusted", written)
 			}
 		}
-		if err := dir.FinishRing(); err != nil {
+		if err := dir.Recover(); err != nil {
 			t.Fatal(err)
 		}
 		authority, err := dir.Authority()
@@ -103,5 +105,24 @@ func TestDemotionDeletesBothGenerations(t *testing.T) {
 	hasKeys := ring.Other.HasKeys() || len(ring.Other.PeerCAKey) > 0
 	if err != nil || hasKeys || ring.Other.Pin() != next.Pin() {
 		t.Errorf("the other set is %+v: %v", ring.Holding(), err)
+	}
+}
+
+func TestRecoverLeavesNoKeyInATemporaryFile(t *testing.T) {
+	dir, old, _ := twoGenerations(t)
+	for _, name := range []string{".ca.key.2741903386", ".peer-ca.key.7", "." + RingFile + ".15", ".ca.key.saved"} {
+		if err := os.WriteFile(dir.File(name), old.CAKey, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := dir.Recover(); err != nil {
+		t.Fatal(err)
+	}
+	hidden, _ := filepath.Glob(dir.File(".*"))
+	if want := []string{dir.File(".ca.key.saved")}; !slices.Equal(hidden, want) {
+		t.Errorf("the hidden files are %q, want only the operator's own: %q", hidden, want)
+	}
+	if _, err := dir.Authority(); err != nil {
+		t.Error(err)
 	}
 }

@@ -226,7 +226,7 @@ func newDaemon(ctx context.Context, c config.Config, id *identity.Identity, log 
 	if err := checkPorts(c, id); err != nil {
 		return nil, err
 	}
-	if err := identity.PKI(c.DataDir).FinishRing(); err != nil {
+	if err := identity.PKI(c.DataDir).Recover(); err != nil {
 		return nil, err
 	}
 	if d.id, err = identity.Open(c.DataDir, id); err != nil {
