@@ -27,12 +27,14 @@ var yearsReasons = []census.Reason{
 		Why: "pulled images stay until their room is needed, or their files are old"},
 	{Kinds: "key images/(records|machines)/|file /var/lib/nsrun/images/leases/cluster-", GrowthMax: 4,
 		Why: "two machines keep each pushed image, and more or fewer of the kept releases have one"},
+	{Kinds: "file /var/lib/nsrun/images/refs/docker.io/library/preview/@", GrowthMax: 4,
+		Why: "a machine that was off at a purge keeps its copy as an unused image"},
 	{Kinds: "key files/", GrowthMax: 12, Why: "an unused unit file is deleted after a grace time"},
 
 	// What follows grows with the machines that a unit has been on, and there are four.
 	{Kinds: "file /var/lib/clusterd/journals/", GrowthMax: 8, Why: "another machine has kept copies of a journal"},
-	{Kinds: "file /var/lib/nsrun/images/(leases/[*]|refs/docker.io/library/(site|preview))$", GrowthMax: 3,
-		Why: "another machine has had these images"},
+	{Kinds: "file /var/lib/nsrun/images/(leases/[*]|refs/docker.io/library/(site|preview|busybox(/:latest)?))$",
+		GrowthMax: 3, Why: "another machine has had these images"},
 	{Kinds: "file /var/lib/nsrun/(kept$|kept/site-|containers/systemd-site-)", GrowthMax: 3,
 		Why: "a machine that lost its power keeps the directories of containers that have moved"},
 	{Kinds: "(file|mount) /var/lib/nsrun/pool([.]img)?$|file /run/clusterd/(copies|fence/[.]?grants)|" +
