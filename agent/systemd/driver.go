@@ -273,6 +273,9 @@ func (d *Driver) start(ctx context.Context, b *bus, method string, s agent.Reque
 	case err != nil:
 		return fmt.Errorf("start %s: %w", u, err)
 	case result == "done":
+		if s.Schedule != nil {
+			d.markOwnStamp(u)
+		}
 		return d.checkStarted(ctx, b, u)
 	}
 	if to := b.lacksTriggered(ctx, u); to != "" {

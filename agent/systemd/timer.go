@@ -94,6 +94,17 @@ func markStamp(path string) error {
 	return errors.Join(err, f.Sync(), f.Close())
 }
 
+// markOwnStamp marks the stamp that systemd makes itself for a timer that starts without one.
+func (d *Driver) markOwnStamp(u unit.Name) {
+	made, err := os.Stat(stampPath(u))
+	if err != nil || isMarked(stampPath(u)) {
+		return // only Persistent=yes gives a timer a stamp
+	}
+	if err := stamp(u, made.ModTime()); err != nil {
+		d.log.Warn("timer's stamp may outlast the timer", "unit", u, "error", err)
+	}
+}
+
 // forgetMarkedStamp is for a timer that has left while the machine was off. Its file has gone with /run.
 func (d *Driver) forgetMarkedStamp(u unit.Name) {
 	if u.Type() == "timer" && isMarked(stampPath(u)) && d.taken(u) == "" {
