@@ -46,10 +46,14 @@ var yearsReasons = []census.Reason{
 	{Kinds: "file /run/clusterd/trouble.json", GrowthMax: 1, Why: "m4 wrote it while it was locked out"},
 }
 
+// unusedFilesStay is the minute for which the registry keeps an unused unit file, and some slack.
+const unusedFilesStay = 65 * time.Second
+
 // census waits until the last preview's lifetime has ended, and until the counts stand still.
 func (y *years) census() (counted census.Census) {
 	y.outlivePreviews()
 	y.takeCare()
+	pause(y.cluster, unusedFilesStay)
 	counted = census.Census{}
 	y.eventually("the census stands still", 3*time.Minute, func() (string, bool) {
 		pause(y.cluster, 10*time.Second)
