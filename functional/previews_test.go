@@ -10,6 +10,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/clusterd/clusterd/functional/lab"
+	"github.com/clusterd/clusterd/registry"
 )
 
 const previewCompose = `services:
@@ -163,6 +164,9 @@ func (c *cluster) hasNoKeyOfPreviews() {
 		}
 		for _, rec := range all.Kvs {
 			key := strings.TrimPrefix(string(rec.Key), keys)
+			if key == registry.LastClaimKey {
+				continue // the cluster's one guard of claims, which the next claim overwrites
+			}
 			names := func(set string) bool {
 				return strings.Contains(key, set) || !strings.HasPrefix(key, "files/") && strings.Contains(string(rec.Value), set)
 			}

@@ -29,7 +29,8 @@ var yearsReasons = []census.Reason{
 		Why: "two machines keep each pushed image, and more or fewer of the kept releases have one"},
 	{Kinds: "file /var/lib/nsrun/images/refs/docker.io/library/preview/@", GrowthMax: 4,
 		Why: "a machine that was off at a purge keeps its copy as an unused image"},
-	{Kinds: "key files/", GrowthMax: 12, Why: "an unused unit file is deleted after a grace time"},
+	{Kinds: "file /var/lib/nsrun/pool/site_data/history/.*-hourly$", GrowthMax: 2,
+		Why: "a real hour has begun during the test; each copy keeps 24 hourly snapshots"},
 
 	// What follows grows with the machines that a unit has been on, and there are four.
 	{Kinds: "file /var/lib/clusterd/journals/", GrowthMax: 8, Why: "another machine has kept copies of a journal"},
