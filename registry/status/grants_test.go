@@ -76,7 +76,11 @@ func confirmedDead(m registry.MachineID) func(*grantCase) {
 }
 
 func TestAUnitOnAGrantGetsCalls(t *testing.T) {
-	const runs, lastResort, lost = "active, named, rank 3 at 10.48.1.2", "active, named, rank 2 at 10.48.1.2", "unknown, left out, rank 0 at invalid IP"
+	const (
+		runs       = "active, named, rank 4 at 10.48.1.2"
+		lastResort = "active, named, rank 3 at 10.48.1.2"
+		lost       = "unknown, left out, rank 0 at invalid IP"
+	)
 	for _, tt := range []struct {
 		name   string
 		change func(*grantCase)

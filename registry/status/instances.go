@@ -39,6 +39,8 @@ type Instance struct {
 	Killed bool
 	// HostName is the one that nsrun chose for a compose service; empty for other units.
 	HostName string
+
+	isDeparting bool
 }
 
 // Instance describes a unit's copy on a machine that has this slice of a network; false: there
@@ -58,6 +60,9 @@ func (p *Snapshot) Instance(network unit.Network, slice netip.Prefix, name unit.
 	}
 	about := p.Files.About(p.View, file, name)
 	in.Names = about.Networks[network]
+	if in.isDeparting {
+		in.Rank = Departing
+	}
 	if about.Naming.Composed {
 		in.HostName = hostName
 		if in.Up {
@@ -129,7 +134,18 @@ func (p *Snapshot) instance(name unit.Name, m registry.MachineID, locate func(*r
 		rank, _ := p.rankCopy(name, s)
 		in.Up = leaseless || rank != Unfit
 	}
+	in.isDeparting = in.Address.IsValid() && p.awaitsWithdrawal(s)
 	return in, file, true
+}
+
+// awaitsWithdrawal says that a unit is ready but for its order to leave. Its agent withdraws it only
+// after the front ends that leave with it, whose last requests may need it.
+func (p *Snapshot) awaitsWithdrawal(s api.UnitState) bool {
+	if s.Assigned != api.TargetGone || s.OnGrant || p.Machine(s.Machine).State != api.StateAlive {
+		return false
+	}
+	s.Assigned = api.TargetLaunched
+	return p.notReady(s) == ""
 }
 
 // onceHealthy is a unit's state after it has finished its start and passed its check.

@@ -60,6 +60,7 @@ type Rank uint8
 // The ranks, from worst to best.
 const (
 	Unfit      Rank = iota
+	Departing       // it is to leave its machine, which has not withdrawn it yet; only on overlay networks
 	Unready         // a compose service that is starting or unhealthy; under docker, its name leads to it
 	LastResort      // an instance that may be gone is better than none
 	Preferred
