@@ -47,7 +47,7 @@ func (c *cluster) tracesOfPreviews() string {
 // TestPreviews ends three previews beside production: by a purge, by a lifetime, and by a purge while a
 // machine is off. Afterwards no key and no file has their names.
 //
-//test:heavy it waits ten minutes for a sweep
+//test:heavy it may wait ten minutes for a sweep
 func TestPreviews(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, servers(lab.Options{Name: "previews", Machines: 2, Config: "[Clusterd]\nMachineLease=8s\n"}))
