@@ -85,6 +85,7 @@ func (c *routingChecker) routes(facts BackendFacts) {
 		return
 	}
 	c.certificate()
+	c.keysOfSites()
 	byInstance := func(v Value) bool { return c.name.IsTemplate() && variesByInstance(v.Text) }
 	portByInstance := c.name.IsTemplate() && slices.ContainsFunc(slices.Collect(maps.Values(c.file.writtenRoutePorts())), variesByInstance)
 	if portByInstance || slices.ContainsFunc(c.file.optionValues("RoutePort"), byInstance) {
@@ -96,6 +97,21 @@ func (c *routingChecker) routes(facts BackendFacts) {
 			c.errs = append(c.errs, *refusal)
 			return
 		}
+	}
+}
+
+// keysOfSites refuses the keys that only host names use, in a unit that has none.
+func (c *routingChecker) keysOfSites() {
+	if routing := c.options.Routing(); len(routing.TCPPorts()) < len(routing.Routes) {
+		return
+	}
+	if c.file.optionLine("RoutePort") != 0 {
+		c.fail("RoutePort", "RoutePort= has no effect on TCP routes",
+			"name the program's port in the route, as in Route=tcp://:2222 port=22")
+	}
+	if c.file.optionLine("RouteCertificate") != 0 {
+		c.fail("RouteCertificate", "RouteCertificate= has no effect on TCP routes, which pass TLS on unread",
+			"take it out, and give the certificate to the program")
 	}
 }
 

@@ -17,7 +17,7 @@ const IngressAddress Name = "ingress-address.service"
 // Frontend is what callers from outside know a unit by. Its parts are unique in the cluster, so
 // each has the line that a refusal names.
 type Frontend struct {
-	Hosts       []AtLine[route.Host]
+	Hosts       []AtLine[route.Host] // with the ports of TCP routes
 	Addresses   []AtLine[netip.Prefix]
 	Certificate AtLine[string] // the name of a secret
 	// Rules are the routes with their options. A template's words are expanded for some instance.

@@ -144,6 +144,9 @@ func (f *File) writtenRoutePorts() map[string]string {
 		}
 		for _, name := range names {
 			ports[name] = port
+			if number, isTCP := strings.CutPrefix(name, "tcp://:"); isTCP && port == "" {
+				ports[name] = "port=" + number
+			}
 		}
 	}
 	return ports

@@ -24,6 +24,19 @@ func (r Routing) HasOptions() bool { return r.hasOptions }
 // Serves reports whether the unit itself gets requests, which it doesn't for a redirect.
 func (r Routing) Serves() bool { return slices.ContainsFunc(r.Rules, route.Rule.Forwards) }
 
+// TCPPort returns one port of all addresses.
+func TCPPort(number uint16) Port { return Port{Protocol: "tcp", Number: number, Last: number} }
+
+// TCPPorts are the ports that the unit's TCP routes take on the ingress machines.
+func (r Routing) TCPPorts() (ports []uint16) {
+	for _, rule := range r.Rules {
+		if rule.Host.IsTCP() {
+			ports = append(ports, rule.Host.TCPPort())
+		}
+	}
+	return ports
+}
+
 // Ports are the distinct values of port= of the routes that lead to the unit, sorted. Zero stands
 // for routes without the option.
 func (r Routing) Ports() (ports []uint16) {

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/clusterd/clusterd/agent/ingress/login"
 	"github.com/clusterd/clusterd/agent/service"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
@@ -25,6 +26,8 @@ func Local() ingress.Local {
 		Proxy:     proxy,
 		Listening: func(port uint16) bool { return len(Listeners(0, port)) > 0 },
 		Ports:     func() registry.IngressPorts { return service.IngressLocalPorts() },
+
+		LoginPorts: func() []uint16 { return login.Ports(os.DirFS("/")) },
 	}
 }
 

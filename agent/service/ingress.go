@@ -14,6 +14,8 @@ const IngressProgram = "clusterd-ingress"
 // owners than root or nobody. chgrp makes it give the runtime directory to the user itself. It goes
 // through the root of process 1, since in its own mounts the directory is mapped already.
 //
+// Its one capability is for TCP routes with ports below 1024.
+//
 // After a downgrade the program is gone. The process then exits, and the units retire.
 func Ingress() Service {
 	const head = "[Unit]\nDescription=Ingress of this machine\nDefaultDependencies=no\nIgnoreOnIsolate=yes\nStartLimitIntervalSec=0\n"
@@ -53,7 +55,8 @@ RuntimeDirectoryMode=0700
 RuntimeDirectoryPreserve=yes
 BindReadOnlyPaths=/run/clusterd/ingress/relay:/run/clusterd-relay
 UMask=0077
-CapabilityBoundingSet=
+CapabilityBoundingSet=CAP_NET_BIND_SERVICE
+AmbientCapabilities=CAP_NET_BIND_SERVICE
 RestrictAddressFamilies=AF_UNIX AF_INET AF_INET6
 RestrictNamespaces=yes
 RestrictRealtime=yes

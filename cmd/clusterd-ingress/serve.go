@@ -67,6 +67,7 @@ func serve(ctx context.Context, relay string, successor bool, stdout, stderr io.
 	access := accesslog.New(stdout)
 	p.proxy = proxy.New(proxy.Config{StateDir: stateDir, RunDir: p.runDir, Relay: client, Certificates: certificates, Access: access, Log: p.log,
 		Backends: filepath.Join(filepath.Dir(relay), ingress.BackendsSocket),
+		LoginDir: filepath.Dir(relay),
 		Confirm:  barrier.Through(filepath.Join(filepath.Dir(relay), ingress.ConfirmSocket))})
 
 	// These go on while the last requests end.
@@ -90,8 +91,10 @@ func serve(ctx context.Context, relay string, successor bool, stdout, stderr io.
 	accepting.Go(func() { failed <- p.proxy.Serve(p.http, nil) })
 	accepting.Go(func() { failed <- p.proxy.Serve(p.https, tlsConfig(certificates, p.proxy.IsTrustedHandshake)) })
 	accepting.Go(func() { failed <- control.Serve(p.control) })
+	closePorts := background(p.proxy.ServeTCP)
 	err = p.await(ctx, failed)
 	p.handingOver.Lock() // for good
+	closePorts()
 	p.sockets.close()
 	accepting.Wait()
 	p.finish(ctx, stopCertificates)

@@ -159,6 +159,9 @@ var (
 	ConfirmAlways = Define(Row{"confirm=always and its options", 5, Control | Host | Standby | Ingress, asksConfirmation,
 		"it gets no such unit or copy, and its proxy answers 503 for such a route"})
 
+	TCPRoutes = Define(Row{"TCP routes", 5, Control | Host | Ingress, asksTCPRoutes,
+		"it gets no such unit, and its proxy does not open their ports"})
+
 	Rotation = Define(Row{"rotation of the keys", 5, Control | Host, nil, refused})
 )
 
@@ -182,6 +185,8 @@ func isRenamed(u Unit) bool          { return u.File.AppliedAs() != "" }
 func mountsSubPath(u Unit) bool      { return u.File.MountsSubPath() }
 
 func hasPrograms(u Unit) bool { return len(bundle.Programs(u.File.Bytes())) > 0 }
+
+func asksTCPRoutes(u Unit) bool { return len(u.Options.Routing().TCPPorts()) > 0 }
 
 func asksSticky(u Unit) bool {
 	asks := func(r route.Rule) bool { return r.Sticky || r.Preflight != "" }

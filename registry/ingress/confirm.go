@@ -43,13 +43,21 @@ func (s GuardSum) WithoutAlways() GuardSum {
 	return GuardSum(older)
 }
 
-// sumOfAlways covers confirm=always and confirm-get=.
+// sumOfAlways covers confirm=always, confirm-get= and TCP routes, which came with the same release.
 func (t *Table) sumOfAlways() GuardSum {
 	var lines []byte
 	for _, h := range t.Hosts {
 		for _, r := range h.Routes {
 			if r.ConfirmAlways || r.ConfirmGet {
 				lines = fmt.Appendln(lines, h.Name, r.Path, r.ConfirmAlways, r.ConfirmGet)
+			}
+		}
+	}
+	for _, h := range t.TCP {
+		for _, r := range h.Routes {
+			lines = fmt.Appendln(lines, h.Name, r.Guards, r.Refused != "", r.Confirm, r.ConfirmAlways, t.TrustedProxies)
+			for _, d := range r.Datasets {
+				lines = fmt.Appendln(lines, d.Name)
 			}
 		}
 	}

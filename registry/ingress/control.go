@@ -13,6 +13,8 @@ type Local struct {
 	Proxy     *api.Client                  // on the proxy's control socket; nil: the machine runs no units
 	Listening func(port uint16) bool       // whether something listens on a TCP port
 	Ports     func() registry.IngressPorts // with which the proxy is installed
+
+	LoginPorts func() []uint16 // by which administrators log in
 }
 
 // DrainMax is how long a stop waits for the requests that an instance has under way.
@@ -38,6 +40,17 @@ type Status struct {
 	Failing []RouteFailure `json:"failing,omitempty"` // sorted by route
 
 	Unencrypted []registry.MachineID `json:"unencrypted,omitempty"` // see [FactUnencrypted]
+
+	TCP TCPPorts `json:"tcp,omitzero"`
+}
+
+// TCPPorts are the ports of a proxy's TCP routes.
+type TCPPorts struct {
+	Routed    []uint16 `json:"routed,omitempty"`
+	Listening []uint16 `json:"listening,omitempty"` // the proxy's own sockets, which may include [DivertedPort]
+	Public    []uint16 `json:"public,omitempty"`    // those of Listening that have a route without allow=
+	// LacksPrivilege says that it may not open a port below 1024, since release 0.4 has started its service.
+	LacksPrivilege bool `json:"lacksPrivilege,omitempty"`
 }
 
 // The calls on the proxy's control socket.

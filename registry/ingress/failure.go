@@ -29,6 +29,8 @@ const (
 	CauseStatus      Cause = "status"      // they answer with a server error
 	CauseAuth        Cause = "auth"        // the service of auth= does not decide
 	CauseConfirm     Cause = "confirm"     // writes are not confirmed; reads may work
+	CausePortTaken   Cause = "port-taken"  // the proxy can't listen on the port of a TCP route
+	CauseLoginPort   Cause = "login-port"  // it leaves that port to sshd, and has no floating address for it
 )
 
 // Failure is how the requests of a route fail at one proxy. Zero: they don't.

@@ -58,7 +58,7 @@ func (t *Table) GuardReport() GuardReport {
 		return GuardReport{}
 	}
 	report := GuardReport{t.GuardEpoch, map[route.Host][]PathGuards{}}
-	for _, h := range t.Hosts {
+	for h := range t.AllHosts {
 		if slices.ContainsFunc(h.Routes, func(r Route) bool { return r.Guards != "" }) {
 			report.Hosts[h.Name] = h.PathGuards()
 		}

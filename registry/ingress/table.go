@@ -19,6 +19,9 @@ const (
 // BackendsPort is the TCP port at which a machine takes encrypted calls for its routed units.
 const BackendsPort = 7428
 
+// DivertedPort is where the proxy gets the connections that come to a login port of a floating address.
+const DivertedPort = 7429
+
 // TableFile has the last table, in the state directory of a proxy.
 const TableFile = "table.json"
 
@@ -32,8 +35,23 @@ type Table struct {
 	GuardEpoch     uint64         `json:"guardEpoch,omitempty"` // that its guards are from; an older control machine sends none
 	Hosts          []Host         `json:"hosts"`
 
+	// TCP are the ports of TCP routes, each with one route. They need no certificate, and an older proxy
+	// must not see them.
+	TCP []Host `json:"tcp,omitempty"`
+
 	// Machines are the addresses of all machines, for Route.NamedOnly. Only a strict cluster sends them.
 	Machines []netip.Addr `json:"machines,omitempty"`
+}
+
+// AllHosts yields the host names, and then the ports of TCP routes.
+func (t *Table) AllHosts(yield func(Host) bool) {
+	for _, list := range [...][]Host{t.Hosts, t.TCP} {
+		for _, h := range list {
+			if !yield(h) {
+				return
+			}
+		}
+	}
 }
 
 // OlderThan reports whether t is to be skipped by a machine that has held. Tables of the same
@@ -125,6 +143,8 @@ type Instance struct {
 	Address netip.AddrPort `json:"address"`
 	Ready   bool           `json:"ready,omitempty"` // it gets new requests
 	HTTPS   bool           `json:"https,omitempty"` // backend=https
+	// ProxyProtocol is the header that it expects on the connections of a TCP route.
+	ProxyProtocol route.ProxyProtocol `json:"proxyProtocol,omitempty"`
 	// Relayed says that its machine takes encrypted calls for it. An older proxy calls it directly.
 	Relayed bool `json:"relayed,omitempty"`
 

@@ -128,6 +128,7 @@ const (
 	BelowWildcard                         // another set's wildcard has the host's requests so far
 	OtherCertificate                      // a host has one RouteCertificate=
 	AddressTaken                          // an address belongs to one unit
+	PortTaken                             // the port of a TCP route belongs to one unit, or one template
 )
 
 // Claims are the frontends of the units that a change brings. The zero value has none.
@@ -149,7 +150,9 @@ func (c *Claims) Add(h Holder, mayShadow func(route.Host) bool) {
 	}
 	alike := func(has claim) bool { return has.Set == h.Set && has.Certificate.Value == h.Certificate.Value }
 	for _, host := range h.Hosts {
-		if slices.ContainsFunc(c.hosts[host.Value], alike) {
+		isInstance := func(has claim) bool { return alike(has) && has.Name.Prefix() == h.Name.Prefix() }
+		isKnown := slices.ContainsFunc(c.hosts[host.Value], isInstance)
+		if isKnown || !host.Value.IsTCP() && slices.ContainsFunc(c.hosts[host.Value], alike) {
 			continue // such as another instance
 		}
 		one := claim{&h, unit.AtLine[string]{Value: string(host.Value), Line: host.Line}}
@@ -170,6 +173,9 @@ func (c *Claims) Against(other Holder) (Clash, bool) {
 	}
 	for _, host := range other.Hosts {
 		for _, mine := range c.hosts[host.Value] {
+			if host.Value.IsTCP() && !mine.sharesPortWith(other) {
+				return clash(PortTaken, mine)
+			}
 			if mine.Set != other.Set {
 				return clash(HostTaken, mine)
 			}
@@ -192,6 +198,12 @@ func (c *Claims) Against(other Holder) (Clash, bool) {
 		}
 	}
 	return Clash{}, false
+}
+
+// sharesPortWith reports whether two units may have the same TCP route. Nothing in a connection chooses
+// between two programs, so only the instances of a template may, and a unit that the other one replaces.
+func (h Holder) sharesPortWith(other Holder) bool {
+	return h.Set == other.Set && (h.Name.Prefix() == other.Name.Prefix() || other.Passing)
 }
 
 // Refusal explains the clash. It names the other unit only if sees accepts its set. renamed says
@@ -217,6 +229,10 @@ func (c Clash) Refusal(sees func(set string) bool, renamed bool) unit.SyntaxErro
 	case HostTaken:
 		e.What = fmt.Sprintf("the host %s, with all its paths, belongs to %s", c.Value, other)
 		e.Fix = "choose another host name, or apply both units as one set"
+	case PortTaken:
+		example = "tcp://:PORT"
+		e.What = fmt.Sprintf("the route %s belongs to %s", c.Value, other)
+		e.Fix = "choose another port, or take it from that unit first"
 	case AddressTaken:
 		key, example = "Address", "ADDRESS/BITS"
 		e.What = fmt.Sprintf("the address %s belongs to %s", c.Value, other)

@@ -65,7 +65,7 @@ import (
 // what other sets have. They keep the caller to its sets themselves.
 func (s *Server) routes(c *Control, e, seen *handler.Env, w *handler.Writer) []handler.Route {
 	remote := handler.NewRemote(e, s.Peers)
-	applier := c.applier(e, w, remote)
+	applier := s.applier(c, e, w, remote)
 	applier.Foresee = c.Foresee // for the warnings of plans, which operations have nobody to show
 	remover := machines.Remover{Env: seen, Writer: w, Credentials: s.Credentials, Wait: cmp.Or(c.leave, machines.LeaveWait)}
 	keys := admission.Keys{Authority: c.Authority, PeerAuthority: c.PeerAuthority, GossipKey: c.GossipKey, KeyPrefix: c.KeyPrefix}
@@ -127,14 +127,18 @@ func (s *Server) routes(c *Control, e, seen *handler.Env, w *handler.Writer) []h
 	)
 }
 
-func (c *Control) applier(e *handler.Env, w *handler.Writer, remote *handler.Remote) apply.Applier {
-	return apply.Applier{Env: e, Writer: w, Remote: remote, Names: c.directory, Passed: &c.passed}
+func (s *Server) applier(c *Control, e *handler.Env, w *handler.Writer, remote *handler.Remote) apply.Applier {
+	ports := setup.PortInspector{Here: s.Machine, Local: s.Ingress, Remote: remote}
+	return apply.Applier{
+		Env: e, Writer: w, Remote: remote, Names: c.directory, Passed: &c.passed, IngressMachines: ports.Machines,
+	}
 }
 
 // operations returns the controller of operations on volumes.
 func (s *Server) operations(c *binding) operations.Controller {
 	remote := handler.NewRemote(c.env, s.Peers)
-	return volumes.Controller(c.env, c.writer, remote, releases.Rollbacks{Applier: c.applier(c.env, c.writer, remote)}, c.backups)
+	rollbacks := releases.Rollbacks{Applier: s.applier(c.Control, c.env, c.writer, remote)}
+	return volumes.Controller(c.env, c.writer, remote, rollbacks, c.backups)
 }
 
 // ownRoutes are the calls about the server itself.

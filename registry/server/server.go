@@ -214,7 +214,7 @@ func (s *Server) RunOperations(ctx context.Context) {
 // RunReleaseQueues is like RunOperations, for the releases that wait for their turn.
 func (s *Server) RunReleaseQueues(ctx context.Context) {
 	if c := s.control.Load(); c != nil {
-		releases.Queues{Applier: c.applier(c.env, c.writer, handler.NewRemote(c.env, s.Peers))}.Run(ctx)
+		releases.Queues{Applier: s.applier(c.Control, c.env, c.writer, handler.NewRemote(c.env, s.Peers))}.Run(ctx)
 	}
 }
 
@@ -228,7 +228,7 @@ func (s *Server) RunRotations(ctx context.Context) {
 // RunPurges is like RunOperations, for the purges and lifetimes of sets.
 func (s *Server) RunPurges(ctx context.Context) {
 	if c := s.control.Load(); c != nil {
-		applier := c.applier(c.env, c.writer, handler.NewRemote(c.env, s.Peers))
+		applier := s.applier(c.Control, c.env, c.writer, handler.NewRemote(c.env, s.Peers))
 		purges.Purger{Applier: applier, Authority: c.Authority}.Run(ctx)
 	}
 }

@@ -30,6 +30,8 @@ type Backend struct {
 	// OnMachine says that Address is its machine's, and Relayed that this takes encrypted calls for it.
 	OnMachine, Relayed bool
 
+	ProxyProtocol route.ProxyProtocol // set by [Backend.For]
+
 	rules []route.Rule      // of the version that it runs
 	ports map[uint32]uint32 // see registry.Backend
 }
@@ -51,7 +53,9 @@ func (b Backend) For(rule route.Rule) Backend {
 	if !keepsGuards(rule, own) {
 		return Backend{Wanted: b.Wanted, Why: "the version that it runs has other guards for this route"}
 	}
-	if b.HTTPS = own.HTTPS; own.Port != 0 {
+	b.HTTPS = own.HTTPS
+	b.ProxyProtocol = own.ProxyProtocol
+	if own.Port != 0 {
 		b.Address = netip.AddrPortFrom(b.Address.Addr(), uint16(b.ports[uint32(own.Port)]))
 	}
 	return b

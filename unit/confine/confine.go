@@ -244,7 +244,12 @@ func (c *checker) checkOptions() {
 func (c *checker) checkFrontend() {
 	front := c.source.Frontend(c.name)
 	for _, host := range front.Hosts {
-		c.need(Host, string(host.Value), host.Line)
+		if number := host.Value.TCPPort(); number != 0 {
+			port := unit.TCPPort(number)
+			c.Needs = append(c.Needs, Need{Claim: Claim{Port, port.String()}, Line: host.Line, Ports: port})
+		} else {
+			c.need(Host, string(host.Value), host.Line)
+		}
 	}
 	for _, address := range front.Addresses {
 		c.need(Address, address.Value.Addr().String(), address.Line)

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/clusterd/clusterd/agent/ingress/proxy/guard"
 	"github.com/clusterd/clusterd/unit"
@@ -90,10 +91,23 @@ func (x *exchange) isShutOut(r *routing) bool {
 	return !t.guard.Honors(x.caller.known(), x.caller.origin, x.pass)
 }
 
+// mustEnd implements passenger. A stream can't begin to wait for confirmations halfway.
+func (x *exchange) mustEnd(r *routing) bool {
+	if x.mayStream() && !x.holdsStream && x.onBehalfOf == nil {
+		if t, _ := match(r.routesOf(x.host), x.in.URL); t != nil && t.confirmsStreams {
+			return true
+		}
+	}
+	return x.isShutOut(r)
+}
+
+// isIdle implements passenger. A drain waits for every request.
+func (x *exchange) isIdle(time.Duration) bool { return false }
+
 // enforceGuards ends the requests and streams that r forbids.
 func (r *routing) enforceGuards() {
 	for _, i := range r.instances {
-		i.cancel(guardChanged, func(f *flight) bool { return f.of.isShutOut(r) })
+		i.cancel(guardChanged, func(f *flight) bool { return f.of.mustEnd(r) })
 	}
 }
 
@@ -191,7 +205,7 @@ func (r *routing) reserveHeaders() {
 	for _, targets := range r.hosts {
 		var ofHost guard.Headers
 		for _, t := range targets {
-			if t.guard == nil {
+			if t.guard == nil || t.isTCP() {
 				continue
 			}
 			reserved := t.guard.Reserved()

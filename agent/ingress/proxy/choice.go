@@ -84,12 +84,12 @@ func (x *exchange) askOtherVersion(out *http.Request) (*http.Response, context.C
 // askOnce overwrites x.flight with a flight to an instance. Without an answer, that flight has ended.
 func (x *exchange) askOnce(i *instance, out *http.Request, deadline time.Time) (*http.Response, context.Context) {
 	ctx, cancel := context.WithCancelCause(out.Context())
-	x.flight = i.begin(x, cancel)
+	x.flight = i.begin(x, x.grpc, cancel)
 	if x.flight == nil {
 		cancel(nil)
 		return nil, nil
 	}
-	if x.isShutOut(x.p.routing.Load()) { // enforceGuards may have missed this flight
+	if x.mustEnd(x.p.routing.Load()) { // enforceGuards may have missed this flight
 		cancel(guardChanged)
 	}
 	timeout := time.AfterFunc(time.Until(deadline), func() { cancel(context.DeadlineExceeded) })

@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -19,12 +20,14 @@ var (
 	notConfirmed = &refusal{http.StatusGatewayTimeout, "the service's data was not replicated; the request may or may not have taken effect"}
 )
 
+var errUnconfirmed = errors.New("not confirmed")
+
 // retryAfterSeconds is for the callers of requests that were not forwarded.
 const retryAfterSeconds = "5"
 
 // confirmCounters are those of a route with confirm=. They last from table to table.
 type confirmCounters struct {
-	held                         atomic.Int64
+	held, heldStreams            atomic.Int64
 	waits                        histogram
 	lost, timeout, full, unready atomic.Uint64
 	alone                        atomic.Uint64
@@ -34,10 +37,16 @@ func mayChangeData(method string) bool {
 	return method != http.MethodGet && method != http.MethodHead && method != http.MethodOptions
 }
 
-// confirms reports whether the answers to a method wait.
-func (t *target) confirms(method string) bool {
-	return t.confirm != nil && (t.confirmGet || mayChangeData(method))
+// needsConfirmation reports whether the request's answer waits on a route.
+func (x *exchange) needsConfirmation(t *target) bool {
+	if t.confirm == nil {
+		return false
+	}
+	return t.confirmGet || mayChangeData(x.in.Method) || t.confirmsStreams && x.mayStream()
 }
+
+// mayStream reports whether the request may begin a dialogue, as a WebSocket and gRPC do.
+func (x *exchange) mayStream() bool { return x.grpc || x.in.Header["Upgrade"] != nil }
 
 // isWritingRead reports whether the route says that a request may change data although its method is safe.
 func (x *exchange) isWritingRead() bool { return x.ticket != nil && !mayChangeData(x.in.Method) }
@@ -48,7 +57,8 @@ func (x *exchange) mayRepeat(method string) bool { return isIdempotent(method) &
 // noteDatasets is due before each attempt. It returns why the request must not be forwarded now:
 // tooManyHeld, or a reason that a later table or check may remove.
 func (x *exchange) noteDatasets(t *target) error {
-	waits := t.confirms(x.in.Method) && x.onBehalfOf == nil
+	waits := x.needsConfirmation(t) && x.onBehalfOf == nil
+	x.holdsStream = waits && t.confirmsStreams && x.mayStream()
 	if !waits {
 		if x.ticket != nil { // the route has changed since the last attempt
 			x.ticket.Close()
@@ -81,7 +91,7 @@ func (x *exchange) refuseUnsent(why error) *refusal {
 
 // refusalOfWrite makes each 503 for a request that needs a confirmation mean "not forwarded; try again".
 func (x *exchange) refusalOfWrite(r *refusal) *refusal {
-	mayConfirm := x.target == nil || x.target.confirms(x.in.Method)
+	mayConfirm := x.target == nil || x.needsConfirmation(x.target)
 	switch {
 	case r.status != http.StatusServiceUnavailable || !mayConfirm:
 	case x.wasForwarded:
@@ -93,24 +103,39 @@ func (x *exchange) refusalOfWrite(r *refusal) *refusal {
 }
 
 func (x *exchange) holdAnswer(res *http.Response) (*http.Response, error) {
-	return barrier.Hold(res, x.p.limits.readAhead, x.awaitConfirmation)
+	isUpgraded := res.StatusCode == http.StatusSwitchingProtocols
+	if !x.holdsStream || !isUpgraded && !x.grpc {
+		return barrier.Hold(res, x.p.limits.readAhead, x.awaitConfirmation)
+	}
+	isHeader := true
+	return barrier.HoldStream(res, x.p.limits.readAhead, func() error {
+		if isHeader {
+			isHeader = false
+			return x.awaitConfirmation()
+		}
+		err := x.p.awaitStream(x.in.Context(), x.target.confirm, x.ticket)
+		if err != nil && isUpgraded {
+			x.conn.Reset()
+		}
+		return err
+	}, &x.p.heldBytes)
 }
 
-// awaitConfirmation does not depend on the flight, which ends when its instance leaves the table.
-func (x *exchange) awaitConfirmation() error {
-	c, begun := x.target.confirm, time.Now()
-	defer x.p.held.Add(-1)
-	defer c.held.Add(-1)
-	ofRoute, ofAll := c.held.Add(1), x.p.held.Add(1)
-	if exceeds(ofAll, ofRoute, 2*x.p.limits.held) { // it was forwarded before the limit was reached
-		c.full.Add(1)
-		x.problem = tooManyHeld
-		return notConfirmed
-	}
-	isCounted := x.ticket.WasAlone() // a long answer waits twice
-	err := x.ticket.Wait(x.in.Context(), x.p.limits.confirm)
+// awaitStream is one confirmation of a stream. The limits of connections and of held bytes apply to
+// streams in place of that of held answers: one broadcast makes all of them wait.
+func (p *Proxy) awaitStream(ctx context.Context, c *confirmCounters, ticket *barrier.Ticket) error {
+	c.heldStreams.Add(1)
+	defer c.heldStreams.Add(-1)
+	return c.await(ctx, ticket, p.limits.confirm)
+}
+
+// await waits for one confirmation, and counts its outcome.
+func (c *confirmCounters) await(ctx context.Context, ticket *barrier.Ticket, limit time.Duration) error {
+	begun := time.Now()
+	isCounted := ticket.WasAlone() // a long answer waits twice
+	err := ticket.Wait(ctx, limit)
 	c.waits.add(time.Since(begun))
-	if err == nil && !isCounted && x.ticket.WasAlone() {
+	if err == nil && !isCounted && ticket.WasAlone() {
 		c.alone.Add(1)
 	}
 	switch {
@@ -121,7 +146,25 @@ func (x *exchange) awaitConfirmation() error {
 	default:
 		return err
 	}
-	x.problem = fmt.Errorf("not confirmed: %w", err)
+	return fmt.Errorf("%w: %w", errUnconfirmed, err)
+}
+
+// awaitConfirmation does not depend on the flight, which ends when its instance leaves the table.
+func (x *exchange) awaitConfirmation() error {
+	c := x.target.confirm
+	defer x.p.held.Add(-1)
+	defer c.held.Add(-1)
+	ofRoute, ofAll := c.held.Add(1), x.p.held.Add(1)
+	if exceeds(ofAll, ofRoute, 2*x.p.limits.held) { // it was forwarded before the limit was reached
+		c.full.Add(1)
+		x.problem = tooManyHeld
+		return notConfirmed
+	}
+	err := c.await(x.in.Context(), x.ticket, x.p.limits.confirm)
+	if !errors.Is(err, errUnconfirmed) {
+		return err
+	}
+	x.problem = err
 	return fmt.Errorf("%w: %w", notConfirmed, err)
 }
 
@@ -129,7 +172,7 @@ func writeConfirmMetrics(w io.Writer, targets []*target, family func(name, kind,
 	targets = slices.DeleteFunc(slices.Clone(targets), func(t *target) bool { return t.confirm == nil })
 	name := family("held_answers", "gauge", "Answers that wait for the standbys, on routes with confirm=.")
 	for _, t := range targets {
-		fmt.Fprintf(w, "%s{%s} %d\n", name, label(t), t.confirm.held.Load())
+		fmt.Fprintf(w, "%s{%s} %d\n", name, label(t), t.confirm.held.Load()+t.confirm.heldStreams.Load())
 	}
 	name = family("confirmation_wait_seconds", "histogram", "Time that an answer has waited for one confirmation.")
 	for _, t := range targets {

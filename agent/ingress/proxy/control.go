@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/netip"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -57,7 +58,7 @@ func (p *Proxy) Control(retiring func() []*api.Client) *http.ServeMux {
 		}
 		ctx, cancel := context.WithTimeout(r.Context(), p.limits.shed)
 		defer cancel()
-		everywhere(w, func() bool { p.clients.End(ctx, address.Unmap(), clients.CutStreams); return true },
+		everywhere(w, func() bool { p.endClients(ctx, address.Unmap(), clients.CutStreams); return true },
 			func(other *api.Client) error {
 				return ingress.ShedCall.At(address.String()).Send(ctx, other, api.None{})
 			})
@@ -79,6 +80,9 @@ func (p *Proxy) Status() ingress.Status {
 	if table := p.routing.Load().table; table != nil {
 		s.Revision, s.Guards = table.Revision, table.GuardSum()
 	}
+	s.TCP = p.ports.State()
+	s.Failing = append(s.Failing, p.ports.Failing()...)
+	slices.SortStableFunc(s.Failing, func(a, b ingress.RouteFailure) int { return strings.Compare(a.Route, b.Route) })
 	s.Unencrypted = p.blockedMachines()
 	file := p.saved.Load()
 	s.Unsaved, s.SavedIsStale = file.problem, file.lacks(s.Guards)
@@ -125,7 +129,9 @@ func (p *Proxy) drained(ctx context.Context, c ingress.Copy) bool {
 		flights, graceOver := 0, time.Since(begun) >= p.limits.grace
 		for _, i := range instances {
 			if !i.isReady() { // its stop may have been called off
-				flights += i.cancel(errStreamEnded, func(f *flight) bool { return graceOver && f.stream })
+				flights += i.cancel(errStreamEnded, func(f *flight) bool {
+					return graceOver && (f.stream || f.of.isIdle(p.limits.grace))
+				})
 			}
 		}
 		starved := slices.ContainsFunc(routes, func(r *counters) bool {

@@ -45,6 +45,8 @@ type exchange struct {
 	last   *instance       // that was tried
 	failed *instance       // has failed this request, which ends the affinity to it
 	ticket *barrier.Ticket // nil: the answer does not wait for a confirmation
+	// holdsStream says that each part of the answer waits. It doesn't change during a flight.
+	holdsStream bool
 
 	wasForwarded bool // an attempt that has failed may have reached its instance
 

@@ -197,9 +197,10 @@ func (x *exchange) begin(ctx context.Context, cancel context.CancelCauseFunc) er
 			i = x.choose(t)
 		}
 		if i != nil {
-			if x.flight = i.begin(x, cancel); x.flight != nil {
+			x.flight = i.begin(x, x.grpc, cancel)
+			if x.flight != nil {
 				x.last = i
-				if now := p.routing.Load(); now != r && x.isShutOut(now) { // enforceGuards may have missed this flight
+				if now := p.routing.Load(); now != r && x.mustEnd(now) { // enforceGuards may have missed this flight
 					cancel(guardChanged)
 				}
 				if t.starvedAt.Load() != nil {
@@ -216,7 +217,7 @@ func (x *exchange) begin(ctx context.Context, cancel context.CancelCauseFunc) er
 		if deadline == nil {
 			deadline = time.After(p.limits.wait - time.Since(x.begun))
 		}
-		refused := x.await(ctx, t, changed, deadline)
+		refused := p.awaitChange(ctx, t, x.ticket, changed, deadline)
 		if (refused == noInstance || refused == tooManyWait) && unconfirmable != nil {
 			return x.refuseUnsent(unconfirmable)
 		}
@@ -226,8 +227,10 @@ func (x *exchange) begin(ctx context.Context, cancel context.CancelCauseFunc) er
 	}
 }
 
-func (x *exchange) await(ctx context.Context, t *target, changed <-chan struct{}, deadline <-chan time.Time) *refusal {
-	p := x.p
+// awaitChange returns nil when a route may have an instance, or a ticket may pass. The ticket may be nil.
+func (p *Proxy) awaitChange(
+	ctx context.Context, t *target, ticket *barrier.Ticket, changed <-chan struct{}, deadline <-chan time.Time,
+) *refusal {
 	ofRoute, ofAll := t.waiting.Add(1), p.waiting.Add(1)
 	defer t.waiting.Add(-1)
 	defer p.waiting.Add(-1)
@@ -238,7 +241,7 @@ func (x *exchange) await(ctx context.Context, t *target, changed <-chan struct{}
 	select {
 	case <-changed:
 		return nil
-	case <-x.ticket.Changed():
+	case <-ticket.Changed():
 		return nil
 	case <-deadline:
 		return noInstance

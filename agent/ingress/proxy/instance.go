@@ -13,6 +13,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/ingress"
+	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 
 var (
@@ -25,6 +26,8 @@ type instanceKey struct {
 	ingress.Copy
 	address netip.AddrPort
 	https   bool
+
+	proxyProtocol route.ProxyProtocol
 }
 
 // instance has the connections to an instance, and the requests that it has under way.
@@ -43,9 +46,18 @@ type instance struct {
 	http1, h2c *http.Transport // made at their first use
 }
 
-// flight is one attempt to pass a request to an instance.
+// passenger is a request, or a connection of a TCP route. Its methods are called during its flight,
+// from other goroutines.
+type passenger interface {
+	// mustEnd reports whether a new table forbids what an earlier one has admitted.
+	mustEnd(*routing) bool
+	// isIdle reports whether a drain need not wait for it, although it is no stream.
+	isIdle(grace time.Duration) bool
+}
+
+// flight is one attempt to pass a request or a connection to an instance.
 type flight struct {
-	of        *exchange // its request and pass don't change during the flight
+	of        passenger
 	to        *instance
 	transport *http.Transport
 	cancel    context.CancelCauseFunc
@@ -57,7 +69,7 @@ func (p *Proxy) newInstance(key instanceKey) *instance {
 }
 
 // begin returns nil if the instance has been withdrawn.
-func (i *instance) begin(x *exchange, cancel context.CancelCauseFunc) *flight {
+func (i *instance) begin(of passenger, isGRPC bool, cancel context.CancelCauseFunc) *flight {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	if !i.ready {
@@ -67,8 +79,8 @@ func (i *instance) begin(x *exchange, cancel context.CancelCauseFunc) *flight {
 		i.flights = map[*flight]struct{}{}
 		i.http1, i.h2c = i.newTransports()
 	}
-	f := &flight{of: x, to: i, transport: i.http1, cancel: cancel}
-	if x.grpc {
+	f := &flight{of: of, to: i, transport: i.http1, cancel: cancel}
+	if isGRPC {
 		f.transport = i.h2c
 	}
 	i.flights[f] = struct{}{}

@@ -36,6 +36,8 @@ const (
 	waitTimeMax   = 30 * time.Second
 	dialTimeMax   = 2 * time.Second
 	streamGrace   = 3 * time.Second
+	// preambleTimeMax is how long a trusted proxy has for its PROXY header on a TCP route.
+	preambleTimeMax = time.Second
 	// readAheadTimeMax is how long a held answer of unknown length gets to end before its first confirmation.
 	readAheadTimeMax = 20 * time.Millisecond
 	// instanceIdleMax is below the keep-alive time of common servers, of which gunicorn has the
@@ -46,6 +48,7 @@ const (
 // limits has the limits that tests lower.
 type limits struct {
 	header, idle, stall, wait, dial time.Duration
+	preamble                        time.Duration
 	instanceIdle, pause             time.Duration
 	grace                           time.Duration // for streams to a withdrawn instance
 	starved                         time.Duration // how long a drain may keep new requests waiting
@@ -64,5 +67,6 @@ func defaultLimits() limits {
 		drain: ingress.DrainMax, shed: ingress.ShedMax, refollow: 250 * time.Millisecond,
 		routeWaiting: routeWaitingMax, waiting: waitingMax, pause: pauseTimeMax, paused: pausedMax,
 		confirm: confirm.WaitMax, readAhead: readAheadTimeMax, held: heldMax, reencrypt: 5 * time.Second,
+		preamble: preambleTimeMax,
 	}
 }

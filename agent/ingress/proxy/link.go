@@ -80,6 +80,14 @@ func (l *link) Close() error {
 // CloseWrite passes on a half-close after a change of protocol.
 func (l *link) CloseWrite() error { return l.tcp.CloseWrite() }
 
+// SetLinger does nothing on an encrypted path, which can't pass on a reset.
+func (l *link) SetLinger(seconds int) error {
+	if direct, isDirect := l.tcp.(*net.TCPConn); isDirect {
+		return direct.SetLinger(seconds)
+	}
+	return nil
+}
+
 // note records how the connection ended. The kernel reports a reset or a timeout to one call only,
 // and later calls see the same errors as after a FIN.
 func (l *link) note(err error) {

@@ -34,6 +34,9 @@ type counters struct {
 	denials   [guard.Reasons]atomic.Uint64
 	durations histogram
 
+	tcpOpen  atomic.Int64 // connections that have an instance
+	tcpEnded atomic.Uint64
+
 	allRequests, writes outage.Watch
 }
 
@@ -77,8 +80,9 @@ func (p *Proxy) writeMetrics(to io.Writer) {
 	escape := strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`)
 	label := func(t *target) string { return `route="` + escape.Replace(t.name) + `"` }
 
+	sites := slices.DeleteFunc(slices.Clone(targets), (*target).isTCP)
 	name := family("requests_total", "counter", "Requests that have ended, by route and class of status code.")
-	for _, t := range targets {
+	for _, t := range sites {
 		for class := range t.requests {
 			fmt.Fprintf(w, "%s{code=\"%dxx\",%s} %d\n", name, class+1, label(t), t.requests[class].Load())
 		}
@@ -92,7 +96,7 @@ func (p *Proxy) writeMetrics(to io.Writer) {
 		}
 	}
 	name = family("request_duration_seconds", "histogram", "Time from a request's header to the end of its answer, without streams.")
-	for _, t := range targets {
+	for _, t := range sites {
 		t.durations.write(w, name, label(t))
 	}
 	name = family("ready_instances", "gauge", "Instances that get a route's new requests.")
@@ -104,9 +108,19 @@ func (p *Proxy) writeMetrics(to io.Writer) {
 		fmt.Fprintf(w, "%s{%s} %d\n", name, label(t), t.waiting.Load())
 	}
 	writeConfirmMetrics(w, targets, family, label)
+	ports := slices.DeleteFunc(slices.Clone(targets), func(t *target) bool { return !t.isTCP() })
+	name = family("tcp_connections", "gauge", "Connections of a TCP route that have an instance.")
+	for _, t := range ports {
+		fmt.Fprintf(w, "%s{%s} %d\n", name, label(t), t.tcpOpen.Load())
+	}
+	name = family("tcp_connections_total", "counter", "Connections of a TCP route that have ended.")
+	for _, t := range ports {
+		fmt.Fprintf(w, "%s{%s} %d\n", name, label(t), t.tcpEnded.Load())
+	}
 	fmt.Fprintln(w, family("unrouted_requests_total", "counter", "Redirects, checks, challenges and requests without a route."), p.unrouted.Load())
-	fmt.Fprintln(w, family("connections", "gauge", "Open connections of clients."), p.clients.Len())
-	fmt.Fprintln(w, family("refused_connections_total", "counter", "Connections that were closed because of a limit."), p.clients.Refused())
+	fmt.Fprintln(w, family("connections", "gauge", "Open connections of clients."), p.clients.Len()+p.tcpClients.Len())
+	name = family("refused_connections_total", "counter", "Connections that were closed because of a limit.")
+	fmt.Fprintln(w, name, p.clients.Refused()+p.tcpClients.Refused())
 	fmt.Fprintln(w, family("dropped_log_lines_total", "counter", "Requests that are missing in the access log."), p.Access.Dropped())
 
 	expiries, problems := p.Certificates.Expiries(), p.Certificates.Problems()
@@ -116,6 +130,9 @@ func (p *Proxy) writeMetrics(to io.Writer) {
 	}
 	name = family("certificate_failing", "gauge", "1 if the certificate of a host is missing or not renewed.")
 	for _, host := range slices.Sorted(maps.Keys(p.routing.Load().hosts)) {
+		if host.IsTCP() {
+			continue
+		}
 		failing := 0
 		if problems[host] != "" || expiries[host].IsZero() {
 			failing = 1

@@ -43,6 +43,9 @@ func (p *Proxy) probeRoute(ctx context.Context, w *outage.Watch) ingress.Failure
 	case w.OfWrites:
 		return p.probeConfirmation(ctx, t)
 	}
+	if t.isTCP() {
+		return p.blameOldRoutes(probeInstances(ctx, t.ready, (*instance).tryConnection))
+	}
 	in := probeRequest(ctx, w.Route)
 	if t.guard.HasAuth() {
 		x := &exchange{p: p, in: in, host: route.Host(in.Host), target: t, isProbe: true}
@@ -54,7 +57,13 @@ func (p *Proxy) probeRoute(ctx context.Context, w *outage.Watch) ingress.Failure
 		in.Method = http.MethodOptions
 		in.URL.Path = "*"
 	}
-	failure := probeInstances(in, t.ready)
+	return p.blameOldRoutes(probeInstances(ctx, t.ready, func(i *instance, ctx context.Context) ingress.Failure {
+		return i.tryRequest(in.Clone(ctx))
+	}))
+}
+
+// blameOldRoutes corrects the cause of a failure that a newer table may end.
+func (p *Proxy) blameOldRoutes(failure ingress.Failure) ingress.Failure {
 	if lost := p.lostAt.Load(); lost != nil && time.Since(*lost) > ingress.SilenceMax {
 		switch failure.Cause {
 		case ingress.CauseNoInstance, ingress.CauseRefused, ingress.CauseUnreachable:
@@ -95,7 +104,9 @@ func (p *Proxy) probeConfirmation(ctx context.Context, t *target) ingress.Failur
 }
 
 // probeInstances asks some instances side by side, and passes if one of them does.
-func probeInstances(in *http.Request, ready []*instance) ingress.Failure {
+func probeInstances(
+	ctx context.Context, ready []*instance, try func(*instance, context.Context) ingress.Failure,
+) ingress.Failure {
 	if len(ready) == 0 {
 		return ingress.Failure{Cause: ingress.CauseNoInstance}
 	}
@@ -103,14 +114,14 @@ func probeInstances(in *http.Request, ready []*instance) ingress.Failure {
 	if usable := slices.DeleteFunc(slices.Clone(ready), (*instance).isAvoided); len(usable) > 0 {
 		ready = usable
 	}
-	ctx, cancel := context.WithCancel(in.Context())
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	results := make([]ingress.Failure, min(len(ready), probedMax))
 	first := rand.IntN(len(ready) - len(results) + 1)
 	var asking sync.WaitGroup
 	for n := range results {
 		asking.Go(func() {
-			results[n] = ready[first+n].tryRequest(in.Clone(ctx))
+			results[n] = try(ready[first+n], ctx)
 			if results[n].Cause == "" {
 				cancel()
 			}
@@ -124,6 +135,19 @@ func probeInstances(in *http.Request, ready []*instance) ingress.Failure {
 }
 
 func (i *instance) isAvoided() bool { return i.avoided.Load() }
+
+// tryConnection is the probe of a TCP route, whose protocol is not known.
+func (i *instance) tryConnection(ctx context.Context) ingress.Failure {
+	conn, err := i.dial(ctx, "", "")
+	switch {
+	case errors.Is(err, syscall.ECONNREFUSED):
+		return ingress.Failure{Cause: ingress.CauseRefused}
+	case err != nil:
+		return ingress.Failure{Cause: ingress.CauseUnreachable}
+	}
+	conn.Close()
+	return ingress.Failure{}
+}
 
 // tryRequest sends a probe. That is no flight, so no drain waits for it.
 func (i *instance) tryRequest(out *http.Request) ingress.Failure {

@@ -11,11 +11,13 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent/atomicfile"
+	"github.com/clusterd/clusterd/agent/ingress/login"
 	"github.com/clusterd/clusterd/agent/ingress/proxy/accesslog"
 	"github.com/clusterd/clusterd/agent/ingress/proxy/barrier"
 	"github.com/clusterd/clusterd/agent/ingress/proxy/clients"
 	"github.com/clusterd/clusterd/agent/ingress/proxy/outage"
 	"github.com/clusterd/clusterd/agent/ingress/proxy/passwords"
+	"github.com/clusterd/clusterd/agent/ingress/proxy/ports"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/ingress"
@@ -28,6 +30,7 @@ type Config struct {
 	RunDir       string      // keeps it until a reboot, if StateDir fails
 	Relay        *api.Client // for the table
 	Backends     string      // the socket for encrypted calls to other machines
+	LoginDir     string      // has the facts of package login
 	Confirm      barrier.Ask
 	Certificates Certificates
 	Access       *accesslog.Log
@@ -48,6 +51,10 @@ type Proxy struct {
 	limits  limits
 	clients *clients.Set
 	buffers bufferPool
+
+	ports      *ports.Set
+	tcpClients *clients.Set // apart from those of HTTP, since they may stay for ever
+	heldBytes  barrier.Budget
 
 	passwords *passwords.Checker
 	outside   *http.Transport
@@ -84,6 +91,9 @@ func New(c Config) *Proxy {
 	p.changed.Store(new(make(chan struct{})))
 	p.lostAt.Store(new(time.Now()))
 	p.clients = clients.NewSet(p.trusts)
+	p.tcpClients = clients.NewTCPSet(p.trusts)
+	readLogin := func() login.Facts { return login.Read(p.LoginDir) }
+	p.ports = ports.NewSet(ports.Config{Login: readLogin, Serve: p.serveConnection, Log: c.Log})
 	p.passwords, p.outside = passwords.NewChecker(), newOutsideTransport()
 	p.barriers = barrier.NewSet(c.Confirm)
 	p.outages = outage.NewMonitor(p.probeRoute)
@@ -134,6 +144,7 @@ func (p *Proxy) update(table *ingress.Table) bool {
 	p.Certificates.Update(table)
 	p.barriers.Update(table) // first, so that it knows each route with confirm= that a request finds
 	p.routing.Store(next)
+	p.ports.Update(table)
 	next.enforceGuards()
 	p.wake()
 	return true

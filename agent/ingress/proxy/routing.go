@@ -36,12 +36,16 @@ type target struct {
 	all, ready []*instance
 	affinity   *affinity.Plan[*instance] // nil: any instance may get any request
 	*counters
+
+	confirmsStreams bool // each message of a WebSocket or of gRPC waits
 }
+
+func (t *target) isTCP() bool { return t.allRequests.Route.Host.IsTCP() }
 
 // newRouting takes instances and counters from old, where it has them.
 func newRouting(table *ingress.Table, old *routing, newInstance func(instanceKey) *instance) *routing {
 	r := &routing{table: table, hosts: make(map[route.Host][]*target, len(table.Hosts)), instances: map[instanceKey]*instance{}}
-	for _, host := range table.Hosts {
+	for host := range table.AllHosts {
 		before := map[string]target{}
 		for _, t := range old.hosts[host.Name] {
 			before[t.path] = *t
@@ -56,13 +60,14 @@ func newRouting(table *ingress.Table, old *routing, newInstance func(instanceKey
 			if from.Confirm {
 				t.confirm = cmp.Or(before[from.Path].confirm, &confirmCounters{})
 				t.confirmGet = from.ConfirmGet
+				t.confirmsStreams = from.ConfirmAlways
 			}
 			t.loosePath, _ = loosen(from.Path)
 			if t.counters == nil {
 				t.counters = newCounters(route.Route{Host: host.Name, Path: from.Path})
 			}
 			for _, i := range from.Instances {
-				key := instanceKey{i.Copy, i.Address, i.HTTPS}
+				key := instanceKey{i.Copy, i.Address, i.HTTPS, i.ProxyProtocol}
 				if r.instances[key] = cmp.Or(r.instances[key], old.instances[key]); r.instances[key] == nil {
 					r.instances[key] = newInstance(key)
 				}
@@ -110,7 +115,7 @@ func hostOf(header string) route.Host {
 // routesOf returns the routes of a host, or else those of its wildcard. A name that has any is
 // well-formed, and safe to redirect to.
 func (r *routing) routesOf(host route.Host) []*target {
-	if host.IsWildcard() {
+	if host.IsWildcard() || host.IsTCP() {
 		return nil
 	}
 	if targets := r.hosts[host]; targets != nil {

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"net/netip"
 
 	"github.com/clusterd/clusterd/agent/ingress/proxy/clients"
 )
@@ -42,11 +43,17 @@ func (p *Proxy) Serve(listener net.Listener, config *tls.Config) error {
 // streams, and returns when all are gone or ctx ends. The listeners must be closed.
 func (p *Proxy) Retire(ctx context.Context) {
 	p.isRetired.Store(true)
-	p.clients.End(ctx, clients.Everywhere, clients.AwaitStreams)
+	p.endClients(ctx, clients.Everywhere, clients.AwaitStreams)
 }
 
 // Stop is Retire for a proxy that its successor waits for: it doesn't wait for streams.
-func (p *Proxy) Stop(ctx context.Context) { p.clients.End(ctx, clients.Everywhere, clients.CutStreams) }
+func (p *Proxy) Stop(ctx context.Context) { p.endClients(ctx, clients.Everywhere, clients.CutStreams) }
+
+// endClients is [clients.Set.End] for all routes. The connections of TCP routes are streams.
+func (p *Proxy) endClients(ctx context.Context, local netip.Addr, streams clients.Streams) {
+	p.clients.End(ctx, local, streams)
+	p.tcpClients.End(ctx, local, streams)
+}
 
 // serverLog drops what net/http says about bad clients, since anybody could fill the journal with it.
 type serverLog struct{ log *slog.Logger }

@@ -14,7 +14,7 @@ func (x *exchange) beginVisit(t *target) {
 	}
 	x.watches[0] = &t.allRequests
 	x.p.outages.Begin(&t.allRequests)
-	if t.confirms(x.in.Method) {
+	if x.needsConfirmation(t) {
 		x.watches[1] = &t.writes
 		x.p.outages.Begin(&t.writes)
 	}

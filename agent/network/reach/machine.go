@@ -31,6 +31,7 @@ import (
 const (
 	peersAsked = 3               // for one that calls back
 	greetMax   = 2 * time.Second // for each of them
+	tcpMax     = 32              // ports of TCP routes, which count as routed ones
 	routedMax  = 50              // with the machine's own ports, within reach.PortsMax
 	tryMax     = 30 * time.Second
 )
@@ -46,6 +47,8 @@ type Machine struct {
 	Routed func() []uint16
 	// Plain returns those, and the published ports that it calls.
 	Plain func() []uint16
+	// TCPRoutes returns the ports that this machine's proxy has for them.
+	TCPRoutes func() calls.TCPPorts
 	// Peers returns the APIs of other machines: those that are alive, and any others.
 	Peers func() (alive, others []netip.AddrPort)
 	TLS   func() *tls.Config
@@ -72,8 +75,17 @@ func (m *Machine) order() trial.Order {
 	if len(m.Plain()) > 0 {
 		o.Backends = slices.DeleteFunc([]firewall.Port{{Number: calls.BackendsPort, Protocol: "tcp"}}, unused)
 	}
+	tcp := m.TCPRoutes()
+	for _, number := range tcp.Listening[:min(len(tcp.Listening), tcpMax)] {
+		port := firewall.Port{Number: number, Protocol: "tcp"}
+		if slices.Contains(tcp.Public, number) {
+			o.PublicTCP = append(o.PublicTCP, port)
+		} else {
+			o.GuardedTCP = append(o.GuardedTCP, port)
+		}
+	}
 	routed := m.Routed()
-	for _, port := range routed[:min(len(routed), routedMax)] {
+	for _, port := range routed[:min(len(routed), routedMax-len(o.PublicTCP)-len(o.GuardedTCP))] {
 		o.Routed = append(o.Routed, firewall.Port{Number: port, Protocol: "tcp"})
 	}
 	o.Routed = slices.DeleteFunc(o.Routed, unused)

@@ -3,6 +3,7 @@ package catalog
 import (
 	"github.com/clusterd/clusterd/agent/ingress/backends"
 	"github.com/clusterd/clusterd/agent/ingress/confirmrelay"
+	"github.com/clusterd/clusterd/agent/ingress/divert"
 	"github.com/clusterd/clusterd/agent/network/overlay/keeper"
 	"github.com/clusterd/clusterd/agent/service"
 	replica "github.com/clusterd/clusterd/agent/volume/replica/keeper"
@@ -17,6 +18,7 @@ func All() []service.Service {
 		confirmrelay.Service(),
 		backends.SenderService(),
 		backends.ReceiverService(),
+		divert.Service(),
 	}
 	return append(hosted, service.Builtin()...)
 }

@@ -27,7 +27,8 @@ func handicapOf(m *registry.Machine) (h handicap) {
 	h.closedPorts = records.HasClosedPorts(m)
 	failures, _ := ingress.FailuresOf(m) // a report that can't be read moves nothing
 	for _, f := range failures.Routes {
-		if f.Cause == ingress.CauseUnreachable { // the other causes would follow the address
+		// The other causes would follow the address.
+		if f.Cause == ingress.CauseUnreachable || f.Cause == ingress.CausePortTaken {
 			h.unreachable = append(h.unreachable, f.Route)
 		}
 	}

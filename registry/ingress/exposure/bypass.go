@@ -55,6 +55,9 @@ func (u Unit) portOf(r route.Rule) uint16 { return cmp.Or(r.Port, u.DefaultPort)
 
 // leadsAround says whether some path is served by both routes.
 func (t table) leadsAround(open, guarded route.Route) bool {
+	if open.Host.IsTCP() { // its callers choose any path
+		return true
+	}
 	longer := max(open.Path, guarded.Path) // if one begins with the other
 	if open.Host == guarded.Host || !strings.HasPrefix(longer, min(open.Path, guarded.Path)) {
 		return false

@@ -87,6 +87,9 @@ func opening(r route.Route, was, is table) string {
 	case now.Route != r, old.Route == r && isPublic(old):
 		return ""
 	}
+	if r.Host.IsTCP() {
+		return fmt.Sprintf("%s becomes public, on every ingress machine: %s", r, lack)
+	}
 	return fmt.Sprintf("%s becomes public: %s", r, lack)
 }
 

@@ -23,6 +23,8 @@ type Applier struct {
 	Names   Names
 	Passed  *Passed
 	Foresee Foresee // nil: there is no engine to ask
+
+	IngressMachines IngressMachines
 }
 
 // Names knows by which names units are found.

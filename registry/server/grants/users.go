@@ -42,7 +42,11 @@ func (pl *plan) findUsers() users {
 	})
 	for _, v := range slices.Compact(all) {
 		about := pl.Files.About(pl.View, v.File, v.Name)
-		for _, port := range about.Ports() {
+		ports := slices.Clone(about.Ports())
+		for _, number := range about.Routing.TCPPorts() {
+			ports = append(ports, unit.TCPPort(number))
+		}
+		for _, port := range ports {
 			if slices.ContainsFunc(pl.ports, port.Clashes) {
 				found.ports = append(found.ports, user{v.Name, v.Set, port})
 			}

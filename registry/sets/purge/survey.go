@@ -144,7 +144,9 @@ func (s *surveyor) readTexts() {
 			s.secrets[secret] = true
 		}
 		for _, rule := range about.Routing.Rules {
-			s.hosts[string(rule.Host)] = true
+			if !rule.Host.IsTCP() { // a port has no certificate
+				s.hosts[string(rule.Host)] = true
+			}
 		}
 		// A unit may create its volume after this survey.
 		for _, claim := range confine.Holds(name, s.p.View.File(t.file)) {

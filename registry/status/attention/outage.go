@@ -8,6 +8,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/status/phrase"
+	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 
 // ofVisitedSite is ofSite, corrected by what the proxies see. A unit that explains the outage
@@ -42,7 +43,8 @@ func stateOf(o ingress.Outage) string {
 	if o.Pause != "" {
 		return takesNoWrites
 	}
-	isLocal := o.Cause == ingress.CauseUnreachable || o.Cause == ingress.CauseOldRoutes
+	isLocal := o.Cause == ingress.CauseUnreachable || o.Cause == ingress.CauseOldRoutes ||
+		o.Cause == ingress.CausePortTaken || o.Cause == ingress.CauseLoginPort
 	if o.Unproven || isLocal && !o.Everywhere {
 		return mayBeDown
 	}
@@ -59,6 +61,10 @@ func DescribeOutage(site ingress.Site) (what, next string) {
 	name := shortName(o.Unit)
 	fails := "every request through " + o.Through + " fails"
 	writesFail := "every write through " + o.Through + " fails"
+	if route.Host(site.Name).IsTCP() {
+		fails = "every connection through " + o.Through + " fails"
+		writesFail = fails
+	}
 	if o.OnlyWrites {
 		fails = writesFail
 	}
@@ -83,6 +89,11 @@ func DescribeOutage(site ingress.Site) (what, next string) {
 		return fails + ": " + name + " gives no valid answer", journal
 	case ingress.CauseStatus:
 		return fmt.Sprintf("%s: %s answers with status %d", fails, name, o.Status), journal
+	case ingress.CausePortTaken:
+		return "another program has its port on " + o.Through, "stop it (ss -ltnp names it), or give the route another port"
+	case ingress.CauseLoginPort:
+		return "administrators log in to " + o.Through + " at its port",
+			"give the route another port, or add a floating address with clusterctl ingress enable --address"
 	case ingress.CauseAuth:
 		return fails + ": the service of auth= gives no valid answer", "check that service; see clusterctl routes"
 	}

@@ -12,7 +12,7 @@ import (
 
 // Options are the NAME=VALUE words of a Route= line.
 type Options struct {
-	Port  uint16 // zero: RoutePort=, or its default
+	Port  uint16 // zero: RoutePort=, or its default; a TCP route has its own port instead
 	HTTPS bool   // backend=https
 	Guards
 	Redirect           Host
@@ -21,6 +21,8 @@ type Options struct {
 	Sticky             bool // sticky=yes
 	Confirmation
 	Preflight Origins // whose CORS preflights the ingress answers
+
+	ProxyProtocol ProxyProtocol
 }
 
 // IsZero reports whether all options have their defaults.
@@ -46,7 +48,7 @@ func (o Options) String() string {
 	}
 	return join(word("port", port), word("backend", backend), o.Guards.String(), word("redirect", string(o.Redirect)),
 		word("certificate", certificate), o.confirmWords(), word("sticky", sticky),
-		word("preflight", string(o.Preflight)))
+		word("preflight", string(o.Preflight)), word("proxy-protocol", o.ProxyProtocol.String()))
 }
 
 func word(name, value string) string {
@@ -79,10 +81,10 @@ func IsOption(word string) bool {
 var (
 	optionNames = [...]string{"port", "backend", "allow", "password", "auth", "auth-headers", "auth-signin",
 		"redirect", "certificate", "confirm", "confirm-get", "confirm-with",
-		"confirm-except", "sticky", "preflight"}
+		"confirm-except", "sticky", "preflight", "proxy-protocol"}
 	optionExamples = [len(optionNames)]string{"8080", "https", "192.0.2.0/24,2001:db8::/32", "admins", "https://login.example.org/verify",
 		"Remote-User,Remote-Groups", "/oauth2/start", "example.org", "cluster", "always", "yes", "shop_orders",
-		"shop_cache,shop_thumbnails", "yes", "https://app.example.org,http://localhost:5173"}
+		"shop_cache,shop_thumbnails", "yes", "https://app.example.org,http://localhost:5173", "v2"}
 )
 
 // ParseOptions reads words that are all options. The error is an [*Error].
@@ -176,6 +178,8 @@ func (o *Options) set(name, value string) (err error) {
 		o.ConfirmExcept, err = parseVolumes(value)
 	case "preflight":
 		o.Preflight, err = parseOrigins(value)
+	case "proxy-protocol":
+		o.ProxyProtocol, err = parseProxyProtocol(value)
 	case "sticky":
 		o.Sticky = true
 		err = checkChoice(value, "yes")

@@ -25,7 +25,8 @@ type Route struct {
 // String is the route as a unit file has it.
 func (r Route) String() string { return string(r.Host) + strings.TrimSuffix(r.Path, "/") }
 
-// Host is a DNS name in lower case. Its first label may be *, which stands for one label.
+// Host is a DNS name in lower case. Its first label may be *, which stands for one label. A TCP route
+// has its port in place of a name; see [Host.IsTCP].
 type Host string
 
 // IsWildcard says whether the first label is *.
@@ -67,10 +68,10 @@ func ParseHost(text string) (Host, error) {
 	return host, nil
 }
 
-// Parse reads a value of Route=: HOST[/PATH].
+// Parse reads a value of Route=: HOST[/PATH], or tcp://:PORT.
 func Parse(text string) (Route, error) {
 	if strings.Contains(text, "://") {
-		return Route{}, errors.New("it takes a host name, without a scheme")
+		return parseURL(text)
 	}
 	name, rest, _ := strings.Cut(text, "/")
 	host, err := ParseHost(name)
@@ -94,7 +95,8 @@ const example = "shop.example.org"
 // Spec describes Route=, whose lines [ParseLine] reads. Package unit also compares their ports.
 func Spec() option.Spec {
 	return option.Spec{Name: "Route", Syntax: option.List, Restart: option.RestartsAtFirst, Example: example,
-		Help: "The [ingress](routing.md) sends HTTPS requests for this host name to the unit. It may have a path, as in `shop.example.org/api`, or be a wildcard."}
+		Help: "The [ingress](routing.md) sends HTTPS requests for this host name to the unit. It may have a path, as in `shop.example.org/api`, or be a wildcard. " +
+			"`tcp://:2222` is a [port for any protocol](tcp.md)."}
 }
 
 // PortKey declares RoutePort=.

@@ -1,6 +1,7 @@
 package route
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 )
@@ -17,7 +18,8 @@ func (r Rule) String() string { return join(r.Route.String(), r.Options.String()
 // ParseLine reads the words of one Route= line: routes, and then the options of all of them. The
 // error is an [*Error].
 func ParseLine(words []string) ([]Rule, error) {
-	o, err := ParseOptions(slices.DeleteFunc(slices.Clone(words), func(w string) bool { return !IsOption(w) }))
+	options := slices.DeleteFunc(slices.Clone(words), func(w string) bool { return !IsOption(w) })
+	o, err := ParseOptions(options)
 	if err != nil {
 		return nil, err
 	}
@@ -33,9 +35,14 @@ func ParseLine(words []string) ([]Rule, error) {
 		}
 		r, err := Parse(w)
 		if err != nil {
-			return nil, &Error{w, err.Error(), "write it as in Route=" + example}
+			return nil, &Error{w, err.Error(), "write it as in Route=" + exampleFor(w)}
 		}
-		rules = append(rules, Rule{r, o})
+		if err := checkOptionsFit(r, options); err != nil {
+			return nil, err
+		}
+		rule := Rule{r, o}
+		rule.Port = cmp.Or(o.Port, r.Host.TCPPort())
+		rules = append(rules, rule)
 	}
 	return rules, nil
 }

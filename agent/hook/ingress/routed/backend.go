@@ -159,7 +159,7 @@ func (c Config) findPort(f *file, in Container, option uint16, ports []uint16) f
 	}
 	switch at := c.Listeners(in.PID, inside); {
 	case len(at) == 0 && option != 0:
-		return f.notListening(in, ListenMax, "nothing listens on port %d; give its route a port on which the program serves HTTP", inside)
+		return f.notListening(in, ListenMax, "nothing listens on port %d; give its route a port on which the program serves", inside)
 	case len(at) == 0:
 		return f.notListening(in, ListenMax, "nothing listens on port %d; set RoutePort= to the port on which the program serves HTTP", inside)
 	case !slices.ContainsFunc(at, reaches):

@@ -17,7 +17,7 @@ const (
 	pendingBytesMax   = 1 << 20
 )
 
-// Entry describes a request that has ended.
+// Entry describes a request or a connection that has ended.
 type Entry struct {
 	Client         netip.Addr
 	Request        *http.Request
@@ -27,6 +27,10 @@ type Entry struct {
 	Unit, Instance string // empty: none was tried
 	User           string // whom a guard has admitted
 	Problem        string
+
+	// A connection of a TCP route has these, and no Request.
+	Route    string
+	Received int64 // bytes from the caller
 }
 
 // Log is an access log.
@@ -104,17 +108,24 @@ func (e Entry) appendTo(line []byte) []byte {
 	}
 	r := e.Request
 	line = e.Client.AppendTo(append(line, "client="...))
-	text(" method=", r.Method)
-	text(" host=", r.Host)
-	text(" path=", r.URL.EscapedPath())
-	text(" protocol=", r.Proto)
-	line = strconv.AppendBool(append(line, " tls="...), r.TLS != nil)
-	line = strconv.AppendInt(append(line, " status="...), int64(e.Status), 10)
+	var agent string
+	if r == nil {
+		text(" route=", e.Route)
+		line = strconv.AppendInt(append(line, " received="...), e.Received, 10)
+	} else {
+		text(" method=", r.Method)
+		text(" host=", r.Host)
+		text(" path=", r.URL.EscapedPath())
+		text(" protocol=", r.Proto)
+		line = strconv.AppendBool(append(line, " tls="...), r.TLS != nil)
+		line = strconv.AppendInt(append(line, " status="...), int64(e.Status), 10)
+		agent = r.UserAgent()
+	}
 	line = strconv.AppendInt(append(line, " bytes="...), e.Bytes, 10)
 	line = strconv.AppendFloat(append(line, " seconds="...), e.Took.Seconds(), 'f', 4, 64)
 	text(" unit=", e.Unit)
 	text(" instance=", e.Instance)
-	text(" agent=", r.UserAgent())
+	text(" agent=", agent)
 	text(" user=", e.User)
 	text(" problem=", e.Problem)
 	return append(line, '\n')

@@ -38,7 +38,7 @@ func (s *Set) Update(table *ingress.Table) {
 	routes := map[string]confirmingRoute{}
 	datasets := map[string]ingress.Dataset{}
 	mayRelax := map[string]bool{}
-	for _, h := range table.Hosts {
+	for h := range table.AllHosts {
 		for _, r := range h.Routes {
 			if !r.Confirm && len(s.routes) == 0 {
 				continue

@@ -148,7 +148,7 @@ func (t *Ticket) follow(mayRelax bool) {
 			t.fail(n.Name)
 		}
 	}
-	t.released = t.released || optedOut
+	t.released = !confirms && (t.released || optedOut) // a stream may see the option come back
 	t.signal()
 }
 

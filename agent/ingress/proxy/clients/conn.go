@@ -54,6 +54,9 @@ func newConn(conn *net.TCPConn, set *Set) *Conn {
 	}
 }
 
+// Local is the address that the client has called.
+func (c *Conn) Local() netip.Addr { return c.local }
+
 type connKey struct{}
 
 // Context is the ConnContext of a server whose listener comes from [Set.Listen].

@@ -3,7 +3,11 @@ package clients
 import (
 	"bufio"
 	"errors"
+	"io"
+	"net"
 	"net/netip"
+	"os"
+	"time"
 
 	"github.com/pires/go-proxyproto"
 )
@@ -14,7 +18,7 @@ type preamble struct {
 	rest    []byte // read beyond the header
 	err     error
 	relayed bool
-	source  netip.Addr
+	source  netip.AddrPort
 }
 
 type readFunc func([]byte) (int, error)
@@ -31,7 +35,7 @@ func readPreamble(read readFunc) *preamble {
 	p.rest, _ = buffered.Peek(buffered.Buffered())
 	if p.relayed && header.Command.IsProxy() {
 		source, _, _ := header.TCPAddrs()
-		p.source = addressOf(source)
+		p.source = netip.AddrPortFrom(addressOf(source), source.AddrPort().Port())
 	}
 	return p
 }
@@ -58,5 +62,31 @@ func (c *Conn) Source() (source netip.Addr, relayed bool) {
 	if c.preamble == nil {
 		return netip.Addr{}, false
 	}
-	return c.preamble.source, c.preamble.relayed
+	return c.preamble.source.Addr(), c.preamble.relayed
+}
+
+// SourcePort is the port of the caller that Source names, or else that of the peer.
+func (c *Conn) SourcePort() uint16 {
+	if source, _ := c.Source(); source.IsValid() {
+		return c.preamble.source.Port()
+	}
+	return c.RemoteAddr().(*net.TCPAddr).AddrPort().Port()
+}
+
+// AwaitSource looks for a trusted proxy's header before the first Read, for a protocol in which the
+// client may not speak first. Silence means that no header comes.
+func (c *Conn) AwaitSource(patience time.Duration) error {
+	if !c.fromProxy {
+		return nil
+	}
+	_ = c.SetReadDeadline(time.Now().Add(patience)) // the read finds a connection that is gone
+	defer c.SetReadDeadline(time.Time{})
+	c.preamble = readPreamble(func(p []byte) (int, error) {
+		n, err := c.readSocket(p)
+		if errors.Is(err, os.ErrDeadlineExceeded) {
+			err = io.EOF // before a header's signature, that means "none"; within a header, it is an error
+		}
+		return n, err
+	})
+	return c.preamble.err
 }

@@ -47,7 +47,7 @@ func TestHeaderTakesNoByteOfTheRequest(t *testing.T) {
 				streams["single bytes"] = iotest.OneByteReader(strings.NewReader(header + request))
 			}
 			for name, stream := range streams {
-				if p, rest := afterPreamble(stream); !p.relayed || p.source != want || rest != request {
+				if p, rest := afterPreamble(stream); !p.relayed || p.source.Addr() != want || rest != request {
 					t.Errorf("%.50q in %s: from %v, then %.50q, %v", header, name, p.source, rest, p.err)
 				}
 			}

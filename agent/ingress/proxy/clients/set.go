@@ -11,7 +11,8 @@ import (
 )
 
 const (
-	connectionsMax = 32768
+	connectionsMax    = 32768
+	tcpConnectionsMax = 16384
 	// clientMax applies only while half of all connections are in use, since many people may share
 	// an address.
 	clientMax = 256
@@ -45,6 +46,13 @@ func NewSet(isProxy func(netip.Addr) bool) *Set {
 	}
 }
 
+// NewTCPSet is NewSet for the connections of TCP routes.
+func NewTCPSet(isProxy func(netip.Addr) bool) *Set {
+	s := NewSet(isProxy)
+	s.limit = tcpConnectionsMax
+	return s
+}
+
 // Len counts the open connections.
 func (s *Set) Len() int {
 	s.mu.Lock()
@@ -69,12 +77,20 @@ func (l listener) Accept() (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
-		if c := newConn(conn.(*net.TCPConn), l.set); l.set.add(c) {
+		if c := l.set.Add(conn.(*net.TCPConn)); c != nil {
 			return c, nil
 		}
-		l.set.refused.Add(1)
-		conn.Close()
 	}
+}
+
+// Add takes a new connection into the set. If a limit forbids that, it closes the connection, and returns nil.
+func (s *Set) Add(conn *net.TCPConn) *Conn {
+	if c := newConn(conn, s); s.add(c) {
+		return c
+	}
+	s.refused.Add(1)
+	conn.Close()
+	return nil
 }
 
 // networkOf returns the addresses that count as one client.

@@ -81,6 +81,22 @@ func (m *Monitor) End(w *Watch, v Visit) {
 	m.activate(w)
 }
 
+// Doubt is Begin for a TCP route, whose connections show only whether they are taken. Probes follow
+// until one passes, or until [Monitor.Clear].
+func (m *Monitor) Doubt(w *Watch) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.raiseDoubt()
+	m.activate(w)
+}
+
+// Clear notes that a TCP route has just worked.
+func (m *Monitor) Clear(w *Watch) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.doubt = doubt{}
+}
+
 // activate needs the lock of w.
 func (m *Monitor) activate(w *Watch) {
 	if w.isActive {

@@ -47,7 +47,7 @@ func measure(ctx context.Context, o Order, witness Witness) results {
 	var trying sync.WaitGroup
 	trying.Go(func() { r.paths = tryContainers(ctx, state, live, o.Peer) })
 	if witness != nil {
-		ports := slices.Concat(o.Cluster, o.Ingress, o.Routed, o.Backends)
+		ports := slices.Concat(o.Cluster, o.Ingress, o.Routed, o.Backends, o.PublicTCP, o.GuardedTCP)
 		r.closed, r.lostOnTheWay, err = closedPorts(o.Address, o.ArrivesAt(), ports, witness)
 		r.portsTried = err == nil
 		if explained := o.LosesLarge || r.hasWrongAddress(); !explained {

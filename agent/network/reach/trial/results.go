@@ -9,6 +9,7 @@ import (
 	"github.com/clusterd/clusterd/agent/network"
 	"github.com/clusterd/clusterd/agent/network/firewall"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/network/reach"
 	"github.com/clusterd/clusterd/registry/status/phrase"
 )
@@ -86,6 +87,8 @@ func (r results) reportPorts(out *reach.Report) {
 	}{
 		{"cluster", "other machines", r.order.Cluster, !r.alone},
 		{reach.KindIngress, "visitors of the ingress", r.order.Ingress, true},
+		{kindTCP, "callers of TCP routes", r.order.PublicTCP, true},
+		{kindTCP, "callers of TCP routes", r.order.GuardedTCP, false},
 		{"routed", "the proxies of other machines", routed, true},
 	} {
 		closed := slices.DeleteFunc(slices.Clone(group.ports), func(p firewall.Port) bool { return !slices.Contains(r.closed, p) })
@@ -96,6 +99,9 @@ func (r results) reportPorts(out *reach.Report) {
 				f.Fix += "; by default, a cluster uses " + portList(firewall.Cluster().Ports)
 			}
 		}
+		if slices.Contains(closed, firewall.Port{Number: ingress.DivertedPort, Protocol: "tcp"}) {
+			f.What += fmt.Sprintf(" (%d gets the calls to the floating address's login port)", ingress.DivertedPort)
+		}
 		switch {
 		case len(group.ports) == 0:
 		case len(closed) == 0 && r.alone:
@@ -104,12 +110,18 @@ func (r results) reportPorts(out *reach.Report) {
 			out.Passed = append(out.Passed, "another machine reaches "+portList(group.ports))
 		case group.needed:
 			out.Faults = append(out.Faults, f)
+		case group.kind == kindTCP:
+			f.What += ", unless the firewall admits just the addresses of allow="
+			out.Warnings = append(out.Warnings, f)
 		default:
 			f.What += ", so none can join"
 			out.Warnings = append(out.Warnings, f)
 		}
 	}
 }
+
+// kindTCP is the fault of an ingress machine on which the port of a TCP route is closed.
+const kindTCP = "tcp-routes"
 
 func portList(ports []firewall.Port) string {
 	var words []string

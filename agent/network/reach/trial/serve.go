@@ -33,6 +33,9 @@ type Order struct {
 	Plain            []firewall.Port // at which the proxies of other machines call units, outside of the tunnel
 	Backends         []firewall.Port // at which they make these calls encrypted, if it is open
 
+	// These are the ports of TCP routes. A firewall may admit only the callers of a guarded one.
+	PublicTCP, GuardedTCP []firewall.Port
+
 	// The rest is what the calls to Peer have shown.
 	SeenAs     netip.Addr // their source after NAT; zero: Address, or that of an interface
 	Unknown    bool       // Peer doesn't find this machine at Address

@@ -60,7 +60,9 @@ func recordsOf(ctx context.Context, client *api.Client, state ingress.State) (re
 	routed, err := ingress.ListCall.Do(ctx, client, api.None{})
 	var hosts []string
 	for _, r := range routed.Routes {
-		hosts = append(hosts, string(r.Host))
+		if !r.Host.IsTCP() {
+			hosts = append(hosts, string(r.Host))
+		}
 	}
 	return records.For(state, hosts), err
 }

@@ -76,6 +76,9 @@ func routeColumns(full bool) []output.Column[ingress.RouteState] {
 			return fmt.Sprintf("%d/%d", r.Ready, r.Total)
 		}},
 		{Name: "certificate", Cell: func(r ingress.RouteState) string {
+			if r.Host.IsTCP() {
+				return ""
+			}
 			if r.Certificate.Pending {
 				return cmp.Or(r.Certificate.Issuer, "pending")
 			}

@@ -27,6 +27,7 @@ import (
 	"github.com/clusterd/clusterd/agent/image/neighbour"
 	"github.com/clusterd/clusterd/agent/image/peers"
 	"github.com/clusterd/clusterd/agent/ingress"
+	"github.com/clusterd/clusterd/agent/ingress/divert"
 	"github.com/clusterd/clusterd/agent/ingress/installer"
 	"github.com/clusterd/clusterd/agent/journalcopy"
 	"github.com/clusterd/clusterd/agent/machine"
@@ -88,6 +89,7 @@ type daemon struct {
 	gossip       *gossip.Gossip
 	server       *server.Server
 	proxy        *installer.Installer
+	tcpRoutes    divert.Keeper
 	trust        *trust.Hook
 	probes       *probe.Source
 	cluster      atomic.Pointer[registry.Copy] // the present role's copy, which includes cluster/

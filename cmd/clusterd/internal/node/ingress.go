@@ -33,7 +33,7 @@ import (
 func (d *daemon) newInstaller() *installer.Installer {
 	return installer.New(installer.Config{
 		Cluster: d.id.Cluster, Machine: d.id.Machine, Worker: d.id.IsWorker(), File: filepath.Join(d.DataDir, ingress.SelectedFile), Log: d.log,
-		RunDir: d.RunDir, State: ingress.StateDir, Install: d.installProxy, Remove: service.Ingress().Remove,
+		RunDir: d.RunDir, State: ingress.StateDir, Install: d.installProxy, Remove: d.removeProxy,
 		SetCallers: d.setCallers,
 		Restore: func(ctx context.Context, saved calls.SavedChange) error {
 			_, err := identity.CallControl(ctx, d.certificates, callOf(calls.RestoreCall), saved)
@@ -49,7 +49,31 @@ func (d *daemon) newInstaller() *installer.Installer {
 func (d *daemon) watchProxy(ctx context.Context) {
 	local := ingress.Local()
 	defer local.Proxy.Close()
-	d.proxy.WatchProxy(ctx, local.Inspect, d.reportFaults)
+	var logged string
+	inspect := func(ctx context.Context) calls.Proxy {
+		proxy := local.Inspect(ctx)
+		if proxy.Fault() != "" { // a proxy that restarts keeps its ports
+			return proxy
+		}
+		isNews, err := d.tcpRoutes.Follow(proxy.Status.TCP)
+		if isNews {
+			d.hintPaths()
+		}
+		if err != nil && err.Error() != logged {
+			logged = err.Error()
+			d.log.Warn("the ports of TCP routes are not in their desired state; clusterd keeps trying", "error", err)
+		}
+		return proxy
+	}
+	d.proxy.WatchProxy(ctx, inspect, d.reportFaults)
+}
+
+func (d *daemon) removeProxy() error {
+	if err := service.Ingress().Remove(); err != nil {
+		return err
+	}
+	_, err := d.tcpRoutes.Follow(calls.TCPPorts{})
+	return err
 }
 
 func (d *daemon) cutOffFile() own.CutOffFile {
@@ -86,6 +110,9 @@ func (d *daemon) installProxy(ports registry.IngressPorts) error {
 	if err == nil {
 		err = d.prepareIngressDir()
 	}
+	if err == nil {
+		err = d.tcpRoutes.TellProxy()
+	}
 	if err != nil {
 		return err
 	}
@@ -107,6 +134,7 @@ func (d *daemon) setCallers(settings *registry.Ingress) error {
 	if !hostsServices() {
 		return nil
 	}
+	d.tcpRoutes.SetSettings(settings)
 	return backends.SystemDirectory.SetCallers(settings)
 }
 

@@ -32,7 +32,8 @@ func (d *daemon) newMonitor() (*reach.Monitor, error) {
 	m := &reach.Machine{
 		Address: own.Addr(), Private: private, Program: []string{self, "paths"}, Log: d.log,
 		Routed: d.routedPorts((*routed.Hook).MachinePorts), Plain: d.routedPorts((*routed.Hook).PlainPorts),
-		TLS: func() *tls.Config { return d.id.Credentials.ClientTLS(pki.Machine, pki.Control) },
+		TCPRoutes: d.tcpRoutes.Ports,
+		TLS:       func() *tls.Config { return d.id.Credentials.ClientTLS(pki.Machine, pki.Control) },
 		Peers: func() (alive, others []netip.AddrPort) {
 			ownAPI := netip.AddrPortFrom(own.Addr(), uint16(d.APIPort))
 			return otherAPIs(ownAPI, d.gossip.Members()), otherAPIs(ownAPI, slices.Concat(d.peers.APIs(), d.id.Snapshot().Around))

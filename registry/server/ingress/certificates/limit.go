@@ -53,7 +53,7 @@ func (l Limit) Excludes(settings *registry.Ingress, units iter.Seq[ownership.Hol
 	for u := range units {
 		for _, rule := range u.Rules {
 			name := rule.Value.Host
-			if l.permits(name) {
+			if name.IsTCP() || l.permits(name) {
 				continue
 			}
 			if hosts[name] == nil {

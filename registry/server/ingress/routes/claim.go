@@ -48,6 +48,7 @@ func routingOf(p *status.Snapshot, name unit.Name, u *registry.Unit) (all routin
 	}
 	if registry.UnderWay(u) {
 		all.add(p, name, u.GetRollout().GetBefore().GetFile(), previous)
+		all.yieldPorts(p.Files.About(p.View, unit.Hash(u.GetFile()), name).Ports())
 	}
 	for _, k := range p.KeptRules(name, u) {
 		all.claims = append(all.claims, claim{k.Rule, k.Via, rolledBack})
@@ -58,8 +59,8 @@ func routingOf(p *status.Snapshot, name unit.Name, u *registry.Unit) (all routin
 func (r *routing) add(p *status.Snapshot, name unit.Name, hash string, v version) {
 	file := p.RoutingIn(name, hash)
 	if len(file.Rules) > 0 {
-		// Guards and confirm= are kept from older proxies by their own fields, for each route.
-		perRoute := feature.Guards | feature.Confirm | feature.ConfirmAlways
+		// Guards, confirm= and TCP routes are kept from older proxies by their own fields, for each route.
+		perRoute := feature.Guards | feature.Confirm | feature.ConfirmAlways | feature.TCPRoutes
 		asked := p.Files.About(p.View, unit.Hash(hash), name).Features &^ perRoute
 		r.needs = max(r.needs, asked.Of(feature.Ingress).Since())
 	}
@@ -69,6 +70,15 @@ func (r *routing) add(p *status.Snapshot, name unit.Name, hash string, v version
 	for _, rule := range file.Rules {
 		r.claims = append(r.claims, claim{rule, rule.Route, v})
 	}
+}
+
+// yieldPorts gives up the previous version's TCP routes whose ports the newest version publishes, as in the
+// rollback of a change from a published port to a route. It could not start while the proxy has them.
+func (r *routing) yieldPorts(published []unit.Port) {
+	r.claims = slices.DeleteFunc(r.claims, func(c claim) bool {
+		isFormer := c.version == previous && c.Host.IsTCP()
+		return isFormer && slices.ContainsFunc(published, unit.TCPPort(c.Host.TCPPort()).Clashes)
+	})
 }
 
 // unreadableClaims closes the routes with options of a file that a later release has accepted, and

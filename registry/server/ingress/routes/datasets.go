@@ -111,8 +111,12 @@ func addConfirm(p *status.Snapshot, r *ingress.RouteState, h *host, path string)
 		}
 	}
 	lacksData := entry.Confirm && len(entry.Datasets) == 0
+	refused := "requests that may change something"
+	if r.Host.IsTCP() {
+		refused = "all connections"
+	}
 	if lacksData && r.Ready > 0 {
-		r.Warnings = append(r.Warnings, "it refuses requests that may change something, because its application has no replicated volume; "+
+		r.Warnings = append(r.Warnings, "it refuses "+refused+", because its application has no replicated volume; "+
 			"start the unit that has Copies=2, or take confirm= out")
 	}
 }

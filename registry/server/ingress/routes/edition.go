@@ -59,6 +59,7 @@ func (e *edition) next(view registry.View, changed []*host, newMachines bool) *e
 			return e
 		}
 		n.table.Hosts, n.encoded = slices.Clone(e.table.Hosts), slices.Clone(e.encoded)
+		n.table.TCP = slices.Clone(e.table.TCP)
 	}
 	slices.SortFunc(changed, func(a, b *host) int { return cmp.Compare(a.name, b.name) })
 	for _, h := range changed {
@@ -68,7 +69,20 @@ func (e *edition) next(view registry.View, changed []*host, newMachines bool) *e
 	return n
 }
 
+// putPort is put for a TCP route. There are few, so they are encoded with the table's settings.
+func (e *edition) putPort(h *host) {
+	e.table.TCP = slices.DeleteFunc(e.table.TCP, func(old ingress.Host) bool { return old.Name == h.name })
+	if h.encoded != nil {
+		e.table.TCP = append(e.table.TCP, ingress.Host{Name: h.name, Routes: h.entry.Routes})
+		slices.SortFunc(e.table.TCP, func(a, b ingress.Host) int { return cmp.Compare(a.Name, b.Name) })
+	}
+}
+
 func (e *edition) put(h *host) {
+	if h.name.IsTCP() {
+		e.putPort(h)
+		return
+	}
 	i, found := slices.BinarySearchFunc(e.table.Hosts, h.name, func(h ingress.Host, name route.Host) int { return cmp.Compare(h.Name, name) })
 	switch {
 	case !found:

@@ -186,6 +186,7 @@ func routeOf(name route.Route, units []*routed) ingress.Route {
 	for _, in := range instances {
 		entry := ingress.Instance{Copy: in.Copy, Address: in.Address, Ready: in.ready, HTTPS: in.HTTPS}
 		entry.Relayed = in.Relayed
+		entry.ProxyProtocol = in.ProxyProtocol
 		if isChanging {
 			entry.Version = in.Version.ID
 			entry.Outgoing = in.Version.Outgoing

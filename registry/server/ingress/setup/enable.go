@@ -41,6 +41,7 @@ func Routes(e *handler.Env, w *handler.Writer, remote *handler.Remote, apply App
 		handler.Action(ingress.RestoreCall, h.restore),
 		handler.JSON(ingress.ShowCall, h.show),
 		handler.JSON(ingress.LocalProxyCall, h.localProxy),
+		handler.JSON(ingress.LocalPortsCall, h.localPorts),
 	}
 }
 
@@ -71,6 +72,11 @@ func (h handlers) enable(r *handler.Request, s ingress.Settings) (*ingress.State
 	if err != nil {
 		return nil, err
 	}
+	uncheckedTCP, err := h.checkTCPRoutes(r.Context(), p, next)
+	if err != nil {
+		return nil, err
+	}
+	state.Warnings = append(state.Warnings, uncheckedTCP...)
 	// The unit comes first, because its checks may refuse an address.
 	if err := h.setAddressUnit(r, p, next); err != nil {
 		return nil, err

@@ -1,0 +1,106 @@
+package divert
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/agent/hook"
+	"github.com/clusterd/clusterd/agent/kernelwatch"
+	"github.com/clusterd/clusterd/agent/service"
+)
+
+// Service declares clusterd-ingress-divert.service. After a downgrade clusterd doesn't know it, and
+// its units retire.
+func Service() service.Service {
+	const head = "[Unit]\nDescription=Login ports of the ingress's floating addresses\n" +
+		"DefaultDependencies=no\nIgnoreOnIsolate=yes\nStartLimitIntervalSec=0\n"
+	s := service.Service{Name: "clusterd-ingress-divert", Run: run, OnDemand: true, Trigger: service.Path}
+	s.TriggerUnit = head + "\n[Path]\nPathExists=" + orderFile + "\n"
+	s.Unit = head + `CollectMode=inactive-or-failed
+
+[Service]
+ExecStart=` + service.RunCommand + `
+ExecStopPost=-+sh -c '[ "$$SERVICE_RESULT" != exit-code ] || @PROGRAM@ service list | grep -q ^%n || { rm -f /run/systemd/system/%N.known; systemctl --no-block stop %N.path %n; }'
+Restart=on-failure
+RestartSec=1
+CapabilityBoundingSet=CAP_NET_ADMIN
+NoNewPrivileges=yes
+RestrictAddressFamilies=AF_UNIX AF_NETLINK
+RestrictNamespaces=yes
+RestrictRealtime=yes
+RestrictSUIDSGID=yes
+LockPersonality=yes
+MemoryDenyWriteExecute=yes
+SystemCallArchitectures=native
+SystemCallFilter=@system-service
+SystemCallErrorNumber=EPERM
+PrivateDevices=yes
+ProtectSystem=strict
+ProtectHome=read-only
+`
+	return s
+}
+
+var errNoOrder = errors.New("there is no order")
+
+// run keeps the rules until the order is gone. A stop leaves them, so that an upgrade ends no connection.
+func run(ctx context.Context, _ io.Writer) error {
+	firewall, err := kernelwatch.Subscribe(unix.NETLINK_NETFILTER, unix.NFNLGRP_NFTABLES)
+	if err != nil {
+		return fmt.Errorf("watch nftables: %w", err)
+	}
+	defer firewall.Close()
+	files, err := kernelwatch.NewDir(filepath.Dir(orderFile), 0)
+	if err != nil {
+		return fmt.Errorf("watch %s: %w", orderFile, err)
+	}
+	defer files.Close()
+
+	changed := make(chan struct{}, 1)
+	tasks, running := errgroup.WithContext(ctx)
+	tasks.Go(func() error { return firewall.Run(running, nil, func() { hook.Signal(changed) }) })
+	tasks.Go(func() error {
+		for {
+			if _, err := files.Next(running); err != nil {
+				return err
+			}
+			hook.Signal(changed)
+		}
+	})
+	tasks.Go(func() error { return keepRules(running, changed) })
+	if err := tasks.Wait(); ctx.Err() == nil && !errors.Is(err, errNoOrder) {
+		return err
+	}
+	return nil
+}
+
+func keepRules(ctx context.Context, changed <-chan struct{}) error {
+	var applied Order
+	for {
+		order, err := readOrder(orderFile)
+		if err != nil {
+			return fmt.Errorf("read %s: %w", orderFile, err)
+		}
+		if len(order) == 0 || !slices.Equal(order, applied) || !order.isInForce() {
+			if err := order.apply(); err != nil {
+				return err
+			}
+			applied = order
+		}
+		if len(order) == 0 {
+			return errNoOrder
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-changed:
+		}
+	}
+}

@@ -1,0 +1,87 @@
+package tcpports
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/ingress"
+	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/ingress/route"
+)
+
+// Route is the port of a TCP route, with one unit that has it.
+type Route struct {
+	Port uint16
+	Unit unit.Name
+}
+
+func (r Route) String() string { return route.TCP(r.Port).String() }
+
+// RoutesOf returns the routes of some units, each port once, sorted. Templates don't run, and have none.
+func RoutesOf(units []Unit) (all []Route) {
+	for _, u := range units {
+		for _, port := range u.Routes {
+			if !u.Name.IsTemplate() && !slices.ContainsFunc(all, func(r Route) bool { return r.Port == port }) {
+				all = append(all, Route{port, u.Name})
+			}
+		}
+	}
+	slices.SortFunc(all, func(a, b Route) int { return int(a.Port) - int(b.Port) })
+	return all
+}
+
+// Machine is an ingress machine.
+type Machine struct {
+	ID       registry.MachineID
+	Hostname string
+	Metadata map[string]string
+	Ports    ingress.MachinePorts // zero if it was not asked, or gave no answer
+}
+
+// Facts are what decides about the port of a route.
+type Facts struct {
+	Machines    []Machine
+	Units       []Unit // as they will be
+	HasFloating bool   // the ingress has a floating address
+	// Freed are the versions that a change replaces. Their sockets are no obstacle.
+	Freed []Unit
+}
+
+// Judge returns a refusal for a route, or else a note; both may be empty. A fix follows a semicolon.
+// called says how to name a unit.
+func (f Facts) Judge(r Route, called func(unit.Name) string) (refusal, note string) {
+	const otherPort = "give the route another port, and name the program's in port="
+	isFreed := slices.ContainsFunc(f.Freed, func(u Unit) bool { return u.needs(r.Port) })
+	for _, m := range f.Machines {
+		rival := slices.IndexFunc(f.Units, func(u Unit) bool { return u.needs(r.Port) && u.mayRunOn(m) })
+		isLogin := slices.Contains(m.Ports.Login, r.Port)
+		switch {
+		case rival >= 0:
+			const format = "%s needs port %d on its machine, and may run on %s, where the ingress takes it for %s; " +
+				otherPort + ", or keep the unit off the ingress machines with MachineMetadata="
+			return fmt.Sprintf(format, called(f.Units[rival].Name), r.Port, m.Hostname, called(r.Unit)), ""
+		case isLogin && !f.HasFloating:
+			const format = "administrators log in to %s at port %d, so the ingress takes it only at a floating address; " +
+				otherPort + ", or add such an address with clusterctl ingress enable --address"
+			return fmt.Sprintf(format, m.Hostname, r.Port), ""
+		case isLogin && note == "":
+			const format = "administrators log in to %s at port %d, so the route has it only at the floating address; " +
+				"a firewall on the machines must admit port %d for it"
+			note = fmt.Sprintf(format, m.Hostname, r.Port, ingress.DivertedPort)
+		case !isLogin && !isFreed && slices.Contains(m.Ports.Taken, r.Port):
+			const format = "a program listens on port %d of the ingress machine %s; stop it (ss -ltnp names it), or " + otherPort
+			return fmt.Sprintf(format, r.Port, m.Hostname), ""
+		}
+	}
+	return "", note
+}
+
+func (u Unit) needs(port uint16) bool { return slices.ContainsFunc(u.Own, unit.TCPPort(port).Clashes) }
+
+func (u Unit) mayRunOn(m Machine) bool {
+	isNamed := strings.HasPrefix(string(m.ID), u.machineID) || m.Hostname == u.machineID
+	lacks := func(r unit.Requirement) bool { return r.Lacks(m.Metadata) != "" }
+	return isNamed && !slices.ContainsFunc(u.requirements, lacks)
+}

@@ -1,0 +1,100 @@
+package apply
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/ingress/tcpports"
+	"github.com/clusterd/clusterd/registry/ownership"
+	"github.com/clusterd/clusterd/registry/server/handler"
+	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// IngressMachines describes the ingress machines, and asks them about some ports, if any are given. The
+// warnings are about machines that gave no answer.
+type IngressMachines func(context.Context, *status.Snapshot, []uint16) (_ []tcpports.Machine, warnings []string)
+
+// checkTCPRoutes refuses a new TCP route whose port is taken, and a unit that newly needs the port of
+// such a route. A clash that is there already holds up no other change.
+func (h Applier) checkTCPRoutes(
+	ctx context.Context, want *changeSet, p *status.Snapshot, steps []step, caller handler.Caller,
+) error {
+	settings := registry.Lookup[registry.Ingress](p.View, registry.IngressKey)
+	if settings == nil {
+		return nil // ingress enable checks the ports
+	}
+	reader := tcpports.NewReader(func(file unit.Hash) []byte { return want.text(p.View, file) })
+	change := readPortChange(reader, p.View, steps)
+	if len(change.newRoutes)+len(change.newNeeds) == 0 {
+		return nil // most changes need no look at the other units
+	}
+	facts := tcpports.Facts{HasFloating: len(settings.Addresses) > 0, Units: change.after, Freed: change.before}
+	facts.Units = append(facts.Units, reader.Stored(p.View, func(name unit.Name) bool { return change.has[name] })...)
+	routes := tcpports.RoutesOf(facts.Units)
+	routes = slices.DeleteFunc(routes, func(r tcpports.Route) bool { return !change.concerns(r.Port) })
+	if len(routes) == 0 {
+		return nil
+	}
+	var warnings []string
+	facts.Machines, warnings = h.IngressMachines(ctx, p, change.newRoutes)
+	want.notes = append(want.notes, warnings...)
+	called := func(name unit.Name) string {
+		set := registry.Lookup[registry.Unit](p.View, registry.UnitKey(name)).GetSet()
+		if change.has[name] || caller.Sees(ownership.SetOf(p.View, name, set)) {
+			return string(name)
+		}
+		return "a unit of another set"
+	}
+	for _, r := range routes {
+		refusal, note := facts.Judge(r, called)
+		if refusal != "" {
+			return api.Refused("%s: %s", r, refusal)
+		}
+		if note != "" {
+			want.notes = append(want.notes, fmt.Sprintf("%s: %s", r, note))
+		}
+	}
+	return nil
+}
+
+// portChange is what some steps do to ports.
+type portChange struct {
+	has           map[unit.Name]bool
+	before, after []tcpports.Unit
+	newRoutes     []uint16
+	newNeeds      []unit.Port
+}
+
+func readPortChange(reader tcpports.Reader, view registry.View, steps []step) portChange {
+	c := portChange{has: map[unit.Name]bool{}}
+	for _, s := range steps {
+		old := fileBefore(view, s.name)
+		if s.record == nil || old == fileInForce(s.record) {
+			continue
+		}
+		c.has[s.name] = true
+		before := reader.Of(s.name, old)
+		after := reader.Of(s.name, fileInForce(s.record))
+		c.before = append(c.before, before)
+		c.after = append(c.after, after)
+		for _, port := range after.Routes {
+			if !slices.Contains(before.Routes, port) && !slices.Contains(c.newRoutes, port) {
+				c.newRoutes = append(c.newRoutes, port)
+			}
+		}
+		for _, port := range after.Own {
+			if !slices.ContainsFunc(before.Own, port.Clashes) {
+				c.newNeeds = append(c.newNeeds, port)
+			}
+		}
+	}
+	return c
+}
+
+func (c portChange) concerns(port uint16) bool {
+	return slices.Contains(c.newRoutes, port) || slices.ContainsFunc(c.newNeeds, unit.TCPPort(port).Clashes)
+}
