@@ -12,7 +12,7 @@ import (
 	"github.com/clusterd/clusterd/registry/ingress"
 )
 
-const tableName = "clusterd-divert"
+const tableName = "clusterd-ingress-divert"
 
 // chains are for callers on other machines and in containers, and for the machine's own programs.
 func chains() []*nftables.Chain {

@@ -94,7 +94,7 @@ func FuzzPreamble(f *testing.F) {
 			t.Fatalf("it has a header: %t, but is read as %+v", hasHeader, p)
 		case !p.relayed && p.source.IsValid():
 			t.Fatalf("%v is named without a valid header", p.source)
-		case p.source.Is4In6(), p.source.Zone() != "":
+		case p.source.Addr().Is4In6(), p.source.Addr().Zone() != "":
 			t.Fatalf("no allow= could match %v", p.source)
 		case !strings.HasSuffix(stream, rest), !hasHeader && rest != stream:
 			t.Fatalf("the server gets %q", rest)
