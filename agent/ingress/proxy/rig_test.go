@@ -184,10 +184,14 @@ func (r *rig) tableOf(all routes) ingress.Table {
 	for _, text := range slices.Sorted(maps.Keys(all)) {
 		parsed, err := route.Parse(text)
 		r.check(err)
-		if n := len(table.Hosts); n == 0 || table.Hosts[n-1].Name != parsed.Host {
-			table.Hosts = append(table.Hosts, ingress.Host{Name: parsed.Host})
+		hosts := &table.Hosts
+		if parsed.Host.IsTCP() {
+			hosts = &table.TCP
 		}
-		host := &table.Hosts[len(table.Hosts)-1]
+		if n := len(*hosts); n == 0 || (*hosts)[n-1].Name != parsed.Host {
+			*hosts = append(*hosts, ingress.Host{Name: parsed.Host})
+		}
+		host := &(*hosts)[len(*hosts)-1]
 		entry := r.options[text]
 		entry.Path, entry.Instances, entry.Stopped = parsed.Path, all[text], all[text] == nil
 		host.Routes = append(host.Routes, entry)
