@@ -168,7 +168,7 @@ func TestTCPRouteAtTheLoginPort(t *testing.T) {
 				})
 			}
 		}
-		c.connectsTo("10.77.0.11:22", "SSH-2.0")
+		c.connectsTo("10.77.0.11:22", "Debian") // sshd's greeting
 	}
 	serves()
 	c.connectsTo(tcpFloating+":7429", "connection reset")
@@ -199,13 +199,14 @@ func TestPublishedPortBecomesATCPRoute(t *testing.T) {
 	project := func(service, command, lines string) []string {
 		const format = "name: forge\nservices:\n  %s:\n    image: busybox\n    init: true\n    command: %s\n" +
 			"    volumes: [\"/var/lib/site:/site:ro\"]\n    %s\n"
-		return []string{"apply", "--yes", c.dir(map[string]string{"compose.yaml": fmt.Sprintf(format, service, command, lines)})}
+		dir := c.dir(map[string]string{"compose.yaml": fmt.Sprintf(format, service, command, lines)})
+		return []string{"apply", "--yes", "--set", "forge", dir}
 	}
 	const published = "ports: [\"2222:8080\"]\n    x-cluster: {UpdateSettle: 1}"
 	const routed = "x-cluster: {UpdateSettle: 1, Route: \"tcp://:2222 port=8080\"}"
 	c.ctl(project("git", "/site published", published)...)
 	c.connectsTo("10.77.0.11:2222", "published")
-	if r := c.try(project("git", "/bin/false", routed)...); r.code != 1 {
+	if r := c.try(project("git", "/bin/false", routed)...); r.code != 9 {
 		t.Errorf("want the bad update rolled back: %v", r)
 	}
 	c.connectsTo("10.77.0.11:2222", "published")

@@ -23,7 +23,7 @@ var topics = []string{
 	"containers", "flags", "container-units", "images", "own-images", "signatures", "mounts", "bridges", "health", "isolation",
 	"programs", "directories", "releases", "environments", "updates", "protection", "quorum",
 	"applications",
-	"networks", "naming", "routing", "https", "cdn", "guards", "floating", "inside", "proxy",
+	"networks", "naming", "routing", "tcp", "https", "cdn", "guards", "floating", "inside", "proxy",
 	"data", "copies", "confirm", "snapshots", "backups", "recovery", "volume-operations", "space", "timers", "fencing",
 	"adding", "by-hand", "machines", "systems", "firewalls", "rented", "packages", "upgrade", "failures", "troubleshooting", "logging", "browser", "monitoring", "notifications",
 	"command-line", "scripts", "strict",

@@ -19,7 +19,10 @@ import (
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 
-var errNoPort = errors.New("the port has no route")
+var (
+	errNoPort    = errors.New("the port has no route")
+	errProxyLeft = errors.New("the proxy has stopped, or the floating address has left its machine")
+)
 
 // connection is a caller's connection to a TCP route.
 type connection struct {
@@ -257,6 +260,9 @@ func (c *connection) finish(problem error) {
 	if c.flight != nil {
 		entry.Unit = string(c.flight.to.Unit)
 		entry.Instance = c.flight.to.hostPort
+	}
+	if errors.Is(problem, net.ErrClosed) { // by endClients
+		problem = errProxyLeft
 	}
 	if problem != nil {
 		entry.Problem = problem.Error()

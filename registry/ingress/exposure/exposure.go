@@ -88,9 +88,23 @@ func opening(r route.Route, was, is table) string {
 		return ""
 	}
 	if r.Host.IsTCP() {
-		return fmt.Sprintf("%s becomes public, on every ingress machine: %s", r, lack)
+		return fmt.Sprintf("%s becomes public, on every ingress machine: %s%s", r, lack, sharedAddress(now))
 	}
 	return fmt.Sprintf("%s becomes public: %s", r, lack)
+}
+
+// sharedAddress warns that the program of a TCP route can't tell its callers apart. A mail server that
+// trusts its own network would relay for everybody, and sshd would punish everybody for one scanner.
+func sharedAddress(r route.Rule) string {
+	const sshPort = 22
+	const warning = "; its program sees an address of the cluster as every caller's, and must neither trust nor ban it"
+	switch {
+	case r.ProxyProtocol != 0:
+		return ""
+	case r.Port == sshPort:
+		return warning + " (OpenSSH 9.8 and later need PerSourcePenalties no)"
+	}
+	return warning
 }
 
 // table has the rule of each route. Where units differ, a guard wins, as it does in the ingress.

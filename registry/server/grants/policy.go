@@ -184,6 +184,9 @@ func (pl *plan) addGuard(line string) error {
 	if err != nil {
 		return api.BadRequest("--guard %v", err)
 	}
+	if len(rules) == 1 && !strings.Contains(line, " port=") {
+		rules[0].Port = 0 // a TCP route implies one
+	}
 	if len(rules) != 1 || rules[0].Options.String() != rules[0].Guards.String() {
 		return api.BadRequest("--guard %q: %s", line, form)
 	}

@@ -20,6 +20,9 @@ func ofVisitedSite(site ingress.Site, known problemIndex, now time.Time) (Proble
 		return p, ok
 	}
 	state := stateOf(site.Outage)
+	if state == takesNoWrites && route.Host(site.Name).IsTCP() { // its reads wait, too
+		state = isDown
+	}
 	seen, next := DescribeOutage(site)
 	p.What = state + seen
 	p.Next = strings.Map(phrase.Printable, next)
@@ -93,7 +96,7 @@ func DescribeOutage(site ingress.Site) (what, next string) {
 		return "another program has its port on " + o.Through, "stop it (ss -ltnp names it), or give the route another port"
 	case ingress.CauseLoginPort:
 		return "administrators log in to " + o.Through + " at its port",
-			"give the route another port, or add a floating address with clusterctl ingress enable --address"
+			"give the route another port, or add a floating address with clusterctl ingress enable --address ADDRESS"
 	case ingress.CauseAuth:
 		return fails + ": the service of auth= gives no valid answer", "check that service; see clusterctl routes"
 	}

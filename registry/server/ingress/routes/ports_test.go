@@ -16,12 +16,13 @@ func (c *cluster) portsOf() string {
 	table, err := c.Table(c.Context())
 	c.must(err)
 	var lines []string
-	for _, h := range table.Hosts {
+	for h := range table.AllHosts {
 		for _, r := range h.Routes {
 			line := strings.TrimSuffix(string(h.Name), ".test") + r.Path
 			for _, in := range r.Instances {
 				if in.Ready {
 					line += fmt.Sprintf(" %s:%d%s", in.Machine, in.Address.Port(), map[bool]string{true: "s"}[in.HTTPS])
+					line += in.ProxyProtocol.String()
 				}
 			}
 			lines = append(lines, line)
@@ -66,6 +67,9 @@ func TestEachCopyHasThePortsOfItsVersion(t *testing.T) {
 		{"one that only begins like another", "Route=x.test/apiary port=90", "Route=x.test/api port=90", "x/api b:90; x/apiary a:90"},
 		{"a host without options is renamed", "Route=x.test", "Route=y.test", "x/ a:80 b:80; y/ a:80 b:80"},
 		{"the program gets HTTPS", "Route=x.test", "Route=x.test port=90 backend=https", "x/ a:80 b:90s"},
+		{"a TCP route comes", "Route=x.test", "Route=x.test\nRoute=tcp://:2222 port=22", "x/ a:80 b:80; tcp://:2222/ b:22"},
+		{"its program reads PROXY headers", "Route=tcp://:25", "Route=tcp://:25 proxy-protocol=v2", "tcp://:25/ a:25 b:25v2"},
+		{"its port changes", "Route=tcp://:25", "Route=tcp://:26 port=25", "tcp://:25/ a:25; tcp://:26/ b:25"},
 		{"a redirect gets a port", "Route=x.test\nRoute=y.test redirect=x.test", "Route=x.test\nRoute=y.test port=90", "x/ a:80 b:80; y/ b:90"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
