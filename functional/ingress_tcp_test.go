@@ -217,3 +217,28 @@ func TestPublishedPortBecomesATCPRoute(t *testing.T) {
 	c.ctl(project("forge", "/site again", published)...)
 	c.connectsTo("10.77.0.11:2222", "again")
 }
+
+// An upgrade only reloads the proxy, whose service 0.4 has started without the right to open port 25.
+func TestTCPRoutesAfterAnUpgradeAndAReboot(t *testing.T) {
+	takeTurn(t)
+	c := ownCluster(t, servers(lab.Options{Name: "tcpupgrade", Machines: 1, Bin: builtRelease(t, fourthRelease)}))
+	c.install("site")
+	c.allow("25,7429/tcp")
+	c.with(fourthRelease, "m1").ctl("ingress", "enable", "--address", tcpFloating+"/24")
+	mail := c.tcpSite("mail", "Route=tcp://:25 tcp://:22 port=8080")
+	if r := c.try(mail...); r.code == 0 {
+		t.Fatalf("release 0.4 has accepted a TCP route: %v", r)
+	}
+	c.upgrade("m1")
+	c.ctl(mail...)
+	c.connectsTo(tcpFloating+":25", "mail")
+	c.connectsTo(tcpFloating+":22", "mail")
+
+	c.cutPowerAfter("m1", true)
+	c.powerOn("m1")
+	c.connectsTo(tcpFloating+":25", "mail")
+	c.connectsTo(tcpFloating+":22", "mail")
+	if listening := c.must("m1", "ss", "-ltn"); strings.Contains(listening, ":22 ") {
+		t.Errorf("the port is not free for an sshd that starts later:\n%s", listening)
+	}
+}

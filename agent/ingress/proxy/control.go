@@ -58,10 +58,13 @@ func (p *Proxy) Control(retiring func() []*api.Client) *http.ServeMux {
 		}
 		ctx, cancel := context.WithTimeout(r.Context(), p.limits.shed)
 		defer cancel()
-		everywhere(w, func() bool { p.endClients(ctx, address.Unmap(), clients.CutStreams); return true },
-			func(other *api.Client) error {
-				return ingress.ShedCall.At(address.String()).Send(ctx, other, api.None{})
-			})
+		here := func() bool {
+			p.endClients(ctx, address.Unmap(), clients.CutStreams)
+			return true
+		}
+		everywhere(w, here, func(other *api.Client) error {
+			return ingress.ShedCall.At(address.String()).Send(ctx, other, api.None{})
+		})
 	})
 	handle(api.Spec(ingress.StatusCall), func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", api.MediaJSON)

@@ -35,7 +35,11 @@ func TestTCPLines(t *testing.T) {
 		for _, r := range rules {
 			got = append(got, r.String())
 		}
-		if err == nil && strings.Join(got, ", ") != want || err != nil && !strings.Contains(err.Error(), want) {
+		isRight := strings.Join(got, ", ") == want
+		if err != nil {
+			isRight = strings.Contains(err.Error(), want)
+		}
+		if !isRight {
 			t.Errorf("%s: got %q, %v; want %s", line, got, err, want)
 		}
 	}

@@ -16,7 +16,8 @@ const (
 	// allAheadMax is the same for all streams together. Beyond it, each stream reads only one piece ahead.
 	allAheadMax = 64 << 20
 	// A stream waits with a small buffer, and reads with a large one while the program has more.
-	smallPiece, largePiece = 2 << 10, 64 << 10
+	smallPiece = 2 << 10
+	largePiece = 64 << 10
 )
 
 // Budget counts the bytes that the streams of one proxy hold. The zero value is ready.

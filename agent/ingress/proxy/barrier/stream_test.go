@@ -69,7 +69,8 @@ func TestAStreamPassesOnlyWhatARoundHasCovered(t *testing.T) {
 				}
 			}
 			isComplete := err == io.EOF && bytes.Equal(got, sent)
-			if hasFailed && (err != errRound || !bytes.HasPrefix(sent, got)) || !hasFailed && !isComplete {
+			isCutOff := err == errRound && bytes.HasPrefix(sent, got)
+			if hasFailed != isCutOff || hasFailed == isComplete {
 				t.Errorf("seed %d: %d of %d bytes, and then %v", seed, len(got), len(sent), err)
 			}
 			s.Close()

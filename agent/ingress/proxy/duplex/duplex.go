@@ -15,7 +15,10 @@ import (
 const HalfClosedMax = 10 * time.Minute
 
 // A direction waits with a small buffer, and takes a large one while its source has more.
-const smallBuffer, largeBuffer = 2 << 10, 128 << 10
+const (
+	smallBuffer = 2 << 10
+	largeBuffer = 128 << 10
+)
 
 var largeBuffers = sync.Pool{New: func() any { return new([largeBuffer]byte) }}
 

@@ -65,10 +65,14 @@ func (t traefikService) wishes() (wishes []Wish) {
 	for _, name := range routers {
 		wishes = append(wishes, t.router("http.routers."+name+".")...)
 	}
+	obstacles := map[string]string{
+		"tcp": "only Traefik's own settings have its port, so write Route: tcp://:PORT in x-cluster",
+		"udp": "the ingress carries no UDP, so use ports",
+	}
 	for _, kind := range []string{"tcp", "udp"} {
 		for _, key := range t.below(kind + ".routers.") {
 			// It is no guard of a site, since it gets other connections.
-			wishes = append(wishes, Wish{Key: t.written[kind+".routers."+key], Route: noSite, Obstacle: "the ingress serves only HTTP, so use ports for " + strings.ToUpper(kind)})
+			wishes = append(wishes, Wish{Key: t.written[kind+".routers."+key], Route: noSite, Obstacle: obstacles[kind]})
 			break
 		}
 	}

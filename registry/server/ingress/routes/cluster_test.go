@@ -168,7 +168,7 @@ func (c *cluster) expect(f *follower, want string) {
 // summary has the instances that are not ready in parentheses.
 func summary(t *ingress.Table) string {
 	var lines []string
-	for _, h := range t.Hosts {
+	for h := range t.AllHosts {
 		for _, r := range h.Routes {
 			line := strings.TrimSuffix(string(h.Name), ".test") + r.Path + optionsOf(r)
 			if h.Certificate.Name != "" {

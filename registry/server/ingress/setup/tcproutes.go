@@ -24,7 +24,9 @@ type PortInspector struct {
 }
 
 // Machines is an apply.IngressMachines.
-func (in PortInspector) Machines(ctx context.Context, p *status.Snapshot, ports []uint16) ([]tcpports.Machine, []string) {
+func (in PortInspector) Machines(
+	ctx context.Context, p *status.Snapshot, ports []uint16,
+) ([]tcpports.Machine, []string) {
 	return in.machinesOf(ctx, p, recordOf(p), ports)
 }
 
