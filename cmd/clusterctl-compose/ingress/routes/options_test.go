@@ -163,7 +163,7 @@ func TestDeclarations(t *testing.T) {
 		{"a domain", "my_web traefik.enable=true\ndb a=b\ndeclare domain d.example", "my-web.d.example", ""},
 		{"a domain and a guard", "web traefik.enable=true\nweb R.a.middlewares=m\n" + lanM + "declare domain d.example", "web.d.example allow=10.0.0.0/8", ""},
 		{"a domain is not for an unset rule", "web traefik.enable=true\nweb R.a.rule=\ndeclare domain d.example", "", "no rule"},
-		{"nor for TCP", "web traefik.enable=true\nweb traefik.tcp.routers.t.rule=x\ndeclare domain d.example", "", "only HTTP"},
+		{"nor for TCP", "web traefik.enable=true\nweb traefik.tcp.routers.t.rule=x\ndeclare domain d.example", "", "write Route: tcp:"},
 		{"nor for a guard of Traefik 1", "web traefik.enable=true\nweb traefik.frontend.auth.basic=x\ndeclare domain d.example", "", "no label has a rule"},
 		{"a redirect to HTTPS opens no path", "web R.p.rule=Host('a.example')\nweb R.p.entrypoints=web\nweb R.p.middlewares=up\ndeclare middleware up harmless\nweb R.a.rule=Host('a.example') && PathPrefix('/x')\nweb R.a.tls=true", "a.example/x", ""},
 		{"nginx-proxy", "web VIRTUAL_HOST=a.example\nweb NETWORK_ACCESS=internal\ndeclare label NETWORK_ACCESS=internal allow=::1", "a.example allow=::1/128", ""},

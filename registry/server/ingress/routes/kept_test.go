@@ -43,8 +43,6 @@ func TestRestoreOpensNoRoute(t *testing.T) {
 		{"a narrower one", one("x.test allow=::/0"), one("x.test allow=::1"), "x/ refused one=.1:80", "it had allow=::1/128"},
 		{"a new path", one("x.test"), one("x.test", "x.test/a auth=https://sso.test/a"), "x/ one=.1:80; x/a refused", "x.test/a: not served: it had auth=https://sso.test/a"},
 		{"a new host below a wildcard", one("*.x.test"), one("*.x.test", "a.x.test auth=https://sso.test/a"), "*.x/ one=.1:80; a.x/ refused", "a.x.test: not served"},
-		{"a TCP route", one("tcp://:2222 port=80"), one("tcp://:2222 port=80 allow=::1"), "tcp://:2222/ refused one=.1:80",
-			"tcp://:2222: not served by one.service: it had allow=::1/128"},
 		{"a path that was open", one("x.test auth=https://sso.test/a", "x.test/open"), one("x.test auth=https://sso.test/a"), "x/ https://sso.test/a one=.1:80; x/open refused one=.1:80", "x.test/open: not served"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -168,4 +166,20 @@ func TestNewProxyWaitsForReports(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestRestoreOpensNoTCPRoute(t *testing.T) {
+	withUsers(t, func(c *cluster) {
+		running := func(a app) ops {
+			return append(a.submitted(), a.assigned(registry.Target_LAUNCHED), a.reported(a.listening(c)))
+		}
+		c.write(running(one("tcp://:2222 port=22 allow=::1"))...)
+		report := c.proxyReport()
+		c.restoreTo(2, running(one("tcp://:2222 port=22")))
+		c.hears("c", report)
+		c.expect(c.join("b"), "tcp://:2222/ refused one=.1:22")
+		c.expectProblem("tcp://:2222: not served by one.service: it had allow=::1/128")
+		c.drops("tcp://:2222")
+		c.expect(c.join("b"), "tcp://:2222/ one=.1:22")
+	})
 }
