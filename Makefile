@@ -76,6 +76,15 @@ bin/rivals:
 	mkdir -p rivals/usr/lib/$$(gcc -dumpmachine); ln -s usr/lib/$$(gcc -dumpmachine) rivals/libraries; \
 	mv rivals ..
 
+# The same for the name server that takes the records of DNS-01.
+bin/bind9:
+	@mkdir -p bin; new=$$(mktemp -d "$$PWD/bin/new.XXXXXX"); trap 'rm -rf $$new' EXIT; set -e; cd $$new; \
+	apt-cache show bind9 >/dev/null 2>&1 || apt-get update -qq; \
+	apt-get download -qq -o APT::Sandbox::User=root bind9 bind9-libs $$(apt-get install -s --no-install-recommends bind9 | awk '$$1 == "Inst" && $$2 ~ /^lib/ {print $$2}'); \
+	for deb in *.deb; do dpkg-deb -x $$deb bind9; done; \
+	ln -s usr/lib/$$(gcc -dumpmachine) bind9/libraries; \
+	mv bind9 ..
+
 # Programs for logins and backups, which run only in lab machines.
 bin/sshd.tar:
 	@mkdir -p bin; new=$$(mktemp -d "$$PWD/bin/new.XXXXXX"); trap 'rm -rf $$new' EXIT; set -e; cd $$new; \
@@ -282,13 +291,13 @@ shifted-programs:
 	@cp cmd/clusterd/clusterd*.{service,socket} bin/shifted
 
 # What most lab tests ask for, so that plain go test can run them.
-lab-programs: build released lab-helpers bin/cosign bin/nfpm bin/pebble bin/pebble-challtestsrv bin/prometheus bin/sshd.tar bin/sudo.tar bin/fleetctl
+lab-programs: build released lab-helpers bin/bind9 bin/cosign bin/nfpm bin/pebble bin/pebble-challtestsrv bin/prometheus bin/sshd.tar bin/sudo.tar bin/fleetctl
 
 # nsrun stays as it is: it runs inside containers, which lack the C library that the detector needs.
 RACED := clusterd clusterd-ingress clusterd-notify clusterd-tunnel clusterctl
 raced-programs: build
 	@mkdir -p bin/raced; find bin/raced -mindepth 1 -maxdepth 1 ! -name failures -exec rm -rf {} +
-	@cp -al $(addprefix bin/,$(filter-out $(RACED),$(BINARIES)) nsrun-full) $(wildcard bin/cosign bin/pebble* bin/prometheus) bin/raced
+	@cp -al $(addprefix bin/,$(filter-out $(RACED),$(BINARIES)) nsrun-full) $(wildcard bin/bind9 bin/cosign bin/pebble* bin/prometheus) bin/raced
 	@cp cmd/clusterd/clusterd*.{service,socket} bin/raced
 	@CGO_ENABLED=1 $(GO) build -race -ldflags '$(LDFLAGS)' -o bin/raced/ $(addprefix ./cmd/,$(RACED))
 

@@ -35,9 +35,11 @@ type HostCertificate struct {
 	RenewUnixMs       int64                  `protobuf:"varint,6,opt,name=renew_unix_ms,json=renewUnixMs,proto3" json:"renew_unix_ms,omitempty"`
 	WindowStartUnixMs int64                  `protobuf:"varint,7,opt,name=window_start_unix_ms,json=windowStartUnixMs,proto3" json:"window_start_unix_ms,omitempty"` // when the authority wants it renewed (ARI); 0: it has not said
 	WindowEndUnixMs   int64                  `protobuf:"varint,8,opt,name=window_end_unix_ms,json=windowEndUnixMs,proto3" json:"window_end_unix_ms,omitempty"`
-	Problem           string                 `protobuf:"bytes,9,opt,name=problem,proto3" json:"problem,omitempty"`                                // of the last attempt
-	Failures          uint32                 `protobuf:"varint,10,opt,name=failures,proto3" json:"failures,omitempty"`                            // in a row
-	RetryUnixMs       int64                  `protobuf:"varint,11,opt,name=retry_unix_ms,json=retryUnixMs,proto3" json:"retry_unix_ms,omitempty"` // no attempt is made before
+	Problem           string                 `protobuf:"bytes,9,opt,name=problem,proto3" json:"problem,omitempty"`                                 // of the last attempt
+	Failures          uint32                 `protobuf:"varint,10,opt,name=failures,proto3" json:"failures,omitempty"`                             // in a row
+	RetryUnixMs       int64                  `protobuf:"varint,11,opt,name=retry_unix_ms,json=retryUnixMs,proto3" json:"retry_unix_ms,omitempty"`  // no attempt is made before
+	FailedAccess      string                 `protobuf:"bytes,800,opt,name=failed_access,json=failedAccess,proto3" json:"failed_access,omitempty"` // the DNS provider and credentials with which the attempts failed; empty: none
+	TxtRecords        []*TXTRecord           `protobuf:"bytes,801,rep,name=txt_records,json=txtRecords,proto3" json:"txt_records,omitempty"`       // that an order has made, and has not removed yet
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -149,6 +151,73 @@ func (x *HostCertificate) GetRetryUnixMs() int64 {
 	return 0
 }
 
+func (x *HostCertificate) GetFailedAccess() string {
+	if x != nil {
+		return x.FailedAccess
+	}
+	return ""
+}
+
+func (x *HostCertificate) GetTxtRecords() []*TXTRecord {
+	if x != nil {
+		return x.TxtRecords
+	}
+	return nil
+}
+
+// TXTRecord answers a DNS-01 challenge.
+type TXTRecord struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Value         string                 `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TXTRecord) Reset() {
+	*x = TXTRecord{}
+	mi := &file_registry_certificate_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TXTRecord) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TXTRecord) ProtoMessage() {}
+
+func (x *TXTRecord) ProtoReflect() protoreflect.Message {
+	mi := &file_registry_certificate_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TXTRecord.ProtoReflect.Descriptor instead.
+func (*TXTRecord) Descriptor() ([]byte, []int) {
+	return file_registry_certificate_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *TXTRecord) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *TXTRecord) GetValue() string {
+	if x != nil {
+		return x.Value
+	}
+	return ""
+}
+
 // CertificateLock is kept under certificates/locks/<name>, under a lease that its holder renews.
 type CertificateLock struct {
 	state            protoimpl.MessageState `protogen:"open.v1"`
@@ -163,7 +232,7 @@ type CertificateLock struct {
 
 func (x *CertificateLock) Reset() {
 	*x = CertificateLock{}
-	mi := &file_registry_certificate_proto_msgTypes[1]
+	mi := &file_registry_certificate_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -175,7 +244,7 @@ func (x *CertificateLock) String() string {
 func (*CertificateLock) ProtoMessage() {}
 
 func (x *CertificateLock) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_certificate_proto_msgTypes[1]
+	mi := &file_registry_certificate_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -188,7 +257,7 @@ func (x *CertificateLock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateLock.ProtoReflect.Descriptor instead.
 func (*CertificateLock) Descriptor() ([]byte, []int) {
-	return file_registry_certificate_proto_rawDescGZIP(), []int{1}
+	return file_registry_certificate_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *CertificateLock) GetVersion() uint32 {
@@ -238,7 +307,7 @@ type AuthorityLimit struct {
 
 func (x *AuthorityLimit) Reset() {
 	*x = AuthorityLimit{}
-	mi := &file_registry_certificate_proto_msgTypes[2]
+	mi := &file_registry_certificate_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -250,7 +319,7 @@ func (x *AuthorityLimit) String() string {
 func (*AuthorityLimit) ProtoMessage() {}
 
 func (x *AuthorityLimit) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_certificate_proto_msgTypes[2]
+	mi := &file_registry_certificate_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -263,7 +332,7 @@ func (x *AuthorityLimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthorityLimit.ProtoReflect.Descriptor instead.
 func (*AuthorityLimit) Descriptor() ([]byte, []int) {
-	return file_registry_certificate_proto_rawDescGZIP(), []int{2}
+	return file_registry_certificate_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *AuthorityLimit) GetVersion() uint32 {
@@ -284,7 +353,7 @@ var File_registry_certificate_proto protoreflect.FileDescriptor
 
 const file_registry_certificate_proto_rawDesc = "" +
 	"\n" +
-	"\x1aregistry/certificate.proto\x12\x11clusterd.registry\"\x85\x03\n" +
+	"\x1aregistry/certificate.proto\x12\x11clusterd.registry\"\xeb\x03\n" +
 	"\x0fHostCertificate\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x16\n" +
 	"\x06sealed\x18\x02 \x01(\fR\x06sealed\x12\x16\n" +
@@ -297,7 +366,13 @@ const file_registry_certificate_proto_rawDesc = "" +
 	"\aproblem\x18\t \x01(\tR\aproblem\x12\x1a\n" +
 	"\bfailures\x18\n" +
 	" \x01(\rR\bfailures\x12\"\n" +
-	"\rretry_unix_ms\x18\v \x01(\x03R\vretryUnixMs\"\xc7\x01\n" +
+	"\rretry_unix_ms\x18\v \x01(\x03R\vretryUnixMs\x12$\n" +
+	"\rfailed_access\x18\xa0\x06 \x01(\tR\ffailedAccess\x12>\n" +
+	"\vtxt_records\x18\xa1\x06 \x03(\v2\x1c.clusterd.registry.TXTRecordR\n" +
+	"txtRecords\"5\n" +
+	"\tTXTRecord\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value\"\xc7\x01\n" +
 	"\x0fCertificateLock\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x1d\n" +
 	"\n" +
@@ -321,18 +396,20 @@ func file_registry_certificate_proto_rawDescGZIP() []byte {
 	return file_registry_certificate_proto_rawDescData
 }
 
-var file_registry_certificate_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
+var file_registry_certificate_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
 var file_registry_certificate_proto_goTypes = []any{
 	(*HostCertificate)(nil), // 0: clusterd.registry.HostCertificate
-	(*CertificateLock)(nil), // 1: clusterd.registry.CertificateLock
-	(*AuthorityLimit)(nil),  // 2: clusterd.registry.AuthorityLimit
+	(*TXTRecord)(nil),       // 1: clusterd.registry.TXTRecord
+	(*CertificateLock)(nil), // 2: clusterd.registry.CertificateLock
+	(*AuthorityLimit)(nil),  // 3: clusterd.registry.AuthorityLimit
 }
 var file_registry_certificate_proto_depIdxs = []int32{
-	0, // [0:0] is the sub-list for method output_type
-	0, // [0:0] is the sub-list for method input_type
-	0, // [0:0] is the sub-list for extension type_name
-	0, // [0:0] is the sub-list for extension extendee
-	0, // [0:0] is the sub-list for field type_name
+	1, // 0: clusterd.registry.HostCertificate.txt_records:type_name -> clusterd.registry.TXTRecord
+	1, // [1:1] is the sub-list for method output_type
+	1, // [1:1] is the sub-list for method input_type
+	1, // [1:1] is the sub-list for extension type_name
+	1, // [1:1] is the sub-list for extension extendee
+	0, // [0:1] is the sub-list for field type_name
 }
 
 func init() { file_registry_certificate_proto_init() }
@@ -346,7 +423,7 @@ func file_registry_certificate_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_registry_certificate_proto_rawDesc), len(file_registry_certificate_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   3,
+			NumMessages:   4,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

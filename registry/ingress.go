@@ -44,6 +44,12 @@ func (i *Ingress) Ports() IngressPorts {
 	return IngressPorts{}
 }
 
+// IsDNSSecret reports whether a secret has the credentials of the ingress's DNS provider. With them, one
+// could get certificates for all its domains, so no unit and no set may have that secret.
+func IsDNSSecret(view View, name string) bool {
+	return name != "" && Lookup[Ingress](view, IngressKey).GetDnsSecret() == name
+}
+
 // KeptGuardsKey is the key of the [KeptGuards].
 const KeptGuardsKey = "cluster/kept-guards"
 

@@ -39,6 +39,9 @@ type Ingress struct {
 	AddressCommand string                 `protobuf:"bytes,291,opt,name=address_command,json=addressCommand,proto3" json:"address_command,omitempty"` // as in AddressCommand=
 	AddressSecret  string                 `protobuf:"bytes,292,opt,name=address_secret,json=addressSecret,proto3" json:"address_secret,omitempty"`    // as in AddressSecret=: a name
 	LocalPorts     []uint32               `protobuf:"varint,780,rep,packed,name=local_ports,json=localPorts,proto3" json:"local_ports,omitempty"`     // for HTTP and HTTPS on 127.0.0.1; empty: 80 and 443 of all addresses
+	DnsProvider    string                 `protobuf:"bytes,800,opt,name=dns_provider,json=dnsProvider,proto3" json:"dns_provider,omitempty"`          // makes the TXT records of DNS-01; empty: that challenge is not used
+	DnsSecret      string                 `protobuf:"bytes,801,opt,name=dns_secret,json=dnsSecret,proto3" json:"dns_secret,omitempty"`                // the name of its credentials, which no unit and no set gets
+	DnsDomains     []string               `protobuf:"bytes,802,rep,name=dns_domains,json=dnsDomains,proto3" json:"dns_domains,omitempty"`             // proved by DNS-01, with the names below them; empty: all names
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -160,6 +163,27 @@ func (x *Ingress) GetAddressSecret() string {
 func (x *Ingress) GetLocalPorts() []uint32 {
 	if x != nil {
 		return x.LocalPorts
+	}
+	return nil
+}
+
+func (x *Ingress) GetDnsProvider() string {
+	if x != nil {
+		return x.DnsProvider
+	}
+	return ""
+}
+
+func (x *Ingress) GetDnsSecret() string {
+	if x != nil {
+		return x.DnsSecret
+	}
+	return ""
+}
+
+func (x *Ingress) GetDnsDomains() []string {
+	if x != nil {
+		return x.DnsDomains
 	}
 	return nil
 }
@@ -308,7 +332,7 @@ var File_registry_ingress_proto protoreflect.FileDescriptor
 
 const file_registry_ingress_proto_rawDesc = "" +
 	"\n" +
-	"\x16registry/ingress.proto\x12\x11clusterd.registry\"\xcc\x03\n" +
+	"\x16registry/ingress.proto\x12\x11clusterd.registry\"\xb2\x04\n" +
 	"\aIngress\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x1f\n" +
 	"\vmachine_ids\x18\x02 \x03(\tR\n" +
@@ -326,7 +350,12 @@ const file_registry_ingress_proto_rawDesc = "" +
 	"\x0faddress_command\x18\xa3\x02 \x01(\tR\x0eaddressCommand\x12&\n" +
 	"\x0eaddress_secret\x18\xa4\x02 \x01(\tR\raddressSecret\x12 \n" +
 	"\vlocal_ports\x18\x8c\x06 \x03(\rR\n" +
-	"localPorts\"s\n" +
+	"localPorts\x12\"\n" +
+	"\fdns_provider\x18\xa0\x06 \x01(\tR\vdnsProvider\x12\x1e\n" +
+	"\n" +
+	"dns_secret\x18\xa1\x06 \x01(\tR\tdnsSecret\x12 \n" +
+	"\vdns_domains\x18\xa2\x06 \x03(\tR\n" +
+	"dnsDomains\"s\n" +
 	"\aReached\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x1a\n" +
 	"\bendpoint\x18\x02 \x01(\tR\bendpoint\x12\x18\n" +

@@ -121,22 +121,6 @@ func (c *routingChecker) certificate() {
 		c.failAt(secret.Line, "RouteCertificate="+excerpt(secret.Value)+" is not the name of a secret",
 			"store the chain and the key with clusterctl secret set NAME, and write RouteCertificate=NAME")
 	}
-	if c.file.optionLine("RouteCertificate") != 0 {
-		return
-	}
-	for _, r := range c.options.Routing().Rules {
-		if r.Host.IsWildcard() && !r.ClusterCertificate {
-			line := c.file.optionLine("Route")
-			for _, h := range front.Hosts {
-				if h.Value == r.Host {
-					line = h.Line
-				}
-			}
-			c.failAt(line, fmt.Sprintf("Route=%s is a wildcard, for which the ingress can't get a certificate", r.Host),
-				"store one with clusterctl secret set NAME, and add RouteCertificate=NAME; or add certificate=cluster to this line")
-			return
-		}
-	}
 }
 
 func (c *routingChecker) addresses() {

@@ -49,7 +49,7 @@ func TestRouteLines(t *testing.T) {
 			want: ":4: password= in Route=: it takes the name of a secret"},
 		{name: "an option without its equals sign", lines: "Route=a.org password admins | RoutePort=80",
 			want: ":4: Route= takes password for a host name"},
-		{name: "a wildcard without a certificate", lines: "Route=*.a.org port=81", want: "certificate=cluster"},
+		{name: "a wildcard without a certificate", lines: "Route=*.a.org port=81", want: "ports [81]"},
 		{name: "a loop", lines: "Route=a.org redirect=b.org | Route=b.org redirect=a.org",
 			want: ":4: redirect= makes a loop: a.org -> b.org -> a.org"},
 		{name: "two certificates", lines: "Route=a.org port=81 certificate=cluster | RouteCertificate=tls",

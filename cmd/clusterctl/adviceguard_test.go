@@ -23,6 +23,7 @@ import (
 // remoteAdvice are the functions whose sentences reach a problem's next step through a record.
 var remoteAdvice = map[string][]string{
 	"agent/ingress/certs":                  {"failureOf"},
+	"agent/ingress/dns01":                  {"setAgain"},
 	"agent/volume/replica/keeper":          {"checkSeries", "openRepository"},
 	"engine/network":                       {"awaitedText"},
 	"engine/volume/regroup":                {"unite", "merge", "join"},
@@ -31,7 +32,7 @@ var remoteAdvice = map[string][]string{
 	"registry/ingress":                     {"Explain"},
 	"registry/server/ingress/routes":       {"dropAdvice", "readPasswords"},
 	"registry/status":                      {"pauseForWitness"},
-	"registry/server/ingress/certificates": {"fromAuthority", "fromSecret", "warnOfExpiry"},
+	"registry/server/ingress/certificates": {"credentials", "fromAuthority", "fromSecret", "needsDNS01", "warnOfExpiry"},
 }
 
 // adviceSite is a command in the source, up to its first variable part.

@@ -185,6 +185,7 @@ var limitSources = map[string][]string{
 
 	"a certificate's chain and key in PEM": {"registry/ingress.CertificateSizeMax"},
 	"domains of the own authority":         {"registry/ingress.DomainsMax"},
+	"domains in `--acme-dns-domains`":      {"registry/ingress.DomainsMax"},
 	"certificates in a chain":              {"registry/server/ingress/certificates.chainMax"},
 	"ACME orders under way in the cluster": {"registry/ingress.OrdersMax"},
 	"certificates kept that no route uses": {"registry/server/ingress/certificates.UnusedMax"},

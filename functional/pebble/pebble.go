@@ -1,6 +1,7 @@
 package pebble
 
 import (
+	"cmp"
 	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
@@ -35,6 +36,8 @@ type Options struct {
 	Target            string
 	HTTPPort, TLSPort int
 	Lifetime          time.Duration // of certificates
+	// Resolver is asked in place of the name server, as HOST:PORT; empty: none.
+	Resolver string
 }
 
 // Server is a running Pebble. It ends with the test.
@@ -67,7 +70,7 @@ func Start(t testing.TB, o Options) *Server {
 	}
 	s.run(o, "pebble-challtestsrv", "-dnsserver", at(1), "-management", at(2), "-defaultIPv4=", "-defaultIPv6=", target,
 		"-http01=", "-https01=", "-tlsalpn01=", "-doh=")
-	s.process = s.run(o, "pebble", "-config", "config.json", "-dnsserver", at(1))
+	s.process = s.run(o, "pebble", "-config", "config.json", "-dnsserver", cmp.Or(o.Resolver, at(1)))
 	for end := time.Now().Add(time.Minute); s.Count("ACME directory available") == 0 || s.Count("Starting challenge servers") == 0; <-time.After(20 * time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatal("Pebble did not start")

@@ -98,6 +98,9 @@ var (
 	Sticky = Define(Row{"sticky=, preflight= and --local-ports", 5, Control | Host | Ingress, asksSticky,
 		"it gets no such unit, and its proxy answers 503 for such a route and mixes the versions of an update"})
 
+	DNS01 = Define(Row{"DNS-01 and wildcards without RouteCertificate=", 5, Control | Host | Ingress, asksWildcard,
+		"it gets no such unit, and its proxy orders nothing by DNS-01 and answers 503 for such a route"})
+
 	Turns = Define(Row{"releases that take turns", 5, Control, nil,
 		"a later release supersedes the one under way, and can end its running job"})
 	_ = describe(Row{"origins of sets", 5, Control, nil,
@@ -187,6 +190,12 @@ func mountsSubPath(u Unit) bool      { return u.File.MountsSubPath() }
 func hasPrograms(u Unit) bool { return len(bundle.Programs(u.File.Bytes())) > 0 }
 
 func asksTCPRoutes(u Unit) bool { return len(u.Options.Routing().TCPPorts()) > 0 }
+
+func asksWildcard(u Unit) bool {
+	routing := u.Options.Routing()
+	asks := func(r route.Rule) bool { return r.Host.IsWildcard() && !r.ClusterCertificate }
+	return routing.Certificate == "" && slices.ContainsFunc(routing.Rules, asks)
+}
 
 func asksSticky(u Unit) bool {
 	asks := func(r route.Rule) bool { return r.Sticky || r.Preflight != "" }

@@ -53,6 +53,9 @@ type HostNames struct {
 type Source struct {
 	Directory string `json:"directory,omitempty"`
 	Secret    Secret `json:"secret,omitzero"`
+	// DNS is set if Directory is asked by DNS-01, and Wildcard if the host shares that one's certificate.
+	DNS      DNSAccess  `json:"dns,omitzero"`
+	Wildcard route.Host `json:"wildcard,omitempty"`
 }
 
 // SourceOf returns the source for one of the table's hosts.
@@ -60,7 +63,9 @@ func (t *Table) SourceOf(h Host) Source {
 	if h.Certificate.Name != "" {
 		return Source{Secret: h.Certificate}
 	}
-	return Source{Directory: t.ACME.Directory}
+	source := Source{Directory: t.ACME.Directory}
+	t.addDNS01(h, &source)
+	return source
 }
 
 // Step is what a proxy does for a host.
@@ -71,7 +76,17 @@ const (
 	StepSign  Step = "sign"  // make [SignCall]
 	StepOrder Step = "order" // order a certificate by ACME, under the host's lock
 	StepFetch Step = "fetch" // ask again
+	// StepOrderDNS is StepOrder by DNS-01. An older proxy leaves it to the others.
+	StepOrderDNS Step = "order-dns"
 )
+
+// Kind returns StepOrder for an order by any challenge, and any other step as it is.
+func (s Step) Kind() Step {
+	if s == StepOrderDNS {
+		return StepOrder
+	}
+	return s
+}
 
 // HostState is all that a proxy needs to know of a host's certificate.
 type HostState struct {
@@ -120,6 +135,8 @@ type Outcome struct {
 	Refused bool `json:"refused,omitempty"`
 	// NotBefore is the earliest time for the next attempt, if a rate limit was reached.
 	NotBefore time.Time `json:"notBefore,omitzero"`
+	// DNS is what an order by DNS-01 has used.
+	DNS DNSAccess `json:"dns,omitzero"`
 }
 
 // Window is when an ACME server wants a certificate renewed (RFC 9773).

@@ -27,6 +27,8 @@ type Settings struct {
 	Provider *floating.Provider `json:"provider,omitempty"`
 	// LocalPorts are the two ports of [registry.IngressPorts], or none. nil keeps the present ones, too.
 	LocalPorts []uint16 `json:"localPorts,omitzero"`
+	// DNS01 needs ACME. nil keeps the present settings, too.
+	DNS01 *DNS01 `json:"dns01,omitempty"`
 }
 
 // State is the answer of [ShowCall] and [EnableCall].

@@ -41,6 +41,9 @@ type Table struct {
 
 	// Machines are the addresses of all machines, for Route.NamedOnly. Only a strict cluster sends them.
 	Machines []netip.Addr `json:"machines,omitempty"`
+
+	DNS01         *DNS01 `json:"dns01,omitempty"`         // nil: that challenge is not used
+	DNS01Revision uint64 `json:"dns01Revision,omitempty"` // of its secret; zero: there is no such secret
 }
 
 // AllHosts yields the host names, and then the ports of TCP routes.

@@ -41,6 +41,9 @@ func IsReservedSecret(view registry.View, name string) bool {
 	if name == unit.BackupSecretDefault || strings.HasPrefix(name, registry.LoginSecretPrefix) {
 		return true
 	}
+	if registry.IsDNSSecret(view, name) {
+		return true
+	}
 	for set := range registry.Under[string](view, registry.GrantsPrefix) {
 		if slices.Contains(registry.GrantOf(view, set).GetBackupSecrets(), name) {
 			return true

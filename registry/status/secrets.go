@@ -66,6 +66,9 @@ func (p *Snapshot) MayNewlyUse(user unit.Name, set, secret string) bool {
 	if strings.HasPrefix(secret, registry.LoginSecretPrefix) { // it is for pulls, and only admins may know it
 		return false
 	}
+	if registry.IsDNSSecret(p.View, secret) {
+		return false
+	}
 	owner, template := p.Secret(secret).GetSet(), p.Template(user)
 	return owner == "" || owner == cmp.Or(set, template.GetSet()) ||
 		template.GetTarget() != registry.Target_GONE && template.GetSecrets()[secret] != 0 // its template had the secret before the set did

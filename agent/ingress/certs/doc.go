@@ -8,5 +8,6 @@
 // When an order is due, the machine that gets the host's lock has certmagic carry it out. certmagic
 // gets one attempt at one host each time. Its own cache, timers and retries are not used, because
 // they take a store that does not answer for an empty one, and each machine would back off alone.
+// The TXT records of DNS-01 are made by package agent/ingress/dns01.
 // When a step is due is decided by package registry/server/ingress/certificates.
 package certs

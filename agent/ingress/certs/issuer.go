@@ -21,12 +21,20 @@ import (
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 
+// The fixes for a challenge that has failed.
+const (
+	portsAdvice  = "all addresses of the name must lead to port 80 or 443 of an ingress machine, or to a CDN that is named with --trusted-proxy"
+	recordAdvice = "the name servers that it asks must have the records of the provider in --acme-dns"
+)
+
 // issuer is certmagic, set up for one ACME server. This file is the only one that configures it.
 // certmagic fills every empty setting with a default, and these name public authorities.
 type issuer struct {
 	settings   ingress.ACME
 	acme       *certmagic.ACMEIssuer
 	challenges *challengeLog
+	advice     string  // for a failed challenge
+	byDNS      *issuer // the same for DNS-01, which certmagic uses alone or not at all
 }
 
 // newIssuer returns nil if the settings name no server.
@@ -48,9 +56,15 @@ func newIssuer(m *Manager, settings ingress.ACME) *issuer {
 		template.TrustedRoots = x509.NewCertPool()
 		template.TrustedRoots.AppendCertsFromPEM([]byte(settings.Roots))
 	}
-	i := &issuer{settings: settings, challenges: challenges}
-	i.acme = certmagic.NewACMEIssuer(&certmagic.Config{Storage: &sharedStorage{m: m}, Logger: zap.NewNop()}, template)
-	i.acme.TestCA = ""
+	build := func(advice string) *issuer {
+		i := &issuer{settings: settings, challenges: challenges, advice: advice}
+		i.acme = certmagic.NewACMEIssuer(&certmagic.Config{Storage: &sharedStorage{m: m}, Logger: zap.NewNop()}, template)
+		i.acme.TestCA = ""
+		return i
+	}
+	i := build(portsAdvice)
+	template.DNS01Solver = orderSolver{}
+	i.byDNS = build(recordAdvice)
 	return i
 }
 
@@ -79,7 +93,7 @@ func (i *issuer) obtain(ctx context.Context, name route.Host, replaces *x509.Cer
 	}
 	challenges := i.challenges.remove(name)
 	if err != nil {
-		return failureOf(err, challenges, i.settings.Directory, time.Now())
+		return i.failureOf(err, challenges, time.Now())
 	}
 	return ingress.Outcome{Directory: i.settings.Directory, PEM: fmt.Sprintf("%s\n%s", files[keys.SiteCert(server, host)], files[keys.SitePrivateKey(server, host)])}
 }
@@ -94,8 +108,8 @@ func mayBeAboutReplacing(err error) bool {
 }
 
 // failureOf words an order's error for an operator. challenges has the errors of those that failed.
-func failureOf(err error, challenges, directory string, now time.Time) ingress.Outcome {
-	o := ingress.Outcome{Directory: directory}
+func (i *issuer) failureOf(err error, challenges string, now time.Time) ingress.Outcome {
+	o := ingress.Outcome{Directory: i.settings.Directory}
 	problem, answered := errors.AsType[acme.Problem](err)
 	if !answered {
 		cause := err
@@ -135,7 +149,7 @@ func failureOf(err error, challenges, directory string, now time.Time) ingress.O
 	case acme.ProblemTypeRejectedIdentifier:
 		o.Problem += "; for a private name, add certificate=cluster to its Route="
 	case acme.ProblemTypeConnection, acme.ProblemTypeDNS, acme.ProblemTypeUnauthorized, acme.ProblemTypeTLS, acme.ProblemTypeIncorrectResponse:
-		o.Problem += "; all addresses of the name must lead to port 80 or 443 of an ingress machine, or to a CDN that is named with --trusted-proxy"
+		o.Problem += "; " + i.advice
 	}
 	return o
 }

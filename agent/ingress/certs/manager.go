@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/clusterd/clusterd/agent/ingress/dns01"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/ingress"
@@ -24,6 +25,7 @@ type Config struct {
 	// The ports on which this process answers challenges; zero: those of the ingress.
 	HTTPPort, HTTPSPort int
 	recheck             time.Duration // zero: recheckTime
+	dns01               dns01.Config
 }
 
 // Manager has the certificates of a proxy. It is safe for concurrent use.
@@ -81,7 +83,7 @@ func (m *Manager) Update(t *ingress.Table) {
 	defer m.mu.Unlock()
 	news := m.acme != t.ACME
 	next := make(map[route.Host]*host, len(t.Hosts))
-	for _, routed := range t.Hosts {
+	for _, routed := range t.CertifiedHosts() {
 		h, known := m.hosts[routed.Name]
 		if !known {
 			h = &host{}
@@ -223,6 +225,8 @@ func (m *Manager) due(most int, at func(*host) (time.Time, bool)) (names []route
 // dueFor is due for a step. A state that is being fetched again decides nothing.
 func (m *Manager) dueFor(most int, step ingress.Step) ([]route.Host, time.Duration) {
 	return m.due(most, func(h *host) (time.Time, bool) {
-		return h.stepAt, h.state.Next == step && !h.stale && !h.fetching && !h.state.Locked && !h.ordering
+		isKnown := !h.stale && !h.fetching
+		isBusy := h.state.Locked || h.ordering
+		return h.stepAt, h.state.Next.Kind() == step && isKnown && !isBusy
 	})
 }

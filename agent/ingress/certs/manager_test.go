@@ -239,7 +239,7 @@ func TestFailureSaysHowLongToWait(t *testing.T) {
 		"true 0s":      acme.Problem{Type: acme.ProblemTypeDNS},
 		"false 0s":     errors.New("connection refused"),
 	} {
-		o := failureOf(fmt.Errorf("obtain: %w", err), "", "", now)
+		o := (&issuer{advice: portsAdvice}).failureOf(fmt.Errorf("obtain: %w", err), "", now)
 		if got := fmt.Sprint(o.Refused, max(0, o.NotBefore.Sub(now))); got != want {
 			t.Errorf("%v: got %s, want %s", err, got, want)
 		}

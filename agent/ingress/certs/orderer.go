@@ -32,6 +32,13 @@ type orderer struct {
 	issuer   *issuer // nil until it is needed
 }
 
+// attempt is one order for a host.
+type attempt struct {
+	host     route.Host
+	replaces *x509.Certificate // nil: the order names no certificate
+	access   ingress.DNSAccess // zero: the challenge comes to the ports
+}
+
 // current returns the issuer of the table's ACME server; nil if the table names none.
 func (o *orderer) current() *issuer {
 	o.issuerMu.Lock()
@@ -63,16 +70,17 @@ func (o *orderer) startOrder(ctx context.Context) (time.Duration, error) {
 		o.markStale(name)
 		return 0, errLater{}
 	}
-	var replaces *x509.Certificate
+	a := attempt{host: name}
 	o.edit(name, func(h *host) {
+		a.access = h.state.Source.DNS
 		// A failed order may count as the replacement, so the next one does not name the certificate.
 		if h.ordering = true; h.state.Current && h.state.Failures%2 == 0 && time.Now().Before(h.expires) {
-			replaces = h.leaf()
+			a.replaces = h.leaf()
 		}
 	})
 	o.orders.Add(1)
 	o.running.Go(func() {
-		o.order(ctx, issuer, name, replaces, lock)
+		o.order(ctx, issuer, a, lock)
 		lock.release(ctx)
 		o.orders.Add(-1)
 		o.edit(name, func(h *host) { h.ordering, h.stale = false, true })
@@ -87,11 +95,10 @@ func (h *host) leaf() *x509.Certificate {
 
 // order makes one attempt, and stores its outcome. An order goes on when its lock is lost: the
 // server may have counted the certificate already.
-func (o *orderer) order(ctx context.Context, issuer *issuer, name route.Host, replaces *x509.Certificate, lock *lock) {
+func (o *orderer) order(ctx context.Context, issuer *issuer, a attempt, lock *lock) {
+	name := a.host
 	o.config.Log.Info("certificate ordered", "host", name, "directory", issuer.settings.Directory)
-	limited, cancel := context.WithTimeout(ctx, orderWait)
-	defer cancel()
-	outcome := issuer.obtain(limited, name, replaces)
+	outcome := o.obtain(ctx, issuer, a)
 	if outcome.PEM == "" && (ctx.Err() != nil || lock.lost.Load()) {
 		return // that is no fault of the host's
 	}
@@ -111,10 +118,19 @@ func (o *orderer) order(ctx context.Context, issuer *issuer, name route.Host, re
 	}
 }
 
+func (o *orderer) obtain(ctx context.Context, issuer *issuer, a attempt) ingress.Outcome {
+	if a.access.Provider != "" {
+		return o.obtainByDNS(ctx, issuer, a)
+	}
+	ctx, cancel := context.WithTimeout(ctx, orderWait)
+	defer cancel()
+	return issuer.obtain(ctx, a.host, a.replaces)
+}
+
 // askWindows asks the ACME server when to renew some certificates, if this is the machine that does so.
 func (o *orderer) askWindows(ctx context.Context) (time.Duration, error) {
 	names, wait := o.due(ingress.BatchMax, func(h *host) (time.Time, bool) {
-		return h.windowAt, h.state.Next == ingress.StepOrder && h.state.Current && h.certificate != nil
+		return h.windowAt, h.state.Next.Kind() == ingress.StepOrder && h.state.Current && h.certificate != nil
 	})
 	if len(names) == 0 {
 		return wait, nil

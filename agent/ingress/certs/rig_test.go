@@ -181,10 +181,16 @@ func (r *rig) pebble(lifetime time.Duration) (*pebble.Server, ingress.ACME) {
 
 // pebbleFor starts one whose names lead to the same ports of an address.
 func (r *rig) pebbleFor(target string, lifetime time.Duration) (*pebble.Server, ingress.ACME) {
+	return r.pebbleWith(pebble.Options{Target: target, Lifetime: lifetime})
+}
+
+func (r *rig) pebbleWith(o pebble.Options) (*pebble.Server, ingress.ACME) {
+	o.Bin = "../../../bin"
+	o.HTTPPort = portOf(r.plain.Listener)
+	o.TLSPort = portOf(r.safe.Listener)
 	// An address of its own, since another test may take a port that was free a moment ago.
-	port := portOf(r.plain.Listener)
-	o := pebble.Options{Bin: "../../../bin", Address: fmt.Sprintf("127.%d.%d.1", port>>8, port&0xff), Ports: [3]int{14000, 8053, 8055},
-		Target: target, HTTPPort: port, TLSPort: portOf(r.safe.Listener), Lifetime: lifetime}
+	o.Address = fmt.Sprintf("127.%d.%d.1", o.HTTPPort>>8, o.HTTPPort&0xff)
+	o.Ports = [3]int{14000, 8053, 8055}
 	server := pebble.Start(r, o)
 	root, err := os.ReadFile(server.RootFile)
 	r.must(err)

@@ -11,6 +11,7 @@ import (
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/network/reach"
 	"github.com/clusterd/clusterd/registry/status/phrase"
+	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 
 // AnyHost stands for the host names of routes while there are none.
@@ -99,9 +100,12 @@ func For(state ingress.State, hosts []string) List {
 			private = append(private, r.Address.String())
 		}
 	}
+	dns01 := state.Settings.DNS01
+	needsPorts := func(host string) bool { return host != AnyHost && !dns01.Includes(route.Host(host)) }
+	isCalled := dns01 == nil || slices.ContainsFunc(hosts, needsPorts)
 	if len(state.Settings.TrustedProxies) > 0 && len(state.Settings.LocalPorts) == 0 {
 		list.Warnings = append(list.Warnings, "if visitors come through the trusted proxy, point the records at it, and give it these addresses")
-	} else if len(private) > 0 && IsPublicAuthority(state.Settings.ACME.Directory) {
+	} else if len(private) > 0 && isCalled && IsPublicAuthority(state.Settings.ACME.Directory) {
 		list.Warnings = append(list.Warnings, "a public ACME server can't reach the private address "+phrase.SomeOf(private)+
 			"; put a public address that forwards ports 80 and 443 there into the records instead")
 	}

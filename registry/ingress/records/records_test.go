@@ -8,6 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/ingress"
+	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 
 func prefixes(text string) (all []netip.Prefix) {
@@ -93,6 +94,17 @@ func TestFor(t *testing.T) {
 		}
 		if got := strings.Join(list.Warnings, "\n"); !strings.Contains(got, tt.warning) || (got == "") != (tt.warning == "") {
 			t.Errorf("%s: got the warnings %q, want %q", tt.name, got, tt.warning)
+		}
+	}
+}
+
+func TestNamesProvedByDNSMayHavePrivateAddresses(t *testing.T) {
+	settings := ingress.Settings{ACME: ingress.ACME{Directory: "https://acme-v02.api.letsencrypt.org/directory"},
+		DNS01: &ingress.DNS01{Provider: ingress.Cloudflare, Domains: []route.Host{"a.org"}}}
+	for hosts, warnings := range map[string]int{"": 0, "a.org *.a.org x.y.a.org": 0, "a.org ba.org": 1} {
+		list := For(ingress.State{Settings: settings, Machines: machinesIn("10.0.0.1")}, strings.Fields(hosts))
+		if len(list.Warnings) != warnings {
+			t.Errorf("%q: got the warnings %q, want %d", hosts, list.Warnings, warnings)
 		}
 	}
 }

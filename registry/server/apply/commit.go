@@ -239,6 +239,7 @@ func (h Applier) prepare(ctx context.Context, want *changeSet, p *status.Snapsho
 		want.noteIngress(p.View, steps)
 		want.noteGuardGaps(p, steps)
 		want.noteAuthorityLimit(p.View, steps)
+		want.noteWildcards(p.View, steps)
 		want.noteData(ctx, p, steps, caller, h)
 		err = want.checkConfirm(p, steps, caller)
 	}

@@ -39,6 +39,9 @@ func (c *changeSet) resolveSecrets(p *status.Snapshot, change api.Change, old, n
 	if !newText && !change.NewSecrets {
 		return nil
 	}
+	if err := c.checkDNSSecret(p.View, change.Name, unit.Hash(next.File)); newText && err != nil {
+		return err
+	}
 	var inherited map[string]uint64
 	if template := p.Template(change.Name); change.File == "" && !change.NewSecrets && template.GetFile() == next.File {
 		inherited = template.GetSecrets()

@@ -141,6 +141,9 @@ func (pl *plan) addSecret(name string) error {
 	if schedule.GetSecret() == name {
 		return api.Refused("the secret %s says where the backups of the cluster go, so no deployer may have it; give the set another secret", name)
 	}
+	if registry.IsDNSSecret(pl.View, name) {
+		return api.Refused("the secret %s has the credentials of the ingress's DNS provider, so no deployer may have it; give the set another secret", name)
+	}
 	if ownership.IsReservedSecret(pl.View, name) {
 		return api.Refused("backups, logins or guards rely on the secret %s, so no deployer may have it; to let the set use it unread, give --backup %[1]s or --route-option password=%[1]s", name)
 	}

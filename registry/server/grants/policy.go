@@ -206,6 +206,9 @@ func (pl *plan) checkAdminsSecret(name string) error {
 	if name == "" {
 		return nil
 	}
+	if registry.IsDNSSecret(pl.View, name) {
+		return api.Refused("the secret %s has the credentials of the ingress's DNS provider, so no set may use it; name another", name)
+	}
 	secret := registry.Lookup[registry.Secret](pl.View, registry.SecretKey(name))
 	if secret.GetSet() != "" || secret.GetClaimed() || slices.Contains(pl.secrets, name) {
 		return api.Refused("deployers control the secret %s; name one that an admin has set without --set", name)

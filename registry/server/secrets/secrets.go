@@ -131,6 +131,9 @@ func (h handlers) removeSecret(r *handler.Request, _ api.None) error {
 		if IsForClusterBackup(p.View, name) {
 			return nil, nil, api.Refused("secret %s: the backups of the cluster use it; end them first: clusterctl backup --schedule off", name)
 		}
+		if registry.IsDNSSecret(p.View, name) {
+			return nil, nil, api.Refused("secret %s: the ingress gets certificates with it; end that first: clusterctl ingress enable --acme-dns=", name)
+		}
 		if len(users) > 0 {
 			return nil, nil, &api.Problem{Status: http.StatusConflict, Exit: api.ExitRefused,
 				Message: fmt.Sprintf("secret %s: %s; change or destroy those units first", name, namedBy(users))}

@@ -109,6 +109,6 @@ func PortKey() option.Key[uint16] {
 // CertificateKey declares RouteCertificate=.
 func CertificateKey() option.Key[string] {
 	return option.New("RouteCertificate", option.OneWord, option.NoRestart, "shop-tls",
-		"The secret that has the certificate chain and the key for the unit's routes, in PEM. A wildcard needs it.",
+		"The secret that has the certificate chain and the key for the unit's routes, in PEM. With ACME, a wildcard needs it or [DNS-01](https.md#wildcards-and-private-servers).",
 		func(_ string, w option.Word) (string, error) { return w.Text, nil })
 }

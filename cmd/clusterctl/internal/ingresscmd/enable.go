@@ -36,6 +36,7 @@ type enableFlags struct {
 	machines, acme, email, acmeRoot string
 	addresses, trustedProxies       []string
 	provider                        floating.Provider
+	dns01                           dns01Flags
 }
 
 func newEnable(p *cli.Program) *cobra.Command {
@@ -52,7 +53,8 @@ Run the command again to change a setting. A flag that you leave out keeps its v
 one, such as --address=, clears it.`,
 		Example: `  clusterctl ingress enable
   clusterctl ingress enable --machines m1,m2 --address 192.0.2.10/24
-  clusterctl ingress enable --acme letsencrypt --email ops@example.org`,
+  clusterctl ingress enable --acme letsencrypt --email ops@example.org
+  clusterctl ingress enable --acme-dns cloudflare --acme-dns-secret dns --acme-dns-domains '*.preview.example.org'`,
 		Args: cli.CheckArgs(cobra.NoArgs),
 	}
 	var typed enableFlags
@@ -61,6 +63,7 @@ one, such as --address=, clears it.`,
 	flags.StringVar(&typed.acme, "acme", "", "where certificates come from: letsencrypt, letsencrypt-staging, or the URL of an ACME directory")
 	flags.StringVar(&typed.email, "email", "", "contact address of the ACME account")
 	flags.StringVar(&typed.acmeRoot, "acme-root", "", "PEM file with the root of a private ACME server's own certificate")
+	typed.dns01.addTo(flags)
 	flags.StringSliceVar(&typed.resolveInside, "resolve-inside", nil, "routed name that leads containers to the ingress even if outside DNS has it; also *.example.org or *; may be repeated")
 	flags.StringSliceVar(&typed.addresses, "address", nil, "floating address with its prefix length, such as 192.0.2.10/24; may be repeated")
 	flags.StringVar(&typed.provider.Link, "address-link", "", "link for the floating addresses, such as eth0; they may then lie outside the machines' networks")
@@ -93,6 +96,9 @@ one, such as --address=, clears it.`,
 		}
 		if len(typed.localPorts) > 0 && len(state.Settings.LocalPorts) == 0 {
 			return api.OlderClusterd.Errorf("ingress enable: the control machine has an older clusterd, which ignored --local-ports; upgrade it")
+		}
+		if typed.dns01.provider != "" && state.Settings.DNS01 == nil {
+			return api.OlderClusterd.Errorf("ingress enable: the control machine has an older clusterd, which ignored --acme-dns; upgrade it")
 		}
 		adviseRecords(cmd.Context(), p, client, state)
 		if warnings, started := awaitStart(cmd.Context(), client); !started {
@@ -171,6 +177,7 @@ func (f enableFlags) applyTo(s *ingress.Settings, given *pflag.FlagSet) (err err
 			return err
 		}
 	}
+	s.DNS01 = f.dns01.changed(s.DNS01, given)
 	s.Provider = f.changedProvider(s.Provider, given)
 	if given.Changed("trusted-proxy") {
 		s.TrustedProxies, err = parseAll("trusted-proxy", f.trustedProxies, parseNetwork)

@@ -14,6 +14,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/status/phrase"
+	"github.com/clusterd/clusterd/unit/ingress/route"
 	"github.com/clusterd/clusterd/unit/network/floating"
 )
 
@@ -99,9 +100,14 @@ func printSettings(w io.Writer, s ingress.Settings) {
 	list := func(all []netip.Prefix) string { return strings.Join(output.Map(all, netip.Prefix.String), ", ") }
 	local := func(port uint16) string { return fmt.Sprint("127.0.0.1:", port) }
 	provider := cmp.Or(s.Provider, &floating.Provider{})
+	dns01 := cmp.Or(s.DNS01, &ingress.DNS01{})
+	domains := output.Map(dns01.Domains, func(domain route.Host) string { return string(domain) })
 	for _, line := range [][2]string{
 		{"Certificates", cmp.Or(s.ACME.Directory, "the cluster's own authority; clusterctl ingress ca prints its root")},
 		{"Contact", s.ACME.Email},
+		{"DNS provider", string(dns01.Provider)},
+		{"DNS secret", dns01.Secret},
+		{"DNS domains", strings.Join(domains, ", ")},
 		{"Selected by", s.Metadata},
 		{"Resolved inside", strings.Join(s.ResolveInside, ", ")},
 		{"Addresses", list(s.Addresses)},

@@ -222,6 +222,9 @@ func asDrill(saved backup.Cluster) backup.Cluster {
 	edit(saved, registry.IngressKey, func(_ string, i *registry.Ingress) {
 		i.Addresses, i.AcmeDirectory, i.AcmeEmail, i.AcmeRoots = nil, "", "", ""
 		i.AddressLink, i.AddressCommand, i.AddressSecret = "", "", ""
+		i.DnsProvider = ""
+		i.DnsSecret = ""
+		i.DnsDomains = nil
 	})
 	edit(saved, registry.UnitsPrefix, func(name string, u *registry.Unit) {
 		if isToStart(u) && hasFloatingAddress(fileOf(saved, name, u)) {

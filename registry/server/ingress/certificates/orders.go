@@ -34,7 +34,7 @@ func (h Handlers) change(ctx context.Context, host unitroute.Host, edit func(r *
 // outcome may be repeated: it writes nothing the second time.
 func (h Handlers) outcome(r *handler.Request, o ingress.Outcome) error {
 	host := unitroute.Host(r.PathValue("host"))
-	if o.Refused {
+	if o.Refused && o.DNS.Provider == "" {
 		p, err := h.Fresh(r.Context())
 		if err != nil {
 			return err
@@ -45,6 +45,7 @@ func (h Handlers) outcome(r *handler.Request, o ingress.Outcome) error {
 		if o.Directory != reader.table.ACME.Directory {
 			return false, api.BadRequest("certificate for %s: the ingress has another ACME server now", host)
 		}
+		forgetOtherFailure(c, o.DNS)
 		if o.PEM == "" {
 			due := reader.due(host, ingress.StepOrder)
 			noteFailure(c, o, reader.now)
@@ -82,13 +83,17 @@ func (h Handlers) retry(r *handler.Request, names ingress.HostNames) (*ingress.H
 		return nil, err
 	}
 	for _, name := range names.Hosts {
-		if _, ok := reader.find(name); !ok {
+		host, ok := reader.find(name)
+		if !ok {
 			return nil, api.NotFound("host %s: it has no route; see clusterctl routes", name)
+		}
+		if wildcard, isShared := reader.sharedWildcard(host); isShared {
+			names.Hosts = append(names.Hosts, wildcard.Name)
 		}
 	}
 	retried := &ingress.HostNames{Hosts: []unitroute.Host{}}
 	r.Audit.Skip = true
-	for _, host := range reader.table.Hosts {
+	for _, host := range reader.table.CertifiedHosts() {
 		if len(names.Hosts) > 0 && !slices.Contains(names.Hosts, host.Name) || reader.state(host).Failures == 0 {
 			continue
 		}

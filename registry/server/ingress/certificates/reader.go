@@ -43,14 +43,8 @@ func NewReader(view registry.View, cluster *pki.Authority, table *ingress.Table,
 // the reason why there is none, or why it is not renewed.
 func (r *Reader) Describe(host ingress.Host) ingress.Certificate { return r.state(host).Certificate }
 
-// find returns a host of the table.
-func (r *Reader) find(name route.Host) (ingress.Host, bool) {
-	i, ok := slices.BinarySearchFunc(r.table.Hosts, name, func(h ingress.Host, name route.Host) int { return cmp.Compare(h.Name, name) })
-	if !ok {
-		return ingress.Host{}, false
-	}
-	return r.table.Hosts[i], true
-}
+// find returns a host that needs a certificate.
+func (r *Reader) find(name route.Host) (ingress.Host, bool) { return r.table.CertifiedHost(name) }
 
 // due reports whether a host is routed, and a step is due for it.
 func (r *Reader) due(name route.Host, step ingress.Step) bool {
@@ -59,12 +53,13 @@ func (r *Reader) due(name route.Host, step ingress.Step) bool {
 		return false
 	}
 	s := r.state(host)
-	return s.Next == step && s.In <= 0
+	return s.Next.Kind() == step && s.In <= 0
 }
 
 func (r *Reader) state(host ingress.Host) ingress.HostState {
 	s := ingress.HostState{Host: host.Name, Source: r.table.SourceOf(host), ClusterCertificate: host.ClusterCertificate}
 	directory := directoryFor(host, s.Source.Directory)
+	wildcard, isShared := r.sharedWildcard(host)
 	switch {
 	case r.boxErr != nil:
 		s.Problem = r.boxErr.Error()
@@ -73,8 +68,12 @@ func (r *Reader) state(host ingress.Host) ingress.HostState {
 		r.fromSecret(&s)
 	case directory == "" && !LimitOf(r.view).permits(host.Name):
 		s.Problem = outsideLimit()
+	case isShared:
+		r.fromWildcard(&s, wildcard)
+	case directory != "" && s.Source.DNS.Provider != "":
+		r.byDNS01(&s, directory)
 	case directory != "" && host.Name.IsWildcard():
-		s.Problem = "ACME gives no wildcard certificate without access to DNS; bring one with RouteCertificate="
+		s.Problem = needsDNS01(r.table.DNS01)
 	default:
 		r.fromAuthority(&s, directory)
 	}
@@ -95,6 +94,7 @@ func (r *Reader) fromAuthority(s *ingress.HostState, directory string) {
 		s.Problem, s.Next, s.In = err.Error(), ingress.StepFetch, recheckTime
 		return
 	}
+	forgetOtherFailure(c, s.Source.DNS)
 	s.Next, s.Failures = ingress.StepOrder, int(c.Failures)
 	if directory == "" {
 		s.Next = ingress.StepSign

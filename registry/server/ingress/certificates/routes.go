@@ -49,6 +49,8 @@ func (h Handlers) ProxyRoutes() []handler.Route {
 		handler.JSON(ingress.LockCall, h.lock),
 		handler.Action(ingress.UnlockCall, h.unlock),
 		handler.Action(ingress.ChallengeCall, h.challenge),
+		handler.JSON(ingress.DNSOrderCall, h.dnsOrder),
+		handler.Action(ingress.TXTRecordsCall, h.storeTXTRecords),
 		handler.Action(ingress.OutcomeCall, h.outcome),
 		handler.Action(ingress.WindowCall, h.window),
 		handler.JSON(ingress.LoadAccountCall, h.loadAccount),
@@ -167,7 +169,8 @@ func (h Handlers) streamChanges(ctx context.Context, p *status.Snapshot, out io.
 					names.Hosts = append(names.Hosts, host)
 				}
 			}
-			if err = news.Err; len(names.Hosts) > 0 {
+			names.Hosts, err = h.withSharers(ctx, names.Hosts)
+			if err = cmp.Or(news.Err, err); len(names.Hosts) > 0 {
 				err = cmp.Or(err, lines.Encode(names))
 			}
 			if slices.ContainsFunc(news.Events, func(e registry.Event) bool { return e.Key == limitKey }) {

@@ -24,7 +24,10 @@ func planSweep(r *Reader) (guards []registry.Guard, ops []registry.Op, _ error) 
 	var unused []record
 	for rec := range r.view.Range(registry.Prefix(hostsPrefix)) {
 		name, _ := hostOf(rec.Key)
-		if host, ok := r.find(name); ok && host.Certificate.Name == "" && rec.Key == hostKey(name, directoryFor(host, r.table.ACME.Directory)) {
+		host, ok := r.find(name)
+		_, isShared := r.sharedWildcard(host)
+		hasOwn := ok && host.Certificate.Name == "" && !isShared
+		if hasOwn && rec.Key == hostKey(name, directoryFor(host, r.table.ACME.Directory)) {
 			continue
 		}
 		if c, err := registry.Decode[registry.HostCertificate](rec); err == nil {

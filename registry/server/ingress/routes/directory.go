@@ -140,7 +140,7 @@ func (d *Directory) catchUp(confirmed bool) *status.Snapshot {
 	}
 	isSwitched := slices.Contains(keys, registry.StrictKey)
 	newMachines := isSwitched || d.index.naming.IsStrict && slices.ContainsFunc(keys, isMachineKey)
-	newSettings := settings || newMachines
+	newSettings := settings || newMachines || d.edition.hasCredentialsIn(keys)
 	if changed := d.index.update(p); newSettings || len(changed) > 0 || d.edition == nil {
 		d.publish(d.edition.next(view, changed, newMachines))
 	}

@@ -30,6 +30,10 @@ func settingsIn(view registry.View) ingress.Table {
 	if r.GetAcmeDirectory() != "" {
 		t.ACME = ingress.ACME{Directory: r.GetAcmeDirectory(), Email: r.GetAcmeEmail(), Roots: r.GetAcmeRoots()}
 	}
+	t.DNS01 = ingress.DNS01Of(r)
+	if name := r.GetDnsSecret(); name != "" {
+		t.DNS01Revision = registry.CurrentRevision(registry.Lookup[registry.Secret](view, registry.SecretKey(name)))
+	}
 	for _, text := range r.GetTrustedProxies() {
 		if prefix, err := netip.ParsePrefix(text); err == nil {
 			t.TrustedProxies = append(t.TrustedProxies, prefix)
@@ -55,7 +59,8 @@ func (e *edition) next(view registry.View, changed []*host, newMachines bool) *e
 		sameProxies := slices.Equal(e.table.TrustedProxies, n.table.TrustedProxies)
 		sameCallers := sameProxies && slices.Equal(e.table.Machines, n.table.Machines)
 		sameSettings := e.table.Epoch == n.table.Epoch && e.table.ACME == n.table.ACME && sameCallers
-		if len(changed) == 0 && sameSettings {
+		sameDNS01 := e.table.DNS01.Equal(n.table.DNS01) && e.table.DNS01Revision == n.table.DNS01Revision
+		if len(changed) == 0 && sameSettings && sameDNS01 {
 			return e
 		}
 		n.table.Hosts, n.encoded = slices.Clone(e.table.Hosts), slices.Clone(e.encoded)

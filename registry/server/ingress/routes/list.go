@@ -48,6 +48,9 @@ func (h handlers) describe(r *serverroute.Request, evenDisabled bool) (*ingress.
 		addCertificates(list.Routes, table, h.certificates(known, table))
 		list.Warnings = append(h.machineWarnings(r, known, list.Routes), confirmWarnings(known, list.Routes)...)
 		list.Warnings = append(list.Warnings, unencrypted...)
+		if !r.Caller.IsDeployer() {
+			list.Warnings = append(list.Warnings, wildcardWarnings(table, h.certificates(known, table))...)
+		}
 	case evenDisabled:
 		list.Routes = describeDisabled(known, h.directory.open, r.Caller.Sees)
 	}

@@ -58,7 +58,12 @@ func (h handlers) enable(r *handler.Request, s ingress.Settings) (*ingress.State
 	if err := cmp.Or(feature.Require(p.View, feature.Routes), setRecord(next, p, s)); err != nil {
 		return nil, err
 	}
+	rise, err := admitDNS01(p, next) // before anything changes, and again in the transaction
+	if err != nil {
+		return nil, err
+	}
 	state := describe(p, next)
+	state.Warnings = append(state.Warnings, rise.Notes...)
 	if len(state.Machines) == 0 {
 		return nil, api.BadRequest("no machine is selected that has a clusterd with the ingress; see clusterctl list-machines")
 	}

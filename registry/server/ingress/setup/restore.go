@@ -26,7 +26,9 @@ func (h handlers) write(r *handler.Request, settings *registry.Ingress) error {
 			op = registry.Op{Key: registry.IngressKey, Value: registry.Encode(settings)}
 			change.Sealed = box.Seal(change.SealName(h.Cluster), uint64(change.Revision), op.Value)
 		}
-		return []registry.Guard{p.View.Unchanged(registry.IngressChangeKey)}, []registry.Op{op, {Key: registry.IngressChangeKey, Value: registry.Encode(change)}}, nil
+		rise, err := admitDNS01(p, settings)
+		ops := append(rise.Ops, op, registry.Op{Key: registry.IngressChangeKey, Value: registry.Encode(change)})
+		return append(rise.Guards, p.View.Unchanged(registry.IngressChangeKey)), ops, err
 	})
 	return err
 }
@@ -45,10 +47,15 @@ func (h handlers) restore(r *handler.Request, saved ingress.SavedChange) error {
 	if err := cmp.Or(tooOld, checkUnitsKnown(p, registry.MachineID(r.Caller.ID.Name))); err != nil {
 		return err
 	}
+	rise, err := raiseForDNS01(p, settings) // the backup may lack the secret, which routes then says
+	if err != nil {
+		return err
+	}
 	if err := h.setAddressUnit(r, p, settings); err != nil {
 		return err
 	}
-	_, err = h.writer.Commit(r.Context(), []registry.Guard{p.View.Unchanged(registry.IngressKey), p.View.Unchanged(registry.IngressChangeKey)},
+	guards := []registry.Guard{p.View.Unchanged(registry.IngressKey), p.View.Unchanged(registry.IngressChangeKey)}
+	_, err = rise.Commit(r.Context(), h.writer.Commit, guards,
 		[]registry.Op{{Key: registry.IngressKey, Value: registry.Encode(settings)}, {Key: registry.IngressChangeKey, Value: registry.Encode(change)}})
 	if err == nil {
 		h.Log.Info("settings of the ingress restored from an ingress machine", "machine", r.Caller.ID.Name)

@@ -33,6 +33,9 @@ func setRecord(r *registry.Ingress, p *status.Snapshot, s ingress.Settings) erro
 	}
 	r.Version, r.Metadata = registry.RecordVersion, s.Metadata
 	r.AcmeDirectory, r.AcmeEmail, r.AcmeRoots = s.ACME.Directory, s.ACME.Email, s.ACME.Roots
+	if err := setDNS01(r, s.DNS01); err != nil {
+		return err
+	}
 	before := r.MachineIds
 	r.MachineIds, r.TrustedProxies, r.Addresses = nil, nil, nil
 	for _, name := range s.Machines {
@@ -116,7 +119,7 @@ func settingsOf(r *registry.Ingress) ingress.Settings {
 		Machines: r.GetMachineIds(), Metadata: r.GetMetadata(), ResolveInside: r.GetResolveInside(),
 		ACME:           ingress.ACME{Directory: r.GetAcmeDirectory(), Email: r.GetAcmeEmail(), Roots: r.GetAcmeRoots()},
 		TrustedProxies: prefixes(r.GetTrustedProxies()), Addresses: prefixes(r.GetAddresses()), Provider: providerOf(r),
-		LocalPorts: localPortsOf(r),
+		LocalPorts: localPortsOf(r), DNS01: ingress.DNS01Of(r),
 	}
 }
 

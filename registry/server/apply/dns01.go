@@ -1,0 +1,48 @@
+package apply
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/ownership"
+	"github.com/clusterd/clusterd/registry/server/ingress/certificates"
+	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// noteWildcards warns of wildcard routes that the ACME server will not sign.
+func (c *changeSet) noteWildcards(view registry.View, steps []step) {
+	settings := registry.Lookup[registry.Ingress](view, registry.IngressKey)
+	if settings.GetAcmeDirectory() == "" {
+		return
+	}
+	reader := ownership.NewFrontendReader(func(h unit.Hash) []byte { return c.text(view, h) })
+	for _, s := range steps {
+		front, has := reader.Of(s.name, s.file)
+		if !has || front.Certificate.Value != "" || !s.bringsNew(view) {
+			continue
+		}
+		for _, rule := range front.Rules {
+			if problem := certificates.WildcardProblem(settings, rule.Value); problem != "" {
+				c.noteOnce(fmt.Sprintf("%s gets no certificate: %s", rule.Value.Host, problem))
+			}
+		}
+	}
+}
+
+// checkDNSSecret refuses a unit that names the DNS provider's credentials, whoever applies it:
+// an operator's unit may be in a set whose deployers can enter it.
+func (c *changeSet) checkDNSSecret(view registry.View, name unit.Name, file unit.Hash) error {
+	secret := registry.Lookup[registry.Ingress](view, registry.IngressKey).GetDnsSecret()
+	if secret == "" {
+		return nil
+	}
+	front, _ := ownership.NewFrontendReader(func(h unit.Hash) []byte { return c.text(view, h) }).Of(name, file)
+	isOfRoute := slices.ContainsFunc(front.Secrets(), func(s unit.AtLine[string]) bool { return s.Value == secret })
+	if isOfRoute || slices.Contains(status.SecretsIn(name, c.text(view, file)), secret) {
+		return api.Refused("%s: the secret %s has the credentials of the ingress's DNS provider, which no unit may have; use another secret", name, secret)
+	}
+	return nil
+}
