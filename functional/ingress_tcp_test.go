@@ -176,6 +176,9 @@ func TestTCPRouteAtTheLoginPort(t *testing.T) {
 	holder := c.withAddress(tcpFloating, "m1", "m2")
 	c.must(holder, "nft", "delete", "table", "inet", "clusterd-ingress-divert")
 	serves()
+	c.noticesAMissingRule(holder)
+	serves()
+	c.callsThePortFromAContainer()
 	other := slices.DeleteFunc(c.running(), func(m string) bool { return m == holder })[0]
 	c.ctl("move", "ingress-address", other)
 	serves()
@@ -186,6 +189,28 @@ func TestTCPRouteAtTheLoginPort(t *testing.T) {
 		tables := c.must(other, "nft", "list", "tables")
 		state, _ := c.on(other, "systemctl", "is-active", "clusterd-ingress-divert")
 		return tables + state, !strings.Contains(tables, "divert") && state == "inactive"
+	})
+}
+
+func (c *cluster) noticesAMissingRule(holder string) {
+	c.Helper()
+	const broken = "/run/systemd/system/clusterd-ingress-divert.service.d"
+	c.must(holder, "sh", "-ec", `mkdir $1; printf '[Service]\nCapabilityBoundingSet=\n' >$1/broken.conf
+		systemctl daemon-reload; systemctl stop clusterd-ingress-divert.path clusterd-ingress-divert.service
+		nft delete table inet clusterd-ingress-divert`, "sh", broken)
+	c.awaitStatus("callers reach the sshd of "+holder, true)
+	c.must(holder, "sh", "-ec", "rm -r $1; systemctl daemon-reload", "sh", broken)
+	c.awaitStatus("callers reach the sshd", false)
+}
+
+// The cluster's name server usually leads a site's name to the machine's own address, which has its sshd.
+func (c *cluster) callsThePortFromAContainer() {
+	c.Helper()
+	c.ctl("ingress", "enable", "--resolve-inside", "*")
+	c.ctl(c.tcpSite("runner", "MachineID=m1\nRoute=git.example.org port=8080")...)
+	c.eventually("a container reaches the route", soon, func() (string, bool) {
+		answer, _ := c.on("m1", inContainer("runner", "wget", "-T3", "-qO-", "http://git.example.org:22/")...)
+		return answer, strings.HasPrefix(answer, "git")
 	})
 }
 

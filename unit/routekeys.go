@@ -53,8 +53,12 @@ func (r *optionReader) route(words []string, a assignment) {
 		case i < 0:
 			all.routes, all.rules, all.lines = append(all.routes, rule.Route), append(all.rules, rule), append(all.lines, a.Line)
 		case all.rules[i].String() != rule.String():
-			r.fail(a.Line, fmt.Sprintf("Route=%s has other options in line %d", excerpt(rule.Route.String()), all.lines[i]),
-				"give all its options in one line; in a drop-in, write an empty Route= first, and then all routes")
+			what := fmt.Sprintf("Route=%s has other options in line %d", excerpt(rule.Route.String()), all.lines[i])
+			fix := "give all its options in one line; in a drop-in, write an empty Route= first, and then all routes"
+			if r.file.composeValue("Service") != "" {
+				fix = "give all its options in one item; in an override file, write Route: !override, and then all routes"
+			}
+			r.fail(a.Line, what, fix)
 		}
 		if n > 0 && route.IsOptionName(rule.Host) {
 			r.warn(a.Line, fmt.Sprintf("Route= takes %s for a host name", rule.Host), fmt.Sprintf("for the option, write %s=VALUE without blanks", rule.Host))

@@ -91,7 +91,8 @@ func serve(ctx context.Context, relay string, successor bool, stdout, stderr io.
 	accepting.Go(func() { failed <- p.proxy.Serve(p.http, nil) })
 	accepting.Go(func() { failed <- p.proxy.Serve(p.https, tlsConfig(certificates, p.proxy.IsTrustedHandshake)) })
 	accepting.Go(func() { failed <- control.Serve(p.control) })
-	closePorts := background(p.proxy.ServeTCP)
+	servingTCP, closePorts := context.WithCancel(context.Background())
+	accepting.Go(func() { p.proxy.ServeTCP(servingTCP) })
 	err = p.await(ctx, failed)
 	p.handingOver.Lock() // for good
 	closePorts()

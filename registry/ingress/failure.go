@@ -31,6 +31,7 @@ const (
 	CauseConfirm     Cause = "confirm"     // writes are not confirmed; reads may work
 	CausePortTaken   Cause = "port-taken"  // the proxy can't listen on the port of a TCP route
 	CauseLoginPort   Cause = "login-port"  // it leaves that port to sshd, and has no floating address for it
+	CauseNotDiverted Cause = "no-rule"     // the rule is missing that leads that port to the proxy
 )
 
 // Failure is how the requests of a route fail at one proxy. Zero: they don't.

@@ -150,7 +150,7 @@ func (c *Claims) Add(h Holder, mayShadow func(route.Host) bool) {
 	}
 	alike := func(has claim) bool { return has.Set == h.Set && has.Certificate.Value == h.Certificate.Value }
 	for _, host := range h.Hosts {
-		isInstance := func(has claim) bool { return alike(has) && has.Name.Prefix() == h.Name.Prefix() }
+		isInstance := func(has claim) bool { return alike(has) && programOf(has.Name) == programOf(h.Name) }
 		isKnown := slices.ContainsFunc(c.hosts[host.Value], isInstance)
 		if isKnown || !host.Value.IsTCP() && slices.ContainsFunc(c.hosts[host.Value], alike) {
 			continue // such as another instance
@@ -203,7 +203,15 @@ func (c *Claims) Against(other Holder) (Clash, bool) {
 // sharesPortWith reports whether two units may have the same TCP route. Nothing in a connection chooses
 // between two programs, so only the instances of a template may, and a unit that the other one replaces.
 func (h Holder) sharesPortWith(other Holder) bool {
-	return h.Set == other.Set && (h.Name.Prefix() == other.Name.Prefix() || other.Passing)
+	return h.Set == other.Set && (programOf(h.Name) == programOf(other.Name) || other.Passing)
+}
+
+// programOf returns the template of an instance, and any other name as it is.
+func programOf(name unit.Name) unit.Name {
+	if template, isInstance := name.Template(); isInstance {
+		return template
+	}
+	return name
 }
 
 // Refusal explains the clash. It names the other unit only if sees accepts its set. renamed says

@@ -96,6 +96,16 @@ func RequiredGuards(g *registry.Grant) (all []route.Rule) {
 	return all
 }
 
+// guardedPort returns the guard that a set's grant requires for a TCP route on one of some ports.
+func (l *Ledger) guardedPort(set string, ports unit.Port) (route.Rule, bool) {
+	for _, r := range RequiredGuards(registry.GrantOf(l.view, set)) {
+		if r.Host.IsTCP() && ports.Clashes(unit.TCPPort(r.Host.TCPPort())) {
+			return r, true
+		}
+	}
+	return route.Rule{}, false
+}
+
 // Covers says whether a route of a grant includes another route.
 func Covers(outer, inner route.Route) bool {
 	return outer.Host.Includes(inner.Host) && (outer.Path == "/" || strings.HasPrefix(inner.Path+"/", outer.Path+"/"))

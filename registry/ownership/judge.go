@@ -101,6 +101,10 @@ func (l *Ledger) judge(m Member, need confine.Need, held []confine.Claim) (what,
 		}
 		return fmt.Sprintf("the set %s has no secret %s", m.Set, need.Name), fmt.Sprintf("set it first: clusterctl secret set --set %s %s", m.Set, need.Name)
 	case confine.Port:
+		if r, isGuarded := l.guardedPort(m.Set, need.Ports); isGuarded && !need.IsRoute {
+			return fmt.Sprintf("the published port %s would lack %s, which an admin requires", need.Name, r.Guards),
+				fmt.Sprintf("write Route=%s %s instead", r.Route, r.Guards)
+		}
 		if registry.Lookup[registry.Grant](l.view, registry.GrantKey(m.Set)).Covers(need.Ports) {
 			return "", ""
 		}

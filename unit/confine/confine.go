@@ -246,7 +246,8 @@ func (c *checker) checkFrontend() {
 	for _, host := range front.Hosts {
 		if number := host.Value.TCPPort(); number != 0 {
 			port := unit.TCPPort(number)
-			c.Needs = append(c.Needs, Need{Claim: Claim{Port, port.String()}, Line: host.Line, Ports: port})
+			need := Need{Claim: Claim{Port, port.String()}, Line: host.Line, Ports: port, IsRoute: true}
+			c.Needs = append(c.Needs, need)
 		} else {
 			c.need(Host, string(host.Value), host.Line)
 		}

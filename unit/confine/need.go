@@ -45,6 +45,8 @@ type Need struct {
 	Claim
 	Line  int       // 0: it follows from the unit's name
 	Ports unit.Port // of the kind Port
+
+	IsRoute bool // Ports is that of a TCP route, and is not published
 }
 
 // LabelOf is the claim that follows from a unit's name. Units with the same one share a DNS

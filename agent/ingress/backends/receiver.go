@@ -20,6 +20,10 @@ import (
 // close looks like a half-close, so a program that hangs would keep the connection for ever.
 const lingerMax = time.Minute
 
+// discardMax is how long the rest of an upload is read after the program has gone, and its answer is sent.
+// Without an end, a caller that only writes would never learn that its bytes go nowhere.
+const discardMax = time.Second
+
 // Receiver connects the [Sender] of ingress machines to the routed ports of this machine.
 type Receiver struct {
 	PKI       pki.Dir
@@ -77,11 +81,14 @@ func join(sender *tls.Conn, program *net.TCPConn) {
 	requests := &lingering{conn: sender}
 	answers := &lingering{conn: program}
 	received := make(chan struct{})
+	refused := make(chan struct{})
 	go func() {
 		defer close(received)
 		// A program may answer an upload early, and close. The rest is still read, because a close
 		// with unread bytes would reset the connection, and destroy the answer.
-		_, _ = io.Copy(struct{ io.Writer }{program}, requests)
+		if _, err := io.Copy(struct{ io.Writer }{program}, requests); err != nil {
+			close(refused)
+		}
 		_, _ = io.Copy(io.Discard, requests)
 		_ = program.CloseWrite()
 		answers.limit()
@@ -94,6 +101,11 @@ func join(sender *tls.Conn, program *net.TCPConn) {
 		_ = program.SetWriteDeadline(time.Now().Add(lingerMax))
 	}
 	requests.limit()
+	select {
+	case <-refused:
+		defer time.AfterFunc(discardMax, func() { sender.NetConn().Close() }).Stop()
+	case <-received:
+	}
 	<-received
 }
 

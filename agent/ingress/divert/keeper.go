@@ -27,7 +27,11 @@ type Keeper struct {
 	hasSettings  bool // floating is known; until then the files of an earlier clusterd stay
 	ports        ingress.TCPPorts
 	hasRestarted bool
+	misses       int // looks in a row at which there was an order, and no service that kept it
 }
+
+// missesMax is the number of misses after which the service is started again, and its routes count as failing.
+const missesMax = 4
 
 // SetSettings takes those of an enabled ingress.
 func (k *Keeper) SetSettings(settings *registry.Ingress) {
@@ -60,6 +64,7 @@ func (k *Keeper) TellProxy() error {
 func (k *Keeper) tellProxy() (login.Facts, error) {
 	told := login.Read(machine.RelayDir)
 	facts := login.Facts{Ports: login.Ports(os.DirFS("/")), IsDiverted: len(k.floating) > 0}
+	facts.LacksRule = k.misses >= missesMax
 	if !k.hasSettings {
 		facts.IsDiverted = told.IsDiverted
 	}
@@ -79,11 +84,11 @@ func (k *Keeper) Follow(ports ingress.TCPPorts) (isNews bool, _ error) {
 	isNews = !reflect.DeepEqual(ports, k.ports)
 	k.ports = ports
 	if len(ports.Routed) == 0 {
-		return isNews, give(nil)
+		return isNews, k.give(nil)
 	}
 	facts, err := k.tellProxy()
 	if err == nil && k.hasSettings {
-		err = give(orderFor(k.floating, facts.Ports, ports.Routed))
+		err = k.give(orderFor(k.floating, facts.Ports, ports.Routed))
 	}
 	if ports.LacksPrivilege && !k.hasRestarted { // an upgrade only reloads it
 		k.hasRestarted = true
@@ -104,7 +109,19 @@ func orderFor(floating []netip.Addr, loginPorts, routed []uint16) (o Order) {
 	return o
 }
 
-func give(o Order) error {
+// give hands an order to the service, and sees that it is kept.
+func (k *Keeper) give(o Order) error {
+	k.misses++
+	if len(o) == 0 || isKept() {
+		k.misses = 0
+	}
+	if err := writeOrder(o); err != nil || k.misses == 0 || k.misses%missesMax != 0 {
+		return err
+	}
+	return service.Systemctl("--no-block", "start", Service().TriggerName(), Service().ServiceName())
+}
+
+func writeOrder(o Order) error {
 	given, err := readOrder(orderFile)
 	if err == nil && slices.Equal(o, given) {
 		return nil

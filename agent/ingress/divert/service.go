@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"path/filepath"
 	"slices"
 
@@ -83,6 +84,8 @@ func run(ctx context.Context, _ io.Writer) error {
 
 func keepRules(ctx context.Context, changed <-chan struct{}) error {
 	var applied Order
+	var lock *os.File
+	defer func() { lock.Close() }() // a nil file has nothing to close
 	for {
 		order, err := readOrder(orderFile)
 		if err != nil {
@@ -96,6 +99,11 @@ func keepRules(ctx context.Context, changed <-chan struct{}) error {
 		}
 		if len(order) == 0 {
 			return errNoOrder
+		}
+		if lock == nil {
+			if lock, err = lockOrders(unix.LOCK_SH); err != nil {
+				return fmt.Errorf("tell clusterd of the rules: %w", err)
+			}
 		}
 		select {
 		case <-ctx.Done():

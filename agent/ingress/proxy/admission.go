@@ -98,7 +98,7 @@ func (x *exchange) mustEnd(r *routing) bool {
 			return true
 		}
 	}
-	return x.isShutOut(r)
+	return x.isShutOut(r) || x.holdsStream && x.ticket.IsLost()
 }
 
 // isIdle implements passenger. A drain waits for every request.

@@ -28,6 +28,7 @@ const retryAfterSeconds = "5"
 // confirmCounters are those of a route with confirm=. They last from table to table.
 type confirmCounters struct {
 	held, heldStreams            atomic.Int64
+	heldBytes                    atomic.Int64
 	waits                        histogram
 	lost, timeout, full, unready atomic.Uint64
 	alone                        atomic.Uint64
@@ -118,7 +119,11 @@ func (x *exchange) holdAnswer(res *http.Response) (*http.Response, error) {
 			x.conn.Reset()
 		}
 		return err
-	}, &x.p.heldBytes)
+	}, x.p.budgetOf(x.target))
+}
+
+func (p *Proxy) budgetOf(t *target) barrier.Budget {
+	return barrier.Budget{OfRoute: &t.confirm.heldBytes, OfAll: &p.heldBytes}
 }
 
 // awaitStream is one confirmation of a stream. The limits of connections and of held bytes apply to

@@ -3,6 +3,7 @@ package proxy
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"net"
 	"net/netip"
@@ -45,6 +46,9 @@ func (i *instance) connect(ctx context.Context) (*link, error) {
 }
 
 func (i *instance) connectDirectly(ctx context.Context) (*link, error) {
+	if i.p.ports.Has(i.address.Port()) && i.isOnThisMachine() { // the proxy would call itself, without end
+		return nil, fmt.Errorf("a TCP route has port %d of this machine, in place of the program", i.address.Port())
+	}
 	dialer := net.Dialer{Timeout: i.p.limits.dial}
 	conn, err := dialer.DialTCP(ctx, "tcp", netip.AddrPort{}, i.address)
 	if err != nil {

@@ -302,6 +302,9 @@ func (x *exchange) accept(ctx context.Context, res *http.Response) {
 	case res.StatusCode == http.StatusSwitchingProtocols: // the transport no longer watches ctx
 		moveWebSocketHeaders(x.Header(), res.Header)
 		context.AfterFunc(ctx, func() {
+			if x.holdsStream && context.Cause(ctx) != context.Canceled { // bytes may have been dropped
+				x.conn.Reset()
+			}
 			body.Close()
 			if context.Cause(ctx) != context.Canceled { // ReverseProxy may be stuck in a write
 				x.conn.Close()

@@ -110,3 +110,23 @@ func TestAlways_EachMessageOfAGRPCStreamWaits(t *testing.T) {
 	r.holder.answers <- confirm.ErrLost
 	r.want(describe(res, nil)+", status "+res.Trailer.Get("Grpc-Status"), "200, status 14")
 }
+
+func TestAlways_WhatResetsAWebSocket(t *testing.T) {
+	for name, change := range map[string]func(*rig, ingress.Instance){
+		"its instance dies": func(r *rig, _ ingress.Instance) { r.confirmingAlways(r.named("other")) },
+		"its stretch ends": func(r *rig, streaming ingress.Instance) {
+			r.options = options{"shop.test": confirmedIn(2)}
+			r.shop(streaming)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t)
+			close(r.holder.answers) // it confirms everything
+			streaming := r.streaming()
+			r.confirmingAlways(streaming)
+			_, beneath := r.webSocket()
+			change(r, streaming)
+			r.want(rest(beneath.NetConn()), "<reset>")
+		})
+	}
+}

@@ -40,6 +40,8 @@ type instance struct {
 	relayed  bool         // as in the table; only updates touch it
 	encrypts atomic.Bool  // it is relayed, and on another machine
 
+	isOnThisMachine func() bool
+
 	mu         sync.Mutex
 	ready      bool
 	flights    map[*flight]struct{}
@@ -65,7 +67,8 @@ type flight struct {
 }
 
 func (p *Proxy) newInstance(key instanceKey) *instance {
-	return &instance{instanceKey: key, p: p, hostPort: key.address.String()}
+	isOwn := sync.OnceValue(func() bool { return p.isOwn(key.address) })
+	return &instance{instanceKey: key, p: p, hostPort: key.address.String(), isOnThisMachine: isOwn}
 }
 
 // begin returns nil if the instance has been withdrawn.

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/clusterd/clusterd/agent/ingress/backends/channel"
+	"github.com/clusterd/clusterd/agent/ingress/proxy/duplex"
 	"golang.org/x/sys/unix"
 )
 
@@ -80,12 +81,12 @@ func (l *link) Close() error {
 // CloseWrite passes on a half-close after a change of protocol.
 func (l *link) CloseWrite() error { return l.tcp.CloseWrite() }
 
-// SetLinger does nothing on an encrypted path, which can't pass on a reset.
-func (l *link) SetLinger(seconds int) error {
+// asSide is for a TCP route, which doesn't use the link itself afterwards.
+func (l *link) asSide() duplex.Side {
 	if direct, isDirect := l.tcp.(*net.TCPConn); isDirect {
-		return direct.SetLinger(seconds)
+		return duplex.NewSocket(direct, nil)
 	}
-	return nil
+	return duplex.Wrap(l.tcp)
 }
 
 // note records how the connection ended. The kernel reports a reset or a timeout to one call only,

@@ -54,7 +54,7 @@ type Proxy struct {
 
 	ports      *ports.Set
 	tcpClients *clients.Set // apart from those of HTTP, since they may stay for ever
-	heldBytes  barrier.Budget
+	heldBytes  atomic.Int64 // by the streams of all routes
 
 	passwords *passwords.Checker
 	outside   *http.Transport

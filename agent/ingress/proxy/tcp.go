@@ -3,7 +3,6 @@ package proxy
 import (
 	"context"
 	"errors"
-	"io"
 	"net"
 	"net/netip"
 	"sync/atomic"
@@ -28,6 +27,7 @@ var (
 type connection struct {
 	p      *Proxy
 	conn   *clients.Conn
+	socket *duplex.Socket // of conn
 	host   route.Host
 	begun  time.Time
 	caller caller
@@ -58,21 +58,23 @@ func (c *connection) serve() error {
 	if err := c.identifyCaller(); err != nil {
 		return err
 	}
-	ctx, program, err := c.connect()
+	c.socket = duplex.NewSocket(c.conn.TCPConn, c.conn.ReadAhead())
+	ctx, connected, err := c.connect()
 	if err != nil {
 		return err
 	}
+	program := connected.asSide()
 	defer c.flight.end()
 	c.target.tcpOpen.Add(1)
 	defer c.target.tcpOpen.Add(-1)
 	if c.ticket == nil {
-		return duplex.Join(ctx, c.conn, program, &c.traffic)
+		return duplex.Join(ctx, c.socket, program, &c.traffic)
 	}
 	confirming, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	wait := func() error { return c.awaitConfirmation(confirming) }
-	held := heldLink{program, barrier.NewStream(program, wait, &c.p.heldBytes), cancel}
-	return duplex.Join(ctx, c.conn, held, &c.traffic)
+	held := heldSide{program, barrier.NewStream(program, wait, c.p.budgetOf(c.target)), cancel}
+	return duplex.Join(ctx, c.socket, held, &c.traffic)
 }
 
 // identifyCaller gives a trusted proxy time to name its caller. Many programs speak first, so it
@@ -106,10 +108,13 @@ func (c *connection) admit(r *routing) (*target, error) {
 }
 
 // mustEnd implements passenger. Bytes that have passed unconfirmed belong to no term, so a route that
-// gets confirm= ends its connections.
+// gets confirm= ends its connections. So does the end of their term: no further answer could pass.
 func (c *connection) mustEnd(r *routing) bool {
 	t, err := c.admit(r)
-	return err != nil || t.confirm != nil && c.ticket == nil
+	if err != nil || c.ticket.IsLost() {
+		return true
+	}
+	return t.confirm != nil && c.ticket == nil
 }
 
 // isIdle implements passenger.
@@ -146,6 +151,9 @@ func (c *connection) connect() (context.Context, *link, error) {
 		}
 		if refused != nil {
 			return nil, nil, refused
+		}
+		if c.socket.IsGone() { // nobody would learn what its bytes have done
+			return nil, nil, clientGone
 		}
 	}
 }
@@ -270,16 +278,16 @@ func (c *connection) finish(problem error) {
 	c.p.Access.Add(entry)
 }
 
-// heldLink is a connection to a program whose bytes wait for confirmations.
-type heldLink struct {
-	*link
-	stream   io.ReadCloser
+// heldSide is a connection to a program whose bytes wait for confirmations.
+type heldSide struct {
+	duplex.Side
+	stream   *barrier.Stream
 	endWaits context.CancelFunc
 }
 
-func (h heldLink) Read(p []byte) (int, error) { return h.stream.Read(p) }
+func (h heldSide) Next() ([]byte, error) { return h.stream.Next() }
 
-func (h heldLink) Close() error {
+func (h heldSide) Close() error {
 	h.endWaits()
 	return h.stream.Close()
 }

@@ -33,8 +33,9 @@ type tcpRig struct {
 	entry string
 }
 
-func newTCPRig(t *testing.T, adjust ...func(*Proxy)) tcpRig {
-	r := newRig(t, adjust...)
+func newTCPRig(t *testing.T, adjust ...func(*Proxy)) tcpRig { return withTCP(newRig(t, adjust...)) }
+
+func withTCP(r *rig) tcpRig {
 	l := r.listen("127.0.0.1:0").(*net.TCPListener)
 	go func() {
 		for conn, err := l.AcceptTCP(); err == nil; conn, err = l.AcceptTCP() {
@@ -230,6 +231,15 @@ func TestTCP_CallersWaitForAnInstance(t *testing.T) {
 	r.reads(served, "early")
 	r.passes(served, caller, "late")
 
+	r.routeTo(ingress.Route{})
+	impatient := r.call("DECR stock")
+	r.untilWaiting(1)
+	impatient.SetLinger(0)
+	impatient.Close()
+	r.routeTo(ingress.Route{}, a.Instance)
+	r.untilLogged(clientGone.text)
+	r.want(fmt.Sprint(len(a.accepted), " connections"), "0 connections")
+
 	r.route(routes{sshRoute: nil})
 	r.want(r.refusal(""), "<reset>")
 	r.untilLogged(routeStopped.text)
@@ -361,7 +371,7 @@ func TestTCP_AFailedConfirmationDropsTheBytesAndTheClose(t *testing.T) {
 	}
 }
 
-// The program may be a front end that has outlived its database, and acknowledges what that had.
+// The program may be a front end that has outlived its database, and would acknowledge what that had.
 func TestTCP_AConnectionBelongsToTheStretchInWhichItBegan(t *testing.T) {
 	r := newTCPRig(t)
 	close(r.holder.answers)
@@ -370,8 +380,8 @@ func TestTCP_AConnectionBelongsToTheStretchInWhichItBegan(t *testing.T) {
 	caller, served := r.connect(a)
 	r.passes(served, caller, "ready")
 	r.routeTo(confirmedIn(2), a.Instance)
-	io.WriteString(served, "COMMIT")
 	r.want(rest(caller), "<reset>")
+	r.want(rest(served), "<reset>")
 	caller, served = r.connect(a)
 	r.passes(served, caller, "ready")
 }

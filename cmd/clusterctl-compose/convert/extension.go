@@ -109,7 +109,8 @@ func (s *service) forcePaths(project paths.Project) {
 func (s *service) applyExtension() {
 	s.checkInherited()
 	for _, l := range s.cluster {
-		if l.Key != "MachineMetadata" || l.Value == "" { // conditions add up
+		addsUp := l.Key == "MachineMetadata" && l.Value != "" || l.Key == "Route" && !s.hasOwnSites()
+		if !addsUp {
 			s.drop(cluster, l.Key)
 		}
 	}

@@ -49,7 +49,7 @@ func (p *project) declared() declare.List {
 // hold says why a route that could be published is not; empty if it is.
 func (s *service) hold(w routes.Wish) (why, fix string) {
 	switch policy := s.p.declared().Meaning(declare.Publish, ""); {
-	case s.extends("Route"):
+	case s.hasOwnSites():
 		return "Route in x-cluster takes its place", ""
 	case s.consent == declined:
 		return "the service has Publish: false", ""
@@ -112,6 +112,13 @@ func (s *service) warnOfUnseenGuards() {
 	}
 }
 
+// hasOwnSites says whether Route in x-cluster takes the place of the labels. TCP routes alone only add to them.
+func (s *service) hasOwnSites() bool {
+	rules := s.ownRules()
+	isSite := func(r route.Rule) bool { return !r.Host.IsTCP() }
+	return s.extends("Route") && (len(rules) == 0 || slices.ContainsFunc(rules, isSite))
+}
+
 // ownRules returns the routes of x-cluster. Their mistakes are reported with those of the unit.
 func (s *service) ownRules() (all []route.Rule) {
 	for _, l := range s.cluster {
@@ -126,7 +133,7 @@ func (s *service) ownRules() (all []route.Rule) {
 // warnOfOpenRoutes names the routes of x-cluster that get the requests of a guarded wish, and have no guard.
 func (p *project) warnOfOpenRoutes(wishes []routes.Wish) {
 	for _, s := range p.services {
-		if !s.extends("Route") {
+		if !s.hasOwnSites() {
 			continue
 		}
 		rules := s.ownRules()

@@ -212,7 +212,7 @@ func (s *service) reportWithheld(w routes.Wish, all []routes.Wish) {
 	case inDoubt && confirmed:
 		s.routePort(at, w)
 		s.p.decide("route", "https://%s leads to %s", w.Route, s.Name)
-	case s.extends("Route") && !inDoubt:
+	case s.hasOwnSites() && !inDoubt:
 		s.p.noEffect(at, "Route in x-cluster takes its place")
 	case s.consent == declined:
 		s.p.decide("no route", "%s of %s is not published, since it has Publish: false", w.Name(), s.Name)

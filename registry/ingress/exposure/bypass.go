@@ -42,6 +42,9 @@ func (t table) bypasses(units []Unit) map[bypass]string {
 				if named < openRoutesMax && u.portOf(o) == u.portOf(g) && t.leadsAround(o.Route, g.Route) {
 					named++
 					fix := route.Route{Host: o.Host, Path: max(o.Path, g.Path)}
+					if o.Host.IsTCP() {
+						fix = o.Route
+					}
 					add("route "+o.Route.String(), fmt.Sprintf("the open route %s leads to the same port and paths of %s; guard %s, too", o.Route, u.Name, fix))
 				}
 			}

@@ -53,9 +53,10 @@ type Facts struct {
 // called says how to name a unit.
 func (f Facts) Judge(r Route, called func(unit.Name) string) (refusal, note string) {
 	const otherPort = "give the route another port, and name the program's in port="
-	isFreed := slices.ContainsFunc(f.Freed, func(u Unit) bool { return u.needs(r.Port) })
 	for _, m := range f.Machines {
-		rival := slices.IndexFunc(f.Units, func(u Unit) bool { return u.needs(r.Port) && u.mayRunOn(m) })
+		needsIt := func(u Unit) bool { return u.needs(r.Port) && u.mayRunOn(m) }
+		rival := slices.IndexFunc(f.Units, needsIt)
+		isFreed := slices.ContainsFunc(f.Freed, needsIt)
 		isLogin := slices.Contains(m.Ports.Login, r.Port)
 		switch {
 		case rival >= 0:
@@ -76,6 +77,18 @@ func (f Facts) Judge(r Route, called func(unit.Name) string) (refusal, note stri
 		}
 	}
 	return "", note
+}
+
+// JudgeFreed returns a refusal if another unit needs the port of a route that the same change removes.
+// A release stops the route's unit last, so the other one could not start.
+func (f Facts) JudgeFreed(r Route) string {
+	for _, u := range f.Units {
+		if u.Name.Prefix() != r.Unit.Prefix() && u.needs(r.Port) && slices.ContainsFunc(f.Machines, u.mayRunOn) {
+			const format = "%s needs port %d while the route of %s still has it; take the route out first, in a change of its own"
+			return fmt.Sprintf(format, u.Name, r.Port, r.Unit)
+		}
+	}
+	return ""
 }
 
 func (u Unit) needs(port uint16) bool { return slices.ContainsFunc(u.Own, unit.TCPPort(port).Clashes) }

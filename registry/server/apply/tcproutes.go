@@ -33,10 +33,15 @@ func (h Applier) checkTCPRoutes(
 		return nil // most changes need no look at the other units
 	}
 	facts := tcpports.Facts{HasFloating: len(settings.Addresses) > 0, Units: change.after, Freed: change.before}
-	facts.Units = append(facts.Units, reader.Stored(p.View, func(name unit.Name) bool { return change.has[name] })...)
-	routes := tcpports.RoutesOf(facts.Units)
-	routes = slices.DeleteFunc(routes, func(r tcpports.Route) bool { return !change.concerns(r.Port) })
-	if len(routes) == 0 {
+	others := reader.Stored(p.View, func(name unit.Name) bool { return change.has[name] })
+	for _, r := range tcpports.RoutesOf(others) { // such as the other instances of a template
+		change.newRoutes = slices.DeleteFunc(change.newRoutes, func(port uint16) bool { return port == r.Port })
+	}
+	facts.Units = slices.Concat(facts.Units, others)
+	isUntouched := func(r tcpports.Route) bool { return !change.concerns(r.Port) }
+	routes := slices.DeleteFunc(tcpports.RoutesOf(facts.Units), isUntouched)
+	former := slices.DeleteFunc(tcpports.RoutesOf(change.before), isUntouched)
+	if len(routes)+len(former) == 0 {
 		return nil
 	}
 	var warnings []string
@@ -58,6 +63,12 @@ func (h Applier) checkTCPRoutes(
 			want.notes = append(want.notes, fmt.Sprintf("%s: %s", r, note))
 		}
 	}
+	facts.Units = change.after
+	for _, r := range former {
+		if refusal := facts.JudgeFreed(r); refusal != "" {
+			return api.Refused("%s: %s", r, refusal)
+		}
+	}
 	return nil
 }
 
@@ -72,7 +83,7 @@ type portChange struct {
 func readPortChange(reader tcpports.Reader, view registry.View, steps []step) portChange {
 	c := portChange{has: map[unit.Name]bool{}}
 	for _, s := range steps {
-		old := fileBefore(view, s.name)
+		old := fileInForce(registry.Lookup[registry.Unit](view, registry.UnitKey(s.name)))
 		if s.record == nil || old == fileInForce(s.record) {
 			continue
 		}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
@@ -32,6 +33,26 @@ func (d *Directory) noteRoutes(name unit.Name, u *registry.Unit, view registry.V
 		delete(d.routed, name)
 	}
 	d.touch(inside.HostsName)
+	d.touch(inside.MachinesName)
+}
+
+// floatingForSSH returns the floating addresses while a route has port 22. At a machine's own address,
+// a container that calls a site's name there would reach that machine's sshd.
+func (d *Directory) floatingForSSH(p *status.Snapshot, settings *registry.Ingress) (addresses []string) {
+	const sshPort = 22
+	if len(settings.Addresses) == 0 {
+		return nil
+	}
+	isRouted := false
+	for name, files := range d.routed {
+		isRouted = isRouted || slices.Contains(p.RoutingIn(name, string(files[0])).TCPPorts(), sshPort)
+	}
+	for _, text := range settings.Addresses {
+		if address, _, _ := strings.Cut(text, "/"); isRouted {
+			addresses = append(addresses, address)
+		}
+	}
+	return addresses
 }
 
 // findIngress answers the two names of package inside; nil for other names, or without an ingress.
@@ -48,6 +69,9 @@ func (d *Directory) findIngress(n *followedName, p *status.Snapshot) *api.Ingres
 		clear(d.ingressStates)
 		for _, m := range machines {
 			d.ingressStates[m] = p.Machine(m).State
+		}
+		if floating := d.floatingForSSH(p, settings); floating != nil {
+			return &api.IngressNames{Addresses: floating}
 		}
 		return &api.IngressNames{Addresses: p.FittestAddresses(machines)}
 	}

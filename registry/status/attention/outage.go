@@ -2,6 +2,7 @@ package attention
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -46,8 +47,10 @@ func stateOf(o ingress.Outage) string {
 	if o.Pause != "" {
 		return takesNoWrites
 	}
-	isLocal := o.Cause == ingress.CauseUnreachable || o.Cause == ingress.CauseOldRoutes ||
-		o.Cause == ingress.CausePortTaken || o.Cause == ingress.CauseLoginPort
+	isLocal := slices.Contains([]ingress.Cause{
+		ingress.CauseUnreachable, ingress.CauseOldRoutes,
+		ingress.CausePortTaken, ingress.CauseLoginPort, ingress.CauseNotDiverted,
+	}, o.Cause)
 	if o.Unproven || isLocal && !o.Everywhere {
 		return mayBeDown
 	}
@@ -97,6 +100,9 @@ func DescribeOutage(site ingress.Site) (what, next string) {
 	case ingress.CauseLoginPort:
 		return "administrators log in to " + o.Through + " at its port",
 			"give the route another port, or add a floating address with clusterctl ingress enable --address ADDRESS"
+	case ingress.CauseNotDiverted:
+		return "its callers reach the sshd of " + o.Through + ", since a NAT rule is missing",
+			"see journalctl -u clusterd-ingress-divert there"
 	case ingress.CauseAuth:
 		return fails + ": the service of auth= gives no valid answer", "check that service; see clusterctl routes"
 	}

@@ -1,9 +1,7 @@
 package barrier
 
 import (
-	"io"
 	"net"
-	"net/http"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,20 +13,32 @@ const (
 	StreamAheadMax = 4 << 20
 	// allAheadMax is the same for all streams together. Beyond it, each stream reads only one piece ahead.
 	allAheadMax = 64 << 20
-	// A stream waits with a small buffer, and reads with a large one while the program has more.
-	smallPiece = 2 << 10
-	largePiece = 64 << 10
+	// Each route may hold routeAheadMin regardless, so that callers that don't read slow down no other route.
+	routeAheadMin = 2 * StreamAheadMax
+	// pieceMin is the size up to which reads share a piece, so that memory follows the count of bytes.
+	pieceMin = 2 << 10
 )
 
-// Budget counts the bytes that the streams of one proxy hold. The zero value is ready.
-type Budget struct{ held atomic.Int64 }
+// Budget counts the bytes that the streams of a route hold, and those of all routes.
+type Budget struct{ OfRoute, OfAll *atomic.Int64 }
+
+func (b Budget) hasRoom() bool {
+	return b.OfAll.Load() < allAheadMax || b.OfRoute.Load() < routeAheadMin
+}
+
+// Source is a program's connection, or the body of its answer.
+type Source interface {
+	// Next returns the bytes that have come, which are valid until its next call.
+	Next() ([]byte, error)
+	Close() error
+}
 
 // Stream passes a program's bytes on, each only after a confirmation that began after it was read.
 // The same holds for the stream's end. One goroutine reads from it; any may close it.
 type Stream struct {
-	from   io.ReadCloser
+	from   Source
 	wait   func() error
-	budget *Budget
+	budget Budget
 
 	arrived chan struct{} // signals that next has grown or ended
 	taken   chan struct{} // signals that next is empty again
@@ -39,7 +49,7 @@ type Stream struct {
 	next    batch // has no confirmation yet
 	charged int   // the stream's bytes in the budget
 
-	confirmed batch // only Read touches it
+	confirmed batch // only Next touches it
 }
 
 // batch is bytes of the program that share a confirmation.
@@ -51,7 +61,7 @@ type batch struct {
 
 // NewStream begins to read from a program. wait returns nil when all that the program has written so
 // far is durable. The caller must close the stream, which closes from.
-func NewStream(from io.ReadCloser, wait func() error, budget *Budget) *Stream {
+func NewStream(from Source, wait func() error, budget Budget) *Stream {
 	s := &Stream{
 		from: from, wait: wait, budget: budget,
 		arrived: make(chan struct{}, 1), taken: make(chan struct{}, 1), closed: make(chan struct{}),
@@ -61,18 +71,11 @@ func NewStream(from io.ReadCloser, wait func() error, budget *Budget) *Stream {
 }
 
 func (s *Stream) readAhead() {
-	small := make([]byte, smallPiece)
-	for buffer := small; s.awaitRoom(); {
-		n, err := s.from.Read(buffer)
-		s.add(buffer[:n], err)
-		switch {
-		case err != nil:
-			return
-		case n < smallPiece:
-			buffer = small
-		case len(buffer) == smallPiece:
-			buffer = make([]byte, largePiece)
-		}
+	var err error
+	for err == nil && s.awaitRoom() {
+		var read []byte
+		read, err = s.from.Next()
+		s.add(read, err)
 	}
 }
 
@@ -91,10 +94,10 @@ func (s *Stream) awaitRoom() bool {
 func (s *Stream) hasRoom() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.next.size == 0 || s.next.size < StreamAheadMax && s.budget.held.Load() < allAheadMax
+	return s.next.size == 0 || s.next.size < StreamAheadMax && s.budget.hasRoom()
 }
 
-// add copies bytes to the next batch. Small ones share a piece, so that memory follows the count of bytes.
+// add copies bytes to the next batch.
 func (s *Stream) add(read []byte, end error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -103,7 +106,7 @@ func (s *Stream) add(read []byte, end error) {
 	if len(read) == 0 || s.isClosed() {
 		return
 	}
-	if n := len(s.next.pieces); n == 0 || len(s.next.pieces[n-1]) >= smallPiece {
+	if n := len(s.next.pieces); n == 0 || len(s.next.pieces[n-1]) >= pieceMin {
 		s.next.pieces = append(s.next.pieces, nil)
 	}
 	last := &s.next.pieces[len(s.next.pieces)-1]
@@ -115,7 +118,8 @@ func (s *Stream) add(read []byte, end error) {
 // charge needs the stream's lock.
 func (s *Stream) charge(bytes int) {
 	s.charged += bytes
-	s.budget.held.Add(int64(bytes))
+	s.budget.OfRoute.Add(int64(bytes))
+	s.budget.OfAll.Add(int64(bytes))
 }
 
 func (s *Stream) isClosed() bool {
@@ -171,20 +175,22 @@ func (s *Stream) confirm() error {
 	return err
 }
 
-// Read returns the error of a confirmation that has failed, from then on.
-func (s *Stream) Read(p []byte) (int, error) {
+// Next returns confirmed bytes. After a confirmation that has failed, it returns only that error.
+func (s *Stream) Next() ([]byte, error) {
 	for len(s.confirmed.pieces) == 0 {
 		if s.confirmed.end != nil {
-			return 0, s.confirmed.end
+			return nil, s.confirmed.end
 		}
 		s.await(func(b batch) bool { return b.size > 0 || b.end != nil }, nil)
 		_ = s.confirm() // the batch has the error
 	}
-	n, _ := (*net.Buffers)(&s.confirmed.pieces).Read(p) // its error is only the end of the batch
+	piece := s.confirmed.pieces[0]
+	s.confirmed.pieces[0] = nil
+	s.confirmed.pieces = s.confirmed.pieces[1:]
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.charge(-min(n, s.charged)) // Close may have returned all
-	return n, nil
+	s.charge(-min(len(piece), s.charged)) // Close may have returned all
+	return piece, nil
 }
 
 // Close drops the bytes that are held.
@@ -195,52 +201,4 @@ func (s *Stream) Close() error {
 	s.charge(-s.charged)
 	s.mu.Unlock()
 	return s.from.Close()
-}
-
-// HoldStream is [Hold] for an answer whose every part waits, as the messages of a WebSocket or of gRPC do.
-// An answer that ends within patience needs only one confirmation.
-func HoldStream(res *http.Response, patience time.Duration, wait func() error, budget *Budget) (*http.Response, error) {
-	// A read sets the trailers of res, in the stream's goroutine. So the caller gets a copy.
-	held := new(*res)
-	held.Trailer = res.Trailer.Clone()
-	s := NewStream(res.Body, wait, budget)
-	held.Body = withTrailers{s, res, held}
-	if program, isConnection := res.Body.(io.Writer); isConnection && res.StatusCode == http.StatusSwitchingProtocols {
-		held.Body = upgraded{s, program}
-	} else {
-		s.await(func(b batch) bool { return b.end != nil }, time.After(patience))
-	}
-	if err := s.confirm(); err != nil {
-		s.Close()
-		return nil, err
-	}
-	return held, nil
-}
-
-// withTrailers passes an answer's trailers on with its confirmed end.
-type withTrailers struct {
-	*Stream
-	from, held *http.Response
-}
-
-func (b withTrailers) Read(p []byte) (int, error) {
-	n, err := b.Stream.Read(p)
-	if err == io.EOF {
-		b.held.Trailer = b.from.Trailer
-	}
-	return n, err
-}
-
-// upgraded is a connection after a change of protocol. The caller's bytes pass at once.
-type upgraded struct {
-	*Stream
-	io.Writer
-}
-
-// CloseWrite passes on the caller's half-close.
-func (u upgraded) CloseWrite() error {
-	if program, can := u.Writer.(interface{ CloseWrite() error }); can {
-		return program.CloseWrite()
-	}
-	return http.ErrNotSupported
 }

@@ -2,6 +2,7 @@ package barrier
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"io"
 	"math/rand/v2"
@@ -9,6 +10,10 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/clusterd/clusterd/agent/ingress/proxy/duplex"
+	"github.com/clusterd/clusterd/agent/volume/replica/confirm"
+	"github.com/clusterd/clusterd/registry/ingress"
 )
 
 // countedPipe is a program that knows how many of its bytes were read.
@@ -47,8 +52,8 @@ func TestAStreamPassesOnlyWhatARoundHasCovered(t *testing.T) {
 			}()
 			var covered int64
 			var hasFailed bool
-			var budget Budget
-			s := NewStream(program, func() error {
+			budget := Budget{new(atomic.Int64), new(atomic.Int64)}
+			s := NewStream(sourceOf(program), func() error {
 				before := program.read.Load()
 				time.Sleep(time.Duration(rounds.IntN(50)) * time.Millisecond)
 				if hasFailed = rounds.IntN(20) == 0; hasFailed {
@@ -56,14 +61,13 @@ func TestAStreamPassesOnlyWhatARoundHasCovered(t *testing.T) {
 				}
 				covered = before
 				return nil
-			}, &budget)
+			}, budget)
 			var got []byte
 			var err error
 			for err == nil {
-				buffer := make([]byte, 1<<rounds.IntN(17))
-				var n int
-				n, err = s.Read(buffer)
-				got = append(got, buffer[:n]...)
+				var piece []byte
+				piece, err = s.Next()
+				got = append(got, piece...)
 				if int64(len(got)) > covered {
 					t.Fatalf("seed %d: the caller has %d bytes, and rounds have covered %d", seed, len(got), covered)
 				}
@@ -75,25 +79,69 @@ func TestAStreamPassesOnlyWhatARoundHasCovered(t *testing.T) {
 			}
 			s.Close()
 			time.Sleep(time.Second)
-			if held := budget.held.Load(); held != 0 {
+			if held := budget.OfAll.Load(); held != 0 {
 				t.Errorf("seed %d: the budget still has %d bytes", seed, held)
 			}
 		})
 	}
 }
 
-func TestHeldBytesAreBounded(t *testing.T) {
+func sourceOf(program io.ReadCloser) Source { return bodySource{duplex.NewReader(program), program} }
+
+func TestHeldBytesAreBoundedAndEachRouteHasAShare(t *testing.T) {
+	const piece = 16 << 10
 	synctest.Test(t, func(t *testing.T) {
-		var budget Budget
-		const streams = 2 * allAheadMax / StreamAheadMax
-		for n := range streams {
+		stall := func(b Budget) {
 			endless := io.NopCloser(rand.NewChaCha8([32]byte{}))
-			defer NewStream(endless, func() error { return nil }, &budget).Close()
+			s := NewStream(sourceOf(endless), func() error { return nil }, b)
+			t.Cleanup(func() { s.Close() })
 			synctest.Wait()
-			want := min(int64(n+1)*StreamAheadMax, allAheadMax)
-			if held := budget.held.Load(); held < want || held > want+int64(n+1)*largePiece {
+		}
+		flooded := Budget{new(atomic.Int64), new(atomic.Int64)}
+		for n := range int64(2 * allAheadMax / StreamAheadMax) {
+			stall(flooded)
+			want := min((n+1)*StreamAheadMax, allAheadMax)
+			if held := flooded.OfAll.Load(); held < want || held > want+(n+1)*piece {
 				t.Fatalf("%d streams hold %d bytes, want about %d", n+1, held, want)
 			}
+		}
+		other := Budget{OfRoute: new(atomic.Int64), OfAll: flooded.OfAll}
+		if stall(other); other.OfRoute.Load() != StreamAheadMax {
+			t.Errorf("a stream of another route reads only %d bytes ahead", other.OfRoute.Load())
+		}
+	})
+}
+
+func TestAStreamForgetsAVolumeThatHasLeftItsRoute(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var cacheIsGone atomic.Bool
+		set := NewSet(func(_ context.Context, d ingress.Dataset, _ confirm.Call) (confirm.Result, error) {
+			if d.Name == "cache" && cacheIsGone.Load() {
+				return "", errors.New("no such dataset")
+			}
+			return confirm.Replicated, nil
+		})
+		routeTo := func(names ...string) {
+			r := ingress.Route{Path: "/", Confirm: true}
+			for _, name := range names {
+				r.Datasets = append(r.Datasets, ingress.Dataset{Name: name, Address: "192.0.2.1", Stretch: 1})
+			}
+			set.Update(&ingress.Table{TCP: []ingress.Host{{Name: "tcp://:22", Routes: []ingress.Route{r}}}})
+		}
+		routeTo("cache", "orders")
+		ticket := set.Open()
+		defer ticket.Close()
+		if err := ticket.Note("tcp://:22"); err != nil {
+			t.Fatal(err)
+		}
+		routeTo("orders")
+		cacheIsGone.Store(true)
+		if err := ticket.Wait(t.Context(), time.Second); !errors.Is(err, ErrTimeout) {
+			t.Errorf("an answer that may tell of the volume does not wait for it: %v", err)
+		}
+		time.Sleep(confirm.WaitMax)
+		if err := ticket.Wait(t.Context(), time.Second); err != nil {
+			t.Errorf("long after the change: %v", err)
 		}
 	})
 }

@@ -34,6 +34,8 @@ type Ticket struct {
 type note struct {
 	ingress.Dataset        // its stretch is the first that was known, and its holder the last
 	queue           *queue // where it waits, or has waited, in the present Wait
+
+	leftAt time.Time // when the owner took it out of the route; zero: the route has it
 }
 
 // Open returns a ticket, which the caller must close.
@@ -76,6 +78,16 @@ func (t *Ticket) WasAlone() bool {
 	t.set.mu.Lock()
 	defer t.set.mu.Unlock()
 	return t.wasAlone
+}
+
+// IsLost reports whether no Wait can succeed any more. The ticket may be nil, and any goroutine may ask.
+func (t *Ticket) IsLost() bool {
+	if t == nil {
+		return false
+	}
+	t.set.mu.Lock()
+	defer t.set.mu.Unlock()
+	return t.lost != nil
 }
 
 // Note is due right before each attempt to forward the request. After an error, which says why no
@@ -130,6 +142,7 @@ func notReady(d ingress.Dataset) error {
 // follow takes the set's new table. A dataset that has left the table is still asked at its last holder.
 // mayRelax says that a weaker option in that table is the owner's decision.
 func (t *Ticket) follow(mayRelax bool) {
+	t.forgetFormer()
 	r, confirms := t.set.routes[t.route]
 	optedOut := mayRelax && !confirms
 	t.always = r.always || t.always && !mayRelax
@@ -140,6 +153,11 @@ func (t *Ticket) follow(mayRelax bool) {
 	}
 	for i := range t.noted {
 		n := &t.noted[i]
+		if slices.ContainsFunc(r.datasets, func(d ingress.Dataset) bool { return d.Name == n.Name }) {
+			n.leftAt = time.Time{}
+		} else if mayRelax && len(r.datasets) > 0 && n.leftAt.IsZero() {
+			n.leftAt = time.Now()
+		}
 		switch now, listed := t.set.datasets[n.Name]; {
 		case !listed:
 		case n.Stretch == 0, n.Stretch == now.Stretch:
@@ -150,6 +168,14 @@ func (t *Ticket) follow(mayRelax bool) {
 	}
 	t.released = !confirms && (t.released || optedOut) // a stream may see the option come back
 	t.signal()
+}
+
+// forgetFormer drops the datasets that left the route longer ago than any answer waits. A stream may last
+// for months, and their last holders stop answering for them.
+func (t *Ticket) forgetFormer() {
+	t.noted = slices.DeleteFunc(t.noted, func(n note) bool {
+		return n.queue == nil && !n.leftAt.IsZero() && time.Since(n.leftAt) > confirm.WaitMax
+	})
 }
 
 func (n note) isConfirmed(t *Ticket) bool { return n.queue != nil && !n.queue.has(t) }
@@ -195,6 +221,7 @@ func (t *Ticket) Wait(ctx context.Context, limit time.Duration) error {
 func (t *Ticket) advance() (missing, lost error) {
 	t.set.mu.Lock()
 	defer t.set.mu.Unlock()
+	t.forgetFormer()
 	for _, n := range t.noted { // a stretch may have ended after the last Wait's confirmation
 		now, listed := t.set.datasets[n.Name]
 		hasEnded := listed && now.Stretch != n.Stretch

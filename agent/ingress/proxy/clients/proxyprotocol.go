@@ -65,6 +65,14 @@ func (c *Conn) Source() (source netip.Addr, relayed bool) {
 	return c.preamble.source.Addr(), c.preamble.relayed
 }
 
+// ReadAhead returns what AwaitSource has read beyond the header, for a caller that reads the socket itself.
+func (c *Conn) ReadAhead() []byte {
+	if c.preamble == nil {
+		return nil
+	}
+	return c.preamble.rest
+}
+
 // SourcePort is the port of the caller that Source names, or else that of the peer.
 func (c *Conn) SourcePort() uint16 {
 	if source, _ := c.Source(); source.IsValid() {

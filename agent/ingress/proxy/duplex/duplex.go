@@ -8,29 +8,19 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/clusterd/clusterd/registry/backoff"
 )
 
-// HalfClosedMax is how long a connection may be silent after one side has closed. A close looks like a
-// half-close, so a peer that hangs would keep the connection for ever.
-const HalfClosedMax = 10 * time.Minute
-
-// A direction waits with a small buffer, and takes a large one while its source has more.
 const (
-	smallBuffer = 2 << 10
-	largeBuffer = 128 << 10
+	// HalfClosedMax is how long a connection may be silent after one side has closed. A close looks like a
+	// half-close, so a peer that hangs would keep the connection for ever.
+	HalfClosedMax = 10 * time.Minute
+	// deliveryStallMax is how long a side may take none of the last bytes, when the other side is gone.
+	deliveryStallMax = 10 * time.Second
 )
-
-var largeBuffers = sync.Pool{New: func() any { return new([largeBuffer]byte) }}
 
 var errSilent = fmt.Errorf("it was half-closed, and silent for %v", HalfClosedMax)
-
-// Side is the caller's or the program's connection.
-type Side interface {
-	io.ReadWriteCloser
-	CloseWrite() error
-	// SetLinger is that of a TCP connection: with 0, a close is a reset.
-	SetLinger(seconds int) error
-}
 
 // Traffic is what a connection has carried. It may be read during [Join].
 type Traffic struct {
@@ -45,36 +35,45 @@ func (t *Traffic) Touch() { t.lastUnixNano.Store(time.Now().UnixNano()) }
 // Silence is the time since the last traffic.
 func (t *Traffic) Silence() time.Duration { return time.Since(time.Unix(0, t.lastUnixNano.Load())) }
 
-// writeError says that a direction's destination takes no more bytes.
-type writeError struct{ error }
+// direction is one half of a connection.
+type direction struct {
+	from, to Side
+	source   string // for errors
+	count    *atomic.Int64
 
-// Join returns when both directions have ended, one has failed, or ctx ends. It closes both sides.
+	readErr   error // nil after a regular close
+	isRefused bool  // its destination takes no more bytes
+}
+
+// Join returns when both directions have ended, a read has failed, or ctx ends. It closes both sides.
 // The error is nil after a regular end.
+//
+// A write that fails ends only its direction: a side may answer and close without reading all, and its
+// answer must still arrive. If that side was reset, its read says so.
 func Join(ctx context.Context, caller, program Side, traffic *Traffic) error {
-	var directions sync.WaitGroup
-	defer directions.Wait()
+	var carrying sync.WaitGroup
+	defer carrying.Wait()
 	defer caller.Close()
 	defer program.Close()
-	// Until a side has had its regular end, any close resets it. That includes the death of this process.
-	_ = errors.Join(caller.SetLinger(0), program.SetLinger(0)) // the first read finds a connection that is gone
 	traffic.Touch()
 
-	requests := make(chan error, 1)
-	answers := make(chan error, 1)
-	directions.Go(func() { requests <- traffic.carry(program, caller, &traffic.ToProgram) })
-	directions.Go(func() { answers <- traffic.carry(caller, program, &traffic.ToCaller) })
+	directions := [...]*direction{
+		{from: caller, to: program, source: "the caller", count: &traffic.ToProgram},
+		{from: program, to: caller, source: "the program", count: &traffic.ToCaller},
+	}
+	ended := make(chan *direction, len(directions))
+	for _, d := range directions {
+		carrying.Go(func() {
+			d.carry(traffic)
+			ended <- d
+		})
+	}
 	var silence <-chan time.Time
-	for open := 2; open > 0; {
+	for open := len(directions); open > 0; {
 		select {
-		case err := <-requests:
-			// A program may answer and close without reading all. Its answer must still arrive.
-			if _, hasClosed := errors.AsType[writeError](err); err != nil && !hasClosed {
-				return fmt.Errorf("from the caller: %w", err)
-			}
-			open--
-		case err := <-answers:
-			if err != nil {
-				return fmt.Errorf("to the caller: %w", err)
+		case d := <-ended:
+			if d.readErr != nil {
+				return fmt.Errorf("from %s: %w", d.source, d.readErr)
 			}
 			open--
 		case <-silence:
@@ -86,49 +85,49 @@ func Join(ctx context.Context, caller, program Side, traffic *Traffic) error {
 		}
 		silence = time.After(HalfClosedMax - traffic.Silence())
 	}
-	return nil
+	var undelivered error
+	for _, d := range directions {
+		if d.isRefused {
+			undelivered = errors.Join(undelivered, awaitDelivery(ctx, d.from))
+		}
+	}
+	return undelivered
 }
 
-// carry copies one direction, and passes its regular end on.
-func (t *Traffic) carry(to Side, from io.Reader, count *atomic.Int64) error {
-	small := make([]byte, smallBuffer)
+// carry copies bytes, and passes a regular end on.
+func (d *direction) carry(traffic *Traffic) {
 	for {
-		n, err := t.pass(to, from, small, count)
-		if n == len(small) && err == nil {
-			err = t.passBulk(to, from, count)
-		}
+		piece, err := d.from.Next()
+		traffic.Touch()
 		if err == io.EOF {
-			t.Touch()
-			_ = errors.Join(to.SetLinger(-1), to.CloseWrite()) // the other direction finds a connection that is gone
-			return nil
+			_ = d.to.CloseWrite() // the other direction finds a connection that is gone
+			return
 		}
 		if err != nil {
-			return err
+			d.readErr = err
+			return
 		}
+		if _, err := d.to.Write(piece); err != nil {
+			d.isRefused = true
+			return
+		}
+		d.count.Add(int64(len(piece)))
 	}
 }
 
-// passBulk copies until the source has only little to read.
-func (t *Traffic) passBulk(to io.Writer, from io.Reader, count *atomic.Int64) error {
-	large := largeBuffers.Get().(*[largeBuffer]byte)
-	defer largeBuffers.Put(large)
-	for {
-		if n, err := t.pass(to, from, large[:], count); n < smallBuffer || err != nil {
-			return err
+// awaitDelivery is for a side that still sends. The kernel answers its next bytes with a reset as soon as
+// the socket is closed, and drops what it has not delivered.
+func awaitDelivery(ctx context.Context, to Side) error {
+	left := to.Undelivered()
+	pauses := backoff.Backoff{First: time.Millisecond, Max: 100 * time.Millisecond, NoJitter: true}
+	for progressAt := time.Now(); left > 0 && time.Since(progressAt) < deliveryStallMax && pauses.Wait(ctx); {
+		if now := to.Undelivered(); now < left {
+			left = now
+			progressAt = time.Now()
 		}
 	}
-}
-
-// pass copies what one read returns.
-func (t *Traffic) pass(to io.Writer, from io.Reader, buffer []byte, count *atomic.Int64) (int, error) {
-	n, err := from.Read(buffer)
-	if n == 0 {
-		return 0, err
+	if left > 0 {
+		return fmt.Errorf("the last %d bytes were not taken", left)
 	}
-	t.Touch()
-	if _, err := to.Write(buffer[:n]); err != nil {
-		return n, writeError{err}
-	}
-	count.Add(int64(n))
-	return n, err
+	return nil
 }

@@ -16,7 +16,6 @@ type pipes struct {
 func (p pipes) Read(b []byte) (int, error)  { return p.in.Read(b) }
 func (p pipes) Write(b []byte) (int, error) { return p.out.Write(b) }
 func (p pipes) CloseWrite() error           { return p.out.Close() }
-func (p pipes) SetLinger(int) error         { return nil }
 
 func (p pipes) Close() error {
 	p.in.Close()
@@ -28,7 +27,7 @@ func newSide() (Side, *io.PipeWriter) {
 	in, send := io.Pipe()
 	gets, out := io.Pipe()
 	go io.Copy(io.Discard, gets)
-	return pipes{in, out}, send
+	return Wrap(pipes{in, out}), send
 }
 
 func TestOnlyAHalfClosedConnectionEndsBySilence(t *testing.T) {

@@ -24,6 +24,8 @@ const (
 	retryEach = 2 * time.Second
 	// acceptPause follows an error of accept, such as a lack of descriptors.
 	acceptPause = 100 * time.Millisecond
+	// handshakeMax is how long a socket stays open for the handshakes that it has begun.
+	handshakeMax = time.Second
 	// takenGrace is how long a port may be taken before that is reported: a unit may be giving it up.
 	takenGrace = 10 * time.Second
 )
@@ -92,25 +94,43 @@ func (s *Set) Update(table *ingress.Table) {
 // Run accepts connections until ctx ends, and then closes the ports for good. Connections outlast it.
 func (s *Set) Run(ctx context.Context) {
 	close(s.started)
-	for {
-		s.mu.Lock()
-		s.isClosed = ctx.Err() != nil
-		s.reconcile()
+	for ctx.Err() == nil {
 		var retry <-chan time.Time
+		s.mu.Lock()
+		s.reconcile()
 		if len(s.routed) > 0 {
 			retry = time.After(retryEach)
 		}
-		isClosed := s.isClosed
 		s.mu.Unlock()
-		if isClosed {
-			return
-		}
 		select {
 		case <-ctx.Done():
 		case <-s.wake:
 		case <-retry:
 		}
 	}
+	if s.yieldToSuccessor() {
+		<-time.After(handshakeMax)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.isClosed = true
+	s.reconcile()
+}
+
+// yieldToSuccessor has the kernel give all new connections to the second socket of each port, if there
+// is one, and reports whether there are ports. A close resets the handshakes that a socket has begun.
+func (s *Set) yieldToSuccessor() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	chooseSecond := unix.SockFprog{Len: 1, Filter: &unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K, K: 1}}
+	for _, l := range s.listeners {
+		if raw, err := l.SyscallConn(); err == nil {
+			_ = raw.Control(func(fd uintptr) { // without the filter, only those handshakes are lost
+				_ = unix.SetsockoptSockFprog(int(fd), unix.SOL_SOCKET, unix.SO_ATTACH_REUSEPORT_CBPF, &chooseSecond)
+			})
+		}
+	}
+	return len(s.listeners) > 0
 }
 
 // socketFor returns the port of the socket that gets a route's connections; false: none may.
@@ -191,6 +211,13 @@ func (s *Set) accept(l *net.TCPListener, port uint16) {
 	}
 }
 
+// Has reports whether the proxy listens on a port.
+func (s *Set) Has(port uint16) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.listeners[port] != nil
+}
+
 // State describes the ports for clusterd.
 func (s *Set) State() ingress.TCPPorts {
 	s.mu.Lock()
@@ -218,6 +245,8 @@ func (s *Set) Failing() (failing []ingress.RouteFailure) {
 		switch {
 		case !has:
 			found.Cause = ingress.CauseLoginPort
+		case port != routed && s.login.LacksRule:
+			found.Cause = ingress.CauseNotDiverted
 		case hasFailed && time.Since(f.since) >= takenGrace:
 			found.Cause = ingress.CausePortTaken
 		default:

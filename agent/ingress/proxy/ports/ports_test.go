@@ -6,6 +6,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -125,5 +126,34 @@ func TestAPortThatSshdIsToHaveIsGivenUp(t *testing.T) {
 	await(t, port, "refused")
 	if failing := p.Failing(); len(failing) != 1 || failing[0].Cause != ingress.CauseLoginPort {
 		t.Errorf("got %v for a login port without a floating address", failing)
+	}
+}
+
+func TestAHandOverLosesNoConnection(t *testing.T) {
+	t.Parallel()
+	other, port := taken(t)
+	old := start(t, "proxy")
+	old.Update(tableWith(port))
+	other.Close()
+	await(t, port, "proxy")
+	ctx, stop := context.WithCancel(t.Context())
+	var calling sync.WaitGroup
+	defer calling.Wait()
+	defer stop()
+	for range 8 {
+		calling.Go(func() {
+			for tick := time.Tick(5 * time.Millisecond); ctx.Err() == nil; <-tick {
+				if got := answerAt(port); got != "proxy" {
+					t.Errorf("a caller gets %q", got)
+					return
+				}
+			}
+		})
+	}
+	for range 3 {
+		successor := start(t, "proxy")
+		successor.Update(tableWith(port))
+		old.stop()
+		old = successor
 	}
 }

@@ -131,6 +131,9 @@ func (w Wish) without(key, what string) Wish {
 // to returns the wish for a host name with its path.
 func (w Wish) to(target string) Wish {
 	r, err := route.Parse(target)
+	if r.Host.IsTCP() {
+		err = errors.New("it takes a host name, without a scheme")
+	}
 	host, _, _ := strings.Cut(strings.Replace(target, ":", "/", 1), "/")
 	switch {
 	case target == "" || strings.HasSuffix(host, ".") || strings.HasPrefix(host, "."):

@@ -1,0 +1,174 @@
+package duplex
+
+import (
+	"errors"
+	"io"
+	"net"
+	"sync"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+// Side is the caller's or the program's connection.
+type Side interface {
+	// Next returns the bytes that have come, which are valid until its next call. Its error is io.EOF only
+	// after a regular close.
+	Next() ([]byte, error)
+	io.Writer
+	CloseWrite() error
+	// Close is a reset, unless CloseWrite came before.
+	Close() error
+	// Undelivered counts the written bytes that the peer has not acknowledged; zero if that is not known.
+	Undelivered() int
+}
+
+const bufferBytes = 128 << 10
+
+var buffers = sync.Pool{New: func() any { return new([bufferBytes]byte) }}
+
+// Socket is a Side over TCP. It has a buffer only while it has bytes, since most connections are idle.
+type Socket struct {
+	conn  *net.TCPConn
+	raw   syscall.RawConn
+	early []byte
+
+	// Only Next touches these.
+	buffer   *[bufferBytes]byte
+	filled   int
+	readErr  error
+	readFunc func(fd uintptr) bool // tryRead, allocated once
+
+	writing sync.Mutex
+	broken  error // the reset or timeout that a write was told of
+}
+
+// NewSocket takes over a connection, from which early was read already. From now on the death of this
+// process resets it, too.
+func NewSocket(conn *net.TCPConn, early []byte) *Socket {
+	s := &Socket{conn: conn, early: early}
+	s.raw, _ = conn.SyscallConn() // it fails only without a descriptor
+	s.readFunc = s.tryRead
+	_ = conn.SetLinger(0) // the first read finds a connection that is gone
+	return s
+}
+
+// Next implements [Side].
+func (s *Socket) Next() ([]byte, error) {
+	if early := s.early; len(early) > 0 {
+		s.early = nil
+		return early, nil
+	}
+	err := s.raw.Read(s.readFunc)
+	switch {
+	case err != nil:
+		return nil, err
+	case s.readErr != nil:
+		return nil, s.readErr
+	case s.filled == 0:
+		return nil, s.end()
+	}
+	return s.buffer[:s.filled], nil
+}
+
+// tryRead reports whether it has a result. Without bytes, it gives the buffer back.
+func (s *Socket) tryRead(fd uintptr) bool {
+	if s.buffer == nil {
+		s.buffer = buffers.Get().(*[bufferBytes]byte)
+	}
+	s.readErr = unix.EINTR
+	for s.readErr == unix.EINTR {
+		s.filled, s.readErr = unix.Read(int(fd), s.buffer[:])
+	}
+	if s.filled <= 0 {
+		buffers.Put(s.buffer)
+		s.buffer = nil
+	}
+	return s.readErr != unix.EAGAIN
+}
+
+// end tells a regular close from a reset. The kernel reports a reset to one call only: if that was a
+// write, a read finds the same as after a close. No write blocks on such a socket, so this waits for it.
+func (s *Socket) end() error {
+	if !s.IsGone() {
+		return io.EOF
+	}
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	if s.broken != nil {
+		return s.broken
+	}
+	return io.EOF
+}
+
+// IsGone reports whether the connection can carry nothing any more, in either direction.
+func (s *Socket) IsGone() bool {
+	isGone := true
+	_ = s.raw.Control(func(fd uintptr) { // it fails for a closed connection
+		info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
+		isGone = err == nil && info.State == unix.BPF_TCP_CLOSE
+	})
+	return isGone
+}
+
+func (s *Socket) Write(p []byte) (int, error) {
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	n, err := s.conn.Write(p)
+	if err != nil && !errors.Is(err, unix.EPIPE) { // EPIPE follows a regular close
+		s.broken = err
+	}
+	return n, err
+}
+
+// CloseWrite implements [Side].
+func (s *Socket) CloseWrite() error { return errors.Join(s.conn.SetLinger(-1), s.conn.CloseWrite()) }
+
+// Close implements [Side].
+func (s *Socket) Close() error { return s.conn.Close() }
+
+// Undelivered implements [Side].
+func (s *Socket) Undelivered() (bytes int) {
+	if !s.IsGone() {
+		_ = s.raw.Control(func(fd uintptr) { bytes, _ = unix.IoctlGetInt(int(fd), unix.SIOCOUTQ) })
+	}
+	return bytes
+}
+
+// HalfCloser is a connection that is no TCP socket.
+type HalfCloser interface {
+	io.ReadWriteCloser
+	CloseWrite() error
+}
+
+// Wrap makes a Side of a connection that can't pass on a reset, such as an encrypted path.
+func Wrap(conn HalfCloser) Side { return wrapped{conn, NewReader(conn)} }
+
+type wrapped struct {
+	HalfCloser
+	*Reader
+}
+
+func (wrapped) Undelivered() int { return 0 }
+
+// Reader gives any reader the Next of a [Side].
+type Reader struct {
+	from   io.Reader
+	buffer [16 << 10]byte // the size of a TLS record
+	err    error          // that came together with the last bytes
+}
+
+// NewReader returns a reader that reads only during Next.
+func NewReader(from io.Reader) *Reader { return &Reader{from: from} }
+
+// Next is that of a [Side].
+func (r *Reader) Next() ([]byte, error) {
+	for r.err == nil {
+		var n int
+		n, r.err = r.from.Read(r.buffer[:])
+		if n > 0 {
+			return r.buffer[:n], nil
+		}
+	}
+	return nil, r.err
+}
