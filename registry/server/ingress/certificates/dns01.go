@@ -1,6 +1,7 @@
 package certificates
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -42,6 +43,23 @@ func (r *Reader) fromWildcard(s *ingress.HostState, wildcard ingress.Host) {
 	if !s.Current {
 		r.fromEarlierAuthority(s)
 	}
+	isUsable := shared.Current && r.now.Before(shared.Expires)
+	if !isUsable && shared.Failures > 0 {
+		r.renewOwn(s)
+	}
+}
+
+// renewOwn keeps a host's own certificate from expiring while the orders for its wildcard fail. They may
+// fail for good: a CAA record can forbid wildcards, and a delegation can be for the host alone.
+// A host that has no certificate orders none, so previews stay out of the public logs.
+func (r *Reader) renewOwn(s *ingress.HostState) {
+	own := ingress.HostState{Host: s.Host, Source: s.Source, ClusterCertificate: s.ClusterCertificate}
+	r.byDNS01(&own, s.Source.Directory)
+	if !own.Current || r.now.After(own.Expires) {
+		return
+	}
+	own.Problem = cmp.Or(own.Problem, s.Problem)
+	*s = own
 }
 
 // byDNS01 is fromAuthority for a host that is proved by a TXT record. No order begins without credentials.
