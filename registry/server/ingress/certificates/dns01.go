@@ -62,6 +62,16 @@ func (r *Reader) renewOwn(s *ingress.HostState) {
 	*s = own
 }
 
+// fromFormerWildcard serves a host that has no valid certificate with that of a wildcard which is no
+// longer ordered. All its hosts order at once then, and a rate limit may hold some up for days.
+func (r *Reader) fromFormerWildcard(s *ingress.HostState, directory string) {
+	key := hostKey(s.Host.Wildcard(), directory)
+	c := registry.Lookup[registry.HostCertificate](r.view, key)
+	if c.GetExpiresUnixMs() > r.now.UnixMilli() && r.serve(s, key, c) {
+		s.Current = false
+	}
+}
+
 // byDNS01 is fromAuthority for a host that is proved by a TXT record. No order begins without credentials.
 func (r *Reader) byDNS01(s *ingress.HostState, directory string) {
 	r.fromAuthority(s, directory)

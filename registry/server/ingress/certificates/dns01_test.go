@@ -55,3 +55,30 @@ func TestAHostRenewsItsOwnCertificateWhileItsWildcardFails(t *testing.T) {
 		}
 	}
 }
+
+func TestAHostKeepsAFormerWildcardUntilItHasItsOwn(t *testing.T) {
+	a := newAuthority(t)
+	table := &ingress.Table{ACME: ingress.ACME{Directory: testDirectory}}
+	wildcard := issuedRecord(t, a, "*.example.org", -10)
+	shop := ingress.Host{Name: "shop.example.org"}
+	for _, tt := range []struct {
+		name    string
+		host    ingress.Host
+		records []registry.Op
+		expires string
+	}{
+		{"its order is due", shop, []registry.Op{wildcard}, "2030-03-22"},
+		{"its own has expired", shop, []registry.Op{wildcard, issuedRecord(t, a, shop.Name, -91)}, "2030-03-22"},
+		{"it has its own", shop, []registry.Op{wildcard, issuedRecord(t, a, shop.Name, -1)}, "2030-03-31"},
+		{"the wildcard has expired", shop, []registry.Op{issuedRecord(t, a, "*.example.org", -91)}, "0001-01-01"},
+		{"it is two labels below", ingress.Host{Name: "a.shop.example.org"}, []registry.Op{wildcard}, "0001-01-01"},
+		{"it wants another authority", ingress.Host{Name: shop.Name, ClusterCertificate: true},
+			[]registry.Op{wildcard}, "0001-01-01"},
+	} {
+		s := NewReader(viewOf(t, tt.records), a, table, epoch()).state(tt.host)
+		hasOwn := tt.expires == "2030-03-31"
+		if got := s.Expires.Format(time.DateOnly); got != tt.expires || (s.In > 0) != hasOwn {
+			t.Errorf("%s: it expires on %s, and the next step is in %v", tt.name, got, s.In)
+		}
+	}
+}

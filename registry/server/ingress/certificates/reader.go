@@ -80,6 +80,9 @@ func (r *Reader) state(host ingress.Host) ingress.HostState {
 	if s.PEM == "" || r.now.After(s.Expires) {
 		r.fromEarlierAuthority(&s)
 	}
+	if directory != "" && !r.now.Before(s.Expires) {
+		r.fromFormerWildcard(&s, directory)
+	}
 	if lock := registry.Lookup[registry.CertificateLock](r.view, locksPrefix+string(host.Name)); lock != nil {
 		s.Locked = true
 		s.Challenge = ingress.Challenge{Type: lock.ChallengeType, Token: lock.ChallengeToken, KeyAuthorization: lock.KeyAuthorization}
