@@ -91,8 +91,7 @@ func (s *Solver) resolvers() []string {
 	if s.config.Resolvers != nil {
 		return s.config.Resolvers
 	}
-	servers, _ := machineResolvers()
-	return servers
+	return machineResolvers()
 }
 
 // Present makes the record.
@@ -112,23 +111,32 @@ func (s *Solver) Present(ctx context.Context, challenge acme.Challenge) error {
 	return s.fail(fmt.Errorf("%w; check that %s answer for that domain", err, strings.Join(s.certmagic.Resolvers, ", ")))
 }
 
-// Wait returns when the zone's name servers have the record, or when the time is up. That is no
+// Wait returns when all the zone's name servers have the record, or when the time is up. That is no
 // failure: with split-horizon DNS, this machine never sees what the ACME server sees.
 func (s *Solver) Wait(ctx context.Context, challenge acme.Challenge) error {
-	s.certmagic.Resolvers = s.resolvers()
-	if _, areConfigured := machineResolvers(); areConfigured && s.config.Resolvers == nil {
-		s.certmagic.Resolvers = nil // it then asks them for the zone's name servers, and those for the record
-	}
 	waiting, cancel := context.WithTimeout(ctx, s.certmagic.PropagationTimeout)
 	defer cancel()
-	for {
-		err := s.certmagic.Wait(waiting, challenge) // it gives up at the first lookup that fails
-		if err == nil {
-			return nil
-		}
-		if !backoff.Sleep(waiting, time.Second) {
-			s.order.Log.Info("TXT record not seen", "host", s.order.Host, "error", err)
+	servers := s.config.Resolvers
+	if servers == nil {
+		servers = resolvers(machineResolvers()).nameServersOf(waiting, s.certmagic.OverrideDomain+".")
+	}
+	// certmagic is content with the first server that has the record, but the ACME server may ask any.
+	for _, server := range servers {
+		if err := s.waitFor(waiting, server, challenge); err != nil {
+			s.order.Log.Info("TXT record not seen", "host", s.order.Host, "server", server, "error", err)
 			return ctx.Err()
+		}
+	}
+	return nil
+}
+
+// waitFor returns when one server has the record, or when ctx ends.
+func (s *Solver) waitFor(ctx context.Context, server string, challenge acme.Challenge) error {
+	s.certmagic.Resolvers = []string{server}
+	for {
+		err := s.certmagic.Wait(ctx, challenge) // it gives up at the first lookup that fails
+		if err == nil || !backoff.Sleep(ctx, time.Second) {
+			return err
 		}
 	}
 }
