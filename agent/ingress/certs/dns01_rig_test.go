@@ -2,6 +2,7 @@ package certs
 
 import (
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"slices"
@@ -104,4 +105,31 @@ func (d *dnsRig) script(text string) ingress.DNSProvider {
 	path := d.TempDir() + "/dns-hook"
 	d.must(os.WriteFile(path, []byte("#!/bin/sh\n"+text+"\n"), 0o755))
 	return ingress.DNSProvider(path)
+}
+
+// onlyTCP returns an address that leads to the name server by TCP, and has no port for UDP.
+func (d *dnsRig) onlyTCP() string {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	d.must(err)
+	d.Cleanup(func() { listener.Close() })
+	forward := func(client net.Conn) {
+		defer client.Close()
+		server, err := net.Dial("tcp", d.names.Address)
+		if err != nil {
+			return
+		}
+		defer server.Close()
+		go func() { _, _ = io.Copy(client, server) }()
+		_, _ = io.Copy(server, client)
+	}
+	go func() {
+		for {
+			client, err := listener.Accept()
+			if err != nil {
+				return
+			}
+			go forward(client)
+		}
+	}()
+	return listener.Addr().String()
 }

@@ -212,3 +212,19 @@ func TestDNS01_Command(t *testing.T) {
 	d.eventually("another machine has renewed it", func() bool { return next.leaf(host) != nil && !next.leaf(host).Equal(first) })
 	d.wantCleaned(record, 2)
 }
+
+// The primary can't be asked without the key, as behind a firewall that lets only TCP pass.
+func TestDNS01_HiddenPrimary(t *testing.T) {
+	d := newRig(t).withDNS(time.Hour)
+	d.dns01.Provider = ingress.DNSProvider("rfc2136:" + d.onlyTCP())
+	d.config.PropagationMax = time.Second
+	d.setSecret(d.names.Key)
+	const host = "hidden.example.test"
+	d.route(host)
+	p := d.proxy()
+	d.eventually("the order has ended", func() bool { return p.leaf(host) != nil || len(p.Problems()) > 0 })
+	if problems := p.Problems(); len(problems) > 0 {
+		t.Fatal(problems)
+	}
+	d.wantCleaned("_acme-challenge."+host, 1)
+}

@@ -46,6 +46,8 @@ type Solver struct {
 	records   *recordKeeper
 	certmagic *certmagic.DNS01Solver
 	failure   error
+	// ownRecord was made without certmagic, which therefore can't see it: Wait takes all its time.
+	ownRecord *ingress.TXTRecord
 }
 
 // Begin returns the solver of an order, after it has removed the records that earlier orders have left.
@@ -108,7 +110,14 @@ func (s *Solver) Present(ctx context.Context, challenge acme.Challenge) error {
 	if refusal, ok := errors.AsType[providerError](err); ok {
 		return s.fail(refusal)
 	}
-	return s.fail(fmt.Errorf("%w; check that %s answer for that domain", err, strings.Join(s.certmagic.Resolvers, ", ")))
+	// That lookup is unsigned and by UDP, so a hidden primary may refuse it. No provider needs its result.
+	s.order.Log.Info("zone of TXT record not found", "host", s.order.Host, "error", err)
+	record := ingress.TXTRecord{Name: s.certmagic.OverrideDomain + ".", Value: challenge.DNS01KeyAuthorization()}
+	if err := s.records.add(ctx, record); err != nil {
+		return s.fail(err)
+	}
+	s.ownRecord = &record
+	return nil
 }
 
 // Wait returns when all the zone's name servers have the record, or when the time is up. That is no
@@ -143,6 +152,11 @@ func (s *Solver) waitFor(ctx context.Context, server string, challenge acme.Chal
 
 // CleanUp removes the record.
 func (s *Solver) CleanUp(ctx context.Context, challenge acme.Challenge) error {
+	if s.ownRecord != nil {
+		s.records.remove(context.WithoutCancel(ctx), *s.ownRecord)
+		s.ownRecord = nil
+		return nil
+	}
 	return s.certmagic.CleanUp(ctx, challenge)
 }
 
