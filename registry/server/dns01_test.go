@@ -140,3 +140,16 @@ func TestDNS01_NeedsCurrentMachines(t *testing.T) {
 		t.Errorf("the notes are %q", applied.Notes)
 	}
 }
+
+func TestDNS01_AnotherUnitMayBringTheWildcardsCertificate(t *testing.T) {
+	r := newDNS01Rig(t)
+	r.wantBeginning("enable", r.enableWith(withACME), "0")
+	r.setCertificate("shop", "tls")
+	change := intoSet("shop", "web.service", fronted("shop", "Route=*.shop.example\nRouteCertificate=tls"))
+	r.mustApplyAll(change)
+	applied, err := r.client.Apply(r.ctx, intoSet("shop", "api.service", fronted("shop", "Route=*.shop.example/api")))
+	must(t, err)
+	if strings.Contains(fmt.Sprint(applied.Notes), "gets no certificate") {
+		t.Errorf("the notes are %q", applied.Notes)
+	}
+}

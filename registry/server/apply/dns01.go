@@ -1,7 +1,7 @@
 package apply
 
 import (
-	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/clusterd/clusterd/registry"
@@ -19,15 +19,27 @@ func (c *changeSet) noteWildcards(view registry.View, steps []step) {
 		return
 	}
 	reader := ownership.NewFrontendReader(func(h unit.Hash) []byte { return c.text(view, h) })
+	var units []ownership.Holder
+	changed := map[unit.Name]bool{}
 	for _, s := range steps {
-		front, has := reader.Of(s.name, s.file)
-		if !has || front.Certificate.Value != "" || !s.bringsNew(view) {
-			continue
+		changed[s.name] = s.bringsNew(view)
+		if front, has := reader.Of(s.name, s.file); has && changed[s.name] {
+			units = append(units, ownership.Holder{Name: s.name, Frontend: front})
 		}
-		for _, rule := range front.Rules {
-			if problem := certificates.WildcardProblem(settings, rule.Value); problem != "" {
-				c.noteOnce(fmt.Sprintf("%s gets no certificate: %s", rule.Value.Host, problem))
-			}
+	}
+	suspects := certificates.UnsignedWildcards(settings, slices.Values(units))
+	if len(suspects) == 0 {
+		return
+	}
+	for other := range reader.Holders(view) { // another unit of a host may bring its certificate
+		if !changed[other.Name] {
+			units = append(units, other)
+		}
+	}
+	warnings := certificates.UnsignedWildcards(settings, slices.Values(units))
+	for _, host := range slices.Sorted(maps.Keys(suspects)) {
+		if warning := warnings[host]; warning != "" {
+			c.noteOnce(warning)
 		}
 	}
 }

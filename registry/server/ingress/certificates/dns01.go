@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"iter"
 	"slices"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/ingress"
+	"github.com/clusterd/clusterd/registry/ownership"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
@@ -193,13 +195,27 @@ func (h Handlers) storeTXTRecords(r *handler.Request, in ingress.TXTRecords) err
 	})
 }
 
-// WildcardProblem says why the ACME server of these settings will not sign a wildcard route; empty
-// for any other route.
-func WildcardProblem(settings *registry.Ingress, rule route.Rule) string {
-	host := ingress.Host{Name: rule.Host, ClusterCertificate: rule.ClusterCertificate}
-	isOrdered := directoryFor(host, settings.GetAcmeDirectory()) != ""
-	if dns01 := ingress.DNS01Of(settings); isOrdered && rule.Host.IsWildcard() && !dns01.Includes(rule.Host) {
-		return needsDNS01(dns01)
+// UnsignedWildcards has a warning for each wildcard route that the ACME server of these settings will
+// not sign. It leaves out the hosts that one of the units gives another certificate.
+func UnsignedWildcards(settings *registry.Ingress, units iter.Seq[ownership.Holder]) map[route.Host]string {
+	isOrdered := map[route.Host]bool{}
+	for u := range units {
+		for _, rule := range u.Rules {
+			host := ingress.Host{Name: rule.Value.Host, ClusterCertificate: rule.Value.ClusterCertificate}
+			if !host.Name.IsWildcard() {
+				continue
+			}
+			byOthers, isKnown := isOrdered[host.Name]
+			byUnit := u.Certificate.Value == "" && directoryFor(host, settings.GetAcmeDirectory()) != ""
+			isOrdered[host.Name] = byUnit && (byOthers || !isKnown)
+		}
 	}
-	return ""
+	dns01 := ingress.DNS01Of(settings)
+	warnings := map[route.Host]string{}
+	for name := range isOrdered {
+		if isOrdered[name] && !dns01.Includes(name) {
+			warnings[name] = fmt.Sprintf("%s gets no certificate: %s", name, needsDNS01(dns01))
+		}
+	}
+	return warnings
 }
