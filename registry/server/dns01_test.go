@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/feature/floor"
 	"github.com/clusterd/clusterd/registry/ingress"
+	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 
 const withACME = `"acme":{"directory":"https://acme.test/"}`
@@ -151,5 +152,26 @@ func TestDNS01_AnotherUnitMayBringTheWildcardsCertificate(t *testing.T) {
 	must(t, err)
 	if strings.Contains(fmt.Sprint(applied.Notes), "gets no certificate") {
 		t.Errorf("the notes are %q", applied.Notes)
+	}
+}
+
+func TestDNS01_TurningItOffWarnsOfWildcardRoutes(t *testing.T) {
+	r := newDNS01Rig(t)
+	r.mustApplyAll(intoSet("shop", "web.service", fronted("shop", "Route=*.shop.example")))
+	for _, tt := range []struct {
+		name  string
+		dns01 ingress.DNS01
+		warns bool
+	}{
+		{"it is on", ingress.DNS01{Provider: "/bin/a"}, false},
+		{"it is for other domains", ingress.DNS01{Provider: "/bin/a", Domains: []route.Host{"other.example"}}, true},
+		{"it is off", ingress.DNS01{}, true},
+	} {
+		settings := ingress.Settings{ACME: ingress.ACME{Directory: "https://acme.test/"}, DNS01: &tt.dns01}
+		state, err := ingress.EnableCall.Do(r.ctx, r.client, settings)
+		must(t, err)
+		if strings.Contains(fmt.Sprint(state.Warnings), "*.shop.example gets no certificate") != tt.warns {
+			t.Errorf("%s: the warnings are %q", tt.name, state.Warnings)
+		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -94,6 +95,8 @@ func (h handlers) enable(r *handler.Request, s ingress.Settings) (*ingress.State
 	for _, e := range certificates.LimitOf(p.View).Excludes(next, certificates.RoutedUnits(p.View)) {
 		state.Warnings = append(state.Warnings, e.String())
 	}
+	unsigned := certificates.UnsignedWildcards(next, certificates.RoutedUnits(p.View))
+	state.Warnings = append(state.Warnings, slices.Sorted(maps.Values(unsigned))...)
 	return state, h.write(r, next)
 }
 
