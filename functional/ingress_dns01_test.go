@@ -111,10 +111,14 @@ func (c dnsLab) ordersByCommand() {
 	if err != nil {
 		c.Fatal(err)
 	}
-	var hasHung atomic.Bool
+	var hasHung, keepsRecords atomic.Bool
 	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.FormValue("token") != "the-hooks-token" || r.FormValue("user") == "0" {
 			http.Error(w, "wrong token, or root", http.StatusForbidden)
+			return
+		}
+		if r.FormValue("verb") == "cleanup" && keepsRecords.Load() {
+			http.Error(w, "try later", http.StatusServiceUnavailable)
 			return
 		}
 		err := c.names.Update("example.test", r.FormValue("name"), r.FormValue("value"), r.FormValue("verb") == "present")
@@ -150,6 +154,16 @@ curl -sSf -d "token=$(cat "$SECRET_FILE")&user=$(id -u)&verb=$1&name=$2&value=$3
 	if left := c.names.TXT("shop.example.test"); len(left) > 0 || c.names.Added("shop.example.test") != 2 {
 		c.Errorf("the command has made %d records, and left %q", c.names.Added("shop.example.test"), left)
 	}
+
+	keepsRecords.Store(true)
+	c.ctl("start", c.file("blog.service", sleeper(redirecting("blog.example.test"))))
+	c.awaitStatus("its TXT record was not removed", true)
+	keepsRecords.Store(false)
+	c.adviceEnds("its TXT record was not removed", "clusterctl ingress retry")
+	c.eventually("the record is gone", soon, func() (string, bool) {
+		left := c.names.TXT("_acme-challenge.blog.example.test")
+		return fmt.Sprint(left), len(left) == 0
+	})
 }
 
 func (c dnsLab) keepsCredentials() {

@@ -32,7 +32,9 @@ var remoteAdvice = map[string][]string{
 	"registry/ingress":                     {"Explain"},
 	"registry/server/ingress/routes":       {"dropAdvice", "readPasswords"},
 	"registry/status":                      {"pauseForWitness"},
-	"registry/server/ingress/certificates": {"credentials", "fromAuthority", "fromSecret", "needsDNS01", "warnOfExpiry"},
+	"registry/server/ingress/certificates": {
+		"byDNS01", "credentials", "fromAuthority", "fromSecret", "needsDNS01", "warnOfExpiry",
+	},
 }
 
 // adviceSite is a command in the source, up to its first variable part.

@@ -87,6 +87,17 @@ func (r *Reader) byDNS01(s *ingress.HostState, directory string) {
 		s.Next = ingress.StepFetch
 		s.In = recheckTime
 	}
+	if s.Problem == "" && r.hasLeftRecords(s.Host) {
+		s.Problem = "its TXT record was not removed, and can hide the name from a wildcard record; " +
+			"let the provider remove records, and order again: clusterctl ingress retry"
+	}
+}
+
+// hasLeftRecords reports whether an order that has ended could not remove its records.
+func (r *Reader) hasLeftRecords(host route.Host) bool {
+	_, isOrdering := r.view.Get(locksPrefix + string(host))
+	record := registry.Lookup[registry.HostCertificate](r.view, hostKey(host, r.table.ACME.Directory))
+	return !isOrdering && len(record.GetTxtRecords()) > 0
 }
 
 // credentials returns the secret of the DNS provider; nil if it needs none.

@@ -94,12 +94,21 @@ func (h Handlers) retry(r *handler.Request, names ingress.HostNames) (*ingress.H
 	retried := &ingress.HostNames{Hosts: []unitroute.Host{}}
 	r.Audit.Skip = true
 	for _, host := range reader.table.CertifiedHosts() {
-		if len(names.Hosts) > 0 && !slices.Contains(names.Hosts, host.Name) || reader.state(host).Failures == 0 {
+		isMeant := len(names.Hosts) == 0 || slices.Contains(names.Hosts, host.Name)
+		if !isMeant {
+			continue
+		}
+		state := reader.state(host)
+		cleansUp := state.Next == ingress.StepOrderDNS && reader.hasLeftRecords(host.Name)
+		if state.Failures == 0 && !cleansUp {
 			continue
 		}
 		if err := h.change(r.Context(), host.Name, func(_ *Reader, _ string, c *registry.HostCertificate) (waits bool, _ error) {
 			waits, c.RetryUnixMs = c.RetryUnixMs != 0, 0
-			return waits, nil
+			if cleansUp { // each order begins with that
+				c.RenewUnixMs = min(c.RenewUnixMs, reader.now.UnixMilli())
+			}
+			return waits || cleansUp, nil
 		}); err != nil {
 			return nil, err
 		}
