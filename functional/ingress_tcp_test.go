@@ -154,9 +154,14 @@ func TestTCPRouteAtTheLoginPort(t *testing.T) {
 
 	c.ctl("ingress", "enable", "--address", tcpFloating+"/24,fd77::100/64")
 	c.ctl(git...)
-	c.followsStatus(
-		closedPath{"m1", "floating address's login port)", "ufw allow"},
-		closedPath{"m2", "floating address's login port)", "ufw allow"})
+	closed := []closedPath{
+		{"m1", "floating address's login port)", "ufw allow"},
+		{"m2", "floating address's login port)", "ufw allow"},
+	}
+	if fix := c.fixesFromStatus(closed...)[0]; fix != "ufw allow 7429/tcp" {
+		t.Errorf("the fix is %q", fix)
+	}
+	c.followsStatus(closed...)
 	serves := func() {
 		c.Helper()
 		c.connectsTo(tcpFloating+":22", "git")
@@ -209,7 +214,7 @@ func (c *cluster) callsThePortFromAContainer() {
 	c.ctl("ingress", "enable", "--resolve-inside", "*")
 	c.ctl(c.tcpSite("runner", "MachineID=m1\nRoute=git.example.org port=8080")...)
 	c.eventually("a container reaches the route", soon, func() (string, bool) {
-		answer, _ := c.on("m1", inContainer("runner", "wget", "-T3", "-qO-", "http://git.example.org:22/")...)
+		answer, _ := c.on("m1", inContainer("runner", "timeout", "3", "wget", "-qO-", "http://git.example.org:22")...)
 		return answer, strings.HasPrefix(answer, "git")
 	})
 }

@@ -9,10 +9,11 @@ import (
 	"path/filepath"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/agent/network"
 )
 
-// orderFile lies in a directory that only root may enter.
-const orderFile = "/run/clusterd/ingress/divert.json"
+const orderFile = network.DivertFile
 
 // Order is the addresses and ports whose connections go to the proxy. Empty: none do.
 type Order []netip.AddrPort

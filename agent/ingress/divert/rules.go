@@ -9,10 +9,11 @@ import (
 	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
 
+	"github.com/clusterd/clusterd/agent/network"
 	"github.com/clusterd/clusterd/registry/ingress"
 )
 
-const tableName = "clusterd-ingress-divert"
+const tableName = network.DivertTable
 
 // chains are for callers on other machines and in containers, for the machine's own programs, and for
 // packets that escape the translation.

@@ -58,6 +58,9 @@ func RemoveStale(d *network.Dir) error {
 			stale = noBridge || there && !s.Six
 		case network.IsOurTable(t.Name) && strings.HasPrefix(t.Name, network.OverlayTable):
 			stale = len(overlays) == 0 && linkIsMissing(network.Tunnel)
+		case t.Name == network.DivertTable:
+			_, err := os.Stat(network.DivertFile)
+			stale = errors.Is(err, os.ErrNotExist)
 		case t.Name == network.NamesTable:
 			_, err := os.Stat(network.NamesFile)
 			stale = err == nil
