@@ -84,7 +84,7 @@ func TestTCPRoutes(t *testing.T) {
 	c.install("site")
 	c.ctl("ingress", "enable", "--machines", "m1,m2", "--address", tcpFloating+"/24")
 	plan := c.try(c.tcpSite("git", "MachineID=m3\nRoute=tcp://:2222 tcp://:25 port=8080")...)
-	if plan.code != 0 || !strings.Contains(plan.stdout, "tcp://:2222 becomes public, on every ingress machine") {
+	if plan.code != 0 || !strings.Contains(plan.stdout, "tcp://:2222 becomes public, under all names of the ingress") {
 		t.Fatalf("want a plan that names the port as public: %v", plan)
 	}
 	c.followsStatus(

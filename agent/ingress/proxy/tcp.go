@@ -133,7 +133,8 @@ func (c *connection) connect() (context.Context, *link, error) {
 		if err != nil {
 			return nil, nil, err
 		}
-		if t.stopped && len(t.ready) == 0 {
+		// While its last instance drains, a renamed unit may be about to follow. Callers that wait end the drain.
+		if t.stopped && len(t.all) == 0 {
 			return nil, nil, routeStopped
 		}
 		unconfirmable := c.noteDatasets()

@@ -408,3 +408,25 @@ func TestTCP_WithoutAStandbyNoConnectionReachesTheProgram(t *testing.T) {
 	r.want(fmt.Sprint(len(a.accepted), " connections"), "0 connections")
 	r.untilLogged("its standby is silent")
 }
+
+// In a rename, the route has no launched unit until the old one has stopped.
+func TestTCP_ABusyConnectionDoesNotKeepOthersOutOfARenamedUnit(t *testing.T) {
+	r := newTCPRig(t, func(p *Proxy) {
+		p.limits.starved = 100 * time.Millisecond
+		p.limits.grace = patience
+	})
+	old := r.program("old")
+	r.routeTo(ingress.Route{}, old.Instance)
+	r.connect(old)
+	stopped := r.tableOf(routes{sshRoute: {withdrawn(old.Instance)}})
+	stopped.TCP[0].Routes[0].Stopped = true
+	r.tables <- stopped
+	r.check(receive(r.rig, r.ask(ingress.WithdrawnCall, old.Instance)))
+	drained := r.ask(ingress.DrainedCall, old.Instance)
+	caller := r.call("")
+	r.untilWaiting(1)
+	r.check(receive(r.rig, drained))
+	renamed := r.program("renamed")
+	r.routeTo(ingress.Route{}, renamed.Instance)
+	r.passes(receive(r.rig, renamed.accepted), caller, "served")
+}

@@ -88,7 +88,7 @@ func opening(r route.Route, was, is table) string {
 		return ""
 	}
 	if r.Host.IsTCP() {
-		return fmt.Sprintf("%s becomes public, on every ingress machine: %s%s", r, lack, sharedAddress(now))
+		return fmt.Sprintf("%s becomes public, under all names of the ingress: %s%s", r, lack, sharedAddress(now))
 	}
 	return fmt.Sprintf("%s becomes public: %s", r, lack)
 }

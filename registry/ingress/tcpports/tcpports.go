@@ -1,6 +1,7 @@
 package tcpports
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -49,7 +50,7 @@ type Facts struct {
 	Freed []Unit
 }
 
-// Judge returns a refusal for a route, or else a note; both may be empty. A fix follows a semicolon.
+// Judge returns a refusal for a route, or else a note for the one who adds it. A fix follows a semicolon.
 // called says how to name a unit.
 func (f Facts) Judge(r Route, called func(unit.Name) string) (refusal, note string) {
 	const otherPort = "give the route another port, and name the program's in port="
@@ -76,7 +77,8 @@ func (f Facts) Judge(r Route, called func(unit.Name) string) (refusal, note stri
 			return fmt.Sprintf(format, r.Port, m.Hostname), ""
 		}
 	}
-	return "", note
+	const format = "a firewall on the ingress machines must admit port %d; clusterctl doctor names the command"
+	return "", cmp.Or(note, fmt.Sprintf(format, r.Port))
 }
 
 // JudgeFreed returns a refusal if another unit needs the port of a route that the same change removes.

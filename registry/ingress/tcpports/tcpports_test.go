@@ -1,6 +1,7 @@
 package tcpports
 
 import (
+	"cmp"
 	"strings"
 	"testing"
 
@@ -32,7 +33,7 @@ func TestJudge(t *testing.T) {
 		if refusal != "" {
 			got = "refused: " + refusal
 		}
-		if !strings.HasPrefix(got, tt.want) || tt.want == "" && got != "" {
+		if !strings.HasPrefix(got, cmp.Or(tt.want, "a firewall")) {
 			t.Errorf("%s: got %q, want %q", name, got, tt.want)
 		}
 	}

@@ -59,7 +59,7 @@ func (h Applier) checkTCPRoutes(
 		if refusal != "" {
 			return api.Refused("%s: %s", r, refusal)
 		}
-		if note != "" {
+		if slices.Contains(change.newRoutes, r.Port) {
 			want.notes = append(want.notes, fmt.Sprintf("%s: %s", r, note))
 		}
 	}

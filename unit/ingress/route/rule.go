@@ -35,7 +35,7 @@ func ParseLine(words []string) ([]Rule, error) {
 		}
 		r, err := Parse(w)
 		if err != nil {
-			return nil, &Error{w, err.Error(), "write it as in Route=" + exampleFor(w)}
+			return nil, &Error{w, err.Error(), fixFor(w)}
 		}
 		if err := checkOptionsFit(r, options); err != nil {
 			return nil, err

@@ -42,7 +42,7 @@ func parseURL(text string) (Route, error) {
 	number, hasOnlyPort := strings.CutPrefix(rest, ":")
 	switch {
 	case scheme == "udp":
-		return Route{}, errors.New("the ingress carries no UDP, which needs PublishPort= and a floating Address=")
+		return Route{}, errors.New("the ingress carries no UDP")
 	case scheme != "tcp":
 		return Route{}, errors.New("it takes a host name, without a scheme")
 	case !hasOnlyPort:
@@ -60,12 +60,20 @@ func parseURL(text string) (Route, error) {
 	return TCP(port), nil
 }
 
-// exampleFor returns a correct value of Route= that is like a wrong word.
-func exampleFor(word string) string {
-	if strings.HasPrefix(word, "tcp:") {
-		return tcpExample
+// fixFor says how to correct a word that is no route.
+func fixFor(word string) string {
+	scheme, _, hasScheme := strings.Cut(strings.ToLower(word), ":")
+	_, notPort := parsePort(word[strings.LastIndex(word, ":")+1:])
+	switch {
+	case scheme == "tcp":
+		return "write it as in Route=" + tcpExample
+	case scheme == "udp":
+		return "publish the port, and give the unit a floating Address="
+	case scheme == "http", scheme == "https":
+	case notPort == nil, hasScheme && strings.Contains(word, "://"):
+		return "write it as in Route=" + example + ", or for another protocol as in Route=" + tcpExample
 	}
-	return example
+	return "write it as in Route=" + example
 }
 
 // ProxyProtocol is the version of the PROXY protocol, by which a program gets its caller's address.
