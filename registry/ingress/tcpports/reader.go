@@ -8,6 +8,7 @@ import (
 	"github.com/clusterd/clusterd/registry/ingress/exposure"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
+	"github.com/clusterd/clusterd/unit/ingress/route"
 	"github.com/clusterd/clusterd/unit/routeports"
 )
 
@@ -17,6 +18,7 @@ type Unit struct {
 	Routes []uint16    // of its TCP routes
 	Own    []unit.Port // that it needs on the machine where it runs
 
+	rules        []route.Rule
 	machineID    string
 	requirements []unit.Requirement
 }
@@ -67,9 +69,9 @@ func parse(name unit.Name, text []byte) Unit {
 		return Unit{}
 	}
 	return Unit{
-		Routes:    o.Routing().TCPPorts(),
-		Own:       slices.Concat(loaded.File.Ports(name), routeports.Of(loaded.File, name, &o).Ports),
-		machineID: o.MachineID, requirements: o.Requirements,
+		Routes: o.Routing().TCPPorts(),
+		Own:    slices.Concat(loaded.File.Ports(name), routeports.Of(loaded.File, name, &o).Ports),
+		rules:  o.Routing().Rules, machineID: o.MachineID, requirements: o.Requirements,
 	}
 }
 

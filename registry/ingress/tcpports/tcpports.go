@@ -93,6 +93,20 @@ func (f Facts) JudgeFreed(r Route) string {
 	return ""
 }
 
+// LostPorts warns of the routes that had port= in an earlier version, and now have their default. If
+// that is a slip, the program is away until its time to listen has run out.
+func (u Unit) LostPorts(earlier Unit) (warnings []string) {
+	for _, now := range u.rules {
+		was, had := route.Match(earlier.rules, now.Route)
+		isDefault := now.Host.IsTCP() && now.Port == now.Host.TCPPort()
+		if had && isDefault && was.Port != now.Port {
+			const format = "%s now leads to port %d of the program; if that still listens on %d, add port=%[3]d"
+			warnings = append(warnings, fmt.Sprintf(format, now.Route, now.Port, was.Port))
+		}
+	}
+	return warnings
+}
+
 func (u Unit) needs(port uint16) bool { return slices.ContainsFunc(u.Own, unit.TCPPort(port).Clashes) }
 
 func (u Unit) mayRunOn(m Machine) bool {

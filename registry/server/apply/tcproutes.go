@@ -29,6 +29,11 @@ func (h Applier) checkTCPRoutes(
 	}
 	reader := tcpports.NewReader(func(file unit.Hash) []byte { return want.text(p.View, file) })
 	change := readPortChange(reader, p.View, steps)
+	for i, after := range change.after {
+		for _, warning := range after.LostPorts(change.before[i]) {
+			want.noteOnce(warning)
+		}
+	}
 	if len(change.newRoutes)+len(change.newNeeds) == 0 {
 		return nil // most changes need no look at the other units
 	}
@@ -75,7 +80,7 @@ func (h Applier) checkTCPRoutes(
 // portChange is what some steps do to ports.
 type portChange struct {
 	has           map[unit.Name]bool
-	before, after []tcpports.Unit
+	before, after []tcpports.Unit // parallel
 	newRoutes     []uint16
 	newNeeds      []unit.Port
 }
