@@ -10,6 +10,8 @@ import (
 type application struct {
 	// name is that of its directory, and of its set.
 	name string
+	// labName tells apart two tests of one application. Empty: the application's name.
+	labName string
 	// service is the one that is moved, and whose machine fails. It has the volume.
 	service, volume string
 	// unit is the only unit file of an application without compose files. volume is then a whole name.
@@ -71,7 +73,7 @@ func TestAppCelery(t *testing.T) {
 }
 
 func TestAppRabbitMQ(t *testing.T) {
-	application{name: "rabbitmq", service: "broker", volume: "data"}.goesThrough(t, lifeAnd())
+	application{name: "rabbitmq", service: "broker", volume: "data", confirmed: true}.goesThrough(t, lifeAnd())
 }
 
 func TestAppNATS(t *testing.T) {

@@ -25,6 +25,7 @@ const electionMax = 15 * time.Second
 func (a *appTrial) deploy() {
 	if strings.Contains(a.readFile("compose.yaml"), "Route:") {
 		a.enableIngress()
+		a.allowTCPRoutes()
 	}
 	a.runs(0, "apply", "--yes", "compose.yaml")
 	a.startClients()
@@ -37,6 +38,17 @@ func (a *appTrial) deploy() {
 func (a *appTrial) enableIngress() {
 	a.ctl("ingress", "enable", "--machines", strings.Join(a.servers, ","), "--address", appSiteAddress+"/24")
 	a.giveJudge("ingress.crt", a.ctl("ingress", "ca"))
+}
+
+var tcpRoutePort = regexp.MustCompile(`tcp://:(\d+)`)
+
+// allowTCPRoutes opens the ports of the compose file's TCP routes in the servers' ufw.
+func (a *appTrial) allowTCPRoutes() {
+	for _, found := range tcpRoutePort.FindAllStringSubmatch(a.readFile("compose.yaml"), -1) {
+		for _, server := range a.servers {
+			a.must(server, "ufw", "allow", found[1]+"/tcp")
+		}
+	}
 }
 
 // protect applies the directory, which adds compose.override.yaml.

@@ -28,7 +28,7 @@ var appSteps = flag.String("app-steps", "", "a regular expression for the steps 
 
 const (
 	appSiteAddress = "10.77.0.100"
-	appVariables   = "PASSWORD=correct-horse\nADDRESS=10.77.0.101\n"
+	appVariables   = "PASSWORD=correct-horse\nADDRESS=10.77.0.101\nCLIENTS=10.77.0.0/24\n"
 	appWriteEvery  = 2 * time.Second
 )
 
@@ -102,7 +102,7 @@ func (app application) boot(t *testing.T) *appTrial {
 	if app.oneServer {
 		count = 1
 	}
-	c := ownCluster(t, servers(lab.Options{Name: app.name, Machines: count + 1}))
+	c := ownCluster(t, servers(lab.Options{Name: cmp.Or(app.labName, app.name), Machines: count + 1}))
 	a := &appTrial{cluster: c, application: app, images: map[string]v1.Image{}}
 	machines := c.running()
 	a.servers = machines[:count]
@@ -164,11 +164,15 @@ func (a *appTrial) startClients() {
 
 // giveJudgeFiles brings the judge of an application's directory to the witness.
 func (a *appTrial) giveJudgeFiles(dir string) {
-	for _, file := range []string{"judging.py", dir + "/judge.py"} {
-		text, err := os.ReadFile("apps/" + file)
-		a.check(err)
-		a.giveJudge(filepath.Base(file), string(text))
-	}
+	a.giveJudgeFile("judging.py", "judging.py")
+	a.giveJudgeFile("judge.py", dir+"/judge.py")
+}
+
+// giveJudgeFile brings a file below apps/ to the witness, under a name.
+func (a *appTrial) giveJudgeFile(name, file string) {
+	text, err := os.ReadFile("apps/" + file)
+	a.check(err)
+	a.giveJudge(name, string(text))
 }
 
 func (a *appTrial) giveJudge(name, text string) {
@@ -183,6 +187,14 @@ func (a *appTrial) inBackground(run func(context.Context)) {
 }
 
 func (a *appTrial) startJudge() *apps.Judge {
+	if a.unit != "" {
+		return a.startJudgeBy("cd /srv/judge; " + strings.ReplaceAll(appVariables, "\n", " ") + "exec python3 judging.py")
+	}
+	return a.startJudgeBy("exec nsrun exec -i $(nsrun ps -q) python3 judging.py") // the only container
+}
+
+// startJudgeBy runs a script on the witness, which answers as judging.py does.
+func (a *appTrial) startJudgeBy(script string) *apps.Judge {
 	stdin, requests, err := os.Pipe()
 	a.check(err)
 	answers, stdout := io.Pipe()
@@ -190,11 +202,7 @@ func (a *appTrial) startJudge() *apps.Judge {
 		defer stdin.Close()
 		context.AfterFunc(ctx, func() { _ = errors.Join(requests.Close(), answers.Close()) })
 		var stderr strings.Builder
-		argv := []string{"sh", "-c", "exec nsrun exec -i $(nsrun ps -q) python3 judging.py"} // the only container
-		if a.unit != "" {
-			argv[2] = "cd /srv/judge; " + strings.ReplaceAll(appVariables, "\n", " ") + "exec python3 judging.py"
-		}
-		code, err := a.lab.Shell(ctx, a.witness, argv, stdin, stdout, &stderr)
+		code, err := a.lab.Shell(ctx, a.witness, []string{"sh", "-c", script}, stdin, stdout, &stderr)
 		if ctx.Err() == nil {
 			a.Errorf("the judge has ended: exit code %d, %v: %s", code, err, &stderr)
 		}

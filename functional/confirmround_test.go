@@ -160,11 +160,11 @@ func (r *confirmRound) awaitAllOrders() {
 }
 
 // deleteKeptWrites frees the room of unconfirmed writes, which can be a whole burst. No store waits for that.
-func (r *confirmRound) deleteKeptWrites() {
-	status, _ := r.listedStatus() // the next round deletes what this one leaves
+func (c *cluster) deleteKeptWrites() {
+	status, _ := c.listedStatus() // the next round deletes what this one leaves
 	for _, p := range status.Problems {
 		if command := deleteKept.FindString(p.Next); command != "" {
-			r.try(strings.Fields(command)...)
+			c.try(strings.Fields(command)...)
 		}
 	}
 }

@@ -2,7 +2,6 @@ package apps
 
 import (
 	"fmt"
-	"slices"
 	"sync"
 	"time"
 )
@@ -53,10 +52,14 @@ func (l *Ledger) Excuse(from, to time.Time) {
 func (l *Ledger) Check(stored []string, before time.Time) (excused int, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	isStored := map[string]bool{}
+	for _, key := range stored {
+		isStored[key] = true
+	}
 	var lost []string
 	for _, w := range l.writes {
 		switch {
-		case w.acknowledged.After(before) || slices.Contains(stored, w.key):
+		case w.acknowledged.After(before) || isStored[w.key]:
 		case w.excused:
 			excused++
 		default:

@@ -1,6 +1,9 @@
 services:
   web:
     x-cluster: {Route: app.example.test confirm=always}
+  db:
+    x-cluster:
+      Route: tcp://:5432 allow=${CLIENTS:?} confirm=always
 
 volumes:
   db:

@@ -34,6 +34,8 @@ services:
       POSTGRES_PASSWORD: ${PASSWORD:?}
     volumes: ["db:/var/lib/postgresql/data"]
     healthcheck: {test: pg_isready -h 127.0.0.1 -U postgres, interval: 5s, start_period: 2m}
+    x-cluster:
+      Route: tcp://:5432 allow=${CLIENTS:?}
 
   queue:
     image: redis:7

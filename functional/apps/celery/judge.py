@@ -1,5 +1,7 @@
 """Places orders. The list comes from the worker, and has those that both stores know."""
-from judging import fetch
+import os
+
+from judging import fetch, run
 
 ORDERS = "https://app.example.test/orders"
 
@@ -10,3 +12,9 @@ def write(key):
 
 def read():
     return fetch(ORDERS).split()
+
+
+def whole():
+    """Commits with psql, through the database's TCP route."""
+    os.environ["PGPASSWORD"] = os.environ["PASSWORD"]
+    run("psql", "host=app.example.test user=postgres", "-c", "INSERT INTO orders VALUES (gen_random_uuid())")

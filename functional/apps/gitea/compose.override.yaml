@@ -1,6 +1,9 @@
 services:
   server:
-    x-cluster: {Route: app.example.test port=3000 confirm=always}
+    x-cluster:
+      Route: !override
+        - app.example.test port=3000 confirm=always
+        - tcp://:2222 port=22 confirm=always
 
 volumes:
   data:

@@ -5,13 +5,13 @@ services:
     environment:
       GITEA__security__INSTALL_LOCK: "true"
       GITEA__server__ROOT_URL: https://app.example.test/
-      GITEA__server__SSH_DOMAIN: ${ADDRESS:?}
-      GITEA__server__SSH_PORT: "222"
-    ports: ["222:22"]
+      GITEA__server__SSH_DOMAIN: app.example.test
+      GITEA__server__SSH_PORT: "2222"
     volumes: ["data:/data"]
     x-cluster:
-      Route: app.example.test port=3000
-      Address: ${ADDRESS:?}/24
+      Route:
+        - app.example.test port=3000
+        - tcp://:2222 port=22
 
 volumes:
   data:

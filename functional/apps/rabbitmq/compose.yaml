@@ -11,6 +11,8 @@ services:
       test: [CMD, bash, -c, "</dev/tcp/127.0.0.1/5672"]
       interval: 5s
       start_period: 3m
+    x-cluster:
+      Route: tcp://:5672 allow=${CLIENTS:?}
 
 volumes:
   data:

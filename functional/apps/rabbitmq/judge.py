@@ -1,14 +1,16 @@
 """Publishes persistent messages with confirms, and reads them without taking them off the queue."""
 import contextlib
+import itertools
 import os
 
 import pika
 
 
 @contextlib.contextmanager
-def channel():
+def channel(**options):
     login = pika.PlainCredentials("app", os.environ["PASSWORD"])
-    with pika.BlockingConnection(pika.ConnectionParameters("broker", credentials=login)) as connection:
+    server = pika.ConnectionParameters("app.example.test", credentials=login, **options)
+    with pika.BlockingConnection(server) as connection:
         yield connection.channel()
 
 
@@ -17,13 +19,20 @@ def setup():
         broker.queue_declare("jobs", durable=True)
 
 
+def publish(broker, key):
+    broker.basic_publish("", "jobs", key, pika.BasicProperties(delivery_mode=2), mandatory=True)
+
+
 def write(key):
     with channel() as broker:
         broker.confirm_delivery()
-        broker.basic_publish("", "jobs", key, pika.BasicProperties(delivery_mode=2), mandatory=True)
+        publish(broker, key)
 
 
 def read():
+    """Takes the messages as one stream, since each round trip may wait for the standby."""
     with channel() as broker:
-        while body := broker.basic_get("jobs")[2]:
+        queue = broker.queue_declare("jobs", passive=True).method
+        assert queue.consumer_count == 0, "an earlier reader still holds messages"
+        for _, _, body in itertools.islice(broker.consume("jobs"), queue.message_count):
             yield body.decode()

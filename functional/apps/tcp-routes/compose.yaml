@@ -1,0 +1,48 @@
+# Three programs behind TCP routes. confirm=always keeps their volumes on one machine.
+services:
+  git:
+    image: gitea/gitea:1.25
+    restart: always
+    environment:
+      GITEA__security__INSTALL_LOCK: "true"
+      GITEA__server__ROOT_URL: https://app.example.test/
+      GITEA__server__SSH_DOMAIN: app.example.test
+      GITEA__server__SSH_PORT: "2222"
+    volumes: ["git:/data"]
+    x-cluster:
+      Route:
+        - app.example.test port=3000 confirm=always
+        - tcp://:2222 port=22 confirm=always
+
+  db:
+    image: postgres:15
+    restart: always
+    environment:
+      POSTGRES_PASSWORD: ${PASSWORD:?}
+    volumes: ["db:/var/lib/postgresql/data"]
+    healthcheck: {test: pg_isready -h 127.0.0.1 -U postgres, interval: 5s, start_period: 2m}
+    x-cluster:
+      Route: tcp://:5432 confirm=always
+
+  broker:
+    image: rabbitmq:3
+    restart: always
+    environment:
+      RABBITMQ_DEFAULT_USER: app
+      RABBITMQ_DEFAULT_PASS: ${PASSWORD:?}
+      RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS: +S 1:1 # one scheduler starts sooner on busy cores
+    volumes: ["broker:/var/lib/rabbitmq"]
+    healthcheck:
+      test: [CMD, bash, -c, "</dev/tcp/127.0.0.1/5672"]
+      interval: 2s
+      start_period: 3m
+    x-cluster:
+      Route: tcp://:5672 confirm=always
+
+volumes:
+  git:
+    x-cluster: {Copies: 3}
+  db:
+    x-cluster: {Copies: 3}
+  broker:
+    x-cluster: {Copies: 3}
