@@ -240,6 +240,11 @@ func (b bench) ingressFrom(programDir string, instance netip.AddrPort, hosts int
 		table.Hosts = append(table.Hosts, ingress.Host{Name: host, Routes: routes})
 		b.check(os.WriteFile(dir+"/certificates/"+string(host), []byte(b.certificate(host)), 0o600))
 	}
+	return b.ingressWith(programDir, dir, table)
+}
+
+// ingressWith gives the program a table, and dir for its state.
+func (b bench) ingressWith(programDir, dir string, table ingress.Table) (https netip.AddrPort, pid int) {
 	relay := http.NewServeMux()
 	relay.HandleFunc(api.PathPrefix+ingress.FollowCall.Path, func(w http.ResponseWriter, _ *http.Request) {
 		json.NewEncoder(w).Encode(table)

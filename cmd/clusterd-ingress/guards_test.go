@@ -16,7 +16,10 @@ import (
 	"github.com/clusterd/clusterd/registry/ingress"
 )
 
-var guardRounds = flag.Int("rounds", 21, "how often each proxy of BenchmarkProxyGuards has its turn")
+var (
+	guardRounds = flag.Int("rounds", 21, "how often each proxy of BenchmarkProxyGuards has its turn")
+	against     = flag.String("against", "0.3", "the build in bin/released that BenchmarkProxyGuards compares with")
+)
 
 // BenchmarkProxyGuards compares routes with and without guards to release 0.3, which has none. The
 // proxies take turns, and get the same requests.
@@ -39,7 +42,7 @@ func BenchmarkProxyGuards(tb *testing.B) {
 		pid         int
 		rates, cpus []float64
 	}{
-		{name: "release 0.3", dir: "released/0.3/"},
+		{name: *against, dir: "released/" + *against + "/"},
 		{name: "no options", lossMax: 0.02},
 		{name: "allow=", route: ingress.Route{Allow: allowed}, lossMax: 0.1},
 		{name: "a verified password", route: ingress.Route{Passwords: benchUser + ":" + string(hash)}, lossMax: 0.1},
@@ -58,12 +61,13 @@ func BenchmarkProxyGuards(tb *testing.B) {
 		}
 	}
 	released := proxies[0]
-	fmt.Printf("\n%-22s %12s %8s %16s %8s\n", "", "requests/s", "÷ 0.3", "CPU µs/request", "÷ 0.3")
+	fmt.Printf("\n%-22s %12s %8s %16s %8s\n", "", "requests/s", "ratio", "CPU µs/request", "ratio")
 	for _, p := range proxies {
 		fmt.Printf("%-22s %12.0f %8.3f %16.1f %8.3f\n", p.name, median(p.rates), medianRatio(p.rates, released.rates), median(p.cpus), medianRatio(p.cpus, released.cpus))
 	}
 	for _, p := range proxies[1:] {
-		goal.AtLeast(b, "requests a second with "+p.name+", ratio to 0.3", medianRatio(p.rates, released.rates), 1-p.lossMax)
+		what := "requests a second with " + p.name + ", ratio to " + *against
+		goal.AtLeast(b, what, medianRatio(p.rates, released.rates), 1-p.lossMax)
 	}
 	b.ReportMetric(0, "ns/op")
 }
