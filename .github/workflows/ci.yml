@@ -21,7 +21,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        shard: [ci, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36, 37, 38, 39, 40, 41, 42, 43, 44, 45, 46, 47, 48, 49]
+        shard: [ci, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36, 37, 38, 39, 40, 41, 42, 43, 44, 45, 46, 47, 48, 49, 50, 51, 52, 53]
     # The tests need root on Debian 12. Lab machines need namespaces, cgroups, loop devices, and
     # directories that are not on overlayfs. Never run this job on a self-hosted runner.
     container:
@@ -45,7 +45,7 @@ jobs:
           init-shell: none
       - run: .ci/run
         if: matrix.shard == 'ci'
-      - run: make test-all SHARD=${{ matrix.shard }}/49
+      - run: make test-all SHARD=${{ matrix.shard }}/53
         if: matrix.shard != 'ci'
 
   govulncheck:
