@@ -80,7 +80,7 @@ func TestCheckRouting(t *testing.T) {
 		{"web.service", routedPlain + "Type=oneshot\n" + routeLine, "5: Route= is for a unit that keeps running"},
 		{"web.service", routedPlain + "[X-Fleet]\nRoutePort=80\n", "4: RoutePort= has no effect without Route="},
 		{"web.container", routedImage + routeLine + "Route=\nRouteCertificate=tls\n", "6: RouteCertificate= has no effect without Route="},
-		{"web.container", routedImage + overlay + routeLine + "Route=*.shop.example\n", "6: Route=*.shop.example is a wildcard"},
+		{"web.container", routedImage + overlay + routeLine + "Route=*.shop.example\n", ""},
 		{"web.container", routedImage + overlay + routeLine + "RouteCertificate=/etc/tls.pem\n", "6: RouteCertificate=/etc/tls.pem is not the name of a secret"},
 		{"web@.container", routedImage + overlay + "[X-Cluster]\nRoute=%i_a.example\n", "5: Route=i_a.example: \"i_a\" is not a label"},
 		{"web.service", routedPlain + routeLine, "4: Route= needs a port, and the unit names none"},

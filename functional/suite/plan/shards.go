@@ -15,7 +15,7 @@ type Shard struct {
 }
 
 // shardsMax leaves work for each shard.
-const shardsMax = 50
+const shardsMax = 60
 
 // ParseShard reads k/n.
 func ParseShard(text string) (k, n int, err error) {
