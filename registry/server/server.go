@@ -186,6 +186,10 @@ func (s *Server) Run(ctx context.Context) {
 	defer running.Wait()
 	running.Go(func() { releaseGarbage(ctx) })
 	for {
+		select {
+		case <-s.wake: // it is about the control that is loaded now; to act on it would dismiss its first followers
+		default:
+		}
 		inner, cancel := context.WithCancel(ctx)
 		if c := s.control.Load(); c != nil {
 			running.Go(func() { c.watchMissing(inner) })
