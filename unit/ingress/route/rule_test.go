@@ -127,6 +127,8 @@ func FuzzParseLine(f *testing.F) {
 	for _, tt := range slices.Concat(goodLines, badLines) {
 		f.Add(tt[0])
 	}
+	f.Add("shop.example tcp://:2222 allow=192.0.2.0/24 confirm=always")
+	f.Add("tcp://:25 port=2525 proxy-protocol=v2")
 	f.Fuzz(func(t *testing.T, line string) {
 		rules, err := ParseLine(strings.Split(line, " "))
 		if e, ok := errors.AsType[*Error](err); err != nil && (!ok || e.Fix == "") {
