@@ -40,6 +40,9 @@ var notTyped = map[string]string{
 	"rented":       "it needs machines behind NAT; TestRentedServer… follow it",
 	"scripts":      "it has only scripts; TestScriptsOfTheManual runs them",
 	"protection":   "it has only rules; TestStandbyOutlastsAccidentsAndDownMakesALastBackup tries them",
+	"cdn":          "it needs another proxy in front; TestIngressBehindOtherProxies has such proxies",
+	"rotation":     "it replaces the keys of its cluster; TestKeysAreReplaced does that",
+	"tcp":          "it has only parts of units; TestTCPRoutes and TestAppGitea run such units",
 
 	"first-cluster": "it begins with fresh servers and a laptop; TestTutorial types it",
 }

@@ -29,10 +29,10 @@ func TestReplicated_AWebSocketDoesNotWaitUntilItsRouteGetsAlways(t *testing.T) {
 	r := newRig(t)
 	streaming := r.streaming()
 	r.confirming(streaming, ordersIn(1))
-	ws, _ := r.webSocket()
+	_, beneath := r.webSocket()
 	r.wantCalls(0)
 	r.confirmingAlways(streaming)
-	r.want(echo(ws), "closed")
+	r.want(rest(beneath), "<close>")
 }
 
 func TestAlways_AWebSocketOutlastsAChangeOfRoutes(t *testing.T) {
