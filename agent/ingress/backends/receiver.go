@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/ingress/backends/channel"
+	"github.com/clusterd/clusterd/agent/ingress/duplex"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/pki"
 )
@@ -80,20 +81,25 @@ func join(sender *tls.Conn, program *net.TCPConn) {
 	opening, _ := tcpInfo(program)
 	requests := &lingering{conn: sender}
 	answers := &lingering{conn: program}
+	toProgram := duplex.NewWriter(program)
 	received := make(chan struct{})
 	refused := make(chan struct{})
 	go func() {
 		defer close(received)
 		// A program may answer an upload early, and close. The rest is still read, because a close
 		// with unread bytes would reset the connection, and destroy the answer.
-		if _, err := io.Copy(struct{ io.Writer }{program}, requests); err != nil {
+		if _, err := io.Copy(toProgram, requests); err != nil {
 			close(refused)
 		}
 		_, _ = io.Copy(io.Discard, requests)
 		_ = program.CloseWrite()
 		answers.limit()
 	}()
-	if err := channel.SendAll(sender, answers); err != nil {
+	err := channel.SendAll(sender, answers)
+	if err == nil {
+		err = toProgram.End()
+	}
+	if err != io.EOF {
 		refuse(sender, channel.Failed, err)
 		program.Close()
 	} else {

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/clusterd/clusterd/agent/ingress/backends/channel"
-	"github.com/clusterd/clusterd/agent/ingress/proxy/duplex"
+	"github.com/clusterd/clusterd/agent/ingress/duplex"
 	"golang.org/x/sys/unix"
 )
 

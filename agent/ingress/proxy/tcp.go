@@ -10,10 +10,10 @@ import (
 
 	"github.com/pires/go-proxyproto"
 
+	"github.com/clusterd/clusterd/agent/ingress/duplex"
 	"github.com/clusterd/clusterd/agent/ingress/proxy/accesslog"
 	"github.com/clusterd/clusterd/agent/ingress/proxy/barrier"
 	"github.com/clusterd/clusterd/agent/ingress/proxy/clients"
-	"github.com/clusterd/clusterd/agent/ingress/proxy/duplex"
 	"github.com/clusterd/clusterd/agent/ingress/proxy/guard"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )

@@ -145,3 +145,15 @@ func TestTCP_TheProxyDoesNotCallItself(t *testing.T) {
 	r.want(rest(r.dial(service.Addr().String(), "")), "<reset>")
 	r.untilLogged(noInstance.text)
 }
+
+func TestTCP_AResetThatTheReceiversWriteFindsIsNoClose(t *testing.T) {
+	far := newFarRig(t)
+	r := withTCP(far.rig)
+	a := r.program("a")
+	r.routeTo(ingress.Route{}, far.far(a.Instance))
+	caller, served := r.connect(a)
+	fill(served) // a download to a slow caller
+	fill(caller) // so a write to the program is under way
+	reset(served)
+	r.want(endOf(caller), "<reset>")
+}

@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/clusterd/clusterd/agent/ingress/proxy/duplex"
+	"github.com/clusterd/clusterd/agent/ingress/duplex"
 	"github.com/clusterd/clusterd/agent/volume/replica/confirm"
 	"github.com/clusterd/clusterd/registry/ingress"
 )

@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/clusterd/clusterd/agent/ingress/proxy/duplex"
+	"github.com/clusterd/clusterd/agent/ingress/duplex"
 )
 
 // HoldStream is [Hold] for an answer whose every part waits, as the messages of a WebSocket or of gRPC do.

@@ -4,4 +4,5 @@
 // nobody takes a stream that was cut off for a complete one.
 //
 // Package proxy chooses the instance, and package barrier holds the program's bytes.
+// The receiver of package backends uses only [Writer].
 package duplex

@@ -5,7 +5,6 @@ import (
 	"io"
 	"net"
 	"sync"
-	"syscall"
 
 	"golang.org/x/sys/unix"
 )
@@ -29,8 +28,7 @@ var buffers = sync.Pool{New: func() any { return new([bufferBytes]byte) }}
 
 // Socket is a Side over TCP. It has a buffer only while it has bytes, since most connections are idle.
 type Socket struct {
-	conn  *net.TCPConn
-	raw   syscall.RawConn
+	*Writer
 	early []byte
 
 	// Only Next touches these.
@@ -38,16 +36,12 @@ type Socket struct {
 	filled   int
 	readErr  error
 	readFunc func(fd uintptr) bool // tryRead, allocated once
-
-	writing sync.Mutex
-	broken  error // the reset or timeout that a write was told of
 }
 
 // NewSocket takes over a connection, from which early was read already. From now on the death of this
 // process resets it, too.
 func NewSocket(conn *net.TCPConn, early []byte) *Socket {
-	s := &Socket{conn: conn, early: early}
-	s.raw, _ = conn.SyscallConn() // it fails only without a descriptor
+	s := &Socket{Writer: NewWriter(conn), early: early}
 	s.readFunc = s.tryRead
 	_ = conn.SetLinger(0) // the first read finds a connection that is gone
 	return s
@@ -66,7 +60,7 @@ func (s *Socket) Next() ([]byte, error) {
 	case s.readErr != nil:
 		return nil, s.readErr
 	case s.filled == 0:
-		return nil, s.end()
+		return nil, s.End()
 	}
 	return s.buffer[:s.filled], nil
 }
@@ -85,40 +79,6 @@ func (s *Socket) tryRead(fd uintptr) bool {
 		s.buffer = nil
 	}
 	return s.readErr != unix.EAGAIN
-}
-
-// end tells a regular close from a reset. The kernel reports a reset to one call only: if that was a
-// write, a read finds the same as after a close. No write blocks on such a socket, so this waits for it.
-func (s *Socket) end() error {
-	if !s.IsGone() {
-		return io.EOF
-	}
-	s.writing.Lock()
-	defer s.writing.Unlock()
-	if s.broken != nil {
-		return s.broken
-	}
-	return io.EOF
-}
-
-// IsGone reports whether the connection can carry nothing any more, in either direction.
-func (s *Socket) IsGone() bool {
-	isGone := true
-	_ = s.raw.Control(func(fd uintptr) { // it fails for a closed connection
-		info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
-		isGone = err == nil && info.State == unix.BPF_TCP_CLOSE
-	})
-	return isGone
-}
-
-func (s *Socket) Write(p []byte) (int, error) {
-	s.writing.Lock()
-	defer s.writing.Unlock()
-	n, err := s.conn.Write(p)
-	if err != nil && !errors.Is(err, unix.EPIPE) { // EPIPE follows a regular close
-		s.broken = err
-	}
-	return n, err
 }
 
 // CloseWrite implements [Side].
