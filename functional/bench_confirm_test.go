@@ -132,17 +132,17 @@ func (s orderStore) under(machine string, load customers.Load, work func()) []cu
 	})
 }
 
-// bareRoundsOf replicates a store's own volume between its own pools, beside the cluster's rounds.
-func (s orderStore) bareRoundsOf(holder, standby string) *bareRounds {
-	machines, err := s.lab.Status()
-	s.check(err)
+// bareRoundsOf replicates a volume between its own pools, beside the cluster's rounds.
+func (c *cluster) bareRoundsOf(volume, holder, standby string) *bareRounds {
+	machines, err := c.lab.Status()
+	c.check(err)
 	dir := func(name string) btrfsDir {
 		const path = "/var/lib/nsrun/pool/.bare"
-		s.must(name, "mkdir", path)
+		c.must(name, "mkdir", path)
 		return btrfsDir{machines[slices.IndexFunc(machines, func(m lab.Machine) bool { return m.Name == name })].PID, path}
 	}
-	live := filepath.Dir(s.must(holder, "sh", "-c", "ls -d /var/lib/nsrun/pool/*/live/"+s.volume()))
-	r := &bareRounds{TB: s.TB, live: live, from: dir(holder), to: dir(standby)}
+	live := filepath.Dir(c.must(holder, "sh", "-c", "ls -d /var/lib/nsrun/pool/*/live/"+volume))
+	r := &bareRounds{TB: c.TB, live: live, from: dir(holder), to: dir(standby)}
 	r.round()
 	return r
 }
@@ -153,7 +153,7 @@ func BenchmarkConfirmedAnswers(b *testing.B) {
 	s, holder, standby := confirmedPostgres(b, always)
 	ingress, plain := thirdMachine(holder, standby), s
 	plain.url += "unconfirmed"
-	bare := s.bareRoundsOf(holder, standby)
+	bare := s.bareRoundsOf(s.volume(), holder, standby)
 	sample := func() { pause(s.cluster, *confirmSample) }
 	var rounds []time.Duration
 	var direct, held, crowded []customers.Order
@@ -175,7 +175,7 @@ func BenchmarkConfirmedAnswers(b *testing.B) {
 		"wait-ms": inMilliseconds(wait), "wait-p99-ms": inMilliseconds(waits[len(waits)*99/100] - unheld), "wait/round": wait.Seconds() / round.Seconds(),
 		"answers/s": rate, "answers/round": rate * round.Seconds(), "crowded-ms": inMilliseconds(middle(customers.Waits(crowded))),
 	})
-	goal.AtMost(b, "the median wait, in bare rounds", wait.Seconds()/round.Seconds(), 1.5)
+	goal.AtMost(b, "the median wait, in bare rounds", wait.Seconds()/round.Seconds(), 1)
 	goal.AtLeast(b, "answers a second with 32 clients, ratio to bare rounds a second", rate*round.Seconds(), 10)
 }
 

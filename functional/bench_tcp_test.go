@@ -134,7 +134,7 @@ func BenchmarkConfirmedSQL(b *testing.B) {
 	p := openRoutedPostgres(b)
 	figures := map[string]float64{}
 	p.measureReads(figures) // first, while PostgreSQL has nothing left to write
-	bare := p.bareRoundsOf(p.holder, p.standby)
+	bare := p.bareRoundsOf(p.volume(), p.holder, p.standby)
 	for _, load := range []sqlLoad{
 		{"lone-commit", insertOrder, 1, 3},
 		{"commit-of-8", insertOrder, 8, 16},

@@ -1006,8 +1006,22 @@ var mutants = []mutant{
 		what: "a standby acknowledges a round that is not durable",
 		file: "agent/volume/replica/keeper/receive.go",
 		old:  "err = d.markComplete(at)",
-		new:  "d.state.Newest = \"\"",
+		new:  "d.arrival.incomplete = \"\"",
 		test: "TestConfirmedWriteSurvivesThePowerCutOfBoth",
+	},
+	{
+		what: "a standby trusts a snapshot without its data",
+		file: "agent/volume/replica/keeper/arrival.go",
+		old:  "return k.nameArrival(k.arrival.currentUnixMs, id.String())",
+		new:  "return nil",
+		test: "TestSnapshotWithoutItsDataIsNotTrusted",
+	},
+	{
+		what: "a restarted standby lists a snapshot that is not durable",
+		file: "agent/volume/replica/keeper/arrival.go",
+		old:  "return k.host.SyncDir(arrivalDir(k.dir))\n}",
+		new:  "return nil\n}",
+		test: "TestKilledRoundIsConfirmedOnlyAfterItsFlush",
 	},
 	{
 		what: "a standby takes messages of any term",

@@ -105,7 +105,8 @@ func (d *Disk) appendChanges(stream []byte, path string, was, is *node) (_ []byt
 	return stream, nil
 }
 
-// Receive leaves a writable subvolume if the stream ends early.
+// Receive leaves a writable subvolume if the stream ends early. As with btrfs, a power cut just before
+// the operation "Received" leaves a read-only snapshot that lacks the stream's data.
 func (s storage) Receive(ctx context.Context, dir string, r io.Reader) error {
 	from := bufio.NewReaderSize(r, 256)
 	first, err := from.ReadString('\n')
@@ -133,6 +134,16 @@ func (s storage) Receive(ctx context.Context, dir string, r io.Reader) error {
 	changes := rest[:max(len(rest)-len(checksum(nil)), 0)]
 	if cmp.Or(err, ctx.Err()) != nil || !bytes.HasSuffix(rest, checksum(append([]byte(first), changes...))) {
 		return errBadStream
+	}
+	err = s.do("ReceivedNames", path, func() error {
+		if !s.broken {
+			hollow := tree.as(subvolume{id: id, received: true, readOnly: true})
+			s.durable = s.reread(s.durable, s.pool, false).with(below(s.root, path), hollow)
+		}
+		return nil
+	})
+	if err != nil {
+		return err
 	}
 	for line := range strings.Lines(string(changes)) {
 		if fields := parseLine(line); fields[0][0] == removed {

@@ -51,14 +51,6 @@ func (o order) maxLoss() time.Duration { return time.Duration(o.GetMaxLossMs()) 
 // inSyncLag is the lag at which a standby is no longer in sync.
 func (o order) inSyncLag() time.Duration { return max(o.maxLoss()-fenceMargin, o.maxLoss()/2) }
 
-// markComplete ends what markIncomplete began, and stores when the new snapshot was current.
-func (k *disk) markComplete(currentAt time.Time) error {
-	next := proto.CloneOf(k.state)
-	next.Newest, next.CurrentUnixMs, next.Overdue = "", currentAt.UnixMilli(), false
-	next.SeenBoot = k.host.BootID
-	return k.save(next)
-}
-
 // tendAge stores what a standby must know of its copy's age after a restart. Only run calls it.
 func (d *dataset) tendAge() {
 	d.mu.Lock()

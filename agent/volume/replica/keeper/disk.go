@@ -21,8 +21,9 @@ type disk struct {
 	dir    string
 	loaded bool
 	// state has the volumes and terms of a report. Its Live is the last term in which this machine
-	// was the holder, and its Newest a snapshot that may be incomplete. Its BehindMs is the report's.
+	// was the holder. Its BehindMs is the report's. For its Newest and CurrentUnixMs, see [arrival].
 	state     *registry.DatasetCopy
+	arrival   arrival
 	leftOut   leftOut
 	hasLive   bool
 	snapshots []registry.SnapshotID // complete ones, the oldest first
@@ -50,6 +51,9 @@ func (k *disk) load() error {
 		return nil
 	}
 	hasState, err := k.readState()
+	if err == nil {
+		err = k.loadArrival()
+	}
 	if err != nil {
 		return err
 	}
@@ -80,7 +84,8 @@ func (k *disk) scan() error {
 	for _, e := range found {
 		id, path := registry.ParseSnapshotID(e.Name()), filepath.Join(k.snapshotDir(), e.Name())
 		info, err := k.host.Stat(path)
-		if err == nil && info.ReadOnly && id.String() == e.Name() && e.Name() != k.state.Newest {
+		isWhole := err == nil && info.ReadOnly && !k.arrival.distrusts(e.Name(), k.state)
+		if isWhole && id.String() == e.Name() {
 			whole = append(whole, id)
 		} else if err != nil && id.String() == e.Name() {
 			return err
@@ -119,13 +124,6 @@ func (k *disk) save(next *registry.DatasetCopy) error {
 	}
 	k.state = next
 	return nil
-}
-
-// markIncomplete notes which snapshot must not be trusted after a crash.
-func (k *disk) markIncomplete(id registry.SnapshotID) error {
-	next := proto.CloneOf(k.state)
-	next.Newest = id.String()
-	return k.save(next)
 }
 
 func (k *disk) newest() (id registry.SnapshotID) {
@@ -218,6 +216,9 @@ func (k *disk) erase(keptToo bool, rest *registry.DatasetCopy) error {
 		err = errors.Join(err, k.eraseHistory())
 	}
 	if err = errors.Join(err, k.clearIncoming(), k.host.Delete(paths...)); err != nil {
+		return errors.Join(err, k.scan())
+	}
+	if err := k.forgetArrival(); err != nil {
 		return errors.Join(err, k.scan())
 	}
 	k.ledger.Damage, k.ledger.Complete = "", false

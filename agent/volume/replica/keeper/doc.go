@@ -3,6 +3,7 @@
 // Each dataset has a directory in the machine's pool:
 //
 //	state         the latest term that the machine was told of
+//	arrival/      on a standby: an empty file, whose name has the copy's age and the snapshot that is arriving
 //	live/         only on the holder: a writable subvolume, with a directory for each volume
 //	snapshots/ID  read-only snapshots of it, taken here or received
 //	kept/ID       snapshots with writes that a later holder doesn't have; only a person deletes them

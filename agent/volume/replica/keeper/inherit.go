@@ -134,12 +134,14 @@ func (d *dataset) notYetKept(source *disk) ([]string, error) {
 	text, readErr := os.ReadFile(file)
 	state, decodeErr := registry.Decode[registry.DatasetCopy](registry.Record{Key: file, Value: text})
 	paths, err := filepath.Glob(filepath.Join(source.snapshotDir(), "*"))
-	if err = errors.Join(readErr, decodeErr, err); err != nil {
+	last, arrivalErr := readArrival(source.dir)
+	if err = errors.Join(readErr, decodeErr, arrivalErr, err); err != nil {
 		return nil, err
 	}
 	var newest registry.SnapshotID
 	for _, path := range paths {
-		if id := registry.ParseSnapshotID(filepath.Base(path)); id.String() != state.Newest && id.Compare(newest) > 0 {
+		id := registry.ParseSnapshotID(filepath.Base(path))
+		if !last.distrusts(id.String(), state) && id.Compare(newest) > 0 {
 			newest = id
 		}
 	}
