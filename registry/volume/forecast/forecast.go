@@ -237,29 +237,6 @@ func fewerCopies(kept int, standbys []string) finding {
 	return warning("fewer-copies", "@@ keeps", "@@ keep", rest)
 }
 
-func (f *forecast) compareLimits(name string, was, is volume) {
-	switch {
-	case !is.shared || was.limit == is.limit:
-	case is.limit == 0:
-		f.add(remark("limit", "@@ is", "@@ are", " no longer limited by DataMax="), name)
-	default:
-		size, cost := sizeText(is.limit), quotaCost(is.limit)
-		found := finding{kind: "limit", one: "@@ is limited to " + size + cost, several: "@@ are limited to " + size + " together" + cost, apart: is.together[0]}
-		if f.volumes[found] == nil {
-			f.add(found, is.together...)
-		}
-	}
-}
-
-// quotaCost says when a limit begins to slow its neighbours.
-func quotaCost(limitBytes int64) string {
-	when := "with so small a limit"
-	if free := space.Slack(limitBytes, 0, false); free > 0 {
-		when = "above " + phrase.Size(uint64(free))
-	}
-	return " (" + when + ", quotas slow random writes in the machine's whole pool)"
-}
-
 // sizeText writes a size as DataMax= takes it.
 func sizeText(bytes int64) string {
 	suffix := ""

@@ -245,7 +245,7 @@ func TestBackupsAndLimits(t *testing.T) {
 		{
 			name:   "a volume comes under the limit of another",
 			before: db + "DataMax=2G", after: db + "DataMax=2G; web Requires=db.service Volume=media:/m", stored: "pgdata:m1",
-			want: "media, pgdata are limited to 2G together (with so small a limit, quotas slow random writes in the machine's whole pool)",
+			want: "!media, pgdata are limited to 2G together (with so small a limit, quotas slow random writes in the machine's whole pool)",
 		},
 		{
 			name:  "two groups have a limit each",
