@@ -113,14 +113,16 @@ func BenchmarkRoundWrites(b *testing.B) {
 		flushes[kind] = append(flushes[kind], float64(after.Flushes-before.Flushes)/made)
 	}
 	for range samples {
+		var orders []customers.Order
 		measure("own", func() {
 			crowd := site.client().Start(b.Context(), customers.Load{Customers: 1, Pause: 20 * time.Millisecond})
 			c.awaitOrders(rounds, crowd)
-			site.orders = append(site.orders, c.allConfirmed("in a sample", crowd)...)
+			orders = c.allConfirmed("in a sample", crowd)
 		})
+		site.orders = append(site.orders, orders...)
 		measure("bare", func() {
-			for range rounds {
-				bare.sh(fmt.Sprintf("echo order >%s/live/site_data/%d", bare.from.onHost(), bare.made))
+			for _, order := range orders {
+				bare.sh(bare.from.in("cp --reflink=never %s/site_data/%s %s/site_data", original, order.ID, bare.live))
 				bare.round()
 			}
 		})
