@@ -106,7 +106,7 @@ func BenchmarkReplicatedSpeed(b *testing.B) {
 	b.ReportMetric(middle(rates["replicated"])/middle(rates["pooled"]), "standby/pool")
 	b.ReportMetric(middle(rates["pooled"])/middle(rates["plain"]), "pool/plain")
 	goal.AtLeast(b, "with a standby, ratio to the pool", middle(rates["replicated"])/middle(rates["pooled"]), 0.9)
-	goal.AtLeast(b, "the pool, ratio to a plain directory", middle(rates["pooled"])/middle(rates["plain"]), 0.45)
+	goal.AtLeast(b, "with a standby, ratio to a plain directory", middle(rates["replicated"])/middle(rates["plain"]), 0.7)
 }
 
 // BenchmarkReplicatedFaults cuts the holder's power or its network at random moments. After each
