@@ -84,6 +84,16 @@ func (k *disk) markIncomplete(id registry.SnapshotID) error {
 
 // markComplete makes the snapshot count, whose data must be on the disk. It stores when that was current.
 func (k *disk) markComplete(currentAt time.Time) error {
+	before := k.arrival
+	err := k.storeComplete(currentAt)
+	if err != nil { // scan will delete the snapshot, and the one before must not get its age
+		k.arrival.currentUnixMs = before.currentUnixMs
+		return errors.Join(err, k.nameArrival(before.currentUnixMs, before.incomplete))
+	}
+	return nil
+}
+
+func (k *disk) storeComplete(currentAt time.Time) error {
 	if err := k.nameArrival(currentAt.UnixMilli(), ""); err != nil {
 		return err
 	}

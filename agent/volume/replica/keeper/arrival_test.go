@@ -131,3 +131,20 @@ func TestAgeOfTheLastRoundSurvivesAPowerCut(t *testing.T) {
 		}
 	})
 }
+
+func TestSnapshotThatCannotBeMarkedLeavesTheAge(t *testing.T) {
+	withRig(t, func(r *rig) {
+		r.replicate("one")
+		r.b.failAt("SyncDir", "arrival")
+		r.a.write("data", "two")
+		r.pass(time.Minute)
+		r.a.PowerCut()
+		<-r.b.Stop()
+		r.b.Inject(nil)
+		r.b.start()
+		c := r.reportInElection(r.b, 0)
+		if got := r.b.newest("data", "data"); got != "one" || c.BehindMs < time.Minute.Milliseconds() {
+			t.Errorf("it has %q, and is %d ms behind", got, c.BehindMs)
+		}
+	})
+}
