@@ -51,10 +51,11 @@ func (k *disk) loadArrival() (err error) {
 		return err
 	}
 	k.state.CurrentUnixMs = max(k.state.CurrentUnixMs, k.arrival.currentUnixMs)
-	if k.arrival.file == "" || k.arrival.incomplete != "" {
+	if k.arrival.file == "" || k.arrival.incomplete != "" || exists(k.live()) {
 		return nil
 	}
 	// The last process may have ended within markComplete, and the holder relies on what this one lists.
+	// A writable copy was committed after that, and must be reported even if its pool has become read-only.
 	return k.host.SyncDir(arrivalDir(k.dir))
 }
 

@@ -148,3 +148,16 @@ func TestSnapshotThatCannotBeMarkedLeavesTheAge(t *testing.T) {
 		}
 	})
 }
+
+// A pool that btrfs has made read-only refuses each flush.
+func TestHolderReportsItsCopyWithoutAFlush(t *testing.T) {
+	withRig(t, func(r *rig) {
+		r.replicate("one")
+		r.a.PowerCut()
+		r.elect(r.b)
+		<-r.b.Stop()
+		r.b.failAt("SyncDir", "arrival")
+		r.b.start()
+		r.await(r.b, "it reports its copy", func(c *registry.DatasetCopy) bool { return c.Live != nil })
+	})
+}
