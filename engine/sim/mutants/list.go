@@ -1012,8 +1012,8 @@ var mutants = []mutant{
 	{
 		what: "a standby trusts a snapshot without its data",
 		file: "agent/volume/replica/keeper/arrival.go",
-		old:  "return k.nameArrival(k.arrival.currentUnixMs, id.String())",
-		new:  "return nil",
+		old:  "k.nameArrival(k.arrival.currentUnixMs, id.String())",
+		new:  "k.nameArrival(k.arrival.currentUnixMs, \"\")",
 		test: "TestSnapshotWithoutItsDataIsNotTrusted",
 	},
 	{

@@ -39,10 +39,17 @@ func readArrival(dataset string) (arrival, error) {
 	return arrival{}, nil
 }
 
+// seeArrival is the state's Newest while the arrival's mark counts. Releases up to 0.4 overwrite it
+// with their first stream, which may complete the very snapshot that the mark names.
+const seeArrival = "arrival"
+
 // distrusts says that a snapshot may lack data, although it is read-only: "btrfs receive" sets that
 // flag before the data is on the disk. Releases up to 0.4 name such a snapshot in the state.
 func (a arrival) distrusts(snapshot string, state *registry.DatasetCopy) bool {
-	return snapshot == a.incomplete || snapshot == state.Newest
+	if state.Newest == seeArrival {
+		return snapshot == a.incomplete
+	}
+	return snapshot == state.Newest
 }
 
 // loadArrival follows readState.
@@ -76,11 +83,21 @@ func (k *disk) nameArrival(currentUnixMs int64, incomplete string) (err error) {
 
 // markIncomplete precedes a snapshot's stream.
 func (k *disk) markIncomplete(id registry.SnapshotID) error {
-	if err := errors.Join(k.save(k.state), os.MkdirAll(k.snapshotDir(), 0o700)); err != nil { // someone may delete them
+	if err := os.MkdirAll(k.snapshotDir(), 0o700); err != nil { // someone may delete it
 		return err
 	}
 	k.arrival.incomplete = id.String()
-	return k.nameArrival(k.arrival.currentUnixMs, id.String())
+	if err := k.nameArrival(k.arrival.currentUnixMs, id.String()); err != nil {
+		return err
+	}
+	if k.state.Newest != seeArrival { // an outdated mark must not count again
+		if err := k.host.SyncDir(arrivalDir(k.dir)); err != nil {
+			return err
+		}
+	}
+	next := proto.CloneOf(k.state)
+	next.Newest = seeArrival
+	return k.save(next) // most rounds change nothing
 }
 
 // markComplete makes the snapshot count, whose data must be on the disk. It stores when that was current.
@@ -102,7 +119,6 @@ func (k *disk) storeComplete(currentAt time.Time) error {
 		return err
 	}
 	next := proto.CloneOf(k.state)
-	next.Newest = ""
 	next.Overdue = false
 	next.SeenBoot = k.host.BootID
 	next.CurrentUnixMs = min(next.CurrentUnixMs, currentAt.UnixMilli()) // loadArrival takes the later time

@@ -161,3 +161,24 @@ func TestHolderReportsItsCopyWithoutAFlush(t *testing.T) {
 		r.await(r.b, "it reports its copy", func(c *registry.DatasetCopy) bool { return c.Live != nil })
 	})
 }
+
+// Release 0.4 leaves the mark of a stream that the downgrade has ended, and gets that snapshot again.
+func TestSnapshotThatRelease04HasCompletedIsTrusted(t *testing.T) {
+	withRig(t, func(r *rig) {
+		r.replicate("one")
+		r.replicate("two")
+		r.pass(time.Second)
+		r.a.PowerCut()
+		d := r.b.data()
+		<-r.b.Stop()
+		must(t, d.nameArrival(1, d.newest().String()))
+		old := proto.CloneOf(d.state)
+		old.Newest = ""
+		must(t, os.WriteFile(filepath.Join(d.dir, stateFile), registry.Encode(old), 0o600))
+		r.b.start()
+		r.elect(r.b)
+		if got := r.b.read("data"); got != "two" {
+			t.Errorf("b has %q", got)
+		}
+	})
+}
