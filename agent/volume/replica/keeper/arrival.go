@@ -90,8 +90,8 @@ func (k *disk) markIncomplete(id registry.SnapshotID) error {
 	if err := k.nameArrival(k.arrival.currentUnixMs, id.String()); err != nil {
 		return err
 	}
-	if k.state.Newest != seeArrival { // an outdated mark must not count again
-		if err := k.host.SyncDir(arrivalDir(k.dir)); err != nil {
+	if k.state.Newest != seeArrival { // neither an outdated mark nor a deleted snapshot may come back
+		if err := k.syncPool(); err != nil {
 			return err
 		}
 	}
@@ -132,6 +132,9 @@ func (k *disk) storeComplete(currentAt time.Time) error {
 
 // forgetArrival is for a copy whose snapshots are gone.
 func (k *disk) forgetArrival() error {
+	if err := os.RemoveAll(arrivalDir(k.dir)); err != nil {
+		return err
+	}
 	k.arrival = arrival{}
-	return os.RemoveAll(arrivalDir(k.dir))
+	return nil
 }
