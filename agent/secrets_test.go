@@ -235,3 +235,34 @@ func TestNewSecretReloadsAUnitWithTheStartTimeoutOfAnOlderRelease(t *testing.T) 
 		w.want("steps", give(2), "reload web.service")
 	})
 }
+
+func TestNewSecretReloadsAContainerThatAnOlderReleaseHasRendered(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		text := []byte("[Container]\nRootfs=/srv/root\nExec=web\nSecret=db\nReloadSignal=HUP\n")
+		w := newWorld(t)
+		v := &vault{says: map[string]secrets.Secret{}}
+		w.secrets = v.secrets
+		w.nsrun = "nsrun"
+		w.commit(registry.Op{Key: registry.FileKey(unit.HashOf(text)), Value: text})
+		give := func(n uint64) string {
+			w.start()
+			defer func() { _ = w.stop() }()
+			v.set("db", n, fmt.Sprint(n))
+			w.put(registry.AssignmentKey(me, web), &registry.Assignment{
+				File: string(unit.HashOf(text)), Target: registry.Target_LAUNCHED,
+				Generation: n, Secrets: map[string]uint64{"db": n}, ReloadGeneration: n,
+			})
+			w.settle()
+			return w.manager.took()
+		}
+		give(1)
+		written := w.manager.units[web]
+		before, after, found := strings.Cut(string(written.File), "ExecStart=/usr/bin/nsrun run --replace")
+		if !found {
+			t.Fatalf("the file is %q", before)
+		}
+		const older = "ExecStartPre=-/usr/bin/nsrun rm --force systemd-%N\nExecStart=/usr/bin/nsrun run"
+		written.File = []byte(before + older + after)
+		w.want("steps", give(2), "reload web.service")
+	})
+}

@@ -123,8 +123,8 @@ func (a *app) start(o *runOptions, img *image.Image, command []string) (code int
 	}
 	if o.replace {
 		if err := a.replace(o.spec.Name); err != nil {
-			undo()
-			return 0, fmt.Errorf("--replace: %w", err)
+			// The name may be free all the same, as when only the trash can't be emptied. If not, Run says so.
+			fmt.Fprintf(a.stderr, "%s: run: warning: --replace: %v\n", a.name, err)
 		}
 	}
 	a.ensureChecker(o.spec)

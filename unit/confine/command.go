@@ -136,7 +136,7 @@ func (s subject) isTargetOf(cmd command) bool {
 	case cmd.is("kill") && len(cmd.words) == 3:
 		return strings.HasPrefix(cmd.words[1].text, "--signal=") && cmd.words[2].text == s.name
 	}
-	return only("rm", "--force", s.name) || only("stop", s.name) || only("pull", s.image)
+	return only("stop", s.name) || only("pull", s.image)
 }
 
 // cutFlags returns the flags at the beginning of words, and the rest. The renderer writes a
@@ -163,6 +163,7 @@ func (c *checker) checkRun(cmd command) (s subject) {
 		case "name":
 			s.name = value.text
 			c.needName(Container, value)
+		case "replace": // it acts on the container of --name
 		case "userns":
 			if s.ownIDs = true; value.text != "auto" && value.text != "private" {
 				c.refuse(w.line, "with UserNS="+clip(value.text)+", root in the container would be root on the machine", "write UserNS=auto")

@@ -23,11 +23,10 @@ func (r *renderer) container() {
 	}
 	r.standard(settings...)
 	name := quote(r.name)
-	r.run(r.header, "ExecStartPre=-", "rm --force "+name)
 	if r.refresh {
 		r.run(r.program[0].line, "ExecStartPre=", "pull "+r.program[0].text)
 	}
-	r.run(r.header, "ExecStart=", "run", append(r.quotedFlags(), r.program...)...)
+	r.run(r.header, "ExecStart=", runReplacing, append(r.quotedFlags(), r.program...)...)
 	if r.reload.before != "" {
 		r.run(r.reload.line, "ExecReload=", r.reload.before+" "+name+r.reload.after)
 	}

@@ -12,7 +12,7 @@ import (
 // flagsOf are the flags that keys result in, besides those that are always there.
 func flagsOf(t *testing.T, r *Rendered) string {
 	t.Helper()
-	_, text, _ := strings.Cut(below(t, r), "nsrun run \\\n")
+	_, text, _ := strings.Cut(below(t, r), "nsrun run --replace \\\n")
 	text, _, _ = strings.Cut(text, "\nExec")
 	var flags []string
 	for _, line := range strings.Split(text, "\n") {
@@ -365,8 +365,8 @@ func TestWholeFiles(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if pre := l.File.Values("Service", "ExecStartPre"); len(pre) != 2 || pre[0].Text != "/usr/bin/test -d /etc/notes" {
-		t.Errorf("the user's own ExecStartPre= comes first: %v", pre)
+	if pre := l.File.Values("Service", "ExecStartPre"); len(pre) != 1 || pre[0].Text != "/usr/bin/test -d /etc/notes" {
+		t.Errorf("only the user's own ExecStartPre= runs: %v", pre)
 	}
 	ports := l.File.Ports("notes.service")
 	if len(ports) != 1 || ports[0].String() != "8070/tcp" {

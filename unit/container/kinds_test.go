@@ -36,15 +36,15 @@ func TestFamily(t *testing.T) {
 		{"a pod", "shop.pod", "[Pod]\nPodName=shop\nPublishPort=8080:80\nNetwork=shop.network\nAddHost=db:10.0.0.1\nVolume=/srv:/srv:ro",
 			"[Unit]\nRequires=shop-network.service\nAfter=shop-network.service\n[Service]\nRestart=on-failure\nExecStartPre=-nsrun rm --force shop\nExecStart=nsrun run --infra --rm --name=shop --publish=8080:80 --network=shop.network --add-host=db:10.0.0.1 --mount=type=bind,source=/srv,target=/srv,readonly\nExecStop=-nsrun stop shop"},
 		{"a container of a pod", "web.container", "[Container]\nImage=web\nPod=shop.pod",
-			"[Unit]\nBindsTo=shop-pod.service\nAfter=shop-pod.service\n[Service]\nExecStartPre=-nsrun rm --force systemd-%N\nExecStart=nsrun run --name=systemd-%N --rm --pod=shop.pod web\nExecStop=-nsrun stop systemd-%N\n[Install]\nWantedBy=shop-pod.service"},
+			"[Unit]\nBindsTo=shop-pod.service\nAfter=shop-pod.service\n[Service]\nExecStart=nsrun run --replace --name=systemd-%N --rm --pod=shop.pod web\nExecStop=-nsrun stop systemd-%N\n[Install]\nWantedBy=shop-pod.service"},
 		{"that doesn't start with it", "web.container", "[Container]\nImage=web\nPod=shop.pod\nStartWithPod=false",
-			"[Unit]\nBindsTo=shop-pod.service\nAfter=shop-pod.service\n[Service]\nExecStartPre=-nsrun rm --force systemd-%N\nExecStart=nsrun run --name=systemd-%N --rm --pod=shop.pod web\nExecStop=-nsrun stop systemd-%N"},
+			"[Unit]\nBindsTo=shop-pod.service\nAfter=shop-pod.service\n[Service]\nExecStart=nsrun run --replace --name=systemd-%N --rm --pod=shop.pod web\nExecStop=-nsrun stop systemd-%N"},
 		{"siblings of a container, each once", "web.container", "[Container]\nImage=app.image\nVolume=data.volume:/data\nVolume=data.volume:/more:ro\nMount=type=volume,source=logs.volume,target=/log",
-			"[Unit]\nRequires=app-image.service\nAfter=app-image.service\nRequires=data-volume.service\nAfter=data-volume.service\nRequires=logs-volume.service\nAfter=logs-volume.service\n[Service]\nExecStartPre=-nsrun rm --force systemd-%N\nExecStart=nsrun run --name=systemd-%N --rm --volume=data.volume:/data --volume=data.volume:/more:ro --mount=type=volume,source=logs.volume,target=/log app.image\nExecStop=-nsrun stop systemd-%N"},
+			"[Unit]\nRequires=app-image.service\nAfter=app-image.service\nRequires=data-volume.service\nAfter=data-volume.service\nRequires=logs-volume.service\nAfter=logs-volume.service\n[Service]\nExecStart=nsrun run --replace --name=systemd-%N --rm --volume=data.volume:/data --volume=data.volume:/more:ro --mount=type=volume,source=logs.volume,target=/log app.image\nExecStop=-nsrun stop systemd-%N"},
 		{"names of files where systemd wants units", "web.container", "[Unit]\n  After = db.container network-online.target \\\n    cache@1.container\nRequires=db.container\nWants=other.service\n[Container]\nImage=web",
-			"[Unit]\nAfter=db.service network-online.target cache@1.service\nRequires=db.service\n[Service]\nExecStartPre=-nsrun rm --force systemd-%N\nExecStart=nsrun run --name=systemd-%N --rm web\nExecStop=-nsrun stop systemd-%N"},
-		{"docker's word for a restart", "web.container", "[Container]\nImage=web\n[Service]\nRestart=unless-stopped", "[Service]\nRestart=always\nExecStartPre=-nsrun rm --force systemd-%N\nExecStart=nsrun run --name=systemd-%N --rm web\nExecStop=-nsrun stop systemd-%N"},
-		{"an entry point taken away", "web.container", "[Container]\nImage=web\nEntrypoint=\nExec=sleep 60", "[Service]\nExecStartPre=-nsrun rm --force systemd-%N\nExecStart=nsrun run --name=systemd-%N --rm --entrypoint= web sleep 60\nExecStop=-nsrun stop systemd-%N"},
+			"[Unit]\nAfter=db.service network-online.target cache@1.service\nRequires=db.service\n[Service]\nExecStart=nsrun run --replace --name=systemd-%N --rm web\nExecStop=-nsrun stop systemd-%N"},
+		{"docker's word for a restart", "web.container", "[Container]\nImage=web\n[Service]\nRestart=unless-stopped", "[Service]\nRestart=always\nExecStart=nsrun run --replace --name=systemd-%N --rm web\nExecStop=-nsrun stop systemd-%N"},
+		{"an entry point taken away", "web.container", "[Container]\nImage=web\nEntrypoint=\nExec=sleep 60", "[Service]\nExecStart=nsrun run --replace --name=systemd-%N --rm --entrypoint= web sleep 60\nExecStop=-nsrun stop systemd-%N"},
 	} {
 		r, err := render(t, tt.file, tt.text+"\n")
 		if err != nil {

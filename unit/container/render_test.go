@@ -70,8 +70,7 @@ NotifyAccess=main
 KillMode=mixed
 SyslogIdentifier=%N
 MemoryMax=512M
-ExecStartPre=-/usr/bin/nsrun rm --force web
-ExecStart=/usr/bin/nsrun run \
+ExecStart=/usr/bin/nsrun run --replace \
     --rm \
     --name=web \
     --env=A=1 \
@@ -132,7 +131,7 @@ func TestRenderKeys(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			_, text, _ := strings.Cut(below(t, r), "nsrun run \\\n")
+			_, text, _ := strings.Cut(below(t, r), "nsrun run --replace \\\n")
 			text, _, _ = strings.Cut(text, "\nExec")
 			if got := strings.Join(strings.Fields(strings.ReplaceAll(text, "\\\n", "")), " "); got != tt.want {
 				t.Errorf("got  %s\nwant %s", got, tt.want)
@@ -151,7 +150,7 @@ func TestRenderService(t *testing.T) {
 		{
 			name: "what the user wrote stays",
 			text: "[Service]\nType=oneshot\nKillMode=control-group\nSyslogIdentifier=x\nTimeoutStopSec=5\n[Container]\nImage=a\nStopTimeout=300\n",
-			want: "ExecStart=/usr/bin/nsrun run \\\n", without: "NotifyAccess=", // nsrun stays with a oneshot
+			want: "ExecStart=/usr/bin/nsrun run --replace \\\n", without: "NotifyAccess=", // nsrun stays with a oneshot
 		},
 		{name: "systemd waits as long as stop does", text: "[Container]\nImage=a\nStopTimeout=300\n", want: "TimeoutStopSec=310\n"},
 		{name: "an image to be fresh", text: "[Container]\nImage=a\nPull=always\n", want: "ExecStartPre=/usr/bin/nsrun pull a\n"},

@@ -33,7 +33,7 @@ func TestDerive(t *testing.T) {
 		{"specifiers keep their meaning", "my-web@1.service", member + "Exec=serve %n %N %p %P %i 100%%n\n",
 			[]string{"my-web@%i.service", "my/web", "100%%n", "--name=cluster-standin-systemd-my-web_1"}, nil},
 		{"ContainerName= is renamed", "web.service", member + "ContainerName=front\nHostName=www\n[X-Cluster]\nName=shop\n",
-			[]string{"rm --force cluster-standin-front", "stop cluster-standin-front", "--hostname=www"}, []string{"--name=front"}},
+			[]string{"--name=cluster-standin-front", "stop cluster-standin-front", "--hostname=www"}, []string{"--name=front"}},
 		{"a renamed set keeps its names", "a-web.service", member + "ContainerName=a-front\n[X-Cluster]\nAppliedAs=a\n",
 			[]string{"--network-alias=a-front", "AppliedAs=a"}, nil},
 		{"commands act on its own container", "web.service", "[Service]\nExecStartPre=-docker rm -f %N\n" +
