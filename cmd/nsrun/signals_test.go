@@ -114,3 +114,14 @@ func TestStopOfSimpleUnitIsClean(t *testing.T) {
 		}
 	}
 }
+
+// TestTimerSlackIsHandedOn: a program has its unit's TimerSlackNSec=, and not that of nsrun's monitor thread.
+func TestTimerSlackIsHandedOn(t *testing.T) {
+	m := newManager(t)
+	cmd := m.command(nil, m.run("--rm", "--name", "web", "cat", "/proc/self/timerslack_ns")...)
+	cmd.Args[2] = `echo 70000 >/proc/self/timerslack_ns; exec "$0" "$@"`
+	cmd.Stdout = nil
+	if out, err := cmd.Output(); err != nil || string(out) != "70000\n" {
+		t.Errorf("got %q, %v; want 70000", out, err)
+	}
+}

@@ -1,0 +1,37 @@
+package thread
+
+import (
+	"os"
+	"strconv"
+	"strings"
+	"testing"
+
+	"golang.org/x/sys/unix"
+)
+
+func slackOf(t *testing.T, id string) string {
+	t.Helper()
+	text, err := os.ReadFile("/proc/" + id + "/timerslack_ns")
+	if err != nil {
+		t.Error(err)
+	}
+	return strings.TrimSpace(string(text))
+}
+
+func TestSlowMonitorLeavesTheCallerItsSlack(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("needs root")
+	}
+	_ = Run(func() error { // it reports through t
+		id := strconv.Itoa(unix.Gettid())
+		before := slackOf(t, id)
+		SlowMonitor()
+		if got := slackOf(t, id); got != before {
+			t.Errorf("the caller has the slack %s, want %s", got, before)
+		}
+		if got := slackOf(t, secondThread()); got != "1000000" {
+			t.Errorf("the monitor has the slack %s, want 1000000", got)
+		}
+		return nil
+	})
+}
