@@ -189,12 +189,17 @@ func (m *host) start(name, published string, networks ...string) *host {
 		w.Publish = []publish.Port{p}
 	}
 	m.do(func() error {
-		r, s, err := claim(m.dir, network.Config{}, w, always)
+		l, err := lockRecords(m.dir, always)
+		if err != nil {
+			return err
+		}
+		defer l.release()
+		r, s, err := l.claim(network.Config{}, w)
 		if err == nil {
 			c.address, err = r.All()[len(r.All())-1].Address.String(), plug(r, s, int(ns.Fd()))
 		}
 		if err == nil {
-			_, err = admit(m.dir, r, always)
+			_, err = l.admit(r)
 		}
 		return err
 	})
@@ -419,7 +424,12 @@ func TestOverlayAfterARestore(t *testing.T) {
 	)
 	must(t, p.m1.dir.Overlays().Put(slice("next.network", "10.48.0.0/24", false, "10.48.0.0/21")))
 	err := p.m1.try(func() error {
-		_, _, err := claim(p.m1.dir, network.Config{}, Request{ID: "1", Joins: []Join{{Network: "next.network"}}}, always)
+		l, err := lockRecords(p.m1.dir, always)
+		if err != nil {
+			return err
+		}
+		defer l.release()
+		_, _, err = l.claim(network.Config{}, Request{ID: "1", Joins: []Join{{Network: "next.network"}}})
 		return err
 	})
 	if !strings.Contains(fmt.Sprint(err), "nsrun stop stray") {

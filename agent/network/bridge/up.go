@@ -49,20 +49,17 @@ type Alive func(pid int, start uint64) bool
 // ports lead to it once it can answer there; until then they refuse. What is left
 // of containers that have ended is removed along the way. When it fails nothing is left.
 func Up(d *network.Dir, c network.Config, w Request, alive Alive) (network.Record, network.State, error) {
-	r, s, err := claim(d, c, w, alive)
+	l, err := lockRecords(d, alive)
 	if err != nil {
+		return network.Record{}, network.State{}, err
+	}
+	r, s, err := l.claim(c, w)
+	if err != nil {
+		l.release()
 		return r, s, err
 	}
-	cable := make(chan error, 1)
-	go func(r network.Record) { cable <- plug(r, s, w.Netns) }(r)
-	if len(r.Ports) > 0 { // its ports must not lead to it earlier; without ports the rules need not wait
-		err = <-cable
-		cable <- nil
-	}
+	r, err = l.connect(r, s, w.Netns, alive)
 	if err == nil {
-		r, err = admit(d, r, alive)
-	}
-	if err = errors.Join(err, <-cable); err == nil {
 		err = catchUp(d, r, s, alive)
 	}
 	if err != nil {
@@ -71,30 +68,51 @@ func Up(d *network.Dir, c network.Config, w Request, alive Alive) (network.Recor
 	return r, s, nil
 }
 
-// claim takes an address and ports for a container, and makes the bridge if it is
-// the first.
-func claim(d *network.Dir, c network.Config, w Request, alive Alive) (r network.Record, s network.State, err error) {
+// lockedRecords are the containers on the bridge, while the lock is held. Reading them takes
+// two files for each, so a start does that as seldom as it can.
+type lockedRecords struct {
+	dir        *network.Dir
+	kernel     *kernel
+	live, dead []network.Record
+	unlock     func()
+}
+
+// lockRecords takes the lock, which the caller must release.
+func lockRecords(d *network.Dir, alive Alive) (*lockedRecords, error) {
 	unlock, err := d.Lock()
 	if err != nil {
-		return r, s, err
+		return nil, err
 	}
-	defer unlock()
 	all, err := d.Records()
 	if err != nil {
-		return r, s, err
+		unlock()
+		return nil, err
 	}
-	live, dead := network.Split(all, alive)
 	k, err := open()
 	if err != nil {
+		unlock()
+		return nil, err
+	}
+	live, dead := network.Split(all, alive)
+	return &lockedRecords{dir: d, kernel: k, live: live, dead: dead, unlock: unlock}, nil
+}
+
+func (l *lockedRecords) release() {
+	l.kernel.close()
+	l.unlock()
+}
+
+// claim takes an address and ports for a container, and makes the bridge if it is
+// the first.
+func (l *lockedRecords) claim(c network.Config, w Request) (r network.Record, s network.State, err error) {
+	d := l.dir
+	k := l.kernel
+	if s, err = k.state(d, c, w.Networks, l.live); err != nil {
 		return r, s, err
 	}
-	defer k.close()
-	if s, err = k.state(d, c, w.Networks, live); err != nil {
-		return r, s, err
-	}
-	networks, err := k.networks(d, &s, w, live)
+	networks, err := k.networks(d, &s, w, l.live)
 	if err == nil {
-		r, err = w.record(s.Subnet, networks, live)
+		r, err = w.record(s.Subnet, networks, l.live)
 	}
 	if err == nil {
 		err = d.Put(r)
@@ -102,14 +120,43 @@ func claim(d *network.Dir, c network.Config, w Request, alive Alive) (r network.
 	if err == nil {
 		err = errors.Join(k.makeBridge(s), k.makeBridges(s, []network.Record{r}, false))
 	}
+	// In the order of Records: the same containers must give the same rules.
+	at, _ := slices.BinarySearchFunc(l.live, r, func(a, b network.Record) int { return strings.Compare(a.ID, b.ID) })
+	live := slices.Concat(l.live[:at], []network.Record{r}, l.live[at:])
 	// The address may be a dead container's, whose ports must not lead to the new one.
-	if err == nil && slices.ContainsFunc(dead, func(old network.Record) bool { return len(old.Ports) > 0 }) {
-		err = k.reconcile(d, append(live, r), dead, network.Record{})
+	if err == nil && slices.ContainsFunc(l.dead, func(old network.Record) bool { return len(old.Ports) > 0 }) {
+		err = k.reconcile(d, live, l.dead, network.Record{})
+		if err == nil {
+			l.dead = nil
+		}
 	}
 	if err != nil {
-		return r, s, errors.Join(err, k.reconcile(d, live, append(dead, r), network.Record{}))
+		return r, s, errors.Join(err, k.reconcile(d, l.live, append(l.dead, r), network.Record{}))
 	}
+	l.live = live
 	return r, s, nil
+}
+
+// connect plugs a container in and admits it. It releases the lock.
+func (l *lockedRecords) connect(r network.Record, s network.State, ns int, alive Alive) (network.Record, error) {
+	if len(r.Ports) == 0 { // the rules need not wait
+		cable := make(chan error, 1)
+		go func() { cable <- plug(r, s, ns) }()
+		admitted, err := l.admit(r)
+		l.release()
+		return admitted, errors.Join(err, <-cable)
+	}
+	// Its ports must not lead to it before it can answer. Other starts go on meanwhile.
+	l.release()
+	if err := plug(r, s, ns); err != nil {
+		return r, err
+	}
+	again, err := lockRecords(l.dir, alive)
+	if err != nil {
+		return r, err
+	}
+	defer again.release()
+	return again.admit(r)
 }
 
 // state returns the bridge's state, and begins one if there is none. The lock is held.
@@ -127,32 +174,17 @@ func (k *kernel) state(d *network.Dir, c network.Config, named network.Definitio
 }
 
 // admit lets packets for a container's ports in, now that it is connected.
-func admit(d *network.Dir, r network.Record, alive Alive) (network.Record, error) {
-	unlock, err := d.Lock()
-	if err != nil {
-		return r, err
-	}
-	defer unlock()
-	all, err := d.Records()
-	if err != nil {
-		return r, err
-	}
-	live, dead := network.Split(all, alive)
-	i := slices.IndexFunc(live, func(l network.Record) bool { return l.ID == r.ID })
+func (l *lockedRecords) admit(r network.Record) (network.Record, error) {
+	i := slices.IndexFunc(l.live, func(other network.Record) bool { return other.ID == r.ID })
 	if i < 0 {
 		return r, errors.New("the container's process is gone")
 	}
 	r.Pending = false
-	live[i] = r
-	if err := d.Put(r); err != nil {
+	l.live[i] = r
+	if err := l.dir.Put(r); err != nil {
 		return r, err
 	}
-	k, err := open()
-	if err != nil {
-		return r, err
-	}
-	defer k.close()
-	return r, k.reconcile(d, live, dead, r)
+	return r, l.kernel.reconcile(l.dir, l.live, l.dead, r)
 }
 
 // record decides what the container gets.
