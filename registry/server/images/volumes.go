@@ -15,7 +15,8 @@ import (
 )
 
 // volumes asks the machines that run or keep an image, then its image registry, and last the
-// machines that may have it from earlier.
+// machines that may have it from earlier. This machine's copy of a digest comes before the image
+// registry: both have the same answer, and asking that takes four processes and a request.
 func (h handlers) volumes(r *handler.Request, in api.ImageQuery) (*api.ImageVolumes, error) {
 	if !r.Caller.Sees(in.Set) {
 		return nil, api.Refused("refused to %s: that set is not one of its own", r.Caller)
@@ -38,6 +39,12 @@ func (h handlers) volumes(r *handler.Request, in api.ImageQuery) (*api.ImageVolu
 	}
 	if found := h.storedVolumes(r.Context(), p, images.SpreadOf(p, ref, answers).Have, ref.String()); found != nil {
 		return found, nil
+	}
+	if ref.Digest != "" && answers(h.Machine) {
+		own := h.storedVolumes(r.Context(), p, []registry.MachineID{h.Machine}, ref.String())
+		if own != nil && len(own.Architectures) > 0 { // a copy from an archive may not know them
+			return own, nil
+		}
 	}
 	all := slices.DeleteFunc(others(p, images.Spread{}), func(m registry.MachineID) bool { return !answers(m) })
 	var failure error = api.NotFound("no machine that was asked has %s", ref.Familiar())
