@@ -7,6 +7,9 @@ import (
 	"os/exec"
 	"strings"
 
+	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/agent/kvfile"
 	"github.com/clusterd/clusterd/agent/output"
 	"github.com/clusterd/clusterd/agent/service"
 )
@@ -14,25 +17,50 @@ import (
 // outputProgram reads what a machine's containers print.
 const outputProgram = "nsrun-output"
 
+// readerLock is held while a container sets the reader up.
+const readerLock = output.Socket + ".lock"
+
 // dialReader connects to this machine's reader. The first container after a boot
 // sets it up, unless a package has brought its units.
 func dialReader() (int, error) {
-	conn, err := output.Dial(output.Socket)
+	dial := func() (int, error) { return output.Dial(output.Socket) }
+	return dialOrSetUp(readerLock, dial, setUpReader)
+}
+
+// dialOrSetUp calls setUp if there is no reader. After a boot many containers start at once; they
+// wait for the first, instead of running a program each.
+func dialOrSetUp(lock string, dial func() (int, error), setUp func() error) (int, error) {
+	conn, err := dial()
 	if !errors.Is(err, output.ErrNoReader) {
 		return conn, err
 	}
-	if _, err := os.Stat(service.UnitDir); err != nil {
-		return -1, output.ErrNoReader // nobody runs units here
+	// The set-up is safe without this lock.
+	if unlock, err := kvfile.Lock(lock, unix.O_RDONLY|unix.O_CREAT, unix.LOCK_EX); err == nil {
+		defer unlock()
 	}
-	program, err := sibling(outputProgram)
-	if err != nil {
+	conn, err = dial()
+	if !errors.Is(err, output.ErrNoReader) {
+		return conn, err
+	}
+	if err := setUp(); err != nil {
 		return -1, err
 	}
-	if said, err := exec.Command(program, "setup").CombinedOutput(); err != nil {
-		return -1, errors.New(strings.TrimPrefix(strings.TrimSpace(string(said)), outputProgram+": "))
-	}
-	if conn, err = output.Dial(output.Socket); err != nil {
+	if conn, err = dial(); err != nil {
 		return -1, fmt.Errorf("%s is set up, but accepts no output: %w", outputProgram, err)
 	}
 	return conn, nil
+}
+
+func setUpReader() error {
+	if _, err := os.Stat(service.UnitDir); err != nil {
+		return output.ErrNoReader // nobody runs units here
+	}
+	program, err := sibling(outputProgram)
+	if err != nil {
+		return err
+	}
+	if said, err := exec.Command(program, "setup").CombinedOutput(); err != nil {
+		return errors.New(strings.TrimPrefix(strings.TrimSpace(string(said)), outputProgram+": "))
+	}
+	return nil
 }
