@@ -189,7 +189,8 @@ func (a *Agent) observed(u unit.Name, m *managed) Observed {
 	}
 	o.StopsFirst = hooks.StopsFirst
 	o.Unfenced = o.Unfenced || !bytes.Contains(m.state.DropIn, hooks.Essential)
-	o.Reloads, o.StaleDropIn = hooks.Reloads, !bytes.Equal(dropIn, m.state.DropIn) || !l.IsWrittenAs(m.state.File)
+	o.Reloads = hooks.Reloads
+	o.StaleDropIn = !bytes.Equal(dropIn, m.state.DropIn) || !l.IsWrittenAs(m.state.File)
 	if m.want.Target == registry.Target_LOADED && m.want.Images != "" && !l.IsWrittenAs(m.state.File) {
 		unpinned, err := load(u, Desired{}, m.source) // a unit that has found these digests itself stays as it is
 		o.OtherImages = err != nil || !unpinned.IsWrittenAs(m.state.File) || !maps.Equal(e.Images, l.Digests)

@@ -19,7 +19,6 @@ import (
 	"github.com/clusterd/clusterd/agent/runtime/rawcall"
 	"github.com/clusterd/clusterd/agent/runtime/seccomp"
 	"github.com/clusterd/clusterd/agent/runtime/store"
-	"github.com/clusterd/clusterd/agent/thread"
 )
 
 // launch is a container being started. Fields are set as the steps are carried out.
@@ -56,7 +55,7 @@ type launch struct {
 func (d *Dir) Run(p *Plan) (code int, err error) {
 	runtime.LockOSThread()
 	// Only now: the child inherits this thread's timer slack.
-	thread.SlowMonitor()
+	SlowMonitor()
 	unix.Umask(0o022) // the child's, too; a unit's UMask= must not lock the container's users out
 	l := &launch{dir: d, plan: p, message: &gateMessage{}, pidfd: -1, gate: -1, notify: -1, userns: -1, reader: -1, fds: map[string]int{}}
 	if err := p.loadAppArmor(); err != nil {

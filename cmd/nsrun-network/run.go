@@ -21,7 +21,6 @@ import (
 	"github.com/clusterd/clusterd/agent/runtime"
 	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/agent/service"
-	"github.com/clusterd/clusterd/agent/thread"
 	"github.com/clusterd/clusterd/cmd/release"
 	"github.com/clusterd/clusterd/unit/publish"
 	"github.com/clusterd/clusterd/unit/suggest"
@@ -242,7 +241,7 @@ func (o *options) do(verb string, stdout, stderr io.Writer) error {
 	d.OnWarning = func(err error) { fmt.Fprintf(stderr, "nsrun-network: %s: warning: %v\n", verb, err) }
 	switch verb {
 	case "up":
-		thread.SlowMonitor()
+		runtime.SlowMonitor()
 		return o.up(d, stdout, stderr)
 	case "reconcile":
 		return bridge.Reconcile(d, runtime.Alive)

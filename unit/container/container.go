@@ -6,6 +6,10 @@ import (
 	"sort"
 )
 
+// runReplacing starts a container in place of one that has its name, as after a power cut.
+// A command of its own for the removal would add an eighth to the CPU time of every start.
+const runReplacing = "run --replace"
+
 // container adds what runs a container.
 func (r *renderer) container() {
 	r.identity()

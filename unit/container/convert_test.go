@@ -155,7 +155,10 @@ func checkConvert(t *testing.T, env, volume string, command []string) {
 	for i := range argv {
 		argv[i] = strings.NewReplacer("%%", "%", "$$", "$").Replace(argv[i])
 	}
-	want := append([]string{Program, "run", "--replace", "--name=systemd-%N", "--rm", "--network=none", "--env=A=" + env, "--volume=v:" + volume, "image"}, command...)
+	want := append([]string{
+		Program, "run", "--replace", "--name=systemd-%N", "--rm",
+		"--network=none", "--env=A=" + env, "--volume=v:" + volume, "image",
+	}, command...)
 	if !slices.Equal(argv, want) {
 		t.Fatalf("got %q\nwant %q\n%s", argv, want, text)
 	}

@@ -1,4 +1,4 @@
-package thread
+package runtime
 
 import (
 	"os"
@@ -7,6 +7,9 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/agent/thread"
+	"github.com/clusterd/clusterd/functional/needs"
 )
 
 func slackOf(t *testing.T, id string) string {
@@ -19,10 +22,8 @@ func slackOf(t *testing.T, id string) string {
 }
 
 func TestSlowMonitorLeavesTheCallerItsSlack(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("needs root")
-	}
-	_ = Run(func() error { // it reports through t
+	needs.Root(t)
+	_ = thread.Run(func() error { // it reports through t
 		id := strconv.Itoa(unix.Gettid())
 		before := slackOf(t, id)
 		SlowMonitor()

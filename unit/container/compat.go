@@ -2,12 +2,8 @@ package container
 
 import "bytes"
 
-// runReplacing starts a container in place of one that has its name, as after a power cut.
-// A command of its own for the removal would add an eighth to the CPU time of every start.
-const runReplacing = "run --replace"
-
 // IsWrittenAs says whether a unit file on a machine stands for the same service as Text.
-// Releases before 0.5 removed the previous container with a command of its own. That is no
+// Older release: before 0.5, a command of its own removed the previous container. That is no
 // reason to stop a unit which could be reloaded.
 func (l *Loaded) IsWrittenAs(written []byte) bool {
 	return bytes.Equal(l.Text, written) || bytes.Equal(l.Text, withoutRemoval(written))
