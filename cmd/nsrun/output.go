@@ -34,9 +34,10 @@ func dialOrSetUp(lock string, dial func() (int, error), setUp func() error) (int
 	if !errors.Is(err, output.ErrNoReader) {
 		return conn, err
 	}
-	// The set-up is safe without this lock.
+	// The set-up is safe without this lock, so its file can go while others still wait for it.
 	if unlock, err := kvfile.Lock(lock, unix.O_RDONLY|unix.O_CREAT, unix.LOCK_EX); err == nil {
 		defer unlock()
+		defer os.Remove(lock)
 	}
 	conn, err = dial()
 	if !errors.Is(err, output.ErrNoReader) {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"os"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -38,5 +39,8 @@ func TestOnlyTheFirstContainerSetsTheReaderUp(t *testing.T) {
 	done.Wait()
 	if n := setUps.Load(); n != 1 {
 		t.Errorf("%d containers set the reader up, want 1", n)
+	}
+	if _, err := os.Stat(lock); err == nil {
+		t.Error("the lock's file is left")
 	}
 }
