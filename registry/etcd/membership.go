@@ -13,6 +13,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/feature/floor"
 	"github.com/clusterd/clusterd/registry/membership"
@@ -45,6 +46,9 @@ type Membership struct {
 	losses    map[registry.MachineID][]time.Time // the last two times that a machine's member was removed for its lost data
 
 	unconfirmed *attempt // the last step, if it ended with an error: etcd may have made the change nevertheless
+
+	addedURL string    // the peer URL of the last learner that was added
+	addedAt  time.Time // when that call returned
 }
 
 // attempt is a step, with the state and the reason for which it was planned.
@@ -158,7 +162,7 @@ func (m *Membership) do(ctx context.Context, view registry.View, step membership
 	}
 	switch step.Kind {
 	case membership.AddLearner:
-		_, err = m.Cluster.MemberAddAsLearner(ctx, []string{step.PeerURL})
+		err = m.addLearner(ctx, step.PeerURL)
 	case membership.Promote:
 		_, err = m.Cluster.MemberPromote(ctx, step.ID)
 	case membership.RemoveMember:
@@ -166,6 +170,21 @@ func (m *Membership) do(ctx context.Context, view registry.View, step membership
 	case membership.MoveMember:
 		_, err = m.Cluster.MemberUpdate(ctx, step.ID, []string{step.PeerURL})
 	}
+	return err
+}
+
+// addLearner never adds one address twice in a second, which is planned when the machine with the
+// registry's copy becomes a control machine. etcd derives a member's ID from its address and the
+// second, and refuses the ID of a removed member. The refused entry stays in the log. A member that
+// restarts replays it unchecked, and then dials that ID twenty times a second until it stops.
+func (m *Membership) addLearner(ctx context.Context, peerURL string) error {
+	nextSecond := m.addedAt.Truncate(time.Second).Add(time.Second)
+	if peerURL == m.addedURL && !backoff.Sleep(ctx, min(time.Until(nextSecond), time.Second)) {
+		return ctx.Err()
+	}
+	_, err := m.Cluster.MemberAddAsLearner(ctx, []string{peerURL})
+	m.addedURL = peerURL
+	m.addedAt = time.Now()
 	return err
 }
 
