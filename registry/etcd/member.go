@@ -63,7 +63,10 @@ type MemberConfig struct {
 }
 
 const (
-	beats        = 10 // a leader's heartbeats per election timeout
+	// beats is the number of a leader's heartbeats per election timeout, the fewest that etcd accepts.
+	// Heartbeats are the largest cost of an idle cluster; only the timeout decides how soon a dead
+	// leader is replaced. Members of earlier releases have 10, and the same timeout.
+	beats        = 5
 	historyKept  = "10m"
 	requestBytes = 1536 << 10
 	// opsMax is more than etcd's default: many records are written faster in few
