@@ -105,7 +105,7 @@ func (a *attached) all() map[netip.Addr][]string {
 // ctx ends. Every short name of a container depends on them, so they must be known before an outage.
 // Those of overlay networks are in files.
 func (a *attached) follow(ctx context.Context, cache *Cache, overlays *overlays) {
-	for more := true; more; more = backoff.Sleep(ctx, attachedEvery) {
+	for more := true; more; more = backoff.SleepToNext(ctx, attachedEvery) {
 		cache.prefetchNearby()
 		for address, networks := range a.all() {
 			if set := a.set(address); set != "" {

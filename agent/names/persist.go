@@ -47,7 +47,7 @@ func (b *Cache) Open(file string) error {
 func (b *Cache) Keep(ctx context.Context, file string) {
 	failed := false
 	for last := false; !last; {
-		last = !backoff.Sleep(ctx, saveEvery)
+		last = !backoff.SleepToNext(ctx, saveEvery)
 		err := b.save(file)
 		if err != nil && !failed {
 			b.log.Warn("cache of names not saved for a restart", "error", err)

@@ -23,7 +23,7 @@ const oomInterval = time.Second
 // watchKills reports OOM kills in running units until ctx ends. Their cgroups are read
 // only when the machine's count has changed.
 func (d *Driver) watchKills(ctx context.Context) {
-	for seen := uint64(0); backoff.Sleep(ctx, oomInterval); {
+	for seen := uint64(0); backoff.SleepToNext(ctx, oomInterval); {
 		text, _ := os.ReadFile("/proc/vmstat")
 		if kills, _ := tools.Counter(string(text), "oom_kill"); kills != seen {
 			seen = kills

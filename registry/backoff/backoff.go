@@ -61,3 +61,15 @@ func Sleep(ctx context.Context, d time.Duration) bool {
 		return false
 	}
 }
+
+// SleepToNext is the Sleep of a loop that runs once in each period. All such loops of a process wake
+// together, which is much cheaper than one by one. The first pause is shorter than period.
+func SleepToNext(ctx context.Context, period time.Duration) bool {
+	return Sleep(ctx, UntilNext(period))
+}
+
+// UntilNext returns the time until the clock shows a multiple of period: above zero, and at most period.
+func UntilNext(period time.Duration) time.Duration {
+	now := time.Now()
+	return period - now.Sub(now.Truncate(period))
+}

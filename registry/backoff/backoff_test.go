@@ -78,3 +78,18 @@ func TestSleepEndsWithItsContext(t *testing.T) {
 		}
 	})
 }
+
+func TestLoopsWakeTogether(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		var got []time.Duration
+		for _, work := range []time.Duration{300 * time.Millisecond, 0, 1500 * time.Millisecond} {
+			time.Sleep(work)
+			SleepToNext(t.Context(), time.Second)
+			got = append(got, time.Since(began))
+		}
+		if want := "[1s 2s 4s]"; fmt.Sprint(got) != want {
+			t.Errorf("woke after %v, want %s", got, want)
+		}
+	})
+}

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/registry/backoff"
 )
 
 // silenceMax is how long the other side of a connection between members may
@@ -40,7 +42,7 @@ func limitSilence(done <-chan struct{}, isPeer func(local, remote netip.AddrPort
 		select {
 		case <-done:
 			return
-		case <-time.After(max(silenceCheck, silenceShare*time.Since(begun))):
+		case <-time.After(max(backoff.UntilNext(silenceCheck), silenceShare*time.Since(begun))):
 		}
 	}
 }

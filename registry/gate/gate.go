@@ -23,6 +23,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/etcd"
 )
 
@@ -148,15 +149,8 @@ func (g *Gate) Stop() {
 // do, to find another member) when this side of the cluster has no etcd leader,
 // or etcd itself is out of reach.
 func (g *Gate) watchLeader() {
-	tick := time.NewTicker(leaderlessCheck)
-	defer tick.Stop()
 	var missing time.Duration
-	for {
-		select {
-		case <-g.ended.Done():
-			return
-		case <-tick.C:
-		}
+	for backoff.SleepToNext(g.ended, leaderlessCheck) {
 		if g.config.Backend.HasLeader() && g.feed.following.Load() {
 			missing = 0
 			continue

@@ -56,7 +56,7 @@ func (s *Supervisor) WatchDisk(ctx context.Context) {
 				})
 			}
 		}
-		if !backoff.Sleep(ctx, diskEach) {
+		if !backoff.SleepToNext(ctx, diskEach) {
 			return
 		}
 	}

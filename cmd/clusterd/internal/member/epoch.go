@@ -33,7 +33,7 @@ func (p *Peers) WatchEpoch(ctx context.Context, copied *registry.Copy, own gossi
 			announced.Epoch = epoch
 			p.Gossip.Announce(&announced)
 		}
-		if err := p.superseded(ctx); err != nil || !backoff.Sleep(ctx, epochEach) {
+		if err := p.superseded(ctx); err != nil || !backoff.SleepToNext(ctx, epochEach) {
 			return err
 		}
 	}

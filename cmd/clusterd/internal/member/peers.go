@@ -96,7 +96,7 @@ func (p *Peers) Follow(ctx context.Context, copied *registry.Copy) {
 		if isLast {
 			return
 		}
-		backoff.Sleep(ctx, time.Second)
+		backoff.SleepToNext(ctx, time.Second)
 	}
 }
 
