@@ -3,14 +3,12 @@ package runtime
 import (
 	"fmt"
 	"os"
-	"strconv"
-	"strings"
 	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/kvfile"
+	"github.com/clusterd/clusterd/agent/codepages"
 	"github.com/clusterd/clusterd/agent/runtime/rawcall"
 )
 
@@ -73,7 +71,7 @@ func supervise(pid, pidfd, signals int, term *terminal, out *channels, forward f
 			break // it must be waited for in any case
 		}
 		if n == 0 && err == nil {
-			dropCode()
+			codepages.Drop() // waiting needs only a few pages
 			limit = -1
 			continue
 		}
@@ -146,29 +144,6 @@ func EndLike(code int) {
 
 // settledIn is how long a container has run before we consider it long-running.
 const settledIn = time.Second
-
-// dropCode gives back the memory that holds our own code, of which waiting for a
-// container needs only a few pages: the kernel loads those again on demand.
-func dropCode() {
-	maps, err := kvfile.ReadFile("/proc/self/maps")
-	self, linkErr := os.Readlink("/proc/self/exe")
-	if err != nil || linkErr != nil {
-		return // this is optional
-	}
-	for line := range strings.Lines(string(maps)) {
-		f := strings.Fields(line)
-		// What can be written to would be lost.
-		if len(f) < 6 || f[len(f)-1] != self || f[1][:2] != "r-" {
-			continue
-		}
-		from, to, _ := strings.Cut(f[0], "-")
-		start, err1 := strconv.ParseUint(from, 16, 64)
-		end, err2 := strconv.ParseUint(to, 16, 64)
-		if err1 == nil && err2 == nil {
-			syscall.RawSyscall(unix.SYS_MADVISE, uintptr(start), uintptr(end-start), unix.MADV_DONTNEED)
-		}
-	}
-}
 
 // insistence is the number of times INT or TERM is sent to a container before
 // it is killed: a shell that waits for a child receives them, and goes on waiting.
