@@ -6,6 +6,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"runtime/debug"
 	"slices"
 	"syscall"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 
+	"github.com/clusterd/clusterd/agent/codepages"
 	"github.com/clusterd/clusterd/agent/kernelwatch"
 	"github.com/clusterd/clusterd/agent/network"
 )
@@ -21,7 +23,8 @@ const (
 	// watchPause is the least time between two checks: each container's start changes the
 	// rules, and waits for the lock that a check holds.
 	watchPause = 200 * time.Millisecond
-	watchRetry = time.Second // after a check that failed
+	watchRetry = time.Second     // after a check that failed
+	watchRest  = 2 * time.Second // without a change, before memory is released
 )
 
 // Watch restores the rules whenever the kernel reports a change to nftables or to the
@@ -53,9 +56,17 @@ func Watch(d *network.Dir, alive Alive, log io.Writer) error {
 			fmt.Fprintf(log, "nsrun-network: watch: %s; restored\n", problem)
 		}
 		time.Sleep(watchPause)
+		rest := time.AfterFunc(watchRest, releaseMemory)
 		err = events.await(timeout)
+		rest.Stop()
 	}
 	return fmt.Errorf("listen for changes to the firewall: %w", err)
+}
+
+// releaseMemory gives back what the checks have used. The next one may be weeks away.
+func releaseMemory() {
+	debug.FreeOSMemory()
+	codepages.Drop()
 }
 
 // retire says whether the bridge is gone, and then removes the routing policy. That is
