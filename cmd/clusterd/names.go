@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/clusterd/clusterd/agent/hook/scoped"
+	"github.com/clusterd/clusterd/agent/idle"
 	"github.com/clusterd/clusterd/agent/names"
 	"github.com/clusterd/clusterd/agent/network"
 	"github.com/clusterd/clusterd/agent/network/overlay"
@@ -115,6 +116,7 @@ func serveNames(ctx context.Context, file string, log *slog.Logger) error {
 		running.Go(func() { book.Keep(ctx, kept) })
 	}
 	running.Go(func() { book.Run(ctx) })
+	running.Go(func() { idle.ReleaseMemory(ctx) })
 	server := names.NewServer(names.Config{
 		Zone: zone, Cache: book, Resolv: "/etc/resolv.conf", Attached: networks.AttachedFile(), Sets: filepath.Join(filepath.Dir(file), scoped.SetsDir),
 		Overlays: overlay.Networks, Callers: names.NewCallers(names.NewHosted().Contains), Log: log,

@@ -145,7 +145,7 @@ var limitSources = map[string][]string{
 
 	"the time for a client to take the next 64 KiB of a list or a large answer":        {"registry/server/handler.stallSeconds"},
 	"memory for the files, requirements and global copies of a simulation's new units": {"engine/advice.demandsBytesMax"},
-	"the time at rest before unused memory is given back":                              {"registry/server.garbageSeconds"},
+	"the time at rest before unused memory is given back":                              {"agent/idle.garbageSeconds"},
 
 	"a configuration, certificate, key or passphrase file": {"registry/smallfile.SizeMax"},
 

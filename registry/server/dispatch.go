@@ -48,6 +48,9 @@ func (s *Server) mux() http.Handler {
 
 // dispatch finds the route of the call's method among those of its path.
 func (s *Server) dispatch(routes []int, path string, w http.ResponseWriter, r *http.Request) {
+	if s.OnCall != nil {
+		s.OnCall()
+	}
 	if meant := r.Header.Get(api.HeaderCluster); meant != "" && meant != s.Cluster {
 		s.fail(w, r, misdirected(api.ExitRefused, "this machine does not belong to cluster %.64q; see clusterctl context", meant))
 		return

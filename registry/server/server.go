@@ -87,6 +87,8 @@ type Config struct {
 	Peers handler.Peers
 	// Forward is where calls go while this isn't a control machine.
 	Forward Forward
+	// OnCall is called at the start of each call, and must not block; it may be nil.
+	OnCall func()
 	// Metrics is served, with the API's own added; nil makes a new one.
 	Metrics *prometheus.Registry
 	// Gather is served among the metrics as well, such as those of etcd and of
@@ -180,11 +182,10 @@ func (s *Server) SetControl(c *Control) error {
 }
 
 // Run tracks the times that the API itself needs, until ctx ends. Without it, a
-// machine's death is noticed only when somebody asks, and memory is given back late.
+// machine's death is noticed only when somebody asks.
 func (s *Server) Run(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
-	running.Go(func() { releaseGarbage(ctx) })
 	for {
 		select {
 		case <-s.wake: // it is about the control that is loaded now; to act on it would dismiss its first followers

@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/clusterd/clusterd/agent/idle"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/mem"
@@ -185,6 +186,7 @@ func (d *directory) serve() {
 	var running sync.WaitGroup
 	running.Go(func() { _ = c.Copy.Run(ctx) }) // its only error is ctx's
 	running.Go(func() { s.Run(ctx) })
+	running.Go(func() { idle.ReleaseMemory(ctx) })
 	running.Go(func() { check(d, s.ServeTLS(ctx, l)) })
 	d.Cleanup(func() { cancel(); running.Wait() })
 	waitFor(d, "registry copied", 1, 10*time.Minute, func() int { return int(min(c.Copy.Revision(), 1)) })

@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/clusterd/clusterd/agent/idle"
 	"github.com/clusterd/clusterd/engine"
 	"github.com/clusterd/clusterd/engine/advice"
 	"github.com/clusterd/clusterd/registry"
@@ -103,6 +104,10 @@ func (c *control) serveAPI() *http.Client {
 	var running errgroup.Group
 	running.Go(func() error { _ = mirror.Run(ctx); return nil }) // its only error is ctx's
 	running.Go(func() error { s.Run(ctx); return nil })
+	running.Go(func() error {
+		idle.ReleaseMemory(ctx)
+		return nil
+	})
 	running.Go(func() error { return e.Run(ctx) })
 	running.Go(func() error { return s.ServeUnix(ctx, l) })
 	c.Cleanup(func() { cancel(); check(c, running.Wait()) })

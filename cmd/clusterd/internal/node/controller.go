@@ -88,6 +88,7 @@ func (c *controller) run(ctx context.Context) error {
 	c.probes.Follow(copied)
 	c.follower.Watch(copied)
 	c.cluster.Store(copied)
+	copied.Subscribe(func(registry.Changes) { c.processors.Wake() })
 	waitServing := start(serving, c.stop, []task{
 		{"copy of the registry", copied.Run},
 		{"ingress", loop(c.proxy.Follow(copied, c.store))},
@@ -105,6 +106,7 @@ func (c *controller) run(ctx context.Context) error {
 	waitLeaderWork := start(ctx, c.stop, standingTasks(c.leaderWork(copied)))
 	waitWork := start(ctx, c.stop, []task{
 		{"keys", loop(func(ctx context.Context) { c.confirmKeys(ctx, copied) })},
+		{"processors", loop(c.processors.Run)}, // after newGate, which counts them
 		{"status", loop(func(ctx context.Context) { c.reportStatus(ctx, eng) })},
 		{"other machines", loop(func(ctx context.Context) { c.peers.Follow(ctx, copied) })},
 		{"etcd member", loop(func(ctx context.Context) {
@@ -313,7 +315,7 @@ func (c *controller) reportStatus(ctx context.Context, e *engine.Engine) {
 			notifySystemd(c.log, "STATUS="+status)
 			shown = status
 		}
-		if !backoff.Sleep(ctx, time.Second) {
+		if !backoff.SleepToNext(ctx, time.Second) {
 			return
 		}
 	}

@@ -24,6 +24,7 @@ import (
 	"github.com/clusterd/clusterd/agent/hook/network/address"
 	"github.com/clusterd/clusterd/agent/hook/paths"
 	"github.com/clusterd/clusterd/agent/hook/probe"
+	"github.com/clusterd/clusterd/agent/idle"
 	"github.com/clusterd/clusterd/agent/image/neighbour"
 	"github.com/clusterd/clusterd/agent/image/peers"
 	"github.com/clusterd/clusterd/agent/ingress"
@@ -89,6 +90,7 @@ type daemon struct {
 	gossip       *gossip.Gossip
 	server       *server.Server
 	proxy        *installer.Installer
+	processors   *idle.Processors
 	tcpRoutes    divert.Keeper
 	trust        *trust.Hook
 	probes       *probe.Source
@@ -151,6 +153,7 @@ func serveAt(ctx context.Context, c config.Config, id *identity.Identity, log *s
 		{"local API for the web page", func(ctx context.Context) error { return d.server.ServeSessions(ctx, forPage) }},
 		{"help for pulls", func(ctx context.Context) error { return d.images.Serve(ctx, forPulls) }},
 		{"API", func(ctx context.Context) error { return d.server.ServeTLS(ctx, remote) }},
+		{"release of memory", loop(idle.ReleaseMemory)},
 		{"upkeep of the API", loop(d.server.Run)},
 		{"reload", loop(func(ctx context.Context) { d.reloadOnHangup(ctx, reload, level) })},
 		{"address changes", loop(func(ctx context.Context) { d.watchAddress(ctx, stop) })},
@@ -220,7 +223,7 @@ func (d *daemon) end(ctx context.Context, err error) error {
 }
 
 func newDaemon(ctx context.Context, c config.Config, id *identity.Identity, log *slog.Logger) (*daemon, error) {
-	d := &daemon{Config: c, log: log}
+	d := &daemon{Config: c, log: log, processors: idle.NewProcessors()}
 	err := d.CheckNotRunning()
 	if err != nil {
 		return nil, err
@@ -293,6 +296,7 @@ func newDaemon(ctx context.Context, c config.Config, id *identity.Identity, log 
 		Metrics:  own,
 		Gather:   prometheus.DefaultGatherer, // etcd's metrics, Go's and this process's
 		Keep:     d.id.PKI,
+		OnCall:   d.processors.Wake,
 		Log:      log,
 
 		Find:   probe.NewFinder(probe.HostView, nil, log).Find,
