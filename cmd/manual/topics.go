@@ -70,6 +70,8 @@ func TopicFor(word string) string {
 		return "naming"
 	case "volume", "volumes", "backup":
 		return "data"
+	case "sizing", "performance", "ssd", "wear":
+		return "figures"
 	case "replication", "standby":
 		return "copies"
 	case "timer", "cron":
