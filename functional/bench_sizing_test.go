@@ -86,7 +86,8 @@ func BenchmarkSizing(b *testing.B) {
 // BenchmarkRoundWrites compares what the standby's pool writes for a confirmed order with a bare round
 // of the same change, between the same pools. Both include the deletion of their snapshots.
 func BenchmarkRoundWrites(b *testing.B) {
-	const rounds, samples = 60, 3
+	const rounds = 60
+	const samples = 3
 	c := ownCluster(b, servers(lab.Options{Name: "roundwrites"}))
 	c.ctl("ingress", "enable")
 	site := openAgingSite(c, nil, "confirm=always", time.Now)

@@ -54,7 +54,8 @@ func (a arrival) distrusts(snapshot string, state *registry.DatasetCopy) bool {
 
 // loadArrival follows readState.
 func (k *disk) loadArrival() (err error) {
-	if k.arrival, err = readArrival(k.dir); err != nil {
+	k.arrival, err = readArrival(k.dir)
+	if err != nil {
 		return err
 	}
 	k.state.CurrentUnixMs = max(k.state.CurrentUnixMs, k.arrival.currentUnixMs)
