@@ -35,9 +35,12 @@ func dialOrSetUp(lock string, dial func() (int, error), setUp func() error) (int
 		return conn, err
 	}
 	// The set-up is safe without this lock, so its file can go while others still wait for it.
-	if unlock, err := kvfile.Lock(lock, unix.O_RDONLY|unix.O_CREAT, unix.LOCK_EX); err == nil {
+	// Those then go on together: after a failure, each would otherwise wait for all attempts before it.
+	if unlock, err := kvfile.Lock(lock, unix.O_RDONLY|unix.O_CREAT, unix.LOCK_EX|unix.LOCK_NB); err == nil {
 		defer unlock()
 		defer os.Remove(lock)
+	} else if unlock, err := kvfile.Lock(lock, unix.O_RDONLY, unix.LOCK_SH); err == nil {
+		unlock()
 	}
 	conn, err = dial()
 	if !errors.Is(err, output.ErrNoReader) {

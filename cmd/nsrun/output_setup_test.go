@@ -1,12 +1,19 @@
 package main
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
+	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/agent/kvfile"
 	"github.com/clusterd/clusterd/agent/output"
 )
 
@@ -43,4 +50,51 @@ func TestOnlyTheFirstContainerSetsTheReaderUp(t *testing.T) {
 	if _, err := os.Stat(lock); err == nil {
 		t.Error("the lock's file is left")
 	}
+}
+
+func TestContainersRepeatAFailedSetUpTogether(t *testing.T) {
+	const waiters = 3
+	lock := filepath.Join(t.TempDir(), "lock")
+	unlockFirst, err := kvfile.Lock(lock, unix.O_RDONLY|unix.O_CREAT, unix.LOCK_EX)
+	if err != nil {
+		t.Fatal(err)
+	}
+	dial := func() (int, error) { return -1, output.ErrNoReader }
+	begun := make(chan struct{}, waiters)
+	hang := func() error {
+		begun <- struct{}{}
+		<-t.Context().Done()
+		return t.Context().Err()
+	}
+	for range waiters {
+		go dialOrSetUp(lock, dial, hang)
+	}
+	for begun := time.Now(); strings.Count(ownLocks(t), "-> FLOCK") < waiters; runtime.Gosched() {
+		if time.Since(begun) > time.Minute {
+			t.Fatal("the containers do not wait for the first one")
+		}
+	}
+	unlockFirst()
+	for i := range waiters {
+		select {
+		case <-begun:
+		case <-time.After(time.Minute):
+			t.Fatalf("only %d of %d containers try again", i, waiters)
+		}
+	}
+}
+
+// ownLocks returns the lines of /proc/locks for this process, with the calls that wait.
+func ownLocks(t *testing.T) string {
+	all, err := os.ReadFile("/proc/locks")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var own strings.Builder
+	for line := range strings.Lines(string(all)) {
+		if strings.Contains(line, fmt.Sprint(" ", os.Getpid(), " ")) {
+			own.WriteString(line)
+		}
+	}
+	return own.String()
 }
