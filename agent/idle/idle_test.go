@@ -4,6 +4,7 @@ import (
 	"context"
 	"runtime"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -71,6 +72,12 @@ func TestProcessorsFollowTheWork(t *testing.T) {
 		cancel()
 		expect("at the end", false)
 	})
+}
+
+func TestOneMajorPageFaultEndsTheRest(t *testing.T) {
+	if busy := busyTimeOf(syscall.Rusage{Majflt: 1}); busy <= restingTime {
+		t.Errorf("it counts as %v", busy)
+	}
 }
 
 func TestRestKeepsTheOperatorsChoice(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"runtime"
+	"syscall"
 	"time"
 
 	"github.com/clusterd/clusterd/registry/backoff"
@@ -20,13 +21,25 @@ const (
 // Make it with NewProcessors.
 type Processors struct {
 	work    chan struct{}
-	used    func() time.Duration // the CPU time so far
+	used    func() time.Duration // see busyTime
 	setRest func(bool)
 }
 
 // NewProcessors returns a Processors that changes nothing before Run.
 func NewProcessors() *Processors {
-	return &Processors{work: make(chan struct{}, 1), used: processorTime, setRest: setRest}
+	return &Processors{work: make(chan struct{}, 1), used: busyTime, setRest: setRest}
+}
+
+// busyTime is the CPU time so far, plus an interval for each page that was read from the disk. Such a
+// fault holds up its processor, and so would stop all heartbeats of a process that has only one.
+func busyTime() time.Duration {
+	var usage syscall.Rusage
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &usage) // only wrong arguments fail
+	return busyTimeOf(usage)
+}
+
+func busyTimeOf(usage syscall.Rusage) time.Duration {
+	return time.Duration(usage.Utime.Nano()+usage.Stime.Nano()) + time.Duration(usage.Majflt)*loadEvery
 }
 
 func setRest(isResting bool) {

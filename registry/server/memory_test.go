@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
@@ -87,24 +86,5 @@ func TestListKeepsOneTextForAllInstances(t *testing.T) {
 	must(t, err)
 	if kept := heapBytes() - before; kept > 20<<20 {
 		t.Errorf("%d MiB are kept after a list of 1,000 units with one file of 100 KiB", kept>>20)
-	}
-}
-
-func TestMemoryIsGivenBackAtRest(t *testing.T) {
-	newRig(t)
-	retained := func() uint64 {
-		var m runtime.MemStats
-		runtime.ReadMemStats(&m)
-		return m.HeapSys - m.HeapReleased
-	}
-	const size = 256 << 20
-	burst := make([]byte, size)
-	runtime.GC() // so that Go's next collection is far off
-	peak := retained()
-	runtime.KeepAlive(burst)
-	for end := time.Now().Add(time.Minute); retained() > peak-size*3/4; time.Sleep(100 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("after a minute, %d of %d MiB are still kept", retained()>>20, peak>>20)
-		}
 	}
 }

@@ -187,6 +187,7 @@ func (d *directory) serve() {
 	running.Go(func() { _ = c.Copy.Run(ctx) }) // its only error is ctx's
 	running.Go(func() { s.Run(ctx) })
 	running.Go(func() { idle.ReleaseMemory(ctx) })
+	running.Go(func() { idle.ReleaseMemory(ctx) })
 	running.Go(func() { check(d, s.ServeTLS(ctx, l)) })
 	d.Cleanup(func() { cancel(); running.Wait() })
 	waitFor(d, "registry copied", 1, 10*time.Minute, func() int { return int(min(c.Copy.Revision(), 1)) })
