@@ -245,6 +245,9 @@ func sizeText(bytes int64) string {
 			bytes, suffix = bytes/1024, next
 		}
 	}
+	if suffix == "" { // a fraction, such as 3.6G
+		return phrase.Size(uint64(bytes))
+	}
 	return fmt.Sprint(bytes, suffix)
 }
 

@@ -245,13 +245,13 @@ func TestBackupsAndLimits(t *testing.T) {
 		{
 			name:   "a volume comes under the limit of another",
 			before: db + "DataMax=2G", after: db + "DataMax=2G; web Requires=db.service Volume=media:/m", stored: "pgdata:m1",
-			want: "!media, pgdata are limited to 2G together (with so small a limit, quotas slow random writes in the machine's whole pool)",
+			want: "!media, pgdata are limited to 2G together (with so small a limit, quotas slow all volumes in the machine's pool)",
 		},
 		{
 			name:  "two groups have a limit each",
 			after: db + "DataMax=3584M; web Volume=media:/m DataMax=3584M",
-			want: "media is limited to 3584M (above 1.5 GiB, quotas slow random writes in the machine's whole pool) | " +
-				"pgdata is limited to 3584M (above 1.5 GiB, quotas slow random writes in the machine's whole pool)",
+			want: "media is limited to 3584M (above 1.5 GiB, quotas slow all volumes in the machine's pool) | " +
+				"pgdata is limited to 3584M (above 1.5 GiB, quotas slow all volumes in the machine's pool)",
 		},
 		{name: "the limit goes", before: db + "DataMax=2G", after: db, stored: "pgdata:m1", want: "pgdata is no longer limited by DataMax="},
 	})

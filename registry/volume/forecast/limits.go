@@ -7,7 +7,7 @@ import (
 	"github.com/clusterd/clusterd/registry/volume/space"
 )
 
-const quotasSlow = "quotas slow random writes in the machine's whole pool"
+const quotasSlow = "quotas slow all volumes in the machine's pool"
 
 // compareLimits names a new limit. It warns if that turns quotas on, or if the data has grown so
 // far since the limit was set.
@@ -32,12 +32,16 @@ func (f *forecast) compareLimits(name string, was, is volume) {
 	if was.limit == is.limit && !(hasGrown && isChanged) {
 		return
 	}
+	measured := phrase.Size(uint64(usedBytes)) + " of data at the last measurement"
+	raise := "; raise DataMax= to " + sizeText(space.RoomyLimit(usedBytes)) + " or more"
 	var cost string
 	switch {
+	case usedBytes >= is.limit:
+		cost = " (with " + measured + ", all writes fail)" + raise + ", or delete data first"
 	case hasGrown:
-		cost = " (with " + phrase.Size(uint64(usedBytes)) + " of data, " + quotasSlow + "); raise DataMax=, or delete data"
+		cost = " (with " + measured + ", " + quotasSlow + ")" + raise + ", or delete data"
 	case isNear:
-		cost = " (with so small a limit, " + quotasSlow + "); to avoid that, allow over 2G more than the data needs"
+		cost = " (with so small a limit, " + quotasSlow + ")" + raise + " to avoid that"
 	default:
 		cost = " (above " + phrase.Size(uint64(quotasFrom)) + ", " + quotasSlow + ")"
 	}

@@ -50,6 +50,16 @@ func Slack(limitBytes, usedBytes int64, enforced bool) int64 {
 	return limitBytes - margin - usedBytes
 }
 
+// RoomyLimit is the least limit in whole GiB under which quotas go off for so much data.
+func RoomyLimit(usedBytes int64) int64 {
+	const gib = 1 << 30
+	limitBytes := usedBytes / gib * gib
+	for Slack(limitBytes, usedBytes, true) <= 0 {
+		limitBytes += gib
+	}
+	return limitBytes
+}
+
 // AtLimit says that writes fail, or are about to. was is the last result, which doesn't change for
 // a few bytes.
 func AtLimit(limitBytes, usedBytes int64, was bool) bool {
