@@ -104,7 +104,7 @@ func (c *control) serveAPI() *http.Client {
 	var running errgroup.Group
 	running.Go(func() error { _ = mirror.Run(ctx); return nil }) // its only error is ctx's
 	running.Go(func() error { s.Run(ctx); return nil })
-	running.Go(func() error { idle.ReleaseMemory(ctx); return nil })
+	go idle.ReleaseMemory(ctx)
 	running.Go(func() error {
 		idle.ReleaseMemory(ctx)
 		return nil
