@@ -147,6 +147,13 @@ func (c *cluster) bareRoundsOf(volume, holder, standby string) *bareRounds {
 	return r
 }
 
+// cleanPools waits until btrfs has removed the deleted snapshots, which would burden the next sample.
+func (c *cluster) cleanPools(machines ...string) {
+	for _, machine := range machines {
+		c.script(machine, "cd /var/lib/nsrun/pool; btrfs filesystem sync .; btrfs subvolume sync .; sync -f .")
+	}
+}
+
 // BenchmarkConfirmedAnswers compares answers with bare rounds. Those run at the shop's load, on a
 // route that doesn't wait. An answer's wait is its time beyond that of such a route.
 func BenchmarkConfirmedAnswers(b *testing.B) {
@@ -159,7 +166,9 @@ func BenchmarkConfirmedAnswers(b *testing.B) {
 	var direct, held, crowded []customers.Order
 	for range confirmSamples {
 		direct = append(direct, plain.under(ingress, demoshop.Load(), sample)...)
+		s.cleanPools(holder, standby)
 		plain.under(ingress, demoshop.Load(), func() { rounds = append(rounds, bare.during(*confirmSample, func() {})...) })
+		s.cleanPools(holder, standby)
 		held = append(held, s.under(ingress, demoshop.Load(), sample)...)
 		crowded = append(crowded, s.under(ingress, customers.Load{Customers: 32}, sample)...)
 	}

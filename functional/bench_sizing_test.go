@@ -98,7 +98,7 @@ func BenchmarkRoundWrites(b *testing.B) {
 	c.must(holder, "btrfs", "subvolume", "snapshot", original, bare.live)
 
 	settled := func() census.Pool {
-		c.script(standby, "cd /var/lib/nsrun/pool; btrfs filesystem sync .; btrfs subvolume sync .; sync -f .")
+		c.cleanPools(standby)
 		pool, err := census.MeasurePool(b.Context(), c.lab, standby)
 		c.check(err)
 		return pool
