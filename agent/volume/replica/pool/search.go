@@ -23,6 +23,7 @@ const (
 const (
 	reads  = unix.FS_IOC_GETFLAGS & 0xe0000000
 	writes = unix.FS_IOC_SETFLAGS & 0xe0000000
+	noData = unix.BLKRRPART & 0xe0000000
 )
 
 // ioctl makes the request of btrfs that has this number in linux/btrfs.h.

@@ -68,6 +68,7 @@ func Delete(paths ...string) (failed error) {
 		}
 		copy(args.name[:len(args.name)-1], filepath.Base(path))
 		failed = cmp.Or(failed, inParent(path, "delete the subvolume", 15, &args))
+		noteDeletion(filepath.Dir(path))
 	}
 	return failed
 }
