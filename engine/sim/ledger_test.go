@@ -97,7 +97,9 @@ func (m *machine) copyOf(dataset, volume string) (state, bool) {
 	stored, _ := registry.Decode[registry.DatasetCopy](registry.Record{Value: text})
 	var newest registry.SnapshotID
 	for _, e := range found {
-		if id := registry.ParseSnapshotID(e.Name()); e.Name() != stored.GetNewest() && id.Compare(newest) > 0 {
+		marks, _ := filepath.Glob(dir + "/arrival/*_" + e.Name()) // the pattern is valid
+		isWhole := len(marks) == 0 && e.Name() != stored.GetNewest()
+		if id := registry.ParseSnapshotID(e.Name()); isWhole && id.Compare(newest) > 0 {
 			newest = id
 		}
 	}
