@@ -16,7 +16,9 @@ import (
 //
 //test:norace it simulates many clusters
 //test:data confirmed writes
-func TestAlwaysMeansTwoMachines(t *testing.T) { simulation((*world).liveWithStrictCallers, 120).Run(t) }
+func TestAlwaysMeansTwoMachines(t *testing.T) {
+	simulation((*world).liveWithStrictCallers, 120, 98126507, 98126621).Run(t)
+}
 
 func (w *world) liveWithStrictCallers() {
 	r := w.dice("callers")

@@ -258,7 +258,9 @@ func (ds *Controller) decideOne(d *datasetEntry, draft *regroup.Dataset, epoch u
 	}
 	rec.BarrierAsked = max(rec.BarrierAsked, d.barrier)
 	rec.ConfirmsFor = ds.confirmsFor(rec)
-	rec.ConfirmsAlways = slices.ContainsFunc(rec.ConfirmsFor, ds.confirmsAlways)
+	if len(rec.ConfirmsFor) > 0 { // otherwise it ends with the stretch, since answers may still be waiting
+		rec.ConfirmsAlways = slices.ContainsFunc(rec.ConfirmsFor, ds.confirmsAlways)
+	}
 	view := &datasetView{Controller: ds, volumes: ds.withGroups(rec.Volumes), now: now}
 	view.fencing = draft.Fencing
 	d.wanted = draft.Wanted

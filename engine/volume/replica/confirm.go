@@ -16,6 +16,7 @@ func (k *decider) noteConfirming() {
 	if len(k.d.ConfirmsFor) == 0 && (k.d.Confirming == nil || k.hasLasted(Condition{Kind: "unrouted"}, unroutedMax)) {
 		k.d.Stretch, k.d.StretchBoot, k.d.Confirming = 0, "", nil
 		k.d.Witnesses = nil
+		k.d.ConfirmsAlways = false
 		return
 	}
 	if k.d.Confirming == nil { // nothing is confirmed yet
