@@ -62,6 +62,8 @@ func TestRecovery(t *testing.T) {
 	if got := r.inRepository("dump --tag kind=registry latest /registry.age"); !strings.HasPrefix(got, "age-encryption.org/") {
 		t.Errorf("the password alone reads %.50q", got)
 	}
+	r.adviceEnds("keys have left the cluster", "clusterctl machine rotate-keys") // on a lost machine's disk
+	r.adviceEnds("root of the ingress is exposed", "clusterctl ingress ca --replace")
 	r.eventually("no problem is left", soon, func() (string, bool) {
 		seen := r.ctl("status")
 		return seen, !strings.Contains(seen, "next:")
