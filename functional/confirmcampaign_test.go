@@ -38,6 +38,13 @@ const (
 // must take orders again without an operator, and have all that it has confirmed. No event may say
 // anything false. Without flags, it leaves the costly faults to the tests below.
 //
+// The clients log each confirmation. A long run has five stores, and makes power cuts, partitions,
+// pauses, drains, bursts, second deaths, and hung, full and reverted disks:
+//
+//	make soak TESTS=TestNoConfirmedWriteIsLost
+//
+// The manual's result for -confirm=replicated is from the first four kinds of fault.
+//
 //test:promise confirmed writes
 //test:campaign faults of each role
 //test:data confirmed orders
@@ -76,7 +83,8 @@ func TestConfirmedWritesOutlastTwoDeaths(t *testing.T) {
 	confirmCampaign{name: "twodeaths", value: always, kinds: "^two deaths", stores: "keys=2,files=3"}.run(t)
 }
 
-// TestWritesAreLostWithoutConfirmation is the control of TestNoConfirmedWriteIsLost.
+// TestWritesAreLostWithoutConfirmation is the control of TestNoConfirmedWriteIsLost. Its routes
+// lack confirm=, so it must find losses.
 func TestWritesAreLostWithoutConfirmation(t *testing.T) {
 	control := confirmCampaign{name: "control", kinds: holderFaults, stores: "postgres=2,keys=2,rename=3", count: 25}
 	if control.run(t) == 0 {

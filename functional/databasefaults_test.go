@@ -80,6 +80,11 @@ type trialRound struct {
 // lose cached writes. Afterwards each must take writes without help, pass its own check, and lack
 // at most the seconds that events name.
 //
+// PostgreSQL has its WAL on a second volume, and MariaDB and SQLite share a pod, on three machines.
+// The faults and operations are listed in blows, and mostly come in pairs. For a long run:
+//
+//	make soak TESTS=TestDatabasesSurvive
+//
 //test:campaign pairs of faults and operations
 //test:data three databases
 func TestDatabasesSurvive(t *testing.T) {

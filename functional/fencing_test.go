@@ -83,6 +83,12 @@ const thawedMax = 2 * time.Second
 // after the other, until these run elsewhere. By what the units note on their
 // machines, none is to run twice at any moment.
 //
+// Four machines with MachineLease=2s run 30 units. Each fault hits one or two machines: a partition,
+// a one-way partition in which the machine sends but does not receive, a hung clusterd, a power cut,
+// or a pause. Only a paused machine may cause an overlap, when it resumes. For a long run:
+//
+//	go test ./functional -run '^TestNeverTwoCopies$' -v -timeout 0 -for 45m
+//
 //test:promise one writer
 //test:campaign it repeats its faults
 func TestNeverTwoCopies(t *testing.T) {

@@ -71,6 +71,20 @@ type corpus struct {
 }
 
 // TestComposeCorpus measures how many files of strangers behave as under docker.
+//
+// Each file runs with docker on one machine, and with clusterctl compose on three. A probe replaces
+// every image, build, command, hook and health check. A difference counts as named if one line of the
+// plan has its subject and its service, or the path, network or Swarm default that it comes from.
+//
+// Projects share a lab, so a published port that is taken gets another number. External networks and
+// volumes and Swarm's labels are provided; dns, logging and platform are replaced. The ingress is off.
+//
+//	mkdir -p bin/corpus
+//	make test-all TESTS=TestComposeCorpus ARGS="-corpus $PWD/files/list.txt -corpus-reports $PWD/bin/corpus"
+//
+// The list names compose files beside it, as REPOSITORY/PATH. A file whose report is in bin/corpus does
+// not run again. Remove *.cluster there after a change of clusterd, and all reports after a change of
+// the probe.
 func TestComposeCorpus(t *testing.T) {
 	t.Parallel()
 	if *corpusReports == "" {

@@ -41,6 +41,11 @@ type powerCuts struct {
 // TestRandomPowerCuts cuts the power of one machine or of all, during a command or at its end. If
 // the command fails, it is repeated unchanged, as a script would. Nothing else may be needed.
 //
+// The cuts lose cached writes, and fall into deployments, releases, moves and backups. All that was
+// reported as done must survive. The manual's result is from the seeds 4 to 9:
+//
+//	make test-all TESTS=TestRandomPowerCuts ARGS='-cuts 20 -seed 4'
+//
 //test:campaign power cuts
 //test:data what was reported as done
 func TestRandomPowerCuts(t *testing.T) {

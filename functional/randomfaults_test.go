@@ -32,6 +32,9 @@ const restLimit = 90 * time.Second
 // TestOneCopyAfterRandomFaults breaks machines at random while operators work. By
 // the machines' own word: what no fault hit goes on as the same process, of
 // each unit one copy is left, jobs ran once, and all that was promised holds.
+// For a longer run:
+//
+//	make test-all TESTS=TestOneCopyAfterRandomFaults ARGS='-rounds 10'
 //
 //test:campaign faults of power, network, disks, systemd and clusterd
 func TestOneCopyAfterRandomFaults(t *testing.T) {

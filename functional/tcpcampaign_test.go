@@ -20,6 +20,11 @@ var tcpFaultCount = flag.Int("tcp-faults", len(tcpFaults), "how many faults Test
 // name without a pause, while the machine with their data loses its power or is cut off. After each
 // fault, each client must read back all that it has ever seen acknowledged.
 //
+// Gitea, PostgreSQL and RabbitMQ are behind routes with confirm=always, and their volumes have three
+// copies. In half of the faults, the machine also has the floating address. For a long run:
+//
+//	make test-all TESTS=TestNoWriteThroughATCPRouteIsLost ARGS=-tcp-faults=50
+//
 //test:campaign power cuts and partitions under three protocols
 //test:data acknowledged pushes, commits and messages
 func TestNoWriteThroughATCPRouteIsLost(t *testing.T) {

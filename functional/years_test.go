@@ -44,6 +44,12 @@ type years struct {
 // TestThreeYears lets a cluster age in steps of 22 days. Between the steps it gets releases and
 // previews, customers place orders, and a caretaker does what status asks for, and nothing else.
 //
+// Four machines with disks of 2 GiB go through 50 steps, with two crash loops and two rotations of the
+// keys, one of them through a power cut of the leader. One machine is off for 14 months. The test
+// compares a census after 18 months with one after 36, and each difference needs a reason in
+// yearscensus_test.go. Only the date advances, so hourly timers don't fire, and nothing expires by the
+// time of a file. For a shorter run, add ARGS='-years-releases 40'.
+//
 //test:heavy it takes up to half an hour
 func TestThreeYears(t *testing.T) {
 	programs := filepath.Dir(needs.Built(t, "../bin/shifted/clusterctl", "shifted-programs"))

@@ -10,5 +10,11 @@
 // their own. It gets them from clusterd's log and not from the journal, which the output of units
 // can turn over at any time. It answers requests for events in the journal's place, also the Sender's.
 //
+// At each start, the archive imports the newer entries that only the journal has. While the disk is full, new entries
+// wait in memory, up to 4 MiB of each kind, and then the oldest waiting ones are dropped.
+//
+// When a keeper dies or its disk is full, the next machine gets the last lines of the present units. A lost machine's
+// copy is not copied again. A unit that leaves its machine between two rounds of the Sender may have no copy.
+//
 // Package registry/server/journal chooses the keepers, and reads the copies of lost machines.
 package journalcopy

@@ -10,4 +10,8 @@
 // [Store.Export] and [Store.Import] do the same with ordinary tar archives, for users.
 //
 // Package store decides where volumes are, and makes them.
+//
+// A copy between machines keeps sparse files sparse, and their holes add no transfer time. An export omits
+// sockets and writes holes as zeros; an import turns zeros into holes. An import leaves the volume as it
+// was if the archive is incomplete or malformed, if a path leads out of the volume, or if the disk fills.
 package volume

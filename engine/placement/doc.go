@@ -49,4 +49,7 @@
 //
 // The package does no I/O and reads no clock: equal inputs give equal plans.
 // Reading the registry, and writing what was decided, is package engine's job.
+//
+// A higher memory, CPU or task limit, or a MachineOf= that names an unplaced unit, does not exclude the
+// machine on which the unit already runs.
 package placement

@@ -17,7 +17,7 @@ func (r Row) Format(value float64) string {
 	return fmt.Sprintf("%.*f %s", decimals, value, r.Unit)
 }
 
-// PeerTable returns medians, ratios and goals in Markdown, as the manual has them.
+// PeerTable returns medians, ratios and goals in Markdown. The manual has this table without the goals.
 func (all Samples) PeerTable(rows []Row, products []Product) string {
 	text := heading(products, "Ratio", "Goal")
 	for _, r := range rows {

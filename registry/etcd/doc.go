@@ -7,4 +7,11 @@
 //
 // An embedded member listens for its peers only, with mutual TLS; it has no
 // listener for clients. Others come through registry/gate.
+//
+// If a write gets no answer, the control machine checks for up to 30 s whether the write was made, and
+// repeats it if not. A full batch of 1,000 writes, or 120 with an outside etcd, is not checked, so the
+// user has to repeat that command.
+//
+// An election of etcd's leader extends all leases. So the loss of that machine is noticed about 2 s later
+// than the loss of another.
 package etcd

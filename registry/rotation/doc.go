@@ -20,4 +20,8 @@
 //
 // The package is pure. registry/server/rotations is its shell on control machines, and
 // cmd/clusterd/internal/keyring follows the orders on each machine.
+//
+// Open connections for volume replicas, and from the ingress to units, outlast a rotation; new ones need
+// the new keys. A phase that lasts two minutes causes a notification. A control machine that is removed
+// during a rotation may have the new keys, so status then advises another rotation.
 package rotation

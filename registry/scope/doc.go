@@ -6,4 +6,12 @@
 // were written with knowledge of the whole cluster, such as the engine's reasons.
 //
 // What a deployer may change is decided on the whole registry, by the handlers that write.
+//
+// A journal identifies a unit only by its name, which another set may have used before. So a deployer gets
+// a unit's lines only from the time of its first submission, and only from the machines where it is loaded
+// now. If a machine's clock is behind, the first lines are missing.
+//
+// A deployer still sees the pushed images that have no set, the registry's revision, and who changed its
+// units. A masked reason can quote a requirement of a hidden unit that must share a machine with the
+// deployer's.
 package scope

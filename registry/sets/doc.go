@@ -7,4 +7,8 @@
 //
 // The package is pure. The API checks the units and commits the proposal; package engine/release
 // carries it out.
+//
+// A release that waits for its turn is planned again when the turn comes. A repeated command joins its
+// waiting release. The release of "compose up SERVICE" leaves the other services as the earlier releases
+// have left them, and auto-update leaves a set with a release under way for its next run.
 package sets

@@ -7,4 +7,8 @@
 // root names.
 //
 // Only nsrun-image links this package.
+//
+// A signature must be of the image's digest, or of the index that lists it. An image is verified once for
+// each signer. nsrun load keeps the signatures in a tar file of what cosign save writes; nsrun save writes
+// none.
 package verifier

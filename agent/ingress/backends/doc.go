@@ -11,4 +11,9 @@
 // The [Receiver] connects only ingress machines, and only to routed ports of its own machine: a
 // caller would otherwise pass the machine's firewall, and the guards of routes. clusterd keeps both
 // lists in a [Directory].
+//
+// The proxy calls a unit's port directly until the receiver on that machine has answered once, and
+// tries the receiver every 5 s. From then on, requests fail rather than travel unencrypted. The
+// encrypted path does not carry a caller's reset to the program, and ends a half-closed connection
+// after a minute of silence.
 package backends

@@ -10,4 +10,8 @@
 // they take a store that does not answer for an empty one, and each machine would back off alone.
 // The TXT records of DNS-01 are made by package agent/ingress/dns01.
 // When a step is due is decided by package registry/server/ingress/certificates.
+//
+// Any ingress machine answers a challenge. If the ordering machine dies, another takes over after 10
+// s. Other requests below /.well-known/acme-challenge/ reach the unit, so that a program can get
+// certificates of its own. A handshake waits up to 5 s for a host's first certificate.
 package certs

@@ -10,4 +10,20 @@
 // Package guard decides which requests may pass, and package barrier when an answer may.
 // Package clients has the callers' connections, package accesslog the log, and package certs the
 // certificates. Command clusterd-ingress has the sockets and the process's life cycle.
+//
+// # Details of HTTP
+//
+// Requests are routed by Host, also if the TLS handshake had another name. Case, a port and a trailing
+// dot are ignored. If a program answers before it has read an upload, the answer is passed on and the
+// rest of the upload is discarded for up to 30 s. 103 Early Hints are passed on, except to HTTP/1.0
+// and to HTTP/1.1 requests with Expect. WebSockets are offered over HTTP/1.1 only. Max-Forwards of
+// OPTIONS and TRACE is counted down, and gets 501 at 0. A gRPC answer that breaks off ends with
+// UNAVAILABLE.
+//
+// During an update, a GET or HEAD that gets 404 is also tried on the other version, unless it is for a
+// browser's page.
+//
+// When the floating address leaves, requests under way get 30 s, and each connection is closed after
+// its answer. Then new connections are ignored for up to 5 s, so that their clients retry and reach
+// the next machine.
 package proxy

@@ -5,4 +5,9 @@
 // import this package: it asks the program nsrun-device.
 //
 // Package runtime applies the edits and runs the hooks.
+//
+// Hooks get the OCI state on standard input, and a bundle whose config.json has root, process and hostname.
+// The stages prestart and createRuntime run on the machine once the container's mounts are made, and
+// poststart once its program has started. The stage poststop runs when nsrun run returns or at nsrun cleanup,
+// and otherwise at the next start with hooks; its failure is only a warning.
 package cdi

@@ -6,4 +6,10 @@
 //
 // It leaves loading to package model, paths beside the file to package paths, proxies' labels to
 // package routes, and checking the units to clusterctl.
+//
+// Each unit gets a section [X-Compose] with the keys Service, AwaitsHealth, MustBeHealthy, Optional and
+// Retries. They apply to the units in After=, and a change in that section restarts nothing.
+//
+// Scaling keeps the running replicas, so the unit NAME is followed by NAME-2. It is replaced by a template
+// only for keys that need one, such as max_replicas_per_node.
 package convert

@@ -5,4 +5,7 @@
 // to the path, and configuration travels with the units as files.
 //
 // It reads the local files, and leaves it to package convert to write the mounts.
+//
+// A path that already has its volume keeps it. /config counts as data, since many images write there. A
+// project's .env is never sent as part of a directory.
 package paths

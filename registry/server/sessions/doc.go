@@ -4,4 +4,8 @@
 // machine. Each call is judged anew, and again whenever the registry changes while it lasts.
 //
 // Listening, and checking the session's role, are left to package server.
+//
+// The page's service runs as a dynamic user, and passes the browser's token to the socket web.sock, which
+// gives no rights without a token. No session can submit a file, run a command, read or set a secret, or
+// make another link. Snapshots omit links and sessions.
 package sessions

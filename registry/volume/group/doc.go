@@ -6,4 +6,8 @@
 // groups of an [Application] with confirm=always.
 //
 // Package engine/volume/regroup makes the datasets match the groups.
+//
+// A united group takes the highest Copies=, all times of Backup=, and the sum of DataMax=, also across
+// sets. A new service's volume begins in that group, unless confirm-except= already names it. Without
+// confirm=always, the volumes part again at their units' next restart.
 package group

@@ -14,4 +14,8 @@
 // routes and the tunnel are package keeper's job.
 //
 // The process needs CAP_NET_ADMIN and CAP_NET_RAW, and sockets of AF_NETLINK and AF_INET.
+//
+// TCP connections continue when their instance becomes unhealthy or is withdrawn, and are reset when
+// it is gone. UDP flows move to another instance in each of these cases. Idle connections are tracked
+// for 5 days, and half-closed ones for an hour.
 package balancer

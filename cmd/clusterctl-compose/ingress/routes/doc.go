@@ -6,4 +6,8 @@
 // Where the ingress can't match requests as the proxy does, a guard covers more, never less.
 //
 // The package does no I/O, and knows nothing of compose.
+//
+// Middlewares, chains and snippets may be defined on any service of the file. Password hashes become the
+// secret PROJECT-users.NAME, and their labels are omitted from the unit. A usersfile is read only if the
+// project's own Traefik mounts it from beside the compose file.
 package routes

@@ -6,4 +6,8 @@
 // and API work through the control machine, so no fault of the copy affects them.
 //
 // Package registry/membership chooses the machine, and package restore continues from the copy.
+//
+// The copy is compared with the registry every 10 s. A damaged copy is replaced after a minute. A copy
+// that is newer than the registry, because the control machine's disk was reverted, is never overwritten.
+// When it has to give way, it is renamed to etcd.copy.newer-*, which clusterd neither uses nor deletes.
 package learner

@@ -5,4 +5,11 @@
 // control machines, and notices when the cluster goes on with a later registry (epoch).
 //
 // Which machines have a member is decided by the leader: see package registry/membership.
+//
+// A failure of the member ends clusterd, and systemd restarts it a second later. The member runs inside
+// clusterd nevertheless, because a separate process would need more memory and slow down every read.
+//
+// After a full disk, the member resumes with 80 MiB free if a write has failed, and otherwise with 16 MiB.
+// While the other members have no quorum, a failed member is retried at least once a minute, and its data
+// is not touched.
 package member

@@ -7,4 +7,10 @@
 //
 // Control machines sign with the cluster's own authority, whose key never leaves them. They never
 // contact an ACME server: package agent/ingress/certs does that, in the proxies.
+//
+// A refused order is repeated after 2 minutes, then after 15, and at last every 4 hours. After a rate
+// limit, it waits until the time that the server names, or else an hour. An order that did not finish
+// is repeated after 5 s, and at last every 15 minutes. Certificates of a former server or a removed
+// route are kept until they expire, so that going back needs no order. While a wildcard's orders fail,
+// a host that has a certificate of its own keeps renewing it.
 package certificates
