@@ -42,7 +42,7 @@ func TestDamagedBackupIsFoundAndRepaired(t *testing.T) {
 	pack := strings.TrimSpace(shell("ls -S /var/backups/repo/data/*/* | head -1"))
 	shell("printf damage | dd of=" + pack + " bs=1 seek=1000 conv=notrunc")
 	c.ctl("backup", "--verify", "--no-block")
-	c.adviceShows("is damaged", "clusterctl help backups", "rebuild-index")
+	c.adviceShows("is damaged", "clusterctl help snapshots", "rebuild-index")
 	statusSays("is damaged, so backups of the cluster and of ledger may not restore")
 	statusSays("Verification of repository backup on m1: damaged", "ledger")
 	t.Log(c.try("status"))

@@ -122,7 +122,7 @@ func (c *cluster) privateImages() http.Handler {
 
 // renewalRecipe returns the manual's units for passwords that expire, as files of an archive.
 func (c *cluster) renewalRecipe() (files string) {
-	page, err := os.ReadFile("../cmd/manual/pages/images.md")
+	page, err := os.ReadFile("../cmd/manual/pages/reference/images.md")
 	c.check(err)
 	for _, m := range regexp.MustCompile("# (registry-login.*)\n([^`]*)").FindAllStringSubmatch(string(page), -1) {
 		files += "-- renewal/" + m[1] + " --\n" + m[2]

@@ -181,7 +181,7 @@ func (l lookups) flood() {
 
 // manual: the load balancer on the page on names is the bookshop's, which tests run.
 func (l lookups) manual() {
-	text, err := os.ReadFile("../cmd/manual/pages/naming.md")
+	text, err := os.ReadFile("../cmd/manual/pages/reference/naming.md")
 	if err != nil {
 		l.Fatal(err)
 	}

@@ -28,13 +28,13 @@ tar -c -C .git . | clusterctl shell m1 -- tar -x --no-same-owner -C /srv/shop.gi
 for run in 1 2 3; do clusterctl start pull-shop.service || true; done
 echo failures: $(clusterctl history --set shop-staging | grep -c 'rolled back')`
 
-// TestEnvironments types the page on environments, with its timer that pulls a git repository. Then
+// TestEnvironments types the page on staging, with its timer that pulls a git repository. Then
 // two copies of a directory run side by side, and neither reaches the other's database.
 func TestEnvironments(t *testing.T) {
 	takeTurn(t)
 	r := newReader(t, ownCluster(t, lab.Options{Name: "environments", Machines: 2, Profiles: []lab.Profile{lab.UFW, lab.Nftables}}).lab)
 	r.installResolvers("m1", "m2")
-	r.do(r.steps("environments"))
+	r.do(r.steps("staging"))
 	r.eventually("staging runs the commit", soon, func() (string, bool) {
 		_, env := r.shell(r.dir, "clusterctl exec shop-staging-web env")
 		return env, strings.Contains(env, "LOG=trace")

@@ -3,6 +3,7 @@ package functional
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -17,42 +18,20 @@ import (
 	"github.com/clusterd/clusterd/functional/lab"
 )
 
-// notTyped are the pages whose commands TestManual doesn't type, and where they are tested.
-var notTyped = map[string]string{
-	"packages":     "it installs and removes packages; TestPackages does that",
-	"firewalls":    "each command needs another firewall; the lab's profiles run them, and TestShopOnEveryProfile relies on them",
-	"figures":      "its commands are benchmarks; TestPagesNameWhatExists in cmd/manual looks for them",
-	"code":         "its commands are make targets; TestPagesNameWhatExists in cmd/manual looks for them",
-	"environments": "TestEnvironments types it, and goes on with its sets",
-	"inside":       "it has only parts of units; TestEnvironments runs such units",
-	"confirm":      "it has only parts of units, and no commands",
-	"applications": "the tests of applications run its projects",
-	"quorum":       "it has only a part of a file, and no commands",
-	"recovery":     "it loses all machines; TestRecovery types it",
-	"proxy":        "its commands need an ingress machine; TestIngressProxyLifeCycle runs them",
-	"guards":       "its commands need htpasswd and an ingress machine; TestPrivateSites follows it",
-	"labels":       "its commands change how all projects are converted; TestLabelsKeepTheirGuards and TestExamplesOfClusterctl run them",
-	"logging":      "its commands need a lost machine and another package; TestLogsSurviveTheirMachine and TestJournalUpload run them",
-	"floating":     "its addresses must be on the reader's network; TestFloatingAddress and TestAddressOfAProvider run such units",
-	"browser":      "its command runs until it is interrupted; TestWeb runs it",
-	"upgrade":      "it needs packages of two releases; TestPackages types it",
-	"adding":       "it needs fresh servers and a laptop; TestThreeCommands and TestMachineAdd… follow it",
-	"rented":       "it needs machines behind NAT; TestRentedServer… follow it",
-	"scripts":      "it has only scripts; TestScriptsOfTheManual runs them",
-	"protection":   "it has only rules; TestStandbyOutlastsAccidentsAndDownMakesALastBackup tries them",
-	"cdn":          "it needs another proxy in front; TestIngressBehindOtherProxies has such proxies",
-	"rotation":     "it replaces the keys of its cluster; TestKeysAreReplaced does that",
-	"tcp":          "it has only parts of units; TestTCPRoutes and TestAppGitea run such units",
-
+// typedElsewhere are the pages with commands that TestManual and TestGuides… don't type, and where
+// they are tested.
+var typedElsewhere = map[string]string{
 	"first-cluster": "it begins with fresh servers and a laptop; TestTutorial types it",
+	"first-unit":    "it cuts a machine's power; TestManualInTheLab types it",
+	"staging":       "TestEnvironments types it, and goes on with its sets",
+	"fleet":         "it needs a cluster of fleet; TestFleet imports one, and TestFleetctl runs its client",
+	"recovery":      "it loses all machines; TestRecovery types it",
+	"upgrade":       "it needs packages of two releases; TestPackages types it",
+	"logging":       "its commands need another package; TestJournalUpload types it",
 }
 
-// inTheLab are the pages that have the reader boot a lab. They wait for machines to die, so
-// they are typed beside the others.
-var inTheLab = []string{"failures", "fencing"}
-
 // TestManual types what the manual's pages show, page by page. What is printed has to look as
-// it does on the page. A page is typed unless notTyped names it, and must have a command:
+// it does on the page. It types each page that has commands, unless another test does:
 //
 //   - An indented line that begins with "$ " is typed on the reader's computer, and one that
 //     begins with "m1# " on that machine. The indented lines after it are what it prints.
@@ -65,35 +44,51 @@ func TestManual(t *testing.T) {
 	if !t.Run("by-hand", func(t *testing.T) { newReader(t, c.lab).makeCluster() }) {
 		t.Fatal("without a cluster there is no use in the other pages")
 	}
-	// The page on data comes last: it loses the cluster, and restores it on m4.
-	c.typePages(append(pagesBut(t, append([]string{"by-hand", "data"}, inTheLab...)), "data"))
+	others := slices.Concat([]string{"by-hand"}, shopGuides, forgeGuides, otherGuides)
+	c.typePages(pagesBut(t, slices.AppendSeq(others, maps.Keys(typedElsewhere))))
 }
 
 func TestManualInTheLab(t *testing.T) {
 	takeTurn(t)
-	ownCluster(t, lab.Options{Name: "manual-lab"}).typePages(inTheLab)
+	ownCluster(t, lab.Options{Name: "manual-lab"}).typePages([]string{"first-unit"})
 }
 
-const pagesDir = "../cmd/manual/pages/"
+// manualFiles is a pattern for the files of all pages.
+const manualFiles = "../cmd/manual/pages/*/*.md"
 
-// pagesBut lists the pages that are to be typed, without some.
+// pageText reads a page, in whichever folder it is.
+func pageText(t testing.TB, page string) string {
+	t.Helper()
+	files, err := filepath.Glob(strings.Replace(manualFiles, "*.md", page+".md", 1))
+	if err != nil || len(files) != 1 {
+		t.Fatalf("want one page %s, got %q, %v", page, files, err)
+	}
+	text, err := os.ReadFile(files[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
+
+// pagesBut lists the pages that have commands, without some.
 func pagesBut(t *testing.T, without []string) []string {
-	files, err := os.ReadDir(pagesDir)
+	files, err := filepath.Glob(manualFiles)
 	if err != nil {
 		t.Fatal(err)
 	}
 	var pages []string
-	for _, f := range files {
-		if page, is := strings.CutSuffix(f.Name(), ".md"); is {
+	for _, file := range files {
+		page := strings.TrimSuffix(filepath.Base(file), ".md")
+		if slices.ContainsFunc(stepsOf(pageText(t, page)), shown.isCommand) {
 			pages = append(pages, page)
 		}
 	}
-	for page := range notTyped {
+	for _, page := range without {
 		if !slices.Contains(pages, page) {
-			t.Errorf("there is no page %s; take it out of notTyped", page)
+			t.Errorf("no page %s has commands; take it out of its list", page)
 		}
 	}
-	return slices.DeleteFunc(pages, func(page string) bool { return notTyped[page] != "" || slices.Contains(without, page) })
+	return slices.DeleteFunc(pages, func(page string) bool { return slices.Contains(without, page) })
 }
 
 // installedMachines boots four machines that have the programs and nothing else.
@@ -119,9 +114,6 @@ func (c *cluster) typePages(pages []string) {
 	for _, page := range pages {
 		c.TB.(*testing.T).Run(page, func(t *testing.T) {
 			r := newReader(t, c.lab)
-			if page == "systems" && r.systemd("m1") != "252" {
-				t.Skip("needs systemd 252: the page shows what that refuses")
-			}
 			r.do(r.steps(page))
 		})
 		c.try("destroy", "*")
@@ -174,26 +166,32 @@ type shown struct {
 	shows      []string
 }
 
+func (s shown) isCommand() bool { return s.command != "" }
+
 var (
 	prompt   = regexp.MustCompile(`^(m\d# |\$ )(.+)$`)
 	hidden   = regexp.MustCompile(`^<!-- \$ (.+) -->$`)
 	fileName = regexp.MustCompile(`^# ([\w@./-]+\.\w+)$`)
 	// looks are commands whose answer may come a moment later.
-	looks = regexp.MustCompile(`^clusterctl (list-|status|journal|events|history|doctor|names|volume list)|^nsrun (ps|logs)|^curl |\bwget -qO- http`)
+	looks = regexp.MustCompile(`^clusterctl (list-|status|journal|events|history|doctor|names|routes|volume list)|^nsrun (ps|logs)|^curl |\bwget -qO- http`)
 	pins  = regexp.MustCompile(`(?:hostname=|lab kill )(m\d)`)
 )
 
 // steps are the files and commands of a page, in their order.
 func (r *reader) steps(page string) []shown {
 	r.Helper()
-	text, err := os.ReadFile(pagesDir + page + ".md")
-	if err != nil {
-		r.Fatal(err)
+	all := stepsOf(pageText(r, page))
+	if !slices.ContainsFunc(all, shown.isCommand) {
+		r.Fatalf("%s has no commands", page)
 	}
+	return all
+}
+
+func stepsOf(text string) []shown {
 	var all []shown
 	open := false // whether the last step goes on
 	fenced := false
-	for l := range strings.Lines(string(text)) {
+	for l := range strings.Lines(text) {
 		l = strings.TrimSuffix(l, "\n")
 		code, indented := strings.CutPrefix(l, "    ")
 		name, command := fileName.FindStringSubmatch(l), prompt.FindStringSubmatch(code)
@@ -213,9 +211,6 @@ func (r *reader) steps(page string) []shown {
 		default:
 			open = false
 		}
-	}
-	if !slices.ContainsFunc(all, func(s shown) bool { return s.command != "" }) {
-		r.Fatalf("%s has no commands; give it a task, or name it in notTyped with the test that covers it", page)
 	}
 	return all
 }

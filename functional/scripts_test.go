@@ -72,11 +72,8 @@ func TestScriptsOfTheManual(t *testing.T) {
 
 // writeScriptsOfPage writes a page's blocks of shell code to the files that their first lines name.
 func writeScriptsOfPage(t *testing.T, dir, page string) {
-	text, err := os.ReadFile(pagesDir + page + ".md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, block := range regexp.MustCompile("(?s)```sh\n# (\\S+)\n(.*?)```").FindAllStringSubmatch(string(text), -1) {
+	text := pageText(t, page)
+	for _, block := range regexp.MustCompile("(?s)```sh\n# (\\S+)\n(.*?)```").FindAllStringSubmatch(text, -1) {
 		writeFileBelow(t, dir, block[1], block[2])
 	}
 }

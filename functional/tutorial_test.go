@@ -60,10 +60,11 @@ func (f *fresh) typeSteps(steps []shown, network string, replaced ...string) {
 func (f *fresh) follow(s shown) (printed string) {
 	f.Helper()
 	answer := strings.Repeat("y\n", strings.Count(strings.Join(s.shows, "\n"), "[y/N]"))
+	quoted := "'" + strings.ReplaceAll(s.command, "'", `'\''`) + "'"
 	begun := time.Now()
 	f.eventually("laptop$ "+s.command, 2*time.Minute, func() (string, bool) {
-		r := f.feeds([]byte(answer), fmt.Sprintf("TERM=dumb NO_COLOR=1 PAGER=cat script -qec %q /dev/null", s.command))
-		printed = r.stdout
+		r := f.feeds([]byte(answer), "TERM=dumb NO_COLOR=1 PAGER=cat script -qec "+quoted+" /dev/null")
+		printed = strings.ReplaceAll(r.stdout, "^@", "") // a container's terminal echoes the end of script's input
 		missing := lacking(printed, s, nil)
 		seen, ok := fmt.Sprintf("want %q: %v", missing, r), r.code == 0 && missing == ""
 		if !ok && !looks.MatchString(s.command) {
@@ -87,6 +88,11 @@ func (f *fresh) createRecords(printed string) {
 		}
 	}
 	if len(addresses) > 0 {
-		f.write(".curlrc", "cacert acme-sites.pem\nmax-time 30\nresolve www.example.org:443:"+strings.Join(addresses, ",")+"\n")
+		f.resolveTo(addresses)
 	}
+}
+
+// resolveTo makes curl find every HTTPS site at these addresses.
+func (f *fresh) resolveTo(addresses []string) {
+	f.write(".curlrc", "cacert acme-sites.pem\nmax-time 30\nresolve *:443:"+strings.Join(addresses, ",")+"\n")
 }

@@ -9,13 +9,13 @@ import (
 // dataMaxKey is declared here, and not in a package of its own, because it needs parseSize.
 func dataMaxKey() option.Key[int64] {
 	return option.New("DataMax", option.OneWord|option.Literal, option.RestartsAtFirst, "10G",
-		"Limits the data in the unit's named volumes, without their snapshots: see [disk space](space.md).",
+		"Limits the data in the unit's named volumes, without their snapshots: see [disk space](storage.md#disk-space).",
 		readDataSize)
 }
 
 func dataFreeKey() option.Key[int64] {
 	return option.New("DataFree", option.OneWord|option.Literal, option.RestartsAtFirst, "20G",
-		"Reserves this much free room for the unit's named volumes, on standbys too: see [disk space](space.md).",
+		"Reserves this much free room for the unit's named volumes, on standbys too: see [disk space](storage.md#disk-space).",
 		readDataSize)
 }
 

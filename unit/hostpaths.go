@@ -39,7 +39,7 @@ const hostPathBytesMax = 1024
 // hostPathKey declares HostPath=. Its value has clean paths, each once.
 func hostPathKey() option.Key[[]string] {
 	return option.New("HostPath", option.List, option.Restarts, "/srv/films",
-		"Runs the unit on a machine that has these paths, and keeps it there: see [host directories](data.md#host-directories).",
+		"Runs the unit on a machine that has these paths, and keeps it there: see [host directories](storage.md#host-directories).",
 		func(all []string, w option.Word) ([]string, error) {
 			if err := checkHostPath(w.Text); err != nil || slices.Contains(all, path.Clean(w.Text)) {
 				return all, err

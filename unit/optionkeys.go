@@ -61,7 +61,7 @@ var optionKeys = sync.OnceValue(func() optionTable {
 			"A new version counts as good after it has been active and healthy for this long. The default is 10 s.",
 			each((*optionReader).updateSettle), func(r *optionReader) { r.UpdateSettle = settleDefault }),
 		field("MayExit", option.OneWord, option.NoRestart, "yes",
-			"A new version that exits with code 0 counts as good. Unlike a [job](data.md#jobs), the unit is not waited for, and runs again when it moves.",
+			"A new version that exits with code 0 counts as good. Unlike a [job](timers.md), the unit is not waited for, and runs again when it moves.",
 			each((*optionReader).mayExit), func(r *optionReader) { r.MayExit = false }),
 		field("Start", option.OneWord, option.NoRestart, "no",
 			"`clusterctl apply` submits the unit, but does not start it.",

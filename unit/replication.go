@@ -127,7 +127,7 @@ const copiesMax = 5
 // copiesKey declares Copies=.
 func copiesKey() option.Key[int] {
 	return option.New("Copies", option.OneWord|option.Literal, option.RestartsAtTwo, "2",
-		"Keeps the unit's named volumes on this many machines, so that it survives the loss of its own: see [replicated volumes](copies.md).",
+		"Keeps the unit's named volumes on this many machines, so that it survives the loss of its own: see [replicated volumes](replication.md).",
 		func(_ int, w option.Word) (int, error) {
 			if n, err := strconv.Atoi(w.Text); err == nil && n >= 1 && n <= copiesMax {
 				return n, nil

@@ -51,7 +51,7 @@ var withDryRun = []string{
 
 // TestContract checks the flags that the page "scripts" promises, for every command of the table.
 func TestContract(t *testing.T) {
-	manual, err := os.ReadFile("../manual/pages/scripts.md")
+	manual, err := os.ReadFile("../manual/pages/reference/scripts.md")
 	if err != nil {
 		t.Fatal(err)
 	}

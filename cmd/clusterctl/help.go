@@ -1,8 +1,8 @@
 package main
 
 import (
-	"cmp"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 
@@ -14,28 +14,60 @@ import (
 )
 
 func newHelp() *cobra.Command {
-	return &cobra.Command{
-		Use:               "help [COMMAND|TOPIC]",
-		Short:             "Explain a command, or a topic",
-		Long:              "Explain a command, or a topic of the manual:\n\n" + manual.Topics(),
-		Example:           "  clusterctl help start\n  clusterctl help first-cluster",
+	help := &cobra.Command{
+		Use:   "help [COMMAND|TOPIC|WORD]",
+		Short: "Explain a command or a topic, or search the manual",
+		Long: "Explain a command, or show a topic of the manual. For other words, the manual is searched.\n\n" +
+			manual.Topics(),
+		Example:           "  clusterctl help start\n  clusterctl help first-cluster\n  clusterctl help wildcard",
 		ValidArgsFunction: completeHelp,
-		RunE:              showHelp,
 	}
+	all := help.Flags().Bool("all", false, "list all commands, also on a terminal")
+	help.RunE = func(_ *cobra.Command, args []string) error {
+		root := help.Root()
+		root.InitDefaultHelpFlag()
+		root.InitDefaultVersionFlag()
+		switch {
+		case len(args) > 0:
+			return showHelp(help, args)
+		case *all:
+			return printAllCommands(root)
+		}
+		return root.Help()
+	}
+	return help
 }
 
-// showHelp prints the help of a command or, where no command has the name, a topic. The page
-// compose comes before the command.
+// showHelp takes the first of these that the words name: a page, a command, a page's synonym. It
+// searches the manual for other words. Pages come first, because messages cite them, and names such
+// as grants and volumes are also aliases of commands.
 func showHelp(help *cobra.Command, args []string) error {
+	out := help.OutOrStdout()
 	word := strings.TrimPrefix(strings.ToLower(strings.Join(args, "-")), "clusterd-") // as man calls the pages
-	topic := manual.TopicFor(word)
-	cmd, rest, err := help.Root().Find(args)
-	if len(args) > 0 && (err != nil || cmd == help.Root()) || word == "compose" {
-		if found, err := manual.Show(help.OutOrStdout(), cmp.Or(topic, word)); found {
-			return err
-		}
-		return fmt.Errorf("%w\nfor the topics of the manual see clusterctl help help", unknownTopic(help.Root(), word, args))
+	word = strings.ReplaceAll(word, " ", "-")
+	if word == "topics" {
+		_, err := io.WriteString(out, manual.Topics())
+		return err
 	}
+	if found, err := manual.Show(out, manual.Named(word)); found {
+		return err
+	}
+	topic := manual.TopicFor(word)
+	if cmd, rest, err := help.Root().Find(args); err == nil && cmd != help.Root() {
+		return showCommand(cmd, rest, topic)
+	}
+	if found, err := manual.Show(out, topic); found {
+		return err
+	}
+	if found, err := manual.Search(out, word); found {
+		return err
+	}
+	unknown := unknownTopic(help.Root(), word, args)
+	return fmt.Errorf("%w\nfor the topics of the manual see clusterctl help topics", unknown)
+}
+
+// showCommand prints a command's help, and names its topic if it has one.
+func showCommand(cmd *cobra.Command, rest []string, topic string) error {
 	if len(rest) > 0 && cmd.HasSubCommands() {
 		return cli.UnknownCommand(cmd, rest)
 	}
@@ -44,7 +76,7 @@ func showHelp(help *cobra.Command, args []string) error {
 	if err := cmd.Help(); err != nil || topic == "" {
 		return err
 	}
-	_, err = fmt.Fprintf(help.OutOrStdout(), "\nIn the manual: clusterctl help %s\n", topic)
+	_, err := fmt.Fprintf(cmd.OutOrStdout(), "\nIn the manual: clusterctl help %s\n", topic)
 	return err
 }
 

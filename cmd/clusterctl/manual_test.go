@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
+	"github.com/clusterd/clusterd/cmd/manual"
 )
 
 var (
@@ -22,7 +23,7 @@ var (
 // TestManualsCommands reads the commands in the manual: each is there, and has the flags
 // that it is shown with.
 func TestManualsCommands(t *testing.T) {
-	files, err := filepath.Glob("../manual/pages/*.md")
+	files, err := filepath.Glob("../manual/pages/*/*.md")
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no pages: %v", err)
 	}
@@ -69,4 +70,33 @@ func understood(args []string) error {
 		return err
 	}
 	return nil
+}
+
+// TestFirstScreen checks that the help on a terminal fits one, and names only commands that exist.
+func TestFirstScreen(t *testing.T) {
+	lines := strings.Split(strings.TrimSuffix(firstScreen, "\n"), "\n")
+	if len(lines) > 22 {
+		t.Errorf("it has %d lines", len(lines))
+	}
+	for _, line := range lines {
+		if len(line) > 80 {
+			t.Errorf("wider than a terminal: %s", line)
+		}
+		shown, _, isRow := strings.Cut(strings.TrimSpace(line), "   ")
+		if !isRow {
+			continue
+		}
+		if err := understood(strings.Fields(strings.TrimPrefix(shown, "clusterctl "))); err != nil {
+			t.Errorf("%s: %v", shown, err)
+		}
+	}
+}
+
+// TestOnlyComposeIsAPageAndACommand guards the help of commands, since a page comes before it.
+func TestOnlyComposeIsAPageAndACommand(t *testing.T) {
+	for _, c := range commands() {
+		if manual.Named(c.name) != "" && c.name != "compose" {
+			t.Errorf("a page hides the help of the command %s; rename the page", c.name)
+		}
+	}
 }

@@ -19,7 +19,7 @@ Exit codes: 0 done, 1 failed, 2 wrong flag, argument or unit file, 3 unit not ac
 8 there would be changes, 9 rolled back, 10 guards not confirmed, 124 timed out,
 130 interrupted.
 
-For a tutorial: clusterctl help first-cluster. Other topics: clusterctl help help.
+For a tutorial: clusterctl help first-cluster. Other topics: clusterctl help topics.
 To complete commands and the names of units and machines: source <(clusterctl completion bash)
 In bash that needs the package bash-completion.`
 
@@ -38,7 +38,7 @@ func newRoot(p *cli.Program) *cobra.Command {
 	}
 	root.SetVersionTemplate("clusterctl {{.Version}}\n")
 	root.SetFlagErrorFunc(p.FlagError)
-	manual.ShortenUsage(root, "How to reach a remote cluster (--endpoint and others): clusterctl --help",
+	manual.ShortenUsage(root, "How to reach a remote cluster (--endpoint and others): clusterctl help --all",
 		func(cmd *cobra.Command) bool { return cmd.GroupID == "units" || cmd.GroupID == "look" })
 	p.Connection.AddFlags(root.PersistentFlags())
 	_ = root.RegisterFlagCompletionFunc("context", contextcmd.Complete(p)) // the flag exists
@@ -47,6 +47,7 @@ func newRoot(p *cli.Program) *cobra.Command {
 	root.AddGroup(&cobra.Group{ID: "units", Title: "Units:"}, &cobra.Group{ID: "look", Title: "Look:"}, &cobra.Group{ID: "cluster", Title: "Cluster:"})
 	addCommands(p, root)
 	root.SetHelpCommand(newHelp())
+	shortenHelp(root)
 	cli.AsGroup(root)
 	root.TraverseChildren = composecmd.IsTyped(root, p.Args)
 	completeNames(p, root)

@@ -7,15 +7,16 @@ import (
 	"testing"
 )
 
-// TestReadmeRepeatsThePeerTable: the README has the first columns of three rows of figures.md.
+// TestReadmeRepeatsThePeerTable: the README has the first columns of three rows of benchmarks.md.
 func TestReadmeRepeatsThePeerTable(t *testing.T) {
-	all, repeated := peerRows(t, "pages/figures.md"), peerRows(t, filepath.Join(top, "README.md"))
+	all := peerRows(t, "pages/"+Path("benchmarks"))
+	repeated := peerRows(t, filepath.Join(top, "README.md"))
 	if len(repeated) != 3 {
 		t.Errorf("the README has %d rows of peers, want 3", len(repeated))
 	}
 	for _, row := range repeated {
 		if !slices.ContainsFunc(all, func(whole string) bool { return strings.HasPrefix(whole, row) }) {
-			t.Errorf("the README has a row that figures.md lacks: %s", row)
+			t.Errorf("the README has a row that benchmarks.md lacks: %s", row)
 		}
 	}
 }

@@ -10,25 +10,21 @@ import (
 
 // TestPortsAreThoseOfTheTable keeps the pages equal to the table from which the profiles are made.
 func TestPortsAreThoseOfTheTable(t *testing.T) {
-	page, security := read(t, "pages/firewalls.md"), read(t, "pages/security.md")
 	services := firewall.Services()
 	table := "|---|---|---|"
 	for _, s := range services {
 		for _, p := range s.Ports {
 			table += fmt.Sprintf("\n| `%s` | %s | %s |", s.Name, p, p.Use)
-			if !strings.Contains(security, " "+p.String()) {
-				t.Errorf("security.md lacks the port %s", p)
-			}
 		}
 	}
-	for _, want := range []string{
-		table,
-		"    " + firewall.UFWCommand(services...),
-		"    " + firewall.FirewalldCommand(services...),
-		"    " + strings.Join(firewall.NftablesRules(services...), "\n    "),
+	for want, topic := range map[string]string{
+		table: "ports",
+		"    " + firewall.UFWCommand(services...):                            "firewalls",
+		"    " + firewall.FirewalldCommand(services...):                      "firewalls",
+		"    " + strings.Join(firewall.NftablesRules(services...), "\n    "): "firewalls",
 	} {
-		if !strings.Contains(page, "\n"+want+"\n\n") {
-			t.Errorf("firewalls.md lacks:\n%s", want)
+		if !strings.Contains(page(topic), "\n"+want+"\n\n") {
+			t.Errorf("%s lacks:\n%s", Path(topic), want)
 		}
 	}
 }

@@ -3,7 +3,6 @@ package manual
 import (
 	"cmp"
 	"fmt"
-	"os"
 	"strings"
 	"testing"
 
@@ -44,16 +43,7 @@ const flagsEnd = `
 
 // TestEveryFlag keeps the page equal to the table by which nsrun and units are read.
 func TestEveryFlag(t *testing.T) {
-	want := flagsBegin + describedFlags() + flagsEnd
-	if *update {
-		if err := os.WriteFile("pages/flags.md", []byte(want), 0o644); err != nil {
-			t.Fatal(err)
-		}
-		return
-	}
-	if page("flags") != want {
-		t.Error("the page differs from the flags in unit/run; write it again: go test ./cmd/manual -run TestEveryFlag -update")
-	}
+	checkGenerated(t, "nsrun-flags", flagsBegin+describedFlags()+flagsEnd)
 }
 
 func describedFlags() string {
@@ -79,7 +69,9 @@ func describedFlags() string {
 			unlisted = append(unlisted, name)
 		default:
 			key := ""
-			if k := cmp.Or(f.Key, f.Setting); k != "" {
+			if k := cmp.Or(f.Key, f.Setting); k == "Limit" { // the beginning of LimitNOFILE and others
+				key = "`Ulimit=`"
+			} else if k != "" {
 				key = "`" + k + "=`"
 			}
 			fmt.Fprintf(&taken, "| %s | %s | %s |\n", name, cell(f.About), key)

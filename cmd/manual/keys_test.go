@@ -1,20 +1,16 @@
 package manual
 
 import (
-	"flag"
 	"fmt"
-	"os"
 	"strings"
 	"testing"
 
 	"github.com/clusterd/clusterd/unit/container"
 )
 
-var update = flag.Bool("update", false, "write the generated pages and tables again")
-
 const keysBegin = `# Quadlet key reference
 
-This page lists how clusterd handles each key of podman-systemd.unit(5).
+This page lists how clusterd handles each key of podman-systemd.unit(5). A few supported keys [behave differently](containers.md#differences-from-podman) than in podman.
 
 To find the keys in your own files that are not fully supported:
 
@@ -29,7 +25,7 @@ Retry=3
     $ clusterctl verify job.container
     clusterctl: warning: job.container:4: Retry= is left out; …
 
-Other sections, such as ` + "`[Unit]`, `[Service]` and `[Install]`, belong to systemd, and accept all its settings. For `[X-Cluster]`, see [units](units.md#where-a-unit-runs)." + `
+Other sections, such as ` + "`[Unit]`, `[Service]` and `[Install]`, belong to systemd, and accept all its settings. For `[X-Cluster]`, see [its keys](cluster-keys.md)." + `
 `
 
 const keysEnd = `
@@ -41,20 +37,10 @@ const keysEnd = `
 
 // TestEveryKey checks the page against the keys that exist; -update writes it.
 func TestEveryKey(t *testing.T) {
-	want := keysBegin + describedKeys() + keysEnd
-	if *update {
-		if err := os.WriteFile("pages/keys.md", []byte(want), 0o644); err != nil {
-			t.Fatal(err)
-		}
-		return
-	}
-	if page("keys") != want {
-		t.Error("the page differs from the keys in unit/container; write it again: go test ./cmd/manual -run TestEveryKey -update")
-	}
+	checkGenerated(t, "quadlet-keys", keysBegin+describedKeys()+keysEnd)
 }
 
-// describedKeys has for each section the keys that do what they do with podman, and a table of
-// the others.
+// describedKeys has for each section the supported keys, and a table of the others.
 func describedKeys() string {
 	var text strings.Builder
 	keys := container.Keys()
@@ -80,7 +66,7 @@ func describedKeys() string {
 			}
 			others[k.Here] = append(others[k.Here], name)
 		}
-		fmt.Fprintf(&text, "\n## [%s]\n\nSame as in podman: %s\n\n| Key | Behavior |\n|---|---|\n", section, strings.Join(taken, " "))
+		fmt.Fprintf(&text, "\n## [%s]\n\nSupported: %s\n\n| Key | Behavior |\n|---|---|\n", section, strings.Join(taken, " "))
 		for _, here := range order {
 			fmt.Fprintf(&text, "| %s | %s |\n", strings.Join(others[here], " "), here)
 		}

@@ -1,13 +1,12 @@
-// Package manual writes the files that are installed with programs: their manual
-// pages, and completions for shells.
+// Package manual has the manual's pages. It shows and searches them on a terminal, and writes the
+// files that are installed with programs: their man pages, and completions for shells.
 package manual
 
 import (
-	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/cobra/doc"
@@ -43,10 +42,12 @@ func write(root *cobra.Command, dir string) error {
 	if err := os.MkdirAll(about, 0o755); err != nil {
 		return err
 	}
-	for _, name := range slices.Concat(topics, formerTopics) {
-		text := manualPage(cmp.Or(TopicFor(name), name))
-		if err := os.WriteFile(filepath.Join(about, "clusterd-"+name+".7"), text, 0o644); err != nil {
-			return err
+	for _, topic := range topicsOf(allParts()) {
+		text := manualPage(topic)
+		for _, name := range append(strings.Fields(formerNames[topic]), topic) {
+			if err := os.WriteFile(filepath.Join(about, "clusterd-"+name+".7"), text, 0o644); err != nil {
+				return err
+			}
 		}
 	}
 	// nsrun's page is the topic on containers.

@@ -2,6 +2,7 @@
 package manual
 
 import (
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -44,7 +45,8 @@ func TestPages(t *testing.T) {
 }
 
 func TestTopics(t *testing.T) {
-	files, err := pages.ReadDir("pages")
+	topics := topicsOf(allParts())
+	files, err := fs.Glob(pages, "pages/*/*.md")
 	if err != nil || len(files) != len(topics) {
 		t.Errorf("%d pages and %d topics, %v", len(files), len(topics), err)
 	}
@@ -69,7 +71,7 @@ func TestTopics(t *testing.T) {
 	if found, err := Show(&strings.Builder{}, "../manual.go"); found || err != nil {
 		t.Errorf("found a page that is not there: %v, %v", found, err)
 	}
-	got := plain("See [units](units.md), [keys](../x/y.md).\n\n| A | is |\n|---|---|\n| `b` | c |\n\n```ini\n[X]\n```\n**Bold**\n")
+	got := plain("See [units](../reference/units.md#a), [keys](../../x/y.md).\n\n| A | is |\n|---|---|\n| `b` | c |\n\n```ini\n[X]\n```\n**Bold**\n")
 	if want := "See units (clusterctl help units), keys.\n\n  A    is\n  `b`  c\n\n    [X]\nBold\n"; got != want {
 		t.Errorf("got\n%q\nwant\n%q", got, want)
 	}

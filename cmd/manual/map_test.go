@@ -11,7 +11,7 @@ import (
 // TestMapOfFeatures checks that each path in the map of code.md exists, is in the column of its
 // layer, and has the word that its row prints in bold.
 func TestMapOfFeatures(t *testing.T) {
-	page, err := os.ReadFile("pages/code.md")
+	page, err := os.ReadFile("pages/" + Path("code"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -26,7 +26,7 @@ func TestMapOfFeatures(t *testing.T) {
 		for column, cell := range strings.SplitN(row, "|", len(layers)) {
 			layer := strings.TrimSpace(layers[column])
 			for _, link := range links.FindAllStringSubmatch(cell, -1) {
-				target := path.Join("cmd/manual/pages", link[1])
+				target := path.Join("cmd/manual/pages/contributing", link[1])
 				if _, err := os.Stat(path.Join(top, target)); err != nil {
 					t.Error(err)
 				}

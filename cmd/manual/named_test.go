@@ -125,8 +125,8 @@ func anchors(text string) []string {
 // documents are the files of the README and of all pages.
 func documents() []string {
 	files := []string{filepath.Join(top, "README.md")}
-	for _, name := range topics {
-		files = append(files, "pages/"+name+".md")
+	for _, name := range topicsOf(allParts()) {
+		files = append(files, "pages/"+Path(name))
 	}
 	return files
 }

@@ -2,8 +2,6 @@ package manual
 
 import (
 	"fmt"
-	"os"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -11,8 +9,15 @@ import (
 	"github.com/clusterd/clusterd/unit/option"
 )
 
-// TestTableOfClusterKeys checks the table in units.md against the keys of [X-Cluster]; -update
-// writes it.
+const clusterKeysBegin = `# Keys of [X-Cluster]
+
+Write these keys in the section [X-Cluster] of a unit file, or in the x-cluster of a compose service or volume. systemd and docker ignore them. Each row shows an example value. A change of a key doesn't restart the unit, unless the row says so or the unit must move.
+
+| Key | Meaning |
+|---|---|
+`
+
+// TestTableOfClusterKeys keeps the page equal to the keys of [X-Cluster].
 func TestTableOfClusterKeys(t *testing.T) {
 	restart := map[option.Restart]string{
 		option.Restarts: " A change restarts the unit.", option.RestartsTimer: " A change restarts a timer.",
@@ -23,16 +28,5 @@ func TestTableOfClusterKeys(t *testing.T) {
 	for _, k := range unit.OptionKeys() {
 		fmt.Fprintf(&rows, "| `%s=%s` | %s%s |\n", k.Name, k.Example, k.Help, restart[k.Restart])
 	}
-	text := page("units")
-	have := regexp.MustCompile("(?m)(^\\| `.*\n)*^\\| `Global=.*\n(^\\| `.*\n)*").FindString(text)
-	switch {
-	case have == "":
-		t.Fatal("units.md has no table with a row for Global=")
-	case *update:
-		if err := os.WriteFile("pages/units.md", []byte(strings.Replace(text, have, rows.String(), 1)), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	case have != rows.String():
-		t.Error("the table differs from the keys in unit/optionkeys.go; write it again: go test ./cmd/manual -run TestTableOfClusterKeys -update")
-	}
+	checkGenerated(t, "cluster-keys", clusterKeysBegin+rows.String())
 }

@@ -117,11 +117,11 @@ func TestManualPrintsTheTable(t *testing.T) {
 	for _, row := range Intended {
 		table += fmt.Sprintf("| %s | %s | %s |\n", row.Subject, row.Docker, row.Here)
 	}
-	page, err := os.ReadFile("../../cmd/manual/pages/compose.md")
+	page, err := os.ReadFile("../../cmd/manual/pages/reference/compose-files.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	if !strings.Contains(string(page), "\n\n"+table+"\n") {
-		t.Errorf("compose.md must have this table:\n%s", table)
+		t.Errorf("compose-files.md must have this table:\n%s", table)
 	}
 }

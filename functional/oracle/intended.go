@@ -15,7 +15,7 @@ type Row struct {
 	covers                func(*Project, Difference) bool
 }
 
-// Intended is the table that compose.md prints.
+// Intended is the table that compose-files.md prints.
 var Intended = []Row{
 	{"a service without `restart`, or with `on-failure`, after a reboot", "stays stopped", "starts", func(_ *Project, d Difference) bool {
 		return d.Kind == "running" && d.Step == Reboot && d.Docker == ""

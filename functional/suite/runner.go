@@ -85,7 +85,7 @@ func (r *runner) invocationOf(mode plan.Mode) invocation {
 	if mode.BootsMachines() {
 		// With -p=1, nothing is compiled while labs run.
 		how.goFlags = []string{"-count=1", "-p=1", fmt.Sprint("-parallel=", r.labs)}
-		how.expectedSkips = "^needs a second system|^needs systemd 252"
+		how.expectedSkips = "^needs a second system"
 		// Lab machines see this host's programs, and the tests' scripts use these without asking.
 		how.debianPackages = []string{"debootstrap", "locales", "musl-tools", "openssl", "rpm", "tzdata", "wget"}
 	}
@@ -104,7 +104,7 @@ func (r *runner) invocationOf(mode plan.Mode) invocation {
 	case plan.SystemLab:
 		how.targets = []string{"bin/systems/" + r.system}
 		how.testFlags = []string{"-system", filepath.Join(top, how.targets[0]), "-cgroup-v2"}
-		how.expectedSkips = "controller, which these machines lack$|^needs systemd 252"
+		how.expectedSkips = "controller, which these machines lack$"
 	case plan.RacedLab:
 		how.targets = []string{"raced-programs"}
 		how.goFlags = append(how.goFlags, fmt.Sprint("-parallel=", min(r.labs, runtime.NumCPU())))

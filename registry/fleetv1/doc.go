@@ -6,4 +6,7 @@
 // that way, and [Put] says what a client's PUT asks of it. All of it is pure; package
 // server answers the calls under /fleet/v1 with it, and clusterctl reads the units of an
 // old cluster.
+//
+// GET /fleet/v1/discovery describes the calls as fleet did. Lists come in pages, with a
+// nextPageToken if there are more entries.
 package fleetv1

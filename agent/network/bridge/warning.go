@@ -71,7 +71,7 @@ func OpenedWarning(s network.State) *suggest.Error {
 	}
 	return &suggest.Error{
 		What: "the default of the firewall's chain " + strings.Join(opened, " and ") + " doesn't apply to containers: their published ports are open, and they can call other hosts",
-		Fix:  "to restrict them, name their bridges in your own rules; see clusterctl help firewalls",
+		Fix:  "to restrict them, name their bridges in your own rules; see clusterctl help ports",
 	}
 }
 

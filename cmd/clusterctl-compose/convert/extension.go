@@ -55,7 +55,7 @@ func (p *project) extensionOf(extensions types.Extensions, key ...string) (lines
 		at := p.At(append(key, written)...)
 		i := slices.IndexFunc(names, func(name string) bool { return strings.EqualFold(name, strings.ReplaceAll(written, "_", "")) })
 		if i < 0 || names[i] == scope.KeyName {
-			fix := "see clusterctl help units"
+			fix := "see clusterctl help cluster-keys"
 			if best := suggest.Word(written, slices.Values(names)); best != "" && i < 0 {
 				fix = "did you mean " + best + "?"
 			}

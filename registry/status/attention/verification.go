@@ -34,7 +34,7 @@ func OfRepository(r verification.Repository) (Problem, bool) {
 		p.Kind = "damaged"
 		p.Bad = true
 		p.What = "is damaged, so backups of " + usersOf(r) + " may not restore: " + r.Damage
-		p.Next = "repair it with the steps in clusterctl help backups; then: " + verifyNow
+		p.Next = "repair it with the steps in clusterctl help snapshots; then: " + verifyNow
 	case r.Overdue:
 		p.Kind = "overdue"
 		p.What = "was not read in time, so it is not known whether its backups are sound"

@@ -96,7 +96,7 @@ const example = "shop.example.org"
 func Spec() option.Spec {
 	return option.Spec{Name: "Route", Syntax: option.List, Restart: option.RestartsAtFirst, Example: example,
 		Help: "The [ingress](routing.md) sends HTTPS requests for this host name to the unit. It may have a path, as in `shop.example.org/api`, or be a wildcard. " +
-			"`tcp://:2222` is a [port for any protocol](tcp.md)."}
+			"`tcp://:2222` is a [port for any protocol](routing.md#tcp-routes)."}
 }
 
 // PortKey declares RoutePort=.
@@ -109,6 +109,6 @@ func PortKey() option.Key[uint16] {
 // CertificateKey declares RouteCertificate=.
 func CertificateKey() option.Key[string] {
 	return option.New("RouteCertificate", option.OneWord, option.NoRestart, "shop-tls",
-		"The secret that has the certificate chain and the key for the unit's routes, in PEM. With ACME, a wildcard needs it or [DNS-01](https.md#wildcards-and-private-servers).",
+		"The secret that has the certificate chain and the key for the unit's routes, in PEM. With ACME, a wildcard needs it or [DNS-01](https.md#dns-01).",
 		func(_ string, w option.Word) (string, error) { return w.Text, nil })
 }

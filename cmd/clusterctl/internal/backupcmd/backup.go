@@ -42,7 +42,7 @@ in TMPDIR, and deletes that again. This needs no cluster and no root, and is saf
 machine. Name the private key with --key, unless the backup has a passphrase.
 
 With --schedule and no FILE, the cluster saves itself and its pushed images in a restic
-repository. Each --schedule replaces all earlier settings. See clusterctl help recovery.
+repository. Each --schedule replaces all earlier settings. See clusterctl help backups.
 
 The repositories of the cluster and its volumes are verified daily, a share at a time. --verify
 reads all their data now; of a damaged one, only the shares that had damage.`,

@@ -56,8 +56,8 @@ are read on top of the first. With --lifetime, the cluster purges a new copy wit
 when it has not been applied for that long. See clusterctl help environments.
 
 A unit that a timer, socket or path among the files starts is not started directly, and
-neither is one in OnFailure= or OnSuccess= of a file, unless it has WantedBy=. Templates
-are only submitted.
+neither is one in OnFailure= or OnSuccess= of a file, unless it has WantedBy=. A template
+is only submitted, unless it has Instances=.
 
 A compose file, or a directory with a compose.yaml and no units, is a set that is named
 after its project: services that it lacks are destroyed. A file of another name is refused

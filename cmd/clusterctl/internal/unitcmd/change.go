@@ -45,7 +45,7 @@ func NewRestart(p *cli.Program) *cobra.Command {
 	return newChange(p, &cobra.Command{
 		Use:     "restart UNIT...",
 		Short:   "Stop and start units on their machines",
-		Long:    "Stop and start units on their machines. An instance takes the newest text of its\ntemplate, unless it has one of its own. A pattern restarts only units that are launched. A\nunit that you name is launched in any case. A local file is not deployed: use start --replace.",
+		Long:    "Stop and start units on their machines. An instance takes the newest text of its\ntemplate, unless it has one of its own. A pattern restarts only units that are launched. A\nunit that you name is launched in any case. A local file is not deployed: use apply.",
 		Example: "  clusterctl restart busybox\n  clusterctl restart 'web@*'",
 	}, func(u api.Unit) (api.Change, string) {
 		return api.Change{Name: u.Name, Target: "launched", Restart: true, Existing: true}, ""

@@ -115,7 +115,7 @@ func (c catalog) choose(id string) (restic.Snapshot, error) {
 		return restic.Snapshot{}, fmt.Errorf("%d backups of a cluster have the ID %s; list them: restic snapshots --compact --tag %s", len(all), id, registryTag)
 	}
 	if len(all) == 0 {
-		return restic.Snapshot{}, errors.New("the repository has no backup of a cluster, which clusterctl backup --schedule makes; for volumes alone, see clusterctl help backups")
+		return restic.Snapshot{}, errors.New("the repository has no backup of a cluster, which clusterctl backup --schedule makes; for volumes alone, see clusterctl help snapshots")
 	}
 	latest := all[len(all)-1]
 	inTurn := slices.IsSortedFunc(all, func(a, b restic.Snapshot) int {

@@ -1,0 +1,104 @@
+package manual
+
+import (
+	"slices"
+	"strings"
+)
+
+// formerNames has, for each topic, the names of earlier pages whose subject it now covers. Messages
+// and bookmarks use these names, so help and man still show the page under them.
+var formerNames = map[string]string{
+	"authentication":  "guards",
+	"benchmarks":      "figures",
+	"ci":              "deployers",
+	"cluster-store":   "registry",
+	"compose-files":   "compose-commands compose-storage compose-health compose-jobs",
+	"containers":      "container-units mounts health isolation",
+	"dashboard":       "browser web-team",
+	"grants":          "confinement",
+	"images":          "signatures",
+	"membership":      "adding",
+	"migration":       "moving",
+	"networks":        "bridges",
+	"nsrun-flags":     "flags",
+	"quadlet-keys":    "keys",
+	"releases":        "protection",
+	"replication":     "copies",
+	"routing":         "tcp inside",
+	"scripts":         "command-line",
+	"security":        "access certificates rotation",
+	"sets":            "directories environments",
+	"storage":         "data space volume-operations",
+	"systems":         "packages",
+	"tested-apps":     "applications",
+	"troubleshooting": "night",
+	"units":           "quorum",
+	"vpn":             "rented",
+}
+
+// synonyms has, for each topic, the words that people use for its subject. A word that is also a
+// command's name adds the topic to that command's help.
+var synonyms = map[string]string{
+	"api":            "openapi compatibility",
+	"authentication": "basic-auth forward-auth htpasswd sso oauth allowlist whitelist",
+	"backups":        "backup restic s3",
+	"benchmarks":     "sizing performance ssd wear",
+	"by-hand":        "ansible cloud-init",
+	"cdn":            "cloudflare",
+	"checklist":      "production",
+	"ci":             "deployer github github-actions gitlab",
+	"cluster-store":  "etcd",
+	"concepts":       "glossary",
+	"containers":     "nsrun healthcheck health-check gpu",
+	"dashboard":      "ui web",
+	"domains":        "ssl tls acme letsencrypt lets-encrypt domain route routes website ingress reverse-proxy",
+	"failures":       "failover ha high-availability",
+	"fencing":        "split-brain",
+	"firewalls":      "firewall ufw nftables firewalld",
+	"floating":       "vip virtual-ip",
+	"grants":         "grant quota",
+	"install":        "installation uninstall",
+	"jobs":           "cron crontab cronjob timer schedule",
+	"logging":        "audit journal-upload logs",
+	"machines":       "machine node nodes drain reboot",
+	"metrics":        "prometheus grafana",
+	"migration":      "docker swarm nomad kubernetes",
+	"naming":         "names dns service-discovery load-balancing",
+	"networks":       "network overlay wireguard tunnel bridge pods",
+	"non-goals":      "autoscaling autoscale",
+	"notifications":  "notify alerts ntfy slack discord",
+	"placement":      "replicas replica scale scaling affinity constraints",
+	"postgres":       "postgresql database mysql mariadb",
+	"previews":       "preview review-apps",
+	"quadlet":        "podman",
+	"secrets":        "secret env environment-variables",
+	"security":       "certificate pki",
+	"sets":           "apply files",
+	"settings":       "configuration clusterd.conf",
+	"staging":        "git gitops",
+	"systems":        "package deb rpm purge requirements",
+	"updates":        "rollback zero-downtime canary",
+	"users":          "rbac roles",
+	"volumes":        "volume standby",
+	"vpn":            "tailscale nat vps",
+}
+
+// Named returns the topic that has or had this name; empty: none.
+func Named(name string) string {
+	if Path(name) != "" {
+		return name
+	}
+	return topicWith(formerNames, name)
+}
+
+// TopicFor returns the topic for which a word is a synonym; empty: none.
+func TopicFor(word string) string { return topicWith(synonyms, word) }
+
+func topicWith(table map[string]string, word string) string {
+	for topic, words := range table {
+		if slices.Contains(strings.Fields(words), word) {
+			return topic
+		}
+	}
+	return ""
+}

@@ -1,0 +1,95 @@
+package functional
+
+import (
+	"path/filepath"
+	"testing"
+
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+
+	"github.com/clusterd/clusterd/functional/apps"
+	"github.com/clusterd/clusterd/functional/lab"
+	"github.com/clusterd/clusterd/functional/needs"
+)
+
+// The guides that a reader follows on a laptop, with real applications. In the first two lists,
+// each page goes on with the application of the pages before it.
+var (
+	shopGuides  = []string{"postgres", "updates", "daily", "jobs", "previews", "monitoring", "users", "ci"}
+	forgeGuides = []string{"quadlet", "domains", "authentication", "volumes", "backups", "checklist"}
+	otherGuides = []string{"compose", "programs", "placement", "secrets", "own-images", "nfs", "machines"}
+)
+
+func TestGuidesWithTheShop(t *testing.T) {
+	g := followGuides(t, "guides-shop", 3)
+	orders := g.publish("orders:1", "postgres:15")
+	g.publishVersion(orders, apps.Version{Name: "2"})
+	g.publishVersion(orders, apps.Version{Name: "3", Before: `[ "$1" != gunicorn ] || { echo no module named cart; exit 1; }`})
+	g.write("backup.env", "RESTIC_REPOSITORY=sftp:backups:/var/backups/repo\nRESTIC_PASSWORD=horse\n")
+	g.types("clusterctl secret set backup backup.env")
+	g.typeGuides(shopGuides)
+}
+
+func TestGuidesWithGitea(t *testing.T) {
+	g := followGuides(t, "guides-gitea", 3)
+	g.publish("gitea/gitea:1.25")
+	g.typeGuides(forgeGuides)
+}
+
+// TestGuidesOfOtherTasks has a fourth server, which the last page adds to the cluster.
+func TestGuidesOfOtherTasks(t *testing.T) {
+	g := followGuides(t, "guides-other", 4)
+	g.publish("wordpress:6", "mariadb:10.11", "redis:7", "prom/node-exporter:1")
+	dir := t.TempDir()
+	layer := filepath.Join(needs.Built(t, "../bin/apps", "app-layers"), "gitea-1.25.tar")
+	runHere(t, "tar", "-xf", layer, "-C", dir, "--strip-components=3", "opt/conda/bin/gitea")
+	g.give("gitea", filepath.Join(dir, "gitea"))
+	for _, page := range otherGuides {
+		g.typeGuides([]string{page})
+		g.types("for set in $(clusterctl list-sets -o name); do clusterctl destroy --yes --unprotect --set $set; done")
+	}
+}
+
+// guideReader has what the guides expect: the client, and a strict cluster of three servers with
+// the ingress.
+type guideReader struct {
+	*fresh
+	// replaced are pairs of a page's text, and what stands for it in the lab.
+	replaced []string
+}
+
+func followGuides(t *testing.T, name string, servers int) *guideReader {
+	takeTurn(t)
+	needs.Program(t, "debootstrap", "debootstrap")
+	g := &guideReader{fresh: freshServers(t, lab.Options{Name: name, Machines: servers})}
+	g.unpack(nativeArchive(t, "0.5.0"))
+	g.serveSFTP(g.laptop)
+	acme := g.serveACME("10.77.0.11")
+	g.replaced = []string{"--acme letsencrypt", acme,
+		"ntfy://ntfy.example.org/", "ntfy://127.0.0.1:9/", "https://monitor.example.org/", "http://127.0.0.1:9/"}
+	g.resolveTo([]string{"10.77.0.11", "10.77.0.12", "10.77.0.13"})
+	g.types("clusterctl machine add --yes root@m1 root@m2 root@m3")
+	g.types("clusterctl machine strict on && clusterctl ingress enable " + acme)
+	return g
+}
+
+// publish puts the stand-ins for these images into the lab's image registry, and returns the first.
+func (g *guideReader) publish(references ...string) (first v1.Image) {
+	trial := &appTrial{cluster: g.cluster, images: map[string]v1.Image{}}
+	for _, reference := range references {
+		trial.publish(reference, trial.image(reference))
+	}
+	return trial.image(references[0])
+}
+
+func (g *guideReader) publishVersion(orders v1.Image, version apps.Version) {
+	image, err := version.Of(orders)
+	g.check(err)
+	g.check(g.lab.Push(g.Context(), map[string]v1.Image{"library/orders:" + version.Name: image}))
+}
+
+func (g *guideReader) typeGuides(pages []string) {
+	for _, page := range pages {
+		g.Log("page:", page)
+		g.typeSteps(newReader(g.TB.(*testing.T), g.lab).steps(page), "10.77.0.", g.replaced...)
+	}
+}
