@@ -49,12 +49,18 @@ func showHelp(help *cobra.Command, args []string) error {
 		_, err := io.WriteString(out, manual.Topics())
 		return err
 	}
+	cmd, rest, err := help.Root().Find(args)
+	beginsWithCommand := err == nil && cmd != help.Root()
+	isCommand := beginsWithCommand && len(rest) == 0
 	if found, err := manual.Show(out, manual.Named(word)); found {
+		if isCommand && err == nil {
+			_, err = fmt.Fprintf(out, "\nFor the command: %s --help\n", cmd.CommandPath())
+		}
 		return err
 	}
 	topic := manual.TopicFor(word)
-	if cmd, rest, err := help.Root().Find(args); err == nil && cmd != help.Root() {
-		return showCommand(cmd, rest, topic)
+	if isCommand {
+		return showCommand(cmd, topic)
 	}
 	if found, err := manual.Show(out, topic); found {
 		return err
@@ -62,15 +68,18 @@ func showHelp(help *cobra.Command, args []string) error {
 	if found, err := manual.Search(out, word); found {
 		return err
 	}
+	switch {
+	case beginsWithCommand && cmd.HasSubCommands():
+		return cli.UnknownCommand(cmd, rest)
+	case beginsWithCommand:
+		return showCommand(cmd, "")
+	}
 	unknown := unknownTopic(help.Root(), word, args)
-	return fmt.Errorf("%w\nfor the topics of the manual see clusterctl help topics", unknown)
+	return fmt.Errorf("%w\nno page of the manual has that either; to list them: clusterctl help topics", unknown)
 }
 
 // showCommand prints a command's help, and names its topic if it has one.
-func showCommand(cmd *cobra.Command, rest []string, topic string) error {
-	if len(rest) > 0 && cmd.HasSubCommands() {
-		return cli.UnknownCommand(cmd, rest)
-	}
+func showCommand(cmd *cobra.Command, topic string) error {
 	cmd.InitDefaultHelpFlag()
 	cmd.InitDefaultVersionFlag()
 	if err := cmd.Help(); err != nil || topic == "" {
@@ -98,7 +107,8 @@ func completeHelp(help *cobra.Command, args []string, begun string) ([]string, c
 	}
 	if cmd, rest, err := help.Root().Find(args); err == nil && len(rest) == 0 {
 		for _, inner := range cmd.Commands() {
-			if inner.IsAvailableCommand() && strings.HasPrefix(inner.Name(), begun) {
+			isPage := len(args) == 0 && manual.Named(inner.Name()) != ""
+			if inner.IsAvailableCommand() && strings.HasPrefix(inner.Name(), begun) && !isPage {
 				all = append(all, inner.Name()+"\t"+inner.Short)
 			}
 		}

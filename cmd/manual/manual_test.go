@@ -76,3 +76,14 @@ func TestTopics(t *testing.T) {
 		t.Errorf("got\n%q\nwant\n%q", got, want)
 	}
 }
+
+func TestPlainKeepsStepsAndColumns(t *testing.T) {
+	for text, want := range map[string]string{
+		"1. Stop it.\n2. Start it.\n":                             "1. Stop it.\n2. Start it.\n",
+		"| | docker | here |\n|---|---|---|\n| a | **b** | c |\n": "     docker  here\n  a  b       c\n",
+	} {
+		if got := plain(text); got != want {
+			t.Errorf("got\n%q\nwant\n%q", got, want)
+		}
+	}
+}

@@ -5,10 +5,15 @@ import (
 	"strings"
 	"text/tabwriter"
 	"unicode/utf8"
+
+	"github.com/clusterd/clusterd/unit/lazy"
 )
 
 // width is that of the narrowest usual terminal.
 const width = 80
+
+// listMark begins an item of a list, with or without numbers.
+var listMark = lazy.Regexp(`^(-|\d+\.) `)
 
 // plain is a page for a terminal: without the signs that only a browser needs, and with lines
 // that fit.
@@ -18,10 +23,7 @@ func plain(text string) string {
 	paragraph, fenced := "", false
 	finish := func() {
 		if paragraph != "" {
-			indent := ""
-			if strings.HasPrefix(paragraph, "- ") {
-				indent = "  "
-			}
+			indent := strings.Repeat(" ", len(listMark().FindString(paragraph)))
 			out.WriteString(folded("", indent, strings.ReplaceAll(paragraph, "**", "")))
 		}
 		out.WriteString(tabular(table))
@@ -36,11 +38,11 @@ func plain(text string) string {
 			out.WriteString("    " + line)
 		case strings.HasPrefix(line, "|--"):
 		case strings.HasPrefix(line, "|"):
-			table = append(table, cells(line))
+			table = append(table, cells(strings.ReplaceAll(line, "**", "")))
 		case strings.HasPrefix(line, "    "), strings.HasPrefix(line, "#"), strings.TrimSpace(line) == "":
 			finish()
 			out.WriteString(line)
-		case strings.HasPrefix(line, "- "):
+		case listMark().MatchString(line):
 			finish()
 			paragraph = line
 		default:
@@ -78,7 +80,12 @@ func tabular(rows [][]string) string {
 
 // cells splits a line of a table.
 func cells(line string) []string {
-	return strings.Split(strings.Trim(strings.TrimSpace(line), "| "), " | ")
+	inner := strings.TrimSuffix(strings.TrimPrefix(strings.TrimSpace(line), "|"), "|")
+	all := strings.Split(inner, "|")
+	for i, cell := range all {
+		all[i] = strings.TrimSpace(cell)
+	}
+	return all
 }
 
 // labelled returns a row's cells after the first, without the empty ones. In a table of more

@@ -14,8 +14,11 @@ const (
 	hitsMax         = 6
 	excerptWordsMax = 22
 
-	// headingWeight makes a section about the words count more than a few mentions.
-	headingWeight = 5
+	// subjectWeight makes a section or a table's row about the words count more than a few mentions.
+	subjectWeight = 5
+
+	// wordsMax bounds the time of a search, as for a pasted text.
+	wordsMax = 20
 )
 
 // hit is a page that has all words of a search in one paragraph, table row or heading.
@@ -48,7 +51,7 @@ func Search(w io.Writer, text string) (found bool, err error) {
 
 func search(text string) []hit {
 	patterns := wordPatterns(text)
-	if len(patterns) == 0 {
+	if len(patterns) == 0 || len(patterns) > wordsMax {
 		return nil
 	}
 	var hits []hit
@@ -75,19 +78,28 @@ func wordPatterns(text string) []*regexp.Regexp {
 }
 
 func searchPage(topic string, patterns []*regexp.Regexp) hit {
+	hasAll := func(text string) bool {
+		return !slices.ContainsFunc(patterns, func(p *regexp.Regexp) bool { return !p.MatchString(text) })
+	}
 	h := hit{topic: topic}
+	var mention, subject string // the first of each
 	for line := range strings.Lines(link().ReplaceAllString(page(topic), "$1")) {
-		if slices.ContainsFunc(patterns, func(p *regexp.Regexp) bool { return !p.MatchString(line) }) {
+		if !hasAll(line) {
 			continue
 		}
-		h.score++
 		shown := excerpt(line, patterns[0])
-		if strings.HasPrefix(line, "##") || line == "# "+title(topic)+"\n" {
-			h.score += headingWeight
-			shown = "Section: " + shown
+		h.score++
+		mention = cmp.Or(mention, shown)
+		switch {
+		case strings.HasPrefix(line, "##") || line == "# "+title(topic)+"\n":
+			h.score += subjectWeight
+			subject = cmp.Or(subject, "Section: "+shown)
+		case strings.HasPrefix(line, "|") && hasAll(cells(line)[0]):
+			h.score += subjectWeight
+			subject = cmp.Or(subject, shown)
 		}
-		h.excerpt = cmp.Or(h.excerpt, shown)
 	}
+	h.excerpt = cmp.Or(subject, mention)
 	return h
 }
 
