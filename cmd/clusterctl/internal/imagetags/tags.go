@@ -105,5 +105,17 @@ func (t *Tag) Behind(present []api.ReleaseUnit) map[unit.Name]bool {
 			delete(behind, u.Name)
 		}
 	}
+	// A template runs nowhere, so only a pull gives it a digest. Until then, its instances tell.
+	for _, u := range present {
+		isInstance := func(name unit.Name) bool { return name.HasTemplate(u.Name) }
+		lacksDigest := u.Name.IsTemplate() && u.Images[t.Name] == ""
+		if lacksDigest && hasAny(t.Users, isInstance) && !hasAny(behind, isInstance) {
+			delete(behind, u.Name)
+		}
+	}
 	return behind
+}
+
+func hasAny(names map[unit.Name]bool, is func(unit.Name) bool) bool {
+	return slices.ContainsFunc(slices.Collect(maps.Keys(names)), is)
 }

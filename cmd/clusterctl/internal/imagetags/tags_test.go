@@ -44,3 +44,17 @@ func TestBehind(t *testing.T) {
 		t.Errorf("got %v", got)
 	}
 }
+
+// A template runs nowhere, so it has no digest before the first pull.
+func TestTemplateWithoutADigestFollowsItsInstances(t *testing.T) {
+	for digest, want := range map[string]string{"2": "map[]", "1": "map[web@.service:true web@1.service:true]"} {
+		tag := Tag{Name: "app", Digest: "2", Users: map[unit.Name]bool{"web@.service": true, "web@1.service": true}}
+		got := tag.Behind([]api.ReleaseUnit{
+			{Name: "web@.service"},
+			{Name: "web@1.service", Images: map[string]string{"app": digest}},
+		})
+		if fmt.Sprint(got) != want {
+			t.Errorf("the instance has the digest %s: got %v, want %s", digest, got, want)
+		}
+	}
+}

@@ -43,7 +43,7 @@ Copies= go back, too, to their snapshots from the end of that release.
 ` + versionNames,
 		Example: `  clusterctl rollback web
   clusterctl rollback web 3 -m "4 leaks memory"
-  clusterctl rollback 'web@*'
+  clusterctl rollback web@ 'web@*'
   clusterctl rollback --set shop
   clusterctl rollback --set shop 3`,
 		Args: cli.UnitArgs,
@@ -64,6 +64,9 @@ Copies= go back, too, to their snapshots from the end of that release.
 		kept := newKeptTexts(client)
 		request, texts, err := rollbackTarget(cmd.Context(), p, client, asked, kept)
 		if err != nil {
+			return err
+		}
+		if err := warnOfTemplates(cmd.Context(), p, client, texts); err != nil {
 			return err
 		}
 		unitreport.PlanOf(p).Unchanged += len(asked) - len(request.Changes)
