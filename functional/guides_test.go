@@ -14,8 +14,8 @@ import (
 // The guides that a reader follows on a laptop, with real applications. In the first two lists,
 // each page goes on with the application of the pages before it.
 var (
-	shopGuides  = []string{"postgres", "updates", "daily", "jobs", "previews", "monitoring", "users", "ci"}
-	forgeGuides = []string{"quadlet", "domains", "authentication", "volumes", "backups", "checklist"}
+	shopGuides  = []string{"postgres", "updates", "daily", "jobs", "previews", "monitoring", "checklist", "users", "ci"}
+	forgeGuides = []string{"quadlet", "domains", "authentication", "volumes", "backups"}
 	otherGuides = []string{"compose", "programs", "placement", "secrets", "own-images", "nfs", "machines"}
 )
 
