@@ -29,6 +29,7 @@ var departures = []struct {
 	reason string
 }{
 	{"container", []int{8}, "nsrun run --replace does the work of the ExecStartPre= with nsrun rm"},
+	{"help", []int{70}, "help searches the manual for a word that names no command or page"},
 	{"named", []int{2, 4, 6, 8, 10, 12, 14, 16, 18, 20, 22}, "a file that is not read gets a warning, as in 0.3"},
 	{"named", []int{26}, "those commands have submitted their units"},
 	{"travelling", []int{23, 25}, "a line that systemd ignores in an environment file gets a warning, as in 0.2"},
