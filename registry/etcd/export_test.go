@@ -10,3 +10,9 @@ func (m *Member) Leader() registry.MachineID {
 	}
 	return registry.MachineID(leader.Name)
 }
+
+// ElectWithoutPause asks for the election at every moment of the member's start.
+func (m *Member) ElectWithoutPause() { m.electSoleVoter(0) }
+
+// HasReplayed is the condition for that election.
+func (m *Member) HasReplayed() bool { return hasReplayed(m.ID()) }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"expvar"
 	"fmt"
 	"io"
 	"path/filepath"
@@ -14,6 +15,7 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/types"
 	etcdmembers "go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 	"go.etcd.io/etcd/server/v3/storage/wal"
+	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/zap"
 	"google.golang.org/protobuf/proto"
@@ -38,19 +40,33 @@ func (m *Member) voters() (ids []uint64) {
 
 // electSoleVoter makes the only voter lead at once. etcd does that for a member that is alone, but
 // beside a learner it waits for up to two election timeouts.
-func (m *Member) electSoleVoter() {
-	const tries, pause = 40, 50 * time.Millisecond // raft ignores it until the log is replayed
+func (m *Member) electSoleVoter(pause time.Duration) {
 	server, id := m.etcd.Server, m.ID()
-	for range tries {
+	for end := time.Now().Add(2 * time.Second); time.Now().Before(end); time.Sleep(pause) {
 		isSole := slices.Equal(m.voters(), []uint64{id})
 		if !isSole || len(server.Cluster().Members()) == 1 || server.Lead() != 0 {
 			return
 		}
+		if !hasReplayed(id) {
+			continue
+		}
 		if server.Process(context.Background(), &raftpb.Message{Type: raftpb.MsgTimeoutNow.Enum(), From: &id, To: &id}) != nil {
 			return // it has stopped
 		}
-		time.Sleep(pause)
 	}
+}
+
+// hasReplayed reports whether raft knows that a member has applied its committed entries. etcd
+// compacts replayed entries before it tells raft, and an election in between makes raft panic.
+//
+// etcd shows raft's own state only as a variable of the process, for the member that started last.
+func hasReplayed(id uint64) bool {
+	variable, isPublished := expvar.Get("raft.status").(expvar.Func)
+	if !isPublished {
+		return false
+	}
+	status, _ := variable.Value().(raft.Status)
+	return status.ID == id && status.Applied >= status.GetCommit()
 }
 
 // GiveVote promotes the stopped learner with its data in dir, without asking its leader. From then

@@ -141,7 +141,7 @@ func StartMember(ctx context.Context, c MemberConfig) (*Member, error) {
 	stall := &stallWatch{read: m.readWithLeader, applied: running.Server.AppliedIndex}
 	m.conn = inProcess(running.Server, stall)
 	go stall.run(m.conn.Client.Ctx())
-	go m.electSoleVoter()
+	go m.electSoleVoter(50 * time.Millisecond)
 	go limitSilence(m.Done(), m.isPeer)
 	go func() {
 		for err := range running.Err() {
