@@ -19,7 +19,9 @@ const slowToStop = "[Service]\nSuccessExitStatus=SIGKILL\nExecStopPost=/bin/sh -
 func (c *cluster) loseClient(unit string, signal syscall.Signal, args ...string) {
 	c.Helper()
 	c.must("m3", "sh", "-c", "touch /run/hold; rm -f /run/stopping-"+unit)
-	cmd := exec.CommandContext(c.Context(), filepath.Join(bin, "clusterctl"), args...)
+	// Under nohup, the command would inherit that SIGHUP is ignored.
+	program := []string{"--default-signal=HUP", filepath.Join(bin, "clusterctl")}
+	cmd := exec.CommandContext(c.Context(), "env", append(program, args...)...)
 	cmd.Env, cmd.Stderr = append(os.Environ(), "CLUSTERD_LAB="+c.lab.Name()), c.Output()
 	c.check(cmd.Start())
 	c.eventually(unit+" is stopping", copyFailover, func() (string, bool) {
