@@ -9,6 +9,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/grant"
 	"github.com/clusterd/clusterd/registry/feature"
+	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/ownership"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
@@ -53,6 +54,10 @@ func (pl *plan) addPorts() error {
 	if own := added.Shared(ownPorts(pl.View)); len(own) > 0 {
 		return api.Refused("port %s is used by clusterd itself; choose another port", own[0])
 	}
+	if shared := added.Shared(ingressPorts); len(shared) > 0 {
+		pl.warn("the ingress uses port %s, so a unit that publishes it can interrupt other sets' routes; "+
+			"take it back: clusterctl grant remove --set %s --port %[1]s", shared[0], pl.set)
+	}
 	for other, rec := range registry.Under[string](pl.View, registry.GrantsPrefix) {
 		record, err := registry.Decode[registry.Grant](rec)
 		if err != nil {
@@ -74,6 +79,9 @@ func (pl *plan) addPorts() error {
 	pl.put(registry.PortOwnerKey, &registry.Owner{Set: pl.set})
 	return nil
 }
+
+// ingressPorts get only a warning, because release 0.4 granted them.
+var ingressPorts = grant.Ports{{Protocol: "tcp", Number: ingress.BackendsPort, Last: ingress.DivertedPort}}
 
 // ownPorts are the ports of clusterd: that of its name server, its default ones, which the next
 // machine may have, and those that machines have instead.
