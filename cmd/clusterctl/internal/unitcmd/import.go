@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -67,6 +68,10 @@ import the file.`,
 		if err != nil {
 			return err
 		}
+		if isFleetEndpoint(args[0]) && slices.ContainsFunc(units, isLaunched) {
+			p.Warn("the old cluster keeps running its units, so they run twice until you stop it; " +
+				"to import them without a start, add --inactive")
+		}
 		if *dry {
 			return plan(cmd.Context(), p, client, "import", request)
 		}
@@ -75,9 +80,13 @@ import the file.`,
 	return cmd
 }
 
+func isFleetEndpoint(source string) bool { return strings.Contains(source, "://") }
+
+func isLaunched(u fleetv1.Unit) bool { return u.DesiredState == api.TargetLaunched }
+
 // fleetUnits reads the units of a fleet from where its API answers, or from a file.
 func fleetUnits(ctx context.Context, from string) ([]fleetv1.Unit, error) {
-	if strings.Contains(from, "://") {
+	if isFleetEndpoint(from) {
 		return fleetv1.Fetch(ctx, from)
 	}
 	var file io.Reader = os.Stdin
