@@ -173,6 +173,7 @@ func checkAll(ctx context.Context, client *api.Client, args []string) ([]checkRe
 			return nil, err
 		}
 	}
+	awaitSuspects(ctx, chosen, client.MachinesUncounted)
 	found := make([][]checkResult, len(chosen))
 	var looking sync.WaitGroup
 	slots := make(chan struct{}, checksAtOnce)

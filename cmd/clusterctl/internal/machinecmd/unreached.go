@@ -36,6 +36,11 @@ func ofPath(f api.PathFault) doctor.Finding {
 // relisted returns a machine as it is now: a new one reports its paths while a call to it times out.
 func relisted(ctx context.Context, client *api.Client, m api.Machine) api.Machine {
 	list, _ := client.Machines(ctx) // the first list will do
+	return entryOf(m, list)
+}
+
+// entryOf returns the list's entry for m, or else m itself.
+func entryOf(m api.Machine, list api.Machines) api.Machine {
 	if i := slices.IndexFunc(list.Machines, func(o api.Machine) bool { return o.ID == m.ID }); i >= 0 {
 		return list.Machines[i]
 	}
