@@ -128,7 +128,13 @@ func TestRestoreFromTheLaptopOnAReinstalledServer(t *testing.T) {
 	f.must("m2", "sh", "-c", giveUp)
 	f.answers(restoreSite+"--context new root@m2", 0, "clusterctl context use new")
 	f.seesPage("shop", "m2", "new shop")
-	f.answers("clusterctl --context new status", 0, "all is well")
+
+	// The replaced server's disk has the keys.
+	f.types("clusterctl context use new")
+	f.answers("clusterctl status", 0, "1 problem", "next: clusterctl machine rotate-keys")
+	f.answers("clusterctl machine rotate-keys --yes && clusterctl status", 0, "next: clusterctl ingress ca --replace")
+	f.answers("clusterctl ingress ca --replace && clusterctl status", 0, "all is well")
+	f.seesPage("shop", "m2", "new shop")
 }
 
 // The volume of the site uploads has always been empty, so no repetition could restore it. The second
