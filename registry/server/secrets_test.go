@@ -164,6 +164,7 @@ func TestOnlyTheMachineOfAUnitGetsItsSecrets(t *testing.T) {
 			t.Errorf("%s says what the secret does", rec.Key)
 		}
 	}
+	r.stopOperations() // they read the authority
 	r.control.Authority = nil
 	r.reconfigure()
 	if got := r.setSecret("db", text); !golden.Equal(t, got, "pin:no-authority") || strings.Contains(got, "horse") {
