@@ -33,6 +33,10 @@ func (q *queue) open() (err error) {
 // must not hold one itself, and must call t.Parallel: the tests before it in line are paused until then.
 func takeTurn(t *testing.T) { turns.wait(t, &turns.own) }
 
+// runAlone is for a test with guests: each emulator needs a whole core, or its guest misses timeouts.
+// Such a test is not parallel, so go test runs it while the tests in line are paused.
+func runAlone(t *testing.T) { needs.Lab(t, bin) }
+
 func (q *queue) wait(t *testing.T, line *[]chan struct{}) {
 	needs.Lab(t, bin)
 	turn := make(chan struct{})

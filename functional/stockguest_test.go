@@ -15,7 +15,7 @@ import (
 //test:heavy it needs an emulator
 func TestTutorialOnAStockGuest(t *testing.T) {
 	guest := needs.Built(t, "../bin/guests/bookworm", "bin/guests/bookworm")
-	takeTurn(t)
+	runAlone(t)
 	f := freshServers(t, lab.Options{Name: "stock", Machines: 1})
 	acme := f.serveACME("10.77.0.11")
 	f.prepareTutorial(t)
@@ -33,8 +33,9 @@ func TestTutorialOnAStockGuest(t *testing.T) {
 
 // aptRestartsNoUnit installs a package and replaces the C library, which needrestart must notice.
 func (f *fresh) aptRestartsNoUnit(server string) {
+	// systemd expands a pattern in no fixed order, so each unit gets one line of a sorted list.
 	const ours = "systemctl show -p Id,InvocationID,SubState 'site*.service' clusterd.service " +
-		"clusterd-ingress.service clusterd-overlay.service"
+		"clusterd-ingress.service clusterd-overlay.service | grep . | paste - - - | sort"
 	const theirs = "systemctl show -p InvocationID ssh.service"
 	oursBefore := f.onGuest(server, ours)
 	if !strings.Contains(oursBefore, "site-web") {

@@ -36,7 +36,7 @@ const (
 func TestVolumeMovesToAnOlderKernel(t *testing.T) {
 	older := needs.Built(t, "../bin/guests/bookworm", "bin/guests/bookworm")
 	newer := needs.Built(t, "../bin/guests/trixie", "bin/guests/trixie")
-	takeTurn(t)
+	runAlone(t)
 	f := freshServers(t, lab.Options{Name: "kernels", Machines: 2})
 	f.unpack(nativeArchive(t, "0.5.0"))
 	f.replaceByGuests(map[string]string{"m1": older, "m2": newer})
