@@ -31,6 +31,8 @@ var yearsReasons = []census.Reason{
 		Why: "a machine that was off at a purge keeps its copy as an unused image"},
 	{Kinds: "file /var/lib/nsrun/pool/site_data/history/.*-hourly$", GrowthMax: 2,
 		Why: "a real hour has begun during the test; each copy keeps 24 hourly snapshots"},
+	{Kinds: "rule clusterd-overlay severed$", GrowthMax: 20,
+		Why: "the kernel drops a reset connection from this set after 15 real minutes"},
 
 	// What follows grows with the machines that a unit has been on, and there are four.
 	{Kinds: "file /var/lib/clusterd/journals/", GrowthMax: 8, Why: "another machine has kept copies of a journal"},
@@ -38,6 +40,8 @@ var yearsReasons = []census.Reason{
 		GrowthMax: 3, Why: "another machine has had these images"},
 	{Kinds: "file /var/lib/nsrun/(kept$|kept/site-|containers/systemd-site-)", GrowthMax: 3,
 		Why: "a machine that lost its power keeps the directories of containers that have moved"},
+	{Kinds: "file /var/lib/nsrun/pool/site_data/arrival(/[*]_)?$", GrowthMax: 2,
+		Why: "another machine has been a standby, and keeps the one mark of its last round"},
 	{Kinds: "(file|mount) /var/lib/nsrun/pool([.]img)?$|file /run/clusterd/(copies|fence/[.]?grants)|" +
 		"file /run/systemd/(journal/streams/|.*clusterd-(copies|confirm))", GrowthMax: 2,
 		Why: "the failover has given a third machine a pool, and its services"},
