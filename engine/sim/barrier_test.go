@@ -16,7 +16,7 @@ import (
 //test:norace it simulates many clusters
 //test:data a job's write
 func TestFinishedJobKeepsItsWork(t *testing.T) {
-	simulation((*world).liveWithMigration, 40, 16, 22).Run(t)
+	simulation((*world).liveWithMigration, 40, 16, 22, 180812083).Run(t)
 }
 
 const migrationJob unit.Name = "job1.service"
@@ -37,16 +37,19 @@ func (w *world) liveWithMigration() {
 	holder.pool.blocked = time.Now().Add(lags)
 	holder.pool.disturb(lags)
 
+	var work state
+	w.jobBegan = func() { // a job can end between two polls
+		w.jobBegan = nil
+		holder.systemd.writes(l.main(), holder.systemd.runs[l.main()], false)
+		work = l.current[l.kind]
+	}
 	w.releaseJob(l.main())
-	runs := func(m *machine) bool { run := m.systemd.runs[migrationJob]; return run != nil && run.alive() }
-	for end := time.Now().Add(time.Minute); !slices.ContainsFunc(w.machines, runs); w.run(10 * time.Millisecond) {
+	for end := time.Now().Add(time.Minute); w.jobBegan != nil; w.run(10 * time.Millisecond) {
 		if time.Now().After(end) {
 			w.broken("the job never runs")
 			return
 		}
 	}
-	holder.systemd.writes(l.main(), holder.systemd.runs[l.main()], false)
-	work := l.current[l.kind]
 	w.run(r.upTo(pick(r, 3*time.Second, 10*time.Second, 50*time.Second)))
 
 	fault := pick(r, "death", "death", "power cycle", "move", "none")

@@ -321,6 +321,9 @@ func (s *systemd) begin(u unit.Name, r *running) {
 		end = "failed"
 	case isJob(r.file):
 		takes, end = 8*time.Second, "inactive"
+		if s.jobBegan != nil {
+			s.after(0, s.jobBegan)
+		}
 	}
 	finish := func() {
 		if r.active != "activating" {

@@ -62,6 +62,7 @@ type world struct {
 	ledgers  map[string]*ledger      // by kind; nil: no volume is replicated
 	keepers  *hostsim.Network        // between the machines' pools
 	texts    *status.Files           // a cache for operations
+	jobBegan func()                  // is called when a job begins; nil: nothing is
 	machines []*machine
 	dead     *machine                   // it doesn't come back; nil: all do
 	told     int                        // how much of past the rules have seen
