@@ -228,6 +228,29 @@ func TestMergeIsRepeatedOnlyOnTheWordOfARecentHolder(t *testing.T) {
 	}
 }
 
+func TestSplitIsRepeatedOnlyOnTheWordOfARecentHolder(t *testing.T) {
+	for name, tt := range map[string]struct {
+		machine   string
+		heldIn    uint64
+		isGivenUp bool
+	}{
+		"the holder of the backup":       {"m1", 4, true},
+		"a later holder":                 {"m2", 6, true},
+		"one replaced before the backup": {"m2", 2, false},
+	} {
+		s := newScene(t)
+		s.base.Volumes = []string{"base", "wal"}
+		s.base.Phase = registry.DatasetPhase_DATASET_RECOVERING
+		s.wal.Dataset = nil
+		s.Recorded = func(name string) bool { return name == "base" }
+		s.base.Reports[tt.machine].Live = &registry.Term{Count: tt.heldIn}
+		s.base.Reports[tt.machine].Missing = []string{"wal"}
+		if Plan(s.State); slices.Contains(s.base.Volumes, "wal") == tt.isGivenUp {
+			t.Errorf("%s: %v", name, s.base.Dataset)
+		}
+	}
+}
+
 func TestOnlyValidNamesAreTakenFromAReport(t *testing.T) {
 	s := newScene(t)
 	s.base.Reports["m1"].Unlisted = []string{"", "../x", "a b", "notes"}

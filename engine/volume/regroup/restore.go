@@ -25,9 +25,12 @@ func (p *planner) afterRestore(d *Dataset) {
 	if d.Phase != registry.DatasetPhase_DATASET_RECOVERING {
 		return
 	}
-	for _, r := range d.withData() {
+	for _, id := range slices.Sorted(maps.Keys(d.Reports)) {
+		r := d.Reports[id]
+		// A holder that was replaced before the backup also lacks the volumes that joined after its time.
+		isRecentHolder := r.Live != nil && (id == d.Holder || d.heldSinceBackup(id))
 		for _, volume := range r.Missing {
-			left := r.Live != nil && p.byVolume[volume] == d && p.unrecorded(volume) != nil
+			left := isRecentHolder && p.byVolume[volume] == d && p.unrecorded(volume) != nil
 			if left && len(d.Volumes) > 1 {
 				d.Volumes = without(d.Volumes, volume)
 				delete(p.byVolume, volume)
