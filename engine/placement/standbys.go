@@ -104,10 +104,26 @@ func (c *Cluster) Stranded(volumes []string, holder registry.MachineID) string {
 	if m == nil {
 		return ""
 	}
+	if why := c.refusesUpdates(users, m); why != "" {
+		return why
+	}
 	if !slices.ContainsFunc(users, func(u *member) bool { return !u.staysOn(m) }) {
 		return m.whyUnplugged(users)
 	}
 	return c.refusesUsers(users, m)
+}
+
+// refusesUpdates says why a unit stays on a machine only with another version than its own; see keepVersion.
+func (c *Cluster) refusesUpdates(users []*member, m *machine) string {
+	for _, u := range users {
+		if !u.updating || !u.staysOn(m) {
+			continue
+		}
+		if found := c.expelBy(&checks{first: true, withData: true}, u, m); len(found) > 0 {
+			return "can't run " + string(u.name) + ": " + found[0].about("it")
+		}
+	}
+	return ""
 }
 
 func (u *member) staysOn(m *machine) bool {

@@ -38,6 +38,13 @@ func TestUnitFindsAReadyMachine(t *testing.T) {
 			p.run(90 * time.Second)
 			p.wantOn(p.machineOf(registry.MachineID(p.datasetNow("cp2").Holder)))
 		},
+		"the holder stops fitting while a new version is watched": func(p replicatedPair) {
+			p.order("change", "cp2.service", func(_ *registry.Unit, text string) string { return "# new\n" + text })
+			p.run(3 * time.Second)
+			p.holder.unfit = true
+			p.settings("take the tier from", p.holder, &registry.Settings{Version: registry.RecordVersion})
+			p.wantOn(p.standby)
+		},
 		"its pool turns read-only": func(p replicatedPair) {
 			p.breakHolder()
 			p.wantOn(p.standby)

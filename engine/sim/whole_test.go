@@ -35,7 +35,7 @@ func TestGroupsOutliveARestore(t *testing.T) {
 //test:norace it simulates many clusters
 //test:data broken disks
 func TestVolumesOutliveTheirDisks(t *testing.T) {
-	simulation((*world).liveOnBadDisks, 100, 41000085, 41000120, 41000394).Run(t)
+	simulation((*world).liveOnBadDisks, 100, 41000085, 41000120, 41000394, 180811782).Run(t)
 }
 
 // TestRevertedHolderLooksFirst sets a holder's disk back, and boots it before it is missed. Nothing
