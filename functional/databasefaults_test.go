@@ -157,6 +157,7 @@ func (r *trialRound) settle() {
 	}
 	r.repairs = nil
 	r.awaitRejoined()
+	r.awaitControlRole()
 	r.awaitCalm()
 	for _, s := range r.all {
 		s.awaitInSync()
@@ -172,6 +173,17 @@ func (r *trialRound) settle() {
 		if lost, named := s.verify(); named > 0 {
 			r.Logf("the set %s lost %.1f s, and events name %.0f s", s.name, lost.Seconds(), named.Seconds())
 		}
+	}
+}
+
+// awaitControlRole waits until all machines take commands. A machine whose disk was set back is an
+// ordinary one, which only reads, until it has a new etcd member.
+func (r *trialRound) awaitControlRole() {
+	for _, m := range trialMachines {
+		r.eventually(m+" is a control machine", recoveryLimit, func() (string, bool) {
+			status := r.show(m, "clusterd.service", "StatusText")["StatusText"]
+			return status, strings.HasPrefix(status, "control machine of cluster")
+		})
 	}
 }
 
