@@ -22,7 +22,9 @@ import (
 //
 //test:norace it simulates many clusters
 //test:data confirmed writes
-func TestConfirmedWritesSurvive(t *testing.T) { simulation((*world).liveWithCallers, 240, 45).Run(t) }
+func TestConfirmedWritesSurvive(t *testing.T) {
+	simulation((*world).liveWithCallers, 240, 45, 528223391).Run(t)
+}
 
 // ingressID is a fourth machine, which reaches the others through every partition.
 const ingressID = "ingress"

@@ -290,6 +290,11 @@ func (w *world) promote(volume string) {
 // followAdvice gives the commands that the records of waiting volumes name. A machine whose
 // clusterd was stopped before it died needs a confirmation, too.
 func (w *world) followAdvice() {
+	for _, m := range w.machines {
+		if m.awaitsPredecessor() {
+			w.confirmDeathOf(m)
+		}
+	}
 	all := w.datasets()
 	awaitsDead := func(u unit.Name) bool {
 		return w.dead != nil && strings.Contains(string(w.latest[registry.PendingKey(u)].Value), "may have its volume")
@@ -352,14 +357,29 @@ func (w *world) restartToJoin() {
 	}
 }
 
+// awaitsPredecessor says that a machine has booted at a new address, after it died with its clusterd stopped.
+func (m *machine) awaitsPredecessor() bool {
+	away, _ := registry.Decode[registry.Away](m.latest[registry.AwayKey(m.id)])
+	recorded, _ := registry.Decode[registry.Machine](m.latest[registry.MachineKey(m.id)])
+	diedWhileAway := away.GetIncarnation() != "" && !away.GetShutdown()
+	return m.on && diedWhileAway && recorded.GetAddress() != m.record().Address
+}
+
 func (w *world) diedWhileAway() bool {
 	return w.dead != nil && w.latest[registry.AwayKey(w.dead.id)].Key != ""
 }
 
 // confirmDead is clusterctl machine confirm-dead, for the machine that doesn't come back.
-func (w *world) confirmDead() {
-	w.write(func() { w.say("operator: confirm-dead %s", w.dead.name) }, func() []registry.Op {
+func (w *world) confirmDead() { w.confirmDeathOf(w.dead) }
+
+func (w *world) confirmDeathOf(m *machine) {
+	w.write(func() { w.say("operator: confirm-dead %s", m.name) }, func() []registry.Op {
 		mark := &registry.Away{SinceUnixMs: time.Now().UnixMilli(), Shutdown: true, ConfirmedBy: "operator"}
-		return []registry.Op{{Key: registry.AwayKey(w.dead.id), Value: registry.Encode(mark)}}
+		if stored, isAway := w.latest[registry.AwayKey(m.id)]; isAway {
+			old, _ := registry.Decode[registry.Away](stored)
+			mark.SinceUnixMs = old.SinceUnixMs
+			mark.Incarnation = old.Incarnation
+		}
+		return []registry.Op{{Key: registry.AwayKey(m.id), Value: registry.Encode(mark)}}
 	})
 }
