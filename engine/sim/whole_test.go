@@ -26,7 +26,7 @@ func TestGroupsStayWhole(t *testing.T) {
 //test:data groups in a restored registry
 func TestGroupsOutliveARestore(t *testing.T) {
 	simulation(func(w *world) { w.regroup(true) }, 20, 43000041, 43000044, 43000264, 43000284, 44000021, 45000318,
-		45000413, 45000459, 180811382).Run(t)
+		45000413, 45000459, 180811382, 528223383).Run(t)
 }
 
 // TestVolumesOutliveTheirDisks has disks that are set back, break or fill up, and machines that

@@ -107,19 +107,29 @@ func (p *planner) unrecorded(volume string) *Dataset {
 	return nil
 }
 
-// latestOfRivals is the latest holder if several machines report a writable copy, which may keep the
-// units from being placed; empty otherwise.
-func (d *Dataset) latestOfRivals() string {
+// latestOfRivals is a dataset's latest holder if several machines report a writable copy, or other
+// volumes of the group. Either may keep the units from being placed. Otherwise it is empty.
+func (p *planner) latestOfRivals(d *Dataset, g *group.Group) string {
 	rivals := slices.DeleteFunc(d.withData(), func(r *registry.DatasetCopy) bool { return r.Live == nil })
-	if len(rivals) < 2 {
+	if len(rivals) == 0 || len(rivals) == 1 && !p.isScattered(g) {
 		return ""
 	}
 	return slices.MaxFunc(rivals, func(a, b *registry.DatasetCopy) int { return a.Live.Compare(b.Live) }).Holder
 }
 
+// isScattered says that several machines report volumes of a group.
+func (p *planner) isScattered(g *group.Group) bool {
+	var machines []string
+	for _, volume := range g.Volumes {
+		on, _ := p.Cluster.Volume(volume)
+		machines = union(machines, on...)
+	}
+	return len(machines) > 1
+}
+
 // recreate gives reported copies a record. Its term is of no epoch, so an election follows.
 func (p *planner) recreate(d *Dataset, g *group.Group, u Unit) {
-	rec := &registry.Dataset{Version: registry.RecordVersion, Holder: cmp.Or(u.On, d.latestOfRivals()),
+	rec := &registry.Dataset{Version: registry.RecordVersion, Holder: cmp.Or(u.On, p.latestOfRivals(d, g)),
 		Started: true, Term: &registry.Term{Count: uint64(u.Modified)}}
 	var volumes []string
 	for _, r := range d.withData() {
