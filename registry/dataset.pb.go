@@ -170,9 +170,10 @@ type Dataset struct {
 	DataMaxBytes      int64            `protobuf:"varint,80,opt,name=data_max_bytes,json=dataMaxBytes,proto3" json:"data_max_bytes,omitempty"`                                                                       // for all its volumes together; 0: no limit
 	DataFreeBytes     int64            `protobuf:"varint,81,opt,name=data_free_bytes,json=dataFreeBytes,proto3" json:"data_free_bytes,omitempty"`                                                                    // that the pools of its machines keep free; 0: their fair share
 	// Barriers are numbered; see Dataset.NextBarrier.
-	BarrierAsked  uint64   `protobuf:"varint,100,opt,name=barrier_asked,json=barrierAsked,proto3" json:"barrier_asked,omitempty"`
-	BarrierPassed uint64   `protobuf:"varint,101,opt,name=barrier_passed,json=barrierPassed,proto3" json:"barrier_passed,omitempty"`
-	MissedBarrier []string `protobuf:"bytes,102,rep,name=missed_barrier,json=missedBarrier,proto3" json:"missed_barrier,omitempty"` // standbys that may lack what a barrier has confirmed
+	BarrierAsked   uint64   `protobuf:"varint,100,opt,name=barrier_asked,json=barrierAsked,proto3" json:"barrier_asked,omitempty"`
+	BarrierPassed  uint64   `protobuf:"varint,101,opt,name=barrier_passed,json=barrierPassed,proto3" json:"barrier_passed,omitempty"`
+	MissedBarrier  []string `protobuf:"bytes,102,rep,name=missed_barrier,json=missedBarrier,proto3" json:"missed_barrier,omitempty"`     // standbys that may lack what a barrier has confirmed
+	BarrierSkipped uint64   `protobuf:"varint,103,opt,name=barrier_skipped,json=barrierSkipped,proto3" json:"barrier_skipped,omitempty"` // the last one that an operation went on without
 	// Answers that wait for the standbys. The other fields end soon after confirms_for has lost its last unit.
 	ConfirmsFor    []string    `protobuf:"bytes,140,rep,name=confirms_for,json=confirmsFor,proto3" json:"confirms_for,omitempty"`           // the units with confirm= whose application has it
 	Stretch        uint64      `protobuf:"varint,141,opt,name=stretch,proto3" json:"stretch,omitempty"`                                     // rises whenever a write may have been lost; 0: the holder has not reported yet
@@ -502,6 +503,13 @@ func (x *Dataset) GetMissedBarrier() []string {
 		return x.MissedBarrier
 	}
 	return nil
+}
+
+func (x *Dataset) GetBarrierSkipped() uint64 {
+	if x != nil {
+		return x.BarrierSkipped
+	}
+	return 0
 }
 
 func (x *Dataset) GetConfirmsFor() []string {
@@ -2153,7 +2161,7 @@ var File_registry_dataset_proto protoreflect.FileDescriptor
 
 const file_registry_dataset_proto_rawDesc = "" +
 	"\n" +
-	"\x16registry/dataset.proto\x12\x11clusterd.registry\"\xde\x15\n" +
+	"\x16registry/dataset.proto\x12\x11clusterd.registry\"\x87\x16\n" +
 	"\aDataset\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
 	"\avolumes\x18\x02 \x03(\tR\avolumes\x12\x14\n" +
@@ -2194,7 +2202,8 @@ const file_registry_dataset_proto_rawDesc = "" +
 	"\x0fdata_free_bytes\x18Q \x01(\x03R\rdataFreeBytes\x12#\n" +
 	"\rbarrier_asked\x18d \x01(\x04R\fbarrierAsked\x12%\n" +
 	"\x0ebarrier_passed\x18e \x01(\x04R\rbarrierPassed\x12%\n" +
-	"\x0emissed_barrier\x18f \x03(\tR\rmissedBarrier\x12\"\n" +
+	"\x0emissed_barrier\x18f \x03(\tR\rmissedBarrier\x12'\n" +
+	"\x0fbarrier_skipped\x18g \x01(\x04R\x0ebarrierSkipped\x12\"\n" +
 	"\fconfirms_for\x18\x8c\x01 \x03(\tR\vconfirmsFor\x12\x19\n" +
 	"\astretch\x18\x8d\x01 \x01(\x04R\astretch\x12\"\n" +
 	"\fstretch_boot\x18\x8e\x01 \x01(\tR\vstretchBoot\x12>\n" +

@@ -31,7 +31,7 @@ import (
 //test:norace it simulates many clusters
 //test:data restores and moves
 func TestOperationsAreFinishedOrUndone(t *testing.T) {
-	simulation((*world).liveWithOperations, 150, 30, 176, 997896658, 997896686, 41000172, 74000042).Run(t)
+	simulation((*world).liveWithOperations, 150, 30, 176, 997896658, 997896686, 41000172, 74000042, 528223262).Run(t)
 }
 
 // The unit has left the holder, and waits on the successor.

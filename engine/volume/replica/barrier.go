@@ -30,8 +30,11 @@ func (k *decider) noteBarrier() {
 }
 
 // missedBarrier says that the newest copy in an election may lack writes that were confirmed as durable.
-// It has them if any standby that has answered does.
+// It has them if any standby that has answered does. Nothing is known of a barrier that was skipped.
 func (k *decider) missedBarrier(best string) bool {
+	if k.d.BarrierPassed < k.d.BarrierSkipped {
+		return true
+	}
 	vouches := func(id string) bool {
 		return k.machine(id).Ready && k.current(id).GetComplete() && !slices.Contains(k.d.MissedBarrier, id)
 	}

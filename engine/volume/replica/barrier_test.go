@@ -58,3 +58,22 @@ func TestStandbyThatMissedABarrierNeedsAnOperator(t *testing.T) {
 		}
 	}
 }
+
+func TestSkippedBarrierNeedsAnOperatorUntilItHasPassed(t *testing.T) {
+	before, now := &registry.Term{Epoch: 1, Count: 1}, &registry.Term{Epoch: 1, Count: 2}
+	reports := map[string]*registry.DatasetCopy{
+		"a": {Term: before, Live: before},
+		"b": {Term: now, Holder: "a", HolderTerm: before, Complete: true, Newest: "1.1.9.00000000", BehindMs: 5000},
+	}
+	for passed, want := range map[uint64]string{4: "the copy on b may lack the work", 5: "the copy on b takes over"} {
+		d := &registry.Dataset{
+			Volumes: []string{"data"}, Copies: 2, MaxLossMs: 60_000, Term: now, Started: true,
+			Phase: registry.DatasetPhase_DATASET_ELECTING, Holder: "a", Standbys: []string{"b"},
+			BarrierAsked: 6, BarrierSkipped: 5, BarrierPassed: passed,
+		}
+		next := Decide(State{Dataset: d, Reports: reports, Epoch: 1, Wanted: true, Cluster: fixed{}})
+		if got := next.Event + next.Dataset.GetWaits(); !strings.HasPrefix(got, want) {
+			t.Errorf("after barrier %d: got %q, want %q", passed, got, want)
+		}
+	}
+}

@@ -71,6 +71,9 @@ func TestWaitsThatAnOlderLeaderGaveUpAreNotRepeated(t *testing.T) {
 		b.waitsIn(phase, 0)
 		want := b.waitsIn(phase, time.Hour).Waits
 		b.wantNote("the standbys of volume rows may still have the " + data + " data; see clusterctl volume list")
+		if d := b.rows(); d.BarrierSkipped != d.BarrierAsked {
+			t.Errorf("%v: a standby could take over with the %s data: %v", phase, data, d)
+		}
 		b.forgetGivenUp()
 		if got := b.waitsIn(phase, 0).Waits; got != want {
 			t.Errorf("%v: got %q, want %q", phase, got, want)

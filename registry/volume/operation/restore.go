@@ -93,6 +93,7 @@ func (k *planner) onHolder(i int, verb Verb, done bool) bool {
 
 // replicated returns true once no failover can bring back the state before, or the units have
 // waited long enough for that: a large volume may take hours, and to undo it would take as long.
+// A failover then needs an operator until the standbys have caught up.
 func (k *planner) replicated(part *registry.OperationPart) bool {
 	d := k.dataset(part)
 	givenUp := &part.SyncGivenUp
@@ -114,6 +115,8 @@ func (k *planner) replicated(part *registry.OperationPart) bool {
 		return true
 	case k.Waits == waits && k.exceeds(k.elapsed.Idle):
 		*givenUp = true
+		d.BarrierSkipped = max(d.BarrierSkipped, part.Barrier)
+		k.putDataset(d)
 		k.note(lateNote(part, k.Phase))
 		return true
 	}
