@@ -15,8 +15,8 @@ import (
 //test:norace it simulates many clusters
 //test:data a replicated volume among other features
 func TestAllFeaturesAtOnce(t *testing.T) {
-	simulation((*world).liveWithEverything, 100, 200022, 200225, 200560, 201213, 202643, 204355, 205213, 208433, 208944, 217136, 218264, 219755,
-		528223292).Run(t)
+	simulation((*world).liveWithEverything, 100, 200022, 200225, 200560, 201213, 202643, 204355, 205213,
+		208433, 208944, 217136, 218264, 219755, 528223292).Run(t)
 }
 
 func (w *world) liveWithEverything() {

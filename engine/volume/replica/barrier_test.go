@@ -60,7 +60,8 @@ func TestStandbyThatMissedABarrierNeedsAnOperator(t *testing.T) {
 }
 
 func TestSkippedBarrierNeedsAnOperatorUntilItHasPassed(t *testing.T) {
-	before, now := &registry.Term{Epoch: 1, Count: 1}, &registry.Term{Epoch: 1, Count: 2}
+	before := &registry.Term{Epoch: 1, Count: 1}
+	now := &registry.Term{Epoch: 1, Count: 2}
 	reports := map[string]*registry.DatasetCopy{
 		"a": {Term: before, Live: before},
 		"b": {Term: now, Holder: "a", HolderTerm: before, Complete: true, Newest: "1.1.9.00000000", BehindMs: 5000},
