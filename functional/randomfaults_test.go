@@ -171,7 +171,8 @@ func (r *randomFaults) killAgain(machine string, during time.Duration) error {
 			return err
 		}
 		if time.Since(begun) > during {
-			return nil
+			// The fault lasts until clusterd is back: the next round may freeze systemd, which restarts it.
+			return r.awaitRegistration(machine)
 		}
 		if n%2 == 0 {
 			pause(r.cluster, 1100*time.Millisecond) // until systemd has started it again
