@@ -172,6 +172,14 @@ var descentStories = []struct {
 		p.holder.boot()
 		p.wantOn(p.holder)
 	}},
+	{"the holder that returns no longer fits", "restored", func(w *world) {
+		p := w.restoreToBeforePair()
+		p.holder.unfit = true
+		p.settings("take the tier from", p.holder, &registry.Settings{Version: registry.RecordVersion})
+		p.standby.boot()
+		p.holder.boot()
+		p.wantOn(p.standby)
+	}},
 	{"only the standby returns, and is slow to read its pool", "restored", func(w *world) {
 		p := w.restoreToBeforePair()
 		w.dead = p.holder

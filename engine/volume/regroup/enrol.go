@@ -107,11 +107,11 @@ func (p *planner) unrecorded(volume string) *Dataset {
 	return nil
 }
 
-// latestOfRivals is a dataset's latest holder if several machines report a writable copy, or other
-// volumes of the group. Either may keep the units from being placed. Otherwise it is empty.
+// latestOfRivals is a dataset's latest holder if its units may find no machine: several report a writable
+// copy, or other volumes of the group, or the holder refuses the units. Otherwise it is empty.
 func (p *planner) latestOfRivals(d *Dataset, g *group.Group) string {
 	rivals := slices.DeleteFunc(d.withData(), func(r *registry.DatasetCopy) bool { return r.Live == nil })
-	if len(rivals) == 0 || len(rivals) == 1 && !p.isScattered(g) {
+	if len(rivals) == 0 || len(rivals) == 1 && !p.isScattered(g) && !p.refusesGroup(rivals[0].Holder, g) {
 		return ""
 	}
 	return slices.MaxFunc(rivals, func(a, b *registry.DatasetCopy) int { return a.Live.Compare(b.Live) }).Holder
@@ -125,6 +125,12 @@ func (p *planner) isScattered(g *group.Group) bool {
 		machines = union(machines, on...)
 	}
 	return len(machines) > 1
+}
+
+// refusesGroup says that a machine answers, and can't run a group's units.
+func (p *planner) refusesGroup(id string, g *group.Group) bool {
+	whole := &Dataset{Dataset: &registry.Dataset{Volumes: g.Volumes}}
+	return p.Cluster.Machine(id).Ready && p.Cluster.Refuses(whole, id) != ""
 }
 
 // recreate gives reported copies a record. Its term is of no epoch, so an election follows.
