@@ -498,8 +498,8 @@ var mutants = []mutant{
 	{
 		what: "a restore doesn't wait for the standbys",
 		file: "registry/volume/operation/restore.go",
-		old:  "case len(d.GetStandbys()) == 0,",
-		new:  "case true,",
+		old:  "case len(d.GetStandbys()) == 0:",
+		new:  "case true:",
 		seed: 28, tale: operations,
 	},
 	{

@@ -84,6 +84,34 @@ func TestWaitsThatAnOlderLeaderGaveUpAreNotRepeated(t *testing.T) {
 	givesUpIn(Undo, "restored")
 }
 
+func TestWaitThatWasGivenUpStillHoldsBackAFailover(t *testing.T) {
+	for name, change := range map[string]func(bench){
+		"an older leader gave up": func(b bench) {
+			b.forgetGivenUp()
+			b.changeRows(func(d *registry.Dataset) { d.BarrierSkipped = 0 })
+		},
+		"a later holder repeats the restore": func(b bench) {
+			b.changeRows(func(d *registry.Dataset) {
+				d.Term = &registry.Term{Count: 2}
+				d.BarrierPassed = d.BarrierAsked
+			})
+		},
+	} {
+		b := newBench(t)
+		b.replicate("rows", "wal")
+		b.commit(Begin(b.now(), ofBoth(Restore)))
+		b.waitsIn(Act, 0)
+		want := b.waitsIn(Act, time.Hour).Waits
+		change(b)
+		if got := b.waitsIn(Act, 0).Waits; got != want {
+			t.Errorf("%s: got %q, want %q", name, got, want)
+		}
+		if d := b.rows(); d.BarrierSkipped <= d.BarrierPassed || d.BarrierSkipped != d.BarrierAsked {
+			t.Errorf("%s: a standby could take over with the earlier data: %v", name, d)
+		}
+	}
+}
+
 func TestDatasetIsAskedBackOnce(t *testing.T) {
 	b := newBench(t)
 	b.replicate("rows")

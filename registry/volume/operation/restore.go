@@ -102,7 +102,10 @@ func (k *planner) replicated(part *registry.OperationPart) bool {
 	}
 	waits := "the standbys of volume " + part.Volumes[0] + " are catching up"
 	switch {
-	case len(d.GetStandbys()) == 0, *givenUp:
+	case len(d.GetStandbys()) == 0:
+		return true
+	case *givenUp: // since then, a later holder may have repeated the task
+		k.skipBarrier(part)
 		return true
 	case !feature.Operations.OnLeader(k.p.View):
 		k.note("the leader has an older clusterd, so the standbys were not waited for")
@@ -115,13 +118,25 @@ func (k *planner) replicated(part *registry.OperationPart) bool {
 		return true
 	case k.Waits == waits && k.exceeds(k.elapsed.Idle):
 		*givenUp = true
-		d.BarrierSkipped = max(d.BarrierSkipped, part.Barrier)
-		k.putDataset(d)
+		k.skipBarrier(part)
 		k.note(lateNote(part, k.Phase))
 		return true
 	}
 	k.Waits = waits
 	return false
+}
+
+// skipBarrier records that the operation goes on without a part's barrier, and asks for one if there is none.
+func (k *planner) skipBarrier(part *registry.OperationPart) {
+	d := k.dataset(part)
+	if part.Barrier == 0 || part.Barrier > d.BarrierAsked {
+		part.Barrier = d.NextBarrier()
+		d.BarrierAsked = part.Barrier
+	}
+	if part.Barrier > d.BarrierSkipped {
+		d.BarrierSkipped = part.Barrier
+		k.putDataset(d)
+	}
 }
 
 // release is the rollback's release, which has the operation's ID; nil: it is no longer kept.
