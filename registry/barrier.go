@@ -7,3 +7,7 @@ package registry
 // A later holder passes the barrier, too. So a caller must also check that no election and no boot
 // of the holder came between its writes and the answer.
 func (d *Dataset) NextBarrier() uint64 { return d.GetBarrierAsked() + 1 }
+
+// AwaitsSkippedBarrier says that an operation went on without a barrier, which is still pending. Any
+// standby may lack the operation's result.
+func (d *Dataset) AwaitsSkippedBarrier() bool { return d.GetBarrierPassed() < d.GetBarrierSkipped() }

@@ -10,6 +10,9 @@ import (
 // Successors returns the standbys whose copies would be promoted without an operator, if the holder
 // died now. hasMaxLoss says whether a unit sets MaxLoss= itself.
 func Successors(d *registry.Dataset, reportOf func(id string) *registry.DatasetCopy, hasMaxLoss func() bool) []string {
+	if d.AwaitsSkippedBarrier() {
+		return nil
+	}
 	holder := reportOf(d.GetHolder())
 	if !d.GetConfirmsAlways() {
 		return holder.GetInSync()
