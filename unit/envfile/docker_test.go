@@ -21,12 +21,14 @@ func TestDocker(t *testing.T) {
 func FuzzDocker(f *testing.F) {
 	f.Add("A=1\n#\nB\n")
 	f.Add("\r\r")
+	f.Add(" \xfe\xff")
 	f.Fuzz(func(t *testing.T, text string) {
 		entries, err := Docker(text)
 		if err != nil {
 			return
 		}
-		again, err := Docker(strings.Join(entries, "\n"))
+		// At the start of a file, an entry's first bytes could be taken for a byte order mark.
+		again, err := Docker("\n" + strings.Join(entries, "\n"))
 		if err != nil || !slices.Equal(again, entries) {
 			t.Fatalf("%q read again: %q, %v", entries, again, err)
 		}
