@@ -43,8 +43,6 @@ const (
 //
 //	make soak TESTS=TestNoConfirmedWriteIsLost
 //
-// The manual's result for -confirm=replicated is from the first four kinds of fault.
-//
 //test:promise confirmed writes
 //test:campaign faults of each role
 //test:data confirmed orders
