@@ -111,7 +111,8 @@ func (p *planner) unrecorded(volume string) *Dataset {
 // copy, or other volumes of the group, or the holder refuses the units. Otherwise it is empty.
 func (p *planner) latestOfRivals(d *Dataset, g *group.Group) string {
 	rivals := slices.DeleteFunc(d.withData(), func(r *registry.DatasetCopy) bool { return r.Live == nil })
-	if len(rivals) == 0 || len(rivals) == 1 && !p.isScattered(g) && !p.refusesGroup(rivals[0].Holder, g) {
+	isPlaceable := len(rivals) == 1 && !p.isScattered(g) && !p.refusesGroup(rivals[0].Holder, g)
+	if len(rivals) == 0 || isPlaceable {
 		return ""
 	}
 	return slices.MaxFunc(rivals, func(a, b *registry.DatasetCopy) int { return a.Live.Compare(b.Live) }).Holder
