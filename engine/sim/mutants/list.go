@@ -500,7 +500,7 @@ var mutants = []mutant{
 		file: "registry/volume/operation/restore.go",
 		old:  "case len(d.GetStandbys()) == 0:",
 		new:  "case true:",
-		seed: 28, tale: operations,
+		seed: 104, tale: operations,
 	},
 	{
 		what: "the volumes of an application with confirm=always stay apart",
