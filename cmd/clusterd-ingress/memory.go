@@ -19,11 +19,15 @@ const (
 	memoryCheck  = 5 * time.Second
 )
 
-// tuneMemory holds the ballast, and gives garbage back to the kernel while there are few requests.
-func tuneMemory(ctx context.Context, requests func() uint64) {
+// newBallast must be called before the first garbage collection. After it, the ballast could get
+// pages that were used before. Go would then clear the whole ballast, which makes it resident.
+func newBallast() []byte {
 	unix.Prctl(unix.PR_SET_THP_DISABLE, 1, 0, 0, 0) // a huge page would make its untouched parts resident
-	ballast := make([]byte, ballastBytes)
-	defer runtime.KeepAlive(ballast)
+	return make([]byte, ballastBytes)
+}
+
+// releaseGarbage gives garbage back to the kernel while there are few requests.
+func releaseGarbage(ctx context.Context, requests func() uint64) {
 	allocated := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}}
 	var before, releasedAt uint64
 	for tick := time.Tick(memoryCheck); ; {

@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"runtime"
 	"sync"
 	"syscall"
 	"time"
@@ -46,6 +47,8 @@ type process struct {
 }
 
 func serve(ctx context.Context, relay string, successor bool, stdout, stderr io.Writer) (err error) {
+	ballast := newBallast()
+	defer runtime.KeepAlive(ballast)
 	signal.Ignore(syscall.SIGPIPE, syscall.SIGHUP) // serve on without the journal
 	p := &process{relay: relay, runDir: os.Getenv("RUNTIME_DIRECTORY"), log: newLog(stderr), succeeded: make(chan struct{})}
 	stateDir := os.Getenv("STATE_DIRECTORY")
@@ -74,7 +77,7 @@ func serve(ctx context.Context, relay string, successor bool, stdout, stderr io.
 	defer background(access.Run)()
 	defer background(p.proxy.Follow)()
 	defer background(p.proxy.WatchRoutes)()
-	defer background(func(ctx context.Context) { tuneMemory(ctx, p.proxy.Requests) })()
+	defer background(func(ctx context.Context) { releaseGarbage(ctx, p.proxy.Requests) })()
 	stopCertificates := background(certificates.Run)
 	defer stopCertificates()
 	select {
