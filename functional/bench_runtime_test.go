@@ -227,7 +227,7 @@ func compare(b *testing.B, head string, samples map[string]sample, ways []way, g
 			return fmt.Sprintf("%.2f", ratio)
 		}
 		t.row("%s / %s\t%.2f\t%.2f\t%s\t%s", g.ours, g.theirs, wall, cpu, bound(g.most), bound(g.goal))
-		b.ReportMetric(wall, "x-"+strings.ReplaceAll(g.theirs, " ", ""))
+		b.ReportMetric(wall, strings.ReplaceAll(g.ours+"/"+g.theirs, " ", ""))
 		if g.most > 0 {
 			goal.AtMost(b, g.ours+", ratio to "+g.theirs, wall, g.most)
 		}
