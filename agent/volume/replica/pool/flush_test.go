@@ -98,7 +98,7 @@ func TestKernelsThatWarnAtEachCommit(t *testing.T) {
 
 // BenchmarkFlushOnCommit compares a pool with the option to one without, as [BenchmarkQuotas] does.
 //
-//test:benchtime 1x
+//test:benchtime 5x
 func BenchmarkFlushOnCommit(b *testing.B) {
 	plain := newWorkload(b, 0, 2)
 	flushing := newWorkload(b, 0, 2)

@@ -15,7 +15,7 @@ import (
 // overwrites random pages of 8 KiB, and syncs after every eighth. A round takes a snapshot every
 // two seconds, and deletes the one before.
 //
-//test:benchtime 1x
+//test:benchtime 5x
 func BenchmarkQuotas(b *testing.B) {
 	for _, history := range []int{2, 38} {
 		b.Run(fmt.Sprint("snapshots=", history), func(b *testing.B) {
