@@ -17,7 +17,8 @@ func TestOversizedVariableIsRefused(t *testing.T) {
 	}
 }
 
-// BenchmarkGrowth reports the time of one item among 2,000 as a ratio to that among 250.
+// BenchmarkGrowth reports the time of one item among 1,920 as a ratio to that among 240.
+// A project may have 2,000 services, including those of the head.
 func BenchmarkGrowth(b *testing.B) {
 	for _, tt := range []struct{ name, head, item string }{
 		{"services", "services:\n  s0: {image: x}\n", "  s%d: {image: x, depends_on: [s%d], environment: [PW], logging: {driver: none}}\n"},
@@ -40,7 +41,8 @@ func BenchmarkGrowth(b *testing.B) {
 			}
 			var few, many float64
 			for b.Loop() {
-				few, many = few+perItem(250), many+perItem(2000)
+				few += perItem(240)
+				many += perItem(1920)
 			}
 			b.ReportMetric(many/few, "many/few")
 		})
