@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
+	"golang.org/x/time/rate"
 
 	"github.com/clusterd/clusterd/registry/api"
 )
@@ -44,7 +45,10 @@ func BenchmarkAnswer(b *testing.B) {
 		}
 		cache := NewCache(nil, slog.New(slog.DiscardHandler))
 		cache.names["api"] = &cacheEntry{known: true, found: api.NamedUnits{Places: apiPlaces[:1]}}
-		s := NewServer(Config{Zone: "cluster.internal.", Cache: cache, Callers: NewCallers(netip.Addr.IsLoopback), Log: cache.log})
+		callers := NewCallers(netip.Addr.IsLoopback)
+		// The limit for one caller would set the pace.
+		callers.find(netip.MustParseAddr("127.0.0.1")).questions.SetLimit(rate.Inf)
+		s := NewServer(Config{Zone: "cluster.internal.", Cache: cache, Callers: callers, Log: cache.log})
 		ctx, cancel := context.WithCancel(b.Context())
 		ended := make(chan error)
 		go func() { ended <- s.Serve(ctx, []*net.UDPConn{packets}, nil) }()
