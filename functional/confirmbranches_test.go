@@ -75,6 +75,7 @@ func TestPersonChoosesBetweenConfirmedBranches(t *testing.T) {
 		words := strings.Fields(choice.command)
 		if slices.Contains(words, "promote") {
 			words = append(words, "--yes")
+			c.delayReports(standby) // the holder answers first in the election
 		}
 		c.ctl(words...)
 		stored := stores[i].stored("m1", "")
@@ -92,4 +93,11 @@ func TestPersonChoosesBetweenConfirmedBranches(t *testing.T) {
 			t.Errorf("no event matches %q:\n%s", want, events)
 		}
 	}
+}
+
+// delayReports suspends a machine's copy service for longer than a unit needs to stop.
+func (c *cluster) delayReports(machine string) {
+	const kill = "systemctl kill clusterd-copies.service --signal="
+	c.must(machine, "sh", "-c", kill+"STOP")
+	c.must(machine, "systemd-run", "sh", "-c", "sleep 6; "+kill+"CONT")
 }

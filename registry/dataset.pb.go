@@ -143,7 +143,7 @@ type Dataset struct {
 	Origin    string                 `protobuf:"bytes,9,opt,name=origin,proto3" json:"origin,omitempty"` // the snapshot from which the holder began; empty: it is the first
 	Standbys  []string               `protobuf:"bytes,10,rep,name=standbys,proto3" json:"standbys,omitempty"`
 	Dropped   []string               `protobuf:"bytes,11,rep,name=dropped,proto3" json:"dropped,omitempty"`                                                                               // machines that are to delete their copies
-	Successor string                 `protobuf:"bytes,12,opt,name=successor,proto3" json:"successor,omitempty"`                                                                           // the standby to which it is moving
+	Successor string                 `protobuf:"bytes,12,opt,name=successor,proto3" json:"successor,omitempty"`                                                                           // the standby to which it is moving, or that an operator has chosen
 	Addresses map[string]string      `protobuf:"bytes,13,rep,name=addresses,proto3" json:"addresses,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // of its machines; an older leader leaves out all but the standbys
 	Waits     string                 `protobuf:"bytes,14,opt,name=waits,proto3" json:"waits,omitempty"`                                                                                   // why it has no holder, or too few copies
 	Started   bool                   `protobuf:"varint,19,opt,name=started,proto3" json:"started,omitempty"`                                                                              // a holder has had data, so no later one may begin empty

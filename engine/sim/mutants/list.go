@@ -414,7 +414,7 @@ var mutants = []mutant{
 	{
 		what: "an election doesn't wait for all reports",
 		file: "engine/volume/replica/elect.go",
-		old:  "!k.d.AcceptLoss && !k.isDispensable(id)",
+		old:  "!k.isGivenUp(id) && !k.isDispensable(id)",
 		new:  "false",
 		seed: 112, tale: copies,
 	},

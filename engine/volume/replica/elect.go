@@ -36,7 +36,7 @@ func (k *decider) elect() {
 			if id == k.d.Holder || k.d.Phase == registry.DatasetPhase_DATASET_RECOVERING {
 				return // it may be writing
 			}
-			if !k.d.AcceptLoss && !k.isDispensable(id) {
+			if !k.isGivenUp(id) && !k.isDispensable(id) {
 				return
 			}
 			absent = cmp.Or(absent, id)
@@ -46,6 +46,7 @@ func (k *decider) elect() {
 			best = id
 		}
 	}
+	k.checkChoice(best)
 	if last := k.newestDropped(); best+absent == "" && last != "" && k.d.AcceptLoss {
 		best, k.d.Standbys, k.d.Dropped = last, append(k.d.Standbys, last), without(k.d.Dropped, last)
 	}

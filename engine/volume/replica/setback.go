@@ -25,6 +25,7 @@ func (k *decider) yield() {
 	case k.State.Dataset.AcceptLoss:
 		k.giveWay(back)
 		k.d.AcceptLoss = true
+		k.d.Successor = back.Standby // see checkChoice
 		k.d.Waits = "the copy on " + standby + " is taking over"
 	case needsPerson && k.d.MoveTo == k.d.Holder:
 		k.keepBranch("an operator has chosen its data, although the other copy may have confirmed writes")
