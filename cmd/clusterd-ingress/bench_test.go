@@ -108,11 +108,11 @@ func BenchmarkProxy(tb *testing.B) {
 	ours, pid = b.ingress(instance, 1000)
 	b.visit(ours, 1000)
 	withRoutes := b.restingMiB(ours, pid)
-	fmt.Printf(memoryRow, "the same, with 1,000 routes", withRoutes, "", "≤ 60")
+	fmt.Printf(memoryRow, "the same, with 1,000 routes", withRoutes, "", "≤ 45")
 	goal.AtLeast(b, "requests a second, ratio to Caddy", medianRatio(rates[0], rates[1]), 1)
 	goal.AtMost(b, "99th percentile, ratio to Caddy", medianRatio(tails[0], tails[1]), 1)
 	goal.AtMost(b, "memory at rest, MiB", resting, 20)
-	goal.AtMost(b, "memory with 1,000 routes, MiB", withRoutes, 60)
+	goal.AtMost(b, "memory with 1,000 routes, MiB", withRoutes, 45) // a resident ballast adds 16
 	b.ReportMetric(0, "ns/op")
 }
 
