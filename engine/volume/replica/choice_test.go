@@ -7,49 +7,78 @@ import (
 	"github.com/clusterd/clusterd/registry"
 )
 
-// newSiteThatChoseItsStandby is a site whose holder has served since its disk was set back. An
-// operator has chosen the copy on b, and only a has answered in the election.
-func newSiteThatChoseItsStandby(t *testing.T) *site {
+// promotes is an operator's promotion, and the leader's next decision.
+func (s *site) promotes() {
+	s.Dataset.AcceptLoss = true
+	s.Dataset = Decide(s.State).Dataset
+}
+
+// newPartedSite is a site whose holder has served since its disk was set back. b has the lost writes.
+func newPartedSite(t *testing.T) *site {
 	s := newConfirmingSite(t)
 	s.Dataset.Confirming.Standbys = nil
 	s.Reports["a"].InSync = nil
-	s.Reports["a"].Line = "1.1.5/a/0 1.1.50/b/0"
+	s.Reports["a"].Line = "1.1.5/a/100 1.1.50/b/400"
 	s.Reports["a"].SetBack = &registry.SetBack{Standby: "b", ServedMs: 30_000}
-	s.Reports["b"].Line = "1.1.9/a/0"
+	s.Reports["b"].Line = "1.1.9/a/200"
 	s.after(0, "a [b]")
 	s.wantWaits("to go on with b: clusterctl volume promote data")
-	s.Dataset.AcceptLoss = true
-	s.Dataset = Decide(s.State).Dataset
+	return s
+}
+
+// newSiteThatChoseItsStandby is a parted site in its election, in which only a has answered.
+func newSiteThatChoseItsStandby(t *testing.T) *site {
+	s := newPartedSite(t)
+	s.promotes()
 	s.votes("a", 50, 0)
 	return s
 }
 
 func TestChosenCopyWinsThoughTheHolderAnswersFirst(t *testing.T) {
 	s := newSiteThatChoseItsStandby(t)
-	s.after(time.Second, "a [b] to b electing")
-	s.votes("b", 9, 60_000)
+	s.after(time.Hour, "a [b] to b electing")
+	s.promotes()
+	s.votes("b", 9, 3_600_000)
 	s.after(0, "b [a]")
 	s.says(s.events, "the copy on b takes over from a")
 }
 
+func TestRejectedBranchDoesNotWinThroughAThirdCopy(t *testing.T) {
+	s := newPartedSite(t)
+	s.addsStandby("c")
+	s.Reports["c"].Line = s.Reports["a"].Line
+	s.promotes()
+	s.Reports["a"] = &registry.DatasetCopy{Term: s.Dataset.Term}
+	s.votes("b", 9, 90_000)
+	s.votes("c", 50, 1000)
+	s.after(0, "b [a c]")
+}
+
+func TestChoiceOutlastsAStallWhileTheUnitsStop(t *testing.T) {
+	s := newPartedSite(t)
+	s.Reports["a"].SetBack.InUse = true
+	s.promotes()
+	s.stalls()
+	s.after(0, "a [b] to b electing")
+	s.machines["b"] = Machine{Lost: true, Fenced: true}
+	s.Reports["a"].Stall = nil
+	s.votes("a", 50, 0)
+	s.after(time.Minute, "a [b] electing")
+}
+
 func TestChoiceOfAStandbyIsNoConsentToTheOlderCopy(t *testing.T) {
 	const offer = "go on with the older data: clusterctl volume promote data"
-	for name, tt := range map[string]struct {
-		happens func(*site)
-		waits   string
-	}{
-		"it dies":            {func(s *site) { s.machines["b"] = Machine{Lost: true, Fenced: true} }, offer},
-		"its pool is broken": {func(s *site) { s.breaks("b") }, offer},
-		"its pool is empty":  {func(s *site) { s.Reports["b"] = &registry.DatasetCopy{Term: s.Dataset.Term} }, offer},
-		"it never reports":   {func(*site) {}, "b has not reported its copy yet"},
+	for name, happens := range map[string]func(*site){
+		"it dies":            func(s *site) { s.machines["b"] = Machine{Lost: true, Fenced: true} },
+		"its pool is broken": func(s *site) { s.breaks("b") },
+		"its pool is empty":  func(s *site) { s.Reports["b"] = &registry.DatasetCopy{Term: s.Dataset.Term} },
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newSiteThatChoseItsStandby(t)
-			tt.happens(s)
+			happens(s)
 			s.after(time.Hour, "a [b] electing")
-			s.wantWaits(tt.waits)
-			s.Dataset.AcceptLoss = true
-			s.Dataset = Decide(s.State).Dataset
+			s.wantWaits(offer)
+			s.promotes()
 			if s.Dataset.Holder != "a" || s.Dataset.InElection() {
 				t.Errorf("a second promotion has no effect: %v", s.Dataset)
 			}
@@ -57,32 +86,72 @@ func TestChoiceOfAStandbyIsNoConsentToTheOlderCopy(t *testing.T) {
 	}
 }
 
-// newSiteThatGaveUpItsHolder is a site whose stalled holder an operator has replaced. Only c, which
-// is far behind b, has answered in the election.
-func newSiteThatGaveUpItsHolder(t *testing.T) *site {
-	s := newSite(t)
-	s.Dataset.Copies = 3
-	s.Dataset.Standbys = []string{"b", "c"}
-	s.Reports["c"] = &registry.DatasetCopy{Term: s.Dataset.Term, Complete: true}
+func (s *site) stalls() {
 	s.Reports["a"].Stall = &registry.Stall{Cause: registry.StallCause_STALL_DISK}
-	s.Dataset.AcceptLoss = true
-	s.Dataset = Decide(s.State).Dataset
-	s.votes("c", 2, 3_600_000)
+}
+
+// addsStandby adds a complete copy that is not in sync.
+func (s *site) addsStandby(id string) {
+	s.Dataset.Copies++
+	s.Dataset.Standbys = append(s.Dataset.Standbys, id)
+	s.Reports[id] = &registry.DatasetCopy{Term: s.Dataset.Term, Complete: true}
+}
+
+// newSiteThatGaveUpItsHolder is a site whose stalled holder an operator has replaced.
+func newSiteThatGaveUpItsHolder(t *testing.T, furtherStandbys ...string) *site {
+	s := newSite(t)
+	for _, id := range furtherStandbys {
+		s.addsStandby(id)
+	}
+	s.stalls()
+	s.promotes()
 	return s
 }
 
 func TestPromotionTakesTheNewestCopyThoughAnOlderOneAnswersFirst(t *testing.T) {
-	s := newSiteThatGaveUpItsHolder(t)
-	s.after(time.Second, "a [b c] electing")
-	s.votes("b", 9, 1000)
-	s.Dataset = Decide(s.State).Dataset
-	if s.Dataset.Holder != "b" {
-		t.Errorf("want the holder b, got %v", s.Dataset)
+	s := newSiteThatGaveUpItsHolder(t, "c")
+	s.votes("c", 2, 3_600_000)
+	s.after(time.Second, "a [b c] to b electing")
+	s.votes("b", 9, 120_000)
+	s.after(0, "b [a c]")
+}
+
+func TestPromotionGoesOnWithoutStandbysThatNeverAnswer(t *testing.T) {
+	s := newSiteThatGaveUpItsHolder(t, "c", "d")
+	s.votes("b", 9, 120_000)
+	s.after(brokenAfter-time.Second, "a [b c d] to b electing")
+	s.after(time.Second, "b [a c d]")
+}
+
+func TestOlderCopyNeedsASecondPromotion(t *testing.T) {
+	for name, happens := range map[string]func(*site){
+		"the current standby reboots":       func(s *site) { s.machines["b"] = Machine{} },
+		"the current standby never answers": func(*site) {},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newSiteThatGaveUpItsHolder(t, "c")
+			s.votes("c", 2, 3_600_000)
+			happens(s)
+			s.after(time.Minute, "a [b c] electing")
+			s.promotes()
+			if s.Dataset.Holder != "c" {
+				t.Errorf("want the holder c, got %v", s.Dataset)
+			}
+		})
 	}
 }
 
-func TestPromotionGoesOnWithoutAStandbyThatNeverAnswers(t *testing.T) {
+func TestPromotionForAStallGivesNoVolumeUp(t *testing.T) {
 	s := newSiteThatGaveUpItsHolder(t)
-	s.after(brokenAfter-time.Second, "a [b c] electing")
-	s.after(time.Second, "c [a b]")
+	s.Reports["a"] = &registry.DatasetCopy{Term: s.Dataset.Term}
+	s.Reports["b"] = &registry.DatasetCopy{Term: s.Dataset.Term}
+	s.says(Decide(s.State).Dataset.GetWaits(), "no machine has a copy")
+}
+
+func TestPromotionEndsWithTheStallThatItWasFor(t *testing.T) {
+	s := newSite(t)
+	s.Manual = true
+	s.promotes()
+	s.stalls()
+	s.after(time.Hour, "a [b]")
 }

@@ -23,6 +23,7 @@ func position(r *registry.DatasetCopy) registry.SnapshotID {
 // elect promotes the newest copy, once it is certain which that is.
 func (k *decider) elect() {
 	k.addReported()
+	k.noteAwaitedReports()
 	best, absent := "", ""
 	for _, id := range k.d.Members() {
 		switch m, r := k.machine(id), k.current(id); {

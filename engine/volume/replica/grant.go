@@ -24,9 +24,6 @@ func (k *decider) noteGrant() {
 		g.Open = g.Open && !slices.ContainsFunc(g.Closers, k.hasClosed)
 		return
 	}
-	if k.Cluster.Machine(k.d.Holder).Ready { // it has returned before an operator's promotion began
-		k.d.AcceptLoss = false
-	}
 	switch r := k.current(k.d.Holder); {
 	case r == nil:
 	case !takesGrants(r): // Older release: it asks for no promise.

@@ -100,6 +100,7 @@ func Decide(s State) Decision {
 	k.noteBarrier()
 	k.noteConfirming()
 	k.noteGrant()
+	k.dropStalePromotion()
 	k.noteDismissals()
 	k.dismissHungSuccessor()
 	k.d.Started = k.d.Started || k.Reports[k.d.Holder].HasData()

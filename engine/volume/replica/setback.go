@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -24,8 +25,7 @@ func (k *decider) yield() {
 	switch {
 	case k.State.Dataset.AcceptLoss:
 		k.giveWay(back)
-		k.d.AcceptLoss = true
-		k.d.Successor = back.Standby // see checkChoice
+		k.carryPromotion()
 		k.d.Waits = "the copy on " + standby + " is taking over"
 	case needsPerson && k.d.MoveTo == k.d.Holder:
 		k.keepBranch("an operator has chosen its data, although the other copy may have confirmed writes")
@@ -73,12 +73,14 @@ func lineOf(r *registry.DatasetCopy) lineage.Line {
 }
 
 // compareCopies is positive if a has the newer data. A descendant is newer than its ancestor. Of two
-// branches, the one that a holder lost with its disk is newer, or else the one that was served last.
+// branches, the one that an operator chose or a holder lost with its disk is newer, or else the one
+// that was served last.
 func (k *decider) compareCopies(a, b *registry.DatasetCopy) int {
 	ofA, ofB := lineOf(a), lineOf(b)
 	forA, forB := ofA.Contains(ofB), ofB.Contains(ofA)
 	if !forA && !forB {
-		lost := lineOf(k.current(k.Reports[k.d.Holder].GetSetBack().GetStandby()))
+		preferred := cmp.Or(k.d.Successor, k.Reports[k.d.Holder].GetSetBack().GetStandby())
+		lost := lineOf(k.current(preferred))
 		forA, forB = ofA.Contains(lost), ofB.Contains(lost)
 		if forA == forB {
 			forA = ofA.ServedAfter(ofB)

@@ -92,14 +92,18 @@ func (k *decider) isToDismiss() bool {
 
 func (k *decider) stalled() Condition { return Condition{k.d.Holder, "stalled"} }
 
+// listedStandbys are those that the holder last knew to be current.
+func (k *decider) listedStandbys() []string {
+	if k.d.Confirming != nil {
+		return k.d.Confirming.Standbys
+	}
+	return k.Reports[k.d.Holder].GetInSync()
+}
+
 // mayTakeOver judges a standby by what is known before an election.
 func (k *decider) mayTakeOver(id string) bool {
-	current := k.Reports[k.d.Holder].GetInSync()
-	if k.d.Confirming != nil {
-		current = k.d.Confirming.Standbys
-	}
 	isSound := flawOf(id, Fit{}, k.Reports[id], nil).why == ""
-	return slices.Contains(current, id) && k.offersWholeCopy(id) && isSound && k.canRunAfter(id)
+	return slices.Contains(k.listedStandbys(), id) && k.offersWholeCopy(id) && isSound && k.canRunAfter(id)
 }
 
 // canRunAfter says that the units would run again after a standby's promotion. A standby that is
@@ -118,8 +122,8 @@ func (k *decider) dismiss() {
 	lasted := k.age(k.stalled()) + registry.StallReportAfter
 	if !k.d.InElection() {
 		k.begin(registry.DatasetPhase_DATASET_ELECTING)
+		k.carryPromotion()
 	}
-	k.d.AcceptLoss = k.State.Dataset.AcceptLoss
 	k.addDismissal(k.d.Holder, &registry.Dismissal{Term: k.d.Term, Stall: stall, StalledMs: lasted.Milliseconds()})
 }
 

@@ -184,21 +184,26 @@ func promoteQuestion(v api.Volume) string {
 	return "Go on without the writes to " + names + " that only " + v.Called() + " has?" + confirmed
 }
 
+func isSettled(v api.Volume) bool { return v.Replication.Waits == "" && !v.Replication.OnGrant }
+
 func awaitPromotion(ctx context.Context, p *cli.Program, client *api.Client, was api.Volume) error {
 	const verb = "volume promote"
 	end, now := time.Now().Add(promoteWait), was
 	if isReplicated(was) && was.Replication.OnGrant { // the holder must count as dead first, and both its leases must end
 		end = end.Add(time.Minute)
 	}
+	// A volume with a stalled holder is the only kind that looks sound, and that the cluster promotes.
+	wasStalled := isReplicated(was) && isSettled(was) && !isHeld(was)
 	err := awaitVolume(ctx, client, verb, was.Name, func(v api.Volume) (bool, error) {
 		now = v
-		isSettled := v.Replication.Waits == "" && !v.Replication.OnGrant
+		isStillStalled := wasStalled && isSettled(v) && v.Machine == was.Machine
+		isStillHeld := isHeld(was) && isHeld(v)
 		switch {
-		case isSettled && !(isHeld(was) && isHeld(v)):
+		case isSettled(v) && !isStillStalled && !isStillHeld:
 			return true, nil
 		case time.Now().Before(end):
 			return false, nil
-		case v.Replication.OnGrant:
+		case v.Replication.OnGrant, isStillStalled:
 			return false, cli.Failure(api.ExitFailed, "%s: %s still serves %s; see clusterctl volume problems", verb, v.Called(), v.Name)
 		case isHeld(v):
 			return false, cli.Failure(api.ExitFailed, "%s: %s has not released %s yet; see clusterctl volume problems", verb, v.Called(), v.Name)

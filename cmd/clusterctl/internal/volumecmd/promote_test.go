@@ -8,18 +8,25 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 )
 
-func TestPromotionFromAGrantWaitsForTheNewHolder(t *testing.T) {
+func TestPromotionWaitsForTheNewHolder(t *testing.T) {
 	onGrant := api.Volume{Name: "rows", Machine: "m1", Hostname: "m1", Replication: &api.Replication{OnGrant: true}}
 	electing := api.Volume{Name: "rows", Machine: "m1", Hostname: "m1", Replication: &api.Replication{Waits: "its copies are being compared"}}
 	promoted := api.Volume{Name: "rows", Machine: "m2", Hostname: "m2", Replication: &api.Replication{}}
+	stalled := api.Volume{Name: "rows", Machine: "m1", Hostname: "m1", Replication: &api.Replication{}}
 	if question := promoteQuestion(onGrant); !strings.HasPrefix(question, "Stop the units of rows on m1") {
 		t.Errorf("it asks %q", question)
 	}
-	for want, states := range map[string][]api.Volume{
-		"Volume rows is held by m2": {onGrant, onGrant, electing, promoted},
-		"m1 still serves rows":      {onGrant},
+	for _, tt := range []struct {
+		states []api.Volume
+		want   string
+	}{
+		{[]api.Volume{onGrant, onGrant, electing, promoted}, "Volume rows is held by m2"},
+		{[]api.Volume{onGrant}, "m1 still serves rows"},
+		{[]api.Volume{stalled, stalled, electing, promoted}, "Volume rows is held by m2"},
+		{[]api.Volume{stalled}, "m1 still serves rows"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
+			states := tt.states
 			c := newControl(t)
 			answer(c, api.VolumesCall, func(string, api.None) api.Volumes {
 				now := states[:1]
@@ -28,11 +35,11 @@ func TestPromotionFromAGrantWaitsForTheNewHolder(t *testing.T) {
 				}
 				return api.Volumes{Volumes: now}
 			})
-			if err := awaitPromotion(t.Context(), c.program, c.client, onGrant); err != nil {
+			if err := awaitPromotion(t.Context(), c.program, c.client, tt.states[0]); err != nil {
 				c.printed.WriteString(err.Error())
 			}
-			if got := c.printed.String(); !strings.Contains(got, want) {
-				t.Errorf("got %q, want %q", got, want)
+			if got := c.printed.String(); !strings.Contains(got, tt.want) {
+				t.Errorf("got %q, want %q", got, tt.want)
 			}
 		})
 	}
