@@ -138,8 +138,13 @@ func (p *Proxy) drained(ctx context.Context, c ingress.Copy) bool {
 			}
 		}
 		starved := slices.ContainsFunc(routes, func(r *counters) bool {
+			if r.waiting.Load() == 0 {
+				return false
+			}
+			// A request that found its instance before the withdrawal may clear the time afterwards.
+			r.starvedAt.CompareAndSwap(nil, new(time.Now()))
 			since := r.starvedAt.Load()
-			return r.waiting.Load() > 0 && since != nil && time.Since(*since) >= p.limits.starved
+			return since != nil && time.Since(*since) >= p.limits.starved
 		})
 		if flights == 0 || starved || !backoff.Sleep(ctx, 10*time.Millisecond) {
 			return true

@@ -409,6 +409,25 @@ func TestTCP_WithoutAStandbyNoConnectionReachesTheProgram(t *testing.T) {
 	r.untilLogged("its standby is silent")
 }
 
+// A connection whose dial began before the withdrawal can report its success while another one waits.
+func TestTCP_ALateSuccessDoesNotHideAWaitingCallerFromADrain(t *testing.T) {
+	r := newTCPRig(t, func(p *Proxy) {
+		p.limits.starved = 100 * time.Millisecond
+		p.limits.grace = patience
+	})
+	old := r.program("old")
+	r.routeTo(ingress.Route{}, old.Instance)
+	caller, served := r.connect(old)
+	r.passes(caller, served, "connected")
+	r.routeTo(ingress.Route{}, withdrawn(old.Instance))
+	r.call("")
+	for route := range r.p.routing.Load().targets {
+		r.until("the caller waits", func() bool { return route.starvedAt.Load() != nil })
+		route.starvedAt.Store(nil)
+	}
+	r.check(receive(r.rig, r.ask(ingress.DrainedCall, old.Instance)))
+}
+
 // In a rename, the route has no launched unit until the old one has stopped.
 func TestTCP_ABusyConnectionDoesNotKeepOthersOutOfARenamedUnit(t *testing.T) {
 	r := newTCPRig(t, func(p *Proxy) {
