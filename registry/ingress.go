@@ -21,6 +21,12 @@ func (i *Ingress) Matches(id MachineID, worker bool, metadata map[string]string)
 	return err == nil && !slices.ContainsFunc(required, func(r unit.Requirement) bool { return !r.Matches(metadata) })
 }
 
+// Selects is [Ingress.Matches] for a machine's record, which may be missing. metadata includes what
+// operators have set.
+func (i *Ingress) Selects(id MachineID, m *Machine, metadata map[string]string) bool {
+	return m != nil && i.Matches(id, m.IsWorker(), metadata)
+}
+
 // IngressPorts are the ports for HTTP and HTTPS of a proxy that listens on 127.0.0.1, behind another web
 // server. Zero: it has ports 80 and 443 of all addresses. Visitors call 80 and 443 in both cases.
 type IngressPorts [2]uint16
