@@ -5,8 +5,8 @@ import (
 	"errors"
 	"os"
 
-	"github.com/clusterd/clusterd/agent/atomicfile"
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/atomicfile"
 )
 
 // clusterCheck compares the registry's cluster record with the one this

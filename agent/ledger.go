@@ -13,9 +13,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/clusterd/clusterd/agent/atomicfile"
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/atomicfile"
 	"github.com/clusterd/clusterd/unit"
 )
 

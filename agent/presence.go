@@ -12,10 +12,10 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/clusterd/clusterd/agent/atomicfile"
 	"github.com/clusterd/clusterd/agent/fence"
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/atomicfile"
 	"github.com/clusterd/clusterd/registry/backoff"
 )
 

@@ -8,8 +8,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/clusterd/clusterd/agent/atomicfile"
 	"github.com/clusterd/clusterd/agent/fence"
+	"github.com/clusterd/clusterd/registry/atomicfile"
 )
 
 // softBoot is what RunDir has of the starts of user space. systemctl soft-reboot stops all

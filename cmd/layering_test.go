@@ -62,10 +62,10 @@ func bans() []ban {
 			banned: []string{"agent/...", "context", "log/...", "math/rand/...", "net/...", "os/...", "sync/..."},
 			reason: "the decisions of replication are pure; the keeper has the locks and the I/O",
 		},
-		{of: "agent/atomicfile", banned: []string{"agent/...", "registry/...", "unit/...", "golang.org/..."}, allowed: []string{"golang.org/x/sys/unix"}, reason: "every program replaces files with it"},
+		{of: "registry/atomicfile", banned: []string{"agent/...", "registry/...", "unit/...", "golang.org/..."}, allowed: []string{"golang.org/x/sys/unix"}, reason: "every program replaces files with it"},
 		{of: "agent/kernelwatch", banned: []string{"github.com/...", "golang.org/...", "net"}, allowed: []string{"golang.org/x/sys/unix"}, reason: "nsrun links it, and must start in about a millisecond"},
 		{of: "registry/backoff", banned: []string{"github.com/...", "golang.org/...", "net"}, reason: "nsrun links it, and must start in about a millisecond"},
-		{of: "agent/service", banned: []string{"registry/...", "agent/runtime/...", "agent/network/...", "net"}, reason: "nsrun, doctor and the lab read declarations without the services' code"},
+		{of: "agent/service", banned: []string{"registry/...", "agent/runtime/...", "agent/network/...", "net"}, allowed: []string{"registry/atomicfile"}, reason: "nsrun, doctor and the lab read declarations without the services' code"},
 		{of: "agent/...", banned: []string{"agent/service/catalog"}, reason: "only clusterd links the code of all services"},
 		{of: "cmd/clusterctl/...", banned: []string{"agent/service/catalog"}, reason: "only clusterd links the code of all services"},
 		{of: "cmd/clusterd-ingress", banned: slices.Concat(etcd, dbus, []string{"agent", "agent/runtime/...", "engine/...", "registry/server/...", "google.golang.org/grpc/..."}), reason: "the proxy faces the internet, and sees the cluster only through the relay"},
@@ -87,7 +87,7 @@ func bans() []ban {
 		{of: "registry/api/deploy", banned: []string{"os/...", "net/...", "context"}, direct: true, reason: "a deployment is planned and judged without any I/O"},
 		{of: "cmd/clusterd/...", except: []string{"cmd/clusterd", "cmd/clusterd/internal/node"}, banned: []string{"cmd/clusterd/internal/node", "engine/...", "registry/server/...", "agent/systemd/..."}, reason: "only package node wires clusterd's parts together"},
 		{of: "cmd/clusterd/...", except: []string{"cmd/clusterd"}, banned: []string{"github.com/spf13/cobra"}, direct: true, reason: "flags and subcommands stay in clusterd's main package"},
-		{of: "functional/...", banned: []string{"engine/...", "registry/..."}, reason: "functional tests see only the binaries"},
+		{of: "functional/...", banned: []string{"engine/...", "registry/..."}, allowed: []string{"registry/atomicfile"}, reason: "functional tests see only the binaries"},
 		{of: "functional/...", except: []string{"functional/lab/..."}, banned: []string{"agent/runtime/..."}, direct: true, reason: "functional tests see only the binaries"},
 	}
 }

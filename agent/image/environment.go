@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/clusterd/clusterd/agent/atomicfile"
+	"github.com/clusterd/clusterd/registry/atomicfile"
 )
 
 // PullEnvironment is where clusterd stores its own environment variables that concern

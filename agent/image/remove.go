@@ -8,7 +8,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/clusterd/clusterd/agent/atomicfile"
+	"github.com/clusterd/clusterd/registry/atomicfile"
 )
 
 // ErrInUse says that a container still needs an image.

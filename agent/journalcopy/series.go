@@ -13,7 +13,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/clusterd/clusterd/agent/atomicfile"
+	"github.com/clusterd/clusterd/registry/atomicfile"
 )
 
 const (

@@ -12,8 +12,8 @@ import (
 	"github.com/miekg/dns"
 	"github.com/vishvananda/netlink"
 
-	"github.com/clusterd/clusterd/agent/atomicfile"
 	"github.com/clusterd/clusterd/agent/network"
+	"github.com/clusterd/clusterd/registry/atomicfile"
 )
 
 // Where the server is reached. Programs of the machine use Near, which is always there: a

@@ -9,8 +9,8 @@ import (
 	"os"
 	"time"
 
-	"github.com/clusterd/clusterd/agent/atomicfile"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/atomicfile"
 	"github.com/clusterd/clusterd/registry/backoff"
 )
 

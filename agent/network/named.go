@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/clusterd/clusterd/agent/atomicfile"
 	"github.com/clusterd/clusterd/agent/kvfile"
+	"github.com/clusterd/clusterd/registry/atomicfile"
 )
 
 // Named is a network that somebody made and gave a name. The machine's own bridge

@@ -152,7 +152,7 @@ func TestImports(t *testing.T) {
 	allowed := strings.Fields(`golang.org/x/sys/unix
 		github.com/clusterd/clusterd/agent/network github.com/clusterd/clusterd/unit/oneoff github.com/clusterd/clusterd/unit/publish github.com/clusterd/clusterd/unit/scope github.com/clusterd/clusterd/unit/run github.com/clusterd/clusterd/unit/suggest github.com/clusterd/clusterd/unit/textcheck github.com/clusterd/clusterd/unit/envfile github.com/clusterd/clusterd/unit/textcheck
 		github.com/clusterd/clusterd/agent/image github.com/clusterd/clusterd/agent/runtime github.com/clusterd/clusterd/agent/healthcheck github.com/clusterd/clusterd/agent/healthcheck/keeper github.com/clusterd/clusterd/agent/healthcheck/watch github.com/clusterd/clusterd/unit/health github.com/clusterd/clusterd/unit/composed/prestop
-		github.com/clusterd/clusterd/agent/runtime/seccomp github.com/clusterd/clusterd/agent/kvfile github.com/clusterd/clusterd/agent/atomicfile github.com/clusterd/clusterd/agent/service
+		github.com/clusterd/clusterd/agent/runtime/seccomp github.com/clusterd/clusterd/agent/kvfile github.com/clusterd/clusterd/registry/atomicfile github.com/clusterd/clusterd/agent/service
 		github.com/clusterd/clusterd/agent/runtime/startlimit github.com/clusterd/clusterd/agent/runtime/rawcall github.com/clusterd/clusterd/agent/network/overlay/drain github.com/clusterd/clusterd/agent/kernelwatch github.com/clusterd/clusterd/registry/backoff
 		github.com/clusterd/clusterd/agent/healthcheck/extra github.com/clusterd/clusterd/agent/runtime/apparmor
 		github.com/clusterd/clusterd/agent/codepages

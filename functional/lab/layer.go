@@ -13,9 +13,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/atomicfile"
 	"github.com/clusterd/clusterd/agent/network/firewall"
 	"github.com/clusterd/clusterd/cmd/nsrun/systemd"
+	"github.com/clusterd/clusterd/registry/atomicfile"
 )
 
 // programs are the ones every machine gets; the lab can do without those

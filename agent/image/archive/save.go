@@ -16,9 +16,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/atomicfile"
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/image/unpack"
+	"github.com/clusterd/clusterd/registry/atomicfile"
 )
 
 // Wanted is an image to save, and the tags to save it under.

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/clusterd/clusterd/agent/atomicfile"
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/atomicfile"
 	"github.com/clusterd/clusterd/unit"
 )
 

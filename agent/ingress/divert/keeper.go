@@ -11,11 +11,11 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/clusterd/clusterd/agent/atomicfile"
 	machine "github.com/clusterd/clusterd/agent/ingress"
 	"github.com/clusterd/clusterd/agent/ingress/login"
 	"github.com/clusterd/clusterd/agent/service"
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/atomicfile"
 	"github.com/clusterd/clusterd/registry/ingress"
 )
 

@@ -10,7 +10,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/clusterd/clusterd/agent/atomicfile"
 	"github.com/clusterd/clusterd/agent/ingress/login"
 	"github.com/clusterd/clusterd/agent/ingress/proxy/accesslog"
 	"github.com/clusterd/clusterd/agent/ingress/proxy/barrier"
@@ -20,6 +19,7 @@ import (
 	"github.com/clusterd/clusterd/agent/ingress/proxy/ports"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/atomicfile"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )

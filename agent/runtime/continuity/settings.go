@@ -6,8 +6,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/clusterd/clusterd/agent/atomicfile"
 	"github.com/clusterd/clusterd/agent/kvfile"
+	"github.com/clusterd/clusterd/registry/atomicfile"
 )
 
 // Dir has a directory for each service, until the machine is rebooted.

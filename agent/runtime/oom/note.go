@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/clusterd/clusterd/agent/atomicfile"
 	"github.com/clusterd/clusterd/agent/kvfile"
+	"github.com/clusterd/clusterd/registry/atomicfile"
 )
 
 // Notes is a directory with a note for each unit that has had a process killed.

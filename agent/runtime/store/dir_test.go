@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/clusterd/clusterd/agent/atomicfile"
 	"github.com/clusterd/clusterd/agent/kvfile"
 	"github.com/clusterd/clusterd/functional/golden"
+	"github.com/clusterd/clusterd/registry/atomicfile"
 )
 
 func testDir(t *testing.T) *Dir {

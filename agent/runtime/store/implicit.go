@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/clusterd/clusterd/agent/atomicfile"
+	"github.com/clusterd/clusterd/registry/atomicfile"
 	"github.com/clusterd/clusterd/unit/oneoff"
 	"github.com/clusterd/clusterd/unit/volume/implicit"
 )

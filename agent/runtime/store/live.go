@@ -9,8 +9,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/atomicfile"
 	"github.com/clusterd/clusterd/agent/kvfile"
+	"github.com/clusterd/clusterd/registry/atomicfile"
 )
 
 // Live is a container's first process. A pid alone means nothing: it is used

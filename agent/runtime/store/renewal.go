@@ -14,8 +14,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/atomicfile"
 	"github.com/clusterd/clusterd/agent/kvfile"
+	"github.com/clusterd/clusterd/registry/atomicfile"
 )
 
 // Some images ship code or settings at a VOLUME path. An implicit volume would hide those of every

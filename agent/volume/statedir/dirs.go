@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/clusterd/clusterd/agent/atomicfile"
+	"github.com/clusterd/clusterd/registry/atomicfile"
 	"github.com/clusterd/clusterd/unit"
 )
 

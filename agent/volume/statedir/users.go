@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/clusterd/clusterd/agent/atomicfile"
 	"github.com/clusterd/clusterd/agent/runtime/store"
+	"github.com/clusterd/clusterd/registry/atomicfile"
 	"github.com/clusterd/clusterd/unit"
 )
 

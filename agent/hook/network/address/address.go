@@ -13,11 +13,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/clusterd/clusterd/agent/atomicfile"
 	"github.com/clusterd/clusterd/agent/hook"
 	sockets "github.com/clusterd/clusterd/agent/ingress"
 	"github.com/clusterd/clusterd/agent/network/own"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/atomicfile"
 	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/unit"

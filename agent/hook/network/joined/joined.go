@@ -11,10 +11,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/atomicfile"
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/agent/network"
 	"github.com/clusterd/clusterd/agent/runtime/store"
+	"github.com/clusterd/clusterd/registry/atomicfile"
 )
 
 // Hook gives services their holders.

@@ -15,10 +15,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/clusterd/clusterd/agent/atomicfile"
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/agent/network/overlay"
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/atomicfile"
 	"github.com/clusterd/clusterd/registry/backoff"
 	views "github.com/clusterd/clusterd/registry/network/overlay"
 	"github.com/clusterd/clusterd/unit"

@@ -11,11 +11,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/clusterd/clusterd/agent/atomicfile"
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/agent/volume/replica"
 	"github.com/clusterd/clusterd/agent/volume/statedir"
+	"github.com/clusterd/clusterd/registry/atomicfile"
 	"github.com/clusterd/clusterd/registry/backoff"
 )
 

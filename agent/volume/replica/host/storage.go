@@ -4,9 +4,9 @@ import (
 	"context"
 	"io"
 
-	"github.com/clusterd/clusterd/agent/atomicfile"
 	"github.com/clusterd/clusterd/agent/diskroom"
 	"github.com/clusterd/clusterd/agent/volume/replica/pool"
+	"github.com/clusterd/clusterd/registry/atomicfile"
 )
 
 // Storage has the functions of the same names in the packages pool and atomicfile.

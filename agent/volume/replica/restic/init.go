@@ -11,7 +11,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/clusterd/clusterd/agent/atomicfile"
+	"github.com/clusterd/clusterd/registry/atomicfile"
 )
 
 // Init creates the repository. restic refuses if there is one.

@@ -9,9 +9,9 @@ import (
 
 	"filippo.io/age"
 
-	"github.com/clusterd/clusterd/agent/atomicfile"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/keptbackup"
+	"github.com/clusterd/clusterd/registry/atomicfile"
 	"github.com/clusterd/clusterd/registry/status/phrase"
 )
 

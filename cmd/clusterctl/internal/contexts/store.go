@@ -13,8 +13,8 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/clusterd/clusterd/agent/atomicfile"
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/atomicfile"
 	"github.com/clusterd/clusterd/registry/smallfile"
 )
 

@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/clusterd/clusterd/agent/atomicfile"
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/atomicfile"
 )
 
 // Stamp says what a copy holds. It is kept in the copy's directory.

@@ -9,12 +9,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/clusterd/clusterd/agent/atomicfile"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/config"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/identity"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/learner"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/member"
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/atomicfile"
 	"github.com/clusterd/clusterd/registry/etcd"
 )
 
