@@ -23,7 +23,7 @@ func TestAdviceForControlMachines(t *testing.T) {
 
 	add()
 	c.fillDiskOfMember("m2")
-	c.adviceShows("etcd: disk full", "clusterctl help registry", "disk full")
+	c.adviceShows("etcd: disk full", "clusterctl help cluster-store", "disk full")
 	c.adviceEnds("etcd: disk full", "clusterctl machine demote m2")
 	c.controls("m1", "m4", "m5")
 

@@ -131,7 +131,7 @@ func TestCommandLineConventions(t *testing.T) {
 
 		{"21 doctor", "clusterctl doctor --all m1", atOnce, 0, "m1.*systemd"},
 
-		{"22 examples and manuals", "clusterctl help start; clusterctl help night", atOnce, 0, "Examples:.*# Troubleshooting"},
+		{"22 examples and manuals", "clusterctl help start; clusterctl help troubleshooting", atOnce, 0, "Examples:.*# Troubleshooting"},
 		{"", "clusterctl pages . && man -l man/man1/clusterctl-start.1 2>/dev/null || ls man/man1", atOnce, 0, "clusterctl-start"},
 
 		{"23 did you mean", "clusterctl status week-bd", atOnce, 4, "did you mean week-db"},

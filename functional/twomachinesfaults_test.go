@@ -207,7 +207,7 @@ func TestTwoMachinesAndARegistryThatIsSetBack(t *testing.T) {
 		return out, out != ""
 	})
 	c.must("m1", "sh", "-ec", "cd /var/lib/clusterd; systemctl stop clusterd; rm -r etcd; mv old etcd; systemctl start clusterd")
-	c.adviceShows("older than the copy", "clusterctl help registry", "etcd.copy")
+	c.adviceShows("older than the copy", "clusterctl help cluster-store", "etcd.copy")
 	c.placesAUnit()
 	c.must("m2", "rm", "-r", copyDir)
 	c.copyFollows("m2", "anew")

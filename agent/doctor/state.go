@@ -107,7 +107,7 @@ func lasts(from, to, now time.Time, control, worker bool) Finding {
 
 // authorityLasts judges the cluster's authority, which only a rotation of the keys renews.
 func authorityLasts(from, to, now time.Time) Finding {
-	const anew = "set this machine's clock if it is wrong; otherwise move the units to a new cluster: clusterctl help certificates"
+	const anew = "set this machine's clock if it is wrong; otherwise move the units to a new cluster: clusterctl help security"
 	const inTime = "set this machine's clock if it is wrong; otherwise replace the cluster's keys: clusterctl machine rotate-keys"
 	f := Finding{About: "authority", Grade: Good, Is: "valid until " + to.UTC().Format(time.DateOnly)}
 	switch {

@@ -35,7 +35,7 @@ func SaveTrouble(runDir, status string, f Finding) error {
 
 // MemberDown is the finding for an etcd member that doesn't run.
 func MemberDown(why string) Finding {
-	return Finding{About: "etcd", Grade: Bad, Is: "this machine's member is down: " + why, Fix: "see clusterctl help registry"}
+	return Finding{About: "etcd", Grade: Bad, Is: "this machine's member is down: " + why, Fix: "see clusterctl help cluster-store"}
 }
 
 // LockedOut is the finding for a machine that has missed a rotation of the cluster's keys.

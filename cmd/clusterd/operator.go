@@ -33,7 +33,7 @@ you give others. Files of a certificate that ends soon, has ended or was revoked
   admin     also decides which machines and people belong to the cluster, and takes backups;
             this is the default for a new name, but a strict cluster has none
   deployer  runs confined containers in the sets that --set names, and sees no other units;
-            for CI, see clusterctl help deployers
+            for CI, see clusterctl help ci
 
 A unit may run any program as any user. So an operator has root access to the machines.`,
 		Example: `  clusterd operator ada --role operator

@@ -190,7 +190,7 @@ func explainSSH(name string, said *sshError) *Problem {
 		p.Exit = ExitRefused
 	case strings.HasPrefix(last, "sudo") && strings.Contains(last, "is required"):
 		p.Exit = ExitRefused
-		p.Message += "; allow \"clusterctl " + StdioCommand + "\" there with NOPASSWD, see clusterctl help access"
+		p.Message += "; allow \"clusterctl " + StdioCommand + "\" there with NOPASSWD, see clusterctl help security"
 	case strings.Contains(last, "Host key verification failed"):
 		p.Message += "; log in there with ssh, and check the key"
 	case said.exit == 127:

@@ -250,7 +250,7 @@ func (c Clash) Refusal(sees func(set string) bool, renamed bool) unit.SyntaxErro
 		e.Fix = "try again when its update has ended, or " + e.Fix
 	}
 	if renamed {
-		e.Fix = fmt.Sprintf("--as doesn't rename it, so give this environment its own in a drop-in: an empty %s=, and then %[1]s=%s; see clusterctl help environments", key, example)
+		e.Fix = fmt.Sprintf("--as doesn't rename it, so give this environment its own in a drop-in: an empty %s=, and then %[1]s=%s; see clusterctl help sets", key, example)
 	}
 	return e
 }

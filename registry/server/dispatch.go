@@ -134,7 +134,7 @@ func (s *Server) serveRoute(i int, r *handler.Request) error {
 	case s.Credentials != nil && s.Credentials.Identity().Role == pki.Control && !s.ordinary.Load():
 		return misdirected(api.ExitNoAnswer, "this control machine has no registry yet; is it still starting? systemctl status clusterd")
 	case fault != "" && (!who.Local || !call.Allow.Has(pki.Viewer) && !s.Forward.hasOperator()):
-		return misdirected(api.ExitNoAnswer, "the etcd member of control machine %s is down: %s; ask another one, or see clusterctl help registry", s.Machine.Short(), fault)
+		return misdirected(api.ExitNoAnswer, "the etcd member of control machine %s is down: %s; ask another one, or see clusterctl help cluster-store", s.Machine.Short(), fault)
 	case who.Local && call.Scope == api.Forwarded:
 		return s.forward(r, call.Allow.Has(pki.Viewer))
 	}

@@ -114,7 +114,7 @@ func Reserve(p *status.Snapshot, r Release) (names, notes []string) {
 		}
 	}
 	if len(ending) > 0 {
-		notes = append(notes, fmt.Sprintf("in the set %s, these names will have no address, even if another set has them: %s; see clusterctl help environments", r.Set, some(ending)))
+		notes = append(notes, fmt.Sprintf("in the set %s, these names will have no address, even if another set has them: %s; see clusterctl help sets", r.Set, some(ending)))
 	}
 	return slices.Sorted(maps.Keys(kept)), notes
 }

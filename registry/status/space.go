@@ -23,7 +23,7 @@ func (p *Snapshot) spaceProblems(d Dataset) (found []api.CopyProblem) {
 			next := "delete data or snapshots, or make room on that disk; see clusterctl volume snapshots --sizes " + d.Volumes[0]
 			if text == space.OtherFiles {
 				role = "is in"
-				next = "make room on that disk, or enlarge it; see clusterctl help space"
+				next = "make room on that disk, or enlarge it; see clusterctl help storage"
 			}
 			add("room "+id, false, role+" the pool on "+p.Called(m)+", which is short of room: "+text, next)
 		}

@@ -15,7 +15,7 @@ func (p *Snapshot) memberProblems(d Dataset, standbys []api.Standby) (found []ap
 	}
 	for _, id := range d.Machines() {
 		if why, on := p.CopyReport(d, id).GetBroken(), p.Called(registry.MachineID(id)); why != "" {
-			add("pool "+id, id == d.Holder, "can't use the pool on "+on+": "+why, "repair or replace that disk, and reboot "+on+"; see clusterctl help copies")
+			add("pool "+id, id == d.Holder, "can't use the pool on "+on+": "+why, "repair or replace that disk, and reboot "+on+"; see clusterctl help replication")
 		}
 	}
 	found = append(found, p.stallProblems(d)...)

@@ -25,7 +25,7 @@ func ruleFor(section, key string) rule {
 	if r, ok := rules()[section][key]; ok {
 		return r
 	}
-	return rule{why: "it is not on the list of allowed keys", fix: "leave it out; see clusterctl help confinement"}
+	return rule{why: "it is not on the list of allowed keys", fix: "leave it out; see clusterctl help grants"}
 }
 
 // keyRules are the rules of one section.
@@ -126,7 +126,7 @@ func PriorityRefusal() (what, fix string) {
 func quadletRules() keyRules {
 	k := keyRules{}
 	k.allow("Label ServiceName")
-	k.refuse("PodmanArgs GlobalArgs ContainersConfModule", "it passes flags to the runtime", "use the key for that flag; see clusterctl help flags")
+	k.refuse("PodmanArgs GlobalArgs ContainersConfModule", "it passes flags to the runtime", "use the key for that flag; see clusterctl help nsrun-flags")
 	return k
 }
 

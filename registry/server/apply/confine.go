@@ -145,7 +145,7 @@ func (c *changeSet) confine(view registry.View, steps []step, caller handler.Cal
 		c.noteOnce(ledger.FirstWarnings()...)
 	}
 	if len(refused) > 0 && !caller.IsDeployer() {
-		return api.Refused("%v\na deployer may have written the template, so its instances are confined; see clusterctl help confinement", refusal(refused))
+		return api.Refused("%v\na deployer may have written the template, so its instances are confined; see clusterctl help grants", refusal(refused))
 	}
 	return refusal(refused)
 }

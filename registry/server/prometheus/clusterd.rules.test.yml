@@ -55,7 +55,7 @@ tests:
         alertname: AuthorityExpires
         exp_alerts:
           - exp_labels: {severity: warning}
-            exp_annotations: {summary: "The cluster's certificate authority expires in 120 days, and all certificates with it", next: clusterctl help certificates}
+            exp_annotations: {summary: "The cluster's certificate authority expires in 120 days, and all certificates with it", next: clusterctl help security}
       - eval_time: 6m
         alertname: PrometheusCertificateExpires
         exp_alerts:

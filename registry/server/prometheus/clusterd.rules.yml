@@ -105,7 +105,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The cluster's certificate authority expires in {{ $value | printf "%.0f" }} days, and all certificates with it
-          next: clusterctl help certificates
+          next: clusterctl help security
 
       # The certificate that Prometheus really uses: a newer one may not have been installed.
       - alert: PrometheusCertificateExpires

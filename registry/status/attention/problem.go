@@ -283,7 +283,7 @@ func OfMachine(m api.Machine) (Problem, bool) {
 		t.Next = "start clusterd there, or move its units away: clusterctl machine drain " + name
 	case m.MemberFault != "":
 		t.What, t.Bad, t.Kind = FaultNote(m), true, "etcd"
-		t.Next = "see clusterctl help registry; if it doesn't recover, let another machine take over: clusterctl machine demote " + name
+		t.Next = "see clusterctl help cluster-store; if it doesn't recover, let another machine take over: clusterctl machine demote " + name
 	case m.Member && m.Choice == api.Unwilling:
 		t.What, t.Next = "it has Control=no, and is still a control machine", "add a machine that can take its place: clusterctl token create"
 		t.Kind = "unwilling"
@@ -299,7 +299,7 @@ func OfMachine(m api.Machine) (Problem, bool) {
 		t.Next = "clusterctl machine restore " + name
 	case m.RegistryCopyFault != "":
 		t.What, t.Kind = "its copy of the registry is not kept up to date: "+strings.Map(phrase.Printable, m.RegistryCopyFault), "registry copy"
-		t.Next = "see clusterctl help registry"
+		t.Next = "see clusterctl help cluster-store"
 	case m.State == api.StateAlive && m.Why == "":
 		return Problem{}, false
 	}

@@ -37,7 +37,7 @@ type keptReport struct {
 
 // AddUnprotectFlag adds --unprotect to a command whose changes can end a protection.
 func AddUnprotectFlag(cmd *cobra.Command) {
-	cmd.Flags().Bool("unprotect", false, "allow the change to end a protection; see clusterctl help protection")
+	cmd.Flags().Bool("unprotect", false, "allow the change to end a protection; see clusterctl help releases")
 }
 
 // BeginConsent makes each call of a command pass [Program.AgreeTo] if the cluster finds losses in it.
@@ -93,7 +93,7 @@ func (p *Program) agreeTo(ctx context.Context, u *api.Unprotection, isUnforeseen
 			return cmp.Or(err, Failure(api.ExitFailed, "the protections stay"))
 		}
 	default:
-		return api.Unprotects.Errorf("this %s; the cluster is strict, so that needs --unprotect; see clusterctl help protection",
+		return api.Unprotects.Errorf("this %s; the cluster is strict, so that needs --unprotect; see clusterctl help releases",
 			strings.Join(texts, ", and "))
 	}
 	c.agreed = append(c.agreed, texts...)

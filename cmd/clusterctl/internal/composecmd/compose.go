@@ -25,7 +25,7 @@ func NewCompose(p *cli.Program) *cobra.Command {
 		Long: `Run a compose project with the commands, flags and service names of docker compose.
 
 The project is that of -f or COMPOSE_FILE, or else the compose.yaml of this directory or of
-one above it. The flags below stand before the command. See clusterctl help compose-commands.`,
+one above it. The flags below stand before the command. See clusterctl help compose-files.`,
 		Example: "  clusterctl compose up -d\n  clusterctl compose ps",
 	})
 	flags := cmd.Flags()

@@ -35,7 +35,7 @@ with Backup= gets a last backup first. External volumes, paths such as ./data, a
 another unit has used stay.
 
 The command asks only if it would end backups, a standby or a guard, or if the project came from
-another git repository; see clusterctl help protection.`,
+another git repository; see clusterctl help releases.`,
 		Example: "  clusterctl compose down\n  clusterctl compose down -v --dry-run",
 	}
 	volumes := cmd.Flags().BoolP("volumes", "v", false, "also delete their named and anonymous volumes")

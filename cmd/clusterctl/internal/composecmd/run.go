@@ -29,7 +29,7 @@ func (c *command) newRun() *cobra.Command {
 
 The copy has the service's image, entrypoint, variables, secrets, networks and volumes, but not
 its ports, routes and names. Dependencies that don't run are started first. The copy is removed
-when the command or clusterctl ends, even without --rm. See clusterctl help compose-jobs.`,
+when the command or clusterctl ends, even without --rm. See clusterctl help compose-files.`,
 		Example: "  clusterctl compose run --rm web cat /etc/hosts",
 		Args:    cli.ArgsAtLeast(1, "no service given"),
 	}

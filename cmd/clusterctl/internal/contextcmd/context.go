@@ -17,7 +17,7 @@ func NewContext(p *cli.Program) *cobra.Command {
 	cmd := newList(p)
 	cmd.Use, cmd.Aliases, cmd.Short = "context", nil, "List the clusters that this computer knows, and choose one"
 	cmd.Long = `A context is a cluster's name on this computer, with the way to reach it. Commands use the
-chosen one, unless --context or CLUSTERCTL_CONTEXT names another. See clusterctl help access.`
+chosen one, unless --context or CLUSTERCTL_CONTEXT names another. See clusterctl help security.`
 	cmd.Example = "  clusterctl context"
 	cmd.SuggestionsMinimumDistance = 2
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
@@ -172,7 +172,7 @@ func newRemove(p *cli.Program) *cobra.Command {
 		ValidArgsFunction: Complete(p),
 		RunE: func(_ *cobra.Command, args []string) error {
 			if args[0] == contexts.Default {
-				return cli.UsageError("remove context: default stands for your own configuration file, which clusterctl never changes; see clusterctl help access")
+				return cli.UsageError("remove context: default stands for your own configuration file, which clusterctl never changes; see clusterctl help security")
 			}
 			current, _ := p.Contexts().Current()
 			if err := p.Contexts().Remove(args[0]); err != nil {

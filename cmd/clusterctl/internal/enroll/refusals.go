@@ -56,7 +56,7 @@ func (p *Plan) checkSystem(m *Machine) {
 		p.warn(m, "SELinux is enforcing, which clusterd is untested with; see clusterctl help systems")
 	}
 	if len(m.Addresses) > 0 && m.find(func(a sshhost.Address) bool { return a.Addr().Is4() }) == nil {
-		p.warn(m, "it has only IPv6, so visitors, image registries and the backup repository need IPv6, and containers in overlay networks can't call the internet; give it an IPv4 address, or see clusterctl help rented")
+		p.warn(m, "it has only IPv6, so visitors, image registries and the backup repository need IPv6, and containers in overlay networks can't call the internet; give it an IPv4 address, or see clusterctl help vpn")
 	}
 	if m.Cluster != "" {
 		return // it was removed, and our own services have the ports

@@ -39,7 +39,7 @@ client has none, or --context has a new name, they become a new cluster; if they
 the client is connected to it. With --restore, they become a lost cluster again, with its data.
 
 All machines are checked first, and the changes are shown. After an interruption, run the command
-again. See clusterctl help adding.`,
+again. See clusterctl help membership.`,
 		Example:           "  clusterctl machine add root@m1 root@m2 root@m3\n  clusterctl machine add --restore backup.env --key backup.key root@m4",
 		Args:              cli.ArgsAtLeast(1, "no machine given"),
 		ValidArgsFunction: cobra.NoFileCompletions,

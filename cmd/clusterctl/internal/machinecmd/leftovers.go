@@ -32,7 +32,7 @@ func leftovers(m api.Machine, all []api.Machine, state ingress.State) (notes []s
 			}
 		}
 	}
-	notes = append(notes, fmt.Sprintf("%s keeps clusterd's services, its data, and the firewall's rules for %s and %s; to remove them: clusterctl help packages",
+	notes = append(notes, fmt.Sprintf("%s keeps clusterd's services, its data, and the firewall's rules for %s and %s; to remove them: clusterctl help systems",
 		name, firewall.Cluster().Name, firewall.Ingress().Name))
 	others := slices.DeleteFunc(slices.Clone(all), func(o api.Machine) bool { return o.ID == m.ID })
 	if len(others) == 2 && others[0].Member && others[1].Member {

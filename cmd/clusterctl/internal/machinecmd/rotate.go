@@ -33,7 +33,7 @@ All people need new certificates afterwards, and a machine that is off must join
 If you use a certificate yourself, this command replaces its files.
 
 The cluster continues the rotation if this command is interrupted; run it again to follow it.
-See clusterctl help rotation.`,
+See clusterctl help security.`,
 		Example: "  clusterctl machine rotate-keys --dry-run\n  clusterctl machine rotate-keys",
 		Args:    cli.CheckArgs(cobra.NoArgs),
 	}

@@ -66,7 +66,7 @@ func (all Packages) For(f Facts) (Package, error) {
 	case len(fitting) > 0:
 		return slices.MaxFunc(fitting, func(a, b Package) int { return CompareVersions(a.Version, b.Version) }), nil
 	case f.Format == "":
-		return Package{}, fmt.Errorf("%s has neither apt nor dnf; install by hand: clusterctl help packages", cmp.Or(f.System, "its system"))
+		return Package{}, fmt.Errorf("%s has neither apt nor dnf; install by hand: clusterctl help systems", cmp.Or(f.System, "its system"))
 	case f.Arch != "amd64" && f.Arch != "arm64":
 		return Package{}, fmt.Errorf("its architecture is %s; install a system for amd64 or arm64", f.Arch)
 	}

@@ -53,7 +53,7 @@ Single unit files destroy nothing, unless --set is given.
 With --as, the directory runs as a separate copy, such as staging: its units, volumes,
 networks and secrets get that name as a prefix. Further directories are overlays, which
 are read on top of the first. With --lifetime, the cluster purges a new copy with its data
-when it has not been applied for that long. See clusterctl help environments.
+when it has not been applied for that long. See clusterctl help sets.
 
 A unit that a timer, socket or path among the files starts is not started directly, and
 neither is one in OnFailure= or OnSuccess= of a file, unless it has WantedBy=. A template

@@ -151,7 +151,7 @@ func NewDestroy(p *cli.Program) *cobra.Command {
 }
 
 const purgeHelp = `With --set and --purge, the set's data goes too, after a question. What other sets use stays,
-and so do backups. The cluster finishes a purge by itself. See clusterctl help environments.`
+and so do backups. The cluster finishes a purge by itself. See clusterctl help sets.`
 
 // newChange completes the command of a verb for units the cluster knows. The
 // change of a unit is empty when there is nothing to do, which is then said.

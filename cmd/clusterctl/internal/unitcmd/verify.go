@@ -58,7 +58,7 @@ machine of the cluster, unless --offline is given. A program or another unit tha
 machine doesn't have is only a warning. The exit code is 2 if a file has an error.
 
 For a deployer, and with --set, each line that a deployer may not use is named, and the
-exit code is 5: see clusterctl help confinement.
+exit code is 5: see clusterctl help grants.
 
 A compose file has one result, whose findings name its keys.
 

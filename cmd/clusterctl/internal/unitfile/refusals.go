@@ -26,6 +26,6 @@ func inComposeTerms(message string) string {
 		"name a .network file of the set, write none, or leave it out for the default bridge", "use a network of the project, or network_mode: none",
 		"may not choose addresses: Network=", "may not choose addresses: ",
 		"keep only the option alias=", "remove ipv4_address, ipv6_address and mac_address, and use the service's name",
-		"use the key for that flag; see clusterctl help flags", "leave it out",
+		"use the key for that flag; see clusterctl help nsrun-flags", "leave it out",
 	).Replace(refusedKey().ReplaceAllString(message, "a deployer may not use it"))
 }

@@ -117,7 +117,7 @@ func runAside(ctx context.Context, p *cli.Program, client *api.Client, run web.R
 	return run(ctx, client, args, p.Stderr)
 }
 
-var errNotPublished = errors.New("the page is not published; see clusterctl help web-team")
+var errNotPublished = errors.New("the page is not published; see clusterctl help dashboard")
 
 func linkToPublished(ctx context.Context, p *cli.Program, client *api.Client, open bool) error {
 	link, err := session.LinkCall.Do(ctx, client, api.None{})

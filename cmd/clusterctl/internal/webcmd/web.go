@@ -31,7 +31,7 @@ rights, and is served on this computer until you press Ctrl-C. The link logs in 
 With --route, the control machines serve the page through the ingress, for a team. From
 then on, clusterctl web prints a link to that page, and ends.
 
-See clusterctl help browser, and clusterctl help web-team.`,
+See clusterctl help dashboard.`,
 		Example: "  clusterctl web\n  clusterctl web --port 8080 --no-open\n  clusterctl web --route cluster.example.org\n  clusterctl web --unpublish",
 		Args:    cli.CheckArgs(cobra.NoArgs),
 	}

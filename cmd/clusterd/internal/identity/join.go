@@ -182,7 +182,7 @@ func Join(ctx context.Context, c config.Config, token pki.Token, replace bool, a
 	}
 	joined, err := askToJoin(ctx, token, key, api.JoinRequest{Machine: id.Machine, Hostname: Hostname(), Address: id.Address, Replace: replace}, time.Now())
 	if api.ExitCode(err) == api.ExitNoAnswer && id.Private != "" {
-		err = fmt.Errorf("%w; if that machine is behind NAT, too, it needs AnnounceAddress=: clusterctl help rented", err)
+		err = fmt.Errorf("%w; if that machine is behind NAT, too, it needs AnnounceAddress=: clusterctl help vpn", err)
 	}
 	if err != nil {
 		return nil, joined, err

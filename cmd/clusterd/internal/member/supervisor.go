@@ -198,7 +198,7 @@ func (s *Supervisor) setFault(f membership.Fault) {
 	s.fault = f
 	s.mu.Unlock()
 	if f.Reason != "" && f.Reason != was.Reason {
-		s.Log.Error("this control machine works without its etcd member; see clusterctl help registry", s.event("has no working etcd member: "+f.Reason)...)
+		s.Log.Error("this control machine works without its etcd member; see clusterctl help cluster-store", s.event("has no working etcd member: "+f.Reason)...)
 	}
 	if f != was {
 		s.ReportCondition()
