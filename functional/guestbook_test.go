@@ -23,7 +23,15 @@ services:
     <<: *server
     environment: {EDITION: first}
     volumes: ["./front.sh:/etc/sign:ro"]
-    x-cluster: {Route: book.example.test, RoutePort: 8080, Prefer: hostname=m1, UpdateSettle: 1}
+    x-cluster:
+      Route:
+        - book.example.test
+        - sure.example.test confirm=always
+        - safe.example.test confirm=replicated
+        - staff.example.test allow=192.0.2.0/24
+      RoutePort: 8080
+      Prefer: hostname=m1
+      UpdateSettle: 1
   store:
     <<: *server
     volumes: ["./store.sh:/etc/sign:ro", "data:/data"]
@@ -45,16 +53,18 @@ const (
 	guestbookHost = "book.example.test"
 	// guestbookURL writes its query, if it has one, into the volume.
 	guestbookURL = "https://" + guestbookHost + "/cgi-bin/sign"
+	// confirmedURL does the same, and answers when the standby has the line.
+	confirmedURL = "https://sure.example.test/cgi-bin/sign"
 	// guestsBeforeUpgrade is the volume's content after deploy. Its backup has only the first line.
 	guestsBeforeUpgrade = "backup\nsnapshot\nlatest\n"
 )
 
-// guestbook is a cluster of three machines that uses all that the third release added. Whatever
+// guestbook is a cluster of three or more machines that stores most kinds of records. Whatever
 // the checks need from deploy is in /root/sample of m1, so they also work on a stored sample.
 type guestbook struct{ *cluster }
 
-// deploy uses only the programs on the machines. The additions run before any backup.
-func (g guestbook) deploy(additions ...func()) {
+// deploy uses only the programs on the machines.
+func (g guestbook) deploy() {
 	g.Helper()
 	g.must("m1", "mkdir", "-p", "/root/sample/book")
 	dir := g.unpack(guestbookFiles)
@@ -63,7 +73,7 @@ func (g guestbook) deploy(additions ...func()) {
 	}
 	g.bring("m1", "image.tar", g.archiveWith("book:1", "pushed"))
 	g.bring("m1", "sample/backup.key", "../cmd/clusterd/testdata/backup.key")
-	g.eventually("all are control machines", 2*soon, func() (string, bool) {
+	g.eventually("there are three control machines", 2*soon, func() (string, bool) {
 		control, _, err := g.members("m1")
 		return fmt.Sprint(control, err), len(control) == 3
 	})
@@ -72,18 +82,59 @@ func (g guestbook) deploy(additions ...func()) {
 		clusterctl ingress enable --address ` + ingressAddress + `/24
 		clusterctl apply --yes book
 		clusterctl ingress ca >ingress-ca.pem`)
-	for _, add := range additions {
-		add()
-	}
+	g.addSettings()
 	g.serves("first")
-	g.sign("backup")
+	g.signAt(confirmedURL, "backup")
 	g.inSample("clusterctl volume backup book_data >said; sed -n 's/.* backed up as //p' said >backup-id")
-	g.sign("snapshot")
+	g.signAt(confirmedURL, "snapshot")
 	g.inSample("clusterctl volume snapshot book_data >said; cut -d' ' -f2 said >snapshot-name")
-	g.sign("latest")
+	g.signAt(confirmedURL, "latest")
 	g.standbyHas("latest")
 	g.inSample(`echo '` + backupPublicKey + `' >backup.key.pub
 		clusterctl backup --to-key backup.key.pub cluster.backup`)
+}
+
+// settingsTables prints the settings that addSettings has stored.
+const settingsTables = `{ clusterctl ingress declarations; clusterctl grant list --fields set,copies,backup,units; }`
+
+// addSettings stores a declaration, a set's policy, a schedule for the cluster's backups, and
+// operations on a volume.
+func (g guestbook) addSettings() {
+	g.Helper()
+	g.inSample(`clusterctl ingress declare middleware lan@file allow=192.0.2.0/24
+		clusterctl grant --set wiki --isolate --copies 2 --backup backup --units 50
+		printf 'RESTIC_REPOSITORY=/var/backups/cluster\nRESTIC_PASSWORD=horse\n' | clusterctl secret set offsite
+		clusterctl backup --schedule yearly --secret offsite --to-key '` + backupPublicKey + `'`)
+	holder, standby := g.inSync("book_data")
+	g.inSample("clusterctl volume move book_data " + standby)
+	g.inSync("book_data")
+	g.inSample("clusterctl volume move book_data " + holder)
+	g.inSample(settingsTables + " >tables")
+	g.hasSettings()
+	g.takesWritesAt(confirmedURL)
+}
+
+// hasSettings checks that the records of addSettings, and the options of routes, are read and obeyed.
+func (g guestbook) hasSettings() {
+	g.Helper()
+	g.inSample(settingsTables + " | diff tables -")
+	g.comesToPrint("yearly", "backup", "--status")
+	g.takesWritesAt("https://safe.example.test/cgi-bin/sign")
+	visitor := g.visit(ingressAddress, false)
+	g.eventually("the guard refuses a visitor", soon, func() (string, bool) {
+		_, err := visitor.request("GET", "https://staff.example.test/cgi-bin/sign")
+		return fmt.Sprint(err), strings.Contains(fmt.Sprint(err), "403")
+	})
+}
+
+// takesWritesAt waits until a route answers a POST, which adds no line.
+func (g guestbook) takesWritesAt(url string) {
+	g.Helper()
+	visitor := g.visit(ingressAddress, false)
+	g.eventually(url+" answers a POST", soon, func() (string, bool) {
+		answer, err := visitor.request("POST", url)
+		return fmt.Sprint(answer, err), err == nil
+	})
 }
 
 // backupPublicKey belongs to cmd/clusterd/testdata/backup.key.
@@ -99,9 +150,9 @@ func (g guestbook) serves(edition string) {
 	g.inSample("clusterctl ingress ca | diff ingress-ca.pem -")
 }
 
-func (g guestbook) sign(guest string) {
+func (g guestbook) signAt(url, guest string) {
 	g.Helper()
-	if _, err := g.visit(ingressAddress, false).request("POST", guestbookURL+"?"+guest); err != nil {
+	if _, err := g.visit(ingressAddress, false).request("POST", url+"?"+guest); err != nil {
 		g.Fatalf("sign as %s: %v", guest, err)
 	}
 }
@@ -140,7 +191,7 @@ func (g guestbook) releases() {
 // which are on the first holder, are then restored.
 func (g guestbook) movesAndRestores(guests string) {
 	g.Helper()
-	g.sign("upgraded")
+	g.signAt(guestbookURL, "upgraded")
 	holder, standby := g.standbyHas("upgraded")
 	for _, to := range []string{standby, holder} {
 		g.ctl("volume", "move", "book_data", to)

@@ -24,20 +24,10 @@ func TestUpgradeFromTheLatestReleases(t *testing.T) {
 		t.Run(filepath.Base(release), func(t *testing.T) {
 			takeTurn(t)
 			g := guestbook{ownCluster(t, lab.Options{Name: fmt.Sprint("latest", i), Bin: builtRelease(t, release)})}
-			if release == thirdRelease {
-				g.deploy()
-			} else {
-				g.deploy(g.addFourthFeatures)
-			}
-			if *saveSample != "" {
-				g.saveDisks(*saveSample)
-				return
-			}
+			g.deploy()
 			guests := guestsBeforeUpgrade + strings.Repeat("visitor\n", g.upgradeUnderLoad(release))
 			g.hasGuests("after the upgrade", guests)
-			if release != thirdRelease {
-				g.hasFourthFeatures()
-			}
+			g.hasSettings()
 			g.releases()
 			g.movesAndRestores(guests)
 			g.trustNobody("localhost/since-the-backup")
