@@ -24,34 +24,26 @@ clusterctl submit known.service web@.service
 clusterctl load loaded.service report.service
 clusterctl start rack.service global.service report.timer web@1 web@2
 
-# Each start adds a line to the volume. The first release has no secrets, files or versions.
-notes='[Container]\nRootfs=/srv/root\nNetwork=none\nVolume=notes:/data\nStopSignal=KILL\n'
-if clusterctl secret list >/dev/null 2>&1; then
-  printf swordfish >password
-  clusterctl secret set password password
-  printf "$notes"'Secret=password\nVolume=./conf:/conf:ro\nExec=/bin/busybox sh -c "{ cat /conf /run/secrets/password; echo; } >>/data/log; exec sleep infinity"\n[X-Cluster]\nUpdateSettle=1\n' >notes.container
-  for version in one two; do
-    printf '%s ' $version >conf
-    clusterctl start --replace -m "version $version" notes.container
-  done
-  echo 'correct horse' >../sample/phrase
-  clusterctl backup --passphrase-file ../sample/phrase ../sample/backup
-else
-  printf "$notes"'Exec=/bin/busybox sh -c "echo started >>/data/log; exec sleep infinity"\n' >notes.container
-  clusterctl start notes.container
-fi
+# Each start adds a line to the volume.
+printf swordfish >password
+clusterctl secret set password password
+printf '[Container]\nRootfs=/srv/root\nNetwork=none\nVolume=notes:/data\nStopSignal=KILL\nSecret=password\nVolume=./conf:/conf:ro\nExec=/bin/busybox sh -c "{ cat /conf /run/secrets/password; echo; } >>/data/log; exec sleep infinity"\n[X-Cluster]\nUpdateSettle=1\n' >notes.container
+for version in one two; do
+  printf '%s ' $version >conf
+  clusterctl start --replace -m "version $version" notes.container
+done
+echo 'correct horse' >../sample/phrase
+clusterctl backup --passphrase-file ../sample/phrase ../sample/backup
 
 cd ../sample
 cat >list <<'LIST'
 clusterctl "$@" list-unit-files --full --fields unit,hash,dstate,target,global
 clusterctl "$@" cat known loaded web@.service web@2 notes report.timer
 LIST
-if clusterctl ingress declare --help 2>&1 | grep -q middleware; then # from 0.4 on
-  clusterctl ingress declare middleware lan@file allow=192.0.2.0/24
-  clusterctl grant --set wiki --isolate --copies 2 --units 50
-  echo 'clusterctl ingress declarations; clusterctl grant list --fields set,copies,units' >list-settings
-  sh -e list-settings >settings
-fi
+clusterctl ingress declare middleware lan@file allow=192.0.2.0/24
+clusterctl grant --set wiki --isolate --copies 2 --units 50
+echo 'clusterctl ingress declarations; clusterctl grant list --fields set,copies,units' >list-settings
+sh -e list-settings >settings
 sh -e list >listed
 clusterctl snapshot snapshot
 systemctl stop clusterd notes
