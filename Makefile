@@ -21,7 +21,7 @@ PREFIX := /usr
 
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 
-.PHONY: help build released tagged-release deps install install-clusterd install-docker package arm64-package dist native-archive pack demo lab-down test lint test-all soak bench format golden app-layers lab-helpers lab-programs raced-programs shifted-programs throwaway-programs clean
+.PHONY: help build released deps install install-clusterd install-docker package arm64-package dist native-archive pack demo lab-down test lint test-all soak bench format golden app-layers lab-helpers lab-programs raced-programs shifted-programs clean
 
 help: ## show this
 	@awk -F':.*## ' '/^[a-z0-9-]+:.*## /{printf "  make %-9s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -37,27 +37,28 @@ build: ## build the programs into bin/
 	@case $$($(GO) env GOARCH) in 386|amd64|arm|arm64|loong64|ppc64le|riscv64|s390x) ;; \
 	  *) echo "make: containers don't run on $$($(GO) env GOARCH); set GOARCH= to 386, amd64, arm, arm64, loong64, ppc64le, riscv64 or s390x" >&2; exit 1; esac
 	@$(GO) build -ldflags '$(LDFLAGS)' -o $(BIN)/ $(addprefix ./cmd/,$(BINARIES))
-	@ln -sf nsrun $(BIN)/nsrun-full
 
-# What clusters out there run: these releases, which have no tag, and the latest tag before this
-# commit. Tests upgrade from each. After a release, raise Number in cmd/release, and Current in
-# registry/feature.
-RELEASE_0.1 := fdf655c87a8e31f112cd681e5ebf000724ec21dd
-RELEASE_0.2 := f1e9da58062f60b7d9699d343edbc40c03307eaf
-RELEASE_0.3 := 11b9379f41ad3df3d66db7ed18604e4bc3d31895
-RELEASE_0.4 := 0a82093c819b04cd146717b018680e2ae6dd5bf6
-TAG := $(shell git describe --tags --abbrev=0 --match 'v*' HEAD^ 2>/dev/null)
-tagged-release: $(addprefix bin/released/,$(TAG))
-released: $(addprefix bin/released/,0.1 0.2 0.3 0.4) tagged-release ## build earlier releases into bin/released, for tests of upgrades
-bin/released/%: COMMIT = $(or $(RELEASE_$*),$*)
-bin/released/%:
-	@git cat-file -e '$(COMMIT)^{commit}' 2>/dev/null || git fetch -q --depth 1 origin $(COMMIT) || { \
-	  echo "make: commit $(COMMIT) is neither in this clone nor at its origin; a whole clone has it: git fetch --unshallow" >&2; exit 1; }
+# The last release, which clusters out there run. Tests upgrade from it; stored samples cover the
+# earlier ones. After a release, also raise Number in cmd/release, and Current in registry/version.
+RELEASE := 140ca057491c0ac0355a55c8446f2309feeb94b0
+HAVE_RELEASE = git cat-file -e '$(RELEASE)^{commit}' 2>/dev/null || git fetch -q --depth 1 origin $(RELEASE) || { \
+  echo "make: commit $(RELEASE) is neither in this clone nor at its origin; a whole clone has it: git fetch --unshallow" >&2; exit 1; }
+released: bin/released/0.5 bin/released/0.5-packaging ## build the last release into bin/released, for tests of upgrades
+bin/released/0.5:
+	@$(HAVE_RELEASE)
 	@mkdir -p $(@D); new=$$(mktemp -d bin/new.XXXXXX); trap 'rm -rf $$new' EXIT; set -e -o pipefail; \
-	git archive $(COMMIT) | tar x -C $$new; \
-	$(MAKE) -s -C $$new build VERSION=$* GOFLAGS='$(GOFLAGS)'; \
+	git archive $(RELEASE) | tar x -C $$new; \
+	$(MAKE) -s -C $$new build VERSION=$(@F) GOFLAGS='$(GOFLAGS)'; \
 	find $$new/cmd/clusterd \( -name '*.service' -o -name '*.socket' \) -exec cp -t $$new/bin {} +; \
 	mv $$new/bin $@
+
+# The files with which that release makes its package. Go files stay out, since ./... would match them.
+bin/released/0.5-packaging:
+	@$(HAVE_RELEASE)
+	@mkdir -p $(@D); new=$$(mktemp -d bin/new.XXXXXX); trap 'rm -rf $$new' EXIT; set -e -o pipefail; \
+	git archive $(RELEASE) Makefile LICENSE cmd/package cmd/release 'cmd/clusterd/clusterd*' 'cmd/*.schema.json' ':!*.go' | tar x -C $$new; \
+	mkdir $$new/bin; ln -s ../../../nfpm $$new/bin/; \
+	mv $$new $@
 
 # A test needs two programs of the package, which would start a server if it was installed.
 bin/prometheus:
@@ -161,7 +162,6 @@ install-clusterd:
 	@[ -x $(BIN)/clusterd ] || { echo "make: $(BIN)/ has no programs; build them first: make build" >&2; exit 1; }
 	@install -d '$(DESTDIR)$(PREFIX)/bin' '$(UNITS)'
 	@install $(addprefix $(BIN)/,$(BINARIES)) '$(DESTDIR)$(PREFIX)/bin/'
-	@ln -sf nsrun '$(DESTDIR)$(PREFIX)/bin/nsrun-full' # units that earlier releases wrote may name it
 	@for unit in cmd/clusterd/clusterd*.{service,socket}; do \
 	  sed 's|=/usr/bin/clusterd|=$(PREFIX)/bin/clusterd|' $$unit | install -m 644 /dev/stdin '$(UNITS)/'$${unit##*/}; done
 	@install -D -m 644 -t '$(DESTDIR)$(PREFIX)/share/clusterd' cmd/clusterctl-compose/x-cluster.schema.json
@@ -253,7 +253,7 @@ ON_MACHINES := ./agent/systemd ./agent/systemd/tools ./unit
 lint: export GOGC ?= 400
 lint: export GOMEMLIMIT ?= 3GiB
 lint: format ## all static checks: formatting, density, vet, staticcheck, other platforms, generated code
-	$(GO) run ./functional/density $(RELEASE_0.4)
+	$(GO) run ./functional/density $(RELEASE)
 	$(GO) vet ./...
 	$(GO) vet -tags machine $(ON_MACHINES)
 	$(GO) run $(STATICCHECK) -checks inherit,-ST1005 ./...
@@ -275,19 +275,9 @@ lab-helpers: $(DEPS_FOR_ROOT)
 	@gcc -static -o bin/helpers/resolver-glibc functional/testdata/musl/resolver.c
 	@musl-gcc -static -o bin/helpers/resolver-musl functional/testdata/musl/resolver.c
 
-# For the test of the floor: the programs with one more feature in clusterd, and the packaging of 0.4.
-throwaway-programs: build bin/released/0.4
-	@rm -rf bin/throwaway; mkdir bin/throwaway; ln $(addprefix bin/,$(filter-out clusterd,$(BINARIES))) bin/throwaway
-	@echo '{"Replace": {"cmd/clusterd/row.go": "functional/testdata/throwaway/row.go"}}' >bin/throwaway/overlay.json
-	@$(GO) build -overlay bin/throwaway/overlay.json -ldflags '$(LDFLAGS)' -o bin/throwaway/ ./cmd/clusterd
-	@git cat-file -e $(RELEASE_0.4) 2>/dev/null || git fetch -q --depth 1 origin $(RELEASE_0.4)
-	@git archive $(RELEASE_0.4) cmd/package | tar x -C bin/throwaway
-	@sed -i 's| cmd/package/| bin/throwaway/cmd/package/|' bin/throwaway/cmd/package/clusterd.yaml
-
 # For the test of three years: the programs with a date that functional/calendar sets.
 shifted-programs:
 	@GO='$(GO)' functional/calendar/link.sh bin/shifted -ldflags '$(LDFLAGS)' $(addprefix ./cmd/,$(BINARIES))
-	@ln -sf nsrun bin/shifted/nsrun-full
 	@cp cmd/clusterd/clusterd*.{service,socket} bin/shifted
 
 # What most lab tests ask for, so that plain go test can run them.
@@ -297,7 +287,7 @@ lab-programs: build released lab-helpers bin/bind9 bin/cosign bin/nfpm bin/pebbl
 RACED := clusterd clusterd-ingress clusterd-notify clusterd-tunnel clusterctl
 raced-programs: build
 	@mkdir -p bin/raced; find bin/raced -mindepth 1 -maxdepth 1 ! -name failures -exec rm -rf {} +
-	@cp -al $(addprefix bin/,$(filter-out $(RACED),$(BINARIES)) nsrun-full) $(wildcard bin/bind9 bin/cosign bin/pebble* bin/prometheus) bin/raced
+	@cp -al $(addprefix bin/,$(filter-out $(RACED),$(BINARIES))) $(wildcard bin/bind9 bin/cosign bin/pebble* bin/prometheus) bin/raced
 	@cp cmd/clusterd/clusterd*.{service,socket} bin/raced
 	@CGO_ENABLED=1 $(GO) build -race -ldflags '$(LDFLAGS)' -o bin/raced/ $(addprefix ./cmd/,$(RACED))
 

@@ -12,7 +12,7 @@ import (
 )
 
 var (
-	against       = flag.String("against", fourthRelease, "directory with the release to compare this build with")
+	against       = flag.String("against", lastRelease, "directory with the release to compare this build with")
 	benchProducts = flag.String("bench-products", "", "the products that BenchmarkPeers measures: clusterd, swarm, compose, release")
 	benchRows     = flag.String("bench-rows", "", "the rows or trials that BenchmarkPeers and BenchmarkCompare measure")
 	benchRounds   = flag.Int("bench-rounds", 1, "how often they measure each row, at least")

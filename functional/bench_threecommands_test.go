@@ -13,7 +13,7 @@ import (
 // default settings. The servers have btrfs-progs and restic, so they download nothing. The floor
 // only copies the same package to other fresh servers with ssh, and installs it, in parallel.
 func BenchmarkThreeCommands(b *testing.B) {
-	archive := nativeArchive(b, "0.5.0", "COMPRESSION=") // as in a release
+	archive := nativeArchive(b, presentVersion, "COMPRESSION=") // as in a release
 	boot := func(b *testing.B) *fresh {
 		f := freshServers(b, lab.Options{Name: benchName()})
 		f.unpack(archive)
@@ -25,7 +25,7 @@ func BenchmarkThreeCommands(b *testing.B) {
 		begun := time.Now()
 		f.types(`for m in m1 m2 m3; do cat client/packages/clusterd_*.deb | ssh root@$m 'cat >p.deb && dpkg --install p.deb' & done; wait`)
 		floor = time.Since(begun)
-		f.havePackages("0.5.0 0.5.0 0.5.0")
+		f.havePackages(presentVersion, presentVersion, presentVersion)
 		b.ReportMetric(floor.Seconds(), "install-s")
 	})
 	b.Run("site", func(b *testing.B) {

@@ -71,13 +71,9 @@ func (c *cluster) tryIn(dir string, args ...string) result {
 	var out, errs bytes.Buffer
 	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, &out, &errs
 	cmd.Env = append(slices.Concat(os.Environ(), c.env), "CLUSTERD_LAB="+c.lab.Name())
-	cmd.Env = append(cmd.Env, "CLUSTERCTL_CONFIG="+noSettings) // released clients would add the host's file
-	switch {
-	case c.at != "":
+	cmd.Env = append(cmd.Env, "CLUSTERCTL_CONFIG="+noSettings) // in place of the host's file
+	if c.at != "" {
 		cmd.Env = append(cmd.Env, "CLUSTERCTL_ENDPOINT=unix://"+c.lab.Socket(c.at))
-	case filepath.Base(c.bin) == "0.1": // this release prefers the host's clusterd to CLUSTERD_LAB
-		sockets, _ := filepath.Glob(c.lab.Socket("*")) // the pattern is valid
-		cmd.Env = append(cmd.Env, "CLUSTERCTL_ENDPOINT=unix://"+strings.Join(sockets, ",unix://"))
 	}
 	err = cmd.Run()
 	var exit *exec.ExitError

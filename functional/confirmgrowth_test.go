@@ -23,7 +23,7 @@ func (c *cluster) prepareStores() {
 	c.ctl("ingress", "enable")
 }
 
-// filesProject has no exempt path, which the fourth release would refuse.
+// filesProject is a store of files with two copies, and no exempt path.
 func filesProject(option string) string {
 	project := strings.Replace(storeProject, ", KIND.example.test/unconfirmed confirm=no", "", 1)
 	return strings.NewReplacer("KIND", "files", "OPTION", option, "COPIES", "2").Replace(project)
@@ -62,41 +62,4 @@ func TestAlwaysWaitsForASecondMachine(t *testing.T) {
 	_, err := c.lab.Add(t.Context(), options.Machine)
 	c.check(err)
 	c.awaitOrders(3, site.admit("m1", fewCustomers))
-}
-
-// TestAlwaysAfterAnUpgrade takes a store with confirm=replicated from the fourth release to the new value.
-func TestAlwaysAfterAnUpgrade(t *testing.T) {
-	takeTurn(t)
-	c := ownCluster(t, servers(lab.Options{Name: "mixedalways", Bin: builtRelease(t, fourthRelease)})).with("", "m1")
-	old := c.with(fourthRelease, "m1")
-	old.prepareStores()
-	old.ctl("machine", "cordon", "m1") // the customers' machine must not become the holder
-	old.ctl("apply", "--yes", c.dir(map[string]string{"compose.yaml": filesProject("confirm=replicated")}))
-	site := old.orderStore("files")
-	holder, standby := c.inSync(site.volume())
-	old.ctl("machine", "uncordon", "m1")
-	site.stored("m1", "")
-	crowd := site.admit("m1", fewCustomers)
-
-	for _, machine := range []string{holder, "m1"} {
-		c.upgrade(machine)
-		c.awaitOrders(3, crowd)
-	}
-	strict := c.dir(map[string]string{"compose.yaml": filesProject("confirm=always")})
-	early := c.try("apply", "--yes", strict)
-	if early.code == 0 || !strings.Contains(early.stderr, standby) {
-		t.Errorf("confirm=always is not refused for the sake of %s: %v", standby, early)
-	}
-	c.upgrade(standby)
-	c.ctl("apply", "--yes", strict)
-	c.awaitOrders(3, crowd)
-	orders := c.allConfirmed("in the upgrade", crowd)
-
-	crowd = site.admit("m1", fewCustomers)
-	c.awaitOrders(3, crowd)
-	c.cutPower(holder)
-	c.awaitOrders(3, crowd)
-	if lost := customers.Lost(append(orders, crowd.Stop()...), site.stored("m1", "")); len(lost) > 0 {
-		t.Errorf("%d confirmed orders are lost; the first: %v", len(lost), lost[0])
-	}
 }

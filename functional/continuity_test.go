@@ -58,10 +58,10 @@ crash() { on $1 systemctl kill -s KILL $2; }
 layers() { on $1 sh -c 'cd /var/lib/nsrun; echo kept/*/* trash/*'; }
 `
 
-// TestContainersLast follows host names and own files from the fourth release through a unit's life.
+// TestContainersLast follows host names and own files from the last release through a unit's life.
 func TestContainersLast(t *testing.T) {
 	takeTurn(t)
-	c := ownCluster(t, lab.Options{Name: "lasting", Machines: 2, Bin: builtRelease(t, fourthRelease)})
+	c := ownCluster(t, lab.Options{Name: "lasting", Machines: 2, Bin: builtRelease(t, lastRelease)})
 	files := continuityFiles + "NOTES=" + t.TempDir() + "\n"
 	c.types(files, []typed{
 		{"", "cp -r shop $NOTES && clusterctl apply -y $NOTES/shop && note shop-mq && note shop-db", atOnce, 0, ""},

@@ -8,11 +8,11 @@ import (
 	"github.com/clusterd/clusterd/functional/lab"
 )
 
-// TestEventsOutlastTheJournal: the events of release 0.4 and later ones stay when the journal is
+// TestEventsOutlastTheJournal: the events from before and after an upgrade stay when the journal is
 // emptied and the power is cut, and the user is told when the size cuts them short.
 func TestEventsOutlastTheJournal(t *testing.T) {
 	takeTurn(t)
-	c := ownCluster(t, servers(lab.Options{Name: "eventskeep", Machines: 1, Bin: builtRelease(t, fourthRelease)}))
+	c := ownCluster(t, servers(lab.Options{Name: "eventskeep", Machines: 1, Bin: builtRelease(t, lastRelease)}))
 	const sleeper = "[Service]\nExecStart=/bin/sleep infinity\n"
 	events := func(args ...string) string {
 		t.Helper()
@@ -30,7 +30,7 @@ func TestEventsOutlastTheJournal(t *testing.T) {
 			return text, strings.Contains(text, "started on m1")
 		})
 	}
-	c.with(fourthRelease, "m1").ctl("start", c.file("old.service", sleeper))
+	c.with(lastRelease, "m1").ctl("start", c.file("old.service", sleeper))
 	awaitStart("old")
 	released := events("--output=json")
 	c.upgrade("m1")

@@ -7,26 +7,28 @@ import (
 	"testing"
 
 	"github.com/clusterd/clusterd/functional/customers"
-	"github.com/clusterd/clusterd/functional/lab"
-	"github.com/clusterd/clusterd/functional/needs"
 )
 
-// throwawayPrograms are the present ones with one more feature, and the package's scripts of 0.4.
-const throwawayPrograms = "../bin/throwaway"
-
-// flooredSite is the cluster of TestFloorKeepsAnOlderMachineOut. Its third machine is downgraded.
+// flooredSite is the cluster of TestFloorRisesWithTheFirstNewDefinition. Its third machine lags behind.
 type flooredSite struct{ *grantedSite }
 
-// TestFloorKeepsAnOlderMachineOut takes a control machine back to the real 0.4, before and after a
-// feature has raised the floor. Its own unit and the site's database stay the same processes.
-func TestFloorKeepsAnOlderMachineOut(t *testing.T) {
+// TestFloorRisesWithTheFirstNewDefinition keeps one control machine at the last release, before and
+// after the floor has risen. That machine's own unit and the site's database stay the same processes.
+func TestFloorRisesWithTheFirstNewDefinition(t *testing.T) {
 	takeTurn(t)
-	s := flooredSite{openGrantedSite(throwawayCluster(t))}
+	c := packagedCluster(t, "floor", 3)
+	c.awaitVoters("m1", c.running()...)
+	s := flooredSite{openGrantedSite(c)}
 	s.at = s.standby
 	s.ctl("start", s.file("own.service", sleeper(pinned(s.third))))
+	s.ctl("submit", s.file("many@.service", sleeper("")), s.file("later.service", sleeper(pinned(s.third))))
+	for _, version := range []string{"1", "2"} {
+		s.ctl(s.applyRover(version)...)
+	}
 	processes := func() string { return s.identity(s.third, "own.service") + s.identity(s.holder, "site-db.service") }
 	before := processes()
-	for i, step := range []func(){s.downgradesFreely, s.raisesFloor, s.packageRefuses, s.isForcedBack, s.heals} {
+	steps := []func(){s.waitsForAll, s.keepsOperating, s.downgradesFreely, s.raisesFloor, s.packageRefuses, s.returns, s.heals}
+	for i, step := range steps {
 		step()
 		if now := processes(); now != before {
 			t.Fatalf("after step %d the processes are %s, and were %s\n%s", i+1, now, before, s.try("events"))
@@ -35,27 +37,6 @@ func TestFloorKeepsAnOlderMachineOut(t *testing.T) {
 	if lost := customers.Lost(s.orders, s.near.stored(s.holder, "")); len(lost) > 0 {
 		t.Errorf("%d confirmed orders are lost; the first: %v", len(lost), lost[0])
 	}
-}
-
-// throwawayCluster has the package /root/new installed on each machine, and /root/old beside it.
-func throwawayCluster(t *testing.T) *cluster {
-	programs := needs.Built(t, throwawayPrograms, "throwaway-programs")
-	current := pack(t, bin, "0.5.0", "BIN="+programs)
-	released := pack(t, fourthRelease, "0.4.0", "PACKAGE=../"+throwawayPrograms+"/cmd/package/clusterd")
-	c := ownCluster(t, lab.Options{Name: "floor", Bare: true})
-	for _, m := range c.running() {
-		c.clean(m)
-		c.bring(m, "new", current)
-		c.bring(m, "old", released)
-		c.must(m, "dpkg", "--install", "/root/new")
-		enter := "clusterd init"
-		if m != "m1" {
-			enter = "clusterd join " + strings.TrimSpace(c.ctl("token", "create"))
-		}
-		c.must(m, "sh", "-c", enter+" && systemctl enable --now clusterd")
-	}
-	c.awaitVoters("m1", c.running()...)
-	return c
 }
 
 // awaitVoters waits until these are the control machines, and returns the one that leads.
@@ -69,82 +50,134 @@ func (c *cluster) awaitVoters(by string, want ...string) (leader string) {
 	return leader
 }
 
-func (s flooredSite) throwawayUnit() string {
-	return s.file("new.service", "[Unit]\nX-Throwaway=yes\n"+sleeper(pinned(s.standby)))
+// applyRover returns the command that applies a version of a unit that may run anywhere.
+func (s flooredSite) applyRover(version string) []string {
+	return []string{"apply", "--yes", "--set", "rover", s.file("rover.service", brief("Environment=VERSION="+version+"\n"))}
 }
 
-// changeTo installs a package on the third machine, and waits until that is a control machine.
-func (s flooredSite) changeTo(file string) {
+func (s flooredSite) newUnit() string { return s.file("new.service", sleeper(pinned(s.standby))) }
+
+// changeTo installs a package on a machine, and waits until that is a control machine.
+func (s flooredSite) changeTo(machine, file string) {
 	s.Helper()
-	s.must(s.third, "dpkg", "--install", "/root/"+file)
+	s.installPackage(machine, file)
 	s.awaitVoters(s.standby, s.running()...)
 	s.keepsItsRoles()
 }
 
-func (s flooredSite) downgradesFreely() {
-	s.changeTo("old")
-	s.refused(1, []string{s.third + " (0.4)", "Throwaway="}, "start", s.throwawayUnit())
-	s.with(fourthRelease, s.third).placesAUnit()
-	s.changeTo("new")
+// refusesNewDefinitions expects a refusal that names the machines with the last release.
+func (s flooredSite) refusesNewDefinitions(old ...string) {
+	s.Helper()
+	words := []string{"clusterctl machine upgrade"}
+	for _, machine := range old {
+		words = append(words, machine+" (0.5)")
+	}
+	s.refused(7, words, "submit", s.newUnit())
+	s.refused(7, words, "start", s.newUnit())
+	s.refused(7, words, s.applyRover("3")...)
+	if known := s.ctl("list-unit-files"); strings.Contains(known, "new.service") {
+		s.Fatalf("the refused unit is stored:\n%s", known)
+	}
 }
 
-func (s flooredSite) raisesFloor() {
-	s.ctl("start", "--dry-run", s.throwawayUnit())
-	if said := s.try("status"); strings.Contains(said.stdout, "floor") {
-		s.Fatalf("there is a floor before a unit has asked for it: %v", said)
+func (s flooredSite) hasNoNewFloor() {
+	s.Helper()
+	if said := s.try("status"); strings.Contains(said.stdout, "the floor is 0.6") {
+		s.Fatalf("the floor has risen without a new definition: %v", said)
 	}
-	s.servesThrough("while the floor rises", 0, func() { s.ctl("start", s.throwawayUnit()) })
-	s.alerts("the floor is 0.5")
+}
+
+func (s flooredSite) waitsForAll() {
+	s.changeTo(s.standby, newPackage)
+	s.refusesNewDefinitions(s.holder, s.third)
+	s.changeTo(s.holder, newPackage)
+	s.refusesNewDefinitions(s.third)
+}
+
+// keepsOperating does all that needs no new definition.
+func (s flooredSite) keepsOperating() {
+	s.ctl(s.applyRover("2")...)
+	s.ctl("restart", "rover")
+	s.ctl("stop", "rover")
+	s.ctl("start", "rover")
+	s.ctl("scale", "many@", "2")
+	s.ctl("scale", "many@", "0")
+	s.ctl("rollback", "--yes", "--set", "rover")
+	if got := s.ctl("cat", "rover"); !strings.Contains(got, "VERSION=1") {
+		s.Fatalf("after the rollback, the unit is:\n%s", got)
+	}
+	if s.becomeActive("rover")["rover.service"].Hostname == s.third {
+		s.ctl("move", "rover", s.standby)
+	}
+	s.ctl("move", "rover", s.third)
+}
+
+func (s flooredSite) downgradesFreely() {
+	s.changeTo(s.third, newPackage)
+	s.try("start", "--dry-run", s.newUnit())
+	s.ctl("submit", s.file("many@.service", sleeper("")))
+	s.hasNoNewFloor()
+	s.changeTo(s.third, oldPackage)
+	s.refusesNewDefinitions(s.third)
+}
+
+// raisesFloor cuts the last old machine off. It holds the floor back until it is confirmed dead.
+func (s flooredSite) raisesFloor() {
+	s.check(s.lab.Partition(s.third))
+	s.awaitState(s.third, "dead")
+	s.refusesNewDefinitions(s.third)
+	s.ctl("machine", "confirm-dead", "--yes", s.third)
+	s.hasNoNewFloor()
+	crowd := s.near.admit(s.holder, fewCustomers)
+	s.awaitOrders(1, crowd)
+	s.ctl("start", s.newUnit())
+	s.alerts("the floor is 0.6")
+	s.awaitOrders(3, crowd)
+	s.orders = append(s.orders, s.allConfirmed("while the floor rises", crowd)...)
 }
 
 func (s flooredSite) packageRefuses() {
-	before := s.identity(s.third, "clusterd.service")
-	said, code := s.on(s.third, "dpkg", "--install", "/root/old")
-	if code == 0 || !strings.Contains(said, "need 0.5 or later") || !strings.Contains(said, "machine demote "+s.third) {
+	before := s.identity(s.holder, "clusterd.service")
+	said, code := s.on(s.holder, "dpkg", "--install", oldPackage)
+	if code == 0 || !strings.Contains(said, "need 0.6 or later") {
 		s.Fatalf("dpkg has exit code %d, and says:\n%s", code, said)
 	}
-	state := s.must(s.third, "dpkg-query", "--show", "--showformat=${Status} ${Version}", "clusterd")
-	if now := s.identity(s.third, "clusterd.service"); now != before || state != "install ok installed 0.5.0" {
+	state := s.must(s.holder, "dpkg-query", "--show", "--showformat=${Status} ${Version}", "clusterd")
+	if now := s.identity(s.holder, "clusterd.service"); now != before || state != "install ok installed "+presentVersion {
 		s.Fatalf("the package is %q; clusterd is %s, and was %s", state, now, before)
 	}
 }
 
-// isForcedBack starts 0.4 when it would complete a quorum, beside a member that has just restarted.
-func (s flooredSite) isForcedBack() {
-	s.must(s.third, "sh", "-c", "systemctl stop clusterd && rm /usr/lib/clusterd/floor && dpkg --install /root/old")
-	logged := func(text string) int { return strings.Count(s.journal(s.third, "clusterd"), text) }
-	terms := logged("engine leads")
-	writesNothing := func() {
-		if r := s.with(fourthRelease, s.third).try("machine", "cordon", s.holder); r.code != 7 {
-			s.Fatalf("want no answer from the registry on 0.4, got %v", r)
-		}
-	}
-	s.servesThrough("while only 0.4 could complete a quorum", pastDeadlines, func() {
-		s.signalClusterd("STOP", s.holder)
-		s.signalClusterd("KILL", s.standby)
-		s.must(s.third, "systemctl", "start", "clusterd")
+// returns brings the old machine back. It stops the unit that has moved, and gets no other.
+func (s flooredSite) returns() {
+	s.eventually("rover has left "+s.third, copyFailover, func() (string, bool) {
+		seen := summary(s.units("rover.service"))
+		return seen, strings.Contains(seen, s.holder+" active") || strings.Contains(seen, s.standby+" active")
 	})
-	writesNothing()
-
-	s.check(s.lab.Partition(s.holder))
-	s.signalClusterd("KILL", s.holder, s.standby) // one of them was the leader
-	writesNothing()
+	s.must(s.third, "systemctl", "is-active", "rover")
 	s.check(s.lab.Heal())
-
-	s.awaitVoters(s.standby, s.holder, s.standby)
-	s.comesToHaveProblem("0.4 is below the cluster's floor")
-	s.refused(1, []string{s.third, "floor, 0.5", "upgrade"}, "machine", "promote", s.third)
-	s.ctl("start", s.file("ordinary.service", sleeper(pinned(s.third))))
-	s.servesThrough("while the leader is killed", pastDeadlines, func() {
-		s.signalClusterd("KILL", s.awaitVoters(s.standby, s.holder, s.standby))
+	s.eventually(s.third+" stops the unit that has moved", copyFailover, func() (string, bool) {
+		state, _ := s.on(s.third, "systemctl", "is-active", "rover")
+		return state, state == "inactive"
 	})
-	if logged("engine leads") != terms {
-		s.Fatalf("0.4 has led:\n%s", s.journal(s.third, "clusterd"))
+	s.comesToHaveProblem("0.5 is below the cluster's floor")
+	s.ctl("start", "--no-block", "later")
+	s.steadily(s.third+" gets no new unit", pastDeadlines, s.placesAUnit, func() (string, bool) {
+		state, _ := s.on(s.third, "systemctl", "is-active", "later")
+		return state, state == "inactive"
+	})
+	if _, leader, err := s.members(s.standby); leader == s.third || err != nil {
+		s.Fatalf("want an upgraded leader, got %s, %v", leader, err)
 	}
 }
 
 func (s flooredSite) heals() {
-	s.changeTo("new")
+	s.changeTo(s.third, newPackage)
+	s.becomeActive("later.service")
+	s.eventually("status no longer names the floor as a problem", soon, func() (string, bool) {
+		said := s.try("status", "--output", "json")
+		return said.String(), said.stdout != "" && !strings.Contains(said.stdout, "below the cluster's floor")
+	})
 	s.must(s.standby, "systemctl", "stop", "clusterd") // so that the quorum needs the third machine
 	s.at = s.holder
 	s.awaitVoters(s.holder, s.running()...)

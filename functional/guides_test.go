@@ -61,7 +61,7 @@ func followGuides(t *testing.T, name string, servers int) *guideReader {
 	takeTurn(t)
 	needs.Program(t, "debootstrap", "debootstrap")
 	g := &guideReader{fresh: freshServers(t, lab.Options{Name: name, Machines: servers})}
-	g.unpack(nativeArchive(t, "0.5.0"))
+	g.unpack(nativeArchive(t, presentVersion))
 	g.serveSFTP(g.laptop)
 	acme := g.serveACME("10.77.0.11")
 	g.replaced = []string{"--acme letsencrypt", acme,

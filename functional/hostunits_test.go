@@ -122,12 +122,11 @@ func TestMachinesOwnUnits(t *testing.T) {
 	untouched("another machine's unit")
 }
 
-// TestAnotherDropInRestartsNothing: an older clusterd has left other
-// drop-ins than this one would write. It is taken for what it is until an
-// operator restarts the unit.
+// TestAnotherDropInRestartsNothing: before an upgrade, clusterd has left other drop-ins than this one
+// would write. They stay until an operator restarts the unit.
 func TestAnotherDropInRestartsNothing(t *testing.T) {
 	c := clusterPool.cluster(t)
-	const old = "# Written by an older clusterd.\n[Service]\nEnvironment=WRITTEN_BY=old\n"
+	const old = "# Written before the upgrade.\n[Service]\nEnvironment=WRITTEN_BY=old\n"
 	names := []string{"c16-plain.service", "c16-nsrun.service", "c16-box.service"}
 	on := "[X-Cluster]\nMachineID=m2\n"
 	c.destroyed(names...)

@@ -33,25 +33,26 @@ func adminURL(user string) string { return "https://" + user + ":password@shop.e
 //test:promise guards
 func TestGuardsFailClosed(t *testing.T) {
 	takeTurn(t)
-	c := ownCluster(t, lab.Options{Name: "closed", Machines: 2, Bin: builtRelease(t, thirdRelease)}).with(bin, "m1")
+	c := ownCluster(t, lab.Options{Name: "closed", Machines: 2, Bin: builtRelease(t, lastRelease)}).with(bin, "m1")
 	c.install("site")
 	c.ctl("ingress", "enable")
 	o := backOffice{c, c.visit("10.77.0.11", true), c.visit("10.77.0.12", false)}
 	o.setSecret("admins", "ann"+officeHash)
 	o.ctl(o.apply("v1", "m1", "")...)
 	o.m2.gets(shopURL+"admin", "v1")
-	o.upgrade("m1")
 	o.must("m1", "sh", "-ec", "echo correct horse >/root/phrase; clusterctl backup --passphrase-file /root/phrase /root/saved")
 
-	o.addsGuardsInAMixedCluster()
+	o.addsGuards()
 	defer o.m1.isKeptOut(shopURL+"admin", shopURL+"lan/a")()
 	defer o.m2.isKeptOut(shopURL+"admin/a", shopURL+"lan")()
+	o.upgrade("m1")
+	o.guardsHold()
+	o.downgrades()
 	o.upgrade("m2")
-	o.admits("ann", "v1")
+	o.guardsHold()
 	o.updates()
 	o.restores()
 	o.failsOver()
-	o.downgrades()
 }
 
 // apply returns the command that applies a version of the shop.
@@ -77,20 +78,20 @@ func (o backOffice) reports(words string) {
 	}
 }
 
-func (o backOffice) addsGuardsInAMixedCluster() {
-	o.keepsUnits("new guards", o.active("shop.service"), func() {
-		if r := o.try(o.apply("v1", "m1", officeGuards)...); r.code != 0 || !strings.Contains(r.String(), "older proxy on m2") {
-			o.Fatalf("apply doesn't warn of the older machine: %v", r)
-		}
-	})
-	o.m1.gets(adminURL("ann"), "v1")
-	o.m1.meetsStatus(shopURL+"admin", http.StatusUnauthorized)
-	o.m1.meetsStatus(shopURL+"lan", http.StatusForbidden)
-	o.m1.meetsStatus("https://www.example.org/", http.StatusPermanentRedirect)
-	o.m2.meetsStatus(adminURL("ann"), http.StatusServiceUnavailable)
-	o.m2.meetsStatus(shopURL+"ADMIN", http.StatusServiceUnavailable)
-	o.m1.gets(shopURL, "v1")
-	o.reports("older proxy on m2")
+func (o backOffice) addsGuards() {
+	o.keepsUnits("new guards", o.active("shop.service"), func() { o.ctl(o.apply("v1", "m1", officeGuards)...) })
+	o.guardsHold()
+}
+
+func (o backOffice) guardsHold() {
+	o.Helper()
+	o.admits("ann", "v1")
+	for _, v := range []visitor{o.m1, o.m2} {
+		v.meetsStatus(shopURL+"admin", http.StatusUnauthorized)
+		v.meetsStatus(shopURL+"lan", http.StatusForbidden)
+		v.meetsStatus("https://www.example.org/", http.StatusPermanentRedirect)
+		v.gets(shopURL, "v1")
+	}
 }
 
 func (o backOffice) updates() {
@@ -137,31 +138,26 @@ func (o backOffice) failsOver() {
 	o.m1.gets(adminURL("bob"), "v4")
 }
 
-// downgrades puts the released programs on m1, one at a time.
+// downgrades puts the released programs on m1, one at a time, and then the present ones again.
 func (o backOffice) downgrades() {
-	// A unit without options, which the older control machine can read, has the shorter route, too.
-	o.ctl(append(o.apply("v4", "m2", officeGuards), o.file("front.service",
-		"[Service]\nExecStart=/var/lib/site front 8081\n[X-Cluster]\nUpdateSettle=1\nRoutePort=8081\nRoute=shop.example.org\n"))...)
 	swap := func(program string) {
 		o.must("m1", "sh", "-ec", `chmod +x /root/$0; mv /usr/bin/$0 /root/other; mv /root/$0 /usr/bin/; mv /root/other /root/$0; systemctl reset-failed $0; systemctl restart $0`, program)
 	}
 	for _, program := range []string{"clusterd", "clusterd-ingress"} {
-		o.bring("m1", program, filepath.Join(thirdRelease, program))
+		o.bring("m1", program, filepath.Join(lastRelease, program))
 	}
-	swap("clusterd-ingress")
-	o.m1.meetsStatus(adminURL("bob"), http.StatusServiceUnavailable)
-	o.reports("older proxy on m1")
-	swap("clusterd-ingress")
-	o.m1.gets(adminURL("bob"), "v4")
+	for _, program := range []string{"clusterd-ingress", "clusterd-ingress", "clusterd", "clusterd"} {
+		swap(program)
+		o.guardsHold()
+	}
 
-	swap("clusterd")
-	o.m1.meetsStatus(adminURL("bob"), http.StatusServiceUnavailable)
-	o.m1.gets(shopURL, "front")
-
-	o.must("m1", "systemctl", "stop", "clusterd") // the older proxy has only the newer one's file
-	swap("clusterd-ingress")
-	o.m1.gets(shopURL, "front")
-	o.m1.meetsStatus(shopURL+"admin", http.StatusServiceUnavailable)
+	o.must("m1", "systemctl", "stop", "clusterd") // each proxy has only the other one's file
+	for range 2 {
+		swap("clusterd-ingress")
+		o.guardsHold()
+	}
+	o.must("m1", "systemctl", "start", "clusterd")
+	o.awaitAlive()
 }
 
 // statusOfGet is 0 if no answer comes in time.

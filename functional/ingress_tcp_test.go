@@ -248,19 +248,16 @@ func TestPublishedPortBecomesATCPRoute(t *testing.T) {
 	c.connectsTo("10.77.0.11:2222", "again")
 }
 
-// An upgrade only reloads the proxy, whose service 0.4 has started without the right to open port 25.
+// An upgrade only reloads the proxy, which must keep the ports that the last release has opened.
 func TestTCPRoutesAfterAnUpgradeAndAReboot(t *testing.T) {
 	takeTurn(t)
-	c := ownCluster(t, servers(lab.Options{Name: "tcpupgrade", Machines: 1, Bin: builtRelease(t, fourthRelease)}))
+	c := ownCluster(t, servers(lab.Options{Name: "tcpupgrade", Machines: 1, Bin: builtRelease(t, lastRelease)}))
 	c.install("site")
 	c.allow("25,7429/tcp")
-	c.with(fourthRelease, "m1").ctl("ingress", "enable", "--address", tcpFloating+"/24")
-	mail := c.tcpSite("mail", "Route=tcp://:25 tcp://:22 port=8080")
-	if r := c.try(mail...); r.code == 0 {
-		t.Fatalf("release 0.4 has accepted a TCP route: %v", r)
-	}
+	c.with(lastRelease, "m1").ctl("ingress", "enable", "--address", tcpFloating+"/24")
+	c.with(lastRelease, "m1").ctl(c.tcpSite("mail", "Route=tcp://:25 tcp://:22 port=8080")...)
+	c.connectsTo(tcpFloating+":25", "mail")
 	c.upgrade("m1")
-	c.ctl(mail...)
 	c.connectsTo(tcpFloating+":25", "mail")
 	c.connectsTo(tcpFloating+":22", "mail")
 

@@ -39,7 +39,7 @@ wait $!`
 func TestMachineAddIsKilledAtEachStep(t *testing.T) {
 	takeTurn(t)
 	f := freshServers(t, lab.Options{Name: "addkill", Keep: *keep, Machine: lab.Kind{Routed: true}})
-	f.unpack(nativeArchive(t, "0.5.0"))
+	f.unpack(nativeArchive(t, presentVersion))
 	f.write("kill-at", killAt)
 	targets := []string{"root@m1", "root@m2", "root@m3"}
 	f.answers(machineAdd+"--dry-run "+strings.Join(targets, " "), 0, "(NAT to ")
@@ -78,7 +78,7 @@ timeout 60 sh -c 'until [ -e /root/begun ]; do sleep 0.1; done'`
 func TestMachineAddOverTheYears(t *testing.T) {
 	takeTurn(t)
 	f := freshServers(t, lab.Options{Name: "addyears", Keep: *keep, Machines: 4, Profiles: []lab.Profile{lab.UFW, lab.Firewalld, lab.UFW, lab.UFW}})
-	f.unpack(nativeArchive(t, "0.5.0"))
+	f.unpack(nativeArchive(t, presentVersion))
 	f.addSudoUser("m1", "first.last", "horse")
 	f.must("m1", "mv", "/etc/sudoers.d/first.last", "/etc/sudoers.d/first") // sudo skips names with a dot
 	f.addSudoUser("m2", "admin", "")

@@ -24,7 +24,7 @@ done | script -qefc "$command" screen`
 func TestMachineAddInTrouble(t *testing.T) {
 	takeTurn(t)
 	f := freshServers(t, lab.Options{Name: "addtrouble", Keep: *keep, Machines: 2})
-	f.unpack(nativeArchive(t, "0.5.0"))
+	f.unpack(nativeArchive(t, presentVersion))
 	f.write("converse", converse)
 	f.addSudoUser("m2", "admin", "horse")
 	f.must("m1", "sh", "-ec", slowNames+"\nmount -t tmpfs -o size=4k,noexec none /tmp; head -c 4096 /dev/zero >/tmp/full")

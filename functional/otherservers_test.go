@@ -58,7 +58,7 @@ func TestTutorialWithOnlyIPv6(t *testing.T) {
 
 // emptyPackage returns a file on the laptop that is enough for a dry run.
 func (f *fresh) emptyPackage() string {
-	name := fmt.Sprintf("clusterd_0.5.0_%s.deb", f.must("m1", "dpkg", "--print-architecture"))
+	name := fmt.Sprintf("clusterd_%s_%s.deb", presentVersion, f.must("m1", "dpkg", "--print-architecture"))
 	f.write(name, "")
 	return name
 }
@@ -71,7 +71,7 @@ printf '[Service]\nRestrictNamespaces=~pid\n' >/etc/systemd/system/service.d/har
 func TestMachineAddSaysWhatToDo(t *testing.T) {
 	takeTurn(t)
 	f := freshServers(t, lab.Options{Name: "addadvice", Keep: *keep, Machines: 1, Machine: lab.Kind{Routed: true}})
-	f.unpack(nativeArchive(t, "0.5.0"))
+	f.unpack(nativeArchive(t, presentVersion))
 	clone, err := f.lab.Clone(t.Context(), "m1")
 	if err != nil {
 		t.Fatal(err)
@@ -107,5 +107,5 @@ func TestMachineAddSaysWhatToDo(t *testing.T) {
 
 	// A colleague has no alias for the clone.
 	f.types("sed -i '/^Host copy/,+1d' .ssh/config && rm -r .config .local && " + machineAdd + "root@m1")
-	f.answers("clusterctl machine upgrade --all --dry-run | grep -c 'it has 0.5.0 already'", 0, "2")
+	f.answers("clusterctl machine upgrade --all --dry-run | grep -c 'it has "+presentVersion+" already'", 0, "2")
 }

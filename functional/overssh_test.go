@@ -19,7 +19,7 @@ import (
 func TestEverythingOverSSH(t *testing.T) {
 	takeTurn(t)
 	f := freshServers(t, lab.Options{Name: "overssh", Machines: 2, Keep: *keep})
-	f.unpack(nativeArchive(t, "0.5.0"))
+	f.unpack(nativeArchive(t, presentVersion))
 	f.addSudoUser("m1", "admin", "")
 	for _, m := range f.servers {
 		f.must(m, "nft", "add table inet only22; add chain inet only22 in { type filter hook input priority -10; };"+
@@ -137,7 +137,7 @@ func (f *fresh) mayNotRead(machine string) {
 func TestClientFollowsTheControlMachines(t *testing.T) {
 	takeTurn(t)
 	f := freshServers(t, lab.Options{Name: "follows", Machines: 4, Keep: *keep})
-	f.unpack(nativeArchive(t, "0.5.0"))
+	f.unpack(nativeArchive(t, presentVersion))
 	f.types("clusterctl machine add --yes root@m1")
 	f.types("ssh root@m1 'clusterd operator ann >&2 && tar -c ann*' | tar -x")
 	f.write("by-ssh", "[Cluster]\nEndpoint=ssh://root@m1\n")

@@ -17,21 +17,19 @@ import (
 )
 
 // TestPackages installs the packages for Debian on machines that have nothing of ours, makes
-// a cluster of them, and upgrades that from the first release, takes it back to both releases, and
-// upgrades it again, while units run.
+// a cluster of them, and upgrades that from the last release, takes it back, and upgrades it
+// again, while units run.
 func TestPackages(t *testing.T) {
 	takeTurn(t)
-	now := pack(t, bin, "0.5.0")
-	first := pack(t, firstRelease, "0.1.0")
-	second := pack(t, secondRelease, "0.2.0")
+	now := pack(t, bin, presentVersion)
+	last := pack(t, lastRelease, lastVersion)
 	docker := packDocker(t)
 	c := ownCluster(t, lab.Options{Name: "package", Machines: 3, Bare: true})
 	for _, m := range c.running() {
 		c.clean(m)
 		c.bring(m, filepath.Base(now), now)
-		c.bring(m, "first", first)
-		c.bring(m, "second", second)
-		if said := c.must(m, "dpkg", "--install", "/root/first"); !strings.Contains(said, "not in a cluster yet") {
+		c.bring(m, "last", last)
+		if said := c.must(m, "dpkg", "--install", "/root/last"); !strings.Contains(said, "not in a cluster yet") {
 			t.Errorf("%s: installed, and said only\n%s", m, said)
 		}
 		if state, _ := c.on(m, "systemctl", "is-active", "clusterd"); strings.TrimSpace(state) != "inactive" {
@@ -44,12 +42,7 @@ func TestPackages(t *testing.T) {
 
 	c.must("m1", "sh", "-c", "clusterd init && systemctl enable --now clusterd")
 	for _, m := range []string{"m2", "m3"} {
-		var token string
-		c.eventually("a token is made", soon, func() (string, bool) { // the first release doesn't wait for the registry
-			said, code := c.on("m1", "sh", "-c", "clusterctl token create 2>/dev/null")
-			token = said
-			return said, code == 0
-		})
+		token := c.must("m1", "sh", "-c", "clusterctl token create 2>/dev/null")
 		c.must(m, "sh", "-c", "clusterd join "+token+" && systemctl enable --now clusterd")
 	}
 	names := []string{"p1.service", "p2.service", "p3.service"}
@@ -64,20 +57,17 @@ func TestPackages(t *testing.T) {
 	})
 	was, wasStored := c.runs(names), stored()
 	order := c.running()
-	for i, version := range []string{filepath.Base(now), "second", filepath.Base(now)} {
+	for i, version := range []string{filepath.Base(now), "last", filepath.Base(now)} {
 		if i == 2 { // the second upgrade goes the other way round
 			slices.Reverse(order)
 			c.startHelpers("m3")
 		}
 		for j, m := range order {
 			c.whileTyping(order[(j+1)%len(order)], func() {
-				switch {
-				case i == 0 && m == "m1": // as the manual has it
+				if i == 0 && m == "m1" { // as the manual has it
 					r := newReader(t, c.lab)
 					r.do(r.steps("upgrade"))
-				case i == 1 && m == "m1":
-					c.must(m, "dpkg", "--install", "/root/first")
-				default:
+				} else {
 					c.must(m, "dpkg", "--install", "/root/"+version)
 				}
 				c.awaitAlive()
@@ -241,12 +231,12 @@ func (c *cluster) classicUnit(name string) string {
 	return unit
 }
 
-// storeAllKinds stores what the first release can: units in each state, a template and its
+// storeAllKinds stores units in each state, a template and its
 // instances, metadata, and a cordon. The function that it returns
 // reads all that, by the released clusterctl, so that it is always printed in the same way.
 func (c *cluster) storeAllKinds() (stored func() string) {
 	c.Helper()
-	old := c.with(firstRelease, "m1")
+	old := c.with(lastRelease, "m1")
 	old.ctl("submit", c.file("kept-known.service", "# a comment\n"+sleeper("")), c.file("kept@.service", sleeper("Environment=I=%i\n")))
 	old.ctl("load", c.file("kept-loaded.service", sleeper("[X-Cluster]\nMachineID=m3\n")))
 	old.ctl("scale", "kept@", "2")
@@ -260,17 +250,17 @@ func (c *cluster) storeAllKinds() (stored func() string) {
 	}
 }
 
-// whileTyping submits and lists units on a machine for as long as do runs. Each command works or
-// exits with 7. Afterwards they work again, and no unit whose submit has worked is lost.
+// whileTyping sets secrets and lists units on a machine for as long as do runs. Each command works or
+// exits with 7. Afterwards they work again, and no secret that was set is lost.
 func (c *cluster) whileTyping(machine string, do func()) {
 	c.Helper()
-	var submitted []string
+	var stored []string
 	unanswered := 0
 	round := func() (said string, worked bool) {
-		name := fmt.Sprintf("typed-%d.service", time.Now().UnixNano())
-		for i, line := range []string{"cat >/tmp/" + name + " && clusterctl submit /tmp/" + name, "clusterctl list-units"} {
+		name := fmt.Sprintf("typed-%d", time.Now().UnixNano())
+		for i, line := range []string{"clusterctl secret set " + name, "clusterctl list-units"} {
 			var out bytes.Buffer
-			code, err := c.lab.Shell(c.Context(), machine, []string{"sh", "-c", line}, strings.NewReader(sleeper("")), &out, &out)
+			code, err := c.lab.Shell(c.Context(), machine, []string{"sh", "-c", line}, strings.NewReader("word"), &out, &out)
 			if err != nil || code != 0 && code != 7 {
 				c.Errorf("on %s: %s: want exit code 0 or 7, got %d, %v: %s", machine, line, code, err, &out)
 			}
@@ -279,7 +269,7 @@ func (c *cluster) whileTyping(machine string, do func()) {
 				return out.String(), false
 			}
 			if i == 0 {
-				submitted = append(submitted, name)
+				stored = append(stored, name)
 			}
 		}
 		return "", true
@@ -302,8 +292,13 @@ func (c *cluster) whileTyping(machine string, do func()) {
 		do()
 	}()
 	c.eventually("commands work again on "+machine, soon, round)
-	c.Logf("on %s: %d units submitted, %d commands without an answer", machine, len(submitted), unanswered)
-	c.must(machine, append([]string{"clusterctl", "destroy"}, submitted...)...) // it fails if one is unknown
+	c.Logf("on %s: %d secrets set, %d commands without an answer", machine, len(stored), unanswered)
+	listed := c.must(machine, "clusterctl", "secret", "list")
+	for _, name := range stored {
+		if !strings.Contains(listed, name) {
+			c.Errorf("the secret %s is lost", name)
+		}
+	}
 }
 
 // TestInstallElsewhere: units call the programs where PREFIX= put them, and a lab boots from there.
@@ -344,34 +339,18 @@ func TestDockersLink(t *testing.T) {
 	}
 }
 
-// pack makes a package of the programs in a directory, and returns its file. The variables are for make.
+// pack makes a package of bin or of lastRelease, and returns its file. The variables are for make.
 func pack(t *testing.T, programs, version string, variables ...string) string {
 	t.Helper()
 	needs.Built(t, "../bin/nfpm", "bin/nfpm")
 	dir := t.TempDir()
 	stage := filepath.Join(dir, "stage")
-	to := filepath.Join(stage, "usr/bin")
-	if err := os.MkdirAll(to, 0o755); err != nil {
-		t.Fatal(err)
+	tree := []string{"-s", "-C", ".."}
+	if programs != bin {
+		tree = []string{"-s", "-C", builtRelease(t, programs+packagingSuffix), "BIN=" + builtRelease(t, programs)}
 	}
-	runMake := func(args ...string) {
-		runHere(t, "make", slices.Concat([]string{"-s", "-C", ".."}, args, variables)...)
-	}
-	if programs == bin {
-		runMake("install-clusterd", "DESTDIR="+stage)
-	} else { // its own make install takes what is in bin/
-		files, err := os.ReadDir(builtRelease(t, programs))
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, file := range files {
-			if from := filepath.Join(programs, file.Name()); filepath.Ext(from) == "" {
-				runHere(t, "install", "-t", to, from)
-			} else {
-				runHere(t, "install", "-D", "-m", "644", "-t", filepath.Join(stage, "usr/lib/systemd/system"), from)
-			}
-		}
-	}
+	runMake := func(args ...string) { runHere(t, "make", slices.Concat(tree, args, variables)...) }
+	runMake("install-clusterd", "DESTDIR="+stage)
 	runMake("pack", "PACKAGE=clusterd", "ARCH=amd64", "FORMATS=deb", "COMPRESSION=zstd:1",
 		"PACKAGE_VERSION="+version, "STAGE="+stage, "TO="+dir)
 	return filepath.Join(dir, "clusterd_"+version+"_amd64.deb")
@@ -384,8 +363,8 @@ func packDocker(t *testing.T) string {
 	stage := filepath.Join(dir, "stage")
 	runHere(t, "make", "-s", "-C", "..", "install-docker", "DESTDIR="+stage)
 	runHere(t, "make", "-s", "-C", "..", "pack", "PACKAGE=nsrun-docker", "ARCH=all", "FORMATS=deb rpm",
-		"PACKAGE_VERSION=0.5.0", "STAGE="+stage, "TO="+dir)
-	return filepath.Join(dir, "nsrun-docker_0.5.0_all.deb")
+		"PACKAGE_VERSION="+presentVersion, "STAGE="+stage, "TO="+dir)
+	return filepath.Join(dir, "nsrun-docker_"+presentVersion+"_all.deb")
 }
 
 // runHere runs a command on the host; it must succeed.

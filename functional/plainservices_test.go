@@ -145,7 +145,7 @@ func (v visitor) isEncrypted() {
 	v.sendsSecret(true, "wiki.example.org")
 	v.must("m2", "systemctl", "start", "clusterd")
 
-	// m3 has the firewall that release 0.4 asked for.
+	// The firewall of m3 admits the service's port, but not that for encrypted requests.
 	v.script("m3", "ufw allow 8080/tcp; ufw insert 1 deny 7428/tcp")
 	v.ctl("start", v.file("old.service", plainSite("old", 8080, "m3")))
 	v.gets("https://old.example.org/", "old")
@@ -201,23 +201,20 @@ func (v visitor) wakesService() {
 	v.meetsStatus(url, 503)
 }
 
-// TestPlainServicesThroughAnUpgrade keeps a route working from release 0.4 on.
+// TestPlainServicesThroughAnUpgrade keeps a route working and encrypted from the last release on.
 func TestPlainServicesThroughAnUpgrade(t *testing.T) {
 	takeTurn(t)
-	builtRelease(t, fourthRelease)
-	c := ownCluster(t, lab.Options{Name: "plainup", Machines: 2, Bin: fourthRelease})
+	builtRelease(t, lastRelease)
+	c := ownCluster(t, lab.Options{Name: "plainup", Machines: 2, Bin: lastRelease})
 	c.install("site")
-	old := c.with(fourthRelease, "m1")
+	old := c.with(lastRelease, "m1")
 	old.ctl("ingress", "enable", "--machines", "m1")
 	old.ctl("start", c.file("wiki.service", plainSite("wiki", 8080, "m2")))
 	v := c.with("", "m1").visit("10.77.0.11", false)
 	v.gets(wikiURL, "wiki")
-	c.upgrade("m1")
-	v.prints("requests to and from m2 are unencrypted", "status")
-	v.sendsSecret(false, "wiki.example.org")
-	v.losesNoRequest(wikiURL, func() {
-		c.upgrade("m2")
-		v.prints("ll is well", "status")
-	})
-	v.sendsSecret(true, "wiki.example.org")
+	for _, machine := range c.running() {
+		v.losesNoRequest(wikiURL, func() { c.upgrade(machine) })
+		v.sendsSecret(true, "wiki.example.org")
+	}
+	v.prints("ll is well", "status")
 }

@@ -163,9 +163,9 @@ func (p *powerCuts) holds(name, script string) {
 	})
 }
 
-func (p *powerCuts) holderOf(volume string) string {
+func (c *cluster) holderOf(volume string) string {
 	var all []listedVolume
-	p.read(&all, "volume", "list", "-o", "json")
+	c.read(&all, "volume", "list", "-o", "json")
 	for _, v := range all {
 		if v.Name == volume {
 			return v.Hostname

@@ -56,7 +56,7 @@ func withFirewalld(script string) string {
 
 func TestPurgeLeavesTheMachineAsItWas(t *testing.T) {
 	takeTurn(t)
-	deb := pack(t, bin, "0.2.0")
+	deb := pack(t, bin, presentVersion)
 	all := ownCluster(t, servers(lab.Options{Name: "purge", Bare: true, Profiles: []lab.Profile{lab.UFW, lab.Nftables, lab.Firewalld}}))
 	for _, row := range []struct{ name, machine, removal string }{
 		{"removed, stopped and purged, beside ufw", "m1", "dpkg --remove clusterd; systemctl stop site-web; " + purgeWithYes},
@@ -95,7 +95,7 @@ func linesNotIn(lines, others []string) string {
 // The manual of earlier releases had our links put into the zone trusted.
 func TestInstallKeepsTheAdministratorsZones(t *testing.T) {
 	takeTurn(t)
-	deb := pack(t, bin, "0.2.0")
+	deb := pack(t, bin, presentVersion)
 	c := ownCluster(t, lab.Options{Name: "zones", Machines: 1, Bare: true, Profiles: []lab.Profile{lab.Firewalld}})
 	c.clean("m1")
 	c.bring("m1", "deb", deb)

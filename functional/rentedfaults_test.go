@@ -168,29 +168,3 @@ func TestRentedServersOverTheYears(t *testing.T) {
 		c.visitorGetsLarge(publicAddress("m2"), "large.example.org")
 	})
 }
-
-// TestRentedServerInAnOlderCluster adds a machine behind NAT to two whose clusterd knows nothing of that.
-func TestRentedServerInAnOlderCluster(t *testing.T) {
-	takeTurn(t)
-	release := builtRelease(t, thirdRelease)
-	c := ownCluster(t, lab.Options{Name: "rentedold", Machines: 2, Bare: true})
-	_, err := c.lab.Add(t.Context(), lab.Kind{Routed: true})
-	c.check(err)
-	c.installOwnUnits()
-	for _, m := range []string{"m1", "m2"} {
-		c.bring(m, "old", release+"/clusterd")
-		c.must(m, "install", "/root/old", "/usr/bin/clusterd")
-	}
-	c.at = "m1"
-	c.script("m1", "clusterd init; systemctl start clusterd")
-	c.comesToSay("m1", "list-machines", "leader")
-	for m, flags := range map[string]string{"m2": "", "m3": "--announce-address 10.77.0.13 "} {
-		c.script(m, "clusterd join "+flags+strings.TrimSpace(c.ctl("token", "create"))+"; systemctl start clusterd")
-	}
-	c.controls("m1", "m2", "m3")
-	c.ctl("start", c.file("far.service", sleeper("[X-Cluster]\nMachineID=m3\n")))
-	c.comesToSay("m1", "exec far -- hostname", "m3")
-	if said := c.comesToSay("m3", "doctor --here", "not measured"); strings.Contains(said, "incoming") || strings.Contains(said, "large packets") {
-		t.Errorf("an older witness leads to a fault: %s", said)
-	}
-}

@@ -44,9 +44,9 @@ func TestRPM(t *testing.T) {
 	c := ownCluster(t, lab.Options{Name: "rpm", Machines: 1, Bare: true})
 	c.clean("m1")
 	c.addRPM("m1")
-	c.bring("m1", "old.rpm", packRPM(t, fourthRelease, "0.4.0"))
-	c.bring("m1", "new.rpm", packRPM(t, bin, "0.5.0"))
-	c.bring("m1", "docker.rpm", filepath.Join(filepath.Dir(packDocker(t)), "nsrun-docker-0.5.0-1.noarch.rpm"))
+	c.bring("m1", "old.rpm", packRPM(t, lastRelease, lastVersion))
+	c.bring("m1", "new.rpm", packRPM(t, bin, presentVersion))
+	c.bring("m1", "docker.rpm", filepath.Join(filepath.Dir(packDocker(t)), "nsrun-docker-"+presentVersion+"-1.noarch.rpm"))
 	rpm := func(args string) string {
 		t.Helper()
 		said := c.script("m1", "cd /root; rpm "+args+" 2>&1")
@@ -108,7 +108,7 @@ func TestMachineAddWhereRPMDemandsASignature(t *testing.T) {
 	f := freshServers(t, lab.Options{Name: "addrpm", Machines: 1})
 	f.addRPM("m1")
 	f.script("m1", "rm /usr/bin/apt-get; ln -s false /usr/bin/dnf; echo '%_pkgverify_level all' >/etc/rpm/macros.verify")
-	file := packRPM(t, bin, "0.5.0")
+	file := packRPM(t, bin, presentVersion)
 	name := filepath.Base(file)
 	f.give(name, file)
 	add := machineAdd + "--package " + name + " root@m1"

@@ -44,20 +44,19 @@ func TestRepositoryHasOneBackupOfASet(t *testing.T) {
 }
 
 // TestRepositoryOfASetBesideAnOldOrCutOffHolder backs a set up and restores it while the holder of db has
-// release 0.4, and again while it is partitioned.
+// the last release, and again while it is partitioned.
 func TestRepositoryOfASetBesideAnOldOrCutOffHolder(t *testing.T) {
 	takeTurn(t)
-	builtRelease(t, fourthRelease)
-	b := backedUp{ownCluster(t, lab.Options{Name: "setmixed", Machines: 2, Bin: fourthRelease})}
-	b.upgrade("m1")
+	b := backedUp{ownCluster(t, lab.Options{Name: "setmixed", Machines: 2, Bin: builtRelease(t, lastRelease)})}
 	b.useRepository(b.serveSFTP("m1"))
 	dir := b.unpack("-- blog/db.container --\n" + backedUpUnit("Volume=db:/data", "Prefer=hostname=m2") +
 		"-- blog/html.container --\n" + backedUpUnit("Volume=html:/data", "Prefer=hostname=m1"))
 	b.in(dir, "apply", "--yes", "blog")
+	b.upgrade("m1")
 	b.writeBlog("mixed")
-	b.warns("it lacks db: machine m2 has an older clusterd", "volume", "backup", "--all")
+	b.ctl("volume", "backup", "--all")
 	b.writeBlog("discarded")
-	b.warns("come from different backups", "restore", "--set", "blog", "--yes")
+	b.ctl("restore", "--set", "blog", "--yes")
 	b.blogHas("mixed")
 	b.warns("leaves out html of the same set", "volume", "restore", "db", "--from-backup", "--replace", "--stop")
 

@@ -28,7 +28,7 @@ volumes:
 func twoSites(t *testing.T, o lab.Options) *fresh {
 	o.Keep = *keep
 	f := freshServers(t, o)
-	f.unpack(nativeArchive(t, "0.5.0"))
+	f.unpack(nativeArchive(t, presentVersion))
 	f.write("backup.env", f.serveSFTP(f.laptop))
 	f.types(machineAdd + "root@m1 && clusterctl machine strict on --yes && clusterctl ingress enable")
 	f.types("clusterctl secret set backup backup.env")

@@ -1,8 +1,6 @@
 package functional
 
 import (
-	"fmt"
-	"slices"
 	"strings"
 	"testing"
 
@@ -105,62 +103,6 @@ func (c *cluster) drainsWithoutRoom() {
 	}
 	c.wantSeenBy("named@1.service", "cat $STATE_DIRECTORY/row", "3")
 	c.must("m2", "umount", "/var/lib/named")
-}
-
-// TestStateDirectoryAndProgramBesideTheFourthRelease applies and drains while the only other open machine has 0.4.
-func TestStateDirectoryAndProgramBesideTheFourthRelease(t *testing.T) {
-	takeTurn(t)
-	builtRelease(t, fourthRelease)
-	c := ownCluster(t, lab.Options{Name: "statemixed", Machines: 4, Bin: fourthRelease})
-	var controls []string // beside m1; the cluster chooses them
-	old := ""
-	c.eventually("there are three control machines", soon, func() (string, bool) {
-		controls = nil
-		for _, m := range c.machines() {
-			if !m.Member {
-				old = m.Hostname
-			} else if m.Hostname != "m1" {
-				controls = append(controls, m.Hostname)
-			}
-		}
-		return fmt.Sprint(controls), len(controls) == 2
-	})
-	c.upgrade("m1")
-	says := func(r result, code int, texts ...string) {
-		t.Helper()
-		t.Log(r)
-		isMissing := func(text string) bool { return !strings.Contains(r.stdout+r.stderr, text) }
-		if r.code != code || slices.ContainsFunc(texts, isMissing) {
-			t.Errorf("want the exit code %d, and %q", code, texts)
-		}
-	}
-	d := programFiles{c, t.TempDir()}
-	d.write("run", "#!/bin/sh\nexec sleep infinity\n", 0o755)
-	d.write("program.service", "[Service]\nExecStart=./run\nStateDirectory=program\n[X-Cluster]\nUpdateSettle=1\n", 0o644)
-	d.write("diary.service", diary("StateDirectory=diary", "Prefer=hostname=m1"), 0o644)
-	says(c.try("apply", "--yes", "--set", "mixed", d.path), 1, "programs that travel", "upgrade")
-	for _, m := range controls {
-		c.upgrade(m)
-		c.ctl("machine", "cordon", m)
-	}
-	says(c.try("apply", "--yes", "--set", "mixed", d.path), 0)
-	c.seenBy("diary.service", "echo 1 >/var/lib/diary/row")
-	pid := c.seenBy("program.service", "echo 2 >/var/lib/program/row; systemctl show -P MainPID program")
-
-	says(c.try("machine", "drain", "m1"), 6, "/var/lib/diary", "program.service can't leave", "programs that travel")
-	c.wantSeenBy("program.service", "cat /var/lib/program/row; systemctl show -P MainPID program", "2 "+pid)
-	c.seenBy("diary.service", "echo 3 >/var/lib/diary/other")
-	c.ctl("machine", "restore", "m1")
-	says(c.try("machine", "drain", old), 0, "/var/lib/diary")
-	c.wantSeenBy("diary.service", "cat /var/lib/diary/row", "1")
-	c.must(old, "test", "-s", "/var/lib/diary/other")
-	c.ctl("machine", "restore", old)
-
-	d.write("diary.service", diary("StateDirectory=diary", "Prefer=hostname=m1\nCopies=1"), 0o644)
-	says(c.try("apply", "--yes", "--set", "mixed", d.path), 0, "state.diary gets the data")
-	c.wantSeenBy("diary.service", "cat /var/lib/diary/row", "1")
-	says(c.try("machine", "drain", "m1"), 6, "diary.service can't leave")
-	c.wantSeenBy("diary.service", "cat /var/lib/diary/row", "1")
 }
 
 // TestStateDirectoryIsRegainedAfterAFailover follows the advice of status. A plain move back would put

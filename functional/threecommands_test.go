@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -41,7 +42,7 @@ const (
 func TestThreeCommands(t *testing.T) {
 	takeTurn(t)
 	f := freshServers(t, lab.Options{Name: "three"})
-	f.unpack(nativeArchive(t, "0.5.0"))
+	f.unpack(nativeArchive(t, presentVersion))
 	f.write("compose.yaml", helloProject+"      UpdateSettle: 1\n")
 	for _, line := range f.threeCommands() {
 		begun := time.Now()
@@ -53,19 +54,19 @@ func TestThreeCommands(t *testing.T) {
 		f.must(m, "sh", "-c", "iptables -S INPUT | grep -qx -e '-P INPUT DROP'")
 	}
 
-	f.unpack(nativeArchive(t, "0.5.1"))
+	f.unpack(nativeArchive(t, laterVersion))
 	f.isRefused("clusterctl machine upgrade --all", 2, "Upgrade 3 machines?")
-	f.havePackages("0.5.0 0.5.0 0.5.0")
+	f.havePackages(presentVersion, presentVersion, presentVersion)
 	var said string
 	f.disturbsNothing(visitor, helloURL, []string{"hello-web.service"}, func() {
 		said = f.types("clusterctl machine upgrade --all --yes")
 	})
-	f.havePackages("0.5.1 0.5.1 0.5.1")
+	f.havePackages(laterVersion, laterVersion, laterVersion)
 	for _, m := range f.servers {
 		f.runsNewPrograms(m)
 	}
 	f.canRestore(said)
-	if said := f.types("clusterctl machine upgrade --all"); strings.Count(said, "it has 0.5.1 already") != 3 {
+	if said := f.types("clusterctl machine upgrade --all"); strings.Count(said, "it has "+laterVersion+" already") != 3 {
 		t.Errorf("a second upgrade says:\n%s", said)
 	}
 }
@@ -122,13 +123,13 @@ func (f *fresh) isRefused(line string, code int, words ...string) {
 }
 
 // havePackages checks the versions of the servers' packages, in their order.
-func (f *fresh) havePackages(want string) {
+func (f *fresh) havePackages(want ...string) {
 	f.Helper()
 	var got []string
 	for _, m := range f.servers {
 		got = append(got, f.must(m, "dpkg-query", "-W", "-f", "${Version}", "clusterd"))
 	}
-	if strings.Join(got, " ") != want {
+	if !slices.Equal(got, want) {
 		f.Fatalf("the servers have %v, want %s", got, want)
 	}
 }

@@ -29,7 +29,7 @@ func (f *fresh) typeTutorial(t *testing.T, network string, replaced ...string) {
 // prepareTutorial provides what the page expects its reader to have: the archive and a place for backups.
 func (f *fresh) prepareTutorial(t *testing.T) {
 	f.must(f.laptop, "sh", "-c", "rm -f /usr/bin/clusterctl*")
-	f.give("clusterctl_0.5.0_linux_amd64.tar", nativeArchive(t, "0.5.0"))
+	f.give("clusterctl_"+presentVersion+"_linux_amd64.tar", nativeArchive(t, presentVersion))
 	f.serveSFTP(f.laptop)
 }
 

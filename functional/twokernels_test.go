@@ -38,7 +38,7 @@ func TestVolumeMovesToAnOlderKernel(t *testing.T) {
 	newer := needs.Built(t, "../bin/guests/trixie", "bin/guests/trixie")
 	runAlone(t)
 	f := freshServers(t, lab.Options{Name: "kernels", Machines: 2})
-	f.unpack(nativeArchive(t, "0.5.0"))
+	f.unpack(nativeArchive(t, presentVersion))
 	f.replaceByGuests(map[string]string{"m1": older, "m2": newer})
 	for server, kernel := range map[string]string{"m1": "6.1.", "m2": "6.12."} {
 		if got := f.onGuest(server, "uname -r"); !strings.HasPrefix(got, kernel) {

@@ -179,15 +179,12 @@ func TestTwoMachinesAreUpgraded(t *testing.T) {
 	takeTurn(t)
 	for first, second := range map[string]string{"m1": "m2", "m2": "m1"} {
 		t.Run(first+" first", func(t *testing.T) {
-			c := ownCluster(t, lab.Options{Name: "pairup", Machines: 2, Bin: builtRelease(t, thirdRelease)}).with(bin, "m1")
+			c := ownCluster(t, lab.Options{Name: "pairup", Machines: 2, Bin: builtRelease(t, lastRelease)}).with(bin, "m1")
 			c.keepsUnits("the upgrade", c.someUnits(), func() {
-				c.upgrade(first)
-				c.steadily("m2 gets no keys", leaseTime, c.placesAUnit, func() (string, bool) {
-					out, code := c.on("m2", "ls", pkiDir+"ca.key")
-					return out, code != 0
-				})
-				c.upgrade(second)
-				c.copyFollows("m2", "upgraded")
+				for _, machine := range []string{first, second} {
+					c.upgrade(machine)
+					c.copyFollows("m2", "upgraded-"+machine)
+				}
 				c.controls("m1")
 			})
 		})

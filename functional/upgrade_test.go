@@ -15,16 +15,19 @@ import (
 	"github.com/clusterd/clusterd/functional/needs"
 )
 
-// The programs that clusters out there run; see the Makefile.
+// lastRelease has the programs that clusters out there run; see the Makefile. With packagingSuffix,
+// it has the files that make their package.
+//
+//test:needs bin/released/0.5 bin/released/0.5-packaging
+const lastRelease = "../bin/released/0.5"
+
+const packagingSuffix = "-packaging"
+
+// The versions that tests give to packages.
 const (
-	//test:needs bin/released/0.1
-	firstRelease = "../bin/released/0.1"
-	//test:needs bin/released/0.2
-	secondRelease = "../bin/released/0.2"
-	//test:needs bin/released/0.3
-	thirdRelease = "../bin/released/0.3"
-	//test:needs bin/released/0.4
-	fourthRelease = "../bin/released/0.4"
+	lastVersion    = "0.5.0"
+	presentVersion = "0.6.0"
+	laterVersion   = "0.6.1"
 )
 
 // builtRelease returns the absolute path of a release's programs, or skips the test.
@@ -33,41 +36,30 @@ func builtRelease(t *testing.T, release string) string {
 	return needs.Built(t, release, strings.TrimPrefix(release, "../"))
 }
 
-// TestUpgradeStopsNothing and the next tests upgrade a cluster machine by machine, each from
-// another release and in another order, while units of all kinds run. No unit is started
-// again or lost; and half upgraded, the old and the new clusterctl do what the
-// old one did in the old cluster.
+// TestUpgradeStopsNothing and the next test upgrade a cluster machine by machine, each in another
+// order, while units of all kinds run. No unit is started again or lost. The old and the new
+// clusterctl, each at a machine of the other release, do what the old one did in the old cluster.
 func TestUpgradeStopsNothing(t *testing.T) {
-	releasedCluster(t, "d14fi", firstRelease).upgradeAll(firstRelease, true)
+	releasedCluster(t, "d14fi").upgradeAll(true)
 }
 
 func TestUpgradeStopsNothingControlMachinesLast(t *testing.T) {
-	releasedCluster(t, "d14la", secondRelease).upgradeAll(secondRelease, false)
+	releasedCluster(t, "d14la").upgradeAll(false)
 }
 
-func TestUpgradeStopsNothingFromTheFourthRelease(t *testing.T) {
-	releasedCluster(t, "d14fo", fourthRelease).upgradeAll(fourthRelease, false)
-}
-
-func releasedCluster(t *testing.T, name, release string) *cluster {
+func releasedCluster(t *testing.T, name string) *cluster {
 	t.Helper()
 	takeTurn(t)
-	builtRelease(t, release)
-	return ownCluster(t, lab.Options{Name: name, Machines: 4, Bin: release})
+	return ownCluster(t, lab.Options{Name: name, Machines: 4, Bin: builtRelease(t, lastRelease)})
 }
 
-// upgradeAll upgrades control machines and the others in either order. Half way,
-// old scripts are tested.
-func (c *cluster) upgradeAll(released string, controlFirst bool) {
-	before := c.with(released, "m1").converse()
-	names := c.oldUnits()
-	if released != firstRelease {
-		names = append(names, c.with(released, "m1").unitWithData())
-	}
-	if released == secondRelease {
-		names = append(names, c.with(released, "m1").duplicateVolume()...)
-		c.with(released, "m1").ctl(c.setOfOne("1")...)
-	}
+// upgradeAll upgrades control machines and the others in either order.
+func (c *cluster) upgradeAll(controlFirst bool) {
+	old := c.with(lastRelease, "m1")
+	before := old.converse()
+	names := append(old.oldUnits(), old.unitWithData())
+	old.ctl(c.setOfOne("1")...)
+	old.ctl(c.setOfOne("2")...)
 	was := c.runs(names)
 	control, leader, err := c.members("m1")
 	if err != nil || leader == "" {
@@ -75,53 +67,28 @@ func (c *cluster) upgradeAll(released string, controlFirst bool) {
 	}
 	plain := slices.DeleteFunc(c.running(), func(m string) bool { return slices.Contains(control, m) })
 	stillWorks := c.oldCertificate(control[0])
-	c.with("", leader).ctl("rebalance", "--dry-run") // an old engine does not plan the moves
+	c.with("", leader).ctl("rebalance", "--dry-run")
 	if said := c.with("", leader).ctl("status", "--full"); !strings.Contains(said, "the loss of ") {
 		c.Errorf("status does not say what a cluster with an old leader survives:\n%s", said)
 	}
-	if released == firstRelease {
-		c.with("", leader).refused(1, []string{"upgrade the control machines"}, "secret", "list")
-		c.with("", leader).ctl("journal", "--lines=3", "d14-plain")
-	}
 	// The leader last, so that an old engine leads new agents for as long as can be.
 	control = append(slices.DeleteFunc(control, func(m string) bool { return m == leader }), leader)
-	order, half := slices.Concat(plain, control), control[1]
+	order := slices.Concat(plain, control)
 	if controlFirst {
-		order, half = slices.Concat(control, plain), leader
+		order = slices.Concat(control, plain)
 	}
 	for _, machine := range order {
+		if machine == leader && !controlFirst { // the last server that takes new definitions
+			sameAnswers(c, "the new clusterctl at the old leader", before, c.with(bin, leader).converse())
+		}
 		c.upgrade(machine)
 		c.eventually("after the upgrade of "+machine+" all is as it was", soon, func() (string, bool) {
 			now := c.runs(names)
 			return "before:\n" + was + "\nnow:\n" + now, now == was
 		})
-		if machine != half {
-			continue
-		}
-		// Machines other than control machines require a certificate from clusterctl.
-		for program, at := range map[string]string{released: control[0], bin: leader} {
-			talk := fmt.Sprintf("%s/clusterctl at %s, upgraded up to %s of %v", program, at, half, order)
-			sameAnswers(c, talk, before, c.with(program, at).converse())
-		}
-		if released == firstRelease {
-			c.newThings(leader, plain[0])
-			c.overlayAvoidsOldMachine(leader, plain[0])
-			c.with("", leader).copiesAvoidOldMachine(plain[0])
-			c.with("", leader).pathsWaitForOldMachine(plain[0])
-			c.with("", leader).ingressAvoidsOldMachine(plain[0])
-		}
-		if released == secondRelease { // with or without a release, as the leader can
-			c.with("", control[0]).ctl(c.setOfOne("2")...)
-			c.with("", control[0]).refused(1, []string{"too old", "upgrade"}, "ingress", "enable")
-			upgraded := c.with("", control[0])
-			upgraded.protectionAvoidsOldMachine(released, leader, "signatures", upgraded.trustNobody)
-		}
 	}
-	if released == firstRelease { // what the last machine was too old for
-		c.ctl("start", "d14-new@"+plain[0])
-		c.visit(c.machineCalled(plain[0]).Address, true).gets("https://d14.example.org/", "site")
-		c.ctl("ingress", "disable")
-	}
+	sameAnswers(c, "the old clusterctl after the upgrade", before, c.with(lastRelease, leader).converse())
+	sameAnswers(c, "the new clusterctl after the upgrade", before, c.with(bin, leader).converse())
 	c.steadily("all is as it was", 5*time.Second, c.placesAUnit, func() (string, bool) {
 		now := c.runs(names)
 		return "before:\n" + was + "\nnow:\n" + now, now == was
@@ -129,23 +96,16 @@ func (c *cluster) upgradeAll(released string, controlFirst bool) {
 	stillWorks()
 	c.ctl("restart", "d14-plain", "d14-docker", "d14-box", "d14@1")
 	c.active("d14-plain.service", "d14-docker.service", "d14-box.service", "d14@1.service")
-	if released != firstRelease {
-		c.ctl("restart", "d14-data")
-		if got := c.ctl("exec", "d14-data", "cat", "/data/log"); got != "two word\ntwo word\n" {
-			c.Errorf("its volume has %q; want a line of each start, with its file and its secret", got)
-		}
+	c.ctl("restart", "d14-data")
+	if got := c.ctl("exec", "d14-data", "cat", "/data/log"); got != "two word\ntwo word\n" {
+		c.Errorf("its volume has %q; want a line of each start, with its file and its secret", got)
 	}
-	if released == secondRelease {
-		if got := c.try("status").stdout; !strings.Contains(got, "volume d14-twice exists on 2 machines") {
-			c.Errorf("status doesn't name the duplicate volume:\n%s", got)
-		}
-		c.ctl(c.setOfOne("3")...)
-		c.ctl("rollback", "--set", "older")
-		if got := c.ctl("cat", "in-set"); !strings.Contains(got, "VERSION=2") {
-			c.Errorf("after the rollback, the unit of a set from before the upgrade is:\n%s", got)
-		}
-		c.ctl("destroy", "--set", "older")
+	c.ctl(c.setOfOne("3")...)
+	c.ctl("rollback", "--set", "older")
+	if got := c.ctl("cat", "in-set"); !strings.Contains(got, "VERSION=2") {
+		c.Errorf("after the rollback, the unit of a set from before the upgrade is:\n%s", got)
 	}
+	c.ctl("destroy", "--set", "older")
 	c.ctl("destroy", "d14*")
 	c.eventually("nothing is left of them on any machine", soon, func() (string, bool) {
 		var left string
@@ -154,17 +114,6 @@ func (c *cluster) upgradeAll(released string, controlFirst bool) {
 		}
 		return left, left == ""
 	})
-}
-
-// duplicateVolume starts two units that name one volume on two machines, as the second release
-// allows, and returns them.
-func (c *cluster) duplicateVolume() (names []string) {
-	c.Helper()
-	for _, m := range []string{"m2", "m4"} {
-		c.ctl("start", c.file("d14-"+m+".container", "[Container]\nImage=busybox\nVolume=d14-twice:/data\nExec=sleep infinity\nStopTimeout=1\n[X-Cluster]\nPrefer=hostname="+m+"\n"))
-		names = append(names, "d14-"+m+".service")
-	}
-	return names
 }
 
 // oldCertificate makes a control machine issue an operator's certificate. The function it
@@ -186,77 +135,6 @@ func (c *cluster) oldCertificate(machine string) (stillWorks func()) {
 			c.Errorf("with a revoked certificate: want exit code 5, got %d, %s", code, out)
 		}
 	}
-}
-
-// newThings starts what the first release didn't have: on an upgraded machine it
-// runs, and on one that isn't upgraded the error gives that as the reason.
-func (c *cluster) newThings(upgraded, old string) {
-	c.Helper()
-	dir := c.dir(map[string]string{"new.conf": "new", "d14-new@.container": `[Container]
-Image=busybox
-Volume=./new.conf:/etc/new.conf:ro
-Secret=d14
-Exec=sh -c 'cat /etc/new.conf /run/secrets/d14; echo; exec sleep infinity'
-StopTimeout=1
-[X-Cluster]
-MachineMetadata=hostname=%i
-`})
-	c.ctl("secret", "set", "d14", c.file("secret", "word"))
-	c.ctl("submit", filepath.Join(dir, "d14-new@.container"))
-	c.ctl("start", "d14-new@"+upgraded)
-	c.eventually("it has its file and its secret", soon, func() (string, bool) {
-		seen := c.ctl("journal", "d14-new@"+upgraded)
-		return seen, strings.Contains(seen, "newword")
-	})
-	c.refused(1, []string{"clusterd 0.1 on " + old + " does not know all that this unit has"}, "start", "d14-new@"+old)
-	c.ctl("start", c.file("d14-says.service", "[Service]\nExecStart=/bin/sh -c 'echo here is $$(hostname); exec sleep infinity'\n[X-Cluster]\nGlobal=yes\n"))
-	c.eventually("both have said so in one journal", soon, func() (string, bool) {
-		seen := c.ctl("journal", "--grep=HERE|here", "d14-says")
-		return seen, strings.Contains(seen, "here is "+old) && strings.Contains(seen, "here is "+upgraded)
-	})
-	c.ctl("destroy", "d14-says")
-}
-
-// overlayAvoidsOldMachine starts a member of an overlay network on an upgraded machine, and fails to on another.
-func (c *cluster) overlayAvoidsOldMachine(upgraded, old string) {
-	c.Helper()
-	const text = "[Container]\nImage=busybox\nNetwork=d14.network\nExec=sleep infinity\nRunInit=yes\n"
-	c.must(upgraded, "sh", "-c", "mkdir -p /dev/net && mknod /dev/net/tun c 10 200") // a released lab has none
-	c.ctl("submit", c.file("d14.network", overlayNetwork))
-	if r := c.try("start", c.file("d14-member.container", text+pinned(upgraded))); r.code != 0 {
-		c.Fatalf("start a member: %v\n%s\n%s", r, c.try("network", "list").stdout, c.journal(upgraded, "d14-network", "clusterd-overlay", "clusterd-tunnel"))
-	}
-	c.refused(6, []string{"too old", "upgrade"}, "start", c.file("d14-outsider.container", text+pinned(old)))
-	c.ctl("destroy", "d14-member", "d14-outsider", "d14.network")
-}
-
-// copiesAvoidOldMachine: a machine of an earlier release has no pool, whatever programs it has.
-func (c *cluster) copiesAvoidOldMachine(old string) {
-	c.Helper()
-	const text = "[Container]\nImage=busybox\nVolume=d14-pooled:/data\nExec=true\n[X-Cluster]\nCopies=1\n"
-	c.refused(6, []string{"volume-pool"}, "start", c.file("d14-pooled.container", text+"MachineID="+old+"\n"))
-	c.ctl("destroy", "d14-pooled")
-}
-
-// pathsWaitForOldMachine: an old machine may have the data in a path, so no other one begins it.
-func (c *cluster) pathsWaitForOldMachine(old string) {
-	c.Helper()
-	c.refused(6, []string{old + " may have", "too old"}, "start", c.file("d14-films.service", sleeper("[X-Cluster]\nHostPath=/srv/films\n")))
-	c.ctl("destroy", "d14-films")
-}
-
-// ingressAvoidsOldMachine leaves a site running, which the old machine is to serve once it is upgraded.
-func (c *cluster) ingressAvoidsOldMachine(old string) {
-	c.Helper()
-	c.install("site")
-	if r := c.try("ingress", "enable", "--address", ingressAddress+"/24"); r.code != 0 || !strings.Contains(r.stderr, "when you upgrade them: "+old) {
-		c.Fatalf("enable doesn't name the old machine: %v", r)
-	}
-	text := "[Service]\nExecStart=/var/lib/site site 8114\n[X-Cluster]\nRoute=d14.example.org\nRoutePort=8114\n"
-	c.refused(6, []string{"too old"}, "start", c.file("d14-stranger.service", text+"MachineID="+old+"\n"))
-	c.ctl("destroy", "d14-stranger")
-	c.ctl("start", c.file("d14-site.service", text))
-	c.visit(ingressAddress, true).gets("https://d14.example.org/", "site")
 }
 
 // upgrade does on a machine what the manual says: make install, which ends with the
@@ -285,7 +163,7 @@ func (c *cluster) setOfOne(version string) []string {
 	return []string{"apply", "--yes", "--set", "older", c.file("in-set.service", brief("Environment=VERSION="+version+"\n"))}
 }
 
-// oldUnits starts a unit of each kind that the first release knew.
+// oldUnits starts a unit of each kind.
 func (c *cluster) oldUnits() (names []string) {
 	c.Helper()
 	once := func(file string) string { return "ExecStart=/bin/sh -c 'echo ran >>/var/tmp/" + file + "'\n" }
@@ -315,8 +193,8 @@ ExecStop=/usr/bin/docker stop -t 1 d14
 	return names
 }
 
-// unitWithData starts what came after the first release: a container in its second version, with
-// a file, a secret and a health check. Each start adds a line to its volume.
+// unitWithData starts a container in its second version, with a file, a secret and a health
+// check. Each start adds a line to its volume.
 func (c *cluster) unitWithData() string {
 	c.Helper()
 	c.setSecret("d14-data", "word")

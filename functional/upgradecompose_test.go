@@ -10,8 +10,7 @@ import (
 	"github.com/clusterd/clusterd/functional/lab"
 )
 
-// olderProject has the keys that the third release read in another way. It let db and home keep their
-// data on different machines.
+// olderProject has keys whose conversion has changed between releases.
 const olderProject = `name: older
 x-server: &server
   image: busybox
@@ -52,14 +51,14 @@ services:
 volumes: {store: {}, home: {}, queue: {}}
 `
 
-// TestUpgradeKeepsAComposeProject applies a project of the third release again, in the middle of an
-// upgrade and after it.
+// TestUpgradeKeepsAComposeProject applies a project of the last release again, in the middle of an
+// upgrade and after it. That restarts nothing.
 func TestUpgradeKeepsAComposeProject(t *testing.T) {
 	takeTurn(t)
-	c := ownCluster(t, lab.Options{Name: "oldercompose", Machines: 2, Bin: builtRelease(t, thirdRelease)})
+	c := ownCluster(t, lab.Options{Name: "oldercompose", Machines: 2, Bin: builtRelease(t, lastRelease)})
 	dir := c.dir(map[string]string{"compose.yaml": olderProject, ".env": "PASSWORD=horse\n", "settings.json": "{}\n"})
 	c.check(os.Mkdir(filepath.Join(dir, "data"), 0o755))
-	c.with(thirdRelease, "m1").in(dir, "apply", "--yes", ".")
+	c.with(lastRelease, "m1").in(dir, "apply", "--yes", ".")
 	files := map[string][]string{
 		"older-db":       {"/named/a", "/beside/a", "/above/a", "/anonymous/a"},
 		"older-home":     {"/named/a"},
@@ -92,9 +91,13 @@ func TestUpgradeKeepsAComposeProject(t *testing.T) {
 		}
 	}
 
-	c.upgrade("m1")
-	keepsAll("apply", "--yes", ".")
-	c.upgrade("m2")
-	keepsAll("compose", "up", "-d")
+	c.keepsUnits("the upgrade and the same files", c.active("older-db", "older-home", "older-single"), func() {
+		c.upgrade("m1")
+		keepsAll("apply", "--yes", ".")
+		c.upgrade("m2")
+		keepsAll("compose", "up", "-d")
+	})
+	c.check(os.WriteFile(filepath.Join(dir, ".env"), []byte("PASSWORD=staple\n"), 0o644))
+	c.in(dir, "apply", "--yes", ".")
 	keepsAll("rollback", "--yes", "--set", "older", "1")
 }

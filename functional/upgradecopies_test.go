@@ -1,50 +1,71 @@
 package functional
 
 import (
-	"fmt"
 	"testing"
 
+	"github.com/clusterd/clusterd/functional/customers"
 	"github.com/clusterd/clusterd/functional/lab"
 )
 
-// TestReplicationWithTheFourthRelease passes a volume between an old and an upgraded machine: in
-// each direction by a move, and by a failover.
-func TestReplicationWithTheFourthRelease(t *testing.T) {
-	takeTurn(t)
-	const old = "m3"
-	const upgraded = "m2"
-	l := ledger{ownCluster(t, servers(lab.Options{Name: "mixedcopies", Bin: builtRelease(t, fourthRelease)}))}
-	l.ctl("machine", "cordon", "m1") // it must not become the standby
-	volume := l.file("rows.volume", "[Volume]\nVolumeName=rows\n")
-	l.with(fourthRelease, "m1").ctl("start", volume, l.file("ledger.container", ledgerUnit+"Copies=2\n"))
-	l.inSync("rows")
-	l.keepsUnits("the standby's upgrade", l.active("ledger.service"), func() { l.upgrade(upgraded) })
+// TestFailoverInAHalfUpgradedCluster passes a volume between an old and an upgraded machine while
+// customers place confirmed orders: in each direction by a failover, and by a move. The customers
+// call m1, which is the only other control machine, and has either release.
+func TestFailoverInAHalfUpgradedCluster(t *testing.T) {
+	t.Parallel()
+	for name, upgradesThird := range map[string]bool{"one-new": false, "one-old": true} {
+		t.Run(name, func(t *testing.T) {
+			takeTurn(t)
+			options := lab.Options{Name: "half-" + name, Bin: builtRelease(t, lastRelease)}
+			failsOverBetweenReleases(ownCluster(t, servers(options)).with("", "m1"), upgradesThird)
+		})
+	}
+}
 
-	var rows []string
-	replicate := func(to string) (holder string) {
-		row := fmt.Sprint("row", len(rows))
-		rows = append(rows, row)
-		holder, standby := l.inSync("rows")
+func failsOverBetweenReleases(c *cluster, upgradesThird bool) {
+	released := c.with(lastRelease, "m1")
+	released.prepareStores()
+	released.ctl("machine", "cordon", "m1") // it must get no copy
+	released.ctl("apply", "--yes", c.dir(map[string]string{"compose.yaml": filesProject("confirm=always")}))
+	site := released.orderStore("files")
+	old, upgraded := c.inSync(site.volume())
+	c.upgrade(upgraded)
+	if upgradesThird {
+		c.upgrade("m1")
+	}
+	site.stored("m1", "")
+
+	var orders []customers.Order
+	passTo := func(to string, pass func(from string)) {
+		from, standby := c.inSync(site.volume())
 		if standby != to {
-			t.Fatalf("the standby is %s, want %s", standby, to)
+			c.Fatalf("the standby is %s, want %s", standby, to)
 		}
-		l.write(row)
-		l.arrives(to, row)
-		return holder
+		crowd := site.admit("m1", fewCustomers)
+		c.awaitOrders(3, crowd)
+		pass(from)
+		if holder, _ := c.inSync(site.volume()); holder != to {
+			c.Fatalf("the primary is %s, want %s", holder, to)
+		}
+		c.awaitOrders(3, crowd)
+		orders = append(orders, crowd.Stop()...)
+		if lost := customers.Lost(orders, site.stored("m1", "")); len(lost) > 0 {
+			c.Fatalf("from %s to %s, %d confirmed orders are lost; the first: %v", from, to, len(lost), lost[0])
+		}
 	}
 	for _, to := range []string{upgraded, old} {
-		replicate(to)
-		l.ctl("volume", "move", "rows", to)
-		l.runsWith(to, rows...)
+		passTo(to, func(from string) {
+			c.cutPower(from)
+			c.eventually(to+" takes over", copyFailover, func() (string, bool) {
+				return summary(c.units("files-*")), c.holderOf(site.volume()) == to
+			})
+			c.powerOn(from)
+			c.awaitRejoined()
+		})
 	}
 	for _, to := range []string{upgraded, old} {
-		holder := replicate(to)
-		l.cutPower(holder)
-		l.runsWith(to, rows...)
-		l.boot(holder)
+		passTo(to, func(string) { c.ctl("volume", "move", site.volume(), to) })
 	}
-	replicate(upgraded)
-	if version := l.must(old, "clusterd", "version"); version == l.must(upgraded, "clusterd", "version") {
-		t.Errorf("after their boots, both machines have %s", version)
+	if version := c.must(old, "clusterd", "version"); version == c.must(upgraded, "clusterd", "version") {
+		c.Errorf("after their boots, both machines have %s", version)
 	}
 }

@@ -34,7 +34,7 @@ jobs:
     steps:
       - uses: actions/checkout@v6
         with:
-          fetch-depth: 0 # upgrade tests build earlier releases
+          fetch-depth: 0 # upgrade tests build the last release
           persist-credentials: false
       - run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
       # Ubuntu restricts unprivileged user namespaces, also in a privileged container. nsrun needs them without root.

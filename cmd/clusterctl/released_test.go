@@ -1,7 +1,6 @@
 package main
 
 import (
-	"flag"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -16,10 +15,8 @@ import (
 	"github.com/clusterd/clusterd/functional/needs"
 )
 
-//test:needs bin/released/0.4
-const lastRelease = "0.4"
-
-var scriptsOf = flag.String("scripts-of", lastRelease, "the `release` whose scripts TestReleasedScripts runs")
+//test:needs bin/released/0.5
+const lastRelease = "bin/released/0.5"
 
 // departures are the lines of the last release's scripts that no longer hold. Each of these lines
 // must now have the opposite result, so a stale entry fails.
@@ -27,13 +24,7 @@ var departures = []struct {
 	script string
 	lines  []int
 	reason string
-}{
-	{"container", []int{8}, "nsrun run --replace does the work of the ExecStartPre= with nsrun rm"},
-	{"help", []int{70}, "help searches the manual for a word that names no command or page"},
-	{"named", []int{2, 4, 6, 8, 10, 12, 14, 16, 18, 20, 22}, "a file that is not read gets a warning, as in 0.3"},
-	{"named", []int{26}, "those commands have submitted their units"},
-	{"travelling", []int{23, 25}, "a line that systemd ignores in an environment file gets a warning, as in 0.2"},
-}
+}{}
 
 // TestReleasedScripts runs the scripts of the last release, from git, against the present clusterctl.
 // Exit codes, kinds of errors, tables and other data count; the wording of messages does not.
@@ -44,12 +35,9 @@ func TestReleasedScripts(t *testing.T) {
 	if testing.Short() {
 		t.Skip("runs all scripts once more")
 	}
-	target := "bin/released/" + *scriptsOf
-	released := needs.Built(t, "../../"+target+"/clusterctl", target)
-	scripts := scriptsAt(t, commitOf(t, *scriptsOf))
-	if *scriptsOf == lastRelease {
-		invertDepartures(t, scripts)
-	}
+	released := needs.Built(t, "../../"+lastRelease+"/clusterctl", lastRelease)
+	scripts := scriptsAt(t, releasedCommit(t))
+	invertDepartures(t, scripts)
 	params := scriptParams(t.TempDir())
 	for name, script := range scripts {
 		script.Comment = withoutWording(script.Comment)
@@ -62,21 +50,17 @@ func TestReleasedScripts(t *testing.T) {
 	testscript.Run(t, params)
 }
 
-// commitOf reads the commit of a release from the Makefile.
-func commitOf(t *testing.T, release string) string {
+// releasedCommit reads the commit of the last release from the Makefile.
+func releasedCommit(t *testing.T) string {
 	makefile, err := os.ReadFile("../../Makefile")
 	if err != nil {
 		t.Fatal(err)
 	}
-	all := regexp.MustCompile(`(?m)^RELEASE_(\S+) := (\w+)$`).FindAllStringSubmatch(string(makefile), -1)
-	i := slices.IndexFunc(all, func(match []string) bool { return match[1] == release })
-	if i < 0 {
-		t.Fatalf("the Makefile has no release %s", release)
+	match := regexp.MustCompile(`(?m)^RELEASE := (\w+)$`).FindSubmatch(makefile)
+	if match == nil {
+		t.Fatal("the Makefile has no RELEASE")
 	}
-	if last := all[len(all)-1][1]; last != lastRelease {
-		t.Fatalf("the last release is %s; raise lastRelease, and empty departures", last)
-	}
-	return all[i][2]
+	return string(match[1])
 }
 
 // scriptsAt returns the scripts of a commit by their names.

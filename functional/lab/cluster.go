@@ -55,9 +55,6 @@ func (p places) installClusterd(bin, config string) error {
 	}
 	for _, name := range slices.Compact(shipped) {
 		text, err := os.ReadFile(filepath.Join(dir, name))
-		if errors.Is(err, fs.ErrNotExist) && name != clusterUnit {
-			continue // an older release lacks it
-		}
 		if err != nil {
 			return err
 		}

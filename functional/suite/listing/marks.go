@@ -20,7 +20,7 @@ const (
 	NoRace Mark = "norace"
 	// Lab tests boot machines, so nothing is compiled beside them.
 	Lab Mark = "lab"
-	// Main is a lab test of a main path, for make test. It needs no tool, browser or earlier release.
+	// Main is a lab test of a main path, for make test. It needs no tool, browser or other release.
 	Main Mark = "main"
 	// Promise is the lab test that CI always runs for the promise that the text names.
 	Promise Mark = "promise"

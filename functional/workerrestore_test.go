@@ -9,13 +9,10 @@ import (
 	"github.com/clusterd/clusterd/functional/pebble"
 )
 
-// m2 is first an ordinary machine of 0.3, and then returns as a worker.
-func TestWorkerInAnUpgradeAndARestore(t *testing.T) {
+// m2 is first an ordinary machine, and then returns as a worker.
+func TestWorkerInARestore(t *testing.T) {
 	takeTurn(t)
-	builtRelease(t, thirdRelease)
-	c := ownCluster(t, lab.Options{Name: "workerup", Machines: 2, Bin: thirdRelease}).with(bin, "m1")
-	c.upgrade("m1")
-	c.refused(1, []string{"m2 (0.3) is too old"}, "token", "create", "--worker")
+	c := ownCluster(t, lab.Options{Name: "workerback", Machines: 2}).with("", "m1")
 
 	// Pebble, under a URL that counts as a public authority's.
 	server := pebble.Start(t, pebble.Options{Bin: bin, Wrap: []string{"nsenter", "--net=" + c.lab.Netns()}, Address: "10.77.0.1", Ports: [3]int{14000, 8053, 8055},
@@ -26,10 +23,9 @@ func TestWorkerInAnUpgradeAndARestore(t *testing.T) {
 		leaf := c.served("10.77.0.12", "wiki.internal")
 		return fmt.Sprint("it has a certificate: ", leaf != nil), leaf != nil && strings.Contains(leaf.Issuer.CommonName, "clusterd")
 	}
-	c.eventually("the older proxy serves a private name", soon, servesPrivateName)
+	c.eventually("the proxy serves a private name", soon, servesPrivateName)
 	c.ctl("ingress", "enable", "--machines=")
 
-	c.upgrade("m2")
 	c.ctl("machine", "remove", "m2", "--force")
 	c.eventually("m2 has dropped the keys of sites", soon, func() (string, bool) {
 		out, code := c.on("m2", "ls", "/var/lib/clusterd-ingress/certificates")
