@@ -14,8 +14,8 @@ import (
 	"github.com/clusterd/clusterd/engine/placement"
 	"github.com/clusterd/clusterd/engine/state"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/network/overlay"
+	"github.com/clusterd/clusterd/registry/version"
 )
 
 type (
@@ -43,7 +43,7 @@ type Config struct {
 	Copy        *registry.Copy
 	Machine     registry.MachineID // this machine, for the leader's record
 	Incarnation string             // its boot id
-	Release     feature.Number     // for the leader's record; zero: feature.Current
+	Release     version.Number     // for the leader's record; zero: version.Current
 	Log         *slog.Logger
 	Gossip      Gossip // nil: nothing is known of any machine
 	Timing      Timing
@@ -138,7 +138,7 @@ func (e *Engine) Run(ctx context.Context) error {
 // stand stands for election until ctx ends. An election that is won just then is
 // given up like any other; otherwise its lease would be kept forever.
 func (e *Engine) stand(ctx context.Context, l *loop) error {
-	me := cmp.Or(e.config.Release, feature.Current).Candidate(e.config.Machine, e.config.Incarnation)
+	me := cmp.Or(e.config.Release, version.Current).Candidate(e.config.Machine, e.config.Incarnation)
 	for {
 		leadership, err := e.campaign(ctx, me)
 		switch {

@@ -110,17 +110,6 @@ func Campaign(
 	return nil, fmt.Errorf("campaign: %w", ctx.Err())
 }
 
-// Depose tries once to take the leadership from the leader that was elected at a revision. The
-// result is nil if another machine leads.
-func Depose(
-	ctx context.Context, store Store, elected Revision, me *Leader, ttl, keepAlive time.Duration, log *slog.Logger,
-	conditions ...Guard,
-) (*Leadership, error) {
-	c := candidate{store: store, value: Encode(me), removed: RemovedKey(MachineID(me.Machine)), ttl: ttl, keepAlive: keepAlive, log: log}
-	c.conditions = conditions
-	return c.claim(ctx, elected)
-}
-
 type candidate struct {
 	store     Store
 	value     []byte
@@ -147,7 +136,7 @@ func (c *candidate) try(ctx context.Context) (*Leadership, error) {
 		c.refusals = 0
 		return nil, c.awaitVacancy(ctx, now.Revision)
 	}
-	leadership, err := c.claim(ctx, 0)
+	leadership, err := c.claim(ctx)
 	if leadership != nil || err != nil {
 		return leadership, err
 	}
@@ -158,23 +147,16 @@ func (c *candidate) try(ctx context.Context) (*Leadership, error) {
 	return nil, nil
 }
 
-// claim writes the leader's record if there is none, after it has deleted the one that was created
-// at deposed, if that is not 0. With its lease ready, it is ahead of those that see the deletion.
-func (c *candidate) claim(ctx context.Context, deposed Revision) (*Leadership, error) {
+// claim writes the leader's record if there is none.
+func (c *candidate) claim(ctx context.Context) (*Leadership, error) {
 	asked := time.Now()
 	lease, err := c.store.Grant(ctx, 0, c.ttl)
 	if err != nil {
 		return nil, err
 	}
-	welcome := append([]Guard{{Key: c.removed}}, c.conditions...)
-	if deposed != 0 {
-		stillLeads := Guard{Key: LeaderKey, Created: deposed}
-		_, err = c.store.Commit(ctx, append(welcome, stillLeads), []Op{{Delete: Single(LeaderKey)}})
-	}
-	if err == nil {
-		vacant := Guard{Key: LeaderKey}
-		_, err = c.store.Commit(ctx, append(welcome, vacant), []Op{{Key: LeaderKey, Value: c.value, Lease: lease}})
-	}
+	vacant := Guard{Key: LeaderKey}
+	guards := append([]Guard{{Key: c.removed}, vacant}, c.conditions...)
+	_, err = c.store.Commit(ctx, guards, []Op{{Key: LeaderKey, Value: c.value, Lease: lease}})
 	won, lost := c.outcome(ctx, lease, err)
 	if won == nil {
 		c.dropLease(ctx, lease)

@@ -2,7 +2,7 @@
 # Before clusterd is removed or replaced. Units are systemd's, and run on.
 set -e
 if [ "$1" = upgrade ] && [ -x /usr/lib/clusterd/floor ] && ! /usr/lib/clusterd/floor replaced-by "$2"; then
-	# When this script fails, dpkg tries the other package's instead, and those up to 0.4 agree to
+	# When this script fails, dpkg tries the other package's instead, which may agree to
 	# everything. dpkg gives up if that script is missing, and then deletes its temporary directory.
 	rm -f "${DPKG_ADMINDIR:-/var/lib/dpkg}/tmp.ci/prerm"
 	exit 1
@@ -54,8 +54,8 @@ while read -r unit trigger removal _; do
 done <<EOF
 $services
 EOF
-# The routing policy goes with the firewall's service: an older release marks no packets,
-# so the rules would cut its containers off.
+# The routing policy goes with the firewall's service: without it nothing marks packets,
+# so the rules would cut containers off.
 for family in -4 -6; do
 	for priority in 86 87 88 89; do
 		while ip "$family" rule del priority "$priority" protocol kernel 2>/dev/null; do :; done

@@ -8,7 +8,7 @@ import (
 )
 
 // Number is the release that this source is. version.sh reads the next line.
-const Number = "0.5.0"
+const Number = "0.6.0"
 
 // linked is set by the Makefile, which asks version.sh.
 var linked string

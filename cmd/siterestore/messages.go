@@ -5,8 +5,6 @@ const (
 	Flag = "for-client"
 	// Command answers one request. It takes clusterd's flags for addresses.
 	Command = "clusterd restore --" + Flag + " -"
-	// VersionMin is the first package that has the command.
-	VersionMin = "0.5.0~"
 )
 
 // Request has the files and flags that the user has given.

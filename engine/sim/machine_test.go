@@ -18,6 +18,7 @@ import (
 	"github.com/clusterd/clusterd/engine"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/feature"
+	"github.com/clusterd/clusterd/registry/version"
 )
 
 // machine is one of the cluster's, with what lasts longer than a boot.
@@ -201,7 +202,7 @@ func (m *machine) stand(ctx context.Context, c *clusterd) {
 		Store: l, Copy: mirror, Machine: m.id, Incarnation: m.incarnation(), Log: log, Gossip: gossip{m}, OverlayRange: netip.MustParsePrefix(overlayRange),
 		Timing: engine.Timing{KeepAlive: m.by(1500 * time.Millisecond), Grace: m.by(grace), Settle: m.by(settle), Silence: m.by(silence), AwayLimit: m.by(awayLimit), Reboot: m.by(rebootLimit)},
 
-		Release: m.release,
+		Release: version.Number(m.release),
 	})
 	if err != nil {
 		panic(err)

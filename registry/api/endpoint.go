@@ -213,7 +213,7 @@ func (c *Client) askEach(ctx context.Context, method, path, protocol string, bod
 func isVerdict(err error) bool {
 	p, ok := errors.AsType[*Problem](err)
 	isFromServer := ok && p.Err == nil
-	return isFromServer && p.Exit != ExitNoAnswer && p.Status != http.StatusMisdirectedRequest
+	return isFromServer && !IsUnanswered(p) && p.Status != http.StatusMisdirectedRequest
 }
 
 // noteAnswer makes the next call begin at endpoint n.
@@ -356,6 +356,7 @@ func (e endpoint) send(ctx context.Context, r request) (*http.Response, error) {
 	if e.person != "" {
 		req.Header.Set(HeaderPerson, url.QueryEscape(e.person))
 	}
+	req.Header.Set(HeaderRelease, strconv.Itoa(ReleaseNumber))
 	setReason(ctx, req.Header)
 	setConsent(ctx, req.Header)
 	setPatience(ctx, req.Header)

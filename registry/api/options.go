@@ -38,6 +38,13 @@ const tunnelWait = 10 * time.Second
 // HeaderCluster has the ID of the cluster that a call is meant for. Other clusters refuse the call.
 const HeaderCluster = "Clusterd-Cluster"
 
+// ReleaseNumber is the release of this source: 6 is 0.6.
+const ReleaseNumber = 6
+
+// HeaderRelease has the caller's [ReleaseNumber]. A machine refuses a caller that differs from it by
+// more than one release. The header is optional.
+const HeaderRelease = "Clusterd-Release"
+
 // HeaderPerson has [Options.Person], escaped as in a query.
 const HeaderPerson = "Clusterd-Person"
 

@@ -129,6 +129,7 @@ const (
 	OtherText      ID = "other-text"
 	OlderClusterd  ID = "older-clusterd"
 	MachineIDTaken ID = "machine-id-taken"
+	MixedReleases  ID = "mixed-releases"
 	NoSuchUnit     ID = "no-such-unit"
 	NoSuchMachine  ID = "no-such-machine"
 	NotReached     ID = "not-reached"
@@ -163,6 +164,8 @@ func Kinds() []Kind {
 		{"no-machine-fits", ExitUnplaced, "no machine can take the unit", "see the reasons: clusterctl explain UNIT", http.StatusConflict},
 		{"no-answer", ExitNoAnswer, "the registry or a machine did not answer", "try again, which is safe; most control machines must be up: clusterctl status", http.StatusServiceUnavailable},
 		{NotReached, ExitNoAnswer, "the endpoint does not answer", "check that machine: systemctl status clusterd; or name another endpoint with --endpoint", http.StatusServiceUnavailable},
+		{MixedReleases, ExitNoAnswer, "a unit file is new or changed, and not all machines are upgraded; nothing was changed",
+			"finish the upgrade, and try again: clusterctl machine upgrade --all", http.StatusServiceUnavailable},
 		{"went-back", ExitWentBack, "a new version failed, and the previous version runs again", "see why: clusterctl history UNIT, clusterctl journal UNIT", http.StatusConflict},
 		{"unconfirmed", ExitUnconfirmed, "the change is made, but an ingress machine may serve routes without their guards or confirm=",
 			"see which one: clusterctl ingress show", http.StatusServiceUnavailable},
@@ -170,6 +173,10 @@ func Kinds() []Kind {
 		{"interrupted", ExitCanceled, "you interrupted the command; the cluster continues the operation", "check the unit: clusterctl status UNIT", http.StatusServiceUnavailable},
 	}
 }
+
+// IsUnanswered says whether a call's outcome is unknown. A refusal during an upgrade has the same
+// exit code, because it is safe to retry, but it is an answer.
+func IsUnanswered(err error) bool { return ExitCode(err) == ExitNoAnswer && IDOf(err) != MixedReleases }
 
 // Errorf makes an error of this kind.
 func (id ID) Errorf(format string, args ...any) error {

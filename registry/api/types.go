@@ -220,24 +220,15 @@ type Machine struct {
 	PathFaults []PathFault `json:"pathFaults,omitempty"`
 	// Gaps are the ways in which the machine's protections differ from the cluster's.
 	Gaps []ProtectionGap `json:"gaps,omitempty"`
-	// Release is that of the machine's clusterd, such as 0.4. Lacks are the features of later
-	// releases that concern the machine.
+	// Release is that of the machine's clusterd, such as 0.6.
 	Release string `json:"release,omitempty"`
-	Lacks   []Lack `json:"lacks,omitempty"`
-	// Floor is the oldest release that this control machine may have; empty: any.
+	// Floor is the oldest release that the cluster admits. Only control machines report it.
 	Floor string `json:"floor,omitempty"`
 	// Where the Metadata comes from: what the machine says of itself, and what
 	// operators set to override that.
 	Own   map[string]string `json:"own,omitempty"`
 	Set   map[string]string `json:"set,omitempty"`
 	Unset []string          `json:"unset,omitempty"`
-}
-
-// Lack is a feature for which a machine's clusterd is too old.
-type Lack struct {
-	Feature string `json:"feature"`
-	Needs   string `json:"needs"`  // the first release that has it
-	Effect  string `json:"effect"` // what happens without it
 }
 
 // ProtectionGap is a protection, such as a rule for signatures, that a machine or the cluster lacks.

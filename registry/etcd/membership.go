@@ -14,8 +14,6 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/backoff"
-	"github.com/clusterd/clusterd/registry/feature"
-	"github.com/clusterd/clusterd/registry/feature/floor"
 	"github.com/clusterd/clusterd/registry/membership"
 )
 
@@ -39,8 +37,6 @@ type Membership struct {
 	Log   *slog.Logger
 	// Identify returns nil if a machine shows its certificate at an endpoint; nil: no machine is called.
 	Identify func(context.Context, registry.MachineID, netip.AddrPort) error
-	// AskRelease returns the number that a machine's member names at its address; nil: none is asked.
-	AskRelease func(context.Context, registry.MachineID, string) (feature.Number, error)
 
 	unreached map[registry.MachineID]string      // the endpoint at which their last call failed
 	losses    map[registry.MachineID][]time.Time // the last two times that a machine's member was removed for its lost data
@@ -98,7 +94,6 @@ func (m *Membership) pass(ctx context.Context, view registry.View, refused *refu
 		refused.done()
 		m.confirm(*a)
 	}
-	asked := m.askUnconfirmed(ctx, state)
 	passedOver := m.tryNewcomers(ctx, state)
 	step, why := membership.Plan(state)
 	if step.Kind == membership.Nothing {
@@ -106,15 +101,12 @@ func (m *Membership) pass(ctx context.Context, view registry.View, refused *refu
 		if state.AwaitsLearner() {
 			return memberRetry // a member's start is not a change of the registry
 		}
-		if asked {
-			return askEach
-		}
 		if passedOver {
 			return memberRetryLater
 		}
 		return 0
 	}
-	if err := m.do(ctx, view, step); err != nil {
+	if err := m.do(ctx, step); err != nil {
 		m.unconfirmed = &attempt{state, step, why}
 		return refused.note(step.String(), err)
 	}
@@ -138,10 +130,9 @@ func (m *Membership) confirm(a attempt) {
 	}
 }
 
-func (m *Membership) do(ctx context.Context, view registry.View, step membership.Step) error {
+func (m *Membership) do(ctx context.Context, step membership.Step) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	var guards []registry.Guard
 	var ops []registry.Op
 	switch {
 	case step.OfCopy && step.Kind == membership.WriteRecord:
@@ -149,14 +140,13 @@ func (m *Membership) do(ctx context.Context, view registry.View, step membership
 	case step.OfCopy && step.Kind == membership.DeleteRecord:
 		ops = []registry.Op{{Delete: registry.Single(registry.LearnerKey)}}
 	case step.Kind == membership.WriteRecord:
-		guards, ops = floor.Enroll(view, step.Machine)
-		ops = append(ops, registry.Op{Key: registry.MemberKey(step.Machine), Value: registry.Encode(step.Record)})
+		ops = []registry.Op{{Key: registry.MemberKey(step.Machine), Value: registry.Encode(step.Record)}}
 	case step.Kind == membership.DeleteRecord:
 		ops = []registry.Op{{Delete: registry.Single(registry.MemberKey(step.Machine))}}
 	}
 	// etcd compares nothing when it changes members, so the leadership is checked
 	// right before: a leader that is deposed in between can still make this one change.
-	_, err := m.Store.Commit(ctx, append(guards, m.Guard), ops)
+	_, err := m.Store.Commit(ctx, []registry.Guard{m.Guard}, ops)
 	if err != nil {
 		return err
 	}

@@ -253,8 +253,8 @@ func reason(err error) string {
 // no status code to recognise it by.
 const RefusedMark = "gate refuses "
 
-// RemovedMark is how a gate says registry.ErrRemoved. Released versions look for these very
-// words, so they stay, whatever that error says to people.
+// RemovedMark is how a gate says registry.ErrRemoved. Machines of all releases look for
+// these very words, so they stay, whatever that error says to people.
 const RemovedMark = "refused: the machine was removed from the cluster; join it anew: clusterd join TOKEN"
 
 // classify names the registry's sentinel for an error of etcd's or gRPC's.

@@ -128,21 +128,3 @@ func Require(view View, s Set, hosts ...registry.MachineID) error {
 	return api.OlderClusterd.Errorf("clusterd on %s is too old for %v; upgrade to %v or later with clusterctl machine upgrade%s",
 		phrase.FirstOf(names, namesMax), lacks, lacks.Since(), orRemove)
 }
-
-// LacksOf describes the features that a machine lacks in the roles that it has or may get.
-func LacksOf(view View, id registry.MachineID, m *registry.Machine) (all []api.Lack) {
-	number := OfMachine(m)
-	if number >= Current {
-		return nil
-	}
-	roles := RolesOf(view, id, m) | Host | Standby
-	if roles&Control != 0 {
-		roles |= Leader
-	}
-	for _, r := range table {
-		if r.Since > number && r.Of&roles != 0 {
-			all = append(all, api.Lack{Feature: r.Name, Needs: r.Since.String(), Effect: r.Without})
-		}
-	}
-	return all
-}

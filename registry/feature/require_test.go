@@ -107,18 +107,3 @@ func TestWhatATextAsksFor(t *testing.T) {
 		}
 	}
 }
-
-func TestNoRowIsSilent(t *testing.T) {
-	view := cluster("1 control", "3 ingress")
-	named := map[string]bool{}
-	for _, id := range []registry.MachineID{"m1", "m2"} {
-		for _, l := range LacksOf(view, id, Lookup[registry.Machine](view, registry.MachineKey(id))) {
-			named[l.Feature] = l.Effect != ""
-		}
-	}
-	for _, r := range table {
-		if !named[r.Name] {
-			t.Errorf("status does not say what happens without %s", r.Name)
-		}
-	}
-}

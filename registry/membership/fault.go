@@ -68,7 +68,7 @@ const (
 	// othersSilent is how long the others may take to answer. After that this member is tried
 	// again, whatever its fault: they may have no majority without it.
 	othersSilent = 5 * time.Second
-	// replaceLimit is how long they may take to replace it. An older leader never does.
+	// replaceLimit is how long they may take to replace it.
 	replaceLimit = time.Minute
 )
 

@@ -11,8 +11,7 @@ import (
 // With one voter, an ordinary machine keeps a copy of the registry as a learner that is never
 // promoted. It has no record of a member, so nothing counts it as a control machine.
 
-// copyPrefix begins that learner's name in etcd. An older leader promotes every learner that has
-// a machine's name, and removes this one.
+// copyPrefix begins that learner's name in etcd, which tells it from a learner that is to be promoted.
 const copyPrefix = "copy-"
 
 // CopyName is etcd's name for the learner that keeps a machine's copy.
@@ -69,8 +68,7 @@ func (m members) copier(s State) Candidate {
 
 func (c Candidate) mayCopy() bool {
 	isAllowed := c.Choice != registry.Choice_DEMOTED || c.KeepCopy
-	isNewEnough := c.Copy != nil && !c.BelowFloor
-	return isAllowed && c.Peer != "" && isNewEnough
+	return isAllowed && c.Peer != "" && !c.Outdated
 }
 
 // planCopy returns the next step towards a copy on machine c, or towards none if c is empty.
@@ -155,7 +153,7 @@ func CopyObstacle(s State, machine registry.MachineID) string {
 		return "a set has --no-control-machines, and its units could run beside the cluster's keys there"
 	case c.Peer == "":
 		return "it is a worker, or has Control=no"
-	case c.Copy == nil, c.BelowFloor:
+	case c.Outdated:
 		return "its clusterd is too old; upgrade it first"
 	case CanHaveThree(s.Machines):
 		return "there are enough machines for three control machines, which need none; see clusterctl machine promote"

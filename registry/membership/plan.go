@@ -146,8 +146,8 @@ func survey(s State) members {
 		}
 	}
 	for _, c := range s.Machines {
-		eligible := c.Peer != "" && c.Choice != registry.Choice_DEMOTED && c.Outdated == ""
-		works := c.carries(0) && !c.Unreachable && !c.Unconfirmed
+		eligible := c.Peer != "" && c.Choice != registry.Choice_DEMOTED && !c.Outdated
+		works := c.carries(0) && !c.Unreachable
 		if eligible && works && !m.member[c.Machine] {
 			m.able = append(m.able, c)
 		}
@@ -203,8 +203,8 @@ func (m members) mustGo(e Member) string {
 		return "its machine was removed"
 	case e.Learner && !c.Alive:
 		return "its machine died before it was a full member"
-	case c.BelowFloor, e.Learner && c.Outdated != "":
-		return "its older clusterd " + c.Outdated
+	case c.BelowFloor, e.Learner && c.Outdated:
+		return "its clusterd is below the cluster's floor"
 	case c.Alive && c.Fault != "" && c.Lost == e.ID, e.Learner && !c.carries(e.ID):
 		return "its etcd member can't continue: " + c.Fault
 	case c.Choice == registry.Choice_DEMOTED && (e.Learner || !c.carries(e.ID) && len(m.able) > 0):
@@ -381,8 +381,8 @@ func Obstacle(s State, machine registry.MachineID, choice registry.Choice) strin
 	s.Machines, s.Members = slices.Clone(s.Machines), slices.Clone(s.Members)
 	for i := range s.Machines {
 		if s.Machines[i].Machine == machine {
-			if s.Machines[i].Outdated != "" && choice == registry.Choice_PROMOTED {
-				return s.Machines[i].Name() + " has an older clusterd, which " + s.Machines[i].Outdated + "; upgrade it first"
+			if s.Machines[i].Outdated && choice == registry.Choice_PROMOTED {
+				return s.Machines[i].Name() + " has a clusterd below the cluster's floor; upgrade it first"
 			}
 			if s.Machines[i].Unreachable && choice == registry.Choice_PROMOTED {
 				return s.Machines[i].Name() + " accepts no incoming connections; clusterctl status has the fix"

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/network/reach"
 )
 
@@ -13,8 +12,7 @@ import (
 
 // reportsUnreachable says whether a machine has found that it accepts no connections.
 func reportsUnreachable(m *registry.Machine) bool {
-	isCurrent := feature.Paths.On(m) // and not from before a downgrade
-	return isCurrent && slices.ContainsFunc(m.PathFaults, func(f *registry.PathFault) bool { return f.Kind == reach.KindIncoming })
+	return slices.ContainsFunc(m.PathFaults, func(f *registry.PathFault) bool { return f.Kind == reach.KindIncoming })
 }
 
 // Newcomers returns the machines on which Plan counts when it is about to add a control machine.

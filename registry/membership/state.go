@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/feature"
+	"github.com/clusterd/clusterd/registry/version"
 )
 
 // State is what Plan decides by.
@@ -19,7 +19,6 @@ type State struct {
 	Copy     *registry.Learner                       // nil: no machine is chosen to keep a copy
 	// KeysConfined says that a set relies on ordinary machines not having the cluster's keys.
 	KeysConfined bool
-	Floor        feature.Number // 0: the cluster has none
 }
 
 // Candidate is a registered machine.
@@ -32,15 +31,12 @@ type Candidate struct {
 	Fault    string                  // why its member doesn't run
 	Lost     uint64                  // the member whose data it can't use any more
 	Relapsed bool                    // that has happened before, a short while ago
-	Outdated string                  // what its older clusterd would do wrong on a control machine
 	KeepCopy bool                    // it may keep a copy of the registry, though it is demoted
-	Copy     *registry.LearnerReport // nil: its clusterd can't keep one
+	Copy     *registry.LearnerReport // of its copy of the registry
 	// Unreachable says that it accepts no connections from other machines.
 	Unreachable bool
-	// BelowFloor says that it can't be a member, nor stay one. Outdated is then set, too.
-	BelowFloor bool
-	// Unconfirmed says that there is a floor, and that its record may be from before a downgrade.
-	Unconfirmed bool
+	// Outdated says that its release is too old to become a member. BelowFloor says that it can't stay one either.
+	Outdated, BelowFloor bool
 	// API, Gate and Gossip are what its record tells other machines.
 	API, Gate, Gossip string
 }
@@ -62,7 +58,6 @@ func Ranges() []registry.Range {
 	return []registry.Range{
 		registry.Prefix(registry.MachinesPrefix), registry.Prefix(registry.AlivePrefix),
 		registry.Prefix(registry.SettingsPrefix), registry.Prefix(registry.ClusterPrefix), registry.Prefix(registry.GrantsPrefix),
-		registry.Prefix(registry.DatasetsPrefix),
 	}
 }
 
@@ -86,7 +81,6 @@ func Read(view registry.View) (State, error) {
 			s.Members = append(s.Members, Member{ID: r.EtcdId, Machine: machine, PeerURL: r.PeerUrl, Learner: !r.Promoted, Started: true})
 		}
 	}
-	s.readFloor(view)
 	s.Copy = registry.Lookup[registry.Learner](view, registry.LearnerKey)
 	for set := range registry.Under[string](view, registry.GrantsPrefix) {
 		s.KeysConfined = s.KeysConfined || registry.GrantOf(view, set).GetWorkersOnly()
@@ -98,8 +92,7 @@ func Read(view registry.View) (State, error) {
 // whose record can't be read counts as registered, so that its member is left alone.
 func candidates(view registry.View) []Candidate {
 	var all []Candidate
-	var older []int // indexes of the machines with a release before 0.4
-	hasWorkers := false
+	floor := version.Floor(view)
 	since := map[registry.MachineID]registry.Revision{}
 	for rec := range view.Range(registry.Prefix(registry.MachinesPrefix)) {
 		c := Candidate{Machine: registry.MachineID(strings.TrimPrefix(rec.Key, registry.MachinesPrefix))}
@@ -113,12 +106,10 @@ func candidates(view registry.View) []Candidate {
 			c.Hostname, c.Peer, c.API, c.Gate, c.Gossip = m.Hostname, m.EtcdPeer, m.Api, m.Gate, m.Gossip
 			c.Fault = m.MemberFault
 			c.Lost = m.MemberLost
-			c.Copy = CopyReport(m)
+			c.Copy = m.GetLearner()
 			c.Unreachable = reportsUnreachable(m)
-			hasWorkers = hasWorkers || m.IsWorker()
-			if !(feature.Workers | feature.StandbyLease).On(m) {
-				older = append(older, len(all))
-			}
+			c.Outdated = version.IsOutdated(m, floor)
+			c.BelowFloor = version.OfMachine(m) < floor
 			if c.Peer == "" {
 				c.Choice, c.KeepCopy = registry.Choice_DEMOTED, false
 			}
@@ -131,32 +122,8 @@ func candidates(view registry.View) []Candidate {
 			all[i].Choice = 0 // the cluster chooses
 		}
 	}
-	if len(older) > 0 {
-		harm := harmOfOlderControl(view, hasWorkers)
-		for _, i := range older {
-			all[i].Outdated = harm
-		}
-	}
 	slices.SortStableFunc(all, func(a, b Candidate) int { return cmp.Compare(since[a.Machine], since[b.Machine]) })
 	return all
-}
-
-// harmOfOlderControl says what a control machine with a release before 0.4 would do wrong now; empty:
-// nothing. A holder that is alive gives up its standbys' promises when such a machine appears.
-func harmOfOlderControl(view registry.View, hasWorkers bool) string {
-	if hasWorkers {
-		return "would refuse the cluster's workers"
-	}
-	for rec := range view.Range(registry.Prefix(registry.DatasetsPrefix)) {
-		d, err := registry.Decode[registry.Dataset](rec)
-		if err != nil || !d.HoldersGrant().GetOpen() {
-			continue
-		}
-		if _, lives := view.Get(registry.AliveKey(registry.MachineID(d.Holder))); !lives {
-			return "could start a second writer of volume " + strings.Join(d.Volumes, ", ") + " while its holder is out of reach"
-		}
-	}
-	return ""
 }
 
 // Name is what messages call the machine.

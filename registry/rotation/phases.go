@@ -8,8 +8,6 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/feature"
-	"github.com/clusterd/clusterd/registry/feature/floor"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/status/phrase"
@@ -26,21 +24,16 @@ type Step struct {
 	Event  string // for the log of events; may be empty
 }
 
-// MayBegin refuses a rotation that could not end, and returns the rise of the floor that it needs.
-func MayBegin(p *status.Snapshot) (floor.Rise, error) {
+// MayBegin refuses a rotation that could not end.
+func MayBegin(p *status.Snapshot) error {
 	needed := indispensable(p.View)
-	var present []registry.MachineID
 	for m := range registry.Under[registry.MachineID](p.View, registry.MachinesPrefix) {
-		info := p.Machine(m)
 		if needed[m] != "" && isDown(p, m) {
-			return floor.Rise{}, api.Conflict("%s %s, and does not answer; bring it back, or if it is permanently gone: clusterctl machine remove %[1]s",
+			return api.Conflict("%s %s, and does not answer; bring it back, or if it is permanently gone: clusterctl machine remove %[1]s",
 				p.Called(m), needed[m])
 		}
-		if info.State != api.StateDead {
-			present = append(present, m)
-		}
 	}
-	return floor.Raise(p.View, feature.Rotation, present...)
+	return nil
 }
 
 // PinKeys returns the reports that put each machine's public key on record. Write them before [Begin].

@@ -183,7 +183,7 @@ func TestRotationWaitsForAHolder(t *testing.T) {
 		t.Fatal("the rotation is not undone")
 	}
 	w.hasProblems("after its undo", "undone keys")
-	if _, err := MayBegin(w.snapshot()); err == nil {
+	if err := MayBegin(w.snapshot()); err == nil {
 		t.Error("a rotation begins without the holder")
 	}
 }

@@ -11,11 +11,11 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/calls/rekey"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/mem"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/secret"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/version"
 )
 
 const testCluster = "c1"
@@ -59,7 +59,7 @@ func newWorld(t *testing.T, machines, controls int) *world {
 		m := registry.MachineID(fmt.Sprint("m", i+1))
 		record := &registry.Machine{Hostname: string(m), KeySha256: "key of " + string(m), CertificateSha256: "first"}
 		record.Facts = map[string]string{}
-		w.put(registry.MachineKey(m), feature.Current.MarkMachine(record))
+		w.put(registry.MachineKey(m), version.Current.MarkMachine(record))
 		w.power(m, true)
 		w.holdings[m] = pki.Holding{Active: pki.Pin(w.old.Certificate), HasKeys: i < controls}
 		if i < controls {
@@ -182,8 +182,7 @@ func (w *world) opened(view registry.View, with *pki.Authority) (keys []string) 
 func (w *world) begin() {
 	w.Helper()
 	p := w.snapshot()
-	_, err := MayBegin(p)
-	w.check(err)
+	w.check(MayBegin(p))
 	w.commit(Step{Ops: PinKeys(p)})
 	r := &registry.Rotation{BegunUnixMs: w.now.UnixMilli(), From: pki.Pin(w.old.Certificate), Source: "m1"}
 	w.commit(Begin(r, nil))

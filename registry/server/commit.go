@@ -12,9 +12,8 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/backoff"
-	"github.com/clusterd/clusterd/registry/feature"
-	"github.com/clusterd/clusterd/registry/feature/floor"
 	"github.com/clusterd/clusterd/registry/server/handler"
+	"github.com/clusterd/clusterd/registry/version"
 )
 
 const (
@@ -39,7 +38,7 @@ func (c *Control) Commit(ctx context.Context, guards []registry.Guard, ops []reg
 		}
 	}
 	lowest, _ := c.Copy.Get(registry.FloorKey)
-	if err := floor.Check(feature.Current, floor.Parse(lowest.Value)); err != nil {
+	if err := version.Check(version.Current, version.ParseFloor(lowest.Value)); err != nil {
 		return 0, err
 	}
 	if len(ops) == 0 || max(len(ops), len(guards)) >= c.Store.OpsMax() { // no need or no room for a receipt

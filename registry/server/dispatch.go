@@ -15,6 +15,7 @@ import (
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/sessions"
+	"github.com/clusterd/clusterd/registry/version"
 )
 
 // strangerBodyMax is how many bytes the body of a call may have from a caller that
@@ -53,6 +54,10 @@ func (s *Server) dispatch(routes []int, path string, w http.ResponseWriter, r *h
 	}
 	if meant := r.Header.Get(api.HeaderCluster); meant != "" && meant != s.Cluster {
 		s.fail(w, r, misdirected(api.ExitRefused, "this machine does not belong to cluster %.64q; see clusterctl context", meant))
+		return
+	}
+	if err := version.Admit(r.Header); err != nil {
+		s.fail(w, r, err)
 		return
 	}
 	var allowed []string

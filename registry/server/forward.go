@@ -43,7 +43,7 @@ func (f Forward) endpoints() []string {
 
 // advise adds the Advice to an error that says that no control machine answers.
 func (f Forward) advise(err error) error {
-	if f.Advice == nil || api.ExitCode(err) != api.ExitNoAnswer {
+	if f.Advice == nil || !api.IsUnanswered(err) {
 		return err
 	}
 	if advice := f.Advice(); advice != "" {

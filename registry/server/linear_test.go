@@ -58,8 +58,8 @@ type order struct {
 	file unit.Hash
 }
 
-// version is what operators see of a unit; the zero one: there is none.
-type version struct {
+// unitState is what operators see of a unit; the zero one: there is none.
+type unitState struct {
 	file       unit.Hash
 	target     string
 	generation uint64
@@ -68,7 +68,7 @@ type version struct {
 // outcome is the result of an order: done, or why not.
 type outcome struct {
 	how  string
-	unit version
+	unit unitState
 }
 
 const (
@@ -79,11 +79,11 @@ const (
 )
 
 // on returns the unit after an order.
-func (o order) on(v version) (version, string) {
+func (o order) on(v unitState) (unitState, string) {
 	known, brings := v.generation > 0, o.verb == "submit" || o.verb == "replace"
 	switch {
 	case !known && brings:
-		return version{o.file, api.TargetInactive, 1}, done
+		return unitState{o.file, api.TargetInactive, 1}, done
 	case !known:
 		return v, unknown
 	case o.verb == "submit" && o.file != v.file:
@@ -91,18 +91,18 @@ func (o order) on(v version) (version, string) {
 	case o.verb == "read", brings && o.file == v.file, o.verb == "stop" && v.target == api.TargetInactive:
 		return v, done
 	case brings:
-		return version{o.file, v.target, v.generation + 1}, done
+		return unitState{o.file, v.target, v.generation + 1}, done
 	case o.verb == "start":
-		return version{v.file, api.TargetLaunched, v.generation + 1}, done
+		return unitState{v.file, api.TargetLaunched, v.generation + 1}, done
 	}
-	return version{v.file, api.TargetInactive, v.generation + 1}, done
+	return unitState{v.file, api.TargetInactive, v.generation + 1}, done
 }
 
 // oneByOne is a cluster that does one thing after the other.
 var oneByOne = porcupine.Model{
-	Init: func() any { return version{} },
+	Init: func() any { return unitState{} },
 	Step: func(state, input, output any) (bool, any) {
-		next, how := input.(order).on(state.(version))
+		next, how := input.(order).on(state.(unitState))
 		got := output.(outcome)
 		return got.how == noAnswer || got == outcome{how, next} || how != done && got.how == how, next
 	},
@@ -129,7 +129,7 @@ func (o order) give(ctx context.Context, client *api.Client, name unit.Name, fil
 	}
 	switch {
 	case err == nil && u.Stale == 0:
-		return outcome{done, version{u.Hash, u.Target, u.Generation}}
+		return outcome{done, unitState{u.Hash, u.Target, u.Generation}}
 	case err == nil, api.ExitCode(err) == api.ExitNoAnswer:
 		return outcome{how: noAnswer}
 	case api.ExitCode(err) == api.ExitUnknown:

@@ -139,15 +139,3 @@ func TestRouteConfirm_DeployerLearnsOfAMissingStandby(t *testing.T) {
 		}
 	}
 }
-
-func TestRouteConfirm_WarnsOfAnOlderProxy(t *testing.T) {
-	r := newFrontendRig(t)
-	r.addOlderProxy(3)
-	r.mustApplyAll(intoSet("shop", "db.service", withPgdata+"[X-Cluster]\nCopies=2\n"))
-	web := fronted("shop", "Route=shop.test port=80 confirm=replicated")
-	applied, err := r.client.Apply(r.ctx, intoSet("shop", "web.service", web))
-	must(t, err)
-	if !strings.Contains(fmt.Sprint(applied.Notes), "m2 (0.3) is too old for confirm=") {
-		t.Errorf("the notes are %q", applied.Notes)
-	}
-}

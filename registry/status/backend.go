@@ -11,7 +11,6 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 	"github.com/clusterd/clusterd/unit/publish"
@@ -129,10 +128,6 @@ const (
 func (p *Snapshot) locateBackend(name unit.Name, m registry.MachineID, a *registry.Assignment, o *registry.Observed) (_ Backend, whyNot string) {
 	b := o.GetBackend()
 	switch {
-	case b == nil && !feature.Routes.On(p.Machine(m).Record):
-		return Backend{}, "its machine has an older clusterd, which doesn't have the ingress; upgrade it"
-	case b == nil && !(p.featuresOf(name, unit.Hash(a.GetFile())) & feature.RouteOptions).On(p.Machine(m).Record):
-		return Backend{}, "its machine has an older clusterd, which can't read the options of Route=; upgrade it"
 	case b.GetProblem() != "":
 		return Backend{}, b.GetProblem()
 	case b != nil && b.Port == 0:

@@ -8,7 +8,6 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -106,9 +105,6 @@ func (p *Snapshot) findStandby(d Dataset) string {
 	if spare, _ := p.PoolMachines(d.Machines()); len(spare) > 0 && len(d.ConfirmsFor) > 0 {
 		next = "make " + phrase.SomeOf(spare) + " fit, as by ending a cordon or freeing a port that its units need, or " + next
 	}
-	if older := p.tooOldForCopy(d); len(older) > 0 {
-		next = "upgrade clusterd on " + phrase.SomeOf(older) + ", or " + next
-	}
 	if _, absent := p.PoolMachines([]string{d.Holder}); len(absent) > 0 {
 		return "bring " + phrase.SomeOf(absent) + " back, or " + next
 	}
@@ -116,22 +112,6 @@ func (p *Snapshot) findStandby(d Dataset) string {
 		return next
 	}
 	return next + ", or lower Copies="
-}
-
-// tooOldForCopy names the machines that get no copy of a dataset, because they lack a feature of its units.
-func (p *Snapshot) tooOldForCopy(d Dataset) (names []string) {
-	var asked feature.Set
-	for _, name := range d.allUnits() {
-		asked |= p.featuresOf(name, unit.Hash(registry.Lookup[registry.Unit](p.View, registry.UnitKey(name)).GetFile()))
-	}
-	needed := asked.Of(feature.Host | feature.Standby)
-	for id := range registry.Under[registry.MachineID](p.View, registry.MachinesPrefix) {
-		if !needed.On(p.Machine(id).Record) && !slices.Contains(d.Members(), string(id)) {
-			names = append(names, p.Called(id))
-		}
-	}
-	slices.Sort(names)
-	return names
 }
 
 // PoolMachines returns the sorted names of the machines that can keep copies, except for some IDs.

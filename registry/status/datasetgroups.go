@@ -7,7 +7,6 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -42,9 +41,6 @@ func (p *Snapshot) groupProblems(d Dataset) (found []api.CopyProblem) {
 	}
 	if len(unfenced) > 0 {
 		next := "clusterctl restart " + strings.Join(unfenced, " ")
-		if !p.regroups(holder) {
-			next = "upgrade clusterd on " + p.Called(holder) + ", and then: " + next
-		}
 		add("unfenced", "is used by "+strings.Join(unfenced, ", ")+", which would write on after a standby has taken over", next)
 	}
 	return found
@@ -68,33 +64,14 @@ func (p *Snapshot) writers(d Dataset) (running, unfenced []string) {
 	return running, unfenced
 }
 
-func (p *Snapshot) regroups(id registry.MachineID) bool {
-	return feature.Groups.On(p.Machine(id).Record)
-}
-
-// tooOldFor names a machine of a dataset, or a control machine, that knows nothing of unused volumes.
-func (p *Snapshot) tooOldFor(d Dataset) string {
-	for id := range registry.Under[registry.MachineID](p.View, registry.MachinesPrefix) {
-		counts := p.Machine(id).Record.GetGate() != "" || slices.Contains(d.Members(), string(id))
-		if counts && !p.regroups(id) {
-			return p.Called(id)
-		}
-	}
-	return ""
-}
-
 // RemoveFrom changes a dataset's record so that some of its volumes are deleted, if no unit has them.
 func (p *Snapshot) RemoveFrom(d Dataset, volumes []string) error {
-	old := p.tooOldFor(d)
 	rest := slices.DeleteFunc(slices.Clone(d.Volumes), func(volume string) bool { return slices.Contains(volumes, volume) })
 	for _, volume := range volumes {
 		if !slices.Contains(d.Volumes, volume) {
 			return api.BadRequest("%s and %s are not replicated together; remove them one after the other", d.Volumes[0], volume)
 		}
-		if len(rest) > 0 && old != "" {
-			return api.Conflict("volume %s is replicated with others, and the clusterd on %s can't remove it alone; upgrade that first", volume, old)
-		}
-		unused := old == "" && slices.Contains(d.Unused, volume)
+		unused := slices.Contains(d.Unused, volume)
 		if name := p.userOf(d, volume, unused); name != "" {
 			return api.Conflict("volume %s: %s still has it; unload or destroy that unit first: clusterctl unload %[2]s", volume, name)
 		}

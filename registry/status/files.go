@@ -52,9 +52,10 @@ type About struct {
 	data         map[string]datacheck.Need // its volumes and directories
 	backedUp     bool                      // Backup=
 	fenced       bool                      // it must never run twice
+	Features     feature.Set
 	broken       string
-	Features     feature.Set // that it asks for
-	routeSecrets []string    // see unit.Frontend.Secrets
+
+	routeSecrets []string // see unit.Frontend.Secrets
 	ports        []unit.Port
 	Secrets      []string    // the secrets that it names
 	BackupSecret string      // the one of them that only Backup= uses
@@ -215,8 +216,4 @@ func (c *Files) sweep(view registry.View) {
 		delete(c.known, key)
 	}
 	c.swept = len(c.known)
-}
-
-func (p *Snapshot) featuresOf(name unit.Name, file unit.Hash) feature.Set {
-	return p.Files.About(p.View, file, name).Features
 }

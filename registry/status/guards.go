@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/ingress/route"
@@ -90,7 +89,7 @@ func (p *Snapshot) RoutingIn(name unit.Name, file string) unit.Routing {
 func (p *Snapshot) IngressMachines() (all []registry.MachineID) {
 	settings := registry.Lookup[registry.Ingress](p.View, registry.IngressKey)
 	for id := range registry.Under[registry.MachineID](p.View, registry.MachinesPrefix) {
-		if r := p.Machine(id).Record; feature.IsIngress(settings, id, r, registry.EffectiveMetadata(r, p.settings(id))) {
+		if r := p.Machine(id).Record; settings.Selects(id, r, registry.EffectiveMetadata(r, p.settings(id))) {
 			all = append(all, id)
 		}
 	}
@@ -110,8 +109,6 @@ func (p *Snapshot) GuardGaps() (gaps GuardGaps) {
 		case registry.Lookup[registry.Away](p.View, registry.AwayKey(id)).GetShutdown():
 		case !m.Reachable():
 			gaps.CutOff = append(gaps.CutOff, p.Called(id))
-		case !feature.Guards.On(m.Record):
-			gaps.Older = append(gaps.Older, p.Called(id))
 		}
 	}
 	return gaps
@@ -120,9 +117,6 @@ func (p *Snapshot) GuardGaps() (gaps GuardGaps) {
 // Warnings describes the gaps; a fix follows a semicolon.
 func (g GuardGaps) Warnings() (all []string) {
 	hosts := func(names []string) string { return phrase.FirstOf(slices.Sorted(slices.Values(names)), 5) }
-	if len(g.Older) > 0 {
-		all = append(all, "the older proxy on "+hosts(g.Older)+" refuses routes with a guard, redirect= or backend=https, and the public routes beside a unit's guard; install the current release there")
-	}
 	if len(g.CutOff) > 0 {
 		all = append(all, "new guards and passwords don't reach "+hosts(g.CutOff)+", where the proxy may still serve its last routes; restore the connection to the cluster, or keep visitors away from there")
 	}

@@ -8,12 +8,10 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/feature"
-	"github.com/clusterd/clusterd/registry/feature/floor"
 	"github.com/clusterd/clusterd/registry/membership"
-	"github.com/clusterd/clusterd/registry/protection"
 	"github.com/clusterd/clusterd/registry/provider"
 	"github.com/clusterd/clusterd/registry/status/phrase"
+	"github.com/clusterd/clusterd/registry/version"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -215,11 +213,7 @@ func (p *Snapshot) AllMachines(counts map[registry.MachineID]int) []api.Machine 
 }
 
 func pathFaults(r *registry.Machine) (all []api.PathFault) {
-	faults := provider.Faults(r)
-	if feature.Paths.On(r) { // otherwise they are from before a downgrade
-		faults = append(faults, r.GetPathFaults()...)
-	}
-	for _, f := range faults {
+	for _, f := range append(provider.Faults(r), r.GetPathFaults()...) {
 		all = append(all, api.PathFault{Kind: f.Kind, What: f.What, Fix: f.Fix})
 	}
 	return all
@@ -237,8 +231,7 @@ func (p *Snapshot) describeMachine(id registry.MachineID, units int) api.Machine
 	if info.broken != nil {
 		m.Why = info.broken.Error()
 	} else if r.GetSoftware() != "" {
-		m.Release = feature.OfMachine(r).String()
-		m.Lacks = feature.LacksOf(p.View, id, r)
+		m.Release = version.OfMachine(r).String()
 	}
 	if rec, ok := p.View.Get(registry.MemberKey(id)); ok {
 		member, err := registry.Decode[registry.Member](rec)
@@ -254,16 +247,11 @@ func (p *Snapshot) describeMachine(id registry.MachineID, units int) api.Machine
 			m.DiskUsers = strings.Map(phrase.Printable, r.DiskUsers)
 		}
 		m.RegistryCopy = membership.KeepsCopy(p.View, id)
-		m.RegistryCopyFault = membership.CopyReport(r).GetFault()
+		m.RegistryCopyFault = r.GetLearner().GetFault()
 		m.PathFaults = pathFaults(r)
-		if p.gaps == nil {
-			p.gaps = protection.NewGaps(p.View)
-		}
-		m.Gaps = p.gaps.OfMachine(id, r, p.featuresOf)
+		m.Gaps = p.gapsOf(id, r)
 	}
-	m.Gaps = append(m.Gaps, floor.Gaps(p.View, id, r)...)
-	m.Gaps = append(m.Gaps, p.revocationGaps(r)...)
-	if lowest := floor.Of(p.View); lowest != 0 && m.Member {
+	if lowest := version.Floor(p.View); lowest != 0 && m.Member {
 		m.Floor = lowest.String()
 	}
 	var settings *registry.Settings

@@ -12,7 +12,6 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/volumeop"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -93,8 +92,6 @@ func (p *Snapshot) DescribeOperation(o *registry.Operation) volumeop.Operation {
 		out.Phase = volumeop.Failed
 	case o.Ended():
 		out.Phase = volumeop.Done
-	case !feature.Operations.OnLeader(p.View) && !p.Machine(registry.MachineID(o.AcceptedBy)).Reachable():
-		out.Waits = "the leader has an older clusterd; upgrade it, or bring back " + p.Called(registry.MachineID(o.AcceptedBy))
 	}
 	if o.Ended() && len(o.Spares) > 0 {
 		out.Waits = cmp.Or(o.Waits, "the spare copy on "+p.Called(registry.MachineID(o.Spares[0].Machine))+" is yet to be deleted")

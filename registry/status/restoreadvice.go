@@ -10,7 +10,6 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -79,7 +78,7 @@ func (p *Snapshot) hasOtherData(set string, but Dataset) bool {
 }
 
 // lastBackup is that of one volume, in Unix milliseconds. The holder's report may be ahead of the
-// record, and an older leader records nothing.
+// record.
 func (p *Snapshot) lastBackup(d Dataset, volume string) int64 {
 	report := p.CopyReport(d, d.Holder)
 	last := max(d.LastBackups[volume], d.LastUnnamedBackup, report.GetHolds().GetHeld()[volume])
@@ -112,11 +111,8 @@ func (p *Snapshot) backupStatus(d Dataset, volume string) *api.BackupStatus {
 	report, holds := p.CopyReport(d, d.Holder), p.holds(d)
 	s := &api.BackupStatus{Volume: volume, Units: d.allUnits(), Unchecked: holds.GetUnchecked()[volume], Warning: report.GetBackup().GetWarning()}
 	_, s.Held = holds.GetHeld()[volume]
-	olderHolder := report.GetBackup() != nil && !feature.OfReport(report).Has(feature.DataChecks) && !d.InElection()
 	if last := p.lastBackup(d, volume); last != 0 {
 		s.Last = time.UnixMilli(last)
-	} else if olderHolder && report.Problem == "" {
-		s.Unchecked = p.Called(registry.MachineID(d.Holder)) + " has an older clusterd"
 	}
 	return s
 }

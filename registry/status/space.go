@@ -6,7 +6,6 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/registry/volume/space"
 	"github.com/clusterd/clusterd/unit"
@@ -38,10 +37,8 @@ func (p *Snapshot) spaceProblems(d Dataset) (found []api.CopyProblem) {
 		return found
 	}
 	holder, report := registry.MachineID(d.Holder), p.CopyReport(d, d.Holder)
-	switch record := p.Machine(holder).Record; {
+	switch {
 	case d.DataMaxBytes == 0:
-	case record != nil && !feature.DataMax.On(record):
-		add("limit", false, "is not limited on "+p.Called(holder)+": its clusterd doesn't know DataMax=", "upgrade that machine")
 	case report.GetLimitProblem() != "":
 		add("limit", true, "is not limited on "+p.Called(holder)+": "+report.LimitProblem, "choose a machine whose pool has quotas: clusterctl volume move "+d.Volumes[0]+" MACHINE")
 	case report.GetAtLimit():

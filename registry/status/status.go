@@ -9,7 +9,6 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/protection"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -51,7 +50,7 @@ type Snapshot struct {
 	secrets map[string]*registry.Secret
 	// pushed caches the latest push and pull of each name; see HasPushedOrPulled.
 	pushed map[pushedName]*registry.Image
-	gaps   *protection.Gaps // once a machine was described
+
 	// grants caches grantsOf.
 	grants map[registry.MachineID]machineGrants
 }

@@ -8,7 +8,6 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/bundle"
 )
@@ -43,9 +42,6 @@ func (p *Snapshot) describe(name unit.Name, rec registry.Record, states []api.Un
 		u.VolumeMove = r.GetVolumeMove()
 	}
 	u.Rollout = RolloutOf(r, states)
-	if u.Rollout != nil && u.Rollout.Failed == "" && !feature.Updates.OnLeader(p.View) {
-		u.Rollout = nil // nobody would end it
-	}
 	if ms := r.GetChangedUnixMs(); ms != 0 {
 		u.Changed = time.UnixMilli(ms)
 	}

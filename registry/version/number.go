@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
 )
 
 // Number is a release: 6 is 0.6. It rises by one with each release. Zero stands for the releases
@@ -13,7 +14,7 @@ type Number uint32
 
 const (
 	// Current is the number of this program.
-	Current Number = 6
+	Current Number = api.ReleaseNumber
 	// Previous is the oldest release that may run beside this program.
 	Previous = Current - 1
 )

@@ -137,7 +137,7 @@ func (o outcome) notes() (text string) {
 }
 
 func (o outcome) noAnswer() error {
-	if api.ExitCode(o.Err) == api.ExitNoAnswer {
+	if api.IsUnanswered(o.Err) {
 		return o.Err
 	}
 	return nil

@@ -22,6 +22,7 @@ import (
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/machines"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/version"
 )
 
 // Keys are the cluster's secrets, as far as this machine holds them.
@@ -181,6 +182,9 @@ func (h handlers) join(r *handler.Request, request api.JoinRequest) (*api.Joined
 	// This comes first, so that a caller without a token learns nothing about the cluster.
 	token, err := h.findToken(r.Context(), request.Secret, h.Now())
 	if err != nil {
+		return nil, err
+	}
+	if err := version.AdmitJoin(r.Header); err != nil {
 		return nil, err
 	}
 	asWorker := admitsWorker(token)

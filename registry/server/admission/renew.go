@@ -214,7 +214,7 @@ func (h handlers) renewByJoin(ctx context.Context, request api.JoinRequest, key 
 }
 
 // checkCurrentKey refuses a certificate from before its machine joined again with another key.
-// Older release: its record doesn't name the key.
+// A record that names no key can't tell.
 func checkCurrentKey(record registry.Record, who handler.Caller) error {
 	machine, err := registry.Decode[registry.Machine](record)
 	if err != nil {

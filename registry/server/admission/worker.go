@@ -2,26 +2,17 @@ package admission
 
 import (
 	"cmp"
-	"fmt"
 	"net"
 	"strings"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 )
 
 func (h handlers) createWorkerToken(r *handler.Request, request api.TokenRequest) (*api.TokenReply, error) {
-	p, err := h.Fresh(r.Context())
-	if err != nil {
-		return nil, err
-	}
-	if err := feature.Require(p.View, feature.Workers); err != nil {
-		return nil, fmt.Errorf("make token: %w", err)
-	}
 	return h.makeToken(r, request.TTL, true)
 }
 

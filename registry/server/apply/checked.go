@@ -6,9 +6,9 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/feature/floor"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/version"
 	"github.com/clusterd/clusterd/unit"
 	"google.golang.org/protobuf/proto"
 )
@@ -25,7 +25,7 @@ type Checked struct {
 	Texts  []registry.Op          // store the files that were sent
 	// Claims make sure of the units' secrets and volumes. Each has the guard of its own key.
 	Claims []Claim
-	Rise   floor.Rise // must be written before any record that asks for a new feature, or with it
+	Rise   version.Rise // must be written before any new definition of a unit, or with it
 
 	want *changeSet
 }

@@ -6,13 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"github.com/clusterd/clusterd/registry/unprotect"
+	"github.com/clusterd/clusterd/registry/version"
 	"github.com/clusterd/clusterd/unit/bundle"
 	"slices"
 	"strings"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/feature/floor"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/sets"
 	"github.com/clusterd/clusterd/registry/status"
@@ -272,7 +272,7 @@ func (h Applier) planRest(want *changeSet, p *status.Snapshot, caller handler.Ca
 	if err := rest.checkStrictPorts(p.View, steps); err != nil {
 		return nil, err
 	}
-	want.rise, err = rest.checkFeatures(p.View, steps)
+	want.rise, err = rest.checkFloor(p.View, steps)
 	if err != nil {
 		return nil, err
 	}
@@ -298,7 +298,7 @@ func (h Applier) planRest(want *changeSet, p *status.Snapshot, caller handler.Ca
 
 // commit writes the batches one after the other and notes what is done.
 func (h Applier) commit(
-	ctx context.Context, rise floor.Rise, batches []batch, results map[unit.Name]*registry.Unit,
+	ctx context.Context, rise version.Rise, batches []batch, results map[unit.Name]*registry.Unit,
 ) (registry.Revision, error) {
 	var last registry.Revision
 	written := map[string]registry.Revision{}

@@ -100,6 +100,15 @@ func fileInForce(u *registry.Unit) unit.Hash {
 	return unit.Hash(u.GetFile())
 }
 
+// fileBefore returns a unit's stored file. For a new instance, that is the file of its template.
+func fileBefore(view registry.View, name unit.Name) unit.Hash {
+	file := fileInForce(registry.Lookup[registry.Unit](view, registry.UnitKey(name)))
+	if template, isInstance := name.Template(); isInstance && file == "" {
+		return fileInForce(registry.Lookup[registry.Unit](view, registry.UnitKey(template)))
+	}
+	return file
+}
+
 // routedUnits collects the units with routes. One instance stands for those that are like it.
 type routedUnits struct {
 	want  *changeSet

@@ -9,9 +9,9 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
-	"github.com/clusterd/clusterd/registry/feature/floor"
 	"github.com/clusterd/clusterd/registry/server/secrets"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/version"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/bundle"
 	"google.golang.org/protobuf/proto"
@@ -27,7 +27,7 @@ type changeSet struct {
 	notes      []string
 	data       []api.DataEffect
 	routes     []api.RouteEffect
-	rise       floor.Rise // is written with the first transaction
+	rise       version.Rise // is written with the first transaction
 	isRelease  bool
 	waits      bool                // see CheckMode
 	restarts   map[unit.Name]int   // how many instances of a template are to be restarted; see restartsSeveral

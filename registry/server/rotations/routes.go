@@ -97,11 +97,9 @@ func (h Handlers) begin(r *handler.Request, asked rekey.Begin) (*rekey.Begun, er
 		caller = &registry.KeyReport{KeySha256: pki.KeyPin(who.Cert), Name: who.ID.Name}
 		begun.Effects.People = slices.DeleteFunc(begun.Effects.People, func(name string) bool { return name == who.ID.Name })
 	}
-	rise, err := rotation.MayBegin(p)
-	if err != nil {
+	if err := rotation.MayBegin(p); err != nil {
 		return nil, err
 	}
-	begun.Notes = rise.Notes
 	if asked.DryRun {
 		r.Audit.Skip = true
 		return begun, nil
@@ -116,7 +114,7 @@ func (h Handlers) begin(r *handler.Request, asked rekey.Begin) (*rekey.Begun, er
 			return nil, explainRace(err)
 		}
 	}
-	_, err = rise.Commit(ctx, h.Commit, step.Guards, step.Ops)
+	_, err = h.Commit(ctx, step.Guards, step.Ops)
 	return begun, explainRace(err)
 }
 

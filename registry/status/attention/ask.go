@@ -99,10 +99,10 @@ func Find(ctx context.Context, client *api.Client) ([]Problem, error) {
 	return slices.Concat(all, sites, Undecided(units.Units)), nil
 }
 
-// hidesProblems reports whether a call has failed that could have listed problems. An older clusterd
-// and a saved cluster have none of the kinds that they lack a call for.
+// hidesProblems reports whether a call has failed that could have listed problems. A saved cluster
+// has none of the kinds that it lacks a call for.
 func hidesProblems(err error) bool {
-	return err != nil && api.IDOf(err) != api.OlderClusterd && api.ProblemOf(err).Status != http.StatusNotImplemented
+	return err != nil && api.ProblemOf(err).Status != http.StatusNotImplemented
 }
 
 func unknown(about string, err error, next string) Problem {

@@ -84,7 +84,7 @@ func indexOf(known []Problem) problemIndex {
 			}
 		}
 	}
-	delete(index.bySubject, "") // an older server sends no subjects
+	delete(index.bySubject, "") // problems without a subject are not one problem
 	return index
 }
 

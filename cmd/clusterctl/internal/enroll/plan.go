@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/sshhost"
 	"github.com/clusterd/clusterd/cmd/siterestore"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/version"
 )
 
 // Request is what the user wants, and what was found.
@@ -201,21 +202,27 @@ func (p *Plan) planPackages(m *Machine) (steps []step) {
 	case err == nil && pkg.Version != version:
 		p.warn(m, "it keeps clusterd %s, which is newer than the package, %s", version, pkg.Version)
 	}
-	cantRestore := p.Restore != nil && sshhost.CompareVersions(version, siterestore.VersionMin) < 0
-	if sshhost.CompareVersions(version, versionMin) < 0 || cantRestore {
-		p.refuse(m, "clusterd %s is too old for this command; name a newer package with --package", version)
+	if lowest := p.lowestRelease(); sshhost.IsBefore(version, lowest) {
+		p.refuse(m, "clusterd %s is too old for this cluster, which needs %s; name a newer package with --package", version, lowest)
 	}
 	if i := slices.IndexFunc(p.Listed, func(o api.Machine) bool { return o.Software != version }); i >= 0 {
 		p.warn(m, "it will run clusterd %s, and %s runs %s; bring all to one version: clusterctl machine upgrade --all", version, p.Listed[i].Hostname, p.Listed[i].Software)
-	}
-	isAbove := func(o api.Machine) bool { return o.Floor != "" && sshhost.CompareVersions(version, o.Floor) < 0 }
-	if i := slices.IndexFunc(p.Listed, isAbove); i >= 0 && !p.Worker {
-		p.warn(m, "it can't become a control machine: clusterd %s is below the cluster's floor, %s", version, p.Listed[i].Floor)
 	}
 	if len(m.Lacks) > 0 {
 		steps = append(steps, recommendedStep(m))
 	}
 	return steps
+}
+
+// lowestRelease is the oldest release that a new machine may have: that of the newest control machine.
+func (p *Plan) lowestRelease() string {
+	lowest := version.Previous.String()
+	for _, m := range p.Listed {
+		if m.Member && sshhost.IsBefore(lowest, m.Release) {
+			lowest = m.Release
+		}
+	}
+	return lowest
 }
 
 func (p *Plan) planFirewall(c *change) (steps []step) {

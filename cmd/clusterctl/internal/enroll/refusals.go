@@ -16,8 +16,6 @@ import (
 const (
 	freeBytesMin   = 1 << 30
 	clockOffsetMax = time.Minute
-	// versionMin is the first release whose join reads a token from standard input.
-	versionMin = "0.4.0~"
 
 	fixID       = "give it its own: systemd-id128 new >/etc/machine-id && reboot"
 	fixHostname = "give it its own: hostnamectl set-hostname NAME"

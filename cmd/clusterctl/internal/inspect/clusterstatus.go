@@ -76,7 +76,7 @@ func clusterStatus(ctx context.Context, p *cli.Program, client *api.Client, full
 		fmt.Fprintf(p.Stdout, "    Members: %s\n", strings.Map(phrase.Printable, q.Warning))
 	}
 	fmt.Fprint(p.Stdout, verifiedLines(repositories, time.Now()))
-	fmt.Fprint(p.Stdout, olderLines(list.Machines))
+	fmt.Fprint(p.Stdout, releasesLine(list.Machines))
 	printMutes(ctx, p, client)
 	outages, others := attention.CutOutages(groups)
 	printFirst(p, outages)
@@ -173,9 +173,6 @@ func controlText(machines []api.Machine) string {
 		return leader + " leads; etcd is external"
 	}
 	text := fmt.Sprintf("%d of %d alive (%s); %s leads", living, members, machinecmd.MachineNames(machines, machinecmd.IsControlMachine), leader)
-	if i := slices.IndexFunc(machines, func(m api.Machine) bool { return m.Floor != "" }); i >= 0 {
-		text += "; the floor is " + machines[i].Floor
-	}
 	switch {
 	case living <= members/2:
 		text += "; too few for a quorum"
@@ -228,6 +225,9 @@ func (s *statusPrinter) showMachine(ctx context.Context, m api.Machine) error {
 	fmt.Fprintf(s.Stdout, "%s %s - %s\n", s.Colours().In(dot, "●"), output.MachineName(m), machinecmd.MachineState(m))
 	fmt.Fprintf(s.Stdout, "    Machine: %s\n    Address: %s\n       Role: %s\n   Software: clusterd %s, systemd %s\n",
 		m.ID, cmp.Or(m.Address, "not known"), role, cmp.Or(m.Software, "?"), cmp.Or(m.Facts["systemd"], "?"))
+	if m.Floor != "" {
+		fmt.Fprintf(s.Stdout, "      Floor: %s\n", m.Floor)
+	}
 	if m.Memory > 0 {
 		fmt.Fprintf(s.Stdout, "        Has: %s, %s of memory\n", output.Plural(int(m.CPUs), "CPU", "CPUs"), phrase.Size(m.Memory))
 	}
@@ -235,7 +235,6 @@ func (s *statusPrinter) showMachine(ctx context.Context, m api.Machine) error {
 		fmt.Fprintf(s.Stdout, "   Metadata: %s\n", text)
 	}
 	fmt.Fprintf(s.Stdout, "      Units: %s\n", unitCounts(units.Units))
-	fmt.Fprint(s.Stdout, lackLines(m))
 	found := attention.Mark(ctx, s.client, attention.List([]api.Machine{m}, units.Units, time.Now()))
 	s.result.Machines = append(s.result.Machines, m)
 	s.result.Units = append(s.result.Units, units.Units...)

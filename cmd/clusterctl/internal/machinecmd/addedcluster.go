@@ -97,7 +97,7 @@ func (c *addedCluster) Connect(ctx context.Context, id string, members []*enroll
 func (c *addedCluster) record(ctx context.Context, all map[registry.MachineID]logins.Login) {
 	for id, login := range all {
 		err := logins.SetCall.At(string(id)).Send(ctx, c.client, login)
-		if err != nil && !cli.IsUnknownCall(err) && ctx.Err() == nil {
+		if err != nil && ctx.Err() == nil {
 			c.p.Warn(fmt.Sprintf("other clients won't learn the login %s: %v", login.Endpoint(), err))
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/ingress"
@@ -15,7 +14,7 @@ import (
 // Starting asks for the proxy first, since the ingress brings networks to a machine.
 func (c *addedCluster) Starting(ctx context.Context, on registry.MachineID) error {
 	state, err := ingress.ShowCall.With("probe", "yes").Do(ctx, c.client, api.None{})
-	if err != nil && !cli.IsUnknownCall(err) {
+	if err != nil {
 		return err
 	}
 	for _, m := range state.Machines {

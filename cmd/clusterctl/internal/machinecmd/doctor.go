@@ -254,10 +254,10 @@ func checkOne(ctx context.Context, client *api.Client, m api.Machine, reach []st
 		return report(ofUnreached(relisted(ctx, client, m), err)...)
 	case exit != 0 || json.Unmarshal(out.Bytes(), &seen) != nil:
 		said, _, _ = strings.Cut(said, "\n")
-		if exit == api.ExitFailed { // the service did not start; a missing or older clusterctl has other codes
+		if exit == api.ExitFailed { // the service did not start; a missing clusterctl has another code
 			return report(doctor.Finding{About: "machine", Grade: doctor.Bad,
 				Is:  "it can't run the checks, so exec and pulls may fail, too: " + said,
-				Fix: "run there: clusterctl doctor --here; releases before 0.5 need the package dbus"})
+				Fix: "run there: clusterctl doctor --here"})
 		}
 		return report(doctor.Finding{About: "machine", Grade: doctor.Doubt, Is: "its clusterctl can't run the checks: " + said, Fix: "install this version there"})
 	}

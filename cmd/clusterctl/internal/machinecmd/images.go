@@ -14,7 +14,7 @@ import (
 // onlyOn returns the pushed images that no machine has but those that leave. coming says that
 // another one is getting one of them.
 func onlyOn(ctx context.Context, client *api.Client, leaves func(registry.MachineID) bool) (names []string, coming bool) {
-	list, _ := api.ImagesCall.Do(ctx, client, api.None{}) // an older control machine keeps no images
+	list, _ := api.ImagesCall.Do(ctx, client, api.None{}) // the caller reports a cluster that doesn't answer
 	for _, i := range list.Images {
 		here := slices.ContainsFunc(i.Machines, func(m api.ImagePlace) bool { return m.Has && leaves(m.Machine) })
 		others := slices.DeleteFunc(i.Machines, func(m api.ImagePlace) bool { return leaves(m.Machine) || m.Problem != "" })

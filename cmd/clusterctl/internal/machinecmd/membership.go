@@ -179,7 +179,7 @@ type removal struct {
 
 // plan returns what would come of removing machines, or the error that refuses it.
 func (r *removal) plan(ctx context.Context, client *api.Client, machines ...api.Machine) (api.Prospect, error) {
-	s := lost(machines) // all that an older control machine can simulate
+	s := lost(machines)
 	s.RemoveMachines, s.Force = s.Lose, r.force
 	return client.Simulate(ctx, s)
 }
@@ -194,9 +194,6 @@ func (r *removal) preview(cmd *cobra.Command, client *api.Client, _ []string, ma
 	prospect, err := r.plan(ctx, client, machines...)
 	if err != nil {
 		return fmt.Errorf("%s: %w", verb, err)
-	}
-	if len(prospect.Removed) == 0 {
-		r.Note("clusterctl: warning: the control machine is too old to simulate a removal; this is what would happen if the machines were only lost, and their volumes kept")
 	}
 	for _, m := range machines {
 		if lost := lostDataAndImages(ctx, client, prospect, m); lost != "" {

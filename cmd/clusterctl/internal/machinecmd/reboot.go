@@ -55,7 +55,7 @@ The cluster continues even if clusterctl ends; --cancel stops it.` + cli.Machine
 			return err
 		}
 		request := api.RebootRequest{Machines: idsOf(machines)}
-		if err := client.DryRunReboot(cmd.Context(), request); err != nil && api.IDOf(err) != api.OlderClusterd {
+		if err := client.DryRunReboot(cmd.Context(), request); err != nil {
 			return fmt.Errorf("machine %w", err)
 		}
 		if err := planReboots(cmd.Context(), p, client, machines); err != nil {

@@ -110,7 +110,7 @@ func strictWord(isStrict bool) string {
 }
 
 // offerStrict asks whether a cluster that machine add has created is to be strict. A script gets
-// the released behavior, and a note.
+// a cluster that is not, and a note.
 func (a *addition) offerStrict(ctx context.Context, client *api.Client) error {
 	const later = "clusterctl: note: to have the cluster refuse unsafe changes: clusterctl machine strict on"
 	if a.yes || !output.IsTerminal(os.Stdin) {

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/backoff"
 )
@@ -18,7 +17,7 @@ func (d *drain) awaitVolumes(ctx context.Context, client *api.Client) error {
 	noticed := ""
 	for lastMoving := time.Now(); ; {
 		list, err := client.Volumes(ctx)
-		if err != nil && !cli.IsUnknownCall(err) { // the oldest control machines know of no volumes
+		if err != nil {
 			return err
 		}
 		held, copies, moving := d.volumesLeft(list.Volumes)

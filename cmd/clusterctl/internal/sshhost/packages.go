@@ -76,6 +76,9 @@ func (all Packages) For(f Facts) (Package, error) {
 // CompareVersions orders versions such as 0.4.0, 0.4.0~rc1 and 0.4.0+TIME.COMMIT.
 func CompareVersions(a, b string) int { return slices.Compare(versionKey(a), versionKey(b)) }
 
+// IsBefore says whether a version is from before a release, such as 0.6, and its release candidates.
+func IsBefore(version, release string) bool { return CompareVersions(version, release+"~") < 0 }
+
 // versionKey sorts as deb-version(7) says: digits count as numbers, and between them the order is
 // tilde, end of text, letters, punctuation.
 func versionKey(version string) (key []int) {

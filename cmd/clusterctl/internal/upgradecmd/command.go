@@ -87,6 +87,9 @@ func (o options) execute(ctx context.Context, p *cli.Program, args []string) err
 	if err != nil {
 		return err
 	}
+	if err := checkReleases(all); err != nil {
+		return unchanged(err)
+	}
 	c, err := newConnections(ctx, p, all, o.ssh)
 	if err != nil {
 		return err

@@ -14,7 +14,7 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-const oldVersion, newVersion = "0.4.0", "0.5.0"
+const oldVersion, newVersion = "0.5.0", "0.6.0"
 
 var packages = sshhost.Packages{{Version: newVersion, Arch: "amd64", Format: "deb"}}
 

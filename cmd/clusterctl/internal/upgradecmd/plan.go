@@ -5,11 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/sshhost"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/status/phrase"
+	"github.com/clusterd/clusterd/registry/version"
 )
 
 // freeBytesMin holds the package and a second copy of the programs. With less, the installation
@@ -29,12 +30,9 @@ type machine struct {
 
 func (m machine) name() string { return output.MachineName(m.Machine) }
 
-// version can be compared with a package's. Without a package, up to 0.3 there is only a commit.
+// version can be compared with a package's.
 func (m machine) version() string {
-	if m.facts.Installed == "" && strings.Count(m.services.version, ".") >= 2 {
-		return m.services.version
-	}
-	return m.facts.Installed
+	return cmp.Or(m.facts.Installed, m.services.version)
 }
 
 // step is the upgrade of one machine.
@@ -47,6 +45,24 @@ type step struct {
 type plan struct {
 	steps   []step
 	current []machine
+}
+
+// checkReleases refuses a cluster with a machine that can't run beside this release. A dead one is
+// upgraded by hand before it returns.
+func checkReleases(all []api.Machine) error {
+	var names []string
+	for _, m := range all {
+		// A control machine of a release that is too old reports no release at all.
+		isTooOld := m.Software != "" && sshhost.IsBefore(m.Release, version.Previous.String())
+		if isTooOld && m.State != api.StateDead {
+			names = append(names, fmt.Sprintf("%s (%s)", output.MachineName(m), m.Software))
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	return api.OlderClusterd.Errorf("%v can't run beside clusterd on %s; %s",
+		version.Current, phrase.SomeOf(names), version.WayForward)
 }
 
 // newPlan returns the steps in their order, or why each unsuitable machine is so.
@@ -116,9 +132,6 @@ func (m machine) needs(packages sshhost.Packages) (to sshhost.Package, needed bo
 
 // warnings are what the user should know before the answer. all are the cluster's machines.
 func (p plan) warnings(all []api.Machine) (texts []string) {
-	if slices.ContainsFunc(p.steps, func(s step) bool { return sshhost.CompareVersions(s.version(), "0.4") < 0 }) {
-		texts = append(texts, "an upgrade from 0.3 or earlier can open ports, and changes some behaviour; read first: clusterctl help upgrade")
-	}
 	last, chosen := p.steps[len(p.steps)-1], p.machines()
 	for _, m := range all {
 		if m.Software == last.to.Version || slices.ContainsFunc(chosen, func(c machine) bool { return c.ID == m.ID }) {

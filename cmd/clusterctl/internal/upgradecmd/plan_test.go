@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/version"
 )
 
 func TestWhatAMachineNeeds(t *testing.T) {
@@ -20,9 +21,8 @@ func TestWhatAMachineNeeds(t *testing.T) {
 		want  string
 	}{
 		{"an older package", has(oldVersion, oldVersion, oldVersion), "install"},
-		{"the package of 0.3", has("0.0.1989+11b9379f", "11b9379f", "11b9379f"), "install"},
-		{"0.3 without a package", has("", "11b9379f", "11b9379f"), "install"},
-		{"a release candidate", has("0.5.0~rc1", "0.5.0-rc1", "0.5.0-rc1"), "install"},
+		{"without a package", has("", oldVersion, oldVersion), "install"},
+		{"a release candidate", has("0.6.0~rc1", "0.6.0-rc1", "0.6.0-rc1"), "install"},
 		{"the same package", current, "keep"},
 		{"a package that is only unpacked", has("", newVersion, oldVersion), "install"},
 		{"a package whose script has not ended", has("", newVersion, newVersion), "install"},
@@ -30,8 +30,8 @@ func TestWhatAMachineNeeds(t *testing.T) {
 		{"a proxy that was not restarted", func(m *machine) { current(m); m.services.outdated = []string{"proxy"} }, "install"},
 		{"a failed clusterd", func(m *machine) { current(m); m.services.state = "failed" }, "install"},
 		{"a newer release", has("0.10.0", "0.10.0", "0.10.0"), "m1: it has 0.10.0, which is newer"},
-		{"a newer build", has("0.5.0+2027.ab", "", ""), "m1: it has 0.5.0+2027.ab, which is newer"},
-		{"a newer release without a package", has("", "0.6.0", "0.6.0"), "m1: it has 0.6.0, which is newer"},
+		{"a newer build", has("0.6.0+2027.ab", "", ""), "m1: it has 0.6.0+2027.ab, which is newer"},
+		{"a newer release without a package", has("", "0.7.0", "0.7.0"), "m1: it has 0.7.0, which is newer"},
 		{"another processor", func(m *machine) { m.facts.Arch = "arm64" }, "m1: there is no .deb package for arm64"},
 		{"another prefix", func(m *machine) { m.services.program = "/opt/bin/clusterd" }, `m1: its clusterd.service starts "/opt/bin/clusterd"`},
 		{"a policy against restarts", func(m *machine) { m.services.forbidden = true }, "m1: its /usr/sbin/policy-rc.d"},
@@ -52,17 +52,35 @@ func TestWhatAMachineNeeds(t *testing.T) {
 	}
 }
 
+func TestNoReleaseIsSkipped(t *testing.T) {
+	for _, row := range []struct {
+		name, release, state string
+		isRefused            bool
+	}{
+		{"the previous release", version.Previous.String(), api.StateAlive, false},
+		{"an earlier one", (version.Previous - 1).String(), api.StateAlive, true},
+		{"one that reports no number", version.Number(0).String(), api.StateAway, true},
+		{"a control machine that lists no releases", "", api.StateAlive, true},
+		{"a dead machine", version.Number(0).String(), api.StateDead, false},
+	} {
+		err := checkReleases([]api.Machine{{Hostname: "m1", Software: "x", Release: row.release, State: row.state}})
+		if (err != nil) != row.isRefused || err != nil && !strings.Contains(err.Error(), version.WayForward) {
+			t.Errorf("%s: %v", row.name, err)
+		}
+	}
+}
+
 func TestPlanWarns(t *testing.T) {
 	control, chosen, other, upgraded := oldMachine("m1"), oldMachine("m2"), oldMachine("m3"), oldMachine("m4")
-	control.Member, chosen.facts.Installed, upgraded.Software = true, "0.0.1989+11b9379f", newVersion
+	control.Member = true
+	upgraded.Software = newVersion
 	p, err := newPlan([]machine{chosen}, packages)
 	if err != nil {
 		t.Fatal(err)
 	}
 	got := strings.Join(p.warnings([]api.Machine{control.Machine, chosen.Machine, other.Machine, upgraded.Machine}), "\n")
-	const want = `an upgrade from 0.3 or earlier can open ports, and changes some behaviour; read first: clusterctl help upgrade
-m1 is not chosen, and stays at 0.4.0; it is a control machine, and those should be upgraded first
-m3 is not chosen, and stays at 0.4.0`
+	const want = `m1 is not chosen, and stays at 0.5.0; it is a control machine, and those should be upgraded first
+m3 is not chosen, and stays at 0.5.0`
 	if got != want {
 		t.Errorf("got:\n%s\nwant:\n%s", got, want)
 	}

@@ -17,7 +17,6 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/calls"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/pki"
 )
 
@@ -42,8 +41,7 @@ type Certificates struct {
 	// KeepsCopy says whether this machine has a copy of the registry, and so needs the keys; nil: never.
 	KeepsCopy func() bool
 
-	writing  sync.Mutex     // keeps a renewal from overwriting a newer certificate, or other keys
-	enforced feature.Number // the floor under which the member's connections were made; only the present role uses it
+	writing sync.Mutex // keeps a renewal from overwriting a newer certificate, or other keys
 }
 
 // Run renews this machine's certificates in time, until ctx ends. Those that use
@@ -119,7 +117,7 @@ func (c *Certificates) renewOwn(_ context.Context, now time.Time) error {
 }
 
 // RenewPeer issues the certificate of this machine's etcd member again when it is due, names an address
-// that this machine no longer has, or is for another floor. etcd reads it at each connection.
+// that this machine no longer has, or is from another authority. etcd reads it at each connection.
 func (c *Certificates) RenewPeer(now time.Time) error {
 	c.writing.Lock()
 	defer c.writing.Unlock()
@@ -127,7 +125,7 @@ func (c *Certificates) RenewPeer(now time.Time) error {
 	if err != nil {
 		return err
 	}
-	authority, err := c.Self.PeerAuthorities().Of(c.Self.Snapshot().Floor)
+	authority, err := c.Self.PKI.PeerAuthority()
 	if err != nil {
 		return err
 	}

@@ -16,7 +16,7 @@ func DescribeSets(ctx context.Context, socket string, sets []string) (notes []st
 		return nil
 	}
 	var list grant.List
-	// RegisterOperator has reported a cluster that doesn't answer, and an older one is not strict.
+	// RegisterOperator has reported a cluster that doesn't answer.
 	_ = askLocal(ctx, socket, func(ctx context.Context, client *api.Client) error {
 		state, err := strict.GetCall.Do(ctx, client, api.None{})
 		if err == nil && state.Strict {

@@ -1,21 +1,13 @@
 package identity
 
 import (
-	"errors"
 	"time"
 
-	"github.com/clusterd/clusterd/registry/feature"
-	"github.com/clusterd/clusterd/registry/feature/floor"
-	"github.com/clusterd/clusterd/registry/feature/floor/peercert"
+	"github.com/clusterd/clusterd/registry/version"
 )
 
-// PeerAuthorities issue and verify the certificates of etcd members.
-func (s *Store) PeerAuthorities() peercert.Authorities {
-	return peercert.Authorities{Dir: s.PKI, Cluster: s.Cluster}
-}
-
 // KeepFloor saves the floor that the registry has answered with. After a restore it may be lower.
-func (s *Store) KeepFloor(n feature.Number) error {
+func (s *Store) KeepFloor(n version.Number) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.Floor == n {
@@ -30,28 +22,23 @@ func (s *Store) KeepFloor(n feature.Number) error {
 	return nil
 }
 
-// RaiseFloor saves the floor in a running member's data, and reports whether it is new to the member's
-// peers. It never lowers the floor, because the data is behind while the member replays its log.
-func (c *Certificates) RaiseFloor(n feature.Number) (hasRisen bool, _ error) {
-	if n <= c.enforced {
-		return false, nil
+// RaiseFloor saves the floor in a running member's data. It never lowers the saved floor, because
+// the data is behind while the member replays its log.
+func (s *Store) RaiseFloor(n version.Number) error {
+	if n <= s.Snapshot().Floor {
+		return nil
 	}
-	if err := errors.Join(c.Self.KeepFloor(n), c.RenewPeer(time.Now())); err != nil {
-		return false, err
-	}
-	c.enforced = n
-	return true, nil
+	return s.KeepFloor(n)
 }
 
 // PreparePeer writes the files with which an etcd member starts. It refuses if this program is
 // below the saved floor.
 func (c *Certificates) PreparePeer(now time.Time) error {
-	c.enforced = c.Self.Snapshot().Floor
-	if err := floor.Check(feature.Current, c.enforced); err != nil {
+	if err := version.Check(version.Current, c.Self.Snapshot().Floor); err != nil {
 		return err
 	}
 	if err := c.RenewPeer(now); err != nil {
 		return err
 	}
-	return c.Self.PeerAuthorities().WriteTrust()
+	return c.Self.writePeerTrust()
 }

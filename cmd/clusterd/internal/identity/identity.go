@@ -15,8 +15,8 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/atomicfile"
 	"github.com/clusterd/clusterd/registry/etcd"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/version"
 )
 
 // Identity is what init or join left on this machine: which cluster it belongs
@@ -40,7 +40,7 @@ type Identity struct {
 	Epoch     uint64             `json:"epoch,omitempty"`   // of the registry, on control machines; 0: the first
 
 	// Floor is the cluster's; 0: it has none. cmd/package/floor.sh reads it, too.
-	Floor feature.Number `json:"floor,omitempty"`
+	Floor version.Number `json:"floor,omitempty"`
 }
 
 // Path is the file that holds the identity.

@@ -287,9 +287,6 @@ func RenewWithToken(ctx context.Context, dataDir string, id *Identity, token pki
 		return api.Joined{}, errors.New("this machine has the cluster's keys and needs no token, as it renews its certificate by itself; check its clock, then: systemctl restart clusterd")
 	}
 	joined, err := askAgain(ctx, dir, id, token)
-	if cannotRenewByJoin(err) {
-		return joined, errors.New("this machine's certificate is out of date, and the control machine's clusterd is too old to renew it with a token; upgrade the control machines first: clusterctl help upgrade")
-	}
 	if err != nil {
 		return joined, err
 	}

@@ -16,7 +16,7 @@ func (d *daemon) carryHook(env hook.Env) *carry.Hook {
 	})
 }
 
-// askCarry takes a control machine at random, so that an older one, which lacks the call, only costs an attempt.
+// askCarry takes a control machine at random, so that one that does not answer only costs an attempt.
 func (d *daemon) askCarry(ctx context.Context, in calls.Request, w io.Writer) error {
 	client, err := d.certificates.DialAnyControl()
 	if err != nil {

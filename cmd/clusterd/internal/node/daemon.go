@@ -54,13 +54,12 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/session"
 	"github.com/clusterd/clusterd/registry/etcd"
-	"github.com/clusterd/clusterd/registry/feature"
-	"github.com/clusterd/clusterd/registry/feature/floor/peercert"
 	"github.com/clusterd/clusterd/registry/network/nat"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/provider"
 	"github.com/clusterd/clusterd/registry/server"
 	"github.com/clusterd/clusterd/registry/server/networks/reaches"
+	"github.com/clusterd/clusterd/registry/version"
 	"github.com/clusterd/clusterd/unit"
 	sd "github.com/coreos/go-systemd/v22/daemon"
 	"github.com/prometheus/client_golang/prometheus"
@@ -320,7 +319,7 @@ func (d *daemon) connectMember() {
 			}
 		},
 	}
-	d.supervisor.Etcd.CAFile = d.id.PKI.File(peercert.TrustFile)
+	d.supervisor.Etcd.CAFile = d.id.PKI.File(identity.PeerTrustFile)
 	d.connectLearner()
 }
 
@@ -462,7 +461,7 @@ func (d *daemon) record(control bool) (*registry.Machine, error) {
 	}
 	record.CertificateSha256 = pki.Pin(d.id.Credentials.Certificate())
 	record.KeySha256 = pki.KeyPin(d.id.Credentials.Certificate())
-	return feature.Current.MarkMachine(record), nil
+	return version.Current.MarkMachine(record), nil
 }
 
 // reloadOnHangup applies what can change while running: the log level, and metadata.

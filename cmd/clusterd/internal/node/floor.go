@@ -6,12 +6,12 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/backoff"
-	"github.com/clusterd/clusterd/registry/feature/floor"
+	"github.com/clusterd/clusterd/registry/version"
 )
 
 // keepFloor saves the floor on a machine without a running etcd member.
 func (d *daemon) keepFloor(view registry.View) {
-	if err := d.id.KeepFloor(floor.Of(view)); err != nil {
+	if err := d.id.KeepFloor(version.Floor(view)); err != nil {
 		d.log.Warn("the cluster's floor is not kept yet", "error", err)
 	}
 }
@@ -19,7 +19,7 @@ func (d *daemon) keepFloor(view registry.View) {
 // followFloor keeps a control machine's saved floor up to date until ctx ends.
 func (c *controller) followFloor(ctx context.Context, copied *registry.Copy) {
 	if c.member != nil {
-		c.member.FollowFloor(ctx, c.id.KeyPrefix, c.certificates.RaiseFloor)
+		c.member.FollowFloor(ctx, c.id.KeyPrefix, c.id.RaiseFloor)
 		return
 	}
 	for backoff.Sleep(ctx, time.Second) {

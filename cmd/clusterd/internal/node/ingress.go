@@ -24,7 +24,6 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	calls "github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/pki"
-	"github.com/clusterd/clusterd/registry/protection"
 	"github.com/clusterd/clusterd/registry/provider"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -86,8 +85,7 @@ func (d *daemon) reportFaults() {
 	}
 }
 
-// faults are the facts that say what is wrong on this machine. They are no fields of its
-// record, because an older clusterd would keep those after a downgrade.
+// faults are the facts that say what is wrong on this machine.
 func (d *daemon) faults() map[string]string {
 	facts := map[string]string{}
 	if dead := d.noCarrier.Load(); dead != nil && len(*dead) > 0 {
@@ -100,7 +98,7 @@ func (d *daemon) faults() map[string]string {
 	d.assigned.AddTo(facts)
 	d.proxy.AddFaults(facts)
 	if patterns := d.trust.Kept(); patterns != "" {
-		facts[protection.FactKeptRules] = patterns
+		facts[registry.FactKeptRules] = patterns
 	}
 	return facts
 }

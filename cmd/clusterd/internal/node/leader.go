@@ -59,7 +59,7 @@ func (c *controller) maintainMembership(ctx context.Context, guard registry.Guar
 		return nil
 	}
 	m := etcd.Membership{Store: c.store, Cluster: c.member.Client(), Machine: c.id.Machine, Guard: guard, Log: c.log,
-		Identify: server.Identifier(c.id.Credentials), AskRelease: c.id.PeerAuthorities().Ask}
+		Identify: server.Identifier(c.id.Credentials)}
 	return m.Run(ctx)
 }
 

@@ -19,8 +19,8 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/etcd"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/storetest"
+	"github.com/clusterd/clusterd/registry/version"
 )
 
 func testMachine(t *testing.T, name string) (config.Config, *identity.Identity) {
@@ -49,7 +49,7 @@ func survivor(t *testing.T, writes int) (config.Config, *identity.Identity) {
 	must(t, commitAll(t.Context(), store, []registry.Op{
 		{Key: registry.ClusterKey, Value: registry.Encode(&registry.Cluster{Id: "test", Epoch: 1})},
 		{Key: registry.MachineKey(firstID.Machine), Value: registry.Encode(&registry.Machine{EtcdPeer: voterConfig.Advertise})},
-		{Key: registry.MachineKey(id.Machine), Value: registry.Encode(feature.Current.MarkMachine(
+		{Key: registry.MachineKey(id.Machine), Value: registry.Encode(version.Current.MarkMachine(
 			&registry.Machine{EtcdPeer: id.HostPort(c.PeerPort), Learner: &registry.LearnerReport{}}))},
 		{Key: registry.AliveKey(firstID.Machine)}, {Key: registry.AliveKey(id.Machine)},
 	}))

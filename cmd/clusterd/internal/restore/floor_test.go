@@ -23,10 +23,8 @@ import (
 	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/backup"
 	"github.com/clusterd/clusterd/registry/etcd"
-	"github.com/clusterd/clusterd/registry/feature"
-	"github.com/clusterd/clusterd/registry/feature/floor/peercert"
-	"github.com/clusterd/clusterd/registry/membership"
 	"github.com/clusterd/clusterd/registry/storetest"
+	"github.com/clusterd/clusterd/registry/version"
 )
 
 // peer is a machine with the keys of a backup.
@@ -46,25 +44,19 @@ func restoredPeer(t *testing.T, saved backup.Cluster, digit string) peer {
 	return peer{&identity.Certificates{Self: self}, member.EtcdConfig(c, id)}
 }
 
-// start runs the machine's member as a program of this number would.
-func (p peer) start(t *testing.T, program feature.Number) (m *etcd.Member, stop func()) {
+// start runs the machine's member, with the files that it has.
+func (p peer) start(t *testing.T) *etcd.Member {
 	p.etcd.Log = slog.New(slog.DiscardHandler)
-	if program == feature.Current {
-		must(t, p.PreparePeer(time.Now()))
-		p.etcd.CAFile = p.Self.PKI.File(peercert.TrustFile)
-	}
+	p.etcd.CAFile = p.Self.PKI.File(identity.PeerTrustFile)
 	m, err := etcd.StartMember(t.Context(), p.etcd)
 	must(t, err)
 	var following sync.WaitGroup
-	if program == feature.Current {
-		following.Go(func() { m.FollowFloor(t.Context(), p.Self.KeyPrefix, p.RaiseFloor) })
-	}
-	stop = sync.OnceFunc(func() {
+	following.Go(func() { m.FollowFloor(t.Context(), p.Self.KeyPrefix, p.Self.RaiseFloor) })
+	t.Cleanup(func() {
 		must(t, m.Stop(context.Background()))
 		following.Wait()
 	})
-	t.Cleanup(stop)
-	return m, stop
+	return m
 }
 
 func waitUntil(t *testing.T, what string, holds func() bool) {
@@ -78,53 +70,25 @@ func waitUntil(t *testing.T, what string, holds func() bool) {
 	}
 }
 
-// Two voters have a leader only while they are connected.
-func TestFloorEndsTheOpenConnectionsOfAnOlderPeer(t *testing.T) {
+func TestMemberSavesTheFloor(t *testing.T) {
 	t.Parallel()
-	saved := backupOf(t)
-	first := restoredPeer(t, saved, "a")
-	second := restoredPeer(t, saved, "b")
-	must(t, os.RemoveAll(second.etcd.Dir))
-	newer, _ := first.start(t, feature.Current)
-	waitUntil(t, "the first member is ready", newer.IsReady)
-	_, err := newer.Client().MemberAdd(t.Context(), []string{membership.PeerURL(second.etcd.Advertise)})
-	must(t, err)
-	second.etcd.InitialCluster = fmt.Sprintf("%s=https://%s,%s=https://%s",
-		first.etcd.Machine, first.etcd.Advertise, second.etcd.Machine, second.etcd.Advertise)
-	names := func(want feature.Number) {
-		t.Helper()
-		got, err := first.Self.PeerAuthorities().Ask(t.Context(), second.etcd.Machine, second.etcd.Advertise)
-		if got != want {
-			t.Errorf("the second member names %v, want %v: %v", got, want, err)
-		}
-	}
-
-	older, stop := second.start(t, 4)
-	waitUntil(t, "0.4 has joined", older.IsReady)
-	rise := []registry.Op{{Key: registry.FloorKey, Value: registry.Encode(&registry.Floor{Release: 5})}}
-	must(t, commitAll(t.Context(), etcd.NewStore(newer.Connection(), etcd.DefaultPrefix), rise))
-	waitUntil(t, "neither has a leader", func() bool {
-		return !newer.Connection().HasLeader() && !older.Connection().HasLeader()
-	})
-	names(4)
-	if _, err := first.Self.PeerAuthorities().Ask(t.Context(), "another", second.etcd.Advertise); err == nil {
-		t.Error("the answer counts for another machine, which has had that address")
-	}
-
-	stop()
-	upgraded, _ := second.start(t, feature.Current)
-	waitUntil(t, "the upgraded member has a quorum", upgraded.IsReady)
-	names(feature.Current)
+	p := restoredPeer(t, backupOf(t), "a")
+	must(t, p.PreparePeer(time.Now()))
+	m := p.start(t)
+	waitUntil(t, "the member is ready", m.IsReady)
+	floor := registry.Encode(&registry.Floor{Release: uint32(version.Current)})
+	rise := []registry.Op{{Key: registry.FloorKey, Value: floor}}
+	must(t, commitAll(t.Context(), etcd.NewStore(m.Connection(), etcd.DefaultPrefix), rise))
 	waitUntil(t, "it has saved the floor", func() bool {
-		id, err := identity.Read(second.Self.DataDir)
-		return err == nil && id.Floor == 5
+		id, err := identity.Read(p.Self.DataDir)
+		return err == nil && id.Floor == version.Current
 	})
 }
 
 func TestMemberDoesNotStartBelowItsFloor(t *testing.T) {
 	t.Parallel()
 	saved := backupOf(t)
-	later := registry.Encode(&registry.Floor{Release: uint32(feature.Current) + 1})
+	later := registry.Encode(&registry.Floor{Release: uint32(version.Current) + 1})
 	saved.Records = append([]registry.Record{{Key: registry.FloorKey, Value: later}}, saved.Records...)
 	p := restoredPeer(t, saved, "a")
 	if err := p.PreparePeer(time.Now()); !strings.Contains(fmt.Sprint(err), "below the cluster's floor") {
@@ -137,7 +101,7 @@ func TestMemberDoesNotStartBelowItsFloor(t *testing.T) {
 func TestAProgramBelowTheFloorNeitherRestoresNorRecovers(t *testing.T) {
 	needs.Root(t)
 	t.Parallel()
-	for lowest, wantRefusal := range map[feature.Number]bool{feature.Current: false, feature.Current + 1: true} {
+	for lowest, wantRefusal := range map[version.Number]bool{version.Current: false, version.Current + 1: true} {
 		check := func(verb string, err error) {
 			isRefused := strings.Contains(fmt.Sprint(err), "below the cluster's floor")
 			if isRefused != wantRefusal || err != nil && !isRefused {

@@ -14,11 +14,10 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/backup"
 	"github.com/clusterd/clusterd/registry/calls/repository"
-	"github.com/clusterd/clusterd/registry/feature"
-	"github.com/clusterd/clusterd/registry/feature/floor"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/secret"
 	"github.com/clusterd/clusterd/registry/status/phrase"
+	"github.com/clusterd/clusterd/registry/version"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -50,9 +49,9 @@ func lookup[T any, P registry.MessageOf[T]](saved backup.Cluster, key string) (m
 }
 
 // floorOf returns 0 for a backup without a floor.
-func floorOf(saved backup.Cluster) feature.Number {
+func floorOf(saved backup.Cluster) version.Number {
 	if at, found := find(saved, registry.FloorKey); found {
-		return floor.Parse(saved.Records[at].Value)
+		return version.ParseFloor(saved.Records[at].Value)
 	}
 	return 0
 }

@@ -15,9 +15,8 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/backup"
 	"github.com/clusterd/clusterd/registry/etcd"
-	"github.com/clusterd/clusterd/registry/feature"
-	"github.com/clusterd/clusterd/registry/feature/floor"
 	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/version"
 )
 
 var errLearner = errors.New("this machine was still becoming a control machine (an etcd learner), so it can't continue alone; nothing is changed; " +
@@ -35,7 +34,7 @@ func recoverable(ctx context.Context, c config.Config) (*identity.Identity, erro
 	case !etcd.Initialised(c.EtcdDir()) && !hasOnlyCopy(c), !identity.PKI(c.DataDir).Has(pki.CAKey):
 		return nil, errors.New("this machine is not a control machine, so it has no registry; run this on a control machine, or restore a backup: clusterd restore FILE")
 	}
-	if err := floor.Check(feature.Current, id.Floor); err != nil {
+	if err := version.Check(version.Current, id.Floor); err != nil {
 		return nil, err
 	}
 	// A log that can't be read is left to etcd, which repairs some and names what is wrong with others.
@@ -93,7 +92,7 @@ func continueAlone(ctx context.Context, etcdConfig etcd.MemberConfig, id *identi
 		}
 		id.Floor = 0 // a copy of the registry may end before the rise that its machine has seen
 		for _, rec := range found.Records {
-			id.Floor = floor.Parse(rec.Value)
+			id.Floor = version.ParseFloor(rec.Value)
 		}
 		id.Epoch, err = raiseEpoch(ctx, store, id.Machine)
 		return err

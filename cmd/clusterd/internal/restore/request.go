@@ -19,11 +19,10 @@ import (
 	"github.com/clusterd/clusterd/cmd/prompt"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/backup"
-	"github.com/clusterd/clusterd/registry/feature"
-	"github.com/clusterd/clusterd/registry/feature/floor"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/smallfile"
 	"github.com/clusterd/clusterd/registry/status/phrase"
+	"github.com/clusterd/clusterd/registry/version"
 	"github.com/clusterd/clusterd/unit/bundle"
 )
 
@@ -61,7 +60,7 @@ func (r *Request) Open(ctx context.Context, keys []age.Identity) (err error) {
 		return &offsite.Stored{Cluster: saved}, err
 	})
 	if err == nil {
-		err = floor.Check(feature.Current, floorOf(r.stored.Cluster))
+		err = version.Check(version.Current, floorOf(r.stored.Cluster))
 	}
 	if err != nil || len(r.LeaveStopped) == 0 {
 		return err

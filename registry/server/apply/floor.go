@@ -1,0 +1,43 @@
+package apply
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/version"
+)
+
+// checkFloor refuses new definitions of units during an upgrade, and returns the rise of the floor
+// that the first one afterwards needs. Stops, restarts, further instances and rollbacks bring none.
+func (c *changeSet) checkFloor(view registry.View, steps []step) (version.Rise, error) {
+	if c.restoresRelease || version.Floor(view) >= version.Current {
+		return version.Rise{}, nil
+	}
+	i := slices.IndexFunc(steps, func(s step) bool { return c.isNewDefinition(view, s) })
+	if i < 0 {
+		return version.Rise{}, nil
+	}
+	rise, err := version.Raise(view)
+	if err != nil {
+		return rise, fmt.Errorf("%s: %w", steps[i].name, err)
+	}
+	return rise, nil
+}
+
+// isNewDefinition says whether a step brings a text that neither the unit nor its template has had.
+func (c *changeSet) isNewDefinition(view registry.View, s step) bool {
+	file := string(fileInForce(s.record))
+	if _, isRollback := c.protections.kept[s.name]; file == "" || isRollback {
+		return false
+	}
+	hasHad := func(u *registry.Unit) bool {
+		isSame := func(v *registry.UnitVersion) bool { return v.File == file }
+		return u.GetFile() == file || slices.ContainsFunc(u.GetHistory(), isSame)
+	}
+	if hasHad(registry.Lookup[registry.Unit](view, registry.UnitKey(s.name))) {
+		return false
+	}
+	template, isInstance := s.name.Template()
+	return !isInstance || !hasHad(registry.Lookup[registry.Unit](view, registry.UnitKey(template)))
+}
