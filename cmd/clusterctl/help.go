@@ -52,7 +52,7 @@ func showHelp(help *cobra.Command, args []string) error {
 	cmd, rest, err := help.Root().Find(args)
 	beginsWithCommand := err == nil && cmd != help.Root()
 	isCommand := beginsWithCommand && len(rest) == 0
-	if found, err := manual.Show(out, manual.Named(word)); found {
+	if found, err := manual.Show(out, word); found {
 		if isCommand && err == nil {
 			_, err = fmt.Fprintf(out, "\nFor the command: %s --help\n", cmd.CommandPath())
 		}
@@ -107,7 +107,7 @@ func completeHelp(help *cobra.Command, args []string, begun string) ([]string, c
 	}
 	if cmd, rest, err := help.Root().Find(args); err == nil && len(rest) == 0 {
 		for _, inner := range cmd.Commands() {
-			isPage := len(args) == 0 && manual.Named(inner.Name()) != ""
+			isPage := len(args) == 0 && manual.Path(inner.Name()) != ""
 			if inner.IsAvailableCommand() && strings.HasPrefix(inner.Name(), begun) && !isPage {
 				all = append(all, inner.Name()+"\t"+inner.Short)
 			}

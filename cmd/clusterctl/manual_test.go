@@ -95,7 +95,7 @@ func TestFirstScreen(t *testing.T) {
 // TestOnlyComposeIsAPageAndACommand guards the help of commands, since a page comes before it.
 func TestOnlyComposeIsAPageAndACommand(t *testing.T) {
 	for _, c := range commands() {
-		if manual.Named(c.name) != "" && c.name != "compose" {
+		if manual.Path(c.name) != "" && c.name != "compose" {
 			t.Errorf("a page hides the help of the command %s; rename the page", c.name)
 		}
 	}

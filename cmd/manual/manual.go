@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/cobra/doc"
@@ -43,11 +42,8 @@ func write(root *cobra.Command, dir string) error {
 		return err
 	}
 	for _, topic := range topicsOf(allParts()) {
-		text := manualPage(topic)
-		for _, name := range append(strings.Fields(formerNames[topic]), topic) {
-			if err := os.WriteFile(filepath.Join(about, "clusterd-"+name+".7"), text, 0o644); err != nil {
-				return err
-			}
+		if err := os.WriteFile(filepath.Join(about, "clusterd-"+topic+".7"), manualPage(topic), 0o644); err != nil {
+			return err
 		}
 	}
 	// nsrun's page is the topic on containers.

@@ -26,7 +26,6 @@ func TestPages(t *testing.T) {
 		"bash-completion/completions/tool":    "complete -o default",
 		"man/man1/nsrun.1":                    "without a daemon",
 		"man/man7/clusterd-units.7":           ".SH NAME\nclusterd-units \\- Units",
-		"man/man7/clusterd-night.7":           "clusterd-troubleshooting \\- Troubleshooting",
 		"zsh/vendor-completions/_tool":        "#compdef tool",
 		"zsh/site-functions/_tool":            "#compdef tool",
 		"fish/vendor_completions.d/tool.fish": "complete -c tool",

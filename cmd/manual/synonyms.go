@@ -5,37 +5,6 @@ import (
 	"strings"
 )
 
-// formerNames has, for each topic, the names of earlier pages whose subject it now covers. Messages
-// and bookmarks use these names, so help and man still show the page under them.
-var formerNames = map[string]string{
-	"authentication":  "guards",
-	"benchmarks":      "figures",
-	"ci":              "deployers",
-	"cluster-store":   "registry",
-	"compose-files":   "compose-commands compose-storage compose-health compose-jobs",
-	"containers":      "container-units mounts health isolation",
-	"dashboard":       "browser web-team",
-	"grants":          "confinement",
-	"images":          "signatures",
-	"membership":      "adding",
-	"migration":       "moving",
-	"networks":        "bridges",
-	"nsrun-flags":     "flags",
-	"quadlet-keys":    "keys",
-	"releases":        "protection",
-	"replication":     "copies",
-	"routing":         "tcp inside",
-	"scripts":         "command-line",
-	"security":        "access certificates rotation",
-	"sets":            "directories environments",
-	"storage":         "data space volume-operations",
-	"systems":         "packages",
-	"tested-apps":     "applications",
-	"troubleshooting": "night",
-	"units":           "quorum",
-	"vpn":             "rented",
-}
-
 // synonyms has, for each topic, the words that people use for its subject. A word that is also a
 // command's name adds the topic to that command's help.
 var synonyms = map[string]string{
@@ -84,19 +53,9 @@ var synonyms = map[string]string{
 	"vpn":            "tailscale nat vps",
 }
 
-// Named returns the topic that has or had this name; empty: none.
-func Named(name string) string {
-	if Path(name) != "" {
-		return name
-	}
-	return topicWith(formerNames, name)
-}
-
 // TopicFor returns the topic for which a word is a synonym; empty: none.
-func TopicFor(word string) string { return topicWith(synonyms, word) }
-
-func topicWith(table map[string]string, word string) string {
-	for topic, words := range table {
+func TopicFor(word string) string {
+	for topic, words := range synonyms {
 		if slices.Contains(strings.Fields(words), word) {
 			return topic
 		}
