@@ -111,11 +111,7 @@ func (g Goal) isUndone(u api.Unit) bool {
 }
 
 func (g Goal) undone(u api.Unit) Outcome {
-	exit := api.ExitFailed
-	if g.Applied {
-		exit = api.ExitWentBack
-	}
-	o := g.failed(exit, "the previous version was restored meanwhile; see clusterctl history %s", u.Name)
+	o := g.failed(api.ExitWentBack, "the previous version was restored meanwhile; see clusterctl history %s", u.Name)
 	o.Cause = "the previous version was restored meanwhile"
 	o.Undone = true
 	return o

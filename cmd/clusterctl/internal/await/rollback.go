@@ -114,13 +114,8 @@ func (w *waiter) rollbackErrors(ctx context.Context, client *api.Client) []error
 		if len(lines) > 0 {
 			text += "\n  | " + strings.Join(lines, "\n  | ")
 		}
-		exit := api.ExitFailed
-		if first.Applied {
-			exit = api.ExitWentBack
-		} else if f.Unplaceable {
-			exit = api.ExitUnplaced
-		}
-		errs = append(errs, &unitreport.UnitError{Failure: failure, RolledBack: true, Err: cli.Failure(exit, "%s", text)})
+		err := cli.Failure(api.ExitWentBack, "%s", text)
+		errs = append(errs, &unitreport.UnitError{Failure: failure, RolledBack: true, Err: err})
 		errs = append(errs, back.errs...)
 	}
 	return errs
