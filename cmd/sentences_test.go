@@ -46,6 +46,7 @@ var formatMarks = []string{
 	"magic", "header", "addressHeader", "standsAfter", `"compose run "`, `" --pull always "`, // in files
 	"ourChain", "crashPrefix", "prestop.Failed", // in a rule's comment, a crash file and the journal
 	"registry.WhyFleetStop", "oneoff.MachineLost", "membership.DiskFull", // codes in records
+	"NoSuchPath", // a code in an answer
 }
 
 // Messages may be reworded in any release, and they quote names that users choose.

@@ -91,7 +91,7 @@ func TestCommandLineConventions(t *testing.T) {
 		{"9 never silent", "clusterctl list-units week-nowhere", soon, 0, "lacks disk=tape"},
 		{"", "timeout --preserve-status -s INT 2 clusterctl restart week-slow 2>&1 | head; clusterctl wait week-slow --timeout 20s", soon, 0, ""},
 
-		{"10 plan, diff, dry runs", "clusterctl plan destroy week-db", atOnce, 0, "week-db"},
+		{"10 plan, diff, dry runs", "clusterctl destroy --dry-run week-db", atOnce, 0, "week-db"},
 		{"", "sed -i 's/db speaks/db says more/' week-db.service; clusterctl submit week-db.service", atOnce, 1, `-ExecStart=.*speaks.*\+ExecStart=.*says more`},
 		{"", "clusterctl submit --replace --dry-run week-db.service; clusterctl cat week-db", atOnce, 0, "restart.*db speaks"},
 		{"", "clusterctl apply --dry-run dir", atOnce, 8, "week-a.*week-b"},

@@ -90,7 +90,6 @@ func commands() []command {
 		{"is-system-running", "look", inspect.NewIsSystemRunning, 0},
 		{"explain", "look", unitcmd.NewExplain, 0},
 		{"simulate", "look", unitcmd.NewSimulate, 0},
-		{"plan", "look", unitcmd.NewPlan, 0},
 		{"journal", "look", journalcmd.NewJournal, cli.PrintsData},
 		{"events", "look", journalcmd.NewEvents, 0},
 		{"verify", "look", unitcmd.NewVerify, 0},

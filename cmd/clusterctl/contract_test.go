@@ -134,5 +134,5 @@ func checkJSON(ts *testscript.TestScript, _ bool, filters []string) {
 // makeControl is: control gives machine m1 the addresses of a control machine, which a token names.
 func makeControl(ts *testscript.TestScript, _ bool, _ []string) {
 	m := &registry.Machine{Version: 1, Hostname: "m1", Address: "10.0.0.1", Api: "10.0.0.1:7421", Gate: "10.0.0.1:7422"}
-	clusterOf(ts).put(registry.MachineKey(m1), registry.Encode(m))
+	clusterOf(ts).putMachine(m1, m)
 }

@@ -73,7 +73,7 @@ func execute(p *cli.Program) error {
 		fmt.Fprintln(messages, "clusterctl: interrupted")
 	default:
 		who := "clusterctl"
-		if p.Debug || output.IsTerminal(stderr) { // scripts expect the lines without this
+		if p.Debug || output.IsTerminal(stderr) { // scripts get the ID from -o json
 			who += " (" + string(api.IDOf(err)) + ")"
 		}
 		for line := range strings.SplitSeq(p.Project.AddToHints(err.Error()), "\n") {

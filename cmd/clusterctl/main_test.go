@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -29,6 +30,7 @@ import (
 	"github.com/clusterd/clusterd/registry/mem"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server"
+	"github.com/clusterd/clusterd/registry/version"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -179,7 +181,7 @@ func newCluster() (*cluster, error) {
 	c.put(registry.ClusterKey, registry.Encode(&registry.Cluster{Version: 1, Id: "test"}))
 	for i, m := range []registry.MachineID{m1, m2} {
 		address := "10.0.0." + strconv.Itoa(i+1)
-		c.put(registry.MachineKey(m), registry.Encode(&registry.Machine{Version: 1, Hostname: "m" + strconv.Itoa(i+1), Address: address, Metadata: map[string]string{"region": "eu", "disk": "ssd"}}))
+		c.putMachine(m, &registry.Machine{Version: 1, Hostname: "m" + strconv.Itoa(i+1), Address: address, Metadata: map[string]string{"region": "eu", "disk": "ssd"}})
 		c.put(registry.AliveKey(m), registry.Encode(&registry.Alive{Version: 1, Incarnation: "boot"}))
 	}
 	return c, nil
@@ -295,6 +297,12 @@ func (c *cluster) put(key string, value []byte) {
 	}
 }
 
+// putMachine stores the record of a machine of this release, unless its facts name another.
+func (c *cluster) putMachine(id registry.MachineID, m *registry.Machine) {
+	number := cmp.Or(version.OfMachine(m), version.Current)
+	c.put(registry.MachineKey(id), registry.Encode(number.MarkMachine(m)))
+}
+
 func (c *cluster) drop(ranges ...registry.Range) {
 	for _, r := range ranges {
 		if _, err := c.store.Commit(context.Background(), nil, []registry.Op{{Delete: r}}); err != nil {
@@ -346,7 +354,7 @@ func damage(ts *testscript.TestScript, _ bool, _ []string) {
 
 // systemd gives the first machine a version of systemd.
 func systemd(ts *testscript.TestScript, _ bool, args []string) {
-	clusterOf(ts).put(registry.MachineKey(m1), registry.Encode(&registry.Machine{Version: 1, Hostname: "m1", Address: "10.0.0.1", Facts: map[string]string{registry.FactSystemd: args[0]}}))
+	clusterOf(ts).putMachine(m1, &registry.Machine{Version: 1, Hostname: "m1", Address: "10.0.0.1", Facts: map[string]string{registry.FactSystemd: args[0]}})
 }
 
 // push DIGEST gives images a digest at their registry; without one, that doesn't answer.
@@ -434,13 +442,15 @@ func finish(ts *testscript.TestScript, _ bool, args []string) {
 	c.put(registry.UnitKey(name), registry.Encode(u))
 }
 
-// takeBack is: takeback REASON UNIT... gives units the version before, as the engine
-// would.
+// takeBack is: takeback 'CULPRIT: CAUSE' UNIT... gives units the version before, as the
+// engine would.
 func takeBack(ts *testscript.TestScript, _ bool, args []string) {
 	c := clusterOf(ts)
 	for _, arg := range args[1:] {
 		u := c.unit(ts, unit.Name(arg), registry.Target_LAUNCHED)
 		failed := &registry.Rollout{Generation: u.Generation, Failed: args[0], Number: registry.Present(u).GetNumber()}
+		culprit, cause, _ := strings.Cut(args[0], ": ")
+		failed.Failure = &registry.RolloutFailure{Unit: culprit, Cause: cause}
 		registry.AddVersion(u, u.Rollout.Before)
 		u.Generation, u.Rollout, u.ChangedUnixMs = u.Generation+1, failed, time.Now().UnixMilli()
 		c.put(registry.UnitKey(unit.Name(arg)), registry.Encode(u))

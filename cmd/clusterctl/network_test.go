@@ -39,7 +39,9 @@ func overlayRecord(ts *testscript.TestScript, _ bool, args []string) {
 	case "dataset":
 		put(registry.DatasetKey(args[1]), &registry.Dataset{})
 	case "machine":
-		put(registry.MachineKey(machines[args[1]]), &registry.Machine{})
+		m := &registry.Machine{}
+		ts.Check(prototext.Unmarshal([]byte(args[len(args)-1]), m))
+		c.putMachine(machines[args[1]], m)
 	case "member":
 		m, name := machines[args[2]], unit.Name(args[1])
 		c.put(registry.AssignmentKey(m, name), registry.Encode(&registry.Assignment{Target: registry.Target_LAUNCHED}))

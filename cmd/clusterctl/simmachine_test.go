@@ -36,11 +36,11 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/calls/survival"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/network/overlay"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/version"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -108,7 +108,7 @@ func (m *simMachine) record() *registry.Machine {
 	r.Cpus = 4
 	r.Facts[registry.FactPool] = registry.PoolBtrfs
 	r.Facts[registry.FactSystemd] = "252"
-	feature.Current.MarkMachine(r)
+	version.Current.MarkMachine(r)
 	if r.Api == simControl {
 		r.Gate, r.EtcdPeer = m.address+":7422", m.address+":7423"
 	}

@@ -21,7 +21,7 @@ func (c *cluster) volumes() *store.Dir {
 func (c *cluster) makeVolume(ts *testscript.TestScript, name string) {
 	ts.Check(os.MkdirAll(c.volumes().VolumeDir(name), 0o755))
 	for host, m := range map[string]registry.MachineID{"m1": m1, "m2": m2} {
-		c.put(registry.MachineKey(m), registry.Encode(&registry.Machine{Version: 1, Hostname: host, Api: c.socket}))
+		c.putMachine(m, &registry.Machine{Version: 1, Hostname: host, Api: c.socket})
 	}
 }
 

@@ -131,7 +131,7 @@ type Operator struct {
 	Serial  string    `json:"serial,omitempty"`
 	Issued  time.Time `json:"issued,omitzero"`
 	Expires time.Time `json:"expires,omitzero"`
-	MadeBy  string    `json:"madeBy,omitempty"` // empty: made by older software, which didn't record it
+	MadeBy  string    `json:"madeBy,omitempty"` // empty: not recorded
 	// When the person's certificates were revoked last, by whom and why. Those issued
 	// later are valid.
 	Revoked    time.Time `json:"revoked,omitzero"`

@@ -22,7 +22,7 @@ const partBytes = 16 << 20
 type DryRun struct {
 	Notes []string `json:"notes,omitempty"` // as in Applied
 	Joins bool     `json:"joins,omitempty"` // of a release: the same one is under way, and would only be waited for
-	Keeps bool     `json:"keeps,omitempty"` // of a release: some units have Keep, and the control machine knows that field
+	Keeps bool     `json:"keeps,omitempty"` // of a release: some units have Keep
 	// Data is what the changes would do to volumes and directories.
 	Data []DataEffect `json:"data,omitempty"`
 	// Routes are the ways in which the changes would open routes to more callers.
@@ -50,7 +50,7 @@ func (c *Client) Apply(ctx context.Context, a Apply) (Applied, error) {
 	if len(parts) == 1 {
 		return call.Do(ctx, c, a)
 	}
-	if _, err := c.DryRunApply(ctx, a); err != nil && IDOf(err) != OlderClusterd { // Older release: it has no dry run.
+	if _, err := c.DryRunApply(ctx, a); err != nil {
 		return Applied{}, err
 	}
 	var all Applied
@@ -95,7 +95,6 @@ func (c *Client) DryRunApply(ctx context.Context, a Apply) (DryRun, error) {
 }
 
 // conditional chooses the call for changes that may have a revision as their condition.
-// Older release: it must refuse such a call, so the revision is in the path.
 func conditional[Out any](ctx context.Context, a Apply, always, ifUnchanged Call[Apply, Out]) Call[Apply, Out] {
 	since, _ := ctx.Value(sinceKey{}).(registry.Revision)
 	if since = cmp.Or(since, a.Since); since != 0 {

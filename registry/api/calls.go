@@ -106,7 +106,6 @@ var (
 		Summary: "Set a secret", Audit: "secret set"}
 	SetSecretsCall = Call[SecretValues, SecretsSet]{Method: "POST", Path: "/secret-values", Allow: ForOperators | ForDeployers,
 		Summary: "Set several secrets in one step, or secrets of a set", Audit: "secret set"}
-	// Older release: it would ignore a field of SecretValues and restart the units, so these are calls of their own.
 	StoreSecretsCall = Call[SecretValues, SecretsSet]{Method: "POST", Path: "/stored-secret-values", Allow: ForOperators | ForDeployers,
 		Summary: "Set secrets, and leave it to the next release to give them to units", Audit: "secret set"}
 	DryRunStoreSecretsCall = Call[SecretValues, SecretsSet]{Method: "POST", Path: "/dry-run/stored-secret-values", Allow: ForOperators | ForDeployers,

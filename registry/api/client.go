@@ -102,11 +102,7 @@ func (c *Client) Units(ctx context.Context, globs ...string) (Units, error) {
 
 // UnitsOfSet lists the units that belong to a set, sorted by name.
 func (c *Client) UnitsOfSet(ctx context.Context, set string) (Units, error) {
-	list, err := UnitsCall.With("set", set).Do(ctx, c, None{})
-	// Older release: it doesn't know sets and lists all units. The caller may be about to
-	// destroy what is no longer in its directory.
-	list.Units = slices.DeleteFunc(list.Units, func(u Unit) bool { return u.Set != set })
-	return list, err
+	return UnitsCall.With("set", set).Do(ctx, c, None{})
 }
 
 // Unit returns one unit. An unknown unit is an error with ExitUnknown.

@@ -4,8 +4,6 @@
 // Each call is declared once, as a [Call]. The methods of [Client] make the calls of this
 // package; a call that is declared elsewhere is made with [Call.Do] or [Call.Copy].
 //
-// Code that exists only for other releases of clusterd is marked "Older release:".
-//
 // All paths are under /clusterd/v1. Locally it is reached through a unix socket, where
 // the kernel says who is calling, remotely with mutual TLS, where the certificate does.
 package api

@@ -34,7 +34,7 @@ const (
 	// WatchBeat is how often a watcher gets an empty line while nothing changes.
 	WatchBeat = 2 * time.Second
 	// NoSuchPath is the end of a server's error message for an unknown path. For our
-	// own clients it means that the server is older.
+	// own clients it means that the server is older. They compare it, so never reword it.
 	NoSuchPath = ": the API has no such path"
 	// NotInSnapshot is the error message for a call that a saved cluster can't answer.
 	NotInSnapshot = "this is a saved cluster, whose machines can't be asked; leave out --snapshot"
@@ -461,6 +461,14 @@ func readProblem(name string, res *http.Response) error {
 		p.Err = errStarting
 	}
 	return p
+}
+
+// explainNoSuchPath replaces the error for an unknown path. A client may be one release ahead of its server.
+func (p *Problem) explainNoSuchPath() {
+	if path, ok := strings.CutSuffix(p.Message, NoSuchPath); ok {
+		p.ID = OlderClusterd
+		p.Message = "the clusterd that answered is older than this program and doesn't know " + path + "; upgrade the control machines"
+	}
 }
 
 // Trailers of streamed answers: the exit code of what ran, and what went wrong

@@ -28,8 +28,8 @@ type Exec struct {
 
 	Bytes *ExecBytes `json:"bytes,omitempty"` // takes the place of Argv, Env, User and WorkDir
 
-	// Confined allows only a container in a user namespace. It is sent as another path, which an
-	// older clusterd refuses. Only the server sets it.
+	// Confined allows only a container in a user namespace. It is sent as another path.
+	// Only the server sets it.
 	Confined bool `json:"-"`
 }
 
@@ -202,7 +202,7 @@ func (c *Client) session(ctx context.Context, call Call[Exec, None], e Exec) (*S
 	e = e.encoded()
 	res, err := call.Open(ctx, c, e)
 	if err != nil {
-		return nil, e.explain(err)
+		return nil, err
 	}
 	conn, ok := res.Body.(io.ReadWriteCloser)
 	if !ok || res.StatusCode != http.StatusSwitchingProtocols {
@@ -316,17 +316,16 @@ type ExecBytes struct {
 	WorkDir []byte   `json:"workDir,omitempty"`
 }
 
-// EmptyProgram is a server's error for an Exec whose first argument is empty.
-const EmptyProgram = "the program has an empty name"
-
-// encoded returns e as it is sent. Older release: it ignores Bytes, so the program's name is
-// left empty, and it refuses the call instead of running something else.
+// encoded returns e as it is sent. JSON strings can only hold UTF-8.
 func (e Exec) encoded() Exec {
 	if !slices.ContainsFunc(slices.Concat(e.Argv, e.Env, []string{e.User, e.WorkDir}), func(s string) bool { return !utf8.ValidString(s) }) {
 		return e
 	}
 	e.Bytes = &ExecBytes{Argv: convert[[]byte](e.Argv), Env: convert[[]byte](e.Env), User: []byte(e.User), WorkDir: []byte(e.WorkDir)}
-	e.Argv, e.Env, e.User, e.WorkDir = []string{""}, nil, "", ""
+	e.Argv = nil
+	e.Env = nil
+	e.User = ""
+	e.WorkDir = ""
 	return e
 }
 
@@ -352,7 +351,7 @@ type Order struct {
 	Signal     string   `json:"signal,omitempty"`     // of kill; empty: SIGTERM
 	Whom       string   `json:"whom,omitempty"`       // of kill: main, control or all; empty: all
 	// Also are further units of the same machine for show, which prints an empty line before
-	// each. Older release: it ignores them.
+	// each.
 	Also []unit.Name `json:"also,omitempty"`
 }
 

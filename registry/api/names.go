@@ -44,7 +44,7 @@ type IngressNames struct {
 
 // NearbyName is the name to ask for to get, as aliases, the names that the units of the caller's machine
 // are likely to look up: those of their sets, their dependencies, and the units in no set. A name server follows
-// them, so that it knows them in an outage. Older release: it reports none.
+// them, so that it knows them in an outage.
 const NearbyName = "nearby:"
 
 // NearbyPlacesMax is how many places a name may have to be followed while nobody asks for it.
@@ -54,7 +54,7 @@ const NearbyPlacesMax = 16
 const NetworkPrefix = "network:"
 
 // NetworkName is the name to ask for to get the aliases on a container network, which is
-// given as in Network=. Older release: it reports none.
+// given as in Network=.
 func NetworkName(network string) string { return NetworkPrefix + strings.ToLower(network) }
 
 // Place is a unit on one machine, as seen by clients that look it up by name.

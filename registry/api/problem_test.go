@@ -63,8 +63,7 @@ func source(t *testing.T, dirs ...string) string {
 	return all.String()
 }
 
-// What a server of an older release sends has no ID: the exit code gives one.
-func TestErrorsOfOlderServers(t *testing.T) {
+func TestExitCodeGivesAMissingID(t *testing.T) {
 	if id := IDOf(&Problem{Exit: ExitRefused}); id != "refused" {
 		t.Errorf("got %s", id)
 	}

@@ -80,23 +80,15 @@ type Set struct {
 	OldSecrets int `json:"oldSecrets,omitempty"` // units that lack the current revision of a secret
 	// Revision is that of the set's record in the registry; 0: it has no releases.
 	Revision registry.Revision `json:"revision,omitempty"`
-	// ReadsCompose says that the control machine that answers, and the leader, know [X-Compose].
-	ReadsCompose bool `json:"readsCompose,omitempty"`
-	// ReadsEndpointMode says that all control machines know EndpointMode= in that section.
-	ReadsEndpointMode bool `json:"readsEndpointMode,omitempty"`
-	// ReadsSticky says that all control and ingress machines know sticky= in Route=.
-	ReadsSticky bool `json:"readsSticky,omitempty"`
 	// HasDeployers says that a deployer may change the set, or has done so. ForDeployer says that the caller is one.
 	HasDeployers bool `json:"hasDeployers,omitempty"`
 	ForDeployer  bool `json:"forDeployer,omitempty"`
-	// TakesTurns says that a release waits for those under way. With older control machines it supersedes them.
-	TakesTurns bool `json:"takesTurns,omitempty"`
 	// Lifetime and Purge are nil for a set that has none.
-	Lifetime *SetLifetime `json:"lifetime,omitempty"`
-	Purge    *SetPurge    `json:"purge,omitempty"`
-	// OlderLeader says that the leading control machine has a clusterd that doesn't carry out releases.
-	OlderLeader bool          `json:"olderLeader,omitempty"`
-	Stale       time.Duration `json:"staleNanoseconds,omitempty"`
+	Lifetime *SetLifetime  `json:"lifetime,omitempty"`
+	Purge    *SetPurge     `json:"purge,omitempty"`
+	Stale    time.Duration `json:"staleNanoseconds,omitempty"`
+
+	PreviousSet
 }
 
 // Latest returns the newest release; the zero Release if there is none.
@@ -261,7 +253,7 @@ type ReleaseUnit struct {
 	Start   bool      `json:"start,omitempty"`   // it is to be launched; otherwise it keeps its target
 	Again   bool      `json:"again,omitempty"`   // it is launched, but has failed or was stopped by others
 	Follows bool      `json:"follows,omitempty"` // it takes its template's text, and does not join the set
-	// Keep leaves it the secrets and images that it has, if its text stays; see DryRun.Keeps.
+	// Keep leaves it the secrets and images that it has, if its text stays.
 	Keep bool `json:"keep,omitempty"`
 	// Secrets are the revisions of its secrets. Without Keep, a request gets the current ones.
 	Secrets map[string]uint64 `json:"secrets,omitempty"`

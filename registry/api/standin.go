@@ -25,3 +25,8 @@ const (
 func (s *UnitState) AwaitsStandIn() bool {
 	return s.StandIn != nil && s.StandIn.Generation > s.Generation && s.StandIn.State != StandInStopping
 }
+
+// Cause returns Reason with its kind.
+func (s StandIn) Cause() registry.Reason {
+	return registry.Reason{Kind: s.ReasonKind, Subject: s.ReasonSubject, Text: s.Reason}
+}

@@ -448,3 +448,19 @@ const (
 	WatchDoubted = "doubted"
 	WatchFailed  = "failed"
 )
+
+// Cause returns Reason with its kind. One without a kind is a failure.
+func (s UnitState) Cause() registry.Reason {
+	if s.ReasonKind == "" {
+		return registry.FailureReason(s.Reason)
+	}
+	return registry.Reason{Kind: s.ReasonKind, Subject: s.ReasonSubject, Text: s.Reason}
+}
+
+// StoppedForVolumes returns the volumes whose unfinished move has stopped the unit.
+func (u Unit) StoppedForVolumes() []string {
+	if u.Target != TargetLoaded {
+		return nil
+	}
+	return u.VolumeMove
+}

@@ -42,7 +42,7 @@ type Prospect struct {
 	Moves []Move `json:"moves,omitempty"` // by unit
 	// Pending are the affected units that would not be where they should be, sorted by unit.
 	Pending []WouldDefer `json:"pending,omitempty"`
-	// Removed are the machines of Scenario.RemoveMachines. Older release: it ignores those, and leaves this empty.
+	// Removed are the machines of Scenario.RemoveMachines.
 	Removed []registry.MachineID `json:"removed,omitempty"`
 	// Lost is the data that units would miss without these machines.
 	Lost []DataProblem `json:"lost,omitempty"`
@@ -50,8 +50,7 @@ type Prospect struct {
 	Lags map[string]time.Duration `json:"lagNanoseconds,omitempty"`
 	// Confirmed are the volumes of Moves whose standbys have all confirmed writes. clusterctl fills them in.
 	Confirmed []string `json:"confirmed,omitempty"`
-	// Rebalanced says that Moves answer Scenario.Rebalance, in the order to make them. An older
-	// clusterd ignores that question, and leaves this false.
+	// Rebalanced says that Moves answer Scenario.Rebalance, in the order to make them.
 	Rebalanced bool `json:"rebalanced,omitempty"`
 	// Quorums are those of the added units, as they would be.
 	Quorums []Quorum `json:"quorums,omitempty"`

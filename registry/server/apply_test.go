@@ -4,9 +4,6 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"net"
-	"net/http"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -380,25 +377,5 @@ func TestSet(t *testing.T) {
 	change(api.Change{Target: api.TargetGone})
 	if u := change(api.Change{File: hash}); u.Set != "" {
 		t.Errorf("submitted once more after it was destroyed, it belongs to %q", u.Set)
-	}
-}
-
-// TestSetOfAnOlderServer: it knows no sets and lists all units there are. None of them may
-// be taken for one of the set, because clusterctl apply destroys those that have no file.
-func TestSetOfAnOlderServer(t *testing.T) {
-	socket := filepath.Join(t.TempDir(), "s")
-	listener, err := net.Listen("unix", socket)
-	must(t, err)
-	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		fmt.Fprint(w, `{"units":[{"name":"db.service"},{"name":"shop.service","set":"shop"}]}`)
-	})}
-	go server.Serve(listener)
-	defer server.Close()
-	client, err := api.Dial("unix://"+socket, nil)
-	must(t, err)
-	defer client.Close()
-	list, err := client.UnitsOfSet(t.Context(), "shop")
-	if err != nil || len(list.Units) != 1 || list.Units[0].Name != "shop.service" {
-		t.Errorf("the set has %v: %v", list.Units, err)
 	}
 }

@@ -66,10 +66,13 @@ func TestDeployersInstancesAreJudged(t *testing.T) {
 	r.answers("0", r.changeAs(r.client, api.Change{Name: "tool@x.service"}, api.Change{Name: "part@22.service"}))
 	r.answers("0", r.changeAs(r.client, api.Change{Name: "web@22.service"}))
 	r.answers("5 a.service:5: part@22.service is not a unit of the set", apply("a.service", confinedBase+"[Unit]\nRequires=part@22.service\n"))
-	r.put(registry.LeaderKey, &registry.Leader{Machine: string(machineA), Rollouts: true})
-	if err := apply("b.service", confinedBase); err == nil || !strings.Contains(err.Error(), "too old") {
-		t.Errorf("under an older leader: got %v, want a refusal", err)
-	}
+}
+
+// interrupting returns a release of one unit that does not wait for its turn.
+func interrupting(name unit.Name, text string) api.ReleaseRequest {
+	request := releaseOf(name, text)
+	request.Interrupt = true
+	return request
 }
 
 func TestReleaseUnderWayUsesItsSecrets(t *testing.T) {
@@ -78,7 +81,7 @@ func TestReleaseUnderWayUsesItsSecrets(t *testing.T) {
 	r.setValues(ci, "shop", "key=mine")
 	r.answers("0", r.beginRelease(ci, releaseOf("web.service", confinedBase+"Secret=key\n")))
 	r.answers("5 secret key: web.service names it", errOf(api.RemoveSecretCall.At("key").Do(r.ctx, ci, api.None{})))
-	r.answers("0", r.beginRelease(r.client, releaseOf("web.service", confinedBase+"Secret=unset\n")))
+	r.answers("0", r.beginRelease(r.client, interrupting("web.service", confinedBase+"Secret=unset\n")))
 	if got := r.setValues(r.deployer("bank"), "bank", "unset=theirs"); !strings.Contains(got, "a unit outside the set bank names unset") {
 		t.Errorf("another set creates a secret that the release names: %s", got)
 	}

@@ -72,22 +72,3 @@ func TestOverlayNeedsNewControlMachines(t *testing.T) {
 		}
 	}
 }
-
-// TestOlderLeaderIsNotCorrected: what changed under a leader that watches no versions is
-// not taken back by a newer one, which would find each restart of the unit since.
-func TestOlderLeaderIsNotCorrected(t *testing.T) {
-	for _, rollouts := range []bool{false, true} {
-		r := newRig(t)
-		r.put(registry.LeaderKey, &registry.Leader{Machine: string(machineA), Rollouts: rollouts})
-		for _, text := range []string{web, web + "# 2\n"} {
-			h := unit.HashOf([]byte(text))
-			change := api.Change{Name: "web.service", File: h, Target: api.TargetLaunched, Replace: true}
-			if _, err := r.client.Apply(r.ctx, api.Apply{Files: map[unit.Hash][]byte{h: []byte(text)}, Changes: []api.Change{change}}); err != nil {
-				t.Fatal(err)
-			}
-		}
-		if got := r.unit("web.service").Rollout; (got != nil) != rollouts {
-			t.Errorf("a leader that ends rollouts: %v; the rollout is %v", rollouts, got)
-		}
-	}
-}

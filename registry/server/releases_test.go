@@ -45,17 +45,6 @@ func TestRelease_Basis(t *testing.T) {
 	}
 }
 
-func TestRelease_OlderLeader(t *testing.T) {
-	r := newRig(t)
-	c := r.as(pki.Operator, "ada")
-	r.put(registry.LeaderKey, &registry.Leader{Rollouts: true})
-	_, err := api.ReleaseCall.At("shop").Do(t.Context(), c, releaseOf("web.service", "[Service]\nExecStart=/bin/true\n"))
-	set, _ := api.SetCall.At("shop").Do(t.Context(), c, api.None{})
-	if err == nil || api.IDOf(err) != api.OlderClusterd || !set.OlderLeader || len(set.Releases) > 0 {
-		t.Errorf("got %v and %+v; want a refusal, and no release", err, set)
-	}
-}
-
 // A text that an earlier request has stored passes the same checks as one that is sent.
 func TestRelease_StoredFiles(t *testing.T) {
 	r := newRig(t)

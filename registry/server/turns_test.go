@@ -124,19 +124,6 @@ func TestTurns_Refusals(t *testing.T) {
 	}
 }
 
-func TestTurns_OlderLeader(t *testing.T) {
-	r := busyRig(t)
-	must(t, r.beginRelease(r.client, releaseOf("shop-web.service", confinedBase+"Exec=2\n")))
-	r.put(registry.LeaderKey, &registry.Leader{Machine: string(machineB), Releases: true, Operations: true})
-	if release, _ := r.nextTurn(); release.NotBegun {
-		t.Errorf("a release that waited already has not begun: %+v", release.Failure)
-	}
-	released, err := api.ReleaseCall.At("shop").Do(r.ctx, r.client, releaseOf("shop-web.service", confinedBase))
-	if err != nil || released.Release.NotBegun {
-		t.Errorf("got %+v, %v; want a release that begins at once", released, err)
-	}
-}
-
 func TestTurns_FailedPullIsLeftOutUntilTheNextPull(t *testing.T) {
 	r := busyRig(t)
 	with := func(n int) *registry.UnitState {

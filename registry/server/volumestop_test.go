@@ -27,11 +27,9 @@ func TestStopForVolumesLastsUntilTheNextChange(t *testing.T) {
 	want("a move's stop", "a b")
 	stop("")
 	want("another stop", "")
-	stop(registry.WhyVolumeMove + "c d")
-	want("a stop that an older release stored", "c d")
 	stop("", "a")
 	changed := r.unit(name)
 	changed.Generation++
 	r.put(registry.UnitKey(name), changed)
-	want("a change by an older release, which keeps the field", "")
+	want("a later change that keeps the field", "")
 }

@@ -9,15 +9,16 @@ import (
 
 // The alert UnitsFailed is all that tells Prometheus of a unit that can't be started.
 func TestWaitWithoutEndCountsAsFailed(t *testing.T) {
-	for reason, want := range map[string]string{
-		registry.Pulling + "shop":              "activating",
-		registry.ReasonAwaits + "db.service":   "activating",
-		registry.ReasonHeld + "rows":           "failed",
-		registry.ReasonOvertaken:               "failed",
-		"waits for volume rows: no space left": "failed",
+	for kind, want := range map[registry.ReasonKind]string{
+		registry.KindPull:       "activating",
+		registry.KindDependency: "activating",
+		registry.KindRestore:    "failed",
+		registry.KindOvertaken:  "failed",
+		registry.KindWait:       "failed",
 	} {
-		if got := CountedState(api.UnitState{Reported: true, Active: "inactive", Reason: reason}); got != want {
-			t.Errorf("%s: %s, want %s", reason, got, want)
+		state := api.UnitState{Reported: true, Active: "inactive", Reason: "any words", ReasonKind: kind}
+		if got := CountedState(state); got != want {
+			t.Errorf("%s: %s, want %s", kind, got, want)
 		}
 	}
 }

@@ -9,7 +9,6 @@ import (
 	"os"
 	"strings"
 
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
@@ -45,16 +44,14 @@ func (p *Plan) AddSeeds(ctx context.Context, seeds []Seed, steps deploy.Plan, cl
 		return err
 	}
 	// Without a machine, the answer to an admin is that the volume is not found.
-	switch _, err := api.PlanVolumeImportCall.At(due[0].Volume).Do(ctx, p.client, api.VolumeImport{}); {
-	case api.ExitCode(err) == api.ExitRefused:
+	_, err = api.PlanVolumeImportCall.At(due[0].Volume).Do(ctx, p.client, api.VolumeImport{})
+	if api.ExitCode(err) == api.ExitRefused {
 		for _, s := range due {
 			if err := p.leaveOut(s, api.Refused("that needs the role admin; have an admin apply the set once, or empty the directory")); err != nil {
 				return err
 			}
 		}
 		return nil
-	case cli.IsUnknownCall(err):
-		return due[0].failed(err)
 	}
 	return p.place(ctx, due, steps, cluster)
 }

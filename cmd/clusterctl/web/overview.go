@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/whatif"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/survival"
@@ -50,7 +49,7 @@ func openOverview(v *visit) func() (page, error) {
 		p := overviewPage{Overview: o, Releases: map[string]releaseRow{}}
 		p.showProblems(groupsOf(all), o.ProblemCount-len(o.Problems))
 		if len(o.Machines) > 0 && o.Stale == 0 { // a deployer sees no machines
-			p.Survives = survives(o.MachineCount.Total() + o.Units.Total())
+			p.Survives = survives(survival.Request{})
 		}
 		for _, set := range sets.Sets {
 			p.Releases[set.Name] = rowOfRelease(set.Name, set.Latest())
@@ -63,10 +62,10 @@ func openOverview(v *visit) func() (page, error) {
 	}
 }
 
-// watchSurvival returns a function for what a cluster of some size survives.
-func watchSurvival(v *visit) func(size int) survival.Report {
-	return slowly(v, 5*time.Second, func(ctx context.Context, size int) survival.Report {
-		report, _ := whatif.AskSurvival(ctx, v.client, survival.Request{}, size) // the page then makes no claim
+// watchSurvival returns a function for what the cluster survives.
+func watchSurvival(v *visit) func(survival.Request) survival.Report {
+	return slowly(v, 5*time.Second, func(ctx context.Context, request survival.Request) survival.Report {
+		report, _ := survival.Call.Do(ctx, v.client, request) // the page then makes no claim
 		return report
 	})
 }

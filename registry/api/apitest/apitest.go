@@ -18,3 +18,9 @@ func With(s api.UnitState, change func(*api.UnitState)) api.UnitState {
 	change(&s)
 	return s
 }
+
+// Overtaken gives a state the reason of a start that another request has canceled.
+func Overtaken(s *api.UnitState) {
+	s.Reason = "another request took its place"
+	s.ReasonKind = registry.KindOvertaken
+}

@@ -4,7 +4,7 @@ import "github.com/clusterd/clusterd/registry/api"
 
 // The calls.
 var (
-	// RevokeCall has a path of its own: an older clusterd would ignore a parameter, and revoke the whole name.
+	// RevokeCall revokes one certificate of a person.
 	RevokeCall = api.Call[api.None, Revoked]{
 		Method: "DELETE", Path: "/operators/{operator}/certificates/{serial}", Allow: api.ForAdmins,
 		Audit: "operator's certificate revoked", Summary: "Revoke one certificate, by its serial number or a prefix",

@@ -41,11 +41,8 @@ var (
 		Summary: "Make the cluster strict, or end that"}
 )
 
-// Is reports whether a client's cluster is strict. A cluster with an older control machine is not.
+// Is reports whether a client's cluster is strict.
 func Is(ctx context.Context, client *api.Client) (bool, error) {
 	state, err := GetCall.Do(ctx, client, api.None{})
-	if err != nil && api.IDOf(err) == api.OlderClusterd {
-		return false, nil
-	}
 	return state.Strict, err
 }

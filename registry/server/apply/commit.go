@@ -165,8 +165,8 @@ func (h Applier) Write(r *handler.Request, a api.Apply) (_ *api.Applied, err err
 	return h.applied(ctx, want, results, revision, r.Caller), nil
 }
 
-// supersede ends the releases under way of the sets that are applied without one, as an older
-// clusterctl does, and a newer one under an older leader. They would overwrite the changes later.
+// supersede ends the releases under way of the sets that are applied without one, as a
+// program may do through the API. They would overwrite the changes later.
 func (h Applier) supersede(ctx context.Context, p *status.Snapshot, changes []api.Change) error {
 	seen := map[string]bool{"": true}
 	for _, change := range changes {

@@ -2,14 +2,12 @@ package apply
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/ownership"
 	"github.com/clusterd/clusterd/registry/scope"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -167,10 +165,6 @@ func mayDeploy(view registry.View, m ownership.Member, caller handler.Caller) er
 	// The defaults are written when the certificate is listed, which may have failed a moment ago.
 	if !registry.GrantOf(view, m.Set).GetIsolated() && ownership.AwaitsDefaults(view, m.Set) {
 		return api.Conflict("%s: your certificate is not listed yet, so the set %s lacks its limits; try again in a minute", m.Name, m.Set)
-	}
-	// Older release: as the leader it creates instances of any template, and nobody checks them.
-	if err := feature.Require(view, feature.Confinement); err != nil {
-		return fmt.Errorf("%s: %w", m.Name, err)
 	}
 	return nil
 }

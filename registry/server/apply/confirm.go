@@ -10,7 +10,6 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/ownership"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
@@ -246,7 +245,6 @@ func poolMachines(p *status.Snapshot) (machines []forecast.Machine) {
 		machines = append(machines, forecast.Machine{
 			Name:        p.Called(id),
 			Metadata:    registry.WithControl(registry.Selectable(record, settings), isControl),
-			IsOld:       !feature.ConfirmAlways.On(record),
 			MemoryBytes: record.MemoryBytes,
 		})
 	}

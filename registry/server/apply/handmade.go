@@ -97,10 +97,7 @@ func (h Applier) askHandMade(ctx context.Context, p *status.Snapshot, m host, re
 	}
 	var said bytes.Buffer
 	_, err := h.Ask(p, m.id, func(at handler.Local) (int, error) { return at.Verify(ctx, request, &said) })
-	switch {
-	case api.ExitCode(err) == api.ExitUsage: // Older release: it misses the files
-		return fmt.Errorf("the clusterd of machine %s is too old to say", m.machine)
-	case err != nil:
+	if err != nil {
 		return fmt.Errorf("machine %s did not answer", m.machine)
 	}
 	for thing := range strings.FieldsSeq(said.String()) {

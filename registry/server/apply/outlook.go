@@ -93,7 +93,7 @@ func (h Applier) askOutlooks(ctx context.Context, p *status.Snapshot, volumes []
 	return answers
 }
 
-// askOutlook returns nothing for a machine that is away or too old. The plan then says that the room
+// askOutlook returns nothing for a machine that is away. The plan then says that the room
 // is not known, or only that the volumes start empty.
 func (h Applier) askOutlook(ctx context.Context, p *status.Snapshot, m registry.MachineID, of []string) paths.Outlook {
 	client, err := h.Peer(p, m)

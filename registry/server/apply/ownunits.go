@@ -85,8 +85,6 @@ func (h Applier) askOwnUnits(ctx context.Context, p *status.Snapshot, m host, na
 	var said bytes.Buffer
 	_, err := h.Ask(p, m.id, func(at handler.Local) (int, error) { return at.Verify(ctx, api.VerifyRequest{Names: names}, &said) })
 	switch own := strings.Fields(said.String()); {
-	case api.ExitCode(err) == api.ExitUsage: // Older release: it misses the files
-		return api.OlderClusterd.Errorf("apply: machine %s can't say whether it has a unit %s of its own, which a deployer's unit must not start; upgrade its clusterd", m.machine, names[0])
 	case err != nil:
 		return api.NoAnswer("apply: ask whether a machine has a unit %s of its own: %v; nothing was changed, try again", names[0], err)
 	case len(own) > 0:

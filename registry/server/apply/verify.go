@@ -15,7 +15,6 @@ import (
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/container"
 )
 
 // linesMax bounds the memory of a request's parsed files: a line takes 56 bytes, however short it is.
@@ -235,10 +234,7 @@ func (c *changeSet) ask(ctx context.Context, h Applier, p *status.Snapshot, m ho
 		}
 	}
 	for _, f := range r.Files {
-		// Older release: its machine must find out for itself that it can't place these files.
-		if !container.PlacesFiles(f.Name, f.File) {
-			c.verifiedBy[unit.HashOf(f.File)] = m.version
-		}
+		c.verifiedBy[unit.HashOf(f.File)] = m.version
 	}
 	return bad, nil
 }

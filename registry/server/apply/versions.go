@@ -10,9 +10,9 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/container"
 	"github.com/clusterd/clusterd/unit/run"
 	"google.golang.org/protobuf/proto"
 )
@@ -33,7 +33,7 @@ func (c *changeSet) backTo(view registry.View, change *api.Change, old *registry
 		return nil, nil
 	}
 	if _, there := view.Get(registry.FileKey(change.File)); !there {
-		return nil, api.Conflict("%s: the text of version %d is no longer in the registry: an older clusterd deleted it; submit it from your own copy", change.Name, change.Version)
+		return nil, api.Conflict("%s: the text of version %d is no longer in the registry; submit it from your own copy", change.Name, change.Version)
 	}
 	back := c.withKept(change.Name, kept[i], old)
 	change.File = unit.Hash(back.GetFile())
@@ -145,14 +145,7 @@ func (c *changeSet) newImages(change api.Change, old *registry.Unit) (map[string
 // at once. A running unit that gets a new version may be rolled back, and instances that
 // change together change one after the other. So do those that may have to move. alike says
 // that both texts mean the same to machines.
-//
-// Older release: as the leader it changes all at once, whatever is written here. No rollout is
-// written for it, so that a newer leader, maybe days later, does not judge that change by what
-// has happened to the unit since.
 func (c *changeSet) rollout(p *status.Snapshot, change api.Change, old, next *registry.Unit, alike bool) *registry.Rollout {
-	if !feature.Updates.OnLeader(p.View) {
-		return nil
-	}
 	r := registry.NewRollout(old, next, func() bool {
 		if !change.Restart && c.awaitsRollback(p.View, change.Name, old) {
 			return true
@@ -221,7 +214,7 @@ func (c *changeSet) mayMove(view registry.View, name unit.Name, old, next *regis
 	if old.File == next.File {
 		return false
 	}
-	return feature.MayMove(name, c.text(view, unit.Hash(old.File)), c.text(view, unit.Hash(next.File)))
+	return container.MayMove(name, c.text(view, unit.Hash(old.File)), c.text(view, unit.Hash(next.File)))
 }
 
 // options are those of a unit's file; none if it can't be read.

@@ -56,7 +56,7 @@ func checkExec(handle func(*handler.Request, api.Exec) error) func(*handler.Requ
 		case r.Header.Get("Upgrade") != api.ExecProtocol:
 			return api.BadRequest("%s: the connection must be upgraded to %s", r.URL.Path, api.ExecProtocol)
 		case len(e.Argv) > 0 && e.Argv[0] == "":
-			return api.BadRequest(api.EmptyProgram)
+			return api.BadRequest("the program has an empty name")
 		}
 		return handle(r, e)
 	}

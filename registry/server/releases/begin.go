@@ -13,7 +13,6 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/ingress/exposure"
 	"github.com/clusterd/clusterd/registry/scope"
 	"github.com/clusterd/clusterd/registry/server/apply"
@@ -41,7 +40,7 @@ func (h handlers) dryRun(r *handler.Request, set string, in api.ReleaseRequest) 
 		return nil, err
 	}
 	answer := p.DryRun()
-	answer.Keeps = slices.ContainsFunc(in.Units, func(u api.ReleaseUnit) bool { return u.Keep })
+	confirmKeep(answer, in)
 	answer.Joins = len(p.Set) == 0
 	return answer, nil
 }
@@ -215,9 +214,6 @@ func (h handlers) newDraft(ctx context.Context, set string) (*draft, error) {
 	if err != nil {
 		return nil, fmt.Errorf("set %s: %w; nothing was changed, try again", set, err)
 	}
-	if err := feature.Require(snapshot.View, feature.Releases); err != nil {
-		return nil, fmt.Errorf("set %s: %w", set, err)
-	}
 	if err := CheckNoPurge(snapshot.View, set); err != nil {
 		return nil, err
 	}
@@ -383,8 +379,7 @@ func (h handlers) storeFiles(r *handler.Request, in api.StoredFiles) error {
 }
 
 // undeclared warns of the public routes for which nobody has read the ingress's declarations. Only
-// the conversion of a compose file reads them. Older release: its clusterctl ignores them, and names
-// no compose file, so its request looks like that for a directory.
+// the conversion of a compose file reads them.
 func undeclared(view registry.View, in api.ReleaseRequest, routes []api.RouteEffect) []string {
 	declared := registry.Lookup[registry.Declarations](view, registry.DeclarationsKey).GetMeanings()
 	if len(declared) == 0 || in.ComposeFile != "" || in.BackTo != 0 {
@@ -393,5 +388,5 @@ func undeclared(view registry.View, in api.ReleaseRequest, routes []api.RouteEff
 	if !slices.ContainsFunc(routes, func(e api.RouteEffect) bool { return e.Kind == exposure.Public }) {
 		return nil
 	}
-	return []string{"the guards and limits of clusterctl ingress declare don't apply to these routes; they need a compose file, and clusterctl 0.4 or later"}
+	return []string{"the guards and limits of clusterctl ingress declare don't apply to these routes; they need a compose file"}
 }

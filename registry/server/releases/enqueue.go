@@ -10,16 +10,12 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/sets"
 	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/registry/volume/forecast"
 	"github.com/clusterd/clusterd/unit"
 )
-
-// takesTurns says whether releases can wait. An older control machine would not show them to their clients.
-func takesTurns(view registry.View) bool { return feature.Require(view, feature.Turns) == nil }
 
 // mustWait says whether the release goes into the queue.
 func (d *draft) mustWait() bool {
@@ -31,7 +27,7 @@ func (d *draft) mustWait() bool {
 	if epochOf(d.snapshot.View) > 1 && d.snapshot.View.Unchanged(registry.SetKey(d.set)).Modified <= cluster.Created {
 		return false
 	}
-	return sets.IsBusy(d.record) && takesTurns(d.snapshot.View)
+	return sets.IsBusy(d.record)
 }
 
 func (p plan) waits() bool { return p.Release.GetTurn() != nil }
@@ -78,9 +74,9 @@ func (p *plan) enqueue(d *draft, caller handler.Caller, r sets.Request, removes 
 	d.forgetPassingFailures(r.Units)
 	r.Release.Turn = turn
 	p.Proposal, err = sets.Enqueue(d.snapshot.View, r, removes)
-	if err == nil && p.waits() && d.Shown == nil { // this client does not know the queue
+	if err == nil && p.waits() && d.Shown == nil { // no plan has told the caller of the queue
 		ahead := sets.Latest(d.record)
-		p.Notes = append(p.Notes, fmt.Sprintf("release %d waits for its turn after release %d, from %s; to interrupt that, use --interrupt of clusterctl 0.5 or later",
+		p.Notes = append(p.Notes, fmt.Sprintf("release %d waits for its turn after release %d, from %s; to interrupt that, use --interrupt",
 			p.Release.Number, ahead.GetNumber(), cmp.Or(ahead.GetWho(), "someone")))
 	}
 	return err

@@ -10,7 +10,6 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/backoff"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/apply"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -84,12 +83,12 @@ func (q Queues) drive(ctx context.Context, set string, due *registry.Release) {
 	}
 }
 
-// isResponsible says whether this machine leads, or no leader knows the queues.
+// isResponsible says whether this machine leads, or none does.
 func (q Queues) isResponsible(p *status.Snapshot) bool {
 	if _, whole := p.View.Get(registry.ClusterKey); !whole { // a restore writes it last
 		return false
 	}
-	return p.Leader == q.Machine || p.Leader == "" || !feature.Turns.OnLeader(p.View)
+	return p.Leader == q.Machine || p.Leader == ""
 }
 
 // begin begins a release with the rights of its author, or records why it is refused.

@@ -62,7 +62,7 @@ func (d *draft) checkStillWanted(due *registry.Release) error {
 	case due.Turn.GetEpoch() != epochOf(d.snapshot.View):
 		return errors.New("the cluster was restored or recovered while it waited; apply the directory again")
 	case sets.Latest(d.record).GetNumber() >= due.Number:
-		return errors.New("a control machine with an older clusterd has begun a later release; apply the directory again")
+		return errors.New("a later release has begun; apply the directory again")
 	case !due.Turn.GetLocal() && author.LastRevocationUnixMs() >= due.QueuedUnixMs:
 		return fmt.Errorf("the certificate of %s was revoked while it waited", due.Who)
 	}

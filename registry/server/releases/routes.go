@@ -10,7 +10,6 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/ownership"
 	"github.com/clusterd/clusterd/registry/scope"
 	"github.com/clusterd/clusterd/registry/server/apply"
@@ -114,11 +113,7 @@ func (h handlers) set(r *handler.Request, name string, _ api.None) (*api.Set, er
 		return nil, unreadable(name, err)
 	}
 	set := &api.Set{Name: name, Releases: []api.Release{}, Revision: guard.Modified, Stale: p.Stale}
-	set.OlderLeader = !feature.Releases.OnLeader(p.View)
-	set.TakesTurns = takesTurns(p.View)
-	set.ReadsCompose = feature.Compose.OnLeader(p.View)
-	set.ReadsEndpointMode = feature.Require(p.View, feature.EndpointMode) == nil
-	set.ReadsSticky = feature.Require(p.View, feature.Sticky) == nil
+	set.PreviousSet = previousSet()
 	h.describeEnd(r, p, set)
 	set.ForDeployer = r.Caller.IsDeployer()
 	set.HasDeployers = set.ForDeployer || ownership.HasDeployers(p.View, name)

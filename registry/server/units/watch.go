@@ -11,7 +11,6 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/backoff"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
@@ -80,9 +79,6 @@ func (w *watched) sendChanged(p *status.Snapshot, to io.Writer) error {
 	var out bytes.Buffer
 	machines := p.MachinesWithUnits()
 	base := newMark()
-	if feature.Updates.OnLeader(p.View) {
-		base = base.add(1)
-	}
 	for _, m := range machines {
 		base = base.text(string(m)).text(p.Machine(m).State).text(p.Machine(m).Incarnation)
 	}

@@ -25,7 +25,6 @@ func TestTimeBeginsAndEndsProblems(t *testing.T) {
 	}{
 		{"a start waits", waiting, 4 * time.Minute, busy},
 		{"and is stuck", waiting, 6 * time.Minute, problem},
-		{"an older machine has no time", api.UnitState{Reason: waiting.Reason, Since: then}, time.Hour, busy},
 		{"no check ever passes", api.UnitState{Active: "active", Health: "starting", Since: then}, time.Hour, problem},
 		{"a crash loop may go on", crashed(time.Second), 10 * time.Second, problem},
 		{"and has ended", crashed(time.Second), 25 * time.Second, well},

@@ -78,8 +78,8 @@ func newOperatorList(p *cli.Program) *cobra.Command {
 		Use:     "list",
 		Aliases: []string{"ls"},
 		Short:   "List the certificates of people, with their roles",
-		Long: `List the certificates of people, with their roles, including expired ones. A certificate made by an
-older clusterd, without roles, is listed once it is used. SERIAL is shown on a terminal, and with
+		Long: `List the certificates of people, with their roles, including expired ones. A certificate without
+a role is listed once it is used. SERIAL is shown on a terminal, and with
 --output wide. Notes name the sudo rules of machine add, and this computer's backups of upgrades.`,
 		Example: "  clusterctl operator list",
 		Args:    cli.CheckArgs(cobra.NoArgs),

@@ -27,10 +27,7 @@ func noteOtherWays(ctx context.Context, p *cli.Program, client *api.Client) {
 }
 
 func sudoNotes(found access.SudoRules, err error) (notes []string) {
-	switch {
-	case cli.IsUnknownCall(err):
-		return []string{"the sudo rules of machine add are not known: the control machine has an older clusterd"}
-	case err != nil:
+	if err != nil {
 		return []string{"the sudo rules of machine add are not known: " + err.Error()}
 	}
 	for _, rule := range found.Rules {
@@ -39,7 +36,7 @@ func sudoNotes(found access.SudoRules, err error) (notes []string) {
 		notes = append(notes, strings.Map(phrase.Printable, note))
 	}
 	if len(found.Unknown) > 0 {
-		notes = append(notes, "the sudo rules of machine add are not known for machines that don't answer, or have an older clusterd: "+
+		notes = append(notes, "the sudo rules of machine add are not known for machines that don't answer: "+
 			phrase.SomeOf(found.Unknown))
 	}
 	return notes

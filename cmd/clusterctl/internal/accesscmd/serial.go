@@ -43,9 +43,6 @@ func revokeSerial(ctx context.Context, p *cli.Program, client *api.Client, names
 	}
 	name := names[0]
 	done, err := access.RevokeCall.At(name).At(serial).Do(ctx, client, api.None{})
-	if cli.IsUnknownCall(err) {
-		err = api.OlderClusterd.Errorf("the control machine has an older clusterd, which revokes only whole names; nothing was changed; upgrade the machines, or leave out --serial")
-	}
 	if err != nil {
 		return fmt.Errorf("operator revoke %s: %w", name, err)
 	}

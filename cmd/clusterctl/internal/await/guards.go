@@ -51,7 +51,7 @@ func (w *Flags) Guards(ctx context.Context, p *cli.Program, client *api.Client, 
 	switch {
 	case len(answer.Missing) > 0:
 		doubt = "the routes are not confirmed by " + phrase.SomeOf(answer.Missing) + ", where they may be as open as before, or answer without waiting for a standby; see clusterctl ingress show"
-	case err == nil, ctx.Err() != nil, api.IDOf(err) == api.OlderClusterd: // Older release: it has no guards.
+	case err == nil, ctx.Err() != nil:
 		return
 	default:
 		doubt = fmt.Sprintf("it is not known whether all guards of routes are in force: %v", err)

@@ -28,8 +28,6 @@ type Release struct {
 	Others []deploy.Goal // of units that the release doesn't change
 	// Replaced has the previous texts of the units that get another one; see [deploy.Goal].
 	Replaced map[unit.Name]unit.Hash
-	// WatchStarts asks to wait a moment for crashes of the compose services that have just started.
-	WatchStarts bool
 	// Routed are the units whose sites have to work afterwards; see [Flags.Sites].
 	Routed []unit.Name
 	// Confirming are the units whose routes have to take writes afterwards; see [Flags.Writes].
@@ -106,9 +104,6 @@ func followSet(ctx context.Context, client *api.Client, name string) <-chan setU
 		err := cli.Reconnecting(ctx, func() (heard bool, err error) {
 			for next := call; ; heard = true {
 				set, err := next.Do(ctx, client, api.None{})
-				if cli.IsUnknownCall(err) {
-					err = api.NoAnswer("only a control machine with an older clusterd answers; the cluster continues the release")
-				}
 				if err != nil {
 					return heard, err
 				}
@@ -142,7 +137,7 @@ func Turns(ctx context.Context, client *api.Client, units []api.Unit) error {
 func awaitTurns(ctx context.Context, client *api.Client, name string, members []api.Unit) error {
 	set, err := api.SetCall.At(name).Do(ctx, client, api.None{})
 	if err != nil || set.Latest().State != api.ReleaseInProgress {
-		return nil // an older cluster has no releases, and other errors show at the next call
+		return nil // an error shows at the next call
 	}
 	list, err := api.ReleaseUnitsCall.At(name).At(fmt.Sprint(set.Latest().Number)).Do(ctx, client, api.None{})
 	if err != nil {
@@ -177,11 +172,8 @@ func (w *waiter) observeSet(set api.Set) error {
 	if i < 0 {
 		return cli.Failure(api.ExitFailed, "%s: the set %s no longer has release %d: it was destroyed, or the cluster was restored from a backup", w.verb, set.Name, r.Number)
 	}
-	if set.OlderLeader && !w.olderLeader && set.Releases[i].UnderWay() {
-		w.live.Clear()
-		w.p.Note("clusterctl: note: the leader now has an older clusterd; release %d continues when an upgraded control machine leads", r.Number)
-	}
-	if *r, w.olderLeader = set.Releases[i], set.OlderLeader; r.State == api.ReleaseSuperseded {
+	*r = set.Releases[i]
+	if r.State == api.ReleaseSuperseded {
 		by := "an apply without a release"
 		for _, later := range set.Releases[:i] {
 			if !later.NotBegun {

@@ -17,16 +17,22 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-const downloading = registry.Pulling + "registry.test/shop/web:2@sha256:e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855: e3b0c44298fc: Downloading 600MB/1.2GB  10MB/s"
+var downloading = registry.PullReason("registry.test/shop/web:2@sha256:e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855",
+	"e3b0c44298fc: Downloading 600MB/1.2GB  10MB/s")
 
 func programOn(screen *screentest.Terminal) *cli.Program {
 	return &cli.Program{Stdout: escape.To(screen.File), Stderr: escape.To(screen.File), Getenv: func(string) string { return "" }}
 }
 
 // inRelease returns a unit that runs, unless there is a reason.
-func inRelease(name unit.Name, reason string) api.Unit {
+func inRelease(name unit.Name, reason registry.Reason) api.Unit {
 	s := apitest.State(apitest.M1, "launched", "active", "running", 3)
-	if s.Hostname, s.Ready, s.Reason = "m1", true, reason; reason != "" {
+	s.Hostname = "m1"
+	s.Ready = true
+	s.Reason = reason.Text
+	s.ReasonKind = reason.Kind
+	s.ReasonSubject = reason.Subject
+	if reason.Text != "" {
 		s.Done = 0
 	}
 	return api.Unit{Name: name, Known: true, Generation: 3, Target: "launched", States: []api.UnitState{s}, Release: &api.UnitRelease{ID: "r", Generation: 3}}
@@ -46,11 +52,11 @@ func TestEachUnitHasOneLine(t *testing.T) {
 	screen, now := screentest.New(t, 80, 24), time.Now()
 	w := waiterOfShop(programOn(screen), "proxy.service", "db.service", "web.service")
 	w.observe(api.Unit{Name: "proxy.service"}, now)
-	w.observe(inRelease("web.service", registry.Pulling+"web: fetching"), now)
+	w.observe(inRelease("web.service", registry.PullReason("web", "fetching")), now)
 	w.show(now)
 	now = now.Add(12 * time.Second)
 	w.observe(inRelease("web.service", downloading), now)
-	w.observe(inRelease("db.service", ""), now)
+	w.observe(inRelease("db.service", registry.Reason{}), now)
 	w.show(now)
 	const db, web = "Unit db.service launched on m1", "web    12s  m1: pulling web:2 [=====     ] 600MB/1.2GB  10MB/s"
 	screen.Want(db, "", "release 2 of shop: in progress, 1 of 3 done", web, "proxy       waiting for its turn in the release")
@@ -60,7 +66,7 @@ func TestEachUnitHasOneLine(t *testing.T) {
 	w.show(now)
 	screen.Want(db, "clusterctl: warning: mind this", "", "release 2 of shop: rolling back; web failed: bad  [2J", web)
 
-	w.observe(inRelease("web.service", "stopping"), now)
+	w.observe(inRelease("web.service", registry.FailureReason("stopping")), now)
 	w.finish(w.open["web.service"], deploy.Outcome{Done: true, Back: true})
 	w.show(now)
 	screen.Await("web    12s  back at the previous version")
@@ -90,7 +96,7 @@ func TestWhoGetsLiveLines(t *testing.T) {
 			p := programOn(screen)
 			tt.change(p, &pipe)
 			w := waiterOfShop(p, "db.service", "web.service")
-			w.observe(inRelease("db.service", ""), time.Now())
+			w.observe(inRelease("db.service", registry.Reason{}), time.Now())
 			w.notice()
 			w.show(time.Now())
 			if screen.Want(tt.screen); pipe.String() != tt.pipe {
@@ -112,7 +118,6 @@ func TestInterruptSaysHowToCancelARelease(t *testing.T) {
 	}
 }
 
-// An older cluster has no releases.
 func TestInterruptOfAWaitWithoutARelease(t *testing.T) {
 	screen := screentest.New(t, 80, 24)
 	w := newWaiter(programOn(screen), "apply", []deploy.Goal{{Verb: deploy.VerbStart, Name: "web.service", Generation: 3}}, 0)

@@ -34,7 +34,7 @@ func (f *Flags) Sites(ctx context.Context, p *cli.Program, client *api.Client, v
 	end := time.Now().Add(min(outageGrace, cmp.Or(f.Timeout, outageGrace)))
 	for {
 		list, err := ingress.ProblemsCall.Do(ctx, client, api.None{})
-		if err != nil && !cli.IsUnknownCall(err) {
+		if err != nil {
 			p.Warn("it is not known whether the routes work: " + err.Error())
 		}
 		down := outagesOf(list.Sites, verb, units)

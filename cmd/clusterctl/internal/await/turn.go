@@ -117,9 +117,9 @@ func noteQueued(ctx context.Context, p *cli.Program, client *api.Client, r Relea
 func (f *Flags) Releases(ctx context.Context, p *cli.Program, client *api.Client, verb, name string) error {
 	set, err := api.SetCall.At(name).Do(ctx, client, api.None{})
 	switch {
-	case err != nil && !cli.IsUnknownCall(err):
+	case err != nil:
 		return fmt.Errorf("%s: %w", verb, err)
-	case Ahead(set, 0) == "" || set.OlderLeader: // such a leader ends no release
+	case Ahead(set, 0) == "":
 		return nil
 	case f.NoBlock:
 		p.Warn("with --no-block, this does not wait for " + Ahead(set, 0))

@@ -100,7 +100,6 @@ type waiter struct {
 	watches     Watches
 	release     *Release // nil: the goals belong to none
 	sets        <-chan setUpdate
-	olderLeader bool
 	servesSince time.Time // since when all units have only had to settle; zero: that is not so
 	saidServing bool
 	saidSpared  bool
@@ -352,7 +351,7 @@ func (w *waiter) confirmRunning(now time.Time) {
 }
 
 // noteRefused notes why a unit goes to a different machine than it was first
-// placed on. Its assignment keeps the first refusal; others, and all under an older leader, show
+// placed on. Its assignment keeps the first refusal; others show
 // only for a moment.
 func (w *waiter) noteRefused(u api.Unit) {
 	note := func(s *api.UnitState) {

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
-	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/apitest"
 	"github.com/clusterd/clusterd/registry/api/deploy"
@@ -75,7 +74,7 @@ func TestStartThatIsOvertaken(t *testing.T) {
 		w.observe(api.Unit{Name: "web.service", Known: true, Generation: 3, Target: "launched", States: []api.UnitState{s}}, now)
 	}
 	see(apitest.State(apitest.M1, "launched", "active", "running", 3))
-	see(apitest.With(apitest.State(apitest.M1, "launched", "inactive", "dead", 3), func(s *api.UnitState) { s.Reason = registry.ReasonOvertaken }))
+	see(apitest.With(apitest.State(apitest.M1, "launched", "inactive", "dead", 3), apitest.Overtaken))
 	w.confirmRunning(now.Add(diesAtOnce))
 	if len(w.open) != 1 {
 		t.Errorf("it took that for the result: %v", w.errs[0])

@@ -167,9 +167,9 @@ func (p *Program) Logins(ctx context.Context) (map[registry.MachineID][]logins.L
 	if err != nil {
 		return nil, err
 	}
-	machines, err := listEndpoints(ctx, client, logins.ListCall.With("all", "yes"))
+	list, err := logins.ListCall.With("all", "yes").Do(ctx, client, api.None{})
 	if err != nil || p.tracker == nil {
 		return nil, err
 	}
-	return p.tracker.loginsOf(machines), nil
+	return p.tracker.loginsOf(list.Machines), nil
 }

@@ -34,9 +34,7 @@ func tryCredential(
 	ctx context.Context, client *api.Client, call api.Call[credential.Name, credential.Findings], kind, name string,
 ) (warnings []string) {
 	found, err := call.Do(ctx, client, credential.Name{Name: name})
-	if IsUnknownCall(err) {
-		found.Warnings = []string{"was not tried: the control machine has an older clusterd"}
-	} else if err != nil {
+	if err != nil {
 		found.Warnings = []string{"could not be tried: " + err.Error()}
 	}
 	for _, w := range found.Warnings {

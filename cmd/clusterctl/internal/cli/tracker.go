@@ -115,8 +115,9 @@ func (t *tracker) learn(client *api.Client) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), learnWait)
 	defer cancel()
-	machines, err := listEndpoints(ctx, client, logins.ListCall)
-	if machines = logins.Candidates(machines); err != nil || len(machines) == 0 {
+	list, err := logins.ListCall.Do(ctx, client, api.None{})
+	machines := logins.Candidates(list.Machines)
+	if err != nil || len(machines) == 0 {
 		return
 	}
 	t.mu.Lock()
@@ -134,22 +135,6 @@ func (t *tracker) loginsOf(machines []logins.Machine) map[registry.MachineID][]l
 		all[m.ID] = t.context.LoginsOf(m, memory)
 	}
 	return all
-}
-
-func listEndpoints(ctx context.Context, client *api.Client, call api.Call[api.None, logins.List]) ([]logins.Machine, error) {
-	list, err := call.Do(ctx, client, api.None{})
-	if !IsUnknownCall(err) {
-		return list.Machines, err
-	}
-	older, err := client.MachinesUncounted(ctx)
-	for _, m := range older.Machines {
-		role := logins.Never
-		if m.Member {
-			role = logins.Control
-		}
-		list.Machines = append(list.Machines, logins.Machine{ID: m.ID, Hostname: m.Hostname, API: m.API, Role: role})
-	}
-	return list.Machines, err
 }
 
 // asked warns once of a machine that is in another cluster now, also if another machine answers.

@@ -160,7 +160,7 @@ func (p *Plan) recordOf(m *Machine) (_ api.Machine, listed bool) {
 // planReinstall is for a member whose package was removed. Its data may need the release that it ran.
 func (p *Plan) planReinstall(m *Machine, record api.Machine) []step {
 	release, _, _ := strings.Cut(record.Software, "+")
-	isRelease := strings.Count(release, ".") >= 2 // up to 0.3, it is a commit
+	isRelease := strings.Count(release, ".") >= 2 // a build from source may report only a commit
 	pkg, err := p.Packages.For(m.Facts)
 	if err != nil {
 		p.refuse(m, "%v", err)

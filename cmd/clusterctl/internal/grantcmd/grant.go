@@ -63,12 +63,6 @@ The other flags say what its deployers may do with data, guards and storage; see
 		if err != nil {
 			return fmt.Errorf("grant: %w", err)
 		}
-		if len(asked.Hosts)+len(asked.Addresses) > 0 && len(done.Grant.Hosts)+len(done.Grant.Addresses) == 0 {
-			return api.OlderClusterd.Errorf("grant: the control machine has an older clusterd, which has ignored --host and --address; upgrade the control machines")
-		}
-		if !asked.Policy.IsEmpty() && done.Grant.Policy.IsEmpty() {
-			return api.OlderClusterd.Errorf("grant: the control machine has an older clusterd, which has ignored %s; upgrade the control machines", strings.Join(describe(grant.Grant{Policy: asked.Policy}), ", "))
-		}
 		printResult(p, done)
 		return nil
 	})
@@ -130,9 +124,6 @@ No unit is stopped, and no volume or secret is deleted. The units that still use
 		done, err := grant.RemoveCall.Do(cmd.Context(), client, asked)
 		if err != nil {
 			return fmt.Errorf("grant remove: %w", err)
-		}
-		if !asked.Policy.IsEmpty() && !done.Changed {
-			return api.OlderClusterd.Errorf("grant remove: the control machine has an older clusterd, which has ignored these flags; upgrade the control machines")
 		}
 		printResult(p, done)
 		return nil

@@ -36,7 +36,7 @@ In a pattern, * matches anything but a slash, and ** matches anything. An image 
 patterns that match it. Several signers of one pattern are alternatives.
 
 It first lists the running units that would fail their next start, and the machines that can't
-tell, and then asks. Nothing is stopped. A machine with an older clusterd enforces no rule.
+tell, and then asks. Nothing is stopped.
 
 Only admins may change rules. Without PATTERN, the rules are listed.`,
 		Example: `  clusterctl image trust 'registry.example/shop/*' --public-key cosign.pub
@@ -137,10 +137,6 @@ func addChangeFlags(p *cli.Program, cmd *cobra.Command, verb string) trustChange
 func (t trustChanger) run(ctx context.Context, client *api.Client, change api.TrustChange) error {
 	change.DryRun = true
 	result, err := api.ChangeTrustCall.Do(ctx, client, change)
-	hasPattern := change.Add != nil && change.Add.IdentityPattern != ""
-	if hasPattern && seesNoIdentity(err) {
-		err = api.OlderClusterd.Errorf("the control machine has an older clusterd, which lacks --identity-pattern; upgrade the control machines")
-	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", t.verb, err)
 	}

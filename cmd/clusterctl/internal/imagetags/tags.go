@@ -81,15 +81,13 @@ func Each(tags []*Tag, ask func(*Tag) error) {
 // LookUp finds the digest that the tag has at its image registry.
 func (t *Tag) LookUp(ctx context.Context, client *api.Client, set string) error {
 	found, err := api.LookUpTagCall.Do(ctx, client, api.ImageTag{Name: t.Name, Set: set})
-	if t.Digest = found.Digest; cli.IsUnknownCall(err) {
-		return api.OlderClusterd.Errorf("the control machines have an older clusterd, which can't look up a tag; upgrade them")
-	}
+	t.Digest = found.Digest
 	return err
 }
 
-// WasNotAsked says that Err is about the cluster's version or the caller's role, and not about the image.
+// WasNotAsked says that Err is about the caller's role, and not about the image.
 func (t *Tag) WasNotAsked() bool {
-	return t.Err != nil && (api.IDOf(t.Err) == api.OlderClusterd || cli.ExitCode(t.Err) == api.ExitRefused)
+	return cli.ExitCode(t.Err) == api.ExitRefused
 }
 
 // Record makes the digest the one that the set's next release takes.

@@ -45,7 +45,7 @@ func clusterStatus(ctx context.Context, p *cli.Program, client *api.Client, full
 	if err != nil {
 		return fmt.Errorf("status: %w", err)
 	}
-	survives := askSurvives(ctx, client, list, len(units.Units), full)
+	survives := askSurvives(ctx, client, list, full)
 	if survives.AnyOneMachine && hasBareQuorum(list.Machines) { // a control machine has come since
 		if list, err = client.Machines(ctx); err != nil {
 			return fmt.Errorf("status: %w", err)

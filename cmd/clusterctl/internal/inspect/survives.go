@@ -5,7 +5,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/whatif"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/survival"
 	"github.com/clusterd/clusterd/registry/status/phrase"
@@ -22,7 +21,7 @@ type survives struct {
 }
 
 // askSurvives never fails: its text says why there is no answer.
-func askSurvives(ctx context.Context, client *api.Client, machines api.Machines, units int, full bool) survives {
+func askSurvives(ctx context.Context, client *api.Client, machines api.Machines, full bool) survives {
 	if machines.Stale > 0 {
 		return survives{Text: "not known without the registry"}
 	}
@@ -31,7 +30,7 @@ func askSurvives(ctx context.Context, client *api.Client, machines api.Machines,
 		ctx, cancel = context.WithTimeout(ctx, survivalWait)
 		defer cancel()
 	}
-	report, err := whatif.AskSurvival(ctx, client, survival.Request{Full: full}, len(machines.Machines)+units)
+	report, err := survival.Call.Do(ctx, client, survival.Request{Full: full})
 	if err != nil {
 		return survives{Text: "not known: " + strings.Map(phrase.Printable, err.Error())}
 	}

@@ -120,6 +120,17 @@ var machineIDs = lazy.Regexp(`\b[0-9a-f]{32}\b`)
 // switches are the details that say nothing when they are false.
 var switches = []string{"supersede", "take-over", "new-repository"}
 
+// conditionOf returns the registry.ConditionKey of an archived event without that field, given its state.
+func conditionOf(state string) string {
+	switch {
+	case state == "is ready":
+		return registry.ConditionReady
+	case strings.HasPrefix(state, "is dead"):
+		return registry.ConditionDead
+	}
+	return ""
+}
+
 // eventOf reads an entry.
 func eventOf(e api.JournalEntry) event {
 	fields := entryFields{JournalEntry: e}
@@ -127,7 +138,7 @@ func eventOf(e api.JournalEntry) event {
 	of := func(name string) string { return fields.text(eventField + name) }
 	out := event{Time: e.Time, Event: of("EVENT"), Unit: of("UNIT"), Machine: of("MACHINE"), Hostname: of("HOSTNAME"),
 		From: of("LEAVES"), Reason: cmp.Or(of("REASON"), of("STATE")), Who: of("WHO"), Why: of("WHY"),
-		condition: cmp.Or(of("CONDITION"), api.ConditionOf(of("STATE")))}
+		condition: cmp.Or(of("CONDITION"), conditionOf(of("STATE")))}
 	out.source, out.sourceName = string(e.Machine), fields.text("_HOSTNAME")
 	out.Person = of("PERSON")
 	out.gap = fields.text(journals.GapField)

@@ -90,9 +90,6 @@ func NewJournal(p *cli.Program) *cobra.Command {
 		ask.Show = form.fields
 		return WhileRead(cmd.Context(), p, func(ctx context.Context, client *api.Client) error {
 			err := readJournal(ctx, p, client, ask, form)
-			if cli.IsUnknownCall(err) {
-				return olderJournal(ctx, p, client, ask, output)
-			}
 			if api.ExitCode(err) == api.ExitUnknown && !several {
 				if fix := cli.SuggestFix(ctx, client, "journal", unit.Name(ask.Units[0])); fix != "" {
 					return cli.Failure(api.ExitUnknown, "%v; %s", err, fix)
@@ -163,15 +160,6 @@ func readEntries(ctx context.Context, p *cli.Program, client *api.Client, ask ap
 	}
 	_, err := read()
 	return err
-}
-
-// olderJournal asks control machines that know only the journal of one unit on one machine.
-func olderJournal(ctx context.Context, p *cli.Program, client *api.Client, ask api.JournalRequest, output string) error {
-	if len(ask.Units) != 1 || cli.IsGlob(ask.Units[0]) || len(ask.Machines) > 1 || ask.Until+ask.Priority+ask.Grep+ask.Boot != "" {
-		return cli.Failure(api.ExitFailed, "journal: the control machines have an older clusterd, which knows only --lines, --follow, --since and --machine, for one unit; upgrade them")
-	}
-	options := api.JournalOptions{Lines: ask.Lines, Follow: ask.Follow, Since: ask.Since, Output: output}
-	return client.Journal(ctx, unit.Name(ask.Units[0]), registry.MachineID(strings.Join(ask.Machines, "")), options, p.Stdout)
 }
 
 // WhileRead keeps asking the cluster until nobody reads standard output any more, as

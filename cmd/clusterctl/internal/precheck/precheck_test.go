@@ -113,7 +113,6 @@ func answering(t *testing.T, onMachines, atRegistry *api.Problem, digest string)
 
 func TestImages(t *testing.T) {
 	lacks := &api.Problem{Status: http.StatusConflict, Exit: api.ExitFailed, Message: "no such image"}
-	old := &api.Problem{Status: http.StatusNotFound, Exit: api.ExitFailed, Message: "no such call"}
 	viewer := &api.Problem{Status: http.StatusForbidden, Exit: api.ExitRefused, Message: "refused"}
 	for _, tt := range []struct {
 		name                   string
@@ -127,7 +126,6 @@ func TestImages(t *testing.T) {
 		{name: "nobody has it", onMachines: lacks, atRegistry: lacks, missing: 1},
 		{name: "it is about to be built", onMachines: lacks, atRegistry: lacks, built: true},
 		{name: "it was pushed, and its keepers are lost", onMachines: lacks, missing: 1},
-		{name: "an older cluster", onMachines: old, atRegistry: old, unchecked: 1},
 		{name: "a viewer's dry run", onMachines: viewer, atRegistry: viewer, unchecked: 1},
 	} {
 		client := answering(t, tt.onMachines, tt.atRegistry, tt.digest)

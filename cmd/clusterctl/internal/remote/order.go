@@ -281,7 +281,7 @@ func inspectAt(ctx context.Context, client *api.Client, t Target, o api.Order) (
 
 // showTogether gets the properties of many units with one run of systemctl for each batch of a
 // machine's units. Units for which that fails are missing from the result: the caller asks for
-// them one by one, which an older clusterd understands, and which gives each its own error.
+// them one by one, which gives each its own error.
 func showTogether(ctx context.Context, client *api.Client, all []Target, o api.Order) map[Target]string {
 	byMachine := map[registry.MachineID][]Target{}
 	for _, t := range all {

@@ -36,7 +36,7 @@ func reportSecrets(p *cli.Program, set api.SecretsSet) {
 func planSecrets(ctx context.Context, p *cli.Program, client *api.Client, values api.SecretValues) error {
 	set, err := dryrun.SetSecretsCall.Do(ctx, client, values)
 	if err != nil {
-		return fmt.Errorf("secret set: %w", cli.DryRunError(err))
+		return fmt.Errorf("secret set: %w", err)
 	}
 	reportSecrets(p, set)
 	for _, s := range set.Secrets {

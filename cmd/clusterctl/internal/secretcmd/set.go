@@ -73,7 +73,7 @@ A machine tries the secret of a backup repository; a failure is a warning.` + se
 		if err := wait.BeforeGuards(cmd.Context(), p, client); err != nil {
 			return fmt.Errorf("secret set: %w", err)
 		}
-		result, err := send(cmd.Context(), client, values)
+		result, err := client.SetSecrets(cmd.Context(), values)
 		if err != nil {
 			return fmt.Errorf("secret set: %w", err)
 		}
@@ -111,17 +111,6 @@ func sourcesOf(cmd *cobra.Command, args []string) (sources []source, err error) 
 		sources = append(sources, source{name, file})
 	}
 	return sources, nil
-}
-
-// send sets the secrets, with the call that an older clusterd knows if that is enough.
-func send(ctx context.Context, client *api.Client, values api.SecretValues) (api.SecretsSet, error) {
-	if len(values.Secrets) > 1 || values.Set != "" {
-		return client.SetSecrets(ctx, values)
-	}
-	one := values.Secrets[0]
-	set, err := client.SetSecret(ctx, one.Name, api.SecretText{Text: one.Text, Why: values.Why})
-	results := []api.SecretResult{{Name: one.Name, Revision: set.Revision, Changed: set.Changed}}
-	return api.SecretsSet{Secrets: results, Units: set.Units, Notes: set.Notes, Repositories: set.Repositories}, err
 }
 
 // secretSet reports the result of setting secrets, and waits for the units that restart.

@@ -8,8 +8,8 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 )
 
-// Recorded returns the origin of a set; zero if it is not known. A release of an older client has
-// none, and leaves the set that of the release before it.
+// Recorded returns the origin of a set; zero if it is not known. A release without an
+// origin leaves the set that of the release before it.
 func Recorded(set api.Set) api.SetOrigin {
 	for _, r := range set.Releases {
 		wasDropped := r.NotBegun && !r.UnderWay()

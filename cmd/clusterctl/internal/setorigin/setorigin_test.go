@@ -124,7 +124,7 @@ func TestRecordedOrigin(t *testing.T) {
 		later api.Release
 		want  string
 	}{
-		{"an older client", api.Release{State: api.ReleaseGood}, "shop"},
+		{"no origin", api.Release{State: api.ReleaseGood}, "shop"},
 		{"rolled back", api.Release{State: api.ReleaseRolledBack, Origin: blog}, "shop"},
 		{"canceled", api.Release{State: api.ReleaseSuperseded, NotBegun: true, Origin: blog}, "shop"},
 		{"waiting", api.Release{State: api.ReleaseInProgress, NotBegun: true, Origin: blog}, "blog"},

@@ -4,6 +4,5 @@
 // begins with a fixed HTTP request. [Serve], at the other end, answers it and changes to yamux, with
 // a stream for each connection to clusterd's socket. The login outlasts a restart of clusterd.
 //
-// An older clusterctl passes that request on to clusterd, which answers it as usual. Each connection
-// is then a login of its own.
+// A client without a [Tunnel], such as a Go program, has a login for each connection; see [IsOffered].
 package sshmux

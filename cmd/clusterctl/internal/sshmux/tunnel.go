@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/yamux"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/version"
 )
 
 const (
@@ -37,11 +38,10 @@ type Tunnel struct {
 // login is one run of ssh.
 type login struct {
 	conn    net.Conn
-	session *yamux.Session // nil: the other end is older, and conn is a plain connection
-	taken   atomic.Bool    // the plain connection is in use
+	session *yamux.Session
 }
 
-func (l *login) isOpen() bool { return l != nil && (l.session == nil || !l.session.IsClosed()) }
+func (l *login) isOpen() bool { return l != nil && !l.session.IsClosed() }
 
 // New returns a tunnel that calls start for each login.
 func New(start func(context.Context) (net.Conn, error)) *Tunnel {
@@ -67,12 +67,12 @@ func (t *Tunnel) Close() {
 
 // Open implements [api.Tunnel].
 func (t *Tunnel) Open(ctx context.Context) error {
-	_, err := t.open(ctx, nil)
+	_, err := t.open(ctx)
 	return err
 }
 
-// open returns a login other than spent.
-func (t *Tunnel) open(ctx context.Context, spent *login) (*login, error) {
+// open returns the current login, and logs in if there is none.
+func (t *Tunnel) open(ctx context.Context) (*login, error) {
 	select {
 	case t.turn <- struct{}{}:
 		defer func() { <-t.turn }()
@@ -80,7 +80,7 @@ func (t *Tunnel) open(ctx context.Context, spent *login) (*login, error) {
 		return nil, ctx.Err()
 	}
 	switch l := t.current.Load(); {
-	case l != spent && l.isOpen():
+	case l.isOpen():
 		return l, nil
 	case t.sealed.Load():
 		return nil, net.ErrClosed
@@ -116,7 +116,6 @@ func (t *Tunnel) logIn(ctx context.Context) (*login, error) {
 	return &login{conn: conn, session: session}, nil
 }
 
-// negotiate returns no session if clusterd itself answers the offer.
 func negotiate(conn net.Conn) (*yamux.Session, error) {
 	if _, err := io.WriteString(conn, offer); err != nil {
 		return nil, err
@@ -127,26 +126,18 @@ func negotiate(conn net.Conn) (*yamux.Session, error) {
 		return nil, err
 	}
 	if res.StatusCode != http.StatusSwitchingProtocols {
-		return nil, res.Body.Close() // which reads the rest
+		return nil, api.OlderClusterd.Errorf("the machine needs release %v or later; see clusterctl help upgrade", version.Previous)
 	}
 	return yamux.Client(duplex{in, conn, conn}, muxConfig())
 }
 
 // Dial implements [api.Tunnel].
 func (t *Tunnel) Dial(ctx context.Context) (net.Conn, error) {
-	var spent *login
-	for {
-		l, err := t.open(ctx, spent)
-		switch {
-		case err != nil:
-			return nil, err
-		case l.session != nil:
-			return openStream(ctx, l.session)
-		case !l.taken.Swap(true):
-			return l.conn, nil
-		}
-		spent = l
+	l, err := t.open(ctx)
+	if err != nil {
+		return nil, err
 	}
+	return openStream(ctx, l.session)
 }
 
 // openStream waits until the other end has reached clusterd, so that a failure is known to have sent nothing.

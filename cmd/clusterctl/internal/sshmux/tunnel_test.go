@@ -166,29 +166,21 @@ func TestLoginDeliversARefusalOfAnUpload(t *testing.T) {
 	}
 }
 
-func TestOlderRemoteGetsALoginForEachConnection(t *testing.T) {
-	r := &remote{}
-	r.Tunnel = New(func(context.Context) (net.Conn, error) {
-		r.logins.Add(1)
+func TestRemoteThatIgnoresTheOfferIsRefused(t *testing.T) {
+	tunnel := New(func(context.Context) (net.Conn, error) {
 		ours, theirs := net.Pipe()
 		go func() {
-			if request, err := http.ReadRequest(bufio.NewReader(theirs)); err != nil || request.URL.Path != api.PathPrefix+api.VersionCall.Path {
-				t.Errorf("the offer is not a call of every release: %v", err)
-			}
-			io.WriteString(theirs, "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n")
-			io.WriteString(theirs, "{}")
-			echo(theirs)
+			http.ReadRequest(bufio.NewReader(theirs))
+			io.WriteString(theirs, "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}")
 		}()
 		return ours, nil
 	})
-	must(t, r.Open(t.Context()))
-	r.echoes(t, 10)
-	r.wantLogins(t, 1)
-	r.echoes(t, 10)
-	r.wantLogins(t, 2)
+	if err := tunnel.Open(t.Context()); err == nil || api.IDOf(err) != api.OlderClusterd {
+		t.Errorf("got %v", err)
+	}
 }
 
-func TestOlderClientIsNotKeptWaiting(t *testing.T) {
+func TestClientWithoutATunnelIsNotKeptWaiting(t *testing.T) {
 	for _, request := range []string{"GET / HTTP/1.0\r\n\r\n", "GET /clusterd/v1/version HTTP/1.1\r\nHost: clusterd\r\nUser-Agent: Go\r\n\r\n"} {
 		from, to := io.Pipe()
 		go io.WriteString(to, request)

@@ -153,9 +153,6 @@ func (a *application) run(ctx context.Context, target deploy.Set, o applyOptions
 	if err := a.checkUnread(ctx); err != nil {
 		return err
 	}
-	if err := a.checkKeeping(ctx); err != nil {
-		return err
-	}
 	upload, err := program.Plan(ctx, a.p, a.client, a.programs, o.dry)
 	if err != nil {
 		return fmt.Errorf("apply: %w", err)
@@ -570,7 +567,7 @@ func (a *application) warnOfUnsetSecrets(ctx context.Context) {
 		}
 		n, err := has()
 		if err != nil {
-			return // an older cluster has no secrets, and says so when it gets the unit
+			return // this is only advice, and a viewer may not list secrets
 		}
 		warnings = append(warnings, n.unset(a.source(s))...)
 	}

@@ -99,7 +99,7 @@ func postponeReleasing(ctx context.Context, p *cli.Program, client *api.Client, 
 		return nil
 	}
 	list, err := api.SetsCall.Do(ctx, client, api.None{})
-	if err != nil && !cli.IsUnknownCall(err) {
+	if err != nil {
 		return fmt.Errorf("auto-update: %w", err)
 	}
 	ahead := map[string]string{}

@@ -63,7 +63,7 @@ func verifyConfined(ctx context.Context, client *api.Client, set string, provide
 	answer, err := api.VerifyConfinedCall.Do(ctx, client, request)
 	switch {
 	case err != nil && set == "" && api.ExitCode(err) != api.ExitUsage:
-		return nil // an older clusterd has no deployers, and the next call reports any other error
+		return nil // the next call reports the error
 	case err != nil:
 		return fmt.Errorf("verify: %w", err)
 	case answer.Set != "" && twice != "":

@@ -123,7 +123,7 @@ func dryRunContainer(ctx context.Context, p *cli.Program, request api.Apply, pat
 	connected := err == nil
 	if connected {
 		if err = checkNameFree(limited, client, request.Changes[0]); err == nil {
-			_, err = dryRun(limited, p, client, "run", request)
+			_, err = dryRun(limited, client, "run", request)
 		}
 	}
 	switch exit := api.ExitCode(err); {

@@ -35,7 +35,7 @@ func (a *application) foreseeEffects(ctx context.Context, texts map[unit.Hash][]
 		}
 		return forecast.UnitOf(s.Name, s.Runs()) != nil || forecast.UnitOf(s.Name, deploy.NewFile(s.Name, "", texts[s.Before]).Runs()) != nil
 	}
-	if !a.tooOld && slices.ContainsFunc(a.plan, mayHaveEffects) {
+	if slices.ContainsFunc(a.plan, mayHaveEffects) {
 		if result, err := a.check(ctx); err == nil { // a refusal comes again, below the plan
 			a.checked = &result
 		}

@@ -80,10 +80,6 @@ func (l lifetimePlan) print(out io.Writer) {
 
 // planLifetime also stops an apply of a set that is being purged, before it stores anything for that set.
 func (a *application) planLifetime(ctx context.Context) error {
-	tooOld := api.OlderClusterd.Errorf("apply: the control machines have an older clusterd, which knows no lifetimes; upgrade them")
-	if a.set == nil && a.lifetime.asked.Length != 0 {
-		return tooOld
-	}
 	if a.set == nil {
 		return nil
 	}
@@ -92,9 +88,6 @@ func (a *application) planLifetime(ctx context.Context) error {
 		return nil
 	}
 	err := setpurge.DryRunLifetimeCall.At(a.set.Name).Send(ctx, a.client, a.lifetime.change)
-	if cli.IsUnknownCall(err) {
-		return tooOld
-	}
 	if err != nil {
 		return fmt.Errorf("apply: %w", err)
 	}

@@ -94,7 +94,7 @@ func reportMove(p *cli.Program, name unit.Name, to string) {
 func planMove(ctx context.Context, p *cli.Program, client *api.Client, name unit.Name, to api.Machine) error {
 	prospect, err := dryrun.MoveCall.At(string(name)).Do(ctx, client, api.MoveRequest{Machine: string(to.ID)})
 	if err != nil {
-		return cli.DryRunError(err)
+		return err
 	}
 	list, err := client.MachinesUncounted(ctx)
 	if err != nil {
@@ -173,8 +173,5 @@ func planRebalance(ctx context.Context, client *api.Client) ([]api.Move, map[reg
 		return nil, nil, cli.Failure(api.ExitNoAnswer, "the registry does not answer, and nothing was changed; a majority of the control machines must be up")
 	}
 	prospect, err := client.Simulate(ctx, api.Scenario{Rebalance: true})
-	if err == nil && !prospect.Rebalanced {
-		prospect, err = whatif.AskLocally(ctx, client, api.SimulateCall, api.Scenario{Rebalance: true})
-	}
 	return prospect.Moves, output.NamesByID(machines.Machines), err
 }

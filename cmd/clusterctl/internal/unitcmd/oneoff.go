@@ -67,7 +67,7 @@ func (o *OneOff) Provide(ctx context.Context, copied compose.OneOff, pull bool) 
 		return api.Apply{}, cli.Failure(api.ExitUnplaced, "compose run %s: no machine can run the copy: %s", copied.Service, s.Reason)
 	}
 	a.request.Changes[0].OneOff = true
-	if _, err := dryRun(ctx, a.p, a.client, "compose run", a.request); err != nil { // what is provided would outlast a refusal
+	if _, err := dryRun(ctx, a.client, "compose run", a.request); err != nil { // what is provided would outlast a refusal
 		return api.Apply{}, a.locate(err)
 	}
 	printDecisions(a.p, a.p.Stdout, a.env.Compose.Project)

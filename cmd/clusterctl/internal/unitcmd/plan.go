@@ -1,11 +1,9 @@
 package unitcmd
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -19,34 +17,6 @@ import (
 	"github.com/clusterd/clusterd/registry/api/deploy"
 	"github.com/clusterd/clusterd/unit"
 )
-
-// NewPlan builds the command plan.
-func NewPlan(p *cli.Program) *cobra.Command {
-	plan := &cobra.Command{
-		Use:   "plan VERB UNIT...",
-		Short: "Show what submit, load, start, unload or destroy would do, and change nothing",
-		Long: `Show what a command would do, and change nothing: which units are new or changed, which
-would move, and which would find no machine, and why. It is the same as the command with
---dry-run. Exit code 6 says that a unit would find no machine.`,
-		Example: `  clusterctl plan start ./web.service
-  clusterctl plan destroy 'web@*'`,
-	}
-	for _, verb := range []*cobra.Command{NewSubmit(p), NewLoad(p), NewStart(p), NewUnload(p), NewDestroy(p)} {
-		dry := verb.Flags().Lookup("dry-run")
-		_ = dry.Value.Set("true") // always valid for a boolean
-		dry.Hidden = true
-		for _, name := range []string{"no-block", "timeout", "message"} { // these only matter for a real change
-			if f := verb.Flags().Lookup(name); f != nil {
-				f.Hidden = true
-			}
-		}
-		verb.Short = "What " + verb.Name() + " would do"
-		verb.Long = verb.Short + ". Nothing is changed."
-		verb.Example = strings.ReplaceAll(verb.Example, "clusterctl ", "clusterctl plan ")
-		plan.AddCommand(verb)
-	}
-	return cli.AsGroup(plan)
-}
 
 func addPlan(cmd *cobra.Command) *bool {
 	return cmd.Flags().Bool("dry-run", false, "show what would be done and which units would move, and change nothing")
@@ -162,31 +132,20 @@ func textsIn(files map[unit.Hash][]byte, added []api.Addition) map[unit.Hash][]b
 
 // dryRun has the cluster make the checks that it would make of a request, and returns the
 // notes and the error that the request would get.
-func dryRun(ctx context.Context, p *cli.Program, client *api.Client, verb string, request api.Apply) (api.DryRun, error) {
+func dryRun(ctx context.Context, client *api.Client, verb string, request api.Apply) (api.DryRun, error) {
 	if len(request.Changes) == 0 {
 		return api.DryRun{}, nil
 	}
 	result, err := client.DryRunApply(ctx, request)
-	if err != nil && api.IDOf(err) == api.OlderClusterd && lacksDryRuns(ctx, client, request) {
-		p.Note("clusterctl: note: the control machines have an older clusterd, which can't make all checks in a dry run")
-		err = verifyFiles(ctx, p, client, request, verifyTimeout)
-	}
 	if err != nil {
 		return api.DryRun{}, fmt.Errorf("%s: %w", verb, explainVersionSkew(ctx, client, err))
 	}
 	return result, nil
 }
 
-// lacksDryRuns tells a clusterd without that call from one that has refused a feature because another
-// machine is too old. Both errors have one ID, but an empty request asks for no feature.
-func lacksDryRuns(ctx context.Context, client *api.Client, request api.Apply) bool {
-	_, err := client.DryRunApply(ctx, api.Apply{Since: request.Since}) // Since chooses the call
-	return cli.IsUnknownCall(err)
-}
-
 // showDryRun is dryRun for a command that prints the notes as they are.
 func showDryRun(ctx context.Context, p *cli.Program, client *api.Client, verb string, request api.Apply) error {
-	result, err := dryRun(ctx, p, client, verb, request)
+	result, err := dryRun(ctx, client, verb, request)
 	if err == nil {
 		unitreport.PlanOf(p).AddEffects(result)
 	}
@@ -194,36 +153,4 @@ func showDryRun(ctx context.Context, p *cli.Program, client *api.Client, verb st
 	fmt.Fprint(p.Stdout, setcmd.DataLines(result.Data), setcmd.RouteLines(result.Routes), p.ProtectionLines(result))
 	noteApplied(p, api.Applied{Notes: setcmd.OtherNotes(result.Notes, result)}, nil)
 	return err
-}
-
-// verifyTimeout is how long a dry run waits for a machine's systemd.
-const verifyTimeout = 20 * time.Second
-
-// verifyFiles has a machine's systemd check the unit files of a request. That is as much of
-// a dry run as an older clusterd offers. Only a fault in the files is an error: the real
-// command doesn't depend on that machine.
-func verifyFiles(ctx context.Context, p *cli.Program, client *api.Client, request api.Apply, patience time.Duration) error {
-	ask := api.VerifyRequest{AllowUnknown: request.AllowUnknown, Alone: true}
-	asked := map[unit.Hash]bool{} // instances of a template have one file
-	for _, change := range request.Changes {
-		if text, sent := request.Files[change.File]; sent && !asked[change.File] {
-			asked[change.File] = true
-			ask.Files = append(ask.Files, api.VerifyFile{Name: change.Name, File: text})
-		}
-	}
-	if len(ask.Files) == 0 {
-		return nil
-	}
-	var said bytes.Buffer
-	limited, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	exit, err := client.Verify(limited, ask, &said)
-	if err == nil && exit != 0 {
-		return cli.UsageError("%s", strings.TrimSpace(said.String()))
-	}
-	if err == nil || ctx.Err() != nil || api.ExitCode(err) == api.ExitUsage {
-		return err
-	}
-	p.Note("clusterctl: note: no machine's systemd has checked the files: %v", err)
-	return nil
 }

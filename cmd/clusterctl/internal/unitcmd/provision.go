@@ -16,8 +16,6 @@ func (a *application) planProvision(ctx context.Context, set deploy.Set, cluster
 	switch {
 	case a.env.Needs.IsEmpty():
 		return nil
-	case a.tooOld:
-		return api.OlderClusterd.Errorf("apply: the control machines have an older clusterd, which can't give a set its secrets, data and networks in a release; upgrade the control machines")
 	case a.set == nil:
 		return cli.UsageError("apply: these files bring secrets, data or networks, which need a set; name one with --set NAME")
 	}

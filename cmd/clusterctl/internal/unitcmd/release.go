@@ -13,10 +13,9 @@ import (
 
 // releaser is the part of an apply that makes a release of a set.
 type releaser struct {
-	set        *api.Set // nil: the files belong to no set, or the cluster is too old for releases
+	set        *api.Set // nil: the files belong to no set
 	jobTimeout time.Duration
-	basis      string // of the plan, once the user has confirmed it
-	tooOld     bool
+	basis      string         // of the plan, once the user has confirmed it
 	origin     *api.SetOrigin // that the release records
 	isSetNamed bool           // by --set
 
@@ -37,9 +36,6 @@ func (a *application) readSet(ctx context.Context, name string) error {
 		return nil
 	}
 	set, err := api.SetCall.At(name).Do(ctx, a.client, api.None{})
-	if a.tooOld = set.OlderLeader || cli.IsUnknownCall(err); a.tooOld {
-		return nil
-	}
 	if err != nil {
 		return fmt.Errorf("apply: %w", err)
 	}
@@ -55,16 +51,11 @@ func (a *application) hasWork() bool {
 // noteRelease says what is unusual about the way in which the plan would be carried out.
 func (a *application) noteRelease() {
 	switch {
-	case a.tooOld && a.hasWork():
-		a.p.Note("clusterctl: note: the control machines have an older clusterd: all units change at once, whatever their After=, and only a unit that fails is rolled back")
 	case a.set == nil || !a.set.Latest().UnderWay():
 	case a.interrupt:
 		a.p.Note("clusterctl: note: this interrupts %s", await.Ahead(*a.set, 0))
-	case a.set.TakesTurns:
-		a.p.Note("clusterctl: note: this plan waits for %s; it is checked again then, or joins a release with the same files", await.Ahead(*a.set, 0))
 	default:
-		r := a.set.Latest()
-		a.p.Note("clusterctl: note: release %d of %s, from %s, is %s; unless it has the same units, this one supersedes it, because a control machine is older than 0.5", r.Number, a.set.Name, r.Who, r.State)
+		a.p.Note("clusterctl: note: this plan waits for %s; it is checked again then, or joins a release with the same files", await.Ahead(*a.set, 0))
 	}
 }
 
@@ -119,7 +110,7 @@ func (a *application) check(ctx context.Context) (api.DryRun, error) {
 	}
 	request := a.releaseRequest()
 	if a.set == nil || len(request.Split()) > 0 { // a dry run stores no files
-		return dryRun(ctx, a.p, a.client, "apply", a.request)
+		return dryRun(ctx, a.client, "apply", a.request)
 	}
 	result, err := api.DryRunReleaseCall.At(a.set.Name).Do(ctx, a.client, request)
 	if err != nil {
@@ -131,7 +122,7 @@ func (a *application) check(ctx context.Context) (api.DryRun, error) {
 // release begins the set's next release, and waits for its end.
 func (a *application) release(ctx context.Context, wait *await.Flags) error {
 	request := a.releaseRequest()
-	request.ComposeFile = a.composeFile() // Older release: it ignores this.
+	request.ComposeFile = a.composeFile()
 	hasBegun := false
 	u := a.update(wait)
 	u.accepted = func(applied api.Applied) []deploy.Goal {
@@ -139,8 +130,7 @@ func (a *application) release(ctx context.Context, wait *await.Flags) error {
 		a.noteUnplanned(applied)
 		return a.plan.Awaited()
 	}
-	watch := a.selection != nil && a.selection.WatchStarts
-	err := u.release(ctx, request, await.Release{Set: a.set.Name, WatchStarts: watch})
+	err := u.release(ctx, request, await.Release{Set: a.set.Name})
 	if exit := cli.ExitCode(err); hasBegun && (exit == api.ExitFailed || exit == api.ExitWentBack) {
 		a.noteKeptPulls(ctx, exit == api.ExitWentBack)
 	}

@@ -40,7 +40,7 @@ func (k keptTexts) inEffect(request api.Apply) api.Apply {
 func (k keptTexts) of(ctx context.Context, present, to versionOf) (versionOf, []api.KeptProtection) {
 	pair := [2]unit.Hash{present.Hash, to.Hash}
 	if _, isKnown := k.known[pair]; !isKnown && present.Hash != to.Hash {
-		// The rollback itself reports a refusal. Older release: it keeps nothing.
+		// The rollback itself reports a refusal.
 		checked, _ := k.client.DryRunApply(ctx, api.Apply{Changes: []api.Change{backTo(to)}})
 		k.known[pair] = checked.Kept
 	}
@@ -83,9 +83,8 @@ func compareKept(
 	return output.UnitDiff(ctx, client, old, kept[0].File, nil) + others, err
 }
 
-// backTo also names the version's file, because an older control machine knows only that.
 func backTo(v versionOf) api.Change {
-	return api.Change{Name: v.unit, Existing: true, Version: v.Number, File: v.Hash, Replace: true}
+	return api.Change{Name: v.unit, Existing: true, Version: v.Number, Replace: true}
 }
 
 // showRollback prints what a unit gets back, and reports whether that changes it. shown has the

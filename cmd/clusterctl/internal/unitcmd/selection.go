@@ -1,7 +1,6 @@
 package unitcmd
 
 import (
-	"context"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -20,7 +19,7 @@ type Selection struct {
 	Services map[string]bool
 	// RemoveOrphans removes the services that the files no longer have.
 	RemoveOrphans bool
-	// WatchStarts is as in await.Release.
+	// WatchStarts asks to check the routes of the services after their start.
 	WatchStarts bool
 }
 
@@ -79,17 +78,4 @@ func (a *application) releaseUnits() []api.ReleaseUnit {
 		units = append(units, api.ReleaseUnit{Name: u.Name, File: u.Hash, Keep: true})
 	}
 	return units
-}
-
-// checkKeeping refuses a release in which an older control machine may restart the kept units.
-func (a *application) checkKeeping(ctx context.Context) error {
-	isOutdated := func(u api.Unit) bool { return len(u.OldSecrets)+len(u.OldImages) > 0 }
-	mayChange := len(a.due)+len(a.provision.Secrets()) > 0 || slices.ContainsFunc(a.kept, isOutdated)
-	if len(a.kept) == 0 || a.set == nil || !mayChange {
-		return nil
-	}
-	if result, err := api.DryRunReleaseCall.At(a.set.Name).Do(ctx, a.client, a.releaseRequest()); err != nil || result.Keeps {
-		return nil // the release's own checks report the error
-	}
-	return api.OlderClusterd.Errorf("apply: the control machines have an older clusterd, which would give new secrets and images to the other services too; upgrade them, or bring up all services that run")
 }

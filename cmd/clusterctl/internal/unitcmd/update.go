@@ -48,7 +48,7 @@ func (u update) send(ctx context.Context, request api.Apply) error {
 	var applied api.Applied
 	if len(request.Changes) > 0 {
 		var err error
-		applied, err = u.request(ctx, request)
+		applied, err = u.client.Apply(ctx, request)
 		if err != nil {
 			err = explainVersionSkew(ctx, u.client, ExplainCutOff(ctx, u.client, request, err))
 			return fmt.Errorf("%s: %w", strings.TrimSpace(u.verb+" "+u.subject), err)
@@ -63,15 +63,6 @@ func (u update) send(ctx context.Context, request api.Apply) error {
 	hasWaited, err := u.await(ctx, goals, applied)
 	unitreport.Conclude(u.p, hasWaited, err)
 	return err
-}
-
-func (u update) request(ctx context.Context, request api.Apply) (api.Applied, error) {
-	applied, err := u.client.Apply(ctx, request)
-	if err != nil && api.IDOf(err) == api.OlderClusterd && request.Since != 0 { // Older release: it takes no condition.
-		request.Since = 0
-		return u.client.Apply(ctx, request)
-	}
-	return applied, err
 }
 
 // await waits for the goals, and reports whether the result of all changes is known.

@@ -168,7 +168,7 @@ func verifyInCluster(ctx context.Context, p *cli.Program, request api.VerifyRequ
 	if err := verifyThere(ctx, client, request, files, results); err != nil {
 		return err
 	}
-	if has, err := lookUpNeeds(ctx, client); err == nil { // an older cluster has neither
+	if has, err := lookUpNeeds(ctx, client); err == nil { // a viewer may not list secrets
 		for _, s := range provided.Secrets {
 			has.secrets = append(has.secrets, api.Secret{Name: s.Name})
 		}

@@ -112,9 +112,6 @@ func chooseVersion(verb, arg string, known func(unit.Name) bool) (versioned, err
 // history asks for a unit's versions.
 func history(ctx context.Context, client *api.Client, verb string, name unit.Name) (api.History, error) {
 	h, err := client.History(ctx, name)
-	if cli.IsUnknownCall(err) {
-		return h, cli.Failure(api.ExitFailed, "%s %s: the clusterd that answered is older than this clusterctl and knows no versions; upgrade the control machines", verb, name)
-	}
 	if err == nil && len(h.Versions) == 0 {
 		return h, cli.Failure(api.ExitUnknown, "%s %s: the registry doesn't have its file; submit it again", verb, name)
 	}
@@ -366,7 +363,7 @@ func sortedKeys[V any](a, b map[string]V) []string {
 
 func textOf(ctx context.Context, client *api.Client, v versionOf) ([]byte, []bundle.File, error) {
 	if v.Lost {
-		return nil, nil, cli.Failure(api.ExitFailed, "%s: its text is no longer in the registry: an older clusterd deleted it", v.label())
+		return nil, nil, cli.Failure(api.ExitFailed, "%s: its text is no longer in the registry", v.label())
 	}
 	text, err := client.File(ctx, v.Hash)
 	if err != nil {

@@ -155,11 +155,7 @@ func serviceOptions(s deploy.Step) (unit.Options, bool) {
 }
 
 // ignoresHealth is for a compose service whose health nothing depends on; docker ignores that too.
-// It is also for a check that only runs by hand, whose container stays "starting" on a machine before 0.5.
 func ignoresHealth(s deploy.Step, options unit.Options) bool {
-	if slices.Contains(s.Runs().RunFlags("health-interval"), "disable") {
-		return true
-	}
 	service := composed.Read(s.Name, s.Runs())
 	return service.Exists() && !service.MustBeHealthy && !options.Routing().Serves()
 }

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/status/attention"
@@ -28,7 +27,7 @@ func readHealth(ctx context.Context, client *api.Client) (health, error) {
 		return health{}, err
 	}
 	sets, err := api.SetsCall.Do(ctx, client, api.None{})
-	if err != nil && !cli.IsUnknownCall(err) {
+	if err != nil {
 		return health{}, err
 	}
 	list, err := client.MachinesUncounted(ctx)

@@ -122,7 +122,7 @@ var errNotPublished = errors.New("the page is not published; see clusterctl help
 func linkToPublished(ctx context.Context, p *cli.Program, client *api.Client, open bool) error {
 	link, err := session.LinkCall.Do(ctx, client, api.None{})
 	switch {
-	case cli.IsUnknownCall(err), err == nil && link.Host == "": // Older release: it has no published page.
+	case err == nil && link.Host == "":
 		return errNotPublished
 	case err != nil && api.IDOf(err) != api.NotReached:
 		return fmt.Errorf("%w; clusterctl web --local needs no login", err)

@@ -38,9 +38,7 @@ func PrintSites(ctx context.Context, p *cli.Program, client *api.Client, loss su
 // AskSites returns the routes that would suffer if machines were lost, with the given prospect.
 func AskSites(ctx context.Context, client *api.Client, loss survival.Loss, prospect api.Prospect) ([]Site, error) {
 	list, err := ingress.ListCall.Do(ctx, client, api.None{})
-	if api.IDOf(err) == api.OlderClusterd || err == nil && !list.Enabled {
-		return nil, nil
-	} else if err != nil {
+	if err != nil || !list.Enabled {
 		return nil, err
 	}
 	state, err := ingress.ShowCall.Do(ctx, client, api.None{})

@@ -77,7 +77,7 @@ func describe(path string, e fs.DirEntry) (string, error) {
 }
 
 // denied names the owner's rights to read and execute that the group or others lack. It is empty for the
-// usual modes, so that the hashes of earlier releases stay valid.
+// usual modes, as in the hashes that stored images carry.
 func denied(mode fs.FileMode) string {
 	owner := mode & 0o500
 	if lacking := (owner>>3 | owner>>6) &^ mode; lacking != 0 {

@@ -114,7 +114,7 @@ func TestHashOfModes(t *testing.T) {
 			t.Errorf("%s from %o to %o: it counts: %t", tt.path, tt.from, tt.to, counts)
 		}
 	}
-	// With another hash than that of 0.3, an upgrade would rebuild and restart everything.
+	// With another hash than that of stored images, an upgrade would rebuild and restart everything.
 	if got := hash("Containerfile", 0o755); got != "2634a416ecd95730411cf905d7054bf18ecf1c54df53fce5023245788415a822" {
 		t.Errorf("usual modes have the hash %s", got)
 	}
