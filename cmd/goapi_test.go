@@ -19,8 +19,6 @@ import (
 
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/history"
-	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/route"
 )
 
 var release = flag.String("release", "", "add the Go API of the source tree in this directory to "+releasedAPI)
@@ -132,7 +130,6 @@ func packageName(p *types.Package) string {
 // The types of the moved packages are still found under their released paths.
 var (
 	_ = api.VolumeSnapshot{Snapshot: history.Snapshot{Kind: history.Kind(history.Manual)}}
-	_ = unit.Routing{Routes: []route.Route{{Host: route.Host("shop.example")}}}
 )
 
 func (d declarations) add(object types.Object) {

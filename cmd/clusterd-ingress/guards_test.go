@@ -18,14 +18,14 @@ import (
 
 var (
 	guardRounds = flag.Int("rounds", 21, "how often each proxy of BenchmarkProxyGuards has its turn")
-	against     = flag.String("against", "0.3", "the build in bin/released that BenchmarkProxyGuards compares with")
+	against     = flag.String("against", "0.5", "the build in bin/released that BenchmarkProxyGuards compares with")
 )
 
-// BenchmarkProxyGuards compares routes with and without guards to release 0.3, which has none. The
-// proxies take turns, and get the same requests.
+// BenchmarkProxyGuards compares routes with and without guards to a route without guards in the
+// last release. The proxies take turns, and get the same requests.
 //
 //test:benchtime 1x
-//test:needs build bin/rivals bin/released/0.3
+//test:needs build bin/rivals bin/released/0.5
 func BenchmarkProxyGuards(tb *testing.B) {
 	b := bench{tb}
 	instance := b.site()

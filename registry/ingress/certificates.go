@@ -76,7 +76,7 @@ const (
 	StepSign  Step = "sign"  // make [SignCall]
 	StepOrder Step = "order" // order a certificate by ACME, under the host's lock
 	StepFetch Step = "fetch" // ask again
-	// StepOrderDNS is StepOrder by DNS-01. An older proxy leaves it to the others.
+	// StepOrderDNS is StepOrder by DNS-01.
 	StepOrderDNS Step = "order-dns"
 )
 

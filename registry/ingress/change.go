@@ -19,7 +19,7 @@ func LastChange(view registry.View) *registry.IngressChange {
 	settings, _ := view.Get(registry.IngressKey)
 	change, _ := view.Get(registry.IngressChangeKey)
 	cluster, _ := view.Get(registry.ClusterKey)
-	if settings.Modified > max(change.Modified, cluster.Modified) { // an older clusterd records no change
+	if settings.Modified > max(change.Modified, cluster.Modified) { // the settings are stored without their change
 		return &registry.IngressChange{Epoch: registry.Lookup[registry.Cluster](view, registry.ClusterKey).GetEpoch(), Revision: int64(settings.Modified)}
 	}
 	return registry.Lookup[registry.IngressChange](view, registry.IngressChangeKey)

@@ -5,7 +5,6 @@ import (
 	"encoding/hex"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
@@ -29,7 +28,8 @@ var ConfirmCall = api.Call[api.None, Confirmation]{Method: "GET", Path: "/routes
 // Viewers see it, so no password goes into it.
 type GuardSum string
 
-// GuardSum covers guards and confirm=. t may be nil.
+// GuardSum covers guards and confirm=. t may be nil. Machines of two releases compare their sums
+// during an upgrade, so the same table must keep the same sum.
 func (t *Table) GuardSum() GuardSum {
 	if t == nil {
 		return ""
@@ -37,13 +37,7 @@ func (t *Table) GuardSum() GuardSum {
 	return t.sumOfGuards() + t.sumOfConfirms() + t.sumOfAlways()
 }
 
-// WithoutAlways is the sum that a proxy reports which knows only confirm=replicated.
-func (s GuardSum) WithoutAlways() GuardSum {
-	older, _, _ := strings.Cut(string(s), "/")
-	return GuardSum(older)
-}
-
-// sumOfAlways covers confirm=always, confirm-get= and TCP routes, which came with the same release.
+// sumOfAlways covers confirm=always, confirm-get= and TCP routes.
 func (t *Table) sumOfAlways() GuardSum {
 	var lines []byte
 	for _, h := range t.Hosts {
@@ -65,12 +59,6 @@ func (t *Table) sumOfAlways() GuardSum {
 		return ""
 	}
 	return GuardSum(fmt.Sprintf("/%x", sha256.Sum256(lines)))
-}
-
-// WithoutConfirm is the sum that a proxy reports which doesn't know confirm=.
-func (s GuardSum) WithoutConfirm() GuardSum {
-	guards, _, _ := strings.Cut(string(s), "+")
-	return GuardSum(guards)
 }
 
 // sumOfConfirms leaves out the holders: a proxy that asks a former one gets no confirmation.
@@ -124,8 +112,5 @@ func (t *Table) sumOfGuards() GuardSum {
 
 // Confirms reports whether a proxy admits nobody against these guards, even after a power cut.
 func (s Status) Confirms(guards GuardSum) bool {
-	if !s.HasGuards { // Older release: it refuses guarded routes, if it hears of them.
-		return s.Silent == 0
-	}
 	return s.Guards == guards && !s.SavedIsStale
 }

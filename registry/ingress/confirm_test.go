@@ -50,13 +50,11 @@ func TestConfirms(t *testing.T) {
 		status Status
 		want   bool
 	}{
-		{Status{HasGuards: true, Guards: "new"}, true},
-		{Status{HasGuards: true, Guards: "new", Unsaved: "no space left"}, true},
-		{Status{HasGuards: true, Guards: "new", SavedIsStale: true}, false},
-		{Status{HasGuards: true, Guards: "old"}, false},
-		{Status{HasGuards: true}, false},
-		{Status{}, true},
-		{Status{Silent: 1}, false},
+		{Status{Guards: "new"}, true},
+		{Status{Guards: "new", Unsaved: "no space left"}, true},
+		{Status{Guards: "new", SavedIsStale: true}, false},
+		{Status{Guards: "old"}, false},
+		{Status{}, false},
 	} {
 		if c.status.Confirms("new") != c.want {
 			t.Errorf("%+v: want %v", c.status, c.want)
@@ -72,9 +70,6 @@ func TestGuardSumCoversConfirmedWrites(t *testing.T) {
 	if sum(true) == sum(false) || sum(true, rows) == sum(true, rows, Dataset{Name: "files"}) {
 		t.Error("a proxy can miss confirm=, or a new dataset, unnoticed")
 	}
-	if sum(true, rows).WithoutConfirm() != sum(false) {
-		t.Error("an older proxy can't report the guards' part")
-	}
 	if sum(true, rows) != sum(true, Dataset{Name: "rows", Holder: "m2", Stretch: 2}) {
 		t.Error("a new holder changes the sum")
 	}
@@ -87,8 +82,5 @@ func TestGuardSumCoversAlways(t *testing.T) {
 	}
 	if sum(true, false) == sum(false, false) || sum(true, true) == sum(true, false) {
 		t.Error("a proxy can miss confirm=always or confirm-get= unnoticed")
-	}
-	if sum(true, true).WithoutAlways() != sum(false, false) || sum(true, true).WithoutConfirm() != "" {
-		t.Error("an older proxy can't report its part")
 	}
 }

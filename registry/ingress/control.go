@@ -28,10 +28,9 @@ const SilenceMax = 5 * api.WatchBeat
 
 // Status is the answer of [StatusCall].
 type Status struct {
-	Revision  int64                 `json:"revision"`            // of its table
-	Silent    time.Duration         `json:"silent"`              // since a control machine last answered, or since its start
-	Problems  map[route.Host]string `json:"problems,omitempty"`  // why a host's certificate is missing or not renewed
-	HasGuards bool                  `json:"hasGuards,omitempty"` // false from a proxy before 0.4
+	Revision int64                 `json:"revision"`           // of its table
+	Silent   time.Duration         `json:"silent"`             // since a control machine last answered, or since its start
+	Problems map[route.Host]string `json:"problems,omitempty"` // why a host's certificate is missing or not renewed
 
 	Guards       GuardSum `json:"guards,omitempty"`       // of its table
 	Unsaved      string   `json:"unsaved,omitempty"`      // why its disk lacks that table
@@ -49,7 +48,8 @@ type TCPPorts struct {
 	Routed    []uint16 `json:"routed,omitempty"`
 	Listening []uint16 `json:"listening,omitempty"` // the proxy's own sockets, which may include [DivertedPort]
 	Public    []uint16 `json:"public,omitempty"`    // those of Listening that have a route without allow=
-	// LacksPrivilege says that it may not open a port below 1024, since release 0.4 has started its service.
+	// LacksPrivilege says that it may not open a port below 1024. Its service has run since before its
+	// unit file granted that, and only a restart helps.
 	LacksPrivilege bool `json:"lacksPrivilege,omitempty"`
 }
 

@@ -66,35 +66,6 @@ func (t *Table) GuardReport() GuardReport {
 	return report
 }
 
-// KeepGuards makes a table that has just arrived from an older control machine refuse the guarded
-// routes of the table before it, which may be nil. Other tables stay as they are.
-//
-// Older release: it can't read a unit with a guard, and so leaves its routes out, or takes those of
-// its previous version.
-func (t *Table) KeepGuards(held *Table) {
-	if t.GuardEpoch != 0 || held == nil || held.GuardEpoch == 0 {
-		return
-	}
-	t.GuardEpoch = held.GuardEpoch
-	for _, h := range held.Hosts {
-		for _, r := range h.Routes {
-			if r.IsGuarded() {
-				t.ensureHost(h).Refuse(PathGuards{r.Path, r.Guards, r.PasswordsUnixMs}, "a control machine has an older clusterd")
-			}
-		}
-	}
-}
-
-// ensureHost returns the table's host of that name, and adds it without routes if it is missing.
-func (t *Table) ensureHost(h Host) *Host {
-	i, found := slices.BinarySearchFunc(t.Hosts, h, func(a, b Host) int { return cmp.Compare(a.Name, b.Name) })
-	if !found {
-		h.Routes = nil
-		t.Hosts = slices.Insert(t.Hosts, i, h)
-	}
-	return &t.Hosts[i]
-}
-
 // Refuse closes a path that should have these guards. It adds a missing route, so that no shorter
 // one gets its requests.
 func (h *Host) Refuse(g PathGuards, why string) {

@@ -19,7 +19,7 @@ type ProxyFault string
 
 // The faults. Readers take one that they don't know for ProxySilent.
 const (
-	ProxySilent   ProxyFault = "yes" // the only value before 0.5
+	ProxySilent   ProxyFault = "yes"
 	ProxyNoRoutes ProxyFault = "no-routes"
 )
 

@@ -21,7 +21,7 @@ type Settings struct {
 	TrustedProxies []netip.Prefix `json:"trustedProxies,omitempty"`
 	Addresses      []netip.Prefix `json:"addresses,omitempty"`
 	// ResolveInside are the patterns of the routed names that lead containers to the ingress,
-	// whatever outside DNS says. nil keeps the present ones, since an older client sends none.
+	// whatever outside DNS says. nil keeps the present ones.
 	ResolveInside []string `json:"resolveInside,omitzero"`
 	// Provider says how Addresses reach the machines. nil keeps the present one, too.
 	Provider *floating.Provider `json:"provider,omitempty"`

@@ -5,7 +5,6 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
@@ -32,11 +31,10 @@ type Table struct {
 	Revision       int64          `json:"revision"`      // of the registry when the table was made
 	ACME           ACME           `json:"acme,omitzero"` // zero: the cluster's own authority signs
 	TrustedProxies []netip.Prefix `json:"trustedProxies,omitempty"`
-	GuardEpoch     uint64         `json:"guardEpoch,omitempty"` // that its guards are from; an older control machine sends none
+	GuardEpoch     uint64         `json:"guardEpoch,omitempty"` // that its guards are from
 	Hosts          []Host         `json:"hosts"`
 
-	// TCP are the ports of TCP routes, each with one route. They need no certificate, and an older proxy
-	// must not see them.
+	// TCP are the ports of TCP routes, each with one route. They need no certificate.
 	TCP []Host `json:"tcp,omitempty"`
 
 	// Machines are the addresses of all machines, for Route.NamedOnly. Only a strict cluster sends them.
@@ -96,14 +94,11 @@ type Route struct {
 	Service string `json:"service,omitempty"`
 	Sticky  bool   `json:"sticky,omitempty"`
 
-	// Needs is the first release whose proxy has the features of the route's units; 0: it is before 0.5.
-	Needs feature.Number `json:"needs,omitempty"`
-
 	// Confirm says that answers wait until Datasets are replicated. While it has none, or one that is
 	// not ready, requests that may change something are not forwarded.
 	Confirm  bool      `json:"confirm,omitempty"`
 	Datasets []Dataset `json:"datasets,omitempty"`
-	// These refine Confirm. Needs keeps a route that has any of them from older proxies.
+	// These refine Confirm.
 	ConfirmAlways bool `json:"confirmAlways,omitempty"` // only a confirmation that includes a standby counts
 	ConfirmGet    bool `json:"confirmGet,omitempty"`    // the answers to all methods wait
 	Uniting       bool `json:"uniting,omitempty"`       // writes wait until its application has one dataset
@@ -118,13 +113,15 @@ type Route struct {
 	NamedOnly bool `json:"namedOnly,omitempty"`
 	// Refused says why nobody is served. It is for operators, not for callers.
 	Refused string `json:"refused,omitempty"`
-	// BesideGuard says that its program also has a guarded route, which another spelling of a path
-	// or a forged identity header could reach through this one.
-	BesideGuard bool `json:"besideGuard,omitempty"`
 
 	// These describe the guards, so that their loss in a restore is noticed.
 	Guards          string `json:"guards,omitempty"`          // as in Route=
 	PasswordsUnixMs int64  `json:"passwordsUnixMs,omitempty"` // when their secret was set
+}
+
+// IsGuarded reports whether some callers are kept out.
+func (r Route) IsGuarded() bool {
+	return len(r.Allow) > 0 || r.Guards+r.Passwords+r.Auth.URL+r.Refused != ""
 }
 
 // Dataset is replicated volumes of a route's application.
@@ -148,7 +145,7 @@ type Instance struct {
 	HTTPS   bool           `json:"https,omitempty"` // backend=https
 	// ProxyProtocol is the header that it expects on the connections of a TCP route.
 	ProxyProtocol route.ProxyProtocol `json:"proxyProtocol,omitempty"`
-	// Relayed says that its machine takes encrypted calls for it. An older proxy calls it directly.
+	// Relayed says that its machine takes encrypted calls for it.
 	Relayed bool `json:"relayed,omitempty"`
 
 	// These are set only while two versions serve the route.

@@ -14,6 +14,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/version"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 
@@ -151,7 +152,7 @@ func TestRenewalsByTheOwnAuthorityArePaced(t *testing.T) {
 func TestRefusalNamesBothChallengesAndTheDeadRecord(t *testing.T) {
 	r := newRig(t)
 	for name, address := range map[string]string{"called": "127.0.0.23", "other": "127.0.0.2"} {
-		dead := &registry.Machine{Hostname: name, Address: address, Software: "v1", IngressSoftware: "v1"}
+		dead := version.Current.MarkMachine(&registry.Machine{Hostname: name, Address: address})
 		r.put(registry.MachineKey(registry.MachineID(name)), dead)
 	}
 	_, settings := r.pebbleFor("127.0.0.23", month)

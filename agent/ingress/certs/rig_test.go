@@ -30,6 +30,7 @@ import (
 	serverroute "github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/ingress/certificates"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/version"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 
@@ -159,7 +160,7 @@ func portOf(l net.Listener) int { return l.Addr().(*net.TCPAddr).Port }
 // proxy starts one on a directory. prepare runs before it does.
 func (r *rig) proxy(dir string, prepare ...func(*proxy)) *proxy {
 	id, p := registry.MachineID(fmt.Sprint("m", len(r.proxies)+1)), &proxy{}
-	r.put(registry.MachineKey(id), &registry.Machine{Software: "v1", IngressSoftware: "v1"})
+	r.put(registry.MachineKey(id), version.Current.MarkMachine(&registry.Machine{}))
 	r.put(registry.AliveKey(id), &registry.Alive{})
 	p.Manager = New(Config{Dir: dir, Client: r.relay(string(id), p), Log: slog.New(slog.NewTextHandler(r.Output(), &slog.HandlerOptions{Level: slog.LevelWarn})),
 		HTTPPort: portOf(r.plain.Listener), HTTPSPort: portOf(r.safe.Listener)})

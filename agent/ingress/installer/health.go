@@ -49,7 +49,7 @@ func (i *Installer) recallHealth() {
 	var recalled report
 	text, err := os.ReadFile(i.downFile())
 	if err == nil {
-		recalled.fault = cmp.Or(ingress.ProxyFault(text), ingress.ProxySilent) // 0.4 left the file empty
+		recalled.fault = cmp.Or(ingress.ProxyFault(text), ingress.ProxySilent) // a crash can leave the file empty
 	}
 	i.health.report.Store(&recalled)
 	i.health.needed.Store(err == nil) // until the registry is read

@@ -79,7 +79,7 @@ func (p *Proxy) Control(retiring func() []*api.Client) *http.ServeMux {
 
 // Status is the answer to [ingress.StatusCall].
 func (p *Proxy) Status() ingress.Status {
-	s := ingress.Status{Problems: p.Certificates.Problems(), HasGuards: true, Failing: p.outages.Failing()}
+	s := ingress.Status{Problems: p.Certificates.Problems(), Failing: p.outages.Failing()}
 	if table := p.routing.Load().table; table != nil {
 		s.Revision, s.Guards = table.Revision, table.GuardSum()
 	}

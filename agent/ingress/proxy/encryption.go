@@ -20,7 +20,7 @@ import (
 
 // encryption is what the proxy knows of the encrypted paths to other machines.
 //
-// A firewall that was opened for an older release drops such calls, and its routes must keep
+// A machine's firewall may never have been opened for such calls, and its routes must keep
 // working. So a machine whose port has never answered is called directly, and the proxy reports
 // that. Once the port has answered, it is never done without: otherwise whoever can drop packets
 // could also read the requests.

@@ -81,8 +81,7 @@ func (f *follower) follow(ctx context.Context) error {
 		if f.owesReport(held, &table) {
 			return errRestored
 		}
-		table.KeepGuards(held)
-		if p.update(&table) {
+		if p.update(&table) || !f.received { // the first table also replaces a file in an earlier form
 			p.markUnsaved()
 		}
 		if p.lostAt.Swap(nil) != nil {

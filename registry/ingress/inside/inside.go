@@ -9,7 +9,7 @@ import (
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 
-// The names that name servers follow. No unit has such a name, so an older release reports nothing.
+// The names that name servers follow. No unit has such a name.
 const (
 	HostsName    = "ingress:hosts"
 	MachinesName = "ingress:machines"

@@ -7,7 +7,6 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/network/reach"
 	"github.com/clusterd/clusterd/registry/status/phrase"
@@ -69,7 +68,7 @@ func OfMachine(m *registry.Machine) []netip.Addr {
 // HasClosedPorts reports whether a machine has measured its port 80 or 443 as closed.
 func HasClosedPorts(m *registry.Machine) bool {
 	isOfIngress := func(f *registry.PathFault) bool { return f.Kind == reach.KindIngress }
-	return slices.ContainsFunc(m.GetPathFaults(), isOfIngress) && feature.Paths.On(m)
+	return slices.ContainsFunc(m.GetPathFaults(), isOfIngress)
 }
 
 // TypeOf returns the type of the record for an address.

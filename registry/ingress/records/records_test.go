@@ -74,7 +74,7 @@ func TestFor(t *testing.T) {
 			want: "[{a.org A 203.0.113.1 m1}]"},
 		{name: "a private machine among public ones", machines: "203.0.113.1, 10.0.0.2", acme: public, hosts: "a.org",
 			want: "[{a.org A 203.0.113.1 m1}]", warning: "leave out m2 (no public address)"},
-		{name: "an older control machine", machines: "alive",
+		{name: "a machine without an address", machines: "alive",
 			want: "[]", warning: "m1 (address not reported)"},
 		{name: "a private address and a public authority", machines: "10.0.0.1", acme: public, hosts: "a.org",
 			want: "[{a.org A 10.0.0.1 m1}]", warning: "can't reach the private address 10.0.0.1;"},

@@ -6,7 +6,6 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/network/overlay"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
@@ -19,7 +18,7 @@ func isIngress(p *status.Snapshot, m registry.MachineID) bool {
 	}
 	machine := p.Machine(m).Record
 	metadata := registry.EffectiveMetadata(machine, registry.Lookup[registry.Settings](p.View, registry.SettingsKey(m)))
-	return feature.IsIngress(rec, m, machine, metadata)
+	return rec.Selects(m, machine, metadata)
 }
 
 // ingressRole returns overlay.Peer's Ingress and Guest. A guest gets its slice before the network's

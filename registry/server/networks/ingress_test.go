@@ -20,7 +20,7 @@ func TestViewsFollowTheIngress(t *testing.T) {
 			return put(registry.AssignmentKey(m, shop.Service()), &registry.Assignment{Target: registry.Target_LAUNCHED, ForIngress: guest})
 		}
 		proxy := func(m registry.MachineID) registry.Op {
-			return put(registry.MachineKey(m), &registry.Machine{Hostname: string(m), Address: "192.0.2.1", Software: "2", IngressSoftware: "2"})
+			return put(registry.MachineKey(m), &registry.Machine{Hostname: string(m), Address: "192.0.2.1"})
 		}
 		c.write(proxy("a"), proxy("c"), proxy("d"), put(registry.AliveKey("d"), &registry.Alive{}), assigned("a", false), backend(webA, string(shop), 8080, unhealthy))
 		f := c.join("a", shop)

@@ -8,7 +8,6 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/network/overlay"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
@@ -103,8 +102,6 @@ func (d *Directory) describe(p *status.Snapshot, n unit.Network, members map[uni
 		out.Names[i].Address = p.ServiceAddress(n, s.Name)
 	}
 	switch {
-	case r == nil && !feature.Overlays.OnLeader(p.View):
-		out.Notes = []string{"it has no addresses: the leading control machine has an older clusterd; upgrade the control machines"}
 	case r == nil:
 		out.Notes = []string{"it has no addresses yet"}
 	case !settled(p.View, r):

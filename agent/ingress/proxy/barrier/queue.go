@@ -140,7 +140,7 @@ func (q *queue) call(ctx context.Context, to ingress.Dataset) time.Duration {
 	q.set.mu.Lock()
 	defer q.set.mu.Unlock()
 	isLost := errors.Is(err, confirm.ErrLost)
-	lacksStandby := err == nil && result != confirm.Replicated // an older holder does not say
+	lacksStandby := err == nil && result != confirm.Replicated
 	q.lastErr = err
 	if lacksStandby && q.set.checks[to] != nil {
 		q.lastErr = errAlone

@@ -136,7 +136,7 @@ func notReady(d ingress.Dataset) error {
 	if d.Electing {
 		return fmt.Errorf("volume %s is getting a new holder", d.Name)
 	}
-	return fmt.Errorf("the holder of volume %s has not reported yet, or has an older clusterd", d.Name)
+	return fmt.Errorf("the holder of volume %s has not reported yet", d.Name)
 }
 
 // follow takes the set's new table. A dataset that has left the table is still asked at its last holder.

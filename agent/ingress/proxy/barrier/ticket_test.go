@@ -169,10 +169,10 @@ func TestWaits(t *testing.T) {
 		"it comes, and is lost": one + "send a; table db@m1/1 up@m2/5; table db@m1/1 up@m3/6; wait a: a lost",
 		"a dataset goes":        one + "send a; table; wait a: ask db@m1/1; ok db: a confirmed",
 
-		"the option is taken out":            waiting + "opt-out: a confirmed",
-		"that does not undo a loss":          one + "send a; table db@m2/2; opt-out; wait a: a lost",
-		"a restore takes it out":             waiting + "restore; opt-out; gone db: a lost",
-		"an older control machine closes it": waiting + "unreadable; gone db: a lost",
+		"the option is taken out":     waiting + "opt-out: a confirmed",
+		"that does not undo a loss":   one + "send a; table db@m2/2; opt-out; wait a: a lost",
+		"a restore takes it out":      waiting + "restore; opt-out; gone db: a lost",
+		"its unit becomes unreadable": waiting + "unreadable; gone db: a lost",
 	} {
 		t.Run(name, func(t *testing.T) { synctest.Test(t, func(t *testing.T) { play(t, script) }) })
 	}

@@ -88,18 +88,6 @@ one, such as --address=, clears it.`,
 		fmt.Fprintln(p.Stdout, "These machines will hold all certificates, and join all networks that have routes.")
 		printSettings(p.Stdout, state.Settings)
 		p.WarnEach(state.Warnings)
-		if len(typed.resolveInside) > 0 && len(state.Settings.ResolveInside) == 0 {
-			return api.OlderClusterd.Errorf("ingress enable: the control machine has an older clusterd, which ignored --resolve-inside; upgrade it")
-		}
-		if !typed.provider.IsZero() && state.Settings.Provider == nil {
-			return api.OlderClusterd.Errorf("ingress enable: the control machine has an older clusterd, which ignored the link and the command of the address; upgrade it")
-		}
-		if len(typed.localPorts) > 0 && len(state.Settings.LocalPorts) == 0 {
-			return api.OlderClusterd.Errorf("ingress enable: the control machine has an older clusterd, which ignored --local-ports; upgrade it")
-		}
-		if typed.dns01.provider != "" && state.Settings.DNS01 == nil {
-			return api.OlderClusterd.Errorf("ingress enable: the control machine has an older clusterd, which ignored --acme-dns; upgrade it")
-		}
 		adviseRecords(cmd.Context(), p, client, state)
 		if warnings, started := awaitStart(cmd.Context(), client); !started {
 			p.WarnEach(slices.DeleteFunc(warnings, func(w string) bool { return slices.Contains(state.Warnings, w) }))

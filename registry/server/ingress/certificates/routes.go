@@ -12,7 +12,6 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/backoff"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -125,7 +124,7 @@ func firstIngressMachine(view registry.View) registry.MachineID {
 	for id := range registry.Under[registry.MachineID](view, registry.AlivePrefix) {
 		m := registry.Lookup[registry.Machine](view, registry.MachineKey(id))
 		metadata := registry.EffectiveMetadata(m, registry.Lookup[registry.Settings](view, registry.SettingsKey(id)))
-		if feature.IsIngress(settings, id, m, metadata) {
+		if settings.Selects(id, m, metadata) {
 			return id
 		}
 	}

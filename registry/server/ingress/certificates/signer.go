@@ -12,7 +12,7 @@ import (
 
 // directoryFor returns the ACME directory that a host's certificate is ordered from, given that of
 // the ingress; empty: the cluster's own authority signs it. Only control machines decide this. A
-// proxy, also an older one, takes the step that it is given.
+// proxy takes the step that it is given.
 func directoryFor(host ingress.Host, directory string) string {
 	if host.ClusterCertificate || records.IsPublicAuthority(directory) && isPrivateName(host.Name) {
 		return ""

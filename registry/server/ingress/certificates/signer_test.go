@@ -40,7 +40,7 @@ func TestWhoSigns(t *testing.T) {
 				t.Errorf("%s with %q: the step is %q, want %q", name, c.directory, s.Next, c.want)
 			}
 			if s.Source.Directory != c.directory {
-				t.Errorf("%s with %q: an older proxy would ignore a state for %v", name, c.directory, s.Source)
+				t.Errorf("%s with %q: a proxy would ignore a state for %v", name, c.directory, s.Source)
 			}
 		}
 	}

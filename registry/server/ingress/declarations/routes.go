@@ -9,7 +9,6 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/declare"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 )
@@ -58,10 +57,6 @@ func (h handlers) change(r *handler.Request, d declare.Declaration) (*declare.De
 	}
 	previous := d
 	_, err = h.writer.Update(r.Context(), func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
-		// An older control machine would let a conversion believe that nothing is declared.
-		if err := feature.Require(p.View, feature.RouteOptions); err != nil && d.Meaning != "" {
-			return nil, nil, err
-		}
 		record, err := read(p.View)
 		if err != nil {
 			return nil, nil, err

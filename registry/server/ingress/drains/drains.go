@@ -11,7 +11,6 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
@@ -51,7 +50,7 @@ func (h handlers) sources(p *status.Snapshot, c ingress.Copy) (all []source) {
 		return nil
 	}
 	for _, m := range p.AllMachines(nil) {
-		if info := p.Machine(m.ID); !info.Reachable() || !feature.IsIngress(settings, m.ID, info.Record, m.Metadata) {
+		if info := p.Machine(m.ID); !info.Reachable() || !settings.Selects(m.ID, info.Record, m.Metadata) {
 			continue
 		}
 		client, err := h.remote.Peer(p, m.ID)

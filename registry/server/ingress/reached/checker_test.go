@@ -73,7 +73,7 @@ func (c *cluster) enable() {
 	c.expect("a", time.Second, "192.0.2.1:80")
 }
 
-// registers writes what a machine of release 0.3 with a routed unit does.
+// registers writes what a machine with a routed unit does.
 func (c *cluster) registers(m registry.MachineID, address, api string) {
 	file := string(unit.HashOf([]byte(site)))
 	c.write(put(registry.MachineKey(m), &registry.Machine{Address: address, Api: api}), put(registry.AliveKey(m), &registry.Alive{Incarnation: "boot"}),

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/ingress/route"
@@ -32,8 +31,7 @@ const (
 type routing struct {
 	claims      []claim // those of the newest version first
 	certificate string
-	port        uint16         // RoutePort=
-	needs       feature.Number // see ingress.Route.Needs
+	port        uint16 // RoutePort=
 }
 
 // routingOf returns the routes of a unit's newest file and, during a rollout, of the one before.
@@ -58,12 +56,6 @@ func routingOf(p *status.Snapshot, name unit.Name, u *registry.Unit) (all routin
 
 func (r *routing) add(p *status.Snapshot, name unit.Name, hash string, v version) {
 	file := p.RoutingIn(name, hash)
-	if len(file.Rules) > 0 {
-		// Guards, confirm= and TCP routes are kept from older proxies by their own fields, for each route.
-		perRoute := feature.Guards | feature.Confirm | feature.ConfirmAlways | feature.TCPRoutes
-		asked := p.Files.About(p.View, unit.Hash(hash), name).Features &^ perRoute
-		r.needs = max(r.needs, asked.Of(feature.Ingress).Since())
-	}
 	if len(r.claims) == 0 {
 		r.certificate, r.port = file.Certificate, file.Port
 	}
@@ -117,14 +109,6 @@ func claimsOn(name route.Route, units ...*routed) (all []claim) {
 		}
 	}
 	return all
-}
-
-// hasGuardBeside decides [ingress.Route.BesideGuard] for one unit.
-func (r routing) hasGuardBeside(name route.Route) bool {
-	return slices.ContainsFunc(r.claims, func(c claim) bool {
-		trustsHeaders := c.Auth.URL != "" || c.Password != ""
-		return trustsHeaders || c.Host == name.Host && len(c.Allow) > 0
-	})
 }
 
 func hasVersion(claims []claim, v version) bool {

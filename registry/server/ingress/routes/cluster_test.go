@@ -18,6 +18,7 @@ import (
 	"github.com/clusterd/clusterd/registry/mem"
 	"github.com/clusterd/clusterd/registry/server/feed"
 	"github.com/clusterd/clusterd/registry/status"
+	clusterversion "github.com/clusterd/clusterd/registry/version"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -194,7 +195,8 @@ func put(key string, m registry.Message) registry.Op {
 func drop(key string) registry.Op { return registry.Op{Delete: registry.Single(key)} }
 
 func machineAt(m registry.MachineID, address string) registry.Op {
-	return put(registry.MachineKey(m), &registry.Machine{Hostname: string(m), Address: address, Software: "2", IngressSoftware: "2"})
+	record := &registry.Machine{Hostname: string(m), Address: address}
+	return put(registry.MachineKey(m), clusterversion.Current.MarkMachine(record))
 }
 
 func alive(m registry.MachineID) registry.Op {

@@ -3,7 +3,6 @@ package routes
 import (
 	"slices"
 
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
@@ -62,7 +61,4 @@ func (c confirmRules) fill(r *ingress.Route, known datasets) {
 	// Such a holder never goes on alone, so a request that skipped the check would only time out.
 	r.ConfirmAlways = r.ConfirmAlways || slices.ContainsFunc(r.Datasets, known.confirmsAlways)
 	r.Uniting = r.ConfirmAlways && slices.ContainsFunc(units, known.areApart)
-	if r.ConfirmAlways || r.ConfirmGet {
-		r.Needs = max(r.Needs, feature.ConfirmAlways.Since())
-	}
 }

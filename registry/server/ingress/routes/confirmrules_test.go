@@ -1,7 +1,6 @@
 package routes
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -19,9 +18,6 @@ func describeConfirmation(r ingress.Route) string {
 	}
 	if r.Uniting {
 		text += " uniting"
-	}
-	if isNew := r.ConfirmAlways || r.ConfirmGet; isNew != (r.Needs == 5) {
-		text += fmt.Sprint(", for proxies from ", r.Needs)
 	}
 	return text
 }

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
@@ -119,19 +118,4 @@ func addConfirm(p *status.Snapshot, r *ingress.RouteState, h *host, path string)
 		r.Warnings = append(r.Warnings, "it refuses "+refused+", because its application has no replicated volume; "+
 			"start the unit that has Copies=2, or take confirm= out")
 	}
-}
-
-// confirmWarnings names the machines that are too old for a route with confirm=.
-func confirmWarnings(p *status.Snapshot, routes []ingress.RouteState) []string {
-	if !slices.ContainsFunc(routes, func(r ingress.RouteState) bool { return r.Confirm }) {
-		return nil
-	}
-	needed := feature.Confirm
-	if slices.ContainsFunc(routes, func(r ingress.RouteState) bool { return r.ConfirmAlways || r.ConfirmGet }) {
-		needed |= feature.ConfirmAlways
-	}
-	if err := feature.Require(p.View, needed); err != nil {
-		return []string{err.Error()}
-	}
-	return nil
 }

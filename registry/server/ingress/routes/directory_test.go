@@ -178,7 +178,7 @@ func TestOnlyIngressMachinesFollow(t *testing.T) {
 		"disabled":        {drop(registry.IngressKey), "is not enabled"},
 		"others named":    {put(registry.IngressKey, &registry.Ingress{MachineIds: []string{"a"}}), "is not an ingress machine"},
 		"metadata is off": {put(registry.SettingsKey("c"), &registry.Settings{}), "is not an ingress machine"},
-		"downgraded":      {put(registry.MachineKey("c"), &registry.Machine{Software: "1", IngressSoftware: "2"}), "is not an ingress machine"},
+		"outdated":        {put(registry.MachineKey("c"), &registry.Machine{Hostname: "c"}), "upgrade it"},
 		"removed":         {put(registry.RemovedKey("c"), &registry.Removed{}), "was removed"},
 	} {
 		inShop(t, func(c *cluster, f *follower) {

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/status/phrase"
@@ -24,15 +23,10 @@ func (x *index) encryptionWarnings(p *status.Snapshot) (warnings []string) {
 	if len(hosts) == 0 {
 		return nil
 	}
-	older := map[string]bool{}
 	failed := map[string]bool{}
 	blocked := map[string]bool{}
-	isOlder := func(m registry.MachineID) bool { return !feature.Backends.On(p.Machine(m).Record) }
 	proxies := slices.DeleteFunc(slices.Clone(p.IngressMachines()), p.IsLost)
 	for _, proxy := range proxies {
-		if _, isHost := hosts[proxy]; isOlder(proxy) && (len(hosts) > 1 || !isHost) {
-			older[p.Called(proxy)] = true
-		}
 		for _, m := range ingress.UnencryptedBy(p.Machine(proxy).Record) {
 			if hosts[m] {
 				blocked[p.Called(m)] = true
@@ -40,11 +34,7 @@ func (x *index) encryptionWarnings(p *status.Snapshot) (warnings []string) {
 		}
 	}
 	for m, relayed := range hosts {
-		switch {
-		case relayed || !slices.ContainsFunc(proxies, func(proxy registry.MachineID) bool { return proxy != m }):
-		case isOlder(m):
-			older[p.Called(m)] = true
-		default:
+		if !relayed && slices.ContainsFunc(proxies, func(proxy registry.MachineID) bool { return proxy != m }) {
 			failed[p.Called(m)] = true
 		}
 	}
@@ -53,7 +43,6 @@ func (x *index) encryptionWarnings(p *status.Snapshot) (warnings []string) {
 			warnings = append(warnings, before+phrase.SomeOf(slices.Sorted(maps.Keys(machines)))+after)
 		}
 	}
-	add(older, "requests to and from ", " are unencrypted outside of overlay networks; upgrade clusterd there")
 	add(failed, "requests to ", " are unencrypted: clusterd-backends.socket did not start; see journalctl -u clusterd there")
 	add(blocked, "requests to ", " are unencrypted: port 7428/tcp is closed; open it: clusterctl doctor has the command")
 	return warnings

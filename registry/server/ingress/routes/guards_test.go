@@ -186,31 +186,6 @@ func TestGuardsInTheTable(t *testing.T) {
 	}
 }
 
-func TestWhatAnOlderProxyServes(t *testing.T) {
-	for options, want := range map[string]string{
-		"port=80":         "[x.test/ x.test/a x.test/b y.test/]",
-		"redirect=z.test": "[x.test/ x.test/b y.test/]",
-		"allow=::1":       "[x.test/b y.test/]",
-		"password=admins": "[x.test/b]",
-		"auth=/b":         "[x.test/b]",
-	} {
-		withUsers(t, func(c *cluster) {
-			c.write(append(one("x.test y.test", "x.test/a "+options).running(), two("x.test/b").running()...)...)
-			table, err := c.received(c.join("c"))
-			c.must(err)
-			var served []string
-			for _, h := range table.Hosts {
-				for _, r := range slices.DeleteFunc(h.Routes, ingress.Route.NeedsOptions) {
-					served = append(served, string(h.Name)+r.Path)
-				}
-			}
-			if fmt.Sprint(served) != want {
-				t.Errorf("%s: it serves %v", options, served)
-			}
-		})
-	}
-}
-
 func TestPasswordsFollowTheirSecret(t *testing.T) {
 	withUsers(t, func(c *cluster) {
 		c.write(one("x.test password=later").running()...)
@@ -273,25 +248,21 @@ func TestCommonNetworksAdmitWhomAllAdmit(t *testing.T) {
 	}
 }
 
-func upgraded(m registry.MachineID) registry.Op {
-	return put(registry.MachineKey(m), &registry.Machine{Hostname: string(m), Address: fmt.Sprint("192.0.2.", m[0]-'a'+1),
-		Software: "2", IngressSoftware: "2", Facts: map[string]string{registry.FactRouteOptions: "yes"}})
-}
-
 func TestGuardGaps(t *testing.T) {
 	withUsers(t, func(c *cluster) {
 		for _, step := range []change{
-			{name: "older machines", write: ops{upgraded("a")}, want: "{[b c] []}"},
-			{name: "a silent one", write: ops{drop(registry.AliveKey("b"))}, want: "{[c] [b]}"},
-			{name: "one that counts as dead may still serve", after: 2 * status.DeadAfter, want: "{[c] [b]}"},
-			{name: "one that is off does not", write: ops{put(registry.AwayKey("b"), &registry.Away{Shutdown: true})}, want: "{[c] []}"},
-			{name: "nor one that is not selected", write: ops{put(registry.IngressKey, &registry.Ingress{MachineIds: []string{"a"}})}, want: "{[] []}"},
+			{name: "all are alive", want: "[]"},
+			{name: "a silent one", write: ops{drop(registry.AliveKey("b"))}, want: "[b]"},
+			{name: "one that counts as dead may still serve", after: 2 * status.DeadAfter, want: "[b]"},
+			{name: "one that is not selected does not", write: ops{put(registry.IngressKey, &registry.Ingress{MachineIds: []string{"a"}})}, want: "[]"},
+			{name: "it is selected again", write: ops{put(registry.IngressKey, &registry.Ingress{})}, want: "[b]"},
+			{name: "one that is off does not", write: ops{put(registry.AwayKey("b"), &registry.Away{Shutdown: true})}, want: "[]"},
 		} {
 			c.write(step.write...)
 			pass(step.after)
 			p, err := c.snapshot(c.Context())
 			c.must(err)
-			if got := fmt.Sprint(p.GuardGaps()); got != step.want {
+			if got := fmt.Sprint(p.GuardGaps().CutOff); got != step.want {
 				t.Errorf("%s: got %s, want %s", step.name, got, step.want)
 			}
 		}

@@ -54,9 +54,6 @@ func (h *host) remake(
 		if r.Redirect == "" {
 			confirming.fill(&r, known)
 		}
-		for _, u := range paths[path] {
-			r.Needs = max(r.Needs, u.needs)
-		}
 		h.entry.Routes = append(h.entry.Routes, r)
 		if slices.ContainsFunc(claims, func(c claim) bool { return c.ClusterCertificate }) {
 			h.entry.ClusterCertificate = true
@@ -108,7 +105,7 @@ func byPath(name route.Host, units []*routed) map[string][]*routed {
 }
 
 // ownerOf returns the set that has named a host for the longest time. Sets are kept apart when
-// their units are submitted, but not by an older control machine.
+// their units are submitted, but the store may have units that were admitted without that check.
 func ownerOf(p *status.Snapshot, name route.Host, units []*routed) string {
 	if len(units) == 0 {
 		return ""
@@ -175,7 +172,6 @@ func routeOf(name route.Route, units []*routed) ingress.Route {
 		return ingress.Route{Path: name.Path, Redirect: to, Instances: []ingress.Instance{}}
 	}
 	r := ingress.Route{Path: name.Path, Stopped: !slices.ContainsFunc(units, (*routed).launched), Instances: []ingress.Instance{}}
-	r.BesideGuard = slices.ContainsFunc(units, func(u *routed) bool { return u.hasGuardBeside(name) })
 	instances := instancesOf(name, units)
 	isChanging := isChangingVersion(instances)
 	r.Preflight = preflightOf(name, units)

@@ -10,7 +10,6 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
@@ -136,14 +135,9 @@ func lacksReports(p *status.Snapshot) bool {
 	if k.Epoch <= 1 || k.Witnessed {
 		return false
 	}
-	machines := p.IngressMachines()
-	canReport := func(id registry.MachineID) bool { return feature.Recovery.On(p.Machine(id).Record) }
-	isAwaited := func(id registry.MachineID) bool {
-		state := p.Machine(id).State
-		mayReport := canReport(id) || state == api.StateSilent // its record is still that of the backup
-		return mayReport && state != api.StateDead && !slices.Contains(k.Reported, string(id))
-	}
-	return slices.ContainsFunc(machines, canReport) && slices.ContainsFunc(machines, isAwaited)
+	return slices.ContainsFunc(p.IngressMachines(), func(id registry.MachineID) bool {
+		return p.Machine(id).State != api.StateDead && !slices.Contains(k.Reported, string(id))
+	})
 }
 
 // drop gives up the kept guards of some routes, and returns the routes that had any.

@@ -150,13 +150,11 @@ func TestNewProxyWaitsForReports(t *testing.T) {
 	for name, ends := range map[string]func(*cluster){
 		"until one has had a table":    func(c *cluster) { c.hears("b", ingress.GuardReport{Epoch: 1}) },
 		"or all have had none":         func(c *cluster) { c.hears("b", ingress.GuardReport{}) },
-		"or the others are older":      func(c *cluster) { c.write(machineAt("b", "192.0.2.2"), alive("b")) },
 		"or they don't report in time": func(*cluster) { pass(status.DeadAfter + assignWait) },
 	} {
-		// A silent machine may have been upgraded since the backup.
-		for _, other := range []registry.Op{upgraded("b"), drop(registry.AliveKey("b"))} {
+		for _, other := range []registry.Op{alive("b"), drop(registry.AliveKey("b"))} {
 			withUsers(t, func(c *cluster) {
-				c.restoreTo(2, ops{upgraded("a"), other})
+				c.restoreTo(2, ops{other})
 				c.hears("a", ingress.GuardReport{})
 				if _, err := c.follow(c.Context(), "a"); err == nil {
 					t.Errorf("%s: it gets a table at once", name)

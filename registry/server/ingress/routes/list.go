@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/ingress/authroute"
 	serverroute "github.com/clusterd/clusterd/registry/server/handler"
@@ -46,8 +45,7 @@ func (h handlers) describe(r *serverroute.Request, evenDisabled bool) (*ingress.
 		return nil, err
 	case list.Enabled:
 		addCertificates(list.Routes, table, h.certificates(known, table))
-		list.Warnings = append(h.machineWarnings(r, known, list.Routes), confirmWarnings(known, list.Routes)...)
-		list.Warnings = append(list.Warnings, unencrypted...)
+		list.Warnings = append(h.machineWarnings(r, known, list.Routes), unencrypted...)
 		if !r.Caller.IsDeployer() {
 			list.Warnings = append(list.Warnings, wildcardWarnings(table, h.certificates(known, table))...)
 		}
@@ -62,20 +60,12 @@ func (h handlers) describe(r *serverroute.Request, evenDisabled bool) (*ingress.
 	return list, nil
 }
 
-// machineWarnings asks the proxies only if a route depends on their knowing its options.
+// machineWarnings asks the proxies only if a route has a guard, which they may have missed.
 func (h handlers) machineWarnings(r *serverroute.Request, p *status.Snapshot, routes []ingress.RouteState) []string {
-	isGuarded := func(r ingress.RouteState) bool { return r.Guards != "" }
-	if !slices.ContainsFunc(routes, func(r ingress.RouteState) bool { return isGuarded(r) || r.Redirect != "" || r.HTTPS }) {
+	if !slices.ContainsFunc(routes, func(r ingress.RouteState) bool { return r.Guards != "" }) {
 		return nil
 	}
-	gaps := h.gaps(r.Context(), p)
-	if !slices.ContainsFunc(routes, isGuarded) {
-		gaps.CutOff = nil
-	}
-	if err := feature.Require(p.View, feature.RouteOptions); err != nil {
-		return append(gaps.Warnings(), err.Error())
-	}
-	return gaps.Warnings()
+	return h.gaps(r.Context(), p).Warnings()
 }
 
 // addCertificates asks once for each host that has a served route, or one that its guards close.

@@ -49,8 +49,6 @@ func TestListSaysWhy(t *testing.T) {
 		{write: append(web2.submitted(loaded), web2.assigned(registry.Target_LOADED), web2.reported(func(o *registry.Observed) { o.Active = "inactive" })), want: "1/1"},
 		{write: ops{web1.reported(withdrawn), web2.reported(withdrawn)}, want: "0/2 web@1.service on a: it is about to be stopped"},
 		{write: ops{web1.reported(withdrawn), web2.reported(noPort)}, want: "0/2! web@2.service on b: it names two ports; set RoutePort="},
-		{write: ops{unplaced(web1), web2.reported(noBackend), put(registry.MachineKey("b"), &registry.Machine{Hostname: "b"})},
-			want: "0/2! web@2.service on b: its machine has an older clusterd, which doesn't have the ingress; upgrade it"},
 		{write: ops{unplaced(web1), unplaced(web2)}, want: "0/2 web@1.service is on no machine; see clusterctl explain web@1.service"},
 		{write: append(web1.submitted(loaded), unplaced(web1), drop(registry.UnitKey(web2.name))), want: "0/0 web@1.service is not started"},
 	} {

@@ -39,7 +39,7 @@ func TestWhatProxiesSeeCounts(t *testing.T) {
 	db := app{"db.service", "a", "[Service]\nStateDirectory=rows\n", "shop"}
 	says := func(m registry.MachineID, fact, value string) registry.Op {
 		return put(registry.MachineKey(m), &registry.Machine{Hostname: string(m), Address: "10.0.0.9",
-			Software: "2", IngressSoftware: "2", Facts: map[string]string{fact: value}})
+			Facts: map[string]string{fact: value}})
 	}
 	sees := func(m registry.MachineID, cause ingress.Cause) registry.Op {
 		failing := []ingress.RouteFailure{{Route: "shop.test", Failure: ingress.Failure{Cause: cause}}}

@@ -5,11 +5,11 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/server/feed"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
+	clusterversion "github.com/clusterd/clusterd/registry/version"
 )
 
 type handlers struct {
@@ -78,7 +78,7 @@ func OnlyIngress(e *handler.Env, routes ...handler.Route) []handler.Route {
 	return checked
 }
 
-// checkIngress refuses a machine that is not an ingress machine.
+// checkIngress refuses a machine that is not an ingress machine, or that can't read the table.
 func checkIngress(view registry.View, m registry.MachineID) error {
 	if _, removed := view.Get(registry.RemovedKey(m)); removed {
 		return handler.RemovedError(m)
@@ -89,8 +89,11 @@ func checkIngress(view registry.View, m registry.MachineID) error {
 	}
 	record := registry.Lookup[registry.Machine](view, registry.MachineKey(m))
 	metadata := registry.EffectiveMetadata(record, registry.Lookup[registry.Settings](view, registry.SettingsKey(m)))
-	if !feature.IsIngress(settings, m, record, metadata) {
+	if !settings.Selects(m, record, metadata) {
 		return api.Refused("refused: machine %s is not an ingress machine; see clusterctl ingress show", m.Short())
+	}
+	if clusterversion.IsOutdated(record, 0) { // its proxy would ignore guards that it doesn't know
+		return api.Refused("refused: machine %s has clusterd %v; upgrade it", m.Short(), clusterversion.OfMachine(record))
 	}
 	return nil
 }

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/ingress/records"
 )
@@ -17,8 +16,7 @@ func markClosed(state *ingress.State, recordOf func(registry.MachineID) *registr
 		listed[r.Machine] = true
 	}
 	isOpen := func(m ingress.Machine) bool {
-		record := recordOf(m.Machine)
-		return listed[m.Hostname] && feature.Paths.On(record) && !records.HasClosedPorts(record)
+		return listed[m.Hostname] && !records.HasClosedPorts(recordOf(m.Machine))
 	}
 	if !slices.ContainsFunc(state.Machines, isOpen) {
 		return

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/ingress/records"
 	"github.com/clusterd/clusterd/registry/network/reach"
@@ -15,19 +14,15 @@ import (
 func TestRecordsLeaveOutClosedPortsOnlyForOpenOnes(t *testing.T) {
 	recordOf := func(id registry.MachineID) *registry.Machine {
 		m := new(registry.Machine)
-		if id != "unmeasured" {
-			feature.Current.MarkMachine(m)
-		}
 		if strings.HasPrefix(string(id), "closed") {
 			m.PathFaults = []*registry.PathFault{{Kind: reach.KindIngress}}
 		}
 		return m
 	}
 	for machines, want := range map[string]string{
-		"closed open":       "open",
-		"closed closed2":    "closed closed2",
-		"closed down":       "closed",
-		"closed unmeasured": "closed unmeasured",
+		"closed open":    "open",
+		"closed closed2": "closed closed2",
+		"closed down":    "closed",
 	} {
 		var state ingress.State
 		for i, name := range strings.Fields(machines) {

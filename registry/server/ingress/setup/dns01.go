@@ -6,8 +6,6 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/feature"
-	"github.com/clusterd/clusterd/registry/feature/floor"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/ownership"
 	"github.com/clusterd/clusterd/registry/status"
@@ -54,39 +52,18 @@ func checkDNS01(asked *ingress.DNS01, directory string) error {
 	return nil
 }
 
-// raiseForDNS01 returns the rise of the floor that new settings need: an older control machine would
-// give the credentials to a unit. next may be nil.
-func raiseForDNS01(p *status.Snapshot, next *registry.Ingress) (floor.Rise, error) {
-	if asked := ingress.DNS01Of(next); asked == nil || asked.Equal(ingress.DNS01Of(recordOf(p))) {
-		return floor.Rise{}, nil
-	}
-	// The ingress machines that count are those of the new settings, so the present ones are hidden.
-	var selected []registry.MachineID
-	for _, m := range describe(p, next).Machines {
-		if p.Machine(m.Machine).Reachable() {
-			selected = append(selected, m.Machine)
-		}
-	}
-	view := p.View.Filtered(func(rec registry.Record) (registry.Record, bool) {
-		return rec, rec.Key != registry.IngressKey
-	})
-	return floor.Raise(view, feature.DNS01, selected...)
-}
-
-// admitDNS01 checks an operator's settings against the cluster, and returns what must be committed with them.
-func admitDNS01(p *status.Snapshot, next *registry.Ingress) (floor.Rise, error) {
-	rise, err := raiseForDNS01(p, next)
-	if err != nil || next.GetDnsSecret() == "" || next.DnsSecret == recordOf(p).GetDnsSecret() {
-		return rise, err
+// admitDNS01 checks an operator's settings against the cluster, and returns what must be committed
+// with them. next may be nil.
+func admitDNS01(p *status.Snapshot, next *registry.Ingress) ([]registry.Guard, []registry.Op, error) {
+	if next.GetDnsSecret() == "" || next.DnsSecret == recordOf(p).GetDnsSecret() {
+		return nil, nil, nil
 	}
 	if err := checkCredentials(p, next); err != nil {
-		return floor.Rise{}, err
+		return nil, nil, err
 	}
 	// An apply or a grant that has looked at the secret meanwhile fails, or makes this fail.
 	rec, _ := p.View.Get(registry.SecretKey(next.DnsSecret))
-	rise.Guards = append(rise.Guards, p.View.Unchanged(rec.Key))
-	rise.Ops = append(rise.Ops, registry.Op{Key: rec.Key, Value: rec.Value})
-	return rise, nil
+	return []registry.Guard{p.View.Unchanged(rec.Key)}, []registry.Op{{Key: rec.Key, Value: rec.Value}}, nil
 }
 
 // checkCredentials refuses a secret that a deployer or a unit can have.

@@ -11,7 +11,6 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/ingress/exposure"
 	"github.com/clusterd/clusterd/registry/pki"
@@ -56,22 +55,20 @@ func (h handlers) enable(r *handler.Request, s ingress.Settings) (*ingress.State
 		return nil, err
 	}
 	before, next := describe(p, recordOf(p)), cmp.Or(recordOf(p), &registry.Ingress{})
-	if err := cmp.Or(feature.Require(p.View, feature.Routes), setRecord(next, p, s)); err != nil {
+	if err := setRecord(next, p, s); err != nil {
 		return nil, err
 	}
-	rise, err := admitDNS01(p, next) // before anything changes, and again in the transaction
-	if err != nil {
+	if _, _, err := admitDNS01(p, next); err != nil { // before anything changes, and again in the transaction
 		return nil, err
 	}
 	state := describe(p, next)
-	state.Warnings = append(state.Warnings, rise.Notes...)
 	if len(state.Machines) == 0 {
-		return nil, api.BadRequest("no machine is selected that has a clusterd with the ingress; see clusterctl list-machines")
+		return nil, api.BadRequest("no machine is selected; see clusterctl list-machines")
 	}
 	if unable := unableToHold(p, state); len(unable) == len(state.Machines) {
-		return nil, api.BadRequest("no ingress machine can have the floating address: %s; upgrade them, or name a link that ip address shows there", some(unable))
+		return nil, api.BadRequest("no ingress machine can have the floating address: %s; name a link that ip address shows there", some(unable))
 	}
-	if err := cmp.Or(checkHolder(before, state), requireLocalPorts(p, state)); err != nil {
+	if err := checkHolder(before, state); err != nil {
 		return nil, err
 	}
 	unasked, err := h.checkPorts(r.Context(), p, state.Machines, next.Ports())

@@ -7,20 +7,19 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 )
 
 // GuardGaps returns a function that adds to [status.Snapshot.GuardGaps] what only the proxies know:
-// one may be older than its clusterd, or get no tables although its machine is alive.
+// one may get no tables although its machine is alive.
 func GuardGaps(e *handler.Env, remote *handler.Remote, local ingress.Local) func(context.Context, *status.Snapshot) status.GuardGaps {
 	h := handlers{Env: e, remote: remote, local: local}
 	return func(ctx context.Context, p *status.Snapshot) status.GuardGaps {
 		var asked []ingress.Machine
 		for _, id := range p.IngressMachines() {
-			if m := p.Machine(id); m.Reachable() && feature.Guards.On(m.Record) && len(asked) < ingress.AskedMax {
+			if p.Machine(id).Reachable() && len(asked) < ingress.AskedMax {
 				asked = append(asked, ingress.Machine{MachineName: api.MachineName{Machine: id, Hostname: p.Called(id)}})
 			}
 		}
@@ -28,12 +27,8 @@ func GuardGaps(e *handler.Env, remote *handler.Remote, local ingress.Local) func
 		defer cancel()
 		gaps := p.GuardGaps()
 		for i, a := range h.ask(ctx, p, asked) {
-			switch {
-			case a.Status == nil, a.Status.Revision == 0:
-			case a.Status.Silent > ingress.SilenceMax:
+			if a.Status != nil && a.Status.Revision != 0 && a.Status.Silent > ingress.SilenceMax {
 				gaps.CutOff = append(gaps.CutOff, asked[i].Hostname)
-			case !a.Status.HasGuards:
-				gaps.Older = append(gaps.Older, asked[i].Hostname)
 			}
 		}
 		return gaps
@@ -51,14 +46,7 @@ func Unconfirmed(e *handler.Env, remote *handler.Remote, local ingress.Local) fu
 			}
 		}
 		for i, a := range h.ask(ctx, p, asked) {
-			id, wanted := asked[i].Machine, guards
-			hearsOfRoutes := a.Status != nil && a.Status.Silent == 0
-			if hearsOfRoutes && !feature.Confirm.On(p.Machine(id).Record) { // its proxy refuses such routes
-				wanted = guards.WithoutConfirm()
-			} else if hearsOfRoutes && !feature.ConfirmAlways.On(p.Machine(id).Record) {
-				wanted = guards.WithoutAlways()
-			}
-			if !a.confirms(wanted) && !a.confirms(guards) {
+			if id := asked[i].Machine; !a.confirms(guards) {
 				hosts, mayFollow = append(hosts, p.Called(id)), mayFollow || p.Machine(id).Reachable()
 			}
 		}

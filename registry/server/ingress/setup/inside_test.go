@@ -10,7 +10,7 @@ import (
 	"github.com/clusterd/clusterd/registry/ingress"
 )
 
-func TestResolveInsideOutlastsAnOlderClient(t *testing.T) {
+func TestResolveInsideOutlastsSettingsWithoutIt(t *testing.T) {
 	for request, want := range map[string]string{
 		`{}`:                    "old.example",
 		`{"resolveInside": []}`: "",

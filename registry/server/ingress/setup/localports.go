@@ -7,10 +7,8 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/server/handler"
-	"github.com/clusterd/clusterd/registry/status"
 )
 
 // portsQuery is the format of the parameter ports of [ingress.LocalProxyCall].
@@ -38,18 +36,6 @@ func localPortsOf(r *registry.Ingress) []uint16 {
 		return ports[:]
 	}
 	return nil
-}
-
-// requireLocalPorts refuses local ports while a machine would ignore them.
-func requireLocalPorts(p *status.Snapshot, state *ingress.State) error {
-	if len(state.Settings.LocalPorts) == 0 {
-		return nil
-	}
-	var selected []registry.MachineID
-	for _, m := range state.Machines {
-		selected = append(selected, m.Machine)
-	}
-	return feature.Require(p.View, feature.Sticky, selected...)
 }
 
 func untrustedFront(s ingress.Settings) (warnings []string) {

@@ -10,7 +10,6 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/ingress/records"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -27,22 +26,17 @@ func describe(p *status.Snapshot, r *registry.Ingress) *ingress.State {
 	if r == nil {
 		return state
 	}
-	var older, workers []string
+	var workers []string
 	for _, m := range p.AllMachines(nil) {
-		if record := p.Machine(m.ID).Record; feature.IsIngress(r, m.ID, record, m.Metadata) {
+		if record := p.Machine(m.ID).Record; r.Selects(m.ID, record, m.Metadata) {
 			state.Machines = append(state.Machines, ingress.Machine{MachineName: api.MachineName{Machine: m.ID, Hostname: m.Hostname}, State: m.State,
 				Down:      ingress.FaultOf(record) != "",
 				Addresses: records.OfMachine(record)})
-		} else if r.Matches(m.ID, record.IsWorker(), m.Metadata) {
-			older = append(older, m.Hostname)
 		} else if r.Metadata != "" && r.Matches(m.ID, false, m.Metadata) {
 			workers = append(workers, m.Hostname)
 		}
 	}
 	slices.SortStableFunc(state.Machines, func(a, b ingress.Machine) int { return cmp.Compare(a.Hostname, b.Hostname) })
-	if len(older) > 0 {
-		state.Warnings = []string{"machines with an older clusterd become ingress machines when you upgrade them: " + some(older)}
-	}
 	if unable := unableToHold(p, state); len(unable) > 0 {
 		state.Warnings = append(state.Warnings, "the floating address can't move to all ingress machines: "+some(unable))
 	}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/provider"
 	"github.com/clusterd/clusterd/registry/status"
@@ -85,9 +84,7 @@ func unableToHold(p *status.Snapshot, state *ingress.State) (reasons []string) {
 		return nil
 	}
 	for _, m := range state.Machines {
-		if record := p.Machine(m.Machine).Record; !feature.Providers.On(record) {
-			reasons = append(reasons, m.Hostname+" has an older clusterd")
-		} else if asked.Link != "" && !provider.LinksOf(record).Has(asked.Link) {
+		if asked.Link != "" && !provider.LinksOf(p.Machine(m.Machine).Record).Has(asked.Link) {
 			reasons = append(reasons, m.Hostname+" has no link "+asked.Link)
 		}
 	}

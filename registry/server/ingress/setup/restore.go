@@ -1,11 +1,8 @@
 package setup
 
 import (
-	"cmp"
-
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/secret"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -26,9 +23,9 @@ func (h handlers) write(r *handler.Request, settings *registry.Ingress) error {
 			op = registry.Op{Key: registry.IngressKey, Value: registry.Encode(settings)}
 			change.Sealed = box.Seal(change.SealName(h.Cluster), uint64(change.Revision), op.Value)
 		}
-		rise, err := admitDNS01(p, settings)
-		ops := append(rise.Ops, op, registry.Op{Key: registry.IngressChangeKey, Value: registry.Encode(change)})
-		return append(rise.Guards, p.View.Unchanged(registry.IngressChangeKey)), ops, err
+		guards, ops, err := admitDNS01(p, settings)
+		ops = append(ops, op, registry.Op{Key: registry.IngressChangeKey, Value: registry.Encode(change)})
+		return append(guards, p.View.Unchanged(registry.IngressChangeKey)), ops, err
 	})
 	return err
 }
@@ -43,19 +40,14 @@ func (h handlers) restore(r *handler.Request, saved ingress.SavedChange) error {
 	if err != nil || !change.After(ingress.LastChange(p.View)) {
 		return err
 	}
-	tooOld := feature.Require(p.View, feature.Routes)
-	if err := cmp.Or(tooOld, checkUnitsKnown(p, registry.MachineID(r.Caller.ID.Name))); err != nil {
-		return err
-	}
-	rise, err := raiseForDNS01(p, settings) // the backup may lack the secret, which routes then says
-	if err != nil {
+	if err := checkUnitsKnown(p, registry.MachineID(r.Caller.ID.Name)); err != nil {
 		return err
 	}
 	if err := h.setAddressUnit(r, p, settings); err != nil {
 		return err
 	}
 	guards := []registry.Guard{p.View.Unchanged(registry.IngressKey), p.View.Unchanged(registry.IngressChangeKey)}
-	_, err = rise.Commit(r.Context(), h.writer.Commit, guards,
+	_, err = h.writer.Commit(r.Context(), guards,
 		[]registry.Op{{Key: registry.IngressKey, Value: registry.Encode(settings)}, {Key: registry.IngressChangeKey, Value: registry.Encode(change)}})
 	if err == nil {
 		h.Log.Info("settings of the ingress restored from an ingress machine", "machine", r.Caller.ID.Name)

@@ -8,7 +8,6 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/ingress/tcpports"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -35,7 +34,7 @@ func (in PortInspector) machinesOf(
 ) (all []tcpports.Machine, warnings []string) {
 	for _, m := range p.AllMachines(nil) {
 		record := p.Machine(m.ID).Record
-		if feature.IsIngress(settings, m.ID, record, m.Metadata) {
+		if settings.Selects(m.ID, record, m.Metadata) {
 			_, isControl := p.View.Get(registry.MemberKey(m.ID))
 			own := registry.Lookup[registry.Settings](p.View, registry.SettingsKey(m.ID))
 			metadata := registry.WithControl(registry.Selectable(record, own), isControl)
