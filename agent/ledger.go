@@ -39,7 +39,7 @@ type entry struct {
 	ImagesOf unit.Hash         `json:"imagesOf,omitempty"`
 	Again    string            `json:"again,omitempty"`  // why it is to be started again; set until that is begun
 	Killed   bool              `json:"killed,omitempty"` // it was evicted, and not started since
-	// ReasonKind is the kind of Reason. A release before 0.5 writes none.
+	// ReasonKind is the kind of Reason. It may be missing.
 	ReasonKind registry.ReasonKind `json:"reasonKind,omitempty"`
 	// Origin says which unit of this name the generations belong to.
 	Origin registry.Origin `json:"origin,omitempty"`

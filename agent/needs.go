@@ -177,11 +177,7 @@ func (a *Agent) observed(u unit.Name, m *managed) Observed {
 	timer := a.timers.planStart(u, *m.want, l.File)
 	dropIn, _ := a.dropIn(l, withStartTimeout(l, hooks.DropIn), m.placed, timer)
 	reloads := hooks.Reloads && m.want.Reload == m.want.Generation
-	if reloads && o.Active == "active" && !bytes.Equal(dropIn, m.state.DropIn) {
-		// An older clusterd wrote no start timeout. That line can wait for the unit's next start.
-		dropIn, _ = a.dropIn(l, hooks.DropIn, m.placed, timer)
-	}
-	if reloads && m.want.Images != "" && !l.IsWrittenAs(m.state.File) {
+	if reloads && m.want.Images != "" && !bytes.Equal(l.Text, m.state.File) {
 		// Its image was not known yet when it started. For a reload that is as good.
 		if unpinned, err := load(u, Desired{}, m.source); err == nil {
 			l = unpinned
@@ -190,10 +186,10 @@ func (a *Agent) observed(u unit.Name, m *managed) Observed {
 	o.StopsFirst = hooks.StopsFirst
 	o.Unfenced = o.Unfenced || !bytes.Contains(m.state.DropIn, hooks.Essential)
 	o.Reloads = hooks.Reloads
-	o.StaleDropIn = !bytes.Equal(dropIn, m.state.DropIn) || !l.IsWrittenAs(m.state.File)
-	if m.want.Target == registry.Target_LOADED && m.want.Images != "" && !l.IsWrittenAs(m.state.File) {
+	o.StaleDropIn = !bytes.Equal(dropIn, m.state.DropIn) || !bytes.Equal(l.Text, m.state.File)
+	if m.want.Target == registry.Target_LOADED && m.want.Images != "" && !bytes.Equal(l.Text, m.state.File) {
 		unpinned, err := load(u, Desired{}, m.source) // a unit that has found these digests itself stays as it is
-		o.OtherImages = err != nil || !unpinned.IsWrittenAs(m.state.File) || !maps.Equal(e.Images, l.Digests)
+		o.OtherImages = err != nil || !bytes.Equal(unpinned.Text, m.state.File) || !maps.Equal(e.Images, l.Digests)
 	}
 	return o
 }

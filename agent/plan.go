@@ -83,7 +83,7 @@ func (d Desired) same(other Desired) bool {
 	d.KeptHostName = other.KeptHostName
 	d.Recreate = other.Recreate
 	d.VolumeSeries = other.VolumeSeries
-	d.StopSnapshot = other.StopSnapshot // an older leader removes it
+	d.StopSnapshot = other.StopSnapshot
 	d.Watch = other.Watch
 	return d == other
 }

@@ -30,7 +30,7 @@ func TestACloneBehindNATIsInAnotherPlace(t *testing.T) {
 		{"a clone with the same private address", original, "203.0.113.5 10.0.0.2/24 | 10.0.0.2 card2", false},
 		{"a clone with a public address of its own", original, "203.0.113.6 10.0.0.2/24 | 10.0.0.2 card1", false},
 		{"a clone announces what the original has on a link", "203.0.113.5 203.0.113.5/24 172.18.0.1/16", original, false},
-		{"an older clusterd has listed no addresses", "100.64.0.2", "100.64.0.2 10.0.0.2/24", true},
+		{"the record lists no addresses", "100.64.0.2", "100.64.0.2 10.0.0.2/24", true},
 	} {
 		if got := isSamePlace(record(row.was), record(row.is)); got != row.same {
 			t.Errorf("%s: got %t", row.name, got)

@@ -210,33 +210,8 @@ func TestNewBackupSecretRestartsNothing(t *testing.T) {
 	})
 }
 
-func TestNewSecretReloadsAUnitWithTheStartTimeoutOfAnOlderRelease(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		const lines = "Type=notify\nStateDirectory=db\nLoadCredential=db\nExecReload=/bin/true\n"
-		w := newWorld(t)
-		v := &vault{says: map[string]secrets.Secret{}}
-		w.secrets = v.secrets
-		w.nsrun = "nsrun"
-		give := func(n uint64) string {
-			w.start()
-			defer func() { _ = w.stop() }()
-			v.set("db", n, fmt.Sprint(n))
-			w.assignSecret(lines, registry.Target_LAUNCHED, n, map[string]uint64{"db": n}, n)
-			w.settle()
-			return w.manager.took()
-		}
-		give(1)
-		written := w.manager.units[web]
-		before, after, found := strings.Cut(string(written.DropIn), "TimeoutStartSec=600\n")
-		if !found {
-			t.Fatalf("the drop-in is %q", before)
-		}
-		written.DropIn = []byte(before + after)
-		w.want("steps", give(2), "reload web.service")
-	})
-}
-
-func TestNewSecretReloadsAContainerThatAnOlderReleaseHasRendered(t *testing.T) {
+// A unit keeps the file with which it was started, through any number of upgrades.
+func TestContainerThatIsRenderedDifferentlyRunsOnUntilItsNextOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		text := []byte("[Container]\nRootfs=/srv/root\nExec=web\nSecret=db\nReloadSignal=HUP\n")
 		w := newWorld(t)
@@ -261,8 +236,12 @@ func TestNewSecretReloadsAContainerThatAnOlderReleaseHasRendered(t *testing.T) {
 		if !found {
 			t.Fatalf("the file is %q", before)
 		}
-		const older = "ExecStartPre=-/usr/bin/nsrun rm --force systemd-%N\nExecStart=/usr/bin/nsrun run"
-		written.File = []byte(before + older + after)
-		w.want("steps", give(2), "reload web.service")
+		const removal = "ExecStartPre=-/usr/bin/nsrun rm --force systemd-%N\nExecStart=/usr/bin/nsrun run"
+		written.File = []byte(before + removal + after)
+		written.DropIn = append(written.DropIn, "# one more line\n"...)
+		w.want("steps after an upgrade", give(1), "")
+		if steps := give(2); !strings.HasSuffix(steps, "start web.service") {
+			t.Errorf("a new secret leads to %q", steps)
+		}
 	})
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/clusterd/clusterd/functional/lab"
 )
 
-// TestIngressProxyLifeCycle restarts, upgrades and downgrades the proxy under its systemd.
+// TestIngressProxyLifeCycle restarts and upgrades the proxy under its systemd.
 func TestIngressProxyLifeCycle(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, servers(lab.Options{Name: "proxy", Machines: 1}))
@@ -61,9 +61,4 @@ func TestIngressProxyLifeCycle(t *testing.T) {
 		t.Errorf("want the WebSocket in the log, and no timeout:\n%s", log[max(0, len(log)-4000):])
 	}
 
-	c.must("m1", "rm", program)
-	c.eventually("the ports are free after a downgrade", 2*soon, func() (string, bool) {
-		seen := c.must("m1", "sh", "-c", "ss -Hltn '( sport = :80 or sport = :443 )'; systemctl list-units --no-legend 'clusterd-ingress*'")
-		return seen, seen == ""
-	})
 }

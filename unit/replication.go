@@ -17,10 +17,8 @@ const (
 	MaxLossMin     = 20 * time.Second
 )
 
-// PoolRequirement is what a unit with Copies= asks of its machine, as in MachineMetadata=.
-//
-// Deprecated: Only clusterd itself uses this.
-const PoolRequirement = "volume-pool=btrfs"
+// poolRequirement is what a unit with Copies= asks of its machine, as in MachineMetadata=.
+const poolRequirement = "volume-pool=btrfs"
 
 // Replication is what a unit asks for its named volumes.
 type Replication struct {
@@ -70,7 +68,7 @@ func (r *optionReader) replicate() {
 	if line == 0 {
 		return
 	}
-	_ = r.required.read([]string{PoolRequirement}, line) // it is well formed
+	_ = r.required.read([]string{poolRequirement}, line) // it is well formed
 	if r.Replication().Copies > 1 {
 		r.failOver(line)
 	}

@@ -27,7 +27,7 @@ func TestRouteLines(t *testing.T) {
 			want: "[a.org b.org] ports [0] needs [] secrets [] []"},
 		{name: "options cover their line only", lines: "Route=a.org b.org port=81 password=p | Route=c.org | RoutePort=80",
 			want: "[a.org port=81 password=p b.org port=81 password=p c.org] ports [0 81] needs [] secrets [{p 4}] []"},
-		{name: "an older machine can't read a default either", lines: "Route=a.org backend=http | RoutePort=80",
+		{name: "a default is an option, too", lines: "Route=a.org backend=http | RoutePort=80",
 			want: "[a.org] ports [0] needs []"},
 		{name: "confirm= needs a later release", lines: "Route=a.org confirm=replicated | RoutePort=80",
 			want: "[a.org confirm=replicated] ports [0] needs []"},

@@ -18,7 +18,7 @@ type Routing struct {
 	hasOptions  bool
 }
 
-// HasOptions reports whether a Route= line has an option, which releases before 0.4 can't read.
+// HasOptions reports whether a Route= line has an option.
 func (r Routing) HasOptions() bool { return r.hasOptions }
 
 // Serves reports whether the unit itself gets requests, which it doesn't for a redirect.

@@ -10,11 +10,9 @@ import (
 // standInPrefix begins the name of a stand-in.
 const standInPrefix = "cluster-standin-"
 
-// StartsFirstNameMax is the length of the longest name that can have a stand-in: [NameMax]
+// startsFirstNameMax is the length of the longest name that can have a stand-in: [NameMax]
 // without the prefix.
-//
-// Deprecated: Only clusterd itself uses this.
-const StartsFirstNameMax = 224
+const startsFirstNameMax = 224
 
 // StandIn is the name of the temporary copy that serves while a unit that starts first is
 // restarted on its machine. A stand-in has an assignment and reports, but no record of its own.
@@ -68,8 +66,8 @@ func (f *File) WhyNotTwice(n Name, o *Options) (why, fix string) {
 		return "only one can have a published port that a variable names", "leave the machine's port out of it, as in PublishPort=8080, or "
 	case l.onMachine && o.Routing().Serves():
 		return "only one can listen on its port on the machine's network", "put it on an overlay network with Network=NAME.network, or "
-	case len(n) > StartsFirstNameMax:
-		return "its name is too long for that of the second copy", fmt.Sprintf("shorten it by %d bytes, or ", len(n)-StartsFirstNameMax)
+	case len(n) > startsFirstNameMax:
+		return "its name is too long for that of the second copy", fmt.Sprintf("shorten it by %d bytes, or ", len(n)-startsFirstNameMax)
 	}
 	return "", ""
 }

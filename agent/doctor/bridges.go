@@ -29,5 +29,9 @@ func bridges(ctx context.Context) []Finding {
 	case exec.CommandContext(ctx, "systemctl", "--quiet", "is-active", service.Firewall().TriggerName()).Run() != nil:
 		f.Grade, f.Is, f.Fix = Doubt, "nothing restores their rules after a firewall reload", service.Firewall().Upgrade
 	}
+	if s, _, err := d.State(); err == nil && s.Forward {
+		const is = "nsrun has turned on net.ipv4.ip_forward, so this machine drops all other packets that it should forward"
+		return []Finding{f, {About: f.About, Grade: Doubt, Is: is, Fix: "reboot this machine"}}
+	}
 	return []Finding{f}
 }

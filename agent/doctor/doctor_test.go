@@ -32,8 +32,7 @@ func TestJudgements(t *testing.T) {
 		{"all controllers", controllers([]string{"cpuset", "cpu", "io", "memory", "pids"}), Good, "limits"},
 		{"a Raspberry Pi as it comes", controllers([]string{"cpu", "pids"}), Doubt, "no controller for memory"},
 		{"a firewall that lets all pass", firewallFindings([]byte("[]\n"))[0], Good, "no known obstacle"},
-		{"an older nsrun-network without warnings", firewallFindings(nil)[0], Good, "no known obstacle"},
-		{"an older one with a warning", firewallFindings([]byte("it drops them; allow it\n"))[0], Doubt, "it drops them"},
+		{"an answer that is no list", firewallFindings([]byte("it drops them\n"))[0], Doubt, "nsrun-network firewall"},
 		{"one that doesn't know our bridge", firewallFindings([]byte(`[{"What":"the chain drops them; all","Fix":"allow it"}]`))[0], Doubt, "the chain drops them; all"},
 		{"Flatcar's files", writable([]string{"/usr"}), Good, "read-only: /usr"},
 		{"a disk that became read-only", writable([]string{"/usr", "/etc", "/var/lib"}), Bad, "/var/lib"},
@@ -84,23 +83,11 @@ func TestFixForMissingNsrun(t *testing.T) {
 	}
 }
 
-func tried(table string, root bool) []Finding { return missingFeatures(featuresOfTable(table), root) }
-
 func TestTriedByNsrun(t *testing.T) {
-	const head = "Version: 1\nKernel: 5.4\n\nTRIED OUT                    WORKS  INSTEAD, OR WHICH\n"
-	all := tried(head+"clone3                       yes    \ncgroups                      yes    v2\n", true)
-	if len(all) != 1 || all[0].Grade != Good {
+	if all := missingFeatures([]feature{{Name: "clone3", Works: true}}, true); len(all) != 1 || all[0].Grade != Good {
 		t.Errorf("all works: %+v", all)
 	}
-	const lost = "journal                      no     nsrun logs has nothing to show\n"
-	some := tried(head+"clone3                       yes    \npublished ports (nftables)   no     only --network=host\nlayers by descriptor         no     \n"+lost, true)
-	if len(some) != 3 || some[0].Is != "no published ports (nftables); instead: only --network=host" || some[1].Is != "no layers by descriptor" {
-		t.Errorf("some don't: %+v", some)
-	}
-	if fix := some[2].Fix; !strings.Contains(fix, "journald") {
-		t.Errorf("a journal that is missing: %s", fix)
-	}
-	if fix := tried(head+lost, false)[0].Fix; !strings.Contains(fix, "sudo") {
+	if fix := missingFeatures([]feature{{Name: "journal"}}, false)[0].Fix; !strings.Contains(fix, "sudo") {
 		t.Errorf("for others than root: %s", fix)
 	}
 }
@@ -162,7 +149,7 @@ func TestLabels(t *testing.T) {
 }
 
 func TestStockKernelRaisesNoDoubt(t *testing.T) {
-	found := tried("TRIED OUT  WORKS\ncheck before execve (AT_EXECVE_CHECK)  no  later\nlayers by descriptor  no  by path\n", true)
+	found := missingFeatures([]feature{{Name: "a", Note: "later", Optional: true}, {Name: "b", Optional: true}}, true)
 	if len(found) != 2 || found[0].Grade != Good || found[1].Grade != Good || found[0].Fix+found[1].Fix != "" {
 		t.Errorf("got %+v", found)
 	}
@@ -189,8 +176,6 @@ func TestTroubleHoldsWhileItsStatusLineIsShown(t *testing.T) {
 		{"the saved line", "any words", []Finding{MemberDown("disk full")}},
 		{"a later line", "machine of cluster c", nil},
 		{"clusterd has never run", "", nil},
-		{"an older release's member", "machine of cluster c; its etcd member is down: no", []Finding{MemberDown("no")}},
-		{"an older release's clone", "a clone: of m1; do this; or that", []Finding{Clone("a clone: of m1", "do this; or that")}},
 	} {
 		if got := troubleOf(dir, tt.status); !slices.Equal(got, tt.want) {
 			t.Errorf("%s: got %v, want %v", tt.name, got, tt.want)

@@ -15,7 +15,7 @@ import (
 func services(ctx context.Context) (found []Finding) {
 	units, err := service.InstalledUnits(ctx)
 	if err != nil || len(units) == 0 {
-		return nil // clusterd isn't installed, or is older than its list
+		return nil // clusterd isn't installed
 	}
 	failed, _ := exec.CommandContext(ctx, "systemctl", append([]string{"list-units", "--plain", "--no-legend", "--state=failed", "--"}, units...)...).Output() // see systemd
 	for line := range strings.Lines(string(failed)) {

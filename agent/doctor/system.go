@@ -55,9 +55,8 @@ func ageOf(said string) Finding {
 func containers(ctx context.Context) []Finding {
 	var features []feature
 	out, err := exec.CommandContext(ctx, "nsrun", "info", "--format", "{{json .Features}}").Output()
-	if err != nil || json.Unmarshal(out, &features) != nil || len(features) == 0 {
-		out, err = exec.CommandContext(ctx, "nsrun", "info").Output()
-		features = featuresOfTable(string(out))
+	if err == nil {
+		err = json.Unmarshal(out, &features)
 	}
 	if err != nil {
 		return []Finding{{About: "containers", Grade: Bad, Is: fmt.Sprintf("nsrun info: %v", err), Fix: "install the complete clusterd package"}}
@@ -109,8 +108,9 @@ func firewall(ctx context.Context) []Finding {
 // firewallFindings judges what nsrun-network says that a firewall must still allow.
 func firewallFindings(out []byte) (found []Finding) {
 	var warnings []suggest.Error
-	if json.Unmarshal(out, &warnings) != nil {
-		warnings = warningsOfLines(string(out))
+	if err := json.Unmarshal(out, &warnings); err != nil {
+		is := fmt.Sprintf("nsrun-network firewall: %v", err)
+		return []Finding{{About: "firewall", Grade: Doubt, Is: is, Fix: "install the complete clusterd package"}}
 	}
 	if len(warnings) == 0 {
 		return []Finding{{About: "firewall", Grade: Good, Is: "no known obstacle for containers; their paths are measured once one runs"}}

@@ -58,5 +58,5 @@ func troubleOf(runDir, status string) []Finding {
 	if text, err := os.ReadFile(filepath.Join(runDir, troubleFile)); err == nil && json.Unmarshal(text, &saved) == nil && saved.Status == status {
 		return []Finding{saved.Finding}
 	}
-	return troubleOfWords(status)
+	return nil
 }

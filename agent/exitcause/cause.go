@@ -55,7 +55,7 @@ func Code(err error) int {
 // Read marks err, which has the message of a program that got Request, by that program's exit code.
 func Read(code int, err error) error {
 	if code == exitFailed {
-		return causeInWords(err.Error()).Mark(err)
+		return Other.Mark(err)
 	}
 	return Cause(code).Mark(err)
 }

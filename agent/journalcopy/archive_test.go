@@ -68,7 +68,7 @@ func (a *archivist) restart() {
 	synctest.Wait()
 }
 
-// log writes an event. Without an archive, only the journal gets it, as in release 0.4.
+// log writes an event. Without an archive, only the journal gets it.
 func (a *archivist) log(event, role, message string) {
 	fields := map[string]string{"CLUSTERD_EVENT": event, "CLUSTERD_ROLE": role, "CLUSTERD_UNIT": message[:1] + "<&>"}
 	if a.Archive != nil {
@@ -119,21 +119,21 @@ func (a *archivist) diskBytes() (sum int64) {
 func TestEventsOutlastTheJournalAndComeOnce(t *testing.T) {
 	withArchive(t, t.TempDir(), func(a *archivist) {
 		a.log("change", "admin", "old")
-		a.log("started", "", "older-release")
+		a.log("started", "", "unarchived")
 		a.restart()
 		a.log("change", "deployer", "new")
 		a.restart()
 		a.stop()
 		a.log("failed", "", "crash") // it stays in memory
 		a.Archive = nil
-		a.log("change", "admin", "downgraded")
+		a.log("change", "admin", "missed")
 		a.restart()
 		a.restart()
 		a.journal = nil
 		a.log("moved", "", "last")
 		a.journal = nil
 		a.restart()
-		a.shows(forEvents(-1), "old older-release new crash downgraded last")
+		a.shows(forEvents(-1), "old unarchived new crash missed last")
 	})
 }
 

@@ -24,7 +24,7 @@ const (
 
 var errNoJournal = errors.New("read the journal")
 
-// catchUp imports the events that only the journal has: those of an older release, and those that
+// catchUp imports the events that only the journal has: those from before the archive, and those that
 // a crash or a full disk has kept from the files. It returns false if ctx has ended first.
 func (a *Archive) catchUp(ctx context.Context) bool {
 	tried := sync.OnceFunc(func() { close(a.tried) })

@@ -153,8 +153,7 @@ func (s *series) selected(segments []segment, pending []line, wanted selection, 
 }
 
 // gapEntry yields an entry that says what is missing up to a time, if the selection begins before that.
-// It has its place among the events, so that it is shown only if the answer goes back so far, and
-// passes through control machines of any release. An older clusterctl prints it as an event of the machine.
+// It has its place among the events, so that it is shown only if the answer goes back so far.
 func (a *Archive) gapEntry(wanted selection, unixMicro int64, hostname, what, why string) iter.Seq2[line, error] {
 	return func(yield func(line, error) bool) {
 		at := time.UnixMicro(unixMicro)

@@ -6,12 +6,10 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
-	"net/http"
 	"slices"
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/calls/journals"
 	"github.com/clusterd/clusterd/unit"
@@ -126,7 +124,6 @@ func (s *Sender) chooseKeeper(ctx context.Context) error {
 	if failed == nil {
 		s.candidates = named.Keepers
 	}
-	failed = explainOlder(failed)
 	for _, k := range s.candidates {
 		s.keeper, s.keeperBoot = k, s.Boot(k.Machine)
 		receipt, err := s.call(ctx, nil)
@@ -248,15 +245,7 @@ func (s *Sender) call(ctx context.Context, batch entries) (journals.Receipt, err
 	defer cancel()
 	receipt, err := s.Send(ctx, s.keeper, journals.Batch{Hostname: s.Hostname, Entries: batch})
 	if err != nil {
-		err = fmt.Errorf("machine %s: %w", s.keeper.Machine.Short(), explainOlder(err))
+		err = fmt.Errorf("machine %s: %w", s.keeper.Machine.Short(), err)
 	}
 	return receipt, err
-}
-
-// explainOlder replaces the error for an unknown call. Older release: it has none of ours.
-func explainOlder(err error) error {
-	if p, ok := errors.AsType[*api.Problem](err); ok && p.Status == http.StatusNotFound {
-		return errors.New("a clusterd before 0.4 knows no copies of journals; upgrade all machines")
-	}
-	return err
 }

@@ -45,7 +45,7 @@ type Line struct {
 // Text returns the line's first value.
 func (l Line) Text() string { return l.Values[0] }
 
-// Value returns the line's value at index i; one that an earlier release didn't write is empty.
+// Value returns the line's value at index i; one that the line lacks is empty.
 func (l Line) Value(i int) string {
 	if i < len(l.Values) {
 		return l.Values[i]

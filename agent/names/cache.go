@@ -143,7 +143,7 @@ func (b *Cache) prefetchNearby() {
 }
 
 // setLacks says that a renamed set has no such short name, for when no control machine can say so.
-// An empty list proves nothing: an older release sends it.
+// An empty list proves nothing: the list may not have arrived yet.
 func (b *Cache) setLacks(set, name string) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -282,14 +282,6 @@ func (b *Cache) consume(ctx context.Context, names []string, caughtUp func()) {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if err != nil && api.IDOf(err) == api.OlderClusterd { // a release without names: no unit has one
-		for _, name := range names {
-			if p := b.names[name]; p != nil && !p.known {
-				p.known = true
-				close(p.told)
-			}
-		}
-	}
 	b.away = err == nil || api.ExitCode(err) == api.ExitNoAnswer
 	if !b.lost {
 		if err == nil {

@@ -257,15 +257,6 @@ func TestEachPlaceIsFirstAtTimes(t *testing.T) {
 	}
 }
 
-// A control machine that was not upgraded yet doesn't block the lookup of other names.
-func TestOldControlMachines(t *testing.T) {
-	r := newRig(t)
-	r.directory.change(func() { r.directory.fault = api.OlderClusterd.Errorf("no such path") })
-	if m := r.ask("udp", "api.cluster.internal.", dns.TypeA); m.Rcode != dns.RcodeNameError {
-		t.Errorf("a name of the cluster: %s", dns.RcodeToString[m.Rcode])
-	}
-}
-
 // A program that looks an address up gets all names that lead there, asked for here before or not.
 func TestNamesOfAnAddress(t *testing.T) {
 	r := newRig(t)

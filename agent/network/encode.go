@@ -49,7 +49,7 @@ func (r *Record) fields(c *kvfile.Codec) {
 	kvfile.List(c, "way", &r.GatewayNames)
 	kvfile.Text(c, "set", &r.Set)
 	kvfile.Text(c, "unit", &r.Unit)
-	kvfile.Flag(c, "viagateway", &r.ViaGateway)
+	r.flagForPrevious(c)
 }
 
 func encodeEndpoint(e Endpoint) []string {
@@ -103,7 +103,7 @@ func (s *State) fields(c *kvfile.Codec) {
 	kvfile.Parsed(c, "subnet", &s.Subnet, ParsePrefix)
 	kvfile.Int(c, "mtu", &s.MTU)
 	kvfile.Flag(c, "opened", &s.Opened)
-	kvfile.Flag(c, "marked", &s.Marked)
+	s.flagForPrevious(c)
 	kvfile.List(c, "routers", &s.Routers)
 	kvfile.Flag(c, "forward", &s.Forward)
 	kvfile.Flag(c, "six", &s.Six)

@@ -17,7 +17,6 @@ func TestRecordsComeBack(t *testing.T) {
 		ID: "abc", Name: "web", PID: 12, Start: 1 << 63, Address: address, Hardware: "02:42:0a:56:00:02",
 		Aliases: []string{"a", "b"}, Ports: []Forward{{Address: address, Port: 8080, Protocol: "tcp", Inside: 80}, {Port: 53, Protocol: "udp", Inside: 53, IPv6: "::1"}},
 		Set: "shop", Unit: "web.service", Pending: true, Host: "webhost", File: "/var/lib/nsrun/containers/web/hosts", GatewayNames: []string{"gw"},
-		ViaGateway: true,
 
 		Endpoints: []Endpoint{{Network: "def", Name: "shop", Address: address, Gateway: address - 1, IPv6: "fd00::2", Hardware: "02:42:0a:56:00:02", Aliases: []string{"www"}}, {Address: address + 1, Overlay: true}, {Address: address + 2}},
 	}
@@ -26,7 +25,7 @@ func TestRecordsComeBack(t *testing.T) {
 		Subnet6: "fd00::/64", Gateway6: "fd00::1", Internal: true, Ingress: true, Pending: true, MTU: 1400, Labels: []string{"a=b"}, Options: []string{"mtu=1400"}, Created: time.Unix(1e9, 7).UTC(),
 		Blocks: []Prefix{subnet, {10 << 24, 21}},
 	}
-	state := State{Subnet: subnet, MTU: 1500, Opened: true, Marked: true, Routers: []string{"eth0", "eth1"}, Forward: true, Six: true}
+	state := State{Subnet: subnet, MTU: 1500, Opened: true, Routers: []string{"eth0", "eth1"}, Forward: true, Six: true}
 	for _, v := range []reflect.Value{reflect.ValueOf(whole), reflect.ValueOf(state), reflect.ValueOf(named)} {
 		for i := range v.NumField() {
 			if name := v.Type().Field(i).Name; v.Field(i).IsZero() && name != "Nets" { // which have files of their own

@@ -29,8 +29,6 @@ type Record struct {
 	Set      string // that its unit was applied as; see package scope
 	Unit     string // the service that it runs in, or whose network it holds; empty: none
 	Pending  bool   // its cable isn't connected yet: the ports are taken, and lead nowhere
-	// ViaGateway says that it has [Named.NeighbourRoutes]. Releases before 0.5 gave it none.
-	ViaGateway bool
 
 	// Endpoints are its interfaces, eth0 and so on, if it is on named networks.
 	// Address and Hardware are then those of the one that leads out.
@@ -70,13 +68,12 @@ type State struct {
 	Subnet Prefix
 	MTU    int
 	// Opened says that the machine forwarded no packets, and that we had its links
-	// do it; Routers are those that do so for somebody else. Without Marked an earlier
-	// release had them do it, and ours can't be told from others' by their setting.
+	// do it; Routers are those that do so for somebody else.
 	Opened  bool
-	Marked  bool
 	Routers []string
-	// Forward says that an earlier release has set net.ipv4.ip_forward for these
-	// containers. While they run others' packets are dropped, as in that release.
+	// Forward says that net.ipv4.ip_forward is on because of these containers. Others' packets are
+	// dropped, or the machine would be a router for its neighbours. Nothing sets this any more, but a
+	// state has it until a reboot, which doctor asks for.
 	Forward bool
 	// Six says that there is a table of rules for IPv6.
 	Six bool

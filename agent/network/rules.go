@@ -64,8 +64,7 @@ type Ruleset struct {
 	Routers []string // links that forward packets anyway
 	Targets []Target
 	Open    []OpenPort
-	Nets    []Named  // the named networks that containers are on, and the overlay networks
-	Direct  []string // the IDs of the overlay networks that have a container without [Record.ViaGateway]
+	Nets    []Named // the named networks that containers are on, and the overlay networks
 }
 
 // Others says what becomes of packets that are neither from nor to the bridge.
@@ -97,7 +96,6 @@ type Target struct {
 // records only, and not on their order.
 func Rules(s State, others Others, live []Record) Ruleset {
 	r := Ruleset{Subnet: s.Subnet, Others: others, Routers: s.Routers, Open: openPorts(live)}
-	r.Direct = answeringDirectly(live)
 	for _, n := range s.Nets {
 		if n.Needed(live) {
 			r.Nets = append(r.Nets, n)

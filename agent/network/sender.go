@@ -28,19 +28,6 @@ func (r Record) IsOnOverlay() bool {
 	return slices.ContainsFunc(r.Endpoints, func(e Endpoint) bool { return e.Overlay })
 }
 
-// answeringDirectly returns the IDs of the overlay networks on which a container lacks those routes.
-func answeringDirectly(live []Record) (ids []string) {
-	for _, c := range live {
-		for _, e := range c.Endpoints {
-			if e.Overlay && !c.ViaGateway {
-				ids = append(ids, e.Network)
-			}
-		}
-	}
-	slices.Sort(ids)
-	return slices.Compact(ids)
-}
-
 // returning gives the gateway's address to the translated calls within a bridge whose answers would
 // bypass the machine. On a plain bridge these are the calls to published ports, as under docker.
 // The rules must be the last ones of their chain.
@@ -50,10 +37,10 @@ func (r Ruleset) returning() []Rule {
 	for _, n := range r.Bridges() {
 		masquerade := rule(Masquerade, To(n.Link), Sender(n.Subnet), Published)
 		switch {
-		case n.IsOverlay() && !slices.Contains(r.Direct, n.ID):
+		case n.IsOverlay():
 			toItself = append(toItself, masquerade)
 			hostBits = max(hostBits, 32-n.Subnet.Bits)
-		case n.IsOverlay() || !n.Internal:
+		case !n.Internal:
 			always = append(always, masquerade)
 		}
 	}

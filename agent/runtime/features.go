@@ -30,9 +30,6 @@ type Feature struct {
 // Features tries out what this machine can do, for people. It takes a while and
 // leaves nothing. Containers are started by plans that ask for less; see
 // [InspectHost].
-//
-// Released versions of clusterctl doctor recognise the name "journal", and "close_range",
-// "AT_EXECVE_CHECK" and "layers by descriptor" within names: keep these words.
 func (d *Dir) Features() []Feature {
 	h := InspectHost()
 	list := []Feature{

@@ -85,16 +85,16 @@ const profileMax = 1 << 20
 // profileFilter returns the filter of a profile in a file, and its name for a
 // record.
 func (d *Dir) profileFilter(file string, caps capSet) (f *seccomp.Filter, name string, err error) {
-	if name, err = d.CompileProfile(file, uint64(caps)); err == nil {
+	if name, err = d.compileProfile(file, uint64(caps)); err == nil {
 		f, err = d.savedFilter(name)
 	}
 	return f, name, err
 }
 
-// CompileProfile compiles the profile in a file, once, and keeps the filter,
+// compileProfile compiles the profile in a file, once, and keeps the filter,
 // under a name that identifies its source. So a file that changes is a new filter,
 // and a container that runs keeps its own.
-func (d *Dir) CompileProfile(file string, caps uint64) (name string, err error) {
+func (d *Dir) compileProfile(file string, caps uint64) (name string, err error) {
 	text, err := readProfile(file)
 	if err != nil {
 		return "", fmt.Errorf("--security-opt=seccomp=%s: %w", file, err)

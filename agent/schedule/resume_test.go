@@ -102,7 +102,7 @@ func TestTracker(t *testing.T) {
 	}
 	tracker.Track(timer, nil, 0)
 	if s := tracker.Observe(timer, Observation{Generation: 3, Changed: at("08:00")}); s.Generation != 3 || s.SinceUnixUs != at("08:00") {
-		t.Errorf("a timer that older software started has the state %v", s)
+		t.Errorf("a timer that was started untracked has the state %v", s)
 	}
 	if s := tracker.Observe(timer, Observation{Triggered: at("08:00")}); s.TriggeredUnixUs != 0 {
 		t.Errorf("a stamp counts as a run: %v", s)
@@ -132,7 +132,7 @@ func TestTracker(t *testing.T) {
 	}
 	tracker.Track(timer, nil, at("10:00"))
 	if s := tracker.Observe(timer, over); s.CoveredUnixUs != at("10:00") || s.Unfinished() {
-		t.Errorf("after a run under older software the state is %v", s)
+		t.Errorf("after an untracked run the state is %v", s)
 	}
 	tracker.Forget(timer)
 	if s := open().Observe(timer, over); s != nil {

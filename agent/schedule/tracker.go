@@ -57,7 +57,7 @@ func Open(dir string, log *slog.Logger) (*Tracker, error) {
 }
 
 // Track adds what the cluster knows of a timer, and tracks it from now on. lastTrigger is when
-// it last elapsed, which is all that older software tells.
+// it last elapsed, for a report without a state.
 func (t *Tracker) Track(u unit.Name, s *registry.TimerState, lastTrigger int64) {
 	t.mu.Lock()
 	if _, tracked := t.timers[u]; !tracked {
@@ -142,7 +142,7 @@ func (r *record) observe(seen Observation) {
 		r.Service = seen.Service
 	}
 	if seen.Generation != 0 {
-		if s.Generation == 0 && s.TriggeredUnixUs == 0 && seen.Triggered == 0 { // older software started it
+		if s.Generation == 0 && s.TriggeredUnixUs == 0 && seen.Triggered == 0 { // it was started before it was tracked
 			s.SinceUnixUs, s.CoveredUnixUs = seen.Changed, seen.Changed
 		}
 		s.Generation = seen.Generation

@@ -32,8 +32,6 @@ Type=oneshot
 # A call by D-Bus would start it.
 ExecCondition=systemctl --quiet is-active systemd-resolved.service
 ExecStart=@PROGRAM@ names --resolved
-# After a downgrade, the flag is unknown.
-SuccessExitStatus=2
 TimeoutStartSec=15
 Restart=on-failure
 RestartSec=5
@@ -129,14 +127,9 @@ ProtectKernelTunables=yes
 	return s
 }
 
-// Firewall restores the containers' rules after a firewall reload. After a downgrade the
-// program doesn't know the verb, and exits with 125. The units retire then, and take the
-// routing policy along, since that release marks no packets.
+// Firewall restores the containers' rules after a firewall reload.
 func Firewall() Service {
 	s := whileExists("nsrun-firewall", "Containers' rules after a firewall reload", "@PROGRAM@ watch --run=@RUNDIR@", `RestartSec=200ms
-RestartPreventExitStatus=125
-ExecStopPost=-+sh -c '[ "$$EXIT_STATUS" = 125 ] || exit 0; rm /run/systemd/system/%N.known; systemctl --no-block stop %N.path; \
-  for v in 4 6; do for p in 86 87 88 89; do while ip -$$v rule del priority $$p protocol kernel 2>/dev/null; do :; done; done; done'
 OOMScoreAdjust=-900
 CapabilityBoundingSet=CAP_NET_ADMIN
 NoNewPrivileges=yes
@@ -144,7 +137,7 @@ RestrictAddressFamilies=AF_NETLINK AF_UNIX
 ProtectSystem=full
 ProtectHome=read-only
 `)
-	s.Upgrade = "nsrun-network setup --run /run/nsrun" // containers of an earlier release may run without it
+	s.Upgrade = "nsrun-network setup --run /run/nsrun"
 	return s
 }
 

@@ -14,8 +14,8 @@
 //  2. Add that function to catalog.All.
 //
 // clusterd then installs the service when it starts, unless it is OnDemand, and systemd runs it as a process of
-// its own. After a downgrade clusterd doesn't know the service, and exits with code 2. Its
-// units must then retire, as those of package keeper do.
+// its own. The previous release doesn't know a new service, and exits with code 2. For a
+// downgrade, its units must then stop for good, as those of a [Relay] do.
 //
 // The units of package fence are neither in the list nor installed by Ensure: only the
 // units that need them may start them, and restarting or removing them would stop those units.

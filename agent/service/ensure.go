@@ -47,8 +47,7 @@ func (s Service) ensure(o Options, dir string, systemctl func(...string) error) 
 	if err != nil {
 		return err
 	}
-	// The marker is the lock, and holds the units that systemd was given. Earlier releases
-	// read and write it, too.
+	// The marker is the lock, and holds the units that systemd was given.
 	marker, texts := filepath.Join(dir, s.Name+".known"), s.TriggerUnit+s.Unit
 	done := o.Running
 	if done == nil {

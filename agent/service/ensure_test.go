@@ -84,7 +84,7 @@ func TestOneOfManyCallersInstalls(t *testing.T) {
 		t.Errorf("calls %q, units:\n%s%s", m.calls, path, unit)
 	}
 	if read(".known") != path+unit {
-		t.Errorf("earlier releases expect both units in the marker, which has:\n%s", read(".known"))
+		t.Errorf("want both units in the marker, which has:\n%s", read(".known"))
 	}
 }
 

@@ -15,8 +15,6 @@ const IngressProgram = "clusterd-ingress"
 // through the root of process 1, since in its own mounts the directory is mapped already.
 //
 // Its one capability is for TCP routes with ports below 1024.
-//
-// After a downgrade the program is gone. The process then exits, and the units retire.
 func Ingress() Service {
 	const head = "[Unit]\nDescription=Ingress of this machine\nDefaultDependencies=no\nIgnoreOnIsolate=yes\nStartLimitIntervalSec=0\n"
 	return Service{Name: IngressProgram, Upgrade: Reload, Trigger: Socket, TriggerUnit: head + `Wants=clusterd-ingress.service
@@ -38,7 +36,6 @@ Type=notify
 ExecStartPre=-+chgrp 1 /proc/1/root/run/clusterd-ingress/
 ExecStart=@PROGRAM@ serve
 ExecReload=+@PROGRAM@ reload
-ExecStopPost=-+sh -c '[ -x @PROGRAM@ ] || { rm -f /run/systemd/system/%N.known; systemctl --no-block stop %N.socket %n; }'
 Restart=always
 RestartSec=100ms
 TimeoutStopSec=10

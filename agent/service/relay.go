@@ -18,8 +18,10 @@ type Relay struct {
 // ProxySocket are the SocketLines of a relay whose directory only root and the proxy can reach.
 const ProxySocket = "SocketMode=0666\nDirectoryMode=0700\nRemoveOnStop=yes\n"
 
-// Service declares the relay. Like the proxy, it outlasts the units at a shutdown. After a downgrade
-// clusterd doesn't know it, and its units retire.
+// Service declares the relay. Like the proxy, it outlasts the units at a shutdown. Its units stop
+// for good if the installed clusterd doesn't list it.
+//
+// A change of these texts restarts the relay at the upgrade, which ends the connections through it.
 func (r Relay) Service() Service {
 	head := "[Unit]\nDescription=" + r.Description + "\n" +
 		"DefaultDependencies=no\nIgnoreOnIsolate=yes\nStartLimitIntervalSec=0\n"

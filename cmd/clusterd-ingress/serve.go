@@ -2,10 +2,8 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"log/slog"
 	"net/http"
 	"os"
@@ -108,20 +106,13 @@ func serve(ctx context.Context, relay string, successor bool, stdout, stderr io.
 
 // await returns when this process is to accept no more connections.
 func (p *process) await(ctx context.Context, failed <-chan error) error {
-	for check := time.Tick(10 * time.Second); ; {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-p.succeeded:
-			return nil
-		case err := <-failed:
-			return fmt.Errorf("accept connections: %w", err)
-		case <-check: // nothing else would end it, and its routes would get ever older
-			if _, err := os.Stat(p.program); errors.Is(err, fs.ErrNotExist) && p.proxy.Status().Silent > 0 {
-				p.log.Info("stopping", "reason", "the installed release has no ingress")
-				return nil
-			}
-		}
+	select {
+	case <-ctx.Done():
+		return nil
+	case <-p.succeeded:
+		return nil
+	case err := <-failed:
+		return fmt.Errorf("accept connections: %w", err)
 	}
 }
 

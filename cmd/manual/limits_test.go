@@ -24,7 +24,7 @@ var limitSources = map[string][]string{
 	"versions kept of a unit":        {"registry.VersionsMax"},
 	"errors reported for one file":   {"unit.errorsMax"},
 
-	"the name of a unit that is [updated start-first](rollouts.md)": {"unit.StartsFirstNameMax"},
+	"the name of a unit that is [updated start-first](rollouts.md)": {"unit.startsFirstNameMax"},
 
 	"time that `status` spends on checking which machines the cluster can lose": {"engine/advice.surveyMilliseconds"},
 	"time that `status --full` spends on that check":                            {"engine/advice.fullSurveySeconds"},

@@ -1,10 +1,8 @@
 package main
 
 import (
-	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 )
 
@@ -48,29 +46,11 @@ func verbs() []verb {
 		{"exec-unit", "", (*app).execUnit},
 		{"exec-confined", "", (*app).execConfined},
 		{"remove-kept", "", (*app).removeKept},
-		{"compile-profile", "", (*app).compileProfile},
 		{"refresh-secret", "", (*app).refreshSecret},
 		{"info", "show what this machine can do", (*app).info},
 		{"version", "print name and version", (*app).version},
 		{"help", "show this, or a command's flags: help run", (*app).help},
 	}
-}
-
-// compileProfile compiles a system call profile and prints its name. An earlier release's
-// nsrun that is still pulling its image during an upgrade asks nsrun-full for this.
-func (a *app) compileProfile(args []string) error {
-	if len(args) != 2 {
-		return usageError{errors.New("write capabilities and a file")}
-	}
-	caps, err := strconv.ParseUint(args[0], 16, 64)
-	if err != nil {
-		return usageError{err}
-	}
-	name, err := a.dir.CompileProfile(args[1], caps)
-	if err == nil {
-		fmt.Fprintln(a.stdout, name)
-	}
-	return err
 }
 
 // groups are docker's words in front of a verb, with the short names

@@ -5,6 +5,4 @@
 // needs the network, pull and similar verbs, is the work of nsrun-image, which
 // nsrun executes, so that a start initialises few packages.
 // For the same reason nsrun-network connects containers to the machine's bridge.
-//
-// nsrun-full is a link to nsrun: units that earlier releases wrote may name it.
 package main

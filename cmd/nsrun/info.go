@@ -78,8 +78,7 @@ func (a *app) info(args []string) error {
 	return a.features()
 }
 
-// features prints what this machine can do, and what is done where it can't. Released
-// versions of clusterctl doctor parse the table: keep TRIED OUT, the order of columns, and no.
+// features prints what this machine can do, and what is done where it can't.
 func (a *app) features() error {
 	w := tabwriter.NewWriter(a.stdout, 0, 8, 2, ' ', 0)
 	fmt.Fprintln(w, "\nTRIED OUT\tWORKS\tINSTEAD, OR WHICH")

@@ -8,13 +8,11 @@ import (
 	"testing"
 )
 
-// nsrun works as it is installed, and under the name of its link nsrun-full.
-func TestInstalledProgramWorksThroughItsLink(t *testing.T) {
+func TestInstalledProgramWorks(t *testing.T) {
 	needsContainers(t)
 	dir := t.TempDir()
-	program := filepath.Join(dir, "nsrun-full")
-	buildAs(t, filepath.Join(dir, "nsrun"), ".")
-	must(t, os.Symlink("nsrun", program))
+	program := filepath.Join(dir, "nsrun")
+	buildAs(t, program, ".")
 	nsrun := func(args ...string) (string, int) {
 		cmd := exec.Command(program, args...)
 		cmd.Env = []string{"PATH=/usr/bin:/bin", "NSRUN_DIR=" + filepath.Join(dir, "state")}
@@ -37,7 +35,6 @@ func TestInstalledProgramWorksThroughItsLink(t *testing.T) {
 		{"ps -a --format {{.Names}}", 0, "kept\n"},
 		{"inspect -f {{.State.ExitCode}} kept", 0, "4\n"},
 		{"container ls -aq --filter name=kept --no-trunc", 0, ""},
-		{"compile-profile 0 " + profile, 0, "\n"},
 		{"rm kept", 0, "kept\n"},
 		{"run --help", 0, "--volume"},
 		{"rm --help", 0, "--force"},

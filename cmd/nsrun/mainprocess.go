@@ -51,7 +51,7 @@ func runsContainer(line string) bool {
 	for word := range strings.FieldsFuncSeq(line, func(r rune) bool { return strings.ContainsRune(" \t\n\x00\"';&|(=", r) }) {
 		isFlag := strings.HasPrefix(word, "-")
 		switch {
-		case slices.Contains([]string{"nsrun", "nsrun-full", "docker", "podman"}, path.Base(word)):
+		case slices.Contains([]string{"nsrun", "docker", "podman"}, path.Base(word)):
 			afterRuntime = true
 		case afterRuntime && (word == "run" || word == "start"):
 			return true

@@ -14,7 +14,6 @@ import (
 
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/agent/runtime/continuity"
-	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/atomicfile"
 	"github.com/clusterd/clusterd/unit"
@@ -28,7 +27,6 @@ type Config struct {
 	NamesDir string
 	// Containers is nsrun's store, which clusterd can only read.
 	Containers interface {
-		List() ([]*store.Container, error)
 		UnitsWithKeptLayers() ([]string, error)
 	}
 	// RemoveLayer deletes a unit's writable layer.
@@ -103,18 +101,12 @@ func (h *Hook) endPauses(u hook.Unit) error {
 	return err
 }
 
-// Adopt gives settings to the units of an older clusterd, and keeps their containers' random host names.
+// Adopt reads the kept host names of the units that are here already, and writes missing settings.
 func (h *Hook) Adopt(units iter.Seq[hook.Unit]) {
-	all, err := h.Containers.List()
-	if err != nil {
-		h.env.Log.Warn("containers not listed; those from before the upgrade get new host names", "error", err)
-	}
-	random := randomNames(all)
 	for u := range units {
 		if u.Name.Type() != "service" {
 			continue
 		}
-		u.KeptHostName = random[u.Name]
 		s, err := h.dir.Settings(string(u.Name))
 		if err != nil || s.HostName == "" { // existing settings were made with the assignment, which u lacks
 			s = settingsOf(u, h.env.Machine)
@@ -123,18 +115,6 @@ func (h *Hook) Adopt(units iter.Seq[hook.Unit]) {
 			h.env.Log.Warn("container may lose its host name and files in a crash", "unit", u.Name, "error", err)
 		}
 	}
-}
-
-// randomNames returns, for each unit, the name of its oldest running container that is named after its ID.
-func randomNames(newestFirst []*store.Container) map[unit.Name]string {
-	names := map[unit.Name]string{}
-	for _, c := range newestFirst {
-		name := c.Details.Hostname
-		if c.Live != nil && hostname.IsDefault(name) && strings.HasPrefix(c.ID, name) {
-			names[unit.Name(c.Unit)] = name
-		}
-	}
-	return names
 }
 
 // ReportFirst does nothing: the names are part of the units' reports.

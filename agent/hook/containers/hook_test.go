@@ -3,13 +3,14 @@ package containers
 import (
 	"context"
 	"log/slog"
+	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 	"testing/synctest"
 
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/agent/runtime/continuity"
-	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/mem"
 	"github.com/clusterd/clusterd/unit"
@@ -35,12 +36,10 @@ func load(t *testing.T, name unit.Name, text string) hook.Unit {
 
 type machine struct {
 	names   string
-	running []*store.Container
 	layers  []string
 	removed []unit.Name
 }
 
-func (m *machine) List() ([]*store.Container, error)      { return m.running, nil }
 func (m *machine) UnitsWithKeptLayers() ([]string, error) { return m.layers, nil }
 
 func (m *machine) remove(_ context.Context, u unit.Name) error {
@@ -56,8 +55,8 @@ func (m *machine) boot(t *testing.T) *Hook {
 func TestRandomHostNameIsKept(t *testing.T) {
 	const random = "0123456789ab"
 	u := load(t, "mq.service", composeService)
-	record := store.Record{ID: random + "cdef", Unit: "mq.service", Details: store.Details{Hostname: random}}
-	m := &machine{names: t.TempDir(), running: []*store.Container{{Record: record, Live: &store.Live{}}}}
+	m := &machine{names: t.TempDir()}
+	must(t, os.WriteFile(filepath.Join(m.names, "mq.service"), []byte(random), 0o600))
 	h := m.boot(t)
 	expect := func(after, want string) {
 		t.Helper()
@@ -74,14 +73,14 @@ func TestRandomHostNameIsKept(t *testing.T) {
 
 	h = m.boot(t)
 	must(t, h.Notify(t.Context(), hook.Writing, u))
-	expect("a reboot under an older leader", random)
+	expect("a reboot", random)
 
 	must(t, h.Notify(t.Context(), hook.Gone, u))
 	expect("a move", "")
 
 	u.KeptHostName = "ba9876543210"
 	must(t, h.Notify(t.Context(), hook.Writing, u))
-	expect("its return from a machine that was upgraded later", u.KeptHostName)
+	expect("its return with a name from another machine", u.KeptHostName)
 }
 
 func TestWhatReplacesAContainer(t *testing.T) {

@@ -43,7 +43,7 @@ func (h *Hook) Do(ctx context.Context, _ hook.Step, u hook.Unit) error {
 			return // the agent ends ctx
 		}
 		order = a.Order
-		if order == nil || order.ClearedFor == h.env.Boot { // an older leader removes it
+		if order == nil || order.ClearedFor == h.env.Boot {
 			cleared = true
 			stop()
 		} else if order.StoppingOn != "" {

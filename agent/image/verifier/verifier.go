@@ -152,7 +152,7 @@ func (v Verifier) require(ctx context.Context, policy *image.Policy, img *image.
 	}
 	// One line, because clusterd reports the last line of a pull.
 	why := strings.ReplaceAll(strings.Join(s.problems[:min(3, len(s.problems))], "; "), "\n", "; ")
-	return s.cause.Mark(fmt.Errorf("%w: %s"+exitcause.WordsUnsigned+"%s by %s: %.500s",
+	return s.cause.Mark(fmt.Errorf("%w: %s needs a signature of %s by %s: %.500s",
 		image.ErrRefused, s.unmet[0], img.Digest, join(s.unmet[0].Signers, " or "), image.Printable(why)))
 }
 
@@ -172,7 +172,7 @@ func (v Verifier) ask(ctx context.Context, s *search) error {
 	for found, err := range puller.Signatures(ctx, ref, s.img.Signable()) {
 		if err != nil {
 			s.cause = exitcause.SignaturesUnreachable
-			s.note(fmt.Errorf(exitcause.WordsUnreachable+"%w", err))
+			s.note(fmt.Errorf("ask for signatures: %w", err))
 		}
 		if err := s.try(found); err != nil || len(s.unmet) == 0 {
 			return err

@@ -17,8 +17,7 @@ import (
 	"github.com/clusterd/clusterd/agent/service"
 )
 
-// Service declares clusterd-ingress-divert.service. After a downgrade clusterd doesn't know it, and
-// its units retire.
+// Service declares clusterd-ingress-divert.service.
 func Service() service.Service {
 	const head = "[Unit]\nDescription=Login ports of the ingress's floating addresses\n" +
 		"DefaultDependencies=no\nIgnoreOnIsolate=yes\nStartLimitIntervalSec=0\n"
@@ -28,7 +27,6 @@ func Service() service.Service {
 
 [Service]
 ExecStart=` + service.RunCommand + `
-ExecStopPost=-+sh -c '[ "$$SERVICE_RESULT" != exit-code ] || @PROGRAM@ service list | grep -q ^%n || { rm -f /run/systemd/system/%N.known; systemctl --no-block stop %N.path %n; }'
 Restart=on-failure
 RestartSec=1
 CapabilityBoundingSet=CAP_NET_ADMIN

@@ -48,20 +48,8 @@ func routed(s network.State) (network.State, error) {
 	if err != nil {
 		return s, err
 	}
-	if s.Opened && !s.Marked { // an earlier release opened them with the usual value
-		for _, name := range all[router] {
-			if slices.Contains(s.Routers, name) {
-				continue
-			}
-			if err := pass(name, opened); err != nil {
-				return s, err
-			}
-		}
-		if all, err = links(); err != nil {
-			return s, err
-		}
-	}
-	s.Opened, s.Marked, s.Routers = true, true, all[router]
+	s.Opened = true
+	s.Routers = all[router]
 	return s, nil
 }
 
@@ -69,7 +57,7 @@ func routed(s network.State) (network.State, error) {
 // or net.ipv4.ip_forward to 0. The lock is held.
 func recordRouters(d *network.Dir, before network.State) (network.State, error) {
 	s, err := routed(before)
-	if err == nil && (s.Marked != before.Marked || !slices.Equal(s.Routers, before.Routers)) {
+	if err == nil && (s.Opened != before.Opened || !slices.Equal(s.Routers, before.Routers)) {
 		err = d.PutState(s)
 	}
 	return s, err
@@ -178,7 +166,7 @@ func links() (map[string][]string, error) {
 func (k *kernel) makeProbeLink() (made bool, err error) {
 	if link, err := k.links.LinkByName(network.Ask); err == nil {
 		if link.Attrs().Flags&net.FlagUp != 0 {
-			return false, k.routeProbes(link) // an earlier release made none
+			return false, k.routeProbes(link) // the process that made it may have been killed before this
 		}
 		if err := k.links.LinkDel(link); err != nil { // the process that made it was killed halfway
 			return false, err

@@ -474,7 +474,7 @@ func (k *kernel) dismantle(s network.State, dead []network.Record) error {
 	if err := removeLinks(); err != nil {
 		return fmt.Errorf("remove the bridge %s: %w", network.Bridge, err)
 	}
-	// One of another group was made by an earlier release.
+	// The bridge of a state with Forward is not in our group.
 	link, err := k.links.LinkByName(network.Bridge)
 	if err == nil && link.Type() == "bridge" {
 		err = k.links.LinkDel(link)

@@ -47,27 +47,11 @@ func UpdateOverlays(d *network.Dir, c network.Config, named network.Definitions,
 	for _, n := range wanted {
 		errs = append(errs, k.adopt(d, &s, n, live))
 	}
-	for i := range live {
-		errs = append(errs, k.addNeighbourRoutes(d, &live[i], s, alive))
-	}
 	errs = append(errs, k.reconcile(d, live, dead, network.Record{}))
 	for _, r := range live {
 		errs = append(errs, k.updateCables(r, s, alive))
 	}
 	return errors.Join(errs...)
-}
-
-// addNeighbourRoutes updates a container that an earlier release has connected. Its record changes
-// last, because the rules stop translating its callers then. The lock is held.
-func (k *kernel) addNeighbourRoutes(d *network.Dir, r *network.Record, s network.State, alive Alive) error {
-	if r.ViaGateway || r.Pending || !r.IsOnOverlay() {
-		return nil
-	}
-	if err := k.updateCables(*r, s, alive); err != nil {
-		return err
-	}
-	r.ViaGateway = true
-	return d.Put(*r)
 }
 
 // adopt notes an overlay network in the state, or its new definition. The lock is held.

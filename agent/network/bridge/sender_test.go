@@ -37,26 +37,6 @@ func TestOnlyACallToItselfIsTranslated(t *testing.T) {
 	checkCalls(t, calls...)
 }
 
-func TestContainersOfAnEarlierReleaseSeeTheirCallers(t *testing.T) {
-	m, replica, primary := twoMembers(t)
-	for _, c := range []*host{replica, primary} {
-		c.ip("route del 10.48.0.0/25", "route del 10.48.0.128/25")
-	}
-	records, err := m.dir.Records()
-	must(t, err)
-	for _, r := range records {
-		r.ViaGateway = false
-		must(t, m.dir.Put(r))
-	}
-	m.do(func() error {
-		_, err := Repair(m.dir, always)
-		return err
-	})
-	checkCalls(t, call{name: "new rules alone", from: replica, to: serviceOfPrimary, at: primary, sender: "10.48.0.1"})
-	m.define()
-	checkCalls(t, call{name: "updated", from: replica, to: serviceOfPrimary, at: primary, sender: replica.address})
-}
-
 // The caller would reset a connection whose answer arrives from another address than it has called.
 func TestNoAnswerPassesUntranslatedDuringAReload(t *testing.T) {
 	m, replica, primary := twoMembers(t)

@@ -195,7 +195,6 @@ func (w Request) record(subnet network.Prefix, networks []network.Named, live []
 		if r.Endpoints, err = w.endpoints(networks, live); err != nil {
 			return r, err
 		}
-		r.ViaGateway = r.IsOnOverlay()
 		out := firstExternal(networks)
 		r.Address, r.Hardware = r.Endpoints[max(0, out)].Address, r.Endpoints[max(0, out)].Hardware
 		if out < 0 { // nobody outside is to reach it

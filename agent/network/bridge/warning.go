@@ -53,7 +53,7 @@ func closedWarning(links []string) (warning *suggest.Error) {
 }
 
 // OpenedWarning names the nftables forward chains whose default our rules override, now or with
-// the first container. Earlier releases left those alone, so an upgrade may open published ports.
+// the first container.
 func OpenedWarning(s network.State) *suggest.Error {
 	var opened []string
 	err := eachForeignChain(func(c *nftables.Conn, f foreignChain) error {

@@ -38,7 +38,7 @@ func Watch(d *network.Dir, alive Alive, log io.Writer) error {
 	defer func() { d.Warn(guard.release()) }()
 	for err == nil {
 		d.Warn(RemoveStale(d))
-		if gone, err := retire(d); err != nil || gone && !InSavedRuleset() {
+		if gone, err := isGone(d); err != nil || gone && !InSavedRuleset() {
 			return err
 		} else if gone {
 			d.Warn(guard.release())
@@ -69,9 +69,8 @@ func releaseMemory() {
 	codepages.Drop()
 }
 
-// retire says whether the bridge is gone, and then removes the routing policy. That is
-// left over after a downgrade: the earlier release would neither remove it nor mark packets.
-func retire(d *network.Dir) (gone bool, err error) {
+// isGone says whether the bridge is gone. It waits for the lock, so that the removal is complete.
+func isGone(d *network.Dir) (gone bool, err error) {
 	absent := func() bool { _, err := os.Stat(d.StateFile()); return errors.Is(err, fs.ErrNotExist) }
 	if !absent() {
 		return false, nil
@@ -81,15 +80,7 @@ func retire(d *network.Dir) (gone bool, err error) {
 		return false, err
 	}
 	defer unlock()
-	if !absent() {
-		return false, nil
-	}
-	k, err := open()
-	if err != nil {
-		return false, err
-	}
-	defer k.close()
-	return true, errors.Join(k.setPolicies(unix.AF_INET, nil), k.setPolicies(unix.AF_INET6, nil))
+	return absent(), nil
 }
 
 // changes reports when nftables, the routing policy or a link's settings change, and when the

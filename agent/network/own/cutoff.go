@@ -3,7 +3,7 @@ package own
 import "os"
 
 // CutOffVariable is the environment variable that gives the holder of a floating address its
-// [CutOffFile]. It is no flag, because an older holder would refuse that after a downgrade.
+// [CutOffFile].
 const CutOffVariable = "CLUSTERD_CUT_OFF_FILE"
 
 // CutOffFile is the path of a file that exists while the registry does not answer this machine.

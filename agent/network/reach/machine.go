@@ -169,7 +169,7 @@ func (m *Machine) seenAs(ctx context.Context, peer netip.AddrPort) netip.Addr {
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(ctx, greetMax)
 	defer cancel()
-	called, _ := reach.CallbackCall.Do(ctx, client, reach.Callback{}) // an older peer refuses
+	called, _ := reach.CallbackCall.Do(ctx, client, reach.Callback{}) // a failure leaves no address
 	if called.From == m.Address || machine.Has(called.From) {
 		return netip.Addr{}
 	}

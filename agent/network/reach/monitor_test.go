@@ -65,7 +65,7 @@ func TestWhatIsPublished(t *testing.T) {
 		{"one loss is no fault", "names ok", ""},
 		{"nor are two different ones", "names ingress ok", ""},
 		{"a fault that only the second round finds is tried again", "names ingress", "1"},
-		{"a dead or older peer raises no alarm", "untried", ""},
+		{"a dead peer raises no alarm", "untried", ""},
 		{"a lasting fault is written once", "names", "1"},
 		{"a fix outside of the machine is noticed", "names names names ok", "10"},
 		{"one failed measurement ends no fault", "names names error names untried names", "1"},

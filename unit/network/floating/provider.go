@@ -17,7 +17,7 @@ type Provider struct {
 	Secret  string `json:"secret,omitempty"`  // AddressSecret=
 }
 
-// IsZero says that none of the keys is set, so that releases before 0.4 can run the unit.
+// IsZero says that none of the keys is set.
 func (p Provider) IsZero() bool { return p == Provider{} }
 
 // CheckLink accepts the names of links that can be part of a unit's name.

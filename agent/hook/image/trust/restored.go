@@ -27,7 +27,7 @@ func (l *lostRules) Error() string { return "a restore has dropped the rules for
 // differs from the registry's rules, it stays in the old epoch, and the error is a *lostRules.
 func afterRestore(old, restored image.ClusterTrust, fromBackup bool) (image.ClusterTrust, error) {
 	isNewer := old.Changed > restored.Changed
-	mayBeNewer := old.Changed == restored.Changed && fromBackup // Older release: 0.3 records no time
+	mayBeNewer := old.Changed == restored.Changed && fromBackup // as with rules that are stored without a time
 	var lost []run.ImagePattern
 	for _, r := range old.Rules {
 		signers := signersOf(restored, r.Pattern)

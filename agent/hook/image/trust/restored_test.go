@@ -94,7 +94,7 @@ func TestARestoreDropsNoRule(t *testing.T) {
 		{"it has a removed pattern", rulesAt(5, "a=x"), rulesAt(4, "a=x b=x"), "a=x b=x", ""},
 		{"only the order differs", rulesAt(5, "a=x a=y"), rulesAt(4, "a=y a=x"), "a=y a=x", ""},
 		{"the machine was off before the backup", rulesAt(3, "a=stolen b=x"), rulesAt(4, "a=new"), "a=new", ""},
-		{"0.3 has made the changes", rulesAt(0, "a=x b=x"), rulesAt(0, "a=y"), "a=y b=x", "b"},
+		{"the changes have no time", rulesAt(0, "a=x b=x"), rulesAt(0, "a=y"), "a=y b=x", "b"},
 	} {
 		t.Run(tt.about+", on a control machine", func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

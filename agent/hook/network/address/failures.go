@@ -35,7 +35,7 @@ func (a *assigner) saveFailure(ip netip.Addr, r provider.Result) {
 	}
 }
 
-// recallFailures leaves out old failures, as from before a downgrade.
+// recallFailures leaves out old failures.
 func (a *assigner) recallFailures() {
 	files, _ := filepath.Glob(filepath.Join(a.runDir, failurePrefix+"*")) // the pattern is valid
 	for _, file := range files {

@@ -142,7 +142,7 @@ func (h *Hook) readRecord(ctx context.Context) error {
 	}
 	key := registry.TunnelKey(h.env.Machine)
 	found, err := h.env.Store.Range(ctx, registry.Single(key))
-	if err != nil && !errors.Is(err, registry.ErrRefused) { // an older control machine has no such records
+	if err != nil {
 		h.setReread(true)
 		return fmt.Errorf("read %s: %w", key, err)
 	}

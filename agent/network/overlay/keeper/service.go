@@ -10,8 +10,6 @@ const outlast = "DefaultDependencies=no\nIgnoreOnIsolate=yes\nStartLimitInterval
 
 // Service declares clusterd-overlay.service.
 //
-// After a downgrade clusterd doesn't know it, and the path unit would start it again and again. So
-// both units then retire. The exit code can't show that case, since a panic has the same.
 // nsrun-network needs the capabilities other than CAP_NET_ADMIN to enter containers.
 func Service() service.Service {
 	head := "[Unit]\nDescription=Overlay networks of this machine\n" + outlast
@@ -22,7 +20,6 @@ PathExistsGlob=` + string(overlay.Networks) + `/*` + suffix + `
 
 [Service]
 ExecStart=` + service.RunCommand + `
-ExecStopPost=-sh -c '[ "$$SERVICE_RESULT" != exit-code ] || @PROGRAM@ service list | grep -q ^%n || { rm -f /run/systemd/system/%N.known; systemctl --no-block stop %N.path %n; }'
 Restart=on-failure
 RestartSec=200ms
 TimeoutStopSec=5

@@ -1,7 +1,6 @@
 package probe
 
 import (
-	"net"
 	"net/netip"
 	"testing"
 )
@@ -15,18 +14,5 @@ func TestMembersGetOnlyEchoes(t *testing.T) {
 	}
 	if c.allowMember(inService, member, tunnel) || c.allowMember(echo, member, bridge) || c.allowMember(echo, netip.MustParseAddr("10.49.2.9"), tunnel) {
 		t.Error("more than a member's echo is answered")
-	}
-}
-
-func TestEchoTellsAnOlderResponder(t *testing.T) {
-	for _, current := range []bool{false, true} {
-		near, far := net.Pipe()
-		go func() {
-			far.Read(make([]byte, messageBytes))
-			far.Write(message{kind: echo, answer: true, yes: current}.encode())
-		}()
-		if err := Echo(near); (err == nil) != current {
-			t.Errorf("current %t: got %v", current, err)
-		}
 	}
 }

@@ -28,7 +28,7 @@ const (
 type message struct {
 	kind    kind
 	answer  bool
-	yes     bool // in an answer to inService; in one to echo, that members get answers, too
+	yes     bool // in an answer to inService; see also [message.needsYes]
 	id      uint64
 	address [4]byte // what inService asks about
 }

@@ -48,7 +48,7 @@ func New(c config.Config, removed bool) (*Identity, error) {
 			return nil, err
 		}
 	case err == nil:
-		err = fmt.Errorf("this machine "+exitcause.WordsAlreadyJoined+"%s; if it is a clone: %s; otherwise, to leave it, run clusterctl machine remove %s on a control machine, and join another; "+
+		err = fmt.Errorf("this machine already belongs to cluster %s; if it is a clone: %s; otherwise, to leave it, run clusterctl machine remove %s on a control machine, and join another; "+
 			"if that cluster is gone, or to make a new one, stop clusterd here and delete %s", old.Cluster, api.OwnIdentity, old.Machine.Short(), c.DataDir)
 		return nil, exitcause.AlreadyJoined.Mark(err)
 	case !errors.Is(err, errNoIdentity):
