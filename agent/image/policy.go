@@ -75,13 +75,6 @@ func loadOwnPolicy(path string) (*Policy, error) {
 // ParsePolicy reads the content of a policy.conf; file is its name in errors. The
 // form is in the package's documentation.
 func ParsePolicy(file string, data []byte) (*Policy, error) {
-	return parsePolicy(file, data, (*Policy).set)
-}
-
-// policySetter takes a line of the section [Policy].
-type policySetter func(p *Policy, key, value string, line int) error
-
-func parsePolicy(file string, data []byte, set policySetter) (*Policy, error) {
 	p := &Policy{file: file, text: data}
 	section := ""
 	err := eachLine(file, data, func(number int, line string) error {
@@ -101,7 +94,7 @@ func parsePolicy(file string, data []byte, set policySetter) (*Policy, error) {
 		case err != nil:
 			return err
 		case section == "[Policy]":
-			return set(p, key, value, number)
+			return p.set(key, value, number)
 		case section == "[Trust]":
 			return p.trust[len(p.trust)-1].set(key, value)
 		}

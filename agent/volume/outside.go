@@ -14,8 +14,8 @@ import (
 
 	"github.com/clusterd/clusterd/agent/exitcause"
 	"github.com/clusterd/clusterd/agent/hook/volumes/carry"
+	"github.com/clusterd/clusterd/agent/migrate"
 	"github.com/clusterd/clusterd/agent/program"
-	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/agent/systemd/tools"
 	"github.com/clusterd/clusterd/registry/api"
 	calls "github.com/clusterd/clusterd/registry/calls/carry"
@@ -159,14 +159,11 @@ func (o Outside) Remove(name string) error {
 	return o.run(context.Background(), "rm", name, request{}, io.Discard)
 }
 
-// KeepImageVolumes is that of package store. It starts a service only after an upgrade.
-func (o Outside) KeepImageVolumes(ctx context.Context) error {
-	containers, err := o.dir.WithTemporaryImageVolumes(store.UnitDir)
-	if len(containers) == 0 {
-		return err
-	}
-	defer o.tell()
-	return o.run(ctx, "keep", "all", request{}, io.Discard)
+// Migrate converts the files of earlier releases, as [migrate.Files.AtStart] does.
+func (o Outside) Migrate(ctx context.Context, dataDir string, mayDowngrade bool) error {
+	return migrate.Of(o.dir).AtStart(dataDir, mayDowngrade, func() error {
+		return o.run(ctx, "migrate", "all", request{}, io.Discard)
+	})
 }
 
 // Serve does what an Outside asks for by its program's arguments and input.
@@ -210,8 +207,8 @@ func (s *Store) Serve(ctx context.Context, args []string, in io.Reader, out io.W
 		return errors.Join(err, json.NewEncoder(out).Encode(answer))
 	case "tidy":
 		return RemoveAbandoned(s.dir, s.dir.VolumeEntry(""))
-	case "keep":
-		return s.dir.KeepImageVolumes(store.UnitDir)
+	case "migrate":
+		return migrate.Of(s.dir).Convert()
 	case "rm":
 		return s.Remove(name)
 	}

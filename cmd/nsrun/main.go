@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/agent/image"
+	"github.com/clusterd/clusterd/agent/migrate"
 	"github.com/clusterd/clusterd/agent/runtime"
 	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/cmd/escape"
@@ -79,8 +80,14 @@ func run(args []string, stdout, stderr io.Writer) int {
 				return a.exitCode("help", a.help([]string{name}))
 			}
 		}
-		if homeless != nil && v.name != "help" && v.name != "version" {
+		if v.name == "help" || v.name == "version" {
+			return a.exitCode(v.name, v.do(a, args))
+		}
+		if homeless != nil {
 			return a.exitCode(v.name, homeless)
+		}
+		if err := migrate.Of(a.dir.Dir).ConvertOnce(); err != nil {
+			fmt.Fprintf(a.stderr, "%s: %s: warning: %v\n", a.name, v.name, err)
 		}
 		return a.exitCode(v.name, v.do(a, args))
 	}

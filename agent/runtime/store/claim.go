@@ -114,7 +114,7 @@ func (d *Dir) Claim(rec Record, overlay, mapped bool) (ids uint32, replaced bool
 	if replaced, err = d.discard(rec.Name, old, false); err != nil {
 		return 0, false, err
 	}
-	if overlay && unix.Access(d.dockerEnvFile(), unix.F_OK) != nil {
+	if overlay && unix.Access(d.Base(), unix.F_OK) != nil {
 		if err := d.makeBase(); err != nil {
 			return 0, false, fmt.Errorf("make %s: %w", d.Base(), err)
 		}

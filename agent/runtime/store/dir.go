@@ -137,16 +137,12 @@ func (d *Dir) HooksDir() string { return filepath.Join(d.run, "hooks") }
 // container needs: an image that has them has its own.
 func (d *Dir) Base() string { return filepath.Join(d.data, "base") }
 
-// dockerEnvFile is the file by which programs know that they are in a container: docker's,
+// DockerEnvFile is the file of Base by which programs know that they are in a container: docker's,
 // since those that look for podman's /run/.containerenv look for this one, too.
-func (d *Dir) dockerEnvFile() string { return filepath.Join(d.Base(), ".dockerenv") }
+const DockerEnvFile = ".dockerenv"
 
-// makeBase makes Base in one piece, or adds what one of an earlier release lacks.
-// The lock is held.
+// makeBase makes Base in one piece. The lock is held.
 func (d *Dir) makeBase() error {
-	if unix.Access(d.Base(), unix.F_OK) == nil {
-		return kvfile.WriteFile(d.dockerEnvFile(), nil, 0o644)
-	}
 	next := filepath.Join(d.data, "making", ".base") // no container has such a name
 	err := os.RemoveAll(next)
 	for _, dir := range []string{"", "dev", "etc", "proc", "sys"} {
@@ -155,7 +151,7 @@ func (d *Dir) makeBase() error {
 	for _, file := range EtcFiles {
 		err = errors.Join(err, kvfile.WriteFile(filepath.Join(next, "etc", file), nil, 0o644))
 	}
-	err = errors.Join(err, kvfile.WriteFile(filepath.Join(next, filepath.Base(d.dockerEnvFile())), nil, 0o644))
+	err = errors.Join(err, kvfile.WriteFile(filepath.Join(next, DockerEnvFile), nil, 0o644))
 	return errors.Join(err, unix.Chmod(next, 0o755), unix.Rename(next, d.Base()))
 }
 

@@ -56,9 +56,9 @@ func TestRemovalLeavesNothing(t *testing.T) {
 	}
 }
 
-func TestSweepDeletesSpareDirectoriesOfEarlierReleases(t *testing.T) {
+func TestSweepDeletesHalfMadeDirectories(t *testing.T) {
 	d := testDir(t)
-	for _, dir := range []string{"spare/0/upper", "spare/used.0/work/work", "making/.spare.1/upper"} {
+	for _, dir := range []string{"making/.base/etc", "making/one/upper"} {
 		must(t, os.MkdirAll(d.Path(dir), 0o755))
 	}
 	must(t, d.sweep())

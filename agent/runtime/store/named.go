@@ -136,9 +136,6 @@ func (d *Dir) eachInfo(do func(name string, a VolumeInfo) error) error {
 	files, err := filepath.Glob(d.infoFile("*"))
 	for _, file := range files {
 		name := strings.TrimPrefix(filepath.Base(file), ".about.")
-		if strings.HasSuffix(name, ".new") {
-			continue // left by a killed process of an earlier release
-		}
 		a, readErr := d.VolumeInfo(name)
 		if errors.Is(readErr, kvfile.ErrDamaged) {
 			continue // the users of that volume are told; the others must not fail

@@ -18,7 +18,7 @@ func TestVolumesAreClosedToOtherUsers(t *testing.T) {
 		for _, existed := range []bool{false, true} {
 			d := New(filepath.Join(t.TempDir(), "nsrun"), t.TempDir())
 			var err error
-			if existed { // as an earlier release has left it
+			if existed { // and is open to others
 				err = os.MkdirAll(d.Path("volumes", "data"), 0o755)
 			}
 			if err := errors.Join(err, use(d)); err != nil {

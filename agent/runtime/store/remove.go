@@ -152,8 +152,6 @@ func (d *Dir) sweep() error {
 	for _, e := range entries {
 		err = errors.Join(err, RemoveTree(filepath.Join(making, e.Name())))
 	}
-	// Earlier releases kept empty container directories there, and make it again when they miss it.
-	err = errors.Join(err, RemoveTree(filepath.Join(d.data, "spare")))
 	err = errors.Join(err, d.sweepMarks(), d.sweepLeases())
 	unlock()
 	return errors.Join(err, d.EmptyTrash())

@@ -10,7 +10,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -119,30 +118,4 @@ func copyContent(to io.Writer, root *os.Root, name string, info fs.FileInfo) err
 	defer f.Close()
 	_, err = io.CopyN(to, f, info.Size())
 	return err
-}
-
-// noteShippedBefore is noteShipped for a volume that an older nsrun has filled. Only the times of
-// its files tell that they are the image's. The program runs on, so they are read twice.
-func (d *Dir) noteShippedBefore(name string, c *Container) error {
-	dir := d.volume(name)
-	if empty, err := isEmpty(dir); empty || err != nil || isWrittenSince(dir, c.Created) {
-		return err
-	}
-	err := d.noteShipped(name, dir, c.Layers)
-	if isWrittenSince(dir, c.Created) {
-		return os.RemoveAll(d.shippedFile(name))
-	}
-	return err
-}
-
-// isWrittenSince passes over links, whose times a fill does not copy. A new one shows in its directory.
-func isWrittenSince(dir string, since time.Time) bool {
-	since = since.Add(-time.Second) // file systems have a coarse clock
-	err := filepath.Walk(dir, func(_ string, info fs.FileInfo, err error) error {
-		if err == nil && info.Mode().Type() != fs.ModeSymlink && info.ModTime().After(since) {
-			return errWritten
-		}
-		return err
-	})
-	return err != nil
 }

@@ -5,7 +5,6 @@ import (
 	"os"
 	"os/exec"
 	"testing"
-	"time"
 )
 
 func TestANewImageReplacesOnlyTheFilesOfTheOldOne(t *testing.T) {
@@ -22,26 +21,19 @@ func TestANewImageReplacesOnlyTheFilesOfTheOldOne(t *testing.T) {
 		"mv lib/code lib/data": errWritten,
 		"ln -sf lib/data link": errWritten,
 	} {
-		for _, isUpgrade := range []bool{false, true} {
-			d := testDir(t)
-			run := func(script string) error {
-				return exec.Command("sh", "-ec", `mkdir -p "$0"; cd "$0"; `+script, d.volume(name)).Run()
-			}
-			old := &Container{Record: Record{Layers: []string{"old"}, Created: time.Now()}}
-			err := run(ship)
-			if isUpgrade {
-				err = errors.Join(err, run(program), d.noteShippedBefore(name, old))
-			} else {
-				err = errors.Join(err, d.noteShipped(name, d.volume(name), old.Layers), run(program))
-			}
-			if err := errors.Join(err, d.RenewImplicit(name, old.Layers), run("test -d lib")); err != nil {
-				t.Fatalf("%s, with the same image: %v", program, err)
-			}
-			got := d.RenewImplicit(name, []string{"new"})
-			_, gone := os.Stat(d.volume(name))
-			if (gone != nil) != (want == nil) || !isUpgrade && !errors.Is(got, want) {
-				t.Errorf("%s, at an upgrade %t: got %v, and the volume: %v", program, isUpgrade, got, gone)
-			}
+		d := testDir(t)
+		run := func(script string) error {
+			return exec.Command("sh", "-ec", `mkdir -p "$0"; cd "$0"; `+script, d.volume(name)).Run()
+		}
+		old := []string{"old"}
+		err := errors.Join(run(ship), d.noteShipped(name, d.volume(name), old), run(program))
+		if err := errors.Join(err, d.RenewImplicit(name, old), run("test -d lib")); err != nil {
+			t.Fatalf("%s, with the same image: %v", program, err)
+		}
+		got := d.RenewImplicit(name, []string{"new"})
+		_, gone := os.Stat(d.volume(name))
+		if (gone != nil) != (want == nil) || !errors.Is(got, want) {
+			t.Errorf("%s: got %v, and the volume: %v", program, got, gone)
 		}
 	}
 }

@@ -39,17 +39,13 @@ func readArrival(dataset string) (arrival, error) {
 	return arrival{}, nil
 }
 
-// seeArrival is the state's Newest while the arrival's mark counts. Releases up to 0.4 overwrite it
-// with their first stream, which may complete the very snapshot that the mark names.
+// seeArrival is the state's Newest while the arrival's mark counts.
 const seeArrival = "arrival"
 
 // distrusts says that a snapshot may lack data, although it is read-only: "btrfs receive" sets that
-// flag before the data is on the disk. Releases up to 0.4 name such a snapshot in the state.
+// flag before the data is on the disk.
 func (a arrival) distrusts(snapshot string, state *registry.DatasetCopy) bool {
-	if state.Newest == seeArrival {
-		return snapshot == a.incomplete
-	}
-	return snapshot == state.Newest
+	return state.Newest == seeArrival && snapshot == a.incomplete
 }
 
 // loadArrival follows readState.

@@ -92,7 +92,7 @@ func TestSnapshotThatCannotBeMarkedIsNotListed(t *testing.T) {
 	})
 }
 
-func TestStateOfRelease04NamesAnIncompleteSnapshot(t *testing.T) {
+func TestSnapshotThatTheStateNamesIsIncomplete(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.replicate("one")
 		r.replicate("two")
@@ -162,8 +162,7 @@ func TestHolderReportsItsCopyWithoutAFlush(t *testing.T) {
 	})
 }
 
-// Release 0.4 leaves the mark of a stream that the downgrade has ended, and gets that snapshot again.
-func TestSnapshotThatRelease04HasCompletedIsTrusted(t *testing.T) {
+func TestMarkCountsOnlyIfTheStateRefersToIt(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.replicate("one")
 		r.replicate("two")

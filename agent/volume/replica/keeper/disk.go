@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	migratedataset "github.com/clusterd/clusterd/agent/migrate/dataset"
 	"github.com/clusterd/clusterd/agent/volume/replica/host"
 	"github.com/clusterd/clusterd/registry"
 )
@@ -51,6 +52,9 @@ func (k *disk) load() error {
 		return nil
 	}
 	hasState, err := k.readState()
+	if err == nil {
+		k.state, err = migratedataset.Convert(k.host, k.dir, k.state)
+	}
 	if err == nil {
 		err = k.loadArrival()
 	}

@@ -119,6 +119,7 @@ func serveAt(ctx context.Context, c config.Config, id *identity.Identity, log *s
 		return err
 	}
 	defer runArchive(d.events)()
+	d.migrateFiles(ctx)
 	local, err := listenLocal(c)
 	if err != nil {
 		return err
@@ -162,7 +163,6 @@ func serveAt(ctx context.Context, c config.Config, id *identity.Identity, log *s
 		{"reboots", loop(d.watchReboots)},
 		{"past usage", loop(d.past.Run)},
 		{"disk", loop(d.supervisor.WatchDisk)},
-		{"volumes of images", loop(d.keepImageVolumes)},
 		{"interrupted imports", loop(d.removeImportLeftovers)},
 	})
 	notifySystemd(log, sd.SdNotifyReady)

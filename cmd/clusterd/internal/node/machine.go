@@ -17,6 +17,7 @@ import (
 	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/membership"
 	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/version"
 )
 
 // errMoved is why everything that listens stops and starts again: this machine has
@@ -212,8 +213,15 @@ func (d *daemon) removeImportLeftovers(ctx context.Context) {
 	}
 }
 
-func (d *daemon) keepImageVolumes(ctx context.Context) {
-	if err := d.volumes.KeepImageVolumes(ctx); err != nil && ctx.Err() == nil {
-		d.log.Warn("an image's VOLUME will be emptied at its unit's next restart", "error", err)
+// migrateWait keeps a hung disk from holding up the machine's heartbeat for long.
+const migrateWait = 10 * time.Second
+
+// migrateFiles precedes the agent. A failure stops no unit, and the next start tries again.
+func (d *daemon) migrateFiles(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, migrateWait)
+	defer cancel()
+	mayDowngrade := version.Number(d.id.Snapshot().Floor) < version.Current
+	if err := d.volumes.Migrate(ctx, d.DataDir, mayDowngrade); err != nil {
+		d.log.Warn("files of an earlier release not converted", "error", err)
 	}
 }
