@@ -23,7 +23,6 @@ func (a *Agent) plan(ctx context.Context, u unit.Name, m *managed) *task {
 	if m.want == nil || m.gone {
 		return nil
 	}
-	m.want.Secrets = a.secretsNow(u, m)
 	want, known := a.wantedNow(u, m)
 	if !known || a.frozen != "" {
 		return nil
@@ -111,26 +110,6 @@ func (a *Agent) target(u unit.Name, m *managed, writes bool) (hook.Unit, error) 
 		return hook.Unit{}, cmp.Or(err, errFetching)
 	}
 	return load(u, *m.want, src)
-}
-
-// secretsNow are the revisions of secrets that a unit is to have. An assignment without any may
-// be from a leader that is too old to know about them. Then the unit keeps those that it had, as
-// far as its file still names them: the cluster removes no secret that a unit names.
-func (a *Agent) secretsNow(u unit.Name, m *managed) hook.Revisions {
-	e, _ := a.ledger.get(u)
-	if m.want.Secrets != "" || e.Secrets == "" || m.want.Target == registry.Target_GONE {
-		return m.want.Secrets
-	}
-	src, _ := a.files.wanted(m)
-	l, err := load(u, *m.want, src)
-	if src == nil || err != nil {
-		return "" // nothing is done without the file
-	}
-	had := e.Secrets.ByName()
-	maps.DeleteFunc(had, func(name, _ string) bool {
-		return !slices.ContainsFunc(l.File.Secrets(u), func(s unit.Secret) bool { return s.Name == name })
-	})
-	return hook.RevisionsOf(had)
 }
 
 // recorded is the part of Observed that takes no rendering of files, which is enough for a report.

@@ -307,7 +307,7 @@ func (p *presence) register(ctx context.Context) error {
 		p.Machine.PathFaults = *faults
 	}
 	if report := p.learner.Load(); report != nil {
-		p.Machine.Learner, report.Software = report, p.Machine.Software
+		p.Machine.Learner = report
 	}
 	if wish := p.reboot.Load(); wish != nil {
 		p.Machine.RebootNeeded, p.Machine.RebootsNow = wish.Why, wish.Now

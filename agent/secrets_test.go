@@ -111,7 +111,7 @@ func TestSecretsLieOnAMachineWithTheirUnit(t *testing.T) {
 		time.Sleep(2 * time.Minute) // of the test's own time: it is asked again
 		w.settle()
 		w.want("steps of another text", w.manager.took(), "restart web.service")
-		w.want("files of another text", w.secretFiles(), "-rwx------; db -r-------- two")
+		w.want("files", w.secretFiles(), "-rwx------; db -r-------- two")
 
 		// Another agent needs nobody for what is there.
 		_ = w.stop()
@@ -138,9 +138,7 @@ func TestSecretsLieOnAMachineWithTheirUnit(t *testing.T) {
 	})
 }
 
-// TestAnOlderLeaderTakesNoSecrets: assignments of a leader that knows of no secrets lack
-// them. A service that names the secret that it had still starts with it.
-func TestAnOlderLeaderTakesNoSecrets(t *testing.T) {
+func TestSecretsGoWithTheTextThatNamedThem(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, v := newWorld(t), &vault{says: map[string]secrets.Secret{"db": {Revision: 1, Text: []byte("one")}}}
 		w.secrets = v.secrets
@@ -148,22 +146,12 @@ func TestAnOlderLeaderTakesNoSecrets(t *testing.T) {
 		const names = "LoadCredential=db\n"
 		w.assignSecret(names, registry.Target_LAUNCHED, 1, map[string]uint64{"db": 1}, 0)
 		w.settle()
-		w.manager.took()
-
-		w.assignSecret(names, registry.Target_LAUNCHED, 2, nil, 0) // it was asked to start once more
-		w.settle()
-		w.want("steps of a start of what runs", w.manager.took(), "")
-		w.assignSecret(names+"Environment=A=1\n", registry.Target_LAUNCHED, 3, nil, 0)
-		w.settle()
-		if steps := w.manager.took(); !strings.HasSuffix(steps, "; start web.service") {
-			t.Errorf("steps of another text: %s", steps)
-		}
 		w.want("files of another text", w.secretFiles(), "-rwx------; db -r-------- one")
 		if dropIn := string(w.manager.units[web].DropIn); !strings.Contains(dropIn, "LoadCredential=db:") {
 			t.Errorf("drop-in %q", dropIn)
 		}
 
-		w.assignSecret("", registry.Target_LAUNCHED, 4, nil, 0)
+		w.assignSecret("", registry.Target_LAUNCHED, 2, nil, 0)
 		w.settle()
 		w.want("files of a text that names none", w.secretFiles(), "none")
 		_ = w.stop()

@@ -57,7 +57,7 @@ func TestShutdownWaitsForNoReceiver(t *testing.T) {
 	}
 }
 
-// Earlier releases take an address of another length for another machine with the same name.
+// Gossip takes an address of another length for another machine with the same name.
 func TestAdvertisedAddressHasItsShortForm(t *testing.T) {
 	tr := testTransport(t)
 	for announced, want := range map[string]string{

@@ -3,8 +3,8 @@
 //
 // [Append] adds a comment to the end of the text, with a line for each of them: mode,
 // hash of the content, and path. So the hash of the text covers them, and a machine that
-// compares, keeps or restores a text does so for its files, too; systemd and older
-// versions of clusterd see a comment. [Cut] takes the two apart again. The contents
+// compares, keeps or restores a text does so for its files, too; systemd sees
+// a comment. [Cut] takes the two apart again. The contents
 // are stored as unit files are, by their hash. A program is listed too, but its content is a
 // pushed image; see [Programs].
 //

@@ -145,7 +145,7 @@ func plainSource(placed []byte) ([]byte, bool) {
 }
 
 // PlacesFiles says whether systemd gets a plain unit's text with places for what came
-// along with it. Older versions of clusterd would hand it over unchanged.
+// along with it.
 func PlacesFiles(name unit.Name, src []byte) bool {
 	f, err := unit.Parse(string(name), src)
 	return err == nil && !Has(f) && len(place(name, f).dots) > 0

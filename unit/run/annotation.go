@@ -1,7 +1,6 @@
 package run
 
-// These annotations ask for docker's behaviour where units have another by default. They are not
-// keys or flags because an earlier release must still run such a unit, as it did without them.
+// These annotations ask for docker's behaviour where units have another by default.
 const (
 	// OpenStdin gives a unit's program an input that never ends, instead of an empty one.
 	OpenStdin = "io.clusterd.stdin=open"

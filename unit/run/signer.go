@@ -66,7 +66,7 @@ func (s Signer) ID() string {
 		fmt.Fprintf(h, "%d:", len(part))
 		h.Write(part)
 	}
-	if s.IdentityPattern != "" { // other signers keep the IDs that they had in earlier releases
+	if s.IdentityPattern != "" { // the IDs of other signers are stored, and must not change
 		fmt.Fprintf(h, "pattern:%s", s.IdentityPattern)
 	}
 	return hex.EncodeToString(h.Sum(nil))

@@ -6,7 +6,7 @@ import (
 )
 
 // Scripts remove a signer by its ID, and machines keep their verdicts under it.
-func TestSignersOfRelease03KeepTheirIDs(t *testing.T) {
+func TestStoredSignersKeepTheirIDs(t *testing.T) {
 	for stored, id := range map[string]string{
 		`{"publicKey":"a2V5"}`: "35d78d2fa373",
 		`{"identity":"*@example.org","issuer":"issuer","trustedRoot":"cm9vdA=="}`: "7f32faaafd6f",

@@ -51,7 +51,7 @@ func TestKeylessByPattern(t *testing.T) {
 		{run.Signer{IdentityPattern: "i*@example.org", Issuer: issuer}, "expected SAN"},
 		{run.Signer{IdentityPattern: "*@example.or", Issuer: issuer}, "expected SAN"},
 		{run.Signer{IdentityPattern: "*@example.org", Issuer: "https://other.example"}, "expected issuer"},
-		{run.Signer{Identity: "*@example.org", Issuer: issuer}, "expected SAN"}, // as an older release reads the rule
+		{run.Signer{Identity: "*@example.org", Issuer: issuer}, "expected SAN"}, // an identity is no pattern
 	} {
 		c.signer.TrustedRoot = root
 		m.trust(c.signer)

@@ -106,7 +106,7 @@ func TestReportedPortsMustFitTheFile(t *testing.T) {
 		report     *registry.Backend
 		want       string
 	}{
-		{"a report of release 0.3", "Route=x.test", &registry.Backend{Port: 80}, "x/ a:80"},
+		{"a report with only one port", "Route=x.test", &registry.Backend{Port: 80}, "x/ a:80"},
 		{"another port", "Route=x.test", &registry.Backend{Port: 22}, "x/ ! its machine reports the port 22,"},
 		{"swapped ports", twoPorts, &registry.Backend{Port: 90, Ports: ports{90: 91, 91: 90}}, refused + "the port 91,"},
 		{"one port for all routes", twoPorts, &registry.Backend{Port: 91}, refused + "the port 0,"},
