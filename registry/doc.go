@@ -11,8 +11,8 @@
 //
 // This package and the packages below it form five parts:
 //
-//   - Records and stores keep the state: this package, etcd, mem, gate, backup
-//     and snapshot.
+//   - Records and stores keep the state: this package, etcd, mem, gate, backup,
+//     snapshot and migrate.
 //   - The API declares what can be asked, and has the client: api for users'
 //     programs, calls for our own, fleetv1 and openapi.
 //   - The server answers those calls. It checks the caller's rights, and turns a

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/migrate"
 )
 
 // Cluster is what was saved.
@@ -91,7 +92,8 @@ func appendText(to []byte, text string) []byte {
 	return append(binary.AppendUvarint(to, uint64(len(text))), text...)
 }
 
-// Read reads what Write wrote. The error says what is wrong with any other file.
+// Read reads what Write wrote, and returns the records in their present form. The error says what is
+// wrong with any other file.
 func Read(r io.Reader) (Cluster, error) {
 	in := bufio.NewReader(r)
 	first, _ := in.Peek(len(magic) + 10)
@@ -116,6 +118,7 @@ func Read(r io.Reader) (Cluster, error) {
 	if _, err := body.ReadByte(); !errors.Is(err, io.EOF) { // the checksum comes last
 		return Cluster{}, Damaged(err)
 	}
+	c.Records = migrate.Records(c.Records)
 	return c, nil
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/clusterd/clusterd/registry/calls/survival"
 	"github.com/clusterd/clusterd/registry/etcd"
 	"github.com/clusterd/clusterd/registry/gate"
+	"github.com/clusterd/clusterd/registry/migrate"
 	"github.com/clusterd/clusterd/registry/network/overlay"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server"
@@ -60,7 +61,8 @@ func (c *controller) run(ctx context.Context) error {
 	}
 	serving, endServing := context.WithCancel(context.WithoutCancel(ctx))
 	defer endServing()
-	copied := registry.NewCopy(c.store, server.CopyRanges(), c.log)
+	migrated := migrate.NewStore(c.store, c.id.Cluster, c.log)
+	copied := registry.NewCopy(migrated, server.CopyRanges(), c.log)
 	if err := c.serveState(copied); err != nil {
 		return err
 	}
@@ -90,7 +92,7 @@ func (c *controller) run(ctx context.Context) error {
 	c.cluster.Store(copied)
 	copied.Subscribe(func(registry.Changes) { c.processors.Wake() })
 	waitServing := start(serving, c.stop, []task{
-		{"copy of the registry", copied.Run},
+		{"copy of the registry", func(ctx context.Context) error { return migrateAndCopy(ctx, migrated, copied) }},
 		{"ingress", loop(c.proxy.Follow(copied, c.store))},
 		{"addresses of machines", loop(reached.Checker{Copy: copied, Store: c.store, Identify: server.Identifier(c.id.Credentials), Log: c.log}.Follow())},
 		{"kept images", loop(c.images.Follow(copied, c.store))},
