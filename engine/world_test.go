@@ -130,6 +130,7 @@ func (w *world) say(text string) {
 			n := &registry.Network{}
 			if text := strings.Join(words[3:], " "); words[2] == "full" {
 				n.Full = text
+				n.Shortage = registry.Shortage_SHORTAGE_REPORTS
 			} else if words[2] == "problem" {
 				n.Problem = text
 			}
@@ -340,7 +341,9 @@ func (w *world) unit(name, to string, words []string) {
 	}
 	rec := &registry.Unit{File: string(h), Target: target(w.t, to), Generation: generation(words), NeedsSystemd: uint32(needs), Wish: wish, Rollout: roll, Set: set}
 	if i := slices.IndexFunc(words, func(word string) bool { return strings.HasPrefix(word, "digest:") }); i >= 0 {
-		rec.Images, rec.History = map[string]string{"shop/web": words[i]}, []*registry.UnitVersion{{File: rec.File}}
+		rec.Images = map[string]string{"shop/web": words[i]}
+		rec.History = []*registry.UnitVersion{{File: rec.File, Number: 1}}
+		rec.Number = 1
 	}
 	if slices.Contains(words, "restored") {
 		rec.Release = &registry.ReleaseMark{Generation: rec.Generation, Stage: registry.ReleaseStage_STAGE_UNDONE, PlacedBefore: true}

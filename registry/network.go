@@ -37,3 +37,11 @@ func CutNetworkKey(rest string) (n unit.Network, m MachineID, name string, ok bo
 func IsServiceName(name string) bool {
 	return name != "" && len(name) <= 253 && !strings.ContainsAny(name, "/\x00")
 }
+
+// Lacks returns why the network is full; unspecified if it is not, or n is nil.
+func (n *Network) Lacks() Shortage {
+	if n.GetFull() == "" {
+		return Shortage_SHORTAGE_UNSPECIFIED
+	}
+	return n.Shortage
+}

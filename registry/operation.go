@@ -42,3 +42,7 @@ func (o *Operation) Exclusive() bool {
 func (o *Operation) Concerns(unit string) bool {
 	return slices.Contains(o.Stop, unit) || slices.Contains(o.Users, unit)
 }
+
+// Canceled reports whether the operation's failure is a user's cancellation. It is not once the
+// operation has been given up, which replaces the failure.
+func (o *Operation) Canceled() bool { return o.Cancellation != "" && o.Cancellation == o.Failure }

@@ -19,7 +19,7 @@ type Reason struct {
 	Kind ReasonKind
 	// Subject is the image of KindPull, the awaited unit of KindDependency, or the machine of KindRecovery.
 	Subject string
-	// Text is for people. Releases before 0.5 read its beginning; see sentences.go.
+	// Text is for people.
 	Text string
 }
 
@@ -29,6 +29,14 @@ func FailureReason(text string) Reason {
 		return Reason{}
 	}
 	return Reason{Kind: KindFailure, Text: text}
+}
+
+// ReadReason puts a stored reason together. A text without a kind is a failure.
+func ReadReason(kind ReasonKind, subject, text string) Reason {
+	if kind == "" || text == "" {
+		return FailureReason(text)
+	}
+	return Reason{Kind: kind, Subject: subject, Text: text}
 }
 
 // PullReason describes a pull by the latest line of its progress.
@@ -44,7 +52,7 @@ func DependencyReason(awaited string) Reason {
 // IsProgress reports whether the reason describes a start that is under way, and no failure.
 func (r Reason) IsProgress() bool { return r.Kind != "" && r.Kind != KindFailure }
 
-// Cause returns the report's reason with its kind, whichever release wrote it. o may be nil.
+// Cause returns the report's reason with its kind. o may be nil.
 func (o *Observed) Cause() Reason {
 	return ReadReason(ReasonKind(o.GetReasonKind()), o.GetReasonSubject(), o.GetReason())
 }

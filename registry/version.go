@@ -20,36 +20,27 @@ const DependencyWaitMax = 5 * time.Minute
 const DiesAtOnce = 150 * time.Millisecond
 
 // Versions are the versions of a unit that are kept, newest first: the first is the
-// present one, if the unit has a text at all. Each has a number. Those from before
-// versions had one, or that an older clusterd added since, are numbered from the
-// one before them. The unit isn't changed, and shares no memory with the result.
+// present one, if the unit has a text at all. The unit isn't changed, and shares no
+// memory with the result.
 func Versions(u *Unit) []*UnitVersion {
-	kept := u.GetHistory()
-	versions := make([]*UnitVersion, len(kept))
-	var before uint64
-	for i := len(kept) - 1; i >= 0; i-- {
-		v := proto.CloneOf(kept[i])
-		if v.Number == 0 { // it also lacks the record of how its text was accepted
-			v.AllowUnknown = u.GetAllowUnknown()
-		}
-		v.Number = max(v.Number, before+1)
-		before, versions[i] = v.Number, v
+	versions := make([]*UnitVersion, len(u.GetHistory()))
+	for i, v := range u.GetHistory() {
+		versions[i] = proto.CloneOf(v)
 	}
-	switch {
-	case u.GetFile() == "":
+	if u.GetFile() == "" {
 		return versions
-	case len(versions) == 0 || versions[0].File != u.File:
-		v := &UnitVersion{File: u.File, SubmittedUnixMs: u.ChangedUnixMs, Who: u.Who, Why: u.Why, Number: before + 1}
-		versions = append([]*UnitVersion{v}, versions...)
-	case kept[0].Number == u.Number && u.Number != 0: // otherwise an older clusterd changed its text and left these as they were
-		versions[0].Secrets = u.Secrets
-		if len(u.Images) > 0 {
-			versions[0].Images = u.Images
-		}
+	}
+	if len(versions) == 0 { // a record that lacks its history must not crash its readers
+		versions = append(versions, &UnitVersion{File: u.File, Number: 1})
 	}
 	present := versions[0]
-	present.AllowUnknown, present.VerifiedBy, present.NeedsSystemd = u.AllowUnknown, u.VerifiedBy, u.NeedsSystemd
-	versions[0] = proto.CloneOf(present)
+	present.Secrets = maps.Clone(u.Secrets)
+	if len(u.Images) > 0 {
+		present.Images = maps.Clone(u.Images)
+	}
+	present.AllowUnknown = u.AllowUnknown
+	present.VerifiedBy = u.VerifiedBy
+	present.NeedsSystemd = u.NeedsSystemd
 	return versions
 }
 
@@ -63,18 +54,13 @@ func Present(u *Unit) *UnitVersion {
 
 // Pinned are the digests that a unit's images are to have wherever it starts, by name.
 // An image that isn't listed is whatever its registry has.
-func Pinned(u *Unit) map[string]string {
-	if len(u.GetImages()) == 0 || len(u.History) == 0 || u.History[0].Number != u.Number {
-		return nil // an older clusterd gave it another text, and left them as they were
-	}
-	return u.Images
-}
+func Pinned(u *Unit) map[string]string { return u.GetImages() }
 
 // NoteImages keeps with a unit's present version the digests that its images were found
 // to have. They are pinned unless the unit asks for the newest at each start.
 func NoteImages(u *Unit, found map[string]string, newest bool) {
 	u.History = Versions(u)
-	u.History[0].Images, u.Number = found, u.History[0].Number
+	u.History[0].Images = found
 	if !newest {
 		u.Images = found
 	}
@@ -120,8 +106,7 @@ func spareUndone(kept []*UnitVersion) []*UnitVersion {
 	return slices.Delete(kept, repeats-1, repeats)
 }
 
-// FirstSubmitted returns since when a unit has had its name; zero if that is not known. The time
-// is too late if an older clusterd has dropped versions.
+// FirstSubmitted returns since when a unit has had its name; zero if that is not known.
 func FirstSubmitted(u *Unit) time.Time {
 	if ms := firstUnixMs(Versions(u)); ms != 0 {
 		return time.UnixMilli(ms)
@@ -137,8 +122,7 @@ func firstUnixMs(kept []*UnitVersion) int64 {
 	return cmp.Or(oldest.GetFirstUnixMs(), oldest.GetSubmittedUnixMs())
 }
 
-// UnderWay says that a unit's present version has not settled yet. A clusterd that
-// knows nothing of rollouts leaves one behind when it changes the unit.
+// UnderWay says that a unit's present version has not settled yet.
 func UnderWay(u *Unit) bool {
 	return u.GetRollout().GetBefore() != nil && u.Rollout.Generation == u.Generation
 }

@@ -24,13 +24,6 @@ func versions(u *Unit) string {
 }
 
 func TestVersions(t *testing.T) {
-	plain := func(files ...string) []*UnitVersion {
-		var all []*UnitVersion
-		for _, f := range files {
-			all = append(all, &UnitVersion{File: f})
-		}
-		return all
-	}
 	images := map[string]string{"nginx": "sha1"}
 	for _, test := range []struct {
 		name string
@@ -38,10 +31,7 @@ func TestVersions(t *testing.T) {
 		want string
 	}{
 		{"a unit without a text has none", &Unit{}, ""},
-		{"those of before are counted", &Unit{File: "c", History: plain("c", "b", "a"), AllowUnknown: true}, "3=c lax, 2=b lax, 1=a lax"},
-		{"a text that no history tells of is the newest", &Unit{File: "b", History: plain("a")}, "2=b, 1=a"},
-		{"an old clusterd adds one without a number, and leaves the images",
-			&Unit{File: "c", Number: 7, Images: images, History: []*UnitVersion{{File: "c"}, {File: "b", Number: 7, Images: images}}}, "8=c, 7=b+nginx@sha1"},
+		{"a record without a history has its text", &Unit{File: "c", AllowUnknown: true}, "1=c lax"},
 		{"what was found since is of the present one",
 			&Unit{File: "b", Number: 7, Images: images, History: []*UnitVersion{{File: "b", Number: 7}, {File: "a", Number: 6}}}, "7=b+nginx@sha1, 6=a"},
 	} {

@@ -103,7 +103,8 @@ func (hs *Controller) update(name unit.Name) state.Change {
 		return c
 	}
 	if users == nil {
-		if len(u.Assigned)+len(u.Observed) == 0 && slices.ContainsFunc(u.Record.History, madeAsHandler) && !hs.Cluster.AnyRequires(u.Name) {
+		wasHandler := slices.ContainsFunc(u.Record.History, (*registry.UnitVersion).GetHandler)
+		if len(u.Assigned)+len(u.Observed) == 0 && wasHandler && !hs.Cluster.AnyRequires(u.Name) {
 			c.Note = "handler that nobody names removed"
 			c.Delete(registry.UnitKey(u.Name), u.Modified)
 		}

@@ -52,7 +52,6 @@ func TestNothingIsParsedWithoutAnOverlay(t *testing.T) {
 	}
 }
 
-// A leader of 0.4 rewrites Full and keeps the earlier Shortage, so the next leader corrects only that field.
 func TestACorrectedShortageReachesPlacement(t *testing.T) {
 	limits := newOverlayLimits(state.New(slog.New(slog.DiscardHandler), state.Timing{}, nil))
 	key := registry.NetworkKey("shop")

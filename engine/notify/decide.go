@@ -73,7 +73,7 @@ func decide(t tracker, name string, notices []*registry.Notice) (n news, due boo
 // holder, status can't judge the standbys, so the warning's absence is no good news.
 func isHiddenByFailure(notice *registry.Notice, findings []finding) bool {
 	return !notice.Bad && slices.ContainsFunc(findings, func(f finding) bool {
-		return f.Bad && len(f.Users) > 0 && isAbout(notice, f.About)
+		return f.Bad && len(f.Users) > 0 && notice.About == hash(f.About)
 	})
 }
 

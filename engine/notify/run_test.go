@@ -107,7 +107,8 @@ func problemsOf(words []string, now time.Time) (all []attention.Problem) {
 			if state == "looping" {
 				s.Sub = "auto-restart"
 			} else if state == "pulling" {
-				s.Reason = registry.Pulling + "web"
+				s.Reason = "pulling web"
+				s.ReasonKind = registry.KindPull
 			} else if state == "starting" {
 				s.Active, s.Health = "active", state
 			}

@@ -50,17 +50,6 @@ func TestLongAdviceIsCutBetweenCommands(t *testing.T) {
 	}
 }
 
-func TestNoticeIsReadOnlyIfItLacksItsField(t *testing.T) {
-	notice := &registry.Notice{Text: "volume group a, b lacks a standby"}
-	if !isAbout(notice, "volume group a, b") {
-		t.Error("the notice of an older leader is not recognized")
-	}
-	notice.About = hash("volume group a, b")
-	if isAbout(notice, "volume group") {
-		t.Error("the notice is mistaken for one about a volume named group")
-	}
-}
-
 func TestALapseIsToldAtOnceAndAPauseLikeAFailure(t *testing.T) {
 	for _, kind := range []string{"none confirms", "paused"} {
 		problems := []attention.Problem{attention.OfCopies(api.CopyProblem{Volume: "a", Kind: kind, Bad: true})}

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/feature"
+	"github.com/clusterd/clusterd/registry/migrate"
 )
 
 // Restored returns the records that a restored cluster starts with, including the cluster's
@@ -36,22 +36,9 @@ func (c Cluster) Restored(now time.Time) (ops []registry.Op, cluster *registry.C
 		return nil, nil, errors.New("the backup has no record of the cluster itself; take another one")
 	}
 	cluster.Epoch = registry.NextEpoch(cluster.Epoch, now)
-	cluster.BackupRevision, cluster.SliceProofs = int64(c.Revision), KeepSliceProofs(c.Records)
+	cluster.BackupRevision = int64(c.Revision)
+	cluster.SliceProofs = migrate.KeepSliceProofs(c.Records)
 	return append(ops, registry.Op{Key: registry.ClusterKey, Value: registry.Encode(cluster)}), cluster, nil
-}
-
-// KeepSliceProofs says whether all machines among some records can prove their slices of overlay
-// networks.
-func KeepSliceProofs(records []registry.Record) bool {
-	for _, rec := range records {
-		if strings.HasPrefix(rec.Key, registry.MachinesPrefix) {
-			m, _ := registry.Decode[registry.Machine](rec) // one that can't be read counts as older
-			if !feature.Recovery.On(m) {
-				return false
-			}
-		}
-	}
-	return true
 }
 
 // paused keeps a restored cluster from writing backups, and from deleting any: the cluster that

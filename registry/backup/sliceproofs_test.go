@@ -7,8 +7,8 @@ import (
 	"github.com/clusterd/clusterd/registry"
 )
 
-func TestProofsAreRequiredUnlessAMachineIsOlder(t *testing.T) {
-	current := &registry.Machine{Facts: map[string]string{registry.FactRouteOptions: "yes"}}
+func TestProofsAreRequiredUnlessAMachineKeepsNone(t *testing.T) {
+	current := &registry.Machine{Facts: map[string]string{registry.FactOneOffs: "yes"}}
 	for want, second := range map[bool]*registry.Machine{true: current, false: {Software: "0.3.0"}} {
 		var c Cluster
 		c.Records = []registry.Record{
@@ -19,12 +19,5 @@ func TestProofsAreRequiredUnlessAMachineIsOlder(t *testing.T) {
 		if _, cluster, err := c.Restored(time.Now()); err != nil || cluster.SliceProofs != want {
 			t.Errorf("with %v: %v, %v", second, cluster, err)
 		}
-	}
-}
-
-func TestWorkerDoesNotPassForAnOlderMachine(t *testing.T) {
-	worker := &registry.Machine{Software: "0.3.0", Facts: map[string]string{registry.FactWorker: "yes"}}
-	if !KeepSliceProofs([]registry.Record{{Key: registry.MachineKey("a"), Value: registry.Encode(worker)}}) {
-		t.Error("a worker's record turns the proofs off")
 	}
 }

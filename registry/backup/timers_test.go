@@ -35,7 +35,7 @@ func TestRestoreKeepsLastRunOfTimer(t *testing.T) {
 		{name: "it ran since a move", records: []registry.Record{launched, reported("m1", 7, ranAt(7))}, kept: ranAt(3), want: ranAt(7), last: 7},
 		{name: "it is leaving", records: []registry.Record{assigned("m1", registry.Target_GONE), reported("m1", 7, ranAt(7))}, want: ranAt(7), last: 7},
 		{name: "its old machine is back", records: []registry.Record{launched, reported("m1", 7, ranAt(7)), reported("m2", 9, ranAt(9))}, want: ranAt(7), last: 7},
-		{name: "an older agent has it", records: []registry.Record{launched, reported("m1", 7, nil)}, last: 7},
+		{name: "only its last trigger is reported", records: []registry.Record{launched, reported("m1", 7, nil)}, last: 7},
 		{name: "it has no report", records: []registry.Record{launched}, kept: ranAt(3), want: ranAt(3), last: 3},
 	} {
 		t.Run(c.name, func(t *testing.T) {

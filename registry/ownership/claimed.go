@@ -29,9 +29,9 @@ func WasDeployer(view registry.View, who string) bool {
 	return slices.ContainsFunc(certificates, func(c *registry.OperatorCertificate) bool { return len(c.Sets) > 0 })
 }
 
-// IsClaimed says whether a deployer has chosen a secret's name. The secret may be nil.
+// IsClaimed says whether a deployer has chosen a secret's name, or has set the last value of a set's
+// secret. Only the former lets a purge delete the secret. The secret may be nil.
 func IsClaimed(view registry.View, s *registry.Secret) bool {
-	// Older release: it records only who has set the last value.
 	return s.GetClaimed() || s.GetSet() != "" && WasDeployer(view, s.Who)
 }
 

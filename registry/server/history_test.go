@@ -115,20 +115,3 @@ func TestBackToAnotherImageWithTheSameText(t *testing.T) {
 		t.Errorf("gone back, the record is %v", u)
 	}
 }
-
-// What fdf655c stored has no numbers.
-func TestHistoryOfOldRecords(t *testing.T) {
-	r := newRig(t)
-	one := r.mustSubmit(web, "", "web.service").Units[0].Hash
-	two := r.mustSubmit(web+"# two\n", "", "other.service").Units[0].Hash
-	r.put(registry.UnitKey("web.service"), &registry.Unit{
-		File: string(two), Target: registry.Target_LAUNCHED, Generation: 8,
-		History: []*registry.UnitVersion{{File: string(two), Who: "root"}, {File: string(one), Who: "root"}},
-	})
-	if got, want := r.versions("web.service"), fmt.Sprintf("2 %s present (text)\n1 %s\n", two.Short(), one.Short()); got != want {
-		t.Errorf("got\n%swant\n%s", got, want)
-	}
-	if got, want := r.change(api.Change{Name: "web.service", Existing: true, Version: 1}), fmt.Sprintf("web.service@%s launched generation 9", one.Short()); got != want {
-		t.Errorf("got %s, want %s", got, want)
-	}
-}

@@ -100,32 +100,17 @@ func TestClientsOfMachinesThatLeftAreDropped(t *testing.T) {
 	})
 }
 
-// An ordinary machine learns of a removal by an older control machine, and still knows of it
-// after a restart without the registry.
-func TestOlderRemovalReachesOrdinaryMachines(t *testing.T) {
+// An ordinary machine learns of a removal, and still knows of it after a restart
+// without the registry.
+func TestRemovalReachesOrdinaryMachines(t *testing.T) {
 	r := newRig(t)
 	held := r.credentials(pki.Machine, string(machineB))
-	lease, err := r.store.Grant(r.ctx, 0, time.Hour)
-	must(t, err)
-	r.write(registry.Op{Key: registry.RemovedKey(machineB), Lease: lease, Value: registry.Encode(&registry.Removed{RemovedUnixMs: time.Now().UnixMilli()})})
+	r.put(registry.FormerKey(machineB), &registry.Removed{RemovedUnixMs: time.Now().UnixMilli()})
+	must(t, r.copy.Fresh(r.ctx))
 	var running sync.WaitGroup
 	defer running.Wait()
 	ctx, cancel := context.WithTimeout(r.ctx, 20*time.Second)
 	defer cancel()
-	for {
-		changed := r.copy.Changed()
-		if former, there := r.copy.Get(registry.FormerKey(machineB)); there {
-			if former.Lease != lease {
-				t.Errorf("the copy has lease %v, want %v", former.Lease, lease)
-			}
-			break
-		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
-			t.Fatal("the mark is not copied")
-		}
-	}
 	config := Config{Cluster: testCluster, Machine: machineC, Credentials: r.credentials(pki.Machine, string(machineC)), Keep: pki.Dir{Path: t.TempDir()}}
 	unread := registry.NewCopy(r.store, CopyRanges(), r.server.Log)
 	for _, view := range []registry.View{r.copy.View(), unread.View()} {

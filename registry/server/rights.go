@@ -1,7 +1,6 @@
 package server
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"maps"
@@ -183,7 +182,7 @@ func (s *Server) learnRevoked(known pki.Revoked) {
 
 // followOperators learns who is revoked until ctx ends. If the registry lacks a
 // revocation that this machine knows, because it was restored from a backup, it is
-// written again. So are the records by which ordinary machines know of removals.
+// written again.
 func (s *Server) followOperators(ctx context.Context, c *binding) {
 	for {
 		changed := c.Copy.Changed()
@@ -192,7 +191,7 @@ func (s *Server) followOperators(ctx context.Context, c *binding) {
 		var again <-chan time.Time
 		if view.Revision() > 0 {
 			restored := s.restoreRevocations(ctx, c, view) && s.restoreSerials(ctx, c, view)
-			if copied := s.copyRemovals(ctx, c, view); !restored || !copied {
+			if !restored {
 				again = time.After(rightsAgain)
 			}
 		}
@@ -298,9 +297,8 @@ func (s *Server) refuseRemoved(ctx context.Context, who handler.Caller) error {
 }
 
 // learnRemoved reads which machines were removed, and ends their calls. The view of an
-// ordinary machine has only the copies under registry.FormerKey. Older release: it
-// doesn't delete these when a machine joins again, so they count only for certificates
-// from before the removal.
+// ordinary machine has only the copies under registry.FormerKey. These count only for
+// certificates from before the removal, because the machine may have joined again.
 func (s *Server) learnRemoved(view registry.View) {
 	if view.Revision() == 0 {
 		return // not read yet: what was saved still holds
@@ -331,27 +329,4 @@ func (s *Server) learnRemoved(view registry.View) {
 			call.cutOff(handler.RemovedError(m))
 		}
 	}
-}
-
-// copyRemovals writes the copies under registry.FormerKey that are missing, and returns whether
-// none is left to write. Older release: it leaves them out when it removes a machine.
-func (s *Server) copyRemovals(ctx context.Context, c *binding, view registry.View) bool {
-	for mark := range view.Range(registry.Prefix(registry.SettingsPrefix)) {
-		m, _, _ := registry.CutMachineUnit(strings.TrimPrefix(mark.Key, registry.SettingsPrefix))
-		if mark.Key != registry.RemovedKey(m) {
-			continue
-		}
-		former, there := view.Get(registry.FormerKey(m))
-		if there && bytes.Equal(former.Value, mark.Value) {
-			continue
-		}
-		_, err := c.Commit(ctx,
-			[]registry.Guard{{Key: mark.Key, Modified: mark.Modified}, {Key: registry.FormerKey(m), Modified: former.Modified}},
-			[]registry.Op{{Key: registry.FormerKey(m), Value: mark.Value, Lease: mark.Lease}})
-		if err != nil && !errors.Is(err, registry.ErrGuard) { // a failed guard is a change, which brings us here again
-			s.Log.Warn("ordinary machines are not notified yet that a machine was removed", "machine", m, "error", err)
-			return false
-		}
-	}
-	return true
 }

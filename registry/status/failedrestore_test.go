@@ -9,10 +9,14 @@ import (
 )
 
 func TestFailedRestoreIsAProblem(t *testing.T) {
+	const canceled = "it was canceled by ann"
 	ended := func(volume, failure string, ago time.Duration) registry.Op {
 		at := time.Now().Add(-ago).UnixMilli()
 		o := &registry.Operation{Id: "op-" + ago.String(), Kind: registry.OperationKind_OPERATION_RESTORE_BACKUP, Phase: registry.OperationPhase_OPERATION_ENDED,
 			Replace: true, Failure: failure, BegunUnixMs: at, EndedUnixMs: at, Parts: []*registry.OperationPart{{Volumes: []string{volume}}}}
+		if failure == canceled {
+			o.Cancellation = failure
+		}
 		return registry.Op{Key: registry.OperationKey(o.Id), Value: registry.Encode(o)}
 	}
 	failed := ended("rows", "damaged", time.Hour)
@@ -31,7 +35,7 @@ func TestFailedRestoreIsAProblem(t *testing.T) {
 		{"twice", []registry.Op{failed, ended("rows", "damaged", 0)}, 1},
 		{"another volume was restored", []registry.Op{failed, ended("wal", "", 0)}, 1},
 		{"the next attempt succeeded", []registry.Op{failed, ended("rows", "", 0)}, 0},
-		{"it was canceled", []registry.Op{ended("rows", registry.FailureCanceled+"ann", 0)}, 0},
+		{"it was canceled", []registry.Op{ended("rows", canceled, 0)}, 0},
 		{"long ago", []registry.Op{ended("rows", "damaged", 2*failedRestoreFor)}, 0},
 	} {
 		got := snapshotOf(t, row.ops...).operationProblems()

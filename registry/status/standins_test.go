@@ -31,12 +31,17 @@ func TestStandInServesOnlyWhenItListens(t *testing.T) {
 
 func TestStandInThatPullsHasNotFailed(t *testing.T) {
 	const web = unit.Name("web.service")
-	for reason, want := range map[string]string{registry.Pulling + "web: fetching": "starting", "pull web: not found": "failed"} {
+	for reason, want := range map[registry.Reason]string{
+		registry.PullReason("web", "fetching"):        "starting",
+		registry.FailureReason("pull web: not found"): "failed",
+	} {
+		o := &registry.Observed{Incarnation: "boot"}
+		o.SetCause(reason)
 		p := snapshotOf(t,
 			registry.Op{Key: registry.MachineKey("m1"), Value: registry.Encode(&registry.Machine{})},
 			registry.Op{Key: registry.AliveKey("m1"), Value: registry.Encode(&registry.Alive{Incarnation: "boot"})},
 			registry.Op{Key: registry.AssignmentKey("m1", web.StandIn()), Value: registry.Encode(&registry.Assignment{Target: registry.Target_LAUNCHED})},
-			registry.Op{Key: registry.ObservedKey("m1", web.StandIn()), Value: registry.Encode(&registry.Observed{Incarnation: "boot", Reason: reason})})
+			registry.Op{Key: registry.ObservedKey("m1", web.StandIn()), Value: registry.Encode(o)})
 		if in := p.standIn(web, "m1"); in.State != want {
 			t.Errorf("got %+v, want %s", in, want)
 		}

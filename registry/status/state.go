@@ -24,7 +24,6 @@ func (p *Snapshot) unitState(m registry.MachineID, assignment, observation regis
 	if observed.IsOfNamesake(order) {
 		s.Done = 0
 	}
-	s.Reason = tooOld(s.Reason, info.Record, p.Machine(p.Leader).Record)
 	switch {
 	case s.Assigned == api.TargetGone && (!info.lives() || observed.GetGone()):
 		return s, false // nothing of it is there, or ever will be again

@@ -59,7 +59,7 @@ type planner struct {
 
 func newPlanner(p *status.Snapshot, o *registry.Operation) *planner {
 	k := &planner{Operation: proto.CloneOf(o), p: p, was: o, datasets: p.Datasets()}
-	k.readOlderNotes()
+	k.markNotesRead()
 	return k
 }
 
@@ -163,7 +163,7 @@ func (k *planner) abandon(why string) {
 func (k *planner) note(text string) {
 	if !slices.Contains(k.Notes, text) {
 		k.Notes = append(k.Notes, text)
-		k.NotesInFields = uint32(len(k.Notes))
+		k.markNotesRead()
 	}
 }
 

@@ -13,8 +13,8 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/identity"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/member"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/backup"
 	"github.com/clusterd/clusterd/registry/etcd"
+	"github.com/clusterd/clusterd/registry/migrate"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/version"
 )
@@ -136,7 +136,8 @@ func raiseEpoch(ctx context.Context, store registry.Store, own registry.MachineI
 		return 0, err
 	}
 	cluster.Epoch = registry.NextEpoch(cluster.Epoch, time.Now())
-	cluster.BackupRevision, cluster.SliceProofs = 0, backup.KeepSliceProofs(machines.Records)
+	cluster.BackupRevision = 0
+	cluster.SliceProofs = migrate.KeepSliceProofs(machines.Records)
 	ops = append(ops, registry.Op{Key: registry.ClusterKey, Value: registry.Encode(cluster)})
 	return cluster.Epoch, commitAll(ctx, store, ops)
 }

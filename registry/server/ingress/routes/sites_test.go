@@ -53,7 +53,10 @@ func TestSitesThatAreDown(t *testing.T) {
 	ownDB, otherDB := app{"db@shop.service", "b", hasData, "shop"}, app{"db@blog.service", "c", hasData, "shop"}
 	failed := func(o *registry.Observed) { o.Active = "failed" }
 	looping := func(o *registry.Observed) { o.Active, o.Sub = "activating", "auto-restart" }
-	pulling := func(o *registry.Observed) { o.Active, o.Reason = "activating", registry.Pulling+"shop: 35MB/58MB" }
+	pulling := func(o *registry.Observed) {
+		o.Active = "activating"
+		o.SetCause(registry.PullReason("shop", "35MB/58MB"))
+	}
 	stopped := func(a app) ops {
 		return append(a.submitted(func(u *registry.Unit) { u.Target = registry.Target_LOADED }),
 			a.assigned(registry.Target_LOADED), a.reported(func(o *registry.Observed) { o.Active = "inactive" }))
@@ -85,8 +88,11 @@ func TestSitesThatAreDown(t *testing.T) {
 		{name: "it has a backup", apps: []app{web, db}, bIsDead: true, write: ops{bound(db)}, volumes: restorable,
 			want: "shop.test is down: b is dead, and has its data -> clusterctl restore --set shop | b <volume rows <volume rows <db"},
 		{name: "it waits for a restore", apps: []app{web, db}, deployed: true, volumes: restorable[1:],
-			write: ops{db.reported(func(o *registry.Observed) { o.Active, o.Reason = "inactive", registry.Waiting+"a restore" })},
-			want:  "shop.test is down: volume rows is lost -> clusterctl restore --set shop | volume rows <db"},
+			write: ops{db.reported(func(o *registry.Observed) {
+				o.Active = "inactive"
+				o.SetCause(registry.Reason{Kind: registry.KindWait, Text: "waits for a restore"})
+			})},
+			want: "shop.test is down: volume rows is lost -> clusterctl restore --set shop | volume rows <db"},
 		{name: "it is of another set", apps: []app{alone, {db.name, "b", hasData, "blog"}}, bIsDead: true, write: ops{bound(db)}, want: "b <db"},
 		{name: "a job with data fails", apps: []app{web, db.with(hasData + isJob)}, write: ops{db.reported(failed)}, want: "db"},
 		{name: "only a standby is lost", apps: []app{web, db.on("c")}, bIsDead: true, volumes: []api.CopyProblem{{Volume: "rows", Kind: "standby b"}}, want: "b <volume rows"},

@@ -9,20 +9,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 )
 
-// forgetGivenUp leaves the record as a leader of 0.4 would have written it.
-func (b bench) forgetGivenUp() {
-	o := b.now().Operation("op-1")
-	o.NotesInFields = 0
-	o.LocksGivenUp = nil
-	for _, part := range o.Parts {
-		part.AskedBack = false
-		part.SyncGivenUp = false
-		part.UndoSyncGivenUp = false
-	}
-	b.put(registry.OperationKey(o.Id), o)
-}
-
-// wantNote fails unless the operation has the words that a leader of 0.4 looks for.
+// wantNote fails unless the operation has the note.
 func (b bench) wantNote(text string) {
 	b.Helper()
 	if notes := b.now().Operation("op-1").Notes; !slices.Contains(notes, text) {
@@ -36,18 +23,13 @@ func (b bench) giveUpLockOfB() {
 }
 
 func TestLockStaysGivenUp(t *testing.T) {
-	for name, change := range map[string]func(bench){
-		"the standby is renamed":  func(b bench) { b.put(registry.MachineKey("b"), &registry.Machine{Hostname: "new"}) },
-		"an older leader gave up": bench.forgetGivenUp,
-	} {
-		b := newBench(t)
-		b.replicate("rows")
-		b.giveUpLockOfB()
-		b.wantNote("the standby b has not locked the volumes: no")
-		change(b)
-		if b.waitsIn(Act, 0).Locks["b"] {
-			t.Errorf("%s: the standby is asked again", name)
-		}
+	b := newBench(t)
+	b.replicate("rows")
+	b.giveUpLockOfB()
+	b.wantNote("the standby b has not locked the volumes: no")
+	b.put(registry.MachineKey("b"), &registry.Machine{Hostname: "new"})
+	if b.waitsIn(Act, 0).Locks["b"] {
+		t.Error("the renamed standby is asked again")
 	}
 }
 
@@ -63,7 +45,7 @@ func TestStandbyWithTheSameHostNameIsStillLocked(t *testing.T) {
 	}
 }
 
-func TestWaitsThatAnOlderLeaderGaveUpAreNotRepeated(t *testing.T) {
+func TestWaitsThatWereGivenUpAreNotRepeated(t *testing.T) {
 	b := newBench(t)
 	b.replicate("rows", "wal")
 	b.commit(Begin(b.now(), ofBoth(Restore)))
@@ -74,7 +56,6 @@ func TestWaitsThatAnOlderLeaderGaveUpAreNotRepeated(t *testing.T) {
 		if d := b.rows(); d.BarrierSkipped != d.BarrierAsked {
 			t.Errorf("%v: a standby could take over with the %s data: %v", phase, data, d)
 		}
-		b.forgetGivenUp()
 		if got := b.waitsIn(phase, 0).Waits; got != want {
 			t.Errorf("%v: got %q, want %q", phase, got, want)
 		}
@@ -86,8 +67,7 @@ func TestWaitsThatAnOlderLeaderGaveUpAreNotRepeated(t *testing.T) {
 
 func TestWaitThatWasGivenUpStillHoldsBackAFailover(t *testing.T) {
 	for name, change := range map[string]func(bench){
-		"an older leader gave up": func(b bench) {
-			b.forgetGivenUp()
+		"the dataset lacks the skipped barrier": func(b bench) {
 			b.changeRows(func(d *registry.Dataset) { d.BarrierSkipped = 0 })
 		},
 		"a later holder repeats the restore": func(b bench) {
@@ -131,8 +111,4 @@ func TestDatasetIsAskedBackOnce(t *testing.T) {
 		t.Errorf("asked back after two failures: %v", got)
 	}
 	b.wantNote("volume rows is asked to move back to a, to undo the restore there")
-	b.forgetGivenUp()
-	if asksBack() {
-		t.Error("it is asked back again after an older leader")
-	}
 }
