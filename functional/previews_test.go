@@ -1,10 +1,14 @@
 package functional
 
 import (
+	"archive/tar"
+	"bytes"
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"testing"
+	"testing/fstest"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -76,6 +80,8 @@ func TestPreviews(t *testing.T) {
 		}
 	}
 
+	c.previewKeepsExternalData()
+
 	c.ctl("apply", "--yes", "--as", "pr-b", "--lifetime", "12s", units)
 	c.awaitEndOfSet("pr-b")
 	events := c.ctl("events", "-n", "300")
@@ -111,6 +117,51 @@ func TestPreviews(t *testing.T) {
 		t.Errorf("production has %q", got)
 	}
 	c.hasNoKeyOfPreviews()
+}
+
+const externalCompose = `services:
+  web:
+    image: busybox
+    command: sleep infinity
+    stop_signal: SIGKILL
+    volumes: ["own:/own", "fixtures:/data:ro"]
+    secrets: [token]
+    x-cluster: {UpdateSettle: 0}
+volumes:
+  own:
+  fixtures: {external: true, name: demo-fixtures}
+secrets:
+  token: {external: true, name: demo-token}
+`
+
+// previewKeepsExternalData ends a preview by its lifetime, and the next by a purge. Both mount a volume and
+// a secret that are named after them.
+func (c *cluster) previewKeepsExternalData() {
+	c.Helper()
+	var archive bytes.Buffer
+	w := tar.NewWriter(&archive)
+	if err := errors.Join(w.AddFS(fstest.MapFS{"seed": {Data: []byte("rows"), Mode: 0o644}}), w.Close()); err != nil {
+		c.Fatal(err)
+	}
+	c.ctl("volume", "import", "demo-fixtures", c.file("seed.tar", archive.String()), "--machine", "m1")
+	c.ctl("secret", "set", "demo-token", c.file("token", "-token"))
+	project := c.dir(map[string]string{"compose.yaml": externalCompose})
+	c.ctl("apply", "--yes", "--as", "demo", "--lifetime", "12s", project)
+	c.awaitEndOfSet("demo")
+	if list := c.ctl("volume", "list"); !strings.Contains(list, "demo-fixtures") || strings.Contains(list, "demo_own") {
+		c.Errorf("after the lifetime, the volumes are:\n%s", list)
+	}
+	c.ctl("apply", "--yes", "--as", "demo", "--lifetime", "1d", project)
+	if got := c.ctl("exec", "demo-web", "cat", "/data/seed", "/run/secrets/token"); got != "rows-token" {
+		c.Errorf("the second preview has %q", got)
+	}
+	said := c.ctl("destroy", "--set", "demo", "--purge", "--yes")
+	for _, want := range []string{"delete    volume demo_own", "demo-fixtures: it is external", "demo-token: it is external"} {
+		if !strings.Contains(said, want) {
+			c.Errorf("the purge does not say %q:\n%s", want, said)
+		}
+	}
+	c.ctl("volume", "rm", "--yes", "demo-fixtures")
 }
 
 // TestPurgeRemovesFetchedImages runs previews on all of three machines, of which two keep each image. One
@@ -171,7 +222,7 @@ func (c *cluster) hasNoKeyOfPreviews() {
 				return strings.Contains(key, set) || !strings.HasPrefix(key, "files/") && strings.Contains(string(rec.Value), set)
 			}
 			isOfImage := strings.HasPrefix(key, "images/records/") || strings.Contains(key, "/orders/")
-			if isOfImage || slices.ContainsFunc([]string{"pr-a", "pr-b", "pr-c"}, names) {
+			if isOfImage || slices.ContainsFunc([]string{"pr-a", "pr-b", "pr-c", "declared/demo"}, names) {
 				c.Errorf("the key %s is left: %q", key, rec.Value)
 			}
 		}

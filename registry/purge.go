@@ -11,3 +11,9 @@ func LifetimeKey(set string) string { return LifetimesPrefix + set }
 
 // PurgeKey holds a [Purge].
 func PurgeKey(set string) string { return PurgesPrefix + set }
+
+// DeclaredDataPrefix is followed by a set's name.
+const DeclaredDataPrefix = "owners/declared/"
+
+// DeclaredDataKey holds a [DeclaredData].
+func DeclaredDataKey(set string) string { return DeclaredDataPrefix + set }

@@ -336,6 +336,85 @@ func (x *SetContents) GetHosts() []string {
 	return nil
 }
 
+// DeclaredData is kept under owners/declared/<set>: what the files of a set have said about volumes and secrets.
+// It outlives the set's units, as their data does. The lists are sorted. A name of a template has * in place of
+// the instance.
+type DeclaredData struct {
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Version         uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
+	Volumes         []string               `protobuf:"bytes,2,rep,name=volumes,proto3" json:"volumes,omitempty"` // that the set owns, so no other set lists them; also state directories
+	Secrets         []string               `protobuf:"bytes,3,rep,name=secrets,proto3" json:"secrets,omitempty"`
+	ExternalVolumes []string               `protobuf:"bytes,4,rep,name=external_volumes,json=externalVolumes,proto3" json:"external_volumes,omitempty"`
+	ExternalSecrets []string               `protobuf:"bytes,5,rep,name=external_secrets,json=externalSecrets,proto3" json:"external_secrets,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *DeclaredData) Reset() {
+	*x = DeclaredData{}
+	mi := &file_registry_purge_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeclaredData) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeclaredData) ProtoMessage() {}
+
+func (x *DeclaredData) ProtoReflect() protoreflect.Message {
+	mi := &file_registry_purge_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeclaredData.ProtoReflect.Descriptor instead.
+func (*DeclaredData) Descriptor() ([]byte, []int) {
+	return file_registry_purge_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *DeclaredData) GetVersion() uint32 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *DeclaredData) GetVolumes() []string {
+	if x != nil {
+		return x.Volumes
+	}
+	return nil
+}
+
+func (x *DeclaredData) GetSecrets() []string {
+	if x != nil {
+		return x.Secrets
+	}
+	return nil
+}
+
+func (x *DeclaredData) GetExternalVolumes() []string {
+	if x != nil {
+		return x.ExternalVolumes
+	}
+	return nil
+}
+
+func (x *DeclaredData) GetExternalSecrets() []string {
+	if x != nil {
+		return x.ExternalSecrets
+	}
+	return nil
+}
+
 var File_registry_purge_proto protoreflect.FileDescriptor
 
 const file_registry_purge_proto_rawDesc = "" +
@@ -379,7 +458,13 @@ const file_registry_purge_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\x1a9\n" +
 	"\vImagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01B'Z%github.com/clusterd/clusterd/registryb\x06proto3"
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xb2\x01\n" +
+	"\fDeclaredData\x12\x18\n" +
+	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
+	"\avolumes\x18\x02 \x03(\tR\avolumes\x12\x18\n" +
+	"\asecrets\x18\x03 \x03(\tR\asecrets\x12)\n" +
+	"\x10external_volumes\x18\x04 \x03(\tR\x0fexternalVolumes\x12)\n" +
+	"\x10external_secrets\x18\x05 \x03(\tR\x0fexternalSecretsB'Z%github.com/clusterd/clusterd/registryb\x06proto3"
 
 var (
 	file_registry_purge_proto_rawDescOnce sync.Once
@@ -393,19 +478,20 @@ func file_registry_purge_proto_rawDescGZIP() []byte {
 	return file_registry_purge_proto_rawDescData
 }
 
-var file_registry_purge_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_registry_purge_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
 var file_registry_purge_proto_goTypes = []any{
-	(*Lifetime)(nil),    // 0: clusterd.registry.Lifetime
-	(*Purge)(nil),       // 1: clusterd.registry.Purge
-	(*SetContents)(nil), // 2: clusterd.registry.SetContents
-	nil,                 // 3: clusterd.registry.SetContents.SecretsEntry
-	nil,                 // 4: clusterd.registry.SetContents.ImagesEntry
+	(*Lifetime)(nil),     // 0: clusterd.registry.Lifetime
+	(*Purge)(nil),        // 1: clusterd.registry.Purge
+	(*SetContents)(nil),  // 2: clusterd.registry.SetContents
+	(*DeclaredData)(nil), // 3: clusterd.registry.DeclaredData
+	nil,                  // 4: clusterd.registry.SetContents.SecretsEntry
+	nil,                  // 5: clusterd.registry.SetContents.ImagesEntry
 }
 var file_registry_purge_proto_depIdxs = []int32{
 	2, // 0: clusterd.registry.Lifetime.former:type_name -> clusterd.registry.SetContents
 	2, // 1: clusterd.registry.Purge.contents:type_name -> clusterd.registry.SetContents
-	3, // 2: clusterd.registry.SetContents.secrets:type_name -> clusterd.registry.SetContents.SecretsEntry
-	4, // 3: clusterd.registry.SetContents.images:type_name -> clusterd.registry.SetContents.ImagesEntry
+	4, // 2: clusterd.registry.SetContents.secrets:type_name -> clusterd.registry.SetContents.SecretsEntry
+	5, // 3: clusterd.registry.SetContents.images:type_name -> clusterd.registry.SetContents.ImagesEntry
 	4, // [4:4] is the sub-list for method output_type
 	4, // [4:4] is the sub-list for method input_type
 	4, // [4:4] is the sub-list for extension type_name
@@ -424,7 +510,7 @@ func file_registry_purge_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_registry_purge_proto_rawDesc), len(file_registry_purge_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   5,
+			NumMessages:   6,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

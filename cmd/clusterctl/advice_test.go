@@ -130,9 +130,7 @@ func (o *operator) do(verb, rest string) {
 	case "&":
 		go o.clusterctl(nextstep.Commands(rest)[0]...)
 	case "says":
-		if !regexp.MustCompile(rest).MatchString(o.said) {
-			o.Fatal("the command did not say that")
-		}
+		o.says(regexp.MustCompile(rest))
 	case "fill":
 		placeholder, value, _ := strings.Cut(rest, " ")
 		o.placeholders[placeholder] = value
@@ -160,6 +158,19 @@ func (o *operator) follow(line string) {
 		return nextstep.Offers(next, printed)
 	})
 	o.enter(strings.Replace(line, commands, printed, 1))
+}
+
+// says checks the last command's output. Each named group of the pattern becomes a placeholder.
+func (o *operator) says(pattern *regexp.Regexp) {
+	found := pattern.FindStringSubmatch(o.said)
+	if found == nil {
+		o.Fatal("the command did not say that")
+	}
+	for i, name := range pattern.SubexpNames() {
+		if name != "" {
+			o.placeholders[name] = found[i]
+		}
+	}
 }
 
 // enter runs the commands of a line, and confirms their questions. After "!", they must fail.

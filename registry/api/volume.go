@@ -22,6 +22,8 @@ type Volume struct {
 	Bytes     uint64             `json:"bytes"` // at the last measurement; 0: not measured yet
 	Units     []unit.Name        `json:"units"` // that had it, the latest first
 	Used      time.Time          `json:"used,omitzero"`
+	// Owner is the set that has first declared it, other than as external; empty: none is recorded.
+	Owner string `json:"owner,omitempty"`
 	// SetAside marks the volume of an image's VOLUME whose unit's name another set has taken since.
 	SetAside bool `json:"setAside,omitempty"`
 	// Replication is nil for a plain directory.

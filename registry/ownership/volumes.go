@@ -1,8 +1,6 @@
 package ownership
 
 import (
-	"slices"
-
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
@@ -58,17 +56,15 @@ func (l *Ledger) ClaimVolumes(m Member) (guards []registry.Guard, ops []registry
 	return guards, ops
 }
 
-// ReleaseVolume returns the write that removes a volume's owner, if its last copy is gone. The
+// ReleaseVolume returns the writes that remove a volume's owner, if its last copy is gone. The
 // owner stays while a unit of the set names the volume, because its next start creates it again.
 func ReleaseVolume(view registry.View, volume string) ([]registry.Guard, []registry.Op) {
-	rec, owned := view.Get(registry.VolumeOwnerKey(volume))
 	l := New(view, nil)
-	if !owned || l.exists(volume) {
-		return nil, nil
+	guards, ops := l.releaseDeclared(volume)
+	key := registry.VolumeOwnerKey(volume)
+	_, isOwned := view.Get(key)
+	if !isOwned || l.isInUse(registry.Lookup[registry.Owner](view, key).GetSet(), volume) {
+		return guards, ops
 	}
-	set := registry.Lookup[registry.Owner](view, rec.Key).GetSet()
-	if slices.Contains(l.users(confine.Claim{Kind: confine.Volume, Name: volume}), set) {
-		return nil, nil
-	}
-	return []registry.Guard{{Key: rec.Key, Modified: rec.Modified}}, []registry.Op{{Delete: registry.Single(rec.Key)}}
+	return append(guards, view.Unchanged(key)), append(ops, registry.Op{Delete: registry.Single(key)})
 }

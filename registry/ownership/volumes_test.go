@@ -34,8 +34,9 @@ func TestOwnerGoesWithTheLastCopy(t *testing.T) {
 		return registry.Op{Key: key, Value: registry.Encode(m)}
 	}
 	owner := record(registry.VolumeOwnerKey("data"), &registry.Owner{Set: "shop"})
+	declared := record(registry.DeclaredDataKey("shop"), &registry.DeclaredData{Volumes: []string{"data"}})
 	namedIn := func(set string) []registry.Op {
-		return []registry.Op{owner, {Key: registry.FileKey(unit.HashOf(text)), Value: text},
+		return []registry.Op{owner, declared, {Key: registry.FileKey(unit.HashOf(text)), Value: text},
 			record(registry.UnitKey("db.service"), &registry.Unit{File: string(unit.HashOf(text)), Set: set})}
 	}
 	for _, tt := range []struct {
@@ -44,8 +45,9 @@ func TestOwnerGoesWithTheLastCopy(t *testing.T) {
 		goes    bool
 	}{
 		{"no copy is left", []registry.Op{owner}, true},
+		{"it was only declared", []registry.Op{declared}, true},
 		{"it has no owner", nil, false},
-		{"another machine has a copy", []registry.Op{owner, record(registry.VolumeKey("m2", "data"), &registry.Volume{})}, false},
+		{"another machine has a copy", []registry.Op{owner, declared, record(registry.VolumeKey("m2", "data"), &registry.Volume{})}, false},
 		{"a unit of the set would create it again", namedIn("shop"), false},
 		{"only another set names it", namedIn("blog"), true},
 	} {

@@ -172,6 +172,7 @@ func (about target) bodies() []any {
 		problems.Repair{Units: map[unit.Name]uint64{name: 1}},
 		setpurge.LifetimeChange{Length: time.Hour},
 		setpurge.LifetimeChange{Remove: true},
+		setpurge.Declaration{Volumes: []string{about["volume"]}, Secrets: []string{about["secret"]}},
 		edits.Query{Files: []edits.File{{Name: "a"}}},
 		api.Exec{Argv: []string{"id"}},
 		api.ImageQuery{Image: "example.test/built:1", Set: about["set"], Offline: true},

@@ -9,8 +9,9 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/setpurge"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/sets"
+	"github.com/clusterd/clusterd/registry/sets/purge"
+	"github.com/clusterd/clusterd/registry/version"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -25,8 +26,8 @@ func leadingRig(t *testing.T) *rig {
 	t.Parallel()
 	r := newRig(t)
 	record := registry.Lookup[registry.Machine](r.freshView(), registry.MachineKey(machineA))
-	r.put(registry.MachineKey(machineA), feature.Current.MarkMachine(record))
-	r.put(registry.LeaderKey, feature.Current.Candidate(machineA, "boot"))
+	r.put(registry.MachineKey(machineA), version.Current.MarkMachine(record))
+	r.put(registry.LeaderKey, version.Current.Candidate(machineA, "boot"))
 	return r
 }
 
@@ -70,6 +71,11 @@ func (r *rig) stored(set string, name unit.Name, text string) {
 	record := &registry.Unit{Set: set, File: string(hash), Target: registry.Target_INACTIVE, Generation: 1}
 	r.write(registry.Op{Key: registry.FileKey(hash), Value: []byte(text)},
 		registry.Op{Key: registry.UnitKey(name), Value: registry.Encode(record)})
+}
+
+func (r *rig) declareData(c *api.Client, set string, d setpurge.Declaration) {
+	r.t.Helper()
+	must(r.t, setpurge.DeclareCall.At(set).Send(r.ctx, c, d))
 }
 
 func (r *rig) drop(key string) { r.write(registry.Op{Delete: registry.Single(key)}) }
@@ -124,6 +130,10 @@ func TestPurge_KeepsWhatIsNotTheSetsAlone(t *testing.T) {
 		r.setSecret(name, "value")
 	}
 	r.setSecret("pr-restic", "RESTIC_REPOSITORY=/srv/backups\nRESTIC_PASSWORD=x\n")
+	r.declareData(r.client, "pr", setpurge.Declaration{
+		Volumes: []string{"pr-data", "pr-shared", "orders", "pr-visited", "pr-copied"},
+		Secrets: []string{"pr-key", "pr-shared", "mail", "pr-restic"},
+	})
 	for i, set := range []string{"pr", "pr-2", ""} {
 		image := &registry.Image{Name: "example.test/app:1", Digest: pushedDigest(i), Set: set, Copies: 1}
 		r.put(registry.ImageKey("image"+set), image)
@@ -159,6 +169,56 @@ keep secret pr-shared: a unit outside the set uses it
 	}
 }
 
+const undeclaredData = ": no apply has recorded it as the set's own\n"
+
+func TestPurge_DeletesOnlyDeclaredData(t *testing.T) {
+	r := leadingRig(t)
+	r.released("[Container]\nImage=busybox\nSecret=pr-key\nVolume=pr-data:/a\n" + asPreview)
+	r.setSecret("pr-key", "value")
+	r.put(registry.VolumeKey(machineA, "pr-data"), &registry.Volume{Units: []string{string(previewUnit)}})
+	r.put(registry.VolumeOwnerKey("pr-data"), &registry.Owner{Set: "pr"}) // it only gives access
+	own := setpurge.Declaration{Volumes: []string{"pr-data"}, Secrets: []string{"pr-key"}}
+	external := own
+	external.ExternalVolumes = own.Volumes
+	external.ExternalSecrets = own.Secrets
+	const deleted = "delete volume pr-data\ndelete secret pr-key\n"
+	for _, step := range []struct {
+		about, set  string
+		declaration setpurge.Declaration
+		want        string
+	}{
+		{"nothing is declared", "pr", setpurge.Declaration{},
+			"keep secret pr-key" + undeclaredData + "keep volume pr-data" + undeclaredData},
+		{"the files declare them", "pr", own, deleted},
+		{"an apply of other services", "pr", setpurge.Declaration{Volumes: []string{"pr-more"}}, deleted},
+		{"a second set declares them", "qa", own, deleted},
+		{"they turn external", "pr", external, "keep volume pr-data: it is external\nkeep secret pr-key: it is external\n"},
+		{"then the second set may own the volume", "qa", own,
+			"keep volume pr-data: it is external\nkeep secret pr-key: it is external\n"},
+		{"and the first does not get it back", "pr", own, "delete secret pr-key\nkeep volume pr-data: it is external\n"},
+	} {
+		r.declareData(r.client, step.set, step.declaration)
+		if got := strings.TrimPrefix(r.purgePlan(r.client), "delete unit pr-web.service\n"); got != step.want {
+			t.Errorf("%s:\n%s\nwant\n%s", step.about, got, step.want)
+		}
+	}
+}
+
+func TestPurge_UnderWayKeepsUndeclaredData(t *testing.T) {
+	r := leadingRig(t)
+	r.setSecret("pr-key", "value")
+	r.put(registry.VolumeKey(machineA, "pr-data"), &registry.Volume{})
+	// A deployer can't claim what the set was not given.
+	r.declareData(r.deployer("pr"), "pr", setpurge.Declaration{Volumes: []string{"pr-data"}, Secrets: []string{"pr-key", "*"}})
+	contents := &registry.SetContents{Volumes: []string{"pr-data"}, Secrets: map[string]uint64{"pr-key": 1}}
+	r.put(registry.PurgeKey("pr"), &registry.Purge{Epoch: purge.EpochOf(r.freshView()), Contents: contents})
+	r.awaitLogged("set pr is purged; kept: volume pr-data")
+	r.awaitLogged("to delete it: clusterctl volume rm pr-data")
+	if !r.holds(registry.SecretKey("pr-key")) {
+		t.Error("the secret is deleted")
+	}
+}
+
 // waitingPurge has deleted all but a volume on machine B, which is off.
 func waitingPurge(t *testing.T) *rig {
 	r := leadingRig(t)
@@ -168,6 +228,7 @@ func waitingPurge(t *testing.T) *rig {
 	r.put(registry.VolumeKey(machineB, "pr-data"), &registry.Volume{Units: []string{string(previewUnit)}})
 	r.put(registry.VolumeOwnerKey("pr-data"), &registry.Owner{Set: "pr"})
 	r.put(registry.DeployedKey("pr"), &registry.Owner{Set: "pr"})
+	r.declareData(r.client, "pr", setpurge.Declaration{Volumes: []string{"pr-data"}, Secrets: []string{"pr-key"}})
 	r.assign(machineB, previewUnit, registry.Target_GONE)
 	_, err := setpurge.BeginCall.At("pr").Do(r.ctx, r.client, api.None{})
 	must(t, err)
@@ -205,7 +266,7 @@ func TestPurge_SparesWhatHasComeSince(t *testing.T) {
 		"leaves its volume pr-data": func(r *rig) {
 			r.stored("shop", "web.service", "[Container]\nImage=busybox\nVolume=pr-data:/a\n")
 		},
-		"it has been applied again": func(r *rig) { r.released(plainText + asPreview) }, // through an older clusterd
+		"it has been applied again": func(r *rig) { r.released(plainText + asPreview) },
 		"the cluster was restored":  func(r *rig) { r.put(registry.ClusterKey, &registry.Cluster{Id: testCluster, Epoch: 9}) },
 	} {
 		t.Run(news, func(t *testing.T) {
@@ -222,9 +283,8 @@ func TestPurge_SparesWhatHasComeSince(t *testing.T) {
 
 func TestLifetime_OnlyForNewSets(t *testing.T) {
 	for name, prepare := range map[string]func(*rig){
-		"the set exists":         func(r *rig) { r.released(plainText + asPreview) },
-		"it has units":           func(r *rig) { r.stored("pr", previewUnit, plainText+asPreview) },
-		"an older machine leads": func(r *rig) { r.put(registry.LeaderKey, feature.Number(4).Candidate(machineA, "boot")) },
+		"the set exists": func(r *rig) { r.released(plainText + asPreview) },
+		"it has units":   func(r *rig) { r.stored("pr", previewUnit, plainText+asPreview) },
 		"a destroyed one has left data": func(r *rig) {
 			r.put(registry.VolumeKey(machineA, "pr-data"), &registry.Volume{Units: []string{string(previewUnit)}})
 		},
@@ -323,6 +383,7 @@ func TestLifetime_IsSuspendedByARestore(t *testing.T) {
 func TestLifetime_TakesWhatADestroyedSetHasLeft(t *testing.T) {
 	r := livingPreview(t)
 	r.setSecret("pr-key", "value")
+	r.declareData(r.client, "pr", setpurge.Declaration{Secrets: []string{"pr-key"}})
 	_, err := api.DestroySetCall.At("pr").Do(r.ctx, r.client, api.None{})
 	must(t, err)
 	r.drop(registry.UnitKey(previewUnit))

@@ -132,7 +132,12 @@ func (p *Snapshot) unitsOn(m registry.MachineID) iter.Seq[api.Unit] {
 
 // AnswerVolumes answers api.VolumesCall.
 func AnswerVolumes(p *Snapshot, _ *http.Request) (*api.Volumes, error) {
-	return &api.Volumes{Volumes: p.Volumes(""), Stale: p.Stale, Notice: p.Notice}, nil
+	volumes := p.Volumes("")
+	sets := DeclaringSets(p.View)
+	for i, v := range volumes {
+		volumes[i].Owner = sets[DeclaredName(v.Name)]
+	}
+	return &api.Volumes{Volumes: volumes, Stale: p.Stale, Notice: p.Notice}, nil
 }
 
 // AnswerOperators answers api.OperatorsCall.

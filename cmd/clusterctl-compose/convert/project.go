@@ -45,6 +45,7 @@ func Project(ctx context.Context, r compose.Request) *compose.Project {
 	}
 	p.out.Name, p.out.Unkept = m.Name, map[string][]string{}
 	p.topLevel()
+	p.listExternal()
 	p.swarm = p.swarmSign()
 	p.decideOlder()
 	extended := p.KeysWith(extension)
@@ -98,6 +99,27 @@ func (p *project) topLevel() {
 			p.fail(p.At("services"), "no service has the profile "+profile, "correct --profile")
 		}
 	}
+}
+
+// listExternal names the volumes and secrets that are not the project's, also those of inactive services.
+func (p *project) listExternal() {
+	for _, v := range p.Volumes {
+		if v.External {
+			p.out.ExternalVolumes = append(p.out.ExternalVolumes, v.Name)
+		}
+	}
+	for _, s := range p.Secrets {
+		if s.External {
+			p.out.ExternalSecrets = append(p.out.ExternalSecrets, s.Name)
+		}
+	}
+	for _, c := range p.Configs {
+		if c.External {
+			p.out.ExternalSecrets = append(p.out.ExternalSecrets, c.Name)
+		}
+	}
+	slices.Sort(p.out.ExternalVolumes)
+	slices.Sort(p.out.ExternalSecrets)
 }
 
 func (p *project) service(name string) *service {

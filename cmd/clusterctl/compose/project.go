@@ -65,6 +65,9 @@ type Project struct {
 	Units []Unit
 	Files []File // that the units bundle
 	Needs provision.Needs
+	// ExternalVolumes and ExternalSecrets have external: true, which the units don't show.
+	ExternalVolumes []string `json:",omitempty"`
+	ExternalSecrets []string `json:",omitempty"`
 	// LeftOut are the DNS names of the services that a separate copy doesn't run.
 	LeftOut []string `json:",omitempty"`
 	// AsksDeployed says that the units depend on Deployed of the request.

@@ -26,6 +26,10 @@ var (
 		Method: "PUT", Path: "/dry-run/sets/{set}/lifetime", Allow: api.ForViewers | api.ForDeployers,
 		Summary: "Check a change of a set's lifetime",
 	}
+	DeclareCall = api.Call[Declaration, api.None]{
+		Method: "POST", Path: "/sets/{set}/declared-data", Allow: api.ForOperators | api.ForDeployers,
+		Audit: "data of a set declared", Summary: "Record which volumes and secrets a set owns, and which are external",
+	}
 )
 
 // The bounds of a lifetime.
@@ -35,10 +39,30 @@ const (
 	LifetimeMax     = LifetimeDaysMax * 24 * time.Hour
 )
 
-// LifetimeChange has at most one field. Without any, it renews the lifetime that a set may have.
+// Declaration is what a set's files say about data. A purge deletes only what was declared, and nothing
+// external. In a name of a template, * stands for the instance.
+type Declaration struct {
+	Volumes []string `json:"volumes,omitempty"` // also the paths of state directories
+	Secrets []string `json:"secrets,omitempty"`
+	// The external ones take precedence over the lists above.
+	ExternalVolumes []string `json:"externalVolumes,omitempty"`
+	ExternalSecrets []string `json:"externalSecrets,omitempty"`
+}
+
+// IsEmpty says that the files name no data.
+func (d Declaration) IsEmpty() bool {
+	return len(d.Volumes)+len(d.Secrets)+len(d.ExternalVolumes)+len(d.ExternalSecrets) == 0
+}
+
+// WhyExternal is the [Item.Why] of an external volume or secret.
+const WhyExternal = "it is external"
+
+// LifetimeChange has a Length, or Remove. Without either, it renews the lifetime that a set may have.
 type LifetimeChange struct {
 	Length time.Duration `json:"lengthNanoseconds,omitempty"`
 	Remove bool          `json:"remove,omitempty"`
+	// ExternalVolumes are no obstacle to a new lifetime, even if an earlier set has used them.
+	ExternalVolumes []string `json:"externalVolumes,omitempty"`
 }
 
 // Kind says what an [Item] is.

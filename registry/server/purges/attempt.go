@@ -18,6 +18,7 @@ import (
 	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/calls/carry"
 	"github.com/clusterd/clusterd/registry/calls/setpurge"
+	"github.com/clusterd/clusterd/registry/ownership"
 	"github.com/clusterd/clusterd/registry/server/ingress/certificates"
 	"github.com/clusterd/clusterd/registry/server/releases"
 	"github.com/clusterd/clusterd/registry/server/volumes/replica"
@@ -285,6 +286,11 @@ func (a *attempt) deleteCopies(ctx context.Context, volume string, copies []purg
 func (a *attempt) finish(ctx context.Context) error {
 	if err := a.deleteKeys(ctx, a.judge.Traces(a.record.Contents)); err != nil {
 		return err
+	}
+	if _, ops := ownership.TrimDeclared(a.judge.View, a.judge.Set); len(ops) > 0 {
+		if err := a.commit(ctx, []string{registry.DeclaredDataKey(a.judge.Set)}, ops...); err != nil {
+			return err
+		}
 	}
 	if len(a.record.Kept) == 0 {
 		return a.end(ctx, "is purged")

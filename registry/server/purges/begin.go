@@ -9,7 +9,6 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/setpurge"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/apply"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -36,6 +35,7 @@ func (h Purger) Routes() []handler.Route {
 		handler.JSON(setpurge.DryRunCall, releases.InSet(h.dryRun)),
 		handler.Action(setpurge.LifetimeCall, inSet(h.changeLifetime)),
 		handler.Action(setpurge.DryRunLifetimeCall, inSet(h.dryRunLifetime)),
+		handler.Action(setpurge.DeclareCall, inSet(h.declare)),
 	}
 }
 
@@ -97,9 +97,6 @@ type proposal struct {
 const keptMax = 20
 
 func (h Purger) propose(p *status.Snapshot, caller handler.Caller, set string) (out proposal, err error) {
-	if err := feature.Require(p.View, feature.Purges); err != nil {
-		return out, err
-	}
 	record := registry.Lookup[registry.Purge](p.View, registry.PurgeKey(set))
 	lifetime := registry.Lookup[registry.Lifetime](p.View, registry.LifetimeKey(set))
 	_, hasReleases := p.View.Get(registry.SetKey(set))

@@ -6,7 +6,6 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/setpurge"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/releases"
 	"github.com/clusterd/clusterd/registry/sets/purge"
@@ -70,11 +69,8 @@ func planLifetime(
 	if in.Length == 0 && (l == nil || l.Epoch != purge.EpochOf(p.View)) {
 		return transaction{}, nil
 	}
-	if err := feature.Require(p.View, feature.Purges); err != nil && in.Length != 0 {
-		return transaction{}, err
-	}
 	if l == nil {
-		if err := purge.CheckNew(p, set, caller.IsDeployer()); err != nil {
+		if err := purge.CheckNew(p, set, in.ExternalVolumes, caller.IsDeployer()); err != nil {
 			return transaction{}, err
 		}
 		l = &registry.Lifetime{}

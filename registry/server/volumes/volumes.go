@@ -195,9 +195,6 @@ func (h handlers) removeDataset(r *handler.Request, v api.Volume) error {
 
 // releaseOwner takes a volume from its set once the last copy is gone.
 func (h handlers) releaseOwner(ctx context.Context, volume string) error {
-	if _, owned := h.Cached().View.Get(registry.VolumeOwnerKey(volume)); !owned {
-		return nil
-	}
 	_, err := h.Update(ctx, func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
 		guards, ops := ownership.ReleaseVolume(p.View, volume)
 		if len(ops) == 0 {

@@ -1,9 +1,9 @@
 // Package purge decides what goes with a set that is removed wholly, and when its lifetime ends.
 //
-// A name alone never makes something a set's: "shop-staging-orders" begins with "shop-", too. [Survey]
-// therefore asks for two things: the set's name, and evidence, which is a unit's text or an owner's
-// record. [Judge.Divide] then takes out what others use. It runs before each step of a purge, because
-// a purge can wait for a machine for months.
+// A name alone never makes something a set's: "shop-staging-orders" begins with "shop-", too. Nor does
+// a unit's text, which also names external volumes. [Survey] finds the candidates: data that the set
+// uses, and that has its name. [Judge.Divide] then takes out what the set has not declared as its own,
+// and what others use. It runs before each step of a purge, because a purge can wait for a machine for months.
 //
 // A lifetime ends in two steps, so that no jump of a clock ends one without notice; see [Term].
 //

@@ -94,11 +94,13 @@ const (
 	usedOutside  = "a unit outside the set uses it, or can get it back in a rollback"
 	ownedOutside = "it belongs to another set"
 	forOperators = "only an operator can delete it"
+	undeclared   = "no apply has recorded it as the set's own, so it may be external"
 )
 
 // Divide returns the contents that may be deleted now, and those that must stay.
 func (j Judge) Divide() (doomed *registry.SetContents, kept []setpurge.Item) {
 	o := j.others()
+	declared := ownership.DeclaredBy(j.View, j.Set)
 	doomed = &registry.SetContents{Units: j.Contents.GetUnits(), Secrets: map[string]uint64{}, Images: map[string]int64{}}
 	goes := func(kind setpurge.Kind, name, why string) bool {
 		if why != "" {
@@ -109,13 +111,13 @@ func (j Judge) Divide() (doomed *registry.SetContents, kept []setpurge.Item) {
 	stored := Stored(j.Snapshot)
 	for _, volume := range j.Contents.GetVolumes() {
 		place, exists := stored[volume]
-		why := j.whyVolumeStays(volume, place, o)
+		why := j.whyVolumeStays(volume, place, o, declared)
 		if (exists || why == "") && goes(KindOf(volume), volume, why) {
 			doomed.Volumes = append(doomed.Volumes, volume)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(j.Contents.GetSecrets())) {
-		if j.Secret(name) != nil && goes(setpurge.Secret, name, j.whySecretStays(name, o)) {
+		if j.Secret(name) != nil && goes(setpurge.Secret, name, j.whySecretStays(name, o, declared)) {
 			doomed.Secrets[name] = j.Contents.Secrets[name]
 		}
 	}
@@ -129,19 +131,27 @@ func (j Judge) Divide() (doomed *registry.SetContents, kept []setpurge.Item) {
 	return doomed, kept
 }
 
-func (j Judge) whyVolumeStays(volume string, place Place, o others) string {
+func (j Judge) whyVolumeStays(volume string, place Place, o others, declared ownership.Declared) string {
 	isStranger := func(user unit.Name) bool {
 		isFormer := bearsName(string(user), j.Set) && !isStored(j.Snapshot, user)
 		return !j.lists(user) && !isFormer
 	}
-	switch owner := status.VolumeOwner(j.View, volume); {
-	case owner != "" && owner != j.Set:
+	isGiven := status.VolumeOwner(j.View, volume) == j.Set
+	// The cluster itself makes an implicit volume for one unit, so no file has to declare it.
+	isMadeFor := func(name string) bool { return implicit.IsOf(volume, name) }
+	isImplicit := implicit.Is(volume) && (isGiven || slices.ContainsFunc(j.Contents.GetUnits(), isMadeFor))
+	switch {
+	case declared.IsExternalVolume(volume):
+		return setpurge.WhyExternal
+	case declared.IsForeignVolume(volume):
 		return ownedOutside
 	case o.nameVolume(volume), j.isTakenOver(volume):
 		return usedOutside
 	case slices.ContainsFunc(place.users, isStranger):
 		return "a unit outside the set has used it" + removal(volume)
-	case j.ByDeployer && (owner == "" || place.IsReplicated()): // as in volume rm
+	case !isImplicit && !declared.OwnsVolume(volume):
+		return undeclared + removal(volume)
+	case j.ByDeployer && (!isGiven || place.IsReplicated()): // as in volume rm
 		return forOperators + removal(volume)
 	}
 	return ""
@@ -155,10 +165,12 @@ func (j Judge) isTakenOver(volume string) bool {
 	return exists && (err != nil || !j.isMember(name, u, rec))
 }
 
-func (j Judge) whySecretStays(name string, o others) string {
+func (j Judge) whySecretStays(name string, o others, declared ownership.Declared) string {
 	secret := j.Secret(name)
 	ofAddress := registry.Lookup[registry.Ingress](j.View, registry.IngressKey).GetAddressSecret()
 	switch {
+	case declared.IsExternalSecret(name):
+		return setpurge.WhyExternal
 	case secret.Set != "" && secret.Set != j.Set:
 		return ownedOutside
 	case o.secrets[name]:
@@ -168,7 +180,9 @@ func (j Judge) whySecretStays(name string, o others) string {
 	case name == ofAddress, ownership.IsReservedSecret(j.View, name):
 		return "a setting of the cluster names it"
 	case j.OpensBackups(name):
-		return "backups can't be read without it; to delete it: clusterctl secret rm " + name
+		return "backups can't be read without it" + secretRemoval(name)
+	case secret.Set == "" && !declared.HasSecret(name):
+		return undeclared + secretRemoval(name)
 	case j.ByDeployer && secret.Set == "":
 		return forOperators
 	}

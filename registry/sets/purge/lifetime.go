@@ -102,14 +102,17 @@ func WhyVoid(p *status.Snapshot, set string, l *registry.Lifetime) string {
 }
 
 // CheckNew refuses a lifetime for a set that has none, unless the set is new. Whatever was made without
-// a lifetime may be production.
-func CheckNew(p *status.Snapshot, set string, byDeployer bool) error {
+// a lifetime may be production. external are the volumes that the set's files call so.
+func CheckNew(p *status.Snapshot, set string, external []string, byDeployer bool) error {
 	if _, exists := p.View.Get(registry.SetKey(set)); exists || len(p.OfSet(set)) > 0 {
 		return api.Refused("set %s: it exists without a lifetime, and only a new set can get one; "+
 			"leave --lifetime out, or choose another name", set)
 	}
 	stored := Stored(p)
 	for _, volume := range slices.Sorted(maps.Keys(stored)) {
+		if slices.Contains(external, volume) {
+			continue
+		}
 		place := stored[volume]
 		isLeft := volumeBearsName(volume, set) && len(place.users) > 0 && !place.hasStoredUser(p)
 		if isLeft && (!byDeployer || status.VolumeOwner(p.View, volume) == set) {

@@ -74,9 +74,10 @@ func volumeBearsName(volume, set string) bool {
 
 // surveyor collects what a set's texts name.
 type surveyor struct {
-	p       *status.Snapshot
-	set     string
-	members []unit.Name
+	p        *status.Snapshot
+	set      string
+	members  []unit.Name
+	declared ownership.Declared
 
 	units, volumes, secrets, hosts map[string]bool
 	abouts                         []status.About
@@ -86,13 +87,13 @@ type surveyor struct {
 	kept  []setpurge.Item
 }
 
-// Survey returns what is a set's own, and what stays because it is not. members are the set's present
+// Survey returns what may be a set's own, and what stays because it is not. members are the set's present
 // units, sorted. former is what an earlier survey has found; it may be nil.
 func Survey(
 	p *status.Snapshot, set string, members []unit.Name, former *registry.SetContents,
 ) (*registry.SetContents, []setpurge.Item) {
 	s := &surveyor{
-		p: p, set: set, members: members, digests: map[string]bool{},
+		p: p, set: set, members: members, declared: ownership.DeclaredBy(p.View, set), digests: map[string]bool{},
 		units: setOf(former.GetUnits()), volumes: setOf(former.GetVolumes()), hosts: setOf(former.GetHosts()),
 		secrets: setOf(slices.Collect(maps.Keys(former.GetSecrets()))),
 		found:   &registry.SetContents{Secrets: map[string]uint64{}, Images: map[string]int64{}},
@@ -191,6 +192,10 @@ func (s *surveyor) findVolumes() {
 		isNamed := volumeBearsName(volume, s.set)
 		place, exists := stored[volume]
 		switch {
+		case s.declared.IsExternalVolume(volume):
+			if exists {
+				s.keep(KindOf(volume), volume, setpurge.WhyExternal)
+			}
 		case isUsed && isNamed, s.hasImplicit(volume):
 			s.found.Volumes = append(s.found.Volumes, volume)
 		case !exists:
@@ -217,6 +222,8 @@ func removal(volume string) string {
 	return "; to delete it: clusterctl volume rm " + volume
 }
 
+func secretRemoval(name string) string { return "; to delete it: clusterctl secret rm " + name }
+
 func (s *surveyor) findSecrets() {
 	users := s.p.SecretUsers()
 	for name := range registry.Under[string](s.p.View, registry.SecretsPrefix) {
@@ -228,13 +235,18 @@ func (s *surveyor) findSecrets() {
 		isUsed := isOwned || s.secrets[name]
 		isNamed := bearsName(name, s.set)
 		isIdle := secret.GetSet() == "" && len(users[name]) == 0
+		isCandidate := isUsed && isNamed || isOwned && secret.Claimed
 		switch {
-		case isUsed && isNamed, isOwned && secret.Claimed:
+		case s.declared.IsExternalSecret(name):
+			s.keep(setpurge.Secret, name, setpurge.WhyExternal)
+		case isCandidate && s.secrets[name] && !s.declared.HasSecret(name): // a unit may have it as external
+			s.keep(setpurge.Secret, name, undeclared+secretRemoval(name))
+		case isCandidate:
 			s.found.Secrets[name] = secret.GetRevision()
 		case isUsed:
 			s.keep(setpurge.Secret, name, "it is not named after the set")
 		case isNamed && isIdle:
-			s.keep(setpurge.Secret, name, "no unit of the set names it; to delete it: clusterctl secret rm "+name)
+			s.keep(setpurge.Secret, name, "no unit of the set names it"+secretRemoval(name))
 		}
 	}
 }

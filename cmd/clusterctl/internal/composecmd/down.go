@@ -229,6 +229,8 @@ func (d *deployed) eachOwnVolume(
 		users := slices.DeleteFunc(slices.Clone(v.Units), func(name unit.Name) bool { return !found[name].Known || slices.Contains(removed, string(name)) })
 		switch doubt := d.otherOwner(v.Name, list.Volumes); {
 		case err != nil:
+		case v.Owner != "" && v.Owner != d.name:
+			stays("Volume %s stays, since it belongs to the set %s; to delete its data: clusterctl volume rm %[1]s\n", v.Name, v.Owner)
 		case len(users) > 0:
 			stays("Volume %s stays, since %s has used it too\n", v.Name, phrase.Join(users, ", "))
 		case len(mounting[v.Name]) > 0:

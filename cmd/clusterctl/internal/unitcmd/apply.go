@@ -184,6 +184,9 @@ func (a *application) run(ctx context.Context, target deploy.Set, o applyOptions
 	if err := a.provide(ctx); err != nil {
 		return err
 	}
+	if err := a.declareData(ctx); err != nil {
+		return err
+	}
 	a.recordPrepared()
 	a.recordRepair(ctx)
 	return a.locate(a.sendWhileCopying(ctx, o.wait))

@@ -18,11 +18,12 @@ import (
 
 // lifetimePlan is what an apply does to its set's lifetime.
 type lifetimePlan struct {
-	asked   setpurge.LifetimeChange // by --lifetime
-	change  setpurge.LifetimeChange
-	action  string // for the report; empty: nothing is sent
-	line    string // of the plan
-	differs bool   // it is more than a renewal
+	asked    setpurge.LifetimeChange // by --lifetime
+	change   setpurge.LifetimeChange
+	action   string // for the report; empty: nothing is sent
+	line     string // of the plan
+	differs  bool   // it is more than a renewal
+	external setpurge.Declaration
 }
 
 // parseLifetime reads --lifetime. as is the value of --as.
@@ -76,6 +77,15 @@ func (l lifetimePlan) print(out io.Writer) {
 	if l.line != "" {
 		fmt.Fprintf(out, "%-9s %s\n", "lifetime", l.line)
 	}
+	if l.action == "" || l.change.Remove {
+		return
+	}
+	for _, name := range l.external.ExternalVolumes {
+		fmt.Fprintf(out, "%-9s volume %s: %s\n", "keep", name, setpurge.WhyExternal)
+	}
+	for _, name := range l.external.ExternalSecrets {
+		fmt.Fprintf(out, "%-9s secret %s: %s\n", "keep", name, setpurge.WhyExternal)
+	}
 }
 
 // planLifetime also stops an apply of a set that is being purged, before it stores anything for that set.
@@ -84,6 +94,8 @@ func (a *application) planLifetime(ctx context.Context) error {
 		return nil
 	}
 	a.lifetime.decide(*a.set, a.env.As != "" || a.selection != nil, time.Now())
+	a.lifetime.external = a.externalData()
+	a.lifetime.change.ExternalVolumes = a.lifetime.external.ExternalVolumes
 	if a.lifetime.action == "" && a.set.Purge == nil {
 		return nil
 	}
