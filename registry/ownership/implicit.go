@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/volume/implicit"
@@ -32,7 +31,7 @@ func (l *Ledger) implicitBySeries(name unit.Name) map[implicit.Series][]string {
 func (l *Ledger) seriesFor(name unit.Name, set string, isDeployer bool) (implicit.Series, []string) {
 	current := registry.VolumeSeriesOf(l.view, name)
 	volumes := l.implicitBySeries(name)
-	if len(volumes) == 0 || l.isStored(name) || feature.Require(l.view, feature.ImageVolumes) != nil {
+	if len(volumes) == 0 || l.isStored(name) {
 		return current, volumes[current]
 	}
 	isForeign := func(volume string) bool {
@@ -55,20 +54,6 @@ func (l *Ledger) seriesFor(name unit.Name, set string, isDeployer bool) (implici
 func (l *Ledger) isStored(name unit.Name) bool {
 	_, is := l.view.Get(registry.UnitKey(name))
 	return is
-}
-
-// judgeImplicit refuses a new unit whose name would give it the data of another set's destroyed unit.
-// That happens only during an upgrade, while a machine would ignore the series.
-func (l *Ledger) judgeImplicit(m Member) []unit.SyntaxError {
-	if l.isStored(m.Name) {
-		return nil
-	}
-	_, volumes := l.seriesFor(m.Name, m.Set, true)
-	what, fix := l.judgeVolumes(m.Set, volumes...)
-	if what == "" {
-		return nil
-	}
-	return []unit.SyntaxError{{File: string(m.Name), What: what, Fix: fix}}
 }
 
 // Inherit returns the record that chooses a new unit's implicit volumes. The notes say which data of

@@ -66,11 +66,6 @@ func TestADeployerTakesANameWithoutItsData(t *testing.T) {
 			t.Errorf("the end of %s's unit changes owners: %v", set, records)
 		}
 	}
-
-	older := registry.Op{Key: registry.MachineKey("m1"), Value: registry.Encode(&registry.Machine{Hostname: "m1"})}
-	if len(New(viewOf(t, append(left, older)), nil).Judge(Member{"db.service", "wiki", text}, nil)) == 0 {
-		t.Error("the name is given away beside a machine that would ignore the series")
-	}
 }
 
 func TestWhoInheritsImplicitVolumes(t *testing.T) {

@@ -25,7 +25,7 @@ func (l *Ledger) Judge(m Member, content func(unit.Hash) []byte) []unit.SyntaxEr
 		}
 	}
 	if !l.running {
-		refused = slices.Concat(refused, l.judgeRoutes(m, result.Routes), l.judgeIsolation(m, result), l.judgeImplicit(m))
+		refused = slices.Concat(refused, l.judgeRoutes(m, result.Routes), l.judgeIsolation(m, result))
 	}
 	if l.exceedsOverlays(m) {
 		refused = append(refused, unit.SyntaxError{
