@@ -15,8 +15,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 )
 
-// declare VARIABLE [PATH...] sets a variable to an endpoint at which all images have these VOLUME
-// paths. Without any, it lacks that call, as release 0.3 does.
+// declare VARIABLE PATH... sets a variable to an endpoint at which all images have these VOLUME paths.
 func declare(ts *testscript.TestScript, _ bool, args []string) {
 	c := clusterOf(ts)
 	transport := &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
@@ -26,12 +25,9 @@ func declare(ts *testscript.TestScript, _ bool, args []string) {
 	proxy.Transport = transport
 	front := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasSuffix(r.URL.Path, api.ImageVolumesCall.Path) {
-			if len(args) > 1 {
-				w.Header().Set("Content-Type", "application/json")
-				_ = json.NewEncoder(w).Encode(api.ImageVolumes{Paths: args[1:]})
-				return
-			}
-			r.URL.Path = strings.Replace(r.URL.Path, "images", "unknown", 1)
+			w.Header().Set("Content-Type", "application/json")
+			_ = json.NewEncoder(w).Encode(api.ImageVolumes{Paths: args[1:]})
+			return
 		}
 		proxy.ServeHTTP(w, r)
 	})}

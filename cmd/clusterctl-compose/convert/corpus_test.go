@@ -20,7 +20,7 @@ import (
 
 var (
 	corpusList   = flag.String("corpus", "../../../functional/testdata/corpus/list.txt", "a file that lists compose files beside it, as REPOSITORY/PATH")
-	corpusBefore = flag.String("before", "", "an older clusterctl-compose to compare with")
+	corpusBefore = flag.String("before", "", "another build of clusterctl-compose to compare with")
 )
 
 func readText(t *testing.T, file string) string {

@@ -16,7 +16,7 @@ import (
 const retryTime = 90 * time.Second
 
 // demand is what the other services ask of one in depends_on.
-type demand struct{ required, healthy, awaited, completed bool }
+type demand struct{ required, healthy, completed bool }
 
 // demandsOf has an entry for each service that another depends on.
 func demandsOf(services types.Services) map[string]demand {
@@ -26,7 +26,6 @@ func demandsOf(services types.Services) map[string]demand {
 			d := all[name]
 			d.required = d.required || on.Required
 			d.healthy = d.healthy || on.Required && on.Condition == types.ServiceConditionHealthy
-			d.awaited = d.awaited || on.Condition == types.ServiceConditionHealthy
 			d.completed = d.completed || on.Condition == types.ServiceConditionCompletedSuccessfully
 			all[name] = d
 		}
@@ -51,7 +50,7 @@ func (s *service) conditions() {
 	case demanded && !d.required:
 		s.set(s.place, unit.ComposeSection, composed.KeyOptional, "yes")
 	}
-	s.startWhenHealthy()
+	s.keepStartTimeout()
 }
 
 func (s *service) checkIsDisabled() bool {

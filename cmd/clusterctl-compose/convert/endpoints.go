@@ -52,24 +52,13 @@ func (s *service) hasReplicas() bool { return s.replicas > 1 || s.global }
 // seeReplicas gives docker's answers to this service alone. Replicas may come later by compose scale,
 // or with another project.
 func (s *service) seeReplicas() {
-	isKnown := !s.p.request.Deployed.LacksEndpointMode
-	if isKnown {
-		s.set(s.at("image"), unit.ComposeSection, composed.KeySeesReplicas, "yes")
-	}
-	switch {
-	case !slices.ContainsFunc(s.p.services, (*service).hasReplicas):
-	case isKnown:
+	s.set(s.at("image"), unit.ComposeSection, composed.KeySeesReplicas, "yes")
+	if slices.ContainsFunc(s.p.services, (*service).hasReplicas) {
 		s.p.decide("names", "for %s, the name of a service with replicas resolves to each of them, as under docker", s.Name)
-	default:
-		s.p.decide("older", "a control machine is too old to show each replica to %s; apply again after its upgrade", s.Name)
 	}
 }
 
 func (s *service) resolveDirectly(why string) {
-	if s.p.request.Deployed.LacksEndpointMode { // such a machine would refuse the key to a deployer
-		s.p.decide("older", "a control machine is too old for endpoint_mode: dnsrr, so %s resolves to one service address; apply again after its upgrade", s.Name)
-		return
-	}
 	s.set(s.at("deploy.endpoint_mode"), unit.ComposeSection, composed.KeyEndpointMode, composed.ModeDNSRR)
 	s.p.decide("names", "%s resolves to its containers' own addresses, which change when they move%s", s.Name, why)
 }

@@ -23,7 +23,4 @@ func TestWhatNamesResolveTo(t *testing.T) {
 	} {
 		checkOutcome(t, c.services, converted(t, "services: {"+c.services+"}"), c.want)
 	}
-	r := requestFor(t, "services: {"+direct+"}")
-	r.Deployed.LacksEndpointMode = true
-	checkOutcome(t, "an older control machine", Project(t.Context(), r), "!EndpointMode | too old for endpoint_mode")
 }

@@ -80,6 +80,16 @@ func (s *service) postpones(target string) bool {
 	return image.Unchanged
 }
 
+// keepStartTimeout leaves Notify=healthy and its time limit in a running unit that has them, as long as
+// a restart would lose data; see postpones.
+func (s *service) keepStartTimeout() {
+	timeout := s.p.request.ImageVolumes[s.Name].StartTimeout
+	if s.postponed && timeout != "" {
+		s.flags(s.at("healthcheck"), "sdnotify=healthy")
+		s.set(s.at("healthcheck"), "Service", "TimeoutStartSec", timeout)
+	}
+}
+
 // imageVolume names the volume for a VOLUME. Without replicas, that is the name of an anonymous
 // volume, so the data stays if the path is added to the file.
 func (s *service) imageVolume(target, replica string) string {

@@ -59,3 +59,27 @@ func TestImageVolumes(t *testing.T) {
 		})
 	}
 }
+
+func TestUnkeptDataIsReported(t *testing.T) {
+	data := []string{"/data"}
+	for _, c := range []struct {
+		name, keys, volumes string
+		image               compose.ImageVolumes
+		unkept              bool
+	}{
+		{"a new line", "tty: true", "", compose.ImageVolumes{Unkept: data}, true},
+		{"it may still move", "tty: true", "", compose.ImageVolumes{Unkept: data, Unchanged: true}, true},
+		{"imported", "tty: true", "shop_service.web.data", compose.ImageVolumes{Unkept: data}, false},
+		{"stopped", "tty: true", "", compose.ImageVolumes{}, false},
+		{"declared a cache", "tmpfs: [/data]", "", compose.ImageVolumes{Unkept: data}, false},
+		{"a new image's path", "tty: true", "", compose.ImageVolumes{Unkept: data, Added: data}, false},
+	} {
+		r := requestFor(t, webWith(c.keys))
+		c.image.Paths = data
+		r.Volumes, r.ImageVolumes = strings.Fields(c.volumes), map[string]compose.ImageVolumes{"web": c.image}
+		said := strings.Join(Project(t.Context(), r).Unkept["web"], "")
+		if both := strings.Contains(said, "volume import shop_service.web.data") && strings.Contains(said, "stop web"); both != c.unkept {
+			t.Errorf("%s: the refusal is %q", c.name, said)
+		}
+	}
+}

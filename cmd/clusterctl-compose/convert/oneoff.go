@@ -14,7 +14,6 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/compose"
 	"github.com/clusterd/clusterd/cmd/clusterctl/provision"
-	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/composed"
 	"github.com/clusterd/clusterd/unit/container"
@@ -166,7 +165,6 @@ func (s *service) oneOffText(o *compose.OneOff) *text {
 	}
 	t.set(s.place, container.Section, "HealthCmd", "none")
 	t.set(s.place, container.Section, "Annotation", oneoff.Annotation)
-	t.set(s.place, cluster, "MachineMetadata", registry.FactOneOffs+"=yes") // an older machine would start the service's own command
 	t.set(s.place, cluster, "MayExit", "yes")
 	return t
 }

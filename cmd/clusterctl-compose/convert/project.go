@@ -29,7 +29,6 @@ type project struct {
 	left     leftOut
 	disputed map[string]bool // the private variables that have several values
 	swarm    string          // see swarmSign
-	older    bool            // see decideOlder
 }
 
 // Project converts the files of a request.
@@ -47,7 +46,6 @@ func Project(ctx context.Context, r compose.Request) *compose.Project {
 	p.topLevel()
 	p.listExternal()
 	p.swarm = p.swarmSign()
-	p.decideOlder()
 	extended := p.KeysWith(extension)
 	p.leaveOut()
 	p.out.LeftOut = p.leftOutNames()
@@ -155,9 +153,6 @@ func (p *project) add(file, service string, t *text) {
 	}
 	if p.request.Separate && !strings.HasSuffix(file, ".build") {
 		t.set(t.place, cluster, scope.KeyName, p.Name)
-	}
-	if p.older {
-		t.dropComposeSection()
 	}
 	p.out.Units = append(p.out.Units, t.unit(file, service))
 }

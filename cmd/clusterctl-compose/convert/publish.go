@@ -61,10 +61,9 @@ func (s *service) hold(w routes.Wish) (why, fix string) {
 		return "this cluster publishes only on request", askToPublish
 	case s.p.declared().Strict && !s.isPublished(w):
 		return "a strict cluster publishes new routes only on request", askToPublish
-	case w.Sticky && !s.isDeployedSticky() && s.isDeployedWithout(w.Route): // 0.4 has withheld it
+	case w.Declared && !w.Sticky: // an admin has removed its obstacle; no declaration covers a cookie
+	case s.isDeployed() && !s.isPublished(w): // an earlier conversion may have withheld it
 		return "the service is deployed without it", askToPublish
-	case w.New && !w.IsGuarded() && s.isDeployedWithout(w.Route):
-		return "it would become public, and the service is deployed without it", askToPublish
 	}
 	return "", ""
 }
@@ -90,13 +89,8 @@ func (s *service) isPublished(w routes.Wish) bool {
 	return false
 }
 
-func (s *service) isDeployedWithout(r route.Route) bool {
-	deployed, is := s.p.deployed().Services[s.Name]
-	for text := range strings.Lines(deployed.Text) {
-		if value, ok := strings.CutPrefix(text, "Route="); ok && slices.Contains(strings.Fields(value), r.String()) {
-			return false
-		}
-	}
+func (s *service) isDeployed() bool {
+	_, is := s.p.deployed().Services[s.Name]
 	return is
 }
 

@@ -34,12 +34,9 @@ func (p *project) routes() {
 	for i, w := range wishes {
 		s := byName[w.Service]
 		w.Port = cmp.Or(w.Port, s.lowestPort())
-		w.ClusterCertificate = w.ClusterCertificate && !p.older && !s.extends("RouteCertificate")
+		w.ClusterCertificate = w.ClusterCertificate && !s.extends("RouteCertificate")
 		w.Obstacle = cmp.Or(w.Obstacle, s.unroutable(w))
 		wishes[i] = w
-	}
-	if p.older {
-		blockOptions(wishes)
 	}
 	wishes = routes.Settle(wishes, func(w routes.Wish) (why, fix string) { return byName[w.Service].hold(w) })
 	ports := defaultPorts(wishes)
@@ -112,22 +109,6 @@ func defaultPorts(wishes []routes.Wish) map[string]uint16 {
 	return ports
 }
 
-// blockOptions withholds the routes that an older control machine would refuse.
-func blockOptions(wishes []routes.Wish) {
-	ports := map[string]uint16{}
-	for i, w := range wishes {
-		port, known := ports[w.Service]
-		hasOptions := w.IsGuarded() || w.HTTPS || !w.Forwards()
-		switch {
-		case w.Obstacle != "":
-		case hasOptions, known && port != w.Port:
-			wishes[i].Obstacle, wishes[i].Fix = "it needs options of Route=, and a control machine has an older clusterd", "apply again after its upgrade"
-		default:
-			ports[w.Service] = w.Port
-		}
-	}
-}
-
 // unroutable says why the ingress can't serve a wish; empty if it can.
 func (s *service) unroutable(w routes.Wish) string {
 	switch {
@@ -135,8 +116,6 @@ func (s *service) unroutable(w routes.Wish) string {
 		return "the service is left out"
 	case w.Route.Host.IsWildcard() && !s.extends("RouteCertificate"):
 		return "a wildcard needs RouteCertificate in x-cluster"
-	case w.Sticky && s.p.request.Deployed.LacksSticky && !s.isDeployedSticky():
-		return "a control or ingress machine is too old for sticky=yes"
 	case s.job:
 		return "the service is a job"
 	case !w.Forwards():
@@ -148,11 +127,6 @@ func (s *service) unroutable(w routes.Wish) string {
 		return "the service is on no overlay network, and does not publish the port"
 	}
 	return ""
-}
-
-// isDeployedSticky keeps an older machine that comes back from taking a published site away.
-func (s *service) isDeployedSticky() bool {
-	return strings.Contains(s.p.deployed().Services[s.Name].Text, " sticky=yes")
 }
 
 // lowestPort is the one that Traefik would choose; 0 if only the image names ports.

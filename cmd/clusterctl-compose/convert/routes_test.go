@@ -95,10 +95,12 @@ func TestPublishing(t *testing.T) {
 		{"a policy of a later release", "never", "", labelled(), lacks},
 		{"withheld so far", "", "[Unit]\n", zipped, lacks + " | deployed without it"},
 		{"withheld so far, and asked", "", "[Unit]\n", zipped + asks, has},
-		{"withheld so far, and guarded", "", "[Unit]\n", guarded, has + " allow="},
+		{"withheld so far, and guarded", "", "[Unit]\n", guarded, lacks},
+		{"a guard on a published host", "", "Route=a.example/shop\n", guarded, has + " allow="},
 		{"published so far", "", "Route=a.example\n", zipped, has},
 		{"a second port, withheld so far", "", "Route=a.example\n", twoPorts, has + " | !\nRoute=b | deployed without it"},
-		{"labels that were just added", "", "[Unit]\n", labelled(), has},
+		{"labels that were just added", "", "[Unit]\n", labelled(), lacks},
+		{"added, and always published", declare.Always, "[Unit]\n", labelled(), has},
 	} {
 		r := requestFor(t, tt.text)
 		r.Declared = &declare.List{Declarations: []declare.Declaration{{Kind: declare.Publish, Meaning: tt.policy}}}
@@ -111,24 +113,12 @@ func TestPublishing(t *testing.T) {
 	}
 }
 
-func TestOlderClusterGetsNoOptions(t *testing.T) {
-	for text, want := range map[string]string{
-		behind("ipallowlist.sourcerange=::1"): "!\nRoute | needs options of Route=",
-		twoPorts:                              "\nRoute=a.example\n | !\nRoute=b",
-		web + "    labels: {caddy: a.example, caddy.tls: internal, caddy.reverse_proxy: '{{upstreams}}'}": "\nRoute=a.example\n",
-	} {
-		r := requestFor(t, text)
-		r.Deployed.Older = true
-		checkOutcome(t, text, Project(t.Context(), r), want)
-	}
-}
-
-func TestStickyLabelNeedsNewMachines(t *testing.T) {
+func TestStickyLabel(t *testing.T) {
 	r := requestFor(t, "services: {app: {image: a, labels: {caddy: a.example, "+
 		"caddy.reverse_proxy: '{{upstreams}}', caddy.reverse_proxy.lb_policy: cookie}}}")
-	checkOutcome(t, "all are new", Project(t.Context(), r), "Route=a.example sticky=yes")
-	r.Deployed.LacksSticky = true
-	checkOutcome(t, "one is older", Project(t.Context(), r), "!Route=a.example | too old for sticky=yes")
+	checkOutcome(t, "a new service", Project(t.Context(), r), "Route=a.example sticky=yes")
+	r.Deployed.Services = map[string]compose.DeployedService{"app": {Text: "[Unit]\n"}}
+	checkOutcome(t, "withheld so far", Project(t.Context(), r), "!Route=a.example | deployed without it")
 }
 
 func TestPublishingInAStrictCluster(t *testing.T) {

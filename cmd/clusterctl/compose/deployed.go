@@ -4,13 +4,7 @@ package compose
 type Deployed struct {
 	// Units has no instances. Replicas keep these names.
 	Units map[string]bool
-	// Older says that the control machine or the leader does not know [X-Compose].
-	Older bool
-	// LacksEndpointMode says that a control machine does not know that key of the section.
-	LacksEndpointMode bool
-	// LacksSticky says that a control or ingress machine does not know sticky= in Route=.
-	LacksSticky bool
-	// Services and MayNotSeed are fetched only for a conversion that asks, or if Older or HasDeployers is set.
+	// Services and MayNotSeed are fetched only for a conversion that asks, or if HasDeployers is set.
 	Services map[string]DeployedService
 	// MayNotSeed says that the caller's role can't fill a new volume.
 	MayNotSeed bool

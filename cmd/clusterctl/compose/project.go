@@ -50,7 +50,7 @@ type ImageVolumes struct {
 	Unkept []string
 	// Unchanged says that nothing else would restart the service.
 	Unchanged bool
-	// StartTimeout is the TimeoutStartSec= that such a service has from release 0.3, with Notify=healthy.
+	// StartTimeout is the TimeoutStartSec= of such a service, if its stored text has Notify=healthy.
 	StartTimeout string `json:",omitempty"`
 	// Added are those of Unkept that only a new image declares. Docker would not keep their content either.
 	Added []string `json:",omitempty"`

@@ -73,7 +73,6 @@ func (s *site) wishes(blocks []*directive) []Wish {
 	var all []*directive
 	for _, b := range blocks {
 		all = append(all, s.expand(b.block)...)
-		s.whole.New = s.whole.New || !slices.ContainsFunc(b.block, func(d *directive) bool { return d.name == "reverse_proxy" })
 	}
 	for _, d := range all {
 		s.read(d, scope{})
@@ -94,7 +93,8 @@ func (s *site) wishes(blocks []*directive) []Wish {
 				w = w.and(guard.Key, guard)
 			}
 		}
-		w.New, w.declared, w.Notes = w.New || s.whole.New, s.whole.declared, slices.Concat(w.Notes, s.whole.Notes)
+		w.Declared = s.whole.Declared
+		w.Notes = slices.Concat(w.Notes, s.whole.Notes)
 		s.targets[i] = w.and(w.Key, s.whole)
 	}
 	return s.targets
@@ -133,13 +133,14 @@ func (s *site) expand(block []*directive) (all []*directive) {
 		case isImport && s.imports == importsMax:
 			s.whole = s.whole.blockedUntil(d.key, "its snippets import each other, or are too many", "correct their labels")
 		case isImport:
-			s.imports, s.whole.New = s.imports+1, true
+			s.imports++
 			all = append(all, s.expand(snippet)...)
 		case strings.HasPrefix(d.name, "@"):
 			name := strings.TrimSuffix(d.name, disputed)
 			other, twice := s.matchers[name]
 			isSame := !twice || other != nil && slices.EqualFunc(other.lines(), d.lines(), slices.Equal)
-			if s.matchers[name], s.whole.New = d, true; !isSame || name != d.name {
+			s.matchers[name] = d
+			if !isSame || name != d.name {
 				s.matchers[name] = nil
 			}
 		default:
@@ -171,7 +172,6 @@ func (s *site) read(d *directive, in scope) {
 		return
 	case "encode":
 		s.whole.Notes = s.whole.without(d.key, "compression").Notes
-		s.whole.New = s.whole.New || d.block != nil
 		return
 	case "header", "log":
 		s.whole = s.whole.without(d.key, "the directive "+d.name)
@@ -179,7 +179,7 @@ func (s *site) read(d *directive, in scope) {
 	}
 	in, args, understood := s.matched(d, in)
 	w := Wish{Service: d.service, Key: d.key}
-	switch s.whole.New = s.whole.New || d.name != "reverse_proxy"; {
+	switch {
 	case !understood:
 		s.whole = s.whole.unknown(d.key, "the matcher of this directive")
 	case isOneOf(d.name, "handle route") && len(args) == 0 && d.block != nil:
@@ -219,7 +219,6 @@ func (s *site) tls(d *directive) {
 		if !isOneOf(inner.name, "ca dns resolvers propagation_delay propagation_timeout") {
 			s.whole = s.whole.unknown(inner.key, "this directive")
 		}
-		s.whole.New = s.whole.New || !isOneOf(inner.name, "ca dns") || inner.block != nil
 	}
 }
 
@@ -257,7 +256,7 @@ func (s *site) addGuard(w Wish, in scope) {
 	if w.needsCredentials() && len(in.callers)+len(in.others) > 0 {
 		s.whole = s.whole.noting(w.Key, "the ingress asks all callers to authenticate, whatever their address; for an exception, use a second host name")
 	}
-	s.whole.declared = s.whole.declared || w.declared
+	s.whole.Declared = s.whole.Declared || w.Declared
 	s.guards = append(s.guards, s.spread(w, in)...)
 }
 
@@ -268,7 +267,6 @@ func reverseProxy(w Wish, d *directive, args []string) Wish {
 	}
 	w = w.speaking(d.key, found[1]).at(d.key, cmp.Or(found[2], map[string]string{"https": "443"}[found[1]], "80"))
 	for _, inner := range d.block {
-		w.New = true
 		for _, words := range inner.lines() {
 			switch line := inner.name + " " + strings.Join(words, " "); {
 			case proxyTLS.MatchString(line):

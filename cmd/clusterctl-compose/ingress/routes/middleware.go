@@ -120,7 +120,6 @@ func (c *chain) apply(w Wish, name string) Wish {
 		c.redirects = append(c.redirects, name)
 		return w
 	case "chain":
-		w.New = true
 		return c.applyAll(w, m.settings["middlewares"])
 	case "headers":
 		return w.without(c.key, "the headers of "+what+" ("+strings.Join(slices.Sorted(maps.Keys(m.settings)), ", ")+")")
@@ -139,7 +138,6 @@ func (c *chain) guardOrDeclared(w Wish, name string, m middleware) Wish {
 	guard := c.guard(name, m)
 	switch {
 	case guard.Obstacle == "":
-		w.New = true
 		return w.and(c.key, guard)
 	case c.declaresGuard(declare.Middleware, name):
 		return c.declared(w, c.key, declare.Middleware, name, "")
@@ -176,7 +174,7 @@ func (c *chain) redirect(w Wish) Wish {
 	for _, name := range c.redirects {
 		settings := c.defined[ofLabels(name)].settings
 		host, understood := redirectedHost(string(w.Route.Host), settings["regex"], settings["replacement"])
-		w.New, w.exception = true, false
+		w.exception = false
 		switch {
 		case !understood || w.Route.Host.IsWildcard():
 			return w.blocked(c.key, "the middleware "+name+" is not a redirect to another host that keeps the path")

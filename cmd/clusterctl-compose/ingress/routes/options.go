@@ -52,7 +52,6 @@ func (w Wish) with(key string, words ...string) Wish {
 	} else if err != nil {
 		return w.blocked(key, err.Error())
 	}
-	w.New = true
 	return w.and(key, Wish{Options: o})
 }
 
@@ -98,7 +97,7 @@ func (p Project) declared(w Wish, key string, kind declare.Kind, name, obstacle 
 	if err != nil {
 		return w.blockedUntil(key, fmt.Sprintf("the declaration of %s %s is not understood: %v", kind, name, err), "upgrade clusterctl")
 	}
-	w.declared = true
+	w.Declared = true
 	return w.and(key, Wish{Options: o})
 }
 

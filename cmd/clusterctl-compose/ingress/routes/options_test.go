@@ -252,29 +252,6 @@ func TestCaddyDirectives(t *testing.T) {
 	})
 }
 
-func TestNewWishes(t *testing.T) {
-	for labels, want := range map[string]bool{
-		plainSite: false,
-		usesM + "web M.m.redirectscheme.scheme=https":              false,
-		caddyWeb + "web caddy.tls=internal\nweb caddy.encode=gzip": false,
-		usesM + "declare middleware m harmless":                    false,
-
-		usesM + "web M.m.compress=true": true,
-		plainSite + "declare entrypoint https harmless\nweb S.x.loadbalancer.server.scheme=https":     true,
-		plainSite + "web VIRTUAL_HOST=b.example\nweb VIRTUAL_PORT=81":                                 true,
-		plainSite + "web R.b.rule=Host('a.example') && Path('/x')":                                    true,
-		caddyWeb + "web caddy.header=A b":                                                             true,
-		caddyWeb + "db caddy=a.example\ndb caddy.tls=internal":                                        true,
-		plainSite + lanM + "db R.b.rule=Host('a.example') && PathPrefix('/x/')\ndb R.b.middlewares=m": true,
-	} {
-		for _, w := range wishesOf(labels) {
-			if w.New != want {
-				t.Errorf("%s: %s is new: %v", labels, w.Route, w.New)
-			}
-		}
-	}
-}
-
 func TestStickyLabels(t *testing.T) {
 	const cookie = plainSite + "web S.a.loadbalancer.sticky.cookie"
 	const policy = caddyWeb + "web caddy.reverse_proxy.lb_policy="

@@ -26,15 +26,14 @@ type Wish struct {
 	Obstacle, Fix string
 	// Held says that the obstacle is that of [Settle]'s caller.
 	Held bool
-	// New says that release 0.3 may have withheld it, and that no declaration has allowed it since.
-	New   bool
-	Notes []Note
+	// Declared says that it relies on a declaration.
+	Declared bool
+	Notes    []Note
 
 	plainOnly bool // the proxy has it only without TLS
 	secure    bool // the proxy is known to have it with TLS
 	upgrades  bool // the proxy redirects plain HTTP to HTTPS
 	foreign   bool // it leads to another service, which may be any
-	declared  bool // it relies on a declaration
 	loose     bool // the proxy takes its path /a for /ab, too
 	exception bool // its only obstacle is that it opens a single path
 	priority  int  // of Traefik's router
@@ -124,7 +123,6 @@ func (w Wish) noting(key, text string) Wish {
 
 // without notes something that is not applied, and keeps no caller out.
 func (w Wish) without(key, what string) Wish {
-	w.New = true
 	return w.noting(key, "the ingress does not apply "+what+"; the route works without, or the program can do that itself")
 }
 
@@ -172,7 +170,6 @@ func (w Wish) speaking(key, protocol string) Wish {
 		w = w.noting(key, "the ingress uses h2c only for gRPC; the program must take other requests in HTTP/1.1")
 	}
 	w.HTTPS = w.HTTPS || protocol == "https"
-	w.New = w.New || isOneOf(protocol, "https h2c")
 	return w
 }
 

@@ -9,11 +9,7 @@ import (
 // termsMax bounds the alternatives of a rule, which multiply.
 const termsMax = 1024
 
-var (
-	matcher = regexp.MustCompile(`(?i)(Host|PathPrefix|Path|ClientIP)\(([^()]*)\)`)
-	// simpleShapes are the rules that release 0.3 understood, with H for Host(…) and P for PathPrefix(…).
-	simpleShapes = regexp.MustCompile(`^(?:H(?:\|\|H)*|(?:H|\(H(?:\|\|H)*\))(?:&&(?:P|\(P(?:\|\|P)*\)))?|P&&H|\(H&&P\))$`)
-)
+var matcher = regexp.MustCompile(`(?i)(Host|PathPrefix|Path|ClientIP)\(([^()]*)\)`)
 
 // term is one alternative of a rule. A request must match an item of each list that is not nil.
 type term struct {
@@ -131,7 +127,6 @@ func matching(w Wish, rule string) (wishes []Wish) {
 		}
 		return append(wishes, w.each(hosts, nil)...)
 	}
-	w.New = w.New || !simpleShapes.MatchString(shape)
 	for _, t := range terms {
 		wishes = append(wishes, t.wishes(w)...)
 	}

@@ -12,7 +12,6 @@ import (
 // keep back a wish that could be published, or "".
 func Settle(wishes []Wish, hold func(Wish) (why, fix string)) []Wish {
 	wishes = withoutPlainTwins(wishes)
-	markNew(wishes)
 	addLoginPorts(wishes)
 	inherit(wishes, Wish.outranks)
 	inherit(wishes, func(w, other Wish) bool { return w.Route == other.Route })
@@ -46,26 +45,10 @@ func withoutPlainTwins(wishes []Wish) []Wish {
 		routes[w.Route], hosts[w.Route.Host] = true, true
 	}
 	return those(wishes, func(w Wish) bool {
-		mayRedirect := (w.declared || w.upgrades) && !w.IsGuarded()
+		mayRedirect := (w.Declared || w.upgrades) && !w.IsGuarded()
 		isReplaced := routes[w.Route] || mayRedirect && hosts[w.Route.Host]
 		return !w.plainOnly || w.Obstacle != "" || !isReplaced
 	})
-}
-
-// markNew spreads New as an obstacle would spread. Release 0.3 also had one port for a service.
-func markNew(wishes []Wish) {
-	ports := map[string]uint16{}
-	for i, w := range wishes {
-		if port, known := ports[w.Service]; !known {
-			ports[w.Service] = w.Port
-		} else if port != w.Port {
-			wishes[i].New = true
-		}
-	}
-	causes := those(wishes, func(w Wish) bool { return w.New })
-	for i, w := range wishes {
-		wishes[i].New = !w.declared && slices.ContainsFunc(causes, func(cause Wish) bool { return cause.Service == w.Service || w.sharesHost(cause) })
-	}
 }
 
 // covers says whether the ingress would give a route the requests of a longer one.

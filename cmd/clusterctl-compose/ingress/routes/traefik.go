@@ -124,7 +124,7 @@ func (t traefikService) router(prefix string) []Wish {
 	w = t.common(w)
 	rule, given := t.values[prefix+"rule"]
 	if !given {
-		rule, w.declared = t.defaultRule(), true
+		rule, w.Declared = t.defaultRule(), true
 	}
 	if rule == "" {
 		return []Wish{t.backend(w, prefix).blockedUntil(w.Key, "its router has no rule with a host name", declareDomain)}
@@ -248,7 +248,6 @@ func (t traefikService) wishesV1() []Wish {
 	}
 	w := t.common(Wish{Key: t.written["frontend.rule"], priority: t.priority("frontend.", rule)})
 	w = t.entryPoints(w, "frontend.entrypoints")
-	w.New = slices.ContainsFunc(list(t.values["frontend.entrypoints"]), func(entry string) bool { return !isOneOf(entry, "http https") })
 	for _, key := range t.below("frontend.") {
 		switch written, value := t.written["frontend."+key], t.values["frontend."+key]; key {
 		case "rule", "passhostheader", "priority", "entrypoints":

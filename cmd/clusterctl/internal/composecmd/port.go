@@ -100,9 +100,6 @@ func (d *deployed) publishers(ctx context.Context, r replica, file *unit.File) (
 		return all, nil
 	}
 	answer, err := ports.Call.At(string(r.Name)).With("machine", string(r.on.Machine)).Do(ctx, d.client, api.None{})
-	if cli.IsUnknownCall(err) {
-		err = api.OlderClusterd.Errorf("a machine has an older clusterd; upgrade it, or see nsrun ps on %s", r.on.Hostname)
-	}
 	if err != nil {
 		return all, fmt.Errorf("%sthe ports that were chosen for %s are not known: %w", d.prefix, r.service, err)
 	}

@@ -16,7 +16,7 @@ func TestMisfit(t *testing.T) {
 		{"built on a Mac", "arm64", "amd64", "", true, true},
 		{"made for both", "amd64 arm64", "amd64", "", false, false},
 		{"32 bits", "386", "amd64", "", false, false},
-		{"an older machine has answered", "", "amd64", "", false, false},
+		{"the image names no architecture", "", "amd64", "", false, false},
 		{"a mixed cluster", "arm64", "amd64 arm64", "", true, false},
 		{"kept to the right machines", "arm64", "amd64 arm64", "arm64", false, false},
 		{"kept to the wrong ones", "arm64", "amd64 arm64", "amd64", true, true},

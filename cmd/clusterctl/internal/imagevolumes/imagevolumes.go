@@ -132,8 +132,7 @@ func Warnings(ctx context.Context, c Cluster, plan deploy.Plan) (warnings []stri
 	answers := c.ask(ctx, usages)
 	for i, u := range usages {
 		for _, target := range u.uncovered(answers[u.image].Paths) {
-			fate := "whose data stays behind if the unit moves, and hides the files of later images " +
-				"(a machine before 0.5 empties it at each restart)"
+			fate := "whose data stays behind if the unit moves, and hides the files of later images"
 			if slices.Contains(u.emptied, target) {
 				fate = "which is emptied at each restart"
 			}

@@ -91,9 +91,8 @@ func (c Cluster) deployedAs(ctx context.Context, s Service, u *api.Unit, members
 			return d, err
 		}
 		text, d.startTimeout = cutStartTimeout(text)
-		next, _ := cutStartTimeout(s.Text) // it has them for an older leader
 		before, errBefore := unit.Parse(string(u.Name), text)
-		after, errAfter := unit.Parse(string(u.Name), next)
+		after, errAfter := unit.Parse(string(u.Name), s.Text)
 		same = errBefore == nil && errAfter == nil && before.SameOnMachine(after)
 	}
 	unchanged := same && u.Name == s.Unit && len(u.OldImages) == 0

@@ -58,8 +58,6 @@ func StopLosses(ctx context.Context, client *api.Client, set string, units []api
 			a = c.askRunning(ctx, now)
 		}
 		switch paths := now.uncovered(a.Paths); {
-		case cli.IsUnknownCall(a.err):
-			refusals = append(refusals, olderRefusal(set, service))
 		case a.err != nil:
 			warnings = append(warnings, fmt.Sprintf("service %s: it is not known whether %s has a VOLUME that this empties: %v", service, now.image, a.err))
 		case len(paths) > 0:
@@ -85,10 +83,4 @@ func isKept(u api.Unit, volumes []api.Volume) bool {
 		}
 	}
 	return len(keepers) > 0
-}
-
-// olderRefusal is for a running service whose image the control machine is too old to read.
-func olderRefusal(set, service string) string {
-	return fmt.Sprintf("%s may have data in a VOLUME of its image, which this would empty; a control machine's clusterd is too old to tell\n"+
-		"  upgrade the control machines first; or, if the file mounts all its data, run clusterctl compose -p %s stop %[1]s --discard, and try again", service, set)
 }

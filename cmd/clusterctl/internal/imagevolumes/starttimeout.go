@@ -8,8 +8,9 @@ import (
 
 var startTimeoutLine = lazy.Regexp(`(?m)^TimeoutStartSec=(\d+)\n`)
 
-// cutStartTimeout removes the lines that release 0.3 wrote for service_healthy, and returns their
-// time limit. They alone are no reason for a restart that empties a VOLUME.
+// cutStartTimeout removes Notify=healthy and TimeoutStartSec= from a stored text that has them for
+// service_healthy, and returns the time limit. They alone are no reason for a restart that
+// empties a VOLUME.
 func cutStartTimeout(text []byte) (rest []byte, timeout string) {
 	const notify = "\nNotify=healthy\n"
 	found := startTimeoutLine().FindSubmatch(text)

@@ -251,7 +251,7 @@ func (c Change) Destroy(ctx context.Context, ask func(names []string) error) err
 	}
 	set, err := api.DryRunDestroySetCall.At(c.Set).Do(ctx, c.Client, api.None{})
 	if err != nil {
-		return callError("destroy", err)
+		return fmt.Errorf("destroy: %w", err)
 	}
 	c.reportDestruction(set)
 	if c.DryRun {

@@ -29,7 +29,7 @@ func NewListSets(p *cli.Program) *cobra.Command {
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, _ []string) error {
 		list, err := api.SetsCall.Do(cmd.Context(), client, api.None{})
 		if err != nil {
-			return callError("list-sets", err)
+			return fmt.Errorf("list-sets: %w", err)
 		}
 		hasEnd := func(s api.Set) bool { return lifetimeCell(s) != "" }
 		if output.IsTerminal(p.Stdout) && !cmd.Flags().Changed("fields") && slices.ContainsFunc(list.Sets, hasEnd) {
@@ -119,19 +119,12 @@ func History(cmd *cobra.Command, p *cli.Program, client *api.Client, name string
 func releasesOf(ctx context.Context, client *api.Client, verb, name string) (api.Set, error) {
 	set, err := api.SetCall.At(name).Do(ctx, client, api.None{})
 	if err != nil {
-		return set, callError(verb, err)
+		return set, fmt.Errorf("%s: %w", verb, err)
 	}
 	if len(set.Releases) == 0 {
 		return set, cli.Failure(api.ExitUnknown, "%s --set %s: no release of that set is recorded; see clusterctl list-sets", verb, name)
 	}
 	return set, nil
-}
-
-func callError(verb string, err error) error {
-	if cli.IsUnknownCall(err) {
-		return api.OlderClusterd.Errorf("%s: the clusterd that answered is older than this clusterctl and knows no releases; upgrade the control machines", verb)
-	}
-	return fmt.Errorf("%s: %w", verb, err)
 }
 
 // AddFlag adds --set to a command about units. With it, run is called in place of the command's own

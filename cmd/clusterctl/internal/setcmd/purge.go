@@ -32,9 +32,6 @@ func (c Change) Purge(ctx context.Context) error {
 		return err
 	}
 	shown, err := setpurge.DryRunCall.At(c.Set).Do(ctx, c.Client, api.None{})
-	if cli.IsUnknownCall(err) {
-		return api.OlderClusterd.Errorf("destroy: the clusterd that answered is too old for --purge; upgrade the control machines")
-	}
 	if err != nil {
 		return fmt.Errorf("destroy: %w", err)
 	}

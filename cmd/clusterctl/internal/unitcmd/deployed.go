@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/compose"
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/unitfile"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/declare"
@@ -21,7 +20,7 @@ import (
 // first conversion tells which set that is.
 func readWithDeployed(ctx context.Context, client *api.Client, c *unitfile.Compose) error {
 	declared, err := declare.ListCall.Do(ctx, client, api.None{})
-	if err != nil && !cli.IsUnknownCall(err) {
+	if err != nil {
 		return fmt.Errorf("read the declarations for labels: %w", err)
 	}
 	c.Request.Declared = &declared
@@ -37,12 +36,10 @@ func readWithDeployed(ctx context.Context, client *api.Client, c *unitfile.Compo
 	}
 	if err != nil && len(c.Project.Errors) > 0 {
 		return nil // the name may be among the errors
-	} else if err != nil && !cli.IsUnknownCall(err) {
+	} else if err != nil {
 		return fmt.Errorf("read the project %s: %w", name, err)
 	}
-	d.Units, d.Older = map[string]bool{}, !set.ReadsCompose
-	d.LacksEndpointMode = !set.ReadsEndpointMode
-	d.LacksSticky = !set.ReadsSticky
+	d.Units = map[string]bool{}
 	d.HasDeployers, d.ForDeployer = set.HasDeployers, set.ForDeployer
 	for _, u := range members.Units {
 		if _, instance := u.Name.Template(); !instance && u.Target != api.TargetGone {
@@ -54,12 +51,12 @@ func readWithDeployed(ctx context.Context, client *api.Client, c *unitfile.Compo
 		name, _ := container.ServiceName(u.File)
 		delete(lost, string(name))
 	}
-	if len(lost)+len(c.Project.Errors) > 0 || d.LacksEndpointMode || d.LacksSticky {
+	if len(lost)+len(c.Project.Errors) > 0 {
 		if err := c.Read(ctx); err != nil {
 			return err
 		}
 	}
-	if !c.Project.AsksDeployed && !d.Older && !d.HasDeployers {
+	if !c.Project.AsksDeployed && !d.HasDeployers {
 		return nil
 	}
 	return readWithServices(ctx, client, c, members.Units)
