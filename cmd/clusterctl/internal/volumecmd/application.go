@@ -100,9 +100,6 @@ func planRestore(ctx context.Context, p *cli.Program, client *api.Client, verb s
 	defer line.Clear()
 	line.Show("Reading the list of backups")
 	plan, err := volumeop.PlanRestoreCall.Do(ctx, client, query)
-	if cli.IsUnknownCall(err) {
-		err = api.OlderClusterd.Errorf("the control machine has an older clusterd; upgrade the control machines, or stop the units and restore each volume: clusterctl volume restore NAME --from-backup")
-	}
 	if err != nil {
 		return plan, fmt.Errorf("%s: %w", verb, err)
 	}

@@ -266,12 +266,8 @@ func (m *volumeMove) watchHandOver(ctx context.Context, moving []api.Volume) err
 		reportPart(m.p, "move", part, output.MachineName(m.to))
 		fmt.Fprintf(m.p.Stdout, "Volume %s moved to %s\n", strings.Join(part.Volumes, ", "), output.MachineName(m.to))
 	}}
-	request, run := volumeop.Request{Move: &m.request.VolumeMove}, w.run
 	var running []unit.Name
 	for _, v := range moving {
-		if request.Volumes = append(request.Volumes, v.Name); v.Machine == m.to.ID { // that calls its move off
-			run = w.withoutOperation
-		}
 		for _, name := range v.Units {
 			u, err := m.client.Unit(ctx, name)
 			if err != nil && api.ExitCode(err) != api.ExitUnknown { // the move would end without waiting for it
@@ -283,10 +279,31 @@ func (m *volumeMove) watchHandOver(ctx context.Context, moving []api.Volume) err
 			}
 		}
 	}
-	if err := run(ctx, request); err != nil {
+	if err := w.handOver(ctx, moving, m.request.VolumeMove); err != nil {
 		return err
 	}
 	return m.awaitUnits(ctx, moving[0].Name, running)
+}
+
+// handOver moves replicated volumes in one operation. For a volume that is on the target already, it
+// calls off the move to another machine.
+func (w *watcher) handOver(ctx context.Context, moving []api.Volume, move api.VolumeMove) error {
+	request := volumeop.Request{Move: &move}
+	for _, v := range moving {
+		if string(v.Machine) != move.Machine {
+			request.Volumes = append(request.Volumes, v.Name)
+			continue
+		}
+		stay := api.VolumeHandOver{Machine: move.Machine}
+		if err := api.HandOverVolumeCall.At(v.Name).Send(ctx, w.client, stay); err != nil {
+			return fmt.Errorf("%s: %w", w.verb, err)
+		}
+		w.report(volumeop.Part{Volumes: v.Replication.Volumes})
+	}
+	if len(request.Volumes) == 0 {
+		return nil
+	}
+	return w.run(ctx, request)
 }
 
 // awaitUnits waits until the units of a replicated volume have followed it.

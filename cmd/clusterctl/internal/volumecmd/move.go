@@ -91,7 +91,7 @@ func (m *volumeMove) run(ctx context.Context, names []string, machine string) er
 }
 
 func (m *volumeMove) printPlan(ctx context.Context) error {
-	// The cluster makes no plan for a busy volume, because older clients would carry it out themselves.
+	// The cluster makes no plan for a busy volume.
 	list, _ := volumeop.ListCall.Do(ctx, m.client, api.None{}) // without the list, the plan's error is the answer
 	for _, o := range list.Operations {
 		if o.Fulfils(m.names, m.request.VolumeMove) {

@@ -21,7 +21,6 @@ import (
 	"github.com/clusterd/clusterd/registry/api/deploy"
 	"github.com/clusterd/clusterd/registry/calls/volumeop"
 	"github.com/clusterd/clusterd/registry/status/phrase"
-	"github.com/clusterd/clusterd/unit"
 )
 
 // defaultTimeout is how long units may take to stop, and to start again.
@@ -38,10 +37,9 @@ type watcher struct {
 	wait   *await.Flags
 	dryRun bool // run only prints the plan
 
-	archive  io.Reader                                 // of an import
-	report   func(volumeop.Part)                       // prints the result for a part
-	release  func(context.Context, api.Released) error // waits for the release of a rollback
-	setUnits []unit.Name                               // which that release starts or removes
+	archive io.Reader                                 // of an import
+	report  func(volumeop.Part)                       // prints the result for a part
+	release func(context.Context, api.Released) error // waits for the release of a rollback
 
 	now       volumeop.Operation
 	noted     []string
@@ -53,10 +51,7 @@ func (w *watcher) run(ctx context.Context, request volumeop.Request) error {
 	if w.dryRun {
 		return w.plan(ctx, request)
 	}
-	switch err := w.begin(ctx, request); {
-	case cli.IsUnknownCall(err):
-		return w.withoutOperation(ctx, request)
-	case err != nil:
+	if err := w.begin(ctx, request); err != nil {
 		return err
 	}
 	return w.watch(ctx)
