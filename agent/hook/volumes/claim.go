@@ -113,7 +113,7 @@ func (h *Hook) reportStart(ctx context.Context, u unit.Name, names []string) err
 	switch err := h.claim(claiming, u, names); {
 	case registry.Unanswered(err), errors.Is(err, registry.ErrGuard):
 		return fmt.Errorf("%w: report its new volumes to the registry: %w", hook.ErrDelayed, err)
-	case err != nil && !errors.Is(err, registry.ErrRefused): // control machines that are too old for volumes refuse the report
+	case err != nil:
 		return fmt.Errorf("report its new volumes to the registry: %w", err)
 	}
 	telling, cancel := context.WithTimeout(ctx, 2*time.Second)

@@ -87,9 +87,8 @@ func withUser(v *registry.Volume, u unit.Name, used time.Time) *registry.Volume 
 // oneOffNames matches the units of compose run, of which only the names remain.
 const oneOffNames = "*-run-????????.service"
 
-// ReportFirst reports the volumes before the machine counts as alive. After a restore, or an upgrade
-// from a release that reported none, the engine would otherwise take the machine to have none. If
-// it gives up, Run tries again, and logs.
+// ReportFirst reports the volumes before the machine counts as alive. After a restore, the engine
+// would otherwise take the machine to have none. If it gives up, Run tries again, and logs.
 func (h *Hook) ReportFirst(ctx context.Context) {
 	pauses := backoff.Backoff{First: retryFirst, Max: retryMax, NoJitter: true}
 	for {
@@ -119,19 +118,12 @@ func (h *Hook) Run(ctx context.Context) {
 			h.scan()
 			err = h.flush(ctx)
 		}
-		next := sizeSeldom
-		switch {
-		case errors.Is(err, registry.ErrRefused):
-			if !h.refused {
-				h.env.Log.Warn("volumes not reported: the control machines are older; their units may start elsewhere without their data until those are upgraded", "error", err)
-			}
-			h.refused, next = true, time.Minute
-		case err != nil:
+		var next time.Duration
+		if err != nil {
 			h.env.Log.Debug("volumes not reported", "error", err)
 			next = pauses.Next()
-		default:
+		} else {
 			pauses.Reset()
-			h.refused = false
 			next = h.measureDue(ctx)
 		}
 		select {

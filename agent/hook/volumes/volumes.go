@@ -62,7 +62,6 @@ type Hook struct {
 	coming  map[string]time.Time        // volumes that a start makes, since when
 	measure map[string]time.Time        // when their sizes are to be looked at
 	named   map[unit.Name][]string      // the directories of the units that are here
-	refused bool                        // by an older control machine; that was logged
 }
 
 var _ hook.Reporter = (*Hook)(nil)

@@ -32,7 +32,7 @@ type Orders struct {
 	Datasets   map[string]Order `json:"datasets"`
 	Strict     bool             `json:"strict,omitempty"` // see registry.IsStrict
 	// Unread says that clusterd has not read Datasets yet, and only asks for reports. The earlier orders
-	// stay in force. An older service withdraws them.
+	// stay in force.
 	Unread bool `json:"unread,omitempty"`
 }
 
@@ -62,10 +62,10 @@ type Report struct {
 	// Attempt is that of the order which was carried out last.
 	Attempt int64 `json:"attempt,omitempty"`
 	// InSyncUntil is when a standby that the record calls in sync may be behind by MaxLoss=, unless
-	// another report follows. It is zero if there is none, and from an older service. On a
+	// another report follows. It is zero if there is none. On a
 	// standby, it is when hears_holder lapses.
 	InSyncUntil time.Time `json:"inSyncUntil,omitzero"`
-	// CanHold is false from an older service, which holds no unit back for a restore.
+	// CanHold is always true. Without it, the clusterd of 0.5 holds no unit back for a restore.
 	CanHold bool `json:"canHold,omitempty"`
 	// Starters are those of the order from which the record's holds are.
 	Starters []string `json:"starters,omitempty"`

@@ -39,7 +39,7 @@ func (h *Hook) checkHolds(d demand, hasWaited bool) error {
 	defer h.mu.Unlock()
 	for _, name := range slices.Sorted(maps.Keys(h.orders)) {
 		o := h.orders[name]
-		if !d.uses(o) || !h.reports[name].CanHold {
+		if !d.uses(o) {
 			continue
 		}
 		if d.backup && o.Backup == nil && !hasWaited {
@@ -86,8 +86,7 @@ type heldError struct{ volume string }
 
 func (e heldError) Error() string { return registry.ReasonHeld + e.volume + ", which is new" }
 
-// waitReason describes a start that waits for its volumes. For older releases, the text of why
-// must begin with [registry.Waiting].
+// waitReason describes a start that waits for its volumes.
 func waitReason(why error) registry.Reason {
 	if errors.As(why, &heldError{}) {
 		return registry.Reason{Kind: registry.KindRestore, Text: why.Error()}

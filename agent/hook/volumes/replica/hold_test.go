@@ -15,7 +15,7 @@ func TestWhichStartsAreHeld(t *testing.T) {
 	base := []string{"base"}
 	db := demand{unit: "db.service", volumes: base, starting: true}
 	says := func(holds *registry.Holds) replica.Report {
-		return replica.Report{CanHold: true, Starters: []string{"base-volume.service", "db.service"}, Record: registry.Encode(&registry.DatasetCopy{Holds: holds})}
+		return replica.Report{Starters: []string{"base-volume.service", "db.service"}, Record: registry.Encode(&registry.DatasetCopy{Holds: holds})}
 	}
 	held := says(&registry.Holds{Held: map[string]int64{"base": 7}})
 	for _, row := range []struct {
@@ -25,8 +25,7 @@ func TestWhichStartsAreHeld(t *testing.T) {
 		want   string
 	}{
 		{"nothing is held", db, says(nil), "<nil>"},
-		{"the report is from before its secret came", db, replica.Report{CanHold: true}, "waits for volume base"},
-		{"an older service would never answer", db, replica.Report{}, "<nil>"},
+		{"the report is from before its secret came", db, replica.Report{}, "waits for volume base"},
 		{"the repository is asked", db, says(&registry.Holds{Checking: base}), registry.ReasonChecksBackups},
 		{"it has a backup", db, held, registry.ReasonHeld},
 		{"the unit is loaded all the same", demand{unit: db.unit, volumes: base}, held, "<nil>"},
@@ -39,8 +38,11 @@ func TestWhichStartsAreHeld(t *testing.T) {
 		if got := fmt.Sprint(h.checkHolds(row.demand, false)); !strings.HasPrefix(got, row.want) {
 			t.Errorf("%s: got %s, want %s", row.name, got, row.want)
 		}
-		if why := h.checkHolds(row.demand, false); why != nil && waitReason(why) != registry.ReadReason("", "", why.Error()) {
-			t.Errorf("%s: an older release would read %+v as another kind", row.name, waitReason(why))
+		if why := h.checkHolds(row.demand, false); why != nil {
+			isRestore := waitReason(why).Kind == registry.KindRestore
+			if isRestore != (row.want == registry.ReasonHeld) {
+				t.Errorf("%s: the reason is %+v", row.name, waitReason(why))
+			}
 		}
 	}
 }
@@ -54,7 +56,7 @@ func TestAStartWaitsForItsReservedRoom(t *testing.T) {
 		h := New(hook.Env{Machine: "m1"}, "", "", &store.Dir{}, nil)
 		h.orders["base"] = &registry.Dataset{Holder: "m1", Volumes: db.volumes, DataFreeBytes: row.ordered}
 		record := registry.Encode(&registry.DatasetCopy{DataFreeBytes: row.grown})
-		h.reports = replica.Reports{"base": {CanHold: true, Record: record}}
+		h.reports = replica.Reports{"base": {Record: record}}
 		if why := h.checkHolds(db, false); (why != nil) != row.waits {
 			t.Errorf("%+v: %v", row, why)
 		}

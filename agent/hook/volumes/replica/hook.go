@@ -311,11 +311,6 @@ func (h *Hook) Evicted(ctx context.Context, u unit.Name, pooled []string) (bool,
 	ctx, cancel := context.WithTimeout(ctx, hook.AnswerMax)
 	defer cancel()
 	found, err := h.env.Store.Range(ctx, registry.Prefix(registry.CopyOrdersOf(h.env.Machine)))
-	if errors.Is(err, registry.ErrRefused) && !replicated {
-		// Older release: a control machine without replication never lets the orders be read. An
-		// error would end every fenced unit here.
-		return false, nil
-	}
 	if err != nil {
 		return false, fmt.Errorf("read which volumes this machine holds: %w", err)
 	}

@@ -72,8 +72,7 @@ func TestEvictedBeforeTheOrdersAreRead(t *testing.T) {
 		{name: "a silent registry gives no verdict", demand: volumeFile, readErr: silent, wantErr: silent},
 		{name: "a unit without volumes needs no answer", readErr: silent},
 		{name: "nor does one whose volumes are known to be plain", demand: named, listed: true, readErr: silent},
-		{name: "an older control machine has no orders", demand: named, readErr: registry.ErrRefused},
-		{name: "but it can't vouch for copies", demand: copies, readErr: registry.ErrRefused, wantErr: registry.ErrRefused},
+		{name: "nor does a refusal vouch for copies", demand: copies, readErr: registry.ErrRefused, wantErr: registry.ErrRefused},
 	} {
 		store := mem.New(mem.Options{})
 		order := &registry.Dataset{Volumes: []string{"data"}, Users: []string{db}, Holder: tt.holder,

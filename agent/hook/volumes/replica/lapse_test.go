@@ -13,14 +13,12 @@ import (
 
 func TestSilentServiceVouchesForNoStandby(t *testing.T) {
 	for name, tt := range map[string]struct {
-		older, ends bool
-		broken      string
-		wantInSync  int
+		ends       bool
+		broken     string
+		wantInSync int
 	}{
 		"it hangs":                     {},
 		"it ends":                      {ends: true},
-		"an older one never renews":    {older: true, wantInSync: 1},
-		"an older one ends":            {older: true, ends: true},
 		"a broken pool gets no writes": {ends: true, broken: "bad", wantInSync: 1},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -30,9 +28,7 @@ func TestSilentServiceVouchesForNoStandby(t *testing.T) {
 			go h.writeReports(t.Context())
 			report := func() {
 				r := replica.Report{Record: registry.Encode(&registry.DatasetCopy{InSync: []string{"m2"}, Broken: tt.broken})}
-				if !tt.older {
-					r.InSyncUntil = time.Now().Add(time.Minute)
-				}
+				r.InSyncUntil = time.Now().Add(time.Minute)
 				h.takeReports(replica.Reports{"db": r})
 				synctest.Wait()
 			}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"iter"
 	"os"
 	"path/filepath"
 	"slices"
@@ -57,7 +56,7 @@ type Hook struct {
 	Config
 }
 
-var _ hook.Reporter = (*Hook)(nil)
+var _ hook.Hook = (*Hook)(nil)
 
 // New returns the hook.
 func New(env hook.Env, c Config) *Hook { return &Hook{env: env, Config: c} }
@@ -189,21 +188,3 @@ func (h *Hook) awaitDetach(ctx context.Context) {
 func (h *Hook) isLeftOver(c *store.Container) bool {
 	return statedir.IsMounter(c) && !h.Volumes.IsHeld(c.Volumes[0].Name)
 }
-
-// Adopt records the units that an older clusterd has started.
-func (h *Hook) Adopt(units iter.Seq[hook.Unit]) {
-	for u := range units {
-		if u.File == nil {
-			continue
-		}
-		if err := h.noteUser(u); err != nil {
-			h.env.Log.Warn("a unit's state directories are not known to be in use", "unit", u.Name, "error", err)
-		}
-	}
-}
-
-// ReportFirst does nothing: the hook's records are on the machine.
-func (h *Hook) ReportFirst(context.Context) {}
-
-// ReportAgain does nothing, too.
-func (h *Hook) ReportAgain() {}

@@ -39,7 +39,7 @@ type Call struct {
 	Check bool
 }
 
-// Result says where confirmed writes are. It is empty for a check, and from a release before 0.5.
+// Result says where confirmed writes are. It is empty for a check.
 type Result string
 
 const (
@@ -77,7 +77,7 @@ func Ask(ctx context.Context, holder http.RoundTripper, call Call) (Result, erro
 
 // Read returns the call of a request that has matched [Pattern] or [CheckPattern].
 func Read(r *http.Request) (Call, error) {
-	waited, _ := time.ParseDuration(r.Header.Get(waitedHeader)) // an older proxy sends none
+	waited, _ := time.ParseDuration(r.Header.Get(waitedHeader)) // without one, the call has not waited
 	stretch, err := strconv.ParseUint(r.PathValue("stretch"), 10, 64)
 	return Call{Dataset: r.PathValue("name"), Stretch: stretch, Waited: waited, Check: r.Method != http.MethodPost}, err
 }

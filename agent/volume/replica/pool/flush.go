@@ -16,8 +16,8 @@ const flushOption = "flushoncommit"
 // flushes a subvolume some time before it commits the snapshot, and a file that is written and
 // renamed in between is empty in the snapshot. The error reads "cause; fix".
 //
-// It changes the mounted file system, because the administrator or an older release may have
-// mounted it, and units may be using it.
+// It changes the mounted file system, because it may have been mounted without the
+// option, and units may be using it.
 func (p *Pool) FlushOnCommit() error {
 	own, _, _, err := mountOf(p.Dir)
 	if err == nil && slices.Contains(strings.Split(own.options, ","), flushOption) {

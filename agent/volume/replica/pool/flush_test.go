@@ -72,7 +72,7 @@ func TestEachKindOfPoolGetsOnlyTheFlushOption(t *testing.T) {
 			must(t, unix.Statfs(place.dir, &st))
 			return own.options, int64(st.Flags)
 		}
-		_, err := Open(place.dir, place.disk) // as an older release leaves it: mounted, and in use
+		_, err := Open(place.dir, place.disk) // mounted without the option, and in use
 		must(t, err)
 		open(t, place.dir+"/busy", os.O_CREATE|os.O_WRONLY)
 		oldOptions, oldFlags := describe()

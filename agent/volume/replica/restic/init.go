@@ -65,7 +65,7 @@ func damagedKey(err error) string {
 }
 
 // removeStrayKey repairs a repository that was created twice: after an interruption, or by two
-// machines of an older release. restic lists no keys before one fits, but it takes the beginning of
+// machines at once. restic lists no keys before one fits, but it takes the beginning of
 // a key's name as a hint.
 func (r *Repository) removeStrayKey(ctx context.Context, stray string) error {
 	const sharedDigitsMax = 2

@@ -43,9 +43,6 @@ const termFormat = "%d.%d/%s"
 // Writer names a cluster in its snapshots. A copy of a cluster that was restored from the backup of
 // its registry differs only in the epoch.
 func Writer(clusterID string, epoch uint64) string {
-	if clusterID == "" { // Older release: its clusterd doesn't tell the service.
-		return ""
-	}
 	return fmt.Sprint(clusterID, ".", epoch)
 }
 
@@ -87,16 +84,16 @@ func (s Snapshot) Volume() string {
 // History tells apart volumes that have had the same name; empty: the snapshot doesn't say.
 func (s Snapshot) History() string { return s.tag(historyTag) }
 
-// Cluster is the snapshot's [Writer]; empty: it is from an older release.
+// Cluster is the snapshot's [Writer]; empty: the snapshot has no such tag.
 func (s Snapshot) Cluster() string { return s.tag(clusterTag) }
 
 func (s Snapshot) term() (t Term) {
-	_, _ = fmt.Sscanf(s.tag(termTag), termFormat, &t.Epoch, &t.Count, &t.Dataset) // an older release has noted none
+	_, _ = fmt.Sscanf(s.tag(termTag), termFormat, &t.Epoch, &t.Count, &t.Dataset) // it stays zero for a snapshot without this tag
 	return t
 }
 
-// Instant is the time of the data. It is the same for volumes that were backed up together, unless
-// an older release did that.
+// Instant is the time of the data. It is the same for volumes that were backed up together. For a
+// snapshot without this tag, it is the time of the backup.
 func (s Snapshot) Instant() time.Time {
 	if at, err := time.Parse(time.RFC3339Nano, s.tag(instantTag)); err == nil {
 		return at

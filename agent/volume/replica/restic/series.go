@@ -17,7 +17,7 @@ func (l Labels) Conflicts(latest Snapshot) (otherCluster, otherVolume bool) {
 		return !l.Owns(latest), false
 	case latest.Cluster() == l.Cluster:
 		return false, true
-	case latest.Cluster() == "": // Older release: it may be this cluster's, or not.
+	case latest.Cluster() == "": // a snapshot without this tag may be this cluster's, or not
 		return isCopy, !isCopy
 	}
 	return true, !isCopy
