@@ -150,21 +150,24 @@ func TestVolumeMoveChecksFirst(t *testing.T) {
 	c.ctl("volume", "rm", "--yes", "mv-new")
 	c.ctl("exec", db, "sh", "-c", "echo new >/b/note")
 	c.refused(1, []string{db, "--stop"}, "volume", "import", "mv-b", archive, "--replace")
-	c.refused(1, []string{"incomplete"}, "volume", "import", "mv-b", c.file("cut.tar", "cut"), "--replace", "--stop")
+	c.refused(1, []string{"present data of mv-a"}, "volume", "import", "mv-b", archive, "--replace", "--stop")
+	c.ctl("stop", db)
+	c.refused(1, []string{"incomplete"}, "volume", "import", "mv-b", c.file("cut.tar", "cut"), "--replace")
+	c.ctl("start", db)
 	kept := c.ctl("exec", db, "cat", "/b/note")
-	c.ctl("volume", "import", "mv-b", archive, "--replace", "--stop")
+	c.ctl("stop", db)
+	c.ctl("volume", "import", "mv-b", archive, "--replace")
+	c.ctl("start", db)
 	if got := c.ctl("exec", db, "cat", "/b/note"); kept != "new\n" || got != "old\n" {
 		t.Errorf("the volume has %q after the failed import, and %q after the good one", kept, got)
 	}
 
-	// What an interrupted move back would leave: after one of the volumes, and after both.
-	for _, arrived := range [][]string{{"mv-b", "m1"}, {"mv-a", "mv-b", "m2"}} {
-		to := arrived[len(arrived)-1]
-		c.ctl("stop", db, "--message", "stopped to move volumes: mv-a mv-b")
-		c.ctl(append([]string{"volume", "move"}, arrived...)...)
-		c.ctl("volume", "move", "mv-a", "mv-b", to, "--stop")
-		if on := c.active(db)[db].Hostname; on != to {
-			t.Errorf("after the repeated move to %s, %s is on %s", to, db, on)
-		}
+	// A move leaves out a volume that has arrived already.
+	c.ctl("stop", db)
+	c.ctl("volume", "move", "mv-b", "m1")
+	c.ctl("volume", "move", "mv-a", "mv-b", "m1")
+	c.ctl("start", db)
+	if on := c.active(db)[db].Hostname; on != "m1" {
+		t.Errorf("after the move back, %s is on %s", db, on)
 	}
 }

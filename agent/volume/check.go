@@ -18,10 +18,6 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 )
 
-// slowHoleBytes is the size from which a file's holes keep a unit stopped for a minute or so
-// in the first format, which hashes them as zeros.
-const slowHoleBytes = 16 << 30
-
 // Survey says what a copy of a volume needs of another machine. Units may still run with the
 // volume, but no container that was started by hand: a move can't stop that.
 func (s *Store) Survey(ctx context.Context, name string) (api.VolumeSurvey, error) {
@@ -72,13 +68,6 @@ func survey(ctx context.Context, dir string) (api.VolumeSurvey, error) {
 		found.DiskBytes += (data + blockBytes - 1) / blockBytes * blockBytes
 		if e.Kind() == unix.S_IFDIR {
 			found.DiskBytes += e.Stat.Blocks * 512
-		}
-		why := beyondFormat1(e, attributes)
-		if e.Stat.Size-data > slowHoleBytes {
-			why = "has very large holes"
-		}
-		if why != "" && found.NeedsFormat2 == "" {
-			found.NeedsFormat2 = fmt.Sprintf("%q %s", e.Name, why)
 		}
 		return nil
 	})

@@ -11,8 +11,6 @@ import (
 	"os"
 
 	"golang.org/x/sys/unix"
-
-	"github.com/clusterd/clusterd/registry/api"
 )
 
 // piece is a part of a file that isn't a hole.
@@ -66,25 +64,16 @@ func isZero(block []byte) bool { return bytes.Equal(block, zeroBlock[:len(block)
 
 // checksum sums up a file's content, which is written to it in order.
 //
-// In the first format it is the SHA-256 of the content, so a hole costs as much as data.
-// Since the second it covers the blocks that aren't all zeros, each with its offset. That
+// It covers the blocks that aren't all zeros, each with its offset. That
 // makes it independent of where a file system puts holes, and holes cost nothing.
 type checksum struct {
-	hash  hash.Hash
-	plain bool   // the first format
-	at    int64  // how much of the file it covers
-	tail  []byte // the part of that after the last whole block
+	hash hash.Hash
+	at   int64  // how much of the file it covers
+	tail []byte // the part of that after the last whole block
 }
 
-func newChecksum(format api.VolumeFormat) *checksum {
-	return &checksum{hash: sha256.New(), plain: format < api.VolumeFormat2}
-}
-
+func newChecksum() *checksum { return &checksum{hash: sha256.New()} }
 func (c *checksum) Write(p []byte) (int, error) {
-	if c.plain {
-		c.at += int64(len(p))
-		return c.hash.Write(p)
-	}
 	for rest := p; len(rest) > 0; {
 		block := rest[:min(len(rest), blockBytes-len(c.tail))]
 		rest, c.at = rest[len(block):], c.at+int64(len(block))
@@ -106,7 +95,7 @@ func (c *checksum) Write(p []byte) (int, error) {
 // skipTo adds a hole that ends at an offset.
 func (c *checksum) skipTo(ctx context.Context, offset int64) error {
 	for c.at < offset && ctx.Err() == nil {
-		if !c.plain && len(c.tail) == 0 {
+		if len(c.tail) == 0 {
 			c.at = offset - offset%blockBytes
 		}
 		_, _ = c.Write(zeroBlock[:min(offset-c.at, int64(blockBytes-len(c.tail)))]) // it never fails
@@ -116,20 +105,16 @@ func (c *checksum) skipTo(ctx context.Context, offset int64) error {
 
 // sum returns the checksum so far. More may be added afterwards.
 func (c *checksum) sum() []byte {
-	if c.plain {
-		return c.hash.Sum(nil)
-	}
 	sum := sha256.Sum256(append(binary.BigEndian.AppendUint64(c.hash.Sum(nil), uint64(c.at)), c.tail...))
 	return sum[:]
 }
 
 // copier copies pieces of files through one buffer.
 type copier struct {
-	format api.VolumeFormat
 	buffer []byte
 }
 
-func newCopier(format api.VolumeFormat) copier { return copier{format, make([]byte, 32*blockBytes)} }
+func newCopier() copier { return copier{make([]byte, 32*blockBytes)} }
 
 // copy passes a piece from one stream to another, and adds it to sum with the hole before it.
 func (c copier) copy(ctx context.Context, to io.Writer, from io.Reader, d piece, sum *checksum) error {
@@ -155,7 +140,7 @@ func (c copier) read(ctx context.Context, to io.Writer, f *os.File, data []piece
 
 // sumOf returns the checksum of a file's first bytes, and passes their data to a stream.
 func (c copier) sumOf(ctx context.Context, to io.Writer, f *os.File, bytes int64) (*checksum, error) {
-	sum := newChecksum(c.format)
+	sum := newChecksum()
 	return sum, c.read(ctx, to, f, pieces(f, 0, bytes), bytes, sum)
 }
 

@@ -251,8 +251,8 @@ func (s *Store) extract(ctx context.Context, dir string, archive io.Reader, drop
 			return err
 		}
 	}
-	// In the first format, the unpacker turns blocks of zeros into holes.
-	u := &unpacker{copier: newCopier(api.VolumeFormat1), dropAttributes: dropAttributes, progress: func(int64) {}, sums: map[string][]byte{}}
+	u := &unpacker{copier: newCopier(), dropAttributes: dropAttributes, makesHoles: true,
+		progress: func(int64) {}, sums: map[string][]byte{}}
 	u.room = s.Disks.Meter(ctx, dir)
 	if u.root, err = os.OpenRoot(dir); err != nil {
 		return err

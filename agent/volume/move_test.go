@@ -1,10 +1,8 @@
 package volume
 
 import (
-	"archive/tar"
 	"bytes"
 	"context"
-	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -108,9 +106,9 @@ func TestCopyIsEqual(t *testing.T) {
 	sent, during := 0, time.Time{}
 	read := func(ctx context.Context, have []api.VolumeFile, w io.Writer) error {
 		during = time.Now()
-		return from.Send(ctx, "pgdata", api.VolumeRead{Have: have, Format: api.VolumeFormat2}, writerFunc(func(p []byte) (int, error) { sent += len(p); return w.Write(p) }))
+		return from.Send(ctx, "pgdata", api.VolumeRead{Have: have}, writerFunc(func(p []byte) (int, error) { sent += len(p); return w.Write(p) }))
 	}
-	must(t, to.Take(t.Context(), "pgdata", api.VolumeTake{Units: []string{"db.service"}}, api.VolumeFormat2, read, nothing))
+	must(t, to.Take(t.Context(), "pgdata", api.VolumeTake{Units: []string{"db.service"}}, read, nothing))
 	if got, want := look(t, toDir), look(t, fromDir); got != want {
 		t.Errorf("the copy is\n%s\nnot\n%s", got, want)
 	}
@@ -123,7 +121,7 @@ func TestCopyIsEqual(t *testing.T) {
 	} else if !list[0].Used.Before(during) {
 		t.Errorf("the copy is as of %v: what a unit wrote there since %v would count for older", list[0].Used, during)
 	}
-	if err := to.Take(t.Context(), "pgdata", api.VolumeTake{}, api.VolumeFormat2, read, nothing); !golden.Matches(t, err, "isnt-empty") {
+	if err := to.Take(t.Context(), "pgdata", api.VolumeTake{}, read, nothing); !golden.Matches(t, err, "isnt-empty") {
 		t.Errorf("over one that is there: %v", err)
 	}
 }
@@ -133,12 +131,12 @@ func TestCopyIsEqual(t *testing.T) {
 func TestCopyGoesOn(t *testing.T) {
 	from, to, fromDir, toDir := machines(t)
 	var whole bytes.Buffer
-	must(t, from.Send(t.Context(), "pgdata", api.VolumeRead{Format: api.VolumeFormat2}, &whole))
+	must(t, from.Send(t.Context(), "pgdata", api.VolumeRead{}, &whole))
 	cut := errors.New("cut off")
 	for i := range 20 {
 		left := i * whole.Len() / 20
-		err := to.Take(t.Context(), "pgdata", api.VolumeTake{}, api.VolumeFormat2, func(ctx context.Context, have []api.VolumeFile, w io.Writer) error {
-			return from.Send(ctx, "pgdata", api.VolumeRead{Have: have, Format: api.VolumeFormat2}, writerFunc(func(p []byte) (int, error) {
+		err := to.Take(t.Context(), "pgdata", api.VolumeTake{}, func(ctx context.Context, have []api.VolumeFile, w io.Writer) error {
+			return from.Send(ctx, "pgdata", api.VolumeRead{Have: have}, writerFunc(func(p []byte) (int, error) {
 				if left -= len(p); left < 0 {
 					return 0, cut
 				}
@@ -159,8 +157,8 @@ func TestCopyGoesOn(t *testing.T) {
 		}
 	}
 	if _, err := os.Stat(toDir); err != nil {
-		if err := to.Take(t.Context(), "pgdata", api.VolumeTake{}, api.VolumeFormat2, func(ctx context.Context, have []api.VolumeFile, w io.Writer) error {
-			return from.Send(ctx, "pgdata", api.VolumeRead{Have: have, Format: api.VolumeFormat2}, w)
+		if err := to.Take(t.Context(), "pgdata", api.VolumeTake{}, func(ctx context.Context, have []api.VolumeFile, w io.Writer) error {
+			return from.Send(ctx, "pgdata", api.VolumeRead{Have: have}, w)
 		}, nothing); err != nil {
 			t.Fatal(err)
 		}
@@ -178,8 +176,8 @@ func TestCopyGoesOnWithinAFile(t *testing.T) {
 	rows := bytes.Repeat([]byte("0123456789abcdef"), size/16)
 	must(t, os.WriteFile(filepath.Join(fromDir, "base/1/rows"), rows, 0o600))
 	take := func(most int) (sent, told int, err error) {
-		err = to.Take(t.Context(), "pgdata", api.VolumeTake{}, api.VolumeFormat2, func(ctx context.Context, have []api.VolumeFile, w io.Writer) error {
-			return from.Send(ctx, "pgdata", api.VolumeRead{Have: have, Format: api.VolumeFormat2}, writerFunc(func(p []byte) (int, error) {
+		err = to.Take(t.Context(), "pgdata", api.VolumeTake{}, func(ctx context.Context, have []api.VolumeFile, w io.Writer) error {
+			return from.Send(ctx, "pgdata", api.VolumeRead{Have: have}, writerFunc(func(p []byte) (int, error) {
 				if sent+len(p) > most {
 					return 0, errors.New("cut off")
 				}
@@ -220,10 +218,10 @@ var errCut = errors.New("cut off")
 
 // move copies pgdata as two machines do, with the list of files in JSON, and cuts the archive
 // off after most bytes. It returns how many were sent.
-func move(t *testing.T, from, to *Store, take api.VolumeTake, format api.VolumeFormat, most int) (sent int, err error) {
-	err = to.Take(t.Context(), "pgdata", take, format, func(ctx context.Context, have []api.VolumeFile, w io.Writer) error {
+func move(t *testing.T, from, to *Store, take api.VolumeTake, most int) (sent int, err error) {
+	err = to.Take(t.Context(), "pgdata", take, func(ctx context.Context, have []api.VolumeFile, w io.Writer) error {
 		var read api.VolumeRead
-		text, _ := json.Marshal(api.VolumeRead{Have: have, Format: format})
+		text, _ := json.Marshal(api.VolumeRead{Have: have})
 		if err := json.Unmarshal(text, &read); err != nil {
 			return err
 		}
@@ -238,16 +236,16 @@ func move(t *testing.T, from, to *Store, take api.VolumeTake, format api.VolumeF
 	return sent, err
 }
 
-func mustMove(t *testing.T, from, to *Store, format api.VolumeFormat) (sent int) {
+func mustMove(t *testing.T, from, to *Store) (sent int) {
 	t.Helper()
-	sent, err := move(t, from, to, api.VolumeTake{}, format, math.MaxInt)
+	sent, err := move(t, from, to, api.VolumeTake{}, math.MaxInt)
 	must(t, err)
 	return sent
 }
 
-func cutOff(t *testing.T, from, to *Store, format api.VolumeFormat, most int) {
+func cutOff(t *testing.T, from, to *Store, most int) {
 	t.Helper()
-	if _, err := move(t, from, to, api.VolumeTake{}, format, most); !errors.Is(err, errCut) {
+	if _, err := move(t, from, to, api.VolumeTake{}, most); !errors.Is(err, errCut) {
 		t.Fatalf("it wasn't cut off: %v", err)
 	}
 }
@@ -276,8 +274,8 @@ func TestAnyNameAndTypeOfFileArrives(t *testing.T) {
 		unix.Mknod(at("socket"), unix.S_IFSOCK|0o755, 0), os.Link(at("socket"), at("socket2")),
 		unix.Lsetxattr(at("symbolic"), "trusted.a=b\xff", []byte("x"), 0), unix.Lsetxattr(at("fifo"), "trusted.empty", nil, 0),
 		unix.UtimesNanoAt(unix.AT_FDCWD, at("symbolic"), []unix.Timespec{old, old}, unix.AT_SYMLINK_NOFOLLOW))
-	cutOff(t, from, to, api.VolumeFormat2, 2_000_000)
-	if sent := mustMove(t, from, to, api.VolumeFormat2); sent > 1_000_000 {
+	cutOff(t, from, to, 2_000_000)
+	if sent := mustMove(t, from, to); sent > 1_000_000 {
 		t.Errorf("%d bytes were sent again", sent)
 	}
 	sameFiles(t, toDir, fromDir)
@@ -291,12 +289,12 @@ func TestHolesCostNothing(t *testing.T) {
 	must(t, err)
 	_, err = f.WriteAt(bytes.Repeat([]byte("data"), 1<<18), size/2+1)
 	must(t, err, f.Truncate(size), f.Close())
-	if found, err := from.Survey(t.Context(), "pgdata"); err != nil || found.DiskBytes > 2<<20 || found.NeedsFormat2 != `"a-disk" has very large holes` {
+	if found, err := from.Survey(t.Context(), "pgdata"); err != nil || found.DiskBytes > 2<<20 {
 		t.Errorf("the survey is %+v, %v", found, err)
 	}
-	cutOff(t, from, to, api.VolumeFormat2, 600_000) // within the data
-	cutOff(t, from, to, api.VolumeFormat2, 600_000) // after the file
-	mustMove(t, from, to, api.VolumeFormat2)
+	cutOff(t, from, to, 600_000) // within the data
+	cutOff(t, from, to, 600_000) // after the file
+	mustMove(t, from, to)
 	f, err = os.Open(filepath.Join(toDir, "a-disk"))
 	must(t, err)
 	defer f.Close()
@@ -307,105 +305,63 @@ func TestHolesCostNothing(t *testing.T) {
 	}
 }
 
-func TestHashingAHoleEndsWithItsContext(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
-	defer cancel()
-	if err := newChecksum(api.VolumeFormat1).skipTo(ctx, 1<<50); !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("got %v", err)
-	}
-}
-
 // File systems put holes in different places, and data arrives in pieces of any size.
 //
 //test:norace it computes in one goroutine
 func TestChecksumIsOfTheContentAlone(t *testing.T) {
 	for seed := range uint64(200) {
 		random := rand.New(rand.NewPCG(seed, 0))
-		for _, format := range []api.VolumeFormat{api.VolumeFormat1, api.VolumeFormat2} {
-			var content []byte
-			parts := newChecksum(format)
-			for range 6 {
-				hole, data := make([]byte, random.IntN(3*blockBytes)), bytes.Repeat([]byte{byte(random.IntN(2))}, random.IntN(2*blockBytes))
-				must(t, parts.skipTo(t.Context(), int64(len(content)+len(hole))))
-				parts.Write(data)
-				content = slices.Concat(content, hole, data)
-			}
-			sumOf := func(content []byte) []byte {
-				whole := newChecksum(format)
-				whole.Write(content)
-				return whole.sum()
-			}
-			if !bytes.Equal(parts.sum(), sumOf(content)) || bytes.Equal(parts.sum(), sumOf(append(content, 0))) {
-				t.Fatalf("seed %d, format %d: the sum depends on the pieces, or not on the length", seed, format)
-			}
-			if content[random.IntN(len(content))]++; bytes.Equal(parts.sum(), sumOf(content)) {
-				t.Fatalf("seed %d, format %d: the sum misses a changed byte", seed, format)
-			}
+		var content []byte
+		parts := newChecksum()
+		for range 6 {
+			hole, data := make([]byte, random.IntN(3*blockBytes)), bytes.Repeat([]byte{byte(random.IntN(2))}, random.IntN(2*blockBytes))
+			must(t, parts.skipTo(t.Context(), int64(len(content)+len(hole))))
+			parts.Write(data)
+			content = slices.Concat(content, hole, data)
+		}
+		sumOf := func(content []byte) []byte {
+			whole := newChecksum()
+			whole.Write(content)
+			return whole.sum()
+		}
+		if !bytes.Equal(parts.sum(), sumOf(content)) || bytes.Equal(parts.sum(), sumOf(append(content, 0))) {
+			t.Fatalf("seed %d: the sum depends on the pieces, or not on the length", seed)
+		}
+		if content[random.IntN(len(content))]++; bytes.Equal(parts.sum(), sumOf(content)) {
+			t.Fatalf("seed %d: the sum misses a changed byte", seed)
 		}
 	}
 }
 
 //test:norace it moves many megabytes; TestHolesCostNothing shows the same goroutines to the detector
 func TestFileWithManyHolesStaysSparse(t *testing.T) {
-	for _, format := range []api.VolumeFormat{api.VolumeFormat1, api.VolumeFormat2} {
-		from, to, fromDir, toDir := machines(t)
-		onOwnDisk(t, from, "tmpfs", "") // a real disk may take long to discard so many extents
-		onOwnDisk(t, to, "tmpfs", "")
-		must(t, os.Mkdir(fromDir, 0o755))
-		f, err := os.Create(filepath.Join(fromDir, "image"))
+	from, to, fromDir, toDir := machines(t)
+	onOwnDisk(t, from, "tmpfs", "") // a real disk may take long to discard so many extents
+	onOwnDisk(t, to, "tmpfs", "")
+	must(t, os.Mkdir(fromDir, 0o755))
+	f, err := os.Create(filepath.Join(fromDir, "image"))
+	must(t, err)
+	for i := range int64(piecesMax + 50) {
+		_, err := f.WriteAt([]byte("x"), i*2*blockBytes)
 		must(t, err)
-		for i := range int64(piecesMax + 50) {
-			_, err := f.WriteAt([]byte("x"), i*2*blockBytes)
-			must(t, err)
-		}
-		must(t, f.Close())
-		want := store.DiskBytes(fromDir)
-		if sent, got := mustMove(t, from, to, format), store.DiskBytes(toDir); int64(sent) > want*11/10 || got > want*11/10 {
-			t.Errorf("format %d: of %d bytes, %d were sent and %d are used", format, want, sent, got)
-		}
-		sameFiles(t, toDir, fromDir)
 	}
-}
-
-// An older sender fills holes, and names its checksums in JSON, which mangles names.
-func TestArchiveOfAnOlderSender(t *testing.T) {
-	_, to, _, toDir := machines(t)
-	content := slices.Concat([]byte("a"), make([]byte, 1<<20), []byte("b"), make([]byte, 1<<20))
-	must(t, to.Take(t.Context(), "pgdata", api.VolumeTake{}, api.VolumeFormat1, func(_ context.Context, _ []api.VolumeFile, w io.Writer) error {
-		p := packer{tar: filetree.NewPacker(w), sums: map[string][]byte{}}
-		_ = p.tar.WriteHeader(&tar.Header{Typeflag: tar.TypeDir, Name: "./"})
-		for i, name := range []string{"caf\xe8", "caf\xe9"} {
-			sum := sha256.Sum256(content[i:])
-			p.sums[name] = sum[:]
-			_ = p.tar.WriteHeader(&tar.Header{Format: tar.FormatPAX, Name: name, Size: int64(len(content) - i)}) // end fails then
-			_, _ = p.tar.Write(content[i:])
-		}
-		return p.end()
-	}, nothing))
-	got, err := os.ReadFile(filepath.Join(toDir, "caf\xe8"))
-	if used := store.DiskBytes(toDir); err != nil || !bytes.Equal(got, content) || used > 1<<18 {
-		t.Errorf("%d bytes arrived, and %d are used: %v", len(got), used, err)
+	must(t, f.Close())
+	want := store.DiskBytes(fromDir)
+	if sent, got := mustMove(t, from, to), store.DiskBytes(toDir); int64(sent) > want*11/10 || got > want*11/10 {
+		t.Errorf("of %d bytes, %d were sent and %d are used", want, sent, got)
 	}
-}
-
-func TestOlderReceiverIsSentNothingThatItWouldLose(t *testing.T) {
-	from, _, fromDir, _ := machines(t)
-	must(t, unix.Mknod(filepath.Join(fromDir, "whiteout"), unix.S_IFCHR, 0))
-	const want = `"whiteout": it is a device node`
-	if err := from.Send(t.Context(), "pgdata", api.VolumeRead{}, io.Discard); err == nil || !strings.Contains(err.Error(), want) {
-		t.Errorf("got %v, want %s", err, want)
-	}
+	sameFiles(t, toDir, fromDir)
 }
 
 func TestChangesBetweenAttemptsArrive(t *testing.T) {
 	from, to, fromDir, toDir := machines(t)
 	at := func(name string) string { return filepath.Join(fromDir, name) }
 	must(t, os.WriteFile(at("zz"), bytes.Repeat([]byte("z"), 1<<20), 0o600))
-	cutOff(t, from, to, api.VolumeFormat2, 1<<20)
+	cutOff(t, from, to, 1<<20)
 	rows, err := os.ReadFile(at("linked"))
 	must(t, err, os.Remove(at("linked")), os.WriteFile(at("linked"), rows, 0o600), unix.Setxattr(at("holes"), "trusted.new", nil, 0),
 		unix.Setxattr(filepath.Join(to.dir.PartialDir("pgdata"), "holes"), "trusted.gone", nil, 0))
-	mustMove(t, from, to, api.VolumeFormat2)
+	mustMove(t, from, to)
 	sameFiles(t, toDir, fromDir)
 }
 
@@ -422,14 +378,14 @@ func TestPartialCopyIsListedAndRemoved(t *testing.T) {
 			t.Errorf("the list is %q, %v; want %q", got, err, want)
 		}
 	}
-	cutOff(t, from, to, api.VolumeFormat2, 0)
+	cutOff(t, from, to, 0)
 	listed("")
-	cutOff(t, from, to, api.VolumeFormat2, 100_000)
+	cutOff(t, from, to, 100_000)
 	listed(".coming.pgdata")
 	if _, partial := (api.Volume{Name: store.PartialPrefix + "pgdata"}).PartialOf(); !partial {
 		t.Error("the API calls partial copies by another name")
 	}
-	_ = to.Take(t.Context(), "pgdata", api.VolumeTake{}, api.VolumeFormat2, func(context.Context, []api.VolumeFile, io.Writer) error {
+	_ = to.Take(t.Context(), "pgdata", api.VolumeTake{}, func(context.Context, []api.VolumeFile, io.Writer) error {
 		listed("")
 		if err := to.Remove(".coming.pgdata"); !errors.Is(err, store.ErrReceiving) {
 			t.Errorf("removed during a move: %v", err)
@@ -455,7 +411,7 @@ func TestFullDiskIsNotLeftFull(t *testing.T) {
 	if room, err := to.Room(t.Context(), "pgdata", nil); err != nil || room.FreeBytes != 196<<10 || found.DiskBytes < 300_000 {
 		t.Errorf("%+v, %v for %+v", room, err, found)
 	}
-	if _, err := move(t, from, to, api.VolumeTake{}, api.VolumeFormat2, math.MaxInt); !errors.Is(err, unix.ENOSPC) {
+	if _, err := move(t, from, to, api.VolumeTake{}, math.MaxInt); !errors.Is(err, unix.ENOSPC) {
 		t.Errorf("got %v", err)
 	}
 	if left, err := os.ReadDir(to.dir.Path("volumes")); err != nil || len(left) > 0 {
@@ -472,17 +428,17 @@ func TestAttributesAreDroppedOnlyOnRequest(t *testing.T) {
 		t.Errorf("%+v, %v for %+v", room, err, found)
 	}
 	const want = `"a-empty": its attribute "trusted.note" can't be stored here`
-	if _, err := move(t, from, to, api.VolumeTake{}, api.VolumeFormat2, math.MaxInt); err == nil || !strings.Contains(err.Error(), want) {
+	if _, err := move(t, from, to, api.VolumeTake{}, math.MaxInt); err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("got %v, want %s", err, want)
 	}
-	_, err = move(t, from, to, api.VolumeTake{DropAttributes: true}, api.VolumeFormat2, math.MaxInt)
+	_, err = move(t, from, to, api.VolumeTake{DropAttributes: true}, math.MaxInt)
 	must(t, err)
 }
 
 func TestVolumeOnADiskOfItsOwnIsRemoved(t *testing.T) {
 	from, to, _, toDir := machines(t)
 	onOwnDisk(t, to, "tmpfs", "")
-	mustMove(t, from, to, api.VolumeFormat2)
+	mustMove(t, from, to)
 	must(t, to.Remove("pgdata"), to.Remove("pgdata"))
 	if _, err := os.Lstat(toDir); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("it is still there: %v", err)

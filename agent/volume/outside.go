@@ -44,7 +44,7 @@ func (o Outside) command(ctx context.Context, verb, name string) (*exec.Cmd, *by
 
 // request is the first thing that the program reads.
 type request struct {
-	Read       api.VolumeRead `json:"read,omitzero"` // for take, only the format
+	Read       api.VolumeRead `json:"read,omitzero"`
 	Take       api.VolumeTake `json:"take,omitzero"`
 	Attributes []string       `json:"attributes,omitempty"`
 
@@ -106,8 +106,8 @@ func (o Outside) Send(ctx context.Context, name string, read api.VolumeRead, w i
 }
 
 // Take is Store's. The program says what is here already, then how much came.
-func (o Outside) Take(ctx context.Context, name string, take api.VolumeTake, format api.VolumeFormat, fetch Fetch, progress func(bytes int64)) error {
-	first, err := json.Marshal(request{Take: take, Read: api.VolumeRead{Format: format}})
+func (o Outside) Take(ctx context.Context, name string, take api.VolumeTake, fetch Fetch, progress func(bytes int64)) error {
+	first, err := json.Marshal(request{Take: take})
 	if err != nil {
 		return err
 	}
@@ -218,7 +218,7 @@ func (s *Store) Serve(ctx context.Context, args []string, in io.Reader, out io.W
 func (s *Store) serveTake(ctx context.Context, name string, r request, archive io.Reader, lines *json.Encoder) error {
 	// Progress can't be written only if clusterd is gone, and then the archive ends, too.
 	more, last := int64(0), time.Now()
-	err := s.Take(ctx, name, r.Take, r.Read.Format, func(_ context.Context, have []api.VolumeFile, w io.Writer) error {
+	err := s.Take(ctx, name, r.Take, func(_ context.Context, have []api.VolumeFile, w io.Writer) error {
 		if err := lines.Encode(have); err != nil {
 			return err
 		}

@@ -23,10 +23,10 @@ import (
 // here already.
 type Fetch = func(ctx context.Context, have []api.VolumeFile, w io.Writer) error
 
-// Take makes a volume of what fetch gets in this format. The volume is there once all of it
+// Take makes a volume of what fetch gets. The volume is there once all of it
 // arrived as it was sent. After a failure the partial copy stays for the next attempt, unless
 // it has filled the disk or is empty.
-func (s *Store) Take(ctx context.Context, name string, take api.VolumeTake, format api.VolumeFormat, fetch Fetch, progress func(bytes int64)) error {
+func (s *Store) Take(ctx context.Context, name string, take api.VolumeTake, fetch Fetch, progress func(bytes int64)) error {
 	began := time.Now()
 	if err := s.dir.MayAdoptVolume(name); err != nil {
 		return err
@@ -39,7 +39,7 @@ func (s *Store) Take(ctx context.Context, name string, take api.VolumeTake, form
 	}
 	defer lock.Close()
 	dir := s.dir.PartialDir(name)
-	u := &unpacker{copier: newCopier(format), dropAttributes: take.DropAttributes, progress: progress, seen: map[string]bool{}, sums: map[string][]byte{}}
+	u := &unpacker{copier: newCopier(), dropAttributes: take.DropAttributes, progress: progress, seen: map[string]bool{}, sums: map[string][]byte{}}
 	u.room = s.Disks.Meter(ctx, dir)
 	if err = u.receive(ctx, dir, fetch); err == nil {
 		err = s.dir.AdoptVolume(name, dir, take.Units, take.Origin, began)
@@ -116,10 +116,6 @@ func (u *unpacker) arrived(ctx context.Context, dir string) ([]api.VolumeFile, e
 		if links.First(e) != "" {
 			return unix.Unlink(e.Path)
 		}
-		key := keyOf(u.format, e.Name)
-		if u.format < api.VolumeFormat2 && key != e.Name { // the sender would take it for another file
-			return nil
-		}
 		f, err := e.Open()
 		if err != nil {
 			return err
@@ -127,7 +123,7 @@ func (u *unpacker) arrived(ctx context.Context, dir string) ([]api.VolumeFile, e
 		defer f.Close()
 		sum, err := u.sumOf(ctx, io.Discard, f, e.Stat.Size)
 		u.sums[e.Name] = sum.sum()
-		have = append(have, api.VolumeFile{Path: key, Size: e.Stat.Size, Modified: e.Stat.Mtim.Nano(), Sum: u.sums[e.Name], Extends: true})
+		have = append(have, api.VolumeFile{Path: keyOf(e.Name), Size: e.Stat.Size, Modified: e.Stat.Mtim.Nano(), Sum: u.sums[e.Name], Extends: true})
 		return err
 	})
 	return have, err

@@ -10,10 +10,8 @@ import (
 	"io"
 	"net/url"
 	"os"
-	"slices"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"golang.org/x/sys/unix"
 
@@ -34,28 +32,7 @@ const (
 )
 
 // keyOf is a file's name as it stands in JSON, which can't hold all bytes.
-func keyOf(format api.VolumeFormat, name string) string {
-	if format < api.VolumeFormat2 {
-		return string([]rune(name)) // as encoding/json mangles it
-	}
-	return url.PathEscape(name)
-}
-
-// beyondFormat1 says why a receiver of the first format can't take a file; empty: it can.
-func beyondFormat1(e filetree.Entry, attributes []string) string {
-	switch {
-	case e.Kind() == unix.S_IFCHR || e.Kind() == unix.S_IFBLK:
-		return "is a device node"
-	case e.Kind() == unix.S_IFREG && !utf8.ValidString(e.Name):
-		return "has a name that is not UTF-8"
-	case len(e.Name) > unix.PathMax-512: // it puts the path of the partial copy before it
-		return "has a very long path"
-	case len(attributes) > 0 && e.Kind() != unix.S_IFREG && e.Kind() != unix.S_IFDIR && !slices.Equal(attributes, []string{"security.selinux"}),
-		slices.ContainsFunc(attributes, func(name string) bool { return strings.Contains(name, "=") }):
-		return "has unusual extended attributes"
-	}
-	return ""
-}
+func keyOf(name string) string { return url.PathEscape(name) }
 
 // Send writes a volume to w, except for what the receiver already has. No container may
 // run with it, nor be started before all is sent.
@@ -64,7 +41,7 @@ func (s *Store) Send(ctx context.Context, name string, read api.VolumeRead, w io
 	if err := s.idle(name, time.Time{}); err != nil {
 		return err
 	}
-	p := packer{copier: newCopier(read.Format), tar: filetree.NewPacker(w), have: map[string]api.VolumeFile{}, sums: map[string][]byte{}}
+	p := packer{copier: newCopier(), tar: filetree.NewPacker(w), have: map[string]api.VolumeFile{}, sums: map[string][]byte{}}
 	for _, f := range read.Have {
 		p.have[f.Path] = f
 	}
@@ -129,14 +106,6 @@ func (p *packer) add(ctx context.Context, e filetree.Entry) error {
 	if err != nil {
 		return err
 	}
-	if p.format < api.VolumeFormat2 {
-		if why := beyondFormat1(e, attributes); why != "" {
-			return fmt.Errorf("it %s, which the older clusterd of the other machine can't receive; upgrade that machine first", why)
-		}
-		if e.Kind() == unix.S_IFSOCK { // the program that listens there makes it again
-			return nil
-		}
-	}
 	h, err := p.tar.Header(e, attributes)
 	switch {
 	case err != nil:
@@ -156,7 +125,7 @@ func (p *packer) file(ctx context.Context, e filetree.Entry, h *tar.Header) erro
 		return err
 	}
 	defer f.Close()
-	key, size := keyOf(p.format, e.Name), e.Stat.Size
+	key, size := keyOf(e.Name), e.Stat.Size
 	sum, err := p.prefixSum(ctx, f, p.have[key], size)
 	if err != nil {
 		return err
@@ -184,7 +153,7 @@ func (p *packer) prefixSum(ctx context.Context, f *os.File, has api.VolumeFile, 
 			return sum, err
 		}
 	}
-	return newChecksum(p.format), nil
+	return newChecksum(), nil
 }
 
 // part writes one entry, which takes a file from where sum stands up to the offset end.

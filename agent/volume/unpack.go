@@ -30,6 +30,7 @@ import (
 type unpacker struct {
 	copier
 	dropAttributes bool
+	makesHoles     bool // of blocks of zeros, for an archive that does not list its holes
 	progress       func(int64)
 	room           *diskroom.Meter
 
@@ -92,9 +93,8 @@ func (u *unpacker) compare(from io.Reader) error {
 	if err := json.NewDecoder(from).Decode(&sent); err != nil {
 		return err
 	}
-	// In the first format several names may have one key, which has the sum of the last.
-	for _, name := range slices.Backward(slices.Sorted(maps.Keys(u.sums))) {
-		key := keyOf(u.format, name)
+	for _, name := range slices.Sorted(maps.Keys(u.sums)) {
+		key := keyOf(name)
 		if sum, ok := sent[key]; ok && u.seen[name] {
 			if !bytes.Equal(sum, u.sums[name]) {
 				return fmt.Errorf("%q differs from the original; try again", name)
@@ -200,7 +200,7 @@ func (u *unpacker) file(ctx context.Context, e filetree.Entry, h *tar.Header, co
 	}
 	for _, d := range data {
 		var to io.Writer = io.NewOffsetWriter(f, d.at)
-		if u.format < api.VolumeFormat2 { // its sender fills the holes of a file that has many
+		if u.makesHoles {
 			to = &sparseWriter{f, d.at}
 		}
 		if err := u.copy(ctx, io.MultiWriter(metered{u.room}, to, counter(u.progress)), content, d, u.last); err != nil {

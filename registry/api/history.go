@@ -17,7 +17,7 @@ var (
 	PlanVolumeRestoreCall = Call[VolumeRestore, VolumePlan]{Method: "POST", Path: "/volumes/{volume}/restore/plan", Allow: ForOperators,
 		Summary: "Check a restore, and list which units must stop"}
 	RestoreVolumeCall = Call[VolumeRestore, VolumeRestored]{Method: "POST", Path: "/volumes/{volume}/restore", Allow: ForOperators,
-		Summary: "Restore volumes from a snapshot; repeat the call until it answers that it is done", Audit: "volume restored"}
+		Summary: "Restore volumes from a snapshot; repeat the call until it answers that it is done", Audit: "operation on volumes begun"}
 	ExportVolumeSnapshotCall = Call[None, None]{Method: "POST", Path: "/volumes/{volume}/snapshots/{snapshot}/export", Query: "machine", Allow: ForAdmins, Media: "application/x-tar",
 		Summary: "A volume as it is in a snapshot, as a tar archive", Audit: "export of a snapshot started"}
 	ScrubVolumeCall = Call[ScrubRequest, VolumeScrub]{Method: "POST", Path: "/volumes/{volume}/scrub", Allow: ForOperators,

@@ -60,7 +60,7 @@ type VolumePlanRequest struct {
 	Stop bool     `json:"stop,omitempty"` // the caller will stop and start the units
 }
 
-// VolumePlan is what a move takes. The caller stops the units in Stop, moves each volume,
+// VolumePlan is what a move takes. Its operation stops the units in Stop, moves each volume,
 // moves the units in Move, and starts those in Stop again.
 type VolumePlan struct {
 	Volumes []Volume    `json:"volumes"` // with their present sizes
@@ -83,8 +83,6 @@ type VolumeSurvey struct {
 	// Attributes are the kinds of extended attributes in it, such as user.*, each with the quoted
 	// name of a file that has one.
 	Attributes map[string]string `json:"attributes,omitempty"`
-	// NeedsFormat2 names a file for which VolumeFormat1 won't do, and says why.
-	NeedsFormat2 string `json:"needsFormat2,omitempty"`
 	// Stamp changes with any file of this copy. Origin is as in the VolumeTake that brought it here.
 	Stamp  string `json:"stamp,omitempty"`
 	Origin string `json:"origin,omitempty"`
@@ -104,15 +102,6 @@ type VolumeRoom struct {
 	Unsupported  []string `json:"unsupported,omitempty"` // of the kinds of attributes that were asked about
 }
 
-// VolumeFormat is a version of the archive in which a volume travels between machines.
-type VolumeFormat int
-
-// The formats. Two machines use the newest that both know.
-const (
-	VolumeFormat1 VolumeFormat = iota // what a request without a format means
-	VolumeFormat2                     // any file name and type, and checksums that skip holes
-)
-
 // VolumeProgress is how far a copy is.
 type VolumeProgress struct {
 	Bytes int64 `json:"bytes"`           // that arrived
@@ -122,7 +111,7 @@ type VolumeProgress struct {
 
 // VolumeFile is a file of a volume that arrived before a copy was interrupted.
 type VolumeFile struct {
-	Path     string `json:"path"` // since VolumeFormat2 escaped as in a URL, because it may be any bytes
+	Path     string `json:"path"` // escaped as in a URL, because it may be any bytes
 	Size     int64  `json:"size"`
 	Modified int64  `json:"modifiedUnixNs"`
 	Sum      []byte `json:"sha256"`
@@ -148,7 +137,7 @@ type VolumeOffer struct {
 // VolumeRead asks for a volume, except for the parts that the reader already has.
 type VolumeRead struct {
 	Have   []VolumeFile `json:"have"`
-	Format VolumeFormat `json:"format,omitempty"`
+	Format int          `json:"format,omitempty"` // the version of the archive
 }
 
 // VolumeHave is a part of VolumeRead.Have that is sent ahead: the whole may be too large for one

@@ -11,7 +11,7 @@ var (
 	BackUpVolumeCall = Call[BackupRequest, VolumeBackups]{Method: "POST", Path: "/volumes/{volume}/backup", Allow: ForOperators,
 		Summary: "Back up a volume now, with those that share its snapshots", Audit: "volume backed up"}
 	RestoreBackupCall = Call[BackupRestore, VolumeBackup]{Method: "POST", Path: "/volumes/{volume}/restore-backup", Allow: ForOperators,
-		Summary: "Fill a volume from a backup", Audit: "volume restored from a backup"}
+		Summary: "Fill a volume from a backup", Audit: "operation on volumes begun"}
 	CheckBackupCall = Call[BackupCheck, BackupChecked]{Method: "POST", Path: "/volumes/{volume}/check-backup", Allow: ForOperators,
 		Summary: "Run a unit's health check on the latest backup of its volumes", Audit: "backup of a volume checked"}
 )

@@ -90,11 +90,6 @@ func TestClusterBackupProblems(t *testing.T) {
 	must(t, clusterbackup.RunCall.Send(r.ctx, admin, clusterbackup.Run{TakeOver: true}))
 	finds("")
 
-	r.put(registry.LeaderKey, &registry.Leader{Machine: string(machineA)})
-	finds(clusterbackup.OlderLeader)
-	if err := clusterbackup.SetCall.Send(r.ctx, admin, dailyBackups()); api.IDOf(err) != api.OlderClusterd {
-		t.Errorf("under an older leader: %v", err)
-	}
 	must(t, clusterbackup.EndCall.Send(r.ctx, admin, api.None{}))
 	finds("")
 }
@@ -103,7 +98,7 @@ func TestClusterBackupGivesImagesOnlyToTheLeader(t *testing.T) {
 	r := newRig(t)
 	pushed := &registry.Image{Name: "docker.io/library/app:1", Digest: "sha256:" + strings.Repeat("a", 64), Copies: 1}
 	r.put(registry.ImageKey("app"), pushed)
-	r.put(registry.LeaderKey, &registry.Leader{Machine: string(machineA), Backups: true})
+	r.put(registry.LeaderKey, &registry.Leader{Machine: string(machineA)})
 	gets := func(m registry.MachineID) bool {
 		return calls.ImageNeedCall.Send(r.ctx, r.as(pki.Control, string(machineA)), api.ImageNeed{Image: pushed.Order().Image, Machine: m}) == nil
 	}

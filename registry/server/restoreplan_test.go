@@ -15,15 +15,16 @@ import (
 	"github.com/clusterd/clusterd/registry/calls/backuplist"
 	"github.com/clusterd/clusterd/registry/calls/volumeop"
 	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/volume/history"
 	"github.com/clusterd/clusterd/registry/volume/operation"
 	"github.com/clusterd/clusterd/unit"
 )
 
-// serveBackups is a keeper that lists backups, and restores them only as an older release does.
+// serveBackups is a keeper that lists backups, and restores the latest ones.
 func serveBackups(w http.ResponseWriter, r *http.Request) {
 	var in struct {
 		backuplist.Repository
-		api.BackupRestore
+		volumeop.Download
 	}
 	_ = json.NewDecoder(r.Body).Decode(&in)
 	switch call := path.Base(r.URL.Path); {
@@ -32,9 +33,19 @@ func serveBackups(w http.ResponseWriter, r *http.Request) {
 	case call == "volume-backups":
 		w.Header().Set("Content-Type", api.MediaJSON)
 		_ = json.NewEncoder(w).Encode(backuplist.List{Backups: []backuplist.Backup{{Volume: "rows", ID: "aa", Time: time.Unix(1, 0)}, {Volume: "wal", ID: "bb", Time: time.Unix(2, 0)}}})
-	case call == "restore-backup":
+	case call == "download", call == "swap":
+		for i, b := range in.Backups {
+			in.Backups[i].ID = "latest-" + b.Volume
+		}
 		w.Header().Set("Content-Type", api.MediaJSON)
-		_ = json.NewEncoder(w).Encode(api.VolumeBackup{ID: "latest-" + in.Volume, Time: time.Unix(1, 0)})
+		_ = json.NewEncoder(w).Encode(volumeop.Downloaded{Backups: in.Backups})
+	case call == "snapshots":
+		s, _ := history.Parse(manualName)
+		w.Header().Set("Content-Type", api.MediaJSON)
+		_ = json.NewEncoder(w).Encode(api.DatasetSnapshots{ByVolume: map[string][]history.Snapshot{"rows": {s}, "wal": {s}}})
+	case call == "restore":
+		w.Header().Set("Content-Type", api.MediaJSON)
+		_ = json.NewEncoder(w).Encode(api.VolumeRestored{Done: true, Kept: "before"})
 	default:
 		http.Error(w, `{"error":{"exit":1,"message":"`+r.URL.Path+api.NoSuchPath+`"}}`, http.StatusNotFound)
 	}
@@ -147,8 +158,6 @@ func TestRestoreGivesUpOnlyADeadHolder(t *testing.T) {
 	replace := &api.BackupRestore{Replace: true}
 	refused("add --replace", volumeop.Request{Volumes: d.Volumes, Backup: &api.BackupRestore{}})
 	refused("wal was lost together with rows", volumeop.Request{Volumes: d.Volumes[:1], Backup: replace})
-	r.put(registry.LeaderKey, &registry.Leader{Machine: string(machineB)})
-	r.wantRestorePlan(r.client, shop, "beta (0.1) is too old")
 
 	r.put(registry.CopyReportsOf(machineB)+"rows", &registry.DatasetCopy{Complete: true})
 	r.wantRestorePlan(r.client, shop, "may be newer than the backup")
@@ -163,16 +172,6 @@ func TestRestoreWarnsOfDataThatIsNotLost(t *testing.T) {
 	r.put(registry.DatasetKey("wal"), &registry.Dataset{Volumes: []string{"wal"}, Users: []string{"log.service"}, Holder: string(machineC), Standbys: []string{string(machineB)}, Backup: order})
 	r.has("log.service", "running", "[Container]\nImage=busybox\nVolume=wal:/wal\n")
 	r.wantRestorePlan(r.client, shop, "the data of rows is not lost", "clusterctl restore log.service]")
-}
-
-func TestOlderHolderRestoresEachVolumeByItself(t *testing.T) {
-	r := newRestoreRig(t, "finished")
-	_, err := volumeop.BeginCall.At("op-1").Do(r.ctx, r.client, volumeop.Request{Volumes: []string{"rows", "wal"}, Backup: &api.BackupRestore{}})
-	must(t, err)
-	o := r.until(volumeop.Operation.Ended)
-	if o.Failure != "" || o.Parts[0].Backups[1].ID != "latest-wal" || !strings.Contains(fmt.Sprint(o.Notes), "older clusterd") {
-		t.Errorf("%+v", o)
-	}
 }
 
 func TestRestorePlanNamesARemovedHolder(t *testing.T) {

@@ -20,7 +20,7 @@ import (
 )
 
 // setKeeper notes the marks that it is given, and the paths of calls with a take-over. For the dataset
-// "old", it has an older release.
+// "old", it makes no offer.
 type setKeeper struct{ marks, takeOvers sync.Map }
 
 func (k *setKeeper) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -36,7 +36,7 @@ func (k *setKeeper) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	dataset := path.Base(path.Join(r.URL.Path, "../.."))
 	switch call := path.Base(r.URL.Path); {
 	case dataset == "old":
-		http.Error(w, `{"error":{"exit":1,"message":"`+r.URL.Path+api.NoSuchPath+`"}}`, http.StatusNotFound)
+		http.Error(w, `{"error":{"exit":1,"message":"no offer"}}`, http.StatusConflict)
 		return
 	case call == "offer":
 		out = setbackup.Offer{Volumes: []string{dataset}, Asks: true}
@@ -104,8 +104,8 @@ func TestWhichVolumesAreBackedUpTogether(t *testing.T) {
 		t.Errorf("an operator asks: got %v, %v", mark, err)
 	}
 	made, err := api.BackUpVolumeCall.At("old").Do(r.ctx, r.client, api.BackupRequest{Attempt: "2"})
-	if !strings.Contains(made.Warning, "not backed up with it: machine beta has an older clusterd") {
-		t.Errorf("an older holder: got %+v, %v", made, err)
+	if !strings.Contains(made.Warning, "not backed up with it: machine beta: no offer") {
+		t.Errorf("a holder without an offer: got %+v, %v", made, err)
 	}
 	_, err = setbackup.BeginCall.Do(r.ctx, r.as(pki.Machine, string(machineC)), setbackup.Question{Volume: "db"})
 	if !strings.Contains(fmt.Sprint(err), "holds no volume db") {

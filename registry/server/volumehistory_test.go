@@ -31,7 +31,7 @@ type historyMachine struct {
 	volumes.Store
 	hostname       string
 	kept, complete bool
-	older, away    bool
+	away           bool
 	report         *registry.DatasetCopy
 	deletions      atomic.Int32
 }
@@ -47,15 +47,11 @@ func (m *historyMachine) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case call == "snapshots":
 		s, _ := history.Parse(manualName)
 		list := api.DatasetSnapshots{ByVolume: map[string][]history.Snapshot{"rows": {s}}, Complete: m.complete}
-		if !m.older {
-			list.Kept = map[string]time.Time{}
-		}
+		list.Kept = map[string]time.Time{}
 		if m.kept {
 			list.Kept[keptName] = s.Taken
 		}
 		_ = json.NewEncoder(w).Encode(list)
-	case m.older:
-		http.Error(w, `{"error":{"exit":1,"message":"`+r.URL.Path+api.NoSuchPath+`"}}`, http.StatusNotFound)
 	case call == "scrub":
 		_ = json.NewEncoder(w).Encode(api.CopyScrub{Damage: m.report.GetDamage()})
 	default:
@@ -95,7 +91,6 @@ func TestEachSnapshotIsListedOnce(t *testing.T) {
 		{"where it is undamaged", &machine{report: &registry.DatasetCopy{DamagedSnapshots: []string{manualName}}}, &machine{}, "manual gamma 2, 0 missing"},
 		{"kept writes", &machine{}, &machine{kept: true}, "manual beta 2, kept gamma 1, 0 missing"},
 		{"kept writes that were just deleted", &machine{}, &machine{report: reported}, "manual beta 2, 0 missing"},
-		{"kept writes of an older release", &machine{}, &machine{older: true, report: reported}, "manual beta 2, kept gamma 1, 0 missing"},
 		{"a machine that is away may have more", &machine{}, &machine{away: true, report: reported}, "manual beta 1, kept gamma 1, 1 missing"},
 		{"unless the holder has compared them", &machine{complete: true}, &machine{away: true}, "manual beta 1, 0 missing"},
 		{"the holder is away", &machine{away: true}, &machine{complete: true}, "manual gamma 1, 1 missing"},
@@ -135,18 +130,14 @@ func TestSnapshotsAreExportedAndDeletedWhereTheyAre(t *testing.T) {
 	}
 }
 
-func TestScrubAndDeletionNameAnOlderMachine(t *testing.T) {
-	r := historyRig(t, &historyMachine{report: &registry.DatasetCopy{Damage: "rows/f"}}, &historyMachine{older: true, report: &registry.DatasetCopy{Kept: []string{keptPath}}})
-	const older = "gamma has an older clusterd"
+func TestScrubNamesAMachineThatIsAway(t *testing.T) {
+	r := historyRig(t, &historyMachine{report: &registry.DatasetCopy{Damage: "rows/f"}}, &historyMachine{away: true})
 	found, err := api.ScrubVolumeCall.At("rows").Do(r.ctx, r.client, api.ScrubRequest{ID: "1"})
-	if must(t, err); found.Copies[0].Damage != "rows/f" || !strings.Contains(found.Copies[1].Problem, older) {
+	must(t, err)
+	if found.Copies[0].Damage != "rows/f" || !strings.Contains(found.Copies[1].Problem, "machine gamma is") {
 		t.Errorf("the scrub found %+v", found)
 	}
-	if _, err := api.DeleteVolumeSnapshotCall.At("rows").At(keptName).Do(r.ctx, r.client, api.None{}); !strings.Contains(fmt.Sprint(err), older) {
-		t.Errorf("the deletion: %v", err)
-	}
 }
-
 func TestDamageAndKeptWritesNeedAttention(t *testing.T) {
 	type report = registry.DatasetCopy
 	damaged := &report{Damage: "rows/f", InSync: []string{string(machineC)}}

@@ -47,7 +47,7 @@ func (v *reportedVolumes) Room(_ context.Context, name string, _ []string) (api.
 }
 
 // Take never gets its answer out.
-func (v *reportedVolumes) Take(ctx context.Context, name string, take api.VolumeTake, _ api.VolumeFormat, _ func(context.Context, []api.VolumeFile, io.Writer) error, _ func(int64)) error {
+func (v *reportedVolumes) Take(ctx context.Context, name string, take api.VolumeTake, _ func(context.Context, []api.VolumeFile, io.Writer) error, _ func(int64)) error {
 	v.takes.Add(1)
 	v.r.put(registry.VolumeKey(v.id, name), &registry.Volume{Units: take.Units})
 	v.busy <- struct{}{}
@@ -225,7 +225,7 @@ func TestOneOfConcurrentOperationsBegins(t *testing.T) {
 	imported := api.SendArchive(r.ctx, r.client, api.ImportVolumeCall.At("rows"), api.VolumeImport{}, strings.NewReader("x"))
 	for _, err := range []error{planned, imported} {
 		if !strings.Contains(fmt.Sprint(err), "volume cancel rows") {
-			t.Errorf("an older client gets %v", err)
+			t.Errorf("a call for the busy volume gets %v", err)
 		}
 	}
 }

@@ -26,7 +26,7 @@ func TestReplacingSomeVolumesOfAUnit(t *testing.T) {
 		{"an ID is of one volume", backup("ab", "rows wal"), nil, "an ID names the backup of one volume"},
 		{"so the advice is to go one by one", backup("ab", "rows"), nil, "data of wal; to replace volumes one by one: clusterctl stop db.service"},
 		{"an unknown one", backup("", "rows wal x"), nil, "no machine has a volume x"},
-		{"an import warns", importRows(), nil, "notes [db.service will start with the present data of wal"},
+		{"an import is refused", importRows(), nil, "db.service would start with the present data of wal; to replace volumes one by one"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			r := newOperationRig(t)

@@ -41,10 +41,9 @@ type Problem struct {
 
 // The kinds of a [Problem].
 const (
-	Paused      = "paused"
-	OlderLeader = "older-leader"
-	Failed      = "failed"
-	Overdue     = "overdue"
+	Paused  = "paused"
+	Failed  = "failed"
+	Overdue = "overdue"
 )
 
 // Run asks for a backup now.

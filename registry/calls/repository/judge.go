@@ -74,7 +74,7 @@ func Judge(known *registry.Repository, s Sighting, now time.Time) (Answer, *regi
 	isKnown := s.ID == r.Id || slices.Contains(slices.Collect(maps.Values(r.LocalIds)), s.ID)
 	isFirst := r.Id == "" && len(r.LocalIds) == 0
 	elsewhere := !isFirst && r.Id == "" && r.LocalIds[s.Machine] == ""
-	// Older release: it made a repository on each machine's disk. Those stay in use.
+	// A local path may have a repository on each machine's disk. Those that exist stay in use.
 	isOwn := elsewhere && s.Local
 	mayAccept := s.Replace || isFirst || isOwn
 	mayCreate := s.Replace || isFirst && !s.Expected

@@ -27,7 +27,7 @@ func TestJudge(t *testing.T) {
 		"only the creator ends its claim":          "a - create; b - gives-up refuse; b - wait",
 		"the clock is set back":                    "a - create; b - earlier create",
 		"another machine's directory":              "a X local use; b - local elsewhere; b - local replace create; b Y local replace use; a X local use; b Y local use",
-		"directories of an older release":          "a X local use; b Y local use; b Z local refuse; b - local refuse",
+		"a directory on each machine":              "a X local use; b Y local use; b Z local refuse; b - local refuse",
 		"a directory that its machine exports":     "a X local use; b X use; b Y elsewhere",
 		"it is missing just after an upgrade":      "a - expected refuse; a X expected use",
 	} {

@@ -26,8 +26,8 @@ const (
 	BusyPause = time.Second
 )
 
-// ErrNoOffer says that the holder of the round's own volume can't take part, as with an older release.
-// It may still be able to make a backup by itself.
+// ErrNoOffer says that the holder of the round's own volume can't take part, as while an earlier
+// backup is under way. It may still be able to make a backup by itself.
 var ErrNoOffer = errors.New("the other volumes of its set were not backed up with it")
 
 // Member is a dataset in a round.
@@ -197,11 +197,7 @@ func each(ctx context.Context, members []*Member, wait time.Duration, call func(
 			continue
 		}
 		calling.Go(func() {
-			switch err := call(ctx, m); {
-			case err == nil:
-			case api.IDOf(err) == api.OlderClusterd:
-				m.Err = api.OlderClusterd.Errorf("machine %s has an older clusterd; upgrade it", m.Machine)
-			default:
+			if err := call(ctx, m); err != nil {
 				m.Err = fmt.Errorf("machine %s: %w", m.Machine, err)
 			}
 		})

@@ -9,7 +9,6 @@ import (
 	"github.com/clusterd/clusterd/registry/backup"
 	"github.com/clusterd/clusterd/registry/calls/clusterbackup"
 	"github.com/clusterd/clusterd/registry/calls/repository"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/secrets"
@@ -23,7 +22,6 @@ const (
 	// overdueAfter is how long after its time a backup may end.
 	overdueAfter = time.Hour
 	takeOver     = "clusterctl backup --take-over"
-	olderLeader  = "the leader has an older clusterd, which makes no scheduled backups"
 )
 
 type handlers struct {
@@ -78,8 +76,6 @@ func describe(p *status.Snapshot, s *registry.BackupSchedule) *clusterbackup.Sta
 	case s.Paused:
 		state.Pending, state.Due = false, time.Time{}
 		state.Problem = clusterbackup.Problem{Kind: clusterbackup.Paused, What: "is paused since the cluster was restored", Next: "unless this is a drill: " + takeOver}
-	case !feature.Backups.OnLeader(p.View):
-		state.Problem = clusterbackup.Problem{Kind: clusterbackup.OlderLeader, What: "is not made: " + olderLeader, Next: "upgrade the control machines"}
 	case result.GetFailure() != "":
 		state.Problem = clusterbackup.Problem{Kind: clusterbackup.Failed, What: "has failed: " + result.Failure, Next: "correct that; then: " + again}
 	case p.Now.Sub(state.Due) > overdueAfter:
@@ -149,9 +145,6 @@ func (h handlers) request(r *handler.Request, change func(*registry.BackupSchedu
 		return err
 	}
 	_, err := h.Update(r.Context(), func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
-		if err := feature.Require(p.View, feature.Backups); err != nil {
-			return nil, nil, err
-		}
 		s := registry.Lookup[registry.BackupSchedule](p.View, registry.BackupScheduleKey)
 		if s == nil {
 			s = &registry.BackupSchedule{}

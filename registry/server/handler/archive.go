@@ -14,10 +14,18 @@ import (
 // still arrives would reset it, and could lose the result.
 const hangUpWait = 5 * time.Second
 
-// ReceiveArchive is the server's side of [api.SendArchive].
-func (r *Request) ReceiveArchive(use func(context.Context, io.Reader) error) error {
+// CheckArchive returns an error if the caller can't send an archive.
+func (r *Request) CheckArchive() error {
 	if r.Header.Get("Upgrade") != api.ExecProtocol {
 		return api.BadRequest("%s: the connection must be upgraded to %s", r.URL.Path, api.ExecProtocol)
+	}
+	return nil
+}
+
+// ReceiveArchive is the server's side of [api.SendArchive].
+func (r *Request) ReceiveArchive(use func(context.Context, io.Reader) error) error {
+	if err := r.CheckArchive(); err != nil {
+		return err
 	}
 	ctx, cancel := r.StreamContext()
 	defer cancel()

@@ -96,7 +96,7 @@ func (h Handlers) find(ctx context.Context, p *status.Snapshot, subjects []strin
 				on[m.ID] = registry.Finding_FINDING_UNKNOWN
 			}
 		}
-		// Older release: it answers only the leader, so the subject stays open.
+		// A machine that has not answered may have it, so the subject then stays open.
 		if isPresent || allAnswered {
 			found[subject] = on
 		}

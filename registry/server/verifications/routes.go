@@ -7,7 +7,6 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/verification"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 )
@@ -75,9 +74,6 @@ func describe(p *status.Snapshot) []verification.Repository {
 func requestAll(p *status.Snapshot) (guards []registry.Guard, ops []registry.Op, err error) {
 	if p.IsDrill() {
 		return nil, nil, api.Conflict("this cluster is a drill, which verifies no backups; run this on the real cluster")
-	}
-	if !feature.Verification.OnLeader(p.View) {
-		return nil, nil, api.Conflict("the leader has an older clusterd, which verifies no backups; upgrade it")
 	}
 	for id, r := range verification.InUse(p.View) {
 		r.Request()

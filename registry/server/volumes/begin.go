@@ -2,7 +2,6 @@ package volumes
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -17,7 +16,6 @@ import (
 	"github.com/clusterd/clusterd/registry/unprotect"
 	"github.com/clusterd/clusterd/registry/volume/operation"
 	"github.com/clusterd/clusterd/registry/volume/volumemove"
-	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/run"
 )
 
@@ -30,10 +28,13 @@ func checkOperationID(id string) error {
 	return nil
 }
 
-// begin checks an operation and stores it. A repeated call, or the same move once more, gets the
-// operation that has begun already.
 func (h handlers) begin(r *handler.Request, in volumeop.Request) (*volumeop.Operation, error) {
-	id := r.PathValue("operation")
+	return h.beginAs(r, r.PathValue("operation"), in)
+}
+
+// beginAs checks an operation and stores it under an ID. A repeated call, or the same move once more,
+// gets the operation that has begun already.
+func (h handlers) beginAs(r *handler.Request, id string, in volumeop.Request) (*volumeop.Operation, error) {
 	if err := checkOperationID(id); err != nil {
 		return nil, err
 	}
@@ -140,7 +141,7 @@ func addPart(p *status.Snapshot, o *registry.Operation, volumes []api.Volume, so
 
 func (h handlers) draftImport(ctx context.Context, p *status.Snapshot, o *registry.Operation, in volumeop.Request) error {
 	in.Import.Stop = in.Stop
-	plan, _, err := h.checkedImport(ctx, in.Volumes[0], *in.Import)
+	plan, err := h.checkedImport(ctx, in.Volumes[0], *in.Import)
 	if err != nil {
 		return err
 	}
@@ -202,10 +203,6 @@ func (h handlers) draftMove(ctx context.Context, p *status.Snapshot, o *registry
 			arrived = append(arrived, &registry.OperationPart{Volumes: []string{name}, Machine: o.To, Done: true})
 		}
 	}
-	if adoptLeftStopped(p, o, in); len(o.Stop) > 0 && len(arrived) == len(in.Volumes) {
-		o.Parts = arrived
-		return nil
-	}
 	t, err := h.newTransfer(ctx, in.Volumes, *in.Move)
 	if err != nil {
 		return err
@@ -220,31 +217,11 @@ func (h handlers) draftMove(ctx context.Context, p *status.Snapshot, o *registry
 	for _, v := range t.volumes {
 		o.Parts = append(o.Parts, &registry.OperationPart{Volumes: []string{v.Name}, Machine: string(v.Machine)})
 	}
-	o.Parts, o.Notes = append(o.Parts, arrived...), append(o.Notes, units.Plan.Notes...)
-	o.Stop, o.Users = operation.AddUnits(o.Stop, units.Plan.Stop...), operation.AddUnits(nil, units.Users()...)
-	o.Fresh, o.Follow = operation.AddUnits(o.Fresh, units.Plan.Move...), operation.AddUnits(o.Follow, units.InService()...)
+	o.Parts = append(o.Parts, arrived...)
+	o.Notes = units.Plan.Notes
+	o.Stop = operation.AddUnits(nil, units.Plan.Stop...)
+	o.Users = operation.AddUnits(nil, units.Users()...)
+	o.Fresh = operation.AddUnits(nil, units.Plan.Move...)
+	o.Follow = operation.AddUnits(nil, units.InService()...)
 	return nil
-}
-
-// adoptLeftStopped adds the units that an interrupted move has stopped. Older release: its
-// clusterctl advises to repeat the command, which must then start them.
-func adoptLeftStopped(p *status.Snapshot, o *registry.Operation, in volumeop.Request) {
-	var users []unit.Name
-	for _, name := range in.Volumes {
-		for _, v := range p.Volumes(name) {
-			users = append(users, v.Units...)
-		}
-	}
-	for u := range p.Units(nil) {
-		switch {
-		case !operation.LeftStopped(u, in.Volumes):
-		case !in.Stop:
-			o.Notes = append(o.Notes, fmt.Sprintf("%s is still stopped by an earlier move; finish that with --stop, or afterwards: clusterctl start %[1]s", u.Name))
-		case slices.Contains(users, u.Name) && !u.Global:
-			o.Fresh, o.Follow = operation.AddUnits(o.Fresh, u.Name), operation.AddUnits(o.Follow, u.Name)
-			fallthrough
-		default:
-			o.Stop = operation.AddUnits(o.Stop, u.Name)
-		}
-	}
 }

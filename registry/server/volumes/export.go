@@ -75,11 +75,8 @@ func (h handlers) holderOf(p *status.Snapshot, v api.Volume) (*api.Client, error
 
 // holderError adds a volume's machine to its error. Nil stays nil.
 func holderError(v api.Volume, err error) error {
-	switch {
-	case err == nil:
+	if err == nil {
 		return nil
-	case isOlder(err):
-		return api.OlderClusterd.Errorf("machine %s has an older clusterd, which can't export or import volumes; upgrade that machine", v.Called())
 	}
 	return fmt.Errorf("machine %s: %w", v.Called(), err)
 }

@@ -2,7 +2,6 @@ package volumes
 
 import (
 	"context"
-	"fmt"
 	"io"
 
 	"github.com/clusterd/clusterd/registry"
@@ -34,19 +33,20 @@ func importTarget(p *status.Snapshot, name, machine string) (api.Volume, error) 
 	return api.Volume{Name: name, Machine: m, Hostname: p.Machine(m).Record.GetHostname(), MachineIs: p.Machine(m).State}, err
 }
 
-// checkedImport makes all checks of an import. The client is that of the volume's machine.
-func (h handlers) checkedImport(ctx context.Context, name string, in api.VolumeImport) (plan api.VolumePlan, client *api.Client, err error) {
+// checkedImport makes all checks of an import.
+func (h handlers) checkedImport(ctx context.Context, name string, in api.VolumeImport) (plan api.VolumePlan, err error) {
 	p, err := h.Fresh(ctx)
 	if err == nil {
 		err = operation.CheckVolumeFree(p, name, "")
 	}
 	if err != nil {
-		return plan, nil, err
+		return plan, err
 	}
 	v, err := importTarget(p, name, in.Machine)
 	if pooled := v.Replication; err == nil && pooled != nil && (pooled.MovingTo != "" || pooled.Waits != "") {
 		err = api.Conflict("volume %s is moving, or has no holder; try again afterwards", v.Name)
 	}
+	var client *api.Client
 	if err == nil {
 		client, err = h.holderOf(p, v)
 	}
@@ -54,34 +54,18 @@ func (h handlers) checkedImport(ctx context.Context, name string, in api.VolumeI
 		err = holderError(v, calls.LocalCheckVolumeImportCall.At(v.Name).Send(ctx, client, in))
 	}
 	if err != nil {
-		return plan, nil, err
+		return plan, err
 	}
 	units, err := volumemove.PlanUnits(p, []api.Volume{v}, v.Machine, in.Stop) // as for a move to where it is
 	if err != nil {
-		return plan, nil, err
+		return plan, err
 	}
-	return api.VolumePlan{Volumes: units.Plan.Volumes, Stop: units.Plan.Stop}, client, nil
+	return api.VolumePlan{Volumes: units.Plan.Volumes, Stop: units.Plan.Stop}, nil
 }
 
 func (h handlers) planImport(r *handler.Request, in api.VolumeImport) (*api.VolumePlan, error) {
-	plan, _, err := h.checkedImport(r.Context(), r.PathValue("volume"), in)
+	plan, err := h.checkedImport(r.Context(), r.PathValue("volume"), in)
 	return &plan, err
-}
-
-func (h handlers) importVolume(r *handler.Request, in api.VolumeImport) error {
-	in.Stop = false // by now the units must have stopped
-	plan, client, err := h.checkedImport(r.Context(), r.PathValue("volume"), in)
-	if err != nil {
-		return err
-	}
-	v := plan.Volumes[0]
-	return r.ReceiveArchive(func(ctx context.Context, archive io.Reader) error {
-		r.Audit.AddNow("volume", v.Name, "machine", v.Machine, "replace", in.Replace)
-		if err := h.sendArchive(ctx, client, v, in, archive, v.Replication != nil); err != nil || v.Replication == nil {
-			return err
-		}
-		return h.checkStillHeld(ctx, v)
-	})
 }
 
 func (h handlers) sendArchive(ctx context.Context, client *api.Client, v api.Volume, in api.VolumeImport, archive io.Reader, pooled bool) error {
@@ -91,19 +75,6 @@ func (h handlers) sendArchive(ctx context.Context, client *api.Client, v api.Vol
 	// A unit that is started next would otherwise be placed without regard to a new volume.
 	if !pooled && !h.Await(ctx, registry.VolumeKey(v.Machine, v.Name), true, handler.WriteWait) {
 		return api.NoAnswer("the data is on %s, but that machine has not reported the volume yet; before you start a unit with it, see clusterctl volume list", v.Called())
-	}
-	return nil
-}
-
-// checkStillHeld returns an error if a hand-over has begun during an import: its last snapshot may
-// be from before the import's end.
-func (h handlers) checkStillHeld(ctx context.Context, v api.Volume) error {
-	p, err := h.Fresh(ctx)
-	if err != nil {
-		return fmt.Errorf("the data is on %s, but may miss a move that has begun meanwhile: %w", v.Called(), err)
-	}
-	if d := p.Datasets()[v.Name]; d.GetHolder() != string(v.Machine) || d.Phase != registry.DatasetPhase_DATASET_SERVING {
-		return api.Conflict("the volume began to leave %s during the import, and may have its former content; import it again", v.Called())
 	}
 	return nil
 }

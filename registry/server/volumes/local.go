@@ -26,7 +26,7 @@ type Store interface {
 	// Send writes a volume to w, except for the parts that the receiver already has.
 	Send(ctx context.Context, name string, read api.VolumeRead, w io.Writer) error
 	// Take makes a volume of what fetch gets from another machine's Send.
-	Take(ctx context.Context, name string, take api.VolumeTake, format api.VolumeFormat, fetch func(context.Context, []api.VolumeFile, io.Writer) error, progress func(bytes int64)) error
+	Take(ctx context.Context, name string, take api.VolumeTake, fetch func(context.Context, []api.VolumeFile, io.Writer) error, progress func(bytes int64)) error
 	Remove(name string) error
 	Outlook(names []string) paths.Outlook
 	Archiver
@@ -147,28 +147,20 @@ func (h handlers) volumeRoom(r *handler.Request, in api.VolumeRoomRequest) error
 	return answerSlowly(r, func(ctx context.Context) (api.VolumeRoom, error) { return h.store.Room(ctx, name, in.Attributes) })
 }
 
-// agreeOnFormat finds the format in which a machine can send the volume that it has offered.
-func agreeOnFormat(ctx context.Context, from *api.Client, name string) (api.VolumeFormat, error) {
-	err := calls.LocalHaveVolume(from, ctx, name, api.VolumeHave{})
-	if isOlder(err) { // Older release: it knows only the first format.
-		return api.VolumeFormat1, nil
+// fetchVolume reads a volume from the machine that has offered it, in requests of at most bodyMax bytes.
+func fetchVolume(ctx context.Context, from *api.Client, name string, have []api.VolumeFile, bodyMax int, w io.Writer) error {
+	// An empty list discards the files that an earlier attempt has sent ahead.
+	if err := calls.LocalHaveVolume(from, ctx, name, api.VolumeHave{}); err != nil {
+		return err
 	}
-	return api.VolumeFormat2, err
-}
-
-func isOlder(err error) bool { return err != nil && api.ProblemOf(err).ID == api.OlderClusterd }
-
-// fetchVolume reads a volume from the machine that has offered it, in requests of at most bodyMax
-// bytes. Older release: it learns only of as many files as fit one request, and sends the others again.
-func fetchVolume(ctx context.Context, from *api.Client, name string, format api.VolumeFormat, have []api.VolumeFile, bodyMax int, w io.Writer) error {
-	for format >= api.VolumeFormat2 && len(have) > 0 {
+	for len(have) > 0 {
 		part := fitting(have, bodyMax/16)
 		if err := calls.LocalHaveVolume(from, ctx, name, api.VolumeHave{Have: part}); err != nil {
 			return err
 		}
 		have = have[len(part):]
 	}
-	return calls.LocalReadVolume(from, ctx, name, api.VolumeRead{Have: fitting(have, bodyMax-1024), Format: format}, w)
+	return calls.LocalReadVolume(from, ctx, name, api.VolumeRead{Format: transferFormat}, w)
 }
 
 // fitting returns the first files of a list, as many as fit a number of bytes in JSON, and at
@@ -195,17 +187,13 @@ func (h handlers) receiveVolume(r *handler.Request, in api.VolumeTake) error {
 	if err != nil {
 		return err
 	}
-	format, err := agreeOnFormat(r.Context(), from, name)
-	if err != nil {
-		return err
-	}
 	ctx, cancel := r.StreamContext()
 	defer cancel()
 	out := r.Open()
 	var arrived atomic.Int64
 	stop := reportProgress(out, &arrived)
-	err = h.store.Take(ctx, name, in, format, func(ctx context.Context, have []api.VolumeFile, w io.Writer) error {
-		return fetchVolume(ctx, from, name, format, have, api.BodyMax, w)
+	err = h.store.Take(ctx, name, in, func(ctx context.Context, have []api.VolumeFile, w io.Writer) error {
+		return fetchVolume(ctx, from, name, have, api.BodyMax, w)
 	}, func(bytes int64) { arrived.Add(bytes) })
 	stop()
 	if err == nil {

@@ -54,6 +54,9 @@ func TestVolumeOffers(t *testing.T) {
 type countingStore struct{ Store }
 
 func (countingStore) Send(_ context.Context, _ string, read api.VolumeRead, w io.Writer) error {
+	if read.Format != transferFormat {
+		return fmt.Errorf("format %d is asked for", read.Format)
+	}
 	_, err := fmt.Fprint(w, len(read.Have))
 	return err
 }
@@ -89,10 +92,7 @@ func TestListOfArrivedFilesMayExceedARequest(t *testing.T) {
 		t.Fatal(err)
 	}
 	var got strings.Builder
-	format, err := agreeOnFormat(t.Context(), from, "mail")
-	if err == nil {
-		err = fetchVolume(t.Context(), from, "mail", format, have, bodyMax, &got)
-	}
+	err = fetchVolume(t.Context(), from, "mail", have, bodyMax, &got)
 	if err != nil || got.String() != "1100" {
 		t.Errorf("the sender knows of %s files: %v", &got, err)
 	}

@@ -8,7 +8,6 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/calls/backuplist"
 	"github.com/clusterd/clusterd/registry/calls/volumeop"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -130,40 +129,10 @@ func draftBackup(p *status.Snapshot, o *registry.Operation, in volumeop.Request)
 // container; the machine keeps the download for as long as it lasts.
 func (j *job) download(ctx context.Context, progress func(operation.Result)) error {
 	err := volumeop.LocalLockCall.Send(ctx, j.client, volumeop.Lock{Operation: j.o.Id, Volumes: []string{j.o.Id}})
-	if err == nil {
-		err = j.askForBackups(ctx, volumeop.LocalDownloadCall, progress)
-	}
-	if !isOlder(err) {
+	if err != nil {
 		return err
 	}
-	if err := j.checkOlderCanRestore(); err != nil {
-		return err
-	}
-	j.noteOlder("downloads each backup while the units are stopped, and replaces its volume at once")
-	return nil
-}
-
-func (j *job) checkOlderCanRestore() error {
-	if j.part.Lost || slices.ContainsFunc(j.part.Backups, func(b *registry.PartBackup) bool { return b.Of != b.Volume }) {
-		return api.OlderClusterd.Errorf("it has an older clusterd, which restores only its own volumes from their own backups; upgrade it")
-	}
-	return nil
-}
-
-func (j *job) swap(ctx context.Context) error {
-	if err := j.askForBackups(ctx, volumeop.LocalSwapCall, func(operation.Result) {}); !isOlder(err) {
-		return err
-	}
-	err := j.checkOlderCanRestore()
-	for _, b := range j.part.Backups {
-		in := api.BackupRestore{Attempt: j.attempt() + "/" + b.Volume, Volume: b.Volume, ID: b.Id, Replace: j.o.Replace}
-		made := api.VolumeBackup{UnderWay: true}
-		for made.UnderWay && err == nil {
-			made, err = calls.LocalRestoreBackupCall.At(j.task.Dataset).Do(ctx, j.client, in)
-		}
-		j.result.Backups = append(j.result.Backups, volumeop.Backup{Volume: b.Volume, Of: b.Of, ID: made.ID, Time: made.Time})
-	}
-	return err
+	return j.askForBackups(ctx, volumeop.LocalDownloadCall, progress)
 }
 
 // askForBackups sends the secrets along: the machine may have no unit that brings them.

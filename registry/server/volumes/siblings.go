@@ -33,8 +33,7 @@ func siblings(p *status.Snapshot, o *registry.Operation) (names []string) {
 	return names
 }
 
-// checkSiblings objects to starting a unit on volumes of different times. Imports and restores from
-// snapshots only get a warning, because scripts for earlier releases may rely on them.
+// checkSiblings refuses to start a unit on volumes of different times.
 func checkSiblings(p *status.Snapshot, o *registry.Operation) error {
 	if o.To != "" || o.Set != "" { // a move changes no content, and a rollback's plan names what stays
 		return nil
@@ -55,12 +54,8 @@ func checkSiblings(p *status.Snapshot, o *registry.Operation) error {
 	switch {
 	case o.Kind == operation.RestoreBackup && o.Parts[0].Backups[0].Id == "":
 		return api.Conflict("%s would %s; %s --from-backup --replace --stop; %s", units, mixed, together, singly)
-	case o.Kind == operation.RestoreBackup:
-		return api.Conflict("%s would %s; %s", units, mixed, singly)
 	case o.Kind == operation.Restore && !apart:
-		o.Notes = append(o.Notes, fmt.Sprintf("%s will %s; if the volumes must match, %s --at %s --stop", units, mixed, together, source))
-	default:
-		o.Notes = append(o.Notes, fmt.Sprintf("%s will %s; %s", units, mixed, singly))
+		return api.Conflict("%s would %s; %s --at %s --stop; %s", units, mixed, together, source, singly)
 	}
-	return nil
+	return api.Conflict("%s would %s; %s", units, mixed, singly)
 }

@@ -66,7 +66,7 @@ func (h handlers) do(ctx context.Context, o *registry.Operation, t operation.Tas
 	case operation.RestoreVolumes:
 		err = j.named(j.restore(ctx))
 	case operation.RevertVolumes:
-		err = j.named(j.revert(ctx))
+		err = j.named(j.replace(ctx, volumeop.LocalRevertCall, ""))
 	}
 	j.result.Err = err
 	return j.result
@@ -80,17 +80,8 @@ func (j *job) named(err error) error {
 	return fmt.Errorf("machine %s: %w", j.p.Called(j.on), err)
 }
 
-func (j *job) noteOlder(lack string) {
-	j.result.Notes = append(j.result.Notes, j.p.Called(j.on)+" has an older clusterd, which "+lack)
-}
-
 func (j *job) lock(ctx context.Context, sync bool) error {
-	err := volumeop.LocalLockCall.Send(ctx, j.client, volumeop.Lock{Operation: j.o.Id, Volumes: j.o.Volumes(), Sync: sync})
-	if isOlder(err) {
-		j.noteOlder("does not keep containers from starting during the operation")
-		return nil
-	}
-	return err
+	return volumeop.LocalLockCall.Send(ctx, j.client, volumeop.Lock{Operation: j.o.Id, Volumes: j.o.Volumes(), Sync: sync})
 }
 
 // transfer is the copying of those parts that have not arrived.
@@ -142,9 +133,6 @@ func (j *job) discard(ctx context.Context) error {
 	}
 	names := []string{".coming." + volume, volume} // in this order, since the first becomes the second
 	answer, err := volumeop.LocalDiscardCall.Do(ctx, j.client, in)
-	if isOlder(err) {
-		answer, err = j.discardOnOlder(ctx, in, names)
-	}
 	if answer.Changed {
 		j.result.Notes = []string{fmt.Sprintf("volume %s has changed on %s since it was copied, so that copy stays; see clusterctl volume problems", volume, j.p.Called(j.on))}
 	}
@@ -156,50 +144,22 @@ func (j *job) discard(ctx context.Context) error {
 	return err
 }
 
-func (j *job) discardOnOlder(ctx context.Context, in volumeop.Lock, names []string) (volumeop.Discarded, error) {
-	switch now, err := calls.LocalSurveyVolume(j.client, ctx, in.Volumes[0]); {
-	case api.ExitCode(err) == api.ExitNoAnswer:
-		return volumeop.Discarded{}, err
-	case err == nil && in.Stamp != "" && now.Stamp != in.Stamp:
-		return volumeop.Discarded{Changed: true}, nil
-	}
-	for _, name := range names {
-		if err := calls.LocalRemoveVolume(j.client, ctx, name); err != nil {
-			return volumeop.Discarded{}, err
-		}
-	}
-	return volumeop.Discarded{Deleted: true}, nil
-}
-
 // attempt differs in each term: a holder remembers its last answer, but may have lost the data since.
 func (j *job) attempt() string { return fmt.Sprintf("%s/%d/%d", j.o.Id, j.task.Part, j.task.Term) }
 
 func (j *job) restore(ctx context.Context) error {
 	if j.o.Kind == operation.Restore {
-		return j.replace(ctx, calls.LocalRestoreCall, j.attempt(), j.part.Source)
+		return j.replace(ctx, calls.LocalRestoreCall, j.part.Source)
 	}
-	return j.swap(ctx)
+	return j.askForBackups(ctx, volumeop.LocalSwapCall, func(operation.Result) {})
 }
 
-func (j *job) replace(ctx context.Context, call api.Call[api.VolumeRestore, api.VolumeRestored], attempt, snapshot string) error {
+func (j *job) replace(ctx context.Context, call api.Call[api.VolumeRestore, api.VolumeRestored], snapshot string) error {
 	for {
-		state, err := call.At(j.task.Dataset).Do(ctx, j.client, api.VolumeRestore{ID: attempt, Volumes: j.part.Volumes, Snapshot: snapshot})
+		state, err := call.At(j.task.Dataset).Do(ctx, j.client, api.VolumeRestore{ID: j.attempt(), Volumes: j.part.Volumes, Snapshot: snapshot})
 		if err != nil || state.Done {
 			j.result.Kept = state.Kept
 			return err
 		}
 	}
-}
-
-func (j *job) revert(ctx context.Context) error {
-	switch err := j.replace(ctx, volumeop.LocalRevertCall, j.attempt(), ""); {
-	case !isOlder(err):
-		return err
-	case j.part.Kept != "":
-		err = j.replace(ctx, calls.LocalRestoreCall, "undo-"+j.attempt(), j.part.Kept)
-		j.result.Kept = j.part.Kept
-		return err
-	}
-	j.noteOlder("can't undo a restore; it has made one if clusterctl volume snapshots " + j.part.Volumes[0] + " lists a new before-restore snapshot")
-	return nil
 }

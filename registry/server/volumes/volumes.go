@@ -2,7 +2,6 @@ package volumes
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -73,6 +72,8 @@ func Routes(whole, e *handler.Env, w *handler.Writer, remote *handler.Remote, st
 		handler.JSON(paths.LocalOutlookCall, h.outlook),
 		handler.JSON(api.PlanVolumeImportCall, h.planImport),
 		handler.Stream(api.ImportVolumeCall, h.importVolume),
+		handler.JSON(api.RestoreVolumeCall, h.restoreSnapshot),
+		handler.JSON(api.RestoreBackupCall, h.restoreBackup),
 		handler.Stream(calls.LocalExportVolumeCall, h.exportLocalVolume),
 		handler.Stream(calls.LocalExportSnapshotCall, h.exportLocalSnapshot),
 		handler.Action(calls.LocalCheckVolumeImportCall, h.checkLocalImport),
@@ -258,7 +259,7 @@ func (h handlers) newTransfer(ctx context.Context, names []string, request api.V
 		case err != nil:
 			return nil, err
 		case v.Replication != nil:
-			return nil, api.BadRequest("volume %s is replicated, and is moved by a hand-over; use a newer clusterctl", name)
+			return nil, api.BadRequest("volume %s is replicated; move it by itself, with clusterctl volume move %[1]s MACHINE", name)
 		case partial:
 			return nil, api.BadRequest("%s is only a partial copy; to finish its move: clusterctl volume move %s %s", name, whole, v.Called())
 		case v.Machine == t.to:
@@ -280,7 +281,7 @@ func (h handlers) newTransfer(ctx context.Context, names []string, request api.V
 func (t *transfer) target() string { return t.p.Called(t.to) }
 
 // check asks the machines whether the copies can succeed. It corrects the volumes' sizes, and
-// returns what the user should know. Older release: it can't be asked, and is not checked.
+// returns what the user should know.
 func (t *transfer) check(ctx context.Context) (notes []string, err error) {
 	taker, err := t.peer(t.to)
 	if err != nil {
@@ -293,26 +294,22 @@ func (t *transfer) check(ctx context.Context) (notes []string, err error) {
 		if err != nil {
 			return nil, err
 		}
-		one := volumemove.Copy{Volume: v}
-		var ask api.VolumeRoomRequest
-		if survey, err := calls.LocalSurveyVolume(from, ctx, v.Name); err == nil {
-			one.Survey, ask.Attributes, t.volumes[i].Bytes = &survey, slices.Sorted(maps.Keys(survey.Attributes)), uint64(survey.Bytes)
-			t.stamps[v.Name] = survey.Stamp
-		} else if !isOlder(err) {
+		survey, err := calls.LocalSurveyVolume(from, ctx, v.Name)
+		if err != nil {
 			return nil, fmt.Errorf("machine %s: %w", v.Called(), err)
 		}
+		t.volumes[i].Bytes = uint64(survey.Bytes)
+		t.stamps[v.Name] = survey.Stamp
 		if t.hasArrived(ctx, taker, v) {
 			t.arrived[v.Name] = true
 			continue
 		}
-		if room, err := calls.LocalVolumeRoom(taker, ctx, v.Name, ask); err == nil {
-			one.Room = &room
-		} else if !isOlder(err) {
+		ask := api.VolumeRoomRequest{Attributes: slices.Sorted(maps.Keys(survey.Attributes))}
+		room, err := calls.LocalVolumeRoom(taker, ctx, v.Name, ask)
+		if err != nil {
 			return nil, t.targetError(v, err)
-		} else if other, has := t.otherCopy(v); has && other.Bytes > 0 {
-			return nil, t.targetError(v, fmt.Errorf("there is a volume %s already, and it isn't empty", v.Name))
 		}
-		copies = append(copies, one)
+		copies = append(copies, volumemove.Copy{Name: v.Name, Survey: survey, Room: room})
 	}
 	return volumemove.CheckCopies(copies, t.target(), t.request.DropAttributes)
 }
@@ -320,7 +317,7 @@ func (t *transfer) check(ctx context.Context) (notes []string, err error) {
 // hasArrived says that the target's copy was made from the source, which has not changed since.
 // If the target can't tell, its copy is refused like any other duplicate.
 func (t *transfer) hasArrived(ctx context.Context, taker *api.Client, v api.Volume) bool {
-	if _, has := t.otherCopy(v); !has && !t.resumes || t.stamps[v.Name] == "" {
+	if _, has := t.otherCopy(v); !has && !t.resumes {
 		return false
 	}
 	there, err := calls.LocalSurveyVolume(taker, ctx, v.Name)
@@ -425,40 +422,4 @@ func (h handlers) checkPlacement(ctx context.Context, units *volumemove.Units, t
 		return err
 	}
 	return units.CheckPlacement(prospect)
-}
-
-// moveVolume makes a machine fetch a volume from the one that has it, and removes it there
-// once all of it has arrived.
-func (h handlers) moveVolume(r *handler.Request, in api.VolumeMove) error {
-	t, err := h.newTransfer(r.Context(), []string{r.PathValue("volume")}, in)
-	if err == nil {
-		err = volumemove.CheckIdle(t.p, t.volumes[0])
-	}
-	if err != nil {
-		return err
-	}
-	ctx, cancel := r.StreamContext()
-	defer cancel()
-	out := r.Open()
-	lines := json.NewEncoder(out)
-	_, err = t.check(ctx) // the caller may have asked for no plan, and the volume may have grown
-	v := t.volumes[0]
-	if err == nil && !t.arrived[v.Name] {
-		err = t.copy(ctx, v, func(now api.VolumeProgress) { _ = lines.Encode(now) }) // without a reader, ctx ends
-	}
-	if err != nil {
-		r.Audit.Skip = true
-		out.End(0, err)
-		return nil
-	}
-	ctx = context.WithoutCancel(ctx) // even if the client has just left: there must not be two copies
-	reported := h.Await(ctx, registry.VolumeKey(t.to, v.Name), true, handler.WriteWait)
-	r.Audit.Add("volume", v.Name, "machine", v.Machine, "to", t.to)
-	if !reported { // with no copy in the registry, a unit would start on an empty volume
-		err = api.NoAnswer("%s has not reported its copy of %s yet, so the one on %s stays; repeat the command", t.target(), v.Name, v.Called())
-	} else if !in.Keep {
-		err = h.removeFrom(ctx, t.p, v)
-	}
-	out.End(0, err)
-	return nil
 }

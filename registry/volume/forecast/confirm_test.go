@@ -70,10 +70,6 @@ func TestJudgeConfirm(t *testing.T) {
 		{"nor after a rename", web + keys, strings.Replace(web, "web", "www", 1) + keys, "! ", nil},
 		{"a new service", web, web + keys, "db.service, keys.service share a machine|!restart", nil},
 		{"a running application", lenient + keys, web + keys, "may restart", running},
-		{"an older standby", lenient, web, "REFUSED|upgrade m2", func(c *ConfirmChange) {
-			running(c)
-			c.Machines[1].IsOld = true
-		}},
 
 		{"Conflicts=", web, web + keys + " Conflicts=d*", "REFUSED|exclude each other|confirm-except=", nil},
 		{"metadata", "", web + keys + " MachineMetadata=at=m1; up Volume=up:/d Copies=2 MachineMetadata=at=m2",

@@ -37,7 +37,6 @@ func (j *confirmJudge) checkUnion(g *group.Group) {
 		j.object(true, j.rule, j.visible(g.Volumes), text)
 		return
 	}
-	j.checkReleases(without(g.Volumes, was.Volumes))
 	j.noteSharing(was, g)
 	j.notePauses(was, g)
 	if stores := j.visible(j.news(j.is.stores, j.was.stores)); len(stores) > 0 {
@@ -160,7 +159,7 @@ func (j *confirmJudge) countFitting(s survey, g *group.Group) (n int) {
 			memoryBytes += s.units[m.Name].memory.Of(machine.MemoryBytes)
 		}
 		hasRoom := machine.MemoryBytes == 0 || memoryBytes <= machine.MemoryBytes
-		if unmetKeys == 0 && hasRoom && !machine.IsOld {
+		if unmetKeys == 0 && hasRoom {
 			n++
 		}
 	}
@@ -175,22 +174,6 @@ func (j *confirmJudge) programs(s survey, members []group.Member) string {
 		}
 	}
 	return phrase.SomeOf(sortedSet(names))
-}
-
-// checkReleases refuses volumes with a copy on a machine that would confirm a write on one copy.
-func (j *confirmJudge) checkReleases(volumes []string) {
-	var old []string
-	for _, m := range j.Machines {
-		hasCopy := func(v string) bool {
-			return j.Stored[v].Holder == m.Name || slices.Contains(j.Stored[v].Standbys, m.Name)
-		}
-		if m.IsOld && slices.ContainsFunc(volumes, hasCopy) {
-			old = append(old, m.Name)
-		}
-	}
-	if len(old) > 0 {
-		j.object(true, j.rule, nil, "needs clusterd 0.5 on all machines with its data; first upgrade "+phrase.SomeOf(old))
-	}
 }
 
 // noteSharing says which units come together, and whether some restart for that.
@@ -223,7 +206,7 @@ func (j *confirmJudge) notePauses(was, g *group.Group) {
 	case !isNews, j.OnlyFiles:
 	case machines < 2:
 		j.say(warning("confirm-pauses", begin+"no write is taken: no machine can keep a standby of @@", "",
-			"; add one that has btrfs-progs and clusterd 0.5 and fits the units, or use confirm=replicated"), volumes)
+			"; add one that has btrfs-progs and fits the units, or use confirm=replicated"), volumes)
 	case machines == 2:
 		j.say(remark("confirm-pauses", begin+"writes pause after the death of a machine with @@", "",
 			" until it returns; a third machine avoids that"), volumes)

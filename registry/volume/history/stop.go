@@ -11,7 +11,7 @@ import (
 const stopMark = ".stop-"
 
 // StopLabel is the Release of the snapshot that follows a unit's clean stop in a release. Such a
-// snapshot has no kind of its own, so that older machines copy, restore and delete it like any other.
+// snapshot has no kind of its own, so it is copied, restored and deleted like any other.
 // The unit's name is hashed, since it may be too long for a file name.
 func StopLabel(release, unit string) string {
 	sum := sha256.Sum256([]byte(unit))

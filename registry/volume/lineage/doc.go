@@ -4,5 +4,5 @@
 // with other data. So a holder draws a random mark whenever it begins to serve, and adds it to a
 // [Line]. The line is a file beside the volumes, and travels with each snapshot.
 //
-// An older clusterd draws no marks. Its snapshots are compared by term and sequence number.
+// Snapshots without marks are compared by term and sequence number.
 package lineage

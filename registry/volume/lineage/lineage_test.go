@@ -94,10 +94,10 @@ func TestLacks(t *testing.T) {
 		{"a reverted holder has counted further", "1.1.5/a/0 1.1.90/b/0", "1.1.9/a/0", 1, true},
 		{"an election gave the writes up", "1.1.5/a/0 1.3.6/b/0", "1.1.9/a/0", 3, false},
 		{"the holder won that election", "1.1.5/a/0 1.3.6/b/0", "1.1.9/a/0", 1, true},
-		{"an older standby is behind", "1.1.5/a/0 1.1.9/b/0", "1.1.7/0/0", 1, false},
-		{"an older standby is ahead", "1.1.5/a/0", "1.1.7/0/0", 1, true},
-		{"the holder was upgraded", "1.1.5/0/0 1.1.9/b/0", "1.1.4/0/0", 1, false},
-		{"it was reverted to before the upgrade", "1.1.5/0/0 1.1.90/c/0", "1.1.5/0/0 1.1.9/b/0", 1, true},
+		{"a standby without marks is behind", "1.1.5/a/0 1.1.9/b/0", "1.1.7/0/0", 1, false},
+		{"a standby without marks is ahead", "1.1.5/a/0", "1.1.7/0/0", 1, true},
+		{"the holder has begun to draw marks", "1.1.5/0/0 1.1.9/b/0", "1.1.4/0/0", 1, false},
+		{"it was reverted to before its first mark", "1.1.5/0/0 1.1.90/c/0", "1.1.5/0/0 1.1.9/b/0", 1, true},
 	} {
 		if got := Parse(tt.holder).Lacks(Parse(tt.standby), &registry.Term{Epoch: 1, Count: tt.since}); got != tt.want {
 			t.Errorf("%s: got %v", tt.name, got)
@@ -105,7 +105,7 @@ func TestLacks(t *testing.T) {
 	}
 }
 
-func TestOlderHolderDoesNotExtendTheMarkThatItInherited(t *testing.T) {
+func TestTermWithoutMarksDoesNotExtendTheMarkThatItInherited(t *testing.T) {
 	l := Parse("1.1.0/a/0").At(registry.SnapshotID{Epoch: 1, Count: 3, Sequence: 20})
 	if l.Marked() || l.Contains(Parse("1.1.9/a/0")) {
 		t.Errorf("the line is %v", l)

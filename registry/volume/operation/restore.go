@@ -7,7 +7,6 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/sets"
 )
 
@@ -106,9 +105,6 @@ func (k *planner) replicated(part *registry.OperationPart) bool {
 		return true
 	case *givenUp: // since then, a later holder may have repeated the task
 		k.skipBarrier(part)
-		return true
-	case !feature.Operations.OnLeader(k.p.View):
-		k.note("the leader has an older clusterd, so the standbys were not waited for")
 		return true
 	case part.Barrier == 0 || part.Barrier > d.BarrierAsked:
 		part.Barrier = d.NextBarrier()

@@ -100,8 +100,8 @@ func noBackup(v Volume) error {
 
 func when(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05 MST") }
 
-// inferInstants is for backups that don't name their instant. Older release: it sends the volumes of
-// one snapshot in the order of their names, so a name that is not later begins the next snapshot.
+// inferInstants is for backups that don't name their instant. In those, the volumes of one
+// snapshot were sent in the order of their names, so a name that is not later begins the next snapshot.
 func inferInstants(together []series) {
 	var untagged []*backuplist.Backup
 	for _, s := range together {

@@ -47,7 +47,7 @@ func (all setBackups) newestComplete(s *series) int {
 }
 
 // isBest says that a complete backup is the newest such one of all its members, and that they have not
-// all gone on without it. They do so, without marks, under an older release or while the registry is down.
+// all gone on without it. Their later backups then have no marks, as while the registry is down.
 func (all setBackups) isBest(b backuplist.Backup, newest map[string]int) bool {
 	allHaveLater := true
 	hasUnmarked := false

@@ -48,7 +48,7 @@ func TestChooseTakesTheNewestCompleteBackupOfASet(t *testing.T) {
 		{"a clock was ahead", "ab", "a90/ab b90/ab " + first, 0, "[a10 b10] []"},
 		{"a member was removed", "ab", first + "a20/abc b20/abc", 0, "[a20 b20] []"},
 		{"two of three", "abc", "a10/abc b10/abc c10/abc a20/abc b20/abc", 0, "[a10 b10 c10]"},
-		{"an older release", "ab", "a10 b25", 0, "[a10 b25] [the volumes a, b" + mixed + ", up to 15s apart"},
+		{"no marks", "ab", "a10 b25", 0, "[a10 b25] [the volumes a, b" + mixed + ", up to 15s apart"},
 		{"none is complete", "ab", "a10/ab b20/ab", 0, "[a10 b20] [the volumes a, b" + mixed},
 		{"all went on without marks", "ab", first + "a20 b21", 0, "[a20 b21] [the volumes a, b" + mixed},
 		{"different schedules", "ab", first + "a20/a", 0, "[a20 b10] [the volumes a, b" + mixed},

@@ -1,14 +1,12 @@
 package restoreplan
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/volumeop"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/volume/operation"
 	"github.com/clusterd/clusterd/registry/volume/volumemove"
@@ -55,9 +53,6 @@ func Draft(p *status.Snapshot, o *registry.Operation, backups []volumeop.Backup,
 		}
 	}
 	for _, part := range o.Parts {
-		if (part.Lost || part.Plain) && !feature.Operations.OnLeader(p.View) {
-			return fmt.Errorf("give volume %s a new place: %w", part.Volumes[0], feature.Require(p.View, feature.Operations))
-		}
 		d := datasets[part.Volumes[0]]
 		for _, name := range d.GetVolumes() {
 			isNeeded := d.LastBackups[name] != 0 && !slices.Contains(d.Unused, name)

@@ -8,29 +8,18 @@ import (
 
 // Copy is what the two machines say about the copy of a volume.
 type Copy struct {
-	Volume api.Volume
-	Survey *api.VolumeSurvey // nil: the source has an older clusterd, which can't tell
-	Room   *api.VolumeRoom   // nil: the target has
+	Name   string
+	Survey api.VolumeSurvey
+	Room   api.VolumeRoom
 }
 
 // CheckCopies returns an error if the target can't take all the volumes whole. The notes say what
-// could not be checked, and what will be left out.
+// will be left out.
 func CheckCopies(copies []Copy, target string, dropAttributes bool) (notes []string, err error) {
 	var names []string
 	var bytes, files int64
 	for _, c := range copies {
-		name, survey := c.Volume.Name, c.Survey
-		if survey == nil {
-			survey = &api.VolumeSurvey{DiskBytes: int64(c.Volume.Bytes)}
-			notes = append(notes, fmt.Sprintf("%s has an older clusterd, which leaves out device nodes and sockets, and reads holes as slowly as data; upgrade it first if %s has any", c.Volume.Called(), name))
-		}
-		if c.Room == nil {
-			if survey.NeedsFormat2 != "" {
-				return nil, api.Conflict("volume %s: %s, which the older clusterd of %s can't receive; upgrade that machine first", name, survey.NeedsFormat2, target)
-			}
-			notes = append(notes, fmt.Sprintf("%s has an older clusterd: its free space for %s is not checked, and sockets, the times of links and attributes that its disk doesn't support are left out", target, name))
-			continue
-		}
+		name, survey := c.Name, c.Survey
 		for _, kind := range c.Room.Unsupported {
 			lost := fmt.Sprintf("volume %s: the disk of %s can't store the attributes %s, for example of the file %s", name, target, kind, survey.Attributes[kind])
 			if !dropAttributes {

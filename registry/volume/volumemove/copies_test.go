@@ -11,26 +11,22 @@ import (
 )
 
 func TestCheckCopies(t *testing.T) {
-	survey := &api.VolumeSurvey{DiskBytes: 267 << 20, Files: 10, Attributes: map[string]string{"user.*": `"f"`}}
-	small, noAttributes := &api.VolumeRoom{FreeBytes: 150 << 20, FreeFiles: -1}, &api.VolumeRoom{FreeBytes: -1, FreeFiles: -1, Unsupported: []string{"user.*"}}
+	survey := api.VolumeSurvey{DiskBytes: 267 << 20, Files: 10, Attributes: map[string]string{"user.*": `"f"`}}
+	small, noAttributes := api.VolumeRoom{FreeBytes: 150 << 20, FreeFiles: -1}, api.VolumeRoom{FreeBytes: -1, FreeFiles: -1, Unsupported: []string{"user.*"}}
 	for _, c := range []struct {
 		name   string
-		survey *api.VolumeSurvey
-		room   *api.VolumeRoom
+		survey api.VolumeSurvey
+		room   api.VolumeRoom
 		drop   bool
 		want   string
 	}{
 		{"too little room", survey, small, false, "[] pin:no-room-for-v m2 267 150"},
-		{"what has arrived needs no more", survey, &api.VolumeRoom{FreeBytes: 150 << 20, FreeFiles: 5, ArrivedBytes: 200 << 20, ArrivedFiles: 5}, false, "[] <nil>"},
-		{"too few inodes", survey, &api.VolumeRoom{FreeBytes: -1, FreeFiles: 9}, false, "[] pin:no-room-for-v-2 m2 10"},
+		{"what has arrived needs no more", survey, api.VolumeRoom{FreeBytes: 150 << 20, FreeFiles: 5, ArrivedBytes: 200 << 20, ArrivedFiles: 5}, false, "[] <nil>"},
+		{"too few inodes", survey, api.VolumeRoom{FreeBytes: -1, FreeFiles: 9}, false, "[] pin:no-room-for-v-2 m2 10"},
 		{"attributes", survey, noAttributes, false, "[] pin:disk-of-cant-keep-attributes m2 f"},
 		{"attributes that may be dropped", survey, noAttributes, true, "pin:disk-of-cant-keep-attributes-2 m2 f"},
-		{"an older source has its last measured size", nil, small, false, "[] pin:no-room-for-v-3 m2 200"},
-		{"an older source", nil, &api.VolumeRoom{FreeBytes: -1}, false, "pin:older-clusterd"},
-		{"an older target", survey, nil, false, "pin:older-clusterd-2"},
-		{"an older target, and a file that it can't take", &api.VolumeSurvey{NeedsFormat2: `"f" is a device node`}, nil, false, "[] pin:f-is-device-node f m2"},
 	} {
-		notes, err := CheckCopies([]Copy{{api.Volume{Name: "v", Hostname: "m1", Bytes: 200 << 20}, c.survey, c.room}}, "m2", c.drop)
+		notes, err := CheckCopies([]Copy{{"v", c.survey, c.room}}, "m2", c.drop)
 		if got := fmt.Sprint(notes, " ", err); !golden.Equal(t, got, c.want) {
 			t.Errorf("%s:\ngot  %s\nwant %s", c.name, got, c.want)
 		}

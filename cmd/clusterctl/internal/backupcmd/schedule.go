@@ -158,7 +158,7 @@ func awaitBackup(ctx context.Context, p *cli.Program, client *api.Client) error 
 			return err
 		case state.Settings == nil:
 			return errors.New("the schedule was ended meanwhile")
-		case state.Pending && state.Problem.Kind != clusterbackup.OlderLeader:
+		case state.Pending:
 		case state.Problem.Kind != "":
 			return problemError(state.Problem)
 		default:

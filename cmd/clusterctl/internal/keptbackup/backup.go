@@ -24,7 +24,7 @@ const Lifetime = 30 * 24 * time.Hour
 // Backup is a directory with a backup and its key.
 type Backup struct {
 	Dir string `json:"-"`
-	// Cluster and Expires are zero if the backup has no end. Older release: it gives none an end.
+	// Cluster and Expires are zero if the directory has no [EndFile]. Such a backup never expires.
 	Cluster string    `json:"cluster"`
 	Expires time.Time `json:"expires"`
 }

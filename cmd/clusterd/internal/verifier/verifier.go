@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -12,7 +11,6 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/calls/verification"
 	"github.com/clusterd/clusterd/registry/status"
@@ -194,11 +192,7 @@ func (v Verifier) askReader(
 	if err != nil {
 		return result, err
 	}
-	result, err = v.Ask(ctx, p, r.machine, order)
-	if err != nil && api.IDOf(err) == api.OlderClusterd {
-		err = errors.New("its clusterd is too old to verify backups; upgrade it")
-	}
-	return result, err
+	return v.Ask(ctx, p, r.machine, order)
 }
 
 // note records a result. If that fails, the job is begun again, and its machine repeats the result.

@@ -8,7 +8,6 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/backoff"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/volume/operation"
@@ -30,14 +29,14 @@ type Controller struct {
 	Do func(ctx context.Context, o *registry.Operation, t operation.Task, progress func(operation.Result)) operation.Result
 }
 
-// responsible says whether this machine leads. Older release: such a leader ignores operations, so
-// the machine that has accepted one carries it out.
+// responsible says whether this machine leads. Without a leader, the machine that has accepted an
+// operation carries it out.
 func (c Controller) responsible(p *status.Snapshot, o *registry.Operation) bool {
 	_, whole := p.View.Get(registry.ClusterKey) // a restore writes it last
 	if !whole || o == nil || operation.AtRest(o) {
 		return false
 	}
-	if p.Leader == "" || !feature.Operations.OnLeader(p.View) {
+	if p.Leader == "" {
 		return o.AcceptedBy == string(c.Machine)
 	}
 	return p.Leader == c.Machine

@@ -86,7 +86,7 @@ func faults() []fault {
 
 func (w *world) changeLeader() (former string) {
 	former = get[registry.Leader](w, registry.LeaderKey).Machine
-	w.put(registry.LeaderKey, &registry.Leader{Machine: map[string]string{"c1": "c2", "c2": "c1"}[former], Operations: true})
+	w.put(registry.LeaderKey, &registry.Leader{Machine: map[string]string{"c1": "c2", "c2": "c1"}[former]})
 	return former
 }
 
@@ -230,10 +230,10 @@ func TestRestoredRegistryReplaysNothing(t *testing.T) {
 	}
 }
 
-func TestAcceptingMachineStandsInForAnOlderLeader(t *testing.T) {
+func TestAcceptingMachineStandsInWithoutALeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, scenarios()[0], 0, nil)
-		w.put(registry.LeaderKey, &registry.Leader{Machine: "older"})
+		w.put(registry.LeaderKey, &registry.Leader{})
 		w.begin()
 		w.until("the unit runs on b", func() bool { return w.operation().Ended() && w.unitIsAsWanted() && w.home("rows") == "b" })
 	})

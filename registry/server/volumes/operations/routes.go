@@ -65,12 +65,16 @@ func (h handlers) list(r *handler.Request, _ api.None) (*volumeop.List, error) {
 }
 
 func (h handlers) get(r *handler.Request, _ api.None) (*volumeop.Operation, error) {
-	id := r.PathValue("operation")
-	waiting, cancel := context.WithTimeout(r.Context(), changeWait)
+	return describeNext(r.Context(), h.Env, r.PathValue("operation"), r.URL.Query().Get("revision"))
+}
+
+// describeNext is [Describe], but first waits a while if the operation still has a revision.
+func describeNext(ctx context.Context, e *handler.Env, id, revision string) (*volumeop.Operation, error) {
+	waiting, cancel := context.WithTimeout(ctx, changeWait)
 	defer cancel()
 	for waiting.Err() == nil {
-		changed := h.Copy.Changed()
-		if rec, _ := h.Copy.Get(registry.OperationKey(id)); strconv.FormatInt(int64(rec.Modified), 10) != r.URL.Query().Get("revision") {
+		changed := e.Copy.Changed()
+		if rec, _ := e.Copy.Get(registry.OperationKey(id)); strconv.FormatInt(int64(rec.Modified), 10) != revision {
 			break
 		}
 		select {
@@ -78,7 +82,23 @@ func (h handlers) get(r *handler.Request, _ api.None) (*volumeop.Operation, erro
 		case <-waiting.Done():
 		}
 	}
-	return Describe(r.Context(), h.Env, id)
+	return Describe(ctx, e, id)
+}
+
+// Await returns an operation once it has reached a state. It calls reached at each change, and every
+// few seconds.
+func Await(ctx context.Context, e *handler.Env, id string, reached func(volumeop.Operation) bool) (volumeop.Operation, error) {
+	for revision := ""; ctx.Err() == nil; {
+		o, err := describeNext(ctx, e, id, revision)
+		if err != nil {
+			return volumeop.Operation{}, err
+		}
+		if reached(*o) {
+			return *o, nil
+		}
+		revision = strconv.FormatInt(o.Revision, 10)
+	}
+	return volumeop.Operation{}, handler.CutShort(ctx)
 }
 
 func (h handlers) cancel(r *handler.Request, in volumeop.Cancellation) error {

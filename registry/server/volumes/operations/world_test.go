@@ -153,7 +153,7 @@ func newWorld(t *testing.T, s scenario, seed uint64, faults map[int]fault) *worl
 	w.copy = registry.NewCopy(w.store, []registry.Range{registry.Everything()}, slog.New(slog.DiscardHandler))
 	w.writer = handler.NewWriter(&handler.Env{Registry: w}, w.store, w.commit)
 	w.put(registry.ClusterKey, &registry.Cluster{Id: "c", Epoch: 1})
-	w.put(registry.LeaderKey, &registry.Leader{Machine: "c1", Operations: true})
+	w.put(registry.LeaderKey, &registry.Leader{Machine: "c1"})
 	w.put(registry.UnitKey(db), &registry.Unit{Target: registry.Target_LAUNCHED, Generation: 1, Set: "shop"})
 	for name := range w.machines {
 		w.put(registry.MachineKey(registry.MachineID(name)), &registry.Machine{Hostname: name})

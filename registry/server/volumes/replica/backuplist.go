@@ -92,7 +92,7 @@ func (l Lister) List(ctx context.Context, p *status.Snapshot, q ListQuery) ([]ba
 			causes = append(causes, fmt.Sprintf("machine %s: no answer in %v; check its address, and try again", p.Called(m), repositoryWait))
 			break
 		}
-		causes = append(causes, explainOlder(p, m, handler.MachineError(p, m, err)).Error())
+		causes = append(causes, handler.MachineError(p, m, err).Error())
 	}
 	return nil, api.Conflict("read the repository of the secret %s: %s", q.Secret, cmp.Or(strings.Join(causes, "; "), "no machine to ask is alive"))
 }

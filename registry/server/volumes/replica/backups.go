@@ -6,7 +6,6 @@ import (
 	"github.com/clusterd/clusterd/registry/calls/repository"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
-	"github.com/clusterd/clusterd/registry/volume/operation"
 )
 
 // FindBackedUp returns the dataset of a volume whose unit has Backup=.
@@ -34,21 +33,6 @@ func (h handlers) backUp(r *handler.Request, in api.BackupRequest) (*api.VolumeB
 	out, err := h.backUpWithSet(r.Context(), p, d, in)
 	r.Audit.Skip = err == nil && out.UnderWay
 	return out, audited(r, err, "supersede", in.Supersede, "take-over", in.TakeOver, "new-repository", in.NewRepository)
-}
-
-func (h handlers) restoreBackup(r *handler.Request, in api.BackupRestore) (*api.VolumeBackup, error) {
-	in.Volume = r.PathValue("volume")
-	p := h.Cached()
-	d, err := FindBackedUp(p, in.Volume)
-	if err != nil {
-		return nil, err
-	}
-	if err := operation.CheckVolumeFree(p, in.Volume, ""); err != nil {
-		return nil, err
-	}
-	out, err := AskHolder(r.Context(), h.Remote, p, d, calls.LocalRestoreBackupCall, in)
-	r.Audit.Skip = err == nil && out.UnderWay
-	return out, audited(r, err, "backup", in.ID, "replace", in.Replace)
 }
 
 func (h handlers) checkBackup(r *handler.Request, in api.BackupCheck) (*api.BackupChecked, error) {

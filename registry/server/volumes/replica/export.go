@@ -36,6 +36,6 @@ func (h handlers) exportSnapshot(r *handler.Request, _ api.None) error {
 	r.Audit.AddNow("volume", volume, "snapshot", s.Name, "machine", m)
 	return r.Stream(func(ctx context.Context, out io.Writer) (int, error) {
 		_, err := calls.LocalExportSnapshotCall.At(d.Name).At(volume).Copy(ctx, client, calls.SnapshotName{Name: s.Name}, out)
-		return 0, explainOlder(p, m, handler.MachineError(p, m, err))
+		return 0, handler.MachineError(p, m, err)
 	})
 }

@@ -25,7 +25,6 @@ func HistoryRoutes(e *handler.Env, remote *handler.Remote, keeper *api.Client) [
 		handler.JSON(api.SnapshotVolumeCall, ofVolume(h, h.takeSnapshot)),
 		handler.JSON(api.DeleteVolumeSnapshotCall, ofVolume(h, h.deleteSnapshot)),
 		handler.JSON(api.PlanVolumeRestoreCall, ofVolume(h, h.planRestore)),
-		handler.JSON(api.RestoreVolumeCall, ofVolume(h, h.restore)),
 		handler.Stream(api.ExportVolumeSnapshotCall, h.exportSnapshot),
 		handler.JSON(api.ScrubVolumeCall, ofVolume(h, h.scrub)),
 		Relay(keeper, calls.LocalScrubCall),
@@ -114,7 +113,7 @@ func (h handlers) deleteCopy(ctx context.Context, p *status.Snapshot, d status.D
 	} else {
 		_, err = askMachine(ctx, h.Remote, p, d, m, calls.LocalDeleteSnapshotCall, s.Snapshot)
 	}
-	return explainOlder(p, m, err)
+	return err
 }
 
 // volumesToRestore checks that a request's volumes are all of the dataset.
@@ -166,15 +165,4 @@ func (h handlers) planRestore(r *handler.Request, p *status.Snapshot, d status.D
 		return nil, err
 	}
 	return &api.VolumePlan{Volumes: volumes, Stop: units.Plan.Stop}, nil
-}
-
-// restore leaves it to the holder to check that no container has the volumes.
-func (h handlers) restore(r *handler.Request, p *status.Snapshot, d status.Dataset, in api.VolumeRestore) (*api.VolumeRestored, error) {
-	r.Audit.Add("volume", strings.Join(in.Volumes, " "), "snapshot", in.Snapshot)
-	if _, err := volumesToRestore(r.PathValue("volume"), p, d, in); err != nil {
-		return nil, err
-	}
-	out, err := AskHolder(r.Context(), h.Remote, p, d, calls.LocalRestoreCall, in)
-	r.Audit.Skip = err == nil && !out.Done
-	return out, err
 }

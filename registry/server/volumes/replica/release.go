@@ -12,7 +12,6 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/volume/history"
@@ -87,13 +86,10 @@ func (r Release) Snapshot(call *handler.Request, remote *handler.Remote, p *stat
 		}
 		if d.err != nil {
 			failures = append(failures, fmt.Sprintf("volume %s has no snapshot from before this release: %v", volumes, d.err))
-		} else if report := p.CopyReport(d.Dataset, d.Holder); report != nil &&
-			!feature.OfReport(report).Has(feature.Barriers) {
-			notes = append(notes, fmt.Sprintf("volume %s is on %s, which has an older clusterd: the release does not wait until the work of jobs is durable", volumes, holder))
 		}
 	}
 	if len(failures) == 0 || !r.NeedsSnapshot {
-		return append(notes, failures...), nil
+		return failures, nil
 	}
 	// Repeated attempts would otherwise displace the snapshots of earlier releases.
 	eachDataset(call.Context(), all, func(ctx context.Context, d *setDataset) {

@@ -20,7 +20,7 @@ func (h handlers) scrub(r *handler.Request, p *status.Snapshot, d status.Dataset
 			m := registry.MachineID(id)
 			found, err := askMachine(r.Context(), h.Remote, p, d, m, calls.LocalScrubCall, in)
 			if err != nil {
-				found.Problem = explainOlder(p, m, err).Error()
+				found.Problem = err.Error()
 			}
 			found.MachineName = machineName(p, m)
 			out.Copies[i] = found
@@ -30,12 +30,4 @@ func (h handlers) scrub(r *handler.Request, p *status.Snapshot, d status.Dataset
 	out.UnderWay = slices.ContainsFunc(out.Copies, func(c api.CopyScrub) bool { return c.UnderWay })
 	r.Audit.Skip = out.UnderWay
 	return out, nil
-}
-
-// explainOlder rewords the error of a machine that doesn't know a call. Others stay as they are.
-func explainOlder(p *status.Snapshot, m registry.MachineID, err error) error {
-	if err != nil && api.ProblemOf(err).ID == api.OlderClusterd {
-		return api.OlderClusterd.Errorf("machine %s has an older clusterd, which can't do this; upgrade that machine", p.Called(m))
-	}
-	return err
 }

@@ -22,7 +22,7 @@ func (h handlers) sizes(r *handler.Request, p *status.Snapshot, d status.Dataset
 	out := &api.VolumeSizes{LimitBytes: d.DataMaxBytes, Copies: []api.CopySizes{}}
 	for i, id := range d.Machines() {
 		if m := registry.MachineID(id); errs[i] != nil {
-			out.Missing = append(out.Missing, explainOlder(p, m, errs[i]).Error())
+			out.Missing = append(out.Missing, errs[i].Error())
 		} else {
 			answers[i].MachineName = machineName(p, m)
 			out.Copies = append(out.Copies, answers[i])

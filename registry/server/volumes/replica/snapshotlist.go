@@ -85,7 +85,7 @@ func merge(listings []listing, volumes []string) *api.VolumeSnapshots {
 	return list
 }
 
-// kept falls back on the report, which has no times, for a machine that is away or of an older release.
+// kept falls back on the report, which has no times, for a machine that is away.
 func (l listing) kept() map[string]time.Time {
 	if l.Kept != nil {
 		return l.Kept
