@@ -60,5 +60,4 @@ func TestIngressProxyLifeCycle(t *testing.T) {
 	if log := c.journal("m1", "clusterd-ingress"); !strings.Contains(log, `host="wiki.example.org" path="/ws"`) || strings.Contains(log, "timed out") {
 		t.Errorf("want the WebSocket in the log, and no timeout:\n%s", log[max(0, len(log)-4000):])
 	}
-
 }

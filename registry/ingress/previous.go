@@ -11,6 +11,9 @@ type routeFields Route
 // UnmarshalJSON also reads a route that 0.5 has sent or saved. 0.5 nests a route that has options in
 // a stopped one without instances; the first of these three keys has the whole route. It reads the
 // plain form with all its fields, so nothing is nested for it.
+//
+// A proxy saves its table anew once it has heard a control machine. Without this reader, one that
+// has been off since 0.5 would refuse the nested routes until then.
 func (r *Route) UnmarshalJSON(text []byte) error {
 	var sent struct {
 		routeFields

@@ -1,8 +1,6 @@
 package probe
 
-import (
-	"net"
-)
+import "net"
 
 // Echo sends one request to a gateway's [Port], and waits for the answer until conn's deadline.
 // Members may ask, too.
