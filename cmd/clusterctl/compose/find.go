@@ -33,7 +33,7 @@ type Found struct {
 // for those. Arguments in several directories are one project only with overlays.
 func Find(args []string, overlays bool) (found Found, err error) {
 	if len(args) == 0 || slices.ContainsFunc(args, func(arg string) bool { return !IsFile(arg) && !unitdir.IsDirectory(arg) }) {
-		return found, nil // the listing of the units warns of a compose file among them
+		return found, nil // the listing of the units refuses a compose file among them
 	}
 	for _, arg := range args {
 		if names := existing(arg, mainNames); !IsFile(arg) && (len(names) > 0 || len(args) > 1) && hasUnits(arg) {

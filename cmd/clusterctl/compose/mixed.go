@@ -21,11 +21,8 @@ func SplitUnits(args []string) (project, units []string) {
 	}
 	project, units = args[:first], args[first:]
 	found, err := Find(project, true)
-	// A shell's * may have put another program's YAML file first, or one that a unit bundles.
-	if err != nil || !slices.ContainsFunc(found.Files, LooksLikeProject) {
-		return args, nil
-	}
-	if len(unitdir.Unread(found.Files[:1], units)) == 0 {
+	// A shell's * may have put a unit's own YAML file first.
+	if err != nil || len(found.Files) == 0 || len(unitdir.Unread(found.Files[:1], units)) == 0 {
 		return args, nil
 	}
 	return project, units

@@ -26,8 +26,6 @@ type Listing struct {
 	Notes []string
 	// LeftOut are the DNS names of the units that an overlay masks.
 	LeftOut []string
-	// UnreadCompose are the compose files that the caller has left out of the paths.
-	UnreadCompose []string
 
 	dangling []string           // links that may have led to directories with units
 	unread   map[unit.Name]skip // links that mask or enable a unit

@@ -13,7 +13,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/clusterd/clusterd/cmd/clusterctl/compose"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/await"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
@@ -298,7 +297,7 @@ func (a *application) prepare(ctx context.Context, set deploy.Set, args []string
 	if err := unit.Errors(slices.Concat(unitfile.OverlayProblems(sources)...)); err != nil { // of unchanged members, too
 		return cli.Failure(api.ExitUsage, "%v", err)
 	}
-	unitfile.WarnOfFiles(a.p, sources)
+	unitfile.WarnOfFiles(a.p, sources, a.request.AllowUnknown)
 	a.programs = unitfile.ProgramsOf(sources)
 	a.sources = map[*deploy.Text]unitfile.Source{}
 	for _, d := range sources {
@@ -326,7 +325,7 @@ func (a *application) prepare(ctx context.Context, set deploy.Set, args []string
 	if err := a.planProvision(ctx, set, cluster); err != nil {
 		return err
 	}
-	if err := a.makePlan(set, cluster, append(compose.Beside(args), listing.UnreadCompose...)); err != nil {
+	if err := a.makePlan(set, cluster, args); err != nil {
 		return err
 	}
 	for _, s := range a.plan {

@@ -137,7 +137,7 @@ func deployRequest(
 	deployments []unitfile.Source, flags deployFlags,
 ) (request api.Apply, names []unit.Name, files map[unit.Name]string, err error) {
 	request = api.Apply{Files: map[unit.Hash][]byte{}, AllowUnknown: flags.allowUnknown}
-	unitfile.WarnOfFiles(p, deployments)
+	unitfile.WarnOfFiles(p, deployments, flags.allowUnknown)
 	if target != "" {
 		if deployments, err = withInstances(p, verb, deployments); err != nil {
 			return request, nil, nil, err

@@ -19,9 +19,9 @@ func (a *application) composeFile() string {
 }
 
 // checkOrigin refuses a plan that would replace a compose project by mistake.
-func (a *application) checkOrigin(set deploy.Set, members []api.Unit, unreadCompose []string) error {
+func (a *application) checkOrigin(set deploy.Set, members []api.Unit, args []string) error {
 	if !a.env.Compose.IsFound() {
-		return checkUnreadProject(set, members, unreadCompose)
+		return checkUnreadProject(set, members, compose.Beside(args))
 	}
 	if set.Named || set.Renamed || len(members) == 0 {
 		return nil

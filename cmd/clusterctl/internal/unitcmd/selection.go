@@ -27,7 +27,7 @@ type Selection struct {
 func (s *Selection) NewApply(p *cli.Program) *cobra.Command { return newApply(p, s) }
 
 // makePlan plans the units, and refuses to replace another project.
-func (a *application) makePlan(set deploy.Set, cluster deploy.Cluster, unreadCompose []string) (err error) {
+func (a *application) makePlan(set deploy.Set, cluster deploy.Cluster, args []string) (err error) {
 	members, planned := cluster.Members, set
 	var kept map[unit.Name]bool
 	if a.selection != nil {
@@ -39,7 +39,7 @@ func (a *application) makePlan(set deploy.Set, cluster deploy.Cluster, unreadCom
 	if a.plan, err = deploy.NewPlan(planned, cluster); err != nil {
 		return err
 	}
-	if err := a.checkOrigin(set, members, unreadCompose); err != nil {
+	if err := a.checkOrigin(set, members, args); err != nil {
 		return err
 	}
 	a.plan = slices.DeleteFunc(a.plan, func(s deploy.Step) bool { return kept[s.Name] })

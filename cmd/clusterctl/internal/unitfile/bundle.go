@@ -154,10 +154,10 @@ func (d Source) withUnbundled(problems []unit.Problem) []unit.Problem {
 }
 
 // WarnOfFiles prints the warnings that the API can't give, since it sees no local files.
-func WarnOfFiles(p *cli.Program, all []Source) {
+func WarnOfFiles(p *cli.Program, all []Source, allowUnknown bool) {
 	var warnings []string
 	for _, d := range all {
-		for _, w := range d.fileProblems() {
+		for _, w := range d.fileProblems(allowUnknown) {
 			if w.Warning {
 				warnings = append(warnings, w.Error())
 			}
@@ -224,8 +224,7 @@ func (d *Source) report(name string, found []envfile.Error) {
 		switch {
 		case f.Ignored:
 			if ignored++; ignored <= envErrorsMax {
-				e.What += ", so systemd ignores the line"
-				d.warn(e)
+				d.ignored = append(d.ignored, e)
 			}
 		case f.Warning && warnings < envErrorsMax:
 			warnings++

@@ -31,7 +31,7 @@ type Argument struct {
 }
 
 // ListDirectories replaces each directory by its unit files, and names the files that it
-// skips. A file among the arguments that is no unit and belongs to none gets a warning.
+// skips. A file among the arguments is never skipped: it is a unit, belongs to one, or is refused.
 // See [unitdir.List] for member.
 func ListDirectories(p *cli.Program, verb string, args []string, member func(unit.Name) bool) (all []Argument, listing unitdir.Listing, err error) {
 	var given, paths, passed []string
@@ -56,8 +56,10 @@ func ListDirectories(p *cli.Program, verb string, args []string, member func(uni
 	if len(given) == 0 {
 		return nil, listing, cli.UsageError("%s: none of these is a unit file: %s", verb, strings.Join(passed, ", "))
 	}
+	if unread := unitdir.Unread(passed, paths); len(unread) > 0 {
+		return nil, listing, refuseUnread(verb, unread)
+	}
 	listing, err = unitdir.List(paths, verb != "submit", member) // which ignores Instances=
-	listing.UnreadCompose = warnOfUnread(p, unitdir.Unread(passed, paths))
 	noteSkipped(p, listing)
 	if i := slices.IndexFunc(paths, IsCompose); err != nil && i >= 0 && verb != "apply" && verb != "verify" {
 		return nil, listing, refuseCompose(verb, paths[i])
@@ -79,21 +81,12 @@ func ListDirectories(p *cli.Program, verb string, args []string, member func(uni
 	return all, listing, nil
 }
 
-// warnOfUnread names the arguments that are not read, and returns the compose files among them.
-func warnOfUnread(p *cli.Program, files []string) (composeFiles []string) {
-	var others []string
-	for _, file := range files {
-		if !compose.LooksLikeProject(file) {
-			others = append(others, file)
-			continue
-		}
-		composeFiles = append(composeFiles, file)
-		p.Warn("skipped " + file + ": a compose file is read only by apply and verify, and only before all other files")
+// refuseUnread is the error for arguments that would not be read.
+func refuseUnread(verb string, files []string) error {
+	if i := slices.IndexFunc(files, compose.IsFile); i >= 0 {
+		return cli.UsageError("%s %s: a compose file is read only by apply and verify, and before any units; write clusterctl apply %[2]s UNIT...", verb, files[i])
 	}
-	if len(others) > 0 {
-		p.Warn("skipped, since these are not unit files, and no unit names them: " + strings.Join(others, ", "))
-	}
-	return composeFiles
+	return cli.UsageError("%s %s: not a unit file, and none of these units names it; leave it out, or give the directory", verb, strings.Join(files, ", "))
 }
 
 // noteSkipped names the files of directories that are not read.

@@ -97,10 +97,6 @@ func (e *Environment) List(p *cli.Program, verb string, args []string, member fu
 			return all, listing, err
 		}
 		units, listing, err := ListDirectories(p, verb, e.units, member)
-		if err == nil && len(listing.UnreadCompose) > 0 {
-			err = cli.UsageError("%s %s: the project would run without this file; name it before the units",
-				verb, listing.UnreadCompose[0])
-		}
 		return append(all, units...), listing, err
 	}
 	if renamed := member; e.As != "" && member != nil {

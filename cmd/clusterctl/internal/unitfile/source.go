@@ -42,6 +42,8 @@ type Source struct {
 	// flaws and warnings are about what only clusterctl sees: the files that Text was made
 	// from, and those that come with it. Each names its own file.
 	flaws, warnings []unit.Problem
+	// ignored are lines of env files that systemd ignores: errors, or warnings with --allow-unknown.
+	ignored []unit.SyntaxError
 	// InDirectory says that the user named the file's directory: units that another
 	// unit starts are then not started.
 	InDirectory bool
@@ -197,11 +199,22 @@ func problemsFor(d Source, o unit.CheckOptions) []unit.Problem {
 	for i, problem := range problems {
 		problems[i].SyntaxError = d.locate(problem.SyntaxError)
 	}
-	return slices.Concat(problems, d.fileProblems())
+	return slices.Concat(problems, d.fileProblems(o.AllowUnknown))
 }
 
 // fileProblems are the problems that only clusterctl sees, since it has the local files.
-func (d Source) fileProblems() []unit.Problem { return slices.Concat(d.flaws, d.warnings) }
+func (d Source) fileProblems(allowUnknown bool) []unit.Problem {
+	problems := slices.Clone(d.flaws)
+	for _, e := range d.ignored {
+		if allowUnknown {
+			e.What += ", so systemd ignores the line"
+		} else {
+			e.Fix += " (--allow-unknown accepts the line)"
+		}
+		problems = append(problems, unit.Problem{SyntaxError: e, Warning: allowUnknown})
+	}
+	return append(problems, d.warnings...)
+}
 
 // checkedAs is the name that tells what kind of unit a file is.
 func (d Source) checkedAs(f *unit.File) unit.Name {
