@@ -73,6 +73,7 @@ type checksum struct {
 }
 
 func newChecksum() *checksum { return &checksum{hash: sha256.New()} }
+
 func (c *checksum) Write(p []byte) (int, error) {
 	for rest := p; len(rest) > 0; {
 		block := rest[:min(len(rest), blockBytes-len(c.tail))]

@@ -124,7 +124,7 @@ var (
 	RemoveVolumeCall = Call[None, None]{Method: "DELETE", Path: "/volumes/{volume}", Query: "machine with...", Allow: ForOperators | ForDeployers,
 		Summary: "Remove a volume", Audit: "volume removed"}
 	MoveVolumeCall = Call[VolumeMove, VolumeProgress]{Method: "POST", Path: "/volumes/{volume}/move", Allow: ForOperators,
-		Summary: "Copy a volume to another machine, and report the progress", Audit: "volume copied"}
+		Summary: "Copy a volume to another machine, and report the progress", Audit: "operation on volumes begun"}
 	PlanVolumeMoveCall = Call[VolumePlanRequest, VolumePlan]{Method: "POST", Path: "/volumes/{volume}/plan", Allow: ForOperators,
 		Summary: "Check a move, and list which units must stop"}
 )

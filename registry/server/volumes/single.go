@@ -88,7 +88,8 @@ func (h handlers) importVolume(r *handler.Request, in api.VolumeImport) error {
 		return err
 	}
 	return r.ReceiveArchive(func(ctx context.Context, archive io.Reader) error {
-		r.Audit.AddNow("volume", r.PathValue("volume"), "machine", begun.Parts[0].Machine, "replace", in.Replace)
+		r.Audit.Changes = nil // the next entry also names the operation
+		r.Audit.AddNow("operation", begun.ID, "volume", r.PathValue("volume"), "machine", begun.Parts[0].Machine, "replace", in.Replace)
 		if err := h.feedWhenReady(ctx, begun.ID, archive); err != nil {
 			return err
 		}

@@ -24,7 +24,6 @@ type Machine struct {
 	IsClosed bool // it takes no new units
 
 	// Only [JudgeConfirm] needs these.
-	IsOld       bool   // it does not know confirm=always
 	MemoryBytes uint64 // 0: not known
 }
 
