@@ -209,7 +209,8 @@ func TestPurge_UnderWayKeepsUndeclaredData(t *testing.T) {
 	r.setSecret("pr-key", "value")
 	r.put(registry.VolumeKey(machineA, "pr-data"), &registry.Volume{})
 	// A deployer can't claim what the set was not given.
-	r.declareData(r.deployer("pr"), "pr", setpurge.Declaration{Volumes: []string{"pr-data"}, Secrets: []string{"pr-key", "*"}})
+	claim := setpurge.Declaration{Volumes: []string{"pr-data"}, Secrets: []string{"pr-key", "*"}}
+	r.declareData(r.deployer("pr"), "pr", claim)
 	contents := &registry.SetContents{Volumes: []string{"pr-data"}, Secrets: map[string]uint64{"pr-key": 1}}
 	r.put(registry.PurgeKey("pr"), &registry.Purge{Epoch: purge.EpochOf(r.freshView()), Contents: contents})
 	r.awaitLogged("set pr is purged; kept: volume pr-data")

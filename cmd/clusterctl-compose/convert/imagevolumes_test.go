@@ -78,7 +78,8 @@ func TestUnkeptDataIsReported(t *testing.T) {
 		c.image.Paths = data
 		r.Volumes, r.ImageVolumes = strings.Fields(c.volumes), map[string]compose.ImageVolumes{"web": c.image}
 		said := strings.Join(Project(t.Context(), r).Unkept["web"], "")
-		if both := strings.Contains(said, "volume import shop_service.web.data") && strings.Contains(said, "stop web"); both != c.unkept {
+		both := strings.Contains(said, "volume import shop_service.web.data") && strings.Contains(said, "stop web")
+		if both != c.unkept {
 			t.Errorf("%s: the refusal is %q", c.name, said)
 		}
 	}

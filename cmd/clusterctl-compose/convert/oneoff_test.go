@@ -32,7 +32,8 @@ func TestOneOffCopies(t *testing.T) {
 		flags      flags
 		want       string
 	}{
-		{"it waits", "command: serve\n    entrypoint: /init", flags{}, "# shop-web-run-1.container|Exec=serve|/init|clusterd.one-off=yes|!web of shop"},
+		{"it waits", "command: serve\n    entrypoint: /init", flags{},
+			"# shop-web-run-1.container|Exec=serve|/init|clusterd.one-off=yes|!web of shop"},
 		{"it is never restarted or checked", "restart: on-failure:3\n    healthcheck: {test: check, start_interval: 1s}", flags{}, "!Restart|!StartLimit|!check|HealthCmd=none"},
 		{"it gets no traffic", "ports: ['80:80']\n    container_name: www\n    x-cluster: {Route: a.test, Name: w, Address: 192.0.2.1/24}", flags{}, "!Publish|!Route|!alias|!\nName=|!Address|Network=shop_default.network\n"},
 		{"unless it asks", "ports: ['80:80']", flags{ServicePorts: true, UseAliases: true, Name: "mine"}, "PublishPort=80:80|alias=web|alias=mine"},

@@ -25,7 +25,8 @@ func (h Purger) declare(r *handler.Request, set string, in setpurge.Declaration)
 		return tooMany
 	}
 	asked := &registry.DeclaredData{
-		Volumes: in.Volumes, Secrets: in.Secrets, ExternalVolumes: in.ExternalVolumes, ExternalSecrets: in.ExternalSecrets,
+		Volumes: in.Volumes, Secrets: in.Secrets,
+		ExternalVolumes: in.ExternalVolumes, ExternalSecrets: in.ExternalSecrets,
 	}
 	hasChanged, err := h.update(r, func(p *status.Snapshot) (transaction, error) {
 		if err := releases.CheckNoPurge(p.View, set); err != nil {
