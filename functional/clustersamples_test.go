@@ -66,7 +66,7 @@ func (g guestbook) saveDisks(file string) {
 		for preallocated in $(find /var/lib/clusterd /var/lib/nsrun -type f -size +8M); do
 			cp -a --sparse=always $preallocated /var/lib/sparse; mv /var/lib/sparse $preallocated
 		done
-		cd /; tar --numeric-owner --sparse --xattrs -c $(ls -d etc/machine-id root/sample var/backups/book var/backups/cluster var/lib/clusterd* var/lib/private/clusterd* var/lib/nsrun)`
+		cd /; tar --numeric-owner --sparse --xattrs -c $(ls -d etc/machine-id root/sample var/backups/book var/lib/clusterd* var/lib/private/clusterd* var/lib/nsrun)`
 	g.everywhere("systemctl", "stop", "clusterd")
 	dir := g.TempDir()
 	for _, m := range g.running() {
