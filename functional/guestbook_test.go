@@ -201,6 +201,12 @@ func (g guestbook) movesAndRestores(guests string) {
 		g.serves("first")
 		g.hasGuests("after the move to "+to, guests+"upgraded\n")
 	}
+	g.restoresSnapshotAndBackup()
+}
+
+// restoresSnapshotAndBackup needs the volume on the machine that has made them.
+func (g guestbook) restoresSnapshotAndBackup() {
+	g.Helper()
 	g.inSample(`clusterctl volume restore book_data --stop --at "$(cat snapshot-name)"`)
 	g.hasGuests("restored from the old snapshot,", "backup\nsnapshot\n")
 	g.inSample(`clusterctl stop book-store

@@ -67,7 +67,7 @@ func TestStoredSamplesOfReleases(t *testing.T) {
 		c.unpackMachine(s)
 		c.must("m1", "systemctl", "start", "clusterd") // it renews certificates that have expired
 		c.awaitAlive()
-		c.hasTheSamplesUnits()
+		c.hasTheSamplesUnits(1)
 		if *saveSamples != "" {
 			c.saveMachine(s.reopenedFile())
 			return
@@ -121,16 +121,18 @@ func (c *cluster) inSample(script string) string {
 }
 
 // hasTheSamplesUnits checks what all releases store: units in each state, metadata, a volume and
-// a snapshot.
-func (c *cluster) hasTheSamplesUnits() {
+// a snapshot. Each start of clusterd may have added a line to the volume.
+func (c *cluster) hasTheSamplesUnits(starts int) {
 	c.becomeActive("rack.service", "global.service", "report.timer", "web@?.service", "notes.service")
 	c.inSample("sh -e list | diff listed -")
 	c.inSample("sh -e list --snapshot snapshot | diff listed -")
 	c.inSample("if [ -e settings ]; then sh -e list-settings | diff settings -; fi")
-	want := c.inSample("cat log; tail -n 1 log")
+	old := c.inSample("cat log")
+	line := "\n" + c.inSample("tail -n 1 log")
 	c.eventually("the volume has its old lines, and the last one again", soon, func() (string, bool) {
 		seen := c.must("m1", "cat", "/var/lib/nsrun/volumes/notes/log")
-		return seen, seen == want
+		added := (len(seen) - len(old)) / len(line)
+		return seen, added >= 1 && added <= starts && seen == old+strings.Repeat(line, added)
 	})
 }
 
