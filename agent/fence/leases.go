@@ -62,9 +62,7 @@ func (l Leases) Read() Deadlines {
 	d := Deadlines{grants: map[unit.Name][]Grant{}}
 	var long, lease, short int64
 	text, _ := l.Disk.Read(filepath.Join(l.Dir, untilFile))
-	if n, _ := fmt.Sscanf(text, "%d %x %d", &long, &lease, &short); n == 2 {
-		short = long // Older release: the leader does not use the short wait for it.
-	}
+	_, _ = fmt.Sscanf(text, "%d %x %d", &long, &lease, &short) // a missing deadline stays zero
 	d.long, d.short = fromHundredths(long), fromHundredths(short)
 	text, _ = l.Disk.Read(filepath.Join(l.Dir, grantsFile))
 	for line := range strings.Lines(text) {

@@ -25,7 +25,6 @@ func TestDeadlineOfAGrantedUnit(t *testing.T) {
 		{"without grantors, the times of Fencing=lease apply", "1000 7 600\n", []Grant{{db, 0, true}}, 10},
 		{"each of two datasets needs a lease", "1000 7 600\n", []Grant{{db, second(30), false}, {db, second(8), false}}, 8},
 		{"also if one has no grantors", "1000 7 600\n", []Grant{{db, second(30), false}, {db, 0, true}}, 10},
-		{"an older clusterd writes one deadline", "1000 7\n", nil, 10},
 		{"garbage is no lease", "soon\n", nil, 0},
 	} {
 		l := Leases{Disk: &Memory{}, Dir: "fence"}

@@ -12,7 +12,7 @@ import (
 
 const (
 	reportsWaitingMax = 64
-	// reportTries last for about half an hour. Older release: it refuses each of them.
+	// reportTries last for about half an hour.
 	reportTries = 64
 )
 

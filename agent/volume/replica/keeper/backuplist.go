@@ -27,7 +27,7 @@ func (k *keeper) listBackups(ctx context.Context, in backuplist.Repository) (lis
 		return list, api.Conflict("%s", oneLine(err))
 	}
 	for _, s := range all {
-		size, _ := s.Size() // an older release has noted none
+		size, _ := s.Size() // 0 for a snapshot without a size
 		list.Backups = append(list.Backups, backuplist.Backup{
 			Volume: s.Volume(), ID: s.ID, Time: s.Time, Instant: s.Instant(), Bytes: size, Cluster: s.Cluster(), History: s.History(), Tags: s.Tags,
 		})

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"time"
 
 	"github.com/clusterd/clusterd/agent/volume/replica/restic"
 	"github.com/clusterd/clusterd/registry"
@@ -26,11 +25,12 @@ func (d *dataset) openRepository(ctx context.Context, o order, volume string, re
 		return nil, err
 	}
 	d.mu.Lock()
-	fromOlderRelease := d.backups.state.GetLastUnixMs() != 0 && !d.backups.state.Identified
+	// Backups were made, but the cluster has not recorded their repository. It must exist all the same.
+	hasUnrecordedBackups := d.backups.state.GetLastUnixMs() != 0 && !d.backups.state.Identified
 	d.mu.Unlock()
 	err = repo.Open(ctx, restic.Opening{
 		Machine: d.keeper.machine, Program: fmt.Sprintf("%x", sha256.Sum256([]byte(d.name))),
-		Replace: replace, Expected: fromOlderRelease && exists(d.historyFile(volume)),
+		Replace: replace, Expected: hasUnrecordedBackups && exists(d.historyFile(volume)),
 		Ask: d.keeper.reportSighting,
 	})
 	if errors.Is(err, repository.ErrUnknown) {
@@ -43,46 +43,27 @@ func (d *dataset) openRepository(ctx context.Context, o order, volume string, re
 }
 
 func (k *keeper) reportSighting(ctx context.Context, s repository.Sighting) (repository.Answer, error) {
-	answer, err := k.askCluster(ctx, s)
-	return k.settleSighting(s, answer, err)
-}
-
-// errOlderControl says that the control machine keeps no records of repositories.
-var errOlderControl = errors.New("the control machine has an older clusterd")
-
-func (k *keeper) askCluster(ctx context.Context, s repository.Sighting) (repository.Answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, 3*answerMax)
 	defer cancel()
 	answer, err := repository.SightCall.Do(ctx, k.control, s)
-	if err != nil && api.IDOf(err) == api.OlderClusterd {
-		err = errOlderControl
-	}
-	return answer, err
+	return k.settleSighting(s, answer, err)
 }
 
 // settleSighting remembers a repository that the cluster has accepted, so that backups to it go on
-// while the registry is down. Older release: under its control machines, this machine decides alone.
+// while the registry is down.
 func (k *keeper) settleSighting(s repository.Sighting, answer repository.Answer, unanswered error) (repository.Answer, error) {
 	k.sighting.Lock()
 	defer k.sighting.Unlock()
 	file := filepath.Join(k.store.PoolDir(), ".repository."+s.Location)
 	text, _ := os.ReadFile(file) // one that can't be read counts as none
-	known, _ := registry.Decode[registry.Repository](registry.Record{Value: text})
-	accepted := repository.Accept(nil, s)
+	accepted := registry.Encode(repository.Accept(nil, s))
 	switch {
-	case errors.Is(unanswered, errOlderControl):
-		answer, known = repository.Judge(known, s, time.Now())
-	case unanswered != nil && s.ID != "" && bytes.Equal(text, registry.Encode(accepted)):
+	case unanswered != nil && s.ID != "" && bytes.Equal(text, accepted):
 		return repository.Answer{Verdict: repository.Use}, nil
 	case unanswered != nil:
 		return answer, fmt.Errorf("ask the cluster which repository to use: %w", unanswered)
-	case answer.Verdict == repository.Use:
-		known = accepted
-	default:
-		return answer, nil
-	}
-	if next := registry.Encode(known); !bytes.Equal(next, text) {
-		if err := k.host.WriteSync(k.store.PoolDir(), file, next); err != nil { // a full pool must not end the backups
+	case answer.Verdict == repository.Use && !bytes.Equal(text, accepted):
+		if err := k.host.WriteSync(k.store.PoolDir(), file, accepted); err != nil { // a full pool must not end the backups
 			k.log.Warn("identity of a backup repository not saved", "error", err)
 		}
 	}

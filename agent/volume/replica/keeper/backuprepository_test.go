@@ -23,17 +23,17 @@ func TestWhoContinuesASeries(t *testing.T) {
 		needs            string
 	}{
 		{"its own", "a.1", "a.1", "H", false, ""},
-		{"its own from an older release", "", "a.1", "H", false, ""},
+		{"its own without a cluster tag", "", "a.1", "H", false, ""},
 		{"its data has outlived the registry", "a.1", "a.2", "H", false, ""},
 		{"and is then restored", "a.1", "a.2", "H", true, ""},
 		{"restored on another machine", "a.1", "a.1", "N", true, ""},
 		{"a new volume", "a.1", "a.1", "N", false, " --supersede"},
-		{"a new volume after an older release", "", "a.1", "N", false, " --supersede"},
+		{"a new volume after an untagged backup", "", "a.1", "N", false, " --supersede"},
 		{"a new volume of another cluster", "a.1", "b.1", "N", false, " --take-over --supersede"},
 		{"a drill", "a.1", "b.1", "N", true, " --take-over"},
 		{"a drill from the registry's backup", "a.1", "a.2", "N", true, " --take-over"},
-		{"a drill of an older release's backup", "", "b.1", "N", true, " --take-over"},
-		{"a drill that an older release has restored", "a.1", "b.1", "H", false, " --take-over"},
+		{"a drill of an untagged backup", "", "b.1", "N", true, " --take-over"},
+		{"a drill that has kept the history", "a.1", "b.1", "H", false, " --take-over"},
 	} {
 		own := restic.Labels{History: row.history, Cluster: row.cluster}
 		latest := restic.Snapshot{ID: "1", Tags: []string{"history=H", "cluster=" + row.latestBy}}
@@ -70,9 +70,6 @@ func TestBackupsGoOnWithoutTheClustersAnswer(t *testing.T) {
 			{"the cluster accepts it", "l", "X", nil, repository.Use},
 			{"so it is used without the registry", "l", "X", down, repository.Use},
 			{"unlike another", "l", "Y", down, ""},
-			{"an older control machine lets the machine create one", "m", "", errOlderControl, repository.Create},
-			{"and use it", "m", "X", errOlderControl, repository.Use},
-			{"and miss it", "m", "", errOlderControl, repository.Refuse},
 		} {
 			var answer repository.Answer
 			if step.err == nil {

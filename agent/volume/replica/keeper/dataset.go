@@ -239,9 +239,6 @@ func (d *dataset) remember(o order) error {
 
 // hold makes the dataset writable.
 func (d *dataset) hold(o order, p host.Pool) error {
-	if err := d.checkPromiseEnded(o); err != nil {
-		return err
-	}
 	if err := d.checkNotSetBack(o, d.descent.seen...); err != nil {
 		return err
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -18,7 +17,6 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/calls"
-	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/volume/history"
 )
 
@@ -283,33 +281,6 @@ func TestPowerCutLeavesNoPartOfASnapshot(t *testing.T) {
 			}
 		})
 	}
-}
-
-// olderPeers answers as a release that replicates no history.
-type olderPeers struct{ host.Peers }
-
-func (p olderPeers) Listen(own pki.Dir) (func(context.Context, *http.Server), error) {
-	serve, err := p.Peers.Listen(own)
-	return func(ctx context.Context, server *http.Server) {
-		routes := http.NewServeMux()
-		routes.Handle("/datasets/{name}", server.Handler)
-		server.Handler = routes
-		serve(ctx, server)
-	}, err
-}
-
-func TestOlderStandbyNeedsNoSnapshots(t *testing.T) {
-	withRig(t, func(r *rig) {
-		r.b.keeper.host.Peers = olderPeers{r.b.keeper.host.Peers}
-		r.replicate("zero")
-		r.a.takeManual("one")
-		r.b.keepsSnapshots("")
-		r.tell(func(o *registry.Dataset) { o.Successor = "b" })
-		r.pass(time.Second)
-		if c := r.a.report("data"); c.CaughtUp != "b" || len(c.MissingSnapshots)+len(c.StandbyProblems) > 0 {
-			r.Errorf("the holder reports %v", c)
-		}
-	})
 }
 
 func TestOnlyTheHolderDeletesSnapshots(t *testing.T) {

@@ -97,7 +97,7 @@ func (d *dataset) canOffer(id string) bool {
 	if s := d.standbys[id]; s != nil {
 		return s.has.Term().Compare(d.order.Term) == 0 || s.problem != nil
 	}
-	return d.order.Addresses[id] != "" // an older leader gives none for dropped machines
+	return d.order.Addresses[id] != "" // a removed machine has none
 }
 
 func (d *dataset) updateFollower(ctx context.Context, p *peer, f *follower) {
@@ -115,7 +115,7 @@ func (d *dataset) updateFollower(ctx context.Context, p *peer, f *follower) {
 	defer d.mu.Unlock()
 	pause := offerEvery
 	switch {
-	case err == nil, errors.Is(err, errOlderPeer):
+	case err == nil:
 		f.failures, f.problem = 0, nil
 	case f.failures+1 < offerAttempts:
 		f.failures, f.problem, pause = f.failures+1, err, roundEvery/2

@@ -32,7 +32,6 @@ const (
 
 var (
 	errOtherOrder = errors.New("it does not know this machine as the holder")
-	errOlderPeer  = errors.New("its clusterd is older, and does not know the request")
 	errNotApplied = errors.New("it did not take the snapshot")
 	errStalled    = fmt.Errorf("the stream has stalled: %w", context.Canceled)
 	errSendHangs  = fmt.Errorf("reading the snapshot has produced no data for %.0f minutes", stallMax.Minutes())
@@ -160,8 +159,6 @@ func (p *peer) exchange(ctx context.Context, method string, query url.Values, bo
 	switch text := strings.TrimSpace(string(answer)); res.StatusCode {
 	case http.StatusOK:
 		return text, res.Header, err
-	case http.StatusNotFound:
-		return "", res.Header, errOlderPeer
 	case http.StatusForbidden:
 		return "", res.Header, errOtherOrder
 	case http.StatusUnprocessableEntity:

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent/volume/replica/protocol"
-	"github.com/clusterd/clusterd/registry/feature"
 )
 
 // faults is a row of rounds that have failed because of the standby. The zero value is no fault.
@@ -42,7 +41,7 @@ func isOwnFault(err error) bool {
 func (d *dataset) progressOf(id string) (p protocol.Progress) {
 	s := d.standbys[id]
 	// The leader takes a dead standby off the grantors. That ends its heartbeats, but not its silence.
-	if slices.Contains(feature.ActiveGrantors(d.order.Dataset), id) || s != nil && s.isSilent {
+	if slices.Contains(d.order.HoldersGrant().GetGrantors(), id) || s != nil && s.isSilent {
 		p.SilentFor = d.granted.silence(id)
 	}
 	if s == nil {

@@ -2,7 +2,6 @@ package keeper
 
 import (
 	"encoding/json"
-	"errors"
 	"io"
 	"net/http"
 	"sync"
@@ -10,7 +9,6 @@ import (
 
 	"github.com/clusterd/clusterd/agent/volume/replica/protocol"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/feature"
 )
 
 const (
@@ -79,15 +77,6 @@ func (d *dataset) lastPromise(o order) protocol.Promise {
 	return p.state
 }
 
-// checkPromiseEnded keeps a standby from becoming the holder while the former one may run on its promise.
-// The dataset's lock is held.
-func (d *dataset) checkPromiseEnded(o order) error {
-	if d.ownCopy().MustAwaitOwnPromise(o.Dataset) && d.lastPromise(o).BindsFor(time.Now()) > 0 {
-		return errors.New("its last promise to the former holder has not ended yet")
-	}
-	return nil
-}
-
 // noteStoredTerm is called after each order. The dataset's lock is held.
 func (d *dataset) noteStoredTerm() {
 	p := &d.promise
@@ -100,7 +89,7 @@ func (d *dataset) noteStoredTerm() {
 
 // reportPromise tells the leader whether the holder is heard, or may still run. The dataset's lock is held.
 func (d *dataset) reportPromise(r *registry.DatasetCopy) {
-	feature.MarkReport(r)
+	reportRelease(r)
 	if !d.order.InElection() {
 		getsRounds := d.abortReceiving != nil || time.Since(d.askedAt) < roundsSilentMax
 		r.HearsHolder = d.promise.hearsUnits() && getsRounds
@@ -109,13 +98,8 @@ func (d *dataset) reportPromise(r *registry.DatasetCopy) {
 	r.HolderHungMs = d.promise.holderHungMsIn(r.HolderTerm)
 	bindsFor := d.lastPromise(d.order).BindsFor(time.Now())
 	r.Promised = bindsFor > 0
-	if !r.Promised {
-		return
-	}
-	d.promise.timer.Reset(bindsFor)
-	// Older release: its leader knows no promises, and waits only for a report of its term.
-	if !feature.LeaderKnowsGrants(d.order.Dataset) {
-		r.Term = r.HolderTerm
+	if r.Promised {
+		d.promise.timer.Reset(bindsFor)
 	}
 }
 

@@ -24,18 +24,13 @@ func withGrant(t *testing.T, test func(*rig)) {
 
 func (r *rig) mayRun() bool { return r.a.Leases.Holds(rigUnit) }
 
-// asOlderLeader changes an order as a leader of 0.3 does whenever it looks at it.
-func asOlderLeader(o *registry.Dataset) { delete(o.Addresses, o.Holder) }
-
 // closeTerm begins an election that the holder doesn't hear of.
-func (r *rig) closeTerm(byOlderLeader bool) {
+func (r *rig) closeTerm() {
 	r.a.deaf = true
 	r.tell(func(o *registry.Dataset) {
-		if o.Term, o.Phase = (&registry.Term{Epoch: 1, Count: 2}), registry.DatasetPhase_DATASET_ELECTING; !byOlderLeader {
-			o.Grant.Term = o.Term
-		} else {
-			asOlderLeader(o)
-		}
+		o.Term = &registry.Term{Epoch: 1, Count: 2}
+		o.Phase = registry.DatasetPhase_DATASET_ELECTING
+		o.Grant.Term = o.Term
 	})
 }
 
@@ -104,21 +99,17 @@ func TestUnreadOrdersKeepTheLabelOfBackups(t *testing.T) {
 }
 
 func TestStandbyIsFreeOnlyAfterTheHoldersDeadline(t *testing.T) {
-	for name, tt := range map[string]struct {
-		olderLeader bool
-		then        func(*rig)
-	}{
-		"it closes the term":                {false, func(*rig) {}},
-		"it restarts":                       {false, func(r *rig) { r.b.start() }},
-		"it loses its power":                {false, func(r *rig) { r.b.PowerCut(); r.b.start() }},
-		"an older leader knows no promises": {true, func(*rig) {}},
+	for name, then := range map[string]func(*rig){
+		"it closes the term": func(*rig) {},
+		"it restarts":        func(r *rig) { r.b.start() },
+		"it loses its power": func(r *rig) { r.b.PowerCut(); r.b.start() },
 	} {
 		t.Run(name, func(t *testing.T) {
 			withGrant(t, func(r *rig) {
 				r.c.deaf = true // it goes on promising
-				r.closeTerm(tt.olderLeader)
-				tt.then(r)
-				r.await(r.b, "b may be promoted", func(c *registry.DatasetCopy) bool { return tt.olderLeader || !c.Promised })
+				r.closeTerm()
+				then(r)
+				r.await(r.b, "b may be promoted", func(c *registry.DatasetCopy) bool { return !c.Promised })
 				r.wantHolderFrozen()
 			})
 		})
@@ -128,7 +119,7 @@ func TestStandbyIsFreeOnlyAfterTheHoldersDeadline(t *testing.T) {
 func TestClosedTermIsNotRenewedUnderAnOldOrder(t *testing.T) {
 	withGrant(t, func(r *rig) {
 		before := r.orders["data"].Term
-		r.closeTerm(false)
+		r.closeTerm()
 		r.pass(time.Second)
 		r.b.Crash()
 		r.tell(func(o *registry.Dataset) { o.Term, o.Phase = before, registry.DatasetPhase_DATASET_SERVING }) // a restored registry
@@ -200,82 +191,19 @@ func TestFormerHolderKeepsItsPromiseAcrossARestart(t *testing.T) {
 	})
 }
 
-// That leader leaves the grant as it is, and would promote c without asking b.
-func TestNoLeaseFromStandbysUnderAnOlderLeader(t *testing.T) {
-	for name, happens := range map[string]func(*rig){
-		"only the holder learns of it":  func(r *rig) { r.b.deaf = true },
-		"only the grantor learns of it": func(r *rig) { r.a.deaf = true },
-		"it replaces the grantor": func(r *rig) {
-			r.b.deaf, r.orders["data"].Standbys, r.orders["data"].Dropped = true, []string{"c"}, []string{"b"}
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			withGrant(t, func(r *rig) {
-				r.tell(func(o *registry.Dataset) { o.Grant.Grantors = []string{"b"} })
-				happens(r)
-				r.tell(asOlderLeader)
-				if r.pass(registry.PromiseLasts); r.mayRun() {
-					t.Error("the holder has a lease")
-				}
-			})
-		})
-	}
-}
-
-// A leader that follows the older one may count on the short deadline before the holder learns of it.
-func TestHolderKeepsItsGrantorsUnderAnOlderLeader(t *testing.T) {
+// A stored order may lack the holder's address until the leader's first pass.
+func TestPromisesBindWithoutTheHoldersAddress(t *testing.T) {
 	withGrant(t, func(r *rig) {
-		r.tell(asOlderLeader)
+		r.tell(func(o *registry.Dataset) { delete(o.Addresses, o.Holder) })
 		r.pass(time.Minute)
-		if r.a.Leases.Read().Of(rigUnit) == 0 {
-			t.Error("it has fallen back to the registry's long deadline")
+		if !r.mayRun() {
+			t.Error("the holder has no lease")
 		}
-		r.tell(func(o *registry.Dataset) { o.Addresses["a"] = "192.0.2.1" })
-		r.until("it has a lease under a current leader", r.mayRun)
+		r.closeTerm()
+		r.await(r.b, "b reports its promise", (*registry.DatasetCopy).GetPromised)
+		r.await(r.b, "b may be promoted", func(c *registry.DatasetCopy) bool { return !c.Promised })
+		r.wantHolderFrozen()
 	})
-}
-
-// That leader takes a report of its term for the end of the holder's lease.
-func TestOlderLeaderGetsNoReportWhileAPromiseBinds(t *testing.T) {
-	for name, change := range map[string]func(*registry.Dataset){
-		"it inherits the election":         func(o *registry.Dataset) { o.Grant.Term = o.Term },
-		"its restored record has no grant": func(o *registry.Dataset) { o.Grant, o.Phase = nil, registry.DatasetPhase_DATASET_RECOVERING },
-	} {
-		t.Run(name, func(t *testing.T) {
-			withGrant(t, func(r *rig) {
-				r.closeTerm(true)
-				r.tell(change)
-				r.await(r.b, "b reports the term", func(*registry.DatasetCopy) bool { return true })
-				r.wantHolderFrozen()
-			})
-		})
-	}
-}
-
-func TestStandbyThatAnOlderLeaderPromotesKeepsItsPromise(t *testing.T) {
-	for name, then := range map[string]func(*rig){
-		"it runs on":  func(*rig) {},
-		"it restarts": func(r *rig) { r.b.start() },
-	} {
-		t.Run(name, func(t *testing.T) {
-			withGrant(t, func(r *rig) {
-				r.closeTerm(false)
-				origin := r.await(r.b, "b reports to a current leader", (*registry.DatasetCopy).GetPromised).Newest
-				r.tell(func(o *registry.Dataset) {
-					o.Term, o.Phase = &registry.Term{Epoch: 1, Count: 3}, registry.DatasetPhase_DATASET_SERVING
-					o.Holder, o.Standbys, o.Origin = "b", []string{"a", "c"}, origin
-				}, asOlderLeader)
-				then(r)
-				r.until("b serves", func() bool { return r.b.serves("data") })
-				r.wantHolderFrozen()
-				r.b.inUse = true
-				r.b.start()
-				if r.pass(time.Second); !r.b.serves("data") {
-					t.Error("b waits again after a restart")
-				}
-			})
-		})
-	}
 }
 
 func (r *rig) wantHolderFrozen() {

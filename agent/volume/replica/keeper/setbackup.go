@@ -101,7 +101,7 @@ func (d *dataset) askForRound(ctx context.Context, due bool) {
 		s.askAt = time.Now().Add(setbackup.BusyPause)
 		switch {
 		case s.served:
-		case answer.Alone, err != nil && api.IDOf(err) == api.OlderClusterd:
+		case answer.Alone:
 			s.actAlone = due
 			s.owed = false
 		case err != nil:
@@ -289,9 +289,6 @@ func (d *dataset) removeSentParts() (failed error) {
 // completeBackups returns the IDs of a volume's backups that the rest of its set has, too.
 func (k *keeper) completeBackups(ctx context.Context, volume string) ([]string, error) {
 	complete, err := setbackup.CompleteCall.Do(ctx, k.control, setbackup.Question{Volume: volume})
-	if err != nil && api.IDOf(err) == api.OlderClusterd {
-		err = errOlderControl
-	}
 	if err != nil {
 		return nil, fmt.Errorf("find the complete backups of the set of %s: %w", volume, err)
 	}

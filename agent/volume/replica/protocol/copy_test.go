@@ -25,9 +25,8 @@ const (
 func order(changes ...func(*registry.Dataset)) *registry.Dataset {
 	o := &registry.Dataset{
 		Term: term(3), Holder: "a", Standbys: []string{"b", "c"}, Started: true, Origin: snapshot(1, 7).String(),
-		Addresses: map[string]string{"a": "192.0.2.1"},
-		Grant:     &registry.StandbyGrant{Holder: "a", Grantors: []string{"b", "c"}},
-		Stretch:   stretch, StretchBoot: boot, Confirming: &registry.Confirming{Standbys: []string{"b", "c"}},
+		Grant:   &registry.StandbyGrant{Holder: "a", Grantors: []string{"b", "c"}},
+		Stretch: stretch, StretchBoot: boot, Confirming: &registry.Confirming{Standbys: []string{"b", "c"}},
 	}
 	for _, change := range changes {
 		change(o)
@@ -35,9 +34,8 @@ func order(changes ...func(*registry.Dataset)) *registry.Dataset {
 	return o
 }
 
-func removed(o *registry.Dataset)     { o.Removed = true }
-func noGrant(o *registry.Dataset)     { o.Grant = nil }
-func olderLeader(o *registry.Dataset) { o.Addresses = nil }
+func removed(o *registry.Dataset) { o.Removed = true }
+func noGrant(o *registry.Dataset) { o.Grant = nil }
 
 func electing(o *registry.Dataset) {
 	o.Term = term(4)

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/feature"
 )
 
 const (
@@ -33,7 +32,7 @@ type Promise struct {
 // order can be older than the stored term, as after a restore of the registry.
 func (p *Promise) Renew(order *registry.Dataset, machine string, beat Heartbeat, now time.Time) bool {
 	isClosed := p.Stored == nil || order.GetTerm().Compare(p.Stored) < 0
-	if !beat.IsHolderIn(order) || isClosed || !slices.Contains(feature.ActiveGrantors(order), machine) {
+	if !beat.IsHolderIn(order) || isClosed || !slices.Contains(order.HoldersGrant().GetGrantors(), machine) {
 		return false
 	}
 	p.lastAt = now
@@ -71,21 +70,13 @@ func (p Promise) BindsFor(now time.Time) time.Duration {
 // HearsUnits says that a recent heartbeat has reported running units.
 func (p Promise) HearsUnits(now time.Time) bool { return now.Sub(p.unitsAt) < HearsFor }
 
-// MustAwaitOwnPromise says that a promoted standby must not serve while its last promise binds.
-// Older release: its leader may finish an election that a newer leader has begun, and takes the
-// reports for that election as the end of the lease. Newer leaders wait before they promote.
-func (c Copy) MustAwaitOwnPromise(order *registry.Dataset) bool {
-	holdsAlready := c.HeldIn.Compare(order.Term) == 0
-	return !holdsAlready && !feature.LeaderKnowsGrants(order)
-}
-
 // GrantorsToAsk returns the machines to which the holder of an order sends heartbeats.
 func GrantorsToAsk(order *registry.Dataset) []string {
 	if order.InElection() {
 		return nil
 	}
-	// Older release: its leader replaces standbys, and not grantors.
-	return among(feature.ActiveGrantors(order), order.Standbys)
+	// While the holder is out of touch, the leader can drop a standby and leave it among the grantors.
+	return among(order.HoldersGrant().GetGrantors(), order.Standbys)
 }
 
 // Lease is a holder's record of promises: the end of each grantor's last promise, as a time since

@@ -25,7 +25,6 @@ func TestPromise(t *testing.T) {
 		"the order closes the term": {stored: term(3), order: order(electing)},
 		"the disk closes the term":  {stored: term(4), order: order()},
 		"it is no grantor":          {stored: term(3), order: order(noGrant)},
-		"the leader is older":       {stored: term(3), order: order(olderLeader)},
 		"it has no order":           {stored: term(3)},
 	} {
 		p := Promise{Stored: tt.stored}
@@ -49,7 +48,6 @@ func TestLease(t *testing.T) {
 		"a grantor has never promised":   {order(addsD), "[b] 0s true"},
 		"a dropped grantor still counts": {order(dropsB), "[c] 7s true"},
 		"an election renews nothing":     {order(electing), "[] 7s true"},
-		"nor does an older leader":       {order(olderLeader), "[] 7s true"},
 		"there are no grantors":          {order(noGrant), "[] 0s false"},
 	} {
 		until, has := lease.Deadline(tt.order)
