@@ -11,6 +11,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/packedmap"
+	"github.com/clusterd/clusterd/registry/version"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -61,7 +62,7 @@ func benchIndex(machines int) (*index, mirror) {
 	put(registry.ClusterKey, &registry.Cluster{Id: "c1", Epoch: 1})
 	for i := range machines {
 		id := registry.MachineID(fmt.Sprintf("%032x", i))
-		put(registry.MachineKey(id), &registry.Machine{Hostname: fmt.Sprint("h", i)})
+		put(registry.MachineKey(id), version.Current.MarkMachine(&registry.Machine{Hostname: fmt.Sprint("h", i)}))
 		put(registry.AliveKey(id), &registry.Alive{Incarnation: "boot"})
 	}
 	m.tell(x, 1, registry.Op{Key: registry.FileKey(unit.HashOf([]byte(benchFile))), Value: []byte(benchFile)})

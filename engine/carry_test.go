@@ -87,7 +87,7 @@ func (c *carrying) rest() string {
 	return ""
 }
 
-const twoCurrent = "machine m1 current\nmachine m2 current\n"
+const twoCurrent = "machine m1\nmachine m2\n"
 
 func TestUnitStaysWithADirectoryThatNoMachineTakes(t *testing.T) {
 	const a = "a.service StateDirectory=a"
@@ -105,7 +105,7 @@ func TestUnitStaysWithADirectoryThatNoMachineTakes(t *testing.T) {
 				c := newCarrying(t, twoCurrent, units...)
 				c.full = "m2/a.service"
 				if third != "none" {
-					c.say("machine m3 current")
+					c.say("machine m3")
 				}
 				if third == "full" {
 					c.full += " m3/a.service"
@@ -141,7 +141,7 @@ func TestRefusalOfADirectoryEndsWithItsMove(t *testing.T) {
 			"a failover":          {"dies m1\nconfirmed m1"},
 			"a removal":           {"dies m1\nremoved m1"},
 			"another drain":       {"restore m1", "drain m1"},
-			"a drain of the next": {"machine m3 current", "drain m3"},
+			"a drain of the next": {"machine m3", "drain m3"},
 		} {
 			t.Run(fmt.Sprint(units, name), func(t *testing.T) {
 				c := newCarrying(t, twoCurrent, units...)

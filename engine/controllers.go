@@ -15,8 +15,8 @@ import (
 	"github.com/clusterd/clusterd/engine/network"
 	"github.com/clusterd/clusterd/engine/network/address"
 	"github.com/clusterd/clusterd/engine/oneoff"
+	"github.com/clusterd/clusterd/engine/outdated"
 	"github.com/clusterd/clusterd/engine/probe"
-	"github.com/clusterd/clusterd/engine/protect"
 	"github.com/clusterd/clusterd/engine/quorum"
 	"github.com/clusterd/clusterd/engine/reboot"
 	"github.com/clusterd/clusterd/engine/release"
@@ -48,7 +48,7 @@ func (x *index) newControllers(overlayRange netip.Prefix) phases {
 	handlers, volumes, restored := handler.New(s), volume.New(s), restore.New(s)
 	rollouts, guests := rollout.New(s, standIns), ingress.New(s, overlays)
 	dependencies := depends.New(s, volumes)
-	protections := protect.New(s, rollouts)
+	outdatedMachines := outdated.New(s, rollouts)
 	stops := stoporder.New(s, handlers, standIns)
 	hostNames := hostnames.New(s)
 	releases := release.New(s, volumes, rollouts)
@@ -56,7 +56,8 @@ func (x *index) newControllers(overlayRange netip.Prefix) phases {
 	x.versions, x.overlays = rollouts, overlays
 	x.assigner = &assign.Assigner{State: s, Subjects: assign.Subjects{
 		Rollouts: rollouts, StandIns: standIns, Handlers: handlers, Overlays: overlays, Ingress: guests, Stops: stops,
-		Addresses: addresses, Volumes: volumes, Restore: restored, Refusals: x.refusals, Depends: dependencies, Protections: protections,
+		Addresses: addresses, Volumes: volumes, Restore: restored, Refusals: x.refusals, Depends: dependencies,
+		Outdated:  outdatedMachines,
 		HostNames: hostNames, Watches: watch.New(s, releases),
 		Jobs: job.New(s), Images: image.New(s), // they read only the records of the unit that is decided
 	}}
@@ -75,7 +76,7 @@ func (x *index) newControllers(overlayRange netip.Prefix) phases {
 		// Their hooks don't depend on each other. Package assign has the order of its questions.
 		duringPlacement: []controller.Controller{
 			handlers, setlimit.New(s, handlers), standIns, overlays, guests, addresses, restored, dependencies,
-			protections, stops, quorum.New(s, rollouts), hostNames, address.NewRanking(s),
+			outdatedMachines, stops, quorum.New(s, rollouts), hostNames, address.NewRanking(s),
 		},
 		afterPlacement: []controller.Decider{
 			// A standby must fit beside the units that were just placed.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/clusterd/clusterd/engine/state"
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/version"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -28,22 +29,22 @@ type groupWorld struct {
 func newGroupWorld(t *testing.T, text string) *groupWorld {
 	w := &groupWorld{world: newWorld(t, "machine m1\nmachine m2\nmachine m3\n"+text), now: start, edit: func(string, *registry.DatasetCopy) {}}
 	for _, id := range []string{"m1", "m2", "m3"} {
-		w.install(id, "yes")
+		w.install(id)
 	}
 	w.x = w.index(nil)
 	return w
 }
 
-// install gives a machine a pool, and a clusterd that regroups or does not. m3 is the control machine.
-func (w *groupWorld) install(id, regroups string) {
-	m := &registry.Machine{Hostname: id, Software: "1", IngressSoftware: "1", Metadata: map[string]string{"hostname": id}, Facts: map[string]string{
-		registry.FactPool: registry.PoolBtrfs, registry.FactRegroups: regroups,
+// install gives a machine a pool. m3 is the control machine.
+func (w *groupWorld) install(id string) {
+	m := &registry.Machine{Hostname: id, Metadata: map[string]string{"hostname": id}, Facts: map[string]string{
+		registry.FactPool:    registry.PoolBtrfs,
 		registry.FactFencing: registry.Fencing{Within: 15 * time.Second, Away: time.Hour}.String(),
 	}}
 	if id == "m3" {
 		m.Gate = "192.0.2.3:1"
 	}
-	w.put(registry.MachineKey(registry.MachineID(id)), m)
+	w.put(registry.MachineKey(registry.MachineID(id)), version.Current.MarkMachine(m))
 }
 
 func (w *groupWorld) has(name, holder, standby string, volumes ...string) {
@@ -202,17 +203,6 @@ func TestDataGroupMerges(t *testing.T) {
 	}
 }
 
-func TestDataGroupWaitsForOlderMachines(t *testing.T) {
-	for _, old := range []string{"m1", "m2", "m3"} {
-		w := unmerged(t, "m1", "m2")
-		w.stopped = true
-		w.install(old, "")
-		w.becomes("[base] on m1; [wal] on m1")
-		w.install(old, "yes")
-		w.becomes("[base wal] on m1")
-	}
-}
-
 func acceptLoss(d *registry.Dataset) { d.AcceptLoss = true }
 
 func TestDataGroupFailsOverTornOnlyForAnOperator(t *testing.T) {
@@ -248,7 +238,7 @@ func TestDataGroupStaysWithItsPlainVolume(t *testing.T) {
 	w := newGroupWorld(t, `unit base-volume.service launched g1 Volume=base Copies=2
 		unit db.service launched g1 Requires=base-volume.service Volume=scratch
 		volume m1 scratch db.service`)
-	w.has("base", "m2", "m3") // an earlier release has failed over without it
+	w.has("base", "m2", "m3") // it has failed over without it
 	w.becomes("[base] on m1 joining[scratch]")
 	w.ask("base", func(d *registry.Dataset) { d.MoveTo = "m2" })
 	w.say("drain m1")
@@ -365,8 +355,8 @@ func TestDataGroupNeverStartsANewVolumePlain(t *testing.T) {
 func TestDataGroupOfReleasedRecords(t *testing.T) {
 	const holder, standby = "c83a9183d722461f1808d310f92f8a8c", "c556013995849eb0fa64f8b2a7360745"
 	w := newGroupWorld(t, "machine "+holder+"\nmachine "+standby)
-	w.install(holder, "yes")
-	w.install(standby, "yes")
+	w.install(holder)
+	w.install(standby)
 	text, err := os.ReadFile("testdata/11b9379f-datasets.txt")
 	must(t, err)
 	for line := range strings.Lines(string(text)) {

@@ -30,7 +30,7 @@ func TestPlacementByTheProgram(t *testing.T) {
 		{"and to no other", []string{app, onM3, "dies m3"}, "m3/app | …lacks the program…"},
 		{"a program that is being replaced stops nothing", []string{app, onM3, runs, "has m3\nhas m1 /opt/run"}, "m3/app"},
 		{"an update stays if its program is nowhere", []string{app, onM3, runs + updated, nobody}, "m3/app"},
-		{"or only where it can't go", []string{"machine m2 probes cordoned\n" + app, onM3, runs + updated, "has m1\nhas m3\nhas m2 /opt/next"}, "m3/app"},
+		{"or only where it can't go", []string{"machine m2 cordoned\n" + app, onM3, runs + updated, "has m1\nhas m3\nhas m2 /opt/next"}, "m3/app"},
 		{"a stopped unit starts where its program is now", []string{
 			"unit app.service loaded Program=/opt/run", nobody, onM3, "unit app.service launched g2 Program=/opt/run",
 		}, "m3/app"},
@@ -50,13 +50,13 @@ func TestPlacementByTheProgram(t *testing.T) {
 
 func TestCommonProgramsCostNoRecord(t *testing.T) {
 	story(t, nil, step{
-		given: "machine m1 probes\nunit a.service launched Program=/usr/bin/nsrun\nunit b.service launched Program=sh",
+		given: "machine m1\nunit a.service launched Program=/usr/bin/nsrun\nunit b.service launched Program=sh",
 		want:  "put assignments/m1/a.service launched g1\nput assignments/m1/b.service launched g1",
 	})
 }
 
 func TestProgramsCrowdOutNoDevice(t *testing.T) {
-	w := newWorld(t, "machine m1 probes")
+	w := newWorld(t, "machine m1")
 	for i := range registry.ProbesMax + 1 {
 		w.say(fmt.Sprintf("unit a@%04d.service launched Program=/opt/%%i", i))
 	}

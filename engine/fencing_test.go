@@ -71,14 +71,6 @@ func TestNothingStartsBeforeTheOtherHasEnded(t *testing.T) {
 	})
 }
 
-// In a cluster that is only half upgraded, the old machines are left out.
-func TestOldMachinesGetNoFencedUnits(t *testing.T) {
-	story(t, says{"m1": Dead},
-		step{given: "machine m1\nunit db.service launched Fencing=lease",
-			want: `put pending/db.service [fencing m1] pin:too-old Fencing=lease`},
-		step{given: "machine m2 fences", want: `put assignments/m2/db.service launched g1 + delete pending/db.service`})
-}
-
 // With Fencing=manual only an operator's word counts.
 func TestNothingMovesUntilAnOperatorSaysSo(t *testing.T) {
 	story(t, says{"m1": Dead},

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	threeProxies = "machine m1 proxy\nmachine m2 proxy edge=yes\nmachine m3 proxy\n"
+	threeProxies = "machine m1\nmachine m2 edge=yes\nmachine m3\n"
 	routedWeb    = "unit web.service launched Route=shop.example.org MachineID=m1" + inShop + "\n"
 	routedShop   = threeProxies + shopNetwork + routedWeb + "enabled\n"
 )
@@ -95,8 +95,8 @@ func TestIngressMachinesJoinRoutedNetworks(t *testing.T) {
 			threeProxies + shopNetwork + "unit db.service launched" + inShop + "\nenabled", "m1",
 			routedWeb, "m1 (m2) (m3)", "disabled", "m1", "enabled", "m1 (m2) (m3)", "unit web.service inactive g2", "m1"},
 		"the selection and the metadata count": {
-			routedShop, "m1 (m2) (m3)", "enabled edge=yes", "m1 (m2)", "machine m3 proxy edge=yes\nmachine m2 proxy", "m1 (m3)",
-			"machine m4 edge=yes", "m1 (m3)", "machine m4 proxy edge=yes", "m1 (m3) (m4)"},
+			routedShop, "m1 (m2) (m3)", "enabled edge=yes", "m1 (m2)", "machine m3 edge=yes\nmachine m2", "m1 (m3)",
+			"machine m4 edge=yes", "m1 (m3)", "machine m4 edge=yes", "m1 (m3) (m4)"},
 		"a guest gets a member and loses it": {
 			routedShop, "m1 (m2) (m3)", "unit db.service launched MachineID=m2" + inShop, "m1 m2 (m3)", "unit db.service gone g2", "m1 (m2) (m3)"},
 		"members don't follow guests": {routedShop, "m1 (m2) (m3)", "unit a.service launched" + inShop + "\nunit b.service launched" + inShop, "m1 (m2) (m3)"},
@@ -177,7 +177,7 @@ func TestGuestsLeaveSlicesToMembers(t *testing.T) {
 		o.say(fmt.Sprintf("machine m%d proxy", i+1))
 	}
 	o.expect("unit shop-network.service launched Driver=overlay Subnet=10.64.0.0/25\nenabled\n"+routedWeb, "m1 (m2) (m3) (m4) (m5) (m6) (m7)",
-		"machine m8 proxy\nmachine m9 proxy", "m1 (m3) (m4) (m5) (m6) (m7)",
+		"machine m8\nmachine m9", "m1 (m3) (m4) (m5) (m6) (m7)",
 		"unit a.service launched MachineID=m8"+inShop+"\nunit b.service launched MachineID=m9"+inShop, "m1 (m5) (m6) (m7) m8 m9")
 	for i := range 20 { // their names need a second pool
 		o.say(fmt.Sprintf("unit c%d.service launched MachineID=m1 Network=shop.network", i))

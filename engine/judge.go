@@ -119,7 +119,8 @@ func (x *index) judgeMachine(m *state.Machine, now time.Time) {
 	}
 	m.Known, m.Braked, m.Removed = to, braked, false
 	x.Cluster.SetMachine(to)
-	if x.Listed || to.State != placement.Ready || to.Drained { // else see load
+	mayLoseUnits := to.State != placement.Ready || to.Drained || to.Outdated != ""
+	if x.Listed || mayLoseUnits { // else see load
 		x.markMachine(m)
 	}
 }
@@ -127,7 +128,7 @@ func (x *index) judgeMachine(m *state.Machine, now time.Time) {
 func sameMachine(a, b placement.Machine) bool {
 	return a.Hostname == b.Hostname && a.State == b.State && a.Why == b.Why && a.Cordoned == b.Cordoned &&
 		a.Ingress == b.Ingress && a.ProxyPorts == b.ProxyPorts && slices.Equal(a.Addresses, b.Addresses) &&
-		a.Ignores == b.Ignores && slices.Equal(a.RunsOn, b.RunsOn) && slices.Equal(a.Ended, b.Ended) &&
+		a.Outdated == b.Outdated && slices.Equal(a.RunsOn, b.RunsOn) && slices.Equal(a.Ended, b.Ended) &&
 		maps.Equal(a.Links, b.Links) && slices.Equal(a.Avoids, b.Avoids) &&
 		a.ProxyDown == b.ProxyDown && a.ServesWorse == b.ServesWorse && slices.Equal(a.NoCarrier, b.NoCarrier) &&
 		a.Drained == b.Drained && a.Passing == b.Passing && a.Sure == b.Sure && a.Fences == b.Fences &&

@@ -91,7 +91,7 @@ func TestADrainKeepsTheLastInstance(t *testing.T) {
 		"nor if they must be together": {runningOn("m1", "a", "w@1 Requires=a.service", "w@2 Requires=a.service") + "drain m1", ""},
 	} {
 		for _, leaderChanges := range []bool{false, true} {
-			w := newWorld(t, "machine m1 ingress\nmachine m2 ingress")
+			w := newWorld(t, "machine m1\nmachine m2")
 			x := w.index(nil)
 			for pair := range slices.Chunk(steps, 2) {
 				if w.say(pair[0]); leaderChanges {

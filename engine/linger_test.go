@@ -4,7 +4,7 @@ import "testing"
 
 func TestAUnitThatStartsFirstLingers(t *testing.T) {
 	const (
-		machines = "machine m1 ingress\nmachine m2 ingress\n"
+		machines = "machine m1\nmachine m2\n"
 		running  = "\nassigned m1 a.service launched\nobserved m1 a.service active"
 		begin    = machines + "unit a.service launched UpdateOrder=start-first" + running
 		stops    = "put assignments/m1/a.service gone g1"

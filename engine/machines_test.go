@@ -11,6 +11,7 @@ import (
 
 	"github.com/clusterd/clusterd/engine/placement"
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/version"
 )
 
 func record(key string, m registry.Message) registry.Event {
@@ -34,7 +35,7 @@ func TestAwayLimitDoesNotTrustTheMachinesClock(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			x := newIndex(slog.New(slog.NewTextHandler(io.Discard, nil)), Timing{}.WithDefaults(), silent{}, netip.Prefix{})
 			x.Listed = test.news
-			x.apply(record(registry.MachineKey("m1"), &registry.Machine{Hostname: "m1"}), start)
+			x.apply(record(registry.MachineKey("m1"), version.Current.MarkMachine(&registry.Machine{Hostname: "m1"})), start)
 			x.apply(record(registry.AwayKey("m1"), &registry.Away{SinceUnixMs: start.Add(test.clock).UnixMilli()}), start)
 			x.apply(registry.Event{Record: registry.Record{Key: registry.AliveKey("m1")}, Deleted: true}, start.Add(5*time.Second))
 			got := x.Timing.Judge(x.Machines.ByID["m1"], silent{}, start.Add(6*time.Second))
@@ -59,7 +60,7 @@ func TestBrakeIsASetting(t *testing.T) {
 		x := newIndex(slog.New(slog.NewTextHandler(io.Discard, nil)), Timing{Brake: test.brake}.WithDefaults(), silent{}, netip.Prefix{})
 		for i := range 4 {
 			id := registry.MachineID(fmt.Sprintf("m%d", i))
-			x.apply(record(registry.MachineKey(id), &registry.Machine{Hostname: string(id)}), start)
+			x.apply(record(registry.MachineKey(id), version.Current.MarkMachine(&registry.Machine{Hostname: string(id)})), start)
 			if i >= test.missing {
 				x.apply(record(registry.AliveKey(id), &registry.Alive{Incarnation: "boot1"}), start)
 			}
@@ -79,7 +80,7 @@ func TestDoubtBrakesWithoutAnEvent(t *testing.T) {
 	var log strings.Builder
 	x := newIndex(slog.New(slog.NewTextHandler(&log, nil)), Timing{}.WithDefaults(), doubting{}, netip.Prefix{})
 	for _, id := range []registry.MachineID{"m1", "m2", "m3"} {
-		x.apply(record(registry.MachineKey(id), &registry.Machine{Hostname: string(id)}), start)
+		x.apply(record(registry.MachineKey(id), version.Current.MarkMachine(&registry.Machine{Hostname: string(id)})), start)
 		x.apply(record(registry.AliveKey(id), &registry.Alive{Incarnation: "boot1"}), start)
 	}
 	for want, id := range []registry.MachineID{"m1", "m2"} {

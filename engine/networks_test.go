@@ -13,6 +13,7 @@ import (
 	"github.com/clusterd/clusterd/engine/network/subnet"
 	"github.com/clusterd/clusterd/engine/state"
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/version"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -289,7 +290,7 @@ func TestNetworkProblemsEnd(t *testing.T) {
 	says("it overlaps", w.stored("shop.network").rec.Problem, "Subnet=10.200.8.0/22 overlaps 10.200.0.0/16 of first.network")
 	w.remove(registry.UnitKey("first-network.service"))
 	says("the other is destroyed", w.stored("shop.network").rec.Problem, "")
-	w.put(registry.MachineKey("m2"), &registry.Machine{Hostname: "m2", Address: "10.200.9.9"})
+	w.put(registry.MachineKey("m2"), version.Current.MarkMachine(&registry.Machine{Hostname: "m2", Address: "10.200.9.9"}))
 	says("a machine joins", w.stored("shop.network").rec.Problem, "Subnet=10.200.8.0/22 contains 10.200.9.9, the address of m2")
 	w.say("removed m2\nassigned m1 shop-network.service loaded")
 	says("it is removed", w.expect("assigned", "[m1] []").rec.Problem, "")

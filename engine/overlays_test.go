@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	threeWithOverlays = "machine m1 overlays\nmachine m2 overlays\nmachine m3 overlays\n"
+	threeWithOverlays = "machine m1\nmachine m2\nmachine m3\n"
 	shopNetwork       = "unit shop-network.service launched Driver=overlay\n"
 	inShop            = " Requires=shop-network.service"
 	// shopOnTwo has web@1 on m1 and web@2 on m2, at rest.
@@ -52,7 +52,7 @@ func TestOverlayFollowsItsMembers(t *testing.T) {
 				put assignments/m2/web@2.service launched g1`,
 		}, {}}},
 		{"one that is only submitted is loaded, also for a global unit", []step{{
-			given: "machine m1 overlays\nmachine m2\nunit shop-network.service inactive Driver=overlay\nunit a.service launched Global=yes" + inShop,
+			given: "machine m1\nmachine m2\nunit shop-network.service inactive Driver=overlay\nunit a.service launched Global=yes" + inShop,
 			want: `put assignments/m1/shop-network.service loaded g1
 				put assignments/m1/a.service launched g1`,
 		}, {}}},
@@ -87,7 +87,7 @@ func TestOverlayFollowsItsMembers(t *testing.T) {
 			want:  "put assignments/m2/shop-network.service gone g1",
 		}}},
 		{"a member waits for a machine that is stopping the network", []step{{
-			given: "machine m1 overlays\n" + shopNetwork + "assigned m1 shop-network.service gone\nunit db.service launched" + inShop,
+			given: "machine m1\n" + shopNetwork + "assigned m1 shop-network.service gone\nunit db.service launched" + inShop,
 		}, {
 			given: "observed m1 shop-network.service inactive gone",
 			want:  "delete assignments/m1/shop-network.service + delete observed/m1/shop-network.service",
@@ -96,7 +96,7 @@ func TestOverlayFollowsItsMembers(t *testing.T) {
 				put assignments/m1/db.service launched g1`,
 		}, {}}},
 		{"it waits with a member that may run elsewhere after a restore", []step{{
-			given: "machine m1 overlays\nmachine m2 overlays\nmachine m3 dead overlays\n" + shopNetwork + "unit db.service launched" + inShop + "\nrestored",
+			given: "machine m1\nmachine m2\nmachine m3 dead\n" + shopNetwork + "unit db.service launched" + inShop + "\nrestored",
 			want:  "put pending/db.service m3 is silent, and may run it: the restored registry doesn't know; once that machine is off, confirm it: clusterctl machine confirm-dead m3",
 		}, {}, {
 			after: 31 * time.Second,
@@ -142,13 +142,6 @@ func TestOverlayLimitsItsMembers(t *testing.T) {
 		name  string
 		steps []step
 	}{
-		{"a machine is too old until it is upgraded", []step{{
-			given: "machine m1\n" + shopNetwork + db,
-			want:  "put pending/db.service [no-overlays m1] no machine fits: can't join shop.network: it is too old for overlay networks: it needs an upgrade to clusterd 0.3 (m1)",
-		}, {
-			given: "machine m1 overlays",
-			want:  onM1 + " + delete pending/db.service",
-		}}},
 		{"a problem refuses all machines until it ends", []step{{
 			given: threeWithOverlays + shopNetwork + "network shop.network problem it overlaps\n" + db,
 			want:  "put pending/db.service [network m1 m2 m3] no machine fits: can't join shop.network: it overlaps (m1, m2, m3)",
@@ -168,7 +161,7 @@ func TestOverlayLimitsItsMembers(t *testing.T) {
 			given: "tunnel m2 shop.network it has a route",
 		}}},
 		{"a refusal lasts as long as the machine's record has it", []step{{
-			given: "machine m1 overlays\n" + shopNetwork + db,
+			given: "machine m1\n" + shopNetwork + db,
 			want:  onM1,
 		}, {
 			given: "tunnel m1 shop.network remove the route",

@@ -26,7 +26,7 @@ func (w *world) findings(id registry.MachineID, words []string) {
 	w.put(registry.FindingsKey(id), f)
 }
 
-const threeProbing = "machine m1 probes\nmachine m2 probes\nmachine m3 probes\n"
+const threeProbing = "machine m1\nmachine m2\nmachine m3\n"
 
 // settled returns the index after each step was said, and had a minute to take effect. Answers come at once.
 func settled(w *world, steps ...string) *index {
@@ -83,8 +83,7 @@ func TestPlacementByWhatMachinesHave(t *testing.T) {
 		{"until that is removed", []string{"dies m3\n" + tv, "has m1\nhas m2", "removed m3"}, "m1/tv"},
 		{"or one is chosen", []string{"dies m3\nunit tv.service launched HostPath=/srv/a MachineID=m2", "has m1\nhas m2"}, "m2/tv"},
 		{"a file system that hangs may have it", []string{tv, nobody + "has m3 /srv/a:unknown"}, "…has not reported whether it has /srv/a (m3)"},
-		{"so may an old machine", []string{"machine m3\n" + tv, "has m1\nhas m2"}, "…m3 may have…clusterd 0.3 (m3)"},
-		{"it waits for a dead machine that has it", []string{"machine m2 probes cordoned\n" + tv, onM2, "dies m2"}, "its data (/srv/a) is on m2, which is dead…machine remove m2"},
+		{"it waits for a dead machine that has it", []string{"machine m2 cordoned\n" + tv, onM2, "dies m2"}, "its data (/srv/a) is on m2, which is dead…machine remove m2"},
 		{"it stays on a dead machine, though another has a copy", []string{tv, onM2, copied, "dies m2"}, "m2/tv | its data (/srv/a) is on m2, which is dead…"},
 		{"also before its machine has reported the use", []string{tv, nobody, "dies m1"}, "m1/tv | its data (/srv/a) is on m1…"},
 		{"and on a drained one", []string{tv, onM2, copied, "drain m2"}, "m2/tv | …drained; to move the unit…clusterctl move…"},
@@ -102,16 +101,13 @@ func TestPlacementByWhatMachinesHave(t *testing.T) {
 		{"instances use all machines that have it", []string{"unit w@1.service launched HostPath=/srv/a\nunit w@2.service launched HostPath=/srv/a", onM2 + "has m3 /srv/a"}, "m2/w@1 | m3/w@2"},
 		{"and fail over among them", []string{"unit w@1.service launched HostPath=/srv/a", onM2 + "has m3 /srv/a", "dies m2"}, "m3/w@1"},
 		{"a machine's own state holds no unit", []string{"unit tv.service launched HostPath=/run/x", "has m1\nhas m2 /run/x\nhas m3 /run/x", "dies m2"}, "m3/tv"},
-		{"and nobody need have it", []string{"machine m1\nunit tv.service launched HostPath=/run/x", "has m2\nhas m3"}, "m2/tv"},
+		{"and nobody need have it", []string{"unit tv.service launched HostPath=/run/x", nobody}, "m1/tv"},
 		{"it waits for its device", []string{gpu, nobody}, "no machine fits: has no v.com/gpu=all (m1, m2, m3)"},
 		{"until that appears", []string{gpu, nobody, "has m3 v.com/gpu=all"}, "m3/ai"},
 		{"a device that flickers stops nothing", []string{stick, nobody + "has m2 /dev/ttyUSB0", nobody + "has m1 /dev/ttyUSB0"}, "m2/hub"},
 		{"a stopped unit starts where its device is now", []string{"unit hub.service loaded Device=/dev/x", nobody + "has m2 /dev/x", nobody + "has m1 /dev/x", "unit hub.service launched g2 Device=/dev/x"}, "m1/hub"},
 		{"a global unit runs where its device is", []string{"unit hub.service launched Global=yes Device=/dev/x", nobody + "has m2 /dev/x", "has m3 /dev/x"}, "m2/hub | m3/hub"},
 		{"an optional device asks nothing", []string{"unit hub.service launched Device=-/dev/x"}, "m1/hub"},
-		{"old machines take a device's path", []string{"machine m1\nmachine m2\nmachine m3\n" + stick}, "m1/hub"},
-		{"but no CDI name", []string{"machine m1\nmachine m2\nmachine m3\n" + gpu}, "…clusterd 0.3 (m1, m2, m3)"},
-		{"a reported device comes before an old machine", []string{"machine m1 cordoned\n" + stick, "has m2\nhas m3 /dev/ttyUSB0\nrestore m1"}, "m3/hub"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			w := newWorld(t, threeProbing)
@@ -138,7 +134,7 @@ func matchesGaps(got, want string) bool {
 // is left of the probe afterwards.
 func TestLifeOfAProbe(t *testing.T) {
 	story(t, nil,
-		step{given: "machine m1 probes\nmachine m2 probes\nunit a.service launched HostPath=/srv/a\nunit b.service launched MachineOf=a.service", want: "put cluster/probes//srv/a"},
+		step{given: "machine m1\nmachine m2\nunit a.service launched HostPath=/srv/a\nunit b.service launched MachineOf=a.service", want: "put cluster/probes//srv/a"},
 		step{given: "has m1 /srv/a:empty"},
 		step{given: "has m2 /srv/a", want: "put assignments/m2/a.service launched g1\nput assignments/m2/b.service launched g1"},
 		step{given: "unit a.service launched g2", want: "delete cluster/probes//srv/a\nput assignments/m2/a.service launched g2"},
@@ -148,7 +144,7 @@ func TestLifeOfAProbe(t *testing.T) {
 }
 
 func TestProbesHaveALimit(t *testing.T) {
-	w := newWorld(t, "machine m1 probes")
+	w := newWorld(t, "machine m1")
 	for i := range registry.ProbesMax + 1 {
 		w.say(fmt.Sprintf("unit a@%04d.service launched HostPath=/srv/%%i", i))
 	}

@@ -10,9 +10,9 @@ import (
 )
 
 func TestRebootWaitsForAMemberThatIsDown(t *testing.T) {
-	w := newWorld(t, `machine m1 current
-		machine m2 current
-		machine m3 current
+	w := newWorld(t, `machine m1
+		machine m2
+		machine m3
 		unit a.service launched Quorum=kv
 		unit b.service launched Quorum=kv
 		unit c.service loaded Quorum=kv`)
@@ -45,7 +45,7 @@ func TestRebootWaitsForAMemberThatIsDown(t *testing.T) {
 func TestVolumeFilesWithOneTextAreSeparateVolumes(t *testing.T) {
 	text := []byte("[Volume]\n")
 	hash := unit.HashOf(text)
-	w := newWorld(t, "machine m1 current")
+	w := newWorld(t, "machine m1")
 	w.commit(registry.Op{Key: registry.FileKey(hash), Value: text})
 	w.say(fmt.Sprintf("unit a-volume.service launched file=%s\nunit b-volume.service launched file=%[1]s", hash))
 	x := w.index(nil)

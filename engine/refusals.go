@@ -64,9 +64,7 @@ func (rf *refusals) note(m *state.Machine, u *state.Unit, o state.Observation) {
 		if rf.byMachine[u.Name] != nil {
 			rf.byMachine[u.Name][m.ID] = refusal{}
 		}
-	case rule == registry.RuleNameTaken, rule == registry.RuleNoPath, rule == registry.RuleUnfit && rf.Files.PlacesFiles(u):
-		state.SetInner(rf.byMachine, u.Name, m.ID, refusal{rule, detail, o.Generation})
-	case rule == registry.RuleNoData:
+	case rule == registry.RuleNameTaken, rule == registry.RuleNoPath, rule == registry.RuleNoData:
 		state.SetInner(rf.byMachine, u.Name, m.ID, refusal{rule, detail, o.Generation})
 	case rule == registry.RuleUnfit:
 		state.SetInner(rf.unfit, u.Name, m.Record.GetFacts()[registry.FactSystemd], refusal{rule, detail, o.Generation})

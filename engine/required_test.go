@@ -307,7 +307,7 @@ func TestNoInstancesInDeployersSets(t *testing.T) {
 		{"and in other sets", "unit part@.service inactive set:blog\n unit web.service launched set:blog Requires=part@x.service", "put units/part@x.service"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			story(t, nil, step{given: "machine m1 current\n deployed shop\n" + tt.given, want: tt.want})
+			story(t, nil, step{given: "machine m1\n deployed shop\n" + tt.given, want: tt.want})
 		})
 	}
 }

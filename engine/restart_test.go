@@ -26,7 +26,7 @@ func (w *world) restarted(now time.Time) *index {
 }
 
 func TestRestartedEngineAwaitsTheFenceOfARemovedMachine(t *testing.T) {
-	const machines = "machine m2 ingress fences at:192.0.2.2/24\nmachine m3 ingress fences at:192.0.2.3/24\n"
+	const machines = "machine m2 fences at:192.0.2.2/24\nmachine m3 fences at:192.0.2.3/24\n"
 	for options, want := range map[string]time.Duration{
 		"Fencing=lease":                       15 * time.Second,
 		"Fencing=lease Address=192.0.2.53/24": 15 * time.Second, // the first list does not read such a file
@@ -76,8 +76,8 @@ func (w *world) waitBeforeMove() time.Duration {
 }
 
 func TestRestartedEngineKnowsTheAddressOfAnEarlierFile(t *testing.T) {
-	w := newWorld(t, `machine m1 ingress fences at:192.0.2.1/24
-		machine m2 ingress fences at:192.0.2.2/24
+	w := newWorld(t, `machine m1 fences at:192.0.2.1/24
+		machine m2 fences at:192.0.2.2/24
 		unit a.service launched Address=192.0.2.53/24
 		observed m1 a.service active
 		unit b.service launched Address=192.0.2.53/24`)

@@ -186,33 +186,6 @@ func TestRollout(t *testing.T) {
 	})
 }
 
-// TestOlderLeadersChangesAreNotJudgedLater: a leader that knows of no rollouts comes in
-// the middle of one. What a unit does once a newer one leads again says nothing of that change.
-func TestOlderLeadersChangesAreNotJudgedLater(t *testing.T) {
-	for _, older := range []bool{true, false} {
-		w := newWorld(t, websOnThree+another)
-		x := w.index(nil)
-		w.put(registry.LeaderKey, &registry.Leader{Machine: "m2", Rollouts: !older})
-		for i := range 3 {
-			w.say(fmt.Sprintf("assigned m%d web@%[1]d.service launched g2\nobserved m%[1]d web@%[1]d.service active g2", i+1))
-		}
-		w.feed(x, start)
-		x.followAsStandby(start)
-		w.say("observed m2 web@2.service failed g2 reason=exit-code")
-		w.remove(registry.LeaderKey)
-		w.feed(x, start.Add(time.Hour))
-		x.followAsStandby(start.Add(time.Hour))
-		x.resume()
-		want := "put units/web@1.service + put units/web@2.service + put units/web@3.service"
-		if !older {
-			want = "put units/web@1.service g3 taken back: web@2.service: exit-code + put units/web@2.service g3 taken back: web@2.service: exit-code + put units/web@3.service g3 taken back: web@2.service: exit-code"
-		}
-		if got := w.carryOut(x.decided(start.Add(time.Hour))); got != want {
-			t.Errorf("after an older leader %v: got\n%s\nwant\n%s", older, got, want)
-		}
-	}
-}
-
 // TestRolloutOutlivesItsLeaders changes the leader at any moment of a rollout, with
 // a good or a bad new version: there are never too few healthy instances, and in the
 // end all have the same version.

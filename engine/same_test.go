@@ -59,9 +59,9 @@ func TestChangedWishesAreSoonOld(t *testing.T) {
 	)
 }
 
-// TestOlderLeaderTellsTheNewText: it does so for the generation that the machine has
-// carried out with the text before. Another machine's copy goes all the same.
-func TestOlderLeaderTellsTheNewText(t *testing.T) {
+// An assignment can have the new text for a generation that the machine has carried out with the
+// text before. Another machine's copy goes all the same.
+func TestAnAlikeTextConfirmsAnAssignment(t *testing.T) {
 	story(t, nil, step{
 		given: `machine m1
 			machine m2

@@ -86,7 +86,7 @@ func TestReportedMemberGivesNoNetwork(t *testing.T) {
 		"it has left the network since the backup": {"", "m1/db | m1/shop-network"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(t, "machine m1 overlays\nmachine m2 dead overlays\n"+shopNetwork+"unit db.service launched"+inShop)
+			w := newWorld(t, "machine m1\nmachine m2 dead\n"+shopNetwork+"unit db.service launched"+inShop)
 			w.put(registry.NetworkKey("shop.network"), &registry.Network{Epoch: 1, Blocks: []string{"10.48.0.0/21"}, PieceBits: 24, Pools: []string{"10.48.0.0/24"}})
 			w.put(registry.SliceKey("shop.network", "m2"), &registry.Slice{Prefix: "10.48.2.0/24"})
 			x := w.index(nil)

@@ -24,7 +24,7 @@ func handoverStory(t *testing.T, steps ...step) {
 }
 
 const (
-	webAlone = `machine m1 ingress GiB:4
+	webAlone = `machine m1 GiB:4
 		unit web.service launched g1 Nice=1
 		assigned m1 web.service launched g1
 		observed m1 web.service active g1`
@@ -76,7 +76,7 @@ func TestStandIn(t *testing.T) {
 			{after: 12 * s, want: `put a file + put assignments/m1/STANDIN launched g3`},
 		}},
 		"it serves until its unit, drained while it restarts, serves elsewhere": {handedOver, []step{
-			{after: 12 * s, given: "observed m1 web.service activating g1\nmachine m2 ingress\ndrain m1",
+			{after: 12 * s, given: "observed m1 web.service activating g1\nmachine m2\ndrain m1",
 				want: `put assignments/m2/web.service launched g2 + put assignments/m1/web.service launched g2 lingers`},
 			{after: 13 * s, given: `observed m2 web.service activating g2`},
 			{after: 14 * s, given: `observed m2 web.service active g2`, want: `put assignments/m1/web.service gone g2`},
@@ -86,7 +86,7 @@ func TestStandIn(t *testing.T) {
 			{after: 2 * s, given: `unit web.service loaded g3 Nice=2 FIRST`, want: standInOff + "\nput assignments/m1/web.service loaded g3"},
 		}},
 		"it is taken from a dead machine, and stopped when that returns": {begun, []step{
-			{after: 2 * s, given: "machine m2 ingress\nmachine m3 ingress\nshutdown m1", want: `delete assignments/m1/STANDIN
+			{after: 2 * s, given: "machine m2\nmachine m3\nshutdown m1", want: `delete assignments/m1/STANDIN
 				put assignments/m2/web.service launched g1 + delete assignments/m1/web.service`},
 			{after: 2 * s, want: `put assignments/m2/web.service launched g2`},
 			{after: 3 * s, given: `returns m1 boot1`, want: standInOff},
@@ -94,7 +94,7 @@ func TestStandIn(t *testing.T) {
 		"one that has outlived a restore is stopped": {begun[:1], []step{
 			{given: `observed m1 STANDIN active g2 unclaimed`, want: standInOff},
 		}},
-		"one that an older leader has left is stopped": {begun, []step{
+		"one that is left beside the new version is stopped": {begun, []step{
 			{after: 2 * s, given: "assigned m1 web.service launched g2\nobserved m1 web.service active g2",
 				want: "put assignments/m1/web.service launched g2"}, // with the watch
 			{after: 12 * s, want: "put units/web.service"},
@@ -168,7 +168,7 @@ func TestWhichRoutedUnitsStartFirst(t *testing.T) {
 		{"a plain service on the machine's network", "web", "[Service]\nExecStart=/bin/serve\n", "", false},
 	} {
 		t.Run(c.what, func(t *testing.T) {
-			w := newWorld(t, "machine m1 ingress")
+			w := newWorld(t, "machine m1")
 			for name := range strings.FieldsSeq(c.name + " " + c.others) {
 				w.say(strings.ReplaceAll("unit U launched\nassigned m1 U launched\nobserved m1 U active", "U", name+".service"))
 			}
@@ -184,15 +184,6 @@ func TestWhichRoutedUnitsStartFirst(t *testing.T) {
 				t.Errorf("got %v, want a stand-in: %t", got, c.first)
 			}
 		})
-	}
-}
-
-func TestOldMachinesGetNoRoutedUnits(t *testing.T) {
-	for _, options := range []string{"Route=a.example RoutePort=80", "UpdateOrder=start-first"} {
-		story(t, nil,
-			step{given: "machine m1\nunit web.service launched " + options,
-				want: "put pending/web.service [no-routes m1] no machine fits: is too old for the ingress and UpdateOrder=: it needs an upgrade to clusterd 0.3 (m1)"},
-			step{given: "machine m2 ingress", want: "put assignments/m2/web.service launched g1 + delete pending/web.service"})
 	}
 }
 

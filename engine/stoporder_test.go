@@ -19,7 +19,7 @@ type teardown struct {
 
 // newTeardown takes units as "NAME OPTION...", with the rest of their files after a bar.
 func newTeardown(t *testing.T, units ...string) *teardown {
-	w := &teardown{world: newWorld(t, "machine m1 overlays\nmachine m2 overlays"), now: start}
+	w := &teardown{world: newWorld(t, "machine m1\nmachine m2"), now: start}
 	for _, u := range units {
 		sentence, more, _ := strings.Cut(u, "|")
 		words := strings.Fields(sentence)

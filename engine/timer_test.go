@@ -47,7 +47,7 @@ func TestNoTimerOnTwoMachines(t *testing.T) {
 				put units/a.timer elapsed at 7`},
 			step{after: 15 * time.Second, want: moved + " + delete pending/a.timer"})
 	})
-	t.Run("an older clusterd can't stop it, and nobody waits for that", func(t *testing.T) {
+	t.Run("its machine has not promised to stop it, so nobody waits for that", func(t *testing.T) {
 		story(t, says{"m1": Dead},
 			step{given: "machine m1\n machine m2\n machine m3\n" + pair}, step{given: "dies m1"},
 			step{after: 2 * time.Second, want: `put assignments/m2/a.service loaded g1 + delete assignments/m1/a.service

@@ -4,9 +4,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/feature"
 )
 
 const (
@@ -17,16 +14,9 @@ const (
 	unitedBoth  = "[base keys] on m1"
 )
 
-// newUnitedWorld has this release on some machines, and 0.4 on the others.
-func newUnitedWorld(t *testing.T, current ...registry.MachineID) *groupWorld {
+func newUnitedWorld(t *testing.T) *groupWorld {
 	w := newGroupWorld(t, "")
 	w.stopped = true
-	for _, id := range current {
-		m, err := registry.Decode[registry.Machine](w.records(registry.Single(registry.MachineKey(id)))[0])
-		must(t, err)
-		feature.Current.MarkMachine(m)
-		w.put(registry.MachineKey(id), m)
-	}
 	return w
 }
 
@@ -51,7 +41,7 @@ func TestAlwaysMakesOneDataset(t *testing.T) {
 			"unit keys.service launched g2 set:blog Volume=keys", unitedBoth},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newUnitedWorld(t, "m1", "m2", "m3")
+			w := newUnitedWorld(t)
 			for step := range slices.Chunk(steps, 2) {
 				w.say(step[0])
 				w.becomes(step[1])
@@ -68,7 +58,7 @@ func TestAlwaysMakesOneDataset(t *testing.T) {
 }
 
 func TestAlwaysNeedsNoJoinForNewVolumes(t *testing.T) {
-	w := newUnitedWorld(t, "m1", "m2", "m3")
+	w := newUnitedWorld(t)
 	w.stopped = false
 	w.say(unitedDB + unitedKeys + unitedWeb)
 	w.becomes(unitedBoth)
@@ -77,13 +67,13 @@ func TestAlwaysNeedsNoJoinForNewVolumes(t *testing.T) {
 }
 
 func TestAlwaysMovesNothingForASubmittedUnit(t *testing.T) {
-	w := newUnitedWorld(t, "m1", "m2", "m3")
+	w := newUnitedWorld(t)
 	w.say(unitedDB + unitedKeys + strings.Replace(unitedWeb, "launched", "inactive", 1))
 	w.becomes(unitedApart)
 }
 
 func TestAlwaysSaysWhyVolumesStayApart(t *testing.T) {
-	w := newUnitedWorld(t, "m1", "m2", "m3")
+	w := newUnitedWorld(t)
 	w.say(unitedDB + strings.Replace(unitedKeys, "Copies=2", "Copies=2 Conflicts=db.service", 1))
 	w.becomes(unitedApart)
 	w.say(unitedWeb)
@@ -92,14 +82,5 @@ func TestAlwaysSaysWhyVolumesStayApart(t *testing.T) {
 		if len(d.Unjoined) != 1 || !strings.Contains(d.JoinWaits, "db.service") {
 			t.Errorf("got %v", d)
 		}
-	}
-}
-
-func TestAlwaysKeepsDataOffOlderMachines(t *testing.T) {
-	w := newUnitedWorld(t, "m3")
-	w.say(unitedDB + unitedWeb)
-	w.becomes("[base] on m3")
-	if d := w.datasets()["base"]; len(d.Standbys) > 0 {
-		t.Errorf("got %v", d)
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -90,43 +89,13 @@ func TestVolumeStandbyNeedsTheImage(t *testing.T) {
 	}
 }
 
-// As the leader, m3 would promote a standby that is no grantor while the others keep the holder running.
-func TestNoGrantWhileAControlMachineIsOlder(t *testing.T) {
+// The ingress asks the holder for confirmations. A stored record may lack the address.
+func TestOrderHasTheHoldersAddress(t *testing.T) {
 	r := newReplicated(t)
 	d := r.pass(time.Minute)
-	r.put(registry.CopyReportsOf("m1")+"data", &registry.DatasetCopy{Volumes: d.Volumes, Term: d.Term, Live: d.Term, InSync: []string{"m2"}, TakesGrants: true})
-	r.put(registry.CopyReportsOf("m2")+"data", &registry.DatasetCopy{Volumes: d.Volumes, Term: d.Term, Complete: true, TakesGrants: true})
-	for _, step := range []struct {
-		name, gate, regroups string
-		want                 []string
-	}{
-		{"an older machine", "", "", []string{"m2"}},
-		{"it becomes a control machine", "192.0.2.3:7420", "", nil},
-		{"it is upgraded", "192.0.2.3:7420", "yes", []string{"m2"}},
-		{"it is downgraded", "192.0.2.3:7420", "", nil},
-	} {
-		m, err := registry.Decode[registry.Machine](r.records(registry.Single(registry.MachineKey("m3")))[0])
-		must(t, err)
-		m.Gate, m.Facts[registry.FactRegroups] = step.gate, step.regroups
-		r.put(registry.MachineKey("m3"), m)
-		if d = r.pass(time.Minute); !slices.Equal(d.Grant.GetGrantors(), step.want) {
-			t.Errorf("%s: the grant is %v", step.name, d.Grant)
-		}
-	}
-	r.put(registry.MemberKey("m3"), &registry.Member{})
-	r.remove(registry.AliveKey("m3"))
-	if d = r.pass(time.Minute); len(d.Grant.GetGrantors()) > 0 {
-		t.Errorf("it is off, and may return as the leader: the grant is %v", d.Grant)
-	}
-	r.remove(registry.MemberKey("m3")) // as clusterd recover does
-	if d = r.pass(time.Minute); !slices.Equal(d.Grant.GetGrantors(), []string{"m2"}) {
-		t.Errorf("it is off, and no member: the grant is %v", d.Grant)
-	}
-}
-
-// Machines take an order without it for an older leader's.
-func TestOrderHasTheHoldersAddress(t *testing.T) {
-	d := newReplicated(t).pass(time.Minute)
+	delete(d.Addresses, d.Holder)
+	r.commit(d.Puts("data")...)
+	d = r.pass(time.Minute)
 	if _, has := d.Addresses[d.Holder]; !has {
 		t.Error(d)
 	}
@@ -148,21 +117,18 @@ func TestBackupSecretIsNotBlamedForItsUnit(t *testing.T) {
 	}
 }
 
-var _ = feature.Define(feature.Row{Name: "a trial of standbys", Since: feature.Current, Of: feature.Standby,
-	AskedBy: func(u feature.Unit) bool { return u.Options.Priority == 74 }})
-
-func TestAnOlderMachineGetsNoNewCopyWhoseFeatureItLacks(t *testing.T) {
+func TestAnOutdatedMachineGetsNoNewCopy(t *testing.T) {
 	const pool = " fences volume-pool=btrfs"
-	for _, tt := range []struct{ about, key, m3, then, want string }{
-		{"for an old feature, an older machine will do", "MaxLoss=30s", "", "", "m2"},
-		{"but a newer one is preferred", "", " current", "", "m3"},
-		{"for a new feature, none will", "Priority=74", " previous", "", ""},
-		{"until its upgrade", "Priority=74", "", "machine m2" + pool + " current", "m2"},
-		{"a copy stays after a downgrade", "Priority=74", " current", "machine m3" + pool, "m3"},
+	for _, tt := range []struct{ about, given, then, want string }{
+		{"before the floor rises, the previous release will do", "", "", "m2"},
+		{"afterwards it won't", "floor", "", ""},
+		{"but another machine will", "floor\nmachine m3" + pool, "", "m3"},
+		{"and so will the upgraded one", "floor", "machine m2" + pool, "m2"},
+		{"a copy stays while no other machine takes it", "", "floor", "m2"},
 	} {
-		machines := "machine m1" + pool + " current\nmachine m2" + pool + "\nmachine m3" + pool + tt.m3
+		machines := "machine m1" + pool + "\nmachine m2" + pool + " previous\n" + tt.given
 		r := &replicated{now: start, world: newWorld(t, machines)}
-		text := []byte("[Container]\nImage=db\nVolume=data:/d\n[X-Cluster]\nCopies=2\n" + tt.key + "\n")
+		text := []byte("[Container]\nImage=db\nVolume=data:/d\n[X-Cluster]\nCopies=2\n")
 		r.commit(registry.Op{Key: registry.FileKey(unit.HashOf(text)), Value: text})
 		r.say("unit db.service launched file=" + string(unit.HashOf(text)))
 		r.x = r.index(nil)
@@ -170,35 +136,8 @@ func TestAnOlderMachineGetsNoNewCopyWhoseFeatureItLacks(t *testing.T) {
 		r.put(registry.CopyReportsOf("m1")+"data", &registry.DatasetCopy{Volumes: d.Volumes, Term: d.Term, Live: d.Term})
 		r.pass(time.Minute)
 		r.say("observed m1 db.service active\n" + tt.then)
-		if d := r.pass(time.Minute); strings.Join(d.Standbys, " ") != tt.want || len(d.Unready) > 0 {
+		if d := r.pass(time.Minute); strings.Join(d.Standbys, " ") != tt.want {
 			t.Errorf("%s: %v", tt.about, d)
-		}
-	}
-}
-
-func TestAFencedUnitLeavesAMachineThatCannotReadItsOptions(t *testing.T) {
-	const machine = "machine m1 fences volume-pool=btrfs"
-	for keys, stays := range map[string]bool{
-		"Route=a.org allow=10.0.0.0/8\nCopies=2":      false,
-		"Route=a.org allow=10.0.0.0/8\nFencing=lease": false,
-		"Route=a.org allow=10.0.0.0/8":                true,
-		"Backup=03:00;15:00\nCopies=2":                false,
-		"Backup=03:00\nCopies=2":                      true,
-		"Route=a.org\nCopies=2":                       true,
-	} {
-		r := &replicated{now: start, world: newWorld(t, machine+" current")}
-		text := []byte("[Container]\nImage=db\nVolume=data:/d\n[X-Cluster]\nDataMax=1G\n" + keys + "\n")
-		r.commit(registry.Op{Key: registry.FileKey(unit.HashOf(text)), Value: text})
-		r.say("unit db.service launched file=" + string(unit.HashOf(text)))
-		r.x = r.index(nil)
-		r.pass(time.Minute)
-		r.say("observed m1 db.service active\n" + machine) // a downgrade to 0.3
-		r.pass(time.Minute)
-		stored := r.records(registry.Single(registry.AssignmentKey("m1", "db.service")))
-		a, err := registry.Decode[registry.Assignment](stored[0])
-		must(t, err)
-		if runs := a.Target == registry.Target_LAUNCHED; runs != stays {
-			t.Errorf("with %q, the target is %v", keys, a.Target)
 		}
 	}
 }

@@ -16,24 +16,23 @@ import (
 	"github.com/clusterd/clusterd/engine/controller"
 	"github.com/clusterd/clusterd/engine/state"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/mem"
 	"github.com/clusterd/clusterd/registry/provider"
+	"github.com/clusterd/clusterd/registry/version"
 	"github.com/clusterd/clusterd/unit"
 )
 
 // world is a registry built from sentences, one a line:
 //
 //	restored
-//	machine m1 [region=eu] [dead|unregistered] [cordoned] [drained] [wishes] [runs:252.1] [arch:arm64] [fences] [overlays] [proxy] [probes] [GiB:4] [tasks:100]
+//	machine m1 [region=eu] [dead|unregistered] [cordoned] [drained] [wishes] [runs:252.1] [arch:arm64] [fences] [previous|ancient] [GiB:4] [tasks:100]
 //	drain m1 | restore m1
 //	reboot m1 waiting
 //	away m1 | shutdown m1 | confirmed m1
 //	unit web.service launched [g3] [needs:254] [wish:m2] [was:Priority=1] [file=TEXT] [Requires=db.service] [Conflicts=db.service] [Global=yes] ...
 //	limit shop 4G, for units with set:shop [restored]
 //	controls m1 | keep-off shop, from control machines
-//	deployed shop, by a deployer
-//	trust [docker.io/shop/*] [*@example.org], for units with Image=shop/web [digest:1]
+//	floor, raised to this release
 //	enabled [edge=yes] | disabled, the ingress
 //	network shop.network usable | full WHY | problem WHY
 //	slice shop.network m1
@@ -150,14 +149,8 @@ func (w *world) say(text string) {
 			w.put(registry.GrantKey(words[1]), &registry.Grant{WorkersOnly: true})
 		case "controls":
 			w.put(registry.MemberKey(registry.MachineID(words[1])), &registry.Member{Promoted: true})
-		case "deployed":
-			w.put(registry.DeployedKey(words[1]), &registry.Owner{Set: words[1]})
-		case "trust":
-			t := &registry.ImageTrust{}
-			if len(words) > 1 {
-				t.Rules = []*registry.TrustRule{{Pattern: words[1], Identity: strings.Join(words[2:], ""), IdentityIsPattern: len(words) > 2}}
-			}
-			w.put(registry.ImageTrustKey, t)
+		case "floor":
+			w.put(registry.FloorKey, &registry.Floor{Release: uint32(version.Current)})
 		case "enabled":
 			w.put(registry.IngressKey, &registry.Ingress{Metadata: strings.Join(words[1:], " ")})
 		case "disabled":
@@ -172,9 +165,10 @@ func (w *world) say(text string) {
 
 func (w *world) machine(name string, words []string) {
 	id := registry.MachineID(name)
-	rec := &registry.Machine{Hostname: name, Metadata: map[string]string{}}
+	rec := &registry.Machine{Hostname: name, Metadata: map[string]string{}, Facts: map[string]string{}}
 	settings := &registry.Settings{}
 	alive, registered := true, true
+	release := version.Current
 	for _, word := range words {
 		switch key, value, pair := strings.Cut(word, "="); {
 		case pair:
@@ -189,7 +183,6 @@ func (w *world) machine(name string, words []string) {
 			settings.Drain = true
 		case word == "wishes": // to be rebooted, and may be
 			rec.RebootsNow = true
-			feature.Current.MarkMachine(rec)
 		case strings.HasPrefix(word, "GiB:"):
 			gib, _ := strconv.Atoi(strings.TrimPrefix(word, "GiB:"))
 			rec.MemoryBytes = uint64(gib) << 30
@@ -199,12 +192,6 @@ func (w *world) machine(name string, words []string) {
 			rec.Facts = map[string]string{registry.FactFencing: registry.Fencing{Within: 15 * time.Second, Away: 15 * time.Minute}.String()}
 		case word == "btrfs":
 			rec.Facts = map[string]string{registry.FactPool: registry.PoolBtrfs}
-		case word == "overlays":
-			rec.Software, rec.OverlaySoftware = "2", "2"
-		case word == "probes":
-			rec.Software, rec.ProbeSoftware = "2", "2"
-		case word == "ingress":
-			rec.Software, rec.IngressSoftware = "2", "2"
 		case strings.HasPrefix(word, "at:"):
 			rec.Addresses = append(rec.Addresses, strings.TrimPrefix(word, "at:"))
 		case strings.HasPrefix(word, "unplugged:"):
@@ -222,14 +209,10 @@ func (w *world) machine(name string, words []string) {
 			rec.Facts["failing-routes"] = `{"routes":[{"route":"` + route + `","cause":"` + cause + `"}]}`
 		case word == "proxy-down":
 			rec.Facts = map[string]string{registry.FactProxyDown: "yes"}
-		case word == "proxy":
-			rec.Software, rec.OverlaySoftware, rec.IngressSoftware = "2", "2", "2"
-		case word == "current":
-			feature.Current.MarkMachine(rec)
 		case word == "previous":
-			(feature.Current - 1).MarkMachine(rec)
-		case word == "set-names":
-			rec.Facts = map[string]string{registry.FactSetNames: "yes"}
+			release = version.Previous
+		case word == "ancient":
+			release = 0
 		case strings.HasPrefix(word, "arch:"):
 			rec.Facts = map[string]string{registry.FactArch: strings.TrimPrefix(word, "arch:")}
 		case strings.HasPrefix(word, "runs:"):
@@ -239,7 +222,7 @@ func (w *world) machine(name string, words []string) {
 		}
 	}
 	if registered {
-		w.put(registry.MachineKey(id), rec)
+		w.put(registry.MachineKey(id), release.MarkMachine(rec))
 	}
 	if settings.Cordon || settings.Drain {
 		w.put(registry.SettingsKey(id), settings)

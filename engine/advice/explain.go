@@ -31,10 +31,7 @@ func Explain(ctx context.Context, eng *engine.Engine, name unit.Name, src []byte
 	if err != nil {
 		return api.Explanation{}, &api.Problem{Status: http.StatusBadRequest, Exit: api.ExitUsage, Message: "explain: " + err.Error(), Err: err}
 	}
-	err = eng.Inspect(ctx, func(c *placement.Cluster) {
-		would.Protected.Needs = c.ProtectionsOf(name, src)
-		e = c.ExplainAs(would)
-	})
+	err = eng.Inspect(ctx, func(c *placement.Cluster) { e = c.ExplainAs(would) })
 	if err != nil {
 		return api.Explanation{}, err
 	}

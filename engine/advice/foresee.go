@@ -92,17 +92,15 @@ const (
 // unitAs is a unit as placement would know it. For a running unit, what is
 // known stays the same, except for what its file says.
 func unitAs(c *placement.Cluster, add api.ForeseenUnit, would placement.Unit) placement.Unit {
-	would.Protected = placement.Protected{Needs: c.ProtectionsOf(add.Name, add.File), Renewed: add.Changed}
 	would.Membership = membershipIn(add.Set, would)
 	if is := c.Unit(add.Name); is.Wanted {
-		is.Protected = would.Protected
-		is.Features = would.Features
 		is.Executable = would.Executable
 		is.Membership = would.Membership
 		is.Options, is.Needs, is.Ports, is.Requires, is.Volumes = would.Options, would.Needs, would.Ports, would.Requires, would.Volumes
 		is.Devices, is.Unbounded, is.Systemd, is.Drawn, is.Launched = would.Devices, would.Unbounded, would.Systemd, false, true
 		if add.Changed {
 			is.Changed, is.Updating, is.Unfit = true, is.Active, nil
+			is.Renewed = true
 		}
 		return is
 	}

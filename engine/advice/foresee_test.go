@@ -8,6 +8,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/mem"
+	"github.com/clusterd/clusterd/registry/version"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -60,7 +61,7 @@ func TestScenarioOfManyUnits(t *testing.T) {
 	put(registry.ClusterKey, &registry.Cluster{Id: "c1"})
 	put(registry.LeaderKey, &registry.Leader{Machine: "m3"})
 	for _, m := range []registry.MachineID{"m1", "m2"} {
-		put(registry.MachineKey(m), &registry.Machine{Hostname: string(m)})
+		put(registry.MachineKey(m), version.Current.MarkMachine(&registry.Machine{Hostname: string(m)}))
 		put(registry.AliveKey(m), &registry.Alive{Incarnation: "1"})
 	}
 	const units = heldUnits + 100

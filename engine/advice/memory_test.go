@@ -10,6 +10,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/mem"
+	"github.com/clusterd/clusterd/registry/version"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -22,7 +23,7 @@ func engineWithMachines(t *testing.T, machines int) *engine.Engine {
 	put(registry.LeaderKey, &registry.Leader{Machine: "other"})
 	for i := range machines {
 		m := registry.MachineID(fmt.Sprint("m", i))
-		put(registry.MachineKey(m), &registry.Machine{Hostname: string(m)})
+		put(registry.MachineKey(m), version.Current.MarkMachine(&registry.Machine{Hostname: string(m)}))
 		put(registry.AliveKey(m), &registry.Alive{Incarnation: "1"})
 	}
 	return running(t, mem.New(mem.Options{First: 2, Records: records}))

@@ -9,6 +9,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/snapshot"
+	"github.com/clusterd/clusterd/registry/version"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -26,7 +27,7 @@ func TestOpen(t *testing.T) {
 	put(registry.UnitKey("a.service"), &registry.Unit{File: string(hash), Target: registry.Target_LAUNCHED})
 	put(registry.AssignmentKey("m1", "a.service"), &registry.Assignment{File: string(hash), Target: registry.Target_LAUNCHED})
 	for _, m := range []registry.MachineID{"m1", "m2", "m3", "m4"} {
-		put(registry.MachineKey(m), &registry.Machine{Hostname: "host-" + string(m)})
+		put(registry.MachineKey(m), version.Current.MarkMachine(&registry.Machine{Hostname: "host-" + string(m)}))
 		if m != "m4" { // which was away for an hour less a minute when this was saved
 			put(registry.AliveKey(m), &registry.Alive{Incarnation: "1"})
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/registry/calls/survival"
 	"github.com/clusterd/clusterd/registry/mem"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/version"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -26,9 +27,9 @@ func (s sketch) say(verb string, on, words []string) {
 		switch id := registry.MachineID(name); verb {
 		case "machines":
 			s.put(registry.AliveKey(id), &registry.Alive{Incarnation: "1"})
-			s.put(registry.MachineKey(id), &registry.Machine{Hostname: name, MemoryBytes: 4 << 30, Software: "2", IngressSoftware: "2", MemberFault: strings.Join(words, " "),
+			s.put(registry.MachineKey(id), version.Current.MarkMachine(&registry.Machine{Hostname: name, MemoryBytes: 4 << 30, Software: "2", MemberFault: strings.Join(words, " "),
 				Learner: &registry.LearnerReport{Software: "2", Synced: 7},
-				Facts:   map[string]string{registry.FactPool: registry.PoolBtrfs, registry.FactFencing: registry.Fencing{Within: 15 * time.Second, Away: time.Hour}.String()}})
+				Facts:   map[string]string{registry.FactPool: registry.PoolBtrfs, registry.FactFencing: registry.Fencing{Within: 15 * time.Second, Away: time.Hour}.String()}}))
 		case "voters":
 			s.put(registry.MemberKey(id), &registry.Member{Promoted: true})
 		case "learner":

@@ -145,7 +145,7 @@ func (as *Assigner) putOn(u *state.Unit, id registry.MachineID, c *state.Change)
 	if has.Assignment != nil && proto.Equal(has.Assignment, want) {
 		return
 	}
-	if as.Protections.Withholds(u, id, want) {
+	if as.Outdated.Withholds(u, id, want) {
 		return
 	}
 	if has.Assignment != nil && as.StandIns.HoldBack(u, id, want, c) {
@@ -229,10 +229,14 @@ func (as *Assigner) takeOff(u *state.Unit, id registry.MachineID, c *state.Chang
 }
 
 // textFor is the text of a unit that a machine is told to have: the one that it has, if the
-// new one makes no difference there, until the unit restarts anyway.
+// new one makes no difference there, until the unit restarts anyway. An outdated machine keeps its
+// text even then.
 func (as *Assigner) textFor(u *state.Unit, id registry.MachineID) string {
 	a := u.Assigned.At(id)
-	if !a.Live() || a.RestartGeneration < u.Record.RestartGeneration || !as.Files.Alike(a.File, u.Record.File) {
+	if !a.Live() || !as.Files.Alike(a.File, u.Record.File) {
+		return u.Record.File
+	}
+	if a.RestartGeneration < u.Record.RestartGeneration && as.Machines.Entry(id).Known.Outdated == "" {
 		return u.Record.File
 	}
 	return a.File
@@ -324,7 +328,7 @@ func (as *Assigner) confirmed(u *state.Unit, id registry.MachineID) bool {
 	if a.Assignment == nil || !as.Machines.IsCurrent(id, o) || o.Generation < a.Generation || o.Reason != "" {
 		return false
 	}
-	if !as.Files.Alike(o.File, a.File) { // an older leader sends a new text even if the machine needn't take it
+	if !as.Files.Alike(o.File, a.File) { // an adopted unit may go on with a text that makes no difference
 		return false
 	}
 	switch a.Target {

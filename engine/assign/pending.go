@@ -24,7 +24,7 @@ func (as *Assigner) pendingOf(u *state.Unit, d placement.Decision) *registry.Pen
 	case isOverLimit(d) && !d.Unplaceable: // also a handler, which is not wanted
 		p.Text, p.Refusals = d.Refusals[0].Detail, refusalRecords(d.Refusals)
 		return p
-	case len(d.Refusals) > 0 && d.Refusals[0].Rule == placement.RuleProtection && as.Handlers.IsFollower(u):
+	case len(d.Refusals) > 0 && d.Refusals[0].Rule == placement.RuleOutdated && as.Handlers.IsFollower(u):
 		p.Text, p.Refusals = as.Cluster.Explain(d.Refusals), refusalRecords(d.Refusals)
 		return p
 	case len(d.Refusals) == 0 && as.Rollouts.Stalled(u.Name) != "":
@@ -124,7 +124,7 @@ func (as *Assigner) heldText(u *state.Unit) string {
 	case kind == unit.FencingNone:
 		return fmt.Sprintf("%s %s, and may still run a unit that must be on the same machine", name, m.Why)
 	case !m.Fences:
-		return fmt.Sprintf("%s %s, and its clusterd was too old to stop the unit; %s", name, m.Why, confirm)
+		return fmt.Sprintf("%s %s, and has not promised to stop the unit by itself; %s", name, m.Why, confirm)
 	}
 	return fmt.Sprintf("%s %s; it starts elsewhere as soon as it is certain to have stopped there", name, m.Why)
 }

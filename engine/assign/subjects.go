@@ -81,7 +81,7 @@ type Subjects struct {
 		OrderOn(*state.Unit, registry.MachineID, *registry.Assignment) *registry.StartOrder
 		NoteCheck(*state.Unit) state.Change
 	}
-	// HostNames keeps the host name that a container had at the upgrade to 0.5.
+	// HostNames keeps the random host name on which a container's data may depend.
 	HostNames interface {
 		NoteKept(*state.Unit) state.Change
 		KeptFor(*state.Unit, *registry.Assignment) string
@@ -91,8 +91,8 @@ type Subjects struct {
 		OrderOn(*state.Unit, registry.MachineID, *registry.Assignment) *registry.StartOrder
 		Holds(unit.Name) bool
 	}
-	// Protections keeps a new version from a machine that would ignore them.
-	Protections interface {
+	// Outdated keeps a new version from a machine that must be upgraded first.
+	Outdated interface {
 		Withholds(*state.Unit, registry.MachineID, *registry.Assignment) bool
 	}
 	// Images records the digests of a version.

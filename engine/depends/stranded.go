@@ -99,7 +99,8 @@ func (ds *Controller) areLasting(records []*registry.Refusal) bool {
 func isLastingRule(rule string) bool {
 	switch rule {
 	case placement.RuleMachineID, placement.RuleMetadata, placement.RuleCordon, placement.RuleDrain,
-		placement.RuleConflicts, placement.RulePorts, placement.RuleResources, placement.RuleSystemd:
+		placement.RuleConflicts, placement.RulePorts, placement.RuleResources, placement.RuleSystemd,
+		placement.RuleOutdated:
 		return true
 	}
 	return false

@@ -8,7 +8,6 @@ import (
 	"github.com/clusterd/clusterd/engine/rollout/rolling"
 	"github.com/clusterd/clusterd/engine/state"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -73,7 +72,7 @@ func (in *Controller) describe(m *state.Machine, to *placement.Machine) {
 	case m.Record == nil || m.Unreadable:
 		to.Ingress = m.Known.Ingress
 	default:
-		to.Ingress = feature.IsIngress(in.rec, m.ID, m.Record, registry.EffectiveMetadata(m.Record, m.Settings))
+		to.Ingress = in.rec.Selects(m.ID, m.Record, registry.EffectiveMetadata(m.Record, m.Settings))
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -24,7 +23,7 @@ func readGrantors(p *status.Snapshot) map[user][]registry.MachineID {
 		if err != nil {
 			continue
 		}
-		grantors := feature.ActiveGrantors(d)
+		grantors := d.HoldersGrant().GetGrantors()
 		isOpen := d.HoldersGrant().GetOpen() && len(grantors) > 0 && !d.InElection()
 		for _, name := range d.Users {
 			u := user{unit.Name(name), registry.MachineID(d.Holder)}

@@ -26,13 +26,11 @@ func TestAGrantOutlastsTheQuorum(t *testing.T) {
 		{"the standby is dead already", "m3", func(d *dataset) { d.Grant.Grantors = []string{"m4"} }, true, false},
 		{"no standby grants", "m3", func(d *dataset) { d.Grant.Grantors = nil }, true, false},
 		{"the grant is closed", "m3", func(d *dataset) { d.Grant.Open = false }, true, false},
-		{"an older leader has taken over", "m3", func(d *dataset) { d.Addresses = nil }, true, false},
 		{"there is no grant", "m3", func(d *dataset) { d.Grant = nil }, true, false},
-		{"an older release started the unit", "m3", func(*dataset) {}, false, false},
+		{"the unit was started without a grant", "m3", func(*dataset) {}, false, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			d := &dataset{Holder: "m1", Users: []string{"db.service"}, Grant: &registry.StandbyGrant{Holder: "m1", Open: true, Grantors: []string{"m2"}}}
-			d.Addresses = map[string]string{"m1": "192.0.2.1"}
 			tt.change(d)
 			store := mem.New(mem.Options{})
 			observed := registry.Op{Key: registry.ObservedKey("m1", "db.service"), Value: registry.Encode(&registry.Observed{Granted: tt.granted})}

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/network/floating"
 )
@@ -14,9 +13,8 @@ import (
 // The rules for Address=. That one unit at a time has an address is a matter of order, which
 // package engine keeps.
 const (
-	RuleAddress     = "address"
-	RuleNoAddresses = "no-addresses"
-	RuleNoProxy     = "no-proxy"
+	RuleAddress = "address"
+	RuleNoProxy = "no-proxy"
 	// RuleUnreachable works like a drain: a unit leaves such a machine only if another takes it.
 	RuleUnreachable = "unreachable"
 )
@@ -47,10 +45,6 @@ func withLink(links map[netip.Prefix]string, own netip.Prefix, name string) map[
 // againstAddresses says why a machine can't have these floating addresses; its rule is empty if it
 // can. fronts says that they lead to the proxy.
 func (m *machine) againstAddresses(fronts bool, f floats) problem {
-	reportsLinks := m.supports(feature.Addresses) && (f.IsZero() || m.supports(feature.Providers))
-	if !reportsLinks { // Cluster.protects refuses such a machine
-		return problem{}
-	}
 	if fronts && !m.Ingress {
 		return problem{RuleNoProxy, "is not an ingress machine; see clusterctl ingress show"}
 	}
@@ -111,9 +105,9 @@ func (c *Cluster) CandidatesForIngressAddress() (all []registry.MachineID) {
 		m := c.bySlot[slot]
 		unranked := machine{Machine: m.Machine}
 		unranked.ServesWorse = ""
-		isOpen := c.open.has(slot) || c.cordoned.has(slot) && u.staysOn(m)
+		isOpen := c.open.has(slot) || m.State == Ready && !m.Drained && u.staysOn(m)
 		fits := unranked.againstAddresses(true, floatsOf(&u.class.options)).rule == ""
-		if isOpen && fits && m.supports(feature.Paths) {
+		if isOpen && fits {
 			all = append(all, m.ID)
 		}
 	}
@@ -130,9 +124,6 @@ func (c *Cluster) isReachable(k *checks, u *member, m *machine) bool {
 func (m *machine) whyShed(u *member) string {
 	if m.Drained {
 		return "is being drained"
-	}
-	if ignored := u.class.features & m.Ignores & vital; ignored != 0 {
-		return ignoring(ignored)
 	}
 	return m.whyUnreachable(u.class.fronts, floatsOf(&u.class.options))
 }

@@ -99,15 +99,15 @@ func (c *Cluster) limitCopies(u *member, v verdict) verdict {
 	return v
 }
 
-// AdmitOn checks a handler's protections and limit before the caller puts the handler on a machine. It returns the
+// AdmitOn checks a handler's machine and limit before the caller puts the handler there. It returns the
 // refusal; nil if the handler may be there with its present file.
 func (c *Cluster) AdmitOn(id registry.MachineID, name unit.Name) []Refusal {
 	u := c.units.get(name)
 	if u == nil {
 		return nil
 	}
-	if ignored := c.machines[id].ignoredOf(u); ignored != 0 {
-		return []Refusal{{Rule: ruleOf(ignored), Detail: ignoring(ignored), Machines: []registry.MachineID{id}}}
+	if m := c.machines[id]; m != nil && m.refusesAsOutdated(u) {
+		return []Refusal{{Rule: RuleOutdated, Detail: m.Outdated, Machines: []registry.MachineID{id}}}
 	}
 	if len(c.limits) == 0 {
 		return nil

@@ -57,7 +57,7 @@ func (c *Cluster) openTo(u *member) *set {
 	for _, id := range c.volumes.back {
 		m := c.machines[id]
 		closed := m != nil && c.ready.has(m.slot) && !open.has(m.slot)
-		if closed && c.admitsBack(u, m) {
+		if closed && m.Outdated == "" && c.admitsBack(u, m) {
 			open = new(open.clone())
 			open.add(m.slot)
 		}

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/updateorder"
 )
@@ -68,7 +67,7 @@ func (u *member) startsBeforeStop() bool {
 
 // ownCarried returns those of a unit's own directories that follow it to a machine.
 func (c *Cluster) ownCarried(u *member, to *machine) (found []*volume) {
-	if len(c.volumes.users[u.name])+len(c.predecessorsOf(u)) == 0 || !to.supports(feature.Carry) {
+	if len(c.volumes.users[u.name])+len(c.predecessorsOf(u)) == 0 {
 		return nil
 	}
 	for _, written := range u.class.volumes {
@@ -107,7 +106,7 @@ func (c *Cluster) lastDirectory(u *member, dir string, to *machine) *volume {
 
 func (c *Cluster) canFollow(v *volume, u *member, to *machine) bool {
 	from := c.machines[v.on]
-	if from == to || from.State == Lost || !from.supports(feature.Carry) {
+	if from == to || from.State == Lost {
 		return false
 	}
 	// The operator moves a path of HostPath=.

@@ -5,8 +5,6 @@ import (
 	"maps"
 	"slices"
 	"testing"
-
-	"github.com/clusterd/clusterd/registry/feature"
 )
 
 const (
@@ -46,11 +44,9 @@ func TestWhichDirectoriesFollow(t *testing.T) {
 	const stays = "[] [{/var/lib/db m2}]"
 	for _, row := range []struct {
 		name, given, want string
-		isOld             bool
 	}{
 		{name: "in a drain", given: drained + dbOnSecond + stateOfDB, want: follows},
 		{name: "not in a failover", given: "machine m1\nmachine m2 lost\n" + dbOnSecond + stateOfDB, want: stays},
-		{name: "nor to an older machine", given: drained + dbOnSecond + stateOfDB, isOld: true, want: stays},
 		{name: "nor another path", given: drained + "unit db.service on m2 up has /var/lib/db\n" + stateOfDB, want: stays},
 		{
 			name:  "nor onto the data of another unit",
@@ -59,9 +55,6 @@ func TestWhichDirectoriesFollow(t *testing.T) {
 		},
 	} {
 		c := cluster(t, row.given)
-		if row.isOld {
-			c.machines["m1"].Ignores |= feature.Carry
-		}
 		carried := slices.Sorted(maps.Keys(c.Carry("db.service", "m1").GetUsed()))
 		left := c.leftDirectories(c.units.get("db.service"), []*machine{c.machines["m1"]})
 		if got := fmt.Sprint(carried, left); got != row.want {

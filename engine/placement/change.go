@@ -166,7 +166,7 @@ func (ch Change) machine(m Machine) Machine {
 	case UpgradeSystemd:
 		m.Systemd = fmt.Sprint(ch.Amount)
 	case UpgradeClusterd:
-		m.Ignores = 0
+		m.Outdated = ""
 	case ConnectMachine:
 		network, _ := netip.ParsePrefix(ch.Value) // it was written from one
 		m.Addresses = append(slices.Clone(m.Addresses), network)

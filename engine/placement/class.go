@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/executable"
 	"github.com/clusterd/clusterd/unit/routeports"
@@ -38,9 +37,6 @@ type class struct {
 	ports      []unit.Port
 	preference preference
 	shortage   shortage
-	protected  Protected
-	features   feature.Set // as in Unit
-	ofHost     feature.Set // see Unit.OfHost
 	replicaOf  unit.Name
 	membership Membership
 	executable executable.Need
@@ -61,8 +57,6 @@ type wants struct {
 	set        string
 	unbounded  unit.Unbounded
 	fronts     bool
-	protected  Protected
-	features   feature.Set
 	replicaOf  unit.Name
 	membership Membership
 	executable executable.Need
@@ -72,7 +66,7 @@ type wants struct {
 func (u Unit) wants() wants {
 	fronts := u.Name == unit.IngressAddress && len(u.Options.Addresses()) > 0
 	return wants{u.Options, u.Systemd, u.Needs, u.Ports, u.Source, u.Requires, u.Volumes, u.Devices,
-		u.Set, u.Unbounded, fronts, u.Protected, u.Features, u.ReplicaOf, u.Membership, u.Executable, u.RoutePorts}
+		u.Set, u.Unbounded, fronts, u.ReplicaOf, u.Membership, u.Executable, u.RoutePorts}
 }
 
 // key identifies a class. Line numbers and warnings are not part of it.
@@ -84,8 +78,7 @@ func (w wants) key(to []byte) []byte {
 	to = appendText(appendText(to, o.MachineID), string(w.replicaOf))
 	to = appendText(appendText(to, w.membership.Quorum.Set), w.membership.Quorum.Name)
 	to = append(to, flag(w.membership.Joining), flag(w.membership.Former))
-	to = appendFeatures(appendFeatures(to, w.protected.Needs), w.features)
-	to = append(to, flag(w.protected.Renewed), flag(o.Replication().Copies > 1))
+	to = append(to, flag(o.Replication().Copies > 1))
 	for _, list := range [][]string{o.MachineOf, o.After, o.Conflicts, o.Replaces, o.Spread} {
 		to = appendTexts(to, list)
 	}
@@ -128,8 +121,6 @@ func flag(on bool) byte {
 
 func appendInt(to []byte, n int) []byte { return binary.AppendVarint(to, int64(n)) }
 
-func appendFeatures(to []byte, s feature.Set) []byte { return binary.AppendUvarint(to, uint64(s)) }
-
 func appendText(to []byte, s string) []byte { return append(appendInt(to, len(s)), s...) }
 
 func appendTexts(to []byte, list []string) []byte {
@@ -156,13 +147,12 @@ func (c *Cluster) classOf(w wants) *class {
 		k = &class{key: string(c.buffer), options: w.options, systemd: w.systemd, source: w.source, needs: w.needs, ports: w.ports, volumes: w.volumes}
 		k.needy = needy(w.needs)
 		k.index = &c.volumes
-		k.features = w.features
 		k.membership = w.membership
 		k.executable = w.executable
 		k.routePorts = w.routePorts
-		k.ofHost = w.protected.with(w.features)
 		k.set, k.unbounded, k.fronts = w.set, w.unbounded, w.fronts
-		k.devices, k.protected, k.replicaOf = w.devices, w.protected, w.replicaOf
+		k.devices = w.devices
+		k.replicaOf = w.replicaOf
 		k.mask, k.subjects = c.maskOf(k), subjectsOf(k)
 		for _, text := range w.options.Conflicts {
 			k.conflicts = append(k.conflicts, c.conflicts.acquire(text))
@@ -223,32 +213,28 @@ type mask struct {
 	refs    int // by classes
 	pin     string
 	systemd int
-	fenced  bool // it needs a machine that ends units by itself
 	fronts  bool // it needs an ingress machine
 	needs   []unit.Requirement
 	floats  floats // it needs one that can have these addresses
 	epoch   int    // of the table
 	seen    int    // how many of the table's changes it includes
 
-	enforces feature.Set
 }
 
 func (c *Cluster) maskOf(k *class) *mask {
 	o := &k.options
-	fenced := o.Fencing == unit.FencingLease
 	floats := floatsOf(o)
 	selects := o.MachineID != "" || k.systemd != 0 || len(o.Requirements) > 0
-	needsFeature := fenced || k.ofHost != 0 || len(floats.addresses) > 0
-	if !selects && !needsFeature {
+	if !selects && len(floats.addresses) == 0 {
 		return nil
 	}
-	key := append(appendInt(nil, k.systemd), flag(fenced), flag(k.fronts))
+	key := append(appendInt(nil, k.systemd), flag(k.fronts))
 	key = appendRequirements(appendText(key, o.MachineID), o.Requirements)
-	key = appendAddresses(appendFeatures(key, k.ofHost), floats)
+	key = appendAddresses(key, floats)
 	m := c.masks[string(key)]
 	if m == nil {
-		m = &mask{key: string(key), pin: o.MachineID, systemd: k.systemd, fenced: fenced, fronts: k.fronts,
-			needs: o.Requirements, floats: floats, enforces: k.ofHost}
+		m = &mask{key: string(key), pin: o.MachineID, systemd: k.systemd, fronts: k.fronts,
+			needs: o.Requirements, floats: floats}
 		c.masks[m.key] = m
 	}
 	m.refs++
@@ -275,8 +261,7 @@ func (t *table) fit(m *mask) *set {
 // takes says whether a machine has what m asks of metadata and systemd.
 func (m *mask) takes(on *machine) bool {
 	lacksSystemd := m.systemd > on.systemd && on.systemd > 0
-	lacksFence := m.fenced && !on.Fences
-	if lacksSystemd || lacksFence || on.againstAddresses(m.fronts, m.floats).rule != "" {
+	if lacksSystemd || on.againstAddresses(m.fronts, m.floats).rule != "" {
 		return false
 	}
 	for _, r := range m.needs {
@@ -284,7 +269,7 @@ func (m *mask) takes(on *machine) bool {
 			return false
 		}
 	}
-	return on.supports(m.enforces)
+	return true
 }
 
 // made rebuilds a mask's set.

@@ -7,7 +7,6 @@ import (
 
 	"github.com/clusterd/clusterd/engine/quorum/majority"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/executable"
 	"github.com/clusterd/clusterd/unit/routeports"
@@ -43,9 +42,6 @@ type Unit struct {
 	Overlay bool
 	// Systemd is the oldest systemd that supports it; 0: any.
 	Systemd int
-	// Features are those that its text asks for. They and Protected keep it off machines that are too old.
-	Features  feature.Set
-	Protected Protected
 	// Requires are the units that it requires on its machine, as from
 	// unit.File.Required. Those that are wanted go with it.
 	Requires []unit.Name
@@ -71,6 +67,8 @@ type Unit struct {
 	// Updating says that it runs another version than the one described here. If no machine
 	// takes this one, it stays where it is: see Decision.Unplaceable.
 	Updating bool
+	// Renewed says that an outdated machine has another version of it, and so can't keep it.
+	Renewed bool
 	// Running are the machines that run it without an assignment, best first.
 	Running []registry.MachineID
 	// Launched says that it is to run, and Active that it is seen to, where it is
@@ -112,9 +110,8 @@ type Cluster struct {
 	masks    map[string]*mask
 	taken    map[unit.Name]map[*machine]bool // machines that have their own unit of a name
 
-	protections func(unit.Name, []byte) feature.Set // nil: no unit needs any
-	startsFirst func(unit.Name) bool                // nil: no unit does
-	memberState func(unit.Name) majority.Member     // nil: as in a simulation
+	startsFirst func(unit.Name) bool            // nil: no unit does
+	memberState func(unit.Name) majority.Member // nil: as in a simulation
 
 	conflicts, peers, victims relation
 	replacing                 map[*member]bool                // units with Replaces=
@@ -171,6 +168,7 @@ type member struct {
 	restored bool // see Unit
 	handler  bool // see Unit
 	failing  bool // see Unit
+	renewed  bool // likewise
 	owns     bool // it is known, and not destroyed
 
 	launched, active bool // see Unit
@@ -348,6 +346,7 @@ func (c *Cluster) setUnit(u *member, to *Unit, k *class) {
 	u.wanted, u.drawn, u.changed, u.reached, u.stopped = to.Wanted && !to.Overlay, to.Drawn, to.Changed, to.Reached, to.Stopped
 	u.updating, u.settling, u.restored, u.handler = to.Updating, to.Settling, to.Restored, to.Handler
 	u.failing = to.Failing
+	u.renewed = to.Renewed
 	u.serve(to.Launched, to.Active)
 	if u.more != nil || len(to.Unfit) > 0 || len(to.Running) > 0 || to.MoveTo != "" {
 		e := u.extra()

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/volume/implicit"
 )
@@ -201,7 +200,7 @@ func (c *Cluster) hasData(k *checks, u *member, m *machine) bool {
 // machine hasn't got has to go.
 func (c *Cluster) keepsData(k *checks, u *member, m *machine) bool {
 	site, bound := c.bound(u)
-	if !bound || !m.supports(feature.VolumeReports) { // such a machine may have any volume
+	if !bound {
 		return true
 	}
 	if c.heldElsewhere(site, m) {

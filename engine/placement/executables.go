@@ -4,9 +4,6 @@ import (
 	"iter"
 	"maps"
 	"slices"
-
-	"github.com/clusterd/clusterd/registry/feature"
-	"github.com/clusterd/clusterd/unit/executable"
 )
 
 // RuleProgram keeps a unit off machines without its program, while some other machine has it.
@@ -42,13 +39,13 @@ func (c *Cluster) executableOn(u *member) *set {
 		return nil
 	}
 	p := c.probed(need.Path)
-	if p == nil || p.present.n == 0 || p.presentOrOld.n == c.registered.n {
+	if p == nil || p.present.n == 0 || p.present.n == c.registered.n {
 		return nil
 	}
 	if need.InState && c.bringsState(u) || c.hasServiceAlong(u) {
 		return nil
 	}
-	return &p.presentOrOld
+	return &p.present
 }
 
 // bringsState says whether a unit's state directories would come with it to another machine.
@@ -75,11 +72,6 @@ func (c *Cluster) hasServiceAlong(u *member) bool {
 		}
 	}
 	return slices.ContainsFunc(c.connected(u, false), isOtherService)
-}
-
-// canLookFor says whether a machine that answers probes understands this subject.
-func (m *machine) canLookFor(subject string) bool {
-	return !executable.IsName(subject) || m.supports(feature.Executables)
 }
 
 // hasExecutable says whether m has the program of u.

@@ -274,7 +274,7 @@ func (r *remedies) ofMachine(m *machine, problems []Problem) {
 		on.Kind, on.Value = FreeName, m.taken[r.u.name].detail
 	case RuleSystemd:
 		on.Kind, on.Amount = UpgradeSystemd, uint64(r.u.class.systemd)
-	case RuleProtection, RuleNoOverlays, RuleNoAddresses, RuleNoRoutes, RuleAppliedAs:
+	case RuleOutdated:
 		on.Kind = UpgradeClusterd
 	case RuleAddress:
 		r.network(m, on)

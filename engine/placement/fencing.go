@@ -56,19 +56,3 @@ func (c *Cluster) AwaitsEnd(name unit.Name) (Machine, bool) {
 	}
 	return Machine{}, false
 }
-
-const lacksFencing = "can't stop the unit by itself when it is cut off, as Fencing=lease requires: its clusterd is too old"
-
-// fencing names the machines that can't end units by themselves.
-func (r *refusals) fencing() {
-	if r.u.class.options.Fencing != unit.FencingLease {
-		return
-	}
-	var old set
-	for slot := range r.ready.all() {
-		if !r.c.bySlot[slot].Fences {
-			old.add(slot)
-		}
-	}
-	r.add(RuleFencing, lacksFencing, &old)
-}

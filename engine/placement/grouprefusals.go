@@ -50,7 +50,7 @@ func (g *groupRefusals) of(u *member) []Refusal {
 			continue
 		}
 		for _, r := range of.refusals {
-			if !slices.Contains([]string{RuleState, RuleDrain, RuleCordon, RuleData}, r.Rule) {
+			if !slices.Contains([]string{RuleState, RuleDrain, RuleCordon, RuleOutdated, RuleData}, r.Rule) {
 				r.Detail += forOther(of.of, u)
 			}
 			add(r)

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -44,13 +43,10 @@ func (u *member) staysWith(path string) bool { return u.class.options.StaysWith(
 // hostsOf decides where a unit may go for the sake of one of its subjects.
 func (c *Cluster) hostsOf(u *member, subject string) hosts {
 	p := c.probed(subject)
-	able, _ := c.byProbing()
 	isDevice := slices.Contains(u.class.devices, subject)
 	switch {
 	case isDevice && p == nil:
 		return hosts{}
-	case isDevice && unit.IsDirectory(subject) && !slices.Contains(u.class.options.HostPaths(), subject):
-		return hosts{subject: subject, on: &p.presentOrOld, lack: lacksDevice, known: &p.present}
 	case isDevice:
 		return hosts{subject: subject, on: &p.present, lack: lacksDevice, known: &p.present}
 	case p == nil:
@@ -60,12 +56,11 @@ func (c *Cluster) hostsOf(u *member, subject string) hosts {
 		if p.present.n > 0 {
 			return hosts{subject: subject, on: &p.present, lack: lacksPath, known: &p.present}
 		}
-		return hosts{subject: subject, on: able, lack: lacksPath}
+		return hosts{subject: subject, on: &c.registered, lack: lacksPath}
 	}
 	h := c.dataHosts(u, subject, p)
 	m := c.chosenFor(u)
-	answers := m != nil && m.supports(feature.Probes)
-	if answers && !h.admit(m) && c.mayBeChosen(u, subject, p, m) {
+	if m != nil && !h.admit(m) && c.mayBeChosen(u, subject, p, m) {
 		on := h.on.clone()
 		on.add(m.slot)
 		h.on = &on
@@ -77,16 +72,10 @@ func (c *Cluster) hostsOf(u *member, subject string) hosts {
 // where the path was used, those where it has content, those where other units are about to
 // fill it, those of the paths inside and above it, those with an empty directory, any.
 func (c *Cluster) dataHosts(u *member, path string, p *probe) hosts {
-	able, old := c.byProbing()
 	among := func(on *set) hosts {
 		h := hosts{subject: path, on: on, lack: lacksPath, known: on}
 		if on.n == 1 {
 			h.lack, h.home = lacksData, c.bySlot[on.first()]
-		}
-		if old.n > 0 {
-			usable := on.clone()
-			usable.minus(old)
-			h.on = &usable
 		}
 		return h
 	}
@@ -106,14 +95,12 @@ func (c *Cluster) dataHosts(u *member, path string, p *probe) hosts {
 		return among(others)
 	case nested.n > 0 && (u.staysWith(path) || p.empty.n == 0):
 		return among(nested)
-	case p.unknown.n > 0 || old.n > 0 && p.created != 0:
-		unheard := p.unknown.clone()
-		unheard.union(old)
-		return hosts{subject: path, on: &set{}, lack: lacksAnswers, known: &unheard}
+	case p.unknown.n > 0:
+		return hosts{subject: path, on: &set{}, lack: lacksAnswers, known: &p.unknown}
 	case p.empty.n > 0:
 		return hosts{subject: path, on: &p.empty, lack: lacksPath, known: &p.empty}
 	}
-	return hosts{subject: path, on: able, lack: lacksPath}
+	return hosts{subject: path, on: &c.registered, lack: lacksPath}
 }
 
 // usedOn returns the machines that hold a unit because it, or another unit, has used a path there.
@@ -149,7 +136,7 @@ func (c *Cluster) ownUse(u *member, path string, p *probe) (on set) {
 
 // movedFrom says that a machine reports no content in the path now, and another one does.
 func (p *probe) movedFrom(m *machine) bool {
-	hasAnswered := m.State == Ready && m.supports(feature.Probes) && !p.unknown.has(m.slot)
+	hasAnswered := m.State == Ready && !p.unknown.has(m.slot)
 	return p.present.n > 0 && hasAnswered && !p.present.has(m.slot)
 }
 
@@ -251,16 +238,6 @@ func (s *search) toSubjects(u *member) bool {
 	return true
 }
 
-// deviceLadder puts machines that have reported a unit's devices before those too old to report.
-func (c *Cluster) deviceLadder(u *member) [][]*set {
-	if len(u.class.devices) > 0 {
-		if able, old := c.byProbing(); old.n > 0 {
-			return [][]*set{{able, old}}
-		}
-	}
-	return nil
-}
-
 // lackOn says what a machine that h does not admit has against the unit.
 func (c *Cluster) lackOn(h hosts, m *machine) problem {
 	rule, p := RuleHostPath, c.probes.asked[h.subject]
@@ -268,8 +245,6 @@ func (c *Cluster) lackOn(h hosts, m *machine) problem {
 		rule = RuleDevice
 	}
 	switch {
-	case !m.supports(feature.Probes):
-		return problem{rule, ignoring(feature.Probes)}
 	case h.lack == lacksData:
 		return problem{RuleData, "its data (" + h.subject + ") is on " + c.name(h.home)}
 	case p != nil && p.created == ProbeOverLimit:
@@ -302,8 +277,7 @@ func (r *refusals) subjects() {
 		}
 		rest := r.ready.clone()
 		rest.minus(h.on)
-		_, old := r.c.byProbing()
-		alike := []*set{old} // machines with the same answer have the same problem
+		var alike []*set // machines with the same answer have the same problem
 		if p := r.c.probed(subject); p != nil {
 			alike = append(alike, &p.unknown, &p.empty, &p.present)
 		}

@@ -11,9 +11,6 @@ import (
 // RuleIngress keeps the ports of the ingress free on its machines.
 const RuleIngress = "ingress"
 
-// RuleNoRoutes keeps a unit with Route= or UpdateOrder= off a machine that would ignore them.
-const RuleNoRoutes = "no-routes"
-
 // ingressPort returns the first port of the ingress that is among some; false: there is none.
 func ingressPort(proxy registry.IngressPorts, ports []unit.Port) (unit.Port, bool) {
 	for _, number := range proxy.Numbers() {

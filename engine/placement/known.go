@@ -85,8 +85,9 @@ func (u *member) asUnit(overlay bool) Unit {
 	to.Updating, to.Stopped, to.Destroyed = u.updating, u.stopped, u.known && !u.owns
 	to.Set, to.Unbounded, to.Settling, to.Restored, to.Handler = k.set, k.unbounded, u.settling, u.restored, u.handler
 	to.Overlay, to.Devices = overlay, k.devices
-	to.Protected, to.Failing, to.ReplicaOf = k.protected, u.failing, k.replicaOf
-	to.Features = k.features
+	to.Failing = u.failing
+	to.Renewed = u.renewed
+	to.ReplicaOf = k.replicaOf
 	to.Membership = k.membership
 	to.Executable = k.executable
 	to.RoutePorts = k.routePorts

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -30,7 +29,7 @@ type Machine struct {
 	Why      string       // why it isn't Ready, such as "is dead"
 	Help     string       // what would make it Ready; empty: bringing it back
 	Sure     unit.Fencing // of a Lost one: up to this kind, units have surely ended there
-	Ignores  feature.Set  // because its clusterd is too old
+	Outdated string       // why it takes no new unit, version or copy until it is upgraded; empty: it does
 	Fences   bool         // it ends units with Fencing=lease by itself
 	// Units with replicated volumes have leases of their own. Of a Lost one, these may run on
 	// whatever Sure says, and these have ended. A live one can have Ended units, too, if its disk hangs.
@@ -72,6 +71,12 @@ type machine struct {
 	listening  []*member             // those that have ports
 }
 
+// isOpen says whether a machine takes new units.
+func (m *machine) isOpen() bool {
+	isClosed := m.Cordoned || m.Drained || m.Outdated != ""
+	return m.State == Ready && !isClosed
+}
+
 // table is the machines in the order of their ids, and what they have in
 // common as sets of their slots there. Since the order is that of the ids, it
 // does not matter which machine came first.
@@ -83,9 +88,9 @@ type table struct {
 	ready      set            // registered, and State Ready
 	cordoned   set            // those ready that are cordoned and not drained
 	drained    set            // those ready that are being drained
-	open       set            // those ready that are neither
+	outdated   set            // those ready that must be upgraded
+	open       set            // those ready that are none of these
 	passing    set            // those that will soon be drained
-	overlaying set            // those that can have overlay networks
 	ingress    set            // the ingress machines
 	unready    map[string]set // those registered and not ready, by Why
 	metadata   map[string]*attribute
@@ -114,7 +119,6 @@ func newTable() table {
 		versions: map[string]*set{}, hostnames: map[string]*set{}, epoch: 1,
 	}
 	t.open.widen()
-	t.overlaying.widen()
 	return t
 }
 
@@ -193,9 +197,9 @@ func (t *table) note(m *machine, in bool) {
 	t.ready.set(m.slot, in && m.State == Ready)
 	t.drained.set(m.slot, in && m.State == Ready && m.Drained)
 	t.cordoned.set(m.slot, in && m.State == Ready && m.Cordoned && !m.Drained)
-	t.open.set(m.slot, in && m.State == Ready && !m.Cordoned && !m.Drained)
+	t.outdated.set(m.slot, in && m.State == Ready && m.Outdated != "")
+	t.open.set(m.slot, in && m.isOpen())
 	t.passing.set(m.slot, in && m.Passing)
-	t.overlaying.set(m.slot, in && m.supports(feature.Overlays))
 	t.ingress.set(m.slot, in && m.Ingress)
 	if in && m.Ingress {
 		t.proxyPorts = m.ProxyPorts
@@ -323,7 +327,7 @@ func (c *Cluster) makeRoom(joining []*machine) {
 }
 
 func (t *table) move(to []int32) {
-	for _, s := range []*set{&t.registered, &t.ready, &t.cordoned, &t.drained, &t.open, &t.passing, &t.ingress, &t.overlaying} {
+	for _, s := range []*set{&t.registered, &t.ready, &t.cordoned, &t.drained, &t.open, &t.passing, &t.ingress, &t.outdated} {
 		s.move(to)
 	}
 	for why, s := range t.unready {

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -28,6 +27,9 @@ func (c *oracle) refuseBy(k *checks, u *omember, m *omachine) []problem {
 	case m.Cordoned:
 		k.add(RuleCordon, "is cordoned")
 	}
+	if m.Outdated != "" {
+		k.add(RuleOutdated, m.Outdated)
+	}
 	if k.first && len(k.found) > 0 {
 		return k.found
 	}
@@ -44,6 +46,9 @@ func (c *oracle) expel(u *omember, m *omachine) []problem {
 	k := &checks{first: true}
 	_ = c.machineID(k, u, m, true) && c.metadata(k, u, m) && c.peersElsewhere(k, u, m) &&
 		c.yields(k, u, m) && c.ousted(k, u, m) && c.portsYield(k, u, m) && c.taken(k, u, m) && c.suits(k, u, m) && c.joins(k, u, m, true)
+	if len(k.found) == 0 && u.Renewed && m.Outdated != "" {
+		k.add(RuleOutdated, m.Outdated)
+	}
 	return k.found
 }
 
@@ -266,18 +271,15 @@ func (c *oracle) overlays(u *omember) []unit.Name {
 func (c *oracle) joins(k *checks, u *omember, m *omachine, stays bool) bool {
 	for _, service := range c.overlays(u) {
 		name, _ := service.Network()
-		n, rule, why := c.networks[name], RuleNetwork, ""
+		n, why := c.networks[name], ""
 		switch has := n.Slices[m.ID]; {
-		case m.Ignores&feature.Overlays != 0:
-			rule = RuleNoOverlays
-			why = "it is too old for overlay networks: it needs an upgrade to clusterd 0.3"
 		case stays && has && n.Refused[m.ID] == "":
 		case has:
 			why = cmp.Or(n.Problem, n.Refused[m.ID])
 		default:
 			why = cmp.Or(n.Problem, n.Refused[m.ID], n.Full)
 		}
-		if why != "" && !k.add(rule, "can't join "+string(name)+": "+why) {
+		if why != "" && !k.add(RuleNetwork, "can't join "+string(name)+": "+why) {
 			return false
 		}
 	}

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -14,11 +13,8 @@ import (
 // wanted, so it ties no members together and Plan leaves it alone: the caller puts it where
 // the members are. Members are counted by machine, so that no decision has to visit them all.
 
-// The rules of overlay networks.
-const (
-	RuleNoOverlays = "no-overlays" // the machine's clusterd is too old
-	RuleNetwork    = "network"
-)
+// RuleNetwork keeps a unit off the machines that can't join one of its overlay networks.
+const RuleNetwork = "network"
 
 // Network is what limits the machines of an overlay network. Each text ends with its fix.
 type Network struct {
@@ -178,8 +174,6 @@ func (c *Cluster) Follow(name unit.Name, needed func(registry.MachineID) bool, i
 // against says what keeps members of a network off a machine; nothing if the rule is empty.
 func (c *Cluster) against(n *overlay, m *machine) problem {
 	switch limits := c.networks[n.name]; {
-	case !m.supports(feature.Overlays):
-		return problem{RuleNoOverlays, "can't join " + string(n.name) + ": it " + ignoring(feature.Overlays)}
 	case limits.Problem != "":
 		return problem{RuleNetwork, "can't join " + string(n.name) + ": " + limits.Problem}
 	case limits.Refused[m.ID] != "":
@@ -209,7 +203,7 @@ func (c *Cluster) keepsNetworks(k *checks, u *member, m *machine) bool {
 	}
 	for n := range c.overlaysOf(u) {
 		limits := c.networks[n.name]
-		hasSlice := m.supports(feature.Overlays) && limits.Slices[m.ID] && limits.Refused[m.ID] == ""
+		hasSlice := limits.Slices[m.ID] && limits.Refused[m.ID] == ""
 		if n.unit.updating || hasSlice {
 			continue
 		}
@@ -229,7 +223,6 @@ func (s *search) toNetworks(u *member) bool {
 		if limits.Problem != "" {
 			return false
 		}
-		s.within(&c.overlaying)
 		if limits.Full != "" {
 			s.within(c.setOfIDs(maps.Keys(limits.Slices)))
 		}
@@ -260,10 +253,7 @@ func (r *refusals) networks() {
 				r.add(p.rule, p.detail, s)
 			}
 		}
-		old, rest := r.ready.clone(), r.ready.clone()
-		old.minus(&r.c.overlaying)
-		rest.minus(&old)
-		all(&old)
+		rest := r.ready.clone()
 		if limits.Problem != "" {
 			all(&rest)
 			continue
@@ -288,7 +278,7 @@ func (c *Cluster) networkLadders(u *member, all [][]*set) [][]*set {
 		all = append(all, c.spreadOf(u, "hostname").rungs())
 	}
 	for n := range c.overlaysOf(u) {
-		all = append(all, []*set{&n.members.set, &c.overlaying})
+		all = append(all, []*set{&n.members.set, &c.registered})
 	}
 	return all
 }

@@ -6,20 +6,16 @@ import (
 	"testing"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/unit"
 )
 
 const shop unit.Name = "shop-network.service"
 
 // withShop is a cluster with an overlay network, and machines of 4 GiB.
-func withShop(overlays bool, machines ...registry.MachineID) *Cluster {
+func withShop(machines ...registry.MachineID) *Cluster {
 	c := New()
 	for _, id := range machines {
 		m := Machine{ID: id, Hostname: string(id), Metadata: map[string]string{"hostname": string(id)}, Memory: 4 << 30}
-		if !overlays {
-			m.Ignores = feature.Overlays
-		}
 		c.SetMachine(m)
 	}
 	c.SetUnit(Unit{Name: shop, Overlay: true})
@@ -42,7 +38,7 @@ func TestOverlayMembers(t *testing.T) {
 		{"a pod takes its container to the network", []Unit{shopMember("a.service", 0),
 			{Name: "b.service", Wanted: true, Requires: []unit.Name{"c-pod.service"}}, shopMember("c-pod.service", 0)}, "m1 m1 m1 "},
 	} {
-		c, got := withShop(true, "m1", "m2", "m3"), ""
+		c, got := withShop("m1", "m2", "m3"), ""
 		var names []unit.Name
 		for _, u := range tt.units {
 			c.SetUnit(u)
@@ -60,7 +56,7 @@ func TestOverlayMembers(t *testing.T) {
 
 // Deciding about a network reads all its copies, so most changes of members must not lead to that.
 func TestOverlayIsStaleOnlyForItsMachines(t *testing.T) {
-	c := withShop(true, "m1")
+	c := withShop("m1")
 	for i, want := range [][]unit.Name{{shop}, nil} {
 		u := shopMember(unit.Name(fmt.Sprintf("w@%d.service", i)), 0)
 		c.SetUnit(u)
@@ -76,12 +72,7 @@ func TestOverlayIsStaleOnlyForItsMachines(t *testing.T) {
 }
 
 func TestOverlayAdvice(t *testing.T) {
-	c := withShop(false, "m1")
-	c.SetUnit(shopMember("a.service", 0))
-	if e, _ := c.ExplainUnit("a.service"); e.Change == nil || e.Change.String() != "upgrade clusterd on m1" {
-		t.Errorf("on an old machine: %s", e)
-	}
-	c = withShop(true, "m1", "m2")
+	c := withShop("m1", "m2")
 	c.SetUnit(shopMember("a.service", 0))
 	c.Plan([]unit.Name{"a.service"})
 	c.Follow(shop, nil)

@@ -11,7 +11,6 @@ import (
 
 	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -57,8 +56,6 @@ func machineOf(t testing.TB, id string, words []string) Machine {
 			m.Cordoned = true
 		case w == "drained":
 			m.Drained = true
-		case w == "old":
-			m.Ignores |= feature.VolumeReports
 		case w == "held":
 			m.State, m.Why = Held, "is silent"
 		case w == "lost":

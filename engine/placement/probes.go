@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -19,9 +18,6 @@ type probes struct {
 	asked    map[string]*probe
 	findings map[registry.MachineID]*registry.Findings
 	version  int // of findings
-
-	able, old set // the registered machines that answer probes, and the others
-	madeAt    tableStamp
 }
 
 func newProbes() probes {
@@ -47,8 +43,7 @@ const (
 // probe is a subject that machines are asked for, with the registered machines by their answers.
 type probe struct {
 	created                 registry.Revision
-	present, empty, unknown set // unknown includes those that have not answered, but not old ones
-	presentOrOld            set
+	present, empty, unknown set                                     // unknown includes those that have not answered
 	given                   map[registry.MachineID]registry.Finding // by a scenario, in the place of reports
 	madeAt                  tableStamp
 }
@@ -111,7 +106,7 @@ func (c *Cluster) WaitingForSubjects() (names []unit.Name) {
 	return names
 }
 
-// Answered says whether each machine that is ready, and answers probes, has answered this one.
+// Answered says whether each ready machine has answered this probe.
 func (c *Cluster) Answered(subject string) bool {
 	c.settle()
 	p := c.probed(subject)
@@ -133,16 +128,13 @@ func (c *Cluster) probed(subject string) *probe {
 		return p
 	}
 	*p = probe{created: p.created, given: p.given, madeAt: c.stamp()}
-	able, old := c.byProbing()
-	for slot := range able.all() {
+	for slot := range c.registered.all() {
 		f := c.probes.findings[c.bySlot[slot].ID]
 		finding := f.GetSubjects()[subject]
 		if p.given != nil {
 			finding = p.given[c.bySlot[slot].ID]
 		}
 		switch {
-		case !c.bySlot[slot].canLookFor(subject):
-			p.presentOrOld.add(slot)
 		case f.GetAnswered() < int64(p.created):
 			p.unknown.add(slot)
 		case finding == registry.Finding_FINDING_PRESENT:
@@ -153,25 +145,7 @@ func (c *Cluster) probed(subject string) *probe {
 			p.unknown.add(slot)
 		}
 	}
-	p.presentOrOld.union(&p.present)
-	p.presentOrOld.union(old)
 	return p
-}
-
-// byProbing returns the registered machines that answer probes, and those that are too old.
-func (c *Cluster) byProbing() (able, old *set) {
-	ps := &c.probes
-	if ps.madeAt != c.stamp() {
-		ps.able, ps.old, ps.madeAt = set{}, set{}, c.stamp()
-		for slot := range c.registered.all() {
-			if c.bySlot[slot].supports(feature.Probes) {
-				ps.able.add(slot)
-			} else {
-				ps.old.add(slot)
-			}
-		}
-	}
-	return &ps.able, &ps.old
 }
 
 // subjectsOf returns a class's paths and then its devices, each once.

@@ -9,7 +9,7 @@ import (
 )
 
 // RuleMajority keeps a member of a store where it is while another member is down. While another
-// one is only starting, the rule is RuleMinAvailable, for which released clients wait.
+// one is only starting, the rule is RuleMinAvailable, for which clusterctl waits.
 const RuleMajority = "majority"
 
 // SetMemberState gives the function that says how a member of a store is, by the registry's records.

@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -142,11 +141,7 @@ func (p *pair) randomMachine(id registry.MachineID) Machine {
 	if p.r.IntN(3) > 0 {
 		m.Memory, m.CPU, m.Tasks = []uint64{4, 8}[p.r.IntN(2)]<<30, 2000, uint64(p.r.IntN(2))*1000
 	}
-	hasOverlays := len(p.networks) > 0 && p.r.IntN(6) > 0
-	if !hasOverlays {
-		m.Ignores = feature.Overlays
-	}
-	m.Ingress = hasOverlays && m.ID[len(m.ID)-1]%3 > 0
+	m.Ingress = len(p.networks) > 0 && m.ID[len(m.ID)-1]%3 > 0
 	switch p.r.IntN(12) {
 	case 0:
 		m.State, m.Why = Held, p.pick("is silent", "is away")
@@ -157,11 +152,15 @@ func (p *pair) randomMachine(id registry.MachineID) Machine {
 	case 3:
 		m.Drained, m.Cordoned = true, p.r.IntN(2) == 0
 	}
+	if p.r.IntN(12) == 0 {
+		m.Outdated = "is outdated"
+	}
 	return m
 }
 
 func (p *pair) randomUnit(name unit.Name) Unit {
 	u := Unit{Name: name, Wanted: p.r.IntN(6) > 0, Changed: p.r.IntN(5) == 0}
+	u.Renewed = u.Changed
 	o := &u.Options
 	for _, network := range p.networks {
 		if p.r.IntN(2) == 0 {

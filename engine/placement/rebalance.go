@@ -20,7 +20,7 @@ func (c *Cluster) Rebalance(mobility func(unit.Name) (counts, moves bool)) iter.
 		b := balancer{c: c, load: map[*machine]int{}, movable: map[*machine][]*member{}, refused: map[*member]map[*machine]bool{}}
 		b.instances = map[instancesOn]int{}
 		for slot := range c.registered.all() {
-			if m := c.bySlot[slot]; m.State == Ready && !m.Cordoned && !m.Drained {
+			if m := c.bySlot[slot]; m.isOpen() {
 				b.add(m, mobility)
 			}
 		}

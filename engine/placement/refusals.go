@@ -22,7 +22,7 @@ type Refusal struct {
 	Volume   string               // of RuleData: one that it has, or a path
 	passing  bool                 // of RuleSetLimit: an update that is under way will free some of the limit
 	// KeepsLast says that the unit stays as the last instance that serves, or for its quorum. Rule
-	// doesn't always tell, because released clients wait only for RuleMinAvailable.
+	// doesn't always tell, because clusterctl waits only for RuleMinAvailable.
 	KeepsLast bool
 }
 
@@ -57,6 +57,7 @@ func (c *Cluster) refusals(u *member) []Refusal {
 	}
 	r.add(RuleDrain, "is being drained", &c.drained)
 	r.add(RuleCordon, "is cordoned", &c.cordoned)
+	r.outdated()
 	r.pin()
 	for _, need := range u.class.options.Requirements {
 		s := c.lacking(need)
@@ -83,8 +84,6 @@ func (c *Cluster) refusals(u *member) []Refusal {
 		r.one(p.rule, p.detail, m)
 	}
 	r.systemd()
-	r.fencing()
-	r.protections()
 	r.addresses()
 	r.data()
 	r.subjects()

@@ -26,7 +26,6 @@ const (
 	RuleResources = "resources"
 	RuleMissing   = registry.RuleMissing
 	RuleAfter     = "after"
-	RuleFencing   = "fencing"
 	// These keep a unit where it is, for a while or for good.
 	RuleMinAvailable = registry.RuleMinAvailable
 	RuleTooFew       = registry.RuleTooFew
@@ -80,6 +79,9 @@ func (c *Cluster) refuseBy(k *checks, u *member, m *machine) []problem {
 	case m.Cordoned:
 		k.add(RuleCordon, "is cordoned")
 	}
+	if m.Outdated != "" {
+		k.add(RuleOutdated, m.Outdated)
+	}
 	if why := c.awaits(u); why != "" && len(c.group) == 0 {
 		k.add(RuleAfter, why)
 	}
@@ -89,7 +91,7 @@ func (c *Cluster) refuseBy(k *checks, u *member, m *machine) []problem {
 	_ = c.machineID(k, u, m, false) && c.meets(k, u, m) && c.machineOf(k, u, m) &&
 		c.conflicting(k, u, m) && c.keepsApart(k, u, m) &&
 		c.roomMade(k, u, m) && c.portsFree(k, u, m) && c.suffices(k, u, m) && c.nameTaken(k, u, m) && c.suits(k, u, m) && c.isReachable(k, u, m) && c.hasData(k, u, m) && c.hasRequired(k, u, m) &&
-		c.joinsNetworks(k, u, m) && c.hasSubjects(k, u, m) && c.protects(k, u, m) && c.takesFollowers(k, u, m)
+		c.joinsNetworks(k, u, m) && c.hasSubjects(k, u, m) && c.takesFollowers(k, u, m)
 	return k.found
 }
 
@@ -104,7 +106,7 @@ func (c *Cluster) expel(u *member, m *machine) []problem {
 func (c *Cluster) expelBy(k *checks, u *member, m *machine) []problem {
 	_ = c.machineID(k, u, m, true) && c.meets(k, u, m) && c.peersElsewhere(k, u, m) &&
 		c.yields(k, u, m) && c.ousted(k, u, m) && c.portsYield(k, u, m) && c.nameTaken(k, u, m) && c.suits(k, u, m) && c.keepsData(k, u, m) && c.keepsRequired(k, u, m) &&
-		c.keepsNetworks(k, u, m) && c.keepsSubjects(k, u, m) && c.keepsProtected(k, u, m)
+		c.keepsNetworks(k, u, m) && c.keepsSubjects(k, u, m) && m.keepsVersion(k, u)
 	return k.found
 }
 
@@ -375,12 +377,9 @@ func (p problem) ownWords() string {
 	return p.detail
 }
 
-// suits looks at m's clusterd, and at its systemd: whether it knows what is in u's file, and
+// suits looks at m's addresses, and at its systemd: whether it knows what is in u's file, and
 // whether a systemd of its version was seen to reject the file.
 func (c *Cluster) suits(k *checks, u *member, m *machine) bool {
-	if u.class.options.Fencing == unit.FencingLease && !m.Fences && !k.add(RuleFencing, lacksFencing) {
-		return false
-	}
 	p := m.againstAddresses(u.class.fronts, floatsOf(&u.class.options))
 	if misfits := p.rule != "" && p.rule != RuleUnreachable; misfits && !k.add(p.rule, p.detail) {
 		return false

@@ -16,7 +16,7 @@ import (
 
 // ladders returns the ladders for a unit.
 func (c *Cluster) ladders(u *member) [][]*set {
-	all := c.deviceLadder(u)
+	var all [][]*set
 	if len(u.class.options.Prefer) > 0 {
 		all = append(all, c.preferred(u.class))
 	}

@@ -1,12 +1,10 @@
 package placement
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -92,8 +90,7 @@ func (c *Cluster) RefusesCopy(volumes []string, id registry.MachineID) string {
 	if m == nil || !m.registered {
 		return "is not registered"
 	}
-	users := c.usersOf(volumes)
-	return cmp.Or(c.refusesUsers(users, m), c.tooOldForCopy(volumes, users, m))
+	return c.refusesUsers(c.usersOf(volumes), m)
 }
 
 // Stranded says why units of some volumes can't come to their holder, or have a dead link for
@@ -139,6 +136,8 @@ func (c *Cluster) refusesUsers(users []*member, m *machine) string {
 		return "is being drained"
 	case m.Cordoned:
 		return "is cordoned"
+	case m.Outdated != "":
+		return m.Outdated
 	case m.Metadata[registry.FactPool] != registry.PoolBtrfs:
 		return "lacks " + registry.FactPool + "=" + registry.PoolBtrfs
 	}
@@ -161,9 +160,8 @@ func (c *Cluster) refusesUsers(users []*member, m *machine) string {
 
 // StandbyFor returns the best machine for one more copy of some volumes; empty if none fits. It
 // prefers one without other members of the units' stores,
-// then one that differs from those with a copy in the units' Spread= keys, then one with all
-// features of a standby, then one that has room beside its other standbys, and then one with few
-// copies and units.
+// then one that differs from those with a copy in the units' Spread= keys, then one that has room
+// beside its other standbys, and then one with few copies and units.
 func (c *Cluster) StandbyFor(volumes []string, have []registry.MachineID, copies map[registry.MachineID]int) registry.MachineID {
 	c.settle()
 	users := c.usersOf(volumes)
@@ -180,17 +178,16 @@ func (c *Cluster) StandbyFor(volumes []string, have []registry.MachineID, copies
 		return n
 	}
 	var best registry.MachineID
-	var bestRank [6]int
+	var bestRank [5]int
 	for slot := range c.open.all() {
 		m := c.bySlot[slot]
-		isOlder := m.Ignores.Of(feature.Standby) != 0
-		rank := [...]int{len(c.membersBeside(m, users...)), alike(m), int(flag(isOlder)), 0, copies[m.ID], m.load}
+		rank := [...]int{len(c.membersBeside(m, users...)), alike(m), 0, copies[m.ID], m.load}
 		better := func() bool { return best == "" || slices.Compare(rank[:], bestRank[:]) < 0 }
 		if !better() || slices.Contains(have, m.ID) {
 			continue
 		}
-		rank[3] = c.crowding(m, users...) // the costly part
-		if better() && c.refusesUsers(users, m) == "" && c.tooOldForCopy(volumes, users, m) == "" {
+		rank[2] = c.crowding(m, users...) // the costly part
+		if better() && c.refusesUsers(users, m) == "" {
 			best, bestRank = m.ID, rank
 		}
 	}

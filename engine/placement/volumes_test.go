@@ -134,16 +134,6 @@ func TestVolumeNameIsIdentity(t *testing.T) {
 				volume books on m3 of c.service used 3`,
 		},
 		{
-			name: "also those of machines that report no volumes",
-			given: `machine m1 old
-				machine m2 old
-				machine m3
-				unit a.service on m1 has books has logs
-				unit b.service on m2 up has logs
-				unit c.service on m3 up has books
-				volume books on m3 of c.service`,
-		},
-		{
 			name: "a renamed unit keeps its own duplicate",
 			given: two + `unit a.service on m1 up has books
 				unit b.service leaving m2 destroyed has books

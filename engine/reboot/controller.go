@@ -10,7 +10,6 @@ import (
 	"github.com/clusterd/clusterd/engine/reboot/sequence"
 	"github.com/clusterd/clusterd/engine/state"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/unit"
 	"google.golang.org/protobuf/proto"
 )
@@ -166,7 +165,7 @@ func (rb *Controller) decideAutomatic(now time.Time) []state.Change {
 	fewest, missing := 0, rb.missing()
 	for id := range rb.wanted {
 		m := rb.Machines.ByID[id]
-		canReboot := m.Registered() && m.There() && feature.Reboots.On(m.Record)
+		canReboot := m.Registered() && m.There() && m.Record != nil
 		if !canReboot || m.Reboot.Record != nil {
 			continue
 		}

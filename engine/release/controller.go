@@ -14,9 +14,9 @@ import (
 	"github.com/clusterd/clusterd/engine/rollout/rolling"
 	"github.com/clusterd/clusterd/engine/state"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/sets"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/container"
 	"google.golang.org/protobuf/proto"
 )
 
@@ -341,5 +341,5 @@ func (fs releaseFiles) Remains(name unit.Name, file string) bool {
 }
 
 func (fs releaseFiles) MayMove(name unit.Name, a, b string) bool {
-	return feature.MayMove(name, fs.Records.Text(unit.Hash(a)), fs.Records.Text(unit.Hash(b)))
+	return container.MayMove(name, fs.Records.Text(unit.Hash(a)), fs.Records.Text(unit.Hash(b)))
 }

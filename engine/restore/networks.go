@@ -10,8 +10,8 @@ import (
 )
 
 // MayHold says whether a machine is believed when it reports a slice of a network: the registry has
-// a slice for it, or it shows the proof of a later one. Older release: a machine keeps no proof, so
-// all are believed if the backup has such a machine.
+// a slice for it, or it shows the proof of a later one. All are believed if the backup was made before
+// all machines kept proofs.
 func (re *Controller) MayHold(id registry.MachineID, n unit.Network) bool {
 	if _, recorded := re.Records.Get(registry.SliceKey(n, id)); recorded {
 		return true

@@ -11,7 +11,6 @@ import (
 	"github.com/clusterd/clusterd/engine/rollout/rolling"
 	"github.com/clusterd/clusterd/engine/state"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/unit"
 	"google.golang.org/protobuf/proto"
 )
@@ -44,7 +43,6 @@ func (ro *Controller) Attach(h *controller.Hooks) {
 	h.BeginPass.Add(ro.endSuspicions)
 	h.Resume.Add(ro.resume)
 	h.Pause.Add(ro.pause)
-	h.Followed.Add(ro.noteOlderLeader)
 	h.Deadline.Add(ro.deadline)
 }
 
@@ -56,8 +54,6 @@ type familyState struct {
 	due     time.Time          // when time alone changes the answer; zero: it doesn't
 	seen    map[unitCopy]sample
 	may     map[unitCopy]bool // the copies that may take the new version, as last decided
-	// unmanaged are the units whose change came under an older leader, with its generation.
-	unmanaged map[unit.Name]uint64
 	// obstacles are the units whose turn it is, and whose new version no machine takes.
 	obstacles map[unit.Name]obstacle
 	stalls    map[unit.Name]stall
@@ -90,27 +86,12 @@ func (ro *Controller) note(u *state.Unit, _ *placement.Unit) {
 		return
 	}
 	if r == nil {
-		r = &familyState{units: map[unit.Name]bool{}, seen: map[unitCopy]sample{}, may: map[unitCopy]bool{}, unmanaged: map[unit.Name]uint64{}, obstacles: map[unit.Name]obstacle{}}
+		r = &familyState{units: map[unit.Name]bool{}, seen: map[unitCopy]sample{}, may: map[unitCopy]bool{}, obstacles: map[unit.Name]obstacle{}}
 		ro.byFamily[family] = r
 	}
 	r.changed = true
 	if state.SetMember(r.units, u.Name, now != rolling.Settled); len(r.units) == 0 {
 		delete(ro.byFamily, family)
-	}
-}
-
-// noteOlderLeader notes which rollouts were handled by a leader that does not know about
-// rollouts. Such a leader gives all copies the new version at once, and ends no rollout.
-// The next leader, maybe days later, must not judge that version by what has happened to
-// the unit since.
-func (ro *Controller) noteOlderLeader() {
-	if len(ro.byFamily) == 0 || feature.Updates.OnLeader(ro.Records) {
-		return
-	}
-	for _, r := range ro.byFamily {
-		for name := range r.units {
-			r.unmanaged[name] = ro.Records.Unit(name).Record.GetGeneration()
-		}
 	}
 }
 
@@ -251,8 +232,6 @@ func (ro *Controller) groupsOf(r *familyState, now time.Time) []*group {
 		g := groups[i]
 		if v := rolling.Verdict(u.Record); to == rolling.Forward && v != nil {
 			g.verdict = v
-		} else if to == rolling.Forward && r.unmanaged[name] == u.Record.Generation {
-			g.verdict = &rolling.Step{Done: true}
 		}
 		r.judgeObstacle(g, u, now)
 		g.Known = g.Known && registry.ComesBack(u.Record)

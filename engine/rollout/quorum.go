@@ -10,7 +10,6 @@ import (
 	"github.com/clusterd/clusterd/engine/rollout/rolling"
 	"github.com/clusterd/clusterd/engine/state"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -99,7 +98,7 @@ func (ro *Controller) membersStoppedBy(c unitCopy) []unit.Name {
 	old, _ := ro.Files.DemandsOf(u, unit.Hash(a.File), placement.Unit{}) // an unreadable file differs from any other
 	next, _ := ro.Files.DemandsOf(u, unit.Hash(u.Record.File), placement.Unit{})
 	isSame := ro.Files.Alike(a.File, u.Record.File) && registry.SameExtras(a.Assignment, u.Record)
-	mayMove := old.Options.MayMove(&next.Options) || !feature.Quorums.On(ro.Machines.Entry(c.machine).Record)
+	mayMove := old.Options.MayMove(&next.Options) || ro.Machines.Entry(c.machine).Known.Outdated != ""
 	if isSame && !mayMove && a.Generation >= u.Record.RestartGeneration {
 		return nil
 	}

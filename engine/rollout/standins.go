@@ -9,7 +9,6 @@ import (
 	"github.com/clusterd/clusterd/engine/rollout/rolling"
 	"github.com/clusterd/clusterd/engine/state"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/standin"
 )
@@ -291,8 +290,6 @@ func (ss *standIns) HoldBack(u *state.Unit, id registry.MachineID, want *registr
 		why = err.Error()
 	case ss.Records.Unit(name).Modified != 0:
 		why = "there is a unit named " + string(name)
-	case !feature.Routes.On(m.Record):
-		why = m.Name() + " has an older clusterd"
 	case shortage != "":
 		why = "for a second copy, " + m.Name() + " " + shortage
 	}

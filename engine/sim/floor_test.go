@@ -6,34 +6,21 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/feature"
-	"github.com/clusterd/clusterd/registry/feature/floor"
+	"github.com/clusterd/clusterd/registry/version"
 	"github.com/clusterd/clusterd/unit"
 )
 
-// TestNobodyBelowTheFloorLeads upgrades, downgrades and promotes machines while a user asks for a
-// new feature. Half of the seeds have all faults. The older program is this one with a lower number,
-// so it knows the floor: a lab shows how the real 0.4 is kept out.
+// TestNobodyBelowTheFloorLeads upgrades and downgrades machines while a user submits new units, the
+// first of which raises the floor. Half of the seeds have all faults. The previous release is this
+// program with a lower number.
 //
 //test:norace it simulates many clusters
 func TestNobodyBelowTheFloorLeads(t *testing.T) {
 	simulation((*world).liveWithTwoReleases, 600).Run(t)
 }
 
-const (
-	olderRelease  = feature.Current - 1
-	throwawayKind = "thr"
-	throwawayText = "[Unit]\nX-Throwaway=yes\n[Service]\nExecStart=/bin/serve\n"
-)
-
-var _ = feature.Define(feature.Row{
-	Name: "Throwaway=", Since: feature.Current, Of: feature.Control | feature.Host,
-	AskedBy: func(u feature.Unit) bool { return len(u.File.Values("Unit", "X-Throwaway")) > 0 },
-})
-
 func (w *world) liveWithTwoReleases() {
 	w.hasTwoReleases = true
-	w.write(func() {}, func() []registry.Op { return []registry.Op{memberRecord("m1"), memberRecord("m2")} })
 	w.found()
 	w.names = append(w.names, "web1.service")
 	w.submit("web1.service")
@@ -41,20 +28,19 @@ func (w *world) liveWithTwoReleases() {
 	r := w.dice("releases")
 	for range 2 + r.IntN(8) {
 		m := pick(r, w.machines...)
-		release := pick(r, olderRelease, feature.Current)
+		release := pick(r, version.Previous, version.Current)
 		w.after(r.upTo(span), func() { m.install(release) })
 	}
 	for range 1 + r.IntN(5) {
-		w.after(r.upTo(span-commitDelayMax), pick(r, w.machines...).askForThrowaway)
+		w.after(r.upTo(span), w.submitAboveFloor)
 	}
-	w.after(r.upTo(span-commitDelayMax), func() { pick(r, w.machines...).enroll(w.machines[2]) })
 	if r.sometimes(2) {
 		w.suffer(span)
 	} else {
 		w.run(span)
 	}
 	for _, m := range w.machines {
-		m.install(feature.Current)
+		m.install(version.Current)
 	}
 	w.run(30 * time.Second) // for the restarts
 	since := time.Now()
@@ -64,12 +50,8 @@ func (w *world) liveWithTwoReleases() {
 	}
 }
 
-func memberRecord(id registry.MachineID) registry.Op {
-	return registry.Op{Key: registry.MemberKey(id), Value: registry.Encode(&registry.Member{Promoted: true})}
-}
-
 // install replaces the machine's program, whatever the floor is.
-func (m *machine) install(release feature.Number) {
+func (m *machine) install(release version.Number) {
 	if m.release != release {
 		m.say("%s gets clusterd %v", m.name, release)
 		m.release = release
@@ -77,91 +59,47 @@ func (m *machine) install(release feature.Number) {
 	}
 }
 
-// view returns the machine's copy of the registry, which may be behind; false if it has none.
-func (m *machine) view() (registry.View, bool) {
-	if m.run == nil || m.run.mirror == nil {
-		return registry.View{}, false
+// submitAboveFloor raises the floor whatever the machines have, as if their downgrades had overtaken
+// the request, and submits a new unit.
+func (w *world) submitAboveFloor() {
+	u := unit.Name(fmt.Sprintf("web%d.service", len(w.names)+1))
+	w.names = append(w.names, u)
+	if _, hasRisen := w.latest[registry.FloorKey]; !hasRisen {
+		floor := registry.Encode(&registry.Floor{Release: uint32(version.Current)})
+		_, err := w.commit(nil, []registry.Op{{Key: registry.FloorKey, Value: floor}})
+		w.say("operator: the floor rises: error %v", err)
 	}
-	view := m.run.mirror.View()
-	return view, view.Revision() > 0
-}
-
-// commitDelayMax is long enough for a downgrade to overtake a transaction.
-const commitDelayMax = 30 * time.Second
-
-func (w *world) commitLate(what string, guards []registry.Guard, ops []registry.Op, then func()) {
-	w.after(w.dice(what).upTo(commitDelayMax), func() {
-		_, err := w.commit(guards, ops)
-		w.say("%s: error %v", what, err)
-		if err == nil {
-			then()
-		}
-	})
-}
-
-// askForThrowaway is a user's request at this machine's API.
-func (m *machine) askForThrowaway() {
-	view, isRead := m.view()
-	if !isRead {
-		return
-	}
-	rise, err := floor.Raise(view, feature.AskedByText("new.service", []byte(throwawayText)))
-	if err != nil {
-		m.say("operator: refused: %v", err)
-		return
-	}
-	m.commitLate("the feature is admitted", rise.Guards, rise.Ops, func() {
-		u := unit.Name(fmt.Sprintf("%s%d.service", throwawayKind, len(m.names)+1))
-		m.names = append(m.names, u)
-		m.submit(u)
-	})
-}
-
-// enroll makes another machine a control machine, with the transaction that a leader uses.
-func (m *machine) enroll(other *machine) {
-	view, isRead := m.view()
-	if !isRead {
-		return
-	}
-	guards, ops := floor.Enroll(view, other.id)
-	m.commitLate(other.name+" is promoted", guards, append(ops, memberRecord(other.id)), func() {
-		other.control = true
-		other.restart()
-	})
+	w.submit(u)
 }
 
 // reportedRelease is the number in the machine's record.
-func (m *machine) reportedRelease() feature.Number {
+func (m *machine) reportedRelease() version.Number {
 	record, _ := registry.Decode[registry.Machine](m.latest[registry.MachineKey(m.id)]) // nil without one
-	return feature.OfMachine(record)
+	return version.OfMachine(record)
 }
 
 // checkFloor is told of each change of the registry.
-func (w *world) checkFloor(before map[string]registry.Record) {
-	lowest := floor.Parse(w.latest[registry.FloorKey].Value)
-	leader, err := registry.Decode[registry.Leader](w.latest[registry.LeaderKey])
-	if err == nil && feature.OfLeader(leader) < lowest {
-		w.broken("%s leads with %v, and the floor is %v", leader.Machine, feature.OfLeader(leader), lowest)
+func (w *world) checkFloor() {
+	rise := w.latest[registry.FloorKey]
+	floor := version.ParseFloor(rise.Value)
+	election := w.latest[registry.LeaderKey]
+	leader, err := registry.Decode[registry.Leader](election)
+	if err == nil && election.Created > rise.Modified && version.Number(leader.Release) < floor {
+		w.broken("%s is elected with %v, and the floor is %v", leader.Machine, version.Number(leader.Release), floor)
 	}
-	hasRisen := lowest > floor.Parse(before[registry.FloorKey].Value)
 	for _, m := range w.machines {
-		if m.reportedRelease() >= lowest {
-			continue
+		if m.reportedRelease() < floor {
+			m.checkGetsNothingSince(max(rise.Modified, w.latest[registry.MachineKey(m.id)].Modified))
 		}
-		if _, isMember := w.latest[registry.MemberKey(m.id)]; isMember && hasRisen {
-			w.broken("the floor rises to %v, and the control machine %s has %v", lowest, m.name, m.reportedRelease())
-		}
-		m.checkGetsNoThrowaway()
 	}
 }
 
-// checkGetsNoThrowaway judges the units that came after the machine's downgrade. A leader that knows
-// such a unit also knows of the downgrade.
-func (m *machine) checkGetsNoThrowaway() {
+// checkGetsNothingSince judges the units that came after the machine was outdated. A leader that knows
+// such a unit also knows of that.
+func (m *machine) checkGetsNothingSince(outdated registry.Revision) {
 	for _, u := range m.names {
 		_, isAssigned := m.latest[registry.AssignmentKey(m.id, u)]
-		isNew := m.latest[registry.UnitKey(u)].Created > m.latest[registry.MachineKey(m.id)].Modified
-		if kindOf(u) == throwawayKind && isAssigned && isNew {
+		if isAssigned && m.latest[registry.UnitKey(u)].Created > outdated {
 			m.broken("%s gets %s, and has %v", m.name, u, m.reportedRelease())
 		}
 	}

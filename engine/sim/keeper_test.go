@@ -155,7 +155,7 @@ func (s *systemd) volumeUsers() (all []*store.Container) {
 
 // poolFacts are those of a machine that has btrfs.
 func poolFacts() map[string]string {
-	return map[string]string{registry.FactPool: registry.PoolBtrfs, registry.FactRegroups: "yes", registry.FactRouteOptions: "yes", registry.FactRouteConfirm: "yes"}
+	return map[string]string{registry.FactPool: registry.PoolBtrfs}
 }
 
 // replicationHooks are the real hooks, in clusterd's order.

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,7 +18,6 @@ import (
 	volumehook "github.com/clusterd/clusterd/agent/hook/volumes"
 	"github.com/clusterd/clusterd/engine"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/version"
 )
 
@@ -49,7 +49,7 @@ type machine struct {
 	unfit        bool               // an operator has taken its tier away
 	lacksTier    spell              // the registry has it as unfit
 
-	release feature.Number // of its program, where there are two
+	release version.Number // of its program, where there are two
 
 	// The rest is for TestMachinesChange.
 	moves     int  // to another address
@@ -137,23 +137,14 @@ func (m *machine) start() {
 	}
 	if m.ledgers != nil {
 		config.Machine.Facts, config.Machine.Metadata = poolFacts(), map[string]string{tier: "db"}
-		feature.Current.MarkMachine(config.Machine)
-	}
-	if m.lans != nil {
-		config.Machine.Software, config.Machine.OverlaySoftware = "2", "2"
 	}
 	if m.floats {
-		config.Machine.Software, config.Machine.IngressSoftware, config.Machine.Addresses = "2", "2", []string{"192.0.2." + m.name[1:] + "/24"}
+		config.Machine.Addresses = []string{"192.0.2." + m.name[1:] + "/24"}
 	}
 	if m.years != nil {
 		config.Reboot, config.Stopping = l.reboot, func(context.Context) bool { return c.stopping.Load() }
 	}
-	if m.project != nil && m.project.isStore {
-		feature.Current.MarkMachine(config.Machine)
-	}
-	if m.hasTwoReleases {
-		config.Machine = m.release.MarkMachine(m.record())
-	}
+	cmp.Or(m.release, version.Current).MarkMachine(config.Machine)
 	a, err := agent.New(config)
 	if err != nil {
 		panic(err)
@@ -202,7 +193,7 @@ func (m *machine) stand(ctx context.Context, c *clusterd) {
 		Store: l, Copy: mirror, Machine: m.id, Incarnation: m.incarnation(), Log: log, Gossip: gossip{m}, OverlayRange: netip.MustParsePrefix(overlayRange),
 		Timing: engine.Timing{KeepAlive: m.by(1500 * time.Millisecond), Grace: m.by(grace), Settle: m.by(settle), Silence: m.by(silence), AwayLimit: m.by(awayLimit), Reboot: m.by(rebootLimit)},
 
-		Release: version.Number(m.release),
+		Release: m.release,
 	})
 	if err != nil {
 		panic(err)

@@ -18,8 +18,6 @@ var kinds = map[string]string{
 	"job": "[Service]\nType=oneshot\nExecStart=/bin/work\n",
 	"one": "[Service]\nExecStart=/bin/serve\n[X-Cluster]\nFencing=lease\n",
 
-	throwawayKind: throwawayText,
-
 	floatingKind: floatingText,
 	strictKind:   floatingText + "Fencing=lease\n",
 	dataKind:     dataText,

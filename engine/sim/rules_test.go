@@ -94,7 +94,7 @@ func (w *world) check(c registry.Changes) {
 		w.checkPlaces(u, w.placesOf(before, u), w.placesOf(w.latest, u))
 	}
 	if w.hasTwoReleases {
-		w.checkFloor(before)
+		w.checkFloor()
 	}
 	if w.lans != nil {
 		w.checkNetworks(before, c)

@@ -10,8 +10,8 @@ import (
 	"github.com/clusterd/clusterd/engine"
 	"github.com/clusterd/clusterd/engine/sim/seeds"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/mem"
+	"github.com/clusterd/clusterd/registry/version"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -95,7 +95,7 @@ func (w *world) found() {
 			m.id += registry.MachineID(fmt.Sprint("-", w.dice("id"+name).IntN(1000)))
 		}
 		if w.hasTwoReleases {
-			m.release = pick(w.dice("release"+name), olderRelease, feature.Current, feature.Current)
+			m.release = pick(w.dice("release"+name), version.Previous, version.Current, version.Current)
 		}
 		w.machines = append(w.machines, m)
 		w.after(w.dice(name).upTo(time.Second), m.boot)

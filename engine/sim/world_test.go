@@ -80,7 +80,7 @@ type world struct {
 	memoryBytes uint64      // of each machine; 0: not known
 
 	isPair         bool // there are two machines, of which the first is the only control machine
-	hasTwoReleases bool // machines report their numbers, and change them
+	hasTwoReleases bool // machines are upgraded and downgraded
 
 	peerFaults atomic.Pointer[peerFaults]
 

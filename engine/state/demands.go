@@ -8,7 +8,6 @@ import (
 
 	"github.com/clusterd/clusterd/engine/placement"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/bundle"
 	"github.com/clusterd/clusterd/unit/container"
@@ -27,7 +26,6 @@ type Demands struct {
 	devices    []string
 	Unbounded  unit.Unbounded
 	replicaOf  unit.Name
-	features   feature.Set
 	executable executable.Need
 	routePorts routeports.Claim
 }
@@ -36,7 +34,6 @@ type Demands struct {
 func (a Demands) ApplyTo(to *placement.Unit) {
 	to.Options, to.Needs, to.Ports, to.Requires, to.Volumes = a.Options, a.Needs, a.ports, a.Requires, a.volumes
 	to.Devices, to.Unbounded, to.ReplicaOf = a.devices, a.Unbounded, a.replicaOf
-	to.Features = a.features
 	to.Executable = a.executable
 	to.RoutePorts = a.routePorts
 }
@@ -44,7 +41,7 @@ func (a Demands) ApplyTo(to *placement.Unit) {
 // DemandsIn is what placement has of a unit's file.
 func DemandsIn(u placement.Unit) Demands {
 	return Demands{
-		u.Options, u.Needs, u.Ports, u.Requires, u.Volumes, u.Devices, u.Unbounded, u.ReplicaOf, u.Features,
+		u.Options, u.Needs, u.Ports, u.Requires, u.Volumes, u.Devices, u.Unbounded, u.ReplicaOf,
 		u.Executable, u.RoutePorts,
 	}
 }
@@ -156,7 +153,6 @@ func (p Parsed) Demands(name unit.Name) (Demands, error) {
 		devices:   p.Runs.Devices(name),
 		Unbounded: p.Runs.Unbounded(name, needs),
 		replicaOf: replicaOf(name, p.Runs),
-		features:  feature.AskedBy(feature.Unit{Name: name, File: p.Runs, Options: &options}),
 
 		executable: executable.Of(p.Runs, name, &options),
 		routePorts: routeports.Of(p.Runs, name, &options),
@@ -210,12 +206,4 @@ func endingIn(name unit.Name, f *unit.File) Ending {
 		return MayIdle
 	}
 	return NeverEnds
-}
-
-// PlacesFiles reports whether a machine may refuse a unit's file only because its
-// clusterd is too old to install the files that come with it. Such a refusal says
-// nothing about other machines with the same systemd.
-func (fs *Files) PlacesFiles(u *Unit) bool {
-	src, there := fs.records.Get(registry.FileKey(unit.Hash(u.Record.GetFile())))
-	return there && container.PlacesFiles(u.Name, src.Value)
 }

@@ -20,7 +20,7 @@ func FencedUpTo(m *Machine, now time.Time) (unit.Fencing, time.Time) {
 	if m.Living || m.Missing.IsZero() {
 		return unit.FencingNone, time.Time{}
 	}
-	if m.Promise.Within == 0 { // its clusterd is too old to hold timers back, so that waiting is useless
+	if m.Promise.Within == 0 { // its record has no promise, so that waiting proves nothing
 		return unit.FencingTimer, time.Time{}
 	}
 	if until := withoutLeaseFrom(m).Add(m.Promise.Within); now.Before(until) {

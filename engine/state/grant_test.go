@@ -31,7 +31,7 @@ func TestAReportCountsWhileItsUnitRunsOnAGrant(t *testing.T) {
 	}{
 		{"the standbys keep it running", func(*registry.Dataset, *registry.Observed) {}, true},
 		{"they don't hear it", func(d *registry.Dataset, _ *registry.Observed) { d.Grant.RunsOn = false }, false},
-		{"an older release started it", func(_ *registry.Dataset, o *registry.Observed) { o.Granted = false }, false},
+		{"it was started without a grant", func(_ *registry.Dataset, o *registry.Observed) { o.Granted = false }, false},
 		{"it uses another volume", func(d *registry.Dataset, _ *registry.Observed) { d.Users = nil }, false},
 		{"an election has begun", func(d *registry.Dataset, _ *registry.Observed) { d.Phase = registry.DatasetPhase_DATASET_ELECTING }, false},
 	} {

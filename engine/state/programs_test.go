@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/unit/bundle"
+	"github.com/clusterd/clusterd/unit/container"
 )
 
 func withProgram(arch, options string) []byte {
@@ -35,11 +35,11 @@ func TestABinaryAsksForItsArchitecture(t *testing.T) {
 				fitting = append(fitting, arch)
 			}
 		}
-		if got := strings.Join(fitting, " "); got != test.want || d.features&feature.Programs == 0 {
-			t.Errorf("%s: fits %q and needs %q, want %q", test.name, got, d.features, test.want)
+		if got := strings.Join(fitting, " "); got != test.want {
+			t.Errorf("%s: fits %q, want %q", test.name, got, test.want)
 		}
 	}
-	if !feature.MayMove("shop.service", withProgram("amd64", ""), withProgram("arm64", "")) {
+	if !container.MayMove("shop.service", withProgram("amd64", ""), withProgram("arm64", "")) {
 		t.Error("a binary for other processors leaves the unit where it is")
 	}
 }

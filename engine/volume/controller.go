@@ -41,7 +41,6 @@ type Controller struct {
 
 	stopping []string // the volumes that are being handed over, of those decided in this pass
 
-	hasOlderControl bool // in this pass, a control machine has a release before 0.4
 }
 
 // datasetEntry is a dataset's record, and the reports about it. Either may be missing.
@@ -81,7 +80,6 @@ func (ds *Controller) Attach(h *controller.Hooks) {
 	h.NeedsSync.Add(func(_ *state.Unit, is *placement.Unit) bool { return is.Options.Replication().Copies > 0 })
 	h.NeedsSync.Add(ds.mayConfirm)
 	h.UnitLoaded.Add(ds.noteLoaded)
-	h.DescribeUnit.Add(ds.describeUnited)
 	h.UnitSynced.Add(ds.note)
 	h.UnitSynced.Add(ds.noteConfirmer)
 	h.AfterSync.Add(ds.findGroups)
@@ -210,7 +208,6 @@ func (ds *Controller) Decide(now time.Time) (changes []state.Change) {
 	for _, draft := range drafts {
 		ds.entry(draft.Name)
 	}
-	ds.hasOlderControl = len(drafts) > 0 && groupView{ds}.OldControl() != ""
 	for _, draft := range drafts {
 		if draft.With != nil && draft.With.Name < draft.Name {
 			continue // it is written with that one
@@ -268,7 +265,7 @@ func (ds *Controller) decideOne(d *datasetEntry, draft *regroup.Dataset, epoch u
 	next := ds.judge(d, replica.State{
 		Dataset: rec, Reports: d.reports, Epoch: epoch, Wanted: draft.Wanted, Cluster: view, Kept: d.kept != "",
 		Manual: draft.Fencing == unit.FencingManual, Granted: ds.grantedUnits(rec), PartlyStopped: ds.isPartlyStopped(rec),
-		OlderControl: ds.hasOlderControl, HasMaxLoss: ds.hasMaxLoss(rec), Beside: ds.confirmedBeside(d),
+		HasMaxLoss: ds.hasMaxLoss(rec), Beside: ds.confirmedBeside(d),
 	}, now)
 	if delete(ds.due, d.name); next.Again > 0 {
 		ds.due[d.name] = now.Add(next.Again)
@@ -292,8 +289,8 @@ func (ds *Controller) decideOne(d *datasetEntry, draft *regroup.Dataset, epoch u
 func (ds *Controller) write(d *datasetEntry, next *registry.Dataset, c *state.Change) {
 	if next != nil {
 		next.Addresses = map[string]string{}
-		// The holder tells dropped machines which snapshots it has. Its own address shows that the leader
-		// knows of grants; see [feature.LeaderKnowsGrants].
+		// The holder tells dropped machines which snapshots it has. The ingress asks the holder for
+		// confirmations.
 		for _, id := range next.Machines() {
 			if m := ds.Machines.ByID[registry.MachineID(id)]; m != nil {
 				next.Addresses[id] = m.Record.GetAddress()

@@ -3,13 +3,11 @@ package volume
 import (
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/clusterd/clusterd/engine/placement"
 	"github.com/clusterd/clusterd/engine/volume/regroup"
 	"github.com/clusterd/clusterd/engine/volume/replica"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/volume/group"
 	"github.com/clusterd/clusterd/unit"
 	"google.golang.org/protobuf/proto"
@@ -103,23 +101,7 @@ func (v groupView) Machine(id string) regroup.Machine {
 	}
 	return regroup.Machine{
 		Name: m.Name(), Ready: m.Known.State == placement.Ready, Lost: m.Known.State == placement.Lost, Leaving: m.Known.Drained,
-		Old: !feature.Groups.On(m.Record),
 	}
-}
-
-func (v groupView) OldControl() string {
-	var names []string
-	for id, m := range v.Machines.ByID {
-		if m.Record.GetGate() == "" || !v.Machine(string(id)).Old {
-			continue
-		}
-		// A lost machine keeps its gate in its record after a restore or a recovery, but not its member.
-		if _, isMember := v.Records.Get(registry.MemberKey(id)); isMember || m.Living {
-			names = append(names, m.Name())
-		}
-	}
-	slices.Sort(names)
-	return strings.Join(names, ", ")
 }
 
 func (v groupView) CanMove(d *regroup.Dataset, to string) bool {

@@ -10,7 +10,7 @@ import (
 )
 
 // grantedUnits returns the dataset's units on a lost holder, if all of them have the short deadline.
-// One that an older release has started keeps the long one until its next start.
+// A unit that was started without a grant keeps the long one until its next start.
 func (ds *Controller) grantedUnits(rec *registry.Dataset) (names []string) {
 	id := registry.MachineID(rec.Holder)
 	if m := ds.Machines.ByID[id]; m == nil || m.Known.State != placement.Lost || !m.Registered() {

@@ -84,12 +84,11 @@ func (ds *Controller) findGroups() {
 			if was := before[m.Name]; was == nil || was.Copies != g.Copies || was.Fencing != g.Fencing {
 				ds.Queue.Mark(m.Name)
 			}
-			ds.redescribe(m.Name, before[m.Name], g)
+			ds.markIfReunited(m.Name, before[m.Name], g)
 			delete(before, m.Name)
 		}
 	}
-	for name, was := range before {
-		ds.redescribe(name, was, nil)
+	for name := range before {
 		ds.Queue.Mark(name)
 	}
 }

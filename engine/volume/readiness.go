@@ -67,7 +67,7 @@ func (ds *Controller) fitOf(rec *registry.Dataset, id registry.MachineID) replic
 	fit := replica.Fit{Misfit: ds.Cluster.RefusesCopy(ds.withGroups(rec.Volumes), id), Cordoned: m != nil && m.Known.Cordoned}
 	for _, image := range slices.Concat(rec.Images, rec.LocalImages) {
 		stored, reported := ds.Records.Get(registry.ImageReportsOf(id) + registry.StandbyImageID(image))
-		if !reported { // Older release: it never will. Others do so as soon as they have the order.
+		if !reported { // the standby reports as soon as it has the order
 			continue
 		}
 		if r := state.Read[registry.ImageReport](ds.Records, stored); r.GetDigest() == "" && fit.ImageProblem == "" {

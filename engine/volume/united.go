@@ -4,9 +4,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/clusterd/clusterd/engine/placement"
-	"github.com/clusterd/clusterd/engine/state"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/volume/group"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -83,24 +80,10 @@ func (u uniting) unite(found []*group.Group) []*group.Group {
 	return group.Unite(found, slices.Collect(maps.Keys(u.concerned)), u.sets)
 }
 
-// describeUnited keeps the units with an application's data, and so its copies, off machines that
-// don't know confirm=always. Their own files need not have the option.
-func (ds *Controller) describeUnited(_ *state.Unit, to *placement.Unit) {
-	to.Protected.Needs &^= feature.ConfirmAlways
-	if ds.groups.byUnit[to.Name].IsUnited() {
-		to.Protected.Needs |= feature.ConfirmAlways
-	}
-}
-
-// redescribe tells placement that a unit's united group has changed. A mark alone would not: the unit
-// may have been synced in this pass already.
-func (ds *Controller) redescribe(name unit.Name, was, is *group.Group) {
+// markIfReunited has a unit decided again when its united group has changed.
+func (ds *Controller) markIfReunited(name unit.Name, was, is *group.Group) {
 	isSame := was.IsUnited() == is.IsUnited() && (!is.IsUnited() || slices.Equal(was.Volumes, is.Volumes))
-	if isSame || !ds.Cluster.Wanted(name) {
-		return
+	if !isSame && ds.Cluster.Wanted(name) {
+		ds.Queue.Mark(name)
 	}
-	to := ds.Cluster.Unit(name)
-	ds.describeUnited(nil, &to)
-	ds.Cluster.SetUnit(to)
-	ds.Queue.Mark(name)
 }

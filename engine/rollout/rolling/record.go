@@ -30,8 +30,8 @@ const (
 	Back                 // it gets the previous version back
 )
 
-// PhaseOf reads a unit's record, which may be nil. An older clusterd changes a unit without
-// updating its rollout, which then counts as over.
+// PhaseOf reads a unit's record, which may be nil. A rollout that belongs to an earlier
+// generation counts as over.
 func PhaseOf(u *registry.Unit) Phase {
 	switch r := u.GetRollout(); {
 	case r == nil || u.Target != registry.Target_LAUNCHED:

@@ -95,7 +95,7 @@ type Step struct {
 	Done    bool                     // all have it, and have settled
 	Proven  bool                     // the version has settled, so trusted stand-ins need not
 	Why     string                   // why all go back; empty: no copy has failed
-	Failure *registry.RolloutFailure // Why, in its parts; nil if an older leader found it
+	Failure *registry.RolloutFailure // Why, in its parts
 	// At is when to ask again at the latest; zero: when something changes.
 	At time.Time
 

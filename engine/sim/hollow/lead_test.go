@@ -11,6 +11,7 @@ import (
 	"github.com/clusterd/clusterd/engine"
 	"github.com/clusterd/clusterd/engine/placement"
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/version"
 )
 
 // candidate is an engine over a store of its own, so that what each asks of
@@ -33,7 +34,7 @@ func (c *control) candidate(machine registry.MachineID, over registry.Store, tim
 // machineUp registers a machine that is up.
 func (c *control) machineUp(id registry.MachineID) {
 	c.Helper()
-	c.write(registry.Op{Key: registry.MachineKey(id), Value: registry.Encode(&registry.Machine{Hostname: string(id)})},
+	c.write(registry.Op{Key: registry.MachineKey(id), Value: registry.Encode(version.Current.MarkMachine(&registry.Machine{Hostname: string(id)}))},
 		registry.Op{Key: registry.AliveKey(id), Value: registry.Encode(&registry.Alive{Incarnation: "boot"})})
 }
 

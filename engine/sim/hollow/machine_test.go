@@ -16,6 +16,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/etcd"
 	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/version"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -31,10 +32,10 @@ func record(i int) *registry.Machine {
 	if i%2 == 0 {
 		disk = "ssd"
 	}
-	return &registry.Machine{
+	return version.Current.MarkMachine(&registry.Machine{
 		Hostname: fmt.Sprintf("h%d", i), Address: "127.0.0.1",
 		Metadata: map[string]string{"disk": disk, "rack": strconv.Itoa(i / 2 % 10)},
-	}
+	})
 }
 
 // number is which unit a name such as load@17.service is; -1 for none of ours.

@@ -17,11 +17,11 @@ var mutants = []mutant{
 		tale: floors,
 	},
 	{
-		what: "the floor rises although a control machine was downgraded meanwhile",
-		file: "registry/feature/floor/floor.go",
-		old:  "{member.Key, registry.MachineKey(id), registry.AwayKey(id)}",
-		new:  "{member.Key}",
-		seed: 6,
+		what: "a machine below the floor gets new units",
+		file: "engine/outdated/controller.go",
+		old:  "version.IsOutdated(m.Record, oc.floor)",
+		new:  "version.IsOutdated(m.Record, 0)",
+		seed: 1,
 		tale: floors,
 	},
 	{

@@ -45,7 +45,7 @@ func (p *planner) describe(d *Dataset) {
 	}
 	// Units wait for the rest: a new volume is about to be added, and a replicated one has its own order.
 	d.Outside = union(d.Anchors(), slices.Concat(all.Local, all.Portable)...)
-	if all.Copies == 0 || p.Cluster.Machine(d.Holder).Old {
+	if all.Copies == 0 {
 		d.Outside = union(d.Outside, without(p.unpooled(all.Volumes), d.Erased...)...)
 	}
 }

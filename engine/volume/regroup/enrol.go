@@ -24,8 +24,7 @@ func (p *planner) enrol(g *group.Group) {
 		return
 	}
 	d := slices.MinFunc(datasets, byClaim)
-	// An older holder would let the other units start before their volumes are in the pool.
-	if holder := p.Cluster.Machine(d.Holder); !holder.Ready || holder.Old || !p.serving(d) {
+	if !p.Cluster.Machine(d.Holder).Ready || !p.serving(d) {
 		return
 	}
 	for _, volume := range without(p.unpooled(g.Volumes), d.Erased...) {

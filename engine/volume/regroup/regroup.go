@@ -2,7 +2,6 @@ package regroup
 
 import (
 	"slices"
-	"sync"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/volume/group"
@@ -30,7 +29,6 @@ type Dataset struct {
 type Machine struct {
 	Name                 string
 	Ready, Lost, Leaving bool
-	Old                  bool // it can't stage or erase volumes
 }
 
 // Unit is what Plan needs to know of a unit.
@@ -48,8 +46,6 @@ type Cluster interface {
 	Unit(name unit.Name) Unit
 	// Volume returns the machines that report a volume, and whether the cluster knows its name at all.
 	Volume(name string) (on []string, known bool)
-	// OldControl names the control machines that could not finish a join as the leader.
-	OldControl() string
 	// CanMove says that nothing is known to keep a dataset from moving to a machine now.
 	CanMove(d *Dataset, to string) bool
 	// Refuses says why the units of a dataset's groups can't all run on a machine; empty: they can.
@@ -76,13 +72,11 @@ type planner struct {
 	State
 	byName, byVolume map[string]*Dataset
 	forming          map[string]*Dataset // by volume, the empty dataset that it was to join
-	oldControl       func() string       // it reads all machines, so it is asked once
 }
 
 // Plan changes the records of s by one step, and returns them with the new ones.
 func Plan(s State) []*Dataset {
 	p := &planner{State: s, byName: map[string]*Dataset{}, byVolume: map[string]*Dataset{}, forming: map[string]*Dataset{}}
-	p.oldControl = sync.OnceValue(s.Cluster.OldControl)
 	for _, d := range s.Datasets {
 		p.byName[d.Name] = d
 		d.isTarget = len(d.GetJoining())+len(d.GetSources()) > 0

@@ -15,8 +15,6 @@ type scene struct {
 	State
 	base, wal *Dataset
 	machines  map[string]Machine
-	control   string   // that is old
-	asked     int      // for that
 	activeOn  string   // where the units run
 	refusing  []string // machines to which no dataset can move
 }
@@ -24,7 +22,6 @@ type scene struct {
 func (s *scene) Machine(id string) Machine    { return s.machines[id] }
 func (s *scene) Unit(unit.Name) Unit          { return Unit{On: "m1", ActiveOn: s.activeOn} }
 func (*scene) Volume(string) ([]string, bool) { return []string{"m1"}, true }
-func (s *scene) OldControl() string           { s.asked++; return s.control }
 
 func (s *scene) CanMove(_ *Dataset, to string) bool { return !slices.Contains(s.refusing, to) }
 
@@ -68,9 +65,6 @@ func TestWhatHoldsUpAJoin(t *testing.T) {
 		waits  string // empty: nothing does
 	}{
 		"nothing":                  {func(*scene) {}, ""},
-		"an older standby":         {func(s *scene) { s.machines["m2"] = Machine{Name: "m2", Old: true} }, "upgrade clusterd on m2"},
-		"an older bystander":       {func(s *scene) { s.machines["m3"] = Machine{Name: "m3", Old: true} }, ""},
-		"an older control machine": {func(s *scene) { s.control = "m3" }, "upgrade clusterd on m3"},
 		"a holder that was lost":   {func(s *scene) { s.wal.Reports["m2"].Live = &registry.Term{Count: 3} }, "former holder m2"},
 		"one that has handed over": {func(s *scene) { s.wal.Reports["m2"].Live = &registry.Term{Count: 4} }, ""},
 		"the only whole standby":   {func(s *scene) { s.base.Reports["m2"].Complete = false }, "no standby in common"},
@@ -152,9 +146,6 @@ func TestPlainVolumesJoinUnlessTheyAreLocked(t *testing.T) {
 	s.Locked = []string{"notes"}
 	if Plan(s.State); !slices.Equal(s.base.Joining, []string{"logs", "wal"}) || !slices.Contains(s.base.Outside, "notes") {
 		t.Errorf("got %v", s.base.Dataset)
-	}
-	if s.asked != 1 {
-		t.Errorf("all machines were read %d times", s.asked)
 	}
 }
 

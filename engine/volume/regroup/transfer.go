@@ -121,8 +121,7 @@ func (p *planner) hasArrived(d *Dataset, volume string) bool {
 func (p *planner) forgetErased(d *Dataset) {
 	d.Erased = slices.DeleteFunc(d.Erased, func(volume string) bool {
 		return !slices.ContainsFunc(d.Members(), func(id string) bool {
-			m := p.Cluster.Machine(id)
-			follows := m.Ready && !m.Old && slices.Contains(d.Reports[d.Holder].GetInSync(), id)
+			follows := p.Cluster.Machine(id).Ready && slices.Contains(d.Reports[d.Holder].GetInSync(), id)
 			return (id == d.Holder || follows) && !slices.Contains(d.current(id).GetMissing(), volume)
 		})
 	})

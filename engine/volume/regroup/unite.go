@@ -62,7 +62,7 @@ func (p *planner) splits(g *group.Group, from *Dataset) bool {
 	if owner == g || !hasProgram(g) || !p.settled(from) {
 		return false
 	}
-	return (owner.Copies > 0 || from.Unwanted) && len(from.Sources) == 0 && p.oldMachine(from) == ""
+	return (owner.Copies > 0 || from.Unwanted) && len(from.Sources) == 0
 }
 
 func (p *planner) merge(g *group.Group, from, to *Dataset) {
@@ -102,9 +102,7 @@ func (p *planner) shareStandby(from, to *Dataset) bool {
 
 // join orders the holder to stage a volume, unless something is in the way. from is nil for a plain one.
 func (p *planner) join(g *group.Group, volume string, from, to *Dataset) {
-	switch old := p.oldMachine(to, from); {
-	case old != "":
-		to.JoinWaits = "upgrade clusterd on " + old
+	switch {
 	case !p.canGive(volume, from, to):
 	case slices.Contains(to.Erased, volume) || from != nil && from.Sources[volume] != "":
 		to.JoinWaits = "not all copies have followed the last change of " + volume + "; bring their machines back, or remove these"
@@ -112,21 +110,6 @@ func (p *planner) join(g *group.Group, volume string, from, to *Dataset) {
 		to.Joining = union(to.Joining, volume)
 		to.addUsers(g, volume)
 	}
-}
-
-// oldMachine names a machine that would not do its part in a join; empty: there is none.
-func (p *planner) oldMachine(datasets ...*Dataset) string {
-	for _, d := range datasets {
-		if d == nil {
-			continue
-		}
-		for _, id := range d.Machines() {
-			if m := p.Cluster.Machine(id); m.Old {
-				return m.Name
-			}
-		}
-	}
-	return p.oldControl()
 }
 
 // canGive says that the data of a volume is on the holder of to, and stays there.

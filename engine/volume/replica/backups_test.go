@@ -18,8 +18,8 @@ func TestNoteBackups(t *testing.T) {
 		report *registry.DatasetCopy
 		want   string
 	}{
-		{"an older holder names no volumes", made(3), "map[a:0 b:0] 3 [b]"},
-		{"a newer one does", made(5, "a"), "map[a:5 b:0] 0 [b]"},
+		{"a stored state names no volumes", made(3), "map[a:0 b:0] 3 [b]"},
+		{"the next backup does", made(5, "a"), "map[a:5 b:0] 0 [b]"},
 		{"the holder is gone", nil, "map[a:5 b:0] 0 [b]"},
 		{"a former one knows less", made(4, "a"), "map[a:5 b:0] 0 [b]"},
 		{"a clock is ahead", made(99, "a"), "map[a:99 b:0] 0 [b]"},

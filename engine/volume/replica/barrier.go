@@ -1,10 +1,6 @@
 package replica
 
-import (
-	"slices"
-
-	"github.com/clusterd/clusterd/registry/feature"
-)
+import "slices"
 
 // noteBarrier records the holder's answer to a barrier, and which standbys it has left out.
 func (k *decider) noteBarrier() {
@@ -13,8 +9,6 @@ func (k *decider) noteBarrier() {
 		return
 	}
 	switch {
-	case !feature.OfReport(r).Has(feature.Barriers): // Older release: it would never answer.
-		k.d.BarrierPassed = k.d.BarrierAsked
 	case k.d.BarrierPassed < r.BarrierPassed && r.BarrierPassed <= k.d.BarrierAsked:
 		k.d.BarrierPassed, k.d.MissedBarrier = r.BarrierPassed, slices.Concat(k.d.Standbys, k.d.Dropped)
 	case k.d.BarrierPassed < k.d.BarrierAsked: // the holder need not wait for a standby that is dead and out of sync

@@ -11,7 +11,7 @@ import (
 func TestBarrierIsRecorded(t *testing.T) {
 	before, now := &registry.Term{Epoch: 1, Count: 1}, &registry.Term{Epoch: 1, Count: 2}
 	holder := func(term *registry.Term, passed uint64, inSync ...string) *registry.DatasetCopy {
-		return &registry.DatasetCopy{Term: term, Live: term, TakesBarriers: true, BarrierPassed: passed, InSync: inSync}
+		return &registry.DatasetCopy{Term: term, Live: term, BarrierPassed: passed, InSync: inSync}
 	}
 	for _, tt := range []struct {
 		name   string
@@ -26,7 +26,6 @@ func TestBarrierIsRecorded(t *testing.T) {
 		{"a standby has caught up", holder(now, 0, "a", "d"), "4 []"},
 		{"all have it", holder(now, 5, "a", "c", "d"), "5 []"},
 		{"one was left out", holder(now, 5, "a", "d"), "5 [c]"},
-		{"an older holder hangs nothing", &registry.DatasetCopy{Term: now, Live: now}, "5 [d]"},
 	} {
 		d := &registry.Dataset{Term: now, Holder: "b", Standbys: []string{"a", "c", "d"}, BarrierAsked: 5, BarrierPassed: 4, MissedBarrier: []string{"d"}}
 		k := decider{State: State{Dataset: d, Reports: map[string]*registry.DatasetCopy{"b": tt.report}, Cluster: fixed{}}, d: d}

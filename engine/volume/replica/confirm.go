@@ -37,7 +37,7 @@ func (k *decider) noteConfirming() {
 }
 
 // beginStretch fails the answers of all requests that have begun. The clock keeps the number above
-// those that a restored or deleted record has had. An older holder reports no boot, and confirms nothing.
+// those that a restored or deleted record has had. Without the holder's boot, nothing is confirmed.
 func (k *decider) beginStretch(boot string) {
 	k.d.Stretch, k.d.StretchBoot = max(k.d.Stretch+1, uint64(k.Now.UnixMilli())), boot
 	if boot == "" {

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/feature"
 )
 
 // noteGrant follows what the machines report of the holder's second lease.
@@ -17,19 +16,18 @@ func (k *decider) noteGrant() {
 	if g == nil {
 		return
 	}
-	if g.Term.Compare(k.d.Term) != 0 && len(g.Grantors) > 0 { // Older release: its leader lets the holder ask them again.
+	// A stored record can have a closed grant of an earlier term. Its holder asks those grantors again.
+	if g.Term.Compare(k.d.Term) != 0 && len(g.Grantors) > 0 {
 		g.Open = true
 	}
 	if k.d.InElection() {
 		g.Open = g.Open && !slices.ContainsFunc(g.Closers, k.hasClosed)
 		return
 	}
-	switch r := k.current(k.d.Holder); {
-	case r == nil:
-	case !takesGrants(r): // Older release: it asks for no promise.
-		g.Closers, g.Open, g.Short = nil, false, false
-	case r.GrantNumber == g.Number:
-		g.Closers, g.Open, g.Short = slices.Clone(g.Grantors), len(g.Grantors) > 0, len(g.Grantors) > 0
+	if r := k.current(k.d.Holder); r != nil && r.GrantNumber == g.Number {
+		g.Closers = slices.Clone(g.Grantors)
+		g.Open = len(g.Grantors) > 0
+		g.Short = g.Open
 	}
 }
 
@@ -81,22 +79,12 @@ func (k *decider) chooseGrantors() {
 
 func (k *decider) fitGrantors() []string {
 	wanted := k.Wanted && !k.Manual && !k.d.Removed
-	if !wanted || !takesGrants(k.Reports[k.d.Holder]) {
+	if !wanted || k.Reports[k.d.Holder] == nil {
 		return nil
 	}
-	// Older release: as the leader, it would promote a standby that is no grantor, such as one that was
-	// lost, while the holder and its grantors are cut off together.
-	if k.OlderControl {
-		return nil
-	}
-	reporting := slices.DeleteFunc(slices.Clone(k.d.Standbys), func(id string) bool {
+	return slices.DeleteFunc(slices.Clone(k.d.Standbys), func(id string) bool {
 		return k.Cluster.Machine(id).Lost || k.isBroken(id) || k.Reports[id] == nil
 	})
-	// Older release: its leader would promote such a standby while the others keep the holder running.
-	if slices.ContainsFunc(reporting, func(id string) bool { return !takesGrants(k.Reports[id]) }) {
-		return nil
-	}
-	return reporting
 }
 
 // allHearHolder says that the holder's units run on its standbys' promises, if they need to.
@@ -177,5 +165,3 @@ func (k *decider) depose() {
 		k.d.Deposed, k.d.DeposedUnits = k.d.Holder, k.Granted
 	}
 }
-
-func takesGrants(r *registry.DatasetCopy) bool { return feature.OfReport(r).Has(feature.StandbyLease) }

@@ -13,7 +13,7 @@ import (
 // newGrantedSite is a site whose holder runs on the promises of b, with the short deadline.
 func newGrantedSite(t *testing.T) *site {
 	s := newSite(t)
-	s.Reports["a"].TakesGrants, s.Reports["b"].TakesGrants, s.Reports["b"].HearsHolder = true, true, true
+	s.Reports["b"].HearsHolder = true
 	s.Granted = []string{"db.service"}
 	s.after(0, "a [b]")
 	s.follows()
@@ -84,10 +84,8 @@ func TestElectionWaitsForBothSourcesOfTheLease(t *testing.T) {
 
 func TestShortWaitOnlyForAHolderThatUsesTheShortDeadline(t *testing.T) {
 	for name, prepare := range map[string]func(*site){
-		"an older release started its unit": func(s *site) { s.Granted = nil },
-		"it was downgraded":                 func(s *site) { s.Reports["a"].TakesGrants = false },
-		"its standby is older":              func(s *site) { s.Reports["b"].TakesGrants = false },
-		"it has Fencing=manual":             func(s *site) { s.Manual = true },
+		"its unit was started without a grant": func(s *site) { s.Granted = nil },
+		"it has Fencing=manual":                func(s *site) { s.Manual = true },
 		"it has not reported a new grantor": func(s *site) {
 			s.machines["b"] = Machine{Lost: true}
 			s.after(0, "a [b]")
@@ -116,7 +114,7 @@ func TestHolderAndStandbyMayBeCutOffTogether(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newGrantedSite(t)
-			s.Dataset.Copies, s.Reports["c"] = 3, &registry.DatasetCopy{Complete: true, TakesGrants: true}
+			s.Dataset.Copies, s.Reports["c"] = 3, &registry.DatasetCopy{Complete: true}
 			s.after(0, "a [b c]")
 			s.machines["a"], s.machines["b"] = Machine{Lost: true, Fenced: true}, Machine{Lost: true, Fenced: true}
 			s.after(0, "a [b c] electing")
@@ -178,7 +176,7 @@ func TestStretchEndsWhenAWriteMayBeLost(t *testing.T) {
 			s.Dataset.MoveTo, s.Reports["a"].CaughtUp, s.Reports["a"].HandedOver = "b", "b", "1.1.9.00000000"
 			s.after(0, "b [a]")
 		}, false, "b1 [a]"},
-		"a hand-over to an older release": {func(s *site) {
+		"a hand-over to a machine that reports no boot": {func(s *site) {
 			s.Reports["b"].Boot = ""
 			s.Dataset.MoveTo, s.Reports["a"].CaughtUp, s.Reports["a"].HandedOver = "b", "b", "1.1.9.00000000"
 			s.after(0, "b [a]")
@@ -199,7 +197,7 @@ func TestStretchEndsWhenAWriteMayBeLost(t *testing.T) {
 			s.votes("b", 9, 3000)
 			s.after(0, "a [b]")
 		}, false, "a1 [b]"},
-		"the holder is downgraded": {func(s *site) { s.Reports["a"].Boot = ""; s.after(0, "a [b]") }, true, " [b]"},
+		"the holder reports no boot": {func(s *site) { s.Reports["a"].Boot = ""; s.after(0, "a [b]") }, true, " [b]"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newConfirmingSite(t)
@@ -227,21 +225,6 @@ func TestStandbyThatWasExcusedNeedsAnOperator(t *testing.T) {
 	s.Dataset.AcceptLoss = true
 	if s.after(0, "b [a c]"); strings.Contains(s.events, "none that the ingress has confirmed") {
 		t.Errorf("the event is %q", s.events)
-	}
-}
-
-// A leader of the older release would promote c while a runs on the promises of b.
-func TestNoGrantWhileAStandbyIsOlder(t *testing.T) {
-	s := newGrantedSite(t)
-	s.Dataset.Copies, s.Reports["c"] = 3, &registry.DatasetCopy{Complete: true}
-	s.after(0, "a [b c]")
-	if g := s.Dataset.Grant; len(g.Grantors) > 0 {
-		t.Fatalf("the grant is %v", g)
-	}
-	s.Reports["c"].TakesGrants = true
-	s.after(0, "a [b c]")
-	if g := s.Dataset.Grant; !slices.Equal(g.Grantors, []string{"b", "c"}) {
-		t.Errorf("after its upgrade, the grant is %v", g)
 	}
 }
 
@@ -282,9 +265,9 @@ func TestOperatorEndsTheGrantOfAStoppedUnit(t *testing.T) {
 	s.after(0, "a [b] electing")
 }
 
-// A leader of the older release keeps the fields that it doesn't know as they are.
-func TestGrantAfterATermOfAnOlderLeader(t *testing.T) {
-	afterOlderLeader := func(t *testing.T, holder, standby string) *site {
+// A stored record can have the grant and the stretch of an earlier term.
+func TestGrantOfAnEarlierTerm(t *testing.T) {
+	inLaterTerm := func(t *testing.T, holder, standby string) *site {
 		s := newConfirmingSite(t)
 		s.Dataset.Grant.Open = false // an election had closed it
 		term := &registry.Term{Epoch: 1, Count: 3}
@@ -292,7 +275,7 @@ func TestGrantAfterATermOfAnOlderLeader(t *testing.T) {
 		return s
 	}
 	t.Run("the same holder asks for promises again", func(t *testing.T) {
-		s := afterOlderLeader(t, "a", "b")
+		s := inLaterTerm(t, "a", "b")
 		s.dies()
 		s.after(0, "a [b] electing")
 		s.votes("b", 9, 3000)
@@ -301,12 +284,12 @@ func TestGrantAfterATermOfAnOlderLeader(t *testing.T) {
 		s.wantWaits("b waits until its last promise")
 	})
 	t.Run("another holder has the long deadline", func(t *testing.T) {
-		s := afterOlderLeader(t, "b", "a")
+		s := inLaterTerm(t, "b", "a")
 		s.machines["b"] = Machine{Lost: true}
 		s.after(time.Hour, "b [a]")
 	})
 	t.Run("another holder begins a stretch", func(t *testing.T) {
-		s := afterOlderLeader(t, "b", "a")
+		s := inLaterTerm(t, "b", "a")
 		before := s.Dataset.Stretch
 		s.Now, s.Reports["b"].Term = time.Unix(0, 0), s.Dataset.Term // this leader's clock is behind, too
 		s.after(0, "b [a]")

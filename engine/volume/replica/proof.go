@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-
-	"github.com/clusterd/clusterd/registry/feature"
 )
 
 // vouchers returns the listed standbys that have answered in an election, and whose writes the best
@@ -67,9 +65,6 @@ func (k *decider) confirmedObstacle(best, absent string) string {
 
 // describeConfirmed ends a failover's event with what is known of the confirmed writes.
 func (k *decider) describeConfirmed(best string) string {
-	isOlder := func(id string) bool {
-		return k.Reports[id] != nil && !feature.OfReport(k.Reports[id]).Has(feature.ConfirmAlways)
-	}
 	switch {
 	case k.d.Confirming == nil:
 		return ""
@@ -77,8 +72,6 @@ func (k *decider) describeConfirmed(best string) string {
 		return "; confirmed writes may be among them"
 	case len(k.Beside) > 0:
 		return "; " + strings.Join(k.Beside, ", ") + " did not go back to the same instant, which can lose confirmed work"
-	case isOlder(best), isOlder(k.d.Holder):
-		return "; a standby was in sync, but an older clusterd gives no proof for the confirmed writes"
 	case k.Reports[k.d.Holder].GetFlushProblem() != "":
 		return "; a standby was in sync, but a renamed file without fsync may be empty"
 	case !k.hasProof(best):

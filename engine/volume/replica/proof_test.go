@@ -5,14 +5,11 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/feature"
 )
 
-// newProvenSite is a confirming site of this release, whose holder has seen b in its present boot.
+// newProvenSite is a confirming site whose holder has seen b in its present boot.
 func newProvenSite(t *testing.T) *site {
 	s := newConfirmingSite(t)
-	feature.MarkReport(s.Reports["a"])
-	feature.MarkReport(s.Reports["b"])
 	s.Reports["b"].SeenBoot = "b1"
 	return s
 }
@@ -22,7 +19,6 @@ func TestEventSaysWhatIsKnownOfConfirmedWrites(t *testing.T) {
 		"none that the ingress has confirmed": func(*site) {},
 		"only if no disk was reverted":        func(s *site) { s.Reports["b"].Boot = "b2" },
 		"keys did not go back":                func(s *site) { s.Beside = []string{"keys"} },
-		"an older clusterd":                   func(s *site) { s.Reports["a"].Release = 0 },
 		"a renamed file":                      func(s *site) { s.Reports["a"].FlushProblem = "cause; fix" },
 	} {
 		s := newProvenSite(t)

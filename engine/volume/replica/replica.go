@@ -65,8 +65,6 @@ type State struct {
 	Granted []string
 	// PartlyStopped says that one of its units there ends with the machine's lease, whatever standbys promise.
 	PartlyStopped bool
-	// OlderControl says that a machine which knows no grants may become the leader.
-	OlderControl bool
 	// HasMaxLoss says that a unit sets MaxLoss= itself.
 	HasMaxLoss bool
 	// Beside are the volumes of other datasets that confirm for the same routes; only in an election.

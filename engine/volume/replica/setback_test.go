@@ -98,7 +98,7 @@ func TestHolderThatWinsAgainGivesNoWriteUp(t *testing.T) {
 	}
 	c.d.Term, c.d.Holder = &registry.Term{Epoch: 1, Count: 5}, "b"
 	if got := lineage.HeldSince(c.d); got.Count != 5 {
-		t.Errorf("after an older leader's election, b is to have all writes since %v", got)
+		t.Errorf("in a later term with another holder, b is to have all writes since %v", got)
 	}
 }
 
