@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/protection"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/bundle"
@@ -36,8 +36,7 @@ func (l *Ledger) JudgeImages(m Member, use ImageUse) (refused []unit.SyntaxError
 	if err != nil {
 		return nil // Judge refuses it, as it does an invalid name
 	}
-	images, _ := protection.Images(m.Name, m.Text) // a confined unit hides none
-	for _, written := range images {
+	for _, written := range imagesOf(m.Name, loaded) {
 		ref, _ := run.ParseImage(written)
 		inText, pin, pinnable := string(ref.Digest), "", slices.Contains(loaded.Images, written)
 		if pinnable {
@@ -63,7 +62,7 @@ func (l *Ledger) judgeImage(m Member, image usedImage, sets []string) []unit.Syn
 		return problem("is the program of another unit", "push an image for this set")
 	case slices.ContainsFunc(records, func(i *registry.Image) bool { return i.IsPushed() && isVisible(i) }):
 		return nil
-	case protection.MayBeID(image.written) && !image.mayBeBuilt:
+	case mayBeImageID(image.written) && !image.mayBeBuilt:
 		return problem("could be the ID of another one", "write its name with a tag")
 	case slices.ContainsFunc(records, (*registry.Image).IsPushed) && !l.wasPulled(m, image):
 		// Whatever is granted: docker.io/library/* also matches a pushed myapp:1.
@@ -101,4 +100,24 @@ func (l *Ledger) imagesWith(digest string) []*registry.Image {
 		}
 	}
 	return l.images[digest]
+}
+
+// imagesOf returns the images that a unit runs, pulls or mounts, as they are written. It misses those
+// that only the machine knows, as with a variable or a shell, but a confined unit has none of these.
+func imagesOf(name unit.Name, loaded *container.Loaded) []string {
+	images := slices.Concat(loaded.File.Images(name), loaded.Images)
+	for _, written := range loaded.File.RunFlags("mount") {
+		expanded, _ := name.Expand(written) // what only a machine can expand is no mount below
+		mount, _, err := run.Reader{}.Mount(expanded)
+		if err == nil && mount.Image != "" && !container.IsQuadlet(mount.Image) {
+			images = append(images, mount.Image)
+		}
+	}
+	slices.Sort(images)
+	return slices.Compact(images)
+}
+
+// mayBeImageID says whether a machine may take a name for the ID of any image that it has.
+func mayBeImageID(image string) bool {
+	return strings.Trim(strings.TrimPrefix(image, "sha256:"), "0123456789abcdef") == ""
 }
