@@ -15,8 +15,7 @@ import (
 	"testing"
 )
 
-// textReaders are the files that may search text, by reason. So may each file called compat.go,
-// which turns the words of an older release into a field.
+// textReaders are the files that may search text, by reason.
 var textReaders = map[string][]string{
 	"systemd and the kernel say it only in words": {
 		"agent/systemd/driver.go", "agent/systemd/tools/verify.go", "registry/server/apply/verify.go",
@@ -34,6 +33,7 @@ var textReaders = map[string][]string{
 		"agent/gossip/delegates.go", "agent/ingress/certs/issuer.go", "agent/ingress/proxy/server.go",
 		"cmd/clusterctl-compose/model/*.go", "cmd/clusterctl/unitdir/layers.go", "cmd/clusterd-notify/failure.go",
 	},
+	"earlier releases have stored it only in words": {"registry/migrate/*.go"},
 	"the result only changes the wording of a message": {
 		"cmd/clusterctl/internal/cli/projectflags.go", "cmd/clusterctl/internal/journalcmd/events.go",
 		"cmd/clusterctl/internal/remote/exec.go", "cmd/clusterctl/internal/unitfile/refusals.go",
@@ -59,7 +59,7 @@ func TestNoDecisionSearchesText(t *testing.T) {
 	}
 	found := map[string][]ast.Expr{}
 	for name, file := range files {
-		if searches := constants.searchesIn(file); len(searches) > 0 && path.Base(name) != "compat.go" {
+		if searches := constants.searchesIn(file); len(searches) > 0 {
 			found[name] = searches
 		}
 	}

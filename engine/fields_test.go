@@ -38,7 +38,7 @@ func TestRecordsSayInFieldsWhatTheirTextsSay(t *testing.T) {
 	if p := pending("unit db.service launched g1"+db, "machine m1 drained"); p.Blocker == "" || p.Text != "it should leave m1, but "+p.Blocker {
 		t.Errorf("a unit with nowhere to go: %v", p)
 	}
-	if p := pending("machine m2\nunit db.service launched g1 MachineID=m1"+db, "machine m1 drained"); p.Blocker != registry.PinnedBlocker("m1") {
+	if p := pending("machine m2\nunit db.service launched g1 MachineID=m1"+db, "machine m1 drained"); p.Blocker != "it is pinned by MachineID=m1" {
 		t.Errorf("a pinned unit: %v", p)
 	}
 	if p := pending("unit db.service inactive g1 Nice=1"+withApp+"assigned m1 db.service loaded g1", "unit db.service inactive g2 MachineMetadata=disk=nvme"); !p.KeepsVersion {

@@ -180,8 +180,8 @@ func (x *index) assumeJustRemoved(m *state.Machine) {
 	m.Known = placement.Machine{ID: m.ID, Hostname: m.Name(), Fences: true}
 }
 
-// fenceTimeOf returns a removed machine's promise. The mark of an older control machine
-// has none, so the longest of the other machines stands in.
+// fenceTimeOf returns a removed machine's promise. The mark has none if it is damaged, or if the
+// machine's record was, so the longest of the other machines stands in.
 func (x *index) fenceTimeOf(mark *registry.Removed) time.Duration {
 	if ms := mark.GetFencesWithinMs(); ms > 0 {
 		return time.Duration(ms) * time.Millisecond

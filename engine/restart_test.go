@@ -48,7 +48,7 @@ func TestRestartedEngineAwaitsTheRemovedMachinesOwnPromise(t *testing.T) {
 	}{
 		"a longer lease":         {registry.Encode(&registry.Removed{FencesWithinMs: 45_000}), 45 * time.Second},
 		"a shorter lease":        {registry.Encode(&registry.Removed{FencesWithinMs: 6_000}), 6 * time.Second},
-		"a mark without promise": {[]byte("\x08\x01\x12\x05admin\x18\x01"), 15 * time.Second}, // as up to release 0.4
+		"a mark without promise": {[]byte("\x08\x01\x12\x05admin\x18\x01"), 15 * time.Second},
 		"an unreadable mark":     {[]byte("damaged"), 15 * time.Second},
 	} {
 		w := newWorld(t, `machine m2 fences

@@ -41,12 +41,12 @@ func ReadReason(kind ReasonKind, subject, text string) Reason {
 
 // PullReason describes a pull by the latest line of its progress.
 func PullReason(image, line string) Reason {
-	return Reason{Kind: KindPull, Subject: image, Text: Pulling + image + ": " + line}
+	return Reason{Kind: KindPull, Subject: image, Text: "pulling " + image + ": " + line}
 }
 
 // DependencyReason describes a start that waits for another unit.
 func DependencyReason(awaited string) Reason {
-	return Reason{Kind: KindDependency, Subject: awaited, Text: ReasonAwaits + awaited}
+	return Reason{Kind: KindDependency, Subject: awaited, Text: "waits for its dependency " + awaited}
 }
 
 // IsProgress reports whether the reason describes a start that is under way, and no failure.
@@ -63,3 +63,12 @@ func (o *Observed) SetCause(r Reason) {
 	o.ReasonKind = string(r.Kind)
 	o.ReasonSubject = r.Subject
 }
+
+// These sentences are codes: their place has room for one string only, so one program writes the
+// constant and another compares the whole string with it. They are stored, so never reword them.
+const (
+	// WhyFleetStop is the reason for a stop through fleet's API.
+	WhyFleetStop = "stopped through fleet's API"
+	// ChangeMove is the message of the event for an operator's move of a unit.
+	ChangeMove = "move asked for"
+)

@@ -144,6 +144,17 @@ func NewRollout(old, next *Unit, disturbs func() bool) *Rollout {
 	return &Rollout{Generation: next.Generation, Before: Present(old), SucceededBefore: IsFinished(old) && old.Failure == ""}
 }
 
+// ReasonNoMachine begins the cause of a [RolloutFailure] that is Unplaceable.
+const ReasonNoMachine = "it can't be placed: "
+
+// Text is the failure as Rollout.Failed has it.
+func (f *RolloutFailure) Text() string {
+	if f.Hostname != "" {
+		return f.Unit + " on " + f.Hostname + ": " + f.Cause
+	}
+	return f.Unit + ": " + f.Cause
+}
+
 // IsFinished says that a unit is a job that had its run for what was asked last.
 func IsFinished(u *Unit) bool {
 	return u.GetFinished() != 0 && u.GetFinished() == u.GetGeneration() && u.GetTarget() == Target_LAUNCHED

@@ -20,7 +20,6 @@ import (
 	"github.com/clusterd/clusterd/agent"
 	"github.com/clusterd/clusterd/agent/runtime/oom"
 	"github.com/clusterd/clusterd/agent/systemd/tools"
-	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -341,7 +340,7 @@ func (d *Driver) whyFailed(ctx context.Context, b *bus, u unit.Name, job string)
 	case "dependency":
 		return "a unit it requires could not be started; see systemctl list-dependencies " + string(u)
 	case "canceled":
-		return registry.ReasonOvertaken
+		return "another request took its place"
 	case "failed", "timeout":
 	default:
 		return "systemd's job ended as " + job

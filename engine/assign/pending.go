@@ -64,9 +64,11 @@ func (as *Assigner) pendingOf(u *state.Unit, d placement.Decision) *registry.Pen
 		return placement.KeepsOld(r.Rule) && slices.Contains(r.Machines, d.On[0]) || r.Rule == placement.RuleData
 	}
 	if d.Unplaceable {
-		p.Text, p.KeepsVersion = registry.PendingKeepsVersion+p.Text, true
+		p.KeepsVersion = true
+		p.Text = "it goes on with its previous version: " + p.Text
 	} else if len(d.On) == 1 && !slices.ContainsFunc(d.Refusals, unfit) { // a unit that is unfit there stays as it is
-		p.Text, p.Blocker = registry.PendingShouldLeave+as.Machines.Entry(d.On[0]).Name()+registry.PendingBut+p.Text, p.Text
+		p.Blocker = p.Text
+		p.Text = "it should leave " + as.Machines.Entry(d.On[0]).Name() + ", but " + p.Text
 	}
 	if len(d.On) > 0 && slices.ContainsFunc(d.Refusals, func(r placement.Refusal) bool { return r.Rule == placement.RuleMachineID }) {
 		p.Blocker = cmp.Or(pinned(as.Cluster, u.Name), p.Blocker)
@@ -78,11 +80,11 @@ func (as *Assigner) pendingOf(u *state.Unit, d placement.Decision) *registry.Pen
 // pinned says which MachineID= keeps a unit on its machine: its own, or that of a unit that it goes with.
 func pinned(c *placement.Cluster, name unit.Name) string {
 	if pin := c.Unit(name).Options.MachineID; pin != "" {
-		return registry.PinnedBlocker(pin)
+		return pinnedBlocker(pin)
 	}
 	for _, other := range c.Group(name) {
 		if pin := c.Unit(other).Options.MachineID; pin != "" {
-			return registry.PinnedBlocker(pin) + ", for " + string(other)
+			return pinnedBlocker(pin) + ", for " + string(other)
 		}
 	}
 	return ""
@@ -128,3 +130,6 @@ func (as *Assigner) heldText(u *state.Unit) string {
 	}
 	return fmt.Sprintf("%s %s; it starts elsewhere as soon as it is certain to have stopped there", name, m.Why)
 }
+
+// pinnedBlocker is the Blocker of a unit that MachineID= keeps on its machine.
+func pinnedBlocker(pin string) string { return "it is pinned by MachineID=" + pin }

@@ -54,7 +54,7 @@ func submitInstance(rd *state.Records, name, user unit.Name, handler bool, made 
 	made[name] = true
 	u, why := rd.Unit(user), string(user)+" requires it"
 	if handler {
-		why = string(user) + registry.WhyHandler
+		why = whyHandler(user)
 	}
 	c := state.Change{Unit: name, Note: "instance submitted", Reason: why}
 	c.Guard(rec.Key, rec.Modified)
@@ -66,6 +66,9 @@ func submitInstance(rd *state.Records, name, user unit.Name, handler bool, made 
 	c.Put(registry.UnitKey(name), instance, 0)
 	return []state.Change{c}
 }
+
+// whyHandler is the reason for a version of an instance that user names as its handler.
+func whyHandler(user unit.Name) string { return string(user) + " names it as a handler" }
 
 // copyTemplate gives an instance its template's text as a new version.
 func copyTemplate(instance, template *registry.Unit, handler bool) {
@@ -118,7 +121,9 @@ func (hs *Controller) update(name unit.Name) state.Change {
 	if of := state.Read[registry.Unit](hs.Records, rec); status.Behind(of, u.Record.File) && !mayBeDeployers(hs.Records, template) {
 		next := proto.CloneOf(u.Record)
 		next.Generation++
-		next.Who, next.Why, next.ChangedUnixMs = of.Who, string(state.SortedKeys(users)[0])+registry.WhyHandler, of.ChangedUnixMs
+		next.Who = of.Who
+		next.Why = whyHandler(state.SortedKeys(users)[0])
+		next.ChangedUnixMs = of.ChangedUnixMs
 		copyTemplate(next, of, true)
 		c.Note, c.Reason = "handler updated", string(template)+" has a new text"
 		c.Guard(rec.Key, rec.Modified)

@@ -56,7 +56,7 @@ func TestACorrectedShortageReachesPlacement(t *testing.T) {
 	limits := newOverlayLimits(state.New(slog.New(slog.DiscardHandler), state.Timing{}, nil))
 	key := registry.NetworkKey("shop")
 	for _, want := range []registry.Shortage{registry.Shortage_SHORTAGE_REPORTS, registry.Shortage_SHORTAGE_SLICES} {
-		value := registry.Encode(&registry.Network{Full: registry.FullNoSlice, Shortage: want})
+		value := registry.Encode(&registry.Network{Full: "it is full", Shortage: want})
 		event := registry.Event{Record: registry.Record{Key: key, Value: value}}
 		limits.applyNetwork(key[len(registry.NetworksPrefix):], event)
 		if got := limits.Cluster.Network("shop").Lacks; got != want {

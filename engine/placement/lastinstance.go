@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -111,7 +110,7 @@ func (c *Cluster) awaitsSibling(u *member, s stop) *stay {
 			starting = append(starting, other)
 		}
 	}
-	const last = "%s" + registry.DetailLastInstance + "%s that serves"
+	const last = "%s is the last instance of %s that serves"
 	switch {
 	case len(starting) > 0 && !c.resting:
 		detail := fmt.Sprintf(last+", and stays until %s does", u.name, u.replicated(), slices.MinFunc(starting, byName).name)

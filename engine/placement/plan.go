@@ -202,7 +202,7 @@ func (p *planning) conclude(u *member, v verdict) {
 	if v.reason != "" && c.mayHaveData(u) {
 		left := c.leftDirectories(u, v.on)
 		for _, d := range left {
-			v.reason += "; " + registry.ReasonLeavesData + d.Path + " on " + d.Hostname
+			v.reason += "; it leaves its data behind in " + d.Path + " on " + d.Hostname
 		}
 		c.trial.noteLeft(u.name, left)
 	}

@@ -136,7 +136,7 @@ func (r *refusals) pin() {
 		}
 	}
 	r.add(RuleMachineID, "MachineID="+pin+" fits other machines, too", &many)
-	r.add(RuleMachineID, registry.DetailNotPinned+pin, &others)
+	r.add(RuleMachineID, detailNotPinned+pin, &others)
 }
 
 // lacking returns the machines that are ready and don't meet a requirement.
@@ -371,3 +371,6 @@ func (c *Cluster) names(ids []registry.MachineID) string {
 	slices.Sort(names)
 	return strings.Join(names, ", ")
 }
+
+// detailNotPinned, and the value of MachineID=, is the detail of a refusal by [RuleMachineID].
+const detailNotPinned = "is not MachineID="

@@ -130,7 +130,7 @@ func (c *Cluster) machineID(k *checks, u *member, m *machine, stays bool) bool {
 	case c.isPinned(pin, m, true):
 		return k.add(RuleMachineID, "MachineID="+pin+" fits other machines, too")
 	}
-	return k.add(RuleMachineID, registry.DetailNotPinned+pin)
+	return k.add(RuleMachineID, detailNotPinned+pin)
 }
 
 func (c *Cluster) meets(k *checks, u *member, m *machine) bool {

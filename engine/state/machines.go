@@ -123,9 +123,11 @@ func (t Timing) Judge(m *Machine, gossip Gossip, now time.Time) Verdict {
 	case status.ShutDown:
 		f.Why = "is shut down"
 	case status.Confirmed:
-		f.Why, f.dead = registry.StateDead+", as "+m.Away.ConfirmedBy+" confirmed", true
+		f.Why = "is dead, as " + m.Away.ConfirmedBy + " confirmed"
+		f.dead = true
 	case status.Dead:
-		f.Why, f.dead = registry.StateDead, true
+		f.Why = "is dead"
+		f.dead = true
 	}
 	return f
 }
@@ -164,7 +166,7 @@ func (ms *Machines) DropIfUnused(id registry.MachineID) {
 func (f Verdict) Describe() (state, condition string) {
 	switch {
 	case f.State == placement.Ready:
-		return registry.StateReady, registry.ConditionReady
+		return "is ready", registry.ConditionReady
 	case f.dead:
 		return f.Why, registry.ConditionDead
 	}

@@ -103,7 +103,7 @@ func TestAdviceAboutBackedUpVolumes(t *testing.T) {
 		var got []string
 		for _, p := range problems {
 			got = append(got, p.Kind+": "+p.Next)
-			if p.Restores != strings.HasPrefix(p.Next, registry.NextRestore) || (p.DeadHolder == "m1") != (s.dead && p.Bad) {
+			if p.Restores != strings.HasPrefix(p.Next, "clusterctl restore ") || (p.DeadHolder == "m1") != (s.dead && p.Bad) {
 				t.Errorf("%s: the fields contradict the words: %+v", row.name, p)
 			}
 		}

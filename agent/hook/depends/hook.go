@@ -87,6 +87,6 @@ func (h *Hook) warnOfLimit(u hook.Unit, order *registry.StartOrder, waited time.
 }
 
 func oldCopyReason(order *registry.StartOrder) registry.Reason {
-	text := registry.Waiting + "the stop of " + order.Awaited + " on " + order.StoppingOn
+	text := "waits for the stop of " + order.Awaited + " on " + order.StoppingOn
 	return registry.Reason{Kind: registry.KindWait, Text: text}
 }

@@ -277,10 +277,10 @@ func (c Cluster) full(d *draft, name unit.Network, unserved []string) (string, r
 	if len(d.pieces) < d.pieceCount() || c.nextBlock(d, name).IsValid() {
 		return "", registry.Shortage_SHORTAGE_UNSPECIFIED
 	}
-	lacks := registry.FullNoSlice
+	lacks := "no slice for another machine"
 	shortage := registry.Shortage_SHORTAGE_SLICES
 	if len(unserved) > 0 {
-		lacks += registry.FullNoAddress + unserved[0]
+		lacks += ", and no service address for " + unserved[0]
 		shortage = registry.Shortage_SHORTAGE_ADDRESSES
 	}
 	if d.Range.IsValid() {

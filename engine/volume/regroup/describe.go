@@ -17,8 +17,9 @@ func (p *planner) describe(d *Dataset) {
 	}
 	wasApart := d.Apart
 	hadCopies := d.Copies
-	// Older release: 0.3 knew no groups, and its records list neither.
-	isUpgraded := d.Started && len(d.Users)+len(d.Unused) == 0
+	// A record that lists neither has never been described, so what is new in it is no change of its
+	// units. A migration can't fill it in, because that takes the engine's groups.
+	isFirstDescription := d.Started && len(d.Users)+len(d.Unused) == 0
 	d.Users, d.Joining, d.JoinWaits = nil, nil, ""
 	slices.SortStableFunc(d.groups, func(a, b *group.Group) int {
 		return cmp.Or(compareBool(hasProgram(b), hasProgram(a)), compareBool(b.IsUnited(), a.IsUnited()),
@@ -39,7 +40,7 @@ func (p *planner) describe(d *Dataset) {
 	d.Portable = all.Portable
 	p.findApart(d, all)
 	hasChanged := d.Copies > hadCopies || hasNewKey(d.Apart, wasApart)
-	d.noteUrgency(hasChanged && !isUpgraded)
+	d.noteUrgency(hasChanged && !isFirstDescription)
 	if p.restored(d) { // a restored registry stops no unit
 		d.JoinsNow = false
 	}

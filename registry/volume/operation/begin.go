@@ -82,7 +82,7 @@ func Cancel(p *status.Snapshot, o *registry.Operation, who string, force bool) (
 	case k.Releasing():
 		return Step{}, api.Conflict("the volumes are restored, and the release is under way; see clusterctl history --set %s", k.Set)
 	case k.Phase != Undo:
-		k.fail(api.ExitFailed, registry.FailureCanceled+"%s", who)
+		k.fail(api.ExitFailed, "it was canceled by %s", who)
 		k.Cancellation = k.Failure
 	}
 	return k.result(), nil

@@ -92,7 +92,7 @@ func (h *Hook) Notify(ctx context.Context, e hook.Event, u hook.Unit) error {
 }
 
 func (h *Hook) showWait(ctx context.Context, u unit.Name, what string) {
-	h.env.Agent.ShowProgress(ctx, u, registry.Reason{Kind: registry.KindWait, Text: registry.Waiting + what})
+	h.env.Agent.ShowProgress(ctx, u, registry.Reason{Kind: registry.KindWait, Text: "waits for " + what})
 }
 
 func (h *Hook) fetchAll(ctx context.Context, u hook.Unit) error {

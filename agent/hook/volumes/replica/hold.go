@@ -43,7 +43,7 @@ func (h *Hook) checkHolds(d demand, hasWaited bool) error {
 			continue
 		}
 		if d.backup && o.Backup == nil && !hasWaited {
-			return errors.New(registry.ReasonChecksBackups + firstVolume(o))
+			return errors.New(waitsForBackups + firstVolume(o))
 		}
 		isOrderLate := o.DataFreeBytes < d.freeBytes && !hasWaited
 		if isOrderLate || !hasGrown(o, h.reports[name]) {
@@ -75,16 +75,22 @@ func (d demand) heldBy(o *registry.Dataset, report replica.Report) error {
 			return heldError{volume}
 		}
 		if slices.Contains(r.GetHolds().GetChecking(), volume) {
-			return errors.New(registry.ReasonChecksBackups + volume)
+			return errors.New(waitsForBackups + volume)
 		}
 	}
 	return nil
 }
 
+// The beginnings of two reasons. A volume's name follows.
+const (
+	waitsForBackups = "waits for the list of backups of the new volume "
+	waitsForRestore = "waits for a restore of volume "
+)
+
 // heldError says that a new volume has backups, so that an operator must choose its data.
 type heldError struct{ volume string }
 
-func (e heldError) Error() string { return registry.ReasonHeld + e.volume + ", which is new" }
+func (e heldError) Error() string { return waitsForRestore + e.volume + ", which is new" }
 
 // waitReason describes a start that waits for its volumes.
 func waitReason(why error) registry.Reason {

@@ -26,8 +26,8 @@ func TestWhichStartsAreHeld(t *testing.T) {
 	}{
 		{"nothing is held", db, says(nil), "<nil>"},
 		{"the report is from before its secret came", db, replica.Report{}, "waits for volume base"},
-		{"the repository is asked", db, says(&registry.Holds{Checking: base}), registry.ReasonChecksBackups},
-		{"it has a backup", db, held, registry.ReasonHeld},
+		{"the repository is asked", db, says(&registry.Holds{Checking: base}), waitsForBackups},
+		{"it has a backup", db, held, waitsForRestore},
 		{"the unit is loaded all the same", demand{unit: db.unit, volumes: base}, held, "<nil>"},
 		{"a .volume file starts", demand{unit: "base-volume.service", volumes: base, starting: true}, held, "<nil>"},
 		{"so does a unit with other volumes", demand{unit: db.unit, volumes: []string{"logs"}, starting: true}, held, "<nil>"},
@@ -40,7 +40,7 @@ func TestWhichStartsAreHeld(t *testing.T) {
 		}
 		if why := h.checkHolds(row.demand, false); why != nil {
 			isRestore := waitReason(why).Kind == registry.KindRestore
-			if isRestore != (row.want == registry.ReasonHeld) {
+			if isRestore != (row.want == waitsForRestore) {
 				t.Errorf("%s: the reason is %+v", row.name, waitReason(why))
 			}
 		}

@@ -96,7 +96,7 @@ func without(all, some []registry.MachineID) []registry.MachineID {
 func Drawbacks(m api.Move) string {
 	text := ""
 	for _, d := range m.DataLeft {
-		text += fmt.Sprintf("; %s%s on %s", registry.ReasonLeavesData, d.Path, d.Hostname)
+		text += fmt.Sprintf("; it leaves its data behind in %s on %s", d.Path, d.Hostname)
 	}
 	if m.SharedPort != "" {
 		text += "; " + m.SharedPort + ", and only one program can listen there"

@@ -360,7 +360,7 @@ func (d *daemon) ordinaryStatus(read bool) string {
 		status = own.OwnMessage(time.Now())
 	}
 	if why := d.supervisor.Fault().Reason; why != "" {
-		status += "; " + registry.StatusMemberDown + why
+		status += "; its etcd member is down: " + why
 	}
 	return status
 }

@@ -149,7 +149,7 @@ func (d *daemon) checkNotClone(ctx context.Context) error {
 func (d *daemon) stayClone(ctx context.Context, why error) {
 	const fix = "to give it its own identity: " + api.OwnIdentity + "; if the original is permanently off: systemctl restart clusterd"
 	d.log.Error("this machine is a clone, and stays out of the cluster; "+fix, "error", why)
-	is := registry.StatusClone + why.Error()
+	is := "a clone: " + why.Error()
 	d.saveTrouble(is+"; "+fix, doctor.Clone(is, fix))
 	notifySystemd(d.log, "STATUS="+is+"; "+fix)
 	d.certificates.AwaitJoin(ctx)
