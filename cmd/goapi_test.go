@@ -2,7 +2,6 @@
 package cmd_test
 
 import (
-	"cmp"
 	"flag"
 	"fmt"
 	"go/ast"
@@ -16,9 +15,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/history"
 )
 
 var release = flag.String("release", "", "add the Go API of the source tree in this directory to "+releasedAPI)
@@ -49,29 +45,26 @@ func TestReleasedGoAPIStays(t *testing.T) {
 	}
 }
 
-// A name in registry/api must stay for ever, so the package gets no new calls between machines.
+// Calls between machines may change in any release, so they don't belong in a public package.
 func TestCallsBetweenMachinesAreNotPublic(t *testing.T) {
-	released, err := os.ReadFile(releasedAPI)
-	if err != nil {
-		t.Fatal(err)
+	for _, name := range callsBetweenMachines(t, "registry/api") {
+		t.Errorf("api.%s is a call between machines; declare it in registry/calls", name)
 	}
-	files, _ := sources(t, "registry/api")
-	found := 0
+	if len(callsBetweenMachines(t, "registry/calls")) == 0 {
+		t.Error("not even the calls of registry/calls were found")
+	}
+}
+
+func callsBetweenMachines(t *testing.T, dir string) (names []string) {
+	files, _ := sources(t, dir)
 	for _, file := range files {
 		for node := range ast.Preorder(file) {
-			spec, ok := node.(*ast.ValueSpec)
-			if !ok || !isBetweenMachines(spec) {
-				continue
-			}
-			found++
-			if name := "registry/api." + spec.Names[0].Name; !strings.Contains(string(released), name+" var ") {
-				t.Errorf("%s is a new call between machines; declare it in registry/calls", name)
+			if spec, ok := node.(*ast.ValueSpec); ok && isBetweenMachines(spec) {
+				names = append(names, spec.Names[0].Name)
 			}
 		}
 	}
-	if found == 0 {
-		t.Error("not even the released calls between machines were found")
-	}
+	return names
 }
 
 // isBetweenMachines reports whether spec declares a call below /local, or one that no person may make.
@@ -120,17 +113,8 @@ func goAPI(t *testing.T, dir string) declarations {
 // declarations has a line for each name, field and method, so that additions change no line.
 type declarations map[string]bool
 
-// packageName is the path under which a package's types were released.
-func packageName(p *types.Package) string {
-	name := strings.TrimPrefix(p.Path(), module)
-	moved := map[string]string{"registry/volume/history": "registry/history", "unit/ingress/route": "unit/route"}
-	return cmp.Or(moved[name], name)
-}
-
-// The types of the moved packages are still found under their released paths.
-var (
-	_ = api.VolumeSnapshot{Snapshot: history.Snapshot{Kind: history.Kind(history.Manual)}}
-)
+// packageName is the path of a package within the module.
+func packageName(p *types.Package) string { return strings.TrimPrefix(p.Path(), module) }
 
 func (d declarations) add(object types.Object) {
 	name := packageName(object.Pkg()) + "." + object.Name()

@@ -255,8 +255,8 @@ func (c *Client) decode(ctx context.Context, s Spec, in, out any) error {
 	return nil
 }
 
-// download copies an answer that is a file, and so has no trailer, to w.
-func download(ctx context.Context, c *Client, k Call[None, None], w io.Writer) error {
+// Download copies an answer that is a file, and so has no trailer, to w.
+func Download(ctx context.Context, c *Client, k Call[None, None], w io.Writer) error {
 	res, err := k.Open(ctx, c, None{})
 	if err != nil {
 		return err

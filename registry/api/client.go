@@ -119,7 +119,7 @@ func (c *Client) History(ctx context.Context, name unit.Name) (History, error) {
 // File is a unit file, byte for byte as it was submitted.
 func (c *Client) File(ctx context.Context, hash unit.Hash) ([]byte, error) {
 	var text bytes.Buffer
-	err := download(ctx, c, FileCall.At(string(hash)), &text)
+	err := Download(ctx, c, FileCall.At(string(hash)), &text)
 	return text.Bytes(), err
 }
 
@@ -187,7 +187,7 @@ type WatchRequest struct {
 // Journal copies the unit's journal to w, from the machine it is on; machine
 // chooses among several and may otherwise be empty.
 func (c *Client) Journal(ctx context.Context, name unit.Name, machine registry.MachineID, o JournalOptions, w io.Writer) error {
-	return errorOf(o.addTo(JournalCall).At(string(name)).With("machine", optional(machine)...).Copy(ctx, c, None{}, w))
+	return errorOf(o.AddTo(JournalCall).At(string(name)).With("machine", optional(machine)...).Copy(ctx, c, None{}, w))
 }
 
 // Status copies what systemd says of the unit to w, as systemctl status does,
@@ -200,42 +200,14 @@ func (c *Client) Status(ctx context.Context, name unit.Name, machine registry.Ma
 // UnitText is a unit's file as a machine has it, which may differ from the cluster's.
 func (c *Client) UnitText(ctx context.Context, name unit.Name, m registry.MachineID) ([]byte, error) {
 	var text bytes.Buffer
-	err := download(ctx, c, UnitTextCall.At(string(name)).With("machine", string(m)), &text)
+	err := Download(ctx, c, UnitTextCall.At(string(name)).With("machine", string(m)), &text)
 	return text.Bytes(), err
-}
-
-// LocalText copies what the asked machine itself has loaded of a unit.
-//
-// Deprecated: Only clusterd itself uses this.
-func (c *Client) LocalText(ctx context.Context, name unit.Name, w io.Writer) error {
-	return download(ctx, c, LocalTextCall.At(string(name)), w)
-}
-
-// LocalJournal is Journal of the machine the client is connected to.
-//
-// Deprecated: Only clusterd itself uses this.
-func (c *Client) LocalJournal(ctx context.Context, name unit.Name, o JournalOptions, w io.Writer) error {
-	return errorOf(o.addTo(LocalJournalCall).At(string(name)).Copy(ctx, c, None{}, w))
-}
-
-// LocalStatus is Status of the machine the client is connected to.
-//
-// Deprecated: Only clusterd itself uses this.
-func (c *Client) LocalStatus(ctx context.Context, name unit.Name, w io.Writer) (int, error) {
-	return LocalStatusCall.At(string(name)).Copy(ctx, c, None{}, w)
 }
 
 // Verify copies what systemd says of a unit file to w, in the form that Local
 // uses; a file that the cluster would refuse anyway is an error of ExitUsage.
 func (c *Client) Verify(ctx context.Context, r VerifyRequest, w io.Writer) (int, error) {
 	return VerifyCall.Copy(ctx, c, r, w)
-}
-
-// LocalVerify calls Local's Verify on the machine the client is connected to.
-//
-// Deprecated: Only clusterd itself uses this.
-func (c *Client) LocalVerify(ctx context.Context, r VerifyRequest, w io.Writer) (int, error) {
-	return LocalVerifyCall.Copy(ctx, c, r, w)
 }
 
 // RemoveMachine takes a machine out of the cluster. One that is alive is
@@ -278,7 +250,7 @@ func (c *Client) MachineUnits(ctx context.Context, m registry.MachineID) (Units,
 
 // Snapshot copies the cluster as it is now to w, for package snapshot to read.
 func (c *Client) Snapshot(ctx context.Context, w io.Writer) error {
-	return download(ctx, c, SnapshotCall, w)
+	return Download(ctx, c, SnapshotCall, w)
 }
 
 // Simulate says what would come of a scenario. It changes nothing.
@@ -302,27 +274,13 @@ func (c *Client) CreateToken(ctx context.Context, r TokenRequest) (TokenReply, e
 	return CreateTokenCall.Do(ctx, c, r)
 }
 
-// Join spends a join token.
-//
-// Deprecated: Only clusterd itself uses this.
-func (c *Client) Join(ctx context.Context, r JoinRequest) (Joined, error) {
-	return JoinCall.Do(ctx, c, r)
-}
-
 // Renew gets a new certificate for the client's own identity.
 func (c *Client) Renew(ctx context.Context, r RenewRequest) (Renewed, error) {
 	return RenewCall.Do(ctx, c, r)
 }
 
-// ControlCredentials gets what a machine that becomes a control machine needs.
-//
-// Deprecated: Only clusterd itself uses this.
-func (c *Client) ControlCredentials(ctx context.Context, r ControlRequest) (ControlCredentials, error) {
-	return ControlCredentialsCall.Do(ctx, c, r)
-}
-
-// addTo returns a call with the options in its query.
-func (o JournalOptions) addTo(call Call[None, None]) Call[None, None] {
+// AddTo returns a call with the options in its query.
+func (o JournalOptions) AddTo(call Call[None, None]) Call[None, None] {
 	if o.Follow {
 		call = call.With("follow", "true")
 	}
@@ -332,11 +290,11 @@ func (o JournalOptions) addTo(call Call[None, None]) Call[None, None] {
 // Backup copies to w everything needed to restore the cluster, for package backup to
 // encrypt.
 func (c *Client) Backup(ctx context.Context, w io.Writer) error {
-	return download(ctx, c, BackupCall, w)
+	return Download(ctx, c, BackupCall, w)
 }
 
-// headerWhy says why a call is made. A header can only hold ASCII, so the value is escaped.
-const headerWhy = "Clusterd-Why"
+// HeaderWhy says why a call is made. A header can only hold ASCII, so the value is escaped.
+const HeaderWhy = "Clusterd-Why"
 
 // ReasonMax is how many bytes of a reason are kept.
 const ReasonMax = 1000
@@ -358,26 +316,8 @@ func WithSince(ctx context.Context, since registry.Revision) context.Context {
 
 func setReason(ctx context.Context, header http.Header) {
 	if why, _ := ctx.Value(whyKey{}).(string); why != "" {
-		header.Set(headerWhy, url.QueryEscape(why))
+		header.Set(HeaderWhy, url.QueryEscape(why))
 	}
-}
-
-// ReasonOf is why a call is made, if the caller said so.
-//
-// Deprecated: Only clusterd itself uses this.
-func ReasonOf(header http.Header) string {
-	why, err := url.QueryUnescape(header.Get(headerWhy))
-	if err != nil {
-		return ""
-	}
-	return ClipReason(why)
-}
-
-// ClipReason returns the part of a reason that is kept. It is valid UTF-8, as a record must be.
-//
-// Deprecated: Only clusterd itself uses this.
-func ClipReason(why string) string {
-	return strings.ToValidUTF8(why[:min(len(why), ReasonMax)], "")
 }
 
 // Within returns a client whose calls are answered by a handler in this process, without

@@ -150,8 +150,6 @@ func (c *Client) ask(ctx context.Context, method, path, protocol string, in any)
 }
 
 // TooLarge is the error for a request whose body has more than limit bytes.
-//
-// Deprecated: Only clusterd itself uses this.
 func TooLarge(path string, limit int64) error {
 	return &Problem{Status: http.StatusRequestEntityTooLarge, Exit: ExitUsage,
 		Message: fmt.Sprintf("%s: the request is larger than %d KiB; send it in parts", path, limit>>10)}
@@ -513,8 +511,6 @@ const unacknowledgedMax = 5 * time.Second
 // Dialer connects to other machines within the given time. A connection to a machine that
 // has lost power ends soon, even if nothing reports the loss and the connection is a
 // reused one.
-//
-// Deprecated: Only clusterd itself uses this.
 func Dialer(wait time.Duration) *net.Dialer {
 	return &net.Dialer{
 		Timeout: wait,

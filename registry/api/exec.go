@@ -83,8 +83,6 @@ type Session struct {
 
 // NewSession wraps a connection that has changed to ExecProtocol. Bytes that were already
 // read from it come first.
-//
-// Deprecated: Only clusterd itself uses this.
 func NewSession(conn io.ReadWriteCloser, read *bufio.Reader) *Session {
 	if read == nil {
 		read = bufio.NewReader(conn)
@@ -163,12 +161,12 @@ func (f frames) Write(p []byte) (n int, err error) {
 
 // Exec runs a program in a unit. The machine may be empty if only one has the unit.
 func (c *Client) Exec(ctx context.Context, name unit.Name, m registry.MachineID, e Exec) (*Session, error) {
-	return c.session(ctx, ExecCall.At(string(name)).With("machine", optional(m)...), e)
+	return c.OpenSession(ctx, ExecCall.At(string(name)).With("machine", optional(m)...), e)
 }
 
 // ExecOn runs a program on a machine itself, as root.
 func (c *Client) ExecOn(ctx context.Context, m registry.MachineID, e Exec) (*Session, error) {
-	return c.session(ctx, ExecOnCall.At(string(m)), e)
+	return c.OpenSession(ctx, ExecOnCall.At(string(m)), e)
 }
 
 // MayExecOn returns the error that ExecOn would give for lack of rights or of an answer. It runs
@@ -184,21 +182,8 @@ func (c *Client) MayExecOn(ctx context.Context, m registry.MachineID) error {
 	return err
 }
 
-// LocalExec is Exec for the machine the client is connected to, or with an empty name ExecOn.
-//
-// Deprecated: Only clusterd itself uses this.
-func (c *Client) LocalExec(ctx context.Context, name unit.Name, e Exec) (*Session, error) {
-	if name == "" {
-		return c.session(ctx, LocalExecOnCall, e)
-	}
-	if e.Confined {
-		return c.session(ctx, LocalExecConfinedCall.At(string(name)), e)
-	}
-	return c.session(ctx, LocalExecCall.At(string(name)), e)
-}
-
-// session makes a call that goes on as a session, which ends with ctx.
-func (c *Client) session(ctx context.Context, call Call[Exec, None], e Exec) (*Session, error) {
+// OpenSession makes a call that goes on as a session, which ends with ctx.
+func (c *Client) OpenSession(ctx context.Context, call Call[Exec, None], e Exec) (*Session, error) {
 	e = e.encoded()
 	res, err := call.Open(ctx, c, e)
 	if err != nil {
@@ -382,13 +367,6 @@ func (o Order) Check() error {
 // the unit.
 func (c *Client) Order(ctx context.Context, name unit.Name, m registry.MachineID, o Order, w io.Writer) (int, error) {
 	return o.call(LookCall, OrderCall).At(string(name)).With("machine", optional(m)...).Copy(ctx, c, o, w)
-}
-
-// LocalOrder is Order for the machine the client is connected to.
-//
-// Deprecated: Only clusterd itself uses this.
-func (c *Client) LocalOrder(ctx context.Context, name unit.Name, o Order, w io.Writer) (int, error) {
-	return o.call(LocalLookCall, LocalOrderCall).At(string(name)).Copy(ctx, c, o, w)
 }
 
 // call chooses the call for the order. There are two, because a viewer may only read.

@@ -79,14 +79,6 @@ func ParseJournalEntry(line []byte) (JournalEntry, error) {
 	return e, nil
 }
 
-// NoteLine is a line that ParseJournalEntry reads as a Note.
-//
-// Deprecated: Only clusterd itself uses this.
-func NoteLine(note string) []byte {
-	line, _ := json.Marshal(map[string]string{"note": note}) // a text always has a JSON form
-	return append(line, '\n')
-}
-
 // entryMax is how long the line of one entry may be. Journald cuts a message at a few
 // hundred KiB, a core dump's fields may be longer.
 const entryMax = 64 << 20
@@ -147,12 +139,4 @@ func (c *Client) ReadJournal(ctx context.Context, r JournalRequest) iter.Seq2[Jo
 			yield(JournalEntry{}, NoAnswer("read journal: connection lost; try again"))
 		}
 	}
-}
-
-// LocalEntries copies entries of the journal of the machine that the client is connected
-// to, in journalctl's JSON form.
-//
-// Deprecated: Only clusterd itself uses this.
-func (c *Client) LocalEntries(ctx context.Context, r JournalRequest, w io.Writer) error {
-	return errorOf(LocalEntriesCall.Copy(ctx, c, r, w))
 }

@@ -81,10 +81,3 @@ type UnitUsage struct {
 func (c *Client) Usage(ctx context.Context) ([]Usage, error) {
 	return UsageCall.Do(ctx, c, None{})
 }
-
-// LocalUsage is that of the machine the client is connected to.
-//
-// Deprecated: Only clusterd itself uses this.
-func (c *Client) LocalUsage(ctx context.Context) (Usage, error) {
-	return LocalUsageCall.Do(ctx, c, None{})
-}

@@ -50,19 +50,9 @@ const JobTimeout = 30 * time.Minute
 // Limits of what a request adds to the registry's records.
 const (
 	JobTimeoutDaysMax    = 7
-	ReleaseImagesSizeMax = 32 << 10 // the ImagesSize of a ReleaseRequest
-	UnitImagesSizeMax    = 8 << 10  // the ImagesSize of a unit's digests, after a Change
+	ReleaseImagesSizeMax = 32 << 10 // bytes in the Images of a ReleaseRequest
+	UnitImagesSizeMax    = 8 << 10  // bytes in a unit's images and their digests, after a Change
 )
-
-// ImagesSize is the number of bytes in a map of images.
-//
-// Deprecated: Only clusterd itself uses this.
-func ImagesSize(images map[string]string) (size int) {
-	for key, value := range images {
-		size += len(key) + len(value)
-	}
-	return size
-}
 
 // Sets is a list, as Units is.
 type Sets struct {

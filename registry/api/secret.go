@@ -135,10 +135,3 @@ func (c *Client) SetSecrets(ctx context.Context, values SecretValues) (SecretsSe
 func (c *Client) RemoveSecret(ctx context.Context, name string) error {
 	return RemoveSecretCall.At(name).Send(ctx, c, None{})
 }
-
-// UnitSecrets gets the values of a unit's secrets, for the machine it is assigned to.
-//
-// Deprecated: Only clusterd itself uses this.
-func (c *Client) UnitSecrets(ctx context.Context, r UnitSecretsRequest) (UnitSecrets, error) {
-	return UnitSecretsCall.Do(ctx, c, r)
-}

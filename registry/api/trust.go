@@ -1,8 +1,6 @@
 package api
 
 import (
-	"context"
-
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/run"
 )
@@ -67,8 +65,3 @@ type UncheckedMachine struct {
 	TooOld  bool   `json:"tooOld,omitempty"` // it enforces no rule
 	Why     string `json:"why"`
 }
-
-// TrustTrier returns the running units of its machine whose images the rules would refuse.
-//
-// Deprecated: Only clusterd itself uses this.
-type TrustTrier func(ctx context.Context, rules []run.TrustRule) ([]RefusedUnit, error)

@@ -143,17 +143,3 @@ type ImageAnswer struct {
 func (c *Client) Updates(ctx context.Context, globs ...string) (Updates, error) {
 	return UpdatesCall.With("name", globs...).Do(ctx, c, None{})
 }
-
-// LocalNewest is the ImageAsker of the machine that the client is connected to.
-//
-// Deprecated: Only clusterd itself uses this.
-func (c *Client) LocalNewest(ctx context.Context, u unit.Name, file []byte) (ImageAnswer, error) {
-	return LocalNewestCall.Do(ctx, c, VerifyFile{Name: u, File: file})
-}
-
-// ImageAsker finds out which image a name currently stands for. The name is the one in
-// the file of a unit with AutoUpdate=; the file also says whether to ask the image's
-// registry or this machine.
-//
-// Deprecated: Only clusterd itself uses this.
-type ImageAsker func(ctx context.Context, u unit.Name, file []byte) (ImageAnswer, error)

@@ -163,25 +163,11 @@ func (c *Client) RemoveVolumes(ctx context.Context, names []string, m registry.M
 
 // PlanVolumeMove checks a move, and returns what it takes. It changes nothing.
 func (c *Client) PlanVolumeMove(ctx context.Context, name string, r VolumePlanRequest) (VolumePlan, error) {
-	return doSlowly(ctx, c, PlanVolumeMoveCall.At(name), r)
+	return DoSlowly(ctx, c, PlanVolumeMoveCall.At(name), r)
 }
 
-// LocalSurveyVolume looks through a volume of the machine that the client is connected to.
-//
-// Deprecated: Only clusterd itself uses this.
-func (c *Client) LocalSurveyVolume(ctx context.Context, name string) (VolumeSurvey, error) {
-	return doSlowly(ctx, c, LocalSurveyVolumeCall.At(name), None{})
-}
-
-// LocalVolumeRoom says what the machine that the client is connected to has for a volume.
-//
-// Deprecated: Only clusterd itself uses this.
-func (c *Client) LocalVolumeRoom(ctx context.Context, name string, r VolumeRoomRequest) (VolumeRoom, error) {
-	return doSlowly(ctx, c, LocalVolumeRoomCall.At(name), r)
-}
-
-// doSlowly is Call.Do for an answer that may take minutes, and so comes as a stream.
-func doSlowly[In, Out any](ctx context.Context, c *Client, call Call[In, Out], in In) (out Out, err error) {
+// DoSlowly is Call.Do for an answer that may take minutes, and so comes as a stream.
+func DoSlowly[In, Out any](ctx context.Context, c *Client, call Call[In, Out], in In) (out Out, err error) {
 	var text bytes.Buffer
 	if _, err := call.Copy(ctx, c, in, &text); err != nil {
 		return out, err
@@ -190,27 +176,13 @@ func doSlowly[In, Out any](ctx context.Context, c *Client, call Call[In, Out], i
 	return out, err
 }
 
-// LocalHaveVolume tells the machine that has offered a volume what the caller has of it.
-//
-// Deprecated: Only clusterd itself uses this.
-func (c *Client) LocalHaveVolume(ctx context.Context, name string, have VolumeHave) error {
-	return LocalHaveVolumeCall.At(name).Send(ctx, c, have)
-}
-
 // MoveVolume brings a volume to another machine, and ends once it is there.
 func (c *Client) MoveVolume(ctx context.Context, name string, move VolumeMove, progress func(VolumeProgress)) error {
-	return followCopy(ctx, c, MoveVolumeCall.At(name), move, progress)
+	return FollowCopy(ctx, c, MoveVolumeCall.At(name), move, progress)
 }
 
-// LocalTakeVolume makes the machine that the client is connected to fetch a volume.
-//
-// Deprecated: Only clusterd itself uses this.
-func (c *Client) LocalTakeVolume(ctx context.Context, name string, take VolumeTake, progress func(VolumeProgress)) error {
-	return followCopy(ctx, c, LocalTakeVolumeCall.At(name), take, progress)
-}
-
-// followCopy makes a call that copies a volume, and passes on its progress.
-func followCopy[In any](ctx context.Context, c *Client, call Call[In, VolumeProgress], in In, progress func(VolumeProgress)) error {
+// FollowCopy makes a call that copies a volume, and passes on its progress.
+func FollowCopy[In any](ctx context.Context, c *Client, call Call[In, VolumeProgress], in In, progress func(VolumeProgress)) error {
 	lines, to := io.Pipe()
 	told := make(chan struct{})
 	go func() {
@@ -228,27 +200,6 @@ func followCopy[In any](ctx context.Context, c *Client, call Call[In, VolumeProg
 	to.Close()
 	<-told
 	return err
-}
-
-// LocalOfferVolume lets another machine read a volume of the one that the client is connected to.
-//
-// Deprecated: Only clusterd itself uses this.
-func (c *Client) LocalOfferVolume(ctx context.Context, name string, offer VolumeOffer) error {
-	return LocalOfferVolumeCall.At(name).Send(ctx, c, offer)
-}
-
-// LocalReadVolume copies a volume to w, as the machine that has it writes it.
-//
-// Deprecated: Only clusterd itself uses this.
-func (c *Client) LocalReadVolume(ctx context.Context, name string, read VolumeRead, w io.Writer) error {
-	return errorOf(LocalReadVolumeCall.At(name).Copy(ctx, c, read, w))
-}
-
-// LocalRemoveVolume deletes a volume of the machine that the client is connected to.
-//
-// Deprecated: Only clusterd itself uses this.
-func (c *Client) LocalRemoveVolume(ctx context.Context, name string) error {
-	return LocalRemoveVolumeCall.At(name).Send(ctx, c, None{})
 }
 
 // PartialOf returns the name of the volume of which this is the partial copy, left by an

@@ -12,7 +12,7 @@ var (
 		Summary: "Give up old images that the caller keeps for the cluster, because it lacks room"}
 )
 
-// LocalReceiveImageCall is the released call of that name, with a further field in its request.
+// LocalReceiveImageCall gives a pushed image to a machine.
 var LocalReceiveImageCall = api.Call[ImageDelivery, api.None]{Method: "POST", Path: "/local/images/receive",
 	Allow: api.ForControl, Scope: api.EachMachine, Upgrade: api.ExecProtocol,
 	Summary: "Store a pushed image on this machine; its parcel is sent as the session's input"}

@@ -99,7 +99,7 @@ func (s *Server) admit(i int, r *handler.Request) {
 		limit = strangerBodyMax
 	}
 	if err == nil && r.ContentLength > limit {
-		err = calls.TooLarge(r.URL.Path, limit)
+		err = api.TooLarge(r.URL.Path, limit)
 	}
 	if err == nil {
 		r.Body = http.MaxBytesReader(w, r.Body, limit)

@@ -16,7 +16,6 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/handler"
 )
@@ -183,7 +182,7 @@ func (c controls) ask(endpoint string, r *http.Request, body *lentBody, others b
 		out.Header.Set("Expect", "100-continue") // the body waits for an answer
 	}
 	var connected atomic.Bool
-	dialer := &tls.Dialer{NetDialer: calls.Dialer(2 * time.Second), Config: c.config}
+	dialer := &tls.Dialer{NetDialer: api.Dialer(2 * time.Second), Config: c.config}
 	transport := &http.Transport{
 		DialTLSContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 			conn, err := dialer.DialContext(ctx, "tcp", endpoint)

@@ -80,7 +80,7 @@ func TestJoinRenewsACertificateOutOfItsTime(t *testing.T) {
 				request.Secret = token.Secret
 			}
 			client := r.dial("https://"+r.tcp, pki.JoinTLS(shown, pki.Pin(r.authority.Certificate)))
-			got, err := calls.Join(client, r.ctx, request)
+			got, err := calls.JoinCall.Do(r.ctx, client, request)
 			if c.want == "refused" {
 				if api.ExitCode(err) != api.ExitRefused {
 					t.Errorf("want a refusal, got %v", err)
@@ -95,7 +95,7 @@ func TestJoinRenewsACertificateOutOfItsTime(t *testing.T) {
 			if is, err := r.server.Credentials.Verify(cert); err != nil || is.Role != role || is.Name != string(machineB) {
 				t.Errorf("the new certificate is of %v, %v", is, err)
 			}
-			if _, err := calls.Join(client, r.ctx, request); c.token && api.ExitCode(err) != api.ExitRefused {
+			if _, err := calls.JoinCall.Do(r.ctx, client, request); c.token && api.ExitCode(err) != api.ExitRefused {
 				t.Errorf("the token once more: %v", err)
 			}
 		})

@@ -90,7 +90,7 @@ func TestNewKeysGoOnlyToKeysOnRecord(t *testing.T) {
 			t.Errorf("%s gets %s, want %s", c.name, got, c.want)
 		}
 	}
-	_, noKeys := calls.ControlCredentials(forged.Client, r.ctx, api.ControlRequest{CSR: forged.csr})
+	_, noKeys := calls.ControlCredentialsCall.Do(r.ctx, forged.Client, api.ControlRequest{CSR: forged.csr})
 	_, noRenewal := mallory.Renew(r.ctx, api.RenewRequest{CSR: mallory.csr})
 	_, noReport := rekey.ReportCall.Do(r.ctx, forged.Client, rekey.Report{})
 	for call, err := range map[string]error{"control credentials": noKeys, "renewal": noRenewal, "report": noReport} {
@@ -131,7 +131,7 @@ func TestMachineThatMissedARotationNeedsItsKeyAndAToken(t *testing.T) {
 			r.put(registry.TokenKey(pki.SecretHash(request.Secret)), token)
 		}
 		got := "refused"
-		if joined, err := calls.Join(who.Client, r.ctx, request); err == nil {
+		if joined, err := calls.JoinCall.Do(r.ctx, who.Client, request); err == nil {
 			cert, err := pki.ParseCertificate(joined.Certificate)
 			must(t, err)
 			must(t, cert.VerifyHostname("127.0.0.2"))

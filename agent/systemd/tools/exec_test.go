@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls"
 )
 
 // startsService stands for systemd-run.
@@ -56,14 +55,14 @@ func TestASlowClientGetsAllOutput(t *testing.T) {
 			ran := make(chan error, 1)
 			go func() {
 				defer there.Close()
-				s := calls.NewSession(there, nil)
+				s := api.NewSession(there, nil)
 				exit, err := New(Config{Nsrun: "nsrun", Log: slog.New(slog.DiscardHandler)}).Exec(ctx, "web.service", e, s)
 				_ = s.SendJSON(api.FrameEnd, api.ExecEnd{Exit: exit})
 				ran <- err
 			}()
 			var out slowReader
 			var errs bytes.Buffer
-			exit, err := calls.NewSession(here, nil).Play(nil, &out, &errs)
+			exit, err := api.NewSession(here, nil).Play(nil, &out, &errs)
 			here.Close()
 			if failed := <-ran; err != nil || failed != nil || exit != 3 {
 				t.Errorf("exit %d, %v, %v, %s", exit, err, failed, &errs)

@@ -129,7 +129,7 @@ func (h handlers) execAt(r *handler.Request, m registry.MachineID, name unit.Nam
 	}
 	ctx, cancel := r.StreamContext()
 	defer cancel()
-	there, err := calls.LocalExec(client, ctx, name, e)
+	there, err := calls.LocalExec(ctx, client, name, e)
 	if e.Confined && err != nil && api.IDOf(err) == api.OlderClusterd {
 		return api.Refused("exec %s: refused: the clusterd of machine %s is too old to keep a deployer's program in its container; upgrade it", name, m.Short())
 	}
@@ -234,7 +234,7 @@ func (h handlers) unitOrder(r *handler.Request, o api.Order) error {
 		return fmt.Errorf("%s %s: %w", o.Verb, u.Name, err)
 	}
 	return r.Stream(func(ctx context.Context, out io.Writer) (int, error) {
-		return calls.LocalOrder(client, ctx, u.Name, o, out)
+		return calls.LocalOrder(ctx, client, u.Name, o, out)
 	})
 }
 

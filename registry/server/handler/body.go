@@ -8,7 +8,6 @@ import (
 	"net/http"
 
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/pki"
 )
 
@@ -90,7 +89,7 @@ func (r *Request) readBody(hasRoom func(bytes int64) bool) ([]byte, error) {
 
 func (r *Request) badBody(err error) error {
 	if large, ok := errors.AsType[*http.MaxBytesError](err); ok {
-		return calls.TooLarge(r.URL.Path, large.Limit)
+		return api.TooLarge(r.URL.Path, large.Limit)
 	}
 	return api.BadRequest("%s: the request's body is not understood: %v", r.URL.Path, err)
 }

@@ -40,19 +40,19 @@ type Local interface {
 type peerLocal struct{ client *api.Client }
 
 func (r peerLocal) Journal(ctx context.Context, name unit.Name, o api.JournalOptions, w io.Writer) error {
-	return calls.LocalJournal(r.client, ctx, name, o, w)
+	return calls.LocalJournal(ctx, r.client, name, o, w)
 }
 
 func (r peerLocal) Status(ctx context.Context, name unit.Name, w io.Writer) (int, error) {
-	return calls.LocalStatus(r.client, ctx, name, w)
+	return calls.LocalStatusCall.At(string(name)).Copy(ctx, r.client, api.None{}, w)
 }
 
 func (r peerLocal) Verify(ctx context.Context, v api.VerifyRequest, w io.Writer) (int, error) {
-	return calls.LocalVerify(r.client, ctx, v, w)
+	return calls.LocalVerifyCall.Copy(ctx, r.client, v, w)
 }
 
 func (r peerLocal) Text(ctx context.Context, name unit.Name, w io.Writer) error {
-	return calls.LocalText(r.client, ctx, name, w)
+	return api.Download(ctx, r.client, calls.LocalTextCall.At(string(name)), w)
 }
 
 // RunsNothing is the error of a call that needs a part which this machine does not have.

@@ -175,7 +175,7 @@ func (r *Request) OpenSession() (*api.Session, error) {
 		conn.Close()
 		return nil, err
 	}
-	return calls.NewSession(conn, buffered.Reader), nil
+	return api.NewSession(conn, buffered.Reader), nil
 }
 
 type stopKey struct{}

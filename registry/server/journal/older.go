@@ -39,7 +39,7 @@ func olderEntries(ctx context.Context, client *api.Client, r api.JournalRequest,
 	for i, name := range r.Units {
 		asking.Go(func() {
 			from := func(ctx context.Context, _ api.JournalRequest, w io.Writer) error {
-				return calls.LocalJournal(client, ctx, unit.Name(name), ask, w)
+				return calls.LocalJournal(ctx, client, unit.Name(name), ask, w)
 			}
 			errs[i] = copyEntries(ctx, from, r, func(e api.JournalEntry) {
 				mu.Lock()

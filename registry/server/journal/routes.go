@@ -69,7 +69,7 @@ func (h handlers) wholeJournalOf(p *status.Snapshot, m registry.MachineID) sourc
 		if unreachable != nil {
 			return unreachable
 		}
-		err := calls.LocalEntries(client, ctx, r, w)
+		err := calls.LocalEntries(ctx, client, r, w)
 		if p := (*api.Problem)(nil); errors.As(err, &p) && p.Status == http.StatusNotFound {
 			return olderEntries(ctx, client, r, w) // Older release: it has no such call.
 		}

@@ -112,5 +112,5 @@ func (h handlers) usageOf(ctx context.Context, p *status.Snapshot, m registry.Ma
 	if !withUnits {
 		return calls.LocalUsageCall.With("units", "no").Do(ctx, client, api.None{})
 	}
-	return calls.LocalUsage(client, ctx)
+	return calls.LocalUsageCall.Do(ctx, client, api.None{})
 }

@@ -271,7 +271,7 @@ func (a *attempt) deleteCopies(ctx context.Context, volume string, copies []purg
 		if err == nil && unit.IsDirectory(volume) {
 			_, err = carry.LocalCall.Copy(ctx, client, carry.Request{Step: carry.Discard, Directory: volume}, &refusal)
 		} else if err == nil {
-			err = calls.LocalRemoveVolume(client, ctx, c.Name)
+			err = calls.LocalRemoveVolumeCall.At(c.Name).Send(ctx, client, api.None{})
 		}
 		a.did(fmt.Sprintf("delete %s on %s", volume, a.judge.Called(c.Machine)), err)
 		if err == nil && refusal.Len() > 0 {

@@ -146,7 +146,7 @@ func (h handlers) asker(p *status.Snapshot, at api.UnitState, name unit.Name, fi
 	client, err := h.Peer(p, at.Machine)
 	return func(ctx context.Context) (found api.ImageAnswer, _ error) {
 		if err == nil {
-			found, err = calls.LocalNewest(client, ctx, name, file)
+			found, err = calls.LocalNewestCall.Do(ctx, client, api.VerifyFile{Name: name, File: file})
 		}
 		return found, handler.MachineError(p, at.Machine, err)
 	}

@@ -150,17 +150,17 @@ func (h handlers) volumeRoom(r *handler.Request, in api.VolumeRoomRequest) error
 // fetchVolume reads a volume from the machine that has offered it, in requests of at most bodyMax bytes.
 func fetchVolume(ctx context.Context, from *api.Client, name string, have []api.VolumeFile, bodyMax int, w io.Writer) error {
 	// An empty list discards the files that an earlier attempt has sent ahead.
-	if err := calls.LocalHaveVolume(from, ctx, name, api.VolumeHave{}); err != nil {
+	if err := calls.LocalHaveVolumeCall.At(name).Send(ctx, from, api.VolumeHave{}); err != nil {
 		return err
 	}
 	for len(have) > 0 {
 		part := fitting(have, bodyMax/16)
-		if err := calls.LocalHaveVolume(from, ctx, name, api.VolumeHave{Have: part}); err != nil {
+		if err := calls.LocalHaveVolumeCall.At(name).Send(ctx, from, api.VolumeHave{Have: part}); err != nil {
 			return err
 		}
 		have = have[len(part):]
 	}
-	return calls.LocalReadVolume(from, ctx, name, api.VolumeRead{Format: transferFormat}, w)
+	return calls.LocalReadVolume(ctx, from, name, api.VolumeRead{Format: transferFormat}, w)
 }
 
 // fitting returns the first files of a list, as many as fit a number of bytes in JSON, and at

@@ -85,10 +85,10 @@ func TestListOfArrivedFilesMayExceedARequest(t *testing.T) {
 		t.Fatal(err)
 	}
 	have := slices.Repeat([]api.VolumeFile{{Path: strings.Repeat("d", bodyMax/1024)}}, 1100)
-	if err := calls.LocalOfferVolume(from, t.Context(), "mail", api.VolumeOffer{To: machineA}); err != nil {
+	if err := calls.LocalOfferVolumeCall.At("mail").Send(t.Context(), from, api.VolumeOffer{To: machineA}); err != nil {
 		t.Fatal(err)
 	}
-	if err := calls.LocalHaveVolume(from, t.Context(), "mail", api.VolumeHave{Have: have[:1]}); err != nil { // of an earlier attempt
+	if err := calls.LocalHaveVolumeCall.At("mail").Send(t.Context(), from, api.VolumeHave{Have: have[:1]}); err != nil { // of an earlier attempt
 		t.Fatal(err)
 	}
 	var got strings.Builder

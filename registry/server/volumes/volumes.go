@@ -215,7 +215,7 @@ func (h handlers) removeFrom(ctx context.Context, p *status.Snapshot, v api.Volu
 	if err != nil {
 		return err
 	}
-	if err := calls.LocalRemoveVolume(client, ctx, v.Name); err != nil {
+	if err := calls.LocalRemoveVolumeCall.At(v.Name).Send(ctx, client, api.None{}); err != nil {
 		return fmt.Errorf("machine %s: %w", v.Called(), err)
 	}
 	h.Await(ctx, registry.VolumeKey(v.Machine, v.Name), false, handler.WriteWait) // it is gone, even if the report is late
@@ -294,7 +294,7 @@ func (t *transfer) check(ctx context.Context) (notes []string, err error) {
 		if err != nil {
 			return nil, err
 		}
-		survey, err := calls.LocalSurveyVolume(from, ctx, v.Name)
+		survey, err := api.DoSlowly(ctx, from, calls.LocalSurveyVolumeCall.At(v.Name), api.None{})
 		if err != nil {
 			return nil, fmt.Errorf("machine %s: %w", v.Called(), err)
 		}
@@ -305,7 +305,7 @@ func (t *transfer) check(ctx context.Context) (notes []string, err error) {
 			continue
 		}
 		ask := api.VolumeRoomRequest{Attributes: slices.Sorted(maps.Keys(survey.Attributes))}
-		room, err := calls.LocalVolumeRoom(taker, ctx, v.Name, ask)
+		room, err := api.DoSlowly(ctx, taker, calls.LocalVolumeRoomCall.At(v.Name), ask)
 		if err != nil {
 			return nil, t.targetError(v, err)
 		}
@@ -320,7 +320,7 @@ func (t *transfer) hasArrived(ctx context.Context, taker *api.Client, v api.Volu
 	if _, has := t.otherCopy(v); !has && !t.resumes {
 		return false
 	}
-	there, err := calls.LocalSurveyVolume(taker, ctx, v.Name)
+	there, err := api.DoSlowly(ctx, taker, calls.LocalSurveyVolumeCall.At(v.Name), api.None{})
 	hasFiles := there.Files > 1                                             // besides its own directory; an empty one is simply replaced
 	same := there.Origin == t.stamps[v.Name] || t.resumes && t.request.Keep // then it has no origin
 	return err == nil && hasFiles && same
@@ -357,7 +357,7 @@ func (t *transfer) copy(ctx context.Context, v api.Volume, progress func(api.Vol
 		return err
 	}
 	offer := api.VolumeOffer{To: t.to}
-	if err := calls.LocalOfferVolume(from, ctx, v.Name, offer); err != nil {
+	if err := calls.LocalOfferVolumeCall.At(v.Name).Send(ctx, from, offer); err != nil {
 		return fmt.Errorf("machine %s: %w", v.Called(), err)
 	}
 	// The target reads its partial copy before it asks for the rest, which may take longer
@@ -368,7 +368,7 @@ func (t *transfer) copy(ctx context.Context, v api.Volume, progress func(api.Vol
 	defer begun()
 	renewing.Go(func() {
 		for backoff.Sleep(waiting, offerLasts/4) {
-			_ = calls.LocalOfferVolume(from, waiting, v.Name, offer) // if it ends, the target says so
+			_ = calls.LocalOfferVolumeCall.At(v.Name).Send(waiting, from, offer) // if it ends, the target says so
 		}
 	})
 	take := api.VolumeTake{From: v.Machine, Address: t.p.Machine(v.Machine).Record.GetApi(), DropAttributes: t.request.DropAttributes}
@@ -378,7 +378,7 @@ func (t *transfer) copy(ctx context.Context, v api.Volume, progress func(api.Vol
 	for _, u := range v.Units {
 		take.Units = append(take.Units, string(u))
 	}
-	err = calls.LocalTakeVolume(taker, ctx, v.Name, take, func(now api.VolumeProgress) {
+	err = api.FollowCopy(ctx, taker, calls.LocalTakeVolumeCall.At(v.Name), take, func(now api.VolumeProgress) {
 		if now.Bytes > 0 {
 			begun()
 		}

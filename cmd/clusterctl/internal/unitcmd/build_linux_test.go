@@ -30,7 +30,6 @@ import (
 	"github.com/clusterd/clusterd/cmd/escape"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
-	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -67,7 +66,7 @@ func (s *imageServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		conn, buffered, _ := http.NewResponseController(w).Hijack()
 		defer conn.Close()
 		fmt.Fprintf(conn, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: %s\r\n\r\n", api.ExecProtocol)
-		session := calls.NewSession(conn, buffered.Reader)
+		session := api.NewSession(conn, buffered.Reader)
 		for more := true; more; {
 			_, data, _ := session.Receive()
 			more = len(data) > 0

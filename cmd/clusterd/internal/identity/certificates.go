@@ -162,7 +162,7 @@ func (c *Certificates) askForRenewal(ctx context.Context, _ time.Time) error {
 	if err != nil {
 		return err
 	}
-	got, err := CallControl(ctx, c, (*api.Client).Renew, api.RenewRequest{CSR: csr})
+	got, err := CallControl(ctx, c, api.RenewCall, api.RenewRequest{CSR: csr})
 	if err != nil {
 		return err
 	}
@@ -193,7 +193,7 @@ func (c *Certificates) DialAnyControl() (*api.Client, error) {
 }
 
 // CallControl makes one call to the API of whichever control machine answers.
-func CallControl[In, Out any](ctx context.Context, c *Certificates, call func(*api.Client, context.Context, In) (Out, error), in In) (out Out, err error) {
+func CallControl[In, Out any](ctx context.Context, c *Certificates, call api.Call[In, Out], in In) (out Out, err error) {
 	apis, err := c.ControlAPIs()
 	if err != nil {
 		return out, err
@@ -205,7 +205,7 @@ func CallControl[In, Out any](ctx context.Context, c *Certificates, call func(*a
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(ctx, controlAnswerMax)
 	defer cancel()
-	return call(client, ctx, in)
+	return call.Do(ctx, client, in)
 }
 
 // SigningRequest asks for a certificate for this machine's key.
@@ -270,7 +270,7 @@ func (c *Certificates) fetchKeys(ctx context.Context) (got api.ControlCredential
 	if err != nil {
 		return got, err
 	}
-	got, err = CallControl(ctx, c, calls.ControlCredentials, api.ControlRequest{CSR: csr})
+	got, err = CallControl(ctx, c, calls.ControlCredentialsCall, api.ControlRequest{CSR: csr})
 	if err != nil {
 		return got, err
 	}

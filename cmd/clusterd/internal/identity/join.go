@@ -223,7 +223,7 @@ func askToJoin(ctx context.Context, token pki.Token, key *ecdsa.PrivateKey, requ
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 	request.Secret, request.CSR = token.Secret, csr
-	return calls.Join(client, ctx, request)
+	return calls.JoinCall.Do(ctx, client, request)
 }
 
 // isCopy says whether the identity in a data directory is another machine's.

@@ -16,22 +16,18 @@ func (d *daemon) newExchange(machines handler.Peers) (*peers.Exchange, error) {
 	return peers.New(peers.Config{
 		Machine: d.id.Machine, Cluster: d.id.Cluster, Store: store, Log: d.log, Peer: machines.Client, Tool: peers.NewTool(d.NsrunPath),
 		Sources: func(ctx context.Context, in api.ImageName) (api.ImageSources, error) {
-			return identity.CallControl(ctx, d.certificates, callOf(calls.ImageSourcesCall), in)
+			return identity.CallControl(ctx, d.certificates, calls.ImageSourcesCall, in)
 		},
 		Rank: func(ctx context.Context, in calls.RoomQuery) (calls.ImageRanking, error) {
-			return identity.CallControl(ctx, d.certificates, callOf(calls.RankImagesCall), in)
+			return identity.CallControl(ctx, d.certificates, calls.RankImagesCall, in)
 		},
 		GiveUp: func(ctx context.Context, in calls.RoomQuery) error {
-			_, err := identity.CallControl(ctx, d.certificates, callOf(calls.GiveUpImagesCall), in)
+			_, err := identity.CallControl(ctx, d.certificates, calls.GiveUpImagesCall, in)
 			return err
 		},
 		CheckNeed: func(ctx context.Context, in api.ImageNeed) error {
-			_, err := identity.CallControl(ctx, d.certificates, callOf(calls.ImageNeedCall), in)
+			_, err := identity.CallControl(ctx, d.certificates, calls.ImageNeedCall, in)
 			return err
 		},
 	}), err
-}
-
-func callOf[In, Out any](call api.Call[In, Out]) func(*api.Client, context.Context, In) (Out, error) {
-	return func(client *api.Client, ctx context.Context, in In) (Out, error) { return call.Do(ctx, client, in) }
 }

@@ -35,7 +35,7 @@ func (d *daemon) newInstaller() *installer.Installer {
 		RunDir: d.RunDir, State: ingress.StateDir, Install: d.installProxy, Remove: d.removeProxy,
 		SetCallers: d.setCallers,
 		Restore: func(ctx context.Context, saved calls.SavedChange) error {
-			_, err := identity.CallControl(ctx, d.certificates, callOf(calls.RestoreCall), saved)
+			_, err := identity.CallControl(ctx, d.certificates, calls.RestoreCall, saved)
 			return err
 		},
 		Relay: func(ctx context.Context) error {

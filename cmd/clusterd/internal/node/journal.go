@@ -30,7 +30,7 @@ func (d *daemon) copyJournal(ctx context.Context) {
 			return d.gossip.Boot(m)
 		},
 		Keepers: func(ctx context.Context) (journals.Keepers, error) {
-			return identity.CallControl(ctx, d.certificates, callOf(journals.KeepersCall), api.None{})
+			return identity.CallControl(ctx, d.certificates, journals.KeepersCall, api.None{})
 		},
 		Send: func(ctx context.Context, k journals.Keeper, batch journals.Batch) (journals.Receipt, error) {
 			client, err := d.server.Peers.Client(k.Machine, k.API)
@@ -44,6 +44,6 @@ func (d *daemon) copyJournal(ctx context.Context) {
 }
 
 func (d *daemon) reportFence(ctx context.Context, f fences.Fence) error {
-	_, err := identity.CallControl(ctx, d.certificates, callOf(fences.ReportCall), f)
+	_, err := identity.CallControl(ctx, d.certificates, fences.ReportCall, f)
 	return err
 }

@@ -13,7 +13,7 @@ import (
 // secretsOf asks a control machine for the values of the secrets of a unit here. A
 // control machine asks in the same way.
 func (d *daemon) secretsOf(ctx context.Context, u unit.Name) (map[string]secrets.Secret, error) {
-	got, err := identity.CallControl(ctx, d.certificates, calls.UnitSecrets, api.UnitSecretsRequest{Unit: u})
+	got, err := identity.CallControl(ctx, d.certificates, calls.UnitSecretsCall, api.UnitSecretsRequest{Unit: u})
 	if err != nil {
 		return nil, err
 	}
