@@ -97,5 +97,5 @@ func (d *Dataset) Puts(name string) []Op {
 }
 
 // WasSeenInThisBoot says that the copy can't have been reverted since its holder last saw it. It is
-// false for a dataset without confirm=, and for a release before 0.5.
+// false for a dataset without confirm=.
 func (r *DatasetCopy) WasSeenInThisBoot() bool { return r.GetBoot() != "" && r.Boot == r.SeenBoot }

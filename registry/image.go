@@ -33,8 +33,7 @@ func ImagesOf(m MachineID) string       { return ImageMachinesPrefix + string(m)
 func ImageOrdersOf(m MachineID) string  { return ImagesOf(m) + "orders/" }
 func ImageReportsOf(m MachineID) string { return ImagesOf(m) + "reports/" }
 
-// StandbyImagesOf has the orders for the images that a machine needs as a standby of volumes. Older
-// machines don't read them: they would replace an image that they have by its registry's.
+// StandbyImagesOf has the orders for the images that a machine needs as a standby of volumes.
 func StandbyImagesOf(m MachineID) string { return ImagesOf(m) + "standby/" }
 
 // StandbyImagePrefix begins the IDs of those orders, and of their reports.

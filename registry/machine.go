@@ -64,7 +64,7 @@ const (
 	FactPool    = "volume-pool" // the file system that it has for replicated volumes
 	// FactNoCarrier lists its own addresses, with spaces between them, whose links have no carrier.
 	FactNoCarrier = "no-carrier"
-	// FactProxyDown says why an ingress machine serves no visitor. Before 0.5, it needed a floating address.
+	// FactProxyDown says why an ingress machine serves no visitor.
 	FactProxyDown = "proxy-down"
 	// FactSubPaths is "yes" where containers can mount subpaths of volumes.
 	FactSubPaths = "volume-subpaths"
@@ -138,7 +138,7 @@ func SystemdNumber(version string) int {
 }
 
 // Fencing is what a machine promises of its units with Fencing=lease. It says so in the
-// fact [FactFencing]; a machine without that fact is too old to support fencing.
+// fact [FactFencing]; a machine without that fact promises nothing.
 type Fencing struct {
 	// Within is how long after its lease ran out they have surely ended.
 	Within time.Duration

@@ -1,8 +1,7 @@
 package registry
 
 // Origin distinguishes units that had the same name at different times, since each counts its
-// generations from 1. It is the revision at which the unit's record was created. 0 means unknown:
-// older releases don't write it.
+// generations from 1. It is the revision at which the unit's record was created. 0 means unknown.
 type Origin int64
 
 // OriginRestored is the origin of all units that came with a backup. A restore creates their

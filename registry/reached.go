@@ -4,7 +4,7 @@ package registry
 const ReachedPrefix = "reached/"
 
 // AddressChecksKey has an empty [Reached] record once machines' addresses are checked. Until then,
-// as in an older release, they are believed.
+// they are believed.
 const AddressChecksKey = "reached/all"
 
 // ReachedKey is the key of a machine's [Reached] record.

@@ -13,7 +13,7 @@ const (
 func (r *DatasetCopy) HasHungDisk() bool { return r.GetStall().GetCause() == StallCause_STALL_DISK }
 
 // DismissalOf returns the dismissal that is in force for a machine, or nil. A holder's dismissal
-// counts only in its own election, because an older leader begins terms without deleting it.
+// counts only in its own election: a stored one may be of an earlier term.
 func (d *Dataset) DismissalOf(machine string) *Dismissal {
 	found := d.GetDismissals()[machine]
 	isOutdated := machine == d.GetHolder() && found.GetTerm().Compare(d.GetTerm()) != 0

@@ -110,8 +110,8 @@ func (k *planner) stopUnits() bool {
 	return false
 }
 
-// LeftStopped says that an unfinished move of one of the volumes has stopped a unit. Older release:
-// its clusterctl stops and starts the units itself.
+// LeftStopped says that an unfinished move of one of the volumes has stopped a unit. The stop was an
+// apply with VolumeMove, so no operation will start the unit again.
 func LeftStopped(u api.Unit, volumes []string) bool {
 	return slices.ContainsFunc(u.StoppedForVolumes(), func(name string) bool { return slices.Contains(volumes, name) })
 }
