@@ -9,8 +9,6 @@ import (
 	"slices"
 	"strings"
 	"unicode/utf8"
-
-	"github.com/clusterd/clusterd/unit/textcheck"
 )
 
 // Hash is the SHA-256 of a unit file's bytes, in lower-case hex.
@@ -110,15 +108,11 @@ func parse(name string, src []byte) parser {
 		p.fail(0, fmt.Sprintf("the file has %d bytes, more than the %d a unit may have", len(src), FileMax), "keep large data in a file of its own on the machines")
 		return p
 	}
-	if textcheck.IsUTF16(src) {
-		p.fail(0, "the file is written in UTF-16", "save it as UTF-8")
-		return p
-	}
 	if nul := bytes.IndexByte(src, 0); nul >= 0 {
-		p.fail(1+lineEnds(src[:nul]), "a NUL byte", "give a text file in UTF-8")
+		p.fail(1+lineEnds(src[:nul]), "a NUL byte, as in UTF-16 or binary data", "give a text file in UTF-8")
 		return p
 	}
-	p.lines(strings.TrimPrefix(string(src), "\ufeff"))
+	p.lines(strings.TrimPrefix(string(src), "\ufeff")) // as systemd does
 	return p
 }
 

@@ -131,16 +131,6 @@ func TestParseErrors(t *testing.T) {
 			want: "blank-follows-backslash-so-next-2 web.service:5",
 		},
 		{
-			name: "UTF-16",
-			src:  "\xff\xfe[\x00S\x00",
-			want: "file-is-written web.service UTF-16 UTF-8",
-		},
-		{
-			name: "UTF-16 without a mark",
-			src:  "[\x00S\x00",
-			want: "file-is-written-2 web.service UTF-16 UTF-8",
-		},
-		{
 			name: "not a text",
 			src:  "[Service]\nType=a\x00b",
 			want: "nul-byte web.service:2 UTF-8",

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"strconv"
 	"strings"
 	"time"
@@ -161,15 +162,13 @@ func yesNo(key, value string) (bool, error) {
 	return false, fmt.Errorf("%s=%s: yes or no", key, value)
 }
 
-// ParseSize reads 500M, 10G, 1.5GB: powers of 1024, as systemd counts.
+// ParseSize is [run.ParseBytes] for a setting or flag of the image store.
 func ParseSize(s string) (int64, error) {
-	number := strings.TrimRight(strings.TrimSuffix(strings.TrimSuffix(s, "B"), "b"), "kKmMgGtTi")
-	shift, ok := map[string]uint{"": 0, "k": 10, "m": 20, "g": 30, "t": 40}[strings.TrimSuffix(strings.TrimRight(strings.ToLower(s[len(number):]), "b"), "i")]
-	n, err := strconv.ParseFloat(number, 64)
-	if !ok || err != nil || !(n >= 0 && n < 1<<20) && shift > 0 || !(n >= 0 && n < 1<<62) {
+	n, ok := run.ParseBytes(s)
+	if !ok || n > math.MaxInt64 {
 		return 0, errors.New("write a number with K, M, G or T, such as 10G")
 	}
-	return int64(n * float64(int64(1)<<shift)), nil
+	return int64(n), nil
 }
 
 // ParseAge reads 24h, 90m, and 30d or 2w besides.
@@ -250,7 +249,7 @@ func (p *Policy) CheckArchive() error {
 func FormatSize(bytes int64) string {
 	value, unit := float64(bytes), 0
 	units := []string{"B", "kB", "MB", "GB", "TB"}
-	for value >= 1000 && unit < len(units)-1 {
+	for value >= 999.5 && unit < len(units)-1 { // three digits would round it to 1e+03
 		value /= 1000
 		unit++
 	}

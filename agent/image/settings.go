@@ -1,22 +1,18 @@
 package image
 
 import (
-	"bytes"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 
-	"github.com/clusterd/clusterd/unit/textcheck"
+	"github.com/clusterd/clusterd/registry/textfile"
 )
 
 // eachLine calls do for every line of a settings file that says something. An
 // error comes back with the line's place.
 func eachLine(file string, data []byte, do func(number int, line string) error) error {
-	if textcheck.IsUTF16(data) {
-		return fmt.Errorf("%s: is written in UTF-16; save it as UTF-8", file)
-	}
-	data = bytes.TrimPrefix(data, []byte("\uFEFF")) // some editors put it in front of UTF-8
+	data = textfile.Decode(data)
 	number := 0
 	// A CR alone ends a line, too: otherwise a comment at the top would be all of the file.
 	for line := range strings.Lines(strings.ReplaceAll(strings.ReplaceAll(string(data), "\r\n", "\n"), "\r", "\n")) {
@@ -24,6 +20,9 @@ func eachLine(file string, data []byte, do func(number int, line string) error) 
 		line = strings.TrimSpace(line)
 		if line == "" || line[0] == '#' || line[0] == ';' {
 			continue
+		}
+		if strings.ContainsRune(line, 0) {
+			return fmt.Errorf("%s:%d: a NUL byte, as in UTF-16 or binary data; give a text file in UTF-8", file, number)
 		}
 		if err := do(number, line); err != nil {
 			return fmt.Errorf("%s:%d: %w", file, number, err)

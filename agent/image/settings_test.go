@@ -7,8 +7,7 @@ import (
 	"unicode/utf16"
 )
 
-// TestSettingsFromOtherEditors: both files are read with a byte order mark, and a file that is not
-// UTF-8 is reported as such, not by its first line.
+// TestSettingsFromOtherEditors: both files are read with a byte order mark. UTF-16 without one is refused.
 func TestSettingsFromOtherEditors(t *testing.T) {
 	wide := func(order binary.AppendByteOrder, text string) string {
 		var out []byte
@@ -41,10 +40,11 @@ func TestSettingsFromOtherEditors(t *testing.T) {
 			}
 		}
 		for _, order := range []binary.AppendByteOrder{binary.LittleEndian, binary.BigEndian} {
-			for _, mark := range []string{"", "\uFEFF"} {
-				if err := read(wide(order, mark+text)); err == nil || err.Error() != file+": is written in UTF-16; save it as UTF-8" {
-					t.Errorf("%s in UTF-16, %v, mark %q: %v", file, order, mark, err)
-				}
+			if err := read(wide(order, "\uFEFF"+text)); err != nil {
+				t.Errorf("%s in UTF-16, %v: %v", file, order, err)
+			}
+			if err := read(wide(order, text)); err == nil || !strings.Contains(err.Error(), "a NUL byte") {
+				t.Errorf("%s in UTF-16 without a mark, %v: %v", file, order, err)
 			}
 		}
 		if err := read("\uFEFFnonsense"); err == nil || !strings.HasPrefix(err.Error(), file+`:1: "nonsense"`) {

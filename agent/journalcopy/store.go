@@ -139,6 +139,10 @@ func (s *Store) load() error {
 	s.copies = map[registry.MachineID]*machineCopy{}
 	for _, path := range paths {
 		machine, name, _ := strings.Cut(path, "/")
+		if atomicfile.IsTemporary(name) {
+			_ = os.Remove(filepath.Join(s.dir, path)) // a crash has left it; the next start tries again
+			continue
+		}
 		c := s.copyOf(registry.MachineID(machine))
 		if name == aboutFile {
 			text, _ := os.ReadFile(s.path(c.Machine, name))
@@ -213,12 +217,8 @@ func (s *Store) add(c *machineCopy, stream journals.Stream, lines []string) erro
 func (s *Store) rewrite(f *streamFile, kept [][]byte) error {
 	path := s.path(f.of.Machine, string(f.stream))
 	slices.Reverse(kept)
-	// A unit's name may be too long for a suffix.
-	text, temporary := bytes.Join(kept, []byte("\n")), filepath.Join(s.dir, "trimmed")
-	if err := os.WriteFile(temporary, text, 0o600); err != nil {
-		return err
-	}
-	if err := os.Rename(temporary, path); err != nil {
+	text := bytes.Join(kept, []byte("\n"))
+	if err := atomicfile.WritePrivate(path, text); err != nil {
 		return err
 	}
 	s.resize(f, int64(len(text))+blockBytes, f.written)

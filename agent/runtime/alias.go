@@ -4,55 +4,11 @@ import (
 	"fmt"
 	"path"
 	"slices"
-	"strconv"
 	"strings"
 
-	"github.com/clusterd/clusterd/agent/kvfile"
+	"github.com/clusterd/clusterd/agent/mounttable"
 	"github.com/clusterd/clusterd/unit/run"
 )
-
-// mountLine is a line of mountinfo: where a part of a file system is visible.
-// See proc_pid_mountinfo(5).
-type mountLine struct {
-	dev, root, point, fstype string
-}
-
-// readMounts returns the mounts this process sees, in the order they were made.
-func readMounts() ([]mountLine, error) {
-	data, err := kvfile.ReadFile("/proc/self/mountinfo")
-	if err != nil {
-		return nil, fmt.Errorf("read mounts: %w", err)
-	}
-	return parseMounts(string(data)), nil
-}
-
-func parseMounts(text string) []mountLine {
-	var mounts []mountLine
-	for line := range strings.Lines(text) {
-		before, after, ok := strings.Cut(line, " - ")
-		f, kind := strings.Fields(before), strings.Fields(after)
-		if ok && len(f) >= 5 && len(kind) > 0 {
-			mounts = append(mounts, mountLine{dev: f[2], root: unescape(f[3]), point: unescape(f[4]), fstype: kind[0]})
-		}
-	}
-	return mounts
-}
-
-// unescape undoes \040 and similar escapes.
-func unescape(s string) string {
-	var b strings.Builder
-	for i := 0; i < len(s); i++ {
-		if s[i] == '\\' && i+3 < len(s) {
-			if n, err := strconv.ParseUint(s[i+1:i+4], 8, 8); err == nil {
-				b.WriteByte(byte(n))
-				i += 3
-				continue
-			}
-		}
-		b.WriteByte(s[i])
-	}
-	return b.String()
-}
 
 // below returns file's path relative to dir, "" for dir itself, if it is there.
 func below(dir, file string) (rest string, ok bool) {
@@ -64,10 +20,10 @@ func below(dir, file string) (rest string, ok bool) {
 
 // on returns the mount that a file is on: among the mounts on its path, the one
 // with the longest path, and among equals the latest.
-func on(mounts []mountLine, file string) *mountLine {
-	var found *mountLine
+func on(mounts []mounttable.Mount, file string) *mounttable.Mount {
+	var found *mounttable.Mount
 	for i := range mounts {
-		if _, ok := below(mounts[i].point, file); ok && (found == nil || len(mounts[i].point) >= len(found.point)) {
+		if _, ok := below(mounts[i].Point, file); ok && (found == nil || len(mounts[i].Point) >= len(found.Point)) {
 			found = &mounts[i]
 		}
 	}
@@ -76,14 +32,14 @@ func on(mounts []mountLine, file string) *mountLine {
 
 // mountsAt returns the mount that a path is on, as if it were mounted there, then those
 // below the path.
-func mountsAt(mounts []mountLine, file string) []mountLine {
-	first := mountLine{point: file, fstype: "an unknown kind"}
+func mountsAt(mounts []mounttable.Mount, file string) []mounttable.Mount {
+	first := mounttable.Mount{Point: file, Type: "an unknown kind"}
 	if m := on(mounts, file); m != nil {
-		first.fstype = m.fstype
+		first.Type = m.Type
 	}
-	all := []mountLine{first}
+	all := []mounttable.Mount{first}
 	for _, m := range mounts {
-		if rest, ok := below(file, m.point); ok && rest != "" {
+		if rest, ok := below(file, m.Point); ok && rest != "" {
 			all = append(all, m)
 		}
 	}
@@ -91,13 +47,13 @@ func mountsAt(mounts []mountLine, file string) []mountLine {
 }
 
 // names are all the paths by which what is at dir on mount m is visible.
-func names(mounts []mountLine, m *mountLine, dir string) []string {
-	rest, _ := below(m.point, dir)
-	inside := path.Join(m.root, rest)
+func names(mounts []mounttable.Mount, m *mounttable.Mount, dir string) []string {
+	rest, _ := below(m.Point, dir)
+	inside := path.Join(m.Root, rest)
 	var list []string
 	for _, other := range mounts {
-		if rest, ok := below(other.root, inside); ok && other.dev == m.dev {
-			list = append(list, path.Join(other.point, rest))
+		if rest, ok := below(other.Root, inside); ok && other.Device == m.Device {
+			list = append(list, path.Join(other.Point, rest))
 		}
 	}
 	return list
@@ -111,11 +67,11 @@ var kernelTypes = []string{
 // checkVolume refuses a volume that, under another name or with what is mounted
 // below it, is what [run.CheckSource] refuses, or lets the container write into the
 // kernel's own file systems. A path alone doesn't tell: see mount --bind.
-func checkVolume(mounts []mountLine, v Volume) error {
-	check := func(m *mountLine, dir string) error {
-		if slices.Contains(kernelTypes, m.fstype) && !v.ReadOnly {
+func checkVolume(mounts []mounttable.Mount, v Volume) error {
+	check := func(m *mounttable.Mount, dir string) error {
+		if slices.Contains(kernelTypes, m.Type) && !v.ReadOnly {
 			return fmt.Errorf("%s: would let the container write into %s (%s), which gives control of this machine's kernel; bind it read-only: %s:%s:ro",
-				v.Source, dir, m.fstype, v.Source, v.Target)
+				v.Source, dir, m.Type, v.Source, v.Target)
 		}
 		for _, name := range names(mounts, m, dir) {
 			if err := run.CheckSource(name); err != nil {
@@ -130,8 +86,8 @@ func checkVolume(mounts []mountLine, v Volume) error {
 		}
 	}
 	for i := range mounts {
-		if rest, ok := below(v.Source, mounts[i].point); ok && rest != "" {
-			if err := check(&mounts[i], mounts[i].point); err != nil {
+		if rest, ok := below(v.Source, mounts[i].Point); ok && rest != "" {
+			if err := check(&mounts[i], mounts[i].Point); err != nil {
 				return err
 			}
 		}

@@ -3,12 +3,13 @@ package runtime
 import (
 	"testing"
 
+	"github.com/clusterd/clusterd/agent/mounttable"
 	"github.com/clusterd/clusterd/functional/golden"
 )
 
 // A volume is judged by what it is, not by the name it is given.
 func TestVolumesByOtherNames(t *testing.T) {
-	mounts := parseMounts(`20 1 8:1 / / rw - ext4 /dev/sda1 rw
+	mounts := mounttable.Parse(`20 1 8:1 / / rw - ext4 /dev/sda1 rw
 21 20 0:20 / /run rw - tmpfs tmpfs rw
 22 20 0:21 / /proc rw - proc proc rw
 23 20 0:22 / /sys rw - sysfs sysfs rw

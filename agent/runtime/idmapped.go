@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/clusterd/clusterd/agent/mounttable"
 	"github.com/clusterd/clusterd/agent/runtime/rawcall"
 	"github.com/clusterd/clusterd/agent/runtime/store"
 )
@@ -22,21 +23,21 @@ import (
 
 // findUnmappable returns the first place, of the root and the volumes, whose ids can't be
 // mapped though the container may need that; empty: there is none.
-func (s *Spec) findUnmappable(mounts []mountLine) string {
-	var places []mountLine
+func (s *Spec) findUnmappable(mounts []mounttable.Mount) string {
+	var places []mounttable.Mount
 	if s.RootFS != "" {
 		places = mountsAt(mounts, s.RootFS)
 	}
 	for _, v := range s.Volumes {
 		for _, m := range mountsAt(mounts, v.Source) {
-			if !slices.Contains(kernelTypes, m.fstype) && !slices.Contains(machineTypes, m.fstype) && ownersCount(m.point, v.ReadOnly) {
+			if !slices.Contains(kernelTypes, m.Type) && !slices.Contains(machineTypes, m.Type) && ownersCount(m.Point, v.ReadOnly) {
 				places = append(places, m)
 			}
 		}
 	}
 	userns := -1
 	for _, m := range places {
-		if mapsAsKnown(m.fstype) {
+		if mapsAsKnown(m.Type) {
 			continue
 		}
 		if userns < 0 {
@@ -46,8 +47,8 @@ func (s *Spec) findUnmappable(mounts []mountLine) string {
 			}
 			defer unix.Close(userns)
 		}
-		if !mapsIDs(m.point, userns) {
-			return fmt.Sprintf("%s (%s)", m.point, m.fstype)
+		if !mapsIDs(m.Point, userns) {
+			return fmt.Sprintf("%s (%s)", m.Point, m.Type)
 		}
 	}
 	return ""
@@ -187,17 +188,17 @@ func mapsIDs(at string, userns int) bool {
 
 // cantMap says which file system is in the way of mapping ids below source.
 func cantMap(source string, userns int) string {
-	mounts, err := readMounts()
+	mounts, err := mounttable.Read()
 	if err != nil {
 		return fmt.Sprintf("its file system (%s), or one mounted below it,", fsName(source))
 	}
 	at := mountsAt(mounts, source)
 	for _, m := range at[1:] {
-		if !mapsIDs(m.point, userns) {
-			return fmt.Sprintf("the file system mounted at %s (%s)", m.point, m.fstype)
+		if !mapsIDs(m.Point, userns) {
+			return fmt.Sprintf("the file system mounted at %s (%s)", m.Point, m.Type)
 		}
 	}
-	return fmt.Sprintf("its file system (%s)", at[0].fstype)
+	return fmt.Sprintf("its file system (%s)", at[0].Type)
 }
 
 // unmappable says that the ids of a source can't be mapped, what is in the way, and how
@@ -225,7 +226,7 @@ func (l *launch) cloneMapped(take func(source string, userns int, attr uint64) (
 	} else if s.sharesIPC() {
 		none.without = "give it to container " + s.with.name + ", too, whose memory this one shares"
 	}
-	mounts, err := readMounts()
+	mounts, err := mounttable.Read()
 	if err != nil {
 		return -1, err
 	}
@@ -237,7 +238,7 @@ func (l *launch) cloneMapped(take func(source string, userns int, attr uint64) (
 		if i > 0 && v.SubPath != "" {
 			break // their paths are relative to the whole volume
 		}
-		inside, _ := below(v.Source, m.point)
+		inside, _ := below(v.Source, m.Point)
 		if unix.MountSetattr(fd, inside, unix.AT_EMPTY_PATH|unix.AT_SYMLINK_NOFOLLOW, &set) == nil {
 			continue
 		}

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/clusterd/clusterd/agent/mounttable"
 	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/functional/golden"
 )
@@ -31,8 +32,8 @@ broken
 		"/home":             "[{/home ext4}]",
 	} {
 		var got []string
-		for _, m := range mountsAt(parseMounts(info), path.Clean(file)) {
-			got = append(got, fmt.Sprintf("{%s %s}", m.point, m.fstype))
+		for _, m := range mountsAt(mounttable.Parse(info), path.Clean(file)) {
+			got = append(got, fmt.Sprintf("{%s %s}", m.Point, m.Type))
 		}
 		if fmt.Sprint(got) != want {
 			t.Errorf("%s: %s, want %s", file, got, want)

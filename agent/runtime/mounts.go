@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/clusterd/clusterd/agent/mounttable"
 	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/unit/run"
 )
@@ -153,7 +154,7 @@ func (s *Spec) PrepareVolumes(make bool) error {
 	if len(s.Volumes) == 0 && (s.RootFS == "" || mapsAsKnown(fsName(s.RootFS))) {
 		return nil
 	}
-	mounts, err := readMounts()
+	mounts, err := mounttable.Read()
 	if err != nil {
 		return err
 	}
@@ -166,7 +167,7 @@ func (s *Spec) PrepareVolumes(make bool) error {
 	return nil
 }
 
-func prepareVolumes(mounts []mountLine, volumes []Volume, make bool) error {
+func prepareVolumes(mounts []mounttable.Mount, volumes []Volume, make bool) error {
 	for i, v := range volumes {
 		real, err := resolve(v.Source)
 		if err != nil {

@@ -28,7 +28,7 @@ func loadConfig(path string, mustExist bool, environ []string) (*sourced, error)
 	var errs []error
 	dropIns, _ := filepath.Glob(path + ".d/*.conf") // sorted; the pattern is valid
 	for i, file := range append([]string{path}, dropIns...) {
-		src, err := smallfile.Read(file)
+		src, err := smallfile.ReadText(file)
 		if i == 0 && !mustExist && errors.Is(err, os.ErrNotExist) {
 			continue
 		}

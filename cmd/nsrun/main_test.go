@@ -150,6 +150,9 @@ func TestImports(t *testing.T) {
 		t.Fatalf("go list: %v\n%s", err, out)
 	}
 	allowed := strings.Fields(`golang.org/x/sys/unix
+		golang.org/x/text/encoding golang.org/x/text/encoding/internal golang.org/x/text/encoding/internal/identifier golang.org/x/text/encoding/unicode
+		golang.org/x/text/internal/utf8internal golang.org/x/text/runes golang.org/x/text/transform
+		github.com/clusterd/clusterd/registry/textfile github.com/clusterd/clusterd/agent/mounttable
 		github.com/clusterd/clusterd/agent/network github.com/clusterd/clusterd/unit/oneoff github.com/clusterd/clusterd/unit/publish github.com/clusterd/clusterd/unit/scope github.com/clusterd/clusterd/unit/run github.com/clusterd/clusterd/unit/suggest github.com/clusterd/clusterd/unit/textcheck github.com/clusterd/clusterd/unit/envfile github.com/clusterd/clusterd/unit/textcheck
 		github.com/clusterd/clusterd/agent/image github.com/clusterd/clusterd/agent/runtime github.com/clusterd/clusterd/agent/healthcheck github.com/clusterd/clusterd/agent/healthcheck/keeper github.com/clusterd/clusterd/agent/healthcheck/watch github.com/clusterd/clusterd/unit/health github.com/clusterd/clusterd/unit/composed/prestop
 		github.com/clusterd/clusterd/agent/runtime/seccomp github.com/clusterd/clusterd/agent/kvfile github.com/clusterd/clusterd/registry/atomicfile github.com/clusterd/clusterd/agent/service

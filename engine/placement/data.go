@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/volume/implicit"
 )
@@ -80,7 +81,7 @@ func (c *Cluster) describeSite(site dataSite) string {
 		names, size = append(names, v.Name), size+v.Bytes
 	}
 	if size > 0 {
-		names = append(names, bytesText(size, true))
+		names = append(names, phrase.SizeBound(size, true))
 	}
 	return "its data (" + strings.Join(names, ", ") + ") is on " + c.name(home)
 }

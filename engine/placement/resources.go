@@ -1,10 +1,10 @@
 package placement
 
 import (
-	"fmt"
 	"strconv"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -152,7 +152,7 @@ var resourceNames = [resources]string{"memory", "CPU", "tasks"}
 func (l lack) amount(n uint64, bare bool) string {
 	switch l.resource {
 	case memory:
-		if text := bytesText(n, bare); bare {
+		if text := phrase.SizeBound(n, bare); bare {
 			return text
 		} else {
 			return text + " of memory"
@@ -161,28 +161,6 @@ func (l lack) amount(n uint64, bare bool) string {
 		return strconv.FormatFloat(float64(n)/1000, 'f', -1, 64) + " CPU"
 	}
 	return strconv.FormatUint(n, 10) + " tasks"
-}
-
-// bytesText writes bytes with at most one decimal, what is needed rounded up
-// and what there is rounded down.
-func bytesText(n uint64, up bool) string {
-	unit, name := uint64(1), "B"
-	for _, next := range []string{"KiB", "MiB", "GiB", "TiB"} {
-		if n < unit*1024 {
-			break
-		}
-		unit, name = unit*1024, next
-	}
-	tenths := n / unit * 10
-	if rest := n % unit * 10; up {
-		tenths += (rest + unit - 1) / unit
-	} else {
-		tenths += rest / unit
-	}
-	if tenths%10 == 0 {
-		return fmt.Sprintf("%d %s", tenths/10, name)
-	}
-	return fmt.Sprintf("%d.%d %s", tenths/10, tenths%10, name)
 }
 
 func (a *amounts) add(more amounts) {

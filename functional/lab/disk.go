@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/agent/mounttable"
 )
 
 // diskMin is the least that ext4 and a cluster's files fit into.
@@ -86,11 +88,11 @@ func (p places) mountDisk(r record) error {
 		return nil
 	}
 	at, disk := filepath.Join(p.machineDir(r.Name), "var"), p.disk(r.Name)
-	mounts, err := readMounts()
+	mounts, err := mounttable.Read()
 	if err != nil {
 		return err
 	}
-	if slices.ContainsFunc(mounts, func(m mount) bool { return m.Point == at }) {
+	if slices.ContainsFunc(mounts, func(m mounttable.Mount) bool { return m.Point == at }) {
 		return nil
 	}
 	if exists(disk) {

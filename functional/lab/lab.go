@@ -19,6 +19,8 @@ import (
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/agent/mounttable"
 )
 
 // What can be wrong with a request, for exit codes.
@@ -468,7 +470,7 @@ func (p places) removeLeftovers() error {
 	if err := removeCgroup(hs, p.cgroup, killLimit); err != nil {
 		return fmt.Errorf("end the lab's processes: %w", err)
 	}
-	mounts, err := readMounts()
+	mounts, err := mounttable.Read()
 	if err != nil {
 		return err
 	}

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/clusterd/clusterd/agent/mounttable"
 )
 
 func TestHierarchies(t *testing.T) {
@@ -38,7 +40,7 @@ func TestHierarchies(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			hs, err := chooseHierarchies(parseMounts(tt.mounts))
+			hs, err := chooseHierarchies(mounttable.Parse(tt.mounts))
 			var got []string
 			for _, h := range hs {
 				got = append(got, fmt.Sprintf("%s=>%s %s", h.Mount, h.Dir, h.Options))

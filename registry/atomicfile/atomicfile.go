@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 )
 
@@ -77,6 +78,11 @@ func writeUnique(tempDir, name string, data []byte, sync bool) error {
 		os.Remove(f.Name())
 	}
 	return err
+}
+
+// IsTemporary says whether a directory entry is a write in progress, or what an interrupted one has left.
+func IsTemporary(name string) bool {
+	return strings.HasPrefix(name, ".") && strings.HasSuffix(name, ".new")
 }
 
 // SyncDir waits until a directory's entries are on the disk.

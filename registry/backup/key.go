@@ -14,6 +14,8 @@ import (
 	"filippo.io/age/agessh"
 	"filippo.io/age/armor"
 	"golang.org/x/crypto/ssh"
+
+	"github.com/clusterd/clusterd/registry/textfile"
 )
 
 var errWrongPassphrase = errors.New("the passphrase doesn't match the key")
@@ -21,7 +23,7 @@ var errWrongPassphrase = errors.New("the passphrase doesn't match the key")
 // ParseKey reads a file with private keys that open backups: an ssh key, or age's keys.
 // passphrase is called if the file is encrypted, and its error is returned as it is.
 func ParseKey(text []byte, passphrase func() (string, error)) ([]age.Identity, error) {
-	text = bytes.TrimPrefix(text, []byte("\ufeff"))
+	text = textfile.Decode(text)
 	switch start := bytes.TrimSpace(text); {
 	case bytes.HasPrefix(start, []byte("ssh-")), bytes.HasPrefix(start, []byte("age1")):
 		return nil, errors.New("it is a public key; name the private one")

@@ -10,10 +10,9 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strconv"
-	"strings"
 	"time"
 
+	"github.com/clusterd/clusterd/registry/atomicfile"
 	"github.com/clusterd/clusterd/registry/smallfile"
 )
 
@@ -73,29 +72,15 @@ func (d Dir) Key(name string) (*ecdsa.PrivateKey, error) {
 }
 
 // Write puts a file in place whole or not at all, with mode 0600.
-func (d Dir) Write(name string, data []byte) (err error) {
-	if err := os.MkdirAll(d.Path, 0o700); err != nil {
-		return fmt.Errorf("write credentials: %w", err)
+func (d Dir) Write(name string, data []byte) error {
+	err := os.MkdirAll(d.Path, 0o700)
+	if err == nil {
+		err = atomicfile.WriteSync(d.Path, d.File(name), data)
 	}
-	tmp, err := os.CreateTemp(d.Path, "."+name+".*") // it creates files with mode 0600
 	if err != nil {
 		return fmt.Errorf("write credentials: %w", err)
 	}
-	defer func() {
-		if err != nil {
-			tmp.Close()
-			os.Remove(tmp.Name())
-			err = fmt.Errorf("write credentials: %w", err)
-		}
-	}()
-	_, err = tmp.Write(data)
-	if err := cmp.Or(err, tmp.Sync(), tmp.Close()); err != nil {
-		return err
-	}
-	if err := os.Rename(tmp.Name(), d.File(name)); err != nil {
-		return err
-	}
-	return d.sync()
+	return nil
 }
 
 // removeTemporaries deletes what interrupted writes have left. Such a copy of a key would outlast a
@@ -107,8 +92,7 @@ func (d Dir) removeTemporaries() error {
 	}
 	for _, entry := range entries {
 		name := entry.Name()
-		_, notRandom := strconv.ParseUint(strings.TrimPrefix(filepath.Ext(name), "."), 10, 32)
-		if !strings.HasPrefix(name, ".") || notRandom != nil {
+		if !atomicfile.IsTemporary(name) && !isPreviousTemporary(name) {
 			continue
 		}
 		if err := d.Remove(name); err != nil {
@@ -118,21 +102,11 @@ func (d Dir) removeTemporaries() error {
 	return nil
 }
 
-// sync makes a rename last through a power cut.
-func (d Dir) sync() error {
-	dir, err := os.Open(d.Path)
-	if err != nil {
-		return err
-	}
-	defer dir.Close()
-	return dir.Sync()
-}
-
 // Remove deletes a file; one that isn't there is not an error.
 func (d Dir) Remove(name string) error {
 	err := os.Remove(d.File(name))
 	if err == nil {
-		err = d.sync()
+		err = atomicfile.SyncDir(d.Path)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("remove credentials: %w", err)
@@ -223,7 +197,7 @@ func (d Dir) Reload(c *Credentials) error {
 func ReadCredentials(caFile, certFile, keyFile string) (*Credentials, error) {
 	var texts [3][]byte
 	for i, name := range []string{caFile, certFile, keyFile} {
-		data, err := smallfile.Read(name)
+		data, err := smallfile.ReadText(name)
 		if err != nil {
 			return nil, fmt.Errorf("read credentials: %w", err)
 		}

@@ -110,7 +110,7 @@ func TestDemotionDeletesBothGenerations(t *testing.T) {
 
 func TestRecoverLeavesNoKeyInATemporaryFile(t *testing.T) {
 	dir, old, _ := twoGenerations(t)
-	for _, name := range []string{".ca.key.2741903386", ".peer-ca.key.7", "." + RingFile + ".15", ".ca.key.saved"} {
+	for _, name := range []string{".ca.key.2741903386", ".7.new", "." + RingFile + ".15", ".ca.key.saved"} {
 		if err := os.WriteFile(dir.File(name), old.CAKey, 0o600); err != nil {
 			t.Fatal(err)
 		}

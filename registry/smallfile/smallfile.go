@@ -5,6 +5,8 @@ import (
 	"io"
 	"io/fs"
 	"os"
+
+	"github.com/clusterd/clusterd/registry/textfile"
 )
 
 // SizeMax is how many bytes such a file may have.
@@ -26,4 +28,10 @@ func Read(name string) ([]byte, error) {
 		return nil, &fs.PathError{Op: "read", Path: name, Err: fmt.Errorf("it is larger than %d MiB, the limit for configuration, key and passphrase files", SizeMax>>20)}
 	}
 	return content, nil
+}
+
+// ReadText is [Read] for a text that a user may have saved with any editor: see [textfile.Decode].
+func ReadText(name string) ([]byte, error) {
+	content, err := Read(name)
+	return textfile.Decode(content), err
 }

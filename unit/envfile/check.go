@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"strings"
 	"unicode/utf8"
-
-	"github.com/clusterd/clusterd/unit/textcheck"
 )
 
 // VariableMax is how many bytes Linux lets one variable have, with its name, its = and the
@@ -23,7 +21,7 @@ func commentInValue(line int, name string) Error {
 // CheckDocker returns what [Docker] would refuse or misread, and what would keep the program
 // from starting.
 func CheckDocker(text string) []Error {
-	if !textcheck.IsUTF16([]byte(text)) && !strings.Contains(text, "\n") && strings.Contains(strings.TrimRight(text, "\r"), "\r") {
+	if !strings.Contains(text, "\n") && strings.Contains(strings.TrimRight(text, "\r"), "\r") {
 		return []Error{{What: "its lines end in CR alone, so they would be read as one", Fix: "save it with LF line ends"}}
 	}
 	var found []Error
@@ -50,11 +48,8 @@ func CheckDocker(text string) []Error {
 
 // CheckSystemd returns what systemd would refuse, ignore or misread in a file of its format.
 func CheckSystemd(text string) []Error {
-	if textcheck.IsUTF16([]byte(text)) {
-		return []Error{inUTF16()}
-	}
 	if at := strings.IndexByte(text, 0); at >= 0 {
-		return []Error{{Line: 1 + strings.Count(text[:at], "\n"), What: "a NUL byte", Fix: "give a text file in UTF-8"}}
+		return []Error{nulByte(1 + strings.Count(text[:at], "\n"))}
 	}
 	var found []Error
 	scanSystemd(text, func(v variable) {

@@ -17,7 +17,7 @@ func TestCheck(t *testing.T) {
 		{"a name alone", "A", "", "warning 1"},
 		{"a name with a dot", "a.b=1", "", "error 1"},
 		{"a name in quotes", `"A"=1`, "warning 1", "error 1"},
-		{"UTF-16", "\xff\xfeA\x00=\x00", "error 0: save it as UTF-8", "error 0: save it as UTF-8"},
+		{"UTF-16", "\xff\xfeA\x00=\x00", "error 1: give a text file in UTF-8", "error 1: give a text file in UTF-8"},
 		{"a zero byte", "A=1\nB=\x00", "error 2", "error 2"},
 		{"Latin-1", "A=caf\xe9", "warning 1", "error 1"},
 		{"a byte order mark before a name", "\ufeffA=1", "", "error 1: save the file as UTF-8 without a byte order mark"},

@@ -3,8 +3,6 @@ package envfile
 import (
 	"fmt"
 	"strings"
-
-	"github.com/clusterd/clusterd/unit/textcheck"
 )
 
 // Error is a place in a file that is not read as its author means it.
@@ -22,9 +20,13 @@ func (e *Error) Error() string {
 	return fmt.Sprintf("line %d: %s; %s", e.Line, e.What, e.Fix)
 }
 
+// byteOrderMark is skipped by docker, and is part of the first name for systemd. Environment files
+// reach the machines unchanged, so nothing has decoded them.
 const byteOrderMark = "\ufeff"
 
-func inUTF16() Error { return Error{What: "it is written in UTF-16", Fix: "save it as UTF-8"} }
+func nulByte(line int) Error {
+	return Error{Line: line, What: "a NUL byte, as in UTF-16 or binary data", Fix: "give a text file in UTF-8"}
+}
 
 // badName describes a name that no variable can have. It never repeats a value, which
 // may be a password.
@@ -54,15 +56,12 @@ func Docker(text string) ([]string, error) {
 
 // scanDocker calls visit for each variable, and returns the lines that can't be read.
 func scanDocker(text string, visit func(line int, entry string)) (errs []Error) {
-	if textcheck.IsUTF16([]byte(text)) {
-		return []Error{inUTF16()}
-	}
 	for i, line := range strings.Split(strings.TrimPrefix(text, byteOrderMark), "\n") {
 		line = strings.TrimLeft(strings.TrimRight(line, "\r"), " \t")
 		switch name, _, _ := strings.Cut(line, "="); {
 		case line == "" || line[0] == '#':
 		case strings.ContainsRune(line, 0):
-			errs = append(errs, Error{Line: i + 1, What: "a NUL byte", Fix: "give a text file in UTF-8"})
+			return append(errs, nulByte(i+1)) // the other lines would only repeat it
 		case name == "" || strings.ContainsAny(name, " \t\r"):
 			errs = append(errs, badName(i+1, name))
 		default:

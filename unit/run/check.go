@@ -3,6 +3,7 @@ package run
 import (
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -181,18 +182,38 @@ func OneWord(s string) bool {
 	return s != "" && !strings.ContainsFunc(s, func(c rune) bool { return c <= ' ' || c == 0x7f || c == '#' })
 }
 
-// ParseSize reads docker's way to write a number of bytes: 64m, 1g. It is never 0.
-func ParseSize(s string) (uint64, error) {
-	text := strings.TrimSuffix(strings.ToLower(s), "b")
+// ParseBytes reads docker's way to write a number of bytes: 64m, 1.5GB, 2GiB. All units are powers of 1024.
+func ParseBytes(s string) (uint64, bool) {
+	number, letter := cutSizeUnit(s)
 	shift := 0
-	if n := len(text); n > 0 {
-		if at := strings.IndexByte("kmgt", text[n-1]); at >= 0 {
-			text, shift = text[:n-1], 10*(at+1)
+	if letter != "" {
+		shift = 10 * (1 + strings.Index("KMGT", letter))
+	}
+	whole, fraction, _ := strings.Cut(number, ".")
+	n, err := strconv.ParseUint(whole, 10, 64)
+	if err != nil || n<<shift>>shift != n || strings.Trim(fraction, "0123456789") != "" {
+		return 0, false
+	}
+	part, _ := strconv.ParseFloat("0."+fraction, 64) // it has only digits
+	return n<<shift + uint64(math.Ldexp(part, shift)), true
+}
+
+// cutSizeUnit splits a size into its number and K, M, G, T or nothing.
+func cutSizeUnit(s string) (number, letter string) {
+	number = strings.TrimSuffix(strings.ToUpper(s), "B")
+	for _, letter := range []string{"K", "M", "G", "T"} {
+		if before, found := strings.CutSuffix(strings.TrimSuffix(number, "I"), letter); found {
+			return before, letter
 		}
 	}
-	n, err := strconv.ParseUint(text, 10, 64)
-	if err != nil || n == 0 || n<<shift>>shift != n {
+	return number, ""
+}
+
+// ParseSize is [ParseBytes] for a size that can't be 0.
+func ParseSize(s string) (uint64, error) {
+	n, ok := ParseBytes(s)
+	if !ok || n == 0 {
 		return 0, suggest.Fix(fmt.Sprintf("%q is not a size", s), "write for example 64m or 1g")
 	}
-	return n << shift, nil
+	return n, nil
 }

@@ -44,7 +44,7 @@ func (s *Settings) Add(f *Flag, g Given) {
 		if n, err := ParseSize(v); err == nil {
 			s.Memory = n
 		}
-		if text, ok = MemorySize(v); strings.Trim(text, "0KMGT") == "" {
+		if text, ok = MemorySize(v); strings.Trim(text, "0.KMGT") == "" {
 			text = "" // none, as with docker
 		}
 	case "memory-reservation":
@@ -189,12 +189,11 @@ func (s *Settings) Finish() {
 
 // MemorySize turns docker's way to write a size into systemd's.
 func MemorySize(s string) (string, bool) {
-	digits := strings.TrimRight(s, "bBkKmMgGtT")
-	suffix := strings.TrimSuffix(strings.ToUpper(s[len(digits):]), "B")
-	if _, err := strconv.ParseUint(digits, 10, 64); err != nil || len(suffix) > 1 {
+	if _, ok := ParseBytes(s); !ok {
 		return "", false
 	}
-	return digits + suffix, true
+	number, letter := cutSizeUnit(s)
+	return number + letter, true
 }
 
 // TasksMin is how few processes and threads a unit may be allowed: nsrun itself

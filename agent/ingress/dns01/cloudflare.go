@@ -15,6 +15,7 @@ import (
 	"github.com/libdns/libdns"
 
 	"github.com/clusterd/clusterd/registry/ingress"
+	"github.com/clusterd/clusterd/registry/textfile"
 )
 
 const (
@@ -33,7 +34,7 @@ type cloudflare struct {
 }
 
 func newCloudflare(transport http.RoundTripper, order Order) (provider, error) {
-	token := strings.TrimSpace(strings.TrimPrefix(string(order.Credentials), "\ufeff"))
+	token := strings.TrimSpace(string(textfile.Decode(order.Credentials)))
 	isForeign := func(c rune) bool { return c <= ' ' || c > unicode.MaxASCII || c == '=' }
 	if token == "" || strings.ContainsFunc(token, isForeign) {
 		return nil, fmt.Errorf("the secret %s must have an API token of Cloudflare and nothing else; %s",

@@ -8,6 +8,8 @@ import (
 	"unicode"
 
 	"github.com/miekg/dns"
+
+	"github.com/clusterd/clusterd/registry/textfile"
 )
 
 // tsigKey signs the messages to a name server (RFC 8945). Its names are canonical.
@@ -48,8 +50,8 @@ func parseKey(text string) (tsigKey, error) {
 
 // keyWords leaves out punctuation and lines of comment. A secret may have // in it.
 func keyWords(text string) (words []string) {
-	isSeparator := func(c rune) bool { return unicode.IsSpace(c) || strings.ContainsRune("\"{};\ufeff", c) }
-	for line := range strings.Lines(text) {
+	isSeparator := func(c rune) bool { return unicode.IsSpace(c) || strings.ContainsRune("\"{};", c) }
+	for line := range strings.Lines(string(textfile.Decode([]byte(text)))) {
 		line = strings.TrimSpace(line)
 		if !strings.HasPrefix(line, "#") && !strings.HasPrefix(line, "//") {
 			words = append(words, strings.FieldsFunc(line, isSeparator)...)

@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/agent/kvfile"
+	"github.com/clusterd/clusterd/agent/mounttable"
 )
 
 // Layout says how a machine's cgroups are mounted.
@@ -19,11 +20,11 @@ const (
 
 // Here finds out the layout, and which group of v2 we are in; that may be empty.
 func Here() (layout Layout, group string) {
-	mounts, err := kvfile.ReadFile("/proc/self/mountinfo")
+	mounts, err := mounttable.Read()
 	if err != nil {
 		return None, ""
 	}
-	layout = layoutOf(string(mounts))
+	layout = layoutOf(mounts)
 	own, err := kvfile.ReadFile("/proc/self/cgroup")
 	if err != nil || layout == None {
 		return layout, ""
@@ -37,16 +38,13 @@ func Here() (layout Layout, group string) {
 }
 
 // layoutOf reads the layout from a table of mounts.
-func layoutOf(mountinfo string) Layout {
+func layoutOf(mounts []mounttable.Mount) Layout {
 	v1, v2 := false, false
-	for line := range strings.Lines(mountinfo) {
-		at, rest, _ := strings.Cut(line, " - ")
-		f := strings.Fields(at)
-		kind, _, _ := strings.Cut(rest, " ")
-		if len(f) < 5 || !strings.HasPrefix(f[4], Root) {
-			continue
+	for _, m := range mounts {
+		if strings.HasPrefix(m.Point, Root) {
+			v1 = v1 || m.Type == "cgroup"
+			v2 = v2 || m.Type == "cgroup2"
 		}
-		v1, v2 = v1 || kind == "cgroup", v2 || kind == "cgroup2"
 	}
 	switch {
 	case v1 && v2:

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/clusterd/clusterd/agent/mounttable"
 	"github.com/clusterd/clusterd/registry/atomicfile"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -71,11 +72,10 @@ func (d Dirs) Find(volume string) (string, error) {
 
 // checkNoMount returns an error if a file system is mounted at or below a directory.
 func checkNoMount(dir string) error {
-	text, err := os.ReadFile("/proc/self/mountinfo")
-	for line := range strings.Lines(string(text)) {
-		point := strings.Fields(line)[4] // a volume's name has no character that is escaped there
-		if strings.HasPrefix(point+"/", dir+"/") {
-			return fmt.Errorf("another file system is mounted at %s; unmount it, and put its data into the directory", point)
+	mounts, err := mounttable.Read()
+	for _, m := range mounts {
+		if strings.HasPrefix(m.Point+"/", dir+"/") {
+			return fmt.Errorf("another file system is mounted at %s; unmount it, and put its data into the directory", m.Point)
 		}
 	}
 	return err

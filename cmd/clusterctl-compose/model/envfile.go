@@ -5,27 +5,72 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
 
+	"github.com/compose-spec/compose-go/v2/cli"
+	"github.com/compose-spec/compose-go/v2/dotenv"
+
 	"github.com/clusterd/clusterd/cmd/clusterctl/compose"
+	"github.com/clusterd/clusterd/registry/textfile"
+	"github.com/clusterd/clusterd/unit/envfile"
 )
+
+// decodedFormat is the name under which compose-go knows [readDotEnv].
+const decodedFormat = "decoded"
+
+// readDotEnv reads an env file in compose's default format. compose-go alone reads only UTF-8.
+func readDotEnv(r io.Reader, name string, variables map[string]string, lookUp func(string) (string, bool)) error {
+	return dotenv.ParseWithFormat(textfile.NewReader(r), name, variables, lookUp, dotenv.DotEnv)
+}
+
+// withDotEnv is [cli.WithDotEnv] with [readDotEnv].
+func withDotEnv(options *cli.ProjectOptions) error {
+	variables := map[string]string{}
+	lookUp := func(name string) (string, bool) {
+		value, isSet := options.Environment[name]
+		if !isSet {
+			value, isSet = variables[name]
+		}
+		return value, isSet
+	}
+	for _, name := range options.EnvFiles {
+		path, _ := filepath.Abs(name) // that has worked for the project's directory
+		content, err := os.ReadFile(path)
+		if err != nil {
+			return fmt.Errorf("read env file: %w", err)
+		}
+		if err := readDotEnv(bytes.NewReader(content), path, variables, lookUp); err != nil {
+			return err
+		}
+	}
+	options.Environment.Merge(variables)
+	return nil
+}
 
 // readRaw reads an env_file with format: raw, as docker run --env-file does. compose-go leaves
 // that format to its caller.
-func readRaw(r io.Reader, _ string, variables map[string]string, lookUp func(string) (string, bool)) error {
-	text, err := io.ReadAll(r)
-	for line := range strings.Lines(strings.TrimPrefix(string(text), "\ufeff")) {
-		name, value, given := strings.Cut(strings.TrimLeft(strings.TrimRight(line, "\r\n"), " \t"), "=")
+func readRaw(r io.Reader, file string, variables map[string]string, lookUp func(string) (string, bool)) error {
+	text, err := io.ReadAll(textfile.NewReader(r))
+	if err != nil {
+		return err
+	}
+	entries, err := envfile.Docker(string(text))
+	if err != nil {
+		return placedError{fmt.Errorf("%s: %w", filepath.Base(file), err)}
+	}
+	for _, entry := range entries {
+		name, value, given := strings.Cut(entry, "=")
 		if !given {
 			value, given = lookUp(name)
 		}
-		if given && !strings.HasPrefix(name, "#") {
+		if given {
 			variables[name] = value
 		}
 	}
-	return err
+	return nil
 }
 
 var badEnvFile = regexp.MustCompile(`(?s)failed to read (.+?): (?:line (\d+): )?(unterminated quoted|unexpected character|key cannot|Invalid template|required variable \w+)`)
@@ -39,10 +84,7 @@ func (m *Model) envFileError(message string) error {
 	}
 	place := compose.Place{File: m.shortPaths(found[1])}
 	place.Line, _ = strconv.Atoi(found[2])
-	text, _ := os.ReadFile(found[1]) // only for a better message
 	switch cause := found[3]; {
-	case bytes.HasPrefix(text, []byte("\xff\xfe")) || bytes.HasPrefix(text, []byte("\xfe\xff")):
-		return fmt.Errorf("%s: it is in UTF-16; save it as UTF-8", place.File)
 	case cause == "unterminated quoted": // its line is the file's last
 		return fmt.Errorf("%s: a value begins with a quote that is not closed; close it", place.File)
 	case cause == "Invalid template":
@@ -50,5 +92,5 @@ func (m *Model) envFileError(message string) error {
 	case strings.HasPrefix(cause, "required"):
 		return fmt.Errorf("%s: the %s is not set; set it above its use, or in the environment", place, cause)
 	}
-	return fmt.Errorf("%s: the line does not begin with a variable's name; write NAME=value, or # before a comment", place)
+	return fmt.Errorf("%s: the line does not begin with a variable's name; write NAME=value in UTF-8, or # before a comment", place)
 }

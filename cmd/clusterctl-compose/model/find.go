@@ -31,7 +31,7 @@ func Find(r compose.Request) (_ compose.Request, warned []string, _ error) {
 	logrus.StandardLogger().ReplaceHooks(logrus.LevelHooks{})
 	m := &Model{Dir: here, files: []*file{{name: compose.UsualName}}} // for messages about env files
 	o, err := cli.NewProjectOptions(r.Files, cli.WithWorkingDirectory(r.Dir), cli.WithResourceLoader(remote{}),
-		cli.WithOsEnv, cli.WithEnvFiles(r.EnvFiles...), m.noteEnvFiles, cli.WithDotEnv, cli.WithConfigFileEnv)
+		cli.WithOsEnv, cli.WithEnvFiles(r.EnvFiles...), m.noteEnvFiles, withDotEnv, cli.WithConfigFileEnv)
 	if err != nil {
 		return r, nil, cmp.Or(m.envFileError(err.Error()), err)
 	}

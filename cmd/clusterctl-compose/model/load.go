@@ -59,6 +59,7 @@ func Load(ctx context.Context, r compose.Request) (m *Model, err error) {
 	}
 	m.origins = newOrigins()
 	dotenv.RegisterFormat("raw", readRaw)
+	dotenv.RegisterFormat(decodedFormat, readDotEnv)
 	logrus.SetOutput(io.Discard)
 	logrus.StandardLogger().ReplaceHooks(logrus.LevelHooks{logrus.WarnLevel: {warnings{m}}})
 	err = m.load(ctx, r)
@@ -76,7 +77,7 @@ func (m *Model) load(ctx context.Context, r compose.Request) (err error) {
 			err = fmt.Errorf("a value has the wrong type: %v", cause)
 		}
 	}()
-	options, err := cli.NewProjectOptions(r.Files, cli.WithName(r.Name), cli.WithWorkingDirectory(r.Dir), cli.WithOsEnv, cli.WithEnvFiles(r.EnvFiles...), m.noteEnvFiles, cli.WithDotEnv)
+	options, err := cli.NewProjectOptions(r.Files, cli.WithName(r.Name), cli.WithWorkingDirectory(r.Dir), cli.WithOsEnv, cli.WithEnvFiles(r.EnvFiles...), m.noteEnvFiles, withDotEnv)
 	if err != nil {
 		return err
 	}
@@ -125,6 +126,7 @@ func (m *Model) resolve() (err error) {
 	for name, s := range m.Services {
 		for i := range s.EnvFiles {
 			s.EnvFiles[i].Path = m.Abs(s.EnvFiles[i].Path)
+			s.EnvFiles[i].Format = cmp.Or(s.EnvFiles[i].Format, decodedFormat)
 			m.EnvFiles = append(m.EnvFiles, s.EnvFiles[i].Path)
 		}
 		for i := range s.LabelFiles {

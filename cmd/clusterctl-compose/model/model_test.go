@@ -53,6 +53,8 @@ func TestIsPrivate(t *testing.T) {
 		{"from an included .env", "include: [sub/b.yaml]", []string{"sub/b.yaml", other, "sub/.env", "Q=b\n"}, "Q", "b", true},
 		{"from an env_file", web + "    env_file: a.env", []string{"a.env", "export A='b c' # d\n"}, "A", "b c", true},
 		{"from a raw env_file", web + "    env_file: [{path: a.env, format: raw}]", []string{"a.env", "\ufeffA=\"$b # c\r\n\r\n#A=d\r\n"}, "A", `"$b # c`, true},
+		{"from .env in UTF-16", web + "    environment: [A=$Q]", []string{".env", "\xff\xfeQ\x00=\x00b\x00"}, "A", "b", true},
+		{"from an env_file in UTF-16", web + "    env_file: a.env", []string{"a.env", "\xff\xfeA\x00=\x00b\x00"}, "A", "b", true},
 		{"from Windows", "\ufeff" + strings.ReplaceAll(web, "\n", "\r\n") + "    environment:\r\n      - A=$Q\r\n", []string{".env", "\ufeffQ=b\r\n"}, "A", "b", true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -91,7 +93,8 @@ func TestErrors(t *testing.T) {
 		{"an open quote in .env", web, []string{".env", "A=\"hunter2\n"}, ".env: a value begins with a quote that is not closed"},
 		{"a ${ in .env", web, []string{".env", "A=hunter2${\n"}, ".env: a value has a ${"},
 		{"a bad name in an env_file", web + "    env_file: a.env", []string{"a.env", "A=b\nC$=hunter2\n"}, "a.env:2: the line does not begin with a variable's name"},
-		{"UTF-16", web, []string{".env", "\xff\xfeA\x00=\x00"}, ".env: it is in UTF-16"},
+		{"UTF-16 without a mark", web, []string{".env", "A\x00=\x00"}, ".env:1: the line does not begin with a variable's name; write NAME=value in UTF-8"},
+		{"a bad name in a raw env_file", web + "    env_file: [{path: a.env, format: raw}]", []string{"a.env", "A B=hunter2\n"}, "a.env: line 1: \"A B\" is not a name"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			_, err := load(t, tt.text, tt.files...)

@@ -15,6 +15,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/compose"
+	"github.com/clusterd/clusterd/registry/textfile"
 )
 
 // fileMax bounds the size of a compose file.
@@ -38,6 +39,7 @@ func (m *Model) index(name string) error {
 	if cause, ok := errors.AsType[*fs.PathError](err); ok {
 		return fmt.Errorf("%s: %w; give the path of a compose file that you may read", name, cause.Err)
 	}
+	text = textfile.Decode(text)
 	f := &file{name: name, text: string(text)}
 	m.files = append(m.files, f)
 	for decoder := yaml.NewDecoder(bytes.NewReader(text)); ; {

@@ -6,7 +6,6 @@ import (
 	"maps"
 	"os"
 
-	"github.com/compose-spec/compose-go/v2/dotenv"
 	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/sirupsen/logrus"
 )
@@ -76,10 +75,10 @@ func (m *Model) checkEnvFiles(paths []string, environment types.Mapping) error {
 			return placedError{fmt.Errorf("%s: an env file may have %d MiB; put large values into files of their own", m.shortPaths(path), fileMax>>20)}
 		}
 		text, _ := os.ReadFile(path)
-		_ = dotenv.ParseWithFormat(bytes.NewReader(text), path, variables, func(name string) (string, bool) {
+		_ = readDotEnv(bytes.NewReader(text), path, variables, func(name string) (string, bool) {
 			value, set := variables[name]
 			return e.admit(name, value), set
-		}, dotenv.DotEnv)
+		})
 		if e.err != nil {
 			return placedError{fmt.Errorf("%s: %w", m.shortPaths(path), e.err)}
 		}

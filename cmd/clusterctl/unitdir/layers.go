@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/clusterd/clusterd/registry/textfile"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -119,7 +120,7 @@ func dnsNames(name unit.Name, file string, dropIns []string) (names []string) {
 	}
 	for _, file := range files {
 		text, _ := os.ReadFile(file) // likewise
-		if f, err := unit.Parse(file, text); err == nil {
+		if f, err := unit.Parse(file, textfile.Decode(text)); err == nil {
 			for _, v := range f.Values("X-Cluster", "Name") {
 				names = append(names, strings.ToLower(name.FixPrefix(v.Text)))
 			}

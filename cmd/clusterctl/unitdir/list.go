@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/clusterd/clusterd/registry/textfile"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
 )
@@ -200,7 +201,7 @@ func (l *lister) read(u *found) {
 	if err != nil {
 		return // errors are reported when the unit is read for its command
 	}
-	text, err := readFile(u.file)
+	text, err := readFile(u.file, textfile.NewUnitReader)
 	if err == nil {
 		text, _, err = l.layers.join(u.file, u.name, text, dropIns)
 	}
@@ -428,7 +429,7 @@ func isAlias(link string) bool {
 	if filepath.IsAbs(to) && strings.HasSuffix(filepath.Dir(to), "/systemd/system") {
 		return true
 	}
-	text, err := readFile(link)
+	text, err := readFile(link, textfile.NewUnitReader)
 	if err != nil {
 		return false
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/clusterd/clusterd/registry/textfile"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
 	"github.com/clusterd/clusterd/unit/suggest"
@@ -95,8 +96,8 @@ func writtenLikeUnit(path string) bool {
 		return false
 	}
 	defer f.Close()
-	head, _ := io.ReadAll(io.LimitReader(f, 8<<10)) // what could be read decides
-	for line := range strings.Lines(strings.TrimPrefix(string(head), byteOrderMark)) {
+	head, _ := io.ReadAll(io.LimitReader(textfile.NewReader(f), 8<<10)) // what could be read decides
+	for line := range strings.Lines(string(head)) {
 		if line = strings.TrimSpace(line); line == "" || line[0] == '#' || line[0] == ';' {
 			continue
 		}

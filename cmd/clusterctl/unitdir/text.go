@@ -16,11 +16,10 @@ import (
 	"syscall"
 	"unicode"
 
+	"github.com/clusterd/clusterd/registry/textfile"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
 )
-
-const byteOrderMark = "\ufeff"
 
 // Origin tells how a unit's text was put together. The zero Origin is that of a text from
 // one file.
@@ -63,7 +62,7 @@ func (o Origin) At(line int) (file string, there int) {
 // Read returns the text of a unit: its file, or its template's, followed by the drop-ins
 // of all layers. The error is fs.ErrNotExist only if that file doesn't exist.
 func (ls Layers) Read(file string, name unit.Name) ([]byte, Origin, error) {
-	text, err := readFile(file)
+	text, err := readFile(file, textfile.NewUnitReader)
 	if err != nil {
 		return nil, Origin{}, err
 	}
@@ -84,7 +83,7 @@ func (ls Layers) join(file string, name unit.Name, text []byte, found dropIns) (
 	}
 	lines := LineEnds(text)
 	for _, dropIn := range found.files {
-		content, err := readFile(dropIn)
+		content, err := readFile(dropIn, textfile.NewReader)
 		if errors.Is(err, fs.ErrNotExist) {
 			err = cmp.Or(brokenLink(dropIn), errors.New(dropIn+" was removed while it was read"))
 		}
@@ -98,7 +97,7 @@ func (ls Layers) join(file string, name unit.Name, text []byte, found dropIns) (
 		text = fmt.Appendf(kept, "\n\n# %s\n", label(dropIn))
 		lines += LineEnds(text[from:])
 		origin.AddDropIn(dropIn, lines+1, content)
-		text = append(text, bytes.TrimPrefix(content, []byte(byteOrderMark))...)
+		text = append(text, content...)
 		lines += LineEnds(content)
 		if len(text) > unit.FileMax {
 			return nil, origin, fmt.Errorf("with its drop-ins up to %s it has %d bytes; a unit file has at most %d", dropIn, len(text), unit.FileMax)
@@ -129,7 +128,7 @@ func LineEnds(text []byte) int {
 }
 
 // readFile reads a regular file of at most unit.FileMax bytes. The result is not nil.
-func readFile(path string) ([]byte, error) {
+func readFile(path string, decode func(io.Reader) io.Reader) ([]byte, error) {
 	info, err := os.Stat(path)
 	if err != nil {
 		return nil, err
@@ -145,7 +144,7 @@ func readFile(path string) ([]byte, error) {
 		return nil, err
 	}
 	defer f.Close()
-	text, err := io.ReadAll(io.LimitReader(f, unit.FileMax+1)) // it may grow, or be one of the kernel's
+	text, err := io.ReadAll(io.LimitReader(decode(f), unit.FileMax+1)) // it may grow, or be one of the kernel's
 	if len(text) > unit.FileMax {
 		return nil, fmt.Errorf("%s has more than the %d bytes that a unit file may have", path, unit.FileMax)
 	}

@@ -180,11 +180,13 @@ func TestReadKnowsTheFileOfEachLine(t *testing.T) {
 	}
 }
 
-func TestDropInInUTF16(t *testing.T) {
-	lay(t, "a.container=[Container]\nImage=a", "a.container.d/1.conf=\xff\xfe[\x00")
-	_, origin, err := Layers(nil).Read("a.container", "a.service")
-	if want := "[a.container.d/1.conf: the file is written in UTF-16; save it as UTF-8]"; err != nil || fmt.Sprint(origin.Broken) != want {
-		t.Errorf("%v, %v; want %s", origin.Broken, err, want)
+// The mark of a unit's own file counts for its hash, and so must stay.
+func TestByteOrderMarks(t *testing.T) {
+	lay(t, "a.service=\ufeff[Unit]", "a.service.d/1.conf=\xfe\xff\x00[\x00A\x00]", "a.service.d/2.conf=\ufeff[B]")
+	text, _, err := Layers(nil).Read("a.service", "a.service")
+	want := "\ufeff[Unit]\n\n# a.service.d/1.conf\n[A]\n\n# a.service.d/2.conf\n[B]"
+	if err != nil || string(text) != want {
+		t.Errorf("%q, %v; want %q", text, err, want)
 	}
 }
 

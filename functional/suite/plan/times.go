@@ -31,7 +31,7 @@ func Piece(mode Mode, dir, test string) string {
 // ParseTimes reads the text of [TimesFile].
 func ParseTimes(text string) (Times, error) {
 	times := Times{}
-	for i, line := range strings.Split(strings.TrimPrefix(text, "\ufeff"), "\n") {
+	for i, line := range strings.Split(text, "\n") {
 		words := strings.Fields(line)
 		if len(words) == 0 || strings.HasPrefix(words[0], "#") {
 			continue

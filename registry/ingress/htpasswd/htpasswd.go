@@ -16,6 +16,8 @@ import (
 	"github.com/GehirnInc/crypt/sha256_crypt"
 	"github.com/GehirnInc/crypt/sha512_crypt"
 	"golang.org/x/crypto/bcrypt"
+
+	"github.com/clusterd/clusterd/registry/textfile"
 )
 
 const (
@@ -62,7 +64,7 @@ func Parse(text []byte) (File, error) {
 		return File{}, fmt.Errorf("it has %d bytes, and may have %d", len(text), BytesMax)
 	}
 	f := File{users: map[string]hash{}}
-	for i, line := range strings.Split(strings.TrimPrefix(string(text), "\ufeff"), "\n") {
+	for i, line := range strings.Split(string(textfile.Decode(text)), "\n") {
 		line = strings.TrimSpace(line)
 		if line == "" || line[0] == '#' {
 			continue

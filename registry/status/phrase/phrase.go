@@ -12,21 +12,6 @@ const FreeImages = "nsrun prune --all removes the images that no container uses"
 // NamesMax is how many units one message names.
 const NamesMax = 3
 
-// Size writes bytes for people.
-func Size(bytes uint64) string {
-	n, name := float64(bytes), "B"
-	for _, next := range []string{"KiB", "MiB", "GiB", "TiB"} {
-		if n < 1024 {
-			break
-		}
-		n, name = n/1024, next
-	}
-	if n < 10 && name != "B" {
-		return fmt.Sprintf("%.1f %s", n, name)
-	}
-	return fmt.Sprintf("%.0f %s", n, name)
-}
-
 // FirstOf lists at most limit names, and counts the others.
 func FirstOf[T ~string](names []T, limit int) string {
 	if len(names) <= limit {

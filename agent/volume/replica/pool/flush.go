@@ -20,7 +20,7 @@ const flushOption = "flushoncommit"
 // option, and units may be using it.
 func (p *Pool) FlushOnCommit() error {
 	own, _, _, err := mountOf(p.Dir)
-	if err == nil && slices.Contains(strings.Split(own.options, ","), flushOption) {
+	if err == nil && slices.Contains(strings.Split(own.SuperOptions, ","), flushOption) {
 		return nil
 	}
 	release, _ := os.ReadFile("/proc/sys/kernel/osrelease") // an unknown kernel counts as recent
@@ -31,7 +31,7 @@ func (p *Pool) FlushOnCommit() error {
 		err = p.CheckWritable() // before Linux 6.8, the change would also try to make it writable
 	}
 	if err == nil {
-		err = setOption(own.point, flushOption)
+		err = setOption(own.Point, flushOption)
 	}
 	if err != nil {
 		return fmt.Errorf("set the mount option %s: %w; mount the file system of %s with it", flushOption, err, p.Dir)

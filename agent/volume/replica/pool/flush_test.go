@@ -70,7 +70,7 @@ func TestEachKindOfPoolGetsOnlyTheFlushOption(t *testing.T) {
 			must(t, err)
 			var st unix.Statfs_t
 			must(t, unix.Statfs(place.dir, &st))
-			return own.options, int64(st.Flags)
+			return own.SuperOptions, int64(st.Flags)
 		}
 		_, err := Open(place.dir, place.disk) // mounted without the option, and in use
 		must(t, err)

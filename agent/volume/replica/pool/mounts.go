@@ -7,26 +7,20 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/agent/mounttable"
 )
 
-// mount is a line of mountinfo.
-type mount struct{ device, root, point, source, options string }
-
 // mountOf returns the mount that has a directory, the directory's path in its file system, and all mounts.
-func mountOf(dir string) (own mount, path string, all []mount, err error) {
+func mountOf(dir string) (own mounttable.Mount, path string, all []mounttable.Mount, err error) {
 	if dir, err = filepath.EvalSymlinks(dir); err != nil {
 		return own, "", nil, err
 	}
-	text, err := os.ReadFile("/proc/self/mountinfo")
-	unescape := strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`).Replace
-	for line := range strings.Lines(string(text)) {
-		f := strings.Split(line, " ")
-		m := mount{device: f[2], root: unescape(f[3]), point: unescape(f[4]), source: f[len(f)-2]}
-		m.options = strings.TrimSpace(f[len(f)-1])
-		if rest, ok := below(m.point, dir); ok && len(m.point) >= len(own.point) {
-			own, path = m, filepath.Join(m.root, rest)
+	all, err = mounttable.Read()
+	for _, m := range all {
+		if rest, ok := below(m.Point, dir); ok && len(m.Point) >= len(own.Point) {
+			own, path = m, filepath.Join(m.Root, rest)
 		}
-		all = append(all, m)
 	}
 	return own, path, all, err
 }
@@ -42,8 +36,9 @@ func (p *Pool) locate() error {
 		return err
 	}
 	outer, _, _, err := mountOf(filepath.Dir(p.Dir))
-	if p.sharesDisk = own.device == outer.device; backs(p.image(), own.source) {
-		p.device = own.source
+	p.sharesDisk = own.Device == outer.Device
+	if backs(p.image(), own.Source) {
+		p.device = own.Source
 	}
 	return err
 }
@@ -52,17 +47,17 @@ func (p *Pool) locate() error {
 // with Pool=. "btrfs receive" finds an increment's parent only below the mount of a subvolume.
 func receivePath(dir string) (string, error) {
 	own, path, all, err := mountOf(dir)
-	if err != nil || isSubvolume(own.point) {
+	if err != nil || isSubvolume(own.Point) {
 		return dir, err
 	}
 	for _, m := range all {
-		if rest, ok := below(m.root, path); ok && m.device == own.device {
-			if other := filepath.Join(m.point, rest); isSubvolume(m.point) && sameFile(dir, other) {
+		if rest, ok := below(m.Root, path); ok && m.Device == own.Device {
+			if other := filepath.Join(m.Point, rest); isSubvolume(m.Point) && sameFile(dir, other) {
 				return other, nil
 			}
 		}
 	}
-	return "", fmt.Errorf("%s is a bind mount from a file system that is not mounted itself; mount that, or give the pool a disk with Pool=", own.point)
+	return "", fmt.Errorf("%s is a bind mount from a file system that is not mounted itself; mount that, or give the pool a disk with Pool=", own.Point)
 }
 
 func isSubvolume(path string) bool {

@@ -19,7 +19,7 @@ type Probe struct {
 // NewProbe returns the probe of the pool that is mounted at dir.
 func NewProbe(dir string) Probe {
 	p := Probe{dirs: []string{dir}}
-	if own, _, _, err := mountOf(dir); err == nil && backs(dir+".img", own.source) {
+	if own, _, _, err := mountOf(dir); err == nil && backs(dir+".img", own.Source) {
 		p.dirs = append(p.dirs, filepath.Dir(dir))
 	}
 	for _, dir := range p.dirs {
@@ -35,11 +35,11 @@ func countersOf(dir string) []string {
 		return nil
 	}
 	if !isBtrfs(dir) {
-		return matches("/sys/dev/block/" + own.device + "/stat")
+		return matches("/sys/dev/block/" + own.Device + "/stat")
 	}
-	device, err := filepath.EvalSymlinks(own.source)
+	device, err := filepath.EvalSymlinks(own.Source)
 	if err != nil {
-		device = own.source
+		device = own.Source
 	}
 	// btrfs has a device number of its own, and may write to any of several devices.
 	for _, member := range matches("/sys/fs/btrfs/*/devices/" + filepath.Base(device)) {

@@ -1,12 +1,13 @@
 package restic
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/clusterd/clusterd/registry/textfile"
 )
 
 const (
@@ -28,11 +29,8 @@ const sftpForm = `^sftp:((\w[\w.-]*@)?\w[\w.-]*:|//(\w[\w.-]*@)?(\w[\w.-]*|\[[0-
 // Parse reads lines of NAME=VALUE. A line may begin with "export", and a value may stand in
 // quotes; nothing is expanded. Errors repeat no part of the text, which is secret.
 func Parse(text []byte) (*Repository, error) {
-	if bytes.HasPrefix(text, []byte("\xff\xfe")) || bytes.HasPrefix(text, []byte("\xfe\xff")) {
-		return nil, errors.New("it is in UTF-16, as Windows PowerShell writes files; save it as UTF-8")
-	}
 	values := map[string]string{}
-	for i, line := range strings.Split(strings.TrimPrefix(string(text), "\ufeff"), "\n") {
+	for i, line := range strings.Split(string(textfile.Decode(text)), "\n") {
 		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
 			continue
 		}

@@ -14,7 +14,7 @@ func TestParse(t *testing.T) {
 	for _, row := range []struct{ name, text, want string }{
 		{"a directory, as a shell would read it", "# ours\r\nexport RESTIC_REPOSITORY='/mnt/a b'\r" + password, "RESTIC_REPOSITORY:/mnt/a b]"},
 		{"a byte order mark", "\ufeffRESTIC_REPOSITORY=/mnt" + password, "RESTIC_REPOSITORY:/mnt]"},
-		{"UTF-16", "\xff\xfeR\x00E\x00", "save it as UTF-8"},
+		{"UTF-16", "\xff\xfe#\x00\n\x00", "it lacks RESTIC_REPOSITORY="},
 		{"the region's other name", "AWS_REGION=eu\nRESTIC_REPOSITORY=/mnt" + password, "AWS_DEFAULT_REGION:eu "},
 		{"SFTP", "RESTIC_REPOSITORY=sftp:ada@host:/srv" + password, "sftp:ada@host:/srv]"},
 		{"SFTP with a port", "RESTIC_REPOSITORY=sftp://ada@[::1]:2222//srv" + password, "2222//srv]"},

@@ -192,7 +192,7 @@ func readRecipients(text string) ([]string, error) {
 	if _, err := backup.ParseRecipients(text); err == nil {
 		return []string{text}, nil
 	}
-	content, err := smallfile.Read(text)
+	content, err := smallfile.ReadText(text)
 	if _, missing := os.Stat(text); err != nil && missing == nil {
 		return nil, cli.FileError(err)
 	}

@@ -250,7 +250,7 @@ func (p *Program) readConfig(c *connection) error {
 	}
 	emptied := map[string]bool{}
 	for _, file := range files {
-		text, err := smallfile.Read(file)
+		text, err := smallfile.ReadText(file)
 		if errors.Is(err, fs.ErrNotExist) && named == "" {
 			continue
 		}

@@ -63,7 +63,7 @@ func (s Store) read(name string) (Context, []byte, error) {
 	if s.config == "" || CheckName(name) != nil {
 		return Context{}, nil, unknown
 	}
-	text, err := smallfile.Read(s.file(name))
+	text, err := smallfile.ReadText(s.file(name))
 	if err != nil {
 		return Context{}, nil, cmp.Or(unlessMissing(err), unknown)
 	}
@@ -76,7 +76,7 @@ func (s Store) Current() (string, error) {
 	if s.config == "" {
 		return Default, nil
 	}
-	text, err := smallfile.Read(s.currentFile())
+	text, err := smallfile.ReadText(s.currentFile())
 	return cmp.Or(strings.TrimSpace(string(text)), Default), unlessMissing(err)
 }
 
@@ -155,7 +155,7 @@ func (s Store) locked(change func() error) error {
 
 // memoryFile depends on the configuration, so that an edited Endpoint= or a new CA begins afresh.
 func (s Store) memoryFile(c Context) string {
-	authority, _ := smallfile.Read(c.CA) // the connection reports a missing file
+	authority, _ := smallfile.ReadText(c.CA) // the connection reports a missing file
 	key := sha256.Sum256(fmt.Appendf(nil, "%q %q %q", c.Cluster, c.Endpoints, authority))
 	if c.Cluster == "" && len(c.Logins) > 0 {
 		key = sha256.Sum256(fmt.Appendf(key[:], "%q", c.Configured()))

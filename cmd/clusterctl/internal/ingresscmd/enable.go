@@ -19,6 +19,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/ingress"
+	"github.com/clusterd/clusterd/registry/textfile"
 	"github.com/clusterd/clusterd/unit/network/floating"
 )
 
@@ -212,7 +213,7 @@ func readRoots(path string) (string, error) {
 	if len(roots) == 0 {
 		return "", cli.UsageError("--acme-root: %s is empty; it takes a certificate in PEM", path)
 	}
-	return string(roots), nil
+	return string(textfile.Decode(roots)), nil
 }
 
 func parseAll(flag string, texts []string, parse func(string) (netip.Prefix, error)) (all []netip.Prefix, err error) {

@@ -61,7 +61,7 @@ func (o *ownFiles) ring() (ring pki.Ring, _ error) {
 	if err != nil {
 		return ring, err
 	}
-	text, err := smallfile.Read(o.ca)
+	text, err := smallfile.ReadText(o.ca)
 	if err != nil {
 		return ring, err
 	}
@@ -112,7 +112,7 @@ func (o *ownFiles) follow(ctx context.Context, client *api.Client) (hasChanged b
 }
 
 func (o *ownFiles) fetch(ctx context.Context, client *api.Client, pin string) (set pki.KeySet, _ error) {
-	text, err := smallfile.Read(o.key)
+	text, err := smallfile.ReadText(o.key)
 	if err != nil {
 		return set, err
 	}

@@ -8,6 +8,8 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"github.com/clusterd/clusterd/agent/mounttable"
 )
 
 // sync waits until a copy to a path of the unit is on the disk. The copy is complete by now, and
@@ -22,7 +24,7 @@ func (c *copying) sync(ctx context.Context, to string) error {
 		paths = append(paths, to)
 	}
 	var mounts strings.Builder
-	listErr := c.tool(ctx, nil, &mounts, "cat", "/proc/mounts")
+	listErr := c.tool(ctx, nil, &mounts, "cat", mounttable.File)
 	syncErr := c.tool(ctx, nil, io.Discard, "sync", slices.Concat([]string{"-f"}, paths, volumesBelow(mounts.String(), to))...)
 	if err := cmp.Or(syncErr, listErr); err != nil && ctx.Err() == nil {
 		fmt.Fprintf(c.p.Stderr, "clusterctl: warning: the copy may not be on the disk yet: %v\n", err)
@@ -30,19 +32,14 @@ func (c *copying) sync(ctx context.Context, to string) error {
 	return ctx.Err()
 }
 
-// volumesBelow returns the mount points below dir that can keep data, from the text of /proc/mounts.
+// volumesBelow returns the mount points below dir that can keep data, from the text of a mount table.
 func volumesBelow(mounts, dir string) (points []string) {
-	unescape := strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
-	for line := range strings.Lines(mounts) {
-		fields := strings.Fields(line)
-		if len(fields) < 4 {
-			continue
-		}
-		point, kind, options := unescape.Replace(fields[1]), fields[2], fields[3]
-		within := func(tree string) bool { return strings.HasPrefix(point+"/", strings.TrimSuffix(tree, "/")+"/") }
-		inMemory := kind == "tmpfs" || slices.ContainsFunc([]string{"/dev", "/proc", "/sys"}, within)
-		if within(dir) && !inMemory && strings.HasPrefix(options, "rw") {
-			points = append(points, point)
+	for _, m := range mounttable.Parse(mounts) {
+		within := func(tree string) bool { return strings.HasPrefix(m.Point+"/", strings.TrimSuffix(tree, "/")+"/") }
+		inMemory := m.Type == "tmpfs" || slices.ContainsFunc([]string{"/dev", "/proc", "/sys"}, within)
+		isWritable := strings.HasPrefix(m.Options, "rw") && strings.HasPrefix(m.SuperOptions, "rw")
+		if within(dir) && !inMemory && isWritable {
+			points = append(points, m.Point)
 		}
 	}
 	return points

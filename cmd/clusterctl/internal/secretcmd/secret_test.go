@@ -13,9 +13,8 @@ func TestSecretNotes(t *testing.T) {
 		{"secret\n", "head -c -1 FILE"},
 		{"secret\r\n", "head -c -2 FILE"},
 		{"\ufeffsecret", "byte order mark"},
-		{"\xff\xfep\x00w\x00\n\x00", "UTF-16"},
-		{"\xfe\xff\x00p\x00w", "UTF-16"},
-		{"p\x00w\x00", "UTF-16"},
+		{"\xff\xfep\x00w\x00\n\x00", "byte order mark"},
+		{"\xfe\xff\x00p\x00w", "byte order mark"},
 	} {
 		if got := strings.Join(secretNotes([]byte(tt.text)), "\n"); !strings.Contains(got, tt.want) || tt.want == "" && got != "" {
 			t.Errorf("%q: got %q, want %q", tt.text, got, tt.want)

@@ -18,6 +18,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
 	"github.com/clusterd/clusterd/registry/status/phrase"
+	"github.com/clusterd/clusterd/registry/textfile"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -201,31 +202,12 @@ func readSecret(ctx context.Context, p *cli.Program, name, file string) ([]byte,
 // secretNotes names what an editor or a shell has probably added to a secret. The secret is
 // stored as it is in any case.
 func secretNotes(text []byte) (notes []string) {
-	switch {
-	case isUTF16(text):
-		return []string{"the secret seems to be in UTF-16, and is stored unchanged; most programs expect UTF-8: iconv -f UTF-16 -t UTF-8 FILE"}
-	case bytes.HasPrefix(text, []byte("\ufeff")):
-		notes = append(notes, "the byte order mark at its beginning is part of the secret; to leave it out: tail -c +4 FILE")
+	if !bytes.Equal(textfile.Decode(text), text) {
+		notes = append(notes, "the byte order mark at its beginning is part of the secret; most programs expect UTF-8 without one")
 	}
 	if bytes.IndexByte(text, '\n') == len(text)-1 {
 		end := len(text) - len(bytes.TrimSuffix(text[:len(text)-1], []byte("\r")))
 		notes = append(notes, fmt.Sprintf("the final newline is part of the secret; to leave it out: printf '%%s' TEXT, or head -c -%d FILE", end))
 	}
 	return notes
-}
-
-// isUTF16 recognizes UTF-16 by its byte order mark, or by a zero in every second byte.
-func isUTF16(text []byte) bool {
-	if len(text)%2 != 0 || len(text) < 4 {
-		return false
-	}
-	if bytes.HasPrefix(text, []byte{0xff, 0xfe}) || bytes.HasPrefix(text, []byte{0xfe, 0xff}) {
-		return true
-	}
-	for i := 0; i < len(text); i += 2 {
-		if (text[i] == 0) == (text[i+1] == 0) || (text[i] == 0) != (text[0] == 0) {
-			return false
-		}
-	}
-	return true
 }

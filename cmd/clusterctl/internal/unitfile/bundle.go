@@ -17,6 +17,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/unitdir"
 	"github.com/clusterd/clusterd/registry/status/phrase"
+	"github.com/clusterd/clusterd/registry/textfile"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/bundle"
 	"github.com/clusterd/clusterd/unit/container"
@@ -271,7 +272,7 @@ func usableBy(user string, mode fs.FileMode) bool {
 
 // checkScript warns of a script that won't run as it was saved.
 func (d *Source) checkScript(name string, content []byte) {
-	script, marked := bytes.CutPrefix(content, []byte("\ufeff"))
+	script, marked := bytes.CutPrefix(content, []byte(textfile.Mark))
 	if !bytes.HasPrefix(script, []byte("#!")) && filepath.Ext(name) != ".sh" {
 		return
 	}

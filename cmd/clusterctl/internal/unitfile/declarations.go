@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/clusterd/clusterd/registry/calls/declare"
+	"github.com/clusterd/clusterd/registry/textfile"
 )
 
 // AddDeclarationsFlag adds --declarations, for a command that converts without a cluster.
@@ -22,7 +23,7 @@ func readDeclarations(file string) (*declare.List, error) {
 		return nil, err
 	}
 	var list declare.List
-	if json.Unmarshal(text, &list) != nil || list.Declarations == nil {
+	if json.Unmarshal(textfile.Decode(text), &list) != nil || list.Declarations == nil {
 		return nil, errors.New("it is not a list of declarations; write it with clusterctl ingress declarations --output json")
 	}
 	for i, d := range list.Declarations {

@@ -14,8 +14,8 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/unitdir"
+	"github.com/clusterd/clusterd/registry/textfile"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/textcheck"
 )
 
 // AddName adds --name, for the file on standard input.
@@ -80,7 +80,7 @@ func (s *stream) read(name string, from io.Reader) error {
 		}
 	}
 	const limit = unit.FileMax + len("\r\n") // a blank line follows each file but the last
-	lines := bufio.NewReaderSize(from, limit+1)
+	lines := bufio.NewReaderSize(textfile.NewUnitReader(from), limit+1)
 	for total := 0; ; {
 		line, readErr := lines.ReadSlice('\n')
 		if err := s.line(line); err != nil {
@@ -111,7 +111,7 @@ func (s *stream) tooLarge() error {
 
 // line takes one line, with its end.
 func (s *stream) line(line []byte) error {
-	plain := bytes.TrimPrefix(line, []byte("\ufeff"))
+	plain := bytes.TrimPrefix(line, []byte(textfile.Mark)) // each of the joined files may have one
 	file, isName := bytes.CutPrefix(bytes.TrimRight(plain, " \t\r\n"), []byte("# "))
 	if isName && !bytes.ContainsRune(file, ' ') {
 		switch file := string(file); {
@@ -127,12 +127,9 @@ func (s *stream) line(line []byte) error {
 	if n := len(s.dropIns); n > 0 && s.dropIns[n-1].from == len(s.text) {
 		line = plain
 	}
-	switch {
-	case len(s.units) > 0 || len(bytes.TrimSpace(plain)) == 0:
+	if len(s.units) > 0 || len(bytes.TrimSpace(plain)) == 0 {
 		s.text = append(s.text, line...)
 		return nil
-	case textcheck.IsUTF16(line):
-		return errors.New("standard input is written in UTF-16; save it as UTF-8")
 	}
 	return errors.New("the file has no name; give it one: --name web.service, or write a line such as # web.service before each file")
 }

@@ -49,8 +49,11 @@ func TestStandardInputAsEditorsSaveIt(t *testing.T) {
 	if err != nil || len(all) != 2 || string(all[0].Text) != "[Unit]\r\n" || string(all[1].Text) != "[Unit]\n# b.service.d/x.conf\n[Service]\n" {
 		t.Errorf("with byte order marks: %+v, %v", all, err)
 	}
-	if _, err = ReadStream("verify", "", strings.NewReader("\xff\xfe#\x00 \x00")); err == nil || !strings.Contains(err.Error(), "UTF-16") {
-		t.Errorf("in UTF-16: %v", err)
+	for content, want := range map[string]string{"\xff\xfe#\x00\n\x00": "#\n", "\ufeff#\n": "\ufeff#\n"} {
+		all, err = ReadStream("verify", "a.service", strings.NewReader(content))
+		if err != nil || string(all[0].Text) != want {
+			t.Errorf("%q: %+v, %v; want %q", content, all, err, want)
+		}
 	}
 	largest := "[Unit]\n#" + strings.Repeat("x", unit.FileMax-len("[Unit]\n#\n")) + "\n"
 	if _, err = ReadStream("verify", "", strings.NewReader("# a.service\n"+largest+"\n# b.service\n[Unit]\n")); err != nil {

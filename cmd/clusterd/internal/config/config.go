@@ -151,7 +151,7 @@ func (c Config) EventsDir() string { return filepath.Join(c.DataDir, "events") }
 // EtcdAccess reads the files that the configuration names for an outside etcd.
 func (c Config) EtcdAccess(now time.Time) (etcd.Access, error) {
 	access := etcd.Access{TLS: &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: x509.NewCertPool()}, User: c.EtcdUser}
-	ca, err := smallfile.Read(c.EtcdCA)
+	ca, err := smallfile.ReadText(c.EtcdCA)
 	if err != nil {
 		return access, fmt.Errorf("read EtcdCA=: %w", err)
 	}
@@ -189,11 +189,11 @@ func (c Config) EtcdAccess(now time.Time) (etcd.Access, error) {
 }
 
 func (c Config) etcdKeyPair() (tls.Certificate, error) {
-	cert, err := smallfile.Read(c.EtcdCert)
+	cert, err := smallfile.ReadText(c.EtcdCert)
 	if err != nil {
 		return tls.Certificate{}, err
 	}
-	key, err := smallfile.Read(c.EtcdKey)
+	key, err := smallfile.ReadText(c.EtcdKey)
 	if err != nil {
 		return tls.Certificate{}, err
 	}
