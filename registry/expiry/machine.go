@@ -8,7 +8,7 @@ import (
 )
 
 // Fact is the fact of a machine that says when its certificate expires, in RFC 3339. A machine with the
-// cluster's keys has none, because it can renew its certificate at any time. Older release: it has none.
+// cluster's keys has none, because it can renew its certificate at any time.
 const Fact = "certificate-expires"
 
 // Machine is the certificate of a machine that needs a token once the certificate has expired.

@@ -58,7 +58,7 @@ func (p Person) Flags() string {
 }
 
 // RenewCommand makes another certificate with the same rights. It names them, so it also works
-// while the registry is down. Older release: without --role, it makes an admin.
+// while the registry is down.
 func (p Person) RenewCommand() string { return "clusterd operator " + p.Name + " " + p.Flags() }
 
 // Advice tells an admin what to do about a certificate that ends.

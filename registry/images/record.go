@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit/run"
 )
@@ -107,7 +106,7 @@ func IsSame(a, b run.Image) bool {
 func CanKeep(p *status.Snapshot, m registry.MachineID, architecture string) bool {
 	info := p.Machine(m)
 	facts := info.Record.GetFacts()
-	fits := feature.Images.On(info.Record) && (architecture == "" || facts[registry.FactArch] == architecture)
+	fits := info.Record != nil && (architecture == "" || facts[registry.FactArch] == architecture)
 	return info.Reachable() && fits && !IsDrained(p, m)
 }
 

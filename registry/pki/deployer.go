@@ -11,7 +11,6 @@ import (
 )
 
 // A deployer's sets are the query of the identity's URI: clusterd://c1/deployer/ci?set=shop.
-// Older release: it does not know the role, and so refuses the certificate.
 const setParameter = "set"
 
 const (

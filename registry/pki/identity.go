@@ -47,7 +47,6 @@ type Identity struct {
 }
 
 // workerRole is how a certificate spells the role of a worker.
-// Older release: it does not know the role, and so refuses the certificate instead of promoting its owner.
 const workerRole = "worker"
 
 func (id Identity) roleText() string {

@@ -74,8 +74,8 @@ func (r Ring) Set(pin string) (_ KeySet, found bool) {
 // TrustPEM is the certificates of the ring's authorities, the active one first.
 func (r Ring) TrustPEM() []byte { return slices.Concat(r.Active.CA, r.Other.CA) }
 
-// RingFile exists only during a rotation. The active set is in the plain files, where etcd and older
-// releases look for it. Those can't be replaced at once, so RingFile is written first, with all that
+// RingFile exists only during a rotation. The active set is in the plain files, where etcd
+// looks for it. Those can't be replaced at once, so RingFile is written first, with all that
 // they are to hold. It names both authorities, so a reader can use any mixture of old and new files.
 const RingFile = "rotation.json"
 

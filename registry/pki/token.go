@@ -26,7 +26,7 @@ type Token struct {
 
 const (
 	tokenPrefix    = "clusterd-join"
-	workerPrefix   = "clusterd-worker" // an older clusterd refuses it, before the token is spent
+	workerPrefix   = "clusterd-worker"
 	secretBytes    = 16
 	pinHexDigits   = 2 * sha256.Size
 	tokenBytesMax  = 4096

@@ -72,16 +72,12 @@ func Avoided(m *registry.Machine) (all []netip.Addr) {
 // ServicePrefix begins the names of the transient services in which the command runs.
 const ServicePrefix = "clusterd-provider-"
 
-// NotInstalled, and the path of a program, is the failure of a command that has left no journal.
-// Release 0.4 reads these words.
-const NotInstalled = "is not installed: there is no "
-
 // Faults returns the failures that a machine reports, for people.
 func Faults(m *registry.Machine) (all []*registry.PathFault) {
 	for _, r := range ResultsOf(m) {
 		fix := "journalctl -u '" + ServicePrefix + "*'"
-		if program := r.missingProgram(); program != "" {
-			fix = "install " + program
+		if r.Missing != "" {
+			fix = "install " + r.Missing
 		}
 		if r.Failure != "" {
 			all = append(all, &registry.PathFault{Kind: "provider " + r.Address.String(),

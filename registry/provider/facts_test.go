@@ -9,7 +9,7 @@ import (
 
 func TestLinksOf(t *testing.T) {
 	if len(LinksOf(nil)) > 0 || len(LinksOf(&registry.Machine{})) > 0 {
-		t.Error("an older machine has links")
+		t.Error("a machine without the fact has links")
 	}
 	for fact, want := range map[string]string{
 		"":                                      "map[]",
@@ -32,7 +32,7 @@ func TestFaults(t *testing.T) {
 		{"a damaged fact", `[{"address":"no","failure":"failed"}]`, ""},
 		{"one of two addresses fails", `[{"address":"203.0.113.7","failure":"failed","later":1},{"address":"2001:db8::7"}]`,
 			begin + "failed; journalctl -u 'clusterd-provider-*'"},
-		{"a missing program has no journal", `[{"address":"203.0.113.7","failure":"is not installed: there is no /bin/a"}]`,
+		{"a missing program has no journal", `[{"address":"203.0.113.7","failure":"is not installed: there is no /bin/a","missing":"/bin/a"}]`,
 			begin + "is not installed: there is no /bin/a; install /bin/a"},
 	} {
 		got := ""

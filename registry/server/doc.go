@@ -5,6 +5,4 @@
 // The answers are left to the packages below this one, one for each subject. To add a call,
 // declare an [api.Call], return it with its handler from the Routes of its subject's package
 // (see package handler), and add a new subject to the list in routes.go.
-//
-// Code that exists only for other releases of clusterd is marked "Older release:".
 package server

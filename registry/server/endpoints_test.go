@@ -88,7 +88,7 @@ func TestMachinesReadAsTheClusterWasCreated(t *testing.T) {
 		denied        bool
 		exit          int
 	}{
-		{"a cluster of an older release", "", false, 0},
+		{"created without the setting", "", false, 0},
 		{"created with no", "", true, api.ExitRefused},
 		{"created with no, and opened", "yes", true, 0},
 		{"closed later", "no", false, api.ExitRefused},

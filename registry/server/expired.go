@@ -25,7 +25,7 @@ func (s *Server) whyNoReadAccess() error {
 	if own.IsExpired(s.Now()) {
 		return misdirected(api.ExitRefused, "%s", own.OwnMessage(s.Now()))
 	}
-	return s.wantsOperator("control machines allow no read access from here without an operator's certificate (MachinesRead=no, or an older clusterd)")
+	return s.wantsOperator("control machines allow no read access from here without an operator's certificate (MachinesRead=no)")
 }
 
 // expiredOperator explains why control machines refuse the operator's certificate of this machine; nil if

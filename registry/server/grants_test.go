@@ -62,17 +62,6 @@ func TestGrants_OneSetGetsAPort(t *testing.T) {
 	}
 }
 
-func TestGrants_OlderLeaderIgnoresLimits(t *testing.T) {
-	r := newRig(t)
-	for _, current := range []bool{false, true} {
-		r.put(registry.LeaderKey, &registry.Leader{Machine: string(machineA), Releases: current})
-		done, err := grant.AddCall.Do(r.ctx, r.as(pki.Admin, "ann"), grant.Grant{Set: "shop", MemoryBytes: 1 << 30})
-		if warned := strings.Contains(fmt.Sprint(done.Warnings), "too old"); err != nil || warned == current {
-			t.Errorf("leader is current: %v; warnings %q, %v", current, done.Warnings, err)
-		}
-	}
-}
-
 // No engine runs here, so the release's unit has no record.
 func TestGrants_ReleaseUnderWayCounts(t *testing.T) {
 	r := newRig(t)

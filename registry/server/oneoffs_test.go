@@ -21,11 +21,6 @@ func TestLeasesOfOneOffUnits(t *testing.T) {
 		must(t, r.copy.Fresh(r.ctx))
 		return slices.Collect(r.copy.View().Range(registry.Prefix(oneoff.Prefix)))
 	}
-	if err := call(oneoff.RenewCall, ci, "shop", "a.service"); err == nil || api.IDOf(err) != api.OlderClusterd || len(leases()) > 0 {
-		t.Errorf("under an older leader: %v, with the leases %v", err, leases())
-	}
-	r.put(registry.LeaderKey, &registry.Leader{Machine: string(machineA), OneOffs: true})
-
 	must(t, call(oneoff.RenewCall, r.client, "zebra", "a.service"))
 	first := leases()[0]
 	must(t, call(oneoff.RenewCall, r.client, "zebra", "a.service"))

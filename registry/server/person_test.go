@@ -18,7 +18,7 @@ func TestOnlyRootMayNameAPerson(t *testing.T) {
 		header, want string
 	}{
 		{"root", root, "zo%C3%AB%40laptop", "zoë@laptop"},
-		{"an older client", root, "", "root"},
+		{"a client that names nobody", root, "", "root"},
 		{"an account", handler.Caller{Local: true, UID: 1000, ID: pki.Identity{Name: "bob"}}, "ann@laptop", "bob"},
 		{"a certificate", handler.Caller{ID: pki.Identity{Name: "ci"}}, "ann@laptop", "ci"},
 		{"the engine's name", root, "engine", "root"},

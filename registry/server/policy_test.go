@@ -122,17 +122,6 @@ func TestPolicy_WrongGrantsChangeNothing(t *testing.T) {
 	}
 }
 
-func TestPolicy_NeedsCurrentControlMachines(t *testing.T) {
-	r := newPolicyRig(t)
-	r.mustAllow(grant.Policy{Copies: 2})
-	r.put(registry.MachineKey(machineB), &registry.Machine{Hostname: "old", Gate: "127.0.0.1:7422"})
-	if got := r.allow(grant.Policy{Isolated: true}); !strings.Contains(got, "old (0.1) is too old") {
-		t.Errorf("a setting that one control machine would ignore: %s", got)
-	}
-	must(t, errOf(grant.AddCall.Do(r.ctx, r.client, portGrant("shop", "8080"))))
-	must(t, errOf(grant.RemoveCall.Do(r.ctx, r.client, grant.Removal{Set: "shop", Policy: grant.Policy{Copies: 1}})))
-}
-
 func TestPolicy_ControlMachines(t *testing.T) {
 	r := newPolicyRig(t)
 	off, release := grant.Policy{NoControlMachines: true}, releaseOf("shop-web.service", confinedBase)

@@ -51,11 +51,6 @@ func TestReceivers(t *testing.T) {
 	if len(found) != 1 || found[0].About+" "+found[0].What+"; "+found[0].Next != "receiver r1 gets no notifications: down; wait" {
 		t.Errorf("a viewer finds %v", found)
 	}
-	r.put(registry.LeaderKey, &registry.Leader{Machine: string(machineA)})
-	found = attention.OfReceivers(r.ctx, admin)
-	if len(found) != receiver.CountMax-1 || !strings.Contains(found[0].What, "too old") {
-		t.Errorf("under an older leader: %v", found)
-	}
 	if found := attention.OfReceivers(r.ctx, r.deployer("shop")); len(found) != 0 {
 		t.Errorf("a deployer finds %v", found)
 	}
@@ -70,7 +65,6 @@ func TestReceiversAreMuted(t *testing.T) {
 	for _, step := range []struct {
 		name           string
 		lasts          time.Duration
-		olderLeader    bool
 		refusal, muted string
 	}{
 		{name: "nobody", lasts: time.Hour, refusal: "no receiver nobody"},
@@ -78,11 +72,9 @@ func TestReceiversAreMuted(t *testing.T) {
 		{lasts: receiver.MuteMax + 1, refusal: "up to 30 days"},
 		{name: "phone", lasts: time.Hour, muted: "phone"},
 		{lasts: receiver.MuteMax, muted: "mail phone"},
-		{lasts: time.Hour, olderLeader: true, refusal: "too old"},
 		{name: "phone", muted: "mail"},
 		{},
 	} {
-		r.put(registry.LeaderKey, &registry.Leader{Machine: string(machineA), Notifies: true, Mutes: !step.olderLeader})
 		err := receiver.MuteCall.Send(r.ctx, admin, receiver.Mute{Name: step.name, For: step.lasts})
 		if (err == nil) != (step.refusal == "") || !strings.Contains(fmt.Sprint(err), step.refusal) {
 			t.Errorf("%+v: %v", step, err)

@@ -15,10 +15,13 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/mem"
 	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/version"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -186,8 +189,12 @@ func (r *rig) as(role pki.Role, name string) *api.Client {
 	return r.dial("https://"+r.tcp, r.credentials(role, name).ClientTLS())
 }
 
+// put stores a record. A machine that reports no release gets the current one.
 func (r *rig) put(key string, m registry.Message) {
 	r.t.Helper()
+	if record, isMachine := m.(*registry.Machine); isMachine && record.Facts["release"] == "" {
+		m = version.Current.MarkMachine(proto.CloneOf(record))
+	}
 	r.write(registry.Op{Key: key, Value: registry.Encode(m)})
 }
 

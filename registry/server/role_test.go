@@ -7,7 +7,6 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/overview"
 	"github.com/clusterd/clusterd/registry/pki"
@@ -18,8 +17,6 @@ import (
 // on. A stream that stayed would have heartbeats, but no news any more.
 func TestFollowersLeaveWithTheControlRole(t *testing.T) {
 	r := newRig(t)
-	record := registry.Lookup[registry.Machine](r.freshView(), registry.MachineKey(machineA))
-	r.put(registry.MachineKey(machineA), feature.Current.MarkMachine(record))
 	r.put(registry.IngressKey, &registry.Ingress{})
 	r.mustSubmit(web, api.TargetLaunched, "web.service")
 	proxy := r.as(pki.Machine, string(machineA))

@@ -13,8 +13,7 @@ import (
 	"github.com/clusterd/clusterd/registry/status"
 )
 
-// revokedSerialsFile keeps the certificates that were revoked alone, beside [pki.RevokedNames]. Older
-// release: it would take them for names, if they were in that file.
+// revokedSerialsFile keeps the certificates that were revoked alone, beside [pki.RevokedNames].
 const revokedSerialsFile = "revoked-serials.json"
 
 // refuses says whether the caller's certificate was revoked. The caller holds g.mu.

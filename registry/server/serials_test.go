@@ -9,24 +9,9 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/access"
-	"github.com/clusterd/clusterd/registry/feature"
-	"github.com/clusterd/clusterd/registry/feature/floor"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/status/attention"
 )
-
-// markAll gives all machines a release.
-func (r *rig) markAll(n feature.Number) {
-	r.t.Helper()
-	must(r.t, r.copy.Fresh(r.ctx))
-	for id, rec := range registry.Under[registry.MachineID](r.copy.View(), registry.MachinesPrefix) {
-		record, err := registry.Decode[registry.Machine](rec)
-		must(r.t, err)
-		record.Software = n.String()
-		record.Facts = nil
-		r.put(registry.MachineKey(id), n.MarkMachine(record))
-	}
-}
 
 // listed returns a client whose certificate the cluster knows, and its serial number.
 func (r *rig) listed(name string) (*api.Client, string) {
@@ -56,11 +41,6 @@ func TestOneCertificateIsRevokedAlone(t *testing.T) {
 	}()
 	must(t, within(t, "the watch", watch))
 
-	r.markAll(4)
-	if _, err := r.revokeSerial("ann", serial); api.IDOf(err) != api.OlderClusterd {
-		t.Errorf("beside machines that would accept it: %v", err)
-	}
-	r.markAll(feature.Current)
 	if _, err := r.revokeSerial("bob", serial); api.ExitCode(err) != api.ExitUnknown {
 		t.Errorf("with another name: %v", err)
 	}
@@ -85,21 +65,10 @@ func TestOneCertificateIsRevokedAlone(t *testing.T) {
 	if !r.isRefused(oldBrowser) || r.isRefused(renewedBrowser) {
 		t.Error("the wrong web session has ended")
 	}
-	if floor.Of(r.copy.View()) != feature.SingleRevocations.Since() {
-		t.Error("the floor has not risen")
-	}
-
-	r.markAll(4)
-	machines, err := r.client.Machines(r.ctx)
-	must(t, err)
-	if gaps := machines.Machines[0].Gaps; !strings.Contains(gaps[len(gaps)-1].Fix, "operator revoke ann") {
-		t.Errorf("a downgraded machine has the gaps %+v", gaps)
-	}
 }
 
 func TestRevokedSerialsOutliveTheRegistry(t *testing.T) {
 	r := newRig(t)
-	r.markAll(feature.Current)
 	r.server.Keep = pki.Dir{Path: t.TempDir()}
 	old, serial := r.listed("ann")
 	_, err := r.revokeSerial("ann", serial)

@@ -292,7 +292,6 @@ func (s *Server) ServeNames(ctx context.Context, l *net.UnixListener) error {
 		if !ok {
 			return // most addresses are not the cluster's, and cost no control machine anything
 		}
-		// Older release: it looks for a unit named like the address, and finds none.
 		body, _ := json.Marshal(api.NamesRequest{Machine: machine, Names: []string{address}}) // it always has a JSON form
 		asked := r.Clone(r.Context())
 		asked.Method, asked.URL.Path, asked.ContentLength = api.NamesCall.Method, path, int64(len(body))

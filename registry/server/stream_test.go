@@ -225,7 +225,7 @@ func TestCallsWaitForTheRegistry(t *testing.T) {
 	}
 }
 
-// Where control machines don't let machines read, as older ones don't, a local client is
+// Where control machines don't let machines read, a local client is
 // told what helps, and goes on to its other endpoints.
 func TestRefusedMachineLeavesCallsToOthers(t *testing.T) {
 	r := newRig(t)

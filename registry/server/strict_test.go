@@ -9,8 +9,6 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/strict"
-	"github.com/clusterd/clusterd/registry/feature"
-	"github.com/clusterd/clusterd/registry/feature/floor"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/snapshot"
 	"github.com/clusterd/clusterd/unit"
@@ -20,9 +18,6 @@ import (
 // switchStrict sets the switch through the API.
 func (r *rig) switchStrict(isStrict bool) {
 	r.t.Helper()
-	must(r.t, r.copy.Fresh(r.ctx))
-	record := registry.Lookup[registry.Machine](r.copy.View(), registry.MachineKey(machineA))
-	r.put(registry.MachineKey(machineA), feature.Current.MarkMachine(record))
 	_, err := strict.SetCall.Do(r.ctx, r.client, strict.Switch{Strict: isStrict})
 	must(r.t, err)
 	must(r.t, r.copy.Fresh(r.ctx))
@@ -34,13 +29,7 @@ func TestOnlyAnAdminMakesAClusterStrict(t *testing.T) {
 	if _, err := strict.SetCall.Do(r.ctx, r.as(pki.Operator, "ann"), on); api.ExitCode(err) != api.ExitRefused {
 		t.Errorf("an operator: %v", err)
 	}
-	if _, err := strict.SetCall.Do(r.ctx, r.client, on); api.IDOf(err) != api.OlderClusterd {
-		t.Errorf("beside an older control machine: %v", err)
-	}
 	r.switchStrict(true)
-	if got := floor.Of(r.copy.View()); got != feature.Strict.Since() {
-		t.Errorf("the floor is %v, so an older control machine could ignore the rules", got)
-	}
 	if isStrict, err := strict.Is(r.ctx, r.deployer("shop")); err != nil || !isStrict {
 		t.Errorf("a deployer hears %v, %v", isStrict, err)
 	}

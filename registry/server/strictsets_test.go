@@ -10,7 +10,6 @@ import (
 	"github.com/clusterd/clusterd/registry/calls/declare"
 	"github.com/clusterd/clusterd/registry/calls/grant"
 	"github.com/clusterd/clusterd/registry/calls/strict"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/shortnames"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -195,7 +194,7 @@ func TestStrictSets_DryRunNamesWhatStays(t *testing.T) {
 	r.put(registry.RemovedKey(machineC), &registry.Removed{})
 	must(t, r.copy.Fresh(r.ctx))
 	m1 := registry.Lookup[registry.Machine](r.copy.View(), registry.MachineKey(machineA))
-	r.put(registry.MachineKey(machineA), feature.Current.MarkMachine(m1))
+	r.put(registry.MachineKey(machineA), m1)
 
 	plan, err := strict.SetCall.Do(r.ctx, r.client, strict.Switch{Strict: true, DryRun: true})
 	for _, finding := range []string{

@@ -1,10 +1,7 @@
 package server
 
 import (
-	"crypto/tls"
 	"fmt"
-	"net/http"
-	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
@@ -50,19 +47,10 @@ func TestPastIsThatOfAllMachines(t *testing.T) {
 	r.server.Past = fakePast{"web.service", "db.service"}
 	r.reconfigure()
 	r.withB()
-	older := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
-		r.server.fail(w, req, &api.Problem{Status: http.StatusNotFound, Exit: api.ExitFailed, Message: req.URL.Path + api.NoSuchPath})
-	}))
-
-	older.Listener = tls.NewListener(older.Listener, r.credentials(pki.Machine, string(machineC)).ServerTLS())
-	older.Start()
-	defer older.Close()
-	r.machine(machineC, "gamma", older.Listener.Addr().String())
-	r.alive(machineC)
 	r.machine(registry.MachineID(strings.Repeat("d", 32)), "delta", "127.0.0.1:1")
 
 	got := r.past(r.as(pki.Viewer, "vera"), usage.PastCall.With("since", "2h").With("name", "web.service"))
-	for _, want := range []string{"web.service alpha 2h 25000; web.service beta 2h 25000; machine ", "machine gamma: its clusterd is older", "machine delta: "} {
+	for _, want := range []string{"web.service alpha 2h 25000; web.service beta 2h 25000; machine ", "machine delta: "} {
 		if !strings.Contains(got, want) || strings.Contains(got, "db.service") {
 			t.Errorf("got %s\nwant %s", got, want)
 		}

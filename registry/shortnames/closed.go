@@ -12,7 +12,7 @@ import (
 
 // A copy that is created in a strict cluster is closed: it reserves the short names of all other units,
 // and not only those of its original. It reaches another set only by a name that begins with that set's.
-// An older copy stays open, since its units may rely on such a name.
+// A copy from before the switch stays open, since its units may rely on such a name.
 
 // IsClosed says whether a set is a closed copy.
 func IsClosed(view registry.View, set string) bool {
@@ -74,7 +74,7 @@ func OpenCopies(view registry.View) map[string][]string {
 	census := TakeCensus(view)
 	copies := map[string][]string{}
 	for set := range census {
-		if isOlderCopy := len(recorded(view, set)) == 0 && census.isCopy(set); isOlderCopy || IsOpenCopy(view, set) {
+		if isUnrecorded := len(recorded(view, set)) == 0 && census.isCopy(set); isUnrecorded || IsOpenCopy(view, set) {
 			copies[set] = census.Outside(set, recorded(view, set))
 		}
 	}

@@ -42,7 +42,7 @@ func (c Change) Notes(seesAll bool) []string {
 	for _, set := range slices.Sorted(maps.Keys(c.after)) {
 		if seesAll && set != c.set {
 			notes = append(notes, c.notesOnCopy(set, recorded(c.p.View, set), seesAll)...)
-			notes = append(notes, c.notesOnOlderCopy(set)...)
+			notes = append(notes, c.notesOnUnrecordedCopy(set)...)
 		}
 	}
 	if len(c.names) == 0 {
@@ -57,7 +57,7 @@ func (c Change) notesOnCopy(set string, own []string, seesAll bool) (notes []str
 	}
 	before := c.before
 	if len(recorded(c.p.View, set)) == 0 {
-		before = nil // an older release has said nothing
+		before = nil // no earlier plan has had these notes
 	}
 	list := some
 	if !seesAll {
@@ -144,7 +144,7 @@ func (c Change) sharedAliases() (notes []string) {
 	return notes
 }
 
-// CheckCallers judges a release of a copy that an older clusterd has applied. Recording its names
+// CheckCallers judges a release of a copy that has no names in its record. Recording its names
 // would cut off a unit that calls db:5433 beside production's db:5432. The release must then record
 // none, and the result is a warning. But it is refused if it removes a unit: without the record,
 // that unit's name would lead to production.

@@ -36,7 +36,7 @@ func changeOf(t *testing.T, before []registry.Op, set string, all units) Change 
 func summary(notes []string) string {
 	var all []string
 	for _, note := range notes {
-		for kind, words := range map[string]string{"closed": "no address", "open": "similar set", "ports": "Conflicts=", "shared": "can also lead", "called": "seems to call", "older": "older clusterd"} {
+		for kind, words := range map[string]string{"closed": "no address", "open": "similar set", "ports": "Conflicts=", "shared": "can also lead", "called": "seems to call", "unrecorded": "no record of"} {
 			if strings.Contains(note, words) {
 				all = append(all, kind+" "+listed([]string{note}))
 			}
@@ -102,11 +102,11 @@ func TestNamesThatACopyNeverHad(t *testing.T) {
 			about: "a call is named once", before: slices.Concat(shop, stored("s", "job", setOf("s", "job x Exec=http://db"))),
 			units: setOf("s", "job x:2 Exec=http://db"), want: "job",
 		},
-		{about: "production beside a copy of 0.3", set: "shop", before: slices.Concat(shop, stored("s", "", web)), units: production, noted: "older db"},
+		{about: "production beside a copy without recorded names", set: "shop", before: slices.Concat(shop, stored("s", "", web)), units: production, noted: "unrecorded db"},
 		{about: "that copy lacks nothing", set: "shop", before: stored("s", "", setOf("s", "web shop", "db postgres")), units: production},
 		{
 			about: "it has another port", set: "shop", before: stored("s", "", setOf("s", "db pg PublishPort=5433:5432")),
-			units: setOf("", "db pg PublishPort=5432:5432"), noted: "older db",
+			units: setOf("", "db pg PublishPort=5432:5432"), noted: "unrecorded db",
 		},
 		{about: "a project is no copy", set: "shop", before: stored("s", "", setOf("", "s-web shop")), units: production},
 		{about: "a deployer learns no name", before: shop, units: web, deployer: true, want: "db web", noted: "closed 1 in all"},

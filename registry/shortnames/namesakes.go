@@ -11,7 +11,6 @@ import (
 	"unicode"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
@@ -112,24 +111,7 @@ func Namesakes(p *status.Snapshot, r Release, isRenamed, seesAll bool) (notes []
 		notes = append(notes, fmt.Sprintf("in the set %s, these names leave out a machine on which another set's unit of the same name has other ports: %s; "+
 			"callers need a network in common with the unit, or its full name, such as %s", set, some(names), scope.Name(set, names[0])))
 	}
-	if len(notes) > 0 {
-		notes = append(notes, olderMachines(p)...)
-	}
 	return notes
-}
-
-// olderMachines warns of the machines whose name servers leave out no machine.
-func olderMachines(p *status.Snapshot) []string {
-	var older []string
-	for m := range registry.Under[registry.MachineID](p.View, registry.MachinesPrefix) {
-		if record := p.Machine(m).Record; !feature.SetNames.On(record) {
-			older = append(older, record.GetHostname())
-		}
-	}
-	if len(older) == 0 {
-		return nil
-	}
-	return []string{"on machines with an older clusterd, such a name can still lead to the other set's port: " + some(older) + "; upgrade them"}
 }
 
 func (h holder) beginsToYieldTo(other holder) bool {

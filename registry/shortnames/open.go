@@ -39,9 +39,9 @@ func (m member) hosts() (all []string) {
 	return all
 }
 
-// notesOnOlderCopy warns at each release of a set of a copy that has no names in its record. Closing
+// notesOnUnrecordedCopy warns at each release of a set of a copy that has no names in its record. Closing
 // them unasked could cut off a running service.
-func (c Change) notesOnOlderCopy(set string) []string {
+func (c Change) notesOnUnrecordedCopy(set string) []string {
 	if set == "" || len(recorded(c.p.View, set)) > 0 {
 		return nil
 	}
@@ -57,6 +57,6 @@ func (c Change) notesOnOlderCopy(set string) []string {
 	if len(open) == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("an older clusterd has applied the set %s, so these names can still lead from it to %s: %s; "+
+	return []string{fmt.Sprintf("the set %s has no record of its short names, so these names can still lead from it to %s: %s; "+
 		"the next apply --as %[1]s that changes a unit closes them", set, c.set, some(open))}
 }

@@ -17,7 +17,7 @@ import (
 const NamesMax = 2000
 
 // ListPrefix, before the name of a set, is what a name server follows to get all its short names
-// as aliases. Older release: it reports none.
+// as aliases.
 const ListPrefix = "set:"
 
 // Release is a set as it will be.

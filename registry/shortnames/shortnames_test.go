@@ -89,9 +89,9 @@ func TestReserve(t *testing.T) {
 			units: units{"s-pg.service": containerOf("s", "Network=s-n.network", "NetworkAlias=db", "NetworkAlias=a.example", "ContainerName=s-sql", "HostName=box")},
 		},
 		{about: "a prefixed alias on a shared network", units: units{"s-pg.service": containerOf("s", "Network=all.network:alias=s-db")}, want: "db pg"},
-		{about: "an older client's alias there keeps working", units: units{"s-pg.service": containerOf("s", "Network=all.network:alias=db")}, want: "pg"},
+		{about: "a unit's own alias there keeps working", units: units{"s-pg.service": containerOf("s", "Network=all.network:alias=db")}, want: "pg"},
 		{about: "removed", before: stored("s", "db web", both), units: web, want: "db web", noted: "db"},
-		{about: "removed from a set that 0.3 applied", before: stored("s", "", both), units: web, want: "db web", noted: "db"},
+		{about: "removed from a set without recorded names", before: stored("s", "", both), units: web, want: "db web", noted: "db"},
 		{about: "removed long ago", before: stored("s", "db web", web), units: web, want: "db web"},
 		{about: "back again", before: stored("s", "db web", web), units: both, want: "db web"},
 		{about: "left out", units: web, leftOut: []string{"db", "db", "no.label", ""}, want: "db web", noted: "db"},
@@ -151,7 +151,6 @@ func TestMistakenFor(t *testing.T) {
 func TestNamesakesInThePlan(t *testing.T) {
 	production := units{"db.service": publishing("", "5432:5432"), "data-volume.service": []byte("[Volume]\n")}
 	staging := units{"s-db.service": publishing("s", "5433:5432"), "s-data-volume.service": []byte("[Volume]\n[X-Cluster]\nAppliedAs=s\n")}
-	older := []registry.Op{{Key: registry.MachineKey("c"), Value: registry.Encode(&registry.Machine{Hostname: "m3"})}}
 	shop, s := stored("shop", "", production), stored("s", "db", staging)
 	for _, c := range []struct {
 		about, set string
@@ -165,7 +164,6 @@ func TestNamesakesInThePlan(t *testing.T) {
 		{about: "production is a compose project", set: "shop", before: s, units: units{"shop-db.service": production["db.service"]}, want: "db"},
 		{about: "nothing changes", set: "s", before: slices.Concat(shop, s), units: staging},
 		{about: "the first release after an upgrade", set: "s", before: slices.Concat(shop, stored("s", "", staging)), units: staging, want: "db"},
-		{about: "a machine of 0.3", set: "s", before: slices.Concat(shop, older), units: staging, want: "db | m3"},
 		{about: "alone", set: "s", units: staging},
 		{about: "it was never reachable there", set: "s", before: shop, units: units{"s-db.service": containerOf("s")}},
 		{about: "a deployer hears of its set", set: "s", before: shop, units: staging, deployer: true, want: "db"},

@@ -95,7 +95,7 @@ func hostNameFindings(p *status.Snapshot) (findings []string) {
 		if name := mark.GetHostname(); name != "" {
 			findings = append(findings, "no worker can join as "+name+", the host name of a removed machine")
 		} else {
-			findings = append(findings, "an older clusterd has removed machine "+id.Short()+", so its host name is unknown and stays free")
+			findings = append(findings, "the host name of the removed machine "+id.Short()+" was not recorded, so it stays free")
 		}
 	}
 	return findings

@@ -52,7 +52,7 @@ type Peer struct {
 	Lost     bool               `json:"lost,omitempty"`    // it is dead, so nobody waits for it
 	Ingress  bool               `json:"ingress,omitempty"` // its proxy may connect to View.Routed
 	Guest    bool               `json:"guest,omitempty"`   // it has no member and is there for the ingress, so it reaches nothing else
-	// AliveSince is the revision at which it got its present lease. 0: it has none, or the control machine is too old to say.
+	// AliveSince is the revision at which it got its present lease. 0: it has none.
 	// It is also 0 while the machine can't close the connections of a killed unit.
 	AliveSince registry.Revision `json:"aliveSince,omitempty"`
 }

@@ -22,7 +22,7 @@ func ForRecord(all []netip.Prefix) (texts []string) {
 	return texts
 }
 
-// Of returns where a machine has routes to. Releases before 0.5 report only the networks of its addresses.
+// Of returns where a machine has routes to. That includes the networks of its addresses.
 func Of(m *registry.Machine) []netip.Prefix {
 	var all []netip.Prefix
 	for _, text := range slices.Concat(m.GetRoutes(), m.GetAddresses()) {

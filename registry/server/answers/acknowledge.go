@@ -6,7 +6,6 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/problems"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 )
@@ -41,9 +40,6 @@ func (h handlers) acknowledge(r *handler.Request, in problems.Acknowledgement) e
 		return api.BadRequest("an acknowledgement may have %d bytes; shorten its texts", recordBytesMax)
 	}
 	_, err := h.writer.Update(r.Context(), func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
-		if err := feature.Require(p.View, feature.Acknowledgements); err != nil {
-			return nil, nil, err
-		}
 		if len(problems.Read(p.View).ByID) >= acknowledgedMax {
 			return nil, nil, api.Conflict("%d problems are acknowledged already; repair some first", acknowledgedMax)
 		}

@@ -130,9 +130,6 @@ func (h handlers) execAt(r *handler.Request, m registry.MachineID, name unit.Nam
 	ctx, cancel := r.StreamContext()
 	defer cancel()
 	there, err := calls.LocalExec(ctx, client, name, e)
-	if e.Confined && err != nil && api.IDOf(err) == api.OlderClusterd {
-		return api.Refused("exec %s: refused: the clusterd of machine %s is too old to keep a deployer's program in its container; upgrade it", name, m.Short())
-	}
 	if err != nil {
 		return fmt.Errorf("machine %s: %w", m.Short(), err)
 	}

@@ -8,7 +8,6 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/grant"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/ownership"
 	"github.com/clusterd/clusterd/registry/status"
@@ -54,10 +53,6 @@ func (pl *plan) addPorts() error {
 	if own := added.Shared(ownPorts(pl.View)); len(own) > 0 {
 		return api.Refused("port %s is used by clusterd itself; choose another port", own[0])
 	}
-	if shared := added.Shared(ingressPorts); len(shared) > 0 {
-		pl.warn("the ingress uses port %s, so a unit that publishes it can interrupt other sets' routes; "+
-			"take it back: clusterctl grant remove --set %s --port %[1]s", shared[0], pl.set)
-	}
 	for other, rec := range registry.Under[string](pl.View, registry.GrantsPrefix) {
 		record, err := registry.Decode[registry.Grant](rec)
 		if err != nil {
@@ -80,11 +75,8 @@ func (pl *plan) addPorts() error {
 	return nil
 }
 
-// ingressPorts get only a warning, because release 0.4 granted them.
-var ingressPorts = grant.Ports{{Protocol: "tcp", Number: ingress.BackendsPort, Last: ingress.DivertedPort}}
-
-// ownPorts are the ports of clusterd: that of its name server, its default ones, which the next
-// machine may have, and those that machines have instead.
+// ownPorts are the ports of clusterd: those of its name server and its ingress, its default ones, which
+// the next machine may have, and those that machines have instead.
 func ownPorts(view registry.View) grant.Ports {
 	numbers := map[uint16]bool{53: true, 7421: true, 7422: true, 7423: true, 7424: true, 7425: true, registry.CopiesPort: true}
 	for rec := range view.Range(registry.Prefix(registry.MachinesPrefix)) {
@@ -96,7 +88,7 @@ func ownPorts(view registry.View) grant.Ports {
 			}
 		}
 	}
-	var own grant.Ports
+	own := grant.Ports{{Protocol: "tcp", Number: ingress.BackendsPort, Last: ingress.DivertedPort}}
 	for n := range numbers {
 		own = append(own, unit.Port{Protocol: "tcp", Number: n, Last: n}, unit.Port{Protocol: "udp", Number: n, Last: n})
 	}
@@ -193,9 +185,6 @@ func (pl *plan) setLimits(asked grant.Grant) {
 	if asked.CPUMillis > 0 && asked.CPUMillis != pl.record.CpuMillis {
 		pl.record.CpuMillis = asked.CPUMillis
 		pl.note("cpus", grant.CPUsText(asked.CPUMillis))
-	}
-	if err := feature.Require(pl.View, feature.Limits); err != nil {
-		pl.warn("%v", err)
 	}
 	pl.warnOfUnbounded(asked)
 }

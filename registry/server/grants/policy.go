@@ -9,7 +9,6 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/grant"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/ownership"
 	"github.com/clusterd/clusterd/registry/quota"
 	"github.com/clusterd/clusterd/unit"
@@ -29,8 +28,7 @@ func (pl *plan) addPolicy(asked grant.Policy) error {
 	if asked.Copies > copiesMax {
 		return api.BadRequest("%d copies; give 1 to %d", asked.Copies, copiesMax)
 	}
-	tooOld := feature.Require(pl.View, feature.Isolation)
-	if err := cmp.Or(pl.addLists(asked), pl.addImages(asked.RunImages), tooOld); err != nil {
+	if err := cmp.Or(pl.addLists(asked), pl.addImages(asked.RunImages)); err != nil {
 		return err
 	}
 	r := pl.record

@@ -2,12 +2,10 @@ package images
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/images"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
@@ -38,7 +36,7 @@ func (h handlers) pullAhead(r *handler.Request, in api.ImagePull) (*api.Image, e
 		record.Digest, record.Architecture = pushed.Digest, pushed.Architecture
 	}
 	machines, err := chooseMachines(p, ref, record.Architecture, in.Machines)
-	if err = cmp.Or(feature.Require(p.View, feature.Pushes), err); err != nil {
+	if err != nil {
 		return nil, err
 	}
 	for _, m := range machines {
@@ -85,9 +83,6 @@ func chooseMachines(p *status.Snapshot, ref run.Image, architecture string, name
 				chosen = append(chosen, m)
 			}
 		}
-	}
-	if err := feature.Require(p.View, feature.Images, chosen...); err != nil {
-		return nil, fmt.Errorf("%w; or name the others with --machine", err)
 	}
 	if len(chosen) == 0 {
 		return nil, api.Conflict("no machine can take it; see clusterctl list-machines")

@@ -13,7 +13,6 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/calls"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/images"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/quota"
@@ -88,13 +87,13 @@ func (h handlers) planPush(r *handler.Request, in api.ImagePush) (*api.ImagePush
 	if err != nil {
 		return nil, err
 	}
-	if err := cmp.Or(feature.Require(p.View, feature.Pushes), roomFor(p, r.Caller, record).Check(1)); err != nil {
+	if err := roomFor(p, r.Caller, record).Check(1); err != nil {
 		return nil, err
 	}
 	all, _ := images.WithMachines(p.View)
 	fit := images.Keepers(p, all, ref, in.Architecture)
 	if len(fit) == 0 {
-		return nil, api.Conflict("it is made for %s, and no machine with such processors is alive, undrained and has a clusterd that keeps images; build it for the machines' architecture, or see clusterctl list-machines", in.Architecture)
+		return nil, api.Conflict("it is made for %s, and no machine with such processors is alive and undrained; build it for the machines' architecture, or see clusterctl list-machines", in.Architecture)
 	}
 	if ref.Registry == bundle.ProgramRegistry {
 		fit = usersFirst(fit, images.MachinesWith(p, ref))
@@ -156,7 +155,7 @@ func (h handlers) push(r *handler.Request, in api.ImagePush) error {
 		return api.Conflict("machine %s can't keep the image any more; try again", in.Machine.Short())
 	}
 	client, err := h.Peer(p, in.Machine)
-	if err = cmp.Or(feature.Require(p.View, feature.Pushes), err); err != nil {
+	if err != nil {
 		return err
 	}
 	r.Audit.Skip = true // ReceiveArchive reports a failure to the client, and returns nil

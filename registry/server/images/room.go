@@ -8,7 +8,6 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/calls"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/images"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
@@ -31,7 +30,7 @@ func readQuery(in calls.RoomQuery) (refs []run.Image, asker images.Asker, err er
 	return refs, asker, err
 }
 
-// rank keeps all pushed images while an older control machine could accept a rollback to a missing one.
+// rank says which images must stay, and in which order the others may be given up.
 func (h handlers) rank(r *handler.Request, in calls.RoomQuery) (*calls.ImageRanking, error) {
 	refs, asker, err := readQuery(in)
 	if err != nil {
@@ -41,13 +40,12 @@ func (h handlers) rank(r *handler.Request, in calls.RoomQuery) (*calls.ImageRank
 	if err != nil {
 		return nil, err
 	}
-	canGiveUp := feature.Require(p.View, feature.GivingUp) == nil
 	room := images.RoomOf(p, callerOf(r))
 	ranking := &calls.ImageRanking{}
 	verdicts := map[string]images.Verdict{}
 	for i, name := range in.Images {
 		switch v := room.Judge(refs[i], asker); {
-		case v.Stays, len(v.Records) > 0 && !canGiveUp:
+		case v.Stays:
 			ranking.Stay = append(ranking.Stay, name)
 		case len(v.Records) > 0:
 			spare := calls.SpareImage{Image: name, IsTarget: len(v.Mentions) > 0}
@@ -91,7 +89,7 @@ func (h handlers) giveUpRecord(
 			return nil, nil, nil
 		}
 		guards, ops := room.GiveUp(v, v.Records[0])
-		return guards, ops, feature.Require(p.View, feature.GivingUp)
+		return guards, ops, nil
 	})
 	if err != nil || len(v.Records) == 0 {
 		return false, err

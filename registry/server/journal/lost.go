@@ -127,7 +127,6 @@ func (q *journalQuery) sourceOf(p *status.Snapshot, m registry.MachineID) source
 }
 
 // findCopies returns the copies that the query needs. A keeper that fails counts as having none.
-// Older release: it has none.
 func (q *journalQuery) findCopies(ctx context.Context, p *status.Snapshot, answers map[registry.MachineID]bool) map[registry.MachineID]*foundCopy {
 	keepers := q.keepersToAsk(p, answers)
 	lists := make([]journals.Copies, len(keepers))

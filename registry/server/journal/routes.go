@@ -4,9 +4,7 @@ import (
 	"bufio"
 	"cmp"
 	"context"
-	"errors"
 	"io"
-	"net/http"
 	"strconv"
 
 	"github.com/clusterd/clusterd/registry"
@@ -38,7 +36,6 @@ func Routes(e *handler.Env, remote *handler.Remote, reader Reader, copies Copies
 		handler.Stream(api.ReadJournalCall, h.readJournals),
 		handler.Stream(calls.LocalEntriesCall, h.localEntries),
 		handler.Stream(api.FailureJournalCall, h.failureJournal),
-		// Older release: it knows only these two.
 		handler.Raw(api.JournalCall, h.unitJournal),
 		handler.Raw(calls.LocalJournalCall, h.localJournal),
 	}
@@ -69,11 +66,7 @@ func (h handlers) wholeJournalOf(p *status.Snapshot, m registry.MachineID) sourc
 		if unreachable != nil {
 			return unreachable
 		}
-		err := calls.LocalEntries(ctx, client, r, w)
-		if p := (*api.Problem)(nil); errors.As(err, &p) && p.Status == http.StatusNotFound {
-			return olderEntries(ctx, client, r, w) // Older release: it has no such call.
-		}
-		return err
+		return calls.LocalEntries(ctx, client, r, w)
 	}
 }
 

@@ -9,7 +9,6 @@ import (
 	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/calls/keepcopy"
 	"github.com/clusterd/clusterd/registry/calls/logins"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/fleetv1"
 	"github.com/clusterd/clusterd/registry/membership"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -90,8 +89,6 @@ func planChoice(p *status.Snapshot, m registry.MachineID, choice registry.Choice
 		return nil, nil, api.Refused("%s is a worker, and never a control machine; to change that, remove it, and join it with an ordinary token", called)
 	case len(state.Members) == 0 || state.Members[0].ID == 0:
 		return nil, nil, api.Conflict("etcd is external, so each machine decides whether it is a control machine: set Control= in its clusterd.conf")
-	case !feature.Choices.OnLeader(p.View):
-		return nil, nil, api.Conflict("%v", feature.Require(p.View, feature.Choices))
 	case promote && !info.Reachable():
 		return nil, nil, api.Conflict("%s is %s; bring it back first", called, info.State)
 	case promote && info.Record.GetEtcdPeer() == "":

@@ -6,7 +6,6 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 )
@@ -48,11 +47,9 @@ func planReboots(p *status.Snapshot, machines []registry.MachineID, order *regis
 		info := p.Machine(m)
 		called := p.Called(m)
 		_, control := p.View.Get(registry.MemberKey(m))
-		switch tooOld := feature.Require(p.View, feature.Reboots, m); {
+		switch {
 		case !info.Reachable():
 			return nil, nil, api.Conflict("reboot %s: it is %s, and can't receive the request; see clusterctl status %[1]s", called, info.State)
-		case tooOld != nil:
-			return nil, nil, api.Conflict("reboot %s: %v", called, tooOld)
 		case control && !p.MemberDown(m) && len(controls) > 0:
 			return nil, nil, api.Conflict("reboot %s: it is a control machine, and so is %s, which is missing or has no working etcd member; two control machines must not be down together", called, controls[0])
 		}

@@ -94,7 +94,7 @@ func (h handlers) usage(r *handler.Request, _ api.None) (*[]api.Usage, error) {
 		if within != nil {
 			all[i] = within.Usage(all[i])
 		}
-		if !withUnits { // Older release: it lists them anyway.
+		if !withUnits { // for a deployer they were read anyway
 			all[i].Units = nil
 		}
 	}

@@ -174,8 +174,7 @@ func (d *Directory) addReserved(found *api.NamedUnits, p *status.Snapshot) {
 	if len(found.Places) > 0 {
 		d.markNamesakes(found.Places, p, set, short)
 	} else if !d.isAliasOf(set, short) {
-		// Older release: its name server knows no Reserved, but stops at a place. It would also
-		// prefer that place to an alias on a compose project's network.
+		// The place tells clusterctl names why there is no address. It would hide an alias.
 		found.Places = []api.Place{{Unit: unit.Name(found.Name + ".service"), LeftOut: "its set has no such unit now"}}
 	}
 }

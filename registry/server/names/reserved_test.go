@@ -50,7 +50,6 @@ func (l *listener) put(key string, m registry.Message) {
 
 const ofStaging = "[X-Cluster]\nAppliedAs=s\n"
 
-// An older name server ignores Reserved, and counts the places.
 func TestAReservedNameOverTheLifeOfASet(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := listening(t, "s-db")
@@ -61,7 +60,7 @@ func TestAReservedNameOverTheLifeOfASet(t *testing.T) {
 			}
 		}
 		l.put(registry.SetKey("s"), &registry.Set{})
-		expect("applied by 0.3", false, 0)
+		expect("a record without names", false, 0)
 		l.put(registry.SetKey("s"), &registry.Set{ShortNames: []string{"db", "web"}})
 		expect("before the unit exists", true, 1)
 		l.submit("s-web.service", "[Container]\nImage=web\n"+ofStaging)
@@ -149,7 +148,7 @@ func TestAnUpgradeTakesNoNameFromACopy(t *testing.T) {
 		l.release("s", ofStaging, nil, "s-web.service")
 		l.release("shop", "", nil, "web.service", "db.service")
 		if got := l.heard().Aliases; len(got) > 0 {
-			t.Errorf("applied by 0.3: %q", got)
+			t.Errorf("a record without names: %q", got)
 		}
 		l.release("s", ofStaging, []string{"web"}, "s-web.service")
 		if got := l.heard().Aliases; !slices.Equal(got, []string{"db", "web"}) {

@@ -7,7 +7,6 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/oneoff"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
@@ -68,9 +67,6 @@ func (h handlers) renew(r *handler.Request, _ api.None) error {
 
 // admit says why a set can have no further lease.
 func admit(p *status.Snapshot, set string) error {
-	if err := feature.Require(p.View, feature.OneOffs); err != nil {
-		return err
-	}
 	if len(slices.Collect(p.View.Range(registry.Prefix(oneoff.Key(set, ""))))) >= leasesMax {
 		return api.Conflict("the set %s has %d one-off containers, which is the limit; wait until one has ended", set, leasesMax)
 	}

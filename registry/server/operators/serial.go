@@ -2,7 +2,6 @@ package operators
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -11,8 +10,6 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/calls/access"
-	"github.com/clusterd/clusterd/registry/feature"
-	"github.com/clusterd/clusterd/registry/feature/floor"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
@@ -57,18 +54,13 @@ func (h handlers) revokeCertificate(r *handler.Request, _ api.None) (*access.Rev
 			done.Notes = []string{"it was revoked already"}
 			return nil, nil, nil
 		}
-		rise, err := floor.Raise(p.View, feature.SingleRevocations)
-		if err != nil {
-			return nil, nil, fmt.Errorf("%w; or revoke all certificates of %s, without --serial", err, name)
-		}
 		cert.RevokedUnixMs = h.Now().UnixMilli()
 		cert.RevokedBy = r.Caller.ID.Name
 		cert.RevokedWhy = calls.ReasonOf(r.Header)
 		done.Left = countValid(record, h.Now())
-		done.Notes = rise.Notes
 		revoked = RevokedAlone(name, record)
 		write := []registry.Op{{Key: guard.Key, Value: registry.Encode(record)}}
-		return append(rise.Guards, guard), slices.Concat(write, rise.Ops, endTokens(p.View, name)), nil
+		return []registry.Guard{guard}, append(write, endTokens(p.View, name)...), nil
 	})
 	if err != nil {
 		return nil, err

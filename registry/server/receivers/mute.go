@@ -5,7 +5,6 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/receiver"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
@@ -21,9 +20,6 @@ func (h handlers) mute(r *handler.Request, m receiver.Mute) (*receiver.Muted, er
 	}
 	muted := &receiver.Muted{Until: timeOf(until)}
 	_, err := h.writer.Update(r.Context(), func(p *status.Snapshot) (guards []registry.Guard, ops []registry.Op, err error) {
-		if err := feature.Require(p.View, feature.Mutes); err != nil && m.For > 0 {
-			return nil, nil, err
-		}
 		muted.Names, err = toMute(p, m.Name)
 		for _, name := range muted.Names {
 			key := registry.ReceiverKey(name)

@@ -7,7 +7,6 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/receiver"
 	"github.com/clusterd/clusterd/registry/receiver/delivery"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -41,10 +40,8 @@ func list(p *status.Snapshot, _ *http.Request) (*receiver.List, error) {
 			Sent: timeOf(state.GetSentUnixMs()), Failure: state.GetFailure(), FailingSince: timeOf(state.GetFailingSinceUnixMs())}
 		if err != nil {
 			r.Failure = err.Error()
-		} else if err := feature.Require(p.View, feature.Notifications); err != nil {
-			r.Failure = err.Error()
 		}
-		if until := timeOf(record.GetMutedUntilUnixMs()); until.After(p.Now) && feature.Mutes.OnLeader(p.View) {
+		if until := timeOf(record.GetMutedUntilUnixMs()); until.After(p.Now) {
 			r.MutedUntil = until
 		}
 		all.Receivers = append(all.Receivers, r)

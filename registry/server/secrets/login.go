@@ -10,7 +10,7 @@ import (
 func Login(p *status.Snapshot, authority *pki.Authority, host string) (string, error) {
 	name := registry.LoginSecret(host)
 	record := p.Secret(name)
-	if record.GetRevision() == 0 || record.Set != "" { // an older clusterd lets deployers have such a name
+	if record.GetRevision() == 0 || record.Set != "" { // a set's secret of that name is no login of the cluster
 		return "", nil
 	}
 	box, err := handlers{authority: authority}.box()

@@ -62,7 +62,7 @@ func judge(p *status.Snapshot, key, missing string) (*registry.Login, error) {
 // isRevokedAlone says whether the certificate with which a login was made was revoked by its serial number.
 func isRevokedAlone(login *registry.Login, person *registry.Operator) bool {
 	return slices.ContainsFunc(person.GetCertificates(), func(c *registry.OperatorCertificate) bool {
-		// Older release: its logins name only the times of the certificate.
+		// A login without a serial number is matched by the times of its certificate.
 		hasTimes := c.IssuedUnixMs == login.IssuedUnixMs && c.ExpiresUnixMs == login.RightsEndUnixMs
 		return c.RevokedUnixMs != 0 && (c.Serial == login.Serial || login.Serial == "" && hasTimes)
 	})

@@ -6,8 +6,6 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	calls "github.com/clusterd/clusterd/registry/calls/strict"
-	"github.com/clusterd/clusterd/registry/feature"
-	"github.com/clusterd/clusterd/registry/feature/floor"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/strict"
@@ -39,10 +37,10 @@ func (h handlers) get(r *handler.Request, _ api.None) (*calls.State, error) {
 func (h handlers) set(r *handler.Request, asked calls.Switch) (*calls.Plan, error) {
 	var change transaction
 	var plan calls.Plan
-	_, err := h.Update(r.Context(), func(p *status.Snapshot) (_ []registry.Guard, _ []registry.Op, err error) {
-		plan, change, err = planSwitch(p, asked.Strict, r.Caller.Author())
-		if err != nil || asked.DryRun {
-			return nil, nil, err
+	_, err := h.Update(r.Context(), func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
+		plan, change = planSwitch(p, asked.Strict, r.Caller.Author())
+		if asked.DryRun {
+			return nil, nil, nil
 		}
 		return change.guards, change.ops, nil
 	})
@@ -62,25 +60,18 @@ type transaction struct {
 	ops    []registry.Op
 }
 
-// planSwitch raises the floor with the switch, because an older control machine would ignore the rules.
-func planSwitch(p *status.Snapshot, wanted bool, who string) (calls.Plan, transaction, error) {
+func planSwitch(p *status.Snapshot, wanted bool, who string) (calls.Plan, transaction) {
 	plan := calls.Plan{Changes: wanted != registry.IsStrict(p.View), Rules: []calls.Rule{}}
 	if !plan.Changes {
-		return plan, transaction{}, nil
+		return plan, transaction{}
 	}
 	change := transaction{guards: []registry.Guard{p.View.Unchanged(registry.StrictKey)}}
 	if !wanted {
 		change.ops = []registry.Op{{Delete: registry.Single(registry.StrictKey)}}
-		return plan, change, nil
-	}
-	rise, err := floor.Raise(p.View, feature.Strict)
-	if err != nil {
-		return plan, transaction{}, err
+		return plan, change
 	}
 	record := &registry.Strict{SinceUnixMs: p.Now.UnixMilli(), Who: who, EarlierAllows: strict.EarlierAllows(p)}
-	change.guards = append(change.guards, rise.Guards...)
-	change.ops = append(rise.Ops, registry.Op{Key: registry.StrictKey, Value: registry.Encode(record)})
+	change.ops = []registry.Op{{Key: registry.StrictKey, Value: registry.Encode(record)}}
 	plan.Rules = strict.Rules(p)
-	plan.Notes = rise.Notes
-	return plan, change, nil
+	return plan, change
 }

@@ -185,11 +185,7 @@ func (h handlers) asker(p *status.Snapshot, m api.Machine) func(context.Context,
 		ctx, cancel := context.WithTimeout(ctx, machineTimeout)
 		defer cancel()
 		past, err := usage.LocalPastCall.Do(ctx, client, q)
-		switch {
-		case err == nil:
-		case api.IDOf(err) == api.OlderClusterd: // Older release: it lacks the call.
-			err = errors.New("its clusterd is older and records no past; upgrade it")
-		case ctx.Err() != nil:
+		if err != nil && ctx.Err() != nil {
 			err = errors.New("no answer in time")
 		}
 		return past, err

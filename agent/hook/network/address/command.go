@@ -53,7 +53,7 @@ func isAssigned(ctx context.Context, env hook.Env, name unit.Name) bool {
 
 type notInstalledError struct{ program string }
 
-func (e notInstalledError) Error() string { return provider.NotInstalled + e.program }
+func (e notInstalledError) Error() string { return "is not installed: there is no " + e.program }
 
 // runCommand returns an error that continues the sentence "the command …". systemd kills the
 // command when the unit stops, and keeps the address until then, also while clusterd is down.

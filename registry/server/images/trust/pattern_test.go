@@ -39,9 +39,6 @@ func TestPatternsOfIdentities(t *testing.T) {
 		if err != nil || record.List()[0].Signer.ID() != signer.ID() {
 			t.Fatalf("%q: stored as %v: %v", c.pattern, record, err)
 		}
-		if older := record.Rules[0].Identity; older != c.pattern {
-			t.Errorf("%q: an older machine would accept the identity %q", c.pattern, older)
-		}
 		if err := remove(record, "**/**", signer.ShortID()); err != nil {
 			t.Errorf("%q: %v", c.pattern, err)
 		}

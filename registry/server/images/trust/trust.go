@@ -88,7 +88,7 @@ func (h handlers) change(r *handler.Request, c api.TrustChange) (*api.TrustResul
 // errNoWrite ends an update that has nothing to write.
 var errNoWrite = errors.New("nothing to write")
 
-// askAll also asks the machines without units: they may be too old to enforce rules.
+// askAll asks each machine which of its running units the rules would refuse.
 func (h handlers) askAll(ctx context.Context, p *status.Snapshot, rules []run.TrustRule) (all api.TrustFindings) {
 	ctx, cancel := context.WithTimeout(ctx, askAllMax)
 	defer cancel()
@@ -123,10 +123,7 @@ func (h handlers) askAll(ctx context.Context, p *status.Snapshot, rules []run.Tr
 }
 
 func unchecked(machine string, err error) api.UncheckedMachine {
-	switch {
-	case api.IDOf(err) == api.OlderClusterd:
-		return api.UncheckedMachine{Machine: machine, TooOld: true, Why: "its clusterd is too old to enforce rules, so it gets no more units that need a signature, and checks none that it has; upgrade it"}
-	case errors.Is(err, context.DeadlineExceeded):
+	if errors.Is(err, context.DeadlineExceeded) {
 		return api.UncheckedMachine{Machine: machine, Why: "it did not answer in time"}
 	}
 	return api.UncheckedMachine{Machine: machine, Why: err.Error()}

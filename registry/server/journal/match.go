@@ -2,62 +2,16 @@ package journal
 
 import (
 	"bufio"
-	"context"
-	"errors"
 	"io"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/calls/journals"
-	"github.com/clusterd/clusterd/unit"
 )
-
-// olderEntries asks for the journal of each unit, and filters the entries itself.
-// Older release: it can only send the journal of one unit.
-func olderEntries(ctx context.Context, client *api.Client, r api.JournalRequest, w io.Writer) error {
-	if r.Boot != "" {
-		return api.Conflict("its clusterd is older and can't tell one boot from another")
-	}
-	matches, err := matcher(r)
-	if err != nil {
-		return err
-	}
-	ask := api.JournalOptions{Lines: r.Lines, Follow: r.Follow, Output: "json", Since: r.Since}
-	if r.Until+r.Priority+r.Grep != "" || len(r.Fields)+len(r.After) > 0 {
-		ask.Lines = -1
-	}
-	var mu sync.Mutex
-	var all []api.JournalEntry
-	var asking sync.WaitGroup
-	errs := make([]error, len(r.Units))
-	for i, name := range r.Units {
-		asking.Go(func() {
-			from := func(ctx context.Context, _ api.JournalRequest, w io.Writer) error {
-				return calls.LocalJournal(ctx, client, unit.Name(name), ask, w)
-			}
-			errs[i] = copyEntries(ctx, from, r, func(e api.JournalEntry) {
-				mu.Lock()
-				defer mu.Unlock()
-				if !matches(e) {
-					return
-				}
-				if !r.Follow {
-					all = append(all, e)
-				} else if _, err := w.Write(append(e.JSON, '\n')); err != nil {
-					errs[i] = err
-				}
-			})
-		})
-	}
-	asking.Wait()
-	return errors.Join(append(errs, writeLast(w, all, r))...)
-}
 
 // writeLast sorts entries, and writes as many as r asks for, in its order.
 func writeLast(w io.Writer, all []api.JournalEntry, r api.JournalRequest) error {
