@@ -58,7 +58,7 @@ func TestAutoUpdate(t *testing.T) {
 	update("again", 0, map[string]string{"web": "false"})
 
 	c.pushWhich("d10/auto:latest", "bad")
-	r = update("a bad image", 1, map[string]string{"web": "rolled back"}, "web")
+	r = update("a bad image", 9, map[string]string{"web": "rolled back"}, "web")
 	if !strings.Contains(r.stderr, "this one is bad") || !strings.Contains(r.stderr, "the previous version was restored") {
 		t.Errorf("of the bad image it says only\n%s", r.stderr)
 	}

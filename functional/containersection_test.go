@@ -52,7 +52,7 @@ func TestContainerSection(t *testing.T) {
 
 	// An update to an image that can't be fetched stops nothing and says so.
 	gone := c.file("section.container", strings.Replace(quadlet, "Image=busybox", "Image=nowhere:1", 1))
-	c.refused(1, []string{"pull nowhere:1 for section.service", "no such image"}, "start", "--replace", gone)
+	c.refused(9, []string{"pull nowhere:1 for section.service", "no such image"}, "start", "--replace", gone)
 	if after := c.identity(machine, name); after != before {
 		t.Errorf("a pull that failed: it ran as %s, now as %s", before, after)
 	}

@@ -101,7 +101,7 @@ func TestCommandLineConventions(t *testing.T) {
 		{"", "NO_COLOR=1 script -qc 'clusterctl status week-db' /dev/null | grep -c $'\\x1b'", atOnce, 1, "^0"},
 		{"", "clusterctl status week-db 2>&1 | grep -c $'\\x1b'", atOnce, 1, "^0"},
 
-		{"12 images are pulled before a unit is stopped", "clusterctl start week-box.container && sed -i s/busybox/nosuch/ week-box.container && clusterctl start --replace week-box.container", atOnce, 1, "nosuch"},
+		{"12 images are pulled before a unit is stopped", "clusterctl start week-box.container && sed -i s/busybox/nosuch/ week-box.container && clusterctl start --replace week-box.container", atOnce, 9, "nosuch"},
 		{"", "clusterctl exec week-box echo still here", atOnce, 0, "still here"},
 
 		{"13 top", "clusterctl top --once 'week-*'", atOnce, 0, "CPU.*MEMORY.*week-db"},

@@ -35,12 +35,12 @@ func TestNoUpdateSucceedsAfterRollback(t *testing.T) {
 	const rolledBack = `"outcome":{"state":"rolledback",` + failure
 	c.types(contractFiles, []typed{
 		{"a good release", "facts apply --yes shop", atOnce, 0, `"outcome":{"state":"good","release":1}`},
-		{"edit", "EDITOR='sed -i s/sleep/false/' facts edit web", atOnce, 1, rolledBack},
+		{"edit", "EDITOR='sed -i s/sleep/false/' facts edit web", atOnce, 9, rolledBack},
 		{"apply", "sed -i s/sleep/false/ shop/*; facts apply --yes shop", atOnce, 9, `"rolledback","release":2,` + failure},
 		{"", "! grep '^all units' messages && runs web", atOnce, 0, ""},
 		{"apply of one file", "facts apply --yes shop/web.service", atOnce, 9, rolledBack},
-		{"start", "facts start --replace shop/web.service", atOnce, 1, rolledBack},
-		{"load", "facts load --replace shop/web.service", atOnce, 1, rolledBack},
+		{"start", "facts start --replace shop/web.service", atOnce, 9, rolledBack},
+		{"load", "facts load --replace shop/web.service", atOnce, 9, rolledBack},
 		{"submit", "facts submit --replace shop/web.service", atOnce, 0, `"state":"inprogress".*hasnotwaited`},
 		{"", "runs web", soon, 0, ""},
 
@@ -48,6 +48,6 @@ func TestNoUpdateSucceedsAfterRollback(t *testing.T) {
 		{"", "cd app; sed -i s/sleep/missing/ *.yaml; facts compose up -d", atOnce, 9, `"rolledback","release":2,.*app-api`},
 
 		{"instances of a directory", "clusterctl start ./pool && runs worker@1 && runs worker@2", atOnce, 0, ""},
-		{"", "sed -i s/sleep/false/ pool/*; facts start --replace ./pool", atOnce, 1, `"rolledback".*"unit":"worker@`},
+		{"", "sed -i s/sleep/false/ pool/*; facts start --replace ./pool", atOnce, 9, `"rolledback".*"unit":"worker@`},
 	})
 }

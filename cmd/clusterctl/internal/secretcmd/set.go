@@ -148,7 +148,7 @@ func secretSet(ctx context.Context, p *cli.Program, client *api.Client, set api.
 		awaitNewLookups(ctx, client, set.Units)
 	}
 	err := await.Wait(ctx, p, client, "secret set", goals, wait.Timeout)
-	if exit := cli.ExitCode(err); exit == api.ExitFailed || exit == api.ExitUnplaced {
+	if exit := cli.ExitCode(err); exit == api.ExitWentBack || exit == api.ExitFailed || exit == api.ExitUnplaced {
 		return errors.Join(append([]error{err}, afterFailure(ctx, client, set.Secrets, exit)...)...)
 	}
 	return err
