@@ -18,7 +18,7 @@ const patientDeadlineMin = 15 * time.Second
 type patienceKey struct{}
 
 // WithPatience returns a context whose reads wait for a stalled registry until the given time. After
-// that time, or if it is zero, they still outlast a stall of up to 10 s. A server before 0.5 waits 2 s.
+// that time, or if it is zero, they still outlast a stall of up to 10 s.
 func WithPatience(ctx context.Context, until time.Time) context.Context {
 	return context.WithValue(ctx, patienceKey{}, until)
 }

@@ -97,10 +97,10 @@ type UnitState struct {
 	Unclaimed  bool               `json:"unclaimed,omitempty"`
 	Since      time.Time          `json:"since,omitzero"`
 	// ReasonKind says what Reason means: failure, overtaken, pull, dependency, restore or wait.
-	// ReasonSubject is the image of a pull, or the dependency. A server before 0.5 sends neither.
+	// ReasonSubject is the image of a pull, or the dependency.
 	ReasonKind    registry.ReasonKind `json:"reasonKind,omitempty"`
 	ReasonSubject string              `json:"reasonSubject,omitempty"`
-	// WaitingSince is since when Reason has described a start under way; zero from a machine before 0.5.
+	// WaitingSince is since when Reason has described a start under way.
 	WaitingSince time.Time `json:"waitingSince,omitzero"`
 	// MainStarted is when its main process was last started.
 	MainStarted time.Time `json:"mainStarted,omitzero"`

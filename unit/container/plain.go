@@ -143,10 +143,3 @@ func plainSource(placed []byte) ([]byte, bool) {
 	}
 	return src, isSource
 }
-
-// PlacesFiles says whether systemd gets a plain unit's text with places for what came
-// along with it.
-func PlacesFiles(name unit.Name, src []byte) bool {
-	f, err := unit.Parse(string(name), src)
-	return err == nil && !Has(f) && len(place(name, f).dots) > 0
-}

@@ -5,5 +5,5 @@
 // failed, or what it waits for.
 //
 // Both are pure: the caller reads the files, asks the cluster, sends the request and watches
-// the units. This package is not part of the released API.
+// the units. This package is not public.
 package deploy

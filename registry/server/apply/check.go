@@ -107,8 +107,8 @@ func isFileOf(view registry.View, name unit.Name, file unit.Hash) bool {
 }
 
 // checkFile checks a file against the newest systemd among the machines the
-// unit may be placed on. What only older machines would ignore is a warning,
-// because the unit is not placed on them. A problem names a machine if a newer
+// unit may be placed on. What only an older systemd would ignore is a warning,
+// because the unit is not placed there. A problem names a machine if a newer
 // systemd, which no machine has, would accept the line.
 func checkFile(name unit.Name, f *unit.File, hosts hosts, allowUnknown bool) []unit.Problem {
 	check := func(systemd int) []unit.Problem {

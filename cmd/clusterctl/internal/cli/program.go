@@ -167,7 +167,7 @@ func JoinDistinct(errs []error) error {
 	return errors.Join(Unique(slices.DeleteFunc(errs, func(err error) bool { return err == nil }), error.Error)...)
 }
 
-// IsUnknownCall reports whether the clusterd that answered is too old to know the call's path.
+// IsUnknownCall reports whether the clusterd that answered lacks a call. Only files named previous.go ask that.
 func IsUnknownCall(err error) bool {
 	p, ok := errors.AsType[*api.Problem](err)
 	return ok && p.Status == http.StatusNotFound && p.Exit == api.ExitFailed
@@ -176,12 +176,4 @@ func IsUnknownCall(err error) bool {
 // LinuxOnly is the error of a command that can't work on this computer's system.
 func LinuxOnly(command string) error {
 	return Failure(api.ExitUsage, "%s: this command works only on Linux; run it on a Linux machine", command)
-}
-
-// DryRunError explains the error of a dry run that the control machine is too old for.
-func DryRunError(err error) error {
-	if IsUnknownCall(err) {
-		return api.OlderClusterd.Errorf("the control machine has an older clusterd, which has no dry run of this command; nothing was changed; upgrade the control machines")
-	}
-	return err
 }

@@ -17,7 +17,7 @@ import (
 func (w *watcher) plan(ctx context.Context, request volumeop.Request) error {
 	draft, err := dryrun.OperationCall.Do(ctx, w.client, request)
 	if err != nil {
-		return fmt.Errorf("%s: %w", w.verb, cli.DryRunError(err))
+		return fmt.Errorf("%s: %w", w.verb, err)
 	}
 	if request.Backup != nil && len(request.Backups) == 0 {
 		if err := w.findBackups(ctx, draft.Parts); err != nil {
@@ -96,7 +96,7 @@ func planRemoval(
 ) error {
 	call := dryrun.RemoveVolumeCall.At(names[0]).With("machine", string(v.Machine)).With("with", names[1:]...)
 	if err := call.Send(ctx, client, api.None{}); err != nil {
-		return fmt.Errorf("volume rm: %w", cli.DryRunError(err))
+		return fmt.Errorf("volume rm: %w", err)
 	}
 	reportRemoval(p, names, v)
 	fmt.Fprintf(p.Stdout, "Would remove volume %s from %s\n", strings.Join(names, ", "), on)
