@@ -9,6 +9,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/version"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -170,7 +171,7 @@ func TestOneOfSeveralDeployersGetsAName(t *testing.T) {
 // No engine runs here, so the first release stays under way, and its units have no records.
 func TestReleaseUnderWayHoldsItsNames(t *testing.T) {
 	r := newRig(t)
-	r.put(registry.LeaderKey, &registry.Leader{Machine: string(machineA), Rollouts: true, Releases: true})
+	r.put(registry.LeaderKey, version.Current.Candidate(machineA, "boot"))
 	release := func(set string, name unit.Name, lines string) string {
 		text := []byte(confinedBase + lines)
 		_, err := api.ReleaseCall.At(set).Do(r.ctx, r.deployer(set), api.ReleaseRequest{

@@ -147,10 +147,8 @@ func TestReleaseNeedsItsSnapshot(t *testing.T) {
 	request.NeedsSnapshot = false
 	released, err := api.ReleaseCall.At("shop").Do(r.ctx, r.client, request)
 	must(t, err)
-	for _, want := range []string{"volume wal has no snapshot", "pgdata is on beta, which has an older clusterd"} {
-		if !strings.Contains(fmt.Sprint(released.Notes), want) || snapshots.Load() != 1 {
-			t.Errorf("got %q and %d snapshots, want %q", released.Notes, snapshots.Load(), want)
-		}
+	if want := "volume wal has no snapshot"; !strings.Contains(fmt.Sprint(released.Notes), want) || snapshots.Load() != 1 {
+		t.Errorf("got %q and %d snapshots, want %q", released.Notes, snapshots.Load(), want)
 	}
 }
 

@@ -16,12 +16,6 @@ import (
 
 var lanDeclaration = declare.Declaration{Kind: declare.EntryPoint, Name: "https", Meaning: "allow=10.0.0.0/8"}
 
-func declaringRig(t *testing.T) *rig {
-	r := newRig(t)
-	r.put(registry.MachineKey(machineA), &registry.Machine{Hostname: "alpha", Api: r.tcp, Gate: "127.0.0.1:7422", Facts: map[string]string{registry.FactRouteOptions: "yes"}})
-	return r
-}
-
 func (r *rig) hasDeclarations(client *api.Client, want ...declare.Declaration) {
 	r.t.Helper()
 	if list, err := declare.ListCall.Do(r.ctx, client, api.None{}); err != nil || !slices.Equal(list.Declarations, want) {
@@ -30,7 +24,7 @@ func (r *rig) hasDeclarations(client *api.Client, want ...declare.Declaration) {
 }
 
 func TestDeclarationsAreReadByDeployers(t *testing.T) {
-	r := declaringRig(t)
+	r := newRig(t)
 	must(t, declare.ChangeCall.Send(r.ctx, r.client, lanDeclaration))
 	deployer := r.deployer("shop")
 	if err := declare.ChangeCall.Send(r.ctx, deployer, declare.Declaration{Kind: declare.EntryPoint, Name: "https"}); api.ExitCode(err) != api.ExitRefused {
@@ -40,7 +34,7 @@ func TestDeclarationsAreReadByDeployers(t *testing.T) {
 }
 
 func TestDeclarationsOutliveDisableAndRestore(t *testing.T) {
-	r := declaringRig(t)
+	r := newRig(t)
 	must(t, declare.ChangeCall.Send(r.ctx, r.client, lanDeclaration))
 	must(t, ingress.DisableCall.Send(r.ctx, r.client, api.None{}))
 	r.hasDeclarations(r.client, lanDeclaration)
@@ -55,19 +49,8 @@ func TestDeclarationsOutliveDisableAndRestore(t *testing.T) {
 	restored.hasDeclarations(restored.client, lanDeclaration)
 }
 
-func TestDeclarationsNeedNewControlMachines(t *testing.T) {
-	r := declaringRig(t)
-	r.put(registry.MachineKey(machineC), &registry.Machine{Hostname: "old", Gate: "192.0.2.1:1"})
-	if err := declare.ChangeCall.Send(r.ctx, r.client, lanDeclaration); api.IDOf(err) != api.OlderClusterd {
-		t.Errorf("with an older control machine: %v", err)
-	}
-	r.hasDeclarations(r.client)
-	r.put(registry.MachineKey(machineC), &registry.Machine{Gate: "192.0.2.1:1", Facts: map[string]string{registry.FactRouteOptions: "yes"}})
-	must(t, declare.ChangeCall.Send(r.ctx, r.client, lanDeclaration))
-}
-
 func TestDeclarationsAreChecked(t *testing.T) {
-	r := declaringRig(t)
+	r := newRig(t)
 	r.put(registry.DeclarationsKey, &registry.Declarations{Meanings: map[string]string{"snippet large": strings.Repeat("x", declare.BytesMax)}})
 	for want, d := range map[string]declare.Declaration{
 		"may have 65536": lanDeclaration,

@@ -23,6 +23,7 @@ import (
 	"github.com/clusterd/clusterd/registry/overview"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/handler"
+	"github.com/clusterd/clusterd/registry/version"
 	"github.com/clusterd/clusterd/registry/volume/edits"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -122,7 +123,7 @@ func twoSets(t *testing.T) *rig {
 	r.routed("shop-api.service", "shop", "shop.test api.test", &registry.Backend{Problem: namesOther})
 	r.put(registry.SecretKey("zebra-password"), &registry.Secret{Revision: 1, Kept: []uint64{1}, Set: "zebra"})
 	r.put(registry.SecretKey("zebra-token"), &registry.Secret{Revision: 1, Kept: []uint64{1}})
-	r.put(registry.LeaderKey, &registry.Leader{Machine: string(machineA), Releases: true})
+	r.put(registry.LeaderKey, version.Current.Candidate(machineA, "boot"))
 	r.put(registry.SetKey("zebra"), &registry.Set{Releases: []*registry.Release{{Number: 1, Why: "zebra's reason"}}})
 	r.put(registry.GrantKey("zebra"), &registry.Grant{MemoryBytes: 1 << 30})
 	r.put(registry.OperatorKey("zebra-keeper"), &registry.Operator{RevokedUnixMs: 1})

@@ -9,8 +9,6 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/grant"
-	"github.com/clusterd/clusterd/registry/feature"
-	"github.com/clusterd/clusterd/registry/feature/floor"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
@@ -19,15 +17,10 @@ const withACME = `"acme":{"directory":"https://acme.test/"}`
 
 func newDNS01Rig(t *testing.T) *rig {
 	r := newFrontendRig(t)
-	r.putOfRelease(machineA, "m1", feature.Current)
+	r.put(registry.MachineKey(machineA), &registry.Machine{Hostname: "m1", Api: r.tcp, Address: "198.51.100.1"})
+	r.put(registry.AliveKey(machineA), &registry.Alive{})
 	r.setCertificate("", "dns")
 	return r
-}
-
-func (r *rig) putOfRelease(id registry.MachineID, hostname string, number feature.Number) {
-	r.put(registry.MachineKey(id), number.MarkMachine(&registry.Machine{Hostname: hostname, Api: r.tcp,
-		Address: "198.51.100." + hostname[1:], Software: "1", IngressSoftware: "1", OverlaySoftware: "1"}))
-	r.put(registry.AliveKey(id), &registry.Alive{})
 }
 
 // enableWith returns the exit code, and the error or the settings of DNS-01.
@@ -65,7 +58,7 @@ func TestDNS01_Settings(t *testing.T) {
 		{"a bad domain", dns01(`"provider":"/bin/a","domains":["a b"]`), "2 --acme-dns-domains"},
 		{"all three", dns01(`"provider":"rfc2136:2001:db8::53","secret":"dns","domains":["B.example.","*.a.example"]`),
 			"0 &{rfc2136:2001:db8::53 dns [*.a.example b.example]}"},
-		{"an older client keeps them", withACME, "0 &{rfc2136:2001:db8::53 dns [*.a.example b.example]}"},
+		{"a request without them keeps them", withACME, "0 &{rfc2136:2001:db8::53 dns [*.a.example b.example]}"},
 		{"they are cleared", dns01(""), "0 <nil>"},
 		{"a command needs no secret", dns01(`"provider":"/bin/a"`), "0 &{/bin/a  []}"},
 		{"they go with the ACME server", "", "0 <nil>"},
@@ -120,21 +113,11 @@ func TestDNS01_NoDeployerGetsTheCredentials(t *testing.T) {
 	r.wantBeginning("a deployer creates it", set(deployer, ""), "5 set secret dns: the name dns is reserved")
 }
 
-func TestDNS01_NeedsCurrentMachines(t *testing.T) {
+func TestDNS01_WildcardNeedsAProvider(t *testing.T) {
 	r := newDNS01Rig(t)
 	const settings = withACME + `,"dns01":{"provider":"/bin/a"}`
 	wildcard := intoSet("shop", "web.service", fronted("shop", "Route=*.shop.example"))
-	r.putOfRelease(machineB, "m2", 4)
-	r.wantBeginning("the first settings", r.enableWith(settings), "1 clusterd on m2 (0.4) is too old for DNS-01")
-	r.wantBeginning("ACME alone", r.enableWith(withACME), "0")
-	r.wantBeginning("later settings", r.enableWith(settings), "1 clusterd on m2 (0.4) is too old for DNS-01")
-	r.wantBeginning("a wildcard", exitAndError(r.client.Apply(r.ctx, wildcard)), "1 web.service: clusterd on m2 (0.4)")
-	r.wantBeginning("without that machine", r.enableWith(settings+`,"machines":["m1"]`), "0")
-	if must(t, r.copy.Fresh(r.ctx)); floor.Of(r.copy.View()) != 5 {
-		t.Errorf("the floor is %v", floor.Of(r.copy.View()))
-	}
-	r.wantBeginning("an older machine may come later", r.enableWith(settings), "0")
-
+	r.wantBeginning("set", r.enableWith(settings), "0")
 	r.wantBeginning("cleared", r.enableWith(withACME+`,"dns01":{},"machines":["m1"]`), "0")
 	applied, err := r.client.Apply(r.ctx, wildcard)
 	if must(t, err); !strings.Contains(fmt.Sprint(applied.Notes), "*.shop.example gets no certificate") {

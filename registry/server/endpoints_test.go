@@ -9,7 +9,6 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/logins"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/pki"
 )
 
@@ -37,7 +36,7 @@ func TestEndpointsFollowTheRoles(t *testing.T) {
 	r.put(registry.SettingsKey(machineB), &registry.Settings{Control: registry.Choice_DEMOTED})
 	r.wantText("demoted", r.endpoints(r.client), "alpha control; gamma learner")
 	keeper := &registry.Machine{Hostname: "beta", Learner: &registry.LearnerReport{Synced: 7}}
-	r.put(registry.MachineKey(machineB), feature.Current.MarkMachine(keeper))
+	r.put(registry.MachineKey(machineB), keeper)
 	r.put(registry.LearnerKey, &registry.Learner{Machine: string(machineB), EtcdId: 7})
 	r.wantText("it keeps a copy", r.endpoints(r.client), "alpha control; beta learner; gamma learner")
 }

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/pki"
 )
@@ -24,21 +23,13 @@ func TestIdentifierWantsTheMachinesOwnCertificate(t *testing.T) {
 	}
 }
 
-func newExposureRig(t *testing.T) *rig {
-	r := newFrontendRig(t)
-	m := registry.Lookup[registry.Machine](r.copy.View(), registry.MachineKey(machineA))
-	m.Facts = map[string]string{registry.FactRouteOptions: "yes"}
-	r.put(registry.MachineKey(machineA), m)
-	return r
-}
-
 func TestPortsOfASharedNetworkAreNotSwappedWithTheirProgram(t *testing.T) {
 	for _, tt := range []struct{ owner, head, link, want string }{
 		{"group-pod.service", "[Pod]\n", "Pod=group.pod", "2 port 91 of group-pod.service passes between"},
 		{"vpn.service", "[Container]\nImage=example.org/vpn\n", "Network=vpn.container", "2 port 91 of vpn.service passes between"},
 		{"web.service", "[Container]\nImage=example.org/web\n", "[Unit]\nRequires=web.service", "0"},
 	} {
-		r := newExposureRig(t)
+		r := newFrontendRig(t)
 		apply := func(public, guarded, version int) string {
 			routes := fmt.Sprintf("Network=shop.network\n[X-Cluster]\nRoute=files.example port=%d\nRoute=admin.example port=%d allow=192.0.2.0/24\n", public, guarded)
 			app := fmt.Sprintf("[Container]\nImage=example.org/app:%d\n%s\n", version, tt.link)
@@ -53,7 +44,7 @@ func TestPortsOfASharedNetworkAreNotSwappedWithTheirProgram(t *testing.T) {
 
 // Each row meets what the rows above it have left.
 func TestChangesSayWhichRoutesTheyOpen(t *testing.T) {
-	r := newExposureRig(t)
+	r := newFrontendRig(t)
 	r.ctx = api.WithConsent(r.ctx, api.Consent{Given: true}) // so that a rollback keeps nothing
 	one := func(name, lines string) api.Apply { return intoSet("shop", name, fronted("shop", lines)) }
 	change := func(c api.Change) api.Apply { return api.Apply{Changes: []api.Change{c}} }

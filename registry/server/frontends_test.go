@@ -21,9 +21,7 @@ func fronted(set, lines string) string {
 // newFrontendRig has a control machine with the ingress, and an overlay network for the sets shop and blog.
 func newFrontendRig(t *testing.T) *rig {
 	r := newRig(t)
-	r.put(registry.MachineKey(machineA), &registry.Machine{Hostname: "m1", Address: "198.51.100.1", Gate: "127.0.0.1:7422",
-		Software: "1", IngressSoftware: "1", OverlaySoftware: "1", Addresses: []string{"192.0.2.1/24", "2001:db8::1/64"},
-		Facts: map[string]string{registry.FactRouteOptions: "yes"}})
+	r.put(registry.MachineKey(machineA), &registry.Machine{Hostname: "m1", Address: "198.51.100.1", Gate: "127.0.0.1:7422", Addresses: []string{"192.0.2.1/24", "2001:db8::1/64"}})
 	for _, set := range []string{"shop", "blog"} {
 		r.mustApplyAll(intoSet(set, set+"-network.service", "[Network]\nDriver=overlay\n"))
 	}
@@ -127,19 +125,11 @@ func TestFrontends_OneOfSeveralWins(t *testing.T) {
 }
 
 // No engine runs here, so the first release stays under way, and its unit has no record.
-func TestFrontends_OfReleasesAndOlderLeaders(t *testing.T) {
+func TestFrontends_OfReleases(t *testing.T) {
 	r := newFrontendRig(t)
 	release := func(set, lines string) string {
 		return exitAndError(api.ReleaseCall.At(set).Do(r.ctx, r.client, releaseOf(unit.Name(set+".service"), fronted("shop", lines))))
 	}
-	leader := &registry.Leader{Machine: string(machineA), Rollouts: true}
-	r.put(registry.LeaderKey, leader)
-	for _, line := range []string{"Route=a.example", "Address=192.0.2.53/24", "UpdateOrder=stop-first"} {
-		got := exitAndError(r.client.Apply(r.ctx, intoSet("one", "one.service", fronted("shop", line))))
-		r.wantBeginning(line, got, "1 one.service: clusterd on m1 (0.2) is too old for")
-	}
-	leader.Ingress = true
-	r.put(registry.LeaderKey, leader)
 	r.wantBeginning("the first", release("one", "Route=a.example"), "0")
 	r.wantBeginning("the second", release("two", "Route=a.example"), "5 two.service:6: the host a.example, with all its paths, belongs to one.service of the set one; try again when")
 }
@@ -165,28 +155,15 @@ func TestFrontends_CertificateAndWarning(t *testing.T) {
 	}
 }
 
-func TestFrontends_OptionsNeedCurrentMachines(t *testing.T) {
+func TestFrontends_PasswordsStayOffTheUnitsMachine(t *testing.T) {
 	r := newFrontendRig(t)
 	r.setCertificate("", "admins")
 	r.put(registry.IngressKey, &registry.Ingress{})
 	guarded := intoSet("shop", "web.service", fronted("shop", "Route=a.example password=admins\nRoute=b.example password=admins"))
-	older := &registry.Machine{Hostname: "m2", Gate: "127.0.0.1:7422", Software: "0", IngressSoftware: "0", OverlaySoftware: "0"}
-	r.put(registry.MachineKey(machineB), older)
-	r.wantBeginning("an older control machine", exitAndError(r.client.Apply(r.ctx, guarded)), "1 web.service: clusterd on m2 (0.3) is too old for options of Route=")
-	r.mustApplyAll(intoSet("shop", "web.service", fronted("shop", "Route=a.example b.example")))
-
-	older.Gate = ""
-	r.put(registry.MachineKey(machineB), older)
-	applied, err := r.client.Apply(r.ctx, guarded)
-	if must(t, err); !strings.Contains(fmt.Sprint(applied.Notes), "m2, where the proxy may still serve its last routes") {
-		t.Errorf("the notes are %q", applied.Notes)
-	}
+	r.mustApplyAll(guarded)
 	if secrets := r.unit("web.service").Secrets; len(secrets) > 0 {
 		t.Errorf("the unit's machine would get %v", secrets)
 	}
-
-	r.put(registry.MachineKey(machineB), olderControlMachine()) // a unit that has options can still be changed
-	r.mustApplyAll(intoSet("shop", "web.service", fronted("shop", "Route=a.example password=admins")))
 }
 
 func TestFrontends_DeployersNeedGrants(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 
 func TestIngressSettingsOutliveARestore(t *testing.T) {
 	r := newRig(t)
-	r.put(registry.MachineKey(machineA), &registry.Machine{Hostname: "alpha", Api: r.tcp, Software: "test", IngressSoftware: "test", Addresses: []string{"192.0.2.1/24"}})
+	r.put(registry.MachineKey(machineA), &registry.Machine{Hostname: "alpha", Api: r.tcp, Addresses: []string{"192.0.2.1/24"}})
 	must(t, ingress.EnableCall.Send(r.ctx, r.client, ingress.Settings{Addresses: []netip.Prefix{netip.MustParsePrefix("192.0.2.9/24")}}))
 	must(t, r.copy.Fresh(r.ctx))
 	saved := ingress.LastChange(r.copy.View())
@@ -45,7 +45,7 @@ func TestIngressSettingsOutliveARestore(t *testing.T) {
 	must(t, ingress.DisableCall.Send(r.ctx, r.client, api.None{}))
 	handBack(saved, "<nil>", 0)
 
-	// An older control machine records no change.
+	// Settings may be stored without a record of their change.
 	r.write(registry.Op{Delete: registry.Single(registry.IngressChangeKey)})
 	r.put(registry.IngressKey, &registry.Ingress{})
 	handBack(saved, "<nil>", 0)

@@ -61,7 +61,7 @@ func TestPolicy_AnAdminsValueGoesToNoDeployerUnasked(t *testing.T) {
 
 	for name, who := range map[string]string{"old": "ci", "backup": "root", registry.LoginSecret("images.example"): "root"} {
 		r.put(registry.SecretKey(name), &registry.Secret{Revision: 1, Set: "shop", Who: who})
-		r.expect(name+", claimed under 0.3", r.sets(r.client, "", name, "2"), refused)
+		r.expect(name+", without the mark of a claim", r.sets(r.client, "", name, "2"), refused)
 	}
 	r.applyTo("shop", "shop-db.service", keeping("shop-pg", "Backup=daily"))
 	r.expect("it has the password already", r.tries(r.ci, shopRuns("shop-b.service", confinedBase+"Secret=backup\n")), "5 may not read")

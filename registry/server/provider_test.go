@@ -8,20 +8,14 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/provider"
 	"github.com/clusterd/clusterd/unit"
 )
 
-func olderControlMachine() *registry.Machine {
-	return feature.Number(3).MarkMachine(&registry.Machine{Hostname: "m1", Gate: "127.0.0.1:7422"})
-}
-
-// putRented registers a machine behind NAT. Without a link, its clusterd is an older one.
+// putRented registers a machine behind NAT. link may be empty.
 func (r *rig) putRented(id registry.MachineID, hostname, link string) {
-	m := &registry.Machine{Hostname: hostname, Address: "198.51.100." + hostname[1:], Api: r.tcp,
-		Software: "1", IngressSoftware: "1", OverlaySoftware: "1", Addresses: []string{"192.168.0.2/24"}}
+	m := &registry.Machine{Hostname: hostname, Address: "198.51.100." + hostname[1:], Api: r.tcp, Addresses: []string{"192.168.0.2/24"}}
 	if link != "" {
 		m.Facts = map[string]string{provider.FactLinks: link + "=192.168.0.2/24"}
 	}
@@ -34,9 +28,6 @@ func TestAddressOutsideTheNetworks(t *testing.T) {
 	apply := func(name, lines string) string {
 		return exitAndError(r.client.Apply(r.ctx, intoSet("shop", name, fronted("shop", lines))))
 	}
-	r.put(registry.MachineKey(machineA), olderControlMachine())
-	r.wantBeginning("an older control machine", apply("a.service", "Address=192.0.2.9/24\nAddressCommand=/bin/a"),
-		"1 a.service: clusterd on m1 (0.3) is too old for AddressLink=")
 	r.putRented(machineA, "m1", "eth0")
 	r.setCertificate("blog", "blog-token")
 	const linked = "Address=203.0.113.7/32 2001:db8:7::1/64\nAddressLink=eth0"
@@ -67,15 +58,15 @@ func TestProviderOfTheIngress(t *testing.T) {
 	for _, tt := range []struct{ name, settings, want string }{
 		{"no link", address, "name their link with --address-link"},
 		{"no address", `"provider":{"link":"eth0"}`, "name one with --address"},
-		{"a link that no machine has", address + `,"provider":{"link":"eth1"}`, "no ingress machine can have the floating address: m1 has no link eth1, m2 has an older clusterd"},
+		{"a link that no machine has", address + `,"provider":{"link":"eth1"}`, "no ingress machine can have the floating address: m1 has no link eth1, m2 has no link eth1"},
 		{"two lines as a link", address + `,"provider":{"link":"eth0\nGlobal=yes"}`, "the name of a link has"},
 		{"two lines as a command", address + `,"provider":{"command":"/bin/a\nGlobal=yes"}`, "plain words"},
 		{"a secret without a command", address + `,"provider":{"link":"eth0","secret":"token"}`, "name one with --address-command"},
 		{"the token in place of its name", address + `,"provider":{"command":"/bin/a","secret":"hunter2"}`, "--address-secret names no secret"},
 		{"all three", address + `,"provider":{"link":"eth0","command":"/bin/a 7","secret":"token"}`, lines},
-		{"an older client keeps them", address + `,"trustedProxies":["192.0.2.0/24"]`, lines},
+		{"a request without them keeps them", address + `,"trustedProxies":["192.0.2.0/24"]`, lines},
 		{"the unit's machine gets the secret", address, "secrets map[token:"},
-		{"an older machine is named", address, "can't move to all ingress machines: m2 has an older clusterd"},
+		{"a machine without the link is named", address, "can't move to all ingress machines: m2 has no link eth0"},
 		{"the address needs its link", address + `,"provider":{}`, "outside the networks"},
 		{"they go with the last address", "", "provider <nil>"},
 	} {

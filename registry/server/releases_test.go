@@ -60,7 +60,7 @@ func TestRelease_StoredFiles(t *testing.T) {
 	}
 }
 
-// An older clusterctl applies a set without a release.
+// A program may apply a set without a release.
 func TestRelease_SupersededByPlainApply(t *testing.T) {
 	const text = "[Service]\nExecStart=/bin/true\n"
 	r := newRig(t)
@@ -99,7 +99,7 @@ func TestRelease_Digests(t *testing.T) {
 
 func TestRelease_KeepsANetworkThatOtherSetsUse(t *testing.T) {
 	r := newRig(t)
-	r.put(registry.MachineKey(machineA), &registry.Machine{Hostname: "alpha", Software: "2", OverlaySoftware: "2"})
+	r.put(registry.MachineKey(machineA), &registry.Machine{Hostname: "alpha"})
 	r.mustSubmit("[Network]\nDriver=overlay\n", api.TargetLaunched, "proxy-network.service")
 	r.mustSubmit("[Container]\nImage=app\nNetwork=proxy.network\n", api.TargetLaunched, "blog.service", "shop.service")
 	for name, set := range map[unit.Name]string{"proxy-network.service": "blog", "blog.service": "blog", "shop.service": "shop"} {

@@ -51,7 +51,7 @@ func TestRemovedMachineIsRefusedOnEveryRoute(t *testing.T) {
 		}
 	}
 
-	// An older control machine that lets it in again leaves the copy of the mark behind.
+	// A stored copy of the mark may outlast the mark itself, and counts only for earlier certificates.
 	left := registry.Encode(&registry.Removed{RemovedUnixMs: time.Now().Add(-time.Minute).UnixMilli()})
 	r.write(registry.Op{Key: registry.FormerKey(machineB), Value: left}, registry.Op{Delete: registry.Single(registry.RemovedKey(machineB))})
 	must(t, r.copy.Fresh(r.ctx))

@@ -124,7 +124,7 @@ func TestOperatorsAreListed(t *testing.T) {
 		}
 		return strings.Join(lines, "; ")
 	}
-	// As older software made it: known once it is used.
+	// A certificate that was made without the registry is known once it is used.
 	if _, err := r.as(pki.Admin, "ann").Units(r.ctx); err != nil {
 		t.Fatal(err)
 	}

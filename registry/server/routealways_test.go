@@ -6,7 +6,6 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/calls/grant"
-	"github.com/clusterd/clusterd/registry/feature"
 )
 
 const alwaysRoute = "a.s.example confirm=always"
@@ -14,9 +13,8 @@ const alwaysRoute = "a.s.example confirm=always"
 // alwaysRig has two replicated volumes in the deployer's set, and one in another.
 func alwaysRig(t *testing.T) policyRig {
 	r := confirmedRig(t)
-	m := &registry.Machine{Hostname: "m1", Gate: "127.0.0.1:7422", Software: "1"}
+	m := &registry.Machine{Hostname: "m1", Gate: "127.0.0.1:7422"}
 	m.Facts = map[string]string{registry.FactPool: registry.PoolBtrfs}
-	feature.Current.MarkMachine(m)
 	r.put(registry.MachineKey(machineA), m)
 	r.mustApplyAll(shopRuns("shop-keys.service", keeping("shop-keys", "Copies=2")))
 	r.mustApplyAll(startedIn("blog", "blog-db.service", keeping("posts", "Copies=2")))

@@ -24,11 +24,6 @@ func TestRouteConfirm_NeedsAReplicatedVolume(t *testing.T) {
 	r := newFrontendRig(t)
 	web, plain := fronted("shop", "Route=shop.test port=80 confirm=replicated"), fronted("shop", "Route=shop.test port=80")
 	const db = withPgdata + "[X-Cluster]\nCopies=2\n"
-	r.put(registry.MachineKey(machineA), olderControlMachine())
-	r.wantBeginning("an older control machine", exitAndError(r.client.Apply(r.ctx, intoSet("shop", "web.service", web))),
-		"1 web.service: clusterd on m1 (0.3) is too old for options of Route=")
-	r.put(registry.MachineKey(machineA), &registry.Machine{Hostname: "m1", Address: "198.51.100.1", Gate: "127.0.0.1:7422", Software: "1", IngressSoftware: "1", OverlaySoftware: "1",
-		Facts: map[string]string{registry.FactRouteOptions: "yes", registry.FactRouteConfirm: "yes"}})
 	to := func(name unit.Name, target string) api.Apply {
 		return api.Apply{Changes: []api.Change{{Name: name, Target: target}}}
 	}
@@ -67,8 +62,7 @@ func TestRouteConfirm_NeedsAReplicatedVolume(t *testing.T) {
 
 func TestRouteConfirm_IsOpenToDeployers(t *testing.T) {
 	r := guardedRig(t)
-	r.put(registry.MachineKey(machineA), &registry.Machine{Hostname: "m1", Gate: "127.0.0.1:7422", Software: "1", IngressSoftware: "1", OverlaySoftware: "1",
-		Facts: map[string]string{registry.FactRouteOptions: "yes", registry.FactRouteConfirm: "yes"}})
+	r.put(registry.MachineKey(machineA), &registry.Machine{Hostname: "m1", Gate: "127.0.0.1:7422"})
 	r.mustAllow(grant.Policy{Copies: 2})
 	web := shopRoutes("a.s.example confirm=replicated")
 	r.expect("no volume", r.tries(r.ci, startedIn("shop", "shop-web.service", web)), "2 needs a replicated volume")
@@ -79,8 +73,8 @@ func TestRouteConfirm_IsOpenToDeployers(t *testing.T) {
 // confirmedRig has a set with a replicated volume, on one machine with a pool.
 func confirmedRig(t *testing.T) policyRig {
 	r := guardedRig(t)
-	r.put(registry.MachineKey(machineA), &registry.Machine{Hostname: "m1", Gate: "127.0.0.1:7422", Software: "1", IngressSoftware: "1", OverlaySoftware: "1",
-		Facts: map[string]string{registry.FactRouteOptions: "yes", registry.FactRouteConfirm: "yes", registry.FactPool: registry.PoolBtrfs}})
+	r.put(registry.MachineKey(machineA), &registry.Machine{Hostname: "m1", Gate: "127.0.0.1:7422",
+		Facts: map[string]string{registry.FactPool: registry.PoolBtrfs}})
 	r.mustAllow(grant.Policy{Copies: 2})
 	must(t, errOf(r.ci.Apply(r.ctx, shopRuns("shop-db.service", keeping("shop-data", "Copies=2")))))
 	return r

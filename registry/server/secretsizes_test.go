@@ -45,7 +45,7 @@ func TestSecretsOfAUnitFitSystemdsLimit(t *testing.T) {
 		t.Errorf("the unit has revision %d after the refusal, want 2", got)
 	}
 
-	// An earlier release took such a unit. It can be stopped, but not started.
+	// A stored unit that is above the limit can be stopped, but not started.
 	u := r.unit("web.service")
 	u.Secrets["c"] = 1
 	r.put(registry.UnitKey("web.service"), u)

@@ -8,6 +8,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/version"
 )
 
 func (r *rig) storeValue(call api.Call[api.SecretValues, api.SecretsSet], client *api.Client, text string) string {
@@ -57,7 +58,7 @@ func TestNewInstanceTakesItsTemplatesSecrets(t *testing.T) {
 
 func TestOnlyADryRunAssumesSecrets(t *testing.T) {
 	r := newRig(t)
-	r.put(registry.LeaderKey, &registry.Leader{Machine: string(machineA), Releases: true})
+	r.put(registry.LeaderKey, version.Current.Candidate(machineA, "boot"))
 	shop, request := r.deployer("shop"), releaseOf("web.service", "[Container]\nImage=app\nUserNS=auto\nSecret=db\n")
 	_, plain := api.DryRunReleaseCall.At("shop").Do(r.ctx, shop, request)
 	request.AssumeSecrets = []string{"db"}

@@ -78,9 +78,7 @@ func TestStrictSets_OffControlMachinesOnlyAtNoCost(t *testing.T) {
 func TestStrictSets_ProtectedRouteIsNotRemoved(t *testing.T) {
 	inBothModes(t, func(t *testing.T, switchOn func(*rig), ifStrict func(string, string) string) {
 		r := guardedRig(t)
-		r.put(registry.MachineKey(machineA), &registry.Machine{Hostname: "m1", Gate: "127.0.0.1:7422",
-			Software: "1", IngressSoftware: "1", OverlaySoftware: "1",
-			Facts: map[string]string{registry.FactRouteOptions: "yes", registry.FactRouteConfirm: "yes"}})
+		r.put(registry.MachineKey(machineA), &registry.Machine{Hostname: "m1", Gate: "127.0.0.1:7422"})
 		r.mustApplyAll(startedIn("shop", "shop-db.service", withPgdata+"[X-Cluster]\nCopies=2\n",
 			"shop-admin.service", shopRoutes("a.s.example"+fromOffice),
 			"shop-web.service", shopRoutes("b.s.example confirm=replicated"),
@@ -176,7 +174,7 @@ func TestStrictSets_OnlyANewCopyIsClosed(t *testing.T) {
 
 func TestStrictSets_ConversionLearnsOfTheSwitch(t *testing.T) {
 	inBothModes(t, func(t *testing.T, switchOn func(*rig), ifStrict func(string, string) string) {
-		r := declaringRig(t)
+		r := newRig(t)
 		switchOn(r)
 		list, err := declare.ListCall.Do(r.ctx, r.deployer("shop"), api.None{})
 		r.wantBeginning("declarations", fmt.Sprint(list.Strict, err), ifStrict("true <nil>", "false <nil>"))

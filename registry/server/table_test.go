@@ -27,7 +27,7 @@ func (r *rig) routed(name unit.Name, set, routes string, backend *registry.Backe
 func TestIngressMachineFollowsTheTable(t *testing.T) {
 	r := newRig(t)
 	r.put(registry.MachineKey(machineA), &registry.Machine{Hostname: "alpha", Address: "192.0.2.1"})
-	r.put(registry.MachineKey(machineB), &registry.Machine{Hostname: "beta", Software: "2", IngressSoftware: "2"})
+	r.put(registry.MachineKey(machineB), &registry.Machine{Hostname: "beta"})
 	r.put(registry.IngressKey, &registry.Ingress{})
 	r.routed("web.service", "", "shop.test", &registry.Backend{Port: 8080})
 	ctx, cancel := context.WithTimeout(r.ctx, 30*time.Second)

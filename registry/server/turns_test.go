@@ -8,20 +8,13 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/sets"
 	"github.com/clusterd/clusterd/unit"
 )
 
-func (r *rig) upgradeControl() {
-	alpha := &registry.Machine{Hostname: "alpha", Address: "127.0.0.1", Api: r.tcp, Gate: "127.0.0.1:7422"}
-	r.put(registry.MachineKey(machineA), feature.Current.MarkMachine(alpha))
-}
-
 // busyRig has a first release of shop under way.
 func busyRig(t *testing.T) *rig {
 	r := newRig(t)
-	r.upgradeControl()
 	must(t, r.beginRelease(r.client, releaseOf("shop-web.service", confinedBase)))
 	return r
 }
@@ -52,7 +45,7 @@ func (r *rig) nextTurn() (api.Release, map[unit.Name]api.ReleaseUnit) {
 }
 
 func TestTurns_OtherServicesStayAsTheyAreAtTheTurn(t *testing.T) {
-	for client, shown := range map[string]*api.ShownPlan{"0.4": nil, "0.5": {KeepsOthers: true}} {
+	for client, shown := range map[string]*api.ShownPlan{"without a plan": nil, "with a plan": {KeepsOthers: true}} {
 		r := busyRig(t)
 		request := releaseOf("shop-mail.service", confinedBase)
 		request.Shown = shown

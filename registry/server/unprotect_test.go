@@ -25,7 +25,7 @@ func strictRig(t *testing.T) *rig {
 	return r
 }
 
-// The rig's client sends no consent of its own, like an older clusterctl.
+// The rig's client sends no consent of its own.
 func TestStrictClusterRefusesLossesWithoutConsent(t *testing.T) {
 	gone := api.Apply{Changes: []api.Change{{Name: "db.service", Target: api.TargetGone}}}
 	for name, call := range map[string]func(context.Context, *rig) error{

@@ -15,7 +15,7 @@ import (
 
 func workerFact(value string) map[string]string { return map[string]string{registry.FactWorker: value} }
 
-// newWorkerRig has a control machine that knows workers, and the silent machine beta.
+// newWorkerRig has a control machine, and the silent machine beta.
 func newWorkerRig(t *testing.T) *rig {
 	r := newRig(t)
 	r.put(registry.MachineKey(machineA), &registry.Machine{Hostname: "alpha", Address: "192.0.2.1", Api: r.tcp, Gate: "127.0.0.1:7422", Facts: workerFact("no")})
@@ -34,7 +34,6 @@ func (r *rig) wantWorker(certificate []byte) {
 	r.t.Helper()
 	cert, err := pki.ParseCertificate(certificate)
 	must(r.t, err)
-	// An older clusterd reads the same part of the URI, and refuses a role that it does not know.
 	if !pki.IsWorker(cert) || !strings.HasPrefix(cert.URIs[0].Path, "/worker/") {
 		r.t.Errorf("the certificate is for %v", cert.URIs)
 	}
@@ -95,19 +94,17 @@ func TestWorkerCertificateNeverGetsTheKeys(t *testing.T) {
 	r.wantBeginning("an ordinary machine", exitAndError(renew(expired, r.workerToken())), "5 join: this machine is not a worker")
 }
 
-func TestWorkerTokenAndOlderMachines(t *testing.T) {
+func TestWorkerTokenIsNoOrdinaryToken(t *testing.T) {
 	r := newWorkerRig(t)
 	token, err := pki.ParseToken(r.workerToken())
 	must(t, err)
 	must(t, r.copy.Fresh(r.ctx))
 	if _, found := r.copy.Get(registry.TokenKey(pki.SecretHash(token.Secret))); found || !token.Worker {
-		t.Error("an older clusterd would take it for an ordinary token")
+		t.Error("it is stored or spelled like an ordinary token")
 	}
-	r.machine(machineC, "gamma", "")
-	r.wantBeginning("with an older machine", exitAndError(worker.TokenCall.Do(r.ctx, r.client, api.TokenRequest{})), "1 make token: clusterd on gamma (0.1) is too old")
 }
 
-func TestWorkerKeepsOlderMachinesFromPromotion(t *testing.T) {
+func TestWorkerIsNeverPromoted(t *testing.T) {
 	r := newWorkerRig(t)
 	r.put(registry.ClusterKey, &registry.Cluster{Id: testCluster, Epoch: 1, MembersWanted: 1})
 	r.put(registry.MemberKey(machineA), &registry.Member{EtcdId: 6, Promoted: true})
@@ -119,8 +116,6 @@ func TestWorkerKeepsOlderMachinesFromPromotion(t *testing.T) {
 	r.wantBeginning("without workers", promote("gamma"), "0")
 	r.put(registry.MachineKey(machineB), &registry.Machine{Hostname: "beta", Facts: workerFact("yes")})
 	r.wantBeginning("the worker", promote("beta"), "5 beta is a worker")
-	r.wantBeginning("the older machine", promote("gamma"), "1 gamma has an older clusterd")
-	r.wantBeginning("nobody can take over", exitAndError(api.DemoteCall.At("alpha").Do(r.ctx, r.client, api.None{})), "1 no other machine can take the place")
 }
 
 // MachineID= takes a host name, an id or its beginning, and prefers the host name.

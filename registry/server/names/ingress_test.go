@@ -59,7 +59,7 @@ func TestIngressMachinesAreFollowed(t *testing.T) {
 		l.put(registry.IngressKey, &registry.Ingress{MachineIds: []string{"a", "b"}})
 		expect("without machines", "")
 		for i, m := range []registry.MachineID{"a", "b", "c"} {
-			l.put(registry.MachineKey(m), &registry.Machine{Hostname: string(m), Address: fmt.Sprint("192.0.2.", i+1), Software: "2", IngressSoftware: "2"})
+			l.put(registry.MachineKey(m), &registry.Machine{Hostname: string(m), Address: fmt.Sprint("192.0.2.", i+1)})
 			l.put(registry.AliveKey(m), &registry.Alive{Incarnation: "boot"})
 		}
 		expect("those selected", "192.0.2.1 192.0.2.2")
