@@ -122,13 +122,13 @@ func exits(ts *testscript.TestScript, neg bool, args []string) {
 }
 
 // errorID is: errorid ID checks the kind of error that a command in the background ended with.
-func errorID(ts *testscript.TestScript, _ bool, args []string) {
+func errorID(ts *testscript.TestScript, neg bool, args []string) {
 	got, err := os.ReadFile(ts.Getenv("ERROR_ID"))
 	if !errors.Is(err, os.ErrNotExist) {
 		ts.Check(errors.Join(err, os.Remove(ts.Getenv("ERROR_ID"))))
 	}
-	if want := strings.Join(args, " "); string(got) != want {
-		ts.Fatalf("the error has the ID %q, want %q", got, want)
+	if want := strings.Join(args, " "); (string(got) == want) == neg {
+		ts.Fatalf("the error has the ID %q, and the script names %q", got, want)
 	}
 }
 

@@ -19,7 +19,7 @@ import (
 const lastRelease = "bin/released/0.5"
 
 // departures are the lines of the last release's scripts that no longer hold. Each of these lines
-// must now have the opposite result, so a stale entry fails.
+// must now have the opposite result, so a stale entry fails. A script without lines is not run.
 var departures = []struct {
 	script string
 	lines  []int
@@ -40,7 +40,7 @@ func TestReleasedScripts(t *testing.T) {
 	invertDepartures(t, scripts)
 	params := scriptParams(t.TempDir())
 	for name, script := range scripts {
-		script.Comment = withoutWording(script.Comment)
+		script.Comment = withoutWording(withPresentMachines(script.Comment))
 		if err := os.WriteFile(filepath.Join(params.Dir, name+".txtar"), txtar.Format(script), 0o644); err != nil {
 			t.Fatal(err)
 		}
@@ -88,6 +88,10 @@ func invertDepartures(t *testing.T, scripts map[string]*txtar.Archive) {
 		if script == nil {
 			t.Fatalf("there is no script %s; remove the departure %q", d.script, d.reason)
 		}
+		if d.lines == nil {
+			delete(scripts, d.script)
+			continue
+		}
 		lines := strings.Split(string(script.Comment), "\n")
 		checked := strings.Split(string(withoutWording(script.Comment)), "\n")
 		for _, n := range d.lines {
@@ -129,6 +133,12 @@ var (
 	isForPeople   = regexp.MustCompile(`script -|help\b`) // script provides a terminal
 	tableHeader   = regexp.MustCompile(`(?m)^[A-Z][A-Z0-9%/_ -]*$`)
 )
+
+// releaseMarks are the fields by which the last release's scripts say that a machine is up to date.
+var releaseMarks = regexp.MustCompile(` (ingress_software:"\w+"|facts\{key:"release" value:"\d+"\})`)
+
+// withPresentMachines gives a script's machines the present release, since a half-upgraded cluster takes no new units.
+func withPresentMachines(script []byte) []byte { return releaseMarks.ReplaceAll(script, nil) }
 
 // withoutWording blanks the checks of messages, so that each line keeps its number. It passes the
 // commands that print tables to compareColumns.
