@@ -31,7 +31,7 @@ var (
 			"networks", "naming", "ports", "floating", "routing", "proxy", "https",
 			"storage", "replication", "confirm", "snapshots", "fencing", "tested-apps",
 			"security", "grants", "strict", "dashboard",
-			"settings", "membership", "cluster-store", "failures", "systems", "versions",
+			"settings", "membership", "cluster-store", "failures", "systems", "versions", "changelog",
 			"metrics", "logging", "notifications", "scripts", "api", "limits",
 		}},
 	}
