@@ -144,7 +144,7 @@ type Dataset struct {
 	Standbys  []string               `protobuf:"bytes,10,rep,name=standbys,proto3" json:"standbys,omitempty"`
 	Dropped   []string               `protobuf:"bytes,11,rep,name=dropped,proto3" json:"dropped,omitempty"`                                                                               // machines that are to delete their copies
 	Successor string                 `protobuf:"bytes,12,opt,name=successor,proto3" json:"successor,omitempty"`                                                                           // the standby to which it is moving, or that an operator has chosen
-	Addresses map[string]string      `protobuf:"bytes,13,rep,name=addresses,proto3" json:"addresses,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // of its machines; an older leader leaves out all but the standbys
+	Addresses map[string]string      `protobuf:"bytes,13,rep,name=addresses,proto3" json:"addresses,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // of its machines
 	Waits     string                 `protobuf:"bytes,14,opt,name=waits,proto3" json:"waits,omitempty"`                                                                                   // why it has no holder, or too few copies
 	Started   bool                   `protobuf:"varint,19,opt,name=started,proto3" json:"started,omitempty"`                                                                              // a holder has had data, so no later one may begin empty
 	Unwanted  bool                   `protobuf:"varint,21,opt,name=unwanted,proto3" json:"unwanted,omitempty"`                                                                            // its units no longer ask for it, so volumes outside the pool stay there
@@ -165,7 +165,7 @@ type Dataset struct {
 	ImageUsers  []string          `protobuf:"bytes,53,rep,name=image_users,json=imageUsers,proto3" json:"image_users,omitempty"`    // the units for whose images standbys get logins, and copies from other machines
 	// What holders have reported of backups; it outlives them. Times are in Unix milliseconds.
 	LastBackups       map[string]int64 `protobuf:"bytes,130,rep,name=last_backups,json=lastBackups,proto3" json:"last_backups,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // by volume that has had Backup=; 0: none is known
-	LastUnnamedBackup int64            `protobuf:"varint,131,opt,name=last_unnamed_backup,json=lastUnnamedBackup,proto3" json:"last_unnamed_backup,omitempty"`                                                       // from an older release, which doesn't say of which volumes
+	LastUnnamedBackup int64            `protobuf:"varint,131,opt,name=last_unnamed_backup,json=lastUnnamedBackup,proto3" json:"last_unnamed_backup,omitempty"`                                                       // of a backup that doesn't say of which volumes
 	Accepted          []string         `protobuf:"bytes,132,rep,name=accepted,proto3" json:"accepted,omitempty"`                                                                                                     // new volumes that somebody has chosen over their backups, until the holder knows
 	DataMaxBytes      int64            `protobuf:"varint,80,opt,name=data_max_bytes,json=dataMaxBytes,proto3" json:"data_max_bytes,omitempty"`                                                                       // for all its volumes together; 0: no limit
 	DataFreeBytes     int64            `protobuf:"varint,81,opt,name=data_free_bytes,json=dataFreeBytes,proto3" json:"data_free_bytes,omitempty"`                                                                    // that the pools of its machines keep free; 0: their fair share
@@ -193,7 +193,7 @@ type Dataset struct {
 	// were replaced in that way, until they have given up their writable copies.
 	Dismissals map[string]*Dismissal `protobuf:"bytes,160,rep,name=dismissals,proto3" json:"dismissals,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The terms in which the holder has held it without a write being given up. They count only while
-	// held_until is the present term: an older leader changes the holder, and leaves them as they are.
+	// held_until is the present term.
 	HeldSince *Term  `protobuf:"bytes,60,opt,name=held_since,json=heldSince,proto3" json:"held_since,omitempty"`
 	HeldUntil *Term  `protobuf:"bytes,61,opt,name=held_until,json=heldUntil,proto3" json:"held_until,omitempty"`
 	StoppedMs int64  `protobuf:"varint,62,opt,name=stopped_ms,json=stoppedMs,proto3" json:"stopped_ms,omitempty"` // for how long the holder had surely not written when the election began
@@ -934,7 +934,7 @@ type BackupState struct {
 	Next          string                 `protobuf:"bytes,110,opt,name=next,proto3" json:"next,omitempty"`                                        // the command that ends the failure; empty: another attempt
 	Warning       string                 `protobuf:"bytes,111,opt,name=warning,proto3" json:"warning,omitempty"`                                  // why the last backup may not help after a loss
 	Volumes       []string               `protobuf:"bytes,112,rep,name=volumes,proto3" json:"volumes,omitempty"`                                  // that had files in the last complete one
-	Identified    bool                   `protobuf:"varint,114,opt,name=identified,proto3" json:"identified,omitempty"`                           // the cluster has a record of that one's repository, unlike in an older release
+	Identified    bool                   `protobuf:"varint,114,opt,name=identified,proto3" json:"identified,omitempty"`                           // the cluster has a record of that one's repository
 	ExpiryFailure string                 `protobuf:"bytes,113,opt,name=expiry_failure,json=expiryFailure,proto3" json:"expiry_failure,omitempty"` // why old backups were not deleted
 	// partial has the volumes that attempts since the last complete one have saved, with when those began.
 	Partial       map[string]int64 `protobuf:"bytes,140,rep,name=partial,proto3" json:"partial,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
@@ -1181,7 +1181,7 @@ type DatasetCopy struct {
 	CaughtUp        string            `protobuf:"bytes,14,opt,name=caught_up,json=caughtUp,proto3" json:"caught_up,omitempty"`                                                                                                // the successor, once its increments are small
 	HandedOver      string            `protobuf:"bytes,15,opt,name=handed_over,json=handedOver,proto3" json:"handed_over,omitempty"`                                                                                          // the last snapshot, once the successor has it
 	Backup          *BackupState      `protobuf:"bytes,31,opt,name=backup,proto3" json:"backup,omitempty"`
-	Holds           *Holds            `protobuf:"bytes,130,opt,name=holds,proto3" json:"holds,omitempty"` // only of the holder; an older release holds no unit back
+	Holds           *Holds            `protobuf:"bytes,130,opt,name=holds,proto3" json:"holds,omitempty"` // only of the holder
 	// Why the machine can't write to its pool. The other fields are then from before that.
 	Broken           string            `protobuf:"bytes,50,opt,name=broken,proto3" json:"broken,omitempty"`
 	BrokenTerm       *Term             `protobuf:"bytes,51,opt,name=broken_term,json=brokenTerm,proto3" json:"broken_term,omitempty"`                                                                                             // the latest that it was told of; it will not serve an earlier one
@@ -1198,7 +1198,6 @@ type DatasetCopy struct {
 	ScrubProblem     string            `protobuf:"bytes,93,opt,name=scrub_problem,json=scrubProblem,proto3" json:"scrub_problem,omitempty"`                                                                                       // why the last scrub did not finish
 	Unverified       bool              `protobuf:"varint,94,opt,name=unverified,proto3" json:"unverified,omitempty"`                                                                                                              // the holder has to read its data before its last standby may go
 	Release          uint32            `protobuf:"varint,102,opt,name=release,proto3" json:"release,omitempty"`                                                                                                                   // the number of the copy service; 0 before 0.5
-	TakesBarriers    bool              `protobuf:"varint,100,opt,name=takes_barriers,json=takesBarriers,proto3" json:"takes_barriers,omitempty"`                                                                                  // an older service ignores them
 	BarrierPassed    uint64            `protobuf:"varint,101,opt,name=barrier_passed,json=barrierPassed,proto3" json:"barrier_passed,omitempty"`                                                                                  // by the holder, in this term; the standbys in in_sync have its writes
 	Boot             string            `protobuf:"bytes,140,opt,name=boot,proto3" json:"boot,omitempty"`                                                                                                                          // the machine's; only with confirms_for
 	Confirming       *Confirming       `protobuf:"bytes,141,opt,name=confirming,proto3" json:"confirming,omitempty"`                                                                                                              // only of the holder
@@ -1206,7 +1205,6 @@ type DatasetCopy struct {
 	Failing          []string          `protobuf:"bytes,143,rep,name=failing,proto3" json:"failing,omitempty"`                                                                                                                    // of the holder, with confirms_for: the standbys that are silent, or fail by their own fault
 	SendProblem      string            `protobuf:"bytes,144,opt,name=send_problem,json=sendProblem,proto3" json:"send_problem,omitempty"`                                                                                         // of the holder: why rounds fail by its own fault; standby_problems repeats that
 	Pause            string            `protobuf:"bytes,145,opt,name=pause,proto3" json:"pause,omitempty"`                                                                                                                        // of the holder: why confirm=always takes no writes now
-	TakesGrants      bool              `protobuf:"varint,150,opt,name=takes_grants,json=takesGrants,proto3" json:"takes_grants,omitempty"`                                                                                        // an older service neither makes promises nor asks for them
 	GrantNumber      uint64            `protobuf:"varint,151,opt,name=grant_number,json=grantNumber,proto3" json:"grant_number,omitempty"`                                                                                        // of the holder: the StandbyGrant that its deadline follows
 	HearsHolder      bool              `protobuf:"varint,152,opt,name=hears_holder,json=hearsHolder,proto3" json:"hears_holder,omitempty"`                                                                                        // of a standby: the holder's heartbeats arrive, and say that its units run
 	Promised         bool              `protobuf:"varint,153,opt,name=promised,proto3" json:"promised,omitempty"`                                                                                                                 // in an election: a former holder may still run on this machine's last promise
@@ -1504,13 +1502,6 @@ func (x *DatasetCopy) GetRelease() uint32 {
 	return 0
 }
 
-func (x *DatasetCopy) GetTakesBarriers() bool {
-	if x != nil {
-		return x.TakesBarriers
-	}
-	return false
-}
-
 func (x *DatasetCopy) GetBarrierPassed() uint64 {
 	if x != nil {
 		return x.BarrierPassed
@@ -1558,13 +1549,6 @@ func (x *DatasetCopy) GetPause() string {
 		return x.Pause
 	}
 	return ""
-}
-
-func (x *DatasetCopy) GetTakesGrants() bool {
-	if x != nil {
-		return x.TakesGrants
-	}
-	return false
 }
 
 func (x *DatasetCopy) GetGrantNumber() uint64 {
@@ -1936,7 +1920,7 @@ func (x *Confirming) GetStandbys() []string {
 type StandbyGrant struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Holder        string                 `protobuf:"bytes,1,opt,name=holder,proto3" json:"holder,omitempty"`                // it counts only while this is the dataset's holder
-	Term          *Term                  `protobuf:"bytes,2,opt,name=term,proto3" json:"term,omitempty"`                    // in which a leader last looked at it; an older leader begins terms without that
+	Term          *Term                  `protobuf:"bytes,2,opt,name=term,proto3" json:"term,omitempty"`                    // in which a leader last looked at it
 	Number        uint64                 `protobuf:"varint,3,opt,name=number,proto3" json:"number,omitempty"`               // rises when grantors changes
 	Grantors      []string               `protobuf:"bytes,4,rep,name=grantors,proto3" json:"grantors,omitempty"`            // empty: only the registry's lease counts, with the times of Fencing=lease
 	Open          bool                   `protobuf:"varint,5,opt,name=open,proto3" json:"open,omitempty"`                   // the holder may be running on promises
@@ -2309,7 +2293,7 @@ const file_registry_dataset_proto_rawDesc = "" +
 	"\x05ready\x18\x03 \x01(\bR\x05ready\"2\n" +
 	"\x04Term\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x14\n" +
-	"\x05count\x18\x02 \x01(\x04R\x05count\"\xd5\x12\n" +
+	"\x05count\x18\x02 \x01(\x04R\x05count\"\x98\x12\n" +
 	"\vDatasetCopy\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
 	"\avolumes\x18\x02 \x03(\tR\avolumes\x12+\n" +
@@ -2353,7 +2337,6 @@ const file_registry_dataset_proto_rawDesc = "" +
 	"unverified\x18^ \x01(\bR\n" +
 	"unverified\x12\x18\n" +
 	"\arelease\x18f \x01(\rR\arelease\x12%\n" +
-	"\x0etakes_barriers\x18d \x01(\bR\rtakesBarriers\x12%\n" +
 	"\x0ebarrier_passed\x18e \x01(\x04R\rbarrierPassed\x12\x13\n" +
 	"\x04boot\x18\x8c\x01 \x01(\tR\x04boot\x12>\n" +
 	"\n" +
@@ -2363,7 +2346,6 @@ const file_registry_dataset_proto_rawDesc = "" +
 	"\afailing\x18\x8f\x01 \x03(\tR\afailing\x12\"\n" +
 	"\fsend_problem\x18\x90\x01 \x01(\tR\vsendProblem\x12\x15\n" +
 	"\x05pause\x18\x91\x01 \x01(\tR\x05pause\x12\"\n" +
-	"\ftakes_grants\x18\x96\x01 \x01(\bR\vtakesGrants\x12\"\n" +
 	"\fgrant_number\x18\x97\x01 \x01(\x04R\vgrantNumber\x12\"\n" +
 	"\fhears_holder\x18\x98\x01 \x01(\bR\vhearsHolder\x12\x1b\n" +
 	"\bpromised\x18\x99\x01 \x01(\bR\bpromised\x12\x1e\n" +
@@ -2389,7 +2371,7 @@ const file_registry_dataset_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aC\n" +
 	"\x15MissingSnapshotsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"W\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01J\x04\bd\x10eJ\x06\b\x96\x01\x10\x97\x01\"W\n" +
 	"\aSetBack\x12\x18\n" +
 	"\astandby\x18\x01 \x01(\tR\astandby\x12\x1b\n" +
 	"\tserved_ms\x18\x02 \x01(\x03R\bservedMs\x12\x15\n" +

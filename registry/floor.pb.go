@@ -23,13 +23,12 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Floor is kept under cluster/floor: the oldest release that a control machine may have. A cluster
-// that uses no feature after 0.4 has no such record.
+// Floor is kept under cluster/floor: the oldest release that the cluster admits. The first new
+// definition of a unit under a release writes it.
 type Floor struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Version       uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
-	Release       uint32                 `protobuf:"varint,2,opt,name=release,proto3" json:"release,omitempty"`  // 5 is 0.5
-	Features      string                 `protobuf:"bytes,3,opt,name=features,proto3" json:"features,omitempty"` // that have raised the floor, for messages: an older program doesn't know their names
+	Release       uint32                 `protobuf:"varint,2,opt,name=release,proto3" json:"release,omitempty"` // 5 is 0.5
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -78,22 +77,14 @@ func (x *Floor) GetRelease() uint32 {
 	return 0
 }
 
-func (x *Floor) GetFeatures() string {
-	if x != nil {
-		return x.Features
-	}
-	return ""
-}
-
 var File_registry_floor_proto protoreflect.FileDescriptor
 
 const file_registry_floor_proto_rawDesc = "" +
 	"\n" +
-	"\x14registry/floor.proto\x12\x11clusterd.registry\"W\n" +
+	"\x14registry/floor.proto\x12\x11clusterd.registry\"A\n" +
 	"\x05Floor\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
-	"\arelease\x18\x02 \x01(\rR\arelease\x12\x1a\n" +
-	"\bfeatures\x18\x03 \x01(\tR\bfeaturesB'Z%github.com/clusterd/clusterd/registryb\x06proto3"
+	"\arelease\x18\x02 \x01(\rR\areleaseJ\x04\b\x03\x10\x04B'Z%github.com/clusterd/clusterd/registryb\x06proto3"
 
 var (
 	file_registry_floor_proto_rawDescOnce sync.Once

@@ -79,10 +79,6 @@ const (
 	// FactKeptRules lists the patterns, with spaces between them, for which a machine keeps rules for
 	// signatures that a restore has taken from the cluster.
 	FactKeptRules = "kept-trust-rules"
-	// FactRegroups says that it can move volumes from one dataset to another; units can't ask for it.
-	FactRegroups = "volume-groups"
-	// FactSetNames says that it resolves the names of sets that were applied with --as; units can't ask for it.
-	FactSetNames = "set-names"
 )
 
 // IsFact says whether a key names a fact, which operators can't change.

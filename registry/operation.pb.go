@@ -178,11 +178,9 @@ type Operation struct {
 	Heartbeats     uint64                 `protobuf:"varint,33,opt,name=heartbeats,proto3" json:"heartbeats,omitempty"`                          // of the control machine that receives an archive
 	Released       []byte                 `protobuf:"bytes,34,opt,name=released,proto3" json:"released,omitempty"`                               // the API's answer about the rollback's release, in JSON
 	LocksGivenUp   []string               `protobuf:"bytes,40,rep,name=locks_given_up,json=locksGivenUp,proto3" json:"locks_given_up,omitempty"` // the standbys whose locks are no longer waited for
-	// How many notes, from the first, need no reading because fields have their facts. A leader of
-	// 0.4 appends notes without setting those fields.
+	// How many notes, from the first, need no reading because fields have their facts.
 	NotesInFields uint32 `protobuf:"varint,41,opt,name=notes_in_fields,json=notesInFields,proto3" json:"notes_in_fields,omitempty"`
-	// The failure that a user's cancellation has set. It is no flag, because a leader of 0.4 would
-	// keep a flag when it replaces the failure.
+	// The failure that a user's cancellation has set.
 	Cancellation  string `protobuf:"bytes,42,opt,name=cancellation,proto3" json:"cancellation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -575,10 +575,9 @@ func (x *Learner) GetInitialCluster() string {
 // LearnerReport is what a machine says of its copy of the registry.
 type LearnerReport struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Software      string                 `protobuf:"bytes,1,opt,name=software,proto3" json:"software,omitempty"` // as Machine.overlay_software
-	Synced        uint64                 `protobuf:"varint,2,opt,name=synced,proto3" json:"synced,omitempty"`    // the etcd learner whose data is up to date; 0: none
-	Lost          uint64                 `protobuf:"varint,3,opt,name=lost,proto3" json:"lost,omitempty"`        // the etcd learner whose data it can't use, and that is to be replaced; 0: none
-	Fault         string                 `protobuf:"bytes,4,opt,name=fault,proto3" json:"fault,omitempty"`       // why the copy is not kept up to date
+	Synced        uint64                 `protobuf:"varint,2,opt,name=synced,proto3" json:"synced,omitempty"` // the etcd learner whose data is up to date; 0: none
+	Lost          uint64                 `protobuf:"varint,3,opt,name=lost,proto3" json:"lost,omitempty"`     // the etcd learner whose data it can't use, and that is to be replaced; 0: none
+	Fault         string                 `protobuf:"bytes,4,opt,name=fault,proto3" json:"fault,omitempty"`    // why the copy is not kept up to date
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -611,13 +610,6 @@ func (x *LearnerReport) ProtoReflect() protoreflect.Message {
 // Deprecated: Use LearnerReport.ProtoReflect.Descriptor instead.
 func (*LearnerReport) Descriptor() ([]byte, []int) {
 	return file_registry_record_proto_rawDescGZIP(), []int{3}
-}
-
-func (x *LearnerReport) GetSoftware() string {
-	if x != nil {
-		return x.Software
-	}
-	return ""
 }
 
 func (x *LearnerReport) GetSynced() uint64 {
@@ -667,7 +659,7 @@ type Unit struct {
 	Failure              string                 `protobuf:"bytes,21,opt,name=failure,proto3" json:"failure,omitempty"`                                                                            // why the run of this job that is finished was in vain; empty: it wasn't
 	Timer                *TimerState            `protobuf:"bytes,22,opt,name=timer,proto3" json:"timer,omitempty"`                                                                                // of a timer, as it was when it last left a machine
 	VolumeMove           []string               `protobuf:"bytes,23,rep,name=volume_move,json=volumeMove,proto3" json:"volume_move,omitempty"`                                                    // the volumes for whose move it was stopped
-	VolumeMoveGeneration uint64                 `protobuf:"varint,24,opt,name=volume_move_generation,json=volumeMoveGeneration,proto3" json:"volume_move_generation,omitempty"`                   // of that stop; volume_move is void after a later change, which an older clusterd makes without clearing it
+	VolumeMoveGeneration uint64                 `protobuf:"varint,24,opt,name=volume_move_generation,json=volumeMoveGeneration,proto3" json:"volume_move_generation,omitempty"`                   // of that stop; volume_move is void after a later change
 	Release              *ReleaseMark           `protobuf:"bytes,25,opt,name=release,proto3" json:"release,omitempty"`                                                                            // absent: no release has written this record
 	StoppedFor           string                 `protobuf:"bytes,70,opt,name=stopped_for,json=stoppedFor,proto3" json:"stopped_for,omitempty"`                                                    // the operation that has stopped it, and will start it again; a person's stop clears it
 	OneOff               bool                   `protobuf:"varint,85,opt,name=one_off,json=oneOff,proto3" json:"one_off,omitempty"`                                                               // it is part of no release, and is destroyed when its client's lease ends
@@ -1253,7 +1245,7 @@ type Rollout struct {
 	Number          uint64                 `protobuf:"varint,4,opt,name=number,proto3" json:"number,omitempty"`                                                                                            // of the version that failed
 	LastLines       string                 `protobuf:"bytes,5,opt,name=last_lines,json=lastLines,proto3" json:"last_lines,omitempty"`                                                                      // what the unit said last, when it failed
 	SucceededBefore bool                   `protobuf:"varint,6,opt,name=succeeded_before,json=succeededBefore,proto3" json:"succeeded_before,omitempty"`                                                   // it is a job that had done its work with the version before
-	Failure         *RolloutFailure        `protobuf:"bytes,7,opt,name=failure,proto3" json:"failure,omitempty"`                                                                                           // failed, in its parts; absent from an older clusterd
+	Failure         *RolloutFailure        `protobuf:"bytes,7,opt,name=failure,proto3" json:"failure,omitempty"`                                                                                           // failed, in its parts
 	OnTrial         map[string]uint64      `protobuf:"bytes,8,rep,name=on_trial,json=onTrial,proto3" json:"on_trial,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // the new revisions of secrets that are taken back if this unit fails
 	Repaired        bool                   `protobuf:"varint,140,opt,name=repaired,proto3" json:"repaired,omitempty"`                                                                                      // after the rollback, somebody has applied the version that the unit went back to
 	unknownFields   protoimpl.UnknownFields
@@ -1672,27 +1664,22 @@ type Machine struct {
 	MemoryBytes       uint64                 `protobuf:"varint,10,opt,name=memory_bytes,json=memoryBytes,proto3" json:"memory_bytes,omitempty"`
 	Cpus              uint32                 `protobuf:"varint,11,opt,name=cpus,proto3" json:"cpus,omitempty"`
 	CertificateSha256 string                 `protobuf:"bytes,12,opt,name=certificate_sha256,json=certificateSha256,proto3" json:"certificate_sha256,omitempty"`
-	Software          string                 `protobuf:"bytes,13,opt,name=software,proto3" json:"software,omitempty"`                                      // clusterd's version
-	TakenNames        []string               `protobuf:"bytes,14,rep,name=taken_names,json=takenNames,proto3" json:"taken_names,omitempty"`                // reserved
-	TasksMax          uint64                 `protobuf:"varint,15,opt,name=tasks_max,json=tasksMax,proto3" json:"tasks_max,omitempty"`                     // processes and threads its kernel allows; 0: not known
-	TakesReboots      bool                   `protobuf:"varint,16,opt,name=takes_reboots,json=takesReboots,proto3" json:"takes_reboots,omitempty"`         // its clusterd carries out a Reboot; an older one lets it be
-	RebootNeeded      string                 `protobuf:"bytes,17,opt,name=reboot_needed,json=rebootNeeded,proto3" json:"reboot_needed,omitempty"`          // why its system wants a reboot; empty: it doesn't
-	RebootsNow        bool                   `protobuf:"varint,18,opt,name=reboots_now,json=rebootsNow,proto3" json:"reboots_now,omitempty"`               // so it may, by itself: it is to, and its window is open
-	MemberFault       string                 `protobuf:"bytes,19,opt,name=member_fault,json=memberFault,proto3" json:"member_fault,omitempty"`             // why its etcd member doesn't run; empty: it does, or there is none
-	MemberLost        uint64                 `protobuf:"varint,20,opt,name=member_lost,json=memberLost,proto3" json:"member_lost,omitempty"`               // the etcd member whose data it can't use any more, and that is to be replaced; 0: none
-	DiskPercent       uint32                 `protobuf:"varint,21,opt,name=disk_percent,json=diskPercent,proto3" json:"disk_percent,omitempty"`            // how full the disk of its data is, in steps; 0: not full enough to be told
-	WasControl        bool                   `protobuf:"varint,22,opt,name=was_control,json=wasControl,proto3" json:"was_control,omitempty"`               // its journal has events from when it was a control machine
-	KeySha256         string                 `protobuf:"bytes,23,opt,name=key_sha256,json=keySha256,proto3" json:"key_sha256,omitempty"`                   // of its public key, which outlasts renewals; empty from an older clusterd
-	OverlaySoftware   string                 `protobuf:"bytes,24,opt,name=overlay_software,json=overlaySoftware,proto3" json:"overlay_software,omitempty"` // equal to software if its clusterd has overlay networks; an older one keeps a stale value
-	IngressSoftware   string                 `protobuf:"bytes,25,opt,name=ingress_software,json=ingressSoftware,proto3" json:"ingress_software,omitempty"` // the same for the ingress, floating addresses and stand-ins
-	Addresses         []string               `protobuf:"bytes,26,rep,name=addresses,proto3" json:"addresses,omitempty"`                                    // its own, each with the prefix length of its network; without floating ones and those of containers
-	ProbeSoftware     string                 `protobuf:"bytes,27,opt,name=probe_software,json=probeSoftware,proto3" json:"probe_software,omitempty"`       // as overlay_software, for answers to probes
+	Software          string                 `protobuf:"bytes,13,opt,name=software,proto3" json:"software,omitempty"`                             // clusterd's version
+	TakenNames        []string               `protobuf:"bytes,14,rep,name=taken_names,json=takenNames,proto3" json:"taken_names,omitempty"`       // reserved
+	TasksMax          uint64                 `protobuf:"varint,15,opt,name=tasks_max,json=tasksMax,proto3" json:"tasks_max,omitempty"`            // processes and threads its kernel allows; 0: not known
+	RebootNeeded      string                 `protobuf:"bytes,17,opt,name=reboot_needed,json=rebootNeeded,proto3" json:"reboot_needed,omitempty"` // why its system wants a reboot; empty: it doesn't
+	RebootsNow        bool                   `protobuf:"varint,18,opt,name=reboots_now,json=rebootsNow,proto3" json:"reboots_now,omitempty"`      // so it may, by itself: it is to, and its window is open
+	MemberFault       string                 `protobuf:"bytes,19,opt,name=member_fault,json=memberFault,proto3" json:"member_fault,omitempty"`    // why its etcd member doesn't run; empty: it does, or there is none
+	MemberLost        uint64                 `protobuf:"varint,20,opt,name=member_lost,json=memberLost,proto3" json:"member_lost,omitempty"`      // the etcd member whose data it can't use any more, and that is to be replaced; 0: none
+	DiskPercent       uint32                 `protobuf:"varint,21,opt,name=disk_percent,json=diskPercent,proto3" json:"disk_percent,omitempty"`   // how full the disk of its data is, in steps; 0: not full enough to be told
+	WasControl        bool                   `protobuf:"varint,22,opt,name=was_control,json=wasControl,proto3" json:"was_control,omitempty"`      // its journal has events from when it was a control machine
+	KeySha256         string                 `protobuf:"bytes,23,opt,name=key_sha256,json=keySha256,proto3" json:"key_sha256,omitempty"`          // of its public key, which outlasts renewals; may be empty
+	Addresses         []string               `protobuf:"bytes,26,rep,name=addresses,proto3" json:"addresses,omitempty"`                           // its own, each with the prefix length of its network; without floating ones and those of containers
 	PathFaults        []*PathFault           `protobuf:"bytes,28,rep,name=path_faults,json=pathFaults,proto3" json:"path_faults,omitempty"`
-	PathSoftware      string                 `protobuf:"bytes,29,opt,name=path_software,json=pathSoftware,proto3" json:"path_software,omitempty"` // as overlay_software, for path_faults
-	Learner           *LearnerReport         `protobuf:"bytes,310,opt,name=learner,proto3" json:"learner,omitempty"`                              // absent: its clusterd can't keep a copy of the registry
-	Routes            []string               `protobuf:"bytes,780,rep,name=routes,proto3" json:"routes,omitempty"`                                // the private IPv4 networks that it has routes to, apart from overlay networks
-	DiskInodes        bool                   `protobuf:"varint,791,opt,name=disk_inodes,json=diskInodes,proto3" json:"disk_inodes,omitempty"`     // disk_percent is that of the inodes, which are scarcer than the bytes
-	DiskUsers         string                 `protobuf:"bytes,792,opt,name=disk_users,json=diskUsers,proto3" json:"disk_users,omitempty"`         // the largest users of that disk, in words; empty: not measured
+	Learner           *LearnerReport         `protobuf:"bytes,310,opt,name=learner,proto3" json:"learner,omitempty"`                          // absent: its clusterd can't keep a copy of the registry
+	Routes            []string               `protobuf:"bytes,780,rep,name=routes,proto3" json:"routes,omitempty"`                            // the private IPv4 networks that it has routes to, apart from overlay networks
+	DiskInodes        bool                   `protobuf:"varint,791,opt,name=disk_inodes,json=diskInodes,proto3" json:"disk_inodes,omitempty"` // disk_percent is that of the inodes, which are scarcer than the bytes
+	DiskUsers         string                 `protobuf:"bytes,792,opt,name=disk_users,json=diskUsers,proto3" json:"disk_users,omitempty"`     // the largest users of that disk, in words; empty: not measured
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -1832,13 +1819,6 @@ func (x *Machine) GetTasksMax() uint64 {
 	return 0
 }
 
-func (x *Machine) GetTakesReboots() bool {
-	if x != nil {
-		return x.TakesReboots
-	}
-	return false
-}
-
 func (x *Machine) GetRebootNeeded() string {
 	if x != nil {
 		return x.RebootNeeded
@@ -1888,20 +1868,6 @@ func (x *Machine) GetKeySha256() string {
 	return ""
 }
 
-func (x *Machine) GetOverlaySoftware() string {
-	if x != nil {
-		return x.OverlaySoftware
-	}
-	return ""
-}
-
-func (x *Machine) GetIngressSoftware() string {
-	if x != nil {
-		return x.IngressSoftware
-	}
-	return ""
-}
-
 func (x *Machine) GetAddresses() []string {
 	if x != nil {
 		return x.Addresses
@@ -1909,25 +1875,11 @@ func (x *Machine) GetAddresses() []string {
 	return nil
 }
 
-func (x *Machine) GetProbeSoftware() string {
-	if x != nil {
-		return x.ProbeSoftware
-	}
-	return ""
-}
-
 func (x *Machine) GetPathFaults() []*PathFault {
 	if x != nil {
 		return x.PathFaults
 	}
 	return nil
-}
-
-func (x *Machine) GetPathSoftware() string {
-	if x != nil {
-		return x.PathSoftware
-	}
-	return ""
 }
 
 func (x *Machine) GetLearner() *LearnerReport {
@@ -2389,7 +2341,7 @@ type Removed struct {
 	Who            string                 `protobuf:"bytes,2,opt,name=who,proto3" json:"who,omitempty"` // who removed it
 	RemovedUnixMs  int64                  `protobuf:"varint,3,opt,name=removed_unix_ms,json=removedUnixMs,proto3" json:"removed_unix_ms,omitempty"`
 	FencesWithinMs int64                  `protobuf:"varint,4,opt,name=fences_within_ms,json=fencesWithinMs,proto3" json:"fences_within_ms,omitempty"` // Fencing.Within from the machine's deleted record; 0: unknown
-	Hostname       string                 `protobuf:"bytes,798,opt,name=hostname,proto3" json:"hostname,omitempty"`                                    // that the machine had; empty: an older clusterd has removed it
+	Hostname       string                 `protobuf:"bytes,798,opt,name=hostname,proto3" json:"hostname,omitempty"`                                    // that the machine had; may be empty
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -2876,7 +2828,7 @@ type Observed struct {
 	Images             map[string]string      `protobuf:"bytes,19,rep,name=images,proto3" json:"images,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`       // the digests that its images have here, by their names in the file
 	LastTriggerUnixUs  int64                  `protobuf:"varint,20,opt,name=last_trigger_unix_us,json=lastTriggerUnixUs,proto3" json:"last_trigger_unix_us,omitempty"`                             // of a timer: systemd's LastTriggerUSec
 	NextTriggerUnixUs  int64                  `protobuf:"varint,21,opt,name=next_trigger_unix_us,json=nextTriggerUnixUs,proto3" json:"next_trigger_unix_us,omitempty"`                             // of a timer: when it elapses next
-	Timer              *TimerState            `protobuf:"bytes,22,opt,name=timer,proto3" json:"timer,omitempty"`                                                                                   // absent from an older machine, and for a timer that is on each machine
+	Timer              *TimerState            `protobuf:"bytes,22,opt,name=timer,proto3" json:"timer,omitempty"`                                                                                   // absent for a timer that is on each machine
 	OomKills           uint32                 `protobuf:"varint,23,opt,name=oom_kills,json=oomKills,proto3" json:"oom_kills,omitempty"`                                                            // processes that the kernel killed for lack of memory, since its file was written
 	LastOomUnixUs      int64                  `protobuf:"varint,24,opt,name=last_oom_unix_us,json=lastOomUnixUs,proto3" json:"last_oom_unix_us,omitempty"`                                         // when the latest of them was noticed
 	OutOfMemory        bool                   `protobuf:"varint,25,opt,name=out_of_memory,json=outOfMemory,proto3" json:"out_of_memory,omitempty"`                                                 // such a kill ended the last run that has ended
@@ -3241,7 +3193,7 @@ type Backend struct {
 	Problem       string                 `protobuf:"bytes,3,opt,name=problem,proto3" json:"problem,omitempty"`                                                                           // why it has no port, with the fix; empty without a port: it doesn't listen yet
 	Draining      bool                   `protobuf:"varint,4,opt,name=draining,proto3" json:"draining,omitempty"`                                                                        // its stop waits for the requests that it has under way
 	Ports         map[uint32]uint32      `protobuf:"bytes,190,rep,name=ports,proto3" json:"ports,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // for each port= of its routes, the port to call; port is that of the other routes, or else one of these
-	File          string                 `protobuf:"bytes,191,opt,name=file,proto3" json:"file,omitempty"`                                                                               // sha256 of the file that this run was started with; empty from an older clusterd
+	File          string                 `protobuf:"bytes,191,opt,name=file,proto3" json:"file,omitempty"`                                                                               // sha256 of the file that this run was started with; empty: not known
 	InGrace       bool                   `protobuf:"varint,192,opt,name=in_grace,json=inGrace,proto3" json:"in_grace,omitempty"`                                                         // it has data, does not listen yet, and still has time to: it may be migrating
 	Wakes         bool                   `protobuf:"varint,780,opt,name=wakes,proto3" json:"wakes,omitempty"`                                                                            // its socket unit listens on the ports, so it takes requests also while it does not run
 	Relayed       bool                   `protobuf:"varint,781,opt,name=relayed,proto3" json:"relayed,omitempty"`                                                                        // its machine takes encrypted calls for the ports; see package agent/ingress/backends
@@ -3573,7 +3525,7 @@ type Secret struct {
 	TakenBack     string                 `protobuf:"bytes,8,opt,name=taken_back,json=takenBack,proto3" json:"taken_back,omitempty"` // why the newest revision is not the current one; empty: it is
 	Failure       *RolloutFailure        `protobuf:"bytes,9,opt,name=failure,proto3" json:"failure,omitempty"`                      // taken_back, in its parts
 	Reverting     bool                   `protobuf:"varint,10,opt,name=reverting,proto3" json:"reverting,omitempty"`                // units may still have the revision that was taken back, and the engine looks for them
-	Claimed       bool                   `protobuf:"varint,220,opt,name=claimed,proto3" json:"claimed,omitempty"`                   // a deployer has chosen its name; an older clusterd does not record that
+	Claimed       bool                   `protobuf:"varint,220,opt,name=claimed,proto3" json:"claimed,omitempty"`                   // a deployer has chosen its name
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3898,19 +3850,7 @@ type Leader struct {
 	Version       uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
 	Machine       string                 `protobuf:"bytes,2,opt,name=machine,proto3" json:"machine,omitempty"`
 	Incarnation   string                 `protobuf:"bytes,3,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
-	Release       uint32                 `protobuf:"varint,11,opt,name=release,proto3" json:"release,omitempty"`                // its number; 0 before 0.5. The flags below are written only for those releases.
-	Rollouts      bool                   `protobuf:"varint,4,opt,name=rollouts,proto3" json:"rollouts,omitempty"`               // it ends units' rollouts; an older one lets them be
-	Reboots       bool                   `protobuf:"varint,5,opt,name=reboots,proto3" json:"reboots,omitempty"`                 // it carries out machines' reboots; an older one lets them be
-	Choices       bool                   `protobuf:"varint,6,opt,name=choices,proto3" json:"choices,omitempty"`                 // it heeds which machines were promoted or demoted; an older one doesn't
-	Releases      bool                   `protobuf:"varint,7,opt,name=releases,proto3" json:"releases,omitempty"`               // it carries out releases of sets; an older one ignores them
-	Overlays      bool                   `protobuf:"varint,8,opt,name=overlays,proto3" json:"overlays,omitempty"`               // it gives addresses to overlay networks; an older one doesn't
-	Ingress       bool                   `protobuf:"varint,9,opt,name=ingress,proto3" json:"ingress,omitempty"`                 // it knows the ingress, floating addresses and UpdateOrder=; an older one doesn't
-	Notifies      bool                   `protobuf:"varint,10,opt,name=notifies,proto3" json:"notifies,omitempty"`              // it sends notifications; an older one doesn't
-	Mutes         bool                   `protobuf:"varint,150,opt,name=mutes,proto3" json:"mutes,omitempty"`                   // it sends none to a muted receiver; an older one does
-	Operations    bool                   `protobuf:"varint,70,opt,name=operations,proto3" json:"operations,omitempty"`          // it carries out operations on volumes; an older one ignores them
-	OneOffs       bool                   `protobuf:"varint,85,opt,name=one_offs,json=oneOffs,proto3" json:"one_offs,omitempty"` // it destroys one-off units; an older one would leave them
-	Backups       bool                   `protobuf:"varint,140,opt,name=backups,proto3" json:"backups,omitempty"`               // it makes the scheduled backups of the cluster; an older one makes none
-	Protects      bool                   `protobuf:"varint,230,opt,name=protects,proto3" json:"protects,omitempty"`             // it keeps units off the machines that would ignore their protections; an older one doesn't
+	Release       uint32                 `protobuf:"varint,11,opt,name=release,proto3" json:"release,omitempty"` // its number: 6 is 0.6
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3971,90 +3911,6 @@ func (x *Leader) GetRelease() uint32 {
 		return x.Release
 	}
 	return 0
-}
-
-func (x *Leader) GetRollouts() bool {
-	if x != nil {
-		return x.Rollouts
-	}
-	return false
-}
-
-func (x *Leader) GetReboots() bool {
-	if x != nil {
-		return x.Reboots
-	}
-	return false
-}
-
-func (x *Leader) GetChoices() bool {
-	if x != nil {
-		return x.Choices
-	}
-	return false
-}
-
-func (x *Leader) GetReleases() bool {
-	if x != nil {
-		return x.Releases
-	}
-	return false
-}
-
-func (x *Leader) GetOverlays() bool {
-	if x != nil {
-		return x.Overlays
-	}
-	return false
-}
-
-func (x *Leader) GetIngress() bool {
-	if x != nil {
-		return x.Ingress
-	}
-	return false
-}
-
-func (x *Leader) GetNotifies() bool {
-	if x != nil {
-		return x.Notifies
-	}
-	return false
-}
-
-func (x *Leader) GetMutes() bool {
-	if x != nil {
-		return x.Mutes
-	}
-	return false
-}
-
-func (x *Leader) GetOperations() bool {
-	if x != nil {
-		return x.Operations
-	}
-	return false
-}
-
-func (x *Leader) GetOneOffs() bool {
-	if x != nil {
-		return x.OneOffs
-	}
-	return false
-}
-
-func (x *Leader) GetBackups() bool {
-	if x != nil {
-		return x.Backups
-	}
-	return false
-}
-
-func (x *Leader) GetProtects() bool {
-	if x != nil {
-		return x.Protects
-	}
-	return false
 }
 
 // Token is kept under tokens/<sha256 of the secret>, on a lease of its own,
@@ -4133,7 +3989,7 @@ func (x *Token) GetReplaced() string {
 type Operator struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Version       uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
-	Certificates  []*OperatorCertificate `protobuf:"bytes,2,rep,name=certificates,proto3" json:"certificates,omitempty"`                           // newest first, with all valid ones; those made by older software once they were used
+	Certificates  []*OperatorCertificate `protobuf:"bytes,2,rep,name=certificates,proto3" json:"certificates,omitempty"`                           // newest first, with all valid ones; an unlisted one is added at its first use
 	RevokedUnixMs int64                  `protobuf:"varint,3,opt,name=revoked_unix_ms,json=revokedUnixMs,proto3" json:"revoked_unix_ms,omitempty"` // certificates issued until then are refused; 0: none was revoked
 	RevokedBy     string                 `protobuf:"bytes,4,opt,name=revoked_by,json=revokedBy,proto3" json:"revoked_by,omitempty"`
 	RevokedWhy    string                 `protobuf:"bytes,5,opt,name=revoked_why,json=revokedWhy,proto3" json:"revoked_why,omitempty"`
@@ -4745,12 +4601,11 @@ const file_registry_record_proto_rawDesc = "" +
 	"\amachine\x18\x02 \x01(\tR\amachine\x12\x17\n" +
 	"\aetcd_id\x18\x03 \x01(\x04R\x06etcdId\x12\x19\n" +
 	"\bpeer_url\x18\x04 \x01(\tR\apeerUrl\x12'\n" +
-	"\x0finitial_cluster\x18\x05 \x01(\tR\x0einitialCluster\"m\n" +
-	"\rLearnerReport\x12\x1a\n" +
-	"\bsoftware\x18\x01 \x01(\tR\bsoftware\x12\x16\n" +
+	"\x0finitial_cluster\x18\x05 \x01(\tR\x0einitialCluster\"W\n" +
+	"\rLearnerReport\x12\x16\n" +
 	"\x06synced\x18\x02 \x01(\x04R\x06synced\x12\x12\n" +
 	"\x04lost\x18\x03 \x01(\x04R\x04lost\x12\x14\n" +
-	"\x05fault\x18\x04 \x01(\tR\x05fault\"\x8f\n" +
+	"\x05fault\x18\x04 \x01(\tR\x05faultJ\x04\b\x01\x10\x02\"\x8f\n" +
 	"\n" +
 	"\x04Unit\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
@@ -4879,8 +4734,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
 	"\fSecretsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x97\n" +
-	"\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xee\b\n" +
 	"\aMachine\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x1a\n" +
 	"\bhostname\x18\x02 \x01(\tR\bhostname\x12\x18\n" +
@@ -4899,7 +4753,6 @@ const file_registry_record_proto_rawDesc = "" +
 	"\vtaken_names\x18\x0e \x03(\tR\n" +
 	"takenNames\x12\x1b\n" +
 	"\ttasks_max\x18\x0f \x01(\x04R\btasksMax\x12#\n" +
-	"\rtakes_reboots\x18\x10 \x01(\bR\ftakesReboots\x12#\n" +
 	"\rreboot_needed\x18\x11 \x01(\tR\frebootNeeded\x12\x1f\n" +
 	"\vreboots_now\x18\x12 \x01(\bR\n" +
 	"rebootsNow\x12!\n" +
@@ -4910,14 +4763,10 @@ const file_registry_record_proto_rawDesc = "" +
 	"\vwas_control\x18\x16 \x01(\bR\n" +
 	"wasControl\x12\x1d\n" +
 	"\n" +
-	"key_sha256\x18\x17 \x01(\tR\tkeySha256\x12)\n" +
-	"\x10overlay_software\x18\x18 \x01(\tR\x0foverlaySoftware\x12)\n" +
-	"\x10ingress_software\x18\x19 \x01(\tR\x0fingressSoftware\x12\x1c\n" +
-	"\taddresses\x18\x1a \x03(\tR\taddresses\x12%\n" +
-	"\x0eprobe_software\x18\x1b \x01(\tR\rprobeSoftware\x12=\n" +
+	"key_sha256\x18\x17 \x01(\tR\tkeySha256\x12\x1c\n" +
+	"\taddresses\x18\x1a \x03(\tR\taddresses\x12=\n" +
 	"\vpath_faults\x18\x1c \x03(\v2\x1c.clusterd.registry.PathFaultR\n" +
-	"pathFaults\x12#\n" +
-	"\rpath_software\x18\x1d \x01(\tR\fpathSoftware\x12;\n" +
+	"pathFaults\x12;\n" +
 	"\alearner\x18\xb6\x02 \x01(\v2 .clusterd.registry.LearnerReportR\alearner\x12\x17\n" +
 	"\x06routes\x18\x8c\x06 \x03(\tR\x06routes\x12 \n" +
 	"\vdisk_inodes\x18\x97\x06 \x01(\bR\n" +
@@ -4930,7 +4779,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\n" +
 	"FactsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"E\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01J\x04\b\x10\x10\x11J\x04\b\x18\x10\x19J\x04\b\x19\x10\x1aJ\x04\b\x1b\x10\x1cJ\x04\b\x1d\x10\x1e\"E\n" +
 	"\tPathFault\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04what\x18\x02 \x01(\tR\x04what\x12\x10\n" +
@@ -5157,27 +5006,14 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x04rule\x18\x01 \x01(\tR\x04rule\x12\x16\n" +
 	"\x06detail\x18\x02 \x01(\tR\x06detail\x12\x1a\n" +
 	"\bmachines\x18\x03 \x03(\tR\bmachines\x12\x16\n" +
-	"\x06others\x18\x04 \x01(\rR\x06others\"\xc0\x03\n" +
+	"\x06others\x18\x04 \x01(\rR\x06others\"\xc6\x01\n" +
 	"\x06Leader\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
 	"\amachine\x18\x02 \x01(\tR\amachine\x12 \n" +
 	"\vincarnation\x18\x03 \x01(\tR\vincarnation\x12\x18\n" +
-	"\arelease\x18\v \x01(\rR\arelease\x12\x1a\n" +
-	"\brollouts\x18\x04 \x01(\bR\brollouts\x12\x18\n" +
-	"\areboots\x18\x05 \x01(\bR\areboots\x12\x18\n" +
-	"\achoices\x18\x06 \x01(\bR\achoices\x12\x1a\n" +
-	"\breleases\x18\a \x01(\bR\breleases\x12\x1a\n" +
-	"\boverlays\x18\b \x01(\bR\boverlays\x12\x18\n" +
-	"\aingress\x18\t \x01(\bR\aingress\x12\x1a\n" +
-	"\bnotifies\x18\n" +
-	" \x01(\bR\bnotifies\x12\x15\n" +
-	"\x05mutes\x18\x96\x01 \x01(\bR\x05mutes\x12\x1e\n" +
-	"\n" +
-	"operations\x18F \x01(\bR\n" +
-	"operations\x12\x19\n" +
-	"\bone_offs\x18U \x01(\bR\aoneOffs\x12\x19\n" +
-	"\abackups\x18\x8c\x01 \x01(\bR\abackups\x12\x1b\n" +
-	"\bprotects\x18\xe6\x01 \x01(\bR\bprotects\"w\n" +
+	"\arelease\x18\v \x01(\rR\areleaseJ\x04\b\x04\x10\x05J\x04\b\x05\x10\x06J\x04\b\x06\x10\aJ\x04\b\a\x10\bJ\x04\b\b\x10\tJ\x04\b\t\x10\n" +
+	"J\x04\b\n" +
+	"\x10\vJ\x04\bF\x10GJ\x04\bU\x10VJ\x06\b\x8c\x01\x10\x8d\x01J\x06\b\x96\x01\x10\x97\x01J\x06\b\xe6\x01\x10\xe7\x01\"w\n" +
 	"\x05Token\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12&\n" +
 	"\x0fexpires_unix_ms\x18\x02 \x01(\x03R\rexpiresUnixMs\x12\x10\n" +

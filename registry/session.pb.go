@@ -36,7 +36,7 @@ type Login struct {
 	RightsEndUnixMs int64                  `protobuf:"varint,8,opt,name=rights_end_unix_ms,json=rightsEndUnixMs,proto3" json:"rights_end_unix_ms,omitempty"` // when that certificate expires; 0: there is none
 	Host            string                 `protobuf:"bytes,9,opt,name=host,proto3" json:"host,omitempty"`                                                   // of the page
 	PageCreated     int64                  `protobuf:"varint,10,opt,name=page_created,json=pageCreated,proto3" json:"page_created,omitempty"`                // the revision at which the page's unit was created
-	Serial          string                 `protobuf:"bytes,11,opt,name=serial,proto3" json:"serial,omitempty"`                                              // of the person's certificate; empty without one, and from an older clusterd
+	Serial          string                 `protobuf:"bytes,11,opt,name=serial,proto3" json:"serial,omitempty"`                                              // of the person's certificate; empty without one
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }

@@ -29,7 +29,7 @@ type ImageTrust struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Version       uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
 	Rules         []*TrustRule           `protobuf:"bytes,2,rep,name=rules,proto3" json:"rules,omitempty"`
-	ChangedUnixMs int64                  `protobuf:"varint,230,opt,name=changed_unix_ms,json=changedUnixMs,proto3" json:"changed_unix_ms,omitempty"` // rises with each change, except one by 0.3
+	ChangedUnixMs int64                  `protobuf:"varint,230,opt,name=changed_unix_ms,json=changedUnixMs,proto3" json:"changed_unix_ms,omitempty"` // rises with each change
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -93,7 +93,7 @@ type TrustRule struct {
 	Identity          string                 `protobuf:"bytes,3,opt,name=identity,proto3" json:"identity,omitempty"`
 	Issuer            string                 `protobuf:"bytes,4,opt,name=issuer,proto3" json:"issuer,omitempty"`
 	TrustedRoot       []byte                 `protobuf:"bytes,5,opt,name=trusted_root,json=trustedRoot,proto3" json:"trusted_root,omitempty"`                        // Sigstore's trusted_root.json
-	IdentityIsPattern bool                   `protobuf:"varint,240,opt,name=identity_is_pattern,json=identityIsPattern,proto3" json:"identity_is_pattern,omitempty"` // an older clusterd takes the identity literally, and so accepts less
+	IdentityIsPattern bool                   `protobuf:"varint,240,opt,name=identity_is_pattern,json=identityIsPattern,proto3" json:"identity_is_pattern,omitempty"` // otherwise the identity is literal
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }

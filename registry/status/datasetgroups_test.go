@@ -10,20 +10,19 @@ import (
 
 func TestRemoveFrom(t *testing.T) {
 	for _, tt := range []struct {
-		name, volumes, regroups string
-		target                  registry.Target
-		want                    string
+		name, volumes string
+		target        registry.Target
+		want          string
 	}{
-		{"an unused volume goes alone", "media", "yes", registry.Target_LAUNCHED, "[posts] [media] false"},
-		{"a used one stays", "posts", "yes", registry.Target_LOADED, "db.service still has it"},
-		{"also beside an unused one", "media posts", "yes", registry.Target_LAUNCHED, "db.service still has it"},
-		{"all go with the dataset", "media posts", "", registry.Target_INACTIVE, "[media posts] [] true"},
-		{"an older holder would keep the data", "media", "", registry.Target_INACTIVE, "upgrade"},
-		{"a stranger is refused", "media other", "yes", registry.Target_INACTIVE, "not replicated together"},
+		{"an unused volume goes alone", "media", registry.Target_LAUNCHED, "[posts] [media] false"},
+		{"a used one stays", "posts", registry.Target_LOADED, "db.service still has it"},
+		{"also beside an unused one", "media posts", registry.Target_LAUNCHED, "db.service still has it"},
+		{"all go with the dataset", "media posts", registry.Target_INACTIVE, "[media posts] [] true"},
+		{"a stranger is refused", "media other", registry.Target_INACTIVE, "not replicated together"},
 	} {
 		rec := &registry.Dataset{Volumes: []string{"media", "posts"}, Unused: []string{"media"}, Holder: "m1", Users: []string{"db.service"}}
 		p := snapshotOf(t, append(rec.Puts("media"),
-			registry.Op{Key: registry.MachineKey("m1"), Value: registry.Encode(&registry.Machine{Facts: map[string]string{registry.FactRegroups: tt.regroups}})},
+			registry.Op{Key: registry.MachineKey("m1"), Value: registry.Encode(&registry.Machine{})},
 			registry.Op{Key: registry.UnitKey("db.service"), Value: registry.Encode(&registry.Unit{Target: tt.target})})...)
 		d := p.Datasets()["media"]
 		err := p.RemoveFrom(d, strings.Fields(tt.volumes))

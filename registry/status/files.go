@@ -7,7 +7,6 @@ import (
 	"sync"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/feature"
 	"github.com/clusterd/clusterd/registry/volume/datacheck"
 	"github.com/clusterd/clusterd/registry/volume/forecast"
 	"github.com/clusterd/clusterd/unit"
@@ -52,7 +51,6 @@ type About struct {
 	data         map[string]datacheck.Need // its volumes and directories
 	backedUp     bool                      // Backup=
 	fenced       bool                      // it must never run twice
-	Features     feature.Set
 	broken       string
 
 	routeSecrets []string // see unit.Frontend.Secrets
@@ -176,7 +174,6 @@ func (c *Files) About(view registry.View, hash unit.Hash, name unit.Name) About 
 		about.backedUp = o.Backup().Calendar != ""
 		about.fenced = o.Fencing >= unit.FencingLease
 		about.after = o.After
-		about.Features = feature.AskedBy(feature.Unit{Name: name, File: runs, Options: &o})
 		if about.Global = o.Global && !about.Overlay; err != nil {
 			about.broken = err.Error()
 		}

@@ -55,9 +55,6 @@ func refuseBesideEarlier(view registry.View) error {
 		if err != nil || OfMachine(m) >= Current { // status reports a damaged record
 			continue
 		}
-		if m.Software == "" && OfMachine(m) == 0 { // no clusterd has written it
-			continue
-		}
 		if _, isAlive := view.Get(registry.AliveKey(id)); !isAlive {
 			if registry.Lookup[registry.Away](view, registry.AwayKey(id)).GetConfirmedBy() != "" {
 				continue
