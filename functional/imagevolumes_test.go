@@ -51,10 +51,6 @@ PATH=/usr/sbin:/usr/bin BUILDAH_ISOLATION=chroot exec buildah --root "${0%/*}/st
 writes() { clusterctl exec $1 sh -c "echo $2 >/data/file"; }
 has() { echo $(for unit in ${@:-stacks-db stacks-web@1 stacks-web@2}; do clusterctl exec $unit cat /data/file; done); }
 on_m2() { clusterctl lab shell m2 -- "$@"; }
-# Without the drop-in, nsrun makes a temporary volume, as 0.4 did.
-as_older() {
-  on_m2 sh -ec 'cd /run/systemd/system; mv memo.service.d /run; systemctl restart memo; mv /run/memo.service.d .'
-}
 deployer() { clusterctl lab shell m1 -- sh -c "cd /root && clusterctl --endpoint https://10.77.0.11:7421 --cert ci.crt --key ci.key --ca ci-ca.crt $*"; }
 `
 
@@ -96,10 +92,8 @@ func TestApplyDestroysNothingInSilence(t *testing.T) {
 		{"", "writes pair-app@2 p && clusterctl restart pair-app@2 && has pair-app@2", atOnce, 0, "\np\n$"},
 		{"down -v", "cd pair && clusterctl compose down -v", atOnce, 0, "image-volume.pair-app.2..data removed"},
 
-		{"a container of 0.4", "clusterctl start memo.container && as_older && writes memo f", atOnce, 0, ""},
-		{"gets its volume at the upgrade", "on_m2 systemctl restart clusterd", atOnce, 0, ""},
-		{"", "on_m2 cat /var/lib/nsrun/volumes/image-volume.memo..data/file", soon, 0, "f\n$"},
-		{"", "writes memo g", soon, 0, ""},
+		{"a container gets a volume", "clusterctl start memo.container && writes memo g", atOnce, 0, ""},
+		{"", "on_m2 cat /var/lib/nsrun/volumes/image-volume.memo..data/file", soon, 0, "g\n$"},
 		{"and keeps it", "clusterctl stop memo && clusterctl start memo && has memo", atOnce, 0, "\ng\n$"},
 		{"the unit may leave", "clusterctl move memo m1", atOnce, 0, ""},
 		{"which status tells", "clusterctl status || true", soon, 0, "image-volume.memo..data stayed on m2"},

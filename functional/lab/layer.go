@@ -210,7 +210,7 @@ func copyFile(from, to string) error {
 }
 
 // hideInstalled hides a clusterd that is installed in a system from machines that boot it.
-// Programs below /usr/local would come before the lab's own, and an older release would
+// Programs below /usr/local would come before the lab's own, and the last release would
 // get programs and units that it doesn't have. What stands in for docker and podman is
 // hidden, too, and so are their real units. What the layer has already stays.
 func hideInstalled(layer, system string) error {
