@@ -27,7 +27,9 @@ func TestFloorRisesWithTheFirstNewDefinition(t *testing.T) {
 	}
 	processes := func() string { return s.identity(s.third, "own.service") + s.identity(s.holder, "site-db.service") }
 	before := processes()
-	steps := []func(){s.waitsForAll, s.keepsOperating, s.downgradesFreely, s.raisesFloor, s.packageRefuses, s.returns, s.heals}
+	steps := []func(){
+		s.waitsForAll, s.keepsOperating, s.downgradesFreely, s.raisesFloor, s.packageRefuses, s.returns, s.heals,
+	}
 	for i, step := range steps {
 		step()
 		if now := processes(); now != before {
@@ -52,7 +54,8 @@ func (c *cluster) awaitVoters(by string, want ...string) (leader string) {
 
 // applyRover returns the command that applies a version of a unit that may run anywhere.
 func (s flooredSite) applyRover(version string) []string {
-	return []string{"apply", "--yes", "--set", "rover", s.file("rover.service", brief("Environment=VERSION="+version+"\n"))}
+	file := s.file("rover.service", brief("Environment=VERSION="+version+"\n"))
+	return []string{"apply", "--yes", "--set", "rover", file}
 }
 
 func (s flooredSite) newUnit() string { return s.file("new.service", sleeper(pinned(s.standby))) }

@@ -51,15 +51,6 @@ func (c *cluster) visitTrusting(root, address string, http2 bool) visitor {
 	return v
 }
 
-// withoutKeepAlive returns a visitor that opens a connection for each request.
-func (v visitor) withoutKeepAlive() visitor {
-	transport := v.client.Transport.(*http.Transport).Clone()
-	transport.DisableKeepAlives = true
-	v.client = new(*v.client)
-	v.client.Transport = transport
-	return v
-}
-
 func (v visitor) dial(ctx context.Context, _, hostPort string) (net.Conn, error) {
 	_, port, _ := net.SplitHostPort(hostPort)
 	return v.lab.Dial(ctx, net.JoinHostPort(v.address, port))

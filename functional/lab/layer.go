@@ -20,7 +20,11 @@ import (
 
 // programs are the ones every machine gets; the lab can do without those
 // marked false, which then are missing inside.
-var programs = map[string]bool{"clusterctl": true, "clusterctl-compose": false, "clusterd": false, "clusterd-ingress": false, "clusterd-notify": false, "clusterd-tunnel": false, "nsrun": false, "nsrun-device": false, "nsrun-image": false, "nsrun-network": false, "nsrun-output": false}
+var programs = map[string]bool{
+	"clusterctl": true, "clusterctl-compose": false,
+	"clusterd": false, "clusterd-ingress": false, "clusterd-notify": false, "clusterd-tunnel": false,
+	"nsrun": false, "nsrun-device": false, "nsrun-image": false, "nsrun-network": false, "nsrun-output": false,
+}
 
 // unitDirs are where packages put units, and what they start at boot.
 var unitDirs = []string{"usr/lib/systemd/system", "lib/systemd/system", "usr/local/lib/systemd/system"}
