@@ -1075,8 +1075,8 @@ var mutants = []mutant{
 	{
 		what: "a volume joins only when a person restarts its unit",
 		file: "engine/volume/regroup/describe.go",
-		old:  "d.noteUrgency(hasChanged && !isUpgraded)",
-		new:  "d.noteUrgency(hasChanged && isUpgraded)",
+		old:  "d.noteUrgency(hasChanged && !isFirstDescription)",
+		new:  "d.noteUrgency(hasChanged && isFirstDescription)",
 		seed: 1,
 		tale: joins,
 	},

@@ -27,7 +27,7 @@ func TestTroubleOf(t *testing.T) {
 		{"restarted long ago", on(api.UnitState{Active: "active", Restarts: 40, Since: now.Add(-time.Hour)}), ""},
 		{"unhealthy", on(api.UnitState{Active: "active", Health: "unhealthy", HealthReason: "no answer"}), "unhealthy on m1: no answer -> clusterctl journal web"},
 		{"refused", on(api.UnitState{Active: "inactive", Reason: "its file is bad"}), "failed on m1: its file is bad -> clusterctl journal web"},
-		{"held back by depends_on", on(api.UnitState{Active: "inactive", Reason: "waits for its dependency db.service", ReasonKind: registry.KindDependency}),
+		{"held back by depends_on", on(api.UnitState{Active: "inactive", Reason: "waits for its dependency db.service", ReasonKind: registry.KindDependency, ReasonSubject: "db.service"}),
 			"not started on m1: waits for its dependency db.service (depends_on), for up to 5 minutes -> clusterctl status db.service"},
 		{"a pull", on(api.UnitState{Reason: "pulling shop: 35MB/58MB", ReasonKind: registry.KindPull}), "is still starting on m1: pulling shop: 35MB/58MB -> wait for it; see clusterctl status web"},
 		{"a wait for a volume", on(api.UnitState{Reason: "waits for volume rows", ReasonKind: registry.KindWait}), "is still starting on m1: waits for volume rows -> wait for it; see clusterctl status web"},
