@@ -91,7 +91,7 @@ type Network struct {
 	Problem       string                 `protobuf:"bytes,8,opt,name=problem,proto3" json:"problem,omitempty"`                                     // why no machine can have it, with the fix; empty: none
 	Full          string                 `protobuf:"bytes,9,opt,name=full,proto3" json:"full,omitempty"`                                           // why no further machine or name gets addresses, with the fix; empty: it isn't
 	Note          string                 `protobuf:"bytes,10,opt,name=note,proto3" json:"note,omitempty"`                                          // what else an operator should know, such as a Subnet= that is not in effect yet
-	Shortage      Shortage               `protobuf:"varint,11,opt,name=shortage,proto3,enum=clusterd.registry.Shortage" json:"shortage,omitempty"` // the cause of full; unspecified from a leader before 0.5, so read it with Lacks
+	Shortage      Shortage               `protobuf:"varint,11,opt,name=shortage,proto3,enum=clusterd.registry.Shortage" json:"shortage,omitempty"` // the cause of full
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

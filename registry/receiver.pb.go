@@ -195,7 +195,7 @@ type Notice struct {
 	Owed          bool                   `protobuf:"varint,5,opt,name=owed,proto3" json:"owed,omitempty"`       // the message about it has not arrived
 	Outage        bool                   `protobuf:"varint,150,opt,name=outage,proto3" json:"outage,omitempty"` // visitors noticed it
 	Effect        bool                   `protobuf:"varint,151,opt,name=effect,proto3" json:"effect,omitempty"` // another problem caused it
-	About         uint64                 `protobuf:"fixed64,152,opt,name=about,proto3" json:"about,omitempty"`  // a hash of the name that text begins with; 0 from a leader before 0.5
+	About         uint64                 `protobuf:"fixed64,152,opt,name=about,proto3" json:"about,omitempty"`  // a hash of the name that text begins with
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

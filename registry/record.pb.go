@@ -238,7 +238,7 @@ func (RebootPhase) EnumDescriptor() ([]byte, []int) {
 type WatchState int32
 
 const (
-	WatchState_WATCH_NONE    WatchState = 0 // the run is not watched, does not serve, has nothing to check, or is on a machine before 0.5
+	WatchState_WATCH_NONE    WatchState = 0 // the run is not watched, does not serve, or has nothing to check
 	WatchState_WATCH_OPEN    WatchState = 1 // no check that began at the end of the watch has passed yet
 	WatchState_WATCH_PASSED  WatchState = 2
 	WatchState_WATCH_DOUBTED WatchState = 3 // the latest check has failed, or is overdue
@@ -2839,7 +2839,7 @@ type Observed struct {
 	HostName           string                 `protobuf:"bytes,37,opt,name=host_name,json=hostName,proto3" json:"host_name,omitempty"`                                                             // that nsrun chose for its container, if that is on an overlay network
 	Fenced             bool                   `protobuf:"varint,40,opt,name=fenced,proto3" json:"fenced,omitempty"`                                                                                // Assignment.fenced is in force
 	Granted            bool                   `protobuf:"varint,41,opt,name=granted,proto3" json:"granted,omitempty"`                                                                              // it is bound to the lease of its volumes, and not to the machine's
-	ReasonKind         string                 `protobuf:"bytes,50,opt,name=reason_kind,json=reasonKind,proto3" json:"reason_kind,omitempty"`                                                       // a ReasonKind; empty from a machine before 0.5, so read it with Cause
+	ReasonKind         string                 `protobuf:"bytes,50,opt,name=reason_kind,json=reasonKind,proto3" json:"reason_kind,omitempty"`                                                       // a ReasonKind
 	ReasonSubject      string                 `protobuf:"bytes,51,opt,name=reason_subject,json=reasonSubject,proto3" json:"reason_subject,omitempty"`                                              // see Reason.Subject
 	PodUnready         string                 `protobuf:"bytes,74,opt,name=pod_unready,json=podUnready,proto3" json:"pod_unready,omitempty"`                                                       // why a running pod is to get no calls: one of its containers is not ready
 	KeptHostName       string                 `protobuf:"bytes,111,opt,name=kept_host_name,json=keptHostName,proto3" json:"kept_host_name,omitempty"`                                              // see KeptHostName; empty: its host name is derived, or it has no container

@@ -18,9 +18,6 @@ type Routing struct {
 	hasOptions  bool
 }
 
-// HasOptions reports whether a Route= line has an option.
-func (r Routing) HasOptions() bool { return r.hasOptions }
-
 // Serves reports whether the unit itself gets requests, which it doesn't for a redirect.
 func (r Routing) Serves() bool { return slices.ContainsFunc(r.Rules, route.Rule.Forwards) }
 

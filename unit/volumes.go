@@ -68,23 +68,6 @@ func mountSource(mount string) (names []string) {
 	return names
 }
 
-// MountsSubPath says whether a container of the unit mounts a subpath of a volume or directory.
-func (f *File) MountsSubPath() bool {
-	for _, key := range []string{"ExecStartPre", "ExecStart", "ExecStartPost"} {
-		for _, v := range f.Values("Service", key) {
-			if !strings.Contains(v.Text, "subpath=") {
-				continue
-			}
-			for _, mount := range flagValues(v.Text, "mount") {
-				if strings.Contains(mount, "subpath=") && !slices.Contains(strings.Split(mount, ","), "type=image") {
-					return true
-				}
-			}
-		}
-	}
-	return false
-}
-
 // createdVolume is the volume that a command "nsrun volume create" makes.
 func createdVolume(command string) []string {
 	program, args := containerVerb(command)

@@ -62,6 +62,5 @@ type RefusedUnit struct {
 // UncheckedMachine is a machine that has not said which units would fail.
 type UncheckedMachine struct {
 	Machine string `json:"machine"`
-	TooOld  bool   `json:"tooOld,omitempty"` // it enforces no rule
 	Why     string `json:"why"`
 }

@@ -65,8 +65,7 @@ type MemberConfig struct {
 const (
 	// beats is the number of a leader's heartbeats per election timeout, the fewest that etcd accepts.
 	// Heartbeats are the largest cost of an idle cluster. The timeout decides how soon a dead leader
-	// is replaced; a leader surely stays through a stall of that time less two beats. Members of
-	// earlier releases have 10, and the same timeout.
+	// is replaced; a leader surely stays through a stall of that time less two beats.
 	beats        = 5
 	historyKept  = "10m"
 	requestBytes = 1536 << 10

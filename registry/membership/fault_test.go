@@ -29,7 +29,7 @@ func TestWhatBecomesOfASickMember(t *testing.T) {
 		{"and is tried again without them", Local{HasData: true, HasRoom: true, Fault: unfit}, othersSilent, Resume},
 		{"with them it is given up", Local{Answered: true, Record: voter, HasData: true, HasRoom: true, Fault: unfit}, othersSilent, GiveUp},
 		{"but kept while it is a member's", Local{Answered: true, Record: voter, HasData: true, HasRoom: true, Fault: givenUp}, othersSilent, Wait},
-		{"an older leader never replaces it", Local{Answered: true, Record: voter, HasData: true, HasRoom: true, Fault: givenUp}, replaceLimit, Resume},
+		{"no leader replaces it", Local{Answered: true, Record: voter, HasData: true, HasRoom: true, Fault: givenUp}, replaceLimit, Resume},
 		{"its member was removed", Local{Answered: true, HasData: true, HasRoom: true, Fault: givenUp}, 0, PutAside},
 		{"and the next one added already", Local{Answered: true, Record: learner, HasData: true, HasRoom: true, Fault: givenUp}, 0, PutAside},
 		{"the next one starts empty", Local{Answered: true, Record: learner, HasRoom: true, Fault: Fault{Lost: 7}}, 0, StartNew},

@@ -28,9 +28,8 @@ func newSite(t *testing.T, wanted int) *site {
 func (s *site) has(machines string) {
 	s.Machines = state(0, machines, "", "").Machines
 	for i, c := range s.Machines {
-		if !strings.HasPrefix(string(c.Machine), "old") {
-			s.Machines[i].Copy = &registry.LearnerReport{}
-		}
+		s.Machines[i].Copy = &registry.LearnerReport{}
+		s.Machines[i].Outdated = strings.HasPrefix(string(c.Machine), "old")
 	}
 }
 
@@ -155,7 +154,7 @@ func TestChangesOfACopy(t *testing.T) {
 		"a fault keeps the learner":       {func(s *site) { s.Machines[1].Copy.Fault = "disk full" }, 1},
 		"lost data gets a new one":        {func(s *site) { s.Machines[1].Copy.Lost = 1 }, 2},
 		"a lost record is written again":  {func(s *site) { s.Copy = nil }, 1},
-		"an older leader has removed it":  {func(s *site) { s.Members = s.Members[:1] }, 2},
+		"an operator has removed it":      {func(s *site) { s.Members = s.Members[:1] }, 2},
 		"its machine is downgraded":       {func(s *site) { s.Machines[1].Copy = nil }, 0},
 		"a set must stay away from keys":  {func(s *site) { s.KeysConfined = true }, 0},
 		"it is demoted to keep that copy": {func(s *site) { s.Machines[1].Choice, s.Machines[1].KeepCopy = registry.Choice_DEMOTED, true }, 1},

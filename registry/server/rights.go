@@ -252,7 +252,6 @@ func lacksRevocation(view registry.View, name string, until time.Time) bool {
 }
 
 // noteFirstUse lists a certificate that was made while the registry didn't answer.
-// Older release: it lists none of those that it makes.
 func (s *Server) noteFirstUse(ctx context.Context, c *binding, who handler.Caller) {
 	if who.Cert == nil || !who.ID.Role.IsPerson() {
 		return

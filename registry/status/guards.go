@@ -98,7 +98,6 @@ func (p *Snapshot) IngressMachines() (all []registry.MachineID) {
 
 // GuardGaps are the host names of the ingress machines that don't follow the options of routes.
 type GuardGaps struct {
-	Older  []string // they refuse such routes
 	CutOff []string // they may serve an earlier table
 }
 

@@ -112,11 +112,3 @@ func TestAdviceAboutBackedUpVolumes(t *testing.T) {
 		}
 	}
 }
-
-func TestAnOlderHolderIsSaidNotToCheck(t *testing.T) {
-	s := newBackedUpSite()
-	s.dataset.LastBackups, s.report.Holds = nil, nil
-	if got := s.snapshot(t).backupStatuses("db.service"); len(got) != 1 || got[0].Unchecked != "m1 has an older clusterd" {
-		t.Errorf("got %+v", got)
-	}
-}

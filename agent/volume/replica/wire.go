@@ -65,8 +65,7 @@ type Report struct {
 	// another report follows. It is zero if there is none. On a
 	// standby, it is when hears_holder lapses.
 	InSyncUntil time.Time `json:"inSyncUntil,omitzero"`
-	// CanHold is always true. Without it, the clusterd of 0.5 holds no unit back for a restore.
-	CanHold bool `json:"canHold,omitempty"`
+	previousReport
 	// Starters are those of the order from which the record's holds are.
 	Starters []string `json:"starters,omitempty"`
 	// Blockers are the units whose containers must let go of a volume before the order can be carried out.

@@ -1326,13 +1326,6 @@ var mutants = []mutant{
 		test: "TestTableHasTheConfirmationInForce",
 	},
 	{
-		what: "an older proxy serves confirm=always as confirm=replicated",
-		file: "registry/server/ingress/routes/confirmrules.go",
-		old:  "if r.ConfirmAlways || r.ConfirmGet {",
-		new:  "if false {",
-		test: "TestTableHasTheConfirmationInForce",
-	},
-	{
 		what: "status trusts the list of standbys during a pause",
 		file: "registry/status/pause.go",
 		old:  "report.GetPause() == \"\" && ",

@@ -195,8 +195,7 @@ func OfRoutes(ctx context.Context, client *api.Client) (all []Problem, list ingr
 	return all, list
 }
 
-// rolledBackFor is how long a release that was rolled back is a problem at most. A clusterctl
-// before 0.5 records no repair.
+// rolledBackFor is how long a release that was rolled back is a problem at most.
 const rolledBackFor = 24 * time.Hour
 
 // OfReleases asks the cluster for the sets whose latest release was rolled back. It leaves out

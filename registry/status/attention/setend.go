@@ -22,7 +22,7 @@ func ofEnd(set api.Set, now time.Time) []Problem {
 		t.Next = "bring the machine back, or remove it"
 		t.Cause = machineSubject(set.Purge.AbsentMachine)
 	case set.Purge != nil && now.Sub(set.Purge.Begun) > purgeMax:
-		t.What = "its purge has not ended: " + cmp.Or(set.Purge.Obstacle, "no leader of 0.5 or later has continued it")
+		t.What = "its purge has not ended: " + cmp.Or(set.Purge.Obstacle, "no leader has continued it")
 		t.Next = purge
 	case set.Lifetime == nil:
 		return nil

@@ -394,7 +394,8 @@ func (d *dataset) report() (_ replica.Report, empty bool) {
 	if r.HearsHolder {
 		report.InSyncUntil = vouchesUntil()
 	}
-	report.CanHold, report.Starters = true, d.holds.starters
+	report.CanHold = true
+	report.Starters = d.holds.starters
 	report.Blockers = d.blockers()
 	report.JoinBlockers = d.joins.blockers
 	return report, d.loaded && !r.HasData() && len(r.Kept) == 0 && !r.OnlyHistory

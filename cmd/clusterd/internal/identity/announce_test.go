@@ -50,7 +50,7 @@ func TestAnnouncedAddressAtAStart(t *testing.T) {
 		{"an interface has it", translated, "", "10.1.0.2", "10.1.0.2", true},
 		{"an interface has it, of IPv6", plain, "", "fd00::2", "fd00::2", true},
 		{"the administrator has put it on lo", plain, "", "203.0.113.9", "203.0.113.9 192.168.0.2", true},
-		{"an older clusterd has dropped the private address", "203.0.113.5", "", "203.0.113.5", translated, false},
+		{"the identity lacks the private address", "203.0.113.5", "", "203.0.113.5", translated, false},
 	} {
 		id := Identity{Network: "192.168.0.0/24", Bootstrap: true}
 		id.Address, id.Private, _ = strings.Cut(row.was, " ")
