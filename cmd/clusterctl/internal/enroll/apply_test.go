@@ -64,10 +64,9 @@ func (w *world) add(names string) error {
 	ctx, cancel := context.WithCancel(w.t.Context())
 	defer cancel()
 	w.interrupt = cancel
-	r := Request{Cluster: w.context, Packages: sshhost.Packages{{Path: "doc.go", Version: "0.4.1", Arch: "amd64", Format: "deb"}}}
+	r := Request{Cluster: w.context, Packages: sshhost.Packages{{Path: "doc.go", Version: "0.6.1", Arch: "amd64", Format: "deb"}}}
 	r.Listed, _ = w.Machines(ctx)
 	if w.restores {
-		r.Packages[0].Version = "0.5.0"
 		agree := func(context.Context, siterestore.Backup) error { return nil }
 		r = Request{Packages: r.Packages, Restore: &Restore{Agree: agree}}
 	}
@@ -143,7 +142,7 @@ func (s *server) interpret(script, stdin string) (string, error) {
 		s.has["upload"] = ""
 	case is("--install"):
 		delete(s.has, "upload")
-		s.has["installed"] = "0.4.1"
+		s.has["installed"] = "0.6.1"
 	case is("apt-get"):
 		delete(s.has, "lacks")
 	case is("ufw allow"):
@@ -312,7 +311,7 @@ func TestInterruptedAgainAndAgain(t *testing.T) {
 
 func TestAFailedStepIsNamedAndRepeated(t *testing.T) {
 	for script, want := range map[string]string{
-		"sha256sum":     "b: install clusterd 0.4.1: broken",
+		"sha256sum":     "b: install clusterd 0.6.1: broken",
 		"ufw allow":     "b: open in ufw: ",
 		"visudo":        "b: let ",
 		"clusterd join": "b: join the cluster at 192.0.2.2: broken",

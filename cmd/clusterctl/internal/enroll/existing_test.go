@@ -14,7 +14,7 @@ func TestAnotherProgramsPortIsNotOpened(t *testing.T) {
 		for port, opensIngress := range map[string]bool{"80/tcp": false, "443/tcp": false, "8080/tcp": true} {
 			c, s := withShell(t, "a")
 			s.Program(program, "")
-			c.Installed, c.Firewalls, c.Listeners[port] = "0.4.1", []string{firewall}, "nginx"
+			c.Installed, c.Firewalls, c.Listeners[port] = "0.6.1", []string{firewall}, "nginx"
 			p, err := NewPlan(Request{Machines: []*Machine{c.Machine}})
 			if err != nil {
 				t.Fatal(err)

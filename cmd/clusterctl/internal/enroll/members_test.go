@@ -29,7 +29,7 @@ func TestAMemberThatTakesNoUnitsIsNamed(t *testing.T) {
 	} {
 		s := newScene()
 		s.client("a", "c")
-		member(s.a, "c1", "0.4.1")
+		member(s.a, "c1", "0.6.1")
 		s.Listed[0].Cordon, s.Listed[0].Drain, s.Listed[1].Drain = c.cordon, c.drain, true
 		if p, err := NewPlan(s.Request); err != nil || fmt.Sprint(p.Warnings) != c.want {
 			t.Errorf("%+v: got %s", c, s.outcome())
@@ -46,8 +46,8 @@ func TestAWorkerGetsNoRuleForSudo(t *testing.T) {
 	}{
 		{"a new machine", func(s *scene) { s.client("c") }, true},
 		{"a new worker", func(s *scene) { s.client("c"); s.Worker = true }, false},
-		{"a worker, named again", func(s *scene) { s.client("a"); member(s.a, "c1", "0.4.1"); s.Listed[0].Choice = api.Worker }, false},
-		{"a member beside a new worker", func(s *scene) { s.client("a"); member(s.a, "c1", "0.4.1"); s.Worker = true }, true},
+		{"a worker, named again", func(s *scene) { s.client("a"); member(s.a, "c1", "0.6.1"); s.Listed[0].Choice = api.Worker }, false},
+		{"a member beside a new worker", func(s *scene) { s.client("a"); member(s.a, "c1", "0.6.1"); s.Worker = true }, true},
 	} {
 		s := newScene()
 		s.a.Login.SudoPassword = true
@@ -93,18 +93,18 @@ func TestATokenOutlastsTheClocksThatAreAccepted(t *testing.T) {
 }
 
 func TestAMemberWithoutThePackageGetsItAgain(t *testing.T) {
-	const again = "amd64\n  install clusterd 0.4.1\n  start clusterd"
+	const again = "amd64\n  install clusterd 0.6.1\n  start clusterd"
 	for _, c := range []struct {
 		name, ran, arch string
 		uninstalled     bool
 		want            string
 	}{
-		{"the same release", "0.4.1", "amd64", true, again},
-		{"a build of it", "0.4.1+2027.ab", "amd64", true, again},
+		{"the same release", "0.6.1", "amd64", true, again},
+		{"a build of it", "0.6.1+2027.ab", "amd64", true, again},
 		{"0.3", "11b9379f", "amd64", true, again},
-		{"a newer release", "0.5.0", "amd64", true, "refused: a: it ran clusterd 0.5.0"},
-		{"no package fits", "0.4.1", "arm64", true, "refused: a: there is no .deb package"},
-		{"installed from source", "0.4.1", "amd64", false, "amd64\n  start clusterd"},
+		{"a newer release", "0.7.0", "amd64", true, "refused: a: it ran clusterd 0.7.0"},
+		{"no package fits", "0.6.1", "arm64", true, "refused: a: there is no .deb package"},
+		{"installed from source", "0.6.1", "amd64", false, "amd64\n  start clusterd"},
 	} {
 		s := newScene()
 		s.client("a")
@@ -131,8 +131,8 @@ func TestCanReconnect(t *testing.T) {
 		{"both are in another cluster", func(s *scene) { s.a.Cluster, s.b.Cluster = "c2", "c2" }, false},
 	} {
 		s := newScene()
-		member(s.a, "c1", "0.4.1")
-		member(s.b, "c1", "0.4.1")
+		member(s.a, "c1", "0.6.1")
+		member(s.b, "c1", "0.6.1")
 		s.a.control, s.a.Active = true, false
 		if c.arrange(s); CanReconnect("c1", s.Machines) != c.want {
 			t.Errorf("%s: want %v", c.name, c.want)

@@ -42,7 +42,7 @@ func wire(m *Machine, dialed, arrived, links string) *Machine {
 }
 
 func listed(name string) api.Machine {
-	return api.Machine{ID: idOf(name), Hostname: name, Address: ipOf(name), State: api.StateAlive, Software: "0.4.1"}
+	return api.Machine{ID: idOf(name), Hostname: name, Address: ipOf(name), State: api.StateAlive, Software: "0.6.1"}
 }
 
 // scene is a request for the machines a and b.
@@ -53,7 +53,7 @@ type scene struct {
 
 func newScene() *scene {
 	s := &scene{a: fresh("a"), b: fresh("b")}
-	s.Machines, s.Packages = []*Machine{s.a, s.b}, sshhost.Packages{{Version: "0.4.1", Arch: "amd64", Format: "deb"}}
+	s.Machines, s.Packages = []*Machine{s.a, s.b}, sshhost.Packages{{Version: "0.6.1", Arch: "amd64", Format: "deb"}}
 	return s
 }
 
@@ -76,13 +76,13 @@ func TestThePlanShowsEveryChange(t *testing.T) {
 	s.b.Login.User, s.b.Login.SudoPassword, s.b.Installed = "ann", true, "0.3.0"
 	wire(s.b, "192.0.2.2:22", "10.0.0.2:22", "10.0.0.2/24")
 	const want = `a: a, Debian, amd64
-  install clusterd 0.4.1
+  install clusterd 0.6.1
   install btrfs-progs, restic from the system's repositories
   open in ufw: 7421/tcp 7422/tcp 7423/tcp 7424/tcp 7424/udp 7425/udp 7427/tcp 7428/tcp 80/tcp 443/tcp
   create the cluster at 192.0.2.1, with MachinesRead=no and Members=5
   start clusterd, also at each boot
 b: b, Debian, amd64
-  install clusterd 0.4.1 in place of 0.3.0
+  install clusterd 0.6.1 in place of 0.3.0
   let ann run sudo clusterctl dial-stdio without a password, in /etc/sudoers.d; this gives root access to the cluster
   join the cluster at 192.0.2.2 (NAT to 10.0.0.2)
   start clusterd, also at each boot
@@ -103,7 +103,7 @@ func TestRefusals(t *testing.T) {
 		"b: clusterd 0.3.0 is too old":               func(s *scene) { s.b.Arch, s.b.Installed = "arm64", "0.3.0" },
 		"of disk are free":                           func(s *scene) { s.b.FreeBytes-- },
 		"b: the kernel uses port 7425/udp":           func(s *scene) { s.b.Listeners["7425/udp"] = "the kernel" },
-		"b: java uses port 7421/tcp":                 func(s *scene) { s.b.Listeners["7421/tcp"], s.b.Installed = "java", "0.4.1" },
+		"b: java uses port 7421/tcp":                 func(s *scene) { s.b.Listeners["7421/tcp"], s.b.Installed = "java", "0.6.1" },
 		"b: its clock differs":                       func(s *scene) { s.b.clockOffset = 61 * time.Second },
 		"b: it has no machine id":                    func(s *scene) { s.b.MachineID = "uninitialized" },
 		"b: it has no address":                       func(s *scene) { wire(s.b, "127.0.0.1:22", "127.0.0.1:22", "") },
@@ -113,11 +113,11 @@ func TestRefusals(t *testing.T) {
 		"b: it would have the address 192.0.2.1":     func(s *scene) { s.b.announced = "192.0.2.1" },
 		"b: a reload of firewalld would drop 22/tcp": func(s *scene) { s.b.unsavedRules = []string{"22/tcp"} },
 		"a: a worker can't create a cluster":         func(s *scene) { s.Worker = true },
-		"b: it belongs to another cluster, c2":       func(s *scene) { s.client("c"); member(s.b, "c2", "0.4.1") },
-		"b: it belongs to another cluster, c3":       func(s *scene) { member(s.a, "c2", "0.4.1"); member(s.b, "c3", "0.4.1") },
-		"b: it belongs to cluster c2, which is not":  func(s *scene) { member(s.b, "c2", "0.4.1"); s.b.control = true },
-		"a: it is not a control machine":             func(s *scene) { member(s.a, "c2", "0.4.1"); member(s.b, "c2", "0.4.1") },
-		"b: it is a clone of a member":               func(s *scene) { s.client("c"); member(s.b, "c1", "0.4.1"); s.b.JoinedAs = idOf("c") },
+		"b: it belongs to another cluster, c2":       func(s *scene) { s.client("c"); member(s.b, "c2", "0.6.1") },
+		"b: it belongs to another cluster, c3":       func(s *scene) { member(s.a, "c2", "0.6.1"); member(s.b, "c3", "0.6.1") },
+		"b: it belongs to cluster c2, which is not":  func(s *scene) { member(s.b, "c2", "0.6.1"); s.b.control = true },
+		"a: it is not a control machine":             func(s *scene) { member(s.a, "c2", "0.6.1"); member(s.b, "c2", "0.6.1") },
+		"b: it is a clone of a member":               func(s *scene) { s.client("c"); member(s.b, "c1", "0.6.1"); s.b.JoinedAs = idOf("c") },
 		"machine b (alive) has the same machine id":  func(s *scene) { s.client("b") },
 		"machine c (alive) has the same host name":   func(s *scene) { s.client("c"); s.b.Hostname = "c" },
 		"machine c (alive) has the same address":     func(s *scene) { s.client("c"); s.Listed[0].Address = ipOf("b") },
@@ -125,7 +125,7 @@ func TestRefusals(t *testing.T) {
 		"b: it has the identity of c": func(s *scene) {
 			s.client("c")
 			s.Listed[0].Boot, s.b.MachineID = "c", idOf("c")
-			member(s.b, "c1", "0.4.1")
+			member(s.b, "c1", "0.6.1")
 		},
 	} {
 		s := newScene()
@@ -145,24 +145,24 @@ func TestPlans(t *testing.T) {
 		{"one, then two more", func(s *scene) { s.client("c") }, "a: install join start b: install join start", ""},
 		{"an interrupted command has chosen b", func(s *scene) { s.a.founder = idOf("b") }, "a: install join start b: install create start", ""},
 		{"an older member is not upgraded", func(s *scene) { s.client("a"); member(s.a, "c1", "0.3.0") }, "a: no b: install join start", "a: it keeps clusterd 0.3.0"},
-		{"a newer member is not downgraded", func(s *scene) { s.client("a"); member(s.a, "c1", "0.5.0") }, "a: no b: install join start", ""},
-		{"nor is a new machine", func(s *scene) { s.a.Installed = "0.5.0" }, "a: create start b: install join start", "a: it keeps clusterd 0.5.0, which is newer"},
+		{"a newer member is not downgraded", func(s *scene) { s.client("a"); member(s.a, "c1", "0.7.0") }, "a: no b: install join start", ""},
+		{"nor is a new machine", func(s *scene) { s.a.Installed = "0.7.0" }, "a: create start b: install join start", "a: it keeps clusterd 0.7.0, which is newer"},
 		{"the cluster has another version", func(s *scene) { s.client("c"); s.Listed[0].Software = "0.3.0" }, "a: install join start b: install join start", "and c runs 0.3.0"},
-		{"the installation has used up disk", func(s *scene) { s.a.Installed, s.a.FreeBytes = "0.4.1", 800<<20 }, "a: create start b: install join start", ""},
+		{"the installation has used up disk", func(s *scene) { s.a.Installed, s.a.FreeBytes = "0.6.1", 800<<20 }, "a: create start b: install join start", ""},
 		{"a web server runs", func(s *scene) { s.a.Listeners["80/tcp"] = "nginx" }, "a: install create start b: install join start", "a: nginx uses port 80/tcp"},
-		{"a removed machine", func(s *scene) { s.client("c"); member(s.a, "c1", "0.4.1") }, "a: join start b: install join start", ""},
+		{"a removed machine", func(s *scene) { s.client("c"); member(s.a, "c1", "0.6.1") }, "a: join start b: install join start", ""},
 		{"--members comes too late", func(s *scene) { s.client("c"); s.Members = 5 }, "a: install join start b: install join start", "--members is ignored"},
-		{"--worker comes too late", func(s *scene) { s.client("a"); member(s.a, "c1", "0.4.1"); s.Worker = true }, "a: no b: install join start", "keeps its role"},
+		{"--worker comes too late", func(s *scene) { s.client("a"); member(s.a, "c1", "0.6.1"); s.Worker = true }, "a: no b: install join start", "keeps its role"},
 		{"--keep-firewall", func(s *scene) {
 			s.KeepFirewall, s.a.Firewalls, s.a.unsavedRules = true, []string{"firewalld"}, []string{"ssh"}
 		}, "a: install create start b: install join start", ""},
 		{"a stopped member keeps its firewall", func(s *scene) {
 			s.client("a")
-			member(s.a, "c1", "0.4.1")
+			member(s.a, "c1", "0.6.1")
 			s.a.Active, s.a.Firewalls = false, []string{"ufw"}
 		}, "a: start b: install join start", ""},
 		{"a second laptop needs no package", func(s *scene) {
-			member(s.a, "c1", "0.4.1")
+			member(s.a, "c1", "0.6.1")
 			member(s.b, "c1", "")
 			s.Packages, s.b.control, s.b.Login.SudoPassword, s.a.FreeBytes = nil, true, true, 0
 		}, "a: no b: let", ""},

@@ -68,10 +68,15 @@ func TestAnInterruptedRestoreNeverBecomesAnEmptyCluster(t *testing.T) {
 	}
 }
 
-func TestARestoreNeedsAPackageThatKnowsIt(t *testing.T) {
-	s := newScene()
-	s.Restore = &Restore{}
-	if _, err := NewPlan(s.Request); !strings.Contains(fmt.Sprint(err), "0.4.1 is too old") {
-		t.Errorf("got %v", err)
+func TestANewMachineNeedsTheClustersRelease(t *testing.T) {
+	for release, isRefused := range map[string]bool{"0.5": false, "0.6": false, "0.7": true} {
+		s := newScene()
+		s.client("c")
+		s.Listed[0].Member = true
+		s.Listed[0].Release = release
+		_, err := NewPlan(s.Request)
+		if strings.Contains(fmt.Sprint(err), "0.6.1 is too old for this cluster, which needs "+release) != isRefused {
+			t.Errorf("%s: got %v", release, err)
+		}
 	}
 }

@@ -59,7 +59,7 @@ func TestUpgradeDoesNotBegin(t *testing.T) {
 	play(t, []scenario{{
 		name:  "in a dry run",
 		given: func(c *model) { c.options.dryRun = true },
-		says:  "upgrade  m4 (root@m4) from 0.4.0 to 0.5.0",
+		says:  "upgrade  m4 (root@m4) from 0.5.0 to 0.6.0",
 	}, {
 		name:  "without a backup",
 		given: func(c *model) { c.backupErr = api.Refused("it requires role admin") },
@@ -170,7 +170,7 @@ func TestUpgradeStops(t *testing.T) {
 		"its clusterd is failed":           afterM3(func(_ *model, h *modelHost) { h.m.services.state = "failed" }),
 		"proxy still runs the old program": afterM3(func(_ *model, h *modelHost) { h.m.services.outdated = []string{"proxy"} }),
 		"proxy fails on m3":                afterM3(func(_ *model, h *modelHost) { h.m.services.failed = []string{"proxy"} }),
-		"sees it with 0.4.0, not 0.5.0":    afterM3(func(_ *model, h *modelHost) { h.m.Software = oldVersion }),
+		"sees it with 0.5.0, not 0.6.0":    afterM3(func(_ *model, h *modelHost) { h.m.Software = oldVersion }),
 		"no ssh connection":                afterM3(func(_ *model, h *modelHost) { h.sshErr = sshhost.ErrDisconnected }),
 		"no longer in the cluster":         afterM3(func(c *model, _ *modelHost) { c.hosts = c.hosts[:2] }),
 		"has no leader":                    afterM3(func(c *model, _ *modelHost) { c.m(1).m.Leader = false }),
