@@ -14,6 +14,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/mem"
+	"github.com/clusterd/clusterd/registry/version"
 )
 
 // silentCluster has one member. It drops some changes, makes the next, and answers none in time.
@@ -38,9 +39,10 @@ func TestUnansweredChangeOfMembersIsReportedOnce(t *testing.T) {
 	for drops, want := range map[int]int{0: 1, 3: 1, 1000: 0} {
 		synctest.Test(t, func(t *testing.T) {
 			store := mem.New(mem.Options{})
+			machine := version.Current.MarkMachine(&registry.Machine{EtcdPeer: "10.0.0.2:7423"})
 			_, err := store.Commit(t.Context(), nil, []registry.Op{
 				{Key: registry.ClusterKey, Value: registry.Encode(&registry.Cluster{Id: "test", MembersWanted: 1})},
-				{Key: registry.MachineKey("m1"), Value: registry.Encode(&registry.Machine{EtcdPeer: "10.0.0.2:7423"})},
+				{Key: registry.MachineKey("m1"), Value: registry.Encode(machine)},
 				{Key: registry.AliveKey("m1"), Value: registry.Encode(&registry.Alive{})},
 			})
 			if err != nil {

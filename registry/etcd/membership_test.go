@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/etcd"
 	"github.com/clusterd/clusterd/registry/storetest"
+	"github.com/clusterd/clusterd/registry/version"
 )
 
 // machine is a machine with an etcd member, as clusterd would run it.
@@ -45,7 +46,7 @@ func register(t *testing.T, store registry.Store, m *machine) {
 	t.Helper()
 	id := m.config.Machine
 	_, err := store.Commit(t.Context(), nil, []registry.Op{
-		{Key: registry.MachineKey(id), Value: registry.Encode(&registry.Machine{EtcdPeer: m.config.Advertise})},
+		{Key: registry.MachineKey(id), Value: machineWithPeer(m.config.Advertise)},
 		{Key: registry.AliveKey(id), Value: registry.Encode(&registry.Alive{})},
 	})
 	must(t, err)
@@ -239,4 +240,8 @@ func TestMemberStartsWithoutQuorum(t *testing.T) {
 		t.Error("ready without a quorum")
 	default:
 	}
+}
+
+func machineWithPeer(address string) []byte {
+	return registry.Encode(version.Current.MarkMachine(&registry.Machine{EtcdPeer: address}))
 }

@@ -68,7 +68,8 @@ func (m members) copier(s State) Candidate {
 
 func (c Candidate) mayCopy() bool {
 	isAllowed := c.Choice != registry.Choice_DEMOTED || c.KeepCopy
-	return isAllowed && c.Peer != "" && !c.Outdated
+	isAble := c.Copy != nil && !c.Outdated
+	return isAllowed && c.Peer != "" && isAble
 }
 
 // planCopy returns the next step towards a copy on machine c, or towards none if c is empty.
@@ -155,6 +156,8 @@ func CopyObstacle(s State, machine registry.MachineID) string {
 		return "it is a worker, or has Control=no"
 	case c.Outdated:
 		return "its clusterd is too old; upgrade it first"
+	case c.Copy == nil:
+		return "it has not reported yet; try again"
 	case CanHaveThree(s.Machines):
 		return "there are enough machines for three control machines, which need none; see clusterctl machine promote"
 	}

@@ -155,7 +155,7 @@ func TestChangesOfACopy(t *testing.T) {
 		"lost data gets a new one":        {func(s *site) { s.Machines[1].Copy.Lost = 1 }, 2},
 		"a lost record is written again":  {func(s *site) { s.Copy = nil }, 1},
 		"an operator has removed it":      {func(s *site) { s.Members = s.Members[:1] }, 2},
-		"its machine is downgraded":       {func(s *site) { s.Machines[1].Copy = nil }, 0},
+		"its machine is downgraded":       {func(s *site) { s.Machines[1].Outdated = true }, 0},
 		"a set must stay away from keys":  {func(s *site) { s.KeysConfined = true }, 0},
 		"it is demoted to keep that copy": {func(s *site) { s.Machines[1].Choice, s.Machines[1].KeepCopy = registry.Choice_DEMOTED, true }, 1},
 	} {

@@ -32,7 +32,7 @@ type Candidate struct {
 	Lost     uint64                  // the member whose data it can't use any more
 	Relapsed bool                    // that has happened before, a short while ago
 	KeepCopy bool                    // it may keep a copy of the registry, though it is demoted
-	Copy     *registry.LearnerReport // of its copy of the registry
+	Copy     *registry.LearnerReport // of its copy of the registry; nil: it has not reported yet
 	// Unreachable says that it accepts no connections from other machines.
 	Unreachable bool
 	// Outdated says that its release is too old to become a member. BelowFloor says that it can't stay one either.

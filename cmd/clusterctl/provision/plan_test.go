@@ -20,6 +20,7 @@ import (
 	"github.com/clusterd/clusterd/registry/mem"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server"
+	"github.com/clusterd/clusterd/registry/version"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -101,7 +102,7 @@ func TestUnitsLackAValueThatIsNotStoredYet(t *testing.T) {
 
 func TestOnlyUnknownVolumesAreSeeded(t *testing.T) {
 	p := Plan{client: serve(t, map[string]registry.Message{
-		registry.MachineKey("dead"):                  &registry.Machine{Hostname: "dead"},
+		registry.MachineKey("dead"):                  version.Current.MarkMachine(&registry.Machine{Hostname: "dead"}),
 		registry.VolumeKey("dead", "away"):           &registry.Volume{},
 		registry.VolumeKey("dead", ".coming.moving"): &registry.Volume{},
 		registry.LossKey("removed"):                  &registry.Loss{Volumes: []*registry.LostVolume{{Name: "lost", Units: []string{"web.service"}}}},

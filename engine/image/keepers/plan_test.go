@@ -29,13 +29,12 @@ func cluster(t *testing.T, image *registry.Image, machines string, more ...regis
 		is := strings.Split(word, ":")
 		m, facts := registry.MachineID(is[0]), map[string]string{registry.FactArch: "amd64", registry.FactImages: registry.ImagesAll}
 		for trait, do := range map[string]func(){
-			"has":      func() { put(registry.ImageReportsOf(m)+id, &registry.ImageReport{Digest: digest}) },
-			"fails":    func() { put(registry.ImageReportsOf(m)+id, &registry.ImageReport{Problem: "full"}) },
-			"ordered":  func() { put(registry.ImageOrdersOf(m)+id, image.Order()) },
-			"drained":  func() { put(registry.SettingsKey(m), &registry.Settings{Drain: true}) },
-			"arm":      func() { facts[registry.FactArch] = "arm64" },
-			"outdated": func() { delete(facts, registry.FactImages) },
-			"removed":  func() { put(registry.RemovedKey(m), &registry.Removed{}) },
+			"has":     func() { put(registry.ImageReportsOf(m)+id, &registry.ImageReport{Digest: digest}) },
+			"fails":   func() { put(registry.ImageReportsOf(m)+id, &registry.ImageReport{Problem: "full"}) },
+			"ordered": func() { put(registry.ImageOrdersOf(m)+id, image.Order()) },
+			"drained": func() { put(registry.SettingsKey(m), &registry.Settings{Drain: true}) },
+			"arm":     func() { facts[registry.FactArch] = "arm64" },
+			"removed": func() { put(registry.RemovedKey(m), &registry.Removed{}) },
 		} {
 			if slices.Contains(is, trait) || trait == "ordered" && (slices.Contains(is, "has") || slices.Contains(is, "fails")) {
 				do()
@@ -87,7 +86,7 @@ func TestKeepers(t *testing.T) {
 	for _, row := range []struct{ name, machines, want string }{
 		{"a second copy is ordered", "a b:has c", "+a"},
 		{"one that is on its way counts", "a b:has c:ordered", ""},
-		{"only machines that can run it are chosen", "a:arm b:has c:outdated d:drained e:dead f", "+f"},
+		{"only machines that can run it are chosen", "a:arm b:has d:drained e:dead f", "+f"},
 		{"a reboot is waited for", "a:has b:has:rebooting c", ""},
 		{"a dead keeper is replaced, and stays until then", "a:has b:has:dead c", "+c"},
 		{"then it is let go", "a:has b:has:dead c:has", "-b"},

@@ -11,8 +11,8 @@ var mutants = []mutant{
 	{
 		what: "an engine judges the floor only by its copy",
 		file: "engine/election.go",
-		old:  "me, lease, keepAlive, e.log, sameFloor)\n\t\tstop()",
-		new:  "me, lease, keepAlive, e.log)\n\t\tstop()",
+		old:  "e.log, sameFloor)\n\t\tstop()",
+		new:  "e.log)\n\t\tstop()",
 		seed: 38,
 		tale: floors,
 	},
@@ -133,8 +133,8 @@ var mutants = []mutant{
 	{
 		what: "two candidates can be elected",
 		file: "registry/campaign.go",
-		old:  "append(welcome, vacant)",
-		new:  "append(welcome, Guard{Key: vacant.Key + \"?\"})",
+		old:  "{Key: c.removed}, vacant}",
+		new:  "{Key: c.removed}, {Key: vacant.Key + \"?\"}}",
 		seed: 74,
 	},
 	{
