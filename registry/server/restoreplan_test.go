@@ -26,7 +26,9 @@ func serveBackups(w http.ResponseWriter, r *http.Request) {
 		backuplist.Repository
 		volumeop.Download
 	}
-	_ = json.NewDecoder(r.Body).Decode(&in)
+	if r.Body != nil {
+		_ = json.NewDecoder(r.Body).Decode(&in)
+	}
 	switch call := path.Base(r.URL.Path); {
 	case string(in.Secret) == "wrong":
 		http.Error(w, `{"error":{"exit":1,"message":"wrong password"}}`, http.StatusConflict)

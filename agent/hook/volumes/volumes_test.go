@@ -75,8 +75,8 @@ func TestNewVolumeIsReportedBeforeTheStart(t *testing.T) {
 	if err := starts("pgdata", registry.ErrNoAnswer); err != nil {
 		t.Errorf("a later start without a registry: %v", err)
 	}
-	if err := starts("other", registry.ErrRefused); err != nil {
-		t.Errorf("a first start with control machines that know no volumes: %v", err)
+	if err := starts("other", registry.ErrRefused); !errors.Is(err, registry.ErrRefused) {
+		t.Errorf("a first start whose report is refused: %v", err)
 	}
 }
 
