@@ -91,7 +91,7 @@ func (k *planner) stopUnits() bool {
 		pulledIn := carriedOut && running && u.GetTarget() == registry.Target_LOADED
 		switch {
 		case k.full():
-		case u.GetTarget() == registry.Target_LAUNCHED, LeftStopped(k.unit(name), k.Volumes()):
+		case u.GetTarget() == registry.Target_LAUNCHED:
 			u.StoppedFor = k.Id
 			k.setTarget(name, u, registry.Target_LOADED)
 		case k.lacksData(name):
@@ -108,12 +108,6 @@ func (k *planner) stopUnits() bool {
 		k.fail(api.ExitTimeout, "%s has not stopped in time; see clusterctl status %[1]s", late)
 	}
 	return false
-}
-
-// LeftStopped says that an unfinished move of one of the volumes has stopped a unit. The stop was an
-// apply with VolumeMove, so no operation will start the unit again.
-func LeftStopped(u api.Unit, volumes []string) bool {
-	return slices.ContainsFunc(u.StoppedForVolumes(), func(name string) bool { return slices.Contains(volumes, name) })
 }
 
 // start launches the units again. The source of a move keeps its copy until they have started.
