@@ -15,6 +15,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/oneoff"
 	"github.com/clusterd/clusterd/registry/calls/problems"
 	"github.com/clusterd/clusterd/registry/calls/setpurge"
 	"github.com/clusterd/clusterd/registry/calls/usage"
@@ -247,6 +248,9 @@ func (r *rig) answersOf(t *testing.T, client *http.Client, call handler.Route, y
 func (r *rig) outsideShop() (records []string) {
 	must(r.t, r.copy.Fresh(r.ctx))
 	for rec := range r.copy.View().Range(registry.Everything()) {
+		if strings.HasPrefix(rec.Key, oneoff.Key("shop", "")) {
+			continue // a lease may have any name, and counts only for a unit of its set
+		}
 		if strings.Contains(rec.Key, planted) || strings.HasPrefix(rec.Key, registry.SettingsPrefix) {
 			records = append(records, fmt.Sprint(rec.Key, "@", rec.Modified))
 		}

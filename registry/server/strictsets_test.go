@@ -190,9 +190,6 @@ func TestStrictSets_DryRunNamesWhatStays(t *testing.T) {
 	must(t, api.ReleaseCall.At("test").Send(r.ctx, r.client, copied))
 	r.put(registry.RemovedKey(machineB), &registry.Removed{Hostname: "beta"})
 	r.put(registry.RemovedKey(machineC), &registry.Removed{})
-	must(t, r.copy.Fresh(r.ctx))
-	m1 := registry.Lookup[registry.Machine](r.copy.View(), registry.MachineKey(machineA))
-	r.put(registry.MachineKey(machineA), m1)
 
 	plan, err := strict.SetCall.Do(r.ctx, r.client, strict.Switch{Strict: true, DryRun: true})
 	for _, finding := range []string{
@@ -203,7 +200,7 @@ func TestStrictSets_DryRunNamesWhatStays(t *testing.T) {
 		"set test still reaches other sets by short names",
 		"a.s.example admits the containers of every set from 10.86.0.0/15",
 		"no worker can join as beta",
-		"its host name is unknown and stays free",
+		"was not recorded, so it stays free",
 	} {
 		r.expect("the dry run", answered([]string{fmt.Sprint(plan.Rules)}, err), "0 "+finding)
 	}

@@ -50,7 +50,7 @@ func TestPastIsThatOfAllMachines(t *testing.T) {
 	r.machine(registry.MachineID(strings.Repeat("d", 32)), "delta", "127.0.0.1:1")
 
 	got := r.past(r.as(pki.Viewer, "vera"), usage.PastCall.With("since", "2h").With("name", "web.service"))
-	for _, want := range []string{"web.service alpha 2h 25000; web.service beta 2h 25000; machine ", "machine delta: "} {
+	for _, want := range []string{"web.service alpha 2h 33333; web.service beta 2h 33333; machine ", "machine delta: "} {
 		if !strings.Contains(got, want) || strings.Contains(got, "db.service") {
 			t.Errorf("got %s\nwant %s", got, want)
 		}

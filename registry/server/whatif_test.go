@@ -30,7 +30,9 @@ func TestSimulate(t *testing.T) {
 	if got := fmt.Sprint(p, err); got != "{[{a.service ["+string(machineA)+"] []  [] [] }] [{a.service false no machine fits false []}] [] [] map[] [] false []} <nil>" {
 		t.Errorf("prospect: %s", got)
 	}
-	if got := fmt.Sprint(seen); got != fmt.Sprintf("{[%s] [{%s false true map[disk:ssd gpu:1 hostname:alpha]}] [] [] [] false map[]}", machineB, machineA) {
+	const metadata = "disk:ssd gpu:1 hostname:alpha one-offs:yes route-confirm:yes route-options:yes volume-subpaths:yes"
+	want := fmt.Sprintf("{[%s] [{%s false true map[%s]}] [] [] [] false map[]}", machineB, machineA, metadata)
+	if got := fmt.Sprint(seen); got != want {
 		t.Errorf("the engine was asked of %s", got)
 	}
 	list, err := r.client.Machines(r.ctx)

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -16,6 +17,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/atomicfile"
 	"github.com/clusterd/clusterd/registry/smallfile"
+	"github.com/clusterd/clusterd/registry/textfile"
 )
 
 // ErrUnknown is the error for a name that no context has.
@@ -63,10 +65,12 @@ func (s Store) read(name string) (Context, []byte, error) {
 	if s.config == "" || CheckName(name) != nil {
 		return Context{}, nil, unknown
 	}
-	text, err := smallfile.ReadText(s.file(name))
+	content, err := smallfile.Read(s.file(name))
 	if err != nil {
 		return Context{}, nil, cmp.Or(unlessMissing(err), unknown)
 	}
+	// Save adds lines to this text, so it keeps its mark as a unit file does. Reading memory can't fail.
+	text, _ := io.ReadAll(textfile.NewUnitReader(bytes.NewReader(content)))
 	c, err := parse(s.file(name), text)
 	return c, text, err
 }
