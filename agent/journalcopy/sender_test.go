@@ -246,7 +246,7 @@ func TestWithoutAKeeperThereIsOneWarning(t *testing.T) {
 		w.refuses["b"], w.refuses["c"] = api.NotFound("no such path"), errors.New("refused")
 		w.writes("db.service", "", 1, 5)
 		w.wait(time.Hour)
-		if log := w.log.String(); strings.Count(log, "WARN") != 1 || !strings.Contains(log, "upgrade") || w.runs > 0 {
+		if log := w.log.String(); strings.Count(log, "WARN") != 1 || !strings.Contains(log, "machine c: refused") || w.runs > 0 {
 			t.Errorf("%d programs were run; logged: %s", w.runs, log)
 		}
 		delete(w.refuses, "c")

@@ -31,7 +31,7 @@ func TestViewsFollowTheIngress(t *testing.T) {
 			want string // the ingress machines, the guests and the routed ports
 		}{
 			{"without the ingress", assigned("b", false), "[] [] []"},
-			{"enabled", put(registry.IngressKey, &registry.Ingress{}), "[a c] [c] [10.48.1.2:8080]"},
+			{"enabled", put(registry.IngressKey, &registry.Ingress{MachineIds: []string{"a", "c", "d"}}), "[a c] [c] [10.48.1.2:8080]"},
 			{"a member is placed on the guest", assigned("c", false), "[a c] [] [10.48.1.2:8080]"},
 			{"it leaves", assigned("c", true), "[a c] [c] [10.48.1.2:8080]"},
 			{"a port of the machine", backend(webB, "", 80, unhealthy), "[a c] [c] [10.48.1.2:8080]"},

@@ -156,6 +156,7 @@ func TestNewProxyWaitsForReports(t *testing.T) {
 			withUsers(t, func(c *cluster) {
 				c.restoreTo(2, ops{other})
 				c.hears("a", ingress.GuardReport{})
+				c.hears("c", ingress.GuardReport{})
 				if _, err := c.follow(c.Context(), "a"); err == nil {
 					t.Errorf("%s: it gets a table at once", name)
 				}
