@@ -245,17 +245,6 @@ func (p *Policy) CheckArchive() error {
 	return nil
 }
 
-// FormatSize writes a number of bytes as docker does: 4.26MB.
-func FormatSize(bytes int64) string {
-	value, unit := float64(bytes), 0
-	units := []string{"B", "kB", "MB", "GB", "TB"}
-	for value >= 999.5 && unit < len(units)-1 { // three digits would round it to 1e+03
-		value /= 1000
-		unit++
-	}
-	return fmt.Sprintf("%.3g%s", value, units[unit])
-}
-
 // ParseUntil reads a time, or how long ago that was.
 func ParseUntil(s string, now time.Time) (time.Time, error) {
 	if d, err := ParseAge(s); err == nil {

@@ -8,6 +8,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/runtime"
 	"github.com/clusterd/clusterd/unit/health"
 )
@@ -164,7 +165,7 @@ func state(c *runtime.Container) string {
 func (o *psOptions) status(c *runtime.Container, now time.Time) string {
 	switch state(c) {
 	case "running":
-		up := "Up " + age(now.Sub(c.Created))
+		up := "Up " + image.FormatAge(now.Sub(c.Created))
 		switch h := o.health(c); h {
 		case noCheck:
 			return up
@@ -179,28 +180,5 @@ func (o *psOptions) status(c *runtime.Container, now time.Time) string {
 	if c.Ended.IsZero() {
 		return "Exited"
 	}
-	return fmt.Sprintf("Exited (%d) %s ago", c.Code, age(now.Sub(c.Ended)))
-}
-
-// age writes a duration as docker does.
-func age(d time.Duration) string {
-	switch {
-	case d < time.Second:
-		return "Less than a second"
-	case d < 2*time.Second:
-		return "1 second"
-	case d < time.Minute:
-		return fmt.Sprintf("%d seconds", d/time.Second)
-	case d < 2*time.Minute:
-		return "About a minute"
-	case d < time.Hour:
-		return fmt.Sprintf("%d minutes", d/time.Minute)
-	case d < 2*time.Hour:
-		return "About an hour"
-	case d < 48*time.Hour:
-		return fmt.Sprintf("%d hours", d/time.Hour)
-	case d < 14*24*time.Hour:
-		return fmt.Sprintf("%d days", d/(24*time.Hour))
-	}
-	return fmt.Sprintf("%d weeks", d/(7*24*time.Hour))
+	return fmt.Sprintf("Exited (%d) %s ago", c.Code, image.FormatAge(now.Sub(c.Ended)))
 }

@@ -89,21 +89,10 @@ func rowOf(store *image.Store, img *image.Image, whole bool, now time.Time) Row 
 	return r
 }
 
-// age says how long ago something was, in one unit.
+// age says how long ago something was.
 func age(then, now time.Time) string {
 	if then.Unix() <= 0 {
 		return "N/A"
 	}
-	d := now.Sub(then)
-	for _, unit := range []struct {
-		name string
-		long time.Duration
-	}{{"year", 365 * 24 * time.Hour}, {"month", 30 * 24 * time.Hour}, {"week", 7 * 24 * time.Hour}, {"day", 24 * time.Hour}, {"hour", time.Hour}, {"minute", time.Minute}, {"second", time.Second}} {
-		if n := int(d / unit.long); n > 1 {
-			return fmt.Sprintf("%d %ss ago", n, unit.name)
-		} else if n == 1 {
-			return fmt.Sprintf("1 %s ago", unit.name)
-		}
-	}
-	return "just now"
+	return image.FormatAge(now.Sub(then)) + " ago"
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -274,45 +273,6 @@ func timerColumns(now time.Time) func(full bool) []output.Column[unitRow] {
 
 // moment is a time as systemctl writes it; nothing for none.
 func moment(t time.Time) string { return output.LocalTime(t, "Mon 2006-01-02 15:04:05 MST") }
-
-// span is how long it is until or since a moment, in its two largest units as systemctl
-// has it; nothing for no moment.
-func span(d time.Duration, of time.Time) string {
-	if of.IsZero() {
-		return ""
-	}
-	const day = 24 * time.Hour
-	units := []struct {
-		name string
-		is   time.Duration
-	}{{"y", 365 * day}, {"month", 30 * day}, {"w", 7 * day}, {"d", day}, {"h", time.Hour}, {"min", time.Minute}, {"s", time.Second}}
-	text := ""
-	d = max(d, 0)
-	for i, u := range units {
-		if d < u.is {
-			continue
-		}
-		text = counting(int(d/u.is), u.name)
-		if i+1 < len(units) {
-			if rest := int(d % u.is / units[i+1].is); rest > 0 {
-				text += " " + counting(rest, units[i+1].name)
-			}
-		}
-		return text
-	}
-	return "0s"
-}
-
-// counting is a number with its unit, such as 2min or 2 months.
-func counting(n int, of string) string {
-	switch {
-	case of == "month" && n > 1:
-		of = " months"
-	case of == "month":
-		of = " month"
-	}
-	return strconv.Itoa(n) + of
-}
 
 // NewListTimers builds the command list-timers.
 func NewListTimers(p *cli.Program) *cobra.Command {

@@ -227,23 +227,6 @@ func (r unitRow) colour() string {
 	return ""
 }
 
-// ago is how long ago something was, roughly.
-func ago(t time.Time) string {
-	if t.IsZero() {
-		return ""
-	}
-	d := time.Since(t)
-	for _, unit := range []struct {
-		is   time.Duration
-		name string
-	}{{24 * time.Hour, "d"}, {time.Hour, "h"}, {time.Minute, "min"}} {
-		if d >= 2*unit.is {
-			return fmt.Sprintf("%d%s", d/unit.is, unit.name)
-		}
-	}
-	return fmt.Sprintf("%ds", max(0, d/time.Second))
-}
-
 // watchEach is how often a list that is watched is asked for.
 const watchEach = time.Second
 
