@@ -635,39 +635,37 @@ func (x *LearnerReport) GetFault() string {
 
 // Unit is kept under units/<unit>.
 type Unit struct {
-	state                protoimpl.MessageState `protogen:"open.v1"`
-	Version              uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
-	File                 string                 `protobuf:"bytes,2,opt,name=file,proto3" json:"file,omitempty"`                                                     // sha256 of the unit file, in hex
-	Target               Target                 `protobuf:"varint,3,opt,name=target,proto3,enum=clusterd.registry.Target" json:"target,omitempty"`                  // GONE while it is being destroyed
-	Generation           uint64                 `protobuf:"varint,4,opt,name=generation,proto3" json:"generation,omitempty"`                                        // counts changes of target or file, from 1
-	RestartGeneration    uint64                 `protobuf:"varint,5,opt,name=restart_generation,json=restartGeneration,proto3" json:"restart_generation,omitempty"` // the generation whose start must be a restart; 0 none
-	History              []*UnitVersion         `protobuf:"bytes,6,rep,name=history,proto3" json:"history,omitempty"`                                               // newest first, bounded
-	Who                  string                 `protobuf:"bytes,7,opt,name=who,proto3" json:"who,omitempty"`                                                       // who made the last change
-	Why                  string                 `protobuf:"bytes,8,opt,name=why,proto3" json:"why,omitempty"`
-	ChangedUnixMs        int64                  `protobuf:"varint,9,opt,name=changed_unix_ms,json=changedUnixMs,proto3" json:"changed_unix_ms,omitempty"`
-	AllowUnknown         bool                   `protobuf:"varint,10,opt,name=allow_unknown,json=allowUnknown,proto3" json:"allow_unknown,omitempty"`                                             // its file may have what systemd would ignore
-	VerifiedBy           string                 `protobuf:"bytes,11,opt,name=verified_by,json=verifiedBy,proto3" json:"verified_by,omitempty"`                                                    // the version of the systemd that had nothing against its file; empty: none was asked
-	NeedsSystemd         uint32                 `protobuf:"varint,12,opt,name=needs_systemd,json=needsSystemd,proto3" json:"needs_systemd,omitempty"`                                             // the oldest systemd that knows all that is in its file; 0: any, or it may ignore it
-	Wish                 *Wish                  `protobuf:"bytes,13,opt,name=wish,proto3" json:"wish,omitempty"`                                                                                  // absent: there is none
-	Set                  string                 `protobuf:"bytes,14,opt,name=set,proto3" json:"set,omitempty"`                                                                                    // the directory it came with, which may take it away again; empty: none
-	Number               uint64                 `protobuf:"varint,15,opt,name=number,proto3" json:"number,omitempty"`                                                                             // of its present version, counted from 1; 0: it comes from before versions had numbers
-	Images               map[string]string      `protobuf:"bytes,16,rep,name=images,proto3" json:"images,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`    // the digest that each image of this version has, by its name in the file; found when it first ran
-	Secrets              map[string]uint64      `protobuf:"bytes,17,rep,name=secrets,proto3" json:"secrets,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // the revision of each secret that this version names
-	Rollout              *Rollout               `protobuf:"bytes,18,opt,name=rollout,proto3" json:"rollout,omitempty"`                                                                            // absent: none is under way, and none went back
-	Finished             uint64                 `protobuf:"varint,19,opt,name=finished,proto3" json:"finished,omitempty"`                                                                         // the generation for which this job has done its work; it isn't run for that again
-	LastTriggerUnixUs    int64                  `protobuf:"varint,20,opt,name=last_trigger_unix_us,json=lastTriggerUnixUs,proto3" json:"last_trigger_unix_us,omitempty"`                          // of a timer, on whichever machine it was
-	Failure              string                 `protobuf:"bytes,21,opt,name=failure,proto3" json:"failure,omitempty"`                                                                            // why the run of this job that is finished was in vain; empty: it wasn't
-	Timer                *TimerState            `protobuf:"bytes,22,opt,name=timer,proto3" json:"timer,omitempty"`                                                                                // of a timer, as it was when it last left a machine
-	VolumeMove           []string               `protobuf:"bytes,23,rep,name=volume_move,json=volumeMove,proto3" json:"volume_move,omitempty"`                                                    // the volumes for whose move it was stopped
-	VolumeMoveGeneration uint64                 `protobuf:"varint,24,opt,name=volume_move_generation,json=volumeMoveGeneration,proto3" json:"volume_move_generation,omitempty"`                   // of that stop; volume_move is void after a later change
-	Release              *ReleaseMark           `protobuf:"bytes,25,opt,name=release,proto3" json:"release,omitempty"`                                                                            // absent: no release has written this record
-	StoppedFor           string                 `protobuf:"bytes,70,opt,name=stopped_for,json=stoppedFor,proto3" json:"stopped_for,omitempty"`                                                    // the operation that has stopped it, and will start it again; a person's stop clears it
-	OneOff               bool                   `protobuf:"varint,85,opt,name=one_off,json=oneOff,proto3" json:"one_off,omitempty"`                                                               // it is part of no release, and is destroyed when its client's lease ends
-	CheckPassed          bool                   `protobuf:"varint,93,opt,name=check_passed,json=checkPassed,proto3" json:"check_passed,omitempty"`                                                // it is a compose service, and some version of it was healthy
-	RecreateGeneration   uint64                 `protobuf:"varint,110,opt,name=recreate_generation,json=recreateGeneration,proto3" json:"recreate_generation,omitempty"`                          // the last one that asked for a container without the files of its predecessor
-	WatchGeneration      uint64                 `protobuf:"varint,130,opt,name=watch_generation,json=watchGeneration,proto3" json:"watch_generation,omitempty"`                                   // that of a start which a client watches, until its checks have passed
-	unknownFields        protoimpl.UnknownFields
-	sizeCache            protoimpl.SizeCache
+	state              protoimpl.MessageState `protogen:"open.v1"`
+	Version            uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
+	File               string                 `protobuf:"bytes,2,opt,name=file,proto3" json:"file,omitempty"`                                                     // sha256 of the unit file, in hex
+	Target             Target                 `protobuf:"varint,3,opt,name=target,proto3,enum=clusterd.registry.Target" json:"target,omitempty"`                  // GONE while it is being destroyed
+	Generation         uint64                 `protobuf:"varint,4,opt,name=generation,proto3" json:"generation,omitempty"`                                        // counts changes of target or file, from 1
+	RestartGeneration  uint64                 `protobuf:"varint,5,opt,name=restart_generation,json=restartGeneration,proto3" json:"restart_generation,omitempty"` // the generation whose start must be a restart; 0 none
+	History            []*UnitVersion         `protobuf:"bytes,6,rep,name=history,proto3" json:"history,omitempty"`                                               // newest first, bounded
+	Who                string                 `protobuf:"bytes,7,opt,name=who,proto3" json:"who,omitempty"`                                                       // who made the last change
+	Why                string                 `protobuf:"bytes,8,opt,name=why,proto3" json:"why,omitempty"`
+	ChangedUnixMs      int64                  `protobuf:"varint,9,opt,name=changed_unix_ms,json=changedUnixMs,proto3" json:"changed_unix_ms,omitempty"`
+	AllowUnknown       bool                   `protobuf:"varint,10,opt,name=allow_unknown,json=allowUnknown,proto3" json:"allow_unknown,omitempty"`                                             // its file may have what systemd would ignore
+	VerifiedBy         string                 `protobuf:"bytes,11,opt,name=verified_by,json=verifiedBy,proto3" json:"verified_by,omitempty"`                                                    // the version of the systemd that had nothing against its file; empty: none was asked
+	NeedsSystemd       uint32                 `protobuf:"varint,12,opt,name=needs_systemd,json=needsSystemd,proto3" json:"needs_systemd,omitempty"`                                             // the oldest systemd that knows all that is in its file; 0: any, or it may ignore it
+	Wish               *Wish                  `protobuf:"bytes,13,opt,name=wish,proto3" json:"wish,omitempty"`                                                                                  // absent: there is none
+	Set                string                 `protobuf:"bytes,14,opt,name=set,proto3" json:"set,omitempty"`                                                                                    // the directory it came with, which may take it away again; empty: none
+	Number             uint64                 `protobuf:"varint,15,opt,name=number,proto3" json:"number,omitempty"`                                                                             // of its present version, counted from 1; 0: it has no text
+	Images             map[string]string      `protobuf:"bytes,16,rep,name=images,proto3" json:"images,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`    // the digest that each image of this version has, by its name in the file; found when it first ran
+	Secrets            map[string]uint64      `protobuf:"bytes,17,rep,name=secrets,proto3" json:"secrets,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // the revision of each secret that this version names
+	Rollout            *Rollout               `protobuf:"bytes,18,opt,name=rollout,proto3" json:"rollout,omitempty"`                                                                            // absent: none is under way, and none went back
+	Finished           uint64                 `protobuf:"varint,19,opt,name=finished,proto3" json:"finished,omitempty"`                                                                         // the generation for which this job has done its work; it isn't run for that again
+	LastTriggerUnixUs  int64                  `protobuf:"varint,20,opt,name=last_trigger_unix_us,json=lastTriggerUnixUs,proto3" json:"last_trigger_unix_us,omitempty"`                          // of a timer, on whichever machine it was
+	Failure            string                 `protobuf:"bytes,21,opt,name=failure,proto3" json:"failure,omitempty"`                                                                            // why the run of this job that is finished was in vain; empty: it wasn't
+	Timer              *TimerState            `protobuf:"bytes,22,opt,name=timer,proto3" json:"timer,omitempty"`                                                                                // of a timer, as it was when it last left a machine
+	Release            *ReleaseMark           `protobuf:"bytes,25,opt,name=release,proto3" json:"release,omitempty"`                                                                            // absent: no release has written this record
+	StoppedFor         string                 `protobuf:"bytes,70,opt,name=stopped_for,json=stoppedFor,proto3" json:"stopped_for,omitempty"`                                                    // the operation that has stopped it, and will start it again; a person's stop clears it
+	OneOff             bool                   `protobuf:"varint,85,opt,name=one_off,json=oneOff,proto3" json:"one_off,omitempty"`                                                               // it is part of no release, and is destroyed when its client's lease ends
+	CheckPassed        bool                   `protobuf:"varint,93,opt,name=check_passed,json=checkPassed,proto3" json:"check_passed,omitempty"`                                                // it is a compose service, and some version of it was healthy
+	RecreateGeneration uint64                 `protobuf:"varint,110,opt,name=recreate_generation,json=recreateGeneration,proto3" json:"recreate_generation,omitempty"`                          // the last one that asked for a container without the files of its predecessor
+	WatchGeneration    uint64                 `protobuf:"varint,130,opt,name=watch_generation,json=watchGeneration,proto3" json:"watch_generation,omitempty"`                                   // that of a start which a client watches, until its checks have passed
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *Unit) Reset() {
@@ -852,20 +850,6 @@ func (x *Unit) GetTimer() *TimerState {
 		return x.Timer
 	}
 	return nil
-}
-
-func (x *Unit) GetVolumeMove() []string {
-	if x != nil {
-		return x.VolumeMove
-	}
-	return nil
-}
-
-func (x *Unit) GetVolumeMoveGeneration() uint64 {
-	if x != nil {
-		return x.VolumeMoveGeneration
-	}
-	return 0
 }
 
 func (x *Unit) GetRelease() *ReleaseMark {
@@ -4605,8 +4589,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\rLearnerReport\x12\x16\n" +
 	"\x06synced\x18\x02 \x01(\x04R\x06synced\x12\x12\n" +
 	"\x04lost\x18\x03 \x01(\x04R\x04lost\x12\x14\n" +
-	"\x05fault\x18\x04 \x01(\tR\x05faultJ\x04\b\x01\x10\x02\"\x8f\n" +
-	"\n" +
+	"\x05fault\x18\x04 \x01(\tR\x05faultJ\x04\b\x01\x10\x02\"\xc4\t\n" +
 	"\x04Unit\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
 	"\x04file\x18\x02 \x01(\tR\x04file\x121\n" +
@@ -4633,10 +4616,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\bfinished\x18\x13 \x01(\x04R\bfinished\x12/\n" +
 	"\x14last_trigger_unix_us\x18\x14 \x01(\x03R\x11lastTriggerUnixUs\x12\x18\n" +
 	"\afailure\x18\x15 \x01(\tR\afailure\x123\n" +
-	"\x05timer\x18\x16 \x01(\v2\x1d.clusterd.registry.TimerStateR\x05timer\x12\x1f\n" +
-	"\vvolume_move\x18\x17 \x03(\tR\n" +
-	"volumeMove\x124\n" +
-	"\x16volume_move_generation\x18\x18 \x01(\x04R\x14volumeMoveGeneration\x128\n" +
+	"\x05timer\x18\x16 \x01(\v2\x1d.clusterd.registry.TimerStateR\x05timer\x128\n" +
 	"\arelease\x18\x19 \x01(\v2\x1e.clusterd.registry.ReleaseMarkR\arelease\x12\x1f\n" +
 	"\vstopped_for\x18F \x01(\tR\n" +
 	"stoppedFor\x12\x17\n" +
@@ -4649,7 +4629,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
 	"\fSecretsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xa2\x02\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01J\x04\b\x17\x10\x18J\x04\b\x18\x10\x19\"\xa2\x02\n" +
 	"\vReleaseMark\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1e\n" +
 	"\n" +

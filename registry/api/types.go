@@ -38,8 +38,6 @@ type Unit struct {
 	OldSecrets []string `json:"oldSecrets,omitempty"`
 	// OldImages are its images whose latest push it doesn't have.
 	OldImages []string `json:"oldImages,omitempty"`
-	// VolumeMove is that of the Apply that made its last change; see StoppedForVolumes.
-	VolumeMove []string `json:"volumeMove,omitempty"`
 	// Revision is that of the unit's record in the registry; 0: there is none.
 	Revision registry.Revision `json:"revision,omitempty"`
 	// Stale is how old the answer is when the registry itself gave none.
@@ -266,8 +264,6 @@ type Apply struct {
 	Files   map[unit.Hash][]byte `json:"files,omitempty"`
 	Changes []Change             `json:"changes"`
 	Why     string               `json:"why,omitempty"`
-	// VolumeMove names the volumes for whose move the units are stopped.
-	VolumeMove []string `json:"volumeMove,omitempty"`
 	// AllowUnknown turns sections and keys that systemd would ignore into notes;
 	// otherwise they are refused.
 	AllowUnknown bool `json:"allowUnknown,omitempty"`
@@ -455,12 +451,4 @@ func (s UnitState) Cause() registry.Reason {
 		return registry.FailureReason(s.Reason)
 	}
 	return registry.Reason{Kind: s.ReasonKind, Subject: s.ReasonSubject, Text: s.Reason}
-}
-
-// StoppedForVolumes returns the volumes whose unfinished move has stopped the unit.
-func (u Unit) StoppedForVolumes() []string {
-	if u.Target != TargetLoaded {
-		return nil
-	}
-	return u.VolumeMove
 }

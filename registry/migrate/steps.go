@@ -24,15 +24,14 @@ type step struct {
 var steps = []step{
 	{registry.UnitsPrefix, edit(numberVersions)},          // 1
 	{registry.UnitsPrefix, edit(markHandlers)},            // 2
-	{registry.UnitsPrefix, edit(listMovedVolumes)},        // 3
-	{registry.UnitsPrefix, edit(splitRolloutFailure)},     // 4
-	{registry.ObservedPrefix, edit(classifyReason)},       // 5
-	{registry.MachinesPrefix, edit(nameMissingPrograms)},  // 6
-	{registry.NetworksPrefix, classifyShortageOfNetwork},  // 7
-	{registry.NotifiedPrefix, edit(hashVolumesOfNotices)}, // 8
-	{registry.OperationsPrefix, edit(markCancellation)},   // 9
-	{registry.OperationsPrefix, readNotesOfOperation},     // 10
-	{registry.SettingsPrefix, copyRemoval},                // 11
+	{registry.UnitsPrefix, edit(splitRolloutFailure)},     // 3
+	{registry.ObservedPrefix, edit(classifyReason)},       // 4
+	{registry.MachinesPrefix, edit(nameMissingPrograms)},  // 5
+	{registry.NetworksPrefix, classifyShortageOfNetwork},  // 6
+	{registry.NotifiedPrefix, edit(hashVolumesOfNotices)}, // 7
+	{registry.OperationsPrefix, edit(markCancellation)},   // 8
+	{registry.OperationsPrefix, readNotesOfOperation},     // 9
+	{registry.SettingsPrefix, copyRemoval},                // 10
 }
 
 // background has the records that a step may read besides its own, by key.

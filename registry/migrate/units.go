@@ -57,22 +57,6 @@ func markHandlers(u *registry.Unit) (changed bool) {
 	return changed
 }
 
-// listMovedVolumes sets Unit.VolumeMove of a unit that an unfinished move of volumes has stopped.
-func listMovedVolumes(u *registry.Unit) bool {
-	names, isForMove := strings.CutPrefix(u.Why, "stopped to move volumes: ")
-	volumes := strings.Fields(names)
-	isListed := len(u.VolumeMove) > 0 && u.VolumeMoveGeneration == u.Generation
-	if u.Target != registry.Target_LOADED || !isForMove {
-		return false
-	}
-	if isListed || len(volumes) == 0 {
-		return false
-	}
-	u.VolumeMove = volumes
-	u.VolumeMoveGeneration = u.Generation
-	return true
-}
-
 // splitRolloutFailure sets Rollout.Failure from the text "UNIT: CAUSE" or "UNIT on HOST: CAUSE".
 func splitRolloutFailure(u *registry.Unit) bool {
 	r := u.Rollout

@@ -38,9 +38,6 @@ func (p *Snapshot) describe(name unit.Name, rec registry.Record, states []api.Un
 	}
 	u.Behind = u.Target != api.TargetGone && Behind(p.Template(name), r.GetFile())
 	u.Who, u.Why, u.Wish, u.Revision = r.GetWho(), r.GetWhy(), p.wishOf(r), rec.Modified
-	if r.GetVolumeMoveGeneration() == u.Generation {
-		u.VolumeMove = r.GetVolumeMove()
-	}
 	u.Rollout = RolloutOf(r, states)
 	if ms := r.GetChangedUnixMs(); ms != 0 {
 		u.Changed = time.UnixMilli(ms)

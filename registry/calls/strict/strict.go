@@ -21,9 +21,8 @@ type Switch struct {
 
 // Plan describes a [Switch].
 type Plan struct {
-	Changes bool     `json:"changes"` // false: the cluster is as asked already
-	Rules   []Rule   `json:"rules"`   // empty unless the cluster becomes strict
-	Notes   []string `json:"notes,omitempty"`
+	Changes bool   `json:"changes"` // false: the cluster is as asked already
+	Rules   []Rule `json:"rules"`   // empty unless the cluster becomes strict
 }
 
 // Rule is one difference of a strict cluster.

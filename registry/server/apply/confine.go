@@ -23,9 +23,6 @@ func (c *changeSet) admit(view registry.View, caller handler.Caller) error {
 	if !caller.IsDeployer() {
 		return nil
 	}
-	if len(c.VolumeMove) > 0 {
-		return api.Refused("apply: a deployer may not move volumes; ask an operator")
-	}
 	c.Changes = slices.Clone(c.Changes)
 	lost := map[unit.Name]bool{}
 	for _, change := range c.Changes {

@@ -245,9 +245,6 @@ func (c *changeSet) planChange(p *status.Snapshot, change api.Change, known trac
 	if change.Target != "" {
 		next.StoppedFor = ""
 	}
-	if next.VolumeMove, next.VolumeMoveGeneration = c.VolumeMove, 0; len(c.VolumeMove) > 0 {
-		next.VolumeMoveGeneration = next.Generation
-	}
 	if back != nil || next.File != "" && (images != nil || next.File != old.GetFile() || !maps.Equal(next.Secrets, old.GetSecrets())) {
 		c.newVersion(next, old, alike, back, images, who, now)
 		if old.GetTarget() == registry.Target_LAUNCHED && c.traceOf(view, change.Name).works() {

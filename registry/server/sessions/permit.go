@@ -18,7 +18,7 @@ func Permit(call api.Spec, r *handler.Request) error {
 	switch call.Method + call.Path {
 	case api.ApplyCall.Method + api.ApplyCall.Path, api.ApplySinceCall.Method + api.ApplySinceCall.Path:
 		return permitBody(r, func(a api.Apply) bool {
-			return len(a.Files)+len(a.VolumeMove) == 0 && !slices.ContainsFunc(a.Changes, func(c api.Change) bool { return !isAction(c) })
+			return len(a.Files) == 0 && !slices.ContainsFunc(a.Changes, func(c api.Change) bool { return !isAction(c) })
 		})
 	case api.ReleaseCall.Method + api.ReleaseCall.Path:
 		return permitBody(r, func(q api.ReleaseRequest) bool { return q.BackTo != 0 && len(q.Units)+len(q.Files) == 0 })

@@ -96,9 +96,6 @@ func setStrict(ctx context.Context, p *cli.Program, client *api.Client, asked st
 			fmt.Fprintf(p.Stdout, "    %s\n", finding)
 		}
 	}
-	for _, note := range plan.Notes {
-		p.Note("clusterctl: note: %s", note)
-	}
 	return nil
 }
 
