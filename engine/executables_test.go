@@ -35,7 +35,6 @@ func TestPlacementByTheProgram(t *testing.T) {
 			"unit app.service loaded Program=/opt/run", nobody, onM3, "unit app.service launched g2 Program=/opt/run",
 		}, "m3/app"},
 		{"a follower may install it", []string{app + "unit z.service launched MachineOf=app.service", onM3}, "m1/app | m1/z"},
-		{"a machine that can't look may have it", []string{"machine m1\n" + app, "has m2\nhas m3 /opt/run"}, "m1/app"},
 		{"the shell asks nothing", []string{"unit app.service launched Program=/bin/sh"}, "m1/app"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -96,7 +96,7 @@ func TestIngressMachinesJoinRoutedNetworks(t *testing.T) {
 			routedWeb, "m1 (m2) (m3)", "disabled", "m1", "enabled", "m1 (m2) (m3)", "unit web.service inactive g2", "m1"},
 		"the selection and the metadata count": {
 			routedShop, "m1 (m2) (m3)", "enabled edge=yes", "m1 (m2)", "machine m3 edge=yes\nmachine m2", "m1 (m3)",
-			"machine m4 edge=yes", "m1 (m3)", "machine m4 edge=yes", "m1 (m3) (m4)"},
+			"machine m4", "m1 (m3)", "machine m4 edge=yes", "m1 (m3) (m4)"},
 		"a guest gets a member and loses it": {
 			routedShop, "m1 (m2) (m3)", "unit db.service launched MachineID=m2" + inShop, "m1 m2 (m3)", "unit db.service gone g2", "m1 (m2) (m3)"},
 		"members don't follow guests": {routedShop, "m1 (m2) (m3)", "unit a.service launched" + inShop + "\nunit b.service launched" + inShop, "m1 (m2) (m3)"},
@@ -174,7 +174,7 @@ func TestRoutedOverlayBecomesABridgeWhereItsMemberIs(t *testing.T) {
 func TestGuestsLeaveSlicesToMembers(t *testing.T) {
 	o := newObedient(t)
 	for i := range 7 {
-		o.say(fmt.Sprintf("machine m%d proxy", i+1))
+		o.say(fmt.Sprintf("machine m%d", i+1))
 	}
 	o.expect("unit shop-network.service launched Driver=overlay Subnet=10.64.0.0/25\nenabled\n"+routedWeb, "m1 (m2) (m3) (m4) (m5) (m6) (m7)",
 		"machine m8\nmachine m9", "m1 (m3) (m4) (m5) (m6) (m7)",

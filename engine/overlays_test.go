@@ -52,7 +52,7 @@ func TestOverlayFollowsItsMembers(t *testing.T) {
 				put assignments/m2/web@2.service launched g1`,
 		}, {}}},
 		{"one that is only submitted is loaded, also for a global unit", []step{{
-			given: "machine m1\nmachine m2\nunit shop-network.service inactive Driver=overlay\nunit a.service launched Global=yes" + inShop,
+			given: "machine m1\nmachine m2 cordoned\nunit shop-network.service inactive Driver=overlay\nunit a.service launched Global=yes" + inShop,
 			want: `put assignments/m1/shop-network.service loaded g1
 				put assignments/m1/a.service launched g1`,
 		}, {}}},
@@ -265,7 +265,7 @@ func TestOverlayMembersEndUpWithSlices(t *testing.T) {
 	const members = 12
 	w := newWorld(t, "unit shop-network.service launched Driver=overlay Subnet=10.64.0.0/25")
 	for i := range members {
-		w.say(fmt.Sprintf("machine m%d overlays\nunit web@%[1]d.service launched"+inShop, i))
+		w.say(fmt.Sprintf("machine m%d\nunit web@%[1]d.service launched"+inShop, i))
 	}
 	x := w.index(nil)
 	for pass, wrote := 0, "something"; wrote != ""; pass++ {

@@ -32,6 +32,7 @@ import (
 //	unit web.service launched [g3] [needs:254] [wish:m2] [was:Priority=1] [file=TEXT] [Requires=db.service] [Conflicts=db.service] [Global=yes] ...
 //	limit shop 4G, for units with set:shop [restored]
 //	controls m1 | keep-off shop, from control machines
+//	deployed shop, by a deployer
 //	floor, raised to this release
 //	enabled [edge=yes] | disabled, the ingress
 //	network shop.network usable | full WHY | problem WHY
@@ -149,6 +150,8 @@ func (w *world) say(text string) {
 			w.put(registry.GrantKey(words[1]), &registry.Grant{WorkersOnly: true})
 		case "controls":
 			w.put(registry.MemberKey(registry.MachineID(words[1])), &registry.Member{Promoted: true})
+		case "deployed":
+			w.put(registry.DeployedKey(words[1]), &registry.Owner{Set: words[1]})
 		case "floor":
 			w.put(registry.FloorKey, &registry.Floor{Release: uint32(version.Current)})
 		case "enabled":
