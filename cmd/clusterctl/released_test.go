@@ -24,7 +24,21 @@ var departures = []struct {
 	script string
 	lines  []int
 	reason string
-}{}
+}{
+	{"autoupdate", []int{45}, "every command exits with 9 after a rollback"},
+	{"compose-unkept-older", nil, "it needs a control machine of 0.3"},
+	{"grant", []int{54, 56}, "a grant of the ingress's own ports is refused"},
+	{"help", []int{58}, "a former name of a page is a word like any other"},
+	{"ingress", []int{6}, "every machine can run the ingress"},
+	{"named", []int{2, 4, 6, 8, 10, 12, 17}, "a file on the command line that no unit reads is refused"},
+	{"older-machines", nil, "it needs machines of 0.3"},
+	{"rollout", []int{46}, "every command exits with 9 after a rollback"},
+	{"route-tcp", []int{6}, "every ingress machine has TCP routes"},
+	{"snapshot", []int{41}, "--dry-run replaces the command plan"},
+	{"stdin", []int{28}, "--dry-run replaces the command plan"},
+	{"travelling", []int{23}, "a line that systemd ignores in an environment file needs --allow-unknown"},
+	{"update-json", []int{41, 53}, "every command exits with 9 after a rollback"},
+}
 
 // TestReleasedScripts runs the scripts of the last release, from git, against the present clusterctl.
 // Exit codes, kinds of errors, tables and other data count; the wording of messages does not.
