@@ -29,6 +29,7 @@ var textReaders = map[string][]string{
 	"etcd passes on only the text of a crash, of a log entry, and of the gate's refusal of a watch": {
 		"registry/etcd/*.go", "registry/membership/fault.go",
 	},
+	"a server says only in words that it lacks a path": {"registry/api/unknownpath.go"},
 	"a library has no typed error for it": {
 		"agent/gossip/delegates.go", "agent/ingress/certs/issuer.go", "agent/ingress/proxy/server.go",
 		"cmd/clusterctl-compose/model/*.go", "cmd/clusterctl/unitdir/layers.go", "cmd/clusterd-notify/failure.go",
@@ -46,7 +47,6 @@ var formatMarks = []string{
 	"magic", "header", "addressHeader", "standsAfter", `"compose run "`, `" --pull always "`, // in files
 	"ourChain", "crashPrefix", "prestop.Failed", // in a rule's comment, a crash file and the journal
 	"registry.WhyFleetStop", "oneoff.MachineLost", "membership.DiskFull", // codes in records
-	"NoSuchPath", // a code in an answer
 }
 
 // Messages may be reworded in any release, and they quote names that users choose.
