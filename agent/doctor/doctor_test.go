@@ -165,8 +165,8 @@ func TestOnlyOrdinaryMachinesNeedAToken(t *testing.T) {
 }
 
 func TestTroubleHoldsWhileItsStatusLineIsShown(t *testing.T) {
-	dir := t.TempDir()
-	if err := SaveTrouble(dir, "any words", MemberDown("disk full")); err != nil {
+	path := t.TempDir() + "/trouble.json"
+	if err := (trouble{"any words", MemberDown("disk full")}).save(path); err != nil {
 		t.Fatal(err)
 	}
 	for _, tt := range []struct {
@@ -177,7 +177,7 @@ func TestTroubleHoldsWhileItsStatusLineIsShown(t *testing.T) {
 		{"a later line", "machine of cluster c", nil},
 		{"clusterd has never run", "", nil},
 	} {
-		if got := troubleOf(dir, tt.status); !slices.Equal(got, tt.want) {
+		if got := troubleOf(path, tt.status); !slices.Equal(got, tt.want) {
 			t.Errorf("%s: got %v, want %v", tt.name, got, tt.want)
 		}
 	}

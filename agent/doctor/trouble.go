@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 
 	"github.com/clusterd/clusterd/agent/service"
@@ -15,7 +14,8 @@ import (
 	"github.com/clusterd/clusterd/registry/pki"
 )
 
-const troubleFile = "trouble.json"
+// troubleFile is the same with any RunDir=, because doctor doesn't read clusterd's settings.
+const troubleFile = "/run/clusterd/trouble.json"
 
 // trouble is what a status line of clusterd means: systemd keeps one string for a service,
 // and no fields. It holds only while systemd shows that line, so nobody has to remove it.
@@ -25,12 +25,14 @@ type trouble struct {
 }
 
 // SaveTrouble makes doctor report f while status is clusterd's status line.
-func SaveTrouble(runDir, status string, f Finding) error {
-	text, err := json.Marshal(trouble{status, f})
+func SaveTrouble(status string, f Finding) error { return trouble{status, f}.save(troubleFile) }
+
+func (t trouble) save(path string) error {
+	text, err := json.Marshal(t)
 	if err != nil {
 		return err
 	}
-	return atomicfile.WritePublic(filepath.Join(runDir, troubleFile), text)
+	return atomicfile.WritePublic(path, text)
 }
 
 // MemberDown is the finding for an etcd member that doesn't run.
@@ -50,12 +52,12 @@ func Clone(is, fix string) Finding { return Finding{About: "cluster", Grade: Bad
 // daemon passes on clusterd's own trouble. It needs no registry, which may be what is missing.
 func daemon(ctx context.Context) []Finding {
 	out, _ := exec.CommandContext(ctx, "systemctl", "show", "--value", "--property=StatusText", service.Daemon().ServiceName()).Output() // see systemd
-	return troubleOf("/run/clusterd", strings.TrimSpace(string(out)))
+	return troubleOf(troubleFile, strings.TrimSpace(string(out)))
 }
 
-func troubleOf(runDir, status string) []Finding {
+func troubleOf(path, status string) []Finding {
 	var saved trouble
-	if text, err := os.ReadFile(filepath.Join(runDir, troubleFile)); err == nil && json.Unmarshal(text, &saved) == nil && saved.Status == status {
+	if text, err := os.ReadFile(path); err == nil && json.Unmarshal(text, &saved) == nil && saved.Status == status {
 		return []Finding{saved.Finding}
 	}
 	return nil

@@ -157,7 +157,10 @@ func (d *daemon) stayClone(ctx context.Context, why error) {
 
 // saveTrouble tells doctor what a status line means.
 func (d *daemon) saveTrouble(status string, f doctor.Finding) {
-	if err := doctor.SaveTrouble(d.RunDir, status, f); err != nil {
+	if !hostsServices() { // only systemd keeps a status line
+		return
+	}
+	if err := doctor.SaveTrouble(status, f); err != nil {
 		d.log.Debug("status not saved for doctor", "error", err)
 	}
 }
