@@ -160,6 +160,7 @@ install-clusterd: UNITS = $(DESTDIR)$(PREFIX)/lib/systemd/system
 install-clusterd:
 	@[[ '$(PREFIX)' =~ ^/[^[:space:]]+$$ ]] || { echo "make: PREFIX='$(PREFIX)' is not a whole path without blanks; write it as PREFIX=/usr/local" >&2; exit 1; }
 	@[ -x $(BIN)/clusterd ] || { echo "make: $(BIN)/ has no programs; build them first: make build" >&2; exit 1; }
+	@[ -n '$(DESTDIR)' ] || cmd/package/floor.sh install
 	@install -d '$(DESTDIR)$(PREFIX)/bin' '$(UNITS)'
 	@install $(addprefix $(BIN)/,$(BINARIES)) '$(DESTDIR)$(PREFIX)/bin/'
 	@for unit in cmd/clusterd/clusterd*.{service,socket}; do \

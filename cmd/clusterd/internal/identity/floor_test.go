@@ -76,3 +76,21 @@ func TestPackageSkipsNoReleaseOfARunningCluster(t *testing.T) {
 		}
 	}
 }
+
+func TestMakeInstallRefusesLikeThePackage(t *testing.T) {
+	c := newRenewer(t, time.Now())
+	must(t, Write(c.Self.DataDir, c.Self.Identity))
+	must(t, c.Self.KeepFloor(version.Current+1))
+	bin := t.TempDir()
+	must(t, os.WriteFile(filepath.Join(bin, "clusterd"), []byte("#!/bin/sh\n"), 0o755))
+	prefix := filepath.Join(t.TempDir(), "usr")
+	install := exec.Command("make", "-s", "-C", "../../../..", "install", "BIN="+bin, "PREFIX="+prefix)
+	install.Env = append(os.Environ(), "CLUSTERD_DATA_DIR="+c.Self.DataDir)
+	said, err := install.CombinedOutput()
+	if err == nil || !strings.Contains(string(said), "need "+(version.Current+1).String()) {
+		t.Errorf("want a refusal for the floor, got %v: %s", err, said)
+	}
+	if _, err := os.Stat(prefix); err == nil {
+		t.Errorf("%s was written before the refusal", prefix)
+	}
+}
