@@ -19,7 +19,8 @@ func (e *Engine) campaign(ctx context.Context, me *registry.Leader) (*registry.L
 			e.awaitOtherFloor(waiting, sameFloor)
 			stop()
 		})
-		leadership, err := registry.Campaign(waiting, e.config.Store, me, e.timing.Lease, e.timing.KeepAlive, e.log, sameFloor)
+		leadership, err := registry.Campaign(waiting, e.config.Store, me, e.timing.Lease, e.timing.KeepAlive,
+			e.log, sameFloor)
 		stop()
 		watching.Wait()
 		if leadership != nil || ctx.Err() != nil || !errors.Is(err, context.Canceled) {

@@ -32,7 +32,8 @@ func (w *world) versions() string {
 	for _, rec := range w.records(registry.Prefix(registry.AssignmentsPrefix)) {
 		a, err := registry.Decode[registry.Assignment](rec)
 		must(w.t, err)
-		all = append(all, fmt.Sprintf("%s g%d", strings.TrimSuffix(strings.TrimPrefix(rec.Key, registry.AssignmentsPrefix), ".service"), a.Generation))
+		name := strings.TrimSuffix(strings.TrimPrefix(rec.Key, registry.AssignmentsPrefix), ".service")
+		all = append(all, fmt.Sprintf("%s g%d", name, a.Generation))
 	}
 	return strings.Join(all, ", ")
 }
@@ -115,7 +116,9 @@ func TestOutdatedMachinesNeverGetANewVersion(t *testing.T) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		pick := func(words ...string) string { return words[random.IntN(len(words))] }
 		w := newWorld(t, "floor\nmachine m1 previous\nmachine m2\nmachine m3")
-		x, old, had := w.index(nil), map[string]bool{"m1": true}, map[string]string{}
+		x := w.index(nil)
+		old := map[string]bool{"m1": true}
+		had := map[string]string{}
 		for i := range 60 {
 			m := pick("m1", "m2", "m3")
 			switch random.IntN(4) {
@@ -127,7 +130,8 @@ func TestOutdatedMachinesNeverGetANewVersion(t *testing.T) {
 				w.say(pick("dies ", "drain ", "restore ", "away ") + m)
 			case 2:
 				w.say(fmt.Sprintf("unit %s.service %s g%d Image=app:%d %s %s", pick("a", "b", "c"), pick("launched", "launched", "loaded", "inactive"), i+1, i,
-					pick("", "Global=yes", "MachineID="+m, "wish:"+m, "Requires=c.service", "OnFailure=c.service", "MachineOf=c.service", "Replaces=c.service"),
+					pick("", "Global=yes", "MachineID="+m, "wish:"+m, "Requires=c.service", "OnFailure=c.service",
+						"MachineOf=c.service", "Replaces=c.service"),
 					pick("", "was:Image=app")))
 			}
 			now := start.Add(time.Duration(i) * 10 * time.Second)
@@ -174,7 +178,8 @@ func TestInstancesLeaveAnOutdatedMachineOneAtATime(t *testing.T) {
 	}
 	for _, update := range []string{"Image=shop/web:2", "Image=shop/web digest:2"} {
 		w := newWorld(t, "machine m1 previous\n"+instances("Image=shop/web"))
-		x, moved := w.index(nil), 0
+		x := w.index(nil)
+		moved := 0
 		for second := range 120 {
 			if second == 5 {
 				w.say("machine m2\nfloor\n" + instances(update+" g2 was:Image=shop/web"))
@@ -188,7 +193,8 @@ func TestInstancesLeaveAnOutdatedMachineOneAtATime(t *testing.T) {
 				t.Fatalf("%s: several instances move at once:\n%s", update, written)
 			}
 		}
-		if got, want := w.versions(), "m2/web@0 g2, m2/web@1 g2, m2/web@2 g2"; got != want {
+		const want = "m2/web@0 g2, m2/web@1 g2, m2/web@2 g2"
+		if got := w.versions(); got != want {
 			t.Errorf("%s: assignments are %q, want %q", update, got, want)
 		}
 	}

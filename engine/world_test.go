@@ -25,7 +25,8 @@ import (
 // world is a registry built from sentences, one a line:
 //
 //	restored
-//	machine m1 [region=eu] [dead|unregistered] [cordoned] [drained] [wishes] [runs:252.1] [arch:arm64] [fences] [previous|ancient] [GiB:4] [tasks:100]
+//	machine m1 [region=eu] [dead|unregistered] [cordoned] [drained] [wishes] [runs:252.1] [arch:arm64]
+//	  [fences] [previous|ancient] [GiB:4] [tasks:100]
 //	drain m1 | restore m1
 //	reboot m1 waiting
 //	away m1 | shutdown m1 | confirmed m1

@@ -76,7 +76,9 @@ func (c *cluster) explainSaysWhatHelps() {
 func (c *cluster) simulateForetells() {
 	web := c.file("ops-web@.service", sleeper("[X-Cluster]\nConflicts=ops-web@*\n"))
 	c.ctl("submit", web)
-	if r := c.try("start", "--dry-run", "ops-web@1", "ops-web@2"); r.code != 0 || strings.Count(r.stdout, "is new, and would be launched\n") != 2 || strings.Count(r.stdout, "would be placed on ") != 2 {
+	if r := c.try("start", "--dry-run", "ops-web@1", "ops-web@2"); r.code != 0 ||
+		strings.Count(r.stdout, "is new, and would be launched\n") != 2 ||
+		strings.Count(r.stdout, "would be placed on ") != 2 {
 		c.Errorf("start --dry-run: %v", r)
 	}
 	if units := c.units("ops-web@?.service"); len(units) > 0 {

@@ -214,7 +214,8 @@ func (c *cluster) badSecretsAreTakenBack() {
 		before[m] = c.identity(m, proxy)
 	}
 	otherOn := c.active(other)[other].Hostname // later it may be restarting
-	c.refused(9, []string{"d07-cert: revision 2 was taken back", "d07-key: revision 2 was taken back"}, "secret", "set", "d07-cert="+b, "d07-key="+c.file("c", "c"))
+	c.refused(9, []string{"d07-cert: revision 2 was taken back", "d07-key: revision 2 was taken back"},
+		"secret", "set", "d07-cert="+b, "d07-key="+c.file("c", "c"))
 	if restarted := slices.DeleteFunc(slices.Clone(machines), func(m string) bool { return c.identity(m, proxy) == before[m] }); len(restarted) != 1 {
 		c.Errorf("the copies on %v were restarted; only one had the bad values", restarted)
 	}

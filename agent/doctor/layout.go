@@ -91,7 +91,8 @@ func findNsrun(program string) string {
 func programs(has func(program string) bool, nsrun string, usrReadOnly bool) []Finding {
 	var found []Finding
 	if !has(container.Program) {
-		f := Finding{About: "programs", Grade: Bad, Is: "no " + container.Program + ", which units with containers name", Fix: "install nsrun, which comes with clusterd: clusterctl help systems"}
+		f := Finding{About: "programs", Grade: Bad, Is: "no " + container.Program + ", which units with containers name",
+			Fix: "install nsrun, which comes with clusterd: clusterctl help systems"}
 		switch {
 		case usrReadOnly:
 			f.Fix = "/usr is read-only, so install clusterd as a system extension: clusterctl help systems"

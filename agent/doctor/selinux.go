@@ -20,7 +20,8 @@ func selinux() []Finding {
 		return nil
 	}
 	labels := map[string]string{unitDir: label(unitDir)}
-	for _, name := range []string{"clusterd", "clusterd-ingress", "clusterd-notify", "clusterd-tunnel", "nsrun", "nsrun-device", "nsrun-image", "nsrun-network", "nsrun-output"} {
+	for _, name := range []string{"clusterd", "clusterd-ingress", "clusterd-notify", "clusterd-tunnel",
+		"nsrun", "nsrun-device", "nsrun-image", "nsrun-network", "nsrun-output"} {
 		if path, err := exec.LookPath(name); err == nil {
 			labels[path] = label(path)
 		}

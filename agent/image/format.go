@@ -7,7 +7,8 @@ import (
 
 // FormatSize writes a number of bytes as docker does: 4.26MB.
 func FormatSize(bytes int64) string {
-	value, unit := float64(bytes), 0
+	value := float64(bytes)
+	unit := 0
 	units := []string{"B", "kB", "MB", "GB", "TB"}
 	for value >= 999.5 && unit < len(units)-1 { // three digits would round it to 1e+03
 		value /= 1000

@@ -51,7 +51,8 @@ func contents(t *testing.T, f Files) map[string]string {
 	all := map[string]string{}
 	must(t, filepath.WalkDir(f.store.Path(), func(path string, e fs.DirEntry, err error) error {
 		name := strings.TrimPrefix(path, f.store.Path()+"/")
-		if err != nil || e.IsDir() || name == "lock" || name == "images/.1.new" {
+		isTemporary := name == "lock" || name == "images/.1.new"
+		if err != nil || e.IsDir() || isTemporary {
 			return err
 		}
 		if path == f.policyCopy() {

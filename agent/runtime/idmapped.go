@@ -30,7 +30,8 @@ func (s *Spec) findUnmappable(mounts []mounttable.Mount) string {
 	}
 	for _, v := range s.Volumes {
 		for _, m := range mountsAt(mounts, v.Source) {
-			if !slices.Contains(kernelTypes, m.Type) && !slices.Contains(machineTypes, m.Type) && ownersCount(m.Point, v.ReadOnly) {
+			isSystem := slices.Contains(kernelTypes, m.Type) || slices.Contains(machineTypes, m.Type)
+			if !isSystem && ownersCount(m.Point, v.ReadOnly) {
 				places = append(places, m)
 			}
 		}

@@ -106,7 +106,10 @@ func TestCopyIsEqual(t *testing.T) {
 	sent, during := 0, time.Time{}
 	read := func(ctx context.Context, have []api.VolumeFile, w io.Writer) error {
 		during = time.Now()
-		return from.Send(ctx, "pgdata", api.VolumeRead{Have: have}, writerFunc(func(p []byte) (int, error) { sent += len(p); return w.Write(p) }))
+		return from.Send(ctx, "pgdata", api.VolumeRead{Have: have}, writerFunc(func(p []byte) (int, error) {
+			sent += len(p)
+			return w.Write(p)
+		}))
 	}
 	must(t, to.Take(t.Context(), "pgdata", api.VolumeTake{Units: []string{"db.service"}}, read, nothing))
 	if got, want := look(t, toDir), look(t, fromDir); got != want {
@@ -135,7 +138,8 @@ func TestCopyGoesOn(t *testing.T) {
 	cut := errors.New("cut off")
 	for i := range 20 {
 		left := i * whole.Len() / 20
-		err := to.Take(t.Context(), "pgdata", api.VolumeTake{}, func(ctx context.Context, have []api.VolumeFile, w io.Writer) error {
+		var take api.VolumeTake
+		err := to.Take(t.Context(), "pgdata", take, func(ctx context.Context, have []api.VolumeFile, w io.Writer) error {
 			return from.Send(ctx, "pgdata", api.VolumeRead{Have: have}, writerFunc(func(p []byte) (int, error) {
 				if left -= len(p); left < 0 {
 					return 0, cut
@@ -157,7 +161,8 @@ func TestCopyGoesOn(t *testing.T) {
 		}
 	}
 	if _, err := os.Stat(toDir); err != nil {
-		if err := to.Take(t.Context(), "pgdata", api.VolumeTake{}, func(ctx context.Context, have []api.VolumeFile, w io.Writer) error {
+		var take api.VolumeTake
+		if err := to.Take(t.Context(), "pgdata", take, func(ctx context.Context, have []api.VolumeFile, w io.Writer) error {
 			return from.Send(ctx, "pgdata", api.VolumeRead{Have: have}, w)
 		}, nothing); err != nil {
 			t.Fatal(err)
@@ -176,7 +181,8 @@ func TestCopyGoesOnWithinAFile(t *testing.T) {
 	rows := bytes.Repeat([]byte("0123456789abcdef"), size/16)
 	must(t, os.WriteFile(filepath.Join(fromDir, "base/1/rows"), rows, 0o600))
 	take := func(most int) (sent, told int, err error) {
-		err = to.Take(t.Context(), "pgdata", api.VolumeTake{}, func(ctx context.Context, have []api.VolumeFile, w io.Writer) error {
+		var take api.VolumeTake
+		err = to.Take(t.Context(), "pgdata", take, func(ctx context.Context, have []api.VolumeFile, w io.Writer) error {
 			return from.Send(ctx, "pgdata", api.VolumeRead{Have: have}, writerFunc(func(p []byte) (int, error) {
 				if sent+len(p) > most {
 					return 0, errors.New("cut off")
@@ -314,7 +320,8 @@ func TestChecksumIsOfTheContentAlone(t *testing.T) {
 		var content []byte
 		parts := newChecksum()
 		for range 6 {
-			hole, data := make([]byte, random.IntN(3*blockBytes)), bytes.Repeat([]byte{byte(random.IntN(2))}, random.IntN(2*blockBytes))
+			hole := make([]byte, random.IntN(3*blockBytes))
+			data := bytes.Repeat([]byte{byte(random.IntN(2))}, random.IntN(2*blockBytes))
 			must(t, parts.skipTo(t.Context(), int64(len(content)+len(hole))))
 			parts.Write(data)
 			content = slices.Concat(content, hole, data)
@@ -327,7 +334,8 @@ func TestChecksumIsOfTheContentAlone(t *testing.T) {
 		if !bytes.Equal(parts.sum(), sumOf(content)) || bytes.Equal(parts.sum(), sumOf(append(content, 0))) {
 			t.Fatalf("seed %d: the sum depends on the pieces, or not on the length", seed)
 		}
-		if content[random.IntN(len(content))]++; bytes.Equal(parts.sum(), sumOf(content)) {
+		content[random.IntN(len(content))]++
+		if bytes.Equal(parts.sum(), sumOf(content)) {
 			t.Fatalf("seed %d: the sum misses a changed byte", seed)
 		}
 	}
@@ -347,7 +355,8 @@ func TestFileWithManyHolesStaysSparse(t *testing.T) {
 	}
 	must(t, f.Close())
 	want := store.DiskBytes(fromDir)
-	if sent, got := mustMove(t, from, to), store.DiskBytes(toDir); int64(sent) > want*11/10 || got > want*11/10 {
+	sent := mustMove(t, from, to)
+	if got := store.DiskBytes(toDir); int64(sent) > want*11/10 || got > want*11/10 {
 		t.Errorf("of %d bytes, %d were sent and %d are used", want, sent, got)
 	}
 	sameFiles(t, toDir, fromDir)

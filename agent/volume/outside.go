@@ -106,7 +106,8 @@ func (o Outside) Send(ctx context.Context, name string, read api.VolumeRead, w i
 }
 
 // Take is Store's. The program says what is here already, then how much came.
-func (o Outside) Take(ctx context.Context, name string, take api.VolumeTake, fetch Fetch, progress func(bytes int64)) error {
+func (o Outside) Take(ctx context.Context, name string, take api.VolumeTake, fetch Fetch,
+	progress func(bytes int64)) error {
 	first, err := json.Marshal(request{Take: take})
 	if err != nil {
 		return err

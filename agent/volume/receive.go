@@ -26,7 +26,8 @@ type Fetch = func(ctx context.Context, have []api.VolumeFile, w io.Writer) error
 // Take makes a volume of what fetch gets. The volume is there once all of it
 // arrived as it was sent. After a failure the partial copy stays for the next attempt, unless
 // it has filled the disk or is empty.
-func (s *Store) Take(ctx context.Context, name string, take api.VolumeTake, fetch Fetch, progress func(bytes int64)) error {
+func (s *Store) Take(ctx context.Context, name string, take api.VolumeTake, fetch Fetch,
+	progress func(bytes int64)) error {
 	began := time.Now()
 	if err := s.dir.MayAdoptVolume(name); err != nil {
 		return err
@@ -39,7 +40,8 @@ func (s *Store) Take(ctx context.Context, name string, take api.VolumeTake, fetc
 	}
 	defer lock.Close()
 	dir := s.dir.PartialDir(name)
-	u := &unpacker{copier: newCopier(), dropAttributes: take.DropAttributes, progress: progress, seen: map[string]bool{}, sums: map[string][]byte{}}
+	u := &unpacker{copier: newCopier(), dropAttributes: take.DropAttributes, progress: progress,
+		seen: map[string]bool{}, sums: map[string][]byte{}}
 	u.room = s.Disks.Meter(ctx, dir)
 	if err = u.receive(ctx, dir, fetch); err == nil {
 		err = s.dir.AdoptVolume(name, dir, take.Units, take.Origin, began)
@@ -123,7 +125,8 @@ func (u *unpacker) arrived(ctx context.Context, dir string) ([]api.VolumeFile, e
 		defer f.Close()
 		sum, err := u.sumOf(ctx, io.Discard, f, e.Stat.Size)
 		u.sums[e.Name] = sum.sum()
-		have = append(have, api.VolumeFile{Path: keyOf(e.Name), Size: e.Stat.Size, Modified: e.Stat.Mtim.Nano(), Sum: u.sums[e.Name], Extends: true})
+		have = append(have, api.VolumeFile{Path: keyOf(e.Name), Size: e.Stat.Size, Modified: e.Stat.Mtim.Nano(),
+			Sum: u.sums[e.Name], Extends: true})
 		return err
 	})
 	return have, err

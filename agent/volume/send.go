@@ -41,7 +41,8 @@ func (s *Store) Send(ctx context.Context, name string, read api.VolumeRead, w io
 	if err := s.idle(name, time.Time{}); err != nil {
 		return err
 	}
-	p := packer{copier: newCopier(), tar: filetree.NewPacker(w), have: map[string]api.VolumeFile{}, sums: map[string][]byte{}}
+	p := packer{copier: newCopier(), tar: filetree.NewPacker(w),
+		have: map[string]api.VolumeFile{}, sums: map[string][]byte{}}
 	for _, f := range read.Have {
 		p.have[f.Path] = f
 	}
@@ -125,7 +126,8 @@ func (p *packer) file(ctx context.Context, e filetree.Entry, h *tar.Header) erro
 		return err
 	}
 	defer f.Close()
-	key, size := keyOf(e.Name), e.Stat.Size
+	key := keyOf(e.Name)
+	size := e.Stat.Size
 	sum, err := p.prefixSum(ctx, f, p.have[key], size)
 	if err != nil {
 		return err

@@ -181,7 +181,8 @@ func newCluster() (*cluster, error) {
 	c.put(registry.ClusterKey, registry.Encode(&registry.Cluster{Version: 1, Id: "test"}))
 	for i, m := range []registry.MachineID{m1, m2} {
 		address := "10.0.0." + strconv.Itoa(i+1)
-		c.putMachine(m, &registry.Machine{Version: 1, Hostname: "m" + strconv.Itoa(i+1), Address: address, Metadata: map[string]string{"region": "eu", "disk": "ssd"}})
+		c.putMachine(m, &registry.Machine{Version: 1, Hostname: "m" + strconv.Itoa(i+1), Address: address,
+			Metadata: map[string]string{"region": "eu", "disk": "ssd"}})
 		c.put(registry.AliveKey(m), registry.Encode(&registry.Alive{Version: 1, Incarnation: "boot"}))
 	}
 	return c, nil
@@ -354,7 +355,8 @@ func damage(ts *testscript.TestScript, _ bool, _ []string) {
 
 // systemd gives the first machine a version of systemd.
 func systemd(ts *testscript.TestScript, _ bool, args []string) {
-	clusterOf(ts).putMachine(m1, &registry.Machine{Version: 1, Hostname: "m1", Address: "10.0.0.1", Facts: map[string]string{registry.FactSystemd: args[0]}})
+	clusterOf(ts).putMachine(m1, &registry.Machine{Version: 1, Hostname: "m1", Address: "10.0.0.1",
+		Facts: map[string]string{registry.FactSystemd: args[0]}})
 }
 
 // push DIGEST gives images a digest at their registry; without one, that doesn't answer.

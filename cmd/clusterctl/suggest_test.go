@@ -57,7 +57,8 @@ func TestOtherProgramsVerbs(t *testing.T) {
 // command that stops something.
 func TestNobodyIsTalkedIntoEndingUnits(t *testing.T) {
 	root := newRoot(&cli.Program{})
-	for _, looks := range []string{"top", "show", "status", "list-units", "journal", "reload", "explain", "cat", "diff", "history", "wait", "names"} {
+	for _, looks := range []string{"top", "show", "status", "list-units", "journal", "reload", "explain",
+		"cat", "diff", "history", "wait", "names"} {
 		for i := range looks {
 			for _, typed := range []string{looks[:i] + looks[i+1:], looks[:i] + "x" + looks[i+1:], looks[:i] + "e" + looks[i:]} {
 				if typed == "" || slices.ContainsFunc(root.Commands(), func(c *cobra.Command) bool { return c.Name() == typed }) {

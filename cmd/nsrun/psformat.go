@@ -28,7 +28,8 @@ func (a *app) printContainers(o *psOptions, rows []*runtime.Container) error {
 		return a.table(rest, map[string]string{
 			"ID": "CONTAINER ID", "Image": "IMAGE", "Command": "COMMAND", "CreatedAt": "CREATED AT",
 			"RunningFor": "CREATED",
-			"State":      "STATE", "Status": "STATUS", "Ports": "PORTS", "Names": "NAMES", "Labels": "LABELS", "Mounts": "MOUNTS",
+			"State":      "STATE", "Status": "STATUS", "Ports": "PORTS", "Names": "NAMES",
+			"Labels": "LABELS", "Mounts": "MOUNTS",
 			"Networks": "NETWORKS", "Unit": "UNIT", "Size": "SIZE",
 		}, values)
 	}
@@ -49,8 +50,9 @@ func (o *psOptions) describe(c *runtime.Container, now time.Time) map[string]str
 		"ID": o.id(c), "Image": cmp.Or(c.Image, c.RootFS), "Command": command, "Names": c.Name, "State": state(c), "Status": o.status(c, now),
 		"CreatedAt":  c.Created.Local().Format("2006-01-02 15:04:05 -0700 MST"),
 		"RunningFor": image.FormatAge(now.Sub(c.Created)) + " ago",
-		"Labels":     strings.Join(c.Labels, ","), "Mounts": strings.Join(mounts, ","), "Networks": strings.Join(networksOf(c), ","),
-		"Ports": ports(c), "Unit": c.Unit, "Size": "",
+		"Labels":     strings.Join(c.Labels, ","), "Mounts": strings.Join(mounts, ","),
+		"Networks": strings.Join(networksOf(c), ","),
+		"Ports":    ports(c), "Unit": c.Unit, "Size": "",
 	}
 }
 

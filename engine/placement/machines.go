@@ -327,7 +327,8 @@ func (c *Cluster) makeRoom(joining []*machine) {
 }
 
 func (t *table) move(to []int32) {
-	for _, s := range []*set{&t.registered, &t.ready, &t.cordoned, &t.drained, &t.open, &t.passing, &t.ingress, &t.outdated} {
+	for _, s := range []*set{&t.registered, &t.ready, &t.cordoned, &t.drained, &t.open,
+		&t.passing, &t.ingress, &t.outdated} {
 		s.move(to)
 	}
 	for why, s := range t.unready {

@@ -271,7 +271,8 @@ func (c *oracle) overlays(u *omember) []unit.Name {
 func (c *oracle) joins(k *checks, u *omember, m *omachine, stays bool) bool {
 	for _, service := range c.overlays(u) {
 		name, _ := service.Network()
-		n, why := c.networks[name], ""
+		n := c.networks[name]
+		why := ""
 		switch has := n.Slices[m.ID]; {
 		case stays && has && n.Refused[m.ID] == "":
 		case has:

@@ -38,7 +38,8 @@ func TestOverlayMembers(t *testing.T) {
 		{"a pod takes its container to the network", []Unit{shopMember("a.service", 0),
 			{Name: "b.service", Wanted: true, Requires: []unit.Name{"c-pod.service"}}, shopMember("c-pod.service", 0)}, "m1 m1 m1 "},
 	} {
-		c, got := withShop("m1", "m2", "m3"), ""
+		c := withShop("m1", "m2", "m3")
+		got := ""
 		var names []unit.Name
 		for _, u := range tt.units {
 			c.SetUnit(u)

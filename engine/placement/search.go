@@ -389,7 +389,8 @@ func (c *Cluster) leftBehind(u *member, followers []unit.Name, m *machine) int {
 		k := &checks{first: true}
 		ok := f.class.options.Global || c.machineID(k, f, m, false) && c.meets(k, f, m) &&
 			c.conflicting(k, f, m) && c.roomMade(k, f, m) && c.portsFree(k, f, m) && free.give(f, m) &&
-			c.nameTaken(k, f, m) && c.suits(k, f, m) && c.isReachable(k, f, m) && c.hasData(k, f, m) && c.joinsNetworks(k, f, m) && c.hasSubjects(k, f, m)
+			c.nameTaken(k, f, m) && c.suits(k, f, m) && c.isReachable(k, f, m) && c.hasData(k, f, m) &&
+			c.joinsNetworks(k, f, m) && c.hasSubjects(k, f, m)
 		if !ok {
 			n++
 		}

@@ -86,7 +86,8 @@ func (ro *Controller) note(u *state.Unit, _ *placement.Unit) {
 		return
 	}
 	if r == nil {
-		r = &familyState{units: map[unit.Name]bool{}, seen: map[unitCopy]sample{}, may: map[unitCopy]bool{}, obstacles: map[unit.Name]obstacle{}}
+		r = &familyState{units: map[unit.Name]bool{}, seen: map[unitCopy]sample{}, may: map[unitCopy]bool{},
+			obstacles: map[unit.Name]obstacle{}}
 		ro.byFamily[family] = r
 	}
 	r.changed = true

@@ -182,7 +182,8 @@ func (c *Client) MoveVolume(ctx context.Context, name string, move VolumeMove, p
 }
 
 // FollowCopy makes a call that copies a volume, and passes on its progress.
-func FollowCopy[In any](ctx context.Context, c *Client, call Call[In, VolumeProgress], in In, progress func(VolumeProgress)) error {
+func FollowCopy[In any](ctx context.Context, c *Client, call Call[In, VolumeProgress], in In,
+	progress func(VolumeProgress)) error {
 	lines, to := io.Pipe()
 	told := make(chan struct{})
 	go func() {

@@ -10,7 +10,8 @@ var (
 	LocalExportVolumeCall = api.Call[api.None, api.None]{Method: "POST", Path: "/local/volumes/{volume}/export",
 		Allow: api.ForAdmins | api.ForControl, Scope: api.EachMachine, Media: "application/x-tar",
 		Audit: "volume export started", Summary: "A volume of this machine as a tar archive"}
-	LocalCheckVolumeImportCall = api.Call[api.VolumeImport, api.None]{Method: "POST", Path: "/local/volumes/{volume}/import/check",
+	LocalCheckVolumeImportCall = api.Call[api.VolumeImport, api.None]{
+		Method: "POST", Path: "/local/volumes/{volume}/import/check",
 		Allow: api.ForAdmins | api.ForControl, Scope: api.EachMachine,
 		Summary: "Check an import into a volume of this machine"}
 	LocalImportVolumeCall = api.Call[api.VolumeImport, api.None]{Method: "POST", Path: "/local/volumes/{volume}/import",
@@ -65,7 +66,8 @@ var (
 	LocalSurveyVolumeCall = api.Call[api.None, api.VolumeSurvey]{Method: "POST", Path: "/local/volumes/{volume}/survey",
 		Allow: api.ForOperators | api.ForControl, Scope: api.EachMachine,
 		Summary: "Requirements for a copy of this machine's volume"}
-	LocalVolumeRoomCall = api.Call[api.VolumeRoomRequest, api.VolumeRoom]{Method: "POST", Path: "/local/volumes/{volume}/room",
+	LocalVolumeRoomCall = api.Call[api.VolumeRoomRequest, api.VolumeRoom]{
+		Method: "POST", Path: "/local/volumes/{volume}/room",
 		Allow: api.ForOperators | api.ForControl, Scope: api.EachMachine,
 		Summary: "This machine's capacity for a copy of a volume"}
 	LocalHaveVolumeCall = api.Call[api.VolumeHave, api.None]{Method: "POST", Path: "/local/volumes/{volume}/have",
@@ -74,13 +76,15 @@ var (
 	LocalReadVolumeCall = api.Call[api.VolumeRead, api.None]{Method: "POST", Path: "/local/volumes/{volume}/read",
 		Allow: api.ForMachines, Scope: api.EachMachine, Media: "application/x-tar",
 		Summary: "For machines: a volume that was offered"}
-	LocalTakeVolumeCall = api.Call[api.VolumeTake, api.VolumeProgress]{Method: "POST", Path: "/local/volumes/{volume}/take",
+	LocalTakeVolumeCall = api.Call[api.VolumeTake, api.VolumeProgress]{
+		Method: "POST", Path: "/local/volumes/{volume}/take",
 		Allow: api.ForOperators | api.ForControl, Scope: api.EachMachine,
 		Summary: "Copy a volume from another machine, and report the progress", Audit: "volume taken from a machine"}
 	JoinCall = api.Call[api.JoinRequest, api.Joined]{Method: "POST", Path: "/join",
 		Allow: api.ForStrangers, Scope: api.ControlOnly,
 		Summary: "For machines: join with a token"}
-	ControlCredentialsCall = api.Call[api.ControlRequest, api.ControlCredentials]{Method: "POST", Path: "/control-credentials",
+	ControlCredentialsCall = api.Call[api.ControlRequest, api.ControlCredentials]{
+		Method: "POST", Path: "/control-credentials",
 		Allow: api.ForMachines, Scope: api.ControlOnly,
 		Summary: "For machines that become control machines: their keys"}
 
@@ -88,16 +92,20 @@ var (
 		Allow: api.ForViewers | api.ForControl, Scope: api.EachMachine,
 		Summary: "How far the standby copies of a dataset that this machine holds are behind"}
 
-	LocalSnapshotsCall = api.Call[api.None, api.DatasetSnapshots]{Method: "GET", Path: "/local/datasets/{dataset}/snapshots",
+	LocalSnapshotsCall = api.Call[api.None, api.DatasetSnapshots]{
+		Method: "GET", Path: "/local/datasets/{dataset}/snapshots",
 		Allow: api.ForViewers | api.ForControl, Scope: api.EachMachine,
 		Summary: "This machine's snapshots of a dataset"}
-	LocalTakeSnapshotCall = api.Call[api.SnapshotRequest, history.Snapshot]{Method: "POST", Path: "/local/datasets/{dataset}/snapshots",
+	LocalTakeSnapshotCall = api.Call[api.SnapshotRequest, history.Snapshot]{
+		Method: "POST", Path: "/local/datasets/{dataset}/snapshots",
 		Allow: api.ForControl, Scope: api.EachMachine,
 		Summary: "Take a snapshot of a dataset that this machine holds"}
-	LocalDeleteSnapshotCall = api.Call[history.Snapshot, history.Snapshot]{Method: "POST", Path: "/local/datasets/{dataset}/snapshots/delete",
+	LocalDeleteSnapshotCall = api.Call[history.Snapshot, history.Snapshot]{
+		Method: "POST", Path: "/local/datasets/{dataset}/snapshots/delete",
 		Allow: api.ForControl, Scope: api.EachMachine,
 		Summary: "Delete one of this machine's snapshots of a dataset"}
-	LocalRestoreCall = api.Call[api.VolumeRestore, api.VolumeRestored]{Method: "POST", Path: "/local/datasets/{dataset}/restore",
+	LocalRestoreCall = api.Call[api.VolumeRestore, api.VolumeRestored]{
+		Method: "POST", Path: "/local/datasets/{dataset}/restore",
 		Allow: api.ForControl, Scope: api.EachMachine,
 		Summary: "Restore volumes of a dataset that this machine holds"}
 
@@ -121,13 +129,16 @@ var (
 		Allow: api.ForAdmins | api.ForControl, Scope: api.EachMachine,
 		Summary: "The running units of this machine whose images these rules would refuse"}
 
-	LocalCheckBackupCall = api.Call[api.BackupCheck, api.BackupChecked]{Method: "POST", Path: "/local/datasets/{dataset}/check-backup",
+	LocalCheckBackupCall = api.Call[api.BackupCheck, api.BackupChecked]{
+		Method: "POST", Path: "/local/datasets/{dataset}/check-backup",
 		Allow: api.ForControl, Scope: api.EachMachine,
 		Summary: "Check the latest backup of a volume that this machine holds"}
-	LocalBackUpCall = api.Call[api.BackupRequest, api.VolumeBackups]{Method: "POST", Path: "/local/datasets/{dataset}/backup",
+	LocalBackUpCall = api.Call[api.BackupRequest, api.VolumeBackups]{
+		Method: "POST", Path: "/local/datasets/{dataset}/backup",
 		Allow: api.ForControl, Scope: api.EachMachine,
 		Summary: "Back up a dataset that this machine holds"}
-	LocalRestoreBackupCall = api.Call[api.BackupRestore, api.VolumeBackup]{Method: "POST", Path: "/local/datasets/{dataset}/restore-backup",
+	LocalRestoreBackupCall = api.Call[api.BackupRestore, api.VolumeBackup]{
+		Method: "POST", Path: "/local/datasets/{dataset}/restore-backup",
 		Allow: api.ForControl, Scope: api.EachMachine,
 		Summary: "Fill a volume that this machine holds from a backup"}
 )

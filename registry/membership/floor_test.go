@@ -11,7 +11,8 @@ import (
 )
 
 func TestMachineBelowTheFloorHasNoMember(t *testing.T) {
-	for lowest, isBarred := range map[uint32]bool{0: false, uint32(version.Previous): false, uint32(version.Current): true} {
+	floors := map[uint32]bool{0: false, uint32(version.Previous): false, uint32(version.Current): true}
+	for lowest, isBarred := range floors {
 		machine := func(n version.Number, peer string) []byte {
 			return registry.Encode(n.MarkMachine(&registry.Machine{EtcdPeer: peer}))
 		}

@@ -48,7 +48,9 @@ func (b background) dueSteps() []step {
 
 // edit makes a step's function from one that changes a decoded record, and reports whether it has.
 // Decoding and encoding keep the fields that this program does not know.
-func edit[T any, P registry.MessageOf[T]](change func(P) bool) func(registry.Record, background) (registry.Record, bool) {
+func edit[T any, P registry.MessageOf[T]](
+	change func(P) bool,
+) func(registry.Record, background) (registry.Record, bool) {
 	return func(rec registry.Record, _ background) (registry.Record, bool) {
 		m, err := registry.Decode[T, P](rec)
 		if err != nil || !change(m) {

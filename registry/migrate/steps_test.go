@@ -34,7 +34,8 @@ func unitForms() []form {
 	rollout := func(failed string, f *registry.RolloutFailure) *registry.Unit {
 		return &registry.Unit{Rollout: &registry.Rollout{Failed: failed, Failure: f}}
 	}
-	const handler, move = "a.service names it as a handler", "stopped to move volumes: a b"
+	const handler = "a.service names it as a handler"
+	const move = "stopped to move volumes: a b"
 	return []form{
 		{"no history", "units/a.service",
 			&registry.Unit{File: "f", Who: "ada", ChangedUnixMs: 7, VerifiedBy: "257"},
@@ -101,7 +102,8 @@ func wordForms() []form {
 		"the standbys of volume wal may still have the restored data; see clusterctl volume list",
 	}
 	locks := map[string]bool{"m1": false, "m2": false}
-	rows, wal := []string{"rows"}, []string{"wal"}
+	rows := []string{"rows"}
+	wal := []string{"wal"}
 	const canceled = "it was canceled by ada"
 	return []form{
 		shortage("reports", "m2 has not reported", registry.Shortage_SHORTAGE_REPORTS),
@@ -178,7 +180,8 @@ func TestRemovalsGetTheirCopies(t *testing.T) {
 	marks := []registry.Record{recordOf(registry.RemovedKey("m1"), mark), recordOf(registry.RemovedKey("m2"), mark)}
 	ofEarlierRemoval := recordOf(registry.FormerKey("m2"), &registry.Removed{RemovedUnixMs: 1})
 	copies := []registry.Record{recordOf(registry.FormerKey("m1"), mark), recordOf(registry.FormerKey("m2"), mark)}
-	if got, want := Records(sorted(append(marks, ofEarlierRemoval)...)), append(copies, marks...); !reflect.DeepEqual(got, want) {
+	want := append(copies, marks...)
+	if got := Records(sorted(append(marks, ofEarlierRemoval)...)); !reflect.DeepEqual(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 }

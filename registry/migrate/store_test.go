@@ -142,7 +142,8 @@ func TestMigrationLogsItsCountAndThenWritesNothing(t *testing.T) {
 }
 
 func TestPowerCutAfterAnyCommit(t *testing.T) {
-	for commits, wasCut := 0, true; wasCut; commits++ {
+	wasCut := true
+	for commits := 0; wasCut; commits++ {
 		r := newRig(t)
 		r.raiseFloor(version.Current)
 		want := Records(r.read(registry.Everything()).Records)

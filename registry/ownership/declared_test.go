@@ -53,7 +53,8 @@ func TestWhoOwnsADeclaredVolume(t *testing.T) {
 
 func TestAStateDirectoryOwnsItsVolume(t *testing.T) {
 	_, ops := Declare(viewOf(t, nil), "shop", &registry.DeclaredData{Volumes: []string{"/var/lib/shop-*"}}, false)
-	if declared := DeclaredBy(viewOf(t, ops), "shop"); !declared.OwnsVolume("state.shop-1") || declared.OwnsVolume("shop-1") {
+	declared := DeclaredBy(viewOf(t, ops), "shop")
+	if !declared.OwnsVolume("state.shop-1") || declared.OwnsVolume("shop-1") {
 		t.Errorf("the record is %v", declared.record)
 	}
 }

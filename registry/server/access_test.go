@@ -272,7 +272,8 @@ func TestJoin(t *testing.T) {
 	own, _ := selfSigned(t)
 	_, csr := selfSigned(t)
 	client := r.dial("https://"+r.tcp, pki.JoinTLS(own, pin))
-	if _, err := calls.JoinCall.Do(r.ctx, client, api.JoinRequest{Secret: parsed.Secret, Machine: machineC, Hostname: "x", Address: "127.0.0.1", CSR: csr}); api.ExitCode(err) != api.ExitRefused {
+	if _, err := calls.JoinCall.Do(r.ctx, client, api.JoinRequest{Secret: parsed.Secret, Machine: machineC,
+		Hostname: "x", Address: "127.0.0.1", CSR: csr}); api.ExitCode(err) != api.ExitRefused {
 		t.Errorf("another's key: %v", err)
 	}
 	if _, err := r.joinAs(machineC, good); err != nil {
@@ -353,7 +354,8 @@ func TestWithoutTokenNothingIsLearnt(t *testing.T) {
 	}
 	own, csr := selfSigned(t)
 	client := r.dial("https://"+r.tcp, pki.JoinTLS(own, token.Pin))
-	_, err = calls.JoinCall.Do(r.ctx, client, api.JoinRequest{Secret: strings.Repeat("x", strangerBodyMax), Machine: machineC, Hostname: "x", Address: "127.0.0.1", CSR: csr})
+	_, err = calls.JoinCall.Do(r.ctx, client, api.JoinRequest{Secret: strings.Repeat("x", strangerBodyMax),
+		Machine: machineC, Hostname: "x", Address: "127.0.0.1", CSR: csr})
 	if api.IDOf(err) != "bad-input" || !golden.Matches(t, err, "larger-than-kib 64") {
 		t.Errorf("a stranger with much to say: %v", err)
 	}
@@ -368,7 +370,8 @@ func TestRemovedMachineHasToJoinAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.put(registry.MemberKey(machineB), &registry.Member{})
-	if _, err := calls.ControlCredentialsCall.Do(r.ctx, asB, api.ControlRequest{CSR: csr}); api.ExitCode(err) != api.ExitRefused || !golden.Matches(t, err, "was-removed-from-cluster") {
+	_, err = calls.ControlCredentialsCall.Do(r.ctx, asB, api.ControlRequest{CSR: csr})
+	if api.ExitCode(err) != api.ExitRefused || !golden.Matches(t, err, "was-removed-from-cluster") {
 		t.Errorf("removed: %v", err)
 	}
 	r.write(registry.Op{Delete: registry.Single(registry.MemberKey(machineB))})
@@ -434,7 +437,8 @@ func TestOnlyTheMachineWithTheCopyGetsTheKeys(t *testing.T) {
 	_, csr := selfSigned(t)
 	r.put(registry.LearnerKey, &registry.Learner{Machine: string(machineB)})
 	for m, want := range map[registry.MachineID]int{machineB: 0, machineC: api.ExitRefused} {
-		if _, err := calls.ControlCredentialsCall.Do(r.ctx, r.as(pki.Machine, string(m)), api.ControlRequest{CSR: csr}); api.ExitCode(err) != want {
+		_, err := calls.ControlCredentialsCall.Do(r.ctx, r.as(pki.Machine, string(m)), api.ControlRequest{CSR: csr})
+		if api.ExitCode(err) != want {
 			t.Errorf("machine %s: %v, want exit code %d", m, err, want)
 		}
 	}
@@ -444,11 +448,13 @@ func TestControlCredentials(t *testing.T) {
 	r := newRig(t)
 	_, csr := selfSigned(t)
 	asB := r.as(pki.Machine, string(machineB))
-	if _, err := calls.ControlCredentialsCall.Do(r.ctx, asB, api.ControlRequest{CSR: csr}); api.ExitCode(err) != api.ExitRefused {
+	_, err = calls.ControlCredentialsCall.Do(r.ctx, asB, api.ControlRequest{CSR: csr})
+	if api.ExitCode(err) != api.ExitRefused {
 		t.Fatalf("a machine nobody chose: %v", err)
 	}
 	r.put(registry.MemberKey(machineC), &registry.Member{})
-	if _, err := calls.ControlCredentialsCall.Do(r.ctx, asB, api.ControlRequest{CSR: csr}); api.ExitCode(err) != api.ExitRefused {
+	_, err = calls.ControlCredentialsCall.Do(r.ctx, asB, api.ControlRequest{CSR: csr})
+	if api.ExitCode(err) != api.ExitRefused {
 		t.Fatalf("another machine than the chosen one: %v", err)
 	}
 	r.put(registry.MemberKey(machineB), &registry.Member{})

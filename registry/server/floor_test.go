@@ -20,12 +20,16 @@ func (r *rig) writtenAt(key string) (at registry.Revision) {
 	return at
 }
 
-const textBefore, textAfter = "[Service]\nExecStart=/bin/true\n", "[Service]\nExecStart=/bin/false\n"
+const (
+	textBefore = "[Service]\nExecStart=/bin/true\n"
+	textAfter  = "[Service]\nExecStart=/bin/false\n"
+)
 
 // upgradedRig has units from before an upgrade, and so no floor. web.service has had both texts.
 func upgradedRig(t *testing.T) *rig {
 	r := newRig(t)
-	r.mustApplyAll(intoSet("", "web.service", textAfter), intoSet("", "web.service", textBefore, "job@.service", textBefore))
+	r.mustApplyAll(intoSet("", "web.service", textAfter),
+		intoSet("", "web.service", textBefore, "job@.service", textBefore))
 	r.write(registry.Op{Delete: registry.Single(registry.FloorKey)})
 	return r
 }

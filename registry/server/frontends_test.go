@@ -21,7 +21,8 @@ func fronted(set, lines string) string {
 // newFrontendRig has a control machine with the ingress, and an overlay network for the sets shop and blog.
 func newFrontendRig(t *testing.T) *rig {
 	r := newRig(t)
-	r.put(registry.MachineKey(machineA), &registry.Machine{Hostname: "m1", Address: "198.51.100.1", Gate: "127.0.0.1:7422", Addresses: []string{"192.0.2.1/24", "2001:db8::1/64"}})
+	r.put(registry.MachineKey(machineA), &registry.Machine{Hostname: "m1", Address: "198.51.100.1",
+		Gate: "127.0.0.1:7422", Addresses: []string{"192.0.2.1/24", "2001:db8::1/64"}})
 	for _, set := range []string{"shop", "blog"} {
 		r.mustApplyAll(intoSet(set, set+"-network.service", "[Network]\nDriver=overlay\n"))
 	}

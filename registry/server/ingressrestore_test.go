@@ -15,7 +15,8 @@ import (
 
 func TestIngressSettingsOutliveARestore(t *testing.T) {
 	r := newRig(t)
-	r.put(registry.MachineKey(machineA), &registry.Machine{Hostname: "alpha", Api: r.tcp, Addresses: []string{"192.0.2.1/24"}})
+	r.put(registry.MachineKey(machineA), &registry.Machine{Hostname: "alpha", Api: r.tcp,
+		Addresses: []string{"192.0.2.1/24"}})
 	must(t, ingress.EnableCall.Send(r.ctx, r.client, ingress.Settings{Addresses: []netip.Prefix{netip.MustParsePrefix("192.0.2.9/24")}}))
 	must(t, r.copy.Fresh(r.ctx))
 	saved := ingress.LastChange(r.copy.View())

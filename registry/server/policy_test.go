@@ -19,7 +19,8 @@ type policyRig struct {
 
 func newPolicyRig(t *testing.T) policyRig {
 	r := newFrontendRig(t)
-	r.put(registry.MachineKey(machineA), &registry.Machine{Hostname: "m1", Address: "198.51.100.1", Gate: "127.0.0.1:7422"})
+	r.put(registry.MachineKey(machineA),
+		&registry.Machine{Hostname: "m1", Address: "198.51.100.1", Gate: "127.0.0.1:7422"})
 	r.put(registry.MemberKey(machineA), &registry.Member{Promoted: true})
 	r.put(registry.OperatorKey("ci"), &registry.Operator{Certificates: []*registry.OperatorCertificate{{Role: "deployer", IssuedUnixMs: 1, Sets: []string{"shop"}}}})
 	return policyRig{r, r.deployer("shop", "shop-staging")}

@@ -15,7 +15,8 @@ import (
 
 // putRented registers a machine behind NAT. link may be empty.
 func (r *rig) putRented(id registry.MachineID, hostname, link string) {
-	m := &registry.Machine{Hostname: hostname, Address: "198.51.100." + hostname[1:], Api: r.tcp, Addresses: []string{"192.168.0.2/24"}}
+	m := &registry.Machine{Hostname: hostname, Address: "198.51.100." + hostname[1:], Api: r.tcp,
+		Addresses: []string{"192.168.0.2/24"}}
 	if link != "" {
 		m.Facts = map[string]string{provider.FactLinks: link + "=192.168.0.2/24"}
 	}

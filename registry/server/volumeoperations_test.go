@@ -47,7 +47,8 @@ func (v *reportedVolumes) Room(_ context.Context, name string, _ []string) (api.
 }
 
 // Take never gets its answer out.
-func (v *reportedVolumes) Take(ctx context.Context, name string, take api.VolumeTake, _ func(context.Context, []api.VolumeFile, io.Writer) error, _ func(int64)) error {
+func (v *reportedVolumes) Take(ctx context.Context, name string, take api.VolumeTake,
+	_ func(context.Context, []api.VolumeFile, io.Writer) error, _ func(int64)) error {
 	v.takes.Add(1)
 	v.r.put(registry.VolumeKey(v.id, name), &registry.Volume{Units: take.Units})
 	v.busy <- struct{}{}

@@ -32,7 +32,8 @@ func TestSingleCallsStopNoUnit(t *testing.T) {
 	r.machine(machineC, "gamma", "")
 	r.alive(machineC)
 	moved := r.client.MoveVolume(r.ctx, "trial-rows", api.VolumeMove{Machine: "gamma"}, func(api.VolumeProgress) {})
-	imported := api.SendArchive(r.ctx, r.client, api.ImportVolumeCall.At("rows"), api.VolumeImport{Stop: true}, strings.NewReader("x"))
+	imported := api.SendArchive(r.ctx, r.client, api.ImportVolumeCall.At("rows"),
+		api.VolumeImport{Stop: true}, strings.NewReader("x"))
 	_, fromSnapshot := api.RestoreVolumeCall.At("rows").Do(r.ctx, r.client,
 		api.VolumeRestore{ID: "1", Volumes: []string{"rows", "wal"}, Snapshot: manualName, Stop: true})
 	_, fromBackup := api.RestoreBackupCall.At("rows").Do(r.ctx, r.client, api.BackupRestore{Attempt: "1"})
@@ -70,7 +71,8 @@ func TestSingleImportAnswersWithItsResult(t *testing.T) {
 	r := newOperationRig(t)
 	r.put(registry.VolumeKey(machineB, "idle"), &registry.Volume{})
 	send := func(archive string) error {
-		return api.SendArchive(r.ctx, r.client, api.ImportVolumeCall.At("idle"), api.VolumeImport{}, strings.NewReader(archive))
+		return api.SendArchive(r.ctx, r.client, api.ImportVolumeCall.At("idle"),
+			api.VolumeImport{}, strings.NewReader(archive))
 	}
 	if err := send(""); !strings.Contains(fmt.Sprint(err), "unexpected EOF") {
 		t.Errorf("an empty archive: %v", err)
@@ -106,7 +108,8 @@ func TestRepeatedSingleRestoreOnlyWaits(t *testing.T) {
 
 func TestRestoreOfOneSnapshotVolumeIsRefusedWithStop(t *testing.T) {
 	r := newRestoreRig(t, "running")
-	request := volumeop.Request{Stop: true, Restores: []api.VolumeRestore{{Volumes: []string{"rows"}, Snapshot: manualName}}}
+	request := volumeop.Request{Stop: true,
+		Restores: []api.VolumeRestore{{Volumes: []string{"rows"}, Snapshot: manualName}}}
 	_, err := volumeop.BeginCall.At("op-1").Do(r.ctx, r.client, request)
 	if !strings.Contains(fmt.Sprint(err), "clusterctl volume restore rows wal --at "+manualName+" --stop") {
 		t.Errorf("got %v", err)

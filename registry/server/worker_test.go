@@ -82,7 +82,8 @@ func TestWorkerCertificateNeverGetsTheKeys(t *testing.T) {
 		cert, err := r.authority.Issue(own.Leaf.PublicKey, id, nil, r.clock.now().Add(issued))
 		must(t, err)
 		token, _ := pki.ParseToken(text)
-		return calls.JoinCall.Do(r.ctx, stranger, api.JoinRequest{Secret: token.Secret, Machine: machineB, Hostname: "beta", Address: "192.0.2.2", CSR: csr, Certificate: pki.EncodeCertificate(cert)})
+		return calls.JoinCall.Do(r.ctx, stranger, api.JoinRequest{Secret: token.Secret, Machine: machineB,
+			Hostname: "beta", Address: "192.0.2.2", CSR: csr, Certificate: pki.EncodeCertificate(cert)})
 	}
 	const expired = -2 * pki.Validity
 	for token, issued := range map[string]time.Duration{r.workerToken(): expired, r.token(0): expired, "": pki.Validity} {

@@ -7,7 +7,8 @@ import (
 
 // MayMove says whether a running unit may have to go to another machine when its text changes.
 func MayMove(name unit.Name, before, after []byte) bool {
-	old, next := optionsOfText(name, before), optionsOfText(name, after)
+	old := optionsOfText(name, before)
+	next := optionsOfText(name, after)
 	return old.MayMove(&next)
 }
 

@@ -73,7 +73,8 @@ func TestIncompleteSnapshotStaysNamedThroughEachInterruption(t *testing.T) {
 				must(t, err)
 				marks, err := os.ReadDir(filepath.Join(dir, "arrival"))
 				must(t, err)
-				if len(marks) != 1 || marks[0].Name() != want || state.Newest != "arrival" || state.CurrentUnixMs != 5 {
+				isCurrent := state.Newest == "arrival" && state.CurrentUnixMs == 5
+				if len(marks) != 1 || marks[0].Name() != want || !isCurrent {
 					t.Errorf("cut after %d calls: the marks are %v, and the state is %v", cutAfter, marks, state)
 				}
 			}

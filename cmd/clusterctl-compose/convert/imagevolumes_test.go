@@ -76,7 +76,8 @@ func TestUnkeptDataIsReported(t *testing.T) {
 	} {
 		r := requestFor(t, webWith(c.keys))
 		c.image.Paths = data
-		r.Volumes, r.ImageVolumes = strings.Fields(c.volumes), map[string]compose.ImageVolumes{"web": c.image}
+		r.Volumes = strings.Fields(c.volumes)
+		r.ImageVolumes = map[string]compose.ImageVolumes{"web": c.image}
 		said := strings.Join(Project(t.Context(), r).Unkept["web"], "")
 		both := strings.Contains(said, "volume import shop_service.web.data") && strings.Contains(said, "stop web")
 		if both != c.unkept {

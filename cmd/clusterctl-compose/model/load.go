@@ -77,7 +77,8 @@ func (m *Model) load(ctx context.Context, r compose.Request) (err error) {
 			err = fmt.Errorf("a value has the wrong type: %v", cause)
 		}
 	}()
-	options, err := cli.NewProjectOptions(r.Files, cli.WithName(r.Name), cli.WithWorkingDirectory(r.Dir), cli.WithOsEnv, cli.WithEnvFiles(r.EnvFiles...), m.noteEnvFiles, withDotEnv)
+	options, err := cli.NewProjectOptions(r.Files, cli.WithName(r.Name), cli.WithWorkingDirectory(r.Dir),
+		cli.WithOsEnv, cli.WithEnvFiles(r.EnvFiles...), m.noteEnvFiles, withDotEnv)
 	if err != nil {
 		return err
 	}

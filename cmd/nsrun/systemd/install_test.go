@@ -40,7 +40,8 @@ func TestMakeInstall(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			for _, program := range []string{"clusterd", "clusterd-ingress", "clusterd-notify", "clusterd-tunnel", "clusterctl", "clusterctl-compose", "nsrun", "nsrun-device", "nsrun-image", "nsrun-network", "nsrun-output"} {
+			for _, program := range []string{"clusterd", "clusterd-ingress", "clusterd-notify", "clusterd-tunnel",
+				"clusterctl", "clusterctl-compose", "nsrun", "nsrun-device", "nsrun-image", "nsrun-network", "nsrun-output"} {
 				put(filepath.Join(built, "bin", program), "#!/bin/sh\n")
 			}
 			if err := os.Symlink(filepath.Join(root, "cmd"), filepath.Join(built, "cmd")); err != nil {

@@ -34,7 +34,8 @@ func (c *control) candidate(machine registry.MachineID, over registry.Store, tim
 // machineUp registers a machine that is up.
 func (c *control) machineUp(id registry.MachineID) {
 	c.Helper()
-	c.write(registry.Op{Key: registry.MachineKey(id), Value: registry.Encode(version.Current.MarkMachine(&registry.Machine{Hostname: string(id)}))},
+	c.write(registry.Op{Key: registry.MachineKey(id),
+		Value: registry.Encode(version.Current.MarkMachine(&registry.Machine{Hostname: string(id)}))},
 		registry.Op{Key: registry.AliveKey(id), Value: registry.Encode(&registry.Alive{Incarnation: "boot"})})
 }
 

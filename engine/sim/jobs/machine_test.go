@@ -34,7 +34,8 @@ type machine struct {
 func (m *machine) up() {
 	m.cord = &cord{Store: m.store}
 	a, err := agent.New(agent.Config{
-		Store: m.cord, Manager: m.units, ID: m.id, Machine: version.Current.MarkMachine(&registry.Machine{Hostname: string(m.id), Address: "10.0.0.1"}),
+		Store: m.cord, Manager: m.units, ID: m.id,
+		Machine:     version.Current.MarkMachine(&registry.Machine{Hostname: string(m.id), Address: "10.0.0.1"}),
 		Incarnation: fmt.Sprintf("%s-boot%d", m.id, m.boot), ClusterID: "c1", RunDir: m.runDir, Log: m.log,
 		Stopping: m.units.isStopping,
 	})

@@ -114,7 +114,8 @@ func TestHolderAndStandbyMayBeCutOffTogether(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newGrantedSite(t)
-			s.Dataset.Copies, s.Reports["c"] = 3, &registry.DatasetCopy{Complete: true}
+			s.Dataset.Copies = 3
+			s.Reports["c"] = &registry.DatasetCopy{Complete: true}
 			s.after(0, "a [b c]")
 			s.machines["a"], s.machines["b"] = Machine{Lost: true, Fenced: true}, Machine{Lost: true, Fenced: true}
 			s.after(0, "a [b c] electing")
@@ -197,7 +198,10 @@ func TestStretchEndsWhenAWriteMayBeLost(t *testing.T) {
 			s.votes("b", 9, 3000)
 			s.after(0, "a [b]")
 		}, false, "a1 [b]"},
-		"the holder reports no boot": {func(s *site) { s.Reports["a"].Boot = ""; s.after(0, "a [b]") }, true, " [b]"},
+		"the holder reports no boot": {func(s *site) {
+			s.Reports["a"].Boot = ""
+			s.after(0, "a [b]")
+		}, true, " [b]"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newConfirmingSite(t)

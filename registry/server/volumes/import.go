@@ -34,7 +34,8 @@ func importTarget(p *status.Snapshot, name, machine string) (api.Volume, error) 
 }
 
 // checkedImport makes all checks of an import.
-func (h handlers) checkedImport(ctx context.Context, name string, in api.VolumeImport) (plan api.VolumePlan, err error) {
+func (h handlers) checkedImport(ctx context.Context, name string,
+	in api.VolumeImport) (plan api.VolumePlan, err error) {
 	p, err := h.Fresh(ctx)
 	if err == nil {
 		err = operation.CheckVolumeFree(p, name, "")

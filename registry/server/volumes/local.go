@@ -26,7 +26,8 @@ type Store interface {
 	// Send writes a volume to w, except for the parts that the receiver already has.
 	Send(ctx context.Context, name string, read api.VolumeRead, w io.Writer) error
 	// Take makes a volume of what fetch gets from another machine's Send.
-	Take(ctx context.Context, name string, take api.VolumeTake, fetch func(context.Context, []api.VolumeFile, io.Writer) error, progress func(bytes int64)) error
+	Take(ctx context.Context, name string, take api.VolumeTake,
+		fetch func(context.Context, []api.VolumeFile, io.Writer) error, progress func(bytes int64)) error
 	Remove(name string) error
 	Outlook(names []string) paths.Outlook
 	Archiver
@@ -148,7 +149,8 @@ func (h handlers) volumeRoom(r *handler.Request, in api.VolumeRoomRequest) error
 }
 
 // fetchVolume reads a volume from the machine that has offered it, in requests of at most bodyMax bytes.
-func fetchVolume(ctx context.Context, from *api.Client, name string, have []api.VolumeFile, bodyMax int, w io.Writer) error {
+func fetchVolume(ctx context.Context, from *api.Client, name string, have []api.VolumeFile,
+	bodyMax int, w io.Writer) error {
 	// An empty list discards the files that an earlier attempt has sent ahead.
 	if err := calls.LocalHaveVolumeCall.At(name).Send(ctx, from, api.VolumeHave{}); err != nil {
 		return err

@@ -88,7 +88,8 @@ func TestListOfArrivedFilesMayExceedARequest(t *testing.T) {
 	if err := calls.LocalOfferVolumeCall.At("mail").Send(t.Context(), from, api.VolumeOffer{To: machineA}); err != nil {
 		t.Fatal(err)
 	}
-	if err := calls.LocalHaveVolumeCall.At("mail").Send(t.Context(), from, api.VolumeHave{Have: have[:1]}); err != nil { // of an earlier attempt
+	// Of an earlier attempt.
+	if err := calls.LocalHaveVolumeCall.At("mail").Send(t.Context(), from, api.VolumeHave{Have: have[:1]}); err != nil {
 		t.Fatal(err)
 	}
 	var got strings.Builder

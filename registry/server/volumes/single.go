@@ -38,7 +38,8 @@ func (h handlers) beginSingle(r *handler.Request, prefix string, in volumeop.Req
 
 // awaitEnd returns an operation once it has ended, or the error with which it has failed. It shows each
 // state to progress.
-func (h handlers) awaitEnd(ctx context.Context, id string, progress func(volumeop.Operation)) (volumeop.Operation, error) {
+func (h handlers) awaitEnd(ctx context.Context, id string,
+	progress func(volumeop.Operation)) (volumeop.Operation, error) {
 	o, err := operations.Await(ctx, h.Env, id, func(o volumeop.Operation) bool {
 		progress(o)
 		return o.Ended()
@@ -89,7 +90,8 @@ func (h handlers) importVolume(r *handler.Request, in api.VolumeImport) error {
 	}
 	return r.ReceiveArchive(func(ctx context.Context, archive io.Reader) error {
 		r.Audit.Changes = nil // the next entry also names the operation
-		r.Audit.AddNow("operation", begun.ID, "volume", r.PathValue("volume"), "machine", begun.Parts[0].Machine, "replace", in.Replace)
+		r.Audit.AddNow("operation", begun.ID, "volume", r.PathValue("volume"),
+			"machine", begun.Parts[0].Machine, "replace", in.Replace)
 		if err := h.feedWhenReady(ctx, begun.ID, archive); err != nil {
 			return err
 		}

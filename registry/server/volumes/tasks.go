@@ -154,9 +154,11 @@ func (j *job) restore(ctx context.Context) error {
 	return j.askForBackups(ctx, volumeop.LocalSwapCall, func(operation.Result) {})
 }
 
-func (j *job) replace(ctx context.Context, call api.Call[api.VolumeRestore, api.VolumeRestored], snapshot string) error {
+func (j *job) replace(ctx context.Context, call api.Call[api.VolumeRestore, api.VolumeRestored],
+	snapshot string) error {
 	for {
-		state, err := call.At(j.task.Dataset).Do(ctx, j.client, api.VolumeRestore{ID: j.attempt(), Volumes: j.part.Volumes, Snapshot: snapshot})
+		state, err := call.At(j.task.Dataset).Do(ctx, j.client,
+			api.VolumeRestore{ID: j.attempt(), Volumes: j.part.Volumes, Snapshot: snapshot})
 		if err != nil || state.Done {
 			j.result.Kept = state.Kept
 			return err

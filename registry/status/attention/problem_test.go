@@ -27,12 +27,14 @@ func TestTroubleOf(t *testing.T) {
 		{"restarted long ago", on(api.UnitState{Active: "active", Restarts: 40, Since: now.Add(-time.Hour)}), ""},
 		{"unhealthy", on(api.UnitState{Active: "active", Health: "unhealthy", HealthReason: "no answer"}), "unhealthy on m1: no answer -> clusterctl journal web"},
 		{"refused", on(api.UnitState{Active: "inactive", Reason: "its file is bad"}), "failed on m1: its file is bad -> clusterctl journal web"},
-		{"held back by depends_on", on(api.UnitState{Active: "inactive", Reason: "waits for its dependency db.service", ReasonKind: registry.KindDependency, ReasonSubject: "db.service"}),
+		{"held back by depends_on", on(api.UnitState{Active: "inactive", Reason: "waits for its dependency db.service",
+			ReasonKind: registry.KindDependency, ReasonSubject: "db.service"}),
 			"not started on m1: waits for its dependency db.service (depends_on), for up to 5 minutes -> clusterctl status db.service"},
 		{"a pull", on(api.UnitState{Reason: "pulling shop: 35MB/58MB", ReasonKind: registry.KindPull}), "is still starting on m1: pulling shop: 35MB/58MB -> wait for it; see clusterctl status web"},
 		{"a wait for a volume", on(api.UnitState{Reason: "waits for volume rows", ReasonKind: registry.KindWait}), "is still starting on m1: waits for volume rows -> wait for it; see clusterctl status web"},
 		{"pending", api.Unit{Name: "web.service", Pending: &api.Pending{Text: "no machine fits"}}, "pending: no machine fits -> clusterctl explain web"},
-		{"a pull hides no failure", on(api.UnitState{Active: "active", Health: "unhealthy", Reason: "pulling shop", ReasonKind: registry.KindPull}), "unhealthy on m1 -> clusterctl journal web"},
+		{"a pull hides no failure",
+			on(api.UnitState{Active: "active", Health: "unhealthy", Reason: "pulling shop", ReasonKind: registry.KindPull}), "unhealthy on m1 -> clusterctl journal web"},
 		{"taken back", api.Unit{Name: "web.service", Rollout: &api.Rollout{Failed: "it ended", Number: 4}}, "version 4 was rolled back: it ended -> clusterctl history web"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

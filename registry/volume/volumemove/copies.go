@@ -19,7 +19,8 @@ func CheckCopies(copies []Copy, target string, dropAttributes bool) (notes []str
 	var names []string
 	var bytes, files int64
 	for _, c := range copies {
-		name, survey := c.Name, c.Survey
+		name := c.Name
+		survey := c.Survey
 		for _, kind := range c.Room.Unsupported {
 			lost := fmt.Sprintf("volume %s: the disk of %s can't store the attributes %s, for example of the file %s", name, target, kind, survey.Attributes[kind])
 			if !dropAttributes {

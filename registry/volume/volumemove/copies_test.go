@@ -12,7 +12,8 @@ import (
 
 func TestCheckCopies(t *testing.T) {
 	survey := api.VolumeSurvey{DiskBytes: 267 << 20, Files: 10, Attributes: map[string]string{"user.*": `"f"`}}
-	small, noAttributes := api.VolumeRoom{FreeBytes: 150 << 20, FreeFiles: -1}, api.VolumeRoom{FreeBytes: -1, FreeFiles: -1, Unsupported: []string{"user.*"}}
+	small := api.VolumeRoom{FreeBytes: 150 << 20, FreeFiles: -1}
+	noAttributes := api.VolumeRoom{FreeBytes: -1, FreeFiles: -1, Unsupported: []string{"user.*"}}
 	for _, c := range []struct {
 		name   string
 		survey api.VolumeSurvey
@@ -21,7 +22,8 @@ func TestCheckCopies(t *testing.T) {
 		want   string
 	}{
 		{"too little room", survey, small, false, "[] pin:no-room-for-v m2 267 150"},
-		{"what has arrived needs no more", survey, api.VolumeRoom{FreeBytes: 150 << 20, FreeFiles: 5, ArrivedBytes: 200 << 20, ArrivedFiles: 5}, false, "[] <nil>"},
+		{"what has arrived needs no more", survey,
+			api.VolumeRoom{FreeBytes: 150 << 20, FreeFiles: 5, ArrivedBytes: 200 << 20, ArrivedFiles: 5}, false, "[] <nil>"},
 		{"too few inodes", survey, api.VolumeRoom{FreeBytes: -1, FreeFiles: 9}, false, "[] pin:no-room-for-v-2 m2 10"},
 		{"attributes", survey, noAttributes, false, "[] pin:disk-of-cant-keep-attributes m2 f"},
 		{"attributes that may be dropped", survey, noAttributes, true, "pin:disk-of-cant-keep-attributes-2 m2 f"},

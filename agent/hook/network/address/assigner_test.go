@@ -196,7 +196,8 @@ func TestAMissingCommandIsNamed(t *testing.T) {
 
 func TestHoldersAreNamedAfterAddressAndLink(t *testing.T) {
 	for lines, want := range map[string]string{
-		"192.0.2.53/24":                        "192.0.2.53-24", // holders keep running through an upgrade, so their names must stay
+		// Holders keep running through an upgrade, so their names must stay.
+		"192.0.2.53/24":                        "192.0.2.53-24",
 		"192.0.2.53/24\nAddressCommand=/bin/a": "192.0.2.53-24",
 		"2001:db8::7/128\nAddressLink=br-wan":  "2001:db8::7-128-br-wan",
 	} {

@@ -15,7 +15,8 @@ func TestWhichStartsAreHeld(t *testing.T) {
 	base := []string{"base"}
 	db := demand{unit: "db.service", volumes: base, starting: true}
 	says := func(holds *registry.Holds) replica.Report {
-		return replica.Report{Starters: []string{"base-volume.service", "db.service"}, Record: registry.Encode(&registry.DatasetCopy{Holds: holds})}
+		return replica.Report{Starters: []string{"base-volume.service", "db.service"},
+			Record: registry.Encode(&registry.DatasetCopy{Holds: holds})}
 	}
 	held := says(&registry.Holds{Held: map[string]int64{"base": 7}})
 	for _, row := range []struct {

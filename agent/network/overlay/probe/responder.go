@@ -104,7 +104,8 @@ func (s *socket) serve(isInService func(netip.Addr) bool) {
 			continue
 		}
 		if c := s.callers.Load(); c.allow(from.Addr(), link) || c.allowMember(m.kind, from.Addr(), link) {
-			m.answer, m.yes = true, m.needsYes() || isInService(netip.AddrFrom4(m.address))
+			m.answer = true
+			m.yes = m.needsYes() || isInService(netip.AddrFrom4(m.address))
 			s.conn.WriteToUDPAddrPort(m.encode(), from) // the caller asks again
 		}
 	}

@@ -94,7 +94,8 @@ func TestClosedPortsAreFoundAndOpened(t *testing.T) {
 			if err != nil || portList(closed) != "7427/tcp, 7427/udp" {
 				t.Fatalf("closed: %v, %v", closed, err)
 			}
-			if closed, _, err := closedPorts(own, own, ports, func(reach.Callback) (reach.Called, error) { return reach.Called{}, errors.New("refused") }); err == nil {
+			refuse := func(reach.Callback) (reach.Called, error) { return reach.Called{}, errors.New("refused") }
+			if closed, _, err := closedPorts(own, own, ports, refuse); err == nil {
 				t.Errorf("without a witness there is a result: %v", closed)
 			}
 			filters, err := active.At(t.Context(), active.Input, own.Is6())

@@ -18,7 +18,9 @@ func reportRelease(r *registry.DatasetCopy) { r.Release = uint32(version.Current
 // restoreBackupForCaller is swapForCaller for a control machine of 0.5, which makes this call without
 // an operation. The secret is the unit's.
 func (d *dataset) restoreBackupForCaller(ctx context.Context, in api.BackupRestore) (api.VolumeBackup, error) {
-	out, done, err := d.restoring.await(ctx, d.keeper, in.Attempt, func(ctx context.Context) (out volumeop.Downloaded, err error) {
+	out, done, err := d.restoring.await(ctx, d.keeper, in.Attempt, func(
+		ctx context.Context,
+	) (out volumeop.Downloaded, err error) {
 		_, job, err := d.awaitBackupJob(ctx, in.Volume) // it waits for the secret
 		if err != nil {
 			return out, err
@@ -31,7 +33,8 @@ func (d *dataset) restoreBackupForCaller(ctx context.Context, in api.BackupResto
 			return out, api.Conflict("%s", oneLine(err))
 		}
 		return d.swapIn(ctx, volumeop.Download{Attempt: in.Attempt, Replace: in.Replace,
-			Backups: []volumeop.Backup{{Volume: in.Volume, Of: in.Volume, ID: in.ID}}, Secrets: map[string][]byte{in.Volume: secret}})
+			Backups: []volumeop.Backup{{Volume: in.Volume, Of: in.Volume, ID: in.ID}},
+			Secrets: map[string][]byte{in.Volume: secret}})
 	})
 	if !done || err != nil {
 		return api.VolumeBackup{UnderWay: !done}, err

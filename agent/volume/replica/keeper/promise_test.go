@@ -102,7 +102,10 @@ func TestStandbyIsFreeOnlyAfterTheHoldersDeadline(t *testing.T) {
 	for name, then := range map[string]func(*rig){
 		"it closes the term": func(*rig) {},
 		"it restarts":        func(r *rig) { r.b.start() },
-		"it loses its power": func(r *rig) { r.b.PowerCut(); r.b.start() },
+		"it loses its power": func(r *rig) {
+			r.b.PowerCut()
+			r.b.start()
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withGrant(t, func(r *rig) {

@@ -19,7 +19,8 @@ func mountOf(dir string) (own mounttable.Mount, path string, all []mounttable.Mo
 	all, err = mounttable.Read()
 	for _, m := range all {
 		if rest, ok := below(m.Point, dir); ok && len(m.Point) >= len(own.Point) {
-			own, path = m, filepath.Join(m.Root, rest)
+			own = m
+			path = filepath.Join(m.Root, rest)
 		}
 	}
 	return own, path, all, err

@@ -88,7 +88,8 @@ func (s Snapshot) History() string { return s.tag(historyTag) }
 func (s Snapshot) Cluster() string { return s.tag(clusterTag) }
 
 func (s Snapshot) term() (t Term) {
-	_, _ = fmt.Sscanf(s.tag(termTag), termFormat, &t.Epoch, &t.Count, &t.Dataset) // it stays zero for a snapshot without this tag
+	// It stays zero for a snapshot without this tag.
+	_, _ = fmt.Sscanf(s.tag(termTag), termFormat, &t.Epoch, &t.Count, &t.Dataset)
 	return t
 }
 

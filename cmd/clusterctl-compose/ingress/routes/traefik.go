@@ -124,7 +124,8 @@ func (t traefikService) router(prefix string) []Wish {
 	w = t.common(w)
 	rule, given := t.values[prefix+"rule"]
 	if !given {
-		rule, w.Declared = t.defaultRule(), true
+		rule = t.defaultRule()
+		w.Declared = true
 	}
 	if rule == "" {
 		return []Wish{t.backend(w, prefix).blockedUntil(w.Key, "its router has no rule with a host name", declareDomain)}

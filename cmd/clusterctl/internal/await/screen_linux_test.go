@@ -17,7 +17,8 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-var downloading = registry.PullReason("registry.test/shop/web:2@sha256:e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855",
+var downloading = registry.PullReason(
+	"registry.test/shop/web:2@sha256:e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855",
 	"e3b0c44298fc: Downloading 600MB/1.2GB  10MB/s")
 
 func programOn(screen *screentest.Terminal) *cli.Program {

@@ -64,7 +64,8 @@ func (w *world) add(names string) error {
 	ctx, cancel := context.WithCancel(w.t.Context())
 	defer cancel()
 	w.interrupt = cancel
-	r := Request{Cluster: w.context, Packages: sshhost.Packages{{Path: "doc.go", Version: "0.6.1", Arch: "amd64", Format: "deb"}}}
+	r := Request{Cluster: w.context,
+		Packages: sshhost.Packages{{Path: "doc.go", Version: "0.6.1", Arch: "amd64", Format: "deb"}}}
 	r.Listed, _ = w.Machines(ctx)
 	if w.restores {
 		agree := func(context.Context, siterestore.Backup) error { return nil }

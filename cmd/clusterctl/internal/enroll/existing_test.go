@@ -14,7 +14,9 @@ func TestAnotherProgramsPortIsNotOpened(t *testing.T) {
 		for port, opensIngress := range map[string]bool{"80/tcp": false, "443/tcp": false, "8080/tcp": true} {
 			c, s := withShell(t, "a")
 			s.Program(program, "")
-			c.Installed, c.Firewalls, c.Listeners[port] = "0.6.1", []string{firewall}, "nginx"
+			c.Installed = "0.6.1"
+			c.Firewalls = []string{firewall}
+			c.Listeners[port] = "nginx"
 			p, err := NewPlan(Request{Machines: []*Machine{c.Machine}})
 			if err != nil {
 				t.Fatal(err)

@@ -46,8 +46,16 @@ func TestAWorkerGetsNoRuleForSudo(t *testing.T) {
 	}{
 		{"a new machine", func(s *scene) { s.client("c") }, true},
 		{"a new worker", func(s *scene) { s.client("c"); s.Worker = true }, false},
-		{"a worker, named again", func(s *scene) { s.client("a"); member(s.a, "c1", "0.6.1"); s.Listed[0].Choice = api.Worker }, false},
-		{"a member beside a new worker", func(s *scene) { s.client("a"); member(s.a, "c1", "0.6.1"); s.Worker = true }, true},
+		{"a worker, named again", func(s *scene) {
+			s.client("a")
+			member(s.a, "c1", "0.6.1")
+			s.Listed[0].Choice = api.Worker
+		}, false},
+		{"a member beside a new worker", func(s *scene) {
+			s.client("a")
+			member(s.a, "c1", "0.6.1")
+			s.Worker = true
+		}, true},
 	} {
 		s := newScene()
 		s.a.Login.SudoPassword = true

@@ -53,7 +53,8 @@ type scene struct {
 
 func newScene() *scene {
 	s := &scene{a: fresh("a"), b: fresh("b")}
-	s.Machines, s.Packages = []*Machine{s.a, s.b}, sshhost.Packages{{Version: "0.6.1", Arch: "amd64", Format: "deb"}}
+	s.Machines = []*Machine{s.a, s.b}
+	s.Packages = sshhost.Packages{{Version: "0.6.1", Arch: "amd64", Format: "deb"}}
 	return s
 }
 
@@ -95,15 +96,24 @@ b may get the cluster's keys and a copy of its registry, with all secrets; --wor
 
 func TestRefusals(t *testing.T) {
 	for want, arrange := range map[string]func(*scene){
-		"b: Ubuntu 22.04 has systemd 249":            func(s *scene) { s.b.System, s.b.Systemd = "Ubuntu 22.04", 249 },
-		"b: systemd is not its init system":          func(s *scene) { s.b.Systemd = 0 },
-		"b: its architecture is armhf":               func(s *scene) { s.b.Arch = "armhf" },
-		"b: there is no .deb package for arm64":      func(s *scene) { s.b.Arch = "arm64" },
-		"b: Debian has neither apt nor dnf":          func(s *scene) { s.b.Format = "" },
-		"b: clusterd 0.3.0 is too old":               func(s *scene) { s.b.Arch, s.b.Installed = "arm64", "0.3.0" },
-		"of disk are free":                           func(s *scene) { s.b.FreeBytes-- },
-		"b: the kernel uses port 7425/udp":           func(s *scene) { s.b.Listeners["7425/udp"] = "the kernel" },
-		"b: java uses port 7421/tcp":                 func(s *scene) { s.b.Listeners["7421/tcp"], s.b.Installed = "java", "0.6.1" },
+		"b: Ubuntu 22.04 has systemd 249": func(s *scene) {
+			s.b.System = "Ubuntu 22.04"
+			s.b.Systemd = 249
+		},
+		"b: systemd is not its init system":     func(s *scene) { s.b.Systemd = 0 },
+		"b: its architecture is armhf":          func(s *scene) { s.b.Arch = "armhf" },
+		"b: there is no .deb package for arm64": func(s *scene) { s.b.Arch = "arm64" },
+		"b: Debian has neither apt nor dnf":     func(s *scene) { s.b.Format = "" },
+		"b: clusterd 0.3.0 is too old": func(s *scene) {
+			s.b.Arch = "arm64"
+			s.b.Installed = "0.3.0"
+		},
+		"of disk are free":                 func(s *scene) { s.b.FreeBytes-- },
+		"b: the kernel uses port 7425/udp": func(s *scene) { s.b.Listeners["7425/udp"] = "the kernel" },
+		"b: java uses port 7421/tcp": func(s *scene) {
+			s.b.Listeners["7421/tcp"] = "java"
+			s.b.Installed = "0.6.1"
+		},
 		"b: its clock differs":                       func(s *scene) { s.b.clockOffset = 61 * time.Second },
 		"b: it has no machine id":                    func(s *scene) { s.b.MachineID = "uninitialized" },
 		"b: it has no address":                       func(s *scene) { wire(s.b, "127.0.0.1:22", "127.0.0.1:22", "") },
@@ -113,15 +123,40 @@ func TestRefusals(t *testing.T) {
 		"b: it would have the address 192.0.2.1":     func(s *scene) { s.b.announced = "192.0.2.1" },
 		"b: a reload of firewalld would drop 22/tcp": func(s *scene) { s.b.unsavedRules = []string{"22/tcp"} },
 		"a: a worker can't create a cluster":         func(s *scene) { s.Worker = true },
-		"b: it belongs to another cluster, c2":       func(s *scene) { s.client("c"); member(s.b, "c2", "0.6.1") },
-		"b: it belongs to another cluster, c3":       func(s *scene) { member(s.a, "c2", "0.6.1"); member(s.b, "c3", "0.6.1") },
-		"b: it belongs to cluster c2, which is not":  func(s *scene) { member(s.b, "c2", "0.6.1"); s.b.control = true },
-		"a: it is not a control machine":             func(s *scene) { member(s.a, "c2", "0.6.1"); member(s.b, "c2", "0.6.1") },
-		"b: it is a clone of a member":               func(s *scene) { s.client("c"); member(s.b, "c1", "0.6.1"); s.b.JoinedAs = idOf("c") },
-		"machine b (alive) has the same machine id":  func(s *scene) { s.client("b") },
-		"machine c (alive) has the same host name":   func(s *scene) { s.client("c"); s.b.Hostname = "c" },
-		"machine c (alive) has the same address":     func(s *scene) { s.client("c"); s.Listed[0].Address = ipOf("b") },
-		"was creating its cluster on root@c":         func(s *scene) { s.b.founder, s.b.founderTarget = idOf("c"), "root@c" },
+		"b: it belongs to another cluster, c2": func(s *scene) {
+			s.client("c")
+			member(s.b, "c2", "0.6.1")
+		},
+		"b: it belongs to another cluster, c3": func(s *scene) {
+			member(s.a, "c2", "0.6.1")
+			member(s.b, "c3", "0.6.1")
+		},
+		"b: it belongs to cluster c2, which is not": func(s *scene) {
+			member(s.b, "c2", "0.6.1")
+			s.b.control = true
+		},
+		"a: it is not a control machine": func(s *scene) {
+			member(s.a, "c2", "0.6.1")
+			member(s.b, "c2", "0.6.1")
+		},
+		"b: it is a clone of a member": func(s *scene) {
+			s.client("c")
+			member(s.b, "c1", "0.6.1")
+			s.b.JoinedAs = idOf("c")
+		},
+		"machine b (alive) has the same machine id": func(s *scene) { s.client("b") },
+		"machine c (alive) has the same host name": func(s *scene) {
+			s.client("c")
+			s.b.Hostname = "c"
+		},
+		"machine c (alive) has the same address": func(s *scene) {
+			s.client("c")
+			s.Listed[0].Address = ipOf("b")
+		},
+		"was creating its cluster on root@c": func(s *scene) {
+			s.b.founder = idOf("c")
+			s.b.founderTarget = "root@c"
+		},
 		"b: it has the identity of c": func(s *scene) {
 			s.client("c")
 			s.Listed[0].Boot, s.b.MachineID = "c", idOf("c")
@@ -145,14 +180,27 @@ func TestPlans(t *testing.T) {
 		{"one, then two more", func(s *scene) { s.client("c") }, "a: install join start b: install join start", ""},
 		{"an interrupted command has chosen b", func(s *scene) { s.a.founder = idOf("b") }, "a: install join start b: install create start", ""},
 		{"an older member is not upgraded", func(s *scene) { s.client("a"); member(s.a, "c1", "0.3.0") }, "a: no b: install join start", "a: it keeps clusterd 0.3.0"},
-		{"a newer member is not downgraded", func(s *scene) { s.client("a"); member(s.a, "c1", "0.7.0") }, "a: no b: install join start", ""},
+		{"a newer member is not downgraded", func(s *scene) {
+			s.client("a")
+			member(s.a, "c1", "0.7.0")
+		}, "a: no b: install join start", ""},
 		{"nor is a new machine", func(s *scene) { s.a.Installed = "0.7.0" }, "a: create start b: install join start", "a: it keeps clusterd 0.7.0, which is newer"},
 		{"the cluster has another version", func(s *scene) { s.client("c"); s.Listed[0].Software = "0.3.0" }, "a: install join start b: install join start", "and c runs 0.3.0"},
-		{"the installation has used up disk", func(s *scene) { s.a.Installed, s.a.FreeBytes = "0.6.1", 800<<20 }, "a: create start b: install join start", ""},
+		{"the installation has used up disk", func(s *scene) {
+			s.a.Installed = "0.6.1"
+			s.a.FreeBytes = 800 << 20
+		}, "a: create start b: install join start", ""},
 		{"a web server runs", func(s *scene) { s.a.Listeners["80/tcp"] = "nginx" }, "a: install create start b: install join start", "a: nginx uses port 80/tcp"},
-		{"a removed machine", func(s *scene) { s.client("c"); member(s.a, "c1", "0.6.1") }, "a: join start b: install join start", ""},
+		{"a removed machine", func(s *scene) {
+			s.client("c")
+			member(s.a, "c1", "0.6.1")
+		}, "a: join start b: install join start", ""},
 		{"--members comes too late", func(s *scene) { s.client("c"); s.Members = 5 }, "a: install join start b: install join start", "--members is ignored"},
-		{"--worker comes too late", func(s *scene) { s.client("a"); member(s.a, "c1", "0.6.1"); s.Worker = true }, "a: no b: install join start", "keeps its role"},
+		{"--worker comes too late", func(s *scene) {
+			s.client("a")
+			member(s.a, "c1", "0.6.1")
+			s.Worker = true
+		}, "a: no b: install join start", "keeps its role"},
 		{"--keep-firewall", func(s *scene) {
 			s.KeepFirewall, s.a.Firewalls, s.a.unsavedRules = true, []string{"firewalld"}, []string{"ssh"}
 		}, "a: install create start b: install join start", ""},

@@ -17,7 +17,8 @@ type spanUnit struct {
 // Both lists have the largest unit first.
 var (
 	upToDays  = []spanUnit{{"d", "d", day}, {"h", "h", time.Hour}, {"min", "min", time.Minute}, {"s", "s", time.Second}}
-	upToYears = append([]spanUnit{{"y", "y", 365 * day}, {" month", " months", 30 * day}, {"w", "w", 7 * day}}, upToDays...)
+	upToYears = append([]spanUnit{{"y", "y", 365 * day}, {" month", " months", 30 * day}, {"w", "w", 7 * day}},
+		upToDays...)
 )
 
 // span writes the time until or since a moment in its two largest units, as systemctl does.

@@ -79,7 +79,8 @@ stays in force until clusterctl machine restore.` + cli.MachineLong,
 
 // noteTiedInstances warns of the instances, and the members of stores, that can't leave one at a time.
 func noteTiedInstances(ctx context.Context, p *cli.Program, client *api.Client, machines []api.Machine) {
-	report, _ := survival.Call.Do(ctx, client, survival.Request{Lose: idsOf(machines)}) // the drain reports a cluster that doesn't answer
+	// The drain reports a cluster that doesn't answer.
+	report, _ := survival.Call.Do(ctx, client, survival.Request{Lose: idsOf(machines)})
 	for _, q := range report.Quorums {
 		p.Warn(q.Warning)
 	}

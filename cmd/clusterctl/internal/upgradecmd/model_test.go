@@ -14,7 +14,10 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-const oldVersion, newVersion = "0.5.0", "0.6.0"
+const (
+	oldVersion = "0.5.0"
+	newVersion = "0.6.0"
+)
 
 var packages = sshhost.Packages{{Version: newVersion, Arch: "amd64", Format: "deb"}}
 

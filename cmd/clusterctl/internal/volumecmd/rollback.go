@@ -52,7 +52,8 @@ func rollBackData(ctx context.Context, r setcmd.DataRollback) error {
 	if m.Release != nil {
 		request.BackTo = m.To
 	}
-	w := watcher{p: m.Program, client: m.Client, verb: "rollback", wait: m.Wait, release: m.Release, report: func(part volumeop.Part) { printRestored(m.Program, part) }}
+	w := watcher{p: m.Program, client: m.Client, verb: "rollback", wait: m.Wait, release: m.Release,
+		report: func(part volumeop.Part) { printRestored(m.Program, part) }}
 	return w.run(ctx, request)
 }
 

@@ -193,7 +193,8 @@ func (c *Certificates) DialAnyControl() (*api.Client, error) {
 }
 
 // CallControl makes one call to the API of whichever control machine answers.
-func CallControl[In, Out any](ctx context.Context, c *Certificates, call api.Call[In, Out], in In) (out Out, err error) {
+func CallControl[In, Out any](ctx context.Context, c *Certificates, call api.Call[In, Out],
+	in In) (out Out, err error) {
 	apis, err := c.ControlAPIs()
 	if err != nil {
 		return out, err

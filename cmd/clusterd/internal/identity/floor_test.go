@@ -32,7 +32,10 @@ func refusalOfPackage(t *testing.T, floor version.Number, args string, programs 
 
 // The rows also check the number that is written in the script.
 func TestPackageReadsTheSavedFloor(t *testing.T) {
-	const current, previous = version.Current, version.Previous
+	const (
+		current  = version.Current
+		previous = version.Previous
+	)
 	for _, row := range []struct {
 		args         string
 		floor, needs version.Number

@@ -87,7 +87,8 @@ func describeNext(ctx context.Context, e *handler.Env, id, revision string) (*vo
 
 // Await returns an operation once it has reached a state. It calls reached at each change, and every
 // few seconds.
-func Await(ctx context.Context, e *handler.Env, id string, reached func(volumeop.Operation) bool) (volumeop.Operation, error) {
+func Await(ctx context.Context, e *handler.Env, id string,
+	reached func(volumeop.Operation) bool) (volumeop.Operation, error) {
 	for revision := ""; ctx.Err() == nil; {
 		o, err := describeNext(ctx, e, id, revision)
 		if err != nil {
