@@ -370,7 +370,7 @@ func TestRemovedMachineHasToJoinAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.put(registry.MemberKey(machineB), &registry.Member{})
-	_, err = calls.ControlCredentialsCall.Do(r.ctx, asB, api.ControlRequest{CSR: csr})
+	_, err := calls.ControlCredentialsCall.Do(r.ctx, asB, api.ControlRequest{CSR: csr})
 	if api.ExitCode(err) != api.ExitRefused || !golden.Matches(t, err, "was-removed-from-cluster") {
 		t.Errorf("removed: %v", err)
 	}
@@ -448,7 +448,7 @@ func TestControlCredentials(t *testing.T) {
 	r := newRig(t)
 	_, csr := selfSigned(t)
 	asB := r.as(pki.Machine, string(machineB))
-	_, err = calls.ControlCredentialsCall.Do(r.ctx, asB, api.ControlRequest{CSR: csr})
+	_, err := calls.ControlCredentialsCall.Do(r.ctx, asB, api.ControlRequest{CSR: csr})
 	if api.ExitCode(err) != api.ExitRefused {
 		t.Fatalf("a machine nobody chose: %v", err)
 	}
