@@ -204,6 +204,21 @@ func TestPurge_DeletesOnlyDeclaredData(t *testing.T) {
 	}
 }
 
+func TestPurge_KeepsARepositorySecretInUTF16(t *testing.T) {
+	r := leadingRig(t)
+	r.released("[Container]\nImage=busybox\nSecret=pr-restic\n" + asPreview)
+	value := "\xff\xfe"
+	for _, c := range "RESTIC_REPOSITORY=/srv/backups\r\nRESTIC_PASSWORD=x\r\n" {
+		value += string(c) + "\x00"
+	}
+	r.setSecret("pr-restic", value)
+	r.declareData(r.client, "pr", setpurge.Declaration{Secrets: []string{"pr-restic"}})
+	want := "delete unit pr-web.service\nkeep secret pr-restic: backups can't be read without it\n"
+	if got := r.purgePlan(r.client); got != want {
+		t.Errorf("got\n%s\nwant\n%s", got, want)
+	}
+}
+
 func TestPurge_UnderWayKeepsUndeclaredData(t *testing.T) {
 	r := leadingRig(t)
 	r.setSecret("pr-key", "value")

@@ -17,6 +17,7 @@ import (
 	"github.com/clusterd/clusterd/registry/server/secrets"
 	"github.com/clusterd/clusterd/registry/sets/purge"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/textfile"
 	"github.com/clusterd/clusterd/registry/unprotect"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/ingress/route"
@@ -77,7 +78,8 @@ func (h Purger) judge(p *status.Snapshot, set string, record *registry.Purge) pu
 	// The value tells, because the unit with Backup= may be gone. A value that can't be read might be one.
 	opensBackups := func(name string) bool {
 		value, err := secrets.Current(p, h.Authority, name)
-		return err != nil || bytes.Contains(value, []byte("RESTIC_REPOSITORY")) || secrets.IsForClusterBackup(p.View, name)
+		namesRepository := bytes.Contains(textfile.Decode(value), []byte("RESTIC_REPOSITORY")) // as backups read it
+		return err != nil || namesRepository || secrets.IsForClusterBackup(p.View, name)
 	}
 	return purge.Judge{
 		Snapshot: p, Set: set, Contents: record.Contents, ByDeployer: record.ByDeployer,

@@ -7,6 +7,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/textfile"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
 )
@@ -29,13 +30,13 @@ func (o ownership) isRepository(v api.SecretValue, owner string) bool {
 	if IsForClusterBackup(o.p.View, v.Name) || o.isForBackups(v.Name, &registry.Secret{}) {
 		return true
 	}
-	looksSo := v.Name == unit.BackupSecretDefault || bytes.Contains(v.Text, []byte("RESTIC_REPOSITORY="))
+	looksSo := v.Name == unit.BackupSecretDefault || bytes.Contains(textfile.Decode(v.Text), []byte("RESTIC_REPOSITORY="))
 	return looksSo && owner == "" && len(o.users[v.Name]) == 0
 }
 
 // repositoryNotes warn of a repository that may not outlast a machine.
 func repositoryNotes(name string, text []byte) []string {
-	if !regexp.MustCompile(`(?m)^\x{feff}?\s*(export )?RESTIC_REPOSITORY=["']?/`).Match(text) {
+	if !regexp.MustCompile(`(?m)^\s*(export )?RESTIC_REPOSITORY=["']?/`).Match(textfile.Decode(text)) {
 		return nil
 	}
 	return []string{"the repository of " + name + " is a directory; unless that is on a network file system, it is lost with its machine"}
