@@ -219,6 +219,24 @@ func TestPurge_KeepsARepositorySecretInUTF16(t *testing.T) {
 	}
 }
 
+// The units' texts are the only sign that a secret may be external, and a purge or a destroy removes them.
+func TestPurge_KeepsAnUndeclaredSecretWithoutTheUnits(t *testing.T) {
+	r := leadingRig(t)
+	r.released("[Container]\nImage=busybox\nSecret=pr-key\n" + asPreview)
+	values := api.SecretValues{Set: "pr", Secrets: []api.SecretValue{{Name: "pr-key", Text: []byte("value")}}}
+	_, err := r.client.SetSecrets(r.ctx, values)
+	must(t, err)
+	const kept = "keep secret pr-key" + undeclaredData
+	if got := r.purgePlan(r.client); got != "delete unit pr-web.service\n"+kept {
+		t.Errorf("the first purge:\n%s", got)
+	}
+	r.drop(registry.UnitKey(previewUnit))
+	r.drop(registry.SetKey("pr"))
+	if got := r.purgePlan(r.client); got != kept {
+		t.Errorf("the second purge:\n%s", got)
+	}
+}
+
 func TestPurge_UnderWayKeepsUndeclaredData(t *testing.T) {
 	r := leadingRig(t)
 	r.setSecret("pr-key", "value")

@@ -236,10 +236,12 @@ func (s *surveyor) findSecrets() {
 		isNamed := bearsName(name, s.set)
 		isIdle := secret.GetSet() == "" && len(users[name]) == 0
 		isCandidate := isUsed && isNamed || isOwned && secret.Claimed
+		// A unit may have it as external. Once the units are gone, that can't be ruled out for any secret.
+		mayBeExternal := s.secrets[name] || len(s.units) == 0
 		switch {
 		case s.declared.IsExternalSecret(name):
 			s.keep(setpurge.Secret, name, setpurge.WhyExternal)
-		case isCandidate && s.secrets[name] && !s.declared.HasSecret(name): // a unit may have it as external
+		case isCandidate && mayBeExternal && !s.declared.HasSecret(name):
 			s.keep(setpurge.Secret, name, undeclared+secretRemoval(name))
 		case isCandidate:
 			s.found.Secrets[name] = secret.GetRevision()
