@@ -8,10 +8,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/compose-spec/compose-go/v2/dotenv"
 	"github.com/compose-spec/compose-go/v2/format"
 	"github.com/compose-spec/compose-go/v2/types"
 
+	"github.com/clusterd/clusterd/cmd/clusterctl-compose/model"
 	"github.com/clusterd/clusterd/cmd/clusterctl/compose"
 	"github.com/clusterd/clusterd/cmd/clusterctl/provision"
 	"github.com/clusterd/clusterd/unit"
@@ -74,7 +74,7 @@ func (s *service) applyRunFlags() {
 	for _, text := range o.Volumes {
 		s.addRunVolume(text)
 	}
-	variables, err := dotenv.GetEnvFromFile(s.p.Environment, o.EnvFiles)
+	variables, err := model.ReadEnvFiles(s.p.Environment, o.EnvFiles)
 	if err != nil {
 		s.p.fail(flagPlace("env-from-file"), err.Error(), "name a file with lines of NAME=value")
 	}

@@ -2,6 +2,8 @@ package convert
 
 import (
 	"fmt"
+	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -93,5 +95,15 @@ func TestOneOffCopies(t *testing.T) {
 				t.Errorf("%v, in:%s", err, text)
 			}
 		})
+	}
+}
+
+func TestOneOffReadsVariablesInUTF16(t *testing.T) {
+	r := requestFor(t, web, "run.env", "\xff\xfeA\x00=\x00\xe4\x00\r\x00\n\x00")
+	file := filepath.Join(filepath.Dir(r.Files[0]), "run.env")
+	r.OneOff = &compose.OneOff{Service: "web", ID: "1", EnvFiles: []string{file}}
+	p := Project(t.Context(), r)
+	if len(p.Errors) > 0 || !slices.Equal(p.Variables, []string{"A=ä"}) {
+		t.Errorf("got %q and the errors %q", p.Variables, p.Errors)
 	}
 }

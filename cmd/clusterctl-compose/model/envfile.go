@@ -28,26 +28,34 @@ func readDotEnv(r io.Reader, name string, variables map[string]string, lookUp fu
 
 // withDotEnv is [cli.WithDotEnv] with [readDotEnv].
 func withDotEnv(options *cli.ProjectOptions) error {
+	variables, err := ReadEnvFiles(options.Environment, options.EnvFiles)
+	if err == nil {
+		options.Environment.Merge(variables)
+	}
+	return err
+}
+
+// ReadEnvFiles returns the variables of env files. Their values may refer to the environment.
+func ReadEnvFiles(environment map[string]string, names []string) (map[string]string, error) {
 	variables := map[string]string{}
 	lookUp := func(name string) (string, bool) {
-		value, isSet := options.Environment[name]
+		value, isSet := environment[name]
 		if !isSet {
 			value, isSet = variables[name]
 		}
 		return value, isSet
 	}
-	for _, name := range options.EnvFiles {
+	for _, name := range names {
 		path, _ := filepath.Abs(name) // that has worked for the project's directory
 		content, err := os.ReadFile(path)
 		if err != nil {
-			return fmt.Errorf("read env file: %w", err)
+			return nil, fmt.Errorf("read env file: %w", err)
 		}
 		if err := readDotEnv(bytes.NewReader(content), path, variables, lookUp); err != nil {
-			return err
+			return nil, err
 		}
 	}
-	options.Environment.Merge(variables)
-	return nil
+	return variables, nil
 }
 
 // readRaw reads an env_file with format: raw, as docker run --env-file does. compose-go leaves
