@@ -69,13 +69,21 @@ func (w *waiter) noteTried(u api.Unit) {
 	}
 }
 
+// failureOf returns why a unit was rolled back. No unit has failed if a person took a secret back.
+func failureOf(g deploy.Goal) api.RolloutFailure {
+	if g.Back.Failure == (api.RolloutFailure{}) {
+		return api.RolloutFailure{Unit: g.Name, Cause: g.Back.Failed}
+	}
+	return g.Back.Failure
+}
+
 // rollbackErrors returns what went wrong with the versions that were taken back.
 func (w *waiter) rollbackErrors(ctx context.Context, client *api.Client) []error {
 	var errs []error
 	for _, why := range slices.Sorted(maps.Keys(w.backs)) {
 		back := w.backs[why]
 		first, others := back.goals[0], []string{}
-		f := first.Back.Failure
+		f := failureOf(first)
 		failed, on, cause := string(f.Unit), f.Hostname, f.Cause
 		for _, g := range back.goals {
 			if string(g.Name) == failed {
