@@ -121,6 +121,7 @@ func (o backOffice) restores() {
 	})
 	o.m1.meetsStatus(shopURL+"admin", http.StatusServiceUnavailable)
 	o.m2.meetsStatus(shopURL+"lan", http.StatusServiceUnavailable)
+	o.awaitAlive() // until m2 reports, the restored registry lists it with the last release
 	o.ctl(o.apply("v4", "m2", officeGuards)...)
 	o.reports("it had newer passwords")
 	o.m1.meetsStatus(adminURL("ann"), http.StatusServiceUnavailable)
@@ -129,7 +130,6 @@ func (o backOffice) restores() {
 }
 
 func (o backOffice) failsOver() {
-	o.awaitAlive() // m2 may not have switched to the restored registry yet
 	if o.machineOf("shop")["shop.service"] != "m2" {
 		o.ctl("move", "shop", "m2")
 	}

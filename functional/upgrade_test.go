@@ -315,7 +315,8 @@ func lacks(old, new any, at string) string {
 	case map[string]any:
 		now, _ := new.(map[string]any)
 		for key, value := range old {
-			if slices.Contains([]string{"machine", "mainPID", "since", "changed", "revision", "done"}, key) && fmt.Sprintf("%T", value) == fmt.Sprintf("%T", now[key]) {
+			passing := []string{"machine", "mainPID", "mainStarted", "since", "changed", "revision", "done"}
+			if slices.Contains(passing, key) && fmt.Sprintf("%T", value) == fmt.Sprintf("%T", now[key]) {
 				continue
 			}
 			if missing := lacks(value, now[key], at+"."+key); missing != "" {

@@ -62,8 +62,8 @@ func TestUpgradeKeepsAComposeProject(t *testing.T) {
 	files := map[string][]string{
 		"older-db":       {"/named/a", "/beside/a", "/above/a", "/anonymous/a"},
 		"older-home":     {"/named/a"},
-		"older-worker-1": {"/named/a"},
-		"older-worker-2": {"/named/b"},
+		"older-worker@1": {"/named/a"},
+		"older-worker@2": {"/named/b"},
 		"older-single":   {"/anonymous/a"},
 	}
 	for name, paths := range files {
