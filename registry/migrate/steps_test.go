@@ -35,7 +35,6 @@ func unitForms() []form {
 		return &registry.Unit{Rollout: &registry.Rollout{Failed: failed, Failure: f}}
 	}
 	const handler = "a.service names it as a handler"
-	const move = "stopped to move volumes: a b"
 	return []form{
 		{"no history", "units/a.service",
 			&registry.Unit{File: "f", Who: "ada", ChangedUnixMs: 7, VerifiedBy: "257"},
