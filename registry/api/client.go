@@ -59,6 +59,7 @@ func DialWith(endpoints string, o Options) (*Client, error) {
 		}
 		e.cluster, e.server = o.Cluster, new(atomic.Pointer[Version])
 		e.person = o.Person
+		e.isTooOld = new(atomic.Bool)
 		c.endpoints = append(c.endpoints, e)
 	}
 	if len(c.endpoints) == 0 {
@@ -326,6 +327,7 @@ func Within(name string, handler http.Handler) *Client {
 	answered := new(atomic.Bool)
 	answered.Store(true) // it is there
 	here := endpoint{name: name, base: "http://clusterd", http: &http.Client{Transport: within{handler}}, answered: answered, server: new(atomic.Pointer[Version])}
+	here.isTooOld = new(atomic.Bool)
 	return &Client{endpoints: []endpoint{here}, last: new(atomic.Int32), SilenceMax: 5 * WatchBeat}
 }
 

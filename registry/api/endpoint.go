@@ -51,7 +51,10 @@ type endpoint struct {
 	// answered is set once anything was heard from there.
 	answered *atomic.Bool
 	// wait is how long that may take.
-	wait    time.Duration
+	wait time.Duration
+	// isTooOld is set if the probe has found a release that this one must not work with.
+	isTooOld *atomic.Bool
+
 	server  *atomic.Pointer[Version] // its answer to the last probe
 	cluster string                   // see Options.Cluster
 	person  string                   // see Options.Person
@@ -301,6 +304,13 @@ func (e endpoint) probe(ctx context.Context) error {
 		if err := e.checkCluster(server); err != nil {
 			return err
 		}
+		isTooOld := false
+		if res.Header.Get(HeaderRelease) == "" {
+			if isTooOld, err = e.predatesPrevious(limited); err != nil {
+				return unsent(e.explain(err))
+			}
+		}
+		e.isTooOld.Store(isTooOld)
 		e.server.Store(&server)
 		e.answered.Store(true)
 		return nil
@@ -326,6 +336,10 @@ type request struct {
 func (e endpoint) send(ctx context.Context, r request) (*http.Response, error) {
 	if err := e.probe(ctx); err != nil {
 		return nil, err
+	}
+	if e.isTooOld.Load() && r.method != http.MethodGet { // reading helps to plan the upgrade
+		return nil, OlderClusterd.Errorf("the clusterd at %s is too old for this program, and nothing was changed; %s",
+			e.name, WayForward)
 	}
 	var reader io.Reader
 	if r.body != nil {

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -20,6 +21,7 @@ func serveAt(t *testing.T, calls http.HandlerFunc) (endpoint string) {
 	l, err := net.Listen("unix", path)
 	must(t, err)
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set(HeaderRelease, strconv.Itoa(ReleaseNumber))
 		if !strings.HasSuffix(r.URL.Path, "/version") {
 			calls(w, r)
 		}

@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"crypto/tls"
+	"fmt"
 	"net"
 	"net/http"
 	"time"
@@ -41,8 +42,12 @@ const HeaderCluster = "Clusterd-Cluster"
 // ReleaseNumber is the release of this source: 6 is 0.6.
 const ReleaseNumber = 6
 
-// HeaderRelease has the caller's [ReleaseNumber]. A machine refuses a caller that differs from it by
-// more than one release. The header is optional.
+// WayForward tells a user of a release before the previous one how to get to this one.
+var WayForward = fmt.Sprintf("upgrade all machines to 0.%d first, or stop clusterd on all machines and then install 0.%d; "+
+	"see clusterctl help upgrade", ReleaseNumber-1, ReleaseNumber)
+
+// HeaderRelease has the [ReleaseNumber] of the sender of a request or a response. A machine refuses a
+// caller that differs from it by more than one release. In a request, the header is optional.
 const HeaderRelease = "Clusterd-Release"
 
 // HeaderPerson has [Options.Person], escaped as in a query.

@@ -5,6 +5,7 @@ import (
 	"net"
 	"net/http"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -19,6 +20,7 @@ func serveAs(t *testing.T, name string, called func()) string {
 	l, err := net.Listen("unix", path)
 	must(t, err)
 	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set(HeaderRelease, strconv.Itoa(ReleaseNumber))
 		isProbe := strings.HasSuffix(r.URL.Path, "/version")
 		if !isProbe {
 			called()

@@ -52,6 +52,7 @@ func (s *Server) dispatch(routes []int, path string, w http.ResponseWriter, r *h
 	if s.OnCall != nil {
 		s.OnCall()
 	}
+	w.Header().Set(api.HeaderRelease, strconv.Itoa(api.ReleaseNumber))
 	if meant := r.Header.Get(api.HeaderCluster); meant != "" && meant != s.Cluster {
 		s.fail(w, r, misdirected(api.ExitRefused, "this machine does not belong to cluster %.64q; see clusterctl context", meant))
 		return

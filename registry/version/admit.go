@@ -1,16 +1,11 @@
 package version
 
 import (
-	"fmt"
 	"net/http"
 	"strconv"
 
 	"github.com/clusterd/clusterd/registry/api"
 )
-
-// WayForward tells a user of a release before [Previous] how to get to this one.
-var WayForward = fmt.Sprintf("upgrade all machines to %v first, or stop clusterd on all machines and then install %v; "+
-	"see clusterctl help upgrade", Previous, Current)
 
 // ofCaller returns the number of the program that has made a call; 0 if it names none, as curl does.
 func ofCaller(header http.Header) Number {

@@ -13,6 +13,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/contexts"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/enroll"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/remote"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/upgradecmd"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/logins"
@@ -54,7 +55,7 @@ func (c *addedCluster) describe(ctx context.Context, r *enroll.Request) error {
 		c.client, r.Cluster, r.Listed = nil, "", nil
 		return fmt.Errorf("%w\nif all its servers are lost, add --restore backup.env --key backup.key; to create another cluster, add --context with a new name", err)
 	}
-	return nil
+	return upgradecmd.CheckReleases(r.Listed)
 }
 
 // checkWritable finds out early whether Connect can save the context.

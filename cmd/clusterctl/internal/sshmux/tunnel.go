@@ -126,7 +126,7 @@ func negotiate(conn net.Conn) (*yamux.Session, error) {
 		return nil, err
 	}
 	if res.StatusCode != http.StatusSwitchingProtocols {
-		return nil, api.OlderClusterd.Errorf("the machine has a release before %v; %s", version.Previous, version.WayForward)
+		return nil, api.OlderClusterd.Errorf("the machine has a release before %v; %s", version.Previous, api.WayForward)
 	}
 	return yamux.Client(duplex{in, conn, conn}, muxConfig())
 }

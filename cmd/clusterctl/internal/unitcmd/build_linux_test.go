@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -42,6 +43,7 @@ type imageServer struct {
 }
 
 func (s *imageServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	w.Header().Set(api.HeaderRelease, strconv.Itoa(api.ReleaseNumber))
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var push api.ImagePush

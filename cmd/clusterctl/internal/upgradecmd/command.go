@@ -87,7 +87,7 @@ func (o options) execute(ctx context.Context, p *cli.Program, args []string) err
 	if err != nil {
 		return err
 	}
-	if err := checkReleases(all); err != nil {
+	if err := CheckReleases(all); err != nil {
 		return unchanged(err)
 	}
 	c, err := newConnections(ctx, p, all, o.ssh)

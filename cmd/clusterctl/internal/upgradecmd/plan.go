@@ -47,9 +47,9 @@ type plan struct {
 	current []machine
 }
 
-// checkReleases refuses a cluster with a machine that can't run beside this release. A dead one is
+// CheckReleases refuses a cluster with a machine that can't run beside this release. A dead one is
 // upgraded by hand before it returns.
-func checkReleases(all []api.Machine) error {
+func CheckReleases(all []api.Machine) error {
 	var names []string
 	for _, m := range all {
 		// A control machine of a release that is too old reports no release at all.
@@ -62,7 +62,7 @@ func checkReleases(all []api.Machine) error {
 		return nil
 	}
 	return api.OlderClusterd.Errorf("%v can't run beside clusterd on %s; %s",
-		version.Current, phrase.SomeOf(names), version.WayForward)
+		version.Current, phrase.SomeOf(names), api.WayForward)
 }
 
 // newPlan returns the steps in their order, or why each unsuitable machine is so.

@@ -63,8 +63,8 @@ func TestNoReleaseIsSkipped(t *testing.T) {
 		{"a control machine that lists no releases", "", api.StateAlive, true},
 		{"a dead machine", version.Number(0).String(), api.StateDead, false},
 	} {
-		err := checkReleases([]api.Machine{{Hostname: "m1", Software: "x", Release: row.release, State: row.state}})
-		if (err != nil) != row.isRefused || err != nil && !strings.Contains(err.Error(), version.WayForward) {
+		err := CheckReleases([]api.Machine{{Hostname: "m1", Software: "x", Release: row.release, State: row.state}})
+		if (err != nil) != row.isRefused || err != nil && !strings.Contains(err.Error(), api.WayForward) {
 			t.Errorf("%s: %v", row.name, err)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/version"
 )
 
@@ -73,7 +74,7 @@ func TestPackageSkipsNoReleaseOfARunningCluster(t *testing.T) {
 		said := refusalOfPackage(t, 0, "upgrade", map[string]string{
 			"systemctl": row.systemctl, "clusterd": "echo clusterd " + row.own, "clusterctl": "echo " + row.others,
 		})
-		isRight := strings.Contains(said, row.want) && strings.Contains(said, version.WayForward)
+		isRight := strings.Contains(said, row.want) && strings.Contains(said, api.WayForward)
 		if said != row.want && (row.want == "" || !isRight) {
 			t.Errorf("%s: %q", row.name, said)
 		}
