@@ -383,10 +383,11 @@ func assign(ts *testscript.TestScript, _ bool, args []string) {
 	c.put(registry.AssignmentKey(m1, name), registry.Encode(&registry.Assignment{Version: 1, File: u.GetFile(), Target: u.GetTarget(), Generation: u.GetGeneration()}))
 }
 
-// hold VOLUME UNIT gives machine m1 a volume with the unit's data.
+// hold VOLUME UNIT... gives machine m1 a volume with the data of these units.
 func hold(ts *testscript.TestScript, _ bool, args []string) {
 	clusterOf(ts).makeVolume(ts, args[0])
-	clusterOf(ts).put(registry.VolumeKey(m1, args[0]), registry.Encode(&registry.Volume{Version: 1, Units: []string{args[1]}, SizeBytes: 3 << 30}))
+	volume := &registry.Volume{Version: 1, Units: args[1:], SizeBytes: 3 << 30}
+	clusterOf(ts).put(registry.VolumeKey(m1, args[0]), registry.Encode(volume))
 }
 
 // lose cuts the power of machine m1.

@@ -53,25 +53,23 @@ func (d *deployed) volumesOf(ctx context.Context, u api.Unit) ([]string, error) 
 	return loaded.File.Volumes(u.Name), nil
 }
 
-// otherOwner says why a volume with a name: may belong to another project that is down; empty if
+// otherOwner says why a volume may have the data of another project that is down; empty if
 // nothing suggests that. All its copies count, since a standby's has had no user.
 func (d *deployed) otherOwner(volume string, all []api.Volume) string {
-	if strings.HasPrefix(volume, d.name+"_") {
-		return ""
-	}
+	isPrefixed := strings.HasPrefix(volume, d.name+"_")
 	used := false
 	for _, v := range all {
 		for _, name := range v.Units {
 			switch {
 			case v.Name != volume, unit.MakesVolume(name):
-			case d.isOwnUnit(name):
+			case d.isOwnUnit(name), isPrefixed && strings.HasPrefix(string(name), d.name+"-"): // also a former service
 				used = true
 			default:
 				return string(name) + " has used it too"
 			}
 		}
 	}
-	if d.Renamed && !used {
+	if d.Renamed && !used && !isPrefixed {
 		return "no service of " + d.name + " has used it"
 	}
 	return ""
