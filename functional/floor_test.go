@@ -85,8 +85,8 @@ func (s flooredSite) refusesNewDefinitions(old ...string) {
 
 func (s flooredSite) hasNoNewFloor() {
 	s.Helper()
-	if said := s.try("status"); strings.Contains(said.stdout, "the floor is 0.6") {
-		s.Fatalf("the floor has risen without a new definition: %v", said)
+	if said := s.try("status"); !strings.Contains(said.stdout, "the floor is 0.5") {
+		s.Fatalf("without a new definition, status must show the floor of the last release: %v", said)
 	}
 }
 

@@ -251,8 +251,8 @@ func (p *Snapshot) describeMachine(id registry.MachineID, units int) api.Machine
 		m.PathFaults = pathFaults(r)
 		m.Gaps = p.gapsOf(id, r)
 	}
-	if lowest := version.Floor(p.View); lowest != 0 && m.Member {
-		m.Floor = lowest.String()
+	if m.Member {
+		m.Floor = max(version.Floor(p.View), version.Previous).String()
 	}
 	var settings *registry.Settings
 	if rec, ok := p.View.Get(registry.SettingsKey(id)); ok {
