@@ -85,7 +85,7 @@ func (s flooredSite) refusesNewDefinitions(old ...string) {
 
 func (s flooredSite) hasNoNewFloor() {
 	s.Helper()
-	if said := s.try("status"); !strings.Contains(said.stdout, "the floor is 0.5") {
+	if said := s.try("status", s.holder); !strings.Contains(said.stdout, "Floor: 0.5") {
 		s.Fatalf("without a new definition, status must show the floor of the last release: %v", said)
 	}
 }
