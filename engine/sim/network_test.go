@@ -208,6 +208,9 @@ func (s *systemd) containers() (all []overlays.Container, _ error) {
 	return all, nil
 }
 
+// sliceKey signs the slices, so that a restored registry believes the machines that report them.
+const sliceKey = "key"
+
 // follow does what a control machine does for a machine's stream of views, until there is an error.
 func (l *link) follow(ctx context.Context, networks []unit.Network, epoch uint64, yield func(views.View, error) bool) error {
 	for {
@@ -218,6 +221,9 @@ func (l *link) follow(ctx context.Context, networks []unit.Network, epoch uint64
 		all := viewsIn(slices.Values(got.Records))
 		for _, n := range networks {
 			if v := all[n]; v.Epoch == epoch {
+				if own, hasSlice := v.Peer(l.machine.id); hasSlice {
+					v.Proof = views.SliceKey(sliceKey).Proof(n, l.machine.id, own.Slice.String())
+				}
 				if v.Revision = int64(got.Revision); !yield(v, nil) {
 					return nil
 				}
