@@ -88,7 +88,8 @@ func KeepSliceProofs(records []registry.Record) bool {
 			continue
 		}
 		m, _ := registry.Decode[registry.Machine](rec) // a damaged record proves nothing
-		if version.OfMachine(m) == 0 && m.GetFacts()[registry.FactOneOffs] == "" {
+		// Workers came with 0.4. They are not trusted, so their records must not turn the proofs off.
+		if version.OfMachine(m) == 0 && m.GetFacts()[registry.FactOneOffs] == "" && !m.IsWorker() {
 			return false
 		}
 	}

@@ -194,6 +194,7 @@ func TestKeepSliceProofs(t *testing.T) {
 		{"this release", version.Current.MarkMachine(&registry.Machine{}), true},
 		{"0.4", &registry.Machine{Facts: texts{registry.FactOneOffs: "yes"}}, true},
 		{"0.3", &registry.Machine{Facts: texts{registry.FactSubPaths: "yes"}}, false},
+		{"a worker that claims to be 0.3", &registry.Machine{Facts: texts{registry.FactWorker: "yes"}}, true},
 		{"a damaged record", &registry.Machine{Version: 2}, false},
 	} {
 		if got := KeepSliceProofs([]registry.Record{recordOf("machines/m1", row.machine)}); got != row.want {
