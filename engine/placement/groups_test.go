@@ -144,6 +144,15 @@ func TestGroups(t *testing.T) {
 			want: `all.service off m1, on m2`,
 		},
 		{
+			name: "one that conflicts with the global unit that it requires does not move back and forth",
+			given: `machine m1
+				machine m2
+				unit a.service on m1 conflicts log.service requires log.service
+				unit log.service global`,
+			want: `a.service off m1, [together m1 m2] no machine fits: hasn't got log.service, which it requires (m1, m2)
+				log.service on m2`,
+		},
+		{
 			name: "a required unit that runs stays where its data is, however many require it",
 			given: `machine m1
 				machine m2

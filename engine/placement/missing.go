@@ -113,7 +113,10 @@ func (c *Cluster) meetsThere(u, other *member, m *machine) bool {
 	if s := other.on(m); s != nil && !s.leaving {
 		return true
 	}
-	return other.class.options.Global && len(c.refuseBy(&checks{first: true, alone: true}, other, m)) == 0
+	if !other.class.options.Global || conflict(u, other) { // u itself would keep the other one away
+		return false
+	}
+	return len(c.refuseBy(&checks{first: true, alone: true}, other, m)) == 0
 }
 
 func absentThere(u, other *member) string {
