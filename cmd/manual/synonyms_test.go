@@ -30,6 +30,9 @@ func TestMessagesCitePages(t *testing.T) {
 	others := []string{"topics", "start", "ingress", "wildcard"} // the list, two commands and a search
 	count := 0
 	err := filepath.WalkDir(top, func(path string, d fs.DirEntry, err error) error {
+		if path == filepath.Join(top, "bin") { // it has files of the last release
+			return fs.SkipDir
+		}
 		hasMessages := slices.Contains([]string{".go", ".sh", ".yml", ".conf", ".html"}, filepath.Ext(path))
 		if err != nil || !hasMessages || strings.HasSuffix(path, "_test.go") {
 			return err
