@@ -304,6 +304,7 @@ func (w *world) followAdvice() {
 	}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		switch waits := all[name].Waits; {
+		case len(all[name].Volumes) == 0: // they have joined another dataset, so there is none to promote
 		case strings.Contains(waits, "clusterctl volume promote"):
 			w.promote(all[name].Volumes[0])
 		case w.dead != nil && slices.Contains(all[name].Witnesses, string(w.dead.id)):

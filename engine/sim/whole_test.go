@@ -16,7 +16,7 @@ import (
 //test:data groups of volumes
 func TestGroupsStayWhole(t *testing.T) {
 	simulation((*world).liveInGroups, 200, 76, 7000032, 997896724, 997896764, 997896834, 41000004, 41000087,
-		41000384, 741809184).Run(t)
+		41000384, 741809184, 752738451).Run(t)
 }
 
 // TestGroupsOutliveARestore restores the registry in each story that has faults, so that its records
