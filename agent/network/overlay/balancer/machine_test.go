@@ -288,7 +288,9 @@ func (m *machine) call(protocol string, from, to netip.Addr) string {
 	if err != nil {
 		return cause(err)
 	}
-	defer conn.Close()
+	if protocol == "tcp" { // a UDP socket stays open: a later one with its port would continue its flow
+		defer conn.Close()
+	}
 	return ask(conn)
 }
 
