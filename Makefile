@@ -132,7 +132,7 @@ bin/fleetctl: functional/testdata/fleetctl/go.mod
 
 # Tools are built once. Remove one from bin/ to get another version.
 TOOL_gotestsum := gotest.tools/gotestsum@v1.13.0
-TOOL_nfpm := github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.45.2
+TOOL_nfpm := github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.49.2
 TOOL_pebble := github.com/letsencrypt/pebble/v2/cmd/pebble@v2.10.3
 TOOL_pebble-challtestsrv := github.com/letsencrypt/pebble/v2/cmd/pebble-challtestsrv@v2.10.3
 bin/gotestsum bin/nfpm bin/pebble bin/pebble-challtestsrv:
@@ -140,13 +140,13 @@ bin/gotestsum bin/nfpm bin/pebble bin/pebble-challtestsrv:
 
 # Debian 12 has the oldest restic that is supported. Finished builds of the newest one come late.
 bin/restic-newest:
-	@GOARCH= GOBIN='$(CURDIR)/$@' $(GO) install -ldflags '-s -w' github.com/restic/restic/cmd/restic@v0.19.1
+	@GOARCH= GOBIN='$(CURDIR)/$@' $(GO) install -ldflags '-s -w' github.com/restic/restic/cmd/restic@v0.20.0
 
 # Compiling cosign takes longer than compiling clusterd, so a finished build is preferred.
 bin/cosign:
 	@mkdir -p bin; new=$$(mktemp -d "$$PWD/bin/new.XXXXXX"); trap 'rm -rf $$new' EXIT; \
 	if command -v micromamba >/dev/null && micromamba create -q -y -p $$new/env -c conda-forge cosign=3.0.4; then cp $$new/env/bin/cosign $@; \
-	else GOARCH= GOBIN='$(CURDIR)/bin' $(GO) install -ldflags '-s -w' github.com/sigstore/cosign/v3/cmd/cosign@v3.1.1; fi
+	else GOARCH= GOBIN='$(CURDIR)/bin' $(GO) install -ldflags '-s -w' github.com/sigstore/cosign/v3/cmd/cosign@v3.1.7; fi
 
 # Into the system itself, or below DESTDIR for a package. What stands in for docker
 # comes only where there is none.

@@ -25,7 +25,7 @@ jobs:
     # The tests need root on Debian 12. Lab machines need namespaces, cgroups, loop devices, and
     # directories that are not on overlayfs. Never run this job on a self-hosted runner.
     container:
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       options: --privileged --init --cgroupns=host --tmpfs /run:exec
       volumes:
         - /dev:/dev
@@ -57,7 +57,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           check-latest: true
       - run: go run golang.org/x/vuln/cmd/govulncheck@v1.11.0 ./cmd/...
         env:

@@ -42,11 +42,14 @@ func (t strictTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 // singleAttempt keeps shoutrrr from retrying a request to Discord. The leader does the retries.
-type singleAttempt struct{ err error }
+type singleAttempt struct {
+	client *http.Client
+	err    error
+}
 
 func (a *singleAttempt) Do(r *http.Request) (answer *http.Response, err error) {
 	if a.err == nil {
-		answer, a.err = http.DefaultClient.Do(r)
+		answer, a.err = a.client.Do(r)
 	}
 	return answer, a.err
 }

@@ -15,9 +15,11 @@ import (
 	"net/smtp"
 	"net/url"
 	"os"
+	"strconv"
 	"strings"
 	"time"
 
+	"github.com/nicholas-fedor/shoutrrr/pkg/format"
 	mailurl "github.com/nicholas-fedor/shoutrrr/pkg/services/email/smtp"
 
 	"github.com/clusterd/clusterd/registry/receiver/delivery"
@@ -31,25 +33,43 @@ type mailer struct{ *mailurl.Config }
 
 // openMail returns nil for a URL that it can't use.
 func openMail(u *url.URL) sendFunc {
-	var s mailurl.Service
-	if s.Initialize(u, nil) != nil || s.Config.UseHTML {
+	c, valid := readMailURL(u)
+	if !valid || c.UseHTML || wantsOAuth2(c) {
 		return nil
 	}
-	if to := s.Config.ToAddresses; len(to) != 1 || to[0] == "" || len(u.Query()["to"]) > 1 {
+	if len(c.ToAddresses) != 1 || len(u.Query()["to"]) > 1 {
 		return nil
 	}
-	from, isSender := parseMailbox(s.Config.FromAddress)
-	to, isRecipient := parseMailbox(s.Config.ToAddresses[0])
+	from, isSender := parseMailbox(c.FromAddress)
+	to, isRecipient := parseMailbox(c.ToAddresses[0])
 	if !isSender || !isRecipient {
 		return nil
 	}
-	s.Config.FromName = cmp.Or(s.Config.FromName, from.Name)
-	s.Config.FromAddress = from.Address
-	s.Config.ToAddresses[0] = to.Address
-	if !strings.Contains(strings.ToLower(u.RawQuery), "clienthost=") {
-		s.Config.ClientHost = "auto"
+	c.FromName = cmp.Or(c.FromName, from.Name)
+	c.FromAddress = from.Address
+	c.ToAddresses[0] = to.Address
+	return mailer{c}.send
+}
+
+// readMailURL sets one option at a time, because Config.SetURL refuses an address without a domain.
+func readMailURL(u *url.URL) (_ *mailurl.Config, valid bool) {
+	port, err := strconv.ParseUint(cmp.Or(u.Port(), "25"), 10, 16)
+	if err != nil {
+		return nil, false
 	}
-	return mailer{s.Config}.send
+	password, _ := u.User.Password()
+	c := &mailurl.Config{
+		Host: u.Hostname(), Port: uint16(port), Username: u.User.Username(), Password: password,
+		Auth: mailurl.AuthTypes.Unknown, Encryption: mailurl.EncAuto, UseStartTLS: true,
+		ClientHost: "auto", Timeout: 10 * time.Second,
+	}
+	options := format.NewPropKeyResolver(c)
+	return c, format.ApplyQuery(&options, u.Query()) == nil
+}
+
+// wantsOAuth2 finds the options of a login that mailer lacks.
+func wantsOAuth2(c *mailurl.Config) bool {
+	return c.Auth == mailurl.AuthTypes.OAuth2 || cmp.Or(c.ClientID, c.ClientSecret, c.RefreshToken, c.TokenURL) != "" || len(c.Scopes) > 0
 }
 
 // parseMailbox reads ADDRESS or NAME <ADDRESS>. An address may lack its domain, which a local relay
@@ -147,13 +167,11 @@ func greetingName(hostname string, local netip.Addr) string {
 }
 
 func (c mailer) auth() smtp.Auth {
-	switch c.Auth {
-	case mailurl.AuthTypes.Plain:
+	switch {
+	case c.Auth == mailurl.AuthTypes.Plain, c.Auth == mailurl.AuthTypes.Unknown && c.Username != "":
 		return smtp.PlainAuth("", c.Username, c.Password, c.Host)
-	case mailurl.AuthTypes.CRAMMD5:
+	case c.Auth == mailurl.AuthTypes.CRAMMD5:
 		return smtp.CRAMMD5Auth(c.Username, c.Password)
-	case mailurl.AuthTypes.OAuth2:
-		return mailurl.OAuth2Auth(c.Username, c.Password)
 	}
 	return nil
 }

@@ -64,6 +64,7 @@ func TestGreetingName(t *testing.T) {
 func TestMailOptions(t *testing.T) {
 	for _, row := range []struct{ server, options, heard, failure string }{
 		{"", "&clienthost=me.test", "EHLO me.test\n", ""},
+		{"", "&ClientHost=me.test&timeout=5s&auth=plain", "EHLO me.test\nAUTH PLAIN", ""},
 		{"", "&requirestarttls=yes", "", "offers no STARTTLS"},
 		{"", "&encryption=ImplicitTLS", "", "does not speak TLS"},
 		{"STARTTLS", "&skiptlsverify=yes", "STARTTLS\nEHLO", ""},

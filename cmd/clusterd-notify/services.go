@@ -23,7 +23,6 @@ type sendFunc func(delivery.Message) error
 
 // deliver makes all HTTP requests with transport.
 func deliver(r delivery.Request, transport *http.Transport) delivery.Result {
-	http.DefaultTransport = strictTransport{transport} // shoutrrr takes no other one for Slack
 	kind, send, err := open(r, transport)
 	if err != nil {
 		return delivery.Result{Failure: err.Error()}
@@ -38,6 +37,7 @@ func deliver(r delivery.Request, transport *http.Transport) delivery.Result {
 
 // open reads a URL. Its errors are fixed texts, because those of the parsers quote the URL.
 func open(r delivery.Request, transport *http.Transport) (kind string, send sendFunc, err error) {
+	client := &http.Client{Transport: strictTransport{transport}}
 	u, err := url.Parse(r.URL)
 	if err != nil || u.Hostname() == "" || strings.Contains(r.URL, "#") || strings.ContainsFunc(r.URL, unicode.IsSpace) {
 		return "", nil, errors.New("that is not a URL with a host; in a password, percent-encode all but letters and digits, such as %2F for / and %5E for ^")
@@ -50,7 +50,7 @@ func open(r delivery.Request, transport *http.Transport) (kind string, send send
 	case r.Heartbeat && !web:
 		return "", nil, errors.New("a heartbeat needs a URL that begins with https:// or http://")
 	case r.Heartbeat:
-		return "heartbeat", func(delivery.Message) error { return closed(http.Get(r.URL)) }, nil
+		return "heartbeat", func(delivery.Message) error { return closed(client.Get(r.URL)) }, nil
 	case web:
 		u = serviceURL(u)
 	}
@@ -59,14 +59,14 @@ func open(r delivery.Request, transport *http.Transport) (kind string, send send
 	case "http", "https":
 		return "webhook", func(m delivery.Message) error {
 			body, _ := json.Marshal(m) // it always has a JSON form
-			return closed(http.Post(r.URL, "application/json", bytes.NewReader(body)))
+			return closed(client.Post(r.URL, "application/json", bytes.NewReader(body)))
 		}, nil
 	case "ntfy":
-		send, form = openNtfy(u, transport), "ntfy://HOST/TOPIC, or ntfy://:TOKEN@HOST/TOPIC"
+		send, form = openNtfy(u, client, transport), "ntfy://HOST/TOPIC, or ntfy://:TOKEN@HOST/TOPIC"
 	case "slack":
-		send, form = openSlack(u), "https://hooks.slack.com/services/T…/B…/TOKEN"
+		send, form = openSlack(u, client), "https://hooks.slack.com/services/T…/B…/TOKEN"
 	case "discord":
-		send, form = openDiscord(u), "https://discord.com/api/webhooks/ID/TOKEN"
+		send, form = openDiscord(u, client), "https://discord.com/api/webhooks/ID/TOKEN"
 	case "smtp":
 		kind, send, form = "mail", openMail(u), "smtp://USER:PASSWORD@HOST:587/?from=ADDRESS&to=ADDRESS, with one recipient"
 	default:
@@ -115,7 +115,7 @@ func codeBlock(own string, m delivery.Message) string {
 
 // The functions below return nil for a URL that their service can't use.
 
-func openNtfy(u *url.URL, transport *http.Transport) sendFunc {
+func openNtfy(u *url.URL, client *http.Client, transport *http.Transport) sendFunc {
 	var s ntfy.Service
 	if s.Initialize(u, nil) != nil {
 		return nil
@@ -123,18 +123,19 @@ func openNtfy(u *url.URL, transport *http.Transport) sendFunc {
 	if s.Config.DisableTLSVerification {
 		transport.TLSClientConfig = &tls.Config{InsecureSkipVerify: true}
 	}
-	s.SetHTTPClient(http.DefaultClient)
+	s.SetHTTPClient(client)
 	return func(m delivery.Message) error {
 		s.Config.Title = titled(s.Config.Title, m)
 		return s.Send(m.Text, nil)
 	}
 }
 
-func openSlack(u *url.URL) sendFunc {
+func openSlack(u *url.URL, client *http.Client) sendFunc {
 	var s slack.Service
 	if s.Initialize(u, nil) != nil {
 		return nil
 	}
+	s.SetHTTPClient(client)
 	return func(m delivery.Message) error {
 		// The title is the text of Slack's message. Anything else would become one attachment for each line.
 		s.Config.Title = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;").Replace(codeBlock(s.Config.Title, m))
@@ -145,12 +146,12 @@ func openSlack(u *url.URL) sendFunc {
 // suppressEmbeds is the flag that keeps Discord from showing previews of links.
 const suppressEmbeds = 1 << 2
 
-func openDiscord(u *url.URL) sendFunc {
+func openDiscord(u *url.URL, client *http.Client) sendFunc {
 	var s discord.Service
 	if s.Initialize(u, nil) != nil || strings.Contains(s.Config.Token, "/") || len(s.Config.Title) > 200 {
 		return nil
 	}
-	once := new(singleAttempt)
+	once := &singleAttempt{client: client}
 	s.Config.JSON, s.HTTPClient, s.Sleeper = true, once, once // shoutrrr's own JSON would let a text mention @everyone
 	return func(m delivery.Message) error {
 		body, _ := json.Marshal(map[string]any{ // it always has a JSON form

@@ -47,8 +47,8 @@ func TestFormats(t *testing.T) {
 	for url, want := range map[string]string{
 		"ntfy://:hunter2@ntfy.test/topic?title=prod": "ntfy POST ntfy.test/topic [prod web failed|Basic Omh1bnRlcjI=] " + message().Text,
 		"https://ntfy.sh/hunter2":                    "ntfy POST ntfy.sh/hunter2 [web failed|] " + message().Text,
-		slackURL:                                     "slack POST " + slackURL[len("https://"):] + " [|] {\"text\":\"```\\nweb failed\\n\\n''' @everyone \\u0026lt;!here\\u0026gt;\\n.\\nBcc: x\\n```\"}",
-		"https://discord.com/api/webhooks/1/hunter2": "discord POST discord.com/api/webhooks/1/hunter2 [|] " +
+		slackURL:                                     "slack POST " + slackURL[len("https://"):] + " [|] {\"text\":\"```\\nweb failed\\n\\n''' @everyone &lt;!here&gt;\\n.\\nBcc: x\\n```\"}",
+		"https://discord.com/api/webhooks/1/hunter2": "discord POST discord.com/api/v10/webhooks/1/hunter2?wait=true [|] " +
 			"{\"allowed_mentions\":{\"parse\":[]},\"content\":\"```\\nweb failed\\n\\n''' @everyone \\u003c!here\\u003e\\n.\\nBcc: x\\n```\",\"flags\":4,\"username\":\"clusterd\"}",
 		"https://u:p@hook.test/hunter2?a=b": "webhook POST hook.test/hunter2?a=b [|Basic dTpw] " +
 			"{\"title\":\"web failed\",\"text\":\"``` @everyone \\u003c!here\\u003e\\n.\\nBcc: x\",\"cluster\":\"\",\"new\":1,\"over\":0,\"open\":0}",
@@ -77,6 +77,8 @@ func TestRefusedURLsAreNotRepeated(t *testing.T) {
 		"https://hooks.slack.com/services/hunter2", "https://discord.com/hunter2", "https://x.test/hunter2\n",
 		"smtp://u:hunter2/x@x.test" + addresses, "smtp://u:1#hunter2@x.test" + addresses, "smtp://u:hunter2%W@x.test" + addresses,
 		"smtp://x.test" + addresses + ",hunter2@x.test", "smtp://x.test" + addresses + "&to=hunter2@x.test", "smtp://hunter2.test/?from=a@x.test",
+		"smtp://u:hunter2@x.test" + addresses + "&auth=OAuth2", "smtp://u@x.test" + addresses + "&refreshtoken=hunter2",
+		"smtp://hunter2.test:70000" + addresses, "smtp://x.test" + addresses + "&hunter2=yes", "smtp://hunter2.test/?to=b@x.test",
 	} {
 		if result, _ := toMock(delivery.Request{URL: url, CheckOnly: true}, http.StatusOK); result.Failure == "" || strings.Contains(result.Failure, "hunter2") {
 			t.Errorf("%q: %v", url, result)

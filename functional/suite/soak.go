@@ -48,10 +48,6 @@ func (r *runner) search(s plan.Search) {
 // soakPrefix tells the results of make soak from those whose times count for the shards.
 const soakPrefix = "soak-"
 
-// fuzzToolchain is newer than that of go.mod, because Go 1.26 sometimes reports the end of -fuzztime as
-// a failure (go.dev/issue/75804).
-const fuzzToolchain = "GOTOOLCHAIN=go1.27.3"
-
 // fuzz takes the targets in the order of the seed. Each needs a build of its own, so a short soak
 // reaches only some of them.
 func (r *runner) fuzz(s plan.Search) {
@@ -67,7 +63,6 @@ func (r *runner) fuzz(s plan.Search) {
 		each := max(time.Until(end)/time.Duration(left), shortest)
 		how := r.invocationOf(target.Mode)
 		how.goFlags = []string{"-fuzz=^" + target.Name + "$", fmt.Sprint("-fuzztime=", each)}
-		how.env = append(how.env, fuzzToolchain)
 		r.call(soakPrefix+target.Name, plan.Commands([]plan.Job{target}, r.tests)[0], how)
 	}
 }

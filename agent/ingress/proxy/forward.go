@@ -24,7 +24,9 @@ var unlogged = log.New(io.Discard, "", 0)
 
 func (x *exchange) forward() {
 	proxy := httputil.ReverseProxy{Rewrite: x.rewrite, Transport: x, ErrorHandler: x.fail, BufferPool: &x.p.buffers, ErrorLog: unlogged}
-	proxy.ServeHTTP(x, x.in)
+	in := *x.in
+	in.Body = http.NoBody // attempts read x.body; ReverseProxy would close this one, which waits for a silent client
+	proxy.ServeHTTP(x, &in)
 }
 
 func (x *exchange) rewrite(r *httputil.ProxyRequest) {

@@ -22,7 +22,7 @@ func (p *project) swarmSign() (sign string) {
 		if isOnlyForCompose(s) {
 			return ""
 		}
-		sign, restarts = cmp.Or(sign, swarmKey(s)), restarts || s.Restart != ""
+		sign, restarts = cmp.Or(sign, swarmKey(s)), restarts || p.hasRestartKey(s)
 	}
 	for _, n := range p.Networks {
 		if n.Driver == "overlay" {
@@ -33,6 +33,12 @@ func (p *project) swarmSign() (sign string) {
 		return ""
 	}
 	return sign
+}
+
+// hasRestartKey ignores the value that compose-go copies from deploy.restart_policy.
+func (p *project) hasRestartKey(s types.ServiceConfig) bool {
+	mayBeCopied := s.Deploy != nil && s.Deploy.RestartPolicy != nil
+	return s.Restart != "" && (!mayBeCopied || p.IsWritten("services", s.Name, "restart"))
 }
 
 func isOnlyForCompose(s types.ServiceConfig) bool {

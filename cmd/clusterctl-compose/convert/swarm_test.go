@@ -15,6 +15,8 @@ func TestSwarmsDefaults(t *testing.T) {
 		{"an overlay network", "  db: {image: a, restart: on-failure}\nnetworks: {default: {driver: overlay}}", "Restart=always"},
 		{"keys that compose has too", "    deploy: {replicas: 2, resources: {limits: {cpus: '1'}}}", "!Restart= | !Swarm"},
 		{"restart elsewhere", placed + "  c: {image: a, restart: on-failure}", "!Restart=always"},
+		{"restart beside a policy", placed + "  c: {image: a, restart: on-failure, deploy: {restart_policy: {condition: on-failure}}}", "!Restart=always"},
+		{"restart against a policy", "    restart: always\n    deploy: {restart_policy: {condition: none}}", "!Restart= | services.web: 'restart' (always) | !services.web: services.web"},
 		{"a condition, which Swarm refuses", "    depends_on: {db: {condition: service_healthy}}\n" + placed, "!Restart="},
 		{"a job", "    deploy: {mode: replicated-job}\n" + placed, "!Restart="},
 	} {

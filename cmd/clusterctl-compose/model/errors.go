@@ -179,7 +179,10 @@ func (w warnings) Fire(entry *logrus.Entry) error {
 	}
 	if found := unsetIn.FindStringSubmatch(text); found != nil {
 		m.unset[found[1]] = true
-	} else if warning := fmt.Sprintf("%s: %s", m.placeIn(text), text); !slices.Contains(m.Warnings, warning) {
+		return nil
+	}
+	place := m.placeIn(text)
+	if warning := fmt.Sprintf("%s: %s", place, strings.TrimPrefix(text, place.Key+": ")); !slices.Contains(m.Warnings, warning) {
 		m.Warnings = append(m.Warnings, warning)
 	}
 	return nil

@@ -88,7 +88,7 @@ func TestErrors(t *testing.T) {
 		{"a remote include of an include", "include: [b.yaml]", []string{"b.yaml", "include: ['https://example.invalid/a.git']"}, "b.yaml:1: https://example.invalid/a.git is remote"},
 		{"a remote extends", web + "    extends: {file: 'git@example.invalid:a', service: a}", nil, "compose.yaml:4: git@example.invalid:a is remote"},
 		{"a value as a port", web + "    ports: ['${PW}:80']", nil, "compose.yaml:4: invalid hostPort: ${PW};"},
-		{"a value as a size", web + "    mem_limit: $PW", nil, `compose.yaml:4: services.web.mem_limit: parsing "${PW}"`},
+		{"a value as a size", web + "    mem_limit: $PW", nil, `compose.yaml:4: services.web.mem_limit: invalid size: '${PW}'`},
 		{"a value of two lines", web + "    read_only: $PW", []string{".env", "PW='hunter2\nhunter2'"}, "compose.yaml:4: services.web.read_only: invalid boolean: ${PW};"},
 		{"an open quote in .env", web, []string{".env", "A=\"hunter2\n"}, ".env: a value begins with a quote that is not closed"},
 		{"a ${ in .env", web, []string{".env", "A=hunter2${\n"}, ".env: a value has a ${"},

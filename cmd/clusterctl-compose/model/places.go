@@ -99,6 +99,17 @@ func (m *Model) indexIncluded(f *file, includes []*yaml.Node) error {
 // At returns the place of a key: the line of as much of it as a file has. A last part may also be
 // the beginning of an item of a list.
 func (m *Model) At(key ...string) compose.Place {
+	place, _ := m.deepest(key)
+	return place
+}
+
+// IsWritten says whether a file has a key below the top level, as opposed to compose-go deriving it.
+func (m *Model) IsWritten(key ...string) bool {
+	_, depth := m.deepest(key)
+	return depth == len(key)
+}
+
+func (m *Model) deepest(key []string) (compose.Place, int) {
 	place, best := compose.Place{File: m.files[0].name, Key: strings.Join(key, ".")}, 1
 	for _, f := range m.files {
 		for _, node := range f.documents {
@@ -115,7 +126,7 @@ func (m *Model) At(key ...string) compose.Place {
 			}
 		}
 	}
-	return place
+	return place, best
 }
 
 // Item is At for the item of a list that contains a text. Its Key is that of the list.

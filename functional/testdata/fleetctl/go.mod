@@ -2,7 +2,7 @@
 // import: these are the newest that it still compiles with.
 module github.com/clusterd/clusterd/functional/testdata/fleetctl
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/coreos/etcd v3.3.27+incompatible

@@ -8,7 +8,7 @@
 //
 // What is backed up, and when, is left to package keeper.
 //
-// The package is tested with restic 0.14 and 0.19. Plain restic takes a snapshot that is dated in the
+// The package is tested with restic 0.14 and 0.20. Plain restic takes a snapshot that is dated in the
 // future for the latest; this package puts each snapshot after its parent instead. A repository whose
 // creation was interrupted is created again. With sftp: or s3:, a newer restic refuses that, and the error
 // names the files to delete.
