@@ -152,7 +152,7 @@ func parseListen(s string) (at Port, ok bool) {
 	if n, ok := parseUint(s, 16); ok {
 		return Port{Number: uint16(n)}, n > 0
 	}
-	addr, port, _ := cutLast(s, ":")
+	addr, port, _ := strings.CutLast(s, ":")
 	bare, v6 := strings.CutPrefix(addr, "[")
 	if v6 {
 		port, _, _ = strings.Cut(port, "%") // [fe80::1]:80%eth0
@@ -187,7 +187,7 @@ func correctionOf(key string) string {
 // suggestUnit names the unit that a name without a type may have been meant to be.
 func suggestUnit(name, typ string) string {
 	const targets = " basic default getty graphical local-fs multi-user network network-online network-pre nss-lookup nss-user-lookup remote-fs rescue shutdown sockets sysinit time-sync timers "
-	stem, suffix, dotted := cutLast(name, ".")
+	stem, suffix, dotted := strings.CutLast(name, ".")
 	if dotted {
 		if best := suggest.Word(suffix, slices.Values(types)); best != "" {
 			return stem + "." + best
@@ -197,11 +197,4 @@ func suggestUnit(name, typ string) string {
 		return name + ".target"
 	}
 	return name + "." + typ
-}
-
-func cutLast(s, at string) (before, after string, found bool) {
-	if i := strings.LastIndex(s, at); i >= 0 {
-		return s[:i], s[i+len(at):], true
-	}
-	return s, "", false
 }

@@ -30,7 +30,7 @@ func TestDevices(t *testing.T) {
 		"nsrun run --device /dev/b:/dev/c:r --device=/dev/a/ --device=-/dev/d img --device /dev/e": "/dev/a /dev/b",
 		"nsrun run --device /dev/video%i --device /dev/%H --device ${DEV} img":                     "/dev/video1",
 		"nsrun run --gpus all --device v.com/gpu=0:1 img":                                          "nvidia.com/gpu=all v.com/gpu=0:1",
-		"docker run --gpus all img": "",
+		"docker run --gpus all img":                                                                "",
 	} {
 		f, err := Parse("tv@.service", []byte("[Service]\nExecStart="+command+"\n"))
 		if err != nil {

@@ -98,10 +98,8 @@ func (n Name) Type() string {
 
 // stem is the name without its suffix, systemd's %N.
 func (n Name) stem() string {
-	if dot := strings.LastIndexByte(string(n), '.'); dot >= 0 {
-		return string(n[:dot])
-	}
-	return string(n)
+	stem, _, _ := strings.CutLast(string(n), ".")
+	return stem
 }
 
 // Prefix is the part before the @, or before the suffix when there is none;

@@ -96,7 +96,7 @@ func parsePublish(s string) (p Port, protocol string, ok bool) {
 // withoutInnerVariable puts the machine's ports in place of a variable for the container's:
 // 8080:${PORT} takes port 8080, whatever the variable says.
 func withoutInnerVariable(s string) string {
-	outside, inside, ok := cutLast(s, ":")
+	outside, inside, ok := strings.CutLast(s, ":")
 	if !ok || !strings.Contains(inside, "$") {
 		return s
 	}

@@ -32,11 +32,8 @@ func (s Series) text() string {
 // SeriesOf returns the series of an implicit volume.
 func SeriesOf(volume string) Series {
 	head, _, _ := strings.Cut(volume, separator)
-	at := strings.LastIndex(head, seriesMark)
-	if at < 0 {
-		return 0
-	}
-	number, _ := strconv.ParseUint(head[at+len(seriesMark):], 10, 32) // a shortened name can have __z
+	_, digits, _ := strings.CutLast(head, seriesMark)
+	number, _ := strconv.ParseUint(digits, 10, 32) // a shortened name can have __z
 	return Series(number)
 }
 
