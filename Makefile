@@ -132,7 +132,7 @@ bin/fleetctl: functional/testdata/fleetctl/go.mod
 
 # Tools are built once. Remove one from bin/ to get another version.
 TOOL_gotestsum := gotest.tools/gotestsum@v1.13.0
-TOOL_nfpm := github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.49.2
+TOOL_nfpm := github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.49.1
 TOOL_pebble := github.com/letsencrypt/pebble/v2/cmd/pebble@v2.10.3
 TOOL_pebble-challtestsrv := github.com/letsencrypt/pebble/v2/cmd/pebble-challtestsrv@v2.10.3
 bin/gotestsum bin/nfpm bin/pebble bin/pebble-challtestsrv:

@@ -69,7 +69,8 @@ func readMailURL(u *url.URL) (_ *mailurl.Config, valid bool) {
 
 // wantsOAuth2 finds the options of a login that mailer lacks.
 func wantsOAuth2(c *mailurl.Config) bool {
-	return c.Auth == mailurl.AuthTypes.OAuth2 || cmp.Or(c.ClientID, c.ClientSecret, c.RefreshToken, c.TokenURL) != "" || len(c.Scopes) > 0
+	asksForToken := cmp.Or(c.ClientID, c.ClientSecret, c.RefreshToken, c.TokenURL) != "" || len(c.Scopes) > 0
+	return c.Auth == mailurl.AuthTypes.OAuth2 || asksForToken
 }
 
 // parseMailbox reads ADDRESS or NAME <ADDRESS>. An address may lack its domain, which a local relay

@@ -62,11 +62,14 @@ func open(r delivery.Request, transport *http.Transport) (kind string, send send
 			return closed(client.Post(r.URL, "application/json", bytes.NewReader(body)))
 		}, nil
 	case "ntfy":
-		send, form = openNtfy(u, client, transport), "ntfy://HOST/TOPIC, or ntfy://:TOKEN@HOST/TOPIC"
+		send = openNtfy(u, client, transport)
+		form = "ntfy://HOST/TOPIC, or ntfy://:TOKEN@HOST/TOPIC"
 	case "slack":
-		send, form = openSlack(u, client), "https://hooks.slack.com/services/T…/B…/TOKEN"
+		send = openSlack(u, client)
+		form = "https://hooks.slack.com/services/T…/B…/TOKEN"
 	case "discord":
-		send, form = openDiscord(u, client), "https://discord.com/api/webhooks/ID/TOKEN"
+		send = openDiscord(u, client)
+		form = "https://discord.com/api/webhooks/ID/TOKEN"
 	case "smtp":
 		kind, send, form = "mail", openMail(u), "smtp://USER:PASSWORD@HOST:587/?from=ADDRESS&to=ADDRESS, with one recipient"
 	default:

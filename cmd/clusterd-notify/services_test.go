@@ -78,7 +78,8 @@ func TestRefusedURLsAreNotRepeated(t *testing.T) {
 		"smtp://u:hunter2/x@x.test" + addresses, "smtp://u:1#hunter2@x.test" + addresses, "smtp://u:hunter2%W@x.test" + addresses,
 		"smtp://x.test" + addresses + ",hunter2@x.test", "smtp://x.test" + addresses + "&to=hunter2@x.test", "smtp://hunter2.test/?from=a@x.test",
 		"smtp://u:hunter2@x.test" + addresses + "&auth=OAuth2", "smtp://u@x.test" + addresses + "&refreshtoken=hunter2",
-		"smtp://hunter2.test:70000" + addresses, "smtp://x.test" + addresses + "&hunter2=yes", "smtp://hunter2.test/?to=b@x.test",
+		"smtp://hunter2.test:70000" + addresses, "smtp://x.test" + addresses + "&hunter2=yes",
+		"smtp://hunter2.test/?to=b@x.test",
 	} {
 		if result, _ := toMock(delivery.Request{URL: url, CheckOnly: true}, http.StatusOK); result.Failure == "" || strings.Contains(result.Failure, "hunter2") {
 			t.Errorf("%q: %v", url, result)

@@ -22,7 +22,8 @@ func (p *project) swarmSign() (sign string) {
 		if isOnlyForCompose(s) {
 			return ""
 		}
-		sign, restarts = cmp.Or(sign, swarmKey(s)), restarts || p.hasRestartKey(s)
+		sign = cmp.Or(sign, swarmKey(s))
+		restarts = restarts || p.hasRestartKey(s)
 	}
 	for _, n := range p.Networks {
 		if n.Driver == "overlay" {

@@ -182,7 +182,8 @@ func (w warnings) Fire(entry *logrus.Entry) error {
 		return nil
 	}
 	place := m.placeIn(text)
-	if warning := fmt.Sprintf("%s: %s", place, strings.TrimPrefix(text, place.Key+": ")); !slices.Contains(m.Warnings, warning) {
+	warning := fmt.Sprintf("%s: %s", place, strings.TrimPrefix(text, place.Key+": "))
+	if !slices.Contains(m.Warnings, warning) {
 		m.Warnings = append(m.Warnings, warning)
 	}
 	return nil
