@@ -123,7 +123,7 @@ func openNtfy(u *url.URL, client *http.Client, transport *http.Transport) sendFu
 	if s.Initialize(u, nil) != nil {
 		return nil
 	}
-	if s.Config.DisableTLSVerification {
+	if s.Config.SkipTLSVerify {
 		transport.TLSClientConfig = &tls.Config{InsecureSkipVerify: true}
 	}
 	s.SetHTTPClient(client)
@@ -155,7 +155,9 @@ func openDiscord(u *url.URL, client *http.Client) sendFunc {
 		return nil
 	}
 	once := &singleAttempt{client: client}
-	s.Config.JSON, s.HTTPClient, s.Sleeper = true, once, once // shoutrrr's own JSON would let a text mention @everyone
+	s.SetHTTPClient(once)
+	s.Sleeper = once
+	s.Config.JSON = true // shoutrrr's own JSON would let a text mention @everyone
 	return func(m delivery.Message) error {
 		body, _ := json.Marshal(map[string]any{ // it always has a JSON form
 			"content": codeBlock(s.Config.Title, m), "username": cmp.Or(s.Config.Username, "clusterd"),

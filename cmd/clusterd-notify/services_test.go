@@ -71,6 +71,21 @@ func TestFormats(t *testing.T) {
 	}
 }
 
+func TestNtfyWithASelfSignedCertificate(t *testing.T) {
+	mock := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		io.WriteString(w, "{}")
+	}))
+	defer mock.Close()
+	for options, accepted := range map[string]bool{
+		"": false, "?skiptlsverify=yes": true, "?disabletlsverification=yes": true,
+	} {
+		r := delivery.Request{URL: "ntfy://" + mock.Listener.Addr().String() + "/topic" + options, Message: message()}
+		if result := deliver(r, &http.Transport{}); (result.Failure == "") != accepted {
+			t.Errorf("%q: %v", options, result)
+		}
+	}
+}
+
 func TestRefusedURLsAreNotRepeated(t *testing.T) {
 	const addresses = "/?from=a@x.test&to=b@x.test"
 	for _, url := range []string{"", "hunter2", "ntfy:///hunter2", "ntfy://hunter2.test", "ntfy://x.test/t?auth=hunter2", "gopher://hunter2",
