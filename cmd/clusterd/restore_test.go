@@ -43,7 +43,7 @@ func backupOf(t *testing.T, sizes ...int) backup.Cluster {
 // sealedFiles writes a backup, the key that opens it, and that key's passphrase.
 func sealedFiles(t *testing.T, saved backup.Cluster) {
 	t.Helper()
-	key, err := age.GenerateX25519Identity()
+	key, err := age.GenerateHybridIdentity()
 	must(t, err)
 	locker, err := age.NewScryptRecipient("correct horse")
 	must(t, err)

@@ -22,11 +22,11 @@ func TestBackup(t *testing.T) {
 	if err := Write(&plain, keys, snapshot.Header{ID: "c1", Taken: time.Unix(1, 0)}, slices.Values(records)); err != nil {
 		t.Fatal(err)
 	}
-	key, err := age.GenerateX25519Identity()
+	key, err := age.GenerateHybridIdentity()
 	if err != nil {
 		t.Fatal(err)
 	}
-	other, err := age.GenerateX25519Identity()
+	other, err := age.GenerateHybridIdentity()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -100,8 +100,10 @@ func ParseRecipients(keys ...string) ([]age.Recipient, error) {
 	for i, key := range keys {
 		var err error
 		if strings.HasPrefix(key, "ssh-") {
+			//lint:ignore SA1019 these are the keys that users have
 			all[i], err = agessh.ParseRecipient(key)
 		} else {
+			//lint:ignore SA1019 these are the keys that users have
 			all[i], err = age.ParseX25519Recipient(key)
 		}
 		if err != nil {

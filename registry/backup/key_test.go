@@ -1,3 +1,5 @@
+//lint:file-ignore SA1019 these are the keys that users have
+
 package backup
 
 import (

@@ -40,6 +40,7 @@ func SaveBelow(ctx context.Context, p *cli.Program, parent string, to []age.Reci
 	}()
 	key, note := "YOUR-KEY", ""
 	if len(to) == 0 {
+		//lint:ignore SA1019 the key is stored beside the backup, so a post-quantum one would protect nothing more
 		identity, err := age.GenerateX25519Identity()
 		if err != nil {
 			return err

@@ -83,6 +83,7 @@ func TestEachUnattendedBackupStaysWithItsKey(t *testing.T) {
 }
 
 func TestABackupForTheUsersKeyHasNoKeyBesideIt(t *testing.T) {
+	//lint:ignore SA1019 ParseRecipients takes this kind of key
 	key, err := age.GenerateX25519Identity()
 	must(t, err)
 	p, parent := clientOfCluster(t, 0, io.Discard), t.TempDir()

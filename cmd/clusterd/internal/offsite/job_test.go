@@ -55,6 +55,7 @@ func onSite(t *testing.T, test func(*site)) {
 
 func (s *site) newKey() {
 	var err error
+	//lint:ignore SA1019 ParseRecipients takes this kind of key
 	s.key, err = age.GenerateX25519Identity()
 	must(s.T, err)
 	s.job.Keys = []string{s.key.Recipient().String()}

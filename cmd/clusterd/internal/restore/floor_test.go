@@ -112,7 +112,7 @@ func TestAProgramBelowTheFloorNeitherRestoresNorRecovers(t *testing.T) {
 		at, _ := find(saved, registry.FloorKey)
 		record := registry.Record{Key: registry.FloorKey, Value: registry.Encode(&registry.Floor{Release: uint32(lowest)})}
 		saved.Records = slices.Insert(saved.Records, at, record)
-		key, err := age.GenerateX25519Identity()
+		key, err := age.GenerateHybridIdentity()
 		must(t, err)
 		var plain, sealed bytes.Buffer
 		must(t, backup.Write(&plain, saved.Keys, saved.Header, slices.Values(saved.Records)))
