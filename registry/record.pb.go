@@ -664,8 +664,11 @@ type Unit struct {
 	CheckPassed        bool                   `protobuf:"varint,93,opt,name=check_passed,json=checkPassed,proto3" json:"check_passed,omitempty"`                                                // it is a compose service, and some version of it was healthy
 	RecreateGeneration uint64                 `protobuf:"varint,110,opt,name=recreate_generation,json=recreateGeneration,proto3" json:"recreate_generation,omitempty"`                          // the last one that asked for a container without the files of its predecessor
 	WatchGeneration    uint64                 `protobuf:"varint,130,opt,name=watch_generation,json=watchGeneration,proto3" json:"watch_generation,omitempty"`                                   // that of a start which a client watches, until its checks have passed
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// Its routes without confirm= wait for the standbys of its application. A new definition sets this, and
+	// nothing clears it. A migration must not: routes that begin to wait can restart units and pause writes.
+	ConfirmsByDefault bool `protobuf:"varint,145,opt,name=confirms_by_default,json=confirmsByDefault,proto3" json:"confirms_by_default,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *Unit) Reset() {
@@ -892,6 +895,13 @@ func (x *Unit) GetWatchGeneration() uint64 {
 		return x.WatchGeneration
 	}
 	return 0
+}
+
+func (x *Unit) GetConfirmsByDefault() bool {
+	if x != nil {
+		return x.ConfirmsByDefault
+	}
+	return false
 }
 
 // ReleaseMark says which release last wrote a unit's record.
@@ -4589,7 +4599,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\rLearnerReport\x12\x16\n" +
 	"\x06synced\x18\x02 \x01(\x04R\x06synced\x12\x12\n" +
 	"\x04lost\x18\x03 \x01(\x04R\x04lost\x12\x14\n" +
-	"\x05fault\x18\x04 \x01(\tR\x05faultJ\x04\b\x01\x10\x02\"\xc4\t\n" +
+	"\x05fault\x18\x04 \x01(\tR\x05faultJ\x04\b\x01\x10\x02\"\xf5\t\n" +
 	"\x04Unit\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
 	"\x04file\x18\x02 \x01(\tR\x04file\x121\n" +
@@ -4623,7 +4633,8 @@ const file_registry_record_proto_rawDesc = "" +
 	"\aone_off\x18U \x01(\bR\x06oneOff\x12!\n" +
 	"\fcheck_passed\x18] \x01(\bR\vcheckPassed\x12/\n" +
 	"\x13recreate_generation\x18n \x01(\x04R\x12recreateGeneration\x12*\n" +
-	"\x10watch_generation\x18\x82\x01 \x01(\x04R\x0fwatchGeneration\x1a9\n" +
+	"\x10watch_generation\x18\x82\x01 \x01(\x04R\x0fwatchGeneration\x12/\n" +
+	"\x13confirms_by_default\x18\x91\x01 \x01(\bR\x11confirmsByDefault\x1a9\n" +
 	"\vImagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +

@@ -1175,15 +1175,16 @@ func (x *ReleaseUnits) GetInherited() bool {
 
 // UnitState is what a release determines of a unit.
 type UnitState struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Version       *UnitVersion           `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"` // without its number, time and author
-	Target        Target                 `protobuf:"varint,2,opt,name=target,proto3,enum=clusterd.registry.Target" json:"target,omitempty"`
-	Set           string                 `protobuf:"bytes,3,opt,name=set,proto3" json:"set,omitempty"`
-	Finished      bool                   `protobuf:"varint,4,opt,name=finished,proto3" json:"finished,omitempty"` // it is a job that is not to run
-	Failure       string                 `protobuf:"bytes,5,opt,name=failure,proto3" json:"failure,omitempty"`    // of that job's last run
-	Placed        bool                   `protobuf:"varint,6,opt,name=placed,proto3" json:"placed,omitempty"`     // of a state before: machines had taken this version
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state             protoimpl.MessageState `protogen:"open.v1"`
+	Version           *UnitVersion           `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"` // without its number, time and author
+	Target            Target                 `protobuf:"varint,2,opt,name=target,proto3,enum=clusterd.registry.Target" json:"target,omitempty"`
+	Set               string                 `protobuf:"bytes,3,opt,name=set,proto3" json:"set,omitempty"`
+	Finished          bool                   `protobuf:"varint,4,opt,name=finished,proto3" json:"finished,omitempty"`                                                // it is a job that is not to run
+	Failure           string                 `protobuf:"bytes,5,opt,name=failure,proto3" json:"failure,omitempty"`                                                   // of that job's last run
+	Placed            bool                   `protobuf:"varint,6,opt,name=placed,proto3" json:"placed,omitempty"`                                                    // of a state before: machines had taken this version
+	ConfirmsByDefault bool                   `protobuf:"varint,145,opt,name=confirms_by_default,json=confirmsByDefault,proto3" json:"confirms_by_default,omitempty"` // as the unit's
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *UnitState) Reset() {
@@ -1254,6 +1255,13 @@ func (x *UnitState) GetFailure() string {
 func (x *UnitState) GetPlaced() bool {
 	if x != nil {
 		return x.Placed
+	}
+	return false
+}
+
+func (x *UnitState) GetConfirmsByDefault() bool {
+	if x != nil {
+		return x.ConfirmsByDefault
 	}
 	return false
 }
@@ -1371,14 +1379,15 @@ const file_registry_release_proto_rawDesc = "" +
 	"\x06before\x18\x03 \x01(\v2\x1c.clusterd.registry.UnitStateR\x06before\x12\x18\n" +
 	"\atouched\x18\x04 \x01(\bR\atouched\x12\x14\n" +
 	"\x05again\x18\x05 \x01(\bR\x05again\x12\x1c\n" +
-	"\tinherited\x18\x06 \x01(\bR\tinherited\"\xd8\x01\n" +
+	"\tinherited\x18\x06 \x01(\bR\tinherited\"\x89\x02\n" +
 	"\tUnitState\x128\n" +
 	"\aversion\x18\x01 \x01(\v2\x1e.clusterd.registry.UnitVersionR\aversion\x121\n" +
 	"\x06target\x18\x02 \x01(\x0e2\x19.clusterd.registry.TargetR\x06target\x12\x10\n" +
 	"\x03set\x18\x03 \x01(\tR\x03set\x12\x1a\n" +
 	"\bfinished\x18\x04 \x01(\bR\bfinished\x12\x18\n" +
 	"\afailure\x18\x05 \x01(\tR\afailure\x12\x16\n" +
-	"\x06placed\x18\x06 \x01(\bR\x06placed*\xbb\x01\n" +
+	"\x06placed\x18\x06 \x01(\bR\x06placed\x12/\n" +
+	"\x13confirms_by_default\x18\x91\x01 \x01(\bR\x11confirmsByDefault*\xbb\x01\n" +
 	"\fReleasePhase\x12\x17\n" +
 	"\x13RELEASE_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fRELEASE_FORWARD\x10\x01\x12\x14\n" +
